@@ -1,10 +1,69 @@
-ananta_pure_library(base SOURCES base/arena.c base/error.c base/memory.c base/siphash.c base/text.c)
-ananta_pure_library(packet SOURCES packet/addr_handles.c packet/arp.c packet/capture/filter.c packet/capture/headers.c packet/capture/tap.c packet/drop.c packet/signed/fastpath.c packet/fragments.c packet/icmp.c packet/icmp6.c packet/icmp_error.c packet/ip4_cut.c
-                    packet/nat.c packet/nd.c packet/neighbor.c packet/signed/path_probe.c packet/signed/pin.c packet/sample_packet.c packet/segments.c packet/tcp_reset.c DEPENDS base)
-ananta_pure_library(model SOURCES model/access_list.c model/cluster_keys.c model/counters/counter.c model/counters/counter_info.c model/event.c model/field_values.c model/fields.c model/objects/health.c model/objects/host_path.c model/history.c model/identity.c model/ip_addr.c model/lease.c model/maglev.c model/objects/object.c model/settings.c
-                    model/objects/store.c model/objects/transaction.c model/trouble.c model/vip.c model/vip_policy.c model/objects/vip_version.c model/walls/dip_policy.c model/walls/security_group.c model/traffic.c DEPENDS base)
+ananta_pure_library(base SOURCES base/arena.c base/error.c base/memory.c base/siphash.c base/text.c base/unicode.c)
+ananta_pure_library(packet SOURCES
+  packet/addr_handles.c
+  packet/address_nat.c
+  packet/arp.c
+  packet/capture/filter.c
+  packet/capture/headers.c
+  packet/capture/tap.c
+  packet/dhcp/dhcp.c
+  packet/dhcp/dhcp4.c
+  packet/dhcp/dhcp6.c
+  packet/drop.c
+  packet/fragments.c
+  packet/icmp.c
+  packet/icmp6.c
+  packet/icmp_error.c
+  packet/ip4_cut.c
+  packet/nat.c
+  packet/nd.c
+  packet/neighbor.c
+  packet/sample_packet.c
+  packet/sctp.c
+  packet/segments.c
+  packet/signed/fastpath.c
+  packet/signed/path_probe.c
+  packet/signed/pin.c
+  packet/tcp_reset.c
+  DEPENDS base)
+ananta_pure_library(model SOURCES
+  model/access_list.c
+  model/cluster_keys.c
+  model/counters/counter.c
+  model/counters/counter_info.c
+  model/event.c
+  model/field_values.c
+  model/fields.c
+  model/history.c
+  model/identity.c
+  model/ip_addr.c
+  model/lease.c
+  model/maglev.c
+  model/objects/health.c
+  model/objects/host_path.c
+  model/objects/dip_move.c
+  model/objects/object.c
+  model/objects/store.c
+  model/objects/transaction.c
+  model/objects/vip_version.c
+  model/routes/bird_config.c
+  model/routes/bird_sessions.c
+  model/routes/routes_plan.c
+  model/settings.c
+  model/traffic.c
+  model/trouble.c
+  model/trust/grant.c
+  model/trust/quota.c
+  model/trust/standing.c
+  model/typed_addr.c
+  model/vip.c
+  model/vip_policy.c
+  model/walls/dip_policy.c
+  model/walls/security_group.c
+  DEPENDS base)
 
 add_subdirectory(tls)
 add_subdirectory(wire)
 add_subdirectory(io)
+add_subdirectory(bgp)
 add_subdirectory(dpdk)

@@ -1,10 +1,95 @@
-ananta_pure_library(agent_core SOURCES core/path/agent.c core/chain/chain.c core/path/chained.c core/config/config.c core/config/config_change.c core/config/config_maps.c core/config/config_owners.c core/config/config_services.c core/config/config_snat.c core/config/config_vips.c core/counters.c core/duplicates.c core/flows/dip_flows.c core/path/explain/agent_explain.c core/path/fastpath.c core/path/fastpath_notes.c core/path/fastpath_stream.c core/flows/flow_attach.c core/flows/flow_state.c core/flows/flow_table.c core/path/flows.c
-                    core/path/fragmented.c core/snat/hold_queue.c core/probes/http_status.c core/path/idle_resets.c core/path/inbound.c core/path/large.c core/path/inbound_unknown.c core/snat/lease_set.c core/path/burst_path.c core/path/mux_probe.c core/path/nd_path.c core/path/outbound.c core/path/outbound_unknown.c core/path/oversized.c core/config/owners.c core/config/port_guard.c core/config/cut_off.c core/path/unanswered.c core/chain/pin_reports.c
-                    core/probes/port_watch.c core/probes/probe_health.c core/path/probe_path.c core/probes/probe_plan.c core/probes/probes.c core/snat/snat.c core/snat/snat_counts.c core/snat/snat_demand.c core/snat/snat_moment.c
-                    core/snat/snat_ports.c core/snat/snat_reports.c core/snat/snat_tables.c core/chain/strays.c
-                    core/path/walled.c core/walls/fair_queue.c core/walls/range_trie.c core/walls/refusal_log.c core/walls/ruleset.c core/walls/walls.c core/walls/walls_build.c DEPENDS packet model)
-ananta_library(agent_dpdk SOURCES dpdk/data_plane.c dpdk/explain.c dpdk/captured.c dpdk/loop.c dpdk/loop_send.c dpdk/port_worker.c dpdk/snat_rings.c dpdk/vm_ports.c
-               DEPENDS agent_core dpdk_io io)
-ananta_library(agent_io SOURCES io/attach_guard.c io/config.c io/control.c io/flow_file.c io/link_watch.c io/local_socket.c io/mac_learner.c io/probe_socket.c io/prober.c io/snat_control.c io/walls_status.c
-               DEPENDS agent_core io wire)
+ananta_pure_library(agent_core SOURCES
+  core/chain/chain.c
+  core/chain/pin_reports.c
+  core/chain/strays.c
+  core/config/config.c
+  core/config/config_change.c
+  core/config/config_maps.c
+  core/config/config_moves.c
+  core/config/config_owners.c
+  core/config/config_services.c
+  core/config/config_snat.c
+  core/config/config_vips.c
+  core/config/config_wholes.c
+  core/config/cut_off.c
+  core/config/owners.c
+  core/config/port_guard.c
+  core/counters.c
+  core/duplicates.c
+  core/flows/dip_flows.c
+  core/flows/flow_attach.c
+  core/flows/flow_state.c
+  core/flows/flow_table.c
+  core/path/moves/flow_copy.c
+  core/path/moves/move_wire.c
+  core/path/moves/moves.c
+  core/path/agent.c
+  core/path/burst_path.c
+  core/path/chained.c
+  core/path/dhcp_path.c
+  core/path/explain/agent_explain.c
+  core/path/fastpath.c
+  core/path/fastpath_notes.c
+  core/path/fastpath_stream.c
+  core/path/flows.c
+  core/path/fragmented.c
+  core/path/idle_resets.c
+  core/path/inbound.c
+  core/path/inbound_unknown.c
+  core/path/large.c
+  core/path/moved.c
+  core/path/mux_probe.c
+  core/path/nd_path.c
+  core/path/other_port.c
+  core/path/outbound.c
+  core/path/outbound_unknown.c
+  core/path/oversized.c
+  core/path/probe_path.c
+  core/path/self_call.c
+  core/path/unanswered.c
+  core/path/walled.c
+  core/path/whole.c
+  core/services/client_flows.c
+  core/services/ejections.c
+  core/services/refusers.c
+  core/snat/hold_queue.c
+  core/snat/lease_set.c
+  core/snat/snat.c
+  core/snat/snat_counts.c
+  core/snat/snat_demand.c
+  core/snat/snat_moment.c
+  core/snat/snat_ports.c
+  core/snat/snat_reports.c
+  core/snat/snat_tables.c
+  core/walls/fair_queue.c
+  core/walls/range_trie.c
+  core/walls/refusal_log.c
+  core/walls/ruleset.c
+  core/walls/walls.c
+  core/walls/walls_build.c
+  DEPENDS packet model)
+ananta_library(agent_dpdk SOURCES
+  dpdk/captured.c
+  dpdk/data_plane.c
+  dpdk/explain.c
+  dpdk/loop.c
+  dpdk/loop_send.c
+  dpdk/port_worker.c
+  dpdk/snat_rings.c
+  dpdk/vm_ports.c
+  DEPENDS agent_core dpdk_io io)
+ananta_library(agent_io SOURCES
+  io/announcer.c
+  io/attach_guard.c
+  io/config.c
+  io/control.c
+  io/flow_file.c
+  io/link_watch.c
+  io/local_socket.c
+  io/mac_learner.c
+  io/move_control.c
+  io/snat_control.c
+  io/walls_status.c
+  DEPENDS agent_core bgp io wire)
+include(probes.cmake)
 ananta_program(ananta-agent SOURCES main.c DEPENDS agent_io agent_dpdk)

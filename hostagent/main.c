@@ -143,19 +143,25 @@ int main(int argc, char **argv)
 	struct program_options o;
 	struct error err = { 0 };
 	int status;
-	static struct program_flag probe = CARD_PROBE_FLAG;
+	enum { PRINT_BIRD, PROBE, N_FLAGS };
+	static struct program_flag flags[N_FLAGS] = { [PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG };
 	if (!program_parse_options(
 			argc, argv, "ananta-agent",
-			"The host agent of Ananta: stands between a host's uplink and its VMs, and does the NAT for them.", &probe,
-			1, &o, &status))
+			"The host agent of Ananta: stands between a host's uplink and its VMs, and does the NAT for them.", flags,
+			N_FLAGS, &o, &status))
 		return status;
-	if (probe.given != NULL)
-		return card_probe(probe.given, "ananta-agent", 1);
-	if (agent_file_config_read(o.config, &p.config, &err) != 0) {
+	if (flags[PROBE].given != NULL)
+		return card_probe(flags[PROBE].given, "ananta-agent", 1);
+	int code = agent_file_config_read(o.config, &p.config, &err);
+	if (code == 0 && o.checks_only && bgp_config_verify(&p.config.bgp, &p.config.node, &p.config.routes, &err) != 0)
+		code = error_prefix(&err, "%s: ", o.config);
+	if (code == 0 && flags[PRINT_BIRD].given != NULL)
+		code = bgp_config_print(&p.config.bgp, &p.config.node, &p.config.routes, &err);
+	if (code != 0) {
 		fprintf(stderr, "ananta-agent: %s\n", err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;
 	}
 	if (o.checks_only)
 		return program_check_credentials("ananta-agent", p.config.node.tls_dir, IDENTITY_AGENT, p.config.node.name);
-	return run(&p);
+	return flags[PRINT_BIRD].given != NULL ? EXIT_SUCCESS : run(&p);
 }

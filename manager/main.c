@@ -4,12 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/model/schema.h"
+#include "common/tls/pki.h"
 #include "manager/io/config.h"
 #include "manager/io/formation.h"
 #include "manager/io/server.h"
@@ -95,6 +98,16 @@ static int fail(struct program *p, int code, const struct error *err)
 	return status;
 }
 
+// After a long time without power its own certificate has expired, and the other managers would not speak to it.
+static void renew_certificate(const struct manager_config *config, struct credentials *credentials)
+{
+	struct error err = { 0 };
+	bool is_renewed;
+	credentials_allow_grace(credentials, config->issuer.grace_s);
+	if (issuer_renew_own(&config->issuer, credentials, (uint64_t)time(NULL), &is_renewed, &err) != 0)
+		log_error("certificate-not-renewed", "text=\"%s\"", err.text);
+}
+
 // Without data it must be found out first how to begin.
 static int start_server(struct program *p, const struct manager_config *config, bool is_alone, struct error *err)
 {
@@ -108,6 +121,8 @@ static int start_server(struct program *p, const struct manager_config *config, 
 	char name[NAME_BYTES];
 	(void)text_format(name, sizeof name, "%llu", (unsigned long long)config->id);
 	int code = credentials_load_for(config->tls_dir, IDENTITY_MANAGER, name, &start.credentials, err);
+	if (code == 0)
+		renew_certificate(config, start.credentials);
 	if (code == 0 && !is_alone)
 		code = formation_settle(&p->loop, config, start.credentials, &p->is_stopping, &start.formation, err);
 	if (code == 0)
@@ -140,6 +155,24 @@ static int run(const struct manager_config *config, bool is_alone)
 	return p.is_removed ? EXIT_NOT_A_MEMBER : EXIT_SUCCESS;
 }
 
+// By a signature that is thrown away. A directory that does not exist is no fault: the configuration may be checked on another machine.
+static int check_issuer(const struct manager_config *config, struct error *err)
+{
+	struct pki_pair request = { 0 };
+	char *chain = NULL;
+	if (access(config->issuer.dir, F_OK) != 0) {
+		fprintf(stderr, "ananta-manager: warning: issuer: %s does not exist on this machine\n", config->issuer.dir);
+		return 0;
+	}
+	int code = pki_make_request(&request, err);
+	if (code == 0)
+		code = issuer_sign(&config->issuer, &(struct identity){ IDENTITY_VIEWER, "check" }, request.certificate,
+		                   (uint64_t)time(NULL), 0, &chain, err);
+	memory_free(chain);
+	pki_pair_fini(&request);
+	return code;
+}
+
 int main(int argc, char **argv)
 {
 	struct program_options o;
@@ -158,6 +191,10 @@ int main(int argc, char **argv)
 	}
 	char id[NAME_BYTES];
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)config.id);
+	if (o.checks_only && config.issuer.dir[0] != '\0' && check_issuer(&config, &err) != 0) {
+		fprintf(stderr, "ananta-manager: issuer: %s\n", err.text);
+		return EXIT_FAILURE;
+	}
 	if (o.checks_only)
 		return program_check_credentials("ananta-manager", config.tls_dir, IDENTITY_MANAGER, id);
 	config.schema_known = SCHEMA_KNOWN;

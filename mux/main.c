@@ -232,24 +232,12 @@ static int run(struct program *p)
 	return status;
 }
 
-static int print_birds_config(const struct mux_config *c, struct error *err)
-{
-	char text[BIRD_CONFIG_BYTES_MAX];
-	if (c->bgp.mode != BGP_WRITTEN)
-		return error_set(err, ERR_INVALID,
-		                 "--print-bird: the configuration has no \"bgp\" with an \"as\" and \"peers\"");
-	int code = bgp_config_text(&c->bgp, &c->node, &c->routes, text, err);
-	if (code == 0 && fputs(text, stdout) == EOF)
-		code = error_set(err, ERR_IO, "--print-bird: cannot write");
-	return code;
-}
-
 int main(int argc, char **argv)
 {
 	static struct program p;
 	enum { PRINT_BIRD, PROBE, N_FLAGS };
 	static struct program_flag flags[N_FLAGS] = {
-		[PRINT_BIRD] = { .name = "print-bird", .help = "print BIRD's configuration, as \"bgp\" has it, and exit" },
+		[PRINT_BIRD] = BGP_PRINT_FLAG,
 		[PROBE] = CARD_PROBE_FLAG,
 	};
 	struct program_options o;
@@ -269,7 +257,7 @@ int main(int argc, char **argv)
 	if (code == 0 && o.checks_only && bgp_config_verify(&p.config.bgp, &p.config.node, &p.config.routes, &err) != 0)
 		code = error_prefix(&err, "%s: ", o.config);
 	if (code == 0 && prints_bird)
-		code = print_birds_config(&p.config, &err);
+		code = bgp_config_print(&p.config.bgp, &p.config.node, &p.config.routes, &err);
 	if (code != 0) {
 		fprintf(stderr, "ananta-mux: %s\n", err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;

@@ -4,15 +4,18 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/base/unicode.h"
 
 int error_set(struct error *err, enum error_code code, const char *format, ...)
 {
 	if (err == NULL)
 		return code;
+	char raw[ERROR_TEXT_BYTES];
 	va_list args;
 	va_start(args, format);
-	text_vformat(err->text, sizeof err->text, format, args);
+	text_vformat(raw, sizeof raw, format, args);
 	va_end(args);
+	unicode_escape(raw, err->text, sizeof err->text); // it may quote what a user wrote
 	err->code = code;
 	return code;
 }
@@ -21,15 +24,12 @@ int error_prefix(struct error *err, const char *format, ...)
 {
 	if (err == NULL)
 		return ERR_INVALID;
-	char tail[ERROR_TEXT_BYTES];
-	memcpy(tail, err->text, sizeof tail);
+	char head[ERROR_TEXT_BYTES];
 	va_list args;
 	va_start(args, format);
-	text_vformat(err->text, sizeof err->text, format, args);
+	text_vformat(head, sizeof head, format, args);
 	va_end(args);
-	size_t used = strlen(err->text);
-	text_format(err->text + used, sizeof err->text - used, "%s", tail);
-	return err->code;
+	return error_set(err, err->code, "%s%s", head, err->text);
 }
 
 const char *error_code_name(enum error_code code)

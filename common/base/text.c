@@ -114,3 +114,13 @@ bool text_is_like(const char *a, const char *b)
 	}
 	return row[n_b] * 3 <= (n_a > n_b ? n_a : n_b);
 }
+
+bool text_is_host_name(const char *text)
+{
+	for (;;) {
+		const size_t n = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-");
+		if (n == 0 || n > 63 || text[n] != '.')
+			return n > 0 && n <= 63 && text[n] == '\0';
+		text += n + 1;
+	}
+}

@@ -25,3 +25,6 @@ bool text_is_name(const char *text);
 
 // An absolute path in its shortest form, of up to 63 of [A-Za-z0-9._/-]: no "//", "/./" or "/../", and no '/' at the end.
 bool text_is_path(const char *text);
+
+// Labels of 1 to 63 of A-Z a-z 0-9 _ -, with dots between them.
+bool text_is_host_name(const char *text);

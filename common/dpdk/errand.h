@@ -3,10 +3,11 @@
 //
 //   control: dpdk_errands_run(errands, poller, work, user)      worker, in each turn: dpdk_errands_take(errands)
 //
-// Cost for the worker: a load and a branch a turn. Threads: one asks, one worker takes.
+// Cost for the worker: a load and a branch a turn, and a system call an errand. Threads: one asks, one worker takes.
 #pragma once
 
-#include <sched.h>
+#include <errno.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,7 +18,8 @@
 struct dpdk_errand {
 	void (*work)(void *user);
 	void *user;
-	atomic_bool is_done;
+	atomic_bool is_done; // also orders the work for ThreadSanitizer, which does not know sem_clockwait
+	sem_t ended; // a thread that spins may have the CPU that the worker is waiting for
 };
 
 struct dpdk_errands {
@@ -33,6 +35,7 @@ static inline void dpdk_errands_take(struct dpdk_errands *e)
 		return;
 	errand->work(errand->user);
 	atomic_store_explicit(&errand->is_done, true, memory_order_release);
+	sem_post(&errand->ended);
 }
 
 // False: the worker did not come to it within so many microseconds, and will not any more.
@@ -41,13 +44,18 @@ static inline bool dpdk_errands_run(struct dpdk_errands *e, struct dpdk_poller *
 {
 	struct dpdk_errand errand = { .work = work, .user = user };
 	const uint64_t until_us = clock_us(CLOCK_MONOTONIC) + patience_us;
+	const struct timespec until = { .tv_sec = (time_t)(until_us / 1000000),
+		                            .tv_nsec = (long)(until_us % 1000000) * 1000 };
+	int code;
+	sem_init(&errand.ended, 0, 0);
 	atomic_store_explicit(&e->next, &errand, memory_order_release);
 	dpdk_poller_wake(poller);
-	while (!atomic_load_explicit(&errand.is_done, memory_order_acquire)) {
-		if (clock_us(CLOCK_MONOTONIC) >= until_us &&
-		    atomic_exchange_explicit(&e->next, NULL, memory_order_acq_rel) != NULL)
-			return false;
-		sched_yield();
-	}
-	return true;
+	do
+		code = sem_clockwait(&errand.ended, CLOCK_MONOTONIC, &until);
+	while (code != 0 && errno == EINTR);
+	if (code != 0 && atomic_exchange_explicit(&e->next, NULL, memory_order_acq_rel) == NULL) // the worker is at it
+		while (sem_wait(&errand.ended) != 0)
+			continue;
+	sem_destroy(&errand.ended);
+	return atomic_load_explicit(&errand.is_done, memory_order_acquire);
 }

@@ -6,17 +6,20 @@
 // Behind any other default route: a machine that is reached over a port for its management stays within reach.
 #define DEFAULT_ROUTE_METRIC 4096
 
-// The address of one family, if the node has it, and the default route, if there is a gateway.
-static int add_family(struct netlink *nl, const struct node_config *node, uint32_t link_index, bool is_ip6,
-                      struct error *err)
+static int add_address(struct netlink *nl, const struct node_config *node, uint32_t link_index, bool is_ip6,
+                       struct error *err)
 {
 	const struct ip_prefix *address = node_config_address(node, is_ip6);
+	return address != NULL ? netlink_add_addr(nl, link_index, address, err) : 0;
+}
+
+// Where the node has an address and a gateway of the family.
+static int add_default_route(struct netlink *nl, const struct node_config *node, uint32_t link_index, bool is_ip6,
+                             struct error *err)
+{
 	const struct ip_addr *gateway = node_config_gateway(node, is_ip6);
-	if (address == NULL)
+	if (node_config_address(node, is_ip6) == NULL || gateway == NULL)
 		return 0;
-	int code = netlink_add_addr(nl, link_index, address, err);
-	if (code != 0 || gateway == NULL)
-		return code;
 	struct netlink_route route = {
 		.dst = { .addr = is_ip6 ? (struct ip_addr){ { 0 } } : ip_addr_from_v4(0) },
 		.gateway = *gateway,
@@ -36,11 +39,18 @@ static int add_addresses_and_routes(struct netlink *nl, const struct node_config
 	dpdk_port_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
 	dpdk_port_write_sysctl("ipv6", node->tap, "accept_ra", "0");
 	int code = netlink_get_link(nl, node->tap, &link, err);
+	// Linux announces an IPv4 address before it can be bound, and BIRD tries the socket of a BFD session once. It waits for the link.
+	if (code == 0)
+		code = netlink_set_up(nl, link.index, false, err);
+	if (code == 0)
+		code = add_address(nl, node, link.index, false, err);
 	if (code == 0)
 		code = netlink_set_up(nl, link.index, true, err);
 	if (code == 0)
-		code = add_family(nl, node, link.index, false, err);
-	return code != 0 ? code : add_family(nl, node, link.index, true, err);
+		code = add_address(nl, node, link.index, true, err);
+	if (code == 0)
+		code = add_default_route(nl, node, link.index, false, err);
+	return code != 0 ? code : add_default_route(nl, node, link.index, true, err);
 }
 
 static int set_up_tap(const struct node_config *node, struct error *err)

@@ -390,6 +390,8 @@ int conn_connect(uv_loop_t *loop, const struct conn_config *config, struct conn 
 		tls_session_introduce(c->tls, &(struct hello){ .seeks_leader = config->seeks_leader,
 		                                               .is_patient = config->is_patient,
 		                                               .is_urgent = config->is_urgent });
+	if (c->tls != NULL && config->is_to_agent)
+		tls_session_expect_agent(c->tls);
 	(void)text_format(c->peer, sizeof c->peer, "%s", config->address);
 	c->state = CONN_CONNECTING;
 	c->deadline_ms = uv_now(loop) + CONN_CONNECT_MS;
@@ -415,6 +417,11 @@ void conn_set_user(struct conn *c, void *user)
 const char *conn_peer(const struct conn *c)
 {
 	return c->peer;
+}
+
+bool conn_is_trusted(const struct conn *c)
+{
+	return c->tls == NULL || tls_session_is_trusted(c->tls);
 }
 
 const struct certificate *conn_certificate(const struct conn *c)

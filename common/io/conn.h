@@ -6,7 +6,7 @@
 //
 // A listener secures a few connections at a time, and the others wait for their turn (conn_turns.c), so that the loop has time for
 // everything else however many come at once.
-// Both sides show certificates (common/tls/session.h); who is connected to must be a manager. There is no TCP connection without
+// Both sides show certificates (common/tls/session.h); who is connected to must be a manager, or for a move an agent. There is no TCP connection without
 // TLS. A connection that is not open CONN_SECURE_MS after its TCP connection was made is closed, and so is one that shows a bad
 // certificate or speaks something else: on_accept is called for those only that have shown who they are.
 //
@@ -30,6 +30,9 @@
 // Of subscribers, which watch each other more closely: pings, and how long a mux or agent bears a silent leader.
 #define CONN_SUBSCRIBER_PING_MS 500
 #define CONN_SUBSCRIBER_DEAD_MS 1500
+// Of one source address: so many handshakes may be unfinished or have failed, and one of them is forgiven in each interval. Those that succeed are free.
+#define CONN_SOURCE_HANDSHAKES 256
+#define CONN_SOURCE_INTERVAL_MS 50
 #define CONN_QUEUE_BYTES (64u << 20)
 #define CONN_BYTES_TAG 0 // no Envelope begins so: a field has a number (protobuf, "Message Structure")
 
@@ -56,6 +59,7 @@ struct conn_config {
 	bool seeks_leader; // a manager that does not lead closes with ERR_NOT_LEADER, at little cost for both
 	bool is_patient; // lets others go first, and waits for as long as the manager says that its turn will come
 	bool is_urgent; // it goes before others that are as patient
+	bool is_to_agent; // the peer must be an agent, and no manager
 };
 
 // Begins to connect; on_open or on_close follows. ERR_INVALID for an address that cannot be parsed, ERR_NO_MEMORY.
@@ -95,6 +99,9 @@ const char *conn_peer(const struct conn *c);
 
 // The peer's certificate, once the connection is open; NULL over a Unix socket.
 const struct certificate *conn_certificate(const struct conn *c);
+
+// Is the authority of that certificate still in ca.crt, as it was read last?
+bool conn_is_trusted(const struct conn *c);
 
 // Reads them again when their files have changed, and logs it; before each connection this is done by itself.
 void conn_refresh(struct credentials *credentials);
@@ -142,6 +149,7 @@ struct conn_turns {
 	uint64_t n_turned_away; // they seek a leader, and this is none
 	uint64_t n_put_off; // they cannot wait any longer, and must come again
 	uint64_t n_left; // they went away while they waited
+	uint64_t n_limited; // ever: they had to wait because their address was at its limit. Not among n_waiting meanwhile
 	uint64_t n_pauses; // in accepting, for want of memory or descriptors
 };
 

@@ -69,6 +69,8 @@ void conn_listener_forget(struct conn *c)
 		l->turns.n_left += c->reason.code != ERR_TIMEOUT && !l->is_stopping;
 	} else if (c->state == CONN_WAITING || c->state == CONN_SECURING) {
 		conn_turns_remove(c);
+		if (c->reason.code == ERR_NOT_LEADER) // it costs little, and every client looks for the leader in this way
+			conn_turns_refund(c);
 		count_refusal(l, c);
 	} else if (c->reason.code == ERR_MALFORMED) {
 		l->refusals.n_bad_frames++;
@@ -114,6 +116,10 @@ static void name_peer(struct conn *c)
 		uv_ip6_name((struct sockaddr_in6 *)&where, text, sizeof text);
 	unsigned port =
 		ntohs(is_v4 ? ((struct sockaddr_in *)&where)->sin_port : ((struct sockaddr_in6 *)&where)->sin6_port);
+	if (is_v4)
+		c->addr = ip_addr_from_v4(load32((const uint8_t *)&((struct sockaddr_in *)&where)->sin_addr));
+	else
+		memcpy(c->addr.bytes, &((struct sockaddr_in6 *)&where)->sin6_addr, sizeof c->addr.bytes);
 	(void)text_format(c->peer, sizeof c->peer, is_v4 ? "%s:%u" : "[%s]:%u", text, port);
 }
 

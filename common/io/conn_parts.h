@@ -21,6 +21,15 @@ struct conn_list {
 	uint32_t n;
 };
 
+#define CONN_SOURCES_MAX 1024
+
+// An address with handshakes that are unfinished or have failed lately (conn_turns.c).
+struct conn_source {
+	struct ip_addr addr;
+	uint64_t clear_ms; // when all of them are forgiven: GCRA's theoretical arrival time
+	struct conn_list limited; // its connections that wait for that
+};
+
 union conn_socket {
 	uv_handle_t handle;
 	uv_stream_t stream;
@@ -38,6 +47,9 @@ struct conn {
 	struct conn *next;
 	bool is_patient; // waits for as long as it is told to,
 	bool awaits_leader; // and until it is known who leads
+	bool is_charged; // its handshake counts against its address
+	uint8_t rank; // enum conn_rank
+	struct ip_addr addr; // of the peer, if it was accepted
 	uint64_t accepted_ms;
 	uint64_t answered_ms; // the peer, last in its handshake
 	uint64_t took_ms; // the peer, to go on after that
@@ -100,6 +112,9 @@ struct conn_listener {
 	uint64_t logged_ms; // a refusal
 	uint64_t n_unlogged;
 	char address[CONN_PEER_BYTES];
+	uint64_t limit_logged_ms;
+	uint32_t n_sources; // none after these is in use
+	struct conn_source sources[CONN_SOURCES_MAX];
 };
 
 // ---- conn.c ----
@@ -150,6 +165,7 @@ void conn_turns_on_deadline(struct conn *c); // of its waiting
 void conn_turns_on_work(struct conn *c); // this side computes the next step of its handshake,
 void conn_turns_on_answer(struct conn *c); // and has answered
 void conn_turns_on_secured(struct conn *c);
+void conn_turns_refund(struct conn *c); // its handshake does not count against its address
 void conn_turns_push(struct conn_list *list, struct conn *c);
 void conn_turns_remove(struct conn *c); // from its list
 void conn_turns_step(struct conn_listener *l); // once in each turn of the loop

@@ -12,9 +12,14 @@
 //
 // A patient client that seeks the leader waits until it is known who that is: another one, if that was heard CONN_LEADER_SURE_MS after the client
 // came. Mostly it comes because the leader has died, whose last words may be on their way still.
+//
+// Each address has a budget of handshakes (CONN_SOURCE_HANDSHAKES). One is charged when its turn comes and refunded when it succeeds, so a source
+// with good certificates is never slowed down. A connection whose address has no budget left steps aside into that address's own queue, where it
+// delays nobody else, and returns to the end of its rank after a refund or an interval.
 #include <string.h>
 
 #include "common/io/conn_parts.h"
+#include "common/io/log.h"
 
 #define BUSY_MAX 16
 #define SLOT_MIN_MS 20
@@ -25,6 +30,7 @@
 #define TELL_MS 1000
 #define IMPATIENT_MS (CONN_SECURE_MS - 1000)
 #define ELECTION_MS 2000 // for so long it may be unknown who leads
+#define LOG_EVERY_MS 1000
 
 // ---- lists ----
 
@@ -56,6 +62,12 @@ void conn_turns_remove(struct conn *c)
 	list->n--;
 }
 
+static void move(struct conn *c, struct conn_list *to)
+{
+	conn_turns_remove(c);
+	conn_turns_push(to, c);
+}
+
 uint32_t conn_turns_n_waiting(const struct conn_listener *l)
 {
 	uint32_t n = 0;
@@ -66,6 +78,9 @@ uint32_t conn_turns_n_waiting(const struct conn_listener *l)
 
 struct conn *conn_turns_first(const struct conn_listener *l)
 {
+	for (uint32_t i = 0; i < l->n_sources; i++)
+		if (l->sources[i].limited.first != NULL)
+			return l->sources[i].limited.first;
 	const struct conn_list *lists[] = { &l->arriving, &l->slow, &l->busy, &l->working };
 	for (uint32_t i = 0; i < sizeof lists / sizeof *lists; i++)
 		if (lists[i]->first != NULL)
@@ -110,8 +125,8 @@ void conn_turns_on_bytes(struct conn *c)
 	struct hello hello = hello_read(c->rx, c->rx_n);
 	if (c->list != &l->arriving || (!hello.is_whole && c->rx_n < c->rx_capacity))
 		return;
-	conn_turns_remove(c);
-	conn_turns_push(&l->waiting[rank_of(&hello)], c);
+	c->rank = (uint8_t)rank_of(&hello);
+	move(c, &l->waiting[c->rank]);
 	c->is_patient = hello.is_patient;
 	c->awaits_leader = hello.is_patient && hello.seeks_leader;
 	c->deadline_ms = c->accepted_ms + (hello.is_patient ? TELL_MS : IMPATIENT_MS);
@@ -135,6 +150,89 @@ void conn_turns_on_deadline(struct conn *c)
 	}
 	l->turns.n_put_off += c->list != &l->arriving;
 	conn_fail(c, ERR_TIMEOUT, "no TLS handshake in time");
+}
+
+// ---- sources ----
+
+// A failed handshake keeps its address in the table for one interval, so the table is short, and a search costs far less than a handshake.
+static struct conn_source *lookup_source(struct conn_listener *l, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < l->n_sources; i++)
+		if (ip_addr_compare(&l->sources[i].addr, addr) == 0)
+			return &l->sources[i];
+	return NULL;
+}
+
+static bool is_idle(const struct conn_source *s, uint64_t now)
+{
+	return s->clear_ms <= now && s->limited.n == 0;
+}
+
+// NULL when the table is full.
+static struct conn_source *add_source(struct conn_listener *l, const struct ip_addr *addr)
+{
+	uint32_t i = 0;
+	while (i < l->n_sources && !is_idle(&l->sources[i], uv_now(l->loop)))
+		i++;
+	if (i == CONN_SOURCES_MAX)
+		return NULL;
+	l->n_sources += i == l->n_sources;
+	l->sources[i] = (struct conn_source){ .addr = *addr };
+	return &l->sources[i];
+}
+
+static bool charge(struct conn_source *s, struct conn *c, uint64_t now)
+{
+	uint64_t clear_ms = (s->clear_ms > now ? s->clear_ms : now) + CONN_SOURCE_INTERVAL_MS;
+	if (clear_ms - now > (uint64_t)CONN_SOURCE_HANDSHAKES * CONN_SOURCE_INTERVAL_MS)
+		return false;
+	s->clear_ms = clear_ms;
+	c->is_charged = true;
+	return true;
+}
+
+void conn_turns_refund(struct conn *c)
+{
+	struct conn_source *s = c->is_charged ? lookup_source(c->listener, &c->addr) : NULL;
+	if (s != NULL && s->clear_ms >= CONN_SOURCE_INTERVAL_MS)
+		s->clear_ms -= CONN_SOURCE_INTERVAL_MS;
+	c->is_charged = false;
+}
+
+// Its turn has come. Returns true if it must wait for its address instead. A full table refuses nobody: that would hit the innocent.
+static bool limit(struct conn_listener *l, struct conn *c)
+{
+	uint64_t now = uv_now(l->loop);
+	if (c->is_charged)
+		return false;
+	struct conn_source *s = lookup_source(l, &c->addr);
+	if (s == NULL)
+		s = add_source(l, &c->addr);
+	if (s == NULL || (s->limited.n == 0 && charge(s, c, now)))
+		return false;
+	move(c, &s->limited);
+	l->turns.n_limited++;
+	if (l->limit_logged_ms == 0 || now - l->limit_logged_ms >= LOG_EVERY_MS) {
+		l->limit_logged_ms = now;
+		log_warn("handshakes-limited", "peer=%s address=%s waiting=%u", c->peer, l->address, s->limited.n);
+	}
+	return true;
+}
+
+// Lets those return whose addresses have a budget again. Returns true if any are left.
+static bool release_limited(struct conn_listener *l)
+{
+	uint64_t now = uv_now(l->loop);
+	bool is_any_left = false;
+	while (l->n_sources > 0 && is_idle(&l->sources[l->n_sources - 1], now))
+		l->n_sources--;
+	for (uint32_t i = 0; i < l->n_sources; i++) {
+		struct conn_source *s = &l->sources[i];
+		for (struct conn *c; (c = s->limited.first) != NULL && charge(s, c, now);)
+			move(c, &l->waiting[c->rank]);
+		is_any_left = is_any_left || s->limited.n > 0;
+	}
+	return is_any_left;
 }
 
 // ---- turns ----
@@ -185,12 +283,6 @@ static void begin(struct conn_listener *l, struct conn *c)
 	conn_handshake(c, hello, n);
 }
 
-static void move(struct conn *c, struct conn_list *to)
-{
-	conn_turns_remove(c);
-	conn_turns_push(to, c);
-}
-
 void conn_turns_on_work(struct conn *c)
 {
 	if (c->answered_ms != 0)
@@ -219,6 +311,7 @@ void conn_turns_on_secured(struct conn *c)
 		l->slot_ms = 2 * l->slot_ms < SLOT_MAX_MS ? 2 * l->slot_ms : SLOT_MAX_MS;
 	else if (c->took_ms < l->slot_ms / 4 && l->slot_ms > SLOT_MIN_MS)
 		l->slot_ms -= l->slot_ms / 16 + 1;
+	conn_turns_refund(c);
 	conn_turns_remove(c);
 }
 
@@ -229,12 +322,19 @@ static void on_wake(uv_timer_t *timer)
 void conn_turns_step(struct conn_listener *l)
 {
 	struct conn *c;
+	bool is_any_limited = release_limited(l);
 	if (conn_turns_n_waiting(l) > 0) {
 		make_slow(l);
 		conn_refresh(l->config.credentials);
-		for (uint32_t i = 0; i < BUSY_MAX && l->busy.n + l->working.n < BUSY_MAX && (c = next(l)) != NULL; i++)
-			begin(l, c);
+		for (uint32_t n = 0; n < BUSY_MAX && l->busy.n + l->working.n < BUSY_MAX && (c = next(l)) != NULL;) {
+			if (limit(l, c)) {
+				is_any_limited = true;
+			} else {
+				begin(l, c);
+				n++;
+			}
+		}
 	}
-	if (conn_turns_n_waiting(l) > 0 || l->paused_ms != 0)
+	if (conn_turns_n_waiting(l) > 0 || is_any_limited || l->paused_ms != 0)
 		uv_timer_start(&l->wake, on_wake, WAKE_MS, 0);
 }

@@ -1,72 +1,35 @@
 #include "common/io/json_reader.h"
 
-#include <errno.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/io/input_file.h"
 
 int json_read_text(const char *text, size_t n, json_t **ret_root, struct error *err)
 {
 	json_error_t where;
 	json_t *root = json_loadb(text, n, JSON_REJECT_DUPLICATES, &where);
+	if (root == NULL && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (root == NULL)
 		return error_set(err, ERR_INVALID, "line %d, column %d: %s", where.line, where.column, where.text);
 	*ret_root = root;
 	return 0;
 }
 
-// Reads up to max_bytes + 1, so that the caller sees that there is more.
-static int read_stream(FILE *file, size_t max_bytes, char **ret_text, size_t *ret_n, struct error *err)
-{
-	char *text = NULL;
-	size_t n = 0;
-	size_t capacity = 0;
-	while (n <= max_bytes) {
-		if (n == capacity) {
-			capacity = capacity == 0 ? 65536 : capacity * 2;
-			char *bigger = memory_resize(text, capacity, 1);
-			if (bigger == NULL) {
-				memory_free(text);
-				return error_set(err, ERR_NO_MEMORY, "out of memory");
-			}
-			text = bigger;
-		}
-		size_t got = fread(text + n, 1, capacity - n, file);
-		if (got == 0)
-			break;
-		n += got;
-	}
-	if (ferror(file)) {
-		memory_free(text);
-		return error_set(err, ERR_IO, "cannot be read: %s", strerror(errno));
-	}
-	*ret_text = text;
-	*ret_n = n;
-	return 0;
-}
-
 int json_read_file(const char *path, size_t max_bytes, json_t **ret_root, struct error *err)
 {
-	bool is_stdin = strcmp(path, "-") == 0;
-	const char *name = is_stdin ? "standard input" : path;
-	FILE *file = is_stdin ? stdin : fopen(path, "re");
-	if (file == NULL)
-		return error_set(err, ERR_IO, "%s: %s", name, strerror(errno));
-	char *text = NULL;
-	size_t n = 0;
-	int code = read_stream(file, max_bytes, &text, &n, err);
-	if (!is_stdin)
-		fclose(file);
-	if (code == 0 && n > max_bytes)
-		code = error_set(err, ERR_LIMIT, "larger than %zu MiB, the limit of a file", max_bytes >> 20);
-	if (code == 0)
-		code = json_read_text(text, n, ret_root, err);
+	char *text;
+	size_t n;
+	int code = input_file_read_text(path, max_bytes, &text, &n, err);
+	if (code != 0)
+		return code;
+	code = json_read_text(text, n, ret_root, err);
 	memory_free(text);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", name);
+	return code == 0 ? 0 : error_prefix(err, "%s: ", input_file_name(path));
 }
 
 void json_reader_init(struct json_reader *r, json_t *object, const char *path, struct error *err)

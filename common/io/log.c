@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/base/unicode.h"
 
 #define LINE_BYTES 1024
 
@@ -34,15 +35,16 @@ void log_event(enum log_level level, const char *event, const char *format, ...)
 	if (level < min_level)
 		return;
 	char line[LINE_BYTES];
+	char raw[LINE_BYTES];
 	size_t n = format_head(line, sizeof line - 1, level, event);
 	va_list args;
 	va_start(args, format);
-	text_vformat(line + n, sizeof line - 1 - n, format, args);
+	text_vformat(raw, sizeof raw, format, args);
 	va_end(args);
-	n = strlen(line);
-	for (char *p = line; *p != '\0'; p++)
+	for (char *p = raw; *p != '\0'; p++)
 		if (*p == '\n')
 			*p = ' ';
+	n += strlen(unicode_escape(raw, line + n, sizeof line - 1 - n));
 	line[n++] = '\n';
 	if (write(STDERR_FILENO, line, n) < 0)
 		return; // nobody reads stderr: there is nowhere to say so

@@ -8,6 +8,7 @@
 #include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "common/io/renewal.h"
 #include "common/model/schema.h"
 #include "common/io/manager_list.h"
 
@@ -19,6 +20,7 @@
 #define URGENT_MS 10000
 #define REFUSAL_AGAIN_MS 60000 // the same refusal is logged again
 #define REQUESTS_MAX 1024
+#define REVIEW_MS 500 // of a subscriber's open connection
 
 enum link_state { LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_WAITING };
 
@@ -56,6 +58,9 @@ struct manager_link {
 	struct conn *conn;
 	uv_timer_t retry;
 	uv_timer_t deadlines;
+	uv_timer_t review;
+	struct renewal renewal;
+	struct store revoked; // the standings of managers, and nothing else
 	uint32_t n_open_handles;
 	struct pending *pending; // oldest first
 	uint32_t n_pending;
@@ -339,12 +344,23 @@ static void resubscribe_from_scratch(struct manager_link *l)
 	conn_close(l->conn);
 }
 
+static void note_standing(struct manager_link *l, struct change *c)
+{
+	if (store_apply(&l->revoked, c) != 0)
+		log_warn("revocation-not-noted", "text=\"out of memory\"");
+}
+
 static void note_cluster(struct manager_link *l, const struct change_list *changes, bool is_snapshot)
 {
-	if (is_snapshot)
+	if (is_snapshot) {
 		manager_list_forget(&l->managers);
-	for (uint32_t i = 0; i < changes->n; i++)
+		store_fini(&l->revoked);
+	}
+	for (uint32_t i = 0; i < changes->n; i++) {
 		manager_list_on_change(&l->managers, &changes->items[i]);
+		if (changes->items[i].key.kind == OBJECT_STANDING)
+			note_standing(l, &changes->items[i]);
+	}
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (changes->items[i].key.kind == OBJECT_CLUSTER && !changes->items[i].is_delete)
 			l->config.subscribe.cluster_id = changes->items[i].cluster.cluster_id;
@@ -478,10 +494,17 @@ static bool refuse_stale(struct manager_link *l, const struct message *m)
 	return true;
 }
 
+static void fail_all(struct manager_link *l, const struct error *reason)
+{
+	while (l->pending != NULL)
+		fail_pending(take_pending(l, l->pending->id), reason->code, reason->text);
+	schedule_deadline(l);
+}
+
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct manager_link *l = user;
-	if (l == NULL || l->conn != c)
+	if (l == NULL || l->conn != c || l->state != LINK_OPEN)
 		return;
 	l->n_unanswered = 0;
 	if (refuse_stale(l, m))
@@ -502,16 +525,49 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	           m->type == MESSAGE_CAPTURE_REQUEST) {
 		if (l->config.handler.on_notice != NULL)
 			l->config.handler.on_notice(m, l->config.user);
+	} else if ((m->type == MESSAGE_RENEW_ASK || m->type == MESSAGE_RENEW_REPLY) && l->config.subscribes) {
+		if (renewal_on_message(&l->renewal, c, l->config.credentials, m) && !l->is_up)
+			conn_close(c); // the old certificate may have expired
+	} else if (m->type == MESSAGE_ERROR && m->error.code == ERR_DENIED && !l->config.subscribes) {
+		conn_close(c);
+		fail_all(l, &m->error); // all managers would say the same
 	} else if (m->type == MESSAGE_ERROR) {
 		say_refusal(l, "manager-refuses", &m->error);
 		conn_close(c);
 	}
 }
 
+// Only the date counts: a cluster that is made anew has the same numbers, and must be able to reach this node. False: it is closing.
+static bool review_manager(struct manager_link *l)
+{
+	const struct certificate *c = conn_certificate(l->conn);
+	const struct standing *standing = store_lookup_standing(&l->revoked, &c->identity);
+	struct error err = { 0 };
+	if (standing != NULL && standing_covers(standing, c->from_s, c->fingerprint))
+		error_set(&err, ERR_DENIED, "the certificate of manager/%s is revoked", c->identity.name);
+	else if (!conn_is_trusted(l->conn))
+		error_set(&err, ERR_DENIED, "the authority of the certificate of manager/%s is no longer in ca.crt",
+		          c->identity.name);
+	else
+		return true;
+	say_refusal(l, "manager-refused", &err);
+	conn_close(l->conn);
+	return false;
+}
+
+static void on_review(uv_timer_t *timer)
+{
+	struct manager_link *l = timer->data;
+	if (l->state != LINK_OPEN)
+		return;
+	conn_refresh(l->config.credentials);
+	(void)review_manager(l);
+}
+
 static void on_open(struct conn *c, void *user)
 {
 	struct manager_link *l = user;
-	if (l == NULL || l->conn != c)
+	if (l == NULL || l->conn != c || !review_manager(l))
 		return;
 	l->state = LINK_OPEN;
 	l->n_denied = 0;
@@ -534,9 +590,7 @@ static void note_denial(struct manager_link *l, const struct error *reason)
 	say_refusal(l, "manager-denies", reason);
 	if (++l->n_denied < l->config.n_managers || l->config.subscribes)
 		return;
-	while (l->pending != NULL)
-		fail_pending(take_pending(l, l->pending->id), ERR_DENIED, reason->text);
-	schedule_deadline(l);
+	fail_all(l, reason);
 }
 
 const char *manager_link_certificate_problem(struct manager_link *link)
@@ -664,8 +718,12 @@ int manager_link_create(uv_loop_t *loop, const struct manager_link_config *confi
 	}
 	uv_timer_init(loop, &l->retry);
 	uv_timer_init(loop, &l->deadlines);
-	l->retry.data = l->deadlines.data = l;
-	l->n_open_handles = 2;
+	uv_timer_init(loop, &l->review);
+	l->retry.data = l->deadlines.data = l->review.data = l;
+	l->n_open_handles = 3;
+	store_init(&l->revoked);
+	if (config->subscribes)
+		uv_timer_start(&l->review, on_review, REVIEW_MS, REVIEW_MS);
 	try_next(l);
 	*ret_link = l;
 	return 0;
@@ -693,11 +751,18 @@ void manager_link_destroy(struct manager_link *link)
 	drop_update(link);
 	uv_close((uv_handle_t *)&link->retry, on_timer_closed);
 	uv_close((uv_handle_t *)&link->deadlines, on_timer_closed);
+	uv_close((uv_handle_t *)&link->review, on_timer_closed);
+	renewal_fini(&link->renewal);
+	store_fini(&link->revoked);
 }
 
 void manager_link_learn(struct manager_link *link, const struct store *store)
 {
 	manager_list_on_store(&link->managers, store);
+	for (uint32_t i = 0; i < store->standings.n; i++) {
+		const struct standing *standing = store->standings.items[i];
+		note_standing(link, &(struct change){ .key = object_key_of(OBJECT_STANDING, standing), .standing = *standing });
+	}
 	link->config.subscribe.cluster_id = store->cluster.cluster_id;
 }
 
@@ -709,4 +774,9 @@ bool manager_link_is_up(const struct manager_link *link)
 uint32_t manager_link_schema(const struct manager_link *link)
 {
 	return link->schema;
+}
+
+struct credentials *manager_link_credentials(const struct manager_link *link)
+{
+	return link->config.credentials;
 }

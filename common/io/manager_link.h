@@ -7,6 +7,8 @@
 // CONN_SUBSCRIBER_DEAD_MS (before, CONN_DEAD_MS), for another manager first.
 // Updates are put together from their parts and given out whole, in order: from_version is always the version held before
 // (or it is a snapshot). What comes for another base closes the link, and a new subscription begins.
+// A subscriber renews its certificate when the leader asks (renewal.h), and leaves a manager whose certificate is revoked, or whose
+// authority is taken out of ca.crt.
 // Threads: everything on the thread of its uv loop.
 #pragma once
 
@@ -74,6 +76,9 @@ uint64_t manager_link_heard_ms(const struct manager_link *link);
 // Sends what is not answered as such (SnatAsk) to the leader; only while the link is up, else ERR_UNAVAILABLE. It may be lost
 // with the connection.
 int manager_link_send(struct manager_link *link, const struct message *m);
+
+// Those that it connects with; borrowed.
+struct credentials *manager_link_credentials(const struct manager_link *link);
 
 // What a request came to: reply != NULL, or err says why not (refused by the leader; or ERR_TIMEOUT, ERR_UNAVAILABLE).
 // The reply is finished after the call. A reply in parts (Update, NodesReply, LeasesReply with `more`) calls it for each part.

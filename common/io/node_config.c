@@ -40,6 +40,17 @@ static void read_addresses(struct node_config *c, struct json_reader *r)
 		json_reader_fail(r, "address6", "\"address\" is IPv6 already; give the IPv4 one there, or leave this out");
 }
 
+#define NO_INTERFACE_NAME "\"%s\" cannot be the name of an interface"
+
+// As Linux has it. '%' makes it choose a number, and ',' and '=' end an argument of DPDK.
+static bool is_interface_name(const char *name)
+{
+	for (const char *at = name; *at != '\0'; at++)
+		if ((unsigned char)*at <= ' ' || strchr("/:%,=\"", *at) != NULL)
+			return false;
+	return strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+}
+
 static void read_uplink(struct node_config *c, struct json_reader *r)
 {
 	json_t *object = json_reader_object(r, "uplink", true);
@@ -49,6 +60,8 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	struct json_reader uplink;
 	json_reader_init(&uplink, object, json_reader_path(r, "uplink", -1, path), r->err);
 	json_reader_string_or(&uplink, "interface", c->uplink_interface, sizeof c->uplink_interface);
+	if (!is_interface_name(c->uplink_interface))
+		json_reader_fail(&uplink, "interface", NO_INTERFACE_NAME, c->uplink_interface);
 	json_reader_string_or(&uplink, "driver", c->uplink_driver, sizeof c->uplink_driver);
 	json_reader_string_or(&uplink, "device", c->uplink_device, sizeof c->uplink_device);
 	uint64_t vlan = 0;
@@ -133,6 +146,15 @@ static void read_eal(struct node_config *c, struct json_reader *r)
 	c->n_eal_args = (uint32_t)n;
 }
 
+void node_config_check_made(const struct node_config *c, struct json_reader *r, const char *field, const char *name)
+{
+	if (!is_interface_name(name))
+		json_reader_fail(r, field, NO_INTERFACE_NAME, name);
+	else if (strcmp(name, c->uplink_interface) == 0 || (name != c->tap && strcmp(name, c->tap) == 0))
+		json_reader_fail(r, field, "\"%s\" is the name of the %s; the program makes an interface of its own", name,
+		                 strcmp(name, c->uplink_interface) == 0 ? "uplink" : "tap");
+}
+
 void node_config_read(struct node_config *c, struct json_reader *r)
 {
 	memset(c, 0, sizeof *c);
@@ -146,6 +168,7 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 	json_reader_string(r, "tap", c->tap, sizeof c->tap);
 	if (c->tap[0] == '\0')
 		json_reader_fail(r, "tap", "must name the interface to make for the node's own traffic");
+	node_config_check_made(c, r, "tap", c->tap);
 	read_gateways(c, r);
 	read_managers(c, r);
 	strcpy(c->tls_dir, CREDENTIALS_DIR);

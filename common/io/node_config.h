@@ -59,3 +59,6 @@ struct node_info node_config_info(const struct node_config *c);
 NODISCARD int node_config_subscribe(const struct node_config *c, enum node_role role, uv_loop_t *loop,
                                     const struct manager_link_handler *handler, void *user, bool has_work,
                                     struct manager_link **ret_link, struct error *err);
+
+// Of an interface that the program makes: the name must be possible, and neither that of the uplink nor that of the tap.
+void node_config_check_made(const struct node_config *c, struct json_reader *r, const char *field, const char *name);

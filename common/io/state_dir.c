@@ -44,7 +44,7 @@ void state_dir_warn_of_disk(const struct state_dir *d)
 static int lock(struct state_dir *d, struct error *err)
 {
 	char path[STATE_PATH_BYTES];
-	d->lock_fd = open(state_dir_path(d, "lock", path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	d->lock_fd = open(state_dir_path(d, "lock", path), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (d->lock_fd < 0)
 		return error_set(err, ERR_IO, "state_dir: cannot open %s: %s", path, strerror(errno));
 	for (int i = 0; i < LOCK_TRIES; i++) {

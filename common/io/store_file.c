@@ -8,13 +8,14 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/new_file.h"
 #include "common/wire/changes.h"
 
 #define STORE_FILE_BYTES_MAX ((off_t)256 << 20)
 
 static int write_file(const char *path, const uint8_t *bytes, size_t n, struct error *err)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+	int fd = new_file_create(path, 0600);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "cannot make %s: %s", path, strerror(errno));
 	for (size_t done = 0; done < n;) {

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/base/bytes.h"
+#include "common/base/siphash.h"
 #include "common/model/fields.h"
 
 static uint16_t id_after(uint16_t id)
@@ -9,10 +11,10 @@ static uint16_t id_after(uint16_t id)
 	return id == UINT16_MAX ? 1 : (uint16_t)(id + 1);
 }
 
-static struct cluster_key make_key(uint16_t id, const uint8_t *fresh)
+static struct cluster_key make_key(uint16_t id, const struct cluster_key *fresh)
 {
-	struct cluster_key key = { .id = id };
-	memcpy(key.bytes, fresh, sizeof key.bytes);
+	struct cluster_key key = *fresh;
+	key.id = id;
 	return key;
 }
 
@@ -21,12 +23,12 @@ static bool has_next(const struct cluster_keys *k)
 	return k->other.id == id_after(k->signing.id);
 }
 
-struct cluster_keys cluster_keys_begin(const uint8_t fresh[2 * CLUSTER_KEY_BYTES])
+struct cluster_keys cluster_keys_begin(const struct cluster_key fresh[2])
 {
-	return (struct cluster_keys){ .signing = make_key(1, fresh), .other = make_key(2, fresh + CLUSTER_KEY_BYTES) };
+	return (struct cluster_keys){ .signing = make_key(1, &fresh[0]), .other = make_key(2, &fresh[1]) };
 }
 
-struct cluster_keys cluster_keys_step(const struct cluster_keys *k, const uint8_t fresh[CLUSTER_KEY_BYTES])
+struct cluster_keys cluster_keys_step(const struct cluster_keys *k, const struct cluster_key *fresh)
 {
 	struct cluster_keys next = *k;
 	if (has_next(k)) {
@@ -57,4 +59,20 @@ bool cluster_keys_are_due(const struct cluster_keys *k, uint32_t rotate_s, uint6
 bool cluster_keys_equal(const struct cluster_keys *a, const struct cluster_keys *b)
 {
 	return fields_equal(&keys_record, a, b);
+}
+
+uint64_t cluster_keys_host_id(const char *host)
+{
+	static const uint8_t no_secret[SIPHASH_KEY_BYTES] = "ananta host name";
+	return siphash24(no_secret, host, strlen(host)) | 1;
+}
+
+struct cluster_key cluster_key_for_host(const struct cluster_key *key, uint64_t host_id)
+{
+	struct cluster_key of_host = *key;
+	for (uint64_t half = 0; key->node.is_set && half < 2; half++) {
+		const uint64_t input[2] = { host_id, half };
+		store64(of_host.node.bytes + 8 * half, siphash24(key->node.bytes, input, sizeof input));
+	}
+	return of_host;
 }

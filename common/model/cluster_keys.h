@@ -10,6 +10,9 @@
 // A step is made when all have the one before: so a key is known to everybody before anybody signs with it, and nobody signs with
 // it any more when it goes. Ordinary steps are half of keys.rotate_s apart: who is cut off from the managers for less than that is
 // understood all the time. When operators ask for new keys, steps follow each other at once, until none of the old ones is valid.
+//
+// Where ownership is enforced, each key has a second part that differs from host to host (struct node_key). A message names its key, so
+// the ordinary steps also take a running cluster from one kind of key to the other without a loss (docs/adr/015-keys-of-hosts.md).
 // Pure: randomness and time come from the caller.
 #pragma once
 
@@ -18,9 +21,16 @@
 
 #define CLUSTER_KEY_BYTES 16 // as SipHash takes it
 
+// Managers and muxes hold the secret from which the keys of all hosts are derived. An agent holds the key of its own host.
+struct node_key {
+	bool is_set;
+	uint8_t bytes[CLUSTER_KEY_BYTES];
+};
+
 struct cluster_key {
 	uint16_t id; // as messages name it; 0: there is none
-	uint8_t bytes[CLUSTER_KEY_BYTES];
+	uint8_t bytes[CLUSTER_KEY_BYTES]; // all nodes have these
+	struct node_key node;
 };
 
 struct cluster_keys {
@@ -30,11 +40,11 @@ struct cluster_keys {
 	uint64_t since_ms; // when the last step was made, by the managers' clock; given by them
 };
 
-// The first two keys, of these random bytes.
-struct cluster_keys cluster_keys_begin(const uint8_t fresh[2 * CLUSTER_KEY_BYTES]);
+// The first two keys: these, with ids.
+struct cluster_keys cluster_keys_begin(const struct cluster_key fresh[2]);
 
-// After the next step; of the random bytes comes the new key, if this step brings one.
-struct cluster_keys cluster_keys_step(const struct cluster_keys *k, const uint8_t fresh[CLUSTER_KEY_BYTES]);
+// After the next step; if it brings a new key, that is `fresh` with the next id.
+struct cluster_keys cluster_keys_step(const struct cluster_keys *k, const struct cluster_key *fresh);
 
 // The same keys, both of which are to be replaced without waiting.
 struct cluster_keys cluster_keys_hurry(const struct cluster_keys *k);
@@ -43,6 +53,23 @@ struct cluster_keys cluster_keys_hurry(const struct cluster_keys *k);
 bool cluster_keys_are_due(const struct cluster_keys *k, uint32_t rotate_s, uint64_t now_ms);
 
 bool cluster_keys_equal(const struct cluster_keys *a, const struct cluster_keys *b);
+
+static inline bool cluster_keys_have_node_keys(const struct cluster_keys *k)
+{
+	return k->signing.node.is_set || k->other.node.is_set;
+}
+
+// What the key of a host is derived from; never 0.
+uint64_t cluster_keys_host_id(const char *host);
+
+// Turns a key as managers and muxes hold it into the key as that host holds it.
+struct cluster_key cluster_key_for_host(const struct cluster_key *key, uint64_t host_id);
+
+// The bytes of a host's key under which the host and the muxes sign what they tell each other.
+static inline const uint8_t *cluster_key_own_bytes(const struct cluster_key *key)
+{
+	return key->node.is_set ? key->node.bytes : key->bytes;
+}
 
 // The valid key that a message names; NULL: none is, and the message is refused.
 static inline const struct cluster_key *cluster_keys_lookup(const struct cluster_keys *k, uint16_t id)

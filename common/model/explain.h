@@ -55,6 +55,7 @@ struct explain_answer {
 	struct ip_addr to;
 	struct ip_addr dip; // whom it is for
 	uint16_t dip_port;
+	bool is_whole; // the DIP's VM has the whole VIP
 	// Of a mux:
 	bool has_endpoint;
 	bool is_leased; // the DIP has leased the port

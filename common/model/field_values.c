@@ -107,6 +107,8 @@ static bool is_set(const struct field *f, const void *object)
 	uint32_t n = 0;
 	if (f->type >= FIELD_LIST && f->type <= FIELD_ARRAY)
 		(void)field_items(f, object, &n);
+	if (f->type == FIELD_ADDR)
+		return !ip_addr_is_unspecified((const struct ip_addr *)((const char *)object + f->offset));
 	return n > 0 || (is_number(f) && field_number(f, object) != 0);
 }
 
@@ -210,6 +212,8 @@ int fields_copy_lists(const struct record *record, void *object)
 	int code = 0;
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
+		if (f->type == FIELD_BLOCK && fields_copy_lists(f->record, (char *)object + f->offset) != 0)
+			code = ERR_NO_MEMORY;
 		if (!owns_list(f))
 			continue;
 		uint32_t n;

@@ -64,18 +64,29 @@ const struct record snat_policy_record = { "a SNAT policy", RECORD(snat_policy_f
 
 // ---- probes ----
 
-static const struct field_word probe_types[] = { { "tcp", PROBE_TCP }, { "http", PROBE_HTTP }, { NULL, 0 } };
+const struct field_word probe_type_words[] = {
+	{ "tcp", PROBE_TCP },     { "http", PROBE_HTTP },
+	{ "udp", PROBE_UDP },     { "dns", PROBE_DNS },
+	{ "ntp", PROBE_NTP },     { "tls", PROBE_TLS },
+	{ "https", PROBE_HTTPS }, { "grpc", PROBE_GRPC },
+	{ "grpcs", PROBE_GRPCS }, { NULL, 0 },
+};
 
 static const struct field probe_fields[] = {
-	{ "type", .type = FIELD_WORD, AT(probe, type), .most = PROBE_HTTP, .words = probe_types, .is_required = true,
+	{ "type", .type = FIELD_WORD, AT(probe, type), .most = PROBE_GRPCS, .words = probe_type_words, .is_required = true,
 	  .is_closed = true, .example = "\"http\"", .since = "0.1.0",
-	  .text = "`tcp`: the port accepts a connection; `http`: GET is answered with an expected status" },
+	  .text = "`tcp`: the port accepts a connection; `http`: GET is answered with an expected status. Since 0.2.0: "
+	          "`udp`: a datagram is answered; `dns`: a query is answered; `ntp`: the server tells the time; `tls`: a "
+	          "handshake completes; `https`: as `http`, over TLS; `grpc`: the health check says SERVING; `grpcs`: the "
+	          "same over TLS" },
 	{ "port", NUMBER(probe, port), 1, UINT16_MAX, 0, NULL, "8080",
-	  "on the DIP; an endpoint that is not TCP must name one", "0.1.0", .otherwise = "the DIP's port of the endpoint" },
+	  "on the DIP; required for a probe over TCP of an endpoint that is not TCP, and where the endpoint has no single "
+	  "port",
+	  "0.1.0", .otherwise = "the DIP's port of the endpoint" },
 	{ "path", .type = FIELD_TEXT, AT(probe, path), .example = "\"/health\"", .since = "0.1.0",
-	  .text = "of `http`: what GET asks for; begins with `/`", .otherwise = "`/`" },
+	  .text = "of `http` and `https`: what GET asks for; begins with `/`", .otherwise = "`/`" },
 	{ "expect", .type = FIELD_RANGE, AT(probe, expect_min), 100, 599, 200, NULL, "\"200-299\"",
-	  "of `http`: a status that means success, or a range of them", "0.1.0", .otherwise = "`200-399`" },
+	  "of `http` and `https`: a status that means success, or a range of them", "0.1.0", .otherwise = "`200-399`" },
 	{ NUMBER(probe, expect_max), .standard = 399 },
 	{ "interval_ms", NUMBER(probe, interval_ms), 100, 3600000, 2000, "ms", "1000", "from one probe to the next",
 	  "0.1.0" },
@@ -85,16 +96,32 @@ static const struct field probe_fields[] = {
 	  "0.1.0" },
 	{ "up", NUMBER(probe, up), 1, 100, 2, "probes", "2", "so many successes in a row make a DIP healthy", "0.1.0" },
 	{ "down", NUMBER(probe, down), 1, 100, 2, "probes", "3", "so many failures in a row make it unhealthy", "0.1.0" },
+	{ "send", .type = FIELD_TEXT, AT(probe, send), .is_alternative = true, .example = "\"ping\\\\x00\"",
+	  .since = "0.2.0",
+	  .text = "of `udp`: the datagram, in printable ASCII with the escapes `\\xNN`, `\\r`, `\\n`, `\\t` and `\\\\`; "
+	          "JSON doubles each backslash",
+	  .otherwise = "an empty datagram" },
+	{ "expect_data", .type = FIELD_TEXT, AT(probe, expect_data), .is_alternative = true, .example = "\"pong\"",
+	  .since = "0.2.0", .text = "of `udp`: bytes that the answer must contain, written like `send`",
+	  .otherwise = "any answer" },
+	{ "name", .type = FIELD_TEXT, AT(probe, name), .is_alternative = true, .example = "\"www.example.com\"",
+	  .since = "0.2.0",
+	  .text = "of `dns`: the name whose A record is asked for; without it any answer counts, also a refusal. Of `tls`, "
+	          "`https`, `grpc` and `grpcs`: the server's name (SNI, Host, `:authority`)" },
+	{ "service", .type = FIELD_TEXT, AT(probe, service), .is_alternative = true, .example = "\"shop.Cart\"",
+	  .since = "0.2.0", .text = "of `grpc` and `grpcs`: the service whose health is asked for",
+	  .otherwise = "the server as a whole" },
 };
 
 static int complete_probe(void *object, uint64_t given, struct error *err)
 {
 	static const char *const of_http[] = { "path", "expect" };
 	struct probe *p = object;
-	for (int i = 0; p->type != PROBE_HTTP && i < 2; i++)
+	const bool is_http = p->type == PROBE_HTTP || p->type == PROBE_HTTPS;
+	for (int i = 0; !is_http && i < 2; i++)
 		if (field_was_given(&probe_record, given, of_http[i]))
-			return error_set(err, ERR_INVALID, "%s: belongs to probes of type \"http\"", of_http[i]);
-	if (p->type == PROBE_HTTP && !field_was_given(&probe_record, given, "path"))
+			return error_set(err, ERR_INVALID, "%s: belongs to probes of type \"http\" or \"https\"", of_http[i]);
+	if (is_http && !field_was_given(&probe_record, given, "path"))
 		p->path[0] = '/';
 	if (!field_was_given(&probe_record, given, "timeout_ms") && p->timeout_ms > p->interval_ms)
 		p->timeout_ms = p->interval_ms;
@@ -113,13 +140,13 @@ static const struct field prefix_fields[] = {
 const struct record prefix_record = { "a prefix", RECORD(prefix_fields) };
 
 static const char no_port[] = "of protocol `any`";
-static const char any_has_no_port[] = "required, unless the protocol is `any`";
+static const char any_has_no_port[] = "required, unless the endpoint has `ports` or the protocol `any`";
 
 static const struct field endpoint_dip_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(endpoint_dip, dip), .is_required = true, .example = "\"10.1.1.11\"",
 	  .since = "0.1.0", .text = "the VM's address, of the VIP's family" },
-	{ "port", NUMBER(endpoint_dip, port), 1, UINT16_MAX, 0, NULL, "8080", "the VM's port", "0.1.0", .zero = no_port,
-	  .otherwise = any_has_no_port },
+	{ "port", NUMBER(endpoint_dip, port), 1, UINT16_MAX, 0, NULL, "8080", "the VM's port", "0.1.0",
+	  .zero = "with `ports`, or of protocol `any`", .otherwise = any_has_no_port },
 	{ "weight", NUMBER(endpoint_dip, weight), 1, LIMIT_WEIGHT, 1, NULL, "2",
 	  "share of new connections, relative to the other DIPs", "0.1.0" },
 };
@@ -127,13 +154,26 @@ const struct record endpoint_dip_record = { "a DIP", RECORD(endpoint_dip_fields)
 
 static const struct field_word affinities[] = { { "none", AFFINITY_NONE }, { "client", AFFINITY_CLIENT }, { NULL, 0 } };
 
+static const struct field_word all_ports[] = { { "all", 0 }, { NULL, 0 } };
+
+static bool has_range(const void *endpoint)
+{
+	return ((const struct endpoint *)endpoint)->last_port != 0;
+}
+
+_Static_assert(offsetof(struct endpoint, last_port) == offsetof(struct endpoint, port) + 2, "the ends of a range");
+
 static const struct field endpoint_fields[] = {
 	{ "name", .type = FIELD_NAME, AT(endpoint, name), .is_required = true, .example = "\"web\"", .since = "0.1.0",
 	  .text = "unique in the VIP" },
 	{ "protocol", .type = FIELD_WORD, AT(endpoint, protocol), .words = protocol_words, .is_required = true,
 	  .example = "\"tcp\"", .since = "0.1.0", .text = "`any`: all protocols but TCP, UDP, ICMP and IP-in-IP" },
 	{ "port", NUMBER(endpoint, port), 1, UINT16_MAX, 0, NULL, "443", "the VIP's port", "0.1.0", .zero = no_port,
-	  .otherwise = any_has_no_port },
+	  .otherwise = any_has_no_port, .is_replaced = has_range },
+	{ "ports", .type = FIELD_RANGE, AS(NULL, endpoint, port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"",
+	  "instead of `port`: a range of the VIP's ports, or `all`. The DIPs get the port that the client asked for",
+	  "0.2.0", .words = all_ports, .is_alternative = true },
+	{ NUMBER(endpoint, last_port) },
 	{ "dips", LIST(FIELD_LIST, endpoint, dips), 0, LIMIT_DIPS_PER_ENDPOINT, .unit = "DIP",
 	  .record = &endpoint_dip_record, .is_required = true,
 	  .text = "the VMs that serve it. With none (since 0.2.0) new connections are refused", .since = "0.1.0" },
@@ -141,6 +181,14 @@ static const struct field endpoint_fields[] = {
 	  .since = "0.2.0",
 	  .text = "`client`: all connections of one client address go to one DIP, also those to other endpoints of the VIP "
 	          "that have it and the same DIPs" },
+	{ "slow_start_s", NUMBER(endpoint, slow_start_s), 1, DAY_S, 0, "s", "60",
+	  "a DIP that is added or recovers begins with a fifth of its weight, and has all of it after so long", "0.2.0" },
+	{ "passive_health", .type = FIELD_NOT, AT(endpoint, ignores_refusals), .example = "false", .since = "0.2.0",
+	  .text = "of one `udp` port without a probe: a DIP that answers three clients with \"port unreachable\" gets no "
+	          "new ones for 30 s" },
+	{ "follow_answers", .type = FIELD_NOT, AT(endpoint, answers_from_one_port), .example = "false", .since = "0.2.0",
+	  .text = "of one `udp` port: a server's first answer may come from another port (TFTP); the client gets it from "
+	          "the endpoint's" },
 	{ "probe", .type = FIELD_BLOCK, AT(endpoint, probe), .record = &probe_record, .since = "0.1.0",
 	  .text = "how agents find out whether a DIP serves; without it each is taken for healthy" },
 	{ "allow", LIST_AS("allow", FIELD_ALLOW, endpoint, access), 0, LIMIT_ACCESS_RULES_PER_VIP, .unit = "prefix",
@@ -150,7 +198,34 @@ static const struct field endpoint_fields[] = {
 	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]", .since = "0.1.0",
 	  .text = "sources that are not; what is in neither list is let in only where `allow` is empty" },
 };
-const struct record endpoint_record = { "an endpoint", RECORD(endpoint_fields) };
+
+static int complete_endpoint(void *object, uint64_t given, struct error *err)
+{
+	if (field_was_given(&endpoint_record, given, "port") && field_was_given(&endpoint_record, given, "ports"))
+		return error_set(err, ERR_INVALID, "ports: cannot stand beside \"port\"");
+	return 0;
+}
+const struct record endpoint_record = { "an endpoint", RECORD(endpoint_fields), complete_endpoint };
+
+// ---- the whole address ----
+
+static const struct field vip_vm_fields[] = {
+	{ "dip", .type = FIELD_ADDR, AT(vip_vm, dip), .is_required = true, .example = "\"10.1.1.11\"", .since = "0.2.0",
+	  .text = "the VM's address, of the VIP's family" },
+	{ "as_is", .type = FIELD_FLAG, AT(vip_vm, as_is), .example = "true", .since = "0.2.0",
+	  .text = "the VM has the VIP on its interface and may send from it; nothing is rewritten" },
+	{ "prefix_length", NUMBER(vip_vm, prefix_bits), VM_PREFIX_BITS_MIN, VM_PREFIX_BITS_MAX, 0, "bits", "64",
+	  "of IPv6, with `as_is`: the VM has the whole prefix. `\"vip\": \"2001:db8:f:50::/64\"` says the same", "0.2.0",
+	  .is_alternative = true },
+	{ "direct", .type = FIELD_FLAG, AT(vip_vm, is_direct), .example = "true", .since = "0.2.0",
+	  .text = "the VM's host announces the VIP by BGP, and no mux does" },
+	{ "allow", LIST_AS("allow", FIELD_ALLOW, vip_vm, access), 0, LIMIT_ACCESS_RULES_PER_VIP, .unit = "prefix",
+	  .record = &prefix_record, .example = "[\"192.0.2.0/24\"]", .since = "0.2.0",
+	  .text = "as of an endpoint, but for each packet: also for replies to the VM's own connections" },
+	{ "deny", LIST_AS("deny", FIELD_DENY, vip_vm, access), 0, LIMIT_ACCESS_RULES_PER_VIP, .unit = "prefix",
+	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]", .since = "0.2.0", .text = "likewise" },
+};
+const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 
 // ---- VIPs ----
 
@@ -158,6 +233,7 @@ const struct field_word overload_policy_words[] = {
 	{ "police", OVERLOAD_POLICE }, { "divert", OVERLOAD_DIVERT }, { "blackhole", OVERLOAD_BLACKHOLE }, { NULL, 0 }
 };
 static const struct field_word when_all_down[] = { { "send", false }, { "refuse", true }, { NULL, 0 } };
+static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
 
 static const struct field vip_fields[] = {
 	{ "vip", .type = FIELD_ADDR, AT(vip_config, vip), .is_required = true, .example = "\"203.0.113.10\"",
@@ -170,6 +246,9 @@ static const struct field vip_fields[] = {
 	  .example = "\"refuse\"", .since = "0.1.0",
 	  .text = "new connections to an endpoint without a DIP that is fit for them: `send` them to those that are there, "
 	          "or `refuse` them" },
+	{ "when_no_endpoint", .type = FIELD_WORD, AT(vip_config, refuses_other_ports), .words = when_no_endpoint,
+	  .example = "\"refuse\"", .since = "0.2.0",
+	  .text = "new connections to a port or protocol without an endpoint: `drop` them in silence, or `refuse` them" },
 	{ "tcp_s", NUMBER(vip_config, idle_tcp_s), LIMIT_IDLE_MIN_S, LIMIT_IDLE_S, 0, "s", "600",
 	  "agents forget an established TCP connection after so long without a packet", "0.1.0", .group = "idle",
 	  .otherwise = "7440" },
@@ -191,12 +270,14 @@ static const struct field vip_fields[] = {
 	  .text = "`false`: its connections go through muxes also inside the data centre" },
 	{ "endpoints", LIST(FIELD_LIST, vip_config, endpoints), 1, LIMIT_ENDPOINTS_PER_VIP, .unit = "endpoint",
 	  .record = &endpoint_record, .since = "0.1.0",
-	  .text = "what is load balanced; may be left out where there is `snat`" },
+	  .text = "what is load balanced; may be left out where there is `snat` or `vm`" },
 	{ "dips", LIST(FIELD_ADDRS, vip_config, snat_dips), 1, LIMIT_SNAT_DIPS_PER_VIP, .unit = "DIP", .group = "snat",
 	  .is_required = true, .example = "[\"10.1.1.11\"]", .since = "0.1.0",
 	  .text = "the VMs whose outbound connections leave with the VIP" },
 	{ "snat", .type = FIELD_BLOCK, AT(vip_config, snat), .record = &snat_policy_record, .since = "0.1.0",
 	  .text = "how the VIP's ports are leased to them" },
+	{ "vm", .type = FIELD_BLOCK, AT(vip_config, vm), .record = &vip_vm_record, .is_alternative = true, .since = "0.2.0",
+	  .text = "instead of `snat`: the VM that has the whole address, but for the ports of endpoints" },
 };
 
 static int complete_vip(void *object, uint64_t given, struct error *err)
@@ -216,6 +297,12 @@ const struct record vip_record = { "a VIP", RECORD(vip_fields), complete_vip };
 
 static const struct field_word walls[] = {
 	{ "default", WALL_DEFAULT }, { "closed", WALL_CLOSED }, { "open", WALL_OPEN }, { NULL, 0 }
+};
+static const struct field_word hashes6[] = {
+	{ "default", HASH6_DEFAULT }, { "keyed", HASH6_KEYED }, { "plain", HASH6_PLAIN }, { NULL, 0 }
+};
+static const struct field_word ownerships[] = {
+	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
 };
 static const char wall_default[] = "`default`: closed, but open in a cluster that began with 0.1.0";
 
@@ -275,6 +362,18 @@ static const struct field settings_fields[] = {
 	  "what a DIP may send, unless it has a limit of its own (`drop_over_dip_pps`)", "0.2.0", .group = "walls" },
 	{ "egress_bps", NUMBER(cluster_settings, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS, 0, "bit/s",
 	  "2000000000", "the same in bits, from the IP header on (`drop_over_dip_bps`)", "0.2.0", .group = "walls" },
+	{ "enabled", .type = FIELD_NOT, AT(cluster_settings, dhcp_is_off), .group = "dhcp", .example = "false",
+	  .since = "0.2.0", .text = "`false`: agents do not answer their VMs' DHCP and DHCPv6 requests" },
+	{ "ownership", .type = FIELD_WORD, AT(cluster_settings, ownership), .words = ownerships, .group = "security",
+	  .example = "\"enforced\"", .since = "0.2.0",
+	  .otherwise = "`default`: enforced, but open in a cluster that began before schema 4",
+	  .text = "`enforced`: a host attaches only the DIPs of its grant, keeps its address, and signs with a key of its "
+	          "own" },
+	{ "ip6_hash", .type = FIELD_WORD, AT(cluster_settings, ip6_hash), .words = hashes6, .group = "security",
+	  .example = "\"keyed\"", .since = "0.2.0",
+	  .otherwise = "`default`: keyed, but plain in a cluster that began before schema 4",
+	  .text = "`keyed`: no client can choose IPv6 addresses that meet at one DIP; changes only while there is no IPv6 "
+	          "VIP" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

@@ -1,7 +1,7 @@
 // One row for each field of what operators write (VIPs, the cluster's settings) and of the other objects and messages.
 //
 // What a field needs everywhere follows from its row: messages and the replicated state (common/wire/pb_fields.h), equality, copying;
-// and of what operators write also JSON in both directions (manager/cli/documents/fields_json.h), range, default and docs/vip-document.md.
+// and of what operators write also JSON in both directions (common/io/fields_json.h), range, default and docs/vip-document.md.
 // To add a field: its member in the struct, the same name in proto/ananta.proto, and a row: in fields.c for what operators write,
 // in object.c for other objects, in common/wire/records.c for messages.
 // Then print the page: build/release/bin/test-manager-vip-document --print > docs/vip-document.md
@@ -23,7 +23,7 @@ enum field_type {
 	FIELD_ADDR, // struct ip_addr; unspecified: not set, unless it is required
 	FIELD_PREFIX, // struct optional_prefix
 	FIELD_BYTES, // uint8_t[]
-	FIELD_RANGE, // two uint16_t, the least and the most: "200-399"
+	FIELD_RANGE, // two uint16_t, the least and the most: "200-399"; the first of `words`, if it has any, stands for all
 	FIELD_BLOCK, // a struct with rows of its own; all 0: it is not there
 	FIELD_LIST, // a pointer to structs with rows of their own
 	FIELD_ADDRS, // a pointer to struct ip_addr
@@ -41,8 +41,16 @@ struct field_word {
 
 struct field {
 	const char *name; // in documents; NULL: in none
-	enum field_type type;
 	const char *member; // its name in proto/ananta.proto; NULL: the message has it in another way
+	enum field_type type;
+	bool is_required;
+	// Cannot stand beside the examples of the other rows: the document with all examples leaves it out.
+	bool is_alternative;
+	bool is_shown; // documents that are printed have it also when it says nothing
+	// Messages with less than `least` or more than `most` are refused when they are read, since nothing could be done with it; so are
+	// those without it, if it is a block.
+	bool is_closed;
+	bool grows; // a list whose number has its capacity behind it
 	uint16_t count; // of lists: the offset of their number, a uint32_t
 	uint16_t offset;
 	uint16_t size; // of the member; of lists of an element
@@ -63,12 +71,7 @@ struct field {
 	const struct record *record; // of blocks and of the elements of lists
 	const struct pb_codec *codec; // of FIELD_OWN
 	void (*release)(void *member); // likewise: frees what it has, and may be called again; NULL: it has nothing
-	bool is_required;
-	bool is_shown; // documents that are printed have it also when it says nothing
-	// Messages with less than `least` or more than `most` are refused when they are read, since nothing could be done with it; so are
-	// those without it, if it is a block.
-	bool is_closed;
-	bool grows; // a list whose number has its capacity behind it
+	bool (*is_replaced)(const void *object); // documents that are printed have another row in its place; NULL: never
 };
 
 // The rows of a struct.
@@ -86,6 +89,7 @@ extern const struct record endpoint_record;
 extern const struct record endpoint_dip_record;
 extern const struct record probe_record;
 extern const struct record vip_limits_record;
+extern const struct record vip_vm_record;
 extern const struct record snat_policy_record;
 extern const struct record settings_record; // struct cluster_settings
 extern const struct record prefix_record;
@@ -97,6 +101,7 @@ extern const struct record cluster_record;
 extern const struct record keys_record;
 
 extern const struct field_word protocol_words[]; // "tcp", "udp", "any", with their numbers
+extern const struct field_word probe_type_words[];
 extern const struct field_word overload_policy_words[];
 
 // A number, word, or flag of an object.

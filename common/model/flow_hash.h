@@ -1,9 +1,11 @@
 // The hash that all muxes share (paper section 3.3.2): a pure function of the 5-tuple and the cluster's seed.
 //
 // The bucket of a flow is flow_bucket(flow_hash_v4(...), table size). With client affinity it is that of its client: of the same
-// addresses with ports and protocol 0. The function is part of the protocol between programs and never changes within a cluster.
+// addresses with ports and protocol 0. The function is part of the protocol between programs: it changes only while no connection
+// depends on it.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/bytes.h"
@@ -30,20 +32,42 @@ static inline uint64_t flow_hash_fold(uint64_t a, uint64_t b)
 	return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
-// Four words of addresses as one. `src` and `dst` are 16 bytes each.
-static inline uint64_t flow_hash_addrs6(const uint8_t *src, const uint8_t *dst, uint64_t seed)
+struct flow_hash_key {
+	uint64_t seed;
+	uint64_t of_identifier; // masks the lower half of a client's IPv6 address
+};
+
+// The halves of a client's address are multiplied. Whoever knows the mask of one can make that factor 0, and all his prefixes meet in one
+// bucket. So the mask is a secret, unless the cluster keeps the public one of 0.1.0 (store_has_keyed_hash6).
+static inline struct flow_hash_key flow_hash_key_of(uint64_t seed, bool is_keyed)
 {
-	uint64_t from = flow_hash_fold(load64(src) ^ seed, load64(src + 8) ^ 0xa0761d6478bd642fULL);
-	uint64_t to = flow_hash_fold(load64(dst) ^ seed ^ 0xe7037ed1a0b428dbULL, load64(dst + 8) ^ 0x8ebc6af09c88c6e3ULL);
+	const uint64_t public_mask = 0xa0761d6478bd642fULL;
+	return (struct flow_hash_key){ seed, is_keyed ? hash_mix64(seed ^ public_mask) : public_mask };
+}
+
+// Four words of addresses as one. `src` and `dst` are 16 bytes each.
+static inline uint64_t flow_hash_addrs6(const uint8_t *src, const uint8_t *dst, const struct flow_hash_key *key)
+{
+	uint64_t from = flow_hash_fold(load64(src) ^ key->seed, load64(src + 8) ^ key->of_identifier);
+	uint64_t to =
+		flow_hash_fold(load64(dst) ^ key->seed ^ 0xe7037ed1a0b428dbULL, load64(dst + 8) ^ 0x8ebc6af09c88c6e3ULL);
 	return from ^ (to << 32 | to >> 32);
 }
 
 // The same as flow_hash_v4 over IPv6.
+static inline uint64_t flow_hash_ip6(const uint8_t *src, const uint8_t *dst, be16 src_port, be16 dst_port,
+                                     uint8_t protocol, const struct flow_hash_key *key)
+{
+	uint64_t rest = ((uint64_t)protocol << 32) | ((uint64_t)src_port << 16) | dst_port;
+	return flow_hash_words(flow_hash_addrs6(src, dst, key), rest, key->seed);
+}
+
+// From the seed alone, in a cluster with the keyed hash.
 static inline uint64_t flow_hash_v6(const uint8_t *src, const uint8_t *dst, be16 src_port, be16 dst_port,
                                     uint8_t protocol, uint64_t seed)
 {
-	uint64_t rest = ((uint64_t)protocol << 32) | ((uint64_t)src_port << 16) | dst_port;
-	return flow_hash_words(flow_hash_addrs6(src, dst, seed), rest, seed);
+	const struct flow_hash_key key = flow_hash_key_of(seed, true);
+	return flow_hash_ip6(src, dst, src_port, dst_port, protocol, &key);
 }
 
 static inline uint32_t flow_bucket(uint64_t hash, uint32_t n_slots)

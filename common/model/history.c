@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/sorted.h"
 
 // ---- life ----
 
@@ -16,6 +17,7 @@ void vip_history_destroy(struct vip_history *h)
 		for (uint32_t g = 0; e->generations != NULL && g < e->n_generations; g++)
 			memory_free(e->generations[g].members);
 		memory_free(e->generations);
+		memory_free(e->starts);
 	}
 	memory_free(h->endpoints);
 	memory_free(h->gone);
@@ -28,7 +30,8 @@ static int clone_endpoint(const struct endpoint_history *from, struct endpoint_h
 	*to = *from;
 	to->n_generations = 0;
 	to->generations = memory_array(from->n_generations, sizeof *to->generations);
-	if (to->generations == NULL)
+	to->starts = memory_copy(from->starts, from->n_starts * sizeof *to->starts);
+	if (to->generations == NULL || to->starts == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t g = 0; g < from->n_generations; g++) {
 		const struct generation *old = &from->generations[g];
@@ -76,8 +79,14 @@ bool generation_equal(const struct generation *a, const struct generation *b)
 static bool endpoint_equal(const struct endpoint_history *a, const struct endpoint_history *b)
 {
 	if (a->port != b->port || a->protocol != b->protocol || a->n_generations != b->n_generations ||
-	    a->is_refusing != b->is_refusing)
+	    a->is_refusing != b->is_refusing || a->n_starts != b->n_starts)
 		return false;
+	for (uint32_t i = 0; i < a->n_starts; i++) {
+		const struct dip_start *x = &a->starts[i];
+		const struct dip_start *y = &b->starts[i];
+		if (!ip_addr_equal(&x->dip, &y->dip) || x->since_ms != y->since_ms || x->step != y->step)
+			return false;
+	}
 	for (uint32_t g = 0; g < a->n_generations; g++) {
 		const struct generation *x = &a->generations[g];
 		const struct generation *y = &b->generations[g];
@@ -116,12 +125,17 @@ const struct endpoint_history *vip_history_lookup(const struct vip_history *h, u
 	return NULL;
 }
 
+const struct dip_start *endpoint_history_lookup_start(const struct endpoint_history *h, const struct ip_addr *dip)
+{
+	return h == NULL ? NULL : sorted_lookup(dip, h->starts, h->n_starts, sizeof *h->starts, ip_addr_compare_items);
+}
+
 static int compare_member(const void *dip, const void *member)
 {
 	return ip_addr_compare(dip, &((const struct maglev_member *)member)->dip);
 }
 
-static bool generation_has_dip(const struct generation *g, const struct ip_addr *dip)
+bool generation_has_dip(const struct generation *g, const struct ip_addr *dip)
 {
 	return bsearch(dip, g->members, g->n_members, sizeof *g->members, compare_member) != NULL;
 }

@@ -33,12 +33,23 @@ struct generation {
 	struct maglev_member *members; // sorted by DIP
 };
 
+#define SLOW_START_STEPS 5
+
+// A DIP that has lately begun to get new connections of an endpoint with slow_start_s (manager/core/state/slow_start.h).
+struct dip_start {
+	struct ip_addr dip;
+	uint64_t since_ms;
+	uint8_t step; // it has so many of SLOW_START_STEPS parts of its weight, from 1
+};
+
 struct endpoint_history {
 	uint16_t port; // of the VIP
 	uint8_t protocol;
 	bool is_refusing; // all its DIPs are unhealthy, and the VIP wants new connections refused then
 	uint32_t n_generations; // at least 1
 	struct generation *generations; // oldest first; the last is the present one
+	uint32_t n_starts;
+	struct dip_start *starts; // sorted by DIP
 };
 
 // Of a VIP. Endpoints that are not in it have one generation: all DIPs of their configuration.
@@ -60,11 +71,16 @@ bool vip_history_equal(const struct vip_history *a, const struct vip_history *b)
 // NULL: it has none, or h is NULL.
 const struct endpoint_history *vip_history_lookup(const struct vip_history *h, uint8_t protocol, uint16_t port);
 
+// NULL: it has none, or h is NULL.
+const struct dip_start *endpoint_history_lookup_start(const struct endpoint_history *h, const struct ip_addr *dip);
+
 // Is the DIP a member of any generation of any endpoint?
 bool vip_history_has_dip(const struct vip_history *h, const struct ip_addr *dip);
 
 bool vip_history_is_gone(const struct vip_history *h, const struct ip_addr *dip);
 bool vip_history_is_silent(const struct vip_history *h, const struct ip_addr *dip);
+
+bool generation_has_dip(const struct generation *g, const struct ip_addr *dip);
 
 // Do they choose the same owner for every flow? since_ms does not matter.
 bool generation_equal(const struct generation *a, const struct generation *b);

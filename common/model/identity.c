@@ -2,7 +2,10 @@
 
 #include <string.h>
 
-static const char *const role_names[IDENTITY_ROLES] = { "none", "manager", "mux", "agent", "operator", "viewer" };
+#include "common/base/hash.h"
+
+static const char *const role_names[IDENTITY_ROLES] = { "none",     "manager", "mux",    "agent",
+	                                                    "operator", "viewer",  "placer", "tenant" };
 
 const char *identity_role_name(enum identity_role role)
 {
@@ -24,10 +27,10 @@ int identity_parse(const char *text, struct identity *ret_identity, struct error
 	if (slash != NULL)
 		identity.role = parse_role(text, (size_t)(slash - text));
 	if (identity.role == IDENTITY_NONE)
-		return error_set(
-			err, ERR_INVALID,
-			"must be ROLE/NAME with a role of manager, mux, agent, operator or viewer, like mux/mux1; got \"%.80s\"",
-			text);
+		return error_set(err, ERR_INVALID,
+		                 "must be ROLE/NAME with a role of manager, mux, agent, operator, viewer, placer or tenant, "
+		                 "like mux/mux1; got \"%.80s\"",
+		                 text);
 	uint64_t id;
 	if (!text_is_name(slash + 1) || !text_copy(identity.name, sizeof identity.name, slash + 1))
 		return error_set(err, ERR_INVALID, "\"%.80s\": a name is 1 to %d of A-Z a-z 0-9 . _ -", slash + 1,
@@ -53,4 +56,29 @@ const char *identity_format(const struct identity *identity, char *buf)
 {
 	(void)text_format(buf, IDENTITY_TEXT_BYTES, "%s/%s", identity_role_name(identity->role), identity->name);
 	return buf;
+}
+
+bool identity_equal(const struct identity *a, const struct identity *b)
+{
+	return a->role == b->role && strcmp(a->name, b->name) == 0;
+}
+
+struct ip_addr identity_id(const struct identity *identity)
+{
+	struct ip_addr id;
+	for (uint64_t half = 0; half < 2; half++)
+		store64(id.bytes + 8 * half, hash_bytes(identity->name, strlen(identity->name), half));
+	id.bytes[0] = 0xff; // no address of a machine
+	id.bytes[1] = (uint8_t)identity->role;
+	return id;
+}
+
+int identity_check_id(const struct identity *identity, const struct ip_addr *id, struct error *err)
+{
+	char text[IDENTITY_TEXT_BYTES];
+	struct identity parsed;
+	const struct ip_addr right = identity_id(identity);
+	if (identity_parse(identity_format(identity, text), &parsed, err) != 0)
+		return ERR_INVALID;
+	return ip_addr_equal(&right, id) ? 0 : error_set(err, ERR_INVALID, "id: is not that of %s", text);
 }

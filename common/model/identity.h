@@ -10,6 +10,7 @@
 
 #include "common/base/error.h"
 #include "common/base/text.h"
+#include "common/model/ip_addr.h"
 
 #define IDENTITY_SCHEME "ananta:"
 #define IDENTITY_TEXT_BYTES (NAME_BYTES + 16)
@@ -21,9 +22,11 @@ enum identity_role {
 	IDENTITY_AGENT,
 	IDENTITY_OPERATOR, // may change everything
 	IDENTITY_VIEWER, // may read everything
+	IDENTITY_PLACER, // may attach and detach VMs
+	IDENTITY_TENANT, // may read and change what its grant says (trust/grant.h)
 };
 
-#define IDENTITY_ROLES 6
+#define IDENTITY_ROLES 8
 
 struct identity {
 	enum identity_role role;
@@ -40,3 +43,24 @@ bool identity_parse_uri(const char *bytes, size_t n, struct identity *ret_identi
 const char *identity_format(const struct identity *identity, char *buf);
 
 const char *identity_role_name(enum identity_role role);
+
+bool identity_equal(const struct identity *a, const struct identity *b);
+
+// The key of the objects that say something about an identity.
+struct ip_addr identity_id(const struct identity *identity);
+
+static inline enum identity_role identity_id_role(const struct ip_addr *id)
+{
+	return (enum identity_role)id->bytes[1];
+}
+
+// ERR_INVALID: the name is not one that a certificate can have, or the id is not that of the identity.
+NODISCARD int identity_check_id(const struct identity *identity, const struct ip_addr *id, struct error *err);
+
+// The rows (field_rows.h) of an object that has an `id` and a `who`.
+#define IDENTITY_ROWS(struct_name)                                                                             \
+	{ .type = FIELD_ADDR, AT(struct_name, id), .is_required = true },                                          \
+		{ .type = FIELD_NUMBER, AS("role", struct_name, who.role), 0, IDENTITY_ROLES - 1, .is_closed = true }, \
+	{                                                                                                          \
+		.type = FIELD_TEXT, AS("name", struct_name, who.name)                                                  \
+	}

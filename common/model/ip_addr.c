@@ -93,6 +93,15 @@ bool ip_prefix_is_clean(const struct ip_prefix *prefix)
 	return true;
 }
 
+bool ip_prefix_contains(const struct ip_prefix *prefix, const struct ip_addr *addr)
+{
+	const uint32_t bits = prefix->bits + (ip_addr_is_v4(&prefix->addr) ? 96u : 0u);
+	if (bits > 128 || !ip_addr_is_same_family(&prefix->addr, addr) ||
+	    memcmp(prefix->addr.bytes, addr->bytes, bits / 8) != 0)
+		return false;
+	return bits % 8 == 0 || (prefix->addr.bytes[bits / 8] ^ addr->bytes[bits / 8]) >> (8 - bits % 8) == 0;
+}
+
 int ip_prefix_compare(const struct ip_prefix *a, const struct ip_prefix *b)
 {
 	int order = ip_addr_compare(&a->addr, &b->addr);

@@ -108,6 +108,9 @@ const char *ip_prefix_format(const struct ip_prefix *prefix, char *buf);
 // Is every bit of the address behind the prefix 0?
 bool ip_prefix_is_clean(const struct ip_prefix *prefix);
 
+// An IPv6 prefix contains no IPv4 address.
+bool ip_prefix_contains(const struct ip_prefix *prefix, const struct ip_addr *addr);
+
 // By address, then by length, so that a prefix stands before those inside it.
 int ip_prefix_compare(const struct ip_prefix *a, const struct ip_prefix *b);
 

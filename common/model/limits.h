@@ -3,6 +3,7 @@
 
 #define LIMIT_VIPS 20000
 #define LIMIT_ENDPOINTS_PER_VIP 256
+#define LIMIT_RANGES_PER_VIP 16 // endpoints with a range of ports: muxes compare a packet with each
 #define LIMIT_DIPS_PER_ENDPOINT 4096
 #define LIMIT_SNAT_DIPS_PER_VIP 4096
 #define LIMIT_DIPS_PER_VIP 8192 // all endpoints and snat together: one VIP must fit into one message of 1 MiB

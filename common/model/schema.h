@@ -21,7 +21,12 @@
 #define SCHEMA_ATTACHED \
 	3 // only attached DIPs are eligible, hosts that nobody reaches are marked (generations.h), endpoints may be without DIPs
 #define SCHEMA_WALLS SCHEMA_ATTACHED // security groups, policies of DIPs, and the settings of walls
+#define SCHEMA_SERVICES 4 // endpoints for more kinds of services
+
+#define SCHEMA_TRUST SCHEMA_SERVICES // what each certificate owns, keys of nodes, revocations and the audit record
+#define SCHEMA_ADDRESSES SCHEMA_SERVICES // VIPs of one VM, outside addresses of hosts, and DIPs that move
+#define SCHEMA_MOVES SCHEMA_ADDRESSES // DIPs that move from host to host
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 3
+#define SCHEMA_KNOWN 4
 #endif

@@ -15,6 +15,8 @@
 #define LIMIT_OPEN_SERVICES 12
 
 enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_closed says what holds
+enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
+enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
 
 struct open_service {
 	struct traffic traffic;
@@ -46,6 +48,9 @@ struct cluster_settings {
 	struct open_service open[LIMIT_OPEN_SERVICES];
 	uint64_t egress_pps; // 0: no limit
 	uint64_t egress_bps;
+	bool dhcp_is_off;
+	uint8_t ownership; // enum ownership_setting
+	uint8_t ip6_hash; // enum hash6_setting
 	struct unknown_fields unknown;
 };
 

@@ -53,12 +53,68 @@ uint8_t protocol_parse(const char *name)
 	return word != NULL ? (uint8_t)word->value : 0;
 }
 
+const char *probe_type_name(enum probe_type type)
+{
+	const struct field_word *word = field_word_of(probe_type_words, type);
+	return word != NULL ? word->text : "none";
+}
+
+static int hex_digit(char c)
+{
+	static const char digits[] = "0123456789abcdef0123456789ABCDEF";
+	const char *at = c != '\0' ? strchr(digits, c) : NULL;
+	return at != NULL ? (int)(at - digits) % 16 : -1;
+}
+
+int probe_data_decode(const char *text, uint8_t *bytes)
+{
+	int n = 0;
+	for (const char *c = text; *c != '\0'; c++) {
+		if (*c < ' ' || *c > '~')
+			return -1;
+		if (*c != '\\') {
+			bytes[n++] = (uint8_t)*c;
+			continue;
+		}
+		switch (*++c) {
+		case 'r': bytes[n++] = '\r'; break;
+		case 'n': bytes[n++] = '\n'; break;
+		case 't': bytes[n++] = '\t'; break;
+		case '\\': bytes[n++] = '\\'; break;
+		case 'x':
+			if (hex_digit(c[1]) < 0 || hex_digit(c[2]) < 0)
+				return -1;
+			bytes[n++] = (uint8_t)(hex_digit(c[1]) * 16 + hex_digit(c[2]));
+			c += 2;
+			break;
+		default: return -1;
+		}
+	}
+	return n;
+}
+
 bool overload_policy_parse(const char *name, enum overload_policy *ret_policy)
 {
 	const struct field_word *word = field_word_parse(overload_policy_words, name);
 	if (word != NULL)
 		*ret_policy = (enum overload_policy)word->value;
 	return word != NULL;
+}
+
+bool endpoint_is_watched(const struct endpoint *e)
+{
+	return e->protocol == PROTOCOL_UDP && e->last_port == 0 && e->probe.type == PROBE_NONE && !e->ignores_refusals;
+}
+
+const char *endpoint_ports_format(const struct endpoint *e, char *buf)
+{
+	if (e->last_port == 0)
+		(void)text_format(buf, ENDPOINT_PORTS_BYTES, "%u", e->port);
+	else if (e->port == 1 && e->last_port == UINT16_MAX)
+		(void)text_copy(buf, ENDPOINT_PORTS_BYTES, "all");
+	else
+		(void)text_format(buf, ENDPOINT_PORTS_BYTES, "%u-%u", e->port, e->last_port);
+	return buf;
 }
 
 const char *endpoint_key_format(const struct ip_addr *vip, uint8_t protocol, uint16_t port, char *buf)
@@ -139,7 +195,11 @@ static int validate_endpoint_dips(const struct vip_config *vip, struct endpoint 
 		const struct endpoint_dip *d = &e->dips[i];
 		if (check_dip(vip, &d->dip, err) != 0)
 			return error_prefix(err, "dips[%u].dip: ", i);
-		if (check_port(e, d->port, err) != 0)
+		if (e->last_port != 0 && d->port != 0)
+			return error_set(
+				err, ERR_INVALID,
+				"dips[%u].port: must be left out with \"ports\": the DIP gets the port that the client asked for", i);
+		if (e->last_port == 0 && check_port(e, d->port, err) != 0)
 			return error_prefix(err, "dips[%u].port: ", i);
 	}
 	if (e->n_dips > 0)
@@ -203,14 +263,49 @@ static int validate_http(const struct probe *p, struct error *err)
 	return 0;
 }
 
+static int validate_probe_data(const struct probe *p, const char *field, const char *text, struct error *err)
+{
+	uint8_t bytes[PROBE_SEND_BYTES];
+	if (text[0] != '\0' && p->type != PROBE_UDP)
+		return error_set(err, ERR_INVALID, "probe.%s: belongs to probes of type \"udp\"", field);
+	if (probe_data_decode(text, bytes) < 0)
+		return error_set(err, ERR_INVALID,
+		                 "probe.%s: must be printable ASCII, with the escapes \\xNN, \\r, \\n, \\t and \\\\", field);
+	return 0;
+}
+
+static int validate_probe_names(const struct probe *p, struct error *err)
+{
+	const bool is_grpc = p->type == PROBE_GRPC || p->type == PROBE_GRPCS;
+	const bool has_name = p->type == PROBE_DNS || p->type == PROBE_TLS || p->type == PROBE_HTTPS || is_grpc;
+	if (p->name[0] != '\0' && !has_name)
+		return error_set(err, ERR_INVALID,
+		                 "probe.name: belongs to probes of type \"dns\", \"tls\", \"https\", \"grpc\" or \"grpcs\"");
+	if (p->name[0] != '\0' && !text_is_host_name(p->name))
+		return error_set(err, ERR_INVALID,
+		                 "probe.name: must be labels of 1 to 63 of A-Z a-z 0-9 _ -, with dots between them");
+	if (p->service[0] != '\0' && !is_grpc)
+		return error_set(err, ERR_INVALID, "probe.service: belongs to probes of type \"grpc\" or \"grpcs\"");
+	for (const char *c = p->service; *c != '\0'; c++)
+		if (*c <= ' ' || *c > '~')
+			return error_set(err, ERR_INVALID, "probe.service: must be printable ASCII without spaces");
+	return 0;
+}
+
 static int validate_probe(const struct endpoint *e, struct error *err)
 {
 	const struct probe *p = &e->probe;
 	if (p->type == PROBE_NONE)
 		return 0;
-	if (p->type == PROBE_HTTP && validate_http(p, err) != 0)
+	if ((p->type == PROBE_HTTP || p->type == PROBE_HTTPS) && validate_http(p, err) != 0)
 		return ERR_INVALID;
-	if (e->protocol != PROTOCOL_TCP && p->port == 0)
+	if (validate_probe_data(p, "send", p->send, err) != 0 ||
+	    validate_probe_data(p, "expect_data", p->expect_data, err) != 0 || validate_probe_names(p, err) != 0)
+		return ERR_INVALID;
+	if (e->last_port != 0 && p->port == 0)
+		return error_set(err, ERR_INVALID, "probe.port: must be given for an endpoint with \"ports\"");
+	const bool fits_udp = e->protocol == PROTOCOL_UDP && probe_type_is_udp(p->type);
+	if (e->protocol != PROTOCOL_TCP && !fits_udp && p->port == 0)
 		return error_set(err, ERR_INVALID, "probe.port: must be given for an endpoint that is not TCP");
 	if (p->timeout_ms > p->interval_ms)
 		return error_set(err, ERR_INVALID, "probe.timeout_ms: must be 1 to %u (interval_ms), got %u", p->interval_ms,
@@ -218,12 +313,40 @@ static int validate_probe(const struct endpoint *e, struct error *err)
 	return 0;
 }
 
+// Of endpoints that are sorted.
+static int validate_ranges(const struct vip_config *vip, struct error *err)
+{
+	char ports[ENDPOINT_PORTS_BYTES];
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		const struct endpoint *next = e + 1;
+		if (e->last_port == 0)
+			continue;
+		if (++n > LIMIT_RANGES_PER_VIP)
+			return error_set(err, ERR_LIMIT, "endpoints: at most %u with a range of ports", LIMIT_RANGES_PER_VIP);
+		if (i + 1 < vip->n_endpoints && next->protocol == e->protocol && next->port <= e->last_port)
+			return error_set(err, ERR_INVALID, "endpoints: %s port %u of \"%s\" is among the ports of \"%s\" (%s)",
+			                 protocol_name(e->protocol), next->port, next->name, e->name,
+			                 endpoint_ports_format(e, ports));
+		if (vip->n_snat_dips > 0 && e->port <= vip->snat.first_port && e->last_port == UINT16_MAX)
+			return error_set(
+				err, ERR_INVALID,
+				"snat: endpoint \"%s\" (%s) leaves no port to lease; narrow it, or use another VIP for snat", e->name,
+				endpoint_ports_format(e, ports));
+	}
+	return 0;
+}
+
 static int validate_endpoints(struct vip_config *vip, struct error *err)
 {
 	uint64_t n_dips = vip->n_snat_dips;
-	uint64_t n_access = 0;
+	uint64_t n_access = vip->vm.n_access;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
+		if (e->last_port != 0 && (e->protocol == PROTOCOL_ANY || e->last_port < e->port))
+			return error_set(err, ERR_INVALID, "endpoints[%u].ports: must be an ascending range of \"tcp\" or \"udp\"",
+			                 i);
 		if (check_port(e, e->port, err) != 0)
 			return error_prefix(err, "endpoints[%u].port: ", i);
 		if (validate_endpoint_dips(vip, e, err) != 0 || validate_probe(e, err) != 0 ||
@@ -250,7 +373,50 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 			return error_set(err, ERR_INVALID, "endpoints: %s port %u is defined twice (\"%s\" and \"%s\")",
 			                 protocol_name(vip->endpoints[i].protocol), vip->endpoints[i].port,
 			                 vip->endpoints[i - 1].name, vip->endpoints[i].name);
+	return validate_ranges(vip, err);
+}
+
+static const char *field_of_muxes(const struct vip_config *vip)
+{
+	if (vip->n_endpoints > 0)
+		return "endpoints";
+	if (vip_limits_are_set(&vip->limits))
+		return "limits";
+	if (vip->weight != 0)
+		return "weight";
+	return vip->on_overload != OVERLOAD_POLICE ? "on_overload" : NULL;
+}
+
+static int validate_vm_prefix(const struct vip_config *vip, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	const struct ip_prefix prefix = vip_config_prefix(vip);
+	if (ip_addr_is_v4(&vip->vip) || !vip->vm.as_is)
+		return error_set(err, ERR_INVALID, "vm.prefix_length: needs an IPv6 VIP and \"as_is\": true");
+	if (!ip_prefix_is_clean(&prefix))
+		return error_set(err, ERR_INVALID, "vip: %s has bits behind its length", ip_prefix_format(&prefix, text));
+	if (ip_prefix_contains(&prefix, &vip->vm.dip))
+		return error_set(err, ERR_INVALID, "vm.dip: must be outside of %s", ip_prefix_format(&prefix, text));
+	if (vip->n_endpoints > 0)
+		return error_set(err, ERR_INVALID, "endpoints: a prefix cannot have any; use a VIP of one address for them");
 	return 0;
+}
+
+static int validate_vm(struct vip_config *vip, struct error *err)
+{
+	if (vip->n_snat_dips > 0)
+		return error_set(err, ERR_INVALID,
+		                 "vm: cannot stand beside \"snat\", since the VM has all ports that could be leased");
+	if (check_dip(vip, &vip->vm.dip, err) != 0)
+		return error_prefix(err, "vm.dip: ");
+	if (access_rules_validate(vip->vm.access, vip->vm.n_access, &vip->vip, err) != 0)
+		return error_prefix(err, "vm.");
+	if (vip->refuses_other_ports)
+		return error_set(err, ERR_INVALID, "when_no_endpoint: cannot stand beside \"vm\", which gets those packets");
+	if (vip->vm.is_direct && field_of_muxes(vip) != NULL)
+		return error_set(err, ERR_INVALID, "%s: needs a mux, and with vm.direct no mux sees the VIP's packets",
+		                 field_of_muxes(vip));
+	return vip->vm.prefix_bits != 0 ? validate_vm_prefix(vip, err) : 0;
 }
 
 // What is not set becomes its default, and what has no meaning 0.
@@ -264,9 +430,11 @@ static void settle(struct vip_config *vip)
 		vip->snat = snat_policy_default();
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct probe *p = &vip->endpoints[i].probe;
+		if (vip->endpoints[i].last_port == vip->endpoints[i].port)
+			vip->endpoints[i].last_port = 0;
 		if (p->type == PROBE_NONE)
 			*p = (struct probe){ 0 };
-		if (p->type != PROBE_TCP)
+		if (p->type == PROBE_HTTP || p->type == PROBE_HTTPS)
 			continue;
 		memset(p->path, 0, sizeof p->path);
 		p->expect_min = p->expect_max = 0;
@@ -286,9 +454,13 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 	if (problem != NULL)
 		return error_set(err, ERR_INVALID, "vip: %s is not an address that a service can have: %s",
 		                 ip_addr_format(&vip->vip, text), problem);
-	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0)
-		return error_set(err, ERR_INVALID, "endpoints: must hold at least one endpoint, unless snat.dips does");
+	const bool has_vm = fields_are_set(&vip_vm_record, &vip->vm);
+	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0 && !has_vm)
+		return error_set(err, ERR_INVALID,
+		                 "endpoints: must hold at least one endpoint, unless snat.dips does or there is a \"vm\"");
 	code = validate_endpoints(vip, err);
+	if (code == 0 && has_vm)
+		code = validate_vm(vip, err);
 	return code != 0 ? code : validate_snat(vip, err);
 }
 
@@ -317,13 +489,27 @@ const struct endpoint_dip *endpoint_lookup_dip(const struct endpoint *e, const s
 	return sorted_lookup(dip, e->dips, e->n_dips, sizeof *e->dips, ip_addr_compare_items);
 }
 
+const char *endpoint_service_field(const struct endpoint *e)
+{
+	if (e->last_port != 0)
+		return "ports";
+	if (e->slow_start_s != 0)
+		return "slow_start_s";
+	return e->probe.type > PROBE_HTTP ? "probe.type" : NULL;
+}
+
 uint32_t vip_config_schema(const struct vip_config *vip)
 {
 	uint32_t schema = SCHEMA_FIRST;
+	if (vip_config_has_vm(vip))
+		return SCHEMA_ADDRESSES;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		if (vip->endpoints[i].n_dips == 0)
-			return SCHEMA_ATTACHED;
-		if (vip->endpoints[i].affinity != AFFINITY_NONE)
+		const struct endpoint *e = &vip->endpoints[i];
+		if (endpoint_service_field(e) != NULL)
+			return SCHEMA_SERVICES;
+		if (e->n_dips == 0)
+			schema = SCHEMA_ATTACHED;
+		if (e->affinity != AFFINITY_NONE && schema < SCHEMA_AFFINITY)
 			schema = SCHEMA_AFFINITY;
 	}
 	return schema;
@@ -337,13 +523,35 @@ bool vip_config_has_dip(const struct vip_config *vip, const struct ip_addr *dip)
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
 		if (ip_addr_equal(&vip->snat_dips[i], dip))
 			return true;
-	return false;
+	return vip_config_has_vm(vip) && ip_addr_equal(&vip->vm.dip, dip);
+}
+
+struct ip_prefix vip_config_prefix(const struct vip_config *vip)
+{
+	const uint8_t width = ip_addr_is_v4(&vip->vip) ? 32 : 128;
+	return (struct ip_prefix){ .addr = vip->vip, .bits = vip->vm.prefix_bits != 0 ? vip->vm.prefix_bits : width };
+}
+
+bool vip_config_is_fastpath_vm(const struct vip_config *vip)
+{
+	return vip_config_has_vm(vip) && !vip->avoids_fastpath && vip->n_endpoints == 0 &&
+	       !vip_limits_are_set(&vip->limits);
 }
 
 const struct endpoint *vip_config_lookup_endpoint(const struct vip_config *vip, uint8_t protocol, uint16_t port)
 {
 	const struct endpoint key = { .protocol = protocol, .port = port };
 	return sorted_lookup(&key, vip->endpoints, vip->n_endpoints, sizeof key, compare_endpoints);
+}
+
+const struct endpoint *vip_config_match_endpoint(const struct vip_config *vip, uint8_t protocol, uint16_t port)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		if (e->protocol == protocol && port >= e->port && port <= endpoint_last_port(e))
+			return e;
+	}
+	return NULL;
 }
 
 bool vip_config_has_access_lists(const struct vip_config *vip)

@@ -1,4 +1,4 @@
-// A VIP's configuration, applied as a whole (paper section 3.2.1): endpoints with their DIPs, and the SNAT list.
+// A VIP's configuration, applied as a whole (paper section 3.2.1): endpoints with their DIPs, the SNAT list, or one VM.
 //
 // A vip_config owns its lists. Lists are sorted (endpoints by protocol and port, DIPs by address) by vip_config_validate,
 // so that equal configurations are equal byte for byte, in whatever order an operator wrote them.
@@ -14,7 +14,7 @@
 
 struct endpoint_dip {
 	struct ip_addr dip;
-	uint16_t port; // on the DIP; 0 where the endpoint's protocol is IP_PROTO_ANY
+	uint16_t port; // on the DIP; 0 where the endpoint has a range of ports, or its protocol is IP_PROTO_ANY
 	uint16_t weight; // 1 to LIMIT_WEIGHT: share of new connections relative to the other DIPs
 };
 
@@ -23,21 +23,48 @@ enum probe_type {
 	PROBE_NONE, // they do not: it is taken for healthy
 	PROBE_TCP, // a connection is accepted
 	PROBE_HTTP, // GET path is answered with an expected status
+	PROBE_UDP, // a datagram is answered
+	PROBE_DNS, // a query over UDP is answered
+	PROBE_NTP, // a client's request is answered
+	PROBE_TLS, // a handshake completes
+	PROBE_HTTPS, // as PROBE_HTTP, over TLS
+	PROBE_GRPC, // the gRPC health check says SERVING, over cleartext HTTP/2
+	PROBE_GRPCS, // the same over TLS
 };
 
 #define PROBE_PATH_BYTES 96
+#define PROBE_SEND_BYTES 256
+#define PROBE_EXPECT_BYTES 64
+#define PROBE_NAME_BYTES 96
+#define PROBE_SERVICE_BYTES 64
 
 struct probe {
 	enum probe_type type; // PROBE_NONE: all that follows is 0
 	uint16_t port; // 0: the DIP's own port of the endpoint
-	char path[PROBE_PATH_BYTES]; // of PROBE_HTTP, begins with "/"
-	uint16_t expect_min; // of PROBE_HTTP: statuses that count as success
+	char path[PROBE_PATH_BYTES]; // of PROBE_HTTP and PROBE_HTTPS, begins with "/"
+	uint16_t expect_min; // likewise: statuses that count as success
 	uint16_t expect_max;
 	uint32_t interval_ms;
 	uint32_t timeout_ms; // at most interval_ms
 	uint8_t up; // so many successes one after the other make it healthy
 	uint8_t down; // so many failures make it unhealthy
+	char send[PROBE_SEND_BYTES]; // of PROBE_UDP: the datagram, as probe_data_decode reads it
+	char expect_data[PROBE_EXPECT_BYTES]; // likewise: what the answer contains; empty: any answer
+	char name[PROBE_NAME_BYTES]; // of PROBE_DNS: what is asked for; of those with TLS or gRPC: SNI and Host
+	char service[PROBE_SERVICE_BYTES]; // of PROBE_GRPC and PROBE_GRPCS; empty: the server as a whole
 };
+
+// As documents write it: "tcp", "http", ...; "none" for others.
+const char *probe_type_name(enum probe_type type);
+
+static inline bool probe_type_is_udp(enum probe_type type)
+{
+	return type == PROBE_UDP || type == PROBE_DNS || type == PROBE_NTP;
+}
+
+// The bytes that `send` or `expect_data` stand for: printable ASCII as it is, and the escapes \xNN, \r, \n, \t and \\. `bytes` has room
+// for as many as the text has characters. Returns their number, or -1 for other text, which vip_config_validate refuses.
+int probe_data_decode(const char *text, uint8_t *bytes);
 
 // Which connections of an endpoint go to one DIP.
 enum affinity {
@@ -48,7 +75,12 @@ enum affinity {
 struct endpoint {
 	char name[NAME_BYTES];
 	uint8_t protocol; // IP_PROTO_TCP, IP_PROTO_UDP, or IP_PROTO_ANY: all but those and ICMP (common/packet/headers.h)
-	uint16_t port; // on the VIP; 0 of IP_PROTO_ANY, as those of its DIPs
+	uint16_t
+		port; // on the VIP; 0 of IP_PROTO_ANY. Of a range the first one, by which histories and marks name the endpoint
+	uint16_t last_port; // of a range, whose DIPs get each port as it is; 0: it has one port
+	bool ignores_refusals; // see endpoint_is_watched
+	bool answers_from_one_port; // what its DIPs send from other ports is never taken for an answer
+	uint32_t slow_start_s; // in which a DIP that joins others comes to its full weight; 0: at once
 	enum affinity affinity; // as operators want it; what holds, the generations say (history.h)
 	struct probe probe;
 	uint32_t n_dips;
@@ -56,6 +88,18 @@ struct endpoint {
 	uint32_t n_access;
 	struct access_rule *access; // which sources are answered; none: all
 };
+
+static inline uint16_t endpoint_last_port(const struct endpoint *e)
+{
+	return e->last_port != 0 ? e->last_port : e->port;
+}
+
+// Do agents report a DIP that answers clients with "port unreachable"? So they do of one port of UDP without a probe.
+bool endpoint_is_watched(const struct endpoint *e);
+
+// "443", "5000-5999" or "all", into ENDPOINT_PORTS_BYTES.
+#define ENDPOINT_PORTS_BYTES 12
+const char *endpoint_ports_format(const struct endpoint *e, char *buf);
 
 // How the VIP's ports are leased to its SNAT DIPs.
 struct snat_policy {
@@ -73,6 +117,19 @@ struct snat_policy {
 #define SNAT_PREALLOC_PORTS_MAX 1024
 
 struct snat_policy snat_policy_default(void);
+
+#define VM_PREFIX_BITS_MIN 48
+#define VM_PREFIX_BITS_MAX 127
+
+// The VM that has the whole address: it gets every packet that is for no endpoint, and sends from it. All 0: there is none.
+struct vip_vm {
+	struct ip_addr dip;
+	bool as_is; // the VM has the VIP on its interface, and nothing is rewritten
+	bool is_direct; // the VM's host announces the VIP, and no mux does
+	uint8_t prefix_bits; // of IPv6, with as_is: the VIP stands for a prefix of this length; 0: for itself
+	uint32_t n_access;
+	struct access_rule *access; // as of an endpoint, but for each packet
+};
 
 #define DRAIN_DEFAULT_S 3600
 
@@ -94,8 +151,10 @@ struct vip_config {
 	uint32_t n_snat_dips;
 	struct ip_addr *snat_dips;
 	struct snat_policy snat; // all 0 when there are no SNAT DIPs
+	struct vip_vm vm;
 	bool
 		refuses_when_down; // no DIP of an endpoint is fit for new connections: refuse them, instead of sending to those that are there
+	bool refuses_other_ports; // what comes for no endpoint and no lease is refused, instead of dropped in silence
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre
 	uint32_t idle_tcp_s; // after which an agent forgets an established connection; 0: as flow_state.h says
 	uint32_t idle_udp_s; // likewise a flow of UDP, or of another protocol without connections
@@ -107,6 +166,17 @@ struct vip_config {
 	enum overload_policy on_overload;
 	uint32_t drain_s; // how long earlier owners of buckets are remembered, and drained DIPs keep their connections
 };
+
+static inline bool vip_config_has_vm(const struct vip_config *vip)
+{
+	return !ip_addr_is_unspecified(&vip->vm.dip);
+}
+
+// The addresses that it stands for: one, unless its VM has a prefix.
+struct ip_prefix vip_config_prefix(const struct vip_config *vip);
+
+// May hosts send to the VIP's VM past the muxes, where the settings allow Fastpath? Only muxes know endpoints and limits.
+bool vip_config_is_fastpath_vm(const struct vip_config *vip);
 
 // Frees the lists and the struct; NULL is fine.
 void vip_config_destroy(struct vip_config *vip);
@@ -128,12 +198,18 @@ uint32_t vip_config_prealloc_ports(const struct vip_config *vip);
 // The schema that the cluster must be at for all of it to be followed, and that muxes and agents must know (schema.h).
 uint32_t vip_config_schema(const struct vip_config *vip);
 
-// Does any endpoint, or the SNAT list, hold this DIP?
+// A field of the endpoint that needs SCHEMA_SERVICES; NULL: none.
+const char *endpoint_service_field(const struct endpoint *e);
+
+// Does any endpoint, the SNAT list or `vm` hold this DIP?
 bool vip_config_has_dip(const struct vip_config *vip, const struct ip_addr *dip);
 
 // NULL when there is none.
 const struct endpoint *vip_config_lookup_endpoint(const struct vip_config *vip, uint8_t protocol, uint16_t port);
 const struct endpoint_dip *endpoint_lookup_dip(const struct endpoint *e, const struct ip_addr *dip);
+
+// The endpoint that packets to this port are for, also from the middle of its range; NULL: none.
+const struct endpoint *vip_config_match_endpoint(const struct vip_config *vip, uint8_t protocol, uint16_t port);
 
 // What names an endpoint in one text: "203.0.113.10 tcp 80", into NAME_BYTES; and back (ERR_INVALID).
 const char *endpoint_key_format(const struct ip_addr *vip, uint8_t protocol, uint16_t port, char *buf);

@@ -8,7 +8,6 @@
 // Threads: one thread gives handles; any may look up meanwhile, and finds those that were given before what told it to look.
 #pragma once
 
-#include <immintrin.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -16,6 +15,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/hash.h"
+#include "common/base/simd.h"
 #include "common/packet/addr_ref.h"
 
 #define IP6_ADDR_BYTES 16

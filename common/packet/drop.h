@@ -43,12 +43,14 @@
 	X(FLOW_NOT_SYN, "flow_not_syn", "a packet in the middle of a connection that cannot be adopted") \
 	X(FLOW_CONFLICT, "flow_conflict", "the client has another connection to the same port of the VM") \
 	X(VM_NOT_READY, "vm_not_ready", "the VM is attached but its port is not open") \
+	X(MOVE_LOOP, "move_loop", "a packet for a DIP that has moved has too few hops left to be sent on") \
+	X(MOVE_STANDBY, "move_standby", "a frame came from an interface at which the DIP is not, or not yet") \
 	X(SNAT_NO_LEASE, "snat_no_lease", "to a port of the VIP that nobody has leased") \
 	X(SNAT_NO_FLOW, "snat_no_flow", "to or from a leased port, but of no connection that is known") \
 	X(SNAT_EXHAUSTED, "snat_exhausted", "no port is left towards this destination; the VM was told") \
 	X(SNAT_HOLD_FULL, "snat_hold_full", "more packets waited for a range than are held: the oldest went") \
 	X(SNAT_HOLD_TIMEOUT, "snat_hold_timeout", "a packet waited for a range that did not come in time") \
-	X(SNAT_UNSUPPORTED, "snat_unsupported", "must be translated and cannot be: a fragment, or a protocol without ports") \
+	X(SNAT_UNSUPPORTED, "snat_unsupported", "must be translated and cannot be: a fragment, or a protocol without ports, of which the VM is told") \
 	X(CHAIN_LIMITED, "chain_limited", "more packets of unknown connections than are sent on to earlier owners") \
 	X(CHAIN_LOOP, "chain_loop", "every owner was asked, and none knows the connection or can adopt it") \
 	X(CHAIN_SKEW, "chain_skew", "nobody who was asked knows the connection, and they disagree on who owned it") \
@@ -56,7 +58,7 @@
 	X(PIN_FORGED, "pin_forged", "pins from an address that is no host, with a wrong tag, or signed with a key that is not valid") \
 	X(PIN_REPLAYED, "pin_replayed", "pins that came before, or whose sender's clock is a minute off") \
 	X(FASTPATH_MALFORMED, "fastpath_malformed", "from port 0 and like a message of Fastpath, but none") \
-	X(FASTPATH_FORGED, "fastpath_forged", "a message of Fastpath with a wrong tag, or signed with a key that is not valid") \
+	X(FASTPATH_FORGED, "fastpath_forged", "a message of Fastpath with a wrong tag, signed with a key that is not valid, or with a way that its sender may not name") \
 	X(FASTPATH_STALE, "fastpath_stale", "a message of Fastpath that answers nothing: late, repeated, or of an older connection") \
 	X(FASTPATH_MISDIRECTED, "fastpath_misdirected", "a message of Fastpath about no flow of this DIP") \
 	X(PROBE_NOT_LOCAL, "probe_not_local", "from the probe address, but not sent by the host to a VM that is here") \
@@ -76,6 +78,9 @@
 	X(PATH_PROBE_MALFORMED, "path_probe_malformed", "to the port of path probes, but no probe or answer of this cluster") \
 	X(PATH_PROBE_FORGED, "path_probe_forged", "a path probe that no mux has signed, or an answer that no host has") \
 	X(PATH_PROBE_LIMITED, "path_probe_limited", "more path probes or answers than are taken at a time") \
+	X(DHCP_MALFORMED, "dhcp_malformed", "to the port of DHCP or DHCPv6 servers, but no valid request") \
+	X(DHCP_IGNORED, "dhcp_ignored", "DHCP is off, the VM has no DIP of this family, or the request is for another server or machine") \
+	X(ANSWER_PORT_CLOSED, "answer_port_closed", "the VM has closed the port that it answered from; the client's next packet goes to the service") \
 	X(VM_OFFLOAD, "vm_offload", "a VM's frame that cannot be made packets of: with offloads that its card was not offered, or wrong headers") \
 	X(VM_MISSED, "vm_missed", "a VM sent more than the agent fetched") \
 	X(VM_MTU, "vm_mtu", "longer than the MTU of the VM's interface") \

@@ -57,9 +57,7 @@ static enum drop_reason parse_error4(const uint8_t *frame, const struct parsed *
 	return DROP_NONE;
 }
 
-// Behind the extension headers of the packet inside, which ends at `end`. False: they are none that parse.h would go through, or it
-// is a fragment but the first.
-static bool skip_extensions(const uint8_t *frame, uint32_t end, struct ip6_walk *w)
+bool icmp_error_skip_extensions(const uint8_t *frame, uint32_t end, struct ip6_walk *w)
 {
 	if (ip6_walk_extensions(frame, end, w) != DROP_NONE)
 		return false;
@@ -86,7 +84,7 @@ static enum drop_reason parse_error6(const uint8_t *frame, const struct parsed *
 	uint32_t end =
 		l3_off + (total < n_there ? total : n_there); // what follows it are extensions (RFC 4884), or padding
 	struct ip6_walk w = { l3_off + IP6_BYTES, ip->next_header, true };
-	if (!skip_extensions(frame, end, &w) || end < w.off + ICMP_ERROR_L4_BYTES)
+	if (!icmp_error_skip_extensions(frame, end, &w) || end < w.off + ICMP_ERROR_L4_BYTES)
 		return DROP_ICMP_UNKNOWN;
 	struct icmp_error e = {
 		.l3_off = (uint16_t)l3_off,

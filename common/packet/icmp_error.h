@@ -71,3 +71,7 @@ static inline const uint8_t *icmp_error_dst6(const uint8_t *frame, const struct 
 // error; DROP_ICMP_UNKNOWN when nothing can be learned from what is inside: cut too short, of the other family, not the first
 // fragment, extension headers as parse.h refuses them, a tunnel's packet, or ICMP other than echo. *ret_error is filled on DROP_NONE only.
 enum drop_reason icmp_error_parse(const uint8_t *frame, const struct parsed *p, struct icmp_error *ret_error);
+
+// Behind the extension headers of the packet inside, which ends at `end`. False: they are none that parse.h would go through, or it
+// is a fragment but the first.
+bool icmp_error_skip_extensions(const uint8_t *frame, uint32_t end, struct ip6_walk *w);

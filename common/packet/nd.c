@@ -29,6 +29,8 @@ struct nd_message { // of neighbors: RFC 4861 sections 4.3 and 4.4
 	uint8_t target[ADDR_BYTES];
 } PACKED;
 
+enum { ROUTER_MANAGED = 0x80, ROUTER_OTHER = 0x40 }; // its flags
+
 struct nd_router_message { // RFC 4861 section 4.2
 	uint8_t type;
 	uint8_t code;
@@ -231,6 +233,7 @@ void nd_write_router_advertisement(uint8_t *frame, const struct nd_router *r, co
 		struct nd_mtu_option mtu;
 	} PACKED m = { .nd = { .type = ICMP6_ROUTER_ADVERTISEMENT,
 		                   .hop_limit = ADVERTISED_HOP_LIMIT,
+		                   .flags = r->has_dhcp ? ROUTER_MANAGED | ROUTER_OTHER : 0,
 		                   .lifetime_s = be16_from(r->lifetime_s) },
 		           .mac = { .type = OPTION_SOURCE_MAC, .length = 1, .mac = r->mac },
 		           .mtu = { .type = OPTION_MTU, .length = 1, .mtu = be32_from(r->mtu) } };

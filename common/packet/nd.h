@@ -60,6 +60,7 @@ struct nd_router {
 	uint8_t addr[16]; // link-local
 	uint16_t lifetime_s;
 	uint16_t mtu; // of the segment, bytes
+	bool has_dhcp; // hosts are to ask DHCPv6 for their address and the rest
 };
 
 // Writes ND_ROUTER_ADVERTISEMENT_BYTES without any prefix: addresses are not the router's to give (RFC 4861 section 4.2). To the address

@@ -7,11 +7,22 @@
 
 #define DAY_S (24 * 3600u)
 #define WARN_S (14 * DAY_S)
+#define AUTHORITY_WARN_S (90 * DAY_S) // every machine needs the next one
 
 uint64_t certificate_warn_s(const struct certificate *c)
 {
 	uint64_t third_s = (c->until_s - c->from_s) / 3;
-	return c->until_s - (third_s < WARN_S ? third_s : WARN_S);
+	uint64_t warn_s = c->is_authority ? AUTHORITY_WARN_S : WARN_S;
+	return c->until_s - (third_s < warn_s ? third_s : warn_s);
+}
+
+const char *certificate_state_name(const struct certificate *c, uint64_t now_s)
+{
+	if (c->until_s <= now_s)
+		return "expired";
+	if (c->from_s > now_s)
+		return "not yet valid";
+	return certificate_warn_s(c) <= now_s ? "expires soon" : "good";
 }
 
 uint64_t certificate_days_left(const struct certificate *c, uint64_t now_s)
@@ -86,6 +97,19 @@ static void read_identity(const X509 *x509, struct identity *ret_identity)
 		memset(ret_identity, 0, sizeof *ret_identity);
 }
 
+void certificate_fingerprint(const X509 *x509, char *buf)
+{
+	static const char digits[] = "0123456789abcdef";
+	unsigned char digest[EVP_MAX_MD_SIZE];
+	unsigned n = 0;
+	if (X509_digest(x509, EVP_sha256(), digest, &n) != 1)
+		return;
+	for (size_t i = 0; i < n; i++) {
+		buf[2 * i] = digits[digest[i] >> 4];
+		buf[2 * i + 1] = digits[digest[i] & 15];
+	}
+}
+
 void certificate_read(const X509 *x509, struct certificate *ret_certificate)
 {
 	struct certificate *c = ret_certificate;
@@ -96,6 +120,7 @@ void certificate_read(const X509 *x509, struct certificate *ret_certificate)
 	c->is_authority = X509_check_ca((X509 *)x509) == 1;
 	c->from_s = read_time(X509_get0_notBefore(x509));
 	c->until_s = read_time(X509_get0_notAfter(x509));
+	certificate_fingerprint(x509, c->fingerprint);
 }
 
 int certificate_parse(const char *pem, struct certificate *ret_certificate, struct error *err)

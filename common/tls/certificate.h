@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/model/identity.h"
+#include "common/model/trust/standing.h"
 
 #define CERTIFICATE_NAME_BYTES 128
 
@@ -17,10 +17,14 @@ struct certificate {
 	char issuer[CERTIFICATE_NAME_BYTES]; // likewise
 	uint64_t from_s;
 	uint64_t until_s;
+	char fingerprint[FINGERPRINT_BYTES];
 };
 
-// Warned of from then on: when two weeks are left, or a third of its life where that is less.
+// Warned of from then on: when two weeks are left (of an authority: 90 days), or a third of its life where that is less.
 uint64_t certificate_warn_s(const struct certificate *c);
+
+// "good", "expires soon", "expired" or "not yet valid".
+const char *certificate_state_name(const struct certificate *c, uint64_t now_s);
 
 // A part of a day counts as one; 0 once it has expired.
 uint64_t certificate_days_left(const struct certificate *c, uint64_t now_s);
@@ -43,3 +47,4 @@ NODISCARD int certificate_parse(const char *pem, struct certificate *ret_certifi
 
 struct x509_st;
 void certificate_read(const struct x509_st *x509, struct certificate *ret_certificate);
+void certificate_fingerprint(const struct x509_st *x509, char *buf); // into FINGERPRINT_BYTES that are zeroed

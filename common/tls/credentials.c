@@ -4,6 +4,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/memory.h"
 #include "common/tls/algorithms.h"
@@ -19,20 +20,36 @@ struct credentials {
 	struct credentials_mark marks[CREDENTIALS_FILES];
 	struct identity expected; // whose they must be; without a role: anybody's
 	char problem[ERROR_TEXT_BYTES]; // of the files; "": none
+	uint32_t generation;
+	uint32_t grace_s;
+	uint32_t n_authorities;
+	struct certificate *authorities;
 };
 
 // ---- whom to believe ----
 
+static bool has_grace(const SSL *ssl, const struct certificate *peer)
+{
+	const struct credentials *c = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+	const bool is_node = peer->identity.role == IDENTITY_MUX || peer->identity.role == IDENTITY_AGENT;
+	return SSL_is_server(ssl) && is_node && (uint64_t)time(NULL) < peer->until_s + c->grace_s;
+}
+
 // Called for each certificate of the peer's chain, its own (depth 0) last. An authority may sign for others than Ananta's nodes:
-// what is no identity of ours is refused, and a server must be a manager.
+// what is no identity of ours is refused, and a server must have the role that its client expects.
 static int verify(int is_good, X509_STORE_CTX *chain)
 {
-	if (!is_good || X509_STORE_CTX_get_error_depth(chain) != 0)
+	if (X509_STORE_CTX_get_error_depth(chain) != 0 ||
+	    (!is_good && X509_STORE_CTX_get_error(chain) != X509_V_ERR_CERT_HAS_EXPIRED))
 		return is_good;
 	const SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 	struct certificate peer;
 	certificate_read(X509_STORE_CTX_get_current_cert(chain), &peer);
-	if (peer.identity.role != IDENTITY_NONE && (SSL_is_server(ssl) || peer.identity.role == IDENTITY_MANAGER))
+	if (!is_good && !has_grace(ssl, &peer))
+		return 0;
+	if (!is_good)
+		X509_STORE_CTX_set_error(chain, X509_V_OK);
+	if (peer.identity.role != IDENTITY_NONE && (SSL_is_server(ssl) || peer.identity.role == session_server_role(ssl)))
 		return 1;
 	X509_STORE_CTX_set_error(
 		chain, X509_V_ERR_CERT_REJECTED); // of which OpenSSL tells the peer that it is about its certificate
@@ -155,16 +172,35 @@ static struct credentials *allocate(struct error *err)
 	return NULL;
 }
 
+// Takes the context. Without memory for the list of authorities it is empty, and open connections are made anew.
+static void adopt(struct credentials *c, SSL_CTX *context)
+{
+	STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+	const uint32_t n = all != NULL ? (uint32_t)sk_X509_num(all) : 0;
+	memory_free(c->authorities);
+	c->authorities = memory_array(n, sizeof *c->authorities);
+	c->n_authorities = c->authorities != NULL ? n : 0;
+	for (uint32_t i = 0; i < c->n_authorities; i++)
+		certificate_read(sk_X509_value(all, (int)i), &c->authorities[i]);
+	sk_X509_pop_free(all, X509_free);
+	SSL_CTX_set_app_data(context, c);
+	SSL_CTX_free(c->context); // connections hold on to theirs
+	c->context = context;
+	c->generation++;
+}
+
 int credentials_create(const struct credentials_pem *pem, struct credentials **ret_credentials, struct error *err)
 {
 	struct credentials *c = allocate(err);
 	if (c == NULL)
 		return ERR_NO_MEMORY;
-	int code = create_context(pem, &c->context, &c->certificate, err);
+	SSL_CTX *context = NULL;
+	int code = create_context(pem, &context, &c->certificate, err);
 	if (code != 0) {
 		credentials_unref(c);
 		return code;
 	}
+	adopt(c, context);
 	*ret_credentials = c;
 	return 0;
 }
@@ -176,12 +212,14 @@ int credentials_load(const char *dir, struct credentials **ret_credentials, stru
 		return ERR_NO_MEMORY;
 	int code =
 		text_copy(c->dir, sizeof c->dir, dir) ? 0 : error_set(err, ERR_INVALID, "%.80s...: the path is too long", dir);
+	SSL_CTX *context = NULL;
 	if (code == 0)
-		code = read_context(dir, c->marks, &c->context, &c->certificate, err);
+		code = read_context(dir, c->marks, &context, &c->certificate, err);
 	if (code != 0) {
 		credentials_unref(c);
 		return code;
 	}
+	adopt(c, context);
 	*ret_credentials = c;
 	return 0;
 }
@@ -198,6 +236,7 @@ void credentials_unref(struct credentials *c)
 		return;
 	SSL_CTX_free(c->context);
 	BIO_meth_free(c->bio_method);
+	memory_free(c->authorities);
 	memory_free(c);
 }
 
@@ -212,7 +251,7 @@ static bool has_changed(const struct credentials *c)
 static int check_identity(const char *dir, const struct identity *is, const struct identity *wanted, struct error *err)
 {
 	char text[IDENTITY_TEXT_BYTES];
-	if (is->role == wanted->role && strcmp(is->name, wanted->name) == 0)
+	if (identity_equal(is, wanted))
 		return 0;
 	return error_set(err, ERR_INVALID, "%s/tls.crt is the certificate of %s, but this is %s/%s", dir,
 	                 is->role != IDENTITY_NONE ? identity_format(is, text) : "nobody of Ananta",
@@ -242,8 +281,7 @@ static int read_again(struct credentials *c, struct error *err)
 		SSL_CTX_free(context);
 		return code;
 	}
-	SSL_CTX_free(c->context); // connections hold on to theirs
-	c->context = context;
+	adopt(c, context);
 	c->certificate = certificate;
 	return 0;
 }
@@ -268,6 +306,7 @@ int credentials_load_for(const char *dir, enum identity_role role, const char *n
 {
 	const struct identity wanted = identity_of(role, name);
 	struct credentials *c = NULL;
+	credentials_finish_replacing(dir);
 	int code = credentials_load(dir, &c, err);
 	if (code == 0)
 		code = check_identity(dir, &c->certificate.identity, &wanted, err);
@@ -290,6 +329,7 @@ int credentials_expect(const char *dir, enum identity_role role, const char *nam
 		credentials_unref(c);
 		return error_set(err, ERR_INVALID, "%.80s...: the path is too long", dir);
 	}
+	credentials_finish_replacing(dir);
 	(void)read_again(c, &why); // c->problem has it
 	*ret_credentials = c;
 	return 0;
@@ -303,6 +343,62 @@ const char *credentials_problem(const struct credentials *c)
 bool credentials_are_usable(const struct credentials *c)
 {
 	return c->context != NULL;
+}
+
+const struct certificate *credentials_authorities(const struct credentials *c, uint32_t *ret_n)
+{
+	*ret_n = c->n_authorities;
+	return c->authorities;
+}
+
+bool credentials_trust(const struct credentials *c, const char *fingerprint)
+{
+	for (uint32_t i = 0; i < c->n_authorities; i++)
+		if (strcmp(c->authorities[i].fingerprint, fingerprint) == 0)
+			return true;
+	return false;
+}
+
+uint32_t credentials_generation(const struct credentials *c)
+{
+	return c->generation;
+}
+
+void credentials_allow_grace(struct credentials *c, uint32_t grace_s)
+{
+	c->grace_s = grace_s;
+}
+
+// ---- renewing ----
+
+// A certificate that peers would refuse must not take the place of one that works.
+static int check_renewed(const struct credentials *c, const struct credentials_pem *pem, struct error *err)
+{
+	SSL_CTX *context = NULL;
+	struct certificate certificate;
+	int code = create_context(pem, &context, &certificate, err);
+	if (code == 0)
+		code = check_identity("the new", &certificate.identity, &c->certificate.identity, err);
+	if (code == 0 && SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_UNTRUSTED) != 1)
+		code = error_set(
+			err, ERR_INVALID,
+			"the new certificate is not valid by %s/ca.crt and this machine's clock; check the managers' issuer",
+			c->dir);
+	ERR_clear_error();
+	SSL_CTX_free(context);
+	return code;
+}
+
+int credentials_install(struct credentials *c, const char *chain, const char *key, struct error *err)
+{
+	char *authorities = NULL;
+	int code = credentials_read_text(c->dir, credentials_file_names[CREDENTIALS_FILE_AUTHORITIES], &authorities, err);
+	if (code == 0)
+		code = check_renewed(c, &(struct credentials_pem){ authorities, chain, key }, err);
+	memory_free(authorities);
+	if (code == 0)
+		code = credentials_replace_files(c->dir, chain, key, err);
+	return code != 0 ? code : read_again(c, err);
 }
 
 SSL *credentials_new_ssl(const struct credentials *c)

@@ -47,6 +47,25 @@ NODISCARD int credentials_expect(const char *dir, enum identity_role role, const
 const char *credentials_problem(const struct credentials *c);
 bool credentials_are_usable(const struct credentials *c);
 
+// The certificates of ca.crt.
+const struct certificate *credentials_authorities(const struct credentials *c, uint32_t *ret_n);
+bool credentials_trust(const struct credentials *c, const char *fingerprint); // is this one among them?
+
+// Counts how often the files were read again.
+uint32_t credentials_generation(const struct credentials *c);
+
+// As a server, lets muxes and agents through the handshake whose certificates have ended up to so long ago. The caller must do nothing
+// for them but renew it. Before the first connection.
+void credentials_allow_grace(struct credentials *c, uint32_t grace_s);
+
+// Replaces the certificate and the key, also in the files. ERR_INVALID: they are of somebody else, or of no authority of ca.crt; ERR_IO.
+NODISCARD int credentials_install(struct credentials *c, const char *chain, const char *key, struct error *err);
+
+// A file of such a directory: all of it, ended by a 0, for memory_free; and written whole or not at all. ERR_IO, ERR_INVALID.
+NODISCARD int credentials_read_text(const char *dir, const char *name, char **ret_text, struct error *err);
+NODISCARD int credentials_write_text(const char *dir, const char *name, const char *text, bool is_secret,
+                                     struct error *err);
+
 // For session.c.
 struct ssl_st;
 struct bio_method_st;

@@ -2,12 +2,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/unicode.h"
 
 #define FILE_MAX_BYTES (256 * 1024)
+#define PATH_BYTES 1024
+#define NEXT_CERTIFICATE "tls.crt.next"
+#define NEXT_KEY "tls.key.next"
 
 const char *const credentials_file_names[CREDENTIALS_FILES] = { "ca.crt", "tls.crt", "tls.key" };
 
@@ -22,26 +27,26 @@ static struct credentials_mark mark_of(const struct stat *s)
 	return (struct credentials_mark){ .inode = s->st_ino, .size = s->st_size, .changed = s->st_ctim };
 }
 
-static int name_file(const char *dir, int file, char *path, struct error *err)
+static int name_file(const char *dir, const char *name, char *path, struct error *err)
 {
-	if (text_format(path, CREDENTIALS_DIR_BYTES + 16, "%s/%s", dir, credentials_file_names[file]))
+	if (text_format(path, PATH_BYTES, "%s/%s", dir, name))
 		return 0;
 	return error_set(err, ERR_INVALID, "%.80s...: the path is too long", dir);
 }
 
-int credentials_read_file(const char *dir, int file, char **ret_text, struct credentials_mark *ret_mark,
-                          struct error *err)
+static int read_text(const char *dir, const char *name, char **ret_text, struct credentials_mark *ret_mark,
+                     struct error *err)
 {
-	char path[CREDENTIALS_DIR_BYTES + 16];
+	char path[PATH_BYTES];
 	struct stat s;
-	if (name_file(dir, file, path, err) != 0)
+	if (name_file(dir, name, path, err) != 0)
 		return ERR_INVALID;
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 || fstat(fd, &s) != 0 || s.st_size > FILE_MAX_BYTES) {
 		int reason = fd < 0 ? errno : EFBIG;
 		if (fd >= 0)
 			close(fd);
-		return error_set(err, ERR_IO, "%s: %s; `anantactl pki issue` makes certificates", path, strerror(reason));
+		return error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
 	}
 	char *text = memory_array((size_t)s.st_size + 1, 1);
 	ssize_t n = text != NULL ? read(fd, text, (size_t)s.st_size) : 0;
@@ -52,17 +57,91 @@ int credentials_read_file(const char *dir, int file, char **ret_text, struct cre
 		memory_free(text);
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(EIO));
 	}
+	size_t n_text = (size_t)n;
+	if (unicode_decode_file(&text, &n_text, err) != 0) {
+		memory_free(text);
+		return error_prefix(err, "%s: ", path);
+	}
 	*ret_text = text;
 	*ret_mark = mark_of(&s);
 	return 0;
 }
 
+int credentials_read_text(const char *dir, const char *name, char **ret_text, struct error *err)
+{
+	struct credentials_mark mark;
+	return read_text(dir, name, ret_text, &mark, err);
+}
+
+int credentials_read_file(const char *dir, int file, char **ret_text, struct credentials_mark *ret_mark,
+                          struct error *err)
+{
+	struct error why = { 0 };
+	const int code = read_text(dir, credentials_file_names[file], ret_text, ret_mark, &why);
+	if (code == 0)
+		return 0;
+	return error_set(err, (enum error_code)code, "%s%s", why.text,
+	                 code == ERR_IO ? "; `anantactl pki issue` makes certificates" : "");
+}
+
 bool credentials_file_has_changed(const char *dir, int file, const struct credentials_mark *mark)
 {
-	char path[CREDENTIALS_DIR_BYTES + 16];
+	char path[PATH_BYTES];
 	struct stat s;
 	struct credentials_mark now = { 0 };
-	if (name_file(dir, file, path, NULL) == 0 && stat(path, &s) == 0)
+	if (name_file(dir, credentials_file_names[file], path, NULL) == 0 && stat(path, &s) == 0)
 		now = mark_of(&s);
 	return !mark_equal(&now, mark);
+}
+
+// ---- writing ----
+
+// The new name is on the disk before anything else happens.
+static int move(const char *dir, const char *from, const char *to, struct error *err)
+{
+	const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int code = fd >= 0 && renameat(fd, from, fd, to) == 0 && fsync(fd) == 0
+	                     ? 0
+	                     : error_set(err, ERR_IO, "%s/%s: %s", dir, to, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return code;
+}
+
+int credentials_write_text(const char *dir, const char *name, const char *text, bool is_secret, struct error *err)
+{
+	char new_name[NAME_BYTES];
+	char path[PATH_BYTES];
+	(void)text_format(new_name, sizeof new_name, "%s.new", name);
+	if (name_file(dir, new_name, path, err) != 0)
+		return ERR_INVALID;
+	(void)unlink(path);
+	const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, is_secret ? 0600 : 0644);
+	const size_t n = strlen(text);
+	errno = fd >= 0 ? ENOSPC : errno; // of a write that is short
+	const bool is_written = fd >= 0 && write(fd, text, n) == (ssize_t)n && fsync(fd) == 0;
+	const int code = is_written ? 0 : error_set(err, ERR_IO, "%s/%s: %s", dir, name, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return code != 0 ? code : move(dir, new_name, name, err);
+}
+
+// While the next key has its own name, the old pair is in place. From then on the next certificate is complete.
+int credentials_replace_files(const char *dir, const char *chain, const char *key, struct error *err)
+{
+	int code = credentials_write_text(dir, NEXT_KEY, key, true, err);
+	if (code == 0)
+		code = credentials_write_text(dir, NEXT_CERTIFICATE, chain, false, err);
+	if (code == 0)
+		code = move(dir, NEXT_KEY, credentials_file_names[CREDENTIALS_FILE_KEY], err);
+	return code != 0 ? code : move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], err);
+}
+
+void credentials_finish_replacing(const char *dir)
+{
+	char key[PATH_BYTES];
+	char certificate[PATH_BYTES];
+	if (name_file(dir, NEXT_KEY, key, NULL) == 0 && name_file(dir, NEXT_CERTIFICATE, certificate, NULL) == 0 &&
+	    access(certificate, F_OK) == 0 && access(key, F_OK) != 0)
+		(void)move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], NULL);
 }

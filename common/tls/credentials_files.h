@@ -1,4 +1,4 @@
-// The three files of a program's credentials. Included by common/tls/credentials*.c only.
+// The three files of a program's credentials. Included by common/tls only.
 #pragma once
 
 #include <sys/stat.h>
@@ -21,3 +21,7 @@ NODISCARD int credentials_read_file(const char *dir, int file, char **ret_text, 
 
 // One that is not there has a mark that is all 0.
 bool credentials_file_has_changed(const char *dir, int file, const struct credentials_mark *mark);
+
+// Replaces tls.crt and tls.key. A crash between the two is repaired by credentials_finish_replacing. ERR_IO.
+NODISCARD int credentials_replace_files(const char *dir, const char *chain, const char *key, struct error *err);
+void credentials_finish_replacing(const char *dir);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/tls/credentials.h"
 
 #define SERIAL_BYTES 16 // at least 64 random bits, at most 20 bytes (RFC 5280 section 4.1.2.2)
 
@@ -33,11 +34,11 @@ static int fail(const char *what, struct error *err)
 	return error_set(err, ERR_IO, "%s: %s", what, reason != NULL ? reason : "OpenSSL gives no reason");
 }
 
-// What was written to a BIO, as a text. Frees the BIO.
-static char *take_text(BIO *bio)
+// What was written to a BIO, as a text; NULL unless that went well. Frees the BIO.
+static char *take_text(BIO *bio, bool is_written)
 {
-	char *bytes;
-	long n = BIO_get_mem_data(bio, &bytes);
+	char *bytes = NULL;
+	long n = is_written ? BIO_get_mem_data(bio, &bytes) : 0;
 	char *text = n > 0 ? memory_array((size_t)n + 1, 1) : NULL;
 	if (text != NULL)
 		memcpy(text, bytes, (size_t)n);
@@ -45,15 +46,20 @@ static char *take_text(BIO *bio)
 	return text;
 }
 
-static int write_pair(X509 *certificate, EVP_PKEY *key, struct pki_pair *ret_pair, struct error *err)
+// With `rest` behind it. NULL: out of memory.
+static char *write_certificate(X509 *certificate, const char *rest)
 {
-	BIO *certificate_out = BIO_new(BIO_s_mem());
-	BIO *key_out = BIO_new(BIO_s_secmem());
-	struct pki_pair pair = { 0 };
-	if (certificate_out != NULL && PEM_write_bio_X509(certificate_out, certificate) == 1)
-		pair.certificate = take_text(certificate_out);
-	if (key_out != NULL && PEM_write_bio_PrivateKey(key_out, key, NULL, NULL, 0, NULL, NULL) == 1)
-		pair.key = take_text(key_out);
+	BIO *out = BIO_new(BIO_s_mem());
+	return take_text(out, out != NULL && PEM_write_bio_X509(out, certificate) == 1 &&
+	                          (rest[0] == '\0' || BIO_puts(out, rest) > 0));
+}
+
+// Takes the text of the certificate, which may be NULL.
+static int make_pair(char *certificate, EVP_PKEY *key, struct pki_pair *ret_pair, struct error *err)
+{
+	BIO *out = BIO_new(BIO_s_secmem());
+	struct pki_pair pair = { .certificate = certificate };
+	pair.key = take_text(out, out != NULL && PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL) == 1);
 	if (pair.certificate == NULL || pair.key == NULL) {
 		pki_pair_fini(&pair);
 		return fail("the certificate cannot be written", err);
@@ -108,10 +114,11 @@ int pki_create_authority(const char *name, const struct pki_validity *validity, 
 {
 	EVP_PKEY *key = EVP_EC_gen("P-256");
 	X509 *x = key != NULL ? create_certificate(name, validity, key, NULL) : NULL;
-	bool ok = x != NULL && add_extension(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+	bool ok = x != NULL && add_extension(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:1") &&
 	          add_extension(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
 	          add_extension(x, x, NID_subject_key_identifier, "hash") && X509_sign(x, key, EVP_sha256()) > 0;
-	int code = ok ? write_pair(x, key, ret_authority, err) : fail("the authority cannot be made", err);
+	int code =
+		ok ? make_pair(write_certificate(x, ""), key, ret_authority, err) : fail("the authority cannot be made", err);
 	X509_free(x);
 	EVP_PKEY_free(key);
 	return code;
@@ -144,39 +151,122 @@ static const char *usage_of(enum identity_role role)
 	return role == IDENTITY_MANAGER ? "serverAuth,clientAuth" : "clientAuth";
 }
 
-static int issue(const struct signer *signer, const struct identity *identity, const struct pki_validity *validity,
-                 struct pki_pair *ret_pair, struct error *err)
+// Without an identity it is an intermediate authority.
+static bool add_purpose(X509 *x, X509 *issuer, const struct identity *identity)
 {
 	char uri[IDENTITY_TEXT_BYTES + 16] = "URI:" IDENTITY_SCHEME;
+	if (identity == NULL)
+		return add_extension(x, issuer, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+		       add_extension(x, issuer, NID_key_usage, "critical,keyCertSign,cRLSign");
 	identity_format(identity, uri + strlen(uri));
-	EVP_PKEY *key = EVP_EC_gen("P-256");
-	X509 *x = key != NULL ? create_certificate(identity->name, validity, key, signer->certificate) : NULL;
-	bool ok = x != NULL && add_extension(x, signer->certificate, NID_basic_constraints, "critical,CA:FALSE") &&
-	          add_extension(x, signer->certificate, NID_key_usage, "critical,digitalSignature") &&
-	          add_extension(x, signer->certificate, NID_ext_key_usage, usage_of(identity->role)) &&
-	          add_extension(x, signer->certificate, NID_subject_alt_name, uri) &&
+	return add_extension(x, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
+	       add_extension(x, issuer, NID_key_usage, "critical,digitalSignature") &&
+	       add_extension(x, issuer, NID_ext_key_usage, usage_of(identity->role)) &&
+	       add_extension(x, issuer, NID_subject_alt_name, uri);
+}
+
+struct subject {
+	const char *name;
+	const struct identity *identity; // NULL: an authority
+	EVP_PKEY *key; // NULL: it could not be made
+	struct pki_validity validity;
+	const char *chain; // that follows its certificate
+};
+
+static int sign_as(const struct signer *signer, const struct subject *s, char **ret_text, struct error *err)
+{
+	struct pki_validity held = s->validity;
+	struct certificate own;
+	certificate_read(signer->certificate, &own);
+	held.until_s = own.until_s < held.until_s ? own.until_s : held.until_s;
+	if (s->identity == NULL && X509_get_pathlen(signer->certificate) == 0)
+		return error_set(
+			err, ERR_INVALID,
+			"this authority may sign no other authority; make a new one with `anantactl pki init`, and add "
+			"its ca.crt to the ca.crt of every machine");
+	X509 *x = s->key != NULL ? create_certificate(s->name, &held, s->key, signer->certificate) : NULL;
+	bool ok = x != NULL && add_purpose(x, signer->certificate, s->identity) &&
 	          add_extension(x, signer->certificate, NID_subject_key_identifier, "hash") &&
 	          add_extension(x, signer->certificate, NID_authority_key_identifier, "keyid") &&
 	          X509_sign(x, signer->key, EVP_sha256()) > 0;
-	int code = ok ? write_pair(x, key, ret_pair, err) : fail("the certificate cannot be made", err);
+	*ret_text = ok ? write_certificate(x, s->chain) : NULL;
 	X509_free(x);
-	EVP_PKEY_free(key);
+	return *ret_text != NULL ? 0 : fail("the certificate cannot be made", err);
+}
+
+static int sign(const struct pki_pair *authority, const struct subject *s, char **ret_text, struct error *err)
+{
+	struct signer signer;
+	int code = read_signer(authority, &signer, err);
+	if (code == 0)
+		code = sign_as(&signer, s, ret_text, err);
+	X509_free(signer.certificate);
+	EVP_PKEY_free(signer.key);
+	return code;
+}
+
+static int sign_new_key(const struct pki_pair *authority, const char *name, const struct identity *identity,
+                        const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err)
+{
+	const struct subject s = { name, identity, EVP_EC_gen("P-256"), *validity, "" };
+	char *certificate = NULL;
+	int code = sign(authority, &s, &certificate, err);
+	if (code == 0)
+		code = make_pair(certificate, s.key, ret_pair, err);
+	EVP_PKEY_free(s.key);
 	return code;
 }
 
 int pki_issue(const struct pki_pair *authority, const struct identity *identity, const struct pki_validity *validity,
               struct pki_pair *ret_pair, struct error *err)
 {
-	struct signer signer;
-	struct pki_validity held = *validity;
-	struct tm until;
-	int code = read_signer(authority, &signer, err);
-	if (code == 0 && ASN1_TIME_to_tm(X509_get0_notAfter(signer.certificate), &until) == 1 &&
-	    (uint64_t)timegm(&until) < held.until_s)
-		held.until_s = (uint64_t)timegm(&until);
-	if (code == 0)
-		code = issue(&signer, identity, &held, ret_pair, err);
-	X509_free(signer.certificate);
-	EVP_PKEY_free(signer.key);
+	return sign_new_key(authority, identity->name, identity, validity, ret_pair, err);
+}
+
+int pki_create_intermediate(const struct pki_pair *authority, const char *name, const struct pki_validity *validity,
+                            struct pki_pair *ret_pair, struct error *err)
+{
+	return sign_new_key(authority, name, NULL, validity, ret_pair, err);
+}
+
+int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
+{
+	*ret_authority = (struct pki_pair){ 0 };
+	const int code = credentials_read_text(dir, "ca.crt", &ret_authority->certificate, err);
+	return code != 0 ? code : credentials_read_text(dir, "ca.key", &ret_authority->key, err);
+}
+
+// ---- requests ----
+
+int pki_make_request(struct pki_pair *ret_request, struct error *err)
+{
+	EVP_PKEY *key = EVP_EC_gen("P-256");
+	X509_REQ *request = X509_REQ_new();
+	BIO *out = BIO_new(BIO_s_mem());
+	const bool ok = key != NULL && request != NULL && out != NULL && X509_REQ_set_pubkey(request, key) == 1 &&
+	                X509_REQ_sign(request, key, EVP_sha256()) > 0 && PEM_write_bio_X509_REQ(out, request) == 1;
+	char *text = take_text(out, ok);
+	const int code = ok ? make_pair(text, key, ret_request, err) : fail("the request cannot be made", err);
+	X509_REQ_free(request);
+	EVP_PKEY_free(key);
+	return code;
+}
+
+// Only P-256, whose signatures cost what is known.
+int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
+                     const struct pki_validity *validity, char **ret_chain, struct error *err)
+{
+	char curve[32] = "";
+	BIO *in = BIO_new_mem_buf(request, -1);
+	X509_REQ *parsed = in != NULL ? PEM_read_bio_X509_REQ(in, NULL, NULL, (void *)"") : NULL;
+	const struct subject s = { identity->name, identity, parsed != NULL ? X509_REQ_get0_pubkey(parsed) : NULL,
+		                       *validity, authority->certificate };
+	const bool is_good = s.key != NULL && EVP_PKEY_get_group_name(s.key, curve, sizeof curve, NULL) == 1 &&
+	                     strcmp(curve, SN_X9_62_prime256v1) == 0 && X509_REQ_verify(parsed, s.key) == 1;
+	ERR_clear_error();
+	const int code = is_good ? sign(authority, &s, ret_chain, err)
+	                         : error_set(err, ERR_INVALID, "the request is no signing request for a key of P-256");
+	X509_REQ_free(parsed);
+	BIO_free(in);
 	return code;
 }

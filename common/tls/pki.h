@@ -7,6 +7,8 @@
 
 #include "common/model/identity.h"
 
+#define PKI_SKEW_S 3600u // certificates are dated back by so much, since clocks of other machines may be behind
+
 // Seconds since 1970.
 struct pki_validity {
 	uint64_t from_s;
@@ -29,3 +31,18 @@ NODISCARD int pki_create_authority(const char *name, const struct pki_validity *
 // authority is none.
 NODISCARD int pki_issue(const struct pki_pair *authority, const struct identity *identity,
                         const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err);
+
+// An authority that the first one vouches for, and that can sign certificates but no further authorities.
+NODISCARD int pki_create_intermediate(const struct pki_pair *authority, const char *name,
+                                      const struct pki_validity *validity, struct pki_pair *ret_pair,
+                                      struct error *err);
+
+// ca.crt and ca.key of a directory. ERR_IO. The pair is for pki_pair_fini also on failure.
+NODISCARD int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err);
+
+// A new key, and in the place of the certificate a request for one (PKCS #10).
+NODISCARD int pki_make_request(struct pki_pair *ret_request, struct error *err);
+
+// As pki_issue, for the key of a request, of which nothing else is taken. The authority's certificates follow the new one; for memory_free.
+NODISCARD int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
+                               const struct pki_validity *validity, char **ret_chain, struct error *err);

@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <string.h>
 #include <time.h>
 
@@ -22,7 +23,9 @@ struct tls_session {
 	size_t out_capacity;
 	bool is_ready;
 	bool turns_seekers_away;
+	enum identity_role server_role;
 	struct certificate peer;
+	char root[FINGERPRINT_BYTES]; // of the peer's chain
 };
 
 // ---- OpenSSL's side ----
@@ -106,6 +109,7 @@ struct tls_session *tls_session_create(struct credentials *credentials, bool is_
 	else
 		SSL_set_connect_state(ssl);
 	s->ssl = ssl;
+	s->server_role = IDENTITY_MANAGER;
 	s->credentials = credentials_ref(credentials);
 	return s;
 }
@@ -128,6 +132,18 @@ void tls_session_introduce(struct tls_session *s, const struct hello *hello)
 	size_t n = hello_write_names(hello, names);
 	if (n > 0)
 		(void)SSL_set_alpn_protos(s->ssl, names, (unsigned)n);
+}
+
+// Certificates of agents are made for clients.
+void tls_session_expect_agent(struct tls_session *s)
+{
+	s->server_role = IDENTITY_AGENT;
+	(void)SSL_set_purpose(s->ssl, X509_PURPOSE_SSL_CLIENT);
+}
+
+enum identity_role session_server_role(const SSL *ssl)
+{
+	return ((const struct tls_session *)SSL_get_app_data(ssl))->server_role;
 }
 
 void tls_session_turn_seekers_away(struct tls_session *s)
@@ -239,7 +255,6 @@ static int explain(struct tls_session *s, int result, struct error *err)
 		ERR_clear_error();
 		return error_set(err, ERR_NOT_LEADER, "a leader is sought, and the manager does not lead");
 	}
-	OPENSSL_init_ssl(OPENSSL_INIT_LOAD_SSL_STRINGS, NULL);
 	char why[ERROR_TEXT_BYTES / 2];
 	const char *text = ERR_reason_error_string(reason);
 	ERR_clear_error();
@@ -253,8 +268,8 @@ static int explain(struct tls_session *s, int result, struct error *err)
 		describe_refusal(s, verdict, why, sizeof why);
 		return error_set(err, ERR_DENIED, "certificate refused: %s", why);
 	}
-	return error_set(err, ERR_MALFORMED, "the peer does not speak TLS 1.3 as it must: %s",
-	                 text != NULL ? text : "no reason");
+	(void)text_format(why, sizeof why, "`openssl errstr %08lX` says why", reason); // algorithms_begin loads no texts
+	return error_set(err, ERR_MALFORMED, "the peer does not speak TLS 1.3 as it must: %s", text != NULL ? text : why);
 }
 
 static bool wants_more(const struct tls_session *s, int result)
@@ -274,6 +289,8 @@ int tls_session_receive(struct tls_session *s, const uint8_t *bytes, size_t n, s
 	int result = SSL_do_handshake(s->ssl);
 	if (result != 1)
 		return wants_more(s, result) ? 0 : explain(s, result, err);
+	const STACK_OF(X509) *chain = SSL_get0_verified_chain(s->ssl);
+	certificate_fingerprint(sk_X509_value(chain, sk_X509_num(chain) - 1), s->root);
 	certificate_read(SSL_get0_peer_certificate(s->ssl), &s->peer);
 	s->is_ready = true;
 	return 0;
@@ -314,4 +331,9 @@ uint8_t *tls_session_take_output(struct tls_session *s, size_t *ret_n)
 const struct certificate *tls_session_peer(const struct tls_session *s)
 {
 	return &s->peer;
+}
+
+bool tls_session_is_trusted(const struct tls_session *s)
+{
+	return credentials_trust(s->credentials, s->root);
 }

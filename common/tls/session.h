@@ -26,6 +26,9 @@ void tls_session_destroy(struct tls_session *s); // NULL is fine
 // What a client says of itself with its first word (hello.h); before the first receive. Without memory for it, it is served as others are.
 void tls_session_introduce(struct tls_session *s, const struct hello *hello);
 
+// The server must be an agent, and no manager. Of a client, before the first receive.
+void tls_session_expect_agent(struct tls_session *s);
+
 // A server that does not lead turns a client away at once that has use for a leader only: both sides get ERR_NOT_LEADER, before any
 // certificate is shown or looked at, which is most of a handshake's cost. Before the first receive.
 void tls_session_turn_seekers_away(struct tls_session *s);
@@ -46,3 +49,6 @@ uint8_t *tls_session_take_output(struct tls_session *s, size_t *ret_n);
 
 // The peer's certificate, once it is ready.
 const struct certificate *tls_session_peer(const struct tls_session *s);
+
+// Is the authority that vouched for it still among those of the credentials?
+bool tls_session_is_trusted(const struct tls_session *s);

@@ -29,6 +29,12 @@ static const struct message_body *body_of(enum message_type type)
 	return b->type != 0 ? b : NULL;
 }
 
+const char *message_type_name(enum message_type type)
+{
+	const struct message_body *b = body_of(type);
+	return b != NULL ? protobuf_c_message_descriptor_get_field(&ananta__envelope__descriptor, b->number)->name : "";
+}
+
 void message_fini(struct message *m)
 {
 	const struct message_body *b = body_of(m->type);

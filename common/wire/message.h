@@ -20,6 +20,7 @@
 #include "common/model/fencing_token.h"
 #include "common/wire/capture.h"
 #include "common/model/trouble.h"
+#include "common/model/trust/sighting.h"
 #include "common/model/walls/refusal.h"
 
 #define MESSAGE_MAX_BYTES (1u << 20)
@@ -67,6 +68,13 @@ enum message_type {
 	MESSAGE_EXPLAIN_REPLY,
 	MESSAGE_CAPTURE_REQUEST, // to the leader, and from it to muxes and agents that know SCHEMA_ATTACHED (capture.h)
 	MESSAGE_CAPTURE_REPLY,
+	MESSAGE_RENEW_ASK, // leader to a mux or agent that knows SCHEMA_TRUST: make a key, and send a request for its certificate
+	MESSAGE_RENEW_REQUEST,
+	MESSAGE_RENEW_REPLY,
+	MESSAGE_SIGHTINGS_REQUEST, // which certificates are in use
+	MESSAGE_SIGHTINGS_REPLY,
+	MESSAGE_AUDIT_REQUEST, // answered by any manager, from its own files
+	MESSAGE_AUDIT_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -230,6 +238,17 @@ struct wait_reply {
 	struct laggard laggards[LAGGARDS_MAX];
 };
 
+// A request names what it wants and where to begin: at first all 0, then where the last reply has ended.
+struct audit_page {
+	uint64_t since_ms;
+	char who[IDENTITY_TEXT_BYTES]; // ROLE/NAME, or a role alone; "": anybody
+	uint32_t series;
+	uint64_t file;
+	uint64_t offset;
+	char *lines; // of a reply: JSON, one record a line; NULL: none
+	bool more;
+};
+
 struct message {
 	enum message_type type;
 	uint64_t request_id; // a reply carries that of its request; 0: no reply is expected
@@ -260,6 +279,7 @@ struct message {
 			struct ip_addr vip; // unspecified: the whole state is asked for, else what concerns this VIP
 			uint32_t n_dips;
 			struct ip_addr *dips; // that it has, or is to have
+			bool wants_trust; // the objects of object_is_of_trust, too
 		} state_request;
 		struct {
 			enum node_role role;
@@ -317,8 +337,19 @@ struct message {
 		struct explain_answer explained; // EXPLAIN_REPLY
 		struct capture_request capture_request;
 		struct capture_reply capture;
+		char *pem; // RENEW_REQUEST, RENEW_REPLY; NULL: none
+		uint32_t skip; // SIGHTINGS_REQUEST
+		struct {
+			uint32_t n;
+			struct sighting *items;
+			bool more; // there are others behind these
+		} sightings;
+		struct audit_page audit;
 	};
 };
+
+// As the envelope in proto/ananta.proto names it: "backup_request".
+const char *message_type_name(enum message_type type);
 
 // Frees what the message owns, not the message itself; it may be finished twice.
 void message_fini(struct message *m);

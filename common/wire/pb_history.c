@@ -13,13 +13,15 @@ struct addresses {
 	struct ip_addr *items; // sorted, distinct
 };
 
-// The DIPs of all generations, and those that are gone or silent, which are of them.
+// The DIPs of all generations and slow starts, and those that are gone or silent, which are of them.
 static bool collect_addresses(struct arena *a, const struct vip_history *h, struct addresses *all)
 {
 	size_t n = h->n_gone + h->n_silent;
 	for (uint32_t i = 0; i < h->n_endpoints; i++)
 		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
 			n += h->endpoints[i].generations[g].n_members;
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		n += h->endpoints[i].n_starts;
 	all->n = 0;
 	all->items = arena_array(a, n, sizeof *all->items);
 	if (all->items == NULL)
@@ -29,6 +31,9 @@ static bool collect_addresses(struct arena *a, const struct vip_history *h, stru
 		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
 			for (uint32_t k = 0; k < h->endpoints[i].generations[g].n_members; k++)
 				all->items[n++] = h->endpoints[i].generations[g].members[k].dip;
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		for (uint32_t k = 0; k < h->endpoints[i].n_starts; k++)
+			all->items[n++] = h->endpoints[i].starts[k].dip;
 	for (uint32_t i = 0; i < h->n_gone; i++)
 		all->items[n++] = h->gone[i];
 	for (uint32_t i = 0; i < h->n_silent; i++)
@@ -65,6 +70,23 @@ static bool fill_generation(struct arena *a, const struct addresses *all, const 
 	return true;
 }
 
+static bool fill_starts(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
+                        Ananta__EndpointHistory *pb)
+{
+	pb->n_start_dip = pb->n_start_ms = pb->n_start_step = e->n_starts;
+	pb->start_dip = arena_array(a, e->n_starts, sizeof *pb->start_dip);
+	pb->start_ms = arena_array(a, e->n_starts, sizeof *pb->start_ms);
+	pb->start_step = arena_array(a, e->n_starts, sizeof *pb->start_step);
+	if (pb->start_dip == NULL || pb->start_ms == NULL || pb->start_step == NULL)
+		return false;
+	for (uint32_t i = 0; i < e->n_starts; i++) {
+		pb->start_dip[i] = index_of(all, &e->starts[i].dip);
+		pb->start_ms[i] = e->starts[i].since_ms;
+		pb->start_step[i] = e->starts[i].step;
+	}
+	return true;
+}
+
 static bool fill_endpoint(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
                           Ananta__EndpointHistory *pb)
 {
@@ -82,7 +104,7 @@ static bool fill_endpoint(struct arena *a, const struct addresses *all, const st
 			return false;
 		pb->generations[g] = &items[g];
 	}
-	return true;
+	return e->n_starts == 0 || fill_starts(a, all, e, pb);
 }
 
 static bool fill_addresses(struct arena *a, const struct addresses *all, Ananta__VipHistory *pb)
@@ -179,6 +201,29 @@ static int read_generation(struct reading *r, const Ananta__Generation *pb, stru
 	return code;
 }
 
+static int read_starts(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
+{
+	const size_t n = pb->n_start_dip;
+	if (n > LIMIT_DIPS_PER_ENDPOINT || pb->n_start_ms != n || pb->n_start_step != n)
+		return error_set(r->err, ERR_MALFORMED, "slow starts of %zu DIPs", n);
+	e->starts = memory_array(n, sizeof *e->starts);
+	if (e->starts == NULL)
+		return no_memory(r->err);
+	e->n_starts = (uint32_t)n;
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < n; i++) {
+		struct dip_start *s = &e->starts[i];
+		if (pb->start_dip[i] >= r->pb->n_addresses || pb->start_step[i] == 0 || pb->start_step[i] > SLOW_START_STEPS)
+			return error_set(r->err, ERR_MALFORMED, "a slow start with a DIP or step that cannot be");
+		s->since_ms = pb->start_ms[i];
+		s->step = (uint8_t)pb->start_step[i];
+		code = pb_to_addr(&r->pb->addresses[pb->start_dip[i]], &s->dip, r->err);
+		if (code == 0 && i > 0 && ip_addr_compare(&e->starts[i - 1].dip, &s->dip) >= 0)
+			code = error_set(r->err, ERR_MALFORMED, "slow starts whose DIPs are not in order");
+	}
+	return code;
+}
+
 static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
 {
 	if (pb->protocol > UINT8_MAX || pb->port > UINT16_MAX || pb->n_generations == 0 ||
@@ -191,7 +236,7 @@ static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, s
 	if (e->generations == NULL)
 		return no_memory(r->err);
 	e->n_generations = (uint32_t)pb->n_generations;
-	int code = 0;
+	int code = read_starts(r, pb, e);
 	for (uint32_t g = 0; code == 0 && g < e->n_generations; g++)
 		code = read_generation(r, pb->generations[g], &e->generations[g]);
 	return code;

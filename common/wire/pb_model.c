@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/unicode.h"
 #include "common/model/field_rows.h"
 #include "common/wire/pb_fields.h"
 #include "common/wire/pb_unknown.h"
@@ -44,6 +45,7 @@ int pb_to_text(const char *pb, char *buf, size_t size, const char *what, struct 
 	for (char *c = buf; *c != '\0'; c++)
 		if ((unsigned char)*c < ' ' || *c == 0x7f)
 			*c = ' ';
+	unicode_repair(buf); // a cause may quote a VM's answer, or be cut inside a character
 	return 0;
 }
 
@@ -98,10 +100,10 @@ static int to_owned(const ProtobufCMessage *pb, enum object_kind kind, void **re
 {
 	struct error why = { 0 };
 	const struct record *record = object_type_of(kind)->record;
-	const bool is_group = kind == OBJECT_GROUP;
-	void *object = memory_array(1, is_group ? sizeof(struct security_group) : sizeof(struct dip_policy));
+	void *object = memory_array(1, object_type_of(kind)->owned_size);
 	int code = object != NULL ? pb_to_fields(pb, record, object, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0 && (is_group ? security_group_validate(object, &why) : dip_policy_validate(object, &why)) != 0)
+	if (code == 0 && object_is_of_tenant(kind) &&
+	    (kind == OBJECT_GROUP ? security_group_validate(object, &why) : dip_policy_validate(object, &why)) != 0)
 		code = error_set(err, ERR_MALFORMED, "%s that cannot be: %s", record->name, why.text);
 	if (code == 0)
 		*ret_object = object;
@@ -127,6 +129,7 @@ static const struct field drain_fields[] = {
 	{ .type = FIELD_TEXT, AS("vip", change, key.name) },
 	{ .type = FIELD_NUMBER, AS("since_ms", change, mark.since_ms) },
 	{ .type = FIELD_UNKNOWN, AS(NULL, change, mark.unknown) },
+	{ .type = FIELD_TEXT, AS("cause", change, mark.cause) },
 };
 
 static const struct field mark_fields[] = {
@@ -137,6 +140,7 @@ static const struct field mark_fields[] = {
 	{ .type = FIELD_NUMBER, AS("silence", change, mark.silence) },
 	{ .type = FIELD_NUMBER, AS("family", change, mark.family) },
 	{ .type = FIELD_TEXT, AS("cause", change, mark.cause) },
+	{ .type = FIELD_TEXT, AS("mux", change, mark.mux) },
 	{ .type = FIELD_UNKNOWN, AS(NULL, change, mark.unknown) },
 };
 
@@ -210,6 +214,9 @@ static const struct kind kinds[] = {
 	{ OBJECT_MANAGER, ANANTA__CHANGE__KIND_MANAGER, ANANTA__CHANGE__KIND_MANAGER_DELETED },
 	{ OBJECT_GROUP, ANANTA__CHANGE__KIND_GROUP, ANANTA__CHANGE__KIND_GROUP_DELETED },
 	{ OBJECT_DIP_POLICY, ANANTA__CHANGE__KIND_DIP_POLICY, ANANTA__CHANGE__KIND_DIP_POLICY_DELETED },
+	{ OBJECT_GRANT, ANANTA__CHANGE__KIND_GRANT, ANANTA__CHANGE__KIND_GRANT_DELETED },
+	{ OBJECT_STANDING, ANANTA__CHANGE__KIND_STANDING, ANANTA__CHANGE__KIND_STANDING_DELETED },
+	{ OBJECT_QUOTA, ANANTA__CHANGE__KIND_QUOTA, ANANTA__CHANGE__KIND_QUOTA_DELETED },
 	{ OBJECT_DRAIN, ANANTA__CHANGE__KIND_DRAIN, ANANTA__CHANGE__KIND_DRAIN_DELETED },
 	{ OBJECT_UNHEALTHY, ANANTA__CHANGE__KIND_MARK, ANANTA__CHANGE__KIND_MARK_DELETED }, // stands for all other marks
 };
@@ -226,7 +233,7 @@ static bool fill_put(struct arena *a, const struct change *c, const ProtobufCMes
 		message = pb_from_history(a, c->history);
 	else if (c->key.kind == OBJECT_SETTINGS)
 		message = from_settings(a, &c->settings);
-	else if (object_is_of_tenant(c->key.kind))
+	else if (object_type_of(c->key.kind)->owned_size > 0)
 		message = pb_from_fields(a, object_type_of(c->key.kind)->record, c->owned, type);
 	else
 		message = pb_from_fields(a, object_type_of(c->key.kind)->record, change_object(c), type);
@@ -285,7 +292,7 @@ static int take_put(const Ananta__Change *pb, struct change *c, struct error *er
 		code = to_settings(pb->settings, &c->settings, err);
 	else if (kind == OBJECT_KEYS)
 		code = to_keys(pb->keys, &c->keys, err);
-	else if (object_is_of_tenant(kind))
+	else if (object_type_of(kind)->owned_size > 0)
 		code = to_owned(&pb->group->base, kind, &c->owned, err);
 	else
 		code = pb_to_fields(&pb->vip->base, object_type_of(kind)->record, change_object(c), err);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/unicode.h"
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
 #include "common/wire/message.h"
@@ -111,6 +112,34 @@ static void release_group(void *member)
 	*(struct security_group **)member = NULL;
 }
 
+// A text of any length, with its line ends.
+static bool put_lines(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
+                      const ProtobufCFieldDescriptor *d)
+{
+	char *text = *(char *const *)member;
+	*(ProtobufCBinaryData *)pb_slot(pb, d) =
+		(ProtobufCBinaryData){ .len = text != NULL ? strlen(text) : 0, .data = (uint8_t *)text };
+	return true;
+}
+
+static int take_lines(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
+                      void *member, struct error *err)
+{
+	const ProtobufCBinaryData *data = pb_slot(pb, d);
+	char *text = data->len > 0 ? memory_array(data->len + 1, 1) : NULL;
+	if (text != NULL)
+		memcpy(text, data->data, data->len);
+	*(char **)member = text;
+	return text != NULL || data->len == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+static const struct pb_codec lines_codec = { put_lines, take_lines };
+
+static void release_lines(void *member)
+{
+	memory_free(*(char **)member);
+	*(char **)member = NULL;
+}
+
 // The bytes of a part of the state.
 static bool put_data(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                      const ProtobufCFieldDescriptor *d)
@@ -192,7 +221,7 @@ static int take_error(const struct field *f, const ProtobufCMessage *pb, const P
 	e->code = code < 0 && code >= ERR_DENIED ? (enum error_code)code : ERR_INVALID;
 	if (code == 0 && !f->is_required)
 		e->code = ERR_OK;
-	text_format(e->text, sizeof e->text, "%s", *(char **)pb_slot(pb, text));
+	unicode_escape(*(char **)pb_slot(pb, text), e->text, sizeof e->text);
 	return 0;
 }
 static const struct pb_codec error_codec = { put_error, take_error };
@@ -242,6 +271,7 @@ ROWS(command) = {
 	{ .type = FIELD_BLOCK, AS("stage", state_command, terms.stage), .record = &stage_record },
 	{ .type = FIELD_NUMBER, AS("schema", state_command, terms.schema) },
 	{ BLOCK(state_part, state_command, restore) },
+	{ TEXT(state_command, from) },
 };
 const struct record command_record = { "a command", RECORD(command_fields) };
 
@@ -437,8 +467,9 @@ ROWS(status) = {
 RECORD_OF(status, "the status of a node");
 
 ROWS(probe_result) = {
-	{ ADDR(probe_result, dip) },    { ADDR(probe_result, vip) },        { NUMBER(probe_result, protocol) },
-	{ NUMBER(probe_result, port) }, { FLAG(probe_result, is_healthy) }, { TEXT(probe_result, cause) },
+	{ ADDR(probe_result, dip) },        { ADDR(probe_result, vip) },        { NUMBER(probe_result, protocol) },
+	{ NUMBER(probe_result, port) },     { FLAG(probe_result, is_healthy) }, { TEXT(probe_result, cause) },
+	{ FLAG(probe_result, is_passive) },
 };
 RECORD_OF(probe_result, "a probe result");
 
@@ -578,6 +609,7 @@ RECORD_OF(nodes_request, "a nodes request");
 ROWS(state_request) = {
 	{ .type = FIELD_ADDR, AS("vip", message, state_request.vip) },
 	{ LIST_AT("dips", FIELD_ADDRS, message, state_request.n_dips, state_request.dips), .most = LIMIT_DIPS_PER_VIP },
+	{ MESSAGE("wants_trust", state_request.wants_trust) },
 };
 RECORD_OF(state_request, "a state request");
 
@@ -659,6 +691,7 @@ ROWS(explain_answer) = {
 	{ TEXT(explain_answer, flow) },
 	{ FLAG(explain_answer, begins) },
 	{ FLAG(explain_answer, is_direct) },
+	{ FLAG(explain_answer, is_whole) },
 	{ NUMBER(explain_answer, silent_s) },
 	{ TEXT(explain_answer, interface) },
 	{ NUMBER(explain_answer, shown_port) },
@@ -727,6 +760,36 @@ ROWS(capture_reply) = {
 };
 RECORD_OF(capture_reply, "a capture reply");
 
+ROWS(renewal) = { { OWN(lines, "pem", message, pem) } };
+RECORD_OF(renewal, "a renewal");
+
+ROWS(sighting) = {
+	{ .type = FIELD_NUMBER, AS("role", sighting, who.role), 0, IDENTITY_ROLES - 1, IDENTITY_NONE },
+	{ .type = FIELD_TEXT, AS("name", sighting, who.name) },
+	{ TEXT(sighting, fingerprint) },
+	{ NUMBER(sighting, from_s) },
+	{ NUMBER(sighting, until_s) },
+	{ ADDR_OR_NONE(sighting, address) },
+	{ NUMBER(sighting, n_connections) },
+	{ NUMBER(sighting, seen_ms) },
+};
+RECORD_OF(sighting, "a certificate in use");
+ROWS(sightings_request) = { { MESSAGE("skip", skip) } };
+RECORD_OF(sightings_request, "a request for certificates");
+ROWS(sightings_reply) = {
+	{ LIST_AT("sightings", FIELD_LIST, message, sightings.n, sightings.items), .most = SIGHTINGS_PER_REPLY,
+	  .is_closed = true, .record = &sighting_record },
+	{ MESSAGE("more", sightings.more) },
+};
+RECORD_OF(sightings_reply, "a list of certificates");
+
+ROWS(audit_page) = {
+	{ NUMBER(audit_page, since_ms) }, { TEXT(audit_page, who) },      { NUMBER(audit_page, series) },
+	{ NUMBER(audit_page, file) },     { NUMBER(audit_page, offset) }, { OWN(lines, "lines", audit_page, lines) },
+	{ FLAG(audit_page, more) },
+};
+RECORD_OF(audit_page, "a page of the audit record");
+
 static const struct record empty_record = { "nothing", NULL, 0, NULL };
 
 #define WHOLE(type, number, record)                                          \
@@ -779,5 +842,12 @@ const struct message_body message_bodies[] = {
 	PART(EXPLAIN_REPLY, EXPLAIN_REPLY, explain_answer, explained),
 	PART(CAPTURE_REQUEST, CAPTURE_REQUEST, capture_request, capture_request),
 	PART(CAPTURE_REPLY, CAPTURE_REPLY, capture_reply, capture),
+	WHOLE(RENEW_ASK, RENEW_ASK, empty),
+	WHOLE(RENEW_REQUEST, RENEW_REQUEST, renewal),
+	WHOLE(RENEW_REPLY, RENEW_REPLY, renewal),
+	WHOLE(SIGHTINGS_REQUEST, SIGHTINGS_REQUEST, sightings_request),
+	WHOLE(SIGHTINGS_REPLY, SIGHTINGS_REPLY, sightings_reply),
+	PART(AUDIT_REQUEST, AUDIT_REQUEST, audit_page, audit),
+	PART(AUDIT_REPLY, AUDIT_REPLY, audit_page, audit),
 	{ 0 },
 };

@@ -13,6 +13,7 @@ import control
 import guest_image
 import guests
 import lifecycle
+import migration
 import namespaces
 import processes
 import topology
@@ -47,6 +48,7 @@ def parser():
     for name, of in (("managers", ""), ("muxes", ""), ("hosts", ""), ("vms", " per host"), ("clients", ""), ("routers", "")):
         value = getattr(defaults, name)
         up.add_argument(f"--{name}", type=int, default=value, metavar="N", help=f"number of {name}{of} (default {value})")
+    up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
     up.add_argument("--driver", choices=("af_xdp", "af_packet"), default="af_xdp", help="how DPDK takes hold of interfaces (default af_xdp)")
     up.add_argument("--bare", action="store_true", help="wires, BIRD and nginx only: no manager, mux or agent")
@@ -69,6 +71,7 @@ def parser():
     start.add_argument("--bin", metavar="DIR", help="take the node's programs from here, from now on: of another version, say")
     add("partition", "cut a node off silently: links stay up, nothing gets through", cmd_partition, node=True)
     add("heal", "end a partition", cmd_heal, node=True)
+    add("migrate", "move a VM to another host while it runs", cmd_migrate, node=True).add_argument("host", metavar="HOST")
     return root
 
 
@@ -176,6 +179,10 @@ def cmd_start(lab, args):
     lab.start(lab.node(args.node), args.program, args.bin)
 
 
+def cmd_migrate(lab, args):
+    migration.Migration(lab, lab.node(args.node), lab.node(args.host)).run()
+
+
 def cmd_partition(lab, args):
     lab.partition(lab.node(args.node))
 
@@ -205,7 +212,7 @@ def main(argv):
     try:
         return args.function(lifecycle.Lab(args.name), args) or 0
     except (lifecycle.LabError, topology.TopologyError, namespaces.NamespaceError, processes.ProcessError, control.Refused, guests.GuestError,
-            guest_image.ImageError) as error:
+            guest_image.ImageError, migration.MigrationError) as error:
         print(f"lab: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:

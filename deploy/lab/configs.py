@@ -33,8 +33,16 @@ filter only_vips {{
   if pref_vip() then accept;
 }}
 filter only_vips6 {{
-  if net !~ [{vip6_prefix}{{128,128}}] then reject;
+  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}] then reject;
   if pref_vip() then accept;
+}}
+filter of_hosts {{
+  if net !~ [{vip_prefix}{{32,32}}, 10.1.0.0/16{{32,32}}] then reject;
+  accept;
+}}
+filter of_hosts6 {{
+  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}, {vms6}::/48{{128,128}}] then reject;
+  accept;
 }}
 """
 
@@ -43,8 +51,8 @@ protocol bgp {peer} {{
   local {address} as {own_as}; neighbor {peer_address} as {peer_as}; direct;
   hold time 9; keepalive time 3; connect delay time 1; connect retry time 1; error wait time 1, 2; graceful restart off;
   bfd on; password "{password}"; ttl security on;
-  ipv4 {{ import filter only_vips; export none; }};
-  ipv6 {{ import filter only_vips6; export none; }};
+  ipv4 {{ import filter {takes}; export none; }};
+  ipv6 {{ import filter {takes}6; export none; }};
 }}
 """
 
@@ -78,11 +86,22 @@ http {{
 
 def router_bird(topo, node):
     text = BIRD_COMMON.format(address=node.address, interface="eth0")
-    text += ROUTER_BIRD.format(vip_prefix=topology.VIP_PREFIX, vip6_prefix=topology.VIP6_PREFIX)
-    for mux in topo.of_kind("mux"):
-        text += BGP_PEER.format(peer=mux.name, address=node.address, own_as=topology.ROUTER_AS, peer_address=mux.address,
-                                peer_as=topology.MUX_AS, password=topology.BGP_PASSWORD)
+    text += ROUTER_BIRD.format(vip_prefix=topology.VIP_PREFIX, vip6_prefix=topology.VIP6_PREFIX, vm_prefixes=topology.VM_PREFIXES6, vms6=topology.VMS6)
+    for peer in (peer for peer in topo.nodes.values() if peer.kind == "mux" or peer.has_bird):
+        peer_as, takes = (topology.HOST_AS, "of_hosts") if peer.has_bird else (topology.MUX_AS, "only_vips")
+        text += BGP_PEER.format(peer=peer.name, address=node.address, own_as=topology.ROUTER_AS, peer_address=peer.address,
+                                peer_as=peer_as, password=topology.BGP_PASSWORD, takes=takes)
     return text
+
+
+def bgp(topo, own_as, directory):
+    return {
+        "as": own_as,
+        "peers": [{"name": router.name, "address": router.address, "as": topology.ROUTER_AS, "password": topology.BGP_PASSWORD}
+                  for router in topo.of_kind("router")],
+        "file": f"{directory}/bird.conf",
+        "control": f"{directory}/bird.ctl",
+    }
 
 
 def manager(topo, node, tls, directory):
@@ -105,13 +124,7 @@ def mux(topo, node, driver, tls, directory):
         "managers": topo.manager_endpoints,
         "tls": tls,
         "routes": {"interface": "vip0", "table": 100},
-        "bgp": {
-            "as": topology.MUX_AS,
-            "peers": [{"name": router.name, "address": router.address, "as": topology.ROUTER_AS, "password": topology.BGP_PASSWORD}
-                      for router in topo.of_kind("router")],
-            "file": f"{directory}/bird.conf",
-            "control": f"{directory}/bird.ctl",
-        },
+        "bgp": bgp(topo, topology.MUX_AS, directory),
         "state_dir": f"{directory}/state",
         "mtu": topology.FABRIC_MTU,
         "workers": 1,
@@ -136,6 +149,7 @@ def agent(topo, node, driver, tls, directory):
         "mtu": topology.FABRIC_MTU,
         "mss": 1440,
         "proxy_arp": False,
+        **({"bgp": bgp(topo, topology.HOST_AS, directory)} if node.has_bird else {}),
     }, indent=2) + "\n"
 
 

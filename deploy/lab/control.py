@@ -37,6 +37,11 @@ class Control:
         """The name of the leading manager."""
         return next(f"mgr{row['id']}" for row in self.replicas() if row["role"] == "leader")
 
+    def grant_prefixes(self, host, prefixes):
+        """Lets a host attach its own VMs, for any tenant. Managers of version 0.1.0 let it do that anyway."""
+        if any(row.get("counters", {}).get("ownership_open") == 0 for row in self.replicas()):
+            self.anantactl("host", "set", host.name, "--prefixes", ",".join(prefixes), "--tenants", "*")
+
     def attach(self, vm, port):
         """By both of its addresses. `port` are the options that name its card."""
         for dip in (vm.address, vm.address6):

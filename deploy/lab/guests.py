@@ -57,6 +57,7 @@ class Guest:
     card_options: str = ""  # for virtio-net-pci: "mq=on"
     script: str = ""  # what the guest runs when it boots
     disk: str = ""  # a file that the guest reads as /dev/vda
+    monitor: str = ""  # the socket at which QEMU takes commands of QMP
     more: list = field(default_factory=list)  # further arguments of QEMU: other cards, say
     kernel_options: str = ""
     image: guest_image.Image | None = None  # default: guest_image.make()
@@ -72,6 +73,7 @@ class Guest:
             QEMU, "-name", self.name, "-accel", "tcg", "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
             "-machine", "q35,memory-backend=memory", "-object", f"memory-backend-memfd,id=memory,size={self.memory_mib}M,share=on",
             "-m", str(self.memory_mib), "-smp", str(self.processors), *self.more,
+            *(["-qmp", f"unix:{self.monitor},server=on,wait=off"] if self.monitor else []),
             "-kernel", image.kernel, "-initrd", image.initrd, "-append", self._kernel_options(),
             "-fw_cfg", f"name=opt/guest/script,file={self.directory}/script", *self._disk(), *self._card(),
             "-netdev", f"user,id=control,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:7",

@@ -71,6 +71,8 @@ class Lab:
             with open(f"{self.directory}/lab.json", encoding="utf-8") as file:
                 self.settings = json.load(file)
             self.topo = topology.Topology(prefix, topology.Sizes(**self.settings["sizes"]))
+            for name, h in self.settings.get("moved", {}).items():
+                self.topo.nodes[name] = self.topo.placed(self.topo.nodes[name], h)
         except (FileNotFoundError, NotADirectoryError, json.JSONDecodeError):
             pass
 
@@ -108,12 +110,13 @@ class Lab:
         return guests.Guest(
             node.name, self.node_directory(node), node.namespace, f"vhost-user:{socket}" if socket else f"tap:{node.interface.peer}", node.interface.mac,
             [node.interface.cidr, node.interface.cidr6], [*node.default_via, *(via.split()[0] for via in node.default_via6)], node.interface.mtu,
-            port=7000 + node.number, disk=f"{self.directory}/big",
+            port=7000 + [guest.name for guest in self.topo.of_kind("guest")].index(node.name) + 1,
+            monitor=f"{self.node_directory(node)}/monitor{node.host_number}.sock", disk=f"{self.directory}/big",
             script=GUEST_SCRIPT.format(configuration=configs.nginx(node, "/run", "/big")))
 
     def card_socket(self, node):
         """Every second emulated machine has a vhost-user card; the others have taps."""
-        return f"{self.node_directory(node)}/card.sock" if node.kind == "guest" and node.number % 2 == 0 else ""
+        return f"{self.node_directory(node)}/card{node.host_number}.sock" if node.kind == "guest" and node.number % 2 == 0 else ""
 
     def port_options(self, vm):
         """How `anantactl host attach` is told of its card."""
@@ -154,7 +157,7 @@ class Lab:
         if preload and not os.path.isfile(preload):
             raise LabError(f"--preload {preload}: there is no such file")
         preload = os.path.realpath(preload) if preload else ""
-        binaries = find_binaries() if sizes.muxes or not bare else ""  # a mux prints its BIRD's configuration
+        binaries = find_binaries() if sizes.muxes or sizes.host_bgp or not bare else ""  # a mux prints its BIRD's configuration
         if os.geteuid() != 0:
             raise LabError("network namespaces need root")
         if self.exists():
@@ -219,15 +222,14 @@ class Lab:
         }.get(node.kind, dict)()
         for name, text in files.items():
             self._write(f"{directory}/{name}", text)
-        if node.kind == "mux":
-            self._write_bird_of_mux(node, directory)
+        if node.kind == "mux" or node.has_bird:
+            self._write_bird(node, directory)
 
-    def _write_bird_of_mux(self, node, directory):
-        """As the mux itself will write it, so that BIRD can start first."""
-        command = [f"{self.settings['binaries']}/ananta-mux", "--config", f"{directory}/mux.json", "--print-bird"]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
+    def _write_bird(self, node, directory):
+        """As the mux or agent itself will write it, so that BIRD can start first."""
+        done = subprocess.run([*self._command(node, node.programs[0]), "--print-bird"], capture_output=True, text=True, check=False)
         if done.returncode != 0:
-            raise LabError(f"{node.name}: ananta-mux --print-bird: {done.stderr.strip()}")
+            raise LabError(f"{node.name}: {node.programs[0]} --print-bird: {done.stderr.strip()}")
         self._write(f"{directory}/bird.conf", done.stdout)
         os.chmod(f"{directory}/bird.conf", 0o600)  # it holds a password; else the mux writes it anew
 
@@ -287,6 +289,8 @@ class Lab:
             say("leader elected")
             self._wait(deadline, "muxes and hosts subscribe", lambda: self._not_subscribed(operator))
             say(f"{len(topo.of_kind('mux'))} muxes, {len(topo.of_kind('host'))} hosts subscribed")
+            for host in topo.of_kind("host"):
+                operator.grant_prefixes(host, [f"10.1.{host.number}.0/24", f"{topology.VMS6}:{host.number}::/64"])
             vms = topo.vms
             with ThreadPoolExecutor(max_workers=8) as pool:
                 attached = [pool.submit(self._wait, deadline, f"{vm.name} is attached", lambda vm=vm: operator.attach(vm, self.port_options(vm)) or "")
@@ -353,6 +357,13 @@ class Lab:
             os.close(fd)
         elif not processes.wait_for_end(fd, 10):
             raise LabError(f"{program or node.programs[0]} of {node.name} did not end within 10 s of {signal.Signals(number).name}")
+
+    def place(self, vm):
+        """Remembers where a VM has moved to."""
+        self.topo.nodes[vm.name] = vm
+        self.settings.setdefault("moved", {})[vm.name] = vm.host_number
+        self._write(f"{self.directory}/lab.json.new", json.dumps(self.settings))
+        os.replace(f"{self.directory}/lab.json.new", f"{self.directory}/lab.json")
 
     def partition(self, node):
         self._require_cable(node)

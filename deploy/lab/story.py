@@ -20,6 +20,7 @@ sys.path.insert(0, os.path.dirname(os.path.realpath(__file__)))
 
 import control  # noqa: E402  (found through the line above)
 import lifecycle  # noqa: E402
+import migration  # noqa: E402
 import namespaces  # noqa: E402
 import processes  # noqa: E402
 import topology  # noqa: E402
@@ -28,6 +29,7 @@ from watch import Watch  # noqa: E402
 PREFIX = "demo"
 VIP = "203.0.113.10"
 SECOND_VIP = "203.0.113.20"
+WHOLE_VIP = "203.0.113.50"
 WEIGHTS = {"vm1-1": 1, "vm2-1": 2, "vm3-1": 3}
 REQUESTS = 300
 # 300 draws by weight: the chance of a larger chi-square with two degrees of freedom is one in a million.
@@ -47,6 +49,16 @@ class Peer(http.server.BaseHTTPRequestHandler):
 server = http.server.ThreadingHTTPServer(("", 7000), Peer)
 print("ready", flush=True)
 server.serve_forever()
+"""
+# Begins a request to the server above, and ends it after a line of standard input.
+SLOW_REQUEST = f"""
+import socket, sys
+with socket.create_connection(("{CLIENT}", 7000), 30) as own:
+    own.sendall(b"GET / HTTP/1.0\\r\\n")
+    print("open", flush=True)
+    sys.stdin.readline()
+    own.sendall(b"\\r\\n")
+    print(own.makefile().readlines()[-1], end="")
 """
 COLOUR = sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
@@ -126,7 +138,7 @@ class Story:
 
     def spawn(self, node, *argv):
         command = namespaces.inside(self.lab.node(node).namespace, *map(str, argv))
-        child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+        child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                  env=self.lab.environment())
         self.children.append(child)
         return child
@@ -158,7 +170,7 @@ class Story:
 
     def tell(self):
         for chapter in (self.vip, self.routes, self.spread, self.direct_return, self.four_shapes, self.outbound, self.mux_dies,
-                        self.dip_drained, self.leader_dies):
+                        self.dip_drained, self.leader_dies, self.address_changes_use, self.vm_moves):
             chapter()
             self.close()
 
@@ -362,6 +374,56 @@ class Story:
         eventually(lambda: sorted(row["role"] for row in self.roles(other)) == ["follower", "follower", "leader"], f"{leader} follows")
         self.show(other, "anantactl", "cluster", "status")
 
+    def address_changes_use(self):
+        heading("11. One address, three uses, during one ping")
+        self.show("mgr1", "anantactl", "vip", "give", WHOLE_VIP, "10.1.1.12", "--tenant", "shop", "--wait")
+        eventually(lambda: len(self.next_hops(WHOLE_VIP)) == 2, "the address is announced")
+        say(paint("1", f"client1# ping -i 0.01 {WHOLE_VIP} &"))
+        ping = self.spawn("client1", "ping", "-qni0.01", "-w60", WHOLE_VIP)
+
+        def served_by(vms, port):
+            require(self.show("client1", "curl", "-sS", "--max-time", 10, f"http://{WHOLE_VIP}:{port}/").strip() in vms, f"not served by {vms}")
+            heard = self.watch("client1", f"ip saddr {WHOLE_VIP} icmp type echo-reply")
+            eventually(lambda: heard.packets() >= 50, "the ping is answered")
+
+        served_by(["vm1-2"], 8080)
+        self.show("mgr1", "anantactl", "vip", "give", WHOLE_VIP, "10.1.2.12", "--wait")
+        served_by(["vm2-2"], 8080)
+        self.show("mgr1", "anantactl", "vip", "apply", "-f", "-", "--wait", stdin=self.document(WHOLE_VIP, WEIGHTS))
+        served_by(list(WEIGHTS), 80)
+        ping.send_signal(signal.SIGINT)
+        summary = next(line for line in ping.communicate(timeout=10)[0].splitlines() if "transmitted" in line)
+        require("errors" not in summary, f"the ping got errors: {summary}")
+        good(f"  one VM's, another VM's, then load balanced: {summary}")
+
+    def vm_moves(self):
+        heading("12. A VM moves to another host, during a download from it and a connection of its own")
+        server = self.spawn("client1", "python3", "-c", PEER_SERVER)
+        require(server.stdout.readline() == "ready\n", "the server on client1 does not start")
+        path, answerer = f"{self.lab.directory}/download", f"{self.lab.directory}/answered-by"
+        download = self.spawn("client1", "curl", "-sS", "--max-time", 60, "-o", answerer, f"http://{VIP}/", "-o", path, f"http://{VIP}/slow/big")
+        eventually(lambda: os.path.exists(path) and os.path.getsize(path) > 0, "the download has begun")
+        with open(answerer, encoding="utf-8") as file:
+            vm = self.lab.node(file.read().strip())
+        own = self.spawn(vm.name, "python3", "-c", SLOW_REQUEST)
+        require(own.stdout.readline() == "open\n", f"{vm.name} cannot connect")
+        home, away = f"host{vm.host_number}", f"host{vm.host_number % 3 + 1}"
+        say(paint("1", f"# lab migrate {vm.name} {away}"))
+        migration.Migration(self.lab, vm, self.lab.node(away)).run()
+        say(f"  {os.path.getsize(path) >> 20} of 64 MiB have arrived")
+        self.show("mgr1", "anantactl", "dip", "list")
+        seen_as, complaint = own.communicate("\n", timeout=60)
+        require(seen_as.startswith(VIP), f"the VM's own connection broke: {complaint.strip()}")
+        _, complaint = download.communicate(timeout=60)
+        require(download.returncode == 0, f"the download broke: {complaint.strip()}")
+        with open(path, "rb") as file:
+            require(hashlib.sha256(file.read()).hexdigest() == self.big_checksum(), "the download's checksum is wrong")
+        os.unlink(path)
+        os.unlink(answerer)
+        good(f"  the download is whole, and the VM's own connection was answered on {away}")
+        say(paint("1", f"# lab migrate {vm.name} {home}"))
+        migration.Migration(self.lab, self.lab.node(vm.name), self.lab.node(home)).run()
+
     def roles(self, node):
         try:
             return json.loads(self.run(node, "anantactl", "-o", "json", "cluster", "status"))["replicas"]
@@ -413,7 +475,8 @@ def main():
     except KeyboardInterrupt:
         say("\ninterrupted")
         return 130
-    except (StoryError, lifecycle.LabError, namespaces.NamespaceError, processes.ProcessError, control.Refused, subprocess.SubprocessError) as error:
+    except (StoryError, lifecycle.LabError, namespaces.NamespaceError, processes.ProcessError, control.Refused, migration.MigrationError,
+            subprocess.SubprocessError) as error:
         print(paint("31", f"\nThe demo stops: {error}"), file=sys.stderr)
         return 1
     finally:

@@ -5,15 +5,17 @@ and nothing has to be looked up.
 """
 
 import re
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 
 FABRIC_MTU = 1600  # room for the outer IP header between muxes and hosts
 INTERNET_MTU = 1500
 ROUTER_AS = 65000
 MUX_AS = 65001
+HOST_AS = 65002
 BGP_PASSWORD = "ananta-lab"
 VIP_PREFIX = "203.0.113.0/24"
 VIP6_PREFIX = "2001:db8:5::/64"
+VM_PREFIXES6 = "2001:db8:6::/48"  # routers take parts of it, for VMs that have a whole prefix
 FABRIC6 = "2001:db8:f"  # a /64, as the next ones; the last part of an address is that of its IPv4 twin
 INTERNET6 = "2001:db8:c"
 VMS6 = "2001:db8:1"  # and the number of the host
@@ -39,6 +41,7 @@ class Sizes:
     clients: int = 1
     routers: int = 1
     guests: int = 0
+    host_bgp: bool = False  # hosts announce the addresses of their VMs
 
     def check(self):
         for name, least, most in (
@@ -81,13 +84,14 @@ class Node:
     default_via: list = field(default_factory=list)
     default_via6: list = field(default_factory=list)
     routes: list = field(default_factory=list)  # (subnet, next hop), of both families
+    has_bird: bool = False  # of a host
 
     @property
     def programs(self):
         """What runs here, the main program first."""
         return {
             "mgr": ["ananta-manager"], "mux": ["ananta-mux", "bird"], "host": ["ananta-agent"], "router": ["bird"], "vm": ["nginx"], "guest": ["qemu"],
-        }.get(self.kind, [])
+        }.get(self.kind, []) + ["bird"] * self.has_bird
 
     @property
     def identity(self):
@@ -147,6 +151,7 @@ class Topology:
             self._plug(node, "fabric", dpdk=True)
         for n in range(1, sizes.hosts + 1):
             node = self._add(f"host{n}", "host", n, f"10.0.0.{100 + n}", f"{FABRIC6}::{100 + n}")
+            node.has_bird = sizes.host_bgp
             self._plug(node, "fabric", dpdk=True)
         for h in range(1, sizes.hosts + 1):
             for n in range(1, sizes.vms + 1):
@@ -176,6 +181,13 @@ class Topology:
     @property
     def manager_endpoints(self):
         return [f"{node.address}:7400" for node in self.of_kind("mgr")]
+
+    def placed(self, vm, h):
+        """The VM as it is on host h. Away from its first host, its interface there bears its name."""
+        host = self.nodes[f"host{h}"]
+        peer = f"vm{vm.number}" if vm.name.startswith(f"vm{h}-") else vm.name
+        return replace(vm, host_number=h, namespace=host.namespace if vm.kind == "guest" else vm.namespace,
+                       interfaces=[replace(vm.interface, peer_node=host.name, peer=peer)])
 
     def _add(self, name, kind, number, address="", address6=""):
         node = Node(name=name, kind=kind, namespace=f"{self.prefix}-{name}", address=address, address6=address6, number=number)

@@ -14,8 +14,10 @@
 #include "common/io/log.h"
 #include "common/io/netlink.h"
 #include "common/io/pages.h"
+#include "hostagent/core/path/moved.h"
 #include "hostagent/dpdk/explain.h"
 #include "hostagent/dpdk/loop.h"
+#include "hostagent/dpdk/loop_send.h"
 #include "hostagent/dpdk/vm_ports.h"
 
 #define HELD_PER_VM 256 // frames that may wait for ports, by the number of VMs; 2.4 KB each
@@ -316,6 +318,56 @@ bool data_plane_read_snat(const struct data_plane *dp, uint16_t slot, struct sna
 	return true;
 }
 
+// ---- Moves ----
+
+struct agent_errand {
+	struct agent *agent;
+	void (*work)(struct agent *a, void *arg);
+	void *arg;
+};
+
+static void run_errand(void *user)
+{
+	const struct agent_errand *e = user;
+	e->work(e->agent, e->arg);
+}
+
+bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *arg), void *arg)
+{
+	struct agent_errand e = { .agent = &dp->loop.agent, .work = work, .arg = arg };
+	return dpdk_errands_run(&dp->loop.errands, &dp->loop.poller, EXPLAIN_PATIENCE_US, run_errand, &e);
+}
+
+uint32_t data_plane_flow_capacity(const struct data_plane *dp)
+{
+	return dp->loop.agent.flows.capacity;
+}
+
+bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port)
+{
+	return atomic_exchange_explicit(&dp->loop.has_first_frame[port], false, memory_order_relaxed);
+}
+
+struct announcement {
+	struct loop *loop;
+	const struct ip_addr *addr;
+};
+
+static void announce(struct agent *a, void *arg)
+{
+	const struct announcement *what = arg;
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	const uint32_t n = moved_write_announcement(a, what->addr, frame);
+	if (n > 0 && loop_write_uplink(what->loop, frame, n))
+		loop_send_uplink(what->loop);
+}
+
+void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
+{
+	if (dp->loop.agent.settings.proxy_arp) // which never changes
+		(void)data_plane_run(dp, announce, &(struct announcement){ .loop = &dp->loop, .addr = addr });
+}
+
 // ---- Captures ----
 
 void data_plane_set_capture(struct data_plane *dp, struct capture_tap *tap)
@@ -521,7 +573,8 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 		.n_workers = config->n_workers,
 		.n_without_queues = config->n_workers - 1,
 		.n_ports_max = 2, // the uplink and the tap
-		.n_buffers_held = held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FAIR_QUEUE_BUFFERS,
+		.n_buffers_held =
+			held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FIRST_FRAMES_MAX + FAIR_QUEUE_BUFFERS,
 		.n_frame_buffers = FRAME_BUFFERS +
 		                   (strcmp(config->node->uplink_driver, "af_packet") == 0 ? UPLINK_FRAME_BUFFERS : 0) +
 		                   (config->n_workers - 1) * PORT_WORKER_BUFFERS,

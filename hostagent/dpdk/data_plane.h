@@ -122,6 +122,21 @@ uint32_t data_plane_snat_slots(const struct data_plane *dp);
 bool data_plane_read_snat(const struct data_plane *dp, uint16_t slot, struct snat_dip_status *ret_status,
                           uint32_t *ret_n_held);
 
+// ---- Moves ----
+
+struct agent;
+
+// The worker calls `work` between two turns, while this thread waits. False: it did not come to it.
+bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *arg), void *arg);
+
+uint32_t data_plane_flow_capacity(const struct data_plane *dp);
+
+// Has the VM sent a frame to this port, which stands by, since this was asked last? Then vm_events_fd was readable.
+bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port);
+
+// With proxy_arp: tells the uplink's segment that the address is here now. An unspecified one is fine.
+void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr);
+
 // ---- Captures ----
 
 // The worker notes packets in it; NULL: no longer. Returns when it does not use the one before.

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "common/base/compiler.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/ip_parts.h"
@@ -124,6 +125,16 @@ static void cut_and_submit(struct loop *l, struct rte_mbuf *large, uint16_t port
 	rte_pktmbuf_free(large);
 }
 
+static void fragment_and_submit(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
+{
+	struct rte_mbuf *parts[IP_PARTS_MAX];
+	const uint16_t n = ip_parts_cut(m, p->part_bytes, l->pool, parts);
+	if (n == 0)
+		drop(l, m, DROP_NO_BUFFER);
+	for (uint16_t i = 0; i < n; i++)
+		submit(l, &parts[i], 1, p->port);
+}
+
 static void put(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
 {
 	if (p->verdict == AGENT_TO_UPLINK)
@@ -161,12 +172,18 @@ static void settle(struct loop *l, struct agent_packet *p, struct rte_mbuf *m, s
 		follow(m, p);
 		loop_put_tap(l, m);
 		return;
-	case AGENT_HOLD_FRAGMENT: fragment_hold(l, p, m); return;
+	case AGENT_HOLD_FRAGMENT:
+		follow(m, p);
+		fragment_hold(l, p, m);
+		return;
 	case AGENT_HOLD: packet_hold(l, p->hold_slot, &frame); return;
 	case AGENT_HOLD_STREAM: stream_hold(l, &frame); return;
 	case AGENT_CUT:
 		follow(m, p);
-		cut_and_submit(l, m, p->port);
+		if (p->part_bytes != 0)
+			fragment_and_submit(l, p, m);
+		else
+			cut_and_submit(l, m, p->port);
 		return;
 	}
 }
@@ -226,6 +243,47 @@ static uint16_t turn_uplink(struct loop *l)
 	return n;
 }
 
+// Only a frame with the VM's own MAC says that it is there.
+COLD_PATH static void hold_first_frames(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port)
+{
+	static const struct mac none;
+	const struct mac *mac = &l->agent.config->ports[port].mac;
+	const uint64_t one = 1;
+	for (uint16_t i = 0; i < n; i++) {
+		const bool is_of_vm = mbufs[i]->data_len >= ETH_BYTES &&
+		                      (memcmp(mac, &none, sizeof none) == 0 ||
+		                       memcmp(mac, rte_pktmbuf_mtod_offset(mbufs[i], uint8_t *, MAC_BYTES), sizeof *mac) == 0);
+		if (is_of_vm && !atomic_exchange_explicit(&l->has_first_frame[port], true, memory_order_relaxed))
+			(void)!write(l->vm_events_fd, &one, sizeof one);
+		if (!is_of_vm || l->n_first_frames == FIRST_FRAMES_MAX) {
+			drop(l, mbufs[i], DROP_MOVE_STANDBY);
+			continue;
+		}
+		const struct held_frame frame = { .frame = to_keep(l, mbufs[i]), .since = l->agent.now, .port = port };
+		if (frame.frame != NULL)
+			l->first_frames[l->n_first_frames++] = frame;
+		else
+			counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
+	}
+}
+
+static void submit_first_frames(struct loop *l)
+{
+	uint32_t n_kept = 0;
+	for (uint32_t i = 0; i < l->n_first_frames; i++) {
+		struct held_frame frame = l->first_frames[i];
+		if (!l->agent.port_is_open[frame.port] || mono_elapsed_us(frame.since, l->agent.now) > FIRST_FRAMES_US) {
+			drop(l, frame.frame, DROP_MOVE_STANDBY);
+		} else if (l->agent.config->is_standby[frame.port]) {
+			l->first_frames[n_kept++] = frame;
+		} else {
+			submit(l, (struct rte_mbuf *[]){ frame.frame }, 1, frame.port);
+			loop_send_all(l);
+		}
+	}
+	l->n_first_frames = n_kept;
+}
+
 static uint16_t turn_vm(struct loop *l, uint16_t port)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
@@ -233,6 +291,10 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 	if (n == 0)
 		return 0;
 	counter_add(&l->vms[port].rx_packets, loop_count_packets(mbufs, n));
+	if (__builtin_expect(l->agent.config != NULL && l->agent.config->is_standby[port], 0)) {
+		hold_first_frames(l, mbufs, n, port);
+		return n;
+	}
 	l->sender = (uint16_t)(1 + port);
 	submit(l, mbufs, n, port);
 	loop_send_all(l);
@@ -382,6 +444,8 @@ void loop_free_held(struct loop *l)
 	memset(l->fragments, 0, sizeof l->fragments);
 	for (; l->n_stream > 0; l->n_stream--)
 		rte_pktmbuf_free(l->stream[l->n_stream - 1].frame);
+	for (; l->n_first_frames > 0; l->n_first_frames--)
+		rte_pktmbuf_free(l->first_frames[l->n_first_frames - 1].frame);
 }
 
 // ---- Orders and reports ----
@@ -577,6 +641,8 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	n += turn_tap(l);
 	n += turn_uplink(l);
 	submit_stream(l);
+	if (__builtin_expect(l->n_first_frames > 0, 0))
+		submit_first_frames(l);
 	n += turn_vms(l);
 	tend(l, now);
 	submit_ready(l);

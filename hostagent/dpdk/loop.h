@@ -38,6 +38,10 @@ struct held_fragment {
 	uint16_t port; // the VM port that it came from
 };
 
+// What a VM sends while its DIP is claimed (core/path/moves/moves.h) waits for that.
+#define FIRST_FRAMES_MAX 256u
+#define FIRST_FRAMES_US 100000u
+
 struct loop {
 	_Atomic(const struct view *) view;
 	atomic_bool is_stopping;
@@ -45,6 +49,7 @@ struct loop {
 	_Atomic uint64_t n_flows; // gauge, some ms old
 	_Atomic uint64_t n_unsent; // by port workers, as the control thread saw it last
 	struct dpdk_errands errands; // of the control thread
+	atomic_bool has_first_frame[AGENT_PORTS_MAX]; // of a port that stands by; the control thread takes it
 	_Atomic(struct capture_tap *) capture_tap; // NULL: no capture is on
 	struct dpdk_poller poller;
 	struct dpdk_rcu rcu;
@@ -77,6 +82,8 @@ struct loop {
 	struct hold_queue held;
 	struct held_frame stream[FASTPATH_HOLD_PACKETS]; // of the flow that waits to go direct
 	uint32_t n_stream;
+	struct held_frame first_frames[FIRST_FRAMES_MAX];
+	uint32_t n_first_frames;
 	struct held_fragment fragments[AGENT_FRAGMENT_SLOTS]; // that wait for their datagram's first one
 };
 

@@ -79,6 +79,12 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	c->max_vms = (uint16_t)max_vms;
 	c->n_workers = (uint32_t)n_workers;
 	c->mss = read_mss(r, c->node.mtu);
+	bgp_config_read(&c->bgp, &c->node, r);
+	c->routes = (struct routes_config){ .interface = "ananta-routes", .table = 100 };
+	if (json_reader_has(r, "routes") && c->bgp.mode == BGP_UNMANAGED)
+		json_reader_fail(r, "routes", "has no use without \"bgp\"");
+	else if (json_reader_has(r, "routes"))
+		routes_config_read(&c->routes, &c->node, r);
 }
 
 int agent_file_config_read(const char *path, struct agent_file_config *ret_config, struct error *err)

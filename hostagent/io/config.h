@@ -3,11 +3,13 @@
 //   "local_socket": "/run/ananta/agent.sock", "state_dir": "/run/ananta/agent", "vm_driver": "af_xdp",
 //   "max_flows": 1048576, "max_dip_flows": 524288, "max_dip_loose_flows": 262144, "max_vms": 1024, "workers": 1, "mss": 1540, "proxy_arp": false,
 //   "probe_address": "169.254.1.1", "probe_address6": "fd00:a9fe:101::1"
+//   "bgp", and with it "routes", as of a mux (common/bgp/bgp_config.h)
 //
 // All but local_socket and state_dir have these defaults (one DIP's part of max_flows is a half, and a quarter of evictable ones); `mss` is at most what `mtu` leaves beside outer header, IP and TCP (60
 // bytes), and that by default. A VM whose interface takes less gets less. state_dir belongs on tmpfs.
 #pragma once
 
+#include "common/bgp/bgp_config.h"
 #include "common/io/node_config.h"
 #include "common/io/state_dir.h"
 
@@ -25,6 +27,8 @@ struct agent_file_config {
 	bool proxy_arp;
 	struct ip_addr probe_address; // IPv4: what probes of VMs come from
 	struct ip_addr probe_address6; // likewise of DIPs of IPv6
+	struct bgp_file_config bgp;
+	struct routes_config routes; // with `bgp`
 };
 
 // Reads and checks a whole file. ERR_INVALID or ERR_IO with the file, the field and what is right.

@@ -12,10 +12,13 @@
 #include "common/io/node_troubles.h"
 #include "common/io/state_saver.h"
 #include "common/model/counters/counter_info.h"
+#include "hostagent/core/services/ejections.h"
+#include "hostagent/io/announcer.h"
 #include "hostagent/io/attach_guard.h"
 #include "hostagent/io/link_watch.h"
 #include "hostagent/io/local_socket.h"
 #include "hostagent/io/mac_learner.h"
+#include "hostagent/io/move_control.h"
 #include "hostagent/io/prober.h"
 #include "hostagent/io/snat_control.h"
 #include "hostagent/io/walls_status.h"
@@ -39,6 +42,7 @@ struct control {
 	struct agent_config *spare; // as the worker's (config.h); NULL: the next change makes one
 	struct snat_control snat;
 	struct prober *prober;
+	struct ejections ejections;
 	struct state_saver *saver;
 	uint64_t n_returned; // leases that were given back when something was saved last
 	uv_loop_t *loop;
@@ -54,6 +58,8 @@ struct control {
 	struct mac_learner macs;
 	struct attach_guard attachments;
 	struct node_troubles troubles;
+	struct announcer announcer;
+	struct move_control *moves;
 	uint32_t n_open_handles;
 };
 
@@ -90,6 +96,8 @@ static int use_store(struct control *c, const struct config_change *change)
 		code = prober_configure(c->prober, &c->store);
 	if (code == 0 && change->is_all)
 		code = snat_control_on_vms(&c->snat, data_plane_get_config(c->dp), config);
+	if (code == 0)
+		code = snat_control_on_blocks(&c->snat, data_plane_get_config(c->dp), config);
 	if (code != 0) {
 		agent_config_destroy(config);
 		return code;
@@ -164,6 +172,39 @@ static int send_to_leader(const struct message *m, void *user)
 {
 	struct control *c = user;
 	return manager_link_send(c->link, m);
+}
+
+// ---- Health ----
+
+// What cannot be sent is told after the next whole report: the link is broken.
+static void tell_ejections(struct control *c)
+{
+	struct message m = { .type = MESSAGE_HEALTH };
+	ejections_collect(&c->ejections, mono_from_us(uv_now(c->loop) * 1000), &m.health);
+	if (m.health.n > 0 && manager_link_send(c->link, &m) != 0)
+		ejections_forget(&c->ejections, false);
+	health_report_fini(&m.health);
+}
+
+static int send_health(const struct message *m, void *user)
+{
+	struct control *c = user;
+	const int code = manager_link_send(c->link, m);
+	if (code == 0 && m->health.is_whole) {
+		ejections_forget(&c->ejections, true);
+		tell_ejections(c);
+	}
+	return code;
+}
+
+static void on_refusing(const struct snat_report *report, void *user)
+{
+	struct control *c = user;
+	struct probe_result service = { .protocol = report->protocol, .port = report->first_port };
+	addr_handles_expand(c->handles, report->dip, service.dip.bytes);
+	addr_handles_expand(c->handles, report->vip, service.vip.bytes);
+	if (ejections_add(&c->ejections, &service, mono_from_us(uv_now(c->loop) * 1000)))
+		tell_ejections(c);
 }
 
 // Without memory for it, flows of a VM that is down are found by their silence.
@@ -326,6 +367,21 @@ static int use_changes(struct control *c, const struct config_change *change)
 	return code;
 }
 
+static void on_tend(uv_timer_t *timer);
+
+// A switch of a move, ahead of the managers.
+static bool place_dip(const struct dip_info *dip, void *user)
+{
+	struct control *c = user;
+	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
+	if (store_apply(&c->store, &put) != 0 || use_changes(c, &(struct config_change){ .is_all = true }) != 0)
+		return false;
+	send_orders(c);
+	state_saver_on_change(c->saver);
+	uv_timer_start(&c->tend, on_tend, 0, 0); // routes and probes
+	return true;
+}
+
 // The configuration as it was before an attachment that cut this agent off, or with that once more.
 static void tend_attachments(struct control *c)
 {
@@ -336,7 +392,7 @@ static void tend_attachments(struct control *c)
 		code = store_apply(&c->store, &changes[i]);
 	if (n == 0 || code != 0)
 		return;
-	if (use_changes(c, &(struct config_change){ .is_all = true }) == 0)
+	if (use_changes(c, &(struct config_change){ .is_all = true }) == 0 && move_control_on_store(c->moves) == 0)
 		state_saver_on_change(c->saver);
 	send_orders(c);
 }
@@ -392,6 +448,7 @@ static void on_tend(uv_timer_t *timer)
 	snat_control_tick(&c->snat, c->store.settings.snat_gone_s, uv_now(c->loop));
 	send_orders(c);
 	save_seen(c);
+	tell_ejections(c);
 	tend_attachments(c);
 	if (c->snat.orders.n > 0) { // a VM's packets come after its leases
 		uv_timer_start(timer, on_tend, ORDERS_MS, 0);
@@ -409,6 +466,7 @@ static void on_tend(uv_timer_t *timer)
 	note_duplicates(c);
 	note_refused(c);
 	mac_learner_tend(&c->macs, &c->store);
+	announcer_tend(&c->announcer, c->dp);
 	link_watch_drain(&c->links); // opening a port changes its interface
 	c->tends_soon = is_more;
 	uv_timer_start(timer, on_tend, is_more ? 0 : TEND_MS, 0);
@@ -429,6 +487,7 @@ static void on_vm_events(uv_poll_t *poll, int status, int events)
 {
 	uint64_t n;
 	(void)!read(data_plane_vm_events_fd(((struct control *)poll->data)->dp), &n, sizeof n);
+	move_control_on_vm_events(((struct control *)poll->data)->moves);
 	on_links(poll->data);
 }
 
@@ -440,14 +499,19 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 	int code = config_change_init(&change, &c->store, &u->changes, is_snapshot);
 	if (code != 0)
 		return code;
+	const bool has_arrival = move_control_merge(c->moves, &u->changes);
 	attach_guard_on_update(&c->attachments, &c->store, &u->changes, uv_now(c->loop));
 	code = store_apply_update(&c->store, &u->changes, is_snapshot, u->to_version);
 	if (code == 0)
 		code = use_changes(c, &change);
 	if (code == 0)
 		code = snat_control_on_update(&c->snat, u, ret_is_leases);
-	config_change_fini(&change);
 	send_orders(c);
+	if (change.is_all && move_control_on_store(c->moves) != 0)
+		code = ERR_NO_MEMORY;
+	if (has_arrival && c->snat.is_up) // what probes found before the managers knew of it did not count
+		prober_on_link(c->prober, true);
+	config_change_fini(&change);
 	return code;
 }
 
@@ -573,7 +637,8 @@ static void fill_direct(const struct control *c, struct node_status *status)
 
 static void fill_counters(const struct control *c, struct node_status *status)
 {
-	const uint32_t max = COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + PROBER_N_COUNTERS + 2 * FASTPATH_VIPS_SHOWN;
+	const uint32_t max =
+		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 2 * FASTPATH_VIPS_SHOWN;
 	status->counters = memory_array(max, sizeof *status->counters);
 	if (status->counters == NULL)
 		return;
@@ -582,6 +647,8 @@ static void fill_counters(const struct control *c, struct node_status *status)
 		n = COUNTERS_MAX;
 	snat_control_read_counters(&c->snat, status->counters + n);
 	n += SNAT_CONTROL_N_COUNTERS;
+	move_control_read_counters(c->moves, status->counters + n);
+	n += MOVE_N_COUNTERS;
 	prober_read_counters(c->prober, status->counters + n);
 	n += PROBER_N_COUNTERS;
 	status->n_counters = n;
@@ -606,6 +673,7 @@ static void on_status_request(struct node_status *status, void *user)
 	}
 	fill_counters(c, status);
 	node_troubles_fill(&c->troubles, status);
+	announcer_fill(&c->announcer, status);
 }
 
 static void on_link_state(bool is_up, const struct error *err, void *user)
@@ -619,6 +687,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	}
 	snat_control_on_link(&c->snat, is_up, uv_now(c->loop));
 	send_orders(c);
+	ejections_forget(&c->ejections, false);
 	prober_on_link(c->prober, is_up);
 	if (!is_up)
 		capture_node_on_link_down(c->capture);
@@ -691,11 +760,27 @@ static int start_prober(struct control *c, uv_loop_t *loop, struct error *err)
 		.source = c->config->probe_address,
 		.source6 = c->config->probe_address6,
 		.device = c->config->node.tap,
-		.send = send_to_leader,
+		.send = send_health,
 		.on_word = on_word,
 		.user = c,
 	};
 	return prober_create(&config, &c->prober, err);
+}
+
+static int start_moves(struct control *c, struct error *err)
+{
+	const struct move_control_config config = { .loop = c->loop,
+		                                        .agent = c->config,
+		                                        .store = &c->store,
+		                                        .handles = c->handles,
+		                                        .dp = c->dp,
+		                                        .link = c->link,
+		                                        .troubles = &c->troubles,
+		                                        .place = place_dip,
+		                                        .user = c };
+	if (move_control_create(&config, &c->moves) != 0 || move_control_on_store(c->moves) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return 0;
 }
 
 int control_create(uv_loop_t *loop, const struct agent_file_config *config, const struct state_dir *dir,
@@ -708,7 +793,12 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 	c->troubles.link = &c->link;
 	store_init(&c->store);
 	snat_control_init(&c->snat,
-	                  &(struct snat_control_config){ .dp = dp, .handles = handles, .send = send_to_leader, .user = c },
+	                  &(struct snat_control_config){ .host = config->node.name,
+	                                                 .dp = dp,
+	                                                 .handles = handles,
+	                                                 .send = send_to_leader,
+	                                                 .on_refusing = on_refusing,
+	                                                 .user = c },
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);
 	uv_timer_init(loop, &c->orders);
@@ -722,7 +812,9 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 		c->n_open_handles++;
 	else
 		log_warn("links-not-watched", "text=\"%s; they are looked at every second\"", err->text);
-	int code = start_saver(c, err);
+	int code = announcer_init(&c->announcer, loop, config, &c->troubles, err);
+	if (code == 0)
+		code = start_saver(c, err);
 	if (code == 0)
 		code = start_prober(c, loop, err);
 	if (code == 0)
@@ -738,6 +830,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 		c->attachments = (struct attach_guard){ .link = c->link, .troubles = &c->troubles, .host = config->node.name };
 		code = start_socket(c, loop, err);
 	}
+	if (code == 0)
+		code = start_moves(c, err);
 	if (code != 0) {
 		control_destroy(c);
 		return code;
@@ -766,11 +860,14 @@ void control_destroy(struct control *c)
 		state_saver_on_change(c->saver); // a leader was there until now
 	snat_control_on_link(&c->snat, false,
 	                     uv_now(c->loop)); // what is given back in this moment the next process has again
+	announcer_fini(&c->announcer);
 	state_saver_destroy(c->saver);
 	manager_link_destroy(c->link);
+	move_control_destroy(c->moves);
 	local_socket_destroy(c->socket);
 	prober_destroy(c->prober);
 	c->prober = NULL;
+	ejections_fini(&c->ejections);
 	capture_node_destroy(c->capture);
 	c->capture = NULL;
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);

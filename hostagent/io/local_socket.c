@@ -48,7 +48,7 @@ static int check_delete(const struct ip_addr *dip, const char *host, const struc
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_info *info = store_lookup_dip(store, dip);
-	if (info == NULL || strcmp(info->host, host) != 0)
+	if (info == NULL || !dip_info_involves(info, host))
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached to %s", ip_addr_format(dip, text), host);
 	return 0;
 }
@@ -120,15 +120,33 @@ static bool is_attached_so(const struct dip_info *info, struct dip_info wanted)
 {
 	if (info != NULL && !dip_info_has_mac(&wanted))
 		memcpy(wanted.mac, info->mac, sizeof wanted.mac);
-	return info != NULL && dip_info_equal(info, &wanted);
+	if (info == NULL)
+		return false;
+	wanted.outside_slot = info->outside_slot;
+	wanted.move = info->move;
+	return dip_info_equal(info, &wanted);
 }
 
-static bool store_shows(const struct store *store, const struct change_list *changes)
+// Is the DIP at an interface of this host, or does it stand by at one?
+static bool has_interface(const struct dip_info *info, const char *host)
+{
+	return info != NULL && (strcmp(info->host, host) == 0 ||
+	                        (strcmp(info->move.other_host, host) == 0 && info->move.other_interface[0] != '\0'));
+}
+
+static bool shows_dip(const struct dip_info *info, const struct change *c, const char *host)
+{
+	if (c->is_delete)
+		return !has_interface(info, host);
+	return c->dip.move.step == MOVE_NONE ? is_attached_so(info, c->dip) : has_interface(info, host);
+}
+
+static bool store_shows(const struct store *store, const struct change_list *changes, const char *host)
 {
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		const struct dip_info *info = store_lookup_dip(store, &c->key.addr);
-		if (c->key.kind == OBJECT_DIP && (c->is_delete ? info != NULL : !is_attached_so(info, c->dip)))
+		if (c->key.kind == OBJECT_DIP && !shows_dip(info, c, host))
 			return false;
 		const struct dip_policy *policy = store_lookup_policy(store, &c->key.addr);
 		if (c->key.kind == OBJECT_DIP_POLICY &&
@@ -146,7 +164,7 @@ static bool answer_decided(struct local_socket *s)
 		struct request *r = &s->requests[i];
 		if (r->socket == NULL || !r->is_decided)
 			continue;
-		if (store_shows(s->config.store, &r->changes) || uv_now(s->loop) >= r->deadline_ms)
+		if (store_shows(s->config.store, &r->changes, s->config.host) || uv_now(s->loop) >= r->deadline_ms)
 			reply_version(r);
 		else
 			is_any_left = true;

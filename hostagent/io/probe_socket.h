@@ -1,11 +1,12 @@
-// One health probe: a TCP connection to the VM, and for HTTP a request on it, of whose answer the status line is read.
+// One health probe: its socket and its time. Over TCP it carries the bytes of probe_stream.h, over UDP those of
+// core/probes/datagram_probe.h.
 //
-//   CONNECTING --HTTP--> SENDING --> READING --+
-//       +------------TCP-----------------------+--on_result--> DRAINING --peer closed, or time over--> closed --on_closed
+//   TCP   CONNECTING --> TALKING --on_result--> DRAINING --peer closed, or time over--> closed --on_closed
+//   UDP   AWAITING --a datagram or an ICMP error--on_result---------------------------> closed --on_closed
 //
 // After the result what the VM still sends is read and thrown away, so that closing sends no RST: a service's log has no
-// broken connections because of probes. A socket lives as long as the probe's timeout at most; one of TCP, whose result is there
-// with the connection, only a moment more.
+// broken connections because of probes. A socket lives as long as the probe's timeout at most; only one of HTTP waits more
+// than a moment after its result.
 // When the loop was late by itself (it opened a VM's port, say), the time that it slept is not the VM's: a probe whose time is
 // over looks once more, and waits as long as the loop was late.
 // Threads: everything on the thread of the loop.
@@ -14,8 +15,9 @@
 #include <uv.h>
 
 #include "common/model/ip_addr.h"
-#include "hostagent/core/probes/http_status.h"
+#include "hostagent/core/probes/datagram_probe.h"
 #include "hostagent/core/probes/probes.h"
+#include "hostagent/io/probe_stream.h"
 
 struct probe_socket;
 
@@ -24,13 +26,14 @@ struct probe_socket_config {
 	struct ip_addr source; // the probe address of IPv4, and of IPv6; unspecified: the kernel's choice
 	struct ip_addr source6;
 	const char *device; // every DIP is taken for a neighbour on it (core/path/probe_path.h); "": by the kernel's routes
+	struct probe_clients *tls; // for probes over TLS
 	// Once, with the result; cause is "" for a success.
 	void (*on_result)(struct probe_socket *s, enum probe_outcome outcome, const char *cause);
 	// The socket may be used again, or freed.
 	void (*on_closed)(struct probe_socket *s);
 };
 
-enum probe_socket_state { PROBE_SOCKET_CONNECTING, PROBE_SOCKET_SENDING, PROBE_SOCKET_READING, PROBE_SOCKET_DRAINING };
+enum probe_socket_state { PROBE_SOCKET_CONNECTING, PROBE_SOCKET_TALKING, PROBE_SOCKET_DRAINING, PROBE_SOCKET_AWAITING };
 
 struct probe_socket {
 	const struct probe_socket_config *config;
@@ -44,12 +47,10 @@ struct probe_socket {
 	uv_poll_t poll;
 	uv_timer_t timer;
 	uint8_t n_open_handles;
-	uint16_t n_request;
-	uint16_t n_sent;
-	uint8_t n_read;
-	uint8_t status_line[HTTP_STATUS_BYTES];
+	int events; // that are polled for
 	uint32_t n_drained;
-	char request[PROBE_PATH_BYTES + 160];
+	struct probe_stream *stream; // of TCP
+	struct datagram_probe datagram; // of UDP
 };
 
 // Begins. ERR_IO with the reason: the probe could not be made, nothing is open, and no callback comes. Else on_result, which may

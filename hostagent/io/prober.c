@@ -144,6 +144,7 @@ static void release(struct prober *p)
 		return;
 	probes_fini(&p->probes);
 	port_watch_fini(&p->ports);
+	probe_clients_destroy(p->sockets.tls);
 	memory_free(p);
 }
 
@@ -259,8 +260,12 @@ int prober_create(const struct prober_config *config, struct prober **ret_prober
 {
 	uint64_t seed;
 	struct prober *p = memory_array(1, sizeof *p);
-	if (p == NULL)
+	struct probe_clients *tls = probe_clients_create();
+	if (p == NULL || tls == NULL) {
+		probe_clients_destroy(tls);
+		memory_free(p);
 		return error_set(err, ERR_NO_MEMORY, "no memory for the prober");
+	}
 	if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
 		seed = uv_hrtime();
 	p->config = *config;
@@ -268,6 +273,7 @@ int prober_create(const struct prober_config *config, struct prober **ret_prober
 		                                       .source = config->source,
 		                                       .source6 = config->source6,
 		                                       .device = config->device,
+		                                       .tls = tls,
 		                                       .on_result = on_result,
 		                                       .on_closed = on_socket_closed };
 	probes_init(&p->probes, seed);

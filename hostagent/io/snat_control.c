@@ -162,6 +162,7 @@ void snat_control_on_reports(struct snat_control *s, uint64_t now_ms)
 		case SNAT_REPORT_RETURNED: on_returned(s, &report, now_ms); break;
 		case SNAT_REPORT_EXHAUSTED: log_exhausted(s, &report, now_ms); break;
 		case SNAT_REPORT_NEAR_LIMIT: log_near_limit(s, &report, now_ms); break;
+		case SNAT_REPORT_REFUSING: s->config.on_refusing(&report, s->config.user); break;
 		}
 	}
 	ask_end(&a);
@@ -214,10 +215,39 @@ int snat_control_on_vms(struct snat_control *s, const struct agent_config *befor
 	uint32_t cursor = 0;
 	if (before == NULL)
 		return 0;
-	if (snat_order_queue_reserve(&s->orders, before->n_dips) != 0)
+	if (snat_order_queue_reserve(&s->orders, before->n_dips + before->n_moves) != 0)
 		return ERR_NO_MEMORY;
 	while (!addr_ref_is_none(order.dip = agent_config_next_gone(before, next, &cursor)))
 		snat_order_queue_put(&s->orders, &order);
+	return 0;
+}
+
+// The order for a block of the outside address that `other` (NULL: none) does not have.
+static void put_block(struct snat_control *s, enum snat_order_kind kind, const struct agent_config *config,
+                      const struct agent_snat *snat, const struct agent_config *other)
+{
+	const struct snat_order order = { .kind = kind,
+		                              .vip = config->snat_vips[snat->first_vip].vip,
+		                              .dip = snat->dip,
+		                              .first_port = snat->block_port,
+		                              .n_ports = (uint16_t)snat->max_ports };
+	const struct agent_snat *same = other != NULL ? agent_config_lookup_snat(other, snat->dip) : NULL;
+	if (same == NULL || same->block_port != snat->block_port || same->max_ports != snat->max_ports ||
+	    !addr_ref_equal(other->snat_vips[same->first_vip].vip, order.vip))
+		snat_order_queue_put(&s->orders, &order);
+}
+
+int snat_control_on_blocks(struct snat_control *s, const struct agent_config *before, const struct agent_config *next)
+{
+	const uint32_t n_before = before != NULL ? before->n_snats : 0;
+	if (snat_order_queue_reserve(&s->orders, n_before + next->n_snats) != 0)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < n_before; i++)
+		if (before->snats[i].block_port != 0)
+			put_block(s, SNAT_ORDER_END, before, &before->snats[i], next);
+	for (uint32_t i = 0; i < next->n_snats; i++)
+		if (next->snats[i].block_port != 0)
+			put_block(s, SNAT_ORDER_LEASE, next, &next->snats[i], before);
 	return 0;
 }
 
@@ -314,6 +344,7 @@ void snat_control_init(struct snat_control *s, const struct snat_control_config 
 {
 	*s = (struct snat_control){ .config = *config, .needs_rebuild = true, .seen_ms = now_ms };
 	s->leases.handles = config->handles;
+	s->leases.host = config->host;
 }
 
 void snat_control_fini(struct snat_control *s)

@@ -26,10 +26,12 @@
 #define SNAT_EVENTS_PER_S 2
 
 struct snat_control_config {
+	const char *host;
 	struct data_plane *dp;
 	struct addr_handles *handles; // of the process; this thread gives them
 	// Sends a message to the leader; may fail while there is none.
 	int (*send)(const struct message *m, void *user);
+	void (*on_refusing)(const struct snat_report *report, void *user); // gets SNAT_REPORT_REFUSING
 	void *user;
 };
 
@@ -100,3 +102,8 @@ enum {
 #undef X
 };
 void snat_control_read_counters(const struct snat_control *s, struct counter ret_values[SNAT_CONTROL_N_COUNTERS]);
+
+// The blocks of the host's outside address follow from the configuration, and are given to the worker like leases. `before` may be NULL.
+// ERR_NO_MEMORY.
+NODISCARD int snat_control_on_blocks(struct snat_control *s, const struct agent_config *before,
+                                     const struct agent_config *next);

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/wire/changes.h"
+#include "manager/audit/object_json.h"
 #include "manager/core/state/manager_addresses.h"
 #include "manager/core/state/rules.h"
 #include "manager/io/server_parts.h"
@@ -13,7 +14,28 @@ struct command {
 	struct command *next;
 	uint64_t request_id;
 	command_fn on_done;
+	char object[OBJECT_NAME_BYTES]; // what it is about, should it be refused
 };
+
+static const char *describe(const struct change_list *changes, char *buf)
+{
+	char name[OBJECT_NAME_BYTES];
+	if (changes->n == 1)
+		(void)text_format(buf, OBJECT_NAME_BYTES, "%s %s", object_type_of(changes->items[0].key.kind)->name,
+		                  object_format_name(&changes->items[0], name));
+	else
+		(void)text_format(buf, OBJECT_NAME_BYTES, "command of %u changes", changes->n);
+	return buf;
+}
+
+// Not what may have happened, or will be tried at another manager.
+static void audit_refusal(struct peer *p, const char *object, const struct error *err)
+{
+	if (err->code == 0 || err->code == ERR_NOT_LEADER || err->code == ERR_TIMEOUT || err->code == ERR_UNAVAILABLE)
+		return;
+	p->server->n_denied += err->code == ERR_DENIED;
+	(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), object, err);
+}
 
 static void unlink_command(struct command *c)
 {
@@ -29,6 +51,8 @@ static void on_result(const struct error *err, uint64_t result, void *user)
 	struct command *c = user;
 	if (c->peer != NULL) {
 		unlink_command(c);
+		if (c->request_id != 0) // else it is a subscription's
+			audit_refusal(c->peer, c->object, err);
 		c->on_done(c->peer, c->request_id, err, result);
 	}
 	memory_free(c);
@@ -89,6 +113,8 @@ int commands_propose(struct peer *p, uint64_t request_id, const struct change_li
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	*c = (struct command){ .peer = p, .next = p->commands, .request_id = request_id, .on_done = on_done };
 	(void)text_copy(command.author, sizeof command.author, p->author);
+	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
+	describe(changes, c->object);
 	int code = server_propose(p->server, &command, on_result, c, err);
 	if (code != 0) {
 		p->server->refused.commands += code == ERR_LIMIT;
@@ -136,6 +162,16 @@ static int check_change(const struct server *s, const struct change *c, struct e
 	return manager_addresses_check(&s->machine.state.store, c, err);
 }
 
+// Nobody might be left who can take it back.
+static int check_not_own_revocation(const struct peer *p, const struct change *c, struct error *err)
+{
+	if (c->key.kind != OBJECT_STANDING || c->is_delete || c->standing.state != STANDING_REVOKED ||
+	    !identity_equal(&c->standing.who, &p->certificate.identity))
+		return 0;
+	return error_set(err, ERR_CONFLICT, "%s is who you are; revoke it with the certificate of another operator",
+	                 p->author);
+}
+
 // Of operations on leases a client may only revoke; and it is told when there is nothing to revoke.
 static int check_op(const struct server *s, const struct snat_op *op, struct error *err)
 {
@@ -172,6 +208,19 @@ static int check_command(const struct change_list *changes, const struct snat_op
 	return 0;
 }
 
+static bool adds_keyed_vip6(const struct store *store, const struct change_list *changes)
+{
+	bool is_keyed = store_has_keyed_hash6(store);
+	bool has_vip6 = false;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_SETTINGS)
+			is_keyed = store_would_key_hash6(store, c->is_delete ? HASH6_DEFAULT : c->settings.ip6_hash);
+		has_vip6 = has_vip6 || (c->key.kind == OBJECT_VIP && !c->is_delete && !ip_addr_is_v4(&c->key.addr));
+	}
+	return is_keyed && has_vip6;
+}
+
 // Muxes and agents must know what they are about to be told. The other managers answer for themselves, to anantactl.
 static int check_schema(const struct server *s, const struct change_list *changes, uint32_t schema, struct error *err)
 {
@@ -181,7 +230,7 @@ static int check_schema(const struct server *s, const struct change_list *change
 		                 s->config.schema_known, schema);
 	const uint32_t of_state =
 		cluster_state_node_schema(state, schema > state->store.schema ? schema : state->store.schema);
-	const uint32_t of_changes = rules_schema_for(changes);
+	const uint32_t of_changes = adds_keyed_vip6(&state->store, changes) ? SCHEMA_TRUST : rules_node_schema_for(changes);
 	const uint32_t needed = of_changes > of_state ? of_changes : of_state;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
 		const struct peer *p = s->roster.items[i];
@@ -207,10 +256,15 @@ void commands_on_request(struct peer *p, uint64_t request_id, const struct chang
 		code = gateways_check(p->server, changes, &err);
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
 		code = check_change(p->server, &changes->items[i], &err);
+	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
+		code = check_not_own_revocation(p, &changes->items[i], &err);
 	for (uint32_t i = 0; code == 0 && i < ops->n; i++)
 		code = check_op(p->server, &ops->items[i], &err);
 	if (code == 0)
 		code = commands_propose(p, request_id, changes, ops, terms, commands_answer, &err);
-	if (code != 0)
-		commands_answer(p, request_id, &err, 0);
+	if (code == 0)
+		return;
+	char object[OBJECT_NAME_BYTES];
+	audit_refusal(p, describe(changes, object), &err);
+	commands_answer(p, request_id, &err, 0);
 }

@@ -6,6 +6,8 @@
 #include "common/model/ip_addr.h"
 #include "common/model/limits.h"
 
+#define DAY_S 86400u
+
 const struct replica_info *manager_config_lookup(const struct manager_config *c, uint64_t id)
 {
 	for (uint32_t i = 0; i < c->n_replicas; i++)
@@ -24,6 +26,8 @@ static void read_endpoint(struct json_reader *r, const char *field, bool must_be
 		return;
 	if (ip_endpoint_parse(buf, &addr, &port, &err) != 0)
 		json_reader_fail(r, field, "%s", err.text);
+	else if (ip_addr_is_unspecified(&addr) || (ip_addr_is_v4(&addr) && ip_addr_to_v4(&addr) == 0))
+		json_reader_fail(r, field, "must be an address at which others reach the manager, not \"any\"");
 	else if (must_be_v4 && !ip_addr_is_v4(&addr))
 		json_reader_fail(r, field, "must be an IPv4 address with a port");
 }
@@ -87,6 +91,45 @@ static void read_times(struct json_reader *r, struct manager_config *c)
 	c->election_ms = (uint32_t)election_ms;
 }
 
+static uint32_t read_u32_or(struct json_reader *r, const char *field, uint32_t least, uint32_t most, uint64_t value)
+{
+	json_reader_u64_or(r, field, least, most, &value);
+	return (uint32_t)value;
+}
+
+static void read_issuer(struct json_reader *r, struct manager_config *c)
+{
+	json_reader_string(r, "dir", c->issuer.dir, sizeof c->issuer.dir);
+	if (r->err->code == 0 && c->issuer.dir[0] != '/')
+		json_reader_fail(r, "dir", "must be an absolute path");
+	c->issuer.life_s = read_u32_or(r, "life_s", 4, 366 * DAY_S, 7 * DAY_S);
+	c->issuer.grace_s = read_u32_or(r, "grace_s", 0, 366 * DAY_S, 45 * DAY_S);
+}
+
+static void read_audit(struct json_reader *r, struct manager_config *c)
+{
+	c->audit.max_mb = read_u32_or(r, "max_mb", 1, 1u << 20, AUDIT_DEFAULT_MB);
+	c->audit.max_days = read_u32_or(r, "max_days", 1, 3660, AUDIT_DEFAULT_DAYS);
+	json_reader_string_or(r, "file", c->audit.file, sizeof c->audit.file);
+	if (r->err->code == 0 && json_reader_has(r, "file") && c->audit.file[0] != '/')
+		json_reader_fail(r, "file", "must be an absolute path");
+	json_reader_bool_or(r, "syslog", &c->audit.uses_syslog);
+}
+
+static void read_block(struct json_reader *r, const char *name,
+                       void (*read)(struct json_reader *r, struct manager_config *c), struct manager_config *c)
+{
+	char path[JSON_PATH_BYTES];
+	struct json_reader block;
+	json_t *object = json_reader_object(r, name, false);
+	if (object == NULL)
+		return;
+	json_reader_init(&block, object, json_reader_path(r, name, -1, path), r->err);
+	read(&block, c);
+	const int code = json_reader_finish(&block);
+	(void)code; // `r` has it, too
+}
+
 int manager_config_read(json_t *root, struct manager_config *ret_config, struct error *err)
 {
 	struct json_reader r;
@@ -101,6 +144,8 @@ int manager_config_read(json_t *root, struct manager_config *ret_config, struct 
 	read_times(&r, &c);
 	strcpy(c.tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(&r, "tls", c.tls_dir, sizeof c.tls_dir);
+	read_block(&r, "issuer", read_issuer, &c);
+	read_block(&r, "audit", read_audit, &c);
 	if (err->code == 0 && manager_config_lookup(&c, c.id) == NULL)
 		json_reader_fail(&r, "id", "%llu is not among the replicas of \"cluster\"", (unsigned long long)c.id);
 	int code = json_reader_finish(&r);

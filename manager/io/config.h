@@ -2,14 +2,17 @@
 //
 //   { "id": 1, "data_dir": "/var/lib/ananta/manager",
 //     "cluster": [ { "id": 1, "api": "10.0.0.11:7400", "raft": "10.0.0.11:7401" }, ... ],
-//     "heartbeat_ms": 50, "election_ms": 500, "tls": "/etc/ananta/tls" }
+//     "heartbeat_ms": 50, "election_ms": 500, "tls": "/etc/ananta/tls",
+//     "issuer": { "dir": "/etc/ananta/issuer", "life_s": 604800, "grace_s": 3888000 },
+//     "audit": { "max_mb": 256, "max_days": 90, "file": "/var/log/ananta/audit.jsonl", "syslog": false } }
 //
-// `cluster` is what a new cluster begins with, the same on every replica; who joins later lists itself and some of the others. `tls` is the directory of its certificate. The last three fields may be left out.
+// `cluster` is what a new cluster begins with, the same on every replica; who joins later lists itself and some of the others. `tls` is the directory of its certificate. The fields behind `cluster` may be left out.
 #pragma once
 
 #include "common/io/json_reader.h"
-#include "common/tls/credentials.h"
+#include "common/tls/issuer.h"
 #include "common/wire/message.h"
+#include "manager/audit/audit_config.h"
 
 #define MANAGER_PATH_BYTES 1024 // the Raft library's limit for a directory
 
@@ -22,6 +25,8 @@ struct manager_config {
 	uint32_t election_ms;
 	uint32_t schema_known; // by the program (common/model/schema.h); not from the file
 	char tls_dir[CREDENTIALS_DIR_BYTES];
+	struct issuer issuer;
+	struct audit_config audit;
 };
 
 // ERR_IO, ERR_INVALID, ERR_LIMIT with the field and what is right.

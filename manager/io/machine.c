@@ -133,11 +133,18 @@ static int read_entry(const struct replica_entry *entry, struct state_command *r
 	return command_decode(entry->bytes, entry->n, ret_command, err);
 }
 
+static void tell_authored(const struct machine *m, const struct authored_command *done)
+{
+	if (done->command->author[0] != '\0' && m->on_authored != NULL)
+		m->on_authored(done, m->user);
+}
+
 static int apply(const struct replica_entry *entry, uint64_t *ret_version, struct error *err, void *user)
 {
 	struct machine *m = user;
 	struct state_command command;
-	struct apply_result result;
+	struct apply_result result = { 0 };
+	const struct authored_command done = { &command, entry->index, m->state.store.schema, &result };
 	int code = read_entry(entry, &command, err);
 	if (code == ERR_MALFORMED && !entry->is_checked)
 		return pass_over(m, entry, err);
@@ -151,6 +158,8 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	code = check_schema(m, command.terms.schema, err);
 	if (code == 0 && command.restore.id != 0) {
 		code = apply_restore(m, &command, entry->is_checked, ret_version, err);
+		if (code == 0)
+			tell_authored(m, &done);
 		state_command_fini(&command);
 		return code;
 	}
@@ -161,6 +170,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	if (code == 0) {
 		bool is_new = result.is_changed || result.leases_changed || result.outcomes.n > 0;
 		*ret_version = machine_result(result.version, result.is_changed || result.leases_changed);
+		tell_authored(m, &done);
 		if (is_new && m->on_applied != NULL)
 			m->on_applied(&command.changes, &result, m->user);
 		apply_result_fini(&result);

@@ -23,12 +23,21 @@ static inline bool machine_result_is_changed(uint64_t result)
 // The event of an entry that was passed over; its object is "entry INDEX".
 #define MACHINE_PASSED_OVER "entry-passed-over"
 
+// A command of a person or a node that was carried out.
+struct authored_command {
+	const struct state_command *command;
+	uint64_t entry; // its index in the log
+	uint32_t schema_before;
+	struct apply_result *result; // `before` and `after` may be moved out
+};
+
 struct machine {
 	uint32_t schema_known; // a command or snapshot of a later schema ends the program
 	struct cluster_state state;
 	struct state_part restore; // what has come of a state that is being restored; `part` is how many parts
 	// A command was carried out: objects or leases changed, or operations have outcomes.
 	void (*on_applied)(const struct change_list *changes, const struct apply_result *result, void *user);
+	void (*on_authored)(const struct authored_command *done, void *user);
 	void (*on_restored)(void *user); // everything may have changed
 	void *user;
 };

@@ -2,23 +2,27 @@
 
 #include <string.h>
 
+#include "common/model/schema.h"
+
 #define TO(role) (1u << (role))
 
 enum {
 	TO_NOBODY = 0,
 	TO_NODES = TO(IDENTITY_MUX) | TO(IDENTITY_AGENT),
 	TO_READERS = TO(IDENTITY_MANAGER) | TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER),
-	TO_ALL = TO_NODES | TO_READERS,
+	TO_TENANTS = TO_READERS | TO(IDENTITY_TENANT),
+	TO_CLIENTS = TO_TENANTS | TO(IDENTITY_PLACER),
+	TO_ALL = TO_NODES | TO_CLIENTS,
 };
 
 const struct message_rules *message_rules_of(enum message_type type)
 {
 	static const struct message_rules of_nobody = { TO_NOBODY };
 	static const struct message_rules rules[] = {
-		[MESSAGE_PING] = { TO_ALL },
-		[MESSAGE_ERROR] = { TO_ALL },
+		[MESSAGE_PING] = { TO_ALL, .is_for_expired = true },
+		[MESSAGE_ERROR] = { TO_ALL, .is_for_expired = true },
 		[MESSAGE_CLUSTER_REQUEST] = { TO_ALL },
-		[MESSAGE_SUBSCRIBE] = { TO_NODES },
+		[MESSAGE_SUBSCRIBE] = { TO_NODES, .is_for_expired = true },
 		[MESSAGE_ACK] = { TO_NODES },
 		[MESSAGE_STALE] = { TO_NODES },
 		[MESSAGE_STATUS_REPLY] = { TO_NODES, .is_report = true },
@@ -28,20 +32,25 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_HEALTH] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT },
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true },
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_READERS }, // the leader answers, without a read barrier: muxes and agents say it, not the state
-		[MESSAGE_STATE_REQUEST] = { TO_READERS, .needs_leader = true },
-		[MESSAGE_NODES_REQUEST] = { TO_READERS, .needs_leader = true },
-		[MESSAGE_LEASES_REQUEST] = { TO_READERS, .needs_leader = true },
-		[MESSAGE_EVENTS_REQUEST] = { TO_READERS, .needs_leader = true },
-		[MESSAGE_VERSIONS_REQUEST] = { TO_READERS, .needs_leader = true },
-		[MESSAGE_WAIT_REQUEST] = { TO_READERS | TO(IDENTITY_MUX), .needs_leader = true }, // mux/io/source_switch.h
-		[MESSAGE_COMMAND_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_AGENT),
+		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .needs_leader = true },
+		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS, .needs_leader = true },
+		[MESSAGE_LEASES_REQUEST] = { TO_TENANTS, .needs_leader = true },
+		[MESSAGE_EVENTS_REQUEST] = { TO_TENANTS, .needs_leader = true },
+		[MESSAGE_VERSIONS_REQUEST] = { TO_TENANTS, .needs_leader = true },
+		[MESSAGE_WAIT_REQUEST] = { TO_CLIENTS | TO(IDENTITY_MUX), .needs_leader = true }, // mux/io/source_switch.h
+		[MESSAGE_COMMAND_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_AGENT) | TO(IDENTITY_PLACER) |
+		                                  TO(IDENTITY_TENANT),
 		                              .needs_leader = true }, // see check_agent_command
-		[MESSAGE_ROLLBACK_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true },
+		[MESSAGE_ROLLBACK_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true },
 		[MESSAGE_TRANSFER_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true },
 		[MESSAGE_BACKUP_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true }, // it holds keys
 		[MESSAGE_RESTORE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true },
 		[MESSAGE_CAPTURE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true }, // it shows what tenants send
 		[MESSAGE_CAPTURE_REPLY] = { TO_NODES, .is_report = true },
+		[MESSAGE_RENEW_REQUEST] = { TO_NODES, .is_report = true, .is_for_expired = true },
+		[MESSAGE_RENEW_REPLY] = { TO_NODES, .is_report = true, .is_for_expired = true },
+		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true },
+		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER) },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },
@@ -57,6 +66,9 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_VERSIONS_REPLY] = { TO_ALL },
 		[MESSAGE_WAIT_REPLY] = { TO_ALL },
 		[MESSAGE_BACKUP_REPLY] = { TO_ALL },
+		[MESSAGE_RENEW_ASK] = { TO_ALL },
+		[MESSAGE_SIGHTINGS_REPLY] = { TO_ALL },
+		[MESSAGE_AUDIT_REPLY] = { TO_ALL },
 	};
 	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;
 }
@@ -94,6 +106,8 @@ static int check_agent_change(const struct identity *who, const struct change *c
 		dip = c->is_delete ? store_lookup_dip(store, &c->key.addr) : &c->dip;
 	if (dip != NULL && strcmp(dip->host, who->name) == 0) // whether it may be taken from another host is for the rules
 		return 0;
+	if (dip != NULL && c->is_delete && dip_info_involves(dip, who->name)) // it leaves a move
+		return 0;
 	if (c->key.kind == OBJECT_DIP && dip == NULL) // when the command is applied it may be attached, at another host
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached", ip_addr_format(&c->key.addr, text));
 	return error_set(err, ERR_DENIED, "the agent of %s may change the DIPs of its own host only", who->name);
@@ -112,6 +126,37 @@ static int check_agent_command(const struct identity *who, const struct message 
 	return code;
 }
 
+// The parts of a transaction take room that all share, so those are for operators, too.
+static int check_client(const struct identity *who, const struct message *m, const struct store *store,
+                        struct error *err)
+{
+	char text[IDENTITY_TEXT_BYTES];
+	const bool is_request = m->type != MESSAGE_PING && m->type != MESSAGE_ERROR && m->type != MESSAGE_CLUSTER_REQUEST;
+	identity_format(who, text);
+	if (is_request && store->schema < SCHEMA_TRUST)
+		return error_set(err, ERR_DENIED, "%s: this role needs `anantactl cluster finalize`", text);
+	if (is_request && who->role == IDENTITY_TENANT && store_lookup_grant(store, who) == NULL)
+		return error_set(err, ERR_DENIED, "%s has no grant; an operator gives one with `anantactl grant set`", text);
+	if (m->type == MESSAGE_COMMAND_REQUEST && (m->ops.n > 0 || m->terms.schema != 0 || m->terms.stage.id != 0))
+		return error_set(
+			err, ERR_DENIED,
+			"%s may not revoke leases, raise the schema or send more than 1 MiB at a time; that takes the role "
+			"operator",
+			text);
+	return 0;
+}
+
+// A manager that is no member learns that by a CLUSTER_REQUEST.
+static int check_manager(const struct identity *who, const struct message *m, const struct store *store,
+                         struct error *err)
+{
+	uint64_t id = 0;
+	(void)text_parse_u64(who->name, 1, UINT64_MAX, &id);
+	if (message_rules_of(m->type)->roles == TO_ALL || store->managers.n == 0 || store_lookup_manager(store, id) != NULL)
+		return 0;
+	return error_set(err, ERR_DENIED, "manager %s is no member of the cluster", who->name);
+}
+
 int permissions_check(const struct identity *who, const struct message *m, const struct store *store, struct error *err)
 {
 	unsigned allowed = message_rules_of(m->type)->roles;
@@ -121,5 +166,7 @@ int permissions_check(const struct identity *who, const struct message *m, const
 		return check_subscribe(who, &m->subscribe, err);
 	if (m->type == MESSAGE_COMMAND_REQUEST && who->role == IDENTITY_AGENT)
 		return check_agent_command(who, m, store, err);
-	return 0;
+	if (who->role == IDENTITY_PLACER || who->role == IDENTITY_TENANT)
+		return check_client(who, m, store, err);
+	return who->role == IDENTITY_MANAGER ? check_manager(who, m, store, err) : 0;
 }

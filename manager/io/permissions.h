@@ -3,6 +3,9 @@
 //   manager, viewer   to read everything
 //   operator          that, and to change everything
 //   mux, agent        to subscribe as itself, and to say what such a node says; an agent also puts and deletes the DIPs of its host
+//   placer, tenant    to ask for changes, and to read what manager/core/distribution/sight.h shows them
+//
+// Which changes a role may make the state decides (manager/core/trust/rights.h).
 //
 // Pure. A new kind of message is allowed to nobody until it has its line here.
 #pragma once
@@ -17,6 +20,7 @@ struct message_rules {
 	bool needs_leader; // only the leader can answer
 	bool is_report; // counts for what a node may report in a second
 	enum node_role from; // only such a subscriber may send it; ROLE_NONE: anybody
+	bool is_for_expired; // a node whose certificate waits to be renewed may send it
 };
 
 const struct message_rules *message_rules_of(enum message_type type);

@@ -16,7 +16,7 @@ bool questions_is_one(const struct message *m)
 	       m->type == MESSAGE_LEASES_REQUEST || m->type == MESSAGE_EVENTS_REQUEST ||
 	       m->type == MESSAGE_VERSIONS_REQUEST || m->type == MESSAGE_ROLLBACK_REQUEST ||
 	       m->type == MESSAGE_BACKUP_REQUEST || m->type == MESSAGE_WAIT_REQUEST ||
-	       (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
+	       m->type == MESSAGE_SIGHTINGS_REQUEST || (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
 }
 
 // ---- messages that wait ----

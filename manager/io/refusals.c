@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/io/log.h"
 #include "manager/io/server_parts.h"
 
 static void note(struct server *s, const char *peer, const char *what, const char *object, const char *cause)
@@ -16,8 +17,18 @@ static void note(struct server *s, const char *peer, const char *what, const cha
 
 void refusals_on_connection(const char *peer, const struct error *reason, void *user)
 {
-	if (reason->code == ERR_DENIED)
-		note(user, peer, "connection-refused", peer, reason->text);
+	if (reason->code != ERR_DENIED)
+		return;
+	note(user, peer, "connection-refused", peer, reason->text);
+	(void)audit_service_refusal(user, "", peer, "connection", reason);
+}
+
+void refusals_on_identity(struct peer *p, const struct error *reason)
+{
+	const char *peer = conn_peer(p->conn);
+	note(p->server, peer, "connection-refused", peer, reason->text);
+	if (audit_service_refusal(p->server, p->author, peer, "connection", reason))
+		log_warn("connection-refused", "peer=%s who=%s text=\"%s\"", peer, p->author, reason->text);
 }
 
 void refusals_on_subscription(struct peer *p, const struct error *reason)
@@ -25,6 +36,7 @@ void refusals_on_subscription(struct peer *p, const struct error *reason)
 	char object[NAME_BYTES];
 	(void)text_format(object, sizeof object, "%s", p->author);
 	note(p->server, conn_peer(p->conn), "subscription-refused", object, reason->text);
+	(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), "subscription", reason);
 }
 
 const struct refused_peer *refusals_lookup(const struct server *s, const struct node_info *node)

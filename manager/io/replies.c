@@ -64,18 +64,6 @@ static void refuse_for_memory(struct peer *p, uint64_t request_id)
 	server_send_error(p, request_id, &err);
 }
 
-// Who asks sees which keys there are, but not the keys.
-static void hide_keys(struct change_list *changes)
-{
-	for (uint32_t i = 0; i < changes->n; i++) {
-		struct change *c = &changes->items[i];
-		if (c->key.kind != OBJECT_KEYS)
-			continue;
-		memset(c->keys.signing.bytes, 0, sizeof c->keys.signing.bytes);
-		memset(c->keys.other.bytes, 0, sizeof c->keys.other.bytes);
-	}
-}
-
 static int get_objects(const struct store *store, struct message *request, struct change_list *ret_objects)
 {
 	struct addr_list dips = { .n = request->state_request.n_dips, .items = request->state_request.dips };
@@ -93,7 +81,8 @@ void replies_send_state(struct peer *p, struct message *request)
 		refuse_for_memory(p, request->request_id);
 		return;
 	}
-	hide_keys(&u.changes);
+	const struct sight sight = peer_sight(p);
+	sight_filter_objects(&sight, request->state_request.wants_trust, &u.changes);
 	server_send_update(p, request->request_id, &u);
 	change_list_fini(&u.changes);
 }
@@ -103,9 +92,10 @@ void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq
 	const struct event_ring *ring = &p->server->machine.state.events;
 	struct message m = { .type = MESSAGE_EVENTS_REPLY, .request_id = request_id };
 	int code = 0;
+	const struct sight sight = peer_sight(p);
 	const struct cluster_event *e = event_ring_after(ring, after_seq);
 	for (; e != NULL && code == 0; e = event_ring_after(ring, e->seq))
-		code = event_list_append(&m.events, e);
+		code = sight_has_event(&sight, e) ? event_list_append(&m.events, e) : 0;
 	if (code == 0)
 		(void)server_send(p, &m); // all that are kept fit into one message
 	else
@@ -137,6 +127,7 @@ static void put_turns(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "connections_turned_away", t.n_turned_away);
 	snat_stats_put(c->counters, &c->n_counters, "connections_left", t.n_left);
 	snat_stats_put(c->counters, &c->n_counters, "handshakes", t.n_handshakes);
+	snat_stats_put(c->counters, &c->n_counters, "handshakes_limited", t.n_limited);
 	snat_stats_put(c->counters, &c->n_counters, "accept_pauses", t.n_pauses);
 }
 
@@ -184,6 +175,10 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
 	put_refusals(s, c);
 	put_turns(s, c);
+	admission_fill(s, c->counters, &c->n_counters);
+	certificate_watch_fill(s, c->counters, &c->n_counters);
+	renewal_service_fill(s, c->counters, &c->n_counters);
+	audit_service_fill(s, c->counters, &c->n_counters);
 }
 
 void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)
@@ -201,8 +196,10 @@ void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest
 	c->n_subscribers = s->roster.n;
 	c->n_replicas = members_service_list(s, c->replicas);
 	c->last_manager = s->machine.state.last_manager;
-	c->digest = wants_digest ? backup_service_digest(s) : 0;
+	const struct sight sight = peer_sight(p);
+	c->digest = wants_digest && sight_is_whole(&sight) ? backup_service_digest(s) : 0;
 	(void)text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
 	put_counters(s, c);
+	reply_filters_cluster(&sight, c);
 	(void)server_send(p, &m);
 }

@@ -64,6 +64,8 @@ void server_release(struct server *s)
 	health_service_fini(s);
 	event_service_fini(s);
 	trouble_events_fini(s);
+	sightings_fini(s);
+	audit_destroy(s->audit.record);
 	machine_fini(&s->machine);
 	credentials_unref(s->credentials);
 	memory_free(s);
@@ -77,6 +79,8 @@ static void refuse_denied(struct peer *p, const struct message *m, const struct 
 	p->server->n_denied++;
 	if (m->type == MESSAGE_SUBSCRIBE)
 		refusals_on_subscription(p, err);
+	else
+		(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), message_type_name(m->type), err);
 	server_send_error(p, m->request_id, err);
 	if (m->request_id == 0) // who subscribes, or reports, as somebody else
 		server_close_peer(p, NULL);
@@ -160,10 +164,16 @@ void server_take_message(struct peer *p, struct message *m)
 	case MESSAGE_CLUSTER_REQUEST: replies_send_cluster(p, m->request_id, m->wants_digest); return;
 	case MESSAGE_CAPTURE_REQUEST: capture_service_on_request(p, m->request_id, &m->capture_request); return;
 	case MESSAGE_CAPTURE_REPLY: capture_service_on_reply(p, m); return;
+	case MESSAGE_RENEW_REQUEST: renewal_service_on_request(p, m->pem); return;
+	case MESSAGE_RENEW_REPLY: renewal_service_on_installed(p); return;
+	case MESSAGE_SIGHTINGS_REQUEST: sightings_send(p, m->request_id, m->skip); return;
+	case MESSAGE_AUDIT_REQUEST: audit_service_on_request(p, m->request_id, &m->audit); return;
 	case MESSAGE_STALE: read_barriers_on_stale(p, &m->fencing_token); return;
 	case MESSAGE_ERROR:
 		if (m->request_id != 0)
 			explain_service_on_reply(p, m);
+		else if (m->error.code == ERR_IO)
+			renewal_service_on_failure(p, m->error.text);
 		if (p->state == PEER_SUBSCRIBED && m->error.code == ERR_MALFORMED)
 			unreadable_note(p->server, UNREADABLE_UPDATE, p->author, m->error.text);
 		return;
@@ -181,6 +191,9 @@ void server_take_message(struct peer *p, struct message *m)
 	case MESSAGE_VERSIONS_REPLY:
 	case MESSAGE_WAIT_REPLY:
 	case MESSAGE_BACKUP_REPLY:
+	case MESSAGE_RENEW_ASK:
+	case MESSAGE_SIGHTINGS_REPLY:
+	case MESSAGE_AUDIT_REPLY:
 	case MESSAGE_PATH_ASK: break;
 	}
 	refuse_unexpected(p, m);
@@ -192,7 +205,9 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	if (p == NULL || p->state == PEER_CLOSING)
 		return;
 	struct error err = { 0 };
-	if (permissions_check(&conn_certificate(c)->identity, m, &p->server->machine.state.store, &err) != 0)
+	if (p->has_expired && !message_rules_of(m->type)->is_for_expired)
+		error_set(&err, ERR_DENIED, "the certificate of %s has expired", p->author);
+	if (err.code != 0 || permissions_check(&p->certificate.identity, m, &p->server->machine.state.store, &err) != 0)
 		refuse_denied(p, m, &err);
 	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
 		seekers_add(p, m);
@@ -231,6 +246,8 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	nodes_query_forget_peer(p);
 	explain_service_forget_peer(p);
 	capture_service_forget_peer(p);
+	audit_service_forget_peer(p);
+	sightings_forget_peer(p);
 	if (p->previous != NULL)
 		p->previous->next = p->next;
 	else
@@ -273,8 +290,10 @@ static void on_accept(struct conn *c, void *user)
 		p->next->previous = p;
 	s->peers = p;
 	s->n_open++;
-	identity_format(&conn_certificate(c)->identity, p->author);
+	p->certificate = *conn_certificate(c);
+	identity_format(&p->certificate.identity, p->author);
 	conn_set_user(c, p);
+	admission_on_accept(p);
 }
 
 static const struct conn_handler peer_handler = { .on_message = on_message, .on_close = on_close };
@@ -317,6 +336,7 @@ static void on_applied(const struct change_list *changes, const struct apply_res
 	struct server *s = user;
 	s->has_updates = true;
 	s->has_changes = s->has_changes || result->is_changed;
+	admission_on_applied(s, changes);
 	if (s->replica == NULL || !replica_leads(s->replica)) // what is read from the disk at start
 		return;
 	if (result->is_changed)
@@ -332,6 +352,7 @@ static void on_restored(void *user)
 {
 	struct server *s = user;
 	s->has_updates = s->has_changes = s->is_other = true;
+	admission_review(s);
 }
 
 static void on_cluster_made(const struct error *err, uint64_t version, void *user)
@@ -345,10 +366,11 @@ static int append_identity(const struct store *store, uint32_t schema, struct ch
 {
 	struct change keys = { .key.kind = OBJECT_KEYS };
 	struct change cluster = { .key.kind = OBJECT_CLUSTER };
-	keys.keys = keys_service_make();
 	CHECK(uv_random(NULL, NULL, &cluster.cluster, sizeof cluster.cluster, 0, NULL) == 0);
 	cluster.cluster.cluster_id |= 1; // never 0
 	cluster.cluster.began_closed = schema >= SCHEMA_WALLS;
+	cluster.cluster.began_owned = schema >= SCHEMA_TRUST;
+	keys.keys = keys_service_make(!store->has_cluster && cluster.cluster.began_owned);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
 	return code != 0 || store->has_cluster ? code : change_list_append(changes, &cluster);
 }
@@ -386,6 +408,7 @@ static void begin_leadership(struct server *s)
 static void end_leadership(struct server *s)
 {
 	read_barriers_end(s);
+	certificate_watch_end(s);
 	nodes_query_end_all(s);
 	explain_service_end_all(s);
 	capture_service_end(s);
@@ -501,6 +524,8 @@ void server_stop(struct server *s)
 	members_service_stop(s);
 	questions_stop(s);
 	capture_service_stop(s);
+	certificate_watch_end(s);
+	admission_stop(s);
 	uv_close((uv_handle_t *)&s->pump, on_pump_closed);
 	uv_close((uv_handle_t *)&s->more, on_pump_closed);
 }
@@ -516,6 +541,8 @@ static int start_replica(struct server *s, const struct server_start *start, str
 		.is_alone = start->is_alone,
 		.heartbeat_ms = s->config.heartbeat_ms,
 		.election_ms = s->config.election_ms,
+		.admits = admission_admits_replica,
+		.user = s,
 		.machine = machine_callbacks(&s->machine),
 	};
 	config.machine.on_leadership = on_leadership;
@@ -574,6 +601,7 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	s->next_request_id = 1;
 	s->machine.on_applied = on_applied;
 	s->machine.on_restored = on_restored;
+	s->machine.on_authored = audit_service_on_command;
 	s->machine.user = s;
 	s->credentials = credentials_ref(start->credentials);
 	s->max_conns = start->max_conns != 0 ? start->max_conns : SERVER_CONNS_MAX;
@@ -582,9 +610,12 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	s->members.on_removed = start->on_removed;
 	s->members.user = start->user;
 	int code = members_service_check(config, err);
+	if (code == 0 && audit_service_init(s) != 0)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		code = start_replica(s, start, err);
 	if (code != 0) {
+		audit_destroy(s->audit.record);
 		credentials_unref(s->credentials);
 		snat_service_fini(s);
 		machine_fini(&s->machine);
@@ -604,6 +635,7 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	members_service_start(s);
 	questions_start(s);
 	capture_service_start(s);
+	admission_start(s);
 	code = listen_on_api(s, err);
 	if (code != 0) {
 		server_stop(s);

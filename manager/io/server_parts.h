@@ -3,7 +3,9 @@
 
 #include "common/base/token_bucket.h"
 #include "common/io/conn.h"
+#include "manager/audit/audit.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/distribution/sight.h"
 #include "manager/core/health/health_view.h"
 #include "manager/core/health/host_watch.h"
 #include "manager/core/health/refused_peers.h"
@@ -22,6 +24,8 @@
 //       |                          |                                        |
 //       '------ asks only          '-- refused: closed                      '-- replaced, removed, leadership lost: closed
 enum peer_state { PEER_OPEN, PEER_SEEKING, PEER_REGISTERING, PEER_SUBSCRIBED, PEER_CLOSING };
+
+enum renewal_state { RENEWAL_NONE, RENEWAL_ASKED, RENEWAL_SIGNED };
 
 struct peer {
 	struct server *server;
@@ -42,6 +46,12 @@ struct peer {
 	uint32_t n_questions; // that wait
 	struct token_bucket reports; // that it may send unasked
 	char author[AUTHOR_BYTES]; // who is at the other end, for the versions of what it changes
+	struct certificate certificate; // that it has shown, or has got since
+	bool has_expired; // when it was shown: it is let in to be renewed only
+	bool is_sighted; // it counts in `sightings`
+	enum renewal_state renewal;
+	uint64_t renew_after_ms; // it is not asked again before
+	struct certificate renewed; // of RENEWAL_SIGNED
 	struct snat_answer *answers; // to its requests, that wait for an Update to go before; oldest first
 	struct snat_answer **answers_end;
 	bool has_acked; // an update
@@ -158,9 +168,50 @@ struct members_service {
 	struct mono_time led_at; // when there was a leader last
 	struct manager_poll *poll; // of the others, while there is none
 	bool is_alone; // the others are lost, and not out of the state yet
+	uint32_t n_vouched;
+	uint64_t vouched[2 * REPLICAS_MAX]; // members that the others know of; a ring
 	bool is_removed;
 	void (*on_removed)(void *user);
 	void *user;
+};
+
+struct admission {
+	uv_timer_t timer;
+	uint32_t generation; // of the credentials, at the last review
+	uint64_t n_refused; // counters
+	uint64_t n_refused_replicas;
+};
+
+struct reader_sighting;
+struct sightings {
+	uint32_t n;
+	uint32_t capacity;
+	struct reader_sighting *items;
+};
+
+struct renewal_service {
+	uint64_t own_after_ms; // its own certificate is not renewed before
+	uint64_t n_issued; // counters
+	uint64_t n_failed;
+};
+
+struct audit_reading;
+struct audit_service {
+	struct audit *record;
+	struct token_bucket refusals; // that may be written
+	uint64_t n_left_out; // of those, since the last line that says so
+	uint64_t prune_ms; // by the loop's clock
+	struct audit_reading *readings;
+};
+
+// The certificates of managers and authorities that end soon.
+struct certificate_watch {
+	uint64_t own_due_ms; // not looked at before
+	uint64_t authorities_due_ms;
+	uint32_t n_authorities; // in ca.crt, when they were looked at
+	uint64_t managers_due_ms;
+	struct manager_poll *poll; // of other managers, for what they show now
+	uint64_t told_ms[REPLICAS_MAX]; // of the managers in the order of the state
 };
 
 // A message that was not taken yet.
@@ -308,7 +359,11 @@ struct server {
 	uint32_t n_queries;
 	struct explain_question *explains;
 	uint32_t n_explains;
-	uint64_t certificate_due_ms; // not looked at before
+	struct certificate_watch certificates;
+	struct admission admission;
+	struct sightings sightings;
+	struct renewal_service renewal;
+	struct audit_service audit;
 	uint64_t n_denied; // a counter: messages that a certificate does not allow
 	uint64_t next_request_id; // of status requests
 };
@@ -392,6 +447,7 @@ NODISCARD int gateways_check(const struct server *s, const struct change_list *c
 
 void refusals_on_connection(const char *peer, const struct error *reason, void *user); // of a conn_listener_config
 void refusals_on_subscription(struct peer *p, const struct error *reason);
+void refusals_on_identity(struct peer *p, const struct error *reason); // it has passed the handshake, and may not stay
 // Why it is not connected; or NULL.
 const struct refused_peer *refusals_lookup(const struct server *s, const struct node_info *node);
 void refusals_add_to_status(const struct server *s, const struct node_info *node, struct node_status *status);
@@ -555,6 +611,60 @@ void snat_watch_note_empty(struct server *s, const struct ip_addr *vip); // a re
 
 void certificate_watch_run(struct server *s); // every second, at the leader
 void certificate_watch_on_status(struct peer *p, const struct node_status *status);
+void certificate_watch_tell(struct server *s, const char *whose, uint64_t days);
+void certificate_watch_end(struct server *s); // leadership was lost, or the server stops
+void certificate_watch_fill(const struct server *s, struct counter *counters, uint32_t *n);
+
+// ---- trust/admission.c ----
+
+void admission_start(struct server *s); // its handle, which counts in n_open
+void admission_stop(struct server *s);
+void admission_on_accept(struct peer *p); // may close it
+void admission_on_applied(struct server *s, const struct change_list *changes); // at every manager
+void admission_review(struct server *s); // closes the connections that may not stay
+bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user); // a replica_admits_fn
+void admission_fill(const struct server *s, struct counter *counters, uint32_t *n);
+
+// ---- trust/sightings.c ----
+
+void sightings_on_accept(struct peer *p);
+void sightings_forget_peer(struct peer *p);
+void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip);
+void sightings_fini(struct server *s);
+
+// Open connections of a person or program; without a name, of all that have the role.
+uint32_t sightings_count(const struct server *s, const struct identity *who);
+
+// ---- trust/renewal_service.c ----
+
+void renewal_service_tick(struct server *s); // twice a second, at every manager
+void renewal_service_on_expired(struct peer *p); // it subscribes
+void renewal_service_on_request(struct peer *p, const char *request);
+void renewal_service_on_installed(struct peer *p);
+void renewal_service_on_failure(struct peer *p, const char *why);
+void renewal_service_fill(const struct server *s, struct counter *counters, uint32_t *n);
+
+// ---- trust/audit_service.c ----
+
+NODISCARD int audit_service_init(struct server *s);
+void audit_service_tick(struct server *s); // twice a second, at every manager
+void audit_service_on_command(const struct authored_command *done, void *user); // of a machine
+void audit_service_note(struct server *s, enum audit_series_kind series, const char *who, const char *from,
+                        const char *what, const char *object, const char *text);
+
+// False: there are too many, and it is only counted.
+bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
+                           const struct error *err);
+void audit_service_on_request(struct peer *p, uint64_t request_id, const struct audit_page *request);
+void audit_service_forget_peer(struct peer *p);
+void audit_service_fill(const struct server *s, struct counter *counters, uint32_t *n);
+
+// ---- trust/reply_filters.c ----
+
+struct sight peer_sight(const struct peer *p);
+bool reply_filters_status(const struct sight *sight, struct node_status *status); // false: leave the node out
+void reply_filters_leases(const struct sight *sight, struct leases_reply *reply);
+void reply_filters_cluster(const struct sight *sight, struct cluster_reply *reply);
 
 // ---- history_watch.c ----
 
@@ -579,7 +689,7 @@ bool wait_service_is_done(const struct server *s, uint64_t version);
 
 // ---- keys_service.c ----
 
-struct cluster_keys keys_service_make(void); // the first ones
+struct cluster_keys keys_service_make(bool has_node_keys); // the first ones
 void keys_service_begin(struct server *s); // leadership has begun
 void keys_service_on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result);
 void keys_service_step(struct server *s); // proposes the next step when it is due; also every second, at the leader
@@ -595,6 +705,8 @@ NODISCARD int members_service_begin(
 	struct server *s,
 	struct change_list *changes); // leadership has begun; appends what is to be made known
 void members_service_on_applied(struct server *s, const struct change_list *changes); // at the leader
+// Does another manager list it as a member? If not, and this manager knows no leader, the others are asked.
+bool members_service_is_vouched_for(struct server *s, uint64_t id);
 void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to);
 uint32_t members_service_list(const struct server *s, struct replica_info *ret_infos); // into REPLICAS_MAX; how many
 const char *members_service_api(const struct server *s, uint64_t id); // "": not known

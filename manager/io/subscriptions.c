@@ -70,6 +70,12 @@ static void send_update(struct peer *p)
 static bool knows_schema(const struct peer *p)
 {
 	const struct cluster_state *s = &p->server->machine.state;
+	// Where hosts have keys of their own, an earlier program gets no keys. A mux then loses the offers of Fastpath, and a host that answers
+	// probes would be taken for dead.
+	const bool needs_keys =
+		p->subscribe.role == ROLE_MUX ? s->store.settings.n_fastpath > 0 : p->subscribe.node.answers_probes;
+	if (p->schema < SCHEMA_TRUST && needs_keys && cluster_keys_have_node_keys(&s->store.keys))
+		return false;
 	return p->schema >= cluster_state_node_schema(s, s->store.schema);
 }
 
@@ -135,6 +141,9 @@ static void accept_subscription(struct peer *p)
 		!fencing_token_is_stale(&p->fencing_token, replica_term(s->replica), s->machine.state.store.version);
 	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
+	p->distribution.schema = p->schema;
+	audit_service_note(s, AUDIT_ACCESS, p->author, conn_peer(p->conn), "keys-read", "subscription",
+	                   sub->program_version);
 	snat_service_on_subscribe(p);
 	if (sub->role == ROLE_MUX) {
 		mux_events_on_subscribe(p);
@@ -226,9 +235,13 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	p->fencing_token = m->fencing_token;
 	p->schema = m->schema;
 	leave_out_unknown(p);
+	if (p->subscribe.role == ROLE_AGENT)
+		cluster_state_keep_outside(&p->server->machine.state, &p->subscribe.node);
 	if (!server_is_serving(p->server)) {
 		server_send_redirect(p, 0);
 		server_close_peer(p, NULL);
+	} else if (p->has_expired) {
+		renewal_service_on_expired(p);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);
 	} else if (would_be_emptied(p->server, &p->subscribe)) {

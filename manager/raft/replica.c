@@ -98,6 +98,8 @@ static void apply_settings(struct replica *r, const struct replica_config *confi
 static int init_raft(struct replica *r, const struct replica_config *config, struct error *err)
 {
 	transport_init(&r->transport, r->loop, config->credentials);
+	r->transport.admits = config->admits;
+	r->transport.user = config->user;
 	int status = raft_uv_init(&r->io, r->loop, config->data_dir, &r->transport.raft);
 	if (status != 0) {
 		int code = replica_set_error("data_dir", status, r->io.errmsg, err);
@@ -231,4 +233,14 @@ int replica_create(uv_loop_t *loop, const struct replica_config *config, struct 
 	}
 	*ret_replica = r;
 	return 0;
+}
+
+void replica_review_peers(struct replica *r)
+{
+	transport_review(&r->transport);
+}
+
+const struct conn *replica_conn_of(const struct replica *r, uint64_t id)
+{
+	return transport_conn_of(&r->transport, id);
 }

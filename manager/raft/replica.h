@@ -74,6 +74,11 @@ enum replica_birth {
 	REPLICA_FORMS, // a new cluster of the members given; they all must begin so, and only once
 };
 
+struct conn;
+
+// May the peer of this connection at the Raft port be heard? `id`: of its certificate; 0: it is no manager. is_open: it was let in before.
+typedef bool (*replica_admits_fn)(const struct conn *c, uint64_t id, bool is_open, void *user);
+
 struct replica_config {
 	uint64_t id;
 	struct credentials *credentials; // of this manager; a reference is taken
@@ -86,6 +91,8 @@ struct replica_config {
 	uint32_t election_ms; // at least 5 heartbeats
 	uint32_t snapshot_threshold; // entries between snapshots, or 64 MB of them; 0: 65536
 	uint32_t snapshot_trailing; // entries kept behind a snapshot, for followers that are late; 0: 4096
+	replica_admits_fn admits; // NULL: every manager is
+	void *user; // of `admits`
 	struct replica_machine machine;
 };
 
@@ -136,6 +143,12 @@ uint32_t replica_get_servers(const struct replica *r, struct replica_server *ret
 // Begins to hand leadership over, to 0: to whoever is ready. When the other does not take over within the election timeout,
 // this one goes on. ERR_NOT_LEADER, ERR_NOT_FOUND, ERR_CONFLICT.
 NODISCARD int replica_hand_over(struct replica *r, uint64_t to, struct error *err);
+
+// Asks `admits` again about each open connection.
+void replica_review_peers(struct replica *r);
+
+// A live connection to this replica, or from it; NULL: there is none.
+const struct conn *replica_conn_of(const struct replica *r, uint64_t id);
 
 uint64_t replica_leader_id(const struct replica *r); // 0: none known
 uint64_t replica_leader_heard_ms(

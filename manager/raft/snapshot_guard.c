@@ -130,7 +130,7 @@ void snapshot_guard_step(struct replica *r)
 		struct snapshot_receiver *receiver = &g->receivers[i];
 		if (receiver->id != 0 && (receiver->term != raft_current_term(&r->raft) || raft_state(&r->raft) != RAFT_LEADER))
 			receiver->id = 0;
-		if (receiver->id != 0 && transport_reaches(&r->transport, receiver->id))
+		if (receiver->id != 0 && transport_conn_of(&r->transport, receiver->id) != NULL)
 			speak_for(r, receiver);
 	}
 }

@@ -276,14 +276,12 @@ static void on_accept(struct conn *c, void *user)
 {
 	struct transport *t = user;
 	const struct identity *who = &conn_certificate(c)->identity;
-	uint64_t id;
-	struct pump *p = NULL;
-	if (who->role == IDENTITY_MANAGER && text_parse_u64(who->name, 1, UINT64_MAX, &id))
-		p = pump_create(t, id);
+	uint64_t id = 0;
+	const bool is_manager = who->role == IDENTITY_MANAGER && text_parse_u64(who->name, 1, UINT64_MAX, &id);
+	const bool is_admitted = t->admits == NULL || t->admits(c, id, false, t->user);
+	struct pump *p = is_manager && is_admitted ? pump_create(t, id) : NULL;
 	conn_set_user(c, p);
 	if (p == NULL) {
-		log_warn("replica-refused", "peer=%s text=\"%s/%s is no manager\"", conn_peer(c), identity_role_name(who->role),
-		         who->name);
 		conn_close(c);
 		return;
 	}
@@ -352,12 +350,23 @@ void transport_init(struct transport *t, uv_loop_t *loop, struct credentials *cr
 		                     .credentials = credentials_ref(credentials) };
 }
 
-bool transport_reaches(const struct transport *t, raft_id id)
+const struct conn *transport_conn_of(const struct transport *t, raft_id id)
 {
 	for (const struct pump *p = t->pumps; p != NULL; p = p->next)
 		if (p->id == id && p->conn != NULL && p->has_stream)
-			return true;
-	return false;
+			return p->conn;
+	return NULL;
+}
+
+void transport_review(struct transport *t)
+{
+	for (struct pump *p = t->pumps; t->admits != NULL && p != NULL; p = p->next) {
+		const bool is_open = p->conn != NULL && p->request == NULL;
+		if (is_open && !t->admits(p->conn, p->id, true, t->user)) {
+			conn_close(p->conn);
+			end_stream(p);
+		}
+	}
 }
 
 void transport_fini(struct transport *t)

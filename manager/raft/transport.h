@@ -16,6 +16,7 @@
 #include <uv.h>
 
 #include "common/io/conn.h"
+#include "manager/raft/replica.h"
 
 #define TRANSPORT_PING_MS 250
 #define TRANSPORT_DEAD_MS 1000
@@ -35,14 +36,19 @@ struct transport {
 	raft_uv_transport_close_cb on_closed; // once it is closing
 	uv_timer_t closer; // so that on_closed comes with a later turn of the loop
 	bool is_closer_closed;
+	replica_admits_fn admits; // NULL: every manager
+	void *user;
 	struct pump *pumps;
 };
 
 // The credentials are those of the replica; a reference is taken.
 void transport_init(struct transport *t, uv_loop_t *loop, struct credentials *credentials);
 
-// Is there a live connection to this replica, or from it?
-bool transport_reaches(const struct transport *t, raft_id id);
+// A live connection to this replica, or from it; NULL: there is none.
+const struct conn *transport_conn_of(const struct transport *t, raft_id id);
+
+// Closes the open connections that `admits` does not admit any more.
+void transport_review(struct transport *t);
 
 // When raft_io is closed, or was never opened.
 void transport_fini(struct transport *t);

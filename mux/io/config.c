@@ -9,47 +9,6 @@
 #define MAX_PPS_LIMIT 1000000000 // beyond any port
 #define DRAIN_ON_STOP_MS_DEFAULT 5000
 
-static void read_prefixes(struct route_prefixes *p, struct json_reader *r)
-{
-	struct error err = { 0 };
-	json_t *array = json_reader_array(r, "prefixes", false);
-	size_t n = json_array_size(array);
-	if (n > ROUTE_PREFIXES_MAX) {
-		json_reader_fail(r, "prefixes", "must hold at most %d prefixes", ROUTE_PREFIXES_MAX);
-		return;
-	}
-	for (size_t i = 0; i < n; i++) {
-		const char *text = json_string_value(json_array_get(array, i));
-		if (text == NULL || strchr(text, '/') == NULL)
-			json_reader_fail(r, "prefixes", "must hold prefixes as strings, like \"203.0.113.0/24\"");
-		else if (ip_prefix_parse(text, &p->items[i], &err) != 0)
-			json_reader_fail(r, "prefixes", "%s", err.text);
-	}
-	p->n = (uint32_t)n;
-	if (r->err->code == 0 && route_prefixes_check(p, &err) != 0)
-		json_reader_fail(r, "prefixes", "%s", err.text);
-}
-
-static void read_routes(struct mux_config *c, struct json_reader *r)
-{
-	struct json_reader routes;
-	char path[JSON_PATH_BYTES];
-	uint64_t table = 100;
-	json_t *object = json_reader_object(r, "routes", true);
-	if (object == NULL)
-		return;
-	json_reader_init(&routes, object, json_reader_path(r, "routes", -1, path), r->err);
-	json_reader_string(&routes, "interface", c->routes.interface, sizeof c->routes.interface);
-	if (c->routes.interface[0] == '\0')
-		json_reader_fail(&routes, "interface", "must name the tun to make for VIP routes");
-	json_reader_u64_or(&routes, "table", 1, UINT32_MAX, &table);
-	if (table >= 253 && table <= 255)
-		json_reader_fail(&routes, "table", "must not be one of the kernel's own tables (253 to 255)");
-	c->routes.table = (uint32_t)table;
-	read_prefixes(&c->routes.prefixes, &routes);
-	(void)!json_reader_finish(&routes);
-}
-
 static const char *problem_of_source(const struct node_config *c, const struct ip_prefix *p)
 {
 	const bool is_ip6 = !ip_addr_is_v4(&p->addr);
@@ -116,7 +75,7 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	json_reader_init(&r, root, "", err);
 	node_config_read(&ret_config->node, &r);
 	read_encap_sources(&ret_config->node, &r);
-	read_routes(ret_config, &r);
+	routes_config_read(&ret_config->routes, &ret_config->node, &r);
 	bgp_config_read(&ret_config->bgp, &ret_config->node, &r);
 	json_reader_u64_or(&r, "workers", 1, MUX_WORKERS_MAX, &n_workers);
 	json_reader_u64_or(&r, "max_pins", 0, MAX_PINS_LIMIT, &max_pins);

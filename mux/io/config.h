@@ -3,13 +3,13 @@
 //   "routes": { "interface": "vip0", "table": 100, "prefixes": ["203.0.113.0/24"] }, "workers": 1, "drain_on_stop_ms": 5000,
 //   "max_pins": 262144, "state_dir": "/var/lib/ananta/mux", "watchdog_ms": 600, "max_pps": 0, "probe_hosts": true,
 //   "encap_sources": ["10.0.4.0/28"],
-//   "oversized": "fragment" or "drop", "bgp": see mux/io/bgp_config.h
+//   "oversized": "fragment" or "drop", "bgp": see common/bgp/bgp_config.h
 #pragma once
 
 #include "common/io/node_config.h"
 #include "common/io/state_dir.h"
 #include "mux/core/path/pipeline.h"
-#include "mux/io/bgp_config.h"
+#include "common/bgp/bgp_config.h"
 
 struct mux_config {
 	struct node_config node;

@@ -14,7 +14,7 @@
 #include "mux/io/gateway_watch.h"
 #include "mux/io/last_state.h"
 #include "mux/io/path_prober.h"
-#include "mux/io/session_watch.h"
+#include "common/bgp/session_watch.h"
 #include "mux/io/source_switch.h"
 #include "mux/io/status.h"
 #include "mux/io/telemetry.h"
@@ -109,7 +109,7 @@ static void on_retry_routes(uv_timer_t *timer);
 
 static bool is_announced(const struct control *c, const struct mux_tables *keep, const struct vip_config *vip)
 {
-	return mux_state_has_routes(announcement_state(&c->announcement)) &&
+	return mux_state_has_routes(announcement_state(&c->announcement)) && !vip->vm.is_direct &&
 	       gateway_watch_serves(c->gateways, &c->store, vip) &&
 	       (keep == NULL || vip_lookup(keep, family_give_handle(c->parts.handles, &vip->vip), 0, 0) != NULL);
 }
@@ -134,7 +134,9 @@ static void announce(struct control *c, const struct mux_tables *keep)
 	for (uint32_t i = 0; vips != NULL && i < c->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&c->store, i);
 		if (is_announced(c, keep, vip))
-			vips[n++] = (struct routed_vip){ .vip = vip->vip, .way = way_of(&c->store, &vip->vip) };
+			vips[n++] = (struct routed_vip){ .vip = vip->vip,
+				                             .way = way_of(&c->store, &vip->vip),
+				                             .bits = vip->vm.prefix_bits };
 	}
 	int code = vips == NULL ? error_set(&err, ERR_NO_MEMORY, "out of memory")
 	                        : routes_set(c->parts.routes, vips, n, protocol, &err);

@@ -11,7 +11,7 @@
 
 #include <uv.h>
 
-#include "mux/bgp/routes.h"
+#include "common/bgp/routes.h"
 #include "mux/dpdk/workers.h"
 #include "common/io/state_dir.h"
 #include "mux/io/config.h"

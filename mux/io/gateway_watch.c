@@ -110,5 +110,5 @@ bool gateway_watch_serves(const struct gateway_watch *w, const struct store *sto
 			is_served = is_served && serves_dip(w, store, &vip->endpoints[i].dips[k].dip);
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
 		is_served = is_served && serves_dip(w, store, &vip->snat_dips[i]);
-	return is_served;
+	return is_served && (!vip_config_has_vm(vip) || serves_dip(w, store, &vip->vm.dip));
 }

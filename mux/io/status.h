@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/wire/message.h"
-#include "mux/bgp/routes.h"
+#include "common/bgp/routes.h"
 #include "mux/core/hosts/path_probes.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/dpdk/workers.h"

@@ -14,7 +14,7 @@
 //   raw 0800450000...
 //
 // The family is that of the addresses: icmp is ICMPv6 then, with its types, and ipip (protocol 4 or 41) goes by what is inside.
-// nd: solicit and advertise have a target, advertise may be router, solicited, override; rsolicit; radvertise with hops=64, lifetime=0, mtu=N;
+// nd: solicit and advertise have a target, advertise may be router, solicited, override; rsolicit; radvertise with hops=64, lifetime=0, mtu=N, dhcp;
 // all with mac=MAC (the option), code=0. Its ttl is 255 when left out.
 //
 // fastpath is a message between agents, by the VIPs and ports of the flow that it speaks of: offer, accept, confirm, ask or refuse; "udp" when the flow

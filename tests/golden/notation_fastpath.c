@@ -86,7 +86,7 @@ bool notation_read_fastpath(struct tokens *t, struct packet *p,
 	struct ends e;
 	struct fastpath_words w = { .key_id = SIGNING_KEY };
 	uint32_t n_inner;
-	uint8_t kind;
+	uint8_t kind = 0;
 	if (!words_ends(t, &e) || !read_kind(t, &kind))
 		return false;
 	uint8_t protocol = words_take(t, "udp") ? IP_PROTO_UDP : IP_PROTO_TCP;

@@ -35,6 +35,8 @@ static bool read_word(struct tokens *t, struct packet *p, struct nd_words *w)
 		w->flags |= 0x40;
 	else if (words_take(t, "override"))
 		w->flags |= 0x20;
+	else if (words_take(t, "dhcp")) // of a router advertisement: Managed and Other
+		w->flags |= 0xc0;
 	else if ((text = words_value_of(t, "mac")) != NULL)
 		w->has_mac = words_mac(t, text, &w->mac);
 	else
@@ -86,6 +88,7 @@ bool notation_read_nd(struct tokens *t, struct packet *p)
 		memcpy(l4 + 8, target.ip6, sizeof target.ip6);
 	if (kinds[kind].type == ICMP6_ROUTER_ADVERTISEMENT) {
 		l4[4] = (uint8_t)w.hops;
+		l4[5] = (uint8_t)w.flags;
 		store16(l4 + 6, be16_from((uint16_t)w.lifetime_s));
 	}
 	p->n += kinds[kind].has_target ? 24 : kinds[kind].type == ICMP6_ROUTER_SOLICITATION ? 8 : 16;

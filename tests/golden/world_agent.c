@@ -53,6 +53,23 @@ static void forbid_fastpath(struct agent_fixture *f)
 	fixture_change(f, c);
 }
 
+static void put_services(struct agent_fixture *f, const char *addr, const char *dip)
+{
+	struct vip_config *vip = test_empty_vip(addr);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 5000, 5999, dip, 0);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 16000, 16999, dip, 0);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 69, 0, dip, 6969);
+	test_add_endpoint(vip, IP_PROTO_UDP, 3478, 0, dip, 3478)->answers_from_one_port = true;
+	fixture_change(f, test_put_valid_vip(vip));
+}
+
+static void put_whole(struct agent_fixture *f, const char *addr, bool as_is)
+{
+	struct vip_config *vip = test_empty_vip(addr);
+	vip->vm = (struct vip_vm){ .dip = test_addr("10.1.1.11"), .as_is = as_is };
+	fixture_change(f, test_put_valid_vip(vip));
+}
+
 static bool set_walls(struct agent_fixture *f, const char *words)
 {
 	char first[NAME_BYTES];
@@ -98,6 +115,18 @@ static bool set(void *world, const char *words)
 		allow_fastpath(f);
 	} else if (strcmp(words, "fastpath off") == 0) {
 		forbid_fastpath(f);
+	} else if (strcmp(words, "services") == 0) {
+		put_services(f, "203.0.113.40", "10.1.1.11");
+	} else if (strcmp(words, "services6") == 0) {
+		fixture_add_ip6(f);
+		put_services(f, fixture_ip6("203.0.113.40"), fixture_ip6("10.1.1.11"));
+	} else if (strcmp(words, "whole") == 0) {
+		put_whole(f, "203.0.113.50", false);
+		put_whole(f, "203.0.113.51", true);
+	} else if (strcmp(words, "dhcp off") == 0) {
+		struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
+		c.settings.dhcp_is_off = true;
+		fixture_change(f, c);
 	} else if (strcmp(words, "via") == 0) {
 		fixture_add_vias(f);
 	} else if (sscanf(words, "pass %u", &seconds) == 1) {

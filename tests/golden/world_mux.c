@@ -55,6 +55,39 @@ static void put_vips6(struct fixture *f)
 	fixture_lease(f, SNAT_VIP6, "2001:db8::10:1:1:13", 2048, 8);
 }
 
+static void put_wholes(struct fixture *f)
+{
+	struct vip_config *alone = test_empty_vip("203.0.113.50");
+	struct vip_config *beside = test_empty_vip("203.0.113.51");
+	alone->vm.dip = beside->vm.dip = test_addr("10.1.1.11");
+	beside->vm.as_is = true;
+	(void)test_add_endpoint(beside, IP_PROTO_TCP, 80, 0, "10.1.1.12", 8080);
+	put_valid(f, alone);
+	put_valid(f, beside);
+}
+
+// `prefix`: what stands in front of the last number of a VIP's address; likewise of a DIP's.
+static void put_ranges(struct fixture *f, const char *prefix, const char *dip_prefix)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char dips[3][IP_ADDR_TEXT_BYTES];
+	for (unsigned i = 0; i < 3; i++)
+		CHECK(text_format(dips[i], sizeof dips[i], "%s%u", dip_prefix, 11 + i));
+	CHECK(text_format(addr, sizeof addr, "%s40", prefix));
+	struct vip_config *vip = test_empty_vip(addr);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 5000, 5999, dips[0], 0);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 1, UINT16_MAX, dips[1], 0);
+	put_valid(f, vip);
+	CHECK(text_format(addr, sizeof addr, "%s41", prefix));
+	vip = test_empty_vip(addr);
+	vip->refuses_other_ports = true;
+	vip->snat_dips[vip->n_snat_dips++] = test_addr(dips[2]);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 5000, 5999, dips[0], 0);
+	test_add_endpoint(vip, IP_PROTO_TCP, 6000, 6010, dips[0], 0)->n_dips = 0;
+	put_valid(f, vip);
+	fixture_lease(f, addr, dips[2], 2048, 8);
+}
+
 static void *create(void)
 {
 	struct fixture *f = fixture_create(MUX_ADDRESS);
@@ -79,6 +112,12 @@ static bool set(void *world, const char *words)
 	unsigned seconds;
 	if (strcmp(words, "ip6") == 0) {
 		put_vips6(f);
+	} else if (strcmp(words, "ranges") == 0) {
+		put_ranges(f, "203.0.113.", "10.1.1.");
+	} else if (strcmp(words, "ranges6") == 0) {
+		put_ranges(f, "2001:db8::203:0:113:", "2001:db8::10:1:1:");
+	} else if (strcmp(words, "whole") == 0) {
+		put_wholes(f);
 	} else if (strcmp(words, "via") == 0) {
 		fixture_put_via(f, "10.1.1.11", "2001:db8::10:2:1:11");
 		fixture_put_via(f, "2001:db8::10:1:1:11", "10.2.1.11");

@@ -14,3 +14,5 @@ ananta_test(property-segments SOURCES test_segments.c DEPENDS packet test_suppor
 ananta_test(property-explain-mux SOURCES test_explain_mux.c DEPENDS mux_fixture)
 ananta_test(property-explain-agent SOURCES test_explain_agent.c agent_twins.c DEPENDS agent_fixture)
 ananta_test(property-walls SOURCES test_walls.c DEPENDS agent_fixture)
+ananta_test(property-ranges SOURCES test_ranges.c DEPENDS mux_fixture agent_core)
+ananta_test(property-slow-start SOURCES test_slow_start.c ../unit/manager/objects.c DEPENDS manager_core)

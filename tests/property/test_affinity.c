@@ -93,8 +93,9 @@ static struct addr_ref owner_by_agent(const struct endpoint_owners *o, const str
 {
 	const be16 from = be16_from(src_port);
 	const be16 to = be16_from(port);
-	uint64_t flow = flow_hash_v6(client->bytes, vip->bytes, from, to, IP_PROTO_TCP, seed);
-	uint64_t of_client = flow_hash_v6(client->bytes, vip->bytes, 0, 0, 0, seed);
+	const struct flow_hash_key key = flow_hash_key_of(seed, false);
+	uint64_t flow = flow_hash_ip6(client->bytes, vip->bytes, from, to, IP_PROTO_TCP, &key);
+	uint64_t of_client = flow_hash_ip6(client->bytes, vip->bytes, 0, 0, 0, &key);
 	if (ip_addr_is_v4(vip)) {
 		flow = flow_hash_v4(ip_addr_to_v4(client), ip_addr_to_v4(vip), from, to, IP_PROTO_TCP, seed);
 		of_client = flow_hash_v4(ip_addr_to_v4(client), ip_addr_to_v4(vip), 0, 0, 0, seed);

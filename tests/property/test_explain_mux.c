@@ -107,7 +107,7 @@ static void pin(const struct explain_query *q)
 	if (e->n_dips == 0)
 		return;
 	const struct addr_ref dip = family_give_handle(f->handles, &e->dips[pick(e->n_dips)].dip);
-	(void)pins_insert(&f->pins, family_hash(test_data(&frame), &p, f->tables->hash_seed), dip, (uint16_t)pick(8));
+	(void)pins_insert(&f->pins, family_hash(test_data(&frame), &p, &f->tables->hash), dip, (uint16_t)pick(8));
 }
 
 static void compare(const struct explain_query *q, const struct explain_answer *a)

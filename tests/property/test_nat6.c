@@ -259,6 +259,7 @@ static void run_world(unsigned world)
 	n_flows = 0;
 	fixture_init(&f, N_FLOWS);
 	fixture_add_ip6(&f);
+	fixture_keep_ports(&f);
 	fixture_add_vias(&f);
 	fixture_add_snat(&f, NULL);
 	fixture_add_snat6(&f, NULL);

@@ -75,6 +75,7 @@ static void begin_world(struct differential *d)
 {
 	fixture_init(&d->f, N_FLOWS);
 	add_second_dns(&d->f);
+	fixture_keep_ports(&d->f);
 	fixture_add_snat(&d->f, NULL);
 	memset(&d->nat, 0, sizeof d->nat);
 	add_endpoint(&d->nat, IP_PROTO_TCP, 80, dips[0], 8080);

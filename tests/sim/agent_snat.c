@@ -130,7 +130,7 @@ static void note_refusal(struct sim *s, struct packet *p, const struct agent_pac
 		client_refused(s, p->outbound);
 }
 
-static void deliver_refusal(struct sim *s, struct packet *p, const struct agent_packet *ap)
+static void deliver_refusal(struct sim *s, uint32_t host, struct packet *p, const struct agent_packet *ap)
 {
 	note_refusal(s, p, ap);
 	p->answerer = s->connections[p->outbound].vm; // it comes back to who sent it
@@ -138,7 +138,7 @@ static void deliver_refusal(struct sim *s, struct packet *p, const struct agent_
 	if (s->connections[p->outbound].protocol == IP_PROTO_UDP)
 		packet_give_back(s, p); // an ICMP error
 	else
-		host_forward(s, p, ap);
+		host_forward(s, host, p, ap);
 }
 
 static void put_stream(struct sim *s, uint32_t host, const struct held_frame *frame)
@@ -163,12 +163,12 @@ static void on_verdict(struct sim *s, uint32_t host, struct packet *p, const str
 			sim_at(s, s->now_us + STREAM_US, EVENT_FLUSH, host);
 		put_stream(s, host, frame);
 	} else if (ap->reason != DROP_NONE && ap->verdict == AGENT_TO_VM) {
-		deliver_refusal(s, p, ap);
+		deliver_refusal(s, host, p, ap);
 	} else if (ap->verdict == AGENT_DROP) {
 		note_refusal(s, p, ap);
 		packet_give_back(s, p);
 	} else {
-		host_forward(s, p, ap);
+		host_forward(s, host, p, ap);
 	}
 }
 
@@ -299,6 +299,16 @@ void agent_side_on_update(struct sim *s, uint32_t host, struct distribution_upda
 	turn(s, host);
 }
 
+void agent_side_on_placed(struct sim *s, uint32_t host)
+{
+	struct agent_side *a = s->hosts[host].snat;
+	if (a == NULL)
+		return;
+	free_held(s, host, false);
+	CHECK(snat_control_on_config(&a->control, &s->hosts[host].store) == 0);
+	(void)snat_control_send_orders(&a->control);
+}
+
 void agent_side_on_message(struct sim *s, uint32_t host, const struct message *m)
 {
 	if (m->type != MESSAGE_SNAT_REPLY || !host_is_up(s, host))
@@ -352,7 +362,9 @@ static void begin(struct sim *s, uint32_t host)
 {
 	struct agent_side *a = s->hosts[host].snat;
 	struct snat_limits limits = { .n_dips = 256, .n_blocks = 16384, .n_destinations = 16384, .n_mappings = 16384 };
-	struct snat_control_config config = { .dp = &a->dp, .handles = s->handles, .send = send_to_leader, .user = &a->dp };
+	struct snat_control_config config = {
+		.host = s->hosts[host].name, .dp = &a->dp, .handles = s->handles, .send = send_to_leader, .user = &a->dp
+	};
 	struct agent *agent = host_agent(s, host);
 	uint64_t seed = hash_mix64(s->options.seed ^ (uint64_t)host << 16);
 	CHECK(snat_create(&limits, seed, sim_wall_us(s), sim_now(s), &a->snat, NULL) == 0);

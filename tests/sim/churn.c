@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "tests/sim/migrate.h"
 #include "tests/sim/sim.h"
 
 #define RESTART_US 150000u // of an agent's process
@@ -256,7 +257,7 @@ static void attach(struct sim *s, uint32_t vm)
 {
 	uint32_t host = (uint32_t)random_below(&s->trouble, s->options.n_hosts);
 	if (s->hosts[host].is_alive && random_below(&s->trouble, 2) == 0)
-		s->vms[vm].host = host;
+		s->vms[vm].host = s->vms[vm].routed = host;
 	s->event_us = s->now_us;
 	s->vms[vm].is_flapping = false;
 	s->vms[vm].is_alive = s->hosts[s->vms[vm].host].is_alive;
@@ -298,6 +299,7 @@ static void act(struct sim *s, const struct churn_item *item)
 	case CHURN_REVOKE: revoke(s, item->amount); break;
 	case CHURN_DETACH: detach(s, item); break;
 	case CHURN_KEYS: managers_turn_keys(s); break;
+	case CHURN_MIGRATE: migrate_begin(s, amount_of(item, s->options.n_dips)); break;
 	case CHURN_FLOOD: flood_begin(s, item->amount, us_of(item->period_s)); break;
 	case CHURN_ACTIONS: break;
 	}

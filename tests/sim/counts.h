@@ -90,6 +90,9 @@ struct sim_stats {
 	uint64_t fastpath_fallbacks;
 	uint64_t fastpath_forged; // messages refused for their signature
 	uint64_t fastpath_stale; // or for what they say
+	uint64_t migrations;
+	uint64_t moves_unanswered;
+	uint64_t move_flows_refused;
 	uint64_t flood; // packets of floods,
 	uint64_t flood_let_in; // that muxes could do,
 	uint64_t beside_flood; // to other VIPs meanwhile,

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
 #include "tests/sim/explained.h"
+#include "tests/sim/migrate.h"
 #include "tests/sim/snat.h"
 
 #define FLOW_OWNER 7
@@ -49,10 +50,19 @@ static void make_flow_table(struct sim *s, struct sim_host *h)
 	flow_table_init(&h->core->agent.flows, h->core->block, h->core->capacity, seed, FLOW_OWNER, NULL, sim_now(s));
 }
 
+// VMs that migrate gather on some hosts, and leave copies of their flows on others.
+static uint32_t shares_of_flows(const struct sim_options *o)
+{
+	for (uint32_t i = 0; i < o->n_churn; i++)
+		if (o->churn[i].action == CHURN_MIGRATE)
+			return 12;
+	return 3;
+}
+
 void host_start(struct sim *s, uint32_t host)
 {
 	struct sim_host *h = &s->hosts[host];
-	uint64_t share = (uint64_t)s->options.n_connections * 3 / s->options.n_hosts;
+	uint64_t share = (uint64_t)s->options.n_connections * shares_of_flows(&s->options) / s->options.n_hosts;
 	h->core = memory_array(1, sizeof *h->core);
 	CHECK(h->core != NULL);
 	h->core->capacity = (uint32_t)(share + 4096);
@@ -116,6 +126,7 @@ void host_restart(struct sim *s, uint32_t host, bool keeps_flows)
 		make_flow_table(s, h);
 	}
 	agent_side_restart(s, host);
+	migrate_on_restart(s, host);
 	managers_subscribe(s, node_of_host(s, host));
 }
 
@@ -175,7 +186,15 @@ static uint32_t vm_of(const struct sim *s, const struct packet *p, const uint8_t
 	return is_astray ? (vm + 1) % s->options.n_dips : vm;
 }
 
-void host_forward(struct sim *s, struct packet *p, const struct agent_packet *ap)
+static void to_vm(struct sim *s, uint32_t host, uint32_t vm, struct packet *p)
+{
+	if (s->vms[vm].is_migrating && (s->vms[vm].is_paused || s->vms[vm].host != host))
+		lose(s, p);
+	else
+		vm_on_packet(s, vm, p);
+}
+
+void host_forward(struct sim *s, uint32_t host, struct packet *p, const struct agent_packet *ap)
 {
 	p->offset = (uint16_t)(ap->frame - p->bytes);
 	p->len = (uint16_t)ap->len;
@@ -186,7 +205,7 @@ void host_forward(struct sim *s, struct packet *p, const struct agent_packet *ap
 	if (ap->verdict == AGENT_TO_UPLINK)
 		network_by_address(s, p);
 	else if (ap->verdict == AGENT_TO_VM)
-		vm_on_packet(s, vm_of(s, p, ap->frame), p);
+		to_vm(s, host, vm_of(s, p, ap->frame), p);
 	else
 		packet_give_back(s, p);
 }
@@ -288,7 +307,7 @@ void host_on_packet(struct sim *s, uint32_t host, struct packet *p)
 	host_send_messages(s, host);
 	note_verdict(s, p, host, connection, &ap, a->counters.flows_adopted - adopted);
 	plan_flush(s, host);
-	host_forward(s, p, &ap);
+	host_forward(s, host, p, &ap);
 }
 
 void host_from_vm(struct sim *s, uint32_t vm, struct packet *p)
@@ -298,7 +317,9 @@ void host_from_vm(struct sim *s, uint32_t vm, struct packet *p)
 	uint16_t port = AGENT_NO_PORT;
 	if (host_is_up(s, host) && core->config != NULL)
 		port = agent_config_lookup_dip(core->config, addr_ref_of_ip4(dip_address(vm)));
-	if (port == AGENT_NO_PORT) {
+	if (port == AGENT_NO_PORT && !s->vms[vm].is_paused)
+		migrate_on_frame(s, vm);
+	if (port == AGENT_NO_PORT || s->vms[vm].is_paused) {
 		lose(s, p);
 		return;
 	}
@@ -311,7 +332,7 @@ void host_from_vm(struct sim *s, uint32_t vm, struct packet *p)
 	explained_ask_agent(s, &core->agent, &ap, true);
 	agent_outbound(&core->agent, &ap, 1);
 	explained_check_agent(s, &ap);
-	host_forward(s, p, &ap);
+	host_forward(s, host, p, &ap);
 }
 
 // ---- Pins ----

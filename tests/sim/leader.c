@@ -150,7 +150,8 @@ static void on_request(struct sim *s, uint32_t host, const struct snat_op *op)
 	struct error err = { 0 };
 	const struct dip_info *dip = store_lookup_dip(&s->state.store, &op->dip);
 	const struct vip_config *vip = cluster_state_snat_vip(&s->state, &op->dip);
-	if (dip == NULL || strcmp(dip->host, s->hosts[host].name) != 0)
+	if (dip == NULL ||
+	    (strcmp(dip->host, s->hosts[host].name) != 0 && strcmp(dip->move.other_host, s->hosts[host].name) != 0))
 		refuse(s, host, &op->dip, op->seq, ERR_CONFLICT);
 	else if (vip == NULL)
 		refuse(s, host, &op->dip, op->seq, ERR_NOT_FOUND);
@@ -161,7 +162,7 @@ static void on_request(struct sim *s, uint32_t host, const struct snat_op *op)
 static void on_return(struct sim *s, uint32_t host, const struct snat_op *op)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->state.store, &op->dip);
-	if (dip != NULL && strcmp(dip->host, s->hosts[host].name) == 0)
+	if (dip != NULL && !dip->move.is_incoming && strcmp(dip->host, s->hosts[host].name) == 0)
 		CHECK(snat_queue_push_end(s->leader->queue, op, NULL) == 0);
 }
 
@@ -258,11 +259,13 @@ static void note_agents(struct sim *s)
 		return;
 	}
 	while (snat_state_next_change(&s->state.snat, &at, l->muxes.floor, &lease)) {
-		uint32_t host = host_of(s, &lease.dip);
-		if (host == NONE)
-			continue;
-		distribution_note_leases(&s->hosts[host].subscriber.distribution, l->noted_floor, l->muxes.floor);
-		note(l, host);
+		const struct dip_info *info = store_lookup_dip(&s->state.store, &lease.dip);
+		for (uint32_t host = 0; info != NULL && host < s->options.n_hosts; host++) {
+			if (!s->hosts[host].subscriber.is_connected || !dip_info_involves(info, s->hosts[host].name))
+				continue;
+			distribution_note_leases(&s->hosts[host].subscriber.distribution, l->noted_floor, l->muxes.floor);
+			note(l, host);
+		}
 	}
 }
 

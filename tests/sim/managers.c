@@ -6,6 +6,7 @@
 #include "common/model/flow_hash.h"
 #include "common/model/schema.h"
 #include "manager/core/state/generations.h"
+#include "tests/sim/migrate.h"
 #include "tests/sim/snat.h"
 
 #define UPDATE_US 2000 // of the way to a node, at least
@@ -49,7 +50,7 @@ static bool cuts_connections(const struct state_command *command)
 	for (uint32_t i = 0; i < command->ops.n; i++)
 		if (command->ops.items[i].kind == SNAT_REVOKE)
 			return true;
-	return command->changes.n > 0;
+	return command->changes.n > 0 && command->terms.schema != SCHEMA_MOVES;
 }
 
 static void on_applied(struct sim *s, const struct apply_result *result, bool cuts)
@@ -193,6 +194,13 @@ void managers_attach(struct sim *s, uint32_t dip)
 	apply(s, &command);
 }
 
+void managers_take_step(struct sim *s, const struct dip_info *step)
+{
+	struct state_command command = { .terms.schema = SCHEMA_MOVES };
+	append(&command, (struct change){ .key = object_key_of_addr(OBJECT_DIP, &step->dip), .dip = *step });
+	apply(s, &command);
+}
+
 void managers_put_host_gone(struct sim *s, uint32_t host, enum host_silence silence)
 {
 	struct state_command command = { 0 };
@@ -216,9 +224,17 @@ void managers_commit(struct sim *s, const struct snat_op_list *ops)
 	apply(s, &command);
 }
 
+// A run begins with keys of hosts. Later ones are of either kind, as when operators switch ownership on and off.
+static struct cluster_key make_key(uint64_t number, bool has_node_key)
+{
+	struct cluster_key key = { .node.is_set = has_node_key };
+	store64(key.bytes, hash_mix64(number));
+	store64(key.node.bytes, has_node_key ? hash_mix64(~number) : 0);
+	return key;
+}
+
 void managers_turn_keys(struct sim *s)
 {
-	uint8_t fresh[CLUSTER_KEY_BYTES];
 	struct state_command command = { 0 };
 	if (!managers_lead(s))
 		return;
@@ -227,10 +243,10 @@ void managers_turn_keys(struct sim *s)
 		if (sub->is_connected && sub->distribution.acked_version < s->keys_version)
 			return;
 	}
-	for (uint32_t i = 0; i < sizeof fresh; i++)
-		fresh[i] = (uint8_t)random_below(&s->trouble, 256);
+	const uint64_t number = random_below(&s->trouble, UINT32_MAX);
+	const struct cluster_key fresh = make_key(number, number % 4 != 0);
 	append(&command,
-	       (struct change){ .key.kind = OBJECT_KEYS, .keys = cluster_keys_step(&s->state.store.keys, fresh) });
+	       (struct change){ .key.kind = OBJECT_KEYS, .keys = cluster_keys_step(&s->state.store.keys, &fresh) });
 	apply(s, &command);
 	s->keys_version = s->state.store.version;
 }
@@ -255,9 +271,7 @@ void managers_start(struct sim *s)
 	struct change cluster = { .key = { .kind = OBJECT_CLUSTER },
 		                      .cluster = { .cluster_id = 1, .hash_seed = hash_mix64(s->options.seed + 99) } };
 	struct change keys = { .key = { .kind = OBJECT_KEYS } };
-	uint8_t fresh[2 * CLUSTER_KEY_BYTES];
-	for (uint32_t i = 0; i < sizeof fresh; i++)
-		fresh[i] = (uint8_t)(i * 7 + s->options.seed);
+	const struct cluster_key fresh[2] = { make_key(s->options.seed, true), make_key(s->options.seed + 1, true) };
 	keys.keys = cluster_keys_begin(fresh);
 	CHECK(cluster_state_init(&s->state) == 0);
 	append(&command, cluster);
@@ -383,9 +397,11 @@ static void use_update(struct sim *s, uint32_t node, struct distribution_update 
 		mux_on_update(s, node, u);
 		return;
 	}
-	CHECK(store_apply_update(store_of(s, node), &u->changes, is_snapshot, u->to_version) == 0);
 	uint32_t host = node - s->options.n_muxes;
+	migrate_merge(s, host, &u->changes);
+	CHECK(store_apply_update(store_of(s, node), &u->changes, is_snapshot, u->to_version) == 0);
 	host_use_store(s, host);
+	migrate_on_store(s, host);
 	agent_side_on_update(s, host, u, is_new);
 }
 

@@ -82,7 +82,9 @@ void network_by_address(struct sim *s, struct packet *p)
 		return;
 	}
 	if (dst - DIP_BASE < s->options.n_dips)
-		network_to(s, p, AT_HOST, s->vms[dst - DIP_BASE].host);
+		network_to(s, p, AT_HOST, s->vms[dst - DIP_BASE].routed);
+	else if (dst - HOST_BASE < s->options.n_hosts)
+		network_to(s, p, AT_HOST, dst - HOST_BASE);
 	else if (dst - CLIENT_BASE < 1u << 22)
 		network_to(s, p, AT_CLIENT, 0);
 	else if (dst - VIP_BASE < s->options.n_vips)

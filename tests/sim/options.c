@@ -26,6 +26,7 @@ static const char *const action_names[CHURN_ACTIONS] = {
 	[CHURN_LATE] = "late",
 	[CHURN_KEYS] = "keys",
 	[CHURN_FLOOD] = "flood",
+	[CHURN_MIGRATE] = "migrate",
 };
 
 static const struct {
@@ -41,6 +42,7 @@ static const struct {
 	{ "weights", "weights=10%@10+3,mux-kill=1@11+5" },
 	{ "hosts", "host-kill=1@13+6,mux-kill=1@11+5" },
 	{ "deaths", "host-die=1@10+5,detach=2@10+10" },
+	{ "moves", "migrate=20%@5+3,mux-kill=1@5+4,leader=1@5+4" },
 	{ "agents", "agent-restart=20%@5+3,dips=10%@12+4,mux-kill=1@9+5" },
 	{ "agents-lose", "agent-lose=20%@5+3" },
 	{ "leader", "leader=4@12+4,dips=10%@12+5,mux-kill=1@12+6" },
@@ -147,7 +149,7 @@ static const char help[] =
 	"fastpath, or a list\n"
 	"      ACTION[=N[%]][@PERIOD_S[+FIRST_S]],... of mux-kill mux-hang dips drain flap weights host-kill "
 	"host-die agent-restart\n"
-	"      agent-lose leader late link revoke detach keys flood\n"
+	"      agent-lose leader late link revoke detach keys flood migrate\n"
 	"Exit code: 0, or 1 when a connection was broken.\n";
 
 static void die(const char *option, const char *text)

@@ -29,6 +29,7 @@ enum churn_action {
 	CHURN_LATE,
 	CHURN_KEYS, // a quarter of the nodes gets what comes next `amount` seconds late
 	CHURN_FLOOD, // `amount` SYNs a second come to one VIP for half a period, from addresses that nobody has
+	CHURN_MIGRATE, // so many VMs move to other hosts while they run
 	CHURN_ACTIONS
 };
 

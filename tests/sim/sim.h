@@ -50,6 +50,7 @@ enum event_kind {
 	EVENT_BATCH, // operations on leases are committed
 	EVENT_STEP, // of the leader: time alone brings something to do
 	EVENT_FLOOD, // each ms of one
+	EVENT_MOVE, // of a live migration
 };
 
 #define EVENT_INDEX_BITS 27
@@ -209,7 +210,10 @@ struct pin_frame { // on its way
 
 struct sim_vm { // its index is the DIP's
 	uint32_t host;
+	uint32_t routed; // the host that the network sends its packets to
 	uint32_t vip;
+	bool is_migrating;
+	bool is_paused;
 	bool is_alive;
 	bool is_in; // in the VIP's configuration
 	bool is_drained;
@@ -269,6 +273,7 @@ struct sim {
 	struct truth *truth;
 	struct explained *explained; // NULL: nobody is asked
 	struct links *links;
+	struct migrations *migrations;
 	uint32_t *servers; // heads of the chains of servers' halves
 	uint64_t ends_us; // when all connections are over, and what waits has had time to settle; 0: not yet
 
@@ -471,6 +476,7 @@ void managers_put_vip(struct sim *s, uint32_t vip); // as the VMs' is_in, is_dra
 void managers_put_drains(struct sim *s, uint32_t vip);
 void managers_detach(struct sim *s, uint32_t dip);
 void managers_attach(struct sim *s, uint32_t dip); // to its host, where it was detached
+void managers_take_step(struct sim *s, const struct dip_info *step); // of a move
 void managers_put_host_gone(struct sim *s, uint32_t host, enum host_silence silence);
 void managers_revoke(struct sim *s, const struct snat_op *revoke);
 void managers_turn_keys(struct sim *s); // one step, when all have the last one
@@ -511,7 +517,8 @@ void host_kill(struct sim *s, uint32_t host);
 void host_use_store(struct sim *s, uint32_t host);
 bool host_is_up(const struct sim *s, uint32_t host);
 struct agent *host_agent(struct sim *s, uint32_t host);
-void host_forward(struct sim *s, struct packet *p, const struct agent_packet *ap); // as the agent's verdict says
+void host_forward(struct sim *s, uint32_t host, struct packet *p,
+                  const struct agent_packet *ap); // as the agent's verdict says
 void host_on_packet(struct sim *s, uint32_t host, struct packet *p);
 void host_from_vm(struct sim *s, uint32_t vm, struct packet *p);
 void host_send_messages(struct sim *s, uint32_t host); // of its agent, about Fastpath

@@ -43,6 +43,7 @@ void agent_side_create(struct sim *s, uint32_t host);
 void agent_side_destroy(struct sim *s, uint32_t host);
 void agent_side_restart(struct sim *s, uint32_t host); // in the agent that has just begun
 void agent_side_on_update(struct sim *s, uint32_t host, struct distribution_update *u, bool is_new);
+void agent_side_on_placed(struct sim *s, uint32_t host); // a DIP that moves
 void agent_side_on_message(struct sim *s, uint32_t host, const struct message *m);
 void agent_side_on_link(struct sim *s, uint32_t host, bool is_up);
 void agent_side_outbound(struct sim *s, uint32_t host, uint16_t port, struct packet *p);

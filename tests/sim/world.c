@@ -4,6 +4,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "tests/sim/explained.h"
+#include "tests/sim/migrate.h"
 #include "tests/sim/snat.h"
 
 #define TICK_US 100000u
@@ -30,6 +31,7 @@ static void make_vms(struct sim *s)
 	uint32_t out_percent = plan_has(o, CHURN_DIPS) ? o->out_percent : 0;
 	for (uint32_t i = 0; i < o->n_dips; i++)
 		s->vms[i] = (struct sim_vm){ .host = i % o->n_hosts,
+			                         .routed = i % o->n_hosts,
 			                         .vip = i % o->n_vips,
 			                         .is_alive = true,
 			                         .is_in = i < o->n_vips || random_below(&s->trouble, 100) >= out_percent,
@@ -81,6 +83,7 @@ struct sim *sim_create(const struct sim_options *options, const uint32_t *follow
 	s->connections = make(options->n_connections, sizeof *s->connections);
 	event_queue_init(&s->queue);
 	explained_create(s);
+	migrate_create(s);
 	make_vms(s);
 	make_nodes(s);
 	if (sim_has_snat(s)) {
@@ -106,6 +109,7 @@ static void destroy_snat(struct sim *s)
 void sim_destroy(struct sim *s)
 {
 	explained_destroy(s);
+	migrate_destroy(s);
 	destroy_snat(s);
 	for (uint32_t i = 0; i < s->options.n_muxes; i++) {
 		managers_unsubscribe(s, i);
@@ -224,6 +228,7 @@ static void on_event(struct sim *s, enum event_kind kind, uint32_t idx)
 	case EVENT_BATCH: leader_on_batch(s, idx); break;
 	case EVENT_STEP: leader_on_step(s); break;
 	case EVENT_FLOOD: flood_on_turn(s); break;
+	case EVENT_MOVE: migrate_on_event(s, idx); break;
 	}
 }
 

@@ -22,7 +22,8 @@ MEASURES = re.compile(r"test_noticing(?!: .*(over its restart|is not drained|exp
                       r"|test_overload|down leaves nothing behind")
 # Where no earlier run has told how long a test takes: the first that fits. No lab should have a long one left when the others are done.
 EXPECTED_S = [(re.compile(pattern), seconds) for pattern, seconds in (
-    (r"nothing breaks in a minute of trouble|test_guests", 70), (r"cycles of growing|one of two routers|storm of requests|ten downloads at once", 25),
+    (r"nothing breaks in a minute of trouble|test_guests|test_libvirt|vhost user socket of root|ran as root|machines are migrated", 70),
+    (r"cycles of growing|one of two routers|storm of requests|ten downloads at once|migrations to and fro", 25),
     (r"test_(survival|snat|failures)", 10), (r"", 3))]
 
 

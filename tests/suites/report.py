@@ -10,6 +10,7 @@ from suites.processes import REPOSITORY
 SKIPS = os.path.join(REPOSITORY, "tests", "skips.txt")
 DURATIONS = os.path.join(REPOSITORY, "build", "durations.json")
 N_SLOWEST = 10
+RECALLED_LINES, RECALLED_COLUMNS = 15, 300  # of what a failure said
 
 
 def read_skips():
@@ -40,6 +41,7 @@ class Report:
         self.passed = self.failed = self.skipped = 0
         self.before = read_durations()
         self.durations = {}
+        self.failures = []
         self.lock = threading.Lock()
 
     def wants(self, name):
@@ -64,6 +66,8 @@ class Report:
             took = f" ({seconds:.1f} s)" if seconds is not None and seconds >= 0.1 else ""
             details = "\n      " + text.strip().replace("\n", "\n      ") if text.strip() else ""
             print(f"{outcome:4s}  {name}{took}{details}", flush=True)
+            if outcome == "FAIL":
+                self.failures.append((name, text))
 
     def add_duration(self, name, seconds):
         """Of a program whose tests have lines of their own."""
@@ -75,12 +79,14 @@ class Report:
             print(text, flush=True)
 
     def close(self):
-        """Prints the slowest and the counts, and keeps the durations for the order of the next run."""
+        """Prints the slowest, the failures again, and the counts, and keeps the durations for the order of the next run."""
         slowest = sorted(self.durations.items(), key=lambda item: -item[1])[:N_SLOWEST]
         if slowest:
             print("the slowest:")
         for name, seconds in slowest:
             print(f"{seconds:7.1f} s  {name}")
+        for name, text in self.failures:  # thousands of lines may have followed them
+            print(f"failed: {name}", *(f"      {line[:RECALLED_COLUMNS]}" for line in text.strip().splitlines()[:RECALLED_LINES]), sep="\n")
         os.makedirs(os.path.dirname(DURATIONS), exist_ok=True)
         with open(DURATIONS + ".new", "w", encoding="utf-8") as file:
             json.dump({**self.before, **self.durations}, file, indent=1, sort_keys=True)

@@ -9,6 +9,7 @@ import select
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.realpath(__file__))
@@ -49,6 +50,13 @@ class Reports(unittest.TestCase):
         self.report_unit("test-none", "")
         self.report_unit("test-crash", "", "ok 1 - ./t.c:bird:a: Passed", code=-11)
         self.assertEqual(outcomes(self.report), (1, 2, 0))
+
+    def test_failures_are_said_again_at_the_end(self):
+        self.report.add("FAIL", "early", text="the cause")
+        self.report.add("ok", "late")
+        with tempfile.TemporaryDirectory() as scratch, unittest.mock.patch("suites.report.DURATIONS", os.path.join(scratch, "durations.json")):
+            self.report.close()
+        self.assertEqual(self.said.getvalue().splitlines()[-3:], ["failed: early", "      the cause", "1 passed, 1 failed, 0 skipped"])
 
 
 class Fuzzing(unittest.TestCase):

@@ -118,3 +118,29 @@ struct change test_put_dip(const char *dip, const char *host, const char *interf
 	text_format(c.dip.vm, sizeof c.dip.vm, "vm-%s", interface);
 	return c;
 }
+
+struct vip_config *test_empty_vip(const char *vip)
+{
+	struct vip_config *v = memory_array(1, sizeof *v);
+	*v = (struct vip_config){ .vip = test_addr(vip), .tenant = "shop" };
+	v->snat_dips = memory_array(1, sizeof *v->snat_dips);
+	return v;
+}
+
+struct endpoint *test_add_endpoint(struct vip_config *vip, uint8_t protocol, uint16_t first, uint16_t last,
+                                   const char *dip, uint16_t dip_port)
+{
+	vip->endpoints = memory_resize(vip->endpoints, vip->n_endpoints + 1, sizeof *vip->endpoints);
+	struct endpoint *e = &vip->endpoints[vip->n_endpoints++];
+	*e = (struct endpoint){ .protocol = protocol, .port = first, .last_port = last, .n_dips = 1 };
+	CHECK(text_format(e->name, sizeof e->name, "e%u", vip->n_endpoints));
+	e->dips = memory_array(1, sizeof *e->dips);
+	e->dips[0] = (struct endpoint_dip){ .dip = test_addr(dip), .port = dip_port, .weight = 1 };
+	return e;
+}
+
+struct change test_put_valid_vip(struct vip_config *vip)
+{
+	CHECK(vip_config_validate(vip, NULL) == 0);
+	return test_put_vip(vip);
+}

@@ -18,3 +18,10 @@ struct change test_put_vip(struct vip_config *vip);
 struct change test_delete(enum object_kind kind, const char *key);
 struct change test_put_node(enum object_kind kind, const char *name, const char *addr);
 struct change test_put_dip(const char *dip, const char *host, const char *interface);
+
+// A VIP without endpoints, and one more for it with one DIP: of the ports `first` to `last`, or with `last` 0 of that port. The pointer lasts
+// until the next one is added. test_put_valid_vip sorts them.
+struct vip_config *test_empty_vip(const char *vip);
+struct endpoint *test_add_endpoint(struct vip_config *vip, uint8_t protocol, uint16_t first, uint16_t last,
+                                   const char *dip, uint16_t dip_port);
+struct change test_put_valid_vip(struct vip_config *vip);

@@ -14,10 +14,20 @@
 	X(outbound_packets, COUNTER, "Packets of VMs, rewritten to a VIP; those sent by Fastpath are not counted here.") \
 	X(outbound_bytes, COUNTER, "Bytes of the packets of VMs that were rewritten to a VIP.") \
 	X(inbound_plain_packets, COUNTER, "Packets from the uplink to a DIP itself, delivered as they came.") \
+	X(whole_inbound_packets, COUNTER, "Packets delivered to a VM that has the whole VIP.") \
+	X(whole_outbound_packets, COUNTER, "Packets that left with a VIP which their VM has as a whole.") \
+	X(outside_inbound_packets, COUNTER, "Packets that came to the host's outside address.") \
+	X(move_forwarded_packets, COUNTER, "Packets for a DIP that has moved, sent on to its host.") \
+	X(move_received_packets, COUNTER, "Packets that a host which the DIP has left sent on to this one.") \
 	X(outbound_plain_packets, COUNTER, "Packets of VMs that left with their DIP as the source.") \
 	X(local_packets, COUNTER, "Packets from one VM of the host to another.") \
 	X(arp_replies, COUNTER, "ARP requests answered, of VMs and for DIPs.") \
 	X(nd_replies, COUNTER, "Neighbor and Router Solicitations answered, of VMs and for DIPs.") \
+	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 requests of VMs answered.") \
+	X(flows_to_self, COUNTER, "Flows of a VM through its own VIP to itself.") \
+	X(flows_followed, COUNTER, "UDP flows that went to another port of their VM, because it answered from there or had closed that port again.") \
+	X(flows_kept_with_client, COUNTER, "UDP flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
+	X(services_refusing, COUNTER, "Times that a VM answered several clients of an endpoint without a probe with port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
 	X(flows_adopted, COUNTER, "Flows taken up in the middle of a connection.") \
 	X(flows_begun_by_service, COUNTER, "Flows without connections that a service began itself, from the port of its VIP.") \
@@ -62,6 +72,15 @@
 	X(flow_capacity, GAUGE, "Flows that the flow table has room for.") \
 	X(fastpath_flows, GAUGE, "Connections that use Fastpath.")
 
+// Of moves, in the control thread (hostagent/core/path/moves/moves.h).
+#define MOVE_COUNTERS(X) \
+	X(moves_claimed, COUNTER, "DIPs claimed because their VM's first frame came here.") \
+	X(moves_unanswered, COUNTER, "Claims that the other host did not answer in 50 ms: the last new flows may be missing.") \
+	X(move_flows_sent, COUNTER, "Flows, and changes of flows, sent to the host that expects their VM.") \
+	X(move_flows_taken, COUNTER, "Flows, and changes of flows, taken from the host that a VM comes from.") \
+	X(move_flows_refused, COUNTER, "Flows of an arriving VM for which there was no room.") \
+	X(move_messages_refused, COUNTER, "Messages of other agents that were malformed, or about no move known here.")
+
 // Of SNAT, in the control thread (hostagent/io/snat_control.h).
 #define SNAT_CONTROL_COUNTERS(X) \
 	X(snat_requests, COUNTER, "Requests for ports sent to the managers, repetitions included.") \
@@ -100,5 +119,5 @@
 	X(direct_bytes, COUNTER, "Bytes of the packets to the VIP received directly from other hosts by Fastpath.")
 
 #define AGENT_COUNTERS(X) \
-	AGENT_PATH_COUNTERS(X) AGENT_PATH_GAUGES(X) SNAT_CONTROL_COUNTERS(X) PROBER_COUNTERS(X) PROBER_GAUGES(X) AGENT_OTHER_COUNTERS(X)
+	AGENT_PATH_COUNTERS(X) AGENT_PATH_GAUGES(X) SNAT_CONTROL_COUNTERS(X) MOVE_COUNTERS(X) PROBER_COUNTERS(X) PROBER_GAUGES(X) AGENT_OTHER_COUNTERS(X)
 // clang-format on

@@ -59,6 +59,16 @@
 	X(refused_as_stale, COUNTER, "Messages that muxes and agents refused because they had heard of a newer leader.") \
 	X(log_room_bytes, GAUGE, "Room on the disk that the Raft log has allotted ahead; less than 2 MiB: the disk is full.") \
 	X(walls_infrastructure_open, GAUGE, "1 while VMs may begin connections to managers, muxes, hosts and gateways.") \
+	X(ownership_open, GAUGE, "1 while a host may attach any DIP, and all hosts share their keys.") \
+	X(refused_revoked, COUNTER, "Connections that were refused or ended because their certificate is revoked, their node was removed, or their authority was taken out of ca.crt.") \
+	X(refused_replicas, COUNTER, "Connections at the Raft port that were refused or ended because they are not of a present manager.") \
+	X(authority_days, GAUGE, "Days that are left of the certificate authority that must be replaced first, the issuer included.") \
+	X(authority_due, GAUGE, "1 while a certificate authority ends soon.") \
+	X(certificates_issued, COUNTER, "Certificates that this manager has signed with its issuer.") \
+	X(certificates_not_renewed, COUNTER, "Renewals of certificates that have failed.") \
+	X(audit_records, COUNTER, "Records that were written to the audit record.") \
+	X(audit_lost, COUNTER, "Records that could not be written to the audit record.") \
+	X(audit_not_exported, COUNTER, "Records that could not be appended to the file that the configuration names.") \
 	X(walls_dips_open, GAUGE, "1 while the access lists of endpoints do not hold for packets that are sent to a DIP directly.") \
 	X(schema, GAUGE, "Schema of the state, which says what managers may write.") \
 	X(schema_known, GAUGE, "Newest schema that the manager knows.") \
@@ -71,6 +81,7 @@
 	X(connections_turned_away, COUNTER, "Connections that sought the leader at another manager.") \
 	X(connections_left, COUNTER, "Connections that went away while they waited for their turn.") \
 	X(handshakes, COUNTER, "TLS handshakes begun with muxes, agents and operators.") \
+	X(handshakes_limited, COUNTER, "Connections that had to wait because too many handshakes from their address had failed or were unfinished.") \
 	X(accept_pauses, COUNTER, "Times that no connection was accepted for 100 ms, for want of memory or file descriptors.") \
 	X(refused_readers, COUNTER, "Connections of operators, viewers and managers refused because there were too many.") \
 	X(refused_certificate, COUNTER, "Connections refused because of a certificate.") \

@@ -13,11 +13,14 @@
 	X(forwarded_bytes, COUNTER, "Bytes of the packets encapsulated to a DIP, with the outer header.") \
 	X(snat_packets, COUNTER, "Packets encapsulated to a DIP by the port of a VIP that it has leased.") \
 	X(snat_bytes, COUNTER, "Bytes of the packets to leased ports, from their own IP header on.") \
+	X(whole_packets, COUNTER, "Packets encapsulated to a VM that has the whole VIP.") \
 	X(history_packets, COUNTER, "Forwarded packets in buckets that had other owners lately.") \
 	X(pin_hits, COUNTER, "Forwarded packets that a pin led to the DIP of their connection.") \
 	X(pin_messages, COUNTER, "Messages with pins accepted from hosts.") \
 	X(pins_taken, COUNTER, "Pins made or renewed from the hosts' messages.") \
 	X(pins_ignored, COUNTER, "Pins of hosts for which no endpoint, DIP or bucket has a use.") \
+	X(pins_refused, COUNTER, "Pins of a host for a DIP that is not attached there.") \
+	X(offers_relayed, COUNTER, "Offers of Fastpath that the mux has checked and signed for the host of the other VM.") \
 	X(pins_passed, COUNTER, "Packets of flows pinned to a DIP that cannot answer. They went to the present owner.") \
 	X(pins_evicted, COUNTER, "Pins that gave way to others because their set was full.") \
 	X(pins_not_shared, COUNTER, "Pins that another worker did not get because it was too far behind.") \
@@ -30,6 +33,7 @@
 	X(fragment_datagrams_evicted, COUNTER, "Fragmented datagrams forgotten early because the table was full.") \
 	X(packets_cut, COUNTER, "Packets that did not fit with the outer header and were forwarded in two parts.") \
 	X(refused_tcp, COUNTER, "Connection attempts answered with a RST for endpoints that refuse.") \
+	X(refused_no_endpoint, COUNTER, "Packets to a port or protocol without an endpoint that were answered with a RST or an ICMP error.") \
 	X(refused_udp, COUNTER, "Datagrams answered with ICMP port unreachable for endpoints that refuse.") \
 	X(to_tap_packets, COUNTER, "Packets to the mux itself, passed to its kernel.") \
 	X(from_tap_packets, COUNTER, "Packets of the mux's kernel, sent to the uplink.") \

@@ -25,6 +25,7 @@ struct state_command {
 	struct event_list events; // that the leader saw; what the changes themselves bring is not among them
 	struct command_terms terms;
 	char author[AUTHOR_BYTES]; // who asked for the changes; "": the managers themselves, or not known
+	char from[IP_ENDPOINT_TEXT_BYTES]; // where the author was connected from, for the audit record
 	struct state_part restore; // with the last one the state becomes what the parts hold
 };
 

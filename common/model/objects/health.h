@@ -14,6 +14,7 @@ struct probe_result {
 	uint8_t protocol;
 	uint16_t port; // of the VIP
 	bool is_healthy;
+	bool is_passive; // no probe says so, but what the VM answers its clients (endpoint_is_watched)
 	char cause[CAUSE_BYTES]; // of what is unhealthy: "tcp 8080: connection refused"
 };
 

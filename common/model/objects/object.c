@@ -24,6 +24,11 @@ struct object_key object_key_of_manager(uint64_t id)
 	return key;
 }
 
+struct object_key object_key_of_identity(enum object_kind kind, const struct identity *who)
+{
+	return (struct object_key){ .kind = kind, .addr = identity_id(who) };
+}
+
 int object_key_compare(const struct object_key *a, const struct object_key *b)
 {
 	if (a->kind != b->kind)
@@ -37,15 +42,33 @@ bool object_key_equal(const struct object_key *a, const struct object_key *b)
 	return object_key_compare(a, b) == 0;
 }
 
+static const struct field outside_fields[] = {
+	{ .type = FIELD_ADDR, AS("address", outside, addrs[0]) },
+	{ .type = FIELD_ADDR, AS("address6", outside, addrs[1]) },
+	{ NUMBER(outside, n_ports), .most = OUTSIDE_PORTS_MAX },
+};
+static const struct record outside_record = { "outside addresses", RECORD(outside_fields) };
+
 static const struct field node_fields[] = {
 	{ .type = FIELD_TEXT, AT(node_info, name) },
 	{ .type = FIELD_ADDR, AS("address", node_info, addr), .is_required = true },
 	{ .type = FIELD_ADDR, AS("address6", node_info, addr6) },
 	{ .type = FIELD_FLAG, AT(node_info, answers_probes) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
+	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
 	{ UNKNOWN(node_info) },
 };
 const struct record node_record = { "a node", RECORD(node_fields) };
+
+static const struct field move_fields[] = {
+	{ NUMBER(dip_move, number) },
+	{ .type = FIELD_TEXT, AT(dip_move, other_host) },
+	{ .type = FIELD_TEXT, AT(dip_move, other_interface) },
+	{ .type = FIELD_TEXT, AT(dip_move, first_host) },
+	{ .type = FIELD_FLAG, AT(dip_move, is_incoming) },
+	{ NUMBER(dip_move, step), .most = MOVE_DONE_ALL },
+};
+static const struct record move_record = { "a move", RECORD(move_fields) };
 
 static const struct field dip_fields[] = {
 	{ .type = FIELD_ADDR, AT(dip_info, dip), .is_required = true },
@@ -54,6 +77,12 @@ static const struct field dip_fields[] = {
 	{ .type = FIELD_TEXT, AT(dip_info, interface) },
 	{ .type = FIELD_BYTES, AT(dip_info, mac) },
 	{ .type = FIELD_ADDR, AT(dip_info, via) },
+	{ .type = FIELD_ADDR, AS("first_dns", dip_info, dns[0]) },
+	{ .type = FIELD_ADDR, AS("second_dns", dip_info, dns[1]) },
+	{ .type = FIELD_ADDR, AT(dip_info, gateway) },
+	{ NUMBER(dip_info, subnet_bits), .most = 32 },
+	{ NUMBER(dip_info, outside_slot), .most = OUTSIDE_SLOTS_MAX },
+	{ .type = FIELD_BLOCK, AT(dip_info, move), .record = &move_record },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -72,13 +101,21 @@ static const struct field mark_fields[] = {
 	{ NUMBER(mark_info, silence) },
 	{ NUMBER(mark_info, family) },
 	{ .type = FIELD_TEXT, AT(mark_info, cause) },
+	{ .type = FIELD_TEXT, AT(mark_info, mux) },
 	{ UNKNOWN(mark_info) },
 };
 const struct record mark_record = { "a mark", RECORD(mark_fields) };
 
+static const struct field node_key_fields[] = {
+	{ .type = FIELD_FLAG, AT(node_key, is_set) },
+	{ .type = FIELD_BYTES, AS("key", node_key, bytes) },
+};
+static const struct record node_key_record = { "a node's key", RECORD(node_key_fields) };
+
 static const struct field key_fields[] = {
 	{ NUMBER(cluster_key, id) },
 	{ .type = FIELD_BYTES, AS("key", cluster_key, bytes) },
+	{ .type = FIELD_BLOCK, AT(cluster_key, node), .record = &node_key_record },
 };
 static const struct record key_record = { "a key", RECORD(key_fields) };
 
@@ -92,7 +129,8 @@ const struct record keys_record = { "keys", RECORD(keys_fields) };
 
 static const struct field cluster_fields[] = { { NUMBER(cluster_info, cluster_id) },
 	                                           { NUMBER(cluster_info, hash_seed) },
-	                                           { .type = FIELD_FLAG, AT(cluster_info, began_closed) } };
+	                                           { .type = FIELD_FLAG, AT(cluster_info, began_closed) },
+	                                           { .type = FIELD_FLAG, AT(cluster_info, began_owned) } };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 
 bool node_info_equal(const struct node_info *a, const struct node_info *b)
@@ -117,9 +155,9 @@ bool manager_info_equal(const struct manager_info *a, const struct manager_info 
 }
 
 #define VALUE(struct_name, record_name) sizeof(struct struct_name), &record_name##_record
-#define ADDR_OF(struct_name, field) offsetof(struct struct_name, field), NO_PART
-#define NAME_OF(struct_name, field) NO_PART, offsetof(struct struct_name, field)
-#define NO_PARTS NO_PART, NO_PART
+#define ADDR_OF(struct_name, field) .addr = offsetof(struct struct_name, field), .key_name = NO_PART
+#define NAME_OF(struct_name, field) .addr = NO_PART, .key_name = offsetof(struct struct_name, field)
+#define NO_PARTS .addr = NO_PART, .key_name = NO_PART
 
 const struct object_type *object_type_of(enum object_kind kind)
 {
@@ -139,8 +177,13 @@ const struct object_type *object_type_of(enum object_kind kind)
 		[OBJECT_VIP_DIVERT] = { "vip-divert", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_VIP_BLACKHOLE] = { "vip-blackhole", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_MANAGER] = { "manager", VALUE(manager_info, manager), NO_PARTS },
-		[OBJECT_GROUP] = { "group", 0, &security_group_record, ADDR_OF(security_group, id) },
-		[OBJECT_DIP_POLICY] = { "dip-policy", 0, &dip_policy_record, ADDR_OF(dip_policy, dip) },
+		[OBJECT_GROUP] = { "group", 0, &security_group_record, ADDR_OF(security_group, id),
+		                   sizeof(struct security_group) },
+		[OBJECT_DIP_POLICY] = { "dip-policy", 0, &dip_policy_record, ADDR_OF(dip_policy, dip),
+		                        sizeof(struct dip_policy) },
+		[OBJECT_GRANT] = { "grant", 0, &grant_record, ADDR_OF(grant, id), sizeof(struct grant) },
+		[OBJECT_STANDING] = { "standing", VALUE(standing, standing), ADDR_OF(standing, id) },
+		[OBJECT_QUOTA] = { "quota", VALUE(quota, quota), NAME_OF(quota, tenant) },
 	};
 	return &types[kind];
 }
@@ -161,7 +204,7 @@ struct object_key object_key_of(enum object_kind kind, const void *object)
 static bool owns_object(const struct change *c)
 {
 	return !c->is_delete &&
-	       (c->key.kind == OBJECT_VIP || c->key.kind == OBJECT_HISTORY || object_is_of_tenant(c->key.kind));
+	       (c->key.kind == OBJECT_VIP || c->key.kind == OBJECT_HISTORY || object_type_of(c->key.kind)->owned_size > 0);
 }
 
 void object_destroy(enum object_kind kind, void *object)
@@ -180,9 +223,8 @@ static void *clone_owned(const struct change *c)
 		return vip_config_clone(c->vip);
 	if (c->key.kind == OBJECT_HISTORY)
 		return vip_history_clone(c->history);
-	if (c->key.kind == OBJECT_GROUP)
-		return security_group_clone(c->group);
-	return fields_clone(&dip_policy_record, c->policy, sizeof *c->policy);
+	const struct object_type *type = object_type_of(c->key.kind);
+	return fields_clone(type->record, c->owned, type->owned_size);
 }
 
 void change_fini(struct change *c)

@@ -1,7 +1,7 @@
 // The objects of the cluster's state, and changes to them. State is a set of objects with one version counter; what is
 // replicated, distributed and kept on disk is always a list of `struct change`.
 //
-// A struct change owns its VIP configuration, history, security group or DIP policy, if it holds one; everything else is plain values.
+// A struct change owns its VIP configuration, history, security group, DIP policy or grant, if it holds one; everything else is plain values.
 #pragma once
 
 #include <stdbool.h>
@@ -13,7 +13,12 @@
 #include "common/model/cluster_keys.h"
 #include "common/model/history.h"
 #include "common/model/ip_addr.h"
+#include "common/model/objects/dip_move.h"
+#include "common/model/objects/outside.h"
 #include "common/model/settings.h"
+#include "common/model/trust/grant.h"
+#include "common/model/trust/quota.h"
+#include "common/model/trust/standing.h"
 #include "common/model/unknown.h"
 #include "common/model/vip.h"
 #include "common/model/walls/dip_policy.h"
@@ -36,6 +41,9 @@ enum object_kind {
 	OBJECT_KEYS = 20, // at most one
 	OBJECT_GROUP = 30, // key: its id
 	OBJECT_DIP_POLICY, // key: the DIP's address
+	OBJECT_GRANT = 35, // key: identity_id
+	OBJECT_STANDING, // likewise
+	OBJECT_QUOTA, // key: name of the tenant
 };
 
 // What all programs of one cluster share; made once, when the first leader begins.
@@ -43,6 +51,7 @@ struct cluster_info {
 	uint64_t cluster_id; // random, never 0
 	uint64_t hash_seed; // of flow_hash
 	bool began_closed; // what WALL_DEFAULT means here
+	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
 };
 
 struct node_info { // a mux, or a host with its agent
@@ -53,6 +62,7 @@ struct node_info { // a mux, or a host with its agent
 		answers_probes; // of a host: its agent answers muxes that probe the path to it (common/packet/signed/path_probe.h)
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
+	struct outside outside; // of a host; only operators set it
 	struct unknown_fields unknown;
 };
 
@@ -67,6 +77,12 @@ struct dip_info { // a VM's address and where it is attached
 	uint8_t mac[6]; // of the VM; all 0 until its host has seen it (likewise)
 	struct ip_addr
 		via; // where encapsulated packets for it are sent instead, in the other family; unspecified: to the DIP itself
+	// What DHCP tells the VM beside its address; each may be unspecified.
+	struct ip_addr dns[2];
+	struct ip_addr gateway; // of IPv4
+	uint8_t subnet_bits; // of the subnet that the gateway is in
+	uint16_t outside_slot; // the managers' own (outside.h); 0: none
+	struct dip_move move; // likewise, but for its step
 	struct unknown_fields unknown;
 };
 
@@ -120,6 +136,7 @@ struct mark_info {
 	uint32_t silence; // of OBJECT_HOST_GONE: enum host_silence; else 0
 	uint32_t family; // likewise: 4 or 6 where only the DIPs are meant whose packets come over IPv4 or IPv6; 0: all
 	char cause[CAUSE_BYTES]; // for people: "tcp 8080: connection refused"; may be ""
+	char mux[NAME_BYTES]; // of VIP_MARK_OF_LEADER: the only mux that is told of it; "": all are
 	struct unknown_fields unknown;
 };
 
@@ -147,6 +164,12 @@ static inline bool object_is_of_tenant(enum object_kind kind)
 	return kind == OBJECT_GROUP || kind == OBJECT_DIP_POLICY;
 }
 
+// These say who may do what. They stay with the managers, and operators get them on request.
+static inline bool object_is_of_trust(enum object_kind kind)
+{
+	return kind == OBJECT_GRANT || kind == OBJECT_STANDING || kind == OBJECT_QUOTA;
+}
+
 struct object_key {
 	enum object_kind kind;
 	struct ip_addr addr; // VIP, DIP, history, drain, unhealthy, marks of VIPs; else all 0
@@ -168,6 +191,9 @@ struct change {
 		struct mark_info mark;
 		struct security_group *group; // owned
 		struct dip_policy *policy; // owned
+		struct grant *grant; // owned
+		struct standing standing;
+		struct quota quota;
 		void *owned; // any of those that are
 	};
 };
@@ -186,6 +212,7 @@ struct object_type {
 	size_t
 		addr; // where an object that is no mark has its key's address and name; NO_PART: its key has none, or it is a number
 	size_t key_name;
+	size_t owned_size; // of an object that changes own, and that its record describes completely
 };
 
 #define NO_PART SIZE_MAX
@@ -204,6 +231,7 @@ struct change_list {
 struct object_key object_key_of_addr(enum object_kind kind, const struct ip_addr *addr);
 struct object_key object_key_of_name(enum object_kind kind, const char *name);
 struct object_key object_key_of_manager(uint64_t id);
+struct object_key object_key_of_identity(enum object_kind kind, const struct identity *who);
 int object_key_compare(const struct object_key *a, const struct object_key *b); // by kind, address and name
 bool object_key_equal(const struct object_key *a, const struct object_key *b);
 

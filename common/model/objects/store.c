@@ -68,6 +68,9 @@ static const struct kind kinds[] = {
 	{ OBJECT_MANAGER, offsetof(struct store, managers) },
 	{ OBJECT_GROUP, offsetof(struct store, groups) },
 	{ OBJECT_DIP_POLICY, offsetof(struct store, policies) },
+	{ OBJECT_GRANT, offsetof(struct store, grants) },
+	{ OBJECT_STANDING, offsetof(struct store, standings) },
+	{ OBJECT_QUOTA, offsetof(struct store, quotas) },
 };
 enum { N_KINDS = sizeof kinds / sizeof *kinds };
 
@@ -234,6 +237,26 @@ const struct vip_config *store_lookup_vip(const struct store *s, const struct ip
 	return lookup(s, &key);
 }
 
+// No VIP lies inside the prefix of another, so only the last one that is not above the address can contain it.
+const struct vip_config *store_match_vip(const struct store *s, const struct ip_addr *addr)
+{
+	const struct object_key key = object_key_of_addr(OBJECT_VIP, addr);
+	bool found;
+	const uint32_t i = array_find(&s->vips, &key, &found);
+	if (found || i == 0)
+		return found ? store_vip(s, i) : NULL;
+	const struct ip_prefix prefix = vip_config_prefix(store_vip(s, i - 1));
+	return ip_prefix_contains(&prefix, addr) ? store_vip(s, i - 1) : NULL;
+}
+
+const struct node_info *store_find_outside(const struct store *s, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < s->hosts.n; i++)
+		if (outside_has_addr(&store_host(s, i)->outside, addr))
+			return store_host(s, i);
+	return NULL;
+}
+
 const struct node_info *store_lookup_mux(const struct store *s, const char *name)
 {
 	struct object_key key = object_key_of_name(OBJECT_MUX, name);
@@ -277,6 +300,24 @@ const struct security_group *store_lookup_group(const struct store *s, const str
 const struct dip_policy *store_lookup_policy(const struct store *s, const struct ip_addr *dip)
 {
 	struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
+	return lookup(s, &key);
+}
+
+const struct grant *store_lookup_grant(const struct store *s, const struct identity *who)
+{
+	struct object_key key = object_key_of_identity(OBJECT_GRANT, who);
+	return lookup(s, &key);
+}
+
+const struct standing *store_lookup_standing(const struct store *s, const struct identity *who)
+{
+	struct object_key key = object_key_of_identity(OBJECT_STANDING, who);
+	return lookup(s, &key);
+}
+
+const struct quota *store_lookup_quota(const struct store *s, const char *tenant)
+{
+	struct object_key key = object_key_of_name(OBJECT_QUOTA, tenant);
 	return lookup(s, &key);
 }
 

@@ -47,6 +47,9 @@ struct store {
 	struct store_array managers; // struct manager_info *
 	struct store_array groups; // struct security_group *
 	struct store_array policies; // struct dip_policy *
+	struct store_array grants; // struct grant *
+	struct store_array standings; // struct standing *
+	struct store_array quotas; // struct quota *
 };
 
 void store_init(struct store *s);
@@ -62,6 +65,10 @@ NODISCARD int store_apply(struct store *s, struct change *c);
 NODISCARD int store_apply_update(struct store *s, struct change_list *changes, bool is_snapshot, uint64_t version);
 
 const struct vip_config *store_lookup_vip(const struct store *s, const struct ip_addr *vip);
+// The same, or the VIP whose prefix contains the address.
+const struct vip_config *store_match_vip(const struct store *s, const struct ip_addr *addr);
+// The host that has this outside address; NULL: none.
+const struct node_info *store_find_outside(const struct store *s, const struct ip_addr *addr);
 const struct node_info *store_lookup_mux(const struct store *s, const char *name);
 const struct node_info *store_lookup_host(const struct store *s, const char *name);
 const struct dip_info *store_lookup_dip(const struct store *s, const struct ip_addr *dip);
@@ -72,6 +79,27 @@ const struct vip_history *store_lookup_history(const struct store *s, const stru
 const struct manager_info *store_lookup_manager(const struct store *s, uint64_t id);
 const struct security_group *store_lookup_group(const struct store *s, const struct ip_addr *id);
 const struct dip_policy *store_lookup_policy(const struct store *s, const struct ip_addr *dip);
+const struct grant *store_lookup_grant(const struct store *s, const struct identity *who);
+const struct standing *store_lookup_standing(const struct store *s, const struct identity *who);
+const struct quota *store_lookup_quota(const struct store *s, const char *tenant);
+
+// Do hosts speak for their own VMs only, and does each have a key of its own?
+static inline bool store_enforces_ownership(const struct store *s)
+{
+	return s->settings.ownership == OWNERSHIP_DEFAULT ? s->cluster.began_owned
+	                                                  : s->settings.ownership != OWNERSHIP_OPEN;
+}
+
+// Which flow hash would hold for IPv6 with this enum hash6_setting (common/model/flow_hash.h)?
+static inline bool store_would_key_hash6(const struct store *s, uint8_t setting)
+{
+	return setting == HASH6_DEFAULT ? s->cluster.began_owned : setting == HASH6_KEYED;
+}
+
+static inline bool store_has_keyed_hash6(const struct store *s)
+{
+	return store_would_key_hash6(s, s->settings.ip6_hash);
+}
 
 // What a setting of the walls (enum wall_setting) means in this cluster.
 static inline bool store_wall_is_closed(const struct store *s, uint8_t setting)
@@ -150,7 +178,7 @@ static inline const struct dip_policy *store_policy(const struct store *s, uint3
 NODISCARD int store_get_change(const struct store *s, const struct object_key *key, struct change *ret_change);
 
 // All objects, as puts (cluster, settings, keys, VIPs, muxes, hosts, DIPs, histories,
-// marks by kind, managers, groups, policies). ERR_NO_MEMORY leaves ret_list empty.
+// marks by kind, managers, groups, policies, grants, standings, quotas). ERR_NO_MEMORY leaves ret_list empty.
 NODISCARD int store_get_all(const struct store *s, struct change_list *ret_list);
 
 bool store_equal(const struct store *a, const struct store *b);

@@ -62,22 +62,27 @@ static uint32_t write_ip4(const struct fastpath_message *m, uint8_t *udp, uint32
 	return IP4_BYTES; // the UDP checksum stays 0: none (RFC 768). The tag says more
 }
 
+static void write_checksum6(const uint8_t *ip, uint8_t *udp, uint32_t udp_bytes)
+{
+	uint32_t sum = checksum_pseudo_ip6(ip + offsetof(struct ip6_header, src), udp_bytes, IP_PROTO_UDP);
+	be16 checksum = (be16)~checksum_fold(checksum_add(udp, udp_bytes, sum));
+	((struct udp_header *)udp)->checksum = checksum == 0 ? 0xffff : checksum;
+}
+
 static uint32_t write_ip6(const struct fastpath_message *m, uint8_t *udp, uint32_t udp_bytes)
 {
 	uint8_t *ip = udp - IP6_BYTES;
 	encap_write_ip6(ip, m->from.bytes, m->to.bytes, udp_bytes, false, ip6_begin(0, 0));
 	((struct ip6_header *)ip)->next_header = IP_PROTO_UDP;
-	uint32_t sum = checksum_pseudo_ip6(ip + offsetof(struct ip6_header, src), udp_bytes, IP_PROTO_UDP);
-	be16 checksum = (be16)~checksum_fold(checksum_add(udp, udp_bytes, sum));
-	((struct udp_header *)udp)->checksum = checksum == 0 ? 0xffff : checksum;
+	write_checksum6(ip, udp, udp_bytes);
 	return IP6_BYTES;
 }
 
-uint32_t fastpath_write(const struct fastpath_message *m, const uint8_t key[SIPHASH_KEY_BYTES], uint8_t *end,
-                        uint32_t packet_bytes)
+// The UDP header without its checksum, and the message. Returns the bytes of the datagram.
+static uint32_t write_datagram(const struct fastpath_message *m, const uint8_t key[SIPHASH_KEY_BYTES], uint8_t *udp,
+                               uint32_t packet_bytes)
 {
-	uint8_t *message = end - FASTPATH_BYTES;
-	uint8_t *udp = message - sizeof(struct udp_header);
+	uint8_t *message = udp + sizeof(struct udp_header);
 	uint32_t udp_bytes = (uint32_t)sizeof(struct udp_header) + FASTPATH_BYTES + packet_bytes;
 	struct fastpath_wire wire = {
 		.magic = be32_from(FASTPATH_MAGIC),
@@ -97,8 +102,41 @@ uint32_t fastpath_write(const struct fastpath_message *m, const uint8_t key[SIPH
 		                         .dst_port = m->to_port,
 		                         .length = be16_from((uint16_t)udp_bytes) };
 	memcpy(udp, &header, sizeof header);
+	return udp_bytes;
+}
+
+uint32_t fastpath_write(const struct fastpath_message *m, const uint8_t key[SIPHASH_KEY_BYTES], uint8_t *end,
+                        uint32_t packet_bytes)
+{
+	uint8_t *udp = end - FASTPATH_BYTES - sizeof(struct udp_header);
+	const uint32_t udp_bytes = write_datagram(m, key, udp, packet_bytes);
 	uint32_t ip_bytes = pin_addr_is_ip4(&m->to) ? write_ip4(m, udp, udp_bytes) : write_ip6(m, udp, udp_bytes);
 	return ip_bytes + (uint32_t)sizeof(struct udp_header) + FASTPATH_BYTES;
+}
+
+void fastpath_rewrite(uint8_t *frame, const struct parsed *ip, const struct fastpath_message *m,
+                      const uint8_t key[SIPHASH_KEY_BYTES])
+{
+	const uint32_t udp_bytes = write_datagram(m, key, frame + ip->l4_off, fastpath_packet_bytes(ip));
+	if (ip->is_ip6)
+		write_checksum6(frame + ip->l3_off, frame + ip->l4_off, udp_bytes);
+}
+
+uint32_t fastpath_ticket(const struct fastpath_message *offer, const struct pin_addr *way,
+                         const uint8_t key[SIPHASH_KEY_BYTES])
+{
+	const struct {
+		struct pin_addr from;
+		struct pin_addr to;
+		struct pin_addr way;
+		be16 from_port;
+		be16 to_port;
+		be32 count;
+		uint8_t protocol;
+	} PACKED input = { offer->from,    offer->to, *way, offer->from_port, offer->to_port, be32_from(offer->count),
+		               offer->protocol };
+	const uint32_t ticket = (uint32_t)siphash24(key, &input, sizeof input);
+	return ticket != 0 ? ticket : 1;
 }
 
 // ---- Reading ----

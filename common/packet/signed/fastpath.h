@@ -11,6 +11,12 @@
 // Numbers are in network byte order. The tag is SipHash-2-4 under the cluster's key of that id, over both VIPs, the port and all that
 // follows: a message that is changed, or sent to somebody else, is none. It is fresh when it answers: `echo` is the last `count` that the
 // other side said, and an offer that brings a SYN-ACK answers the SYN's sequence number (hostagent/core/path/fastpath.h).
+//
+// Where hosts have keys of their own, the two messages that name a way need a mux's word (docs/adr/015-keys-of-hosts.md):
+//
+//   offer    goes to port 0, with the flow's port in `echo`, signed with the key of the sender's host. The mux checks the way, puts the
+//            port back, turns `count` into a ticket for the lease holder's way, and signs with the key of the receiver's host
+//   accept   echoes the ticket, which is good for that way only
 // Pure and bounded: nothing is read beyond the packet. Fuzz target: tests/fuzz/fastpath.
 #pragma once
 
@@ -60,6 +66,34 @@ bool fastpath_read(const uint8_t *frame, const struct parsed *ip, struct fastpat
 
 // Was it made with this key? Of a message that fastpath_read took. The time does not depend on where a tag is wrong.
 bool fastpath_is_authentic(const uint8_t *frame, const struct parsed *ip, const uint8_t key[SIPHASH_KEY_BYTES]);
+
+// The offer as a mux is to get it, and as it was.
+static inline struct fastpath_message fastpath_to_mux(struct fastpath_message offer)
+{
+	offer.echo = be16_to(offer.to_port);
+	offer.to_port = be16_from(FASTPATH_PORT);
+	return offer;
+}
+
+static inline struct fastpath_message fastpath_from_mux(struct fastpath_message offer)
+{
+	offer.to_port = be16_from((uint16_t)offer.echo);
+	offer.echo = 0;
+	return offer;
+}
+
+static inline bool fastpath_is_for_mux(const uint8_t *frame, const struct parsed *ip)
+{
+	return ip->dst_port == be16_from(FASTPATH_PORT) && fastpath_is_message(frame, ip);
+}
+
+// What the receiver of an offer with this flow and count must echo when its own VM is at `way`; never 0. `key` is that of the offer's sender.
+uint32_t fastpath_ticket(const struct fastpath_message *offer, const struct pin_addr *way,
+                         const uint8_t key[SIPHASH_KEY_BYTES]);
+
+// Replaces the message that fastpath_read took by one between the same VIPs. The IP header and the packet that it brings stay.
+void fastpath_rewrite(uint8_t *frame, const struct parsed *ip, const struct fastpath_message *m,
+                      const uint8_t key[SIPHASH_KEY_BYTES]);
 
 // Where in the frame the packet begins that a message brings, and its bytes.
 static inline uint32_t fastpath_packet_off(const struct parsed *ip)

@@ -1,6 +1,5 @@
 #include "hostagent/core/config/config.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/check.h"
@@ -76,6 +75,14 @@ static uint16_t port_lookup(const struct agent_config *c, const char *interface)
 	return AGENT_NO_PORT;
 }
 
+// The interface that the DIP has on this host, or stands by at; "": none.
+static const char *interface_here(const struct config_build *b, const struct dip_info *info)
+{
+	if (strcmp(info->host, b->host) == 0)
+		return info->interface;
+	return strcmp(info->move.other_host, b->host) == 0 ? info->move.other_interface : "";
+}
+
 // Interfaces that stay keep their slots, so that a running VM is not touched by what happens to others.
 static void keep_ports(const struct config_build *b)
 {
@@ -83,10 +90,10 @@ static void keep_ports(const struct config_build *b)
 	const struct store *store = b->store;
 	const struct agent_config *previous = b->previous;
 	for (uint32_t i = 0; i < store->dips.n; i++) {
-		const struct dip_info *info = store_dip(store, i);
-		if (strcmp(info->host, b->host) != 0 || strlen(info->interface) >= INTERFACE_BYTES)
+		const char *interface = interface_here(b, store_dip(store, i));
+		if (interface[0] == '\0')
 			continue;
-		uint16_t slot = port_lookup(previous, info->interface);
+		uint16_t slot = port_lookup(previous, interface);
 		if (slot != AGENT_NO_PORT && slot < c->n_ports)
 			memcpy(c->ports[slot].interface, previous->ports[slot].interface, INTERFACE_BYTES);
 	}
@@ -134,7 +141,34 @@ static void add_local_dips(struct config_build *b)
 		if (dip->problem != DIP_OK)
 			continue;
 		c->ports[dip->port].has_ip6 |= !ip_addr_is_v4(&info->dip);
+		struct agent_dhcp *dhcp = &c->dhcp[c->n_dips - 1];
+		*dhcp = (struct agent_dhcp){ .dip = info->dip,
+			                         .dns = { info->dns[0], info->dns[1] },
+			                         .gateway = info->gateway,
+			                         .subnet_bits = info->subnet_bits };
+		memcpy(dhcp->vm, info->vm, sizeof dhcp->vm);
+		uint16_t *first = &c->dhcp_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
+		*first = *first != 0 ? *first : (uint16_t)c->n_dips;
 		config_map_insert(b, &c->local_dips, config_handle(b, &info->dip), dip->port);
+	}
+}
+
+// Behind the DIPs that are here, which have the first right to a port.
+static void add_moves(struct config_build *b)
+{
+	struct agent_config *c = b->config;
+	for (uint32_t i = 0; i < b->store->dips.n; i++) {
+		const struct dip_info *info = store_dip(b->store, i);
+		uint16_t port;
+		if (!dip_info_moves_with(info, b->host))
+			continue;
+		config_add_move(b, info);
+		struct dip_info here = *info;
+		memcpy(here.interface, info->move.other_interface, sizeof here.interface);
+		if (strcmp(info->move.other_host, b->host) != 0 || assign_port(c, &here, &port) != DIP_OK)
+			continue;
+		c->is_standby[port] = true;
+		c->ports[port].has_ip6 |= !ip_addr_is_v4(&info->dip);
 	}
 }
 
@@ -235,26 +269,29 @@ static void set_walls(struct config_build *b)
 
 // ---- All of it ----
 
-static uint32_t count_local_dips(const struct store *store, const char *host)
+static uint32_t count_dips(const struct store *store, const char *host)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < store->dips.n; i++)
-		n += strcmp(store_dip(store, i)->host, host) == 0;
+		n += dip_info_involves(store_dip(store, i), host);
 	return n;
 }
 
 static int allocate(struct agent_config *c, const struct store *store, const char *host)
 {
-	struct addr_map *maps[] = { &c->local_dips, &c->encap_sources, &c->encap_sources6, &c->snat_dips,
-		                        &c->fastpath_vips };
+	struct addr_map *maps[] = { &c->local_dips, &c->encap_sources, &c->encap_sources6,
+		                        &c->snat_dips,  &c->fastpath_vips, &c->move_ways };
 	struct addr_pair_map *pairs[] = { &c->vias, &c->local_vias, &c->known };
-	const uint32_t n_dips = count_local_dips(store, host);
+	const uint32_t n_dips = count_dips(store, host);
 	int code = 0;
 	c->ports = memory_array(c->n_ports, sizeof *c->ports);
 	c->dips = memory_array(n_dips, sizeof *c->dips);
+	c->dhcp = memory_array(n_dips, sizeof *c->dhcp);
 	c->snats = memory_array(n_dips, sizeof *c->snats);
+	c->moves = memory_array(n_dips, sizeof *c->moves);
 	c->muxes = memory_array(store->muxes.n, sizeof *c->muxes);
-	if (c->ports == NULL || c->dips == NULL || c->snats == NULL || c->muxes == NULL)
+	if (c->ports == NULL || c->dips == NULL || c->dhcp == NULL || c->snats == NULL || c->moves == NULL ||
+	    c->muxes == NULL)
 		return ERR_NO_MEMORY;
 	for (size_t i = 0; code == 0 && i < sizeof maps / sizeof *maps; i++)
 		code = map_init(MAP_OF(&config_addrs, maps[i]));
@@ -274,11 +311,12 @@ static void fill(struct config_build *b)
 	c->keys = store->keys;
 	if (store->has_cluster) {
 		c->cluster_id = store->cluster.cluster_id;
-		c->hash_seed = store->cluster.hash_seed;
+		c->hash = flow_hash_key_of(store->cluster.hash_seed, store_has_keyed_hash6(store));
 	}
 	if (b->previous != NULL)
 		keep_ports(b);
 	add_local_dips(b);
+	add_moves(b);
 	add_addresses(b);
 	config_add_settings(b);
 	add_all_vips(b);
@@ -336,7 +374,10 @@ void agent_config_destroy(struct agent_config *c)
 		return;
 	void *const parts[] = { c->ports,
 		                    c->dips,
+		                    c->dhcp,
 		                    c->snats,
+		                    c->moves,
+		                    c->move_ways.slots,
 		                    c->muxes,
 		                    c->snat_vips,
 		                    c->local_dips.slots,
@@ -353,26 +394,6 @@ void agent_config_destroy(struct agent_config *c)
 	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
 		memory_free(parts[i]);
 	memory_free(c);
-}
-
-// A DIP that cannot be served for now may have its VM again.
-static bool has_same_vm(const struct agent_config *before, const struct agent_dip *old, const struct agent_config *now)
-{
-	const struct agent_dip *dip = bsearch(old, now->dips, now->n_dips, sizeof *dip, ip_addr_compare_items);
-	return dip != NULL && (dip->port == AGENT_NO_PORT ||
-	                       memcmp(&now->ports[dip->port].mac, &before->ports[old->port].mac, sizeof(struct mac)) == 0);
-}
-
-struct addr_ref agent_config_next_gone(const struct agent_config *before, const struct agent_config *now,
-                                       uint32_t *cursor)
-{
-	while (*cursor < before->n_dips) {
-		const struct agent_dip *dip = &before->dips[(*cursor)++];
-		if (dip->port != AGENT_NO_PORT && !has_same_vm(before, dip, now))
-			return ip_addr_is_v4(&dip->dip) ? addr_ref_of_ip4(ip_addr_to_v4(&dip->dip))
-			                                : addr_handles_lookup(now->handles, dip->dip.bytes);
-	}
-	return ADDR_REF_NONE;
 }
 
 const char *dip_problem_name(enum dip_problem problem)

@@ -23,12 +23,14 @@
 #include "common/base/error.h"
 #include "common/base/hash.h"
 #include "common/model/access_list.h"
+#include "common/model/flow_hash.h"
 #include "common/model/limits.h"
 #include "common/model/objects/store.h"
 #include "common/packet/addr_handles.h"
 #include "common/packet/headers.h"
 #include "hostagent/core/config/config_change.h"
 #include "hostagent/core/config/owners.h"
+#include "hostagent/core/config/wholes.h"
 #include "hostagent/core/flows/flow_state.h"
 #include "hostagent/core/walls/walls.h"
 
@@ -52,31 +54,67 @@ struct agent_dip {
 	enum dip_problem problem;
 };
 
+// A DIP whose move (common/model/objects/dip_move.h) this host has a part in.
+struct agent_move {
+	struct addr_ref dip;
+	struct addr_ref host[2]; // where it is, over IPv4 and over IPv6; 0: not that way
+	uint64_t number;
+	bool is_here;
+	bool is_incoming; // it is expected here
+	bool is_leaving; // it is expected elsewhere
+	bool keeps_flows; // although it is not here
+};
+
+// What DHCP tells the VM of a DIP.
+struct agent_dhcp {
+	struct ip_addr dip;
+	struct ip_addr dns[2]; // unspecified: none, as the next one
+	struct ip_addr gateway;
+	uint8_t subnet_bits;
+	char vm[NAME_BYTES];
+};
+
 // One local DIP's part in an endpoint, as the wire has addresses and ports.
 struct agent_endpoint {
 	struct addr_ref vip;
 	struct addr_ref dip;
-	be16 vip_port;
-	be16 dip_port;
+	be16 vip_port; // of a range the first one
+	be16 dip_port; // likewise; but 0 in struct agent_service
 	uint32_t protocol : 8;
+	uint32_t keeps_clients : 1; // UDP with client affinity (services/client_flows.h)
 	uint32_t
-		n_users : 24; // 0: the slot is free; above 1, in the table by DIP:port: so many endpoints use it, and which VIPs is not said
+		n_users : 23; // 0: the slot is free; above 1, in the table by DIP:port: so many endpoints use it, and which VIPs is not said
 };
 
-#define AGENT_ENDPOINT_USERS_MAX 0xffffffu
+#define AGENT_ENDPOINT_USERS_MAX 0x7fffffu
 
 _Static_assert(LIMIT_VIPS *LIMIT_ENDPOINTS_PER_VIP <= AGENT_ENDPOINT_USERS_MAX,
                "all endpoints may use one port of one DIP");
 
-static inline bool agent_endpoint_is_ambiguous(const struct agent_endpoint *e)
-{
-	return e->n_users > 1;
-}
-
-// The same of an endpoint without connections (UDP, or IP_PROTO_ANY), whose server may speak first.
+// The same of an endpoint without connections (UDP, or IP_PROTO_ANY), whose server may speak first; or of one with a range of ports.
 struct agent_service {
 	struct agent_endpoint endpoint;
 	struct access_list *access; // whom it answers; NULL: everybody
+	uint16_t last_port; // of a range; 0: it has one port
+	bool is_watched; // endpoint_is_watched
+	bool follows_answers; // that come from another port
+};
+
+static inline bool agent_service_has_in_range(const struct agent_service *s, be16 port)
+{
+	return be16_to(port) >= be16_to(s->endpoint.vip_port) && be16_to(port) <= s->last_port;
+}
+
+// The ports of an endpoint that has a range of them, whether it has DIPs here or not.
+struct agent_range {
+	uint64_t first; // VIP, protocol and port as one number
+	uint64_t last;
+};
+
+struct agent_ranges {
+	uint32_t n;
+	uint32_t capacity;
+	struct agent_range *list; // ascending
 };
 
 struct agent_services {
@@ -91,7 +129,7 @@ struct agent_snat_vip {
 	struct snat_policy policy;
 };
 
-// A local DIP that is in `snat` lists: its VIPs, ascending.
+// A local DIP that is in `snat` lists: its VIPs, ascending. Or one that has a block of the outside address, which stands for a VIP.
 struct agent_snat {
 	struct addr_ref dip;
 	uint32_t first_vip; // in snat_vips
@@ -99,6 +137,13 @@ struct agent_snat {
 	uint32_t prealloc_ports; // of all its VIPs together, as what follows
 	uint32_t max_ports;
 	uint32_t idle_s; // the shortest of its VIPs
+	uint16_t block_port; // it is in no list, and has max_ports of the host's outside address from this one on; else 0
+};
+
+// The host's outside address of one family.
+struct agent_outside {
+	struct addr_ref addr; // 0: it has none
+	struct addr_ref any_dip; // of that family here; 0: there is none
 };
 
 struct agent_prefix {
@@ -180,7 +225,8 @@ struct agent_config {
 	struct addr_pair_map known; // muxes, hosts, and all DIPs that the store names -> by how many of its objects
 	struct endpoint_map by_vip; // (VIP, port, protocol, DIP)
 	struct endpoint_map by_dip; // (DIP, port, protocol)
-	struct agent_services services;
+	struct agent_services services; // ranges stand under the DIP's port 0
+	struct agent_ranges ranges;
 	struct addr_map snat_dips; // DIP -> index in snats
 	uint32_t n_snats;
 	struct agent_snat *snats;
@@ -188,6 +234,11 @@ struct agent_config {
 	uint32_t n_snat_sources;
 	uint32_t snat_sources_capacity;
 	struct ip_addr *snat_sources; // these VIPs, ascending
+	struct agent_outside outside[2]; // of IPv4, and of IPv6
+	struct whole_map wholes;
+	uint32_t n_moves;
+	struct agent_move *moves;
+	struct addr_map move_ways; // DIP or via -> index in moves
 	struct agent_prefixes no_snat; // destinations that VMs reach with their own address
 	struct addr_map fastpath_vips; // of the DIPs here, those that take Fastpath; empty when it is off
 	struct agent_prefixes fastpath_peers; // VIPs with which they do
@@ -195,7 +246,7 @@ struct agent_config {
 	uint32_t idles_capacity;
 	uint32_t snat_gone_s; // without a leader for so long: leases may be somebody else's by now; 0: never
 	uint64_t cluster_id; // 0: none has arrived, and there are no owners
-	uint64_t hash_seed; // of flow_hash, which says in which bucket a flow is
+	struct flow_hash_key hash; // says in which bucket a flow is
 	struct cluster_keys keys; // that pins and Fastpath's messages are signed with
 	uint32_t n_muxes;
 	struct agent_mux *muxes; // all of the pool: they get pins
@@ -207,6 +258,10 @@ struct agent_config {
 	bool has_egress_limits;
 	// A DIP behind the port has security groups, or serves an endpoint with access lists.
 	bool is_walled[AGENT_PORTS_MAX];
+	bool is_standby[AGENT_PORTS_MAX]; // a DIP that is elsewhere may come to the port: nothing passes
+	bool dhcp_is_off;
+	struct agent_dhcp *dhcp; // as `dips`
+	uint16_t dhcp_of_port[AGENT_PORTS_MAX][2]; // of its lowest DIP of IPv4, and of IPv6: the index + 1; 0: it has none
 };
 
 // Builds the snapshot for `host`. `names`: of the process, which the calling thread gives. `previous` (or NULL) is the one in use: its interfaces keep their slots.
@@ -223,7 +278,7 @@ NODISCARD int agent_config_update(struct agent_config *c, const struct store *st
 
 void agent_config_destroy(struct agent_config *c); // NULL is fine
 
-// The next DIP that a VM had in `before`, and another one has in `now`, or none: *cursor is 0 at first. 0: there are no more.
+// The next DIP whose flows end: a VM had it in `before`, and another one has it in `now`, or none, or its move is over here; *cursor is 0 at first. 0: there are no more.
 struct addr_ref agent_config_next_gone(const struct agent_config *before, const struct agent_config *now,
                                        uint32_t *cursor);
 
@@ -293,6 +348,13 @@ static inline bool agent_config_is_known(const struct agent_config *c, struct ad
 	return !addr_ref_is_none(addr_pair_lookup(&c->known, addr));
 }
 
+// By DIP or via; NULL: this host has no part in a move of it.
+static inline const struct agent_move *agent_config_lookup_move(const struct agent_config *c, struct addr_ref way)
+{
+	const struct addr_slot *slot = addr_map_lookup(&c->move_ways, way);
+	return slot == NULL ? NULL : &c->moves[slot->value];
+}
+
 // How a local DIP is SNATed; NULL when it is in no `snat` list.
 static inline const struct agent_snat *agent_config_lookup_snat(const struct agent_config *c, struct addr_ref dip)
 {
@@ -316,13 +378,41 @@ static inline bool agent_config_has_fastpath(const struct agent_config *c, struc
 bool agent_config_is_fastpath_peer(const struct agent_config *c, be32 vip);
 bool agent_config_is_fastpath_peer6(const struct agent_config *c, const uint8_t *vip);
 
-// The endpoint VIP:port of which this local DIP is a part, or NULL.
-const struct agent_endpoint *agent_config_lookup_endpoint(const struct agent_config *c, struct addr_ref vip,
-                                                          be16 vip_port, uint8_t protocol, struct addr_ref dip);
+// The port by which the endpoint of VIP:port is named: the first one of its range, or this one.
+be16 agent_config_first_port(const struct agent_config *c, struct addr_ref vip, be16 vip_port, uint8_t protocol);
 
-// The endpoint that uses DIP:port, or NULL; is_ambiguous when there are several.
+// The endpoint of this name, VIP:port, of which this local DIP is a part, or NULL.
+const struct agent_endpoint *agent_config_find_endpoint(const struct agent_config *c, struct addr_ref vip,
+                                                        be16 vip_port, uint8_t protocol, struct addr_ref dip);
+
+// The same by any of its ports.
+static inline const struct agent_endpoint *agent_config_lookup_endpoint(const struct agent_config *c,
+                                                                        struct addr_ref vip, be16 vip_port,
+                                                                        uint8_t protocol, struct addr_ref dip)
+{
+	const struct agent_endpoint *e = agent_config_find_endpoint(c, vip, vip_port, protocol, dip);
+	if (e != NULL || __builtin_expect(c->ranges.n == 0, 1))
+		return e;
+	return agent_config_find_endpoint(c, vip, agent_config_first_port(c, vip, vip_port, protocol), protocol, dip);
+}
+
+// The endpoint of one port that uses DIP:port, or NULL; n_users says when there are several.
 const struct agent_endpoint *agent_config_lookup_service(const struct agent_config *c, struct addr_ref dip,
                                                          be16 dip_port, uint8_t protocol);
+
+// How many endpoints use DIP:port, those with a range of ports included. If that is one, *ret_endpoint is it, with the ports of this case.
+uint32_t agent_config_count_users(const struct agent_config *c, struct addr_ref dip, be16 dip_port, uint8_t protocol,
+                                  struct agent_endpoint *ret_endpoint);
+
+// Does any?
+static inline bool agent_config_is_served(const struct agent_config *c, struct addr_ref dip, be16 dip_port,
+                                          uint8_t protocol)
+{
+	struct agent_endpoint ignored;
+	if (__builtin_expect(c->ranges.n == 0, 1))
+		return agent_config_lookup_service(c, dip, dip_port, protocol) != NULL;
+	return agent_config_count_users(c, dip, dip_port, protocol, &ignored) > 0;
+}
 
 // The endpoints without connections that use DIP:port, *ret_n of them from what is returned on. So many are looked at, where more
 // VIPs share one port of a DIP.
@@ -330,17 +420,30 @@ const struct agent_endpoint *agent_config_lookup_service(const struct agent_conf
 const struct agent_service *agent_config_find_services(const struct agent_config *c, struct addr_ref dip, be16 dip_port,
                                                        uint8_t protocol, uint32_t *ret_n);
 
-// Does the DIP serve any endpoint without connections?
+// The same of all UDP endpoints of the DIP, by its port.
+const struct agent_service *agent_config_find_udp_services(const struct agent_config *c, struct addr_ref dip,
+                                                           uint32_t *ret_n);
+
+// Does the DIP serve any endpoint without connections, or with a range of ports?
 bool agent_config_has_service(const struct agent_config *c, struct addr_ref dip);
 
-// Who owns the buckets of an endpoint without history; NULL: it is no endpoint here, or has a history.
-const struct endpoint_owners *agent_config_find_present(const struct agent_config *c, struct addr_ref vip,
-                                                        be16 vip_port, uint8_t protocol);
-
-// Who owned the buckets of this endpoint; NULL when its DIPs have not changed lately.
+// Who owns the buckets of an endpoint without history, by its name; and who owned those of one with, by any of its ports.
+const struct endpoint_owners *agent_config_find_first_present(const struct agent_config *c, struct addr_ref vip,
+                                                              be16 vip_port, uint8_t protocol);
 const struct endpoint_owners *agent_config_find_owners(const struct agent_config *c, struct addr_ref vip, be16 vip_port,
                                                        uint8_t protocol);
 
+// Who owns the buckets of the endpoint of this port; NULL: it is no endpoint here, or has a history.
+static inline const struct endpoint_owners *agent_config_find_present(const struct agent_config *c, struct addr_ref vip,
+                                                                      be16 vip_port, uint8_t protocol)
+{
+	const struct endpoint_owners *o = agent_config_find_first_present(c, vip, vip_port, protocol);
+	if (o != NULL || __builtin_expect(c->ranges.n == 0, 1))
+		return o;
+	return agent_config_find_first_present(c, vip, agent_config_first_port(c, vip, vip_port, protocol), protocol);
+}
+
+// Who owned them; NULL when its DIPs have not changed lately.
 static inline const struct endpoint_owners *agent_config_lookup_owners(const struct agent_config *c,
                                                                        struct addr_ref vip, be16 vip_port,
                                                                        uint8_t protocol)

@@ -38,8 +38,9 @@ void config_end_vips(struct config_build *b);
 int config_init_vips(struct agent_config *c); // ERR_NO_MEMORY
 void config_fini_vips(struct agent_config *c);
 
-// A part of an endpoint without connections, and whom the endpoint answers (NULL: everybody); config_services.c
-void config_count_service(struct config_build *b, const struct agent_endpoint *e, struct access_list *access, int by);
+// A part of an endpoint, if that is without connections or has a range of ports; it gets a reference of its own to the list. config_services.c
+void config_count_service(struct config_build *b, const struct agent_service *service, int by);
+void config_count_range(struct config_build *b, const struct ip_addr *vip, const struct endpoint *e, int by);
 void config_end_services(struct config_build *b);
 void config_fini_services(struct agent_config *c);
 
@@ -53,3 +54,10 @@ void config_add_owners(struct config_build *b, const struct vip_config *vip,
 void config_remove_owners(struct config_build *b, const struct vip_config *vip, const struct vip_history *history);
 int config_init_owners(struct agent_config *c); // ERR_NO_MEMORY
 void config_fini_owners(struct agent_config *c);
+
+// After config_count_fastpath. config_wholes.c
+void config_count_whole(struct config_build *b, const struct vip_config *vip, int by);
+int config_init_wholes(struct agent_config *c); // ERR_NO_MEMORY
+void config_fini_wholes(struct agent_config *c);
+
+void config_add_move(struct config_build *b, const struct dip_info *info); // config_moves.c

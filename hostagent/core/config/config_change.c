@@ -66,6 +66,9 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_HOST_GONE:
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA:
 	case OBJECT_VIP_BLACKHOLE: break;
 	case OBJECT_MANAGER: c->has_walls = true; break;
 	case OBJECT_GROUP: c->has_walls |= !change->is_delete || store_lookup_group(store, &key->addr) != NULL; break;

@@ -1,6 +1,7 @@
 // Of a snapshot (config.h): who owned the buckets of endpoints, shared with the snapshot before where nothing changed.
 #include <string.h>
 
+#include "common/base/compiler.h"
 #include "common/base/memory.h"
 #include "hostagent/core/config/config_build.h"
 
@@ -29,14 +30,22 @@ static struct endpoint_owners **owners_slot(const struct owners_map *m, struct a
 	return &m->slots[i];
 }
 
+APART static const struct endpoint_owners *find_among_ranges(const struct agent_config *c, struct addr_ref vip,
+                                                             be16 vip_port, uint8_t protocol)
+{
+	return *owners_slot(&c->owners, vip, agent_config_first_port(c, vip, vip_port, protocol), protocol);
+}
+
 const struct endpoint_owners *agent_config_find_owners(const struct agent_config *c, struct addr_ref vip, be16 vip_port,
                                                        uint8_t protocol)
 {
+	if (__builtin_expect(c->ranges.n > 0, 0))
+		return find_among_ranges(c, vip, vip_port, protocol);
 	return *owners_slot(&c->owners, vip, vip_port, protocol);
 }
 
-const struct endpoint_owners *agent_config_find_present(const struct agent_config *c, struct addr_ref vip,
-                                                        be16 vip_port, uint8_t protocol)
+const struct endpoint_owners *agent_config_find_first_present(const struct agent_config *c, struct addr_ref vip,
+                                                              be16 vip_port, uint8_t protocol)
 {
 	return *owners_slot(&c->present, vip, vip_port, protocol);
 }

@@ -50,6 +50,41 @@ static void walk_snats(struct config_build *b, bool counts)
 	}
 }
 
+// DIPs that are in no list, as if they were in that of a VIP which leases one range to each.
+static void add_outside(struct config_build *b, uint32_t first_vip)
+{
+	struct agent_config *c = b->config;
+	const struct node_info *host = store_lookup_host(b->store, b->host);
+	if (host == NULL || host->outside.n_ports == 0)
+		return;
+	const uint16_t n_ports = host->outside.n_ports;
+	const uint32_t idle_s = snat_policy_default().idle_s;
+	for (int i = 0; i < 2; i++)
+		c->outside[i] = (struct agent_outside){ .addr = config_handle(b, &host->outside.addrs[i]) };
+	for (uint32_t i = 0; b->code == 0 && i < c->n_dips; i++) {
+		const struct dip_info *info = store_lookup_dip(b->store, &c->dips[i].dip);
+		const uint16_t port = outside_first_port(&host->outside, &info->dip, info->outside_slot);
+		const struct addr_ref dip = config_handle(b, &info->dip);
+		struct agent_outside *outside = &c->outside[!ip_addr_is_v4(&info->dip)];
+		if (c->dips[i].port != AGENT_NO_PORT)
+			outside->any_dip = dip;
+		if (port == 0 || agent_config_lookup_snat(c, dip) != NULL)
+			continue;
+		c->snat_vips[first_vip] = (struct agent_snat_vip){ .vip = outside->addr,
+			                                               .policy = { .range_size = n_ports,
+			                                                           .prealloc_ports = n_ports,
+			                                                           .max_ports_per_dip = n_ports,
+			                                                           .idle_s = idle_s } };
+		*snat_of(b, &info->dip) = (struct agent_snat){ .dip = dip,
+			                                           .first_vip = first_vip++,
+			                                           .n_vips = 1,
+			                                           .prealloc_ports = n_ports,
+			                                           .max_ports = n_ports,
+			                                           .idle_s = idle_s,
+			                                           .block_port = port };
+	}
+}
+
 static void clear_snats(struct agent_config *c)
 {
 	memory_free(c->snat_vips);
@@ -69,11 +104,13 @@ void config_set_snats(struct config_build *b)
 		first += c->snats[i].n_vips;
 		c->snats[i].n_vips = 0;
 	}
-	c->snat_vips = memory_array(first, sizeof *c->snat_vips);
-	if (c->snat_vips == NULL)
+	c->snat_vips = memory_array(first + c->n_dips, sizeof *c->snat_vips);
+	if (c->snat_vips == NULL) {
 		config_note(b, ERR_NO_MEMORY);
-	else
-		walk_snats(b, false);
+		return;
+	}
+	walk_snats(b, false);
+	add_outside(b, first);
 }
 
 static struct agent_prefix6 prefix6_of(const struct ip_prefix *p)
@@ -138,6 +175,7 @@ void config_add_settings(struct config_build *b)
 	struct agent_config *c = b->config;
 	const struct cluster_settings *settings = &b->store->settings;
 	c->snat_gone_s = settings->snat_gone_s;
+	c->dhcp_is_off = settings->dhcp_is_off;
 	add_prefixes(&c->no_snat, settings->no_snat, settings->n_no_snat);
 	if (settings->fastpath_is_on)
 		add_prefixes(&c->fastpath_peers, settings->fastpath, settings->n_fastpath);

@@ -32,8 +32,8 @@ static uint32_t service_start(const void *slot)
 static const struct map_kind endpoints = { sizeof(struct agent_endpoint), endpoint_is_used, endpoint_start };
 static const struct map_kind services = { sizeof(struct agent_endpoint), endpoint_is_used, service_start };
 
-const struct agent_endpoint *agent_config_lookup_endpoint(const struct agent_config *c, struct addr_ref vip,
-                                                          be16 vip_port, uint8_t protocol, struct addr_ref dip)
+const struct agent_endpoint *agent_config_find_endpoint(const struct agent_config *c, struct addr_ref vip,
+                                                        be16 vip_port, uint8_t protocol, struct addr_ref dip)
 {
 	const struct endpoint_map *m = &c->by_vip;
 	for (uint32_t i = by_vip_start(vip, vip_port, protocol, dip) & m->mask; m->slots[i].n_users != 0;
@@ -77,17 +77,21 @@ static void count_user(struct config_build *b, const struct agent_endpoint *e, i
 		map_remove(MAP_OF(&services, m), (uint32_t)(service - m->slots));
 }
 
-static void count_endpoint(struct config_build *b, const struct agent_endpoint *e, struct access_list *access, int by)
+static void count_endpoint(struct config_build *b, const struct agent_service *service, int by)
 {
+	struct agent_endpoint named = service->endpoint;
+	const struct agent_endpoint *e = &named;
 	struct endpoint_map *m = &b->config->by_vip;
-	count_user(b, e, by);
-	config_count_service(b, e, access, by);
+	if (service->last_port == 0)
+		count_user(b, e, by);
+	else
+		named.dip_port = named.vip_port;
+	config_count_service(b, service, by);
 	if (by > 0) {
 		config_note(b, map_insert(MAP_OF(&endpoints, m), e));
 		return;
 	}
-	const struct agent_endpoint *old =
-		agent_config_lookup_endpoint(b->config, e->vip, e->vip_port, e->protocol, e->dip);
+	const struct agent_endpoint *old = agent_config_find_endpoint(b->config, e->vip, e->vip_port, e->protocol, e->dip);
 	map_remove(MAP_OF(&endpoints, m), (uint32_t)(old - m->slots));
 }
 
@@ -116,12 +120,18 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 			.vip_port = be16_from(endpoint->port),
 			.dip_port = be16_from(dip->port),
 			.protocol = endpoint->protocol,
+			.keeps_clients = endpoint->protocol == IP_PROTO_UDP && endpoint->affinity == AFFINITY_CLIENT,
 			.n_users = 1,
 		};
 		if (access == NULL)
 			access = access_of(b, endpoint, by);
+		const struct agent_service service = { .endpoint = e,
+			                                   .access = access,
+			                                   .last_port = endpoint->last_port,
+			                                   .is_watched = endpoint_is_watched(endpoint),
+			                                   .follows_answers = !endpoint->answers_from_one_port };
 		if (b->code == 0)
-			count_endpoint(b, &e, access, by);
+			count_endpoint(b, &service, by);
 	}
 	access_list_unref(access);
 }
@@ -218,11 +228,14 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 		config_remove_owners(b, vip, history);
 	if (vip == NULL)
 		return;
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		count_dips(b, &vip->vip, &vip->endpoints[i], by);
+		config_count_range(b, &vip->vip, &vip->endpoints[i], by);
+	}
 	count_snat(b, vip, by);
 	count_idle(b, vip, by);
 	config_count_fastpath(b, vip, by);
+	config_count_whole(b, vip, by);
 }
 
 void config_end_vips(struct config_build *b)
@@ -238,12 +251,15 @@ void config_end_vips(struct config_build *b)
 int config_init_vips(struct agent_config *c)
 {
 	int code = map_init(MAP_OF(&endpoints, &c->by_vip));
+	if (code == 0)
+		code = config_init_wholes(c);
 	return code != 0 ? code : map_init(MAP_OF(&services, &c->by_dip));
 }
 
 void config_fini_vips(struct agent_config *c)
 {
 	config_fini_services(c);
+	config_fini_wholes(c);
 	memory_free(c->by_vip.slots);
 	memory_free(c->by_dip.slots);
 	memory_free(c->snat_sources);

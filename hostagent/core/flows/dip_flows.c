@@ -39,6 +39,11 @@ uint32_t dip_flows_place_elsewhere(struct dip_flows *f, struct addr_ref dip)
 	return at;
 }
 
+uint32_t dip_flows_count(const struct dip_flows *f, struct addr_ref dip)
+{
+	return f->n_flows[find(f, dip)];
+}
+
 // The largest number first, in a loop that the compiler turns into vectors: this runs for every new flow while the table is full.
 uint32_t dip_flows_most(const uint32_t *numbers)
 {
@@ -55,4 +60,24 @@ uint32_t dip_flows_read(const struct dip_flows *f, struct addr_ref dip)
 {
 	uint32_t at = find(f, dip);
 	return at == DIP_FLOWS_NO_PLACE ? 0 : (uint32_t)__atomic_load_n(&f->slots[at], __ATOMIC_RELAXED);
+}
+
+void dip_flows_turn_over(struct dip_flows *f, struct addr_ref dip, bool is_over)
+{
+	const uint32_t at = dip_flows_place(f, dip);
+	if (is_over ? f->n_over[at] < (uint32_t)f->slots[at] : f->n_over[at] > 0)
+		__atomic_store_n(&f->n_over[at], is_over ? f->n_over[at] + 1 : f->n_over[at] - 1, __ATOMIC_RELEASE);
+}
+
+// The worker goes on meanwhile, and a drain must not end early: the larger of two readings around that of n_over counts.
+uint32_t dip_flows_read_open(const struct dip_flows *f, struct addr_ref dip)
+{
+	const uint32_t at = find(f, dip);
+	if (at == DIP_FLOWS_NO_PLACE)
+		return 0;
+	const uint32_t before = (uint32_t)__atomic_load_n(&f->slots[at], __ATOMIC_ACQUIRE);
+	const uint32_t n_over = __atomic_load_n(&f->n_over[at], __ATOMIC_ACQUIRE);
+	const uint32_t after = (uint32_t)__atomic_load_n(&f->slots[at], __ATOMIC_ACQUIRE);
+	const uint32_t n = before > after ? before : after;
+	return n > n_over ? n - n_over : 0;
 }

@@ -1,11 +1,11 @@
 // How many flows each local DIP has: in all, evictable ones (flow_state.h), and load-balanced ones.
 //
-// The load-balanced ones are what is left of a DIP that is drained, and exact, because a VM may be switched off when its DIP says 0.
+// The load-balanced ones that are not over are what is left of a DIP that is drained, and exact, because a VM may be switched off when its DIP says 0.
 // The others are what quotas are about, and who has to make room when the table is full (flows.h). All are counted where flows
 // begin, turn and end, and once over the table when that was attached to. A flow counts for as long as it is remembered, so a TCP
-// connection that both sides closed still does for two minutes.
+// connection that both sides closed still does for two minutes, and then in n_over, too.
 // Capacity: DIP_FLOWS_SLOTS DIPs that have flows at one time; of those beyond none is counted.
-// Threads: one writer; dip_flows_read from any, each value whole.
+// Threads: one writer; dip_flows_read and dip_flows_read_open from any, each value whole.
 #pragma once
 
 #include <stdbool.h>
@@ -22,6 +22,7 @@ struct dip_flows {
 	uint64_t slots[DIP_FLOWS_SLOTS]; // DIP << 32 | its load-balanced flows; 0: never used
 	uint32_t n_flows[DIP_FLOWS_SLOTS + 1]; // 0: the place may get another DIP
 	uint32_t n_evictable[DIP_FLOWS_SLOTS + 1];
+	uint32_t n_over[DIP_FLOWS_SLOTS + 1]; // load-balanced, and closed or reset
 	uint32_t n_evictable_all;
 };
 
@@ -79,6 +80,9 @@ static inline void dip_flows_turn(struct dip_flows *f, struct addr_ref dip, bool
 	}
 }
 
+// A load-balanced flow is over; or it goes on after all, or is about to be taken.
+void dip_flows_turn_over(struct dip_flows *f, struct addr_ref dip, bool is_over);
+
 // The place with the highest number in n_flows or n_evictable; DIP_FLOWS_NO_PLACE: all are 0.
 uint32_t dip_flows_most(const uint32_t *numbers);
 
@@ -87,5 +91,14 @@ static inline struct addr_ref dip_flows_dip_at(const struct dip_flows *f, uint32
 	return (struct addr_ref){ (uint32_t)(f->slots[at] >> 32) };
 }
 
+// Of the writer: how many flows of any kind has the DIP?
+uint32_t dip_flows_count(const struct dip_flows *f, struct addr_ref dip);
+
+static inline bool dip_flows_has_any(const struct dip_flows *f, struct addr_ref dip)
+{
+	return f->slots[dip_flows_start(dip)] != 0 && dip_flows_count(f, dip) > 0;
+}
+
 // The load-balanced ones of a DIP.
 uint32_t dip_flows_read(const struct dip_flows *f, struct addr_ref dip);
+uint32_t dip_flows_read_open(const struct dip_flows *f, struct addr_ref dip); // without those that are over

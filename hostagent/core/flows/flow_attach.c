@@ -26,16 +26,6 @@ static int header_validate(const struct flow_table_header *h, uint32_t capacity,
 	return 0;
 }
 
-static bool state_fits(uint32_t protocol, uint32_t state)
-{
-	switch (protocol) {
-	case IP_PROTO_TCP: return !flow_state_is_udp(state) && state != FLOW_ICMP && state != FLOW_PINGED;
-	case IP_PROTO_ICMP:
-	case IP_PROTO_ICMP6: return state == FLOW_ICMP || state == FLOW_PINGED;
-	default: return flow_state_is_udp(state);
-	}
-}
-
 // The 32 bits of a flow of IPv6 are what its addresses say; handles, which are given anew, need only be handles.
 static bool is_whole_ip6(const struct flow_table *t, const struct flow_entry *e)
 {
@@ -58,7 +48,7 @@ static int entry_validate(const struct flow_table *t, const struct flow_entry *e
 	uint32_t state = e->state & ~(FLOW_IS_SNAT | FLOW_HAS_FASTPATH | FLOW_IS_PACKED);
 	if (state == FLOW_FREE || state >= FLOW_STATE_COUNT)
 		return error_set(err, ERR_MALFORMED, "flow %" PRIu32 " of the table has no valid state", i);
-	if (!state_fits(flow_entry_protocol(e), state))
+	if (!flow_state_fits(flow_entry_protocol(e), state))
 		return error_set(err, ERR_MALFORMED, "flow %" PRIu32 " of the table has no valid protocol", i);
 	if (!has_valid_check(t, e) || (flow_entry_is_ip6(e) && !is_whole_ip6(t, e)))
 		return error_set(err, ERR_MALFORMED, "flow %" PRIu32 " of the table is damaged", i);

@@ -231,14 +231,18 @@ enum flow_state flow_state_begun(uint8_t protocol, be16 remote_port)
 	return protocol == IP_PROTO_UDP && is_query_port(be16_to(remote_port)) ? FLOW_QUERY : FLOW_UDP;
 }
 
-bool flow_state_is_over(enum flow_state state)
-{
-	return state == FLOW_CLOSED || state == FLOW_RESET || state == FLOW_REFUSED || state == FLOW_RESET_IN ||
-	       state == FLOW_FORBIDDEN;
-}
-
 const char *flow_state_name(enum flow_state state)
 {
 	CHECK(state < FLOW_STATE_COUNT);
 	return names[state];
+}
+
+bool flow_state_fits(uint32_t protocol, uint32_t state)
+{
+	switch (protocol) {
+	case IP_PROTO_TCP: return !flow_state_is_udp(state) && state != FLOW_ICMP && state != FLOW_PINGED;
+	case IP_PROTO_ICMP:
+	case IP_PROTO_ICMP6: return state == FLOW_ICMP || state == FLOW_PINGED;
+	default: return flow_state_is_udp(state);
+	}
 }

@@ -164,7 +164,14 @@ static inline bool flow_state_is_udp(enum flow_state state)
 	 FLOW_QUERY_STATES | 1u << FLOW_UDP_LOST | 1u << FLOW_PINGED)
 
 // May a SYN begin a new connection in the place of this one?
-bool flow_state_is_over(enum flow_state state);
+static inline bool flow_state_is_over(enum flow_state state)
+{
+	return state == FLOW_CLOSED || state == FLOW_RESET || state == FLOW_REFUSED || state == FLOW_RESET_IN ||
+	       state == FLOW_FORBIDDEN;
+}
+
+// Can a flow of this IP protocol be in this enum flow_state?
+bool flow_state_fits(uint32_t protocol, uint32_t state);
 
 // "established"; never NULL.
 const char *flow_state_name(enum flow_state state);

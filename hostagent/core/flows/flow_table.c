@@ -441,7 +441,7 @@ static enum flow_state state_of_timeout(const struct flow_entry *e)
 
 static bool entry_is_expired(const struct flow_table *t, const struct flow_idles *idles, const struct flow_entry *e)
 {
-	uint32_t idle_s = t->now_s > e->seen_s ? t->now_s - e->seen_s : 0;
+	uint32_t idle_s = flow_entry_idle_s(t, e);
 	return idle_s >= flow_idles_timeout_s(idles, e->vip, state_of_timeout(e));
 }
 
@@ -505,7 +505,7 @@ struct flow_entry *flow_table_find_idle(struct flow_table *t, struct addr_ref di
 			continue;
 		if (flow_entry_is_evictable(e))
 			return e;
-		uint32_t idle_s = t->now_s > e->seen_s ? t->now_s - e->seen_s : 0;
+		uint32_t idle_s = flow_entry_idle_s(t, e);
 		if (takes_idle && idle_s > found_idle_s) {
 			found = e;
 			found_idle_s = idle_s;

@@ -36,7 +36,6 @@
 // Threads: one owner.
 #pragma once
 
-#include <immintrin.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -45,6 +44,7 @@
 #include "common/base/mono.h"
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
+#include "common/base/simd.h"
 #include "common/packet/addr_handles.h"
 #include "hostagent/core/flows/flow_state.h"
 
@@ -576,6 +576,12 @@ static inline bool flow_entry_is_steady_or_packed(const struct flow_entry *e, en
 void flow_entry_pack(struct flow_entry *e, struct addr_ref way, uint16_t config, uint16_t waits_ms);
 void flow_entry_unpack(const struct flow_table *t, struct flow_entry *e);
 
+// The copy of a flow that moves may be dated ahead (flow_copy.h).
+static inline uint32_t flow_entry_idle_s(const struct flow_table *t, const struct flow_entry *e)
+{
+	return t->now_s > e->seen_s ? t->now_s - e->seen_s : 0;
+}
+
 // A packet of the flow came: its idle time begins anew; that is all for a steady one.
 static inline void flow_entry_see(const struct flow_table *t, struct flow_entry *e)
 {
@@ -588,7 +594,7 @@ static inline void flow_entry_see(const struct flow_table *t, struct flow_entry 
 #define FLOW_NEXT_QUERY_S 2u
 static inline void flow_entry_note_pause(const struct flow_table *t, struct flow_entry *e)
 {
-	if (flow_entry_state(e) == FLOW_ANSWERED && t->now_s - e->seen_s >= FLOW_NEXT_QUERY_S)
+	if (flow_entry_state(e) == FLOW_ANSWERED && flow_entry_idle_s(t, e) >= FLOW_NEXT_QUERY_S)
 		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_QUERY);
 }
 

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/services.h"
 
 void agent_init(struct agent *a, const struct agent_settings *settings, const struct ip_addr *gateways,
                 uint32_t n_gateways)
@@ -41,18 +42,28 @@ void agent_put_port_mtus(struct agent *a, const uint16_t *mtus)
 			a->least_vm_mtu = mtus[i];
 }
 
+void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
+{
+	agent_flow_began(a, e);
+	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
+	if (flow_entry_served_state(e) == FLOW_UDP) // which endpoints have affinity is not known yet
+		client_flows_note(&a->client_flows, &a->flows, e);
+}
+
 void agent_use_flows(struct agent *a, const struct flow_table *flows)
 {
 	a->flows = *flows;
 	memset(&a->dip_flows, 0, sizeof a->dip_flows);
-	for (uint32_t i = 0; i < flows->high_water; i++)
-		if (flows->entries[i].state != FLOW_FREE)
-			agent_flow_began(a, &flows->entries[i]);
+	for (uint32_t i = 0; i < flows->high_water; i++) {
+		const struct flow_entry *e = &flows->entries[i];
+		if (e->state != FLOW_FREE)
+			agent_flow_adopted(a, e);
+	}
 }
 
 uint32_t agent_dip_flows(const struct agent *a, struct addr_ref dip)
 {
-	return dip_flows_read(&a->dip_flows, dip);
+	return dip_flows_read_open(&a->dip_flows, dip);
 }
 
 void agent_set_now(struct agent *a, struct mono_time now)
@@ -94,7 +105,7 @@ uint32_t agent_pins_begin(struct agent *a, uint64_t wall_us)
 	}
 	struct pin_reports_sender sender = { .addr = a->settings.address, .addr6 = own_address6(a) };
 	const struct cluster_key *signing = &a->config->keys.signing;
-	struct pin_reports_key key = { .id = signing->id, .bytes = signing->bytes };
+	struct pin_reports_key key = { .id = signing->id, .bytes = cluster_key_own_bytes(signing) };
 	uint32_t n = pin_reports_encode(&a->pin_reports, a->config->cluster_id, &key, &sender, wall_us);
 	counter_add(&a->counters.pins_sent, n);
 	return a->config->n_muxes;
@@ -142,7 +153,7 @@ void agent_snat_order(struct agent *a, const struct snat_order *order)
 
 bool agent_snat_next_report(struct agent *a, struct snat_report *ret_report)
 {
-	return snat_next_report(a->snat, ret_report);
+	return snat_next_report(a->snat, ret_report) || refusers_next_report(&a->refusers, ret_report);
 }
 
 bool agent_snat_next_ready(struct agent *a, uint16_t *ret_slot)

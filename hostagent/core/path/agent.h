@@ -25,7 +25,8 @@
 //
 // What is refused is turned, in place, into the answer for the VM (a RST, or ICMP), which may begin up to AGENT_HEADROOM
 // bytes in front of the frame; so may what is sent to another host, whose outer header may be of the longer family, and what a message
-// of Fastpath brings. So much room must be there in front of every frame, and behind it what its MTU leaves: names (chain.h).
+// of Fastpath brings. So much room must be there in front of every frame, and behind it what its MTU leaves: names (chain.h), and
+// answers of DHCP.
 //
 // A large frame is a TCP packet that stands for several: a VM's card leaves it to others to cut it (segmentation offload), or packets of a flow
 // were merged. Its payload is to be sent in pieces of segment_bytes, each behind these headers. It passes whole where it can:
@@ -69,6 +70,9 @@
 #include "hostagent/core/path/idle_resets.h"
 #include "hostagent/core/path/unanswered.h"
 #include "hostagent/core/path/vm_macs.h"
+#include "hostagent/core/probes/probe_ports.h"
+#include "hostagent/core/services/client_flows.h"
+#include "hostagent/core/services/refusers.h"
 #include "hostagent/core/snat/snat.h"
 #include "hostagent/core/walls/refusal_log.h"
 
@@ -108,10 +112,10 @@ enum agent_verdict {
 	AGENT_TO_UPLINK,
 	AGENT_TO_TAP, // the host's own traffic, unchanged; or the answer to a probe
 	AGENT_TO_VM, // port says which. From agent_outbound also: what it sent was refused (reason), this is the answer to it
-	AGENT_HOLD_FRAGMENT, // unchanged, in the place hold_slot, below AGENT_FRAGMENT_SLOTS
+	AGENT_HOLD_FRAGMENT, // unchanged, or with an outer header in front of it, in the place hold_slot, below AGENT_FRAGMENT_SLOTS
 	AGENT_HOLD, // unchanged, to be submitted again when hold_slot is ready
 	AGENT_HOLD_STREAM, // unchanged, to be submitted again, behind those before it, when agent_release_stream says so
-	AGENT_CUT, // a large frame, unchanged: the ordinary ones that it stands for are to be submitted instead, as port says
+	AGENT_CUT, // unchanged: the ordinary frames that a large one stands for, or its fragments by part_bytes, are to be submitted instead, as port says
 };
 
 // What waits for the flow lookup between the stages. From WAIT_FRAGMENT on: what is seldom.
@@ -144,6 +148,7 @@ struct agent_packet {
 	enum drop_reason reason;
 	uint16_t hold_slot; // of AGENT_HOLD, AGENT_HOLD_FRAGMENT
 	// Between the stages.
+	be16 dip_port; // inbound, beside `endpoint`: the one that the packet is for
 	enum agent_wait wait;
 	struct parsed ip; // of the packet that is delivered: the inner one
 	uint32_t candidate; // of the flow table's second stage
@@ -236,6 +241,11 @@ struct agent {
 	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
 	struct flow_review review;
 	struct egress_use egress[AGENT_PORTS_MAX][2]; // of a port's DIP of IPv4, and of IPv6
+	bool has_self_calls; // a VM has had a flow to itself (services.h)
+	struct refusers refusers;
+	struct client_flows client_flows;
+	struct probe_ports probe_ports;
+	uint32_t n_moved[AGENT_PORTS_MAX]; // moved_count
 };
 
 // gateways: of both families, at most NEIGHBOR_MAX of each. The flow table is initialised or attached by the caller, in agent->flows; agent->snat is

@@ -7,8 +7,7 @@
 // What is counted is summed up in the burst's own struct.
 #pragma once
 
-#include <immintrin.h>
-
+#include "common/base/simd.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/flows/rewrite.h"
 #include "hostagent/core/path/fastpath_forward.h"

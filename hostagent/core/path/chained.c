@@ -20,31 +20,34 @@ struct chained_flow {
 	const uint8_t *vip6;
 };
 
-COLD_PATH static bool serves_any(const struct agent *a, const struct chained_flow *f, struct addr_ref dip)
+// By a range, or the endpoint of all protocols.
+COLD_PATH static bool serves_otherwise(const struct agent *a, const struct chained_flow *f, struct addr_ref dip)
 {
-	return ip_protocol_is_any(f->protocol) &&
-	       agent_config_lookup_endpoint(a->config, f->vip, 0, IP_PROTO_ANY, dip) != NULL;
+	const uint8_t protocol = ip_protocol_of_endpoint(f->protocol);
+	return agent_config_lookup_endpoint(a->config, f->vip, protocol == IP_PROTO_ANY ? 0 : f->vip_port, protocol, dip) !=
+	       NULL;
 }
 
 static inline bool serves(const struct agent *a, const struct chained_flow *f, struct addr_ref dip)
 {
-	return agent_config_lookup_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip) != NULL ||
-	       serves_any(a, f, dip);
+	return agent_config_find_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip) != NULL ||
+	       serves_otherwise(a, f, dip);
 }
 
 // As muxes have it: over whole addresses.
-static inline uint64_t flow_hash_of(const struct chained_flow *f, uint64_t seed)
+static inline uint64_t flow_hash_of(const struct chained_flow *f, const struct flow_hash_key *key)
 {
 	if (f->remote6 != NULL)
-		return flow_hash_v6(f->remote6, f->vip6, f->remote_port, f->vip_port, f->protocol, seed);
-	return flow_hash_v4(addr_ref_ip4(f->remote), addr_ref_ip4(f->vip), f->remote_port, f->vip_port, f->protocol, seed);
+		return flow_hash_ip6(f->remote6, f->vip6, f->remote_port, f->vip_port, f->protocol, key);
+	return flow_hash_v4(addr_ref_ip4(f->remote), addr_ref_ip4(f->vip), f->remote_port, f->vip_port, f->protocol,
+	                    key->seed);
 }
 
 COLD_PATH static struct bucket_owners owners_by_client(const struct endpoint_owners *owners,
-                                                       const struct chained_flow *f, uint64_t seed)
+                                                       const struct chained_flow *f, const struct flow_hash_key *key)
 {
 	const struct chained_flow client = { .remote = f->remote, .vip = f->vip, .remote6 = f->remote6, .vip6 = f->vip6 };
-	return owners_of_client(owners, flow_hash_of(f, seed), flow_hash_of(&client, seed));
+	return owners_of_client(owners, flow_hash_of(f, key), flow_hash_of(&client, key));
 }
 
 // Whom to ask. TCP asks those that are silent, too, since their links may come back and the connection is still there. Of other
@@ -52,12 +55,12 @@ COLD_PATH static struct bucket_owners owners_by_client(const struct endpoint_own
 static HOT_PATH struct bucket_owners find_owners(const struct agent *a, const struct endpoint_owners *owners,
                                                  const struct chained_flow *f)
 {
-	const uint64_t seed = a->config->hash_seed;
+	const struct flow_hash_key *key = &a->config->hash;
 	struct bucket_owners bucket;
 	if (__builtin_expect(owner_history_knows_clients(&owners->history), 0))
-		bucket = owners_by_client(owners, f, seed);
+		bucket = owners_by_client(owners, f, key);
 	else
-		bucket = owners_of(owners, flow_hash_of(f, seed));
+		bucket = owners_of(owners, flow_hash_of(f, key));
 	if (f->protocol != IP_PROTO_TCP) {
 		bucket.n -= bucket.n_silent;
 		bucket.n_silent = 0;
@@ -116,6 +119,20 @@ static uint32_t name_of(const struct agent *a, struct addr_ref dip)
 	return chain_name(addr_ref_is_ip6(dip) ? owners_word(agent_addr6(a, dip)) : dip.value);
 }
 
+// Has the client a flow at this DIP, from another port, of an endpoint with affinity? Then a new one is most likely the same connection.
+COLD_PATH static bool keeps_client(const struct agent *a, const struct chained_flow *f, struct addr_ref dip)
+{
+	const struct flow_table *flows = a->looks_at != NULL ? a->looks_at : &a->flows;
+	const struct flow_tuple tuple = {
+		.remote = f->remote, .vip = f->vip, .vip_port = f->vip_port, .protocol = f->protocol, .remote6 = f->remote6
+	};
+	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip);
+	const struct flow_entry *flow =
+		e != NULL && e->keeps_clients ? client_flows_lookup(&a->client_flows, flows, &tuple) : NULL;
+	return flow != NULL && addr_ref_equal(flow->dip, dip) && flow_entry_state(flow) != FLOW_UDP_LOST &&
+	       flow_entry_idle_s(flows, flow) < FLOW_IDLE_S;
+}
+
 // Walks on among the DIPs of this host, at most CHAIN_HOPS_MAX times: each step counts in the mark.
 static struct chain_step decide(struct agent *a, struct agent_packet *p, const struct chained_flow *f,
                                 const struct endpoint_owners *owners, struct chain_asked *asked)
@@ -129,6 +146,12 @@ static struct chain_step decide(struct agent *a, struct agent_packet *p, const s
 		c.is_present = owners_is_present(owners, p->dip);
 		c.can_adopt = serves(a, f, p->dip);
 		struct chain_step step = chain_decide(&bucket, &c);
+		// Only when all owners were asked: one of them might have known the flow itself.
+		if (step.action == CHAIN_FORWARD && __builtin_expect((step.mark & CHAIN_MARK_ADOPT) != 0, 0) &&
+		    f->kind == CHAIN_UDP && keeps_client(a, f, p->dip)) {
+			counter_add(&a->counters.flows_kept_with_client, 1);
+			return (struct chain_step){ .action = CHAIN_ADOPT };
+		}
 		if (step.action == CHAIN_FORWARD)
 			chain_asked_add(asked, c.name);
 		if (step.action != CHAIN_FORWARD || agent_config_lookup_dip(a->config, step.to) == AGENT_NO_PORT)
@@ -164,7 +187,7 @@ static void write_outer(const struct agent *a, struct agent_packet *p, struct ad
 
 // What fitted behind the outer header with which it came does not behind this one, which is longer: ways are of both families. Its
 // sender is told, as by a mux. What may be cut (IPv4 without DF) is lost: there is no second buffer here.
-COLD_PATH static void refuse_too_big(struct agent *a, struct agent_packet *p, uint32_t most)
+COLD_PATH void chained_refuse_too_big(struct agent *a, struct agent_packet *p, uint32_t most)
 {
 	const struct ip4_header *ip4 = (const struct ip4_header *)(p->frame + p->ip.l3_off);
 	bool may_be_cut = !p->ip.is_ip6 && ip4->fragment != be16_from(IP4_DONT_FRAGMENT);
@@ -189,7 +212,7 @@ static HOT_PATH void send_on(struct agent *a, struct agent_packet *p, const stru
 	}
 	uint32_t outer_bytes = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
 	if (__builtin_expect(a->settings.mtu != 0 && p->ip.l3_bytes + outer_bytes > a->settings.mtu, 0)) {
-		refuse_too_big(a, p, a->settings.mtu - outer_bytes);
+		chained_refuse_too_big(a, p, a->settings.mtu - outer_bytes);
 		return;
 	}
 	const uint32_t inner_bytes = p->ip.l3_bytes + write_names(p, asked);

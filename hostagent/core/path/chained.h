@@ -53,3 +53,6 @@ enum chained_owner chained_owner_of(const struct agent *a, const struct flow_ent
 
 // Is it CHAINED_OUT? That takes less.
 bool chained_is_out(const struct agent *a, const struct flow_entry *flow);
+
+// A packet that is to be sent on is longer than `most` bytes: it is dropped, and its sender is told, unless it could have been cut.
+void chained_refuse_too_big(struct agent *a, struct agent_packet *p, uint32_t most);

@@ -439,7 +439,7 @@ static enum drop_reason on_offer(struct agent *a, struct flow_entry *flow, const
 static enum drop_reason on_accept(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m)
 {
 	struct fastpath_flow *d = fastpath_flow_of(a, flow);
-	if (!is_expected(flow, d, FASTPATH_OFFERED) || m->echo != d->count)
+	if (!is_expected(flow, d, FASTPATH_OFFERED) || !fastpath_answers_offer(a, flow, m))
 		return DROP_FASTPATH_STALE;
 	trust(a->fastpath, flow->remote);
 	if (!is_allowed(a, flow) || !put_way(a, flow, d, &m->way)) {

@@ -1,7 +1,7 @@
 // Fastpath: packets between VMs whose VIPs are both of this data centre go from host to host, without a mux (design section 6).
 //
 // VM1 connected from VIP1:t, a leased port, to VIP2:p, which a mux gave to VM2. Both agents have a flow of it. They agree by messages
-// (common/packet/signed/fastpath.h); muxes have no part in it but to carry the first one, by the port's lease, as any reply:
+// (common/packet/signed/fastpath.h); a mux carries the first one, by the port's lease, and vouches for it where hosts have keys of their own:
 //
 //   SYN          VM1 --> agent1 --> mux --> agent2 --> VM2               agent1 notes its sequence number
 //   SYN-ACK      VM2 --> agent2 ==> mux ==> agent1 --> VM1               inside an offer { DIP2 }

@@ -3,6 +3,7 @@
 #include "common/base/check.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/fastpath_forward.h"
+#include "hostagent/core/path/whole.h"
 
 // ---- Ways ----
 
@@ -120,10 +121,21 @@ void fastpath_answer(struct agent *a, struct addr_ref dip, const struct fastpath
 	put_note(a, &note);
 }
 
+// As fastpath_write. Under a key of this host's own, an offer goes to the mux, which passes it on.
+static uint32_t write_signed(const struct agent *a, const struct fastpath_message *m, uint8_t *end,
+                             uint32_t packet_bytes)
+{
+	const struct cluster_key *key = &a->config->keys.signing;
+	if (m->kind != FASTPATH_OFFER || !key->node.is_set)
+		return fastpath_write(m, key->bytes, end, packet_bytes);
+	const struct fastpath_message for_mux = fastpath_to_mux(*m);
+	return fastpath_write(&for_mux, key->node.bytes, end, packet_bytes);
+}
+
 void fastpath_offer_with(struct agent *a, struct agent_packet *p, const struct flow_entry *flow, uint32_t count)
 {
 	struct fastpath_message m = message_of(a, flow, FASTPATH_OFFER, count);
-	uint32_t n_front = fastpath_write(&m, a->config->keys.signing.bytes, p->frame + p->ip.l3_off, p->ip.l3_bytes);
+	uint32_t n_front = write_signed(a, &m, p->frame + p->ip.l3_off, p->ip.l3_bytes);
 	p->frame -= n_front;
 	p->len = p->ip.l3_off + n_front + (uint32_t)p->ip.l3_bytes;
 	p->ip.l3_off = (uint16_t)(p->ip.l3_off + n_front);
@@ -137,7 +149,7 @@ static uint32_t write_note(struct agent *a, const struct fastpath_note *note, ui
 	bool is_ip6 = !pin_addr_is_ip4(&m->to);
 	uint32_t n_message = (is_ip6 ? IP6_BYTES : IP4_BYTES) + (uint32_t)sizeof(struct udp_header) + FASTPATH_BYTES;
 	uint8_t *packet = frame + ETH_BYTES + outer_bytes(note->way);
-	uint32_t n_written = fastpath_write(m, a->config->keys.signing.bytes, packet + n_message, 0);
+	uint32_t n_written = write_signed(a, m, packet + n_message, 0);
 	CHECK(n_written == n_message);
 	*p = (struct agent_packet){ .frame = packet - ETH_BYTES, .len = ETH_BYTES + n_message };
 	p->ip = (struct parsed){ .l3_off = ETH_BYTES, .l3_bytes = (uint16_t)n_message, .is_ip6 = is_ip6 };
@@ -176,8 +188,22 @@ static enum drop_reason read_message(const struct agent *a, const struct agent_p
 	if (!fastpath_read(p->frame, &p->ip, m))
 		return DROP_FASTPATH_MALFORMED;
 	const struct cluster_key *key = cluster_keys_lookup(&a->config->keys, m->key_id);
-	bool is_authentic = key != NULL && fastpath_is_authentic(p->frame, &p->ip, key->bytes);
+	bool is_authentic =
+		key != NULL &&
+		fastpath_is_authentic(p->frame, &p->ip, m->kind == FASTPATH_OFFER ? cluster_key_own_bytes(key) : key->bytes);
 	return is_authentic ? DROP_NONE : DROP_FASTPATH_FORGED;
+}
+
+// Which key the offer was signed with is not remembered; it is one of the two.
+bool fastpath_answers_offer(const struct agent *a, const struct flow_entry *flow, const struct fastpath_message *accept)
+{
+	const struct fastpath_message offer = message_of(a, flow, FASTPATH_OFFER, fastpath_flow_of(a, flow)->count);
+	const struct cluster_key *keys[] = { &a->config->keys.signing, &a->config->keys.other };
+	for (int i = 0; i < 2; i++)
+		if (accept->echo ==
+		    (keys[i]->node.is_set ? fastpath_ticket(&offer, &accept->way, keys[i]->node.bytes) : offer.count))
+			return true;
+	return false;
 }
 
 static struct flow_entry *flow_of_message(const struct agent *a, const struct agent_packet *p,
@@ -207,9 +233,20 @@ static bool read_syn_ack(const struct agent *a, const struct agent_packet *p, co
 	       ret_ip->l3_bytes == fastpath_packet_bytes(&p->ip);
 }
 
+// No mux has vouched for the offer, and nothing of it is believed. Its SYN-ACK is a packet like any other from that VIP.
+static enum drop_reason decline(const struct agent *a, const struct agent_packet *p, struct fastpath_message offer,
+                                struct parsed *ret_syn_ack)
+{
+	if (fastpath_packet_bytes(&p->ip) == 0)
+		return DROP_FASTPATH_MISDIRECTED;
+	return read_syn_ack(a, p, &offer, ret_syn_ack) ? DROP_NONE : DROP_FASTPATH_MALFORMED;
+}
+
 static enum drop_reason take_message(struct agent *a, struct agent_packet *p, struct parsed *ret_syn_ack)
 {
 	struct fastpath_message m;
+	if (whole_takes_no_offers(a, p) && fastpath_read(p->frame, &p->ip, &m) && m.kind == FASTPATH_OFFER)
+		return decline(a, p, fastpath_is_for_mux(p->frame, &p->ip) ? fastpath_from_mux(m) : m, ret_syn_ack);
 	enum drop_reason reason = read_message(a, p, &m);
 	if (reason != DROP_NONE)
 		return reason;

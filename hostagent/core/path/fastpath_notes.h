@@ -33,3 +33,7 @@ void fastpath_offer_with(struct agent *a, struct agent_packet *p, const struct f
 // An authentic message about a flow of this host; `syn_ack` is what an offer brings, or NULL. DROP_NONE: it was understood.
 enum drop_reason fastpath_on_message(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m,
                                      const struct tcp_header *syn_ack);
+
+// Does an accept echo the offer that the flow has open? Under keys of hosts that also proves its way.
+bool fastpath_answers_offer(const struct agent *a, const struct flow_entry *flow,
+                            const struct fastpath_message *accept);

@@ -15,6 +15,8 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e)
 		struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 		snat_flow_ended(a->snat, &tuple);
 	}
+	if (agent_flow_is_over(e))
+		dip_flows_turn_over(&a->dip_flows, e->dip, false);
 	dip_flows_take(&a->dip_flows, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
 	if (flow_entry_has_fastpath(e))
 		fastpath_leave(a, e);
@@ -112,6 +114,12 @@ static void note_evictable(struct agent *a, const struct flow_entry *e, bool was
 		flow_table_note(&a->flows, e);
 }
 
+static inline void note_over(struct agent *a, const struct flow_entry *e, bool was_over)
+{
+	if (was_over != flow_state_is_over(flow_entry_state(e)) && flow_entry_is_balanced(e))
+		dip_flows_turn_over(&a->dip_flows, e->dip, !was_over);
+}
+
 void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction direction, uint8_t tcp_flags)
 {
 	bool was_evictable = flow_entry_is_evictable(e);
@@ -119,15 +127,18 @@ void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction 
 	flow_entry_move(&a->flows, e, direction, tcp_flags);
 	if (flow_entry_has_fastpath(e))
 		fastpath_on_moved(a, e, was_over);
+	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
 }
 
 void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state state)
 {
 	bool was_evictable = flow_entry_is_evictable(e);
+	bool was_over = flow_state_is_over(flow_entry_state(e));
 	if (flow_entry_has_fastpath(e))
 		(void)fastpath_unpack(a, e);
 	flow_entry_turn(&a->flows, e, state);
+	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
 }
 

@@ -24,10 +24,26 @@
 #define FLOWS_END_BUDGET 2048 // flows of VMs that are gone, which are removed together
 #define FLOWS_TIDY_BUDGET 64 // and notes for those that are out of date
 
-static inline void agent_flow_began(struct agent *a, const struct flow_entry *e)
+static inline bool agent_flow_is_over(const struct flow_entry *e)
+{
+	return flow_state_is_over(flow_entry_state(e)) && flow_entry_is_balanced(e);
+}
+
+// The caller sees to n_over.
+static inline void agent_flow_opened(struct agent *a, const struct flow_entry *e)
 {
 	dip_flows_add(&a->dip_flows, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
 }
+
+static inline void agent_flow_began(struct agent *a, const struct flow_entry *e)
+{
+	agent_flow_opened(a, e);
+	if (agent_flow_is_over(e))
+		dip_flows_turn_over(&a->dip_flows, e->dip, true);
+}
+
+// The same of a flow that another process, or another host, began.
+void agent_flow_adopted(struct agent *a, const struct flow_entry *e);
 
 void agent_flow_remove(struct agent *a, struct flow_entry *e);
 

@@ -6,6 +6,7 @@
 #include "common/packet/nat.h"
 #include "hostagent/core/path/chained.h"
 #include "hostagent/core/path/walled.h"
+#include "hostagent/core/path/whole.h"
 
 struct agent_fragments {
 	struct fragments tables[2]; // by direction: the same datagram may leave and come in on one host
@@ -267,12 +268,10 @@ void agent_release_fragment(struct agent *a, const struct agent_released *releas
 	p->reason = DROP_NONE;
 	if (released->reason != DROP_NONE)
 		verdict_drop(a, p, released->reason);
-	else if (a->config == NULL || !parse_held(a, p, direction))
+	else if (a->config != NULL && parse_held(a, p, direction))
+		(direction == FLOW_INBOUND ? inbound_follow : release_outbound)(a, p, &decision);
+	else if (a->config == NULL || !whole_release_as_is(a, p))
 		verdict_drop(a, p, DROP_VM_NOT_READY);
-	else if (direction == FLOW_INBOUND)
-		inbound_follow(a, p, &decision);
-	else
-		release_outbound(a, p, &decision);
 }
 
 void agent_expire_fragments(struct agent *a, struct mono_time now)

@@ -1,5 +1,6 @@
 // From the uplink to the VMs, top to bottom: stage_parse sees every frame, stage_deliver those that wait for their flow.
 #include "common/packet/martian.h"
+#include "common/packet/sctp.h"
 #include "hostagent/core/chain/chain.h"
 #include "hostagent/core/flows/rewrite.h"
 #include "hostagent/core/path/chained.h"
@@ -9,11 +10,14 @@
 #include "hostagent/core/path/inbound.h"
 #include "hostagent/core/path/inbound_burst.h"
 #include "hostagent/core/path/large.h"
+#include "hostagent/core/path/moved.h"
 #include "hostagent/core/path/mux_probe.h"
 #include "hostagent/core/path/nd_path.h"
 #include "hostagent/core/path/probe_path.h"
 #include "hostagent/core/path/burst6.h"
 #include "hostagent/core/path/verdict.h"
+#include "hostagent/core/path/whole.h"
+#include "hostagent/core/path/whole_burst.h"
 
 // ---- Stage 1: what is it, and for whom ----
 
@@ -29,7 +33,7 @@ static void on_arp(struct agent *a, struct agent_packet *p)
 	const struct ip_addr sender = ip_addr_from_v4(arp.sender_ip);
 	agent_note_sender(a, &sender, arp_addr_ref(arp.sender_ip), &arp.sender_mac);
 	bool asks_for_dip =
-		arp.operation == ARP_REQUEST && a->settings.proxy_arp && agent_has_address(a, arp_addr_ref(arp.target_ip));
+		arp.operation == ARP_REQUEST && a->settings.proxy_arp && agent_answers_for(a, arp_addr_ref(arp.target_ip));
 	// A gratuitous ARP of a DIP is its VM's own word, or another host's that has it now: no question to us (RFC 5227).
 	if (asks_for_dip && arp.sender_ip != arp.target_ip) {
 		arp_write_reply(p->frame, &a->settings.uplink_mac);
@@ -45,6 +49,14 @@ static void on_arp(struct agent *a, struct agent_packet *p)
 		verdict_drop(a, p, DROP_NOT_FOR_US);
 }
 
+// What only a VM with the whole VIP gets.
+static void deliver_or_drop(struct agent *a, struct agent_packet *p, const struct parsed *ip, enum drop_reason reason)
+{
+	p->ip = *ip;
+	if (!whole_any(a) || !whole_deliver(a, p))
+		verdict_drop(a, p, reason);
+}
+
 // ICMP to a VIP: the reply to a VM's echo request, whose identifier stands for a port, or an error about what a VM sent.
 COLD_PATH static void on_encapsulated_icmp(struct agent *a, struct agent_packet *p, struct parsed ip)
 {
@@ -57,7 +69,7 @@ COLD_PATH static void on_encapsulated_icmp(struct agent *a, struct agent_packet 
 		struct flow_key key = error_key(p->frame, &error, FLOW_INBOUND);
 		packet_wait_for(a, p, &ip, &key, WAIT_ERROR);
 	} else {
-		verdict_drop(a, p, DROP_ICMP_UNKNOWN);
+		deliver_or_drop(a, p, &ip, DROP_ICMP_UNKNOWN);
 	}
 }
 
@@ -69,25 +81,49 @@ COLD_PATH static void on_encapsulated_rest(struct agent *a, struct agent_packet 
 	enum drop_reason reason = frame_parse(p->frame, len, l3_off, is_ip6, &ip);
 	if (reason != DROP_FRAGMENT) {
 		verdict_drop(a, p, reason == DROP_UDP6_NO_CHECKSUM ? reason : DROP_ENCAP_MALFORMED);
-	} else if (a->fragments == NULL) {
-		verdict_drop(a, p, DROP_FRAGMENT);
-	} else {
-		if (is_ip6)
-			parsed_handle_inbound(a, p->frame, &ip);
-		p->ip = ip;
-		p->hash = 0;
-		p->wait = WAIT_FRAGMENT;
+		return;
 	}
+	if (is_ip6)
+		parsed_handle_inbound(a, p->frame, &ip);
+	p->ip = ip;
+	if (whole_any(a) && whole_deliver_fragment(a, p))
+		return;
+	if (a->fragments == NULL) {
+		verdict_drop(a, p, DROP_FRAGMENT);
+		return;
+	}
+	p->hash = 0;
+	p->wait = WAIT_FRAGMENT;
+}
+
+// SCTP has ports in flows of SNAT only. False: the packet is of none.
+static bool deliver_sctp(struct agent *a, struct agent_packet *p, const struct parsed *ip)
+{
+	p->ip = *ip;
+	p->ip.src_port = sctp_header_of(p->frame, ip)->src_port;
+	p->ip.dst_port = sctp_header_of(p->frame, ip)->dst_port;
+	const struct flow_key key = packet_key(p->frame, &p->ip, FLOW_INBOUND);
+	struct flow_entry *flow = flow_table_lookup(&a->flows, &key, flow_table_hash(&a->flows, &key));
+	const uint16_t port =
+		flow != NULL && flow_entry_is_snat(flow) ? agent_config_lookup_dip(a->config, flow->dip) : AGENT_NO_PORT;
+	if (port == AGENT_NO_PORT)
+		return false;
+	p->port = port;
+	agent_flow_touch(a, flow, FLOW_INBOUND, 0);
+	sctp_rewrite_ports(p->frame, ip, flow->remote_port, flow->dip_port);
+	rewrite_inbound_as(&a->flows, p->frame, ip, flow, flow_entry_any_deltas(&a->flows, flow), ip->is_ip6);
+	inbound_deliver(a, p, ip->is_ip6);
+	return true;
 }
 
 // A protocol without ports, or whose ports nobody looks at: its flow is known by addresses and protocol. No tunnel inside the tunnel.
 COLD_PATH static void on_encapsulated_other(struct agent *a, struct agent_packet *p, struct parsed ip)
 {
 	if (!ip_protocol_is_any(ip.protocol))
-		verdict_drop(a, p, DROP_ENCAP_NO_ENDPOINT);
+		deliver_or_drop(a, p, &ip, DROP_ENCAP_NO_ENDPOINT);
 	else if (!packet_has_l4(&ip))
 		verdict_drop(a, p, DROP_L4_LENGTH);
-	else
+	else if (!sctp_has_ports(&ip) || !deliver_sctp(a, p, &ip))
 		packet_wait_flow(a, p, &ip, FLOW_INBOUND);
 }
 
@@ -141,7 +177,7 @@ static void give_plain(struct agent *a, struct agent_packet *p)
 static HOT_PATH bool is_mistakable(const struct agent *a, const struct agent_packet *p, const struct parsed *ip)
 {
 	const struct agent_config *c = a->config;
-	if (agent_config_lookup_service(c, ip->dst, ip->dst_port, ip_protocol_of_endpoint(ip->protocol)) == NULL)
+	if (!agent_config_is_served(c, ip->dst, ip->dst_port, ip_protocol_of_endpoint(ip->protocol)))
 		return false;
 	if (ip->protocol == IP_PROTO_TCP)
 		return true;
@@ -202,16 +238,33 @@ static void on_tunnel(struct agent *a, struct agent_packet *p, const struct pars
 		on_encapsulated6(a, p, ip, source);
 }
 
-// To an address that is no DIP here: is it a via?
+static void stage_parse(struct agent *a, struct agent_packet *p);
+
+// To an address that is no DIP here: is it a via, one whose packets come without a mux, or one that has moved?
 COLD_PATH static void on_via(struct agent *a, struct agent_packet *p, struct parsed ip, enum drop_reason reason,
                              struct addr_ref source)
 {
+	if (whole_wrap(a, p, &ip)) {
+		stage_parse(a, p);
+		return;
+	}
+	if (moved_any(a) && moved_send_on(a, p, &ip, reason, source))
+		return;
 	p->dip = addr_ref_is_none(ip.dst) ? ADDR_REF_NONE : agent_config_dip_of_via(a->config, ip.dst);
 	p->port = addr_ref_is_none(p->dip) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, p->dip);
 	if (p->port == AGENT_NO_PORT || !ip_protocol_is_tunnel(ip.protocol))
 		verdict_drop(a, p, DROP_NOT_FOR_US);
 	else
 		on_tunnel(a, p, &ip, reason, source);
+}
+
+// To the host's own address. False: it is no packet that another host has sent on.
+COLD_PATH static bool on_moved(struct agent *a, struct agent_packet *p, struct parsed ip, enum drop_reason reason)
+{
+	const enum moved_taking taking = reason == DROP_NONE && moved_any(a) ? moved_take(a, p, &ip) : MOVED_NOT;
+	if (taking == MOVED_RESTORED)
+		stage_parse(a, p);
+	return taking != MOVED_NOT;
 }
 
 // To a DIP over IPv4: what is plain, IPv6 inside, and pieces.
@@ -233,7 +286,7 @@ static inline void on_ip4(struct agent *a, struct agent_packet *p)
 		return;
 	}
 	if (addr_ref_equal(ip.dst, addr_ref_of_ip4(a->settings.address))) {
-		if (reason != DROP_NONE || !mux_probe_take_own(a, p, &ip))
+		if (!on_moved(a, p, ip, reason) && (reason != DROP_NONE || !mux_probe_take_own(a, p, &ip)))
 			p->verdict = AGENT_TO_TAP;
 		return;
 	}
@@ -280,12 +333,14 @@ __attribute__((noinline)) static void on_ip6(struct agent *a, struct agent_packe
 		verdict_drop(a, p, reason);
 		return;
 	}
-	if (__builtin_expect(nd_path_is_own(a, p->frame, &ip), 0))
-		nd_path_own(a, p, &ip, reason);
-	else if (a->config == NULL)
+	if (__builtin_expect(nd_path_is_own(a, p->frame, &ip), 0)) {
+		if (!on_moved(a, p, ip, reason))
+			nd_path_own(a, p, &ip, reason);
+	} else if (a->config == NULL) {
 		verdict_drop(a, p, DROP_NO_CONFIG);
-	else
+	} else {
 		on_ip6_for_us(a, p, &ip, reason);
+	}
 }
 
 static __attribute__((noinline)) void stage_parse(struct agent *a, struct agent_packet *p)
@@ -350,7 +405,7 @@ __attribute__((noinline)) static void stage_prefetch_other(struct agent *a, stru
 }
 
 // From the burst path to the others', as stage 1 would have it.
-static inline void leave_burst_path(struct agent *a, struct agent_packet *p)
+static HOT_PATH void leave_burst_path(struct agent *a, struct agent_packet *p)
 {
 	const uint8_t *outer = p->frame + ETH_BYTES;
 	if (p->wait == WAIT_BURST) {
@@ -367,7 +422,7 @@ static inline void leave_burst_path(struct agent *a, struct agent_packet *p)
 		stage_parse(a, p);
 }
 
-static inline void stage_prefetch(struct agent *a, struct agent_packet *p)
+static HOT_PATH void stage_prefetch(struct agent *a, struct agent_packet *p)
 {
 	if (__builtin_expect(p->wait == WAIT_BURST, 1)) {
 		p->candidate = flow_table_prefetch_entry(&a->flows, p->hash);
@@ -399,22 +454,35 @@ COLD_PATH static bool syn_is_the_vms_to_judge(struct agent *a, const struct agen
 	return true;
 }
 
+// Of a flow whose packet was sent to another DIP here. One of a VIP that is another VM's by now has ended.
+static inline uint16_t port_of_other_dip(const struct agent *a, const struct agent_packet *p,
+                                         const struct flow_entry *flow)
+{
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, flow->vip) : NULL;
+	if (w != NULL && !addr_ref_equal(w->dip, flow->dip) &&
+	    !whole_has_endpoint(w, p->ip.protocol, be16_to(p->ip.dst_port)))
+		return AGENT_NO_PORT;
+	return agent_config_lookup_dip(a->config, flow->dip);
+}
+
 // The flow of an inbound packet, if it is known and goes on; one that is over gives way to a new SYN (TIME_WAIT reuse),
-// and one whose VM has left this host to whoever serves the endpoint now.
+// and one whose VM has left this host to whoever serves the endpoint now. The copy of a flow whose VM moves counts as none.
 static HOT_PATH struct flow_entry *known_flow(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	struct flow_entry *flow = packet_flow_as(a, p, FLOW_INBOUND, is_ip6);
 	if (flow == NULL)
 		return NULL;
 	if (!addr_ref_equal(flow->dip, p->dip))
-		p->port = agent_config_lookup_dip(a->config, flow->dip);
+		p->port = port_of_other_dip(a, p, flow);
 	bool is_new_connection = tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(flow));
 	if (__builtin_expect(!is_new_connection && p->port != AGENT_NO_PORT, 1))
 		return flow;
 	if (p->port != AGENT_NO_PORT && syn_is_the_vms_to_judge(a, p, flow))
 		return flow;
-	agent_flow_remove(a, flow);
-	counter_add(&a->counters.flows_replaced, 1);
+	if (!moved_is_away(a, flow->dip)) {
+		agent_flow_remove(a, flow);
+		counter_add(&a->counters.flows_replaced, 1);
+	}
 	p->port = agent_config_lookup_dip(a->config, p->dip);
 	return NULL;
 }
@@ -623,7 +691,8 @@ COLD_PATH static void deliver_error(struct agent *a, struct agent_packet *p)
 	struct flow_entry *flow = flow_table_lookup(&a->flows, &key, p->hash);
 	uint16_t port = flow == NULL ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, flow->dip);
 	if (port == AGENT_NO_PORT) {
-		chained_error(a, p, &error);
+		if (!whole_any(a) || !whole_deliver(a, p))
+			chained_error(a, p, &error);
 		return;
 	}
 	rewrite_error(a, p, &error, flow);
@@ -641,7 +710,8 @@ void inbound_follow(struct agent *a, struct agent_packet *p, const struct fragme
 	}
 	p->port = agent_config_lookup_dip(a->config, decision->addr);
 	if (p->port == AGENT_NO_PORT) {
-		verdict_drop(a, p, DROP_NOT_FOR_US);
+		if (!whole_any(a) || !whole_follow(a, p))
+			verdict_drop(a, p, DROP_NOT_FOR_US);
 		return;
 	}
 	if (packet_is_plain(p)) {
@@ -681,6 +751,8 @@ static void deliver_large(struct agent *a, struct agent_packet *p)
 	const struct flow_entry *flow = NULL;
 	if (packet_is_plain(p) && !is_mistakable(a, p, &p->ip)) // it has waited for the walls only
 		p->wait = WAIT_PLAIN;
+	else if (whole_any(a) && whole_passes_large(a, p))
+		p->wait = p->ip.is_ip6 ? WAIT_INBOUND6 : WAIT_INBOUND;
 	else if ((flow = large_passes_inbound(a, p)) == NULL)
 		return;
 	struct large_counters counters = large_counters_inbound(a, flow);
@@ -720,7 +792,7 @@ __attribute__((noinline)) static void deliver_scalar(struct agent *a, struct age
 	deliver_one(a, p);
 }
 
-static void stage_deliver(struct agent *a, struct agent_packet *packets, uint32_t n)
+static HOT_PATH void stage_deliver(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	struct burst_sums sums = { 0 };
 	for (uint32_t i = 0; i < n; i++) {
@@ -735,7 +807,7 @@ static void stage_deliver(struct agent *a, struct agent_packet *packets, uint32_
 	counter_add(&a->counters.inbound_bytes, sums.bytes);
 }
 
-static void stage_prefetch_all(struct agent *a, struct agent_packet *packets, uint32_t n)
+APART static void stage_prefetch_all(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
 		stage_prefetch(a, &packets[i]);
@@ -748,23 +820,47 @@ static inline bool is_ip6_to_us(const struct agent *a, const struct agent_packet
 	       mac_equal((const struct mac *)p->frame, &a->settings.uplink_mac);
 }
 
-void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
+static HOT_PATH void take_burst_as(struct agent *a, struct agent_packet *packets, uint32_t n, bool has_wholes)
 {
-	if (a->config == NULL) {
-		agent_inbound_scalar(a, packets, n);
-		return;
-	}
 	const struct inbound_burst burst = inbound_burst_of(a);
+	struct whole_burst wholes = { 0 };
 	for (uint32_t i = 0; i < n; i++) {
 		struct agent_packet *p = &packets[i];
-		if (__builtin_expect(inbound_burst_enter(a, &burst, p), 1))
+		const uint32_t total = inbound_burst_read(a, &burst, p);
+		if (__builtin_expect(total != 0, 1)) {
+			if (!has_wholes || !whole_burst_deliver(a, &wholes, p, total))
+				burst_wait(a, p, p->frame + INBOUND_BURST_L3, FLOW_INBOUND);
 			continue;
+		}
 		if (is_ip6_to_us(a, p) && inbound_burst6_enter(a, p, burst.beyond6_max))
 			continue;
 		stage_parse_any(a, p);
 	}
+	if (has_wholes) {
+		counter_add(&a->counters.inbound_packets, wholes.n_packets);
+		counter_add(&a->counters.inbound_bytes, wholes.n_bytes);
+		counter_add(&a->counters.whole_inbound_packets, wholes.n_packets);
+		if (wholes.n_packets == n)
+			return;
+	}
 	stage_prefetch_all(a, packets, n);
 	stage_deliver(a, packets, n);
+}
+
+// A copy of its own, so that hosts without whole VIPs pay nothing for them.
+APART static void take_burst_with_wholes(struct agent *a, struct agent_packet *packets, uint32_t n)
+{
+	take_burst_as(a, packets, n, true);
+}
+
+void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
+{
+	if (a->config == NULL)
+		agent_inbound_scalar(a, packets, n);
+	else if (whole_any(a))
+		take_burst_with_wholes(a, packets, n);
+	else
+		take_burst_as(a, packets, n, false);
 }
 
 void agent_inbound_scalar(struct agent *a, struct agent_packet *packets, uint32_t n)

@@ -12,18 +12,18 @@ static inline struct flow_key inbound_reply_key(const struct agent_packet *p, be
 	return key;
 }
 
+// The endpoint of a packet that none is named for: a range, or that of all protocols. False: there is none.
+bool inbound_find_other_endpoint(const struct agent *a, struct agent_packet *p);
+
 // Of what will be a new flow: the endpoint, and where its reply key is.
 static HOT_PATH void inbound_find_endpoint(struct agent *a, struct agent_packet *p)
 {
-	p->endpoint = agent_config_lookup_endpoint(a->config, p->ip.dst, p->ip.dst_port, p->ip.protocol, p->dip);
-	if (__builtin_expect(p->endpoint == NULL, 0)) {
-		if (!ip_protocol_is_any(p->ip.protocol))
-			return;
-		p->endpoint = agent_config_lookup_endpoint(a->config, p->ip.dst, 0, IP_PROTO_ANY, p->dip);
-		if (p->endpoint == NULL)
-			return;
-	}
-	struct flow_key key = inbound_reply_key(p, p->endpoint->dip_port);
+	p->endpoint = agent_config_find_endpoint(a->config, p->ip.dst, p->ip.dst_port, p->ip.protocol, p->dip);
+	if (__builtin_expect(p->endpoint != NULL, 1))
+		p->dip_port = p->endpoint->dip_port;
+	else if ((a->config->ranges.n == 0 && !ip_protocol_is_any(p->ip.protocol)) || !inbound_find_other_endpoint(a, p))
+		return;
+	struct flow_key key = inbound_reply_key(p, p->dip_port);
 	p->reply_hash = flow_table_hash(&a->flows, &key);
 }
 

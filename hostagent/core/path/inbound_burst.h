@@ -28,28 +28,28 @@ static inline struct inbound_burst inbound_burst_of(const struct agent *a)
 	};
 }
 
-// Stage 1. False: the frame is not for the path. There is a configuration.
-static HOT_PATH bool inbound_burst_enter(struct agent *a, const struct inbound_burst *r, struct agent_packet *p)
+// Stage 1: the length of the packet inside. 0: the frame is not for the path. There is a configuration.
+static HOT_PATH uint32_t inbound_burst_read(const struct agent *a, const struct inbound_burst *r,
+                                            const struct agent_packet *p)
 {
 	const uint8_t *d = p->frame;
 	uint32_t beyond_min = p->len - (INBOUND_BURST_L3 + BURST_PACKET_BYTES_MIN);
 	if (__builtin_expect(beyond_min > r->beyond_max, 0)) // or too short
-		return false;
+		return 0;
 	__m256i is_other = _mm256_xor_si256(_mm256_loadu_si256((const __m256i *)(const void *)d), r->want);
 	if (__builtin_expect(!_mm256_testz_si256(is_other, r->mask), 0))
-		return false;
+		return 0;
 	if (__builtin_expect((load64(d + ETH_BYTES) & ecn_missing(load64(d + INBOUND_BURST_L3), IP4_ECN_BITS)) != 0, 0))
-		return false;
+		return 0;
 	uint32_t total = burst_packet_bytes(d + INBOUND_BURST_L3, beyond_min);
 	if (__builtin_expect(total == 0 || be16_to(load16(d + ETH_BYTES + 2)) != total + ENCAP_BYTES, 0))
-		return false;
+		return 0;
 	struct addr_ref dip = addr_ref_of_ip4(load32(d + ETH_BYTES + 16));
 	if (__builtin_expect(addr_ref_equal(dip, addr_ref_of_ip4(a->settings.address)) || addr_ref_is_ip6(dip), 0))
-		return false;
+		return 0;
 	if (__builtin_expect(!agent_config_is_encap_source(a->config, load32(d + ETH_BYTES + 12)), 0))
-		return false;
-	burst_wait(a, p, d + INBOUND_BURST_L3, FLOW_INBOUND);
-	return true;
+		return 0;
+	return total;
 }
 
 // A packet came direct. The entry is written to only when the VM waited for it.

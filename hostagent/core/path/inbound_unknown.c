@@ -6,8 +6,11 @@
 #include "hostagent/core/path/fastpath_forward.h"
 #include "hostagent/core/path/flows.h"
 #include "hostagent/core/path/inbound.h"
+#include "hostagent/core/path/moved.h"
 #include "hostagent/core/path/mux_probe.h"
 #include "hostagent/core/path/probe_path.h"
+#include "hostagent/core/path/services.h"
+#include "hostagent/core/path/whole.h"
 
 // ---- One client port, two VIPs, one port of the VM ----
 
@@ -93,6 +96,13 @@ COLD_PATH static bool make_way(struct agent *a, const struct agent_packet *p, st
 	return true;
 }
 
+COLD_PATH static void note_adopted(struct agent *a, const struct flow_entry *flow)
+{
+	counter_add(&a->counters.flows_adopted, 1);
+	if (agent_flow_is_over(flow)) // it began with a RST
+		dip_flows_turn_over(&a->dip_flows, flow->dip, true);
+}
+
 struct flow_entry *inbound_open_flow(struct agent *a, const struct agent_packet *p, be16 dip_port, uint64_t reply_hash,
                                      enum drop_reason *ret_reason)
 {
@@ -132,10 +142,22 @@ struct flow_entry *inbound_open_flow(struct agent *a, const struct agent_packet 
 		*ret_reason = DROP_FLOW_TABLE_FULL;
 		return NULL;
 	}
-	agent_flow_began(a, flow);
+	agent_flow_opened(a, flow);
 	bool is_first = state == FLOW_UDP_IN || state == FLOW_SYN;
-	counter_add(is_first ? &a->counters.flows_created : &a->counters.flows_adopted, 1);
+	if (__builtin_expect(!is_first, 0))
+		note_adopted(a, flow);
+	else
+		counter_add(&a->counters.flows_created, 1);
 	return flow;
+}
+
+bool inbound_find_other_endpoint(const struct agent *a, struct agent_packet *p)
+{
+	const uint8_t protocol = ip_protocol_of_endpoint(p->ip.protocol);
+	const be16 port = agent_config_first_port(a->config, p->ip.dst, p->ip.dst_port, protocol);
+	p->endpoint = agent_config_find_endpoint(a->config, p->ip.dst, port, protocol, p->dip);
+	p->dip_port = p->ip.dst_port;
+	return p->endpoint != NULL;
 }
 
 // To a port that the DIP has leased, but not from where the VM connected to: filtered (RFC 4787 section 5, RFC 5382 REQ-3).
@@ -214,7 +236,7 @@ APART static bool passes_walls(struct agent *a, struct agent_packet *p)
 		.vip = p->ip.dst,
 		.dip = p->dip,
 		.vip_port = p->ip.dst_port,
-		.dip_port = p->endpoint->dip_port,
+		.dip_port = p->dip_port,
 		.protocol = p->ip.protocol,
 		.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND),
 	};
@@ -234,8 +256,10 @@ void inbound_deliver_unknown(struct agent *a, struct agent_packet *p)
 		mux_probe_answer(a, p);
 		return;
 	}
+	if (whole_any(a) && whole_deliver(a, p))
+		return;
 	if (__builtin_expect(!tcp_is_syn(p->ip.tcp_flags) || a->config->n_owners > 0, 0)) {
-		if (!inbound_belongs_here(a, p))
+		if ((a->has_self_calls && self_call_deliver_known(a, p)) || !inbound_belongs_here(a, p))
 			return;
 	} else if (p->candidate != FLOW_NO_CANDIDATE) { // stage 2 expected to find the flow
 		inbound_find_endpoint(a, p);
@@ -250,7 +274,13 @@ void inbound_deliver_unknown(struct agent *a, struct agent_packet *p)
 	}
 	if (__builtin_expect(a->config->is_walled[p->port], 0) && !passes_walls(a, p))
 		return;
-	be16 dip_port = p->endpoint->dip_port;
+	if (__builtin_expect(a->config->n_moves != 0, 0))
+		moved_make_way(a, p);
+	if (__builtin_expect(self_call_is_one(a, p), 0) && p->endpoint->protocol != IP_PROTO_ANY) {
+		self_call_deliver(a, p);
+		return;
+	}
+	be16 dip_port = p->dip_port;
 	if ((p->ip.tcp_flags & TCP_RST) != 0) {
 		rewrite_without_flow(a, p, dip_port);
 		inbound_deliver_any(a, p, p->dip);
@@ -271,6 +301,8 @@ void inbound_deliver_unknown(struct agent *a, struct agent_packet *p)
 	}
 	if (__builtin_expect(p->ip.src_port == FASTPATH_PORT, 0))
 		fastpath_watch(a, flow);
+	if (__builtin_expect(p->endpoint->keeps_clients, 0))
+		client_flows_note(&a->client_flows, &a->flows, flow);
 	rewrite_inbound_as(&a->flows, p->frame, &p->ip, flow, flow_entry_deltas(flow), p->ip.is_ip6);
 	inbound_deliver_any(a, p, p->dip);
 }

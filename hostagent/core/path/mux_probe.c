@@ -41,7 +41,8 @@ void mux_probe_answer(struct agent *a, struct agent_packet *p)
 		return;
 	}
 	const struct cluster_key *key = cluster_keys_lookup(&a->config->keys, probe.key_id);
-	if (key == NULL || !is_mux(a, &probe.sender) || !path_probe_is_authentic(p->frame, &p->ip, key->bytes)) {
+	if (key == NULL || !is_mux(a, &probe.sender) ||
+	    !path_probe_is_authentic(p->frame, &p->ip, cluster_key_own_bytes(key))) {
 		verdict_drop(a, p, DROP_PATH_PROBE_FORGED);
 		return;
 	}
@@ -55,7 +56,7 @@ void mux_probe_answer(struct agent *a, struct agent_packet *p)
 	probe.next = next_dip(a, is_ip6);
 	probe.load = (uint32_t)a->counters.inbound_packets;
 	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
-	path_probe_write(&probe, key->bytes, &mux, n_bytes,
+	path_probe_write(&probe, cluster_key_own_bytes(key), &mux, n_bytes,
 	                 p->frame + ETH_BYTES); // over the outer header: the probe is longer
 	p->len = ETH_BYTES + n_bytes;
 	counter_add(&a->counters.mux_probes_answered, 1);

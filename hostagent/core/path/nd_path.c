@@ -3,6 +3,7 @@
 #include "common/packet/checksum.h"
 #include "common/packet/nd.h"
 #include "hostagent/core/path/mux_probe.h"
+#include "hostagent/core/path/whole.h"
 
 static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
 
@@ -38,7 +39,7 @@ static bool read_nd(struct agent *a, struct agent_packet *p, const struct parsed
 static bool answer_for_dip(struct agent *a, struct agent_packet *p, const struct nd_info *nd)
 {
 	bool asks = nd->type == ICMP6_NEIGHBOR_SOLICITATION && a->settings.proxy_arp;
-	if (!asks || !agent_has_address(a, agent_lookup_handle(a, nd->target)))
+	if (!asks || !agent_answers_for(a, agent_lookup_handle(a, nd->target)))
 		return false;
 	struct mac to = ((const struct eth_header *)p->frame)->src;
 	nd_write_advertisement(answer_frame(p, ND_ADVERTISEMENT_BYTES), &a->settings.uplink_mac, nd, &to, ND_ROUTER, true);
@@ -100,10 +101,11 @@ void nd_path_group(struct agent *a, struct agent_packet *p)
 
 // ---- From a VM ----
 
-static bool is_own_dip(const struct agent *a, uint16_t port, const uint8_t *addr)
+static bool is_own_address(const struct agent *a, uint16_t port, const uint8_t *addr)
 {
 	struct addr_ref handle = agent_lookup_handle(a, addr);
-	return !addr_ref_is_none(handle) && agent_config_lookup_dip(a->config, handle) == port;
+	return (!addr_ref_is_none(handle) && agent_config_lookup_dip(a->config, handle) == port) ||
+	       whole_is_on_interface(a, port, addr, true);
 }
 
 // Its DIPs, a link-local address of its own, and :: of who takes an address into use. Not the gateway's.
@@ -112,12 +114,12 @@ static bool may_be_source(const struct agent *a, uint16_t port, const uint8_t *s
 	static const uint8_t gateway[IP6_ADDR_BYTES] = AGENT_GATEWAY_IP6;
 	if (ip6_is_link_local(src))
 		return !ip6_addr_equal(src, gateway);
-	return ip6_is_unspecified(src) || is_own_dip(a, port, src);
+	return ip6_is_unspecified(src) || is_own_address(a, port, src);
 }
 
 static void answer_neighbor(struct agent *a, struct agent_packet *p, const struct nd_info *nd)
 {
-	bool is_own = ip6_addr_equal(nd->src, nd->target) || is_own_dip(a, p->port, nd->target);
+	bool is_own = ip6_addr_equal(nd->src, nd->target) || is_own_address(a, p->port, nd->target);
 	if (is_own || ip6_is_unspecified(nd->src)) {
 		verdict_drop(a, p, DROP_NOT_FOR_US);
 		return;
@@ -131,6 +133,7 @@ static void answer_neighbor(struct agent *a, struct agent_packet *p, const struc
 static uint32_t write_advertisement(const struct agent *a, uint16_t port, const uint8_t *dst, uint8_t *frame)
 {
 	struct nd_router r = { .mac = gateway_mac, .addr = AGENT_GATEWAY_IP6, .lifetime_s = AGENT_ROUTER_LIFETIME_S };
+	r.has_dhcp = !a->config->dhcp_is_off;
 	r.mtu = a->port_mtu[port] > IP6_MTU_MIN ? a->port_mtu[port] : IP6_MTU_MIN;
 	nd_write_router_advertisement(frame, &r, &a->config->ports[port].mac, dst);
 	return ND_ROUTER_ADVERTISEMENT_BYTES;
@@ -171,7 +174,8 @@ uint32_t agent_next_advertisement(struct agent *a, uint8_t *frame, uint16_t *ret
 	for (uint32_t n = a->config == NULL ? 0 : a->config->n_ports; n > 0; n--) {
 		uint16_t port = a->advertise_cursor < a->config->n_ports ? a->advertise_cursor : 0;
 		a->advertise_cursor = (uint16_t)(port + 1);
-		if (!a->config->ports[port].has_ip6 || !a->port_is_open[port] || mono_is_before(a->now, a->advertise_at[port]))
+		if (!a->config->ports[port].has_ip6 || !a->port_is_open[port] || a->config->is_standby[port] ||
+		    mono_is_before(a->now, a->advertise_at[port]))
 			continue;
 		a->advertise_at[port] = mono_add_us(a->now, AGENT_ADVERTISE_US);
 		*ret_port = port;

@@ -3,7 +3,7 @@
 //
 //   uplink  what gateways say is learned; the node's own goes to the tap; for DIPs and vias here the answer is given, where proxy_arp is on
 //   VMs     whatever a VM asks for is behind the gateway's MAC, but its own DIPs; who takes an address into use is not answered (RFC 4862
-//           section 5.4); a Router Solicitation brings an advertisement of AGENT_GATEWAY_IP6 without prefixes: addresses are the operator's
+//           section 5.4); a Router Solicitation brings an advertisement of AGENT_GATEWAY_IP6 without prefixes: addresses come by DHCPv6
 //   tap     the kernel finds DIPs behind the gateway's MAC, for probes
 //
 // A VM that has no IPv6 DIP gets no advertisement. A default route that came by one ends after its lifetime, so that it is repeated

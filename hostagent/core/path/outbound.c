@@ -11,9 +11,17 @@
 #include "hostagent/core/path/outbound.h"
 #include "hostagent/core/path/outbound_burst.h"
 #include "hostagent/core/path/probe_path.h"
+#include "hostagent/core/path/services.h"
 #include "hostagent/core/path/burst6.h"
+#include "hostagent/core/path/whole_burst.h"
 
 // ---- Stage 1: is it the VM's to send? ----
+
+static bool has_address(const struct agent *a, uint16_t port, be32 addr)
+{
+	return agent_config_lookup_dip(a->config, arp_addr_ref(addr)) == port ||
+	       whole_is_on_interface(a, port, (const uint8_t *)&addr, false);
+}
 
 // The VM's whole world is behind the gateway: whatever it asks for, the answer is the gateway's MAC. Not for its own
 // address, so that its duplicate address detection (RFC 5227) finds no duplicate.
@@ -31,12 +39,11 @@ static void on_arp(struct agent *a, struct agent_packet *p)
 		return;
 	}
 	bool is_probe = arp.sender_ip == 0;
-	if (!is_probe && agent_config_lookup_dip(a->config, arp_addr_ref(arp.sender_ip)) != p->port) {
+	if (!is_probe && !has_address(a, p->port, arp.sender_ip)) {
 		verdict_drop(a, p, DROP_SPOOFED_SOURCE);
 		return;
 	}
-	bool is_own =
-		arp.sender_ip == arp.target_ip || agent_config_lookup_dip(a->config, arp_addr_ref(arp.target_ip)) == p->port;
+	bool is_own = arp.sender_ip == arp.target_ip || has_address(a, p->port, arp.target_ip);
 	if (arp.operation != ARP_REQUEST || is_own) {
 		verdict_drop(a, p, DROP_NOT_FOR_US);
 		return;
@@ -124,15 +131,17 @@ COLD_PATH static void on_fragment(struct agent *a, struct agent_packet *p, struc
 	p->wait = WAIT_FRAGMENT;
 }
 
-// A packet that is the VM's to send. What carries another packet is what hosts and muxes speak.
+// A packet that is the VM's to send. What carries another packet is what hosts and muxes speak: it leaves with a whole VIP only.
 __attribute__((noinline)) static void on_sent(struct agent *a, struct agent_packet *p, struct parsed ip,
                                               enum drop_reason reason)
 {
-	if (ip_protocol_is_tunnel(ip.protocol)) {
+	if (ip_protocol_is_tunnel(ip.protocol) && (!whole_any(a) || whole_of_sender(a, p, &ip) == NULL)) {
 		verdict_drop(a, p, DROP_VM_ENCAP);
 		return;
 	}
-	if (reason == DROP_NONE && packet_is_icmp(&ip))
+	if (ip_protocol_is_tunnel(ip.protocol) && reason == DROP_NONE)
+		forward_without_flow(a, p, ip, DROP_VM_ENCAP);
+	else if (reason == DROP_NONE && packet_is_icmp(&ip))
 		on_icmp(a, p, ip);
 	else if (reason == DROP_NONE)
 		on_other(a, p, ip);
@@ -140,6 +149,13 @@ __attribute__((noinline)) static void on_sent(struct agent *a, struct agent_pack
 		on_fragment(a, p, ip);
 	else
 		forward_without_flow(a, p, ip, DROP_SNAT_UNSUPPORTED);
+}
+
+COLD_PATH static void on_other_source(struct agent *a, struct agent_packet *p, struct parsed ip,
+                                      enum drop_reason reason)
+{
+	if (!whole_any(a) || !whole_send_as_is(a, p, ip, reason))
+		verdict_drop(a, p, DROP_SPOOFED_SOURCE);
 }
 
 static inline void on_ip4(struct agent *a, struct agent_packet *p)
@@ -152,7 +168,7 @@ static inline void on_ip4(struct agent *a, struct agent_packet *p)
 	}
 	// An IPv4 packet from 0.0.0.0/8 would have the handle of an IPv6 DIP (common/packet/addr_ref.h).
 	if (__builtin_expect(addr_ref_is_handle(ip.src), 0) || agent_config_lookup_dip(a->config, ip.src) != p->port) {
-		verdict_drop(a, p, DROP_SPOOFED_SOURCE);
+		on_other_source(a, p, ip, reason);
 		return;
 	}
 	if (__builtin_expect(ip.l3_bytes > a->uplink_mtu, 0) && !oversized_leaves_vm(a, p, &ip))
@@ -177,12 +193,12 @@ __attribute__((noinline)) static void on_ip6(struct agent *a, struct agent_packe
 		return;
 	}
 	if (mac_is_group(&((const struct eth_header *)p->frame)->dst)) {
-		verdict_drop(a, p, DROP_NOT_FOR_US);
+		dhcp_path_take(a, p);
 		return;
 	}
 	p->remote_handle = parsed_handle_outbound(a, p->frame, &ip);
 	if (addr_ref_is_none(ip.src) || agent_config_lookup_dip(a->config, ip.src) != p->port) {
-		verdict_drop(a, p, DROP_SPOOFED_SOURCE);
+		on_other_source(a, p, ip, reason);
 		return;
 	}
 	if (ip6_is_martian(parsed_dst6(p->frame, &ip))) {
@@ -232,7 +248,7 @@ static __attribute__((noinline)) void stage_parse(struct agent *a, struct agent_
 	}
 	// Any single destination is the gateway's (see on_arp), also one that the VM knew before it was attached here.
 	if (mac_is_group(&eth->dst)) {
-		verdict_drop(a, p, DROP_NOT_FOR_US);
+		dhcp_path_take(a, p);
 		return;
 	}
 	on_ip4(a, p);
@@ -296,7 +312,7 @@ static inline bool stage_prefetch(struct agent *a, struct agent_packet *p)
 	return true;
 }
 
-static void stage_prefetch_port(struct agent *a, struct agent_packet *p)
+static HOT_PATH void stage_prefetch_port(struct agent *a, struct agent_packet *p)
 {
 	if (!is_new_connection(a, p))
 		return;
@@ -357,6 +373,18 @@ static bool is_refusal(const uint8_t *frame, const struct parsed *ip)
 	       (icmp->type == ICMP6_PARAMETER_PROBLEM && icmp->code == ICMP6_UNKNOWN_NEXT_HEADER);
 }
 
+// Is the flow one of an endpoint whose refusals count against its DIP?
+static bool is_watched(const struct agent_config *c, const struct flow_entry *flow)
+{
+	uint32_t n;
+	const struct agent_service *s =
+		agent_config_find_services(c, flow->dip, flow->dip_port, flow_entry_protocol(flow), &n);
+	for (uint32_t i = 0; i < n; i++)
+		if (addr_ref_equal(s[i].endpoint.vip, flow->vip) && s[i].endpoint.vip_port == flow->vip_port)
+			return s[i].is_watched;
+	return false;
+}
+
 // From the VM, about a packet that it received: to who sent that.
 COLD_PATH static void forward_error(struct agent *a, struct agent_packet *p)
 {
@@ -366,8 +394,13 @@ COLD_PATH static void forward_error(struct agent *a, struct agent_packet *p)
 		forward_without_flow(a, p, p->ip, DROP_ICMP_UNKNOWN);
 		return;
 	}
-	if (is_refusal(p->frame, &p->ip))
+	if (is_refusal(p->frame, &p->ip)) {
+		if (other_port_take_refusal(a, p, flow, &error))
+			return;
 		unanswered_on_refused(a, flow);
+		if (is_watched(a->config, flow) && refusers_on_refused(&a->refusers, flow, a->now))
+			counter_add(&a->counters.services_refusing, 1);
+	}
 	if (p->ip.is_ip6)
 		icmp6_rewrite_error_src(p->frame, &p->ip, &error, flow_table_addrs(&a->flows, flow)->vip, flow->vip_port);
 	else
@@ -385,6 +418,8 @@ __attribute__((noinline)) static void forward_turning(struct agent *a, struct ag
 	rewrite_reply_as(&a->flows, p->frame, &p->ip, flow, flow_entry_any_deltas(&a->flows, flow), p->ip.is_ip6);
 	if ((p->ip.tcp_flags & TCP_SYN) != 0)
 		on_syn(a, p, flow);
+	else if (__builtin_expect(a->refusers.n_used != 0, 0) && p->ip.protocol == IP_PROTO_UDP)
+		refusers_on_answered(&a->refusers, flow);
 	forward_translated(a, p);
 }
 
@@ -571,7 +606,8 @@ __attribute__((noinline)) static void forward_scalar(struct agent *a, struct age
 	forward_one(a, p);
 }
 
-static void stage_forward(struct agent *a, const struct outbound_burst *burst, struct agent_packet *packets, uint32_t n)
+static HOT_PATH void stage_forward(struct agent *a, const struct outbound_burst *burst, struct agent_packet *packets,
+                                   uint32_t n)
 {
 	struct burst_sums sums = { 0 };
 	for (uint32_t i = 0; i < n; i++) {
@@ -588,7 +624,7 @@ static void stage_forward(struct agent *a, const struct outbound_burst *burst, s
 	counter_add(&a->counters.fastpath_bytes, sums.direct_bytes);
 }
 
-static void stage_prefetch_all(struct agent *a, struct agent_packet *packets, uint32_t n)
+static HOT_PATH void stage_prefetch_all(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	uint32_t n_new = 0;
 	for (uint32_t i = 0; i < n; i++)
@@ -605,19 +641,43 @@ static inline bool is_ip6_of_vm(const struct agent *a, const struct agent_packet
 	       mac_equal(&eth->src, &a->config->ports[p->port].mac);
 }
 
-APART static void forward_burst(struct agent *a, struct agent_packet *packets, uint32_t n)
+static HOT_PATH void forward_burst_as(struct agent *a, struct agent_packet *packets, uint32_t n, bool has_wholes)
 {
 	struct outbound_burst burst = outbound_burst_of(a);
+	struct whole_burst wholes = { 0 };
 	for (uint32_t i = 0; i < n; i++) {
 		struct agent_packet *p = &packets[i];
+		if (has_wholes && whole_burst_send(a, &burst, &wholes, p))
+			continue;
 		if (__builtin_expect(outbound_burst_enter(a, &burst, p), 1))
 			continue;
 		if (is_ip6_of_vm(a, p) && outbound_burst6_enter(a, p, burst.beyond6_max))
 			continue;
 		stage_parse_any(a, p);
 	}
+	if (has_wholes) {
+		counter_add(&a->counters.outbound_packets, wholes.n_packets);
+		counter_add(&a->counters.outbound_bytes, wholes.n_bytes);
+		counter_add(&a->counters.whole_outbound_packets, wholes.n_packets);
+		if (wholes.n_packets == n)
+			return;
+	}
 	stage_prefetch_all(a, packets, n);
 	stage_forward(a, &burst, packets, n);
+}
+
+// A copy of its own, so that hosts without whole VIPs pay nothing for them.
+APART static void forward_burst_with_wholes(struct agent *a, struct agent_packet *packets, uint32_t n)
+{
+	forward_burst_as(a, packets, n, true);
+}
+
+APART static void forward_burst(struct agent *a, struct agent_packet *packets, uint32_t n)
+{
+	if (whole_any(a))
+		forward_burst_with_wholes(a, packets, n);
+	else
+		forward_burst_as(a, packets, n, false);
 }
 
 static void forward_each(struct agent *a, struct agent_packet *packets, uint32_t n)

@@ -3,6 +3,7 @@
 
 #include "common/packet/martian.h"
 #include "hostagent/core/path/walled.h"
+#include "hostagent/core/path/whole.h"
 
 // To a VM of this host directly, else by the gateway. The packet is final but for its MAC addresses. `is_ip6` as of
 // verdict_to_vm_as.
@@ -23,11 +24,16 @@ static HOT_PATH void outbound_forward_as(struct agent *a, struct agent_packet *p
 		counter_add(&a->counters.local_packets, 1);
 }
 
-// A packet without translation that the sender's walls have let pass. Over IPv6 stage 1 has dropped what is for no host.
+// A packet of no translated flow that the sender's walls have let pass. Over IPv6 stage 1 has dropped what is for no host.
 static inline void outbound_forward_admitted(struct agent *a, struct agent_packet *p)
 {
 	if (__builtin_expect(!p->ip.is_ip6 && ip4_is_martian(addr_ref_ip4(p->ip.dst)), 0)) {
 		verdict_drop(a, p, DROP_BAD_DESTINATION);
+		return;
+	}
+	const struct agent_whole *whole = whole_any(a) ? whole_of_sender(a, p, &p->ip) : NULL;
+	if (whole != NULL) {
+		whole_send(a, p, whole);
 		return;
 	}
 	outbound_forward_as(a, p, p->ip.is_ip6);
@@ -46,16 +52,21 @@ static inline void outbound_forward_plain(struct agent *a, struct agent_packet *
 		outbound_forward_admitted(a, p);
 }
 
-// How the sender is SNATed towards this destination; NULL: not at all, the packet leaves as it is.
+// Do VMs reach its destination with their own address?
+static inline bool outbound_is_to_inside(const struct agent *a, const struct agent_packet *p, const struct parsed *ip)
+{
+	return ip->is_ip6 ? agent_config_is_inside6(a->config, parsed_dst6(p->frame, ip), p->remote_handle)
+	                  : agent_config_is_inside(a->config, addr_ref_ip4(ip->dst));
+}
+
+// How the sender is SNATed towards this destination; NULL: not at all, the packet leaves as it is or with a whole VIP.
 static inline const struct agent_snat *outbound_snat(const struct agent *a, const struct agent_packet *p,
                                                      const struct parsed *ip)
 {
 	const struct agent_snat *snat = agent_config_lookup_snat(a->config, ip->src);
-	if (snat == NULL)
+	if (snat == NULL || outbound_is_to_inside(a, p, ip))
 		return NULL;
-	bool is_inside = ip->is_ip6 ? agent_config_is_inside6(a->config, parsed_dst6(p->frame, ip), p->remote_handle)
-	                            : agent_config_is_inside(a->config, addr_ref_ip4(ip->dst));
-	return is_inside ? NULL : snat;
+	return whole_any(a) && whole_of_sender(a, p, ip) != NULL ? NULL : snat;
 }
 
 // What the new flow of the packet will be; SNAT chooses its VIP and port.

@@ -1,10 +1,12 @@
 // A packet of a VM whose flow nobody here knows: it is taken over, begins with a leased port, or is refused.
 #include "common/packet/martian.h"
+#include "common/packet/sctp.h"
 #include "common/packet/tcp_reset.h"
 #include "hostagent/core/path/chained.h"
 #include "hostagent/core/path/flows.h"
 #include "hostagent/core/path/outbound.h"
 #include "hostagent/core/path/probe_path.h"
+#include "hostagent/core/path/services.h"
 
 static struct flow_tuple tuple_of_endpoint(const struct agent_packet *p, const struct agent_endpoint *e)
 {
@@ -13,8 +15,8 @@ static struct flow_tuple tuple_of_endpoint(const struct agent_packet *p, const s
 		.vip = e->vip,
 		.dip = e->dip,
 		.remote_port = p->ip.dst_port,
-		.vip_port = e->vip_port,
-		.dip_port = e->dip_port,
+		.vip_port = e->dip_port != 0 ? e->vip_port : p->ip.src_port,
+		.dip_port = p->ip.src_port,
 		.protocol = p->ip.protocol,
 		.remote6 = packet_remote6(p->frame, &p->ip, FLOW_REPLY),
 	};
@@ -70,25 +72,39 @@ static bool is_lower(const struct agent *a, const struct agent_endpoint *e, cons
 	return be32_to(addr_ref_ip4(e->vip)) < be32_to(addr_ref_ip4(other->vip));
 }
 
-COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a, const struct agent_packet *p)
+struct speaker {
+	const struct agent_endpoint *endpoint;
+	uint32_t rank;
+};
+
+// Among the services under this port of the DIP: the packet's, or 0 for those with a range.
+static void find_speaker_at(const struct agent *a, const struct agent_packet *p, be16 port, struct speaker *best)
 {
 	uint32_t n;
 	const struct agent_service *services =
-		agent_config_find_services(a->config, p->ip.src, p->ip.src_port, ip_protocol_of_endpoint(p->ip.protocol), &n);
-	const struct agent_endpoint *best = NULL;
-	uint32_t best_rank = 1;
-	// To a group, say. Over IPv6 outbound.c has dropped it.
-	if (!p->ip.is_ip6 && ip4_is_martian(addr_ref_ip4(p->ip.dst)))
-		return NULL;
+		agent_config_find_services(a->config, p->ip.src, port, ip_protocol_of_endpoint(p->ip.protocol), &n);
 	for (uint32_t i = 0; i < n; i++) {
 		const struct agent_endpoint *e = &services[i].endpoint;
-		uint32_t rank = rank_of(a, p, &services[i]);
-		if (rank < best_rank || (rank == best_rank && best != NULL && !is_lower(a, e, best)))
+		if (services[i].last_port != 0 && !agent_service_has_in_range(&services[i], p->ip.src_port))
 			continue;
-		best = e;
-		best_rank = rank;
+		uint32_t rank = rank_of(a, p, &services[i]);
+		if (rank < best->rank || (rank == best->rank && best->endpoint != NULL && !is_lower(a, e, best->endpoint)))
+			continue;
+		*best = (struct speaker){ .endpoint = e, .rank = rank };
 	}
-	return best;
+}
+
+// A range may hold the ports from which the VM is a client. It keeps its own address towards the inside.
+COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a, const struct agent_packet *p)
+{
+	struct speaker best = { .rank = 1 };
+	// To a group, say. Over IPv6 outbound.c has dropped it.
+	if ((!p->ip.is_ip6 && ip4_is_martian(addr_ref_ip4(p->ip.dst))) || dhcp_path_is_renewal(&p->ip))
+		return NULL;
+	find_speaker_at(a, p, p->ip.src_port, &best);
+	if (a->config->ranges.n > 0 && !outbound_is_to_inside(a, p, &p->ip))
+		find_speaker_at(a, p, 0, &best);
+	return best.endpoint;
 }
 
 // ---- TCP in the middle of a connection ----
@@ -98,23 +114,25 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 // the DIP itself. (A plain connection from elsewhere is known: inbound.c remembered it.) Sending such a packet as it is
 // would be worse than losing it: the client answers a stranger with a RST, and that kills the VM's connection.
 static const struct agent_endpoint *find_owner(const struct agent *a, const struct agent_packet *p,
-                                               const struct agent_endpoint *service)
+                                               struct agent_endpoint *room)
 {
-	const struct flow_tuple tuple = tuple_of_endpoint(p, service);
+	if (agent_config_count_users(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, room) != 1)
+		return NULL;
+	const struct flow_tuple tuple = tuple_of_endpoint(p, room);
 	// The client's connection to the VIP may be another VM's by now.
-	return agent_endpoint_is_ambiguous(service) || is_known_inbound(a, &tuple) ? NULL : service;
+	return is_known_inbound(a, &tuple) ? NULL : room;
 }
 
-struct flow_entry *outbound_adopt(struct agent *a, struct agent_packet *p)
+// From a port that an endpoint uses.
+APART static struct flow_entry *adopt_served(struct agent *a, struct agent_packet *p)
 {
-	if (tcp_is_syn(p->ip.tcp_flags))
-		return NULL;
-	const struct agent_endpoint *e =
-		agent_config_lookup_service(a->config, p->ip.src, p->ip.src_port, ip_protocol_of_endpoint(p->ip.protocol));
-	if (__builtin_expect(e == NULL, 1) || agent_config_is_known(a->config, packet_peer(p, &p->ip)))
+	struct agent_endpoint room;
+	if (agent_config_is_known(a->config, packet_peer(p, &p->ip)) ||
+	    (whole_any(a) && whole_of_sender(a, p, &p->ip) != NULL) ||
+	    (a->has_self_calls && self_call_flow_of_reply(a, p) != NULL))
 		return NULL;
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
-	e = is_tcp ? find_owner(a, p, e) : find_speaker(a, p);
+	const struct agent_endpoint *e = is_tcp ? find_owner(a, p, &room) : find_speaker(a, p);
 	if (e == NULL)
 		return NULL;
 	const struct flow_tuple tuple = tuple_of_endpoint(p, e);
@@ -133,6 +151,19 @@ struct flow_entry *outbound_adopt(struct agent *a, struct agent_packet *p)
 	agent_flow_began(a, flow);
 	counter_add(is_tcp ? &a->counters.flows_adopted : &a->counters.flows_begun_by_service, 1);
 	return flow;
+}
+
+struct flow_entry *outbound_adopt(struct agent *a, struct agent_packet *p)
+{
+	if (tcp_is_syn(p->ip.tcp_flags))
+		return NULL;
+	struct flow_entry *flow =
+		p->ip.protocol == IP_PROTO_UDP && a->config->services.n > 0 ? other_port_follow(a, p) : NULL;
+	if (flow != NULL)
+		return flow;
+	const bool is_served =
+		agent_config_is_served(a->config, p->ip.src, p->ip.src_port, ip_protocol_of_endpoint(p->ip.protocol));
+	return __builtin_expect(is_served, 0) ? adopt_served(a, p) : NULL;
 }
 
 // The packet becomes the answer to it, for the VM that sent it: a connection attempt gets a RST at once, all else an ICMP
@@ -201,14 +232,52 @@ static bool has_snat_port(const struct parsed *ip)
 	return ip->protocol == IP_PROTO_TCP || ip->protocol == IP_PROTO_UDP || packet_is_icmp(ip);
 }
 
-COLD_PATH struct flow_entry *outbound_begin(struct agent *a, struct agent_packet *p)
+// SCTP has ports in flows of SNAT only, so that each of its packets comes here, and has its port rewritten. Other protocols cannot
+// share an address; nor can fragments of SCTP, whose checksum covers the whole.
+COLD_PATH static struct flow_entry *begin_other(struct agent *a, struct agent_packet *p,
+                                                const struct agent_snat *policy)
 {
-	if (p->reason != DROP_NONE)
-		return NULL;
-	if (probe_path_is_destination(a, p->frame, &p->ip)) {
-		probe_path_answer(a, p, p->ip, DROP_NONE);
+	if (!sctp_has_ports(&p->ip) || packet_is_piece(p, p->ip.is_ip6)) {
+		refuse(a, p, DROP_SNAT_UNSUPPORTED);
 		return NULL;
 	}
+	p->ip.src_port = sctp_header_of(p->frame, &p->ip)->src_port;
+	p->ip.dst_port = sctp_header_of(p->frame, &p->ip)->dst_port;
+	if (p->ip.src_port == 0 || p->ip.dst_port == 0) { // no packet has them (RFC 9260 section 3.1)
+		verdict_drop(a, p, DROP_SNAT_UNSUPPORTED);
+		return NULL;
+	}
+	const struct flow_key key = packet_key(p->frame, &p->ip, FLOW_REPLY);
+	p->hash = flow_table_hash(&a->flows, &key);
+	struct flow_entry *flow = flow_table_lookup(&a->flows, &key, p->hash);
+	if (flow != NULL)
+		agent_flow_touch(a, flow, FLOW_REPLY, 0);
+	else
+		flow = begin_snat(a, p, policy);
+	if (flow != NULL)
+		sctp_rewrite_ports(p->frame, &p->ip, flow->vip_port, flow->remote_port);
+	return flow;
+}
+
+// What the agent answers itself, or gives back to the VM. False: it is none of that.
+static bool take_own(struct agent *a, struct agent_packet *p)
+{
+	struct flow_entry *flow = a->has_self_calls ? self_call_flow_of_reply(a, p) : NULL;
+	if (flow != NULL)
+		self_call_reply(a, p, flow);
+	else if (probe_path_is_destination(a, p->frame, &p->ip))
+		probe_path_answer(a, p, p->ip, DROP_NONE);
+	else if (dhcp_path_is_renewal(&p->ip))
+		dhcp_path_take(a, p);
+	else
+		return false;
+	return true;
+}
+
+COLD_PATH struct flow_entry *outbound_begin(struct agent *a, struct agent_packet *p)
+{
+	if (p->reason != DROP_NONE || take_own(a, p))
+		return NULL;
 	const struct agent_snat *policy = outbound_snat(a, p, &p->ip);
 	if (policy == NULL) {
 		outbound_forward_plain(a, p);
@@ -218,10 +287,8 @@ COLD_PATH struct flow_entry *outbound_begin(struct agent *a, struct agent_packet
 		verdict_drop(a, p, DROP_BAD_DESTINATION);
 		return NULL;
 	}
-	if (!has_snat_port(&p->ip)) {
-		verdict_drop(a, p, DROP_SNAT_UNSUPPORTED);
-		return NULL;
-	}
+	if (!has_snat_port(&p->ip))
+		return begin_other(a, p, policy);
 	if (p->ip.protocol == IP_PROTO_TCP && !tcp_is_syn(p->ip.tcp_flags)) {
 		refuse(a, p, DROP_SNAT_NO_FLOW);
 		return NULL;

@@ -34,6 +34,8 @@ static void give_probe(struct agent *a, struct agent_packet *p, const struct par
 		verdict_drop(a, p, DROP_PROBE_NOT_LOCAL);
 		return;
 	}
+	if (ip->protocol == IP_PROTO_UDP)
+		probe_ports_await(&a->probe_ports, ip->is_ip6, be16_to(ip->src_port), port);
 	p->ip = *ip;
 	verdict_to_vm(a, p, port);
 }
@@ -87,13 +89,16 @@ void agent_from_host(struct agent *a, struct agent_packet *packets, uint32_t n)
 
 // ---- From a VM to the probe address ----
 
-// The VM begins no connection, and an error is about what was sent to this VM: the kernel would believe it of any of its
+// The VM begins no connection, a datagram is awaited (probe_ports.h), and an error is about what was sent to this VM: the kernel would believe it of any of its
 // connections.
-static bool is_answer(const struct agent *a, const uint8_t *frame, const struct parsed *ip)
+static bool is_answer(struct agent *a, const struct agent_packet *p, const struct parsed *ip)
 {
+	const uint8_t *frame = p->frame;
 	struct icmp_error error;
 	if (ip->protocol == IP_PROTO_TCP)
 		return (ip->tcp_flags & (TCP_ACK | TCP_RST)) != 0;
+	if (ip->protocol == IP_PROTO_UDP)
+		return probe_ports_take(&a->probe_ports, ip->is_ip6, be16_to(ip->dst_port), p->port);
 	if (!packet_is_icmp(ip) || icmp_error_parse(frame, ip, &error) != DROP_NONE)
 		return false;
 	if (ip->is_ip6)
@@ -105,7 +110,7 @@ static bool is_answer(const struct agent *a, const uint8_t *frame, const struct 
 void probe_path_answer(struct agent *a, struct agent_packet *p, struct parsed ip, enum drop_reason reason)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	if (reason != DROP_NONE || !is_answer(a, p->frame, &ip)) {
+	if (reason != DROP_NONE || !is_answer(a, p, &ip)) {
 		verdict_drop(a, p, DROP_PROBE_NOT_ANSWER);
 		return;
 	}

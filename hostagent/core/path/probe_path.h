@@ -4,7 +4,7 @@
 //   prober <------------------------------------- kernel <--tap-- probe_path_answer <-- VM port (agent_outbound)
 //
 // What the kernel sends from the probe address goes to a DIP that is attached here, or nowhere: never to the uplink, for every
-// host has this address. VMs reach nothing but the answer: TCP that is no SYN of their own, and ICMP errors; AGENT_PROBE_PPS of
+// host has this address. VMs reach nothing but the answer: TCP that is no SYN of their own, one datagram for each probe over UDP, and ICMP errors; AGENT_PROBE_PPS of
 // them, so that no VM can load the host's kernel by it. No flow is made, here or by a packet from outside that bears the address,
 // and no SNAT done: so what has a flow is no answer, and the fast path of flows does not ask.
 #pragma once

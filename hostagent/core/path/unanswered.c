@@ -40,8 +40,11 @@ static enum flow_state state_by(const struct unanswered_service *s, enum flow_st
 static void carry_out(struct agent *a, struct flow_entry *e)
 {
 	struct unanswered *u = &a->unanswered;
-	const struct unanswered_service *s =
-		find_service(u, e->vip, e->dip, e->vip_port, ip_protocol_of_endpoint(flow_entry_protocol(e)));
+	const uint8_t protocol = ip_protocol_of_endpoint(flow_entry_protocol(e));
+	const be16 port = a->config != NULL && a->config->ranges.n > 0
+	                      ? agent_config_first_port(a->config, e->vip, e->vip_port, protocol)
+	                      : e->vip_port;
+	const struct unanswered_service *s = find_service(u, e->vip, e->dip, port, protocol);
 	enum flow_state before = flow_entry_state(e);
 	enum flow_state after = s->protocol != 0 && u->n_seen <= s->until ? state_by(s, before) : before;
 	if (after != before)

@@ -190,6 +190,13 @@ static inline bool agent_has_address(const struct agent *a, struct addr_ref addr
 	        !addr_ref_is_none(agent_config_dip_of_via(a->config, addr)));
 }
 
+// With proxy_arp: those, and the host's outside addresses.
+static inline bool agent_answers_for(const struct agent *a, struct addr_ref addr)
+{
+	return agent_has_address(a, addr) || (a->config != NULL && !addr_ref_is_none(addr) &&
+	                                      addr_ref_equal(addr, a->config->outside[addr_ref_is_ip6(addr)].addr));
+}
+
 // Somebody on the uplink's segment says that it has an address (`ref`: its handle). It is noted when that is the host's or a VM's here.
 void agent_note_sender(struct agent *a, const struct ip_addr *addr, struct addr_ref ref, const struct mac *mac);
 

@@ -3,6 +3,8 @@
 #include "common/base/allowance.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/moved.h"
+#include "hostagent/core/path/services.h"
 
 COLD_PATH void walled_refuse(struct agent *a, struct agent_packet *p, uint16_t port, const struct flow_tuple *t,
                              enum drop_reason reason)
@@ -32,11 +34,12 @@ static enum drop_reason judge(const struct agent_config *c, const struct flow_tu
 {
 	if (first == FLOW_REPLY)
 		return walls_judge_out(c->walls, t);
-	const struct agent_endpoint *service =
+	struct agent_endpoint ignored;
+	const uint32_t n_endpoints =
 		c->walls->n_lists == 0
-			? NULL
-			: agent_config_lookup_service(c, t->dip, t->dip_port, ip_protocol_of_endpoint(t->protocol));
-	return walls_judge_in(c->walls, t, service != NULL ? service->n_users : 0);
+			? 0
+			: agent_config_count_users(c, t->dip, t->dip_port, ip_protocol_of_endpoint(t->protocol), &ignored);
+	return walls_judge_in(c->walls, t, n_endpoints);
 }
 
 static enum flow_direction first_direction(const struct flow_entry *e)
@@ -219,7 +222,10 @@ bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port,
 static void review(struct agent *a, struct flow_entry *e)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	if (flow_entry_state(e) == FLOW_FORBIDDEN || judge(a->config, &tuple, first_direction(e)) == DROP_NONE)
+	if (moved_is_away(a, e->dip)) // its own host judges it
+		return;
+	if (flow_entry_state(e) == FLOW_FORBIDDEN || self_call_is_flow(a, e) ||
+	    judge(a->config, &tuple, first_direction(e)) == DROP_NONE)
 		return;
 	counter_add(&a->counters.flows_forbidden, 1);
 	if (tuple.protocol == IP_PROTO_TCP && addr_ref_equal(e->vip, e->dip) && !flow_entry_is_evictable(e))
@@ -253,6 +259,18 @@ bool agent_review_flows(struct agent *a)
 
 // ---- The way out ----
 
+// What a VM sends from a VIP on its interface counts for that VIP's DIP.
+static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint32_t len, struct sender *sender)
+{
+	const bool is_ip6 = len >= ETH_BYTES + IP6_BYTES && frame_ether_type(frame) == be16_from(ETHER_IP6);
+	const struct agent_whole *w =
+		len < ETH_BYTES + IP4_BYTES
+			? NULL
+			: whole_map_find_vip(&a->config->wholes, agent_handles(a), frame + ETH_BYTES + (is_ip6 ? 8 : 12), is_ip6);
+	if (w != NULL)
+		sender->dip = w->dip;
+}
+
 void walled_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
                          struct sender *ret_senders)
 {
@@ -264,6 +282,8 @@ void walled_note_senders(const struct agent *a, const struct agent_packet *packe
 			ret_senders[i].dip = agent_lookup_handle(a, ((const struct ip6_header *)(p->frame + ETH_BYTES))->src);
 		else if (len >= ETH_BYTES + IP4_BYTES)
 			ret_senders[i].dip = addr_ref_of_ip4(((const struct ip4_header *)(p->frame + ETH_BYTES))->src);
+		if (a->config->wholes.n > 0)
+			note_sender_as_is(a, p->frame, len, &ret_senders[i]);
 	}
 }
 

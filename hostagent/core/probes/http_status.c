@@ -3,6 +3,18 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "common/base/text.h"
+
+size_t http_request_write(const struct probe_what *what, char request[HTTP_REQUEST_BYTES])
+{
+	char host[PROBE_AUTHORITY_BYTES];
+	probe_what_authority(what, host);
+	text_format(request, HTTP_REQUEST_BYTES,
+	            "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: ananta-probe\r\nConnection: close\r\n\r\n", what->path,
+	            host);
+	return strlen(request);
+}
+
 // '#' is any digit, 'S' the first one of a status, '?' what may follow it.
 static const char form[] = "HTTP/1.# S##?";
 

@@ -1,11 +1,15 @@
-// The status line of an HTTP/1 response (RFC 9112 section 4), as far as a probe must know it:
+// A probe's HTTP/1.1 request, and the status line of the response (RFC 9112 section 4), as far as a probe must know it:
 //   status-line = HTTP-version SP status-code SP [ reason-phrase ] CRLF
 // Its first HTTP_STATUS_BYTES say everything; what follows is not looked at. A line without the second space, which many
 // servers send, is taken, too. Fuzz target: tests/fuzz/hostagent/fuzz_http_status.c.
 #pragma once
 
-#include <stddef.h>
-#include <stdint.h>
+#include "hostagent/core/probes/probe_what.h"
+
+#define HTTP_REQUEST_BYTES (PROBE_PATH_BYTES + PROBE_AUTHORITY_BYTES + 80)
+
+// Returns its length.
+size_t http_request_write(const struct probe_what *what, char request[HTTP_REQUEST_BYTES]);
 
 #define HTTP_STATUS_BYTES 13 // "HTTP/1.1 200 "
 

@@ -1,26 +1,9 @@
 // From the configuration to what is probed: endpoints, and the targets that they share.
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/memory.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/probes/probes.h"
-
-int probe_what_compare(const struct probe_what *a, const struct probe_what *b)
-{
-	int order = ip_addr_compare(&a->dip, &b->dip);
-	if (order != 0)
-		return order;
-	if (a->type != b->type)
-		return a->type < b->type ? -1 : 1;
-	if (a->port != b->port)
-		return a->port < b->port ? -1 : 1;
-	if (a->expect_min != b->expect_min)
-		return a->expect_min < b->expect_min ? -1 : 1;
-	if (a->expect_max != b->expect_max)
-		return a->expect_max < b->expect_max ? -1 : 1;
-	return strcmp(a->path, b->path);
-}
 
 // One endpoint's wish for one of its DIPs.
 struct wish {
@@ -42,17 +25,11 @@ struct plan {
 
 static struct wish make_wish(const struct vip_config *vip, const struct endpoint *e, const struct endpoint_dip *d)
 {
-	struct wish w = {
-		.what = { .dip = d->dip,
-		          .type = e->probe.type,
-		          .port = e->probe.port != 0 ? e->probe.port : d->port,
-		          .expect_min = e->probe.expect_min,
-		          .expect_max = e->probe.expect_max },
+	return (struct wish){
+		.what = probe_what_of(&e->probe, d),
 		.endpoint = { .dip = d->dip, .vip = vip->vip, .protocol = e->protocol, .port = e->port },
 		.probe = &e->probe,
 	};
-	(void)text_copy(w.what.path, sizeof w.what.path, e->probe.path);
-	return w;
 }
 
 // Counts them, and writes them where wishes is not NULL.
@@ -104,6 +81,21 @@ static void make_targets(struct plan *plan)
 		add_wish(&plan->targets[plan->n_targets - 1], w->probe);
 		w->endpoint.target = plan->n_targets - 1;
 		plan->endpoints[i] = w->endpoint;
+	}
+}
+
+// The targets of a DIP stand together.
+static void limit_handshakes(struct plan *plan)
+{
+	for (uint32_t first = 0, end = 0; first < plan->n_targets; first = end) {
+		uint32_t n_tls = 0;
+		for (; end < plan->n_targets && ip_addr_equal(&plan->targets[end].what.dip, &plan->targets[first].what.dip);
+		     end++)
+			n_tls += probe_what_is_tls(&plan->targets[end].what);
+		const uint32_t shortest_ms = n_tls * (1000 / PROBE_HANDSHAKES_PER_S);
+		for (struct probe_target *t = &plan->targets[first]; t < &plan->targets[end]; t++)
+			if (probe_what_is_tls(&t->what) && t->interval_ms < shortest_ms)
+				t->interval_ms = shortest_ms;
 	}
 }
 
@@ -197,6 +189,7 @@ int probes_configure(struct probes *p, const struct store *store, const char *ho
 	list_wishes(store, host, plan.wishes);
 	qsort(plan.wishes, plan.n, sizeof *plan.wishes, compare_wishes);
 	make_targets(&plan);
+	limit_handshakes(&plan);
 	qsort(plan.endpoints, plan.n, sizeof *plan.endpoints, compare_endpoints);
 	for (uint32_t i = 0; i < plan.n_targets; i++)
 		keep_target(p, &plan.targets[i], now);

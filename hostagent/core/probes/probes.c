@@ -24,6 +24,10 @@ void probes_fini(struct probes *p)
 static uint64_t hash_what(const struct probes *p, const struct probe_what *what)
 {
 	uint64_t h = hash_bytes(&what->dip, sizeof what->dip, p->seed);
+	const char *const texts[] = { what->send, what->expect_data, what->name, what->service };
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+		if (texts[i][0] != '\0')
+			h = hash_bytes(texts[i], strlen(texts[i]), h);
 	return hash_bytes(what->path, strlen(what->path), h ^ ((uint64_t)what->port << 8 | (uint64_t)what->type));
 }
 

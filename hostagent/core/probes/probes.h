@@ -4,9 +4,10 @@
 //   probes_set_port (the VM's interface) --> due_queue --probes_next--> the edge probes --probes_on_result--> health
 //   health, link --probes_next_report--> HealthReport
 //
-// Targets. Endpoints of one DIP that ask the same (type, port, path, expected statuses) share one target; the shortest interval and
+// Targets. Endpoints of one DIP that ask the same (probe_what.h) share one target; the shortest interval and
 // timeout that any of them has, and the smallest `up` and `down`, are the target's. A target that stays keeps its state through
-// every change of the configuration.
+// every change of the configuration. Handshakes of TLS cost the host: a DIP with n such targets has each probed at most
+// PROBE_HANDSHAKES_PER_S / n times a second.
 // Times. A target is probed first within PROBE_SPREAD_MS after its interface is known to be there, by the hash of what it is, then every
 // interval, 10 % more or less: probes of one moment drift apart. One probe of a target at a time. A VM whose interface is missing
 // is unhealthy at once, and not probed; as long as nobody said whether it is there, nothing is known.
@@ -21,18 +22,11 @@
 #include "common/model/objects/health.h"
 #include "common/model/objects/store.h"
 #include "hostagent/core/probes/probe_health.h"
+#include "hostagent/core/probes/probe_what.h"
 #include "hostagent/core/snat/snat.h"
 
 #define PROBE_SPREAD_MS 500
-
-struct probe_what {
-	struct ip_addr dip;
-	enum probe_type type;
-	uint16_t port;
-	uint16_t expect_min; // of PROBE_HTTP, as the path
-	uint16_t expect_max;
-	char path[PROBE_PATH_BYTES];
-};
+#define PROBE_HANDSHAKES_PER_S 10 // of one DIP
 
 enum probe_port { PROBE_PORT_UNKNOWN = 0, PROBE_PORT_OPEN, PROBE_PORT_MISSING };
 
@@ -117,8 +111,6 @@ uint32_t probes_n_waiting(const struct probes *p, struct mono_time now);
 uint32_t probes_n_unhealthy_dips(const struct probes *p);
 
 // ---- Internal: probe_plan.c ----
-
-int probe_what_compare(const struct probe_what *a, const struct probe_what *b);
 
 // When the first probe of a target is due that may be probed from now on.
 struct mono_time probe_first_due(const struct probes *p, const struct probe_target *t, struct mono_time now);

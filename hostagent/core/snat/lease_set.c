@@ -233,10 +233,12 @@ int lease_set_apply(struct lease_set *s, const struct lease_list *leases, enum l
 	return 0;
 }
 
-static bool is_detached(const struct lease_set *s, const struct store *store, struct addr_ref dip)
+// A return must not wait here for a VM that has moved: its new host may use the lease, and the VM may come back with those flows.
+static bool is_detached(const struct lease_set *s, const struct store *store, const struct held_lease *h)
 {
-	struct ip_addr addr = addr_of(s, dip);
-	return store_lookup_dip(store, &addr) == NULL;
+	struct ip_addr addr = addr_of(s, h->dip);
+	const struct dip_info *dip = store_lookup_dip(store, &addr);
+	return dip == NULL || (h->state == HELD_RETURNING && dip->move.number != 0 && strcmp(dip->host, s->host) != 0);
 }
 
 int lease_set_end_detached(struct lease_set *s, const struct store *store, struct snat_order_queue *orders)
@@ -244,7 +246,7 @@ int lease_set_end_detached(struct lease_set *s, const struct store *store, struc
 	if (snat_order_queue_reserve(orders, s->n) != 0)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; s->slots != NULL && i <= s->mask; i++)
-		while (s->slots[i].state != HELD_NONE && is_detached(s, store, s->slots[i].dip))
+		while (s->slots[i].state != HELD_NONE && is_detached(s, store, &s->slots[i]))
 			end_lease(s, &s->slots[i], orders); // another may have moved here
 	return 0;
 }

@@ -58,6 +58,7 @@ struct held_lease {
 };
 
 struct lease_set {
+	const char *host; // this one; borrowed
 	uint32_t n;
 	uint32_t n_returning;
 	uint32_t n_suspended;

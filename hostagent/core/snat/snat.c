@@ -337,7 +337,8 @@ static void tend_dip(struct snat *s, uint16_t slot, const struct agent_config *c
 	if (!d->has_held)
 		d->n_waiting = 0;
 	shrink_window(s, d, policy);
-	watch_limit(s, slot);
+	if (policy == NULL || policy->block_port == 0)
+		watch_limit(s, slot);
 	if (policy == NULL && d->n_all_blocks == 0 && d->n_flows == 0 && !d->has_held)
 		snat_dip_remove(s, slot);
 }
@@ -384,6 +385,9 @@ static bool may_be_returned(const struct snat *s, const struct snat_block *b, co
 	const struct snat_policy *policy = policy_of(config, d->dip, b->vip);
 	uint32_t idle_s = now_s(s) > b->idle_since_s ? now_s(s) - b->idle_since_s : 0;
 	uint32_t n_ports = (uint32_t)b->n_blocks * SNAT_UNIT_PORTS;
+	const struct agent_move *move = policy != NULL ? agent_config_lookup_move(config, d->dip) : NULL;
+	if (move != NULL && move->is_leaving) // the next host may use the lease before it hears of its end
+		return false;
 	return s->is_rebuilt && policy != NULL && idle_s >= policy->idle_s && !d->is_asking && !d->has_held &&
 	       d->n_blocks >= d->window + b->n_blocks && leased_of_vip(d, b->vip) >= policy->prealloc_ports + n_ports;
 }

@@ -232,15 +232,18 @@ static void settle_flow(struct snat *s, const struct flow_tuple *e)
 }
 
 // What came at once is no burst.
+static void rest_pace(struct snat_dip *d)
+{
+	for (uint32_t k = 0; k < SNAT_BUSIEST_DESTINATIONS; k++)
+		d->busiest[k].pace = (struct snat_pace){ .from = d->busiest[k].n_ports, .n_ports = d->busiest[k].n_ports };
+	for (uint32_t p = 0; p < MAPPED_PROTOCOLS; p++)
+		d->mapped_pace[p] = (struct snat_pace){ .from = d->n_mapped[p], .n_ports = d->n_mapped[p] };
+}
+
 static void rest_paces(struct snat *s)
 {
-	for (uint32_t i = 0; i < s->n_dips_seen; i++) {
-		struct snat_dip *d = &s->dips[i];
-		for (uint32_t k = 0; k < SNAT_BUSIEST_DESTINATIONS; k++)
-			d->busiest[k].pace = (struct snat_pace){ .from = d->busiest[k].n_ports, .n_ports = d->busiest[k].n_ports };
-		for (uint32_t p = 0; p < MAPPED_PROTOCOLS; p++)
-			d->mapped_pace[p] = (struct snat_pace){ .from = d->n_mapped[p], .n_ports = d->n_mapped[p] };
-	}
+	for (uint32_t i = 0; i < s->n_dips_seen; i++)
+		rest_pace(&s->dips[i]);
 }
 
 COLD_PATH static void settle(struct snat *s, const struct flow_table *flows)
@@ -327,6 +330,17 @@ static bool count_restored(struct snat *s, const struct flow_tuple *e)
 	}
 	count_block(s, block, offset);
 	return true;
+}
+
+bool snat_flow_taken(struct snat *s, const struct flow_tuple *tuple)
+{
+	if (!s->is_rebuilt)
+		return true;
+	const bool is_counted = count_restored(s, tuple);
+	const uint16_t slot = snat_dip_lookup(s, tuple->dip);
+	if (slot != SNAT_NO_SLOT)
+		rest_pace(&s->dips[slot]);
+	return is_counted;
 }
 
 void snat_rebuild(struct snat *s, struct flow_table *flows)

@@ -215,6 +215,9 @@ void snat_flow_began(struct snat *s, const struct flow_tuple *tuple, const struc
 // The flow is about to be removed.
 void snat_flow_ended(struct snat *s, const struct flow_tuple *e);
 
+// A flow that another host began is in the table. False: there is no room to count it.
+bool snat_flow_taken(struct snat *s, const struct flow_tuple *tuple);
+
 // Makes destinations count what is on blocks of the lists alone; nothing to do for most calls.
 void snat_settle(struct snat *s, const struct flow_table *flows);
 
@@ -287,6 +290,7 @@ struct snat_mapping *snat_mapping_add(struct snat *s, uint16_t slot, be16 dip_po
                                       uint32_t block, uint32_t offset);
 void snat_mapping_remove(struct snat *s, struct snat_mapping *m);
 
+// SCTP is seldom, and shares the mappings of ICMP: flows tell the two apart.
 static inline enum mapped_protocol mapped_protocol_of(uint8_t ip_protocol)
 {
 	return ip_protocol == IP_PROTO_UDP ? MAPPED_UDP : MAPPED_ICMP;

@@ -8,8 +8,7 @@
 // Threads: made, shared and freed by the control thread, read by any.
 #pragma once
 
-#include <immintrin.h>
-
+#include "common/base/simd.h"
 #include "common/model/traffic.h"
 #include "hostagent/core/walls/range_trie.h"
 

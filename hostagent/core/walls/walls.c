@@ -24,9 +24,33 @@ static HOT_PATH bool groups_allow(const struct walls *w, const struct dip_wall *
 
 // ---- access lists ----
 
-static uint64_t list_key_of(const struct flow_tuple *t)
+// Goes through the lists that hold for a flow: those of its port, then those of ranges.
+struct list_search {
+	uint64_t key;
+	uint32_t at;
+	be16 port; // of the key
+};
+
+static inline struct list_search search_port(const struct flow_tuple *t, be16 port)
 {
-	return walls_list_key(t->vip, t->vip_port, ip_protocol_of_endpoint(t->protocol));
+	const uint64_t key = walls_list_key(t->vip, port, ip_protocol_of_endpoint(t->protocol));
+	return (struct list_search){ .key = key, .at = walls_start(key), .port = port };
+}
+
+// NULL: there are no more.
+static inline const struct wall_list *next_list(const struct walls *w, const struct flow_tuple *t,
+                                                struct list_search *s)
+{
+	for (;;) {
+		const struct wall_list *l = walls_next_list(w, s->key, &s->at);
+		if (l->access != NULL &&
+		    (s->port != 0 || (be16_to(t->vip_port) >= l->first_port && be16_to(t->vip_port) <= l->last_port)))
+			return l;
+		if (l->access == NULL && (!w->has_ranges || s->port == 0))
+			return NULL;
+		if (l->access == NULL)
+			*s = search_port(t, 0);
+	}
 }
 
 static bool list_allows(const struct wall_list *l, const struct flow_tuple *t)
@@ -39,16 +63,15 @@ static bool list_allows(const struct wall_list *l, const struct flow_tuple *t)
 APART static bool lists_allow(const struct walls *w, const struct dip_wall *d, const struct flow_tuple *t,
                               uint32_t n_endpoints)
 {
-	const uint64_t key = list_key_of(t);
-	uint32_t at = walls_start(key);
-	const struct wall_list *l = walls_next_list(w, key, &at);
-	if (l->access == NULL)
+	struct list_search search = search_port(t, t->vip_port);
+	const struct wall_list *l = next_list(w, t, &search);
+	if (l == NULL)
 		return true;
 	if (!addr_ref_equal(t->vip, t->dip))
 		return list_allows(l, t);
 	const uint64_t tenant = walls_find_peer(w, remote_of(t))->tenant;
 	uint32_t n_lists = 0;
-	for (; l->access != NULL; l = walls_next_list(w, key, &at), n_lists++)
+	for (; l != NULL; l = next_list(w, t, &search), n_lists++)
 		if (l->tenant == tenant || list_allows(l, t))
 			return true;
 	return n_lists < n_endpoints || (tenant != 0 && tenant == d->tenant);
@@ -86,6 +109,7 @@ enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple 
 
 bool walls_need_flow(const struct walls *w, const struct flow_tuple *t)
 {
-	return walls_find_dip(w, t->dip)->rules[RULE_IN] != NULL || walls_find_list(w, list_key_of(t))->access != NULL ||
+	struct list_search search = search_port(t, t->vip_port);
+	return walls_find_dip(w, t->dip)->rules[RULE_IN] != NULL || next_list(w, t, &search) != NULL ||
 	       walls_is_infrastructure(w, t);
 }

@@ -43,6 +43,8 @@ struct wall_list {
 	uint64_t key; // several may have the same one
 	struct access_list *access; // NULL: the slot is free
 	uint64_t tenant; // of the VIP
+	uint16_t first_port; // of the key's address that it holds for. A range has port 0 in its key
+	uint16_t last_port;
 };
 
 // An address of the infrastructure, or a DIP of a tenant.
@@ -68,6 +70,7 @@ struct walls {
 	uint32_t n_tallies;
 	struct group_tally **tallies; // by id
 	bool has_limits;
+	bool has_ranges; // among the lists
 	// May an address be of the infrastructure? By two of its bytes, then by walls_network_bit.
 	uint8_t networks[UINT16_MAX + 1];
 };

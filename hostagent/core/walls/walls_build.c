@@ -335,22 +335,26 @@ static int add_endpoint(const struct build *b, const struct vip_config *vip, con
 	const struct addr_ref ref = addr_handles_give(b->handles, vip->vip.bytes);
 	if (addr_ref_is_none(ref))
 		return ERR_NO_MEMORY;
-	const uint64_t key = walls_list_key(ref, be16_from(e->port), e->protocol);
+	const bool is_range = e->last_port != 0;
+	const uint64_t key = walls_list_key(ref, is_range ? 0 : be16_from(e->port), e->protocol);
 	const uint64_t tenant = tenant_of(b, vip->tenant);
 	struct access_list *access = b->previous != NULL ? walls_find_list(b->previous, key)->access : NULL;
 	const bool is_same = access != NULL && access_rules_equal(access->rules, access->n_rules, e->access, e->n_access);
 	access = is_same ? access_list_ref(access) : access_list_create(e->access, e->n_access);
 	if (access == NULL)
 		return ERR_NO_MEMORY;
-	add_list(b->walls, (struct wall_list){ key, access, tenant });
+	add_list(b->walls, (struct wall_list){ key, access, tenant, e->port, endpoint_last_port(e) });
+	b->walls->has_ranges |= is_range;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		if (!is_local(b, &e->dips[i].dip))
 			continue;
 		const struct addr_ref dip = addr_handles_give(b->handles, e->dips[i].dip.bytes); // it has one by now
 		walls_find_dip(b->walls, dip)->has_lists = true;
 		if (store_wall_is_closed(b->store, b->store->settings.dip_access))
-			add_list(b->walls, (struct wall_list){ walls_list_key(dip, be16_from(e->dips[i].port), e->protocol),
-			                                       access_list_ref(access), tenant });
+			add_list(b->walls,
+			         (struct wall_list){ walls_list_key(dip, be16_from(e->dips[i].port), e->protocol),
+			                             access_list_ref(access), tenant, is_range ? e->port : e->dips[i].port,
+			                             is_range ? e->last_port : e->dips[i].port });
 	}
 	return 0;
 }

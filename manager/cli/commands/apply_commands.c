@@ -213,15 +213,37 @@ static enum status read_terms(struct apply *a)
 	return STATUS_DONE;
 }
 
+enum status warn_of_ignored(const struct config_set *set, bool prunes)
+{
+	for (size_t i = 0; i < json_array_size(set->ignored); i++)
+		cli_complain("warning: %s is ignored: of a directory only *.json, *.yaml and *.yml are read",
+		             json_string_value(json_array_get(set->ignored, i)));
+	if (!prunes || set->ignored == NULL)
+		return STATUS_DONE;
+	cli_complain(
+		"--prune would delete what the ignored files may hold; rename or move them, or name each document by -f");
+	return STATUS_USAGE;
+}
+
+enum status read_documents(const struct cli *cli, struct config_set *ret_set)
+{
+	const struct options *o = cli->options;
+	struct error err = { 0 };
+	*ret_set = (struct config_set){ 0 };
+	if (config_files_read(o->files, o->n_files, ret_set, &err) != 0)
+		return complain(&err);
+	const enum status status = warn_of_ignored(ret_set, options_has(o, OPTION_PRUNE));
+	if (status != STATUS_DONE)
+		config_set_fini(ret_set);
+	return status;
+}
+
 static enum status begin(struct apply *a)
 {
-	const struct options *o = a->cli->options;
 	struct error err = { 0 };
 	enum status status = read_terms(a);
 	if (status != STATUS_DONE)
 		return status;
-	if (config_files_read(o->files, o->n_files, &a->set, &err) != 0)
-		return complain(&err);
 	if (a->takes_groups_only && (a->set.n_vips > 0 || a->set.has_settings)) {
 		cli_complain("the documents hold VIPs or settings; `anantactl apply` takes those together with groups");
 		return STATUS_USAGE;
@@ -239,9 +261,9 @@ static void end(struct apply *a)
 	config_diff_fini(&a->diff);
 }
 
-static enum status run(struct cli *cli, bool is_plan, bool takes_groups_only)
+static enum status run_set(struct cli *cli, const struct config_set *set, bool is_plan, bool takes_groups_only)
 {
-	struct apply a = { .cli = cli, .takes_groups_only = takes_groups_only };
+	struct apply a = { .cli = cli, .set = *set, .takes_groups_only = takes_groups_only };
 	bool has_change = false;
 	store_init(&a.state);
 	enum status status = begin(&a);
@@ -251,6 +273,18 @@ static enum status run(struct cli *cli, bool is_plan, bool takes_groups_only)
 		status = submit_all(&a);
 	end(&a);
 	return status == STATUS_DONE && has_change ? STATUS_CHANGES : status;
+}
+
+enum status apply_set(struct cli *cli, const struct config_set *set)
+{
+	return run_set(cli, set, false, false);
+}
+
+static enum status run(struct cli *cli, bool is_plan, bool takes_groups_only)
+{
+	struct config_set set;
+	const enum status status = read_documents(cli, &set);
+	return status != STATUS_DONE ? status : run_set(cli, &set, is_plan, takes_groups_only);
 }
 
 static enum status apply_all(struct cli *cli, const char *operand)
@@ -289,10 +323,11 @@ static enum status export_all(struct cli *cli, const char *operand)
 	} else if (config_files_write(state, tenant, operand, &n_files, &err) != 0) {
 		status = complain(&err);
 	} else if (cli->options->is_json) {
-		cli_print_json(json_pack("{s:s, s:i, s:I}", "directory", operand, "files", (int)n_files, "version",
+		cli_print_json(json_pack("{s:s, s:i, s:I}", "directory", cli_shown(operand), "files", (int)n_files, "version",
 		                         (json_int_t)state->version));
 	} else {
-		printf("%u files written to %s (version %llu)\n", n_files, operand, (unsigned long long)state->version);
+		printf("%u files written to %s (version %llu)\n", n_files, cli_shown(operand),
+		       (unsigned long long)state->version);
 	}
 	return status;
 }

@@ -1,8 +1,15 @@
 // What `anantactl vip` and `group` have of documents.
 #pragma once
 
+#include "manager/cli/documents/config_files.h"
 #include "manager/cli/shell/command.h"
 
 enum status plan_vip(struct cli *cli, const char *operand);
 enum status apply_groups(struct cli *cli, const char *operand);
 enum status plan_groups(struct cli *cli, const char *operand);
+enum status check_documents(struct cli *cli, const char *operand);
+
+// What -f names. On failure there is nothing to finish.
+NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);
+enum status apply_set(struct cli *cli, const struct config_set *set); // as `anantactl apply`; takes the set
+NODISCARD enum status warn_of_ignored(const struct config_set *set, bool prunes);

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -13,6 +12,8 @@
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/io/input_file.h"
+#include "common/io/new_file.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/cli/commands/schema_raise.h"
@@ -46,7 +47,13 @@ static enum status write_file(const char *path, uint64_t version, const uint8_t 
 	}
 	CHECK(text_format(line, sizeof line, "ananta-backup 1 version=%" PRIu64 " bytes=%zu hash=%016" PRIx64 "\n", version,
 	                  n, hash_bytes(bytes, n, 0)));
-	int fd = open(new_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (strcmp(path, "-") == 0) {
+		if (write_all(STDOUT_FILENO, line, strlen(line)) == 0 && write_all(STDOUT_FILENO, bytes, n) == 0)
+			return STATUS_DONE;
+		cli_complain("the backup cannot be written to standard output: %s", strerror(errno));
+		return STATUS_USAGE;
+	}
+	int fd = new_file_create(new_path, 0600);
 	bool ok = fd >= 0 && write_all(fd, line, strlen(line)) == 0 && write_all(fd, bytes, n) == 0 && fsync(fd) == 0 &&
 	          rename(new_path, path) == 0;
 	int reason = errno;
@@ -55,32 +62,8 @@ static enum status write_file(const char *path, uint64_t version, const uint8_t 
 	if (ok)
 		return STATUS_DONE;
 	(void)unlink(new_path);
-	cli_complain("%s: %s", path, strerror(reason));
+	cli_complain("%s: %s", fd < 0 && reason == EEXIST ? new_path : path, strerror(reason));
 	return STATUS_USAGE;
-}
-
-static uint8_t *read_file(const char *path, size_t *ret_n)
-{
-	struct stat st;
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	uint8_t *bytes = NULL;
-	if (fd < 0 || fstat(fd, &st) != 0) {
-		cli_complain("%s: %s", path, strerror(errno));
-	} else if (!S_ISREG(st.st_mode) || st.st_size > FILE_MAX_BYTES) {
-		cli_complain("%s: is no backup", path);
-	} else {
-		bytes = memory_array((size_t)st.st_size + 1, 1);
-		size_t n = 0;
-		ssize_t got = 1;
-		while (bytes != NULL && got > 0 && n < (size_t)st.st_size) {
-			got = read(fd, bytes + n, (size_t)st.st_size - n);
-			n += got > 0 ? (size_t)got : 0;
-		}
-		*ret_n = n;
-	}
-	if (fd >= 0)
-		close(fd);
-	return bytes;
 }
 
 // The snapshot inside the file's bytes, when it is whole.
@@ -144,10 +127,10 @@ static enum status print_done(const struct cli *cli, const char *what, const cha
                               uint32_t n_vips, size_t n)
 {
 	if (cli->options->is_json)
-		cli_print_json(json_pack("{s:s, s:s, s:I, s:i, s:I}", "result", what, "file", path, "version",
+		cli_print_json(json_pack("{s:s, s:s, s:I, s:i, s:I}", "result", what, "file", cli_shown(path), "version",
 		                         (json_int_t)version, "vips", (int)n_vips, "bytes", (json_int_t)n));
 	else
-		printf("%s %s: version %" PRIu64 ", %u VIPs, %zu bytes\n", path, what, version, n_vips, n);
+		printf("%s %s: version %" PRIu64 ", %u VIPs, %zu bytes\n", cli_shown(path), what, version, n_vips, n);
 	return STATUS_DONE;
 }
 
@@ -157,6 +140,11 @@ enum status backup_write(struct cli *cli, const char *operand)
 	struct state_snapshot snapshot;
 	uint8_t *bytes = NULL;
 	size_t n = 0;
+	const bool is_stdout = strcmp(operand, "-") == 0;
+	if (is_stdout && isatty(STDOUT_FILENO)) {
+		cli_complain("a backup is not for a terminal; name a FILE, or redirect standard output");
+		return STATUS_USAGE;
+	}
 	enum status status = cli_connect(cli);
 	if (status == STATUS_DONE && client_get_backup(cli->client, &bytes, &n, &err) != 0)
 		status = cli_report(&err);
@@ -164,7 +152,7 @@ enum status backup_write(struct cli *cli, const char *operand)
 		return status;
 	if (decode(operand, bytes, n, &snapshot)) {
 		status = write_file(operand, snapshot.version, bytes, n);
-		if (status == STATUS_DONE)
+		if (status == STATUS_DONE && !is_stdout)
 			print_done(cli, "written", operand, snapshot.version, count_vips(&snapshot), n);
 		state_snapshot_fini(&snapshot);
 	} else {
@@ -198,10 +186,13 @@ enum status backup_restore(struct cli *cli, const char *operand)
 	size_t n = 0;
 	size_t n_inside;
 	uint64_t version = 0;
-	uint8_t *bytes = read_file(operand, &n);
+	char *bytes = NULL;
+	struct error err = { 0 };
 	enum status status = STATUS_USAGE;
-	if (bytes != NULL && find_snapshot(operand, bytes, n, &inside, &n_inside) &&
-	    decode(operand, inside, n_inside, &snapshot)) {
+	if (input_file_read(operand, FILE_MAX_BYTES, &bytes, &n, &err) != 0)
+		cli_complain("%s", err.text);
+	else if (find_snapshot(input_file_name(operand), (uint8_t *)bytes, n, &inside, &n_inside) &&
+	         decode(operand, inside, n_inside, &snapshot)) {
 		status = prepare_schema(cli, snapshot.schema);
 		if (status == STATUS_DONE)
 			status = cli_connect(cli);

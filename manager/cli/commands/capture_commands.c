@@ -2,10 +2,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
+#include "common/io/new_file.h"
 #include "common/model/vip.h"
 #include "manager/cli/capture/packet_order.h"
 #include "manager/cli/capture/pcapng.h"
@@ -202,8 +204,8 @@ static void print_summary(struct capture_view *v, bool is_json)
 			                                       (json_int_t)s->n_packets, "lost", (json_int_t)s->n_lost, "ended",
 			                                       s->ended));
 		}
-		json_t *document =
-			json_pack("{s:s, s:I, s:o}", "file", v->path, "packets", (json_int_t)v->n_packets, "nodes", nodes);
+		json_t *document = json_pack("{s:s, s:I, s:o}", "file", cli_shown(v->path), "packets", (json_int_t)v->n_packets,
+		                             "nodes", nodes);
 		json_dumpf(document, out, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 		fputc('\n', out);
 		json_decref(document);
@@ -219,7 +221,7 @@ static void print_summary(struct capture_view *v, bool is_json)
 	}
 	table_print(t, out);
 	table_destroy(t);
-	fprintf(out, "%llu packets in %s\n", (unsigned long long)v->n_packets, v->path);
+	fprintf(out, "%llu packets in %s\n", (unsigned long long)v->n_packets, cli_shown(v->path));
 }
 
 // ---- the command ----
@@ -303,8 +305,13 @@ static enum status open_file(struct capture_view *v)
 		return STATUS_USAGE;
 	}
 	v->is_live = is_stdout;
-	const int fd =
-		is_stdout ? -1 : open(v->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600); // it shows what tenants send
+	// It shows what tenants send. An old file would keep its mode and its readers; a pipe or a device is the operator's choice.
+	struct stat st;
+	int fd = -1;
+	if (!is_stdout && lstat(v->path, &st) == 0 && !S_ISREG(st.st_mode))
+		fd = open(v->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	else if (!is_stdout)
+		fd = new_file_create(v->path, 0600);
 	v->file = is_stdout ? stdout : fd >= 0 ? fdopen(fd, "wb") : NULL;
 	if (v->file != NULL)
 		return STATUS_DONE;

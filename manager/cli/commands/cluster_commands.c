@@ -81,6 +81,10 @@ static void print_open_walls(const struct cluster_reply *best)
 	if (cluster_reply_counter(best, "walls_infrastructure_open", 0) != 0)
 		puts("\nVMs can reach managers, muxes, hosts and routers: set walls.infrastructure to \"closed\" with "
 		     "`anantactl settings apply`");
+	if (cluster_reply_counter(best, "ownership_open", 0) != 0)
+		puts("\nany host can attach any DIP, and all hosts share their keys: give hosts their prefixes with `anantactl "
+		     "host "
+		     "set`, then set security.ownership to \"enforced\" with `anantactl settings apply`");
 	if (cluster_reply_counter(best, "walls_dips_open", 0) != 0)
 		puts("\naccess lists do not hold for packets sent to a DIP directly: set walls.dips to \"closed\" with "
 		     "`anantactl settings apply`");

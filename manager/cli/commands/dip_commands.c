@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "manager/cli/commands/dip_walls.h"
+#include "manager/cli/commands/move_commands.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/dip_drain.h"
@@ -81,6 +82,20 @@ static json_t *make_dip_json(const struct store *state, const struct dip_view *v
 	                 dip_health_make_unhealthy(state, &dip->dip), "host_gone", dip_health_make_mark(health.gone));
 }
 
+// What the attachment has for DHCP, if anything.
+static void put_dhcp(json_t *row, const struct dip_info *dip)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const bool has_two = !ip_addr_is_unspecified(&dip->dns[1]);
+	if (!ip_addr_is_unspecified(&dip->dns[0]))
+		json_object_set_new(
+			row, "dns",
+			json_pack("[o, o*]", cli_json_addr(&dip->dns[0]), has_two ? cli_json_addr(&dip->dns[1]) : NULL));
+	if (!ip_addr_is_unspecified(&dip->gateway))
+		json_object_set_new(row, "gateway",
+		                    json_sprintf("%s/%u", ip_addr_format(&dip->gateway, text), dip->subnet_bits));
+}
+
 #define VIPS_TEXT_BYTES 96
 
 // Appends to a list that is cut with "..." where it would be long.
@@ -132,6 +147,7 @@ static void print_dips_text(const struct store *state, json_t *dips)
 		json_object_set_new(row, "vips", format_vips(json_object_get(row, "vips")));
 		json_object_set_new(row, "drained", format_drains(json_object_get(row, "drains")));
 		json_object_set_new(row, "health", json_string(dip_health_format(&health, true, health_text)));
+		json_object_set_new(row, "host", move_format_host(store_dip(state, i)));
 	}
 	table_print_rows(has_any_via(state) ? "DIP VIA HOST VM INTERFACE MAC STATE <FLOWS VIPS DRAINED HEALTH"
 	                                    : "DIP HOST VM INTERFACE MAC STATE <FLOWS VIPS DRAINED HEALTH",
@@ -151,6 +167,8 @@ static enum status list_dips(struct cli *cli, const char *operand)
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		struct dip_view view = make_view(state, hosts, store_dip(state, i));
 		json_t *row = make_dip_json(state, &view);
+		put_dhcp(row, view.info);
+		move_put(row, view.info);
 		dip_walls_put(row, state, &view.info->dip);
 		json_array_append_new(list, row);
 	}

@@ -3,8 +3,9 @@
 #include <string.h>
 
 #include "common/io/clock.h"
+#include "common/tls/credentials.h"
 #include "manager/cli/shell/command.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 enum { POLL_MS = 500 };
 
@@ -13,6 +14,9 @@ struct event_view {
 	const char *object; // NULL: any
 	char vip[IP_ADDR_TEXT_BYTES]; // "": any
 	uint64_t seq; // of the last one that was seen
+	uint64_t since_ms;
+	uint64_t n_last; // of those that have happened, so many are shown
+	uint64_t first_seq; // follows from that
 };
 
 // ---- which ----
@@ -34,9 +38,17 @@ static bool has_words(const char *text, const char *words)
 
 static bool is_wanted(const struct event_view *v, const struct cluster_event *e)
 {
-	if (v->object != NULL && !has_words(e->object, v->object))
+	if (e->time_ms < v->since_ms || e->seq < v->first_seq || (v->object != NULL && !has_words(e->object, v->object)))
 		return false;
 	return v->vip[0] == '\0' || has_words(e->object, v->vip) || has_words(e->cause, v->vip);
+}
+
+static void keep_last(struct event_view *v, const struct event_list *events)
+{
+	uint64_t n = 0;
+	for (uint32_t i = events->n; i > 0 && v->first_seq == 0; i--)
+		if (is_wanted(v, &events->items[i - 1]) && n++ == v->n_last)
+			v->first_seq = events->items[i - 1].seq + 1;
 }
 
 // ---- printing ----
@@ -71,9 +83,10 @@ static void print_list(const struct event_view *v, const struct event_list *even
 
 static void print_lines(struct event_view *v, const struct event_list *events)
 {
+	const bool is_tenant = credentials_certificate(v->cli->credentials)->identity.role == IDENTITY_TENANT;
 	for (uint32_t i = 0; i < events->n; i++) {
 		const struct cluster_event *e = &events->items[i];
-		if (v->seq != 0 && e->seq > v->seq + 1)
+		if (v->seq != 0 && e->seq > v->seq + 1 && !is_tenant) // whose list lacks those of others
 			cli_complain("events: %llu of them were forgotten before they could be shown",
 			             (unsigned long long)(e->seq - v->seq - 1));
 		v->seq = e->seq;
@@ -92,7 +105,7 @@ static enum status follow(struct event_view *v)
 	for (;;) {
 		struct event_list events;
 		if (fflush(stdout) != 0)
-			return cli_report_output();
+			return STATUS_DONE;
 		clock_sleep(POLL_MS);
 		memset(&err, 0, sizeof err);
 		if (client_get_events(v->cli->client, v->seq, &events, &err) != 0)
@@ -102,11 +115,31 @@ static enum status follow(struct event_view *v)
 	}
 }
 
+static int read_span(const struct options *o, struct event_view *v, struct error *err)
+{
+	char time[UTC_TEXT_BYTES];
+	v->n_last = UINT64_MAX;
+	if (options_has(o, OPTION_TAIL) && options_get_u64(o, OPTION_TAIL, &v->n_last, err) != 0)
+		return ERR_INVALID;
+	if (!options_has(o, OPTION_SINCE))
+		return 0;
+	if (utc_parse_past(options_get(o, OPTION_SINCE), clock_ms(CLOCK_REALTIME), &v->since_ms, err) != 0)
+		return error_prefix(err, "--since: ");
+	if (!o->is_json)
+		cli_complain("since %s", utc_format(v->since_ms, time));
+	return 0;
+}
+
 static enum status read_view(struct cli *cli, struct event_view *v)
 {
 	struct ip_addr addr;
 	const char *vip = options_get(cli->options, OPTION_VIP);
 	*v = (struct event_view){ .cli = cli, .object = options_get(cli->options, OPTION_OBJECT) };
+	struct error err = { 0 };
+	if (read_span(cli->options, v, &err) != 0) {
+		cli_complain("%s", err.text);
+		return STATUS_USAGE;
+	}
 	if (vip == NULL)
 		return STATUS_DONE;
 	enum status status = cli_parse_addr("--vip", vip, &addr);
@@ -128,6 +161,7 @@ static enum status show_events(struct cli *cli, const char *operand)
 		status = cli_report(&err);
 	if (status != STATUS_DONE)
 		return status;
+	keep_last(&v, &events);
 	if (cli->options->is_json && !has_to_follow) {
 		print_list(&v, &events);
 	} else {
@@ -140,8 +174,8 @@ static enum status show_events(struct cli *cli, const char *operand)
 }
 
 const struct command event_commands[] = {
-	{ "events", NULL, NULL, 0, OPTION_FOLLOW | OPTION_VIP | OPTION_OBJECT,
-	  "show what happened to the cluster, the oldest first; with --follow, go on with what happens", "events --follow",
-	  show_events },
+	{ "events", NULL, NULL, 0, OPTION_FOLLOW | OPTION_VIP | OPTION_OBJECT | OPTION_SINCE | OPTION_TAIL,
+	  "show what happened to the cluster, the oldest first; with --follow (or -f), go on with what happens",
+	  "events --since 1h --tail 20", show_events },
 	{ 0 },
 };

@@ -3,6 +3,7 @@
 
 #include "common/base/memory.h"
 #include "common/packet/headers.h"
+#include "common/model/typed_addr.h"
 #include "manager/cli/views/explain_view.h"
 
 #define EXAMPLE_PORT 49152 // the first one that clients choose from (RFC 6335 section 6)
@@ -12,7 +13,7 @@ static enum status parse_place(const char *what, const char *text, struct ip_add
 {
 	struct error err = { 0 };
 	*ret_port = 0;
-	if (ip_addr_parse(text, ret_addr, &err) == 0 || ip_endpoint_parse(text, ret_addr, ret_port, &err) == 0)
+	if (typed_addr_parse(text, ret_addr, &err) == 0 || ip_endpoint_parse(text, ret_addr, ret_port, &err) == 0)
 		return STATUS_DONE;
 	cli_complain("%s: %s", what, err.text);
 	return STATUS_USAGE;
@@ -46,8 +47,8 @@ static bool has_ports(uint8_t protocol)
 static uint8_t guess_protocol(const struct explain_trace *t)
 {
 	const uint16_t port = t->query.dst_port;
-	const bool is_udp = t->vip != NULL && port != 0 && vip_config_lookup_endpoint(t->vip, IP_PROTO_TCP, port) == NULL &&
-	                    vip_config_lookup_endpoint(t->vip, IP_PROTO_UDP, port) != NULL;
+	const bool is_udp = t->vip != NULL && port != 0 && vip_config_match_endpoint(t->vip, IP_PROTO_TCP, port) == NULL &&
+	                    vip_config_match_endpoint(t->vip, IP_PROTO_UDP, port) != NULL;
 	return is_udp ? IP_PROTO_UDP : IP_PROTO_TCP;
 }
 
@@ -90,7 +91,7 @@ static enum status complete_ports(struct explain_trace *t, const char *const *te
 static enum status complete(struct explain_trace *t, const char *const *texts)
 {
 	t->is_outbound = store_lookup_dip(t->state, &t->query.src) != NULL;
-	t->vip = store_lookup_vip(t->state, &t->query.dst);
+	t->vip = store_match_vip(t->state, &t->query.dst);
 	if (t->vip == NULL && !t->is_outbound) {
 		cli_complain("explain: %s is no VIP, and %s is no VM's address: such packets do not come here", texts[1],
 		             texts[0]);

@@ -1,7 +1,10 @@
 // anantactl host ...: hosts, and attaching VMs on them.
 #include <string.h>
 
+#include "common/tls/credentials.h"
 #include "manager/cli/commands/dip_walls.h"
+#include "manager/cli/commands/grant_commands.h"
+#include "manager/cli/commands/move_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/command.h"
@@ -68,35 +71,60 @@ static enum status copy_name(const char *what, const char *text, char *buf, size
 	return STATUS_USAGE;
 }
 
-static enum status read_interface(const struct options *o, struct dip_info *dip)
+// An agent knows its own name: "." stands for it. Into NAME_BYTES.
+static enum status read_host(const struct options *o, const char *host, char *buf)
 {
-	const char *path = options_get(o, OPTION_VHOST_USER);
-	if ((path != NULL) == options_has(o, OPTION_INTERFACE)) {
-		cli_complain("host attach: needs either --interface NAME or --vhost-user PATH");
+	const bool is_own = strcmp(host, ".") == 0 && options_has(o, OPTION_AGENT_SOCKET);
+	return is_own ? STATUS_DONE : copy_name("HOST", host, buf, NAME_BYTES);
+}
+
+// "ADDRESS" or "ADDRESS,ADDRESS".
+static enum status read_dns(const char *list, struct dip_info *dip)
+{
+	char text[2 * IP_ADDR_TEXT_BYTES];
+	(void)text_format(text, sizeof text, "%s", list);
+	char *second = strchr(text, ',');
+	if (second != NULL)
+		*second++ = '\0';
+	if (second != NULL && strchr(second, ',') != NULL) {
+		cli_complain("--dns: at most two servers");
 		return STATUS_USAGE;
 	}
-	if (path == NULL)
-		return copy_name("--interface", options_get(o, OPTION_INTERFACE), dip->interface, sizeof dip->interface);
-	if (text_is_path(path) && text_copy(dip->interface, sizeof dip->interface, path))
-		return STATUS_DONE;
-	cli_complain(
-		"--vhost-user: \"%.80s\" is no absolute path of up to %zu of A-Z a-z 0-9 . _ - /, without //, . and ..", path,
-		sizeof dip->interface - 1);
-	return STATUS_USAGE;
+	const enum status status = cli_parse_addr("--dns", text, &dip->dns[0]);
+	return status != STATUS_DONE || second == NULL ? status : cli_parse_addr("--dns", second, &dip->dns[1]);
+}
+
+// "ADDRESS/LENGTH".
+static enum status read_gateway(const char *option, struct dip_info *dip)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	uint64_t bits;
+	char *length = text_copy(text, sizeof text, option) ? strchr(text, '/') : NULL;
+	if (length == NULL || !text_parse_u64(length + 1, 1, 32, &bits)) {
+		cli_complain("--gateway: must be like 10.1.1.1/24, got \"%.80s\"", option);
+		return STATUS_USAGE;
+	}
+	*length = '\0';
+	dip->subnet_bits = (uint8_t)bits;
+	return cli_parse_addr("--gateway", text, &dip->gateway);
 }
 
 static enum status read_dip(const struct options *o, const char *host, struct dip_info *dip)
 {
 	struct error err = { 0 };
-	enum status status = copy_name("HOST", host, dip->host, sizeof dip->host);
+	enum status status = read_host(o, host, dip->host);
 	if (status == STATUS_DONE)
 		status = copy_name("--name", options_get(o, OPTION_NAME), dip->vm, sizeof dip->vm);
 	if (status == STATUS_DONE)
-		status = read_interface(o, dip);
+		status = move_read_interface("host attach", o, dip);
 	if (status == STATUS_DONE)
 		status = cli_parse_addr("--dip", options_get(o, OPTION_DIP), &dip->dip);
 	if (status == STATUS_DONE && options_has(o, OPTION_VIA))
 		status = cli_parse_addr("--via", options_get(o, OPTION_VIA), &dip->via);
+	if (status == STATUS_DONE && options_has(o, OPTION_DNS))
+		status = read_dns(options_get(o, OPTION_DNS), dip);
+	if (status == STATUS_DONE && options_has(o, OPTION_GATEWAY))
+		status = read_gateway(options_get(o, OPTION_GATEWAY), dip);
 	if (status == STATUS_DONE && options_has(o, OPTION_MAC) &&
 	    mac_parse(options_get(o, OPTION_MAC), dip->mac, &err) != 0) {
 		cli_complain("--mac: %s", err.text);
@@ -105,13 +133,22 @@ static enum status read_dip(const struct options *o, const char *host, struct di
 	return status;
 }
 
+// A host's certificate may attach, and may not ask the managers anything. Once they are read.
+static bool may_ask(const struct cli *cli)
+{
+	return credentials_certificate(cli->credentials)->identity.role != IDENTITY_AGENT;
+}
+
 // A VM that is attached once more keeps the MAC that its host has seen. The agent does this, too.
 static enum status complete_mac(struct cli *cli, struct dip_info *dip)
 {
 	const struct store *state;
 	if (dip_info_has_mac(dip) || options_has(cli->options, OPTION_AGENT_SOCKET))
 		return STATUS_DONE;
-	enum status status = cli_get_state(cli, &state);
+	enum status status = cli_connect(cli);
+	if (status != STATUS_DONE || !may_ask(cli))
+		return status;
+	status = cli_get_state(cli, &state);
 	if (status == STATUS_DONE)
 		store_complete_mac(state, dip);
 	return status;
@@ -124,7 +161,7 @@ static enum status ask_host(struct cli *cli, const struct dip_info *dip)
 	if (dip_info_is_vhost_user(dip) || options_has(cli->options, OPTION_AGENT_SOCKET))
 		return STATUS_DONE;
 	enum status status = cli_connect(cli);
-	if (status != STATUS_DONE)
+	if (status != STATUS_DONE || !may_ask(cli))
 		return status;
 	int code = client_ask_interface(cli->client, dip->host, dip->interface, &cli->nodes, &err);
 	if (code != 0 && code != ERR_LIMIT) // the leader has more such questions than it answers at a time
@@ -145,6 +182,13 @@ static enum status attach(struct cli *cli, const char *host)
 	uint64_t version = 0;
 	enum status status = read_dip(cli->options, host, dip);
 	changes[0].key = object_key_of_addr(OBJECT_DIP, &dip->dip);
+	dip->move.step = options_has(cli->options, OPTION_INCOMING) ? MOVE_PREPARE : MOVE_NONE;
+	if (status == STATUS_DONE && dip->move.step == MOVE_PREPARE &&
+	    options_has(cli->options, POLICY_OPTIONS | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY)) {
+		cli_complain(
+			"--incoming: a VM keeps its tenant, groups, limits, via and DHCP options when it moves; leave them out");
+		status = STATUS_USAGE;
+	}
 	if (status == STATUS_DONE && has_policy)
 		status = dip_walls_read(cli, &dip->dip, NULL, &changes[1]);
 	if (status == STATUS_DONE)
@@ -154,19 +198,23 @@ static enum status attach(struct cli *cli, const char *host)
 	if (status == STATUS_DONE)
 		status = send_dip_change(cli, changes, has_policy ? 2 : 1, &version);
 	change_fini(&changes[1]);
-	return status != STATUS_DONE ? status : report_dip(cli, &dip->dip, host, "attached on", version, NULL);
+	const char *what = dip->move.step == MOVE_PREPARE ? "expected on" : "attached on";
+	return status != STATUS_DONE ? status : report_dip(cli, &dip->dip, host, what, version, NULL);
 }
 
-// The leader only knows "this DIP goes"; that it is this host's is looked up first.
-static enum status check_host_of_dip(struct cli *cli, const char *host, const struct ip_addr *dip)
+// The leader only knows "this DIP goes"; that it is this host's is looked up first. One that moves, or has moved, only leaves the host.
+static enum status check_host_of_dip(struct cli *cli, const char *host, struct change *delete)
 {
+	const struct ip_addr *dip = &delete->key.addr;
 	const struct store *state;
 	char text[IP_ADDR_TEXT_BYTES];
 	enum status status = cli_get_state(cli, &state);
 	if (status != STATUS_DONE)
 		return status;
 	const struct dip_info *info = store_lookup_dip(state, dip);
-	if (info != NULL && strcmp(info->host, host) != 0) {
+	if (info != NULL && info->move.number != 0) {
+		*delete = move_make_step(info, host, MOVE_LEAVE);
+	} else if (info != NULL && strcmp(info->host, host) != 0) {
 		cli_complain("dip: %s is attached on host \"%s\", not on \"%s\"", ip_addr_format(dip, text), info->host, host);
 		status = STATUS_REFUSED;
 	}
@@ -204,38 +252,49 @@ static json_t *find_vips(const struct store *state, const struct ip_addr *dip)
 
 static enum status detach(struct cli *cli, const char *host)
 {
-	struct ip_addr dip;
+	struct ip_addr dip = { 0 };
 	uint64_t version;
 	char name[NAME_BYTES];
-	enum status status = copy_name("HOST", host, name, sizeof name);
+	enum status status = read_host(cli->options, host, name);
 	if (status == STATUS_DONE)
 		status = cli_parse_addr("--dip", options_get(cli->options, OPTION_DIP), &dip);
+	struct change delete = { .key = object_key_of_addr(OBJECT_DIP, &dip), .is_delete = true };
 	if (status == STATUS_DONE && options_get(cli->options, OPTION_AGENT_SOCKET) == NULL)
-		status = check_host_of_dip(cli, host, &dip);
+		status = check_host_of_dip(cli, host, &delete);
 	if (status != STATUS_DONE)
 		return status;
-	struct change delete = { .key = object_key_of_addr(OBJECT_DIP, &dip), .is_delete = true };
 	status = send_dip_change(cli, &delete, 1, &version);
 	if (status != STATUS_DONE)
 		return status;
 	// An agent is asked where no manager may be in reach.
 	json_t *vips = options_has(cli->options, OPTION_AGENT_SOCKET) ? NULL : find_vips(&cli->state, &dip);
-	warn_of_vips(&dip, vips);
+	const struct dip_info *was = vips != NULL ? store_lookup_dip(&cli->state, &dip) : NULL;
+	if (was == NULL || (strcmp(was->host, host) == 0 && !was->move.is_incoming))
+		warn_of_vips(&dip, vips);
 	return report_dip(cli, &dip, host, "detached from", version, vips);
 }
 
 const struct command host_commands[] = {
 	{ "host", "list", NULL, 0, 0, "list the hosts, with their state, VMs, flows and packets", "host list", list_hosts },
 	{ "host", "show", "NAME", 0, 0, "show a host with all its agent's counters", "host show host1", show_host },
-	{ "host", "remove", "NAME", 0, 0, "forget a host that is gone for good", "host remove host1", remove_host },
+	{ "host", "set", "NAME", 0, HOST_GRANT_OPTIONS | OPTION_ADDRESS | OPTION_OUTSIDE | OPTION_OUTSIDE_PORTS,
+	  "say which DIPs a host may attach itself, for which tenants, and how many it may have; change its address; or "
+	  "give it an outside address for its DIPs without SNAT",
+	  "host set host1 --prefixes 10.1.1.0/24,2001:db8:1:1::/64", set_host },
+	{ "host", "remove", "NAME", 0, 0, "forget a host that is gone for good, and shut it out", "host remove host1",
+	  remove_host },
 	{ "host", "attach", "HOST", OPTION_NAME | OPTION_DIP,
-	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_AGENT_SOCKET | POLICY_OPTIONS |
-	      OPTION_WAIT,
+	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
+	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_INCOMING | OPTION_WAIT,
 	  "attach a VM on a host, by a kernel interface or a vhost-user socket, or change how it is attached; without "
 	  "--mac its "
-	  "host takes that of its first frame; --via: where packets for it are sent in the other family",
+	  "host takes that of its first frame; --via: where packets for it are sent in the other family; --dns, --gateway: "
+	  "what DHCP tells it; --incoming: it runs on another host, and its DIP moves with its first frame here",
 	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00", attach },
-	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT, "detach a VM from a host",
-	  "host detach host1 --dip 10.1.1.11", detach },
+	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
+	  "detach a VM from a host, or call off its move there", "host detach host1 --dip 10.1.1.11", detach },
+	{ "host", "evacuate", "HOST", 0, OPTION_WAIT,
+	  "give a host's VMs no new connections until they have moved; with --wait, return when none is left",
+	  "host evacuate host1 --wait", evacuate_host },
 	{ 0 },
 };

@@ -1,15 +1,17 @@
 // anantactl mux ..., anantactl host list|show|remove: the nodes, as they say of themselves.
 #include <string.h>
 
+#include "manager/cli/commands/grant_commands.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/host_reach.h"
 #include "manager/cli/views/mux_drain.h"
 #include "manager/cli/views/path_table.h"
 #include "manager/cli/views/session_table.h"
 #include "manager/cli/views/trouble_table.h"
+#include "manager/cli/views/vm_address.h"
 #include "manager/cli/views/worker_table.h"
 
 bool node_is_unreachable(const struct node_status *node)
@@ -93,6 +95,8 @@ static void put_host_facts(json_t *document, const struct store *state, const st
 {
 	json_object_set_new(document, "vms", json_integer(count_vms(state, node->name)));
 	host_reach_put(document, state, node);
+	if (find_info(state, node) != NULL)
+		json_object_set_new(document, "outside", outside_make(state, find_info(state, node)));
 }
 
 static json_t *make_node_json(const struct store *state, const struct node_status *node)
@@ -194,6 +198,8 @@ static void print_node_text(const struct store *state, const struct node_status 
 		printf("drained  since %s\n", utc_format(drain->info.since_ms, time));
 	if (node->role == ROLE_AGENT && host_reach_format(state, node, reach)[0] != '\0')
 		printf("reach    %s\n", reach);
+	if (info != NULL)
+		outside_print(state, info);
 	if (node_is_unreachable(node))
 		return;
 	printf("version  %llu\n", (unsigned long long)node->version);
@@ -315,6 +321,9 @@ const struct command mux_commands[] = {
 	  "more (or --timeout passed)",
 	  "mux drain mux1 --wait", drain_mux },
 	{ "mux", "undrain", "NAME", 0, 0, "have a drained mux announce its routes again", "mux undrain mux1", undrain_mux },
-	{ "mux", "remove", "NAME", 0, 0, "forget a mux that is gone for good", "mux remove mux1", remove_mux },
+	{ "mux", "set", "NAME", OPTION_ADDRESS, 0, "change the address that a mux may subscribe with",
+	  "mux set mux1 --address 10.0.0.31,2001:db8:f::31", set_mux },
+	{ "mux", "remove", "NAME", 0, 0, "forget a mux that is gone for good, and shut it out", "mux remove mux1",
+	  remove_mux },
 	{ 0 },
 };

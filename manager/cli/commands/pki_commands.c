@@ -1,6 +1,5 @@
 // anantactl pki: a certificate authority in a directory, for sites that have none, and a look at certificates. Asks no manager.
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,14 +12,13 @@
 #include "common/tls/pki.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 #define DAY_S (24 * 3600u)
 #define AUTHORITY_DAYS 3650
+#define ISSUER_DAYS 1095
 #define CERTIFICATE_DAYS 365
 #define DAYS_MAX 36500
-#define SKEW_S 3600 // clocks of other machines may be behind
-#define FILE_MAX_BYTES (256 * 1024)
 #define PATH_BYTES 1024
 
 static enum status complain(const struct error *err)
@@ -49,45 +47,6 @@ static int make_dir(const char *dir, struct error *err)
 	return error_set(err, ERR_IO, "%s: %s", dir, strerror(errno));
 }
 
-// Whole or not at all: a program that reads the file meanwhile finds the old one.
-static int write_file(const char *dir, const char *name, const char *text, mode_t mode, struct error *err)
-{
-	char path[PATH_BYTES];
-	char new_path[PATH_BYTES + 8];
-	if (join(dir, name, path, err) != 0)
-		return ERR_INVALID;
-	(void)text_format(new_path, sizeof new_path, "%s.new", path);
-	(void)unlink(new_path);
-	int fd = open(new_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-	size_t n = strlen(text);
-	bool ok = fd >= 0 && write(fd, text, n) == (ssize_t)n && fsync(fd) == 0;
-	int reason = errno;
-	if (fd >= 0)
-		close(fd);
-	if (ok && rename(new_path, path) == 0)
-		return 0;
-	return error_set(err, ERR_IO, "%s: %s", path, strerror(ok ? errno : reason));
-}
-
-static int read_file(const char *dir, const char *name, char **ret_text, struct error *err)
-{
-	char path[PATH_BYTES];
-	if (join(dir, name, path, err) != 0)
-		return ERR_INVALID;
-	FILE *file = fopen(path, "re");
-	if (file == NULL)
-		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-	char *text = memory_array(FILE_MAX_BYTES + 1, 1);
-	size_t n = text != NULL ? fread(text, 1, FILE_MAX_BYTES, file) : 0;
-	fclose(file);
-	if (n == 0) {
-		memory_free(text);
-		return error_set(err, ERR_IO, "%s: cannot be read", path);
-	}
-	*ret_text = text;
-	return 0;
-}
-
 // ---- making ----
 
 static int read_validity(const struct cli *cli, uint64_t days, struct pki_validity *ret_validity, struct error *err)
@@ -95,7 +54,7 @@ static int read_validity(const struct cli *cli, uint64_t days, struct pki_validi
 	const char *text = options_get(cli->options, OPTION_DAYS);
 	if (text != NULL && !text_parse_u64(text, 1, DAYS_MAX, &days))
 		return error_set(err, ERR_INVALID, "--days: must be 1 to %d, got \"%.40s\"", DAYS_MAX, text);
-	*ret_validity = (struct pki_validity){ .from_s = now_s() - SKEW_S, .until_s = now_s() + days * DAY_S };
+	*ret_validity = (struct pki_validity){ .from_s = now_s() - PKI_SKEW_S, .until_s = now_s() + days * DAY_S };
 	return 0;
 }
 
@@ -103,9 +62,10 @@ static void say_made(const struct cli *cli, const char *what, const char *dir, u
 {
 	char time[UTC_TEXT_BYTES];
 	if (cli->options->is_json)
-		cli_print_json(json_pack("{s:s, s:s, s:o}", "made", what, "dir", dir, "until", cli_json_time(until_s * 1000)));
+		cli_print_json(
+			json_pack("{s:s, s:s, s:o}", "made", what, "dir", cli_shown(dir), "until", cli_json_time(until_s * 1000)));
 	else
-		printf("%s made in %s, good until %.10s\n", what, dir, utc_format(until_s * 1000, time));
+		printf("%s made in %s, good until %.10s\n", what, cli_shown(dir), utc_format(until_s * 1000, time));
 }
 
 static int make_authority(const char *dir, const struct pki_validity *validity, struct error *err)
@@ -114,6 +74,8 @@ static int make_authority(const char *dir, const struct pki_validity *validity, 
 	char name[64];
 	char today[UTC_TEXT_BYTES];
 	struct pki_pair authority;
+	if (strcmp(dir, "-") == 0)
+		return error_set(err, ERR_INVALID, "DIR: an authority cannot go to standard output; name a directory");
 	if (join(dir, "ca.key", path, err) != 0 || make_dir(dir, err) != 0)
 		return err->code;
 	if (access(path, F_OK) == 0)
@@ -123,9 +85,9 @@ static int make_authority(const char *dir, const struct pki_validity *validity, 
 	int code = pki_create_authority(name, validity, &authority, err);
 	if (code != 0)
 		return code;
-	code = write_file(dir, "ca.key", authority.key, 0600, err);
+	code = credentials_write_text(dir, "ca.key", authority.key, true, err);
 	if (code == 0)
-		code = write_file(dir, "ca.crt", authority.certificate, 0644, err);
+		code = credentials_write_text(dir, "ca.crt", authority.certificate, false, err);
 	pki_pair_fini(&authority);
 	return code;
 }
@@ -140,16 +102,63 @@ static enum status init_authority(struct cli *cli, const char *dir)
 	return STATUS_DONE;
 }
 
+static int read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
+{
+	const int code = pki_read_authority(dir, ret_authority, err);
+	if (code != 0 && ret_authority->certificate == NULL)
+		error_prefix(err, "%s is no authority (`anantactl pki init` makes one): ", dir);
+	return code;
+}
+
+static int write_issuer(const char *dir, const struct pki_pair *issuer, uint64_t *ret_until_s, struct error *err)
+{
+	struct certificate certificate = { 0 };
+	int code = make_dir(dir, err);
+	if (code == 0)
+		code = credentials_write_text(dir, "ca.key", issuer->key, true, err);
+	if (code == 0)
+		code = credentials_write_text(dir, "ca.crt", issuer->certificate, false, err);
+	if (code == 0)
+		code = certificate_parse(issuer->certificate, &certificate, err);
+	*ret_until_s = certificate.until_s;
+	return code;
+}
+
+static enum status make_issuer(struct cli *cli, const char *operand)
+{
+	const char *authority_dir = options_get(cli->options, OPTION_AUTHORITY);
+	struct error err = { 0 };
+	struct pki_validity validity;
+	struct pki_pair authority = { 0 };
+	struct pki_pair issuer = { 0 };
+	char dir[PATH_BYTES];
+	char name[64];
+	char today[UTC_TEXT_BYTES];
+	uint64_t until_s = 0;
+	(void)text_format(name, sizeof name, "Ananta issuer of %.10s", utc_format(now_s() * 1000, today));
+	const bool is_made = read_validity(cli, ISSUER_DAYS, &validity, &err) == 0 &&
+	                     join(authority_dir, "issuer", dir, &err) == 0 &&
+	                     read_authority(authority_dir, &authority, &err) == 0 &&
+	                     pki_create_intermediate(&authority, name, &validity, &issuer, &err) == 0 &&
+	                     write_issuer(dir, &issuer, &until_s, &err) == 0;
+	pki_pair_fini(&issuer);
+	pki_pair_fini(&authority);
+	if (!is_made)
+		return complain(&err);
+	say_made(cli, "issuer", dir, until_s);
+	return STATUS_DONE;
+}
+
 // Everything that a program needs in one directory, to be copied to its machine.
 static int write_credentials(const char *dir, const struct pki_pair *authority, const struct pki_pair *pair,
                              struct error *err)
 {
 	int code = make_dir(dir, err);
 	if (code == 0)
-		code = write_file(dir, "ca.crt", authority->certificate, 0644, err);
+		code = credentials_write_text(dir, "ca.crt", authority->certificate, false, err);
 	if (code == 0)
-		code = write_file(dir, "tls.key", pair->key, 0600, err);
-	return code == 0 ? write_file(dir, "tls.crt", pair->certificate, 0644, err) : code;
+		code = credentials_write_text(dir, "tls.key", pair->key, true, err);
+	return code == 0 ? credentials_write_text(dir, "tls.crt", pair->certificate, false, err) : code;
 }
 
 static int issue_into(const char *authority_dir, const char *dir, const struct identity *identity,
@@ -158,11 +167,7 @@ static int issue_into(const char *authority_dir, const char *dir, const struct i
 	struct pki_pair authority = { 0 };
 	struct pki_pair pair = { 0 };
 	struct certificate certificate;
-	int code = read_file(authority_dir, "ca.crt", &authority.certificate, err);
-	if (code != 0)
-		error_prefix(err, "%s is no authority (`anantactl pki init` makes one): ", authority_dir);
-	if (code == 0)
-		code = read_file(authority_dir, "ca.key", &authority.key, err);
+	int code = read_authority(authority_dir, &authority, err);
 	if (code == 0)
 		code = pki_issue(&authority, identity, validity, &pair, err);
 	if (code == 0)
@@ -197,15 +202,6 @@ static enum status issue_certificate(struct cli *cli, const char *who)
 
 // ---- showing ----
 
-static const char *state_of(const struct certificate *c)
-{
-	if (c->until_s <= now_s())
-		return "expired";
-	if (c->from_s > now_s())
-		return "not yet valid";
-	return certificate_warn_s(c) <= now_s() ? "expires soon" : "good";
-}
-
 static void add_row(struct table *t, json_t *list, const char *file, const struct certificate *c)
 {
 	char who[IDENTITY_TEXT_BYTES] = "authority";
@@ -216,14 +212,14 @@ static void add_row(struct table *t, json_t *list, const char *file, const struc
 		                                         : strcpy(who, "nobody of Ananta"));
 	table_add(t, file);
 	table_add(t, who);
-	table_add(t, state_of(c));
+	table_add(t, certificate_state_name(c, now_s()));
 	table_add(t, utc_format(c->until_s * 1000, until));
 	table_add_u64(t, days);
 	table_add(t, c->issuer);
 	json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:o, s:o, s:I, s:s, s:s}", "file", file, "identity", who,
-	                                      "state", state_of(c), "from", cli_json_time(c->from_s * 1000), "until",
-	                                      cli_json_time(c->until_s * 1000), "days_left", (json_int_t)days, "subject",
-	                                      c->subject, "issuer", c->issuer));
+	                                      "state", certificate_state_name(c, now_s()), "from",
+	                                      cli_json_time(c->from_s * 1000), "until", cli_json_time(c->until_s * 1000),
+	                                      "days_left", (json_int_t)days, "subject", c->subject, "issuer", c->issuer));
 }
 
 // An authority's directory has no tls.crt.
@@ -234,7 +230,7 @@ static int show_files(const char *dir, struct table *t, json_t *list, struct err
 	for (int i = 0; i < 2 && code == 0; i++) {
 		struct certificate certificate;
 		char *text;
-		code = read_file(dir, names[i], &text, err);
+		code = credentials_read_text(dir, names[i], &text, err);
 		if (code != 0 && i == 0) {
 			code = 0;
 			continue;
@@ -270,8 +266,11 @@ const struct command pki_commands[] = {
 	{ "pki", "init", "DIR", 0, OPTION_DAYS, "make a certificate authority in a directory", "pki init ./authority",
 	  init_authority },
 	{ "pki", "issue", "ROLE/NAME", OPTION_AUTHORITY, OPTION_DAYS,
-	  "make a certificate; roles: manager (by its number), mux, agent, operator, viewer",
+	  "make a certificate; roles: manager (by its number), mux, agent, operator, viewer, placer, tenant",
 	  "pki issue mux/mux1 --authority ./authority", issue_certificate },
+	{ "pki", "delegate", NULL, OPTION_AUTHORITY, OPTION_DAYS,
+	  "make an intermediate authority with which managers renew the certificates of all nodes",
+	  "pki delegate --authority ./authority", make_issuer },
 	{ "pki", "show", "[DIR]", 0, 0, "show whose the certificates of a directory are, and until when",
 	  "pki show /etc/ananta/tls", show_certificates },
 	{ 0 },

@@ -76,6 +76,7 @@ enum status schema_step_for(struct cli *cli, const struct change_list *changes, 
 {
 	static struct cluster_view view;
 	const uint32_t needed = rules_schema_for(changes);
+	const uint32_t needed_of_nodes = rules_node_schema_for(changes);
 	*ret_step = (struct schema_step){ 0 };
 	if (needed == SCHEMA_FIRST)
 		return STATUS_DONE;
@@ -96,11 +97,11 @@ enum status schema_step_for(struct cli *cli, const struct change_list *changes, 
 			          "manager %llu runs version %s, which knows schema %u, not %u; upgrade it first",
 			          (unsigned long long)oldest->id, oldest->program_version, schema_known(oldest), needed);
 	}
-	if (ret_step->refusal.code == 0 && schema_known(leader) >= needed && of_nodes < needed)
+	if (ret_step->refusal.code == 0 && schema_known(leader) >= needed && of_nodes < needed_of_nodes)
 		error_set(&ret_step->refusal, ERR_VERSION,
 		          "a mux or agent that is connected knows schema %u, not %u; `anantactl mux list` and `host list` show "
 		          "their versions",
-		          (uint32_t)of_nodes, needed);
+		          (uint32_t)of_nodes, needed_of_nodes);
 	return STATUS_DONE;
 }
 

@@ -1,6 +1,8 @@
 // anantactl settings ...: what holds for the cluster as a whole.
+#include <string.h>
+
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/documents/fields_json.h"
+#include "common/io/fields_json.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/shell/command.h"
 
@@ -9,6 +11,11 @@ static void print_value(const json_t *value)
 	char *text = json_dumps(value, JSON_ENCODE_ANY);
 	fputs(json_is_string(value) ? json_string_value(value) : text, stdout);
 	free(text);
+}
+
+static bool is_safe_by_default(const struct field *f, const struct store *state)
+{
+	return strcmp(f->group, "walls") == 0 ? state->cluster.began_closed : state->cluster.began_owned;
 }
 
 static void print_field(const struct field *f, const struct store *state)
@@ -23,8 +30,8 @@ static void print_field(const struct field *f, const struct store *state)
 	}
 	if (value != NULL && !json_is_array(value))
 		print_value(value);
-	else if (f->type == FIELD_WORD) // a wall
-		printf("%s (this cluster's default)", store_wall_is_closed(state, WALL_DEFAULT) ? "closed" : "open");
+	else if (f->type == FIELD_WORD) // 1 is the safe word of each, and 2 what clusters did before it came
+		printf("%s (this cluster's default)", field_word_of(f->words, is_safe_by_default(f, state) ? 1 : 2)->text);
 	else if (json_array_size(value) == 0)
 		putchar('-');
 	putchar('\n');
@@ -70,6 +77,10 @@ static enum status apply_settings(struct cli *cli, const char *operand)
 {
 	struct change put = { .key = { .kind = OBJECT_SETTINGS } };
 	struct error err = { 0 };
+	if (cli->options->n_files > 1) {
+		cli_complain("settings apply: one -f only");
+		return STATUS_USAGE;
+	}
 	if (settings_json_read_file(options_get(cli->options, OPTION_FILE), &put.settings, &err) != 0) {
 		cli_complain("%s", err.text);
 		return STATUS_USAGE;
@@ -87,7 +98,8 @@ const struct command settings_commands[] = {
 	{ "settings", "show", NULL, 0, 0, "show the cluster's settings; with -o json what `settings apply` accepts",
 	  "settings show -o json", show_settings },
 	{ "settings", "apply", NULL, OPTION_FILE, 0,
-	  "make the settings what a JSON document says (\"-\": standard input); what it leaves out is the default",
+	  "make the settings what a document in JSON or YAML says (\"-\": standard input); what it leaves out is the "
+	  "default",
 	  "settings apply -f settings.json", apply_settings },
 	{ "settings", "reset", NULL, 0, 0, "make all settings the defaults", "settings reset", reset_settings },
 	{ 0 },

@@ -2,10 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/io/clock.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 #include "manager/cli/views/snat_show.h"
+#include "manager/cli/views/vm_address.h"
 
 #define PORTS_TEXT_BYTES 16
 #define REVOKED_SHOWN 20 // -o json prints all
@@ -56,6 +58,7 @@ struct lease_filter {
 	uint16_t port; // 0: any
 	uint64_t at_ms; // 0: those that are held now
 	bool is_history; // whenever they were held
+	bool is_revoke; // without the blocks of outside addresses, which cannot be taken
 };
 
 static bool is_wanted(const struct lease_filter *f, const struct lease *lease)
@@ -78,11 +81,23 @@ static enum status get_leases(struct cli *cli, const struct lease_filter *f, con
                               struct leases_reply **ret_leases)
 {
 	enum status status = cli_get_state(cli, ret_state);
+	const struct node_info *host = status == STATUS_DONE ? store_find_outside(*ret_state, &f->vip) : NULL;
+	if (host != NULL && (f->at_ms != 0 || f->is_revoke)) {
+		cli_complain(
+			"snat: this is the outside address of %s, whose blocks are not leased; `anantactl snat list` shows "
+			"who has them now, and `anantactl events` when DIPs were attached",
+			host->name);
+		return STATUS_REFUSED;
+	}
 	if (status == STATUS_DONE)
 		status = cli_get_leases(cli, &f->vip, f->port, f->at_ms, ret_leases);
 	if (status != STATUS_DONE)
 		return status;
 	struct lease_list *list = &(*ret_leases)->leases;
+	if (f->at_ms == 0 && !f->is_revoke && outside_append_blocks(*ret_state, list) != 0) {
+		cli_complain("out of memory");
+		return STATUS_REFUSED;
+	}
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < list->n; i++)
 		if (is_wanted(f, &list->items[i]))
@@ -144,6 +159,8 @@ static bool is_before_log(const struct lease_filter *f, const struct leases_repl
 static void print_holders(const struct store *state, const struct lease_filter *f, const struct leases_reply *leases)
 {
 	char utc[UTC_TEXT_BYTES];
+	if (f->at_ms != 0)
+		cli_complain("at %s", utc_format(f->at_ms, utc));
 	if (leases->leases.n > 0)
 		print_leases(state, &leases->leases, true);
 	else
@@ -167,7 +184,7 @@ static enum status parse_at(const struct cli *cli, struct lease_filter *f)
 	f->is_history = text == NULL;
 	if (text == NULL)
 		return STATUS_DONE;
-	if (utc_parse(text, &f->at_ms, &err) == 0 && f->at_ms != 0)
+	if (utc_parse_past(text, clock_ms(CLOCK_REALTIME), &f->at_ms, &err) == 0 && f->at_ms != 0)
 		return STATUS_DONE;
 	cli_complain("--at: %s", err.code != 0 ? err.text : "must be after the first second of 1970");
 	return STATUS_USAGE;
@@ -243,7 +260,7 @@ static enum status refuse_revoke(const struct cli *cli, const char *operand)
 // What goes is looked up first, so that the operator is told.
 static enum status revoke(struct cli *cli, const char *operand)
 {
-	struct lease_filter f = { 0 };
+	struct lease_filter f = { .is_revoke = true };
 	const struct store *state;
 	struct leases_reply *leases;
 	uint64_t version;
@@ -268,8 +285,10 @@ const struct command snat_commands[] = {
 	{ "snat", "list", NULL, 0, OPTION_VIP | OPTION_DIP, "list the leases: which DIP holds which ports, since when",
 	  "snat list --vip 203.0.113.10", list_leases },
 	{ "snat", "whohad", "VIP:PORT", 0, OPTION_AT,
-	  "say who held a port at a time (UTC); without one, who holds it and all who did as far as the log reaches",
+	  "say who held a port at a time; without one, who holds it and all who did as far as the log reaches",
 	  "snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00Z", show_holders },
+	{ "snat", "lookup", "VIP:PORT", 0, OPTION_AT, "the same; both also take the outside address of a host",
+	  "snat lookup 198.51.100.101:2056", show_holders },
 	{ "snat", "revoke", "[VIP:PORT]", 0, OPTION_DIP,
 	  "take the lease that holds a port, or all leases of a DIP, by force: connections that use them are cut",
 	  "snat revoke 203.0.113.10:2056", revoke },

@@ -2,7 +2,7 @@
 
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 enum { WARNINGS_SHOWN = 20 };
 

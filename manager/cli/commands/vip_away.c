@@ -1,7 +1,7 @@
 #include "manager/cli/commands/vip_away.h"
 
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 // ---- showing ----
 
@@ -47,9 +47,10 @@ json_t *vip_away_make(const struct store *state, const struct ip_addr *vip)
 	json_t *list = json_array();
 	uint32_t i = 0;
 	for (const struct store_mark *m; (m = next_mark(state, vip, &i)) != NULL;)
-		json_array_append_new(list, json_pack("{s:s, s:o, s:o, s:s}", "what", word_of(m), "since",
-		                                      cli_json_time(m->info.since_ms), "until", cli_json_time(m->info.until_ms),
-		                                      "cause", cause_of(m)));
+		json_array_append_new(list,
+		                      json_pack("{s:s, s:o, s:o, s:s, s:s*}", "what", word_of(m), "since",
+		                                cli_json_time(m->info.since_ms), "until", cli_json_time(m->info.until_ms),
+		                                "cause", cause_of(m), "only_at", m->info.mux[0] != '\0' ? m->info.mux : NULL));
 	return list;
 }
 
@@ -109,7 +110,7 @@ enum status restore_vip(struct cli *cli, const char *operand)
 // ---- the policy ----
 
 // The VIP as it is now, and at which version, so that nobody else's change is undone.
-static int get_present(struct cli *cli, const struct ip_addr *vip, struct vip_version_list *ret_list, struct error *err)
+int get_present_vip(struct cli *cli, const struct ip_addr *vip, struct vip_version_list *ret_list, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	struct vip_version_list all = { 0 };
@@ -130,7 +131,7 @@ static enum status put_policy(struct cli *cli, const struct ip_addr *vip, enum o
 	bool is_unchanged = false;
 	struct error err = { 0 };
 	struct vip_version_list list = { 0 };
-	if (get_present(cli, vip, &list, &err) != 0)
+	if (get_present_vip(cli, vip, &list, &err) != 0)
 		return cli_report(&err);
 	struct vip_expect expect = { .vip = *vip, .version = list.items[0].version };
 	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect } };

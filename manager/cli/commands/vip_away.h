@@ -17,3 +17,7 @@ void vip_away_print(const struct store *state, const struct ip_addr *vip);
 
 // The same as a list.
 json_t *vip_away_make(const struct store *state, const struct ip_addr *vip);
+
+// The versions of a VIP that is configured, the present one first and with its document. ERR_NOT_FOUND: it is not.
+NODISCARD int get_present_vip(struct cli *cli, const struct ip_addr *vip, struct vip_version_list *ret_list,
+                              struct error *err);

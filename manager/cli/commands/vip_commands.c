@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/memory.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
@@ -11,9 +12,10 @@
 #include "manager/cli/documents/vip_json.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
 #include "manager/cli/views/vip_health.h"
+#include "manager/cli/views/vm_address.h"
 
 // What `vip plan` would warn of. When only the state cannot be read, the managers decide without it.
 static enum status find_warnings(struct cli *cli, struct change *change, uint32_t schema, json_t **ret_warnings)
@@ -34,7 +36,8 @@ static enum status find_warnings(struct cli *cli, struct change *change, uint32_
 	return STATUS_DONE;
 }
 
-static enum status submit_vip(struct cli *cli, struct change *change, const char *what)
+// `based_on`: the version that the change was made from; NULL: none.
+static enum status submit_vip(struct cli *cli, struct change *change, const char *what, const uint64_t *based_on)
 {
 	struct ip_addr vip = change->key.addr;
 	struct vip_expect expect = { .vip = vip };
@@ -50,7 +53,9 @@ static enum status submit_vip(struct cli *cli, struct change *change, const char
 		change_fini(change);
 		return status;
 	}
-	terms.expects.n = is_given;
+	if (!is_given && based_on != NULL)
+		expect.version = *based_on;
+	terms.expects.n = is_given || based_on != NULL;
 	terms.schema = step.to;
 	json_t *warnings = NULL;
 	if (!change->is_delete)
@@ -68,29 +73,138 @@ static enum status submit_vip(struct cli *cli, struct change *change, const char
 	return report_vip_with(cli, &vip, is_unchanged ? "unchanged" : what, version, warnings);
 }
 
+// It takes whatever `vip plan` does.
 static enum status apply_vip(struct cli *cli, const char *operand)
 {
-	struct vip_config *vip;
-	struct error err = { 0 };
-	if (cli->options->n_files > 1) {
-		cli_complain("vip apply: one -f only; `anantactl apply` takes many");
-		return STATUS_USAGE;
-	}
+	struct config_set set;
 	if (options_has(cli->options, OPTION_DRY_RUN))
 		return plan_vip(cli, operand);
-	if (vip_json_read_file(options_get(cli->options, OPTION_FILE), &vip, &err) != 0) {
-		cli_complain("%s", err.text);
+	const enum status status = read_documents(cli, &set);
+	if (status != STATUS_DONE)
+		return status;
+	const bool is_one = set.n_vips == 1 && !set.has_groups && !set.has_settings;
+	if (!is_one && !options_has(cli->options, OPTION_IF_VERSION))
+		return apply_set(cli, &set);
+	struct vip_config *vip = is_one ? set.vips[--set.n_vips].config : NULL;
+	config_set_fini(&set);
+	if (vip == NULL) {
+		cli_complain("vip apply: --if-version is the version of one VIP; `anantactl apply` takes that of the cluster");
 		return STATUS_USAGE;
 	}
 	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .vip = vip };
-	return submit_vip(cli, &put, "applied");
+	return submit_vip(cli, &put, "applied", NULL);
 }
 
 static enum status delete_vip(struct cli *cli, const char *operand)
 {
 	struct change delete = { .key.kind = OBJECT_VIP, .is_delete = true };
 	enum status status = cli_parse_addr("VIP", operand, &delete.key.addr);
-	return status != STATUS_DONE ? status : submit_vip(cli, &delete, "deleted");
+	return status != STATUS_DONE ? status : submit_vip(cli, &delete, "deleted", NULL);
+}
+
+static bool is_prefix(const char *text, struct ip_prefix *ret_prefix)
+{
+	return ip_prefix_parse(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) && ret_prefix->bits < 128;
+}
+
+// The VIP as it is, in ret_put, and the version that the change is bound to; .vip is NULL when there is none.
+static enum status get_to_change(struct cli *cli, const char *operand, struct change *ret_put, uint64_t *ret_version)
+{
+	struct ip_prefix prefix;
+	struct error err = { 0 };
+	struct vip_version_list list = { 0 };
+	*ret_put = (struct change){ .key.kind = OBJECT_VIP };
+	*ret_version = 0;
+	enum status status = STATUS_DONE;
+	if (is_prefix(operand, &prefix))
+		ret_put->key.addr = prefix.addr;
+	else
+		status = cli_parse_addr("VIP", operand, &ret_put->key.addr);
+	if (status == STATUS_DONE)
+		status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	const int code = get_present_vip(cli, &ret_put->key.addr, &list, &err);
+	if (code != 0)
+		return code == ERR_NOT_FOUND ? STATUS_DONE : cli_report(&err);
+	*ret_version = list.items[0].version;
+	ret_put->vip = list.items[0].config;
+	list.items[0].config = NULL;
+	vip_version_list_fini(&list);
+	return STATUS_DONE;
+}
+
+// A VIP that has a VM already keeps all else. Another one loses its endpoints and its SNAT.
+static struct vip_config *make_given(const struct cli *cli, const struct vip_config *old, const char *vip,
+                                     const char *dip, struct error *err)
+{
+	struct ip_prefix prefix;
+	struct vip_config *config = NULL;
+	json_t *document = old != NULL ? vip_json_make(old) : json_object();
+	if (json_object_get(document, "vm") == NULL) {
+		json_object_del(document, "endpoints");
+		json_object_del(document, "snat");
+		json_object_del(document, "when_no_endpoint");
+		json_object_set_new(document, "vm", json_object());
+	}
+	json_t *vm = json_object_get(document, "vm");
+	if (is_prefix(vip, &prefix))
+		json_object_del(vm, "prefix_length");
+	json_object_set_new(document, "vip", json_string(vip));
+	json_object_set_new(vm, "dip", json_string(dip));
+	if (options_has(cli->options, OPTION_TENANT))
+		json_object_set_new(document, "tenant", json_string(options_get(cli->options, OPTION_TENANT)));
+	json_object_set_new(vm, "as_is", json_boolean(options_has(cli->options, OPTION_AS_IS)));
+	json_object_set_new(vm, "direct", json_boolean(options_has(cli->options, OPTION_DIRECT)));
+	const int code = vip_json_read(document, "", &config, err);
+	json_decref(document);
+	return code == 0 ? config : NULL;
+}
+
+static enum status give_vip(struct cli *cli, const char *operand)
+{
+	struct change put;
+	struct ip_addr dip;
+	struct error err = { 0 };
+	uint64_t version;
+	enum status status = cli_parse_addr("DIP", cli->options->operands[3], &dip);
+	if (status == STATUS_DONE)
+		status = get_to_change(cli, operand, &put, &version);
+	if (status != STATUS_DONE)
+		return status;
+	if (put.vip == NULL && !options_has(cli->options, OPTION_TENANT)) {
+		cli_complain("vip give: %s is not configured yet; say whose it is with --tenant", operand);
+		return STATUS_USAGE;
+	}
+	struct vip_config *old = put.vip;
+	put.vip = make_given(cli, old, operand, cli->options->operands[3], &err);
+	vip_config_destroy(old);
+	if (put.vip != NULL)
+		return submit_vip(cli, &put, "given", &version);
+	cli_complain("%s", err.text);
+	return STATUS_USAGE;
+}
+
+// A VIP without any use cannot be, so it is deleted then.
+static enum status take_vip(struct cli *cli, const char *operand)
+{
+	struct change put;
+	uint64_t version;
+	const enum status status = get_to_change(cli, operand, &put, &version);
+	if (status != STATUS_DONE)
+		return status;
+	if (put.vip == NULL || !vip_config_has_vm(put.vip)) {
+		cli_complain("vip take: %s is given to no VM", operand);
+		change_fini(&put);
+		return STATUS_REFUSED;
+	}
+	memory_free(put.vip->vm.access);
+	put.vip->vm = (struct vip_vm){ 0 };
+	if (put.vip->n_endpoints > 0)
+		return submit_vip(cli, &put, "taken", &version);
+	struct change delete = { .key = put.key, .is_delete = true };
+	change_fini(&put);
+	return submit_vip(cli, &delete, "deleted", &version);
 }
 
 static json_t *make_health(const struct store *state, const struct vip_config *vip)
@@ -105,34 +219,35 @@ static json_t *make_health(const struct store *state, const struct vip_config *v
 // Each is what `vip apply` accepts; it ignores "status".
 static void print_vips_json(const struct store *state)
 {
-	json_t *list = json_array();
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		json_t *document = vip_json_make(vip);
 		json_object_set_new(document, "status", json_pack("{s:o}", "health", make_health(state, vip)));
-		json_array_append_new(list, document);
+		cli_print_item(document, i, 0);
 	}
-	cli_print_json(list);
+	cli_end_items(state->vips.n, 0);
+	putchar('\n');
 }
 
 // "tcp/80,udp/53", cut with "..." where it would be long.
 static void format_endpoints(const struct vip_config *vip, char *buf, size_t size)
 {
-	buf[0] = '\0';
+	char ports[ENDPOINT_PORTS_BYTES];
+	(void)text_copy(buf, size, vip_config_has_vm(vip) ? "vm" : "");
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		size_t used = strlen(buf);
-		if (used + sizeof ",tcp/65535,..." > size) {
+		if (used + sizeof ",tcp/65535,..." + (vip->endpoints[i].last_port != 0 ? sizeof "65535" : 0) > size) {
 			(void)text_format(buf + used, size - used, ",...");
 			return;
 		}
-		(void)text_format(buf + used, size - used, "%s%s/%u", i == 0 ? "" : ",",
-		                  protocol_name(vip->endpoints[i].protocol), vip->endpoints[i].port);
+		(void)text_format(buf + used, size - used, "%s%s/%s", used == 0 ? "" : ",",
+		                  protocol_name(vip->endpoints[i].protocol), endpoint_ports_format(&vip->endpoints[i], ports));
 	}
 }
 
 static uint32_t count_dips(const struct vip_config *vip)
 {
-	uint32_t n = 0;
+	uint32_t n = vip_config_has_vm(vip);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += vip->endpoints[i].n_dips;
 	return n;
@@ -195,6 +310,16 @@ static void add_health_cell(struct table *t, const struct store *state, const st
 	table_add(t, dip_health_format(&health, false, text));
 }
 
+// "2", and during a slow start "2*40%".
+static void add_weight_cell(struct table *t, const struct store *state, const struct ip_addr *vip,
+                            const struct endpoint *e, const struct endpoint_dip *d)
+{
+	char text[16];
+	const uint32_t percent = dip_health_start_percent(state, vip, e, &d->dip);
+	(void)text_format(text, sizeof text, percent < 100 ? "%u*%u%%" : "%u", d->weight, percent);
+	table_add(t, text);
+}
+
 static void print_endpoints(const struct store *state, const struct vip_config *vip)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -204,10 +329,13 @@ static void print_endpoints(const struct store *state, const struct vip_config *
 		for (uint32_t k = 0; k < e->n_dips; k++) {
 			table_add(t, e->name);
 			table_add(t, protocol_name(e->protocol));
-			table_add_u64(t, e->port);
+			table_add(t, endpoint_ports_format(e, text));
 			table_add(t, ip_addr_format(&e->dips[k].dip, text));
-			table_add_u64(t, e->dips[k].port);
-			table_add_u64(t, e->dips[k].weight);
+			if (e->last_port != 0)
+				table_add(t, endpoint_ports_format(e, text));
+			else
+				table_add_u64(t, e->dips[k].port);
+			add_weight_cell(t, state, &vip->vip, e, &e->dips[k]);
 			add_dip_cells(t, state, &e->dips[k].dip);
 			add_drain_cell(t, state, &vip->vip, &e->dips[k].dip);
 			add_health_cell(t, state, &vip->vip, e, &e->dips[k].dip);
@@ -241,6 +369,8 @@ static void print_vip_text(const struct store *state, const struct vip_config *v
 	vip_away_print(state, &vip->vip);
 	if (vip->avoids_fastpath)
 		puts("fastpath off");
+	if (vip_config_has_vm(vip))
+		vm_address_print(state, vip);
 	if (vip->n_endpoints > 0) {
 		putchar('\n');
 		print_endpoints(state, vip);
@@ -259,6 +389,10 @@ static void print_vip_json(const struct store *state, const struct vip_config *v
 {
 	json_t *document = vip_json_make(vip);
 	json_t *status = vip_status_make(state, vip);
+	if (vip_config_has_vm(vip)) {
+		status = status != NULL ? status : json_object();
+		json_object_set_new(status, "vm", vm_address_make_status(state, vip));
+	}
 	if (status != NULL)
 		json_object_set_new(document, "status", status);
 	cli_print_json(document);
@@ -305,13 +439,23 @@ static enum status show_vip(struct cli *cli, const char *operand)
 }
 
 const struct command vip_commands[] = {
+	{ "vip", "check", "FILE...", 0, OPTION_FILE,
+	  "find the faults of documents, and of directories of them, without a cluster", "vip check vips/",
+	  check_documents },
 	{ "vip", "plan", NULL, OPTION_FILE, 0,
 	  "print what `vip apply` would change; exit code 4 when it would change something", "vip plan -f shop.json",
 	  plan_vip },
 	{ "vip", "apply", NULL, OPTION_FILE, OPTION_IF_VERSION | OPTION_WAIT | OPTION_DRY_RUN,
-	  "make a VIP what a JSON document says (\"-\": standard input); with --wait, return when all muxes and agents "
+	  "make a VIP what a document in JSON or YAML says (\"-\": standard input); with --wait, return when all muxes and "
+	  "agents "
 	  "have it",
 	  "vip apply -f shop.json --wait", apply_vip },
+	{ "vip", "give", "VIP DIP", 0, OPTION_AS_IS | OPTION_DIRECT | OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
+	  "give a VIP as a whole to a VM, in the place of its endpoints and SNAT; --as-is: the VM has it on its interface; "
+	  "--direct: its host announces it",
+	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
+	{ "vip", "take", "VIP", 0, OPTION_IF_VERSION | OPTION_WAIT,
+	  "take a VIP from its VM; one without endpoints is deleted", "vip take 203.0.113.50", take_vip },
 	{ "vip", "list", NULL, 0, 0, "list the VIPs", "vip list", list_vips },
 	{ "vip", "show", "VIP", 0, OPTION_VERSION,
 	  "show a VIP, or what it was at a version; with -o json what `vip apply` accepts", "vip show 203.0.113.10 -o json",

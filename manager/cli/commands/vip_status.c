@@ -6,7 +6,7 @@
 #include "manager/cli/commands/vip_away.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
 #include "manager/core/state/generations.h"
 
@@ -262,14 +262,15 @@ void vip_status_print_generations(const struct store *state, const struct vip_co
 	table_destroy(t);
 }
 
-// "http 8080 /health": the type, its port when it is not the DIP's own, and the path.
+// "http 8080 /health": the type, its port when it is not the DIP's own, and the path, service or name.
 static const char *format_probe(const struct probe *p, char buf[PROBE_PATH_BYTES + 16])
 {
 	char port[8] = "";
-	const char *type = p->type == PROBE_HTTP ? "http" : "tcp";
+	const char *type = probe_type_name(p->type);
+	const char *what = p->path[0] != '\0' ? p->path : p->service[0] != '\0' ? p->service : p->name;
 	if (p->port != 0)
 		(void)text_format(port, sizeof port, " %u", p->port);
-	(void)text_format(buf, PROBE_PATH_BYTES + 16, "%s%s%s%s", type, port, p->type == PROBE_HTTP ? " " : "", p->path);
+	(void)text_format(buf, PROBE_PATH_BYTES + 16, "%s%s%s%s", type, port, what[0] != '\0' ? " " : "", what);
 	return buf;
 }
 

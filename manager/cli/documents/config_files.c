@@ -6,11 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/base/unicode.h"
+#include "common/io/input_file.h"
 #include "common/io/json_reader.h"
+#include "common/model/limits.h"
+#include "manager/cli/documents/document.h"
 #include "manager/cli/documents/group_json.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/documents/vip_json.h"
@@ -29,6 +32,7 @@ void config_set_fini(struct config_set *set)
 	for (uint32_t i = 0; i < set->n_files; i++)
 		memory_free(set->files[i]);
 	store_fini(&set->groups);
+	json_decref(set->ignored);
 	memory_free(set->vips);
 	memory_free(set->files);
 	*set = (struct config_set){ 0 };
@@ -45,6 +49,8 @@ const struct vip_config *config_set_lookup(const struct config_set *set, const s
 static int add_vip(struct config_set *set, json_t *root, const char *path, struct error *err)
 {
 	struct vip_config *config;
+	if (set->n_vips == LIMIT_VIPS)
+		return error_set(err, ERR_LIMIT, "a cluster has at most %d VIPs, and the documents hold more", LIMIT_VIPS);
 	int code = vip_json_read(root, path, &config, err);
 	if (code != 0)
 		return code;
@@ -127,20 +133,44 @@ static int add_bundle(struct config_set *set, json_t *root, struct error *err)
 	return code != 0 || vips == NULL ? code : add_list(set, vips, "vips", err);
 }
 
-static int add_document(struct config_set *set, json_t *root, const char *name, struct error *err)
+// Documents by themselves are known by their fields.
+static bool is_settings(json_t *root)
 {
+	const char *key;
+	json_t *value;
+	json_object_foreach(root, key, value)
+	{
+		uint32_t i = 0;
+		while (i < settings_record.n_fields &&
+		       (settings_record.fields[i].group == NULL || strcmp(settings_record.fields[i].group, key) != 0))
+			i++;
+		if (i == settings_record.n_fields)
+			return false;
+	}
+	return json_object_size(root) > 0 && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
+}
+
+static bool is_bundle(const json_t *root)
+{
+	return json_object_get(root, "settings") != NULL || json_object_get(root, "vips") != NULL ||
+	       json_object_get(root, "groups") != NULL;
+}
+
+static int add_document(json_t *root, void *user, struct error *err)
+{
+	struct config_set *set = user;
+	const char *name = set->files[set->n_files - 1];
 	const char *slash = strrchr(name, '/');
-	const char *base = slash != NULL ? slash + 1 : name;
 	memset(err, 0, sizeof *err);
 	if (json_is_array(root))
 		return add_list(set, root, "", err);
 	if (json_object_get(root, "vip") != NULL || is_group(root))
 		return add_either(set, root, "", err);
-	bool is_bundle = json_object_get(root, "settings") != NULL || json_object_get(root, "vips") != NULL ||
-	                 json_object_get(root, "groups") != NULL;
-	if (strcmp(base, "settings.json") == 0 && !is_bundle)
+	if (!is_bundle(root) && (strncmp(slash != NULL ? slash + 1 : name, "settings.", 9) == 0 || is_settings(root)))
 		return add_settings(set, root, "", err);
-	return add_bundle(set, root, err);
+	const bool lacks_vip =
+		!is_bundle(root) && (json_object_get(root, "tenant") != NULL || json_object_get(root, "endpoints") != NULL);
+	return lacks_vip ? add_vip(set, root, "", err) : add_bundle(set, root, err);
 }
 
 static int begin_file(struct config_set *set, const char *name, struct error *err)
@@ -179,16 +209,11 @@ static int sort_vips(struct config_set *set, struct error *err)
 int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
-	json_t *root;
-	int code = json_read_text(text, n, &root, err);
-	if (code != 0)
-		return code;
-	code = begin_file(&set, name, err);
+	int code = begin_file(&set, name, err);
 	if (code == 0)
-		code = add_document(&set, root, name, err);
+		code = document_parse(text, n, name, add_document, &set, err);
 	if (code == 0)
 		code = sort_vips(&set, err);
-	json_decref(root);
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -198,68 +223,80 @@ int config_set_parse(const char *text, size_t n, const char *name, struct config
 
 // ---- reading files ----
 
-static int read_file(struct config_set *set, const char *path, struct error *err)
+struct reading {
+	struct config_set *set;
+	config_fault_fn on_fault; // NULL: the first fault ends it
+	void *user;
+	struct error *err;
+};
+
+static int go_on(const struct reading *r, int code)
 {
-	const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
-	json_t *root;
-	int code = begin_file(set, name, err);
-	if (code == 0)
-		code = json_read_file(path, LIMIT_CONFIG_SET_BYTES, &root, err);
-	if (code != 0)
+	if (code == 0 || r->on_fault == NULL)
 		return code;
-	code = add_document(set, root, path, err);
-	json_decref(root);
-	return code == 0 ? 0 : error_prefix(err, "%.200s: ", name);
+	r->on_fault(r->err, r->user);
+	return 0;
 }
 
-static int is_json_name(const struct dirent *entry)
+static int read_file(const struct reading *r, const char *path)
 {
-	size_t n = strlen(entry->d_name);
-	return entry->d_name[0] != '.' && n > 5 && strcmp(entry->d_name + n - 5, ".json") == 0;
+	const int code = begin_file(r->set, input_file_name(path), r->err);
+	return go_on(r, code != 0 ? code : document_read_file(path, LIMIT_CONFIG_SET_BYTES, add_document, r->set, r->err));
 }
 
-static void free_names(struct dirent **names, int n)
+static int is_visible(const struct dirent *entry)
 {
-	for (int i = 0; i < n; i++)
-		free(names[i]);
-	free(names);
+	return entry->d_name[0] != '.';
 }
 
-static int list_dir(const char *dir, struct dirent ***ret_names, struct error *err)
+static int ignore(const struct reading *r, const char *path)
 {
-	int n = scandir(dir, ret_names, is_json_name, alphasort);
-	return n >= 0 ? n : error_set(err, ERR_IO, "%.200s: %s", dir, strerror(errno));
+	char shown[ERROR_TEXT_BYTES];
+	if (r->set->ignored == NULL)
+		r->set->ignored = json_array();
+	return json_array_append_new(r->set->ignored, json_string(unicode_escape(path, shown, sizeof shown))) == 0
+	           ? 0
+	           : no_memory(r->err);
 }
 
-static int read_dir(struct config_set *set, const char *dir, struct error *err)
+static int read_dir(const struct reading *r, const char *dir)
 {
 	char path[PATH_BYTES];
 	struct dirent **names;
-	int n = list_dir(dir, &names, err);
+	const uint32_t n_before = r->set->n_files;
+	const int n = scandir(dir, &names, is_visible, alphasort);
 	if (n < 0)
-		return n;
-	int code = n == 0 ? error_set(err, ERR_INVALID, "%.200s: holds no file *.json", dir) : 0;
-	for (int i = 0; code == 0 && i < n; i++) {
-		if (text_format(path, sizeof path, "%s/%s", dir, names[i]->d_name))
-			code = read_file(set, path, err);
-		else
-			code = error_set(err, ERR_INVALID, "%.200s...: the name is too long", path);
+		return error_set(r->err, ERR_IO, "%.200s: %s", dir, strerror(errno));
+	int code = 0;
+	for (int i = 0; i < n; i++) {
+		if (code == 0 &&
+		    !text_format(path, sizeof path, "%s%s%s", dir, dir[strlen(dir) - 1] == '/' ? "" : "/", names[i]->d_name))
+			code = error_set(r->err, ERR_INVALID, "%.200s...: the name is too long", path);
+		if (code == 0)
+			code = document_has_suffix(names[i]->d_name) ? read_file(r, path) : ignore(r, path);
+		free(names[i]);
 	}
-	free_names(names, n);
+	free(names);
+	if (code == 0 && r->set->n_files == n_before)
+		return error_set(r->err, ERR_INVALID, "%.200s: holds no file *.json, *.yaml or *.yml", dir);
 	return code;
+}
+
+static int read_all(const struct reading *r, const char *const *paths, uint32_t n_paths)
+{
+	struct stat info;
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < n_paths; i++) {
+		bool is_dir = strcmp(paths[i], "-") != 0 && stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode);
+		code = is_dir ? go_on(r, read_dir(r, paths[i])) : read_file(r, paths[i]);
+	}
+	return code != 0 ? code : go_on(r, sort_vips(r->set, r->err));
 }
 
 int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
-	struct stat info;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < n_paths; i++) {
-		bool is_dir = strcmp(paths[i], "-") != 0 && stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode);
-		code = is_dir ? read_dir(&set, paths[i], err) : read_file(&set, paths[i], err);
-	}
-	if (code == 0)
-		code = sort_vips(&set, err);
+	const int code = read_all(&(struct reading){ .set = &set, .err = err }, paths, n_paths);
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -267,127 +304,10 @@ int config_files_read(const char *const *paths, uint32_t n_paths, struct config_
 	return code;
 }
 
-// ---- writing ----
-
-static bool is_of(const struct vip_config *vip, const char *tenant)
+void config_files_check(const char *const *paths, uint32_t n_paths, struct config_set *ret_set,
+                        config_fault_fn on_fault, void *user)
 {
-	return tenant == NULL || strcmp(vip->tenant, tenant) == 0;
-}
-
-// Their documents, by the names of their files. No name has an "@".
-static json_t *make_groups(const struct store *state, const char *tenant)
-{
-	char name[GROUP_TEXT_BYTES + 16];
-	json_t *groups = json_object();
-	for (uint32_t i = 0; i < state->groups.n; i++) {
-		const struct security_group *g = store_group(state, i);
-		(void)text_format(name, sizeof name, "group-%s@%s.json", g->name, g->tenant);
-		if (tenant == NULL || strcmp(g->tenant, tenant) == 0)
-			json_object_set_new(groups, name, group_json_make(g));
-	}
-	return groups;
-}
-
-json_t *config_set_make(const struct store *state, const char *tenant)
-{
-	json_t *document = json_object();
-	json_t *vips = json_array();
-	if (state->has_settings && tenant == NULL)
-		json_object_set_new(document, "settings", settings_json_make(&state->settings));
-	for (uint32_t i = 0; i < state->vips.n; i++)
-		if (is_of(store_vip(state, i), tenant))
-			json_array_append_new(vips, vip_json_make(store_vip(state, i)));
-	json_object_set_new(document, "vips", vips);
-	json_t *groups = make_groups(state, tenant);
-	if (json_object_size(groups) > 0)
-		json_object_set_new(document, "groups", json_array());
-	for (void *at = json_object_iter(groups); at != NULL; at = json_object_iter_next(groups, at))
-		json_array_append(json_object_get(document, "groups"), json_object_iter_value(at));
-	json_decref(groups);
-	return document;
-}
-
-static int write_file(const char *dir, const char *name, json_t *document, struct error *err)
-{
-	char path[PATH_BYTES];
-	char fresh[PATH_BYTES];
-	bool ok =
-		text_format(path, sizeof path, "%s/%s", dir, name) && text_format(fresh, sizeof fresh, "%s/.%s.new", dir, name);
-	if (ok)
-		ok = json_dump_file(document, fresh, JSON_INDENT(2) | JSON_PRESERVE_ORDER) == 0 && rename(fresh, path) == 0;
-	json_decref(document);
-	return ok ? 0 : error_set(err, ERR_IO, "%.200s/%.80s: cannot be written: %s", dir, name, strerror(errno));
-}
-
-static void format_name(const struct vip_config *vip, char *buf, size_t size)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	(void)text_format(buf, size, "vip-%s.json", ip_addr_format(&vip->vip, text));
-}
-
-static bool is_written(const struct store *state, const char *tenant, const char *name)
-{
-	char own[IP_ADDR_TEXT_BYTES + 16];
-	char text[IP_ADDR_TEXT_BYTES];
-	struct ip_addr addr;
-	if (strcmp(name, "settings.json") == 0)
-		return state->has_settings && tenant == NULL;
-	size_t n = strlen(name);
-	if (strncmp(name, "vip-", 4) != 0 || n >= sizeof own || n < 10)
-		return false;
-	(void)text_format(text, sizeof text, "%.*s", (int)(n - 9), name + 4);
-	if (ip_addr_parse(text, &addr, NULL) != 0)
-		return false;
-	const struct vip_config *vip = store_lookup_vip(state, &addr);
-	if (vip == NULL || !is_of(vip, tenant))
-		return false;
-	format_name(vip, own, sizeof own);
-	return strcmp(own, name) == 0;
-}
-
-static int check_others(const struct store *state, const json_t *groups, const char *tenant, const char *dir,
-                        struct error *err)
-{
-	struct dirent **names;
-	int n = list_dir(dir, &names, err);
-	int code = n < 0 ? n : 0;
-	for (int i = 0; code == 0 && i < n; i++)
-		if (!is_written(state, tenant, names[i]->d_name) && json_object_get(groups, names[i]->d_name) == NULL)
-			code = error_set(
-				err, ERR_CONFLICT,
-				"%.200s: holds %.80s, which is not of this export, and `apply -f` would read it; remove it, or "
-				"choose another directory",
-				dir, names[i]->d_name);
-	if (n >= 0)
-		free_names(names, n);
-	return code;
-}
-
-int config_files_write(const struct store *state, const char *tenant, const char *dir, uint32_t *ret_n_files,
-                       struct error *err)
-{
-	char name[IP_ADDR_TEXT_BYTES + 16];
-	uint32_t n = 0;
-	if (mkdir(dir, 0777) != 0 && errno != EEXIST)
-		return error_set(err, ERR_IO, "%.200s: %s", dir, strerror(errno));
-	json_t *groups = make_groups(state, tenant);
-	int code = check_others(state, groups, tenant, dir, err);
-	for (void *at = json_object_iter(groups); code == 0 && at != NULL; at = json_object_iter_next(groups, at), n++)
-		code = write_file(dir, json_object_iter_key(at), json_incref(json_object_iter_value(at)), err);
-	json_decref(groups);
-	if (code == 0 && state->has_settings && tenant == NULL) {
-		code =
-			write_file(dir, "settings.json", json_pack("{s:o}", "settings", settings_json_make(&state->settings)), err);
-		n++;
-	}
-	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
-		const struct vip_config *vip = store_vip(state, i);
-		if (!is_of(vip, tenant))
-			continue;
-		format_name(vip, name, sizeof name);
-		code = write_file(dir, name, vip_json_make(vip), err);
-		n++;
-	}
-	*ret_n_files = n;
-	return code;
+	struct error err = { 0 };
+	*ret_set = (struct config_set){ 0 };
+	(void)read_all(&(struct reading){ ret_set, on_fault, user, &err }, paths, n_paths);
 }

@@ -2,8 +2,8 @@
 //
 //   a file         the document of a VIP (vip_json.h) or of a security group (group_json.h), or a list of such, or
 //                  { "settings": {..}, "vips": [..], "groups": [..] } with any of them
-//   settings.json  may be the settings' document by itself (settings_json.h)
-//   a directory    all its *.json, by name; not those of directories in it
+//                  or the settings' document by itself (settings_json.h); in JSON or YAML (document.h)
+//   a directory    all its *.json, *.yaml and *.yml, by name. What else it holds is listed as ignored, unless it is hidden
 //   -              standard input, as a file
 //
 // Settings that no file has are not touched. A VIP, a group, and settings may be in one file only.
@@ -31,13 +31,19 @@ struct config_set {
 	uint32_t n_files;
 	uint32_t files_capacity;
 	char **files; // their names, as sentences call them
+	json_t *ignored; // a list of the paths in directories that were not read; NULL: none
 };
 
-#define LIMIT_CONFIG_SET_BYTES (256u << 20) // of a file
+#define LIMIT_CONFIG_SET_BYTES (64u << 20) // of a file
 
 // Reads files and directories. ERR_INVALID and others of JSON's, with the file and the field; on failure there is nothing to finish.
 NODISCARD int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set,
                                 struct error *err);
+
+// The same, going on behind each faulty file. *ret_set has what could be read.
+typedef void (*config_fault_fn)(const struct error *err, void *user);
+void config_files_check(const char *const *paths, uint32_t n_paths, struct config_set *ret_set,
+                        config_fault_fn on_fault, void *user);
 
 // The same from a text, as of one file of this name.
 NODISCARD int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set,
@@ -49,7 +55,7 @@ const struct vip_config *config_set_lookup(const struct config_set *set, const s
 // One document of the settings, if any were made, and all VIPs and groups (of a tenant; NULL: of all); NULL when memory is short.
 json_t *config_set_make(const struct store *state, const char *tenant);
 
-// Writes a file for each VIP and group and one for the settings into a directory, which is made. Refused when it holds another *.json, which
+// Writes a file for each VIP and group and one for the settings into a directory, which is made: all of them or none. Refused when it holds another document, which
 // `apply` would read as well. ERR_IO, ERR_CONFLICT.
 NODISCARD int config_files_write(const struct store *state, const char *tenant, const char *dir, uint32_t *ret_n_files,
                                  struct error *err);

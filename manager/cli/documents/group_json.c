@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/cli/documents/fields_json.h"
+#include "common/io/fields_json.h"
 
 int group_json_read(json_t *root, const char *path, struct security_group **ret_group, struct error *err)
 {

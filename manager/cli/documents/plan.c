@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
-#include "manager/cli/documents/fields_json.h"
+#include "common/io/fields_json.h"
 #include "manager/cli/documents/group_json.h"
 #include "manager/cli/documents/plan_parts.h"
 #include "manager/cli/documents/settings_json.h"
@@ -295,6 +295,9 @@ static json_t *make_endpoint(const struct plan_sides *sides, const struct endpoi
 		const char *action = old == NULL ? "add" : new == NULL ? "remove" : is_same ? "none" : "change";
 		document = json_pack("{s:s, s:s, s:i, s:s, s:o, s:o}", "name", e->name, "protocol", protocol_name(e->protocol),
 		                     "port", (int)e->port, "action", action, "fields", fields, "dips", dips);
+		char ports[ENDPOINT_PORTS_BYTES];
+		if (e->last_port != 0)
+			json_object_set_new(document, "ports", json_string(endpoint_ports_format(e, ports)));
 		put_buckets(document, moves.n_buckets, moves.n_moved);
 		json_object_set_new(document, "connections", plan_make_connections(sides, &from, &to, &moves));
 	}

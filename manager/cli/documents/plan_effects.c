@@ -108,17 +108,43 @@ static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old,
 		     e->name, v.n_dips, v.n_unhealthy, v.n_gone, v.n_drained, v.n_detached, v.n_closed);
 }
 
+static uint32_t count_new_starts(const struct plan_sides *s, const struct endpoint *e)
+{
+	const struct endpoint_history *old =
+		vip_history_lookup(store_lookup_history(s->before, s->vip), e->protocol, e->port);
+	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(s->after, s->vip), e->protocol, e->port);
+	uint32_t n = 0;
+	for (uint32_t i = 0; h != NULL && i < h->n_starts; i++)
+		n += endpoint_history_lookup_start(old, &h->starts[i].dip) == NULL;
+	return n;
+}
+
 static void warn_of_endpoints(const struct plan_sides *s, json_t *list)
 {
 	for (uint32_t i = 0; s->old != NULL && i < s->old->n_endpoints; i++) {
 		const struct endpoint *e = &s->old->endpoints[i];
-		if (s->new == NULL || vip_config_lookup_endpoint(s->new, e->protocol, e->port) == NULL)
+		char text[IP_ADDR_TEXT_BYTES];
+		if (s->new != NULL && vip_config_lookup_endpoint(s->new, e->protocol, e->port) != NULL)
+			continue;
+		if (s->new == NULL || !vip_config_has_vm(s->new) || endpoint_lookup_dip(e, &s->new->vm.dip) == NULL)
 			warn(list, "endpoint %s: goes, and its last DIP with it: connections of it break", e->name);
+		else
+			warn(list, "endpoint %s: goes; its connections to %s go on%s", e->name,
+			     ip_addr_format(&s->new->vm.dip, text), e->n_dips > 1 ? ", and those to its other DIPs break" : "");
 	}
 	for (uint32_t i = 0; s->new != NULL &&i < s->new->n_endpoints; i++) {
 		const struct endpoint *e = &s->new->endpoints[i];
 		const struct endpoint *old = s->old == NULL ? NULL : vip_config_lookup_endpoint(s->old, e->protocol, e->port);
+		const uint32_t n_starts = count_new_starts(s, e);
 		warn_of_dips(s, old, e, list);
+		if (old != NULL && endpoint_last_port(e) < endpoint_last_port(old))
+			warn(list, "endpoint %s: ports %u to %u leave it: connections to them break", e->name,
+			     endpoint_last_port(e) + 1u, old->last_port);
+		if (n_starts > 0)
+			warn(list,
+			     "endpoint %s: slow start of %u DIPs: the figures are those of the first step, and more buckets move "
+			     "within %u s",
+			     e->name, n_starts, e->slow_start_s);
 	}
 }
 
@@ -150,11 +176,46 @@ static void warn_of_snat(const struct plan_sides *s, json_t *list)
 		     prealloc_ports, v->n_snat_dips, n_ports / v->n_snat_dips / v->snat.range_size * v->snat.range_size);
 }
 
+// Does a connection that the VM had as a whole stay with it? Its bucket might be another DIP's, or its port another one.
+static bool keeps_connections(const struct endpoint *e, const struct vip_vm *vm)
+{
+	return !vm->as_is && e->n_dips == 1 && ip_addr_equal(&e->dips[0].dip, &vm->dip) &&
+	       (e->dips[0].port == 0 || e->dips[0].port == e->port);
+}
+
+static void warn_of_vm(const struct plan_sides *s, json_t *list)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct vip_vm *old = s->old != NULL && vip_config_has_vm(s->old) ? &s->old->vm : NULL;
+	const struct vip_vm *vm = s->new != NULL &&vip_config_has_vm(s->new) ? &s->new->vm : NULL;
+	const bool is_same_dip = old != NULL && vm != NULL && ip_addr_equal(&old->dip, &vm->dip);
+	if (vm != NULL && !is_same_dip && store_lookup_dip(s->after, &vm->dip) == NULL)
+		warn(list, "vm: DIP %s is attached on no host: packets go nowhere until it is", ip_addr_format(&vm->dip, text));
+	if (old == NULL)
+		return;
+	ip_addr_format(&old->dip, text);
+	if (is_same_dip && old->as_is != vm->as_is)
+		warn(list, "vm: %s sees another address as its own: its connections by the VIP break", text);
+	const bool stays = is_same_dip && old->as_is == vm->as_is;
+	bool has_exception = false;
+	for (uint32_t i = 0; s->new != NULL &&i < s->new->n_endpoints; i++) {
+		const struct endpoint *e = &s->new->endpoints[i];
+		if (vip_config_lookup_endpoint(s->old, e->protocol, e->port) != NULL || stays == keeps_connections(e, old))
+			continue;
+		has_exception = true;
+		warn(list, "endpoint %s: connections that %s has on its ports %s", e->name, text,
+		     stays ? "may break" : "go on");
+	}
+	if (!is_same_dip)
+		warn(list, "vm: %s loses the VIP: its %sconnections by it break", text, has_exception ? "other " : "");
+}
+
 json_t *plan_make_warnings(const struct plan_sides *sides)
 {
 	json_t *list = json_array();
 	warn_of_endpoints(sides, list);
 	warn_of_snat(sides, list);
+	warn_of_vm(sides, list);
 	if (sides->old != NULL && sides->new != NULL && sides->new->drain_s < sides->old->drain_s)
 		warn(list, "drain_s: connections of DIPs that were removed or drained are found for %u s only, not for %u s",
 		     sides->new->drain_s, sides->old->drain_s);

@@ -70,7 +70,11 @@ static void print_endpoint(const json_t *e)
 	const json_t *dips = json_object_get(e, "dips");
 	if (strcmp(action, "none") == 0)
 		return;
-	printf("  endpoint %s %s %lld: %s", text_of(e, "name"), text_of(e, "protocol"), number_of(e, "port"), action);
+	printf("  endpoint %s %s ", text_of(e, "name"), text_of(e, "protocol"));
+	if (json_object_get(e, "ports") != NULL)
+		printf("%s: %s", text_of(e, "ports"), action);
+	else
+		printf("%lld: %s", number_of(e, "port"), action);
 	if (strcmp(action, "add") != 0) {
 		printf(", %.1f %% of its buckets move", json_real_value(json_object_get(e, "moved_percent")));
 		if (json_is_null(connections))

@@ -3,7 +3,8 @@
 #include <string.h>
 
 #include "common/model/limits.h"
-#include "manager/cli/documents/fields_json.h"
+#include "common/io/fields_json.h"
+#include "manager/cli/documents/document.h"
 
 int settings_json_read(json_t *root, const char *path, struct cluster_settings *ret_settings, struct error *err)
 {
@@ -31,15 +32,21 @@ int settings_json_parse(const char *text, size_t n, struct cluster_settings *ret
 	return code;
 }
 
+// `export` writes them under "settings".
+static int take_settings(json_t *root, void *ret_settings, struct error *err)
+{
+	json_t *inner = json_object_get(root, "settings");
+	if (json_object_get(root, "vips") != NULL || json_object_get(root, "vip") != NULL ||
+	    json_object_get(root, "groups") != NULL)
+		return error_set(err, ERR_INVALID,
+		                 "holds VIPs or groups; `anantactl apply` takes those together with settings");
+	const bool is_wrapped = inner != NULL && json_object_size(root) == 1;
+	return settings_json_read(is_wrapped ? inner : root, is_wrapped ? "settings." : "", ret_settings, err);
+}
+
 int settings_json_read_file(const char *path, struct cluster_settings *ret_settings, struct error *err)
 {
-	json_t *root;
-	int code = json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err);
-	if (code != 0)
-		return code;
-	code = settings_json_read(root, "", ret_settings, err);
-	json_decref(root);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", strcmp(path, "-") == 0 ? "standard input" : path);
+	return document_read_file(path, LIMIT_CONFIG_FILE_BYTES, take_settings, ret_settings, err);
 }
 
 json_t *settings_json_make(const struct cluster_settings *s)

@@ -3,16 +3,33 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/limits.h"
-#include "manager/cli/documents/fields_json.h"
+#include "common/io/fields_json.h"
+
+// { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a document to be released.
+static json_t *split_prefix(json_t *root)
+{
+	const char *text = json_string_value(json_object_get(root, "vip"));
+	const json_t *vm = json_object_get(root, "vm");
+	struct ip_prefix prefix;
+	char addr[IP_ADDR_TEXT_BYTES];
+	if (text == NULL || !json_is_object(vm) || json_object_get(vm, "prefix_length") != NULL ||
+	    ip_prefix_parse(text, &prefix, NULL) != 0 || ip_addr_is_v4(&prefix.addr) || prefix.bits == 128)
+		return json_incref(root);
+	json_t *copy = json_deep_copy(root);
+	json_object_set_new(copy, "vip", json_string(ip_addr_format(&prefix.addr, addr)));
+	json_object_set_new(json_object_get(copy, "vm"), "prefix_length", json_integer(prefix.bits));
+	return copy;
+}
 
 static int read_document(json_t *root, const char *path, struct vip_config *vip, struct error *err)
 {
 	struct json_reader r;
+	root = split_prefix(root);
 	json_reader_init(&r, root, path, err);
 	(void)json_reader_object(&r, "status", false);
 	fields_json_read(&r, &vip_record, vip);
 	int code = json_reader_finish(&r);
+	json_decref(root);
 	return code != 0 || vip_config_validate(vip, err) == 0 ? code : error_prefix(err, "%s", path);
 }
 
@@ -40,17 +57,6 @@ int vip_json_parse(const char *text, size_t n, struct vip_config **ret_vip, stru
 	code = vip_json_read(root, "", ret_vip, err);
 	json_decref(root);
 	return code;
-}
-
-int vip_json_read_file(const char *path, struct vip_config **ret_vip, struct error *err)
-{
-	json_t *root;
-	int code = json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err);
-	if (code != 0)
-		return code;
-	code = vip_json_read(root, "", ret_vip, err);
-	json_decref(root);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", strcmp(path, "-") == 0 ? "standard input" : path);
 }
 
 json_t *vip_json_make(const struct vip_config *vip)

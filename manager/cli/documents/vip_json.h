@@ -17,8 +17,5 @@ NODISCARD int vip_json_parse(const char *text, size_t n, struct vip_config **ret
 // The same from a value that is read already; `path` is put before fields: "" or "vips[3].".
 NODISCARD int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, struct error *err);
 
-// From a file ("-": standard input) of at most LIMIT_CONFIG_FILE_BYTES; the sentence begins with its name.
-NODISCARD int vip_json_read_file(const char *path, struct vip_config **ret_vip, struct error *err);
-
 // The document, for json_decref; NULL when memory is short.
 json_t *vip_json_make(const struct vip_config *vip);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/new_file.h"
 #include "manager/cli/metrics/cluster_metrics.h"
 #include "manager/cli/metrics/metrics_server.h"
 
@@ -13,7 +14,10 @@ static int write_file(struct metrics *m, const char *path, struct error *err)
 	char fresh[4096];
 	if (!text_format(fresh, sizeof fresh, "%s.new", path))
 		return error_set(err, ERR_INVALID, "FILE: the path is too long");
-	FILE *file = fopen(fresh, "we");
+	int fd = new_file_create(fresh, 0666);
+	FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
+	if (file == NULL && fd >= 0)
+		close(fd);
 	int code = file != NULL ? metrics_write(m, file) : ERR_IO;
 	if (file != NULL && fclose(file) != 0)
 		code = ERR_IO;
@@ -27,8 +31,9 @@ static int write_file(struct metrics *m, const char *path, struct error *err)
 static enum status write_metrics(struct metrics *m, const char *path)
 {
 	struct error err = { 0 };
-	int code = path != NULL ? write_file(m, path, &err) : metrics_write(m, stdout);
-	if (code == 0)
+	const bool is_stdout = path == NULL || strcmp(path, "-") == 0;
+	int code = is_stdout ? metrics_write(m, stdout) : write_file(m, path, &err);
+	if (code == 0 || (is_stdout && ferror(stdout))) // terminal_finish judges that
 		return STATUS_DONE;
 	cli_complain("%s", err.code != 0 ? err.text : "the output cannot be written");
 	return STATUS_USAGE;

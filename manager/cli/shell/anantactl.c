@@ -1,9 +1,10 @@
 // anantactl: the operator's command line.
 #include <signal.h>
-#include <stdio.h>
+#include <string.h>
 
 #include "common/io/log.h"
-#include "manager/cli/shell/command.h"
+#include "manager/cli/shell/completion.h"
+#include "manager/cli/shell/dispatch.h"
 
 int main(int argc, char **argv)
 {
@@ -11,17 +12,15 @@ int main(int argc, char **argv)
 	struct error err = { 0 };
 	signal(SIGPIPE, SIG_IGN);
 	log_set_level(LOG_ERROR); // what goes wrong is said in one sentence at the end
-	if (options_parse(argc, argv, &options, &err) != 0) {
+	if (argc > 1 && strcmp(argv[1], COMPLETION_COMMAND) == 0) {
+		completion_print(argc - 2, argv + 2);
+		return STATUS_DONE;
+	}
+	if (options_parse(argc - 1, argv + 1, &options, &err) != 0) {
 		cli_complain("%s; try `anantactl --help`", err.text);
 		return STATUS_USAGE;
 	}
-	if (options.wants_version) {
-		printf("anantactl %s\n", ANANTA_VERSION);
-		return STATUS_DONE;
-	}
-	enum status status = command_run(&options);
-	if (fflush(stdout) != 0 && status == STATUS_DONE) {
-		status = cli_report_output();
-	}
-	return (int)status;
+	if (options.warning[0] != '\0')
+		cli_complain("warning: %s", options.warning);
+	return (int)dispatch_run(&options);
 }

@@ -187,6 +187,15 @@ static int request(struct client *c, const struct message *m, enum message_type 
 	return request_for(c, m, answer, c->timeout_ms, err);
 }
 
+int client_request(struct client *c, const struct message *m, enum message_type answer, struct message *ret_reply,
+                   struct error *err)
+{
+	const int code = request(c, m, answer, err);
+	if (code == 0)
+		*ret_reply = c->answer;
+	return code;
+}
+
 static int send_command(struct client *c, const struct message *m, uint64_t *ret_version, struct error *err)
 {
 	int code = request(c, m, MESSAGE_COMMAND_REPLY, err);
@@ -299,10 +308,16 @@ int client_get_state(struct client *c, struct store *ret_state, struct error *er
 	return get_objects(c, &(struct message){ .type = MESSAGE_STATE_REQUEST }, ret_state, err);
 }
 
+int client_get_trust(struct client *c, struct store *ret_state, struct error *err)
+{
+	return get_objects(c, &(struct message){ .type = MESSAGE_STATE_REQUEST, .state_request.wants_trust = true },
+	                   ret_state, err);
+}
+
 int client_get_vip_context(struct client *c, const struct vip_config *vip, struct store *ret_state, struct error *err)
 {
 	struct message m = { .type = MESSAGE_STATE_REQUEST, .state_request.vip = vip->vip };
-	uint32_t n_dips = 0;
+	uint32_t n_dips = vip_config_has_vm(vip);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n_dips += vip->endpoints[i].n_dips;
 	m.state_request.dips = memory_array(n_dips, sizeof *m.state_request.dips);
@@ -311,6 +326,8 @@ int client_get_vip_context(struct client *c, const struct vip_config *vip, struc
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
 			m.state_request.dips[m.state_request.n_dips++] = vip->endpoints[i].dips[k].dip;
+	if (vip_config_has_vm(vip))
+		m.state_request.dips[m.state_request.n_dips++] = vip->vm.dip;
 	int code = get_objects(c, &m, ret_state, err);
 	message_fini(&m);
 	return code;
@@ -487,7 +504,8 @@ static void on_open(struct conn *conn, void *user)
 static void on_message(struct conn *conn, struct message *m, void *user)
 {
 	struct question *q = user;
-	if (m->request_id != 1 || q->is_answered)
+	const bool is_shut_out = m->type == MESSAGE_ERROR && m->error.code == ERR_DENIED;
+	if ((m->request_id != 1 && !is_shut_out) || q->is_answered)
 		return;
 	if (m->type == MESSAGE_ERROR) {
 		q->err = m->error;

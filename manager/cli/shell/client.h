@@ -19,6 +19,10 @@ struct client_config {
 NODISCARD int client_create(const struct client_config *config, struct client **ret_client, struct error *err);
 void client_destroy(struct client *c);
 
+// Any request whose answer is one message of this type. *ret_reply is finished by the caller on success.
+NODISCARD int client_request(struct client *c, const struct message *m, enum message_type answer,
+                             struct message *ret_reply, struct error *err);
+
 NODISCARD int client_command(struct client *c, const struct change_list *changes, uint64_t *ret_version,
                              struct error *err);
 
@@ -53,6 +57,9 @@ NODISCARD int client_restore(struct client *c, const struct state_part *part, ui
 
 // All objects; the store is the caller's to finish on success.
 NODISCARD int client_get_state(struct client *c, struct store *ret_state, struct error *err);
+
+// Likewise, with the objects of object_is_of_trust.
+NODISCARD int client_get_trust(struct client *c, struct store *ret_state, struct error *err);
 
 // Likewise, but only what says how the endpoints of this VIP would fare, which the cluster may have otherwise, or not at all. A leader of
 // version 0.1.0 sends all objects.

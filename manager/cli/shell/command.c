@@ -1,15 +1,24 @@
 #include "manager/cli/shell/command.h"
 
-#include <errno.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/base/text.h"
+#include "common/base/unicode.h"
+#include "common/model/typed_addr.h"
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials.h"
-#include "manager/cli/shell/help.h"
-#include "manager/cli/shell/utc.h"
+#include "manager/cli/shell/table.h"
+#include "common/io/utc.h"
+
+const char *cli_shown(const char *text)
+{
+	static char buf[UNICODE_ESCAPED_BYTES(PATH_MAX)];
+	return unicode_escape(text, buf, sizeof buf);
+}
 
 void cli_complain(const char *format, ...)
 {
@@ -18,7 +27,7 @@ void cli_complain(const char *format, ...)
 	va_start(args, format);
 	text_vformat(text, sizeof text, format, args);
 	va_end(args);
-	fprintf(stderr, "anantactl: %s\n", text);
+	fprintf(stderr, "anantactl: %s\n", cli_shown(text));
 }
 
 enum status cli_report(const struct error *err)
@@ -44,30 +53,6 @@ enum status cli_report(const struct error *err)
 	return STATUS_UNREACHABLE;
 }
 
-enum status cli_report_output(void)
-{
-	if (errno != EPIPE)
-		cli_complain("the output cannot be written: %s", strerror(errno));
-	return STATUS_REFUSED;
-}
-
-static enum status add_manager(struct cli *cli, const char *address)
-{
-	struct error err = { 0 };
-	struct ip_addr addr;
-	uint16_t port;
-	if (cli->n_managers == REPLICAS_MAX) {
-		cli_complain("managers: at most %d can be given", REPLICAS_MAX);
-		return STATUS_USAGE;
-	}
-	if (ip_endpoint_parse(address, &addr, &port, &err) != 0) {
-		cli_complain("managers: %s", err.text);
-		return STATUS_USAGE;
-	}
-	cli->managers[cli->n_managers++] = address;
-	return STATUS_DONE;
-}
-
 static enum status load_credentials(struct cli *cli)
 {
 	struct error err = { 0 };
@@ -87,21 +72,18 @@ enum status cli_read_managers(struct cli *cli)
 		cli_complain("no managers are given; use --managers ADDRESS:PORT,... or set ANANTA_MANAGERS");
 		return STATUS_USAGE;
 	}
-	if (!text_copy(cli->text, sizeof cli->text, list)) {
-		cli_complain("managers: the list is too long");
-		return STATUS_USAGE;
+	if (cli->n_managers > 0) // some commands ask for the list twice
+		return load_credentials(cli);
+	struct error err = { 0 };
+	if (manager_names_read(list, &cli->names, &err) != 0) {
+		cli_complain("managers: %s", err.text);
+		return err.code == ERR_INVALID ? STATUS_USAGE : STATUS_UNREACHABLE;
 	}
-	enum status status = STATUS_DONE;
-	char *save = NULL;
-	cli->n_managers = 0; // some commands ask for the list twice
-	for (char *word = strtok_r(cli->text, ", ", &save); word != NULL && status == STATUS_DONE;
-	     word = strtok_r(NULL, ", ", &save))
-		status = add_manager(cli, word);
-	if (status == STATUS_DONE && cli->n_managers == 0) {
-		cli_complain("managers: the list is empty");
-		status = STATUS_USAGE;
-	}
-	return status == STATUS_DONE ? load_credentials(cli) : status;
+	if (cli->names.unknown.code != 0)
+		cli_complain("warning: managers: %s", cli->names.unknown.text);
+	for (; cli->n_managers < cli->names.n; cli->n_managers++)
+		cli->managers[cli->n_managers] = cli->names.items[cli->n_managers];
+	return load_credentials(cli);
 }
 
 const char *cli_credentials_dir(const struct cli *cli)
@@ -159,6 +141,16 @@ enum status cli_get_state(struct cli *cli, const struct store **ret_state)
 	return status;
 }
 
+enum status cli_get_trust(struct cli *cli)
+{
+	struct error err = { 0 };
+	enum status status = cli_connect(cli);
+	store_fini(&cli->state);
+	if (status == STATUS_DONE && client_get_trust(cli->client, &cli->state, &err) != 0)
+		status = cli_report(&err);
+	return status;
+}
+
 enum status cli_get_nodes(struct cli *cli, enum node_role role, const char *name, const struct node_list **ret_nodes)
 {
 	struct error err = { 0 };
@@ -195,7 +187,7 @@ void cli_fini(struct cli *cli)
 enum status cli_parse_addr(const char *what, const char *text, struct ip_addr *ret_addr)
 {
 	struct error err = { 0 };
-	if (ip_addr_parse(text, ret_addr, &err) == 0)
+	if (typed_addr_parse(text, ret_addr, &err) == 0)
 		return STATUS_DONE;
 	cli_complain("%s: %s", what, err.text);
 	return STATUS_USAGE;
@@ -203,9 +195,38 @@ enum status cli_parse_addr(const char *what, const char *text, struct ip_addr *r
 
 void cli_print_json(json_t *document)
 {
+	CHECK(document != NULL); // never less output, with the exit code of success
 	json_dumpf(document, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 	putchar('\n');
 	json_decref(document);
+}
+
+static void print_nested(json_t *value, int depth)
+{
+	char *text = json_dumps(value, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+	CHECK(text != NULL);
+	const char *line = text;
+	for (const char *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+		fwrite_unlocked(line, 1, (size_t)(end - line) + 1, stdout);
+		fwrite_unlocked("        ", 2, (size_t)depth, stdout);
+	}
+	fputs(line, stdout);
+	free(text);
+	json_decref(value);
+}
+
+void cli_print_item(json_t *item, uint32_t index, int depth)
+{
+	printf("%c\n%*s", index == 0 ? '[' : ',', 2 * depth + 2, "");
+	print_nested(item, depth + 1);
+}
+
+void cli_end_items(uint32_t n, int depth)
+{
+	if (n == 0)
+		fputs("[]", stdout);
+	else
+		printf("\n%*s]", 2 * depth, "");
 }
 
 json_t *cli_json_counters(const struct counter *counters, uint32_t n)
@@ -215,6 +236,14 @@ json_t *cli_json_counters(const struct counter *counters, uint32_t n)
 	for (uint32_t i = 0; i < n; i++)
 		json_object_set_new(object, counter_format(&counters[i], text), json_integer((json_int_t)counters[i].value));
 	return object;
+}
+
+void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows)
+{
+	if (cli->options->is_json)
+		cli_print_json(rows);
+	else
+		table_print_rows(titles, rows);
 }
 
 json_t *cli_json_addr(const struct ip_addr *addr)
@@ -229,138 +258,9 @@ json_t *cli_json_time(uint64_t ms)
 	return ms == 0 ? json_null() : json_string(utc_format(ms, text));
 }
 
-// ---- the table ----
-
-static const struct command *const all_commands[] = {
-	status_commands,   doctor_commands,  vip_commands,     snat_commands,    mux_commands,
-	host_commands,     dip_commands,     group_commands,   cluster_commands, settings_commands,
-	event_commands,    top_commands,     apply_commands,   export_commands,  pki_commands,
-	fastpath_commands, metrics_commands, capture_commands, explain_commands, NULL
-};
-
 const char *command_name(const struct command *c, char *buf)
 {
 	(void)text_format(buf, COMMAND_NAME_BYTES, "%s%s%s", c->noun, c->verb != NULL ? " " : "",
 	                  c->verb != NULL ? c->verb : "");
 	return buf;
-}
-
-static bool is_noun(const char *noun)
-{
-	for (const struct command *const *group = all_commands; *group != NULL; group++)
-		if (strcmp((*group)->noun, noun) == 0)
-			return true;
-	return false;
-}
-
-// Of a noun that is a command alone, whatever word follows.
-static const struct command *find_command(const char *noun, const char *verb)
-{
-	for (const struct command *const *group = all_commands; *group != NULL; group++)
-		for (const struct command *c = *group; c->noun != NULL; c++)
-			if (strcmp(c->noun, noun) == 0 && (c->verb == NULL || (verb != NULL && strcmp(c->verb, verb) == 0)))
-				return c;
-	return NULL;
-}
-
-static enum status complain_unknown(const char *noun, const char *verb)
-{
-	char asked[COMMAND_NAME_BYTES];
-	char name[COMMAND_NAME_BYTES];
-	(void)text_format(asked, sizeof asked, "%s%s%s", noun, verb != NULL ? " " : "", verb != NULL ? verb : "");
-	for (const struct command *const *group = all_commands; *group != NULL; group++) {
-		for (const struct command *c = *group; c->noun != NULL; c++) {
-			if (text_is_like(asked, command_name(c, name))) {
-				cli_complain("there is no command \"%s\"; did you mean `anantactl %s`?", asked, name);
-				return STATUS_USAGE;
-			}
-		}
-	}
-	cli_complain("there is no command \"%s\"; try `anantactl --help`", asked);
-	return STATUS_USAGE;
-}
-
-static enum status show_help(const char *noun, const char *verb)
-{
-	const struct command *c = noun != NULL ? find_command(noun, verb) : NULL;
-	if (noun == NULL)
-		help_print_all(all_commands);
-	else if (c != NULL)
-		help_print_command(c);
-	else if (verb == NULL && is_noun(noun))
-		help_print_noun(all_commands, noun);
-	else
-		return complain_unknown(noun, verb);
-	return STATUS_DONE;
-}
-
-static enum status check_options(const struct command *c, const struct options *o)
-{
-	char name[COMMAND_NAME_BYTES];
-	command_name(c, name);
-	for (uint64_t bit = 1; bit < 1ull << OPTION_BITS; bit <<= 1) {
-		if ((c->required & bit) != 0 && (o->given & bit) == 0) {
-			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, option_usage(bit), name);
-			return STATUS_USAGE;
-		}
-		if ((o->given & bit) != 0 && ((c->required | c->optional) & bit) == 0) {
-			cli_complain("%s: %s does not belong here", name, option_usage(bit));
-			return STATUS_USAGE;
-		}
-	}
-	return STATUS_DONE;
-}
-
-// "CLIENT VIP" are two.
-static int count_operands(const struct command *c)
-{
-	int n = c->operand != NULL;
-	for (const char *at = c->operand; at != NULL && *at != '\0'; at++)
-		n += *at == ' ';
-	return n;
-}
-
-static enum status run_command(const struct command *c, const struct options *o)
-{
-	char name[COMMAND_NAME_BYTES];
-	int n_words = c->verb != NULL ? 2 : 1;
-	int n_wanted = n_words + count_operands(c);
-	bool may_lack = c->operand != NULL && c->operand[0] == '[';
-	if (o->n_operands < n_wanted && !may_lack) {
-		cli_complain("%s: %s is missing", command_name(c, name), c->operand);
-		return STATUS_USAGE;
-	}
-	enum status status = check_options(c, o);
-	if (status != STATUS_DONE)
-		return status;
-	if (o->n_operands > n_wanted) {
-		cli_complain("%s: \"%.60s\" is one argument too many; try `anantactl %s --help`", command_name(c, name),
-		             o->operands[n_wanted], name);
-		return STATUS_USAGE;
-	}
-	struct cli cli = { .options = o };
-	status = c->run(&cli, o->n_operands > n_words ? o->operands[n_words] : NULL);
-	cli_fini(&cli);
-	return status;
-}
-
-enum status command_run(const struct options *o)
-{
-	const char *noun = o->n_operands > 0 ? o->operands[0] : NULL;
-	const char *verb = o->n_operands > 1 ? o->operands[1] : NULL;
-	if (noun != NULL && strcmp(noun, "help") == 0)
-		return show_help(verb, o->n_operands > 2 ? o->operands[2] : NULL);
-	if (o->wants_help)
-		return show_help(noun, verb);
-	if (noun == NULL) {
-		cli_complain("a command is missing; try `anantactl --help`");
-		return STATUS_USAGE;
-	}
-	const struct command *c = find_command(noun, verb);
-	if (c != NULL)
-		return run_command(c, o);
-	if (verb != NULL || !is_noun(noun))
-		return complain_unknown(noun, verb);
-	cli_complain("%s: what to do is missing; try `anantactl %s --help`", noun, noun);
-	return STATUS_USAGE;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "manager/cli/shell/client.h"
+#include "manager/cli/shell/manager_names.h"
 #include "manager/cli/shell/options.h"
 
 // Exit codes.
@@ -23,7 +24,7 @@ struct cli {
 	struct credentials *credentials; // with the managers
 	uint32_t n_managers;
 	const char *managers[REPLICAS_MAX];
-	char text[REPLICAS_MAX * ENDPOINT_TEXT_BYTES]; // what they point into
+	struct manager_names names; // what they point into
 	// What the managers have answered:
 	struct store state;
 	struct node_list nodes;
@@ -34,7 +35,7 @@ struct command {
 	const char *noun; // "vip"
 	const char *verb; // "apply"; NULL: the noun alone is the command
 	const char *
-		operand; // "VIP", or "[VIP]" when it may be left out, or NULL; "CLIENT VIP": the second is the next of the options' operands
+		operand; // "VIP", or "[VIP]" when it may be left out, or NULL; "CLIENT VIP": the second is the next of the options' operands; "FILE...": any number
 	uint64_t required; // option bits
 	uint64_t optional;
 	const char *summary; // one line
@@ -49,6 +50,7 @@ extern const struct command vip_commands[];
 extern const struct command mux_commands[];
 extern const struct command host_commands[];
 extern const struct command dip_commands[];
+extern const struct command vm_commands[];
 extern const struct command group_commands[];
 extern const struct command cluster_commands[];
 extern const struct command settings_commands[];
@@ -62,13 +64,13 @@ extern const struct command metrics_commands[];
 extern const struct command explain_commands[];
 extern const struct command pki_commands[];
 extern const struct command capture_commands[];
+extern const struct command standing_commands[];
+extern const struct command grant_commands[];
+extern const struct command audit_commands[];
 
 // "vip apply", into COMMAND_NAME_BYTES. Returns buf.
 #define COMMAND_NAME_BYTES 64
 const char *command_name(const struct command *c, char *buf);
-
-// Runs what the options ask for.
-enum status command_run(const struct options *options);
 
 // ---- for the commands ----
 
@@ -78,8 +80,8 @@ void cli_complain(const char *format, ...) __attribute__((format(printf, 1, 2)))
 // Complains about what a request came to; the status that goes with it.
 enum status cli_report(const struct error *err);
 
-// Complains that standard output cannot be written (errno says why), unless its reader has had enough: `... | head`.
-enum status cli_report_output(void);
+// What a user wrote, like the name of a file, as it may be printed or put into JSON (unicode_escape). It holds until the next call.
+const char *cli_shown(const char *text);
 
 // Reads the managers' addresses (--managers or ANANTA_MANAGERS), and the certificate to show them; and the same, with a client for them in cli->client.
 NODISCARD enum status cli_read_managers(struct cli *cli);
@@ -97,6 +99,7 @@ NODISCARD enum status cli_submit_change(struct cli *cli, struct change *change, 
 
 // What is got stays until it is asked for again, or the command has ended.
 NODISCARD enum status cli_get_state(struct cli *cli, const struct store **ret_state);
+NODISCARD enum status cli_get_trust(struct cli *cli); // into cli->state, with grants, standings and quotas
 NODISCARD enum status cli_get_nodes(struct cli *cli, enum node_role role, const char *name,
                                     const struct node_list **ret_nodes);
 
@@ -112,6 +115,11 @@ NODISCARD enum status cli_parse_addr(const char *what, const char *text, struct 
 
 // Prints and frees.
 void cli_print_json(json_t *document);
+void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows); // as JSON, or by table_print_rows
+
+// A long list as cli_print_json has it, without all of it in memory: each item, which is freed, and then the end. `depth` is at most 3.
+void cli_print_item(json_t *item, uint32_t index, int depth);
+void cli_end_items(uint32_t n, int depth);
 
 json_t *cli_json_addr(const struct ip_addr *addr);
 json_t *cli_json_counters(const struct counter *counters, uint32_t n); // {"rx_packets": 7, ..}

@@ -3,74 +3,126 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "manager/cli/shell/terminal.h"
 
-static const char global_options[] =
-	"options, which may stand anywhere:\n"
-	"  --managers A:P,B:P,...  where the managers are; also from the environment: ANANTA_MANAGERS\n"
-	"  --tls DIR               your certificate, key and authority; also ANANTA_TLS, else /etc/ananta/tls\n"
-	"  -o text|json            for people (the default) or for programs\n"
-	"  --timeout SECONDS       how long to wait for an answer (default 5)\n"
-	"  --help                  of anantactl, of `anantactl NOUN`, of `anantactl NOUN VERB`\n"
-	"  --version               print the version\n";
+#define USAGE_BYTES 512
+#define HELP_USAGE "help [NOUN [VERB]]"
+#define HELP_SUMMARY "print this text, or that of a command; `help man` prints the manual page"
 
 static const char exit_codes[] =
-	"exit codes: 0 done; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader reached;\n            4 of "
-	"a plan: it changes something; 5 of status and doctor: something is wrong\n";
+	"0 done; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader reached; 4 of a plan: it "
+	"changes something; 5 of status and doctor: something is wrong";
 
-static void add_options(char *buf, size_t size, uint64_t bits, const char *format)
+static void add_options(char *buf, uint64_t bits, const char *format)
 {
 	for (uint64_t bit = 1; bit < 1ull << OPTION_BITS; bit <<= 1) {
 		size_t used = strlen(buf);
 		if ((bits & bit) != 0)
-			(void)text_format(buf + used, size - used, format, option_usage(bit));
+			(void)text_format(buf + used, USAGE_BYTES - used, format, option_usage(bit));
 	}
 }
 
 // "host attach HOST --name VM --dip ADDRESS ... [--agent-socket PATH]"
-static void format_usage(const struct command *c, char *buf, size_t size)
+static const char *format_usage(const struct command *c, char buf[USAGE_BYTES])
 {
 	char name[COMMAND_NAME_BYTES];
-	(void)text_format(buf, size, "%s%s%s", command_name(c, name), c->operand != NULL ? " " : "",
+	(void)text_format(buf, USAGE_BYTES, "%s%s%s", command_name(c, name), c->operand != NULL ? " " : "",
 	                  c->operand != NULL ? c->operand : "");
-	add_options(buf, size, c->required, " %s");
-	add_options(buf, size, c->optional, " [%s]");
+	add_options(buf, c->required, " %s");
+	add_options(buf, c->optional, " [%s]");
+	return buf;
 }
 
-static void print_group(const struct command *group)
+// The text begins in the column behind the term's, on a line of its own where the term is longer.
+static void print_entry(const char *term, size_t term_width, const char *text)
 {
-	for (const struct command *c = group; c->noun != NULL; c++) {
-		char usage[256];
-		format_usage(c, usage, sizeof usage);
-		if (strlen(usage) <= 26)
-			printf("  %-26s %s\n", usage, c->summary);
-		else
-			printf("  %s\n  %-26s %s\n", usage, "", c->summary);
+	const size_t column = terminal_width() < 60 ? 8 : term_width + 3;
+	if (strlen(term) + 3 <= column) {
+		printf("  %-*s", (int)column - 2, term);
+	} else {
+		fputs("  ", stdout);
+		terminal_print_wrapped(term, 2, 6);
+		printf("%*s", (int)column, "");
 	}
+	terminal_print_wrapped(text, column, column);
+}
+
+static void print_commands(const struct command *const *groups, const char *noun)
+{
+	char usage[USAGE_BYTES];
+	for (; *groups != NULL; groups++)
+		for (const struct command *c = *groups; c->noun != NULL; c++)
+			if (noun == NULL || strcmp(c->noun, noun) == 0)
+				print_entry(format_usage(c, usage), 26, c->summary);
+}
+
+static void print_options(void)
+{
+	puts("\noptions, which may stand anywhere:");
+	for (const struct global_option *g = global_options; g->usage != NULL; g++)
+		print_entry(g->usage, 23, g->text);
 }
 
 void help_print_all(const struct command *const *groups)
 {
-	printf(
-		"usage: anantactl [options] NOUN VERB ...\n\nOperates an Ananta cluster through whichever manager leads.\n\n");
-	for (; *groups != NULL; groups++)
-		print_group(*groups);
-	printf("  %-26s %s\n\n%s\n%s", "help [NOUN [VERB]]", "print this text, or that of a command", global_options,
-	       exit_codes);
+	puts("usage: anantactl [options] NOUN VERB ...\n");
+	terminal_print_wrapped("Operates an Ananta cluster through whichever manager leads.", 0, 0);
+	putchar('\n');
+	print_commands(groups, NULL);
+	print_entry(HELP_USAGE, 26, HELP_SUMMARY);
+	print_options();
+	fputs("\nexit codes: ", stdout);
+	terminal_print_wrapped(exit_codes, 12, 12);
 }
 
 void help_print_noun(const struct command *const *groups, const char *noun)
 {
 	printf("usage: anantactl [options] %s VERB ...\n\n", noun);
-	for (; *groups != NULL; groups++)
-		if (strcmp((*groups)->noun, noun) == 0)
-			print_group(*groups);
-	printf("\n%s", global_options);
+	print_commands(groups, noun);
+	print_options();
 }
 
 void help_print_command(const struct command *c)
 {
-	char usage[256];
-	format_usage(c, usage, sizeof usage);
-	printf("usage: anantactl [options] %s\n\n%s\n\nexample:\n  anantactl %s\n\n%s", usage, c->summary, c->example,
-	       global_options);
+	char usage[USAGE_BYTES];
+	terminal_print_wrapped(format_usage(c, usage), (size_t)printf("usage: anantactl [options] "), 7);
+	putchar('\n');
+	terminal_print_wrapped(c->summary, 0, 0);
+	fputs("\nexample:\n  anantactl ", stdout);
+	terminal_print_wrapped(c->example, 12, 12);
+	print_options();
+}
+
+// ---- the manual page ----
+
+static void print_roff(const char *start, const char *text, const char *end)
+{
+	fputs(start, stdout);
+	for (; *text != '\0'; text++)
+		printf(*text == '-' ? "\\%c" : "%c", *text);
+	puts(end);
+}
+
+static void print_item(const char *term, const char *text)
+{
+	print_roff(".TP\n\\fB", term, "\\fR");
+	print_roff("", text, "");
+}
+
+void help_print_manual(const struct command *const *groups)
+{
+	char usage[USAGE_BYTES];
+	puts(".\\\" Written by `anantactl help man`.\n"
+	     ".TH ANANTACTL 8 \"\" \"Ananta\" \"System administration\"\n"
+	     ".SH NAME\nanantactl \\- operate an Ananta cluster\n"
+	     ".SH SYNOPSIS\n.B anantactl\n.RI [ options ]\n.I NOUN VERB\n\\&...\n.SH COMMANDS");
+	for (; *groups != NULL; groups++)
+		for (const struct command *c = *groups; c->noun != NULL; c++)
+			print_item(format_usage(c, usage), c->summary);
+	print_item(HELP_USAGE, HELP_SUMMARY);
+	puts(".SH OPTIONS");
+	for (const struct global_option *g = global_options; g->usage != NULL; g++)
+		print_item(g->usage, g->text);
+	print_roff(".SH EXIT STATUS\n", exit_codes,
+	           "\n.SH SEE ALSO\n.BR ananta-manager (8),\n/usr/share/doc/anantactl/anantactl.md");
 }

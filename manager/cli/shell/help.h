@@ -1,4 +1,4 @@
-// The texts of `--help` at every level, made from the table of commands.
+// The texts of --help and the manual page, all from the table of commands.
 #pragma once
 
 #include "manager/cli/shell/command.h"
@@ -7,3 +7,4 @@
 void help_print_all(const struct command *const *groups);
 void help_print_noun(const struct command *const *groups, const char *noun);
 void help_print_command(const struct command *c);
+void help_print_manual(const struct command *const *groups); // docs/man/anantactl.8

@@ -1,12 +1,12 @@
 #include "manager/cli/shell/options.h"
 
-#include <getopt.h>
 #include <string.h>
 
 #include "common/base/text.h"
 
-enum { DEFAULT_TIMEOUT_MS = 5000, LONG_ONLY = 256 };
+enum { DEFAULT_TIMEOUT_MS = 5000 };
 
+// In the order of their bits. Each says the name, and whether there is a value.
 static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--name VM",
 	                                             "--dip ADDRESS",
@@ -45,7 +45,27 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--snaplen BYTES",
 	                                             "--groups NAME,...",
 	                                             "--egress-pps N",
-	                                             "--egress-bps N" };
+	                                             "--egress-bps N",
+	                                             "--prefixes PREFIX,...",
+	                                             "--vip-prefixes PREFIX,...",
+	                                             "--tenants NAME,...",
+	                                             "--verbs VERB,...",
+	                                             "--address ADDRESS[,ADDRESS]",
+	                                             "--max-dips N",
+	                                             "--max-vips N",
+	                                             "--max-endpoints N",
+	                                             "--max-ports N",
+	                                             "--max-groups N",
+	                                             "--since TIME",
+	                                             "--who ROLE[/NAME]",
+	                                             "--dns ADDRESS[,ADDRESS]",
+	                                             "--gateway ADDRESS/LENGTH",
+	                                             "--tail N",
+	                                             "--as-is",
+	                                             "--direct",
+	                                             "--outside ADDRESS[,ADDRESS]",
+	                                             "--outside-ports N",
+	                                             "--incoming" };
 
 static unsigned bit_index(uint64_t bit)
 {
@@ -70,154 +90,201 @@ int options_get_u64(const struct options *o, uint64_t bit, uint64_t *ret_value, 
 	                 options_get(o, bit));
 }
 
-enum {
-	ARG_MANAGERS = LONG_ONLY,
-	ARG_TLS,
-	ARG_TIMEOUT,
-	ARG_VERSION,
-	ARG_BITS, // + index of the bit
-};
+// ---- names ----
 
-static const struct option long_options[] = {
-	{ "managers", required_argument, NULL, ARG_MANAGERS },
-	{ "tls", required_argument, NULL, ARG_TLS },
-	{ "output", required_argument, NULL, 'o' },
-	{ "timeout", required_argument, NULL, ARG_TIMEOUT },
-	{ "help", no_argument, NULL, 'h' },
-	{ "version", optional_argument, NULL, ARG_VERSION },
-	// Abbreviations that 0.1.0 took, and that later options would make ambiguous.
-	{ "n", required_argument, NULL, ARG_BITS + 1 },
-	{ "w", optional_argument, NULL, ARG_BITS + 8 },
-	{ "wa", optional_argument, NULL, ARG_BITS + 8 },
-	{ "p", no_argument, NULL, ARG_BITS + 13 },
-	{ "pr", no_argument, NULL, ARG_BITS + 13 },
-	// In the order of their bits.
-	{ "file", required_argument, NULL, ARG_BITS + 0 },
-	{ "name", required_argument, NULL, ARG_BITS + 1 },
-	{ "dip", required_argument, NULL, ARG_BITS + 2 },
-	{ "interface", required_argument, NULL, ARG_BITS + 3 },
-	{ "mac", required_argument, NULL, ARG_BITS + 4 },
-	{ "agent-socket", required_argument, NULL, ARG_BITS + 5 },
-	{ "vip", required_argument, NULL, ARG_BITS + 6 },
-	{ "at", required_argument, NULL, ARG_BITS + 7 },
-	{ "wait", optional_argument, NULL, ARG_BITS + 8 },
-	{ "follow", no_argument, NULL, ARG_BITS + 9 },
-	{ "object", required_argument, NULL, ARG_BITS + 10 },
-	{ "if-version", required_argument, NULL, ARG_BITS + 11 },
-	{ "dry-run", no_argument, NULL, ARG_BITS + 12 },
-	{ "prune", no_argument, NULL, ARG_BITS + 13 },
-	{ "tenant", required_argument, NULL, ARG_BITS + 14 },
-	{ "to", required_argument, NULL, ARG_BITS + 16 },
-	{ "via", required_argument, NULL, ARG_BITS + 17 },
-	{ "authority", required_argument, NULL, ARG_BITS + 18 },
-	{ "days", required_argument, NULL, ARG_BITS + 19 },
-	{ "api", required_argument, NULL, ARG_BITS + 20 },
-	{ "raft", required_argument, NULL, ARG_BITS + 21 },
-	{ "digest", no_argument, NULL, ARG_BITS + 22 },
-	{ "once", no_argument, NULL, ARG_BITS + 23 },
-	{ "on-overload", required_argument, NULL, ARG_BITS + 24 },
-	{ "vhost-user", required_argument, NULL, ARG_BITS + 25 },
-	{ "watch", no_argument, NULL, ARG_BITS + 26 },
-	{ "local", no_argument, NULL, ARG_BITS + 27 },
-	{ "listen", required_argument, NULL, ARG_BITS + 28 },
-	{ "protocol", required_argument, NULL, ARG_BITS + 29 },
-	{ "client", required_argument, NULL, ARG_BITS + 30 },
-	{ "port", required_argument, NULL, ARG_BITS + 31 },
-	{ "node", required_argument, NULL, ARG_BITS + 32 },
-	{ "seconds", required_argument, NULL, ARG_BITS + 33 },
-	{ "packets", required_argument, NULL, ARG_BITS + 34 },
-	{ "snaplen", required_argument, NULL, ARG_BITS + 35 },
-	{ "groups", required_argument, NULL, ARG_BITS + 36 },
-	{ "egress-pps", required_argument, NULL, ARG_BITS + 37 },
-	{ "egress-bps", required_argument, NULL, ARG_BITS + 38 },
+enum {
+	MANAGERS = OPTION_BITS,
+	TLS,
+	OUTPUT,
+	TIMEOUT,
+	HELP,
+	VERSION,
+	N_OPTIONS,
+	NO_OPTION = -1
+}; // behind the indexes of the bits
+
+const struct global_option global_options[] = {
+	{ "--managers A:P,B:P,...",
+	  "where the managers are, by address or name; also from the environment: ANANTA_MANAGERS" },
+	{ "--tls DIR", "your certificate, key and authority; also ANANTA_TLS, else /etc/ananta/tls" },
+	{ "-o text|json", "for people (the default) or for programs" },
+	{ "--timeout SECONDS", "how long to wait for an answer (default 5); with --wait, how long to wait at most" },
+	{ "--help", "of anantactl, of `anantactl NOUN`, of `anantactl NOUN VERB`" },
+	{ "--version", "print the version" },
 	{ 0 },
 };
 
-static int parse_timeout(struct options *o, const char *option, struct error *err)
+static const char *usage_at(int index)
+{
+	return index < OPTION_BITS ? usages[index] : global_options[index - OPTION_BITS].usage;
+}
+
+const char *option_name(const char *usage, char *buf)
+{
+	if (usage[1] != '-')
+		usage = usage[1] == 'f' ? "--file" : "--output";
+	(void)text_format(buf, OPTION_NAME_BYTES, "%.*s", (int)strcspn(usage, " ["), usage);
+	return buf;
+}
+
+// Version 0.1.0 took any abbreviation that fitted one of its options only. Later options are never reached by one.
+static bool may_be_shortened(int index)
+{
+	return index >= OPTION_BITS || (index <= (int)bit_index(OPTION_ON_OVERLOAD) && 1ull << index != OPTION_VERSION);
+}
+
+static int find_long(struct options *o, const char *word, size_t n, struct error *err)
+{
+	char name[OPTION_NAME_BYTES];
+	char typed[OPTION_NAME_BYTES];
+	int shortened = NO_OPTION;
+	int n_shortened = 0;
+	int like = NO_OPTION;
+	(void)text_format(typed, sizeof typed, "%.*s", (int)n, word);
+	for (int i = N_OPTIONS - 1; i >= 0; i--) {
+		const bool begins = strncmp(option_name(usage_at(i), name), word, n) == 0;
+		if (begins && name[n] == '\0')
+			return i;
+		if (begins && may_be_shortened(i)) {
+			shortened = i;
+			n_shortened++;
+		}
+		like = begins || (like == NO_OPTION && text_is_like(typed + 2, name + 2)) ? i : like;
+	}
+	if (n_shortened == 1) {
+		(void)text_format(o->warning, sizeof o->warning, "%s is taken for %s; write it out", typed,
+		                  option_name(usage_at(shortened), name));
+		return shortened;
+	}
+	if (like != NO_OPTION && n_shortened == 0)
+		error_set(err, ERR_INVALID, "%.60s: is no such option; did you mean %s?", word,
+		          option_name(usage_at(like), name));
+	else
+		error_set(err, ERR_INVALID, "%.60s: is no such option", word);
+	return NO_OPTION;
+}
+
+// ---- values ----
+
+static int parse_timeout(struct options *o, const char *option, const char *value, struct error *err)
 {
 	uint64_t seconds;
-	if (!text_parse_u64(optarg, 1, 3600, &seconds))
-		return error_set(err, ERR_INVALID, "%s: must be 1 to 3600 seconds, got \"%.40s\"", option, optarg);
+	if (!text_parse_u64(value, 1, 3600, &seconds))
+		return error_set(err, ERR_INVALID, "%s: must be 1 to 3600 seconds, got \"%.40s\"", option, value);
 	o->wait_ms = (uint32_t)seconds * 1000;
 	return 0;
 }
 
-static int parse_output(struct options *o, struct error *err)
+static int parse_output(struct options *o, const char *value, struct error *err)
 {
-	o->is_json = strcmp(optarg, "json") == 0;
-	if (!o->is_json && strcmp(optarg, "text") != 0)
-		return error_set(err, ERR_INVALID, "-o: must be \"text\" or \"json\", got \"%.40s\"", optarg);
+	o->is_json = strcmp(value, "json") == 0;
+	if (!o->is_json && strcmp(value, "text") != 0)
+		return error_set(err, ERR_INVALID, "-o: must be \"text\" or \"json\", got \"%.40s\"", value);
 	return 0;
 }
 
-static void give(struct options *o, uint64_t bit, const char *value)
+static int give(struct options *o, uint64_t bit, const char *value, struct error *err)
 {
 	o->given |= bit;
 	o->values[bit_index(bit)] = value;
-}
-
-// "--version 7" is of a VIP, "--version" alone of the program.
-static void take_version(struct options *o, int argc, char **argv)
-{
-	if (optarg == NULL && optind < argc && argv[optind][0] >= '0' && argv[optind][0] <= '9')
-		optarg = argv[optind++];
-	if (optarg != NULL)
-		give(o, OPTION_VERSION, optarg);
-	else
-		o->wants_version = true;
-}
-
-static int take_file(struct options *o, struct error *err)
-{
-	if (o->n_files == FILES_MAX)
+	if (bit == OPTION_FILE && o->n_files == FILES_MAX)
 		return error_set(err, ERR_INVALID, "-f: at most %d files and directories can be named", FILES_MAX);
-	o->files[o->n_files++] = optarg;
-	give(o, OPTION_FILE, optarg);
-	return 0;
+	if (bit == OPTION_FILE)
+		o->files[o->n_files++] = value;
+	return bit == OPTION_WAIT && value != NULL ? parse_timeout(o, "--wait", value, err) : 0;
 }
 
-static int take_option(struct options *o, int c, int argc, char **argv, struct error *err)
+static int take_value(struct options *o, int index, const char *value, struct error *err)
 {
-	if (c == ARG_BITS + 0)
-		return take_file(o, err);
-	if (c == ARG_BITS + 8 && optarg != NULL && parse_timeout(o, "--wait", err) != 0)
-		return err->code;
-	if (c >= ARG_BITS && c < ARG_BITS + OPTION_BITS) {
-		give(o, 1ull << (c - ARG_BITS), optarg);
+	switch (index) {
+	case MANAGERS: o->managers = value; return 0;
+	case TLS: o->tls_dir = value; return 0;
+	case OUTPUT: return parse_output(o, value, err);
+	case TIMEOUT: return parse_timeout(o, "--timeout", value, err);
+	default: return give(o, 1ull << index, value, err);
+	}
+}
+
+// ---- words ----
+
+struct line {
+	char **next;
+	char **end;
+};
+
+// "--version 7" is of a VIP, "--version" alone of the program. Behind a command, any word is the value.
+static int take_version(struct options *o, struct line *l, const char *value, struct error *err)
+{
+	const char *next = l->next < l->end ? *l->next : "-";
+	if (value == NULL && ((next[0] >= '0' && next[0] <= '9') || (o->n_operands > 0 && next[0] != '-')))
+		value = *l->next++;
+	o->wants_version = o->wants_version || value == NULL;
+	return value != NULL ? give(o, OPTION_VERSION, value, err) : 0;
+}
+
+// `value`: what stands in the same word; NULL: nothing.
+static int take_option(struct options *o, struct line *l, const char *word, int index, const char *value,
+                       struct error *err)
+{
+	const char *behind = usage_at(index) + strcspn(usage_at(index), " [");
+	if (index == VERSION)
+		return take_version(o, l, value, err);
+	if (*behind == '\0' && value != NULL)
+		return error_set(err, ERR_INVALID, "%.60s: takes no value", word);
+	if (index == HELP) {
+		o->wants_help = true;
 		return 0;
 	}
-	switch (c) {
-	case ARG_MANAGERS: o->managers = optarg; return 0;
-	case ARG_TLS: o->tls_dir = optarg; return 0;
-	case ARG_TIMEOUT: return parse_timeout(o, "--timeout", err);
-	case ARG_VERSION: take_version(o, argc, argv); return 0;
-	case 'o': return parse_output(o, err);
-	case 'h': o->wants_help = true; return 0;
-	case 'f': return take_file(o, err);
-	case ':': return error_set(err, ERR_INVALID, "%s: needs a value", argv[optind - 1]);
-	default:
-		if (optopt != 0 && optopt < LONG_ONLY)
-			return error_set(err, ERR_INVALID, "-%c: is no option that is known here", optopt);
-		return error_set(err, ERR_INVALID, "%s: is no such option, or one that takes no value", argv[optind - 1]);
-	}
+	if (*behind == ' ' && value == NULL && l->next < l->end && strncmp(*l->next, "--", 2) != 0)
+		value = *l->next++;
+	if (*behind == ' ' && value == NULL)
+		return error_set(err, ERR_INVALID, "%.60s: needs a value", word);
+	if (value == NULL)
+		return give(o, 1ull << index, NULL, err);
+	return take_value(o, index, value, err);
 }
 
-int options_parse(int argc, char **argv, struct options *ret_options, struct error *err)
+static int take_short(struct options *o, struct line *l, const char *word, struct error *err)
 {
-	struct options o = { 0 };
-	opterr = 0;
-	optind = 1;
-	for (int c; (c = getopt_long(argc, argv, ":hf:o:", long_options, NULL)) != -1;) {
-		int code = take_option(&o, c, argc, argv, err);
-		if (code != 0)
-			return code;
+	const char *value = word[2] != '\0' ? word + 2 : NULL;
+	if (word[1] == 'f' && value == NULL && o->n_operands > 0 && strcmp(o->operands[0], "events") == 0)
+		return give(o, OPTION_FOLLOW, NULL, err);
+	if (word[1] == 'f')
+		return take_option(o, l, word, (int)bit_index(OPTION_FILE), value, err);
+	if (word[1] == 'o' || word[1] == 'h')
+		return take_option(o, l, word, word[1] == 'o' ? OUTPUT : HELP, value, err);
+	return error_set(err, ERR_INVALID, "-%c: is no option that is known here", word[1]);
+}
+
+static int take_long(struct options *o, struct line *l, const char *word, struct error *err)
+{
+	const size_t n = strcspn(word, "=");
+	const int index = find_long(o, word, n, err);
+	return index == NO_OPTION ? ERR_INVALID : take_option(o, l, word, index, word[n] == '=' ? word + n + 1 : NULL, err);
+}
+
+int options_parse(int n_words, char **words, struct options *ret_options, struct error *err)
+{
+	struct options *o = ret_options;
+	struct line l = { words, words + n_words };
+	bool takes_options = true;
+	int code = 0;
+	memset(o, 0, sizeof *o);
+	while (code == 0 && l.next < l.end) {
+		const char *word = *l.next++;
+		if (takes_options && strcmp(word, "--") == 0)
+			takes_options = false;
+		else if (takes_options && word[0] == '-' && word[1] != '\0')
+			code = word[1] == '-' ? take_long(o, &l, word, err) : take_short(o, &l, word, err);
+		else if (o->n_operands == OPERANDS_MAX)
+			code = error_set(err, ERR_INVALID, "at most %d words can be given; name the directory of the files",
+			                 OPERANDS_MAX);
+		else
+			o->operands[o->n_operands++] = word;
 	}
-	for (; optind < argc && o.n_operands < OPERANDS_MAX; optind++)
-		o.operands[o.n_operands++] = argv[optind];
 	// How long to wait for an answer; but with --wait, for what is waited for.
-	o.timeout_ms = DEFAULT_TIMEOUT_MS;
-	if (o.wait_ms != 0 && (o.wait_ms < DEFAULT_TIMEOUT_MS || !options_has(&o, OPTION_WAIT)))
-		o.timeout_ms = o.wait_ms;
-	*ret_options = o;
-	return 0;
+	o->timeout_ms = DEFAULT_TIMEOUT_MS;
+	if (o->wait_ms != 0 && (o->wait_ms < DEFAULT_TIMEOUT_MS || !options_has(o, OPTION_WAIT)))
+		o->timeout_ms = o->wait_ms;
+	return code;
 }

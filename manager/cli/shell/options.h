@@ -6,7 +6,7 @@
 
 #include "common/base/error.h"
 
-#define OPERANDS_MAX 4 // noun, verb, object, and one too many
+#define OPERANDS_MAX 4096 // noun, verb, and files to check
 
 // Bits of 64: what is above an int is GNU C.
 enum option_bit {
@@ -49,9 +49,29 @@ enum option_bit {
 	OPTION_GROUPS = 1ull << 36,
 	OPTION_EGRESS_PPS = 1ull << 37,
 	OPTION_EGRESS_BPS = 1ull << 38,
+	OPTION_PREFIXES = 1ull << 39,
+	OPTION_VIP_PREFIXES = 1ull << 40,
+	OPTION_TENANTS = 1ull << 41,
+	OPTION_VERBS = 1ull << 42,
+	OPTION_ADDRESS = 1ull << 43,
+	OPTION_MAX_DIPS = 1ull << 44,
+	OPTION_MAX_VIPS = 1ull << 45,
+	OPTION_MAX_ENDPOINTS = 1ull << 46,
+	OPTION_MAX_PORTS = 1ull << 47,
+	OPTION_MAX_GROUPS = 1ull << 48,
+	OPTION_SINCE = 1ull << 49,
+	OPTION_WHO = 1ull << 50,
+	OPTION_DNS = 1ull << 51,
+	OPTION_GATEWAY = 1ull << 52,
+	OPTION_TAIL = 1ull << 53,
+	OPTION_AS_IS = 1ull << 54, // has no value
+	OPTION_DIRECT = 1ull << 55, // likewise
+	OPTION_OUTSIDE = 1ull << 56,
+	OPTION_OUTSIDE_PORTS = 1ull << 57,
+	OPTION_INCOMING = 1ull << 58, // has no value
 };
 
-#define OPTION_BITS 39
+#define OPTION_BITS 59
 #define FILES_MAX 256 // that -f may name
 
 struct options {
@@ -67,11 +87,23 @@ struct options {
 	uint32_t n_files;
 	const char *files[FILES_MAX]; // all that -f named
 	int n_operands;
-	const char *operands[OPERANDS_MAX];
+	const char *operands[OPERANDS_MAX]; // the rest is NULL
+	char warning[ERROR_TEXT_BYTES]; // of a shortened option; "": none
 };
 
-// ERR_INVALID with the option and what is wrong.
-NODISCARD int options_parse(int argc, char **argv, struct options *ret_options, struct error *err);
+// Those that every command takes; one without usage ends them.
+struct global_option {
+	const char *usage;
+	const char *text;
+};
+extern const struct global_option global_options[];
+
+// The words behind the program's name. ERR_INVALID with the option and what is wrong.
+NODISCARD int options_parse(int n_words, char **words, struct options *ret_options, struct error *err);
+
+// "--wait" of "--wait[=SECONDS]", "--file" of "-f FILE". Returns buf.
+#define OPTION_NAME_BYTES 24
+const char *option_name(const char *usage, char *buf);
 
 // "--file FILE"; for one bit.
 const char *option_usage(uint64_t bit);

@@ -7,6 +7,8 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/base/unicode.h"
+#include "manager/cli/shell/terminal.h"
 
 #define COLUMNS_MAX 12
 
@@ -59,8 +61,12 @@ void table_destroy(struct table *t)
 
 void table_add(struct table *t, const char *text)
 {
-	const char *shown = text[0] == '\0' ? "-" : text;
+	const size_t size = UNICODE_ESCAPED_BYTES(strlen(text) + 1);
+	char *shown = memory_array(size, 1);
+	CHECK(shown != NULL);
+	unicode_escape(text[0] == '\0' ? "-" : text, shown, size);
 	add_cell(t, shown, strlen(shown));
+	memory_free(shown);
 }
 
 void table_add_u64(struct table *t, uint64_t value)
@@ -79,19 +85,38 @@ static int column_width(const struct table *t, uint32_t column)
 	return (int)width;
 }
 
+static bool is_empty(const struct table *t, uint32_t column)
+{
+	for (uint32_t i = column + t->n_columns; i < t->n_cells; i += t->n_columns)
+		if (strcmp(t->cells[i], "-") != 0)
+			return false;
+	return column > 0 && t->n_cells > t->n_columns;
+}
+
 void table_print(const struct table *t, FILE *out)
 {
-	int widths[COLUMNS_MAX];
-	for (uint32_t c = 0; c < t->n_columns; c++)
+	int widths[COLUMNS_MAX] = { 0 }; // 0: left out
+	size_t total = 0;
+	uint32_t last = 0;
+	for (uint32_t c = 0; c < t->n_columns; c++) {
 		widths[c] = column_width(t, c);
+		total += (size_t)widths[c] + (c > 0 ? 2 : 0);
+	}
+	for (uint32_t c = 0; c < t->n_columns; c++) {
+		if (total > terminal_width() && is_empty(t, c))
+			widths[c] = 0;
+		else
+			last = c;
+	}
 	for (uint32_t i = 0; i < t->n_cells; i++) {
-		uint32_t c = i % t->n_columns;
-		bool is_last = c == t->n_columns - 1;
+		const uint32_t c = i % t->n_columns;
+		if (widths[c] == 0)
+			continue;
 		if (t->is_number[c])
 			fprintf(out, "%*s", widths[c], t->cells[i]);
 		else
-			fprintf(out, "%-*s", is_last ? 0 : widths[c], t->cells[i]);
-		fputs(is_last ? "\n" : "  ", out);
+			fprintf(out, "%-*s", c == last ? 0 : widths[c], t->cells[i]);
+		fputs(c == last ? "\n" : "  ", out);
 	}
 }
 
@@ -110,6 +135,17 @@ static const json_t *find_member(const json_t *row, const char *path)
 	return row;
 }
 
+static void add_list(struct table *t, const json_t *list)
+{
+	char *text = NULL;
+	size_t size = 0;
+	FILE *out = open_memstream(&text, &size);
+	for (size_t i = 0; out != NULL && i < json_array_size(list); i++)
+		fprintf(out, "%s%s", i > 0 ? "," : "", json_string_value(json_array_get(list, i)));
+	table_add(t, out != NULL && fclose(out) == 0 ? text : "");
+	free(text);
+}
+
 void table_print_rows(const char *titles, json_t *rows)
 {
 	struct table *t = table_create(titles);
@@ -118,6 +154,8 @@ void table_print_rows(const char *titles, json_t *rows)
 			const json_t *value = find_member(json_array_get(rows, i), t->members[c]);
 			if (json_is_integer(value))
 				table_add_u64(t, (uint64_t)json_integer_value(value));
+			else if (json_is_array(value))
+				add_list(t, value);
 			else
 				table_add(t, json_is_string(value) ? json_string_value(value) : "");
 		}

@@ -17,8 +17,10 @@ void table_destroy(struct table *t);
 void table_add(struct table *t, const char *text);
 void table_add_u64(struct table *t, uint64_t value);
 
+// A table that is wider than the terminal is printed without its empty columns.
 void table_print(const struct table *t, FILE *out);
 
 // Prints the rows of a listing, an array of objects as -o json has them, and frees them. A column shows the member that is called like its
 // title, in small letters and with '_' for '-', or the one behind a '=': "DIP HOST <USED=agent.used". Null is "-", like what is not there.
+// A list of strings is joined by commas.
 void table_print_rows(const char *titles, json_t *rows);

@@ -35,6 +35,11 @@ static int judge_manager(const struct replica_view *r, struct findings *f)
 		return findings_add(f, "manager-down", 0, object, "cluster status", "does not answer at %s: %s", r->info.api,
 		                    r->err.text);
 	int code = judge_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status");
+	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
+	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
+		code =
+			findings_add(f, "authority-ends", 0, object, "pki list", "a certificate authority of it ends in %llu day%s",
+		                 (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
 	if (code == 0 && cluster_reply_counter(&r->reply, "log_room_bytes", UINT64_MAX) < LOG_ROOM_LEAST_BYTES)
 		code = findings_add(f, "disk-full", 0, object, "cluster status", "the disk with its log is full");
 	return code;

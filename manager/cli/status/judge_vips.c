@@ -1,6 +1,7 @@
 #include "manager/cli/status/judges.h"
 #include "manager/cli/views/dip_health.h"
 #include "manager/cli/views/vip_health.h"
+#include "manager/cli/views/vm_address.h"
 #include "manager/core/state/generations.h"
 
 // "10.1.1.11 detached", "10.1.1.11 unhealthy since ...: tcp 8080: connection refused": the first DIP of the endpoint that gets nothing.
@@ -58,6 +59,21 @@ static int judge_endpoint(const struct store *state, const struct vip_config *vi
 	                    dips);
 }
 
+static int judge_vm(const struct store *state, const struct vip_config *vip, struct findings *f)
+{
+	char buf[DIP_HEALTH_TEXT_BYTES];
+	char addr[IP_ADDR_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	const char *trouble = vm_address_trouble(state, vip, buf);
+	if (trouble == NULL)
+		return 0;
+	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
+	(void)text_format(command, sizeof command, "vip show %s", addr);
+	return findings_add(f, "vm-down", 0, object, command, "its VM gets no packets: %s %s",
+	                    ip_addr_format(&vip->vm.dip, addr), trouble);
+}
+
 // What an operator has taken away is no fault; what managers did because of a flood is.
 static int judge_marks(const struct store_array *marks, const char *word, struct findings *f)
 {
@@ -88,6 +104,8 @@ int judge_vips(const struct status_facts *facts, struct findings *f)
 		const struct vip_config *vip = store_vip(state, i);
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)
 			code = judge_endpoint(state, vip, &vip->endpoints[k], f);
+		if (code == 0 && vip_config_has_vm(vip))
+			code = judge_vm(state, vip, f);
 	}
 	return code;
 }

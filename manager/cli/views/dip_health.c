@@ -1,7 +1,7 @@
 #include "manager/cli/views/dip_health.h"
 
 #include "manager/cli/shell/command.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip)
@@ -13,6 +13,15 @@ struct dip_health dip_health_of_endpoint(const struct store *state, const struct
 	h.closed = store_lookup_closed_port(state, dip);
 	h.is_detached = state->schema != 0 && store_lookup_dip(state, dip) == NULL; // 0: there is no state to look into
 	return h;
+}
+
+uint32_t dip_health_start_percent(const struct store *state, const struct ip_addr *vip, const struct endpoint *endpoint,
+                                  const struct ip_addr *dip)
+{
+	const struct endpoint_history *h =
+		vip_history_lookup(store_lookup_history(state, vip), endpoint->protocol, endpoint->port);
+	const struct dip_start *start = endpoint_history_lookup_start(h, dip);
+	return start != NULL ? start->step * 100u / SLOW_START_STEPS : 100;
 }
 
 static bool is_probed_by(const struct vip_config *vip, const struct ip_addr *dip)

@@ -32,3 +32,7 @@ json_t *dip_health_make_unhealthy(const struct store *state, const struct ip_add
 
 // {"since":..,"cause":..}; null for NULL.
 json_t *dip_health_make_mark(const struct store_mark *mark);
+
+// How much of its weight the DIP has at this endpoint: less than 100 during a slow start.
+uint32_t dip_health_start_percent(const struct store *state, const struct ip_addr *vip, const struct endpoint *endpoint,
+                                  const struct ip_addr *dip);

@@ -91,7 +91,8 @@ static void ask_about_answer(struct cli *cli, struct explain_trace *t)
 		                                  .src_port = t->query.dst_port,
 		                                  .dst_port = a->vip_port,
 		                                  .protocol = t->query.protocol };
-	if (a->verdict == EXPLAIN_SENT && store_lookup_vip(t->state, &a->vip) != NULL)
+	const struct vip_config *vip = store_lookup_vip(t->state, &a->vip);
+	if (a->verdict == EXPLAIN_SENT && vip != NULL && !vip->vm.is_direct)
 		(void)ask_mux(cli, t, &answer);
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/packet/drop.h"
 #include "common/packet/headers.h"
+#include "manager/cli/views/dip_health.h"
 
 static const char *const verdict_names[] = {
 	[EXPLAIN_DROPPED] = "dropped",   [EXPLAIN_SENT] = "sent", [EXPLAIN_DELIVERED] = "delivered",
@@ -94,6 +95,7 @@ static json_t *make_mux(const struct explain_trace *t)
 	json_object_set_new(mux, "had_other_owners", json_boolean(a->had_others));
 	json_object_set_new(mux, "pinned", json_boolean(a->is_pinned));
 	json_object_set_new(mux, "leased", json_boolean(a->is_leased));
+	json_object_set_new(mux, "whole", json_boolean(a->is_whole));
 	put_addr(mux, "dip", &a->dip);
 	put_addr(mux, "tunnel_from", &a->from);
 	put_addr(mux, "tunnel_to", &a->to);
@@ -112,6 +114,7 @@ static json_t *make_host(const struct explain_hop *h)
 	json_object_set_new(host, "silent_s", a->flow[0] != '\0' ? json_integer(a->silent_s) : json_null());
 	json_object_set_new(host, "begins", json_boolean(a->begins));
 	json_object_set_new(host, "direct", json_boolean(a->is_direct));
+	json_object_set_new(host, "whole", json_boolean(a->is_whole));
 	put_addr(host, "dip", &a->dip);
 	put_number(host, "dip_port", a->dip_port);
 	put_text(host, "interface", a->interface);
@@ -197,9 +200,14 @@ static void say_route(const struct explain_trace *t)
 	uint32_t n;
 	ip_addr_format(&t->query.dst, vip);
 	format_announcing(t->muxes, muxes, sizeof muxes, &n);
-	if (store_lookup_vip_mark(t->state, OBJECT_VIP_BLACKHOLE, &t->query.dst) != NULL)
+	const struct store_mark *blackhole = store_lookup_vip_mark(t->state, OBJECT_VIP_BLACKHOLE, &t->vip->vip);
+	if (t->vip->vm.is_direct)
+		say("route", "the VM's host announces %s; muxes only send on what reaches them by a shorter prefix", vip);
+	else if (blackhole != NULL && blackhole->info.mux[0] != '\0')
+		say("route", "%s is withdrawn at %s, which it floods; the other muxes announce it", vip, blackhole->info.mux);
+	else if (blackhole != NULL)
 		say("route", "%s is black-holed: no mux announces it", vip);
-	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->query.dst) != NULL)
+	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != NULL)
 		say("route", "%s is diverted: routers send its packets to be scrubbed first", vip);
 	else if (n == 0)
 		say("route", "no mux announces %s: its packets do not come here", vip);
@@ -212,11 +220,22 @@ static void say_route(const struct explain_trace *t)
 		    t->at_mux.is_overloaded ? ", and overloaded" : "");
 }
 
+static void say_endpoint(const struct explain_trace *t, const struct endpoint *e)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const uint32_t percent = dip_health_start_percent(t->state, &t->vip->vip, e, &t->at_mux.owner);
+	if (e->last_port != 0)
+		say("ports", "%s has the ports %s; the VM gets the one that the client asked for", e->name,
+		    endpoint_ports_format(e, text));
+	if (percent < 100)
+		say("slow start", "%s has %u %% of its weight so far", ip_addr_format(&t->at_mux.owner, text), percent);
+}
+
 static void say_bucket(const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
 	const struct endpoint *e =
-		t->vip == NULL ? NULL : vip_config_lookup_endpoint(t->vip, t->query.protocol, t->query.dst_port);
+		t->vip == NULL ? NULL : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
 	char dip[IP_ADDR_TEXT_BYTES];
 	if (a->n_buckets > 0)
 		say("endpoint", "%s%sbucket %u of %u belongs to %s%s", e != NULL ? e->name : "", e != NULL ? ": " : "",
@@ -224,10 +243,14 @@ static void say_bucket(const struct explain_trace *t)
 		    a->had_others ? "; other DIPs owned it before" : "");
 	else if (a->has_endpoint)
 		say("endpoint", "%s has no DIP that could be asked", e != NULL ? e->name : "it");
+	if (e != NULL && a->n_buckets > 0)
+		say_endpoint(t, e);
 	if (a->is_pinned)
 		say("pin", "the connection is pinned to %s, which had the bucket before", ip_addr_format(&a->dip, dip));
 	else if (a->passed_pin)
 		say("pin", "the connection was pinned to a DIP that cannot answer any more");
+	if (a->is_whole)
+		say("whole", "%s has the whole address", ip_addr_format(&a->dip, dip));
 	if (a->is_leased && !ip_addr_is_unspecified(&a->dip))
 		say("lease", "%s has leased the port for its connections to the outside", ip_addr_format(&a->dip, dip));
 }
@@ -245,6 +268,8 @@ static void say_mux(const struct explain_trace *t)
 	say_bucket(t);
 	if (a->verdict == EXPLAIN_SENT)
 		say("tunnel", "%s -> %s", ip_addr_format(&a->from, from), ip_addr_format(&a->to, to));
+	else if (a->reason[0] != '\0' && !a->has_endpoint)
+		say("answered", "by the mux, which refuses the connection: the VIP has no endpoint for it (when_no_endpoint)");
 	else if (a->reason[0] != '\0')
 		say("answered", "by the mux, which refuses the connection: no DIP of the endpoint is fit for new ones");
 	else
@@ -253,7 +278,9 @@ static void say_mux(const struct explain_trace *t)
 
 static void say_flow(const struct explain_answer *a)
 {
-	if (a->flow[0] != '\0')
+	if (a->is_whole)
+		say("flow", "needs none: the VM has the whole address");
+	else if (a->flow[0] != '\0')
 		say("flow", "%s, silent for %u s%s%s", a->flow, a->silent_s,
 		    a->is_direct ? ", direct between the hosts (Fastpath)" : "",
 		    a->begins ? "; a new one would begin in its place" : "");
@@ -336,12 +363,18 @@ static void say_outbound(const struct explain_trace *t)
 		say("source", "it leaves with the VM's own address");
 	if (a->verdict == EXPLAIN_DELIVERED)
 		say("way", "to another VM of the host");
+	const struct endpoint *e =
+		t->vip == NULL ? NULL : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
+	if (!is_refused && a->verdict != EXPLAIN_HELD && !is_translated && e != NULL &&
+	    endpoint_lookup_dip(e, &t->query.src) != NULL)
+		say("itself", "the VM serves %s, too: where it gets its own connection, it sees the VIP as the client",
+		    e->name);
 	if (t->has_mux && t->at_mux.verdict == EXPLAIN_SENT)
 		say("back", "every mux sends answers to %s", ip_addr_format(&t->at_mux.dip, place));
 	else if (t->has_mux)
 		say("back", "answers are dropped by %s: %s (drop_%s)", t->mux, reason_text(t->at_mux.reason), t->at_mux.reason);
 	else if (!is_refused && a->verdict != EXPLAIN_HELD)
-		say("back", "answers come to %s without a mux", ip_addr_format(&t->query.src, place));
+		say("back", "answers come to %s without a mux", ip_addr_format(is_translated ? &a->vip : &t->query.src, place));
 }
 
 void explain_view_print(const struct explain_trace *t)

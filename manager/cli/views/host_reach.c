@@ -1,7 +1,7 @@
 #include "manager/cli/views/host_reach.h"
 
 #include "manager/cli/shell/command.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
 
 static const struct store_mark *find_gone(const struct store *state, const struct node_status *host)

@@ -2,7 +2,7 @@
 
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 static const char *name_bfd(enum bfd_state state)
 {

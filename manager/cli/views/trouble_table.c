@@ -2,7 +2,7 @@
 
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/utc.h"
+#include "common/io/utc.h"
 
 json_t *trouble_table_json(const struct node_status *node)
 {

@@ -1,6 +1,7 @@
 #include "manager/cli/views/vip_health.h"
 
 #include "common/base/text.h"
+#include "manager/cli/views/vm_address.h"
 #include "manager/core/state/generations.h"
 
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip)
@@ -12,6 +13,14 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 		h.n_dips += v.n_dips;
 		h.n_fit += v.n_fit;
 		h.n_drained += v.n_drained;
+	}
+	if (vip_config_has_vm(vip)) { // as one more endpoint, of one DIP
+		char trouble[DIP_HEALTH_TEXT_BYTES];
+		const bool is_down = vm_address_trouble(state, vip, trouble) != NULL;
+		h.n_endpoints++;
+		h.n_dips++;
+		h.n_down += is_down;
+		h.n_fit += !is_down;
 	}
 	return h;
 }

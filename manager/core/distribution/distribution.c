@@ -11,6 +11,7 @@ void distribution_init(struct distribution *d, enum audience audience, const cha
 {
 	memset(d, 0, sizeof *d);
 	d->audience = audience;
+	d->schema = SCHEMA_KNOWN;
 	d->first_lease_version = s->snat.version;
 	(void)text_copy(d->node, sizeof d->node, node);
 	bool is_ours = s->store.has_cluster && cluster_id == s->store.cluster.cluster_id;
@@ -61,16 +62,21 @@ static bool host_needs_vip(const struct cluster_state *s, const char *host, cons
 	uint32_t i = 0;
 	if (vip == NULL)
 		return false;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, host, &i)) != NULL;)
 		if (vip_config_has_dip(vip, &dip->dip) || cluster_state_history_has(s, addr, &dip->dip))
 			return true;
 	return false;
 }
 
+static bool is_fastpath_peer(const struct host_tenants *tenants, const struct vip_config *vip)
+{
+	return tenants->needs_vms && vip != NULL && vip_config_is_fastpath_vm(vip);
+}
+
 static bool is_dip_of_host(const struct cluster_state *s, const char *host, const struct object_key *key)
 {
 	const struct dip_info *dip = key->kind == OBJECT_DIP ? store_lookup_dip(&s->store, &key->addr) : NULL;
-	return dip != NULL && strcmp(dip->host, host) == 0;
+	return dip != NULL && dip_info_involves(dip, host);
 }
 
 // Must everybody who sends to the DIP know where its packets go?
@@ -91,6 +97,8 @@ static bool agent_needs(const struct cluster_state *s, const struct host_tenants
 	case OBJECT_MUX:
 	case OBJECT_HOST: return true;
 	case OBJECT_VIP:
+		return is_fastpath_peer(tenants, store_lookup_vip(&s->store, &key->addr)) ||
+		       host_needs_vip(s, host, &key->addr);
 	case OBJECT_HISTORY: return host_needs_vip(s, host, &key->addr);
 	case OBJECT_DIP: return is_dip_of_host(s, host, key) || has_via(s, key);
 	case OBJECT_GROUP: return host_tenants_need_group(tenants, store_lookup_group(&s->store, &key->addr));
@@ -101,14 +109,33 @@ static bool agent_needs(const struct cluster_state *s, const struct host_tenants
 	case OBJECT_VIP_BLACKHOLE:
 	case OBJECT_DRAIN:
 	case OBJECT_UNHEALTHY:
-	case OBJECT_HOST_GONE: break; // the present generation says it
+	case OBJECT_HOST_GONE: // the present generation says it
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA: break;
 	}
 	return false;
+}
+
+static bool needs_all_dips(const struct distribution *d, const struct store *store)
+{
+	return d->audience == AUDIENCE_MUX && d->schema >= SCHEMA_TRUST && cluster_keys_have_node_keys(&store->keys);
+}
+
+// A node must not take a manager whose certificate was revoked for a leader.
+static bool needs_standing(const struct distribution *d, const struct object_key *key)
+{
+	return key->kind == OBJECT_STANDING && d->schema >= SCHEMA_TRUST &&
+	       identity_id_role(&key->addr) == IDENTITY_MANAGER;
 }
 
 static int append_touched(const struct distribution *d, const struct cluster_state *s,
                           const struct host_tenants *tenants, const struct touched_key *t, struct change_list *list)
 {
+	if (object_is_of_trust(t->key.kind))
+		return needs_standing(d, &t->key) ? append_current(s, &t->key, list) : 0;
+	if (t->key.kind == OBJECT_DIP && needs_all_dips(d, &s->store))
+		return append_current(s, &t->key, list);
 	if (object_is_of_tenant(t->key.kind) && tenants->n == 0)
 		return 0;
 	if (object_is_mark(t->key.kind) && (!object_is_for_muxes(t->key.kind) || d->audience != AUDIENCE_MUX))
@@ -131,7 +158,18 @@ static bool may_hold_other_tenants(const struct distribution *d, const struct st
 		const enum object_kind kind = touched->items[i].key.kind;
 		if (object_is_of_tenant(kind) || (kind == OBJECT_VIP && store->policies.n > 0))
 			return true;
+		if (tenants->needs_vms && (kind == OBJECT_VIP || kind == OBJECT_SETTINGS))
+			return true;
 	}
+	return false;
+}
+
+// The keys may be the first ones that need them.
+static bool may_lack_dips(const struct distribution *d, const struct store *store, const struct touched_list *touched)
+{
+	for (uint32_t i = 0; !d->has_all_dips && needs_all_dips(d, store) && i < touched->n; i++)
+		if (touched->items[i].key.kind == OBJECT_KEYS)
+			return true;
 	return false;
 }
 
@@ -143,7 +181,7 @@ static int collect_delta(const struct distribution *d, const struct cluster_stat
 	int code = change_log_since(&s->log, d->sent_version, &touched);
 	if (code != 0)
 		return code;
-	if (may_hold_other_tenants(d, &s->store, tenants, &touched))
+	if (may_hold_other_tenants(d, &s->store, tenants, &touched) || may_lack_dips(d, &s->store, &touched))
 		code = ERR_NOT_FOUND;
 	else
 		*ret_has_own_dip = false;
@@ -207,7 +245,7 @@ static int append_all_vips(const struct cluster_state *s, struct change_list *li
 static int list_vips_of_host(const struct cluster_state *s, const char *host, struct addr_list *vips)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, host, &i)) != NULL;) {
 		uint32_t k = 0;
 		for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &dip->dip, &k)) != NULL;)
 			if (addr_list_append(vips, &vip->vip) != 0)
@@ -239,7 +277,7 @@ static int append_vips_of_host(const struct cluster_state *s, const char *host, 
 static int append_dips_of_host(const struct cluster_state *s, const char *host, struct change_list *list)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, host, &i)) != NULL;) {
 		struct object_key key = object_key_of_addr(OBJECT_DIP, &dip->dip);
 		if (append_current(s, &key, list) != 0)
 			return ERR_NO_MEMORY;
@@ -247,13 +285,14 @@ static int append_dips_of_host(const struct cluster_state *s, const char *host, 
 	return 0;
 }
 
-// Of a mux's audience `host` is "", where no DIP is.
-static int append_vias_elsewhere(const struct cluster_state *s, const char *host, struct change_list *list)
+static int append_dips_elsewhere(const struct distribution *d, const struct cluster_state *s, struct change_list *list)
 {
+	const char *host = d->audience == AUDIENCE_AGENT ? d->node : "";
+	const bool takes_all = needs_all_dips(d, &s->store);
 	for (uint32_t i = 0; i < s->store.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&s->store, i);
 		struct object_key key = object_key_of_addr(OBJECT_DIP, &dip->dip);
-		if (dip_info_has_via(dip) && strcmp(dip->host, host) != 0 && append_current(s, &key, list) != 0)
+		if ((takes_all || dip_info_has_via(dip)) && !dip_info_involves(dip, host) && append_current(s, &key, list) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -271,6 +310,20 @@ static int append_of_tenants(const struct cluster_state *s, const struct host_te
 	for (uint32_t i = 0; i < store->policies.n; i++) {
 		const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, &store_policy(store, i)->dip);
 		if (host_tenants_need_policy(tenants, store, store_policy(store, i)) && append_current(s, &key, list) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+static int append_fastpath_peers(const struct cluster_state *s, const struct host_tenants *tenants,
+                                 struct change_list *list)
+{
+	for (uint32_t i = 0; i < s->store.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&s->store, i);
+		const struct object_key key = object_key_of_addr(OBJECT_VIP, &vip->vip);
+		if (is_fastpath_peer(tenants, vip) &&
+		    !is_dip_of_host(s, tenants->host, &(struct object_key){ .kind = OBJECT_DIP, .addr = vip->vm.dip }) &&
+		    append_current(s, &key, list) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -297,8 +350,43 @@ static int collect_snapshot(const struct distribution *d, const struct cluster_s
 	if (code == 0 && d->audience == AUDIENCE_AGENT)
 		code = append_dips_of_host(s, d->node, list);
 	if (code == 0)
-		code = append_vias_elsewhere(s, d->audience == AUDIENCE_AGENT ? d->node : "", list);
+		code = append_dips_elsewhere(d, s, list);
+	for (uint32_t i = 0; code == 0 && i < s->store.standings.n; i++) {
+		const struct object_key key = object_key_of(OBJECT_STANDING, s->store.standings.items[i]);
+		code = needs_standing(d, &key) ? append_current(s, &key, list) : 0;
+	}
 	return code;
+}
+
+static struct cluster_keys keys_for(const struct distribution *d, struct cluster_keys keys)
+{
+	if (d->schema < SCHEMA_TRUST && cluster_keys_have_node_keys(&keys))
+		return (struct cluster_keys){ 0 };
+	if (d->audience == AUDIENCE_AGENT) {
+		keys.signing = cluster_key_for_host(&keys.signing, cluster_keys_host_id(d->node));
+		keys.other = cluster_key_for_host(&keys.other, cluster_keys_host_id(d->node));
+	}
+	return keys;
+}
+
+// What differs from subscriber to subscriber: its keys, and the marks of VIPs that hold at one mux.
+static void personalise(const struct distribution *d, struct distribution_update *u)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < u->changes.n; i++) {
+		struct change *c = &u->changes.items[i];
+		if (c->key.kind == OBJECT_KEYS && !c->is_delete)
+			c->keys = keys_for(d, c->keys);
+		if (object_is_vip_mark(c->key.kind) && !c->is_delete && c->mark.mux[0] != '\0' &&
+		    strcmp(c->mark.mux, d->node) != 0) {
+			*c = (struct change){ .key = c->key, .is_delete = true };
+			if (u->from_version == 0)
+				continue;
+		}
+		if (n++ != i)
+			u->changes.items[n - 1] = *c;
+	}
+	u->changes.n = n;
 }
 
 // *ret_has_own_dip: it holds a DIP of the agent's host, which may have been detached and attached again.
@@ -317,6 +405,8 @@ static int collect_objects(const struct distribution *d, const struct cluster_st
 		code = collect_snapshot(d, s, &u->changes);
 		if (code == 0 && tenants->n > 0)
 			code = append_of_tenants(s, tenants, &u->changes);
+		if (code == 0 && tenants->needs_vms)
+			code = append_fastpath_peers(s, tenants, &u->changes);
 	}
 	return code;
 }
@@ -341,6 +431,8 @@ int distribution_take_update(struct distribution *d, const struct cluster_state 
 		distribution_update_fini(&u);
 		return ERR_NO_MEMORY;
 	}
+	personalise(d, &u);
+	next.has_all_dips = needs_all_dips(d, &s->store) && (d->has_all_dips || u.from_version == 0);
 	next.has_base = u.to_version > 0; // an update from version 0 would read as a snapshot
 	next.is_greeted = true;
 	next.is_in_flight = true;

@@ -5,7 +5,10 @@
 //   an agent gets  the cluster, its settings and keys, all muxes, all hosts, the DIPs attached on its host, the VIPs (and their
 //                  histories) that hold one of those or held it in a generation that is kept, the leases of those DIPs;
 //                  and the DIPs elsewhere that have a `via`, since chains go there; the groups and DIP policies of its tenants
-//                  (host_tenants.h), and a snapshot when these become others
+//                  (host_tenants.h), and a snapshot when these become others. A DIP counts as attached on each host that has a part in its move
+//
+// Where hosts have keys of their own, an agent gets its own one, and a mux gets all DIPs, to know for which a host speaks. A program that
+// does not know such keys gets none. Of the objects of trust, nodes get the standings of managers.
 //
 // Drains go to nobody: the present generations say what they come to.
 //
@@ -37,6 +40,8 @@ enum audience { AUDIENCE_MUX, AUDIENCE_AGENT };
 struct distribution {
 	enum audience audience;
 	char node[NAME_BYTES]; // of the mux or host
+	uint32_t schema; // that the subscriber knows; SCHEMA_KNOWN, unless the caller sets another one
+	bool has_all_dips; // a mux was sent a snapshot with them
 	bool has_base; // false: the subscriber holds nothing that a delta can build on
 	bool is_greeted; // a first update was sent, which also tells it that it is subscribed
 	bool is_in_flight; // sent_version and sent_lease_version are not acknowledged yet

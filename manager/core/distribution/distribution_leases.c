@@ -50,7 +50,7 @@ static struct sieve sieve_of_host(const struct cluster_state *s, const char *hos
 {
 	struct sieve sieve = { { 0 } };
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, host, &i)) != NULL;) {
 		uint32_t bit = sieve_bit(&dip->dip);
 		sieve.bits[bit / 64] |= 1ULL << (bit % 64);
 	}
@@ -64,7 +64,7 @@ static bool is_of_host(const struct sieve *sieve, const struct cluster_state *s,
 	if ((sieve->bits[bit / 64] >> (bit % 64) & 1) == 0)
 		return false;
 	const struct dip_info *info = store_lookup_dip(&s->store, dip);
-	return info != NULL && strcmp(info->host, host) == 0;
+	return info != NULL && dip_info_involves(info, host);
 }
 
 // ---- what changed ----
@@ -108,7 +108,7 @@ static int collect_all_of_host(const struct distribution *d, const struct cluste
                                struct lease_list *list)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, d->node, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, d->node, &i)) != NULL;)
 		if (snat_state_list_of_dip(&s->snat, &dip->dip, list) != 0)
 			return ERR_NO_MEMORY;
 	if (target < s->snat.version)

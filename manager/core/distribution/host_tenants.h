@@ -9,7 +9,8 @@ struct host_tenants {
 	uint32_t n; // 0 while the cluster has no policy
 	uint32_t capacity;
 	const char **names; // ascending, borrowed from the state; "" stands for policies without a tenant
-	uint64_t hash; // of the names; 0: there are none
+	bool needs_vms; // one of its VMs has a whole VIP: it needs the others of that kind, for Fastpath
+	uint64_t hash; // of both; 0: it needs nothing
 };
 
 // Valid until the state changes. ERR_NO_MEMORY; to be finished in any case.

@@ -198,7 +198,10 @@ void health_view_on_disconnect(struct health_view *v, const char *host)
 static bool counts(const struct cluster_state *s, const struct health_result *r, const struct object_key *key)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &r->probe.dip);
-	return dip != NULL && strcmp(dip->host, r->host->name) == 0 && marks_may_be_unhealthy(&s->store, key);
+	if (dip == NULL || strcmp(dip->host, r->host->name) != 0)
+		return false;
+	const struct endpoint *e = marks_lookup_endpoint(&s->store, key);
+	return e != NULL ? (e->probe.type == PROBE_NONE) == r->probe.is_passive : marks_may_be_unhealthy(&s->store, key);
 }
 
 // What the agent has seen absent it probes anew.

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/model/schema.h"
+
 #define AWAY_WORDS "; back in " // in the cause of a mark, and so in its event; then the seconds
 #define SUMS_MAX 64 // VIPs that are compared: muxes name those that are farthest above their shares first
 
@@ -245,16 +247,54 @@ void overload_ladder_recall(struct overload_ladder *l, const struct event_ring *
 
 // ---- steps ----
 
-static int append_mark(struct overload_ladder *l, const struct store *store, const struct vip_config *vip,
-                       const struct ladder_talker *t, uint64_t now_ms, struct change_list *changes)
+// The leader's mark of the VIP; NULL: there is none.
+static const struct store_mark *find_own_mark(const struct store *store, const struct ip_addr *vip)
 {
+	struct object_key key = { .kind = OBJECT_VIP_BLACKHOLE, .addr = *vip, .name = VIP_MARK_OF_LEADER };
+	const struct store_mark *mark = store_lookup_mark(store, &key);
+	key.kind = OBJECT_VIP_DIVERT;
+	return mark != NULL ? mark : store_lookup_mark(store, &key);
+}
+
+// The only mux that says that the VIP floods it, or at which the VIP is away for that; "": there are several, or no others.
+// NULL: no single mux says so.
+static const char *find_only_witness(const struct overload_ladder *l, const struct store *store,
+                                     const struct ip_addr *vip)
+{
+	const struct store_mark *mark = find_own_mark(store, vip);
+	const char *witness = mark != NULL ? mark->info.mux : NULL;
+	if (store->schema < SCHEMA_TRUST || store->muxes.n <= 1)
+		return "";
+	for (const struct ladder_mux *m = l->muxes; m < l->muxes + l->n_muxes; m++)
+		for (const struct ladder_talker *t = m->talkers; t < m->talkers + m->n_talkers; t++) {
+			if (!ip_addr_equal(&t->vip, vip) || !asks_for_much_more(t))
+				continue;
+			if (witness != NULL && strcmp(witness, m->name) != 0)
+				return "";
+			witness = m->name;
+		}
+	return witness;
+}
+
+static int append_mark(struct overload_ladder *l, const struct store *store, const struct vip_config *vip,
+                       const struct ladder_talker *t, const char *only_mux, uint64_t now_ms,
+                       struct change_list *changes)
+{
+	const struct store_mark *old = find_own_mark(store, &vip->vip);
+	char where[32];
+	(void)text_format(where, sizeof where, "%u muxes", l->n_muxes);
+	if (only_mux[0] != '\0')
+		(void)text_format(where, sizeof where, "only at %.20s", only_mux);
+	if (old != NULL && change_list_append(changes, &(struct change){ .key = old->key, .is_delete = true }) != 0)
+		return ERR_NO_MEMORY;
 	enum object_kind kind = vip->on_overload == OVERLOAD_DIVERT ? OBJECT_VIP_DIVERT : OBJECT_VIP_BLACKHOLE;
 	struct change put = { .key = object_key_of_addr(kind, &vip->vip) };
 	uint32_t away_s = choose_away_s(l, &vip->vip, store->settings.overload_restore_s, now_ms);
 	(void)text_copy(put.key.name, sizeof put.key.name, VIP_MARK_OF_LEADER);
 	put.mark.until_ms = now_ms + away_s * 1000ull;
-	(void)text_format(put.mark.cause, sizeof put.mark.cause, "%llu packets/s, share %llu, %u muxes" AWAY_WORDS "%u s",
-	                  (unsigned long long)t->offered_pps, (unsigned long long)t->share_pps, l->n_muxes, away_s);
+	(void)text_format(put.mark.cause, sizeof put.mark.cause, "%llu packets/s, share %llu, %s" AWAY_WORDS "%u s",
+	                  (unsigned long long)t->offered_pps, (unsigned long long)t->share_pps, where, away_s);
+	(void)text_copy(put.mark.mux, sizeof put.mark.mux, only_mux);
 	return change_list_append(changes, &put);
 }
 
@@ -269,10 +309,15 @@ static int tell(const struct overload_ladder *l, struct ladder_suspect *s, const
 	return event_list_append(events, &e);
 }
 
-static bool is_away(const struct store *store, const struct ip_addr *vip)
+// At this mux; "": at all.
+static bool is_away(const struct store *store, const struct ip_addr *vip, const char *mux)
 {
-	return store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, vip) != NULL ||
-	       store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) != NULL;
+	const struct store_mark *marks[] = { store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, vip),
+		                                 store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) };
+	for (int i = 0; i < 2; i++)
+		if (marks[i] != NULL && (marks[i]->info.mux[0] == '\0' || strcmp(marks[i]->info.mux, mux) == 0))
+			return true;
+	return false;
 }
 
 static int act(struct overload_ladder *l, const struct store *store, const struct clocks *now,
@@ -284,16 +329,17 @@ static int act(struct overload_ladder *l, const struct store *store, const struc
 	update_suspects(l, &sums, now->mono);
 	struct ladder_suspect *s = find_topmost(l, &sums, now->mono, &t);
 	const struct vip_config *vip = s == NULL ? NULL : store_lookup_vip(store, &s->vip);
-	if (vip == NULL)
+	const char *only_mux = vip != NULL ? find_only_witness(l, store, &s->vip) : NULL;
+	if (only_mux == NULL)
 		return 0;
-	if (is_away(store, &s->vip))
+	if (is_away(store, &s->vip, only_mux))
 		return tell(l, s, t, "vip-still-comes", "routers send it to muxes although it is diverted or withdrawn",
 		            events);
 	if (vip->on_overload == OVERLOAD_POLICE)
 		return tell(l, s, t, "vip-policed", "muxes drop what is above it", events);
-	if (mono_is_before(now->mono, l->next))
+	if (mono_is_before(now->mono, l->next) && find_own_mark(store, &s->vip) == NULL)
 		return 0;
-	int code = append_mark(l, store, vip, t, now->wall_ms, changes);
+	int code = append_mark(l, store, vip, t, only_mux, now->wall_ms, changes);
 	if (code == 0) {
 		l->next = mono_add_us(now->mono, LADDER_INTERVAL_MS * 1000ull);
 		l->n_suspects = 0; // what is reported from now on is of what is left

@@ -11,6 +11,9 @@
 //             the mark is taken back. Should the flood come again before the VIP has been back for as long as it was away, it is away for
 //             twice as long, LADDER_AWAY_MAX_S at most
 //
+// A mark holds at all muxes only on the word of two, or of the only one that there is. On the word of one it holds at that mux alone. When
+// routers then send the flood to another mux, and that reports the same VIP, the mark is extended to all. (From SCHEMA_TRUST on.)
+//
 // At most one VIP a time, and no other for LADDER_INTERVAL_MS: what muxes report then has to be the effect of the one before. A burst that is
 // shorter than LADDER_PATIENCE_MS, less the second over which muxes measure, costs nobody anything here.
 // A new leader knows which VIPs are away and until when (the marks say so), and for how long one was away before, as far as the cluster's events

@@ -180,7 +180,9 @@ void snat_pool_set_exclusions(struct snat_pool *p, const struct vip_config *vip)
 		for (uint32_t range = 0; range < vip->snat.first_port / p->range_size; range++)
 			mark(wanted, range);
 		for (uint32_t i = 0; i < vip->n_endpoints; i++)
-			mark(wanted, vip->endpoints[i].port / p->range_size);
+			for (uint32_t range = vip->endpoints[i].port / p->range_size;
+			     range <= endpoint_last_port(&vip->endpoints[i]) / p->range_size; range++)
+				mark(wanted, range);
 	}
 	for (uint32_t word = 0; word < SNAT_UNITS / 64; word++) {
 		for (uint64_t diff = wanted[word] ^ p->excluded[word]; diff != 0; diff &= diff - 1) {

@@ -5,8 +5,12 @@
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
+#include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
+#include "manager/core/trust/rights.h"
+#include "manager/core/trust/trust_rules.h"
 
 int cluster_state_init(struct cluster_state *s)
 {
@@ -43,6 +47,8 @@ void apply_result_fini(struct apply_result *r)
 {
 	memory_free(r->outcomes.items);
 	r->outcomes = (struct snat_outcome_list){ 0 };
+	change_list_fini(&r->before);
+	change_list_fini(&r->after);
 }
 
 // Calls fn for each DIP that a VIP holds, also when it is in several lists; stops at the first failure.
@@ -57,7 +63,7 @@ static int for_each_dip(const struct vip_config *vip, struct addr_index *x, dip_
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
 		if (fn(x, &vip->snat_dips[i], &vip->vip) != 0)
 			return ERR_NO_MEMORY;
-	return 0;
+	return vip_config_has_vm(vip) ? fn(x, &vip->vm.dip, &vip->vip) : 0;
 }
 
 static int for_each_dip_of_history(const struct vip_history *h, struct addr_index *x, dip_fn fn)
@@ -105,6 +111,8 @@ static void unindex(struct cluster_state *s, const struct object_key *key)
 		if (vip != NULL) {
 			(void)for_each_dip(vip, &s->holders, remove_holder);
 			s->n_of_schema[vip_config_schema(vip)]--;
+			s->n_vips6 -= !ip_addr_is_v4(&vip->vip);
+			s->n_fastpath_vms -= vip_config_is_fastpath_vm(vip);
 		}
 	} else if (key->kind == OBJECT_HISTORY) {
 		const struct vip_history *h = store_lookup_history(&s->store, &key->addr);
@@ -118,6 +126,8 @@ static void unindex(struct cluster_state *s, const struct object_key *key)
 		const struct dip_info *dip = store_lookup_dip(&s->store, &key->addr);
 		if (dip != NULL) {
 			addr_index_remove(&s->attached, addr_index_key_of_name(dip->host), &dip->dip);
+			addr_index_remove(&s->attached, addr_index_key_of_name(dip->move.other_host), &dip->dip);
+			addr_index_remove(&s->attached, addr_index_key_of_name(dip->move.first_host), &dip->dip);
 			addr_index_remove(&s->vias, addr_index_key_of_addr(&dip->via), &dip->dip);
 		}
 	}
@@ -127,7 +137,11 @@ static int index_dip(struct cluster_state *s, const struct dip_info *dip)
 {
 	if (dip_info_has_via(dip) && addr_index_insert(&s->vias, addr_index_key_of_addr(&dip->via), &dip->dip) != 0)
 		return ERR_NO_MEMORY;
-	return addr_index_insert(&s->attached, addr_index_key_of_name(dip->host), &dip->dip);
+	const char *const hosts[] = { dip->host, dip->move.other_host, dip->move.first_host };
+	for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+		if (hosts[i][0] != '\0' && addr_index_insert(&s->attached, addr_index_key_of_name(hosts[i]), &dip->dip) != 0)
+			return ERR_NO_MEMORY;
+	return 0;
 }
 
 static int index_object(struct cluster_state *s, const struct object_key *key)
@@ -137,6 +151,8 @@ static int index_object(struct cluster_state *s, const struct object_key *key)
 		if (vip == NULL)
 			return 0;
 		s->n_of_schema[vip_config_schema(vip)]++;
+		s->n_vips6 += !ip_addr_is_v4(&vip->vip);
+		s->n_fastpath_vms += vip_config_is_fastpath_vm(vip);
 		return for_each_dip(vip, &s->holders, insert_holder);
 	}
 	if (key->kind == OBJECT_HISTORY) {
@@ -162,21 +178,17 @@ int cluster_state_replace(struct cluster_state *s, struct change *c)
 	return code != 0 ? code : index_object(s, &c->key);
 }
 
-static bool node_is_same(const struct node_info *old, const struct node_info *new)
+static bool is_same(const struct record *record, const void *old, const void *new)
 {
-	return old != NULL && node_info_equal(old, new);
-}
-
-static bool dip_is_same(const struct dip_info *old, const struct dip_info *new)
-{
-	return old != NULL && dip_info_equal(old, new);
+	return old != NULL && fields_equal(record, old, new);
 }
 
 // Would this change, which the rules allow, leave everything as it is?
 static bool is_noop(const struct cluster_state *s, const struct change *c)
 {
 	const struct store_mark *mark;
-	const struct dip_policy *policy;
+	if (c->is_delete && c->key.kind == OBJECT_QUOTA)
+		return store_lookup_quota(&s->store, c->key.name) == NULL;
 	if (c->is_delete && c->key.kind == OBJECT_DIP_POLICY)
 		return store_lookup_policy(&s->store, &c->key.addr) == NULL;
 	if (c->is_delete) // the rules refuse to delete what is not there, unless it is one of these
@@ -190,9 +202,9 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 		const struct vip_config *old = store_lookup_vip(&s->store, &c->key.addr);
 		return old != NULL && vip_config_equal(old, c->vip);
 	}
-	case OBJECT_MUX: return node_is_same(store_lookup_mux(&s->store, c->key.name), &c->node);
-	case OBJECT_HOST: return node_is_same(store_lookup_host(&s->store, c->key.name), &c->node);
-	case OBJECT_DIP: return dip_is_same(store_lookup_dip(&s->store, &c->key.addr), &c->dip);
+	case OBJECT_MUX: return is_same(&node_record, store_lookup_mux(&s->store, c->key.name), &c->node);
+	case OBJECT_HOST: return is_same(&node_record, store_lookup_host(&s->store, c->key.name), &c->node);
+	case OBJECT_DIP: return is_same(&dip_record, store_lookup_dip(&s->store, &c->key.addr), &c->dip);
 	case OBJECT_MANAGER: return store_lookup_manager(&s->store, c->manager.id) != NULL; // it cannot change
 	case OBJECT_SETTINGS: return s->store.has_settings && cluster_settings_equal(&s->store.settings, &c->settings);
 	case OBJECT_DRAIN:
@@ -204,9 +216,11 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 		mark = store_lookup_mark(&s->store, &c->key);
 		return mark != NULL && mark->info.silence == c->mark.silence && mark->info.family == c->mark.family;
 	case OBJECT_GROUP: return security_group_equal(store_lookup_group(&s->store, &c->key.addr), c->group);
-	case OBJECT_DIP_POLICY:
-		policy = store_lookup_policy(&s->store, &c->key.addr);
-		return policy != NULL && fields_equal(&dip_policy_record, policy, c->policy);
+	case OBJECT_DIP_POLICY: return is_same(&dip_policy_record, store_lookup_policy(&s->store, &c->key.addr), c->policy);
+	case OBJECT_GRANT: return is_same(&grant_record, store_lookup_grant(&s->store, &c->grant->who), c->grant);
+	case OBJECT_STANDING:
+		return is_same(&standing_record, store_lookup_standing(&s->store, &c->standing.who), &c->standing);
+	case OBJECT_QUOTA: return is_same(&quota_record, store_lookup_quota(&s->store, c->key.name), &c->quota);
 	case OBJECT_HISTORY: break;
 	}
 	return false;
@@ -228,9 +242,22 @@ static uint64_t mark_since_ms(const struct cluster_state *s, const struct object
 	return old != NULL ? old->info.since_ms : now_ms;
 }
 
+void cluster_state_keep_outside(const struct cluster_state *s, struct node_info *host)
+{
+	const struct node_info *old = store_lookup_host(&s->store, host->name);
+	host->outside = old != NULL ? old->outside : (struct outside){ 0 };
+}
+
 static int apply_change(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
-	int code = rules_check_change(s, c, err);
+	if (p->author.role == IDENTITY_AGENT && c->key.kind == OBJECT_HOST && !c->is_delete)
+		cluster_state_keep_outside(s, &c->node);
+	bool is_step;
+	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
+	if (code == 0 && p->author.role != IDENTITY_NONE && !(is_step && p->author.role == IDENTITY_AGENT))
+		code = rights_check_change(&s->store, &p->author, c, err);
+	if (code == 0 && !is_step)
+		code = rules_check_change(s, c, p->now_ms, err);
 	if (code != 0)
 		return code;
 	if (is_noop(s, c))
@@ -297,14 +324,32 @@ static void log_touched(struct cluster_state *s, const struct touched_list *touc
 	}
 }
 
+// Usage is compared by the place of a quota, so a command that changes quotas changes nothing else.
+static int check_quotas_stand_alone(const struct change_list *changes, struct error *err)
+{
+	for (uint32_t i = 1; i < changes->n; i++)
+		if ((changes->items[i].key.kind == OBJECT_QUOTA) != (changes->items[0].key.kind == OBJECT_QUOTA))
+			return error_set(err, ERR_INVALID, "quota: a command that changes quotas cannot change other objects");
+	return 0;
+}
+
 static int apply_changes(struct cluster_state *s, struct change_list *changes, struct progress *p, struct error *err)
 {
-	int code = 0;
+	struct quota_usage *usage = NULL;
+	int code = check_quotas_stand_alone(changes, err);
+	if (code == 0 && trust_rules_touch_quota(&s->store, changes) && (usage = trust_rules_usage(&s->store)) == NULL)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
 		code = apply_change(s, &changes->items[i], p, err);
 		if (code != 0 && changes->n > 1)
 			error_prefix(err, "change %u of %u: ", i + 1, changes->n);
 	}
+	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
+		if (p->touched.items[i].key.kind == OBJECT_VIP)
+			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
+	if (code == 0 && usage != NULL)
+		code = trust_rules_check_usage(&s->store, usage, err);
+	memory_free(usage);
 	if (code != 0 && code != ERR_NO_MEMORY && roll_back(s, &p->undo) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "memory is short");
 	return code;
@@ -377,6 +422,17 @@ static void note_managers(struct cluster_state *s, const struct touched_list *to
 			s->last_manager = id;
 }
 
+static int note_differences(const struct cluster_state *s, const struct change_list *undo, struct apply_result *r)
+{
+	for (uint32_t i = 0; i < undo->n; i++) {
+		struct change c;
+		if (change_copy(&undo->items[i], &c) != 0 || change_list_append(&r->before, &c) != 0 ||
+		    store_get_change(&s->store, &undo->items[i].key, &c) != 0 || change_list_append(&r->after, &c) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
 // What follows when the changes were accepted.
 static int apply_rest(struct cluster_state *s, const struct state_command *command, struct progress *p,
                       struct apply_result *r)
@@ -389,6 +445,8 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 			return ERR_NO_MEMORY;
 	}
 	snat_state_begin(&s->snat, command->time_ms);
+	if (command->author[0] != '\0' && note_differences(s, &p->undo, r) != 0)
+		return ERR_NO_MEMORY;
 	const struct command_terms *terms = &command->terms;
 	bool is_empty = command->changes.n + command->ops.n + command->events.n == 0 && terms->stage.id == 0 &&
 	                terms->since_version == 0 && terms->schema == 0;
@@ -430,6 +488,15 @@ static void raise_schema(struct cluster_state *s, const struct command_terms *te
 	p->schema = s->store.schema;
 }
 
+// Managers of earlier schemas check no rights here, and replicas must not differ.
+static int take_author(const struct cluster_state *s, const char *author, struct progress *p, struct error *err)
+{
+	if (s->store.schema < SCHEMA_TRUST || identity_parse(author, &p->author, NULL) != 0)
+		return 0;
+	const struct standing *standing = store_lookup_standing(&s->store, &p->author);
+	return standing == NULL || standing->state == STANDING_ADMITTED ? 0 : standing_check(standing, 0, "", err);
+}
+
 int cluster_state_apply(struct cluster_state *s, struct state_command *command, struct apply_result *ret_result,
                         struct error *err)
 {
@@ -438,7 +505,9 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	struct apply_result result = { 0 };
 	staging_expire(&s->staged, p.now_ms);
 	vip_versions_expire(&s->versions, p.now_ms);
-	int code = take_stage(s, command, &p, err);
+	int code = take_author(s, command->author, &p, err);
+	if (code == 0)
+		code = take_stage(s, command, &p, err);
 	if (code == 0 && command->changes.n == 0)
 		code = cluster_state_check_since(s, &command->terms, err);
 	if (code == 0) {
@@ -515,6 +584,10 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
+	if (schema >= SCHEMA_SERVICES && s->n_of_schema[SCHEMA_SERVICES] > 0)
+		return SCHEMA_SERVICES;
+	if (s->n_vips6 > 0 && store_has_keyed_hash6(&s->store))
+		return SCHEMA_TRUST;
 	uint32_t needed = schema < SCHEMA_ATTACHED ? schema : SCHEMA_ATTACHED;
 	if (s->store.groups.n + s->store.policies.n > 0 || cluster_settings_schema(&s->store.settings) == SCHEMA_WALLS)
 		return needed;
@@ -556,15 +629,24 @@ const struct vip_history *cluster_state_next_history(const struct cluster_state 
 	return NULL;
 }
 
-const struct dip_info *cluster_state_next_attached(const struct cluster_state *s, const char *host, uint32_t *i)
+const struct dip_info *cluster_state_next_involved(const struct cluster_state *s, const char *host, uint32_t *i)
 {
 	const struct addr_set *set = addr_index_lookup(&s->attached, addr_index_key_of_name(host));
 	while (set != NULL && *i < set->n) {
 		const struct dip_info *dip = store_lookup_dip(&s->store, &set->items[(*i)++]);
-		if (dip != NULL && strcmp(dip->host, host) == 0)
+		if (dip != NULL && dip_info_involves(dip, host))
 			return dip;
 	}
 	return NULL;
+}
+
+const struct dip_info *cluster_state_next_attached(const struct cluster_state *s, const char *host, uint32_t *i)
+{
+	const struct dip_info *dip;
+	do
+		dip = cluster_state_next_involved(s, host, i);
+	while (dip != NULL && strcmp(dip->host, host) != 0);
+	return dip;
 }
 
 const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, const struct ip_addr *via)

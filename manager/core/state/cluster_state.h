@@ -4,6 +4,7 @@
 //   a part of a transaction (staging.h) waits; with the commit all parts are one command
 //   command: changes --rules_check_change--> refused (an error with the field, nothing changed)
 //                    `----------------------> store, indexes, change log
+//                     the rights of the author and the quotas of tenants are rules, too (manager/core/trust)
 //            then    marks that are of nothing vanish, generations begin (generations.h); version + 1 if anything changed
 //            then    events: what the changes came to, then those that the leader saw; they make no version
 //            then    VIPs that are others than before get a version (vip_versions.h)
@@ -39,7 +40,7 @@ struct cluster_state {
 		store; // store.version counts the commands that changed something; store.schema is what managers may write
 	struct addr_index holders; // of a DIP: the VIPs that hold it
 	struct addr_index in_history; // of a DIP: the VIPs whose history has it
-	struct addr_index attached; // of a host's name: the DIPs attached there
+	struct addr_index attached; // of a host's name: the DIPs attached there, and those whose move it has a part in
 	struct addr_index vias; // of a `via`: the DIP that has it
 	struct endpoint_states endpoint_states; // derived
 	struct change_log log;
@@ -48,7 +49,9 @@ struct cluster_state {
 	struct vip_versions versions;
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
-	uint32_t n_of_schema[SCHEMA_ATTACHED + 1]; // derived: objects that muxes and agents must know this one for
+	uint32_t n_fastpath_vms; // derived: VIPs of which vip_config_is_fastpath_vm holds
+	uint32_t n_of_schema[SCHEMA_SERVICES + 1]; // derived: objects that muxes and agents must know this one for
+	uint32_t n_vips6; // derived: VIPs of IPv6
 };
 
 struct apply_result {
@@ -58,6 +61,9 @@ struct apply_result {
 	bool leases_changed;
 	uint64_t event_seq; // of the last event, after the command
 	struct snat_outcome_list outcomes; // one for each operation, in their order
+	// Of a command that has an author, for the audit record: each object that it has changed, as it was and as it is.
+	struct change_list before;
+	struct change_list after;
 };
 
 void apply_result_fini(struct apply_result *r);
@@ -68,7 +74,7 @@ void cluster_state_fini(struct cluster_state *s);
 // Applies all changes of a command in their order, each under the rules of manager/core/state/rules.h, or none of them; then its
 // operations, unless the changes were refused. VIPs are moved out of the command; one that commits a transaction holds all of its
 // changes afterwards, a part none. *ret_result is the caller's to finish on
-// success only. Refusals: ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT, the same on every replica.
+// success only. Refusals: ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT, ERR_DENIED, the same on every replica.
 // ERR_NO_MEMORY: the state is no longer that of the other replicas; the program must end.
 NODISCARD int cluster_state_apply(struct cluster_state *s, struct state_command *command,
                                   struct apply_result *ret_result, struct error *err);
@@ -93,6 +99,9 @@ NODISCARD int cluster_state_check_adopts(const struct cluster_state *s, struct e
 // programs would misunderstand. Later schemas may be a matter of the managers alone.
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema);
 
+// Gives what an agent says of its host the outside addresses that an operator has set.
+void cluster_state_keep_outside(const struct cluster_state *s, struct node_info *host);
+
 // The i-th VIP that holds the DIP, in ascending order from 0; NULL after the last.
 const struct vip_config *cluster_state_next_holder(const struct cluster_state *s, const struct ip_addr *dip,
                                                    uint32_t *i);
@@ -104,6 +113,9 @@ bool cluster_state_history_has(const struct cluster_state *s, const struct ip_ad
 
 // The i-th DIP attached on the host, in ascending order from 0; NULL after the last.
 const struct dip_info *cluster_state_next_attached(const struct cluster_state *s, const char *host, uint32_t *i);
+
+// The same of all DIPs that involve the host (dip_info_involves).
+const struct dip_info *cluster_state_next_involved(const struct cluster_state *s, const char *host, uint32_t *i);
 
 // The DIP whose packets are sent to this address of the other family; NULL: the address is no `via`.
 const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, const struct ip_addr *via);

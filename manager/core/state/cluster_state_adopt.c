@@ -31,6 +31,8 @@ static int check_objects(const struct change_list *objects, struct error *err)
 			code = vip_config_validate(c->vip, err);
 		else if (c->key.kind == OBJECT_SETTINGS)
 			code = cluster_settings_validate(&c->settings, err);
+		else if (c->key.kind == OBJECT_GRANT)
+			code = grant_validate(c->grant, err);
 	}
 	return code == 0 ? 0 : error_prefix(err, "the backup cannot be used: ");
 }

@@ -29,23 +29,27 @@ static int drop_drains(struct cluster_state *s, const struct ip_addr *dip, const
 	return drop_drain(s, &key, p);
 }
 
-static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *dip, const char *endpoint, struct progress *p)
+// What a probe said does not hold without it, nor the other way round.
+static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *dip, const char *endpoint, bool had_probe,
+                          struct progress *p)
 {
 	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
 	(void)text_copy(key.name, sizeof key.name, endpoint);
-	return marks_lookup_endpoint(&s->store, &key) != NULL ? 0 : drop(s, &key, p);
+	const struct endpoint *e = marks_lookup_endpoint(&s->store, &key);
+	return e != NULL && (e->probe.type != PROBE_NONE) == had_probe ? 0 : drop(s, &key, p);
 }
 
 static int drop_of_endpoint(struct cluster_state *s, const char *vip, const struct ip_addr *addr,
                             const struct endpoint *e, struct progress *p)
 {
 	char key[NAME_BYTES];
-	bool has_marks = s->store.unhealthy.n > 0 && e->probe.type != PROBE_NONE;
+	const bool has_probe = e->probe.type != PROBE_NONE;
+	const bool has_marks = s->store.unhealthy.n > 0 && (has_probe || endpoint_is_watched(e));
 	endpoint_key_format(addr, e->protocol, e->port, key);
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		if (s->store.drains.n > 0 && drop_drains(s, &e->dips[i].dip, vip, p) != 0)
 			return ERR_NO_MEMORY;
-		if (has_marks && drop_unhealthy(s, &e->dips[i].dip, key, p) != 0)
+		if (has_marks && drop_unhealthy(s, &e->dips[i].dip, key, has_probe, p) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -78,7 +82,14 @@ static int drop_of_vip(struct cluster_state *s, const struct vip_config *old, st
 
 // ---- what is attached, hosts, muxes ----
 
-// What the agent of another host said of a DIP counts no more.
+static int drop_evacuation(struct cluster_state *s, const struct ip_addr *dip, struct progress *p)
+{
+	const struct object_key key = object_key_of_addr(OBJECT_DRAIN, dip);
+	const struct store_mark *drain = store_lookup_mark(&s->store, &key);
+	return drain != NULL && strcmp(drain->info.cause, MOVE_EVACUATION) == 0 ? drop(s, &key, p) : 0;
+}
+
+// What the agent of another host said of a DIP counts no more. But a VM that moves is as healthy as it was, until its probes say otherwise.
 static int drop_of_dip(struct cluster_state *s, const struct dip_info *old, struct progress *p)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &old->dip);
@@ -87,12 +98,18 @@ static int drop_of_dip(struct cluster_state *s, const struct dip_info *old, stru
 	struct change no_policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, &old->dip), .is_delete = true };
 	if (dip == NULL && store_lookup_policy(&s->store, &old->dip) != NULL && cluster_state_touch(s, &no_policy, p) != 0)
 		return ERR_NO_MEMORY;
+	if (drop_evacuation(s, &old->dip, p) != 0)
+		return ERR_NO_MEMORY;
+	const bool has_moved = dip != NULL && dip->move.number != 0;
 	uint32_t first = marks_first_of_dip(&s->store, &old->dip);
 	while (first < s->store.unhealthy.n) {
 		struct object_key key = store_mark_at(&s->store.unhealthy, first)->key;
 		if (!ip_addr_equal(&key.addr, &old->dip))
 			break;
-		if (drop(s, &key, p) != 0)
+		const struct endpoint *e = has_moved ? marks_lookup_endpoint(&s->store, &key) : NULL;
+		if (e != NULL && e->probe.type != PROBE_NONE)
+			first++;
+		else if (drop(s, &key, p) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;

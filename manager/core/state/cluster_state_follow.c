@@ -6,10 +6,13 @@
 #include "common/model/limits.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
+#include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/drains.h"
 #include "manager/core/state/generations.h"
 #include "manager/core/state/marks.h"
+#include "manager/core/state/move_rules.h"
+#include "manager/core/trust/trust_rules.h"
 
 int cluster_state_touch(struct cluster_state *s, struct change *c, struct progress *p)
 {
@@ -273,10 +276,78 @@ static int update_histories(struct cluster_state *s, const struct addr_list *vip
 	return code;
 }
 
+// At the limit a node is removed all the same, and may come back.
+static int shut_out_removed(struct cluster_state *s, struct progress *p)
+{
+	for (uint32_t i = 0; s->store.schema >= SCHEMA_TRUST && i < p->undo.n; i++) {
+		const struct object_key *key = &p->undo.items[i].key;
+		const bool is_removed = (key->kind == OBJECT_MUX && store_lookup_mux(&s->store, key->name) == NULL) ||
+		                        (key->kind == OBJECT_HOST && store_lookup_host(&s->store, key->name) == NULL);
+		struct change put;
+		if (is_removed && s->store.standings.n < LIMIT_STANDINGS && trust_rules_removal(&s->store, key, &put) &&
+		    cluster_state_touch(s, &put, p) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// DIPs of the host without a slot get one, as far as there are any. One that has become too high is given up.
+static int give_slots(struct cluster_state *s, const struct node_info *host, struct progress *p)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host->name, &i)) != NULL;) {
+		if (outside_first_port(&host->outside, &dip->dip, dip->outside_slot) != 0)
+			continue;
+		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
+		put.dip.outside_slot = address_rules_free_slot(s, dip);
+		if (put.dip.outside_slot != dip->outside_slot && cluster_state_touch(s, &put, p) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// Of hosts whose outside address has changed, or that a DIP has left.
+static int follow_outside(struct cluster_state *s, struct progress *p)
+{
+	for (uint32_t i = 0; i < p->undo.n; i++) {
+		const struct change *old = &p->undo.items[i];
+		const bool is_host = old->key.kind == OBJECT_HOST;
+		if (old->is_delete || (!is_host && (old->key.kind != OBJECT_DIP || old->dip.outside_slot == 0)))
+			continue;
+		const struct node_info *host = store_lookup_host(&s->store, is_host ? old->key.name : old->dip.host);
+		if (host != NULL && give_slots(s, host, p) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// Hosts that were removed have no part in moves any more. Each DIP that is put leaves the host's list.
+static int follow_moves(struct cluster_state *s, struct progress *p)
+{
+	for (uint32_t i = 0; i < p->undo.n; i++) {
+		const struct object_key *key = &p->undo.items[i].key;
+		const bool is_removed = key->kind == OBJECT_HOST && store_lookup_host(&s->store, key->name) == NULL;
+		const struct dip_info *dip;
+		for (uint32_t k = 0; is_removed && (dip = cluster_state_next_involved(s, key->name, &k)) != NULL; k = 0) {
+			struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
+			move_rules_forget_host(&put.dip.move, key->name);
+			if (cluster_state_touch(s, &put, p) != 0)
+				return ERR_NO_MEMORY;
+		}
+	}
+	return 0;
+}
+
 int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress *p)
 {
 	struct addr_list vips = { 0 };
 	int code = cluster_state_drop_marks(s, p);
+	if (code == 0)
+		code = shut_out_removed(s, p);
+	if (code == 0)
+		code = follow_outside(s, p);
+	if (code == 0)
+		code = follow_moves(s, p);
 	if (code == 0)
 		code = is_empty ? list_expired_vips(s, p->now_ms, &vips) : list_touched_vips(s, &p->touched, &vips);
 	if (code == 0 && p->raises_schema)

@@ -7,6 +7,7 @@
 struct progress {
 	uint64_t now_ms; // the state's time
 	const struct command_terms *terms; // that the command is bound to
+	struct identity author; // IDENTITY_NONE: no rights are checked
 	uint32_t schema; // of the state, after the command
 	bool raises_schema;
 	struct change_list undo; // how to take the changes back: the object before each, in their order
@@ -24,7 +25,7 @@ NODISCARD int cluster_state_touch(struct cluster_state *s, struct change *c, str
 NODISCARD int cluster_state_drop_marks(struct cluster_state *s, struct progress *p);
 
 // What follows from the accepted changes for other objects, and from a schema that the command raises: marks that are of nothing any more
-// vanish, generations begin, and older ones expire. All keys that it changes are touched. ERR_NO_MEMORY: the state is of no use any more.
+// vanish, removed nodes are shut out, generations begin, and older ones expire. All keys that it changes are touched. ERR_NO_MEMORY: the state is of no use any more.
 NODISCARD int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress *p);
 
 // Do the terms of a command allow it to change this object now? ERR_CONFLICT. The state holds none of its changes to it.

@@ -93,8 +93,12 @@ static uint32_t n_dips_of(const struct vip_config *vip)
 
 static void vip_sizes(const struct vip_config *vip, char *buf, size_t size)
 {
-	(void)text_format(buf, size, "endpoints %u, their DIPs %u, SNAT DIPs %u", vip->n_endpoints, n_dips_of(vip),
-	                  vip->n_snat_dips);
+	char dip[IP_ADDR_TEXT_BYTES];
+	if (vip_config_has_vm(vip))
+		(void)text_format(buf, size, "VM %s, endpoints %u", ip_addr_format(&vip->vm.dip, dip), vip->n_endpoints);
+	else
+		(void)text_format(buf, size, "endpoints %u, their DIPs %u, SNAT DIPs %u", vip->n_endpoints, n_dips_of(vip),
+		                  vip->n_snat_dips);
 }
 
 static void append_vip(const struct turn *t)
@@ -156,6 +160,25 @@ static const char *format_via(const struct dip_info *dip, char *buf)
 	return buf;
 }
 
+// False: nothing of its move has changed.
+static bool append_move(const struct turn *t, const char *text, const struct dip_info *old, const struct dip_info *dip)
+{
+	const struct dip_move *was = &old->move;
+	const struct dip_move *is = &dip->move;
+	if (strcmp(old->host, dip->host) != 0 && is->number != 0)
+		append(t, event_make("dip-moved", text, "VM %s is on host %s, interface %s; it was on host %s", dip->vm,
+		                     dip->host, dip->interface, old->host));
+	else if (is->is_incoming && (is->number != was->number || strcmp(is->other_interface, was->other_interface) != 0))
+		append(t, event_make("dip-incoming", text, "VM %s of host %s is expected on host %s, interface %s", dip->vm,
+		                     dip->host, is->other_host, is->other_interface));
+	else if (was->is_incoming && !is->is_incoming)
+		append(t, event_make("dip-move-called-off", text, "VM %s stays on host %s", dip->vm, dip->host));
+	else
+		return is->number != was->number || strcmp(is->other_host, was->other_host) != 0 ||
+		       strcmp(is->other_interface, was->other_interface) != 0 || strcmp(is->first_host, was->first_host) != 0;
+	return true;
+}
+
 static void append_dip(const struct turn *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -163,7 +186,7 @@ static void append_dip(const struct turn *t)
 	const struct dip_info *old = t->old->is_delete ? NULL : &t->old->dip;
 	const struct dip_info *dip = store_lookup_dip(t->store, &t->old->key.addr);
 	ip_addr_format(&t->old->key.addr, text);
-	if (dip != NULL && old != NULL && dip_info_equal(old, dip))
+	if (dip != NULL && old != NULL && (dip_info_equal(old, dip) || append_move(t, text, old, dip)))
 		return;
 	if (dip == NULL && old != NULL)
 		append(t, event_make("dip-detached", text, "it was VM %s on host %s", old->vm, old->host));
@@ -243,7 +266,9 @@ static void append_vip_mark(const struct turn *t, const struct store_mark *mark)
 static void append_mark(const struct turn *t)
 {
 	const struct store_mark *mark = store_lookup_mark(t->store, &t->old->key);
-	bool is_same = t->old->is_delete ? mark == NULL : mark != NULL && mark->info.silence == t->old->mark.silence;
+	bool is_same = t->old->is_delete ? mark == NULL
+	                                 : mark != NULL && mark->info.silence == t->old->mark.silence &&
+	                                       strcmp(mark->info.mux, t->old->mark.mux) == 0;
 	if (is_same)
 		return;
 	if (t->old->key.kind == OBJECT_DRAIN)
@@ -343,6 +368,19 @@ static void append_policy(const struct turn *t)
 	                  p->n_groups, (unsigned long long)p->egress_pps, (unsigned long long)p->egress_bps));
 }
 
+static void append_standing(const struct turn *t)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	struct change now;
+	if (store_get_change(t->store, &t->old->key, &now) != 0 || (now.is_delete && t->old->is_delete))
+		return;
+	identity_format(now.is_delete ? &t->old->standing.who : &now.standing.who, who);
+	if (!now.is_delete && now.standing.state == STANDING_REVOKED)
+		append(t, event_make("certificate-revoked", who, "no certificate of it is let in"));
+	else
+		append(t, event_make("certificate-admitted", who, "it may connect again"));
+}
+
 static void append_turn(const struct turn *t)
 {
 	const char *name = t->old->key.name;
@@ -362,6 +400,9 @@ static void append_turn(const struct turn *t)
 	case OBJECT_MANAGER: append_manager(t); break;
 	case OBJECT_GROUP: append_group(t); break;
 	case OBJECT_DIP_POLICY: append_policy(t); break;
+	case OBJECT_STANDING: append_standing(t); break;
+	case OBJECT_GRANT: // the audit record has these two
+	case OBJECT_QUOTA:
 	case OBJECT_CLUSTER:
 	case OBJECT_HISTORY: break;
 	}

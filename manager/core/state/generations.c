@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/limits.h"
 #include "common/model/schema.h"
+#include "manager/core/state/slow_start.h"
 
 // ---- lists of generations ----
 
@@ -34,26 +35,10 @@ static void endpoint_fini(struct endpoint_history *h)
 	while (h->n_generations > 0)
 		drop_generation(h, h->n_generations - 1);
 	memory_free(h->generations);
+	memory_free(h->starts);
 }
 
 // ---- members ----
-
-static bool generation_has_dip(const struct generation *g, const struct ip_addr *dip)
-{
-	uint32_t low = 0;
-	uint32_t high = g->n_members;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		int order = ip_addr_compare(&g->members[middle].dip, dip);
-		if (order == 0)
-			return true;
-		if (order < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return false;
-}
 
 static int all_members(const struct endpoint *e, uint64_t since_ms, struct generation *ret_generation)
 {
@@ -106,7 +91,7 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
                          struct verdict_work *w)
 {
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
-	bool has_unhealthy = store->unhealthy.n > 0 && e->probe.type != PROBE_NONE;
+	bool has_unhealthy = store->unhealthy.n > 0 && (e->probe.type != PROBE_NONE || endpoint_is_watched(e));
 	if (has_unhealthy)
 		endpoint_key_format(vip, e->protocol, e->port, key.name);
 	for (uint32_t i = 0; i < e->n_dips; i++) {
@@ -152,7 +137,8 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 		.n_detached = count_dips(w, e->n_dips, DIP_DETACHED, 0),
 		.n_closed = count_dips(w, e->n_dips, DIP_CLOSED, 0),
 	};
-	const uint8_t down = DIP_UNABLE | DIP_LOST | DIP_DRAINED | DIP_UNHEALTHY;
+	// Without a probe only the next clients can show that a DIP serves again.
+	const uint8_t down = DIP_UNABLE | DIP_LOST | DIP_DRAINED | (e->probe.type != PROBE_NONE ? DIP_UNHEALTHY : 0);
 	w->verdict.is_refusing = e->n_dips == 0 || (vip->refuses_when_down && step->state != ENDPOINT_SERVED &&
 	                                            count_dips(w, e->n_dips, 0, down) == 0);
 }
@@ -280,6 +266,13 @@ static uint64_t expire_ms(const struct endpoint_history *h, const struct vip_con
 	return h->n_generations < 2 ? UINT64_MAX : h->generations[1].since_ms + vip->drain_s * 1000ULL;
 }
 
+// The generation that has been serving new connections; NULL: the endpoint is new, or had no DIP that did.
+static const struct generation *find_serving(const struct generations_before *before, const struct endpoint_history *h)
+{
+	const struct endpoint_history *listed = vip_history_lookup(before->history, h->protocol, h->port);
+	return h->n_generations == 0 || (listed != NULL && listed->is_refusing) ? NULL : endpoint_history_present(h);
+}
+
 static int next_endpoint(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                          const struct generations_before *before, uint64_t now_ms, struct endpoint_history *h,
                          struct endpoint_verdict *ret_verdict)
@@ -290,6 +283,16 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 		return ERR_NO_MEMORY;
 	h->is_refusing = ret_verdict->is_refusing;
 	g.is_by_client = store->schema >= SCHEMA_AFFINITY && e->affinity == AFFINITY_CLIENT;
+	const struct slow_start_facts facts = { .vip = vip,
+		                                    .endpoint = e,
+		                                    .before = before->history,
+		                                    .serving =
+		                                        ret_verdict->state == ENDPOINT_SERVED ? find_serving(before, h) : NULL,
+		                                    .now_ms = now_ms };
+	if (store->schema >= SCHEMA_SERVICES && slow_start_apply(&facts, h, &g) != 0) {
+		memory_free(g.members);
+		return ERR_NO_MEMORY;
+	}
 	if (begin_generation(h, &g) != 0)
 		return ERR_NO_MEMORY;
 	while (h->n_generations > GENERATIONS_MAX || expire_ms(h, vip) <= now_ms)
@@ -381,7 +384,7 @@ static bool is_plain(const struct endpoint_history *h, const struct endpoint *co
 {
 	if (h->n_generations == 0)
 		return true;
-	return h->n_generations == 1 && !h->is_refusing && !h->generations[0].is_by_client &&
+	return h->n_generations == 1 && !h->is_refusing && h->n_starts == 0 && !h->generations[0].is_by_client &&
 	       is_all_of(&h->generations[0], config);
 }
 
@@ -426,9 +429,10 @@ uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_con
 {
 	uint64_t first = UINT64_MAX;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
-		uint64_t ms = expire_ms(&h->endpoints[i], vip);
-		if (ms < first)
-			first = ms;
+		const uint64_t ms = expire_ms(&h->endpoints[i], vip);
+		const uint64_t step_ms = slow_start_due_ms(vip, h, &h->endpoints[i]);
+		first = ms < first ? ms : first;
+		first = step_ms < first ? step_ms : first;
 	}
 	return first;
 }

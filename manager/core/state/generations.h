@@ -12,6 +12,7 @@
 //   no DIPs         an endpoint without any refuses new connections; the present generation stands as it is
 //   before          SCHEMA_ATTACHED every DIP counts as attached with its port open, and muxes as reaching every host
 //   by client       as the endpoint's affinity says, from SCHEMA_AFFINITY on: before, managers keep the field and nobody follows it
+//   weights         those of the configuration, but during a slow start (slow_start.h)
 //   generation      begins when the eligible (DIP, weight) set changes, or whether it is by client; an older one is kept until
 //                   drain_s have passed since it was last the present one
 //   repeated set    a set that becomes present again is kept once, in its new place: owner histories come out the same, and
@@ -61,7 +62,7 @@ NODISCARD int generations_next(const struct store *store, const struct vip_confi
                                const struct generations_before *before, uint64_t now_ms,
                                struct vip_history **ret_history, struct endpoint_verdict *ret_verdicts);
 
-// When the first generation of this history has been kept long enough; UINT64_MAX: nothing is older than the present.
+// When the first generation of this history has been kept long enough, or a slow start is due; UINT64_MAX: time changes nothing.
 uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_config *vip);
 
 // The same of all histories.

@@ -18,7 +18,9 @@ const struct endpoint *marks_lookup_endpoint(const struct store *store, const st
 		return NULL;
 	const struct vip_config *vip = store_lookup_vip(store, &addr);
 	const struct endpoint *e = vip == NULL ? NULL : vip_config_lookup_endpoint(vip, protocol, port);
-	if (e == NULL || e->probe.type == PROBE_NONE || endpoint_lookup_dip(e, &key->addr) == NULL)
+	if (e == NULL || endpoint_lookup_dip(e, &key->addr) == NULL)
+		return NULL;
+	if (e->probe.type == PROBE_NONE && (store->schema < SCHEMA_SERVICES || !endpoint_is_watched(e)))
 		return NULL;
 	return store_lookup_dip(store, &key->addr) == NULL ? NULL : e;
 }

@@ -4,9 +4,12 @@
 
 #include "common/model/limits.h"
 #include "common/model/schema.h"
+#include "manager/core/state/address_rules.h"
 #include "manager/core/state/drains.h"
 #include "manager/core/state/group_rules.h"
 #include "manager/core/state/marks.h"
+#include "manager/core/state/move_rules.h"
+#include "manager/core/trust/trust_rules.h"
 
 #define INTERFACE_NAME_BYTES 16 // IFNAMSIZ of Linux, with the terminator
 
@@ -24,7 +27,8 @@ static const struct node_info *find_node_with_addr(const struct store_array *nod
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		const struct node_info *node = nodes->items[i];
-		bool has_it = ip_addr_equal(&node->addr, addr) || ip_addr_equal(&node->addr6, addr);
+		bool has_it = ip_addr_equal(&node->addr, addr) || ip_addr_equal(&node->addr6, addr) ||
+		              outside_has_addr(&node->outside, addr);
 		if (has_it && (except == NULL || strcmp(node->name, except) != 0))
 			return node;
 	}
@@ -60,9 +64,11 @@ static int check_not_attached(const struct cluster_state *s, const struct ip_add
 static int check_no_vip(const struct cluster_state *s, const struct ip_addr *addr, const char *field, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (store_lookup_vip(&s->store, addr) == NULL)
+	const struct vip_config *vip = store_match_vip(&s->store, addr);
+	if (vip == NULL)
 		return 0;
-	return error_set(err, ERR_CONFLICT, "%s: %s is a VIP; choose another address", field, ip_addr_format(addr, text));
+	return error_set(err, ERR_CONFLICT, "%s: %s is %s; choose another address", field, ip_addr_format(addr, text),
+	                 vip->vm.prefix_bits != 0 ? "in the prefix of a VIP" : "a VIP");
 }
 
 // `except`: a DIP that may keep its own; or NULL.
@@ -91,6 +97,18 @@ static int check_cluster(const struct cluster_state *s, const struct change *c, 
 	return 0;
 }
 
+static int check_settings(const struct cluster_state *s, struct change *c, struct error *err)
+{
+	const bool is_keyed = store_would_key_hash6(&s->store, c->is_delete ? HASH6_DEFAULT : c->settings.ip6_hash);
+	if (s->n_vips6 > 0 && is_keyed != store_has_keyed_hash6(&s->store))
+		return error_set(
+			err, ERR_CONFLICT,
+			"security.ip6_hash: a change would move the connections of %u IPv6 VIPs; keep \"%s\", or delete "
+			"those VIPs first",
+			s->n_vips6, is_keyed ? "plain" : "keyed");
+	return c->is_delete ? 0 : cluster_settings_validate(&c->settings, err);
+}
+
 // Keys without any are the wish for new ones: it holds for those that are there now. Else it must be the step after these.
 static int check_keys(const struct cluster_state *s, struct change *c, struct error *err)
 {
@@ -103,7 +121,7 @@ static int check_keys(const struct cluster_state *s, struct change *c, struct er
 		c->keys = cluster_keys_hurry(old);
 		return 0;
 	}
-	struct cluster_keys next = cluster_keys_step(old, c->keys.other.bytes);
+	struct cluster_keys next = cluster_keys_step(old, &c->keys.other);
 	if (s->store.has_keys && !cluster_keys_equal(&next, &c->keys))
 		return error_set(err, ERR_CONFLICT, "keys: have changed meanwhile");
 	return 0;
@@ -125,7 +143,7 @@ static int check_dips_of_vip(const struct cluster_state *s, const struct vip_con
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
 		if (check_dip_of_vip(s, &vip->snat_dips[i], "snat.dips", err) != 0)
 			return ERR_CONFLICT;
-	return 0;
+	return vip_config_has_vm(vip) ? check_dip_of_vip(s, &vip->vm.dip, "vm.dip", err) : 0;
 }
 
 // A DIP is in the list of a VIP, whether it is attached or not.
@@ -176,13 +194,16 @@ static int check_endpoints_are_not_leased(const struct vip_config *vip, const st
 	char other[IP_ADDR_TEXT_BYTES];
 	char where[IP_ENDPOINT_TEXT_BYTES];
 	struct lease lease;
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (snat_pool_lookup(pool, vip->endpoints[i].port, &lease))
-			return error_set(err, ERR_CONFLICT,
-			                 "endpoint \"%s\": port %u is leased to %s for SNAT; `anantactl snat revoke %s`, or "
-			                 "choose another port",
-			                 vip->endpoints[i].name, vip->endpoints[i].port, ip_addr_format(&lease.dip, other),
-			                 ip_endpoint_format(&vip->vip, vip->endpoints[i].port, where));
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		for (uint32_t port = e->port; port <= endpoint_last_port(e); port = (port | (pool->range_size - 1u)) + 1)
+			if (snat_pool_lookup(pool, port, &lease))
+				return error_set(err, ERR_CONFLICT,
+				                 "endpoint \"%s\": port %u is leased to %s for SNAT; `anantactl snat revoke %s`, or "
+				                 "choose another port",
+				                 e->name, port, ip_addr_format(&lease.dip, other),
+				                 ip_endpoint_format(&vip->vip, (uint16_t)port, where));
+	}
 	return 0;
 }
 
@@ -224,6 +245,10 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 		code = check_vip_is_no_dip(s, &vip->vip, err);
 	if (code == 0 && old == NULL)
 		code = check_no_node_has(s, &vip->vip, NULL, "vip", err);
+	if (code == 0 && old == NULL)
+		code = check_no_vip(s, &vip->vip, "vip", err);
+	if (code == 0)
+		code = address_rules_check_prefix(s, vip, err);
 	if (code == 0)
 		code = check_dips_of_vip(s, vip, err);
 	return code != 0 ? code : check_leases_stay(s, vip, err);
@@ -268,7 +293,26 @@ static int check_node_addr6(const struct cluster_state *s, const struct change *
 	return check_node_addr(s, c, &c->node.addr6, "address6", err);
 }
 
-static int check_node_put(const struct cluster_state *s, const struct change *c, const char *what, struct error *err)
+static int check_outside(const struct cluster_state *s, struct change *c, struct error *err)
+{
+	struct node_info *node = &c->node;
+	if (c->key.kind == OBJECT_MUX)
+		node->outside = (struct outside){ 0 };
+	int code = address_rules_check_outside(&node->outside, err);
+	for (int i = 0; code == 0 && i < 2; i++) {
+		const struct ip_addr *addr = &node->outside.addrs[i];
+		if (ip_addr_is_unspecified(addr))
+			continue;
+		if (ip_addr_equal(addr, &node->addr) || ip_addr_equal(addr, &node->addr6))
+			return error_set(err, ERR_INVALID, "outside: must be another address than the host's own");
+		code = check_node_addr(s, c, addr, "outside", err);
+		if (code == 0)
+			code = check_no_holder(s, addr, "outside", err);
+	}
+	return code;
+}
+
+static int check_node_put(const struct cluster_state *s, struct change *c, const char *what, struct error *err)
 {
 	bool is_mux = c->key.kind == OBJECT_MUX;
 	const struct store_array *nodes = is_mux ? &s->store.muxes : &s->store.hosts;
@@ -282,10 +326,12 @@ static int check_node_put(const struct cluster_state *s, const struct change *c,
 	code = check_node_addr(s, c, &c->node.addr, "address", err);
 	if (code == 0)
 		code = check_node_addr6(s, c, err);
+	if (code == 0)
+		code = check_outside(s, c, err);
 	return code != 0 ? error_prefix(err, "%s.", what) : 0;
 }
 
-static int check_mux(const struct cluster_state *s, const struct change *c, struct error *err)
+static int check_mux(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	if (!c->is_delete)
 		return check_node_put(s, c, "mux", err);
@@ -294,7 +340,7 @@ static int check_mux(const struct cluster_state *s, const struct change *c, stru
 	return 0;
 }
 
-static int check_host(const struct cluster_state *s, const struct change *c, struct error *err)
+static int check_host(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	if (!c->is_delete)
@@ -309,7 +355,7 @@ static int check_host(const struct cluster_state *s, const struct change *c, str
 	return 0;
 }
 
-// A VM of both families has one interface with a DIP of each.
+// The DIPs of an interface are one VM's. Before SCHEMA_ADDRESSES it has one of each family.
 static int check_interface_free(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -318,17 +364,19 @@ static int check_interface_free(const struct cluster_state *s, const struct dip_
 	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != NULL;) {
 		if (ip_addr_equal(&other->dip, &dip->dip) || strcmp(other->interface, dip->interface) != 0)
 			continue;
-		if (ip_addr_is_same_family(&other->dip, &dip->dip))
-			return error_set(err, ERR_CONFLICT,
-			                 "interface: \"%s\" of host \"%s\" has DIP %s already; it takes one IPv4 and one IPv6",
-			                 dip->interface, dip->host, ip_addr_format(&other->dip, text));
+		const bool is_same_vm = s->store.schema >= SCHEMA_ADDRESSES && strcmp(other->vm, dip->vm) == 0;
+		if (ip_addr_is_same_family(&other->dip, &dip->dip) && !is_same_vm)
+			return error_set(err, ERR_CONFLICT, "interface: \"%s\" of host \"%s\" has DIP %s already; %s",
+			                 dip->interface, dip->host, ip_addr_format(&other->dip, text),
+			                 s->store.schema >= SCHEMA_ADDRESSES ? "a further one must have the same VM's name"
+			                                                     : "it takes one IPv4 and one IPv6");
 		if (dip_info_has_mac(other) && dip_info_has_mac(dip) && memcmp(other->mac, dip->mac, sizeof dip->mac) != 0)
 			return error_set(
 				err, ERR_CONFLICT,
 				"mac: the VM behind interface \"%s\" of host \"%s\" has %s, as DIP %s says; detach that first",
 				dip->interface, dip->host, mac_format(other->mac, mac), ip_addr_format(&other->dip, text));
 	}
-	return 0;
+	return move_rules_check_interface(s, dip, err);
 }
 
 // Version 0.1.0 knows kernel interfaces and VMs with a known MAC only.
@@ -354,6 +402,24 @@ static int check_port(const struct cluster_state *s, const struct dip_info *dip,
 	return 0;
 }
 
+// What DHCP tells the VM.
+static int check_dhcp(const struct dip_info *dip, struct error *err)
+{
+	for (uint32_t i = 0; i < sizeof dip->dns / sizeof *dip->dns; i++)
+		if (!ip_addr_is_unspecified(&dip->dns[i]) && !ip_addr_is_same_family(&dip->dns[i], &dip->dip))
+			return error_set(err, ERR_INVALID, "dns: must be addresses of the DIP's family");
+	if (ip_addr_is_unspecified(&dip->gateway))
+		return 0;
+	if (!ip_addr_is_v4(&dip->dip) || !ip_addr_is_v4(&dip->gateway))
+		return error_set(err, ERR_INVALID, "gateway: is for IPv4 only; over IPv6 it is always fe80::1");
+	const uint32_t difference = be32_to(ip_addr_to_v4(&dip->dip) ^ ip_addr_to_v4(&dip->gateway));
+	if (dip->subnet_bits == 0 || difference == 0 ||
+	    (dip->subnet_bits < 32 && difference >> (32 - dip->subnet_bits) != 0))
+		return error_set(err, ERR_INVALID,
+		                 "gateway: must be another address of the DIP's subnet, or have the length /32");
+	return 0;
+}
+
 static int check_dip_fields(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -363,7 +429,7 @@ static int check_dip_fields(const struct cluster_state *s, const struct dip_info
 		                 ip_addr_format(&dip->dip, text), problem);
 	if (!text_is_name(dip->vm))
 		return error_set(err, ERR_INVALID, "name: a VM's name must be 1 to 63 of A-Z a-z 0-9 . _ -");
-	return check_port(s, dip, err);
+	return check_dhcp(dip, err) != 0 ? ERR_INVALID : check_port(s, dip, err);
 }
 
 static int check_via(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
@@ -390,19 +456,56 @@ static int check_via(const struct cluster_state *s, const struct dip_info *dip, 
 	return code != 0 ? code : check_no_via(s, &dip->via, &dip->dip, "via", err);
 }
 
-static int check_dip_put(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
+static int check_quota_of_host(const struct cluster_state *s, const char *host, struct error *err)
+{
+	struct identity agent = { .role = IDENTITY_AGENT };
+	memcpy(agent.name, host, sizeof agent.name);
+	const struct grant *g = store_lookup_grant(&s->store, &agent);
+	uint32_t n = 0;
+	if (g == NULL || g->max_dips == 0)
+		return 0;
+	for (uint32_t i = 0; cluster_state_next_attached(s, host, &i) != NULL;)
+		n++;
+	if (n < g->max_dips)
+		return 0;
+	return error_set(err, ERR_LIMIT,
+	                 "host: \"%s\" has %u DIPs, and its quota is %u; see `anantactl host set --max-dips`", host, n,
+	                 g->max_dips);
+}
+
+static int check_host_is_known(const struct cluster_state *s, const char *host, struct error *err)
+{
+	if (store_lookup_host(&s->store, host) != NULL)
+		return 0;
+	return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known; its agent makes it known", host);
+}
+
+int rules_check_place(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
+{
+	int code = check_port(s, dip, err);
+	if (code == 0)
+		code = check_host_is_known(s, dip->host, err);
+	if (code == 0)
+		code = check_quota_of_host(s, dip->host, err);
+	return code != 0 ? code : check_interface_free(s, dip, err);
+}
+
+static int check_dip_put(const struct cluster_state *s, struct dip_info *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_info *old = store_lookup_dip(&s->store, &dip->dip);
 	int code = check_dip_fields(s, dip, err);
+	if (code == 0)
+		code = check_host_is_known(s, dip->host, err);
 	if (code != 0)
 		return code;
-	if (store_lookup_host(&s->store, dip->host) == NULL)
-		return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known; its agent makes it known", dip->host);
 	if (old != NULL && strcmp(old->host, dip->host) != 0)
 		return error_set(err, ERR_CONFLICT, "dip: %s is attached on host \"%s\" as VM \"%s\"; detach it there first",
 		                 ip_addr_format(&dip->dip, text), old->host, old->vm);
+	dip->outside_slot = old != NULL ? old->outside_slot : address_rules_free_slot(s, dip);
 	code = check_count(&s->store.dips, old == NULL, LIMIT_DIPS, "DIPs", err);
+	if (code == 0 && old == NULL)
+		code = check_quota_of_host(s, dip->host, err);
 	if (code == 0)
 		code = check_no_vip(s, &dip->dip, "dip", err);
 	if (code == 0 && old == NULL)
@@ -414,7 +517,7 @@ static int check_dip_put(const struct cluster_state *s, const struct dip_info *d
 	return code != 0 ? code : check_interface_free(s, dip, err);
 }
 
-static int check_dip(const struct cluster_state *s, const struct change *c, struct error *err)
+static int check_dip(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	if (!c->is_delete)
@@ -473,7 +576,7 @@ static int check_manager(const struct cluster_state *s, const struct change *c, 
 	return check_manager_put(s, &c->manager, err);
 }
 
-int rules_check_change(const struct cluster_state *s, struct change *c, struct error *err)
+int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t now_ms, struct error *err)
 {
 	switch (c->key.kind) {
 	case OBJECT_CLUSTER: return check_cluster(s, c, err);
@@ -492,7 +595,10 @@ int rules_check_change(const struct cluster_state *s, struct change *c, struct e
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE: return marks_check_change(s, c, err);
-	case OBJECT_SETTINGS: return c->is_delete ? 0 : cluster_settings_validate(&c->settings, err);
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA: return trust_rules_check(&s->store, c, now_ms, err);
+	case OBJECT_SETTINGS: return check_settings(s, c, err);
 	}
 	return error_set(err, ERR_INVALID, "a change of an object that is not known here");
 }
@@ -504,7 +610,25 @@ static bool needs_walls(const struct change *c)
 	       (c->key.kind == OBJECT_SETTINGS && !c->is_delete && cluster_settings_schema(&c->settings) == SCHEMA_WALLS);
 }
 
-uint32_t rules_schema_for(const struct change_list *changes)
+static bool sets_ownership(const struct change *c)
+{
+	return c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.ownership != OWNERSHIP_DEFAULT;
+}
+
+static bool sets_outside(const struct change *c)
+{
+	return c->key.kind == OBJECT_HOST && !c->is_delete &&
+	       !(ip_addr_is_unspecified(&c->node.outside.addrs[0]) && ip_addr_is_unspecified(&c->node.outside.addrs[1]));
+}
+
+static bool is_move(const struct change *c)
+{
+	if (c->key.kind == OBJECT_DRAIN) // of an evacuation
+		return !c->is_delete && c->mark.cause[0] != '\0';
+	return c->key.kind == OBJECT_DIP && !c->is_delete && c->dip.move.step != MOVE_NONE;
+}
+
+uint32_t rules_node_schema_for(const struct change_list *changes)
 {
 	uint32_t schema = SCHEMA_FIRST;
 	for (uint32_t i = 0; i < changes->n; i++) {
@@ -513,8 +637,27 @@ uint32_t rules_schema_for(const struct change_list *changes)
 			schema = vip_config_schema(c->vip);
 		if (needs_walls(c) && schema < SCHEMA_WALLS)
 			schema = SCHEMA_WALLS;
+		if (sets_ownership(c) && c->settings.ownership == OWNERSHIP_ENFORCED && schema < SCHEMA_TRUST)
+			schema = SCHEMA_TRUST;
+		if ((sets_outside(c) || is_move(c)) && schema < SCHEMA_ADDRESSES)
+			schema = SCHEMA_ADDRESSES;
 	}
 	return schema;
+}
+
+static bool needs_trust(const struct change *c)
+{
+	return object_is_of_trust(c->key.kind) || sets_ownership(c) ||
+	       (c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.ip6_hash != HASH6_DEFAULT);
+}
+
+uint32_t rules_schema_for(const struct change_list *changes)
+{
+	const uint32_t of_nodes = rules_node_schema_for(changes);
+	for (uint32_t i = 0; of_nodes < SCHEMA_TRUST && i < changes->n; i++)
+		if (needs_trust(&changes->items[i]))
+			return SCHEMA_TRUST;
+	return of_nodes;
 }
 
 // Muxes and agents that do not know a field would send connections elsewhere than others.
@@ -526,6 +669,12 @@ static int check_schema(uint32_t schema, const struct vip_config *vip, struct er
 			                 "endpoint \"%s\": affinity: all programs must know it; upgrade them, and then run "
 			                 "`anantactl cluster finalize`",
 			                 vip->endpoints[i].name);
+	for (uint32_t i = 0; schema < SCHEMA_SERVICES && i < vip->n_endpoints; i++)
+		if (endpoint_service_field(&vip->endpoints[i]) != NULL)
+			return error_set(err, ERR_VERSION,
+			                 "endpoint \"%s\": %s: all programs must know it; upgrade them, and then run "
+			                 "`anantactl cluster finalize`",
+			                 vip->endpoints[i].name, endpoint_service_field(&vip->endpoints[i]));
 	return 0;
 }
 
@@ -540,11 +689,31 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_INVALID, "vip: a mark named \"%s\" is the managers' own", c->key.name);
 		if (kind == OBJECT_VIP && !c->is_delete && check_schema(next, c->vip, err) != 0)
 			return err->code;
+		if (next < SCHEMA_ADDRESSES &&
+		    (sets_outside(c) || (kind == OBJECT_VIP && !c->is_delete && vip_config_has_vm(c->vip))))
+			return error_set(err, ERR_VERSION,
+			                 "%s: all programs must know it; upgrade them, and then run `anantactl cluster finalize`",
+			                 kind == OBJECT_VIP ? "vm" : "outside");
+		if (next < SCHEMA_MOVES && is_move(c))
+			return error_set(
+				err, ERR_VERSION,
+				"moves: all programs must know them; upgrade them, and then run `anantactl cluster finalize`");
+		const struct vip_config *marked = object_is_vip_mark(kind) ? store_lookup_vip(&s->store, &c->key.addr) : NULL;
+		if (marked != NULL && marked->vm.is_direct && !c->is_delete)
+			return error_set(err, ERR_INVALID,
+			                 "vip: its host announces it, and no mux; apply it without vm.direct first");
 		if (needs_walls(c) && next < SCHEMA_WALLS)
 			return error_set(
 				err, ERR_VERSION,
 				"walls, tenants of DIPs and security groups: all programs must know them; upgrade them, and then run "
 				"`anantactl cluster finalize`");
+		if (needs_trust(c) && next < SCHEMA_TRUST)
+			return error_set(
+				err, ERR_VERSION,
+				"security settings, grants, quotas and revocations: all managers must know them; upgrade them, and "
+				"then run `anantactl cluster finalize`");
+		if (object_is_vip_mark(kind) && !c->is_delete && c->mark.mux[0] != '\0')
+			return error_set(err, ERR_INVALID, "vip: an operator's mark holds at all muxes");
 		if (kind == OBJECT_KEYS && changes->items[i].keys.signing.id != 0)
 			return error_set(err, ERR_INVALID, "keys: are made by the managers themselves; ask for new ones");
 		if (kind != OBJECT_UNHEALTHY && kind != OBJECT_HOST_GONE)

@@ -9,13 +9,16 @@
 //             takes a port of one (unless the VIP stops leasing ports)
 //   mux, host a usable address that no other object has, and perhaps an IPv6 one beside an IPv4 one; a host with DIPs attached is
 //             not removed
-//   DIP       attached on one known host, by a name, interface and MAC that can be; no VIP; an interface has one DIP of each
-//             family, with one MAC. Its `via` is of the other family and no other object's
+//   DIP       attached on one known host, by a name, interface and MAC that can be; no VIP; the DIPs of an interface are one
+//             VM's, with one MAC. Its `via` is of the other family and no other object's
+//   moves     manager/core/state/move_rules.h
+//   vm        of a VIP, and outside addresses of hosts: manager/core/state/address_rules.h
 //   drain     of a DIP in an endpoint (manager/core/state/drains.h); no endpoint is left without a DIP that gets new connections
 //   marks     of DIPs, hosts and muxes that are there (manager/core/state/marks.h); one mux that is not drained is left
 //   manager   a number higher than all that were ever used, so that a machine which was removed is never taken for another; addresses
 //             that no other manager has; never changed; the last one is not removed
 //   groups    and policies of DIPs: manager/core/state/group_rules.h
+//   grants    and standings and quotas: manager/core/trust/trust_rules.h. A host has no more DIPs than its grant says
 //   history   is the managers' own
 //
 // A DIP of an endpoint need not be attached. Putting what is there already is always fine; deleting what is not there is
@@ -25,10 +28,14 @@
 #include "manager/core/state/cluster_state.h"
 
 // Checks one change against the state as it is; sorts the lists of a VIP. The sentence names the field and what to do.
-NODISCARD int rules_check_change(const struct cluster_state *s, struct change *c, struct error *err);
+NODISCARD int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t now_ms, struct error *err);
 
-// The schema that the cluster must be at, and that muxes and agents must know, for these changes to be followed.
+// Can the host take one more DIP, at this interface?
+NODISCARD int rules_check_place(const struct cluster_state *s, const struct dip_info *dip, struct error *err);
+
+// The schema that the cluster must be at for these changes to be followed, and the one that muxes and agents must know.
 uint32_t rules_schema_for(const struct change_list *changes);
+uint32_t rules_node_schema_for(const struct change_list *changes);
 
 // May an operator ask for these changes in a command that raises the cluster to this schema (0: to none)? ERR_INVALID: one is the leader's own
 // (unhealthy, host gone, keys). ERR_VERSION: one has a field that is not followed at the schema that the cluster is at then (affinity). To be

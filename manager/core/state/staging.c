@@ -16,6 +16,8 @@ static uint64_t weigh(const struct change_list *changes)
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		n += 512 + (c->key.kind == OBJECT_VIP && !c->is_delete ? vip_config_weight(c->vip) : 0);
+		if (c->key.kind == OBJECT_GRANT && !c->is_delete)
+			n += NAME_BYTES * (uint64_t)(c->grant->n_tenants + c->grant->n_vips + c->grant->n_dips);
 		if (object_is_of_tenant(c->key.kind) && !c->is_delete)
 			n += c->key.kind == OBJECT_GROUP ? security_group_weight(c->group) : 16 * c->policy->n_groups;
 	}

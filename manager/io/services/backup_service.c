@@ -58,6 +58,8 @@ void backup_service_send(struct peer *p, uint64_t request_id)
 		server_send_error(p, request_id, &err);
 		return;
 	}
+	audit_service_note(p->server, AUDIT_RECORD, p->author, conn_peer(p->conn), "backup-read", "cluster",
+	                   "the whole state, with the cluster's keys");
 	struct message m = { .type = MESSAGE_BACKUP_REPLY, .request_id = request_id };
 	for (size_t at = 0; code == 0 && at < n; at += PART_BYTES) {
 		size_t n_part = n - at < PART_BYTES ? n - at : PART_BYTES;
@@ -89,6 +91,7 @@ void backup_service_take(struct peer *p, uint64_t request_id, const struct state
 	struct error err = { 0 };
 	int code = 0;
 	(void)text_copy(command.author, sizeof command.author, p->author);
+	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
 	if (part->id == 0)
 		code = error_set(&err, ERR_INVALID, "a part of no backup");
 	else if (s->restoring.is_pending)

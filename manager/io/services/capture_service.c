@@ -226,6 +226,8 @@ static void tell_event(struct server *s, const struct capture_request *r)
 		event_make("capture-begun", ip_addr_format(first, object), "by %s: %s; for %u s, at %u muxes and hosts",
 	               s->capture.asker->author, what, (r->duration_ms + 999) / 1000, s->capture.n_active);
 	event_service_add(s, &e);
+	audit_service_note(s, AUDIT_RECORD, s->capture.asker->author, conn_peer(s->capture.asker->conn), e.what, e.object,
+	                   e.cause);
 }
 
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request)

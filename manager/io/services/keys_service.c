@@ -5,10 +5,17 @@
 #include "common/io/log.h"
 #include "manager/io/server_parts.h"
 
-struct cluster_keys keys_service_make(void)
+static struct cluster_key make_key(bool has_node_key)
 {
-	uint8_t fresh[2 * CLUSTER_KEY_BYTES];
-	CHECK(uv_random(NULL, NULL, fresh, sizeof fresh, 0, NULL) == 0);
+	struct cluster_key key = { .node.is_set = has_node_key };
+	CHECK(uv_random(NULL, NULL, key.bytes, sizeof key.bytes, 0, NULL) == 0);
+	CHECK(!has_node_key || uv_random(NULL, NULL, key.node.bytes, sizeof key.node.bytes, 0, NULL) == 0);
+	return key;
+}
+
+struct cluster_keys keys_service_make(bool has_node_keys)
+{
+	const struct cluster_key fresh[2] = { make_key(has_node_keys), make_key(has_node_keys) };
 	return cluster_keys_begin(fresh);
 }
 
@@ -41,16 +48,19 @@ void keys_service_step(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
 	uint64_t now_ms = server_state_ms(s);
+	const bool wants_node_keys = store->schema >= SCHEMA_TRUST && store_enforces_ownership(store);
+	const bool are_of_other_kind = store->keys.n_hasty == 0 && (store->keys.signing.node.is_set != wants_node_keys ||
+	                                                            store->keys.other.node.is_set != wants_node_keys);
 	if (s->keys.is_proposed || !store->has_keys ||
-	    !cluster_keys_are_due(&store->keys, store->settings.keys_rotate_s, now_ms) ||
+	    !(are_of_other_kind || cluster_keys_are_due(&store->keys, store->settings.keys_rotate_s, now_ms)) ||
 	    !wait_service_is_done(s, s->keys.version))
 		return;
-	uint8_t fresh[CLUSTER_KEY_BYTES];
-	struct change put = { .key.kind = OBJECT_KEYS };
+	const struct cluster_key fresh = make_key(wants_node_keys);
+	struct change put = { .key.kind = OBJECT_KEYS }; // without keys: the wish for new ones
 	struct state_command command = { .changes = { .n = 1, .capacity = 1, .items = &put } };
 	struct error err = { 0 };
-	CHECK(uv_random(NULL, NULL, fresh, sizeof fresh, 0, NULL) == 0);
-	put.keys = cluster_keys_step(&store->keys, fresh);
+	if (!are_of_other_kind)
+		put.keys = cluster_keys_step(&store->keys, &fresh);
 	s->keys.is_proposed = true;
 	if (server_propose(s, &command, on_step, s, &err) != 0)
 		on_step(&err, 0, s);

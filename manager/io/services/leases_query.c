@@ -90,6 +90,8 @@ void leases_query_answer(struct peer *p, uint64_t request_id, const struct ip_ad
 	if (code == 0)
 		code = list_pools(state, vip, server_state_ms(p->server), &all);
 	if (code == 0) {
+		const struct sight sight = peer_sight(p);
+		reply_filters_leases(&sight, &all);
 		send_parts(p, request_id, &all);
 	} else {
 		error_set(&err, ERR_NO_MEMORY, "memory is short");

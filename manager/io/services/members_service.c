@@ -98,6 +98,7 @@ void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to)
 		server_send_error(p, request_id, &err);
 		return;
 	}
+	audit_service_note(p->server, AUDIT_RECORD, p->author, conn_peer(p->conn), "leader-transferred", "cluster", "");
 	(void)conn_send(p->conn, &(struct message){ .type = MESSAGE_COMMAND_REPLY,
 	                                            .request_id = request_id,
 	                                            .version = p->server->machine.state.store.version });
@@ -173,6 +174,21 @@ static void on_removed(struct server *s)
 	s->members.is_removed = true;
 }
 
+static bool has_vouched(const struct members_service *m, uint64_t id)
+{
+	for (size_t i = 0; i < sizeof m->vouched / sizeof *m->vouched; i++)
+		if (m->vouched[i] == id)
+			return true;
+	return false;
+}
+
+static void note_members(struct members_service *m, const struct cluster_reply *reply)
+{
+	for (uint32_t i = 0; i < reply->n_replicas; i++)
+		if (!has_vouched(m, reply->replicas[i].id))
+			m->vouched[m->n_vouched++ % (sizeof m->vouched / sizeof *m->vouched)] = reply->replicas[i].id;
+}
+
 // Only a leader's word counts, and only when it knows that this number was ever used: one that was replaced, and has not noticed yet, may
 // not have heard of a manager that was added since.
 static void on_reply(const struct cluster_reply *reply, void *user)
@@ -180,6 +196,8 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 	struct server *s = user;
 	const struct store *store = &s->machine.state.store;
 	bool is_ours = reply->cluster_id != 0 && reply->cluster_id == store->cluster.cluster_id;
+	if (is_ours || !store->has_cluster)
+		note_members(&s->members, reply);
 	if (!reply->is_leader || !is_ours || s->members.is_removed || reply->id == s->config.id ||
 	    reply->last_manager < s->config.id)
 		return;
@@ -203,6 +221,15 @@ static void ask_others(struct server *s)
 			manager_poll_add(s->members.poll, s->config.replicas[i].api);
 }
 
+bool members_service_is_vouched_for(struct server *s, uint64_t id)
+{
+	if (has_vouched(&s->members, id))
+		return true;
+	if (s->members.poll == NULL && !s->is_stopping && replica_leader_id(s->replica) == 0)
+		ask_others(s);
+	return false;
+}
+
 // A leader sends nothing to one that it has removed, which therefore does not learn it from its log.
 static void on_timer(uv_timer_t *timer)
 {
@@ -218,7 +245,7 @@ static void on_timer(uv_timer_t *timer)
 		s->members.led_at = now;
 	if (is_lonely && mono_elapsed_us(s->members.led_at, now) >= LONELY_MS * 1000ull && s->members.poll == NULL)
 		ask_others(s);
-	else if (!is_lonely && s->members.poll != NULL)
+	else if (replica_leader_id(s->replica) != 0 && s->members.poll != NULL)
 		stop_asking(s);
 }
 

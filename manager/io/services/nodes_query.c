@@ -60,8 +60,21 @@ static size_t status_max_bytes(const struct node_status *s)
 	       s->n_groups * (sizeof(struct group_refusals) + 16) + s->n_refused * (sizeof(struct refusal) + 32);
 }
 
+static void filter(struct nodes_query *q)
+{
+	const struct sight sight = peer_sight(q->asker);
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < q->n; i++)
+		if (reply_filters_status(&sight, &q->items[i]))
+			memmove(&q->items[n++], &q->items[i], sizeof *q->items);
+		else
+			node_status_fini(&q->items[i]);
+	q->n = n;
+}
+
 static void answer(struct nodes_query *q)
 {
+	filter(q);
 	uint32_t first = 0;
 	int code = 0;
 	do {
@@ -162,9 +175,10 @@ static struct nodes_query *create_query(struct peer *p, uint64_t request_id, uin
 static int check_room(const struct peer *p, struct error *err)
 {
 	uint32_t n_own = 0;
+	const bool is_tenant = p->certificate.identity.role == IDENTITY_TENANT; // half of the room is kept for operators
 	for (const struct nodes_query *q = p->server->queries; q != NULL; q = q->next)
 		n_own += q->asker == p;
-	if (p->server->n_queries < SERVER_QUERIES_MAX && n_own < SERVER_PEER_QUERIES_MAX)
+	if (p->server->n_queries < SERVER_QUERIES_MAX / (is_tenant ? 2u : 1u) && n_own < SERVER_PEER_QUERIES_MAX)
 		return 0;
 	return error_set(
 		err, ERR_LIMIT,

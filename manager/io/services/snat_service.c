@@ -37,6 +37,8 @@ static bool is_foreign(struct peer *p, const struct snat_op *op)
 	const struct dip_info *dip = store_lookup_dip(&s->machine.state.store, &op->dip);
 	if (dip != NULL && strcmp(dip->host, p->subscribe.node.name) == 0)
 		return false;
+	if (dip != NULL && op->kind == SNAT_REQUEST && strcmp(dip->move.other_host, p->subscribe.node.name) == 0)
+		return false; // the VM may run there, ahead of the commit
 	char text[IP_ADDR_TEXT_BYTES];
 	struct mono_time now = server_now();
 	s->snat.stats.refused_foreign++;
@@ -72,9 +74,12 @@ static void on_request(struct peer *p, const struct snat_op *op)
 		snat_answers_refuse(p, op, &err);
 }
 
+// While a VM is expected elsewhere, that host may use its leases before it would hear of their end.
 static void on_return(struct peer *p, const struct snat_op *op)
 {
-	if (!is_foreign(p, op) && snat_queue_push_end(p->server->snat.queue, op, NULL) != 0)
+	if (is_foreign(p, op) || store_lookup_dip(&p->server->machine.state.store, &op->dip)->move.is_incoming)
+		return;
+	if (snat_queue_push_end(p->server->snat.queue, op, NULL) != 0)
 		p->server->refused.snat_ends++; // the agent returns it again
 }
 
@@ -237,9 +242,14 @@ static void note_agents(struct server *s)
 			continue;
 		last = lease.dip;
 		const struct dip_info *dip = store_lookup_dip(&state->store, &lease.dip);
-		struct peer *p = dip == NULL ? NULL : roster_lookup(&s->roster, ROLE_AGENT, dip->host);
-		if (p != NULL)
-			note_agent(p);
+		if (dip == NULL)
+			continue;
+		const char *const hosts[] = { dip->host, dip->move.other_host, dip->move.first_host };
+		for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+			struct peer *p = hosts[i][0] == '\0' ? NULL : roster_lookup(&s->roster, ROLE_AGENT, hosts[i]);
+			if (p != NULL)
+				note_agent(p);
+		}
 	}
 }
 

@@ -21,18 +21,21 @@ static int copy_config(const struct cluster_state *state, struct vip_version *v)
 }
 
 // The version without its configuration.
-static int find_version(const struct cluster_state *state, const struct ip_addr *vip, uint64_t version,
+static int find_version(const struct sight *sight, const struct ip_addr *vip, uint64_t version,
                         struct vip_version *ret_version, struct error *err)
 {
+	const struct cluster_state *state = sight->state;
+	const bool is_seen = sight_has_version(sight, vip, version);
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_trail *t = vip_versions_lookup(&state->versions, vip);
 	const struct vip_version *v = vip_versions_find(&state->versions, vip, version);
 	ip_addr_format(vip, text);
-	if (v == NULL && t == NULL && version == VERSION_UNKNOWN && store_lookup_vip(&state->store, vip) != NULL) {
+	if (is_seen && v == NULL && t == NULL && version == VERSION_UNKNOWN &&
+	    store_lookup_vip(&state->store, vip) != NULL) {
 		*ret_version = (struct vip_version){ .vip = *vip, .version = VERSION_UNKNOWN };
 		return 0;
 	}
-	if (v == NULL)
+	if (v == NULL || !is_seen)
 		return error_set(err, ERR_NOT_FOUND,
 		                 "vip: version %llu of %s is not kept; `anantactl vip history %s` lists those that are",
 		                 (unsigned long long)version, text, text);
@@ -40,14 +43,15 @@ static int find_version(const struct cluster_state *state, const struct ip_addr 
 	return 0;
 }
 
-static int list_versions(const struct cluster_state *state, const struct ip_addr *vip, struct vip_version_list *list,
+static int list_versions(const struct sight *sight, const struct ip_addr *vip, struct vip_version_list *list,
                          struct error *err)
 {
+	const struct cluster_state *state = sight->state;
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_trail *t = vip_versions_lookup(&state->versions, vip);
 	struct vip_version unknown = { .vip = *vip, .version = VERSION_UNKNOWN };
 	int code = 0;
-	if (t == NULL && store_lookup_vip(&state->store, vip) == NULL)
+	if ((t == NULL && store_lookup_vip(&state->store, vip) == NULL) || !sight_has_version(sight, vip, UINT64_MAX))
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured, and was not in the last days",
 		                 ip_addr_format(vip, text));
 	if (t == NULL)
@@ -56,30 +60,30 @@ static int list_versions(const struct cluster_state *state, const struct ip_addr
 		struct vip_version v = t->nodes[i]->v;
 		v.config = NULL;
 		v.group = NULL;
-		code = vip_version_list_append(list, &v);
+		code = sight_has_version(sight, vip, v.version) ? vip_version_list_append(list, &v) : 0;
 	}
 	return code == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "memory is short");
 }
 
-static int get_version(const struct cluster_state *state, const struct ip_addr *vip, uint64_t version,
+static int get_version(const struct sight *sight, const struct ip_addr *vip, uint64_t version,
                        struct vip_version_list *list, struct error *err)
 {
 	struct vip_version v;
-	int code = find_version(state, vip, version, &v, err);
+	int code = find_version(sight, vip, version, &v, err);
 	if (code != 0)
 		return code;
-	if (copy_config(state, &v) != 0 || vip_version_list_append(list, &v) != 0)
+	if (copy_config(sight->state, &v) != 0 || vip_version_list_append(list, &v) != 0)
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	return 0;
 }
 
 void versions_query_answer(struct peer *p, uint64_t request_id, const struct ip_addr *vip, uint64_t version)
 {
-	const struct cluster_state *state = &p->server->machine.state;
+	const struct sight sight = peer_sight(p);
 	struct message m = { .type = MESSAGE_VERSIONS_REPLY, .request_id = request_id };
 	struct error err = { 0 };
-	int code = version == 0 ? list_versions(state, vip, &m.versions, &err)
-	                        : get_version(state, vip, version, &m.versions, &err);
+	int code = version == 0 ? list_versions(&sight, vip, &m.versions, &err)
+	                        : get_version(&sight, vip, version, &m.versions, &err);
 	if (code == 0)
 		code = server_send(p, &m);
 	if (code != 0 && err.code != 0)
@@ -115,17 +119,18 @@ static int check_dips(const struct cluster_state *state, const struct vip_config
 			code = check_dip(state, now, &then->endpoints[i].dips[k].dip, version, err);
 	for (uint32_t i = 0; code == 0 && i < then->n_snat_dips; i++)
 		code = check_dip(state, now, &then->snat_dips[i], version, err);
-	return code;
+	return code == 0 && vip_config_has_vm(then) ? check_dip(state, now, &then->vm.dip, version, err) : code;
 }
 
 // What makes the VIP what it was at the version; for change_fini on success.
-static int make_change(const struct cluster_state *state, const struct ip_addr *vip, uint64_t version,
+static int make_change(const struct sight *sight, const struct ip_addr *vip, uint64_t version,
                        struct change *ret_change, struct error *err)
 {
+	const struct cluster_state *state = sight->state;
 	char text[IP_ADDR_TEXT_BYTES];
 	struct vip_version v;
 	struct change c = { .key = object_key_of_addr(OBJECT_VIP, vip) };
-	int code = find_version(state, vip, version, &v, err);
+	int code = find_version(sight, vip, version, &v, err);
 	if (code != 0)
 		return code;
 	if (copy_config(state, &v) != 0)
@@ -155,7 +160,8 @@ void versions_query_roll_back(struct peer *p, uint64_t request_id, const struct 
 		                                                    store_lookup_vip(&state->store, vip) != NULL) };
 	if (m->rollback.has_expect)
 		expect.version = m->rollback.expect;
-	if (make_change(state, vip, m->rollback.to_version, &change, &err) != 0) {
+	const struct sight sight = peer_sight(p);
+	if (make_change(&sight, vip, m->rollback.to_version, &change, &err) != 0) {
 		server_send_error(p, request_id, &err);
 		return;
 	}

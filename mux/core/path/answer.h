@@ -10,7 +10,7 @@
 static inline bool answer_is_due(struct mux_worker *w, struct token_shares *limit, const uint8_t *frame,
                                  const struct parsed *p)
 {
-	const uint64_t seed = w->tables != NULL ? w->tables->hash_seed : 0;
+	const uint64_t seed = w->tables != NULL ? w->tables->hash.seed : 0;
 	const uint8_t *dst6 = parsed_dst6(frame, p);
 	const uint64_t vip = p->is_ip6 ? hash_mix64(load64(dst6) ^ seed) ^ load64(dst6 + 8) : p->dst.value ^ seed;
 	return token_shares_take(limit, hash_mix64(vip), w->now);

@@ -1,7 +1,6 @@
 #include "mux/core/path/encap_sources.h"
 
-#include <immintrin.h>
-
+#include "common/base/simd.h"
 #include "common/packet/icmp_error.h"
 #include "mux/core/path/verdict.h"
 

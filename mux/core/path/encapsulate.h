@@ -5,9 +5,9 @@
 // Cost: 16 and 20 bytes written per packet. Source: RFC 2003 (common/packet/encap.h). Threads: the worker.
 #pragma once
 
-#include <immintrin.h>
 #include <stdbool.h>
 
+#include "common/base/simd.h"
 #include "common/packet/encap.h"
 #include "mux/core/path/verdict.h"
 

@@ -7,11 +7,12 @@
 #include "mux/core/path/side_frames.h"
 #include "mux/core/path/snat_burst.h"
 #include "mux/core/path/vip_icmp.h"
+#include "mux/core/path/vm_burst.h"
 #include "mux/core/tables/family.h"
 
 // ---- a decision: DIP | slot of the VIP's counters << 32 | kind << 56 ----
 
-enum way_kind { WAY_ENDPOINT, WAY_LESSEE, WAY_ICMP_ERROR, WAY_ECHO };
+enum way_kind { WAY_ENDPOINT, WAY_VM, WAY_LESSEE, WAY_ICMP_ERROR, WAY_ECHO };
 
 struct way {
 	struct addr_ref dip; // 0: of WAY_ECHO
@@ -39,6 +40,10 @@ static void count_way(struct mux_worker *w, const struct way *way, uint32_t inne
 {
 	w->counters.fragment_packets++;
 	switch (way->kind) {
+	case WAY_VM:
+		count_vip(&w->vips->endpoints[way->slot], inner_bytes);
+		w->counters.whole_packets++;
+		return;
 	case WAY_ENDPOINT: count_vip(&w->vips->endpoints[way->slot], inner_bytes); return;
 	case WAY_LESSEE:
 		count_vip(&w->vips->snat[way->slot], inner_bytes);
@@ -56,8 +61,9 @@ static void count_way(struct mux_worker *w, const struct way *way, uint32_t inne
 static void send_to_dip(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, const struct way *way)
 {
 	static const struct vias no_vias;
+	static const struct flow_hash_key any_key;
 	struct parsed addrs = { .l3_off = p->l3_off, .src = p->src, .dst = p->dst, .is_ip6 = p->is_ip6 };
-	uint64_t hash = family_hash(f->data, &addrs, 0); // one gateway for all of the datagram
+	uint64_t hash = family_hash(f->data, &addrs, &any_key); // one gateway for all of the datagram
 	struct encap_template template =
 		encap_template_of(w->settings.address, w->tables != NULL ? &w->tables->vias : &no_vias, way->dip);
 	if (encapsulate(w, f, &template, hash, p->l3_bytes))
@@ -94,8 +100,8 @@ void fragment_path_send(struct mux_worker *w, struct mux_frame *f, uint64_t deci
 static void choose_endpoint(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                             const struct parsed *p, const struct vip_entry *e, struct way *ret_way)
 {
-	uint64_t hash = family_hash(frame, p, t->hash_seed);
-	uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(frame, p, t->hash_seed) : hash;
+	uint64_t hash = family_hash(frame, p, &t->hash);
+	uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(frame, p, &t->hash) : hash;
 	const struct encap_template *to = history_template_of(w, e, vip_entry_owner(e, of_bucket), hash);
 	*ret_way = (struct way){ dip_of_template(to), e->slot, WAY_ENDPOINT };
 }
@@ -151,14 +157,24 @@ static enum drop_reason choose_by_icmp(struct mux_worker *w, const struct mux_ta
 	return !addr_ref_is_none(ret_way->dip) ? DROP_NONE : DROP_ICMP_UNKNOWN;
 }
 
+// Of a first fragment to a VIP that has a VM beside its endpoints.
+static bool is_for_endpoint(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p)
+{
+	if (ip_protocol_is_icmp(p->protocol))
+		return icmp_kind_of(frame, p) == ICMP_KIND_ERROR && vip_icmp_is_of_endpoint(t, frame, p);
+	return p->protocol != 0 && vip_lookup(t, p->dst, p->dst_port, ip_protocol_of_endpoint(p->protocol)) != NULL;
+}
+
 static void take_first(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
                        const struct parsed *fragment, const struct vip_entry *vip, struct fragment_datagram *datagram)
 {
 	struct parsed p = *fragment;
 	struct way way;
-	enum drop_reason reason;
+	enum drop_reason reason = DROP_NONE;
 	fragment_read_ports(f->data, &p);
-	if (p.protocol == IP_PROTO_TCP || p.protocol == IP_PROTO_UDP)
+	if (vip->rest == VIP_REST_TO_VM && !is_for_endpoint(t, f->data, &p))
+		way = (struct way){ vip->vm, vip->slot, WAY_VM };
+	else if (p.protocol == IP_PROTO_TCP || p.protocol == IP_PROTO_UDP)
 		reason = choose_by_ports(w, t, f->data, &p, vip, &way);
 	else if (ip_protocol_is_icmp(p.protocol))
 		reason = choose_by_icmp(w, t, f->data, &p, vip, &way);
@@ -177,6 +193,10 @@ void fragment_path_take(struct mux_worker *w, const struct mux_tables *t, struct
 {
 	struct fragment fragment;
 	const struct vip_entry *vip = vip_lookup(t, p->dst, 0, 0);
+	if (vip != NULL && vip->rest == VIP_ALL_TO_VM && !family_source_is_martian(f->data, p)) {
+		vm_send(w, t, f, p, vip);
+		return;
+	}
 	enum drop_reason reason = vip == NULL                            ? DROP_NOT_A_VIP
 	                          : family_source_is_martian(f->data, p) ? DROP_BAD_SOURCE
 	                          : w->side == NULL                      ? DROP_FRAGMENT

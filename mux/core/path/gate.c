@@ -1,6 +1,7 @@
 #include "mux/core/path/gate.h"
 
 #include "common/packet/fragments.h"
+#include "common/packet/icmp_error.h"
 #include "mux/core/path/encapsulate.h"
 #include "mux/core/path/plain_ip4.h"
 #include "common/base/allowance.h"
@@ -23,7 +24,8 @@ void gate_share_limits(struct gate *g, struct gate *other)
 // ---- what a packet is ----
 
 // False: it is malformed, or neither IPv4 nor IPv6.
-static bool read_packet(const struct mux_worker *w, const uint8_t *frame, uint32_t len, struct parsed *p)
+static bool read_packet(const struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame, uint32_t len,
+                        struct parsed *p)
 {
 	if (len < ETH_BYTES)
 		return false;
@@ -34,7 +36,8 @@ static bool read_packet(const struct mux_worker *w, const uint8_t *frame, uint32
 	} else if (type == be16_from(ETHER_IP6)) {
 		reason = parse_ip6(frame, len, ETH_BYTES, p);
 		if (reason == DROP_NONE || reason == DROP_FRAGMENT)
-			p->dst = family_find_handle(w->settings.handles, parsed_dst6(frame, p));
+			p->dst = vip_of_destination6(t, family_find_handle(w->settings.handles, parsed_dst6(frame, p)),
+			                             parsed_dst6(frame, p));
 	} else {
 		return false;
 	}
@@ -51,11 +54,38 @@ static bool read_packet(const struct mux_worker *w, const uint8_t *frame, uint32
 
 // ---- what is asked ----
 
-static bool is_denied(const struct vip_policies *vip_policies, const uint8_t *frame, const struct parsed *p,
-                      uint32_t *ret_slot)
+// The list of a VIP's VM, of a packet that is for the VM. ICMP errors come from any router: the host judges them by the packet inside. Later
+// fragments that may be an endpoint's follow their first one.
+APART static const struct endpoint_policy *find_list_of_vm(const struct mux_tables *t, const uint8_t *frame,
+                                                           const struct parsed *p)
+{
+	const struct endpoint_policy *list = vip_policies_lookup(t->vip_policies, vip_own_key(p->dst));
+	struct parsed again;
+	if (list == NULL)
+		return NULL;
+	if (ip_protocol_is_icmp(p->protocol)) {
+		const uint32_t len = (uint32_t)p->l3_off + p->l3_bytes;
+		const enum drop_reason whole =
+			p->is_ip6 ? parse_ip6(frame, len, p->l3_off, &again) : parse_ip4(frame, len, p->l3_off, &again);
+		return whole == DROP_NONE && icmp_kind_of(frame, p) == ICMP_KIND_ERROR ? NULL : list;
+	}
+	if (vip_lookup(t, p->dst, 0, 0)->rest == VIP_ALL_TO_VM || p->protocol == 0)
+		return list;
+	const bool lacks_ports = (p->protocol == IP_PROTO_TCP || p->protocol == IP_PROTO_UDP) && p->dst_port == 0;
+	return lacks_ports || vip_lookup(t, p->dst, p->dst_port, ip_protocol_of_endpoint(p->protocol)) != NULL ? NULL
+	                                                                                                       : list;
+}
+
+static bool is_denied(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p, uint32_t *ret_slot)
 {
 	const uint8_t protocol = ip_protocol_of_endpoint(p->protocol);
-	const struct endpoint_policy *e = vip_policies_lookup(vip_policies, vip_key(p->dst, p->dst_port, protocol));
+	const uint64_t key = vip_key(p->dst, p->dst_port, protocol);
+	const struct endpoint_policy *e = vip_policies_lookup(t->vip_policies, key);
+	const struct vip_entry *range = e == NULL && t->n_ranges > 0 ? vip_lookup_range(t, p->dst, key) : NULL;
+	if (range != NULL) // its list is under its first port
+		e = vip_policies_lookup(t->vip_policies, range->key & ~(VIP_KEY_REFUSES | VIP_KEY_BY_CLIENT));
+	if (e == NULL && t->n_vms > 0)
+		e = find_list_of_vm(t, frame, p);
 	if (e == NULL)
 		return false;
 	*ret_slot = e->slot;
@@ -134,10 +164,10 @@ enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux
 	const struct vip_policies *vip_policies = t->vip_policies;
 	const uint64_t now = allowance_time(w->now.us);
 	const bool is_overloaded = g->overload.state != OVERLOAD_NONE;
-	const bool is_packet = read_packet(w, frame, len, &p);
+	const bool is_packet = read_packet(w, t, frame, len, &p);
 	uint32_t slot = VIP_SLOTS_MAX;
 	if (is_packet && (is_overloaded || vip_policies->bins[vip_policies_bin(p.dst)])) {
-		if (vip_policies->n_endpoints > 0 && is_denied(vip_policies, frame, &p, &slot))
+		if (vip_policies->n_endpoints > 0 && is_denied(t, frame, &p, &slot))
 			return refuse(w, slot, len, DROP_ACCESS_DENIED);
 		if (slot == VIP_SLOTS_MAX && (is_overloaded || vip_policies->n_limited > 0))
 			slot = slot_of(t, p.dst);
@@ -181,8 +211,8 @@ static inline bool has_limits(const struct vip_policies *vip_policies, uint32_t 
 
 // Stage 1: which list is asked, if nothing else is; begin to load what it says of the source. What a list lets in enters, whatever it is:
 // so would it have by itself, and the pipeline looks at it. ret_is_in: nothing is asked.
-static inline bool begin_visit(struct list_visit *v, const struct vip_policies *vip_policies, const struct mux_frame *f,
-                               bool *ret_is_in)
+static inline bool begin_visit(struct list_visit *v, const struct vip_policies *vip_policies,
+                               const struct mux_tables *t, const struct mux_frame *f, bool *ret_is_in)
 {
 	const uint8_t *d = f->data;
 	*ret_is_in = false;
@@ -194,8 +224,8 @@ static inline bool begin_visit(struct list_visit *v, const struct vip_policies *
 	const uint64_t protocol = d[23];
 	const struct endpoint_policy *e = vip_policies_lookup_many(vip_policies, vip_key_of_packet(d + 30, protocol));
 	if (__builtin_expect(e == NULL || has_limits(vip_policies, e->slot), 0)) {
-		*ret_is_in =
-			e == NULL && vip_policies->n_limited == 0 && (protocol == IP_PROTO_TCP || protocol == IP_PROTO_UDP);
+		*ret_is_in = e == NULL && (vip_policies->n_limited | t->n_ranges | t->n_vms) == 0 &&
+		             (protocol == IP_PROTO_TCP || protocol == IP_PROTO_UDP);
 		return false;
 	}
 	const uint64_t src = (uint64_t)be32_to(load32(d + 26)) << 32;
@@ -227,7 +257,7 @@ static uint64_t ask_lists(struct gate *g, struct mux_worker *w, const struct mux
 	uint64_t refused = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		bool is_in;
-		if (__builtin_expect(begin_visit(end, vip_policies, &frames[i], &is_in), 1))
+		if (__builtin_expect(begin_visit(end, vip_policies, t, &frames[i], &is_in), 1))
 			end++->at = i;
 		else if (!is_in)
 			refused |= (uint64_t)(gate_ask(g, w, t, frames[i].data, frames[i].len) != DROP_NONE) << i;

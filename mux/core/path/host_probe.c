@@ -11,7 +11,9 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 	// One gateway after the other, as flows take them all.
 	const uint32_t number = (uint32_t)(hash_mix64(probe->stamp_us ^ probe->cookie) >> 32);
 	const struct mac *gateway = neighbor_table_select(is_ip6 ? &w->neighbors6 : &w->neighbors, number);
-	if (t == NULL || t->keys.signing.id == 0 || gateway == NULL || (is_ip6 ? !s->has_address6 : s->address == 0))
+	struct cluster_key key;
+	if (t == NULL || t->keys.signing.id == 0 || gateway == NULL || (is_ip6 ? !s->has_address6 : s->address == 0) ||
+	    !speakers_find_key(&t->speakers, &t->keys.signing, &probe->addr, &key))
 		return 0;
 	uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
 	if (probe->is_full)
@@ -34,7 +36,7 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 		eth_write_ip4(frame, gateway, &s->mac);
 		encap_write_ip4(outer, &template, ip4_begin(0, n_bytes), 0);
 	}
-	path_probe_write(&p, t->keys.signing.bytes, &probe->addr, n_bytes, outer + overhead);
+	path_probe_write(&p, cluster_key_own_bytes(&key), &probe->addr, n_bytes, outer + overhead);
 	return ETH_BYTES + overhead + n_bytes;
 }
 
@@ -44,10 +46,13 @@ enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_t
 	struct path_probe answer;
 	if (!path_probe_read(frame, p, t->cluster_id, &answer) || answer.kind != PATH_ANSWER)
 		return DROP_PATH_PROBE_MALFORMED;
-	const struct cluster_key *key = cluster_keys_lookup(&t->keys, answer.key_id);
-	if (pin_senders_lookup(t->pin_senders, p->src) == PIN_SENDER_NONE || key == NULL ||
-	    !path_probe_is_authentic(frame, p, key->bytes))
+	struct cluster_key key;
+	if (pin_senders_lookup(t->pin_senders, p->src) == PIN_SENDER_NONE ||
+	    !speakers_find_key(&t->speakers, cluster_keys_lookup(&t->keys, answer.key_id), &answer.sender, &key) ||
+	    !path_probe_is_authentic(frame, p, cluster_key_own_bytes(&key)))
 		return DROP_PATH_PROBE_FORGED;
+	if (!speakers_allow(&t->speakers, &key, &answer.sender, &answer.next))
+		answer.next = (struct pin_addr){ { 0 } };
 	const struct path_note note = { .addr = answer.sender,
 		                            .next = answer.next,
 		                            .stamp_us = answer.stamp_us,

@@ -47,7 +47,7 @@ static inline uint32_t begin(const struct ip6_rule *r, const struct mux_frame *f
 }
 
 static inline void fill(struct ip6_burst_packet *x, struct mux_frame *f, const struct addr_handle_index *handles,
-                        uint64_t seed, uint32_t inner_bytes)
+                        const struct flow_hash_key *key, uint32_t inner_bytes)
 {
 	const uint8_t *d = f->data;
 	const uint32_t ports = load32(d + PORTS_OFF);
@@ -58,15 +58,15 @@ static inline void fill(struct ip6_burst_packet *x, struct mux_frame *f, const s
 	x->inner_bytes = inner_bytes;
 	x->key =
 		(uint64_t)(ports & 0xffff0000u) << 32 | protocol | VIP_KEY_IP6; // as vip_key(0, destination port, protocol)
-	x->hash =
-		flow_hash_words(flow_hash_addrs6(d + SRC_OFF, d + DST_OFF, seed), (ports << 16 | ports >> 16) | protocol, seed);
+	x->hash = flow_hash_words(flow_hash_addrs6(d + SRC_OFF, d + DST_OFF, key), (ports << 16 | ports >> 16) | protocol,
+	                          key->seed);
 }
 
 uint32_t ip6_burst_enter(struct ip6_burst *r, const struct mux_worker *w, const struct mux_tables *t,
                          struct mux_frame *frames, uint32_t n, uint64_t *ret_bytes)
 {
 	const struct addr_handles *const handles = w->settings.handles;
-	const uint64_t seed = t->hash_seed;
+	const struct flow_hash_key key = t->hash;
 	const struct ip6_rule rule = {
 		.want = start_of_frame_of(w->mac48, 0, ETHER_IP6, 0x60),
 		.mask = _mm_set_epi64x(0xf0ffffull << 32, (long long)MAC48), // destination MAC; Ethernet type, version
@@ -89,9 +89,9 @@ uint32_t ip6_burst_enter(struct ip6_burst *r, const struct mux_worker *w, const 
 		n_bytes += frames[i].len;
 		const be16 port = load16(frames[i].data + PORTS_OFF + 2);
 		if (__builtin_expect(t->endpoint_ports[endpoint_port_bin(port)] != 0, 1))
-			fill(next++, &frames[i], index, seed, inner_bytes);
+			fill(next++, &frames[i], index, &key, inner_bytes);
 		else
-			fill(next_leased--, &frames[i], index, seed, inner_bytes);
+			fill(next_leased--, &frames[i], index, &key, inner_bytes);
 	}
 	r->n = (uint32_t)(next - r->burst_packets);
 	r->n_leased = (uint32_t)(r->burst_packets + MUX_BURST_MAX - 1 - next_leased);
@@ -144,7 +144,7 @@ APART static bool find_owner_of_client(const struct mux_tables *t, struct ip6_bu
 	x->entry = e;
 	if (e == NULL)
 		return false;
-	x->owner = &e->owners[flow_bucket(flow_hash_v6(d + SRC_OFF, d + DST_OFF, 0, 0, 0, t->hash_seed), e->n_buckets)];
+	x->owner = &e->owners[flow_bucket(flow_hash_ip6(d + SRC_OFF, d + DST_OFF, 0, 0, 0, &t->hash), e->n_buckets)];
 	__builtin_prefetch(x->owner);
 	return true;
 }
@@ -274,6 +274,31 @@ static uint32_t leave(const struct ip6_burst_packet *burst_packets, const struct
 	return (uint32_t)(end - burst_packets);
 }
 
+// Stage 3 for ranges of ports: those among the `leased` that are for one go over to *end. Returns where the others begin.
+APART static struct ip6_burst_packet *find_ranges(struct ip6_burst *r, const struct mux_worker *w,
+                                                  const struct mux_tables *t, struct ip6_burst_packet *leased,
+                                                  struct ip6_burst_packet **end)
+{
+	for (struct ip6_burst_packet *x = leased; x < r->burst_packets + MUX_BURST_MAX; x++) {
+		if ((uint32_t)x->key == 0)
+			x->key |= handle_of(w->settings.handles, x).value;
+		const struct addr_ref vip = { (uint32_t)x->key };
+		const struct vip_entry *e = vip_may_have_ranges(t, vip) ? vip_lookup_range(t, vip, x->key) : NULL;
+		if (e == NULL || vip_entry_is_refusing(e))
+			continue;
+		struct ip6_burst_packet found = *x;
+		const uint8_t *d = x->frame->data;
+		const bool is_by_client = (e->key & VIP_KEY_BY_CLIENT) != 0;
+		const uint64_t hash = is_by_client ? flow_hash_ip6(d + SRC_OFF, d + DST_OFF, 0, 0, 0, &t->hash) : x->hash;
+		found.entry = e;
+		found.owner = &e->owners[flow_bucket(hash, e->n_buckets)];
+		__builtin_prefetch(found.owner);
+		*x = *leased++;
+		*(*end)++ = found;
+	}
+	return leased;
+}
+
 // What is no endpoint's may be a leased port's: it goes over to those.
 static struct ip6_burst_packet *take_endpoints(struct ip6_burst *r, struct mux_worker *w, const struct mux_tables *t,
                                                const struct gateways *g, struct ip6_burst_packet *leased)
@@ -291,6 +316,11 @@ static struct ip6_burst_packet *take_endpoints(struct ip6_burst *r, struct mux_w
 		struct ip6_burst_packet gone = *x;
 		*x = *--end;
 		*--leased = gone; // whose place is free: there are no more packets than frames
+	}
+	if (t->n_ranges > 0) {
+		struct ip6_burst_packet *with_ranges = end;
+		leased = find_ranges(r, w, t, leased, &with_ranges);
+		end = with_ranges;
 	}
 	if (t->n_endpoints > MANY_ENDPOINTS)
 		load_addresses(w, r->burst_packets, end);

@@ -14,39 +14,30 @@ static bool is_fresh(struct mux_worker *w, uint32_t slot, struct addr_ref sender
 	return skew_us <= PIN_STAMP_SKEW_US && pin_stamps_advance(&w->pins->stamps, slot, sender, m->stamp_us);
 }
 
-// 0: not known here. What looks like a handle is none when it comes as an address.
-static struct addr_ref short_addr(const struct mux_tables *t, const struct pin_addr *addr)
-{
-	if (!pin_addr_is_ip4(addr))
-		return family_find_handle(t->handles, addr->bytes);
-	const struct addr_ref ip4 = addr_ref_of_ip4(pin_addr_to_ip4(addr));
-	return addr_ref_is_handle(ip4) ? ADDR_REF_NONE : ip4;
-}
-
-static uint64_t hash_of_pin(const struct pin *pin, uint64_t seed)
+static uint64_t hash_of_pin(const struct pin *pin, const struct flow_hash_key *key)
 {
 	if (!pin_addr_is_ip4(&pin->vip))
-		return flow_hash_v6(pin->remote.bytes, pin->vip.bytes, pin->remote_port, pin->vip_port, pin->protocol, seed);
+		return flow_hash_ip6(pin->remote.bytes, pin->vip.bytes, pin->remote_port, pin->vip_port, pin->protocol, key);
 	return flow_hash_v4(pin_addr_to_ip4(&pin->remote), pin_addr_to_ip4(&pin->vip), pin->remote_port, pin->vip_port,
-	                    pin->protocol, seed);
+	                    pin->protocol, key->seed);
 }
 
-static uint64_t hash_of_bucket(const struct pin *pin, uint64_t seed, bool is_by_client)
+static uint64_t hash_of_bucket(const struct pin *pin, const struct flow_hash_key *key, bool is_by_client)
 {
 	const struct pin client = { .remote = pin->remote, .vip = pin->vip };
-	return hash_of_pin(is_by_client ? &client : pin, seed);
+	return hash_of_pin(is_by_client ? &client : pin, key);
 }
 
 // A pin for an endpoint that the tables have, in a bucket that asks for pins, to a DIP that has a template.
 static void take_pin(struct mux_worker *w, const struct mux_tables *t, const struct pin *pin)
 {
 	uint8_t protocol = ip_protocol_of_endpoint(pin->protocol);
-	struct addr_ref pin_dip = short_addr(t, &pin->dip);
-	const struct vip_entry *e = vip_lookup(t, short_addr(t, &pin->vip), pin->vip_port, protocol);
-	uint64_t hash = hash_of_pin(pin, t->hash_seed);
+	struct addr_ref pin_dip = family_find_ref(t->handles, &pin->dip);
+	const struct vip_entry *e = vip_lookup(t, family_find_ref(t->handles, &pin->vip), pin->vip_port, protocol);
+	uint64_t hash = hash_of_pin(pin, &t->hash);
 	uint32_t dip = NOT_A_DIP;
 	if (w->pins != NULL && e != NULL && !vip_entry_has_nobody(e) && !addr_ref_is_none(pin_dip) &&
-	    (vip_entry_owner(e, hash_of_bucket(pin, t->hash_seed, vip_entry_is_by_client(e))) & BUCKET_HAD_OTHERS) != 0)
+	    (vip_entry_owner(e, hash_of_bucket(pin, &t->hash, vip_entry_is_by_client(e))) & BUCKET_HAD_OTHERS) != 0)
 		dip = vip_entry_lookup_dip(e, pin_dip);
 	if (dip == NOT_A_DIP) {
 		w->counters.pins_ignored++;
@@ -70,14 +61,19 @@ enum drop_reason pin_intake_take(struct mux_worker *w, const struct mux_tables *
 	struct pin_message m;
 	if (be16_to(udp->length) != sizeof *udp + n_bytes || !pin_message_is_well_formed(message, n_bytes, t->cluster_id))
 		return DROP_PIN_MALFORMED;
-	const struct cluster_key *key = cluster_keys_lookup(&t->keys, pin_message_key_id(message));
-	if (slot == PIN_SENDER_NONE || key == NULL || !pin_message_is_authentic(message, n_bytes, &sender, key->bytes))
+	struct cluster_key key;
+	if (slot == PIN_SENDER_NONE ||
+	    !speakers_find_key(&t->speakers, cluster_keys_lookup(&t->keys, pin_message_key_id(message)), &sender, &key) ||
+	    !pin_message_is_authentic(message, n_bytes, &sender, cluster_key_own_bytes(&key)))
 		return DROP_PIN_FORGED;
 	pin_message_decode(message, &m);
 	if (!is_fresh(w, slot, p->src, &m))
 		return DROP_PIN_REPLAYED;
 	w->counters.pin_messages++;
 	for (uint32_t i = 0; i < m.n_pins; i++)
-		take_pin(w, t, &m.pins[i]);
+		if (speakers_allow(&t->speakers, &key, &sender, &m.pins[i].dip))
+			take_pin(w, t, &m.pins[i]);
+		else
+			w->counters.pins_refused++;
 	return DROP_NONE;
 }

@@ -1,17 +1,19 @@
 #include "mux/core/path/pipeline.h"
 
-#include <immintrin.h>
-
+#include "common/base/simd.h"
+#include "common/packet/signed/fastpath.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/encapsulate.h"
 #include "mux/core/path/fragment_path.h"
 #include "mux/core/path/history_burst.h"
 #include "mux/core/path/ip6_burst.h"
+#include "mux/core/path/offer_relay.h"
 #include "mux/core/path/own_traffic.h"
 #include "mux/core/path/plain_ip4.h"
 #include "mux/core/path/refusal.h"
 #include "mux/core/path/snat_burst.h"
 #include "mux/core/path/vip_icmp.h"
+#include "mux/core/path/vm_burst.h"
 #include "mux/core/tables/family.h"
 
 void mux_worker_init(struct mux_worker *w, const struct mux_settings *settings, struct vip_counters *vips,
@@ -38,8 +40,8 @@ void mux_worker_init(struct mux_worker *w, const struct mux_settings *settings, 
 static inline void take_for_endpoint(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
                                      const struct parsed *p, const struct vip_entry *e)
 {
-	uint64_t hash = family_hash(f->data, p, t->hash_seed);
-	uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(f->data, p, t->hash_seed) : hash;
+	uint64_t hash = family_hash(f->data, p, &t->hash);
+	uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(f->data, p, &t->hash) : hash;
 	if (history_send(w, f, e, vip_entry_owner(e, of_bucket), hash, p->l3_bytes))
 		count_vip(&w->vips->endpoints[e->slot], p->l3_bytes);
 }
@@ -73,12 +75,14 @@ FOR_EACH_FAMILY void take_vip_packet(struct mux_worker *w, const struct mux_tabl
 			mux_drop(w, f, DROP_NOT_A_VIP);
 	} else if (family_source_is_martian(f->data, p))
 		mux_drop(w, f, DROP_BAD_SOURCE);
+	else if (!addr_ref_is_none(vip->vm) && !(is_icmp && vip_icmp_is_of_endpoint(t, f->data, p)))
+		vm_send(w, t, f, p, vip);
 	else if (is_icmp)
 		vip_icmp_take(w, t, f, p, vip);
-	else if (has_ports(p))
-		snat_take(w, t, f, p, vip);
+	else if (fastpath_is_for_mux(f->data, p))
+		offer_relay_take(w, t, f, p, vip);
 	else
-		mux_drop(w, f, DROP_NO_ENDPOINT);
+		snat_take(w, t, f, p, vip);
 }
 
 FOR_EACH_FAMILY void take_vip_packet_or_fragment(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
@@ -123,6 +127,7 @@ APART static void take_ip6(struct mux_worker *w, const struct mux_tables *t, str
 		p.src = family_find_handle(w->settings.handles, parsed_src6(f->data, &p));
 		own_traffic_take_ip(w, t, f, &p, is_fragment);
 	} else {
+		p.dst = vip_of_destination6(t, p.dst, parsed_dst6(f->data, &p));
 		take_vip_packet_or_fragment(w, t, f, &p, is_fragment);
 	}
 }
@@ -171,6 +176,8 @@ void mux_pipeline_one(struct mux_worker *w, const struct mux_tables *tables, str
 // is on no VIP's list of endpoints takes the SNAT path at once, and the rest turns off when it finds no endpoint. Everything else
 // leaves the paths for take_frame, which is the scalar twin: what it would do, the stages do. Where endpoints have histories,
 // stage 3 is that of history_burst.h: pins are one more line to load, while packets that need none are finished.
+// Where there are ranges of ports, what is on no list and goes to a VIP with ranges looks up the VIP itself in place of an endpoint.
+// Where VMs have whole VIPs, what may be for one of them is tried first (vm_burst.h), and joins the others when it is not.
 // What is constant for the burst is made before, what is counted is summed up after; both stay in registers.
 // (A gateway whose ARP reply is in this very burst is used from the next one on, and so are pins.)
 
@@ -185,8 +192,13 @@ static inline bool is_for_endpoint(const struct mux_tables *t, const struct plai
 	return t->endpoint_ports[endpoint_port_bin(load16(s->data + 36))] != 0;
 }
 
+static inline uint64_t own_key_of(uint64_t key)
+{
+	return vip_own_key_ip4(addr_ref_of_ip4((be32)key));
+}
+
 // ... and hash, and begin to load the endpoint's line.
-static inline void enter(const struct mux_tables *t, struct mux_frame *f, const struct plain_ip4 *s,
+static inline void enter(const struct mux_tables *t, struct mux_frame *f, const struct plain_ip4 *s, bool is_for_range,
                          struct burst_packet *x)
 {
 	const uint8_t *d = s->data;
@@ -195,22 +207,26 @@ static inline void enter(const struct mux_tables *t, struct mux_frame *f, const 
 	x->frame = f;
 	x->inner_bytes = s->inner_bytes;
 	x->key = vip_key_of_packet(d + 30, s->protocol);
-	x->line = &t->lines[vip_line_at(x->key, t->line_shift)];
+	x->line = &t->lines[vip_line_at(is_for_range ? own_key_of(x->key) : x->key, t->line_shift)];
 	__builtin_prefetch(x->line);
-	x->hash = flow_hash_words(rotate32(load64(d + 26)), rest, t->hash_seed);
+	x->hash = flow_hash_words(rotate32(load64(d + 26)), rest, t->hash.seed);
+}
+
+static inline void load_bucket_of_client(const struct mux_tables *t, const struct vip_entry *e, struct burst_packet *x)
+{
+	x->entry = e;
+	x->owner =
+		&e->owners[flow_bucket(flow_hash_words(rotate32(load64(x->frame->data + 26)), 0, t->hash.seed), e->n_buckets)];
+	__builtin_prefetch(x->owner);
 }
 
 // What is found under no other key is perhaps for an endpoint with client affinity.
 APART static bool find_bucket_of_client(const struct mux_tables *t, struct burst_packet *x)
 {
 	const struct vip_entry *e = vip_lookup_key(t, vip_key_by_client(x->key));
-	if (e == NULL)
-		return false;
-	x->entry = e;
-	x->owner =
-		&e->owners[flow_bucket(flow_hash_words(rotate32(load64(x->frame->data + 26)), 0, t->hash_seed), e->n_buckets)];
-	__builtin_prefetch(x->owner);
-	return true;
+	if (e != NULL)
+		load_bucket_of_client(t, e, x);
+	return e != NULL;
 }
 
 // Stage 2: the endpoint; begin to load its bucket's owner.
@@ -227,24 +243,52 @@ static inline bool find_bucket(const struct mux_tables *t, struct burst_packet *
 	return true;
 }
 
-// ---- the burst ----
-
-// What goes to no lessee is done one by one.
-APART static void take_snat(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
-                            struct snat_burst *snat)
+// The same for a range, by the VIP's own entry. One that refuses is not found.
+static inline bool find_bucket_of_range(const struct mux_tables *t, struct burst_packet *x)
 {
-	struct mux_frame *left[MUX_BURST_MAX];
-	uint32_t n_left = snat_burst_take(snat, w, t, g, left);
-	for (uint32_t i = 0; i < n_left; i++)
-		take_frame(w, t, left[i]);
+	const struct vip_entry *e = vip_line_lookup(x->line, own_key_of(x->key));
+	if (__builtin_expect(e == NULL, 0))
+		e = vip_lookup_key(t, own_key_of(x->key));
+	if (__builtin_expect(e == NULL || e->ranges == NULL || (e = vip_range_match(e->ranges, x->key)) == NULL, 0))
+		return false;
+	if (__builtin_expect((e->key & (VIP_KEY_REFUSES | VIP_KEY_BY_CLIENT)) != 0, 0)) {
+		if (!vip_entry_is_refusing(e))
+			load_bucket_of_client(t, e, x);
+		return !vip_entry_is_refusing(e);
+	}
+	x->entry = e;
+	x->owner = &e->owners[flow_bucket(x->hash, e->n_buckets)];
+	__builtin_prefetch(x->owner);
+	return true;
 }
 
-APART static void take_ip6_burst(struct mux_worker *w, const struct mux_tables *t, struct ip6_burst *ip6)
+// ---- the burst ----
+
+// What has left the paths is done one by one. The stages shuffle it; here it gets back the order of the burst, without which
+// a host's earlier message would count as a replay.
+static void take_left(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                      struct mux_frame *const *left, uint32_t n_left)
+{
+	_Static_assert(MUX_BURST_MAX <= 64, "a bit for each frame");
+	uint64_t places = 0;
+	for (uint32_t i = 0; i < n_left; i++)
+		places |= 1ull << (left[i] - frames);
+	for (; places != 0; places &= places - 1)
+		take_frame(w, t, &frames[__builtin_ctzll(places)]);
+}
+
+APART static void take_snat(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                            struct snat_burst *snat, struct mux_frame *frames)
 {
 	struct mux_frame *left[MUX_BURST_MAX];
-	uint32_t n_left = ip6_burst_take(ip6, w, t, left);
-	for (uint32_t i = 0; i < n_left; i++)
-		take_frame(w, t, left[i]);
+	take_left(w, t, frames, left, snat_burst_take(snat, w, t, g, left));
+}
+
+APART static void take_ip6_burst(struct mux_worker *w, const struct mux_tables *t, struct ip6_burst *ip6,
+                                 struct mux_frame *frames)
+{
+	struct mux_frame *left[MUX_BURST_MAX];
+	take_left(w, t, frames, left, ip6_burst_take(ip6, w, t, left));
 }
 
 // Of so many endpoints templates and counters are too much for the caches next to the core, too: begin to load them before any is used.
@@ -284,10 +328,43 @@ APART static uint32_t take_ip6_run(struct ip6_burst *ip6, struct mux_worker *w, 
 	return n_ip6 - 1;
 }
 
-// The stages for a burst of which most is expected on the two paths. Frames that leave them are done at once.
-static void take_burst(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
-                       struct mux_frame *frames, uint32_t n)
+// Stage 3, whichever it is.
+static HOT_PATH void send_burst(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                                struct burst_packet *burst_packets, struct burst_packet *end)
 {
+	if (t->n_endpoints > MANY_ENDPOINTS)
+		load_templates(w, burst_packets, end);
+	if (__builtin_expect(t->n_apart > 0, 0))
+		burst_packet_send_by_ways(w, burst_packets, end);
+	else if (t->n_flagged > 0)
+		history_burst_take(w, g, burst_packets, end);
+	else
+		send_all(w, g, burst_packets, end);
+}
+
+// Stages 2 and 3 of packets to VIPs with ranges.
+APART static void take_ranges(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                              struct burst_packet *burst_packets, struct burst_packet *end, struct snat_burst *snat)
+{
+	for (struct burst_packet *x = burst_packets; x < end;) {
+		if (__builtin_expect(find_bucket_of_range(t, x), 1)) {
+			x++;
+			continue;
+		}
+		snat_burst_enter(snat, t, x->frame, x->key, x->inner_bytes);
+		*x = *--end;
+	}
+	send_burst(w, t, g, burst_packets, end);
+}
+
+// The stages for a burst of which most is expected on the two paths. Frames that leave them are done at once.
+static HOT_PATH void take_burst_as(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                                   struct mux_frame *frames, uint32_t n, bool has_ranges, bool has_vms)
+{
+	struct vm_burst_packet to_vms[MUX_BURST_MAX];
+	struct vm_burst_packet *vms_end = to_vms;
+	struct burst_packet to_ranges[MUX_BURST_MAX];
+	struct burst_packet *ranges_end = to_ranges;
 	struct burst_packet burst_packets[MUX_BURST_MAX];
 	struct burst_packet *end = burst_packets;
 	struct snat_burst snat;
@@ -304,32 +381,60 @@ static void take_burst(struct mux_worker *w, const struct mux_tables *t, const s
 				f += take_ip6_run(&ip6, w, t, f, (uint32_t)(frames + n - f));
 			else
 				take_frame(w, t, f);
-		} else if (__builtin_expect(is_for_endpoint(t, &start), 1))
-			enter(t, f, &start, end++);
+		} else if (has_vms && vm_burst_may_take(t, start.data))
+			vm_burst_enter(t, f, start.data, start.inner_bytes, vms_end++);
+		else if (__builtin_expect(is_for_endpoint(t, &start), 1))
+			enter(t, f, &start, false, end++);
+		else if (has_ranges && vip_may_have_ranges(t, addr_ref_of_ip4(load32(start.data + 30))))
+			enter(t, f, &start, true, ranges_end++);
 		else
 			snat_burst_enter(&snat, t, f, vip_key_of_packet(start.data + 30, start.protocol), start.inner_bytes);
 	}
 	w->counters.rx_bytes += rx_bytes;
+	if (vms_end > to_vms)
+		vms_end = vm_burst_take(w, t, g, to_vms, vms_end);
+	for (const struct vm_burst_packet *x = to_vms; x < vms_end; x++) {
+		const struct plain_ip4 start = { x->frame->data, x->frame->data[23], x->inner_bytes };
+		enter(t, x->frame, &start, false, end++);
+	}
 	for (struct burst_packet *x = burst_packets; x < end;) {
 		if (__builtin_expect(find_bucket(t, x), 1)) {
 			x++;
 			continue;
 		}
-		snat_burst_enter(&snat, t, x->frame, x->key, x->inner_bytes);
+		if (has_ranges && vip_may_have_ranges(t, addr_ref_of_ip4((be32)x->key)))
+			*ranges_end++ = *x; // its line is another, in which the VIP is not found
+		else
+			snat_burst_enter(&snat, t, x->frame, x->key, x->inner_bytes);
 		*x = *--end;
 	}
-	if (t->n_endpoints > MANY_ENDPOINTS)
-		load_templates(w, burst_packets, end);
-	if (__builtin_expect(t->n_apart > 0, 0))
-		burst_packet_send_by_ways(w, burst_packets, end);
-	else if (t->n_flagged > 0)
-		history_burst_take(w, g, burst_packets, end);
-	else
-		send_all(w, g, burst_packets, end);
+	send_burst(w, t, g, burst_packets, end);
+	if (ranges_end > to_ranges)
+		take_ranges(w, t, g, to_ranges, ranges_end, &snat);
 	if (snat.n > 0)
-		take_snat(w, t, g, &snat);
+		take_snat(w, t, g, &snat, frames);
 	if (!ip6_burst_is_empty(&ip6))
-		take_ip6_burst(w, t, &ip6);
+		take_ip6_burst(w, t, &ip6, frames);
+}
+
+static void take_burst(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                       struct mux_frame *frames, uint32_t n)
+{
+	take_burst_as(w, t, g, frames, n, false, false);
+}
+
+// A copy of its own, so that tables without ranges pay nothing for them.
+APART static void take_burst_with_ranges(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                                         struct mux_frame *frames, uint32_t n)
+{
+	take_burst_as(w, t, g, frames, n, true, false);
+}
+
+// Likewise.
+APART static void take_burst_with_vms(struct mux_worker *w, const struct mux_tables *t, const struct gateways *g,
+                                      struct mux_frame *frames, uint32_t n)
+{
+	take_burst_as(w, t, g, frames, n, t->n_ranges > 0, true);
 }
 
 // The same without a gateway of IPv4.
@@ -346,7 +451,7 @@ static void take_burst_without_ip4(struct mux_worker *w, const struct mux_tables
 			take_frame(w, t, f);
 	}
 	if (!ip6_burst_is_empty(&ip6))
-		take_ip6_burst(w, t, &ip6);
+		take_ip6_burst(w, t, &ip6, frames);
 }
 
 void mux_pipeline_burst(struct mux_worker *w, const struct mux_tables *tables, struct mux_frame *frames, uint32_t n)
@@ -355,10 +460,14 @@ void mux_pipeline_burst(struct mux_worker *w, const struct mux_tables *tables, s
 	w->tables = tables;
 	w->counters.rx_packets += n;
 	gateways_find(&gateways, w);
-	if (tables != NULL && gateways.n > 0)
-		take_burst(w, tables, &gateways, frames, n);
-	else
+	if (tables == NULL || gateways.n == 0)
 		take_burst_without_ip4(w, tables, frames, n);
+	else if (tables->n_vms > 0 && tables->vias.n == 0 && tables->to_dip.src != 0)
+		take_burst_with_vms(w, tables, &gateways, frames, n);
+	else if (tables->n_ranges > 0)
+		take_burst_with_ranges(w, tables, &gateways, frames, n);
+	else
+		take_burst(w, tables, &gateways, frames, n);
 	if (w->spreads_sources)
 		encap_sources_spread(&w->settings.encap_sources, frames, n);
 }

@@ -19,31 +19,40 @@ static void send_back(struct mux_frame *f, const struct mux_settings *s, struct 
 	f->reason = DROP_NONE;
 }
 
-bool refusal_take(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, const struct vip_entry *e)
+// The packet becomes its refusal. False: it is dropped instead, as it begins nothing, or is one too many.
+static bool answer(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, enum drop_reason reason)
 {
-	bool is_tcp = p->protocol == IP_PROTO_TCP;
-	bool is_later = is_tcp && !is_syn(p);
-	if (is_later && !vip_entry_has_nobody(e))
+	const bool is_tcp = p->protocol == IP_PROTO_TCP;
+	if ((is_tcp && !is_syn(p)) || !answer_is_due(w, &w->refusals, f->data, p)) {
+		mux_drop(w, f, reason);
 		return false;
-	if (is_later || !answer_is_due(w, &w->refusals, f->data, p)) {
-		f->verdict = MUX_DROP;
-		f->reason = DROP_ENDPOINT_REFUSING;
-		w->counters.drops[DROP_ENDPOINT_REFUSING]++;
-		return true;
 	}
 	struct mac to = ((const struct eth_header *)f->data)->src;
 	be16 type = frame_ether_type(f->data);
 	uint32_t n;
 	if (is_tcp) {
 		n = tcp_write_reset(f->data, p);
-		w->counters.refused_tcp++;
 	} else {
-		struct icmp_answer answer =
+		struct icmp_answer error =
 			icmp_answer_make(p, p->protocol == IP_PROTO_UDP ? ICMP_SAYS_PORT : ICMP_SAYS_PROTOCOL, 0);
-		n = icmp_write_answer(f->data, p, &answer);
+		n = icmp_write_answer(f->data, p, &error);
 		f->data -= icmp_error_bytes(p);
-		w->counters.refused_udp++;
 	}
 	send_back(f, &w->settings, to, type, n);
 	return true;
+}
+
+bool refusal_take(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, const struct vip_entry *e)
+{
+	const bool is_tcp = p->protocol == IP_PROTO_TCP;
+	if (is_tcp && !is_syn(p) && !vip_entry_has_nobody(e))
+		return false;
+	if (answer(w, f, p, DROP_ENDPOINT_REFUSING))
+		++*(is_tcp ? &w->counters.refused_tcp : &w->counters.refused_udp);
+	return true;
+}
+
+void refusal_take_other(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, enum drop_reason reason)
+{
+	w->counters.refused_no_endpoint += answer(w, f, p, reason);
 }

@@ -10,3 +10,6 @@
 
 // True when it was answered or dropped; false when it goes to its owner. Needs ICMP6_ERROR_BYTES of headroom.
 bool refusal_take(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, const struct vip_entry *e);
+
+// The same for a packet that no endpoint and no lease is for, of a VIP that wants it refused. What is not answered is dropped for `reason`.
+void refusal_take_other(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, enum drop_reason reason);

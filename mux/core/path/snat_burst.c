@@ -1,6 +1,8 @@
 #include "mux/core/path/snat_burst.h"
 
+#include "common/packet/sctp.h"
 #include "mux/core/path/answer.h"
+#include "mux/core/path/refusal.h"
 #include "mux/core/tables/family.h"
 
 #define OTHER_PROTOCOLS (0xe0ull << 32) // in a key: a bit of it is set for what is neither TCP nor UDP
@@ -11,7 +13,7 @@ void snat_send_to_lessee(struct mux_worker *w, const struct mux_tables *t, struc
                          const struct vip_entry *vip, struct addr_ref dip)
 {
 	struct encap_template template = mux_tables_template_to(t, dip);
-	uint64_t hash = family_hash(f->data, p, t->hash_seed);
+	uint64_t hash = family_hash(f->data, p, &t->hash);
 	if (!encapsulate(w, f, &template, hash, p->l3_bytes))
 		return;
 	count_vip(&w->vips->snat[vip->slot], p->l3_bytes);
@@ -39,11 +41,14 @@ static void refuse(struct mux_worker *w, struct mux_frame *f, const struct parse
 void snat_take(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p,
                const struct vip_entry *vip)
 {
-	struct addr_ref dip = lessee_of(vip, p->dst_port);
+	const be16 port = sctp_has_ports(p) ? sctp_header_of(f->data, p)->dst_port : p->dst_port;
+	struct addr_ref dip = lessee_of(vip, port);
 	if (!addr_ref_is_none(dip))
 		snat_send_to_lessee(w, t, f, p, vip, dip);
+	else if (vip->rest == VIP_REST_REFUSED)
+		refusal_take_other(w, f, p, snat_reason_of(vip, port));
 	else
-		refuse(w, f, p, snat_reason_of(vip, p->dst_port));
+		refuse(w, f, p, snat_reason_of(vip, port));
 }
 
 // ---- in a burst ----
@@ -75,7 +80,7 @@ static inline __m128i start_to(const struct gateways *g, const struct mux_tables
 	if (__builtin_expect(g->n == 1, 1))
 		return g->starts[0];
 	const uint8_t *d = f->data;
-	uint64_t hash = flow_hash_v4(load32(d + 26), load32(d + 30), load16(d + 34), load16(d + 36), d[23], t->hash_seed);
+	uint64_t hash = flow_hash_v4(load32(d + 26), load32(d + 30), load16(d + 34), load16(d + 36), d[23], t->hash.seed);
 	return g->starts[(uint32_t)hash % g->n];
 }
 

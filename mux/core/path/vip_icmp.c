@@ -25,12 +25,20 @@ static bool is_from_vip(const uint8_t *frame, const struct parsed *p, const stru
 	return addr_ref_equal(e->src, p->dst);
 }
 
-static uint64_t hash_of_error(const uint8_t *frame, const struct icmp_error *e, uint64_t seed)
+static uint64_t hash_of_error(const uint8_t *frame, const struct icmp_error *e, const struct flow_hash_key *key)
 {
 	if (e->is_ip6)
-		return flow_hash_v6(icmp_error_dst6(frame, e), icmp_error_src6(frame, e), e->dst_port, e->src_port, e->protocol,
-		                    seed);
-	return flow_hash_v4(addr_ref_ip4(e->dst), addr_ref_ip4(e->src), e->dst_port, e->src_port, e->protocol, seed);
+		return flow_hash_ip6(icmp_error_dst6(frame, e), icmp_error_src6(frame, e), e->dst_port, e->src_port,
+		                     e->protocol, key);
+	return flow_hash_v4(addr_ref_ip4(e->dst), addr_ref_ip4(e->src), e->dst_port, e->src_port, e->protocol, key->seed);
+}
+
+bool vip_icmp_is_of_endpoint(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p)
+{
+	struct icmp_error inside;
+	return icmp_error_parse(frame, p, &inside) == DROP_NONE && is_from_vip(frame, p, &inside) &&
+	       !ip_protocol_is_icmp(inside.protocol) &&
+	       vip_lookup(t, p->dst, inside.src_port, ip_protocol_of_endpoint(inside.protocol)) != NULL;
 }
 
 // An error goes where the connection's packets go: its packet inside was sent by the VIP, so that a client's packet has the same
@@ -41,7 +49,7 @@ struct addr_ref vip_icmp_dip_of_error(struct mux_worker *w, const struct mux_tab
 	struct icmp_error inside;
 	if (icmp_error_parse(frame, p, &inside) != DROP_NONE || !is_from_vip(frame, p, &inside))
 		return ADDR_REF_NONE;
-	uint64_t hash = hash_of_error(frame, &inside, t->hash_seed);
+	uint64_t hash = hash_of_error(frame, &inside, &t->hash);
 	uint8_t protocol = ip_protocol_of_endpoint(inside.protocol);
 	const struct vip_entry *e = ip_protocol_is_icmp(protocol) ? NULL : vip_lookup(t, p->dst, inside.src_port, protocol);
 	*ret_hash = hash;
@@ -52,7 +60,7 @@ struct addr_ref vip_icmp_dip_of_error(struct mux_worker *w, const struct mux_tab
 	uint64_t of_bucket = hash;
 	if (vip_entry_is_by_client(e)) {
 		inside.src_port = inside.dst_port = inside.protocol = 0;
-		of_bucket = hash_of_error(frame, &inside, t->hash_seed);
+		of_bucket = hash_of_error(frame, &inside, &t->hash);
 	}
 	return dip_of_template(history_template_of(w, e, vip_entry_owner(e, of_bucket), hash));
 }

@@ -24,6 +24,9 @@ static inline void answer_echo(struct mux_worker *w, struct mux_frame *f, const 
 void vip_icmp_take_echo_reply(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
                               const struct parsed *p, const struct vip_entry *vip);
 
+// Is it an error about a packet that came from an endpoint? All other ICMP to a VIP with a VM is that VM's.
+bool vip_icmp_is_of_endpoint(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p);
+
 // Where an error goes, and the hash of the connection that it is about; 0: nobody's.
 struct addr_ref vip_icmp_dip_of_error(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                                       const struct parsed *p, const struct vip_entry *vip, uint64_t *ret_hash);

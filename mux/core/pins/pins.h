@@ -10,12 +10,12 @@
 // Memory: 10.7 bytes a pin, all of them at start, from the caller; and 160 KB of stamps. Threads: one worker.
 #pragma once
 
-#include <immintrin.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/bytes.h"
+#include "common/base/simd.h"
 #include "mux/core/tables/pin_senders.h"
 
 #define PIN_WAYS 6

@@ -6,6 +6,7 @@
 #include "common/packet/addr_handles.h"
 #include "common/packet/martian.h"
 #include "common/packet/parse.h"
+#include "common/packet/signed/pin.h"
 
 // Of control threads, with NULL for programs that know IPv4 only: then IPv6 addresses are 0, which nothing is found under.
 static inline struct addr_ref family_give_handle(struct addr_handles *handles, const struct ip_addr *addr)
@@ -20,19 +21,28 @@ static inline struct addr_ref family_find_handle(const struct addr_handles *hand
 	return handles == NULL ? ADDR_REF_NONE : addr_handles_lookup(handles, addr);
 }
 
+// Of an address in a signed message. 0: not known here. What looks like a handle is none when it comes as an address.
+static inline struct addr_ref family_find_ref(const struct addr_handles *handles, const struct pin_addr *addr)
+{
+	if (!pin_addr_is_ip4(addr))
+		return family_find_handle(handles, addr->bytes);
+	const struct addr_ref ip4 = addr_ref_of_ip4(pin_addr_to_ip4(addr));
+	return addr_ref_is_handle(ip4) ? ADDR_REF_NONE : ip4;
+}
+
 // The bucket of a packet's flow follows from it: the same on all muxes and hosts, over whole addresses.
-static inline uint64_t family_hash(const uint8_t *frame, const struct parsed *p, uint64_t seed)
+static inline uint64_t family_hash(const uint8_t *frame, const struct parsed *p, const struct flow_hash_key *key)
 {
 	if (__builtin_expect(p->is_ip6, 0))
-		return flow_hash_v6(parsed_src6(frame, p), parsed_dst6(frame, p), p->src_port, p->dst_port, p->protocol, seed);
-	return flow_hash_v4(addr_ref_ip4(p->src), addr_ref_ip4(p->dst), p->src_port, p->dst_port, p->protocol, seed);
+		return flow_hash_ip6(parsed_src6(frame, p), parsed_dst6(frame, p), p->src_port, p->dst_port, p->protocol, key);
+	return flow_hash_v4(addr_ref_ip4(p->src), addr_ref_ip4(p->dst), p->src_port, p->dst_port, p->protocol, key->seed);
 }
 
 // The same without ports and protocol: for all of a client's packets to a VIP.
-static inline uint64_t family_client_hash(const uint8_t *frame, const struct parsed *p, uint64_t seed)
+static inline uint64_t family_client_hash(const uint8_t *frame, const struct parsed *p, const struct flow_hash_key *key)
 {
 	const struct parsed client = { .l3_off = p->l3_off, .src = p->src, .dst = p->dst, .is_ip6 = p->is_ip6 };
-	return family_hash(frame, &client, seed);
+	return family_hash(frame, &client, key);
 }
 
 static inline bool family_source_is_martian(const uint8_t *frame, const struct parsed *p)

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/packet/address_nat.h"
 #include "mux/core/tables/family.h"
 #include "mux/core/tables/vip_lines.h"
 
@@ -107,25 +108,56 @@ static void count_port(struct mux_tables *t, be16 port, int by)
 	t->endpoint_ports[bin] = t->n_at_port[bin] > 0;
 }
 
-// Under which key it is found, by its templates, too. The port of one that refuses is on no list: its packets need not try the burst path.
-static void set_endpoint_key(struct mux_tables *t, const struct mux_tables_sources *from, struct vip_entry *entry,
+// Under which key it is found, by its templates, too.
+static uint64_t endpoint_key(const struct mux_tables_sources *from, const struct vip_entry *entry,
                              const struct endpoint *config, const struct ip_addr *vip)
 {
-	be16 port = be16_from(config->port);
 	const struct endpoint_history *h =
 		vip_history_lookup(store_lookup_history(from->store, vip), config->protocol, config->port);
-	entry->key = vip_key(family_give_handle(from->handles, vip), port, config->protocol);
-	if (vip_entry_has_nobody(entry) || (h != NULL && h->is_refusing)) {
-		entry->key = vip_refusing_key(entry->key);
-		t->n_refusing++;
+	const uint64_t key = vip_key(family_give_handle(from->handles, vip), be16_from(config->port), config->protocol);
+	if (vip_entry_has_nobody(entry) || (h != NULL && h->is_refusing))
+		return vip_refusing_key(key);
+	return vip_entry_is_by_client(entry) ? vip_key_by_client(key) : key;
+}
+
+// An endpoint in the lines; `by`: 1 or -1. The port of one that refuses is on no list: its packets need not try the burst path.
+static void count_key(struct mux_tables *t, uint64_t key, int by)
+{
+	if ((key & VIP_KEY_REFUSES) != 0)
+		t->n_refusing += (uint32_t)by;
+	else if ((uint8_t)(key >> 32) != IP_PROTO_ANY)
+		count_port(t, (be16)(key >> 48), by);
+	t->n_by_client += (key & VIP_KEY_BY_CLIENT) != 0 ? (uint32_t)by : 0;
+}
+
+static uint32_t count_ranges(const struct vip_config *vip)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		n += vip->endpoints[i].last_port > vip->endpoints[i].port;
+	return n;
+}
+
+static enum vip_rest rest_of(const struct vip_config *vip)
+{
+	if (vip_config_has_vm(vip))
+		return vip->n_endpoints == 0 ? VIP_ALL_TO_VM : VIP_REST_TO_VM;
+	return vip->refuses_other_ports ? VIP_REST_REFUSED : VIP_REST_DROPPED;
+}
+
+// Of a VIP's own entry; `by`: 1 or -1.
+static void count_vm(struct mux_tables *t, const struct vip_entry *own, int by)
+{
+	const uint32_t bin = vip_range_bin((struct addr_ref){ (uint32_t)own->key });
+	const uint32_t bits = own->prefix_bits;
+	t->n_vms += own->rest >= VIP_REST_TO_VM ? (uint32_t)by : 0;
+	if (own->rest == VIP_ALL_TO_VM)
+		t->n_all_to_vm[bin] = (uint16_t)(t->n_all_to_vm[bin] + by);
+	if (bits == 0)
 		return;
-	}
-	if (config->protocol != IP_PROTO_ANY)
-		count_port(t, port, 1);
-	if (vip_entry_is_by_client(entry)) {
-		entry->key = vip_key_by_client(entry->key);
-		t->n_by_client++;
-	}
+	t->n_of_length[bits] = (uint16_t)(t->n_of_length[bits] + by);
+	t->lengths &= ~((unsigned __int128)1 << bits);
+	t->lengths |= (unsigned __int128)(t->n_of_length[bits] > 0) << bits;
 }
 
 // `at`: where its endpoints are to be; `cursor`: from where on those before are looked for.
@@ -133,11 +165,24 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
                    uint32_t slot, uint32_t at, uint32_t *cursor)
 {
 	struct addr_ref addr = family_give_handle(from->handles, &vip->vip);
-	if (addr_ref_is_none(addr) || vip_lines_reserve(t, t->n_entries + 1 + vip->n_endpoints) != 0)
+	const struct addr_ref vm = vip_config_has_vm(vip) ? family_give_handle(from->handles, &vip->vm.dip) : ADDR_REF_NONE;
+	uint32_t n_ranges = count_ranges(vip);
+	if (addr_ref_is_none(addr) || (vip_config_has_vm(vip) && addr_ref_is_none(vm)) ||
+	    vip_lines_reserve(t, t->n_entries + 1 + vip->n_endpoints - n_ranges) != 0)
 		return ERR_NO_MEMORY;
+	struct vip_range *range = n_ranges > 0 ? memory_array(n_ranges, sizeof *range) : NULL;
+	if (n_ranges > 0 && range == NULL)
+		return ERR_NO_MEMORY;
+	if (range != NULL)
+		t->n_with_ranges[vip_range_bin(addr)]++;
 	struct vip_entry entry = { .key = vip_own_key(addr),
+		                       .ranges = range,
 		                       .snat = snat_maps_lookup(from->snat, &vip->vip),
-		                       .slot = slot };
+		                       .vm = vm,
+		                       .slot = (uint16_t)slot,
+		                       .rest = (uint8_t)rest_of(vip),
+		                       .prefix_bits = vip->vm.prefix_bits & 127 };
+	count_vm(t, &entry, 1);
 	vip_lines_insert(t, &entry);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *config = &vip->endpoints[i];
@@ -147,7 +192,17 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 		entry.owners = e->owners;
 		entry.templates = e->templates->items;
 		entry.n_buckets = e->n_buckets;
-		set_endpoint_key(t, from, &entry, config, &vip->vip);
+		entry.key = endpoint_key(from, &entry, config, &vip->vip);
+		if (range != NULL && config->last_port > config->port) {
+			*range++ =
+				(struct vip_range){ .first = vip_range_place(vip_key(addr, be16_from(config->port), config->protocol)),
+				                    .n_more = (uint16_t)(config->last_port - config->port),
+				                    .is_last = --n_ranges == 0,
+				                    .entry = entry };
+			t->n_ranges++;
+			continue;
+		}
+		count_key(t, entry.key, 1);
 		vip_lines_insert(t, &entry);
 	}
 	return 0;
@@ -156,13 +211,13 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 static void remove_endpoint(struct mux_tables *t, struct endpoint_table *e, struct addr_ref handle)
 {
 	const be16 port = be16_from(e->port);
-	const struct vip_entry entry = *vip_lookup(t, handle, port, e->protocol);
-	if (vip_entry_is_refusing(&entry))
-		t->n_refusing--;
-	else if (e->protocol != IP_PROTO_ANY)
-		count_port(t, port, -1);
-	t->n_by_client -= entry.key == vip_key_by_client(entry.key);
-	vip_lines_remove(t, entry.key);
+	if (vip_lookup_range(t, handle, vip_key(handle, port, e->protocol)) != NULL) {
+		t->n_ranges--;
+	} else {
+		const uint64_t key = vip_lookup(t, handle, port, e->protocol)->key;
+		count_key(t, key, -1);
+		vip_lines_remove(t, key);
+	}
 	count_endpoint(t, e, -1);
 	endpoint_table_unref(e);
 }
@@ -175,10 +230,15 @@ static uint32_t remove_vip(struct mux_tables *t, const struct ip_addr *vip, stru
 	uint32_t end = at;
 	if (own == NULL)
 		return at;
+	struct vip_range *ranges = own->ranges; // entries move when others are removed
 	vip_policies_remove_vip(t->vip_policies, handle, own->slot);
-	vip_lines_remove(t, vip_own_key(handle));
+	count_vm(t, own, -1);
 	while (end < t->n_endpoints && ip_addr_equal(&t->endpoints[end]->vip, vip))
 		remove_endpoint(t, t->endpoints[end++], handle);
+	vip_lines_remove(t, vip_own_key(handle));
+	if (ranges != NULL)
+		t->n_with_ranges[vip_range_bin(handle)]--;
+	memory_free(ranges);
 	memmove(t->endpoints + at, t->endpoints + end, (t->n_endpoints - end) * sizeof *t->endpoints);
 	t->n_endpoints -= end - at;
 	return at;
@@ -205,6 +265,8 @@ static int fill_tables(struct mux_tables *t, const struct mux_tables_sources *fr
 	const struct mux_tables *before = from->before;
 	int code = vias_create(store, from->handles, &t->vias);
 	if (code == 0)
+		code = speakers_create(store, &t->speakers);
+	if (code == 0)
 		code = pin_senders_create(store, from->handles, before != NULL ? before->pin_senders : NULL, &t->pin_senders);
 	if (code == 0)
 		code = vip_policies_create(store, from->slots, from->handles, before != NULL ? before->vip_policies : NULL,
@@ -224,7 +286,7 @@ int mux_tables_create(const struct mux_tables_sources *from, struct mux_tables *
 	struct mux_tables *t = memory_array(1, sizeof *t);
 	if (t == NULL)
 		return ERR_NO_MEMORY;
-	t->hash_seed = from->store->cluster.hash_seed;
+	t->hash = flow_hash_key_of(from->store->cluster.hash_seed, store_has_keyed_hash6(from->store));
 	t->cluster_id = from->store->cluster.cluster_id;
 	t->keys = from->store->keys;
 	t->handles = from->handles;
@@ -268,6 +330,11 @@ static int update_vip(struct mux_tables *t, const struct mux_tables_sources *fro
 int mux_tables_update(struct mux_tables *t, const struct mux_tables_sources *from, const struct tables_change *change)
 {
 	int code = change->has_hosts ? replace_pin_senders(t, from) : 0;
+	if (code == 0 && (change->has_hosts || change->has_dips ||
+	                  t->speakers.is_filled != cluster_keys_have_node_keys(&from->store->keys))) {
+		speakers_fini(&t->speakers);
+		code = speakers_create(from->store, &t->speakers);
+	}
 	t->keys = from->store->keys;
 	t->n_rebuilt = 0;
 	for (uint32_t i = 0; code == 0 && i < change->n_vips; i++)
@@ -282,12 +349,46 @@ void mux_tables_destroy(struct mux_tables *t)
 		return;
 	for (uint32_t i = 0; i < t->n_endpoints; i++)
 		endpoint_table_unref(t->endpoints[i]);
+	for (uint32_t i = 0; t->lines != NULL && i < (t->line_mask + 1) * VIP_LINE_ENTRIES; i++) {
+		const struct vip_entry *e = &t->lines[i / VIP_LINE_ENTRIES].entries[i % VIP_LINE_ENTRIES];
+		if (e->key == vip_own_key((struct addr_ref){ (uint32_t)e->key }))
+			memory_free(e->ranges);
+	}
 	pin_senders_destroy(t->pin_senders);
 	vip_policies_destroy(t->vip_policies);
 	vias_fini(&t->vias);
+	speakers_fini(&t->speakers);
 	memory_free(t->endpoints);
 	memory_free(t->lines);
 	memory_free(t);
+}
+
+const struct vip_entry *vip_lookup_range(const struct mux_tables *t, struct addr_ref vip, uint64_t key)
+{
+	const struct vip_entry *own = vip_lookup_key(t, vip_own_key(vip));
+	return own != NULL && own->ranges != NULL ? vip_range_match(own->ranges, key) : NULL;
+}
+
+struct addr_ref vip_find_prefix(const struct mux_tables *t, const uint8_t *addr)
+{
+	unsigned __int128 lengths = t->lengths;
+	uint8_t start[IP6_ADDR_BYTES];
+	while (lengths != 0) {
+		const uint32_t bits = ip6_take_length(&lengths, addr, start);
+		const struct addr_ref handle = family_find_handle(t->handles, start);
+		const struct vip_entry *own = vip_lookup_key(t, vip_own_key(handle));
+		if (own != NULL && own->prefix_bits == bits)
+			return handle;
+	}
+	return ADDR_REF_NONE;
+}
+
+const struct vip_entry *vip_lookup_seldom(const struct mux_tables *t, struct addr_ref vip, uint64_t key)
+{
+	const struct vip_entry *e = t->n_by_client > 0 ? vip_lookup_key(t, vip_key_by_client(key)) : NULL;
+	if (e == NULL && t->n_ranges > 0)
+		e = vip_lookup_range(t, vip, key);
+	return e == NULL && t->n_refusing > 0 ? vip_lookup_key(t, vip_refusing_key(key)) : e;
 }
 
 uint32_t vip_entry_lookup_dip(const struct vip_entry *e, struct addr_ref dip)

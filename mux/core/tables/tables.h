@@ -4,6 +4,7 @@
 //            |                                                     '- had other owners --> pins ----------^
 //            | no such endpoint
 //            '--> (VIP) --hash--> line of 2 entries --> SNAT map, by port --> DIP
+//                                               '--> the DIP of its VM
 //
 // A lookup touches three cache lines beside the packet: the entry's, the bucket's, the owner's template. An endpoint's
 // bucket table is made once for a set of (DIP, weight) and shared by all snapshots that have that set.
@@ -13,6 +14,7 @@
 // are taken one by one, and all others are asked nothing.
 // One with client affinity has a key of its own, too, under which the burst looks for what is found under no other: it costs these packets a
 // second lookup, and others nothing.
+// An endpoint with a range of ports is in no line: the VIP's own entry leads to it, so that it takes one lookup, however many ports it has.
 // A bucket that had other owners before the present one is flagged (mux/core/tables/endpoint_table.h): its packets ask for a pin first.
 // Memory: 256 to 512 bytes per endpoint and per VIP in both, 2 bytes per bucket (1,009 to 516,608 buckets, common/model/maglev.h), 12 bytes
 // per DIP, and 20 per DIP and generation. 20,000 endpoints of 10 DIPs: 68 MB; with 3 generations each: 79 MB.
@@ -32,6 +34,7 @@
 #include "mux/core/tables/vip_policies.h"
 #include "mux/core/tables/pin_senders.h"
 #include "mux/core/tables/snat_map.h"
+#include "mux/core/tables/speakers.h"
 #include "mux/core/tables/tables_change.h"
 #include "mux/core/tables/vias.h"
 #include "mux/core/tables/vip_slots.h"
@@ -41,15 +44,40 @@
 #define NOT_A_DIP UINT32_MAX
 #define MANY_ENDPOINTS 5000 // from which on a burst loads outer header templates ahead
 
+// What becomes of a packet that is for no endpoint and no lease.
+enum vip_rest {
+	VIP_REST_DROPPED,
+	VIP_REST_REFUSED,
+	VIP_REST_TO_VM,
+	VIP_ALL_TO_VM, // and there are no endpoints: the address alone decides
+};
+
+struct vip_range;
+
 struct vip_entry {
 	uint64_t key; // vip_key(), vip_refusing_key(), vip_key_by_client() or vip_own_key(); 0: free
-	const uint16_t *owners; // bucket -> index into templates, and the flag; NULL in the entry of the VIP itself
+	union {
+		const uint16_t *owners; // of an endpoint: bucket -> index into templates, and the flag
+		struct vip_range *ranges; // of the VIP itself: its endpoints with a range of ports; NULL when it has none
+	};
 	union {
 		const struct encap_template *templates; // of an endpoint: the items of its struct dip_templates
 		const struct snat_map *snat; // of the VIP itself; NULL when it has no SNAT DIPs
 	};
-	uint32_t n_buckets;
-	uint32_t slot; // of the VIP's counters
+	union {
+		uint32_t n_buckets; // of an endpoint
+		struct addr_ref vm; // of the VIP itself: the DIP that has the whole address; 0: none
+	};
+	uint16_t slot; // of the VIP's counters
+	uint8_t rest; // of the VIP itself: enum vip_rest
+	uint8_t prefix_bits; // likewise; 0: it is one address
+};
+
+struct vip_range {
+	uint32_t first; // as vip_range_place has its protocol and first port
+	uint16_t n_more; // ports
+	bool is_last; // of the VIP's
+	struct vip_entry entry;
 };
 
 struct vip_line {
@@ -59,7 +87,7 @@ struct vip_line {
 _Static_assert(sizeof(struct vip_line) == 64, "an entry is half a cache line");
 
 struct mux_tables {
-	uint64_t hash_seed;
+	struct flow_hash_key hash;
 	struct encap_template to_dip; // the outer header to a DIP that is not known yet: see encap_template_to
 	uint32_t line_mask;
 	uint32_t line_shift; // 64 less the bits of the mask
@@ -75,15 +103,22 @@ struct mux_tables {
 	uint64_t n_flagged; // buckets
 	uint32_t n_refusing; // endpoints
 	uint32_t n_by_client; // endpoints that do not refuse
+	uint32_t n_ranges; // endpoints with a range of ports, which neither of the two before counts
 	uint32_t overhead_max; // bytes: what the largest outer header adds to an IPv4 packet
 	uint32_t
 		n_apart; // endpoints over IPv4 with DIPs that an outer header over IPv4 from the mux to the DIP is not the way to
 	uint64_t cluster_id;
 	struct cluster_keys keys; // under which pins are signed
 	struct pin_senders *pin_senders;
+	struct speakers speakers;
 	const struct addr_handles *handles; // NULL: IPv4 only
 	struct vias vias;
 	struct vip_policies *vip_policies; // what the gate asks
+	uint16_t n_with_ranges[UINT16_MAX + 1]; // VIPs, by vip_range_bin
+	uint32_t n_vms; // VIPs that have one
+	uint16_t n_of_length[128]; // VIPs that stand for a prefix
+	unsigned __int128 lengths; // a bit for each length that any has
+	uint16_t n_all_to_vm[UINT16_MAX + 1]; // VIPs with VIP_ALL_TO_VM, by vip_range_bin
 };
 
 // What tables are made from.
@@ -200,6 +235,52 @@ static inline const struct vip_entry *vip_lookup_key(const struct mux_tables *t,
 	}
 }
 
+// Protocol and port of a key as one number, which counts up with the port.
+static inline uint32_t vip_range_place(uint64_t key)
+{
+	return __builtin_bswap32((uint32_t)(key >> 32));
+}
+
+// The endpoint among a VIP's ranges, which are not NULL, that a packet with this key is for; NULL when there is none.
+static inline const struct vip_entry *vip_range_match(const struct vip_range *r, uint64_t key)
+{
+	for (; vip_range_place(key) - r->first > r->n_more; r++)
+		if (r->is_last)
+			return NULL;
+	return &r->entry;
+}
+
+// The last two bytes of an IPv4 address.
+static inline uint32_t vip_range_bin(struct addr_ref vip)
+{
+	return vip.value >> 16;
+}
+
+// False is certain.
+static inline bool vip_may_have_ranges(const struct mux_tables *t, struct addr_ref vip)
+{
+	return t->n_with_ranges[vip_range_bin(vip)] != 0;
+}
+
+// The handle of the VIP whose prefix contains an IPv6 address; 0: there is none. Cost: two lookups for each length in use.
+struct addr_ref vip_find_prefix(const struct mux_tables *t, const uint8_t *addr);
+
+// What an IPv6 packet's destination is looked up by: its handle, or that of the prefix which contains it. `t` may be NULL.
+static inline struct addr_ref vip_of_destination6(const struct mux_tables *t, struct addr_ref handle,
+                                                  const uint8_t *addr)
+{
+	if (__builtin_expect(t == NULL || t->lengths == 0, 1) || vip_lookup_key(t, vip_own_key(handle)) != NULL)
+		return handle;
+	const struct addr_ref prefix = vip_find_prefix(t, addr);
+	return addr_ref_is_none(prefix) ? handle : prefix;
+}
+
+// The same as vip_range_match, by the VIP's address.
+const struct vip_entry *vip_lookup_range(const struct mux_tables *t, struct addr_ref vip, uint64_t key);
+
+// An endpoint that is not under its plain key: by client, a range, or one that refuses.
+const struct vip_entry *vip_lookup_seldom(const struct mux_tables *t, struct addr_ref vip, uint64_t key);
+
 // The entry of an endpoint, whether it refuses or not, or, with port and protocol 0, of the VIP itself; NULL when there is none.
 static inline const struct vip_entry *vip_lookup(const struct mux_tables *t, struct addr_ref vip, be16 port,
                                                  uint8_t protocol)
@@ -208,9 +289,7 @@ static inline const struct vip_entry *vip_lookup(const struct mux_tables *t, str
 		return vip_lookup_key(t, vip_own_key(vip));
 	const uint64_t key = vip_key(vip, port, protocol);
 	const struct vip_entry *e = vip_lookup_key(t, key);
-	if (e == NULL && t->n_by_client > 0)
-		e = vip_lookup_key(t, vip_key_by_client(key));
-	return e == NULL && t->n_refusing > 0 ? vip_lookup_key(t, vip_refusing_key(key)) : e;
+	return e != NULL ? e : vip_lookup_seldom(t, vip, key);
 }
 
 // The outer header to a DIP, as encap_template_of.

@@ -7,7 +7,15 @@
 static void note_dip(struct tables_change *c, const struct store *store, const struct change *change)
 {
 	const bool has_via = !change->is_delete && dip_info_has_via(&change->dip);
-	c->is_all = c->is_all || has_via || store_lookup_dip(store, &change->key.addr) != NULL;
+	const struct dip_info *old = store_lookup_dip(store, &change->key.addr);
+	c->is_all = c->is_all || has_via || (old != NULL && dip_info_has_via(old));
+	c->has_dips = true;
+}
+
+static bool has_other_route(const struct vip_config *old, const struct change *change)
+{
+	return old == NULL || (!change->is_delete && (old->vm.is_direct != change->vip->vm.is_direct ||
+	                                              old->vm.prefix_bits != change->vip->vm.prefix_bits));
 }
 
 static void note(struct tables_change *c, const struct store *store, const struct change *change)
@@ -15,7 +23,7 @@ static void note(struct tables_change *c, const struct store *store, const struc
 	switch (change->key.kind) {
 	case OBJECT_VIP:
 		c->withdraws = c->withdraws || change->is_delete;
-		c->announces = c->announces || store_lookup_vip(store, &change->key.addr) == NULL;
+		c->announces = c->announces || has_other_route(store_lookup_vip(store, &change->key.addr), change);
 		c->vips[c->n_vips++] = change->key.addr;
 		break;
 	case OBJECT_HISTORY: c->vips[c->n_vips++] = change->key.addr; break;
@@ -26,13 +34,16 @@ static void note(struct tables_change *c, const struct store *store, const struc
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE: c->announces = true; break;
 	case OBJECT_KEYS: // always taken over
+	case OBJECT_SETTINGS: // likewise
 	case OBJECT_MUX:
-	case OBJECT_SETTINGS:
 	case OBJECT_DRAIN:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
 	case OBJECT_GROUP:
 	case OBJECT_DIP_POLICY:
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA:
 	case OBJECT_MANAGER: break;
 	}
 }

@@ -1,7 +1,7 @@
 // What an update of the store means for a mux's tables: which VIPs are to be looked at, or that tables are to be made anew.
 //
-// A VIP is an address and its history; hosts send pins. DIPs matter only where their packets go elsewhere (struct dip_info, via): that
-// is in the templates of many endpoints, and changes rarely. Nothing else of the store is in the tables.
+// A VIP is an address and its history; hosts send pins, and speak for their DIPs. That the packets of a DIP go elsewhere (struct dip_info,
+// via) is in the templates of many endpoints, and changes rarely. Nothing else of the store is in the tables.
 // Threads: the control thread.
 #pragma once
 
@@ -14,6 +14,7 @@
 struct tables_change {
 	bool is_all; // what follows does not say everything
 	bool has_hosts;
+	bool has_dips;
 	bool withdraws; // VIPs went: their routes go before the tables do
 	bool announces; // VIPs came, or are marked otherwise
 	uint32_t n_vips;

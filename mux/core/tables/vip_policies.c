@@ -16,12 +16,13 @@ static uint32_t weight_of(const struct vip_config *vip)
 	return vip->weight != 0 ? vip->weight : weight;
 }
 
-static struct access_list *share_or_create(const struct endpoint *e, uint64_t key, const struct vip_policies *before)
+static struct access_list *share_or_create(const struct access_rule *rules, uint32_t n, uint64_t key,
+                                           const struct vip_policies *before)
 {
 	const struct endpoint_policy *old = before != NULL ? vip_policies_lookup(before, key) : NULL;
-	if (old != NULL && access_rules_equal(old->list->rules, old->list->n_rules, e->access, e->n_access))
+	if (old != NULL && access_rules_equal(old->list->rules, old->list->n_rules, rules, n))
 		return access_list_ref(old->list);
-	return access_list_create(e->access, e->n_access);
+	return access_list_create(rules, n);
 }
 
 // ---- room ----
@@ -86,17 +87,17 @@ static int make_room(struct vip_policies *g, uint32_t slot, uint32_t n_lists)
 
 static uint32_t count_lists(const struct vip_config *vip)
 {
-	uint32_t n = 0;
+	uint32_t n = vip->vm.n_access > 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += vip->endpoints[i].n_access > 0;
 	return n;
 }
 
-static int add_list(struct vip_policies *g, const struct endpoint *e, struct addr_ref handle, uint32_t slot,
+static int add_list(struct vip_policies *g, const struct access_rule *rules, uint32_t n, uint64_t key, uint32_t slot,
                     const struct vip_policies *before)
 {
-	struct endpoint_policy with_policy = { .key = vip_key(handle, be16_from(e->port), e->protocol), .slot = slot };
-	with_policy.list = share_or_create(e, with_policy.key, before);
+	struct endpoint_policy with_policy = { .key = key, .slot = slot };
+	with_policy.list = share_or_create(rules, n, key, before);
 	if (with_policy.list == NULL)
 		return ERR_NO_MEMORY;
 	insert(g, &with_policy);
@@ -124,9 +125,13 @@ int vip_policies_put_vip(struct vip_policies *g, const struct vip_config *vip, s
 	if (is_limited)
 		g->limits[slot + 1] = policy_limits_of(&vip->limits);
 	g->n_limited += is_limited;
-	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
-		if (vip->endpoints[i].n_access > 0)
-			code = add_list(g, &vip->endpoints[i], handle, slot, before);
+	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		if (e->n_access > 0)
+			code = add_list(g, e->access, e->n_access, vip_key(handle, be16_from(e->port), e->protocol), slot, before);
+	}
+	if (code == 0 && vip->vm.n_access > 0)
+		code = add_list(g, vip->vm.access, vip->vm.n_access, vip_own_key(handle), slot, before);
 	if (is_limited || n_lists > 0)
 		count_with_policy(g, handle, 1);
 	return code;

@@ -22,7 +22,7 @@ struct vip_policy {
 };
 
 struct endpoint_policy {
-	uint64_t key; // vip_key(); 0: free
+	uint64_t key; // vip_key(), or vip_own_key() for the list of a VIP's VM; 0: free
 	struct access_list *list;
 	uint32_t slot; // of the VIP's counters
 };

@@ -171,6 +171,8 @@ static void measure_and_report(struct bench_world *w, const struct bench_options
 	measure(w, o, m.tsc_ghz, &f); // the first time to warm up
 	measure(w, o, m.tsc_ghz, &f);
 	CHECK(!bench_is_direct(o->path) || w->agent.counters.fastpath_packets > 0 || bench_is_answer(o->path));
+	CHECK(o->path != BENCH_VM || w->agent.counters.whole_inbound_packets > 0);
+	CHECK(o->path != BENCH_VM_REPLY || w->agent.counters.whole_outbound_packets > 0);
 	bench_report(o, &f);
 	samples_destroy(&f.path);
 	samples_destroy(&f.floor);

@@ -13,6 +13,8 @@
 static const char *const path_names[BENCH_PATHS] = {
 	[BENCH_INBOUND] = "inbound",
 	[BENCH_REPLY] = "reply",
+	[BENCH_VM] = "vm",
+	[BENCH_VM_REPLY] = "vm-reply",
 	[BENCH_NEW] = "new",
 	[BENCH_CHAIN] = "chain",
 	[BENCH_SNAT] = "snat",
@@ -38,6 +40,7 @@ static void print_help(void)
 	       "in one run.\n\n"
 	       "  --path P        inbound, reply: of a known connection through a VIP; new: one begins; chain: one is sent "
 	       "on\n"
+	       "                  vm, vm-reply: of VMs that have their whole VIP, and no flows\n"
 	       "                  snat, snat-reply, snat-new, snat-refused: connections of VMs\n"
 	       "                  direct, direct-reply: the same by Fastpath, beside those that are not    (inbound)\n"
 	       "  --flows N       flows that are there, of which packets are drawn       (1048576)\n"

@@ -7,6 +7,8 @@
 enum bench_path {
 	BENCH_INBOUND,
 	BENCH_REPLY,
+	BENCH_VM, // to a VM that has the whole VIP
+	BENCH_VM_REPLY,
 	BENCH_NEW,
 	BENCH_CHAIN, // of a flow that is not known, whose bucket has an earlier owner elsewhere: it is sent on
 	BENCH_SNAT, // an outbound packet of a flow that is there
@@ -65,7 +67,7 @@ static inline bool bench_is_answer(enum bench_path path)
 
 static inline bool bench_is_outbound(enum bench_path path)
 {
-	return path == BENCH_REPLY || (bench_is_snat(path) && !bench_is_answer(path));
+	return path == BENCH_REPLY || path == BENCH_VM_REPLY || (bench_is_snat(path) && !bench_is_answer(path));
 }
 
 static inline bool bench_makes_flows(enum bench_path path)

@@ -78,6 +78,11 @@ static void put_vm(struct bench_world *w, uint32_t vm)
 
 	struct vip_config *v = memory_array(1, sizeof *v);
 	v->vip = addr_of(w, vip_of(vm));
+	if (w->is_whole) {
+		v->vm.dip = dip;
+		put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
+		return;
+	}
 	v->n_endpoints = 1;
 	v->endpoints = memory_array(1, sizeof *v->endpoints);
 	v->n_snat_dips = w->is_snat ? 1 : 0;
@@ -168,7 +173,8 @@ struct bench_flow {
 
 static struct bench_flow flow_number(const struct bench_world *w, uint32_t n)
 {
-	return (struct bench_flow){ .client = be32_from(0x64400000u + n / 32768),
+	const uint32_t first = w->is_whole ? 0x08000000u : 0x64400000u; // to the inside, a VM sends from its DIP
+	return (struct bench_flow){ .client = be32_from(first + n / 32768),
 		                        .client_port = be16_from((uint16_t)(1024 + n % 32768)),
 		                        .vm = n % w->n_vms };
 }
@@ -331,8 +337,8 @@ void bench_world_fill(struct bench_world *w, enum bench_path path, struct agent_
 		uint32_t number = path == BENCH_NEW ? w->next_new++ : draw_flow(w, path, vm);
 		struct bench_flow f = flow_number(w, path == BENCH_CHAIN ? w->n_flows + number : number);
 		uint8_t *frame = w->frames[i] + AGENT_HEADROOM;
-		uint32_t len = path == BENCH_REPLY ? write_reply(w, frame, &f)
-		                                   : write_inbound(w, frame, &f, path == BENCH_NEW ? TCP_SYN : TCP_ACK);
+		uint32_t len = bench_is_outbound(path) ? write_reply(w, frame, &f)
+		                                       : write_inbound(w, frame, &f, path == BENCH_NEW ? TCP_SYN : TCP_ACK);
 		packets[i] = (struct agent_packet){ .frame = frame, .len = len, .port = (uint16_t)f.vm };
 	}
 }
@@ -534,6 +540,7 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o)
 	memset(w, 0, sizeof *w);
 	w->is_ip6 = o->is_ip6;
 	w->is_snat = bench_is_snat(o->path);
+	w->is_whole = o->path == BENCH_VM || o->path == BENCH_VM_REPLY;
 	w->has_histories = o->path == BENCH_CHAIN;
 	w->n_flows = o->n_flows;
 	w->n_vms = o->n_vms;
@@ -553,7 +560,7 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o)
 	agent_set_now(&w->agent, mono_from_us(1000000000));
 	if (w->is_snat)
 		make_snat(w, o->path);
-	else
+	else if (!w->is_whole)
 		open_flows(w);
 	if (o->has_expiry && bench_makes_flows(o->path))
 		let_expire(w);

@@ -1,8 +1,9 @@
 // What a benchmark runs on, as read: its figures mean little without.
 #pragma once
 
-#include <immintrin.h>
 #include <stdint.h>
+
+#include "common/base/simd.h"
 
 #define MACHINE_CPU_BYTES 128
 

@@ -24,6 +24,7 @@ static const char *const path_names[] = {
 	[PATH_MIXED] = "mixed",
 	[PATH_GUARDED] = "guarded",
 	[PATH_OVERLOADED] = "overloaded",
+	[PATH_VM] = "vm",
 };
 
 const char *bench_path_name(enum bench_path path)
@@ -43,6 +44,7 @@ static const char help[] =
 	"                icmp-echo: to VIPs, answered                garbage: TCP headers that cannot be, dropped\n"
 	"                mixed: of all these, both families, small and large\n"
 	"                guarded: inbound through access lists       overloaded: inbound through fair shares\n"
+	"                vm: TCP to VIPs that each are one VM's as a whole\n"
 	"  --flows N     5-tuples that packets are drawn from; 1: an elephant   (1000000)\n"
 	"  --vips N      VIPs                                      (16)\n"
 	"  --endpoints N of all VIPs together                      (one for each VIP)\n"
@@ -53,6 +55,7 @@ static const char help[] =
 	"  --pins N      likewise: flows that are pinned, one after the other; 0 is none (0)\n"
 	"  --prefixes N  of guarded: in each access list           (10000)\n"
 	"  --by-client   endpoints have client affinity; without pins\n"
+	"  --ranges N    of inbound and udp: the endpoints of so many VIPs have 60,000 ports; of snat-reply: 2 ports (0)\n"
 	"  --sources     outer headers have 16 sources\n"
 	"  --family F    4 or 6: of VIPs, DIPs and packets         (4)\n"
 	"  --outer F     4 or 6: of outer headers, other than --family by a via of each DIP\n"
@@ -120,6 +123,8 @@ static void complete(struct bench_options *o, uint32_t outer)
 		o->n_endpoints = o->n_vips;
 	if (o->n_endpoints < o->n_vips || o->n_endpoints > (uint64_t)o->n_vips * BENCH_ENDPOINTS_PER_VIP)
 		fail("--endpoints: each VIP has 1 to 128");
+	if (o->n_ranges > 0 && o->n_endpoints != o->n_vips)
+		fail("--ranges: goes with one endpoint for each VIP");
 	if (o->is_by_client && o->n_pins > 0)
 		fail("--by-client: goes without pins");
 	if (o->path == PATH_SYN || o->path == PATH_STRAY)
@@ -138,7 +143,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		{ "dips", required_argument, NULL, 'd' },   { "zipf", required_argument, NULL, 'z' },
 		{ "ports", required_argument, NULL, 'l' },  { "changed", required_argument, NULL, 'c' },
 		{ "pins", required_argument, NULL, 'P' },   { "prefixes", required_argument, NULL, 'x' },
-		{ "by-client", no_argument, NULL, 'a' }, // affinity
+		{ "ranges", required_argument, NULL, 'r' }, { "by-client", no_argument, NULL, 'a' }, // affinity
 		{ "sources", no_argument, NULL, 's' },      { "family", required_argument, NULL, '6' },
 		{ "outer", required_argument, NULL, 'o' },  { "burst", required_argument, NULL, 'b' },
 		{ "bursts", required_argument, NULL, 'n' }, { "workers", required_argument, NULL, 'w' },
@@ -168,6 +173,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'c': o.changed_percent = read_number("changed", 100); break;
 		case 'P': o.n_pins = read_number_from("pins", 0, MAX_PINS_LIMIT / 2); break;
 		case 'x': o.n_prefixes = read_number("prefixes", LIMIT_ACCESS_RULES_PER_VIP); break;
+		case 'r': o.n_ranges = read_number("ranges", LIMIT_VIPS); break;
 		case 'a': o.is_by_client = true; break;
 		case 's': o.spreads_sources = true; break;
 		case '6': o.is_ip6 = read_family("family") == 6; break;

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define BENCH_RANGE_PORTS 60000u
+
 enum bench_path {
 	PATH_INBOUND,
 	PATH_UDP,
@@ -15,7 +17,8 @@ enum bench_path {
 	PATH_GARBAGE,
 	PATH_MIXED,
 	PATH_GUARDED,
-	PATH_OVERLOADED
+	PATH_OVERLOADED,
+	PATH_VM
 };
 
 struct bench_options {
@@ -31,6 +34,7 @@ struct bench_options {
 	double zipf; // exponent of how popular endpoints are; 0: all are alike
 	uint32_t burst; // packets
 	uint32_t n_workers;
+	uint32_t n_ranges; // so many VIPs, the first ones, have one endpoint of BENCH_RANGE_PORTS instead
 	bool is_by_client; // endpoints have client affinity
 	bool spreads_sources; // see mux/core/path/encap_sources.h
 	bool is_ip6; // VIPs, DIPs and packets

@@ -13,6 +13,7 @@ void report_check(const struct bench_worker *w, uint32_t n_paths)
 	switch (w->options->path) {
 	case PATH_GUARDED:
 	case PATH_OVERLOADED:
+	case PATH_VM:
 	case PATH_INBOUND:
 	case PATH_SYN:
 	case PATH_STRAY:

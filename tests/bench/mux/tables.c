@@ -73,10 +73,13 @@ static void make_endpoint(struct endpoint *e, const struct bench_options *o, uin
 	snprintf(e->name, sizeof e->name, "%s%u", protocol == IP_PROTO_TCP ? "t" : "u", i / o->n_vips);
 	e->protocol = protocol;
 	e->port = (uint16_t)(BENCH_ENDPOINT_PORT + i / o->n_vips);
+	if (i < o->n_ranges)
+		e->last_port = (uint16_t)(e->port + (o->path == PATH_SNAT_REPLY ? 1 : BENCH_RANGE_PORTS - 1));
 	e->n_dips = o->n_dips;
 	e->dips = bench_must(memory_array(o->n_dips, sizeof *e->dips));
 	for (uint32_t k = 0; k < o->n_dips; k++)
-		e->dips[k] = (struct endpoint_dip){ .dip = dip_at(i, k, is_ip6), .port = 8080, .weight = 1 };
+		e->dips[k] =
+			(struct endpoint_dip){ .dip = dip_at(i, k, is_ip6), .port = e->last_port != 0 ? 0 : 8080, .weight = 1 };
 	if (o->path == PATH_GUARDED)
 		make_access_list(e, o);
 }
@@ -98,7 +101,9 @@ static struct vip_config *make_vip(uint32_t i, const struct bench_options *o, bo
 	vip->vip = bench_vip(i, is_ip6);
 	strcpy(vip->tenant, "bench");
 	vip->endpoints = bench_must(memory_array(n_most, sizeof *vip->endpoints));
-	for (uint32_t e = i; e < o->n_endpoints; e += o->n_vips) {
+	if (o->path == PATH_VM)
+		vip->vm.dip = dip_at(i, 0, is_ip6);
+	for (uint32_t e = i; e < o->n_endpoints && o->path != PATH_VM; e += o->n_vips) {
 		if (o->path != PATH_UDP)
 			make_endpoint(&vip->endpoints[vip->n_endpoints++], o, e, is_ip6, IP_PROTO_TCP);
 		if (o->path == PATH_UDP || o->path == PATH_MIXED)

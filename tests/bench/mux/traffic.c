@@ -95,6 +95,7 @@ static void add_kinds(struct bench_traffic *t, enum bench_path path, bool is_ip6
 	case PATH_HISTORY:
 	case PATH_GUARDED:
 	case PATH_OVERLOADED:
+	case PATH_VM:
 	case PATH_STRAY: add_tcp(t, is_ip6, TCP_ACK, n_tcp, TRAFFIC_CHANCES); break;
 	case PATH_SYN: add_tcp(t, is_ip6, TCP_SYN, n_tcp, TRAFFIC_CHANCES); break;
 	case PATH_SNAT_REPLY: add_snat_reply(t, is_ip6, n_tcp, TRAFFIC_CHANCES); break;
@@ -137,8 +138,9 @@ struct traffic_flow traffic_flow_at(const struct bench_options *o, const struct 
 {
 	const uint64_t r = hash_mix64((i + 1) * 0x9e3779b97f4a7c15ULL);
 	const uint32_t endpoint = i % o->n_endpoints;
+	const uint32_t in_range = endpoint < o->n_ranges ? (uint32_t)((r >> 40) % BENCH_RANGE_PORTS) : 0;
 	const uint32_t port = k->is_leased ? BENCH_FIRST_LEASED_PORT + (uint32_t)((r >> 40) % o->n_ports)
-	                                   : BENCH_ENDPOINT_PORT + endpoint / o->n_vips;
+	                                   : BENCH_ENDPOINT_PORT + endpoint / o->n_vips + in_range;
 	return (struct traffic_flow){ .src = client_at(r, k->is_ip6),
 		                          .dst = bench_vip(endpoint % o->n_vips, k->is_ip6),
 		                          .src_port = be16_from((uint16_t)(1024 + (r >> 32) % 64000)),

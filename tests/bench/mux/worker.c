@@ -39,11 +39,12 @@ static void make_gate(struct bench_worker *w)
 	w->gate->level = UINT32_MAX;
 }
 
-static uint64_t hash_of(const struct traffic_flow *f, uint64_t seed)
+static uint64_t hash_of(const struct traffic_flow *f, const struct flow_hash_key *key)
 {
 	if (!ip_addr_is_v4(&f->dst))
-		return flow_hash_v6(f->src.bytes, f->dst.bytes, f->src_port, f->dst_port, IP_PROTO_TCP, seed);
-	return flow_hash_v4(ip_addr_to_v4(&f->src), ip_addr_to_v4(&f->dst), f->src_port, f->dst_port, IP_PROTO_TCP, seed);
+		return flow_hash_ip6(f->src.bytes, f->dst.bytes, f->src_port, f->dst_port, IP_PROTO_TCP, key);
+	return flow_hash_v4(ip_addr_to_v4(&f->src), ip_addr_to_v4(&f->dst), f->src_port, f->dst_port, IP_PROTO_TCP,
+	                    key->seed);
 }
 
 // Pins, as many as wanted, of flows in buckets that had other owners; each to a DIP of the endpoint. The table has room for half as
@@ -61,7 +62,7 @@ static void make_pins(struct bench_worker *w)
 		struct traffic_flow f = traffic_flow_at(o, &w->traffic.kinds[0], i);
 		const struct addr_ref vip = addr_handles_give(w->tables->handles, f.dst.bytes);
 		const struct vip_entry *e = vip_lookup(t, vip, f.dst_port, IP_PROTO_TCP);
-		const uint64_t hash = hash_of(&f, t->hash_seed);
+		const uint64_t hash = hash_of(&f, &t->hash);
 		const uint32_t dip = i % vip_entry_templates(e)->n;
 		if ((e->owners[flow_bucket(hash, e->n_buckets)] & BUCKET_HAD_OTHERS) != 0)
 			w->n_evicted += pins_insert(&w->pins, hash, addr_ref_of_ip4(e->templates[dip].dst), (uint16_t)dip);

@@ -1,6 +1,5 @@
 #include "tests/bench/wire/wire.h"
 
-#include <immintrin.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -8,6 +7,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/simd.h"
 #include "common/packet/arp.h"
 #include "common/packet/encap.h"
 #include "tests/support/packet_builder.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "mux/core/routes/bird_sessions.h"
+#include "common/model/routes/bird_sessions.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -189,6 +189,7 @@ static inline void fuzz_add_ip6(struct agent_fixture *f)
 static inline void fuzz_add_fastpath(struct agent_fixture *f)
 {
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
+	c.settings.dhcp_is_off = true; // its answers need room behind the frame, and it has a target of its own
 	c.settings.n_fastpath = 2;
 	c.settings.fastpath[0] = (struct ip_prefix){ .addr = test_addr("203.0.113.0"), .bits = 24 };
 	c.settings.fastpath[1] = (struct ip_prefix){ .addr = test_addr("2001:db8::203:0:0:0"), .bits = 96 };
@@ -211,6 +212,10 @@ static inline void fuzz_fixture_init(struct agent_fixture *f)
 	fixture_add_snat(f, NULL);
 	fixture_lease(f, "203.0.113.20", "10.1.1.11", 1024, 8, 1);
 	fixture_lease(f, "203.0.113.20", "10.1.1.12", 1032, 8, 2);
+	struct vip_config *ranges = test_empty_vip("203.0.113.11");
+	(void)test_add_endpoint(ranges, IP_PROTO_TCP, 1, 999, "10.1.1.11", 0);
+	test_add_endpoint(ranges, IP_PROTO_UDP, 1, 999, "10.1.1.11", 0)->affinity = AFFINITY_CLIENT;
+	fixture_change(f, test_put_valid_vip(ranges));
 	fuzz_add_ip6(f);
 	fuzz_add_fastpath(f);
 	agent_put_port_mtus(&f->agent, mtus);

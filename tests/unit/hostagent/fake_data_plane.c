@@ -201,3 +201,22 @@ const char *fake_data_plane_take_orders(struct data_plane *dp)
 	dp->n_orders = 0;
 	return text;
 }
+
+bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *arg), void *arg)
+{
+	return false;
+}
+
+uint32_t data_plane_flow_capacity(const struct data_plane *dp)
+{
+	return FLOW_TABLE_CAPACITY_MIN;
+}
+
+bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port)
+{
+	return false;
+}
+
+void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
+{
+}

@@ -291,13 +291,12 @@ struct test_frame fixture_encapsulate(const char *source, const char *dip, const
 
 struct test_tuple vm_tuple(const char *src, uint16_t src_port, const char *dst, uint16_t dst_port)
 {
-	be32 addr = test_ip4(src);
 	return (struct test_tuple){
 		.src = src,
 		.dst = dst,
 		.src_port = src_port,
 		.dst_port = dst_port,
-		.src_mac = addr == test_ip4("10.1.1.12") ? &FIXTURE_VM2_MAC : &FIXTURE_VM1_MAC,
+		.src_mac = strcmp(src, "10.1.1.12") == 0 ? &FIXTURE_VM2_MAC : &FIXTURE_VM1_MAC,
 		.dst_mac = &FIXTURE_GATEWAY_MAC,
 	};
 }
@@ -483,6 +482,16 @@ struct change fixture_two_histories(const char *vip, const char *const *web, con
 	fill_history(&h->endpoints[0], IP_PROTO_TCP, 80, web);
 	fill_history(&h->endpoints[1], IP_PROTO_UDP, 53, dns);
 	return (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &h->vip), .history = h };
+}
+
+void fixture_keep_ports(struct agent_fixture *f)
+{
+	for (uint32_t i = 0; i < f->store.vips.n; i++) {
+		struct vip_config *vip = vip_config_clone(store_vip(&f->store, i));
+		for (uint32_t k = 0; k < vip->n_endpoints; k++)
+			vip->endpoints[k].answers_from_one_port = true;
+		fixture_change(f, test_put_vip(vip));
+	}
 }
 
 // ---- Walls ----

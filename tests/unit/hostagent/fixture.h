@@ -85,6 +85,9 @@ struct change fixture_history(const char *vip, uint8_t protocol, uint16_t port, 
 // Of tcp 80 and udp 53.
 struct change fixture_two_histories(const char *vip, const char *const *web, const char *const *dns);
 
+// All endpoints get "follow_answers": false, so that a UDP flow stays at the ports with which it began.
+void fixture_keep_ports(struct agent_fixture *f);
+
 // Applies a change to the store and gives the agent the configuration that follows.
 void fixture_change(struct agent_fixture *f, struct change c);
 

@@ -154,6 +154,41 @@ static void put_flight(struct two_hosts *w, const struct flight *flight)
 	w->flights[w->n_flights++].number = w->n_sent++;
 }
 
+static struct cluster_key key_of_host(uint32_t host)
+{
+	struct cluster_key key = fixture_keys().keys.signing;
+	key.node = (struct node_key){ true, "the muxes secret" };
+	return cluster_key_for_host(&key, host);
+}
+
+struct cluster_key two_hosts_give_keys(struct two_hosts *w)
+{
+	w->has_host_keys = true;
+	for (uint32_t host = 0; host < 2; host++) {
+		struct change keys = fixture_keys();
+		keys.keys.signing = keys.keys.other = key_of_host(host);
+		keys.keys.other.id++;
+		fixture_change(&w->hosts[host], keys);
+	}
+	return key_of_host(2);
+}
+
+static void relay_offer(const struct two_hosts *w, uint8_t *frame, struct parsed *ip)
+{
+	struct fastpath_message m;
+	CHECK(fastpath_read(frame, ip, &m));
+	const struct cluster_key of_server = key_of_host(is_addr(m.way.bytes + (w->is_ip6 ? 0 : 12), w, "10.1.2.11"));
+	CHECK(fastpath_is_authentic(frame, ip, of_server.node.bytes));
+	m = fastpath_from_mux(m);
+	const char *dip = dip_of_port(w, destination(frame, ip), be16_to(m.to_port));
+	const struct pin_addr way =
+		w->is_ip6 ? pin_addr_from_ip6(test_ip6(fixture_ip6(dip))) : pin_addr_from_ip4(test_ip4(dip));
+	const struct cluster_key of_client = key_of_host(0);
+	m.count = fastpath_ticket(&m, &way, of_server.node.bytes);
+	fastpath_rewrite(frame, ip, &m, of_client.node.bytes);
+	ip->dst_port = m.to_port;
+}
+
 // A frame of a host's uplink finds its way.
 static void route(struct two_hosts *w, const struct agent_packet *p)
 {
@@ -165,6 +200,8 @@ static void route(struct two_hosts *w, const struct agent_packet *p)
 	flight.is_message = reason == DROP_NONE && frame_is_message(frame, flight.frame.len, ip);
 	flight.is_by_mux = !ip_protocol_is_tunnel(ip.protocol);
 	const uint8_t *to = destination(frame, &ip);
+	if (w->has_host_keys && flight.is_by_mux && flight.is_message)
+		relay_offer(w, frame, &ip);
 	if (flight.is_by_mux) {
 		const char *dip = dip_of_port(w, to, be16_to(ip.dst_port));
 		through_mux(w, &flight.frame, &ip, dip);

@@ -40,6 +40,7 @@ struct two_hosts {
 	struct agent_fixture hosts[2];
 	uint64_t now_us;
 	bool is_ip6;
+	bool has_host_keys; // two_hosts_give_keys
 	struct waiting *waiting; // of each host
 	bool host_is_dead[2];
 	bool direct_is_cut; // what goes from host to host is lost
@@ -63,6 +64,9 @@ void two_hosts_fini(struct two_hosts *w);
 
 // Puts the keys and the settings of Fastpath on both hosts.
 void two_hosts_allow(struct two_hosts *w, bool is_on);
+
+// Gives each host a key of its own, and returns that of a third one. The mux then passes on the offers of both hosts, unchecked.
+struct cluster_key two_hosts_give_keys(struct two_hosts *w);
 
 // An address of the data centre, of the world's family.
 const char *two_hosts_addr(const struct two_hosts *w, const char *ip4);

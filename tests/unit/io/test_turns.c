@@ -398,7 +398,156 @@ START_TEST(what_clients_say_of_themselves_is_read_as_it_was_written)
 }
 END_TEST
 
-SUITE_MAIN("conn-turns", handshakes_that_threads_have_outlive_their_certificate_and_their_listener,
+// ---- the limit for each address ----
+
+enum { N_BEYOND = CONN_SOURCE_HANDSHAKES + 200 };
+
+// Says an agent's first word from 127.0.0.`host`. A broken one fails the handshake as soon as that begins.
+static int say_hello_from(uint8_t host, bool is_broken)
+{
+	static const uint8_t garbage[] = { 23, 3, 3, 0, 2, 0, 0 }; // a record that is too short to decrypt
+	static uint8_t bytes[2048];
+	static size_t n;
+	if (n == 0) {
+		struct tls_session *client = tls_session_create(client_credentials, false);
+		tls_session_introduce(client, &(struct hello){ .is_patient = true });
+		ck_assert_int_eq(tls_session_receive(client, NULL, 0, NULL), 0);
+		uint8_t *hello = tls_session_take_output(client, &n);
+		ck_assert_uint_le(n + sizeof garbage, sizeof bytes);
+		memcpy(bytes, hello, n);
+		memcpy(bytes + n, garbage, sizeof garbage);
+		memory_free(hello);
+		tls_session_destroy(client);
+	}
+	struct sockaddr_in from = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK - 1 + host) };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	ck_assert_int_eq(bind(fd, (struct sockaddr *)&from, sizeof from), 0);
+	ck_assert_int_eq(connect(fd, (struct sockaddr *)&where, sizeof where), 0);
+	const size_t n_sent = n + (is_broken ? sizeof garbage : 0);
+	ck_assert_int_eq(send(fd, bytes, n_sent, MSG_NOSIGNAL), (ssize_t)n_sent);
+	return fd;
+}
+
+// Fails handshakes from that address, one after the other, until 100 connections have met the limit. Those are left open, in `fds`.
+static void use_up_budget(uint8_t host, int *fds)
+{
+	for (uint64_t n = 0, n_tries = 1; n < 100; n_tries++) {
+		ck_assert_uint_lt(n_tries, 10 * CONN_SOURCE_HANDSHAKES);
+		int fd = say_hello_from(host, true);
+		RUN_UNTIL(turns().n_limited > n || conn_listener_refusals(listener).n_garbled >= n_tries);
+		if (turns().n_limited > n)
+			fds[n++] = fd;
+		else
+			close(fd);
+	}
+}
+
+static uint64_t handshakes_allowed(uint64_t since_ms)
+{
+	return CONN_SOURCE_HANDSHAKES + (uv_now(&loop) - since_ms) / CONN_SOURCE_INTERVAL_MS;
+}
+
+START_TEST(an_address_whose_handshakes_fail_is_slowed_down_and_others_are_not)
+{
+	int fds[100];
+	struct end other;
+	set_up(0);
+	const uint64_t began_ms = uv_now(&loop);
+	use_up_budget(2, fds);
+	ck_assert_uint_ge(turns().n_handshakes, CONN_SOURCE_HANDSHAKES);
+	ck_assert_uint_le(turns().n_handshakes, handshakes_allowed(began_ms));
+	ck_assert_uint_eq(turns().n_waiting, 0); // or the manager would take no host for gone meanwhile
+	connect_end(&other, false, true, false);
+	RUN_UNTIL(other.is_open);
+	ck_assert_uint_eq(turns().n_limited, 100);
+	const uint64_t n_before = turns().n_handshakes;
+	RUN_UNTIL(turns().n_handshakes >= n_before + 5);
+	ck_assert_uint_le(turns().n_handshakes - 1, handshakes_allowed(began_ms));
+	close_end(&other);
+	tear_down(); // with connections that still wait for their address
+	for (int i = 0; i < 100; i++)
+		close(fds[i]);
+}
+END_TEST
+
+START_TEST(a_good_client_at_a_limited_address_is_let_in_when_the_failures_end)
+{
+	int fds[100];
+	struct end good;
+	set_up(0);
+	use_up_budget(1, fds);
+	connect_end(&good, false, true, false);
+	RUN_UNTIL(turns().n_limited == 101);
+	for (int i = 0; i < 100; i++)
+		close(fds[i]);
+	RUN_UNTIL(good.is_open);
+	close_end(&good);
+	tear_down();
+}
+END_TEST
+
+START_TEST(handshakes_that_stay_unfinished_count_against_their_address)
+{
+	int fds[N_BEYOND];
+	struct end good;
+	set_up(0);
+	for (int i = 0; i < 100; i++) { // quick clients teach the listener not to wait long for slow ones
+		connect_end(&good, false, false, false);
+		RUN_UNTIL(good.is_open);
+		close_end(&good);
+	}
+	const uint64_t began_ms = uv_now(&loop);
+	for (int i = 0; i < N_BEYOND; i++)
+		fds[i] = say_hello_from(2, false);
+	RUN_UNTIL(turns().n_limited > 0);
+	ck_assert_uint_le(turns().n_handshakes - 100, handshakes_allowed(began_ms));
+	tear_down();
+	for (int i = 0; i < N_BEYOND; i++)
+		close(fds[i]);
+}
+END_TEST
+
+// In waves, so that none runs out of time on a slow machine.
+static void come_beyond_the_budget(bool is_leader)
+{
+	enum { WAVE = 24 };
+	struct end ends[WAVE];
+	uint64_t n = 0;
+	set_up(0);
+	does_lead = is_leader;
+	for (; n < N_BEYOND; n += WAVE) {
+		uv_timer_start(&watchdog, on_watchdog, WATCHDOG_MS, 0);
+		for (int i = 0; i < WAVE; i++)
+			connect_end(&ends[i], true, does_lead, false);
+		for (int i = 0; i < WAVE; i++) {
+			RUN_UNTIL(ends[i].is_open || ends[i].conn == NULL);
+			ck_assert_int_eq(ends[i].reason.code, does_lead ? 0 : ERR_NOT_LEADER);
+		}
+		for (int i = 0; i < WAVE; i++)
+			close_end(&ends[i]);
+	}
+	ck_assert_uint_eq(turns().n_handshakes, n);
+	ck_assert_uint_eq(turns().n_limited, 0);
+	tear_down();
+}
+
+START_TEST(good_clients_of_one_address_never_meet_the_limit)
+{
+	come_beyond_the_budget(true);
+}
+END_TEST
+
+START_TEST(neither_do_those_that_are_sent_on_to_the_leader)
+{
+	come_beyond_the_budget(false);
+}
+END_TEST
+
+SUITE_MAIN("conn-turns", an_address_whose_handshakes_fail_is_slowed_down_and_others_are_not,
+           a_good_client_at_a_limited_address_is_let_in_when_the_failures_end,
+           handshakes_that_stay_unfinished_count_against_their_address,
+           good_clients_of_one_address_never_meet_the_limit, neither_do_those_that_are_sent_on_to_the_leader,
+           handshakes_that_threads_have_outlive_their_certificate_and_their_listener,
            operators_go_first_then_agents_whose_vms_wait_and_few_are_secured_at_a_time,
            a_connection_that_goes_away_while_it_waits_costs_no_handshake,
            an_agent_that_seeks_the_leader_waits_while_one_is_elected,

@@ -21,6 +21,8 @@ ananta_test(manager-vip-context SOURCES state/test_vip_context.c objects.c DEPEN
 ananta_test(manager-staging SOURCES state/test_staging.c objects.c DEPENDS manager_core)
 ananta_test(manager-change-log SOURCES state/test_change_log.c DEPENDS manager_core)
 ananta_test(manager-groups SOURCES state/test_groups.c objects.c DEPENDS manager_core test_vips wire)
+ananta_test(manager-rights SOURCES trust/test_rights.c objects.c DEPENDS manager_core test_vips wire)
+ananta_test(manager-audit SOURCES trust/test_audit.c objects.c DEPENDS manager_audit manager_core Threads::Threads)
 ananta_test(manager-distribution SOURCES distribution/test_distribution.c objects.c DEPENDS manager_core)
 ananta_test(manager-mux-watch SOURCES muxes/test_mux_watch.c DEPENDS manager_core)
 ananta_test(manager-marks SOURCES state/test_marks.c objects.c DEPENDS manager_core)
@@ -58,6 +60,7 @@ endif()
 ananta_test(manager-http-request SOURCES metrics/test_http_request.c DEPENDS manager_cli)
 ananta_test(manager-page-server SOURCES metrics/test_page_server.c ports.c DEPENDS manager_cli)
 ananta_test(manager-pcapng SOURCES cli/test_pcapng.c DEPENDS manager_cli)
+ananta_test(manager-yaml SOURCES cli/test_yaml.c DEPENDS manager_cli test_vips)
 ananta_test(manager-utc SOURCES cli/test_utc.c DEPENDS manager_cli)
 ananta_test(manager-machine-faults SOURCES io/test_machine_faults.c objects.c DEPENDS manager_io)
 ananta_test(manager-machine-entries SOURCES io/test_machine_entries.c objects.c DEPENDS manager_io)
@@ -72,6 +75,7 @@ program_test(manager-crowd SOURCES io/test_crowd.c inner_manager.c cluster.c obj
 
 # These run the real programs.
 program_test(manager-cluster-tls SOURCES cluster/test_cluster_tls.c cluster.c objects.c ports.c DEPENDS manager_core manager_cli test_pki)
+program_test(manager-cluster-trust SOURCES trust/test_cluster_trust.c cluster.c ctl.c objects.c ports.c DEPENDS manager_core manager_cli test_pki)
 program_test(manager-cluster SOURCES cluster/test_cluster.c cluster.c objects.c ports.c DEPENDS manager_core manager_cli test_pki)
 program_test(manager-cluster-members SOURCES cluster/test_cluster_members.c cluster.c ctl.c objects.c played.c ports.c
             DEPENDS manager_core manager_cli test_pki)
@@ -90,6 +94,7 @@ program_test(manager-cli-transactions SOURCES cli/test_cli_transactions.c cluste
             DEPENDS manager_core manager_cli test_pki)
 program_test(manager-cli-fastpath SOURCES cli/test_cli_fastpath.c cluster.c ctl.c objects.c played.c ports.c
             DEPENDS manager_core manager_cli test_pki)
+program_test(manager-cli-input SOURCES cli/test_cli_input.c cluster.c ctl.c objects.c ports.c DEPENDS manager_core manager_cli test_pki)
 program_test(manager-cli-groups SOURCES cli/test_cli_groups.c cluster.c ctl.c objects.c ports.c DEPENDS manager_core manager_cli test_pki)
 program_test(manager-cli-metrics SOURCES cli/test_cli_metrics.c cluster.c ctl.c objects.c played.c ports.c
             DEPENDS manager_core manager_cli test_pki)
@@ -107,7 +112,7 @@ program_test(manager-unreadable SOURCES cluster/test_unreadable.c cluster.c ctl.
             DEPENDS manager_core manager_cli manager_raft test_pki)
 # Managers of other versions, as far as upgrades are concerned: the next one knows a schema more, the first one no other than the first.
 if(TARGET test-manager-upgrade)
-  foreach(manager "next;4" "first;1")
+  foreach(manager "next;5" "first;1")
     list(GET manager 0 version)
     list(GET manager 1 schema)
     string(TOUPPER ${version} name)
@@ -123,3 +128,5 @@ if(TARGET test-manager-cluster-disks)
   target_compile_definitions(test-manager-cluster-disks PRIVATE ANANTA_FAULTS="${CMAKE_BINARY_DIR}/lib/libananta-faults.so")
   add_dependencies(test-manager-cluster-disks ananta-faults)
 endif()
+ananta_test(manager-moves SOURCES state/test_moves.c objects.c DEPENDS manager_core test_vips wire)
+ananta_test(manager-whole SOURCES state/test_whole.c objects.c DEPENDS manager_core test_vips wire)

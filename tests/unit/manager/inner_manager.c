@@ -308,3 +308,12 @@ void inner_manager_settle(struct inner_manager *m)
 		RUN_UNTIL(&m->loop, answer.n > 0);
 	}
 }
+
+void replica_review_peers(struct replica *r)
+{
+}
+
+const struct conn *replica_conn_of(const struct replica *r, uint64_t id)
+{
+	return NULL;
+}

@@ -135,6 +135,9 @@ static void parse_endpoint(struct words *w, const char *name, struct vip_config 
 		e.probe.expect_min = e.probe.expect_max = 0;
 		e.probe.port = (uint16_t)probed;
 	}
+	uint64_t slow_start_s;
+	if (take_option(w, "slow", &slow_start_s))
+		e.slow_start_s = (uint32_t)slow_start_s;
 	while (!ends_list(w)) {
 		e.dips = memory_resize(e.dips, e.n_dips + 1, sizeof *e.dips);
 		e.dips[e.n_dips++] = parse_dip(next(w));
@@ -410,6 +413,9 @@ static void parse_put(struct words *w, enum object_kind kind, struct change *c)
 		c->key = object_key_of_manager(c->manager.id);
 		break;
 	case OBJECT_GROUP:
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA:
 	case OBJECT_DIP_POLICY: CHECK(!"tests/support/wall_builder.h makes these"); break;
 	case OBJECT_HISTORY: CHECK(!"a history, which is the managers' own"); break;
 	}

@@ -7,15 +7,15 @@
 
 static struct cluster_keys begin(void)
 {
-	static const uint8_t fresh[2 * CLUSTER_KEY_BYTES] = "the first key ..the second key .";
+	static const struct cluster_key fresh[2] = { { .bytes = "the first key .." }, { .bytes = "the second key ." } };
 	return cluster_keys_begin(fresh);
 }
 
 static struct cluster_keys step(const struct cluster_keys *k, uint8_t letter)
 {
-	uint8_t fresh[CLUSTER_KEY_BYTES];
-	memset(fresh, letter, sizeof fresh);
-	return cluster_keys_step(k, fresh);
+	struct cluster_key fresh = { 0 };
+	memset(fresh.bytes, letter, sizeof fresh.bytes);
+	return cluster_keys_step(k, &fresh);
 }
 
 static bool accepts(const struct cluster_keys *k, const struct cluster_key *signing)

@@ -48,8 +48,9 @@ static uint64_t hash_of(const struct flow_answer *f)
 	const struct ip_addr dst = test_addr(f->dst);
 	const be16 src_port = be16_from(f->src_port);
 	const be16 dst_port = be16_from(f->dst_port);
+	const struct flow_hash_key plain = flow_hash_key_of(f->seed, false);
 	if (!ip_addr_is_v4(&src))
-		return flow_hash_v6(src.bytes, dst.bytes, src_port, dst_port, f->protocol, f->seed);
+		return flow_hash_ip6(src.bytes, dst.bytes, src_port, dst_port, f->protocol, &plain);
 	return flow_hash_v4(ip_addr_to_v4(&src), ip_addr_to_v4(&dst), src_port, dst_port, f->protocol, f->seed);
 }
 
@@ -212,5 +213,48 @@ START_TEST(owners_of_buckets_over_generations)
 }
 END_TEST
 
-SUITE_MAIN("model contract", hashes_of_bytes_and_words, hashes_and_buckets_of_flows, table_sizes, whole_maglev_tables,
+START_TEST(the_keyed_hash_of_ipv6)
+{
+	const struct ip_addr src = test_addr("2001:db8:9::7");
+	const struct ip_addr dst = test_addr("2001:db8::10");
+	ck_assert_answer("seed 42", flow_hash_v6(src.bytes, dst.bytes, be16_from(40000), be16_from(443), 6, 42),
+	                 0x37a2cd7dd6bdd08bull);
+	ck_assert_answer("a client", flow_hash_v6(src.bytes, dst.bytes, 0, 0, 0, 0x123456789abcdef0ull),
+	                 0xc0834f8533172276ull);
+}
+END_TEST
+
+static uint32_t n_buckets_of_prefixes(uint64_t identifier, const struct flow_hash_key *key)
+{
+	bool is_used[256] = { false };
+	struct ip_addr src = test_addr("2001:db8:ffff::");
+	const struct ip_addr dst = test_addr("2001:db8::10");
+	uint32_t n = 0;
+	memcpy(src.bytes + 8, &identifier, sizeof identifier);
+	for (uint32_t i = 0; i < 8192; i++) {
+		src.bytes[6] = (uint8_t)(i >> 8);
+		src.bytes[7] = (uint8_t)i;
+		const uint32_t bucket = flow_bucket(flow_hash_ip6(src.bytes, dst.bytes, 0x1111, 0x5000, 6, key), 256);
+		n += !is_used[bucket];
+		is_used[bucket] = true;
+	}
+	return n;
+}
+
+START_TEST(no_public_identifier_cancels_the_keyed_hash)
+{
+	const uint64_t weak[] = { 0xa0761d6478bd642full, ~0xa0761d6478bd642full };
+	for (uint64_t seed = 1; seed <= 8; seed++) {
+		const struct flow_hash_key plain = flow_hash_key_of(hash_mix64(seed), false);
+		const struct flow_hash_key keyed = flow_hash_key_of(hash_mix64(seed), true);
+		for (size_t i = 0; i < 2; i++) {
+			ck_assert_uint_eq(n_buckets_of_prefixes(weak[i], &plain), 1);
+			ck_assert_uint_eq(n_buckets_of_prefixes(weak[i], &keyed), 256);
+		}
+	}
+}
+END_TEST
+
+SUITE_MAIN("model contract", hashes_of_bytes_and_words, hashes_and_buckets_of_flows, the_keyed_hash_of_ipv6,
+           no_public_identifier_cancels_the_keyed_hash, table_sizes, whole_maglev_tables,
            owners_of_buckets_over_generations)

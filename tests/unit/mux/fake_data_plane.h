@@ -4,7 +4,7 @@
 //   "publish" tables were swapped · "announce N" these many VIPs are announced · "drain N" likewise, asking for no traffic
 #pragma once
 
-#include "mux/bgp/routes.h"
+#include "common/bgp/routes.h"
 #include "mux/dpdk/workers.h"
 
 struct fake_data_plane {

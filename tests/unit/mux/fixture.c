@@ -272,11 +272,14 @@ struct test_frame fixture_pin_frame(const struct fixture *f, const char *sender,
 {
 	uint8_t data[PIN_MESSAGE_BYTES_MAX];
 	char own[IP_ADDR_TEXT_BYTES];
-	struct ip_addr own_addr = ip_addr_from_v4(f->worker.settings.address);
+	const struct ip_addr from = test_addr(sender);
+	const struct ip_addr own_addr =
+		ip_addr_is_v4(&from) ? ip_addr_from_v4(f->worker.settings.address) : test_addr(MUX_ADDRESS6);
 	struct pin_message m = { .key_id = f->store.keys.signing.id,
 		                     .cluster_id = f->store.cluster.cluster_id,
 		                     .stamp_us = stamp_us,
-		                     .sender = pin_addr_from_ip4(test_ip4(sender)),
+		                     .sender = ip_addr_is_v4(&from) ? pin_addr_from_ip4(test_ip4(sender))
+		                                                    : pin_addr_from_ip6(from.bytes),
 		                     .n_pins = n };
 	memcpy(m.pins, pins, n * sizeof *pins);
 	ip_addr_format(&own_addr, own);

@@ -7,8 +7,8 @@
 #include "common/wire/message.h"
 
 static struct host_path paths[] = {
-	{ "host1", PATH_REACHED, PATH_UNKNOWN },
-	{ "host2", PATH_SMALL_ONLY, PATH_SILENT },
+	{ "host1", PATH_REACHED, PATH_UNKNOWN, 0 },
+	{ "host2", PATH_SMALL_ONLY, PATH_SILENT, 0 },
 };
 static struct host_path names[] = { { .host = "host1" } };
 

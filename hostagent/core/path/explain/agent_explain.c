@@ -197,7 +197,7 @@ static uint8_t verdict_of(const struct agent_packet *p, char *ret_reason)
 static void note_flow(const struct agent *a, const struct flow_entry *e, struct explain_answer *r)
 {
 	(void)text_copy(r->flow, sizeof r->flow, flow_state_name(flow_entry_state(e)));
-	r->silent_s = a->flows.now_s - e->seen_s;
+	r->silent_s = flow_entry_idle_s(&a->flows, e);
 	r->is_direct = flow_entry_has_fastpath(e) && a->fastpath != NULL &&
 	               (flow_entry_is_packed(e) || fastpath_flow_of(a, e)->state == FASTPATH_DIRECT);
 }
@@ -244,7 +244,8 @@ static void note_interface(const struct agent *a, uint16_t port, struct explain_
 static uint64_t count_begun(const struct agent *a)
 {
 	const struct agent_counters *c = &a->counters;
-	return c->flows_created + c->flows_adopted + c->flows_begun_by_service + c->snat_flows + c->flows_tracked;
+	return c->flows_created + c->flows_adopted + c->flows_begun_by_service + c->snat_flows + c->flows_tracked +
+	       c->flows_to_self;
 }
 
 // ---- the way ----
@@ -302,6 +303,19 @@ static void note_verdict(const struct agent_packet *p, struct explain_answer *r)
 		note_sent(p, r);
 }
 
+// Of a packet that went by a whole VIP, whose flow, if it has one, is that of the walls.
+static void note_whole(const struct agent *a, const struct explain_query *q, const struct parsed *ip,
+                       const uint8_t *dst, struct explain_answer *r)
+{
+	const struct whole_map *m = &a->config->wholes;
+	const struct agent_whole *w =
+		q->is_from_vm ? whole_map_lookup(m, ip->src) : whole_map_find_vip(m, a->flows.handles, dst, ip->is_ip6);
+	r->is_whole = true;
+	r->dip = addr_of(a, w->dip);
+	r->vip = addr_of(a, w->vip);
+	r->dip_port = r->vip_port = be16_to(q->is_from_vm ? ip->src_port : ip->dst_port);
+}
+
 static void explain_packet(struct agent_explainer *x, struct agent *a, const struct explain_query *q, uint16_t vm_port,
                            const struct parsed *ip, struct explain_answer *r)
 {
@@ -310,6 +324,8 @@ static void explain_packet(struct agent_explainer *x, struct agent *a, const str
 	struct flow_key key = packet_key(x->room + AGENT_HEADROOM, ip, direction);
 	if (key.remote6 != NULL)
 		key.remote6 = memcpy(remote6, key.remote6, sizeof remote6);
+	uint8_t dst[IP6_ADDR_BYTES];
+	memcpy(dst, x->room + AGENT_HEADROOM + ip->l3_off + (ip->is_ip6 ? 24 : 16), sizeof dst);
 	const struct flow_entry *flow = find_flow(&a->flows, &key);
 	x->n_known = 0;
 	(void)note_known(x, flow);
@@ -323,6 +339,9 @@ static void explain_packet(struct agent_explainer *x, struct agent *a, const str
 	r->begins = count_begun(&x->agent) != count_begun(a);
 	if (now != NULL)
 		note_tuple(&x->agent, now, r);
+	if (q->is_from_vm ? x->agent.counters.whole_outbound_packets != a->counters.whole_outbound_packets
+	                  : x->agent.counters.whole_inbound_packets != a->counters.whole_inbound_packets)
+		note_whole(a, q, ip, dst, r);
 	if (q->is_from_vm) {
 		note_interface(a, vm_port, r);
 		return;

@@ -37,11 +37,14 @@ static struct mux_frame make_frame(struct mux_explainer *x, const struct mux_set
 }
 
 // As the pipeline reads it.
-static void read_packet(const struct mux_worker *w, const struct mux_frame *f, struct parsed *ret_parsed)
+static void read_packet(const struct mux_worker *w, const struct mux_tables *t, const struct mux_frame *f,
+                        struct parsed *ret_parsed)
 {
 	family_parse_again(f->data, f->len, ret_parsed);
 	if (ret_parsed->is_ip6)
-		ret_parsed->dst = family_find_handle(w->settings.handles, parsed_dst6(f->data, ret_parsed));
+		ret_parsed->dst =
+			vip_of_destination6(t, family_find_handle(w->settings.handles, parsed_dst6(f->data, ret_parsed)),
+		                        parsed_dst6(f->data, ret_parsed));
 }
 
 static const struct vip_entry *endpoint_of(const struct mux_tables *t, const struct parsed *p)
@@ -98,7 +101,7 @@ static void note_bucket(const struct mux_tables *t, const struct mux_frame *f, c
 	a->has_endpoint = true;
 	if (vip_entry_has_nobody(e))
 		return;
-	const uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(f->data, p, t->hash_seed) : hash;
+	const uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(f->data, p, &t->hash) : hash;
 	const uint32_t owner = vip_entry_owner(e, of_bucket);
 	a->bucket = flow_bucket(of_bucket, e->n_buckets);
 	a->n_buckets = e->n_buckets;
@@ -119,8 +122,9 @@ static void note_dip(const struct mux_explainer *x, const struct mux_tables *t, 
 	const struct vip_entry *vip = a->has_endpoint ? NULL : vip_lookup(t, p->dst, 0, 0);
 	if (vip == NULL)
 		return;
-	a->is_leased = true;
-	a->dip = addr_of(t->handles, lessee_of(vip, p->dst_port));
+	a->is_whole = !addr_ref_is_none(vip->vm);
+	a->is_leased = !a->is_whole;
+	a->dip = addr_of(t->handles, a->is_whole ? vip->vm : lessee_of(vip, p->dst_port));
 }
 
 static struct ip_addr outer_addr(const uint8_t *ip, bool is_dst)
@@ -154,6 +158,8 @@ static void note_verdict(const struct mux_explainer *x, const struct mux_frame *
 			note_sent(f, a);
 		else if (is_refusal)
 			(void)text_copy(a->reason, sizeof a->reason, drop_reason_name(DROP_ENDPOINT_REFUSING));
+		else if (c->refused_no_endpoint > 0)
+			(void)text_copy(a->reason, sizeof a->reason, drop_reason_name(DROP_NO_ENDPOINT));
 		return;
 	case MUX_TO_TAP:
 	case MUX_CONSUMED: a->verdict = EXPLAIN_OWN; return;
@@ -170,8 +176,8 @@ void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const stru
 	struct mux_frame frame = make_frame(x, &w->settings, query);
 	struct parsed p = { 0 };
 	memset(ret_answer, 0, sizeof *ret_answer);
-	read_packet(w, &frame, &p);
-	const uint64_t hash = t != NULL ? family_hash(frame.data, &p, t->hash_seed) : 0;
+	read_packet(w, t, &frame, &p);
+	const uint64_t hash = t != NULL ? family_hash(frame.data, &p, &t->hash) : 0;
 	const struct vip_entry *endpoint = t != NULL ? endpoint_of(t, &p) : NULL;
 	if (endpoint != NULL)
 		note_bucket(t, &frame, &p, endpoint, hash, ret_answer);

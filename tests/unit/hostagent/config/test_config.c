@@ -84,9 +84,8 @@ START_TEST(endpoints_are_found_by_vip_and_by_dip)
 	e = agent_config_lookup_service(c, addr_ref_of_ip4(dip1), be16_from(5353), IP_PROTO_UDP);
 	ck_assert_ptr_nonnull(e);
 	ck_assert_uint_eq(be16_to(e->vip_port), 53);
-	ck_assert(!agent_endpoint_is_ambiguous(e));
-	ck_assert(agent_endpoint_is_ambiguous(
-		agent_config_lookup_service(c, addr_ref_of_ip4(dip2), be16_from(8080), IP_PROTO_TCP)));
+	ck_assert(e->n_users == 1);
+	ck_assert(agent_config_lookup_service(c, addr_ref_of_ip4(dip2), be16_from(8080), IP_PROTO_TCP)->n_users == 2);
 	ck_assert_ptr_null(agent_config_lookup_service(c, addr_ref_of_ip4(dip1), be16_from(22), IP_PROTO_TCP));
 	agent_config_destroy(c);
 	store_fini(&s);
@@ -358,7 +357,7 @@ START_TEST(owners_are_known_by_endpoint_and_say_who_is_present)
 	agent_config_destroy(c);
 	apply(&s, fixture_cluster());
 	c = build(&s, 4, NULL);
-	ck_assert_uint_eq(c->hash_seed, 5);
+	ck_assert_uint_eq(c->hash.seed, 5);
 	ck_assert_uint_eq(c->cluster_id, FIXTURE_CLUSTER_ID);
 	ck_assert_uint_eq(c->n_muxes, 1);
 	ck_assert_uint_eq(c->muxes[0].addr.value, test_ip4("10.0.0.31"));

@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "common/io/log.h"
+#include "hostagent/core/probes/probe_ports.h"
+#include "hostagent/io/probe_open.h"
 #include "hostagent/io/prober.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/probe_store.h"
@@ -432,6 +434,101 @@ START_TEST(a_full_accept_queue_is_no_answer)
 }
 END_TEST
 
+// ---- Services over UDP ----
+
+static const struct probe udp_probe = { .type = PROBE_UDP,
+	                                    .send = "ping",
+	                                    .expect_data = "pong",
+	                                    .interval_ms = 2000,
+	                                    .timeout_ms = 2000,
+	                                    .up = 1,
+	                                    .down = 1 };
+
+// At any port, which becomes the one that is probed.
+static int open_udp(const char *addr)
+{
+	union probe_address where;
+	struct ip_addr ip = test_addr(addr);
+	socklen_t n = probe_address_fill(&where, &ip, 0);
+	int fd = socket(where.any.sa_family, SOCK_DGRAM, 0);
+	ck_assert(bind(fd, &where.any, n) == 0 && getsockname(fd, &where.any, &n) == 0);
+	w.port = ntohs(where.v4.sin_port);
+	return fd;
+}
+
+// The first probe is answered from a socket of its own at this address.
+static void expect_udp(const char *from_addr, const char *answer, const char *report)
+{
+	char heard[16] = "";
+	union probe_address from;
+	socklen_t n = sizeof from;
+	set_up();
+	int other = open_udp(from_addr);
+	int fd = open_udp("127.0.1.1");
+	probe_dips(1, &udp_probe);
+	while (counter("probes_begun") == 0) // a turn that may block would wait for the probe's timeout
+		uv_run(&w.loop, UV_RUN_NOWAIT);
+	ck_assert_int_eq(recvfrom(fd, heard, sizeof heard, 0, &from.any, &n), 4);
+	ck_assert_str_eq(heard, "ping");
+	ck_assert_uint_eq(from.v4.sin_addr.s_addr, inet_addr(SOURCE));
+	ck_assert(probe_ports_has(ntohs(from.v4.sin_port)));
+	ck_assert_int_eq(sendto(other, answer, strlen(answer), 0, &from.any, n), strlen(answer));
+	expect_report(report);
+	close(fd);
+	close(other);
+	tear_down();
+}
+
+START_TEST(a_datagram_is_answered_from_any_port_of_the_dip)
+{
+	expect_udp("127.0.1.1", "a pong", "127.0.1.1:80 well");
+	expect_udp("127.0.1.1", "", "127.0.1.1:80 udp %u: the answer (0 bytes) lacks expect_data");
+	expect_udp("127.0.1.2", "pong", "127.0.1.1:80 udp %u: the answer comes from another address");
+}
+END_TEST
+
+START_TEST(a_closed_udp_port_and_a_silent_one_are_told_apart)
+{
+	struct probe hasty = udp_probe;
+	hasty.timeout_ms = 50;
+	set_up();
+	int fd = open_udp("127.0.1.1");
+	probe_dips(1, &hasty);
+	expect_report("127.0.1.1:80 udp %u: no answer in 50 ms");
+	tear_down();
+	close(fd);
+
+	set_up();
+	close(open_udp("127.0.1.1"));
+	probe_dips(1, &udp_probe);
+	expect_report("127.0.1.1:80 udp %u: port unreachable");
+	tear_down();
+
+	set_up();
+	close(open_udp("::1"));
+	probe_dip6(&udp_probe);
+	expect_report("::1:80 udp %u: port unreachable");
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_source_port_that_is_in_use_is_passed_over)
+{
+	const struct probe_what what = { .dip = test_addr("127.0.1.1"), .type = PROBE_UDP };
+	const struct ip_addr source = test_addr("127.0.0.10");
+	int fds[2];
+	for (int i = 0; i < 2; i++) {
+		union probe_address where;
+		socklen_t n = sizeof where;
+		fds[i] = probe_open_udp(&what, &source, "", PROBE_N_PORTS - 1, NULL);
+		ck_assert_int_eq(getsockname(fds[i], &where.any, &n), 0);
+		ck_assert(probe_ports_has(ntohs(where.v4.sin_port)));
+	}
+	close(fds[0]);
+	close(fds[1]);
+}
+END_TEST
+
 // ---- The prober itself ----
 
 START_TEST(more_than_256_probes_take_turns)
@@ -535,4 +632,5 @@ SUITE_MAIN("agent prober", a_service_that_accepts_is_well_and_sees_an_orderly_en
            a_broken_service_is_ill_and_the_cause_says_why, a_full_accept_queue_is_no_answer,
            more_than_256_probes_take_turns, what_could_not_be_sent_is_sent_as_a_whole_later,
            probes_that_cannot_be_made_say_nothing_of_the_vm, a_loop_that_was_busy_is_no_failure_of_the_vm,
-           what_is_under_way_at_the_end_does_no_harm)
+           what_is_under_way_at_the_end_does_no_harm, a_datagram_is_answered_from_any_port_of_the_dip,
+           a_closed_udp_port_and_a_silent_one_are_told_apart, a_source_port_that_is_in_use_is_passed_over)

@@ -939,7 +939,79 @@ START_TEST(a_vip_and_a_host_offer_no_more_connections_than_their_limits)
 }
 END_TEST
 
-SUITE_MAIN("fastpath", a_vm_that_speaks_again_is_heard_though_its_flow_goes_direct,
+// ---- keys of hosts ----
+
+static struct cluster_key stolen;
+static uint32_t n_misled; // messages and packets to an address of the thief's choice
+
+static struct pin_addr whole(const char *ip4)
+{
+	return w.is_ip6 ? pin_addr_from_ip6(test_ip6(fixture_ip6(ip4))) : pin_addr_from_ip4(test_ip4(ip4));
+}
+
+// The thief even sees the messages: it turns each accept into one that names its own address.
+static uint32_t name_another_way(struct two_hosts *world, struct flight *f)
+{
+	struct parsed outer;
+	struct parsed ip;
+	struct fastpath_message m;
+	uint8_t *data = test_data(&f->frame);
+	ck_assert_int_eq(test_parse(data, f->frame.len, &outer), DROP_NONE);
+	if (((const struct ip4_header *)(data + ETH_BYTES))->dst == test_ip4("10.6.6.6")) {
+		n_misled++;
+		return 0;
+	}
+	if (f->is_message && parse_ip4(data, f->frame.len, outer.l4_off, &ip) == DROP_NONE &&
+	    fastpath_read(data, &ip, &m) && m.kind == FASTPATH_ACCEPT) {
+		m.way = whole("10.6.6.6");
+		fastpath_rewrite(data, &ip, &m, stolen.bytes);
+	}
+	return 1;
+}
+
+START_TEST(under_keys_of_hosts_connections_go_direct_as_before)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		set_up(is_ip6);
+		(void)two_hosts_give_keys(&w);
+		struct connection c = to_port(40000, 80);
+		shake_hands(&c);
+		talk(&c);
+		ck_assert(n_direct(0) == 1 && n_direct(1) == 1);
+		two_hosts_fini(&w);
+	}
+}
+END_TEST
+
+START_TEST(a_stolen_key_names_no_way_by_an_offer_or_an_accept)
+{
+	struct connection c = begin_without();
+	stolen = two_hosts_give_keys(&w);
+	w.on_flight = name_another_way;
+	const struct fastpath_message offer = { FASTPATH_OFFER,        IP_PROTO_TCP,        stolen.id,
+		                                    be16_from(80),         be16_from(c.leased), whole("203.0.113.30"),
+		                                    whole("203.0.113.20"), .count = 77,         .way = whole("10.6.6.6") };
+	for (int is_own = 0; is_own < 2; is_own++) {
+		struct test_frame inner = { .offset = TEST_HEADROOM,
+			                        .len = ETH_BYTES + IP4_BYTES + sizeof(struct udp_header) + FASTPATH_BYTES };
+		eth_put(test_data(&inner), &TEST_MAC_A, &TEST_MAC_B, false);
+		(void)fastpath_write(&offer, is_own ? stolen.node.bytes : stolen.bytes, test_data(&inner) + inner.len, 0);
+		two_hosts_arrive(&w, 0, fixture_encapsulate("10.0.0.22", "10.1.1.11", &inner));
+	}
+	ck_assert_uint_eq(w.hosts[0].agent.counters.drops[DROP_FASTPATH_FORGED], 2);
+	struct connection other = to_port(40001, 80);
+	shake_hands(&other);
+	talk(&other);
+	ck_assert_uint_ge(w.hosts[1].agent.counters.drops[DROP_FASTPATH_STALE], 1);
+	ck_assert_uint_eq(n_direct(1), 0);
+	ck_assert_uint_eq(n_misled, 0);
+	two_hosts_fini(&w);
+}
+END_TEST
+
+SUITE_MAIN("fastpath", under_keys_of_hosts_connections_go_direct_as_before,
+           a_stolen_key_names_no_way_by_an_offer_or_an_accept,
+           a_vm_that_speaks_again_is_heard_though_its_flow_goes_direct,
            a_look_up_after_a_pause_is_another_one_also_with_a_state_of_fastpath,
            a_connection_whose_vm_sees_another_client_port_goes_direct, after_the_handshake_nothing_passes_a_mux,
            a_flow_that_goes_direct_both_ways_is_packed_until_something_is_unusual,

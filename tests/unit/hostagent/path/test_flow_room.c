@@ -76,6 +76,8 @@ static void check_counts(void)
 		const struct flow_entry *e = &f.agent.flows.entries[i];
 		if (e->state != FLOW_FREE)
 			dip_flows_add(&counted, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
+		if (e->state != FLOW_FREE && agent_flow_is_over(e))
+			dip_flows_turn_over(&counted, e->dip, true);
 	}
 	static const char *const dips[] = { VM1, VM2 };
 	for (uint32_t i = 0; i < 2; i++) {
@@ -83,6 +85,7 @@ static void check_counts(void)
 		uint32_t got = dip_flows_place(&f.agent.dip_flows, test_ref4(dips[i]));
 		ck_assert_uint_eq(f.agent.dip_flows.n_flows[got], counted.n_flows[want]);
 		ck_assert_uint_eq(f.agent.dip_flows.n_evictable[got], counted.n_evictable[want]);
+		ck_assert_uint_eq(f.agent.dip_flows.n_over[got], counted.n_over[want]);
 		ck_assert_uint_eq((uint32_t)f.agent.dip_flows.slots[got], (uint32_t)counted.slots[want]);
 	}
 }
@@ -260,9 +263,27 @@ START_TEST(the_flows_of_a_vm_that_is_gone_end_by_and_by_and_those_of_others_stay
 }
 END_TEST
 
+START_TEST(a_drain_does_not_wait_for_connections_that_are_over)
+{
+	set_up(1024, 1024, 1024);
+	struct flow_entry *closed = establish(VM1, 80, 1);
+	struct flow_entry *reset = establish(VM1, 80, 2);
+	agent_flow_move(&f.agent, closed, FLOW_INBOUND, TCP_FIN | TCP_ACK);
+	ck_assert_uint_eq(agent_dip_flows(&f.agent, test_ref4(VM1)), 2);
+	agent_flow_move(&f.agent, closed, FLOW_REPLY, TCP_FIN | TCP_ACK);
+	agent_flow_move(&f.agent, reset, FLOW_INBOUND, TCP_RST);
+	ck_assert_uint_eq(agent_dip_flows(&f.agent, test_ref4(VM1)), 0);
+	agent_flow_move(&f.agent, reset, FLOW_REPLY, TCP_ACK); // the VM did not believe it
+	agent_flow_remove(&f.agent, closed);
+	ck_assert_uint_eq(agent_dip_flows(&f.agent, test_ref4(VM1)), 1);
+	check_counts();
+	fixture_fini(&f);
+}
+END_TEST
+
 SUITE_MAIN("agent flow room", the_flows_of_a_vm_that_is_gone_end_by_and_by_and_those_of_others_stay,
            a_syn_flood_costs_none_of_100000_established_connections,
            half_open_flows_of_a_dip_stay_within_its_quota_and_the_oldest_go,
            unanswered_udp_gives_way_and_answered_udp_does_not, a_full_table_takes_idle_flows_of_the_heaviest_dip_only,
            a_syn_flood_takes_no_idle_flow_of_a_heavier_dip, a_dip_at_its_quota_is_refused_and_others_are_not,
-           counts_are_those_of_the_table_whatever_happens)
+           counts_are_those_of_the_table_whatever_happens, a_drain_does_not_wait_for_connections_that_are_over)

@@ -152,6 +152,41 @@ START_TEST(the_vms_answer_reaches_the_host_and_begins_nothing)
 }
 END_TEST
 
+static void send_udp_probe(uint16_t from_port)
+{
+	struct test_tuple t = host_tuple(PROBE, "10.1.1.11");
+	t.src_port = from_port;
+	struct test_frame frame = test_udp(&t, NULL, 10);
+	ck_assert_int_eq(fixture_from_host(&f, &frame).verdict, AGENT_TO_VM);
+}
+
+static bool udp_reaches_host(uint16_t vm_port, uint16_t to_port)
+{
+	struct test_tuple t = vm_tuple(vm_port == 0 ? "10.1.1.11" : "10.1.1.12", 8080, PROBE, to_port);
+	struct test_frame frame = test_udp(&t, NULL, 10);
+	return fixture_outbound(&f, vm_port, &frame).verdict == AGENT_TO_TAP;
+}
+
+START_TEST(a_probe_over_udp_lets_one_datagram_of_its_vm_back)
+{
+	static const uint16_t last = PROBE_FIRST_PORT + PROBE_N_PORTS - 1;
+	set_up();
+	fixture_add_snat(&f, NULL);
+	ck_assert(!udp_reaches_host(0, last));
+	send_udp_probe(last);
+	ck_assert(!udp_reaches_host(1, last));
+	ck_assert(!udp_reaches_host(0, last - 1));
+	ck_assert(udp_reaches_host(0, last));
+	ck_assert(!udp_reaches_host(0, last));
+	send_udp_probe(last + 1); // these are not the prober's
+	ck_assert(!udp_reaches_host(0, last + 1));
+	send_udp_probe(PROBE_FIRST_PORT - 1);
+	ck_assert(!udp_reaches_host(0, PROBE_FIRST_PORT - 1));
+	ck_assert_uint_eq(drops(DROP_PROBE_NOT_ANSWER), 6);
+	tear_down();
+}
+END_TEST
+
 START_TEST(an_icmp_error_must_be_about_a_probe_of_that_vm)
 {
 	set_up();
@@ -242,4 +277,5 @@ SUITE_MAIN("agent probe path", what_comes_from_the_probe_address_goes_to_the_vm_
            the_kernels_arp_for_a_dip_is_answered_with_the_gateways_mac,
            the_vms_answer_reaches_the_host_and_begins_nothing, an_icmp_error_must_be_about_a_probe_of_that_vm,
            a_flood_of_one_vm_is_cut_and_others_are_not, nobody_outside_reaches_the_probe_address,
-           who_forges_the_probe_address_outside_reaches_no_vm, without_a_probe_address_nothing_is_special)
+           who_forges_the_probe_address_outside_reaches_no_vm, without_a_probe_address_nothing_is_special,
+           a_probe_over_udp_lets_one_datagram_of_its_vm_back)

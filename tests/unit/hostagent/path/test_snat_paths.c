@@ -132,7 +132,9 @@ START_TEST(what_is_not_snated_and_what_can_not_be)
 		  TO_VM1 "10.1.1.12:50000 > 10.1.1.11:22 tcp S seq 1 ack 0 len 0 ttl 64 id 4660" },
 		{ "a fragment to the outside", fragment_of(vm_udp(1, SERVER, 2), 0, true), "drop fragment_malformed" },
 		{ "its second piece", fragment_of(vm_udp(1, SERVER, 2), 1, false), "hold fragment" },
-		{ "another protocol", test_ip_proto(&esp, 50, "abcdefgh", 8), "drop snat_unsupported" },
+		{ "another protocol", test_ip_proto(&esp, 50, "abcdefgh", 8),
+		  "vm1 02:61:6e:61:6e:74 > 02:00:00:01:01:0c ip4 198.51.100.9:0 > 10.1.1.12:0 icmp type 3 code 13 ttl 64 id "
+		  "0" },
 		{ "a TCP header that is none", test_ip_proto(&esp, IP_PROTO_TCP, "abcdefgh", 8), "drop snat_unsupported" },
 		{ "an echo reply", test_icmp(&reply, ICMP_ECHO_REPLY, 0, 1, 1, "x", 1), "drop snat_unsupported" },
 		{ "an ICMP error about nothing", cut, "drop icmp_unknown" },

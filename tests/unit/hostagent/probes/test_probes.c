@@ -488,6 +488,56 @@ START_TEST(the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on)
 }
 END_TEST
 
+START_TEST(probes_that_differ_in_any_text_are_not_shared)
+{
+	static const struct probe different[] = {
+		{ .type = PROBE_UDP },  { .type = PROBE_UDP, .send = "a" },  { .type = PROBE_UDP, .expect_data = "a" },
+		{ .type = PROBE_GRPC }, { .type = PROBE_GRPC, .name = "a" }, { .type = PROBE_GRPC, .service = "a" },
+	};
+	const uint32_t n = sizeof different / sizeof *different;
+	set_up();
+	struct vip_config *v = probe_vip("203.0.113.1", 2 * n);
+	for (uint32_t i = 0; i < 2 * n; i++) {
+		struct probe probe = different[i % n];
+		probe.interval_ms = probe.timeout_ms = 1000;
+		probe.up = probe.down = 1;
+		probe_vip_add(v, (uint16_t)(80 + i), DIP1, &probe);
+	}
+	probe_store_put_vip(&store, v);
+	configure();
+	ck_assert_uint_eq(probes.n_targets, n);
+	tear_down();
+}
+END_TEST
+
+START_TEST(one_dip_cannot_keep_the_host_busy_with_handshakes)
+{
+	struct probe probe = { .type = PROBE_TLS, .interval_ms = 100, .timeout_ms = 100, .up = 1, .down = 1 };
+	uint32_t n_begun[3] = { 0 }; // TLS to DIP1, TCP to DIP1, TLS to DIP2
+	const struct ip_addr dip2 = test_addr(DIP2);
+	set_up();
+	struct vip_config *v = probe_vip("203.0.113.1", 42);
+	for (probe.port = 1; probe.port <= 40; probe.port++)
+		probe_vip_add(v, probe.port, DIP1, &probe);
+	probe_vip_add(v, 80, DIP2, &probe);
+	probe.type = PROBE_TCP;
+	probe_vip_add(v, 81, DIP1, &probe);
+	probe_store_put_vip(&store, v);
+	configure();
+	open_port(DIP1);
+	open_port(DIP2);
+	for (struct mono_time end = mono_add_us(now, 100 * SECOND); mono_is_before(now, end);) {
+		const struct probe_target *t = begin();
+		n_begun[ip_addr_equal(&t->what.dip, &dip2) ? 2 : t->what.type == PROBE_TCP]++;
+		(void)result(t, PROBE_SUCCEEDED);
+	}
+	ck_assert_double_eq_tol(n_begun[0], 100 * PROBE_HANDSHAKES_PER_S, 50);
+	ck_assert_double_eq_tol(n_begun[1], 1000, 20);
+	ck_assert_double_eq_tol(n_begun[2], 1000, 20);
+	tear_down();
+}
+END_TEST
+
 SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on,
            endpoints_that_ask_the_same_of_a_dip_share_one_probe,
            nothing_is_probed_until_its_interface_is_known_to_be_there, the_first_result_decides_and_later_ones_in_a_row,
@@ -496,4 +546,5 @@ SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_
            the_whole_report_waits_for_the_first_result_of_every_probe, without_probes_the_whole_report_comes_at_once,
            what_comes_later_does_not_delay_the_whole_report,
            a_probe_that_could_not_be_made_is_not_waited_for_and_says_nothing,
-           probes_that_wait_for_their_turn_are_counted, without_memory_everything_stays_as_it_is, a_status_line_is_read)
+           probes_that_wait_for_their_turn_are_counted, without_memory_everything_stays_as_it_is, a_status_line_is_read,
+           probes_that_differ_in_any_text_are_not_shared, one_dip_cannot_keep_the_host_busy_with_handshakes)

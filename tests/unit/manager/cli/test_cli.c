@@ -118,7 +118,7 @@ START_TEST(a_refused_or_bad_document_leaves_the_old_configuration)
 	CHECK_RUN("echo '{ \"vip\": ' | ctl vip apply -f -", 2, "anantactl: standard input: line 2, column 0:");
 	CHECK_RUN("ctl vip show 203.0.113.10 -o json | sed 's/8080/0/' | ctl vip apply -f -", 2,
 	          "endpoints[0].dips[0].port: must be 1 to 65535, got 0");
-	CHECK_RUN("head -c 100000000 /dev/zero | ctl vip apply -f -", 2, "larger than 8 MiB");
+	CHECK_RUN("head -c 100000000 /dev/zero | ctl vip apply -f -", 2, "larger than 64 MiB");
 	CHECK_RUN("ctl vip apply -f /nowhere.json", 2, "/nowhere.json: No such file or directory");
 	CHECK_RUN("ctl vip show 203.0.113.10", 0, "tenant   shop", "8080");
 	cluster_end(&cluster);
@@ -185,8 +185,9 @@ START_TEST(vms_nodes_and_vips_are_of_both_families)
 	CHECK_RUN("ctl host attach host1 --name vm1 --dip 2001:db8:1::11 --interface if1 --mac 02:00:00:00:00:01 "
 	          "--via 10.7.1.11",
 	          0, "attached on host host1");
-	CHECK_RUN("ctl host attach host1 --name vm1 --dip 2001:db8:1::12 --interface if1 --mac 02:00:00:00:00:01", 1,
-	          "interface: \"if1\" of host \"host1\" has DIP 2001:db8:1::11 already; it takes one IPv4 and one IPv6");
+	CHECK_RUN("ctl host attach host1 --name vm2 --dip 2001:db8:1::12 --interface if1 --mac 02:00:00:00:00:01", 1,
+	          "interface: \"if1\" of host \"host1\" has DIP 2001:db8:1::11 already; a further one must have the same "
+	          "VM's name");
 	CHECK_RUN(
 		"ctl host attach host1 --name vm1 --dip 10.1.1.11 --interface if1 --mac 02:00:00:00:00:01 --via 10.7.1.11", 1,
 		"via: 10.7.1.11 is of the same family as DIP 10.1.1.11");
@@ -260,9 +261,6 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		{ "ctl vip apply", "vip apply: -f FILE is missing" },
 		{ "ctl vip apply -f", "-f: needs a value" },
 		{ "ctl vip list --dip 1.2.3.4", "vip list: --dip ADDRESS does not belong here" },
-		{ "ctl vip list --n a", "--name VM" },
-		{ "ctl vip list --w --wa", "--wait[=SECONDS]" },
-		{ "ctl vip list --p --pr", "--prune" },
 		{ "ctl vip list --frob", "--frob: is no such option" },
 		{ "ctl vip list -x", "-x: is no option" },
 		{ "ctl vip list -o xml", "-o: must be \"text\" or \"json\", got \"xml\"" },
@@ -303,7 +301,7 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		{ "ctl snat whohad 203.0.113.10:2056 --at yesterday",
 		  "--at: \"yesterday\" is no time in UTC like 2026-11-24T10:00:00Z, nor seconds since 1970" },
 		{ "ctl snat whohad 203.0.113.10:2056 --at 2026-02-30T10:00:00Z", "--at: \"2026-02-30T10:00:00Z\" is no time" },
-		{ "ctl snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00+01:00", "is no time in UTC" },
+		{ "ctl snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00", "has no time zone" },
 		{ "ctl snat whohad 203.0.113.10:2056 --at 0", "--at: must be after the first second of 1970" },
 		{ "ctl snat revoke", "snat revoke: either VIP:PORT or --dip ADDRESS" },
 		{ "ctl snat revoke 203.0.113.10:2056 --dip 10.1.1.11", "snat revoke: either VIP:PORT or --dip ADDRESS" },
@@ -320,6 +318,9 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		ck_assert_msg(strchr(ctl_output, '\n') == ctl_output + strlen(ctl_output) - 1, "%s: %s", rows[i].command,
 		              ctl_output);
 	}
+	CHECK_RUN("ctl vip list --n a", 2, "--n is taken for --name", "--name VM does not belong");
+	CHECK_RUN("ctl vip list --w --wa", 2, "--wa is taken for --wait", "--wait[=SECONDS] does not belong");
+	CHECK_RUN("ctl vip list --p --pr", 2, "--pr is taken for --prune", "--prune does not belong");
 }
 END_TEST
 
@@ -418,6 +419,9 @@ START_TEST(the_examples_are_accepted)
 	CHECK_RUN("ctl vip apply -f " EXAMPLES "/egress.json", 0, "vip 203.0.113.20 applied");
 	CHECK_RUN("ctl vip apply -f " EXAMPLES "/probed.json", 0, "vip 203.0.113.30 applied");
 	CHECK_RUN("ctl vip apply -f " EXAMPLES "/guarded.json", 0, "vip 203.0.113.40 applied");
+	CHECK_RUN("ctl vip apply -f " EXAMPLES "/ranges.json", 0, "vip 203.0.113.50 applied");
+	CHECK_RUN("ctl vip apply -f " EXAMPLES "/scaled.json", 0, "vip 203.0.113.51 applied");
+	CHECK_RUN("ctl vip apply -f " EXAMPLES "/whole.json", 0, "vip 203.0.113.60 applied");
 	CHECK_RUN("ctl vip show 203.0.113.20", 0, "range_size 8, first_port 1024, prealloc_ports 160,");
 	CHECK_RUN("ctl settings apply -f " EXAMPLES "/settings.json", 0, "settings applied");
 	cluster_end(&cluster);

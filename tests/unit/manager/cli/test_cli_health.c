@@ -367,7 +367,9 @@ START_TEST(events_are_shown_oldest_first)
 	CHECK_RUN("ctl events foo", 2,
 	          "anantactl: events: \"foo\" is one argument too many; try `anantactl events --help`\n");
 	CHECK_RUN("ctl events --wait", 2, "anantactl: events: --wait[=SECONDS] does not belong here\n");
-	CHECK_RUN("ctl events --help", 0, "usage: anantactl [options] events [--vip ADDRESS] [--follow] [--object TEXT]\n");
+	CHECK_RUN(
+		"ctl events --help", 0,
+		"usage: anantactl [options] events [--vip ADDRESS] [--follow] [--object TEXT] [--since TIME] [--tail N]\n");
 	played_end();
 }
 END_TEST
@@ -430,8 +432,8 @@ START_TEST(following_ends_when_nobody_reads)
 	events_later = 1;
 	played_begin(on_message);
 	CHECK_RUN("{ said=$(ctl events --follow 2>&1 >&3); echo \"status $? said ($said)\" >&2; } 3>&1 | head -n 1", 0,
-	          "TIME ", "status 1 said ()\n");
-	CHECK_RUN("ctl events > /dev/full", 1, "anantactl: the output cannot be written: No space left on device\n");
+	          "TIME ", "status 0 said ()\n");
+	CHECK_RUN("ctl events > /dev/full", 2, "anantactl: the output cannot be written: No space left on device\n");
 	played_end();
 }
 END_TEST

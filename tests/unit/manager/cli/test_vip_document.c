@@ -11,7 +11,7 @@
 #include "common/base/memory.h"
 #include "common/model/limits.h"
 #include "common/wire/changes.h"
-#include "manager/cli/documents/fields_json.h"
+#include "common/io/fields_json.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/documents/vip_json.h"
 
@@ -106,6 +106,8 @@ static json_t *make_example(const struct record *record)
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
 		json_t *value = NULL;
+		if (f->is_alternative)
+			continue;
 		if (field_lists_objects(f))
 			value = json_pack("[o]", make_example(f->record));
 		else if (f->type == FIELD_BLOCK)
@@ -147,7 +149,8 @@ static void print_page(FILE *out)
 	      "has its default. "
 	      "`anantactl vip show VIP -o json` prints the document of a VIP, with a `status` that `vip apply` ignores. "
 	      "Unknown fields are "
-	      "refused. Smaller documents are in [deploy/examples](../deploy/examples); this one has every field:\n",
+	      "refused. Smaller documents are in `deploy/examples`; this one has every field that goes "
+	      "with the others:\n",
 	      out);
 	print_example(out, make_example(&vip_record));
 	print_table(out, "VIP", "A VIP has `endpoints`, `snat`, or both.", &vip_record);

@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
+#include "manager/cli/documents/config_files.h"
 #include "manager/cli/documents/vip_json.h"
 
 #define DIP "{\"dip\":\"10.1.1.11\",\"port\":80}"
@@ -16,6 +17,8 @@
 #define SNAT(fields) "{" HEAD ",\"snat\":{\"dips\":[\"10.1.1.1\"]," fields "}}"
 #define ENDPOINT(fields) "{" HEAD ",\"endpoints\":[{" fields "}]}"
 #define ACCESS(lists) ENDPOINT("\"name\":\"a\",\"protocol\":\"tcp\",\"port\":81,\"dips\":[" DIP "]," lists)
+#define RANGES(endpoints) "{" HEAD ",\"endpoints\":[" endpoints "]}"
+#define RANGE(fields) "{\"name\":\"r\",\"protocol\":\"tcp\",\"dips\":[{\"dip\":\"10.1.1.1\"}]," fields "}"
 #define PROBE(fields) \
 	ENDPOINT("\"name\":\"web\",\"protocol\":\"tcp\",\"port\":80,\"dips\":[" DIP "],\"probe\":{" fields "}")
 #define DIPS(list) ENDPOINT("\"name\":\"web\",\"protocol\":\"tcp\",\"port\":80,\"dips\":" list)
@@ -144,8 +147,26 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		  "when_all_down: must be \"send\" or \"refuse\", got \"drop\"" },
 		{ ENDPOINT("\"name\":\"web\",\"protocol\":\"tcp\",\"port\":80,\"probe\":7,\"dips\":[" DIP "]"),
 		  "endpoints[0].probe: must be an object" },
+		{ RANGES(RANGE("\"ports\":\"9-3\"")), "endpoints[0].ports: must be a port, or a range" },
+		{ RANGES(RANGE("\"port\":1,\"ports\":\"all\"")), "endpoints[0].ports: cannot stand beside \"port\"" },
+		{ RANGES(RANGE("\"ports\":\"70-80\"") "," WEB), "tcp port 80 of \"web\" is among the ports of \"r\" (70-80)" },
+		{ RANGES(RANGE("\"ports\":\"all\",\"probe\":{\"type\":\"tcp\"}")), "probe.port: must be given" },
+		{ RANGES("{\"name\":\"r\",\"protocol\":\"any\",\"ports\":\"all\",\"dips\":[]}"),
+		  "endpoints[0].ports: must be an ascending range" },
+		{ RANGES(
+			  "{\"name\":\"r\",\"protocol\":\"udp\",\"ports\":\"5-6\",\"dips\":[{\"dip\":\"10.1.1.1\",\"port\":5}]}"),
+		  "dips[0].port: must be left out with \"ports\"" },
+		{ "{" HEAD ",\"snat\":{\"dips\":[\"10.1.1.1\"]},\"endpoints\":[" RANGE("\"ports\":\"all\"") "]}",
+		  "snat: endpoint \"r\" (all) leaves no port to lease" },
 		{ PROBE(""), "endpoints[0].probe.type: is missing" },
-		{ PROBE("\"type\":\"icmp\""), "endpoints[0].probe.type: must be \"tcp\" or \"http\", got \"icmp\"" },
+		{ PROBE("\"type\":\"icmp\""), "endpoints[0].probe.type: must be \"tcp\", \"http\", \"udp\", \"dns\", \"ntp\", "
+		                              "\"tls\", \"https\", \"grpc\" or \"grpcs\", got \"icmp\"" },
+		{ PROBE("\"type\":\"tcp\",\"send\":\"a\""), "endpoints[0].probe.send: belongs to probes of type \"udp\"" },
+		{ PROBE("\"type\":\"udp\",\"send\":\"\\\\x0\""), "endpoints[0].probe.send: must be printable ASCII" },
+		{ PROBE("\"type\":\"udp\",\"expect_data\":\"a\\\\\""), "probe.expect_data: must be printable ASCII" },
+		{ PROBE("\"type\":\"ntp\",\"name\":\"a\""), "endpoints[0].probe.name: belongs to probes of type \"dns\"" },
+		{ PROBE("\"type\":\"dns\",\"name\":\"a..b\""), "endpoints[0].probe.name: must be labels of" },
+		{ PROBE("\"type\":\"tls\",\"service\":\"a\""), "endpoints[0].probe.service: belongs to probes of type" },
 		{ PROBE("\"type\":\"tcp\",\"path\":\"/\""), "endpoints[0].probe.path: belongs to probes of type \"http\"" },
 		{ PROBE("\"type\":\"tcp\",\"expect\":\"200\""), "endpoints[0].probe.expect: belongs to probes of" },
 		{ PROBE("\"type\":\"tcp\",\"port\":0"), "endpoints[0].probe.port: must be 1 to 65535, got 0" },
@@ -249,16 +270,22 @@ START_TEST(of_a_probe_each_field_stands_for_itself)
 		const char *text;
 		struct probe want;
 	} rows[] = {
-		{ PROBE("\"type\":\"tcp\""), { PROBE_TCP, 0, "", 0, 0, 2000, 1000, 2, 2 } },
+		{ PROBE("\"type\":\"tcp\""), { PROBE_TCP, 0, "", 0, 0, 2000, 1000, 2, 2, "", "", "", "" } },
 		{ PROBE("\"type\":\"tcp\",\"port\":8081,\"up\":3,\"down\":5"),
-		  { PROBE_TCP, 8081, "", 0, 0, 2000, 1000, 3, 5 } },
-		{ PROBE("\"type\":\"http\""), { PROBE_HTTP, 0, "/", 200, 399, 2000, 1000, 2, 2 } },
+		  { PROBE_TCP, 8081, "", 0, 0, 2000, 1000, 3, 5, "", "", "", "" } },
+		{ PROBE("\"type\":\"http\""), { PROBE_HTTP, 0, "/", 200, 399, 2000, 1000, 2, 2, "", "", "", "" } },
 		{ PROBE("\"type\":\"http\",\"path\":\"/x\",\"expect\":\"204\""),
-		  { PROBE_HTTP, 0, "/x", 204, 204, 2000, 1000, 2, 2 } },
+		  { PROBE_HTTP, 0, "/x", 204, 204, 2000, 1000, 2, 2, "", "", "", "" } },
 		{ PROBE("\"type\":\"http\",\"expect\":\"100-599\",\"timeout_ms\":7"),
-		  { PROBE_HTTP, 0, "/", 100, 599, 2000, 7, 2, 2 } },
+		  { PROBE_HTTP, 0, "/", 100, 599, 2000, 7, 2, 2, "", "", "", "" } },
+		{ PROBE("\"type\":\"udp\",\"send\":\"a\\\\x00\",\"expect_data\":\"b\""),
+		  { PROBE_UDP, 0, "", 0, 0, 2000, 1000, 2, 2, "a\\x00", "b", "", "" } },
+		{ PROBE("\"type\":\"https\",\"name\":\"example.com\""),
+		  { PROBE_HTTPS, 0, "/", 200, 399, 2000, 1000, 2, 2, "", "", "example.com", "" } },
+		{ PROBE("\"type\":\"grpc\",\"service\":\"shop.Cart\""),
+		  { PROBE_GRPC, 0, "", 0, 0, 2000, 1000, 2, 2, "", "", "", "shop.Cart" } },
 		// Nobody wrote timeout_ms, so it makes room.
-		{ PROBE("\"type\":\"tcp\",\"interval_ms\":300"), { PROBE_TCP, 0, "", 0, 0, 300, 300, 2, 2 } },
+		{ PROBE("\"type\":\"tcp\",\"interval_ms\":300"), { PROBE_TCP, 0, "", 0, 0, 300, 300, 2, 2, "", "", "", "" } },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct vip_config *vip;
@@ -301,6 +328,8 @@ START_TEST(what_is_printed_parses_back)
 {
 	static const char *const rows[] = {
 		"{" HEAD ",\"endpoints\":[" WEB "]}",
+		RANGES(RANGE("\"ports\":\"all\"")),
+		RANGES(RANGE("\"ports\":\"81-5999\",\"slow_start_s\":30") "," WEB),
 		"{" HEAD ",\"drain_s\":60,\"endpoints\":[" WEB "]}",
 		"{" HEAD ",\"weight\":7,\"limits\":{\"pps\":1000,\"bps\":12000,\"burst_ms\":5},\"endpoints\":[" WEB "]}",
 		ACCESS("\"allow\":[\"10.0.0.0/8\",\"192.0.2.1\"],\"deny\":[\"0.0.0.0/0\",\"10.1.0.0/16\"]"),
@@ -362,17 +391,17 @@ END_TEST
 
 START_TEST(a_file_of_100_MB_is_refused_at_once)
 {
-	struct vip_config *vip;
+	struct config_set set;
 	struct error err = { 0 };
 	char path[] = "/tmp/test-vip-json-XXXXXX";
 	int fd = mkstemp(path);
 	ck_assert_int_ge(fd, 0);
 	ck_assert_int_eq(ftruncate(fd, 100 << 20), 0);
-	ck_assert_int_eq(vip_json_read_file(path, &vip, &err), ERR_LIMIT);
-	ck_assert_msg(strstr(err.text, "larger than 8 MiB") != NULL, "%s", err.text);
+	ck_assert_int_eq(config_files_read((const char *[]){ path }, 1, &set, &err), ERR_LIMIT);
+	ck_assert_msg(strstr(err.text, "larger than 64 MiB") != NULL, "%s", err.text);
 	unlink(path);
 	close(fd);
-	ck_assert_int_eq(vip_json_read_file("/nowhere/vip.json", &vip, &err), ERR_IO);
+	ck_assert_int_eq(config_files_read((const char *[]){ "/nowhere/vip.json" }, 1, &set, &err), ERR_IO);
 	ck_assert_str_eq(err.text, "/nowhere/vip.json: No such file or directory");
 }
 END_TEST

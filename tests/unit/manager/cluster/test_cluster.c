@@ -193,7 +193,7 @@ START_TEST(subscribers_follow_every_change_and_every_leader)
 	}
 	struct store state = get_state();
 	ck_assert_uint_eq(mux.store.vips.n, 3);
-	ck_assert_uint_eq(mux.store.dips.n, 0);
+	ck_assert_uint_eq(mux.store.dips.n, 3); // it checks whose they are
 	ck_assert_uint_eq(agent.store.vips.n, 3);
 	ck_assert_uint_eq(agent.store.dips.n, 3);
 	ck_assert_uint_eq(agent.store.version, state.version);
@@ -438,9 +438,12 @@ START_TEST(while_keys_are_replaced_all_nodes_understand_each_other)
 	cluster_must(&cluster, "keys");
 	RUN_UNTIL(&loop, !understand_each_other(&mux.store.keys, &host.store.keys) ||
 	                     (mux.store.keys.signing.id == 3 && mux.store.keys.n_hasty == 0 &&
-	                      cluster_keys_equal(&mux.store.keys, &host.store.keys)));
+	                      host.store.keys.signing.id == 3 && host.store.keys.n_hasty == 0));
 	ck_assert(understand_each_other(&mux.store.keys, &host.store.keys));
 	ck_assert_uint_eq(host.store.keys.other.id, 4);
+	const struct cluster_key of_host = cluster_key_for_host(&mux.store.keys.signing, cluster_keys_host_id("host1"));
+	ck_assert_mem_eq(host.store.keys.signing.bytes, of_host.bytes, CLUSTER_KEY_BYTES);
+	ck_assert_mem_eq(host.store.keys.signing.node.bytes, of_host.node.bytes, CLUSTER_KEY_BYTES);
 	struct store state = get_state(); // who asks sees no keys
 	static const uint8_t nothing[CLUSTER_KEY_BYTES];
 	ck_assert_mem_eq(state.keys.signing.bytes, nothing, sizeof nothing);

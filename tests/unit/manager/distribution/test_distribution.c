@@ -111,6 +111,9 @@ static bool node_wants(const struct node *n, const struct change *c)
 	case OBJECT_DRAIN:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_GROUP:
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA:
 	case OBJECT_DIP_POLICY:
 	case OBJECT_HOST_GONE: break;
 	}

@@ -34,7 +34,7 @@ static void end(void)
 
 // ---- stories ----
 
-// "11 web down": of DIP 10.1.1.11 (13: 10.1.2.13), endpoint web or dns, or the port of its VM.
+// "11 web down": of DIP 10.1.1.11 (13: 10.1.2.13), endpoint web or dns ("watched": dns, as its clients found it), or the port of its VM.
 static struct probe_result result_of(const char *dip, const char *endpoint, const char *word)
 {
 	bool is_web = strcmp(endpoint, "web") == 0;
@@ -44,6 +44,7 @@ static struct probe_result result_of(const char *dip, const char *endpoint, cons
 		                      .is_healthy = strcmp(word, "up") == 0 };
 	(void)text_format(text, sizeof text, "10.1.%s.%s", strcmp(dip, "13") == 0 ? "2" : "1", dip);
 	r.dip = addr_of(text);
+	r.is_passive = strcmp(endpoint, "watched") == 0;
 	r.vip = addr_of(is_web ? "203.0.113.10" : "203.0.113.11");
 	if (strcmp(endpoint, "port") == 0) {
 		bool is_healthy = r.is_healthy;
@@ -578,10 +579,33 @@ START_TEST(a_host_that_says_more_than_there_is_room_for_takes_no_room_from_other
 }
 END_TEST
 
+#define WATCHED "= vip 203.0.113.11 shop dns udp 53 10.1.1.11:1"
+#define PROBED "= vip 203.0.113.11 shop dns udp 53 probe=1 10.1.1.11:1"
+
+START_TEST(refusals_count_without_a_probe_and_neither_outlives_a_change_to_the_other)
+{
+	static const struct step steps[] = {
+		{ "before schema 4 they do not count", WATCHED, "" },
+		{ NULL, "host1 whole 11 watched down", "" },
+
+		{ "a probe's word goes with the probe", "= schema 4", "" },
+		{ NULL, "host1 whole 11 dns down", "+11 dns refused" },
+		{ NULL, WATCHED, "" },
+		{ NULL, "host1 11 watched down", "+11 dns refused" },
+		{ NULL, "host1 11 watched up", "-11 dns" },
+		{ NULL, "host1 11 watched down", "+11 dns refused" },
+		{ NULL, PROBED, "" },
+		{ NULL, "host1 11 dns down", "+11 dns refused" },
+	};
+	run_story(steps, sizeof steps / sizeof *steps);
+}
+END_TEST
+
 SUITE_MAIN("health_view", a_host_that_says_more_than_there_is_room_for_takes_no_room_from_others,
            ports_of_vms_are_marked_likewise_from_a_schema_on, what_an_agent_reports_becomes_marks_and_they_go_again,
            a_whole_report_brings_the_host_in_line_and_back,
            the_word_of_a_host_counts_for_the_dips_that_are_attached_there,
            what_vanishes_and_comes_back_unseen_by_the_agent_is_marked_again,
            a_host_is_back_only_when_all_its_marks_are_in_line, short_memory_is_reported_and_a_new_subscription_mends_it,
-           the_marks_come_to_be_what_the_probes_say)
+           the_marks_come_to_be_what_the_probes_say,
+           refusals_count_without_a_probe_and_neither_outlives_a_change_to_the_other)

@@ -3,32 +3,34 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
+#include "common/model/schema.h"
 #include "manager/io/permissions.h"
 #include "tests/unit/manager/objects.h"
 
 struct row {
 	enum message_type type;
-	const char *allowed; // the first letters of roles: Manager, muX, Agent, Operator, Viewer
+	const char *allowed; // the first letters of roles: Manager, muX, Agent, Operator, Viewer, Placer, Tenant
 };
 
-static const char letters[] = " MXAOV";
+static const char letters[] = " MXAOVPT";
 
 START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 {
 	static const struct row rows[] = {
-		{ MESSAGE_CLUSTER_REQUEST, "MXAOV" },
+		{ MESSAGE_CLUSTER_REQUEST, "MXAOVPT" },
 		{ MESSAGE_ACK, "XA" },
 		{ MESSAGE_STATUS_REPLY, "XA" },
 		{ MESSAGE_STALE, "XA" },
 		{ MESSAGE_SNAT_ASK, "A" },
 		{ MESSAGE_HEALTH, "A" },
-		{ MESSAGE_STATE_REQUEST, "MOV" },
-		{ MESSAGE_NODES_REQUEST, "MOV" },
-		{ MESSAGE_LEASES_REQUEST, "MOV" },
-		{ MESSAGE_EVENTS_REQUEST, "MOV" },
-		{ MESSAGE_VERSIONS_REQUEST, "MOV" },
-		{ MESSAGE_WAIT_REQUEST, "MXOV" },
-		{ MESSAGE_ROLLBACK_REQUEST, "O" },
+		{ MESSAGE_STATE_REQUEST, "MOVPT" },
+		{ MESSAGE_NODES_REQUEST, "MOVPT" },
+		{ MESSAGE_LEASES_REQUEST, "MOVT" },
+		{ MESSAGE_EVENTS_REQUEST, "MOVT" },
+		{ MESSAGE_VERSIONS_REQUEST, "MOVT" },
+		{ MESSAGE_WAIT_REQUEST, "MXOVPT" },
+		{ MESSAGE_ROLLBACK_REQUEST, "OT" },
 		{ MESSAGE_TRANSFER_REQUEST, "O" },
 		{ MESSAGE_BACKUP_REQUEST, "O" },
 		{ MESSAGE_RESTORE_REQUEST, "O" },
@@ -38,10 +40,19 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_EXPLAIN_REPLY, "XA" },
 		{ MESSAGE_CAPTURE_REQUEST, "O" },
 		{ MESSAGE_CAPTURE_REPLY, "XA" },
+		{ MESSAGE_RENEW_REQUEST, "XA" },
+		{ MESSAGE_SIGHTINGS_REQUEST, "OV" },
+		{ MESSAGE_AUDIT_REQUEST, "OV" },
 	};
 	struct store store;
 	struct error err;
+	struct grant *grant = memory_array(1, sizeof *grant);
+	grant->who = (struct identity){ IDENTITY_TENANT, "1" };
+	grant->id = identity_id(&grant->who);
 	store_init(&store);
+	store.schema = SCHEMA_TRUST;
+	ck_assert_int_eq(store_apply(&store, &(struct change){ .key = object_key_of(OBJECT_GRANT, grant), .grant = grant }),
+	                 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		for (int role = IDENTITY_MANAGER; role < IDENTITY_ROLES; role++) {
 			struct identity who = { .role = (enum identity_role)role, .name = "1" };

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "manager/core/distribution/distribution.h"
 #include "tests/support/suite.h"
 #include "tests/unit/manager/objects.h"
 
@@ -311,8 +312,45 @@ START_TEST(ten_minutes_of_heavy_bursts_cost_nobody_his_routes_and_a_flood_among_
 }
 END_TEST
 
-SUITE_MAIN("overload ladder", the_vips_policy_says_what_becomes_of_a_flood,
-           one_vip_is_taken_away_at_a_time_the_topmost_first,
+// Is the first VIP withdrawn, as this mux is told?
+static bool is_withdrawn_at(const char *mux)
+{
+	struct distribution d;
+	struct distribution_update u;
+	bool is_withdrawn = false;
+	distribution_init(&d, AUDIENCE_MUX, mux, 0, 0, 0, &state);
+	ck_assert_int_eq(distribution_take_update(&d, &state, LEASE_FLOOR_NONE, &u), 0);
+	for (uint32_t i = 0; i < u.changes.n; i++)
+		is_withdrawn = is_withdrawn || u.changes.items[i].key.kind == OBJECT_VIP_BLACKHOLE;
+	distribution_update_fini(&u);
+	return is_withdrawn;
+}
+
+START_TEST(one_muxs_word_is_good_for_its_own_routes_and_that_of_two_for_all)
+{
+	const uint64_t wanted[] = { 900000, 1000 };
+	const uint64_t others[] = { 1000, 120000 };
+	begin(OVERLOAD_BLACKHOLE);
+	must_apply(&state, "schema 4 ; mux mux1 10.0.0.31 ; mux mux2 10.0.0.32 ; mux mux3 10.0.0.33");
+	for (; now_ms < 30000; now_ms += 500) {
+		report("mux1", wanted, 2);
+		report("mux2", others, 2); // overloaded, too, but not by that VIP
+		step();
+	}
+	ck_assert(is_withdrawn_at("mux1") && !is_withdrawn_at("mux2") && !is_withdrawn_at("mux3"));
+	report("mux1", others, 1);
+	for (uint64_t until_ms = now_ms + LADDER_PATIENCE_MS + 3000; now_ms < until_ms; now_ms += 500) {
+		if (now_ms + LADDER_PATIENCE_MS + 2000 >= until_ms) // routers have sent the flood on
+			report("mux2", wanted, 2);
+		step();
+	}
+	ck_assert(is_withdrawn_at("mux1") && is_withdrawn_at("mux2") && is_withdrawn_at("mux3"));
+	end();
+}
+END_TEST
+
+SUITE_MAIN("overload ladder", one_muxs_word_is_good_for_its_own_routes_and_that_of_two_for_all,
+           the_vips_policy_says_what_becomes_of_a_flood, one_vip_is_taken_away_at_a_time_the_topmost_first,
            a_vip_comes_back_by_itself_and_later_when_the_flood_goes_on,
            a_new_leader_takes_back_what_the_one_before_took_away, a_new_leader_knows_for_how_long_a_vip_was_away_before,
            an_operators_mark_stays_and_a_diverted_vip_that_still_comes_is_told, a_mux_that_falls_silent_counts_no_more,

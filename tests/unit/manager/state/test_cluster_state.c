@@ -390,7 +390,7 @@ START_TEST(keys_change_in_their_steps_only)
 {
 	struct error err;
 	struct apply_result result;
-	static const uint8_t fresh[2 * CLUSTER_KEY_BYTES] = { 5 };
+	static const struct cluster_key fresh[2] = { { .bytes = { 5 } } };
 	struct change put = { .key.kind = OBJECT_KEYS, .keys = cluster_keys_begin(fresh) };
 	begin();
 	ck_assert_int_eq(apply_text(&state, "keys", &result, &err), ERR_NOT_FOUND);

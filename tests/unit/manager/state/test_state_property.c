@@ -187,6 +187,9 @@ static bool model_op(struct model *m, const struct op *op)
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
 	case OBJECT_GROUP:
+	case OBJECT_GRANT:
+	case OBJECT_STANDING:
+	case OBJECT_QUOTA:
 	case OBJECT_DIP_POLICY:
 	case OBJECT_MANAGER: break;
 	}

@@ -12,7 +12,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "mux/io/bgp_config.h"
+#include "common/bgp/bgp_config.h"
 
 static char folder[32];
 static struct bird_files files;

@@ -1,11 +1,11 @@
-// mux/bgp against a real kernel, in a private network namespace.
+// common/bgp against a real kernel, in a private network namespace.
 #include <check.h>
 #include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "mux/bgp/routes.h"
+#include "common/bgp/routes.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/dpdk/netns.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mux/io/session_watch.h"
+#include "common/bgp/session_watch.h"
 
 #define WATCHDOG_MS 20000
 #define UP                                                                                                     \

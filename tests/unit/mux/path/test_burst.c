@@ -288,6 +288,83 @@ START_TEST(bursts_to_many_endpoints_are_no_different)
 }
 END_TEST
 
+// A third of the VIPs is a VM's altogether, and a third beside its endpoints.
+static struct fixture *with_vms(unsigned seed)
+{
+	struct fixture *f = with_vips(seed);
+	for (uint32_t i = 0; i < f->store.vips.n; i++) {
+		char text[IP_ADDR_TEXT_BYTES];
+		const struct vip_config *old = store_vip(&f->store, i);
+		if (i % 3 == 0 || (i % 3 == 1 && old->n_snat_dips > 0))
+			continue;
+		struct vip_config *vip = i % 3 == 1 ? vip_config_clone(old) : test_empty_vip(ip_addr_format(&old->vip, text));
+		vip->refuses_other_ports = false;
+		vip->vm.dip = test_addr(ip_addr_is_v4(&vip->vip) ? "10.1.8.1" : "2001:db8::10.1.8.1");
+		if (i % 3 == 2)
+			fixture_delete_history(f, text);
+		fixture_put_vip(f, vip);
+	}
+	return f;
+}
+
+START_TEST(bursts_to_vms_with_whole_vips_are_no_different)
+{
+	const unsigned first = test_seed();
+	struct fixture *staged = with_vms(first);
+	struct fixture *scalar = with_vms(first);
+	for (unsigned i = 0; i < 600; i++) {
+		unsigned seed = first + i;
+		if (i == 300) {
+			fixture_resolve(staged, "10.0.0.2", &MUX_MAC);
+			fixture_resolve(scalar, "10.0.0.2", &MUX_MAC);
+		}
+		if (i == 500) {
+			fixture_put_via(staged, "10.1.8.1", "2001:db8:9::8");
+			fixture_put_via(scalar, "10.1.8.1", "2001:db8:9::8");
+		}
+		set_refusals(staged, true);
+		set_refusals(scalar, true);
+		run_burst(staged, scalar, &seed, seed);
+	}
+	ck_assert_uint_gt(staged->worker.counters.whole_packets, 2000);
+	ck_assert_mem_eq(&staged->worker.counters, &scalar->worker.counters, sizeof staged->worker.counters);
+	ck_assert_mem_eq(&staged->vips, &scalar->vips, sizeof staged->vips);
+	fixture_destroy(staged);
+	fixture_destroy(scalar);
+}
+END_TEST
+
+// A message that is taken after a later one of its host counts as a replay.
+START_TEST(the_messages_of_a_host_are_taken_in_their_order)
+{
+	enum { N_MESSAGES = 8 };
+	static const char *const dips[] = { "10.1.0.1", NULL };
+	static const char *const senders[] = { HOST, "2001:db8:f::1:1" };
+	static struct test_frame messages[2 * N_MESSAGES];
+	for (int has_endpoint = 0; has_endpoint < 2; has_endpoint++) { // at the port of pins, which changes their path
+		struct mux_frame frames[2 * N_MESSAGES];
+		struct fixture *f = fixture_create(MUX_ADDRESS);
+		struct vip_config *vip = test_vip("203.0.113.1", "any", dips);
+		vip->endpoints[0].port = has_endpoint ? PIN_PORT : 80;
+		fixture_put_vip(f, vip);
+		fixture_put_host(f, "host1", senders[0]);
+		fixture_put_host(f, "host2", senders[1]);
+		const struct pin pin = { .remote = pin_addr_from_ip4(test_ip4("198.51.100.1")),
+			                     .vip = pin_addr_from_ip4(test_ip4("203.0.113.1")),
+			                     .dip = pin_addr_from_ip4(test_ip4(dips[0])),
+			                     .protocol = IP_PROTO_TCP };
+		for (uint32_t i = 0; i < 2 * N_MESSAGES; i++) {
+			messages[i] = fixture_pin_frame(f, senders[i % 2], MUX_NOW_REAL_US + i, &pin, 1);
+			frames[i] = (struct mux_frame){ .data = test_data(&messages[i]), .len = messages[i].len };
+		}
+		mux_pipeline_burst(&f->worker, f->tables, frames, 2 * N_MESSAGES);
+		for (uint32_t i = 0; i < 2 * N_MESSAGES; i++)
+			ck_assert_msg(frames[i].verdict == MUX_CONSUMED, "message %u: %s", i, drop_reason_name(frames[i].reason));
+		fixture_destroy(f);
+	}
+}
+END_TEST
+
 START_TEST(an_empty_burst_does_nothing)
 {
 	struct fixture *f = with_vips(1);
@@ -299,4 +376,5 @@ START_TEST(an_empty_burst_does_nothing)
 END_TEST
 
 SUITE_MAIN("mux burst", a_burst_equals_its_frames_one_by_one, bursts_to_many_endpoints_are_no_different,
+           bursts_to_vms_with_whole_vips_are_no_different, the_messages_of_a_host_are_taken_in_their_order,
            an_empty_burst_does_nothing)

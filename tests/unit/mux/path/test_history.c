@@ -456,11 +456,12 @@ static enum drop_reason send_pins_with(struct fixture *f, const struct cluster_k
 
 START_TEST(pins_are_taken_while_keys_change_with_those_that_are_valid)
 {
-	static const uint8_t fresh[CLUSTER_KEY_BYTES] = "a key that comes";
+	static const struct cluster_key fresh = { .bytes = "a key that comes" };
 	struct fixture *f = with_history("b", "a, b");
 	for (uint32_t i = 0; i < 4; i++) {
 		const struct cluster_keys before = f->store.keys;
-		fixture_change(f, (struct change){ .key = { .kind = OBJECT_KEYS }, .keys = cluster_keys_step(&before, fresh) });
+		fixture_change(f,
+		               (struct change){ .key = { .kind = OBJECT_KEYS }, .keys = cluster_keys_step(&before, &fresh) });
 		ck_assert_int_eq(send_pins_with(f, &f->store.keys), DROP_NONE);
 		ck_assert_int_eq(send_pins_with(f, &before), DROP_NONE); // it has not heard of them yet
 	}

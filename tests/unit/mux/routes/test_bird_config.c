@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "mux/core/routes/bird_config.h"
+#include "common/model/routes/bird_config.h"
 
 static struct ip_addr addr(const char *text)
 {
@@ -56,11 +56,11 @@ static const char *text_of(const struct bgp_config *c)
 	"  accept;\n"                                                                                                \
 	"}\n"
 
-#define HEAD                                                                              \
-	"# Written by ananta-mux from its own configuration: what is changed here is lost.\n" \
-	"log stderr all;\n"                                                                   \
-	"router id 10.0.0.31;\n"                                                              \
-	"debug protocols { states };\n"                                                       \
+#define HEAD                                                                               \
+	"# Written by Ananta from a node's own configuration: what is changed here is lost.\n" \
+	"log stderr all;\n"                                                                    \
+	"router id 10.0.0.31;\n"                                                               \
+	"debug protocols { states };\n"                                                        \
 	"protocol device { scan time 10; }\n"
 
 #define CHANNELS                                                       \

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/model/event.h"
-#include "mux/core/routes/bird_sessions.h"
+#include "common/model/routes/bird_sessions.h"
 
 static struct bird_sessions read_lines(const char *text)
 {

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
-#include "mux/core/routes/routes_plan.h"
+#include "common/model/routes/routes_plan.h"
 
 enum { N = 64 };
 

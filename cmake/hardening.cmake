@@ -1,0 +1,34 @@
+# Debian's hardening flags (dpkg-buildflags of Debian 13, hardening=+all) for every target.
+
+add_compile_options(-fstack-protector-strong -fstack-clash-protection -fcf-protection -Wformat -Werror=format-security)
+add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
+add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,-static-pie,-pie>>)
+
+# The checked functions of the C library need the optimiser, and they would hide calls from the sanitizers.
+if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT ANANTA_SANITIZE)
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+endif()
+
+# The files that run for each packet, as regular expressions. Stack canaries, checked copies and branch targets would cost them instructions
+# (tests/bench/check-instructions). They keep the mark for shadow stacks, which is free, and which a program loses if one of its files lacks it.
+set(ANANTA_PACKET_LOOP
+    "common/base/siphash\\.c"
+    "common/packet/[^/]+"
+    "mux/core/(path|pins|overload)/[^/]+"
+    "mux/core/tables/vias\\.c"
+    "mux/dpdk/(loop|rx_batch)\\.c"
+    "hostagent/core/config/(config_owners|config_snat|config_vips|owners)\\.c"
+    "hostagent/core/(path|flows|chain|snat|walls)/[^/]+"
+    "hostagent/dpdk/(loop|loop_send)\\.c"
+    "tests/bench/(mux/main|agent/agent_bench)\\.c") # the benchmarks' stand-ins for the loops
+
+function(ananta_spare_packet_loop)
+  list(JOIN ANANTA_PACKET_LOOP "|" pattern)
+  foreach(source IN LISTS ARGN)
+    file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
+    if(path MATCHES "^(${pattern})$")
+      set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS
+                   -fno-stack-protector -fno-stack-clash-protection -fcf-protection=return -U_FORTIFY_SOURCE)
+    endif()
+  endforeach()
+endfunction()

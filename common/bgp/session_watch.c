@@ -1,0 +1,279 @@
+#include "common/bgp/session_watch.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "common/model/routes/bird_sessions.h"
+
+#define BIRD "BIRD" // what its trouble is about
+
+enum pipe_state { PIPE_CLOSED, PIPE_CONNECTING, PIPE_READY, PIPE_ASKING, PIPE_CLOSING };
+
+struct session_watch {
+	struct session_watch_parts parts;
+	uv_loop_t *loop;
+	uv_timer_t timer;
+	uv_pipe_t pipe;
+	uv_connect_t connect;
+	uv_write_t write;
+	enum pipe_state pipe_state;
+	uint64_t asked_ms; // of the loop's time, as begun_ms
+	char input[1024];
+	char line[256]; // of what has come, without its end
+	uint32_t n_line;
+	struct bird_sessions answer; // as far as it has come
+	uint32_t n; // as BIRD said last,
+	struct bgp_session sessions[BGP_SESSIONS_MAX];
+	bool was_up[BGP_SESSIONS_MAX];
+	bool has_answered; // ever
+	bool is_bird_down;
+	bool is_isolated;
+	bool is_ending;
+	uint32_t n_open; // handles
+	uint64_t begun_ms;
+};
+
+static bool is_grace_over(const struct session_watch *w)
+{
+	return uv_now(w->loop) - w->begun_ms >= SESSION_WATCH_GRACE_MS;
+}
+
+// ---- troubles ----
+
+static const char *name_router(const struct bgp_session *s, char *buf)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	(void)text_format(buf, NAME_BYTES, "router %s", ip_addr_format(&s->router, text));
+	return buf;
+}
+
+static void tell_session(struct session_watch *w, uint32_t i)
+{
+	const struct bgp_session *s = &w->sessions[i];
+	char object[NAME_BYTES];
+	char why[EVENT_CAUSE_BYTES];
+	const bool is_judged = w->was_up[i] || is_grace_over(w);
+	name_router(s, object);
+	if (s->is_up)
+		node_trouble_end(w->parts.troubles, "bgp-down", object);
+	else if (is_judged)
+		node_trouble_begin(w->parts.troubles, "bgp-down", object, "%s", bgp_session_explain(s, why, sizeof why));
+	if (s->bfd != BFD_DOWN)
+		node_trouble_end(w->parts.troubles, "bfd-down", object);
+	else if (is_judged)
+		node_trouble_begin(w->parts.troubles, "bfd-down", object,
+		                   "no BFD packet comes from it: one that dies is noticed by the hold time only");
+}
+
+static void forget_session(struct session_watch *w, const struct bgp_session *s)
+{
+	char object[NAME_BYTES];
+	node_trouble_end(w->parts.troubles, "bgp-down", name_router(s, object));
+	node_trouble_end(w->parts.troubles, "bfd-down", object);
+}
+
+static void judge(struct session_watch *w)
+{
+	bool is_isolated = w->n > 0 || w->is_bird_down;
+	for (uint32_t i = 0; i < w->n; i++)
+		is_isolated = is_isolated && !w->sessions[i].is_up && (w->was_up[i] || is_grace_over(w));
+	if (is_isolated == w->is_isolated)
+		return;
+	w->is_isolated = is_isolated;
+	w->parts.on_change(w->parts.user);
+}
+
+static void on_bird_down(struct session_watch *w, const char *why)
+{
+	const bool is_ours = w->parts.bgp->mode == BGP_WRITTEN;
+	if (w->is_ending || !(w->has_answered || (is_ours && is_grace_over(w))))
+		return;
+	w->is_bird_down = true;
+	for (uint32_t i = 0; i < w->n; i++) // of them nothing is known
+		forget_session(w, &w->sessions[i]);
+	w->n = 0;
+	node_trouble_begin(w->parts.troubles, "bird-down", BIRD, "it does not answer on %s (%s): routers get no routes",
+	                   w->parts.bgp->files.control, why);
+	judge(w);
+}
+
+// ---- what BIRD says ----
+
+static uint32_t find(const struct bgp_session *sessions, uint32_t n, const struct ip_addr *router)
+{
+	uint32_t i = 0;
+	while (i < n && !ip_addr_equal(&sessions[i].router, router))
+		i++;
+	return i;
+}
+
+static void use_answer(struct session_watch *w)
+{
+	struct bird_sessions *a = &w->answer;
+	bool was_up[BGP_SESSIONS_MAX];
+	for (uint32_t i = 0; i < w->n; i++)
+		if (find(a->items, a->n, &w->sessions[i].router) == a->n)
+			forget_session(w, &w->sessions[i]);
+	for (uint32_t i = 0; i < a->n; i++) {
+		const uint32_t k = find(w->sessions, w->n, &a->items[i].router);
+		const bool is_same = k < w->n && w->sessions[k].is_up == a->items[i].is_up;
+		a->items[i].since_ms = is_same ? w->sessions[k].since_ms : clock_ms(CLOCK_REALTIME);
+		was_up[i] = a->items[i].is_up || (k < w->n && w->was_up[k]);
+	}
+	w->n = a->n;
+	memcpy(w->sessions, a->items, sizeof w->sessions);
+	memcpy(w->was_up, was_up, sizeof w->was_up);
+	w->has_answered = true;
+	w->is_bird_down = false;
+	node_trouble_end(w->parts.troubles, "bird-down", BIRD);
+	for (uint32_t i = 0; i < w->n; i++)
+		tell_session(w, i);
+	judge(w);
+}
+
+static void take_input(struct session_watch *w, const char *bytes, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (bytes[i] != '\n') {
+			if (w->n_line < sizeof w->line - 1)
+				w->line[w->n_line++] = bytes[i];
+			continue;
+		}
+		w->line[w->n_line] = '\0';
+		w->n_line = 0;
+		bird_sessions_take(&w->answer, w->line);
+	}
+	if (w->pipe_state != PIPE_ASKING || !bird_sessions_are_whole(&w->answer))
+		return;
+	w->pipe_state = PIPE_READY;
+	use_answer(w);
+}
+
+// ---- the control socket ----
+
+static void on_closed(uv_handle_t *handle)
+{
+	struct session_watch *w = handle->data;
+	if (handle == (uv_handle_t *)&w->pipe)
+		w->pipe_state = PIPE_CLOSED;
+	if (--w->n_open == 0)
+		memory_free(w);
+}
+
+static void close_pipe(struct session_watch *w, const char *why)
+{
+	if (w->pipe_state == PIPE_CLOSED || w->pipe_state == PIPE_CLOSING)
+		return;
+	w->pipe_state = PIPE_CLOSING;
+	uv_close((uv_handle_t *)&w->pipe, on_closed);
+	on_bird_down(w, why);
+}
+
+static void on_alloc(uv_handle_t *handle, size_t n, uv_buf_t *ret_buf)
+{
+	struct session_watch *w = handle->data;
+	*ret_buf = uv_buf_init(w->input, sizeof w->input);
+}
+
+static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+	struct session_watch *w = stream->data;
+	if (n < 0)
+		close_pipe(w, "it has ended");
+	else
+		take_input(w, buf->base, (size_t)n);
+}
+
+static void on_written(uv_write_t *write, int status)
+{
+	if (status != 0 && status != UV_ECANCELED)
+		close_pipe(write->data, uv_strerror(status));
+}
+
+static void ask(struct session_watch *w)
+{
+	uv_buf_t query = uv_buf_init((char *)(uintptr_t)BIRD_SESSIONS_QUERY, sizeof BIRD_SESSIONS_QUERY - 1);
+	bird_sessions_begin(&w->answer);
+	w->pipe_state = PIPE_ASKING;
+	w->asked_ms = uv_now(w->loop);
+	w->write.data = w;
+	int code = uv_write(&w->write, (uv_stream_t *)&w->pipe, &query, 1, on_written);
+	if (code != 0)
+		close_pipe(w, uv_strerror(code));
+}
+
+static void on_connected(uv_connect_t *connect, int status)
+{
+	struct session_watch *w = connect->data;
+	if (status == UV_ECANCELED)
+		return;
+	if (status == 0)
+		status = uv_read_start((uv_stream_t *)&w->pipe, on_alloc, on_read);
+	if (status == 0)
+		ask(w);
+	else
+		close_pipe(w, uv_strerror(status));
+}
+
+static void connect_to_bird(struct session_watch *w)
+{
+	w->n_line = 0;
+	w->pipe_state = PIPE_CONNECTING;
+	w->asked_ms = uv_now(w->loop);
+	w->n_open++;
+	uv_pipe_init(w->loop, &w->pipe, 0);
+	w->pipe.data = w->connect.data = w;
+	uv_pipe_connect(&w->connect, &w->pipe, w->parts.bgp->files.control, on_connected);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct session_watch *w = timer->data;
+	const bool is_waiting = w->pipe_state == PIPE_CONNECTING || w->pipe_state == PIPE_ASKING;
+	if (w->pipe_state == PIPE_CLOSED)
+		connect_to_bird(w);
+	else if (w->pipe_state == PIPE_READY)
+		ask(w);
+	else if (is_waiting && uv_now(w->loop) - w->asked_ms >= BIRD_PATIENCE_MS)
+		close_pipe(w, "no answer");
+}
+
+// ---- life ----
+
+int session_watch_create(uv_loop_t *loop, const struct session_watch_parts *parts, struct session_watch **ret_watch)
+{
+	struct session_watch *w = memory_array(1, sizeof *w);
+	if (w == NULL)
+		return ERR_NO_MEMORY;
+	w->parts = *parts;
+	w->loop = loop;
+	w->begun_ms = uv_now(loop);
+	w->n_open = 1;
+	uv_timer_init(loop, &w->timer);
+	w->timer.data = w;
+	if (parts->bgp->mode != BGP_UNMANAGED)
+		uv_timer_start(&w->timer, on_timer, 0, SESSION_WATCH_MS);
+	*ret_watch = w;
+	return 0;
+}
+
+void session_watch_destroy(struct session_watch *w)
+{
+	if (w == NULL)
+		return;
+	w->is_ending = true;
+	uv_close((uv_handle_t *)&w->timer, on_closed);
+	close_pipe(w, "");
+}
+
+bool session_watch_is_isolated(const struct session_watch *w)
+{
+	return w->is_isolated;
+}
+
+void session_watch_fill(const struct session_watch *w, struct node_status *status)
+{
+	status->sessions = memory_copy(w->sessions, w->n * sizeof *w->sessions);
+	status->n_sessions = status->sessions != NULL ? w->n : 0;
+}

@@ -1,0 +1,36 @@
+// The BGP and BFD sessions of the BIRD beside a mux or an agent: asks it each second by its control socket, and tells what is wrong as troubles.
+//
+//   bird-down   BIRD does not answer: routers hear of no route
+//   bgp-down    a router has no BGP session with the mux
+//   bfd-down    BFD does not reach a router, so that one of both would be missed late
+//
+// What was never up is not called down before SESSION_WATCH_GRACE_MS. An operator's own BIRD may have its socket elsewhere: it is missed only when it
+// has answered before. Threads: the control thread, which never waits for BIRD.
+#pragma once
+
+#include <uv.h>
+
+#include "common/io/node_troubles.h"
+#include "common/bgp/bgp_config.h"
+
+#define SESSION_WATCH_MS 1000
+#define SESSION_WATCH_GRACE_MS 5000
+
+struct session_watch;
+
+struct session_watch_parts { // borrowed; they outlive the watch
+	const struct bgp_file_config *bgp;
+	struct node_troubles *troubles;
+	void (*on_change)(void *user); // whether the mux is isolated
+	void *user;
+};
+
+NODISCARD int session_watch_create(uv_loop_t *loop, const struct session_watch_parts *parts,
+                                   struct session_watch **ret_watch); // ERR_NO_MEMORY
+void session_watch_destroy(struct session_watch *w); // NULL is fine
+
+// Does no router hear of the mux's routes? False while that is not known.
+bool session_watch_is_isolated(const struct session_watch *w);
+
+// Into the status's memory; none when memory is short.
+void session_watch_fill(const struct session_watch *w, struct node_status *status);

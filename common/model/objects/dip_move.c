@@ -1,0 +1,40 @@
+#include "common/model/objects/dip_move.h"
+
+#include <string.h>
+
+#include "common/model/objects/object.h"
+
+bool dip_info_involves(const struct dip_info *dip, const char *host)
+{
+	return host[0] != '\0' && (strcmp(dip->host, host) == 0 || strcmp(dip->move.other_host, host) == 0 ||
+	                           strcmp(dip->move.first_host, host) == 0);
+}
+
+bool dip_info_moves_with(const struct dip_info *dip, const char *host)
+{
+	return (dip->move.other_host[0] != '\0' || dip->move.first_host[0] != '\0') && dip_info_involves(dip, host);
+}
+
+static void swap_names(char *a, char *b)
+{
+	char kept[NAME_BYTES];
+	memcpy(kept, a, sizeof kept);
+	memcpy(a, b, sizeof kept);
+	memcpy(b, kept, sizeof kept);
+}
+
+void dip_info_switch(struct dip_info *dip, const char *host, uint64_t number)
+{
+	struct dip_move *m = &dip->move;
+	m->number = number;
+	m->is_incoming = false;
+	if (strcmp(dip->host, host) == 0)
+		return;
+	swap_names(dip->host, m->other_host);
+	swap_names(dip->interface, m->other_interface);
+	dip->outside_slot = 0;
+	if (m->first_host[0] == '\0')
+		memcpy(m->first_host, m->other_host, sizeof m->first_host);
+	else if (strcmp(m->first_host, dip->host) == 0)
+		memset(m->first_host, 0, sizeof m->first_host);
+}

@@ -1,0 +1,54 @@
+// What a DIP's attachment says of its moves from host to host (docs/moves.md).
+//
+//   attached on A --PREPARE--> A, other B (incoming) --SWITCH--> B, other A --LEAVE by A--> B, other A without interface --DONE--> B
+//
+// The other host forwards what comes for the DIP. While it has an interface, a frame of the VM there switches again.
+#pragma once
+
+#include "common/base/text.h"
+
+// What a change asks for, in the name of its `host`. No stored DIP has one.
+enum move_step {
+	MOVE_NONE,
+	MOVE_PREPARE, // the VM is expected at `interface`
+	MOVE_SWITCH, // it runs here; `number` orders such claims, and 0 is the next one
+	MOVE_LEAVE, // it is not here, and will not come
+	MOVE_DONE, // as of `number`, the host needs the DIP's flows no more
+	MOVE_DONE_ALL, // and the network does not send it the DIP's packets either
+};
+
+// The upper bits of a number name the preparation, the lower ones count its switches.
+#define MOVE_SWITCH_BITS 16
+
+// The cause of a drain that ends when its DIP has moved.
+#define MOVE_EVACUATION "evacuation"
+
+struct dip_move {
+	uint64_t number; // 0: it was never prepared
+	char other_host[NAME_BYTES]; // "": none
+	char other_interface[NAME_BYTES]; // "": the VM cannot appear there
+	char first_host[NAME_BYTES]; // where the network may still send its packets, if that is not its host; else ""
+	bool is_incoming; // it has not switched since it was prepared
+	uint8_t step; // enum move_step
+};
+
+static inline bool move_is_same_preparation(uint64_t a, uint64_t b)
+{
+	return a != 0 && a >> MOVE_SWITCH_BITS == b >> MOVE_SWITCH_BITS;
+}
+
+static inline bool move_is_later_switch(uint64_t a, uint64_t than)
+{
+	return move_is_same_preparation(a, than) && a > than;
+}
+
+struct dip_info;
+
+// Has the host a part in it: is the DIP there, expected there, or forwarded by it?
+bool dip_info_involves(const struct dip_info *dip, const char *host);
+
+// The same of a DIP that involves more hosts than one.
+bool dip_info_moves_with(const struct dip_info *dip, const char *host);
+
+// The VM runs on `host`, which is its host or the other one, by the switch of this number.
+void dip_info_switch(struct dip_info *dip, const char *host, uint64_t number);

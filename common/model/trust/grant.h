@@ -1,0 +1,52 @@
+// What the owner of a certificate may do beyond its role: which DIPs a host or a placer may attach, and which tenants, addresses and
+// verbs a tenant's certificate has. manager/core/trust/rights.h enforces it.
+#pragma once
+
+#include "common/model/fields.h"
+#include "common/model/identity.h"
+#include "common/model/ip_addr.h"
+#include "common/model/unknown.h"
+
+#define LIMIT_GRANTS 30000
+#define LIMIT_GRANT_TENANTS 256
+#define LIMIT_GRANT_PREFIXES 256
+#define GRANT_ALL_TENANTS "*"
+
+// Bits. Each verb includes reading.
+enum grant_verb {
+	GRANT_READ = 1,
+	GRANT_APPLY = 2, // VIPs, also by a rollback
+	GRANT_DELETE = 4, // VIPs
+	GRANT_DRAIN = 8, // DIPs
+	GRANT_GROUPS = 16, // security groups, and which DIPs are members
+	GRANT_ALL_VERBS = 31,
+};
+
+struct grant_tenant {
+	char name[NAME_BYTES];
+};
+
+struct grant {
+	struct ip_addr id; // identity_id(&who)
+	struct identity who;
+	uint32_t n_tenants;
+	struct grant_tenant *tenants;
+	uint32_t n_vips;
+	struct ip_prefix *vips;
+	uint32_t n_dips;
+	struct ip_prefix *dips;
+	uint32_t verbs; // of a tenant: enum grant_verb
+	uint32_t max_dips; // of a host: attached at a time; 0: no limit
+	struct unknown_fields unknown;
+};
+
+extern const struct record grant_record;
+extern const struct field_word grant_verbs[];
+
+// ERR_INVALID or ERR_LIMIT; the sentence begins with the field.
+NODISCARD int grant_validate(const struct grant *g, struct error *err);
+
+// A grant that is NULL has nothing.
+bool grant_has_tenant(const struct grant *g, const char *tenant);
+bool grant_has_vip(const struct grant *g, const struct ip_addr *vip);
+bool grant_has_dip(const struct grant *g, const struct ip_addr *dip);

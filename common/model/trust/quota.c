@@ -1,0 +1,29 @@
+#include "common/model/trust/quota.h"
+
+#include "common/model/field_rows.h"
+#include "common/model/vip.h"
+
+static const struct field quota_fields[] = {
+	{ .type = FIELD_TEXT, AT(quota, tenant) },
+	{ .type = FIELD_NUMBER, AS("max_vips", quota, most[QUOTA_VIPS]) },
+	{ .type = FIELD_NUMBER, AS("max_endpoints", quota, most[QUOTA_ENDPOINTS]) },
+	{ .type = FIELD_NUMBER, AS("max_ports", quota, most[QUOTA_PORTS]) },
+	{ .type = FIELD_NUMBER, AS("max_groups", quota, most[QUOTA_GROUPS]) },
+	{ UNKNOWN(quota) },
+};
+const struct record quota_record = { "a quota", RECORD(quota_fields) };
+
+const char *quota_kind_name(enum quota_kind kind)
+{
+	static const char *const names[QUOTA_KINDS] = { "vips", "endpoints", "ports", "groups" };
+	return names[kind];
+}
+
+void quota_usage_add_vip(struct quota_usage *usage, const struct vip_config *vip)
+{
+	const uint64_t of_dips = (uint64_t)vip->n_snat_dips * vip->snat.max_ports_per_dip;
+	const uint64_t of_vip = 65536u - vip->snat.first_port;
+	usage->n[QUOTA_VIPS]++;
+	usage->n[QUOTA_ENDPOINTS] += vip->n_endpoints;
+	usage->n[QUOTA_PORTS] += of_dips < of_vip ? of_dips : of_vip;
+}

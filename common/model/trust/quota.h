@@ -1,0 +1,34 @@
+// How much of the cluster a tenant may configure, whoever applies the change. A tenant without such an object has no quota.
+#pragma once
+
+#include "common/base/text.h"
+#include "common/model/fields.h"
+#include "common/model/unknown.h"
+
+#define LIMIT_QUOTAS 20000
+
+enum quota_kind {
+	QUOTA_VIPS,
+	QUOTA_ENDPOINTS,
+	QUOTA_PORTS, // for SNAT: the most that the documents of its VIPs allow their DIPs to lease
+	QUOTA_GROUPS,
+	QUOTA_KINDS,
+};
+
+struct quota {
+	char tenant[NAME_BYTES];
+	uint32_t most[QUOTA_KINDS]; // 0: no limit
+	struct unknown_fields unknown;
+};
+
+// A number for each kind.
+struct quota_usage {
+	uint64_t n[QUOTA_KINDS];
+};
+
+extern const struct record quota_record;
+
+const char *quota_kind_name(enum quota_kind kind); // "vips"
+
+struct vip_config;
+void quota_usage_add_vip(struct quota_usage *usage, const struct vip_config *vip);

@@ -1,0 +1,38 @@
+// Whether the managers let an identity in. An identity without such an object is let in with any good certificate.
+//
+//   (none) --host remove, mux remove--> REMOVED --pki admit--> (none)
+//   (any)  --pki revoke---------------> REVOKED --pki admit--> ADMITTED
+//
+// A thief may have renewed the stolen certificate, so a revocation covers the identity and not a serial number. After an admission,
+// every certificate that was valid before the revocation stays refused, except the one that the operator has named. That exception is
+// needed because authorities date their certificates back.
+#pragma once
+
+#include "common/model/fields.h"
+#include "common/model/identity.h"
+#include "common/model/ip_addr.h"
+#include "common/model/unknown.h"
+
+#define LIMIT_STANDINGS 30000
+#define FINGERPRINT_BYTES 65 // SHA-256 of a certificate in hex, with its terminator
+
+enum standing_state { STANDING_ADMITTED, STANDING_REMOVED, STANDING_REVOKED };
+
+struct standing {
+	struct ip_addr id; // identity_id(&who)
+	struct identity who;
+	uint32_t state; // enum standing_state
+	uint64_t revoked_ms; // the last time, by the managers' clock; 0: never
+	char admitted[FINGERPRINT_BYTES]; // "": no certificate was named
+	struct unknown_fields unknown;
+};
+
+extern const struct record standing_record;
+
+const char *standing_state_name(uint32_t state);
+
+// Does the last revocation cover a certificate that is valid from this second on?
+bool standing_covers(const struct standing *s, uint64_t from_s, const char *fingerprint);
+
+// May this certificate connect? `s` may be NULL. ERR_DENIED names the command that lets it in.
+NODISCARD int standing_check(const struct standing *s, uint64_t from_s, const char *fingerprint, struct error *err);

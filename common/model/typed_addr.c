@@ -1,0 +1,69 @@
+#include "common/model/typed_addr.h"
+
+#include <string.h>
+
+#include "common/base/bytes.h"
+#include "common/base/text.h"
+
+static bool has_leading_zero(const char *text)
+{
+	for (const char *at = text; *at != '\0'; at++)
+		if ((at == text || at[-1] == '.') && at[0] == '0' && at[1] >= '0' && at[1] <= '9')
+			return true;
+	return false;
+}
+
+static const char *find_cause(const char *text)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	if (strstr(text, "://") != NULL)
+		return ": it is a URL";
+	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)
+		return ": leave out the port";
+	if (strpbrk(text, " \t,;") != NULL)
+		return ": it holds a space or a separator";
+	if (text[strspn(text, "0123456789.-")] == '\0' && strchr(text, '-') != NULL)
+		return ": it is a range";
+	if (text[strspn(text, "0123456789.")] == '\0')
+		return has_leading_zero(text) ? ": a leading zero may mean octal; leave it out" : "";
+	return text_is_host_name(text) && strchr(text, '.') != NULL ? ": names are not looked up here" : "";
+}
+
+// Without its brackets.
+static int parse_prefix(const char *text, struct ip_prefix *ret_prefix, struct error *err)
+{
+	char bare[IP_PREFIX_TEXT_BYTES];
+	const char *end = text[0] == '[' ? strchr(text, ']') : NULL;
+	const bool has_brackets = end != NULL && (end[1] == '\0' || end[1] == '/') && strchr(text, ':') != NULL &&
+	                          text_format(bare, sizeof bare, "%.*s%s", (int)(end - text - 1), text + 1, end + 1);
+	if (ip_prefix_parse(has_brackets ? bare : text, ret_prefix, err) == 0)
+		return 0;
+	const char *cause = find_cause(text);
+	return cause[0] != '\0' ? error_set(err, ERR_INVALID, "\"%.60s\" is no IP address%s", text, cause) : ERR_INVALID;
+}
+
+int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *err)
+{
+	struct ip_prefix p;
+	if (parse_prefix(text, &p, err) != 0)
+		return ERR_INVALID;
+	if (p.bits != (ip_addr_is_v4(&p.addr) ? 32 : 128))
+		return error_set(err, ERR_INVALID, "\"%.60s\" is no IP address: it is a prefix; leave out \"/%u\"", text,
+		                 p.bits);
+	*ret_addr = p.addr;
+	return 0;
+}
+
+int typed_prefix_parse(const char *text, struct ip_prefix *ret_prefix, struct error *err)
+{
+	struct ip_prefix p;
+	if (parse_prefix(text, &p, err) != 0)
+		return ERR_INVALID;
+	const bool is_network = ip_addr_is_v4(&p.addr) ? p.addr.bytes[15] == 0 : load64(p.addr.bytes + 8) == 0;
+	if (is_network && strchr(text, '/') == NULL)
+		return error_set(err, ERR_INVALID,
+		                 "\"%.60s\" looks like a network; add its length, or /%u for this one address", text, p.bits);
+	*ret_prefix = p;
+	return 0;
+}

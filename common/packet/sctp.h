@@ -1,0 +1,27 @@
+// The common header of SCTP (RFC 9260 section 3.1), as far as SNAT needs it. Its checksum is a CRC32c of the SCTP packet alone.
+#pragma once
+
+#include "common/packet/parse.h"
+
+#define IP_PROTO_SCTP 132
+
+struct sctp_header {
+	be16 src_port;
+	be16 dst_port;
+	be32 tag;
+	uint32_t checksum; // least significant byte first
+} PACKED;
+
+// Of a packet that is no fragment.
+static inline bool sctp_has_ports(const struct parsed *p)
+{
+	return p->protocol == IP_PROTO_SCTP && (uint32_t)p->l3_off + p->l3_bytes >= p->l4_off + sizeof(struct sctp_header);
+}
+
+static inline const struct sctp_header *sctp_header_of(const uint8_t *frame, const struct parsed *p)
+{
+	return (const struct sctp_header *)(frame + p->l4_off);
+}
+
+// Of a packet with sctp_has_ports. The checksum is updated, not made anew: what was damaged stays damaged. Cost: one step per 8 bytes.
+void sctp_rewrite_ports(uint8_t *frame, const struct parsed *p, be16 src_port, be16 dst_port);

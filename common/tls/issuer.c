@@ -1,0 +1,54 @@
+#include "common/tls/issuer.h"
+
+#include "common/base/memory.h"
+#include "common/tls/pki.h"
+
+int issuer_read_certificate(const struct issuer *issuer, struct certificate *ret_certificate, struct error *err)
+{
+	char *pem;
+	int code = credentials_read_text(issuer->dir, "ca.crt", &pem, err);
+	if (code != 0)
+		return code;
+	code = certificate_parse(pem, ret_certificate, err);
+	memory_free(pem);
+	return code == 0 ? 0 : error_prefix(err, "%s/ca.crt: ", issuer->dir);
+}
+
+bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s)
+{
+	return issuer->dir[0] != '\0' &&
+	       (c->until_s < now_s + issuer->life_s / 2 || c->until_s > now_s + issuer->life_s + PKI_SKEW_S);
+}
+
+int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,
+                uint64_t not_before_s, char **ret_chain, struct error *err)
+{
+	struct pki_pair authority = { 0 };
+	const uint64_t from_s = now_s - (issuer->life_s / 10 < PKI_SKEW_S ? issuer->life_s / 10 : PKI_SKEW_S);
+	const struct pki_validity validity = { from_s > not_before_s ? from_s : not_before_s, now_s + issuer->life_s };
+	int code = pki_read_authority(issuer->dir, &authority, err);
+	if (code == 0)
+		code = pki_sign_request(&authority, who, request, &validity, ret_chain, err);
+	pki_pair_fini(&authority);
+	return code;
+}
+
+int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s, bool *ret_is_renewed,
+                     struct error *err)
+{
+	const struct certificate *c = credentials_certificate(own);
+	struct pki_pair request = { 0 };
+	char *chain = NULL;
+	*ret_is_renewed = false;
+	if (!issuer_finds_due(issuer, c, now_s))
+		return 0;
+	int code = pki_make_request(&request, err);
+	if (code == 0)
+		code = issuer_sign(issuer, &c->identity, request.certificate, now_s, 0, &chain, err);
+	if (code == 0)
+		code = credentials_install(own, chain, request.key, err);
+	*ret_is_renewed = code == 0;
+	memory_free(chain);
+	pki_pair_fini(&request);
+	return code;
+}

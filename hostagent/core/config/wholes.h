@@ -1,0 +1,61 @@
+// Of a snapshot (config.h): VIPs that a VM has as a whole. Those of this host's VMs, and those of others that Fastpath may send to.
+#pragma once
+
+#include "common/model/access_list.h"
+#include "common/packet/addr_handles.h"
+
+struct whole_ports {
+	uint8_t protocol;
+	uint16_t first;
+	uint16_t last;
+};
+
+// What keeps packets to the VIP from its VM.
+struct whole_rules {
+	struct access_list *access; // NULL: everybody is let in
+	uint32_t n_endpoints;
+	struct whole_ports endpoints[];
+};
+
+// It stands under its VIP; one that is translated here also under its DIP.
+struct agent_whole {
+	struct addr_ref key; // 0: the slot is free
+	struct addr_ref vip;
+	struct addr_ref dip;
+	uint16_t port; // AGENT_NO_PORT: the VM is on another host
+	uint16_t delta; // of IPv4: what a checksum changes by from the VIP to the DIP
+	bool as_is;
+	bool is_direct;
+	bool is_peer; // Fastpath may carry its packets
+	uint8_t prefix_bits;
+	struct whole_rules *rules; // under the VIP of a VM here; NULL: there are none
+};
+
+struct whole_map { // open addressing, at most half full
+	uint32_t mask;
+	uint32_t n;
+	struct agent_whole *slots;
+	unsigned __int128 lengths; // a bit for each length that a prefix has
+	uint16_t n_of_length[128];
+};
+
+static inline uint32_t whole_map_start(struct addr_ref key)
+{
+	return (uint32_t)((key.value * 0x9e3779b97f4a7c15ULL) >> 32);
+}
+
+// By VIP or DIP; NULL: there is none.
+static inline const struct agent_whole *whole_map_lookup(const struct whole_map *m, struct addr_ref key)
+{
+	for (uint32_t i = whole_map_start(key) & m->mask; !addr_ref_is_none(m->slots[i].key); i = (i + 1) & m->mask)
+		if (addr_ref_equal(m->slots[i].key, key))
+			return &m->slots[i];
+	return NULL;
+}
+
+// By an address as a packet has it, which may be any: the VIP itself, or one of its prefix.
+const struct agent_whole *whole_map_find_vip(const struct whole_map *m, const struct addr_handles *handles,
+                                             const uint8_t *addr, bool is_ip6);
+
+// Is the port, as a number, one of an endpoint of the VIP?
+bool whole_has_endpoint(const struct agent_whole *w, uint8_t protocol, uint16_t port);

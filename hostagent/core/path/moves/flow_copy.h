@@ -1,0 +1,26 @@
+// The flows of one DIP, read from one agent's table and put into another's.
+//
+// The giver passes over its table again and again, and remembers a signature of what it sent of each entry: so packets note nothing, and
+// a pass sends only what has changed. No end of a flow is sent. A copy expires as its original does, or gives way to a later flow
+// with the same key.
+// Cost: some 6 ns for an entry that has not changed; 4 bytes for each entry that was ever used. Threads: the worker, a portion at a time.
+#pragma once
+
+#include "hostagent/core/path/moves/move_wire.h"
+#include "hostagent/core/path/agent.h"
+
+#define FLOW_COPY_ENTRIES 16384u // that are looked at in one portion
+// A flow that only has packets is sent again once in so many seconds. Its copy is dated ahead by as much, so that it never expires first.
+#define FLOW_COPY_SEEN_S 8u
+
+struct flow_copy {
+	struct addr_ref dip;
+	uint32_t at; // the entry that is looked at next
+	uint32_t *sent; // for each entry of the table; 0: nothing
+};
+
+// The next portion of a pass, into the message's records. True: the pass is complete, and the next one begins.
+bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_message *m);
+
+// Records whose vip_ref is set. With `replaces` they are newer than what is here. Returns how many found no room.
+uint32_t flow_copy_take(struct agent *a, struct addr_ref dip, const struct move_message *m, bool replaces);

@@ -1,0 +1,471 @@
+#include "hostagent/core/path/moves/moves.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "hostagent/core/path/moved.h"
+
+#define BUSY_US 1000u
+#define REST_US 1000000u
+
+struct move {
+	struct ip_addr dip;
+	struct addr_ref ref;
+	uint64_t number; // as the store had it last, like the next one
+	bool is_here;
+	struct mono_time since; // when those changed
+	// Of a taker:
+	void *from;
+	bool is_open;
+	bool is_claim_sent;
+	uint32_t n_handles;
+	uint64_t claim; // that is not answered; 0: none
+	struct mono_time claimed;
+	struct mono_time connect_at;
+	// Of a giver:
+	void *to;
+	struct flow_copy copy;
+	struct mono_time pass_at;
+	uint32_t n_forwarded;
+	struct mono_time quiet_since;
+	// Towards the managers:
+	uint64_t committed;
+	struct mono_time ask_at;
+};
+
+static bool is_me(const struct moves *m, const char *host)
+{
+	return strcmp(host, m->host) == 0;
+}
+
+static const struct dip_info *info_of(const struct moves *m, const struct move *v)
+{
+	return store_lookup_dip(m->store, &v->dip);
+}
+
+static struct move *find(const struct moves *m, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; i < m->n; i++)
+		if (ip_addr_equal(&m->list[i].dip, dip))
+			return &m->list[i];
+	return NULL;
+}
+
+// The second of the two hosts between which the VM moves; "": this one is neither, or there is none.
+static const char *peer_of(const struct moves *m, const struct dip_info *info)
+{
+	if (is_me(m, info->host))
+		return info->move.other_host;
+	return is_me(m, info->move.other_host) ? info->host : "";
+}
+
+static bool has_switched(uint64_t number)
+{
+	return (number & ((1u << MOVE_SWITCH_BITS) - 1)) != 0;
+}
+
+static void send_message(const struct moves *m, void *link, const struct move_message *message)
+{
+	uint8_t bytes[MOVE_MESSAGE_BYTES_MAX];
+	m->io.send(link, bytes, move_wire_write(message, bytes), m->io.user);
+}
+
+static void say(const struct moves *m, void *link, const struct move *v, enum move_kind kind, uint64_t number)
+{
+	send_message(m, link, &(struct move_message){ .kind = kind, .dip = v->dip, .number = number });
+}
+
+static void forget_from(struct move *v)
+{
+	v->from = NULL;
+	v->is_open = v->is_claim_sent = false;
+	v->n_handles = 0;
+}
+
+static void forget_to(struct move *v)
+{
+	v->to = NULL;
+	memory_free(v->copy.sent);
+	v->copy = (struct flow_copy){ 0 };
+}
+
+static void stop_taking(const struct moves *m, struct move *v)
+{
+	if (v->from != NULL)
+		m->io.close(v->from, m->io.user);
+	forget_from(v);
+	v->claim = 0;
+}
+
+static void stop_giving(const struct moves *m, struct move *v)
+{
+	if (v->to != NULL)
+		m->io.close(v->to, m->io.user);
+	forget_to(v);
+}
+
+// ---- The store ----
+
+static void begin_claim(struct move *v, uint64_t number, struct mono_time now)
+{
+	v->claim = number;
+	v->claimed = v->connect_at = now;
+	v->is_claim_sent = false;
+}
+
+// When the managers have switched, the last changes are still to be fetched.
+static void look(struct moves *m, struct move *v, struct mono_time now)
+{
+	const struct dip_info *info = info_of(m, v);
+	const uint64_t number = info->move.number;
+	const bool is_here = is_me(m, info->host);
+	const bool is_same = move_is_same_preparation(v->number, number);
+	const bool has_arrived = is_here && !v->is_here && has_switched(number);
+	if (!is_same || peer_of(m, info)[0] == '\0') {
+		stop_taking(m, v);
+		stop_giving(m, v);
+	}
+	if (number == v->number && is_here == v->is_here)
+		return;
+	if (v->claim != 0 && (v->claim < number || (v->claim == number && !is_here)))
+		stop_taking(m, v);
+	if (has_arrived && is_same && v->claim == 0)
+		begin_claim(v, number, now);
+	v->number = number;
+	v->is_here = is_here;
+	v->since = v->quiet_since = v->ask_at = now;
+	if (has_arrived)
+		m->io.on_arrived(info, m->io.user);
+}
+
+static void place(struct moves *m, struct move *v, const char *host, uint64_t number, struct mono_time now)
+{
+	struct dip_info dip = *info_of(m, v);
+	dip_info_switch(&dip, host, number);
+	if (m->io.place(&dip, m->io.user))
+		look(m, v, now);
+}
+
+void moves_merge(struct moves *m, struct change_list *changes)
+{
+	for (uint32_t i = 0; m->n > 0 && i < changes->n; i++) {
+		struct change *c = &changes->items[i];
+		struct move *v = c->key.kind == OBJECT_DIP && !c->is_delete ? find(m, &c->key.addr) : NULL;
+		const struct dip_info *own = v != NULL ? info_of(m, v) : NULL;
+		if (own == NULL)
+			continue;
+		v->committed = c->dip.move.number;
+		if (c->dip.move.other_interface[0] != '\0' && move_is_later_switch(own->move.number, c->dip.move.number))
+			dip_info_switch(&c->dip, own->host, own->move.number);
+	}
+}
+
+static bool has_part(const struct moves *m, const struct dip_info *info)
+{
+	return info != NULL && dip_info_moves_with(info, m->host);
+}
+
+int moves_on_store(struct moves *m, struct mono_time now)
+{
+	for (uint32_t i = m->n; i > 0; i--) {
+		struct move *v = &m->list[i - 1];
+		if (has_part(m, info_of(m, v)))
+			continue;
+		stop_taking(m, v);
+		stop_giving(m, v);
+		*v = m->list[--m->n];
+	}
+	for (uint32_t i = 0; i < m->store->dips.n; i++) {
+		const struct dip_info *info = store_dip(m->store, i);
+		if (!has_part(m, info))
+			continue;
+		struct move *v = find(m, &info->dip);
+		if (v == NULL) {
+			struct move *list = memory_grow(m->list, m->n, &m->capacity, sizeof *list);
+			if (list == NULL)
+				return ERR_NO_MEMORY;
+			m->list = list;
+			v = &list[m->n++];
+			*v = (struct move){ .dip = info->dip, .ref = addr_handles_give(m->handles, info->dip.bytes) };
+		}
+		look(m, v, now);
+	}
+	return 0;
+}
+
+void moves_fini(struct moves *m)
+{
+	for (uint32_t i = 0; i < m->n; i++) {
+		stop_taking(m, &m->list[i]);
+		stop_giving(m, &m->list[i]);
+	}
+	memory_free(m->list);
+	m->list = NULL;
+	m->n = m->capacity = 0;
+}
+
+// ---- Giving ----
+
+struct portion {
+	struct flow_copy *copy;
+	bool is_last;
+	struct move_message message;
+};
+
+static void read_portion(struct agent *a, void *arg)
+{
+	struct portion *p = arg;
+	p->is_last = flow_copy_read(a, p->copy, &p->message);
+}
+
+enum pass { PASS_GOES_ON, PASS_COMPLETE, PASS_STUCK };
+
+static enum pass give_portion(struct moves *m, struct move *v)
+{
+	struct portion p = { .copy = &v->copy, .message = { .kind = MOVE_FLOWS, .dip = v->dip, .number = v->number } };
+	if (!m->io.run(read_portion, &p, m->io.user))
+		return PASS_STUCK;
+	if (p.message.n_records > 0)
+		send_message(m, v->to, &p.message);
+	m->counters.move_flows_sent += p.message.n_records;
+	return p.is_last ? PASS_COMPLETE : PASS_GOES_ON;
+}
+
+static bool begin_giving(struct moves *m, struct move *v, void *link, struct mono_time now)
+{
+	if (v->to == link)
+		return true;
+	stop_giving(m, v);
+	v->copy = (struct flow_copy){ .dip = v->ref, .sent = memory_array(m->flow_capacity, sizeof *v->copy.sent) };
+	v->to = v->copy.sent != NULL ? link : NULL;
+	v->pass_at = now;
+	return v->to != NULL;
+}
+
+// Once the DIP is placed, nothing changes its flows here any more.
+static bool yield(struct moves *m, struct move *v, const char *peer, uint64_t number, struct mono_time now)
+{
+	if (number > v->number && info_of(m, v)->move.other_interface[0] != '\0')
+		place(m, v, peer, number, now);
+	if (number != v->number || v->is_here)
+		return false;
+	enum pass pass = PASS_GOES_ON;
+	for (v->copy.at = 0; pass == PASS_GOES_ON;)
+		pass = give_portion(m, v);
+	if (pass == PASS_COMPLETE)
+		say(m, v->to, v, MOVE_YIELDED, number);
+	return pass == PASS_COMPLETE;
+}
+
+static uint64_t tend_giver(struct moves *m, struct move *v, struct mono_time now)
+{
+	if (v->to == NULL || !v->is_here)
+		return REST_US;
+	if (mono_is_before(now, v->pass_at))
+		return mono_elapsed_us(now, v->pass_at);
+	if (m->io.is_busy(v->to, m->io.user))
+		return BUSY_US;
+	const uint64_t us = give_portion(m, v) == PASS_GOES_ON ? MOVE_PORTION_US : MOVE_PASS_US;
+	v->pass_at = mono_add_us(now, us);
+	return us;
+}
+
+// ---- Taking ----
+
+struct taking {
+	const struct move *move;
+	const struct move_message *message;
+	uint32_t n_left;
+};
+
+static void take_portion(struct agent *a, void *arg)
+{
+	struct taking *t = arg;
+	t->n_left = flow_copy_take(a, t->move->ref, t->message, !t->move->is_here);
+}
+
+static struct addr_ref ref_of_vip(const struct moves *m, struct move *v, const struct ip_addr *vip)
+{
+	if (ip_addr_is_v4(vip))
+		return addr_ref_of_ip4(ip_addr_to_v4(vip));
+	const struct addr_ref known = addr_handles_lookup(m->handles, vip->bytes);
+	if (!addr_ref_is_none(known) || v->n_handles == MOVE_HANDLES_MAX)
+		return known;
+	v->n_handles++;
+	return addr_handles_give(m->handles, vip->bytes);
+}
+
+static bool take_flows(struct moves *m, struct move *v, struct move_message *message)
+{
+	struct taking t = { .move = v, .message = message };
+	for (uint32_t i = 0; i < message->n_records; i++)
+		message->records[i].vip_ref = ref_of_vip(m, v, &message->records[i].vip);
+	if (!m->io.run(take_portion, &t, m->io.user))
+		return false;
+	m->counters.move_flows_taken += message->n_records - t.n_left;
+	m->counters.move_flows_refused += t.n_left;
+	return true;
+}
+
+void moves_on_frame(struct moves *m, const char *interface, struct mono_time now)
+{
+	for (uint32_t i = 0; i < m->n; i++) {
+		struct move *v = &m->list[i];
+		const struct dip_move *move = &info_of(m, v)->move;
+		if (!is_me(m, move->other_host) || strcmp(move->other_interface, interface) != 0 || v->claim != 0 ||
+		    !has_switched(v->number + 1) || (!move->is_incoming && mono_elapsed_us(v->since, now) < MOVE_STALE_US))
+			continue;
+		begin_claim(v, v->number + 1, now);
+		m->counters.moves_claimed++;
+	}
+}
+
+static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now)
+{
+	const uint64_t waited_us = mono_elapsed_us(v->claimed, now);
+	if (v->claim != 0 && !v->is_here && waited_us >= MOVE_PATIENCE_US) {
+		m->counters.moves_unanswered++;
+		place(m, v, m->host, v->claim, now);
+	}
+	if (v->claim != 0 && waited_us >= MOVE_CLAIM_US)
+		stop_taking(m, v);
+	const struct dip_info *info = info_of(m, v);
+	if (v->claim == 0 && !(info->move.is_incoming && is_me(m, info->move.other_host)))
+		return REST_US;
+	const struct node_info *peer = store_lookup_host(m->store, peer_of(m, info));
+	if (v->from == NULL && peer != NULL && !mono_is_before(now, v->connect_at)) {
+		v->from = m->io.connect(peer, m->io.user);
+		v->connect_at = mono_add_us(now, MOVE_PASS_US);
+	}
+	if (v->is_open && v->claim != 0 && !v->is_claim_sent) {
+		say(m, v->from, v, MOVE_CLAIM, v->claim);
+		v->is_claim_sent = true;
+	}
+	return v->claim != 0 && waited_us < MOVE_PATIENCE_US ? MOVE_PATIENCE_US - waited_us : MOVE_PASS_US;
+}
+
+// ---- Links ----
+
+void moves_on_open(struct moves *m, void *link)
+{
+	for (uint32_t i = 0; i < m->n; i++) {
+		struct move *v = &m->list[i];
+		if (v->from != link)
+			continue;
+		v->is_open = true;
+		if (v->claim == 0)
+			say(m, link, v, MOVE_FETCH, v->number);
+	}
+}
+
+void moves_on_close(struct moves *m, void *link)
+{
+	for (uint32_t i = 0; i < m->n; i++) {
+		if (m->list[i].from == link)
+			forget_from(&m->list[i]);
+		if (m->list[i].to == link)
+			forget_to(&m->list[i]);
+	}
+}
+
+// False: the link is of no use.
+static bool hear(struct moves *m, void *link, const char *peer, struct move_message *message, struct mono_time now)
+{
+	struct move *v = find(m, &message->dip);
+	if (v == NULL || peer[0] == '\0' || strcmp(peer, peer_of(m, info_of(m, v))) != 0 ||
+	    !move_is_same_preparation(message->number, v->number))
+		return false;
+	switch (message->kind) {
+	case MOVE_FETCH: return link != v->from && begin_giving(m, v, link, now);
+	case MOVE_CLAIM: return link != v->from && begin_giving(m, v, link, now) && yield(m, v, peer, message->number, now);
+	case MOVE_FLOWS: return link == v->from && take_flows(m, v, message);
+	case MOVE_YIELDED: break;
+	}
+	if (link != v->from || v->claim == 0 || message->number != v->claim)
+		return false;
+	if (!v->is_here)
+		place(m, v, m->host, v->claim, now);
+	stop_taking(m, v);
+	return true;
+}
+
+void moves_on_bytes(struct moves *m, void *link, const char *peer, const uint8_t *bytes, size_t n, struct mono_time now)
+{
+	struct move_message message;
+	if (move_wire_read(bytes, n, &message) == 0 && hear(m, link, peer, &message, now))
+		return;
+	m->counters.move_messages_refused++;
+	moves_on_close(m, link);
+	m->io.close(link, m->io.user);
+}
+
+// ---- The managers ----
+
+struct stragglers {
+	struct addr_ref dip;
+	uint32_t n;
+};
+
+static void count_stragglers(struct agent *a, void *arg)
+{
+	struct stragglers *s = arg;
+	s->n = *moved_count(a, s->dip);
+}
+
+// Replies to the host's outside address come here wherever the VM is.
+static enum move_step step_of_forwarder(struct moves *m, struct move *v, const struct dip_info *info,
+                                        struct mono_time now)
+{
+	const struct node_info *host = store_lookup_host(m->store, m->host);
+	const bool is_first = is_me(m, info->move.first_host);
+	const bool stays =
+		is_first && (!m->network_follows || (host != NULL && outside_addr_for(&host->outside, &v->dip) != NULL));
+	const bool is_other = is_me(m, info->move.other_host);
+	struct stragglers s = { .dip = v->ref };
+	if (is_other ? info->move.is_incoming : stays)
+		return MOVE_NONE;
+	if (!stays && (!m->io.run(count_stragglers, &s, m->io.user) || s.n != v->n_forwarded)) {
+		v->n_forwarded = s.n;
+		v->quiet_since = now;
+	}
+	if (mono_elapsed_us(v->since, now) < MOVE_LINGER_US || mono_elapsed_us(v->quiet_since, now) < MOVE_QUIET_US)
+		return MOVE_NONE;
+	return stays ? MOVE_DONE : MOVE_DONE_ALL;
+}
+
+static uint64_t tend_managers(struct moves *m, struct move *v, struct mono_time now)
+{
+	if (mono_is_before(now, v->ask_at))
+		return mono_elapsed_us(now, v->ask_at);
+	const struct dip_info *info = info_of(m, v);
+	struct dip_info step = { .dip = v->dip, .move.number = v->number };
+	(void)text_copy(step.host, sizeof step.host, m->host);
+	if (!v->is_here)
+		step.move.step = (uint8_t)step_of_forwarder(m, v, info, now);
+	else if (has_switched(v->number) && v->committed != v->number)
+		step.move.step = MOVE_SWITCH;
+	if (step.move.step != MOVE_NONE)
+		m->io.ask(&step, m->io.user);
+	v->ask_at = mono_add_us(now, MOVE_ASK_US);
+	return MOVE_ASK_US;
+}
+
+void moves_on_answer(struct moves *m, const struct dip_info *step)
+{
+	struct move *v = find(m, &step->dip);
+	if (v != NULL && step->move.step == MOVE_SWITCH && step->move.number == v->number)
+		v->committed = v->number;
+}
+
+uint64_t moves_tend(struct moves *m, struct mono_time now)
+{
+	static uint64_t (*const parts[])(struct moves *, struct move *, struct mono_time) = { tend_taker, tend_giver,
+		                                                                                  tend_managers };
+	uint64_t due_us = MOVES_NEVER;
+	for (uint32_t i = 0; i < m->n; i++)
+		for (size_t k = 0; k < sizeof parts / sizeof *parts; k++) {
+			const uint64_t us = parts[k](m, &m->list[i], now);
+			due_us = us < due_us ? us : due_us;
+		}
+	return due_us;
+}

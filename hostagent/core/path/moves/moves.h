@@ -1,0 +1,86 @@
+// An agent's part in the moves of DIPs (docs/moves.md): events and the time go in, calls of `struct moves_io` come out.
+//
+//   taker: the VM is expected here                          giver: it runs here
+//     connects, FETCH ---------------------------------------> all flows, then what changes, every MOVE_PASS_US
+//     the VM's first frame: CLAIM ---------------------------> places the DIP at the taker, and forwards
+//     places the DIP here <----------------------------------- the last changes, YIELDED
+//       or after MOVE_PATIENCE_US without them
+//     tells the managers: SWITCH                               after MOVE_LINGER_US, when nothing comes: DONE
+//
+// To place a DIP is to write the switch into the agent's own store, ahead of the managers. Everything else follows from the store, so
+// it is saved with it, and moves_merge keeps it until the managers have it, too. A giver is a taker from then on: should the VM resume
+// there, its frame claims the DIP back.
+// Threads: the control thread; flows are touched through `run`.
+#pragma once
+
+#include "common/model/counters/agent_counters.h"
+#include "hostagent/core/path/moves/flow_copy.h"
+
+#define MOVE_PATIENCE_US 50000u
+#define MOVE_PORTION_US 1000u // within a pass but the last, so that other VMs have the workers most of the time
+#define MOVE_PASS_US 100000u // also between attempts to connect
+#define MOVE_CLAIM_US 10000000u // for which a claim is repeated
+#define MOVE_STALE_US 200000u // after a DIP has left: frames are from before the VM's pause
+#define MOVE_ASK_US 500000u // between requests to the managers
+#define MOVE_LINGER_US 60000000u
+#define MOVE_QUIET_US 5000000u
+#define MOVE_HANDLES_MAX 1024u // VIPs of IPv6 that are new here, which one connection may name
+#define MOVES_NEVER UINT64_MAX
+
+typedef void moves_work_fn(struct agent *a, void *arg);
+
+// A link is a connection with another agent. None of these calls back before it returns.
+struct moves_io {
+	void *(*connect)(const struct node_info *host, void *user); // NULL: not now
+	void (*send)(void *link, const uint8_t *bytes, size_t n, void *user);
+	bool (*is_busy)(void *link, void *user); // much waits to be sent
+	void (*close)(void *link, void *user);
+	bool (*run)(moves_work_fn *work, void *arg, void *user); // by the worker, and waits for it. False: it was not done
+	bool (*place)(const struct dip_info *dip,
+	              void *user); // into the store and the worker's configuration. False: no memory
+	void (*on_arrived)(const struct dip_info *dip, void *user);
+	void (*ask)(const struct dip_info *step, void *user); // of the managers; moves_on_answer follows, or nothing
+	void *user;
+};
+
+struct move;
+
+struct moves {
+	const char *host;
+	const struct store *store;
+	struct addr_handles *handles;
+	uint32_t flow_capacity;
+	bool network_follows; // it stops sending a DIP's packets to the host that the DIP has left
+	struct moves_io io;
+	// All 0 at first:
+	uint32_t n;
+	uint32_t capacity;
+	struct move *list;
+	struct {
+#define X(name, type, help) uint64_t name;
+		MOVE_COUNTERS(X)
+#undef X
+	} counters;
+};
+
+void moves_fini(struct moves *m); // closes its links
+
+// Before an update is applied to the store: a DIP in it keeps a switch that is known here and not yet there.
+void moves_merge(struct moves *m, struct change_list *changes);
+
+// The store has other DIPs, and the worker has its configuration. ERR_NO_MEMORY.
+NODISCARD int moves_on_store(struct moves *m, struct mono_time now);
+
+// A frame of a VM came from this interface, at which a DIP stands by.
+void moves_on_frame(struct moves *m, const char *interface, struct mono_time now);
+
+void moves_on_open(struct moves *m, void *link); // of `connect`
+void moves_on_bytes(struct moves *m, void *link, const char *peer, const uint8_t *bytes, size_t n,
+                    struct mono_time now);
+void moves_on_close(struct moves *m, void *link);
+
+// The managers have taken the step.
+void moves_on_answer(struct moves *m, const struct dip_info *step);
+
+// To be called after each of the above, and again in as many microseconds as it returns; MOVES_NEVER: no DIP moves.
+uint64_t moves_tend(struct moves *m, struct mono_time now);

@@ -1,0 +1,117 @@
+#include "hostagent/io/announcer.h"
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+
+#define NOT_ANNOUNCED "not-announced"
+
+static void on_sessions(void *user)
+{
+}
+
+int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
+                   struct node_troubles *troubles, struct error *err)
+{
+	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1 };
+	if (config->bgp.mode == BGP_UNMANAGED)
+		return 0;
+	const struct session_watch_parts parts = { .bgp = &config->bgp, .troubles = troubles, .on_change = on_sessions };
+	int code = bgp_config_use(&config->bgp, &config->node, &config->routes, err);
+	if (code == 0)
+		code = netlink_open(&a->netlink, err);
+	if (code == 0)
+		code = routes_init(&a->routes, a->netlink, &config->routes, err);
+	if (code == 0 && session_watch_create(loop, &parts, &a->sessions) != 0)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	return code;
+}
+
+void announcer_fini(struct announcer *a)
+{
+	if (a->netlink == NULL)
+		return;
+	session_watch_destroy(a->sessions);
+	routes_fini(&a->routes);
+	netlink_close(a->netlink);
+	a->netlink = NULL;
+}
+
+static bool is_forwarded(const struct data_plane *dp, uint16_t port)
+{
+	return port != AGENT_NO_PORT && data_plane_port_state(dp, port) == VM_PORT_OPEN;
+}
+
+static struct routed_vip route_of(const struct agent_config *c, struct addr_ref addr, uint8_t bits)
+{
+	struct routed_vip route = { .bits = bits };
+	addr_handles_expand(c->handles, addr, route.vip.bytes);
+	return route;
+}
+
+static bool is_direct(const struct agent_whole *w)
+{
+	return !addr_ref_is_none(w->key) && addr_ref_equal(w->key, w->vip) && w->is_direct && w->port != AGENT_NO_PORT;
+}
+
+static uint32_t list_routes(const struct data_plane *dp, const struct agent_config *c, struct routed_vip *routes)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < c->n_dips; i++)
+		if (is_forwarded(dp, c->dips[i].port))
+			routes[n++] = (struct routed_vip){ .vip = c->dips[i].dip };
+	for (uint32_t i = 0; i <= c->local_vias.mask; i++) {
+		const struct addr_pair *via = &c->local_vias.slots[i];
+		if (!addr_ref_is_none(via->key) && is_forwarded(dp, agent_config_lookup_dip(c, via->value)))
+			routes[n++] = route_of(c, via->key, 0);
+	}
+	for (uint32_t i = 0; i <= c->wholes.mask; i++)
+		if (is_direct(&c->wholes.slots[i]) && is_forwarded(dp, c->wholes.slots[i].port))
+			routes[n++] = route_of(c, c->wholes.slots[i].vip, c->wholes.slots[i].prefix_bits);
+	for (int i = 0; i < 2; i++)
+		if (!addr_ref_is_none(c->outside[i].addr))
+			routes[n++] = route_of(c, c->outside[i].addr, 0);
+	return n;
+}
+
+// Nobody announces such a VIP.
+static void note_direct(struct announcer *a, const struct agent_config *c)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; i <= c->wholes.mask; i++) {
+		if (!is_direct(&c->wholes.slots[i]))
+			continue;
+		const struct routed_vip route = route_of(c, c->wholes.slots[i].vip, 0);
+		node_trouble_begin(a->troubles, NOT_ANNOUNCED, "bgp", "VIP %s has vm.direct, and the agent has no \"bgp\"",
+		                   ip_addr_format(&route.vip, text));
+		return;
+	}
+	node_trouble_end(a->troubles, NOT_ANNOUNCED, "bgp");
+}
+
+void announcer_tend(struct announcer *a, const struct data_plane *dp)
+{
+	const struct agent_config *c = data_plane_get_config(dp);
+	struct error err = { 0 };
+	if (c != NULL && a->netlink == NULL)
+		note_direct(a, c);
+	if (c == NULL || a->netlink == NULL)
+		return;
+	struct routed_vip *routes = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *routes);
+	if (routes == NULL)
+		return;
+	const uint32_t n = list_routes(dp, c, routes);
+	uint64_t hash = 0;
+	for (uint32_t i = 0; i < n; i++)
+		hash += hash_bytes(&routes[i].vip, sizeof routes[i].vip, routes[i].bits);
+	if (hash != a->announced && routes_set(&a->routes, routes, n, ROUTES_PROTOCOL_SERVING, &err) != 0)
+		log_error("routes-failed", "text=\"%s\"", err.text);
+	else
+		a->announced = hash;
+	memory_free(routes);
+}
+
+void announcer_fill(const struct announcer *a, struct node_status *status)
+{
+	if (a->sessions != NULL)
+		session_watch_fill(a->sessions, status);
+}

@@ -1,0 +1,28 @@
+// The routes that the host's BIRD announces, where the agent's configuration has "bgp": each DIP whose port is open, the VIPs with
+// vm.direct of those DIPs, and the host's outside addresses.
+//
+// They hang on a tun of this process, as a mux's do (common/bgp/routes.h), and end with it. BGP and BFD pass through the worker, so
+// routers also drop the routes of an agent that hangs. Threads: the control thread.
+#pragma once
+
+#include "common/bgp/session_watch.h"
+#include "hostagent/dpdk/data_plane.h"
+#include "hostagent/io/config.h"
+
+struct announcer {
+	struct node_troubles *troubles;
+	struct netlink *netlink; // NULL: there is no "bgp"
+	struct routes routes;
+	struct session_watch *sessions;
+	uint64_t announced; // a hash of what is
+};
+
+// Borrows its arguments. ERR_IO with the cause; to be finished in any case.
+NODISCARD int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
+                             struct node_troubles *troubles, struct error *err);
+void announcer_fini(struct announcer *a);
+
+// Brings the routes in line with the data plane. What fails is tried again by the next call.
+void announcer_tend(struct announcer *a, const struct data_plane *dp);
+
+void announcer_fill(const struct announcer *a, struct node_status *status);

@@ -1,0 +1,333 @@
+#include "hostagent/io/move_control.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "common/io/log.h"
+
+#define LINKS_MAX (4 * AGENT_PORTS_MAX)
+#define BUSY_BYTES (1u << 20)
+#define COMMAND_MS (MOVE_ASK_US / 1000)
+#define NOT_LISTENING "moves-not-listening"
+
+struct link {
+	struct move_control *control;
+	struct conn *conn;
+	bool is_closed; // by this side
+	struct link *next;
+};
+
+struct request {
+	struct move_control *control;
+	struct dip_info step;
+};
+
+struct move_control {
+	struct move_control_config config;
+	struct moves moves;
+	struct conn_listener *listener;
+	struct link *links;
+	uv_timer_t timer;
+};
+
+static struct mono_time now(void)
+{
+	return mono_from_us(clock_us(CLOCK_MONOTONIC));
+}
+
+static void on_timer(uv_timer_t *timer);
+static void tend_listener(struct move_control *c);
+
+static void tend(struct move_control *c)
+{
+	tend_listener(c);
+	const uint64_t us = moves_tend(&c->moves, now());
+	if (us == MOVES_NEVER) {
+		uv_timer_stop(&c->timer);
+		return;
+	}
+	uv_update_time(c->config.loop);
+	uv_timer_start(&c->timer, on_timer, (us + 999) / 1000, 0);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	tend(timer->data);
+}
+
+// ---- Links ----
+
+static struct link *add_link(struct move_control *c)
+{
+	struct link *l = memory_array(1, sizeof *l);
+	if (l == NULL)
+		return NULL;
+	*l = (struct link){ .control = c, .next = c->links };
+	c->links = l;
+	return l;
+}
+
+static void remove_link(struct link *l)
+{
+	struct link **at = &l->control->links;
+	while (*at != l)
+		at = &(*at)->next;
+	*at = l->next;
+	memory_free(l);
+}
+
+static void close_link(void *link, void *user)
+{
+	struct link *l = link;
+	if (!l->is_closed)
+		conn_close(l->conn);
+	l->is_closed = true;
+}
+
+static void on_open(struct conn *conn, void *user)
+{
+	struct link *l = user;
+	if (l == NULL || l->is_closed)
+		return;
+	moves_on_open(&l->control->moves, l);
+	tend(l->control);
+}
+
+static void on_bytes(struct conn *conn, const uint8_t *bytes, size_t n, void *user)
+{
+	struct link *l = user;
+	const struct identity *peer = &conn_certificate(conn)->identity;
+	if (l == NULL || l->is_closed)
+		return;
+	moves_on_bytes(&l->control->moves, l, peer->role == IDENTITY_AGENT ? peer->name : "", bytes, n, now());
+	tend(l->control);
+}
+
+static void on_message(struct conn *conn, struct message *m, void *user)
+{
+	conn_close(conn);
+}
+
+static void on_close(struct conn *conn, const struct error *reason, void *user)
+{
+	struct link *l = user;
+	if (l == NULL)
+		return;
+	struct move_control *c = l->control;
+	if (!l->is_closed && reason != NULL && reason->code == ERR_DENIED)
+		log_warn("move-link-refused", "peer=%s text=\"%s\"", conn_peer(conn), reason->text);
+	moves_on_close(&c->moves, l);
+	remove_link(l);
+	tend(c);
+}
+
+static const struct conn_handler handler = {
+	.on_open = on_open, .on_message = on_message, .on_bytes = on_bytes, .on_close = on_close
+};
+
+static void on_accept(struct conn *conn, void *user)
+{
+	struct link *l = conn_certificate(conn)->identity.role == IDENTITY_AGENT ? add_link(user) : NULL;
+	conn_set_user(conn, l);
+	if (l != NULL)
+		l->conn = conn;
+	else
+		conn_close(conn);
+}
+
+static void *connect_to(const struct node_info *host, void *user)
+{
+	struct move_control *c = user;
+	char address[IP_ENDPOINT_TEXT_BYTES];
+	struct credentials *credentials = manager_link_credentials(c->config.link);
+	struct link *l = credentials_are_usable(credentials) ? add_link(c) : NULL;
+	const struct conn_config config = { .address = ip_endpoint_format(&host->addr, MOVE_PORT, address),
+		                                .credentials = credentials,
+		                                .handler = &handler,
+		                                .user = l,
+		                                .is_to_agent = true };
+	if (l == NULL || conn_connect(c->config.loop, &config, &l->conn, NULL) == 0)
+		return l;
+	remove_link(l);
+	return NULL;
+}
+
+static void send_bytes(void *link, const uint8_t *bytes, size_t n, void *user)
+{
+	uint8_t frame[1 + MOVE_MESSAGE_BYTES_MAX];
+	frame[0] = CONN_BYTES_TAG;
+	memcpy(frame + 1, bytes, n);
+	(void)conn_send_bytes(((struct link *)link)->conn, frame, 1 + n); // else on_close follows
+}
+
+static bool is_busy(void *link, void *user)
+{
+	return conn_queued_bytes(((struct link *)link)->conn) > BUSY_BYTES;
+}
+
+static void tend_listener(struct move_control *c)
+{
+	char address[IP_ENDPOINT_TEXT_BYTES];
+	struct error err = { 0 };
+	struct credentials *credentials = manager_link_credentials(c->config.link);
+	if (c->moves.n == 0) {
+		conn_listener_destroy(c->listener);
+		c->listener = NULL;
+		node_trouble_end(c->config.troubles, NOT_LISTENING, "moves");
+	}
+	if (c->moves.n == 0 || c->listener != NULL || !credentials_are_usable(credentials))
+		return;
+	const struct conn_listener_config config = {
+		.address = ip_endpoint_format(&c->config.agent->node.address.addr, MOVE_PORT, address),
+		.credentials = credentials,
+		.handler = &handler,
+		.max_conns = LINKS_MAX,
+		.on_accept = on_accept,
+		.user = c,
+	};
+	if (conn_listener_create(c->config.loop, &config, &c->listener, &err) == 0)
+		node_trouble_end(c->config.troubles, NOT_LISTENING, "moves");
+	else
+		node_trouble_begin(c->config.troubles, NOT_LISTENING, "moves", "VMs leave without their flows: %s", err.text);
+}
+
+// ---- The worker, the store and the managers ----
+
+static bool run(moves_work_fn *work, void *arg, void *user)
+{
+	return data_plane_run(((struct move_control *)user)->config.dp, work, arg);
+}
+
+static bool place(const struct dip_info *dip, void *user)
+{
+	const struct move_control *c = user;
+	char text[IP_ADDR_TEXT_BYTES];
+	const bool is_placed = c->config.place(dip, c->config.user);
+	log_info("dip-switched", "dip=%s vm=%s host=%s placed=%d", ip_addr_format(&dip->dip, text), dip->vm, dip->host,
+	         is_placed);
+	return is_placed;
+}
+
+static void on_arrived(const struct dip_info *dip, void *user)
+{
+	const struct move_control *c = user;
+	data_plane_announce(c->config.dp, &dip->dip);
+	data_plane_announce(c->config.dp, &dip->via);
+}
+
+// An announcement may be lost, so it is made once more.
+static void on_reply(struct message *reply, const struct error *err, void *user)
+{
+	struct request *r = user;
+	const struct dip_info *dip = store_lookup_dip(r->control->config.store, &r->step.dip);
+	if (reply != NULL) {
+		moves_on_answer(&r->control->moves, &r->step);
+		if (r->step.move.step == MOVE_SWITCH && dip != NULL && strcmp(dip->host, r->step.host) == 0)
+			on_arrived(dip, r->control);
+	} else if (err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE) {
+		log_warn("move-not-committed", "text=\"%s\"", err->text);
+	}
+	memory_free(r);
+}
+
+// What fails is asked again.
+static void ask(const struct dip_info *step, void *user)
+{
+	struct move_control *c = user;
+	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &step->dip), .dip = *step };
+	const struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = { .n = 1, .capacity = 1, .items = &put } };
+	struct request *r = memory_array(1, sizeof *r);
+	if (r == NULL)
+		return;
+	*r = (struct request){ .control = c, .step = *step };
+	if (manager_link_request(c->config.link, &m, COMMAND_MS, on_reply, r) != 0)
+		memory_free(r);
+}
+
+bool move_control_merge(struct move_control *c, struct change_list *changes)
+{
+	bool has_arrival = false;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *change = &changes->items[i];
+		has_arrival |= change->key.kind == OBJECT_DIP && !change->is_delete && change->dip.move.other_host[0] != '\0' &&
+		               !change->dip.move.is_incoming && strcmp(change->dip.host, c->moves.host) == 0;
+	}
+	moves_merge(&c->moves, changes);
+	return has_arrival;
+}
+
+int move_control_on_store(struct move_control *c)
+{
+	const int code = moves_on_store(&c->moves, now());
+	tend(c);
+	return code;
+}
+
+void move_control_on_vm_events(struct move_control *c)
+{
+	const struct agent_config *config = data_plane_get_config(c->config.dp);
+	if (c->moves.n == 0 || config == NULL)
+		return;
+	for (uint16_t port = 0; port < config->n_ports; port++)
+		if (data_plane_take_first_frame(c->config.dp, port))
+			moves_on_frame(&c->moves, config->ports[port].interface, now());
+	tend(c);
+}
+
+void move_control_read_counters(const struct move_control *c, struct counter ret_values[MOVE_N_COUNTERS])
+{
+	uint32_t i = 0;
+#define X(name, type, help) ret_values[i++] = counter_of_agent(AGENT_##name, "", c->moves.counters.name);
+	MOVE_COUNTERS(X)
+#undef X
+}
+
+// ---- Life ----
+
+int move_control_create(const struct move_control_config *config, struct move_control **ret_control)
+{
+	const struct agent_file_config *agent = config->agent;
+	struct move_control *c = memory_array(1, sizeof *c);
+	if (c == NULL)
+		return ERR_NO_MEMORY;
+	c->config = *config;
+	c->moves = (struct moves){ .host = agent->node.name,
+		                       .store = config->store,
+		                       .handles = config->handles,
+		                       .flow_capacity = data_plane_flow_capacity(config->dp),
+		                       .network_follows = agent->proxy_arp || agent->bgp.mode != BGP_UNMANAGED,
+		                       .io = { .connect = connect_to,
+		                               .send = send_bytes,
+		                               .is_busy = is_busy,
+		                               .close = close_link,
+		                               .run = run,
+		                               .place = place,
+		                               .on_arrived = on_arrived,
+		                               .ask = ask,
+		                               .user = c } };
+	uv_timer_init(config->loop, &c->timer);
+	c->timer.data = c;
+	*ret_control = c;
+	return 0;
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+	memory_free(handle->data);
+}
+
+void move_control_destroy(struct move_control *c)
+{
+	if (c == NULL)
+		return;
+	moves_fini(&c->moves);
+	conn_listener_destroy(c->listener);
+	for (struct link *l = c->links, *next; l != NULL; l = next) {
+		next = l->next;
+		conn_set_user(l->conn, NULL);
+		close_link(l, c);
+		memory_free(l);
+	}
+	uv_close((uv_handle_t *)&c->timer, on_timer_closed);
+}

@@ -1,0 +1,329 @@
+#include "manager/audit/audit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "common/io/log.h"
+#include "common/io/utc.h"
+#include "common/io/workers.h"
+#include "manager/audit/audit_export.h"
+#include "manager/audit/audit_series.h"
+#include "manager/audit/object_json.h"
+
+#define ENTRY_START ",\"entry\":"
+#define ITEM_START ",\"item\":"
+#define HEAD_BYTES 400 // of a line, up to the end of "item"
+
+struct audit {
+	struct audit_config config;
+	uint64_t manager;
+	struct workers *workers;
+	uint32_t n_jobs;
+	uint32_t n_waiting; // records of these
+	bool is_ending;
+	struct audit_counts counts;
+	char problem[ERROR_TEXT_BYTES]; // the last one that was logged
+	// Of the thread:
+	bool is_open;
+	struct audit_series series[AUDIT_SERIES];
+	uint64_t last_entry; // that is in the files,
+	uint64_t last_item; // and its last line
+};
+
+struct note {
+	char what[EVENT_WHAT_BYTES];
+	char object[OBJECT_NAME_BYTES];
+	char text[ERROR_TEXT_BYTES];
+};
+
+struct job {
+	struct work work;
+	struct audit *audit;
+	enum audit_series_kind series;
+	uint64_t time_ms;
+	char who[AUTHOR_BYTES];
+	char from[IP_ENDPOINT_TEXT_BYTES];
+	uint64_t entry; // 0: it is not of the log
+	uint64_t version;
+	struct change_list before;
+	struct change_list after;
+	audit_page_fn on_page; // of a question
+	void *user;
+	struct audit_page page;
+	struct audit_counts counts;
+	struct error err;
+	uint32_t n_notes;
+	struct note notes[];
+};
+
+// ---- the thread ----
+
+static uint64_t now_s(void)
+{
+	return clock_ms(CLOCK_REALTIME) / 1000;
+}
+
+static void open_once(struct audit *a)
+{
+	char head[HEAD_BYTES];
+	if (a->is_open)
+		return;
+	a->is_open = true;
+	for (int i = 0; i < AUDIT_SERIES; i++)
+		audit_series_open(&a->series[i]);
+	if (!audit_series_find_last(&a->series[AUDIT_RECORD], ENTRY_START, head, sizeof head))
+		return;
+	const char *item = strstr(head, ITEM_START);
+	a->last_entry = strtoull(strstr(head, ENTRY_START) + strlen(ENTRY_START), NULL, 10);
+	a->last_item = item != NULL ? strtoull(item + strlen(ITEM_START), NULL, 10) : 0;
+}
+
+// Peers choose some of these texts. What is not UTF-8 must not cost the record.
+static json_t *make_text(const char *text)
+{
+	char plain[ERROR_TEXT_BYTES];
+	json_t *string = json_string(text);
+	if (string != NULL)
+		return string;
+	(void)text_format(plain, sizeof plain, "%s", text);
+	for (char *c = plain; *c != '\0'; c++)
+		if ((*c & 0x80) != 0)
+			*c = '?';
+	return json_string(plain);
+}
+
+static void put_change(json_t *line, const struct change *before, const struct change *after)
+{
+	char name[OBJECT_NAME_BYTES];
+	const char *verb = before->is_delete ? "created" : "changed";
+	json_object_set_new(
+		line, "what",
+		json_sprintf("%s-%s", object_type_of(after->key.kind)->name, after->is_delete ? "deleted" : verb));
+	json_object_set_new(line, "object", make_text(object_format_name(after->is_delete ? before : after, name)));
+	json_object_set_new(line, "before", object_json_make(before));
+	json_object_set_new(line, "after", object_json_make(after));
+}
+
+// For free; NULL: out of memory.
+static char *make_line(const struct job *j, uint32_t item)
+{
+	char time[UTC_TEXT_BYTES];
+	json_t *line = json_pack("{s:s, s:o, s:s, s:I}", "time", utc_format(j->time_ms, time), "who", make_text(j->who),
+	                         "from", j->from, "manager", (json_int_t)j->audit->manager);
+	if (j->entry != 0) {
+		json_object_set_new(line, "entry", json_integer((json_int_t)j->entry));
+		json_object_set_new(line, "item", json_integer(item));
+		json_object_set_new(line, "version", json_integer((json_int_t)j->version));
+	}
+	if (item < j->after.n) {
+		put_change(line, &j->before.items[item], &j->after.items[item]);
+	} else {
+		const struct note *note = &j->notes[item - j->after.n];
+		json_object_set_new(line, "what", json_string(note->what));
+		json_object_set_new(line, "object", make_text(note->object));
+		json_object_set_new(line, "text", make_text(note->text));
+	}
+	char *text = json_dumps(line, JSON_COMPACT | JSON_PRESERVE_ORDER);
+	json_decref(line);
+	return text;
+}
+
+static void write_item(struct job *j, uint32_t item)
+{
+	struct audit *a = j->audit;
+	char *line = make_line(j, item);
+	if (line == NULL) {
+		j->counts.n_lost++;
+		return;
+	}
+	const size_t n = strlen(line) + 1;
+	line[n - 1] = '\n';
+	const bool syncs = j->entry == 0 && j->series == AUDIT_RECORD; // the log does not have it
+	if (audit_series_append(&a->series[j->series], line, n, syncs, now_s(), &j->err) == 0)
+		j->counts.n_written++;
+	else
+		j->counts.n_lost++;
+	if (audit_export_line(&a->config, line, n, &j->err) != 0)
+		j->counts.n_not_exported++;
+	free(line);
+}
+
+static void run_writing(struct work *work)
+{
+	struct job *j = (struct job *)work;
+	struct audit *a = j->audit;
+	open_once(a);
+	if (j->time_ms / 1000 + a->series[j->series].max_age_s < now_s()) // an old entry of the log
+		return;
+	for (uint32_t item = 0; item < j->after.n + j->n_notes; item++)
+		if (j->entry == 0 || j->entry > a->last_entry || (j->entry == a->last_entry && item > a->last_item))
+			write_item(j, item);
+}
+
+static void run_pruning(struct work *work)
+{
+	struct audit *a = ((struct job *)work)->audit;
+	open_once(a);
+	for (int i = 0; i < AUDIT_SERIES; i++)
+		audit_series_prune(&a->series[i], now_s());
+}
+
+static void run_reading(struct work *work)
+{
+	struct job *j = (struct job *)work;
+	struct audit_page *page = &j->page;
+	open_once(j->audit);
+	if (page->series >= AUDIT_SERIES || audit_series_read(&j->audit->series[page->series], page) != 0 || page->more)
+		return;
+	page->file = page->offset = 0;
+	page->more = ++page->series < AUDIT_SERIES;
+}
+
+// ---- the loop ----
+
+static void end_if_idle(struct audit *a)
+{
+	if (!a->is_ending || a->n_jobs > 0)
+		return;
+	workers_destroy(a->workers);
+	memory_free(a);
+}
+
+static void on_done(struct work *work)
+{
+	struct job *j = (struct job *)work;
+	struct audit *a = j->audit;
+	a->n_waiting -= j->after.n + j->n_notes;
+	a->counts.n_written += j->counts.n_written;
+	a->counts.n_lost += j->counts.n_lost;
+	a->counts.n_not_exported += j->counts.n_not_exported;
+	if (j->err.code != 0 && strcmp(j->err.text, a->problem) != 0) {
+		log_error("audit-not-written", "text=\"%s\"", j->err.text);
+		memcpy(a->problem, j->err.text, sizeof a->problem);
+	}
+	if (j->on_page != NULL)
+		j->on_page(j->page.lines != NULL ? &j->page : NULL, j->user);
+	memory_free(j->page.lines);
+	change_list_fini(&j->before);
+	change_list_fini(&j->after);
+	memory_free(j);
+	a->n_jobs--;
+	end_if_idle(a);
+}
+
+static void submit(struct audit *a, struct job *j, void (*run)(struct work *w))
+{
+	j->audit = a;
+	j->work = (struct work){ .run = run, .on_done = on_done };
+	a->n_jobs++;
+	a->n_waiting += j->after.n + j->n_notes;
+	workers_submit(a->workers, &j->work);
+}
+
+// NULL: the records are lost.
+static struct job *create_writing(struct audit *a, const struct audit_author *author, uint32_t n_changes,
+                                  uint32_t n_notes)
+{
+	struct job *j = a->n_waiting < AUDIT_WAITING_MAX ? memory_array(1, sizeof *j + n_notes * sizeof *j->notes) : NULL;
+	if (j == NULL) {
+		a->counts.n_lost += n_changes + n_notes;
+		return NULL;
+	}
+	j->time_ms = author->time_ms;
+	j->n_notes = n_notes;
+	(void)text_format(j->who, sizeof j->who, "%s", author->who);
+	(void)text_format(j->from, sizeof j->from, "%s", author->from);
+	return j;
+}
+
+static void set_note(struct note *note, const char *what, const char *object, const char *text)
+{
+	(void)text_format(note->what, sizeof note->what, "%s", what);
+	(void)text_format(note->object, sizeof note->object, "%s", object);
+	(void)text_format(note->text, sizeof note->text, "%s", text);
+}
+
+void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
+                       struct change_list *before, struct change_list *after, const struct event_list *notes)
+{
+	struct job *j = after->n + notes->n > 0 ? create_writing(a, author, after->n, notes->n) : NULL;
+	if (j == NULL)
+		return;
+	j->entry = entry;
+	j->version = version;
+	j->before = *before;
+	j->after = *after;
+	*before = *after = (struct change_list){ 0 };
+	for (uint32_t i = 0; i < notes->n; i++)
+		set_note(&j->notes[i], notes->items[i].what, notes->items[i].object, notes->items[i].cause);
+	submit(a, j, run_writing);
+}
+
+void audit_add(struct audit *a, enum audit_series_kind series, const struct audit_author *author, const char *what,
+               const char *object, const char *text)
+{
+	struct job *j = create_writing(a, author, 0, 1);
+	if (j == NULL)
+		return;
+	j->series = series;
+	set_note(j->notes, what, object, text);
+	submit(a, j, run_writing);
+}
+
+void audit_prune(struct audit *a)
+{
+	struct job *j = memory_array(1, sizeof *j);
+	if (j != NULL)
+		submit(a, j, run_pruning);
+}
+
+int audit_read(struct audit *a, const struct audit_page *request, audit_page_fn on_page, void *user)
+{
+	struct job *j = memory_array(1, sizeof *j);
+	if (j == NULL)
+		return ERR_NO_MEMORY;
+	j->page = *request;
+	j->page.lines = NULL;
+	j->on_page = on_page;
+	j->user = user;
+	submit(a, j, run_reading);
+	return 0;
+}
+
+struct audit_counts audit_counts(const struct audit *a)
+{
+	return a->counts;
+}
+
+int audit_create(uv_loop_t *loop, const struct audit_config *config, const char *data_dir, uint64_t manager,
+                 struct audit **ret_audit)
+{
+	static const char *const names[AUDIT_SERIES] = { "record", "access" };
+	static const uint32_t quarters[AUDIT_SERIES] = { 3, 1 };
+	struct audit *a = memory_array(1, sizeof *a);
+	if (a == NULL || workers_create(loop, 1, &a->workers) != 0) {
+		memory_free(a);
+		return ERR_NO_MEMORY;
+	}
+	a->config = *config;
+	a->manager = manager;
+	for (int i = 0; i < AUDIT_SERIES; i++) {
+		struct audit_series *s = &a->series[i];
+		(void)text_format(s->dir, sizeof s->dir, "%s/audit", data_dir);
+		s->name = names[i];
+		s->max_bytes = ((uint64_t)(config->max_mb != 0 ? config->max_mb : AUDIT_DEFAULT_MB) << 18) * quarters[i];
+		s->max_age_s = (config->max_days != 0 ? config->max_days : AUDIT_DEFAULT_DAYS) * 86400ull;
+	}
+	*ret_audit = a;
+	return 0;
+}
+
+void audit_destroy(struct audit *a)
+{
+	if (a == NULL)
+		return;
+	a->is_ending = true;
+	end_if_idle(a);
+}

@@ -1,0 +1,60 @@
+// A manager's audit record: who changed what, who was refused, and who read secrets. docs/audit.md describes the lines.
+//
+// Every manager writes the changes as it applies them, so each has all of them. Their lines name the entry of the Raft log: what is
+// applied again after a restart is not written twice, and what a crash has lost is written then. Refusals and readings are written by the
+// manager that has seen them. Anybody can cause refusals, so these have a series of their own and cannot push changes out.
+//
+// A thread of its own makes the JSON and does the I/O. Full: beyond AUDIT_WAITING_MAX records that wait for it, further ones are
+// counted as lost. Threads: all functions on that of the loop.
+#pragma once
+
+#include <uv.h>
+
+#include "common/wire/message.h"
+#include "manager/audit/audit_config.h"
+
+#define AUDIT_WAITING_MAX 100000
+
+enum audit_series_kind {
+	AUDIT_RECORD, // changes, and readings of secrets by operators
+	AUDIT_ACCESS, // refusals, and the keys that muxes and agents get when they subscribe
+	AUDIT_SERIES,
+};
+
+struct audit;
+
+struct audit_author {
+	uint64_t time_ms;
+	const char *who; // "operator/alice"; "": not known
+	const char *from; // ADDRESS:PORT
+};
+
+// The files are in `data_dir`/audit, which is not touched before the first record or question. ERR_NO_MEMORY.
+NODISCARD int audit_create(uv_loop_t *loop, const struct audit_config *config, const char *data_dir, uint64_t manager,
+                           struct audit **ret_audit);
+
+// Writes what waits, answers the questions, and frees it. NULL is fine.
+void audit_destroy(struct audit *a);
+
+// What the command at this index of the log has changed; the lists are moved. `notes` are what else it did; their times are not looked at.
+void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
+                       struct change_list *before, struct change_list *after, const struct event_list *notes);
+
+// `what`, `object` and `text` are fields of the line.
+void audit_add(struct audit *a, enum audit_series_kind series, const struct audit_author *author, const char *what,
+               const char *object, const char *text);
+
+// Deletes what is too old. A quiet cluster needs this now and then.
+void audit_prune(struct audit *a);
+
+// The page that follows the request; NULL: out of memory. It holds all that was added before. Never called from inside audit_read.
+typedef void (*audit_page_fn)(const struct audit_page *page, void *user);
+NODISCARD int audit_read(struct audit *a, const struct audit_page *request, audit_page_fn on_page, void *user);
+
+struct audit_counts {
+	uint64_t n_written; // records
+	uint64_t n_lost; // not written: there were too many, or the disk refused
+	uint64_t n_not_exported; // the file of the configuration refused
+};
+
+struct audit_counts audit_counts(const struct audit *a);

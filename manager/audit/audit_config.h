@@ -1,0 +1,16 @@
+// The block "audit" of a manager's configuration.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define AUDIT_PATH_BYTES 512
+#define AUDIT_DEFAULT_MB 256
+#define AUDIT_DEFAULT_DAYS 90
+
+struct audit_config {
+	uint32_t max_mb; // of all its files in data_dir; 0: the default
+	uint32_t max_days; // likewise
+	char file[AUDIT_PATH_BYTES]; // every line is appended there, too; "": nowhere
+	bool uses_syslog; // likewise
+};

@@ -1,0 +1,215 @@
+#include "manager/audit/audit_series.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/io/utc.h"
+
+#define FILES_PER_SERIES 16
+#define DAY_S 86400u
+#define SCAN_BYTES (16u << 20) // that one page looks at, so that writing does not wait long
+#define TIME_START "{\"time\":\""
+#define WHO_START "\",\"who\":\""
+
+static const char *path_of(const struct audit_series *s, uint64_t number, char *buf)
+{
+	(void)text_format(buf, PATH_MAX, "%s/%s-%08llu.jsonl", s->dir, s->name, (unsigned long long)number);
+	return buf;
+}
+
+static FILE *open_file(const struct audit_series *s, uint64_t number)
+{
+	char path[PATH_MAX];
+	return fopen(path_of(s, number, path), "re");
+}
+
+static void find_files(struct audit_series *s)
+{
+	DIR *dir = opendir(s->dir);
+	const size_t n = strlen(s->name);
+	s->first = s->last = 0;
+	if (dir == NULL)
+		return;
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+		char *end = NULL;
+		const bool is_ours = strncmp(e->d_name, s->name, n) == 0 && e->d_name[n] == '-';
+		const uint64_t number = is_ours ? strtoull(e->d_name + n + 1, &end, 10) : 0;
+		if (number == 0 || number > UINT32_MAX || strcmp(end, ".jsonl") != 0)
+			continue;
+		s->first = s->first == 0 || number < s->first ? number : s->first;
+		s->last = number > s->last ? number : s->last;
+	}
+	closedir(dir);
+}
+
+void audit_series_open(struct audit_series *s)
+{
+	char path[PATH_MAX];
+	char *line = NULL;
+	size_t size = 0;
+	struct stat facts;
+	find_files(s);
+	s->last_bytes = 0;
+	FILE *file = s->last != 0 ? open_file(s, s->last) : NULL;
+	if (file == NULL)
+		return;
+	for (ssize_t n; (n = getline(&line, &size, file)) > 0 && line[n - 1] == '\n';)
+		s->last_bytes += (uint64_t)n;
+	if (fstat(fileno(file), &facts) == 0) {
+		const bool is_whole = (uint64_t)facts.st_size == s->last_bytes ||
+		                      (feof(file) && truncate(path_of(s, s->last, path), (off_t)s->last_bytes) == 0);
+		s->last_day = is_whole ? (uint64_t)facts.st_mtime / DAY_S : 0; // else the next line begins a file
+	}
+	free(line);
+	fclose(file);
+}
+
+void audit_series_prune(struct audit_series *s, uint64_t now_s)
+{
+	char path[PATH_MAX];
+	uint64_t n_bytes = s->max_bytes / FILES_PER_SERIES; // the room of the last file
+	uint64_t kept = s->last + 1;
+	for (struct stat facts; kept > s->first && kept > 1; kept--) {
+		if (stat(path_of(s, kept - 1, path), &facts) != 0)
+			continue;
+		n_bytes += kept - 1 == s->last ? 0 : (uint64_t)facts.st_size;
+		if (n_bytes > s->max_bytes || (uint64_t)facts.st_mtime + s->max_age_s < now_s)
+			break;
+	}
+	for (; s->first != 0 && s->first < kept; s->first++)
+		(void)unlink(path_of(s, s->first, path));
+}
+
+static int write_all(int fd, const char *bytes, size_t n)
+{
+	while (n > 0) {
+		const ssize_t n_written = write(fd, bytes, n);
+		if (n_written < 0)
+			return errno;
+		bytes += n_written;
+		n -= (size_t)n_written;
+	}
+	return 0;
+}
+
+int audit_series_append(struct audit_series *s, const char *lines, size_t n, bool syncs, uint64_t now_s,
+                        struct error *err)
+{
+	char path[PATH_MAX];
+	const bool is_full = s->last_bytes > 0 && s->last_bytes + n > s->max_bytes / FILES_PER_SERIES;
+	if (s->last == 0 || is_full || s->last_day != now_s / DAY_S) {
+		(void)mkdir(s->dir, 0700);
+		s->last++;
+		s->first = s->first != 0 ? s->first : s->last;
+		s->last_bytes = 0;
+		s->last_day = now_s / DAY_S;
+		audit_series_prune(s, now_s);
+	}
+	const int fd = open(path_of(s, s->last, path), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (fd < 0)
+		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+	int reason = write_all(fd, lines, n);
+	if (reason == 0 && syncs && fdatasync(fd) != 0)
+		reason = errno;
+	if (reason == 0)
+		s->last_bytes += n;
+	else if (ftruncate(fd, (off_t)s->last_bytes) != 0)
+		s->last_day = 0; // the next line begins a file
+	close(fd);
+	return reason == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
+}
+
+bool audit_series_find_last(const struct audit_series *s, const char *text, char *buf, size_t size)
+{
+	char *line = NULL;
+	size_t line_size = 0;
+	bool is_found = false;
+	for (uint64_t number = s->last; !is_found && number >= s->first && number > 0; number--) {
+		FILE *file = open_file(s, number);
+		if (file == NULL)
+			continue;
+		for (ssize_t n; (n = getline(&line, &line_size, file)) > 0;) {
+			line[(size_t)n < size ? (size_t)n : size - 1] = '\0';
+			if (strstr(line, text) != NULL)
+				is_found = text_copy(buf, size, line);
+		}
+		fclose(file);
+	}
+	free(line);
+	return is_found;
+}
+
+// ---- reading ----
+
+struct reader {
+	struct audit_page *page;
+	char since[UTC_TEXT_BYTES];
+	size_t n_taken;
+	size_t n_scanned;
+};
+
+// Times in this form sort as text.
+static bool is_wanted(const struct reader *r, const char *line, size_t n)
+{
+	const size_t n_time = strlen(r->since);
+	const size_t n_who = strlen(r->page->who);
+	const size_t who_at = strlen(TIME_START) + n_time + strlen(WHO_START);
+	if (n <= who_at + n_who || strncmp(line + strlen(TIME_START), r->since, n_time) < 0)
+		return false;
+	const char *who = line + who_at;
+	return n_who == 0 || (strncmp(who, r->page->who, n_who) == 0 && (who[n_who] == '"' || who[n_who] == '/'));
+}
+
+// False: the page is full.
+static bool read_file(struct reader *r, FILE *file)
+{
+	struct audit_page *page = r->page;
+	char *line = NULL;
+	size_t size = 0;
+	ssize_t n = 0;
+	bool goes_on = page->offset > 0 && fseeko(file, (off_t)page->offset - 1, SEEK_SET) == 0 && getc(file) != '\n';
+	while (r->n_taken < AUDIT_PAGE_BYTES && r->n_scanned < SCAN_BYTES && (n = getline(&line, &size, file)) > 0) {
+		size_t n_used = (size_t)n;
+		if (line[n - 1] == '\n' && strlen(line) == n_used && (goes_on || is_wanted(r, line, n_used))) {
+			n_used = n_used < AUDIT_PAGE_BYTES - r->n_taken ? n_used : AUDIT_PAGE_BYTES - r->n_taken;
+			memcpy(page->lines + r->n_taken, line, n_used);
+			r->n_taken += n_used;
+		}
+		goes_on = false;
+		page->offset += n_used;
+		r->n_scanned += n_used;
+	}
+	free(line);
+	return r->n_taken < AUDIT_PAGE_BYTES && r->n_scanned < SCAN_BYTES;
+}
+
+int audit_series_read(const struct audit_series *s, struct audit_page *page)
+{
+	struct reader r = { .page = page };
+	utc_format(page->since_ms, r.since);
+	page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
+	if (page->lines == NULL)
+		return ERR_NO_MEMORY;
+	if (page->file < s->first) {
+		page->file = s->first;
+		page->offset = 0;
+	}
+	page->more = false;
+	for (; page->file != 0 && page->file <= s->last; page->file++, page->offset = 0) {
+		FILE *file = open_file(s, page->file);
+		if (file == NULL)
+			continue;
+		page->more = !read_file(&r, file);
+		fclose(file);
+		if (page->more)
+			break;
+	}
+	return 0;
+}

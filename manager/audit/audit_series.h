@@ -1,0 +1,40 @@
+// A series of files of JSON lines that only grows at its end and loses whole files at its start: NAME-00000001.jsonl and so on.
+//
+// A new file is begun when the last one holds a sixteenth of the series' size, or was begun on an earlier day. A line begins with
+// {"time":"…","who":"…", so that readers can select lines without parsing them.
+// Threads: one at a time; all of it blocks.
+#pragma once
+
+#include <limits.h>
+
+#include "common/wire/message.h"
+
+#define AUDIT_PAGE_BYTES (512u << 10)
+
+struct audit_series {
+	char dir[PATH_MAX];
+	const char *name;
+	uint64_t max_bytes;
+	uint64_t max_age_s;
+	uint64_t first; // the numbers of its files; both 0: it has none
+	uint64_t last;
+	uint64_t last_bytes;
+	uint64_t last_day; // since 1970, on which the last file was written
+};
+
+// Finds the files, and cuts off a line that a crash has left incomplete. The directory need not exist.
+void audit_series_open(struct audit_series *s);
+
+// Appends whole lines, or nothing. ERR_IO.
+NODISCARD int audit_series_append(struct audit_series *s, const char *lines, size_t n, bool syncs, uint64_t now_s,
+                                  struct error *err);
+
+// Deletes the oldest files while the series is too large or they are too old.
+void audit_series_prune(struct audit_series *s, uint64_t now_s);
+
+// The start of the last line that has this text within its first `size` - 1 bytes, into buf. False: there is none.
+bool audit_series_find_last(const struct audit_series *s, const char *text, char *buf, size_t size);
+
+// Fills page->lines with what follows page->file and page->offset, and moves these on; page->more: the series goes on. A long line may
+// end in the next page. ERR_NO_MEMORY.
+NODISCARD int audit_series_read(const struct audit_series *s, struct audit_page *page);

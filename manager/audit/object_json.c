@@ -1,0 +1,130 @@
+#include "manager/audit/object_json.h"
+
+#include "common/io/fields_json.h"
+#include "common/io/utc.h"
+
+static json_t *make_prefixes(const struct ip_prefix *prefixes, uint32_t n)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < n; i++)
+		json_array_append_new(list, json_string(ip_prefix_format(&prefixes[i], text)));
+	return list;
+}
+
+json_t *object_json_of_grant(const struct grant *g)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	json_t *tenants = json_array();
+	json_t *verbs = json_array();
+	for (uint32_t i = 0; i < g->n_tenants; i++)
+		json_array_append_new(tenants, json_string(g->tenants[i].name));
+	for (const struct field_word *verb = grant_verbs; verb->text != NULL; verb++)
+		if ((g->verbs & verb->value) != 0)
+			json_array_append_new(verbs, json_string(verb->text));
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "who", identity_format(&g->who, who), "tenants", tenants,
+	                 "prefixes", make_prefixes(g->dips, g->n_dips), "vip_prefixes", make_prefixes(g->vips, g->n_vips),
+	                 "verbs", verbs, "max_dips", g->max_dips != 0 ? json_integer(g->max_dips) : json_null());
+}
+
+json_t *object_json_of_quota(const struct quota *q)
+{
+	json_t *document = json_pack("{s:s}", "tenant", q->tenant);
+	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++) {
+		char name[32];
+		(void)text_format(name, sizeof name, "max_%s", quota_kind_name(k));
+		json_object_set_new(document, name, q->most[k] != 0 ? json_integer(q->most[k]) : json_null());
+	}
+	return document;
+}
+
+static json_t *make_addr(const struct ip_addr *addr)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	return ip_addr_is_unspecified(addr) ? NULL : json_string(ip_addr_format(addr, text));
+}
+
+static json_t *make_document(const struct record *record, const void *object)
+{
+	json_t *document = json_object();
+	fields_json_put(document, record, object);
+	return document;
+}
+
+static json_t *make_dip(const struct dip_info *dip)
+{
+	char mac[MAC_TEXT_BYTES];
+	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*}", "host", dip->host, "vm", dip->vm, "interface", dip->interface,
+	                 "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via", make_addr(&dip->via),
+	                 "incoming", dip->move.is_incoming ? dip->move.other_host : NULL);
+}
+
+static json_t *make_policy(const struct dip_policy *p)
+{
+	json_t *groups = json_array();
+	for (uint32_t i = 0; i < p->n_groups; i++)
+		json_array_append_new(groups, make_addr(&p->groups[i]));
+	return json_pack("{s:s, s:o, s:I, s:I}", "tenant", p->tenant, "group_ids", groups, "egress_pps",
+	                 (json_int_t)p->egress_pps, "egress_bps", (json_int_t)p->egress_bps);
+}
+
+static json_t *make_group(const struct security_group *g)
+{
+	json_t *document = make_document(&security_group_record, g);
+	json_object_set_new(document, "id", make_addr(&g->id));
+	return document;
+}
+
+static json_t *make_standing(const struct standing *s)
+{
+	char time[UTC_TEXT_BYTES];
+	return json_pack("{s:s, s:s*, s:s*}", "state", standing_state_name(s->state), "revoked",
+	                 s->revoked_ms != 0 ? utc_format(s->revoked_ms, time) : NULL, "admitted",
+	                 s->admitted[0] != '\0' ? s->admitted : NULL);
+}
+
+json_t *object_json_make(const struct change *c)
+{
+	if (c->is_delete)
+		return json_null();
+	switch (c->key.kind) {
+	case OBJECT_VIP: return make_document(&vip_record, c->vip);
+	case OBJECT_SETTINGS: return make_document(&settings_record, &c->settings);
+	case OBJECT_GROUP: return make_group(c->group);
+	case OBJECT_DIP: return make_dip(&c->dip);
+	case OBJECT_DIP_POLICY: return make_policy(c->policy);
+	case OBJECT_GRANT: return object_json_of_grant(c->grant);
+	case OBJECT_QUOTA: return object_json_of_quota(&c->quota);
+	case OBJECT_STANDING: return make_standing(&c->standing);
+	case OBJECT_MANAGER: return json_pack("{s:s, s:s}", "api", c->manager.api, "raft", c->manager.raft);
+	case OBJECT_KEYS: return json_pack("{s:i, s:i}", "signing", c->keys.signing.id, "steps_left", (int)c->keys.n_hasty);
+	case OBJECT_MUX:
+	case OBJECT_HOST:
+		return json_pack("{s:o*, s:o*, s:o}", "address", make_addr(&c->node.addr), "address6",
+		                 make_addr(&c->node.addr6), "encap_sources",
+		                 make_prefixes(c->node.encap_sources, c->node.n_encap_sources));
+	case OBJECT_DRAIN:
+	case OBJECT_UNHEALTHY:
+	case OBJECT_HOST_GONE:
+	case OBJECT_MUX_DRAIN:
+	case OBJECT_VIP_DIVERT:
+	case OBJECT_VIP_BLACKHOLE:
+	case OBJECT_CLUSTER:
+	case OBJECT_HISTORY: break;
+	}
+	return json_object();
+}
+
+const char *object_format_name(const struct change *c, char *buf)
+{
+	char addr[IP_ADDR_TEXT_BYTES] = "";
+	if (!c->is_delete && c->key.kind == OBJECT_GROUP)
+		return security_group_format(c->group, buf);
+	if (!c->is_delete && (c->key.kind == OBJECT_GRANT || c->key.kind == OBJECT_STANDING))
+		return identity_format(c->key.kind == OBJECT_GRANT ? &c->grant->who : &c->standing.who, buf);
+	if (!ip_addr_is_unspecified(&c->key.addr))
+		ip_addr_format(&c->key.addr, addr);
+	(void)text_format(buf, OBJECT_NAME_BYTES, "%s%s%s", addr, addr[0] != '\0' && c->key.name[0] != '\0' ? " " : "",
+	                  c->key.name);
+	return buf;
+}

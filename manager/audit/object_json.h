@@ -1,0 +1,16 @@
+// Objects of the state as JSON: in the audit record, and where anantactl prints grants and quotas. Secrets are left out.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/model/objects/object.h"
+
+// For json_decref. JSON's null for a deletion.
+json_t *object_json_make(const struct change *c);
+
+json_t *object_json_of_grant(const struct grant *g);
+json_t *object_json_of_quota(const struct quota *q);
+
+// What people call the object: "203.0.113.10", "shop/db", "agent/host1". Into OBJECT_NAME_BYTES; returns buf.
+#define OBJECT_NAME_BYTES (2 * NAME_BYTES + 8)
+const char *object_format_name(const struct change *c, char *buf);

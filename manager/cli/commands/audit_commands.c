@@ -1,0 +1,242 @@
+// anantactl audit: the audit records of all managers as one. Each has all changes, and the refusals and readings that it has seen itself.
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "common/io/utc.h"
+#include "manager/cli/views/cluster_view.h"
+
+#define DEFAULT_SINCE "24h"
+#define DETAIL_BYTES 200
+
+struct record_line {
+	json_t *record; // owned
+	size_t order; // in which they came
+};
+
+struct records {
+	uint32_t n;
+	uint32_t capacity;
+	struct record_line *items;
+	json_t *known; // "entry/item" of the changes among them
+	char *rest; // of a line that goes on in the next page
+	size_t n_rest;
+};
+
+static const char *text_of(const json_t *record, const char *key)
+{
+	const char *text = json_string_value(json_object_get(record, key));
+	return text != NULL ? text : "";
+}
+
+// ---- collecting ----
+
+static bool is_known(struct records *all, const json_t *record)
+{
+	char key[48];
+	if (json_object_get(record, "entry") == NULL)
+		return false;
+	(void)text_format(key, sizeof key, "%lld/%lld", (long long)json_integer_value(json_object_get(record, "entry")),
+	                  (long long)json_integer_value(json_object_get(record, "item")));
+	if (json_object_get(all->known, key) != NULL)
+		return true;
+	json_object_set_new(all->known, key, json_true());
+	return false;
+}
+
+static int take_line(struct records *all, const char *line, size_t n, uint32_t *n_damaged)
+{
+	json_t *record = json_loadb(line, n, 0, NULL);
+	*n_damaged += !json_is_object(record);
+	if (!json_is_object(record) || is_known(all, record)) {
+		json_decref(record);
+		return 0;
+	}
+	struct record_line *items = memory_grow(all->items, all->n, &all->capacity, sizeof *items);
+	if (items == NULL) {
+		json_decref(record);
+		return ERR_NO_MEMORY;
+	}
+	all->items = items;
+	items[all->n] = (struct record_line){ .record = record, .order = all->n };
+	all->n++;
+	return 0;
+}
+
+static int take_lines(struct records *all, const char *lines, uint32_t *n_damaged)
+{
+	const size_t n_new = strlen(lines);
+	char *text = memory_resize(all->rest, all->n_rest + n_new + 1, 1);
+	if (text == NULL)
+		return ERR_NO_MEMORY;
+	all->rest = text;
+	memcpy(text + all->n_rest, lines, n_new + 1);
+	int code = 0;
+	for (char *end; code == 0 && (end = strchr(text, '\n')) != NULL; text = end + 1)
+		code = take_line(all, text, (size_t)(end - text), n_damaged);
+	all->n_rest = strlen(text);
+	memmove(all->rest, text, all->n_rest);
+	return code;
+}
+
+static int read_manager(const struct cli *cli, const struct replica_info *manager, const struct audit_page *wanted,
+                        struct records *all, struct error *err)
+{
+	struct message request = { .type = MESSAGE_AUDIT_REQUEST, .audit = *wanted };
+	uint32_t n_damaged = 0;
+	int code = 0;
+	all->n_rest = 0;
+	for (bool has_more = true; code == 0 && has_more;) {
+		struct message reply;
+		code = client_ask(cli->credentials, manager->api, cli->options->timeout_ms, &request, &reply, err);
+		if (code != 0)
+			return code;
+		if (reply.type != MESSAGE_AUDIT_REPLY)
+			code = error_set(err, ERR_MALFORMED, "gave an answer that cannot be used");
+		else if (reply.audit.lines != NULL && take_lines(all, reply.audit.lines, &n_damaged) != 0)
+			code = error_set(err, ERR_NO_MEMORY, "out of memory");
+		has_more = code == 0 && reply.audit.more;
+		request.audit.series = reply.audit.series;
+		request.audit.file = reply.audit.file;
+		request.audit.offset = reply.audit.offset;
+		message_fini(&reply);
+	}
+	if (n_damaged > 0)
+		cli_complain("warning: manager %llu has %u damaged lines", (unsigned long long)manager->id, n_damaged);
+	return code;
+}
+
+// Done when any has answered; the others are named.
+static enum status collect(struct cli *cli, const struct audit_page *wanted, struct records *all)
+{
+	static struct cluster_view view;
+	uint32_t n_answers = 0;
+	enum status status = cli_read_managers(cli);
+	if (status == STATUS_DONE)
+		status = cluster_view_ask(cli, &view);
+	for (uint32_t i = 0; status == STATUS_DONE && i < view.n; i++) {
+		struct error err = view.items[i].err;
+		const struct replica_info *manager = &view.items[i].info;
+		if (view.items[i].has_answered && read_manager(cli, manager, wanted, all, &err) == 0)
+			n_answers++;
+		else if (err.code == ERR_DENIED)
+			status = cli_report(&err);
+		else
+			cli_complain("warning: the record of the manager at %s is missing: %s", manager->api, err.text);
+	}
+	return status == STATUS_DONE && n_answers == 0 ? STATUS_UNREACHABLE : status;
+}
+
+// ---- printing ----
+
+static int compare_lines(const void *a, const void *b)
+{
+	const struct record_line *x = a;
+	const struct record_line *y = b;
+	const int order = strcmp(text_of(x->record, "time"), text_of(y->record, "time"));
+	return order != 0 ? order : (x->order > y->order) - (x->order < y->order);
+}
+
+static void append_difference(char *buf, const char *key, const json_t *before, const json_t *after)
+{
+	const size_t used = strlen(buf);
+	char *old = before != NULL ? json_dumps(before, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
+	char *new = after != NULL ? json_dumps(after, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
+	const bool is_short = (old != NULL ? strlen(old) : 0) + (new != NULL ? strlen(new) : 0) <= DETAIL_BYTES / 3;
+	const char *comma = used > 0 ? ", " : "";
+	if (!is_short)
+		(void)text_format(buf + used, DETAIL_BYTES - used, "%s%s", comma, key);
+	else if (old == NULL)
+		(void)text_format(buf + used, DETAIL_BYTES - used, "%s%s %s", comma, key, new != NULL ? new : "");
+	else
+		(void)text_format(buf + used, DETAIL_BYTES - used, "%s%s %s -> %s", comma, key, old,
+		                  new != NULL ? new : "none");
+	free(old);
+	free(new);
+}
+
+// The fields that differ; with their values where those are short.
+static const char *format_detail(const json_t *record, char *buf)
+{
+	json_t *before = json_object_get(record, "before");
+	json_t *after = json_object_get(record, "after");
+	const char *key;
+	json_t *value;
+	buf[0] = '\0';
+	if (!json_is_object(after))
+		return text_of(record, "text");
+	json_object_foreach(after, key, value)
+	{
+		if (!json_equal(value, json_object_get(before, key)))
+			append_difference(buf, key, json_object_get(before, key), value);
+	}
+	json_object_foreach(before, key, value)
+	{
+		if (json_object_get(after, key) == NULL)
+			append_difference(buf, key, value, NULL);
+	}
+	return buf;
+}
+
+static void print(const struct cli *cli, struct records *all)
+{
+	char detail[DETAIL_BYTES];
+	json_t *rows = json_array();
+	if (all->n > 0)
+		qsort(all->items, all->n, sizeof *all->items, compare_lines);
+	for (uint32_t i = 0; i < all->n; i++) {
+		json_t *record = all->items[i].record;
+		if (!cli->options->is_json)
+			json_object_set_new(record, "detail", json_string_nocheck(format_detail(record, detail)));
+		json_array_append(rows, record);
+	}
+	cli_print_rows(cli, "TIME WHO FROM WHAT OBJECT DETAIL", rows);
+}
+
+// ---- the command ----
+
+static int read_wanted(const struct options *o, struct audit_page *wanted, struct error *err)
+{
+	const char *who = options_get(o, OPTION_WHO);
+	char identity[IDENTITY_TEXT_BYTES + 8];
+	struct identity parsed;
+	if (utc_parse_past(options_has(o, OPTION_SINCE) ? options_get(o, OPTION_SINCE) : DEFAULT_SINCE,
+	                   clock_ms(CLOCK_REALTIME), &wanted->since_ms, err) != 0)
+		return error_prefix(err, "--since: ");
+	if (who == NULL)
+		return 0;
+	(void)text_format(identity, sizeof identity, "%s%s", who, strchr(who, '/') != NULL ? "" : "/1");
+	if (identity_parse(identity, &parsed, NULL) != 0 || !text_copy(wanted->who, sizeof wanted->who, who))
+		return error_set(err, ERR_INVALID,
+		                 "--who: must be a role like tenant, or an identity like operator/alice; got \"%.80s\"", who);
+	return 0;
+}
+
+static enum status show_audit(struct cli *cli, const char *operand)
+{
+	struct audit_page wanted = { 0 };
+	struct error err = { 0 };
+	if (read_wanted(cli->options, &wanted, &err) != 0) {
+		cli_complain("%s", err.text);
+		return STATUS_USAGE;
+	}
+	if (options_has(cli->options, OPTION_SINCE) && !cli->options->is_json)
+		cli_complain("since %s", utc_format(wanted.since_ms, (char[UTC_TEXT_BYTES]){ 0 }));
+	struct records all = { .known = json_object() };
+	const enum status status = collect(cli, &wanted, &all);
+	if (status == STATUS_DONE)
+		print(cli, &all);
+	for (uint32_t i = 0; i < all.n; i++)
+		json_decref(all.items[i].record);
+	memory_free(all.items);
+	memory_free(all.rest);
+	json_decref(all.known);
+	return status;
+}
+
+const struct command audit_commands[] = {
+	{ "audit", NULL, NULL, 0, OPTION_SINCE | OPTION_WHO,
+	  "show who changed what, who was refused and who read secrets, in the last 24 hours unless --since says otherwise",
+	  "audit --since 2h --who operator/alice", show_audit },
+	{ 0 },
+};

@@ -1,0 +1,19 @@
+// A document in JSON or YAML. What begins with "{" or "[" is JSON, unless its file is called *.yaml or *.yml.
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/base/error.h"
+
+// Takes what it needs from the tree. Its errors begin with the path of the field.
+typedef int (*document_fn)(json_t *root, void *user, struct error *err);
+
+bool document_has_suffix(const char *name); // .json, .yaml or .yml
+
+// Parses the text and gives the tree to `take`. Errors of syntax say line and column, and in YAML those of fields do, too.
+NODISCARD int document_parse(const char *text, size_t n, const char *name, document_fn take, void *user,
+                             struct error *err);
+
+// The same of a file (common/io/input_file.h); the sentence begins with its name.
+NODISCARD int document_read_file(const char *path, size_t max_bytes, document_fn take, void *user, struct error *err);

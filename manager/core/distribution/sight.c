@@ -1,0 +1,168 @@
+#include "manager/core/distribution/sight.h"
+
+#include <string.h>
+
+#include "manager/core/trust/rights.h"
+
+struct sight sight_of(const struct cluster_state *state, const struct identity *who)
+{
+	return (struct sight){ .state = state, .role = who->role, .grant = store_lookup_grant(&state->store, who) };
+}
+
+static bool has_tenant(const struct sight *s, const char *tenant)
+{
+	return sight_is_whole(s) || (s->role == IDENTITY_TENANT && tenant != NULL && grant_has_tenant(s->grant, tenant));
+}
+
+// Of the VIP or group that has this address or id now; NULL: there is none.
+static const char *present_tenant(const struct store *store, const struct ip_addr *id)
+{
+	const struct vip_config *vip = store_lookup_vip(store, id);
+	const struct security_group *group = vip == NULL ? store_lookup_group(store, id) : NULL;
+	if (vip != NULL)
+		return vip->tenant;
+	return group != NULL ? group->tenant : NULL;
+}
+
+bool sight_has_vip(const struct sight *s, const struct ip_addr *vip)
+{
+	return has_tenant(s, present_tenant(&s->state->store, vip));
+}
+
+bool sight_has_dip(const struct sight *s, const struct ip_addr *dip)
+{
+	const struct grant *g = s->grant;
+	if (s->role == IDENTITY_PLACER)
+		return g == NULL || g->n_dips == 0 || grant_has_dip(g, dip);
+	if (sight_is_whole(s) || rights_has_dip(&s->state->store, g, dip))
+		return true;
+	uint32_t i = 0;
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != NULL;)
+		if (has_tenant(s, vip->tenant))
+			return true;
+	return false;
+}
+
+// The oldest version that is kept, after which the address was never another tenant's. NULL: there is none.
+static const struct vip_version *find_tenure(const struct sight *s, const struct vip_trail *t)
+{
+	const struct vip_version *first = NULL;
+	for (uint32_t i = t->n; i-- > 0;) {
+		const struct vip_version *v = &t->nodes[i]->v;
+		const char *tenant = i + 1 == t->n ? present_tenant(&s->state->store, &v->vip) : NULL;
+		if (v->config != NULL || v->group != NULL)
+			tenant = v->config != NULL ? v->config->tenant : v->group->tenant;
+		if (v->is_delete)
+			continue;
+		if (!has_tenant(s, tenant))
+			break;
+		first = v;
+	}
+	return first;
+}
+
+static bool is_in_tenure(const struct sight *s, const struct ip_addr *id, uint64_t version, uint64_t time_ms)
+{
+	const struct vip_trail *t = vip_versions_lookup(&s->state->versions, id);
+	if (t == NULL || sight_is_whole(s))
+		return sight_has_vip(s, id);
+	const struct vip_version *first = find_tenure(s, t);
+	return first != NULL && version >= first->version && time_ms >= first->time_ms;
+}
+
+bool sight_has_version(const struct sight *s, const struct ip_addr *id, uint64_t version)
+{
+	return is_in_tenure(s, id, version, UINT64_MAX);
+}
+
+bool sight_has_vip_at(const struct sight *s, const struct ip_addr *vip, uint64_t time_ms)
+{
+	return is_in_tenure(s, vip, UINT64_MAX, time_ms);
+}
+
+// The object of an event begins with an address, or is TENANT/GROUP. Those of a DIP may speak of its earlier owner, so only those of
+// VIPs and groups are shown.
+bool sight_has_event(const struct sight *s, const struct cluster_event *e)
+{
+	char word[NAME_BYTES];
+	struct ip_addr addr;
+	if (sight_is_whole(s))
+		return true;
+	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(e->object, " /"), e->object);
+	if (strncmp(e->what, "group-", strlen("group-")) == 0)
+		return has_tenant(s, word);
+	return ip_addr_parse(word, &addr, NULL) == 0 && sight_has_vip_at(s, &addr, e->time_ms);
+}
+
+// The name of a DIP's mark is "" or begins with a VIP.
+static bool has_mark_of_dip(const struct sight *s, const struct object_key *key)
+{
+	char word[NAME_BYTES];
+	struct ip_addr vip;
+	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(key->name, " "), key->name);
+	return ip_addr_parse(word, &vip, NULL) == 0 ? sight_has_vip(s, &vip) : sight_has_dip(s, &key->addr);
+}
+
+bool sight_has_dip_on(const struct sight *s, const char *host)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s->state, host, &i)) != NULL;)
+		if (sight_has_dip(s, &dip->dip))
+			return true;
+	return false;
+}
+
+static bool has_object(const struct sight *s, const struct change *c)
+{
+	const bool is_placer = s->role == IDENTITY_PLACER;
+	switch (c->key.kind) {
+	case OBJECT_CLUSTER: return true;
+	case OBJECT_VIP:
+	case OBJECT_HISTORY:
+	case OBJECT_VIP_DIVERT:
+	case OBJECT_VIP_BLACKHOLE:
+	case OBJECT_GROUP: return sight_has_vip(s, &c->key.addr);
+	case OBJECT_DIP: return sight_has_dip(s, &c->key.addr);
+	case OBJECT_DIP_POLICY: return is_placer ? sight_has_dip(s, &c->key.addr) : has_tenant(s, c->policy->tenant);
+	case OBJECT_DRAIN:
+	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, &c->key);
+	case OBJECT_HOST: return is_placer;
+	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, c->key.name);
+	case OBJECT_GRANT: return s->grant != NULL && ip_addr_equal(&c->key.addr, &s->grant->id);
+	case OBJECT_QUOTA: return has_tenant(s, c->key.name);
+	case OBJECT_SETTINGS:
+	case OBJECT_KEYS:
+	case OBJECT_MUX:
+	case OBJECT_MUX_DRAIN:
+	case OBJECT_MANAGER:
+	case OBJECT_STANDING: break;
+	}
+	return false;
+}
+
+static void hide_key(struct cluster_key *key)
+{
+	memset(key->bytes, 0, sizeof key->bytes);
+	memset(key->node.bytes, 0, sizeof key->node.bytes);
+}
+
+void sight_filter_objects(const struct sight *s, bool wants_trust, struct change_list *objects)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < objects->n; i++) {
+		struct change *c = &objects->items[i];
+		if ((object_is_of_trust(c->key.kind) && !wants_trust) || (!sight_is_whole(s) && !has_object(s, c))) {
+			change_fini(c);
+			continue;
+		}
+		if (c->key.kind == OBJECT_KEYS) {
+			hide_key(&c->keys.signing);
+			hide_key(&c->keys.other);
+		}
+		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s))
+			c->cluster.hash_seed = 0;
+		if (n++ != i)
+			objects->items[n - 1] = *c;
+	}
+	objects->n = n;
+}

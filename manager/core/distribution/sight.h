@@ -1,0 +1,34 @@
+// What a reader is shown of the state. Operators, viewers and managers see all of it. A placer sees hosts and attachments. A tenant's
+// certificate sees the VIPs and groups of its tenants, and the DIPs that are theirs.
+//
+// An address may have been another tenant's before. Versions, events and leases of a VIP are shown from the start of the tenure on.
+#pragma once
+
+#include "manager/core/state/cluster_state.h"
+
+struct sight {
+	const struct cluster_state *state;
+	enum identity_role role;
+	const struct grant *grant; // NULL: it has none
+};
+
+// Good until the state changes.
+struct sight sight_of(const struct cluster_state *state, const struct identity *who);
+
+static inline bool sight_is_whole(const struct sight *s)
+{
+	return s->role != IDENTITY_PLACER && s->role != IDENTITY_TENANT;
+}
+
+bool sight_has_vip(const struct sight *s, const struct ip_addr *vip);
+bool sight_has_dip(const struct sight *s, const struct ip_addr *dip);
+bool sight_has_dip_on(const struct sight *s, const char *host);
+
+// Of a VIP or a group, also of one that was deleted.
+bool sight_has_version(const struct sight *s, const struct ip_addr *id, uint64_t version);
+bool sight_has_vip_at(const struct sight *s, const struct ip_addr *vip, uint64_t time_ms);
+
+bool sight_has_event(const struct sight *s, const struct cluster_event *e);
+
+// Removes the objects that the reader may not see, and blanks the secrets of the others.
+void sight_filter_objects(const struct sight *s, bool wants_trust, struct change_list *objects);

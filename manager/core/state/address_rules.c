@@ -1,0 +1,98 @@
+#include "manager/core/state/address_rules.h"
+
+static int refuse_inside(const struct ip_prefix *prefix, const char *what, const struct ip_addr *addr,
+                         struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	char other[IP_ADDR_TEXT_BYTES];
+	return error_set(err, ERR_CONFLICT, "vip: %s contains %s, which is %s; choose another prefix",
+	                 ip_prefix_format(prefix, text), ip_addr_format(addr, other), what);
+}
+
+static const struct ip_addr *find_node_inside(const struct store_array *nodes, const struct ip_prefix *prefix)
+{
+	for (uint32_t i = 0; i < nodes->n; i++) {
+		const struct node_info *node = nodes->items[i];
+		const struct ip_addr *addrs[] = { &node->addr, &node->addr6, &node->outside.addrs[1] };
+		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
+			if (ip_prefix_contains(prefix, addrs[k]))
+				return addrs[k];
+	}
+	return NULL;
+}
+
+int address_rules_check_prefix(const struct cluster_state *s, const struct vip_config *vip, struct error *err)
+{
+	const struct store *store = &s->store;
+	const struct ip_prefix prefix = vip_config_prefix(vip);
+	const struct vip_config *old = store_lookup_vip(store, &vip->vip);
+	if (vip->vm.prefix_bits == 0 || (old != NULL && vip_config_prefix(old).bits <= prefix.bits))
+		return 0;
+	for (uint32_t i = 0; i < store->vips.n; i++)
+		if (store_vip(store, i) != old && ip_prefix_contains(&prefix, &store_vip(store, i)->vip))
+			return refuse_inside(&prefix, "a VIP", &store_vip(store, i)->vip, err);
+	for (uint32_t i = 0; i < store->dips.n; i++) {
+		const struct dip_info *dip = store_dip(store, i);
+		if (ip_prefix_contains(&prefix, &dip->dip))
+			return refuse_inside(&prefix, "a DIP", &dip->dip, err);
+		if (ip_prefix_contains(&prefix, &dip->via))
+			return refuse_inside(&prefix, "the via of a DIP", &dip->via, err);
+	}
+	const struct ip_addr *node = find_node_inside(&store->muxes, &prefix);
+	if (node == NULL)
+		node = find_node_inside(&store->hosts, &prefix);
+	return node != NULL ? refuse_inside(&prefix, "the address of a mux or host", node, err) : 0;
+}
+
+static bool translates(const struct vip_config *vip, const struct ip_addr *dip)
+{
+	return vip_config_has_vm(vip) && !vip->vm.as_is && ip_addr_equal(&vip->vm.dip, dip);
+}
+
+int address_rules_check_translated(const struct cluster_state *s, const struct ip_addr *vip, struct error *err)
+{
+	char dip[IP_ADDR_TEXT_BYTES];
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct vip_config *config = store_lookup_vip(&s->store, vip);
+	if (config == NULL || !translates(config, &config->vm.dip))
+		return 0;
+	uint32_t i = 0;
+	for (const struct vip_config *other; (other = cluster_state_next_holder(s, &config->vm.dip, &i)) != NULL;)
+		if (other != config && translates(other, &config->vm.dip))
+			return error_set(err, ERR_CONFLICT,
+			                 "vm.dip: %s is translated to %s already; use \"as_is\", or attach a second DIP to the VM",
+			                 ip_addr_format(&config->vm.dip, dip), ip_addr_format(&other->vip, text));
+	return 0;
+}
+
+int address_rules_check_outside(struct outside *o, struct error *err)
+{
+	if (ip_addr_is_unspecified(&o->addrs[0]) && ip_addr_is_unspecified(&o->addrs[1])) {
+		o->n_ports = 0;
+		return 0;
+	}
+	if ((!ip_addr_is_unspecified(&o->addrs[0]) && !ip_addr_is_v4(&o->addrs[0])) || ip_addr_is_v4(&o->addrs[1]))
+		return error_set(err, ERR_INVALID, "outside: takes one address of each family");
+	if (o->n_ports == 0)
+		o->n_ports = OUTSIDE_PORTS_MAX;
+	if (o->n_ports < OUTSIDE_PORTS_MIN || (o->n_ports & (o->n_ports - 1)) != 0)
+		return error_set(err, ERR_INVALID, "outside: the ports of a DIP must be a power of two from %u to %u, got %u",
+		                 OUTSIDE_PORTS_MIN, OUTSIDE_PORTS_MAX, o->n_ports);
+	return 0;
+}
+
+uint16_t address_rules_free_slot(const struct cluster_state *s, const struct dip_info *dip)
+{
+	const struct node_info *host = store_lookup_host(&s->store, dip->host);
+	if (host == NULL || outside_addr_for(&host->outside, &dip->dip) == NULL)
+		return 0;
+	bool is_taken[OUTSIDE_SLOTS_MAX + 1] = { false };
+	uint32_t i = 0;
+	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != NULL;)
+		if (ip_addr_is_same_family(&other->dip, &dip->dip) && !ip_addr_equal(&other->dip, &dip->dip))
+			is_taken[other->outside_slot] = true;
+	for (uint32_t slot = 1; slot <= outside_n_slots(&host->outside); slot++)
+		if (!is_taken[slot])
+			return (uint16_t)slot;
+	return 0;
+}

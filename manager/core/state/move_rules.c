@@ -1,0 +1,183 @@
+#include "manager/core/state/move_rules.h"
+
+#include <string.h>
+
+#include "common/model/schema.h"
+#include "manager/core/state/address_rules.h"
+#include "manager/core/state/rules.h"
+
+static bool is_same(const char *a, const char *b)
+{
+	return strcmp(a, b) == 0;
+}
+
+static void forget_other(struct dip_move *m)
+{
+	memset(m->other_host, 0, sizeof m->other_host);
+	memset(m->other_interface, 0, sizeof m->other_interface);
+	m->is_incoming = false;
+}
+
+void move_rules_forget_host(struct dip_move *move, const char *host)
+{
+	if (is_same(move->other_host, host))
+		forget_other(move);
+	if (is_same(move->first_host, host))
+		memset(move->first_host, 0, sizeof move->first_host);
+}
+
+int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t i = 0;
+	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != NULL;)
+		if (is_same(other->move.other_host, dip->host) && is_same(other->move.other_interface, dip->interface) &&
+		    !is_same(other->vm, dip->vm))
+			return error_set(
+				err, ERR_CONFLICT,
+				"interface: \"%s\" of host \"%s\" is kept for VM \"%s\", which moves; detach %s there first",
+				dip->interface, dip->host, other->vm, ip_addr_format(&other->dip, text));
+	return 0;
+}
+
+// Who prepares can take the DIP and its connections, so this holds whether or not the cluster enforces ownership.
+static int check_may_prepare(const struct store *store, const struct identity *agent, const struct dip_info *dip,
+                             struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct grant *g = store_lookup_grant(store, agent);
+	const struct dip_policy *policy = store_lookup_policy(store, &dip->dip);
+	if (!grant_has_dip(g, &dip->dip))
+		return error_set(err, ERR_DENIED,
+		                 "dip: %s is not in the prefixes of host \"%s\"; an operator or a placer prepares the move, or "
+		                 "runs `anantactl host set %s --prefixes`",
+		                 ip_addr_format(&dip->dip, text), agent->name, agent->name);
+	if (policy != NULL && policy->tenant[0] != '\0' && !grant_has_tenant(g, policy->tenant))
+		return error_set(err, ERR_DENIED, "tenant: \"%s\" is not granted to host \"%s\"", policy->tenant, agent->name);
+	return 0;
+}
+
+static int prepare(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct dip_move *m = &dip->move;
+	const bool is_expected = m->is_incoming && is_same(m->other_host, asked->host);
+	ip_addr_format(&dip->dip, text);
+	if (!is_same(asked->vm, dip->vm))
+		return error_set(err, ERR_CONFLICT, "name: %s is the DIP of VM \"%s\"", text, dip->vm);
+	if (dip_info_has_mac(asked) && dip_info_has_mac(dip) && memcmp(asked->mac, dip->mac, sizeof dip->mac) != 0)
+		return error_set(err, ERR_CONFLICT, "mac: VM \"%s\" has another one, and keeps it when it moves", dip->vm);
+	if (is_same(asked->host, dip->host) && is_same(asked->interface, dip->interface))
+		return 0;
+	if (is_same(asked->host, dip->host))
+		return error_set(err, ERR_CONFLICT, "host: %s is on \"%s\" already", text, dip->host);
+	if (m->is_incoming && !is_expected)
+		return error_set(err, ERR_CONFLICT, "host: %s is expected on \"%s\"; detach it there to call that off", text,
+		                 m->other_host);
+	struct dip_info there = *dip;
+	memcpy(there.host, asked->host, sizeof there.host);
+	memcpy(there.interface, asked->interface, sizeof there.interface);
+	if (rules_check_place(s, &there, err) != 0)
+		return err->code;
+	memcpy(m->other_host, asked->host, sizeof m->other_host);
+	memcpy(m->other_interface, asked->interface, sizeof m->other_interface);
+	m->number = is_expected ? m->number : (s->store.version + 1) << MOVE_SWITCH_BITS;
+	m->is_incoming = true;
+	return 0;
+}
+
+static void switch_to(const struct cluster_state *s, struct dip_info *dip, const char *host, uint64_t number)
+{
+	dip_info_switch(dip, host, number);
+	if (dip->outside_slot == 0)
+		dip->outside_slot = address_rules_free_slot(s, dip);
+}
+
+static int claim(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct dip_move *m = &dip->move;
+	const uint64_t number = asked->move.number != 0 ? asked->move.number : m->number + 1;
+	const bool is_there = is_same(asked->host, dip->host);
+	if (asked->move.number == 0 ? is_there : !move_is_later_switch(number, m->number))
+		return 0;
+	if (m->other_interface[0] == '\0' || (!is_there && !is_same(asked->host, m->other_host)))
+		return is_there ? 0
+		                : error_set(err, ERR_CONFLICT, "host: %s is not expected on \"%s\"",
+		                            ip_addr_format(&dip->dip, text), asked->host);
+	switch_to(s, dip, asked->host, number);
+	return 0;
+}
+
+// Returns whether the DIP stays attached.
+static bool leave(const struct cluster_state *s, const char *host, struct dip_info *dip)
+{
+	struct dip_move *m = &dip->move;
+	char next[NAME_BYTES];
+	if (is_same(host, dip->host) && !m->is_incoming)
+		return false;
+	memcpy(next, m->other_host, sizeof next);
+	if (is_same(host, dip->host))
+		switch_to(s, dip, next, m->number + 1);
+	if (is_same(host, m->other_host) && m->is_incoming)
+		forget_other(m);
+	else if (is_same(host, m->other_host))
+		memset(m->other_interface, 0, sizeof m->other_interface);
+	return true;
+}
+
+static void finish(const struct dip_info *asked, struct dip_move *m)
+{
+	if (asked->move.number != m->number || (m->is_incoming && is_same(asked->host, m->other_host)))
+		return;
+	if (asked->move.step == MOVE_DONE_ALL)
+		move_rules_forget_host(m, asked->host);
+	else if (is_same(asked->host, m->other_host))
+		forget_other(m);
+}
+
+static int take_step(const struct cluster_state *s, const struct dip_info *asked, struct change *c, struct error *err)
+{
+	switch ((enum move_step)asked->move.step) {
+	case MOVE_PREPARE: return prepare(s, asked, &c->dip, err);
+	case MOVE_SWITCH: return claim(s, asked, &c->dip, err);
+	case MOVE_LEAVE: c->is_delete = !leave(s, asked->host, &c->dip); return 0;
+	case MOVE_DONE:
+	case MOVE_DONE_ALL: finish(asked, &c->dip.move); return 0;
+	case MOVE_NONE: break;
+	}
+	return error_set(err, ERR_INVALID, "move: step %u is not known here", asked->move.step);
+}
+
+int move_rules_resolve(const struct cluster_state *s, const struct identity *author, struct change *c,
+                       bool *ret_is_step, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const bool is_agent = author->role == IDENTITY_AGENT;
+	*ret_is_step = false;
+	if (c->key.kind != OBJECT_DIP)
+		return 0;
+	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
+	struct dip_info asked = c->is_delete ? (struct dip_info){ 0 } : c->dip;
+	if (c->is_delete && is_agent && old != NULL && old->move.number != 0) {
+		memcpy(asked.host, author->name, sizeof asked.host);
+		asked.move.step = MOVE_LEAVE;
+	}
+	if (asked.move.step == MOVE_NONE || s->store.schema < SCHEMA_MOVES) {
+		if (!c->is_delete)
+			c->dip.move = old != NULL ? old->move : (struct dip_move){ 0 };
+		return 0;
+	}
+	if (old == NULL)
+		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached, so it cannot move",
+		                 ip_addr_format(&c->key.addr, text));
+	if (asked.host[0] == '\0' || (is_agent && !is_same(asked.host, author->name)))
+		return error_set(err, ERR_DENIED, "host: a step of a move must name the host that takes it");
+	if (is_agent && asked.move.step == MOVE_PREPARE && !is_same(old->host, author->name) &&
+	    check_may_prepare(&s->store, author, old, err) != 0)
+		return ERR_DENIED;
+	*ret_is_step = true;
+	c->is_delete = false;
+	c->dip = *old;
+	return take_step(s, &asked, c, err);
+}

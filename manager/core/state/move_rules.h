@@ -1,0 +1,22 @@
+// What the steps of a move (common/model/objects/dip_move.h) make of a DIP's attachment.
+//
+//   PREPARE  for another known host, while no third one expects the VM. A host's agent may ask for DIPs of its granted prefixes only
+//   SWITCH   by the host or the other one, while that has an interface. One that a later switch has overtaken changes nothing
+//   LEAVE    by the other host: it loses its interface, and a move that has not switched is called off.
+//            By the host: the DIP switches if it is expected elsewhere, else it is detached. By any other host: nothing
+//   DONE     by a host that forwards; it changes nothing when there was a switch or a preparation since
+#pragma once
+
+#include "common/model/trust/grant.h"
+#include "manager/core/state/cluster_state.h"
+
+// Turns a change that has a step into the put or the deletion that it comes to; so, too, an agent's deletion of a DIP that has moved or
+// is about to. Any other put keeps what the DIP has of moves. *ret_is_step: it was turned, and an agent's right to it is checked.
+NODISCARD int move_rules_resolve(const struct cluster_state *s, const struct identity *author, struct change *c,
+                                 bool *ret_is_step, struct error *err);
+
+// The interface must not be one at which another DIP's VM is expected, or has just left.
+NODISCARD int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err);
+
+// Takes the host's name out of the DIP's move.
+void move_rules_forget_host(struct dip_move *move, const char *host);

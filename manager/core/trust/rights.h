@@ -1,0 +1,21 @@
+// Which changes the author of a command may make. Every replica decides this when it applies the command, so a change of a grant and a
+// command that depends on it cannot overtake each other.
+//
+//   operator  everything
+//   mux       its own object; where ownership is enforced, at the address that the cluster knows
+//   agent     likewise, and the DIPs of its host; where ownership is enforced, new ones only within the prefixes of its grant, and
+//             with the tenants of its grant
+//   placer    DIPs and their policies on any host; with a grant, only the prefixes and tenants that it lists
+//   tenant    by the verbs of its grant: VIPs, drains, security groups and their members
+//
+// manager/io/permissions.h decides earlier which kinds of messages a role may send at all.
+#pragma once
+
+#include "common/model/objects/store.h"
+
+// ERR_DENIED. The sentence says nothing about other tenants.
+NODISCARD int rights_check_change(const struct store *s, const struct identity *who, const struct change *c,
+                                  struct error *err);
+
+// A DIP belongs to the tenant that its attachment names. Without one, it belongs to the grants whose prefixes contain it.
+bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip);

@@ -1,0 +1,150 @@
+#include "manager/core/trust/trust_rules.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/base/sorted.h"
+
+static int check_room(const struct store_array *a, bool is_new, uint32_t limit, const char *what, struct error *err)
+{
+	return is_new && a->n >= limit
+	           ? error_set(err, ERR_LIMIT, "the cluster holds %u %s already, which is the limit", limit, what)
+	           : 0;
+}
+
+static bool has_id(const struct store_array *a, const struct ip_addr *id)
+{
+	return sorted_lookup(id, a->items, a->n, sizeof *a->items, ip_addr_compare_pointed) != NULL;
+}
+
+static int check_grant(const struct store *s, const struct change *c, struct error *err)
+{
+	const bool is_there = has_id(&s->grants, &c->key.addr);
+	if (c->is_delete)
+		return is_there ? 0 : error_set(err, ERR_NOT_FOUND, "grant: there is none; see `anantactl grant list`");
+	const int code = grant_validate(c->grant, err);
+	return code != 0 ? code : check_room(&s->grants, !is_there, LIMIT_GRANTS, "grants", err);
+}
+
+static int complete_revocation(const struct store *s, const struct standing *old, struct standing *next,
+                               uint64_t now_ms, struct error *err)
+{
+	uint64_t id;
+	if (next->who.role == IDENTITY_MANAGER && text_parse_u64(next->who.name, 1, INT64_MAX, &id) &&
+	    store_lookup_manager(s, id) != NULL)
+		return error_set(err, ERR_CONFLICT, "manager %s is a member; run `anantactl cluster remove %s` first",
+		                 next->who.name, next->who.name);
+	next->revoked_ms = old != NULL && old->state == STANDING_REVOKED ? old->revoked_ms : now_ms;
+	memset(next->admitted, 0, sizeof next->admitted);
+	return check_room(&s->standings, old == NULL, LIMIT_STANDINGS, "revoked and removed identities", err);
+}
+
+static int check_standing(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	if (c->is_delete)
+		return has_id(&s->standings, &c->key.addr)
+		           ? 0
+		           : error_set(err, ERR_NOT_FOUND, "the identity was neither revoked nor removed");
+	struct standing *next = &c->standing;
+	if (identity_check_id(&next->who, &next->id, err) != 0)
+		return ERR_INVALID;
+	const struct standing *old = store_lookup_standing(s, &next->who);
+	if (next->state == STANDING_REVOKED)
+		return complete_revocation(s, old, next, now_ms, err);
+	if (next->state != STANDING_ADMITTED)
+		return error_set(err, ERR_INVALID, "state: a node is removed by `host remove` or `mux remove`");
+	if (old == NULL)
+		return error_set(err, ERR_NOT_FOUND, "%s was neither revoked nor removed", identity_format(&next->who, who));
+	if (next->admitted[0] == '\0')
+		memcpy(next->admitted, old->admitted, sizeof next->admitted);
+	next->revoked_ms = old->revoked_ms;
+	c->is_delete = next->revoked_ms == 0;
+	return 0;
+}
+
+static int check_quota(const struct store *s, const struct change *c, struct error *err)
+{
+	if (!text_is_name(c->key.name))
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+	const bool is_new = !c->is_delete && store_lookup_quota(s, c->key.name) == NULL;
+	return check_room(&s->quotas, is_new, LIMIT_QUOTAS, "quotas", err);
+}
+
+int trust_rules_check(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
+{
+	if (c->key.kind == OBJECT_GRANT)
+		return check_grant(s, c, err);
+	return c->key.kind == OBJECT_STANDING ? check_standing(s, c, now_ms, err) : check_quota(s, c, err);
+}
+
+bool trust_rules_removal(const struct store *s, const struct object_key *node, struct change *ret_change)
+{
+	struct identity who = { .role = node->kind == OBJECT_MUX ? IDENTITY_MUX : IDENTITY_AGENT };
+	memcpy(who.name, node->name, sizeof who.name);
+	const struct standing *old = store_lookup_standing(s, &who);
+	*ret_change = (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who) };
+	ret_change->standing = old != NULL ? *old : (struct standing){ .id = ret_change->key.addr, .who = who };
+	ret_change->standing.state = STANDING_REMOVED;
+	return old == NULL || old->state == STANDING_ADMITTED;
+}
+
+// ---- quotas ----
+
+static int compare_tenant(const void *tenant, const void *item)
+{
+	return strcmp(tenant, (*(const struct quota *const *)item)->tenant);
+}
+
+// NULL: the tenant has no quota.
+static struct quota_usage *usage_of(const struct store *s, struct quota_usage *all, const char *tenant)
+{
+	bool is_there;
+	const uint32_t i =
+		sorted_find(tenant, s->quotas.items, s->quotas.n, sizeof *s->quotas.items, compare_tenant, &is_there);
+	return is_there ? &all[i] : NULL;
+}
+
+struct quota_usage *trust_rules_usage(const struct store *s)
+{
+	struct quota_usage *all = memory_array(s->quotas.n, sizeof *all);
+	for (uint32_t i = 0; all != NULL && i < s->vips.n; i++) {
+		struct quota_usage *usage = usage_of(s, all, store_vip(s, i)->tenant);
+		if (usage != NULL)
+			quota_usage_add_vip(usage, store_vip(s, i));
+	}
+	for (uint32_t i = 0; all != NULL && i < s->groups.n; i++) {
+		struct quota_usage *usage = usage_of(s, all, store_group(s, i)->tenant);
+		if (usage != NULL)
+			usage->n[QUOTA_GROUPS]++;
+	}
+	return all;
+}
+
+bool trust_rules_touch_quota(const struct store *s, const struct change_list *changes)
+{
+	for (uint32_t i = 0; s->quotas.n > 0 && i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->is_delete || (c->key.kind != OBJECT_VIP && c->key.kind != OBJECT_GROUP))
+			continue;
+		if (store_lookup_quota(s, c->key.kind == OBJECT_VIP ? c->vip->tenant : c->group->tenant) != NULL)
+			return true;
+	}
+	return false;
+}
+
+int trust_rules_check_usage(const struct store *s, const struct quota_usage *before, struct error *err)
+{
+	struct quota_usage *after = trust_rules_usage(s);
+	int code = after == NULL ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
+	for (uint32_t i = 0; after != NULL && i < s->quotas.n; i++) {
+		const struct quota *q = s->quotas.items[i];
+		for (enum quota_kind k = 0; code == 0 && k < QUOTA_KINDS; k++)
+			if (q->most[k] != 0 && after[i].n[k] > q->most[k] && after[i].n[k] > before[i].n[k])
+				code = error_set(err, ERR_LIMIT, "tenant \"%s\" would have %llu %s, and its quota is %u%s", q->tenant,
+				                 (unsigned long long)after[i].n[k], quota_kind_name(k), q->most[k],
+				                 k == QUOTA_PORTS ? "; each DIP of `snat` counts with `max_ports_per_dip`" : "");
+	}
+	memory_free(after);
+	return code;
+}

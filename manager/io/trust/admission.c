@@ -1,0 +1,166 @@
+// Who is let in at a manager's two ports, and who may stay. Every manager decides by its own copy of the state.
+//
+// Open connections are reviewed when a standing changes, and when ca.crt does, which is looked at twice a second.
+#include <string.h>
+
+#include "common/io/log.h"
+#include "manager/io/server_parts.h"
+
+#define TICK_MS 500
+#define TENANT_CONNS_MAX 32 // of one certificate
+#define TENANTS_CONNS_MAX (SERVER_READERS_MAX / 2) // of all tenants, so that operators always get in
+
+static int check_standing(const struct server *s, const struct certificate *c, struct error *err)
+{
+	return standing_check(store_lookup_standing(&s->machine.state.store, &c->identity), c->from_s, c->fingerprint, err);
+}
+
+static int check_open(const struct server *s, const struct conn *c, struct error *err)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	if (conn_is_trusted(c))
+		return check_standing(s, conn_certificate(c), err);
+	return error_set(err, ERR_DENIED, "the authority of the certificate of %s is no longer in ca.crt",
+	                 identity_format(&conn_certificate(c)->identity, who));
+}
+
+// ---- the API port ----
+
+static int check_room_of_tenant(const struct server *s, const struct certificate *c, struct error *err)
+{
+	if (c->identity.role != IDENTITY_TENANT)
+		return 0;
+	const uint32_t n_own = sightings_count(s, &c->identity);
+	if (n_own < TENANT_CONNS_MAX &&
+	    sightings_count(s, &(struct identity){ .role = IDENTITY_TENANT }) < TENANTS_CONNS_MAX)
+		return 0;
+	return error_set(err, ERR_LIMIT, "%u connections of %s are open, which is the limit; try again later",
+	                 n_own < TENANT_CONNS_MAX ? TENANTS_CONNS_MAX : n_own,
+	                 n_own < TENANT_CONNS_MAX ? "tenants" : "this certificate");
+}
+
+static void refuse(struct peer *p, const struct error *err)
+{
+	if (err->code == ERR_DENIED) {
+		p->server->admission.n_refused++;
+		refusals_on_identity(p, err);
+	} else {
+		p->server->refused.readers++;
+	}
+	server_close_peer(p, err);
+}
+
+void admission_on_accept(struct peer *p)
+{
+	struct error err = { 0 };
+	if (check_standing(p->server, &p->certificate, &err) != 0 ||
+	    check_room_of_tenant(p->server, &p->certificate, &err) != 0) {
+		refuse(p, &err);
+		return;
+	}
+	p->has_expired = p->certificate.until_s <= server_clock_ms() / 1000;
+	sightings_on_accept(p);
+}
+
+// ---- the Raft port ----
+
+static bool is_member(const struct server *s, uint64_t id)
+{
+	struct replica_server servers[REPLICA_SERVERS_MAX];
+	const uint32_t n = s->replica != NULL ? replica_get_servers(s->replica, servers) : 0;
+	for (uint32_t i = 0; i < n; i++)
+		if (servers[i].id == id)
+			return true;
+	return store_lookup_manager(&s->machine.state.store, id) != NULL;
+}
+
+// Numbers only rise. One that this manager has not seen yet may belong to a member that was added while this one was away: then its
+// configuration or another manager has to vouch for it. A leader that removes itself is heard until it has finished.
+static int check_replica(struct server *s, uint64_t id, bool is_open, struct error *err)
+{
+	if (is_member(s, id) || (is_open && s->replica != NULL && replica_leader_id(s->replica) == id))
+		return 0;
+	if (id <= s->machine.state.last_manager)
+		return error_set(err, ERR_DENIED, "manager %llu was removed from the cluster", (unsigned long long)id);
+	if (is_open || manager_config_lookup(&s->config, id) != NULL || members_service_is_vouched_for(s, id))
+		return 0;
+	return error_set(err, ERR_DENIED, "manager %llu is no member of the cluster", (unsigned long long)id);
+}
+
+bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user)
+{
+	struct server *s = user;
+	struct error err = { 0 };
+	char who[IDENTITY_TEXT_BYTES];
+	if (id == 0)
+		error_set(&err, ERR_DENIED, "the Raft port is for managers");
+	else if (check_open(s, c, &err) == 0 && check_replica(s, id, is_open, &err) == 0)
+		return true;
+	identity_format(&conn_certificate(c)->identity, who);
+	s->admission.n_refused_replicas++;
+	if (audit_service_refusal(s, who, conn_peer(c), "raft", &err))
+		log_warn("replica-refused", "peer=%s who=%s text=\"%s\"", conn_peer(c), who, err.text);
+	return false;
+}
+
+// ---- reviews ----
+
+void admission_review(struct server *s)
+{
+	struct error err = { 0 };
+	for (struct peer *p = s->peers; p != NULL; p = p->next)
+		if (p->state != PEER_CLOSING && check_open(s, p->conn, &err) != 0)
+			refuse(p, &err);
+}
+
+void admission_on_applied(struct server *s, const struct change_list *changes)
+{
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		const bool is_node = c->key.kind == OBJECT_MUX || c->key.kind == OBJECT_HOST;
+		if (c->key.kind == OBJECT_STANDING || (is_node && c->is_delete)) {
+			admission_review(s);
+			return;
+		}
+	}
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+	struct server *s = timer->data;
+	conn_refresh(s->credentials);
+	renewal_service_tick(s);
+	if (s->admission.generation != credentials_generation(s->credentials)) {
+		s->admission.generation = credentials_generation(s->credentials);
+		admission_review(s);
+	}
+	replica_review_peers(s->replica);
+	audit_service_tick(s);
+}
+
+// ---- life ----
+
+void admission_start(struct server *s)
+{
+	uv_timer_init(s->loop, &s->admission.timer);
+	s->admission.timer.data = s;
+	uv_timer_start(&s->admission.timer, on_tick, TICK_MS, TICK_MS);
+	s->n_open++;
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+	server_release(handle->data);
+}
+
+void admission_stop(struct server *s)
+{
+	uv_close((uv_handle_t *)&s->admission.timer, on_timer_closed);
+}
+
+void admission_fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "ownership_open", !store_enforces_ownership(&s->machine.state.store));
+	snat_stats_put(counters, n, "refused_revoked", s->admission.n_refused);
+	snat_stats_put(counters, n, "refused_replicas", s->admission.n_refused_replicas);
+}

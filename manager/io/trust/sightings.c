@@ -1,0 +1,162 @@
+// Which certificates are in use: the manager's own files, its open connections, and the last ones of people and programs, whose
+// connections are short. It is what this manager has seen since it started.
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "manager/io/server_parts.h"
+
+#define READERS_KEPT 1000 // more than can be connected
+#define AGAIN_MS (24 * 3600 * 1000ull)
+
+struct reader_sighting {
+	struct sighting sighting;
+	uint64_t warned_ms; // that it ends
+};
+
+static bool is_node(const struct identity *who)
+{
+	return who->role == IDENTITY_MUX || who->role == IDENTITY_AGENT;
+}
+
+// `peer`: ADDRESS:PORT, or "" of a file.
+static struct sighting sighting_of(const struct certificate *c, const char *peer)
+{
+	struct sighting sighting = { .who = c->identity, .from_s = c->from_s, .until_s = c->until_s };
+	char name[CERTIFICATE_NAME_BYTES];
+	uint16_t port;
+	memcpy(sighting.fingerprint, c->fingerprint, sizeof sighting.fingerprint);
+	if (c->identity.role == IDENTITY_NONE)
+		(void)text_format(sighting.who.name, sizeof sighting.who.name, "%s", certificate_format_name(c->subject, name));
+	sighting.n_connections = ip_endpoint_parse(peer, &sighting.address, &port, NULL) == 0;
+	sighting.seen_ms = server_clock_ms();
+	return sighting;
+}
+
+// ---- people and programs ----
+
+static struct reader_sighting *find_reader(const struct sightings *all, const struct certificate *c)
+{
+	for (uint32_t i = 0; i < all->n; i++)
+		if (strcmp(all->items[i].sighting.fingerprint, c->fingerprint) == 0)
+			return &all->items[i];
+	return NULL;
+}
+
+// When all places are taken, that of the one that was not seen for longest. NULL: out of memory.
+static struct reader_sighting *make_room(struct sightings *all)
+{
+	struct reader_sighting *oldest = NULL;
+	if (all->n < READERS_KEPT) {
+		struct reader_sighting *items = memory_grow(all->items, all->n, &all->capacity, sizeof *items);
+		all->items = items != NULL ? items : all->items;
+		return items != NULL ? &items[all->n++] : NULL;
+	}
+	for (struct reader_sighting *r = all->items; r < all->items + all->n; r++)
+		if (r->sighting.n_connections == 0 && (oldest == NULL || r->sighting.seen_ms < oldest->sighting.seen_ms))
+			oldest = r;
+	return oldest;
+}
+
+void sightings_on_accept(struct peer *p)
+{
+	struct server *s = p->server;
+	const struct certificate *c = &p->certificate;
+	if (is_node(&c->identity) || c->identity.role == IDENTITY_MANAGER)
+		return;
+	struct reader_sighting *r = find_reader(&s->sightings, c);
+	const struct reader_sighting old = r != NULL ? *r : (struct reader_sighting){ 0 };
+	if (r == NULL && (r = make_room(&s->sightings)) == NULL)
+		return;
+	*r = (struct reader_sighting){ .sighting = sighting_of(c, conn_peer(p->conn)), .warned_ms = old.warned_ms };
+	r->sighting.n_connections = old.sighting.n_connections + 1;
+	p->is_sighted = true;
+	const uint64_t now_ms = r->sighting.seen_ms;
+	if (now_ms / 1000 >= certificate_warn_s(c) && now_ms >= r->warned_ms + AGAIN_MS && server_is_serving(s)) {
+		r->warned_ms = now_ms;
+		certificate_watch_tell(s, p->author, certificate_days_left(c, now_ms / 1000));
+	}
+}
+
+void sightings_forget_peer(struct peer *p)
+{
+	struct reader_sighting *r = p->is_sighted ? find_reader(&p->server->sightings, &p->certificate) : NULL;
+	if (r == NULL)
+		return;
+	r->sighting.n_connections--;
+	r->sighting.seen_ms = server_clock_ms();
+}
+
+uint32_t sightings_count(const struct server *s, const struct identity *who)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < s->sightings.n; i++) {
+		const struct sighting *other = &s->sightings.items[i].sighting;
+		if (who->name[0] != '\0' ? identity_equal(&other->who, who) : other->who.role == who->role)
+			n += other->n_connections;
+	}
+	return n;
+}
+
+void sightings_fini(struct server *s)
+{
+	memory_free(s->sightings.items);
+}
+
+// ---- the list ----
+
+struct page {
+	struct message *reply;
+	uint32_t n_to_skip;
+};
+
+static void add(struct page *page, struct sighting sighting)
+{
+	struct message *m = page->reply;
+	if (page->n_to_skip > 0)
+		page->n_to_skip--;
+	else if (m->sightings.n < SIGHTINGS_PER_REPLY)
+		m->sightings.items[m->sightings.n++] = sighting;
+	else
+		m->sightings.more = true;
+}
+
+static void add_managers(const struct server *s, struct page *page)
+{
+	const struct store *store = &s->machine.state.store;
+	struct certificate issuer;
+	uint32_t n;
+	const struct certificate *authorities = credentials_authorities(s->credentials, &n);
+	for (uint32_t i = 0; i < n; i++)
+		add(page, sighting_of(&authorities[i], ""));
+	if (s->config.issuer.dir[0] != '\0' &&
+	    issuer_read_certificate(&s->config.issuer, &issuer, &(struct error){ 0 }) == 0)
+		add(page, sighting_of(&issuer, ""));
+	add(page, sighting_of(credentials_certificate(s->credentials), ""));
+	for (uint32_t i = 0; i < store->managers.n; i++) {
+		const struct conn *c = replica_conn_of(s->replica, store_manager(store, i)->id);
+		if (c != NULL)
+			add(page, sighting_of(conn_certificate(c), conn_peer(c)));
+	}
+}
+
+void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip)
+{
+	const struct server *s = p->server;
+	struct message m = { .type = MESSAGE_SIGHTINGS_REPLY, .request_id = request_id };
+	struct page page = { .reply = &m, .n_to_skip = skip };
+	struct error err = { 0 };
+	m.sightings.items = memory_array(SIGHTINGS_PER_REPLY, sizeof *m.sightings.items);
+	if (m.sightings.items == NULL) {
+		error_set(&err, ERR_NO_MEMORY, "out of memory");
+		server_send_error(p, request_id, &err);
+		return;
+	}
+	add_managers(s, &page);
+	for (const struct peer *other = s->peers; other != NULL; other = other->next)
+		if (is_node(&other->certificate.identity) && other->state != PEER_CLOSING)
+			add(&page, sighting_of(&other->certificate, conn_peer(other->conn)));
+	for (uint32_t i = 0; i < s->sightings.n; i++)
+		add(&page, s->sightings.items[i].sighting);
+	(void)server_send(p, &m);
+	message_fini(&m);
+}

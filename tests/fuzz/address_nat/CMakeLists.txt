@@ -1,0 +1,1 @@
+ananta_fuzz_target(address-nat SOURCES fuzz_address_nat.c DEPENDS packet)

@@ -1,0 +1,1 @@
+ananta_fuzz_target(document SOURCES fuzz_document.c DEPENDS manager_cli)

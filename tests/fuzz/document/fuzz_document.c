@@ -1,0 +1,33 @@
+// Any bytes as a file of `anantactl apply`, in any encoding, JSON or YAML; and as an address and a time that somebody typed.
+#include <string.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/base/unicode.h"
+#include "common/io/utc.h"
+#include "common/model/typed_addr.h"
+#include "manager/cli/documents/config_files.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct error err = { 0 };
+	struct config_set set;
+	struct ip_addr addr;
+	struct ip_prefix prefix;
+	uint64_t ms;
+	char *text = memory_array(size + 1, 1);
+	CHECK(text != NULL);
+	memcpy(text, data, size);
+	if (typed_addr_parse(text, &addr, NULL) == 0 && typed_prefix_parse(text, &prefix, NULL) == 0)
+		CHECK(ip_addr_equal(&addr, &prefix.addr));
+	if (utc_parse_past(text, 1800000000000, &ms, NULL) == 0)
+		CHECK(ms <= 1800000000000);
+	if (unicode_decode_file(&text, &size, &err) == 0 && config_set_parse(text, size, "input", &set, &err) == 0)
+		config_set_fini(&set);
+	else
+		CHECK(err.text[0] != '\0' && strpbrk(err.text, "\n\r\x1b") == NULL);
+	memory_free(text);
+	return 0;
+}

@@ -1,0 +1,1 @@
+ananta_fuzz_target(move SOURCES fuzz_move.c DEPENDS agent_fixture)

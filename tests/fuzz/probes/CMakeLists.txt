@@ -1,0 +1,5 @@
+ananta_fuzz_target(dns-probe SOURCES fuzz_dns_probe.c DEPENDS agent_core)
+ananta_fuzz_target(ntp-probe SOURCES fuzz_ntp_probe.c DEPENDS agent_core)
+ananta_fuzz_target(udp-probe SOURCES fuzz_udp_probe.c DEPENDS agent_core)
+ananta_fuzz_target(grpc-health SOURCES fuzz_grpc_health.c DEPENDS agent_core)
+ananta_fuzz_target(probe-stream SOURCES fuzz_probe_stream.c DEPENDS probe_stream)

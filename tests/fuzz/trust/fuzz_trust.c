@@ -1,0 +1,62 @@
+// Any bytes as a node's signing request, and as a file of the audit record. What is signed is for the identity of the connection, whatever
+// the request says; what is read from the file are whole lines of it.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "manager/audit/audit_series.h"
+#include "tests/fuzz/reached.h"
+#include "tests/support/test_pki.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_request(const char *text)
+{
+	const struct identity who = { IDENTITY_AGENT, "host1" };
+	struct certificate c;
+	char *chain = NULL;
+	if (pki_sign_request(test_authority(), &who, text, &(struct pki_validity){ 1, 2 }, &chain, NULL) != 0)
+		return;
+	REACHED("a request that is signed");
+	CHECK(certificate_parse(chain, &c, NULL) == 0 && identity_equal(&c.identity, &who) && !c.is_authority);
+	memory_free(chain);
+}
+
+static void try_file(const char *text, size_t size)
+{
+	static struct audit_series series = { .name = "record" };
+	struct audit_page page = { .who = "operator" };
+	char path[PATH_MAX];
+	char head[64];
+	(void)text_copy(series.dir, sizeof series.dir, "/tmp/fuzz-audit-XXXXXX");
+	CHECK(mkdtemp(series.dir) != NULL && text_format(path, sizeof path, "%s/record-00000001.jsonl", series.dir));
+	FILE *file = fopen(path, "w");
+	CHECK(file != NULL && fwrite(text, 1, size, file) == size && fclose(file) == 0);
+	audit_series_open(&series);
+	CHECK(series.last_bytes <= size && (series.last_bytes == 0 || text[series.last_bytes - 1] == '\n'));
+	if (audit_series_find_last(&series, ",\"entry\":", head, sizeof head))
+		CHECK(strstr(head, ",\"entry\":") != NULL);
+	CHECK(audit_series_read(&series, &page) == 0);
+	const size_t n = strlen(page.lines);
+	if (n > 0 && !page.more) {
+		REACHED("a line that is selected");
+		CHECK(n <= size && page.lines[n - 1] == '\n');
+	}
+	memory_free(page.lines);
+	CHECK(unlink(path) == 0 && rmdir(series.dir) == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	char *text = memory_array(size + 1, 1);
+	memcpy(text, data, size);
+	if (text[0] == '-')
+		try_request(text);
+	else
+		try_file(text, size);
+	memory_free(text);
+	return 0;
+}

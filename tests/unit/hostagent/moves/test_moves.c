@@ -1,0 +1,470 @@
+// The VM of 10.1.1.11 moves from host1 to host2: what the two agents say and do, and where its packets go meanwhile.
+#include "common/base/memory.h"
+#include "hostagent/core/path/moves/moves.h"
+#include "hostagent/core/path/flows.h"
+#include "tests/support/suite.h"
+#include "tests/unit/hostagent/fixture.h"
+
+#define CLIENT "198.51.100.7"
+#define VIP "203.0.113.10"
+#define DIP "10.1.1.11"
+#define MUX "10.0.0.31"
+#define PREPARED ((uint64_t)7 << MOVE_SWITCH_BITS)
+#define INCOMING "incoming"
+
+enum { N_FLOWS = 2048, QUEUE_MAX = 64, PORT_THERE = 1 };
+
+struct side {
+	struct agent_fixture f;
+	struct moves moves;
+	struct dip_info asked; // last
+	uint32_t n_arrivals;
+	bool is_connecting;
+};
+
+struct message_on_way {
+	struct side *to;
+	size_t n;
+	uint8_t bytes[MOVE_MESSAGE_BYTES_MAX];
+};
+
+static struct side sides[2];
+static struct side *const source = &sides[0];
+static struct side *const target = &sides[1];
+static struct message_on_way queue[QUEUE_MAX];
+static uint32_t n_queued;
+static uint32_t n_closed;
+static char link_tokens[2]; // one link at a time: each side's end is named by who connected
+static struct mono_time now;
+static bool is_ip6;
+static bool is_cut; // nothing arrives
+
+static const char *of(const char *ip4)
+{
+	return is_ip6 ? fixture_ip6(ip4) : ip4;
+}
+
+static void *links_of[QUEUE_MAX];
+
+static void *connect_to(const struct node_info *host, void *user)
+{
+	struct side *s = user;
+	s->is_connecting = !is_cut;
+	return is_cut ? NULL : &link_tokens[s - sides];
+}
+
+static void send_bytes(void *link, const uint8_t *bytes, size_t n, void *user)
+{
+	ck_assert_uint_lt(n_queued, QUEUE_MAX);
+	links_of[n_queued] = link;
+	queue[n_queued] = (struct message_on_way){ .to = user == source ? target : source, .n = n };
+	memcpy(queue[n_queued++].bytes, bytes, n);
+}
+
+static bool is_busy(void *link, void *user)
+{
+	return false;
+}
+
+static void close_link(void *link, void *user)
+{
+	n_closed++;
+}
+
+static bool run(moves_work_fn *work, void *arg, void *user)
+{
+	work(&((struct side *)user)->f.agent, arg);
+	return true;
+}
+
+static bool place(const struct dip_info *dip, void *user)
+{
+	fixture_change(&((struct side *)user)->f,
+	               (struct change){ .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip });
+	return true;
+}
+
+static void on_arrived(const struct dip_info *dip, void *user)
+{
+	((struct side *)user)->n_arrivals++;
+}
+
+static void ask(const struct dip_info *step, void *user)
+{
+	((struct side *)user)->asked = *step;
+}
+
+// Until nothing more happens at this time.
+static void settle(uint64_t later_us)
+{
+	now = mono_add_us(now, later_us);
+	for (bool is_more = true; is_more;) {
+		is_more = false;
+		for (struct side *s = sides; s < sides + 2; s++) {
+			agent_set_now(&s->f.agent, now);
+			is_more |= moves_tend(&s->moves, now) == 0 || s->is_connecting;
+			if (s->is_connecting)
+				moves_on_open(&s->moves, &link_tokens[s - sides]);
+			s->is_connecting = false;
+		}
+		for (uint32_t i = 0; i < n_queued && !is_cut; i++, is_more = true)
+			moves_on_bytes(&queue[i].to->moves, links_of[i], queue[i].to == source ? "host2" : "host1", queue[i].bytes,
+			               queue[i].n, now);
+		n_queued = 0;
+	}
+}
+
+static struct dip_info info_at(const struct side *s)
+{
+	const struct ip_addr dip = test_addr(of(DIP));
+	return *store_lookup_dip(&s->f.store, &dip);
+}
+
+static void update(struct side *s, struct dip_info dip)
+{
+	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip.dip), .dip = dip };
+	moves_merge(&s->moves, &(struct change_list){ .n = 1, .items = &put });
+	fixture_change(&s->f, put);
+	ck_assert_int_eq(moves_on_store(&s->moves, now), 0);
+}
+
+static struct dip_info prepare(uint64_t number)
+{
+	struct dip_info dip = info_at(source);
+	dip.move =
+		(struct dip_move){ .number = number, .other_host = "host2", .other_interface = INCOMING, .is_incoming = true };
+	update(source, dip);
+	update(target, dip);
+	settle(0);
+	return dip;
+}
+
+static void set_up(bool wants_ip6)
+{
+	is_ip6 = wants_ip6;
+	is_cut = false;
+	memset(sides, 0, sizeof sides);
+	fixture_init(&source->f, N_FLOWS);
+	fixture_init_host2(&target->f, N_FLOWS);
+	for (struct side *s = sides; s < sides + 2; s++) {
+		fixture_add_ip6(&s->f);
+		fixture_add_snat(&s->f, NULL);
+		fixture_add_snat6(&s->f, NULL);
+		fixture_lease(&s->f, of("203.0.113.20"), of(DIP), 1024, 8, 1);
+		s->moves =
+			(struct moves){ .host = s->f.host,
+			                .store = &s->f.store,
+			                .handles = s->f.handles,
+			                .flow_capacity = N_FLOWS,
+			                .io = { connect_to, send_bytes, is_busy, close_link, run, place, on_arrived, ask, s } };
+	}
+	now = source->f.agent.now;
+}
+
+static void tear_down(void)
+{
+	for (struct side *s = sides; s < sides + 2; s++) {
+		moves_fini(&s->moves);
+		fixture_fini(&s->f);
+	}
+}
+
+static struct test_frame from_mux(uint16_t port, uint8_t flags)
+{
+	const struct test_frame inner = test_tcp(
+		&(struct test_tuple){ .src = of(CLIENT), .dst = of(VIP), .src_port = port, .dst_port = 80 }, flags, NULL, 0);
+	return fixture_encapsulate(of(MUX), of(DIP), &inner);
+}
+
+static void open_inbound(uint16_t first, uint16_t n)
+{
+	for (uint16_t i = 0; i < n; i++) {
+		struct test_frame frame = from_mux((uint16_t)(first + i), TCP_SYN);
+		ck_assert_int_eq(fixture_inbound(&source->f, &frame).verdict, AGENT_TO_VM);
+	}
+}
+
+// The VIP's port with which the VM's datagram leaves.
+static be16 send_datagram(struct side *s, uint16_t port, const char *to)
+{
+	const struct test_tuple t = vm_tuple(of(DIP), port, of(to), 9000);
+	struct test_frame frame = test_udp(&t, NULL, 8);
+	const struct agent_packet p = fixture_outbound(&s->f, s == source ? 0 : PORT_THERE, &frame);
+	ck_assert_msg(p.verdict == AGENT_TO_UPLINK, "%s", drop_reason_name(p.reason));
+	return load16(p.frame + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES));
+}
+
+static void first_frame(struct side *s)
+{
+	moves_on_frame(&s->moves, s == target ? INCOMING : "vm1", now);
+	settle(0);
+}
+
+// What the source sends on, at the target.
+static struct agent_packet by_source(struct test_frame frame, uint32_t n_more)
+{
+	static struct test_frame sent;
+	const uint32_t len = frame.len;
+	const struct agent_packet p = fixture_inbound(&source->f, &frame);
+	ck_assert_msg(p.verdict == AGENT_TO_UPLINK && p.len == len + n_more, "%s", drop_reason_name(p.reason));
+	ck_assert(test_checksums_ok(p.frame, p.len, NULL));
+	sent = (struct test_frame){ .offset = TEST_HEADROOM, .len = p.len };
+	memcpy(test_data(&sent), p.frame, p.len);
+	memcpy(test_data(&sent), &TEST_MAC_B, MAC_BYTES);
+	return fixture_inbound(&target->f, &sent);
+}
+
+START_TEST(flows_are_copied_ahead_and_the_last_ones_with_the_claim)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		open_inbound(10000, 1000);
+		const be16 early = send_datagram(source, 5000, CLIENT);
+		prepare(PREPARED);
+		for (uint32_t n = MOVE_RECORDS_MAX; n < 1001; n += MOVE_RECORDS_MAX) {
+			ck_assert_uint_eq(target->f.agent.flows.n_flows, n);
+			settle(MOVE_PORTION_US);
+		}
+		ck_assert_uint_eq(target->f.agent.flows.n_flows, 1001);
+		ck_assert(target->f.config->is_standby[PORT_THERE]);
+		settle(MOVE_PASS_US);
+		ck_assert_uint_eq(source->moves.counters.move_flows_sent, 1001);
+		const be16 late = send_datagram(source, 5001, CLIENT);
+		first_frame(target);
+		ck_assert_uint_eq(source->moves.counters.move_flows_sent, 1002);
+		ck_assert(!target->f.config->is_standby[PORT_THERE] && source->f.config->is_standby[0]);
+		ck_assert_uint_eq(send_datagram(target, 5001, CLIENT), late);
+		ck_assert_uint_eq(send_datagram(target, 5000, "192.0.2.9"), early); // its mapping has come along
+		for (uint16_t port = 6000; port < 6006; port++) {
+			const be16 next = send_datagram(target, port, "192.0.2.8");
+			ck_assert(next != early && next != late);
+		}
+		const struct agent_packet p = by_source(from_mux(10999, TCP_SYN), 0);
+		ck_assert(p.verdict == AGENT_TO_VM && p.port == PORT_THERE && target->f.agent.counters.flows_created == 0);
+		ck_assert(target->n_arrivals == 1 && target->asked.move.step == MOVE_SWITCH &&
+		          target->asked.move.number == PREPARED + 1);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(a_claim_during_the_first_pass_gets_the_rest_at_once)
+{
+	set_up(false);
+	open_inbound(10000, 1000);
+	prepare(PREPARED);
+	ck_assert_uint_lt(target->f.agent.flows.n_flows, 1000);
+	first_frame(target);
+	ck_assert(target->f.agent.flows.n_flows == 1000 && source->moves.counters.move_flows_sent == 1000);
+	ck_assert_uint_eq(target->n_arrivals, 1);
+	tear_down();
+}
+END_TEST
+
+static void pass_seconds(unsigned seconds)
+{
+	fixture_pass(&source->f, seconds);
+	fixture_pass(&target->f, seconds);
+	now = source->f.agent.now;
+}
+
+START_TEST(a_copy_does_not_expire_before_its_original_would)
+{
+	for (unsigned later_s = 1; later_s <= FLOW_COPY_SEEN_S; later_s++) {
+		set_up(false);
+		(void)send_datagram(source, 5000, CLIENT);
+		prepare(PREPARED);
+		pass_seconds(later_s);
+		(void)send_datagram(source, 5000, CLIENT);
+		first_frame(target);
+		pass_seconds(299);
+		ck_assert_uint_eq(target->f.agent.flows.n_flows, 1);
+		pass_seconds(2 * FLOW_COPY_SEEN_S + 2);
+		ck_assert_uint_eq(target->f.agent.flows.n_flows, 0);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(without_an_answer_the_taker_goes_on_and_repeats_its_claim)
+{
+	set_up(false);
+	open_inbound(10000, 1);
+	const struct dip_info prepared = prepare(PREPARED);
+	open_inbound(10001, 1);
+	is_cut = true;
+	first_frame(target);
+	settle(MOVE_PATIENCE_US - 1);
+	ck_assert_str_eq(info_at(target).host, "host1");
+	settle(1);
+	ck_assert(strcmp(info_at(target).host, "host2") == 0 && target->moves.counters.moves_unanswered == 1);
+	update(target, prepared); // the managers do not know yet
+	ck_assert_str_eq(info_at(target).host, "host2");
+	is_cut = false;
+	moves_on_close(&target->moves, &link_tokens[1]);
+	moves_on_close(&source->moves, &link_tokens[1]);
+	settle(MOVE_PASS_US);
+	ck_assert(strcmp(info_at(source).host, "host2") == 0 && target->f.agent.flows.n_flows == 2);
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not)
+{
+	set_up(false);
+	prepare(PREPARED);
+	first_frame(target);
+	const struct dip_info switched = info_at(target);
+	const be16 port = send_datagram(target, 5000, CLIENT);
+	settle(MOVE_STALE_US - 1);
+	first_frame(source);
+	ck_assert_str_eq(info_at(source).host, "host2");
+	settle(1);
+	first_frame(source);
+	update(source, switched);
+	update(target, switched);
+	for (const struct side *s = sides; s < sides + 2; s++)
+		ck_assert(strcmp(info_at(s).host, "host1") == 0 && info_at(s).move.number == PREPARED + 2 &&
+		          info_at(s).move.first_host[0] == '\0');
+	ck_assert_uint_eq(send_datagram(source, 5000, CLIENT), port);
+	tear_down();
+}
+END_TEST
+
+START_TEST(only_the_expected_host_gets_flows_or_the_dip)
+{
+	uint8_t bytes[MOVE_MESSAGE_BYTES_MAX];
+	static const struct {
+		const char *peer;
+		enum move_kind kind;
+		uint64_t number;
+	} rows[] = { { "host3", MOVE_FETCH, PREPARED },      { "host3", MOVE_CLAIM, PREPARED + 1 },
+		         { "", MOVE_CLAIM, PREPARED + 1 },       { "host2", MOVE_CLAIM, 2 * PREPARED + 1 },
+		         { "host2", MOVE_CLAIM, PREPARED },      { "host2", MOVE_FLOWS, PREPARED },
+		         { "host2", MOVE_YIELDED, PREPARED + 1 } };
+	set_up(false);
+	open_inbound(10000, 1);
+	is_cut = true;
+	prepare(PREPARED);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const size_t n = move_wire_write(
+			&(struct move_message){ .kind = rows[i].kind, .dip = test_addr(DIP), .number = rows[i].number }, bytes);
+		n_closed = 0;
+		moves_on_bytes(&source->moves, bytes, rows[i].peer, bytes, n, now);
+		(void)moves_tend(&source->moves, now);
+		ck_assert_msg(n_closed == 1 && n_queued == 0 && strcmp(info_at(source).host, "host1") == 0, "row %zu", i);
+	}
+	tear_down();
+}
+END_TEST
+
+START_TEST(what_a_move_that_was_called_off_has_copied_is_forgotten)
+{
+	set_up(false);
+	open_inbound(10000, 3);
+	struct dip_info dip = prepare(PREPARED);
+	agent_flows_end(&source->f.agent, test_ref4(DIP));
+	open_inbound(20000, 1);
+	prepare(2 * PREPARED); // the target has not seen the first one end
+	settle(MOVE_PASS_US);
+	ck_assert_uint_eq(target->f.agent.flows.n_flows, 1);
+	dip.move = (struct dip_move){ .number = 2 * PREPARED };
+	update(source, dip);
+	update(target, dip);
+	ck_assert(source->f.agent.flows.n_flows == 1 && target->f.agent.flows.n_flows == 0 && target->moves.n == 0);
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_copy_outlives_a_packet_that_a_mux_sends_to_another_dip_of_the_target)
+{
+	set_up(false);
+	open_inbound(10000, 1);
+	prepare(PREPARED);
+	struct test_frame inner = test_tcp(
+		&(struct test_tuple){ .src = CLIENT, .dst = VIP, .src_port = 10000, .dst_port = 80 }, TCP_ACK, NULL, 0);
+	struct test_frame frame = fixture_encapsulate(MUX, "10.1.2.11", &inner);
+	fixture_change(&target->f, fixture_cluster());
+	fixture_change(&target->f, fixture_history(VIP, IP_PROTO_TCP, 80, (const char *const[]){ DIP, "10.1.2.11", NULL }));
+	ck_assert_int_eq(fixture_inbound(&target->f, &frame).verdict, AGENT_TO_UPLINK);
+	ck_assert_uint_eq(dip_flows_read(&target->f.agent.dip_flows, test_ref4(DIP)), 1);
+	fixture_change(&target->f, test_delete(OBJECT_HISTORY, VIP));
+	inner = test_tcp(&(struct test_tuple){ .src = CLIENT, .dst = VIP, .src_port = 10000, .dst_port = 80 }, TCP_SYN,
+	                 NULL, 0);
+	frame = fixture_encapsulate(MUX, "10.1.2.11", &inner);
+	ck_assert_int_eq(fixture_inbound(&target->f, &frame).verdict, AGENT_TO_VM);
+	ck_assert(target->f.agent.flows.n_flows == 1 && dip_flows_read(&target->f.agent.dip_flows, test_ref4(DIP)) == 0);
+	tear_down();
+}
+END_TEST
+
+static struct test_frame plain(uint32_t n, uint8_t ttl)
+{
+	return test_udp(&(struct test_tuple){ .src = of(CLIENT), .dst = of(DIP), .src_port = 9, .dst_port = 9, .ttl = ttl },
+	                NULL, n);
+}
+
+START_TEST(the_source_forwards_plain_packets_and_says_what_does_not_fit)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		const uint32_t header = is_ip6 ? IP6_BYTES : IP4_BYTES;
+		source->f.agent.uplink_mtu = 1500;
+		prepare(PREPARED);
+		first_frame(target);
+		struct test_frame wanted = plain(1492 - 2 * header, 63);
+		struct agent_packet p = by_source(plain(1492 - 2 * header, 64), header);
+		ck_assert(p.verdict == AGENT_TO_VM && p.len == wanted.len);
+		ck_assert_mem_eq(p.frame + ETH_BYTES, test_data(&wanted) + ETH_BYTES, p.len - ETH_BYTES);
+		struct test_frame frame = plain(1493 - 2 * header, 64);
+		if (!is_ip6) {
+			store16(test_data(&frame) + ETH_BYTES + 6, 0);
+			p = fixture_inbound(&source->f, &frame);
+			ck_assert(p.verdict == AGENT_CUT && p.part_bytes == 1480);
+			store16(test_data(&frame) + ETH_BYTES + 6, be16_from(IP4_DONT_FRAGMENT));
+		}
+		p = fixture_inbound(&source->f, &frame);
+		ck_assert(p.verdict == AGENT_TO_UPLINK && p.reason == DROP_TOO_BIG);
+		ck_assert_uint_eq(be16_to(load16(p.frame + ETH_BYTES + header + 6)), 1500 - header);
+		frame = plain(8, 1);
+		ck_assert_int_eq(fixture_inbound(&source->f, &frame).reason, DROP_MOVE_LOOP);
+		frame = fixture_encapsulate(of(CLIENT), of(DIP), &wanted);
+		ck_assert_int_eq(fixture_inbound(&source->f, &frame).reason, DROP_ENCAP_SOURCE);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(the_source_lets_go_when_it_has_been_quiet_and_only_if_the_network_follows)
+{
+	for (int follows = 0; follows < 2; follows++) {
+		set_up(false);
+		source->moves.network_follows = follows == 1;
+		open_inbound(10000, 1);
+		prepare(PREPARED);
+		first_frame(target);
+		settle(MOVE_LINGER_US - MOVE_ASK_US);
+		ck_assert_int_eq(source->asked.move.step, MOVE_NONE);
+		(void)by_source(from_mux(10000, TCP_SYN), 0);
+		settle(MOVE_ASK_US);
+		ck_assert_int_eq(source->asked.move.step, follows ? MOVE_NONE : MOVE_DONE);
+		settle(MOVE_QUIET_US);
+		ck_assert_int_eq(source->asked.move.step, follows ? MOVE_DONE_ALL : MOVE_DONE);
+		struct dip_info dip = info_at(source);
+		dip.move = (struct dip_move){ .number = dip.move.number, .first_host = "host1" };
+		update(source, dip);
+		ck_assert_uint_eq(source->f.agent.flows.n_flows, 0);
+		ck_assert_int_eq(by_source(from_mux(10000, TCP_SYN), 0).verdict, AGENT_TO_VM);
+		tear_down();
+	}
+}
+END_TEST
+
+SUITE_MAIN("agent moves", flows_are_copied_ahead_and_the_last_ones_with_the_claim,
+           a_claim_during_the_first_pass_gets_the_rest_at_once, a_copy_does_not_expire_before_its_original_would,
+           without_an_answer_the_taker_goes_on_and_repeats_its_claim,
+           a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not,
+           only_the_expected_host_gets_flows_or_the_dip, what_a_move_that_was_called_off_has_copied_is_forgotten,
+           a_copy_outlives_a_packet_that_a_mux_sends_to_another_dip_of_the_target,
+           the_source_forwards_plain_packets_and_says_what_does_not_fit,
+           the_source_lets_go_when_it_has_been_quiet_and_only_if_the_network_follows)

@@ -1,0 +1,189 @@
+// VIPs that a VM has as a whole: every protocol, no flow, and a burst path that never disagrees with the scalar one.
+#include "common/base/memory.h"
+#include "tests/support/suite.h"
+#include "tests/unit/hostagent/fixture.h"
+
+#define CLIENT "198.51.100.7"
+#define VIP "203.0.113.50"
+#define AS_IS "203.0.113.51"
+#define DIP "10.1.1.11"
+#define MUX "10.0.0.31"
+
+static struct agent_fixture f;
+static bool is_ip6;
+
+static const char *of(const char *ip4)
+{
+	return is_ip6 ? fixture_ip6(ip4) : ip4;
+}
+
+static struct vip_config *whole(const char *vip, const char *dip, bool as_is)
+{
+	struct vip_config *v = test_empty_vip(of(vip));
+	v->vm = (struct vip_vm){ .dip = test_addr(of(dip)), .as_is = as_is };
+	return v;
+}
+
+static void set_up(struct agent_fixture *host, bool wants_ip6)
+{
+	is_ip6 = wants_ip6;
+	fixture_init(host, 64);
+	fixture_add_ip6(host);
+	fixture_change(host, test_put_valid_vip(whole(VIP, DIP, false)));
+	fixture_change(host, test_put_valid_vip(whole(AS_IS, DIP, true)));
+}
+
+static struct test_frame packet(const struct test_tuple *t, uint32_t protocol)
+{
+	static const uint8_t payload[24] = { 1, 2, 3, 4, 5, 6, 7, 8, 9 };
+	if (protocol == IP_PROTO_TCP)
+		return test_tcp(t, TCP_ACK, NULL, 30);
+	if (protocol == IP_PROTO_UDP)
+		return test_udp(t, NULL, 30);
+	if (protocol == (is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP))
+		return test_icmp(t, is_ip6 ? ICMP6_ECHO : ICMP_ECHO, 0, 7, 1, NULL, 30);
+	return test_ip_proto(t, (uint8_t)protocol, payload, sizeof payload);
+}
+
+static struct test_frame from_client(const char *to, uint32_t protocol)
+{
+	return packet(&(struct test_tuple){ .src = of(CLIENT), .dst = of(to), .src_port = 4000, .dst_port = 22 }, protocol);
+}
+
+static struct test_frame from_vm(const char *from, uint32_t protocol)
+{
+	const struct test_tuple t = vm_tuple(of(from), 22, of(CLIENT), 4000);
+	return packet(&t, protocol);
+}
+
+static struct agent_packet deliver(struct test_frame inner)
+{
+	static struct test_frame frame;
+	frame = fixture_encapsulate(of(MUX), of(DIP), &inner);
+	return fixture_inbound(&f, &frame);
+}
+
+static void assert_is(struct agent_packet p, enum agent_verdict verdict, struct test_frame wanted, uint32_t protocol)
+{
+	ck_assert_msg(p.verdict == verdict, "protocol %u: %s", protocol, drop_reason_name(p.reason));
+	ck_assert_uint_eq(p.len, wanted.len);
+	ck_assert_msg(memcmp(p.frame + ETH_BYTES, test_data(&wanted) + ETH_BYTES, p.len - ETH_BYTES) == 0, "protocol %u",
+	              protocol);
+}
+
+// What the builder gives right checksums, or has none that covers addresses.
+START_TEST(a_packet_arrives_and_leaves_as_if_it_had_been_made_with_the_other_address)
+{
+	static const uint32_t protocols[] = { IP_PROTO_TCP, IP_PROTO_UDP, 0,   IP_PROTO_IPIP, IP_PROTO_IP6,
+		                                  47,           50,           112, 132,           253 };
+	for (int family = 0; family < 2; family++) {
+		set_up(&f, family == 1);
+		for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++) {
+			const uint32_t icmp = is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP;
+			const uint32_t protocol = protocols[i] != 0 ? protocols[i] : icmp;
+			struct test_frame translated = from_vm(DIP, protocol);
+			struct test_frame as_is = from_vm(AS_IS, protocol);
+			assert_is(deliver(from_client(VIP, protocol)), AGENT_TO_VM, from_client(DIP, protocol), protocol);
+			assert_is(deliver(from_client(AS_IS, protocol)), AGENT_TO_VM, from_client(AS_IS, protocol), protocol);
+			assert_is(fixture_outbound(&f, 0, &translated), AGENT_TO_UPLINK, from_vm(VIP, protocol), protocol);
+			assert_is(fixture_outbound(&f, 0, &as_is), AGENT_TO_UPLINK, from_vm(AS_IS, protocol), protocol);
+		}
+		ck_assert_uint_eq(f.agent.flows.n_flows, 0);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+static struct test_frame error_to(const char *addr)
+{
+	const struct test_frame inside = from_vm(addr, IP_PROTO_UDP);
+	const struct test_tuple t = { .src = of("192.0.2.1"), .dst = of(addr) };
+	return test_icmp_error(&t, is_ip6 ? ICMP6_UNREACHABLE : ICMP_UNREACHABLE, 1, &inside, UINT32_MAX);
+}
+
+START_TEST(an_error_is_rewritten_outside_and_inside)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(&f, family == 1);
+		assert_is(deliver(error_to(VIP)), AGENT_TO_VM, error_to(DIP), IP_PROTO_ICMP);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(only_its_vm_sends_from_a_vip_and_a_list_keeps_clients_out)
+{
+	set_up(&f, false);
+	struct test_tuple t = vm_tuple(AS_IS, 22, CLIENT, 4000);
+	t.src_mac = &FIXTURE_VM2_MAC;
+	struct test_frame frame = test_udp(&t, NULL, 30);
+	ck_assert_int_eq(fixture_outbound(&f, 1, &frame).reason, DROP_SPOOFED_SOURCE);
+	frame = from_vm(VIP, IP_PROTO_UDP);
+	ck_assert_int_eq(fixture_outbound(&f, 0, &frame).reason, DROP_SPOOFED_SOURCE);
+	struct vip_config *v = whole(VIP, DIP, false);
+	v->vm.n_access = 1;
+	v->vm.access = memory_array(1, sizeof *v->vm.access);
+	v->vm.access[0].prefix = (struct ip_prefix){ test_addr(CLIENT), 32 };
+	struct vip_config *copy = vip_config_clone(v);
+	vip_config_destroy(v);
+	fixture_change(&f, test_put_valid_vip(copy));
+	ck_assert_int_eq(deliver(from_client(VIP, IP_PROTO_TCP)).reason, DROP_ACCESS_DENIED);
+	ck_assert_int_eq(deliver(from_client(AS_IS, IP_PROTO_TCP)).verdict, AGENT_TO_VM);
+	fixture_fini(&f);
+}
+END_TEST
+
+static struct test_frame random_frame(unsigned *seed, bool is_inbound)
+{
+	static const char *const own[] = { VIP, AS_IS, DIP, "203.0.113.10", "10.1.1.12", "203.0.113.52" };
+	static const char *const remotes[] = { CLIENT,      CLIENT, CLIENT, "127.0.0.1",          "10.1.2.11",
+		                                   "10.1.1.12", VIP,    MUX,    FIXTURE_PROBE_ADDRESS };
+	static const uint16_t ports[] = { 22, 22, 22, 80, 0, 67, 8080 };
+	const char *ours = own[rand_r(seed) % 6];
+	const char *remote = remotes[rand_r(seed) % 9];
+	struct test_tuple t = vm_tuple(ours, ports[rand_r(seed) % 7], remote, ports[rand_r(seed) % 7]);
+	if (is_inbound)
+		t = (struct test_tuple){ .src = remote, .dst = ours, .src_port = t.src_port, .dst_port = t.dst_port };
+	const uint8_t flags = rand_r(seed) % 20 == 0 ? TCP_SYN : TCP_ACK;
+	struct test_frame frame = rand_r(seed) % 2 == 0 ? test_tcp(&t, flags, NULL, 30) : test_udp(&t, NULL, 30);
+	if (is_inbound)
+		frame = fixture_encapsulate(MUX, rand_r(seed) % 8 == 0 ? "10.1.1.12" : DIP, &frame);
+	if (rand_r(seed) % 8 == 0)
+		test_data(&frame)[(uint32_t)rand_r(seed) % 60] ^= (uint8_t)(1u << rand_r(seed) % 8);
+	return frame;
+}
+
+// Anew every few packets, since a VM with flows leaves the burst path.
+START_TEST(the_burst_path_does_what_the_scalar_one_does)
+{
+	static struct agent_fixture twin;
+	unsigned seed = test_seed();
+	uint64_t n_whole = 0;
+	for (int round = 0; round < 500; round++) {
+		set_up(&f, false);
+		set_up(&twin, false);
+		for (int i = 0; i < 30; i++) {
+			const bool is_inbound = rand_r(&seed) % 2 == 0;
+			struct test_frame a = random_frame(&seed, is_inbound);
+			struct test_frame b = a;
+			struct agent_packet p = { .frame = test_data(&a), .len = a.len };
+			struct agent_packet q = { .frame = test_data(&b), .len = b.len };
+			(is_inbound ? agent_inbound : agent_outbound)(&f.agent, &p, 1);
+			(is_inbound ? agent_inbound_scalar : agent_outbound_scalar)(&twin.agent, &q, 1);
+			ck_assert_msg(p.verdict == q.verdict && p.reason == q.reason, "%s against %s", drop_reason_name(p.reason),
+			              drop_reason_name(q.reason));
+			ck_assert(p.verdict == AGENT_DROP ||
+			          (p.len == q.len && p.port == q.port && memcmp(p.frame, q.frame, p.len) == 0));
+		}
+		ck_assert_mem_eq(&f.agent.counters, &twin.agent.counters, sizeof f.agent.counters);
+		n_whole += f.agent.counters.whole_inbound_packets + f.agent.counters.whole_outbound_packets;
+		fixture_fini(&f);
+		fixture_fini(&twin);
+	}
+	ck_assert_uint_gt(n_whole, 1000);
+}
+END_TEST
+
+SUITE_MAIN("agent whole", a_packet_arrives_and_leaves_as_if_it_had_been_made_with_the_other_address,
+           an_error_is_rewritten_outside_and_inside, only_its_vm_sends_from_a_vip_and_a_list_keeps_clients_out,
+           the_burst_path_does_what_the_scalar_one_does)

@@ -1,0 +1,264 @@
+// The real anantactl with what people type and save: it is read right, or refused with the cause.
+#include <stdlib.h>
+
+#include "common/base/text.h"
+#include "tests/support/suite.h"
+#include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
+
+#define VIP(address) "{\"vip\": \"" address "\", \"tenant\": \"shop\", \"snat\": {\"dips\": [\"10.1.1.11\"]}}"
+#define SHOP VIP("203.0.113.10")
+#define WEB(more)                                                                                                   \
+	"{\"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"endpoints\": [{\"name\": \"web\", \"protocol\": \"tcp\", " \
+	"\"port\": 80, " more "\"dips\": []}]}"
+
+static struct cluster cluster;
+
+// Commands run in the cluster's directory.
+static void begin(void)
+{
+	cluster_begin(&cluster, 1);
+	(void)cluster_leader(&cluster);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	setenv("DIR", cluster.dir, 1);
+	unsetenv("COLUMNS");
+}
+
+#define RUN(command, ...) CHECK_RUN("cd $DIR; " command, __VA_ARGS__)
+
+START_TEST(every_reader_takes_the_encodings_of_editors)
+{
+	begin();
+	RUN("printf '\\357\\273\\277%s\\r\\n' '" SHOP "' >bom.json; ctl vip apply -f bom.json", 0, "applied");
+	RUN("echo '" SHOP "' | iconv -t UTF-16 | ctl apply -f -", 0, "unchanged");
+	RUN("echo '" SHOP "' | iconv -t UTF-16BE | ctl vip plan -f -", 0, "");
+	RUN("echo 'keys: {rotate_s: 600}' | iconv -t UTF-16 | ctl settings apply -f -", 0, "applied");
+	RUN("iconv -t UTF-16 m1.json >m16.json; " ANANTA_MANAGER " --check-config --config m16.json", 0, "");
+	RUN("mkdir t; for f in tls.key tls.crt ca.crt; do iconv -t UTF-16 $ANANTA_TLS/$f >t/$f; done; ctl --tls t vips", 0,
+	    "shop");
+	RUN("echo >empty.json; ctl vip apply -f empty.json", 2, "empty.json: is empty");
+	RUN("echo '# later' | ctl apply -f -", 2, "standard input: is empty");
+	RUN("truncate -s 100M big.json; ctl apply -f big.json", 2, "big.json: larger than 64 MiB");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_users_text_stays_text)
+{
+	begin();
+	RUN("printf '%s' '{\"vip\": \"203.0.113.10\", \"tenant\": \"a\", \"x\\u001b[2K\\r\\napplied\": 1}' | ctl vip apply "
+	    "-f -",
+	    2, "x\\x1b[2K\\x0d\\x0aapplied: is not a field");
+	RUN("ctl vip apply -f \"$(printf 'a\\nb')\"", 2, "a\\x0ab: No such file");
+	RUN("ctl vip show \"$(printf '\\033[2J')\"", 2, "\\x1b[2J");
+	RUN("ctl export \"$(printf 'caf\\351')\" -o json", 0, "\"directory\": \"caf\\\\xe9\"");
+	RUN("ctl cluster backup \"$(printf 'caf\\351.bak')\" -o json", 0, "\"file\": \"caf\\\\xe9.bak\"");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(what_is_empty_or_lacks_its_length_is_not_taken_for_something_else)
+{
+	begin();
+	RUN("echo '" WEB("\"allow\": [], ") "' | ctl vip check -", 2, "endpoints[0].allow: is empty");
+	RUN("echo '" WEB("\"deny\": [], ") "' | ctl vip check -", 0, "no fault");
+	RUN("echo '" WEB("\"deny\": [\"192.0.2.66\", \"2001:db8::\"], ") "' | ctl vip check -", 2,
+	    "deny[1]: \"2001:db8::\" looks like a network");
+	RUN("echo 'snat: {never: [10.0.0.0]}' | ctl settings apply -f -", 2, "never[0]: \"10.0.0.0\" looks like a network");
+	RUN("echo '{\"group\": \"db\", \"tenant\": \"a\", \"rules\": [{\"direction\": \"in\", \"group\": \"\"}]}' | ctl "
+	    "vip check -",
+	    2, "rules[0].group: is empty");
+	RUN("ctl host set host1 --prefixes 10.1.1.0", 2, "looks like a network");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(prune_deletes_nothing_for_a_file_that_was_not_read)
+{
+	begin();
+	RUN("mkdir -p d/.git d/sub; echo '" SHOP
+	    "' >d/a.json; echo '" VIP("203.0.113.11") "' >d/B.JSON; ctl apply -f d -f d/B.JSON",
+	    0, "warning: d/B.JSON is ignored", "warning: d/sub is ignored", "2 changed");
+	ck_assert_ptr_null(strstr(ctl_output, ".git"));
+	RUN("ctl apply -f d/ --prune", 2, "d/B.JSON is ignored", "--prune would delete");
+	RUN("rmdir d/sub; mv d/B.JSON d/b.yaml; ctl apply -f d --prune", 0, "0 changed, 2 unchanged");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(an_export_is_written_whole_or_not_at_all)
+{
+	begin();
+	RUN("echo '" SHOP "' | ctl vip apply -f - && ctl export old && cp -r old copy", 0, "1 files");
+	RUN("printf 'vip: 203.0.113.11\\ntenant: a\\nsnat: {dips: [%s]}' $(seq -s, -f 10.1.1.%g 200) | ctl vip apply -f -",
+	    0, "applied");
+	RUN("echo '" WEB("") "' | ctl vip apply -f -", 0, "applied");
+	RUN("trap '' XFSZ; ulimit -f 2; ctl export old", 2, "vip-203.0.113.11.json: cannot be written: File too large");
+	RUN("diff -r old copy", 0, "");
+	RUN("(trap '' XFSZ; ulimit -f 2; ctl export new); ls new", 2, "No such file");
+	RUN("touch old/EXPORT-INCOMPLETE; ctl apply --prune -f old", 2, "EXPORT-INCOMPLETE is ignored");
+	RUN("ctl export old && ctl apply --prune -f old", 0, "0 changed, 2 unchanged");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_dash_is_standard_output_or_input)
+{
+	begin();
+	RUN("ctl metrics -", 0, "ananta_manager_schema");
+	RUN("ctl cluster backup - | tee copy | ctl cluster restore -", 0, "restored");
+	RUN("head -1 copy", 0, "ananta-backup 1 ");
+	RUN("ctl pki init -", 2, "name a directory");
+	RUN("ls ./-", 2, "No such file");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(lost_output_leaves_a_change_its_exit_code)
+{
+	begin();
+	RUN("echo '" SHOP "' | ctl vip apply -f - >/dev/full", 0, "the output cannot be written: No space left");
+	RUN("ctl vip list >/dev/full", 2, "the output cannot be written");
+	RUN("ctl --help >/dev/full", 2, "the output cannot be written");
+	RUN("ctl status >/dev/full", 5, "the output cannot be written");
+	RUN("mkfifo p; exec 3<>p 4>p 3<&-; ctl vip list >&4 && ctl metrics >&4 && ctl events -f >&4", 0, "");
+	ck_assert_str_eq(ctl_output, "");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_file_means_the_same_to_every_command)
+{
+	begin();
+	RUN("echo 'keys: {rotate_s: 600}' >mine.yml; ctl apply -f mine.yml && ctl export out && ctl settings apply -f "
+	    "out/settings.json",
+	    0, "settings changed", "settings applied");
+	RUN("echo '[" SHOP "," VIP("203.0.113.11") "]' >two.json; ctl vip plan -f two.json", 4, "203.0.113.11");
+	RUN("ctl vip apply -f two.json --if-version 1", 2, "--if-version is the version of one VIP");
+	RUN("ctl vip apply -f two.json", 0, "2 changed");
+	RUN("ctl export | ctl settings apply -f -", 2, "holds VIPs or groups");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(check_names_the_faults_of_all_files_without_a_cluster)
+{
+	begin();
+	unsetenv("ANANTA_MANAGERS");
+	RUN("mkdir d; echo '" SHOP "' >d/a.json", 0, "");
+	RUN("printf 'vip: 203.0.113.11\\ntenant: a\\nsnat:\\n  dips: [db.example]' "
+	    ">d/b.yaml; echo { >d/c.json; ctl vip check d",
+	    2, "d/b.yaml: line 4, column 10: snat.dips[0]: \"db.example\" is no IP address: names are not looked up",
+	    "d/c.json: line 2");
+	RUN("ctl vip check d -o json", 2, "\"right\": false", "\"d/c.json: line");
+	RUN("ctl vip check d/a.json d/a.json", 2, "is in d/a.json already");
+	RUN("echo '" VIP("10.1.1.11/32") "' | sed 's/11\"]/12\"]/' | ctl vip check d/a.json -", 2, "10.1.1.11");
+	RUN("ctl vip check " EXAMPLES "/shop.yaml", 0, "1 VIPs");
+	RUN("ctl vip check d/a.json", 0, "no fault in 1 files: 1 VIPs, 0 groups");
+	RUN("seq 20001 | awk '{ printf \"---\\nvip: 11.0.%d.%d\\ntenant: a\\nsnat: {dips: [10.1.1.1]}\\n\", $1 / 200, $1 % "
+	    "200 + 1 }' | ctl vip check -",
+	    2, "a cluster has at most 20000 VIPs");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(addresses_and_managers_are_read_as_people_write_them)
+{
+	begin();
+	RUN("echo '" SHOP "' | ctl vip apply -f - --managers localhost:${ANANTA_MANAGERS#*:}", 0, "applied");
+	RUN("ctl vip show 203.0.113.10/32", 0, "shop");
+	RUN("ctl vip show '[2001:db8::1]'", 1, "is not configured");
+	RUN("ctl vip show 203.0.113.0/24", 2, "it is a prefix");
+	RUN("ctl vip show 203.0.113.10:80", 2, "leave out the port");
+	RUN("ctl vip show 203.0.113.010", 2, "leading zero");
+	RUN("ctl vips --managers https://127.0.0.1:1", 2, "is a URL");
+	RUN("ctl vips --managers '127.0.0.1:1;127.0.0.1:2'", 2, "separated by commas");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(an_option_is_never_taken_for_another)
+{
+	begin();
+	RUN("ctl vip show 203.0.113.10 --version v14", 2, "must be a whole number");
+	RUN("ctl vip rollback 203.0.113.10 --to 3 --version v14", 2, "does not belong here");
+	RUN("ctl vip show 203.0.113.10 --version", 2, "needs a value");
+	RUN("ctl export --tenant --timeout 3", 2, "--tenant: needs a value");
+	RUN("echo '" SHOP "' | ctl apply -f - --dry", 4, "warning: --dry is taken for --dry-run");
+	RUN("ctl events --sin 1h", 2, "did you mean --since?");
+	RUN("ctl status --wat", 2, "did you mean --watch?");
+	RUN("ctl apply -f - --prune=no", 2, "takes no value");
+	RUN("ctl snat whohad 203.0.113.10:2000 --at 202612201000", 2, "looks like a date");
+	RUN("ctl snat whohad 203.0.113.10:2000 --at 2999-01-01T00:00Z", 2, "is in the future");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(common_words_are_aliases_or_get_the_right_suggestion)
+{
+	begin();
+	RUN("echo '" SHOP "' | ctl vip apply -f - && ctl vips && ctl vip ls && ctl vip get 203.0.113.10 && ctl version", 0,
+	    "tenant   shop", "anantactl " ANANTA_VERSION);
+	RUN("ctl snat whohad 203.0.113.10:2000 --at '2020-12-20 11:00+01:00'", 0, "at 2020-12-20T10:00:00.000Z");
+	RUN("ctl vip rm 203.0.113.10", 0, "deleted");
+	RUN("ctl host rm host9", 1, "no host");
+	RUN("ctl list vips", 2, "did you mean `anantactl vip list`?");
+	RUN("ctl vip drain 203.0.113.10", 2, "vip has: check, plan, apply");
+	RUN("for i in 1 2 3; do ctl pki revoke viewer/v$i || exit; done >/dev/null; ctl events --since 1h --tail 2 | wc "
+	    "-l; ctl events --tail 1",
+	    0, "\n3\n", "viewer/v3");
+	ck_assert_ptr_null(strstr(ctl_output, "viewer/v2"));
+	RUN("ctl events --since 0s -o json", 0, "[]");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(help_and_tables_fit_the_terminal)
+{
+	begin();
+	RUN("export COLUMNS=80; { ctl --help; ctl host --help; ctl host attach --help; } | awk 'length > 80 { print; n++ } "
+	    "END { exit n || NR < 100 }'",
+	    0, "");
+	RUN("echo '" SHOP "' | ctl vip apply -f - && COLUMNS=30 ctl vips", 0, "TENANT  DIPS  SNAT\n");
+	RUN("COLUMNS=80 ctl vips", 0, "TENANT  ENDPOINTS");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(the_manual_page_is_what_the_table_says)
+{
+	CHECK_RUN("ctl help man | diff " EXAMPLES "/../../docs/man/anantactl.8 -", 0, "");
+}
+END_TEST
+
+#define COMPLETE(line)                                                                             \
+	"bash -c '. " EXAMPLES "/../completion/anantactl.bash; COMP_LINE=\"" ANANTACTL " " line "\"; " \
+	"COMP_POINT=${#COMP_LINE} COMP_WORDBREAKS=:; _anantactl; echo \"<${COMPREPLY[*]}>\"'"
+
+START_TEST(bash_completes_words_options_and_the_clusters_objects)
+{
+	begin();
+	cluster_must(&cluster,
+	             "mux mux1 10.0.0.31 ; host host1 10.0.0.101 ; dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; "
+	             "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80 ; vip 2001:db8::10 shop web tcp 80 [fd00::11]:80");
+	RUN(COMPLETE("vi"), 0, "<vip>");
+	RUN(COMPLETE("-o json vip r"), 0, "<rollback restore>");
+	RUN(COMPLETE("vip show 203"), 0, "<203.0.113.10>");
+	RUN(COMPLETE("vip show 2001:d"), 0, "<db8::10>");
+	RUN(COMPLETE("mux drain "), 0, "<mux1>");
+	RUN(COMPLETE("host attach "), 0, "<host1>");
+	RUN(COMPLETE("host detach host1 --dip "), 0, "<10.1.1.11>");
+	RUN(COMPLETE("apply --pr"), 0, "<--prune>");
+	RUN(COMPLETE("apply -f "), 0, "<>");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cli input", every_reader_takes_the_encodings_of_editors, a_users_text_stays_text,
+           what_is_empty_or_lacks_its_length_is_not_taken_for_something_else,
+           prune_deletes_nothing_for_a_file_that_was_not_read, an_export_is_written_whole_or_not_at_all,
+           a_dash_is_standard_output_or_input, lost_output_leaves_a_change_its_exit_code,
+           a_file_means_the_same_to_every_command, check_names_the_faults_of_all_files_without_a_cluster,
+           addresses_and_managers_are_read_as_people_write_them, an_option_is_never_taken_for_another,
+           common_words_are_aliases_or_get_the_right_suggestion, help_and_tables_fit_the_terminal,
+           the_manual_page_is_what_the_table_says, bash_completes_words_options_and_the_clusters_objects)

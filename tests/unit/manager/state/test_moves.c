@@ -1,0 +1,163 @@
+// The steps of a move in the replicated state: who may take them, what they leave, and whom the managers tell.
+#include "common/model/schema.h"
+#include "manager/core/distribution/distribution.h"
+#include "manager/core/state/rules.h"
+#include "tests/unit/manager/authors.h"
+
+#define DIP "10.1.1.11"
+#define OPERATOR "operator/alice"
+#define HOST1 "agent/host1"
+#define HOST2 "agent/host2"
+
+static const struct dip_info *dip(void)
+{
+	const struct ip_addr addr = addr_of(DIP);
+	return store_lookup_dip(&state.store, &addr);
+}
+
+static struct change step_of(const char *host, enum move_step what, uint64_t number)
+{
+	struct change c = { .dip = { .dip = addr_of(DIP),
+		                         .vm = "vm1",
+		                         .interface = "next",
+		                         .move = { .number = number, .step = (uint8_t)what } } };
+	c.key = object_key_of_addr(OBJECT_DIP, &c.dip.dip);
+	(void)text_copy(c.dip.host, sizeof c.dip.host, host);
+	return c;
+}
+
+static int step(const char *author, const char *host, enum move_step what, uint64_t number)
+{
+	return put(author, step_of(host, what, number));
+}
+
+// "host other(interface) first", with a ? while it is expected.
+static const char *placement(void)
+{
+	static char text[5 * NAME_BYTES];
+	const struct dip_move *m = dip() != NULL ? &dip()->move : NULL;
+	if (m == NULL)
+		return "detached";
+	(void)text_format(text, sizeof text, "%s %s(%s)%s %s", dip()->host, m->other_host, m->other_interface,
+	                  m->is_incoming ? "?" : "", m->first_host);
+	return text;
+}
+
+static void set_up(void)
+{
+	ck_assert_int_eq(cluster_state_init(&state), 0);
+	ALLOWED(say("", "schema 4 ; cluster 7 ; host host1 10.0.0.21 ; host host2 10.0.0.22 ; host host3 10.0.0.23 ; "
+	                "dip " DIP " host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.2.11 host2 vm2 if1 02:00:00:00:00:02 ; "
+	                "vip 203.0.113.10 shop web tcp 80 probe=8080 " DIP ":8080 10.1.2.11:8080 , snat " DIP));
+}
+
+static uint32_t count_leases(const char *host)
+{
+	struct distribution d;
+	struct distribution_update u;
+	distribution_init(&d, AUDIENCE_AGENT, host, 0, 0, 0, &state);
+	ck_assert_int_eq(distribution_take_update(&d, &state, LEASE_FLOOR_NONE, &u), 0);
+	const uint32_t n = u.leases.n;
+	distribution_update_fini(&u);
+	return n;
+}
+
+START_TEST(a_dip_moves_with_its_leases_and_its_health_and_a_late_detach_does_nothing)
+{
+	set_up();
+	struct change drain = { .key = step_of("", MOVE_NONE, 0).key, .mark.cause = MOVE_EVACUATION };
+	drain.key.kind = OBJECT_DRAIN;
+	ALLOWED(put(OPERATOR, drain));
+	ALLOWED(say("", "unhealthy " DIP " 203.0.113.10 tcp 80 cause=refused ; unhealthy " DIP " cause=missing"));
+	const uint64_t lease_version = state.snat.version;
+	ck_assert(count_leases("host1") > 0 && count_leases("host2") == 0);
+	ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+	ck_assert_str_eq(placement(), "host1 host2(next)? ");
+	ck_assert(count_leases("host2") == count_leases("host1") && state.store.drains.n == 1);
+	const uint64_t number = dip()->move.number;
+	ALLOWED(step(HOST2, "host2", MOVE_SWITCH, number + 1));
+	replace_by_snapshot(&state);
+	ck_assert_str_eq(placement(), "host2 host1(if1) host1");
+	ck_assert(state.store.unhealthy.n == 1 && state.store.drains.n == 0 && state.snat.version == lease_version);
+	ALLOWED(say(HOST1, "-dip " DIP));
+	ALLOWED(say(HOST1, "-dip " DIP));
+	ck_assert_str_eq(placement(), "host2 host1() host1");
+	REFUSED(step(HOST1, "host1", MOVE_SWITCH, number + 2), ERR_CONFLICT, "not expected");
+	ALLOWED(step(HOST1, "host1", MOVE_DONE_ALL, number));
+	ck_assert_str_eq(placement(), "host2 host1() host1");
+	ALLOWED(step(HOST1, "host1", MOVE_DONE, number + 1));
+	ck_assert_str_eq(placement(), "host2 () host1");
+	ALLOWED(say(OPERATOR, "-host host1"));
+	ck_assert_str_eq(placement(), "host2 () ");
+	ALLOWED(say(HOST2, "-dip " DIP));
+	ck_assert_str_eq(placement(), "detached");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(the_later_switch_wins_in_whatever_order_they_come)
+{
+	for (int order = 0; order < 2; order++) {
+		set_up();
+		ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+		const uint64_t number = dip()->move.number;
+		for (int i = 0; i < 2; i++)
+			ALLOWED(i == order ? step(HOST2, "host2", MOVE_SWITCH, number + 1)
+			                   : step(HOST1, "host1", MOVE_SWITCH, number + 2));
+		ck_assert_str_eq(placement(), "host1 host2(next) ");
+		ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+		ALLOWED(step(HOST2, "host2", MOVE_SWITCH, number + 3));
+		ck_assert_str_eq(placement(), "host1 host2(next)? ");
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+START_TEST(a_detach_calls_a_move_off_at_the_target_and_completes_it_at_the_source)
+{
+	set_up();
+	ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+	ALLOWED(say(HOST2, "-dip " DIP));
+	ck_assert_str_eq(placement(), "host1 () ");
+	ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+	ALLOWED(say(HOST1, "dip " DIP " host1 vm1 if1 02:00:00:00:00:01"));
+	ALLOWED(say(HOST1, "-dip " DIP));
+	ck_assert_str_eq(placement(), "host2 host1() host1");
+	ALLOWED(step(OPERATOR, "host3", MOVE_PREPARE, 0));
+	ALLOWED(step(OPERATOR, "host3", MOVE_SWITCH, 0));
+	ck_assert_str_eq(placement(), "host3 host2(next) host1");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(no_host_takes_a_dip_that_is_not_meant_for_it)
+{
+	set_up();
+	DENIED(step(HOST2, "host2", MOVE_PREPARE, 0), "not in the prefixes");
+	DENIED(step(HOST2, "host1", MOVE_LEAVE, 0), "must name the host");
+	REFUSED(step(HOST2, "host2", MOVE_SWITCH, 0), ERR_CONFLICT, "not expected");
+	DENIED(step("tenant/shop", "host2", MOVE_PREPARE, 0), "may not change");
+	REFUSED(step(OPERATOR, "host9", MOVE_PREPARE, 0), ERR_NOT_FOUND, "no host");
+	struct change forged = step_of("host2", MOVE_NONE, 1 << MOVE_SWITCH_BITS);
+	forged.dip.dip = forged.key.addr = addr_of("10.1.2.12");
+	(void)text_copy(forged.dip.move.first_host, NAME_BYTES, "host3");
+	ALLOWED(put(HOST2, forged));
+	ck_assert(!dip_info_involves(store_lookup_dip(&state.store, &forged.key.addr), "host3"));
+	ALLOWED(step("placer/nova", "host3", MOVE_PREPARE, 0));
+	REFUSED(step(OPERATOR, "host2", MOVE_PREPARE, 0), ERR_CONFLICT, "is expected on \"host3\"");
+	REFUSED(step(HOST2, "host2", MOVE_SWITCH, dip()->move.number + 1), ERR_CONFLICT, "not expected");
+	REFUSED(say(OPERATOR, "dip 10.1.3.11 host3 vm3 next 02:00:00:00:00:03"), ERR_CONFLICT, "is kept for VM");
+	ALLOWED(say(HOST2, "-dip " DIP));
+	ck_assert_str_eq(placement(), "host1 host3(next)? ");
+	struct change c = step_of("host2", MOVE_PREPARE, 0);
+	state.store.schema = SCHEMA_ATTACHED;
+	REFUSED(rules_check_operators(&state, &(struct change_list){ .n = 1, .items = &c }, 0, &err), ERR_VERSION,
+	        "finalize");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("manager moves", a_dip_moves_with_its_leases_and_its_health_and_a_late_detach_does_nothing,
+           the_later_switch_wins_in_whatever_order_they_come,
+           a_detach_calls_a_move_off_at_the_target_and_completes_it_at_the_source,
+           no_host_takes_a_dip_that_is_not_meant_for_it)
