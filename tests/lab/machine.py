@@ -1,5 +1,7 @@
 """A node of a lab as a machine of its own, on which a real systemd starts what the packages install, as docs/installing.md has it."""
 
+import atexit
+import functools
 import json
 import os
 import shutil
@@ -19,15 +21,29 @@ BIRD = {"file": "/etc/bird/ananta.conf", "control": "/run/bird/bird.ctl"}
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive", "SYSTEMD_PAGER": "", "SYSTEMD_COLORS": "0"}
 
 
-class Machine:
-    """Takes the place of a node's programs, which must have ended; the managers' data and the certificate are the node's."""
+@functools.cache
+def package_of(build, name):
+    directory = tempfile.mkdtemp(prefix="ananta-package-")
+    atexit.register(shutil.rmtree, directory)
+    subprocess.run(["cpack", "--config", f"{build}/CPackConfig.cmake", "-B", directory, "-D", f"CPACK_COMPONENTS_ALL={name}"],
+                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
+    return next(f"{directory}/{made}" for made in os.listdir(directory) if made.endswith(".deb"))
 
-    def __init__(self, lab, node):
+
+class Machine:
+    """Takes the place of a node's programs, which must have ended; the managers' data and the certificate are the node's.
+
+    `paths` replaces those of the example; `shared` are directories of this machine that appear there, too."""
+
+    def __init__(self, lab, node, paths=None, shared=()):
         self.lab, self.node = lab, node
         self.service, self.name = SERVICES[node.rstrip("0123456789")]
         self.package = ""
         self.directory = tempfile.mkdtemp(prefix="ananta-machine-")
-        shared = [f"{lab.directory}/{node}/data:{PATHS['manager']['data_dir']}"] if self.name == "manager" else []
+        self.paths = {**PATHS[self.name], **(paths or {})}
+        shared = [f"{directory}:{directory}" for directory in shared]
+        if self.name == "manager":
+            shared.append(f"{lab.directory}/{node}/data:{self.paths['data_dir']}")
         self.boot = subprocess.Popen([f"{TOOLS}/boot_machine", self.directory, f"{lab.prefix}-{node}", *shared],
                                      stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.pid = self.boot.stdout.readline().strip()
@@ -66,17 +82,18 @@ class Machine:
     def journal(self):
         return self.run("journalctl", "--unit", self.service, "--output=cat").stdout
 
-    def install(self):
-        """The node's package, with the node's configuration at the paths of the example."""
-        subprocess.run(["cpack", "--config", f"{BUILD}/CPackConfig.cmake", "-B", self.directory, "-D", f"CPACK_COMPONENTS_ALL={self.service}"],
-                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
-        made = next(name for name in os.listdir(self.directory) if name.endswith(".deb"))
-        shutil.copy(f"{self.directory}/{made}", self.path("/tmp"))
-        self.package = f"/tmp/{made}"
+    def install_package(self, build=BUILD, name=None):
+        """The node's package, or the one of that name, from that build directory."""
+        self.package = "/tmp/" + os.path.basename(shutil.copy(package_of(build, name or self.service), self.path("/tmp")))
         self.run("dpkg", "--install", self.package)
+
+    def install(self, build=BUILD, **fields):
+        """The node's package, with the node's configuration at the paths of the example, and with these fields."""
+        self.install_package(build)
         with open(f"{self.lab.directory}/{self.node}/{self.name}.json", encoding="utf-8") as file:
-            configuration = {**json.load(file), **PATHS[self.name]}
-        shutil.copytree(configuration.pop("tls"), self.path("/etc/ananta/tls"))
+            configuration = {**json.load(file), **fields}
+        shutil.copytree(configuration.pop("tls"), self.path(self.paths.get("tls", "/etc/ananta/tls")))
+        configuration.update(self.paths)
         if self.name == "mux":
             configuration["bgp"].update(BIRD)
         with open(self.path(f"/etc/ananta/{self.name}.json"), "w", encoding="utf-8") as file:

@@ -71,9 +71,9 @@ BAD_DOCUMENTS = [
 MALFORMED = [
     ("a comma too many", '{\n  "vip": "203.0.113.10",\n  "tenant": "shop",,\n}', ["line 3", "column"]),
     ("an end too early", '{\n  "vip": "203.0.113.10"\n', ["line"]),
-    ("nothing", "", ["line"]),
+    ("nothing", "", ["is empty"]),
     ("text behind the end", '{"vip": "203.0.113.10"}\n}', ["line 2"]),
-    ("a list for a document", "[]", ["object"]),
+    ("a list of no documents", "[7]", ["object"]),
     ("a number for a document", "7", []),
     ("a key twice", '{"vip": "203.0.113.10", "vip": "203.0.113.11"}', ["vip"]),
     ("100,000 brackets", "[" * 100000, ["line 1"]),

@@ -51,6 +51,17 @@ class Installing(unittest.TestCase):
                 with open(f"{root}/usr/share/doc/{program}/examples/{name}.json", encoding="utf-8") as file:
                     self.check_config(program, file.read())
 
+    def test_the_installed_manual_has_no_dead_link_and_shells_find_the_completion(self):
+        with tempfile.TemporaryDirectory() as root:
+            subprocess.run(["cmake", "--install", os.path.dirname(BIN), "--prefix", "/usr", "--component", "anantactl"],
+                           env={**os.environ, "DESTDIR": root}, stdout=subprocess.DEVNULL, check=True)
+            links = [os.path.join(folder, target) for folder, _, names in os.walk(f"{root}/usr/share/doc") for name in names if name.endswith(".md")
+                     for target in re.findall(r"\]\((?!https?:)([^)#]+)", read(os.path.join(folder, name)))]
+            self.assertGreater(len(links), 100)
+            self.assertEqual([link for link in links if not os.path.exists(link)], [])
+            for script in ("bash-completion/completions/anantactl", "zsh/vendor-completions/_anantactl"):
+                self.assertTrue(os.path.exists(f"{root}/usr/share/{script}"), script)
+
     def test_programs_accept_the_configurations_of_their_pages(self):
         for program, name in SERVICES.items():
             blocks = [block for page in (f"docs/{name}.md", f"docs/man/{program}.8")

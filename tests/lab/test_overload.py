@@ -61,6 +61,18 @@ class Overload(NoticingTest):
         self.assertNotIn(f"vip_{other}_over_fair_share", counted)
         self.wait_event("mux-overload-over", "mux1", after_seq)
 
+    def test_one_muxs_word_takes_a_vip_off_that_mux_only(self):
+        self.serve_udp()
+        self.lab.anantactl("vip", "policy", self.vip, "--on-overload", "blackhole")
+        self.configure_mux1(max_pps=500)
+        with self.stream("--rate", 5000):
+            self.lab.wait_announced(self.vip, ["mux2"])
+            before = self.lab.counters("mux", "mux2")["rx_packets"]
+            eventually(lambda: self.lab.counters("mux", "mux2")["rx_packets"] > before + 20000, "mux2 has borne the whole flood for some seconds")
+            self.assertEqual(self.lab.routes(self.vip), ["mux2"])
+        self.lab.anantactl("vip", "restore", self.vip)
+        self.lab.wait_announced(self.vip)
+
     def test_a_flooded_vip_is_withdrawn_from_routers_and_comes_back(self):
         other = "203.0.113.253"
         self.apply(endpoint(VMS))
@@ -68,6 +80,7 @@ class Overload(NoticingTest):
         self.addCleanup(lambda: self.lab.anantactl("settings", "reset"))
         self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"overload": {"restore_s": 1}}))
         self.lab.anantactl("vip", "policy", self.vip, "--on-overload", "blackhole")
+        self.lab.configure("mux2", max_pps=500)
         self.configure_mux1(max_pps=500)
         after_seq = self.last_seq()
         child = self.lab.spawn("client1", "python3", f"{TOOLS}/flood.py", "udp", f"{self.vip}:80", "--rate", 5000, "--seconds", 60)

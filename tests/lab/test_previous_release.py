@@ -199,7 +199,8 @@ class PreviousRelease(unittest.TestCase):
         for node in ("mgr1", "mux1", "host1"):
             self.replace(node, self.today)
         for leader in "12":  # the new one, then an old one
-            self.lab.anantactl("cluster", "transfer", leader)
+            moved = self.lab.anantactl("cluster", "transfer", leader, check=False)
+            self.assertTrue(moved.returncode == 0 or "leads already" in moved.stderr, moved.stderr)
             steps = {
                 "a VIP was changed": self.change,
                 "a VM was detached": lambda: self.lab.detach("vm1-1"),
@@ -231,7 +232,7 @@ class PreviousRelease(unittest.TestCase):
             self.replace(name, self.today)
         eventually(lambda: self.lab.anantactl("vip", "apply", "-f", "-", stdin=by_client, check=False).returncode == 0, "all know affinity")
         self.replace("mux1", self.before)
-        eventually(lambda: any("knows schema 1; the cluster is at 3" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
+        eventually(lambda: any("knows schema 1; the cluster is at 4" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
                    "a mux that does not know affinity is refused")
 
     def test_an_upgrade_in_each_order_and_back_breaks_no_connection(self):

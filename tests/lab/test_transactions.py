@@ -58,6 +58,9 @@ class Transactions(LabTest):
         self.apply(endpoint(["vm1-1", "vm2-1"]))
         before = self.lab.ask("vip", "show", self.vip)
         downloads = [self.lab.start_download(self.vip) for _ in range(6)]
+        # Only open connections count, and the downloads may end early, or all be at one VM.
+        hold = f"import signal, socket; held = [socket.create_connection(('{self.vip}', 80)) for _ in range(40)]; print(flush=True); signal.pause()"
+        self.assertEqual(self.lab.spawn("client1", "python3", "-c", hold).stdout.readline(), "\n")
 
         def plan():
             done = self.lab.anantactl("-o", "json", "vip", "plan", "-f", "-", stdin=json.dumps(document(self.vip, endpoint(["vm2-1"]))), check=False)

@@ -1,5 +1,8 @@
 """What muxes know to be wrong with themselves: each is broken on purpose, is told with its cause, attracts nothing, and is over by itself."""
 
+import re
+import select
+
 from harness import LabTest, endpoint, eventually
 
 import topology  # of deploy/lab, which harness has made known
@@ -22,6 +25,24 @@ class MuxTroublesTest(LabTest):
 
     def wait_state(self, state):
         return eventually(lambda: (shown := self.lab.ask("mux", "show", "mux1"))["state"] == state and shown, f"mux1 is {state}")
+
+    def test_the_address_of_a_mux_can_be_bound_when_bird_begins_to_use_it(self):
+        """BIRD uses an address of a link that is up, and does not try the socket of a BFD session twice."""
+        self.lab.kill("mux1")
+        monitor = self.lab.spawn("mux1", "timeout", 60, "ip", "-o", "monitor", "link", "address", "route")
+        eventually(lambda: self.lab.exec("mux1", "sh", "-c", "ip route add blackhole 192.0.2.1 && ip route del 192.0.2.1")
+                   and select.select([monitor.stdout], [], [], 0)[0], "the monitor listens")
+        self.lab.start("mux1")
+        is_up = has_address = is_local = False
+        while not (is_up and has_address):
+            line = monitor.stdout.readline()
+            self.assertTrue(line, "the mux has no address")
+            if flags := re.match(r"\d+: mux0: <(.*?)>", line):
+                is_up = "UP" in flags[1].split(",")
+            has_address |= bool(re.match(r"\d+: mux0 +inet 10.0.0.31/", line))
+            is_local |= line.startswith("local 10.0.0.31 ")
+        self.assertTrue(is_local)
+        self.wait_state("announcing")
 
     def use_gateway(self):
         """The only one of mux1: a machine of its own, as far as anybody sees, behind which router1 forwards."""

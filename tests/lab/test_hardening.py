@@ -1,0 +1,112 @@
+"""What docs/hardening.md says of the programs' ELF files, of the units, and of files with secrets. test_systemd runs the units."""
+
+import json
+import os
+import pathlib
+import re
+import shlex
+import stat
+import subprocess
+import tempfile
+import unittest
+
+from harness import REPOSITORY, LabTest, endpoint
+
+BIN = os.environ["ANANTA_BIN"]
+BUILD = os.path.dirname(BIN)
+DAEMONS = ["ananta-manager", "ananta-mux", "ananta-agent"]
+EXPOSURE_MAX = {"ananta-manager": 2.5, "ananta-metrics": 2.5, "ananta-mux": 5.0, "ananta-agent": 5.0}  # of 10, by `systemd-analyze security`
+CHECKS = {"-fstack-protector-strong", "-fstack-clash-protection", "-fcf-protection", "-D_FORTIFY_SOURCE=2", "-Werror=format-security"}
+PACKET_FOLDERS = ("common/base/siphash.c", "common/packet/", "mux/core/", "mux/dpdk/", "hostagent/core/", "hostagent/dpdk/")
+
+
+def output_of(*argv, **more):
+    return subprocess.run(argv, capture_output=True, text=True, check=True, **more).stdout
+
+
+def readelf(program, option):
+    return output_of("readelf", "--wide", option, f"{BIN}/{program}", env={**os.environ, "LC_ALL": "C"})
+
+
+class Programs(unittest.TestCase):
+    def test_all_are_position_independent_with_full_relro_and_no_writable_code(self):
+        for program in (*DAEMONS, "anantactl"):
+            with self.subTest(program):
+                self.assertRegex(readelf(program, "--file-header"), r"Type: +DYN")
+                dynamic = readelf(program, "--dynamic")
+                self.assertRegex(dynamic, r"\(FLAGS_1\) .*\bPIE\b")
+                self.assertRegex(dynamic, r"\(FLAGS_1\) .*\bNOW\b")
+                self.assertNotRegex(dynamic, "TEXTREL|RPATH|RUNPATH")
+                segments = re.findall(r"^ +(\w+) +(?:0x\w+ +){5}([RWE ]{3}) ", readelf(program, "--segments"), re.M)
+                self.assertIn("GNU_RELRO", dict(segments))
+                self.assertEqual(dict(segments)["GNU_STACK"], "RW ")
+                self.assertEqual([kind for kind, flags in segments if "WE" in flags], [])
+                self.assertEqual("INTERP" in dict(segments), program != "anantactl", "anantactl alone is static")
+
+    def test_daemons_call_the_checks_of_the_c_library(self):
+        for program in DAEMONS:
+            with self.subTest(program):
+                imported = readelf(program, "--dyn-syms")
+                self.assertIn("__stack_chk_fail", imported)
+                self.assertIn("__vsnprintf_chk", imported)
+
+    def test_only_files_of_the_packet_loop_are_compiled_without_the_checks(self):
+        """One hardened file would be enough for the symbols above."""
+        spared = []
+        for entry in json.loads(pathlib.Path(BUILD, "compile_commands.json").read_text(encoding="utf-8")):
+            source = os.path.relpath(entry["file"], REPOSITORY)
+            flags = shlex.split(entry["command"])
+            self.assertLessEqual(CHECKS, set(flags), source)
+            if "-fno-stack-protector" in flags and not source.startswith("tests/"):
+                spared.append(source)
+        self.assertIn("mux/core/path/pipeline.c", spared)
+        self.assertEqual([source for source in spared if not source.startswith(PACKET_FOLDERS) or "/probes/" in source], [])
+
+
+class Units(unittest.TestCase):
+    def test_each_has_a_user_of_its_own_a_read_only_system_and_little_exposure(self):
+        with tempfile.TemporaryDirectory() as root:
+            for program in (*DAEMONS, "anantactl"):
+                output_of("cmake", "--install", BUILD, "--prefix", "/usr", "--component", program, env={**os.environ, "DESTDIR": root})
+            users = [path.read_text(encoding="utf-8").split()[1] for path in pathlib.Path(root, "usr/lib/sysusers.d").iterdir()]
+            self.assertEqual(sorted(users), sorted(EXPOSURE_MAX))
+            for service, most in EXPOSURE_MAX.items():
+                with self.subTest(service):
+                    [unit] = pathlib.Path(root).rglob(f"{service}.service")
+                    lines = unit.read_text(encoding="utf-8").splitlines()
+                    self.assertLessEqual({f"User={service}", "ProtectSystem=strict", "NoNewPrivileges=yes"}, set(lines))
+                    self.assertTrue(any(line.startswith("SystemCallFilter=@system-service") for line in lines))
+                    [bounds] = [line for line in lines if line.startswith("CapabilityBoundingSet=")]
+                    self.assertNotRegex(bounds, "~|CAP_SYS_(?!ADMIN)|CAP_SET")
+                    exposure = re.search(r"exposure level for \S+ ([0-9.]+)", output_of("systemd-analyze", "security", "--offline=true", unit))
+                    self.assertLessEqual(float(exposure[1]), most)
+
+
+class Files(LabTest):
+    def modes_written(self, name, temporary, command):
+        """The temporary name is taken: by a file that all may read, by a hard link, by a symbolic one. Yields the mode of what was written."""
+        for plant in (os.rename, os.link, os.symlink):
+            with tempfile.TemporaryDirectory() as directory, open(f"{directory}/other", "w+b") as other:
+                os.chmod(other.name, 0o666)
+                plant(other.name, f"{directory}/{temporary}")
+                self.lab.anantactl(*(word.format(directory) for word in command))
+                self.assertEqual(other.read(), b"", plant.__name__)
+                written = os.lstat(f"{directory}/{name}")
+                self.assertTrue(stat.S_ISREG(written.st_mode) and written.st_size > 0, plant.__name__)
+                yield stat.S_IMODE(written.st_mode)
+
+    def test_a_backup_is_private_whatever_had_its_temporary_name(self):
+        self.assertEqual(set(self.modes_written("backup", "backup.new", ["cluster", "backup", "{}/backup"])), {0o600})
+
+    def test_metrics_and_exports_never_go_into_a_file_that_had_the_temporary_name(self):
+        self.assertEqual(len(list(self.modes_written("a.prom", "a.prom.new", ["metrics", "{}/a.prom"]))), 3)
+        self.apply(endpoint(["vm1-1"]), wait=False)
+        self.assertEqual(len(list(self.modes_written(f"vip-{self.vip}.json", f".vip-{self.vip}.json.new", ["export", "{}"]))), 3)
+
+    def test_a_capture_is_private_also_in_the_place_of_a_file_that_was_not(self):
+        with tempfile.TemporaryDirectory() as directory:
+            path = pathlib.Path(directory, "a.pcapng")
+            path.touch()
+            path.chmod(0o644)
+            self.lab.anantactl("capture", "--dip", "10.1.1.11", "--seconds", 1, path)
+            self.assertEqual(stat.S_IMODE(path.stat().st_mode), 0o600)
