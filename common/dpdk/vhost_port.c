@@ -17,12 +17,14 @@
 #include "common/base/text.h"
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
+#include "common/io/clock.h"
 
 #define BURST 32
 #define PAIRS_MAX 128 // that librte_vhost offers
 #define NO_DEVICE (-1)
 #define IDLE_ASKS 100 // before a kick is ordered, which costs the guest an exit to its hypervisor
 #define MTU_DEFAULT 1500 // of a guest whose card was not told one (host_mtu)
+#define CONNECT_MS 500 // at least, from an attempt or the end of a connection to the next attempt
 #define FAILED_MIN 2 // connections in a row that say something
 #define VIRTIO_GUEST_TSO4 7
 #define VIRTIO_GUEST_TSO6 8
@@ -41,7 +43,10 @@ struct vhost_port {
 	struct vhost_port *next; // in `ports`
 	int bell_fd; // wakes the worker when there is something new to look at; never read, as the kicks, and cannot overflow
 	atomic_bool is_closing;
-	// Written by librte_vhost's threads:
+	bool is_registered; // librte_vhost knows the path
+	bool is_refused; // it did not take the path at the last attempt
+	_Atomic uint64_t connect_at_ms;
+	// Written by librte_vhost's calls:
 	atomic_int vid; // of the device that the worker may use, or NO_DEVICE
 	atomic_bool is_connected;
 	atomic_uint n_failed; // connections in a row that ended before the guest's driver ran
@@ -66,6 +71,14 @@ static struct vhost_port *ports;
 static uint32_t n_ports;
 static struct vhost_port *_Atomic port_of_vid[RTE_MAX_VHOST_DEVICE];
 
+// librte_vhost serves a connection before it has entered it in its list, from which the connection's end takes it.
+static pthread_mutex_t connect_lock = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
+
+static void put_off_connecting(struct vhost_port *p)
+{
+	atomic_store(&p->connect_at_ms, clock_ms(CLOCK_MONOTONIC) + CONNECT_MS);
+}
+
 static struct vhost_port *find(const char *path)
 {
 	struct vhost_port *p = ports;
@@ -80,7 +93,7 @@ static void ring(int fd)
 	(void)!write(fd, &one, sizeof one);
 }
 
-// ---- What librte_vhost tells, on its threads
+// ---- What librte_vhost tells: of a new connection on the control thread, the rest on its own
 
 static int on_connection(int vid)
 {
@@ -100,14 +113,17 @@ static int on_connection(int vid)
 // Any failure before the driver runs, since QEMU does not say why it hangs up.
 static void on_connection_end(int vid)
 {
+	pthread_mutex_lock(&connect_lock);
 	struct vhost_port *p = atomic_exchange(&port_of_vid[vid], NULL);
+	pthread_mutex_unlock(&connect_lock);
 	if (p == NULL)
 		return;
+	put_off_connecting(p);
 	memset(p->is_on, 0, sizeof p->is_on);
 	atomic_store(&p->n_to_guest, 0);
 	atomic_store(&p->n_from_guest, 0);
-	atomic_store(&p->is_connected, false);
 	atomic_fetch_add(&p->n_failed, 1);
+	atomic_store(&p->is_connected, false);
 	ring(p->events_fd);
 }
 
@@ -447,6 +463,44 @@ static uint16_t vhost_send(struct frame_port *port, struct rte_mbuf **frames, ui
 
 // ---- Of the control thread
 
+// Waits until librte_vhost has done with the connection.
+static void unregister(struct vhost_port *p)
+{
+	if (p->is_registered)
+		(void)rte_vhost_driver_unregister(p->path);
+	p->is_registered = false;
+}
+
+// librte_vhost could connect again by itself. But when a VM ends while its port is closed, as after every migration, it may go on trying with what it
+// has freed. So each registration is for one attempt. UDP is not segmented by anybody here.
+static void try_to_connect(struct vhost_port *p)
+{
+	static const struct rte_vhost_device_ops device_ops = {
+		.new_device = on_device,
+		.destroy_device = on_device_end,
+		.vring_state_changed = on_ring,
+		.new_connection = on_connection,
+		.destroy_connection = on_connection_end,
+	};
+	const uint64_t flags = RTE_VHOST_USER_CLIENT | RTE_VHOST_USER_NO_RECONNECT | RTE_VHOST_USER_NET_COMPLIANT_OL_FLAGS;
+	const uint64_t udp = 1ull << VIRTIO_GUEST_UFO | 1ull << VIRTIO_HOST_UFO;
+	struct stat file;
+	if (atomic_load(&p->is_connected) || clock_ms(CLOCK_MONOTONIC) < atomic_load(&p->connect_at_ms) ||
+	    stat(p->path, &file) != 0 || !S_ISSOCK(file.st_mode))
+		return;
+	put_off_connecting(p);
+	unregister(p);
+	p->is_refused = rte_vhost_driver_register(p->path, flags) != 0;
+	if (p->is_refused)
+		return;
+	p->is_registered = true;
+	(void)rte_vhost_driver_disable_features(p->path, udp); // these fail only for a path that it does not know
+	(void)rte_vhost_driver_callback_register(p->path, &device_ops);
+	pthread_mutex_lock(&connect_lock);
+	(void)rte_vhost_driver_start(p->path);
+	pthread_mutex_unlock(&connect_lock);
+}
+
 // While nobody has answered: librte_vhost does not say why it could not connect.
 static const char *find_trouble(const struct vhost_port *p)
 {
@@ -463,12 +517,13 @@ static const char *find_trouble(const struct vhost_port *p)
 		return "what lies at that path is no socket";
 	if (access(p->path, W_OK) != 0)
 		return "the agent has no right to write to the socket";
-	return "nobody listens on the socket";
+	return p->is_refused ? "the agent is out of memory or file descriptors" : "nobody listens on the socket";
 }
 
 static bool vhost_look(struct frame_port *port)
 {
 	struct vhost_port *p = (struct vhost_port *)port;
+	try_to_connect(p);
 	port->has_carrier = atomic_load(&p->vid) != NO_DEVICE;
 	port->mtu = (uint16_t)atomic_load(&p->mtu);
 	port->n_queues = (uint16_t)atomic_load(&p->n_from_guest);
@@ -503,7 +558,7 @@ static void vhost_close(struct frame_port *port)
 {
 	struct vhost_port *p = (struct vhost_port *)port;
 	atomic_store(&p->is_closing, true);
-	(void)rte_vhost_driver_unregister(p->path);
+	unregister(p);
 	for (uint32_t vid = 0; vid < RTE_MAX_VHOST_DEVICE;
 	     vid++) { // of a connection that was there until now nobody tells the end
 		struct vhost_port *expected = p;
@@ -541,26 +596,6 @@ static int make_descriptors(struct vhost_port *p, struct error *err)
 	return 0;
 }
 
-// UDP is not segmented by anybody here.
-static int start(const struct vhost_port *p, struct error *err)
-{
-	static const struct rte_vhost_device_ops device_ops = {
-		.new_device = on_device,
-		.destroy_device = on_device_end,
-		.vring_state_changed = on_ring,
-		.new_connection = on_connection,
-		.destroy_connection = on_connection_end,
-	};
-	const uint64_t udp = 1ull << VIRTIO_GUEST_UFO | 1ull << VIRTIO_HOST_UFO;
-	if (rte_vhost_driver_register(p->path, RTE_VHOST_USER_CLIENT | RTE_VHOST_USER_NET_COMPLIANT_OL_FLAGS) != 0)
-		return error_set(err, ERR_IO, "librte_vhost refuses the socket %s", p->path);
-	if (rte_vhost_driver_disable_features(p->path, udp) == 0 &&
-	    rte_vhost_driver_callback_register(p->path, &device_ops) == 0 && rte_vhost_driver_start(p->path) == 0)
-		return 0;
-	(void)rte_vhost_driver_unregister(p->path);
-	return error_set(err, ERR_IO, "librte_vhost does not start with the socket %s", p->path);
-}
-
 int vhost_port_open(const struct vhost_port_config *config, struct frame_port **ret_port, struct error *err)
 {
 	static const struct frame_port_ops ops = { vhost_receive, vhost_send, vhost_sleep, vhost_look, vhost_close };
@@ -584,12 +619,11 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 		code = make_descriptors(p, err);
 	if (code == 0)
 		code = take_path(p, err);
-	if (code == 0 && (code = start(p, err)) != 0)
-		forget(p);
 	if (code != 0) {
 		destroy(p);
 		return code;
 	}
+	try_to_connect(p);
 	*ret_port = &p->base;
 	return 0;
 }

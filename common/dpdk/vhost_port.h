@@ -1,12 +1,12 @@
 // The port of a VM whose card is vhost-user (QEMU, libvirt): frames are copied to and from the VM's memory, which it shares, with no system call
 // for most of them. By librte_vhost.
 //
-//   QEMU listens on the socket (server=on) <--- connects, once a second until it can, and again when either side was started anew
+//   QEMU listens on the socket (server=on) <--- connects when it is opened, and at a look while it has no connection
 //
 // The VM has all offloads of a card with default settings; a frame is up to 64 KB. All queue pairs that the guest switches on are served, and what
 // the VM gets is spread over them by flow.
 // has_carrier: the guest's driver runs. `trouble` says what is wrong before that.
-// Threads: those of frame_port.h. librte_vhost has two of its own; the one that hears that a device goes waits for the worker by `rcu`.
+// Threads: those of frame_port.h. librte_vhost has one of its own, which hears that a device goes and waits for the worker by `rcu`.
 // Limits: VHOST_PORTS_MAX ports in a process, which are as many as librte_vhost has.
 #pragma once
 

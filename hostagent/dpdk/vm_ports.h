@@ -22,7 +22,7 @@
 #include "hostagent/dpdk/port_worker.h"
 #include "hostagent/dpdk/view.h"
 
-#define VM_STARTING_MS 1000 // librte_vhost tries to connect at once, and again after a second
+#define VM_STARTING_MS 1000 // a port tries to connect at once, and again after a second
 
 struct vm_port {
 	enum vm_port_state state;

@@ -1,12 +1,16 @@
 // Ports of vhost-user, with a guest's card in the same process: DPDK's virtio_user, which listens on the socket as QEMU does. Its offloads are those of a
 // card with default settings, unless a test says otherwise.
 #include <check.h>
+#include <poll.h>
+#include <pthread.h>
 #include <rte_eal.h>
 #include <rte_ethdev.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -16,6 +20,7 @@
 #include "common/base/text.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/vhost_port.h"
+#include "common/io/clock.h"
 #include "common/packet/checksum.h"
 #include "tests/support/packet_builder.h"
 
@@ -83,9 +88,7 @@ static bool fall_asleep(void)
 
 static uint64_t now_ms(void)
 {
-	struct timespec t;
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+	return clock_ms(CLOCK_MONOTONIC);
 }
 
 static struct rte_mbuf *receive_one(void)
@@ -134,6 +137,25 @@ struct guest {
 	uint16_t n_queues;
 };
 
+static void *look_until(void *is_done)
+{
+	for (; !atomic_load((atomic_bool *)is_done); usleep(1000))
+		(void)frame_port_look(port);
+	return NULL;
+}
+
+// virtio_user waits for the port to connect, which the port does when it is looked at.
+static void plug_card(const char *name, const char *args)
+{
+	atomic_bool is_done = false;
+	pthread_t control;
+	ck_assert_int_eq(pthread_create(&control, NULL, look_until, &is_done), 0);
+	const int code = rte_eal_hotplug_add("vdev", name, args);
+	atomic_store(&is_done, true);
+	pthread_join(control, NULL);
+	ck_assert_int_eq(code, 0);
+}
+
 static struct guest guest_start(uint16_t n_queues, bool has_offloads)
 {
 	static unsigned n_guests;
@@ -142,7 +164,7 @@ static struct guest guest_start(uint16_t n_queues, bool has_offloads)
 	struct rte_eth_conf conf = { 0 };
 	snprintf(g.name, sizeof g.name, "net_virtio_user%u", n_guests++);
 	snprintf(args, sizeof args, "path=%s,server=1,queue_size=256,queues=%u,cq=1,mac=02:00:00:00:00:01", path, n_queues);
-	ck_assert_int_eq(rte_eal_hotplug_add("vdev", g.name, args), 0); // waits for the port to connect
+	plug_card(g.name, args);
 	ck_assert_int_eq(rte_eth_dev_get_port_by_name(g.name, &g.id), 0);
 	if (has_offloads) {
 		conf.txmode.offloads = RTE_ETH_TX_OFFLOAD_TCP_TSO | RTE_ETH_TX_OFFLOAD_TCP_CKSUM |
@@ -461,6 +483,33 @@ START_TEST(frames_pass_again_when_the_guest_was_started_anew)
 }
 END_TEST
 
+static int bind_socket(void)
+{
+	struct sockaddr_un addr = { .sun_family = AF_UNIX };
+	ck_assert(text_copy(addr.sun_path, sizeof addr.sun_path, path));
+	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	ck_assert_int_eq(bind(fd, (struct sockaddr *)&addr, sizeof addr), 0);
+	return fd;
+}
+
+// What connects beside the control thread may do so while the port is being closed, and then for a port that is freed.
+START_TEST(the_end_of_a_connection_starts_no_new_one_without_a_look)
+{
+	struct pollfd ended = { .fd = eventfd(0, EFD_CLOEXEC), .events = POLLIN };
+	const struct vhost_port_config config = { .path = path, .pool = vm_pool, .rcu = &rcu, .events_fd = ended.fd };
+	const int listener = bind_socket();
+	ck_assert_int_eq(listen(listener, 1), 0);
+	ck_assert_int_eq(vhost_port_open(&config, &port, NULL), 0);
+	ck_assert_int_eq(close(accept(listener, NULL, NULL)), 0);
+	ck_assert_int_eq(poll(&ended, 1, WAIT_MS), 1);
+	close_port(); // waits for all that librte_vhost does about that end
+	ck_assert_int_eq(accept(listener, NULL, NULL), -1);
+	close(listener);
+	close(ended.fd);
+	unlink(path);
+}
+END_TEST
+
 START_TEST(nothing_is_taken_or_given_without_a_guest)
 {
 	struct test_frame f = test_tcp(&to_vm, TCP_ACK, "", 0);
@@ -494,15 +543,15 @@ START_TEST(what_is_wrong_with_the_socket_is_said)
 	ck_assert_int_eq(mkdir(path, 0700), 0);
 	check_trouble("is no socket");
 	ck_assert_int_eq(rmdir(path), 0);
-	struct sockaddr_un addr = { .sun_family = AF_UNIX };
-	ck_assert(text_copy(addr.sun_path, sizeof addr.sun_path, path));
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	ck_assert_int_eq(bind(fd, (struct sockaddr *)&addr, sizeof addr), 0);
+	const int fd = bind_socket();
 	check_trouble("nobody listens");
 	ck_assert_int_eq(listen(fd, 1), 0);
 	check_trouble("has not started its card");
-	for (int i = 0; i < 3; i++)
-		close(accept(fd, NULL, NULL));
+	ck_assert_int_eq(close(accept(fd, NULL, NULL)), 0);
+	int connection = -1;
+	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end && (connection = accept(fd, NULL, NULL)) < 0; usleep(1000))
+		ck_assert(frame_port_look(port));
+	ck_assert_int_eq(close(connection), 0);
 	check_trouble("memory shared");
 	close(fd);
 	unlink(path);
@@ -544,6 +593,7 @@ static Suite *make_suite(void)
 		a_guest_without_offloads_gets_the_packets_of_a_large_frame,
 		a_flow_keeps_its_queue_and_flows_use_all,
 		frames_pass_again_when_the_guest_was_started_anew,
+		the_end_of_a_connection_starts_no_new_one_without_a_look,
 		nothing_is_taken_or_given_without_a_guest,
 		what_is_wrong_with_the_socket_is_said,
 		a_path_that_cannot_be_is_refused,
