@@ -230,11 +230,12 @@ class Lab:
 
     def start_download(self, vip, path="/slow/big", client="client1"):
         """A download beside the test; checksum_of() waits for it."""
-        return self.spawn(client, "sh", "-c", f"curl -sS --max-time 100 http://{in_url(vip)}{path} | sha256sum")
+        return self.spawn(client, "sh", "-c", f"exec 2>&1; curl -sS --max-time 100 http://{in_url(vip)}{path} | sha256sum")
 
     @staticmethod
     def checksum_of(download):
-        return download.communicate(timeout=120)[0].split()[0]
+        """Behind curl's own words when the download was cut short."""
+        return download.communicate(timeout=120)[0].removesuffix("  -\n")
 
     def big_checksum(self):
         """What every whole download must have."""
