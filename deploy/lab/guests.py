@@ -71,14 +71,19 @@ class Guest:
         image = self.image or guest_image.make()
         return [
             QEMU, "-name", self.name, "-accel", "tcg", "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
-            "-machine", "q35,memory-backend=memory", "-object", f"memory-backend-memfd,id=memory,size={self.memory_mib}M,share=on",
-            "-m", str(self.memory_mib), "-smp", str(self.processors), *self.more,
+            "-machine", "q35", *self.memory_options(), "-smp", str(self.processors), *self.more,
             *(["-qmp", f"unix:{self.monitor},server=on,wait=off"] if self.monitor else []),
             "-kernel", image.kernel, "-initrd", image.initrd, "-append", self._kernel_options(),
             "-fw_cfg", f"name=opt/guest/script,file={self.directory}/script", *self._disk(), *self._card(),
             "-netdev", f"user,id=control,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:7",
             "-device", f"virtio-net-pci,netdev=control,mac={CONTROL_MAC},romfile=",
         ]
+
+    def memory_options(self):
+        """A little less than `memory_mib`: while it migrates an emulated machine, QEMU before 9.0 misses writes to memory whose size is a
+        multiple of 256 KiB, and the guest arrives damaged."""
+        size = f"{self.memory_mib * 1024 - 8}K"
+        return ["-machine", "memory-backend=memory", "-object", f"memory-backend-memfd,id=memory,size={size},share=on", "-m", size]
 
     def _kernel_options(self):
         quick = f"quiet panic=-1 mitigations=off init_on_alloc=0 cryptomgr.notests no_timer_check tsc_early_khz={_tsc_khz()}"

@@ -34,7 +34,8 @@ grep -q ^libvirt-qemu: /etc/passwd || echo libvirt-qemu:x:64055:64055::/:/bin/fa
 grep -q ^libvirt-qemu: /etc/group || echo libvirt-qemu:x:64055: >> /etc/group
 exec libvirtd --pid-file {directory}/pid 2> {directory}/log
 """
-DOMAIN = """<domain type="qemu"><name>{guest.name}</name><memory unit="MiB">{guest.memory_mib}</memory>
+DOMAIN = """<domain type="qemu" xmlns:qemu="http://libvirt.org/schemas/domain/qemu/1.0">
+<name>{guest.name}</name><memory unit="MiB">{guest.memory_mib}</memory>
 <metadata><a:vm xmlns:a="urn:ananta:libvirt:1"><a:dip address="{dip}"/></a:vm></metadata>
 <os><type arch="x86_64" machine="pc">hvm</type><kernel>{kernel}</kernel><initrd>{initrd}</initrd><cmdline>{options}</cmdline></os>
 <features><acpi/></features>
@@ -42,7 +43,7 @@ DOMAIN = """<domain type="qemu"><name>{guest.name}</name><memory unit="MiB">{gue
 <devices><controller type="usb" model="none"/><memballoon model="none"/>
 <disk type="file"><source file="{guest.disk}"/><target dev="vda" bus="virtio"/><readonly/></disk>
 <interface type="ethernet"><mac address="{guest.mac}"/><model type="virtio"/><driver name="qemu"/><rom enabled="no"/></interface>
-</devices></domain>"""
+</devices><qemu:commandline>{memory}</qemu:commandline></domain>"""
 
 
 class Libvirt(unittest.TestCase):
@@ -81,7 +82,8 @@ class Libvirt(unittest.TestCase):
         kernel, initrd, options = (command[command.index(option) + 1] for option in ("-kernel", "-initrd", "-append"))
         script, domain = pathlib.Path(guest.directory, "script"), pathlib.Path(guest.directory, "domain.xml")
         script.write_text(f"{guest.script}\n{COUNT}\n")
-        domain.write_text(DOMAIN.format(guest=guest, dip=dip(VM), kernel=kernel, initrd=initrd, options=options, script=script))
+        memory = "".join(f'<qemu:arg value="{word}"/>' for word in guest.memory_options())  # libvirt would round its size
+        domain.write_text(DOMAIN.format(guest=guest, dip=dip(VM), kernel=kernel, initrd=initrd, options=options, script=script, memory=memory))
         return str(domain)
 
     def hosts_of_dip(self):
