@@ -103,6 +103,7 @@ class Migration:
         if self.before.kind == "guest":
             self._stop(self.sender, self.source, self.before)
             os.replace(self.receiver.process.record, self.sender.process.record)
+            os.replace(self.receiver.process.log, self.sender.process.log)
         self.lab.place(self.after)
         if detaches:
             self.detach(self.source)

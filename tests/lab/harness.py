@@ -4,7 +4,6 @@ Tests share one lab of default size, because bringing one up costs more than mos
 partitions healed), and must be whole again: a test whose lab does not recover has failed. Every test has a VIP of its own, which goes with it.
 """
 
-import contextlib
 import hashlib
 import itertools
 import json
@@ -89,7 +88,18 @@ class Lab:
 
     def down(self):
         self.reap()
+        Labs.gone[self.prefix] = self.last_words()
         self.lab("down")
+
+    def last_words(self):
+        """Of its programs and the consoles of its emulated machines; those that do not run come first."""
+        lab = lifecycle.Lab(self.prefix)
+        if lab.topo is None:
+            return []
+        programs = [(node.name, lab.process(node, name)) for node in lab.topo.nodes.values() if node.kind not in ("vm", "client")
+                    for name in node.programs]
+        programs.sort(key=lambda each: each[1].state() == "running")
+        return [f"{name} ({process.state()}): {line}" for name, process in programs for line in process.log_tail(4) or ["(nothing)"]]
 
     def status(self):
         lab = lifecycle.Lab(self.prefix)
@@ -342,6 +352,7 @@ class Labs:
 
     shared = None
     others = []
+    gone = {}  # prefix: last words, of the labs that were taken down during this test
     keep = False
     n_failed_ups = 0
 
@@ -364,20 +375,14 @@ class Labs:
             cls.shared.repair()
             cls.shared.forget()
         except (AssertionError, subprocess.SubprocessError, KeyError, ValueError) as error:
-            words = cls.last_words()
             cls.drop_shared()
-            raise AssertionError(f"the lab does not recover from this test: {describe(error)}{words}") from error
+            raise AssertionError(f"the lab does not recover from this test: {describe(error)}") from error
 
     @classmethod
     def last_words(cls):
-        """Of the programs of the shared lab."""
-        if cls.shared is None:
-            return ""
-        lines = []
-        with contextlib.suppress(subprocess.SubprocessError):
-            for node in (node for node in cls.shared.status() if node.startswith(("mgr", "mux", "host", "router"))):
-                lines += [f"{node}: {line}" for line in cls.shared.log_tail(node, 4)]
-        return "\nlast words of the shared lab:\n" + "\n".join(lines)
+        """Of the labs that the test has taken down, or else of the shared one."""
+        labs = cls.gone or ({} if cls.shared is None else {cls.shared.prefix: cls.shared.last_words()})
+        return "".join(f"\nlast words of the lab {prefix}:\n" + "\n".join(lines) for prefix, lines in labs.items())
 
     @classmethod
     def remove_leftovers(cls):

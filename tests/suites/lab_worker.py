@@ -51,6 +51,7 @@ class Result(unittest.TestResult):
 
 def run(test):
     result = Result()
+    harness.Labs.gone.clear()
     began = time.monotonic()
     test(result)
     seconds = time.monotonic() - began
