@@ -3,8 +3,9 @@
 import json
 import os
 import signal
+import subprocess
 
-from harness import TOOLS, LabTest, dip, dip6, endpoint, eventually, in_url
+from harness import TOOLS, LabTest, dip, dip6, endpoint, eventually, in_url, namespaces
 
 PORT = 9000
 CALLER, SERVER = "vm1-1", "vm2-1"
@@ -19,10 +20,19 @@ class FastpathTest(LabTest):
 
     def setUp(self):
         super().setUp()
+        self.addCleanup(self.steer_cables, "0")
+        self.steer_cables("1")
         last_byte = next(self.last_byte)
         self.callers, self.served = (f"203.0.113.{last_byte}", self.vip) if self.family == 4 else (f"2001:db8:5::{last_byte}", self.vip6)
         self.addCleanup(lambda: self.lab.anantactl("settings", "reset", check=False))
         self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"fastpath": {"prefixes": PREFIXES}}))
+
+    def steer_cables(self, processors):
+        """A veth queues a frame on the processor that sent it, so a stream that two processors send overtakes itself. With the mask of one
+        processor, all cables keep the order."""
+        script = f"for queue in /sys/class/net/*/queues/rx-*; do echo {processors} > $queue/rps_cpus; done"
+        for namespace in namespaces.of_lab(self.lab.prefix):
+            subprocess.run(namespaces.inside(namespace, "sh", "-ec", script), check=True)
 
     def connect_tenants(self, callers=(CALLER,), servers=(SERVER,), own=False):
         """own: the callers' VIP is the one that they call."""
