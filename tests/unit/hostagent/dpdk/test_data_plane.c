@@ -164,16 +164,21 @@ static void use_config(void)
 	agent_config_destroy(data_plane_set_config(dp, config));
 }
 
+// The kernel says up to a second later that an interface has its carrier.
+static void wait_open(int vm)
+{
+	const uint16_t port = agent_config_lookup_dip(data_plane_get_config(dp), test_ref4(dips[vm]));
+	const uint64_t end = now_ms() + WAIT_MS;
+	while (data_plane_port_state(dp, port) != VM_PORT_OPEN && now_ms() < end)
+		(void)data_plane_tend_ports(dp);
+	ck_assert_int_eq(data_plane_port_state(dp, port), VM_PORT_OPEN);
+}
+
 static void attach(int vm)
 {
 	apply(test_put_dip(dips[vm], "host1", vm == 0 ? "vm1" : "vm2"));
 	use_config();
-	const struct agent_config *config = data_plane_get_config(dp);
-	uint16_t port = agent_config_lookup_dip(config, test_ref4(dips[vm]));
-	uint64_t end = now_ms() + WAIT_MS;
-	while (data_plane_port_state(dp, port) != VM_PORT_OPEN && now_ms() < end)
-		(void)data_plane_tend_ports(dp);
-	ck_assert_int_eq(data_plane_port_state(dp, port), VM_PORT_OPEN);
+	wait_open(vm);
 }
 
 static void put_vip(void)
@@ -407,13 +412,12 @@ END_TEST
 // Its hypervisor made the interface anew, by the same name, faster than anybody looked.
 START_TEST(a_vm_that_was_started_anew_is_connected_again)
 {
-	const uint16_t port = agent_config_lookup_dip(data_plane_get_config(dp), test_ref4(dips[1]));
 	close(vm_fds[1]);
 	netns_run("ip link del vm2; ip link add vm2 type veth peer name vm2p; ip link set vm2p up; ip link set vm2 up");
 	vm_fds[1] = netns_raw_socket("vm2p");
 	while (data_plane_tend_ports(dp))
 		;
-	ck_assert_int_eq(data_plane_port_state(dp, port), VM_PORT_OPEN);
+	wait_open(1);
 	for (uint64_t end = now_ms() + WAIT_MS; held_of(1) == 0 && now_ms() < end;) { // until the link is up
 		vm_connects(1, 50200, SERVER);
 		(void)poll(NULL, 0, 1);
@@ -585,8 +589,7 @@ START_TEST(a_vms_interface_is_not_the_kernels_before_its_last_vlan_has_gone)
 	move(DIP6, "vm1");
 	open_all();
 	netns_run("tc filter show dev vm1 ingress | grep -q . && ! tc filter show dev vm2 ingress | grep -q .");
-	ck_assert_int_eq(data_plane_port_state(dp, agent_config_lookup_dip(data_plane_get_config(dp), test_ref4(dips[0]))),
-	                 VM_PORT_OPEN);
+	wait_open(0);
 }
 END_TEST
 
@@ -613,8 +616,7 @@ START_TEST(interfaces_of_the_host_itself_become_no_ports)
 	move(dips[1], "vm2");
 	open_all();
 	netns_run("tc filter show dev up0 ingress | grep -q ."); // it stays the agent's
-	ck_assert_int_eq(data_plane_port_state(dp, agent_config_lookup_dip(data_plane_get_config(dp), test_ref4(dips[1]))),
-	                 VM_PORT_OPEN);
+	wait_open(1);
 }
 END_TEST
 
@@ -627,8 +629,7 @@ START_TEST(an_interface_with_an_address_is_refused_to_new_vms_and_kept_by_those_
 	ck_assert_str_eq(data_plane_judge_interface(dp, "manage0", buf), "manage0 has an address of the host, 192.0.2.7");
 	move(dips[1], "manage0");
 	open_all();
-	ck_assert_int_eq(data_plane_port_state(dp, agent_config_lookup_dip(data_plane_get_config(dp), test_ref4(dips[1]))),
-	                 VM_PORT_OPEN);
+	wait_open(1);
 	ck_assert_ptr_null(data_plane_judge_interface(dp, "manage0", buf));
 	move(dips[1], "vm2");
 	open_all();

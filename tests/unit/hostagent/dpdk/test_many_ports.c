@@ -102,10 +102,12 @@ START_TEST(a_host_has_room_for_a_thousand_vms)
 	              err.text);
 	agent_config_destroy(data_plane_set_config(dp, config));
 	const uint64_t end = now_ms() + OPEN_MS;
-	while (data_plane_tend_ports(dp) && now_ms() < end)
-		;
-	for (uint16_t i = 0; i < N_VMS; i++)
+	for (uint16_t i = 0; i < N_VMS; i++) {
+		// The kernel says later that an interface has its carrier.
+		while (data_plane_port_state(dp, i) != VM_PORT_OPEN && now_ms() < end)
+			(void)data_plane_tend_ports(dp);
 		ck_assert_int_eq(data_plane_port_state(dp, i), VM_PORT_OPEN);
+	}
 }
 END_TEST
 
