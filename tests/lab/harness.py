@@ -270,7 +270,7 @@ class Lab:
             if row["partitioned"]:
                 self.heal(name)
             for i, program in enumerate(row["programs"]):
-                if program["state"] == "stopped" and program["program"] == "ananta-mux":
+                if program["program"] == "ananta-mux" and program["pid"] and (program["state"] == "stopped" or is_killed(program["pid"])):
                     self.wait_dead(name, i)
                     self.lab("start", name, "--program", program["program"])
                 elif program["state"] == "stopped":
@@ -306,6 +306,15 @@ class Lab:
                 and all(hosts.get(n) == "ready" for n in nodes if n.startswith("host"))
                 and all(dips.get(address(n)) == "attached" for n in nodes if n.startswith("vm") for address in (dip, dip6))
                 and roles == ["follower"] * (len(roles) - 1) + ["leader"] and len(terms) == 1)
+
+
+def is_killed(pid):
+    """A process seems to run from its SIGKILL until it has ended."""
+    try:
+        status = pathlib.Path(f"/proc/{pid}/status").read_text(encoding="utf-8")
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+    return int(status.partition("ShdPnd:")[2].split()[0], 16) >> (signal.SIGKILL - 1) & 1 == 1
 
 
 def manager_at(api):
