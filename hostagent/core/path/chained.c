@@ -381,6 +381,19 @@ static const struct endpoint_owners *owners_of_flow(const struct agent *a, const
 	                                  ip_protocol_of_endpoint(flow_entry_protocol(flow)));
 }
 
+bool chained_keeps_ended(struct agent *a, struct agent_packet *p, const struct flow_entry *flow)
+{
+	const struct endpoint_owners *owners = owners_of_flow(a, flow);
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
+	const uint16_t port = p->port;
+	if (owners == NULL || tcp_is_syn(p->ip.tcp_flags) || chained_way_back(a, &tuple) != CHAINED_FROM_MUXES)
+		return true;
+	if (!chained_adopts(a, p, owners))
+		return false;
+	p->port = port;
+	return true;
+}
+
 bool chained_is_out(const struct agent *a, const struct flow_entry *flow)
 {
 	const struct endpoint_owners *owners = owners_of_flow(a, flow);

@@ -26,6 +26,19 @@ static inline be16 chained_mark(const struct agent_packet *p)
 // p->dip, behind p->port, which may be another DIP of this host than before. False: it has its verdict.
 bool chained_adopts(struct agent *a, struct agent_packet *p, const struct endpoint_owners *owners);
 
+// Has the flow's connection ended a while ago? A packet that fits it then may be of the client's next connection from that port, which began
+// at another owner. The last packets of its own connection come sooner, and are spared the question.
+#define CHAINED_ENDED_S 2u
+static inline bool chained_has_ended(const struct agent *a, const struct flow_entry *flow)
+{
+	return flow_state_is_over(flow_entry_state(flow)) && flow_entry_is_balanced(flow) &&
+	       flow_entry_idle_s(&a->flows, flow) >= CHAINED_ENDED_S;
+}
+
+// Of a packet of such a flow. The other owners are asked first, but only by the present one, to which the chain brings back what nobody knows.
+// True: it is the flow's. False: it has its verdict.
+bool chained_keeps_ended(struct agent *a, struct agent_packet *p, const struct flow_entry *flow);
+
 // Would what the remote of this flow sends to the VIP come to this host: from the muxes, as the bucket is one's of its DIPs, or by the
 // chain, as it was?
 enum chained_way { CHAINED_NOT_BACK, CHAINED_BY_CHAIN, CHAINED_FROM_MUXES };

@@ -548,7 +548,8 @@ __attribute__((noinline)) static void deliver_turning(struct agent *a, struct ag
 		inbound_deliver_unknown(a, p);
 		return;
 	}
-	if (flow_entry_is_half_open(flow) && !is_for_half_open(a, p, flow))
+	if (flow_entry_is_half_open(flow) ? !is_for_half_open(a, p, flow)
+	                                  : chained_has_ended(a, flow) && !chained_keeps_ended(a, p, flow))
 		return;
 	if ((p->ip.tcp_flags & TCP_RST) != 0 && flow_entry_is_guess(flow)) {
 		withdraw_guess(a, p, flow);

@@ -75,12 +75,12 @@ bool large_begin_outbound(struct agent_packet *p)
 	return begin(p) || cut_outbound(p);
 }
 
-// A half-open flow may not be the one that is meant, and a detour is told to the muxes.
+// A flow that is half-open or has ended may not be the one that is meant, and a detour is told to the muxes.
 static bool is_usual(const struct agent *a, const struct agent_packet *p, const struct flow_entry *flow)
 {
 	const uint16_t port = agent_config_lookup_dip(a->config, flow->dip);
-	return !flow_entry_is_half_open(flow) && port != AGENT_NO_PORT && oversized_fits_port(a, p, port) &&
-	       !chain_is_detour(chained_mark(p));
+	return !flow_entry_is_half_open(flow) && !chained_has_ended(a, flow) && port != AGENT_NO_PORT &&
+	       oversized_fits_port(a, p, port) && !chain_is_detour(chained_mark(p));
 }
 
 const struct flow_entry *large_passes_inbound(struct agent *a, struct agent_packet *p)

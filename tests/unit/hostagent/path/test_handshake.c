@@ -1,4 +1,5 @@
-// A handshake that is split between two VMs: the client's SYN came to this host's VM and to another one, and its packets come here.
+// A flow that is known here and is not the client's connection: its SYN came to this host's VM and to another one, or it has used its port
+// here before. Its packets come here.
 #include "hostagent/core/chain/chain.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
@@ -255,10 +256,122 @@ START_TEST(a_new_process_of_the_agent_still_knows_the_vms_number)
 }
 END_TEST
 
+// ---- An earlier connection from the same port
+
+static const struct {
+	uint8_t of_vm; // flags, after the handshake; 0: nothing
+	uint8_t of_client; // likewise, after that
+	enum flow_state state;
+} ends[] = { { TCP_ACK | TCP_FIN, TCP_ACK | TCP_FIN, FLOW_CLOSED },
+	         { TCP_ACK | TCP_RST, 0, FLOW_RESET },
+	         { 0, TCP_RST, FLOW_RESET_IN } };
+
+static void end_connection(size_t i)
+{
+	vm_answers(TCP_SYN | TCP_ACK);
+	client_sends(TCP_ACK, ISN + 1, "vm0");
+	if (ends[i].of_vm != 0)
+		vm_sends(ends[i].of_vm, ISN + 1);
+	if (ends[i].of_client != 0)
+		client_sends(ends[i].of_client, ISN + 2, "vm0");
+	ck_assert_int_eq(state(), ends[i].state);
+}
+
+static void pass_seconds(uint32_t s)
+{
+	agent_set_now(&f.agent, mono_add_us(f.agent.now, s * 1000000));
+}
+
+START_TEST(an_ended_flow_leaves_the_clients_next_connection_to_the_owner_that_has_it)
+{
+	for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+		set_up();
+		end_connection(i);
+		pass_seconds(1);
+		client_sends(TCP_ACK, ISN + 2, "vm0"); // the last ACK makes no detour
+		pass_seconds(2);
+		for (int k = 0; k < 3; k++)
+			client_sends(TCP_ACK | TCP_PSH, OTHER_ISN + 1, "10.1.2.11");
+		client_sends(TCP_RST, 0, "10.1.2.11");
+		ck_assert_int_eq(state(), ends[i].state);
+		client_sends(TCP_SYN, 0, "vm0");
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+// The RST may have been forged, or the packet is repeated late.
+START_TEST(what_nobody_else_has_comes_to_the_ended_flow_without_a_wait)
+{
+	for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+		set_up();
+		end_connection(i);
+		memset(&f.agent.strays, 0, sizeof f.agent.strays);
+		pass_seconds(5);
+		ck_assert_str_eq(fate_of(marked(from_client("10.1.1.11", TCP_ACK, ISN + 2), CHAIN_MARK | CHAIN_MARK_ADOPT)),
+		                 "vm0");
+		client_sends(TCP_ACK, ISN + 2, "vm0");
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(an_ended_flow_keeps_what_the_chain_would_not_bring_back)
+{
+	static const char *const histories[][3] = { { "10.1.1.11", "10.1.2.11" }, { "10.1.1.11" } };
+	for (size_t i = 0; i < sizeof histories / sizeof *histories; i++) {
+		set_up();
+		end_connection(0);
+		fixture_change(&f, fixture_history(VIP, IP_PROTO_TCP, 80, histories[i]));
+		pass_seconds(5);
+		client_sends(TCP_ACK, ISN + 2, "vm0");
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(an_ended_flow_asks_also_when_the_present_owner_is_its_neighbour)
+{
+	static const char *const web[] = { "10.1.1.11", "10.1.2.11", "10.1.1.12", NULL };
+	set_up();
+	end_connection(0);
+	const struct ip_addr address = test_addr(VIP);
+	struct vip_config *vip = vip_config_clone(store_lookup_vip(&f.store, &address));
+	vip->endpoints[0].dips[0].dip = test_addr("10.1.1.12");
+	fixture_change(&f, test_put_vip(vip));
+	fixture_change(&f, fixture_history(VIP, IP_PROTO_TCP, 80, web));
+	pass_seconds(5);
+	ck_assert_str_eq(fate_of(from_client("10.1.1.12", TCP_ACK, ISN + 2)), "10.1.2.11");
+	ck_assert_str_eq(fate_of(marked(from_client("10.1.1.12", TCP_ACK, ISN + 2), CHAIN_MARK | CHAIN_MARK_ADOPT)), "vm0");
+	fixture_fini(&f);
+}
+END_TEST
+
+// Only packets can be sent on.
+START_TEST(a_large_frame_is_cut_when_its_flow_has_ended)
+{
+	set_up();
+	end_connection(0);
+	for (int is_late = 0; is_late < 2; is_late++) {
+		struct test_frame frame = from_client("10.1.1.11", TCP_ACK, OTHER_ISN + 1);
+		struct agent_packet p = { .frame = test_data(&frame), .len = frame.len | AGENT_LARGE, .segment_bytes = 10 };
+		agent_inbound(&f.agent, &p, 1);
+		ck_assert_int_eq(p.verdict, is_late ? AGENT_CUT : AGENT_TO_VM);
+		pass_seconds(2);
+	}
+	fixture_fini(&f);
+}
+END_TEST
+
 SUITE_MAIN("agent handshake", what_acknowledges_another_vm_is_sent_on_and_what_acknowledges_this_one_is_not,
            the_handshake_that_is_not_this_vms_leaves_its_own_as_it_is, the_vms_latest_answer_counts,
            an_answer_without_a_flow_is_adopted_with_its_number,
            who_has_the_connection_takes_it_from_the_chain_and_reports_it,
            a_half_open_one_is_passed_by_also_in_the_middle_of_a_chain, when_nobody_else_has_it_the_vm_decides,
            it_is_the_flows_own_vm_that_decides_whichever_dip_the_mux_chose,
-           a_new_process_of_the_agent_still_knows_the_vms_number)
+           a_new_process_of_the_agent_still_knows_the_vms_number,
+           an_ended_flow_leaves_the_clients_next_connection_to_the_owner_that_has_it,
+           what_nobody_else_has_comes_to_the_ended_flow_without_a_wait,
+           an_ended_flow_keeps_what_the_chain_would_not_bring_back,
+           an_ended_flow_asks_also_when_the_present_owner_is_its_neighbour,
+           a_large_frame_is_cut_when_its_flow_has_ended)
