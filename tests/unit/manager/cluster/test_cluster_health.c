@@ -667,16 +667,23 @@ static uint64_t leader_counter(const char *name)
 	return 0;
 }
 
-START_TEST(a_node_that_floods_the_leader_is_cut_off_and_comes_back)
+static void flood_until_linked_anew(void)
 {
-	begin(1, 2, "settings 60");
-	uint32_t n_ups = mux.n_ups;
+	const uint32_t n_ups = mux.n_ups;
 	for (uint32_t i = 0; mux.n_ups == n_ups; i++) {
 		test_node_tell_overload(&mux, &(struct overload_report){ .lasted_ms = 1 });
 		if (i % 256 == 0)
 			uv_run(&loop, UV_RUN_NOWAIT);
 		ck_assert_uint_lt(i, 100000000);
 	}
+}
+
+// A link also ends when a busy machine keeps one side silent, so only the leader's count says that it was cut off.
+START_TEST(a_node_that_floods_the_leader_is_cut_off_and_comes_back)
+{
+	begin(1, 2, "settings 60");
+	while (leader_counter("nodes_cut_off") == 0)
+		flood_until_linked_anew();
 	ck_assert_uint_eq(leader_counter("nodes_cut_off"), 1);
 	end(2);
 }
