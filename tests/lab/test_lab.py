@@ -192,11 +192,13 @@ class OtherLabs(LabTest):
 
     def test_the_loss_of_one_of_two_routers_is_survived(self):
         lab = Labs.make("x", managers=1, muxes=2, hosts=2, vms=1, routers=2).up()
+        self.addCleanup(lab.down)
         vms = ["vm1-1", "vm2-1"]
         lab.apply(document(self.vip, endpoint(vms)))
         for router in ("router1", "router2"):
             lab.wait_announced(self.vip, router=router)
         lab.partition("router1")
+        # As BGP would do in the Internet. By itself the client tries router1 again whenever its kernel forgets that it got no answer.
+        lab.exec("client1", "ip", "route", "replace", "default", "via", "198.51.100.2")
         eventually(lambda: not lab.http(self.vip, 20, timeout=3)["errors"], "all requests go through router2", deadline_s=60)
         self.assert_answers(lab.http(self.vip, 100), vms, 100)
-        lab.down()
