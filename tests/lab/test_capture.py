@@ -8,6 +8,7 @@ import tempfile
 
 from harness import LabTest, dip
 
+CLIENT_PORT = "23457"
 FIELDS = ["frame.time_epoch", "frame.interface_name", "frame.len", "frame.comment", "ip.src", "ip.dst", "tcp.srcport", "tcp.dstport", "tcp.flags.syn"]
 Packet = collections.namedtuple("Packet", ["time", "port", "length", "comment", "src", "dst", "src_port", "dst_port", "is_syn"])
 
@@ -43,7 +44,7 @@ class CaptureTest(LabTest):
         web = {"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": dip("vm2-1"), "port": 8080}]}
         self.apply(web, {**web, "name": "closed", "port": 81, "deny": ["0.0.0.0/0"]})
         child = self.begin("--vip", self.vip, "--protocol", "tcp", "--seconds", "60")
-        self.assert_answers(self.lab.http(self.vip), ["vm2-1"], 1)
+        self.assertEqual(self.lab.tool("client1", "from_ports", self.vip, 80, CLIENT_PORT, CLIENT_PORT), ["vm2-1"])
         self.lab.exec("client1", "curl", "-s", "--max-time", "0.5", f"http://{self.vip}:81/", check=False)
         words = self.end(child)
         packets = self.read()
@@ -51,10 +52,9 @@ class CaptureTest(LabTest):
         self.assertEqual([p.time for p in packets], sorted(p.time for p in packets))
 
         # The connection, step by step: each SYN has to come to a mux before it comes to the host, and so on.
-        client = packets[0].src_port
-        syn = dict.fromkeys((p.port, p.comment) for p in packets if p.is_syn == "1" and client in (p.src_port, p.dst_port))  # some may be sent twice
+        syn = dict.fromkeys((p.port, p.comment) for p in packets if p.is_syn == "1" and CLIENT_PORT in (p.src_port, p.dst_port))  # some may be sent twice
         mux = packets[0].port.split("/")[0]
-        client = f"{packets[0].src}:{client}"
+        client = f"{packets[0].src}:{CLIENT_PORT}"
         way = [(f"{mux}/uplink", f"{mux}: forwarded to {dip('vm2-1')}"),
                ("host2/uplink", f"host2: delivered to {dip('vm2-1')}:8080 at vm1 from {client}"),
                ("host2/vm1", f"host2: sent to {client} from {self.vip}:80")]

@@ -2,7 +2,7 @@
 
 from harness import LabTest, dip, dip6, endpoint, eventually, in_url
 
-PORTS = {4: range(41001, 41006), 6: range(41101, 41106)}  # of each family
+PORTS = {4: range(21001, 21006), 6: range(21101, 21106)}  # of each family
 
 
 class Explained(LabTest):

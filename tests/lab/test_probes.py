@@ -73,16 +73,16 @@ class Causes(ServersTest):
 
     def test_grpc(self):
         self.make_certificate()
-        server = self.lab.spawn(VM, f"{TOOLS}/grpc_server.py", 50051, 50052, self.certificate, self.key)
+        server = self.lab.spawn(VM, f"{TOOLS}/grpc_server.py", 9051, 9052, self.certificate, self.key)
         self.assertEqual(server.stdout.readline(), "ready\n")
         self.check("tcp",
-                   (50051, {"type": "grpc"}, None),
-                   (50051, {"type": "grpc", "service": "up"}, None),
-                   (50051, {"type": "grpc", "service": "down"}, "grpc 50051 down: NOT_SERVING"),
-                   (50051, {"type": "grpc", "service": "other"}, "grpc 50051 other: the server does not know this service"),
+                   (9051, {"type": "grpc"}, None),
+                   (9051, {"type": "grpc", "service": "up"}, None),
+                   (9051, {"type": "grpc", "service": "down"}, "grpc 9051 down: NOT_SERVING"),
+                   (9051, {"type": "grpc", "service": "other"}, "grpc 9051 other: the server does not know this service"),
                    (8080, {"type": "grpc"}, "grpc 8080: the answer is not HTTP/2"),
-                   (50052, {"type": "grpcs", "service": "up", "name": "www.example.com"}, None),
-                   (50052, {"type": "grpcs", "service": "down"}, "grpcs 50052 down: NOT_SERVING"))
+                   (9052, {"type": "grpcs", "service": "up", "name": "www.example.com"}, None),
+                   (9052, {"type": "grpcs", "service": "down"}, "grpcs 9052 down: NOT_SERVING"))
 
 
 class DeadServer(ServersTest):

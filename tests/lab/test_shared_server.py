@@ -6,7 +6,7 @@ from harness import LabTest, dip, endpoint
 
 SERVER = "vm2-1"
 UDP_PORT = 5390
-CLIENT_PORT = 40390
+CLIENT_PORT = 25390
 
 # Several connections to each VIP at a time: how many are answered.
 HOLD = """

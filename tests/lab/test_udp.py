@@ -5,7 +5,7 @@ import time
 from harness import TOOLS, LabTest, dip, endpoint, eventually
 
 CLIENT = "198.51.100.11"
-LOCAL_PORT = 40053
+LOCAL_PORT = 25053
 LOOK_UPS = 2000  # in 12 s: 10,000 a minute
 PROBE = {"type": "tcp", "port": 8080, "interval_ms": 500, "timeout_ms": 300, "up": 2, "down": 2}
 PROBE_S = 2 * 0.55 + 0.3  # the longest that two failures in a row take
