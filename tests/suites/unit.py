@@ -4,11 +4,13 @@ import os
 import re
 import tempfile
 
-from suites.processes import CALMLY, REPOSITORY, run
+from suites.processes import CALMLY, LAST_TIMEOUT_S, REPOSITORY, TIMEOUT_S, run
 from suites.schedule import CALCULATES, WAITS, Job
 
 SKIPPED_EXIT = 77  # tests/support/skip.h
-TEST_TIMEOUT_S = "120"
+TEST_TIMEOUT_S = 120
+# A test that gives way to all others may wait longer than it runs. Its limit is one of processor time; that of the clock only ends one that hangs.
+CALM_TIMEOUT_FACTOR = 10
 # Programs that start managers. They run with sanitizers only: in the release build the lab and tests/chaos do the same with the same programs.
 STARTS_MANAGERS = re.compile(r"^test-manager-(cluster|cli$|cli-transactions$|cli-fastpath$|upgrade$)")
 # What has real time in it: managers, sockets, timers, threads that wait for packets. The rest only calculates.
@@ -36,7 +38,7 @@ def jobs(report, preset, directory):
 
 def command(path, is_calm):
     """As root in a network of its own, so that those which run side by side never want the same port."""
-    calmly = CALMLY if is_calm else []
+    calmly = [*CALMLY, "prlimit", f"--cpu={TEST_TIMEOUT_S}"] if is_calm else []  # each test is a process
     if os.geteuid() != 0:
         return [*calmly, path]
     return ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", *calmly, path]  # a network is made, and not waited for, at once
@@ -45,8 +47,10 @@ def command(path, is_calm):
 def run_program(report, name, directory, program, is_calm):
     with tempfile.TemporaryDirectory() as scratch:
         tap_file = os.path.join(scratch, "tap")
-        done = run(command(os.path.join(REPOSITORY, directory, program), is_calm),
-                   env={**os.environ, "CK_TAP_LOG_FILE_NAME": tap_file, "CK_DEFAULT_TIMEOUT": TEST_TIMEOUT_S, "TSAN_OPTIONS": TSAN_OPTIONS})
+        factor = CALM_TIMEOUT_FACTOR if is_calm else 1
+        limits = {"CK_DEFAULT_TIMEOUT": str(TEST_TIMEOUT_S), "CK_TIMEOUT_MULTIPLIER": str(factor)}
+        done = run(command(os.path.join(REPOSITORY, directory, program), is_calm), timeout_s=LAST_TIMEOUT_S if is_calm else TIMEOUT_S,
+                   env={**os.environ, **limits, "CK_TAP_LOG_FILE_NAME": tap_file, "TSAN_OPTIONS": TSAN_OPTIONS})
         try:
             with open(tap_file, encoding="utf-8", errors="replace") as tap:
                 lines = tap.read().splitlines()
