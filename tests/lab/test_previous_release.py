@@ -23,6 +23,7 @@ PAGES = f"""
 import http.server as h, sys
 class Page(h.BaseHTTPRequestHandler):
     def do_GET(self): self.send_response(200); self.end_headers()
+h.ThreadingHTTPServer.request_queue_size = 1024  # all that waited for an agent come at once
 server = h.ThreadingHTTPServer(('', {PAGE_PORT}), Page)
 print('ready', flush=True); server.serve_forever()
 """
