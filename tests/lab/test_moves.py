@@ -201,6 +201,18 @@ class Moves(MovesTest):
         self.hook("host2", "prepare", VM).check_returncode()
         self.assertEqual((self.row()["host"], "move" in self.row()), ("host2", False))
 
+    def test_the_hook_of_libvirt_outlasts_a_leader(self):
+        """Its command goes to a leader that never answers."""
+        self.up(managers=3)
+        for operation, dips in (("release", []), ("prepare", [dip(VM), dip6(VM)])):
+            leader = eventually(self.lab.leader, "a manager leads")
+            self.lab.kill(leader, "STOP")
+            done = self.hook("host1", operation, "vm1")
+            self.lab.kill(leader, "KILL")
+            self.lab.start(leader)
+            attached = [row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == VM]
+            self.assertEqual((done.returncode, sorted(attached)), (0, dips), done.stderr)
+
 
 class Guests(MovesTest):
     def test_emulated_machines_are_migrated_during_transfers(self):
