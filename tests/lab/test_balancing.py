@@ -81,10 +81,10 @@ class Balancing(LabTest):
         replies = [at_the_muxes(f"{side} {ports} ip saddr {self.vip}") for side in ("iifname", "oifname")]
         replies_of_dips = at_the_muxes(f"oifname {ports} ip saddr 10.1.0.0/16")
         at_the_client = self.watch("client1", f"ip saddr {self.vip} tcp sport 80")
-        self.assert_answers(self.lab.http(self.vip, 50), SIX_VMS, 50)
-        self.assertGreaterEqual(requests_in.packets(), 50 * 4)
+        self.assert_answers(self.lab.http(self.vip, 100), SIX_VMS, 100)
+        self.assertGreaterEqual(requests_in.packets(), 100 * 4)
         eventually(lambda: encapsulated_out.packets() == requests_in.packets(), "every packet to the muxes has left them again")
-        self.assertGreaterEqual(at_the_client.packets(), 50 * 3)
+        self.assertGreaterEqual(at_the_client.packets(), 100 * 3)
         self.assertEqual([w.packets() for w in (*replies, replies_of_dips)], [0, 0, 0])
 
     def test_packets_go_encapsulated_from_the_mux_to_the_dip(self):

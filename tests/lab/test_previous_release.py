@@ -70,8 +70,8 @@ class PreviousRelease(unittest.TestCase):
         self.assertEqual(child.stdout.readline(), "ready\n", f"{node}: {argv[0]}")
         return child
 
-    def attempts(self, node, target):
-        return self.python(node, f"{TOOLS}/attempts.py", target, "--interval", 0.05, "--seconds", ATTEMPTS_S, "--patience", PATIENCE_S)
+    def attempts(self, node, target, *more):
+        return self.python(node, f"{TOOLS}/attempts.py", target, "--interval", 0.05, "--seconds", ATTEMPTS_S, "--patience", PATIENCE_S, *more)
 
     def begin_connections(self):
         for vm in VMS:
@@ -81,7 +81,9 @@ class PreviousRelease(unittest.TestCase):
         self.assertTrue(self.change(), "all muxes and agents have the VIP")
         self.lab.wait_announced(VIP)
         self.loads = {"of the VIP": Load(self.lab, VIP, 100, 20), "by SNAT": Load(self.lab, CLIENT, 30, 10, node=VMS[0], port=SNAT_PORT)}
-        self.newcomers = {"to the VIP": self.attempts("client1", f"{VIP}:80"), "by SNAT": self.attempts(VMS[1], f"{CLIENT}:{PAGE_PORT}")}
+        # An agent of 0.1.0 can take a connection for an earlier one from the same port (test_port_reuse).
+        self.newcomers = {"to the VIP": self.attempts("client1", f"{VIP}:80", "--first-port", 10000),
+                          "by SNAT": self.attempts(VMS[1], f"{CLIENT}:{PAGE_PORT}")}
 
     def end_connections(self):
         for what, child in self.newcomers.items():
