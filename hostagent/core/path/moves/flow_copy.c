@@ -140,10 +140,15 @@ static bool take(struct agent *a, struct addr_ref dip, const struct flow_record 
 	return true;
 }
 
+bool flow_copy_make_ready(struct agent *a)
+{
+	agent_flows_go_on_ending(a, MOVE_RECORDS_MAX);
+	return a->ending.n == 0;
+}
+
 uint32_t flow_copy_take(struct agent *a, struct addr_ref dip, const struct move_message *m, bool replaces)
 {
 	uint32_t n_left = 0;
-	agent_flows_go_on_ending(a, UINT32_MAX); // what an earlier stay of the VM has left
 	for (uint32_t i = 0; i < m->n_records; i++)
 		n_left += !take(a, dip, &m->records[i], replaces);
 	return n_left;

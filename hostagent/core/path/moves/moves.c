@@ -275,13 +275,16 @@ static uint64_t tend_giver(struct moves *m, struct move *v, struct mono_time now
 struct taking {
 	const struct move *move;
 	const struct move_message *message;
+	bool is_ready;
 	uint32_t n_left;
 };
 
 static void take_portion(struct agent *a, void *arg)
 {
 	struct taking *t = arg;
-	t->n_left = flow_copy_take(a, t->move->ref, t->message, !t->move->is_here);
+	t->is_ready = flow_copy_make_ready(a);
+	if (t->is_ready)
+		t->n_left = flow_copy_take(a, t->move->ref, t->message, !t->move->is_here);
 }
 
 static struct addr_ref ref_of_vip(const struct moves *m, struct move *v, const struct ip_addr *vip)
@@ -300,8 +303,9 @@ static bool take_flows(struct moves *m, struct move *v, struct move_message *mes
 	struct taking t = { .move = v, .message = message };
 	for (uint32_t i = 0; i < message->n_records; i++)
 		message->records[i].vip_ref = ref_of_vip(m, v, &message->records[i].vip);
-	if (!m->io.run(take_portion, &t, m->io.user))
-		return false;
+	while (!t.is_ready) // the worker turns to packets in between
+		if (!m->io.run(take_portion, &t, m->io.user))
+			return false;
 	m->counters.move_flows_taken += message->n_records - t.n_left;
 	m->counters.move_flows_refused += t.n_left;
 	return true;

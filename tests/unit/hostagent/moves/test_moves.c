@@ -12,7 +12,7 @@
 #define PREPARED ((uint64_t)7 << MOVE_SWITCH_BITS)
 #define INCOMING "incoming"
 
-enum { N_FLOWS = 2048, QUEUE_MAX = 64, PORT_THERE = 1 };
+enum { N_FLOWS = 4 * FLOWS_END_BUDGET, QUEUE_MAX = 64, PORT_THERE = 1 };
 
 struct side {
 	struct agent_fixture f;
@@ -73,7 +73,10 @@ static void close_link(void *link, void *user)
 
 static bool run(moves_work_fn *work, void *arg, void *user)
 {
-	work(&((struct side *)user)->f.agent, arg);
+	struct agent *a = &((struct side *)user)->f.agent;
+	const uint32_t n_before = a->flows.n_flows;
+	work(a, arg);
+	ck_assert_uint_le(n_before, a->flows.n_flows + MOVE_RECORDS_MAX); // other VMs wait meanwhile
 	return true;
 }
 
@@ -376,6 +379,25 @@ START_TEST(what_a_move_that_was_called_off_has_copied_is_forgotten)
 }
 END_TEST
 
+START_TEST(many_flows_of_an_earlier_copy_end_in_portions_and_take_no_new_one_along)
+{
+	set_up(false);
+	open_inbound(10000, 2 * FLOWS_END_BUDGET);
+	prepare(PREPARED);
+	for (uint32_t n = 0; n < 2 * FLOWS_END_BUDGET; n += MOVE_RECORDS_MAX)
+		settle(MOVE_PORTION_US);
+	ck_assert_uint_eq(target->f.agent.flows.n_flows, 2 * FLOWS_END_BUDGET);
+	agent_flows_end(&source->f.agent, test_ref4(DIP));
+	agent_flows_go_on_ending(&source->f.agent, UINT32_MAX);
+	open_inbound(20000, 1);
+	prepare(2 * PREPARED);
+	settle(MOVE_PASS_US);
+	ck_assert_uint_eq(target->f.agent.flows.n_flows, 1);
+	ck_assert_uint_eq(target->f.agent.ending.n, 0);
+	tear_down();
+}
+END_TEST
+
 START_TEST(a_copy_outlives_a_packet_that_a_mux_sends_to_another_dip_of_the_target)
 {
 	set_up(false);
@@ -465,6 +487,7 @@ SUITE_MAIN("agent moves", flows_are_copied_ahead_and_the_last_ones_with_the_clai
            without_an_answer_the_taker_goes_on_and_repeats_its_claim,
            a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not,
            only_the_expected_host_gets_flows_or_the_dip, what_a_move_that_was_called_off_has_copied_is_forgotten,
+           many_flows_of_an_earlier_copy_end_in_portions_and_take_no_new_one_along,
            a_copy_outlives_a_packet_that_a_mux_sends_to_another_dip_of_the_target,
            the_source_forwards_plain_packets_and_says_what_does_not_fit,
            the_source_lets_go_when_it_has_been_quiet_and_only_if_the_network_follows)
