@@ -111,6 +111,24 @@ START_TEST(a_dip_that_flaps_does_not_begin_anew_each_time)
 }
 END_TEST
 
+START_TEST(a_step_waits_while_the_history_is_full)
+{
+	begin();
+	apply(WEB ELEVEN);
+	for (unsigned weight = 1; weight < GENERATIONS_MAX; weight++, now_ms++) {
+		char text[128];
+		ck_assert(text_format(text, sizeof text, WEB "10.1.1.11:80*%u " TWELVE, weight));
+		apply(text);
+	}
+	ck_assert_uint_eq(history()->n_generations, GENERATIONS_MAX);
+	pass_until(3599999);
+	ck_assert_uint_eq(history()->starts[0].step, 1);
+	pass_until(3601000);
+	ck_assert_uint_eq(endpoint_history_present(history())->members[0].weight, GENERATIONS_MAX - 1);
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(under_any_changes_steps_push_out_nothing_and_come_to_an_end)
 {
 	unsigned seed = test_seed();
@@ -135,4 +153,5 @@ START_TEST(under_any_changes_steps_push_out_nothing_and_come_to_an_end)
 END_TEST
 
 SUITE_MAIN("slow start", a_dip_that_joins_others_gets_its_weight_in_five_steps, the_first_dips_of_an_endpoint_need_none,
-           a_dip_that_flaps_does_not_begin_anew_each_time, under_any_changes_steps_push_out_nothing_and_come_to_an_end)
+           a_dip_that_flaps_does_not_begin_anew_each_time, a_step_waits_while_the_history_is_full,
+           under_any_changes_steps_push_out_nothing_and_come_to_an_end)
