@@ -203,6 +203,10 @@ START_TEST(whom_an_endpoint_does_not_answer_it_does_not_speak_to)
 		struct agent_packet p = vm_sends_frame(&frame);
 		ck_assert_int_eq(p.verdict, AGENT_TO_UPLINK);
 		ck_assert_uint_eq(f.agent.counters.outbound_plain_packets, 1);
+		add_service("203.0.113.50", false); // it has no list, and speaks though it is not the lowest
+		frame = datagram(VM, 5353, "192.0.2.124", 123);
+		ck_assert_int_eq(vm_sends_frame(&frame).verdict, AGENT_TO_UPLINK);
+		ck_assert_uint_eq(f.agent.counters.flows_begun_by_service, 2);
 		fixture_fini(&f);
 	}
 }
