@@ -28,6 +28,11 @@ cd "$1"
 "$0" && exit 0 || exit $?"""]
 
 
+def stop(child):
+    """unshare ignores SIGTERM, and takes its child along when it is killed. A lab must get the time to take itself away."""
+    child.send_signal(signal.SIGKILL if child.args[0] == ALONE[0] else signal.SIGTERM)
+
+
 class Children:
     """The processes that run, so that all end with us."""
 
@@ -45,7 +50,7 @@ class Children:
                 try:
                     code = child.wait(timeout_s)
                 except subprocess.TimeoutExpired:
-                    child.terminate()
+                    stop(child)
                     child.wait()
                     code = 124
                 finally:
@@ -57,7 +62,7 @@ class Children:
         self.is_over = True
         for child in list(self.running):
             with contextlib.suppress(ProcessLookupError):
-                child.send_signal(signal.SIGTERM)
+                stop(child)
 
 
 class Slot:
