@@ -183,17 +183,22 @@ START_TEST(half_a_handshake_ends_in_time_however_slowly_it_goes_on)
 	RUN_UNTIL(refusals().n_garbled == 1);
 	int silent = throw("", 0);
 	int slow = throw(hello, 10);
+	int slow_later = throw(hello, n);
+	ck_assert_int_eq(send(slow_later, "\x17\x03\x03\x10\x00", 5, MSG_NOSIGNAL), 5); // a record of 4 KB begins
 	uint64_t begin_ms = uv_hrtime() / 1000000;
-	for (size_t at = 10; refusals().n_slow < 2;) {
+	for (size_t at = 10; refusals().n_slow < 3;) {
 		check_friend();
 		if (uv_hrtime() / 1000000 - begin_ms >= (at - 9) * CONN_SECURE_MS / 50 &&
-		    at < n - 1) // fifty bytes in the time that it has
+		    at < n - 1) { // fifty bytes in the time that it has
 			(void)!send(slow, hello + at++, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+			(void)!send(slow_later, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+		}
 		uv_run(&loop, UV_RUN_ONCE);
 	}
 	ck_assert_uint_ge(uv_hrtime() / 1000000 - begin_ms, CONN_SECURE_MS - 100);
 	close(silent);
 	close(slow);
+	close(slow_later);
 	memory_free(hello);
 	tls_session_destroy(client);
 	tear_down();
