@@ -62,6 +62,20 @@ START_TEST(refusals_count_for_each_group_and_outlast_changes)
 }
 END_TEST
 
+// Each tenant's groups are numbered from 0.
+START_TEST(a_group_of_another_tenant_is_none_of_ones_own)
+{
+	begin("in udp 53 from group a");
+	fixture_change(&f, test_put_group("other", "a", ""));
+	fixture_change(&f, test_put_group("other", "b", ""));
+	fixture_change(&f, test_put_policy(PEER, "other", "a b"));
+	ck_assert_int_eq(comes(1, 53), DROP_GROUP_IN);
+	fixture_change(&f, test_put_policy(PEER, "shop", "a"));
+	ck_assert_int_eq(comes(1, 53), DROP_NONE);
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(forbidden_flows_end_in_half_a_second_however_often_the_walls_change)
 {
 	begin("in udp 53-54 from anywhere");
@@ -157,7 +171,7 @@ START_TEST(probes_pass_groups_and_limits)
 }
 END_TEST
 
-SUITE_MAIN("walled", refusals_count_for_each_group_and_outlast_changes,
+SUITE_MAIN("walled", refusals_count_for_each_group_and_outlast_changes, a_group_of_another_tenant_is_none_of_ones_own,
            forbidden_flows_end_in_half_a_second_however_often_the_walls_change,
            the_next_process_knows_who_began_a_connection, a_large_frame_passes_whole_or_is_refused_as_its_packets,
            a_dip_sends_as_much_as_its_own_limit_or_the_clusters_allows, probes_pass_groups_and_limits)
