@@ -142,5 +142,15 @@ START_TEST(an_agent_has_no_transactions)
 }
 END_TEST
 
-SUITE_MAIN("permissions", an_agent_has_no_transactions, each_role_may_send_what_is_its_own_and_nothing_else,
-           a_node_subscribes_as_itself_only, an_agent_changes_the_dips_of_its_host_and_an_operator_everything)
+START_TEST(what_a_node_tells_unasked_counts_against_its_limit)
+{
+	static const enum message_type types[] = { MESSAGE_HEALTH, MESSAGE_SNAT_ASK, MESSAGE_OVERLOAD, MESSAGE_PATH_REPORT,
+		                                       MESSAGE_RENEW_REQUEST };
+	for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+		ck_assert_msg(message_rules_of(types[i])->is_report, "row %zu", i);
+}
+END_TEST
+
+SUITE_MAIN("permissions", what_a_node_tells_unasked_counts_against_its_limit, an_agent_has_no_transactions,
+           each_role_may_send_what_is_its_own_and_nothing_else, a_node_subscribes_as_itself_only,
+           an_agent_changes_the_dips_of_its_host_and_an_operator_everything)
