@@ -209,6 +209,26 @@ static void put_rebuild(struct snat_control *s)
 	s->needs_rebuild = false;
 }
 
+// Whether a DIP gets ports depends on the VIPs that list it and on where it is attached.
+static bool may_void_refusals(const struct update *u)
+{
+	for (uint32_t i = 0; i < u->changes.n; i++) {
+		const struct change *c = &u->changes.items[i];
+		if (!c->is_delete && (c->key.kind == OBJECT_VIP || c->key.kind == OBJECT_DIP))
+			return true;
+	}
+	return false;
+}
+
+static void put_ask_again(struct snat_control *s)
+{
+	static const struct snat_order order = { .kind = SNAT_ORDER_ASK_AGAIN };
+	if (snat_order_queue_reserve(&s->orders, 1) != 0)
+		return; // the refusals end with their time
+	snat_order_queue_put(&s->orders, &order);
+	s->has_refusals = false;
+}
+
 int snat_control_on_vms(struct snat_control *s, const struct agent_config *before, const struct agent_config *next)
 {
 	struct snat_order order = { .kind = SNAT_ORDER_VM_GONE };
@@ -272,6 +292,8 @@ int snat_control_on_update(struct snat_control *s, const struct update *u, bool 
 	s->lease_version = u->lease_version;
 	count_orders(s, n_before);
 	*ret_is_changed = s->orders.n != n_before || s->leases.n != n_leases_before;
+	if (s->has_refusals && may_void_refusals(u))
+		put_ask_again(s);
 	return 0;
 }
 
@@ -280,6 +302,7 @@ void snat_control_on_reply(struct snat_control *s, const struct message *reply, 
 	const struct error *err = &reply->snat_reply.err;
 	struct addr_ref dip = addr_handles_give(s->config.handles, reply->snat_reply.dip.bytes);
 	if (err->code != 0) {
+		s->has_refusals = true;
 		s->counters.snat_requests_refused++;
 		if (event_is_due(s, now_ms))
 			log_warn("snat-refused", "dip=%s code=%s suppressed=%" PRIu64 " text=\"%s\"",

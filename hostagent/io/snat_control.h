@@ -2,6 +2,7 @@
 //
 //   Update ------> lease_set --differences--> orders ----> worker
 //   SnatReply ------------------------------> ANSWERED --> worker
+//   a VIP or DIP changed after a refusal ---> ASK_AGAIN -> worker
 //   link came or went ----------------------> LINK ------> worker
 //   worker --WANTED--> SnatAsk{REQUEST} ----> leader        the worker repeats what is not answered, with the same seq
 //   worker --RETURNED--> lease_set, the file, SnatAsk{RETURN} --> leader      repeated until it is seen to have ended
@@ -42,6 +43,7 @@ struct snat_control {
 	bool is_up; // there is a leader
 	bool worker_is_up; // what the worker was told of that
 	bool has_unsaved_returns;
+	bool has_refusals; // since the worker was last told to ask again
 	bool needs_rebuild; // the worker has not been told to count the flows of the process before
 	bool is_gone; // leases are suspended
 	uint64_t lease_version;

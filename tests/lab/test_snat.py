@@ -9,7 +9,7 @@ from harness import TOOLS, LabTest, dip, endpoint, eventually
 CLIENT = "198.51.100.11"
 PORT = 7001
 PORTS = range(7001, 7021)
-FULL_PORTS = range(7201, 7205)  # of tests that fill a destination: others do not connect there
+FULL_PORTS = range(7201, 7206)  # of tests that fill a destination: others do not connect there
 CYCLES = int(os.environ.get("ANANTA_SNAT_CYCLES", "2"))  # of two VMs each; one takes 20 s
 READY_PORT = 7100  # only for wait_ready: its connections take no ports towards the others
 VM = "vm1-1"
@@ -224,6 +224,14 @@ class Exhaustion(SnatTest):
         eventually(lambda: any("snat-exhausted" in line and dip(VM) in line and CLIENT in line for line in self.lab.log_tail("host1", 50)),
                    "an event names the DIP and the destination")
 
+    def test_a_vm_that_was_refused_is_served_as_soon_as_there_are_ports(self):
+        self.use([VM], prealloc_ports=16, first_port=65520)
+        self.wait_ready(VM)
+        self.assertEqual(self.tcp(VM, 24, "--reset", ports=(7205,))["errors"], {"ECONNREFUSED": 8})
+        more_ports = {"vip": self.vip, "tenant": "test", "snat": snat([VM], prealloc_ports=16)}
+        self.lab.anantactl("vip", "apply", "--wait", "-f", "-", stdin=json.dumps(more_ports))
+        self.assert_all_open(self.tcp(VM, 150, "--reset", ports=(7205,)), 150)
+
     def test_other_destinations_are_not_concerned(self):
         self.use([VM], prealloc_ports=16, max_ports_per_dip=16)
         self.wait_ready(VM)
@@ -325,7 +333,7 @@ class Survival(SnatTest):
         self.assert_sound()
 
     def test_cycles_of_growing_and_giving_back(self):
-        vms = ["vm2-2", "vm3-1"]  # with which no test before has left connections
+        vms = ["vm2-2", "vm3-1"]
         self.settings(quarantine_s=1)
         self.use(vms, prealloc_ports=16, idle_s=1)
         for vm in vms:

@@ -238,6 +238,12 @@ static void on_answered(struct snat *s, const struct snat_order *o)
 	snat_make_ready(s, slot);
 }
 
+static void forget_refusals(struct snat *s)
+{
+	for (uint32_t i = 0; i < s->n_dips_seen; i++)
+		s->dips[i].refused_until = mono_from_us(0);
+}
+
 static void on_link(struct snat *s, bool is_up)
 {
 	if (s->is_up != is_up)
@@ -266,6 +272,7 @@ void snat_order(struct snat *s, const struct snat_order *order, struct flow_tabl
 	case SNAT_ORDER_END: on_end(s, order); break;
 	case SNAT_ORDER_ANSWERED: on_answered(s, order); break;
 	case SNAT_ORDER_LINK: on_link(s, order->is_up); break;
+	case SNAT_ORDER_ASK_AGAIN: forget_refusals(s); break;
 	case SNAT_ORDER_REBUILD: on_rebuild(s, flows); break;
 	case SNAT_ORDER_VM_GONE: // its flows told already that they ended
 	case SNAT_ORDER_HEALTH: break;

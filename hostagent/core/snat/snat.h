@@ -58,6 +58,7 @@ enum snat_order_kind {
 	// A leader can be asked (is_up), or not: what nothing is left for is held for SNAT_HOLD_US, in which another leader may
 	// come, and from then on refused. Up: unanswered requests and returns are reported again, at once.
 	SNAT_ORDER_LINK,
+	SNAT_ORDER_ASK_AGAIN, // the configuration has changed since the refusals: no DIP waits for the end of SNAT_REFUSAL_US
 	// All leases that were saved have come, or there were none: count the flows that use them, once, after the start. Before
 	// it no SNAT flow begins: packets are held. To be sent in any case.
 	SNAT_ORDER_REBUILD,

@@ -181,6 +181,7 @@ static void format_order(const struct snat_order *o, char *buf, size_t size)
 		text_format(buf, size, "answer %llu %s", (unsigned long long)o->seq, error_code_name(o->code));
 		return;
 	case SNAT_ORDER_LINK: text_format(buf, size, "link %s", o->is_up ? "up" : "down"); return;
+	case SNAT_ORDER_ASK_AGAIN: text_format(buf, size, "ask again"); return;
 	case SNAT_ORDER_REBUILD: text_format(buf, size, "rebuild"); return;
 	case SNAT_ORDER_VM_GONE: text_format(buf, size, "vm gone"); return;
 	case SNAT_ORDER_HEALTH: text_format(buf, size, "health %u:%u %u", o->protocol, o->first_port, o->health); return;

@@ -212,6 +212,37 @@ START_TEST(an_answer_follows_its_leases)
 }
 END_TEST
 
+static const char *orders_after(enum object_kind kind, bool is_delete)
+{
+	bool has_leases = true;
+	struct change change = { .key = { .kind = kind }, .is_delete = is_delete };
+	struct update u = { .changes = { .n = 1, .items = &change } };
+	ck_assert_int_eq(snat_control_on_update(&w.snat, &u, &has_leases), 0);
+	ck_assert(!has_leases);
+	return take_orders();
+}
+
+START_TEST(after_a_refusal_the_worker_asks_again_when_a_vip_or_dip_changes)
+{
+	static const enum object_kind kinds[] = { OBJECT_VIP, OBJECT_DIP };
+	set_up();
+	connect_with(1, START_MS);
+	(void)take_orders();
+	struct message refusal = { .type = MESSAGE_SNAT_REPLY };
+	refusal.snat_reply.dip = ip_addr_from_v4(test_ip4(DIP));
+	error_set(&refusal.snat_reply.err, ERR_NOT_FOUND, "in no list");
+	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+		ck_assert_str_eq(orders_after(kinds[i], false), ""); // no refusal is left
+		snat_control_on_reply(&w.snat, &refusal, START_MS);
+		(void)take_orders();
+		ck_assert_str_eq(orders_after(OBJECT_UNHEALTHY, false), "");
+		ck_assert_str_eq(orders_after(kinds[i], true), "");
+		ck_assert_str_eq(orders_after(kinds[i], false), "ask again");
+	}
+	tear_down();
+}
+END_TEST
+
 START_TEST(a_return_is_asked_until_it_is_confirmed)
 {
 	set_up();
@@ -421,9 +452,9 @@ END_TEST
 SUITE_MAIN("agent snat control", leases_reach_the_worker_once_and_then_the_count_of_flows,
            orders_that_have_no_room_wait_and_keep_their_order, what_is_reported_together_is_one_message,
            a_message_holds_a_bounded_number_of_operations, an_answer_follows_its_leases,
-           a_return_is_asked_until_it_is_confirmed, a_return_is_asked_in_the_end_also_when_nothing_can_be_saved,
-           a_lost_return_is_repeated_after_a_reconnect, the_worker_hears_of_the_link,
-           a_link_that_refuses_a_message_loses_nothing,
+           after_a_refusal_the_worker_asks_again_when_a_vip_or_dip_changes, a_return_is_asked_until_it_is_confirmed,
+           a_return_is_asked_in_the_end_also_when_nothing_can_be_saved, a_lost_return_is_repeated_after_a_reconnect,
+           the_worker_hears_of_the_link, a_link_that_refuses_a_message_loses_nothing,
            without_a_leader_for_long_no_lease_is_used_until_it_is_confirmed, a_gone_time_of_0_never_comes,
            a_restarted_agent_has_its_leases_at_once, leases_that_were_saved_too_long_ago_are_counted_but_not_used,
            events_are_limited_and_the_rest_is_counted, an_update_without_memory_is_refused_and_can_come_again)

@@ -163,6 +163,24 @@ START_TEST(after_a_refusal_packets_are_refused_and_nothing_is_asked_for_a_second
 }
 END_TEST
 
+START_TEST(a_refusal_does_not_outlast_a_change_of_the_configuration)
+{
+	struct agent_fixture f;
+	fixture_init(&f, 64);
+	fixture_add_snat(&f, NULL);
+	struct snat_report r;
+	vm2_connects(&f, 50000);
+	ck_assert(reported(&f, SNAT_REPORT_WANTED, &r));
+	fixture_answer(&f, VM2, r.seq, ERR_NOT_FOUND);
+	ck_assert_int_eq(vm2_connects(&f, 50001).verdict, AGENT_TO_VM);
+	agent_snat_order(&f.agent, &(struct snat_order){ .kind = SNAT_ORDER_ASK_AGAIN });
+	ck_assert_int_eq(vm2_connects(&f, 50002).verdict, AGENT_HOLD);
+	ck_assert(reported(&f, SNAT_REPORT_WANTED, &r));
+	ck_assert_uint_eq(r.seq, 101);
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_packet_that_was_held_too_long_is_refused)
 {
 	struct agent_fixture f;
@@ -748,7 +766,7 @@ SUITE_MAIN("agent snat", a_dip_whose_vm_is_gone_leaves_its_slot_at_once,
            a_packet_without_a_port_is_held_until_the_lease_comes, before_the_rebuild_everything_is_held,
            an_unanswered_request_is_repeated_with_its_number,
            after_a_refusal_packets_are_refused_and_nothing_is_asked_for_a_second,
-           a_packet_that_was_held_too_long_is_refused,
+           a_refusal_does_not_outlast_a_change_of_the_configuration, a_packet_that_was_held_too_long_is_refused,
            without_a_leader_packets_are_held_for_a_while_and_then_refused_but_leases_serve,
            leases_are_not_used_when_they_may_be_somebody_elses_by_now, a_port_serves_many_destinations_and_each_once,
            consecutive_ports_to_one_destination_are_not_consecutive_numbers,
