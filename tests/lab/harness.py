@@ -33,6 +33,7 @@ import watch  # noqa: E402
 STATE_ROOT = "/run/ananta-lab"
 POLL_S = 0.05
 DEADLINE_S = 30
+WARNINGS = 12  # among the last words of a lab
 
 # Not exceeded by chance in one of a million runs: chi-square by degrees of freedom.
 CHI_SQUARE_LIMIT = {1: 23.9, 2: 27.6, 3: 30.7, 4: 33.4, 5: 35.9}
@@ -95,14 +96,19 @@ class Lab:
         self.lab("down")
 
     def last_words(self):
-        """Of its programs and the consoles of its emulated machines; those that do not run come first."""
+        """Of its programs and the consoles of its emulated machines. The report recalls only the first lines, so what says most comes first:
+        programs that do not run, then the newest warnings of all."""
         lab = lifecycle.Lab(self.prefix)
         if lab.topo is None:
             return []
         programs = [(node.name, lab.process(node, name)) for node in lab.topo.nodes.values() if node.kind not in ("vm", "client")
                     for name in node.programs]
-        programs.sort(key=lambda each: each[1].state() == "running")
-        return [f"{name} ({process.state()}): {line}" for name, process in programs for line in process.log_tail(4) or ["(nothing)"]]
+        ends = [(process.state() == "running", f"{name} ({process.state()}): {line}")
+                for name, process in programs for line in process.log_tail(4) or ["(nothing)"]]
+        warnings = sorted((line, name) for name, process in programs for line in process.log_tail(100)
+                          if " level=warn " in line or " level=error " in line)  # a line begins with its time
+        return [*(line for runs, line in ends if not runs), *(f"{name} warned: {line}" for line, name in reversed(warnings[-WARNINGS:])),
+                *(line for runs, line in ends if runs)]
 
     def status(self):
         lab = lifecycle.Lab(self.prefix)

@@ -10,7 +10,7 @@ from suites.processes import REPOSITORY
 SKIPS = os.path.join(REPOSITORY, "tests", "skips.txt")
 DURATIONS = os.path.join(REPOSITORY, "build", "durations.json")
 N_SLOWEST = 10
-RECALLED_LINES, RECALLED_COLUMNS = 15, 300  # of what a failure said
+RECALLED_LINES, RECALLED_COLUMNS = 30, 300  # of what a failure said
 
 
 def read_skips():
