@@ -140,6 +140,11 @@ uint64_t conn_silent_ms(const struct conn *c)
 	return uv_now(c->timer.loop) - c->last_rx_ms;
 }
 
+uint64_t conn_heard_ms(const struct conn *c)
+{
+	return c->last_rx_ms;
+}
+
 void conn_set_liveness(struct conn *c, uint32_t ping_ms, uint32_t dead_ms)
 {
 	c->ping_ms = ping_ms;
@@ -329,6 +334,8 @@ static void on_connected(uv_connect_t *request, int status)
 	struct error err = { 0 };
 	if (c->state != CONN_CONNECTING)
 		return;
+	if (status == 0 || status == UV_ECONNREFUSED)
+		c->last_rx_ms = uv_now(c->timer.loop);
 	if (status != 0) {
 		conn_fail(c, ERR_UNAVAILABLE, uv_strerror(status));
 	} else if (c->tls == NULL) {

@@ -90,6 +90,9 @@ void conn_resume(struct conn *c);
 // Since when nothing has come from the peer.
 uint64_t conn_silent_ms(const struct conn *c);
 
+// When the peer or its machine answered last, in ms of the loop; to accept or refuse the connection is an answer. 0: it never did.
+uint64_t conn_heard_ms(const struct conn *c);
+
 size_t conn_queued_bytes(const struct conn *c);
 
 void conn_set_user(struct conn *c, void *user);

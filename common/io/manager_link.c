@@ -601,16 +601,8 @@ const char *manager_link_certificate_problem(struct manager_link *link)
 
 uint64_t manager_link_heard_ms(const struct manager_link *link)
 {
-	if (link->conn == NULL || link->state != LINK_OPEN)
-		return link->heard_ms;
-	return uv_now(link->loop) - conn_silent_ms(link->conn);
-}
-
-static void note_heard(struct manager_link *l, const struct error *reason)
-{
-	l->heard_ms = manager_link_heard_ms(l);
-	if (strcmp(reason->text, uv_strerror(UV_ECONNREFUSED)) == 0)
-		l->heard_ms = uv_now(l->loop);
+	const uint64_t present_ms = link->conn != NULL ? conn_heard_ms(link->conn) : 0;
+	return present_ms > link->heard_ms ? present_ms : link->heard_ms;
 }
 
 static void on_close(struct conn *c, const struct error *reason, void *user)
@@ -618,7 +610,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	struct manager_link *l = user;
 	if (l == NULL || l->conn != c)
 		return;
-	note_heard(l, reason);
+	l->heard_ms = manager_link_heard_ms(l);
 	l->conn = NULL;
 	l->state = LINK_WAITING;
 	drop_update(l);

@@ -70,7 +70,7 @@ void manager_link_describe(const struct manager_link *link, struct node_status *
 // What is wrong with this program's certificate, as its files are now; NULL: nothing.
 const char *manager_link_certificate_problem(struct manager_link *link);
 
-// When any manager, or its machine, gave a sign of life last, in ms of the loop: it said something, or refused a connection. 0: none ever did.
+// When any manager, or its machine, gave a sign of life last, in ms of the loop: it said something, or accepted or refused a connection. 0: none ever did.
 uint64_t manager_link_heard_ms(const struct manager_link *link);
 
 // Sends what is not answered as such (SnatAsk) to the leader; only while the link is up, else ERR_UNAVAILABLE. It may be lost

@@ -4,7 +4,7 @@
 //                                                                   --still silence------> CUT_OFF_PUT_BACK: it was not the cause
 //
 // A port cuts the host off at once. So attachments are innocent when a manager, or its machine, is heard CUT_OFF_PROOF_MS later, and managers that die
-// by themselves (their machines refuse connections, or they were heard after the last attachment) change nothing here. At most CUT_OFF_MAX
+// or hang by themselves (their machines answer connection requests, or they were heard after the last attachment) change nothing here. At most CUT_OFF_MAX
 // attachments may be the cause; of more nobody can say which.
 // Pure, time is given.
 #pragma once

@@ -522,6 +522,64 @@ static void close_on_any(struct fake_manager *m, struct conn *c, struct message 
 	conn_close(c);
 }
 
+// The kernel accepts for a program that does not run.
+static int start_hung_manager(const struct fake_manager *m)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	ck_assert_int_eq(ip_endpoint_parse(m->address, &addr, &port, NULL), 0);
+	struct sockaddr_in where = { .sin_family = AF_INET,
+		                         .sin_port = htons(port),
+		                         .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	ck_assert_int_eq(bind(fd, (struct sockaddr *)&where, sizeof where), 0);
+	ck_assert_int_eq(listen(fd, 16), 0);
+	return fd;
+}
+
+static void expect_to_hear(void)
+{
+	const uint64_t began_ms = uv_now(&loop);
+	create_link(true);
+	ck_assert_uint_eq(manager_link_heard_ms(test_link), 0);
+	while (manager_link_heard_ms(test_link) == 0)
+		uv_run(&loop, UV_RUN_ONCE);
+	ck_assert_uint_ge(manager_link_heard_ms(test_link), began_ms);
+	ck_assert(!manager_link_is_up(test_link));
+}
+
+START_TEST(managers_that_are_dead_are_heard_by_their_machines)
+{
+	set_up();
+	expect_to_hear();
+	tear_down();
+}
+END_TEST
+
+START_TEST(managers_that_hang_are_heard_by_their_machines)
+{
+	set_up();
+	const int fds[] = { start_hung_manager(&managers[0]), start_hung_manager(&managers[1]) };
+	expect_to_hear();
+	tear_down();
+	close(fds[0]);
+	close(fds[1]);
+}
+END_TEST
+
+START_TEST(managers_that_turn_a_seeker_away_are_heard)
+{
+	set_up();
+	for (int i = 0; i < N_MANAGERS; i++) {
+		managers[i].is_follower = true;
+		start_manager(&managers[i]);
+	}
+	expect_to_hear();
+	ck_assert_uint_eq(managers[0].n_accepted + managers[1].n_accepted, 0); // before it goes in anywhere
+	tear_down();
+}
+END_TEST
+
 START_TEST(a_command_whose_connection_broke_is_not_sent_twice)
 {
 	static const enum message_type commands[] = { MESSAGE_COMMAND_REQUEST, MESSAGE_ROLLBACK_REQUEST,
@@ -788,7 +846,9 @@ SUITE_MAIN("link", a_subscriber_follows_the_redirect_and_takes_a_snapshot_in_par
            a_request_goes_to_the_leader_whoever_is_asked_first, a_request_passes_followers_by_without_a_handshake,
            a_request_asks_followers_too_when_no_manager_of_the_list_leads,
            a_request_without_any_manager_says_so_at_its_deadline, a_command_whose_connection_broke_is_not_sent_twice,
-           pending_requests_fail_when_the_link_is_destroyed, a_connection_pings_and_closes_when_the_peer_is_silent,
+           managers_that_are_dead_are_heard_by_their_machines, managers_that_hang_are_heard_by_their_machines,
+           managers_that_turn_a_seeker_away_are_heard, pending_requests_fail_when_the_link_is_destroyed,
+           a_connection_pings_and_closes_when_the_peer_is_silent,
            time_in_which_the_program_stood_still_is_no_silence_of_the_peer,
            a_peer_that_does_not_read_is_left_before_it_takes_all_memory,
            a_subscriber_leaves_a_leader_that_falls_silent_for_another_manager,
