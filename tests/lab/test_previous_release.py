@@ -129,19 +129,24 @@ class PreviousRelease(unittest.TestCase):
         pid = self.machine.start(node, binaries=binaries)
         eventually(lambda: os.readlink(f"/proc/{pid}/exe").startswith(f"{binaries}/ananta-"), f"{name} runs a program of {binaries}", deadline_s=5)
 
+    def wait_for_all(self, after):
+        """A change does not need the last manager, but a new schema does."""
+        eventually(self.change, f"all have a change after {after}")
+        eventually(lambda: self.can_do_without("mgr1"), f"all managers answer after {after}")
+
     def upgrade(self, kinds):
         """All machines of a kind, then all of the next."""
         for kind in kinds:
             for node in self.nodes(kind):
                 self.replace(node, self.today)
-            eventually(self.change, f"all have a change after {kind} were upgraded")
+            self.wait_for_all(f"{kind} were upgraded")
 
     def go_back(self):
         """One machine of each kind, then the next: so old and new ones of a kind work together, too."""
         for number in "123":
             for node in (name for name in self.nodes() if name.endswith(number)):
                 self.replace(node, self.before)
-        eventually(self.change, "all have a change after all went back")
+        self.wait_for_all("all went back")
 
     def finish(self):
         """Affinity is a field that the managers of 0.1.0 keep without knowing it. It holds when all programs are upgraded and an operator asks for it,

@@ -162,10 +162,14 @@ class Systemd(Machines, LabTest):
         self.lab.wait_announced(self.vip)
         configuration = json.loads(pathlib.Path(machine.path("/etc/ananta/mux.json")).read_text(encoding="utf-8"))
         configuration["bgp"]["peers"][0]["name"] = "renamed"
+        # BFD may come up after BGP. The router's timeout is below a second once the mux has sent "Up" (RFC 5880 section 6.8.3), which the watchdog needs.
+        sessions = ("birdc", "-r", "-s", f"{self.lab.directory}/router1/bird.ctl", "show", "bfd", "sessions")
+        eventually(lambda: re.search(r"^10\.0\.0\.31 .* Up .* 0\.\d+$", self.lab.exec("router1", *sessions).stdout, re.MULTILINE), "BFD is up")
         write(machine, "/etc/ananta/mux.json", json.dumps(configuration))
         machine.run("kill", "-STOP", machine.show("MainPID")["MainPID"])
         eventually(lambda: "event=watchdog-kills" in machine.journal(), "the watchdog ends it")
-        eventually(lambda: "routers_told=1 of=1" in machine.journal(), "the watchdog tells the router")
+        told = eventually(lambda: re.findall(r"routers_told=\d+ of=\d+", machine.journal()), "the watchdog tells the routers")
+        self.assertEqual(told[0], "routers_told=1 of=1")
         eventually(lambda: re.search(r"peer_renamed .* Established", machine.run("birdc", "show", "protocols").stdout), "BIRD has the new file")
         self.lab.wait_announced(self.vip)
         self.assert_unit_is_good(machine)

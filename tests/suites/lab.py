@@ -19,7 +19,7 @@ TESTS_WORTH_A_LAB = 8
 CLOSE_S = 60
 # Tests that measure times, or look at the whole machine. Of test_noticing some only wait for what must happen.
 MEASURES = re.compile(r"test_noticing(?!: .*(over its restart|is not drained|expected status|sends to all|dips of an endpoint stay))"
-                      r"|test_overload|down leaves nothing behind")
+                      r"|test_overload|is acknowledged by all muxes and agents|down leaves nothing behind")
 # Where no earlier run has told how long a test takes: the first that fits. No lab should have a long one left when the others are done.
 EXPECTED_S = [(re.compile(pattern), seconds) for pattern, seconds in (
     (r"nothing breaks in a minute of trouble|test_guests|test_libvirt|vhost user socket of root|ran as root|machines are migrated", 70),
