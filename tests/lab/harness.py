@@ -51,7 +51,7 @@ def eventually(condition, what, deadline_s=DEADLINE_S):
             result = condition()
             if result:
                 return result
-        except (subprocess.SubprocessError, AssertionError, KeyError, ValueError) as error:
+        except (subprocess.SubprocessError, AssertionError, KeyError, TypeError, ValueError) as error:  # TypeError: null, as of a node that is away
             last_words = f" ({describe(error)})"
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {deadline_s} s: {what}{last_words}")
@@ -298,10 +298,11 @@ class Lab:
         eventually(lambda: self.status()[node]["programs"][i]["state"] == "dead", f"the watchdog ends {node}")
 
     def forget(self):
-        """Takes away the VIPs and settings of tests that ended while no manager led."""
+        """Takes away the VIPs and settings of tests that ended while no manager led. True when they are gone."""
         for row in self.ask("vip", "list"):
             self.anantactl("vip", "delete", row["vip"])
         self.anantactl("settings", "reset")
+        return True
 
     def is_well(self):
         muxes = {row["name"]: row["state"] for row in self.ask("mux", "list")}
@@ -391,7 +392,7 @@ class Labs:
         """After each test. That the lab becomes whole again is part of the test's result; one that does not is of no use to the next test."""
         try:
             cls.shared.repair()
-            cls.shared.forget()
+            eventually(cls.shared.forget, "the lab forgets the test")  # an election leaves the outcome of a command open
         except (AssertionError, subprocess.SubprocessError, KeyError, ValueError) as error:
             cls.drop_shared()
             raise AssertionError(f"the lab does not recover from this test: {describe(error)}") from error
