@@ -60,6 +60,14 @@ class Addresses(LabTest):
         self.assertEqual([after[name] - before[name] for name in ("flows_created", "snat_flows")], [0, 0])
         self.assertGreater(after["whole_outbound_packets"] - before["whole_outbound_packets"], 80000)
 
+    def test_a_client_comes_from_the_port_of_a_connection_that_it_had_with_an_endpoint(self):
+        self.lab.apply({**document(self.vip, endpoint(["vm1-1"])), "vm": {"dip": dip("vm1-1")}})
+        self.lab.wait_announced(self.vip)
+        ask = ("import socket, sys; s = socket.socket(); s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1); s.bind(('', 21987)); s.settimeout(30); "
+               "s.connect((sys.argv[1], int(sys.argv[2]))); s.sendall(b'GET / HTTP/1.0\\r\\n\\r\\n'); print(s.makefile().read())")
+        for port in (80, 8080):
+            self.assertIn("vm1-1", self.lab.exec("client1", "python3", "-c", ask, self.vip, port).stdout)
+
     def test_every_protocol_passes_in_both_directions(self):
         self.give_both("vm1-1")
         for node in ("vm1-1", "client1"):

@@ -3,6 +3,7 @@
 #include "common/packet/address_nat.h"
 #include "hostagent/core/path/fastpath_forward.h"
 #include "hostagent/core/path/fastpath_notes.h"
+#include "hostagent/core/path/flows.h"
 #include "hostagent/core/path/inbound.h"
 #include "hostagent/core/path/large.h"
 #include "hostagent/core/path/moved.h"
@@ -103,6 +104,22 @@ static void give(struct agent *a, struct agent_packet *p, const struct agent_who
 	counter_add(&a->counters.whole_inbound_packets, packet_count(p));
 }
 
+// A flow of the same client port to the same port of the VM, by way of an endpoint, would take the VM's answers. No other client port can
+// be shown without a flow, so a connection that is over gives way, and of UDP the latest VIP speaks.
+static void clear_way_back(struct agent *a, const struct agent_packet *p, const struct agent_whole *w)
+{
+	const bool is_udp = p->ip.protocol == IP_PROTO_UDP;
+	if (!is_udp && !(p->ip.protocol == IP_PROTO_TCP && tcp_is_syn(p->ip.tcp_flags)))
+		return;
+	struct flow_key key = flow_key_make(w->dip, p->ip.src, p->ip.dst_port, p->ip.src_port, p->ip.protocol, FLOW_REPLY);
+	key.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND);
+	struct flow_entry *old = flow_table_lookup(&a->flows, &key, flow_table_hash(&a->flows, &key));
+	if (old == NULL || !flow_entry_is_balanced(old) || !(is_udp || flow_state_is_over(flow_entry_state(old))))
+		return;
+	agent_flow_remove(a, old);
+	counter_add(&a->counters.flows_replaced, 1);
+}
+
 static void deliver(struct agent *a, struct agent_packet *p, const struct agent_whole *w)
 {
 	if (is_martian(addr_of(p, &p->ip, NAT_SOURCE), p->ip.is_ip6)) {
@@ -117,8 +134,11 @@ static void deliver(struct agent *a, struct agent_packet *p, const struct agent_
 		verdict_drop(a, p, DROP_ACCESS_DENIED);
 		return;
 	}
-	if (!w->as_is)
+	if (!w->as_is) {
+		if (dip_flows_has_any(&a->dip_flows, w->dip))
+			clear_way_back(a, p, w);
 		rewrite(a, p, NAT_DESTINATION, w->dip);
+	}
 	if (!walled_is_concerned(a, w->port, p->frame, &p->ip, FLOW_INBOUND) ||
 	    (w->as_is ? passes_walls_as_is(a, p, w, FLOW_INBOUND) : walled_passes_plain(a, p, w->port, FLOW_INBOUND)))
 		give(a, p, w);

@@ -133,6 +133,65 @@ START_TEST(only_its_vm_sends_from_a_vip_and_a_list_keeps_clients_out)
 }
 END_TEST
 
+#define BALANCED "203.0.113.10" // tcp 80 -> DIP:8080, udp 53 -> DIP:5353
+
+static struct test_frame with_flags(const struct test_tuple *t, uint8_t flags)
+{
+	return flags == 0 ? test_udp(t, NULL, 30) : test_tcp(t, flags, NULL, 0);
+}
+
+// Without flags: UDP.
+static void client_sends(const char *vip, uint16_t port, uint8_t flags)
+{
+	const struct test_tuple t = { .src = of(CLIENT), .dst = of(vip), .src_port = 4000, .dst_port = port };
+	ck_assert_int_eq(deliver(with_flags(&t, flags)).verdict, AGENT_TO_VM);
+}
+
+static void vm_answers_as(uint16_t port, uint8_t flags, const char *vip)
+{
+	const struct test_tuple t = vm_tuple(of(DIP), port, of(CLIENT), 4000);
+	struct test_frame frame = with_flags(&t, flags);
+	const struct agent_packet p = fixture_outbound(&f, 0, &frame);
+	const struct ip_addr wanted = test_addr(of(vip));
+	ck_assert_int_eq(p.verdict, AGENT_TO_UPLINK);
+	ck_assert_mem_eq(p.frame + ETH_BYTES + (is_ip6 ? 8 : 12), wanted.bytes + (is_ip6 ? 0 : 12), is_ip6 ? 16 : 4);
+}
+
+START_TEST(a_closed_connection_to_another_vip_does_not_take_the_answers_and_an_open_one_keeps_its_own)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(&f, family == 1);
+		client_sends(BALANCED, 80, TCP_SYN);
+		vm_answers_as(8080, TCP_SYN | TCP_ACK, BALANCED);
+		client_sends(BALANCED, 80, TCP_ACK);
+		client_sends(VIP, 8080, TCP_SYN);
+		vm_answers_as(8080, TCP_ACK, BALANCED);
+		client_sends(BALANCED, 80, TCP_FIN | TCP_ACK);
+		vm_answers_as(8080, TCP_FIN | TCP_ACK, BALANCED);
+		client_sends(BALANCED, 80, TCP_ACK);
+		client_sends(VIP, 8080, TCP_SYN);
+		vm_answers_as(8080, TCP_SYN | TCP_ACK, VIP);
+		ck_assert_uint_eq(f.agent.flows.n_flows, 0);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(udp_is_answered_by_the_vip_that_was_asked_last)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(&f, family == 1);
+		for (int turn = 0; turn < 2; turn++) {
+			client_sends(BALANCED, 53, 0);
+			vm_answers_as(5353, 0, BALANCED);
+			client_sends(VIP, 5353, 0);
+			vm_answers_as(5353, 0, VIP);
+		}
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
 static struct test_frame random_frame(unsigned *seed, bool is_inbound)
 {
 	static const char *const own[] = { VIP, AS_IS, DIP, "203.0.113.10", "10.1.1.12", "203.0.113.52" };
@@ -186,4 +245,5 @@ END_TEST
 
 SUITE_MAIN("agent whole", a_packet_arrives_and_leaves_as_if_it_had_been_made_with_the_other_address,
            an_error_is_rewritten_outside_and_inside, only_its_vm_sends_from_a_vip_and_a_list_keeps_clients_out,
-           the_burst_path_does_what_the_scalar_one_does)
+           a_closed_connection_to_another_vip_does_not_take_the_answers_and_an_open_one_keeps_its_own,
+           udp_is_answered_by_the_vip_that_was_asked_last, the_burst_path_does_what_the_scalar_one_does)
