@@ -497,10 +497,14 @@ START_TEST(who_may_be_on_the_way_to_a_new_leader_is_not_taken_for_gone)
 	end_host(1);
 	cluster_kill(&cluster, leader, SIGKILL);
 	RUN_UNTIL(&loop, count_events("leader-elected") > n_elected);
+	// Straight to the leader: an agent that asks around first uses up much of the 500 ms within which the next one must come.
+	struct cluster only_leader = { .n = 1 };
+	only_leader.managers[0] = cluster.managers[cluster_leader(&cluster)];
 	uint64_t begin_ms = uv_hrtime() / 1000000;
 	while (uv_hrtime() / 1000000 < begin_ms + HOST_WATCH_EXPECT_MS + 1500) {
 		end_host(2);
-		begin_host(2);
+		test_node_begin(&hosts[2], &loop, &only_leader, ROLE_AGENT, host_names[2], host_addrs[2]);
+		hosts[2].reports = true;
 		RUN_UNTIL(&loop, manager_link_is_up(hosts[2].link));
 		ck_assert_uint_eq(count_events("host-gone"), 0);
 	}
