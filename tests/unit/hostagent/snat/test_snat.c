@@ -136,15 +136,22 @@ START_TEST(an_unanswered_request_is_repeated_with_its_number)
 }
 END_TEST
 
+// VM2's first request for ports is answered with this code.
+static void begin_refused(struct agent_fixture *f, enum error_code code)
+{
+	fixture_init(f, 64);
+	fixture_add_snat(f, NULL);
+	struct snat_report r;
+	vm2_connects(f, 50000);
+	ck_assert(reported(f, SNAT_REPORT_WANTED, &r));
+	fixture_answer(f, VM2, r.seq, code);
+}
+
 START_TEST(after_a_refusal_packets_are_refused_and_nothing_is_asked_for_a_second)
 {
 	struct agent_fixture f;
-	fixture_init(&f, 64);
-	fixture_add_snat(&f, NULL);
 	struct snat_report r;
-	vm2_connects(&f, 50000);
-	ck_assert(reported(&f, SNAT_REPORT_WANTED, &r));
-	fixture_answer(&f, VM2, r.seq, ERR_LIMIT);
+	begin_refused(&f, ERR_LIMIT);
 	uint16_t slot;
 	ck_assert(agent_snat_next_ready(&f.agent, &slot));
 	ck_assert_int_eq(vm2_connects(&f, 50000).verdict, AGENT_TO_VM);
@@ -166,12 +173,8 @@ END_TEST
 START_TEST(a_refusal_does_not_outlast_a_change_of_the_configuration)
 {
 	struct agent_fixture f;
-	fixture_init(&f, 64);
-	fixture_add_snat(&f, NULL);
 	struct snat_report r;
-	vm2_connects(&f, 50000);
-	ck_assert(reported(&f, SNAT_REPORT_WANTED, &r));
-	fixture_answer(&f, VM2, r.seq, ERR_NOT_FOUND);
+	begin_refused(&f, ERR_NOT_FOUND);
 	ck_assert_int_eq(vm2_connects(&f, 50001).verdict, AGENT_TO_VM);
 	agent_snat_order(&f.agent, &(struct snat_order){ .kind = SNAT_ORDER_ASK_AGAIN });
 	ck_assert_int_eq(vm2_connects(&f, 50002).verdict, AGENT_HOLD);
