@@ -1,4 +1,4 @@
-# From the build to a machine: `cmake --install`, and by `cpack` a Debian package for each program (docs/installing.md).
+# From the build to a machine: `cmake --install`, and by `cpack` a Debian package for each program (docs/guides/installing.md).
 include(GNUInstallDirs)
 
 set(CPACK_GENERATOR DEB)
@@ -62,11 +62,11 @@ install(FILES completion/anantactl.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bas
 install(FILES completion/_anantactl DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT anantactl)
 install(DIRECTORY examples grafana prometheus DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/anantactl COMPONENT anantactl)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/anantactl COMPONENT anantactl PATTERN man EXCLUDE)
-# There the examples are beside the pages.
-install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/doc/anantactl/*.md\")
+# There the examples are beside the folders of the pages.
+install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/doc/anantactl/*/*.md\")
               foreach(page IN LISTS pages)
                 file(READ \"\${page}\" text)
-                string(REPLACE \"](../deploy/\" \"](\" text \"\${text}\")
+                string(REPLACE \"](../../deploy/\" \"](../\" text \"\${text}\")
                 file(WRITE \"\${page}\" \"\${text}\")
               endforeach()"
         COMPONENT anantactl)

@@ -19,7 +19,7 @@
 #define TROUBLE_WHAT_BYTES (EVENT_WHAT_BYTES - sizeof TROUBLE_OVER + 1)
 
 struct trouble {
-	char what[TROUBLE_WHAT_BYTES]; // a word of docs/events.md: "no-gateway"
+	char what[TROUBLE_WHAT_BYTES]; // a word of docs/reference/events.md: "no-gateway"
 	char object[NAME_BYTES]; // what of the node it is about: "router 10.0.0.1"; never ""
 	char cause[EVENT_CAUSE_BYTES]; // the facts, in a sentence; without counts, each of which would be a change
 	uint64_t since_ms; // 1970, by the node's clock

@@ -1,5 +1,5 @@
 // A certificate authority for small sites, the lab and the tests: makes its own certificate, and signs those of managers, muxes,
-// agents and people. Keys are of the curve P-256. Any other authority will do as well; docs/security.md says what a certificate must
+// agents and people. Keys are of the curve P-256. Any other authority will do as well; docs/guides/security.md says what a certificate must
 // say.
 //
 // Threads: any.

@@ -22,7 +22,7 @@ DESCRIPTION = "A small data centre in network namespaces: managers, muxes, hosts
 EPILOG = """\
 Nodes are called router1.., mgr1.., mux1.., host1.., vm1-1 (host 1, VM 1).., client1.., and fabric (the wires).
 Emulated machines are VMs, too: with two VMs on each host the first guest is vm1-3.
-Programs come from ANANTA_BIN, or build/release/bin, or build/debug/bin. docs/lab.md says more.
+Programs come from ANANTA_BIN, or build/release/bin, or build/debug/bin. docs/internals/lab.md says more.
 """
 
 

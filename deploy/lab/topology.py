@@ -1,6 +1,6 @@
 """What a lab consists of: its nodes, their addresses and cables. Pure: nothing here touches the machine.
 
-Addresses are a function of a node's kind and number (docs/lab.md has the table), so that every lab looks the same
+Addresses are a function of a node's kind and number (docs/internals/lab.md has the table), so that every lab looks the same
 and nothing has to be looked up.
 """
 

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus on the metrics of `anantactl metrics` (docs/monitoring.md).
+# Alert rules for Prometheus on the metrics of `anantactl metrics` (docs/guides/monitoring.md).
 #
 # severity "page": somebody is cut off, or the next failure will do it. "ticket": look into it in the morning.
 # Several servers of the metrics, for safety, do no harm: samples of one thing are taken together first.

@@ -1,4 +1,4 @@
-// A manager's audit record: who changed what, who was refused, and who read secrets. docs/audit.md describes the lines.
+// A manager's audit record: who changed what, who was refused, and who read secrets. docs/guides/audit.md describes the lines.
 //
 // Every manager writes the changes as it applies them, so each has all of them. Their lines name the entry of the Raft log: what is
 // applied again after a restart is not written twice, and what a crash has lost is written then. Refusals and readings are written by the

@@ -1,4 +1,4 @@
-"""A node of a lab as a machine of its own, on which a real systemd starts what the packages install, as docs/installing.md has it."""
+"""A node of a lab as a machine of its own, on which a real systemd starts what the packages install, as docs/guides/installing.md has it."""
 
 import atexit
 import functools

@@ -1,4 +1,4 @@
-"""What docs/hardening.md says of the programs' ELF files, of the units, and of files with secrets. test_systemd runs the units."""
+"""What docs/guides/hardening.md says of the programs' ELF files, of the units, and of files with secrets. test_systemd runs the units."""
 
 import json
 import os

@@ -64,7 +64,7 @@ class Installing(unittest.TestCase):
 
     def test_programs_accept_the_configurations_of_their_pages(self):
         for program, name in SERVICES.items():
-            blocks = [block for page in (f"docs/{name}.md", f"docs/man/{program}.8")
+            blocks = [block for page in (f"docs/internals/{name}.md", f"docs/man/{program}.8")
                       for block in re.findall(r"^(?:```json|\.nf)\n(\{.*?)^(?:```|\.fi)", read(page), flags=re.S | re.M)]
             self.assertNotEqual(blocks, [])
             for block in blocks:

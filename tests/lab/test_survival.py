@@ -296,7 +296,7 @@ class Trouble(SurvivalTest):
     """500 connections, and in a minute what a data centre sees in a bad year.
 
     The changes of DIPs are chosen so that no bucket has more than OWNERS_MAX owners: with six DIPs an arbitrary minute of changes would, and what is
-    then beyond the history is beyond the promise (docs/connection-survival.md).
+    then beyond the history is beyond the promise (docs/internals/connection-survival.md).
     """
 
     def setUp(self):

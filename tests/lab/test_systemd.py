@@ -1,4 +1,4 @@
-"""The packages' units, under a real systemd, in the place of a lab's programs: docs/installing.md."""
+"""The packages' units, under a real systemd, in the place of a lab's programs: docs/guides/installing.md."""
 
 import json
 import os

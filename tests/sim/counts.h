@@ -1,4 +1,4 @@
-// What a run counts: why connections broke, what must never be (docs/simulator.md), and what happened.
+// What a run counts: why connections broke, what must never be (docs/internals/simulator.md), and what happened.
 #pragma once
 
 #include <stdint.h>

@@ -1,4 +1,4 @@
-// ananta-sim: connections through a simulated data centre in trouble, and how many of them broke. See docs/simulator.md.
+// ananta-sim: connections through a simulated data centre in trouble, and how many of them broke. See docs/internals/simulator.md.
 #include <string.h>
 
 #include "tests/sim/sim.h"

@@ -143,7 +143,7 @@ static const char help[] =
 	"  SNAT:             --snat-ports N (of a VIP)  --snat-max-ports N (of a DIP)  --quarantine S\n"
 	"  looking closer:   --explain N (asks about every Nth packet before it goes)  --trace N (the first N broken "
 	"connections)  --follow CONNECTION\n"
-	"  --sabotage WHAT:  a mechanism is broken on purpose, to see that it is noticed (docs/simulator.md)\n"
+	"  --sabotage WHAT:  a mechanism is broken on purpose, to see that it is noticed (docs/internals/simulator.md)\n"
 	"PLAN: none, trouble, muxes, dips, drain, flap, weights, hosts, deaths, agents, agents-lose, leader, late, storm, "
 	"snat, "
 	"fastpath, or a list\n"

@@ -1,4 +1,4 @@
-// What a DIP's attachment says of its moves from host to host (docs/moves.md).
+// What a DIP's attachment says of its moves from host to host (docs/guides/moves.md).
 //
 //   attached on A --PREPARE--> A, other B (incoming) --SWITCH--> B, other A --LEAVE by A--> B, other A without interface --DONE--> B
 //

@@ -1,4 +1,4 @@
-// Packets for a DIP whose VM runs on another host than the one that the network sends them to (docs/moves.md).
+// Packets for a DIP whose VM runs on another host than the one that the network sends them to (docs/guides/moves.md).
 //
 //   encapsulated   mux -> DIP [client -> VIP]   ==>   DIP -> its host [client -> VIP]      no longer than it came
 //   plain          client -> DIP                ==>   DIP -> its host [client -> DIP]      with FASTPATH_MARK

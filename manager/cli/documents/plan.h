@@ -6,7 +6,7 @@
 //   connections   from the agents' counts of flows per DIP, which are of all VIPs and endpoints of the DIP together: `leaving` is the sum over
 //                 the DIPs that get no new connections of the endpoint any more, an upper bound; `moved`, over those that stay, each one's
 //                 count times the share of its buckets that it loses, an estimate. Null where an agent does not answer. All
-//                 of them go on, for drain_s at least (docs/connection-survival.md), unless the endpoint goes
+//                 of them go on, for drain_s at least (docs/internals/connection-survival.md), unless the endpoint goes
 //
 // A plan is a JSON document, which `-o json` prints, and from which the text is made:
 //   { "version": 12, "create": 0, "change": 1, "delete": 0, "unchanged": 2,

@@ -1,4 +1,4 @@
-// The JSON document of the cluster's settings, and back: what is printed parses back to the same settings. docs/vip-document.md has its fields.
+// The JSON document of the cluster's settings, and back: what is printed parses back to the same settings. docs/reference/vip-document.md has its fields.
 //
 // Any field may be left out and is then the default (cluster_settings_default); `"never": []` is none at all. Unknown fields are
 // refused by name. Fuzz target: tests/fuzz/vip_json.

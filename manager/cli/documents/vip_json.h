@@ -1,4 +1,4 @@
-// The JSON document of a VIP, and back: what is printed parses back to the same configuration. docs/vip-document.md has its fields, by the rows of
+// The JSON document of a VIP, and back: what is printed parses back to the same configuration. docs/reference/vip-document.md has its fields, by the rows of
 // common/model/fields.h. Unknown fields are refused by name.
 // A `status` object is ignored: `vip show -o json` prints there what is no configuration (manager/cli/commands/vip_status.h).
 // Fuzz target: tests/fuzz/vip_json.

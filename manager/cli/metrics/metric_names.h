@@ -1,4 +1,4 @@
-// The metrics that anantactl itself makes, and how those are called that a program's counter becomes. docs/metrics.md is printed from these rows
+// The metrics that anantactl itself makes, and how those are called that a program's counter becomes. docs/reference/metrics.md is printed from these rows
 // and from the tables of counters.
 // Pure functions of constant tables.
 #pragma once
@@ -22,13 +22,13 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, METRIC_SU
 	X(MUX_UP, OF_MUX, "up", NULL, "Does it answer the leader?") \
 	X(MUX_STATE, OF_MUX, "state", "state", "1 for the state that it is in.") \
 	X(MUX_LAG, OF_MUX, "lag", NULL, "How many versions of the configuration it is behind.") \
-	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "How many troubles of this kind it has; docs/events.md has the words.") \
+	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "How many troubles of this kind it has; docs/reference/events.md has the words.") \
 	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "Does the router have a BGP session with the mux?") \
 	X(MUX_BFD_UP, OF_MUX, "bfd_up", "router", "Do BFD packets go both ways between the router and the mux?") \
 	X(HOST_UP, OF_HOST, "up", NULL, "Does it answer the leader?") \
 	X(HOST_STATE, OF_HOST, "state", "state", "1 for the state that it is in.") \
 	X(HOST_LAG, OF_HOST, "lag", NULL, "How many versions of the configuration it is behind.") \
-	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "How many troubles of this kind it has; docs/events.md has the words.") \
+	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "How many troubles of this kind it has; docs/reference/events.md has the words.") \
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
 	X(HOST_GROUP_OUT, OF_HOST, "group_refused_out_total", "group", "Packets from members of the security group that none of their groups allowed.") \
 	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without a DIP that is fit for new connections.") \

@@ -124,5 +124,5 @@ void help_print_manual(const struct command *const *groups)
 	for (const struct global_option *g = global_options; g->usage != NULL; g++)
 		print_item(g->usage, g->text);
 	print_roff(".SH EXIT STATUS\n", exit_codes,
-	           "\n.SH SEE ALSO\n.BR ananta-manager (8),\n/usr/share/doc/anantactl/anantactl.md");
+	           "\n.SH SEE ALSO\n.BR ananta-manager (8),\n/usr/share/doc/anantactl/reference/anantactl.md");
 }

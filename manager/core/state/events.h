@@ -1,4 +1,4 @@
-// The last EVENTS_KEPT events of the cluster (common/model/event.h; the words are in docs/events.md), as a part of the replicated
+// The last EVENTS_KEPT events of the cluster (common/model/event.h; the words are in docs/reference/events.md), as a part of the replicated
 // state: what the changes of a command brought, then what the leader saw.
 //
 // seq counts events from 1, without gaps; the ring holds the last ones. Deterministic: texts are made of the state before and

@@ -1,5 +1,5 @@
 // wire-bench: packets a second and latencies of the real ananta-mux process, through a memif port, with a manager that changes its
-// configuration meanwhile. See docs/performance.md, "Through ports".
+// configuration meanwhile. See docs/reference/performance.md, "Through ports".
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>

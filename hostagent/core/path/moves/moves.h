@@ -1,4 +1,4 @@
-// An agent's part in the moves of DIPs (docs/moves.md): events and the time go in, calls of `struct moves_io` come out.
+// An agent's part in the moves of DIPs (docs/guides/moves.md): events and the time go in, calls of `struct moves_io` come out.
 //
 //   taker: the VM is expected here                          giver: it runs here
 //     connects, FETCH ---------------------------------------> all flows, then what changes, every MOVE_PASS_US

@@ -1,5 +1,5 @@
 // A VM that looks up 10,000 names a minute, each by a socket of its own, with the default settings of SNAT: the agent's code on a virtual clock, with
-// managers that answer after 10 ms, as they grant ports to a DIP (docs/snat.md).
+// managers that answer after 10 ms, as they grant ports to a DIP (docs/guides/snat.md).
 #include <stdio.h>
 
 #include "common/base/hash.h"

@@ -1,6 +1,6 @@
-// docs/vip-document.md is what this program prints from the rows of common/model/fields.c:
+// docs/reference/vip-document.md is what this program prints from the rows of common/model/fields.c:
 //
-//   build/release/bin/test-manager-vip-document --print > docs/vip-document.md
+//   build/release/bin/test-manager-vip-document --print > docs/reference/vip-document.md
 //
 // The document at its top is made of the rows' examples, so that all of them are valid, and all fields are read, printed and sent.
 #include "tests/support/suite.h"
@@ -159,7 +159,7 @@ static void print_page(FILE *out)
 	            &endpoint_record);
 	print_table(out, "DIPs of an endpoint", "Each DIP gets new connections by its weight.", &endpoint_dip_record);
 	print_table(out, "Security groups",
-	            "`anantactl group apply -f FILE` takes these documents; [walls.md](walls.md) explains them.",
+	            "`anantactl group apply -f FILE` takes these documents; [walls.md](../guides/walls.md) explains them.",
 	            &security_group_record);
 	print_table(out, "Rules of a security group", "A rule allows the connections that match all of its fields.",
 	            &group_rule_record);
@@ -186,7 +186,8 @@ START_TEST(the_page_is_what_the_rows_say)
 	size_t n_read = fread(text, 1, n + 1, file);
 	fclose(file);
 	ck_assert_msg(n_read == n && memcmp(text, page, n) == 0,
-	              "docs/vip-document.md is outdated: test-manager-vip-document --print > docs/vip-document.md");
+	              "docs/reference/vip-document.md is outdated: test-manager-vip-document --print > "
+	              "docs/reference/vip-document.md");
 	free(text);
 	free(page);
 }

@@ -1,6 +1,6 @@
-// docs/metrics.md is what this program prints from the rows of metric_names.h and from the tables of counters:
+// docs/reference/metrics.md is what this program prints from the rows of metric_names.h and from the tables of counters:
 //
-//   build/release/bin/test-manager-metric-names --print > docs/metrics.md
+//   build/release/bin/test-manager-metric-names --print > docs/reference/metrics.md
 //
 // The alert rules and the dashboard in deploy/ name only metrics that stand there (tests/monitoring/check).
 #include "tests/support/suite.h"
@@ -44,8 +44,8 @@ static void print_page(FILE *out)
 	static const char head[] = "| metric | labels | type | meaning |\n| --- | --- | --- | --- |\n";
 	fprintf(out,
 	        "# Metrics\n\n"
-	        "What `anantactl metrics` says, by a file or over HTTP ([monitoring.md](monitoring.md)). Times are in "
-	        "seconds. Most of what a manager counts it counts "
+	        "What `anantactl metrics` says, by a file or over HTTP ([monitoring.md](../guides/monitoring.md)). "
+	        "Times are in seconds. Most of what a manager counts it counts "
 	        "only while it leads: take the sum or the maximum of all. A label with several values in one metric makes "
 	        "a sample for each.\n\n"
 	        "## Cluster\n\n%s",
@@ -77,8 +77,10 @@ START_TEST(the_page_says_nothing_else_than_the_tables)
 	ck_assert_ptr_nonnull(file);
 	while (fgets(line, sizeof line, file) != NULL) {
 		n_rows += strncmp(line, "| `ananta_", 10) == 0;
-		ck_assert_msg(strstr(page, line) != NULL,
-		              "docs/metrics.md is outdated (test-manager-metric-names --print > docs/metrics.md): %s", line);
+		ck_assert_msg(
+			strstr(page, line) != NULL,
+			"docs/reference/metrics.md is outdated (test-manager-metric-names --print > docs/reference/metrics.md): %s",
+			line);
 	}
 	fclose(file);
 	ck_assert_uint_gt(n_rows, 100);
