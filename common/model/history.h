@@ -1,4 +1,4 @@
-// The generations of an endpoint's eligible DIPs, and what follows from them: who owned each bucket before (design section 4).
+// The generations of an endpoint's eligible DIPs, and what follows from them: who owned each bucket before (docs/internals/connection-survival.md).
 //
 // A generation is one version of the set of DIPs that get new connections, and of the hash that picks a flow's bucket. Folding
 // generations in their order gives every bucket its owner history: the present owner first, then up to OWNERS_MAX - 1 other DIPs,

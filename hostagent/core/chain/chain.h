@@ -1,4 +1,4 @@
-// The chain: where a packet goes whose flow nobody here knows, of an endpoint whose DIPs have changed (design section 4).
+// The chain: where a packet goes whose flow nobody here knows, of an endpoint whose DIPs have changed (docs/internals/connection-survival.md).
 //
 //   mux --mark 0--> DIP at position p of the bucket's owners ---> p + 1 ---> ... ---> last ---> 0 ---> ... ---> p - 1
 //                                                                                                        | all were asked

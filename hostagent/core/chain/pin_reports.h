@@ -1,4 +1,4 @@
-// Pins that this host reports to the muxes: flows of its VMs whose packets came by a detour (design section 4).
+// Pins that this host reports to the muxes: flows of its VMs whose packets came by a detour (docs/internals/connection-survival.md).
 //
 //   a packet of a known flow came with a hop mark --> pin_reports_note --> end of the turn: one message, to every mux of the pool
 //

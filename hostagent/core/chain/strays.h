@@ -1,4 +1,4 @@
-// Packets from the middle of connections that nobody knows: how long they have been coming (design section 4).
+// Packets from the middle of connections that nobody knows: how long they have been coming (docs/internals/connection-survival.md).
 //
 // Who is asked for a connection and does not know it cannot tell whether it is lost, or lies at a DIP of which only others have heard
 // yet: configuration reaches programs at different times. To adopt it at once would be to let a VM reset it that never had it.

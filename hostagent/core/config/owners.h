@@ -1,4 +1,4 @@
-// Who owned each bucket of an endpoint, as the packet path asks it (design section 4): the owner history of common/model with
+// Who owned each bucket of an endpoint, as the packet path asks it: the owner history of common/model with
 // DIPs as the wire has them.
 //
 // Made from a VIP's history when a snapshot is built, and shared by all snapshots in between whose history of the endpoint is

@@ -1,4 +1,4 @@
-// The host agent's data plane: a little L3 switch with NAT between the uplink and the VMs of one host (design section 3).
+// The host agent's data plane: a little L3 switch with NAT between the uplink and the VMs of one host (docs/internals/agent.md).
 //
 //                    +----------------------- agent ------------------------+
 //   uplink --------> | inbound.c:  decapsulate, VIP:p -> DIP:q, deliver      | --------> VM ports

@@ -1,4 +1,4 @@
-// Fastpath: packets between VMs whose VIPs are both of this data centre go from host to host, without a mux (design section 6).
+// Fastpath: packets between VMs whose VIPs are both of this data centre go from host to host, without a mux.
 //
 // VM1 connected from VIP1:t, a leased port, to VIP2:p, which a mux gave to VM2. Both agents have a flow of it. They agree by messages
 // (common/packet/signed/fastpath.h); a mux carries the first one, by the port's lease, and vouches for it where hosts have keys of their own:

@@ -1,6 +1,6 @@
 // Flows of an agent come, turn and go: through these, so that SNAT, draining and quotas count them; internal to the core.
 //
-// Who gets room, so that no tenant can take another's (design section 7):
+// Who gets room, so that no tenant can take another's:
 //
 //   a DIP has max_dip_evictable evictable flows --> its own oldest evictable one gives way
 //   a DIP has max_dip_flows flows       --> its own: an evictable one, else an idle one; else the new one is refused (DROP_DIP_FLOWS_FULL)

@@ -1,5 +1,5 @@
 // Outbound SNAT of this host's VMs: which leased ports a DIP has, which are in use towards whom, what must be asked for and
-// what can go back (design section 5; paper section 3.5.1).
+// what can go back (paper section 3.5.1).
 //
 //   control thread --snat_order--> worker (struct snat) --snat_report--> control thread
 //

@@ -1,4 +1,4 @@
-// What managers do when muxes stay overloaded: the last steps of a ladder whose first ones are the muxes' own (design section 7).
+// What managers do when muxes stay overloaded: the last steps of a ladder whose first ones are the muxes' own.
 //
 //   a mux is overloaded --> it gives each VIP its fair share (mux/core/path/gate.h), and reports
 //                               |  of the VIPs that have asked for LADDER_EXCESS times their fair share or more for LADDER_PATIENCE_MS on end,

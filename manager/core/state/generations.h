@@ -1,4 +1,4 @@
-// The generations of a VIP's endpoints: which DIPs get new connections now, and which did before (design section 4).
+// The generations of a VIP's endpoints: which DIPs get new connections now, and which did before (docs/internals/connection-survival.md).
 //
 //   eligible        the DIPs of an endpoint's configuration that are attached with their port open, not drained, not unhealthy for
 //                   this endpoint, and on no host that is gone

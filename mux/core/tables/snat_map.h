@@ -7,7 +7,7 @@
 // Memory: 32 KiB for each VIP with SNAT DIPs, however many of its ports are leased: 1.6 million ports of 25 VIPs take 0.8 MB.
 // Leases of a VIP without a map are of no use to a mux; they are counted and otherwise ignored.
 // Threads: one control thread changes; any worker looks up. Nothing waits.
-// Source: the paper, section 3.5.1; design section 5.
+// Source: the paper, section 3.5.1.
 #pragma once
 
 #include <stdatomic.h>
