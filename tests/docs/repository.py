@@ -1,0 +1,83 @@
+"""The repository's text files, and its Markdown pages taken apart."""
+
+import functools
+import os
+import re
+import subprocess
+
+PRINTED = ("docs/reference/vip-document.md", "docs/reference/metrics.md")  # by unit tests, which also compare them with the code
+MOVED = "This page has moved"  # begins a page that only keeps a released path alive
+
+
+class Page:
+    def __init__(self, path, text):
+        self.path = path
+        self.text = text
+        self.prose = []  # (line number, line)
+        self.code = []  # (line number, line, the block's language)
+        language = None
+        for number, line in enumerate(text.splitlines(), 1):
+            if line.lstrip().startswith("```"):
+                language = line.strip()[3:] if language is None else None
+            elif language is None:
+                self.prose.append((number, line))
+            else:
+                self.code.append((number, line, language))
+
+    @property
+    def is_moved(self):
+        return self.text.startswith(MOVED)
+
+    @property
+    def is_record(self):
+        """Decisions and the changelog describe their own time, so they may name things that no longer exist."""
+        return self.path.startswith("docs/adr/") or self.path == "CHANGELOG.md"
+
+    @property
+    def is_guide(self):
+        return self.path.startswith(("docs/start/", "docs/guides/"))
+
+    @property
+    def is_for_operators(self):
+        return self.is_guide or self.path == "README.md" or self.path.startswith("docs/reference/")
+
+    @functools.cached_property
+    def words(self):
+        """Code counts. The bars of tables and the lines of pictures do not."""
+        return sum(1 for word in self.text.split() if re.search(r"[A-Za-z0-9]", word))
+
+    @functools.cached_property
+    def anchors(self):
+        """As GitHub makes them: a repeated heading gets -1, -2, ..."""
+        plain = [re.sub(r"[^\w\- ]", "", line.lstrip("#").strip().lower()).replace(" ", "-") for _, line in self.prose if re.match(r"#+ ", line)]
+        return {f"{anchor}-{plain[:i].count(anchor)}" if anchor in plain[:i] else anchor for i, anchor in enumerate(plain)}
+
+    def find(self, pattern):
+        return [(number, found) for number, line in self.prose for found in re.findall(pattern, line)]
+
+    def spans(self):
+        return self.find(r"`([^`]+)`")
+
+    def links(self):
+        """(line number, path from the repository's root, anchor) of each link that stays in the repository."""
+        for number, link in self.find(r"\]\((?!https?://)([^)\s]+)\)"):
+            path, _, anchor = link.partition("#")
+            yield number, os.path.normpath(os.path.join(os.path.dirname(self.path), path)) if path else self.path, anchor
+
+
+class Repository:
+    def __init__(self, files):
+        """`files` maps each path to its text, which is empty for a binary file."""
+        self.files = files
+        self.pages = {path: Page(path, text) for path, text in sorted(files.items()) if path.endswith(".md")}
+        self.paths = set(files) | {path[:i] for path in files for i, letter in enumerate(path) if letter == "/"}
+
+    @classmethod
+    def of_git(cls, root):
+        listed = subprocess.run(["git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard"], check=True, stdout=subprocess.PIPE)
+        files = {}
+        for path in os.fsdecode(listed.stdout).split("\0"):
+            if (root / path).is_file():
+                data = b"" if "/corpus/" in path else (root / path).read_bytes()
+                files[path] = "" if b"\0" in data else data.decode(errors="replace")
+        return cls(files)

@@ -1,0 +1,82 @@
+"""The rules for the manual. Each yields its findings as "FILE:LINE: text"."""
+
+import re
+
+from names import Names
+from repository import PRINTED
+
+NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
+COLUMNS = 1000
+README_WORDS = 1200
+GUIDE_WORDS = 3600  # of one page of start/ or guides/
+ALL_GUIDES_WORDS = 30000
+WRITTEN_WORDS = 90000  # of all pages under docs/ that are not printed from the code
+
+
+def links(repository):
+    linked = set()
+    for page in repository.pages.values():
+        for number, path, anchor in page.links():
+            target = repository.pages.get(path)
+            if path not in repository.paths:
+                yield f"{page.path}:{number}: link to {path}: no such file"
+            elif target and target.is_moved:
+                yield f"{page.path}:{number}: link to {path}: the page has moved"
+            elif target and anchor and anchor not in target.anchors:
+                yield f"{page.path}:{number}: link to {path}: no heading #{anchor}"
+            if path != page.path and not page.is_moved:
+                linked.add(path)
+    for page in repository.pages.values():
+        if page.path.startswith("docs/") and not (page.path in linked or page.is_moved or page.is_record):
+            yield f"{page.path}:1: no page links here: add it to docs/README.md"
+
+
+def paths_of_pages(repository):
+    """Comments, messages, packaging and tests name pages, too. A decision may be named by its number alone."""
+    for path, text in repository.files.items():
+        if path.startswith("tests/docs/") or "docs/" not in text:
+            continue
+        for number, line in enumerate(text.splitlines(), 1):
+            for named in re.findall(r"(?<![\w-])docs/[\w./-]*", re.sub(r"https?://\S+", "", line)):
+                named = named.rstrip("./")
+                if named in repository.pages and repository.pages[named].is_moved:
+                    yield f"{path}:{number}: {named} has moved"
+                elif named not in repository.paths and not any(known.startswith(f"{named}-") for known in repository.paths if "/adr/" in known):
+                    yield f"{path}:{number}: {named}: no such file"
+
+
+def names(repository):
+    known = Names(repository)
+    for page in repository.pages.values():
+        if page.is_record or page.path in PRINTED:
+            continue
+        is_public = page.is_for_operators and page.path not in NAME_TESTS
+        for number, span in page.spans():
+            yield from (f"{page.path}:{number}: {fault}" for fault in known.span_faults(span, is_public))
+        for number, line, language in page.code:
+            yield from (f"{page.path}:{number}: {fault}" for fault in known.code_faults(line, language, is_public))
+
+
+def line_lengths(repository):
+    for page in repository.pages.values():
+        if page.is_guide or page.path == "README.md":
+            for number, line in page.prose:
+                if len(line) > COLUMNS and not line.startswith("|"):
+                    yield f"{page.path}:{number}: {len(line)} characters, at most {COLUMNS} are allowed outside tables"
+
+
+def budgets(repository):
+    pages = repository.pages.values()
+    guides = [page for page in pages if page.is_guide]
+    written = [page for page in pages if page.path.startswith("docs/") and page.path not in PRINTED]
+    for what, counted, budget in [("README.md", [page for page in pages if page.path == "README.md"], README_WORDS),
+                                  *((page.path, [page], GUIDE_WORDS) for page in guides),
+                                  ("docs/start and docs/guides", guides, ALL_GUIDES_WORDS),
+                                  ("docs", written, WRITTEN_WORDS)]:
+        words = sum(page.words for page in counted)
+        if words > budget:
+            yield f"{what}: {words} words, the budget is {budget}"
+
+
+def findings(repository):
+    return [finding for rule in (links, paths_of_pages, names, line_lengths, budgets) for finding in rule(repository)]

@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+"""Each rule of tests/docs/check fails on the fault that it is for, in a small repository that is otherwise right."""
+
+import sys
+import unittest
+
+sys.dont_write_bytecode = True
+import rules  # noqa: E402
+from repository import MOVED, Repository  # noqa: E402
+
+GUIDE = "docs/guides/snat.md"
+RIGHT = {
+    "README.md": "[SNAT](docs/guides/snat.md#set-it-up), [fields](docs/reference/vip-document.md), [agent](docs/internals/agent.md)\n",
+    GUIDE: "# SNAT\n\n## Set it up\n\n`snat.never`, `drop_runt`, `pin_hits`, `mux-down`, `--config`, `gc_thresh3`, `anantactl vip apply -f F --wait`\n",
+    "docs/internals/agent.md": "`route_packet` is in `core/path.c`.\n",
+    "docs/snat.md": f"{MOVED} to [guides/snat.md](guides/snat.md).\n",
+    "docs/adr/001-deltas.md": "`long_gone`\n",
+    "docs/reference/vip-document.md": "| `snat.never` | list |\n",
+    "docs/man/anantactl.8": "\\fBvip apply \\-f FILE [\\-\\-wait]\\fR\n\\fBvip list\\fR\n\\fB\\-\\-tls DIR\\fR\n",
+    "common/packet/drop.h": 'X(RUNT, "runt", "too short")\n',
+    "common/counters.h": '\tX(pin_hits, COUNTER, "Hits.")\n',
+    "hostagent/core/path.c": '// docs/adr/001, "in_a_comment"\nvoid route_packet(void) { log("mux-down", "config", settings->no_snat); }\n',
+    "tests/docs/other-names": "gc_thresh3  # Linux\n",
+}
+
+
+class Rules(unittest.TestCase):
+    def assert_finds(self, expected, addition, path=GUIDE):
+        with self.subTest(addition=addition[:60]):
+            found = rules.findings(Repository({**RIGHT, path: RIGHT.get(path, "") + addition}))
+            self.assertEqual(len(found), 1, found)
+            self.assertIn(expected, found[0])
+
+    def test_a_right_manual_passes(self):
+        self.assertEqual(rules.findings(Repository(RIGHT)), [])
+
+    def test_a_link_needs_its_file_and_its_heading(self):
+        self.assert_finds(f"{GUIDE}:6: link to docs/guides/nat.md: no such file", "[a](nat.md)")
+        self.assert_finds("no heading #limits", "[a](#limits)")
+        self.assert_finds("no heading #limits", "```\n# Limits\n```\n[a](#limits)")
+        self.assert_finds("the page has moved", "[a](../snat.md)")
+
+    def test_a_page_needs_a_link_to_it(self):
+        self.assert_finds("no page links here", "# New", "docs/guides/new.md")
+
+    def test_code_may_name_only_pages_that_exist(self):
+        self.assert_finds("mux/main.c:1: docs/mux.md: no such file", "// See docs/mux.md.", "mux/main.c")
+        self.assert_finds("docs/snat.md has moved", "// See docs/snat.md.", "mux/main.c")
+        self.assert_finds("no such file", "// docs/adr/002", "mux/main.c")
+
+    def test_a_name_must_be_one_that_operators_see(self):
+        for name in ("no_snat", "snat.config", "drop_config", "mux-gone", "in_a_comment", "route_packet"):
+            self.assert_finds(f"no name `{name}`", f"`{name}`")
+        self.assert_finds("no name `force`", "`ananta-mux --force`")
+        self.assert_finds("no name `no_snat`", '`"no_snat": []`')
+        self.assert_finds("no field `no_snat`", '```json\n{ "no_snat": [] }\n```')
+
+    def test_internals_may_name_functions_but_no_members(self):
+        self.assert_finds("no name `no_snat`", "`no_snat`", "docs/internals/agent.md")
+
+    def test_a_path_must_exist(self):
+        self.assert_finds("no file `hostagent/core/gone.c`", "`hostagent/core/gone.c`")
+
+    def test_a_command_and_its_options_must_exist(self):
+        self.assert_finds("no command `vip put`", "`anantactl vip put`")
+        self.assert_finds("no command `vip put`", "`vip put`")
+        self.assert_finds("no command `frobnicate`", "`anantactl frobnicate`")
+        self.assert_finds("`anantactl vip list` has no option `--wait`", "```console\n$ anantactl vip list --tls d --wait\n```")
+
+    def test_long_lines_are_for_tables_only(self):
+        self.assert_finds(f"{rules.COLUMNS + 1} characters", "| " + "x" * 2 * rules.COLUMNS + " |\n" + "x" * (rules.COLUMNS + 1))
+
+    def test_pages_keep_their_budgets(self):
+        self.assert_finds(f"the budget is {rules.README_WORDS}", "word\n" * rules.README_WORDS, "README.md")
+        self.assert_finds(f"the budget is {rules.GUIDE_WORDS}", "word\n" * rules.GUIDE_WORDS)
+        self.assert_finds(f"the budget is {rules.WRITTEN_WORDS}", "word\n" * rules.WRITTEN_WORDS, "docs/internals/agent.md")
+
+    def test_all_guides_share_a_budget(self):
+        pages = {f"docs/guides/{i}.md": "word\n" * 1000 for i in range(rules.ALL_GUIDES_WORDS // 1000)}
+        self.assertRegex(" ".join(rules.budgets(Repository({**RIGHT, **pages}))), r"^docs/start and docs/guides: \d+ words, the budget is \d+$")
+
+
+if __name__ == "__main__":
+    unittest.main()
