@@ -27,7 +27,7 @@ endif()
 
 add_compile_options(-Wall -Wextra -Wshadow -Wswitch-enum -Wmissing-prototypes -Wstrict-prototypes -Wvla -Wpointer-arith
                     -Wno-unused-parameter -Werror=implicit-function-declaration -march=x86-64-v3 -fno-strict-aliasing
-                    -fno-omit-frame-pointer)
+                    -fno-omit-frame-pointer -ffunction-sections)
 add_compile_definitions(_GNU_SOURCE ANANTA_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
 include(${CMAKE_CURRENT_LIST_DIR}/hardening.cmake)
@@ -130,35 +130,4 @@ function(ananta_program name)
   target_link_libraries(${name} PRIVATE ${arg_DEPENDS})
 endfunction()
 
-# All test programs, those in which threads meet (ThreadSanitizer is for them), and all fuzz targets: with what they need.
-add_custom_target(test-programs)
-add_custom_target(threaded-test-programs)
-add_custom_target(fuzz-targets)
-
-# A libcheck program; `tests/run unit` runs every bin/test-*.
-function(ananta_test name)
-  if(ANANTA_SANITIZE STREQUAL "fuzz")
-    return()
-  endif()
-  cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
-  add_executable(test-${name} ${arg_SOURCES})
-  target_link_libraries(test-${name} PRIVATE ${arg_DEPENDS} PkgConfig::CHECK)
-  add_dependencies(test-programs test-${name})
-  if("${arg_DEPENDS}" MATCHES "dpdk|Threads|(agent|mux)_io")
-    add_dependencies(threaded-test-programs test-${name})
-  endif()
-  add_test(NAME ${name} COMMAND test-${name})
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77) # tests/support/skip.h
-endfunction()
-
-# A libFuzzer target, built in the fuzz preset only; its corpus is tests/fuzz/corpus/<name>.
-function(ananta_fuzz_target name)
-  if(NOT ANANTA_SANITIZE STREQUAL "fuzz")
-    return()
-  endif()
-  cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
-  add_executable(fuzz-${name} ${arg_SOURCES})
-  target_link_libraries(fuzz-${name} PRIVATE ${arg_DEPENDS})
-  target_link_options(fuzz-${name} PRIVATE -fsanitize=fuzzer)
-  add_dependencies(fuzz-targets fuzz-${name})
-endfunction()
+include(${CMAKE_CURRENT_LIST_DIR}/tests.cmake)

@@ -1,10 +1,10 @@
 # Two programs: the fixtures of mux and agent have names in common.
 set(notation notation.c notation_ip.c notation_nd.c notation_fastpath.c notation_words.c)
-ananta_test(golden-mux SOURCES test_golden.c table.c ${notation} world_mux.c DEPENDS mux_fixture)
-ananta_test(golden-agent SOURCES test_golden.c table.c ${notation} world_agent.c DEPENDS agent_fixture)
+ananta_test(golden-mux PURE SOURCES test_golden.c table.c ${notation} world_mux.c DEPENDS mux_fixture)
+ananta_test(golden-agent PURE SOURCES test_golden.c table.c ${notation} world_agent.c DEPENDS agent_fixture)
 foreach(world mux agent)
   if(TARGET test-golden-${world})
     target_compile_definitions(test-golden-${world} PRIVATE GOLDEN_TABLES="${CMAKE_CURRENT_SOURCE_DIR}/${world}*.golden")
   endif()
 endforeach()
-ananta_test(golden-notation SOURCES test_notation.c ${notation} DEPENDS packet test_support)
+ananta_test(golden-notation PURE SOURCES test_notation.c ${notation} DEPENDS packet test_support)

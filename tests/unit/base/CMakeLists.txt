@@ -1,2 +1,2 @@
-ananta_test(base SOURCES test_base.c DEPENDS base)
-ananta_test(siphash SOURCES test_siphash.c DEPENDS base)
+ananta_test(base PURE SOURCES test_base.c DEPENDS base)
+ananta_test(siphash PURE SOURCES test_siphash.c DEPENDS base)

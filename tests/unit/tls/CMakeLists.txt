@@ -1,9 +1,9 @@
-ananta_test(tls SOURCES test_tls.c DEPENDS tls test_pki)
-ananta_test(credentials-check SOURCES test_credentials_check.c DEPENDS tls test_pki)
+ananta_test(tls PURE SOURCES test_tls.c DEPENDS tls test_pki)
+ananta_test(credentials-check PURE SOURCES test_credentials_check.c DEPENDS tls test_pki)
 
 # The same with the algorithms that anantactl leaves.
 if(NOT ANANTA_SANITIZE)
-  ananta_test(tls-alone SOURCES test_tls.c DEPENDS tls test_pki)
+  ananta_test(tls-alone REAL SOURCES test_tls.c DEPENDS tls test_pki)
   target_compile_definitions(test-tls-alone PRIVATE RESTRICTS_ALGORITHMS)
   ananta_link_alone(test-tls-alone)
 endif()

@@ -1,0 +1,51 @@
+# How test programs and fuzz targets are declared.
+
+# All test programs, those in which threads meet (ThreadSanitizer is for them), and all fuzz targets: with what they need.
+add_custom_target(test-programs)
+add_custom_target(threaded-test-programs)
+add_custom_target(fuzz-targets)
+
+# Functions that wait, or start something that runs on its own. A PURE test that can reach one does not link: the linker misses __wrap_NAME.
+set(ANANTA_IMPURE_FUNCTIONS uv_run rte_eal_init pthread_create uv_thread_create sleep usleep nanosleep clock_nanosleep poll select epoll_wait)
+list(TRANSFORM ANANTA_IMPURE_FUNCTIONS PREPEND -Wl,--wrap= OUTPUT_VARIABLE ANANTA_PURE_LINK_OPTIONS)
+
+# A libcheck program, bin/test-NAME. Its class tells tests/run when to run it (docs/internals/testing.md):
+#
+#   PURE      calculates: no event loop, timer or thread
+#   VIRTUAL   has timers, on the virtual clock
+#   REAL      has timers or threads on the real clock, and asserts no upper bound on time
+#   TIMED     asserts a bound on real time, and runs alone
+function(ananta_test name class)
+  if(NOT class MATCHES "^(PURE|VIRTUAL|REAL|TIMED)$")
+    message(FATAL_ERROR "test ${name}: the class must be PURE, VIRTUAL, REAL or TIMED, not ${class}")
+  endif()
+  if(ANANTA_SANITIZE STREQUAL "fuzz")
+    return()
+  endif()
+  cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
+  add_executable(test-${name} ${arg_SOURCES})
+  target_compile_options(test-${name} PRIVATE -Og -g1) # a test's own code takes longer to optimise than to run
+  target_link_libraries(test-${name} PRIVATE ${arg_DEPENDS} PkgConfig::CHECK)
+  if(class STREQUAL "PURE")
+    target_link_options(test-${name} PRIVATE -Wl,--gc-sections ${ANANTA_PURE_LINK_OPTIONS})
+  endif()
+  add_dependencies(test-programs test-${name})
+  if("${arg_DEPENDS}" MATCHES "dpdk|Threads|(agent|mux)_io")
+    add_dependencies(threaded-test-programs test-${name})
+    list(APPEND class THREADED)
+  endif()
+  add_test(NAME ${name} COMMAND test-${name})
+  set_tests_properties(${name} PROPERTIES LABELS "${class}" SKIP_RETURN_CODE 77) # tests/support/skip.h
+endfunction()
+
+# A libFuzzer target, built in the fuzz preset only; its corpus is tests/fuzz/corpus/<name>.
+function(ananta_fuzz_target name)
+  if(NOT ANANTA_SANITIZE STREQUAL "fuzz")
+    return()
+  endif()
+  cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
+  add_executable(fuzz-${name} ${arg_SOURCES})
+  target_link_libraries(fuzz-${name} PRIVATE ${arg_DEPENDS})
+  target_link_options(fuzz-${name} PRIVATE -fsanitize=fuzzer)
+  add_dependencies(fuzz-targets fuzz-${name})
+endfunction()
