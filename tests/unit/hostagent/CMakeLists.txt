@@ -52,7 +52,7 @@ ananta_test(agent-pin-reports PURE SOURCES chain/test_pin_reports.c DEPENDS agen
 ananta_test(agent-chain-model PURE SOURCES chain/test_chain_model.c DEPENDS agent_fixture)
 ananta_test(agent-ip6 PURE SOURCES path/test_ip6.c DEPENDS agent_fixture)
 ananta_test(agent-fastpath PURE SOURCES path/test_fastpath.c DEPENDS agent_fixture)
-ananta_test(agent-contract PURE SOURCES test_contract.c DEPENDS agent_io agent_fixture)
+ananta_test(agent-contract REAL SOURCES test_contract.c DEPENDS agent_io agent_fixture)
 ananta_test(agent-large PURE SOURCES path/test_large.c DEPENDS agent_fixture)
 ananta_test(agent-oversized PURE SOURCES path/test_oversized.c DEPENDS agent_fixture)
 ananta_test(agent-tunnel-marks PURE SOURCES path/test_tunnel_marks.c DEPENDS agent_fixture)
