@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/model/defaults.h"
 #include "common/model/ip_addr.h"
 #include "common/model/limits.h"
 
@@ -91,6 +92,16 @@ static void read_times(struct json_reader *r, struct manager_config *c)
 	c->election_ms = (uint32_t)election_ms;
 }
 
+static void read_defaults(struct json_reader *r, struct manager_config *c)
+{
+	char release[32] = DEFAULTS_CLOSED;
+	json_reader_string_or(r, "defaults", release, sizeof release);
+	c->has_first_defaults = strcmp(release, DEFAULTS_FIRST) == 0;
+	if (!c->has_first_defaults && strcmp(release, DEFAULTS_CLOSED) != 0)
+		json_reader_fail(r, "defaults", "must be \"%s\" or \"%s\", got \"%s\"; these releases changed the defaults",
+		                 DEFAULTS_FIRST, DEFAULTS_CLOSED, release);
+}
+
 static uint32_t read_u32_or(struct json_reader *r, const char *field, uint32_t least, uint32_t most, uint64_t value)
 {
 	json_reader_u64_or(r, field, least, most, &value);
@@ -142,6 +153,7 @@ int manager_config_read(json_t *root, struct manager_config *ret_config, struct 
 		json_reader_fail(&r, "data_dir", "must be an absolute path");
 	read_cluster(&r, &c);
 	read_times(&r, &c);
+	read_defaults(&r, &c);
 	strcpy(c.tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(&r, "tls", c.tls_dir, sizeof c.tls_dir);
 	read_block(&r, "issuer", read_issuer, &c);

@@ -6,17 +6,20 @@
 #include "common/io/conn.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "common/model/defaults.h"
 #include "common/model/schema.h"
 #include "manager/io/manager_poll.h"
 #include "manager/raft/data_dir.h"
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
+#define DEFAULTS_COUNTER "first_defaults" // in answers before there is a cluster; managers of 0.2.0 do not send it
 
 enum { ASK_MS = 50, SAY_WAITING_MS = 5000, ASKERS_MAX = 256 };
 
 struct other {
 	bool was_empty; // has been seen without data
 	bool is_ready; // to begin with us, or has begun
+	bool has_other_defaults; // than this one
 	uint32_t schema; // that it knows
 };
 
@@ -47,8 +50,9 @@ static void answer(const struct formation *f, struct conn *c, uint64_t request_i
 	m.cluster.n_replicas = f->config->n_replicas;
 	memcpy(m.cluster.replicas, f->config->replicas, sizeof m.cluster.replicas);
 	(void)text_copy(m.cluster.program_version, sizeof m.cluster.program_version, ANANTA_VERSION);
-	m.cluster.n_counters = 1;
+	m.cluster.n_counters = 2;
 	m.cluster.counters[0] = (struct counter){ .name = SCHEMA_COUNTER, .value = f->config->schema_known };
+	m.cluster.counters[1] = (struct counter){ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults };
 	(void)conn_send(c, &m);
 }
 
@@ -100,11 +104,16 @@ static const struct conn_handler asker_handler = { .on_message = on_request, .on
 
 // ---- what others say ----
 
+static uint32_t wanted_schema(const struct manager_config *c)
+{
+	return c->has_first_defaults ? SCHEMA_FIRST : c->schema_known;
+}
+
 static void settle(struct formation *f, enum replica_birth birth)
 {
 	f->is_settled = true;
 	f->outcome.birth = birth;
-	f->outcome.schema = f->config->schema_known;
+	f->outcome.schema = wanted_schema(f->config);
 	for (uint32_t i = 0; i < f->config->n_replicas; i++)
 		if (f->config->replicas[i].id != f->config->id && f->others[i].schema < f->outcome.schema)
 			f->outcome.schema = f->others[i].schema;
@@ -149,7 +158,7 @@ static bool all_others(const struct formation *f, bool must_be_ready)
 {
 	for (uint32_t i = 0; i < f->config->n_replicas; i++)
 		if (f->config->replicas[i].id != f->config->id &&
-		    !(must_be_ready ? f->others[i].is_ready : f->others[i].was_empty))
+		    (f->others[i].has_other_defaults || !(must_be_ready ? f->others[i].is_ready : f->others[i].was_empty)))
 			return false;
 	return true;
 }
@@ -181,6 +190,20 @@ static void on_member(struct formation *f, const struct cluster_reply *reply)
 			manager_poll_add(f->poll, reply->replicas[i].api);
 }
 
+// A member has begun already, and a manager of 0.1.0 makes the cluster begin at the first schema whatever the files say.
+static void compare_defaults(const struct formation *f, const struct cluster_reply *reply, struct other *o)
+{
+	const bool has_first = counter_value(reply->counters, reply->n_counters, DEFAULTS_COUNTER, 0) != 0;
+	const bool differs =
+		reply->stage != STAGE_MEMBER && o->schema != SCHEMA_FIRST && has_first != f->config->has_first_defaults;
+	if (differs && !o->has_other_defaults)
+		log_warn("defaults-differ",
+		         "manager=%llu reason=\"only the file of manager %llu sets defaults to " DEFAULTS_FIRST
+		         ": a cluster begins when all files agree\"",
+		         (unsigned long long)reply->id, (unsigned long long)(has_first ? reply->id : f->config->id));
+	o->has_other_defaults = differs;
+}
+
 static void on_reply(const struct cluster_reply *reply, void *user)
 {
 	struct formation *f = user;
@@ -192,6 +215,7 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 		f->others[i].was_empty = f->others[i].was_empty || reply->stage != STAGE_MEMBER;
 		f->others[i].is_ready = reply->stage != STAGE_NEW;
 		f->others[i].schema = (uint32_t)counter_value(reply->counters, reply->n_counters, SCHEMA_COUNTER, SCHEMA_FIRST);
+		compare_defaults(f, reply, &f->others[i]);
 	}
 	if (reply->stage == STAGE_MEMBER)
 		on_member(f, reply);
@@ -273,7 +297,7 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
 	if (was_ready && data_dir_clear(config->data_dir, err) != 0) // it ended while it made its log, before it had a say
 		return err->code;
 	if (config->n_replicas == 1) {
-		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_FORMS, .schema = config->schema_known };
+		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_FORMS, .schema = wanted_schema(config) };
 		return data_dir_note(config->data_dir, FORMATION_NOTE, err);
 	}
 	struct formation *f = memory_array(1, sizeof *f);

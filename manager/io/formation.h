@@ -6,7 +6,8 @@
 //    '---it does, or this number was used before ------------------------------------------------------------------------> refused
 //
 // A cluster so begins once all of its managers run, and not before; one that is down, with data, can never be passed over by others
-// that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h).
+// that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h), or at the first one when all of
+// their files say "defaults": "0.1.0". While the files differ in that, no cluster begins: one file must not open the walls of all.
 // Threads: the main one; runs the loop until it is settled, and answers on the api address meanwhile.
 #pragma once
 

@@ -331,12 +331,23 @@ static void note_changes(struct server *s, const struct change_list *changes)
 	}
 }
 
+// An operator who adds the field to a cluster that exists would otherwise wait in vain for its walls to open.
+static void warn_of_unused_defaults(struct server *s)
+{
+	if (!s->config.has_first_defaults || !s->machine.state.store.cluster.began_closed || s->has_warned_of_defaults)
+		return;
+	s->has_warned_of_defaults = true;
+	log_warn("defaults-ignored", "reason=\"the field is for new clusters, and this one began closed; the settings "
+	                             "walls.infrastructure, walls.dips and security.ownership open it\"");
+}
+
 static void on_applied(const struct change_list *changes, const struct apply_result *result, void *user)
 {
 	struct server *s = user;
 	s->has_updates = true;
 	s->has_changes = s->has_changes || result->is_changed;
 	admission_on_applied(s, changes);
+	warn_of_unused_defaults(s);
 	if (s->replica == NULL || !replica_leads(s->replica)) // what is read from the disk at start
 		return;
 	if (result->is_changed)
@@ -353,6 +364,7 @@ static void on_restored(void *user)
 	struct server *s = user;
 	s->has_updates = s->has_changes = s->is_other = true;
 	admission_review(s);
+	warn_of_unused_defaults(s);
 }
 
 static void on_cluster_made(const struct error *err, uint64_t version, void *user)

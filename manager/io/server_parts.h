@@ -312,6 +312,7 @@ struct server {
 	struct credentials *credentials;
 	struct machine machine;
 	uint32_t first_schema; // that a cluster begins at which this manager makes; 0: not known, the first
+	bool has_warned_of_defaults;
 	struct replica *replica;
 	struct conn_listener *listener;
 	uint32_t max_conns; // that it takes

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/defaults.h"
 #include "common/model/field_rows.h"
 
 static const struct field standing_fields[] = {
@@ -32,7 +33,8 @@ int standing_check(const struct standing *s, uint64_t from_s, const char *finger
 		return 0;
 	identity_format(&s->who, who);
 	if (s->state == STANDING_REMOVED)
-		return error_set(err, ERR_DENIED, "%s was removed from the cluster; `anantactl pki admit %s` lets it in", who,
+		return error_set(err, ERR_DENIED,
+		                 "%s was removed from the cluster; `anantactl pki admit %s` lets it in" DEFAULTS_HINT, who,
 		                 who);
 	if (s->state == STANDING_REVOKED || standing_covers(s, from_s, fingerprint))
 		return error_set(err, ERR_DENIED,

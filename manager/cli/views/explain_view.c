@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/model/defaults.h"
 #include "common/packet/drop.h"
 #include "common/packet/headers.h"
 #include "manager/cli/views/dip_health.h"
@@ -341,6 +342,40 @@ static void say_shares(const struct explain_answer *a)
 		       100.0 * a->dips[i].n_buckets / a->n_buckets, i % 4 == 3 || i + 1 == a->n_dips ? "\n" : "");
 }
 
+static void say_wall(const char *text, const char *name, uint8_t setting)
+{
+	say("walls", "%s; the setting %s opens that%s", text, name, setting == WALL_DEFAULT ? DEFAULTS_HINT : "");
+}
+
+// Is the destination the DIP and port of an endpoint with an access list?
+static bool is_guarded_dip(const struct explain_trace *t)
+{
+	const uint16_t port = t->query.dst_port;
+	for (uint32_t i = 0; i < t->state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(t->state, i);
+		for (uint32_t k = 0; k < vip->n_endpoints; k++) {
+			const struct endpoint *e = &vip->endpoints[k];
+			const struct endpoint_dip *dip = e->n_access > 0 ? endpoint_lookup_dip(e, &t->query.dst) : NULL;
+			if (dip == NULL || (e->protocol != IP_PROTO_ANY && e->protocol != t->query.protocol))
+				continue;
+			if (e->last_port != 0 ? port >= e->port && port <= e->last_port : port == dip->port)
+				return true;
+		}
+	}
+	return false;
+}
+
+// The destination's host is not asked, so its wall is named without a verdict.
+static void say_walls(const struct explain_trace *t, const struct explain_answer *a)
+{
+	const struct cluster_settings *s = &t->state->settings;
+	if (strcmp(a->reason, drop_reason_name(DROP_INFRASTRUCTURE)) == 0)
+		say_wall("the infrastructure is closed", "walls.infrastructure", s->infrastructure);
+	else if (store_wall_is_closed(t->state, s->dip_access) && is_guarded_dip(t))
+		say_wall("the destination's host applies an endpoint's access lists to its DIP, too", "walls.dips",
+		         s->dip_access);
+}
+
 static void say_outbound(const struct explain_trace *t)
 {
 	const struct explain_hop *h = &t->hops[0];
@@ -361,6 +396,7 @@ static void say_outbound(const struct explain_trace *t)
 		say("source", "it leaves as %s", format_place(&a->vip, a->vip_port, place));
 	else
 		say("source", "it leaves with the VM's own address");
+	say_walls(t, a);
 	if (a->verdict == EXPLAIN_DELIVERED)
 		say("way", "to another VM of the host");
 	const struct endpoint *e =

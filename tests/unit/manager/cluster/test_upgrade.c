@@ -126,6 +126,64 @@ START_TEST(a_new_cluster_begins_at_what_all_of_its_managers_know)
 }
 END_TEST
 
+#define ADD_DEFAULTS "sed -i 's/{ /{ \"defaults\": \"0.1.0\", /' "
+
+static void stop_all(void)
+{
+	for (uint32_t i = 0; i < cluster.n; i++)
+		cluster_kill(&cluster, i, SIGKILL);
+}
+
+static void start_all(void)
+{
+	for (uint32_t i = 0; i < cluster.n; i++)
+		cluster_start(&cluster, i);
+}
+
+static void wait_for_log(const char *grep)
+{
+	const uint64_t end_ns = uv_hrtime() + CLUSTER_WAIT_MS * 1000000ull;
+	while (ctl_run(grep) != 0)
+		ck_assert_msg(uv_hrtime() < end_ns, "%s: finds nothing", grep);
+}
+
+START_TEST(a_cluster_begins_with_the_first_defaults_when_all_files_say_so)
+{
+	begin_with(NULL);
+	stop_all();
+	CHECK_RUN("cd $DIR; rm -r 1 2 3; " ADD_DEFAULTS "m1.json m2.json", 0, "");
+	start_all();
+	wait_for_log("grep 'defaults-differ.*only the file of manager 1 ' $DIR/log3");
+	wait_for_log("grep 'defaults-differ.*manager=3' $DIR/log1");
+	CHECK_RUN("cd $DIR; find 1 2 3 -name 'metadata*' -o -name forming | grep .", 1, "");
+	CHECK_RUN(ADD_DEFAULTS "$DIR/m3.json", 0, "");
+	replace(2, NULL);
+	(void)cluster_leader(&cluster);
+	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 1,", "\"ownership_open\": 1", "\"walls_dips_open\": 1");
+
+	stop_all(); // the state decides from now on
+	CHECK_RUN("sed -i 's/\"defaults\": \"0.1.0\", //' $DIR/m?.json", 0, "");
+	start_all();
+	(void)cluster_leader(&cluster);
+	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 1,", "\"walls_infrastructure_open\": 1");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(the_first_defaults_open_no_cluster_that_exists)
+{
+	begin_with(NULL);
+	(void)cluster_must(&cluster, "mux mux1 10.0.0.31");
+	stop_all();
+	CHECK_RUN(ADD_DEFAULTS "$DIR/m?.json", 0, "");
+	start_all();
+	(void)cluster_leader(&cluster);
+	wait_for_log("grep defaults-ignored $DIR/log1");
+	CHECK_RUN("ctl cluster status -o json", 0, "\"ownership_open\": 0", "\"walls_infrastructure_open\": 0");
+	cluster_end(&cluster);
+}
+END_TEST
+
 #define DOCUMENT(dip)                                                                                     \
 	"echo '{ \"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"endpoints\": [ { \"name\": \"web\", "     \
 	"\"protocol\": \"tcp\", \"port\": 80, \"affinity\": \"client\", \"dips\": [ { \"dip\": \"" dip "\", " \
@@ -161,7 +219,8 @@ START_TEST(a_document_with_a_field_of_the_next_schema_takes_the_cluster_there)
 }
 END_TEST
 
-SUITE_MAIN("upgrade", a_new_cluster_begins_at_what_all_of_its_managers_know,
+SUITE_MAIN("upgrade", a_cluster_begins_with_the_first_defaults_when_all_files_say_so,
+           the_first_defaults_open_no_cluster_that_exists, a_new_cluster_begins_at_what_all_of_its_managers_know,
            a_document_with_a_field_of_the_next_schema_takes_the_cluster_there,
            managers_go_to_the_next_version_and_back_one_by_one,
            after_the_upgrade_is_final_the_version_before_is_refused)

@@ -46,6 +46,19 @@ START_TEST(times_have_defaults)
 }
 END_TEST
 
+START_TEST(the_defaults_of_the_first_release_hold_only_where_they_are_named)
+{
+	struct manager_config c;
+	struct error err;
+	ck_assert_msg(read_text("{" HEAD "," THREE "}", &c, &err) == 0, "%s", err.text);
+	ck_assert(!c.has_first_defaults);
+	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.1.0\"}", &c, &err) == 0, "%s", err.text);
+	ck_assert(c.has_first_defaults);
+	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.2.0\"}", &c, &err) == 0, "%s", err.text);
+	ck_assert(!c.has_first_defaults);
+}
+END_TEST
+
 START_TEST(what_is_wrong_is_named)
 {
 	static const struct {
@@ -75,6 +88,9 @@ START_TEST(what_is_wrong_is_named)
 		  "election_ms: must be at least 5 times heartbeat_ms, got 400" },
 		{ "{" HEAD "," THREE ",\"heartbeat_ms\":1}", "heartbeat_ms: must be 5 to 10000, got 1" },
 		{ "{" HEAD "," THREE ",\"tls\":{}}", "tls: must be a string" },
+		{ "{" HEAD "," THREE ",\"defaults\":\"0.1\"}", "defaults: must be \"0.1.0\" or \"0.2.0\", got \"0.1\"" },
+		{ "{" HEAD "," THREE ",\"defaults\":\"\"}", "defaults: " },
+		{ "{" HEAD "," THREE ",\"defaults\":0.1}", "defaults: must be a string" },
 		{ "{" HEAD "," THREE ",\"plaintext\":true}", "plaintext: is not a field" },
 		{ "{" HEAD ",\"cluster\":[{\"id\":1,\"api\":\"10.0.0.1:1\",\"raft\":\"10.0.0.1:2\",\"x\":1}]}",
 		  "cluster[0].x: is not a field" },
@@ -88,4 +104,5 @@ START_TEST(what_is_wrong_is_named)
 }
 END_TEST
 
-SUITE_MAIN("config", a_complete_configuration_is_read, times_have_defaults, what_is_wrong_is_named)
+SUITE_MAIN("config", a_complete_configuration_is_read, times_have_defaults,
+           the_defaults_of_the_first_release_hold_only_where_they_are_named, what_is_wrong_is_named)
