@@ -104,12 +104,13 @@ def bgp(topo, own_as, directory):
     }
 
 
-def manager(topo, node, tls, directory):
+def manager(topo, node, tls, directory, defaults):
     return json.dumps({
         "id": node.number,
         "data_dir": f"{directory}/data",
         "tls": tls,
         "cluster": [{"id": n.number, "api": f"{n.address}:7400", "raft": f"{n.address}:7401"} for n in topo.of_kind("mgr")],
+        **({"defaults": defaults} if defaults else {}),
     }, indent=2) + "\n"
 
 

@@ -152,7 +152,7 @@ class Lab:
 
     # --- up
 
-    def up(self, sizes, driver, bare, preload, timeout_s, say):
+    def up(self, sizes, driver, bare, preload, timeout_s, say, defaults=""):
         topo = topology.Topology(self.prefix, sizes)
         if preload and not os.path.isfile(preload):
             raise LabError(f"--preload {preload}: there is no such file")
@@ -165,7 +165,7 @@ class Lab:
         self._make_directory()
         lock = self._lock()
         try:
-            self.settings = {"sizes": sizes.as_dict(), "driver": driver, "binaries": binaries, "bare": bare, "preload": preload}
+            self.settings = {"sizes": sizes.as_dict(), "driver": driver, "binaries": binaries, "bare": bare, "preload": preload, "defaults": defaults}
             self.topo = topo
             self._write(f"{self.directory}/lab.json", json.dumps(self.settings) + "\n")
             self._bring_up(timeout_s, say)
@@ -214,7 +214,7 @@ class Lab:
         tls = self.certificate_directory(node.identity)
         os.mkdir(directory)
         files = {
-            "mgr": lambda: {"manager.json": configs.manager(self.topo, node, tls, directory)},
+            "mgr": lambda: {"manager.json": configs.manager(self.topo, node, tls, directory, self.settings["defaults"])},
             "mux": lambda: {"mux.json": configs.mux(self.topo, node, self.settings["driver"], tls, directory)},
             "host": lambda: {"agent.json": configs.agent(self.topo, node, self.settings["driver"], tls, directory)},
             "router": lambda: {"bird.conf": configs.router_bird(self.topo, node)},
