@@ -138,7 +138,7 @@ int utc_parse_past(const char *text, uint64_t now_ms, uint64_t *ret_ms, struct e
 	char understood[UTC_TEXT_BYTES];
 	if (utc_parse(text, ret_ms, err) != 0)
 		return ERR_INVALID;
-	return *ret_ms <= now_ms
+	return *ret_ms <= now_ms + UTC_AHEAD_MAX_MS
 	           ? 0
 	           : error_set(err, ERR_INVALID, "\"%.40s\" is in the future: %s", text, utc_format(*ret_ms, understood));
 }

@@ -85,5 +85,18 @@ START_TEST(what_is_printed_parses_back)
 }
 END_TEST
 
-SUITE_MAIN("utc", a_time_is_read_as_rfc_3339_has_it_or_as_seconds, what_is_no_time_is_refused,
-           what_is_printed_parses_back)
+START_TEST(a_past_time_may_come_from_a_clock_that_is_ahead_but_not_from_another_zone)
+{
+	const uint64_t now_ms = 1800000000000;
+	struct error err = { 0 };
+	uint64_t ms;
+	ck_assert_int_eq(utc_parse_past("1800000005", now_ms, &ms, &err), 0);
+	ck_assert_uint_eq(ms, now_ms + 5000);
+	ck_assert_int_eq(utc_parse_past("1800000300", now_ms, &ms, &err), 0);
+	ck_assert_int_eq(utc_parse_past("1800000301", now_ms, &ms, &err), ERR_INVALID);
+	ck_assert_ptr_nonnull(strstr(err.text, "is in the future"));
+}
+END_TEST
+
+SUITE_MAIN("utc", a_past_time_may_come_from_a_clock_that_is_ahead_but_not_from_another_zone,
+           a_time_is_read_as_rfc_3339_has_it_or_as_seconds, what_is_no_time_is_refused, what_is_printed_parses_back)
