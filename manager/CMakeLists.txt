@@ -156,6 +156,8 @@ ananta_library(manager_cli SOURCES
   cli/documents/config_export.c
   cli/documents/config_files.c
   cli/documents/document.c
+  cli/documents/document_dir.c
+  cli/documents/file_kind.c
   cli/documents/group_json.c
   cli/documents/plan.c
   cli/documents/plan_effects.c

@@ -104,6 +104,12 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 	ends[1] = (uint16_t)most;
 }
 
+// 0.1.0 took "10.0.0.0" for one address, and its documents stay valid. In later fields that is refused: it would leave a hole in a wall.
+static bool takes_any_prefix(const struct field *f)
+{
+	return f->type != FIELD_ADDRS && f->since != NULL && strcmp(f->since, "0.1.0") == 0;
+}
+
 // An address or prefix in a list.
 static void read_element(struct json_reader *r, const struct field *f, uint32_t i, json_t *element, void *to)
 {
@@ -114,7 +120,9 @@ static void read_element(struct json_reader *r, const struct field *f, uint32_t 
 	const char *text = json_string_value(element);
 	if (text == NULL || strlen(text) != json_string_length(element))
 		json_reader_fail(r, name, "must be a string like \"%s\"", is_addr ? "10.1.1.11" : "198.51.100.0/24");
-	else if ((is_addr ? typed_addr_parse(text, to, &err) : typed_prefix_parse(text, to, &err)) != 0)
+	else if ((is_addr               ? typed_addr_parse(text, to, &err)
+	          : takes_any_prefix(f) ? typed_prefix_parse_any(text, to, &err)
+	                                : typed_prefix_parse(text, to, &err)) != 0)
 		json_reader_fail(r, name, "%s", err.text);
 }
 
@@ -229,6 +237,36 @@ void fields_json_read(struct json_reader *r, const struct record *record, void *
 	enter(r, &g, NULL);
 	if (r->err->code == 0 && record->complete != NULL && record->complete(to, given, r->err) != 0)
 		error_prefix(r->err, "%s", r->path);
+}
+
+// ---- warnings ----
+
+void fields_json_warn(const struct record *record, const json_t *object, const char *path, json_t *warnings)
+{
+	char inner[ERROR_TEXT_BYTES];
+	char text[2 * ERROR_TEXT_BYTES];
+	for (uint32_t i = 0; i < record->n_fields; i++) {
+		const struct field *f = &record->fields[i];
+		const json_t *group = f->group != NULL ? json_object_get(object, f->group) : object;
+		const json_t *list = f->name != NULL ? json_object_get(group, f->name) : NULL;
+		for (size_t k = 0; k < json_array_size(list); k++) {
+			const json_t *element = json_array_get(list, k);
+			const char *typed = json_string_value(element);
+			if (!field_lists_objects(f) && !(typed != NULL && takes_any_prefix(f) && typed_prefix_lacks_length(typed)))
+				continue;
+			(void)text_format(inner, sizeof inner, "%s%s%s%s[%zu]%s", path, f->group != NULL ? f->group : "",
+			                  f->group != NULL ? "." : "", f->name, k, typed == NULL ? "." : "");
+			if (typed == NULL) {
+				fields_json_warn(f->record, element, inner, warnings);
+				continue;
+			}
+			(void)text_format(
+				text, sizeof text,
+				"%s: \"%s\" looks like a network, but is taken for this one address (/%d); add its length", inner,
+				typed, strchr(typed, ':') != NULL ? 128 : 32);
+			json_array_append_new(warnings, json_string_nocheck(text));
+		}
+	}
 }
 
 // ---- printing ----

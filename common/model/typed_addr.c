@@ -30,8 +30,7 @@ static const char *find_cause(const char *text)
 	return text_is_host_name(text) && strchr(text, '.') != NULL ? ": names are not looked up here" : "";
 }
 
-// Without its brackets.
-static int parse_prefix(const char *text, struct ip_prefix *ret_prefix, struct error *err)
+int typed_prefix_parse_any(const char *text, struct ip_prefix *ret_prefix, struct error *err)
 {
 	char bare[IP_PREFIX_TEXT_BYTES];
 	const char *end = text[0] == '[' ? strchr(text, ']') : NULL;
@@ -46,7 +45,7 @@ static int parse_prefix(const char *text, struct ip_prefix *ret_prefix, struct e
 int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *err)
 {
 	struct ip_prefix p;
-	if (parse_prefix(text, &p, err) != 0)
+	if (typed_prefix_parse_any(text, &p, err) != 0)
 		return ERR_INVALID;
 	if (p.bits != (ip_addr_is_v4(&p.addr) ? 32 : 128))
 		return error_set(err, ERR_INVALID, "\"%.60s\" is no IP address: it is a prefix; leave out \"/%u\"", text,
@@ -55,13 +54,20 @@ int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *e
 	return 0;
 }
 
+bool typed_prefix_lacks_length(const char *text)
+{
+	struct ip_prefix p;
+	if (strchr(text, '/') != NULL || typed_prefix_parse_any(text, &p, NULL) != 0)
+		return false;
+	return ip_addr_is_v4(&p.addr) ? p.addr.bytes[15] == 0 : load64(p.addr.bytes + 8) == 0;
+}
+
 int typed_prefix_parse(const char *text, struct ip_prefix *ret_prefix, struct error *err)
 {
 	struct ip_prefix p;
-	if (parse_prefix(text, &p, err) != 0)
+	if (typed_prefix_parse_any(text, &p, err) != 0)
 		return ERR_INVALID;
-	const bool is_network = ip_addr_is_v4(&p.addr) ? p.addr.bytes[15] == 0 : load64(p.addr.bytes + 8) == 0;
-	if (is_network && strchr(text, '/') == NULL)
+	if (typed_prefix_lacks_length(text))
 		return error_set(err, ERR_INVALID,
 		                 "\"%.60s\" looks like a network; add its length, or /%u for this one address", text, p.bits);
 	*ret_prefix = p;

@@ -7,6 +7,8 @@
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/documents/config_diff.h"
+#include "manager/cli/documents/document.h"
+#include "manager/cli/documents/document_dir.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/transaction.h"
@@ -140,11 +142,34 @@ static enum status report(struct apply *a, uint64_t version, const json_t *warni
 	return status;
 }
 
+// A VIP or group is not deleted for lack of a document while a file that was not read may be that document.
+static int check_deletions(const struct apply *a, struct error *err)
+{
+	char text[GROUP_TEXT_BYTES];
+	const struct change *c = NULL;
+	for (uint32_t i = 0; c == NULL && i < a->diff.changes.n; i++)
+		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : NULL;
+	for (size_t i = 0; c != NULL && i < json_array_size(a->set.ignored); i++) {
+		const char *path = json_string_value(json_array_get(a->set.ignored, i));
+		const bool is_group = c->key.kind == OBJECT_GROUP;
+		if (document_dir_may_hold_document(path))
+			return error_set(
+				err, ERR_INVALID,
+				"--prune would delete %s %s, and %.200s may hold its document; rename or move that, or name "
+				"each document by -f",
+				is_group ? "group" : "vip", is_group ? name_group(a, c, text) : ip_addr_format(&c->key.addr, text),
+				path);
+	}
+	return 0;
+}
+
 static enum status compare(struct apply *a)
 {
 	struct error err = { 0 };
 	config_diff_fini(&a->diff);
 	int code = config_diff_make(&a->state, &a->set, &a->scope, &a->diff, &err);
+	if (code == 0)
+		code = check_deletions(a, &err);
 	if (code != 0)
 		return code == ERR_INVALID ? complain(&err) : cli_report(&err);
 	return schema_step_for(a->cli, &a->diff.changes, &a->schema);
@@ -213,16 +238,19 @@ static enum status read_terms(struct apply *a)
 	return STATUS_DONE;
 }
 
-enum status warn_of_ignored(const struct config_set *set, bool prunes)
+static void warn_of_ignored(const char *path)
+{
+	cli_complain("warning: %s is ignored: %s", path,
+	             document_has_suffix(path) ? "it is no document of a VIP, a group or the settings"
+	                                       : "of a directory only *.json, *.yaml and *.yml are read");
+}
+
+void warn_of_documents(const struct config_set *set)
 {
 	for (size_t i = 0; i < json_array_size(set->ignored); i++)
-		cli_complain("warning: %s is ignored: of a directory only *.json, *.yaml and *.yml are read",
-		             json_string_value(json_array_get(set->ignored, i)));
-	if (!prunes || set->ignored == NULL)
-		return STATUS_DONE;
-	cli_complain(
-		"--prune would delete what the ignored files may hold; rename or move them, or name each document by -f");
-	return STATUS_USAGE;
+		warn_of_ignored(json_string_value(json_array_get(set->ignored, i)));
+	for (size_t i = 0; i < json_array_size(set->warnings); i++)
+		cli_complain("warning: %s", json_string_value(json_array_get(set->warnings, i)));
 }
 
 enum status read_documents(const struct cli *cli, struct config_set *ret_set)
@@ -232,10 +260,12 @@ enum status read_documents(const struct cli *cli, struct config_set *ret_set)
 	*ret_set = (struct config_set){ 0 };
 	if (config_files_read(o->files, o->n_files, ret_set, &err) != 0)
 		return complain(&err);
-	const enum status status = warn_of_ignored(ret_set, options_has(o, OPTION_PRUNE));
-	if (status != STATUS_DONE)
-		config_set_fini(ret_set);
-	return status;
+	warn_of_documents(ret_set);
+	if (!ret_set->is_incomplete || !options_has(o, OPTION_PRUNE))
+		return STATUS_DONE;
+	config_set_fini(ret_set);
+	cli_complain("--prune would delete what an interrupted export did not write; export again");
+	return STATUS_USAGE;
 }
 
 static enum status begin(struct apply *a)
@@ -309,6 +339,13 @@ enum status plan_groups(struct cli *cli, const char *operand)
 
 // ---- export ----
 
+static int warn_of_entry(const struct document_dir_entry *entry, const void *user, struct error *err)
+{
+	if (!entry->is_read)
+		warn_of_ignored(entry->path);
+	return 0;
+}
+
 static enum status export_all(struct cli *cli, const char *operand)
 {
 	const struct store *state;
@@ -320,7 +357,8 @@ static enum status export_all(struct cli *cli, const char *operand)
 		return status;
 	if (operand == NULL || strcmp(operand, "-") == 0) {
 		cli_print_json(config_set_make(state, tenant));
-	} else if (config_files_write(state, tenant, operand, &n_files, &err) != 0) {
+	} else if (config_files_write(state, tenant, operand, &n_files, &err) != 0 ||
+	           document_dir_visit(operand, warn_of_entry, NULL, &err) != 0) {
 		status = complain(&err);
 	} else if (cli->options->is_json) {
 		cli_print_json(json_pack("{s:s, s:i, s:I}", "directory", cli_shown(operand), "files", (int)n_files, "version",

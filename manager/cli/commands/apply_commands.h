@@ -12,4 +12,4 @@ enum status check_documents(struct cli *cli, const char *operand);
 // What -f names. On failure there is nothing to finish.
 NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);
 enum status apply_set(struct cli *cli, const struct config_set *set); // as `anantactl apply`; takes the set
-NODISCARD enum status warn_of_ignored(const struct config_set *set, bool prunes);
+void warn_of_documents(const struct config_set *set); // names ignored files and doubtful values

@@ -51,7 +51,7 @@ enum status check_documents(struct cli *cli, const char *operand)
 	const uint32_t n_groups = set.groups.groups.n;
 	if (json_array_size(faults) == 0 && check_together(&set, &err) != 0)
 		note_fault(&err, faults);
-	(void)!warn_of_ignored(&set, false);
+	warn_of_documents(&set);
 	const bool is_right = json_array_size(faults) == 0;
 	for (size_t i = 0; !o->is_json && i < json_array_size(faults); i++)
 		cli_complain("%s", json_string_value(json_array_get(faults, i)));

@@ -81,7 +81,12 @@ static enum status apply_settings(struct cli *cli, const char *operand)
 		cli_complain("settings apply: one -f only");
 		return STATUS_USAGE;
 	}
-	if (settings_json_read_file(options_get(cli->options, OPTION_FILE), &put.settings, &err) != 0) {
+	json_t *warnings = json_array();
+	const int code = settings_json_read_file(options_get(cli->options, OPTION_FILE), warnings, &put.settings, &err);
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		cli_complain("warning: %s", json_string_value(json_array_get(warnings, i)));
+	json_decref(warnings);
+	if (code != 0) {
 		cli_complain("%s", err.text);
 		return STATUS_USAGE;
 	}

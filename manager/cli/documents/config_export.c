@@ -1,5 +1,4 @@
 // The configuration as `anantactl export` writes it (config_files.h).
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -8,7 +7,7 @@
 
 #include "common/io/new_file.h"
 #include "manager/cli/documents/config_files.h"
-#include "manager/cli/documents/document.h"
+#include "manager/cli/documents/document_dir.h"
 #include "manager/cli/documents/group_json.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/documents/vip_json.h"
@@ -56,7 +55,6 @@ json_t *config_set_make(const struct store *state, const char *tenant)
 // All files are written under hidden names, and renamed only when all are on the disk. While they are renamed, the directory holds a
 // file that makes `apply --prune` refuse it.
 
-#define INCOMPLETE "EXPORT-INCOMPLETE"
 #define FILE_NAME_BYTES 256
 
 struct export
@@ -114,34 +112,29 @@ static int write_all_hidden(const struct export *e, const struct store *state, c
 	return code;
 }
 
-static int check_others(const struct export *e)
+static int check_other(const struct document_dir_entry *entry, const void *user, struct error *err)
 {
-	DIR *dir = opendir(e->dir);
-	if (dir == NULL)
-		return error_set(e->err, ERR_IO, "%.200s: %s", e->dir, strerror(errno));
-	int code = 0;
-	for (const struct dirent *entry; code == 0 && (entry = readdir(dir)) != NULL;)
-		if (entry->d_name[0] != '.' && document_has_suffix(entry->d_name) &&
-		    json_object_get(e->names, entry->d_name) == NULL)
-			code = error_set(
-				e->err, ERR_CONFLICT,
-				"%.200s: holds %.80s, which is not of this export, and `apply -f` would read it; remove it, or "
-				"choose another directory",
-				e->dir, entry->d_name);
-	closedir(dir);
-	return code;
+	const struct export *e = user;
+	if (!entry->is_read || json_object_get(e->names, entry->name) != NULL)
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "%.200s: holds %.80s, which is not of this export, and `apply -f` would read it; remove it, or "
+	                 "choose another directory",
+	                 e->dir, entry->name);
 }
 
 static int rename_all(const struct export *e)
 {
 	char hidden[FILE_NAME_BYTES];
-	const int fd = openat(e->dir_fd, INCOMPLETE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+	const int fd = openat(e->dir_fd, DOCUMENT_DIR_INCOMPLETE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
 	if (fd < 0 || close(fd) != 0 || syncfs(e->dir_fd) != 0)
-		return fail(e, INCOMPLETE);
+		return fail(e, DOCUMENT_DIR_INCOMPLETE);
 	for (void *at = json_object_iter(e->names); at != NULL; at = json_object_iter_next(e->names, at))
 		if (renameat(e->dir_fd, hide(json_object_iter_key(at), hidden), e->dir_fd, json_object_iter_key(at)) != 0)
 			return fail(e, json_object_iter_key(at));
-	return fsync(e->dir_fd) == 0 && unlinkat(e->dir_fd, INCOMPLETE, 0) == 0 ? 0 : fail(e, INCOMPLETE);
+	return fsync(e->dir_fd) == 0 && unlinkat(e->dir_fd, DOCUMENT_DIR_INCOMPLETE, 0) == 0
+	           ? 0
+	           : fail(e, DOCUMENT_DIR_INCOMPLETE);
 }
 
 int config_files_write(const struct store *state, const char *tenant, const char *dir, uint32_t *ret_n_files,
@@ -155,7 +148,7 @@ int config_files_write(const struct store *state, const char *tenant, const char
 	const struct export e = { dir, dir_fd, json_object(), err };
 	int code = write_all_hidden(&e, state, tenant);
 	if (code == 0)
-		code = check_others(&e);
+		code = document_dir_visit(dir, check_other, &e, err);
 	if (code == 0)
 		code = rename_all(&e);
 	for (void *at = json_object_iter(e.names); code != 0 && at != NULL; at = json_object_iter_next(e.names, at))

@@ -1,7 +1,5 @@
 #include "manager/cli/documents/config_files.h"
 
-#include <dirent.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,16 +7,15 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "common/base/unicode.h"
+#include "common/io/fields_json.h"
 #include "common/io/input_file.h"
 #include "common/io/json_reader.h"
 #include "common/model/limits.h"
 #include "manager/cli/documents/document.h"
+#include "manager/cli/documents/document_dir.h"
 #include "manager/cli/documents/group_json.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/documents/vip_json.h"
-
-#define PATH_BYTES 4096
 
 static int no_memory(struct error *err)
 {
@@ -33,6 +30,7 @@ void config_set_fini(struct config_set *set)
 		memory_free(set->files[i]);
 	store_fini(&set->groups);
 	json_decref(set->ignored);
+	json_decref(set->warnings);
 	memory_free(set->vips);
 	memory_free(set->files);
 	*set = (struct config_set){ 0 };
@@ -45,6 +43,25 @@ const struct vip_config *config_set_lookup(const struct config_set *set, const s
 }
 
 // ---- documents ----
+
+// "shop.json" and "shop.yaml": 0.1.0 read no YAML, so its users converted their documents and kept both.
+static bool are_twins(const char *a, const char *b)
+{
+	const char *dot = strrchr(a, '.');
+	if (!document_has_suffix(a) || !document_has_suffix(b) ||
+	    document_has_yaml_suffix(a) == document_has_yaml_suffix(b))
+		return false;
+	return dot - a == strrchr(b, '.') - b && strncmp(a, b, (size_t)(dot - a)) == 0;
+}
+
+static void add_warnings(struct config_set *set, const struct record *record, const json_t *root, const char *path)
+{
+	char where[ERROR_TEXT_BYTES];
+	if (set->warnings == NULL)
+		set->warnings = json_array();
+	(void)text_format(where, sizeof where, "%.200s: %s", set->files[set->n_files - 1], path);
+	fields_json_warn(record, root, where, set->warnings);
+}
 
 static int add_vip(struct config_set *set, json_t *root, const char *path, struct error *err)
 {
@@ -61,6 +78,7 @@ static int add_vip(struct config_set *set, json_t *root, const char *path, struc
 	}
 	set->vips = vips;
 	set->vips[set->n_vips++] = (struct config_vip){ .config = config, .file = set->n_files - 1 };
+	add_warnings(set, &vip_record, root, path);
 	return 0;
 }
 
@@ -106,11 +124,20 @@ static int add_list(struct config_set *set, json_t *list, const char *name, stru
 
 static int add_settings(struct config_set *set, json_t *root, const char *path, struct error *err)
 {
+	struct cluster_settings settings;
+	const int code = settings_json_read(root, path, &settings, err);
+	if (code != 0)
+		return code;
 	if (set->has_settings)
-		return error_set(err, ERR_INVALID, "settings: are in another file already");
-	int code = settings_json_read(root, path, &set->settings, err);
-	set->has_settings = code == 0;
-	return code;
+		return are_twins(set->files[set->settings_file], set->files[set->n_files - 1]) &&
+		               cluster_settings_equal(&set->settings, &settings)
+		           ? 0
+		           : error_set(err, ERR_INVALID, "settings: are in another file already");
+	set->has_settings = true;
+	set->settings = settings;
+	set->settings_file = set->n_files - 1;
+	add_warnings(set, &settings_record, root, path);
+	return 0;
 }
 
 static int add_bundle(struct config_set *set, json_t *root, struct error *err)
@@ -199,10 +226,19 @@ static int sort_vips(struct config_set *set, struct error *err)
 	for (uint32_t i = 1; i < set->n_vips; i++) {
 		const struct config_vip *a = &set->vips[i - 1];
 		const struct config_vip *b = &set->vips[i];
-		if (ip_addr_equal(&a->config->vip, &b->config->vip))
+		if (ip_addr_equal(&a->config->vip, &b->config->vip) &&
+		    !(are_twins(set->files[a->file], set->files[b->file]) && vip_config_equal(a->config, b->config)))
 			return error_set(err, ERR_INVALID, "%.150s: vip %s is in %.150s already", set->files[b->file],
 			                 ip_addr_format(&b->config->vip, text), set->files[a->file]);
 	}
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		if (n > 0 && ip_addr_equal(&set->vips[n - 1].config->vip, &set->vips[i].config->vip))
+			vip_config_destroy(set->vips[i].config);
+		else
+			set->vips[n++] = set->vips[i];
+	}
+	set->n_vips = n;
 	return 0;
 }
 
@@ -225,6 +261,8 @@ int config_set_parse(const char *text, size_t n, const char *name, struct config
 
 struct reading {
 	struct config_set *set;
+	const char *const *paths; // of the command line
+	uint32_t n_paths;
 	config_fault_fn on_fault; // NULL: the first fault ends it
 	void *user;
 	struct error *err;
@@ -244,49 +282,48 @@ static int read_file(const struct reading *r, const char *path)
 	return go_on(r, code != 0 ? code : document_read_file(path, LIMIT_CONFIG_SET_BYTES, add_document, r->set, r->err));
 }
 
-static int is_visible(const struct dirent *entry)
+// Does the command line name it, too?
+static bool is_named(const struct reading *r, const char *path)
 {
-	return entry->d_name[0] != '.';
+	struct stat own;
+	struct stat other;
+	if (stat(path, &own) != 0)
+		return false;
+	for (uint32_t i = 0; i < r->n_paths; i++)
+		if (stat(r->paths[i], &other) == 0 && own.st_dev == other.st_dev && own.st_ino == other.st_ino)
+			return true;
+	return false;
 }
 
-static int ignore(const struct reading *r, const char *path)
+static int read_entry(const struct document_dir_entry *entry, const void *user, struct error *err)
 {
-	char shown[ERROR_TEXT_BYTES];
-	if (r->set->ignored == NULL)
-		r->set->ignored = json_array();
-	return json_array_append_new(r->set->ignored, json_string(unicode_escape(path, shown, sizeof shown))) == 0
-	           ? 0
-	           : no_memory(r->err);
+	const struct reading *r = user;
+	struct config_set *set = r->set;
+	if (entry->is_read)
+		return read_file(r, entry->path);
+	if (is_named(r, entry->path))
+		return 0;
+	set->is_incomplete = set->is_incomplete || strcmp(entry->name, DOCUMENT_DIR_INCOMPLETE) == 0;
+	if (set->ignored == NULL)
+		set->ignored = json_array();
+	return json_array_append_new(set->ignored, json_string_nocheck(entry->path)) == 0 ? 0 : no_memory(err);
 }
 
 static int read_dir(const struct reading *r, const char *dir)
 {
-	char path[PATH_BYTES];
-	struct dirent **names;
 	const uint32_t n_before = r->set->n_files;
-	const int n = scandir(dir, &names, is_visible, alphasort);
-	if (n < 0)
-		return error_set(r->err, ERR_IO, "%.200s: %s", dir, strerror(errno));
-	int code = 0;
-	for (int i = 0; i < n; i++) {
-		if (code == 0 &&
-		    !text_format(path, sizeof path, "%s%s%s", dir, dir[strlen(dir) - 1] == '/' ? "" : "/", names[i]->d_name))
-			code = error_set(r->err, ERR_INVALID, "%.200s...: the name is too long", path);
-		if (code == 0)
-			code = document_has_suffix(names[i]->d_name) ? read_file(r, path) : ignore(r, path);
-		free(names[i]);
-	}
-	free(names);
+	const int code = document_dir_visit(dir, read_entry, r, r->err);
 	if (code == 0 && r->set->n_files == n_before)
-		return error_set(r->err, ERR_INVALID, "%.200s: holds no file *.json, *.yaml or *.yml", dir);
+		return error_set(r->err, ERR_INVALID, "%.200s: holds no file *.json, and no document *.yaml or *.yml", dir);
 	return code;
 }
 
-static int read_all(const struct reading *r, const char *const *paths, uint32_t n_paths)
+static int read_all(const struct reading *r)
 {
+	const char *const *paths = r->paths;
 	struct stat info;
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < n_paths; i++) {
+	for (uint32_t i = 0; code == 0 && i < r->n_paths; i++) {
 		bool is_dir = strcmp(paths[i], "-") != 0 && stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode);
 		code = is_dir ? go_on(r, read_dir(r, paths[i])) : read_file(r, paths[i]);
 	}
@@ -296,7 +333,7 @@ static int read_all(const struct reading *r, const char *const *paths, uint32_t 
 int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
-	const int code = read_all(&(struct reading){ .set = &set, .err = err }, paths, n_paths);
+	const int code = read_all(&(struct reading){ .set = &set, .paths = paths, .n_paths = n_paths, .err = err });
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -309,5 +346,5 @@ void config_files_check(const char *const *paths, uint32_t n_paths, struct confi
 {
 	struct error err = { 0 };
 	*ret_set = (struct config_set){ 0 };
-	(void)read_all(&(struct reading){ ret_set, on_fault, user, &err }, paths, n_paths);
+	(void)read_all(&(struct reading){ ret_set, paths, n_paths, on_fault, user, &err });
 }

@@ -3,10 +3,11 @@
 //   a file         the document of a VIP (vip_json.h) or of a security group (group_json.h), or a list of such, or
 //                  { "settings": {..}, "vips": [..], "groups": [..] } with any of them
 //                  or the settings' document by itself (settings_json.h); in JSON or YAML (document.h)
-//   a directory    all its *.json, *.yaml and *.yml, by name. What else it holds is listed as ignored, unless it is hidden
+//   a directory    its documents (document_dir.h), by name. Its other entries are listed as ignored
 //   -              standard input, as a file
 //
-// Settings that no file has are not touched. A VIP, a group, and settings may be in one file only.
+// Settings that no file has are not touched. A VIP, a group, and settings may be in one file only, or, except for a group, be the same
+// in NAME.json and NAME.yaml.
 #pragma once
 
 #include <jansson.h>
@@ -28,10 +29,13 @@ struct config_set {
 	struct store groups; // holds nothing else
 	bool has_settings;
 	struct cluster_settings settings;
+	uint32_t settings_file; // index
 	uint32_t n_files;
 	uint32_t files_capacity;
 	char **files; // their names, as sentences call them
-	json_t *ignored; // a list of the paths in directories that were not read; NULL: none
+	json_t *ignored; // a list of the paths in directories that were not read, which need not be UTF-8; NULL: none
+	bool is_incomplete; // a directory holds parts of two exports
+	json_t *warnings; // a list of sentences about values that may not mean what their author meant; NULL: none
 };
 
 #define LIMIT_CONFIG_SET_BYTES (64u << 20) // of a file

@@ -13,14 +13,14 @@ static bool ends_with(const char *name, const char *suffix)
 	return dot != NULL && strcmp(dot, suffix) == 0;
 }
 
-static bool has_yaml_suffix(const char *name)
+bool document_has_yaml_suffix(const char *name)
 {
 	return ends_with(name, ".yaml") || ends_with(name, ".yml");
 }
 
 bool document_has_suffix(const char *name)
 {
-	return ends_with(name, ".json") || has_yaml_suffix(name);
+	return ends_with(name, ".json") || document_has_yaml_suffix(name);
 }
 
 // A "/" is a comment that somebody has put before JSON.
@@ -29,7 +29,7 @@ static bool is_yaml(const char *text, size_t n, const char *name)
 	size_t i = 0;
 	while (i < n && strchr(" \t\r\n", text[i]) != NULL)
 		i++;
-	return has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == NULL);
+	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == NULL);
 }
 
 int document_parse(const char *text, size_t n, const char *name, document_fn take, void *user, struct error *err)

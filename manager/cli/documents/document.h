@@ -10,6 +10,7 @@
 typedef int (*document_fn)(json_t *root, void *user, struct error *err);
 
 bool document_has_suffix(const char *name); // .json, .yaml or .yml
+bool document_has_yaml_suffix(const char *name);
 
 // Parses the text and gives the tree to `take`. Errors of syntax say line and column, and in YAML those of fields do, too.
 NODISCARD int document_parse(const char *text, size_t n, const char *name, document_fn take, void *user,

@@ -32,21 +32,34 @@ int settings_json_parse(const char *text, size_t n, struct cluster_settings *ret
 	return code;
 }
 
+struct reading {
+	struct cluster_settings *settings;
+	json_t *warnings;
+};
+
 // `export` writes them under "settings".
-static int take_settings(json_t *root, void *ret_settings, struct error *err)
+static int take_settings(json_t *root, void *user, struct error *err)
 {
+	const struct reading *r = user;
 	json_t *inner = json_object_get(root, "settings");
 	if (json_object_get(root, "vips") != NULL || json_object_get(root, "vip") != NULL ||
 	    json_object_get(root, "groups") != NULL)
 		return error_set(err, ERR_INVALID,
 		                 "holds VIPs or groups; `anantactl apply` takes those together with settings");
 	const bool is_wrapped = inner != NULL && json_object_size(root) == 1;
-	return settings_json_read(is_wrapped ? inner : root, is_wrapped ? "settings." : "", ret_settings, err);
+	json_t *object = is_wrapped ? inner : root;
+	const char *path = is_wrapped ? "settings." : "";
+	const int code = settings_json_read(object, path, r->settings, err);
+	if (code == 0)
+		fields_json_warn(&settings_record, object, path, r->warnings);
+	return code;
 }
 
-int settings_json_read_file(const char *path, struct cluster_settings *ret_settings, struct error *err)
+int settings_json_read_file(const char *path, json_t *warnings, struct cluster_settings *ret_settings,
+                            struct error *err)
 {
-	return document_read_file(path, LIMIT_CONFIG_FILE_BYTES, take_settings, ret_settings, err);
+	return document_read_file(path, LIMIT_CONFIG_FILE_BYTES, take_settings, &(struct reading){ ret_settings, warnings },
+	                          err);
 }
 
 json_t *settings_json_make(const struct cluster_settings *s)

@@ -18,8 +18,10 @@ NODISCARD int settings_json_parse(const char *text, size_t n, struct cluster_set
 NODISCARD int settings_json_read(json_t *root, const char *path, struct cluster_settings *ret_settings,
                                  struct error *err);
 
-// From a file ("-": standard input) of at most LIMIT_CONFIG_FILE_BYTES; the sentence begins with its name.
-NODISCARD int settings_json_read_file(const char *path, struct cluster_settings *ret_settings, struct error *err);
+// From a file ("-": standard input) of at most LIMIT_CONFIG_FILE_BYTES; the sentence begins with its name. Appends to the list
+// `warnings` (fields_json_warn).
+NODISCARD int settings_json_read_file(const char *path, json_t *warnings, struct cluster_settings *ret_settings,
+                                      struct error *err);
 
 // The document, for json_decref; NULL when memory is short.
 json_t *settings_json_make(const struct cluster_settings *settings);

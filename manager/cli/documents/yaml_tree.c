@@ -253,6 +253,40 @@ int yaml_tree_read(const char *text, size_t n, json_t **ret_root, struct error *
 	return code;
 }
 
+bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *user)
+{
+	struct {
+		bool is_mapping;
+		bool wants_key;
+		uint32_t n_mappings; // this one and those around it
+	} levels[YAML_DEPTH_MAX + 1] = { 0 };
+	uint32_t depth = 0;
+	yaml_parser_t parser;
+	yaml_event_t e;
+	bool is_over = false;
+	if (!yaml_parser_initialize(&parser))
+		return false;
+	yaml_parser_set_input_string(&parser, (const unsigned char *)text, n);
+	while (!is_over && depth < YAML_DEPTH_MAX && yaml_parser_parse(&parser, &e)) {
+		const bool is_mapping = e.type == YAML_MAPPING_START_EVENT;
+		const bool begins = is_mapping || e.type == YAML_SEQUENCE_START_EVENT;
+		if (e.type == YAML_SCALAR_EVENT && levels[depth].wants_key)
+			visit((const char *)e.data.scalar.value, levels[depth].n_mappings == 1, user);
+		if (begins || e.type == YAML_SCALAR_EVENT || e.type == YAML_ALIAS_EVENT)
+			levels[depth].wants_key = levels[depth].is_mapping && !levels[depth].wants_key;
+		if (begins) {
+			levels[depth + 1].is_mapping = levels[depth + 1].wants_key = is_mapping;
+			levels[depth + 1].n_mappings = levels[depth].n_mappings + is_mapping;
+			depth++;
+		}
+		depth -= e.type == YAML_MAPPING_END_EVENT || e.type == YAML_SEQUENCE_END_EVENT;
+		is_over = e.type == YAML_STREAM_END_EVENT;
+		yaml_event_delete(&e);
+	}
+	yaml_parser_delete(&parser);
+	return is_over;
+}
+
 void yaml_tree_locate(const char *text, size_t n, struct error *err)
 {
 	struct tree t = { .sought = err->text };

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "common/base/error.h"
 
@@ -14,6 +15,11 @@
 
 // ERR_INVALID and ERR_LIMIT say line and column; ERR_NO_MEMORY. *ret_root is the caller's.
 NODISCARD int yaml_tree_read(const char *text, size_t n, json_t **ret_root, struct error *err);
+
+// Visits the keys of all mappings, also of text with tags and repeated keys, which yaml_tree_read refuses. `is_top`: the mapping lies in no
+// other. False: the text is no YAML, or is nested too deeply.
+typedef void (*yaml_key_fn)(const char *key, bool is_top, void *user);
+bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *user);
 
 // Puts line and column before an error that begins with the path of a field, like "endpoints[0].port: ".
 void yaml_tree_locate(const char *text, size_t n, struct error *err);

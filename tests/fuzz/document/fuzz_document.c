@@ -7,6 +7,7 @@
 #include "common/io/utc.h"
 #include "common/model/typed_addr.h"
 #include "manager/cli/documents/config_files.h"
+#include "manager/cli/documents/file_kind.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -23,11 +24,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (typed_addr_parse(text, &addr, NULL) == 0 && typed_prefix_parse(text, &prefix, NULL) == 0)
 		CHECK(ip_addr_equal(&addr, &prefix.addr));
 	if (utc_parse_past(text, 1800000000000, &ms, NULL) == 0)
-		CHECK(ms <= 1800000000000);
-	if (unicode_decode_file(&text, &size, &err) == 0 && config_set_parse(text, size, "input", &set, &err) == 0)
+		CHECK(ms <= 1800000000000 + UTC_AHEAD_MAX_MS);
+	CHECK(file_kind_of_other("input", text, size) != FILE_DOCUMENT);
+	CHECK(file_kind_of_other("README", text, size) != FILE_DOCUMENT);
+	const bool is_text = unicode_decode_file(&text, &size, &err) == 0;
+	const enum file_kind kind = is_text ? file_kind_of_yaml(text, size) : FILE_DOCUMENT;
+	if (is_text && config_set_parse(text, size, "input", &set, &err) == 0) {
+		CHECK(kind != FILE_FOREIGN || set.n_vips == 0); // or --prune would delete them
 		config_set_fini(&set);
-	else
+	} else {
 		CHECK(err.text[0] != '\0' && strpbrk(err.text, "\n\r\x1b") == NULL);
+	}
 	memory_free(text);
 	return 0;
 }

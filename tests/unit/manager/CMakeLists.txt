@@ -52,6 +52,7 @@ ananta_test(manager-settings-json PURE SOURCES cli/test_settings_json.c DEPENDS 
 ananta_test(manager-host-reach PURE SOURCES cli/test_host_reach.c objects.c DEPENDS manager_core manager_cli)
 ananta_test(manager-findings PURE SOURCES cli/test_findings.c objects.c DEPENDS manager_core manager_cli)
 ananta_test(manager-config-files PURE SOURCES cli/test_config_files.c DEPENDS manager_cli test_vips)
+ananta_test(manager-file-kind PURE SOURCES cli/test_file_kind.c DEPENDS manager_cli)
 ananta_test(manager-metrics PURE SOURCES metrics/test_metrics.c DEPENDS manager_cli)
 ananta_test(manager-metric-names PURE SOURCES metrics/test_metric_names.c DEPENDS manager_cli)
 if(TARGET test-manager-metric-names)

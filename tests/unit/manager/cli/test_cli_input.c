@@ -62,9 +62,17 @@ START_TEST(what_is_empty_or_lacks_its_length_is_not_taken_for_something_else)
 	begin();
 	RUN("echo '" WEB("\"allow\": [], ") "' | ctl vip check -", 2, "endpoints[0].allow: is empty");
 	RUN("echo '" WEB("\"deny\": [], ") "' | ctl vip check -", 0, "no fault");
-	RUN("echo '" WEB("\"deny\": [\"192.0.2.66\", \"2001:db8::\"], ") "' | ctl vip check -", 2,
-	    "deny[1]: \"2001:db8::\" looks like a network");
-	RUN("echo 'snat: {never: [10.0.0.0]}' | ctl settings apply -f -", 2, "never[0]: \"10.0.0.0\" looks like a network");
+	RUN("echo '" WEB("\"deny\": [\"192.0.2.66\", \"192.0.3.0\"], ") "' | ctl vip apply -f - && ctl export", 0,
+	    "warning: standard input: endpoints[0].deny[1]: \"192.0.3.0\" looks like a network", "\"192.0.3.0/32\"");
+	ck_assert_ptr_null(strstr(ctl_output, "deny[0]"));
+	RUN("echo 'snat: {never: [\"2001:db8::\"]}' | ctl settings apply -f - && ctl settings show", 0,
+	    "warning: snat.never[0]: \"2001:db8::\" looks like a network", "2001:db8::/128");
+	RUN("echo 'settings: {fastpath: {prefixes: [10.0.0.0]}}' | ctl vip check -", 0,
+	    "settings.fastpath.prefixes[0]: \"10.0.0.0\" looks");
+	RUN("echo 'walls: {prefixes: [10.0.0.0]}' | ctl settings apply -f -", 2,
+	    "prefixes[0]: \"10.0.0.0\" looks like a network; add");
+	RUN("echo '{group: db, tenant: a, rules: [{direction: in, prefix: 10.0.0.0}]}' >g.yml; ctl vip check g.yml", 2,
+	    "looks like a network; add");
 	RUN("echo '{\"group\": \"db\", \"tenant\": \"a\", \"rules\": [{\"direction\": \"in\", \"group\": \"\"}]}' | ctl "
 	    "vip check -",
 	    2, "rules[0].group: is empty");
@@ -77,11 +85,55 @@ START_TEST(prune_deletes_nothing_for_a_file_that_was_not_read)
 {
 	begin();
 	RUN("mkdir -p d/.git d/sub; echo '" SHOP
-	    "' >d/a.json; echo '" VIP("203.0.113.11") "' >d/B.JSON; ctl apply -f d -f d/B.JSON",
-	    0, "warning: d/B.JSON is ignored", "warning: d/sub is ignored", "2 changed");
+	    "' >d/a.json; echo '" VIP("203.0.113.11") "' >d/B.JSON; ctl apply -f d -f d/B.JSON --prune",
+	    0, "warning: d/sub is ignored", "2 changed");
 	ck_assert_ptr_null(strstr(ctl_output, ".git"));
-	RUN("ctl apply -f d/ --prune", 2, "d/B.JSON is ignored", "--prune would delete");
-	RUN("rmdir d/sub; mv d/B.JSON d/b.yaml; ctl apply -f d --prune", 0, "0 changed, 2 unchanged");
+	ck_assert_ptr_null(strstr(ctl_output, "B.JSON"));
+	RUN("ctl apply -f d/ --prune", 2, "d/B.JSON is ignored",
+	    "--prune would delete vip 203.0.113.11, and d/B.JSON may hold");
+	RUN("mv d/B.JSON b; cp b d/sub/b.json; ctl apply -f d --prune --dry-run", 2, "d/sub may hold");
+	RUN("rm d/sub/b.json; gzip <b >d/b.json.gz; ctl apply -f d --prune", 2, "d/b.json.gz may hold");
+	RUN("rm d/b.json.gz; ln -s nowhere d/b; ctl apply -f d --prune", 2, "d/b may hold");
+	RUN("rm d/b; mkfifo d/b; ctl apply -f d --prune", 2, "d/b may hold");
+	RUN("rm d/b; ln -s nowhere d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: No such file");
+	RUN("rm d/b.yaml; touch d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: is empty");
+	RUN("echo \"vipz: [$(cat b)]\" >d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: line 1", "vipz");
+	RUN("cp b d/b.yaml; cp b d/b.json~; ctl apply -f d --prune", 0, "d/b.json~ is ignored", "0 changed, 2 unchanged");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(files_that_cannot_be_documents_are_named_and_passed_over)
+{
+	begin();
+	RUN("echo '[" SHOP "," VIP("203.0.113.11") "]' | ctl apply -f - && mkdir -p d/roles/lb && echo '" SHOP
+	                                           "' >d/a.json",
+	    0, "");
+	RUN("(echo '# Our VIPs'; echo 'They look like this:'; cat d/a.json) >d/README.md; echo '- hosts: all' "
+	    ">d/deploy.yml; "
+	    "echo '- command: anantactl apply -f .' >d/roles/lb/main.yml; ln -s .. d/roles/lb/up; ctl apply -f d --prune",
+	    0, "d/README.md is ignored", "d/deploy.yml is ignored: it is no document", "d/roles is ignored",
+	    "vip 203.0.113.11 deleted");
+	RUN("ctl vip check d", 0, "d/deploy.yml is ignored", "no fault in 1 files");
+	RUN("ctl apply -f d/deploy.yml", 2, "d/deploy.yml: ");
+	RUN("rm d/a.json; ctl apply -f d --prune", 2, "holds no file *.json");
+	RUN("ctl export d && ctl apply -f d --prune", 0, "d/deploy.yml is ignored", "1 files written",
+	    "0 changed, 1 unchanged");
+	RUN("echo '" VIP("203.0.113.11") "' >d/b.yml; ctl export d", 2, "holds b.yml, which is not of this export");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_document_may_lie_beside_the_yaml_that_it_was_made_from)
+{
+	begin();
+	RUN("mkdir d; echo '" SHOP
+	    "' | tee d/a.json >d/a.yaml; echo '{\"keys\": {\"rotate_s\": 600}}' | tee d/settings.json "
+	    ">d/settings.yml; ctl vip check d",
+	    0, "no fault in 4 files: 1 VIPs, 0 groups, the settings");
+	RUN("sed -i s/600/700/ d/settings.yml; ctl vip check d", 2, "settings: are in another file already");
+	RUN("rm d/settings.*; sed -i s/shop/bank/ d/a.yaml; ctl vip check d", 2, "is in d/a.json already");
+	RUN("rm d/a.yaml; cp d/a.json d/b.yaml; ctl vip check d", 2, "is in d/a.json already");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -256,7 +308,8 @@ END_TEST
 
 SUITE_MAIN("cli input", every_reader_takes_the_encodings_of_editors, a_users_text_stays_text,
            what_is_empty_or_lacks_its_length_is_not_taken_for_something_else,
-           prune_deletes_nothing_for_a_file_that_was_not_read, an_export_is_written_whole_or_not_at_all,
+           prune_deletes_nothing_for_a_file_that_was_not_read, files_that_cannot_be_documents_are_named_and_passed_over,
+           a_document_may_lie_beside_the_yaml_that_it_was_made_from, an_export_is_written_whole_or_not_at_all,
            a_dash_is_standard_output_or_input, lost_output_leaves_a_change_its_exit_code,
            a_file_means_the_same_to_every_command, check_names_the_faults_of_all_files_without_a_cluster,
            addresses_and_managers_are_read_as_people_write_them, an_option_is_never_taken_for_another,
