@@ -2,7 +2,7 @@
 // VIP; with another proto while the mux drains, and for a VIP that is diverted or black-holed (common/model/routes/routes_plan.h).
 //
 // The tun belongs to this process and goes with it, however it ends, and with it every route: that is what ties the
-// announcement to the mux's life. BIRD learns the table (docs/internals/mux.md has its configuration). The
+// announcement to the mux's life. BIRD learns the table (docs/guides/routers.md has its configuration). The
 // kernel's table is the truth: each change is planned against what is there. A change of the protocol replaces a route: there
 // is no moment without it (fib_table_insert and fib6_add swap it under RCU, and send one notification).
 // Threads: the control thread.

@@ -6,11 +6,11 @@ from names import Names
 from repository import PRINTED
 
 NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
-COLUMNS = 1000
-README_WORDS = 1200
-GUIDE_WORDS = 3600  # of one page of start/ or guides/
+COLUMNS = 160
+README_WORDS = 600
+GUIDE_WORDS = 3000  # of one page of start/ or guides/
 ALL_GUIDES_WORDS = 30000
-WRITTEN_WORDS = 90000  # of all pages under docs/ that are not printed from the code
+WRITTEN_WORDS = 70000  # of all pages under docs/ that are not printed from the code
 
 
 def links(repository):
@@ -37,7 +37,7 @@ def paths_of_pages(repository):
         if path.startswith("tests/docs/") or "docs/" not in text:
             continue
         for number, line in enumerate(text.splitlines(), 1):
-            for named in re.findall(r"(?<![\w-])docs/[\w./-]*", re.sub(r"https?://\S+", "", line)):
+            for named in re.findall(r"(?<![\w-])(?:tests/)?docs/[\w./-]*", re.sub(r"https?://\S+", "", line)):
                 named = named.rstrip("./")
                 if named in repository.pages and repository.pages[named].is_moved:
                     yield f"{path}:{number}: {named} has moved"

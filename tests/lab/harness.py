@@ -4,7 +4,7 @@ Tests share one lab of default size, because bringing one up costs more than mos
 partitions healed), and must be whole again: a test whose lab does not recover has failed. Every test has a VIP of its own, which goes with it.
 
 Its connections stay for minutes, as flows and as sockets in TIME_WAIT. So a port that a test binds is its own and below 32768, where the kernel chooses
-none; and a VM may be shown another port than one that the client's kernel chose, since an earlier test may have used that (docs/internals/agent.md).
+none; and a VM may be shown another port than one that the client's kernel chose, since an earlier test may have used that (docs/reference/flows.md).
 """
 
 import hashlib

@@ -63,10 +63,10 @@ class Installing(unittest.TestCase):
                 self.assertTrue(os.path.exists(f"{root}/usr/share/{script}"), script)
 
     def test_programs_accept_the_configurations_of_their_pages(self):
-        for program, name in SERVICES.items():
-            blocks = [block for page in (f"docs/internals/{name}.md", f"docs/man/{program}.8")
-                      for block in re.findall(r"^(?:```json|\.nf)\n(\{.*?)^(?:```|\.fi)", read(page), flags=re.S | re.M)]
-            self.assertNotEqual(blocks, [])
+        for program in SERVICES:
+            section = read("docs/reference/configuration.md").split(f"\n## {program}\n")[1].split("\n## ")[0]
+            self.assertIn("```json\n{", section)
+            blocks = re.findall(r"^(?:```json|\.nf)\n(\{.*?)^(?:```|\.fi)", section + read(f"docs/man/{program}.8"), flags=re.S | re.M)
             for block in blocks:
                 with self.subTest(program=program):
                     self.check_config(program, block)

@@ -1,4 +1,4 @@
-"""The routers' and BIRD's configurations of docs/internals/mux.md, run as they stand there: only the password is filled in."""
+"""The routers' and BIRD's configurations of docs/guides/routers.md, run as they stand there: only the password is filled in."""
 
 import os
 import re
@@ -12,8 +12,8 @@ import topology  # of deploy/lab, which harness has made known
 
 
 def block_of(language, beginning):
-    """The block of docs/internals/mux.md in this language that has this in it."""
-    with open(f"{REPOSITORY}/docs/internals/mux.md", encoding="utf-8") as file:
+    """The block of docs/guides/routers.md in this language that has this in it."""
+    with open(f"{REPOSITORY}/docs/guides/routers.md", encoding="utf-8") as file:
         blocks = re.findall(rf"^```{language}\n(.*?)^```", file.read(), flags=re.S | re.M)
     return next(block for block in blocks if beginning in block)
 

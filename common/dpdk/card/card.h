@@ -11,7 +11,7 @@
 #define CARD_TEXT_BYTES 512
 #define CARD_LINES_MAX 16
 
-// Hugepages for a program that drives a card: what `-m` of "eal" is given, as in docs/internals/mux.md.
+// Hugepages for a program that drives a card: what `-m` of "eal" is given, as in docs/guides/nics.md.
 #define CARD_MEMORY_MB 1024u
 
 // A PCI device. Where `address` is "" there is none.

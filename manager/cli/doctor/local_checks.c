@@ -173,7 +173,7 @@ static void check_hugepages(struct machine *m, struct report *r)
 		           has_card ? "the card has them" : "the kernel gives them when asked");
 }
 
-// docs/internals/agent.md, VMs: no kernel before 6.2 can hand over frames of several datagrams.
+// docs/guides/vms.md: no kernel before 6.2 can hand over frames of several datagrams.
 static void check_offloads(struct machine *m, struct report *r)
 {
 	struct utsname kernel;

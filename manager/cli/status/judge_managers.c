@@ -2,7 +2,7 @@
 #include "common/tls/certificate.h"
 #include "manager/cli/status/judges.h"
 
-#define LOG_ROOM_LEAST_BYTES (2ull << 20) // docs/internals/manager.md, when disks fill
+#define LOG_ROOM_LEAST_BYTES (2ull << 20) // docs/guides/cluster-members.md, when disks fill
 
 #define CERTIFICATE_WARN_DAYS 14 // of a program that says no more than the days
 
