@@ -21,6 +21,10 @@ def strings_of(source):
     return " ".join(COMMENT_OR_STRING.findall(source))
 
 
+def other_names(repository):
+    return set(re.sub(r"#.*", "", repository.files.get(OTHERS, "")).split())
+
+
 def commands_of(manual):
     """anantactl's commands with their options, from the manual page that it prints. The key "" has the options of all commands."""
     commands = {"": set()}
@@ -39,7 +43,7 @@ class Names:
         self.commands = commands_of(files.get("docs/man/anantactl.8", ""))
         self.fields = {name.replace("[]", "") for name in re.findall(r"^\| `([^`]+)`", files.get("docs/reference/vip-document.md", ""), re.M)}
         self.drops = set(re.findall(r'X\(\w+, "(\w+)"', files.get("common/packet/drop.h", "")))
-        self.others = set(re.sub(r"#.*", "", files.get(OTHERS, "")).split())
+        self.others = other_names(repository)
         self.public = set(re.findall(r"^\| `(ananta_\w+)`", files.get("docs/reference/metrics.md", ""), re.M))
         self.internal = set()
         for path, text in files.items():

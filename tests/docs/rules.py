@@ -2,7 +2,7 @@
 
 import re
 
-from names import Names
+from names import Names, other_names
 from repository import PRINTED
 
 NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
@@ -33,6 +33,7 @@ def links(repository):
 
 def paths_of_pages(repository):
     """Comments, messages, packaging and tests name pages, too. A decision may be named by its number alone."""
+    known = repository.paths | other_names(repository) | {path[:len("docs/adr/001")] for path in repository.paths if path.startswith("docs/adr/")}
     for path, text in repository.files.items():
         if path.startswith("tests/docs/") or "docs/" not in text:
             continue
@@ -41,7 +42,7 @@ def paths_of_pages(repository):
                 named = named.rstrip("./")
                 if named in repository.pages and repository.pages[named].is_moved:
                     yield f"{path}:{number}: {named} has moved"
-                elif named not in repository.paths and not any(known.startswith(f"{named}-") for known in repository.paths if "/adr/" in known):
+                elif named not in known:
                     yield f"{path}:{number}: {named}: no such file"
 
 

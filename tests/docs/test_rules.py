@@ -19,7 +19,8 @@ RIGHT = {
     "docs/man/anantactl.8": "\\fBvip apply \\-f FILE [\\-\\-wait]\\fR\n\\fBvip list\\fR\n\\fB\\-\\-tls DIR\\fR\n",
     "common/packet/drop.h": 'X(RUNT, "runt", "too short")\n',
     "common/counters.h": '\tX(pin_hits, COUNTER, "Hits.")\n',
-    "hostagent/core/path.c": '// docs/adr/001, tests/docs/other-names, "in_a_comment"\nvoid route_packet(void) { log("mux-down", "config", settings->no_snat); }\n',
+    "hostagent/core/path.c": '// docs/adr/001, tests/docs/other-names, "in_a_comment"\n'
+                             'void route_packet(void) { log("mux-down", "config", settings->no_snat); }\n',
     "tests/docs/other-names": "gc_thresh3  # Linux\n",
 }
 
