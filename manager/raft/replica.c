@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "manager/raft/data_dir.h"
@@ -121,6 +122,8 @@ static int init_raft(struct replica *r, const struct replica_config *config, str
 		return code;
 	}
 	r->raft.data = r;
+	// The library seeds its election timeouts from the clock alone. Replicas that start in the same millisecond would split every vote.
+	raft_seed(&r->raft, (unsigned)hash_mix64(uv_hrtime() ^ hash_mix64(r->id)));
 	if (getenv("LIBRAFT_TRACE") == NULL)
 		r->raft.tracer = NULL; // the library formats what it has to tell also when nobody reads it
 	membership_init(&r->members, &r->raft);
