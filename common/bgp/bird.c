@@ -226,11 +226,28 @@ static int open_control(const struct bird_files *f, struct error *err)
 	return ERR_UNAVAILABLE;
 }
 
+// A read with a timeout fails with EINTR after any signal handler, and even when the process was only stopped and continued.
+static bool read_line(FILE *from, char *line, size_t size)
+{
+	size_t n = 0;
+	while (n + 1 < size && (n == 0 || line[n - 1] != '\n')) {
+		const int c = getc(from);
+		if (c != EOF)
+			line[n++] = (char)c;
+		else if (ferror(from) && errno == EINTR)
+			clearerr(from);
+		else
+			break;
+	}
+	line[n] = '\0';
+	return n > 0;
+}
+
 // An answer is lines "0002-text", " text", and a last one "0003 text": the code of that, and its text; or 0 when none comes.
 static unsigned read_answer(FILE *from, char *words, size_t size)
 {
 	char line[512];
-	while (fgets(line, sizeof line, from) != NULL) {
+	while (read_line(from, line, sizeof line)) {
 		char *end;
 		unsigned long code = strtoul(line, &end, 10);
 		if (end - line != 4 || (*end != ' ' && *end != '-'))
