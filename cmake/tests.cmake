@@ -12,7 +12,7 @@ list(TRANSFORM ANANTA_IMPURE_FUNCTIONS PREPEND -Wl,--wrap= OUTPUT_VARIABLE ANANT
 # A libcheck program, bin/test-NAME. Its class tells tests/run when to run it (docs/internals/testing.md):
 #
 #   PURE      calculates: no event loop, timer or thread
-#   VIRTUAL   has timers, on the virtual clock
+#   VIRTUAL   has timers, on the virtual clock (tests/support/virtual_time/virtual_time.h)
 #   REAL      has timers or threads on the real clock, and asserts no upper bound on time
 #   TIMED     asserts a bound on real time, and runs alone
 function(ananta_test name class)
@@ -28,6 +28,8 @@ function(ananta_test name class)
   target_link_libraries(test-${name} PRIVATE ${arg_DEPENDS} PkgConfig::CHECK)
   if(class STREQUAL "PURE")
     target_link_options(test-${name} PRIVATE -Wl,--gc-sections ${ANANTA_PURE_LINK_OPTIONS})
+  elseif(class STREQUAL "VIRTUAL")
+    target_link_libraries(test-${name} PRIVATE virtual_time)
   endif()
   add_dependencies(test-programs test-${name})
   if("${arg_DEPENDS}" MATCHES "dpdk|Threads|(agent|mux)_io")

@@ -71,7 +71,7 @@ static void sleep_ms(long ms)
 {
 	struct timespec t = { .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000 };
 	if (ms > 0)
-		raw(SYS_nanosleep, (long)&t, 0, 0, 0);
+		nanosleep(&t, NULL);
 }
 
 static long n_writes;
@@ -175,11 +175,11 @@ long syscall(long number, ...)
 
 int clock_gettime(clockid_t id, struct timespec *t)
 {
-	long code = raw(SYS_clock_gettime, id, (long)t, 0, 0);
-	if (code < 0) {
-		errno = (int)-code;
+	static __typeof__(&clock_gettime) real; // the virtual clock of a test, where that is loaded
+	if (real == NULL)
+		real = REAL(clock_gettime);
+	if (real(id, t) != 0)
 		return -1;
-	}
 	if (id != CLOCK_REALTIME && id != CLOCK_REALTIME_COARSE)
 		return 0;
 	long ms = faults_now().clock_ms;

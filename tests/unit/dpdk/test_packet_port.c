@@ -24,13 +24,12 @@
 #include "common/packet/checksum.h"
 #include "common/packet/encap.h"
 #include "common/packet/vlan.h"
+#include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 #include "tests/unit/dpdk/netns.h"
 
 enum {
 	N_BUFFERS = 1023,
-	WAIT_MS = 2000,
-	CARRIER_MS = 20000, // the kernel is in no hurry to tell of it
 	LARGE_PAYLOAD = 64000,
 	GSO_UDP_L4 = 5, // VIRTIO_NET_HDR_GSO_UDP_L4
 	IP4_TCP = ETH_BYTES + IP4_TCP_BYTES,
@@ -112,7 +111,7 @@ static bool card_receives(int fd, struct card_frame *ret_frame, int timeout_ms)
 static uint16_t receive(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
 	uint16_t n_received = 0;
-	for (uint64_t end = now_ms() + WAIT_MS; n_received < n && now_ms() < end;)
+	for (uint64_t end = now_ms() + HANG_MS; n_received < n && now_ms() < end;)
 		n_received = (uint16_t)(n_received + frame_port_receive(port, frames + n_received, (uint16_t)(n - n_received)));
 	return n_received;
 }
@@ -271,7 +270,7 @@ START_TEST(large_frames_come_and_go_whole)
 		ck_assert_uint_eq(m->tso_segsz, 1400);
 		ck_assert_uint_eq(m->pkt_len, sent.len);
 		ck_assert_uint_eq(frame_port_send(ports[1], &m, 1), 1);
-		ck_assert(card_receives(cards[1], &received, WAIT_MS));
+		ck_assert(card_receives(cards[1], &received, HANG_MS));
 		ck_assert_uint_eq(received.len, sent.len);
 		ck_assert_uint_eq(received.header.gso_type, type);
 		ck_assert_uint_eq(received.header.gso_size, 1400);
@@ -355,12 +354,12 @@ START_TEST(large_frames_leave_whole_in_a_tunnel_and_the_kernel_can_cut_them)
 		ck_assert_uint_eq(frame_port_send(to, &m, 1), 1);
 		const uint8_t *payload = sent.data + (is_ip6 ? IP6_TCP : IP4_TCP);
 		for (uint32_t n = 0, idx = 0; is_cut && n < PAYLOAD; n += SEGMENT, idx++) {
-			ck_assert(card_receives(other, &received, WAIT_MS));
+			ck_assert(card_receives(other, &received, HANG_MS));
 			expect_packet(&received, is_ip6, idx, payload + n, PAYLOAD - n < SEGMENT ? PAYLOAD - n : SEGMENT);
 		}
 		if (is_cut)
 			continue;
-		ck_assert(card_receives(other, &received, WAIT_MS));
+		ck_assert(card_receives(other, &received, HANG_MS));
 		ck_assert_uint_eq(received.len, sent.len + outer_bytes);
 		ck_assert_uint_eq(received.header.gso_size, SEGMENT);
 		ck_assert_uint_eq(received.header.csum_start, sent.header.csum_start + outer_bytes);
@@ -504,7 +503,7 @@ START_TEST(each_vlan_of_a_trunk_is_a_port_of_its_own)
 			ck_assert_uint_eq(frame_is_large(m), is_large);
 			ck_assert_uint_eq(load16(rte_pktmbuf_mtod_offset(m, uint8_t *, 12)), be16_from(ETHER_IP4));
 			ck_assert_uint_eq(frame_port_send(ports[i], &m, 1), 1);
-			ck_assert(card_receives(in_this, &back, WAIT_MS)); // with this tag, which the kernel has beside the frame
+			ck_assert(card_receives(in_this, &back, HANG_MS)); // with this tag, which the kernel has beside the frame
 			ck_assert_uint_eq(back.len, len);
 			ck_assert_uint_eq(back.header.gso_size, is_large ? 1400 : 0);
 			ck_assert_uint_eq(back.header.csum_start, is_large ? csum_start : 0);
@@ -597,9 +596,9 @@ START_TEST(the_kernel_neither_answers_nor_forwards_what_a_vm_sends)
 	ck_assert_int_eq(netlink_get_link(nl, "pv0", &link, &err), 0);
 	packet_port_give_back(nl, "pv0");
 	card_sends(card, whole(&frames[1]));
-	ck_assert(card_receives(card, &frame, WAIT_MS));
+	ck_assert(card_receives(card, &frame, HANG_MS));
 	card_sends(card, whole(&frames[3]));
-	ck_assert(card_receives(out, &frame, WAIT_MS));
+	ck_assert(card_receives(out, &frame, HANG_MS));
 	close(card);
 	close(out);
 	netns_run("ip link del pv0; ip link del out0; sysctl -qw net.ipv4.ip_forward=0");
@@ -621,7 +620,7 @@ static int open_tap(const char *name)
 // The kernel tells of a carrier some time after it changed.
 static void wait_carrier(struct frame_port *port, bool has_carrier)
 {
-	const uint64_t end = now_ms() + CARRIER_MS;
+	const uint64_t end = now_ms() + HANG_MS;
 	do {
 		ck_assert(frame_port_look(port));
 	} while (port->has_carrier != has_carrier && now_ms() < end);
@@ -645,7 +644,7 @@ START_TEST(a_tap_is_served_before_during_and_after_its_vm)
 		ck_assert_uint_eq(frame_port_send(port, &m, 1), 1);
 		static struct card_frame received;
 		struct pollfd p = { .fd = vm, .events = POLLIN };
-		ck_assert_int_eq(poll(&p, 1, WAIT_MS), 1);
+		ck_assert_int_eq(poll(&p, 1, HANG_MS), 1);
 		ck_assert_int_eq(read(vm, &received, sizeof received), (int)(sizeof received.header + syn.len));
 		ck_assert_mem_eq(received.data, syn.buf + syn.offset, syn.len);
 		close(vm);
@@ -710,7 +709,7 @@ START_TEST(a_frame_that_is_longer_than_the_mtu_stops_no_other)
 	ck_assert_uint_eq(frame_port_send(port, mbufs, 3), 3);
 	ck_assert_uint_eq(port->counters.tx_refused, 1);
 	for (size_t i = 0; i < 3; i += 2) {
-		ck_assert(card_receives(card, &received, WAIT_MS));
+		ck_assert(card_receives(card, &received, HANG_MS));
 		ck_assert_mem_eq(received.data, frames[i].buf + frames[i].offset, frames[i].len);
 	}
 	frame_port_close(port);

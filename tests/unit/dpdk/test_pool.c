@@ -8,11 +8,12 @@
 #include "common/dpdk/eal.h"
 #include "common/dpdk/port.h"
 #include "common/dpdk/xsk.h"
+#include "tests/support/hang.h"
 #include "tests/support/suite.h"
 #include "tests/unit/dpdk/netns.h"
 #include "tests/unit/dpdk/ring_port.h"
 
-enum { N_BUFFERS = 4095, N_FRAMES = 100, WAIT_S = 5 };
+enum { N_BUFFERS = 4095, N_FRAMES = 100 };
 
 static void count_spanning(struct rte_mempool *pool, void *n_spanning, void *object, unsigned i)
 {
@@ -45,7 +46,7 @@ static void receive(struct dpdk_port *port, int fd)
 {
 	const struct test_tuple t = { .src = "10.0.0.1", .dst = "10.0.0.2", .src_port = 1, .dst_port = 2 };
 	const struct test_frame f = test_udp(&t, NULL, 1000);
-	const time_t end = time(NULL) + WAIT_S;
+	const time_t end = time(NULL) + HANG_MS / 1000;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < N_FRAMES; i++)
 		ck_assert_int_eq(send(fd, f.buf + f.offset, f.len, 0), (ssize_t)f.len);

@@ -18,9 +18,10 @@
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/poller.h"
 #include "common/dpdk/port.h"
+#include "tests/support/hang.h"
 #include "tests/unit/dpdk/netns.h"
 
-enum { N_PORTS_MAX = 4, FRAME_BYTES = 200, WAIT_MS = 2000 };
+enum { N_PORTS_MAX = 4, FRAME_BYTES = 200 };
 
 // In 300 ms: a stray packet or two cost POLLER_IDLE_POLLS each; spinning would be tens of thousands.
 enum { IDLE_TURNS_MAX = 10 * POLLER_IDLE_POLLS };
@@ -62,7 +63,7 @@ static void fill_frame(uint8_t *frame, uint8_t mark)
 static uint32_t receive(const struct dpdk_port *port, uint32_t n, uint8_t mark)
 {
 	uint32_t got = 0;
-	uint64_t end = now_us() + WAIT_MS * 1000;
+	uint64_t end = now_us() + HANG_MS * 1000;
 	while (got < n && now_us() < end) {
 		struct rte_mbuf *packets[32];
 		uint16_t burst = rte_eth_rx_burst(port->id, 0, packets, 32);
@@ -100,7 +101,7 @@ static uint32_t receive_raw(int fd, uint32_t n, uint8_t mark)
 {
 	uint32_t got = 0;
 	struct pollfd p = { .fd = fd, .events = POLLIN };
-	while (got < n && poll(&p, 1, WAIT_MS) == 1) {
+	while (got < n && poll(&p, 1, HANG_MS) == 1) {
 		uint8_t frame[2048];
 		while (recv(fd, frame, sizeof frame, 0) == FRAME_BYTES)
 			got += frame[20] == mark;
@@ -405,6 +406,7 @@ struct worker {
 	struct dpdk_rcu rcu;
 	_Atomic(struct dpdk_port *) port;
 	atomic_bool stop;
+	atomic_bool needs_waking; // it sleeps for longer than any test waits
 	_Atomic uint64_t n_turns;
 	_Atomic uint64_t n_received;
 };
@@ -424,7 +426,8 @@ static int worker_main(void *arg)
 		atomic_fetch_add(&w->n_received, n);
 		dpdk_rcu_quiescent(&w->rcu, 0);
 		idle_polls = n > 0 ? 0 : idle_polls + 1;
-		dpdk_poller_wait(&w->poller, &w->rcu, 0, idle_polls, 100000);
+		dpdk_poller_wait(&w->poller, &w->rcu, 0, idle_polls,
+		                 atomic_load(&w->needs_waking) ? 2 * HANG_MS * 1000 : 100000);
 	}
 	dpdk_rcu_offline(&w->rcu, 0);
 	return 0;
@@ -463,7 +466,7 @@ static void remove_port(struct worker *w, struct dpdk_port *port)
 
 static bool wait_received(struct worker *w, uint64_t n)
 {
-	for (uint64_t end = now_us() + WAIT_MS * 1000; now_us() < end;)
+	for (uint64_t end = now_us() + HANG_MS * 1000; now_us() < end;)
 		if (atomic_load(&w->n_received) >= n)
 			return true;
 	return false;
@@ -472,10 +475,13 @@ static bool wait_received(struct worker *w, uint64_t n)
 // Turns in 300 ms with nothing to do: three sleeps of 100 ms and the polls before them.
 static uint64_t idle_turns(struct worker *w)
 {
+	enum { WINDOW_US = 300000 };
 	usleep(50000);
-	uint64_t before = atomic_load(&w->n_turns);
-	usleep(300000);
-	return atomic_load(&w->n_turns) - before;
+	const uint64_t began_us = now_us();
+	const uint64_t before = atomic_load(&w->n_turns);
+	usleep(WINDOW_US);
+	const uint64_t n_turns = atomic_load(&w->n_turns) - before;
+	return n_turns * WINDOW_US / (now_us() - began_us); // this thread may wake late
 }
 
 static void check_sleep(enum dpdk_driver driver)
@@ -488,16 +494,15 @@ static void check_sleep(enum dpdk_driver driver)
 	open_port(&port, driver, "dv0", 1600);
 	add_port(&w, &port);
 	ck_assert_uint_lt(idle_turns(&w), IDLE_TURNS_MAX);
-	int n_late = 0;
-	for (int i = 0; i < 200; i++) { // each one wakes it: who sleeps on sees nearly all of them late
-		uint64_t start = now_us();
+	atomic_store(&w.needs_waking, true);
+	for (int i = 0; i < 200; i++) {
 		uint64_t before = atomic_load(&w.n_received);
 		send_raw(fd, 1, 5);
-		ck_assert(wait_received(&w, before + 1));
-		n_late += now_us() - start >= 50000;
+		ck_assert_msg(wait_received(&w, before + 1), "packet %d does not wake the worker", i);
 		usleep(500);
 	}
-	ck_assert_int_lt(n_late, 50); // a busy machine is late as well, now and then
+	atomic_store(&w.needs_waking, false);
+	dpdk_poller_wake(&w.poller);
 	netns_run("ip link set dv1 down");
 	ck_assert_msg(idle_turns(&w) < IDLE_TURNS_MAX, "a link that is down makes the worker spin");
 	netns_run("ip link set dv1 up; ip link set dv0 down");

@@ -22,11 +22,11 @@
 #include "common/dpdk/vhost_port.h"
 #include "common/io/clock.h"
 #include "common/packet/checksum.h"
+#include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 
 enum {
 	POOL_BUFFERS = 1024,
-	WAIT_MS = 10000,
 	QUEUES = 2,
 	SEGMENT_BYTES = 1448,
 	LARGE_PAYLOAD_BYTES = 44 * SEGMENT_BYTES + 100,
@@ -94,7 +94,7 @@ static uint64_t now_ms(void)
 static struct rte_mbuf *receive_one(void)
 {
 	struct rte_mbuf *m;
-	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end;)
+	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end;)
 		if (receive(&m, 1) == 1)
 			return m;
 	ck_abort_msg("nothing came from the guest");
@@ -121,7 +121,7 @@ static void close_port(void)
 
 static void wait_carrier(bool is_up)
 {
-	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end; usleep(1000)) {
+	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end; usleep(1000)) {
 		ck_assert(frame_port_look(port));
 		if (port->has_carrier == is_up)
 			return;
@@ -178,7 +178,7 @@ static struct guest guest_start(uint16_t n_queues, bool has_offloads)
 	}
 	ck_assert_int_eq(rte_eth_dev_start(g.id), 0);
 	wait_carrier(true);
-	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end && port->n_queues < n_queues; usleep(1000))
+	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end && port->n_queues < n_queues; usleep(1000))
 		ck_assert(frame_port_look(port));
 	ck_assert_uint_eq(port->n_queues, n_queues);
 	return g;
@@ -202,7 +202,7 @@ static void guest_send(const struct guest *g, uint16_t queue, struct rte_mbuf *m
 static struct rte_mbuf *guest_receive(const struct guest *g, uint16_t *ret_queue)
 {
 	struct rte_mbuf *m;
-	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end;)
+	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end;)
 		for (*ret_queue = 0; *ret_queue < g->n_queues; ++*ret_queue)
 			if (rte_eth_rx_burst(g->id, *ret_queue, &m, 1) == 1)
 				return m;
@@ -353,6 +353,14 @@ START_TEST(frames_of_all_queues_come)
 }
 END_TEST
 
+// Unlike epoll_wait, poll goes on waiting after the process was stopped and continued.
+static bool has_event_within(int epoll_fd, int timeout_ms)
+{
+	struct epoll_event event;
+	struct pollfd p = { .fd = epoll_fd, .events = POLLIN };
+	return poll(&p, 1, timeout_ms) == 1 && epoll_wait(epoll_fd, &event, 1, 0) == 1;
+}
+
 START_TEST(a_sleeping_port_has_an_event_for_each_first_frame)
 {
 	struct epoll_event event = { .events = EPOLLIN | EPOLLET };
@@ -365,9 +373,9 @@ START_TEST(a_sleeping_port_has_an_event_for_each_first_frame)
 		while (epoll_wait(epoll_fd, &event, 1, 0) > 0) // what nobody ordered
 			;
 		ck_assert(fall_asleep());
-		ck_assert_int_eq(epoll_wait(epoll_fd, &event, 1, 20), 0);
+		ck_assert(!has_event_within(epoll_fd, 20));
 		guest_send(&g, i % QUEUES, make(&f));
-		ck_assert_msg(epoll_wait(epoll_fd, &event, 1, WAIT_MS) == 1, "no event for frame %u", i);
+		ck_assert_msg(has_event_within(epoll_fd, HANG_MS), "no event for frame %u", i);
 		rte_pktmbuf_free(receive_one());
 	}
 	struct test_frame f = test_tcp(&from_vm, TCP_ACK, "", 0);
@@ -501,7 +509,7 @@ START_TEST(the_end_of_a_connection_starts_no_new_one_without_a_look)
 	ck_assert_int_eq(listen(listener, 1), 0);
 	ck_assert_int_eq(vhost_port_open(&config, &port, NULL), 0);
 	ck_assert_int_eq(close(accept(listener, NULL, NULL)), 0);
-	ck_assert_int_eq(poll(&ended, 1, WAIT_MS), 1);
+	ck_assert_int_eq(poll(&ended, 1, HANG_MS), 1);
 	close_port(); // waits for all that librte_vhost does about that end
 	ck_assert_int_eq(accept(listener, NULL, NULL), -1);
 	close(listener);
@@ -528,7 +536,7 @@ END_TEST
 
 static void check_trouble(const char *part)
 {
-	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end; usleep(1000)) {
+	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end; usleep(1000)) {
 		ck_assert(frame_port_look(port));
 		if (port->trouble != NULL && strstr(port->trouble, part) != NULL)
 			return;
@@ -549,7 +557,7 @@ START_TEST(what_is_wrong_with_the_socket_is_said)
 	check_trouble("has not started its card");
 	ck_assert_int_eq(close(accept(fd, NULL, NULL)), 0);
 	int connection = -1;
-	for (uint64_t end = now_ms() + WAIT_MS; now_ms() < end && (connection = accept(fd, NULL, NULL)) < 0; usleep(1000))
+	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end && (connection = accept(fd, NULL, NULL)) < 0; usleep(1000))
 		ck_assert(frame_port_look(port));
 	ck_assert_int_eq(close(connection), 0);
 	check_trouble("memory shared");

@@ -12,15 +12,11 @@
 #include "common/dpdk/port.h"
 #include "common/dpdk/vlan_port.h"
 #include "common/packet/vlan.h"
+#include "tests/support/hang.h"
 #include "tests/unit/dpdk/netns.h"
 #include "tests/unit/dpdk/ring_port.h"
 
-enum {
-	WAIT_MS = 2000,
-	NO_TAG = -1,
-	TEST_TYPE = 0x88b5,
-	PAYLOAD_BYTES = 100
-}; // an Ethernet type for experiments (IEEE 802)
+enum { NO_TAG = -1, TEST_TYPE = 0x88b5, PAYLOAD_BYTES = 100 }; // an Ethernet type for experiments (IEEE 802)
 
 static struct node_config node = { .name = "test-vlan" };
 static struct dpdk_eal eal;
@@ -53,7 +49,7 @@ static void send_raw(int fd, int tag, uint8_t mark)
 // The Ethernet type with which the marked frame comes out of the port, and how many bytes it has.
 static uint16_t receive(const struct dpdk_port *port, uint8_t mark, uint16_t *ret_len)
 {
-	for (int waited = 0; waited < WAIT_MS * 1000;) {
+	for (int waited = 0; waited < HANG_MS * 1000;) {
 		struct rte_mbuf *m;
 		if (rte_eth_rx_burst(port->id, 0, &m, 1) == 0) {
 			usleep(100);
@@ -75,7 +71,7 @@ static uint16_t receive(const struct dpdk_port *port, uint8_t mark, uint16_t *re
 static int receive_raw_tag(int fd, uint8_t mark)
 {
 	struct pollfd p = { .fd = fd, .events = POLLIN };
-	while (poll(&p, 1, WAIT_MS) == 1) {
+	while (poll(&p, 1, HANG_MS) == 1) {
 		uint8_t frame[2048];
 		union {
 			struct cmsghdr header;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/conn.h"
 #include "common/io/log.h"
 #include "common/io/manager_link.h"
@@ -693,22 +694,12 @@ START_TEST(a_connection_pings_and_closes_when_the_peer_is_silent)
 	int n_pings = 0;
 	for (; read(fd, frame, sizeof frame) == (ssize_t)sizeof frame; n_pings++)
 		ck_assert_mem_eq(frame, ping_frame, sizeof frame);
-	ck_assert_int_ge(n_pings,
-	                 1); // at 50, 100, 150 and 200 ms, if the machine lets it; the verdict comes a turn after the last
-	ck_assert_int_le(n_pings, 4);
+	ck_assert_int_eq(n_pings, 4); // at 50, 100, 150 and 200 ms; the verdict comes a turn after the last
 	close(fd);
 	managers[0].conn = NULL;
 	tear_down();
 }
 END_TEST
-
-// As if this program had not run for so long.
-static void stall(uint64_t ms)
-{
-	uint64_t end_ns = uv_hrtime() + ms * 1000000;
-	while (uv_hrtime() < end_ns)
-		;
-}
 
 START_TEST(time_in_which_the_program_stood_still_is_no_silence_of_the_peer)
 {
@@ -717,7 +708,7 @@ START_TEST(time_in_which_the_program_stood_still_is_no_silence_of_the_peer)
 	int fd = connect_quietly(ping_frame, sizeof ping_frame);
 	conn_set_liveness(managers[0].conn, 100000, 100);
 	for (int i = 0; i < 3; i++) {
-		stall(150);
+		clock_sleep(150); // the loop stands still
 		ck_assert_int_eq(write(fd, ping_frame, sizeof ping_frame), (ssize_t)sizeof ping_frame);
 		for (int turn = 0; turn < 4; turn++)
 			uv_run(&loop, UV_RUN_NOWAIT);

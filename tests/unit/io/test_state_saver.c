@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/io/state_saver.h"
 
@@ -87,8 +88,10 @@ START_TEST(so_is_one_that_comes_while_an_older_one_is_written)
 	begin();
 	ck_assert_int_eq(mkfifo(state_dir_path(&dir, "config.new", path), 0600), 0); // writing takes until somebody reads
 	change(3);
-	while (n_taken == 0)
+	while (n_taken == 0) { // a turn that may block would wait for the write
+		clock_sleep(10);
 		uv_run(&loop, UV_RUN_NOWAIT);
+	}
 	change(4);
 	state_saver_destroy(saver);
 	int reader = open(path, O_RDONLY | O_NONBLOCK);

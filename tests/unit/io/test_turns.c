@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/conn.h"
 #include "common/io/log.h"
 #include "common/tls/session.h"
@@ -70,9 +71,7 @@ static void manager_close(struct conn *c, const struct error *reason, void *user
 // Takes longer than the connections' part of a turn.
 static void manager_message(struct conn *c, struct message *m, void *user)
 {
-	uint64_t end_ns = uv_hrtime() + 11000000;
-	while (uv_hrtime() < end_ns)
-		;
+	clock_sleep(11);
 	n_messages++;
 	if (++n_in_turn > most_in_turn)
 		most_in_turn = n_in_turn;

@@ -12,9 +12,11 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/model/counters/counter_info.h"
 #include "tests/support/test_pki.h"
+#include "tests/support/tmpdir.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/ports.h"
 
@@ -48,6 +50,18 @@ static void write_certificates(struct cluster *c)
 	c->operator_credentials = test_credentials("operator/test");
 }
 
+// In front of whatever else is preloaded, so that a slow disk and a wrong clock act on virtual time.
+static void preload_faults(const struct cluster *c, uint32_t i)
+{
+	char text[1024];
+	const char *others = getenv("LD_PRELOAD");
+	CHECK(text_format(text, sizeof text, "%s:%s", ANANTA_FAULTS, others != NULL ? others : ""));
+	setenv("LD_PRELOAD", text, 1);
+	(void)text_format(text, sizeof text, "%s/faults%u", c->dir, i + 1);
+	setenv("RUNTIME_DIRECTORY", text, 1);
+	setenv("ASAN_OPTIONS", "verify_asan_link_order=0", 1); // ASan otherwise insists on being loaded first
+}
+
 void cluster_start(struct cluster *c, uint32_t i)
 {
 	pid_t parent = getpid();
@@ -64,16 +78,8 @@ void cluster_start(struct cluster *c, uint32_t i)
 	(void)text_format(log, sizeof log, "%s/log%u", c->dir, i + 1);
 	int fd = open(log, O_CREAT | O_APPEND | O_WRONLY, 0600);
 	dup2(fd, STDERR_FILENO);
-#ifdef ANANTA_FAULTS
-	char where[96];
-	(void)text_format(where, sizeof where, "%s/faults%u", c->dir, i + 1);
-	if (c->has_faults) {
-		setenv("RUNTIME_DIRECTORY", where, 1);
-		setenv("LD_PRELOAD", ANANTA_FAULTS, 1);
-		setenv("ASAN_OPTIONS", "verify_asan_link_order=0",
-		       1); // which wants to be the first library, of whatever is preloaded
-	}
-#endif
+	if (c->has_faults)
+		preload_faults(c, i);
 	const char *program = c->managers[i].program != NULL ? c->managers[i].program : ANANTA_MANAGER;
 	execl(program, program, "--config", c->managers[i].config, NULL);
 	_exit(127);
@@ -92,7 +98,7 @@ static void create_client(struct cluster *c)
 
 void cluster_begin(struct cluster *c, uint32_t n)
 {
-	cluster_begin_in(c, n, "/tmp");
+	cluster_begin_in(c, n, test_tmpdir());
 }
 
 void cluster_disturb(struct cluster *c, uint32_t i, const char *faults)
@@ -114,12 +120,12 @@ static void begin(struct cluster *c, uint32_t n, const char *parent_dir, bool ha
 
 void cluster_begin_with_faults(struct cluster *c, uint32_t n)
 {
-	begin(c, n, "/tmp", true, NULL);
+	begin(c, n, test_tmpdir(), true, NULL);
 }
 
 void cluster_begin_with(struct cluster *c, uint32_t n, const char *program)
 {
-	begin(c, n, "/tmp", false, program);
+	begin(c, n, test_tmpdir(), false, program);
 }
 
 void cluster_begin_in(struct cluster *c, uint32_t n, const char *parent_dir)
@@ -226,6 +232,7 @@ uint32_t cluster_leader(struct cluster *c)
 		for (uint32_t i = 0; i < c->n; i++)
 			if (c->managers[i].pid != 0 && cluster_ask(c, i, &reply) && reply.is_leader)
 				return i;
+		clock_sleep(CLUSTER_POLL_MS);
 	}
 }
 
@@ -239,6 +246,7 @@ void cluster_wait_version(struct cluster *c, uint32_t i, uint64_t version)
 			        (unsigned long long)version);
 			abort();
 		}
+		clock_sleep(CLUSTER_POLL_MS);
 	}
 }
 
@@ -515,12 +523,13 @@ uint32_t test_node_ports(const struct test_node *n, const char *dip)
 
 static void on_deadline(uv_timer_t *timer)
 {
-	fprintf(stderr, "not in time\n");
+	fprintf(stderr, "not in time: %s\n", (const char *)timer->data);
 	abort();
 }
 
-void wait_begin(struct wait *w, uv_loop_t *loop)
+void wait_begin(struct wait *w, uv_loop_t *loop, const char *what)
 {
+	w->timer.data = (void *)what;
 	uv_update_time(loop); // it may not have run for long
 	uv_timer_init(loop, &w->timer);
 	uv_timer_start(&w->timer, on_deadline, CLUSTER_WAIT_MS, 0);

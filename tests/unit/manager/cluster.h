@@ -1,6 +1,7 @@
 // A cluster of real ananta-manager processes on the loopback address, and nodes that subscribe to it, for tests.
 //
-// Every wait has a deadline that ends the test. The processes die with the test.
+// Tests use it on virtual time (tests/support/virtual_time/virtual_time.h), benchmarks on the real clock. Every wait has a deadline that
+// ends the test. The processes die with the test.
 #pragma once
 
 #include <sys/types.h>
@@ -11,6 +12,7 @@
 
 #define CLUSTER_MAX 6
 #define CLUSTER_WAIT_MS 20000
+#define CLUSTER_POLL_MS 20 // between two looks at a condition that no event announces
 
 struct cluster {
 	uint32_t n;
@@ -118,14 +120,14 @@ void test_node_end(struct test_node *n);
 struct wait {
 	uv_timer_t timer;
 };
-void wait_begin(struct wait *w, uv_loop_t *loop);
+void wait_begin(struct wait *w, uv_loop_t *loop, const char *what);
 void wait_end(struct wait *w);
 
-#define RUN_UNTIL(loop, condition)     \
-	do {                               \
-		struct wait wait_;             \
-		wait_begin(&wait_, loop);      \
-		while (!(condition))           \
-			uv_run(loop, UV_RUN_ONCE); \
-		wait_end(&wait_);              \
+#define RUN_UNTIL(loop, condition)            \
+	do {                                      \
+		struct wait wait_;                    \
+		wait_begin(&wait_, loop, #condition); \
+		while (!(condition))                  \
+			uv_run(loop, UV_RUN_ONCE);        \
+		wait_end(&wait_);                     \
 	} while (0)

@@ -14,7 +14,7 @@
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/ports.h"
 
-enum { ELECTION_MS = 60000 }; // so long that no pause of the test's machine counts
+enum { ELECTION_MS = 60000 }; // so long that inner_manager_pass_ms stays within it
 
 // ---- time ----
 

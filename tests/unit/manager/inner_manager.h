@@ -4,6 +4,7 @@
 // Takes the place of manager/raft/replica.h, whose archive is left out of the link.
 #pragma once
 
+#include "common/io/clock.h"
 #include "manager/io/server_parts.h"
 #include "tests/unit/manager/cluster.h"
 
@@ -40,11 +41,17 @@ struct inner_answer {
 void inner_manager_ask(struct inner_manager *m, const struct message *request, struct inner_answer *ret_answer);
 
 // Runs the manager and a node on a loop of its own until the condition holds. A node whose loop does not run is one that hangs.
-#define RUN_BOTH_UNTIL(m, other, condition) \
-	while (!(condition)) {                  \
-		uv_run(&(m)->loop, UV_RUN_NOWAIT);  \
-		uv_run(other, UV_RUN_NOWAIT);       \
-	}
+#define RUN_BOTH_UNTIL(m, other, condition)         \
+	do {                                            \
+		struct wait wait_;                          \
+		wait_begin(&wait_, &(m)->loop, #condition); \
+		while (!(condition)) {                      \
+			clock_sleep(1);                         \
+			uv_run(&(m)->loop, UV_RUN_NOWAIT);      \
+			uv_run(other, UV_RUN_NOWAIT);           \
+		}                                           \
+		wait_end(&wait_);                           \
+	} while (0)
 
 // Returns when the manager has taken in all that was sent to it before, and has said all that it has to say.
 void inner_manager_settle(struct inner_manager *m);

@@ -13,6 +13,7 @@
 #include "hostagent/core/path/agent.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/probe_socket.h"
+#include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/dpdk/netns.h"
@@ -23,7 +24,6 @@
 #endif
 
 #define N_FLOWS 4096
-#define WAIT_MS 5000
 #define VIP "203.0.113.10"
 #define SERVER "198.51.100.7"
 #define FIRST_PORT 1024
@@ -108,7 +108,7 @@ static bool is_ip(const uint8_t *frame)
 static const char *receive(int fd, const char *a, const char *b)
 {
 	static char text[TEXT_BYTES];
-	uint64_t end = now_ms() + WAIT_MS;
+	uint64_t end = now_ms() + HANG_MS;
 	struct pollfd p = { .fd = fd, .events = POLLIN };
 	while (now_ms() < end) {
 		uint8_t frame[2048];
@@ -168,7 +168,7 @@ static void use_config(void)
 static void wait_open(int vm)
 {
 	const uint16_t port = agent_config_lookup_dip(data_plane_get_config(dp), test_ref4(dips[vm]));
-	const uint64_t end = now_ms() + WAIT_MS;
+	const uint64_t end = now_ms() + HANG_MS;
 	while (data_plane_port_state(dp, port) != VM_PORT_OPEN && now_ms() < end)
 		(void)data_plane_tend_ports(dp);
 	ck_assert_int_eq(data_plane_port_state(dp, port), VM_PORT_OPEN);
@@ -217,7 +217,7 @@ static void answer(int vm, uint64_t seq, enum error_code code)
 // The next report of this kind about the VM.
 static struct snat_report report_of(int vm, enum snat_report_kind kind)
 {
-	uint64_t end = now_ms() + WAIT_MS;
+	uint64_t end = now_ms() + HANG_MS;
 	struct pollfd p = { .fd = data_plane_report_fd(dp), .events = POLLIN };
 	while (now_ms() < end) {
 		struct snat_report r;
@@ -269,7 +269,7 @@ static uint64_t counter(const char *name)
 
 static void wait_counter(const char *name, uint64_t value)
 {
-	uint64_t end = now_ms() + WAIT_MS;
+	uint64_t end = now_ms() + HANG_MS;
 	while (counter(name) < value && now_ms() < end)
 		(void)poll(NULL, 0, 1);
 	ck_assert_uint_eq(counter(name), value);
@@ -277,7 +277,7 @@ static void wait_counter(const char *name, uint64_t value)
 
 static void wait_held(int vm, uint32_t n)
 {
-	uint64_t end = now_ms() + WAIT_MS;
+	uint64_t end = now_ms() + HANG_MS;
 	while (held_of(vm) != n && now_ms() < end)
 		(void)poll(NULL, 0, 1);
 	ck_assert_uint_eq(held_of(vm), n);
@@ -314,7 +314,7 @@ static void start(void)
 // Until the gateway has answered ARP, nothing leaves.
 static void wait_gateway(void)
 {
-	uint64_t end = now_ms() + WAIT_MS;
+	uint64_t end = now_ms() + HANG_MS;
 	struct pollfd p = { .fd = gateway_fd, .events = POLLIN };
 	while (now_ms() < end) {
 		uint8_t frame[2048];
@@ -390,7 +390,7 @@ START_TEST(frames_of_a_vm_that_goes_go_with_it)
 	wait_counter("drop_vm_not_ready", before + SNAT_HOLD_PACKETS);
 	struct snat_dip_status status;
 	uint32_t n_held;
-	uint64_t end = now_ms() + WAIT_MS;
+	uint64_t end = now_ms() + HANG_MS;
 	while (read_snat(1, &status, &n_held) && now_ms() < end)
 		(void)poll(NULL, 0, 1);
 	ck_assert_msg(!read_snat(1, &status, &n_held), "its slot is not given up");
@@ -418,7 +418,7 @@ START_TEST(a_vm_that_was_started_anew_is_connected_again)
 	while (data_plane_tend_ports(dp))
 		;
 	wait_open(1);
-	for (uint64_t end = now_ms() + WAIT_MS; held_of(1) == 0 && now_ms() < end;) { // until the link is up
+	for (uint64_t end = now_ms() + HANG_MS; held_of(1) == 0 && now_ms() < end;) { // until the link is up
 		vm_connects(1, 50200, SERVER);
 		(void)poll(NULL, 0, 1);
 	}
@@ -488,7 +488,7 @@ static void probe(const char *dip, const char *from, const char *to, struct test
 	n_results = 0;
 	is_closed = false;
 	uv_loop_init(&loop);
-	ck_assert_msg(probe_socket_begin(&s, &config, &what, WAIT_MS, &err) == 0, "%s", err.text);
+	ck_assert_msg(probe_socket_begin(&s, &config, &what, HANG_MS, &err) == 0, "%s", err.text);
 	const char *text = receive(vm_fds[0], from, to);
 	ck_assert_ptr_nonnull(text);
 	vm_accepts(text, from, answer);
@@ -537,7 +537,7 @@ START_TEST(packets_of_ipv6_leave_by_the_gateway_of_their_family)
 	struct test_tuple t = tuple6_to("2001:db8:9::1", 40000, 80);
 	struct pollfd p = { .fd = gateway_fd, .events = POLLIN };
 	const char *text = NULL;
-	for (uint64_t end = now_ms() + WAIT_MS; text == NULL && now_ms() < end;) { // until the gateway has answered
+	for (uint64_t end = now_ms() + HANG_MS; text == NULL && now_ms() < end;) { // until the gateway has answered
 		uint8_t frame[2048];
 		static char buf[TEXT_BYTES];
 		send_frame(vm_fds[0], test_tcp(&t, TCP_SYN, NULL, 0));

@@ -12,6 +12,7 @@
 #include "common/packet/arp.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/dpdk/data_plane.h"
+#include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/dpdk/netns.h"
@@ -23,7 +24,6 @@
 #define WINDOWS_MAX 8 // until one is quiet: the kernel has work left from making the interfaces
 #define CPU_MS_MAX (WINDOW_MS * 2 / 100) // 2 % of a core
 #define OPEN_MS 60000
-#define WAIT_MS 2000
 
 static struct node_config node = { .name = "host1",
 	                               .uplink_interface = "up0",
@@ -146,7 +146,7 @@ START_TEST(each_of_them_is_heard_when_it_speaks)
 		struct test_frame ask = test_arp(ARP_REQUEST, &mac, dip, &TEST_MAC_B, "10.1.0.254", &TEST_MAC_B);
 		ck_assert_int_eq(send(fd, test_data(&ask), ask.len, 0), (ssize_t)ask.len);
 		struct pollfd p = { .fd = fd, .events = POLLIN };
-		ck_assert_msg(poll(&p, 1, WAIT_MS) == 1, "%s gets no answer", interface);
+		ck_assert_msg(poll(&p, 1, HANG_MS) == 1, "%s gets no answer", interface);
 		ck_assert_int_gt(recv(fd, answer, sizeof answer, 0), 0);
 		close(fd);
 	}

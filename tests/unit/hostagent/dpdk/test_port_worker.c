@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "common/dpdk/eal.h"
+#include "tests/support/hang.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/dpdk/ring_port.h"
 
 #define BURST 32
-#define WAIT_MS 10000
 #define N_FRAMES 200000u
 
 // A device that signals each frame for which its port sleeps.
@@ -133,7 +133,7 @@ static uint16_t receive(struct rte_mbuf **frames)
 	while ((n = frame_port_receive(port, frames, BURST)) == 0) {
 		if (!frame_port_sleep(port))
 			continue;
-		ck_assert_msg(poll(&p, 1, WAIT_MS) == 1, "nobody wakes the loop");
+		ck_assert_msg(poll(&p, 1, HANG_MS) == 1, "nobody wakes the loop");
 		ck_assert_int_eq(read(p.fd, &count, sizeof count), sizeof count);
 	}
 	return n;

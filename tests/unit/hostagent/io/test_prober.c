@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "hostagent/core/probes/probe_ports.h"
 #include "hostagent/io/probe_open.h"
@@ -466,8 +467,10 @@ static void expect_udp(const char *from_addr, const char *answer, const char *re
 	int other = open_udp(from_addr);
 	int fd = open_udp("127.0.1.1");
 	probe_dips(1, &udp_probe);
-	while (counter("probes_begun") == 0) // a turn that may block would wait for the probe's timeout
+	while (counter("probes_begun") == 0) { // a turn that may block would wait for the probe's timeout
+		clock_sleep(1);
 		uv_run(&w.loop, UV_RUN_NOWAIT);
+	}
 	ck_assert_int_eq(recvfrom(fd, heard, sizeof heard, 0, &from.any, &n), 4);
 	ck_assert_str_eq(heard, "ping");
 	ck_assert_uint_eq(from.v4.sin_addr.s_addr, inet_addr(SOURCE));
@@ -591,9 +594,7 @@ END_TEST
 
 static void on_busy(uv_timer_t *timer)
 {
-	uint64_t until = uv_hrtime() + 200000000;
-	while (uv_hrtime() < until)
-		;
+	clock_sleep(200);
 	uv_close((uv_handle_t *)timer, NULL);
 }
 

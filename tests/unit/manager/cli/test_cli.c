@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "tests/support/virtual_time/virtual_time.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 
@@ -371,6 +373,7 @@ START_TEST(leases_are_listed_looked_up_and_revoked)
 	          "ports        16\nleased       16 (100 %)\nquarantined  0\nfree         0\n",
 	          "note         no port is free", "10.1.1.11  host1  vm1      16  16384     -      -        -        -\n");
 	CHECK_RUN("ctl snat list", 0, "203.0.113.10  65520-65527  10.1.1.11  host1  20", "203.0.113.10  65528-65535");
+	clock_sleep(1000); // for so long the DIP has the ports
 	CHECK_RUN("ctl snat revoke 203.0.113.10:65530", 0, "203.0.113.10:65528-65535 taken from 10.1.1.11\n");
 	CHECK_RUN("ctl snat revoke 203.0.113.10:65530", 1, "snat: 203.0.113.10:65530 is leased to nobody");
 	CHECK_RUN("ctl snat show 203.0.113.10", 0, "leased       8 (50 %)\nquarantined  8\nfree         0\n");
@@ -507,8 +510,7 @@ START_TEST(attach_and_detach_go_to_the_agent_when_its_socket_is_named)
 	pid_t agent = fork();
 	if (agent == 0)
 		serve_agent_socket(path, 2);
-	while (access(path, F_OK) != 0)
-		ck_assert_int_eq(waitpid(agent, &status, WNOHANG), 0);
+	virtual_time_settle(); // it listens
 	(void)text_format(
 		command, sizeof command,
 		"ctl host attach h1 --name v --dip 10.1.1.1 --interface i --mac 02:00:00:00:00:01 --agent-socket %s", path);

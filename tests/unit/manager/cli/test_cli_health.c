@@ -394,7 +394,8 @@ END_TEST
 // Until a text is there; then it is ended as `kill` does.
 #define FOLLOW_UNTIL(options, text)                                               \
 	"f=$(mktemp); " ANANTACTL " events --follow " options " > $f 2>&1 & pid=$!; " \
-	"until grep -q '" text "' $f; do kill -0 $pid || break; done; kill $pid; wait $pid 2> /dev/null; cat $f; rm $f"
+	"until grep -q '" text                                                        \
+	"' $f; do kill -0 $pid || break; sleep 0.1; done; kill $pid; wait $pid 2> /dev/null; cat $f; rm $f"
 
 START_TEST(following_goes_on_over_a_change_of_the_leader)
 {

@@ -260,7 +260,7 @@ START_TEST(common_words_are_aliases_or_get_the_right_suggestion)
 	    "-l; ctl events --tail 1",
 	    0, "\n3\n", "viewer/v3");
 	ck_assert_ptr_null(strstr(ctl_output, "viewer/v2"));
-	RUN("ctl events --since 0s -o json", 0, "[]");
+	RUN("sleep 0.001; ctl events --since 0s -o json", 0, "[]");
 	cluster_end(&cluster);
 }
 END_TEST

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "tests/support/virtual_time/virtual_time.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"
 
@@ -337,10 +338,8 @@ START_TEST(a_connected_node_is_not_removed)
 	ck_assert_int_eq(cluster_command(&cluster, "-mux mux1", &version, &err), ERR_CONFLICT);
 	ck_assert_ptr_nonnull(strstr(err.text, "mux: \"mux1\" is connected"));
 	test_node_end(&mux);
-	do { // its connection is closed in a moment
-		(void)!cluster_command(&cluster, "-mux mux1", &version, &err);
-	} while (err.code == ERR_CONFLICT);
-	ck_assert_int_eq(err.code, 0);
+	virtual_time_settle();
+	ck_assert_int_eq(cluster_command(&cluster, "-mux mux1", &version, &err), 0);
 	end();
 }
 END_TEST
@@ -380,11 +379,11 @@ static void on_state(struct message *reply, const struct error *err, void *user)
 	*version = reply->update.to_version;
 }
 
-static void signal_others(uint32_t i, int signal_number)
+static void for_others(uint32_t i, void (*act)(pid_t pid))
 {
 	for (uint32_t k = 0; k < cluster.n; k++)
 		if (k != i)
-			ck_assert_int_eq(kill(cluster.managers[k].pid, signal_number), 0);
+			act(cluster.managers[k].pid);
 }
 
 START_TEST(a_leader_answers_from_its_state_only_when_it_has_proven_that_it_leads)
@@ -404,7 +403,7 @@ START_TEST(a_leader_answers_from_its_state_only_when_it_has_proven_that_it_leads
 	uint64_t answered = 0;
 	ck_assert_int_eq(manager_link_create(&loop, &config, &link, &err), 0);
 	RUN_UNTIL(&loop, manager_link_is_up(link));
-	signal_others(leader, SIGSTOP); // for all that it knows, they may have another leader
+	for_others(leader, virtual_time_suspend); // for all that it knows, they may have another leader
 	ck_assert_int_eq(manager_link_request(link, &request, CLUSTER_WAIT_MS, on_state, &answered), 0);
 	alone.n = 1;
 	alone.managers[0] = cluster.managers[leader];
@@ -412,7 +411,7 @@ START_TEST(a_leader_answers_from_its_state_only_when_it_has_proven_that_it_leads
 	RUN_UNTIL(&loop, !manager_link_is_up(link)); // sent away, when the leader has given up
 	ck_assert_uint_eq(answered, 0);
 	ck_assert_uint_eq(mux.n_snapshots, 0);
-	signal_others(leader, SIGCONT);
+	for_others(leader, virtual_time_resume);
 	RUN_UNTIL(&loop, answered != 0 && mux.n_snapshots > 0);
 	ck_assert_uint_eq(answered, version);
 	test_node_end(&mux);

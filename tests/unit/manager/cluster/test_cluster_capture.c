@@ -150,7 +150,7 @@ START_TEST(packets_of_all_nodes_come_into_one_file_until_each_has_sent_its_share
 	ck_assert_int_eq(command.code, 0);
 	CHECK_RUN("cat $DIR/out", 0, "capturing at 2 muxes and hosts", "mux1     3000     0  packets",
 	          "mux2     3000     0  packets", "6000 packets in ");
-	CHECK_RUN("until ctl events | grep -q capture-begun; do :; done; ctl events", 0, "capture-begun", VIP,
+	CHECK_RUN("until ctl events | grep -q capture-begun; do sleep 0.1; done; ctl events", 0, "capture-begun", VIP,
 	          "by operator/test: VIP " VIP "; for 60 s, at 2 muxes and hosts");
 	CHECK_RUN("grep -c 'mux2: dropped: access_denied' $DIR/trace.pcapng", 0, "");
 	end(&loop);

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
@@ -23,11 +24,13 @@ static int fill(uint32_t n_max, struct error *err)
 	uint64_t version;
 	int code = 0;
 	bool goes_on = true;
+	clock_sleep(2000); // a leader heeds the disks only from a second after its election
 	for (uint32_t i = 0; i < n_max && goes_on; i++) {
 		struct state_part part = { .id = i + 1, .n_bytes = sizeof ballast, .bytes = ballast };
 		code = client_restore(cluster.client, &part, &version, err);
 		bool is_busy = code == ERR_LIMIT && strstr(err->text, "another part") != NULL; // of which nothing was heard
 		goes_on = code == 0 || code == ERR_TIMEOUT || code == ERR_CONFLICT || is_busy;
+		clock_sleep(CLUSTER_POLL_MS); // the managers learn of each other's room by their heartbeats
 	}
 	return code;
 }
@@ -48,8 +51,10 @@ START_TEST(full_disks_refuse_changes_and_answer_questions_until_there_is_room_ag
 		ck_assert_int_eq(waitpid(cluster.managers[i].pid, NULL, WNOHANG), 0); // none has ended
 	for (uint32_t i = 0; i < 3; i++)
 		cluster_disturb(&cluster, i, "");
-	while (cluster_command(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080", &version, &err) != 0)
+	while (cluster_command(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080", &version, &err) != 0) {
 		ck_assert_int_eq(err.code, ERR_LIMIT);
+		clock_sleep(CLUSTER_POLL_MS);
+	}
 	cluster_end(&cluster);
 }
 END_TEST
@@ -72,8 +77,10 @@ START_TEST(a_leader_that_ends_while_all_disks_are_full_has_a_successor_that_answ
 	for (uint32_t i = 0; i < 3; i++)
 		cluster_disturb(&cluster, i, "");
 	cluster_start(&cluster, first);
-	while (cluster_command(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080", &version, &err) != 0)
+	while (cluster_command(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080", &version, &err) != 0) {
 		ck_assert_int_eq(err.code, ERR_LIMIT);
+		clock_sleep(CLUSTER_POLL_MS);
+	}
 	cluster_end(&cluster);
 }
 END_TEST
@@ -88,7 +95,7 @@ START_TEST(a_leader_whose_disk_is_full_leaves_the_lead_to_one_with_room)
 	cluster_disturb(&cluster, first, "full");
 	ck_assert_int_eq(fill(N_ENTRIES, &err), ERR_CONFLICT); // the others have room
 	while (cluster_leader(&cluster) == first)
-		;
+		clock_sleep(CLUSTER_POLL_MS);
 	(void)cluster_must(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080");
 	ck_assert_int_eq(waitpid(cluster.managers[first].pid, NULL, WNOHANG), 0);
 	cluster_end(&cluster);
@@ -172,6 +179,7 @@ START_TEST(the_time_of_the_state_goes_on_after_a_clock_was_a_day_ahead_for_a_mom
 	ck_assert_uint_ge(ahead_ms, before_ms + DAY_MS);
 	for (unsigned i = 0; i < N_COMMANDS; i++) {
 		(void)text_format(command, sizeof command, "mux mux3 10.0.1.%u", i + 1);
+		clock_sleep(1);
 		(void)cluster_must(&cluster, command);
 	}
 	ck_assert_uint_gt(time_of_last_event(), ahead_ms);
@@ -223,8 +231,10 @@ START_TEST(a_manager_whose_log_is_damaged_has_no_say_any_more)
 	for (int i = 0; i < 2; i++) { // and never again
 		int status;
 		cluster_start(&cluster, 0);
-		while (waitpid(cluster.managers[0].pid, &status, WNOHANG) == 0)
+		while (waitpid(cluster.managers[0].pid, &status, WNOHANG) == 0) {
 			ck_assert(!cluster_ask(&cluster, 0, &reply) || !reply.is_leader);
+			clock_sleep(CLUSTER_POLL_MS);
+		}
 		cluster.managers[0].pid = 0;
 		ck_assert(WIFEXITED(status) && WEXITSTATUS(status) == 2);
 	}
@@ -247,9 +257,8 @@ START_TEST(the_last_manager_goes_on_alone_whatever_its_clock_says)
 	for (uint32_t i = 0; i < 3; i++)
 		cluster_kill(&cluster, i, SIGKILL);
 	cluster_disturb(&cluster, 0, "clock=-86400000");
-	(void)text_format(environment, sizeof environment,
-	                  "RUNTIME_DIRECTORY=%s/faults1 ASAN_OPTIONS=verify_asan_link_order=0 LD_PRELOAD=%s", cluster.dir,
-	                  ANANTA_FAULTS);
+	(void)text_format(environment, sizeof environment, "RUNTIME_DIRECTORY=%s/faults1 LD_PRELOAD=%s:$LD_PRELOAD",
+	                  cluster.dir, ANANTA_FAULTS);
 	go_on_alone(0, environment, "mux mux2 10.0.0.32", &after);
 	ck_assert_uint_gt(after.term,
 	                  before.term); // else one that is behind could take an election from one that has everything
@@ -259,18 +268,18 @@ END_TEST
 
 START_TEST(a_manager_that_shall_end_does_not_wait_for_a_disk_that_hangs)
 {
-	enum { HANG_MS = 60000 };
+	enum { STUCK_MS = 60000 };
 	char faults[32];
 	struct store state;
 	struct error err = { 0 };
 	cluster_begin_with_faults(&cluster, 1);
 	(void)cluster_must(&cluster, "mux mux1 10.0.0.31");
-	(void)text_format(faults, sizeof faults, "slow=%d", HANG_MS);
+	(void)text_format(faults, sizeof faults, "slow=%d", STUCK_MS);
 	cluster_disturb(&cluster, 0, faults);
 	time_t began = time(NULL);
 	ck_assert_int_eq(kill(cluster.managers[0].pid, SIGTERM), 0);
 	ck_assert_int_eq(cluster_wait_exit(&cluster, 0), 0);
-	ck_assert_int_lt(time(NULL) - began, HANG_MS / 1000 / 2);
+	ck_assert_int_lt(time(NULL) - began, STUCK_MS / 1000 / 2);
 	cluster_disturb(&cluster, 0, "");
 	cluster_start(&cluster, 0);
 	ck_assert_int_eq(client_get_state(cluster.client, &state, &err), 0);

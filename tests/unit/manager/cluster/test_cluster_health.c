@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/io/clock.h"
 #include "common/model/schema.h"
 #include "manager/core/health/host_watch.h"
 #include "tests/unit/manager/cluster.h"
@@ -171,7 +172,7 @@ static bool is_counter(const char *name, uint64_t value)
 
 // ---- hosts ----
 
-// The managers say how long they have missed it: no less than the setting, and more on a machine that is busy.
+// The managers say how long they have missed it: no less than the setting.
 static struct cluster_event check_gone(const char *host, double least_s)
 {
 	static const char begin[] = "agent not connected for ";
@@ -507,6 +508,8 @@ START_TEST(who_may_be_on_the_way_to_a_new_leader_is_not_taken_for_gone)
 		hosts[2].reports = true;
 		RUN_UNTIL(&loop, manager_link_is_up(hosts[2].link));
 		ck_assert_uint_eq(count_events("host-gone"), 0);
+		const uint64_t next_ms = uv_now(&loop) + 250;
+		RUN_UNTIL(&loop, uv_now(&loop) >= next_ms);
 	}
 	RUN_UNTIL(&loop, has_event("host-gone", "host2"));
 	ck_assert_uint_eq(count_events("host-gone"), 1);
@@ -676,18 +679,18 @@ static void flood_until_linked_anew(void)
 	const uint32_t n_ups = mux.n_ups;
 	for (uint32_t i = 0; mux.n_ups == n_ups; i++) {
 		test_node_tell_overload(&mux, &(struct overload_report){ .lasted_ms = 1 });
-		if (i % 256 == 0)
+		if (i % 256 == 0) {
+			clock_sleep(1);
 			uv_run(&loop, UV_RUN_NOWAIT);
+		}
 		ck_assert_uint_lt(i, 100000000);
 	}
 }
 
-// A link also ends when a busy machine keeps one side silent, so only the leader's count says that it was cut off.
 START_TEST(a_node_that_floods_the_leader_is_cut_off_and_comes_back)
 {
 	begin(1, 2, "settings 60");
-	while (leader_counter("nodes_cut_off") == 0)
-		flood_until_linked_anew();
+	flood_until_linked_anew();
 	ck_assert_uint_eq(leader_counter("nodes_cut_off"), 1);
 	end(2);
 }

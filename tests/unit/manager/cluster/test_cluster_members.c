@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
@@ -123,7 +124,6 @@ END_TEST
 START_TEST(nodes_find_managers_that_came_after_their_configuration_was_written)
 {
 	struct test_node mux;
-	struct wait w;
 	begin(1);
 	uv_loop_init(&loop);
 	test_node_begin(&mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.31"); // knows the first manager only
@@ -131,16 +131,10 @@ START_TEST(nodes_find_managers_that_came_after_their_configuration_was_written)
 	add(second, 0, "member; manager");
 	CHECK_RUN("ctl --timeout 20 cluster transfer 2", 0, "manager 2 leads");
 	setenv("ANANTA_MANAGERS", cluster.managers[second].api, 1);
-	wait_begin(&w, &loop);
-	while (mux.store.managers.n != 2 || !manager_link_is_up(mux.link))
-		uv_run(&loop, UV_RUN_ONCE);
-	wait_end(&w);
+	RUN_UNTIL(&loop, mux.store.managers.n == 2 && manager_link_is_up(mux.link));
 	remove_one(0);
 	(void)cluster_wait_exit(&cluster, 0);
-	wait_begin(&w, &loop);
-	while (mux.store.managers.n != 1 || !manager_link_is_up(mux.link))
-		uv_run(&loop, UV_RUN_ONCE);
-	wait_end(&w);
+	RUN_UNTIL(&loop, mux.store.managers.n == 1 && manager_link_is_up(mux.link));
 	test_node_end(&mux);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	ck_assert_int_eq(uv_loop_close(&loop), 0);
@@ -160,8 +154,8 @@ START_TEST(a_cluster_begins_only_when_all_of_its_managers_run)
 		cluster_start(&cluster, i);
 	}
 	for (uint32_t i = 0; i < 2; i++)
-		while (!cluster_ask(&cluster, i, &reply)) {
-		}
+		while (!cluster_ask(&cluster, i, &reply))
+			clock_sleep(CLUSTER_POLL_MS);
 	ck_assert_int_eq(reply.stage, STAGE_NEW);
 	cluster_start(&cluster, 2);
 	(void)cluster_leader(&cluster);

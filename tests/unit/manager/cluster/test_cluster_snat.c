@@ -15,14 +15,19 @@
 static struct cluster cluster;
 static uv_loop_t loop;
 
-static void begin(uint32_t n)
+static void configure(void)
 {
 	uv_loop_init(&loop);
-	cluster_begin(&cluster, n);
 	cluster_must(&cluster, "settings 0 rate=1000 ; host host1 10.0.0.21 ; host host2 10.0.0.22");
 	cluster_must(&cluster, "dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.1.12 host1 vm2 if2 "
 	                       "02:00:00:00:00:02 ; dip 10.1.2.11 host2 vm3 if1 02:00:00:00:00:03");
 	cluster_must(&cluster, "vip 203.0.113.10 shop snat prealloc=0 max=64 10.1.1.11 10.1.1.12 10.1.2.11");
+}
+
+static void begin(uint32_t n)
+{
+	cluster_begin(&cluster, n);
+	configure();
 }
 
 static void end(void)
@@ -332,8 +337,10 @@ static uint64_t counter_of(uint32_t manager, const char *name)
 START_TEST(the_leader_counts_what_it_does)
 {
 	struct test_node agent;
-	begin(1);
+	cluster_begin_with_faults(&cluster, 1);
+	configure();
 	begin_agent(&agent, "host1");
+	cluster_disturb(&cluster, 0, "slow=5"); // else a commit takes no time
 	ask(&agent, "10.1.1.11", SEQ, 24);
 	ask(&agent, "10.1.1.11", SEQ, 24);
 	ask(&agent, "10.1.2.11", SEQ, 24);
@@ -343,7 +350,7 @@ START_TEST(the_leader_counts_what_it_does)
 	ck_assert_uint_eq(counter_of(0, "snat_repeated"), 1);
 	ck_assert_uint_eq(counter_of(0, "snat_refused_foreign"), 1);
 	ck_assert_uint_eq(counter_of(0, "snat_batches"), 2);
-	ck_assert_uint_gt(counter_of(0, "snat_commit_p50_us"), 0);
+	ck_assert_uint_gt(counter_of(0, "snat_commit_p50_us"), 4000);
 	ck_assert_uint_ge(counter_of(0, "snat_answer_p50_us"), counter_of(0, "snat_commit_p50_us"));
 	ck_assert_uint_eq(counter_of(0, "muxes_fenced"), 0);
 	ck_assert_uint_eq(counter_of(0, "lease_floor"), counter_of(0, "lease_version"));

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/io/clock.h"
 #include "manager/io/server.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
@@ -129,6 +130,7 @@ START_TEST(a_certificate_that_ends_soon_is_told_of)
 	test_node_begin(&late, &loop, &cluster, ROLE_MUX, "mux2", "10.0.0.32");
 	for (uint64_t end_ns = uv_hrtime() + CLUSTER_WAIT_MS * 1000000ull; !has_event("certificate-ends", "mux1");) {
 		ck_assert_uint_lt(uv_hrtime(), end_ns);
+		clock_sleep(CLUSTER_POLL_MS);
 		uv_run(&loop, UV_RUN_NOWAIT);
 	}
 	ck_assert(!has_event("certificate-ends", "mux2"));
@@ -148,6 +150,7 @@ static void expect_refusal(struct credentials *credentials, const char *what, co
 	test_node_begin_with(&mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.31", credentials);
 	for (uint64_t end_ns = uv_hrtime() + CLUSTER_WAIT_MS * 1000000ull; !is_told;) {
 		ck_assert_msg(uv_hrtime() < end_ns, "no event says \"%s\"", cause);
+		clock_sleep(CLUSTER_POLL_MS);
 		uv_run(&loop, UV_RUN_NOWAIT);
 		ck_assert_msg(client_get_events(cluster.client, 0, &events, &err) == 0, "%s", err.text);
 		for (uint32_t i = 0; i < events.n; i++)

@@ -136,7 +136,8 @@ START_TEST(a_message_that_could_not_be_stored_is_refused_and_all_managers_go_on)
 	}
 	CHECK_RUN("ctl cluster status -o json", 0, "\"unreadable_messages\": 1",
 	          "refused_role"); // the last one has room too
-	CHECK_RUN("until ctl events | grep message-refused; do :; done", 0, "agent/host1", "a field of the number 0");
+	CHECK_RUN("until ctl events | grep message-refused; do sleep 0.1; done", 0, "agent/host1",
+	          "a field of the number 0");
 	CHECK_RUN("ctl dip list", 0, "DIP");
 	ck_assert_ptr_null(strstr(ctl_output, "10.1.1.78"));
 	end();
@@ -179,7 +180,8 @@ START_TEST(an_update_that_a_mux_cannot_read_is_told_with_its_name)
 	uv_update_time(&loop);
 	ck_assert_int_eq(conn_connect(&loop, &config, &c, NULL), 0);
 	RUN_UNTIL(&loop, t.is_closed);
-	CHECK_RUN("until ctl events | grep update-refused; do :; done", 0, "mux/mux1", "a history of 99 generations");
+	CHECK_RUN("until ctl events | grep update-refused; do sleep 0.1; done", 0, "mux/mux1",
+	          "a history of 99 generations");
 	CHECK_RUN("ctl cluster status", 0, "unreadable_updates");
 	credentials_unref(mux);
 	end();
@@ -320,8 +322,9 @@ START_TEST(an_entry_that_nobody_can_read_is_passed_over_by_all_and_nothing_else_
 	CHECK_RUN("ctl events", 0, "entry-passed-over", "nobody can read it");
 	CHECK_RUN("ctl cluster status", 0, "of the log could not be read, and was passed over (1 in all)");
 	CHECK_RUN("cat $DIR/log1 $DIR/log2 $DIR/log3 | grep -c event=entry-passed-over", 0, "3");
-	CHECK_RUN("until ctl cluster status --digest -o json | grep digest | sort | uniq -c | grep ' 3 '; do :; done", 0,
-	          "digest");
+	CHECK_RUN(
+		"until ctl cluster status --digest -o json | grep digest | sort | uniq -c | grep ' 3 '; do sleep 0.1; done", 0,
+		"digest");
 	// Those that start again come to the same.
 	for (uint32_t i = 0; i < N; i++) {
 		cluster_kill(&cluster, i, SIGKILL);

@@ -67,6 +67,7 @@ static int say(const char *text)
 
 static void run_before(uint64_t deadline_ms)
 {
+	clock_sleep(1);
 	uv_run(&loop, UV_RUN_NOWAIT);
 	ck_assert_msg(clock_ms(CLOCK_MONOTONIC) < deadline_ms, "no answer");
 }

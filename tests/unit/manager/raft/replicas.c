@@ -12,6 +12,7 @@
 #include "manager/raft/data_dir.h"
 #include "manager/raft/replica_parts.h"
 #include "tests/support/test_pki.h"
+#include "tests/support/tmpdir.h"
 #include "tests/unit/manager/ports.h"
 
 // The Raft library (0.22.1) forgets some 150 bytes of members at each snapshot; ASan's leak check is not about that.
@@ -24,7 +25,7 @@ const char *__lsan_default_suppressions(void) // NOLINT(bugprone-reserved-identi
 
 uv_loop_t loop;
 uv_timer_t deadline;
-char top[] = "/tmp/test-replica-XXXXXX";
+char top[64];
 struct test_replica members[N_MAX];
 uint32_t snapshot_threshold;
 
@@ -162,7 +163,7 @@ void on_deadline(uv_timer_t *timer)
 	for (unsigned i = 0; i < N_MAX; i++)
 		fprintf(stderr, "replica %u: applied %llu leads %d\n", i + 1, (unsigned long long)members[i].machine.n_applied,
 		        members[i].machine.leads);
-	ck_abort_msg("not in time");
+	ck_abort_msg("not in time: %s", (const char *)timer->data);
 }
 
 void stop(unsigned i)
@@ -180,6 +181,7 @@ void begin(void)
 	log_set_level(LOG_ERROR);
 	uv_loop_init(&loop);
 	uv_timer_init(&loop, &deadline);
+	ck_assert(text_format(top, sizeof top, "%s/replicas-XXXXXX", test_tmpdir()));
 	ck_assert_ptr_nonnull(mkdtemp(top));
 	find_free_ports(ports, N_MAX);
 	for (unsigned i = 0; i < N_MAX; i++) {

@@ -1,4 +1,4 @@
-// A group of replicas of a small state machine in one process, on one loop and real sockets and disks.
+// A group of replicas of a small state machine in one process, on one loop, with real sockets and files.
 #pragma once
 
 #include "tests/support/suite.h"
@@ -23,7 +23,7 @@ struct test_replica {
 	struct credentials *credentials;
 	struct replica *replica;
 	struct machine machine;
-	char dir[64];
+	char dir[96];
 	char address[32];
 	bool is_stopped;
 };
@@ -57,11 +57,12 @@ bool has_forgotten(const struct test_replica *m,
 void on_result(const struct error *err, uint64_t version, void *user); // of a struct outcome
 struct outcome propose(struct test_replica *m, uint64_t value);
 
-void on_deadline(uv_timer_t *timer);
+void on_deadline(uv_timer_t *timer); // its data is the text of what was waited for
 
 // Runs the loop until the condition holds; the timer ends the test when it never does.
 #define RUN_UNTIL(condition)                                \
 	do {                                                    \
+		deadline.data = #condition;                         \
 		uv_timer_start(&deadline, on_deadline, WAIT_MS, 0); \
 		while (!(condition))                                \
 			uv_run(&loop, UV_RUN_ONCE);                     \

@@ -9,6 +9,7 @@
 
 #include "common/base/text.h"
 #include "manager/raft/data_dir.h"
+#include "manager/raft/replica_parts.h"
 
 START_TEST(three_replicas_elect_a_leader_and_agree)
 {
@@ -24,6 +25,18 @@ START_TEST(three_replicas_elect_a_leader_and_agree)
 		ck_assert_uint_eq(replica_leader_id(members[i].replica), (uint64_t)(leader() - members) + 1);
 		ck_assert_uint_eq(replica_term(members[i].replica), replica_term(leader()->replica));
 	}
+	end();
+}
+END_TEST
+
+// On virtual time all three start in the same millisecond.
+START_TEST(replicas_that_start_together_draw_different_election_timeouts)
+{
+	begin();
+	for (unsigned i = 0; i < N; i++)
+		start(i);
+	for (unsigned i = 0; i < N; i++)
+		ck_assert_uint_ne(members[i].replica->raft.random, members[(i + 1) % N].replica->raft.random);
 	end();
 }
 END_TEST
@@ -566,12 +579,14 @@ START_TEST(the_only_one_left_goes_on_alone_with_all_that_was_acknowledged)
 }
 END_TEST
 
-SUITE_MAIN("replica", three_replicas_elect_a_leader_and_agree, a_refusal_of_the_machine_comes_back_to_who_proposed,
-           what_cannot_be_proposed_is_refused_at_once, only_so_many_proposals_wait_and_all_get_their_result,
-           a_new_leader_has_everything_and_the_old_one_catches_up, proposals_of_a_leader_that_stops_get_a_result,
-           a_leader_without_a_majority_stops_to_lead, a_read_barrier_begins_after_the_question_and_serves_all_who_ask,
-           a_leader_without_a_majority_proves_nothing, all_stopped_and_started_again_know_what_was_acknowledged,
-           a_replica_that_was_away_for_long_gets_a_snapshot, a_data_dir_serves_one_replica_of_one_cluster,
+SUITE_MAIN("replica", three_replicas_elect_a_leader_and_agree,
+           replicas_that_start_together_draw_different_election_timeouts,
+           a_refusal_of_the_machine_comes_back_to_who_proposed, what_cannot_be_proposed_is_refused_at_once,
+           only_so_many_proposals_wait_and_all_get_their_result, a_new_leader_has_everything_and_the_old_one_catches_up,
+           proposals_of_a_leader_that_stops_get_a_result, a_leader_without_a_majority_stops_to_lead,
+           a_read_barrier_begins_after_the_question_and_serves_all_who_ask, a_leader_without_a_majority_proves_nothing,
+           all_stopped_and_started_again_know_what_was_acknowledged, a_replica_that_was_away_for_long_gets_a_snapshot,
+           a_data_dir_serves_one_replica_of_one_cluster,
            a_command_that_cannot_be_read_back_is_refused_and_never_in_the_log,
            a_snapshot_that_cannot_be_read_back_is_not_stored_and_the_log_goes_on,
            a_replica_whose_snapshot_cannot_be_read_says_so_and_what_to_do,

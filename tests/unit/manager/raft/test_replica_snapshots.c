@@ -173,6 +173,9 @@ START_TEST(a_snapshot_that_comes_while_the_replica_writes_its_own_waits_for_it)
 	while (held.io == NULL)
 		ck_assert_uint_eq(propose(leader(), 1).version, ++n);
 	deaf_id = (raft_id)(late - members) + 1;
+	const uint64_t given_up_ms =
+		uv_now(&loop) + 2 * late->replica->election_ms; // else the leader sends its snapshot into the void
+	RUN_UNTIL(uv_now(&loop) >= given_up_ms);
 	for (unsigned i = 0; i < 4 * THRESHOLD; i++) // the others forget the entries that it lacks
 		ck_assert_uint_eq(propose(leader(), 1).version, ++n);
 	RUN_UNTIL(has_forgotten(leader(), n - 2 * THRESHOLD));

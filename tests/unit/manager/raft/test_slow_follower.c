@@ -147,6 +147,7 @@ static void on_transport_closed(struct raft_uv_transport *t)
 static void run_until_it_rests(void)
 {
 	uint64_t moved_ms = uv_now(&loop);
+	deadline.data = "the writes come to rest";
 	uv_timer_start(&deadline, on_deadline, WAIT_MS, 0);
 	for (unsigned before = n_written; uv_now(&loop) - moved_ms < 2 * TRANSPORT_DEAD_MS; before = n_written) {
 		uv_run(&loop, UV_RUN_ONCE);

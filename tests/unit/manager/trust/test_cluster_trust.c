@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "common/io/clock.h"
 #include "common/tls/issuer.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_pki.h"
@@ -62,6 +63,7 @@ static void until_prints(const char *command, const char *text)
 	const uint64_t end_ns = uv_hrtime() + CLUSTER_WAIT_MS * 1000000ull;
 	while (ctl_run(command) != 0 || strstr(ctl_output, text) == NULL) {
 		ck_assert_msg(uv_hrtime() < end_ns, "%s: no \"%s\" in: %s", command, text, ctl_output);
+		clock_sleep(CLUSTER_POLL_MS);
 		uv_run(&loop, UV_RUN_NOWAIT);
 	}
 }
@@ -455,8 +457,10 @@ START_TEST(the_audit_record_of_all_managers_has_each_change_once_and_every_refus
 	begin(3);
 	test_pki_write(path_of("bob"), "viewer/bob");
 	CHECK_RUN(SHOP_VIP("10.1.1.11") "ctl vip apply -f - && " SHOP_VIP("10.1.1.12") "ctl vip apply -f -", 0, "applied");
+	clock_sleep(1); // the record is sorted by milliseconds
 	CHECK_RUN(AS("bob") "vip delete 203.0.113.10", 1, "does not allow");
 	CHECK_RUN("ctl host remove nobody", 1, "no host");
+	clock_sleep(1);
 	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "");
 	const uint32_t leader = cluster_leader(&cluster);
 	cluster_kill(&cluster, leader, SIGKILL);

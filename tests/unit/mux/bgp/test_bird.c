@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,6 +14,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/bgp/bgp_config.h"
+#include "tests/support/virtual_time/virtual_time.h"
 
 static char folder[32];
 static struct bird_files files;
@@ -109,10 +111,18 @@ struct played_bird {
 	pthread_t thread;
 };
 
+static pthread_t asker;
+static bool interrupts_asker;
+
 static void *play(void *arg)
 {
 	struct played_bird *b = arg;
 	int fd = accept(b->fd, NULL, NULL);
+	if (interrupts_asker) {
+		virtual_time_settle(); // it waits for the greeting
+		pthread_kill(asker, SIGUSR1);
+		virtual_time_settle();
+	}
 	(void)!write(fd, b->greeting, strlen(b->greeting));
 	ssize_t n = b->answer != NULL ? read(fd, b->heard, sizeof b->heard - 1) : 0;
 	if (n > 0)
@@ -154,6 +164,21 @@ START_TEST(bird_is_asked_to_configure_itself)
 	ck_assert_int_eq(configure("0001 BIRD 2.0.12 ready.\n",
 	                           "0002-Reading configuration from x\n0004 Reconfiguration in progress\n", &err),
 	                 0);
+}
+END_TEST
+
+static void on_signal(int number)
+{
+}
+
+START_TEST(a_signal_does_not_end_the_wait_for_bird)
+{
+	struct error err;
+	const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
+	ck_assert_int_eq(sigaction(SIGUSR1, &action, NULL), 0);
+	asker = pthread_self();
+	interrupts_asker = true;
+	ck_assert_msg(configure("0001 BIRD 2.0.12 ready.\n", "0003 Reconfigured\n", &err) == 0, "%s", err.text);
 }
 END_TEST
 
@@ -274,7 +299,7 @@ END_TEST
 
 SUITE_MAIN("mux BIRD", the_file_is_written_when_it_says_something_else, a_folder_that_does_not_exist_is_named,
            the_file_becomes_that_of_the_user_whom_the_control_socket_belongs_to, bird_is_asked_to_configure_itself,
-           what_bird_refuses_is_said, a_bird_that_goes_away_in_between_did_not_answer,
-           a_bird_that_does_not_run_is_no_failure_of_its_own, a_bird_that_is_not_installed_is_told_apart,
-           bird_takes_what_the_mux_writes_and_refuses_other_things,
+           a_signal_does_not_end_the_wait_for_bird, what_bird_refuses_is_said,
+           a_bird_that_goes_away_in_between_did_not_answer, a_bird_that_does_not_run_is_no_failure_of_its_own,
+           a_bird_that_is_not_installed_is_told_apart, bird_takes_what_the_mux_writes_and_refuses_other_things,
            bird_takes_a_configuration_over_that_has_changed_and_only_then)

@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
 #include "mux/dpdk/workers.h"
+#include "tests/support/hang.h"
 #include "tests/support/suite.h"
 #include "tests/unit/dpdk/ring_port.h"
 #include "tests/unit/mux/fixture.h"
@@ -15,7 +16,6 @@
 #define N_BUFFERS 4095
 #define VIP "203.0.113.10"
 #define HOST "10.0.1.1"
-#define DEADLINE_S 20
 
 static struct rte_mempool *pool;
 static struct rte_ring *to_mux[N_WORKERS + 1]; // queues of the uplink, and the tap
@@ -42,7 +42,7 @@ static bool take(uint32_t first, uint32_t end, struct test_frame *ret_frame)
 
 static void wait_for(uint32_t first, uint32_t end, struct test_frame *ret_frame)
 {
-	const time_t deadline = time(NULL) + DEADLINE_S;
+	const time_t deadline = time(NULL) + HANG_MS / 1000;
 	while (!take(first, end, ret_frame))
 		ck_assert_msg(time(NULL) < deadline, "nothing came");
 }
@@ -71,7 +71,7 @@ static bool have_turned(const uint64_t since[N_WORKERS])
 // Until each worker has begun and ended a turn, so that what was given to them is out or gone; twice, since one may hand it to the other.
 static void settle(void)
 {
-	const time_t deadline = time(NULL) + DEADLINE_S;
+	const time_t deadline = time(NULL) + HANG_MS / 1000;
 	for (uint32_t k = 0; k < 2; k++) {
 		uint64_t since[N_WORKERS];
 		for (uint32_t i = 0; i < N_WORKERS; i++)
@@ -96,7 +96,7 @@ static void learn_gateway(void)
 	give(1, &arp);
 	wait_for(N_WORKERS, N_WORKERS + 1, &out); // the tap gets it
 	ck_assert_uint_eq(out.len, arp.len);
-	const time_t deadline = time(NULL) + DEADLINE_S;
+	const time_t deadline = time(NULL) + HANG_MS / 1000;
 	for (uint32_t i = 0; i < N_WORKERS; i++) {
 		struct test_frame p = packet(1);
 		do {
@@ -216,7 +216,7 @@ START_TEST(a_pin_that_came_to_one_worker_is_known_to_both)
 	for (uint32_t i = 0; i < N_WORKERS; i++) {
 		struct test_frame p = packet(4000);
 		struct test_frame out;
-		const time_t deadline = time(NULL) + DEADLINE_S;
+		const time_t deadline = time(NULL) + HANG_MS / 1000;
 		do {
 			ck_assert_msg(time(NULL) < deadline, "worker %u does not know the pin", i);
 			give(i, &p);

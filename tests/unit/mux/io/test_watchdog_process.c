@@ -10,11 +10,12 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "mux/io/watchdog_process.h"
 #include "tests/support/packet_builder.h"
+#include "tests/support/virtual_time/virtual_time.h"
 #include "tests/unit/dpdk/netns.h"
 
 #define LIMIT_MS "300"
@@ -49,7 +50,7 @@ static void count_for_ever(struct played *p)
 {
 	for (;;) {
 		watchdog_page_count(watchdog_process_page(p->watchdog), WATCHDOG_WORKER);
-		nanosleep(&(struct timespec){ .tv_nsec = 10000000 }, NULL);
+		clock_sleep(10);
 	}
 }
 
@@ -186,13 +187,6 @@ static bool was_killed(int status)
 	return WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
 }
 
-static double now_s(void)
-{
-	struct timespec t;
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
-
 START_TEST(a_mux_that_moves_lives_three_times_as_long_as_the_limit)
 {
 	struct mux m = start("lives");
@@ -204,10 +198,10 @@ END_TEST
 START_TEST(a_mux_that_is_stopped_is_killed_and_not_before_the_limit)
 {
 	struct mux m = start("forever");
-	double began = now_s();
-	kill(m.pid, SIGSTOP);
+	const uint64_t began_ms = clock_ms(CLOCK_MONOTONIC);
+	virtual_time_suspend(m.pid);
 	ck_assert(was_killed(status_of(&m)));
-	ck_assert_double_ge(now_s() - began, 0.2);
+	ck_assert_uint_ge(clock_ms(CLOCK_MONOTONIC) - began_ms, 200);
 }
 END_TEST
 
@@ -234,7 +228,7 @@ START_TEST(a_watchdog_that_dies_is_replaced_by_one_that_watches)
 	close(m.watchdog_fd);
 	hear_of_watchdog(&m);
 	ck_assert_int_ne(m.watchdog, first);
-	kill(m.pid, SIGSTOP);
+	virtual_time_suspend(m.pid);
 	ck_assert(was_killed(status_of(&m)));
 }
 END_TEST
@@ -268,30 +262,13 @@ START_TEST(routers_hear_at_once_that_a_mux_has_died)
 }
 END_TEST
 
-// Its name says that it has got so far as to ignore signals.
-static void await_name(pid_t pid)
-{
-	char path[64];
-	char name[32] = "";
-	snprintf(path, sizeof path, "/proc/%d/comm", (int)pid);
-	double began = now_s();
-	while (strcmp(name, "mux-watchdog\n") != 0) {
-		ck_assert_double_lt(now_s() - began, TOO_LONG_MS / 1000);
-		FILE *file = fopen(path, "r");
-		ck_assert_ptr_nonnull(file);
-		if (fgets(name, sizeof name, file) == NULL)
-			name[0] = '\0';
-		fclose(file);
-	}
-}
-
 START_TEST(what_is_sent_to_all_of_a_service_does_not_end_the_watchdog)
 {
 	struct mux m = start("forever");
-	await_name(m.watchdog);
+	virtual_time_settle(); // the watchdog has got so far as to ignore signals
 	kill(m.watchdog, SIGTERM);
 	kill(m.watchdog, SIGINT);
-	kill(m.pid, SIGSTOP); // so that it cannot start another one
+	virtual_time_suspend(m.pid); // so that it cannot start another one
 	ck_assert(was_killed(status_of(&m)));
 }
 END_TEST
