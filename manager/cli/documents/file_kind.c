@@ -11,6 +11,7 @@
 #include "manager/cli/documents/yaml_tree.h"
 
 #define WORD_BYTES 16 // longer than any key below
+#define VAULT "$ANSIBLE_VAULT;"
 
 // Keys that hint at a VIP or group wherever they stand.
 static const char *const telling_keys[] = { "vip", "vips", "tenant",    "endpoints", "dips",
@@ -64,11 +65,26 @@ static void note_key(const char *key, bool is_top, void *user)
 	s->has_expr = s->has_expr || strcmp(key, "expr") == 0;
 }
 
+// An empty file may be a document that was cut off, and Ansible's vault may hide one. Other text is a document that lacks its colons.
+static enum file_kind kind_without_keys(const char *text, size_t n)
+{
+	struct error err = { 0 };
+	json_t *root;
+	if (yaml_tree_read(text, n, &root, &err) != 0)
+		return FILE_DOUBTFUL;
+	const bool is_doubtful = json_array_size(root) > 0 ||
+	                         (json_is_string(root) && strncmp(json_string_value(root), VAULT, strlen(VAULT)) == 0);
+	json_decref(root);
+	return is_doubtful ? FILE_DOUBTFUL : FILE_DOCUMENT;
+}
+
 enum file_kind file_kind_of_yaml(const char *text, size_t n)
 {
 	struct signs s = { 0 };
-	if (!yaml_tree_visit_keys(text, n, note_key, &s) || !s.has_keys)
+	if (!yaml_tree_visit_keys(text, n, note_key, &s))
 		return FILE_DOCUMENT;
+	if (!s.has_keys)
+		return kind_without_keys(text, n);
 	if (s.telling == 0 && s.has_expr)
 		return FILE_FOREIGN;
 	if (s.has_top_key)

@@ -96,7 +96,7 @@ START_TEST(prune_deletes_nothing_for_a_file_that_was_not_read)
 	RUN("rm d/b.json.gz; ln -s nowhere d/b; ctl apply -f d --prune", 2, "d/b may hold");
 	RUN("rm d/b; mkfifo d/b; ctl apply -f d --prune", 2, "d/b may hold");
 	RUN("rm d/b; ln -s nowhere d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: No such file");
-	RUN("rm d/b.yaml; touch d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: is empty");
+	RUN("rm d/b.yaml; touch d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml may hold");
 	RUN("echo \"vipz: [$(cat b)]\" >d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: line 1", "vipz");
 	RUN("cp b d/b.yaml; cp b d/b.json~; ctl apply -f d --prune", 0, "d/b.json~ is ignored", "0 changed, 2 unchanged");
 	cluster_end(&cluster);

@@ -26,9 +26,12 @@ START_TEST(yaml_is_foreign_only_when_it_shows_no_sign_of_a_document)
 		{ "a VIP below its name", "shop: " SHOP, FILE_DOCUMENT },
 		{ "a VIP behind a play", "hosts: all\n---\n" SHOP_YAML, FILE_DOCUMENT },
 		{ "a VIP behind a key that is a list", "? [a, b]\n: c\nvip: 203.0.113.10\n", FILE_DOCUMENT },
-		{ "only comments", "# later\n", FILE_DOCUMENT },
+		{ "only comments", "---\n# later\n", FILE_DOUBTFUL },
+		{ "no VIPs", "[]\n", FILE_DOCUMENT },
+		{ "no colons", "vip 203.0.113.10\ntenant shop\n", FILE_DOCUMENT },
+		{ "a list of words", "- nginx\n- jq\n", FILE_DOUBTFUL },
 		{ "no YAML", "a: [\n", FILE_DOCUMENT },
-		{ "an encrypted file", "$ANSIBLE_VAULT;1.1;AES256\n3363\n", FILE_DOCUMENT },
+		{ "an encrypted file", "$ANSIBLE_VAULT;1.1;AES256\n3363\n", FILE_DOUBTFUL },
 		{ "too deep", "a: [[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]\n", FILE_DOCUMENT },
 		{ "one telling key", "lb:\n  vip: 203.0.113.10\n", FILE_DOUBTFUL },
 		{ "a playbook", "- hosts: all\n", FILE_FOREIGN },
@@ -48,7 +51,7 @@ END_TEST
 START_TEST(a_document_that_is_cut_off_anywhere_is_not_foreign)
 {
 	for (size_t n = 0; n < sizeof SHOP_YAML; n++)
-		ck_assert_msg(file_kind_of_yaml(SHOP_YAML, n) == FILE_DOCUMENT, "after %zu bytes", n);
+		ck_assert_msg(file_kind_of_yaml(SHOP_YAML, n) != FILE_FOREIGN, "after %zu bytes", n);
 }
 END_TEST
 
