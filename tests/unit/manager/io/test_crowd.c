@@ -35,7 +35,7 @@ static uint32_t count_seekers(void)
 
 START_TEST(who_subscribes_while_nobody_leads_shakes_hands_once)
 {
-	static char names[N_HOSTS][8];
+	static char names[N_HOSTS][16];
 	char addr[IP_ADDR_TEXT_BYTES];
 	inner_manager_begin(&m);
 	inner_manager_lead(false);
