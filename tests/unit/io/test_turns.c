@@ -506,7 +506,7 @@ START_TEST(handshakes_that_stay_unfinished_count_against_their_address)
 }
 END_TEST
 
-// In waves, so that none runs out of time on a slow machine.
+// In waves, whose connections are closed before the next one comes.
 static void come_beyond_the_budget(bool is_leader)
 {
 	enum { WAVE = 24 };

@@ -6,7 +6,6 @@ endif()
 
 # The release's anantactl is linked statically, so it would not load the virtual clock. Tests run a dynamically linked twin.
 ananta_program(anantactl-dynamic SOURCES ${PROJECT_SOURCE_DIR}/manager/cli/shell/anantactl.c DEPENDS manager_cli)
-set_target_properties(anantactl-dynamic PROPERTIES OUTPUT_NAME anantactl RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 
 # Runs anantactl.
 ananta_library(test_ctl SOURCES ctl.c DEPENDS base)
@@ -93,6 +92,7 @@ ananta_test(manager-cluster VIRTUAL SOURCES cluster/test_cluster.c DEPENDS test_
 ananta_test(manager-cluster-members VIRTUAL SOURCES cluster/test_cluster_members.c DEPENDS test_cluster test_ctl test_played)
 ananta_test(manager-cluster-backup VIRTUAL SOURCES cluster/test_cluster_backup.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-disks VIRTUAL SOURCES cluster/test_cluster_disks.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-real-disk REAL SOURCES cluster/test_real_disk.c DEPENDS test_cluster)
 ananta_test(manager-cluster-snat VIRTUAL SOURCES cluster/test_cluster_snat.c DEPENDS test_cluster)
 ananta_test(manager-cluster-health VIRTUAL SOURCES cluster/test_cluster_health.c DEPENDS test_cluster)
 ananta_test(manager-cluster-capture VIRTUAL SOURCES cluster/test_cluster_capture.c DEPENDS test_cluster test_ctl test_support)

@@ -1,7 +1,7 @@
 // A cluster of real ananta-manager processes on the loopback address, and nodes that subscribe to it, for tests.
 //
-// Tests use it on virtual time (tests/support/virtual_time/virtual_time.h), benchmarks on the real clock. Every wait has a deadline that
-// ends the test. The processes die with the test.
+// It runs on virtual time (tests/support/virtual_time/virtual_time.h) or on the real clock, as its test does. Every wait has a deadline
+// that ends the test. The processes die with the test.
 #pragma once
 
 #include <sys/types.h>
