@@ -7,6 +7,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/base/unicode.h"
 #include "common/io/fields_json.h"
 #include "common/io/input_file.h"
 #include "common/io/json_reader.h"
@@ -312,10 +313,15 @@ static int read_entry(const struct document_dir_entry *entry, const void *user, 
 static int read_dir(const struct reading *r, const char *dir)
 {
 	const uint32_t n_before = r->set->n_files;
+	const size_t n_ignored = json_array_size(r->set->ignored);
 	const int code = document_dir_visit(dir, read_entry, r, r->err);
-	if (code == 0 && r->set->n_files == n_before)
-		return error_set(r->err, ERR_INVALID, "%.200s: holds no file *.json, and no document *.yaml or *.yml", dir);
-	return code;
+	if (code != 0 || r->set->n_files > n_before)
+		return code;
+	char shown[ERROR_TEXT_BYTES];
+	const char *first = json_string_value(json_array_get(r->set->ignored, n_ignored));
+	return error_set(r->err, ERR_INVALID, "%.200s: holds no file *.json, and no document *.yaml or *.yml%s%.200s", dir,
+	                 first != NULL ? "; ignored: " : "",
+	                 first != NULL ? unicode_escape(first, shown, sizeof shown) : "");
 }
 
 static int read_all(const struct reading *r)

@@ -116,7 +116,7 @@ START_TEST(files_that_cannot_be_documents_are_named_and_passed_over)
 	    "vip 203.0.113.11 deleted");
 	RUN("ctl vip check d", 0, "d/deploy.yml is ignored", "no fault in 1 files");
 	RUN("ctl apply -f d/deploy.yml", 2, "d/deploy.yml: ");
-	RUN("rm d/a.json; ctl apply -f d --prune", 2, "holds no file *.json");
+	RUN("rm d/a.json; ctl apply -f d --prune", 2, "holds no file *.json", "ignored: d/README.md");
 	RUN("ctl export d && ctl apply -f d --prune", 0, "d/deploy.yml is ignored", "1 files written",
 	    "0 changed, 1 unchanged");
 	RUN("echo '" VIP("203.0.113.11") "' >d/b.yml; ctl export d", 2, "holds b.yml, which is not of this export");
