@@ -19,21 +19,32 @@ import saved  # noqa: E402
 
 
 class Released(unittest.TestCase):
-    def test_saved_states_of_released_versions_are_used_and_outputs_have_their_keys(self):
-        for release in releases.all_of_them():
-            with self.subTest(os.path.basename(release)), data.unpacked(release) as directory:
-                lab = Labs.make("r", muxes=2, hosts=2).up()
-                self.addCleanup(lab.down)
-                saved.put_in(lab, directory)
-                self.check_saved_states(lab, directory)
-                for manager in saved.MANAGERS:
-                    lab.start(manager)
-                eventually(lambda lab=lab: {row["state"] for row in lab.ask("host", "list")} == {"ready"}, "both hosts are ready")
-                saved.open_connections(lab)
-                with open(f"{release}/metrics.txt", encoding="utf-8") as file:
-                    self.assertEqual(set(file.read().splitlines()) - outputs.metrics_of(lab), set(), "metrics that are gone")
-                problems = list(outputs.problems(lab, release, directory))
-                self.assertFalse(problems, "\n".join(problems))
+    def test_saved_states_of_0_1_0_are_used_and_its_outputs_have_their_keys(self):
+        self.check("0.1.0")
+
+    def test_saved_states_of_0_2_0_are_used_and_its_outputs_have_their_keys(self):
+        self.check("0.2.0")
+
+    def test_every_release_has_such_a_test(self):
+        for release in map(os.path.basename, releases.all_of_them()):
+            self.assertTrue(any(f"_of_{release.replace('.', '_')}_" in name for name in dir(self)), release)
+
+    def check(self, version):
+        release = os.path.join(releases.HERE, version)
+        directory = self.enterContext(data.unpacked(release))
+        lab = Labs.make("r", muxes=2, hosts=2).up()
+        self.addCleanup(lab.down)
+        saved.put_in(lab, directory)
+        self.check_saved_states(lab, directory)
+        for manager in saved.MANAGERS:
+            lab.start(manager)
+        eventually(lambda: {row["state"] for row in lab.ask("host", "list")} == {"ready"}, "both hosts are ready")
+        saved.open_connections(lab)
+        saved.keep_counting(lab)
+        with open(f"{release}/metrics.txt", encoding="utf-8") as file:
+            self.assertEqual(set(file.read().splitlines()) - outputs.metrics_of(lab), set(), "metrics that are gone")
+        problems = list(outputs.problems(lab, release, directory))
+        self.assertFalse(problems, "\n".join(problems))
 
     def check_saved_states(self, lab, directory):
         """While no manager runs, a mux announces what it knew, and an agent has the connections and the configuration that it had."""

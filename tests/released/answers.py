@@ -1,7 +1,10 @@
 """What managers answer about a state that a release has left, and whether later ones say the same."""
 
-QUESTIONS = ("export -", "vip list", "dip list", "mux list", "host list", "snat list", "events", "settings show", "cluster status")
-OF_EACH_VIP = ("vip show", "vip history")
+QUESTIONS = ("export -", "vip list", "dip list", "mux list", "host list", "snat list", "events", "settings show", "cluster status",
+             "group list", "grant list", "tenant list", "pki list", "audit --since 1")
+# Questions about each row of a list.
+OF_EACH = {"vip list": ("vip show {vip}", "vip history {vip}"), "group list": ("group show {tenant}/{group}", "group history {tenant}/{group}"),
+           "dip list": ("dip show {dip}",)}
 # What managers see for themselves, and what follows from how often they were started.
 OBSERVED = {"state", "health", "host_gone", "leader", "replicas", "subscribers", "queues"}
 
@@ -13,13 +16,27 @@ def stored(answer):
     return [stored(value) for value in answer] if isinstance(answer, list) else answer
 
 
+def answer_to(managers, question):
+    """Of events and of the audit record what is from before these managers began, and of identities those without a certificate in use: the
+    rest is other each time."""
+    answer = stored(managers.ask(*question.split()))
+    if question == "cluster status":
+        return {"cluster_id": answer["cluster_id"]}
+    if question == "events":
+        return {str(event["seq"]): event for event in answer if event["time"] < managers.began}
+    if question.startswith("audit"):
+        return [record for record in answer if record["time"] < managers.began]
+    return [row for row in answer if "fingerprint" not in row] if question == "pki list" else answer
+
+
+def ask(managers, questions):
+    """{question: answer}"""
+    return {question: answer_to(managers, question) for question in questions}
+
+
 def ask_all(managers):
-    """{question: answer}. Of events those from before these managers began: theirs are others each time."""
-    questions = [*QUESTIONS, *(f"{question} {row['vip']}" for question in OF_EACH_VIP for row in managers.ask("vip", "list"))]
-    answers = {question: stored(managers.ask(*question.split())) for question in questions}
-    answers["cluster status"] = {"cluster_id": answers["cluster status"]["cluster_id"]}
-    answers["events"] = {str(event["seq"]): event for event in answers["events"] if event["time"] < managers.began}
-    return answers
+    of_each = [question.format(**row) for listing, questions in OF_EACH.items() for row in managers.ask(*listing.split()) for question in questions]
+    return ask(managers, [*QUESTIONS, *of_each])
 
 
 def differences(was, now, where):
@@ -47,9 +64,6 @@ def compare(was, now):
     oldest = min(map(int, now["events"]), default=0)
     events = {seq: event for seq, event in was["events"].items() if int(seq) >= oldest}
     for question, answer in {**was, "events": events}.items():
-        if question in now:
-            yield from differences(answer, now[question], question)
-        else:
-            yield f"{question}: is not answered"
+        yield from differences(answer, now[question], question)
     if not events:
         yield "events: none is left"

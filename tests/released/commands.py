@@ -19,7 +19,12 @@ VALUES = {
     "MAC": "02:a0:05:01:01:00", "MUX": "mux1", "N": "7", "NAME": "mux1", "NOUN": "vip", "PATH": "/run/ananta/agent.sock", "ROLE/NAME": "mux/mux1",
     "SECONDS": "1", "TEXT": "mux1", "TIME": "2026-12-22T17:26:20Z", "VERB": "apply", "VIP": "203.0.113.10", "VIP:PORT": "203.0.113.10:1064",
     "VM": "vm1-1", "WHAT": "police",
+    "ADDRESS/LENGTH": "10.1.1.1/24", "ADDRESS[,ADDRESS]": "10.0.0.14,2001:db8::14", "BYTES": "128", "CLIENT[:PORT]": "198.51.100.11:4000",
+    "NAME,...": "web,db", "PREFIX,...": "10.1.1.0/24,2001:db8:1::/64", "PROTOCOL": "udp", "ROLE[/NAME]": "operator/check",
+    "TENANT/NAME": "shop/web", "VERB,...": "read,apply", "VIP[:PORT]": "203.0.113.10:80",
 }
+KINDS_OF_FILES = {"settings": "settings", "group": "group", "doctor": "manager"}  # by the first word of a command; the others take a VIP
+ENDLESS = ("--listen", "--watch")  # these go on without a manager; lab tests have them
 PLACEHOLDER = re.compile("|".join(sorted(map(re.escape, [*VALUES, "DIR", "FILE"]), key=len, reverse=True)))
 
 
@@ -51,18 +56,20 @@ class Runner:
         return argv[:1] + ["--timeout", "1"] + argv[1:] if program == "anantactl" else argv
 
     def _file(self, program, command, own):
-        if command in ("cluster backup", "metrics FILE"):
+        if command in ("cluster backup", "metrics FILE", "capture FILE"):
             return f"{own}/new"
         if command == "cluster restore":
             return f"{self.release}/backup.ananta"
-        kind = program.removeprefix("ananta-") if program != "anantactl" else "settings" if command == "settings apply" else "vip"
+        if command == "pki admit":
+            return f"{self.authority}/operator-check/tls.crt"
+        kind = program.removeprefix("ananta-") if program != "anantactl" else KINDS_OF_FILES.get(command.partition(" ")[0], "vip")
         return f"{self.release}/config/{kind}.json"
 
     def run(self, line):
         """(exit code, what it complained of)."""
         with tempfile.TemporaryDirectory(dir=self.scratch.name) as own:
             done = subprocess.run(self._argv(line, own), env=self.environment, cwd=own, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                                  check=False, timeout=TIMEOUT_S)
+                                  errors="replace", check=False, timeout=TIMEOUT_S)
         return done.returncode, done.stderr.strip()
 
     def run_all(self, lines):
@@ -109,24 +116,33 @@ def usages(binaries):
 
 def command_lines(usage):
     """The usage with nothing that may be left out, and with each of those words alone."""
-    program, *words = WORD.findall(usage)
+    program, *words = WORD.findall(usage.replace("FILE...", "FILE"))
     needed = [word for word in words if not word.startswith("[")]
     yield " ".join([program, *needed])
     for word in words:
         if word.startswith("["):
             inner = word[1:-1]
-            flag, _, value = inner.rstrip("]").partition("[=")
-            for form in [f"{flag}={value}", flag] if value else [flag]:
+            flag, _, value = inner.partition("[=")
+            for form in [f"{flag}={value.removesuffix(']')}", flag] if value else [flag]:
                 yield " ".join([program, *needed, form])
 
 
 def write(binaries, release, older):
-    """The release's commands.txt: what its programs name, and what of the release before is still read although no help names it."""
-    lines = dict.fromkeys(line for usage in usages(binaries) for line in command_lines(usage))
-    by_hand = [line for _, line in read(f"{older}/commands.txt") if line not in lines] if older else []
-    lines.update(dict.fromkeys(by_hand))
+    """The release's commands.txt: what its programs name, what of the release before is still read although no help names it, and the lines that the
+    file has already. Returns what is missing: commands and options that are in no line that works, since they need other words beside them."""
+    named = dict.fromkeys(line for usage in usages(binaries) for line in command_lines(usage) if not any(word in line for word in ENDLESS))
+    paths = [path for path in (f"{older}/commands.txt", f"{release}/commands.txt") if os.path.exists(path)]
+    by_hand = [line for path in paths for _, line in read(path) if line not in named]
+    lines = {**named, **dict.fromkeys(by_hand)}
     with Runner(binaries, release) as runner:
         codes = [code for code, _ in runner.run_all(lines)]
     with open(f"{release}/commands.txt", "w", encoding="utf-8") as file:
         file.write("# Exit codes and command lines, where no manager can be reached. Words in capitals stand for values.\n")
         file.writelines(f"{code} {line}\n" for code, line in zip(codes, lines) if code != 2 or line in by_hand)
+    working = [own_words(line) for code, line in zip(codes, lines) if code != 2]
+    return [f"commands.txt: has no line that works with {line}" for line in named if not any(own_words(line) <= words for words in working)]
+
+
+def own_words(line):
+    """Without those that stand for values."""
+    return {word.partition("=")[0] for word in line.split() if not word[0].isupper()}

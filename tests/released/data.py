@@ -20,7 +20,7 @@ import managers
 
 PARTS = ("log", "snapshot", "export", "agent", "mux", "answers")
 ANSWERED = ("log", "snapshot", "backup")
-SETTLE_S = 5
+SETTLE_S = 30
 
 
 def of_nobody(member):
@@ -58,24 +58,23 @@ def differences(cluster, was):
     """What managers answer otherwise, also when they have done what was due: a new leader tidies up histories that are out of date."""
     deadline = time.monotonic() + SETTLE_S
     while True:
-        found = list(answers.compare(was, answers.ask_all(cluster)))
+        found = list(answers.compare(was, answers.ask(cluster, was)))
         if not found or time.monotonic() > deadline:
             return found
+
+
+def run_lines(cluster, path, release, directory):
+    """Runs the command lines of a file, and says which end with another exit code than it has."""
+    for code, line in commands.read(path):
+        done = cluster.run(*line.replace("CONFIG", f"{release}/config").replace("DATA", directory).split()[1:])
+        if done.returncode != code:
+            yield f"{line}: exit code {done.returncode}, and was {code}: {done.stderr.strip()}"
 
 
 def exit_codes(binaries, release, directory):
     """What differs from answered.txt."""
     with managers_on(binaries, f"{directory}/log") as cluster:
-        for code, line in commands.read(f"{release}/answered.txt"):
-            done = cluster.run(*line.replace("CONFIG", f"{release}/config").replace("DATA", directory).split()[1:])
-            if done.returncode != code:
-                yield f"{line}: exit code {done.returncode}, and was {code}: {done.stderr.strip()}"
-
-
-def restore(binaries, release):
-    with managers_on(binaries) as cluster:
-        cluster.anantactl("cluster", "restore", f"{release}/backup.ananta")
-        return answers.ask_all(cluster)
+        yield from run_lines(cluster, f"{release}/answered.txt", release, directory)
 
 
 def problems(binaries, release):

@@ -13,7 +13,10 @@ import tempfile
 
 import commands
 
-PROGRAMS = {"manager": "ananta-manager", "mux": "ananta-mux", "agent": "ananta-agent", "vip": "anantactl", "settings": "anantactl"}
+PROGRAMS = {"manager": "ananta-manager", "mux": "ananta-mux", "agent": "ananta-agent", "vip": "anantactl", "settings": "anantactl", "group": "anantactl",
+            "apply": "anantactl"}
+
+KINDS_KEYS = {"vip", "vips", "group", "groups", "rules", "settings"}  # at the top, they would make a document one of another kind
 
 
 class Reader:
@@ -30,8 +33,8 @@ class Reader:
 
     def complaint(self, path, kind):
         """What is wrong with a document; "" when nothing is."""
-        if kind in ("vip", "settings"):  # the file is read before a manager is asked, and there is none
-            code, said = self.runner.run(f"anantactl {kind} apply -f {path}")
+        if PROGRAMS[kind] == "anantactl":  # the file is read before a manager is asked, and there is none
+            code, said = self.runner.run(f"anantactl {'' if kind == 'apply' else kind} apply -f {path}")
             return "" if code == 3 else said or f"exit code {code}"
         code, said = self.runner.run(f"{PROGRAMS[kind]} --config {path} --check-config")
         return "" if code == 0 else said or f"exit code {code}"
@@ -41,10 +44,14 @@ class Reader:
             return list(pool.map(lambda path: self.complaint(path, kind_of(path)), paths))
 
     def complaint_of(self, document, kind):
-        with tempfile.NamedTemporaryFile("w", dir=self.runner.scratch.name, suffix=".json") as file:
+        """The same, without waiting for a manager: a new release has hundreds of documents tried."""
+        with tempfile.NamedTemporaryFile("w", dir=self.runner.scratch.name, prefix=f"{kind}.", suffix=".json") as file:
             json.dump(document, file)
             file.flush()
-            return self.complaint(file.name, kind)
+            if PROGRAMS[kind] != "anantactl":
+                return self.complaint(file.name, kind)
+            code, said = self.runner.run(f"anantactl vip check {file.name}")
+            return "" if code == 0 else said
 
 
 def kind_of(path):
@@ -53,7 +60,7 @@ def kind_of(path):
 
 def problems(binaries, release):
     with Reader(binaries, release) as reader:
-        paths = sorted(glob.glob(f"{release}/config/**/*.json", recursive=True))
+        paths = sorted(glob.glob(f"{release}/config/**/*.*", recursive=True))
         for path, complaint in zip(paths, reader.complaints(paths)):
             if complaint:
                 yield f"{os.path.relpath(path, release)}: is refused: {complaint}"
@@ -69,6 +76,17 @@ def objects(value, path=()):
             yield from objects(inner, (*path, key))
     elif isinstance(value, list) and value:
         yield from objects(value[0], (*path, 0))
+
+
+def fields(value, where=""):
+    """Every field in a document, named as if it stood in the first element of each list."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield f"{where}.{key}".removeprefix(".")
+            yield from fields(inner, f"{where}.{key}")
+    elif isinstance(value, list):
+        for inner in value:
+            yield from fields(inner, f"{where}[0]")
 
 
 def at(document, path):
@@ -105,7 +123,7 @@ def fields_missing(reader, document, path, kind, words):
     out again; of those that it does not know it complains only when it has read all others, and of "nonsense" first.
     """
     where = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path).removeprefix(".") + ("." if path else "")
-    missing, left = [], words - set(at(document, path))
+    missing, left = [], words - set(at(document, path)) - (set() if path else KINDS_KEYS)
     while True:
         changed = copy.deepcopy(document)
         at(changed, path).update({word: [0] for word in ["nonsense", *sorted(left)]})
@@ -121,16 +139,17 @@ def fields_missing(reader, document, path, kind, words):
 def write(binaries, release):
     """Makes config/least/ of config/. Returns what is missing in config/: fields that the programs read and no document has."""
     os.makedirs(f"{release}/config/least", exist_ok=True)
-    missing = {}
+    missing, present = set(), set()
     with Reader(binaries, release) as reader:
         for path in sorted(glob.glob(f"{release}/config/*.json")):
             kind = kind_of(path)
             with open(path, encoding="utf-8") as file:
                 document = json.load(file)
             words = known_words(binaries, kind)
-            lacks = {field for where, _ in objects(document) for field in fields_missing(reader, document, where, kind, words)}
-            missing[kind] = missing.get(kind, lacks) & lacks
+            present |= {(kind, field) for field in fields(document)}
+            if kind != "apply":  # it holds documents of the other kinds
+                missing |= {(kind, field) for where, _ in objects(document) for field in fields_missing(reader, document, where, kind, words)}
             with open(f"{release}/config/least/{os.path.basename(path)}", "w", encoding="utf-8") as file:
                 json.dump(least(reader, document, kind), file, indent=2)
                 file.write("\n")
-    return [f"config/{kind}.json: has no {field}" for kind, fields in missing.items() for field in sorted(fields)]
+    return [f"config/{kind}.json: has no {field}" for kind, field in sorted(missing - present)]

@@ -1,5 +1,6 @@
 """Three real managers on one machine, in a network of the caller's own: on directories that a release has left, or on new ones."""
 
+import datetime
 import json
 import os
 import shutil
@@ -9,8 +10,10 @@ import time
 
 ADDRESSES = {number: f"10.0.0.1{number}" for number in (1, 2, 3)}  # as in the lab where the data were written: the log names them
 API_PORT, RAFT_PORT = 7400, 7401
-DEADLINE_S = 30
-POLL_S = 0.02
+DEADLINE_S = 120
+ELECTION_MS = 2000  # a machine that is busy, or pauses for a moment, keeps its leader
+POLL_S = 0.1
+AUDIT_DAYS = 3660  # the most: a release's record is read for years
 
 
 def make_network():
@@ -26,7 +29,7 @@ class Managers:
         self.binaries = binaries
         self.directory = directory
         self.children = {}
-        self.began = ""  # "2026-12-22T17:26:20"
+        self.began = ""  # "2026-12-22T17:26:20.174Z", as answers have times
         authority = f"{directory}/authority"
         self.environment = {**os.environ, "ANANTA_TLS": f"{authority}/operator-check",
                             "ANANTA_MANAGERS": ",".join(f"{address}:{API_PORT}" for address in ADDRESSES.values())}
@@ -43,11 +46,12 @@ class Managers:
             with open(f"{data}/replica", "w", encoding="ascii") as file:
                 file.write(f"{number}\n")
         with open(f"{self.directory}/manager{number}.json", "w", encoding="utf-8") as file:
-            json.dump({"id": number, "data_dir": data, "tls": f"{authority}/manager-{number}",
+            json.dump({"id": number, "data_dir": data, "tls": f"{authority}/manager-{number}", "audit": {"max_days": AUDIT_DAYS},
+                       "election_ms": ELECTION_MS,
                        "cluster": [{"id": n, "api": f"{address}:{API_PORT}", "raft": f"{address}:{RAFT_PORT}"} for n, address in ADDRESSES.items()]}, file)
 
     def __enter__(self):
-        self.began = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime())
+        self.began = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         for number in ADDRESSES:
             with open(f"{self.directory}/log{number}", "wb") as log:
                 argv = [f"{self.binaries}/ananta-manager", "--config", f"{self.directory}/manager{number}.json"]
@@ -67,7 +71,7 @@ class Managers:
 
     def _wait_until_one_leads(self):
         deadline = time.monotonic() + DEADLINE_S
-        while self.run("cluster", "status").returncode != 0:
+        while self.run("cluster", "status", timeout_s=5).returncode != 0:
             ended = [number for number, child in self.children.items() if child.poll() is not None]
             if ended or time.monotonic() > deadline:
                 raise AssertionError(f"manager {ended[0]} has ended" if ended else f"none leads after {DEADLINE_S} s" + self._last_words())
@@ -80,9 +84,9 @@ class Managers:
                 words += [f"\n  manager {number}: {line.rstrip()}" for line in log.readlines()[-5:]]
         return "".join(words)
 
-    def run(self, *arguments):
-        return subprocess.run([f"{self.binaries}/anantactl", *arguments], env=self.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              check=False, timeout=DEADLINE_S)
+    def run(self, *arguments, timeout_s=DEADLINE_S):
+        return subprocess.run([f"{self.binaries}/anantactl", "--timeout", str(timeout_s), *arguments], env=self.environment, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, check=False)
 
     def anantactl(self, *arguments):
         """What it prints; AssertionError with its sentence when it fails."""

@@ -1,7 +1,7 @@
 """The keys of what `anantactl -o json` prints, and the metrics: of a data centre whose data a release has left.
 
 outputs.txt has command lines, run in this order, each followed by its keys and their types: "  [].dips[].weight integer". "[]" is an element of a list.
-A line may also do something to the lab: "lab stop mux2", "lab new-manager mgr3 4". CONFIG and DATA are directories, as in answered.txt.
+A line may also do something to the lab: "lab stop mux2", "lab new-manager mgr3 4". CONFIG and DATA are directories, as in answered.txt, and LAB is the lab's.
 """
 
 import json
@@ -11,8 +11,9 @@ import shutil
 from harness import eventually
 
 TYPES = {dict: "object", list: "list", str: "string", bool: "true|false", int: "integer", float: "number", type(None): "null"}
-STREAMS = ("top", "events --follow")  # they end by a signal
-STREAM_S = "2.5"
+STREAMS = ("top", "events --follow", "status --watch")  # they go on until they are ended
+OLDEST = "OLDEST"  # stands for the oldest version that is kept of the VIP or group that the line names
+COUNTED_BY = {"programs": "VERSION", "muxes.states": "STATE", "hosts.states": "STATE"}  # objects whose keys are values
 ADDRESS_IN_KEY = re.compile(r"(?<=^vip_)[0-9a-f.:]+(?=_)")
 SAMPLE = re.compile(r"([a-z_0-9]+)(?:{(.*)})? \S+")
 
@@ -23,7 +24,7 @@ def keys_of(value, path="."):
     prefix = path.removeprefix(".")
     if isinstance(value, dict):
         for key, inner in value.items():
-            name = ADDRESS_IN_KEY.sub("ADDRESS", key)
+            name = COUNTED_BY.get(path) or ADDRESS_IN_KEY.sub("ADDRESS", key)
             yield from keys_of(inner, f"{prefix}.{name}" if prefix else name)
     elif isinstance(value, list):
         for inner in value:
@@ -75,15 +76,30 @@ def stop(lab, node):
         eventually(lambda: any(row["host_gone"] for row in lab.ask("dip", "list") if row["host"] == node), f"{node} is missed")
 
 
+def first_document(child):
+    """Of a stream, which is ended then."""
+    text = ""
+    for line in child.stdout:
+        text += line
+        if any(True for _ in documents_of(text)):
+            break
+    child.terminate()
+    return text
+
+
 def run(lab, line):
     """What a command line prints."""
     program, *words = line.split()
     if program == "lab":
         {"stop": stop, "new-manager": new_manager}[words[0]](lab, *words[1:])
         return ""
-    is_stream = " ".join(words) in STREAMS
-    done = lab.exec("mgr1", *(["timeout", "-s", "INT", STREAM_S] if is_stream else []), program, "-o", "json", "--timeout", "20", *words, check=False)
-    if done.returncode not in (0, 4) and not is_stream:
+    if OLDEST in words:
+        words[words.index(OLDEST)] = str(lab.ask(words[0], "history", words[2])[-1]["version"])
+    argv = [program, "-o", "json", "--timeout", "60", *words]
+    if " ".join(words) in STREAMS:
+        return first_document(lab.spawn("mgr1", *argv))
+    done = lab.exec("mgr1", *argv, check=False)
+    if done.returncode not in (0, 4, 5):
         raise AssertionError(f"{line}: exit code {done.returncode}: {done.stderr.strip()}")
     return done.stdout
 
@@ -102,10 +118,14 @@ def read(path):
     return lines
 
 
+def filled(line, lab, release, data):
+    return line.replace("CONFIG", f"{release}/config").replace("DATA", data).replace("LAB", lab.directory)
+
+
 def problems(lab, release, data):
     """Runs all that outputs.txt has, one after the other."""
     for line, keys in read(f"{release}/outputs.txt"):
-        said = run(lab, line.replace("CONFIG", f"{release}/config").replace("DATA", data))
+        said = run(lab, filled(line, lab, release, data))
         yield from (f"{line}: {problem}" for problem in gone(keys, keys_of_text(said)))
 
 
@@ -113,7 +133,7 @@ def write(lab, lines, release, data):
     """The release's outputs.txt, of these command lines."""
     with open(f"{release}/outputs.txt", "w", encoding="utf-8") as file:
         for line in lines:
-            keys = keys_of_text(run(lab, line.replace("CONFIG", f"{release}/config").replace("DATA", data)))
+            keys = keys_of_text(run(lab, filled(line, lab, release, data)))
             file.write(f"{line}\n" + "".join(f"  {key} {' '.join(sorted(types))}\n" for key, types in keys.items()))
 
 

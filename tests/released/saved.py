@@ -4,6 +4,8 @@ import json
 import os
 import shutil
 
+from harness import eventually
+
 MANAGERS = ("mgr1", "mgr2", "mgr3")
 PLACES = {**{manager: ("log", "data") for manager in MANAGERS}, "mux1": ("mux", "state"), "host1": ("agent", "state")}
 # A flow table is of one boot of one machine, so an agent that shall take it is told which.
@@ -51,6 +53,7 @@ def agent_of_one_boot(lab, binaries):
 
 # VIP 203.0.113.10 of the data has vm1-1 both as a DIP and for SNAT.
 INBOUND, OUTBOUND = 20, 12
+WHOLE_VIP, WHOLE_DIP = "203.0.113.62", "10.1.1.12"  # since 0.2.0; its group has no rule for port 22
 SERVE = "import socket, time; s = socket.create_server(('', 9000), backlog=64); print('ready', flush=True); time.sleep(600)"
 OPEN = "import socket, time; c = [socket.create_connection(({!r}, {}), 10) for _ in range({})]; print('open', flush=True); time.sleep(600)"
 
@@ -60,3 +63,13 @@ def open_connections(lab):
     lab.wait_announced("203.0.113.10", ["mux1"])
     for node, code in (("client1", SERVE), ("client1", OPEN.format("203.0.113.10", 80, INBOUND)), ("vm1-1", OPEN.format("198.51.100.11", 9000, OUTBOUND))):
         assert lab.spawn(node, "python3", "-c", code).stdout.readline(), f"{node} has no connections"
+
+
+def keep_counting(lab):
+    """Until lab.reap(), packets give outputs and metrics something to show: pings for the rates of `top`, and connections that a group refuses."""
+    lab.spawn("client1", "ping", "-q", "-i", 0.1, "-w", 600, "203.0.113.10")
+    eventually(lambda: any(row["sources"] for row in lab.ask("top", "mux1", "--once")["vips"]), "mux1 counts the client's packets")
+    if lab.ask("group", "list"):  # data of 0.1.0 have none
+        lab.wait_announced(WHOLE_VIP, ["mux1"])
+        lab.spawn("client1", "curl", "--noproxy", "*", f"http://{WHOLE_VIP}:22/")
+        eventually(lambda: lab.ask("dip", "show", WHOLE_DIP)["refused"], "a group refuses the client")
