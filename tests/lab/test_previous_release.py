@@ -1,4 +1,4 @@
-"""The programs of the last release run beside today's: an upgrade in each order, and back, while connections go on. None breaks, none fails."""
+"""The programs of each release run beside today's: an upgrade in each order, and back, while connections go on. None breaks, none fails."""
 
 import json
 import os
@@ -19,6 +19,8 @@ KINDS = ("mgr", "mux", "host")
 ATTEMPTS_S, PATIENCE_S = 600, 10
 NEW_SETTING = '{"health": {"host_dead_s": 30}}'
 DRAIN_MS = 100
+GROUP = {"group": "web", "tenant": "test", "rules": [{"direction": "in"}, {"direction": "out", "protocol": "udp", "ports": SNAT_PORT},
+                                                     {"direction": "out", "protocol": "tcp", "ports": f"{SNAT_PORT}-{PAGE_PORT}"}]}
 PAGES = f"""
 import http.server as h, sys
 class Page(h.BaseHTTPRequestHandler):
@@ -29,19 +31,32 @@ print('ready', flush=True); server.serve_forever()
 """
 
 
-def build_last_release():
-    """Its version, and the directory with its programs."""
-    releases = os.path.join(REPOSITORY, "tests", "released")
-    last = max((name for name in os.listdir(releases) if name[0].isdigit()), key=lambda name: [int(part) for part in name.split(".")])
-    done = subprocess.run([f"{releases}/build", last], capture_output=True, text=True, check=False)
+def build(version):
+    """The directory with a release's programs."""
+    done = subprocess.run([f"{REPOSITORY}/tests/released/build", version], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    return last, done.stdout.strip()
+    return done.stdout.strip()
 
 
-class PreviousRelease(unittest.TestCase):
+class Upgrade:
+    """What holds for every release. A class for each says what is its own."""
+
+    version = ""
+
+    def use_features(self):
+        """Puts to use what the release has brought, before its programs are replaced."""
+
+    def more_steps(self):
+        """{what: step} of changes that only this release and later ones know."""
+        return {}
+
+    def finish(self):
+        """Upgrades all programs for good."""
+        raise NotImplementedError
+
     def setUp(self):
         self.today = os.path.realpath(os.environ["ANANTA_BIN"])
-        _, self.before = build_last_release()
+        self.before = build(self.version)
 
     def begin(self, binaries):
         self.lab = Labs.make("p", muxes=2, hosts=2, vms=1)
@@ -148,6 +163,75 @@ class PreviousRelease(unittest.TestCase):
                 self.replace(node, self.before)
         self.wait_for_all("all went back")
 
+    def expect_one_state(self, after):
+        """All managers that have applied the same entries have the same state, byte for byte."""
+        def replicas():
+            rows = self.lab.ask("cluster", "status", "--digest")["replicas"]
+            return rows if len({row["applied"] for row in rows}) == 1 else None
+        rows = eventually(replicas, f"all managers have applied the same after {after}")
+        states = {row["id"]: row["digest"] for row in rows}
+        self.assertEqual(len(set(states.values())), 1, f"after {after}: {states}")
+
+    def n_events(self, word):
+        return self.lab.anantactl("events").stdout.count(f" {word} ")
+
+    def lose_host(self, node):
+        before = self.n_events("host-gone"), self.n_events("host-back")
+        self.machine.kill(self.machine.node(node), signal.SIGKILL)
+        eventually(lambda: self.n_events("host-gone") > before[0], f"{node} is gone", deadline_s=15)
+        self.expect_one_state(f"{node} was gone")
+        self.machine.start(self.machine.node(node), binaries=self.before)
+        eventually(lambda: self.n_events("host-back") > before[1], f"{node} is back", deadline_s=15)
+
+    def join_a_new_cluster(self):
+        self.begin(self.today)
+        self.assertTrue(self.change(), "all muxes and agents have the VIP")
+        self.lab.wait_announced(VIP)
+        self.replace("mux1", self.before)
+        self.replace("host1", self.before)
+        eventually(self.change, "those of the release have a change, too")
+        self.assertEqual(set(self.lab.http(VIP, 40)["answers"]), set(VMS))
+
+    def compare_states_of_managers(self):
+        self.begin(self.before)
+        self.assertTrue(self.change(), "all muxes and agents have the VIP")
+        self.lab.wait_announced(VIP)
+        for node in ("mgr1", "mux1", "host1"):
+            self.replace(node, self.today)
+        for leader in "12":  # the new one, then an old one
+            moved = self.lab.anantactl("cluster", "transfer", leader, check=False)
+            self.assertTrue(moved.returncode == 0 or "leads already" in moved.stderr, moved.stderr)
+            steps = {
+                "a VIP was changed": self.change,
+                "a VM was detached": lambda: self.lab.detach("vm1-1"),
+                "it was attached": lambda: self.lab.attach("vm1-1"),
+                "a DIP was drained": lambda: self.lab.anantactl("dip", "drain", dip("vm1-1")),
+                "it was undrained": lambda: self.lab.anantactl("dip", "undrain", dip("vm1-1")),
+                "a VM's port was closed": lambda: self.lab.exec("vm1-1", "ip", "link", "set", "eth0", "down"),
+                "it was opened": lambda: self.lab.exec("vm1-1", "ip", "link", "set", "eth0", "up"),
+                "a new setting": lambda: self.lab.exec("mgr1", f"{self.today}/anantactl", "settings", "apply", "-f", "-", stdin=NEW_SETTING),
+                "no settings": lambda: self.lab.anantactl("settings", "reset"),
+                "a host was gone and is back": lambda: self.lose_host("host2"),
+                **self.more_steps(),
+            }
+            for what, step in steps.items():
+                step()
+                self.expect_one_state(what)
+
+    def upgrade_in_each_order_and_back(self):
+        self.begin(self.before)
+        self.use_features()
+        self.begin_connections()
+        for i in range(len(KINDS)):
+            self.upgrade(KINDS[i:] + KINDS[:i])
+            self.go_back()
+        self.finish()
+        self.end_connections()
+
+
+class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
+    version = "0.1.0"
+
     def finish(self):
         """Affinity is a field that the managers of 0.1.0 keep without knowing it. It holds when all programs are upgraded and an operator asks for it,
         and is refused until then."""
@@ -180,60 +264,15 @@ class PreviousRelease(unittest.TestCase):
         anantactl("apply", "-f", "-", "--wait", stdin=json.dumps({"settings": {"walls": {"infrastructure": "closed"}}}))
         self.assertEqual(self.lab.exec("vm1-1", "ping", "-c", 1, "-W", 1, "10.0.0.1", check=False).returncode, 1)
 
-    def expect_one_state(self, after):
-        """All managers that have applied the same entries have the same state, byte for byte."""
-        def replicas():
-            rows = self.lab.ask("cluster", "status", "--digest")["replicas"]
-            return rows if len({row["applied"] for row in rows}) == 1 else None
-        rows = eventually(replicas, f"all managers have applied the same after {after}")
-        states = {row["id"]: row["digest"] for row in rows}
-        self.assertEqual(len(set(states.values())), 1, f"after {after}: {states}")
+    def test_managers_of_0_1_0_and_of_today_have_the_same_state_until_the_upgrade_is_final(self):
+        self.compare_states_of_managers()
 
-    def n_events(self, word):
-        return self.lab.anantactl("events").stdout.count(f" {word} ")
+    def test_an_upgrade_from_0_1_0_in_each_order_and_back_breaks_no_connection(self):
+        self.upgrade_in_each_order_and_back()
 
-    def lose_host(self, node):
-        before = self.n_events("host-gone"), self.n_events("host-back")
-        self.machine.kill(self.machine.node(node), signal.SIGKILL)
-        eventually(lambda: self.n_events("host-gone") > before[0], f"{node} is gone", deadline_s=15)
-        self.expect_one_state(f"{node} was gone")
-        self.machine.start(self.machine.node(node), binaries=self.before)
-        eventually(lambda: self.n_events("host-back") > before[1], f"{node} is back", deadline_s=15)
-
-    def test_managers_of_two_releases_have_the_same_state_until_the_upgrade_is_final(self):
-        self.begin(self.before)
-        self.assertTrue(self.change(), "all muxes and agents have the VIP")
-        self.lab.wait_announced(VIP)
-        for node in ("mgr1", "mux1", "host1"):
-            self.replace(node, self.today)
-        for leader in "12":  # the new one, then an old one
-            moved = self.lab.anantactl("cluster", "transfer", leader, check=False)
-            self.assertTrue(moved.returncode == 0 or "leads already" in moved.stderr, moved.stderr)
-            steps = {
-                "a VIP was changed": self.change,
-                "a VM was detached": lambda: self.lab.detach("vm1-1"),
-                "it was attached": lambda: self.lab.attach("vm1-1"),
-                "a DIP was drained": lambda: self.lab.anantactl("dip", "drain", dip("vm1-1")),
-                "it was undrained": lambda: self.lab.anantactl("dip", "undrain", dip("vm1-1")),
-                "a VM's port was closed": lambda: self.lab.exec("vm1-1", "ip", "link", "set", "eth0", "down"),
-                "it was opened": lambda: self.lab.exec("vm1-1", "ip", "link", "set", "eth0", "up"),
-                "a new setting": lambda: self.lab.exec("mgr1", f"{self.today}/anantactl", "settings", "apply", "-f", "-", stdin=NEW_SETTING),
-                "no settings": lambda: self.lab.anantactl("settings", "reset"),
-                "a host was gone and is back": lambda: self.lose_host("host2"),
-            }
-            for what, step in steps.items():
-                step()
-                self.expect_one_state(what)
-
-    def test_muxes_and_agents_of_the_last_release_join_a_new_cluster(self):
+    def test_muxes_and_agents_of_0_1_0_join_a_new_cluster(self):
         """Until an endpoint has affinity, which they do not know."""
-        self.begin(self.today)
-        self.assertTrue(self.change(), "all muxes and agents have the VIP")
-        self.lab.wait_announced(VIP)
-        self.replace("mux1", self.before)
-        self.replace("host1", self.before)
-        eventually(self.change, "those of the last release have a change, too")
-        self.assertEqual(set(self.lab.http(VIP, 40)["answers"]), set(VMS))
+        self.join_a_new_cluster()
         by_client = json.dumps(document(VIP_BY_CLIENT, {**endpoint(VMS), "affinity": "client"}))
         self.assertIn("upgrade it first", self.lab.anantactl("vip", "apply", "-f", "-", stdin=by_client, check=False).stderr)
         for name in ("mux1", "host1"):
@@ -243,11 +282,61 @@ class PreviousRelease(unittest.TestCase):
         eventually(lambda: any("knows schema 1; the cluster is at 4" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
                    "a mux that does not know affinity is refused")
 
-    def test_an_upgrade_in_each_order_and_back_breaks_no_connection(self):
-        self.begin(self.before)
-        self.begin_connections()
-        for i in range(len(KINDS)):
-            self.upgrade(KINDS[i:] + KINDS[:i])
-            self.go_back()
-        self.finish()
-        self.end_connections()
+
+class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
+    version = "0.2.0"
+
+    def apply(self, config):
+        self.lab.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps(config))
+
+    def use_features(self):
+        """The connections of the test pass a group's rules, and a VIP has affinity."""
+        self.apply([GROUP, document(VIP_BY_CLIENT, {**endpoint(VMS), "affinity": "client"})])
+        for vm in VMS:
+            self.lab.anantactl("dip", "set", dip(vm), "--tenant", GROUP["tenant"], "--groups", GROUP["group"], "--wait")
+        self.lab.wait_announced(VIP_BY_CLIENT)
+
+    def more_steps(self):
+        def run(line):
+            return lambda: self.lab.anantactl(*line.split())
+
+        spare = "10.1.1.50"
+        return {
+            "a group was made": lambda: self.apply(GROUP),
+            "a DIP was attached": run(f"host attach host1 --name spare --dip {spare} --interface vnet50 --tenant test --groups web"),
+            "it was given a VIP": run(f"vip give 203.0.113.50 {spare} --tenant test"),
+            "it has moved": run("vm move spare host2 --interface vnet50"),
+            "the VIP was taken": run("vip take 203.0.113.50"),
+            "the DIP was detached": run(f"host detach host2 --dip {spare}"),
+            "a tenant got a grant": run("grant set tenant/test --tenants test --verbs read"),
+            "a host was named": run("host set host9 --address 10.0.0.109"),
+            "it was removed": run("host remove host9"),
+            "it was admitted": run("pki admit agent/host9"),
+            "an identity was revoked": run("pki revoke viewer/former"),
+        }
+
+    def finish(self):
+        """Nothing is left to finalize, and no wall has opened."""
+        self.upgrade(KINDS)
+        self.assertIn("as before", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
+        self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")
+        self.assertEqual(self.lab.ask("explain", dip("vm1-1"), "10.0.0.1:22")["reason"], "infrastructure")
+        self.assertEqual(self.lab.ask("explain", dip("vm1-1"), f"{CLIENT}:22")["reason"], "group_out")
+
+    def test_managers_of_0_2_0_and_of_today_have_the_same_state(self):
+        self.compare_states_of_managers()
+
+    def test_an_upgrade_from_0_2_0_in_each_order_and_back_breaks_no_connection(self):
+        self.upgrade_in_each_order_and_back()
+
+    def test_muxes_and_agents_of_0_2_0_join_a_new_cluster(self):
+        """They know all that it can hold."""
+        self.join_a_new_cluster()
+        self.use_features()
+        self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")
+
+
+class Releases(unittest.TestCase):
+    def test_every_release_has_its_upgrade_tests(self):
+        released = {name for name in os.listdir(f"{REPOSITORY}/tests/released") if name[0].isdigit()}
+        self.assertEqual({tests.version for tests in Upgrade.__subclasses__()}, released)
