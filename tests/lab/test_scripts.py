@@ -1,0 +1,230 @@
+"""What operators' scripts did with a release, in a new cluster of today's programs. A step uses nothing that came after its release.
+
+Each test is one script in a lab of its own. Its steps build on each other, so the first one that fails ends it.
+"""
+
+import json
+import pathlib
+import time
+import unittest
+
+from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
+
+VIP, GUARDED_VIP, OTHER_VIP = "203.0.113.10", "203.0.113.11", "203.0.113.12"
+ROUTER, HOST1 = "10.0.0.1", "10.0.0.101"
+CLIENTS = "198.51.100.0/24"
+SERVICE_PORT = 8053
+SERVICE = f"""
+import http.server as h, socketserver
+server = socketserver.TCPServer(('', {SERVICE_PORT}), h.SimpleHTTPRequestHandler)
+print('ready', flush=True); server.serve_forever()
+"""
+HINT = '"defaults": "0.1.0"'
+RELEASE_0_2_0 = f"{REPOSITORY}/tests/released/0.2.0"
+
+
+class Script(unittest.TestCase):
+    def begin(self, *options):
+        self.lab = Labs.make("o", managers=1, muxes=2, hosts=2).up(*options)
+        self.addCleanup(self.lab.down)
+        self.files = pathlib.Path(self.lab.directory, "vips")
+        self.files.mkdir()
+
+    def write(self, name, content):
+        (self.files / name).write_text(content if isinstance(content, str) else json.dumps(content), encoding="utf-8")
+
+    def write_vips(self):
+        self.write("shop.json", {**document(VIP, endpoint(["vm1-1"]), tenant="shop"), "snat": {"dips": [dip("vm1-1")]}})
+        self.write("guarded.json", document(GUARDED_VIP, {**endpoint(["vm2-1"]), "allow": [CLIENTS]}, tenant="shop"))
+
+    def ctl(self, *arguments, code=0, **more):
+        """All that it prints. It must end with this code."""
+        done = self.lab.anantactl("--timeout", 30, *arguments, check=False, **more)
+        self.assertEqual(done.returncode, code, f"anantactl {' '.join(map(str, arguments))}: {done.stdout}{done.stderr}")
+        return done.stdout + done.stderr
+
+    def as_identity(self, identity):
+        """The option that makes anantactl show a certificate of this identity."""
+        authority = f"{self.lab.directory}/authority"
+        directory = pathlib.Path(authority, identity.replace("/", "-"))
+        if not directory.exists():
+            self.ctl("pki", "issue", identity, "--authority", authority)
+        return "--tls", directory
+
+    def by_socket(self):
+        return "--agent-socket", f"{self.lab.directory}/host1/agent.sock"
+
+    def attach_on_host(self, *way, code=0):
+        return self.ctl("host", "attach", "host1", "--name", "vm1-2", "--dip", dip("vm1-2"), "--interface", "vm2", "--mac", self.lab.mac("vm1-2"), *way,
+                        node="host1", code=code)
+
+    def get(self, node, address, port=80):
+        return self.lab.exec(node, "curl", "-sS", "--noproxy", "*", "--max-time", 60, f"http://{address}:{port}/").stdout
+
+    def vips(self):
+        return {row["vip"] for row in self.lab.ask("vip", "list")}
+
+    def remove_mux_and_install_it_anew(self):
+        self.lab.kill("mux2", "TERM")
+        eventually(lambda: self.lab.ask("mux", "show", "mux2")["state"] == "down", "mux2 is missed")
+        self.ctl("mux", "remove", "mux2")
+        self.lab.start("mux2")
+
+    def renumber_host(self):
+        self.lab.configure("host2", "agent", address="10.0.0.122/24")
+
+    def wait_for(self, noun, name, **fields):
+        eventually(lambda: fields.items() <= self.lab.ask(noun, "show", name).items(), f"{name} has {fields}")
+
+    def wait_for_refusal(self, *texts):
+        eventually(lambda: any(all(text in line for text in texts) for line in self.ctl("events").splitlines()), f"an event says {texts}")
+
+
+class ScriptOfTheFirstRelease(Script):
+    def test_a_script_written_for_0_1_0_works_with_the_defaults_of_that_release(self):
+        self.begin("--defaults", "0.1.0")
+        self.hosts_attach_their_own_vms()
+        self.apply_a_directory()
+        self.reach_everything()
+        self.keep_other_files_beside_the_documents()
+        self.type_what_was_taken_then()
+        self.remove_mux_and_install_it_anew()
+        self.wait_for("mux", "mux2", state="announcing")
+        self.renumber_host()
+        self.wait_for("host", "host2", state="ready", address="10.0.0.122")
+
+    def hosts_attach_their_own_vms(self):
+        self.lab.detach("vm1-2")
+        self.attach_on_host(*self.by_socket())
+        self.ctl("host", "detach", "host1", "--dip", dip("vm1-2"), *self.by_socket(), node="host1")
+        self.attach_on_host(*self.as_identity("agent/host1"))
+
+    def apply_a_directory(self):
+        self.write_vips()
+        self.ctl("apply", "-f", self.files, "--prune", "--wait")
+        self.lab.wait_announced(VIP)
+        self.assertEqual(self.get("client1", VIP), "vm1-1\n")
+
+    def reach_everything(self):
+        self.assertEqual(self.get("vm1-1", dip("vm2-2"), 8080), "vm2-2\n")
+        for node in ("vm1-1", "router1"):  # neither is on the endpoint's allow list
+            self.assertEqual(self.get(node, dip("vm2-1"), 8080), "vm2-1\n")
+        for node, address in (("router1", ROUTER), ("host1", HOST1)):
+            self.assertEqual(self.lab.spawn(node, "python3", "-c", SERVICE).stdout.readline(), "ready\n")
+            self.get("vm2-2", address, SERVICE_PORT)
+        self.lab.exec("vm2-2", "ping", "-c", 1, "-w", 60, ROUTER)
+
+    def keep_other_files_beside_the_documents(self):
+        self.write("README.md", "# VIPs of the shop\n")
+        self.write("site.yml", "- hosts: operators\n  tasks:\n    - command: anantactl apply -f . --prune\n")
+        (self.files / "guarded.json").unlink()
+        said = self.ctl("apply", "-f", self.files, "--prune")
+        self.assertIn("README.md is ignored", said)
+        self.assertIn("site.yml is ignored", said)
+        self.assertEqual(self.vips(), {VIP})
+        (self.files / "shop.json").unlink()
+        self.ctl("export", self.files)
+        self.ctl("apply", "-f", self.files, "--prune", "--dry")
+
+    def type_what_was_taken_then(self):
+        one_address = document(OTHER_VIP, {**endpoint(["vm1-1"]), "deny": ["192.0.3.0"]})
+        self.assertIn("looks like a network", self.ctl("vip", "apply", "-f", "-", stdin=json.dumps(one_address)))
+        self.assertEqual(self.lab.ask("vip", "show", OTHER_VIP)["endpoints"][0]["deny"], ["192.0.3.0/32"])
+        lease = eventually(lambda: self.lab.ask("snat", "list"), "the VM has ports")[0]
+        answer = self.lab.ask("snat", "whohad", f"{VIP}:{lease['first_port']}", "--at", int(time.time()) + 60)
+        self.assertEqual([row["dip"] for row in answer["leases"]], [dip("vm1-1")])
+
+
+class ScriptOfTheSecondRelease(Script):
+    def test_a_script_written_for_0_2_0_works_and_finds_the_cluster_closed(self):
+        self.begin()
+        self.apply_json_and_yaml()
+        self.find_the_walls_closed()
+        self.give_a_host_its_prefixes()
+        self.confine_a_tenant()
+        self.give_an_address_to_a_vm_and_move_it()
+        self.start_a_domain()
+        self.watch_the_cluster()
+        self.remove_mux_and_install_it_anew()
+        self.wait_for_refusal("mux/mux2 was removed", HINT)
+        self.ctl("pki", "admit", "mux/mux2")
+        self.wait_for("mux", "mux2", state="announcing")
+        self.renumber_host()
+        self.wait_for_refusal("not 10.0.0.122", HINT)
+        self.ctl("host", "set", "host2", "--address", "10.0.0.122,2001:db8:f::102")
+        self.wait_for("host", "host2", state="ready", address="10.0.0.122")
+
+    def apply_json_and_yaml(self):
+        self.write_vips()
+        self.write("front.yaml", "group: front\ntenant: shop\nrules:\n  - {direction: in, protocol: tcp, ports: 8080}\n  - {direction: out}\n")
+        self.ctl("vip", "check", self.files)
+        self.ctl("apply", "-f", self.files, "--prune")
+        self.ctl("dip", "set", dip("vm1-1"), "--tenant", "shop", "--groups", "front", "--wait")
+        self.lab.wait_announced(VIP)
+        self.assertEqual(self.get("client1", VIP), "vm1-1\n")
+        (self.files / "guarded.json").rename(self.files / "guarded.jsn")
+        self.ctl("apply", "-f", self.files, "--prune", code=2)
+        self.assertEqual(self.vips(), {VIP, GUARDED_VIP})
+
+    def assert_dropped(self, vm, address, port, host, counter):
+        before = self.lab.counters("host", host).get(counter, 0)
+        client = self.lab.spawn(vm, "curl", "--noproxy", "*", f"http://{address}:{port}/")
+        eventually(lambda: self.lab.counters("host", host)[counter] > before, f"{host} counts {counter}")
+        self.assertIsNone(client.poll(), "the connection is neither accepted nor refused")
+        self.lab.reap()
+
+    def find_the_walls_closed(self):
+        for address, port, host, counter, setting in ((ROUTER, SERVICE_PORT, "host1", "drop_infrastructure", "walls.infrastructure"),
+                                                      (dip("vm2-1"), 8080, "host2", "drop_access_denied", "walls.dips")):
+            self.assert_dropped("vm1-2", address, port, host, counter)
+            said = self.ctl("explain", dip("vm1-2"), f"{address}:{port}")
+            self.assertIn(setting, said)
+            self.assertIn(HINT, said)
+        self.assertNotIn(HINT, self.ctl("explain", dip("vm1-2"), f"{dip('vm2-2')}:8080"))
+        opened = {"settings": {"walls": {"open": [{"protocol": "icmp", "prefix": f"{ROUTER}/32"}]}}}
+        self.ctl("apply", "-f", "-", "--wait", stdin=json.dumps(opened))
+        self.lab.exec("vm1-2", "ping", "-c", 1, "-w", 60, ROUTER)
+
+    def give_a_host_its_prefixes(self):
+        self.ctl("grant", "delete", "agent/host1")
+        self.lab.detach("vm1-2")
+        self.assertIn(HINT, self.attach_on_host(*self.by_socket(), code=1))
+        self.ctl("host", "set", "host1", "--prefixes", "10.1.1.0/24,2001:db8:1:1::/64", "--tenants", "shop")
+        self.attach_on_host(*self.by_socket())
+
+    def confine_a_tenant(self):
+        tenant = self.as_identity("tenant/blog")
+        self.ctl("grant", "set", "tenant/blog", "--tenants", "blog", "--vip-prefixes", f"{OTHER_VIP}/30", "--prefixes", dip("vm2-2"), "--verbs", "read,apply")
+        self.ctl("tenant", "set", "blog", "--max-vips", 1)
+        for vip, code in ((OTHER_VIP, 0), ("203.0.113.13", 1), (VIP, 1)):  # its own, one over its quota, another tenant's
+            self.ctl(*tenant, "vip", "apply", "-f", "-", stdin=json.dumps(document(vip, endpoint(["vm2-2"]), tenant="blog")), code=code)
+        self.assertEqual([row["vip"] for row in self.lab.ask(*tenant, "vip", "list")], [OTHER_VIP])
+        self.assertIn(OTHER_VIP, self.ctl("audit", "--who", "tenant/blog"))
+        self.ctl("pki", "revoke", "tenant/blog")
+        self.assertIn("revoked", self.lab.anantactl(*tenant, "vip", "list", check=False).stderr)
+
+    def give_an_address_to_a_vm_and_move_it(self):
+        whole = "203.0.113.20"
+        self.ctl("vip", "give", whole, dip("vm1-2"), "--tenant", "shop", "--wait")
+        self.lab.wait_announced(whole)
+        self.assertEqual(self.get("client1", whole, 8080), "vm1-2\n")
+        self.lab.lab("migrate", "vm1-2", "host2")
+        self.assertEqual(self.get("client1", whole, 8080), "vm1-2\n")
+        self.ctl("vip", "take", whole)
+
+    def start_a_domain(self):
+        domain = pathlib.Path(RELEASE_0_2_0, "domain.xml").read_text(encoding="utf-8")
+        hook = ("env", f"ANANTA_AGENT_SOCKET={self.by_socket()[1]}", f"ANANTA_LIBVIRT_DIR={self.lab.directory}/libvirt", f"{REPOSITORY}/deploy/libvirt/hook")
+        self.lab.exec("host1", *hook, "guest", "prepare", "begin", "-", stdin=domain)
+        self.lab.exec("host1", *hook, "guest", "start", "begin", "-", stdin=domain)
+        shown = self.lab.ask("dip", "show", "10.1.1.40")
+        self.assertEqual((shown["vm"], shown["tenant"], shown["groups"], shown["egress_pps"]), ("guest", "shop", ["front"], 50000))
+        self.lab.exec("host1", *hook, "guest", "release", "end", "-", stdin=domain)
+        self.assertNotIn("guest", [row["vm"] for row in self.lab.ask("dip", "list")])
+
+    def watch_the_cluster(self):
+        eventually(lambda: self.lab.anantactl("status"), "status finds nothing wrong")
+        self.lab.spawn("mgr1", "anantactl", "metrics", "--listen", "127.0.0.1:9100")
+        eventually(lambda: "\nananta_up 1\n" in self.lab.exec("mgr1", "curl", "-sS", "--noproxy", "*", "http://127.0.0.1:9100/metrics").stdout,
+                   "Prometheus can scrape")
+        self.lab.reap()
