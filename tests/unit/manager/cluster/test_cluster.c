@@ -357,7 +357,11 @@ START_TEST(a_large_state_comes_in_parts_and_takes_effect_as_a_whole)
 			size_t used = strlen(command);
 			(void)text_format(command + used, sizeof command - used, " 10.1.%u.%u:80", k / 250, k % 250 + 1);
 		}
-		cluster_must(&cluster, command);
+		struct change_list changes = changes_of(command); // cluster_must would fetch the whole state each time
+		struct error err = { 0 };
+		uint64_t version;
+		ck_assert_msg(client_command(cluster.client, &changes, &version, &err) == 0, "%s", err.text);
+		change_list_fini(&changes);
 	}
 	struct store state = get_state();
 	ck_assert_uint_eq(state.vips.n, N_VIPS);

@@ -600,7 +600,7 @@ START_TEST(when_leaders_are_killed_in_a_storm_of_requests_no_range_is_held_twice
 	begin_mux(&muxes[1], "mux2");
 	configure_storm(&st);
 	for (uint32_t round = 0; round < 3; round++) {
-		uint32_t n_before = st.n_answers; // so many make a storm, however fast the machine is
+		uint32_t n_before = st.n_answers; // so many make a storm
 		while (st.n_answers < n_before + 350)
 			(void)run_storm_for(&st, 100, true);
 		uint32_t leader = cluster_leader(&cluster);
