@@ -91,12 +91,27 @@ static bool step(void)
 	return true;
 }
 
+// Without this hint such a test only fails with libcheck's timeout.
+static void warn_if_stalled(bool has_moved)
+{
+	enum { STALL_S = 60 };
+	static time_t since_s;
+	const time_t now_s = time(NULL);
+	const bool is_stalled = !has_moved && since_s != 0 && now_s - since_s >= STALL_S;
+	if (is_stalled)
+		(void)fprintf(stderr, "virtual time has stood still for %d s: does a loop poll without sleeping?\n", STALL_S);
+	if (has_moved || is_stalled || since_s == 0)
+		since_s = now_s;
+}
+
 // Returns the test's wait status. `signals` are blocked; all but SIGCHLD are passed on to the test.
 static int keep_time(pid_t test, const sigset_t *signals)
 {
 	(void)prctl(PR_SET_TIMERSLACK, 1);
 	for (long pause_ns = PAUSE_MIN_NS;;) {
-		if (step())
+		const bool has_moved = step();
+		warn_if_stalled(has_moved);
+		if (has_moved)
 			pause_ns = PAUSE_MIN_NS;
 		else if (pause_ns < PAUSE_MAX_NS)
 			pause_ns += pause_ns / 4;

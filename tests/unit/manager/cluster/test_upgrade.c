@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "common/io/clock.h"
 #include "tests/support/newer_vip.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
@@ -143,8 +144,10 @@ static void start_all(void)
 static void wait_for_log(const char *grep)
 {
 	const uint64_t end_ns = uv_hrtime() + CLUSTER_WAIT_MS * 1000000ull;
-	while (ctl_run(grep) != 0)
+	while (ctl_run(grep) != 0) {
 		ck_assert_msg(uv_hrtime() < end_ns, "%s: finds nothing", grep);
+		clock_sleep(100);
+	}
 }
 
 START_TEST(a_cluster_begins_with_the_first_defaults_when_all_files_say_so)
