@@ -28,10 +28,12 @@ def put_in(lab, directory):
 
 
 def take_out(lab, directory):
-    """The states of mux1 and host1, as they leave them when they are ended, and start again. How many connections host1 has goes with them."""
-    for node in ("mux1", "host1"):
+    """The states of mux1 and host1, which then start again. How many connections host1 has goes with them.
+
+    The agent is killed: one that is stopped rewrites its flow table in the layout of 0.1.0, and only a killed one leaves the release's own."""
+    for node, signal in (("mux1", "TERM"), ("host1", "KILL")):
         name, place = PLACES[node]
-        lab.kill(node, "TERM")
+        lab.kill(node, signal)
         shutil.rmtree(f"{directory}/{name}")
         shutil.copytree(f"{lab.directory}/{node}/{place}", f"{directory}/{name}", ignore=shutil.ignore_patterns("lock"))
         lab.start(node)
