@@ -264,6 +264,7 @@ bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *u
 	yaml_parser_t parser;
 	yaml_event_t e;
 	bool is_over = false;
+	bool has_hidden_key = false;
 	if (!yaml_parser_initialize(&parser))
 		return false;
 	yaml_parser_set_input_string(&parser, (const unsigned char *)text, n);
@@ -272,6 +273,7 @@ bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *u
 		const bool begins = is_mapping || e.type == YAML_SEQUENCE_START_EVENT;
 		if (e.type == YAML_SCALAR_EVENT && levels[depth].wants_key)
 			visit((const char *)e.data.scalar.value, levels[depth].n_mappings == 1, user);
+		has_hidden_key = has_hidden_key || (e.type == YAML_ALIAS_EVENT && levels[depth].wants_key);
 		if (begins || e.type == YAML_SCALAR_EVENT || e.type == YAML_ALIAS_EVENT)
 			levels[depth].wants_key = levels[depth].is_mapping && !levels[depth].wants_key;
 		if (begins) {
@@ -284,7 +286,7 @@ bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *u
 		yaml_event_delete(&e);
 	}
 	yaml_parser_delete(&parser);
-	return is_over;
+	return is_over && !has_hidden_key;
 }
 
 void yaml_tree_locate(const char *text, size_t n, struct error *err)

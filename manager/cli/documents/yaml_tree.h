@@ -17,7 +17,7 @@
 NODISCARD int yaml_tree_read(const char *text, size_t n, json_t **ret_root, struct error *err);
 
 // Visits the keys of all mappings, also of text with tags and repeated keys, which yaml_tree_read refuses. `is_top`: the mapping lies in no
-// other. False: the text is no YAML, or is nested too deeply.
+// other. False: the text is no YAML, is nested too deeply, or has an alias for a key.
 typedef void (*yaml_key_fn)(const char *key, bool is_top, void *user);
 bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *user);
 

@@ -26,6 +26,7 @@ START_TEST(yaml_is_foreign_only_when_it_shows_no_sign_of_a_document)
 		{ "a VIP below its name", "shop: " SHOP, FILE_DOCUMENT },
 		{ "a VIP behind a play", "hosts: all\n---\n" SHOP_YAML, FILE_DOCUMENT },
 		{ "a VIP behind a key that is a list", "? [a, b]\n: c\nvip: 203.0.113.10\n", FILE_DOCUMENT },
+		{ "an alias for a key", "status: {a: &k vip}\n*k : 203.0.113.10\n", FILE_DOCUMENT },
 		{ "only comments", "---\n# later\n", FILE_DOUBTFUL },
 		{ "no VIPs", "[]\n", FILE_DOCUMENT },
 		{ "no colons", "vip 203.0.113.10\ntenant shop\n", FILE_DOCUMENT },
