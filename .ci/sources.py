@@ -1,5 +1,6 @@
 """The files that the checks of this folder look at, by language."""
 
+import glob
 import os
 import subprocess
 
@@ -8,6 +9,17 @@ def tracked():
     """What git tracks, and what it would take, as far as it is there."""
     listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], check=True, stdout=subprocess.PIPE).stdout
     return [path for path in sorted(set(os.fsdecode(listed).split("\0"))) if os.path.isfile(path)]
+
+
+def changed_since_release() -> list[str]:
+    """The files that are new or differ from the last release of tests/released. In a clone without that commit: all."""
+    last = max(glob.glob("tests/released/*/commit"), key=lambda path: [int(part) for part in path.split("/")[2].split(".")])
+    with open(last, encoding="ascii") as file:
+        commit = file.read().strip()
+    released = subprocess.run(["git", "ls-tree", "-rz", "--name-only", commit], check=False, capture_output=True).stdout
+    changed = subprocess.run(["git", "diff", "-z", "--name-only", "--no-renames", commit], check=False, capture_output=True).stdout
+    unchanged = set(os.fsdecode(released).split("\0")) - set(os.fsdecode(changed).split("\0"))
+    return [path for path in tracked() if path not in unchanged]
 
 
 def first_line(path):

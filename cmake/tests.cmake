@@ -40,14 +40,21 @@ function(ananta_test name class)
   set_tests_properties(${name} PROPERTIES LABELS "${class}" SKIP_RETURN_CODE 77) # tests/support/skip.h
 endfunction()
 
-# A libFuzzer target, built in the fuzz preset only; its corpus is tests/fuzz/corpus/<name>.
+# A fuzz target, bin/fuzz-NAME, whose corpus is tests/fuzz/corpus/NAME. The fuzz preset links it with libFuzzer. A build without sanitizers links it
+# with tests/fuzz/replay.c and with LeakSanitizer, which needs no instrumentation.
 function(ananta_fuzz_target name)
-  if(NOT ANANTA_SANITIZE STREQUAL "fuzz")
+  if(NOT ANANTA_SANITIZE MATCHES "^(fuzz)?$")
     return()
   endif()
   cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(fuzz-${name} ${arg_SOURCES})
   target_link_libraries(fuzz-${name} PRIVATE ${arg_DEPENDS})
-  target_link_options(fuzz-${name} PRIVATE -fsanitize=fuzzer)
+  if(ANANTA_SANITIZE)
+    target_link_options(fuzz-${name} PRIVATE -fsanitize=fuzzer)
+  else()
+    target_compile_options(fuzz-${name} PRIVATE -Og -g1)
+    target_link_libraries(fuzz-${name} PRIVATE fuzz_replay)
+    target_link_options(fuzz-${name} PRIVATE -fsanitize=leak)
+  endif()
   add_dependencies(fuzz-targets fuzz-${name})
 endfunction()

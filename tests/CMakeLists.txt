@@ -1,3 +1,5 @@
+ananta_library(fuzz_replay SOURCES fuzz/replay.c DEPENDS base)
+
 # The tree of tests/unit mirrors the sources; every folder that has a CMakeLists.txt takes part.
 file(GLOB test_dirs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/support/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt

@@ -3,7 +3,6 @@
 import argparse
 import json
 import os
-import resource
 import shlex
 import signal
 import sys
@@ -16,6 +15,7 @@ import lifecycle
 import migration
 import namespaces
 import processes
+import timers
 import topology
 
 DESCRIPTION = "A small data centre in network namespaces: managers, muxes, hosts with VMs, routers and clients."
@@ -54,6 +54,10 @@ def parser():
     up.add_argument("--bare", action="store_true", help="wires, BIRD and nginx only: no manager, mux or agent")
     up.add_argument("--preload", metavar="FILE", default="", help="a library that managers are run with (LD_PRELOAD), to try faults")
     up.add_argument("--defaults", choices=("0.1.0", "0.2.0"), default="", help="begin with the defaults of that release (0.1.0: no walls)")
+    up.add_argument("--timers", choices=timers.BY_NAME, default="production",
+                    help="steady: no failure is noticed within 10 s, for a busy machine or a debugger (default production)")
+    up.add_argument("--tmpfs", action="store_true", help="keep the lab's files, Raft logs included, in memory")
+    up.add_argument("--big-mib", type=int, default=lifecycle.Options.big_mib, metavar="N", help="the size of the VMs' /big (default %(default)s)")
     up.add_argument("--timeout", type=float, default=60, metavar="SECONDS", help="give up after this time (default 60)")
     up.add_argument("-q", "--quiet", action="store_true", help="no progress")
 
@@ -84,7 +88,7 @@ def cmd_up(lab, args):
             print(f"  {time.monotonic() - began:5.1f} s  {text}", flush=True)
 
     sizes = topology.Sizes(**{name: getattr(args, name) for name in topology.Sizes().as_dict()})
-    lab.up(sizes, args.driver, args.bare, args.preload, args.timeout, say, defaults=args.defaults)
+    lab.up(sizes, lifecycle.Options(**{name: getattr(args, name) for name in vars(lifecycle.Options())}), args.timeout, say)
     if not args.quiet:
         print(f"lab '{lab.prefix}' is up after {time.monotonic() - began:.1f} s")
 
@@ -207,9 +211,7 @@ def main(argv):
     # As exceptions, so that an interrupted `up` takes away what it has made.
     signal.signal(signal.SIGTERM, _interrupted)
     signal.signal(signal.SIGHUP, _interrupted)
-    # A thousand connections to an nginx, or from a load generator, need more than the usual 1024 descriptors.
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(most, 65536), most))
+    processes.allow_many_descriptors()
     try:
         return args.function(lifecycle.Lab(args.name), args) or 0
     except (lifecycle.LabError, topology.TopologyError, namespaces.NamespaceError, processes.ProcessError, control.Refused, guests.GuestError,

@@ -4,6 +4,8 @@ import json
 
 import topology
 
+SLOW_DOWNLOAD_S = 8
+
 # Of routers; a mux's BIRD is configured by the mux itself (ananta-mux --print-bird).
 BIRD_COMMON = """\
 log stderr all;
@@ -11,7 +13,7 @@ router id {address};
 debug protocols {{ states }};
 protocol device {{ scan time 10; }}
 protocol bfd {{
-  interface "{interface}" {{ min rx interval 100 ms; min tx interval 100 ms; multiplier 3; }};
+  interface "{interface}" {{ min rx interval {bfd_ms} ms; min tx interval {bfd_ms} ms; multiplier {multiplier}; }};
 }}
 """
 
@@ -49,7 +51,7 @@ filter of_hosts6 {{
 BGP_PEER = """\
 protocol bgp {peer} {{
   local {address} as {own_as}; neighbor {peer_address} as {peer_as}; direct;
-  hold time 9; keepalive time 3; connect delay time 1; connect retry time 1; error wait time 1, 2; graceful restart off;
+  hold time {hold_s}; keepalive time {keepalive_s}; connect delay time 1; connect retry time 1; error wait time 1, 2; graceful restart off;
   bfd on; password "{password}"; ttl security on;
   ipv4 {{ import filter {takes}; export none; }};
   ipv6 {{ import filter {takes}6; export none; }};
@@ -78,43 +80,47 @@ http {{
     location = / {{ default_type text/plain; return 200 "{name}\\n"; }}
     location = /whoami {{ default_type text/plain; return 200 "{name} $remote_addr:$remote_port\\n"; }}
     location = /big {{ alias {big_file}; }}
-    location = /slow/big {{ alias {big_file}; limit_rate 8m; }}
+    location = /slow/big {{ alias {big_file}; limit_rate {slow_kib}k; }}
   }}
 }}
 """
 
 
-def router_bird(topo, node):
-    text = BIRD_COMMON.format(address=node.address, interface="eth0")
+def router_bird(topo, node, timers):
+    text = BIRD_COMMON.format(address=node.address, interface="eth0", bfd_ms=timers.bfd_ms, multiplier=timers.bfd_multiplier)
     text += ROUTER_BIRD.format(vip_prefix=topology.VIP_PREFIX, vip6_prefix=topology.VIP6_PREFIX, vm_prefixes=topology.VM_PREFIXES6, vms6=topology.VMS6)
     for peer in (peer for peer in topo.nodes.values() if peer.kind == "mux" or peer.has_bird):
         peer_as, takes = (topology.HOST_AS, "of_hosts") if peer.has_bird else (topology.MUX_AS, "only_vips")
         text += BGP_PEER.format(peer=peer.name, address=node.address, own_as=topology.ROUTER_AS, peer_address=peer.address,
-                                peer_as=peer_as, password=topology.BGP_PASSWORD, takes=takes)
+                                peer_as=peer_as, password=topology.BGP_PASSWORD, takes=takes, hold_s=timers.hold_s, keepalive_s=timers.keepalive_s)
     return text
 
 
-def bgp(topo, own_as, directory):
+def bgp(topo, own_as, directory, timers):
     return {
         "as": own_as,
         "peers": [{"name": router.name, "address": router.address, "as": topology.ROUTER_AS, "password": topology.BGP_PASSWORD}
                   for router in topo.of_kind("router")],
+        "bfd": {"interval_ms": timers.bfd_ms, "multiplier": timers.bfd_multiplier},
+        "hold_s": timers.hold_s,
+        "keepalive_s": timers.keepalive_s,
         "file": f"{directory}/bird.conf",
         "control": f"{directory}/bird.ctl",
     }
 
 
-def manager(topo, node, tls, directory, defaults):
+def manager(topo, node, tls, directory, timers, defaults):
     return json.dumps({
         "id": node.number,
         "data_dir": f"{directory}/data",
         "tls": tls,
         "cluster": [{"id": n.number, "api": f"{n.address}:7400", "raft": f"{n.address}:7401"} for n in topo.of_kind("mgr")],
         **({"defaults": defaults} if defaults else {}),
+        **timers.manager,
     }, indent=2) + "\n"
 
 
-def mux(topo, node, driver, tls, directory):
+def mux(topo, node, driver, tls, directory, timers):
     return json.dumps({
         "name": node.name,
         "address": f"{node.address}/24",
@@ -125,14 +131,15 @@ def mux(topo, node, driver, tls, directory):
         "managers": topo.manager_endpoints,
         "tls": tls,
         "routes": {"interface": "vip0", "table": 100},
-        "bgp": bgp(topo, topology.MUX_AS, directory),
+        "bgp": bgp(topo, topology.MUX_AS, directory, timers),
         "state_dir": f"{directory}/state",
         "mtu": topology.FABRIC_MTU,
         "workers": 1,
+        **timers.mux,
     }, indent=2) + "\n"
 
 
-def agent(topo, node, driver, tls, directory):
+def agent(topo, node, driver, tls, directory, timers):
     return json.dumps({
         "name": node.name,
         "address": f"{node.address}/24",
@@ -150,9 +157,9 @@ def agent(topo, node, driver, tls, directory):
         "mtu": topology.FABRIC_MTU,
         "mss": 1440,
         "proxy_arp": False,
-        **({"bgp": bgp(topo, topology.HOST_AS, directory)} if node.has_bird else {}),
+        **({"bgp": bgp(topo, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
     }, indent=2) + "\n"
 
 
-def nginx(node, directory, big_file):
-    return NGINX.format(name=node.name, directory=directory, big_file=big_file)
+def nginx(node, directory, big_file, big_mib):
+    return NGINX.format(name=node.name, directory=directory, big_file=big_file, slow_kib=big_mib * 1024 // SLOW_DOWNLOAD_S)

@@ -17,10 +17,10 @@ class Control:
         self.topo = topo
         self.environment = environment
 
-    def anantactl(self, *arguments, timeout_s=10):
+    def anantactl(self, *arguments, timeout_s=10, stdin=""):
         """Standard output of one command."""
         argv = namespaces.inside(self.topo.nodes["mgr1"].namespace, "anantactl", *arguments)
-        return _output(argv, self.environment, timeout_s)
+        return _output(argv, self.environment, timeout_s, stdin)
 
     def ask(self, *arguments):
         """What `anantactl -o json` prints, parsed."""
@@ -36,6 +36,9 @@ class Control:
     def leader(self):
         """The name of the leading manager."""
         return next(f"mgr{row['id']}" for row in self.replicas() if row["role"] == "leader")
+
+    def apply_settings(self, settings):
+        self.anantactl("settings", "apply", "-f", "-", stdin=json.dumps(settings))
 
     def grant_prefixes(self, host, prefixes):
         """Lets a host attach its own VMs, for any tenant. Managers of version 0.1.0 let it do that anyway."""
@@ -55,9 +58,9 @@ class Control:
         return {words[0]: words[-1] for words in columns if len(words) > 3 and words[1] == "BGP"}
 
 
-def _output(argv, environment, timeout_s):
+def _output(argv, environment, timeout_s, stdin=""):
     try:
-        done = subprocess.run(argv, capture_output=True, text=True, env=environment, timeout=timeout_s, check=False, stdin=subprocess.DEVNULL)
+        done = subprocess.run(argv, capture_output=True, text=True, env=environment, timeout=timeout_s, check=False, input=stdin)
     except subprocess.TimeoutExpired as error:
         raise Refused(f"{argv[4]}: no answer in {timeout_s} s") from error
     if done.returncode != 0:

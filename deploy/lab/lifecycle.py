@@ -1,5 +1,6 @@
 """A lab as a whole: brought up, looked at, taken down. Its state lies in one directory, and `down` needs not even that."""
 
+import dataclasses
 import errno
 import fcntl
 import json
@@ -16,13 +17,13 @@ import control
 import guests
 import namespaces
 import processes
+import timers
 import topology
 
 STATE_ROOT = "/run/ananta-lab"
 HERE = os.path.dirname(os.path.realpath(__file__))
 REPOSITORY = os.path.dirname(os.path.dirname(HERE))
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-BIG_FILE_MIB = 64
 GUEST_SCRIPT = """\
 cp /dev/vda /big
 cat > /run/nginx.conf <<'END'
@@ -36,6 +37,19 @@ LOCK_PATIENCE_S = 30
 
 class LabError(RuntimeError):
     """One sentence for the one who called."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Options:
+    """The options of `lab up` beside the sizes."""
+
+    driver: str = "af_xdp"
+    bare: bool = False
+    preload: str = ""
+    timers: str = "production"
+    tmpfs: bool = False
+    defaults: str = ""
+    big_mib: int = 64
 
 
 def find_binaries():
@@ -112,7 +126,7 @@ class Lab:
             [node.interface.cidr, node.interface.cidr6], [*node.default_via, *(via.split()[0] for via in node.default_via6)], node.interface.mtu,
             port=7000 + [guest.name for guest in self.topo.of_kind("guest")].index(node.name) + 1,
             monitor=f"{self.node_directory(node)}/monitor{node.host_number}.sock", disk=f"{self.directory}/big",
-            script=GUEST_SCRIPT.format(configuration=configs.nginx(node, "/run", "/big")))
+            script=GUEST_SCRIPT.format(configuration=configs.nginx(node, "/run", "/big", self.big_mib)))
 
     def card_socket(self, node):
         """Every second emulated machine has a vhost-user card; the others have taps."""
@@ -147,25 +161,35 @@ class Lab:
         self.require()
         return control.Control(self.topo, self.environment())
 
+    @property
+    def timers(self):
+        return timers.BY_NAME[self.settings.get("timers", "production")]
+
+    @property
+    def big_mib(self):
+        return self.settings.get("big_mib", Options.big_mib)
+
     def is_partitioned(self, node):
         return os.path.exists(f"{self.node_directory(node)}/partitioned")
 
     # --- up
 
-    def up(self, sizes, driver, bare, preload, timeout_s, say, defaults=""):
+    def up(self, sizes, options, timeout_s, say):
         topo = topology.Topology(self.prefix, sizes)
-        if preload and not os.path.isfile(preload):
-            raise LabError(f"--preload {preload}: there is no such file")
-        preload = os.path.realpath(preload) if preload else ""
-        binaries = find_binaries() if sizes.muxes or sizes.host_bgp or not bare else ""  # a mux prints its BIRD's configuration
+        if options.preload and not os.path.isfile(options.preload):
+            raise LabError(f"--preload {options.preload}: there is no such file")
+        if not 1 <= options.big_mib <= 4096:
+            raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
+        preload = os.path.realpath(options.preload) if options.preload else ""
+        binaries = find_binaries() if sizes.muxes or sizes.host_bgp or not options.bare else ""  # a mux prints its BIRD's configuration
         if os.geteuid() != 0:
             raise LabError("network namespaces need root")
         if self.exists():
             raise LabError(f"a lab '{self.prefix}' exists already and was left as it is: see 'lab status', or take it down with 'lab down'")
-        self._make_directory()
+        self._make_directory(options.tmpfs)
         lock = self._lock()
         try:
-            self.settings = {"sizes": sizes.as_dict(), "driver": driver, "binaries": binaries, "bare": bare, "preload": preload, "defaults": defaults}
+            self.settings = {**dataclasses.asdict(options), "sizes": sizes.as_dict(), "binaries": binaries, "preload": preload}
             self.topo = topo
             self._write(f"{self.directory}/lab.json", json.dumps(self.settings) + "\n")
             self._bring_up(timeout_s, say)
@@ -214,16 +238,39 @@ class Lab:
         tls = self.certificate_directory(node.identity)
         os.mkdir(directory)
         files = {
-            "mgr": lambda: {"manager.json": configs.manager(self.topo, node, tls, directory, self.settings["defaults"])},
-            "mux": lambda: {"mux.json": configs.mux(self.topo, node, self.settings["driver"], tls, directory)},
-            "host": lambda: {"agent.json": configs.agent(self.topo, node, self.settings["driver"], tls, directory)},
-            "router": lambda: {"bird.conf": configs.router_bird(self.topo, node)},
-            "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big")},
+            "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate() else self.timers)},
+            "mux": lambda: {"mux.json": configs.mux(self.topo, node, self.settings["driver"], tls, directory, self.timers)},
+            "host": lambda: {"agent.json": configs.agent(self.topo, node, self.settings["driver"], tls, directory, self.timers)},
+            "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
+            "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
         }.get(node.kind, dict)()
         for name, text in files.items():
             self._write(f"{directory}/{name}", text)
         if node.kind == "mux" or node.has_bird:
             self._write_bird(node, directory)
+
+    def _manager_config(self, node, with_timers):
+        return configs.manager(self.topo, node, self.certificate_directory(node.identity), self.node_directory(node), with_timers,
+                               self.settings["defaults"])
+
+    def _first_candidate(self):
+        """The manager that starts with the election timeout of production, so that the first election does not take the lab's own. It may be None."""
+        managers = self.topo.of_kind("mgr")
+        return managers[-1] if len(managers) > 1 and self.timers.manager and not self.settings["bare"] else None
+
+    def _hand_over(self, deadline, operator, candidate):
+        """Makes mgr1 the leader, and gives the first candidate the timers of the others."""
+        def transfer():
+            if operator.leader() != "mgr1":
+                operator.anantactl("cluster", "transfer", "1")
+            return "" if operator.leader() == "mgr1" else "another manager leads"
+
+        self._wait(deadline, "mgr1 leads", transfer)
+        self.kill(candidate, signal.SIGKILL)
+        self._write(f"{self.node_directory(candidate)}/manager.json", self._manager_config(candidate, self.timers))
+        self.start(candidate)
+        self._wait(deadline, f"{candidate.name} follows", lambda: _listed({f"mgr{row['id']}": row["role"] for row in operator.replicas()},
+                                                                          lambda role: role in ("leader", "follower")))
 
     def _write_bird(self, node, directory):
         """As the mux or agent itself will write it, so that BIRD can start first."""
@@ -276,7 +323,7 @@ class Lab:
         """The same bytes in every lab and behind every VM, so that a download has one right checksum."""
         bytes_of = random.Random("ananta").randbytes
         with open(f"{self.directory}/big", "wb") as file:
-            for _ in range(BIG_FILE_MIB):
+            for _ in range(self.big_mib):
                 file.write(bytes_of(1 << 20))
 
     # --- readiness
@@ -286,7 +333,11 @@ class Lab:
         if not self.settings["bare"]:
             operator = self.control()
             self._wait(deadline, "the managers elect a leader", lambda: "" if operator.leader() else "none yet")
+            if (candidate := self._first_candidate()) is not None:
+                self._hand_over(deadline, operator, candidate)
             say("leader elected")
+            if self.timers.settings:
+                self._wait(deadline, "the settings are applied", lambda: operator.apply_settings(self.timers.settings) or "")
             self._wait(deadline, "muxes and hosts subscribe", lambda: self._not_subscribed(operator))
             say(f"{len(topo.of_kind('mux'))} muxes, {len(topo.of_kind('host'))} hosts subscribed")
             for host in topo.of_kind("host"):
@@ -406,6 +457,8 @@ class Lab:
         names = namespaces.of_lab(self.prefix)
         processes.kill_all_in(names)
         namespaces.delete(names)
+        if os.path.ismount(self.directory):
+            subprocess.run(["umount", "--lazy", self.directory], check=False)
         shutil.rmtree(self.directory, ignore_errors=True)
         if os.path.isdir(self.directory):
             raise LabError(f"cannot remove {self.directory}")
@@ -417,16 +470,21 @@ class Lab:
 
     # --- files
 
-    def _make_directory(self):
+    def _make_directory(self, is_in_memory):
         while True:
             os.makedirs(STATE_ROOT, exist_ok=True)
             try:
                 os.mkdir(self.directory)
-                return
+                break
             except FileExistsError as error:
                 raise LabError(f"a lab '{self.prefix}' is being made by someone else at this moment") from error
             except FileNotFoundError:  # another lab's `down` has just removed the empty root
                 continue
+        if is_in_memory:
+            done = subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", self.directory], capture_output=True, text=True, check=False)
+            if done.returncode != 0:
+                self._take_down()
+                raise LabError(f"--tmpfs: {done.stderr.strip()}")
 
     def _lock(self):
         """Held from `up` to its end and by `down`: they do not meet."""

@@ -5,6 +5,7 @@ A pid alone is not enough (pids are used again): a record is `PID START`, START 
 """
 
 import os
+import resource
 import select
 import signal
 import subprocess
@@ -89,6 +90,12 @@ class Process:
                 return log.read().decode(errors="replace").splitlines()[-lines:]
         except FileNotFoundError:
             return []
+
+
+def allow_many_descriptors():
+    """For this process and those that it starts: a thousand connections to an nginx, or from a load generator, need more than the usual 1024."""
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(most, 65536), most))
 
 
 def wait_for_end(fd, timeout_s):

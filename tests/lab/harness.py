@@ -1,10 +1,10 @@
 """What lab tests are written with: a lab, things to do in it, and waiting for an event.
 
-Tests share one lab of default size, because bringing one up costs more than most tests. After each test the lab is repaired (programs started,
-partitions healed), and must be whole again: a test whose lab does not recover has failed. Every test has a VIP of its own, which goes with it.
+Tests share a lab of default size, because bringing one up costs more than most tests. After each test the lab is repaired (programs
+started, partitions healed), and must be whole again: a test whose lab does not recover has failed.
 
-Its connections stay for minutes, as flows and as sockets in TIME_WAIT. So a port that a test binds is its own and below 32768, where the kernel chooses
-none; and a VM may be shown another port than one that the client's kernel chose, since an earlier test may have used that (docs/reference/flows.md).
+Connections stay for minutes, as flows and as sockets in TIME_WAIT, so every test has VIPs and client addresses of its own. A port that a test binds is
+below 32768, where the kernel chooses none.
 """
 
 import hashlib
@@ -19,6 +19,9 @@ import sys
 import time
 import unittest
 
+from classes import may_elect
+from profiles import PROFILES
+
 HERE = os.path.dirname(os.path.realpath(__file__))
 REPOSITORY = os.path.dirname(os.path.dirname(HERE))
 TOOLS = os.path.join(HERE, "tools")
@@ -28,11 +31,15 @@ sys.path.insert(0, os.path.dirname(LAB))
 import cli  # noqa: E402  (found through the line above)
 import lifecycle  # noqa: E402
 import namespaces  # noqa: E402
+import processes  # noqa: E402
+import timers  # noqa: E402
+import topology  # noqa: E402
 import watch  # noqa: E402
 
 STATE_ROOT = "/run/ananta-lab"
-POLL_S = 0.05
+POLL_S, LONGEST_POLL_S = 0.05, 1
 DEADLINE_S = 30
+STEADY_DEADLINE_S = 90  # an election takes up to 20 s there, and may need a second round
 WARNINGS = 12  # among the last words of a lab
 
 # Not exceeded by chance in one of a million runs: chi-square by degrees of freedom.
@@ -41,10 +48,16 @@ CHI_SQUARE_LIMIT = {1: 23.9, 2: 27.6, 3: 30.7, 4: 33.4, 5: 35.9}
 # The prefix carries the repository's path: two clones on one machine do not meet.
 PREFIX = os.environ.get("ANANTA_TEST_LAB") or "t" + hashlib.sha256(REPOSITORY.encode()).hexdigest()[:5]
 
+processes.allow_many_descriptors()
 
-def eventually(condition, what, deadline_s=DEADLINE_S):
-    """Polls until condition() is true, and returns what it returned. Fails with `what`, and what the last attempt said."""
-    deadline = time.monotonic() + deadline_s
+
+def eventually(condition, what, deadline_s=None):
+    """Polls until condition() is true, and returns what it returned. Fails with `what`, and what the last attempt said.
+
+    Most attempts start a process, so they become rarer as the wait grows.
+    """
+    deadline_s = deadline_s or (STEADY_DEADLINE_S if Lab.profile.timers == "steady" else DEADLINE_S)
+    began = time.monotonic()
     while True:
         last_words = ""
         try:
@@ -53,9 +66,10 @@ def eventually(condition, what, deadline_s=DEADLINE_S):
                 return result
         except (subprocess.SubprocessError, AssertionError, KeyError, TypeError, ValueError) as error:  # TypeError: null, as of a node that is away
             last_words = f" ({describe(error)})"
-        if time.monotonic() > deadline:
+        waited_s = time.monotonic() - began
+        if waited_s > deadline_s:
             raise AssertionError(f"not within {deadline_s} s: {what}{last_words}")
-        time.sleep(POLL_S)
+        time.sleep(min(LONGEST_POLL_S, POLL_S + waited_s / 8))
 
 
 def describe(error):
@@ -68,12 +82,15 @@ class Lab:
     """One lab, by way of the same command line that people use. But for what tests do thousands of times: that goes without a process for
     the way there."""
 
+    profile = PROFILES["production"]  # of all labs of this process
+
     def __init__(self, prefix, **sizes):
         self.prefix = prefix
         self.sizes = sizes
         self.children = []
         self.directory = f"{STATE_ROOT}/{prefix}"
         self.configured = {}  # (node, file): what it was before configure()
+        self.term = 0  # of Raft, as is_well() last saw it; every election raises it
 
     # --- the lab command
 
@@ -85,15 +102,18 @@ class Lab:
         return subprocess.run(argv, capture_output=True, text=True, check=check, timeout=timeout_s, input=stdin, **more)
 
     def up(self, *more):
-        done = self.lab("up", "--quiet", *more, *itertools.chain(*((f"--{name}", n) for name, n in self.sizes.items())), check=False)
+        done = self.lab("up", "--quiet", *self.profile.options(), *more, *itertools.chain(*((f"--{name}", n) for name, n in self.sizes.items())), check=False)
         if done.returncode != 0:
             raise AssertionError(f"lab up: {done.stderr.strip()}")
+        if self.profile.disk_ms:
+            for node in lifecycle.Lab(self.prefix).topo.of_kind("mgr"):
+                pathlib.Path(self.directory, node.name, "faults").write_text(f"slow={self.profile.disk_ms}\n", encoding="ascii")
         return self
 
     def down(self):
         self.reap()
         Labs.gone[self.prefix] = self.last_words()
-        self.lab("down")
+        lifecycle.Lab(self.prefix).down()
 
     def last_words(self):
         """Of its programs and the consoles of its emulated machines. The report recalls only the first lines, so what says most comes first:
@@ -116,16 +136,16 @@ class Lab:
         return {node.name: cli.node_status(lab, node) for node in lab.topo.nodes.values()}
 
     def start(self, node):
-        self.lab("start", node)
+        lab = lifecycle.Lab(self.prefix)
+        lab.start(lab.node(node))
 
     def kill(self, node, number="KILL"):
-        self.lab("kill", node, number)
+        lab = lifecycle.Lab(self.prefix)
+        lab.kill(lab.node(node), signal.Signals[f"SIG{number}"])
 
     def restart(self, node):
-        """As quickly as systemd would. On a busy machine `lab start` takes seconds to begin, and TCP's backoff doubles such a gap."""
-        lab = lifecycle.Lab(self.prefix)
-        lab.kill(lab.node(node), signal.SIGKILL)
-        lab.start(lab.node(node))
+        self.kill(node)
+        self.start(node)
 
     def configure(self, node, program="mux", **fields):
         """Changes fields of a program's configuration file, and starts it anew. repair() takes that back."""
@@ -133,8 +153,7 @@ class Lab:
         before = path.read_text(encoding="utf-8")
         self.configured.setdefault((node, path), before)
         path.write_text(json.dumps({**json.loads(before), **fields}), encoding="utf-8")
-        self.kill(node)
-        self.start(node)
+        self.restart(node)
 
     def partition(self, node):
         self.lab("partition", node)
@@ -142,8 +161,22 @@ class Lab:
     def heal(self, node):
         self.lab("heal", node)
 
+    def log(self, node):
+        lab = lifecycle.Lab(self.prefix)
+        return pathlib.Path(lab.process(lab.node(node)).log).read_text(encoding="utf-8", errors="replace")
+
     def log_tail(self, node, lines):
-        return self.lab("logs", node, check=False).stdout.splitlines()[-lines:]
+        return self.log(node).splitlines()[-lines:]
+
+    def move_client(self, number):
+        """Gives client1 the addresses that end in this number, in place of those that it has; returns both."""
+        address, address6 = f"198.51.100.{number}", f"{topology.INTERNET6}::{number}"
+        self.exec("client1", "ip", "-batch", "-", stdin=f"""address flush dev eth0 scope global
+            address add {address}/24 dev eth0
+            address add {address6}/64 dev eth0 nodad
+            route replace default via 198.51.100.1
+            route replace ::/0 via {topology.INTERNET6}::1\n""")
+        return address, address6
 
     # --- inside its nodes
 
@@ -151,7 +184,10 @@ class Lab:
         """What `lab exec` becomes: the command, and its environment."""
         lab = lifecycle.Lab(self.prefix)
         program = sys.executable if argv[0] == "python3" else argv[0]
-        return namespaces.inside(lab.node(node).namespace, str(program), *map(str, argv[1:])), lab.environment()
+        words, namespace = [str(program), *map(str, argv[1:])], lab.node(node).namespace
+        if program == "anantactl":  # it needs the network alone, and a /sys of its own takes longer to make than most commands
+            return ["nsenter", f"--net={namespaces.NETNS_DIR}/{namespace}", *words], lab.environment()
+        return namespaces.inside(namespace, *words), lab.environment()
 
     def exec(self, node, *argv, check=True, timeout_s=120, stdin=""):
         """Runs to its end; .stdout and .stderr are text, and one in an emulated machine."""
@@ -199,6 +235,15 @@ class Lab:
 
     def apply(self, document, **more):
         return self.anantactl("vip", "apply", "-f", "-", stdin=document if isinstance(document, str) else json.dumps(document), **more)
+
+    def settings(self, **groups):
+        """A document of settings: these, over those of the lab's timers."""
+        own = timers.BY_NAME[self.profile.timers].settings
+        return {name: {**own.get(name, {}), **groups.get(name, {})} for name in {*own, *groups}}
+
+    def apply_settings(self, **groups):
+        """Returns when all muxes and agents that are connected have them."""
+        self.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps({"settings": self.settings(**groups)}))
 
     def leader(self):
         """The name of the leading manager, as the first one that lives and is not cut off sees it; None while there is none."""
@@ -286,6 +331,8 @@ class Lab:
                     self.lab("kill", name, "CONT", "--program", program["program"])
                 elif program["state"] != "running":
                     self.lab("start", name, "--program", program["program"])
+        if eventually(lambda: [self.is_well(may_drain=False)], "an answer")[0]:
+            return
         for row in eventually(lambda: self.ask("dip", "list"), "an answer"):
             if row["drains"]:
                 self.anantactl("dip", "undrain", row["dip"])
@@ -301,16 +348,20 @@ class Lab:
         """Takes away the VIPs and settings of tests that ended while no manager led. True when they are gone."""
         for row in self.ask("vip", "list"):
             self.anantactl("vip", "delete", row["vip"])
-        self.anantactl("settings", "reset")
+        self.anantactl("settings", "apply", "-f", "-", stdin=json.dumps(self.settings()))
         return True
 
-    def is_well(self):
+    def is_well(self, may_drain=True):
         muxes = {row["name"]: row["state"] for row in self.ask("mux", "list")}
         hosts = {row["name"]: row["state"] for row in self.ask("host", "list")}
-        dips = {row["dip"]: row["state"] for row in self.ask("dip", "list") if row["health"] != "host-gone"}
+        rows = self.ask("dip", "list")
+        if not may_drain and (any(row["drains"] for row in rows) or {"draining", "drained"} & set(muxes.values())):
+            return False
+        dips = {row["dip"]: row["state"] for row in rows if row["health"] != "host-gone"}
         replicas = self.replicas()
         roles = sorted(row["role"] for row in replicas)
         terms = {row.get("term") for row in replicas}  # one: every replica has heard from this leader
+        self.term = max(term or 0 for term in terms)
         nodes = self.status()
         return (all(muxes.get(n, "down") != "down" for n in nodes if n.startswith("mux"))
                 and all(hosts.get(n) == "ready" for n in nodes if n.startswith("host"))
@@ -370,6 +421,7 @@ class Labs:
     """The labs of this test run."""
 
     shared = None
+    term = 0  # of the shared lab, before this test
     others = []
     gone = {}  # prefix: last words, of the labs that were taken down during this test
     keep = False
@@ -384,18 +436,23 @@ class Labs:
             raise AssertionError("the shared lab has failed to come up twice")
         cls.n_failed_ups += 1
         cls.shared = Lab(PREFIX).up()
+        eventually(cls.shared.is_well, "the new lab is whole")
+        cls.term = cls.shared.term
         cls.n_failed_ups = 0
         return cls.shared
 
     @classmethod
-    def recover(cls):
+    def recover(cls, test):
         """After each test. That the lab becomes whole again is part of the test's result; one that does not is of no use to the next test."""
         try:
             cls.shared.repair()
             eventually(cls.shared.forget, "the lab forgets the test")  # an election leaves the outcome of a command open
+            before, cls.term = cls.term, cls.shared.term
         except (AssertionError, subprocess.SubprocessError, KeyError, ValueError) as error:
             cls.drop_shared()
             raise AssertionError(f"the lab does not recover from this test: {describe(error)}") from error
+        if cls.term != before and Lab.profile.timers == "steady" and not may_elect(test):
+            raise AssertionError(f"unexpected election during {test.id()}: the term went from {before} to {cls.term}")
 
     @classmethod
     def last_words(cls):
@@ -406,10 +463,9 @@ class Labs:
     @classmethod
     def remove_leftovers(cls):
         """Takes away what a test run that was killed has left."""
-        listed = subprocess.run([LAB, "list", "-o", "json"], capture_output=True, text=True, check=True).stdout
-        for row in json.loads(listed):
-            if row["name"].startswith(PREFIX):
-                Lab(row["name"]).down()
+        for prefix in lifecycle.all_prefixes():
+            if prefix.startswith(PREFIX):
+                Lab(prefix).down()
 
     @classmethod
     def drop_shared(cls):
@@ -437,16 +493,17 @@ class Labs:
 
 
 class LabTest(unittest.TestCase):
-    """A test in the shared lab, with a VIP of its own."""
+    """A test in the shared lab, with VIPs and client addresses of its own."""
 
     last_byte = itertools.cycle(range(10, 250))
 
     def setUp(self):
         self.lab = Labs.get_shared()
-        self.addCleanup(Labs.recover)  # comes last
+        self.addCleanup(Labs.recover, self)  # comes last
         last_byte = next(self.last_byte)
         self.vip = f"203.0.113.{last_byte}"
         self.vip6 = f"2001:db8:5::{last_byte}"
+        self.client, self.client6 = self.lab.move_client(last_byte)
         self.addCleanup(self.lab.reap)
 
     def apply(self, *endpoints, lab=None, vip=None, wait=True):

@@ -6,7 +6,6 @@ import unittest
 from harness import TOOLS, Labs, LabTest, dip, dip6, document, endpoint, eventually, in_url
 
 PORT = 7000
-CLIENT, CLIENT6 = "198.51.100.11", "2001:db8:c::11"
 ALL_WAYS = ["fragments", "large ping", "ping", "tcp", "udp"]
 PROTOCOLS = [4, 33, 41, 47, 50, 51, 132, 136, 253]  # IP in IP, DCCP, IPv6, GRE, ESP, AH, SCTP, UDP-Lite, and one for experiments
 
@@ -52,13 +51,13 @@ class Addresses(LabTest):
         pings = self.watch("vm1-1", "icmp type echo-request")
         self.assert_reaches("client1", [self.vip, self.vip6], ALL_WAYS)
         self.assertGreater(pings.packets(), 0)
-        for vip, server in ((self.vip, CLIENT), (self.vip6, CLIENT6)):
+        for vip, server in ((self.vip, self.client), (self.vip6, self.client6)):
             self.assertEqual(seen_as(self.lab, "vm1-1", server)[0][0], vip)
             download = self.lab.spawn("client1", "sh", "-c", f"curl -sS --max-time 100 http://{in_url(vip)}:8080/big | sha256sum")
             self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
         after = self.lab.counters("host", "host1")
         self.assertEqual([after[name] - before[name] for name in ("flows_created", "snat_flows")], [0, 0])
-        self.assertGreater(after["whole_outbound_packets"] - before["whole_outbound_packets"], 80000)
+        self.assertGreater(after["whole_outbound_packets"] - before["whole_outbound_packets"], 1250 * self.lab.profile.big_mib)
 
     def test_a_client_comes_from_the_port_of_a_connection_that_it_had_with_an_endpoint(self):
         self.lab.apply({**document(self.vip, endpoint(["vm1-1"])), "vm": {"dip": dip("vm1-1")}})
@@ -72,16 +71,16 @@ class Addresses(LabTest):
         self.give_both("vm1-1")
         for node in ("vm1-1", "client1"):
             start(self.lab, node, "any_protocol", "serve", *PROTOCOLS)
-        for node, address in (("client1", self.vip), ("client1", self.vip6), ("vm1-1", CLIENT), ("vm1-1", CLIENT6)):
+        for node, address in (("client1", self.vip), ("client1", self.vip6), ("vm1-1", self.client), ("vm1-1", self.client6)):
             self.assertEqual(self.lab.tool(node, "any_protocol", "ask", address, *PROTOCOLS)["answered"], PROTOCOLS, f"{node} to {address}")
 
     def test_icmp_errors_reach_the_socket_that_they_are_about(self):
         self.give_both("vm1-1")
         ask = ("import socket, sys; s = socket.socket(socket.AF_INET6 if ':' in sys.argv[1] else socket.AF_INET, socket.SOCK_DGRAM); "
                "s.settimeout(10); s.connect((sys.argv[1], 9)); s.send(b'?'); s.recv(1)")
-        for node, address in (("client1", self.vip), ("client1", self.vip6), ("vm1-1", CLIENT), ("vm1-1", CLIENT6)):
+        for node, address in (("client1", self.vip), ("client1", self.vip6), ("vm1-1", self.client), ("vm1-1", self.client6)):
             self.assertIn("ConnectionRefusedError", self.lab.exec(node, "python3", "-c", ask, address, check=False).stderr)
-        self.assertIn("From 10.0.0.1 icmp_seq=1 Time to live exceeded", self.lab.exec("vm1-1", "ping", "-nc1", "-t1", CLIENT, check=False).stdout)
+        self.assertIn("From 10.0.0.1 icmp_seq=1 Time to live exceeded", self.lab.exec("vm1-1", "ping", "-nc1", "-t1", self.client, check=False).stdout)
 
     def test_as_is_the_vm_has_the_vip_or_a_prefix_and_no_other_vm_may_send_from_it(self):
         inside = "2001:db8:6:50::77"
@@ -93,9 +92,9 @@ class Addresses(LabTest):
         for address in (self.vip, inside):
             self.assertEqual(self.lab.exec("client1", "curl", "-sSm10", f"http://{in_url(address)}:8080/").stdout, "vm1-1\n")
             self.lab.exec("client1", "ping", "-c1", "-W10", "-s4000", address)
-        self.lab.exec("vm1-1", "ping", "-c1", "-W10", "-I", self.vip, CLIENT)
+        self.lab.exec("vm1-1", "ping", "-c1", "-W10", "-I", self.vip, self.client)
         spoofed = self.lab.counters("host", "host1").get("drop_spoofed_source", 0)
-        self.assertNotEqual(self.lab.exec("vm1-2", "ping", "-c1", "-W1", "-I", self.vip, CLIENT, check=False).returncode, 0)
+        self.assertNotEqual(self.lab.exec("vm1-2", "ping", "-c1", "-W1", "-I", self.vip, self.client, check=False).returncode, 0)
         self.assertGreater(self.lab.counters("host", "host1")["drop_spoofed_source"], spoofed)
 
     def test_endpoints_beside_the_vm_keep_their_ports(self):
@@ -128,8 +127,7 @@ class Addresses(LabTest):
         for vm in ("vm1-1", "vm1-2", "vm2-1"):
             self.serve(vm)
         self.assert_reaches("vm1-1", [self.vip, self.vip6, other, neighbour], ALL_WAYS)
-        self.addCleanup(self.lab.anantactl, "settings", "reset")
-        self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"fastpath": {"prefixes": ["203.0.113.0/24"]}}))
+        self.lab.apply_settings(fastpath={"prefixes": ["203.0.113.0/24"]})
         self.lab.anantactl("fastpath", "on", "--wait")
         by_muxes = lambda: sum(self.lab.counters("mux", mux)["whole_packets"] for mux in self.lab.all_muxes())  # noqa: E731
         before = by_muxes()
@@ -138,8 +136,10 @@ class Addresses(LabTest):
             self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
         self.assertEqual(by_muxes(), before)
         self.assert_reaches("vm1-1", [other, neighbour], ALL_WAYS)
-        took = self.lab.exec("vm1-1", "curl", "-sSm10", "-o/dev/null", "-w%{time_connect}", f"http://{balanced}/").stdout
-        self.assertLess(float(took), 0.9, "the SYN-ACK inside the server's offer was lost")
+        syn_ack = "tcp flags & (syn | ack) == (syn | ack)"
+        sent, arrived = self.watch("vm3-1", f"ip daddr {self.vip} {syn_ack}", hook="output"), self.watch("vm1-1", f"ip saddr {balanced} {syn_ack}")
+        self.lab.exec("vm1-1", "curl", "-sSm10", f"http://{balanced}/")
+        eventually(lambda: arrived.packets() == sent.packets() > 0, "every SYN-ACK has arrived, also the one inside the server's offer")
 
     def test_security_groups_and_access_lists_hold(self):
         rules = [{"direction": "out"}, *({"direction": "in", "protocol": protocol, "ports": PORT} for protocol in ("tcp", "udp"))]
@@ -153,17 +153,17 @@ class Addresses(LabTest):
         self.serve("client1")
         self.assert_reaches("client1", [self.vip], ["fragments", "tcp", "udp"])
         self.assert_reaches("client1", [self.vip], [], port=PORT + 1)
-        self.assert_reaches("vm1-1", [CLIENT], ALL_WAYS)
+        self.assert_reaches("vm1-1", [self.client], ALL_WAYS)
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait",
-                           stdin=json.dumps({"vip": self.vip, "tenant": "test", "vm": {"dip": dip("vm1-1"), "deny": [f"{CLIENT}/32"]}}))
+                           stdin=json.dumps({"vip": self.vip, "tenant": "test", "vm": {"dip": dip("vm1-1"), "deny": [f"{self.client}/32"]}}))
         self.assert_reaches("client1", [self.vip], [])
-        self.assertEqual(self.lab.ask("explain", f"{CLIENT}:1234", f"{self.vip}:{PORT}", check=False)["reason"], "access_denied")
+        self.assertEqual(self.lab.ask("explain", f"{self.client}:1234", f"{self.vip}:{PORT}", check=False)["reason"], "access_denied")
 
     def test_explain_and_status_tell_of_the_vm(self):
         self.give(self.vip, dip("vm1-1"))
-        way_in = self.lab.ask("explain", f"{CLIENT}:1234", f"{self.vip}:22")
+        way_in = self.lab.ask("explain", f"{self.client}:1234", f"{self.vip}:22")
         self.assertEqual((way_in["result"], way_in["mux"]["whole"], way_in["hosts"][0]["dip"]), ("delivered", True, dip("vm1-1")))
-        self.assertIn(f"it leaves as {self.vip}:1234", self.lab.anantactl("explain", f"{dip('vm1-1')}:1234", f"{CLIENT}:443").stdout)
+        self.assertIn(f"it leaves as {self.vip}:1234", self.lab.anantactl("explain", f"{dip('vm1-1')}:1234", f"{self.client}:443").stdout)
         self.assertEqual(self.lab.ask("vip", "show", self.vip)["status"]["vm"], {"host": "host1", "name": "vm1-1", "trouble": None})
         self.addCleanup(self.lab.attach, "vm1-1")
         self.lab.detach("vm1-1")
@@ -178,18 +178,18 @@ class Addresses(LabTest):
         self.lab.anantactl("host", "set", "host1", "--outside", f"{outside},{outside6}", "--outside-ports", 64)
         start(self.lab, "client1", "peer_server", PORT)
         self.serve("client1", PORT + 1)
-        eventually(lambda: seen_as(self.lab, "vm1-1", CLIENT)[0][0] == outside, "the host has it")
+        eventually(lambda: seen_as(self.lab, "vm1-1", self.client)[0][0] == outside, "the host has it")
         for vm in ("vm1-1", "vm1-2"):
-            for address, port in seen_as(self.lab, vm, CLIENT, 20)[:2] + seen_as(self.lab, vm, CLIENT6):
+            for address, port in seen_as(self.lab, vm, self.client, 20)[:2] + seen_as(self.lab, vm, self.client6):
                 self.assertIn(address, (outside, outside6))
                 self.assertEqual([row["vm"] for row in self.lab.ask("snat", "lookup", f"{in_url(address)}:{port}")["leases"]], [vm])
-        self.assert_reaches("vm1-1", [CLIENT, CLIENT6], ALL_WAYS, port=PORT + 1)
-        lasting = start(self.lab, "vm1-2", "outbound", "long", CLIENT, PORT, "--hold", 5)
+        self.assert_reaches("vm1-1", [self.client, self.client6], ALL_WAYS, port=PORT + 1)
+        lasting = start(self.lab, "vm1-2", "outbound", "long", self.client, PORT, "--hold", 5)
         self.lab.restart("host1")
         self.assertGreater(json.loads(lasting.communicate(timeout=60)[0])["echoes"], 0)
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({"vip": self.vip, "tenant": "test", "snat": {"dips": [dip("vm1-1")]}}))
         self.lab.wait_announced(self.vip)
-        self.assertEqual([seen_as(self.lab, vm, CLIENT)[0][0] for vm in ("vm1-1", "vm1-2")], [self.vip, outside])
+        self.assertEqual([seen_as(self.lab, vm, self.client)[0][0] for vm in ("vm1-1", "vm1-2")], [self.vip, outside])
 
 
 class Announcing(unittest.TestCase):

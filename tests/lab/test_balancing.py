@@ -33,7 +33,7 @@ class Balancing(LabTest):
     def test_the_vm_sees_the_address_and_port_of_the_client(self):
         self.apply(endpoint(["vm1-1"]))
         said = self.lab.exec("client1", "curl", "-sS", "--local-port", "23456", f"http://{self.vip}/whoami").stdout
-        self.assertEqual(said, "vm1-1 198.51.100.11:23456\n")
+        self.assertEqual(said, f"vm1-1 {self.client}:23456\n")
 
     def test_several_endpoints_of_a_vip_have_their_own_dips_and_ports(self):
         self.apply(endpoint(["vm1-1"], port=80), endpoint(["vm2-1"], port=81, name="other"))

@@ -5,6 +5,7 @@ import os
 import signal
 import time
 
+from classes import sharp
 from harness import TOOLS, LabTest, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
@@ -12,7 +13,7 @@ UDP_PORT = 5312
 LONG_PORT = 7412
 NOTICED_S = 3  # from then on nobody may wait for a dead host
 WATCHED_S = 6  # as long as that is looked at
-DEAD_S = 5
+DEAD_S = 10
 TAKEN_OUT_S = 20  # a connected host that answers at its own address only: muxes want to be sure
 
 
@@ -35,6 +36,7 @@ class HostTest(LabTest):
         return next(row["reach"] for row in self.lab.ask("host", "list") if row["name"] == host)
 
 
+@sharp
 class NewFlows(HostTest):
     def test_from_3_s_after_the_death_of_a_host_nobody_waits_for_it(self):
         for vm in VMS:
@@ -59,6 +61,7 @@ class NewFlows(HostTest):
                 self.assertGreater(outcome["n"], 100)
 
 
+@sharp
 class Paths(HostTest):
     def test_a_host_to_which_encapsulated_packets_are_dropped_gets_no_new_connections(self):
         self.apply(endpoint(VMS))
@@ -83,22 +86,25 @@ class Paths(HostTest):
 
 
 class OpenConnections(HostTest):
-    def open(self, n_tcp, n_udp):
+    def open(self, n_tcp, n_udp, *more):
         for vm in VMS:
             self.assertEqual(self.begin(vm, "long_lived", "serve", LONG_PORT, vm)[1], "ready\n")
-        self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"health": {"host_dead_s": DEAD_S}}))
+        self.lab.apply_settings(health={"host_dead_s": DEAD_S})
         self.apply(endpoint(VMS, port=LONG_PORT, dip_port=LONG_PORT), endpoint(VMS, port=LONG_PORT, dip_port=LONG_PORT, protocol="udp", name="udp"))
-        child, said = self.begin("client1", "long_lived", "run", f"{self.vip}:{LONG_PORT}", "--connections", n_tcp, "--udp-flows", n_udp)
+        child, said = self.begin("client1", "long_lived", "run", f"{self.vip}:{LONG_PORT}", "--connections", n_tcp, "--udp-flows", n_udp, *more)
         return child, json.loads(said.removeprefix("open "))
 
+    def n_established(self):
+        return len(self.lab.exec("client1", "ss", "-Hnt", "state", "established", "dst", self.vip).stdout.splitlines())
+
     def test_connections_of_a_dead_host_hear_a_rst(self):
-        client, opened = self.open(60, 0)
+        client, opened = self.open(60, 0, "--patience", 120)  # TCP repeats after 12.6 s, then after 25.4 s
         self.assertGreater(opened["tcp"]["vm3-1"], 0)
         died = self.cut_power("host3")
         eventually(lambda: self.reach() == "dead", "its connections are given up")
         took_s = time.time() - died
         self.assertGreater(took_s, DEAD_S - 1)
-        eventually(lambda: time.time() > died + 3 * DEAD_S, "TCP has repeated its packets")  # after 6.2 s, and then after 12.6 s
+        eventually(lambda: self.n_established() <= 60 - opened["tcp"]["vm3-1"], "TCP has repeated its packets")
         outcome = self.finish(client)
         self.assertEqual(outcome["broken"], {"ConnectionResetError": opened["tcp"]["vm3-1"]})
         self.assertEqual({name for _, name, _ in outcome["first_broken"]}, {"vm3-1"})
@@ -115,7 +121,7 @@ class OpenConnections(HostTest):
             self.addCleanup(lambda node=node: self.lab.exec(node, "nft", "delete table ip lost"))
         eventually(lambda: self.reach() == "managers-cut-off", "the managers have lost host3, and muxes reach it")
         lost = time.monotonic()
-        eventually(lambda: time.monotonic() > lost + 2 * DEAD_S, "it has been lost for longer than host_dead_s")
+        eventually(lambda: time.monotonic() > lost + DEAD_S + 5, "it has been lost for longer than host_dead_s")
         self.assertEqual(self.reach(), "managers-cut-off")
         outcome = self.finish(client)
         self.assertEqual((outcome["broken"], outcome["wrong_bytes"], outcome["finished"]), ({}, 0, 60))

@@ -173,7 +173,7 @@ class Quic(EndpointTest):
         self.apply_vip({**endpoint(VMS, port=443, dip_port=4434, protocol="udp"), "affinity": "client"})
         (vm,) = set(self.lab.tool("client1", "ask", f"{self.vip}:443", 100, "--ports", 5)["names"])
         self.lab.anantactl("dip", "drain", dip(vm))
-        eventually(lambda: "other DIPs owned it before" in self.lab.anantactl("explain", "198.51.100.11:40000", f"{self.vip}:443").stdout, "a drain")
+        eventually(lambda: "other DIPs owned it before" in self.lab.anantactl("explain", f"{self.client}:40000", f"{self.vip}:443").stdout, "a drain")
         self.assertEqual(set(self.lab.tool("client1", "ask", f"{self.vip}:443", 100, "--ports", 10)["names"]), {vm})
         eventually(lambda: self.lab.counters("host", f"host{vm[2]}")["flows_kept_with_client"] > 0, "the agent counts them")
 
@@ -207,11 +207,11 @@ class Outbound(EndpointTest):
     def test_sctp_leaves_by_a_leased_port_and_esp_is_refused_at_once(self):
         self.apply_vip(endpoint(VMS), snat={"dips": [dip("vm1-1")]})
         server = self.start("client1", "python3", "-c", SCTP)
-        answer = self.lab.exec("vm1-1", "python3", "-c", SCTP, "198.51.100.11").stdout.split()
-        self.assertEqual(answer, ["ready", "198.51.100.11", "3868", "5000", "True"])
+        answer = self.lab.exec("vm1-1", "python3", "-c", SCTP, self.client).stdout.split()
+        self.assertEqual(answer, ["ready", self.client, "3868", "5000", "True"])
         source, _, port, is_right = server.stdout.readline().split()
         self.assertEqual((source, port, is_right), (self.vip, "3868", "True"))
-        self.assertEqual(self.lab.exec("vm1-1", "python3", "-c", ESP, "198.51.100.11").stdout, "No route to host\n")
+        self.assertEqual(self.lab.exec("vm1-1", "python3", "-c", ESP, self.client).stdout, "No route to host\n")
 
 
 class Dhcp(EndpointTest):

@@ -55,6 +55,6 @@ class EveryMtu(LabTest):
         self.lab.apply({"vip": self.vip, "tenant": "test", "snat": {"dips": [dip("vm1-2")]}})
         self.lab.wait_announced(self.vip)
         self.lab.serve("client1", "udp-echo", UDP_PORT, "client1")
-        eventually(lambda: self.lab.tool("vm1-2", "path_mtu", "198.51.100.11", UDP_PORT) == {"mtu": FABRIC_MTU, "echoed": FABRIC_MTU - 28},
+        eventually(lambda: self.lab.tool("vm1-2", "path_mtu", self.client, UDP_PORT) == {"mtu": FABRIC_MTU, "echoed": FABRIC_MTU - 28},
                    f"the VM knows that the way takes {FABRIC_MTU} bytes")
         self.assertGreater(self.lab.counters("host", "host1")["drop_too_big"], 0)

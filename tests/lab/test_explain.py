@@ -20,15 +20,10 @@ class Explained(LabTest):
     def explain(self, source, destination, *more):
         return self.lab.ask("explain", source, destination, *more)
 
-    def client(self, family):
-        shown = self.lab.exec("client1", "ip", f"-{family}", "route", "get", self.vip if family == 4 else self.vip6).stdout.split()
-        return shown[shown.index("src") + 1]
-
     def test_connections_are_explained_as_they_went_and_as_they_will_go(self):
         vms = ["vm1-1", "vm1-2", "vm2-1", "vm2-2"]
-        for family, vip in ((4, self.vip), (6, self.vip6)):
+        for family, vip, client in ((4, self.vip, self.client), (6, self.vip6, self.client6)):
             self.apply(endpoint(dict.fromkeys(vms, 1), family=family), vip=vip)
-            client = self.client(family)
             before = {port: self.explain(f"{in_url(client)}:{port}", f"{in_url(vip)}:80") for port in PORTS[family]}
             answers = self.answers(vip, PORTS[family])
             for port in PORTS[family]:
@@ -46,7 +41,7 @@ class Explained(LabTest):
         self.addCleanup(lambda: self.lab.anantactl("vip", "delete", self.vip, check=False))
         self.lab.apply({"vip": self.vip, "tenant": "test", "endpoints": [web], "snat": {"dips": [dip("vm1-1")]}})
         self.lab.wait_announced(self.vip)
-        client = self.client(4)
+        client = self.client
         denied = self.explain(client, self.vip)
         self.assertEqual((denied["result"], denied["reason"], denied["hosts"]), ("dropped", "access_denied", []))
         self.assertIn("access list", self.lab.anantactl("explain", client, self.vip).stdout)
@@ -58,7 +53,7 @@ class Explained(LabTest):
 
     def test_what_cannot_be_explained_is_refused_in_words(self):
         self.apply(endpoint({"vm1-1": 1}), endpoint({"vm1-1": 1}, port=81, name="api"))
-        for arguments, code, words in (((self.client(4), "203.0.113.9"), 1, "is no VIP"), ((self.client(4), self.vip), 2, "which port"),
+        for arguments, code, words in (((self.client, "203.0.113.9"), 1, "is no VIP"), ((self.client, self.vip), 2, "which port"),
                                        (("2001:db8::7", f"{self.vip}:80"), 2, "different families"), (("nobody", self.vip), 2, "CLIENT")):
             done = self.lab.anantactl("explain", *arguments, check=False)
             self.assertEqual((done.returncode, done.stdout), (code, ""), done.stderr)

@@ -2,6 +2,7 @@
 
 import re
 
+from classes import elects, sharp
 from harness import LabTest, document, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
@@ -66,6 +67,7 @@ class ManagerFailures(LabTest):
     def roles(self, node):
         return sorted(row["role"] for row in self.lab.replicas(node))
 
+    @sharp
     def test_a_vip_is_added_right_after_the_death_of_the_leader(self):
         leader = self.lab.leader()
         other = next(node for node in self.managers() if node != leader)
@@ -77,12 +79,13 @@ class ManagerFailures(LabTest):
         self.lab.start(leader)
         eventually(lambda: self.roles(other) == ["follower", "follower", "leader"], f"{leader} follows")
 
+    @sharp
     def test_a_leader_that_was_stopped_and_replaced_changes_nothing(self):
         self.apply(endpoint(["vm1-1"]))
         old = self.lab.leader()
         other = next(node for node in self.managers() if node != old)
         nodes = [node for node in self.lab.status() if node.startswith(("mux", "host"))]
-        fences = {node: self.log_of(node).count("event=fenced") for node in nodes}
+        fences = {node: self.lab.log(node).count("event=fenced") for node in nodes}
         self.lab.kill(old, "STOP")
         self.lab.apply(document(self.vip, endpoint(["vm2-1"])), node=other)
         self.lab.kill(old, "CONT")  # some nodes have followed the new leader by now, some wait for an answer of the old one
@@ -91,16 +94,14 @@ class ManagerFailures(LabTest):
         eventually(lambda: all(self.versions(node)[-1:] >= [version] for node in nodes), "all nodes have the new leader's version")
         for node in nodes:
             self.assertEqual(self.versions(node), sorted(self.versions(node)), f"{node} went back")
-            self.assertEqual(self.log_of(node).count("event=fenced"), fences[node])
+            self.assertEqual(self.lab.log(node).count("event=fenced"), fences[node])
         self.assert_answers(self.lab.http(self.vip, 40), ["vm2-1"], 40)
-
-    def log_of(self, node):
-        return self.lab.lab("logs", node).stdout
 
     def versions(self, node):
         """That a mux or agent has taken over, in this order."""
-        return [int(version) for version in re.findall(r"event=config-applied version=(\d+)", self.log_of(node))]
+        return [int(version) for version in re.findall(r"event=config-applied version=(\d+)", self.lab.log(node))]
 
+    @sharp
     def test_a_partitioned_leader_is_replaced(self):
         leader = self.lab.leader()
         other = next(node for node in self.managers() if node != leader)
@@ -111,6 +112,7 @@ class ManagerFailures(LabTest):
         self.lab.heal(leader)
         eventually(lambda: self.roles(other) == ["follower", "follower", "leader"], "one leader, two followers")
 
+    @elects
     def test_a_cut_off_minority_accepts_nothing(self):
         leader = self.lab.leader()
         self.lab.partition(leader)
@@ -121,7 +123,7 @@ class ManagerFailures(LabTest):
         other = next(node for node in self.managers() if node != leader)
         eventually(lambda: "leader" in self.roles(other), "a leader of the majority")
         self.lab.heal(leader)
-        eventually(lambda: self.lab.leader() is not None, "a leader")
+        eventually(self.lab.is_well, "all follow that leader")
         self.assertNotIn(self.vip, [row["vip"] for row in self.lab.ask("vip", "list")])
 
     def configured(self):
@@ -129,6 +131,7 @@ class ManagerFailures(LabTest):
         dips = [{field: value for field, value in row.items() if field != "flows"} for row in self.lab.ask("dip", "list")]
         return [self.lab.ask("vip", "list"), self.lab.ask("vip", "show", self.vip), dips]
 
+    @elects
     def test_the_state_survives_the_death_of_all_managers(self):
         self.apply(endpoint(VMS))
         before = self.configured()
@@ -141,6 +144,7 @@ class ManagerFailures(LabTest):
         self.lab.apply(document(self.vip, endpoint(["vm2-1"])))
         eventually(lambda: self.lab.http(self.vip, 20)["answers"] == {"vm2-1": 20}, "muxes and agents follow the managers again")
 
+    @elects
     def test_packets_flow_while_no_manager_lives(self):
         self.apply(endpoint(VMS))
         self.assert_answers(self.lab.http(self.vip, 60), VMS, 60)
@@ -192,6 +196,7 @@ class AgentFailures(LabTest):
         states = {row["name"]: row["state"] for row in self.lab.ask("host", "list")}
         self.assertEqual((states["host1"], states["host2"]), ("unreachable", "ready"))
 
+    @elects
     def test_an_agent_restarted_while_no_manager_leads_is_served_when_one_does(self):
         self.apply(endpoint(["vm1-1"]))
         managers = [node for node in self.lab.status() if node.startswith("mgr")]

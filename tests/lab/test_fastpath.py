@@ -24,8 +24,7 @@ class FastpathTest(LabTest):
         self.steer_cables("1")
         last_byte = next(self.last_byte)
         self.callers, self.served = (f"203.0.113.{last_byte}", self.vip) if self.family == 4 else (f"2001:db8:5::{last_byte}", self.vip6)
-        self.addCleanup(lambda: self.lab.anantactl("settings", "reset", check=False))
-        self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"fastpath": {"prefixes": PREFIXES}}))
+        self.lab.apply_settings(fastpath={"prefixes": PREFIXES})
 
     def steer_cables(self, processors):
         """A veth queues a frame on the processor that sent it, so a stream that two processors send overtakes itself. With the mask of one

@@ -2,12 +2,14 @@
 
 import time
 
+from classes import sharp
 from harness import LabTest, eventually
 
 WINDOW_S = 4
 LIMIT = 0.10  # of one core, for everything together
 
 
+@sharp
 class Idle(LabTest):
     def cpu_seconds(self):
         return {(node, p["program"]): p["cpu_seconds"] for node, row in self.lab.status().items() for p in row["programs"]}

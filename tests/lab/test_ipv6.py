@@ -4,7 +4,6 @@ import re
 
 from harness import TOOLS, LabTest, dip, dip6, document, endpoint, eventually
 
-CLIENT6 = "2001:db8:c::11"
 PEER_PORT = 7301
 UDP_PORT = 5311
 
@@ -13,7 +12,7 @@ class Ip6Test(LabTest):
     def apply6(self, *endpoints, wait=True):
         self.apply(*endpoints, vip=self.vip6, wait=wait)
 
-    def client(self, *argv, check=True, timeout_s=60):
+    def in_client(self, *argv, check=True, timeout_s=60):
         return self.lab.exec("client1", *argv, check=check, timeout_s=timeout_s)
 
     def count(self, node, match, hook="prerouting"):
@@ -30,8 +29,8 @@ class Balancing(Ip6Test):
 
     def test_a_vm_sees_the_clients_own_address(self):
         self.apply6(endpoint(["vm2-2"], family=6))
-        said = self.client("curl", "-sS", "--max-time", "10", f"http://[{self.vip6}]/whoami").stdout.split()
-        self.assertEqual((said[0], said[1].rpartition(":")[0]), ("vm2-2", CLIENT6))
+        said = self.in_client("curl", "-sS", "--max-time", "10", f"http://[{self.vip6}]/whoami").stdout.split()
+        self.assertEqual((said[0], said[1].rpartition(":")[0]), ("vm2-2", self.client6))
 
     def test_a_download_survives_a_mux(self):
         self.apply6(endpoint(["vm1-1", "vm2-1", "vm3-1"], family=6))
@@ -60,14 +59,14 @@ class Icmp6(Ip6Test):
         self.apply6(endpoint(["vm1-1"], family=6))
         for size in (56, 1400, 1452, 3000, 8000):
             with self.subTest(size):
-                said = self.client("ping", "-6", "-n", "-c", "5", "-i", "0.2", "-W", "2", "-s", str(size), self.vip6, check=False).stdout
+                said = self.in_client("ping", "-6", "-n", "-c", "5", "-i", "0.2", "-W", "2", "-s", str(size), self.vip6, check=False).stdout
                 self.assertIn("5 received", said)
 
     def test_traceroutes_end_at_the_vip(self):
         self.apply6(endpoint(["vm1-1"], family=6))
         for kind in ("-I", "-U", "-T"):
             with self.subTest(kind):
-                said = self.client("traceroute", "-6", "-n", kind, *(("-p", "80") if kind == "-T" else ()), "-q", "1", "-w", "1", "-m", "6",
+                said = self.in_client("traceroute", "-6", "-n", kind, *(("-p", "80") if kind == "-T" else ()), "-q", "1", "-w", "1", "-m", "6",
                                    self.vip6).stdout
                 self.assertEqual(said.splitlines()[-1].split()[1], self.vip6, said)
 
@@ -90,7 +89,7 @@ class Icmp6(Ip6Test):
                   f"    s.sendto(data, ('{self.vip6}', {UDP_PORT})); got = s.recv(65536)\n"
                   "    assert got == b'vm2-1 ' + data, size\n"
                   "print('whole')\n")
-        self.assertEqual(self.client("python3", "-c", script).stdout.strip(), "whole")
+        self.assertEqual(self.in_client("python3", "-c", script).stdout.strip(), "whole")
 
 
 class Snat6(Ip6Test):
@@ -103,7 +102,7 @@ class Snat6(Ip6Test):
         self.lab.wait_announced(self.vip6)
 
     def outbound(self, kind, *more):
-        return self.lab.tool("vm1-1", "outbound", kind, CLIENT6, PEER_PORT, *more)
+        return self.lab.tool("vm1-1", "outbound", kind, self.client6, PEER_PORT, *more)
 
     def wait_ready(self):
         eventually(lambda: [address for address, _ in self.outbound("tcp", "--timeout", 3)["seen"]] == [self.vip6], "the VM leaves as its VIP")
@@ -122,12 +121,12 @@ class Snat6(Ip6Test):
         seen = self.outbound("udp", "--sockets", 5)
         self.assertEqual(seen["errors"], {})
         self.assertEqual({address for answers in seen["seen"] for address, _ in answers}, {self.vip6})
-        said = self.lab.exec("vm1-1", "ping", "-6", "-n", "-c", "3", "-i", "0.2", "-W", "2", CLIENT6, check=False).stdout
+        said = self.lab.exec("vm1-1", "ping", "-6", "-n", "-c", "3", "-i", "0.2", "-W", "2", self.client6, check=False).stdout
         self.assertIn("3 received", said)
 
     def test_what_nobody_listens_on_is_refused_at_once(self):
         self.wait_ready()
-        outcome = self.lab.tool("vm1-1", "outbound", "tcp", CLIENT6, 9, "--timeout", 5)
+        outcome = self.lab.tool("vm1-1", "outbound", "tcp", self.client6, 9, "--timeout", 5)
         self.assertEqual(outcome["errors"], {"ECONNREFUSED": 1})
 
 
@@ -161,13 +160,13 @@ class AcrossFamilies(Ip6Test):
         self.addCleanup(lambda: self.lab.anantactl("vip", "delete", self.vip, check=False))
         self.lab.apply({"vip": self.vip, "tenant": "test", "snat": {"dips": [dip("vm3-1")]}})
         self.lab.wait_announced(self.vip)
-        eventually(lambda: self.lab.tool("vm3-1", "outbound", "tcp", "198.51.100.11", PEER_PORT + 1, "--timeout", 3)["seen"][0][0] == self.vip,
+        eventually(lambda: self.lab.tool("vm3-1", "outbound", "tcp", self.client, PEER_PORT + 1, "--timeout", 3)["seen"][0][0] == self.vip,
                    "the VM leaves as its VIP")
 
 
 class Plain(Ip6Test):
     def test_a_vm_reaches_the_outside_and_another_vm_by_its_own_address(self):
-        for target in (CLIENT6, dip6("vm2-1"), dip6("vm1-2")):
+        for target in (self.client6, dip6("vm2-1"), dip6("vm1-2")):
             with self.subTest(target):
                 said = self.lab.exec("vm1-1", "ping", "-6", "-n", "-c", "3", "-i", "0.2", "-W", "2", target, check=False).stdout
                 self.assertRegex(said, re.compile("3 received"))

@@ -22,7 +22,7 @@ class Isolation(LabTest):
         self.send("mux1", "ipip", "10.0.0.31", dip("vm1-1"), STRANGER, self.vip, 80)
         eventually(lambda: arrived.packets() >= N, "encapsulated by a mux the packets arrive")
         before = arrived.packets()
-        for node, source in (("client1", "198.51.100.11"), ("router1", "10.0.0.1")):
+        for node, source in (("client1", self.client), ("router1", "10.0.0.1")):
             self.assert_counted("host1", counters.AGENT_DROP_ENCAP_SOURCE,
                                 lambda node=node, source=source: self.send(node, "ipip", source, dip("vm1-1"), STRANGER, self.vip, 80))
         self.assertEqual(arrived.packets(), before)
@@ -32,19 +32,19 @@ class Isolation(LabTest):
             with self.subTest(source=victim):
                 arrived = self.watch("client1", f"ip saddr {victim} udp dport 9999")
                 self.assert_counted("host1", counters.AGENT_DROP_SPOOFED_SOURCE,
-                                    lambda victim=victim: self.send("vm1-1", "udp", victim, "198.51.100.11", 9999))
+                                    lambda victim=victim: self.send("vm1-1", "udp", victim, self.client, 9999))
                 self.assertEqual(arrived.packets(), 0)
 
     def test_a_vm_sends_from_its_own_address(self):
         arrived = self.watch("client1", f"ip saddr {dip('vm1-1')} udp dport 9999")
-        self.send("vm1-1", "udp", dip("vm1-1"), "198.51.100.11", 9999)
+        self.send("vm1-1", "udp", dip("vm1-1"), self.client, 9999)
         eventually(lambda: arrived.packets() >= N, "what is not spoofed arrives")
 
     def test_a_vm_that_spoofs_its_mac_address_is_refused(self):
         gateway = self.lab.exec("vm1-1", "sh", "-c", "ping -c 1 -W 2 10.1.1.1 > /dev/null; ip neigh show 10.1.1.1").stdout.split()
         gateway_mac = gateway[gateway.index("lladdr") + 1]
         arrived = self.watch("client1", f"ip saddr {dip('vm1-1')} udp dport 9998")
-        frame = ("udp-frame", dip("vm1-1"), "198.51.100.11", 9998, "eth0")
+        frame = ("udp-frame", dip("vm1-1"), self.client, 9998, "eth0")
         self.send("vm1-1", *frame, self.lab.mac("vm1-1"), gateway_mac)
         eventually(lambda: arrived.packets() >= N, "from its own MAC address the packets arrive")
         before = arrived.packets()

@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 import unittest
 
+from classes import sharp
 from harness import LAB, STATE_ROOT, Labs, LabTest, document, endpoint, eventually
 
 NETNS_DIR = "/run/netns"
@@ -43,11 +44,12 @@ class LabItself(unittest.TestCase):
         self.assertFalse(os.path.exists(f"{STATE_ROOT}/{prefix}"))
         self.assertEqual(processes_of(prefix), [])
 
+    @sharp
     def test_down_leaves_nothing_behind(self):
         before = (free_hugepages(), mounts())
         lab = Labs.make("d", managers=1, muxes=1, hosts=1, vms=1).up()
         self.assertNotEqual(processes_of(lab.prefix), [])
-        lab.down()
+        lab.lab("down")
         self.assert_nothing_left(lab.prefix)
         self.assertEqual((free_hugepages(), mounts()), before)
 
@@ -62,11 +64,11 @@ class LabItself(unittest.TestCase):
             ("the shared file is written", lambda: os.path.exists(f"{lab.directory}/big")),
         ):
             with self.subTest(killed_when=what):
-                up = subprocess.Popen([LAB, "up", "--name", lab.prefix, "--quiet", "--managers", "1", "--muxes", "1", "--hosts", "1"])
+                up = subprocess.Popen([LAB, "up", "--name", lab.prefix, "--quiet", "--tmpfs", "--managers", "1", "--muxes", "1", "--hosts", "1"])
                 eventually(is_so, what)
                 up.send_signal(signal.SIGKILL)
                 up.wait()
-                lab.down()
+                lab.lab("down")
                 self.assert_nothing_left(lab.prefix)
 
     def test_an_interrupted_up_cleans_up_after_itself(self):
@@ -142,11 +144,11 @@ class LabItself(unittest.TestCase):
             return lab.status()["vm1-1"]["programs"][0]
 
         self.assertEqual(nginx()["state"], "running")
-        lab.kill("vm1-1", "STOP")
+        lab.lab("kill", "vm1-1", "STOP")
         self.assertEqual(nginx()["state"], "stopped")
-        lab.kill("vm1-1")
+        lab.lab("kill", "vm1-1")
         self.assertEqual(nginx()["state"], "dead")
-        lab.start("vm1-1")
+        lab.lab("start", "vm1-1")
         eventually(lambda: lab.exec("vm1-1", "curl", "-sS", "http://10.1.1.11:8080/", check=False).stdout == "vm1-1\n", "nginx serves")
         lab.down()
 

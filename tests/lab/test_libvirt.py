@@ -8,6 +8,7 @@ import subprocess
 import unittest
 import uuid
 
+from classes import long_tier
 from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 
 VM, VIP, CLIENT, PORT = "vm1-1", "203.0.113.10", "198.51.100.11", 7000
@@ -46,6 +47,7 @@ DOMAIN = """<domain type="qemu" xmlns:qemu="http://libvirt.org/schemas/domain/qe
 </devices><qemu:commandline>{memory}</qemu:commandline></domain>"""
 
 
+@long_tier
 class Libvirt(unittest.TestCase):
     def start_daemon(self, host):
         """Returns its URI."""

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import unittest
 
+from classes import long_tier, sharp
 from harness import REPOSITORY, TOOLS, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 
 import migration  # of deploy/lab, which harness has put on the path
@@ -65,8 +66,7 @@ class Moves(MovesTest):
         self.lab.apply({"vip": CALLERS, "tenant": "test", "snat": {"dips": [dip("vm3-1")]}})
         self.lab.apply({"vip": WHOLE, "tenant": "test", "vm": {"dip": dip(VM), "as_is": True}})
         self.lab.exec(VM, "ip", "address", "add", f"{WHOLE}/32", "dev", "eth0")
-        self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"fastpath": {"prefixes": ["203.0.113.0/24"]},
-                                                                            "snat": {"never": ["10.0.0.0/8", "2001:db8:1::/48"]}}))
+        self.lab.apply_settings(fastpath={"prefixes": ["203.0.113.0/24"]}, snat={"never": ["10.0.0.0/8", "2001:db8:1::/48"]})
         self.lab.anantactl("fastpath", "on", "--wait")
         for vip in (CALLERS, WHOLE):
             self.lab.wait_announced(vip)
@@ -201,6 +201,7 @@ class Moves(MovesTest):
         self.hook("host2", "prepare", VM).check_returncode()
         self.assertEqual((self.row()["host"], "move" in self.row()), ("host2", False))
 
+    @sharp
     def test_the_hook_of_libvirt_outlasts_a_leader(self):
         """Its command goes to a leader that never answers."""
         self.up(managers=3)
@@ -214,6 +215,7 @@ class Moves(MovesTest):
             self.assertEqual((done.returncode, sorted(attached)), (0, dips), done.stderr)
 
 
+@long_tier
 class Guests(MovesTest):
     def test_emulated_machines_are_migrated_during_transfers(self):
         """The first one has a tap, the second one a vhost-user card."""

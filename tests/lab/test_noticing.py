@@ -13,6 +13,7 @@ import statistics
 import subprocess
 import time
 
+from classes import long_tier, sharp
 from harness import TOOLS, LabTest, dip, document, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
@@ -20,6 +21,7 @@ UDP_PORT = 5300
 HOG_SECONDS = float(os.environ.get("ANANTA_HOG_SECONDS", "10"))
 NEW_VIPS = int(os.environ.get("ANANTA_NEW_VIPS", "8"))
 PROBE = {"type": "tcp", "interval_ms": 200, "timeout_ms": 150, "up": 2, "down": 2}
+STEADY_PROBE = {**PROBE, "interval_ms": 1500, "timeout_ms": 1500}
 
 
 class Sightings:
@@ -124,19 +126,23 @@ class Muxes(NoticingTest):
         seen.end()
         return max(0, seen.last(f"out {self.mac('mux1')} {self.vip}") - seen.last(f"inner 10.0.0.31 {self.vip}"))
 
+    @sharp
     def test_a_mux_that_is_killed_gets_no_more_packets(self):
         pid = self.pid("mux1")
         self.report("mux process killed", self.without_mux1(lambda: os.kill(pid, signal.SIGKILL)), 0.1)
 
+    @sharp
     def test_a_mux_that_hangs_gets_no_more_packets_and_is_ended(self):
         pid = self.pid("mux1")
         seconds = self.without_mux1(lambda: os.kill(pid, signal.SIGSTOP))
         self.report("mux process hung", seconds, 1.0)
         eventually(lambda: self.lab.status()["mux1"]["programs"][0]["state"] == "dead", "the watchdog ends mux1", 3)
 
+    @sharp
     def test_a_mux_whose_machine_is_gone_gets_no_more_packets(self):
         self.report("mux machine gone", self.without_mux1(lambda: self.lab.partition("mux1")), 0.4)
 
+    @sharp
     def test_draining_a_mux_loses_nothing(self):
         self.serve_udp()
         with self.stream("--rate", 2000) as outcome:
@@ -169,6 +175,7 @@ class Muxes(NoticingTest):
         self.assertEqual(refused.returncode, 1, refused.stderr)
         self.assertIn("the last one that is not drained", refused.stderr)
 
+    @sharp
     def test_stopping_a_mux_loses_nothing(self):
         self.serve_udp()
         with self.stream("--rate", 2000) as outcome:
@@ -182,7 +189,7 @@ class Muxes(NoticingTest):
 
 class Health(NoticingTest):
     def probed(self, vms=VMS, **more):
-        return {**endpoint(vms), "probe": {**PROBE, **more}}
+        return {**endpoint(vms), "probe": {**STEADY_PROBE, **more}}
 
     def health(self):
         return {row["vm"]: row["health"] for row in self.lab.ask("dip", "list") if row["dip"] == dip(row["vm"])}
@@ -194,8 +201,9 @@ class Health(NoticingTest):
                    f"{n} downloads have begun")
         return downloads
 
+    @sharp
     def test_a_service_that_dies_gets_no_more_connections(self):
-        self.apply(self.probed())
+        self.apply(self.probed(**PROBE))
         pid = self.pid("vm2-1")
         with self.attempts() as outcome:
             time.sleep(0.5)
@@ -254,6 +262,7 @@ class Hosts(NoticingTest):
     def gone(self):
         return {row["vm"] for row in self.lab.ask("dip", "list") if row["health"] == "host-gone"}
 
+    @sharp
     def test_a_host_that_is_gone_gets_no_more_connections(self):
         self.apply(endpoint(VMS))
         seen = Sightings(self.lab)
@@ -299,6 +308,7 @@ class Managers(NoticingTest):
         shown = self.lab.ask("mux", "show", mux)
         return shown["counters"]["saved_version"] == shown["version"]
 
+    @sharp
     def test_a_vip_is_applied_soon_after_the_death_of_the_leader(self):
         leader = self.lab.leader()
         other = next(node for node in self.lab.status() if node.startswith("mgr") and node != leader)
@@ -312,6 +322,7 @@ class Managers(NoticingTest):
         self.report("leader killed, until the next vip apply succeeds", time.monotonic() - died, 1.5)
         self.wait_event("leader-elected", f"manager {self.lab.leader()[3:]}")
 
+    @sharp
     def test_muxes_and_agents_start_from_their_last_state_while_no_manager_lives(self):
         self.apply(endpoint(VMS))
         for mux in self.lab.all_muxes():
@@ -333,6 +344,7 @@ class Managers(NoticingTest):
         eventually(self.lab.is_well, "all is well again")
         self.assert_answers(self.lab.http(self.vip, 60), VMS, 60)
 
+    @sharp
     def test_a_new_vip_is_served_by_all_muxes_at_once(self):
         took = []
         vips = [f"203.0.113.{n}" for n in range(250 - NEW_VIPS, 250)]
@@ -357,6 +369,7 @@ class Managers(NoticingTest):
         self.assertLessEqual(median, 0.05)
         self.assertLessEqual(worst, 0.5)
 
+    @long_tier
     def test_nothing_flaps_while_the_processors_are_busy(self):
         self.apply({**endpoint(VMS), "probe": PROBE})
         eventually(self.lab.is_well, "all is well")

@@ -4,10 +4,12 @@ import json
 import signal
 import time
 
+from classes import sharp
 from harness import TOOLS, endpoint, eventually
 from test_noticing import VMS, NoticingTest
 
 
+@sharp
 class Overload(NoticingTest):
     MAX_PPS = 1000
 
@@ -77,8 +79,7 @@ class Overload(NoticingTest):
         other = "203.0.113.253"
         self.apply(endpoint(VMS))
         self.apply(endpoint(VMS), vip=other)
-        self.addCleanup(lambda: self.lab.anantactl("settings", "reset"))
-        self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"overload": {"restore_s": 1}}))
+        self.lab.apply_settings(overload={"restore_s": 1})
         self.lab.anantactl("vip", "policy", self.vip, "--on-overload", "blackhole")
         self.lab.configure("mux2", max_pps=500)
         self.configure_mux1(max_pps=500)

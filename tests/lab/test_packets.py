@@ -10,12 +10,12 @@ ROUTER = "router1"
 
 
 class PacketTest(LabTest):
-    def client(self, *argv, check=True, timeout_s=60):
+    def in_client(self, *argv, check=True, timeout_s=60):
         return self.lab.exec("client1", *argv, check=check, timeout_s=timeout_s)
 
     def ping(self, vip, *more):
         """How many of 5 pings were answered."""
-        said = self.client("ping", "-n", "-c", "5", "-i", "0.2", "-W", "2", *more, vip, check=False).stdout
+        said = self.in_client("ping", "-n", "-c", "5", "-i", "0.2", "-W", "2", *more, vip, check=False).stdout
         return int(re.search(r"(\d+) received", said).group(1)), said
 
     def narrow(self, mtu):
@@ -37,7 +37,7 @@ class Pings(PacketTest):
         self.apply(endpoint(["vm1-1"]))
         for kind in ("-I", "-U", "-T"):
             with self.subTest(kind):
-                said = self.client("traceroute", "-n", kind, *(("-p", "80") if kind == "-T" else ()), "-q", "1", "-w", "1", "-m", "6", self.vip).stdout
+                said = self.in_client("traceroute", "-n", kind, *(("-p", "80") if kind == "-T" else ()), "-q", "1", "-w", "1", "-m", "6", self.vip).stdout
                 hops = [line.split()[1] for line in said.splitlines()[1:]]
                 self.assertEqual(hops[-1], self.vip, said)
                 self.assertLessEqual(len(hops), 3, said)
@@ -55,7 +55,7 @@ class Fragments(PacketTest):
                   "    assert got == b'vm2-1 ' + data, size\n"
                   "    ok += 1\n"
                   "print(ok)\n")
-        self.assertEqual(self.client("python3", "-c", script).stdout.strip(), "8")
+        self.assertEqual(self.in_client("python3", "-c", script).stdout.strip(), "8")
 
     def test_large_datagrams_of_a_vm_leave_by_snat(self):
         self.addCleanup(lambda: self.lab.anantactl("vip", "delete", self.vip, check=False))
@@ -66,7 +66,7 @@ class Fragments(PacketTest):
                   "s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.settimeout(5)\n"
                   "for size in (100, 2000, 9000):\n"
                   "    data = bytes(i * 5 & 255 for i in range(size))\n"
-                  f"    s.sendto(data, ('198.51.100.11', {UDP_PORT + 1})); got = s.recv(65536)\n"
+                  f"    s.sendto(data, ('{self.client}', {UDP_PORT + 1})); got = s.recv(65536)\n"
                   "    assert got == b'client1 ' + data, size\n"
                   "print('whole')\n")
         eventually(lambda: self.lab.exec("vm1-2", "python3", "-c", script, timeout_s=30).stdout.strip() == "whole", "datagrams come back whole")
@@ -83,7 +83,7 @@ class Silence(PacketTest):
         self.lab.apply({**document(self.vip, endpoint(["vm1-1"], port=SILENT_PORT, dip_port=SILENT_PORT)), "idle": {"tcp_s": 10, "reset": True}})
         self.lab.wait_announced(self.vip)
         connect = f"import socket\ns = socket.create_connection(('{self.vip}', {SILENT_PORT})); s.settimeout(60)\n"
-        self.assertEqual(self.client("python3", "-c", connect + talk, timeout_s=90).stdout, "reset\n")
+        self.assertEqual(self.in_client("python3", "-c", connect + talk, timeout_s=90).stdout, "reset\n")
         self.assertEqual(server.communicate(timeout=10)[0], "reset\n")
 
 

@@ -14,12 +14,12 @@ class PlainTraffic(LabTest):
         self.assertTrue(self.fetch("vm1-1", "vm3-2").startswith(f"vm3-2 {dip('vm1-1')}:"))
 
     def test_a_client_reaches_a_dip_directly(self):
-        self.assertTrue(self.fetch("client1", "vm2-1").startswith("vm2-1 198.51.100.11:"))
+        self.assertTrue(self.fetch("client1", "vm2-1").startswith(f"vm2-1 {self.client}:"))
 
     def test_a_large_transfer_between_dips_has_the_right_checksum(self):
         said = self.lab.exec("vm1-1", "sh", "-c", f"curl -sS --max-time 60 http://{dip('vm2-1')}:8080/big | sha256sum").stdout
         self.assertEqual(said.split()[0], self.lab.big_checksum())
 
     def test_vms_ping_each_other_and_the_outside(self):
-        for address in (dip("vm1-2"), dip("vm2-1"), "198.51.100.11"):
+        for address in (dip("vm1-2"), dip("vm2-1"), self.client):
             self.assertIn(" 3 received", self.lab.exec("vm1-1", "ping", "-c", 3, "-i", "0.05", "-W", 2, address).stdout)

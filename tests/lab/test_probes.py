@@ -3,6 +3,7 @@
 import json
 import time
 
+from classes import sharp
 from harness import TOOLS, dip, dip6, document, endpoint, eventually
 from tools.real_servers import VMS, ServersTest
 
@@ -85,13 +86,14 @@ class Causes(ServersTest):
                    (9052, {"type": "grpcs", "service": "down"}, "grpcs 9052 down: NOT_SERVING"))
 
 
+@sharp
 class DeadServer(ServersTest):
     def test_a_udp_server_that_ends_gets_no_new_client_after_the_probes_time(self):
         servers = [self.lab.serve(vm, "udp-echo", 7009, vm) for vm in VMS]
         self.apply_probed(document(self.vip, {**endpoint(VMS, 7, 7009, "udp"), "probe": {"type": "udp", **QUICK}}))
         clients = self.lab.spawn("client1", "python3", f"{TOOLS}/new_clients.py", self.vip, 7, 4)
         self.assertEqual(clients.stdout.readline(), "begun\n")
-        reached = self.watch(VMS[1], "udp dport 7009 ip saddr 198.51.100.11")
+        reached = self.watch(VMS[1], f"udp dport 7009 ip saddr {self.client}")
         eventually(reached.packets, f"{VMS[1]} gets clients")
         servers[1].kill()
         ended = time.monotonic()

@@ -8,11 +8,11 @@ ATTEMPTS = 24  # that all come to one of two VMs happens once in eight million r
 
 
 class Services(ServersTest):
-    def client(self, script):
+    def in_client(self, script):
         return self.lab.exec("client1", "sh", "-ec", script).stdout
 
     def assert_both_answer(self, command):
-        answers = self.client(f"for i in $(seq {ATTEMPTS}); do {command}; echo; done").replace('"', "").split()
+        answers = self.in_client(f"for i in $(seq {ATTEMPTS}); do {command}; echo; done").replace('"', "").split()
         self.assertEqual((len(answers), sorted(set(answers))), (ATTEMPTS, VMS))
 
     def test_web(self):
@@ -32,7 +32,7 @@ class Services(ServersTest):
 
     def test_wireguard(self):
         nodes = {VMS[0]: "10.99.0.1", "client1": "10.99.0.2"}
-        keys = {node: self.client("wg genkey") for node in nodes}
+        keys = {node: self.in_client("wg genkey") for node in nodes}
         public = {node: self.lab.exec(node, "wg", "pubkey", stdin=key).stdout.strip() for node, key in keys.items()}
         self.apply_example("wireguard")
         for i, (node, other) in enumerate((list(nodes), list(nodes)[::-1])):
@@ -43,7 +43,7 @@ class Services(ServersTest):
             self.lab.exec(node, "wg", "set", interface, "private-key", "/dev/stdin", "listen-port", 51820, "peer", public[other],
                           "allowed-ips", nodes[other], *(["endpoint", f"{self.vip}:51820"] if node == "client1" else []), stdin=keys[node])
             self.lab.exec(node, "sh", "-ec", f"ip addr add {nodes[node]}/24 dev {interface}; ip link set {interface} up")
-        self.assertEqual(self.client(f"curl -fsS -m 20 http://{nodes[VMS[0]]}:8080/").strip(), VMS[0])
+        self.assertEqual(self.in_client(f"curl -fsS -m 20 http://{nodes[VMS[0]]}:8080/").strip(), VMS[0])
 
     def test_tftp(self):
         for vm in VMS:
@@ -62,8 +62,8 @@ class Services(ServersTest):
             self.lab.spawn(vm, "gtlsserver", "--quiet", f"--htdocs={self.directory / vm}", "0.0.0.0", 8443, self.key, self.certificate)
             self.wait_listening(vm, "udp/8443")
         self.apply_example("quic")
-        over_tcp = self.client(f"curl -fsS -m 10 --cacert {self.certificate} --resolve www.example.com:443:{self.vip} https://www.example.com/")
+        over_tcp = self.in_client(f"curl -fsS -m 10 --cacert {self.certificate} --resolve www.example.com:443:{self.vip} https://www.example.com/")
         for _ in range(8):
-            self.client(f"gtlsclient --quiet --exit-on-all-streams-close --download={self.directory} {self.vip} 443 https://www.example.com/name")
+            self.in_client(f"gtlsclient --quiet --exit-on-all-streams-close --download={self.directory} {self.vip} 443 https://www.example.com/name")
             self.assertEqual((self.directory / "name").read_text(encoding="utf-8"), over_tcp + " " * 100000)
             (self.directory / "name").unlink()

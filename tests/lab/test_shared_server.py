@@ -2,6 +2,7 @@
 
 import json
 
+from classes import sharp
 from harness import LabTest, dip, endpoint
 
 SERVER = "vm2-1"
@@ -62,6 +63,7 @@ class SharedServer(LabTest):
         self.lab.wait_announced(outside)
         self.assertEqual(self.python("vm1-1", HOLD, *self.names).strip(), "16")
 
+    @sharp
     def test_a_lost_client_comes_again_at_the_other_vip(self):
         self.apply_both(endpoint([SERVER]))
         self.assertEqual(self.python("client1", LOSE, CLIENT_PORT, *self.names).split(), ["HTTP/1.1", "0"])

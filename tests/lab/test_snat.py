@@ -3,10 +3,10 @@
 import json
 import os
 
+from classes import elects, sharp
 from counters import AGENT_DROP_SNAT_EXHAUSTED
 from harness import TOOLS, LabTest, dip, endpoint, eventually
 
-CLIENT = "198.51.100.11"
 PORT = 7001
 PORTS = range(7001, 7021)
 FULL_PORTS = range(7201, 7206)  # of tests that fill a destination: others do not connect there
@@ -33,13 +33,11 @@ class SnatTest(LabTest):
         lab.apply({"vip": vip, "tenant": "test", "snat": snat(vms, **policy), **({"endpoints": list(endpoints)} if endpoints else {})})
         lab.wait_announced(vip)
 
-    def settings(self, lab=None, **snat_settings):
-        lab = lab or self.lab
-        lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"snat": snat_settings}))
-        self.addCleanup(lambda: lab.anantactl("settings", "reset", check=False))
+    def settings(self, **snat_settings):
+        self.lab.apply_settings(snat=snat_settings)
 
     def outbound(self, vm, kind, *arguments, lab=None, timeout_s=120):
-        return (lab or self.lab).tool(vm, "outbound", kind, CLIENT, *arguments, timeout_s=timeout_s)
+        return (lab or self.lab).tool(vm, "outbound", kind, self.client, *arguments, timeout_s=timeout_s)
 
     def tcp(self, vm, n=1, *more, ports=(PORT,), **kwargs):
         return self.outbound(vm, "tcp", *ports, "--connections", n, *more, **kwargs)
@@ -89,7 +87,7 @@ class Connections(SnatTest):
         self.use([VM])
         self.wait_ready(VM)
         ports = "{ " + ", ".join(f'"{mux}"' for mux in self.lab.all_muxes()) + " }"
-        seen = self.watch("fabric", f"oifname {ports} ip daddr {CLIENT}", family="bridge", hook="forward")
+        seen = self.watch("fabric", f"oifname {ports} ip daddr {self.client}", family="bridge", hook="forward")
         naked = self.watch("client1", f"ip saddr {dip(VM)}")
         outcome = self.tcp(VM, 50)
         self.assert_all_open(outcome, 50)
@@ -137,11 +135,11 @@ class Connections(SnatTest):
         self.use([VM])
         self.wait_ready(VM)
         naked = self.watch("client1", f"ip saddr {dip(VM)}")
-        self.assertIn(" 5 received", self.lab.exec(VM, "ping", "-c", 5, "-i", "0.05", "-W", 2, CLIENT).stdout)
+        self.assertIn(" 5 received", self.lab.exec(VM, "ping", "-c", 5, "-i", "0.05", "-W", 2, self.client).stdout)
         for method in ("-I", "-U", "-T"):
-            hops = self.lab.exec(VM, "traceroute", "-n", "-q", 1, "-w", 2, "-m", 5, method, CLIENT).stdout.splitlines()[1:]
+            hops = self.lab.exec(VM, "traceroute", "-n", "-q", 1, "-w", 2, "-m", 5, method, self.client).stdout.splitlines()[1:]
             self.assertIn("10.0.0.1 ", hops[0] + " ", f"traceroute {method}")
-            self.assertIn(f"{CLIENT} ", hops[-1] + " ", f"traceroute {method}")
+            self.assertIn(f"{self.client} ", hops[-1] + " ", f"traceroute {method}")
         self.assertEqual(naked.packets(), 0)
 
     def test_an_icmp_error_reaches_the_socket_that_caused_it(self):
@@ -169,7 +167,7 @@ class Connections(SnatTest):
         self.use([VM])
         self.wait_ready(VM)
         naked = self.watch("client1", f"ip saddr {dip(VM)}")
-        self.lab.exec(VM, "ping", "-c", 2, "-i", "0.05", "-W", 1, "-s", 4000, CLIENT, check=False)
+        self.lab.exec(VM, "ping", "-c", 2, "-i", "0.05", "-W", 1, "-s", 4000, self.client, check=False)
         self.assertEqual(naked.packets(), 0)
 
     def test_a_large_upload_and_download(self):
@@ -201,15 +199,16 @@ class Exhaustion(SnatTest):
 
     def hold(self, vm, port, n, seconds, n_open):
         """Opens n connections beside the test and keeps them; returns once n_open of them are open."""
-        child = self.lab.spawn(vm, "python3", f"{TOOLS}/outbound.py", "tcp", CLIENT, port, "--connections", n, "--hold", seconds, "--reset")
+        child = self.lab.spawn(vm, "python3", f"{TOOLS}/outbound.py", "tcp", self.client, port, "--connections", n, "--hold", seconds, "--reset")
 
         def are_open():
             agent = next(row for row in self.pool()["dips"] if row["dip"] == dip(vm))["agent"]
-            return {(b["address"], b["port"]): b["ports"] for b in agent["busiest"]}.get((CLIENT, port)) == n_open
+            return {(b["address"], b["port"]): b["ports"] for b in agent["busiest"]}.get((self.client, port)) == n_open
 
         eventually(are_open, f"{n_open} connections to port {port}")
         return child
 
+    @sharp
     def test_a_vm_is_told_at_once(self):
         self.use([VM], prealloc_ports=16, max_ports_per_dip=16)
         self.wait_ready(VM)
@@ -221,7 +220,7 @@ class Exhaustion(SnatTest):
         self.assertLess(outcome["refused_ms"]["max"], 500)
         self.assertGreaterEqual(self.lab.counters("host", "host1")[AGENT_DROP_SNAT_EXHAUSTED] - before, 8)
         self.assertEqual(naked.packets(), 0)
-        eventually(lambda: any("snat-exhausted" in line and dip(VM) in line and CLIENT in line for line in self.lab.log_tail("host1", 50)),
+        eventually(lambda: any("snat-exhausted" in line and dip(VM) in line and self.client in line for line in self.lab.log_tail("host1", 50)),
                    "an event names the DIP and the destination")
 
     def test_a_vm_that_was_refused_is_served_as_soon_as_there_are_ports(self):
@@ -254,7 +253,7 @@ class Exhaustion(SnatTest):
         row = next(row for row in self.pool()["dips"] if row["dip"] == dip("vm3-2"))
         self.assertEqual((row["leased"], row["limit"]), (16, 16))
         self.assertGreater(row["agent"]["refused"], 0)
-        self.assertIn(f"{CLIENT}:7204", self.lab.anantactl("snat", "show", self.vip).stdout)
+        self.assertIn(f"{self.client}:7204", self.lab.anantactl("snat", "show", self.vip).stdout)
         child.communicate(timeout=30)
 
 
@@ -264,7 +263,7 @@ class Survival(SnatTest):
         self.serve_peers()
 
     def long(self, vm, seconds, lab=None):
-        child = (lab or self.lab).spawn(vm, "python3", f"{TOOLS}/outbound.py", "long", CLIENT, PORT, "--hold", seconds)
+        child = (lab or self.lab).spawn(vm, "python3", f"{TOOLS}/outbound.py", "long", self.client, PORT, "--hold", seconds)
         self.assertEqual(child.stdout.readline().split()[:2], ["open", self.vip])
         return child
 
@@ -288,12 +287,13 @@ class Survival(SnatTest):
         self.lab.kill("mux1")
         self.lab.wait_announced(self.vip, ["mux2"])
         self.assert_all_open(self.tcp(VM, 400, "--rate", 800, "--reset"), 400)
-        child = self.lab.spawn(VM, "python3", f"{TOOLS}/outbound.py", "tcp", CLIENT, PORT, "--connections", 300, "--hold", 6, "--reset")
+        child = self.lab.spawn(VM, "python3", f"{TOOLS}/outbound.py", "tcp", self.client, PORT, "--connections", 300, "--hold", 6, "--reset")
         self.lab.start("mux1")
         self.lab.wait_announced(self.vip)
         outcome = json.loads(child.communicate(timeout=60)[0])
         self.assert_all_open(outcome, 300)
 
+    @elects
     def test_an_agent_keeps_its_leases_and_flows_over_a_restart_without_managers(self):
         self.use([VM])
         self.wait_ready(VM)
@@ -313,12 +313,13 @@ class Survival(SnatTest):
         eventually(lambda: self.tcp(VM, 300, "--rate", 600, "--reset")["errors"] == {}, "more ports are leased again")
         self.assert_sound()
 
+    @sharp
     def test_the_leader_dies_in_a_storm_of_requests(self):
         vms = ["vm1-1", "vm1-2", "vm2-1", "vm2-2", "vm3-1", "vm3-2"]
         self.use(vms, prealloc_ports=8)
         for vm in vms:
             self.wait_ready(vm)
-        storm = [self.lab.spawn(vm, "python3", f"{TOOLS}/outbound.py", "tcp", CLIENT, PORT, "--connections", 600, "--rate", 150,
+        storm = [self.lab.spawn(vm, "python3", f"{TOOLS}/outbound.py", "tcp", self.client, PORT, "--connections", 600, "--rate", 150,
                                 "--timeout", 20, "--reset") for vm in vms]
         eventually(lambda: sum(self.leased(vm) for vm in vms) > 100 * len(vms), "the storm has begun")
         leader = self.lab.leader()
@@ -392,6 +393,7 @@ class Survival(SnatTest):
         eventually(is_unused, "other ports are used")
 
 
+@sharp
 class Fencing(SnatTest):
     def test_a_hung_mux_is_not_waited_for(self):
         self.serve_peers()

@@ -2,6 +2,7 @@
 
 import json
 
+from classes import sharp
 from harness import TOOLS, LabTest, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
@@ -17,6 +18,7 @@ class Sources(LabTest):
     def in_use(self):
         return self.lab.counters("mux", "mux1")["encap_sources"]
 
+    @sharp
     def test_hosts_see_many_sources_of_a_mux_and_no_connection_is_lost(self):
         self.apply(endpoint(VMS))
         self.apply(endpoint(VMS, family=6), vip=self.vip6)

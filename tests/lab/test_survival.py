@@ -3,12 +3,14 @@
 import concurrent.futures
 import itertools
 import json
+import os
 import pathlib
 import random
 import signal
 import time
 
 import counters
+from classes import elects
 from harness import TOOLS, LabTest, dip, document, endpoint, eventually
 
 PORT = 9000
@@ -46,7 +48,7 @@ class SurvivalTest(LabTest):
         super().setUp()
         self.servers = {}
         self.dip_port = next(self.dip_ports)
-        self.lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"health": self.health}))
+        self.lab.apply_settings(health=self.health)
 
     def serve(self, vms=VMS):
         for vm in vms:
@@ -80,14 +82,14 @@ class SurvivalTest(LabTest):
         self.assertEqual((outcome["opened"], outcome["broken"]), (n, {}), outcome)
         return set(outcome["by_vm"]) | set(outcome["udp"]["by_vm"])
 
-    def wait_newcomers(self, vms, deadline_s=30):
+    def wait_newcomers(self, vms):
         """Until muxes and agents have heard of a change: new ones go to these VMs and no others."""
         def are_right():
             got = self.newcomers()
             self.assertEqual(got, set(vms))
             return True
 
-        eventually(are_right, f"new connections go to {sorted(vms)}", deadline_s)
+        eventually(are_right, f"new connections go to {sorted(vms)}")
 
     def assert_unbroken(self, load):
         outcome = load.end()
@@ -196,7 +198,7 @@ class Draining(SurvivalTest):
         self.assertEqual([row["dip"] for row in shown["drained"]], [dip(VMS[0])])
         self.assertEqual({len(e["generations"]) for e in shown["endpoints"]}, {2})
         self.assert_unbroken(load)
-        eventually(lambda: self.row(VMS[0])["flows"] == 0, "none is left", deadline_s=60)
+        eventually(lambda: self.row(VMS[0])["flows"] == 0, "none is left")
         self.lab.anantactl("dip", "undrain", dip(VMS[0]))
         self.wait_newcomers(VMS[:3])
         self.assertEqual(self.row(VMS[0])["state"], "attached")
@@ -266,8 +268,8 @@ class Pins(SurvivalTest):
         self.change(VMS)
         self.wait_newcomers(VMS)
         cluster = self.lab.ask("cluster", "status")["cluster_id"]
-        self.lab.anantactl("apply", "-f", "-", "--wait", stdin='{"settings": {"walls": {"infrastructure": "open"}}}')  # so that the VM's get there
-        for node, source in (("client1", "198.51.100.11"), (VMS[0], dip(VMS[0])), ("host2", "10.0.0.102")):
+        self.lab.apply_settings(health=self.health, walls={"infrastructure": "open"})  # so that the VM's get there
+        for node, source in (("client1", self.client), (VMS[0], dip(VMS[0])), ("host2", "10.0.0.102")):
             with self.subTest(node):
                 self.assert_counted(counters.MUX_DROP_PIN_FORGED,
                                     lambda node=node, source=source: self.send(node, "pin", source, "10.0.0.31", cluster, self.vip, PORT, dip(VMS[1])))
@@ -364,10 +366,9 @@ class Trouble(SurvivalTest):
             [lambda: self.lab.start("mux2"), lambda: self.undrain("vm1-1")],
         ]
 
+    @elects
     def test_nothing_breaks_in_a_minute_of_trouble(self):
-        seed = random.getrandbits(32)
-        print(f"\n  seed {seed}", flush=True)
-        pauses = random.Random(seed)
+        pauses = random.Random(os.environ["ANANTA_TEST_SEED"])
         self.use(self.weights)
         load = self.load(CONNECTIONS, UDP_FLOWS)
         began = time.monotonic()

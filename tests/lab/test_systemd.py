@@ -10,6 +10,7 @@ import sys
 import unittest
 import unittest.mock
 
+from classes import long_tier
 from harness import REPOSITORY, Labs, LabTest, dip, document, endpoint, eventually
 from machine import BUILD, Machine
 from test_hardening import EXPOSURE_MAX
@@ -57,6 +58,7 @@ def user_of(machine):
     return machine.run("ps", "-o", "user:32=", "-p", machine.show("MainPID")["MainPID"]).stdout.strip()
 
 
+@long_tier
 class Machines(unittest.TestCase):
     def boot(self, node, build=BUILD, paths=None, shared=(), **fields):
         for program in PROGRAMS[node.rstrip("0123456789")]:

@@ -4,6 +4,7 @@ import json
 import pathlib
 import tempfile
 
+from classes import elects, sharp
 from harness import LabTest, dip, document, endpoint, eventually
 
 MANY_VIPS = 400
@@ -23,6 +24,7 @@ class Transactions(LabTest):
     def apply_all(self, documents, *more, **how):
         return self.lab.anantactl("--timeout", 30, "apply", "-f", "-", *more, stdin=json.dumps(documents), **how)
 
+    @sharp
     def test_a_change_is_acknowledged_by_all_muxes_and_agents(self):
         self.apply(endpoint(["vm1-1"]))
         doc = document(self.vip, endpoint(["vm1-1", "vm2-1"]))
@@ -85,6 +87,7 @@ class Transactions(LabTest):
         for download in downloads:
             self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
 
+    @elects
     def test_a_change_whose_leader_dies_half_way_is_made_as_a_whole_or_not(self):
         self.addCleanup(self.prune_all)
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:

@@ -2,6 +2,7 @@
 
 import json
 
+from classes import sharp
 from harness import LabTest, endpoint, eventually
 
 
@@ -28,6 +29,7 @@ class Transfers(LabTest):
         self.assertEqual({self.lab.checksum_of(download) for download in downloads}, {self.lab.big_checksum()})
 
 
+@sharp
 class Iperf(LabTest):
     """iperf3 over both families, through the muxes on the way in; small loads, since all nodes share the machine."""
 
@@ -36,7 +38,7 @@ class Iperf(LabTest):
     def run_iperf(self, vip, *more):
         server = self.lab.spawn("vm1-1", "iperf3", "-s", "-1", "-p", self.PORT)
         eventually(lambda: f":{self.PORT} " in self.lab.exec("vm1-1", "ss", "-Hltn").stdout, "iperf3 listens")
-        said = self.lab.exec("client1", "iperf3", "-J", "-c", vip, "-p", self.PORT, "-t", "3", *more, check=False, timeout_s=30).stdout
+        said = self.lab.exec("client1", "iperf3", "-J", "-c", vip, "-p", self.PORT, *more, check=False, timeout_s=30).stdout
         server.wait(timeout=10)
         result = json.loads(said)
         self.assertNotIn("error", result)
@@ -51,8 +53,8 @@ class Iperf(LabTest):
             with self.subTest(f"{protocol} over IPv{family}"):
                 vip = self.vip if family == 4 else self.vip6
                 if protocol == "tcp":
-                    self.assertGreater(self.run_iperf(vip)["sum_received"]["bytes"], 10_000_000)
+                    self.assertGreater(self.run_iperf(vip, "-t", 1)["sum_received"]["bytes"], 10_000_000)
                 else:
-                    result = self.run_iperf(vip, "-u", "-b", "20M", "-l", "1200")["sum"]
+                    result = self.run_iperf(vip, "-t", 3, "-u", "-b", "20M", "-l", "1200")["sum"]
                     self.assertGreater(result["packets"], 5000)
                     self.assertLess(result["lost_percent"], 1)

@@ -1,6 +1,5 @@
 """What the key of one host is worth, and how it is taken back: with the real programs, while connections go on."""
 
-import json
 import pathlib
 
 from harness import LabTest, Labs, document, endpoint, eventually
@@ -34,7 +33,7 @@ class TrustTest(LabTest):
 
         key = lab.replicas()[0]["counters"]["key_signing"]
         for ownership in ("open", "enforced"):
-            lab.anantactl("settings", "apply", "-f", "-", stdin=json.dumps({"security": {"ownership": ownership}}))
+            lab.apply_settings(security={"ownership": ownership})
             self.assertEqual("any host can attach any DIP" in lab.anantactl("cluster", "status").stdout, ownership == "open")
             key = eventually(lambda after=key: keys_settle(after), f"the keys follow ownership {ownership}")
 

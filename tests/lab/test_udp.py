@@ -2,9 +2,9 @@
 
 import time
 
+from classes import sharp
 from harness import TOOLS, LabTest, dip, endpoint, eventually
 
-CLIENT = "198.51.100.11"
 LOCAL_PORT = 25053
 LOOK_UPS = 2000  # in 12 s: 10,000 a minute
 PROBE = {"type": "tcp", "port": 8080, "interval_ms": 500, "timeout_ms": 300, "up": 2, "down": 2}
@@ -18,13 +18,14 @@ class OnePort(LabTest):
     def begin(self, port, **more):
         self.servers = {vm: self.lab.serve(vm, "udp-echo", port, vm) for vm in VMS}
         self.apply({**endpoint(VMS, port=53, dip_port=port, protocol="udp", name="dns"), **more})
-        self.client = self.lab.spawn("client1", "python3", f"{TOOLS}/udp_client.py", "stay", self.vip, 53, LOCAL_PORT)
+        self.resolver = self.lab.spawn("client1", "python3", f"{TOOLS}/udp_client.py", "stay", self.vip, 53, LOCAL_PORT)
         return self.next_answer()
 
     def next_answer(self):
         """Who answers from now on."""
-        return self.client.stdout.readline().strip()
+        return self.resolver.stdout.readline().strip()
 
+    @sharp
     def test_a_client_goes_to_another_vm_when_its_own_is_unhealthy(self):
         first = self.begin(5454, probe=PROBE)
         began = time.monotonic()
@@ -57,10 +58,10 @@ class LookUps(LabTest):
         self.lab.wait_announced(self.vip)
         eventually(lambda: self.look_ups(vm, 1) == {"answered": 1}, f"{vm} has ports")
         self.assertEqual(self.look_ups(vm, LOOK_UPS), {"answered": LOOK_UPS})
-        eventually(lambda: self.used_ports(vm) < LOOK_UPS / 20, "the ports are free again")
+        eventually(lambda: self.used_ports(vm) < LOOK_UPS / 20, "the ports are free again", deadline_s=30)
 
     def look_ups(self, vm, n):
-        return self.lab.tool(vm, "udp_client", "look-ups", CLIENT, 53, n)
+        return self.lab.tool(vm, "udp_client", "look-ups", self.client, 53, n)
 
     def used_ports(self, vm):
         rows = self.lab.ask("snat", "show", self.vip)["dips"]

@@ -2,19 +2,24 @@
 through the agent, nothing stalls."""
 
 import json
+import unittest
 
+from classes import sharp
 from counters import AGENT_DROP_NO_BUFFER, AGENT_DROP_TX_FULL, AGENT_MISSED, AGENT_UPLINK_REFUSED
-from harness import Labs, LabTest, document, endpoint, eventually
+from harness import Labs, document, endpoint, eventually
 
 PORT = 5201
-SECONDS = 3
-BYTES_MIN = 10_000_000  # in SECONDS, on a machine that does much else
+SECONDS = 1
+BYTES_MIN = 10_000_000  # in SECONDS
 RETRANSMITTED_MAX = 0.01  # of the packets from the VM; those to it also meet the rings of 256 frames that a veth has in front of AF_XDP
 
 LOST = (AGENT_DROP_TX_FULL, AGENT_DROP_NO_BUFFER, AGENT_UPLINK_REFUSED, AGENT_MISSED)
 
 
-class Uplinks(LabTest):
+@sharp
+class Uplinks(unittest.TestCase):
+    vip = "203.0.113.10"
+
     def run_iperf(self, lab, *more):
         """The end of an iperf3 run from the client to the VM, as JSON has it."""
         server = lab.spawn("vm1-1", "iperf3", "-s", "-1", "-p", PORT)
@@ -26,6 +31,7 @@ class Uplinks(LabTest):
 
     def check_driver(self, letter, driver):
         lab = Labs.make(letter, managers=1, muxes=1, hosts=1, vms=1).up("--driver", driver)
+        self.addCleanup(lab.down)
         lab.apply(document(self.vip, endpoint(["vm1-1"]), endpoint(["vm1-1"], port=PORT, dip_port=PORT, name="iperf")))
         lab.wait_announced(self.vip)
         self.assertEqual(lab.checksum_of(lab.start_download(self.vip, "/big")), lab.big_checksum())
@@ -36,7 +42,6 @@ class Uplinks(LabTest):
         counted = lab.counters("host", "host1")
         lost = {name: counted[name] for name in LOST}
         self.assertEqual(set(lost.values()), {0}, lost)
-        lab.down()
 
     def test_vms_send_and_receive_by_af_xdp(self):
         self.check_driver("u", "af_xdp")

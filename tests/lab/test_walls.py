@@ -32,9 +32,6 @@ class Walls(LabTest):
             self.addCleanup(self.lab.anantactl, "dip", "set", address, "--tenant", "", "--groups", "", "--egress-pps", 0, "--wait")
             self.lab.anantactl("dip", "set", address, "--wait", *options)
 
-    def set_settings(self, **groups):
-        self.lab.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps({"settings": groups}))
-
     def serve(self, node):
         self.lab.serve(node, "tcp-echo", PORT)
         self.lab.serve(node, "udp-echo", PORT, node)
@@ -73,7 +70,7 @@ class Walls(LabTest):
         for vip, family in ((self.vip, 4), (self.vip6, 6)):
             self.apply(*(endpoint([DB], PORT, PORT, protocol, protocol, family) for protocol in ("tcp", "udp")), vip=vip)
         self.assert_reaches("client1", [self.vip, self.vip6], ["large ping", "ping"])  # muxes answer these
-        self.assertIn("security group", self.lab.anantactl("explain", "198.51.100.11", f"{self.vip}:{PORT}").stdout)
+        self.assertIn("security group", self.lab.anantactl("explain", self.client, f"{self.vip}:{PORT}").stdout)
         self.set_group("db", [{"direction": "in"}])
         self.assert_reaches("client1", [self.vip, self.vip6], ALL_WAYS)
 
@@ -113,7 +110,7 @@ class Walls(LabTest):
 
     def test_a_source_that_is_denied_loses_a_connection_that_has_left_the_muxes(self):
         callers = f"203.0.113.{next(self.last_byte)}"
-        self.set_settings(fastpath={"prefixes": ["203.0.113.0/24"]})
+        self.lab.apply_settings(fastpath={"prefixes": ["203.0.113.0/24"]})
         self.lab.apply({"vip": callers, "tenant": "other", "snat": {"dips": [dip(WEB)]}})
         self.lab.wait_announced(callers)
         served = endpoint([DB], PORT + 1, PORT + 1)
@@ -133,7 +130,7 @@ class Walls(LabTest):
         self.assert_reaches(WEB, dips(DB), ALL_WAYS)
         for node in (NEIGHBOUR, STRANGER):
             self.assert_reaches(node, dips(DB), ["large ping", "ping"])
-        self.set_settings(walls={"dips": "open"})
+        self.lab.apply_settings(walls={"dips": "open"})
         self.assert_reaches(STRANGER, dips(DB), ALL_WAYS)
 
     def test_infrastructure_is_closed_but_for_what_is_opened(self):
@@ -142,9 +139,9 @@ class Walls(LabTest):
         self.assert_reaches(DB, INFRASTRUCTURE, [])
         least = before + len(INFRASTRUCTURE) * len(ALL_WAYS)
         eventually(lambda: self.lab.counters("host", "host1")["drop_infrastructure"] >= least, "every attempt is counted")
-        self.set_settings(walls={"open": [{"prefix": f"{HOST2}/32", "protocol": "udp", "ports": PORT}]})
+        self.lab.apply_settings(walls={"open": [{"prefix": f"{HOST2}/32", "protocol": "udp", "ports": PORT}]})
         self.assert_reaches(DB, [HOST2], ["fragments", "udp"])
-        self.set_settings(walls={"infrastructure": "open"})
+        self.lab.apply_settings(walls={"infrastructure": "open"})
         self.assert_reaches(DB, [HOST2], ALL_WAYS)
 
     def test_a_vm_sends_no_more_than_its_limit(self):

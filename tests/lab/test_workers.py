@@ -36,7 +36,7 @@ class HostWorkers(LabTest):
 
     def test_a_vm_that_floods_does_not_hold_back_another(self):
         self.apply(endpoint(["vm1-2"]))
-        flood = self.lab.spawn("vm1-1", "python3", f"{TOOLS}/flood.py", "udp", "198.51.100.11:9", "--sources", f"{dip('vm1-1')}/32", "--rate", 200000,
+        flood = self.lab.spawn("vm1-1", "python3", f"{TOOLS}/flood.py", "udp", f"{self.client}:9", "--sources", f"{dip('vm1-1')}/32", "--rate", 200000,
                                "--seconds", 60)
         eventually(lambda: self.lab.counters("host", "host1")["vm_vm1_rx_packets"] > 10000, "a flood")
         self.assert_answers(self.lab.http(self.vip, connections=300), ["vm1-2"], 300)

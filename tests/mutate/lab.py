@@ -9,6 +9,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 from suites.lab import LabSuite  # noqa: E402  (found only now)
 from suites.processes import RUNNING  # noqa: E402
 from suites.report import Report  # noqa: E402
+from suites.tiers import LABS  # noqa: E402
 
 
 def interrupted(*_):
@@ -19,12 +20,12 @@ def main():
     directory, pattern = sys.argv[1:]
     signal.signal(signal.SIGTERM, interrupted)
     report = Report(pattern, is_strict=True)
-    suite = LabSuite(report, keep=False)
+    os.environ.setdefault("ANANTA_TEST_SEED", "1")
+    labs = LabSuite(report, directory)
     try:
-        suite.start(directory)
-        suite.finish()
-        suite.measure()
-        suite.close()
+        for test_class, profile in (LABS["lab-steady"], LABS["lab-sharp"]):
+            for job in labs.alone(labs.choose(test_class, profile), profile):
+                job.run()
     except KeyboardInterrupt:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
         RUNNING.interrupt()

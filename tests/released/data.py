@@ -34,7 +34,8 @@ def of_nobody(member):
 def unpacked(release):
     with tempfile.TemporaryDirectory() as directory:
         with tarfile.open(f"{release}/data.tar.xz") as archive:
-            archive.extractall(directory, filter="data")
+            archive.extraction_filter = getattr(tarfile, "data_filter", None)  # the Python of Debian 12 has none
+            archive.extractall(directory)
         yield directory
 
 

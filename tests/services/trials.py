@@ -16,7 +16,6 @@ from harness import Labs, dip, document, endpoint, eventually  # noqa: E402  (fo
 from tools.real_servers import VMS, ServersTest  # noqa: E402
 
 INSIDE = [str(HERE / "inside"), os.environ["ANANTA_SERVICES_ROOT"]]
-CLIENT = "198.51.100.11"
 EGRESS = "203.0.113.5"
 ATTEMPTS = 24  # that all come to one of two VMs happens once in eight million runs
 SNAKEOIL = "/etc/ssl/certs/ssl-cert-snakeoil.pem", "/etc/ssl/private/ssl-cert-snakeoil.key"
@@ -38,14 +37,14 @@ class Trial(ServersTest):
     def log(self, vm):
         return (self.directory / vm).read_text(encoding="utf-8", errors="replace")
 
-    def client(self, script, node="client1"):
+    def in_client(self, script, node="client1"):
         done = self.lab.exec(node, *INSIDE, f"VIP={self.vip}\n{script}", check=False)
         self.assertEqual(done.returncode, 0, f"{done.stdout[-1500:]}{done.stderr[-1500:]}\n{self.log(VMS[0])[-1000:]}\n{self.log(VMS[1])[-1000:]}")
         return done.stdout
 
     def answers(self, command, before=""):
         """The VMs whose names a command prints, which must succeed many times in a row."""
-        said = self.client(f"{before}\nfor i in $(seq {ATTEMPTS}); do\n{command}\ndone")
+        said = self.in_client(f"{before}\nfor i in $(seq {ATTEMPTS}); do\n{command}\ndone")
         return [vm for vm in VMS if vm in said]
 
     def let_probes_pass(self, n):
@@ -72,7 +71,7 @@ class Mail(Trial):
         self.assertEqual(self.answers(send), VMS)
         eventually(lambda: sum(self.log(vm).count("status=sent") for vm in VMS) == ATTEMPTS, "all mail is delivered")
         self.assertEqual(self.answers('curl -sSk -m 20 -u ann:secret "imaps://$VIP/INBOX;MAILINDEX=1"'), VMS)
-        self.assertIn(f"connect from unknown[{CLIENT}]", self.log(VMS[0]))
+        self.assertIn(f"connect from unknown[{self.client}]", self.log(VMS[0]))
         self.assertIn("lost connection after CONNECT from unknown[169.254.1.1]", self.log(VMS[0]))
 
 
@@ -89,7 +88,7 @@ class Infrastructure(Trial):
     def test_chrony(self):
         # -x and -Q: the clock is the machine's, and stays as it is.
         self.serve("ntp", "exec chronyd -d -x allow 'local stratum 8'", "udp/123")
-        self.assertIn("System clock wrong by", self.client('chronyd -Q -t 20 "server $VIP iburst maxsamples 1" 2>&1'))
+        self.assertIn("System clock wrong by", self.in_client('chronyd -Q -t 20 "server $VIP iburst maxsamples 1" 2>&1'))
 
     def test_chrony_without_a_source_is_unhealthy(self):
         self.lab.spawn(VMS[0], *INSIDE, "exec chronyd -d -x allow")
@@ -130,7 +129,7 @@ class Infrastructure(Trial):
             kadmin.local addprinc -pw secret ann
             exec krb5kdc -n""", "udp/88", "tcp/88")
         for limit, transport in ((1465, "dgram"), (1, "stream")):
-            trace = self.client(f"{config} {limit} $VIP > /etc/krb5.conf; echo secret | KRB5_TRACE=/dev/stdout kinit ann; klist")
+            trace = self.in_client(f"{config} {limit} $VIP > /etc/krb5.conf; echo secret | KRB5_TRACE=/dev/stdout kinit ann; klist")
             self.assertIn(f"from {transport} {self.vip}:88", trace)
             self.assertIn("krbtgt/EXAMPLE.COM", trace)
 
@@ -155,22 +154,22 @@ class Files(Trial):
                            FSAL { Name = MEM; } }' > /etc/ganesha/ganesha.conf
             exec ganesha.nfsd -F -L STDOUT""", "tcp/2049")
         eventually(lambda: all("NFS SERVER INITIALIZED" in self.log(vm) for vm in VMS), "the servers have started")
-        self.client("""
+        self.in_client("""
             head -c 3000 /dev/urandom > /tmp/sent  # libnfs 4.0 fails to write much more by NFSv4, also without a load balancer
             nfs-cp /tmp/sent "nfs://$VIP/data/file?version=4"
             nfs-cat "nfs://$VIP/data/file?version=4" | cmp - /tmp/sent""")
         self.lab.anantactl("vip", "apply", "--wait", "-f", "-", stdin=json.dumps({"vip": EGRESS, "tenant": "shop", "snat": {"dips": [dip("vm3-1")]}}))
         self.lab.wait_announced(EGRESS)
-        self.client('nfs-ls "nfs://$VIP/open?version=4"; ! nfs-ls "nfs://$VIP/data?version=4"', node="vm3-1")
+        self.in_client('nfs-ls "nfs://$VIP/open?version=4"; ! nfs-ls "nfs://$VIP/data?version=4"', node="vm3-1")
 
 
 class Sip(Trial):
     def test_kamailio(self):
         self.serve("sip", "mkdir -p /run/kamailio; exec kamailio -DD -E -n 1 -T --alias=$VIP:5060", "udp/5060")
-        answer = self.client(f"""
+        answer = self.in_client(f"""
             exec 3<> /dev/udp/$VIP/5060
-            printf '%s\\r\\n' "REGISTER sip:$VIP:5060 SIP/2.0" "Via: SIP/2.0/UDP {CLIENT};rport;branch=z9hG4bK1" "From: <sip:ann@$VIP:5060>;tag=1" \\
-                "To: <sip:ann@$VIP:5060>" "Call-ID: 1" "CSeq: 1 REGISTER" "Contact: <sip:ann@{CLIENT}>" "Max-Forwards: 70" "" > /tmp/request
+            printf '%s\\r\\n' "REGISTER sip:$VIP:5060 SIP/2.0" "Via: SIP/2.0/UDP {self.client};rport;branch=z9hG4bK1" "From: <sip:ann@$VIP:5060>;tag=1" \\
+                "To: <sip:ann@$VIP:5060>" "Call-ID: 1" "CSeq: 1 REGISTER" "Contact: <sip:ann@{self.client}>" "Max-Forwards: 70" "" > /tmp/request
             cat /tmp/request >&3
             timeout 10 dd bs=2000 count=1 <&3""")
         self.assertIn("SIP/2.0 200 OK", answer)
@@ -178,8 +177,8 @@ class Sip(Trial):
     def test_a_call_and_its_media_meet_one_vm(self):
         # Each VM echoes media on a port that the other one does not have.
         self.serve("sip", "exec sipp -sn uas -aa -nostdin -p 5060 -rtp_echo -mi 10.1.${VM:2:1}.11 -mp 1${VM:2:1}000", "udp/5060")
-        self.assertEqual(self.client(f"""
-            sipp -sn uac -i {CLIENT} -m 20 -r 20 -nostdin -timeout 30 -timeout_error -trace_msg -message_file /tmp/messages $VIP > /dev/null
+        self.assertEqual(self.in_client(f"""
+            sipp -sn uac -i {self.client} -m 20 -r 20 -nostdin -timeout 30 -timeout_error -trace_msg -message_file /tmp/messages $VIP > /dev/null
             port=$(grep -o 'm=audio 1[12]000' /tmp/messages | sort -u | cut -d' ' -f2)
             exec 3<> /dev/udp/$VIP/$port
             echo media >&3
@@ -189,7 +188,7 @@ class Sip(Trial):
 class Vpn(Trial):
     def assert_tunnel(self, script):
         """The script leaves a tunnel to 10.99.0.1, where the VM's web server answers."""
-        said = self.client(f"{script}\ncurl -fsS -m 60 http://10.99.0.1:8080/big | sha256sum")
+        said = self.in_client(f"{script}\ncurl -fsS -m 60 http://10.99.0.1:8080/big | sha256sum")
         self.assertIn(self.lab.big_checksum(), said)
 
     def test_openvpn(self):

@@ -1,43 +1,53 @@
-"""A short run of every fuzz target, with a new seed each time.
+"""Runs of the fuzz targets, in three suites.
 
-What a run finds stays: inputs that reach new code in build/corpus/TARGET, those that fail in build/findings/TARGET. The next run begins with all of
-them, and with tests/fuzz/corpus/TARGET, where an input that failed belongs once the mistake is mended. A run that does not come to all the places
+corpus      the inputs of tests/fuzz/corpus/TARGET, in the release build
+fuzz        those, and then a number of inputs that follow from the seed, with libFuzzer and sanitizers
+fuzz-long   many more. Inputs that reach new code stay in build/corpus/TARGET for the next such run.
+
+An input that fails is kept in build/findings/TARGET, and belongs in the corpus once the mistake is mended. A run that does not come to all the places
 that the target names (tests/fuzz/reached.h) has failed, too.
 """
 
+import glob
 import os
-import random
 import re
+import tempfile
 
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import Job
 
-SECONDS = 8
-CORPUS = os.path.join("tests", "fuzz", "corpus")
+N_INPUTS = {"fuzz": 5000, "fuzz-long": 200000}
 
 
-def jobs(report, directory):
-    """One for each target; a target without a corpus of its own would begin with nothing each time."""
-    for program in sorted(os.listdir(os.path.join(REPOSITORY, directory))):
-        if program.startswith("fuzz-"):
-            yield Job(f"fuzz: {program}", lambda directory, program=program: run_target(report, directory, program), expected_s=SECONDS)
+def jobs(report, directory, suite):
+    for program in sorted(os.listdir(directory)):
+        name = f"{suite}: {program}"
+        if program.startswith("fuzz-") and report.wants(name):
+            yield Job(name, lambda name=name, program=program: run_target(report, name, os.path.join(directory, program), suite))
 
 
-def run_target(report, directory, program):
-    target = program.removeprefix("fuzz-")
-    name = f"fuzz: {program}"
-    corpus = os.path.join(CORPUS, target)
-    grown, findings = os.path.join("build", "corpus", target), os.path.join("build", "findings", target)
-    if not os.path.isdir(os.path.join(REPOSITORY, corpus)):
-        report.add("FAIL", name, text=f"there is no corpus in {corpus}")
-        return
+def arguments(target, suite, scratch):
+    """None for a target without a corpus, which would begin with nothing each time."""
+    corpus, grown, findings = (os.path.join(folder, target) for folder in ("tests/fuzz/corpus", "build/corpus", "build/findings"))
+    inputs = sorted(glob.glob(f"{corpus}/*", root_dir=REPOSITORY))
+    if suite == "corpus" or not inputs:
+        return inputs or None
     for folder in (grown, findings):
         os.makedirs(os.path.join(REPOSITORY, folder), exist_ok=True)
-    argv = [os.path.join(directory, program), f"-seed={random.randrange(1, 2**32)}", f"-max_total_time={SECONDS}", f"-artifact_prefix={findings}/",
-            "-print_final_stats=0", grown, findings, corpus]
-    done = run([*CALMLY, *argv])
+    return [f"-seed={os.environ['ANANTA_TEST_SEED']}", f"-runs={N_INPUTS[suite]}", "-reload=0", f"-artifact_prefix={findings}/",
+            *([grown, findings] if suite == "fuzz-long" else [scratch]), corpus]
+
+
+def run_target(report, name, program, suite):
+    with tempfile.TemporaryDirectory() as scratch:
+        words = arguments(os.path.basename(program).removeprefix("fuzz-"), suite, scratch)
+        if words is None:
+            report.add("FAIL", name, text="it has no inputs in tests/fuzz/corpus")
+            return
+        # libFuzzer mutates with the values that the target compares, addresses among them, so these must be the same in each run.
+        done = run([*CALMLY, "setarch", "--addr-no-randomize", program, *words])
     problem = problem_of(done)
-    report.add("FAIL" if problem else "ok", name, done.seconds, f"{problem}\nagain: {' '.join(argv)}" if problem else "")
+    report.add("FAIL" if problem else "ok", name, done.seconds, problem)
 
 
 def problem_of(done):

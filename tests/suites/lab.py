@@ -1,35 +1,32 @@
-"""The lab's tests: several labs beside each other, each with a process of its own; tests that measure have the machine to themselves."""
+"""The lab's tests, as jobs: each job has a lab and a process of its own.
+
+A job is a large file, or some small ones, and its tests run in the order of their names. So the same tests come before a test in every run, and a
+filter that names the job's files repeats that. Tests that run alone are one job.
+"""
 
 import fcntl
+import itertools
 import json
 import os
-import re
+import queue
 import subprocess
 import sys
-import threading
+import time
 import unittest
 
 from suites.processes import REPOSITORY, RUNNING
+from suites.schedule import ALONE, LAB, WIDTHS, Job
 
 LAB_TESTS = os.path.join(REPOSITORY, "tests", "lab")
 WORKER = os.path.join(REPOSITORY, "tests", "suites", "lab_worker.py")
 PROGRAMS = ["ananta-manager", "ananta-mux", "ananta-agent", "anantactl"]
-LABS_AT_ONCE = 3
-TESTS_WORTH_A_LAB = 8
-CLOSE_S = 60
-# Tests that measure times, or look at the whole machine. Of test_noticing some only wait for what must happen.
-MEASURES = re.compile(r"test_noticing(?!: .*(over its restart|is not drained|expected status|sends to all|dips of an endpoint stay))"
-                      r"|test_overload|is acknowledged by all muxes and agents|down leaves nothing behind")
-# Where no earlier run has told how long a test takes: the first that fits. No lab should have a long one left when the others are done.
-EXPECTED_S = [(re.compile(pattern), seconds) for pattern, seconds in (
-    (r"nothing breaks in a minute of trouble|test_guests|test_libvirt|vhost user socket of root|ran as root|machines are migrated", 70),
-    (r"cycles of growing|one of two routers|storm of requests|ten downloads at once|migrations to and fro", 25),
-    (r"test_(survival|snat|failures)", 10), (r"", 3))]
+BYTES_A_LAB = 16000  # of test files. A lab takes as long to make as some tests to run, and a long file takes long.
 
 
-def name_of(test):
-    """The sentence that its method's name is."""
-    return f"lab {type(test).__module__}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
+def name_of(test, profile):
+    """The sentence that its method's name is. The profile is named where it is not that of the test's class."""
+    where = "lab" if profile in ("steady", "sharp") else f"lab ({profile})"
+    return f"{where} {type(test).__module__}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
 
 
 def flatten(suite):
@@ -40,98 +37,70 @@ def flatten(suite):
             yield item
 
 
-class Worker:
-    """A process with a shared lab."""
-
-    def __init__(self, suffix, keep):
-        outcomes, for_child = os.pipe()
-        self.process = RUNNING.start([sys.executable, WORKER, str(for_child), *(["--keep"] if keep else [])], stdin=subprocess.PIPE, text=True,
-                                     pass_fds=[for_child], env={**os.environ, "ANANTA_LAB_SUFFIX": suffix})
-        os.close(for_child)
-        self.outcomes = os.fdopen(outcomes, encoding="utf-8")
-
-    def run(self, test):
-        """(outcome, seconds, text)"""
-        try:
-            self.process.stdin.write(test.id() + "\n")
-            self.process.stdin.flush()
-            return json.loads(self.outcomes.readline())
-        except (BrokenPipeError, ValueError):
-            return "FAIL", None, "the process of this lab has died"
-
-    def close(self):
-        """Its lab goes with it."""
-        self.process.stdin.close()
-        self.process.wait()
-        RUNNING.forget(self.process)
-
-
 class LabSuite:
-    """Begins when the programs are there, and goes on in threads of its own; measure() comes when nothing else runs any more."""
+    """Makes jobs of the lab tests, which run the programs of a directory."""
 
-    targets = PROGRAMS
+    def __init__(self, report, directory, keep=False):
+        os.environ["ANANTA_BIN"] = directory
+        sys.path.insert(0, LAB_TESTS)
+        import classes  # found only now: they lie with their tests
+        import harness
 
-    def __init__(self, report, keep):
         self.report = report
         self.keep = keep
-        self.lock = None
-        self.threads = []
-        self.workers = []
-        self.together = []
-        self.alone = []
-        self.taking = threading.Lock()
-
-    def start(self, directory):
-        """Gives the schedule no jobs: the tests have their own threads."""
-        os.environ["ANANTA_BIN"] = os.path.join(REPOSITORY, directory)
-        sys.path.insert(0, LAB_TESTS)
-        import harness  # found only now: it lies with its tests
-
+        self.slots = queue.SimpleQueue()  # each has its own name for labs
+        for number in range(WIDTHS[LAB]):
+            self.slots.put(str(number))
         self.lock = os.open(LAB_TESTS, os.O_RDONLY)
         try:
             fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            self.report.add("FAIL", "lab: another tests/run of this clone is at work")
-            return []
+            raise SystemExit("another tests/run of this clone is running lab tests") from None
         harness.Labs.remove_leftovers()
-        tests = [test for test in flatten(unittest.TestLoader().discover(LAB_TESTS)) if self.report.wants(name_of(test))]
-        self.alone = [test for test in tests if MEASURES.search(name_of(test))]
-        self.together = sorted((test for test in tests if test not in self.alone), key=self._seconds_before)  # the last one is taken first
-        n_labs = min(LABS_AT_ONCE, 1 + len(self.together) // TESTS_WORTH_A_LAB)
-        self.workers = [Worker("" if number == 0 else str(number), self.keep and number == 0) for number in range(n_labs)]
-        self.threads = [threading.Thread(target=self._take_tests, args=(worker,), daemon=True) for worker in self.workers]
-        for thread in self.threads:
-            thread.start()
-        return []
+        loader = unittest.TestLoader()
+        self.tests = [(test, classes.class_of(test)) for test in flatten(loader.discover(LAB_TESTS))]
+        if loader.errors:
+            raise SystemExit("\n".join(loader.errors))
 
-    def _seconds_before(self, test):
-        name = name_of(test)
-        return self.report.seconds_before(name, next(seconds for pattern, seconds in EXPECTED_S if pattern.search(name)))
+    def choose(self, test_class, profile):
+        return [test for test, of in self.tests if of == test_class and self.report.wants(name_of(test, profile))]
 
-    def _take_tests(self, worker):
-        while True:
-            with self.taking:
-                if not self.together:
-                    return
-                test = self.together.pop()
-            self._run(worker, test)
+    def side_by_side(self, tests, profile):
+        groups = []  # [bytes, files, tests]
+        for module, of_file in itertools.groupby(tests, lambda test: type(test).__module__):
+            n_bytes = os.path.getsize(sys.modules[module].__file__)
+            group = next((group for group in groups if group[0] + n_bytes <= BYTES_A_LAB), None)
+            if group is None:
+                groups.append(group := [0, [], []])
+            group[:] = group[0] + n_bytes, [*group[1], module.removeprefix("test_")], [*group[2], *of_file]
+        return [self._job(f"lab {'+'.join(files)} ({profile})", of_files, profile, LAB, n_bytes) for n_bytes, files, of_files in groups]
 
-    def _run(self, worker, test):
-        outcome, seconds, text = worker.run(test)
-        self.report.add(outcome, name_of(test), seconds, text)
+    def alone(self, tests, profile):
+        return [self._job(f"lab tests alone ({profile})", tests, profile, ALONE, 0)] if tests else []
 
-    def finish(self):
-        """Waits for the tests that may run side by side, and takes away all labs but the first."""
-        for thread in self.threads:
-            thread.join()
-        for worker in self.workers[1:]:
-            worker.close()
-        del self.workers[1:]
+    def _job(self, name, tests, profile, kind, expected_s):
+        def carry_out():
+            slot, began = self.slots.get(), time.monotonic()
+            try:
+                self._run(tests, profile, slot)
+            finally:
+                self.slots.put(slot)
+            self.report.add_duration(name, time.monotonic() - began)
 
-    def measure(self):
-        for test in self.alone:
-            self._run(self.workers[0], test)
+        return Job(name, carry_out, kind, expected_s)
 
-    def close(self):
-        for worker in self.workers:
-            worker.close()
+    def _run(self, tests, profile, slot):
+        argv = [sys.executable, WORKER, profile, slot, *(["--keep"] if self.keep else []), *(test.id() for test in tests)]
+        worker = RUNNING.start(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        with worker.stdout as lines:
+            left = list(tests)
+            for line in lines:
+                if left and line.startswith("["):
+                    outcome, seconds, text = json.loads(line)
+                    self.report.add(outcome, name_of(left.pop(0), profile), seconds, text)
+                else:
+                    self.report.note(line.rstrip())
+        code = worker.wait()
+        RUNNING.forget(worker)
+        if (left or code != 0) and not RUNNING.is_ending:
+            raise RuntimeError(f"its process ended with {code}, and {len(left)} tests did not run")

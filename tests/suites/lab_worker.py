@@ -1,9 +1,10 @@
-"""One shared lab and the tests that run in it: a process of its own, told by suites/lab.py which test comes next.
+"""Runs lab tests one after the other, in one shared lab: lab_worker.py PROFILE SLOT [--keep] TEST...
 
-Lines on standard input are ids of tests; for each there is a line of JSON on the descriptor that the first argument names: [outcome, seconds, text].
-At the end of the input the lab goes. Tests may print: what they say stands between the lines of the report.
+For each test it prints a line of JSON: [outcome, seconds, text]. The text has what the test printed.
 """
 
+import contextlib
+import io
 import json
 import os
 import signal
@@ -17,6 +18,7 @@ LAB_TESTS = os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(__file
 sys.path.insert(0, LAB_TESTS)
 
 import harness  # noqa: E402  (found through the line above)
+from profiles import PROFILES  # noqa: E402
 
 
 class Result(unittest.TestResult):
@@ -49,17 +51,21 @@ class Result(unittest.TestResult):
         return text
 
 
-def run(test):
+def run(test, ids):
+    """ids: of all tests of this process."""
     result = Result()
     harness.Labs.gone.clear()
     began = time.monotonic()
-    test(result)
+    with contextlib.redirect_stdout(io.StringIO()) as printed:
+        test(result)
     seconds = time.monotonic() - began
     if result.texts:
-        return "FAIL", seconds, "\n".join(result.texts) + harness.Labs.last_words()
+        files = "|".join(dict.fromkeys(name.partition(".")[0] for name in ids))
+        order = f"test {ids.index(test.id()) + 1} of its lab; the FILTER '({files}):' runs the same tests in the same order"
+        return "FAIL", seconds, "\n".join([*result.texts, printed.getvalue() + order]) + harness.Labs.last_words()
     if result.reason is not None:
         return "skip", seconds, result.reason
-    return "ok", seconds, ""
+    return "ok", seconds, printed.getvalue()
 
 
 def interrupted(*_):
@@ -70,13 +76,14 @@ def main():
     signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     for number in signals:  # SIGINT, too: who is started in the background ignores it
         signal.signal(number, interrupted)
-    harness.PREFIX += os.environ.get("ANANTA_LAB_SUFFIX", "")
+    profile, slot, *ids = (word for word in sys.argv[1:] if word != "--keep")
+    harness.PREFIX += slot
+    harness.Lab.profile = PROFILES[profile]
     harness.Labs.keep = "--keep" in sys.argv
-    outcomes = os.fdopen(int(sys.argv[1]), "w", encoding="utf-8")
     try:
-        for line in sys.stdin:
-            print(json.dumps(run(*unittest.TestLoader().loadTestsFromName(line.strip()))), file=outcomes, flush=True)
-            sys.stdout.flush()
+        harness.Labs.remove_leftovers()  # of the last job in this slot, with --keep
+        for name in ids:
+            print(json.dumps(run(*unittest.TestLoader().loadTestsFromName(name), ids)), flush=True)
     except KeyboardInterrupt:
         pass  # the runner says so
     finally:

@@ -10,15 +10,12 @@ import threading
 import time
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-TIMEOUT_S = 900
+TIMEOUT_S = 3600  # only ends a command that hangs
 OUTPUT_WAIT_S = 10
 INTERRUPT_S = 60
-# Before a command that only calculates: it uses what is left of the processors, and gives way at once to everything that has real time in it.
-CALMLY = ["chrt", "--idle", "0"]
-# Where the kernel shares the processors among sessions first (autogroups), that holds only within the command's own session. With this the session
-# gives way, too. It may then get next to nothing for minutes, so this is for commands without timers: compilers and linters.
-LAST = ["sh", "-c", '{ echo 19 > /proc/self/autogroup; } 2> /dev/null; exec "$@"', "sh", *CALMLY]
-LAST_TIMEOUT_S = 4200
+# Before a command that only calculates: it gives way to what has real time in it, but does not starve. Where the kernel shares the processors among
+# sessions first (autogroups), the command's session must give way, too.
+CALMLY = ["sh", "-c", '{ echo 5 > /proc/self/autogroup; } 2> /dev/null; exec nice -n 5 "$@"', "sh"]
 
 
 @dataclasses.dataclass
@@ -72,13 +69,19 @@ def signal_group(process, number):
         os.killpg(process.pid, number)
 
 
-def run(argv, timeout_s=TIMEOUT_S, **more):
+def run(argv, timeout_s=TIMEOUT_S, on_line=lambda line: None, **more):
     """Runs a command to its end. One that leaves processes behind which hold its output has failed."""
     began = time.monotonic()
     process = RUNNING.start(argv, cwd=REPOSITORY, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                             errors="replace", **more)
     said = []
-    reader = threading.Thread(target=lambda: said.extend(process.stdout), daemon=True)
+
+    def read():
+        for line in process.stdout:
+            said.append(line)
+            on_line(line)
+
+    reader = threading.Thread(target=read, daemon=True)
     reader.start()
     try:
         code = process.wait(timeout_s)

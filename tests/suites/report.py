@@ -3,13 +3,17 @@
 import json
 import os
 import re
+import shutil
+import sys
 import threading
+import time
 
 from suites.processes import REPOSITORY
 
 SKIPS = os.path.join(REPOSITORY, "tests", "skips.txt")
 DURATIONS = os.path.join(REPOSITORY, "build", "durations.json")
 N_SLOWEST = 10
+PROGRESS_S, PROGRESS_IN_LOG_S = 1, 30
 RECALLED_LINES, RECALLED_COLUMNS = 30, 300  # of what a failure said
 
 
@@ -43,6 +47,8 @@ class Report:
         self.durations = {}
         self.failures = []
         self.lock = threading.Lock()
+        self.began = time.monotonic()
+        self.status = ""  # the last line of a terminal
 
     def wants(self, name):
         return self.pattern.search(name) is not None
@@ -65,20 +71,40 @@ class Report:
                 self.durations[name] = round(seconds, 1)
             took = f" ({seconds:.1f} s)" if seconds is not None and seconds >= 0.1 else ""
             details = "\n      " + text.strip().replace("\n", "\n      ") if text.strip() else ""
-            print(f"{outcome:4s}  {name}{took}{details}", flush=True)
+            self._print(f"{outcome:4s}  {name}{took}{details}")
             if outcome == "FAIL":
                 self.failures.append((name, text))
 
     def add_duration(self, name, seconds):
-        """Of a program whose tests have lines of their own."""
+        """Of a job whose tests have lines of their own."""
         with self.lock:
             self.durations[name] = round(seconds, 1)
 
     def note(self, text):
         with self.lock:
-            print(text, flush=True)
+            self._print(text)
 
-    def close(self):
+    def _print(self, text):
+        """Above the status line."""
+        print(f"\r\033[K{text}\n{self.status}" if self.status else f"{text}\n", end="", flush=True)
+
+    def _set_status(self, text):
+        with self.lock:
+            self.status = text[:shutil.get_terminal_size().columns - 1]
+            print(f"\r\033[K{self.status}", end="", flush=True)
+
+    def clock(self):
+        return "{}:{:02}".format(*divmod(int(time.monotonic() - self.began), 60))
+
+    def show_progress(self, describe, is_over):
+        """Until the event is set: on a terminal as its last line, in a log as a line now and then."""
+        is_terminal = sys.stdout.isatty()
+        while not is_over.wait(PROGRESS_S if is_terminal else PROGRESS_IN_LOG_S):
+            (self._set_status if is_terminal else self.note)(f"[{self.clock()}] {self.failed} failed so far; {describe()}")
+        if is_terminal:
+            self._set_status("")
+
+    def close(self, footer=""):
         """Prints the slowest, the failures again, and the counts, and keeps the durations for the order of the next run."""
         slowest = sorted(self.durations.items(), key=lambda item: -item[1])[:N_SLOWEST]
         if slowest:
@@ -91,4 +117,5 @@ class Report:
         with open(DURATIONS + ".new", "w", encoding="utf-8") as file:
             json.dump({**self.before, **self.durations}, file, indent=1, sort_keys=True)
         os.replace(DURATIONS + ".new", DURATIONS)
+        print(f"time: {self.clock()}{footer}")
         print(f"{self.passed} passed, {self.failed} failed, {self.skipped} skipped", flush=True)

@@ -1,28 +1,31 @@
-"""The order of the work: what calculates takes what what waits leaves of the processors.
+"""The order of the work.
 
-Builds come one after the other; after each, the jobs that run its programs begin. Jobs that calculate run as many at a time as there are processors,
-at idle priority, beside builds and beside what waits for real time to pass. What measures comes last, one at a time.
+Builds come one after the other; after each, the jobs that run its programs begin. Jobs run in three lanes side by side: those that calculate take what
+the labs and other jobs that wait leave of the processors. Jobs that must be alone come last, one at a time.
 """
 
+import collections
 import dataclasses
 import heapq
 import itertools
 import os
+import re
 import threading
 import typing
 
-from suites.processes import LAST, LAST_TIMEOUT_S, run
+from suites.processes import CALMLY, REPOSITORY, run
 
-CALCULATES, WAITS = "calculates", "waits"
+CALCULATES, WAITS, LAB, ALONE = "calculates", "waits", "lab", "alone"
 N_PROCESSORS = os.cpu_count() or 1
+WIDTHS = {CALCULATES: N_PROCESSORS, WAITS: N_PROCESSORS, LAB: min(3 * N_PROCESSORS, 10), ALONE: 0}
 
 
 @dataclasses.dataclass
 class Job:
-    """One test program, script or run: `run` gets the directory of the programs, relative to the repository, and reports."""
+    """One test program, script or lab, which reports its own results."""
 
     name: str  # as in the report
-    run: typing.Callable[[str], None]
+    run: typing.Callable[[], None]
     kind: str = CALCULATES
     expected_s: float = 1  # where no earlier run has told
 
@@ -33,6 +36,8 @@ class Lane:
     def __init__(self, n_threads, report):
         self.report = report
         self.jobs = []
+        self.running = []
+        self.n_put = 0
         self.numbers = itertools.count()
         self.changed = threading.Condition()
         self.is_finished = False
@@ -40,84 +45,91 @@ class Lane:
         for thread in self.threads:
             thread.start()
 
-    def put(self, job, directory):
+    def put(self, jobs):
         with self.changed:
-            heapq.heappush(self.jobs, (-self.report.seconds_before(job.name, job.expected_s), next(self.numbers), job, directory))
-            self.changed.notify()
+            for job in jobs:
+                heapq.heappush(self.jobs, (-self.report.seconds_before(job.name, job.expected_s), next(self.numbers), job))
+                self.n_put += 1
+            self.changed.notify_all()
 
     def finish(self):
-        """Returns when all that was put in is done."""
+        """Returns when all that was put in is done. A lane without threads begins only now."""
         with self.changed:
             self.is_finished = True
             self.changed.notify_all()
         for thread in self.threads:
             thread.join()
+        self._work()
 
     def _take(self):
         with self.changed:
             self.changed.wait_for(lambda: self.jobs or self.is_finished)
-            return heapq.heappop(self.jobs)[2:] if self.jobs else None
+            if not self.jobs:
+                return None
+            self.running.append(heapq.heappop(self.jobs)[2])
+            return self.running[-1]
 
     def _work(self):
-        while (taken := self._take()) is not None:
-            job, directory = taken
+        while (job := self._take()) is not None:
             try:
-                job.run(directory)
+                job.run()
             except Exception as error:  # pylint: disable=broad-except  (a mistake in a suite must not end as a run without failures)
                 self.report.add("FAIL", job.name, text=f"{type(error).__name__}: {error}")
+            with self.changed:
+                self.running.remove(job)
 
 
 class Schedule:
     def __init__(self, report):
         self.report = report
-        self.at_once = []
-        self.builds = []
-        self.lab = None
+        self.lanes = {kind: Lane(width, report) for kind, width in WIDTHS.items()}
+        self.configured = {}  # preset: whether that went well
+        self.building = ""
 
-    def add(self, job):
-        """One that needs no build."""
-        self.at_once.append(job)
+    def add(self, jobs):
+        """They may begin at once."""
+        by_kind = collections.defaultdict(list)
+        for job in jobs:
+            by_kind[job.kind].append(job)
+        for kind, of_kind in by_kind.items():
+            self.lanes[kind].put(of_kind)
 
-    def add_build(self, preset, targets, make_jobs):
-        """Builds come in this order; after each, make_jobs(directory) says what is to be done with the programs."""
-        self.builds.append((preset, targets, make_jobs))
+    def make(self, what, argv):
+        """Runs a step of a build; False and a failure in the report when it fails."""
+        def on_line(line):
+            if match := re.match(r"\[(\d+/\d+)\]", line):
+                self.building = f"{what} {match[1]}"
 
-    def add_lab(self, lab, preset):
-        """A suites.lab.LabSuite; it begins as soon as the programs of a lab are there."""
-        self.lab = lab
-        self.add_build(preset, lab.targets, lab.start)
-
-    def carry_out(self):
-        lanes = {CALCULATES: Lane(N_PROCESSORS, self.report), WAITS: Lane(N_PROCESSORS, self.report)}
-        for job in self.at_once:
-            lanes[job.kind].put(job, "")
-        broken = set()
-        for number, (preset, targets, make_jobs) in enumerate(self.builds):
-            if preset in broken:
-                continue
-            directory = build(preset, targets, self.report, is_calm=number > 0)
-            if directory == "":
-                broken.add(preset)
-                continue
-            for job in make_jobs(directory):
-                lanes[job.kind].put(job, directory)
-        lanes[WAITS].finish()
-        if self.lab is not None:
-            self.lab.finish()
-        lanes[CALCULATES].finish()
-        if self.lab is not None:
-            self.lab.measure()
-            self.lab.close()
-
-
-def build(preset, targets, report, is_calm):
-    """The directory of the programs; "" and a failure in the report when there are none."""
-    seconds = 0
-    for argv in (["cmake", "--preset", preset], ["ninja", "-C", f"build/{preset}", *targets]):
-        done = run([*(LAST if is_calm else []), *argv], timeout_s=LAST_TIMEOUT_S)
-        seconds += done.seconds
+        self.building = what
+        done = run([*CALMLY, *argv], on_line=on_line)
+        self.building = ""
         if done.code != 0:
-            report.add("FAIL", f"build {preset}", seconds, "\n".join(done.said.splitlines()[-60:]))
-            return ""
-    report.note(f"built {preset}: {' '.join(targets)} ({seconds:.1f} s)")
-    return os.path.join("build", preset, "bin")
+            self.report.add("FAIL", f"build {what}", done.seconds, "\n".join(done.said.splitlines()[-60:]))
+        elif done.seconds >= 5:
+            self.report.note(f"built {what} ({done.seconds:.1f} s)")
+        return done.code == 0
+
+    def configure(self, preset):
+        if preset not in self.configured:
+            self.configured[preset] = self.make(f"{preset}: configuration", ["cmake", "--preset", preset])
+        return self.configured[preset]
+
+    def build(self, preset, what, targets):
+        return self.configure(preset) and self.make(f"{preset}: {what}", ["ninja", "-C", f"build/{preset}", *targets])
+
+    def finish(self):
+        for lane in self.lanes.values():
+            lane.finish()
+
+    def describe(self):
+        """What is done and what goes on, for a line of progress."""
+        lanes = self.lanes.values()
+        n_jobs, n_left = sum(lane.n_put for lane in lanes), sum(len(lane.jobs) + len(lane.running) for lane in lanes)
+        running = [job.name for lane in lanes for job in list(lane.running)]
+        return "; ".join([f"{n_jobs - n_left} of {n_jobs} jobs done", *([f"building {self.building}"] if self.building else []),
+                          *(["running " + ", ".join(running)] if running else [])])
+
+
+def programs_of(preset):
+    """The directory of a preset's programs."""
+    return os.path.join(REPOSITORY, "build", preset, "bin")

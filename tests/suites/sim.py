@@ -19,12 +19,12 @@ def lines():
                 yield number, words[0], words[1:]
 
 
-def jobs(report):
+def jobs(report, directory):
     for number, expected, options in lines():
         name = f"sim: {expected} {' '.join(options)}"
         if report.wants(name):
-            yield Job(name, lambda directory, line=(name, number, expected, options): run_line(report, directory, *line), expected_s=2)
-    yield Job("sim: the same seed", lambda directory: run_twice(report, directory), expected_s=5)
+            yield Job(name, lambda line=(name, number, expected, options): run_line(report, directory, *line), expected_s=2)
+    yield Job("sim: the same seed", lambda: run_twice(report, directory), expected_s=5)
 
 
 def run_line(report, directory, name, number, expected, options):

@@ -17,7 +17,7 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 
 import harness  # noqa: E402  (found through the line above)
 from suites import fuzz, unit  # noqa: E402
-from suites.processes import LAST, Outcome, run  # noqa: E402
+from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Job, Lane  # noqa: E402
 
@@ -56,7 +56,8 @@ class Reports(unittest.TestCase):
         self.report.add("ok", "late")
         with tempfile.TemporaryDirectory() as scratch, unittest.mock.patch("suites.report.DURATIONS", os.path.join(scratch, "durations.json")):
             self.report.close()
-        self.assertEqual(self.said.getvalue().splitlines()[-3:], ["failed: early", "      the cause", "1 passed, 1 failed, 0 skipped"])
+        *_, name, cause, _, counts = self.said.getvalue().splitlines()
+        self.assertEqual([name, cause, counts], ["failed: early", "      the cause", "1 passed, 1 failed, 0 skipped"])
 
 
 class Fuzzing(unittest.TestCase):
@@ -66,10 +67,10 @@ class Fuzzing(unittest.TestCase):
 
 
 class Processes(unittest.TestCase):
-    def test_what_comes_last_gives_way_with_its_whole_session(self):
-        self.assertIn("SCHED_IDLE", run([*LAST, "sh", "-c", "chrt -p $$"]).said)
+    def test_what_calculates_gives_way_with_its_whole_session(self):
+        self.assertEqual(int(run([*CALMLY, "nice"]).said), min(19, os.nice(0) + 5))
         if os.path.exists("/proc/self/autogroup") and os.geteuid() == 0:  # others may set it only ten times a second
-            self.assertIn("nice 19", run([*LAST, "cat", "/proc/self/autogroup"]).said)
+            self.assertIn("nice 5", run([*CALMLY, "cat", "/proc/self/autogroup"]).said)
 
     def test_a_command_that_does_not_end_in_time_is_ended_with_all_it_started(self):
         with tempfile.NamedTemporaryFile("r") as file:
@@ -87,9 +88,10 @@ class Lanes(unittest.TestCase):
         report = Report()
         report.before = {"a": 1, "b": 30}
         lane = Lane(0, report)
-        for name in "abc":
-            lane.put(Job(name, lambda _: None, expected_s=5), "")
-        self.assertEqual([job[2].name for job in sorted(lane.jobs)], ["b", "c", "a"])
+        order = []
+        lane.put(Job(name, lambda name=name: order.append(name), expected_s=5) for name in "abc")
+        lane.finish()
+        self.assertEqual(order, ["b", "c", "a"])
 
 
 class BrokenLab(harness.Lab):

@@ -1,56 +1,57 @@
-"""Unit and property tests: libcheck programs, each in a network of its own."""
+"""Unit and property tests: libcheck programs, each in a network of its own. cmake/tests.cmake has their classes."""
 
+import json
 import os
 import re
 import tempfile
 
-from suites.processes import CALMLY, LAST_TIMEOUT_S, REPOSITORY, TIMEOUT_S, run
-from suites.schedule import CALCULATES, WAITS, Job
+from suites.processes import CALMLY, REPOSITORY, run
+from suites.schedule import ALONE, CALCULATES, WAITS, Job, programs_of
 
 SKIPPED_EXIT = 77  # tests/support/skip.h
-TEST_TIMEOUT_S = 120
-# A test that gives way to all others may wait longer than it runs. Its limit is one of processor time; that of the clock only ends one that hangs.
+LANES = {"PURE": CALCULATES, "VIRTUAL": CALCULATES, "REAL": WAITS, "TIMED": ALONE}
+DETERMINISTIC = ("PURE", "VIRTUAL")
+# A deterministic test may wait for a processor longer than it runs. Its limit is one of processor time; that of the clock only ends one that hangs.
+TEST_CPU_S = 120
 CALM_TIMEOUT_FACTOR = 10
-# Programs that start managers. They run with sanitizers only: in the release build the lab and tests/chaos do the same with the same programs.
-STARTS_MANAGERS = re.compile(r"^test-manager-(cluster|cli$|cli-transactions$|cli-fastpath$|upgrade$)")
-# What has real time in it: managers, sockets, timers, threads that wait for packets. The rest only calculates.
-HAS_REAL_TIME = re.compile(r"^test-(manager-(cluster|cli|replica|upgrade|permissions)|dpdk|netlink|link|conn-|tls"
-                           r"|mux-(bird|control|exchange|receive batch|routes$|side-buffers|watchdog-process|workers)|agent-(control|data-plane|prober|state))")
-# What is built of each preset; the one with the most waiting comes first.
-PRESETS = {"asan": "test-programs", "tsan": "threaded-test-programs", "release": "test-programs"}
 # Known false reports, each with its reason; a race that is found ends the program with an exit code of its own.
 TSAN_OPTIONS = f"suppressions={os.path.join(REPOSITORY, 'tests', 'suites', 'tsan-suppressions.txt')} history_size=4"
 
 
-def programs(preset, directory):
-    return [name for name in sorted(os.listdir(os.path.join(REPOSITORY, directory)))
-            if name.startswith("test-") and not (preset == "release" and STARTS_MANAGERS.search(name))]
+def declared(preset):
+    """{program: its labels}, of a preset that is configured."""
+    listed = json.loads(run(["ctest", "--test-dir", f"build/{preset}", "--show-only=json-v1"]).said)
+    return {f"test-{test['name']}": next(row["value"] for row in test["properties"] if row["name"] == "LABELS") for test in listed["tests"]}
 
 
-def jobs(report, preset, directory):
-    """One for each program."""
-    for program in programs(preset, directory):
+def choose(report, preset, labels):
+    """{program: class}, of those with one of the labels. A filter that matches the name of a program leaves out the other programs."""
+    programs = declared(preset)
+    named = [program for program in programs if report.wants(f"unit {preset} {program}")] or programs
+    return {program: next(label for label in programs[program] if label in LANES) for program in named if set(programs[program]) & set(labels)}
+
+
+def jobs(report, preset, programs):
+    """One for each program of choose()."""
+    for program, test_class in programs.items():
         name = f"unit {preset} {program}"
-        has_real_time = HAS_REAL_TIME.search(program) is not None
-        yield Job(name, lambda directory, program=program, name=name, calmly=not has_real_time: run_program(report, name, directory, program, calmly),
-                  kind=WAITS if has_real_time else CALCULATES, expected_s=20 if STARTS_MANAGERS.search(program) else 1)
+        arguments = (name, os.path.join(programs_of(preset), program), test_class in DETERMINISTIC)
+        yield Job(name, lambda arguments=arguments: run_program(report, *arguments), LANES[test_class], expected_s=1 if test_class == "PURE" else 5)
 
 
 def command(path, is_calm):
     """As root in a network of its own, so that those which run side by side never want the same port."""
-    calmly = [*CALMLY, "prlimit", f"--cpu={TEST_TIMEOUT_S}"] if is_calm else []  # each test is a process
+    calmly = [*CALMLY, "prlimit", f"--cpu={TEST_CPU_S}"] if is_calm else []  # each test is a process
     if os.geteuid() != 0:
         return [*calmly, path]
     return ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", *calmly, path]  # a network is made, and not waited for, at once
 
 
-def run_program(report, name, directory, program, is_calm):
+def run_program(report, name, path, is_calm):
     with tempfile.TemporaryDirectory() as scratch:
         tap_file = os.path.join(scratch, "tap")
-        factor = CALM_TIMEOUT_FACTOR if is_calm else 1
-        limits = {"CK_DEFAULT_TIMEOUT": str(TEST_TIMEOUT_S), "CK_TIMEOUT_MULTIPLIER": str(factor)}
-        done = run(command(os.path.join(REPOSITORY, directory, program), is_calm), timeout_s=LAST_TIMEOUT_S if is_calm else TIMEOUT_S,
-                   env={**os.environ, **limits, "CK_TAP_LOG_FILE_NAME": tap_file, "TSAN_OPTIONS": TSAN_OPTIONS})
+        limits = {"CK_DEFAULT_TIMEOUT": str(TEST_CPU_S), "CK_TIMEOUT_MULTIPLIER": str(CALM_TIMEOUT_FACTOR if is_calm else 1)}
+        done = run(command(path, is_calm), env={**os.environ, **limits, "CK_TAP_LOG_FILE_NAME": tap_file, "TSAN_OPTIONS": TSAN_OPTIONS})
         try:
             with open(tap_file, encoding="utf-8", errors="replace") as tap:
                 lines = tap.read().splitlines()

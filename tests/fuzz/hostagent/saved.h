@@ -1,14 +1,18 @@
 // Memory as it was: a fixture is set up once, and after each input it is put back byte for byte, which costs microseconds where setting it up
-// costs milliseconds. What is saved is everything that was allocated since saved_begin and still is at saved_end. ASan tells what that is.
+// costs milliseconds. What is saved is everything that was allocated since saved_begin and still is at saved_end. The sanitizer tells what that is.
 #pragma once
 
-#include <sanitizer/allocator_interface.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/check.h"
+
+// Of <sanitizer/allocator_interface.h>, which gcc 12 does not install.
+// NOLINTNEXTLINE(bugprone-reserved-identifier)
+int __sanitizer_install_malloc_and_free_hooks(void (*on_malloc)(const volatile void *, size_t),
+                                              void (*on_free)(const volatile void *));
 
 enum { SAVED_BLOCKS_MAX = 4096 };
 

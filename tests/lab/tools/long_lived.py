@@ -420,7 +420,7 @@ def main():
     run.add_argument("--seconds", type=float)
     run.add_argument("--reset", action="store_true")
     for of_kind in (serve, run):
-        of_kind.add_argument("--every", type=float, default=0.25)
+        of_kind.add_argument("--every", type=float, default=0.5)
         of_kind.add_argument("--patience", type=float, default=15)
     args = parser.parse_args()
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

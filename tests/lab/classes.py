@@ -1,0 +1,32 @@
+"""The class of a lab test, declared by a decorator on its method or its TestCase. A test without one is steady (docs/internals/testing.md)."""
+
+
+def _declaring(test_class):
+    def declare(test):
+        test.test_class = test_class
+        return test
+    return declare
+
+
+sharp = _declaring("sharp")  # tests a failure detector or a bound on time: runs alone, with the timers of production
+with_guests = _declaring("guests")  # steady, with emulated machines: runs in CI
+long_tier = _declaring("long")  # runs on demand
+
+
+def elects(test):
+    """The test causes an election in the shared lab. In a steady lab any other test fails when one takes place."""
+    test.elects = True
+    return test
+
+
+def _declared(test, name, otherwise):
+    method = getattr(test, test.id().rpartition(".")[2], None)
+    return getattr(method, name, getattr(test, name, otherwise))
+
+
+def class_of(test):
+    return _declared(test, "test_class", "steady")
+
+
+def may_elect(test):
+    return _declared(test, "elects", False)

@@ -1,0 +1,134 @@
+"""The suites, the tiers that they make up, and what each suite builds and runs. docs/internals/testing.md explains them."""
+
+import glob
+import os
+
+from suites import fuzz, sim, unit
+from suites.lab import PROGRAMS, LabSuite
+from suites.processes import CALMLY, REPOSITORY, run
+from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
+
+DETERMINISTIC = ["runner", "layers", "docs", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus", "bench"]
+STEADY = ["real", "released", "lab-steady"]
+SHARP = ["timed", "lab-sharp"]
+CHECKS = ["format", "lint", "everything", "asan", "fuzz", "guests"]
+LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "fuzz-long", "tsan", "lint-all", "cards", "distributions"]
+GROUPS = {
+    "all": DETERMINISTIC + STEADY + SHARP,
+    "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
+    "long": LONG,
+    "deterministic": DETERMINISTIC,
+    "steady": STEADY,
+    "sharp": SHARP,
+    "unit": ["pure", "virtual", "real", "timed"],
+    "lab": ["lab-steady", "lab-sharp"],
+}
+SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
+NEED_GUESTS = {"guests", "machines", "cards"}
+
+# Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
+COMMANDS = {
+    "runner": ("tests/suites/test_suites.py", CALCULATES, []),
+    "layers": (".ci/check-layers", CALCULATES, []),
+    "docs": ("tests/docs/check", CALCULATES, []),
+    "mutate": ("tests/mutate/run --check", CALCULATES, []),
+    "monitoring": ("tests/monitoring/check", CALCULATES, []),
+    "history": ("tests/chaos/test-history", CALCULATES, []),
+    "format": (".ci/check-format", CALCULATES, []),
+    "lint": (".ci/check-lint", CALCULATES, []),
+    "lint-all": (".ci/check-lint --all", CALCULATES, []),
+    "distributions": ("tests/distributions", ALONE, []),
+    "released": ("tests/released/check", LAB, PROGRAMS),
+    "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
+    "cards": ("tests/cards/check", ALONE, PROGRAMS),
+    "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
+}
+# Suites of lab tests: the class of their tests (tests/lab/classes.py), and the profile of their labs (tests/lab/profiles.py).
+LABS = {
+    "lab-steady": ("steady", "steady"),
+    "guests": ("guests", "steady"),
+    "lab-sharp": ("sharp", "sharp"),
+    "noisy": ("steady", "production"),
+    "slow-disks": ("steady", "slow-disks"),
+    "machines": ("long", "sharp"),
+}
+# Suites of test programs: the preset (None: that of --preset), and the labels of the programs.
+UNITS = {
+    "pure": (None, ["PURE"]),
+    "virtual": (None, ["VIRTUAL"]),
+    "real": (None, ["REAL"]),
+    "timed": (None, ["TIMED"]),
+    "asan": ("asan", list(unit.LANES)),
+    "tsan": ("tsan", ["THREADED"]),
+}
+
+
+class Plan:
+    """Builds what the chosen suites need, and hands their jobs to the schedule. The labs come first, since they wait longest."""
+
+    def __init__(self, schedule, suites, preset, keep):
+        self.schedule = schedule
+        self.report = schedule.report
+        self.suites = suites
+        self.preset = preset
+        self.keep = keep
+
+    def carry_out(self):
+        self.add_commands(are_built=False)
+        self.add_labs()
+        self.add_units(None)
+        self.add_commands(are_built=True)
+        if "sim" in self.suites and self.schedule.build("release", "simulator", ["ananta-sim"]):
+            self.schedule.add(sim.jobs(self.report, programs_of("release")))
+        self.add_fuzzers("corpus", "release")
+        self.add_units("asan")
+        self.add_fuzzers("fuzz", "fuzz")
+        self.add_fuzzers("fuzz-long", "fuzz")
+        self.add_units("tsan")
+        if "everything" in self.suites:  # that the benchmarks compile
+            self.schedule.build("release", "the rest", ["all"])
+        self.schedule.finish()
+
+    def add_commands(self, are_built):
+        for suite, (command, lane, targets) in COMMANDS.items():
+            name = f"{suite}: {command}"
+            if suite in self.suites and bool(targets) == are_built and self.report.wants(name):
+                if not targets or self.schedule.build("release", suite, targets):
+                    self.schedule.add([self.command_job(name, command.split(), lane)])
+
+    def command_job(self, name, argv, lane):
+        def carry_out():
+            done = run([*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]],
+                       env={**os.environ, "ANANTA_BIN": programs_of("release")})
+            self.report.add("ok" if done.code == 0 else "FAIL", name, done.seconds, "" if done.code == 0 else done.said)
+
+        return Job(name, carry_out, lane, expected_s=60)
+
+    def add_labs(self):
+        wanted = [LABS[suite] for suite in LABS if suite in self.suites]
+        if not wanted:
+            return
+        if os.geteuid() != 0:
+            self.report.add("skip", "lab", text="network namespaces need root")
+            return
+        labs = LabSuite(self.report, programs_of(self.preset), self.keep)
+        chosen = [(labs.choose(test_class, profile), profile) for test_class, profile in wanted]
+        if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults"]):
+            return
+        if any(getattr(test, "runs_releases", False) for tests, _ in chosen for test in tests):
+            for commit in sorted(glob.glob(f"{REPOSITORY}/tests/released/*/commit")):
+                version = os.path.basename(os.path.dirname(commit))
+                self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
+        self.schedule.add(job for tests, profile in chosen for job in (labs.alone if profile == "sharp" else labs.side_by_side)(tests, profile))
+
+    def add_fuzzers(self, suite, preset):
+        if suite in self.suites and self.schedule.build(preset, "fuzz targets", ["fuzz-targets"]):
+            self.schedule.add(fuzz.jobs(self.report, programs_of(preset), suite))
+
+    def add_units(self, of_preset):
+        labels = [label for suite, (preset, labels) in UNITS.items() if suite in self.suites and preset == of_preset for label in labels]
+        preset = of_preset or self.preset
+        if labels and self.schedule.configure(preset):
+            programs = unit.choose(self.report, preset, labels)
+            if programs and self.schedule.build(preset, "unit tests", programs):
+                self.schedule.add(unit.jobs(self.report, preset, programs))
