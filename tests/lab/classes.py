@@ -9,7 +9,7 @@ def _declaring(test_class):
 
 
 sharp = _declaring("sharp")  # tests a failure detector or a bound on time: runs alone, with the timers of production
-with_guests = _declaring("guests")  # steady, with emulated machines: runs in CI
+in_ci = _declaring("ci")  # steady, but too costly for every tests/run
 long_tier = _declaring("long")  # runs on demand
 
 

@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from classes import with_guests
+from classes import in_ci
 from harness import Labs, dip, dip6, document, endpoint, eventually, in_url
 
 CLIENT = "198.51.100.11"
@@ -14,7 +14,7 @@ SINK_PORT = 9000
 IPERF_PORT = 5201
 
 
-@with_guests
+@in_ci
 class Guests(unittest.TestCase):
     """Two on one host. They boot once for all checks."""
 

@@ -15,8 +15,9 @@ sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.realpath(__file__))
 sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab")]
 
-import harness  # noqa: E402  (found through the line above)
-from suites import fuzz, unit  # noqa: E402
+import classes  # noqa: E402  (found through the line above)
+import harness  # noqa: E402
+from suites import fuzz, tiers, unit  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Job, Lane  # noqa: E402
@@ -94,31 +95,80 @@ class Lanes(unittest.TestCase):
         self.assertEqual(order, ["b", "c", "a"])
 
 
-class BrokenLab(harness.Lab):
-    """One in which a fault has left something for good."""
+class IdleLab(harness.Lab):
+    """One without nodes, for the rules of the harness itself."""
 
-    def status(self):
-        return {}
+    def move_client(self, number):
+        return "", ""
 
     def down(self):
         pass
 
     def repair(self):
+        pass
+
+    def forget(self):
+        return True
+
+
+class BrokenLab(IdleLab):
+    """One in which a fault has left something for good."""
+
+    def repair(self):
         raise AssertionError("mux1 is still down")
 
 
-class Recovery(unittest.TestCase):
-    def test_a_lab_that_does_not_recover_fails_the_test_that_left_it_so(self):
-        class Passes(harness.LabTest):
-            def runTest(self):
-                pass
+class Examples:
+    """Tests that Harness runs."""
 
-        harness.Labs.shared = BrokenLab("none")
+    class OfLab(harness.LabTest):
+        def passes(self):
+            pass
+
+        def has_an_election(self):
+            self.lab.term += 1
+
+        @classes.elects
+        @classes.sharp
+        def causes_an_election(self):
+            self.lab.term += 1
+
+    @classes.long_tier
+    class OfLongTier(OfLab):
+        pass
+
+
+class Harness(unittest.TestCase):
+    def problems(self, name, lab, profile="steady"):
+        """What the test says when it runs in the lab."""
+        harness.Labs.shared, harness.Labs.term = lab, lab.term
         result = unittest.TestResult()
-        Passes()(result)
-        self.assertEqual(len(result.errors + result.failures), 1)
-        self.assertIn("does not recover from this test: AssertionError: mux1 is still down", (result.errors + result.failures)[0][1])
+        with unittest.mock.patch.object(harness.Lab, "profile", harness.PROFILES[profile]):
+            Examples.OfLab(name)(result)
+        return [text.splitlines()[-1] for _, text in result.errors + result.failures]
+
+    def test_a_lab_that_does_not_recover_fails_the_test_that_left_it_so(self):
+        [problem] = self.problems("passes", BrokenLab("none"))
+        self.assertIn("does not recover from this test: AssertionError: mux1 is still down", problem)
         self.assertIsNone(harness.Labs.shared)
+
+    def test_an_election_fails_a_test_of_a_steady_lab_that_does_not_declare_it(self):
+        [problem] = self.problems("has_an_election", IdleLab("none"))
+        self.assertRegex(problem, "unexpected election during .*has_an_election: the term went from 0 to 1")
+        for name, profile in (("passes", "steady"), ("causes_an_election", "steady"), ("has_an_election", "production")):
+            self.assertEqual(self.problems(name, IdleLab("none"), profile), [])
+
+    def test_the_class_of_a_method_goes_before_that_of_its_test_case(self):
+        tests = [of(name) for of in (Examples.OfLab, Examples.OfLongTier) for name in ("passes", "causes_an_election")]
+        self.assertEqual([classes.class_of(test) for test in tests], ["steady", "sharp", "long", "sharp"])
+
+
+class Tiers(unittest.TestCase):
+    def test_each_suite_runs_something_and_belongs_to_a_tier(self):
+        self.assertEqual(set(tiers.SUITES), {*tiers.COMMANDS, *tiers.LABS, *tiers.UNITS, *tiers.FUZZERS, "sim", "everything"})
+
+    def test_tests_run_runs_each_class_of_program_in_the_release_build(self):
+        self.assertEqual(sorted(label for suite in tiers.GROUPS["all"] for label in tiers.UNITS.get(suite, (None, []))[1]), sorted(unit.LANES))
 
 
 if __name__ == "__main__":

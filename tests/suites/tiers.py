@@ -8,10 +8,10 @@ from suites.lab import PROGRAMS, LabSuite
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
 
-DETERMINISTIC = ["runner", "layers", "docs", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus", "bench"]
+DETERMINISTIC = ["runner", "layers", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus", "bench"]
 STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
-CHECKS = ["format", "lint", "everything", "asan", "fuzz", "guests"]
+CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "fuzz-long", "tsan", "lint-all", "cards", "distributions"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY + SHARP,
@@ -24,13 +24,14 @@ GROUPS = {
     "lab": ["lab-steady", "lab-sharp"],
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
-NEED_GUESTS = {"guests", "machines", "cards"}
+NEED_GUESTS = {"lab-ci", "machines", "cards"}
 
 # Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
 COMMANDS = {
     "runner": ("tests/suites/test_suites.py", CALCULATES, []),
     "layers": (".ci/check-layers", CALCULATES, []),
     "docs": ("tests/docs/check", CALCULATES, []),
+    "docs-rules": ("tests/docs/test_rules.py", CALCULATES, []),
     "mutate": ("tests/mutate/run --check", CALCULATES, []),
     "monitoring": ("tests/monitoring/check", CALCULATES, []),
     "history": ("tests/chaos/test-history", CALCULATES, []),
@@ -46,7 +47,7 @@ COMMANDS = {
 # Suites of lab tests: the class of their tests (tests/lab/classes.py), and the profile of their labs (tests/lab/profiles.py).
 LABS = {
     "lab-steady": ("steady", "steady"),
-    "guests": ("guests", "steady"),
+    "lab-ci": ("ci", "steady"),
     "lab-sharp": ("sharp", "sharp"),
     "noisy": ("steady", "production"),
     "slow-disks": ("steady", "slow-disks"),
@@ -61,6 +62,7 @@ UNITS = {
     "asan": ("asan", list(unit.LANES)),
     "tsan": ("tsan", ["THREADED"]),
 }
+FUZZERS = {"corpus": "release", "fuzz": "fuzz", "fuzz-long": "fuzz"}  # and their presets
 
 
 class Plan:
@@ -80,10 +82,8 @@ class Plan:
         self.add_commands(are_built=True)
         if "sim" in self.suites and self.schedule.build("release", "simulator", ["ananta-sim"]):
             self.schedule.add(sim.jobs(self.report, programs_of("release")))
-        self.add_fuzzers("corpus", "release")
         self.add_units("asan")
-        self.add_fuzzers("fuzz", "fuzz")
-        self.add_fuzzers("fuzz-long", "fuzz")
+        self.add_fuzzers()
         self.add_units("tsan")
         if "everything" in self.suites:  # that the benchmarks compile
             self.schedule.build("release", "the rest", ["all"])
@@ -121,9 +121,10 @@ class Plan:
                 self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
         self.schedule.add(job for tests, profile in chosen for job in (labs.alone if profile == "sharp" else labs.side_by_side)(tests, profile))
 
-    def add_fuzzers(self, suite, preset):
-        if suite in self.suites and self.schedule.build(preset, "fuzz targets", ["fuzz-targets"]):
-            self.schedule.add(fuzz.jobs(self.report, programs_of(preset), suite))
+    def add_fuzzers(self):
+        for suite, preset in FUZZERS.items():
+            if suite in self.suites and self.schedule.build(preset, "fuzz targets", ["fuzz-targets"]):
+                self.schedule.add(fuzz.jobs(self.report, programs_of(preset), suite))
 
     def add_units(self, of_preset):
         labels = [label for suite, (preset, labels) in UNITS.items() if suite in self.suites and preset == of_preset for label in labels]
