@@ -8,6 +8,7 @@ import unittest
 import unittest.mock
 
 import harness
+from classes import in_ci
 from harness import REPOSITORY, TOOLS, Labs, dip, document, endpoint, eventually
 from test_survival import PORT, Load
 
@@ -41,7 +42,7 @@ def build(version):
 class Upgrade:
     """What holds for every release. A class for each says what is its own."""
 
-    version = ""
+    version = ""  # tests/run builds it before the labs begin
 
     def use_features(self):
         """Puts to use what the release has brought, before its programs are replaced."""
@@ -142,7 +143,7 @@ class Upgrade:
         node = self.machine.node(name)
         self.machine.kill(node, signal.SIGTERM)
         pid = self.machine.start(node, binaries=binaries)
-        eventually(lambda: os.readlink(f"/proc/{pid}/exe").startswith(f"{binaries}/ananta-"), f"{name} runs a program of {binaries}", deadline_s=5)
+        eventually(lambda: os.readlink(f"/proc/{pid}/exe").startswith(f"{binaries}/ananta-"), f"{name} runs a program of {binaries}")
 
     def wait_for_all(self, after):
         """A change does not need the last manager, but a new schema does."""
@@ -178,10 +179,10 @@ class Upgrade:
     def lose_host(self, node):
         before = self.n_events("host-gone"), self.n_events("host-back")
         self.machine.kill(self.machine.node(node), signal.SIGKILL)
-        eventually(lambda: self.n_events("host-gone") > before[0], f"{node} is gone", deadline_s=15)
+        eventually(lambda: self.n_events("host-gone") > before[0], f"{node} is gone")
         self.expect_one_state(f"{node} was gone")
         self.machine.start(self.machine.node(node), binaries=self.before)
-        eventually(lambda: self.n_events("host-back") > before[1], f"{node} is back", deadline_s=15)
+        eventually(lambda: self.n_events("host-back") > before[1], f"{node} is back")
 
     def join_a_new_cluster(self):
         self.begin(self.today)
@@ -229,6 +230,7 @@ class Upgrade:
         self.end_connections()
 
 
+@in_ci
 class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
     version = "0.1.0"
 

@@ -1,6 +1,5 @@
 """The suites, the tiers that they make up, and what each suite builds and runs. docs/internals/testing.md explains them."""
 
-import glob
 import os
 
 from suites import fuzz, sim, unit
@@ -115,10 +114,8 @@ class Plan:
         chosen = [(labs.choose(test_class, profile), profile) for test_class, profile in wanted]
         if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults"]):
             return
-        if any(getattr(test, "runs_releases", False) for tests, _ in chosen for test in tests):
-            for commit in sorted(glob.glob(f"{REPOSITORY}/tests/released/*/commit")):
-                version = os.path.basename(os.path.dirname(commit))
-                self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
+        for version in sorted({test.version for tests, _ in chosen for test in tests if hasattr(test, "version")}):
+            self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
         self.schedule.add(job for tests, profile in chosen for job in (labs.alone if profile == "sharp" else labs.side_by_side)(tests, profile))
 
     def add_fuzzers(self):
