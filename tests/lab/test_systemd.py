@@ -14,7 +14,7 @@ from classes import long_tier
 from harness import REPOSITORY, Labs, LabTest, dip, document, endpoint, eventually
 from machine import BUILD, Machine
 from test_hardening import EXPOSURE_MAX
-from test_previous_release import build_last_release
+from test_previous_release import build as build_release
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
 VIP = "203.0.113.10"
@@ -252,7 +252,7 @@ class OwnLabs(Machines):
         self.assertIn("ananta_tunnel", self.lab.exec("mux1", "tc", "filter", "show", "dev", "eth0", "egress").stdout)
 
     def test_a_connection_outlives_the_upgrade_of_packages_that_ran_as_root_and_the_way_back(self):
-        _, binaries = build_last_release()
+        binaries = build_release("0.1.0")
         self.lab = Labs.make("z", managers=1, muxes=1, hosts=1, vms=1)
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=binaries):
             self.lab.up()
