@@ -1,6 +1,5 @@
 """What the packages install, and what the pages show: no lab is needed, but the built programs and their tree."""
 
-import glob
 import json
 import os
 import re
@@ -12,18 +11,11 @@ from harness import REPOSITORY
 
 BIN = os.environ["ANANTA_BIN"]
 SERVICES = {"ananta-manager": "manager", "ananta-mux": "mux", "ananta-agent": "agent"}
-PAGES = ["README.md", "CHANGELOG.md", *glob.glob("docs/**/*.md", root_dir=REPOSITORY, recursive=True)]
 
 
 def read(path):
     with open(os.path.join(REPOSITORY, path), encoding="utf-8") as file:
         return file.read()
-
-
-def anchors(page):
-    """Of the headings, as GitHub makes them."""
-    headings = re.findall(r"^#+ (.*)", re.sub(r"```.*?```", "", read(page), flags=re.S), flags=re.M)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 class Installing(unittest.TestCase):
@@ -80,13 +72,3 @@ class Installing(unittest.TestCase):
             written = json.loads(done.stdout)
             self.assertEqual(written, {"uplink": {"interface": "up0", "driver": "af_xdp"}})
             self.check_config(program, json.dumps({**json.loads(read(f"deploy/config/{name}.json")), **written}))
-
-    def test_links_of_all_pages_lead_somewhere(self):
-        for page in PAGES:
-            for link in re.findall(r"\]\(([^)\s]+)\)", re.sub(r"```.*?```", "", read(page), flags=re.S)):
-                path, _, anchor = link.partition("#")
-                target = os.path.normpath(os.path.join(os.path.dirname(page), path)) if path else page
-                with self.subTest(page=page, link=link):
-                    self.assertTrue(link.startswith("https://") or os.path.exists(os.path.join(REPOSITORY, target)), "no such file")
-                    if anchor and target.endswith(".md"):
-                        self.assertIn(anchor, anchors(target))

@@ -68,6 +68,7 @@ class Upgrade:
             self.lab.exec(vm, "ethtool", "-K", "eth0", "tx", "off")
         self.machine = harness.lifecycle.Lab(self.lab.prefix)
         self.n_changes = 0
+        self.has_stopped_a_leader = False
         for mux in self.nodes("mux"):
             self.shorten_drain(f"{self.lab.directory}/{mux}/mux.json")
 
@@ -141,6 +142,10 @@ class Upgrade:
         """Ends a node's program, and starts that of another version."""
         eventually(lambda: self.can_do_without(name), f"{name} can be replaced")
         node = self.machine.node(name)
+        if node.kind == "mgr" and self.lab.leader() == name:
+            if self.has_stopped_a_leader:  # an election takes a steady lab 10 s or more, so each test has one
+                self.lab.anantactl("cluster", "transfer", 1 + (node.number + 1) % 3)
+            self.has_stopped_a_leader = True
         self.machine.kill(node, signal.SIGTERM)
         pid = self.machine.start(node, binaries=binaries)
         eventually(lambda: os.readlink(f"/proc/{pid}/exe").startswith(f"{binaries}/ananta-"), f"{name} runs a program of {binaries}")
