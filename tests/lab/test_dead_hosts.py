@@ -74,10 +74,11 @@ class Paths(HostTest):
             self.addCleanup(lambda router=router: self.lab.exec(router, "nft", "delete table ip deaf", check=False))
         cut = time.time()
         eventually(lambda: self.reach() == "ipv4-unreached", "no mux reaches host3 over IPv4")
-        eventually(lambda: time.time() > cut + TAKEN_OUT_S + 1, "it has been so for a while")
+        noticed_s = time.time() - cut
+        eventually(lambda: time.time() > cut + noticed_s + WATCHED_S, "it has been so for a while")
         last_s = max(begun - cut for begun, _, _ in self.finish(client)["failed"])
         print(f"\n  the last connection in vain began {last_s:.1f} s after the cut", end="")
-        self.assertLess(last_s, TAKEN_OUT_S)
+        self.assertLess(last_s, min(TAKEN_OUT_S, noticed_s + NOTICED_S))
         self.assert_answers(self.lab.http(self.vip, 60), ["vm1-1", "vm2-1"], 60)
         self.assertIn("agent is connected", [e["cause"] for e in self.lab.ask("events") if e["what"] == "host-gone" and e["object"] == "host3"][-1])
         for router in [node for node in self.lab.status() if node.startswith("router")]:

@@ -67,7 +67,7 @@ class Icmp6(Ip6Test):
         for kind in ("-I", "-U", "-T"):
             with self.subTest(kind):
                 said = self.in_client("traceroute", "-6", "-n", kind, *(("-p", "80") if kind == "-T" else ()), "-q", "1", "-w", "1", "-m", "6",
-                                   self.vip6).stdout
+                                      self.vip6).stdout
                 self.assertEqual(said.splitlines()[-1].split()[1], self.vip6, said)
 
     def test_downloads_pass_paths_of_1400_and_1280(self):
