@@ -24,6 +24,9 @@ void cut_off_on_port(struct cut_off *c, struct mono_time now)
 enum cut_off_verdict cut_off_step(struct cut_off *c, struct mono_time heard, struct mono_time now, uint32_t *ret_n)
 {
 	*ret_n = c->n;
+	if (!mono_is_before(now, later(c->stepped, CUT_OFF_STALL_MS)))
+		c->woken = now;
+	c->stepped = now;
 	if (c->is_taken_back) {
 		const bool is_proven = mono_is_before(c->taken_back, heard);
 		if (!is_proven && mono_is_before(now, later(c->taken_back, CUT_OFF_MS)))
@@ -34,7 +37,8 @@ enum cut_off_verdict cut_off_step(struct cut_off *c, struct mono_time heard, str
 	}
 	if (c->n > 0 && !mono_is_before(heard, later(c->last, CUT_OFF_PROOF_MS)))
 		c->n = 0;
-	if (c->n == 0 || c->n > CUT_OFF_MAX || mono_is_before(now, later(heard, CUT_OFF_MS)))
+	const struct mono_time silent_since = mono_is_before(heard, c->woken) ? c->woken : heard;
+	if (c->n == 0 || c->n > CUT_OFF_MAX || mono_is_before(now, later(silent_since, CUT_OFF_MS)))
 		return CUT_OFF_NOT;
 	c->is_taken_back = true;
 	c->taken_back = now;

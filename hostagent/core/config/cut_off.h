@@ -6,6 +6,7 @@
 // A port cuts the host off at once. So attachments are innocent when a manager, or its machine, is heard CUT_OFF_PROOF_MS later, and managers that die
 // or hang by themselves (their machines answer connection requests, or they were heard after the last attachment) change nothing here. At most CUT_OFF_MAX
 // attachments may be the cause; of more nobody can say which.
+// An agent that stands still hears nothing either, so the silence counts from when it runs again.
 // Pure, time is given.
 #pragma once
 
@@ -15,6 +16,7 @@
 #define CUT_OFF_MAX 16
 #define CUT_OFF_PROOF_MS 1500 // three pings of a manager
 #define CUT_OFF_MS 10000
+#define CUT_OFF_STALL_MS 3000 // between two steps: the agent has stood still
 
 enum cut_off_verdict { CUT_OFF_NOT, CUT_OFF_TAKE_BACK, CUT_OFF_PROVEN, CUT_OFF_PUT_BACK };
 
@@ -29,6 +31,8 @@ struct cut_off {
 	struct mono_time taken_back;
 	uint32_t n; // as many as there were; those beyond CUT_OFF_MAX are not kept
 	struct mono_time last; // when the newest one was attached, or a port opened
+	struct mono_time stepped; // the last call of cut_off_step
+	struct mono_time woken; // the end of the last stall
 	struct suspect suspects[CUT_OFF_MAX];
 };
 

@@ -55,6 +55,17 @@ START_TEST(a_port_that_opens_late_is_suspected_from_then_on)
 }
 END_TEST
 
+START_TEST(an_agent_that_stood_still_does_not_blame_an_attachment)
+{
+	c = (struct cut_off){ 0 };
+	attach("10.1.1.11", NULL, 5);
+	ck_assert_str_eq(run(5, 6, 5, 100), "");
+	ck_assert_str_eq(run(20, 60, 5, 21), ""); // it hears the managers as soon as it runs
+	attach("10.1.1.12", NULL, 60);
+	ck_assert_str_eq(run(80, 95, 60, 91), "90 back 1, 91 proven 1"); // one that really is cut off
+}
+END_TEST
+
 START_TEST(what_was_not_the_cause_is_put_back)
 {
 	c = (struct cut_off){ 0 };
@@ -94,4 +105,5 @@ END_TEST
 
 SUITE_MAIN("cut_off", what_cuts_the_host_off_is_taken_back_and_stays_so_when_that_helped,
            a_port_that_opens_late_is_suspected_from_then_on, what_was_not_the_cause_is_put_back,
-           managers_that_die_by_themselves_change_nothing, an_attachment_is_undone_to_what_was_there_before)
+           an_agent_that_stood_still_does_not_blame_an_attachment, managers_that_die_by_themselves_change_nothing,
+           an_attachment_is_undone_to_what_was_there_before)
