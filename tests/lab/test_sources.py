@@ -43,7 +43,7 @@ class Sources(LabTest):
     def test_they_wait_for_an_agent_that_is_away(self):
         eventually(lambda: self.in_use() == 32, "both prefixes are in use")
         self.lab.kill("host2")
-        eventually(lambda: next(row["state"] for row in self.lab.ask("host", "list") if row["name"] == "host2") != "ready", "host2 is missed")
+        eventually(lambda: any(row["health"] == "host-gone" for row in self.lab.ask("dip", "list")), "the leader has given up host2's connection")
         self.lab.kill("mux1")
         self.lab.start("mux1")
         eventually(lambda: self.lab.counters("mux", "mux1")["host_probes_answered"] > 10, "mux1 has worked for some seconds")
