@@ -26,7 +26,7 @@ function(ananta_test name class)
   add_executable(test-${name} ${arg_SOURCES})
   target_compile_options(test-${name} PRIVATE -Og -g1) # a test's own code takes longer to optimise than to run
   target_link_libraries(test-${name} PRIVATE ${arg_DEPENDS} PkgConfig::CHECK)
-  if(class STREQUAL "PURE")
+  if(class STREQUAL "PURE" AND NOT ANANTA_SANITIZE) # ASan registers all tables, so the linker cannot tell what is reached
     target_link_options(test-${name} PRIVATE -Wl,--gc-sections ${ANANTA_PURE_LINK_OPTIONS})
   elseif(class STREQUAL "VIRTUAL")
     target_link_libraries(test-${name} PRIVATE virtual_time)

@@ -39,6 +39,7 @@ def build(version):
     return done.stdout.strip()
 
 
+@in_ci
 class Upgrade:
     """What holds for every release. A class for each says what is its own."""
 
@@ -235,7 +236,6 @@ class Upgrade:
         self.end_connections()
 
 
-@in_ci
 class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
     version = "0.1.0"
 

@@ -17,6 +17,7 @@ from suites.processes import CALMLY, REPOSITORY, run
 
 CALCULATES, WAITS, LAB, ALONE = "calculates", "waits", "lab", "alone"
 N_PROCESSORS = os.cpu_count() or 1
+STEP = re.compile(r"\[(\d+/\d+)\]")  # of ninja
 WIDTHS = {CALCULATES: N_PROCESSORS, WAITS: N_PROCESSORS, LAB: min(3 * N_PROCESSORS, 10), ALONE: 0}
 
 
@@ -97,14 +98,14 @@ class Schedule:
     def make(self, what, argv):
         """Runs a step of a build; False and a failure in the report when it fails."""
         def on_line(line):
-            if match := re.match(r"\[(\d+/\d+)\]", line):
+            if match := STEP.match(line):
                 self.building = f"{what} {match[1]}"
 
         self.building = what
         done = run([*CALMLY, *argv], on_line=on_line)
         self.building = ""
         if done.code != 0:
-            self.report.add("FAIL", f"build {what}", done.seconds, "\n".join(done.said.splitlines()[-60:]))
+            self.report.add("FAIL", f"build {what}", done.seconds, "\n".join([line for line in done.said.splitlines() if not STEP.match(line)][-60:]))
         elif done.seconds >= 5:
             self.report.note(f"built {what} ({done.seconds:.1f} s)")
         return done.code == 0
