@@ -69,7 +69,8 @@ class Causes(ServersTest):
                    (8443, {"type": "https", **name}, None),
                    (8443, {"type": "https", "path": "/busy", **name}, "https 8443 /busy: status 503, not 200-399"))
         log = (self.directory / f"{VM}.log").read_text(encoding="utf-8")
-        expected = ("[notice]", "handshake rejected", "client closed connection while waiting for request")
+        expected = ("[notice]", "handshake rejected", "client closed connection while waiting for request",
+                    "epoll_wait() failed (4: ")  # nginx logs the EINTR that follows a pause
         self.assertEqual([line for line in log.splitlines() if not any(text in line for text in expected)], [], "no broken connections")
 
     def test_grpc(self):

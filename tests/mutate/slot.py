@@ -123,6 +123,7 @@ class Slot:
             argv = [f"{self.directory}/bin/{program}"]
             argv = [*ALONE, *argv, self.tree, scratch] if os.geteuid() == 0 else argv
             env = {**os.environ, "CK_TAP_LOG_FILE_NAME": "/tmp/tap" if os.geteuid() == 0 else f"{scratch}/tap", "CK_DEFAULT_TIMEOUT": "120"}
+            env = {"ANANTA_TEST_SEED": "1", **env, "OPENSSL_CONF": "/dev/null"}  # a defect is found in every run, or in none
             code, said = self.children.run(argv, self.tree, timeout_s, env=env)
             with contextlib.suppress(FileNotFoundError), open(f"{scratch}/tap", encoding="utf-8", errors="replace") as tap:
                 # not ok 3 - ./tests/unit/base/test_hash.c:hash:hash_is_stable: Failed: ...
