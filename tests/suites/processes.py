@@ -92,6 +92,8 @@ def run(argv, timeout_s=TIMEOUT_S, on_line=lambda line: None, **more):
         said.append(f"\nstill running after {timeout_s} s\n")
     finally:
         RUNNING.forget(process)
+    if RUNNING.is_ending:
+        sys.exit()  # ends this thread: a command that was interrupted has not failed
     seconds = time.monotonic() - began
     reader.join(OUTPUT_WAIT_S)
     if not reader.is_alive():
