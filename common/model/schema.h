@@ -26,7 +26,8 @@
 #define SCHEMA_TRUST SCHEMA_SERVICES // what each certificate owns, keys of nodes, revocations and the audit record
 #define SCHEMA_ADDRESSES SCHEMA_SERVICES // VIPs of one VM, outside addresses of hosts, and DIPs that move
 #define SCHEMA_MOVES SCHEMA_ADDRESSES // DIPs that move from host to host
+#define SCHEMA_OWNERS 5 // addresses outlive the runs of their VMs, and rights end with their grounds
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 4
+#define SCHEMA_KNOWN 5
 #endif
