@@ -33,6 +33,7 @@ struct node_config {
 	char tap[16]; // kernel interface for the node's own traffic
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux, which reads them itself
+	bool routes_follow; // of a host, likewise
 	uint32_t n_gateways;
 	struct ip_addr gateways[NODE_GATEWAYS_MAX];
 	uint32_t n_managers;

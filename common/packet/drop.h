@@ -44,6 +44,7 @@
 	X(FLOW_CONFLICT, "flow_conflict", "the client has another connection to the same port of the VM") \
 	X(VM_NOT_READY, "vm_not_ready", "the VM is attached but its port is not open") \
 	X(MOVE_LOOP, "move_loop", "a packet for a DIP that has moved has too few hops left to be sent on") \
+	X(MOVE_PENDING, "move_pending", "the flow is not known, and the flows of the VM's previous host are still to come") \
 	X(MOVE_STANDBY, "move_standby", "a frame came from an interface at which the DIP is not, or not yet") \
 	X(SNAT_NO_LEASE, "snat_no_lease", "to a port of the VIP that nobody has leased") \
 	X(SNAT_NO_FLOW, "snat_no_flow", "to or from a leased port, but of no connection that is known") \

@@ -132,6 +132,7 @@ struct node_status {
 	struct refusal *refused; // of the VM behind `interface`, the latest first
 	char interface[NAME_BYTES]; // that a host was asked for; not sent
 	char refusal[CAUSE_BYTES]; // why no VM may be attached to that; "": one may, or it was not asked
+	char move_obstacle[EVENT_CAUSE_BYTES]; // why the VM that is expected there cannot move yet; "": it can
 };
 
 #define SUBSCRIBE_GATEWAYS_MAX 16

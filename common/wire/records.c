@@ -461,6 +461,7 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, troubles), .most = TROUBLES_MAX, .record = &trouble_record },
 	{ LIST(FIELD_LIST, node_status, sessions), .most = BGP_SESSIONS_MAX, .record = &session_record },
 	{ TEXT(node_status, refusal) },
+	{ TEXT(node_status, move_obstacle) },
 	{ LIST(FIELD_LIST, node_status, groups), .most = GROUPS_REPORTED_MAX, .record = &group_refusals_record },
 	{ LIST(FIELD_LIST, node_status, refused), .most = REFUSALS_KEPT, .record = &refusal_record },
 };

@@ -39,6 +39,33 @@ void refusals_on_subscription(struct peer *p, const struct error *reason)
 	(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), "subscription", reason);
 }
 
+// A node's key that comes from another address is reported and not refused: the node may reach the managers over a network of its own.
+void refusals_on_admitted(struct peer *p)
+{
+	struct server *s = p->server;
+	const struct identity *who = &p->certificate.identity;
+	struct ip_addr addr;
+	uint16_t port;
+	if ((who->role != IDENTITY_AGENT && who->role != IDENTITY_MUX) || !server_is_serving(s) ||
+	    ip_endpoint_parse(conn_peer(p->conn), &addr, &port, NULL) != 0)
+		return;
+	const struct node_info *node =
+		(who->role == IDENTITY_MUX ? store_lookup_mux : store_lookup_host)(&s->machine.state.store, who->name);
+	const bool is_local = ip_addr_problem(&addr) != NULL; // loopback: it runs on the manager's machine
+	if (node == NULL || is_local || ip_addr_equal(&addr, &node->addr) || ip_addr_equal(&addr, &node->addr6))
+		return;
+	char from[IP_ADDR_TEXT_BYTES];
+	char own[IP_ADDR_TEXT_BYTES];
+	char object[NAME_BYTES];
+	char cause[EVENT_CAUSE_BYTES];
+	struct cluster_event e;
+	(void)text_format(object, sizeof object, "%s", p->author);
+	(void)text_format(cause, sizeof cause, "its key is used from %s, but its address is %s",
+	                  ip_addr_format(&addr, from), ip_addr_format(&node->addr, own));
+	if (refused_peers_note(&s->foreign_peers, server_now(), &addr, "subscription-elsewhere", object, cause, &e))
+		event_service_add(s, &e);
+}
+
 const struct refused_peer *refusals_lookup(const struct server *s, const struct node_info *node)
 {
 	const struct mono_time now = server_now();

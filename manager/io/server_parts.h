@@ -355,6 +355,7 @@ struct server {
 	} restoring;
 	struct refusals refused;
 	struct refused_peers refused_peers;
+	struct refused_peers foreign_peers; // that have used a node's key from another address
 	struct unreadable unreadable[UNREADABLE_KINDS];
 	struct nodes_query *queries;
 	uint32_t n_queries;
@@ -447,6 +448,7 @@ NODISCARD int gateways_check(const struct server *s, const struct change_list *c
 // ---- refusals.c ----
 
 void refusals_on_connection(const char *peer, const struct error *reason, void *user); // of a conn_listener_config
+void refusals_on_admitted(struct peer *p);
 void refusals_on_subscription(struct peer *p, const struct error *reason);
 void refusals_on_identity(struct peer *p, const struct error *reason); // it has passed the handshake, and may not stay
 // Why it is not connected; or NULL.

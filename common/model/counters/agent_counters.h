@@ -79,6 +79,7 @@
 	X(move_flows_sent, COUNTER, "Flows, and changes of flows, sent to the host that expects their VM.") \
 	X(move_flows_taken, COUNTER, "Flows, and changes of flows, taken from the host that a VM comes from.") \
 	X(move_flows_refused, COUNTER, "Flows of an arriving VM for which there was no room.") \
+	X(move_flows_denied, COUNTER, "Flows of an arriving VM that the configuration does not allow.") \
 	X(move_messages_refused, COUNTER, "Messages of other agents that were malformed, or about no move known here.")
 
 // Of SNAT, in the control thread (hostagent/io/snat_control.h).

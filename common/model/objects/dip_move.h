@@ -17,6 +17,13 @@ enum move_step {
 	MOVE_DONE_ALL, // and the network does not send it the DIP's packets either
 };
 
+// A VM may run on its new host before its flows have come, because one of the two agents is restarting.
+enum move_wait {
+	MOVE_WAIT_NONE,
+	MOVE_WAIT_LATE, // unknown TCP connections are not reset
+	MOVE_WAIT_EARLY, // nor does a flow begin that could take the place of one that is still to come
+};
+
 // The upper bits of a number name the preparation, the lower ones count its switches.
 #define MOVE_SWITCH_BITS 16
 
@@ -28,6 +35,7 @@ struct dip_move {
 	char other_host[NAME_BYTES]; // "": none
 	char other_interface[NAME_BYTES]; // "": the VM cannot appear there
 	char first_host[NAME_BYTES]; // where the network may still send its packets, if that is not its host; else ""
+	uint8_t wait; // enum move_wait; only the agent of its host sets it, in its own store
 	bool is_incoming; // it has not switched since it was prepared
 	uint8_t step; // enum move_step
 };

@@ -54,6 +54,8 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_ADDR, AS("address", node_info, addr), .is_required = true },
 	{ .type = FIELD_ADDR, AS("address6", node_info, addr6) },
 	{ .type = FIELD_FLAG, AT(node_info, answers_probes) },
+	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
+	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
 	{ UNKNOWN(node_info) },
@@ -65,6 +67,7 @@ static const struct field move_fields[] = {
 	{ .type = FIELD_TEXT, AT(dip_move, other_host) },
 	{ .type = FIELD_TEXT, AT(dip_move, other_interface) },
 	{ .type = FIELD_TEXT, AT(dip_move, first_host) },
+	{ NUMBER(dip_move, wait), .most = MOVE_WAIT_EARLY },
 	{ .type = FIELD_FLAG, AT(dip_move, is_incoming) },
 	{ NUMBER(dip_move, step), .most = MOVE_DONE_ALL },
 };

@@ -60,6 +60,8 @@ struct node_info { // a mux, or a host with its agent
 	struct ip_addr addr6; // likewise over IPv6, when addr is IPv4; else unspecified
 	bool
 		answers_probes; // of a host: its agent answers muxes that probe the path to it (common/packet/signed/path_probe.h)
+	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
+	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it

@@ -119,7 +119,14 @@ const struct store_mark *store_lookup_unhealthy(const struct store *s, const str
 // Is the port of the DIP's VM closed on its host? NULL: it is not, as far as is known.
 const struct store_mark *store_lookup_closed_port(const struct store *s, const struct ip_addr *dip);
 
-// Is the host on which the DIP is attached gone? NULL: it is not, or the DIP is not attached.
+static inline bool store_host_is_revoked(const struct store *s, const char *name)
+{
+	const struct node_info *host = store_lookup_host(s, name);
+	return host != NULL && host->is_revoked;
+}
+
+// Is the host on which the DIP is attached gone, or, from SCHEMA_OWNERS on, do muxes not reach the host that its route leads to?
+// NULL: neither, or the DIP is not attached.
 const struct store_mark *store_lookup_gone_host(const struct store *s, const struct ip_addr *dip);
 
 // Is the VIP diverted, or black-holed: by an operator, or else by the leader? NULL: it is not.

@@ -190,8 +190,10 @@ static void add_encap_source(struct config_build *b, const struct ip_addr *addr)
 
 static void add_node(struct config_build *b, const struct node_info *node)
 {
-	add_encap_source(b, &node->addr);
-	add_encap_source(b, &node->addr6);
+	if (!node->is_revoked) {
+		add_encap_source(b, &node->addr);
+		add_encap_source(b, &node->addr6);
+	}
 	add_known(b, &node->addr);
 	add_known(b, &node->addr6);
 }
@@ -224,9 +226,11 @@ static void add_addresses(struct config_build *b)
 	const struct store *store = b->store;
 	for (uint32_t i = 0; i < store->muxes.n; i++) {
 		const struct node_info *mux = store_mux(store, i);
+		add_node(b, mux);
+		if (mux->is_revoked)
+			continue;
 		c->muxes[c->n_muxes++] =
 			(struct agent_mux){ .addr = config_handle(b, &mux->addr), .addr6 = config_handle(b, &mux->addr6) };
-		add_node(b, mux);
 		add_encap_sources_of_mux(b, mux);
 	}
 	for (uint32_t i = 0; i < store->hosts.n; i++)

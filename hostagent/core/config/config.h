@@ -63,6 +63,9 @@ struct agent_move {
 	bool is_incoming; // it is expected here
 	bool is_leaving; // it is expected elsewhere
 	bool keeps_flows; // although it is not here
+	bool has_forwarder; // another host may send its packets here
+	bool is_routed_elsewhere; // it is here, and its route may still lead to its first host
+	uint8_t wait; // enum move_wait
 };
 
 // What DHCP tells the VM of a DIP.

@@ -229,7 +229,7 @@ struct agent {
 	uint16_t advertise_cursor; // the VM port that is looked at next, for router advertisements
 	struct mono_time advertise_at[AGENT_PORTS_MAX]; // when its next one is due
 	struct token_bucket mux_probe_limit;
-	uint32_t probed_dip; // counts through the DIPs that muxes are told to probe
+	uint32_t probed_dip[2]; // counts through the DIPs that muxes are told to probe, over IPv4 and IPv6
 	bool port_is_open[AGENT_PORTS_MAX];
 	bool port_was_open[AGENT_PORTS_MAX]; // since the process began, which opens one after the other
 	uint16_t port_mtu[AGENT_PORTS_MAX]; // of the VM's interface; 0: not known
@@ -246,6 +246,7 @@ struct agent {
 	struct client_flows client_flows;
 	struct probe_ports probe_ports;
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moved_count
+	struct addr_ref probed_directly[AGENT_PORTS_MAX]; // moved_probed
 };
 
 // gateways: of both families, at most NEIGHBOR_MAX of each. The flow table is initialised or attached by the caller, in agent->flows; agent->snat is

@@ -7,6 +7,7 @@
 #include "hostagent/core/path/flows.h"
 #include "hostagent/core/path/inbound.h"
 #include "hostagent/core/path/moved.h"
+#include "hostagent/core/path/moves/move_wait.h"
 #include "hostagent/core/path/mux_probe.h"
 #include "hostagent/core/path/probe_path.h"
 #include "hostagent/core/path/services.h"
@@ -192,6 +193,8 @@ COLD_PATH static const struct endpoint_owners *present_owners(const struct agent
 // False: it has its verdict.
 COLD_PATH bool inbound_belongs_here(struct agent *a, struct agent_packet *p)
 {
+	if (is_adoption(p) && move_wait_drops(a, p, p->dip, MOVE_WAIT_EARLY))
+		return false;
 	const struct endpoint_owners *owners =
 		agent_config_lookup_owners(a->config, p->ip.dst, p->ip.dst_port, p->ip.protocol);
 	if (owners == NULL)

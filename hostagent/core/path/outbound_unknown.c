@@ -4,6 +4,7 @@
 #include "common/packet/tcp_reset.h"
 #include "hostagent/core/path/chained.h"
 #include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/moves/move_wait.h"
 #include "hostagent/core/path/outbound.h"
 #include "hostagent/core/path/probe_path.h"
 #include "hostagent/core/path/services.h"
@@ -127,6 +128,8 @@ static const struct agent_endpoint *find_owner(const struct agent *a, const stru
 APART static struct flow_entry *adopt_served(struct agent *a, struct agent_packet *p)
 {
 	struct agent_endpoint room;
+	if (move_wait_drops(a, p, p->ip.src, MOVE_WAIT_EARLY))
+		return NULL;
 	if (agent_config_is_known(a->config, packet_peer(p, &p->ip)) ||
 	    (whole_any(a) && whole_of_sender(a, p, &p->ip) != NULL) ||
 	    (a->has_self_calls && self_call_flow_of_reply(a, p) != NULL))
@@ -190,6 +193,8 @@ static void refuse(struct agent *a, struct agent_packet *p, enum drop_reason rea
 // Gives the packet's new flow a leased port. NULL: it has its verdict, as there is none now.
 static struct flow_entry *begin_snat(struct agent *a, struct agent_packet *p, const struct agent_snat *policy)
 {
+	if (move_wait_drops(a, p, p->ip.src, MOVE_WAIT_EARLY))
+		return NULL;
 	struct flow_tuple tuple = outbound_tuple(p);
 	if (outbound_is_walled(a, p) && !walled_admits(a, p, &tuple, FLOW_REPLY))
 		return NULL;
@@ -290,7 +295,8 @@ COLD_PATH struct flow_entry *outbound_begin(struct agent *a, struct agent_packet
 	if (!has_snat_port(&p->ip))
 		return begin_other(a, p, policy);
 	if (p->ip.protocol == IP_PROTO_TCP && !tcp_is_syn(p->ip.tcp_flags)) {
-		refuse(a, p, DROP_SNAT_NO_FLOW);
+		if (!move_wait_drops(a, p, p->ip.src, MOVE_WAIT_LATE))
+			refuse(a, p, DROP_SNAT_NO_FLOW);
 		return NULL;
 	}
 	return begin_snat(a, p, policy);

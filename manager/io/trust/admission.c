@@ -60,6 +60,7 @@ void admission_on_accept(struct peer *p)
 	}
 	p->has_expired = p->certificate.until_s <= server_clock_ms() / 1000;
 	sightings_on_accept(p);
+	refusals_on_admitted(p);
 }
 
 // ---- the Raft port ----
