@@ -84,7 +84,7 @@ struct agent_endpoint {
 	be16 vip_port; // of a range the first one
 	be16 dip_port; // likewise; but 0 in struct agent_service
 	uint32_t protocol : 8;
-	uint32_t keeps_clients : 1; // UDP with client affinity (services/client_flows.h)
+	uint32_t keeps_clients : 1; // it has client affinity (services/client_flows.h)
 	uint32_t
 		n_users : 23; // 0: the slot is free; above 1, in the table by DIP:port: so many endpoints use it, and which VIPs is not said
 };

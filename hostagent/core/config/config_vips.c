@@ -120,7 +120,7 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 			.vip_port = be16_from(endpoint->port),
 			.dip_port = be16_from(dip->port),
 			.protocol = endpoint->protocol,
-			.keeps_clients = endpoint->protocol == IP_PROTO_UDP && endpoint->affinity == AFFINITY_CLIENT,
+			.keeps_clients = endpoint->affinity == AFFINITY_CLIENT,
 			.n_users = 1,
 		};
 		if (access == NULL)

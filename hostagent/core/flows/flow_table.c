@@ -23,6 +23,11 @@ static uint32_t notes_of(uint32_t capacity)
 	return capacity - below > below / 2 ? 2 * below : below;
 }
 
+static size_t links_bytes(uint32_t capacity)
+{
+	return ((size_t)capacity + capacity / FLOWS_PER_CLIENT_LIST) * sizeof(struct flow_link);
+}
+
 static size_t whole_pages(size_t bytes)
 {
 	return (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
@@ -41,7 +46,7 @@ size_t flow_table_persistent_bytes(uint32_t capacity)
 size_t flow_table_bytes(uint32_t capacity)
 {
 	return flow_table_persistent_bytes(capacity) + (size_t)buckets_of(capacity) * sizeof(struct flow_bucket) +
-	       (size_t)notes_of(capacity) * sizeof(uint32_t);
+	       (size_t)notes_of(capacity) * sizeof(uint32_t) + links_bytes(capacity);
 }
 
 // The version is left out, so that one store makes a table of the oldest layout one of this.
@@ -63,6 +68,7 @@ void flow_table_map(struct flow_table *t, void *block, uint32_t capacity, uint64
 	t->n_buckets = buckets_of(capacity);
 	t->notes = (uint32_t *)(void *)(t->buckets + t->n_buckets);
 	t->notes_mask = notes_of(capacity) - 1;
+	t->links = memset(t->notes + notes_of(capacity), 0, links_bytes(capacity));
 	t->capacity = capacity;
 	t->seed = seed;
 	t->free_head = NO_ENTRY;

@@ -11,7 +11,7 @@
 //
 // Everything lies in ONE block of the caller's, without pointers, so that it works at whatever address it is mapped:
 //
-//   [ header | entries | padding to a page | addresses of IPv6 | padding to a page ][ index | notes ]
+//   [ header | entries | padding to a page | addresses of IPv6 | padding to a page ][ index | notes | links ]
 //     ^ flow_table_persistent_bytes: worth keeping in a file                           ^ rebuilt by attach, never trusted
 //
 // IPv6: an entry has 32 bits for each address (common/packet/addr_ref.h): the handles of DIP and VIP, and the remote's hash under the
@@ -23,7 +23,7 @@
 // magic, layout, size, owner; a field out of range; an entry whose check does not fit its addresses; a key twice) means
 // that somebody else wrote to it: attach refuses it, changes nothing, and the caller starts with an empty table.
 //
-// Capacity: fixed. Memory per flow: 32 bytes of entry, 25.6 of index, 2.7 to 5.4 of notes, and 48 of addresses, which only IPv6 touches: they
+// Capacity: fixed. Memory per flow: 32 bytes of entry, 25.6 of index, 2.7 to 5.4 of notes, 9 of links, and 48 of addresses, which only IPv6 touches: they
 // need no memory before there is a DIP of it (lacks_room6). Full:
 // insert fails, and its caller (flows.h) makes room: of flows that have expired (flow_table_next_expired), then of those that are evictable,
 // then of those that are idle. Cost: O(1) each, expiry is a scan in small portions.
@@ -152,6 +152,13 @@ _Static_assert(offsetof(struct flow_entry, vip) == offsetof(struct flow_entry, r
                "the keys lie in the entry as in a packet");
 _Static_assert(sizeof(struct flow_bucket) == 64, "a bucket is a cache line");
 
+// Of the lists of flows by client (services/client_flows.h): one for each entry, then the heads of the lists. All 0 at first.
+struct flow_link {
+	uint32_t to[2]; // the next link and the previous one, as offsets from this one
+};
+
+#define FLOWS_PER_CLIENT_LIST 8u
+
 struct flow_table_header;
 
 struct flow_table {
@@ -174,6 +181,7 @@ struct flow_table {
 	uint64_t n_noted; // both count on
 	uint64_t n_taken;
 	uint32_t now_s;
+	struct flow_link *links;
 };
 
 // Of a block for `capacity` flows (FLOW_TABLE_CAPACITY_MIN to _MAX); the persistent part is at its start, whole pages.

@@ -46,7 +46,7 @@ void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
 {
 	agent_flow_began(a, e);
 	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
-	if (flow_entry_served_state(e) == FLOW_UDP) // which endpoints have affinity is not known yet
+	if (flow_entry_is_balanced(e)) // which endpoints have affinity is not known yet
 		client_flows_note(&a->client_flows, &a->flows, e);
 }
 
