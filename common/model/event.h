@@ -17,6 +17,7 @@ struct cluster_event {
 	char what[EVENT_WHAT_BYTES]; // a word of docs/reference/events.md: "dip-unhealthy", "mux-down", "leader-elected"
 	char object[NAME_BYTES]; // what it happened to: "10.1.1.11", "mux1", "203.0.113.10 tcp 80"
 	char cause[EVENT_CAUSE_BYTES];
+	char tenant[NAME_BYTES]; // whose share it counts against, which the state decides; "": nobody's
 };
 
 struct event_list {

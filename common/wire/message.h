@@ -75,6 +75,8 @@ enum message_type {
 	MESSAGE_SIGHTINGS_REPLY,
 	MESSAGE_AUDIT_REQUEST, // answered by any manager, from its own files
 	MESSAGE_AUDIT_REPLY,
+	MESSAGE_SHARES_REQUEST, // what tenants use of the managers
+	MESSAGE_SHARES_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -250,6 +252,17 @@ struct audit_page {
 	bool more;
 };
 
+#define SHARES_PER_REPLY 4096
+
+struct tenant_share {
+	char tenant[NAME_BYTES];
+	uint64_t history_bytes; // of past versions
+	uint64_t events; // that are kept
+	uint64_t connections; // to the leader
+	uint64_t requests; // counters of the leader
+	uint64_t delayed;
+};
+
 struct message {
 	enum message_type type;
 	uint64_t request_id; // a reply carries that of its request; 0: no reply is expected
@@ -339,13 +352,18 @@ struct message {
 		struct capture_request capture_request;
 		struct capture_reply capture;
 		char *pem; // RENEW_REQUEST, RENEW_REPLY; NULL: none
-		uint32_t skip; // SIGHTINGS_REQUEST
+		uint32_t skip; // SIGHTINGS_REQUEST, SHARES_REQUEST
 		struct {
 			uint32_t n;
 			struct sighting *items;
 			bool more; // there are others behind these
 		} sightings;
 		struct audit_page audit;
+		struct {
+			uint32_t n;
+			struct tenant_share *items;
+			bool more; // there are others behind these
+		} shares;
 	};
 };
 

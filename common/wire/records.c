@@ -231,7 +231,7 @@ static const struct pb_codec error_codec = { put_error, take_error };
 
 ROWS(event) = {
 	{ NUMBER(cluster_event, seq) },  { NUMBER(cluster_event, time_ms) }, { TEXT(cluster_event, what) },
-	{ TEXT(cluster_event, object) }, { TEXT(cluster_event, cause) },
+	{ TEXT(cluster_event, object) }, { TEXT(cluster_event, cause) },     { TEXT(cluster_event, tenant) },
 };
 RECORD_OF(event, "an event");
 
@@ -784,6 +784,20 @@ ROWS(sightings_reply) = {
 };
 RECORD_OF(sightings_reply, "a list of certificates");
 
+ROWS(tenant_share) = {
+	{ TEXT(tenant_share, tenant) },        { NUMBER(tenant_share, history_bytes) }, { NUMBER(tenant_share, events) },
+	{ NUMBER(tenant_share, connections) }, { NUMBER(tenant_share, requests) },      { NUMBER(tenant_share, delayed) },
+};
+RECORD_OF(tenant_share, "a tenant's share");
+ROWS(shares_request) = { { MESSAGE("skip", skip) } };
+RECORD_OF(shares_request, "a request for shares");
+ROWS(shares_reply) = {
+	{ LIST_AT("shares", FIELD_LIST, message, shares.n, shares.items), .most = SHARES_PER_REPLY, .is_closed = true,
+	  .record = &tenant_share_record },
+	{ MESSAGE("more", shares.more) },
+};
+RECORD_OF(shares_reply, "a list of shares");
+
 ROWS(audit_page) = {
 	{ NUMBER(audit_page, since_ms) }, { TEXT(audit_page, who) },      { NUMBER(audit_page, series) },
 	{ NUMBER(audit_page, file) },     { NUMBER(audit_page, offset) }, { OWN(lines, "lines", audit_page, lines) },
@@ -850,5 +864,7 @@ const struct message_body message_bodies[] = {
 	WHOLE(SIGHTINGS_REPLY, SIGHTINGS_REPLY, sightings_reply),
 	PART(AUDIT_REQUEST, AUDIT_REQUEST, audit_page, audit),
 	PART(AUDIT_REPLY, AUDIT_REPLY, audit_page, audit),
+	WHOLE(SHARES_REQUEST, SHARES_REQUEST, shares_request),
+	WHOLE(SHARES_REPLY, SHARES_REPLY, shares_reply),
 	{ 0 },
 };

@@ -50,6 +50,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_RENEW_REQUEST] = { TO_NODES, .is_report = true, .is_for_expired = true },
 		[MESSAGE_RENEW_REPLY] = { TO_NODES, .is_report = true, .is_for_expired = true },
 		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true },
+		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .needs_leader = true },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER) },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
@@ -68,6 +69,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_BACKUP_REPLY] = { TO_ALL },
 		[MESSAGE_RENEW_ASK] = { TO_ALL },
 		[MESSAGE_SIGHTINGS_REPLY] = { TO_ALL },
+		[MESSAGE_SHARES_REPLY] = { TO_ALL },
 		[MESSAGE_AUDIT_REPLY] = { TO_ALL },
 	};
 	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;

@@ -194,6 +194,8 @@ void server_take_message(struct peer *p, struct message *m)
 	case MESSAGE_RENEW_ASK:
 	case MESSAGE_SIGHTINGS_REPLY:
 	case MESSAGE_AUDIT_REPLY:
+	case MESSAGE_SHARES_REQUEST:
+	case MESSAGE_SHARES_REPLY:
 	case MESSAGE_PATH_ASK: break;
 	}
 	refuse_unexpected(p, m);

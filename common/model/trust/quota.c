@@ -9,6 +9,7 @@ static const struct field quota_fields[] = {
 	{ .type = FIELD_NUMBER, AS("max_endpoints", quota, most[QUOTA_ENDPOINTS]) },
 	{ .type = FIELD_NUMBER, AS("max_ports", quota, most[QUOTA_PORTS]) },
 	{ .type = FIELD_NUMBER, AS("max_groups", quota, most[QUOTA_GROUPS]) },
+	{ .type = FIELD_NUMBER, AT(quota, max_mb) },
 	{ UNKNOWN(quota) },
 };
 const struct record quota_record = { "a quota", RECORD(quota_fields) };

@@ -18,6 +18,7 @@ enum quota_kind {
 struct quota {
 	char tenant[NAME_BYTES];
 	uint32_t most[QUOTA_KINDS]; // 0: no limit
+	uint32_t max_mb; // of its documents; 0: the default (manager/core/trust/share.h)
 	struct unknown_fields unknown;
 };
 

@@ -65,7 +65,8 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--direct",
 	                                             "--outside ADDRESS[,ADDRESS]",
 	                                             "--outside-ports N",
-	                                             "--incoming" };
+	                                             "--incoming",
+	                                             "--max-mb N" };
 
 static unsigned bit_index(uint64_t bit)
 {

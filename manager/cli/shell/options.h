@@ -69,9 +69,10 @@ enum option_bit {
 	OPTION_OUTSIDE = 1ull << 56,
 	OPTION_OUTSIDE_PORTS = 1ull << 57,
 	OPTION_INCOMING = 1ull << 58, // has no value
+	OPTION_MAX_MB = 1ull << 59,
 };
 
-#define OPTION_BITS 59
+#define OPTION_BITS 60
 #define FILES_MAX 256 // that -f may name
 
 struct options {
