@@ -4,6 +4,7 @@ ananta_pure_library(agent_core SOURCES
   core/chain/strays.c
   core/config/config.c
   core/config/config_change.c
+  core/config/config_grounds.c
   core/config/config_maps.c
   core/config/config_moves.c
   core/config/config_owners.c
@@ -45,6 +46,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/outbound_unknown.c
   core/path/oversized.c
   core/path/probe_path.c
+  core/path/review.c
   core/path/self_call.c
   core/path/unanswered.c
   core/path/walled.c

@@ -404,7 +404,7 @@ struct fragment_step fragments_take(struct fragments *t, const struct fragment *
 		return (struct fragment_step){ .verdict = FRAGMENT_FIRST, .datagram = d };
 	if (d->state == DATAGRAM_WAITS)
 		return hold(t, d, now);
-	struct fragment_step step = { .verdict = FRAGMENT_KNOWN, .decision = d->decision };
+	struct fragment_step step = { .verdict = FRAGMENT_KNOWN, .decision = d->decision, .since = d->since };
 	if (d->state == DATAGRAM_REFUSED)
 		step = refused(DROP_FRAGMENT);
 	forget_when_complete(d);

@@ -101,6 +101,7 @@ struct fragment_step {
 	enum fragment_verdict verdict;
 	enum drop_reason reason;
 	uint64_t decision;
+	struct mono_time since; // of FRAGMENT_KNOWN: when the datagram began
 	struct fragment_datagram *datagram; // of FRAGMENT_FIRST, valid until the next fragments_take
 	uint16_t slot; // of FRAGMENT_WAITS
 	bool gave_way; // of FRAGMENT_WAITS: another one did, whose slot it has now; the caller counts the drop

@@ -33,6 +33,8 @@
 	X(flows_begun_by_service, COUNTER, "Flows without connections that a service began itself, from the port of its VIP.") \
 	X(flows_tracked, COUNTER, "Flows begun for connections without translation, so that the walls know their replies.") \
 	X(flows_forbidden, COUNTER, "Flows ended because a change of security groups, access lists or walls forbade them.") \
+	X(flows_disowned, COUNTER, "Flows ended because their VIP, endpoint or DIP was removed or passed to another owner.") \
+	X(wall_keepalives, COUNTER, "Refused TCP segments replaced by a keep-alive, to pick up a connection that is older than the walls.") \
 	X(flows_expired, COUNTER, "Flows forgotten after their idle time.") \
 	X(idle_resets, COUNTER, "Connections reset at both ends because they had been silent for too long.") \
 	X(flows_replaced, COUNTER, "Flows replaced by a new connection of the same client port.") \

@@ -261,7 +261,6 @@ static void set_walls(struct config_build *b)
 	config_note(
 		b, walls_create(b->store, b->host, b->handles, b->previous != NULL ? b->previous->walls : NULL, &c->walls));
 	walls_destroy(old);
-	c->walls_version = b->store->version + 1;
 	c->has_egress_limits = c->walls != NULL && c->walls->has_limits;
 	memset(c->is_walled, 0, sizeof c->is_walled);
 	for (uint32_t i = 0; c->walls != NULL && i < c->n_dips; i++) {
@@ -303,7 +302,18 @@ static int allocate(struct agent_config *c, const struct store *store, const cha
 		code = map_init(MAP_OF(&config_pairs, pairs[i]));
 	if (code == 0)
 		code = config_init_vips(c);
+	if (code == 0)
+		code = config_init_grounds(c);
 	return code != 0 ? code : config_init_owners(c);
+}
+
+static void follow_previous(const struct config_build *b)
+{
+	struct agent_config *c = b->config;
+	const struct agent_config *previous = b->previous;
+	c->serial = (previous != NULL ? previous->serial : b->store->version) + 1;
+	c->grounds.last_handover = previous != NULL ? previous->grounds.last_handover : 0;
+	c->grounds.seed = previous != NULL ? previous->grounds.seed : b->store->cluster.hash_seed;
 }
 
 static void fill(struct config_build *b)
@@ -323,6 +333,8 @@ static void fill(struct config_build *b)
 	add_moves(b);
 	add_addresses(b);
 	config_add_settings(b);
+	follow_previous(b);
+	config_set_dip_grounds(b);
 	add_all_vips(b);
 	set_walls(b);
 }
@@ -359,16 +371,17 @@ int agent_config_update(struct agent_config *c, const struct store *store, const
 	struct config_build b = { .config = c, .handles = handles, .store = store, .host = host, .previous = previous };
 	c->version = store->version;
 	c->keys = store->keys;
+	follow_previous(&b);
 	for (uint32_t i = 0; b.code == 0 && i < change->n_vips; i++) {
 		const struct changed_vip *v = &change->vips[i];
 		config_count_vip(&b, v->config, v->history, -1);
 		config_count_vip(&b, store_lookup_vip(store, &v->addr), store_lookup_history(store, &v->addr), 1);
 	}
 	config_end_vips(&b);
-	if (change->has_walls)
+	if (change->has_walls) {
+		config_set_dip_grounds(&b);
 		set_walls(&b);
-	else if (change->n_vips > 0 && c->walls != NULL && c->walls->n_lists > 0)
-		c->walls_version = store->version + 1; // an endpoint without lists may have kept a DIP's port open
+	}
 	return b.code;
 }
 
@@ -391,6 +404,7 @@ void agent_config_destroy(struct agent_config *c)
 		                    c->fastpath_vips.slots,
 		                    c->vias.slots,
 		                    c->local_vias.slots,
+		                    c->grounds.slots,
 		                    c->known.slots };
 	walls_destroy(c->walls);
 	config_fini_owners(c);

@@ -29,6 +29,7 @@
 #include "common/packet/addr_handles.h"
 #include "common/packet/headers.h"
 #include "hostagent/core/config/config_change.h"
+#include "hostagent/core/config/grounds.h"
 #include "hostagent/core/config/owners.h"
 #include "hostagent/core/config/wholes.h"
 #include "hostagent/core/flows/flow_state.h"
@@ -257,9 +258,10 @@ struct agent_config {
 	struct owners_map owners; // of all endpoints with a history
 	struct owners_map present; // of those without: one owner a bucket
 	struct walls *walls; // NULL: everything is allowed
-	uint64_t walls_version; // changes when flows must be judged again; never 0
+	struct ground_map grounds;
+	uint64_t serial; // changes when flows must be judged again; never 0
 	bool has_egress_limits;
-	// A DIP behind the port has security groups, or serves an endpoint with access lists.
+	// A DIP behind the port has security groups, or serves a VIP with access lists.
 	bool is_walled[AGENT_PORTS_MAX];
 	bool is_standby[AGENT_PORTS_MAX]; // a DIP that is elsewhere may come to the port: nothing passes
 	bool dhcp_is_off;

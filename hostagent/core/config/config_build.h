@@ -55,6 +55,12 @@ void config_remove_owners(struct config_build *b, const struct vip_config *vip, 
 int config_init_owners(struct agent_config *c); // ERR_NO_MEMORY
 void config_fini_owners(struct agent_config *c);
 
+// Those of DIPs before those of VIPs, and again when policies change. config_grounds.c
+void config_set_dip_grounds(struct config_build *b);
+void config_count_grounds(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,
+                          int by);
+int config_init_grounds(struct agent_config *c); // ERR_NO_MEMORY
+
 // After config_count_fastpath. config_wholes.c
 void config_count_whole(struct config_build *b, const struct vip_config *vip, int by);
 int config_init_wholes(struct agent_config *c); // ERR_NO_MEMORY

@@ -236,6 +236,7 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 	count_idle(b, vip, by);
 	config_count_fastpath(b, vip, by);
 	config_count_whole(b, vip, by);
+	config_count_grounds(b, vip, history, by);
 }
 
 void config_end_vips(struct config_build *b)

@@ -168,9 +168,19 @@ static void entry_leave(struct flow_table *t, struct flow_entry *e)
 		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_UDP);
 }
 
+static struct flow_table_header *header_of(const struct flow_table *t)
+{
+	return (struct flow_table_header *)(void *)t->entries - 1;
+}
+
+uint64_t *flow_table_config_version(const struct flow_table *t)
+{
+	return &header_of(t)->config_version;
+}
+
 void flow_table_leave(struct flow_table *t)
 {
-	struct flow_table_header *h = (struct flow_table_header *)(void *)t->entries - 1;
+	struct flow_table_header *h = header_of(t);
 	if (t->n_shown_ports > 0)
 		return;
 	for (uint32_t i = 0; i < t->high_water; i++) {
@@ -197,6 +207,7 @@ uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owne
 uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from)
 {
 	uint32_t n_left = 0;
+	header_of(t)->config_version = header_of(from)->config_version;
 	for (uint32_t i = 0; i < from->high_water; i++) {
 		const struct flow_entry *e = &from->entries[i];
 		if (e->state == FLOW_FREE)

@@ -214,6 +214,9 @@ uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owne
 // no room.
 uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from);
 
+// Where the table keeps the version of the newest configuration that its flows began under; 0: not known. Agents up to 0.2.0 leave it alone.
+uint64_t *flow_table_config_version(const struct flow_table *t);
+
 // The time that lookups, inserts and touches work with; once per burst.
 void flow_table_set_now(struct flow_table *t, struct mono_time now);
 

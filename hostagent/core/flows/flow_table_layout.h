@@ -16,7 +16,8 @@ struct flow_table_header {
 	uint64_t seed;
 	uint64_t owner;
 	uint64_t check; // of all above, whatever the layout's version
-	uint64_t reserved[2];
+	uint64_t config_version; // flow_table_config_version
+	uint64_t reserved;
 };
 
 _Static_assert(sizeof(struct flow_table_header) == 64, "entries stay aligned to cache lines");

@@ -68,6 +68,7 @@
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/path/fastpath.h"
 #include "hostagent/core/path/idle_resets.h"
+#include "hostagent/core/path/review.h"
 #include "hostagent/core/path/unanswered.h"
 #include "hostagent/core/path/vm_macs.h"
 #include "hostagent/core/probes/probe_ports.h"
@@ -188,15 +189,6 @@ struct ending_dips {
 	struct addr_ref dips[ENDING_DIPS_MAX];
 };
 
-// How far flows have been judged by new walls.
-struct flow_review {
-	uint64_t walls_version;
-	uint32_t at;
-	uint32_t end;
-	uint32_t n_left;
-	struct mono_time last;
-};
-
 // What a DIP has used of its way out (allowance.h).
 struct egress_use {
 	uint64_t packets;
@@ -306,7 +298,7 @@ uint32_t agent_pins_write(const struct agent *a, uint32_t i, uint8_t *frame);
 #define FLOW_SWEEP_US 8000000u
 void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_us);
 
-// Ends flows that the walls of the present configuration forbid, a part of the table at a time and all within REVIEW_US. To be called in each
+// Ends flows that the present configuration forbids (review.h), a part of the table at a time and all within REVIEW_US. To be called in each
 // turn, without a sleep while it returns true.
 #define REVIEW_US 500000u
 #define REVIEW_FLOWS_MIN 64u

@@ -115,6 +115,8 @@ struct fragment_datagram *fragmented_take(struct agent *a, struct agent_packet *
 		return NULL;
 	}
 	struct fragment_step step = fragments_take(t, &f, a->now);
+	if (step.verdict == FRAGMENT_KNOWN && flow_review_outdates(&a->review, step.since, a->now))
+		step = (struct fragment_step){ .verdict = FRAGMENT_REFUSED, .reason = DROP_FRAGMENT };
 	switch (step.verdict) {
 	case FRAGMENT_FIRST: return take_first(a, p, direction, step.datagram);
 	case FRAGMENT_KNOWN:

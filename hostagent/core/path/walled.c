@@ -3,8 +3,6 @@
 #include "common/base/allowance.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/flows.h"
-#include "hostagent/core/path/moved.h"
-#include "hostagent/core/path/services.h"
 
 COLD_PATH void walled_refuse(struct agent *a, struct agent_packet *p, uint16_t port, const struct flow_tuple *t,
                              enum drop_reason reason)
@@ -219,42 +217,16 @@ bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port,
 // ---- When the walls change ----
 
 // A TCP connection without translation is remembered as forbidden: its next segment might pass for that of an allowed one in the other direction.
-static void review(struct agent *a, struct flow_entry *e)
+bool walled_end_if_forbidden(struct agent *a, struct flow_entry *e, const struct flow_tuple *t)
 {
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	if (moved_is_away(a, e->dip)) // its own host judges it
-		return;
-	if (flow_entry_state(e) == FLOW_FORBIDDEN || self_call_is_flow(a, e) ||
-	    judge(a->config, &tuple, first_direction(e)) == DROP_NONE)
-		return;
+	if (flow_entry_state(e) == FLOW_FORBIDDEN || judge(a->config, t, first_direction(e)) == DROP_NONE)
+		return false;
 	counter_add(&a->counters.flows_forbidden, 1);
-	if (tuple.protocol == IP_PROTO_TCP && addr_ref_equal(e->vip, e->dip) && !flow_entry_is_evictable(e))
+	if (t->protocol == IP_PROTO_TCP && addr_ref_equal(e->vip, e->dip) && !flow_entry_is_evictable(e))
 		agent_flow_turn(a, e, FLOW_FORBIDDEN);
 	else
 		agent_flow_remove(a, e);
-}
-
-bool agent_review_flows(struct agent *a)
-{
-	struct flow_review *r = &a->review;
-	if (a->config == NULL || a->config->walls == NULL)
-		return false;
-	// After a change it goes on from where it is, so that frequent changes starve no flow.
-	if (r->walls_version != a->config->walls_version) {
-		r->last = r->n_left > 0 ? r->last : a->now;
-		r->walls_version = a->config->walls_version;
-		r->n_left = r->end = a->flows.high_water;
-	}
-	if (r->n_left == 0)
-		return false;
-	uint64_t budget = REVIEW_FLOWS_MIN + r->end * mono_elapsed_us(r->last, a->now) / REVIEW_US;
-	r->last = a->now;
-	for (; budget > 0 && r->n_left > 0; budget--, r->n_left--) {
-		r->at = r->at + 1 < r->end ? r->at + 1 : 0;
-		if (a->flows.entries[r->at].state != FLOW_FREE)
-			review(a, &a->flows.entries[r->at]);
-	}
-	return r->n_left > 0;
+	return true;
 }
 
 // ---- The way out ----

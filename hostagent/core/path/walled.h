@@ -47,6 +47,9 @@ static inline bool walled_admits(struct agent *a, struct agent_packet *p, const 
 // Fragments must come through fragmented.h, which lets the later ones follow the first.
 bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port, enum flow_direction direction);
 
+// Judges a flow again, as `t`. True: it has ended now.
+bool walled_end_if_forbidden(struct agent *a, struct flow_entry *e, const struct flow_tuple *t);
+
 // ---- The limits of a DIP's way out. They apply to what is forwarded, so ARP and answers to probes always pass ----
 
 #define EGRESS_BURST_US 100000u

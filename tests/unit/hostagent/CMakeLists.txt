@@ -44,6 +44,7 @@ ananta_test(agent-fragmented PURE SOURCES path/test_fragmented.c DEPENDS agent_f
 ananta_test(agent-any-protocol PURE SOURCES path/test_any_protocol.c DEPENDS agent_fixture)
 ananta_test(agent-service-speaks PURE SOURCES path/test_service_speaks.c DEPENDS agent_fixture)
 ananta_test(agent-shown-port PURE SOURCES path/test_shown_port.c DEPENDS agent_fixture)
+ananta_test(agent-review PURE SOURCES path/test_review.c DEPENDS agent_fixture)
 ananta_test(agent-tcp PURE SOURCES path/test_tcp.c DEPENDS agent_fixture)
 ananta_test(agent-idle-resets PURE SOURCES path/test_idle_resets.c DEPENDS agent_fixture)
 ananta_test(agent-flow-room PURE SOURCES path/test_flow_room.c DEPENDS agent_fixture)

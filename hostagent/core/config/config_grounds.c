@@ -1,0 +1,173 @@
+// Of a snapshot (config.h): grounds.h.
+#include <string.h>
+
+#include "hostagent/core/config/config_build.h"
+
+static bool ground_is_used(const void *slot)
+{
+	return !addr_ref_is_none(((const struct ground *)slot)->dip);
+}
+
+static uint32_t ground_start(const void *slot)
+{
+	const struct ground *g = slot;
+	return config_service_start(g->vip, g->port, g->protocol) + addr_map_start(g->dip);
+}
+
+static const struct map_kind grounds = { sizeof(struct ground), ground_is_used, ground_start };
+
+// `c` may be NULL.
+static inline struct ground *find(const struct agent_config *c, const struct ground *key)
+{
+	if (c == NULL)
+		return NULL;
+	for (uint32_t i = ground_start(key);; i++) {
+		struct ground *g = &c->grounds.slots[i & c->grounds.mask];
+		if (!ground_is_used(g))
+			return NULL;
+		if (addr_ref_equal(g->vip, key->vip) && addr_ref_equal(g->dip, key->dip) && g->port == key->port &&
+		    g->protocol == key->protocol)
+			return g;
+	}
+}
+
+const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip)
+{
+	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = GROUND_ALL });
+}
+
+const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,
+                                                 bool is_begun_by_vm)
+{
+	struct ground key = { .vip = t->vip, .dip = t->dip, .protocol = GROUND_SNAT };
+	if (!is_begun_by_vm) {
+		key.protocol = ip_protocol_of_endpoint(t->protocol);
+		key.port = agent_config_first_port(c, t->vip, t->vip_port, key.protocol);
+	}
+	const struct ground *g = find(c, &key);
+	return g != NULL ? g : find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = GROUND_ALL });
+}
+
+// ---- Building ----
+
+static uint64_t hash_name(const struct config_build *b, const char *name)
+{
+	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), b->config->grounds.seed) | 1;
+}
+
+// A first name makes no other owner.
+static bool is_other(uint64_t before, uint64_t now)
+{
+	return before != 0 && before != now;
+}
+
+// `old`: the same one in the snapshot before, or NULL.
+static void put(struct config_build *b, struct ground g, const struct ground *old, bool has_other_vm)
+{
+	struct ground_map *m = &b->config->grounds;
+	if (old != NULL && (has_other_vm || is_other(old->tenant, g.tenant)))
+		g.handover = m->last_handover = b->previous->grounds.last_handover + 1;
+	else if (old != NULL)
+		g.handover = old->handover;
+	struct ground *same = find(b->config, &g);
+	if (same != NULL)
+		*same = g;
+	else if (b->code == 0)
+		config_note(b, map_insert(MAP_OF(&grounds, m), &g));
+}
+
+static void put_outside(struct config_build *b, const struct ip_addr *dip, const char *host)
+{
+	const struct node_info *node = store_lookup_host(b->store, host);
+	const struct ip_addr *addr = node != NULL ? outside_addr_for(&node->outside, dip) : NULL;
+	if (addr == NULL)
+		return;
+	const struct ground g = { .vip = config_handle(b, addr), .dip = config_handle(b, dip), .protocol = GROUND_SNAT };
+	put(b, g, NULL, false);
+}
+
+static void put_dip(struct config_build *b, const struct dip_info *info)
+{
+	const struct dip_policy *policy = store_lookup_policy(b->store, &info->dip);
+	const struct addr_ref dip = config_handle(b, &info->dip);
+	struct ground g = { .vip = dip,
+		                .dip = dip,
+		                .protocol = GROUND_ALL,
+		                .tenant = policy != NULL ? hash_name(b, policy->tenant) : 0,
+		                .vm = hash_name(b, info->vm) };
+	const struct ground *old = find(b->previous, &g);
+	const bool has_other_vm = old != NULL && is_other(old->vm, g.vm);
+	g.had_no_groups = policy == NULL || policy->n_groups == 0 || (old != NULL && old->had_no_groups && !has_other_vm);
+	put(b, g, old, has_other_vm);
+	put_outside(b, &info->dip, info->host);
+	put_outside(b, &info->dip, info->move.other_host);
+	put_outside(b, &info->dip, info->move.first_host);
+}
+
+void config_set_dip_grounds(struct config_build *b)
+{
+	for (uint32_t i = 0; i < b->store->dips.n; i++) {
+		const struct dip_info *info = store_dip(b->store, i);
+		if (dip_info_involves(info, b->host) && info->interface[0] != '\0')
+			put_dip(b, info);
+	}
+}
+
+// The first call for a DIP counts. One that is no longer listed keeps the port that it had.
+static void count_part(struct config_build *b, struct ground g, const struct ip_addr *dip, bool is_listed, int by)
+{
+	struct ground_map *m = &b->config->grounds;
+	g.dip = config_handle(b, dip);
+	if (agent_config_ground_of_dip(b->config, g.dip) == NULL || addr_ref_equal(g.vip, g.dip))
+		return;
+	const struct ground *same = find(b->config, &g);
+	if (by < 0 && same != NULL)
+		map_remove(MAP_OF(&grounds, m), (uint32_t)(same - m->slots));
+	if (by < 0 || same != NULL)
+		return;
+	const struct ground *old = find(b->previous, &g);
+	if (old != NULL) {
+		g.asked_port = is_listed ? g.asked_port : old->asked_port;
+		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
+	}
+	put(b, g, old, false);
+}
+
+static void count_endpoint(struct config_build *b, struct ground g, const struct endpoint *e,
+                           const struct vip_history *history, int by)
+{
+	const bool follows_answers = e->protocol == IP_PROTO_UDP && e->last_port == 0 && !e->answers_from_one_port;
+	g.port = be16_from(e->port);
+	g.protocol = e->protocol;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		g.asked_port = follows_answers ? be16_from(e->dips[i].port) : 0;
+		count_part(b, g, &e->dips[i].dip, true, by);
+	}
+	const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
+	for (uint32_t i = 0; h != NULL && i < h->n_generations; i++)
+		for (uint32_t k = 0; k < h->generations[i].n_members; k++) {
+			const struct ip_addr *dip = &h->generations[i].members[k].dip;
+			if (!vip_history_is_gone(history, dip))
+				count_part(b, g, dip, false, by);
+		}
+}
+
+void config_count_grounds(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,
+                          int by)
+{
+	struct ground g = { .vip = config_handle(b, &vip->vip),
+		                .protocol = GROUND_ALL,
+		                .tenant = hash_name(b, vip->tenant) };
+	if (vip_config_has_vm(vip))
+		count_part(b, g, &vip->vm.dip, true, by);
+	g.protocol = GROUND_SNAT;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		count_part(b, g, &vip->snat_dips[i], true, by);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		count_endpoint(b, g, &vip->endpoints[i], history, by);
+}
+
+int config_init_grounds(struct agent_config *c)
+{
+	return map_init(MAP_OF(&grounds, &c->grounds));
+}

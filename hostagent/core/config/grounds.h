@@ -1,0 +1,54 @@
+// Of a snapshot (config.h): what entitles a DIP to a flow. A flow ends with its ground (path/review.h).
+//
+//   any flow              the DIP's VM runs on this host, or moves from or to it
+//   through an endpoint   and the endpoint lists the DIP, or has it in a generation and not as gone
+//   of SNAT               and the VIP lists the DIP under `snat`, or is the outside address of a host of its move
+//   either of these       or the DIP has the VIP as a whole
+//
+// A ground also ends when it passes to another owner: a handover. Each snapshot compares owners with the one before it, and numbers the handovers.
+// Memory: 64 to 128 bytes for each part that a DIP of this host has in a VIP. Cost: up to three lookups for a flow.
+#pragma once
+
+#include "hostagent/core/flows/flow_table.h"
+
+// In the place of an endpoint's protocol.
+enum { GROUND_ALL = 0, GROUND_SNAT = IP_PROTO_IPIP };
+
+struct ground {
+	struct addr_ref vip; // the DIP again, in its own ground
+	struct addr_ref dip; // 0: the slot is free
+	be16 port; // that names the endpoint; else 0
+	uint8_t protocol;
+	bool had_no_groups; // of a DIP: its VM may have connections that the agent has not seen begin
+	uint32_t handover; // the number of its last one; 0: none since the process began
+	uint64_t tenant; // a seeded hash of the name; 0: none
+	union {
+		uint64_t vm; // of a DIP: likewise
+		struct {
+			be16 asked_port; // of an endpoint that follows answers from other ports: the DIP's port; else 0
+			be16 earlier_port; // what that was before its last change
+		};
+	};
+};
+
+struct ground_map { // open addressing, at most half full
+	uint32_t mask;
+	uint32_t n;
+	struct ground *slots;
+	uint32_t last_handover;
+	uint64_t seed; // of names; the same for all snapshots of a process
+};
+
+struct agent_config;
+
+// NULL: there is none. That of a flow without translation is the DIP's.
+const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip);
+const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,
+                                                 bool is_begun_by_vm);
+
+// May the DIP have this flow? It may be one that is only expected here. The walls judge its flows when it has arrived.
+static inline bool agent_config_allows_flow(const struct agent_config *c, const struct flow_tuple *t,
+                                            bool is_begun_by_vm)
+{
+	return agent_config_ground_of_flow(c, t, is_begun_by_vm) != NULL;
+}

@@ -1,0 +1,32 @@
+// Flows are judged again after each change of the configuration, so that packets of known flows need no check (agent_review_flows).
+//
+//   its ground is gone, or has had a handover (config/grounds.h)  -->  it is removed
+//   the walls forbid it (walled.h)                                -->  it is removed, or remembered as forbidden
+//
+// A pass always runs to the end of the table, and another one follows if the configuration has changed meanwhile: frequent changes starve no flow.
+// A flow does not say when it began, so one that begins between a handover and the end of its pass may end, too.
+// Threads: the worker's.
+#pragma once
+
+#include <stdint.h>
+
+#include "common/base/mono.h"
+
+struct flow_review {
+	uint64_t serial; // of the configuration when the pass began; 0: another pass is due
+	uint64_t first_version; // of the first configuration of the process
+	uint32_t handover; // the last one when the pass began
+	uint32_t done_handover; // up to this one, flows of the owners before are gone
+	uint32_t at;
+	uint32_t end;
+	struct mono_time last;
+	struct mono_time ended; // when it last ended a flow
+};
+
+// Later fragments follow their first one without a look at its flow. Those of a datagram from `since`, whose flow may have ended, do so only
+// for REVIEW_FRAGMENTS_US.
+#define REVIEW_FRAGMENTS_US 400000u
+static inline bool flow_review_outdates(const struct flow_review *r, struct mono_time since, struct mono_time now)
+{
+	return !mono_is_before(r->ended, since) && mono_elapsed_us(since, now) > REVIEW_FRAGMENTS_US;
+}
