@@ -34,6 +34,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/fastpath_stream.c
   core/path/flows.c
   core/path/fragmented.c
+  core/path/gateway_echo.c
   core/path/idle_resets.c
   core/path/inbound.c
   core/path/inbound_unknown.c
@@ -48,7 +49,9 @@ ananta_pure_library(agent_core SOURCES
   core/path/probe_path.c
   core/path/review.c
   core/path/self_call.c
+  core/path/source_route.c
   core/path/unanswered.c
+  core/path/vm_macs.c
   core/path/walled.c
   core/path/whole.c
   core/services/client_flows.c
@@ -67,6 +70,7 @@ ananta_pure_library(agent_core SOURCES
   core/walls/range_trie.c
   core/walls/refusal_log.c
   core/walls/ruleset.c
+  core/walls/shaper.c
   core/walls/walls.c
   core/walls/walls_build.c
   DEPENDS packet model)

@@ -90,7 +90,8 @@
 	X(GROUP_OUT, "group_out", "no rule of the VM's security groups lets this connection out") \
 	X(OVER_DIP_PPS, "over_dip_pps", "more packets than the DIP may send") \
 	X(OVER_DIP_BPS, "over_dip_bps", "more bits than the DIP may send") \
-	X(OWN_LIMITED, "own_limited", "more packets for the mux's own address than its kernel is given")
+	X(OWN_LIMITED, "own_limited", "more packets for the mux's own address than its kernel is given") \
+	X(SOURCE_ROUTE, "source_route", "a VM sent an IPv4 source route, or malformed options that could hide one")
 // clang-format on
 
 enum drop_reason {

@@ -11,7 +11,6 @@
 #include "common/dpdk/ip_parts.h"
 #include "common/dpdk/large_frames.h"
 #include "common/io/clock.h"
-#include "common/packet/arp.h"
 #include "hostagent/dpdk/loop_send.h"
 
 #define TEND_US 10000 // next hops and flow expiry, while packets come
@@ -34,6 +33,7 @@ static void packet_begin(struct agent_packet *p, struct rte_mbuf *m, uint16_t po
 	p->len = frame_is_large(m) ? m->pkt_len | AGENT_LARGE : m->pkt_len;
 	p->segment_bytes = frame_is_large(m) ? m->tso_segsz : 0;
 	p->part_bytes = 0;
+	p->hold_slot = 0;
 	p->port = port;
 	p->was_held = false;
 	p->held_too_long = false;
@@ -135,9 +135,66 @@ static void fragment_and_submit(struct loop *l, const struct agent_packet *p, st
 		submit(l, &parts[i], 1, p->port);
 }
 
+_Static_assert(SHAPER_LANES == 2 * AGENT_PORTS_MAX, "each port has a lane for each family");
+
+static void delay_packet(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
+{
+	struct shaper_frame frame = { .lane = (uint16_t)(p->hold_slot - 1),
+		                          .to = p->verdict == AGENT_TO_VM ? p->port : AGENT_NO_PORT };
+	const uint32_t n_bytes = m->pkt_len - ETH_BYTES;
+	const enum drop_reason reason = shaper_refusal(&l->agent.shaper, frame.lane);
+	if (reason != DROP_NONE) {
+		drop(l, m, reason);
+		return;
+	}
+	frame.frame = to_keep(l, m);
+	if (frame.frame == NULL) {
+		counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
+		return;
+	}
+	shaper_put(&l->agent.shaper, frame, n_bytes);
+	counter_add(&l->agent.counters.egress_delayed, 1);
+}
+
+// A large frame waits as its packets, so that a full lane costs TCP some segments and not its whole flight.
+COLD_PATH static void delay(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
+{
+	struct large_cut cut;
+	struct rte_mempool *pool = l->pool;
+	if (!frame_is_large(m)) {
+		delay_packet(l, p, m);
+		return;
+	}
+	if (!large_cut_begin(&cut, m, pool) && !large_cut_begin(&cut, m, pool = m->pool))
+		counter_add(&l->agent.counters.drops[DROP_TOO_BIG], frame_packets(m));
+	for (struct rte_mbuf *packet; large_cut_next(&cut, pool, &packet, 1) > 0;)
+		delay_packet(l, p, packet);
+	counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], cut.segments.n_left);
+	rte_pktmbuf_free(m);
+}
+
+static void send_delayed(struct loop *l)
+{
+	struct shaper_frame frames[AGENT_BURST];
+	for (uint32_t n; (n = shaper_take(&l->agent.shaper, l->agent.now, frames, AGENT_BURST)) > 0;) {
+		for (uint32_t i = 0; i < n; i++) {
+			l->sender = (uint16_t)(1 + shaper_port_of(frames[i].lane));
+			if (frames[i].to == AGENT_NO_PORT)
+				loop_put_uplink(l, frames[i].frame);
+			else
+				loop_put_vm(l, frames[i].to, frames[i].frame);
+			if (i + 1 == n || frames[i + 1].lane != frames[i].lane)
+				loop_send_all(l);
+		}
+	}
+	l->sender = 0;
+}
+
 static void put(struct loop *l, const struct agent_packet *p, struct rte_mbuf *m)
 {
-	if (p->verdict == AGENT_TO_UPLINK)
+	if (__builtin_expect(p->hold_slot != 0, 0))
+		delay(l, p, m);
+	else if (p->verdict == AGENT_TO_UPLINK)
 		loop_put_uplink(l, m);
 	else
 		loop_put_vm(l, p->port, m);
@@ -284,6 +341,16 @@ static void submit_first_frames(struct loop *l)
 	l->n_first_frames = n_kept;
 }
 
+// The burst path does not note frames from the right MAC, and a VM need not answer ARP to prove that it has it.
+COLD_PATH static void look_for_own_mac(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port)
+{
+	for (uint16_t i = 0; i < n && l->agent.config != NULL; i++)
+		if (mbufs[i]->data_len >= ETH_BYTES &&
+		    memcmp(&l->agent.config->ports[port].mac, rte_pktmbuf_mtod_offset(mbufs[i], uint8_t *, MAC_BYTES),
+		           MAC_BYTES) == 0)
+			vm_macs_note_own(&l->agent.vm_macs, port);
+}
+
 static uint16_t turn_vm(struct loop *l, uint16_t port)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
@@ -295,6 +362,8 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 		hold_first_frames(l, mbufs, n, port);
 		return n;
 	}
+	if (__builtin_expect(vm_macs_is_doubtful(&l->agent.vm_macs, port), 0))
+		look_for_own_mac(l, mbufs, n, port);
 	l->sender = (uint16_t)(1 + port);
 	submit(l, mbufs, n, port);
 	loop_send_all(l);
@@ -422,6 +491,11 @@ static bool is_orphan(const struct loop *l, const struct held_frame *frame)
 // The frames of VMs that have gone, or all.
 static void free_held(struct loop *l, bool is_all)
 {
+	static const bool none_is_open[AGENT_PORTS_MAX];
+	const bool *is_open = is_all ? none_is_open : l->agent.port_is_open;
+	uint32_t cursor = 0;
+	for (struct rte_mbuf *m; (m = shaper_cancel_next(&l->agent.shaper, is_open, &cursor)) != NULL;)
+		drop(l, m, DROP_VM_NOT_READY);
 	for (uint32_t slot = 0; l->held.n > 0 && slot < l->held.n_slots; slot++) {
 		for (uint32_t n = hold_queue_count(&l->held, (uint16_t)slot); n > 0; n--) {
 			struct held_frame frame;
@@ -538,29 +612,28 @@ static void count_unsent(struct loop *l)
 	l->n_unsent_counted = n;
 }
 
-// VMs without a known MAC are asked for it, since one that only answers would never be heard, and those that seem to have another one. One of
-// IPv6 says it when it starts.
+// Asks the VMs that vm_macs.h wants asked, for each of their DIPs.
 static void ask_macs(struct loop *l, struct mono_time now)
 {
-	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	static const struct mac none;
 	const struct agent_config *config = l->agent.config;
-	uint8_t frame[ARP_FRAME_BYTES];
 	struct vm_macs *macs = &l->agent.vm_macs;
 	if (config == NULL || mono_elapsed_us(l->macs_asked, now) < MACS_US)
 		return;
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	uint32_t n_asked[AGENT_PORTS_MAX] = { 0 };
 	l->macs_asked = now;
 	for (uint32_t i = 0; i < config->n_dips; i++) {
 		const struct agent_dip *dip = &config->dips[i];
-		if (dip->port == AGENT_NO_PORT || !l->agent.port_is_open[dip->port] || !ip_addr_is_v4(&dip->dip) ||
-		    (memcmp(&config->ports[dip->port].mac, &none, sizeof none) != 0 && !vm_macs_is_doubtful(macs, dip->port)))
+		if (dip->port == AGENT_NO_PORT || !l->agent.port_is_open[dip->port])
 			continue;
-		arp_write_request(frame, &gateway, 0, ip_addr_to_v4(&dip->dip), NULL);
-		if (!loop_write_vm(l, dip->port, frame, sizeof frame))
-			break;
-		vm_macs_note_asked(macs, dip->port);
+		const uint32_t n = vm_macs_write_question(macs, dip, &config->ports[dip->port].mac, frame);
+		n_asked[dip->port] += n > 0 && loop_write_vm(l, dip->port, frame, n);
 	}
 	loop_send_all(l);
+	for (uint16_t i = 0; i < l->view_now->n_open; i++) {
+		const uint16_t port = l->view_now->open[i];
+		vm_macs_end_round(macs, port, n_asked[port], l->vms[port].rx_packets, l->vms[port].tx_packets);
+	}
 }
 
 // The control thread learns them.
@@ -598,6 +671,7 @@ static void take_view(struct loop *l, const struct view *view)
 {
 	l->generation = view->generation;
 	l->agent.config = view->config;
+	l->agent.shaper.has_queues = true;
 	l->agent.flows.lacks_room6 = !view->has_room6;
 	for (uint16_t i = 0; i < AGENT_PORTS_MAX; i++)
 		if (l->agent.port_is_open[i] && view->port[i] == NULL) // the port may get another VM
@@ -643,6 +717,8 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	submit_stream(l);
 	if (__builtin_expect(l->n_first_frames > 0, 0))
 		submit_first_frames(l);
+	if (__builtin_expect(l->agent.shaper.n > 0, 0))
+		send_delayed(l);
 	n += turn_vms(l);
 	tend(l, now);
 	submit_ready(l);
@@ -666,7 +742,10 @@ void loop_block_tap_signals(int how)
 static void wait_or_look(struct loop *l, uint32_t idle_polls, struct mono_time now)
 {
 	uint16_t port;
-	if (!awake_wait(&l->awake, &l->poller, &l->rcu, idle_polls, now))
+	const struct shaper *shaper = &l->agent.shaper;
+	const uint64_t due_us = shaper->n > 0 ? mono_elapsed_us(now, shaper->due) : AWAKE_IDLE_US;
+	if (!awake_wait(&l->awake, &l->poller, &l->rcu, idle_polls, now,
+	                due_us < AWAKE_IDLE_US ? (uint32_t)due_us : AWAKE_IDLE_US))
 		return;
 	while (dpdk_poller_next(&l->poller, &port))
 		if (l->agent.port_is_open[port])

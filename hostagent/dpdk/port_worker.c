@@ -152,7 +152,8 @@ static int run(void *arg)
 	while (!atomic_load_explicit(&w->is_stopping, memory_order_relaxed)) {
 		idle_polls = turn(w) > 0 ? 0 : idle_polls + 1;
 		dpdk_rcu_quiescent(&w->rcu, 0);
-		if (!awake_wait(&w->awake, &w->poller, &w->rcu, idle_polls, mono_from_us(clock_us(CLOCK_BOOTTIME))))
+		if (!awake_wait(&w->awake, &w->poller, &w->rcu, idle_polls, mono_from_us(clock_us(CLOCK_BOOTTIME)),
+		                AWAKE_IDLE_US))
 			continue;
 		while (dpdk_poller_next(&w->poller, &number))
 			awake_add(&w->awake, number);

@@ -26,7 +26,9 @@
 	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 requests of VMs answered.") \
 	X(flows_to_self, COUNTER, "Flows of a VM through its own VIP to itself.") \
 	X(flows_followed, COUNTER, "UDP flows that went to another port of their VM, because it answered from there or had closed that port again.") \
-	X(flows_kept_with_client, COUNTER, "UDP flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
+	X(gateway_echoes, COUNTER, "Echo requests of VMs to their gateway that the agent answered.") \
+	X(egress_delayed, COUNTER, "Packets that waited for the egress limit of their DIP.") \
+	X(flows_kept_with_client, COUNTER, "Flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
 	X(services_refusing, COUNTER, "Times that a VM answered several clients of an endpoint without a probe with port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
 	X(flows_adopted, COUNTER, "Flows taken up in the middle of a connection.") \

@@ -76,6 +76,7 @@
 #include "hostagent/core/services/refusers.h"
 #include "hostagent/core/snat/snat.h"
 #include "hostagent/core/walls/refusal_log.h"
+#include "hostagent/core/walls/shaper.h"
 
 #define AGENT_BURST 32
 #define AGENT_HEADROOM 96
@@ -147,7 +148,8 @@ struct agent_packet {
 	uint16_t part_bytes;
 	enum agent_verdict verdict;
 	enum drop_reason reason;
-	uint16_t hold_slot; // of AGENT_HOLD, AGENT_HOLD_FRAGMENT
+	// Of AGENT_HOLD and AGENT_HOLD_FRAGMENT. Of what is sent: 1 + the lane of the shaper in which it must wait first; else 0, as it came in.
+	uint16_t hold_slot;
 	// Between the stages.
 	be16 dip_port; // inbound, beside `endpoint`: the one that the packet is for
 	enum agent_wait wait;
@@ -239,6 +241,7 @@ struct agent {
 	struct probe_ports probe_ports;
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moved_count
 	struct addr_ref probed_directly[AGENT_PORTS_MAX]; // moved_probed
+	struct shaper shaper;
 };
 
 // gateways: of both families, at most NEIGHBOR_MAX of each. The flow table is initialised or attached by the caller, in agent->flows; agent->snat is

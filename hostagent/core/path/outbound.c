@@ -12,6 +12,7 @@
 #include "hostagent/core/path/outbound_burst.h"
 #include "hostagent/core/path/probe_path.h"
 #include "hostagent/core/path/services.h"
+#include "hostagent/core/path/source_route.h"
 #include "hostagent/core/path/burst6.h"
 #include "hostagent/core/path/whole_burst.h"
 
@@ -131,10 +132,21 @@ COLD_PATH static void on_fragment(struct agent *a, struct agent_packet *p, struc
 	p->wait = WAIT_FRAGMENT;
 }
 
+// What holds for a packet from any address of the VM. True: it has its verdict.
+COLD_PATH static bool ends_here(struct agent *a, struct agent_packet *p, struct parsed ip, enum drop_reason reason)
+{
+	if (!ip.is_ip6 || !source_route_is_hidden6(p->frame, ip))
+		return gateway_echo_take(a, p, ip, reason);
+	verdict_drop(a, p, DROP_IP6_EXTENSION);
+	return true;
+}
+
 // A packet that is the VM's to send. What carries another packet is what hosts and muxes speak: it leaves with a whole VIP only.
 __attribute__((noinline)) static void on_sent(struct agent *a, struct agent_packet *p, struct parsed ip,
                                               enum drop_reason reason)
 {
+	if (ends_here(a, p, ip, reason))
+		return;
 	if (ip_protocol_is_tunnel(ip.protocol) && (!whole_any(a) || whole_of_sender(a, p, &ip) == NULL)) {
 		verdict_drop(a, p, DROP_VM_ENCAP);
 		return;
@@ -154,6 +166,8 @@ __attribute__((noinline)) static void on_sent(struct agent *a, struct agent_pack
 COLD_PATH static void on_other_source(struct agent *a, struct agent_packet *p, struct parsed ip,
                                       enum drop_reason reason)
 {
+	if (ends_here(a, p, ip, reason))
+		return;
 	if (!whole_any(a) || !whole_send_as_is(a, p, ip, reason))
 		verdict_drop(a, p, DROP_SPOOFED_SOURCE);
 }
@@ -164,6 +178,11 @@ static inline void on_ip4(struct agent *a, struct agent_packet *p)
 	enum drop_reason reason = parse_ip4(p->frame, p->len, ETH_BYTES, &ip);
 	if (!reason_is_carried(reason)) {
 		verdict_drop(a, p, reason);
+		return;
+	}
+	if (__builtin_expect(ip.l4_off != ETH_BYTES + IP4_BYTES, 0) &&
+	    source_route_is_in_options(p->frame + ETH_BYTES + IP4_BYTES, ip.l4_off - (uint32_t)(ETH_BYTES + IP4_BYTES))) {
+		verdict_drop(a, p, DROP_SOURCE_ROUTE);
 		return;
 	}
 	// An IPv4 packet from 0.0.0.0/8 would have the handle of an IPv6 DIP (common/packet/addr_ref.h).
@@ -202,7 +221,8 @@ __attribute__((noinline)) static void on_ip6(struct agent *a, struct agent_packe
 		return;
 	}
 	if (ip6_is_martian(parsed_dst6(p->frame, &ip))) {
-		verdict_drop(a, p, DROP_BAD_DESTINATION);
+		if (!gateway_echo_take(a, p, ip, reason))
+			verdict_drop(a, p, DROP_BAD_DESTINATION);
 		return;
 	}
 	if (__builtin_expect(ip.l3_bytes > a->uplink_mtu, 0) && !oversized_leaves_vm(a, p, &ip))

@@ -19,6 +19,11 @@ static inline bool dhcp_path_is_renewal(const struct parsed *ip)
 // Such a request, or any IP packet of a VM to a group; the frame's source MAC has been checked. It gets its verdict.
 void dhcp_path_take(struct agent *a, struct agent_packet *p);
 
+// ---- Pings of the gateway (gateway_echo.c): the agent answers them itself, so nothing reaches the infrastructure ----
+
+// Any packet of a VM, whose source address need not have been checked. `reason` is the parser's. True: it has become its answer.
+bool gateway_echo_take(struct agent *a, struct agent_packet *p, struct parsed ip, enum drop_reason reason);
+
 // ---- A server that answers from another port (other_port.c) ----
 //
 // Muxes know no way to that port, so the client goes on seeing the endpoint's, and its flow is moved:

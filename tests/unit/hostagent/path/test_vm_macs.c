@@ -79,5 +79,48 @@ START_TEST(a_vm_has_some_seconds_to_answer)
 }
 END_TEST
 
-SUITE_MAIN("VMs' MACs", the_first_other_mac_is_noted_and_no_group, a_vm_that_speaks_with_its_own_mac_may_pass_on_others,
+static bool is_asked(const char *dip)
+{
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	return vm_macs_write_question(&f.agent.vm_macs, &(struct agent_dip){ .dip = test_addr(dip) }, &vm1, frame) > 0;
+}
+
+START_TEST(a_running_vm_changes_its_mac_and_changes_it_back)
+{
+	fixture_init(&f, 64);
+	send_arp(&vm1);
+	for (int change = 0; change < 2; change++) {
+		send_arp(&other);
+		for (int i = 0; i < VM_MACS_ASKED; i++) {
+			ck_assert(!vm_macs_was_asked(&f.agent.vm_macs, 0) && is_asked("10.1.1.11") && is_asked("2001:db8::11"));
+			vm_macs_end_round(&f.agent.vm_macs, 0, 2, 0, 0);
+			send_arp(&other);
+		}
+		ck_assert(sees(&other) && vm_macs_was_asked(&f.agent.vm_macs, 0));
+		send_arp(&vm1);
+		ck_assert(!sees(&other) && !is_asked("10.1.1.11"));
+	}
+	ck_assert_uint_eq(f.agent.vm_macs.n_notes, 0);
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(a_vm_that_only_receives_is_asked_and_an_idle_or_busy_one_is_not)
+{
+	fixture_init(&f, 64);
+	for (uint64_t i = 0; i < 10; i++) {
+		vm_macs_end_round(&f.agent.vm_macs, 0, 0, i < 5 ? i : 5, i < 5 ? i : 5);
+		ck_assert(!is_asked("10.1.1.11"));
+	}
+	for (uint64_t i = 1; i <= VM_MACS_DEAF; i++) {
+		vm_macs_end_round(&f.agent.vm_macs, 0, 0, 5, 5 + i);
+		ck_assert(is_asked("10.1.1.11") == (i == VM_MACS_DEAF));
+	}
+	fixture_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("VMs' MACs", a_running_vm_changes_its_mac_and_changes_it_back,
+           a_vm_that_only_receives_is_asked_and_an_idle_or_busy_one_is_not, the_first_other_mac_is_noted_and_no_group,
+           a_vm_that_speaks_with_its_own_mac_may_pass_on_others,
            a_vm_that_gets_another_mac_in_the_configuration_is_asked, a_vm_has_some_seconds_to_answer)
