@@ -368,6 +368,26 @@ void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
 		(void)data_plane_run(dp, announce, &(struct announcement){ .loop = &dp->loop, .addr = addr });
 }
 
+struct tunnel_probe {
+	struct loop *loop;
+	const struct dip_info *dip;
+	const struct ip_addr *host;
+};
+
+static void probe_tunnel(struct agent *a, void *arg)
+{
+	const struct tunnel_probe *probe = arg;
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	const uint32_t n = moved_write_tunnel_probe(a, probe->dip, probe->host, frame);
+	if (n > 0 && loop_write_uplink(probe->loop, frame, n))
+		loop_send_uplink(probe->loop);
+}
+
+void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, const struct ip_addr *host)
+{
+	(void)data_plane_run(dp, probe_tunnel, &(struct tunnel_probe){ &dp->loop, dip, host });
+}
+
 // ---- Captures ----
 
 void data_plane_set_capture(struct data_plane *dp, struct capture_tap *tap)

@@ -137,6 +137,9 @@ bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port);
 // With proxy_arp: tells the uplink's segment that the address is here now. An unspecified one is fine.
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr);
 
+// Sends the packet of moved_write_tunnel_probe.
+void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, const struct ip_addr *host);
+
 // ---- Captures ----
 
 // The worker notes packets in it; NULL: no longer. Returns when it does not use the one before.

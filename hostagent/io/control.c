@@ -674,6 +674,7 @@ static void on_status_request(struct node_status *status, void *user)
 	fill_counters(c, status);
 	node_troubles_fill(&c->troubles, status);
 	announcer_fill(&c->announcer, status);
+	move_control_fill(c->moves, status);
 }
 
 static void on_link_state(bool is_up, const struct error *err, void *user)

@@ -10,6 +10,8 @@
 #define BUSY_BYTES (1u << 20)
 #define COMMAND_MS (MOVE_ASK_US / 1000)
 #define NOT_LISTENING "moves-not-listening"
+#define BLOCKED "move-blocked"
+#define BLOCKED_US 5000000u // after which an obstacle is a trouble
 
 struct link {
 	struct move_control *control;
@@ -29,12 +31,91 @@ struct move_control {
 	struct conn_listener *listener;
 	struct link *links;
 	uv_timer_t timer;
+	struct ip_addr blocked; // the first DIP that has an obstacle; unspecified: none has
+	struct mono_time blocked_since;
 };
 
 static struct mono_time now(void)
 {
 	return mono_from_us(clock_us(CLOCK_MONOTONIC));
 }
+
+// ---- Obstacles ----
+
+static bool has_port(const struct move_control *c, const char *interface)
+{
+	const struct agent_config *config = data_plane_get_config(c->config.dp);
+	for (uint16_t port = 0; config != NULL && port < config->n_ports; port++)
+		if (config->is_standby[port] && strcmp(config->ports[port].interface, interface) == 0)
+			return true;
+	return false;
+}
+
+// Into EVENT_CAUSE_BYTES. False: the DIP has none, or is not expected here.
+static bool format_obstacle(const struct move_control *c, const struct dip_info *dip, char *buf)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const char *me = c->moves.host;
+	const struct ip_addr *way = dip_info_has_via(dip) ? &dip->via : &dip->dip;
+	if (!dip->move.is_incoming || strcmp(dip->move.other_host, me) != 0)
+		return false;
+	switch (moves_find_obstacle(&c->moves, &dip->dip)) {
+	case MOVE_OBSTACLE_NONE:
+		if (has_port(c, dip->move.other_interface))
+			return false;
+		(void)text_format(buf, EVENT_CAUSE_BYTES, "%s serves as many interfaces as max_vms allows", me);
+		break;
+	case MOVE_OBSTACLE_REVOKED:
+		(void)text_format(buf, EVENT_CAUSE_BYTES, "the certificate of %s is revoked", dip->host);
+		break;
+	case MOVE_OBSTACLE_LINK:
+		(void)text_format(buf, EVENT_CAUSE_BYTES,
+		                  "no answer on TCP %d of %s; check the firewalls, and its agent and certificate", MOVE_PORT,
+		                  dip->host);
+		break;
+	case MOVE_OBSTACLE_FAMILY:
+		(void)text_format(buf, EVENT_CAUSE_BYTES, "%s has no IPv%d address that packets could be forwarded to", me,
+		                  ip_addr_is_v4(way) ? 4 : 6);
+		break;
+	case MOVE_OBSTACLE_TUNNEL:
+		(void)text_format(buf, EVENT_CAUSE_BYTES, "IP protocol %d with source %s does not get from %s to %s",
+		                  ip_addr_is_v4(&dip->dip) ? IP_PROTO_IPIP : IP_PROTO_IP6, ip_addr_format(way, text), dip->host,
+		                  me);
+		break;
+	}
+	return true;
+}
+
+// The first DIP with an obstacle that is expected at the interface; with NULL, at any.
+static const struct dip_info *find_blocked(const struct move_control *c, const char *interface, char *buf)
+{
+	for (uint32_t i = 0; c->moves.n > 0 && i < c->config.store->dips.n; i++) {
+		const struct dip_info *dip = store_dip(c->config.store, i);
+		if ((interface == NULL || strcmp(dip->move.other_interface, interface) == 0) && format_obstacle(c, dip, buf))
+			return dip;
+	}
+	return NULL;
+}
+
+void move_control_fill(const struct move_control *c, struct node_status *status)
+{
+	(void)find_blocked(c, status->interface, status->move_obstacle);
+}
+
+static void note_blocked(struct move_control *c)
+{
+	char cause[EVENT_CAUSE_BYTES];
+	const struct dip_info *dip = find_blocked(c, NULL, cause);
+	if (dip == NULL || !ip_addr_equal(&dip->dip, &c->blocked)) {
+		c->blocked = dip != NULL ? dip->dip : (struct ip_addr){ 0 };
+		c->blocked_since = now();
+		node_trouble_end(c->config.troubles, BLOCKED, "moves");
+	} else if (mono_elapsed_us(c->blocked_since, now()) >= BLOCKED_US) {
+		node_trouble_begin(c->config.troubles, BLOCKED, "moves", "VM %s cannot move here: %s", dip->vm, cause);
+	}
+}
+
+// ---- Time ----
 
 static void on_timer(uv_timer_t *timer);
 static void tend_listener(struct move_control *c);
@@ -43,6 +124,7 @@ static void tend(struct move_control *c)
 {
 	tend_listener(c);
 	const uint64_t us = moves_tend(&c->moves, now());
+	note_blocked(c);
 	if (us == MOVES_NEVER) {
 		uv_timer_stop(&c->timer);
 		return;
@@ -216,6 +298,11 @@ static void on_arrived(const struct dip_info *dip, void *user)
 	data_plane_announce(c->config.dp, &dip->via);
 }
 
+static void probe_tunnel(const struct dip_info *dip, const struct ip_addr *host, void *user)
+{
+	data_plane_probe_tunnel(((struct move_control *)user)->config.dp, dip, host);
+}
+
 // An announcement may be lost, so it is made once more.
 static void on_reply(struct message *reply, const struct error *err, void *user)
 {
@@ -245,11 +332,23 @@ static void ask(const struct dip_info *step, void *user)
 		memory_free(r);
 }
 
+// A VM that starts here may have run on another host, whose MAC the segment still has.
+static bool is_start(const struct move_control *c, const struct change *change)
+{
+	if (change->key.kind != OBJECT_DIP || change->is_delete || strcmp(change->dip.host, c->moves.host) != 0 ||
+	    change->dip.interface[0] == '\0' || change->dip.move.other_host[0] != '\0')
+		return false;
+	const struct dip_info *old = store_lookup_dip(c->config.store, &change->key.addr);
+	return old == NULL || old->interface[0] == '\0' || strcmp(old->host, c->moves.host) != 0;
+}
+
 bool move_control_merge(struct move_control *c, struct change_list *changes)
 {
 	bool has_arrival = false;
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *change = &changes->items[i];
+		if (is_start(c, change))
+			on_arrived(&change->dip, c);
 		has_arrival |= change->key.kind == OBJECT_DIP && !change->is_delete && change->dip.move.other_host[0] != '\0' &&
 		               !change->dip.move.is_incoming && strcmp(change->dip.host, c->moves.host) == 0;
 	}
@@ -296,7 +395,8 @@ int move_control_create(const struct move_control_config *config, struct move_co
 		                       .store = config->store,
 		                       .handles = config->handles,
 		                       .flow_capacity = data_plane_flow_capacity(config->dp),
-		                       .network_follows = agent->proxy_arp || agent->bgp.mode != BGP_UNMANAGED,
+		                       .network_follows = agent->node.routes_follow,
+		                       .probe_tunnel = probe_tunnel,
 		                       .io = { .connect = connect_to,
 		                               .send = send_bytes,
 		                               .is_busy = is_busy,

@@ -41,6 +41,9 @@ NODISCARD int move_control_on_store(struct move_control *c);
 // The worker has news of a VM: it may be the first frame of one that is expected.
 void move_control_on_vm_events(struct move_control *c);
 
+// Says in the status what keeps the VM that is expected at status->interface from moving here.
+void move_control_fill(const struct move_control *c, struct node_status *status);
+
 enum {
 	MOVE_N_COUNTERS = 0
 #define X(name, type, help) +1 // NOLINT(bugprone-macro-parentheses)

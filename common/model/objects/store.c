@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/model/fields.h"
+#include "common/model/schema.h"
 
 void store_init(struct store *s)
 {
@@ -356,16 +357,25 @@ const struct store_mark *store_lookup_closed_port(const struct store *s, const s
 	return lookup(s, &key);
 }
 
+static const struct store_mark *lookup_gone(const struct store *s, const char *host, const struct dip_info *dip)
+{
+	struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
+	const struct store_mark *mark = lookup(s, &key);
+	const struct ip_addr *way = dip_info_has_via(dip) ? &dip->via : &dip->dip;
+	bool is_meant = mark != NULL && (mark->info.family == 0 || (mark->info.family == 4) == ip_addr_is_v4(way));
+	return is_meant ? mark : NULL;
+}
+
 const struct store_mark *store_lookup_gone_host(const struct store *s, const struct ip_addr *dip)
 {
 	const struct dip_info *info = s->gone_hosts.n == 0 ? NULL : store_lookup_dip(s, dip);
 	if (info == NULL)
 		return NULL;
-	struct object_key key = object_key_of_name(OBJECT_HOST_GONE, info->host);
-	const struct store_mark *mark = lookup(s, &key);
-	const struct ip_addr *way = dip_info_has_via(info) ? &info->via : dip;
-	bool is_meant = mark != NULL && (mark->info.family == 0 || (mark->info.family == 4) == ip_addr_is_v4(way));
-	return is_meant ? mark : NULL;
+	const struct store_mark *own = lookup_gone(s, info->host, info);
+	if (s->schema < SCHEMA_OWNERS || info->move.first_host[0] == '\0')
+		return own;
+	const struct store_mark *first = lookup_gone(s, info->move.first_host, info);
+	return first != NULL && first->info.silence > (own != NULL ? own->info.silence : HOST_REACHED) ? first : own;
 }
 
 const struct store_mark *store_lookup_vip_mark(const struct store *s, enum object_kind kind, const struct ip_addr *vip)

@@ -7,10 +7,15 @@
 static void put_host(struct config_build *b, struct agent_move *m, const char *name)
 {
 	const struct node_info *host = store_lookup_host(b->store, name);
-	if (host == NULL)
+	if (host == NULL || host->is_revoked)
 		return;
 	m->host[true] = config_handle(b, &host->addr6);
 	m->host[!ip_addr_is_v4(&host->addr)] = config_handle(b, &host->addr);
+}
+
+static bool may_forward(const struct config_build *b, const char *host)
+{
+	return host[0] != '\0' && !store_host_is_revoked(b->store, host);
 }
 
 void config_add_move(struct config_build *b, const struct dip_info *info)
@@ -26,7 +31,10 @@ void config_add_move(struct config_build *b, const struct dip_info *info)
 		.is_incoming = is_other && info->move.is_incoming,
 		.is_leaving = !is_other && info->move.is_incoming,
 		.keeps_flows = is_other || (own != NULL && outside_addr_for(&own->outside, &info->dip) != NULL),
+		.has_forwarder = may_forward(b, info->move.other_host) || may_forward(b, info->move.first_host),
+		.wait = info->move.wait,
 	};
+	m->is_routed_elsewhere = m->is_here && info->move.first_host[0] != '\0';
 	put_host(b, m, info->host);
 	config_map_insert(b, &c->move_ways, m->dip, (uint16_t)c->n_moves);
 	if (dip_info_has_via(info))

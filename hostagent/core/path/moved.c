@@ -13,6 +13,21 @@ bool moved_is_away(const struct agent *a, struct addr_ref dip)
 	return m != NULL && !m->is_here;
 }
 
+bool moved_is_routed_elsewhere(const struct agent *a, struct addr_ref dip)
+{
+	const struct agent_move *m = addr_ref_is_none(dip) ? NULL : agent_config_lookup_move(a->config, dip);
+	return m != NULL && m->is_routed_elsewhere;
+}
+
+void moved_note_probe(struct agent *a, const struct agent_packet *p, const struct pin_addr *mux)
+{
+	const uint8_t *outer = p->frame + ETH_BYTES;
+	const struct pin_addr source = chained_outer_is_ip6(p) ? pin_addr_from_ip6(((const struct ip6_header *)outer)->src)
+	                                                       : pin_addr_from_ip4(((const struct ip4_header *)outer)->src);
+	if (pin_addr_equal(&source, mux) && moved_is_routed_elsewhere(a, p->dip))
+		*moved_probed(a, p->dip) = p->dip;
+}
+
 static struct flow_entry *find_copy(const struct agent *a, const struct agent_packet *p, const struct parsed *ip)
 {
 	const struct flow_key key = packet_key(p->frame, ip, FLOW_INBOUND);
@@ -136,6 +151,15 @@ enum moved_taking moved_take(struct agent *a, struct agent_packet *p, const stru
 	const struct agent_move *m = is_possible ? agent_config_lookup_move(a->config, source) : NULL;
 	if (m == NULL)
 		return MOVED_NOT;
+	if (!m->has_forwarder) {
+		verdict_drop(a, p, DROP_ENCAP_SOURCE);
+		return MOVED_DROPPED;
+	}
+	++*moved_count(a, m->dip);
+	if ((uint32_t)ip->l3_off + ip->l3_bytes == ip->l4_off) { // moved_write_tunnel_probe
+		p->verdict = AGENT_DROP;
+		return MOVED_DROPPED;
+	}
 	const bool is_plain = holds_plain(a, p, ip, m);
 	if (m->is_incoming || (is_plain && !ecn_leave_tunnel(p->frame + ip->l4_off, ip_tos(p->frame + ETH_BYTES)))) {
 		verdict_drop(a, p, m->is_incoming ? DROP_VM_NOT_READY : DROP_ENCAP_ECN);
@@ -175,4 +199,25 @@ uint32_t moved_write_announcement(const struct agent *a, const struct ip_addr *a
 	memcpy(to_all.target, addr->bytes, sizeof to_all.target);
 	nd_write_advertisement(frame, mac, &to_all, mac, ND_ROUTER, false);
 	return ND_ADVERTISEMENT_BYTES;
+}
+
+uint32_t moved_write_tunnel_probe(const struct agent *a, const struct dip_info *dip, const struct ip_addr *host,
+                                  uint8_t *frame)
+{
+	const struct ip_addr *way = dip_info_has_via(dip) ? &dip->via : &dip->dip;
+	const bool is_ip6 = !ip_addr_is_v4(way);
+	const bool carries_ip6 = !ip_addr_is_v4(&dip->dip);
+	const struct mac *gateway =
+		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)hash_mix64(a->now.us));
+	if (gateway == NULL)
+		return 0;
+	eth_put(frame, gateway, &a->settings.uplink_mac, is_ip6);
+	if (is_ip6) {
+		encap_write_ip6(frame + ETH_BYTES, way->bytes, host->bytes, 0, carries_ip6, ip6_begin(0, 0));
+		return ETH_BYTES + ENCAP6_BYTES;
+	}
+	struct encap_template t;
+	encap_template_init(&t, ip_addr_to_v4(way), ip_addr_to_v4(host));
+	(carries_ip6 ? encap_write_ip4_around_ip6 : encap_write_ip4)(frame + ETH_BYTES, &t, ip4_begin(0, 0), 0);
+	return ETH_BYTES + ENCAP_BYTES;
 }

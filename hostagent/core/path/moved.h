@@ -17,6 +17,17 @@ static inline bool moved_any(const struct agent *a)
 // Does the DIP move, and run elsewhere at the moment? Its flows here are copies then.
 bool moved_is_away(const struct agent *a, struct addr_ref dip);
 
+// Is the DIP here, while its route may still lead to its first host?
+bool moved_is_routed_elsewhere(const struct agent *a, struct addr_ref dip);
+
+// A mux's probe has come for p->dip. If no host has forwarded it, the DIP's route leads here: moved_probed has the DIP then.
+void moved_note_probe(struct agent *a, const struct agent_packet *p, const struct pin_addr *mux);
+
+static inline struct addr_ref *moved_probed(struct agent *a, struct addr_ref dip)
+{
+	return &a->probed_directly[addr_map_start(dip) % AGENT_PORTS_MAX];
+}
+
 // A flow is to begin with this packet of the uplink: a copy that has its key gives way.
 void moved_make_way(struct agent *a, const struct agent_packet *p);
 
@@ -36,7 +47,7 @@ enum moved_taking moved_take(struct agent *a, struct agent_packet *p, const stru
 // The DIP that has left, and has a flow of this packet to the host's outside address; 0: none.
 struct addr_ref moved_dip_of_outside(struct agent *a, const struct agent_packet *p, const struct parsed *ip);
 
-// How many packets were forwarded for the DIP, and for those few that share its counter.
+// How many packets were forwarded for the DIP, by this host or to it, and for those few that share its counter.
 static inline uint32_t *moved_count(struct agent *a, struct addr_ref dip)
 {
 	return &a->n_moved[addr_map_start(dip) % AGENT_PORTS_MAX];
@@ -44,3 +55,8 @@ static inline uint32_t *moved_count(struct agent *a, struct addr_ref dip)
 
 // With proxy_arp: tells the segment that the address is here. Into AGENT_FRAME_BYTES_MAX; returns its bytes, 0: there is nothing to say.
 uint32_t moved_write_announcement(const struct agent *a, const struct ip_addr *addr, uint8_t *frame);
+
+// An empty packet as this host would forward it to `host`, which is of the family of the DIP's way. It tests the network before a move.
+// Into AGENT_FRAME_BYTES_MAX; returns its bytes, 0: there is no next hop.
+uint32_t moved_write_tunnel_probe(const struct agent *a, const struct dip_info *dip, const struct ip_addr *host,
+                                  uint8_t *frame);

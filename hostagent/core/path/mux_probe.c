@@ -1,6 +1,7 @@
 #include "hostagent/core/path/mux_probe.h"
 
 #include "common/packet/martian.h"
+#include "hostagent/core/path/moved.h"
 
 #define NEXT_TRIES 16 // DIPs that are looked at for one that can be named
 
@@ -16,7 +17,9 @@ static bool is_mux(const struct agent *a, const struct pin_addr *sender)
 }
 
 // Where the next probe may go: one DIP after the other of those whose VMs are there, by the way of their packets.
-static struct pin_addr next_dip(struct agent *a, bool is_ip6)
+// The loss of a probe that another host has to forward says nothing about this one. A mux that has lost a probe goes on with small
+// ones, so only the answer to one of full size names such a DIP: the mux never loses enough in a row to give this host up.
+static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full)
 {
 	const struct agent_config *c = a->config;
 	for (uint32_t i = 0; i < NEXT_TRIES && i < c->n_dips; i++) {
@@ -25,7 +28,7 @@ static struct pin_addr next_dip(struct agent *a, bool is_ip6)
 		                                                      : agent_lookup_handle(a, dip->dip.bytes);
 		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_way_to(c, addr);
 		if (dip->port == AGENT_NO_PORT || !a->port_is_open[dip->port] || addr_ref_is_none(way) ||
-		    addr_ref_is_handle(way) != is_ip6)
+		    addr_ref_is_handle(way) != is_ip6 || (!is_full && moved_is_routed_elsewhere(a, addr)))
 			continue;
 		return is_ip6 ? pin_addr_from_ip6(agent_addr6(a, way)) : pin_addr_from_ip4(addr_ref_ip4(way));
 	}
@@ -50,10 +53,11 @@ void mux_probe_answer(struct agent *a, struct agent_packet *p)
 		verdict_drop(a, p, DROP_PATH_PROBE_LIMITED);
 		return;
 	}
+	moved_note_probe(a, p, &probe.sender);
 	const struct pin_addr mux = probe.sender;
 	probe.kind = PATH_ANSWER;
 	probe.sender = is_ip6 ? pin_addr_from_ip6(a->settings.address6) : pin_addr_from_ip4(a->settings.address);
-	probe.next = next_dip(a, is_ip6);
+	probe.next = next_dip(a, is_ip6, p->ip.l3_bytes > path_probe_packet_bytes(is_ip6));
 	probe.load = (uint32_t)a->counters.inbound_packets;
 	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
 	path_probe_write(&probe, cluster_key_own_bytes(key), &mux, n_bytes,
@@ -70,6 +74,7 @@ bool mux_probe_take_own(struct agent *a, struct agent_packet *p, const struct pa
 	if (!ip_protocol_is_tunnel(outer->protocol) || a->config == NULL ||
 	    frame_parse(p->frame, end, outer->l4_off, is_ip6, &p->ip) != DROP_NONE || !mux_probe_is_one(p))
 		return false;
+	p->dip = ADDR_REF_NONE;
 	mux_probe_answer(a, p);
 	return true;
 }

@@ -24,7 +24,7 @@ static enum status send_dip_change(struct cli *cli, struct change *items, uint32
 	struct message reply = { 0 };
 	struct message request = { .type = MESSAGE_COMMAND_REQUEST };
 	request.changes = changes;
-	if (options_has(cli->options, OPTION_WAIT)) {
+	if (options_has(cli->options, OPTION_WAIT) && !options_has(cli->options, OPTION_INCOMING)) {
 		cli_complain("--wait: needs the managers, and cannot stand beside --agent-socket");
 		return STATUS_USAGE;
 	}
@@ -57,7 +57,8 @@ static enum status report_dip(struct cli *cli, const struct ip_addr *dip, const 
 	else
 		printf("dip %s %s host %s (version %llu)\n", text, what, host, (unsigned long long)version);
 	json_decref(vips);
-	const enum status status = ack_wait(cli, version, document);
+	const enum status status =
+		options_has(cli->options, OPTION_AGENT_SOCKET) ? STATUS_DONE : ack_wait(cli, version, document);
 	if (document != NULL)
 		cli_print_json(document);
 	return status;
@@ -199,7 +200,10 @@ static enum status attach(struct cli *cli, const char *host)
 		status = send_dip_change(cli, changes, has_policy ? 2 : 1, &version);
 	change_fini(&changes[1]);
 	const char *what = dip->move.step == MOVE_PREPARE ? "expected on" : "attached on";
-	return status != STATUS_DONE ? status : report_dip(cli, &dip->dip, host, what, version, NULL);
+	if (status == STATUS_DONE)
+		status = report_dip(cli, &dip->dip, host, what, version, NULL);
+	const bool waits = dip->move.step == MOVE_PREPARE && options_has(cli->options, OPTION_WAIT);
+	return status == STATUS_DONE && waits ? move_wait_ready(cli, dip, version) : status;
 }
 
 // The leader only knows "this DIP goes"; that it is this host's is looked up first. One that moves, or has moved, only leaves the host.

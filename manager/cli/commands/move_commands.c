@@ -5,8 +5,9 @@
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/views/host_nodes.h"
 
-enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000 };
+enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000, READY_MS = 10000 };
 
 enum status move_read_interface(const char *command, const struct options *o, struct dip_info *dip)
 {
@@ -65,6 +66,50 @@ static enum status check_host(const struct store *state, const char *host)
 		return STATUS_DONE;
 	cli_complain("host: no host \"%.80s\" is known", host);
 	return STATUS_REFUSED;
+}
+
+// ---- host attach --incoming --wait ----
+
+static int judge_ready(const struct node_status *host, uint64_t version, struct error *err)
+{
+	if (host == NULL || node_is_unreachable(host))
+		return error_set(err, ERR_UNAVAILABLE, "the agent of the new host does not answer");
+	if (host->version < version)
+		return error_set(err, ERR_UNAVAILABLE, "the agent of the new host has not heard of the move");
+	return host->move_obstacle[0] == '\0' ? 0 : error_set(err, ERR_UNAVAILABLE, "%s", host->move_obstacle);
+}
+
+static int ask_ready(struct cli *cli, const struct dip_info *dip, uint64_t version, struct error *err)
+{
+	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
+	struct node_list nodes = { 0 };
+	struct message request = { .type = MESSAGE_STATUS_REQUEST };
+	struct message reply = { 0 };
+	memcpy(request.interface, dip->interface, sizeof request.interface);
+	int code = socket != NULL ? client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err)
+	                          : client_ask_interface(cli->client, dip->host, dip->interface, &nodes, err);
+	if (code != 0)
+		return code;
+	const struct node_status *local = reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL;
+	code = judge_ready(nodes.n > 0 ? nodes.items : local, version, err);
+	node_list_fini(&nodes);
+	message_fini(&reply);
+	return code;
+}
+
+enum status move_wait_ready(struct cli *cli, const struct dip_info *dip, uint64_t version)
+{
+	struct error err = { 0 };
+	const uint32_t wait_ms = cli->options->wait_ms;
+	struct polling polling = polling_begin(FIRST_PAUSE_MS, LAST_PAUSE_MS, wait_ms != 0 ? wait_ms : READY_MS);
+	while (ask_ready(cli, dip, version, &err) != 0)
+		if (!polling_pause(&polling)) {
+			cli_complain(
+				"VM %s would lose connections: %s. The move stays prepared until `host detach` at the new host",
+				dip->vm, err.text);
+			return STATUS_UNREACHABLE;
+		}
+	return STATUS_DONE;
 }
 
 // ---- vm move ----

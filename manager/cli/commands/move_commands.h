@@ -16,3 +16,7 @@ void move_put(json_t *row, const struct dip_info *dip);
 json_t *move_format_host(const struct dip_info *dip);
 
 enum status evacuate_host(struct cli *cli, const char *host);
+
+// For `host attach --incoming --wait`: returns when the new host says that nothing keeps the VM from moving, or complains with the cause.
+// `version` is that of the preparation.
+NODISCARD enum status move_wait_ready(struct cli *cli, const struct dip_info *dip, uint64_t version);

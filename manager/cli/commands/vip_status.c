@@ -119,7 +119,9 @@ static json_t *list_dips_on(const struct store *state, const struct vip_config *
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
-		if (strcmp(dip->host, host) == 0 && vip_config_has_dip(vip, &dip->dip))
+		const struct store_mark *gone =
+			strcmp(dip->move.first_host, host) == 0 ? store_lookup_gone_host(state, &dip->dip) : NULL;
+		if (strcmp(gone != NULL ? gone->key.name : dip->host, host) == 0 && vip_config_has_dip(vip, &dip->dip))
 			json_array_append_new(list, cli_json_addr(&dip->dip));
 	}
 	return list;

@@ -146,6 +146,16 @@ static int judge_paths(const struct status_facts *facts, const struct node_statu
 	return code;
 }
 
+static bool is_route_of_others(const struct store *state, const struct store_mark *gone)
+{
+	for (uint32_t i = 0; i < state->dips.n; i++) {
+		const struct dip_info *dip = store_dip(state, i);
+		if (strcmp(dip->move.first_host, gone->key.name) == 0 && store_lookup_gone_host(state, &dip->dip) == gone)
+			return true;
+	}
+	return false;
+}
+
 static int judge_host(const struct status_facts *facts, const struct node_status *host, struct findings *f)
 {
 	char reach[HOST_REACH_TEXT_BYTES];
@@ -155,7 +165,9 @@ static int judge_host(const struct status_facts *facts, const struct node_status
 	host_reach_format(facts->state, host, reach);
 	if (gone != NULL)
 		return findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
-		                    "its VMs get no new connections: %s", reach);
+		                    "its VMs%s get no new connections: %s",
+		                    is_route_of_others(facts->state, gone) ? ", and those that it forwards for," : "",
+		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
 	if (node_is_unreachable(host))
 		return findings_add(f, "host-away", 0, w.object, w.command, "its agent does not answer the managers%s%s",
 		                    reach[0] != '\0' ? "; " : "", reach);

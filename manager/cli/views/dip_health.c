@@ -1,7 +1,15 @@
 #include "manager/cli/views/dip_health.h"
 
+#include <string.h>
+
 #include "manager/cli/shell/command.h"
 #include "common/io/utc.h"
+
+void dip_health_find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h)
+{
+	h->gone = store_lookup_gone_host(state, dip);
+	h->is_route_gone = h->gone != NULL && strcmp(h->gone->key.name, store_lookup_dip(state, dip)->host) != 0;
+}
 
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip)
@@ -9,7 +17,7 @@ struct dip_health dip_health_of_endpoint(const struct store *state, const struct
 	struct dip_health h = { .is_probed = endpoint->probe.type != PROBE_NONE };
 	h.unhealthy = store_lookup_unhealthy(state, dip, vip, endpoint);
 	h.n_unhealthy = h.unhealthy != NULL;
-	h.gone = store_lookup_gone_host(state, dip);
+	dip_health_find_gone(state, dip, &h);
 	h.closed = store_lookup_closed_port(state, dip);
 	h.is_detached = state->schema != 0 && store_lookup_dip(state, dip) == NULL; // 0: there is no state to look into
 	return h;
@@ -34,8 +42,8 @@ static bool is_probed_by(const struct vip_config *vip, const struct ip_addr *dip
 
 struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip)
 {
-	struct dip_health h = { .gone = store_lookup_gone_host(state, dip),
-		                    .closed = store_lookup_closed_port(state, dip) };
+	struct dip_health h = { .closed = store_lookup_closed_port(state, dip) };
+	dip_health_find_gone(state, dip, &h);
 	for (uint32_t i = 0; i < state->unhealthy.n; i++) {
 		const struct store_mark *m = store_mark_at(&state->unhealthy, i);
 		if (!ip_addr_equal(&m->key.addr, dip) || m == h.closed)
@@ -79,6 +87,9 @@ const char *dip_health_format(const struct dip_health *h, bool names_endpoint, c
 	char time[UTC_TEXT_BYTES];
 	if (h->is_detached)
 		(void)text_copy(buf, DIP_HEALTH_TEXT_BYTES, "detached");
+	else if (h->gone != NULL && h->is_route_gone)
+		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "routed to %s, host gone since %s", h->gone->key.name,
+		                  utc_format(h->gone->info.since_ms, time));
 	else if (h->gone != NULL)
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "host gone since %s", utc_format(h->gone->info.since_ms, time));
 	else if (h->closed != NULL)

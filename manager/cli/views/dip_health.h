@@ -9,10 +9,13 @@ struct dip_health {
 	bool is_probed; // one of the endpoints meant has a probe, and this DIP in it
 	uint32_t n_unhealthy; // marks
 	const struct store_mark *unhealthy; // the first of them
-	const struct store_mark *gone; // of its host
+	const struct store_mark *gone; // of its host, or of the one that its route leads to
+	bool is_route_gone; // the latter
 	const struct store_mark *closed; // the port of its VM
 	bool is_detached;
 };
+
+void dip_health_find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h);
 
 // Of all of its endpoints; of this endpoint of a VIP.
 struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip);

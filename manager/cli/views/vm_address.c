@@ -6,9 +6,9 @@
 
 const char *vm_address_trouble(const struct store *state, const struct vip_config *vip, char *buf)
 {
-	const struct dip_health h = { .is_detached = store_lookup_dip(state, &vip->vm.dip) == NULL,
-		                          .gone = store_lookup_gone_host(state, &vip->vm.dip),
-		                          .closed = store_lookup_closed_port(state, &vip->vm.dip) };
+	struct dip_health h = { .is_detached = store_lookup_dip(state, &vip->vm.dip) == NULL,
+		                    .closed = store_lookup_closed_port(state, &vip->vm.dip) };
+	dip_health_find_gone(state, &vip->vm.dip, &h);
 	return dip_health_word(&h) != NULL ? dip_health_format(&h, false, buf) : NULL;
 }
 

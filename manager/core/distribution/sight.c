@@ -112,6 +112,15 @@ bool sight_has_dip_on(const struct sight *s, const char *host)
 	return false;
 }
 
+static bool has_dip_behind(const struct sight *s, const char *host)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s->state, host, &i)) != NULL;)
+		if (strcmp(dip->move.first_host, host) == 0 && sight_has_dip(s, &dip->dip))
+			return true;
+	return false;
+}
+
 static bool has_object(const struct sight *s, const struct change *c)
 {
 	const bool is_placer = s->role == IDENTITY_PLACER;
@@ -127,7 +136,7 @@ static bool has_object(const struct sight *s, const struct change *c)
 	case OBJECT_DRAIN:
 	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, &c->key);
 	case OBJECT_HOST: return is_placer;
-	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, c->key.name);
+	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, c->key.name) || has_dip_behind(s, c->key.name);
 	case OBJECT_GRANT: return s->grant != NULL && ip_addr_equal(&c->key.addr, &s->grant->id);
 	case OBJECT_QUOTA: return has_tenant(s, c->key.name);
 	case OBJECT_SETTINGS:

@@ -445,6 +445,8 @@ static enum host_silence silence_of(const struct watched_host *h, const struct s
 {
 	const struct cluster_settings *settings = &s->store->settings;
 	const struct path_sum *paths = &h->paths.sum;
+	if (store_host_is_revoked(s->store, h->name))
+		return HOST_DEAD;
 	if (s->store->schema < SCHEMA_ATTACHED || paths->n_reaching > 0)
 		return HOST_REACHED;
 	struct mono_time until;

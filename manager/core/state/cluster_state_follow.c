@@ -62,7 +62,7 @@ static int list_histories_of_host(const struct cluster_state *s, const char *hos
 	int code = 0;
 	if (s->store.schema < SCHEMA_ATTACHED)
 		return 0;
-	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_attached(s, host, &i)) != NULL;)
+	for (const struct dip_info *dip; code == 0 && (dip = marks_next_dip_of_host(s, host, &i)) != NULL;)
 		code = list_histories_of_dip(s, &dip->dip, vips);
 	return code;
 }
@@ -338,6 +338,98 @@ static int follow_moves(struct cluster_state *s, struct progress *p)
 	return 0;
 }
 
+// ---- nodes that are revoked or lost ----
+
+static int release_dip(struct cluster_state *s, const struct dip_info *dip, struct progress *p)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
+	if (!move_rules_forget_lost(&s->store, &put.dip.move))
+		return 0;
+	if (dip->move.is_incoming && !put.dip.move.is_incoming) {
+		const struct cluster_event e =
+			event_make("dip-move-called-off", ip_addr_format(&dip->dip, text),
+		               "VM %s stays on host %s: host %s is revoked", dip->vm, dip->host, dip->move.other_host);
+		if (event_list_append(&p->events, &e) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return cluster_state_touch(s, &put, p);
+}
+
+// A revoked host counts as dead. After its admission the mark stays until its agent reports, like that of any host.
+static int mark_revoked(struct cluster_state *s, const char *host, bool is_revoked, struct progress *p)
+{
+	struct change put = { .key = object_key_of_name(OBJECT_HOST_GONE, host), .mark.silence = HOST_DEAD };
+	const struct store_mark *old = store_lookup_mark(&s->store, &put.key);
+	put.mark.since_ms = old != NULL ? old->info.since_ms : p->now_ms;
+	(void)text_copy(put.mark.cause, sizeof put.mark.cause,
+	                is_revoked ? "its certificate is revoked" : "agent not connected since its admission");
+	return cluster_state_touch(s, &put, p);
+}
+
+static int follow_node(struct cluster_state *s, enum identity_role role, const char *name, struct progress *p)
+{
+	const bool is_host = role == IDENTITY_AGENT;
+	const struct node_info *node = (is_host ? store_lookup_host : store_lookup_mux)(&s->store, name);
+	if (node == NULL || (!is_host && role != IDENTITY_MUX))
+		return 0;
+	struct identity who = { .role = role }; // `name` may be the store's, which changes below
+	(void)text_copy(who.name, sizeof who.name, name);
+	const struct standing *standing = store_lookup_standing(&s->store, &who);
+	const bool is_revoked = standing != NULL && standing->state == STANDING_REVOKED;
+	const bool was_revoked = node->is_revoked;
+	struct change put = { .key = object_key_of_name(is_host ? OBJECT_HOST : OBJECT_MUX, name), .node = *node };
+	put.node.is_revoked = is_revoked;
+	int code = is_revoked != was_revoked ? cluster_state_touch(s, &put, p) : 0;
+	if (code != 0 || !is_host)
+		return code;
+	if (is_revoked || was_revoked)
+		code = mark_revoked(s, who.name, is_revoked, p);
+	struct addr_list dips = { 0 };
+	uint32_t i = 0;
+	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_involved(s, who.name, &i)) != NULL;)
+		code = addr_list_append(&dips, &dip->dip);
+	for (i = 0; code == 0 && i < dips.n; i++)
+		code = release_dip(s, store_lookup_dip(&s->store, &dips.items[i]), p);
+	addr_list_fini(&dips);
+	return code;
+}
+
+static int follow_nodes_of(struct cluster_state *s, const struct change *old, struct progress *p)
+{
+	const struct object_key *key = &old->key;
+	if (key->kind == OBJECT_MUX || key->kind == OBJECT_HOST || key->kind == OBJECT_HOST_GONE)
+		return follow_node(s, key->kind == OBJECT_MUX ? IDENTITY_MUX : IDENTITY_AGENT, key->name, p);
+	struct change now;
+	if (key->kind != OBJECT_DIP && key->kind != OBJECT_STANDING)
+		return 0;
+	if (store_get_change(&s->store, key, &now) != 0)
+		return ERR_NO_MEMORY;
+	if (key->kind == OBJECT_DIP)
+		return now.is_delete ? 0 : release_dip(s, &now.dip, p);
+	const struct change *known = now.is_delete ? old : &now;
+	return known->is_delete ? 0 : follow_node(s, known->standing.who.role, known->standing.who.name, p);
+}
+
+// When the schema is raised, earlier revocations and marks take their full effect.
+static int follow_nodes(struct cluster_state *s, struct progress *p)
+{
+	int code = 0;
+	if (s->store.schema < SCHEMA_OWNERS)
+		return 0;
+	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++)
+		code = follow_nodes_of(s, &p->undo.items[i], p);
+	if (!p->raises_schema)
+		return code;
+	for (uint32_t i = 0; code == 0 && i < s->store.muxes.n; i++)
+		code = follow_node(s, IDENTITY_MUX, store_mux(&s->store, i)->name, p);
+	for (uint32_t i = 0; code == 0 && i < s->store.hosts.n; i++)
+		code = follow_node(s, IDENTITY_AGENT, store_host(&s->store, i)->name, p);
+	for (uint32_t i = 0; code == 0 && i < s->store.gone_hosts.n; i++)
+		code = touched_list_append(&p->touched, &store_mark_at(&s->store.gone_hosts, i)->key, false);
+	return code;
+}
+
 int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress *p)
 {
 	struct addr_list vips = { 0 };
@@ -348,6 +440,8 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 		code = follow_outside(s, p);
 	if (code == 0)
 		code = follow_moves(s, p);
+	if (code == 0)
+		code = follow_nodes(s, p);
 	if (code == 0)
 		code = is_empty ? list_expired_vips(s, p->now_ms, &vips) : list_touched_vips(s, &p->touched, &vips);
 	if (code == 0 && p->raises_schema)

@@ -59,7 +59,8 @@ enum {
 	DIP_DETACHED = 8,
 	DIP_CLOSED = 16,
 	DIP_LOST = 32, // on a host that is gone, and that no mux reaches either
-	DIP_UNABLE = DIP_DETACHED | DIP_CLOSED
+	DIP_REVOKED = 64, // its packets would go to a host whose certificate is revoked
+	DIP_UNABLE = DIP_DETACHED | DIP_CLOSED | DIP_REVOKED
 };
 
 // Who gets new connections: the DIPs of the first step that leaves any, and its state. The last one leaves all.
@@ -87,6 +88,13 @@ static bool is_unhealthy(const struct store *store, struct object_key *key, cons
 	return store_lookup_mark(store, key) != NULL;
 }
 
+static bool is_revoked(const struct store *store, const struct ip_addr *addr)
+{
+	const struct dip_info *dip = store_lookup_dip(store, addr);
+	return store->schema >= SCHEMA_OWNERS &&
+	       (store_host_is_revoked(store, dip->host) || store_host_is_revoked(store, dip->move.first_host));
+}
+
 static void look_at_dips(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
                          struct verdict_work *w)
 {
@@ -102,6 +110,8 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
 		if (gone != NULL)
 			w->dips[i] |= gone->info.silence >= HOST_SILENT ? DIP_GONE | DIP_LOST : DIP_GONE;
+		if (gone != NULL && is_revoked(store, dip))
+			w->dips[i] |= DIP_REVOKED;
 		if (store->schema < SCHEMA_ATTACHED)
 			continue;
 		if (store_lookup_dip(store, dip) == NULL)
@@ -141,6 +151,7 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 	const uint8_t down = DIP_UNABLE | DIP_LOST | DIP_DRAINED | (e->probe.type != PROBE_NONE ? DIP_UNHEALTHY : 0);
 	w->verdict.is_refusing = e->n_dips == 0 || (vip->refuses_when_down && step->state != ENDPOINT_SERVED &&
 	                                            count_dips(w, e->n_dips, 0, down) == 0);
+	w->verdict.is_refusing |= step->state == ENDPOINT_ABSENT && count_dips(w, e->n_dips, DIP_REVOKED, 0) > 0;
 }
 
 struct endpoint_verdict generations_verdict(const struct store *store, const struct vip_config *vip,

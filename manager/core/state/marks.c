@@ -54,10 +54,15 @@ uint32_t marks_first_of_dip(const struct store *store, const struct ip_addr *dip
 
 // ---- whom a mark concerns ----
 
+const struct dip_info *marks_next_dip_of_host(const struct cluster_state *s, const char *host, uint32_t *i)
+{
+	return (s->store.schema < SCHEMA_OWNERS ? cluster_state_next_attached : cluster_state_next_involved)(s, host, i);
+}
+
 static int list_vips_of_host(const struct cluster_state *s, const char *host, struct addr_list *vips)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, host, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = marks_next_dip_of_host(s, host, &i)) != NULL;) {
 		struct object_key of_all = object_key_of_addr(OBJECT_DRAIN, &dip->dip);
 		if (drains_list_vips(s, &of_all, vips) != 0)
 			return ERR_NO_MEMORY;

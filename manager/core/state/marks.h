@@ -32,3 +32,6 @@ uint32_t marks_first_of_dip(const struct store *store, const struct ip_addr *dip
 // Appends the VIPs whose eligible DIPs depend on the mark of this key. ERR_NO_MEMORY.
 struct addr_list;
 NODISCARD int marks_list_vips(const struct cluster_state *s, const struct object_key *key, struct addr_list *vips);
+
+// The DIPs that the mark of a host may concern: its own, and those that it forwards for. *i is 0 at first. NULL: no more.
+const struct dip_info *marks_next_dip_of_host(const struct cluster_state *s, const char *host, uint32_t *i);

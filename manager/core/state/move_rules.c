@@ -26,6 +26,26 @@ void move_rules_forget_host(struct dip_move *move, const char *host)
 		memset(move->first_host, 0, sizeof move->first_host);
 }
 
+static bool is_lost(const struct store *store, const char *host, enum host_silence silence)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
+	const struct store_mark *mark = store_lookup_mark(store, &key);
+	return mark != NULL && mark->info.silence >= silence;
+}
+
+bool move_rules_forget_lost(const struct store *store, struct dip_move *move)
+{
+	const struct node_info *first = store_lookup_host(store, move->first_host);
+	const bool forgets_first = first != NULL && first->routes_follow && is_lost(store, first->name, HOST_SILENT);
+	const bool forgets_other = store_host_is_revoked(store, move->other_host) ||
+	                           (move->other_interface[0] == '\0' && is_lost(store, move->other_host, HOST_DEAD));
+	if (forgets_first)
+		memset(move->first_host, 0, sizeof move->first_host);
+	if (forgets_other)
+		forget_other(move);
+	return forgets_first || forgets_other;
+}
+
 int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -74,6 +94,8 @@ static int prepare(const struct cluster_state *s, const struct dip_info *asked, 
 	if (m->is_incoming && !is_expected)
 		return error_set(err, ERR_CONFLICT, "host: %s is expected on \"%s\"; detach it there to call that off", text,
 		                 m->other_host);
+	if (s->store.schema >= SCHEMA_OWNERS && store_host_is_revoked(&s->store, asked->host))
+		return error_set(err, ERR_CONFLICT, "host: the certificate of \"%s\" is revoked", asked->host);
 	struct dip_info there = *dip;
 	memcpy(there.host, asked->host, sizeof there.host);
 	memcpy(there.interface, asked->interface, sizeof there.interface);
@@ -126,11 +148,23 @@ static bool leave(const struct cluster_state *s, const char *host, struct dip_in
 	return true;
 }
 
-static void finish(const struct dip_info *asked, struct dip_move *m)
+// Replies to the first host's outside address still go there.
+static void follow_route(const struct store *store, struct dip_info *dip)
 {
+	const struct node_info *first = store_lookup_host(store, dip->move.first_host);
+	if (first != NULL &&
+	    (outside_addr_for(&first->outside, &dip->dip) == NULL || is_lost(store, first->name, HOST_SILENT)))
+		memset(dip->move.first_host, 0, sizeof dip->move.first_host);
+}
+
+static void finish(const struct store *store, const struct dip_info *asked, struct dip_info *dip)
+{
+	struct dip_move *m = &dip->move;
 	if (asked->move.number != m->number || (m->is_incoming && is_same(asked->host, m->other_host)))
 		return;
-	if (asked->move.step == MOVE_DONE_ALL)
+	if (asked->move.step == MOVE_DONE_ALL && store->schema >= SCHEMA_OWNERS && is_same(asked->host, dip->host))
+		follow_route(store, dip);
+	else if (asked->move.step == MOVE_DONE_ALL)
 		move_rules_forget_host(m, asked->host);
 	else if (is_same(asked->host, m->other_host))
 		forget_other(m);
@@ -143,7 +177,7 @@ static int take_step(const struct cluster_state *s, const struct dip_info *asked
 	case MOVE_SWITCH: return claim(s, asked, &c->dip, err);
 	case MOVE_LEAVE: c->is_delete = !leave(s, asked->host, &c->dip); return 0;
 	case MOVE_DONE:
-	case MOVE_DONE_ALL: finish(asked, &c->dip.move); return 0;
+	case MOVE_DONE_ALL: finish(&s->store, asked, &c->dip); return 0;
 	case MOVE_NONE: break;
 	}
 	return error_set(err, ERR_INVALID, "move: step %u is not known here", asked->move.step);

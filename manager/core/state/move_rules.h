@@ -5,6 +5,7 @@
 //   LEAVE    by the other host: it loses its interface, and a move that has not switched is called off.
 //            By the host: the DIP switches if it is expected elsewhere, else it is detached. By any other host: nothing
 //   DONE     by a host that forwards; it changes nothing when there was a switch or a preparation since
+//            DONE_ALL by the DIP's own host: the route leads there by now, and the first host is not needed
 #pragma once
 
 #include "common/model/trust/grant.h"
@@ -20,3 +21,7 @@ NODISCARD int move_rules_check_interface(const struct cluster_state *s, const st
 
 // Takes the host's name out of the DIP's move.
 void move_rules_forget_host(struct dip_move *move, const char *host);
+
+// Takes out the other host if it is revoked, or dead after the VM has left it; and a first host that muxes do not reach, if routes
+// follow DIPs. False: nothing changes.
+bool move_rules_forget_lost(const struct store *store, struct dip_move *move);

@@ -36,8 +36,10 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	struct node_status seen = { .role = status->role, .version = status->version, .reach = status->reach };
 	memcpy(seen.name, status->name, sizeof seen.name);
 	memcpy(seen.state, status->state, sizeof seen.state);
-	if (is_placer)
+	if (is_placer) {
 		memcpy(seen.refusal, status->refusal, sizeof seen.refusal);
+		memcpy(seen.move_obstacle, status->move_obstacle, sizeof seen.move_obstacle);
+	}
 	MOVE_SEEN(&seen, status, counters, has_counter(sight, item));
 	MOVE_SEEN(&seen, status, dips, sight_has_dip(sight, &item->dip));
 	MOVE_SEEN(&seen, status, talkers, sight_has_vip(sight, &item->vip));

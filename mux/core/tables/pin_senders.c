@@ -33,7 +33,7 @@ static struct addr_ref host_addr(const struct store *store, struct addr_handles 
 {
 	const struct node_info *host = store_host(store, i / 2);
 	const struct ip_addr *addr = i % 2 == 0 ? &host->addr : &host->addr6;
-	return ip_addr_is_unspecified(addr) ? ADDR_REF_NONE : family_give_handle(handles, addr);
+	return host->is_revoked || ip_addr_is_unspecified(addr) ? ADDR_REF_NONE : family_give_handle(handles, addr);
 }
 
 static void insert(struct pin_senders *s, struct addr_ref addr, uint32_t slot)

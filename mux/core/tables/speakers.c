@@ -21,20 +21,28 @@ int speakers_create(const struct store *store, struct speakers *ret_speakers)
 		return 0;
 	for (uint32_t i = 0; i < store->dips.n; i++)
 		n_vias += dip_info_has_via(store_dip(store, i));
-	s.n_dips = store->dips.n;
-	s.items = memory_array(s.n_dips + n_vias + 2 * (size_t)store->hosts.n, sizeof *s.items);
+	bool has_revoked = false;
+	for (uint32_t i = 0; i < store->hosts.n; i++)
+		has_revoked |= store_host(store, i)->is_revoked;
+	s.items = memory_array(store->dips.n + n_vias + 2 * (size_t)store->hosts.n, sizeof *s.items);
 	if (s.items == NULL)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < s.n_dips; i++) {
+	for (uint32_t i = 0; i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
-		s.items[i] = (struct speaker){ .addr = dip->dip,
-			                           .dip = dip->dip,
-			                           .way = dip_info_has_via(dip) ? dip->via : dip->dip,
-			                           .host_id = cluster_keys_host_id(dip->host) };
-		add_other(&s, &dip->via, s.items[i]);
+		if (has_revoked && store_host_is_revoked(store, dip->host))
+			continue;
+		s.items[s.n_dips++] = (struct speaker){ .addr = dip->dip,
+			                                    .dip = dip->dip,
+			                                    .way = dip_info_has_via(dip) ? dip->via : dip->dip,
+			                                    .host_id = cluster_keys_host_id(dip->host) };
 	}
+	for (uint32_t i = 0; i < s.n_dips; i++)
+		if (!ip_addr_equal(&s.items[i].way, &s.items[i].dip))
+			add_other(&s, &s.items[i].way, s.items[i]);
 	for (uint32_t i = 0; i < store->hosts.n; i++) {
 		const struct node_info *host = store_host(store, i);
+		if (host->is_revoked)
+			continue;
 		const struct speaker own = { .host_id = cluster_keys_host_id(host->name) };
 		add_other(&s, &host->addr, own);
 		add_other(&s, &host->addr6, own);

@@ -218,6 +218,10 @@ bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port)
 	return false;
 }
 
+void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, const struct ip_addr *host)
+{
+}
+
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
 {
 }

@@ -19,6 +19,10 @@ struct move {
 	bool is_open;
 	bool is_claim_sent;
 	uint32_t n_handles;
+	uint32_t n_fetches; // on this link
+	bool is_probed; // the giver has answered one of them
+	bool has_tunnel; // one of its probes has arrived
+	struct mono_time fetch_at;
 	uint64_t claim; // that is not answered; 0: none
 	struct mono_time claimed;
 	struct mono_time connect_at;
@@ -26,6 +30,7 @@ struct move {
 	void *to;
 	struct flow_copy copy;
 	struct mono_time pass_at;
+	// Of both:
 	uint32_t n_forwarded;
 	struct mono_time quiet_since;
 	// Towards the managers:
@@ -51,12 +56,51 @@ static struct move *find(const struct moves *m, const struct ip_addr *dip)
 	return NULL;
 }
 
-// The second of the two hosts between which the VM moves; "": this one is neither, or there is none.
+// The second of the two hosts between which the VM moves; "": this one is neither, or there is none, or it is revoked.
 static const char *peer_of(const struct moves *m, const struct dip_info *info)
 {
+	const char *peer = is_me(m, info->move.other_host) ? info->host : "";
 	if (is_me(m, info->host))
-		return info->move.other_host;
-	return is_me(m, info->move.other_host) ? info->host : "";
+		peer = info->move.other_host;
+	return store_host_is_revoked(m->store, peer) ? "" : peer;
+}
+
+static bool is_expected(const struct moves *m, const struct dip_info *info)
+{
+	return info->move.is_incoming && is_me(m, info->move.other_host);
+}
+
+static bool do_routes_follow(const struct moves *m, const char *name)
+{
+	const struct node_info *host = store_lookup_host(m->store, name);
+	return host != NULL && host->routes_follow;
+}
+
+// The address of a host that the DIP's packets are forwarded to; NULL: it has none of that family.
+static const struct ip_addr *tunnel_end(const struct moves *m, const struct dip_info *info, const char *name)
+{
+	const struct node_info *host = store_lookup_host(m->store, name);
+	const struct ip_addr *way = dip_info_has_via(info) ? &info->via : &info->dip;
+	if (host == NULL)
+		return NULL;
+	if (ip_addr_is_same_family(way, &host->addr))
+		return &host->addr;
+	return ip_addr_is_v4(way) || ip_addr_is_unspecified(&host->addr6) ? NULL : &host->addr6;
+}
+
+struct traffic_seen {
+	struct addr_ref dip;
+	uint32_t n_forwarded;
+	bool is_probed_directly; // since the last look
+};
+
+static void read_traffic(struct agent *a, void *arg)
+{
+	struct traffic_seen *t = arg;
+	t->n_forwarded = *moved_count(a, t->dip);
+	t->is_probed_directly = addr_ref_equal(*moved_probed(a, t->dip), t->dip);
+	if (t->is_probed_directly)
+		*moved_probed(a, t->dip) = ADDR_REF_NONE;
 }
 
 static bool has_switched(uint64_t number)
@@ -78,8 +122,8 @@ static void say(const struct moves *m, void *link, const struct move *v, enum mo
 static void forget_from(struct move *v)
 {
 	v->from = NULL;
-	v->is_open = v->is_claim_sent = false;
-	v->n_handles = 0;
+	v->is_open = v->is_claim_sent = v->is_probed = v->has_tunnel = false;
+	v->n_handles = v->n_fetches = 0;
 }
 
 static void forget_to(struct move *v)
@@ -113,7 +157,6 @@ static void begin_claim(struct move *v, uint64_t number, struct mono_time now)
 	v->is_claim_sent = false;
 }
 
-// When the managers have switched, the last changes are still to be fetched.
 static void look(struct moves *m, struct move *v, struct mono_time now)
 {
 	const struct dip_info *info = info_of(m, v);
@@ -129,8 +172,6 @@ static void look(struct moves *m, struct move *v, struct mono_time now)
 		return;
 	if (v->claim != 0 && (v->claim < number || (v->claim == number && !is_here)))
 		stop_taking(m, v);
-	if (has_arrived && is_same && v->claim == 0)
-		begin_claim(v, number, now);
 	v->number = number;
 	v->is_here = is_here;
 	v->since = v->quiet_since = v->ask_at = now;
@@ -138,25 +179,39 @@ static void look(struct moves *m, struct move *v, struct mono_time now)
 		m->io.on_arrived(info, m->io.user);
 }
 
-static void place(struct moves *m, struct move *v, const char *host, uint64_t number, struct mono_time now)
+static void place(struct moves *m, struct move *v, const char *host, uint64_t number, enum move_wait wait,
+                  struct mono_time now)
 {
 	struct dip_info dip = *info_of(m, v);
 	dip_info_switch(&dip, host, number);
+	dip.move.wait = (uint8_t)wait;
 	if (m->io.place(&dip, m->io.user))
 		look(m, v, now);
 }
 
+// `own`: as this agent has it; may be NULL.
+static enum move_wait wait_after(const struct moves *m, const struct dip_info *own, const struct dip_info *next)
+{
+	if (!is_me(m, next->host) || next->move.other_host[0] == '\0' || !has_switched(next->move.number))
+		return MOVE_WAIT_NONE;
+	const bool is_known = own != NULL && is_me(m, own->host) && own->move.number == next->move.number;
+	return is_known ? (enum move_wait)own->move.wait : MOVE_WAIT_EARLY;
+}
+
 void moves_merge(struct moves *m, struct change_list *changes)
 {
-	for (uint32_t i = 0; m->n > 0 && i < changes->n; i++) {
+	for (uint32_t i = 0; i < changes->n; i++) {
 		struct change *c = &changes->items[i];
-		struct move *v = c->key.kind == OBJECT_DIP && !c->is_delete ? find(m, &c->key.addr) : NULL;
-		const struct dip_info *own = v != NULL ? info_of(m, v) : NULL;
-		if (own == NULL)
+		if (c->key.kind != OBJECT_DIP || c->is_delete)
 			continue;
-		v->committed = c->dip.move.number;
-		if (c->dip.move.other_interface[0] != '\0' && move_is_later_switch(own->move.number, c->dip.move.number))
-			dip_info_switch(&c->dip, own->host, own->move.number);
+		struct move *v = find(m, &c->key.addr);
+		const struct dip_info *own = store_lookup_dip(m->store, &c->key.addr);
+		if (v != NULL && own != NULL) {
+			v->committed = c->dip.move.number;
+			if (c->dip.move.other_interface[0] != '\0' && move_is_later_switch(own->move.number, c->dip.move.number))
+				dip_info_switch(&c->dip, own->host, own->move.number);
+		}
+		c->dip.move.wait = (uint8_t)wait_after(m, own, &c->dip);
 	}
 }
 
@@ -186,7 +241,10 @@ int moves_on_store(struct moves *m, struct mono_time now)
 				return ERR_NO_MEMORY;
 			m->list = list;
 			v = &list[m->n++];
-			*v = (struct move){ .dip = info->dip, .ref = addr_handles_give(m->handles, info->dip.bytes) };
+			*v = (struct move){ .dip = info->dip,
+				                .since = now,
+				                .quiet_since = now,
+				                .ref = addr_handles_give(m->handles, info->dip.bytes) };
 		}
 		look(m, v, now);
 	}
@@ -242,11 +300,24 @@ static bool begin_giving(struct moves *m, struct move *v, void *link, struct mon
 	return v->to != NULL;
 }
 
+static bool answer_fetch(struct moves *m, struct move *v, void *link, const char *peer, struct mono_time now)
+{
+	const struct ip_addr *end = tunnel_end(m, info_of(m, v), peer);
+	if (!begin_giving(m, v, link, now))
+		return false;
+	if (m->probe_tunnel == NULL)
+		return true;
+	if (end != NULL)
+		m->probe_tunnel(info_of(m, v), end, m->io.user);
+	say(m, link, v, MOVE_FLOWS, v->number);
+	return true;
+}
+
 // Once the DIP is placed, nothing changes its flows here any more.
 static bool yield(struct moves *m, struct move *v, const char *peer, uint64_t number, struct mono_time now)
 {
 	if (number > v->number && info_of(m, v)->move.other_interface[0] != '\0')
-		place(m, v, peer, number, now);
+		place(m, v, peer, number, MOVE_WAIT_NONE, now);
 	if (number != v->number || v->is_here)
 		return false;
 	enum pass pass = PASS_GOES_ON;
@@ -301,6 +372,7 @@ static struct addr_ref ref_of_vip(const struct moves *m, struct move *v, const s
 static bool take_flows(struct moves *m, struct move *v, struct move_message *message)
 {
 	struct taking t = { .move = v, .message = message };
+	v->is_probed |= message->n_records == 0;
 	for (uint32_t i = 0; i < message->n_records; i++)
 		message->records[i].vip_ref = ref_of_vip(m, v, &message->records[i].vip);
 	while (!t.is_ready) // the worker turns to packets in between
@@ -324,23 +396,75 @@ void moves_on_frame(struct moves *m, const char *interface, struct mono_time now
 	}
 }
 
+static enum move_obstacle obstacle_of(const struct moves *m, const struct move *v)
+{
+	const struct dip_info *info = info_of(m, v);
+	if (!is_expected(m, info))
+		return MOVE_OBSTACLE_NONE;
+	if (peer_of(m, info)[0] == '\0')
+		return MOVE_OBSTACLE_REVOKED;
+	if (!v->is_probed)
+		return v->n_fetches < MOVE_FETCHES_MAX ? MOVE_OBSTACLE_LINK : MOVE_OBSTACLE_NONE;
+	if (v->has_tunnel || is_me(m, info->move.first_host) || do_routes_follow(m, info->host))
+		return MOVE_OBSTACLE_NONE;
+	return tunnel_end(m, info, m->host) == NULL ? MOVE_OBSTACLE_FAMILY : MOVE_OBSTACLE_TUNNEL;
+}
+
+enum move_obstacle moves_find_obstacle(const struct moves *m, const struct ip_addr *dip)
+{
+	const struct move *v = find(m, dip);
+	return v != NULL ? obstacle_of(m, v) : MOVE_OBSTACLE_NONE;
+}
+
+// The first FETCH on a link starts the copy. It is repeated until the giver has answered and its probe has arrived.
+static void fetch(struct moves *m, struct move *v, struct mono_time now)
+{
+	struct traffic_seen t = { .dip = v->ref };
+	if ((v->n_fetches > 0 && mono_is_before(now, v->fetch_at)) || obstacle_of(m, v) == MOVE_OBSTACLE_NONE ||
+	    !m->io.run(read_traffic, &t, m->io.user))
+		return;
+	v->has_tunnel |= v->n_fetches > 0 && t.n_forwarded != v->n_forwarded;
+	v->n_forwarded = t.n_forwarded;
+	v->fetch_at = mono_add_us(now, MOVE_PASS_US);
+	if (v->has_tunnel)
+		return;
+	v->n_fetches++;
+	say(m, v->from, v, MOVE_FETCH, v->number);
+}
+
+// A wait without a claim follows a switch by the managers, or a restart of this agent.
+static void tend_claim(struct moves *m, struct move *v, struct mono_time now)
+{
+	const struct dip_info *info = info_of(m, v);
+	if (v->claim == 0 && info->move.wait != MOVE_WAIT_NONE)
+		begin_claim(v, v->number, now);
+	const uint64_t waited_us = mono_elapsed_us(v->claimed, now);
+	if (v->claim == 0 || waited_us < MOVE_PATIENCE_US)
+		return;
+	enum move_wait wait = waited_us < MOVE_EARLY_US ? MOVE_WAIT_EARLY : MOVE_WAIT_LATE;
+	if (waited_us >= MOVE_CLAIM_US || peer_of(m, info)[0] == '\0')
+		wait = MOVE_WAIT_NONE;
+	m->counters.moves_unanswered += !v->is_here;
+	if (!v->is_here || wait < info->move.wait)
+		place(m, v, m->host, v->claim, wait, now);
+	if (wait == MOVE_WAIT_NONE)
+		stop_taking(m, v);
+}
+
 static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now)
 {
+	tend_claim(m, v, now);
 	const uint64_t waited_us = mono_elapsed_us(v->claimed, now);
-	if (v->claim != 0 && !v->is_here && waited_us >= MOVE_PATIENCE_US) {
-		m->counters.moves_unanswered++;
-		place(m, v, m->host, v->claim, now);
-	}
-	if (v->claim != 0 && waited_us >= MOVE_CLAIM_US)
-		stop_taking(m, v);
 	const struct dip_info *info = info_of(m, v);
-	if (v->claim == 0 && !(info->move.is_incoming && is_me(m, info->move.other_host)))
+	if (v->claim == 0 && !is_expected(m, info))
 		return REST_US;
 	const struct node_info *peer = store_lookup_host(m->store, peer_of(m, info));
 	if (v->from == NULL && peer != NULL && !mono_is_before(now, v->connect_at)) {
 		v->from = m->io.connect(peer, m->io.user);
 		v->connect_at = mono_add_us(now, MOVE_PASS_US);
 	}
+	if (v->is_open && v->claim == 0)
+		fetch(m, v, now);
 	if (v->is_open && v->claim != 0 && !v->is_claim_sent) {
 		say(m, v->from, v, MOVE_CLAIM, v->claim);
 		v->is_claim_sent = true;
@@ -352,14 +476,8 @@ static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now
 
 void moves_on_open(struct moves *m, void *link)
 {
-	for (uint32_t i = 0; i < m->n; i++) {
-		struct move *v = &m->list[i];
-		if (v->from != link)
-			continue;
-		v->is_open = true;
-		if (v->claim == 0)
-			say(m, link, v, MOVE_FETCH, v->number);
-	}
+	for (uint32_t i = 0; i < m->n; i++)
+		m->list[i].is_open |= m->list[i].from == link;
 }
 
 void moves_on_close(struct moves *m, void *link)
@@ -380,15 +498,14 @@ static bool hear(struct moves *m, void *link, const char *peer, struct move_mess
 	    !move_is_same_preparation(message->number, v->number))
 		return false;
 	switch (message->kind) {
-	case MOVE_FETCH: return link != v->from && begin_giving(m, v, link, now);
+	case MOVE_FETCH: return link != v->from && answer_fetch(m, v, link, peer, now);
 	case MOVE_CLAIM: return link != v->from && begin_giving(m, v, link, now) && yield(m, v, peer, message->number, now);
 	case MOVE_FLOWS: return link == v->from && take_flows(m, v, message);
 	case MOVE_YIELDED: break;
 	}
 	if (link != v->from || v->claim == 0 || message->number != v->claim)
 		return false;
-	if (!v->is_here)
-		place(m, v, m->host, v->claim, now);
+	place(m, v, m->host, v->claim, MOVE_WAIT_NONE, now);
 	stop_taking(m, v);
 	return true;
 }
@@ -405,17 +522,6 @@ void moves_on_bytes(struct moves *m, void *link, const char *peer, const uint8_t
 
 // ---- The managers ----
 
-struct stragglers {
-	struct addr_ref dip;
-	uint32_t n;
-};
-
-static void count_stragglers(struct agent *a, void *arg)
-{
-	struct stragglers *s = arg;
-	s->n = *moved_count(a, s->dip);
-}
-
 // Replies to the host's outside address come here wherever the VM is.
 static enum move_step step_of_forwarder(struct moves *m, struct move *v, const struct dip_info *info,
                                         struct mono_time now)
@@ -425,16 +531,29 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 	const bool stays =
 		is_first && (!m->network_follows || (host != NULL && outside_addr_for(&host->outside, &v->dip) != NULL));
 	const bool is_other = is_me(m, info->move.other_host);
-	struct stragglers s = { .dip = v->ref };
+	struct traffic_seen t = { .dip = v->ref };
 	if (is_other ? info->move.is_incoming : stays)
 		return MOVE_NONE;
-	if (!stays && (!m->io.run(count_stragglers, &s, m->io.user) || s.n != v->n_forwarded)) {
-		v->n_forwarded = s.n;
+	if (!stays && (!m->io.run(read_traffic, &t, m->io.user) || t.n_forwarded != v->n_forwarded)) {
+		v->n_forwarded = t.n_forwarded;
 		v->quiet_since = now;
 	}
 	if (mono_elapsed_us(v->since, now) < MOVE_LINGER_US || mono_elapsed_us(v->quiet_since, now) < MOVE_QUIET_US)
 		return MOVE_NONE;
 	return stays ? MOVE_DONE : MOVE_DONE_ALL;
+}
+
+// An operator has changed the DIP's route if a mux's probe has come directly, and no packet by the first host for MOVE_QUIET_US.
+static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *info, struct mono_time now)
+{
+	struct traffic_seen t = { .dip = v->ref };
+	if (info->move.first_host[0] == '\0' || do_routes_follow(m, info->move.first_host) ||
+	    mono_elapsed_us(v->quiet_since, now) < MOVE_QUIET_US || !m->io.run(read_traffic, &t, m->io.user))
+		return false;
+	const bool is_quiet = t.n_forwarded == v->n_forwarded && mono_is_before(v->since, v->quiet_since);
+	v->n_forwarded = t.n_forwarded;
+	v->quiet_since = now;
+	return is_quiet && t.is_probed_directly;
 }
 
 static uint64_t tend_managers(struct moves *m, struct move *v, struct mono_time now)
@@ -448,6 +567,8 @@ static uint64_t tend_managers(struct moves *m, struct move *v, struct mono_time 
 		step.move.step = (uint8_t)step_of_forwarder(m, v, info, now);
 	else if (has_switched(v->number) && v->committed != v->number)
 		step.move.step = MOVE_SWITCH;
+	else if (is_rerouted(m, v, info, now))
+		step.move.step = MOVE_DONE_ALL;
 	if (step.move.step != MOVE_NONE)
 		m->io.ask(&step, m->io.user);
 	v->ask_at = mono_add_us(now, MOVE_ASK_US);

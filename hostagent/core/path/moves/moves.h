@@ -10,6 +10,7 @@
 // To place a DIP is to write the switch into the agent's own store, ahead of the managers. Everything else follows from the store, so
 // it is saved with it, and moves_merge keeps it until the managers have it, too. A giver is a taker from then on: should the VM resume
 // there, its frame claims the DIP back.
+// A DIP that arrives without YIELDED has `move.wait` in that store until its flows have come, so a taker that restarts claims them again.
 // Threads: the control thread; flows are touched through `run`.
 #pragma once
 
@@ -19,7 +20,9 @@
 #define MOVE_PATIENCE_US 50000u
 #define MOVE_PORTION_US 1000u // within a pass but the last, so that other VMs have the workers most of the time
 #define MOVE_PASS_US 100000u // also between attempts to connect
-#define MOVE_CLAIM_US 10000000u // for which a claim is repeated
+#define MOVE_EARLY_US 10000000u // of MOVE_WAIT_EARLY
+#define MOVE_CLAIM_US 60000000u // for which a claim is repeated
+#define MOVE_FETCHES_MAX 10u // unanswered on an open link: the giver is of a version that sends no probes
 #define MOVE_STALE_US 200000u // after a DIP has left: frames are from before the VM's pause
 #define MOVE_ASK_US 500000u // between requests to the managers
 #define MOVE_LINGER_US 60000000u
@@ -52,6 +55,8 @@ struct moves {
 	uint32_t flow_capacity;
 	bool network_follows; // it stops sending a DIP's packets to the host that the DIP has left
 	struct moves_io io;
+	void (*probe_tunnel)(const struct dip_info *dip, const struct ip_addr *host,
+	                     void *user); // with io.user; may be NULL
 	// All 0 at first:
 	uint32_t n;
 	uint32_t capacity;
@@ -78,6 +83,16 @@ void moves_on_open(struct moves *m, void *link); // of `connect`
 void moves_on_bytes(struct moves *m, void *link, const char *peer, const uint8_t *bytes, size_t n,
                     struct mono_time now);
 void moves_on_close(struct moves *m, void *link);
+
+// What keeps a DIP that is expected here from moving with its connections.
+enum move_obstacle {
+	MOVE_OBSTACLE_NONE,
+	MOVE_OBSTACLE_REVOKED, // the giver is
+	MOVE_OBSTACLE_LINK, // the giver has not answered
+	MOVE_OBSTACLE_FAMILY, // this host has no address that its packets could be forwarded to
+	MOVE_OBSTACLE_TUNNEL, // no probe of the giver has arrived
+};
+enum move_obstacle moves_find_obstacle(const struct moves *m, const struct ip_addr *dip);
 
 // The managers have taken the step.
 void moves_on_answer(struct moves *m, const struct dip_info *step);

@@ -2,6 +2,8 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/moves/moves.h"
 #include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/moved.h"
+#include "hostagent/core/path/mux_probe.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 
@@ -482,9 +484,265 @@ START_TEST(the_source_lets_go_when_it_has_been_quiet_and_only_if_the_network_fol
 }
 END_TEST
 
-SUITE_MAIN("agent moves", flows_are_copied_ahead_and_the_last_ones_with_the_claim,
-           a_claim_during_the_first_pass_gets_the_rest_at_once, a_copy_does_not_expire_before_its_original_would,
-           without_an_answer_the_taker_goes_on_and_repeats_its_claim,
+// ---- Restarts ----
+
+static void close_links(void)
+{
+	moves_on_close(&target->moves, &link_tokens[1]);
+	moves_on_close(&source->moves, &link_tokens[1]);
+}
+
+// The store and the flows are in files.
+static void restart(struct side *s)
+{
+	moves_fini(&s->moves);
+	close_links();
+	ck_assert_int_eq(moves_on_store(&s->moves, now), 0);
+}
+
+static enum drop_reason send_segment(struct side *s, uint16_t port, uint8_t flags)
+{
+	const struct test_tuple t = vm_tuple(of(DIP), port, of(CLIENT), 9000);
+	struct test_frame frame = test_tcp(&t, flags, NULL, 0);
+	return fixture_outbound(&s->f, s == source ? 0 : PORT_THERE, &frame).reason;
+}
+
+START_TEST(no_connection_is_reset_while_its_flow_is_still_to_come)
+{
+	enum { BY_FRAME, BY_MANAGERS, UNPREPARED, WAYS };
+	for (int i = 0; i < 4 * WAYS; i++) {
+		const int way = i / 4;
+		set_up(i & 1);
+		ck_assert_int_eq(send_segment(source, 5000, TCP_SYN), DROP_NONE);
+		is_cut = true;
+		struct dip_info dip = info_at(source);
+		dip.move = (struct dip_move){ .other_host = "host2", .other_interface = INCOMING };
+		dip_info_switch(&dip, "host2", PREPARED + 1);
+		if (way != UNPREPARED)
+			prepare(PREPARED);
+		if (way == BY_FRAME) {
+			first_frame(target);
+			settle(MOVE_PATIENCE_US);
+			ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_MOVE_PENDING);
+		}
+		update(target, dip);
+		restart(&sides[i / 2 % 2]);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_MOVE_PENDING);
+		ck_assert_int_eq(send_segment(target, 5001, TCP_SYN), DROP_MOVE_PENDING); // it might take the same port
+		ck_assert_int_eq(send_segment(target, 8080, TCP_ACK), DROP_MOVE_PENDING);
+		struct test_frame frame = from_mux(10000, TCP_ACK);
+		ck_assert_int_eq(fixture_inbound(&target->f, &frame).reason, DROP_MOVE_PENDING);
+		frame = from_mux(10001, TCP_SYN);
+		ck_assert_int_eq(fixture_inbound(&target->f, &frame).verdict, AGENT_TO_VM);
+		is_cut = false;
+		update(source, dip);
+		settle(MOVE_PASS_US);
+		is_cut = true; // nothing is waited for a second time
+		restart(target);
+		update(target, dip);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_NONE);
+		ck_assert_int_eq(send_segment(target, 5002, TCP_ACK), DROP_SNAT_NO_FLOW);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(the_wait_for_flows_ends_in_two_steps)
+{
+	set_up(false);
+	is_cut = true;
+	prepare(PREPARED);
+	first_frame(target);
+	settle(MOVE_EARLY_US - 1);
+	ck_assert_int_eq(send_segment(target, 5001, TCP_SYN), DROP_MOVE_PENDING);
+	settle(1);
+	ck_assert_int_eq(send_segment(target, 5001, TCP_SYN), DROP_NONE);
+	settle(MOVE_CLAIM_US - MOVE_EARLY_US - 1);
+	ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_MOVE_PENDING);
+	settle(1);
+	ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_SNAT_NO_FLOW);
+	tear_down();
+}
+END_TEST
+
+// ---- The way between the hosts ----
+
+static bool is_tunnel_filtered;
+
+static void probe_tunnel(const struct dip_info *dip, const struct ip_addr *host, void *user)
+{
+	struct test_frame frame = { .offset = TEST_HEADROOM };
+	frame.len = moved_write_tunnel_probe(&source->f.agent, dip, host, test_data(&frame));
+	memcpy(test_data(&frame), &TEST_MAC_B, MAC_BYTES);
+	if (!is_tunnel_filtered)
+		ck_assert_int_eq(fixture_inbound(&target->f, &frame).reason, DROP_NONE);
+}
+
+static enum move_obstacle obstacle_after(uint32_t n_passes)
+{
+	const struct ip_addr dip = test_addr(of(DIP));
+	for (uint32_t i = 0; i < n_passes; i++)
+		settle(MOVE_PASS_US);
+	return moves_find_obstacle(&target->moves, &dip);
+}
+
+static void revoke_at(struct side *s, enum object_kind kind, const char *name)
+{
+	const struct object_key key = object_key_of_name(kind, name);
+	struct change put;
+	ck_assert(store_get_change(&s->f.store, &key, &put) == 0 && !put.is_delete);
+	put.node.is_revoked = true;
+	fixture_change(&s->f, put);
+	ck_assert_int_eq(moves_on_store(&s->moves, now), 0);
+}
+
+START_TEST(a_move_is_ready_when_the_link_and_the_tunnel_work)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		source->moves.probe_tunnel = probe_tunnel;
+		is_cut = is_tunnel_filtered = true;
+		prepare(PREPARED);
+		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_OBSTACLE_LINK);
+		is_cut = false;
+		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_OBSTACLE_TUNNEL);
+		is_tunnel_filtered = false;
+		ck_assert_int_eq(obstacle_after(2), MOVE_OBSTACLE_NONE);
+		source->moves.probe_tunnel = NULL; // as of version 0.2.0
+		restart(source);
+		ck_assert_int_eq(obstacle_after(MOVE_FETCHES_MAX - 1), MOVE_OBSTACLE_LINK);
+		ck_assert_int_eq(obstacle_after(1), MOVE_OBSTACLE_NONE);
+		revoke_at(target, OBJECT_HOST, "host1");
+		ck_assert_int_eq(obstacle_after(0), MOVE_OBSTACLE_REVOKED);
+		tear_down();
+	}
+}
+END_TEST
+
+// The VM was stopped on host1 and started on host2.
+static void start_at_target(void)
+{
+	struct dip_info dip = info_at(source);
+	dip.move = (struct dip_move){ .first_host = "host1" };
+	(void)text_copy(dip.host, sizeof dip.host, "host2");
+	(void)text_copy(dip.interface, sizeof dip.interface, INCOMING);
+	update(source, dip);
+	update(target, dip);
+}
+
+START_TEST(the_first_host_forwards_for_a_vm_that_has_started_elsewhere)
+{
+	for (int follows = 0; follows < 2; follows++) {
+		set_up(false);
+		source->moves.network_follows = follows == 1;
+		start_at_target();
+		ck_assert_int_eq(by_source(from_mux(10000, TCP_SYN), 0).verdict, AGENT_TO_VM);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_SYN), DROP_NONE);
+		settle(0);
+		settle(MOVE_LINGER_US);
+		ck_assert_int_eq(source->asked.move.step, follows ? MOVE_DONE_ALL : MOVE_NONE);
+		tear_down();
+	}
+}
+END_TEST
+
+// A mux probes the DIP. Returns whether the target's answer names it for the next probe.
+static bool probe_dip(uint32_t n_bytes, bool is_direct)
+{
+	const struct ip_addr addrs[] = { test_addr(of(MUX)), test_addr(of(DIP)) };
+	const struct pin_addr dip = pin_addr_from_ip6(addrs[1].bytes);
+	const struct cluster_key *key = &target->f.config->keys.signing;
+	struct path_probe probe = { .kind = PATH_PROBE,
+		                        .key_id = key->id,
+		                        .cluster_id = FIXTURE_CLUSTER_ID,
+		                        .stamp_us = 1,
+		                        .sender = pin_addr_from_ip6(addrs[0].bytes) };
+	struct test_frame inner = plain(0, 64);
+	struct parsed ip;
+	path_probe_write(&probe, cluster_key_own_bytes(key), &dip, n_bytes, test_data(&inner) + ETH_BYTES);
+	inner.len = ETH_BYTES + n_bytes;
+	struct test_frame frame = fixture_encapsulate(of(MUX), of(DIP), &inner);
+	const struct agent_packet p = is_direct ? fixture_inbound(&target->f, &frame) : by_source(frame, 0);
+	ck_assert_msg(p.verdict == AGENT_TO_UPLINK, "%s", drop_reason_name(p.reason));
+	ck_assert(frame_parse(p.frame, p.len, ETH_BYTES, is_ip6, &ip) == DROP_NONE &&
+	          path_probe_read(p.frame, &ip, FIXTURE_CLUSTER_ID, &probe));
+	return pin_addr_equal(&probe.next, &dip);
+}
+
+START_TEST(probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_changed_route)
+{
+	for (int family = 0; family < 2; family++) {
+		uint32_t n_named = 0;
+		set_up(family == 1);
+		fixture_change(&target->f, fixture_cluster());
+		fixture_change(&target->f, fixture_keys());
+		start_at_target();
+		for (int i = 0; i < 4; i++) {
+			ck_assert(!probe_dip(path_probe_packet_bytes(is_ip6), false));
+			n_named += probe_dip(1000, false);
+			settle(MOVE_QUIET_US);
+		}
+		settle(MOVE_QUIET_US);
+		ck_assert(n_named > 0 && target->asked.move.step == MOVE_NONE);
+		(void)probe_dip(1000, true);
+		(void)by_source(from_mux(10000, TCP_SYN), 0); // not all routers have the route
+		settle(MOVE_QUIET_US);
+		ck_assert_int_eq(target->asked.move.step, MOVE_NONE);
+		(void)probe_dip(1000, true);
+		settle(MOVE_QUIET_US);
+		ck_assert_int_eq(target->asked.move.step, MOVE_DONE_ALL);
+		tear_down();
+	}
+}
+END_TEST
+
+// ---- Revoked nodes ----
+
+START_TEST(a_revoked_host_gets_neither_flows_nor_the_dip)
+{
+	set_up(false);
+	prepare(PREPARED);
+	revoke_at(source, OBJECT_HOST, "host2");
+	open_inbound(10000, 1);
+	settle(MOVE_PASS_US);
+	first_frame(target);
+	ck_assert(strcmp(info_at(source).host, "host1") == 0 && source->moves.counters.move_flows_sent == 0);
+	tear_down();
+}
+END_TEST
+
+START_TEST(no_tunnel_leads_from_or_to_a_revoked_node)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		start_at_target();
+		const struct test_frame inner = test_tcp(
+			&(struct test_tuple){ .src = of(CLIENT), .dst = of(VIP), .src_port = 9, .dst_port = 80 }, TCP_SYN, NULL, 0);
+		for (int is_revoked = 0; is_revoked < 2; is_revoked++) {
+			struct test_frame frames[] = { fixture_encapsulate(of(source->f.address), of(DIP), &inner),
+				                           from_mux(9, TCP_SYN) };
+			const enum drop_reason wanted = is_revoked ? DROP_ENCAP_SOURCE : DROP_NONE;
+			ck_assert_int_eq(by_source(frames[1], 0).reason, wanted);
+			ck_assert_int_eq(fixture_inbound(&target->f, &frames[0]).reason, wanted);
+			ck_assert_int_eq(fixture_inbound(&target->f, &frames[1]).reason, wanted);
+			revoke_at(target, OBJECT_HOST, "host1");
+			revoke_at(target, OBJECT_MUX, "mux1");
+		}
+		revoke_at(source, OBJECT_HOST, "host2");
+		struct test_frame frame = from_mux(9, TCP_SYN);
+		ck_assert_int_eq(fixture_inbound(&source->f, &frame).reason, DROP_NO_NEXT_HOP);
+		tear_down();
+	}
+}
+END_TEST
+
+SUITE_MAIN("agent moves", no_connection_is_reset_while_its_flow_is_still_to_come, the_wait_for_flows_ends_in_two_steps,
+           a_move_is_ready_when_the_link_and_the_tunnel_work,
+           the_first_host_forwards_for_a_vm_that_has_started_elsewhere,
+           probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_changed_route,
+           a_revoked_host_gets_neither_flows_nor_the_dip, no_tunnel_leads_from_or_to_a_revoked_node,
+           flows_are_copied_ahead_and_the_last_ones_with_the_claim, a_claim_during_the_first_pass_gets_the_rest_at_once,
+           a_copy_does_not_expire_before_its_original_would, without_an_answer_the_taker_goes_on_and_repeats_its_claim,
            a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not,
            only_the_expected_host_gets_flows_or_the_dip, what_a_move_that_was_called_off_has_copied_is_forgotten,
            many_flows_of_an_earlier_copy_end_in_portions_and_take_no_new_one_along,

@@ -157,7 +157,123 @@ START_TEST(no_host_takes_a_dip_that_is_not_meant_for_it)
 }
 END_TEST
 
-SUITE_MAIN("manager moves", a_dip_moves_with_its_leases_and_its_health_and_a_late_detach_does_nothing,
+// ---- hosts that are revoked or lost ----
+
+static int set_standing(const char *name, enum standing_state to)
+{
+	const struct identity who = identity_of(name);
+	return put(OPERATOR, (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who),
+	                                      .standing = { .id = identity_id(&who), .who = who, .state = to } });
+}
+
+static int mark_gone(const char *host, enum host_silence silence, uint32_t family)
+{
+	return put("", (struct change){ .key = object_key_of_name(OBJECT_HOST_GONE, host),
+	                                .mark = { .silence = silence, .family = family } });
+}
+
+static int mark_back(const char *host)
+{
+	return put("", (struct change){ .key = object_key_of_name(OBJECT_HOST_GONE, host), .is_delete = true });
+}
+
+static bool gets_connections(const char *text)
+{
+	const struct ip_addr vip = addr_of("203.0.113.10");
+	const struct ip_addr addr = addr_of(text);
+	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(&state.store, &vip), 6, 80);
+	return h == NULL || (!h->is_refusing && generation_has_dip(endpoint_history_present(h), &addr));
+}
+
+static void move_to_host3(void)
+{
+	ALLOWED(step(OPERATOR, "host3", MOVE_PREPARE, 0));
+	ALLOWED(step(OPERATOR, "host3", MOVE_SWITCH, 0));
+}
+
+START_TEST(a_revoked_host_has_no_role_until_it_is_admitted_and_back)
+{
+	set_up();
+	ALLOWED(say("", "schema 5"));
+	ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+	ALLOWED(set_standing(HOST2, STANDING_REVOKED));
+	replace_by_snapshot(&state);
+	ck_assert_str_eq(placement(), "host1 () ");
+	REFUSED(step(OPERATOR, "host2", MOVE_PREPARE, 0), ERR_CONFLICT, "is revoked");
+	ALLOWED(mark_back("host2"));
+	ALLOWED(say(OPERATOR, "host host2 10.0.0.22"));
+	ck_assert(store_host_is_revoked(&state.store, "host2") && gets_connections(DIP) && !gets_connections("10.1.2.11"));
+	ALLOWED(set_standing(HOST1, STANDING_REVOKED));
+	ck_assert(!gets_connections(DIP) && !gets_connections("10.1.2.11")); // not even as the last ones
+	move_to_host3();
+	ck_assert_str_eq(placement(), "host3 () host1");
+	ck_assert(!gets_connections(DIP));
+	ALLOWED(set_standing(HOST1, STANDING_ADMITTED));
+	ALLOWED(mark_back("host1"));
+	ck_assert(!store_host_is_revoked(&state.store, "host1") && gets_connections(DIP) && !gets_connections("10.1.2.11"));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(earlier_revocations_take_effect_when_the_schema_is_raised)
+{
+	set_up();
+	ALLOWED(say("", "mux mux1 10.0.0.31"));
+	ALLOWED(step(OPERATOR, "host2", MOVE_PREPARE, 0));
+	ALLOWED(set_standing(HOST2, STANDING_REVOKED));
+	ALLOWED(set_standing("mux/mux1", STANDING_REVOKED));
+	ck_assert(dip()->move.is_incoming && gets_connections("10.1.2.11") && !store_mux(&state.store, 0)->is_revoked);
+	ALLOWED(say("", "schema 5"));
+	ck_assert(!dip()->move.is_incoming && !gets_connections("10.1.2.11") && store_mux(&state.store, 0)->is_revoked);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_dip_gets_no_connections_while_muxes_do_not_reach_the_host_of_its_route)
+{
+	set_up();
+	move_to_host3();
+	ALLOWED(mark_gone("host1", HOST_SILENT, 0));
+	ck_assert(gets_connections(DIP));
+	ALLOWED(say("", "schema 5"));
+	ck_assert(!gets_connections(DIP));
+	ALLOWED(mark_gone("host1", HOST_REACHED, 0));
+	ck_assert(gets_connections(DIP));
+	ALLOWED(mark_gone("host1", HOST_SILENT, 6));
+	ck_assert(gets_connections(DIP));
+	ALLOWED(step(OPERATOR, "host1", MOVE_LEAVE, 0));
+	ALLOWED(mark_gone("host1", HOST_DEAD, 0));
+	ck_assert(!gets_connections(DIP));
+	ck_assert_str_eq(placement(), "host3 () host1");
+	ALLOWED(step("agent/host3", "host3", MOVE_DONE_ALL, dip()->move.number)); // the route was changed
+	ck_assert(gets_connections(DIP));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_dip_whose_route_follows_it_does_not_need_its_first_host)
+{
+	for (int is_lost_before = 0; is_lost_before < 2; is_lost_before++) {
+		set_up();
+		ALLOWED(say("", "schema 5"));
+		struct change host = { .key = object_key_of_name(OBJECT_HOST, "host1"), .node = *store_host(&state.store, 0) };
+		host.node.routes_follow = true;
+		ALLOWED(put(HOST1, host));
+		ALLOWED(mark_gone("host1", is_lost_before ? HOST_SILENT : HOST_REACHED, 0));
+		move_to_host3();
+		ALLOWED(mark_gone("host1", HOST_SILENT, 0));
+		ck_assert(gets_connections(DIP));
+		ck_assert_str_eq(placement(), "host3 host1(if1) ");
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+SUITE_MAIN("manager moves", a_revoked_host_has_no_role_until_it_is_admitted_and_back,
+           earlier_revocations_take_effect_when_the_schema_is_raised,
+           a_dip_gets_no_connections_while_muxes_do_not_reach_the_host_of_its_route,
+           a_dip_whose_route_follows_it_does_not_need_its_first_host,
+           a_dip_moves_with_its_leases_and_its_health_and_a_late_detach_does_nothing,
            the_later_switch_wins_in_whatever_order_they_come,
            a_detach_calls_a_move_off_at_the_target_and_completes_it_at_the_source,
            no_host_takes_a_dip_that_is_not_meant_for_it)

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "mux/core/tables/speakers.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
@@ -137,6 +138,37 @@ START_TEST(every_failed_allocation_is_an_answer)
 }
 END_TEST
 
-SUITE_MAIN("mux pin senders", without_hosts_nobody_is_a_sender,
+START_TEST(a_revoked_host_sends_no_pins_and_speaks_for_no_dip)
+{
+	struct store s;
+	struct speakers speakers;
+	store_init(&s);
+	s.keys.signing = s.keys.other = (struct cluster_key){ .id = 1, .node.is_set = true };
+	for (uint32_t n = 1; n <= 2; n++) {
+		put_host(&s, n);
+		struct change c = { .dip.dip = ip_addr_from_v4(addr_of(100 + n)) };
+		c.key = object_key_of_addr(OBJECT_DIP, &c.dip.dip);
+		snprintf(c.dip.host, sizeof c.dip.host, "host%u", n);
+		ck_assert_int_eq(store_apply(&s, &c), 0);
+	}
+	struct pin_senders *senders = rebuild(&s, NULL);
+	struct change revoked = test_put_node(OBJECT_HOST, "host1", "10.1.0.1");
+	revoked.node.is_revoked = true;
+	ck_assert(store_apply(&s, &revoked) == 0 && speakers_create(&s, &speakers) == 0);
+	senders = rebuild(&s, senders);
+	for (uint32_t n = 1; n <= 2; n++) {
+		const struct pin_addr host = pin_addr_from_ip4(addr_of(n));
+		const struct pin_addr dip = pin_addr_from_ip4(addr_of(100 + n));
+		ck_assert_int_eq(pin_senders_lookup(senders, addr_ref_of_ip4(addr_of(n))) == PIN_SENDER_NONE, n == 1);
+		ck_assert_int_eq(speakers_lookup(&speakers, &host) == NULL, n == 1);
+		ck_assert_int_eq(speakers_lookup(&speakers, &dip) == NULL, n == 1);
+	}
+	speakers_fini(&speakers);
+	pin_senders_destroy(senders);
+	store_fini(&s);
+}
+END_TEST
+
+SUITE_MAIN("mux pin senders", a_revoked_host_sends_no_pins_and_speaks_for_no_dip, without_hosts_nobody_is_a_sender,
            hosts_keep_their_slots_through_random_changes_and_no_two_have_the_same, ten_thousand_hosts_are_senders,
            stamps_of_a_sender_rise_and_a_new_one_in_its_slot_begins_anew, every_failed_allocation_is_an_answer)
