@@ -23,9 +23,19 @@ void refusals_on_connection(const char *peer, const struct error *reason, void *
 	(void)audit_service_refusal(user, "", peer, "connection", reason);
 }
 
+// Agents drop what a revoked mux sends, so it must not attract traffic. The leader lifts the fence when it has subscribed again.
+static void fence_if_revoked(struct peer *p)
+{
+	const struct identity *who = &p->certificate.identity;
+	const struct node_info *mux = store_lookup_mux(&p->server->machine.state.store, who->name);
+	if (who->role == IDENTITY_MUX && mux != NULL && mux->is_revoked && server_is_serving(p->server))
+		(void)server_send(p, &(struct message){ .type = MESSAGE_FENCE, .is_fenced = true });
+}
+
 void refusals_on_identity(struct peer *p, const struct error *reason)
 {
 	const char *peer = conn_peer(p->conn);
+	fence_if_revoked(p);
 	note(p->server, peer, "connection-refused", peer, reason->text);
 	if (audit_service_refusal(p->server, p->author, peer, "connection", reason))
 		log_warn("connection-refused", "peer=%s who=%s text=\"%s\"", peer, p->author, reason->text);

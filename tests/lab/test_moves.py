@@ -112,6 +112,55 @@ class Moves(MovesTest):
         self.assert_none_lost(sessions)
         self.assertIn("dip-move-called-off", self.lab.anantactl("events").stdout)
 
+    def test_a_move_names_its_obstacles_and_outlasts_a_restart_of_either_agent(self):
+        self.up()
+        self.serve()
+        sessions = self.begin_sessions(10)
+        self.lab.anantactl("host", "set", "host2", "--prefixes", "10.1.0.0/16")
+        lab = lifecycle.Lab(self.lab.prefix)
+        with open(f"{lab.node_directory(lab.node('host2'))}/agent.json", encoding="utf-8") as file:
+            by_socket = (".", "--agent-socket", json.load(file)["local_socket"])
+
+        def prepare(wait_s, *host):
+            return self.lab.anantactl("host", "attach", *host, "--name", VM, "--dip", dip(VM), "--interface", VM, "--incoming", f"--wait={wait_s}", check=False)
+
+        filters = (("host1", "input", "tcp dport 7404", "TCP 7404 of host1", by_socket),
+                   ("router1", "forward", f"ip saddr {dip(VM)} ip protocol 4", "IP protocol 4", ("host2",)))
+        for node, chain, rule, _, _ in filters:
+            self.lab.exec(node, "nft", f"table inet moves {{ chain own {{ type filter hook {chain} priority 0; {rule} drop; }}; }}")
+        for node, _, _, cause, host in filters:
+            eventually(lambda cause=cause, host=host: (done := prepare(1, *host)).returncode == 3 and cause in done.stderr, f"it names {cause}")
+            self.lab.exec(node, "nft", "delete table inet moves")
+        prepare(60, *by_socket).check_returncode()
+        for target in ("host2", "host1"):
+            self.lab.kill("host1")
+            self.migration(target).run()
+            self.lab.start("host1")
+            eventually(lambda: all(self.lab.tool(VM, "outbound", "tcp", client, PORT)["seen"] for client in (CLIENT, CLIENT6)), "the flows have come")
+        self.assert_none_lost(sessions)
+
+    def test_no_connection_is_sent_by_way_of_a_revoked_node(self):
+        self.up(muxes=2)
+        authority = f"{self.lab.directory}/authority"
+        self.lab.apply(document(VIP, endpoint([VM, "vm2-1"])))
+        self.lab.wait_announced(VIP)
+        self.migration("host2").run()
+        self.lab.exec("host2", "anantactl", "--tls", f"{authority}/agent-host1", "vip", "list", check=False)
+        eventually(lambda: "its key is used from 10.0.0.102" in self.lab.anantactl("events").stdout, "the use of host1's key is reported")
+
+        def is_routed_to_mux1():
+            return "10.0.0.31" in self.lab.exec("router1", "ip", "route", "show", VIP).stdout
+
+        for identity in ("agent/host1", "mux/mux1"):
+            self.lab.anantactl("pki", "revoke", identity, "--wait")
+        eventually(lambda: not is_routed_to_mux1(), "the revoked mux withdraws")
+        self.assertEqual(self.lab.http(VIP, 20), {"answers": {"vm2-1": 20}, "errors": []})
+        self.assertIn(f"{dip(VM)} routed to host1", self.lab.anantactl("status", check=False).stdout)
+        for identity in ("agent/host1", "mux/mux1"):
+            self.lab.anantactl("pki", "issue", identity, "--authority", authority)
+            self.lab.anantactl("pki", "admit", identity, "-f", f"{authority}/{identity.replace('/', '-')}/tls.crt")
+        eventually(lambda: is_routed_to_mux1() and VM in self.lab.http(VIP, 20)["answers"], "both serve again")
+
     def assert_answers_by_vip(self):
         for vip in (VIP, VIP6):
             self.assertEqual(self.lab.http(vip, 3), {"answers": {VM: 3}, "errors": []})

@@ -86,6 +86,61 @@ bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_mess
 	return true;
 }
 
+// ---- Admission ----
+
+static bool is_block_of_other(const struct agent_config *c, const struct flow_tuple *t)
+{
+	for (const struct agent_snat *s = c->snats; s < c->snats + c->n_snats; s++)
+		if (s->block_port != 0 && !addr_ref_equal(s->dip, t->dip) &&
+		    addr_ref_equal(c->snat_vips[s->first_vip].vip, t->vip) &&
+		    (uint32_t)be16_to(t->vip_port) - s->block_port < s->max_ports)
+			return true;
+	return false;
+}
+
+static bool is_port_of_endpoint(const struct vip_config *vip, const struct flow_tuple *t)
+{
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		if (e->protocol == t->protocol && be16_to(t->vip_port) >= e->port &&
+		    be16_to(t->vip_port) <= endpoint_last_port(e))
+			return true;
+	return false;
+}
+
+static bool is_allowed(const struct agent *a, const struct store *store, const struct ip_addr *dip,
+                       struct addr_ref dip_ref, const struct flow_record *r)
+{
+	const struct flow_tuple t = { .vip = r->vip_ref, .dip = dip_ref, .vip_port = r->vip_port, .protocol = r->protocol };
+	const struct ground *g = agent_config_ground_of_flow(a->config, &t, (r->state & FLOW_IS_SNAT) != 0);
+	if (g == NULL)
+		return false;
+	const struct vip_config *vip = store_lookup_vip(store, &r->vip); // NULL: the DIP itself, or an outside address
+	if (g->protocol == GROUND_ALL)
+		return r->dip_port == r->vip_port && (vip == NULL || !is_port_of_endpoint(vip, &t));
+	if (vip == NULL)
+		return !is_block_of_other(a->config, &t);
+	if (g->protocol == GROUND_SNAT)
+		return a->snat != NULL && snat_has_port(a->snat, t.vip, t.vip_port, t.dip);
+	const struct endpoint *e = vip_config_lookup_endpoint(vip, g->protocol, be16_to(g->port));
+	if (e == NULL || e->last_port != 0 || e->protocol == IP_PROTO_ANY)
+		return e != NULL && r->dip_port == r->vip_port;
+	// The port of a DIP that is only in the history is not known, and a UDP server may answer from any.
+	const struct endpoint_dip *listed = endpoint_lookup_dip(e, dip);
+	return listed == NULL || g->asked_port != 0 || listed->port == be16_to(r->dip_port);
+}
+
+uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struct addr_ref dip, struct move_message *m)
+{
+	const uint32_t n = m->n_records;
+	m->n_records = 0;
+	for (uint32_t i = 0; i < n; i++)
+		if (is_allowed(a, store, &m->dip, dip, &m->records[i]))
+			m->records[m->n_records++] = m->records[i];
+	return n - m->n_records;
+}
+
+// ---- Taking ----
+
 static struct flow_entry *find(const struct agent *a, const struct flow_tuple *tuple, enum flow_direction direction)
 {
 	const struct flow_key key = flow_tuple_key(tuple, direction);
@@ -151,5 +206,7 @@ uint32_t flow_copy_take(struct agent *a, struct addr_ref dip, const struct move_
 	uint32_t n_left = 0;
 	for (uint32_t i = 0; i < m->n_records; i++)
 		n_left += !take(a, dip, &m->records[i], replaces);
+	if (!replaces) // the pass that the DIP's arrival began has missed them
+		a->review.serial = 0;
 	return n_left;
 }

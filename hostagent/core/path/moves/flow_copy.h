@@ -26,5 +26,9 @@ bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_mess
 // True: none is left, and flow_copy_take may follow at once.
 bool flow_copy_make_ready(struct agent *a);
 
+// The giver is not trusted: takes those records out of the message that the configuration does not allow the DIP, and returns how many.
+// Their vip_ref is set. The walls judge copies like all flows, once the DIP is here (review.h).
+uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struct addr_ref dip, struct move_message *m);
+
 // Records whose vip_ref is set. With `replaces` they are newer than what is here. Returns how many found no room.
 uint32_t flow_copy_take(struct agent *a, struct addr_ref dip, const struct move_message *m, bool replaces);

@@ -18,7 +18,9 @@ struct move {
 	void *from;
 	bool is_open;
 	bool is_claim_sent;
-	uint32_t n_handles;
+	bool has_denied; // a flow of this link
+	bool is_claim_repeated; // because of that
+	uint32_t n_copies; // that began anew because of that
 	uint32_t n_fetches; // on this link
 	bool is_probed; // the giver has answered one of them
 	bool has_tunnel; // one of its probes has arrived
@@ -123,7 +125,8 @@ static void forget_from(struct move *v)
 {
 	v->from = NULL;
 	v->is_open = v->is_claim_sent = v->is_probed = v->has_tunnel = false;
-	v->n_handles = v->n_fetches = 0;
+	v->has_denied = false;
+	v->n_fetches = 0;
 }
 
 static void forget_to(struct move *v)
@@ -154,7 +157,7 @@ static void begin_claim(struct move *v, uint64_t number, struct mono_time now)
 {
 	v->claim = number;
 	v->claimed = v->connect_at = now;
-	v->is_claim_sent = false;
+	v->is_claim_sent = v->is_claim_repeated = false;
 }
 
 static void look(struct moves *m, struct move *v, struct mono_time now)
@@ -164,6 +167,7 @@ static void look(struct moves *m, struct move *v, struct mono_time now)
 	const bool is_here = is_me(m, info->host);
 	const bool is_same = move_is_same_preparation(v->number, number);
 	const bool has_arrived = is_here && !v->is_here && has_switched(number);
+	v->n_copies = is_same ? v->n_copies : 0;
 	if (!is_same || peer_of(m, info)[0] == '\0') {
 		stop_taking(m, v);
 		stop_giving(m, v);
@@ -345,7 +349,9 @@ static uint64_t tend_giver(struct moves *m, struct move *v, struct mono_time now
 
 struct taking {
 	const struct move *move;
-	const struct move_message *message;
+	const struct store *store;
+	struct move_message *message;
+	uint32_t n_denied;
 	bool is_ready;
 	uint32_t n_left;
 };
@@ -354,31 +360,30 @@ static void take_portion(struct agent *a, void *arg)
 {
 	struct taking *t = arg;
 	t->is_ready = flow_copy_make_ready(a);
-	if (t->is_ready)
-		t->n_left = flow_copy_take(a, t->move->ref, t->message, !t->move->is_here);
+	if (!t->is_ready)
+		return;
+	t->n_denied = flow_copy_admit(a, t->store, t->move->ref, t->message);
+	t->n_left = flow_copy_take(a, t->move->ref, t->message, !t->move->is_here);
 }
 
-static struct addr_ref ref_of_vip(const struct moves *m, struct move *v, const struct ip_addr *vip)
+// An address without a handle is in no configuration.
+static struct addr_ref ref_of_vip(const struct moves *m, const struct ip_addr *vip)
 {
-	if (ip_addr_is_v4(vip))
-		return addr_ref_of_ip4(ip_addr_to_v4(vip));
-	const struct addr_ref known = addr_handles_lookup(m->handles, vip->bytes);
-	if (!addr_ref_is_none(known) || v->n_handles == MOVE_HANDLES_MAX)
-		return known;
-	v->n_handles++;
-	return addr_handles_give(m->handles, vip->bytes);
+	return ip_addr_is_v4(vip) ? addr_ref_of_ip4(ip_addr_to_v4(vip)) : addr_handles_lookup(m->handles, vip->bytes);
 }
 
 static bool take_flows(struct moves *m, struct move *v, struct move_message *message)
 {
-	struct taking t = { .move = v, .message = message };
+	struct taking t = { .move = v, .store = m->store, .message = message };
 	v->is_probed |= message->n_records == 0;
 	for (uint32_t i = 0; i < message->n_records; i++)
-		message->records[i].vip_ref = ref_of_vip(m, v, &message->records[i].vip);
+		message->records[i].vip_ref = ref_of_vip(m, &message->records[i].vip);
 	while (!t.is_ready) // the worker turns to packets in between
 		if (!m->io.run(take_portion, &t, m->io.user))
 			return false;
 	m->counters.move_flows_taken += message->n_records - t.n_left;
+	m->counters.move_flows_denied += t.n_denied;
+	v->has_denied |= t.n_denied > 0;
 	m->counters.move_flows_refused += t.n_left;
 	return true;
 }
@@ -432,6 +437,14 @@ static void fetch(struct moves *m, struct move *v, struct mono_time now)
 	say(m, v->from, v, MOVE_FETCH, v->number);
 }
 
+// The giver may have heard of a lease or a VIP before this agent has. On a new link it sends all flows again.
+static void copy_anew(struct moves *m, struct move *v, struct mono_time now)
+{
+	m->io.close(v->from, m->io.user);
+	forget_from(v);
+	v->connect_at = mono_add_us(now, MOVE_PASS_US);
+}
+
 // A wait without a claim follows a switch by the managers, or a restart of this agent.
 static void tend_claim(struct moves *m, struct move *v, struct mono_time now)
 {
@@ -462,6 +475,10 @@ static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now
 	if (v->from == NULL && peer != NULL && !mono_is_before(now, v->connect_at)) {
 		v->from = m->io.connect(peer, m->io.user);
 		v->connect_at = mono_add_us(now, MOVE_PASS_US);
+	}
+	if (v->has_denied && v->claim == 0 && v->n_copies < MOVE_COPIES_MAX) {
+		v->n_copies++;
+		copy_anew(m, v, now);
 	}
 	if (v->is_open && v->claim == 0)
 		fetch(m, v, now);
@@ -505,8 +522,13 @@ static bool hear(struct moves *m, void *link, const char *peer, struct move_mess
 	}
 	if (link != v->from || v->claim == 0 || message->number != v->claim)
 		return false;
-	place(m, v, m->host, v->claim, MOVE_WAIT_NONE, now);
-	stop_taking(m, v);
+	const bool repeats = v->has_denied && !v->is_claim_repeated;
+	v->is_claim_repeated = true;
+	if (repeats)
+		copy_anew(m, v, now);
+	place(m, v, m->host, v->claim, repeats ? MOVE_WAIT_EARLY : MOVE_WAIT_NONE, now);
+	if (!repeats)
+		stop_taking(m, v);
 	return true;
 }
 

@@ -27,7 +27,7 @@
 #define MOVE_ASK_US 500000u // between requests to the managers
 #define MOVE_LINGER_US 60000000u
 #define MOVE_QUIET_US 5000000u
-#define MOVE_HANDLES_MAX 1024u // VIPs of IPv6 that are new here, which one connection may name
+#define MOVE_COPIES_MAX 3u // that begin anew before the claim, because a flow was denied; one more may follow it
 #define MOVES_NEVER UINT64_MAX
 
 typedef void moves_work_fn(struct agent *a, void *arg);

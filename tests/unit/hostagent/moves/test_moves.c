@@ -736,7 +736,104 @@ START_TEST(no_tunnel_leads_from_or_to_a_revoked_node)
 }
 END_TEST
 
-SUITE_MAIN("agent moves", no_connection_is_reset_while_its_flow_is_still_to_come, the_wait_for_flows_ends_in_two_steps,
+// ---- What the giver may hand over ----
+
+START_TEST(a_copy_is_taken_only_if_the_configuration_allows_it)
+{
+	static const struct {
+		const char *what;
+		const char *vip;
+		uint16_t vip_port;
+		uint16_t dip_port;
+		uint8_t flags;
+		bool is_taken;
+	} rows[] = {
+		{ "of its endpoint", VIP, 80, 8080, 0, true },
+		{ "of a foreign VIP", "203.0.113.99", 80, 8080, 0, false },
+		{ "of no endpoint", VIP, 81, 8080, 0, false },
+		{ "to another port of the VM", VIP, 80, 22, 0, false },
+		{ "of its lease", "203.0.113.20", 1031, 5000, FLOW_IS_SNAT, true },
+		{ "beyond its lease", "203.0.113.20", 1032, 5000, FLOW_IS_SNAT, false },
+		{ "of a VIP without SNAT", VIP, 80, 8080, FLOW_IS_SNAT, false },
+		{ "to the DIP itself", DIP, 22, 22, 0, true },
+		{ "to the DIP itself, with another port", DIP, 80, 22, 0, false },
+		{ "to another DIP", "10.1.2.11", 22, 22, 0, false },
+	};
+	uint8_t bytes[MOVE_MESSAGE_BYTES_MAX];
+	for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) {
+		const typeof(*rows) *row = &rows[i / 2];
+		set_up(i & 1);
+		prepare(PREPARED);
+		struct move_message m = { .kind = MOVE_FLOWS, .dip = test_addr(of(DIP)), .number = PREPARED, .n_records = 1 };
+		m.records[0] = (struct flow_record){ .remote = test_addr(of(CLIENT)),
+			                                 .vip = test_addr(of(row->vip)),
+			                                 .dip_port = be16_from(row->dip_port),
+			                                 .vip_port = be16_from(row->vip_port),
+			                                 .remote_port = be16_from(9000),
+			                                 .protocol = IP_PROTO_TCP,
+			                                 .state = FLOW_ESTABLISHED | row->flags };
+		moves_on_bytes(&target->moves, &link_tokens[1], "host1", bytes, move_wire_write(&m, bytes), now);
+		ck_assert_msg(target->f.agent.flows.n_flows == row->is_taken &&
+		                  target->moves.counters.move_flows_denied == !row->is_taken,
+		              "a flow %s", row->what);
+		tear_down();
+	}
+}
+END_TEST
+
+// A link that one side has closed ends at the other one, too.
+static void pass_with_closing(void)
+{
+	if (n_closed > 0)
+		moves_on_close(&source->moves, &link_tokens[1]);
+	n_closed = 0;
+	settle(MOVE_PASS_US);
+}
+
+START_TEST(a_flow_whose_lease_comes_late_is_fetched_again_but_not_for_ever)
+{
+	for (int comes = 0; comes < 2; comes++) {
+		set_up(false);
+		fixture_end(&target->f, "203.0.113.20", DIP, 1024, 1);
+		ck_assert_int_eq(send_segment(source, 5000, TCP_SYN), DROP_NONE);
+		prepare(PREPARED);
+		for (uint32_t i = 0; i < 2 * MOVE_COPIES_MAX; i++)
+			pass_with_closing();
+		ck_assert_uint_eq(target->moves.counters.move_flows_denied, 1 + MOVE_COPIES_MAX);
+		first_frame(target);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_MOVE_PENDING);
+		if (comes)
+			fixture_lease(&target->f, "203.0.113.20", DIP, 1024, 8, 2);
+		pass_with_closing();
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), comes ? DROP_NONE : DROP_SNAT_NO_FLOW);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(the_walls_judge_copies_whether_they_come_before_or_after_the_switch)
+{
+	for (int is_late = 0; is_late < 2; is_late++) {
+		set_up(false);
+		open_inbound(10000, 1);
+		fixture_add_access(&target->f, VIP, 80, CLIENT "/32", false);
+		is_cut = is_late;
+		prepare(PREPARED);
+		first_frame(target);
+		for (int i = 0; i < 2; i++, is_cut = false) {
+			settle(MOVE_PASS_US);
+			(void)agent_review_flows(&target->f.agent);
+		}
+		ck_assert(target->moves.counters.move_flows_taken == 1 && target->f.agent.flows.n_flows == 0);
+		tear_down();
+	}
+}
+END_TEST
+
+SUITE_MAIN("agent moves", a_copy_is_taken_only_if_the_configuration_allows_it,
+           a_flow_whose_lease_comes_late_is_fetched_again_but_not_for_ever,
+           the_walls_judge_copies_whether_they_come_before_or_after_the_switch,
+           no_connection_is_reset_while_its_flow_is_still_to_come, the_wait_for_flows_ends_in_two_steps,
            a_move_is_ready_when_the_link_and_the_tunnel_work,
            the_first_host_forwards_for_a_vm_that_has_started_elsewhere,
            probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_changed_route,
