@@ -1,6 +1,5 @@
 #include "hostagent/core/path/walled.h"
 
-#include "common/base/allowance.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/flows.h"
 
@@ -261,22 +260,23 @@ void walled_note_senders(const struct agent *a, const struct agent_packet *packe
 
 void walled_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders)
 {
-	const uint64_t now = allowance_time(a->now.us);
-	const uint64_t burst = allowance_time(EGRESS_BURST_US);
 	for (uint32_t i = 0; i < n; i++) {
 		struct agent_packet *p = &packets[i];
 		if (p->verdict != AGENT_TO_UPLINK && (p->verdict != AGENT_TO_VM || p->port == senders[i].port))
 			continue;
 		const struct dip_wall *d = walls_find_dip(a->config->walls, senders[i].dip);
-		struct egress_use *use = &a->egress[senders[i].port][addr_ref_is_ip6(senders[i].dip)];
-		struct egress_use next = *use; // a packet that one limit refuses takes nothing of the other
 		const uint32_t n_bytes =
 			p->len - ETH_BYTES + (p->segment_bytes != 0 ? (p->n_packets - 1u) * p->header_bytes : 0);
-		if (d->packet_price != 0 && !allowance_take(&next.packets, d->packet_price * packet_count(p), now, burst))
-			verdict_drop(a, p, DROP_OVER_DIP_PPS);
-		else if (d->bits_price != 0 && !allowance_take(&next.bits, allowance_bytes(d->bits_price, n_bytes), now, burst))
-			verdict_drop(a, p, DROP_OVER_DIP_BPS);
+		const struct shaper_offer offer = { .lane = shaper_lane_of(senders[i].port, addr_ref_is_ip6(senders[i].dip)),
+			                                .prices = { d->packet_price, d->bits_price },
+			                                .n_packets = packet_count(p),
+			                                .n_bytes = n_bytes };
+		if (shaper_pass(&a->shaper, &offer, a->now))
+			continue;
+		const enum drop_reason reason = shaper_refusal(&a->shaper, offer.lane);
+		if (reason != DROP_NONE)
+			verdict_drop(a, p, reason);
 		else
-			*use = next;
+			p->hold_slot = (uint16_t)(1 + offer.lane);
 	}
 }

@@ -52,8 +52,6 @@ bool walled_end_if_forbidden(struct agent *a, struct flow_entry *e, const struct
 
 // ---- The limits of a DIP's way out. They apply to what is forwarded, so ARP and answers to probes always pass ----
 
-#define EGRESS_BURST_US 100000u
-
 struct sender {
 	struct addr_ref dip;
 	uint16_t port;
