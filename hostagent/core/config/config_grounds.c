@@ -94,9 +94,10 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 		                .dip = dip,
 		                .protocol = GROUND_ALL,
 		                .tenant = policy != NULL ? hash_name(b, policy->tenant) : 0,
-		                .vm = hash_name(b, info->vm) };
+		                .vm = (uint32_t)hash_name(b, info->vm),
+		                .interface = (uint32_t)hash_name(b, info->interface) };
 	const struct ground *old = find(b->previous, &g);
-	const bool has_other_vm = old != NULL && is_other(old->vm, g.vm);
+	const bool has_other_vm = old != NULL && is_other(old->vm, g.vm) && old->interface != g.interface;
 	g.had_no_groups = policy == NULL || policy->n_groups == 0 || (old != NULL && old->had_no_groups && !has_other_vm);
 	put(b, g, old, has_other_vm);
 	put_outside(b, &info->dip, info->host);
@@ -108,7 +109,7 @@ void config_set_dip_grounds(struct config_build *b)
 {
 	for (uint32_t i = 0; i < b->store->dips.n; i++) {
 		const struct dip_info *info = store_dip(b->store, i);
-		if (dip_info_involves(info, b->host) && info->interface[0] != '\0')
+		if (dip_info_involves(info, b->host))
 			put_dip(b, info);
 	}
 }

@@ -23,7 +23,10 @@ struct ground {
 	uint32_t handover; // the number of its last one; 0: none since the process began
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	union {
-		uint64_t vm; // of a DIP: likewise
+		struct { // of a DIP, hashed likewise. A VM keeps its interface when it is renamed, and its name when it moves
+			uint32_t vm;
+			uint32_t interface;
+		};
 		struct {
 			be16 asked_port; // of an endpoint that follows answers from other ports: the DIP's port; else 0
 			be16 earlier_port; // what that was before its last change

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/moved.h"
 #include "hostagent/core/path/services.h"
 
 void agent_init(struct agent *a, const struct agent_settings *settings, const struct ip_addr *gateways,
@@ -45,6 +46,8 @@ void agent_put_port_mtus(struct agent *a, const uint16_t *mtus)
 void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
 {
 	agent_flow_began(a, e);
+	if (!moved_any(a) || !moved_is_away(a, e->dip)) // it has not passed the walls of this process
+		a->review.serial = 0;
 	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
 	if (flow_entry_is_balanced(e)) // which endpoints have affinity is not known yet
 		client_flows_note(&a->client_flows, &a->flows, e);
