@@ -117,7 +117,7 @@ static void entry_renew(const struct flow_table *t, struct flow_entry *e, uint32
 	e->state &= (uint8_t)~FLOW_HAS_FASTPATH;
 	if (layout_version < FLOW_TABLE_LAYOUT_WITH_ISN && flow_entry_state(e) == FLOW_SYN_ACK)
 		e->state = (uint8_t)((e->state & FLOW_IS_SNAT) | FLOW_ESTABLISHED); // the ISN is not known
-	if (flow_entry_state(e) == FLOW_UDP_DOUBTED) // this process has no doubts yet
+	if (flow_entry_state(e) == FLOW_UDP_DOUBTED && !flow_entry_is_forbidden(e)) // this process has no doubts yet
 		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_UDP);
 	if (flow_entry_state(e) == FLOW_UDP_LOST)
 		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_UDP_IN);
@@ -185,7 +185,7 @@ void flow_table_leave(struct flow_table *t)
 		return;
 	for (uint32_t i = 0; i < t->high_water; i++) {
 		const struct flow_entry *e = &t->entries[i];
-		if (flow_entry_state(e) == FLOW_FORBIDDEN || flow_entry_is_begun_by_vm(e) != flow_entry_is_snat(e))
+		if (flow_entry_is_forbidden(e) || flow_entry_is_begun_by_vm(e) != flow_entry_is_snat(e))
 			return;
 	}
 	for (uint32_t i = 0; i < t->high_water; i++)

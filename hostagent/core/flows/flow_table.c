@@ -414,7 +414,7 @@ void flow_entry_move(const struct flow_table *t, struct flow_entry *e, enum flow
 {
 	enum flow_state before = flow_entry_state(e);
 	enum flow_state after = flow_state_after(before, direction, tcp_flags);
-	if (after != before)
+	if (after != before && !flow_entry_is_forbidden(e))
 		flow_entry_turn(t, e, after);
 }
 

@@ -488,6 +488,13 @@ static inline bool flow_entry_is_balanced(const struct flow_entry *e)
 	return !flow_entry_is_begun_by_vm(e) && !addr_ref_equal(e->vip, e->dip);
 }
 
+// Is it a flow without translation that the walls allow no longer?
+static inline bool flow_entry_is_forbidden(const struct flow_entry *e)
+{
+	return ((1u << FLOW_FORBIDDEN | 1u << FLOW_UDP_FORBIDDEN) >> flow_entry_state(e) & 1) != 0 &&
+	       addr_ref_equal(e->vip, e->dip);
+}
+
 // The state of a flow that is not of SNAT; of one that is, none of enum flow_state.
 static inline uint32_t flow_entry_served_state(const struct flow_entry *e)
 {

@@ -35,7 +35,7 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 		if (walled_end_if_forbidden(a, e, &admitted))
 			return true;
 	}
-	if (!knows_grounds || holds(a, g) || (g != NULL && flow_entry_state(e) == FLOW_FORBIDDEN))
+	if (!knows_grounds || holds(a, g) || (g != NULL && flow_entry_is_forbidden(e)))
 		return false;
 	counter_add(&a->counters.flows_disowned, 1);
 	agent_flow_remove(a, e);

@@ -44,6 +44,11 @@ static enum flow_direction first_direction(const struct flow_entry *e)
 	return flow_entry_is_begun_by_vm(e) ? FLOW_REPLY : FLOW_INBOUND;
 }
 
+static enum flow_direction opposite(enum flow_direction direction)
+{
+	return direction == FLOW_INBOUND ? FLOW_REPLY : FLOW_INBOUND;
+}
+
 // ---- Connections without translation ----
 
 enum plain_kind {
@@ -123,7 +128,7 @@ static bool is_error_of_flow(const struct agent *a, const uint8_t *frame, const 
 		return false;
 	const struct flow_key key = error_key(frame, &error, x->direction);
 	const struct flow_entry *flow = find(a, &key);
-	return flow != NULL && flow_entry_state(flow) != FLOW_FORBIDDEN;
+	return flow != NULL && !flow_entry_is_forbidden(flow);
 }
 
 // Who began a TCP connection that is older than the walls: the side with the higher port, as a rule. A segment that the rules let in needs no
@@ -145,7 +150,7 @@ static enum flow_state first_state(const struct plain *x)
 // A flow through a VIP may have the reply's key. It stays unless it is over, and the packet passes without a flow.
 static enum drop_reason begin_flow(struct agent *a, const struct plain *x, enum flow_direction first)
 {
-	const struct flow_key back = flow_tuple_key(&x->tuple, x->direction == FLOW_INBOUND ? FLOW_REPLY : FLOW_INBOUND);
+	const struct flow_key back = flow_tuple_key(&x->tuple, opposite(x->direction));
 	struct flow_entry *other = find(a, &back);
 	if (other != NULL && !flow_state_is_over(flow_entry_state(other)) && !flow_entry_is_guess(other))
 		return DROP_NONE;
@@ -165,15 +170,30 @@ static enum drop_reason begin_flow(struct agent *a, const struct plain *x, enum 
 
 static enum drop_reason follow_flow(struct agent *a, const struct plain *x, struct flow_entry *flow)
 {
-	if (flow_entry_state(flow) == FLOW_FORBIDDEN) {
+	if (flow_entry_is_forbidden(flow)) {
 		const enum drop_reason reason = judge(a->config, &x->tuple, first_direction(flow));
 		flow_entry_see(&a->flows, flow);
 		if (reason != DROP_NONE)
 			return reason;
-		agent_flow_turn(a, flow, FLOW_ESTABLISHED);
+		agent_flow_turn(a, flow, x->tuple.protocol == IP_PROTO_TCP ? FLOW_ESTABLISHED : FLOW_UDP);
 	}
 	agent_flow_touch(a, flow, x->direction, x->ip.tcp_flags);
 	return DROP_NONE;
+}
+
+static struct addr_ref peer_of(const struct agent *a, const struct flow_tuple *t)
+{
+	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
+}
+
+// Datagrams of known DIPs to an endpoint's port have no flow while it has no lists. The server's next answer must not let such a client back in.
+// A remote with the service's own port is a peer, to which the VM may well be a client.
+static bool answers_denied_client(const struct agent *a, const struct plain *x)
+{
+	const struct flow_tuple *t = &x->tuple;
+	return x->direction == FLOW_REPLY && t->protocol == IP_PROTO_UDP && t->remote_port != t->dip_port &&
+	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != NULL &&
+	       agent_config_is_known(a->config, peer_of(a, t)) && judge(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
 }
 
 static enum drop_reason track(struct agent *a, const struct plain *x)
@@ -189,7 +209,7 @@ static enum drop_reason track(struct agent *a, const struct plain *x)
 	if (reason == DROP_NONE && first != x->direction)
 		reason = judge(a->config, &x->tuple, first);
 	const bool has_no_host = x->tuple.remote6 == NULL && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
-	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host)
+	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host || answers_denied_client(a, x))
 		return reason;
 	if (flow != NULL && !flow_state_is_over(flow_entry_state(flow)))
 		return follow_flow(a, x, flow);
@@ -215,14 +235,22 @@ bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port,
 
 // ---- When the walls change ----
 
-// A TCP connection without translation is remembered as forbidden: its next segment might pass for that of an allowed one in the other direction.
+// Might the next packet of a flow that is removed pass for that of an allowed connection in the other direction? An echo reply begins none.
+static bool could_reopen(const struct agent_config *c, const struct flow_entry *e, const struct flow_tuple *t)
+{
+	if (!addr_ref_equal(e->vip, e->dip) || ip_protocol_is_icmp(t->protocol))
+		return false;
+	return !flow_entry_is_evictable(e) ||
+	       (t->protocol != IP_PROTO_TCP && judge(c, t, opposite(first_direction(e))) == DROP_NONE);
+}
+
 bool walled_end_if_forbidden(struct agent *a, struct flow_entry *e, const struct flow_tuple *t)
 {
-	if (flow_entry_state(e) == FLOW_FORBIDDEN || judge(a->config, t, first_direction(e)) == DROP_NONE)
+	if (flow_entry_is_forbidden(e) || judge(a->config, t, first_direction(e)) == DROP_NONE)
 		return false;
 	counter_add(&a->counters.flows_forbidden, 1);
-	if (t->protocol == IP_PROTO_TCP && addr_ref_equal(e->vip, e->dip) && !flow_entry_is_evictable(e))
-		agent_flow_turn(a, e, FLOW_FORBIDDEN);
+	if (could_reopen(a->config, e, t))
+		agent_flow_turn(a, e, t->protocol == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
 	else
 		agent_flow_remove(a, e);
 	return true;

@@ -24,8 +24,7 @@ static HOT_PATH bool walled_is_concerned(const struct agent *a, uint16_t port, c
 // Of a packet whose flow without translation was found by its ports: is that all there is to know?
 static inline bool walled_is_settled(const struct parsed *ip, const struct flow_entry *flow)
 {
-	return (ip->tcp_flags & TCP_SYN) == 0 && flow_entry_state(flow) != FLOW_FORBIDDEN &&
-	       !ip_protocol_is_icmp(ip->protocol);
+	return (ip->tcp_flags & TCP_SYN) == 0 && !flow_entry_is_forbidden(flow) && !ip_protocol_is_icmp(ip->protocol);
 }
 
 // Drops the packet, and notes that for the VM at `port` and its groups.

@@ -280,6 +280,21 @@ START_TEST(a_call_of_a_vm_to_itself_ends_with_its_rule)
 }
 END_TEST
 
+START_TEST(a_forbidden_conversation_stays_so_in_the_next_process)
+{
+	for (int family = 0; begin(family); family++) {
+		apply(test_put_group("shop", "a", "in udp 5000 from anywhere"));
+		apply(test_put_policy(VM0, "shop", "a"));
+		ck_assert_int_eq(receiver_of(datagram(CLIENT, 5001, VM0, 5000)), 0);
+		(void)settle(test_put_group("shop", "a", "out any to anywhere"));
+		flow_table_leave(&f.agent.flows);
+		f.agent.counters.flows_forbidden = 0;
+		restart();
+		ck_assert(!leaves_from(VM0, 5000, CLIENT) && f.agent.counters.flows_forbidden == 0);
+	}
+}
+END_TEST
+
 SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_removed_dip_keeps_its_flows_until_it_is_gone_or_forgotten_or_the_vip_is_another_tenants,
            flows_end_when_their_dip_passes_to_another_owner_and_not_with_its_first_tenant,
@@ -288,4 +303,4 @@ SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            later_fragments_end_with_their_flow,
            an_answer_from_another_port_lives_by_the_rule_for_the_port_that_was_asked,
            a_flow_to_the_port_that_an_endpoint_had_lives_by_the_rule_for_that_port,
-           a_call_of_a_vm_to_itself_ends_with_its_rule)
+           a_call_of_a_vm_to_itself_ends_with_its_rule, a_forbidden_conversation_stays_so_in_the_next_process)
