@@ -559,5 +559,5 @@ bool vip_config_has_access_lists(const struct vip_config *vip)
 	for (uint32_t i = 0; vip != NULL && i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].n_access > 0)
 			return true;
-	return false;
+	return vip != NULL && vip->vm.n_access > 0;
 }

@@ -12,6 +12,13 @@ static bool has_probes(const struct vip_config *vip)
 	return false;
 }
 
+// A whole VIP without lists opens a DIP that another one closes.
+static bool shapes_walls(const struct store *store, const struct vip_config *vip)
+{
+	return vip_config_has_access_lists(vip) ||
+	       (vip != NULL && vip_config_has_vm(vip) && store_lookup_dip(store, &vip->vm.dip) != NULL);
+}
+
 static bool is_listed(const struct config_change *c, const struct ip_addr *vip)
 {
 	for (uint32_t i = 0; i < c->n_vips; i++)
@@ -28,8 +35,8 @@ static int note_vip(struct config_change *c, const struct store *store, const st
 	if (change->key.kind == OBJECT_VIP && !change->is_delete)
 		c->has_probes = c->has_probes || has_probes(change->vip);
 	if (change->key.kind == OBJECT_VIP)
-		c->has_walls = c->has_walls || vip_config_has_access_lists(config) ||
-		               (!change->is_delete && vip_config_has_access_lists(change->vip));
+		c->has_walls =
+			c->has_walls || shapes_walls(store, config) || (!change->is_delete && shapes_walls(store, change->vip));
 	if ((change->is_delete && config == NULL && history == NULL) || is_listed(c, addr))
 		return 0;
 	c->has_probes = c->has_probes || has_probes(config);

@@ -121,6 +121,23 @@ static struct flow_entry *find(const struct agent *a, const struct flow_key *key
 	return flow_table_lookup(&a->flows, key, flow_table_hash(&a->flows, key));
 }
 
+static struct addr_ref peer_of(const struct agent *a, const struct flow_tuple *t)
+{
+	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
+}
+
+// Clients whom the lists of a whole VIP let in get no flow, as each packet to the VIP is judged. Those inside may use the DIP, and be refused later.
+static bool needs_flow(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct agent_config *c = a->config;
+	if (walls_need_flow(c->walls, t))
+		return true;
+	return walls_find_dip(c->walls, t->dip)->has_vm_lists &&
+	       (t->remote6 != NULL ? agent_config_is_inside6(c, t->remote6, peer_of(a, t))
+	                           : agent_config_is_inside(c, addr_ref_ip4(t->remote)));
+}
+
+// An error may come from any router, also about a connection that needs no flow.
 static bool is_error_of_flow(const struct agent *a, const uint8_t *frame, const struct plain *x)
 {
 	struct icmp_error error;
@@ -128,7 +145,17 @@ static bool is_error_of_flow(const struct agent *a, const uint8_t *frame, const 
 		return false;
 	const struct flow_key key = error_key(frame, &error, x->direction);
 	const struct flow_entry *flow = find(a, &key);
-	return flow != NULL && !flow_entry_is_forbidden(flow);
+	if (flow != NULL)
+		return !flow_entry_is_forbidden(flow);
+	const struct flow_tuple quoted = { .remote = error.dst,
+		                               .vip = error.src,
+		                               .dip = error.src,
+		                               .remote_port = error.dst_port,
+		                               .vip_port = error.src_port,
+		                               .dip_port = error.src_port,
+		                               .protocol = error.protocol,
+		                               .remote6 = key.remote6 };
+	return x->direction == FLOW_INBOUND && !needs_flow(a, &quoted);
 }
 
 // Who began a TCP connection that is older than the walls: the side with the higher port, as a rule. A segment that the rules let in needs no
@@ -181,11 +208,6 @@ static enum drop_reason follow_flow(struct agent *a, const struct plain *x, stru
 	return DROP_NONE;
 }
 
-static struct addr_ref peer_of(const struct agent *a, const struct flow_tuple *t)
-{
-	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
-}
-
 // Datagrams of known DIPs to an endpoint's port have no flow while it has no lists. The server's next answer must not let such a client back in.
 // A remote with the service's own port is a peer, to which the VM may well be a client.
 static bool answers_denied_client(const struct agent *a, const struct plain *x)
@@ -202,7 +224,7 @@ static enum drop_reason track(struct agent *a, const struct plain *x)
 	struct flow_entry *flow = find(a, &key);
 	if (flow != NULL && x->kind != PLAIN_OPENING)
 		return follow_flow(a, x, flow);
-	if (flow == NULL && !walls_need_flow(a->config->walls, &x->tuple))
+	if (flow == NULL && !needs_flow(a, &x->tuple))
 		return DROP_NONE;
 	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
 	enum drop_reason reason = judge(a->config, &x->tuple, x->direction);

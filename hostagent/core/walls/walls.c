@@ -59,6 +59,18 @@ static bool list_allows(const struct wall_list *l, const struct flow_tuple *t)
 	                          : access_list_allows4(l->access, addr_ref_ip4(t->remote));
 }
 
+// Of a connection to the DIP itself.
+APART static bool vm_lists_allow(const struct walls *w, const struct dip_wall *d, const struct flow_tuple *t)
+{
+	const uint64_t key = walls_vm_key(t->dip);
+	const uint64_t tenant = walls_find_peer(w, remote_of(t))->tenant;
+	uint32_t at = walls_start(key);
+	for (const struct wall_list *l; (l = walls_next_list(w, key, &at))->access != NULL;)
+		if (l->tenant == tenant || list_allows(l, t))
+			return true;
+	return tenant != 0 && tenant == d->tenant;
+}
+
 // To the DIP itself comes whom any endpoint on that port would let in, and the tenant's own VMs.
 APART static bool lists_allow(const struct walls *w, const struct dip_wall *d, const struct flow_tuple *t,
                               uint32_t n_endpoints)
@@ -66,7 +78,7 @@ APART static bool lists_allow(const struct walls *w, const struct dip_wall *d, c
 	struct list_search search = search_port(t, t->vip_port);
 	const struct wall_list *l = next_list(w, t, &search);
 	if (l == NULL)
-		return true;
+		return !d->has_vm_lists || n_endpoints > 0 || !addr_ref_equal(t->vip, t->dip) || vm_lists_allow(w, d, t);
 	if (!addr_ref_equal(t->vip, t->dip))
 		return list_allows(l, t);
 	const uint64_t tenant = walls_find_peer(w, remote_of(t))->tenant;
@@ -110,6 +122,7 @@ enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple 
 bool walls_need_flow(const struct walls *w, const struct flow_tuple *t)
 {
 	struct list_search search = search_port(t, t->vip_port);
-	return walls_find_dip(w, t->dip)->rules[RULE_IN] != NULL || next_list(w, t, &search) != NULL ||
-	       walls_is_infrastructure(w, t);
+	const struct dip_wall *d = walls_find_dip(w, t->dip);
+	return d->rules[RULE_IN] != NULL || (d->has_vm_lists && !vm_lists_allow(w, d, t)) ||
+	       next_list(w, t, &search) != NULL || walls_is_infrastructure(w, t);
 }

@@ -3,7 +3,8 @@
 //   a VM begins one      the infrastructure, unless the service is open  -> DROP_INFRASTRUCTURE
 //                        the DIP's security groups                       -> DROP_GROUP_OUT
 //   one comes to a VM    the access lists of the endpoint; to the DIP    -> DROP_ACCESS_DENIED
-//                        itself, those of all endpoints on that port
+//                        itself, those of all endpoints on that port,
+//                        or else of all its whole VIPs
 //                        the DIP's security groups                       -> DROP_GROUP_IN
 //
 // Made anew for each change that concerns it. Compiled rules and lists that have not changed are shared with the walls before.
@@ -29,7 +30,9 @@ struct group_tally {
 // Of a DIP of this host.
 struct dip_wall {
 	struct addr_ref dip; // 0: the slot is free
-	bool has_lists; // it serves an endpoint that has some
+	bool has_lists; // it serves an endpoint that has some, or has_vm_lists
+	bool has_vm_lists; // it has whole VIPs, each with lists that hold at the DIP
+	bool has_open_vip; // it has a whole VIP without lists
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: it has no groups
 	uint32_t n_tallies;
@@ -139,6 +142,12 @@ static inline uint64_t walls_list_key(struct addr_ref addr, be16 port, uint8_t p
 	return (uint64_t)addr.value << 32 | (uint64_t)port << 8 | protocol;
 }
 
+// Of the lists of a DIP's whole VIPs. No endpoint and no flow has it.
+static inline uint64_t walls_vm_key(struct addr_ref dip)
+{
+	return walls_list_key(dip, UINT16_MAX, IP_PROTO_IPIP);
+}
+
 // The next one with the key, from the slot *at on, which is walls_start(key) at first.
 static inline struct wall_list *walls_next_list(const struct walls *w, uint64_t key, uint32_t *at)
 {
@@ -147,10 +156,4 @@ static inline struct wall_list *walls_next_list(const struct walls *w, uint64_t 
 		if (l->access == NULL || l->key == key)
 			return l;
 	}
-}
-
-static inline struct wall_list *walls_find_list(const struct walls *w, uint64_t key)
-{
-	uint32_t at = walls_start(key);
-	return walls_next_list(w, key, &at);
 }

@@ -306,11 +306,18 @@ static int add_dips(struct build *b)
 
 // ---- access lists ----
 
+static bool closes_dip(const struct build *b, const struct vip_config *vip)
+{
+	return vip->vm.n_access > 0 && is_local(b, &vip->vm.dip) &&
+	       store_wall_is_closed(b->store, b->store->settings.dip_access);
+}
+
 static uint32_t count_lists(const struct build *b)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < b->store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(b->store, i);
+		n += closes_dip(b, vip);
 		for (uint32_t k = 0; k < vip->n_endpoints; k++) {
 			const struct endpoint *e = &vip->endpoints[k];
 			n += e->n_access > 0;
@@ -330,6 +337,17 @@ static void add_list(struct walls *w, struct wall_list list)
 	w->n_lists++;
 }
 
+// Shared with the walls before, if they have the same one under this key. NULL: out of memory.
+static struct access_list *take_list(const struct build *b, uint64_t key, const struct access_rule *rules, uint32_t n)
+{
+	uint32_t at = walls_start(key);
+	for (struct access_list *old;
+	     b->previous != NULL && (old = walls_next_list(b->previous, key, &at)->access) != NULL;)
+		if (access_rules_equal(old->rules, old->n_rules, rules, n))
+			return access_list_ref(old);
+	return access_list_create(rules, n);
+}
+
 static int add_endpoint(const struct build *b, const struct vip_config *vip, const struct endpoint *e)
 {
 	const struct addr_ref ref = addr_handles_give(b->handles, vip->vip.bytes);
@@ -338,9 +356,7 @@ static int add_endpoint(const struct build *b, const struct vip_config *vip, con
 	const bool is_range = e->last_port != 0;
 	const uint64_t key = walls_list_key(ref, is_range ? 0 : be16_from(e->port), e->protocol);
 	const uint64_t tenant = tenant_of(b, vip->tenant);
-	struct access_list *access = b->previous != NULL ? walls_find_list(b->previous, key)->access : NULL;
-	const bool is_same = access != NULL && access_rules_equal(access->rules, access->n_rules, e->access, e->n_access);
-	access = is_same ? access_list_ref(access) : access_list_create(e->access, e->n_access);
+	struct access_list *access = take_list(b, key, e->access, e->n_access);
 	if (access == NULL)
 		return ERR_NO_MEMORY;
 	add_list(b->walls, (struct wall_list){ key, access, tenant, e->port, endpoint_last_port(e) });
@@ -359,10 +375,37 @@ static int add_endpoint(const struct build *b, const struct vip_config *vip, con
 	return 0;
 }
 
+// Of a DIP of this host, which has its handle by now.
+static struct dip_wall *wall_of_vm(const struct build *b, const struct vip_config *vip)
+{
+	return walls_find_dip(b->walls, addr_handles_give(b->handles, vip->vm.dip.bytes));
+}
+
+static int add_vm(const struct build *b, const struct vip_config *vip)
+{
+	struct dip_wall *d = wall_of_vm(b, vip);
+	if (d->has_open_vip)
+		return 0;
+	const uint64_t key = walls_vm_key(d->dip);
+	struct access_list *access = take_list(b, key, vip->vm.access, vip->vm.n_access);
+	if (access == NULL)
+		return ERR_NO_MEMORY;
+	add_list(b->walls, (struct wall_list){ .key = key, .access = access, .tenant = tenant_of(b, vip->tenant) });
+	d->has_lists = d->has_vm_lists = true;
+	return 0;
+}
+
 static int add_lists(const struct build *b)
 {
 	for (uint32_t i = 0; i < b->store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(b->store, i);
+		if (vip_config_has_vm(vip) && vip->vm.n_access == 0 && is_local(b, &vip->vm.dip))
+			wall_of_vm(b, vip)->has_open_vip = true;
+	}
+	for (uint32_t i = 0; i < b->store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(b->store, i);
+		if (closes_dip(b, vip) && add_vm(b, vip) != 0)
+			return ERR_NO_MEMORY;
 		for (uint32_t k = 0; k < vip->n_endpoints; k++)
 			if (vip->endpoints[k].n_access > 0 && add_endpoint(b, vip, &vip->endpoints[k]) != 0)
 				return ERR_NO_MEMORY;

@@ -10,6 +10,7 @@
 #define SNAT_VIP in_family("203.0.113.20")
 #define VM0 in_family("10.1.1.11")
 #define VM1 in_family("10.1.1.12")
+#define PEER in_family("10.1.2.11")
 #define NOBODY (-1)
 
 static struct agent_fixture f;
@@ -295,6 +296,53 @@ START_TEST(a_forbidden_conversation_stays_so_in_the_next_process)
 }
 END_TEST
 
+// `allowed`: the only address in its lists; NULL: it has none.
+static struct change whole(const char *addr, const char *allowed)
+{
+	struct vip_config *vip = test_empty_vip(in_family(addr));
+	struct endpoint lists = { 0 };
+	if (allowed != NULL)
+		test_add_access(&lists, allowed, true);
+	vip->vm = (struct vip_vm){
+		.dip = test_addr(VM0), .as_is = allowed == NULL, .n_access = lists.n_access, .access = lists.access
+	};
+	return test_put_valid_vip(vip);
+}
+
+START_TEST(the_lists_of_a_whole_vip_hold_at_its_dip)
+{
+	for (int family = 0; begin(family); family++) {
+		apply(whole("203.0.113.50", CLIENT));
+		ck_assert_int_eq(receiver_of(datagram(PEER, 5001, VM0, 1)), 0);
+		fixture_close_walls(&f);
+		ck_assert_int_eq(receiver_of(datagram(PEER, 5001, VM0, 1)), NOBODY);
+		ck_assert_int_eq(receiver_of(datagram(PEER, 5001, VM0, 69)), 0); // an endpoint without lists
+		ck_assert(leaves_from(VM0, 2, PEER) && receiver_of(datagram(PEER, 5001, VM0, 2)) == 0);
+		apply(test_put_policy(PEER, "shop", ""));
+		ck_assert_int_eq(receiver_of(datagram(PEER, 5001, VM0, 3)), 0);
+		(void)settle(test_put_policy(PEER, "bank", ""));
+		ck_assert(!leaves_from(VM0, 3, PEER) && receiver_of(datagram(PEER, 5001, VM0, 3)) == NOBODY);
+		apply(whole("203.0.113.51", NULL));
+		ck_assert_int_eq(receiver_of(datagram(PEER, 5001, VM0, 3)), 0);
+	}
+}
+END_TEST
+
+START_TEST(clients_of_a_whole_vip_with_lists_need_no_flow_and_errors_about_them_pass)
+{
+	for (int family = 0; begin(family); family++) {
+		ck_assert(leaves_from(VIP, 69, CLIENT));
+		fixture_close_walls(&f);
+		apply(whole("203.0.113.50", CLIENT));
+		ck_assert_int_eq(by_mux(VM0, datagram(CLIENT, 5001, in_family("203.0.113.50"), 1)), 0);
+		ck_assert(leaves_from(in_family("203.0.113.50"), 1, CLIENT) && f.agent.flows.n_flows == 1);
+		const struct test_tuple router = { .src = in_family("192.0.2.1"), .dst = in_family("203.0.113.50") };
+		const struct test_frame sent = datagram(router.dst, 1, CLIENT, 5001);
+		ck_assert_int_eq(by_mux(VM0, test_icmp_error(&router, 3, 0, &sent, UINT32_MAX)), 0);
+	}
+}
+END_TEST
+
 SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_removed_dip_keeps_its_flows_until_it_is_gone_or_forgotten_or_the_vip_is_another_tenants,
            flows_end_when_their_dip_passes_to_another_owner_and_not_with_its_first_tenant,
@@ -303,4 +351,6 @@ SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            later_fragments_end_with_their_flow,
            an_answer_from_another_port_lives_by_the_rule_for_the_port_that_was_asked,
            a_flow_to_the_port_that_an_endpoint_had_lives_by_the_rule_for_that_port,
-           a_call_of_a_vm_to_itself_ends_with_its_rule, a_forbidden_conversation_stays_so_in_the_next_process)
+           a_call_of_a_vm_to_itself_ends_with_its_rule, a_forbidden_conversation_stays_so_in_the_next_process,
+           the_lists_of_a_whole_vip_hold_at_its_dip,
+           clients_of_a_whole_vip_with_lists_need_no_flow_and_errors_about_them_pass)
