@@ -1,6 +1,7 @@
 #include "hostagent/core/path/walled.h"
 
 #include "common/packet/martian.h"
+#include "common/packet/tcp_reset.h"
 #include "hostagent/core/path/flows.h"
 
 COLD_PATH void walled_refuse(struct agent *a, struct agent_packet *p, uint16_t port, const struct flow_tuple *t,
@@ -158,13 +159,29 @@ static bool is_error_of_flow(const struct agent *a, const uint8_t *frame, const 
 	return x->direction == FLOW_INBOUND && !needs_flow(a, &quoted);
 }
 
-// Who began a TCP connection that is older than the walls: the side with the higher port, as a rule. A segment that the rules let in needs no
-// guess, unless it would reopen a VM's connection to the infrastructure.
+// The higher it is, the likelier the port is a client's. Linux connects from even ports of 32768 to 60999. Privileged clients, such as those of NFS,
+// take one of 600 to 1023, where few services listen: IPP, LDAP, DNS over TLS, rsync, and FTP and mail over TLS.
+static uint32_t client_rank(be16 wire_port)
+{
+	const uint32_t port = be16_to(wire_port);
+	const bool is_service = port == 631 || port == 636 || port == 853 || port == 873 || (port >= 989 && port <= 995);
+	if (port >= 600 && port < 1024 && !is_service)
+		return 32767;
+	return port >= 32768 && port <= 60999 && port % 2 == 0 ? port + UINT16_MAX : port;
+}
+
+// Who began a TCP connection that is older than the walls.
+static enum flow_direction first_by_ports(const struct flow_tuple *t)
+{
+	return client_rank(t->dip_port) > client_rank(t->remote_port) ? FLOW_REPLY : FLOW_INBOUND;
+}
+
+// A segment that the rules let in needs no guess, unless it would reopen a VM's connection to the infrastructure.
 static enum flow_direction guess_first(const struct walls *w, const struct plain *x)
 {
 	if (x->direction == FLOW_INBOUND && !walls_is_infrastructure(w, &x->tuple))
 		return FLOW_INBOUND;
-	return be16_to(x->tuple.dip_port) > be16_to(x->tuple.remote_port) ? FLOW_REPLY : FLOW_INBOUND;
+	return first_by_ports(&x->tuple);
 }
 
 static enum flow_state first_state(const struct plain *x)
@@ -228,8 +245,11 @@ static enum drop_reason track(struct agent *a, const struct plain *x)
 		return DROP_NONE;
 	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
 	enum drop_reason reason = judge(a->config, &x->tuple, x->direction);
-	if (reason == DROP_NONE && first != x->direction)
-		reason = judge(a->config, &x->tuple, first);
+	// A bare RST answers a segment. After a keep-alive it would show the VM to a remote that the walls keep out.
+	const bool is_bare_reset =
+		x->direction == FLOW_REPLY && x->tuple.protocol == IP_PROTO_TCP && x->ip.tcp_flags == TCP_RST;
+	if (reason == DROP_NONE && (first != x->direction || is_bare_reset))
+		reason = judge(a->config, &x->tuple, opposite(x->direction));
 	const bool has_no_host = x->tuple.remote6 == NULL && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
 	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host || answers_denied_client(a, x))
 		return reason;
@@ -240,6 +260,42 @@ static enum drop_reason track(struct agent *a, const struct plain *x)
 	return begin_flow(a, x, first);
 }
 
+// Of a refused segment: may it be a server's, of an allowed connection that is older than the walls?
+static bool may_be_older_reply(const struct agent *a, const struct plain *x)
+{
+	const struct agent_config *c = a->config;
+	const struct flow_tuple *t = &x->tuple;
+	const struct flow_key key = flow_tuple_key(t, x->direction);
+	const struct ground *g = agent_config_ground_of_dip(c, t->dip);
+	if (g == NULL || !g->had_no_groups || (x->ip.tcp_flags & (TCP_SYN | TCP_ACK)) != TCP_ACK || find(a, &key) != NULL)
+		return false;
+	if (x->direction == FLOW_INBOUND && agent_config_is_served(c, t->dip, t->dip_port, IP_PROTO_TCP))
+		return false;
+	return first_by_ports(t) != x->direction && judge(c, t, opposite(x->direction)) == DROP_NONE;
+}
+
+// Only the client knows. It gets an empty keep-alive in the segment's place (RFC 9293 section 3.8.4). Its answer begins the flow, and the server's
+// retransmission passes.
+static void turn_into_keepalive(struct agent *a, struct agent_packet *p, const struct parsed *ip)
+{
+	uint8_t *packet = p->frame + ip->l3_off;
+	const struct tcp_header *old = (const struct tcp_header *)(p->frame + ip->l4_off);
+	const struct tcp_header tcp = { .src_port = old->src_port,
+		                            .dst_port = old->dst_port,
+		                            .seq = be32_from(be32_to(old->seq) - 1),
+		                            .ack = old->ack,
+		                            .flags = TCP_ACK,
+		                            .window = old->window };
+	const uint32_t n_bytes =
+		ip->is_ip6 ? tcp_write_segment6(packet, parsed_src6(p->frame, ip), parsed_dst6(p->frame, ip), &tcp)
+				   : tcp_write_segment(packet, addr_ref_ip4(ip->src), addr_ref_ip4(ip->dst), &tcp);
+	p->len = ip->l3_off + n_bytes;
+	p->ip.l3_bytes = (uint16_t)n_bytes;
+	p->ip.l4_off = (uint16_t)(p->len - sizeof tcp);
+	p->ip.tcp_flags = TCP_ACK;
+	counter_add(&a->counters.wall_keepalives, 1);
+}
+
 bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port, enum flow_direction direction)
 {
 	struct plain x = { .direction = direction };
@@ -248,6 +304,11 @@ bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port,
 	                                   : x.kind == PLAIN_ALONE && is_whole && is_error_of_flow(a, p->frame, &x))
 		return true;
 	const enum drop_reason reason = x.kind < PLAIN_ALONE ? track(a, &x) : judge(a->config, &x.tuple, direction);
+	if ((reason == DROP_GROUP_IN || reason == DROP_GROUP_OUT || reason == DROP_ACCESS_DENIED) &&
+	    x.kind == PLAIN_SEGMENT && is_whole && p->segment_bytes == 0 && may_be_older_reply(a, &x)) {
+		turn_into_keepalive(a, p, &x.ip);
+		return true;
+	}
 	if (reason == DROP_FLOW_TABLE_FULL || reason == DROP_DIP_FLOWS_FULL)
 		verdict_drop(a, p, reason);
 	else if (reason != DROP_NONE)

@@ -43,7 +43,7 @@ static inline bool walled_admits(struct agent *a, struct agent_packet *p, const 
 }
 
 // May the packet, as its bytes are now, go to the VM at `port` or leave it? Begins and follows its flow. False: it is dropped.
-// Fragments must come through fragmented.h, which lets the later ones follow the first.
+// A TCP segment may pass as an empty keep-alive. Fragments must come through fragmented.h, which lets the later ones follow the first.
 bool walled_passes_plain(struct agent *a, struct agent_packet *p, uint16_t port, enum flow_direction direction);
 
 // Judges a flow again, as `t`. True: it has ended now.

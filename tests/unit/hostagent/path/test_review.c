@@ -343,6 +343,22 @@ START_TEST(clients_of_a_whole_vip_with_lists_need_no_flow_and_errors_about_them_
 }
 END_TEST
 
+START_TEST(a_vm_that_has_always_had_groups_gets_no_keepalive)
+{
+	for (int family = 0; begin(family); family++) {
+		const struct change attachment = stored(OBJECT_DIP, VM0);
+		apply(test_put_group("shop", "a", "out any to anywhere"));
+		apply(test_put_policy(VM0, "shop", "a"));
+		const struct test_frame segment = test_tcp(
+			&(struct test_tuple){ .src = PEER, .dst = VM0, .src_port = 5672, .dst_port = 40000 }, TCP_ACK, NULL, 8);
+		ck_assert_int_eq(receiver_of(segment), 0);
+		apply(removal(OBJECT_DIP, VM0));
+		apply(attachment);
+		ck_assert(receiver_of(segment) == NOBODY && f.agent.counters.wall_keepalives == 1);
+	}
+}
+END_TEST
+
 SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_removed_dip_keeps_its_flows_until_it_is_gone_or_forgotten_or_the_vip_is_another_tenants,
            flows_end_when_their_dip_passes_to_another_owner_and_not_with_its_first_tenant,
@@ -353,4 +369,5 @@ SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_flow_to_the_port_that_an_endpoint_had_lives_by_the_rule_for_that_port,
            a_call_of_a_vm_to_itself_ends_with_its_rule, a_forbidden_conversation_stays_so_in_the_next_process,
            the_lists_of_a_whole_vip_hold_at_its_dip,
-           clients_of_a_whole_vip_with_lists_need_no_flow_and_errors_about_them_pass)
+           clients_of_a_whole_vip_with_lists_need_no_flow_and_errors_about_them_pass,
+           a_vm_that_has_always_had_groups_gets_no_keepalive)
