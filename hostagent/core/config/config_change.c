@@ -56,6 +56,14 @@ static bool is_same_node(const struct node_info *before, const struct change *ch
 	return node_info_equal(before, &change->node);
 }
 
+// Of a DIP that only counts as inside here, the managers send the address alone, whatever has changed.
+static bool is_same_address(const struct dip_info *before, const struct change *change)
+{
+	if (before == NULL || change->is_delete)
+		return before == NULL && change->is_delete;
+	return before->host[0] == '\0' && change->dip.host[0] == '\0';
+}
+
 static int note(struct config_change *c, const struct store *store, const struct change *change)
 {
 	const struct object_key *key = &change->key;
@@ -63,7 +71,7 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_VIP:
 	case OBJECT_HISTORY: return note_vip(c, store, change);
 	case OBJECT_KEYS: c->has_keys = true; break;
-	case OBJECT_DIP: c->is_all = c->is_all || !change->is_delete || store_lookup_dip(store, &key->addr) != NULL; break;
+	case OBJECT_DIP: c->is_all = c->is_all || !is_same_address(store_lookup_dip(store, &key->addr), change); break;
 	case OBJECT_MUX: c->is_all = c->is_all || !is_same_node(store_lookup_mux(store, key->name), change); break;
 	case OBJECT_HOST: c->is_all = c->is_all || !is_same_node(store_lookup_host(store, key->name), change); break;
 	case OBJECT_CLUSTER:

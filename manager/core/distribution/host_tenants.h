@@ -10,7 +10,9 @@ struct host_tenants {
 	uint32_t capacity;
 	const char **names; // ascending, borrowed from the state; "" stands for policies without a tenant
 	bool needs_vms; // one of its VMs has a whole VIP: it needs the others of that kind, for Fastpath
-	uint64_t hash; // of both; 0: it needs nothing
+	// Of IPv4, and of IPv6: it translates what a VM sends to the outside, and snat.never does not cover all DIPs. It needs the addresses of those.
+	bool needs_dips[2];
+	uint64_t hash; // of all that; 0: it needs nothing
 };
 
 // Valid until the state changes. ERR_NO_MEMORY; to be finished in any case.
@@ -18,5 +20,6 @@ NODISCARD int host_tenants_init(struct host_tenants *t, const struct cluster_sta
 void host_tenants_fini(struct host_tenants *t);
 
 // NULL is needed by no host.
+bool host_tenants_need_address(const struct host_tenants *t, const struct store *store, const struct dip_info *dip);
 bool host_tenants_need_group(const struct host_tenants *t, const struct security_group *g);
 bool host_tenants_need_policy(const struct host_tenants *t, const struct store *store, const struct dip_policy *p);
