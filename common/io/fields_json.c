@@ -40,14 +40,25 @@ static void read_word(struct json_reader *r, const struct field *f, void *to)
 {
 	char text[16] = "";
 	char words[FIELD_WORDS_BYTES];
+	uint64_t number = field_number(f, to);
+	if (f->unit != NULL && json_is_number(json_object_get(r->object, f->name))) {
+		json_reader_u64_or(r, f->name, f->least, f->most, &number);
+		field_set_number(f, to, number);
+		return;
+	}
 	read_text(r, f, text, sizeof text);
 	if (!json_reader_has(r, f->name))
 		return;
 	const struct field_word *word = field_word_parse(f->words, text);
-	if (word == NULL)
-		json_reader_fail(r, f->name, "must be %s, got \"%s\"", field_words_format(f->words, words), text);
-	else
+	if (word != NULL)
 		field_set_number(f, to, word->value);
+	else if (f->unit == NULL)
+		json_reader_fail(r, f->name, "must be %s, got \"%s\"", field_words_format(f->words, words), text);
+	else if (text_parse_u64(text, f->least, f->most, &number))
+		field_set_number(f, to, number);
+	else
+		json_reader_fail(r, f->name, "must be %s, or a number from %u to %u, got \"%s\"",
+		                 field_words_format(f->words, words), (unsigned)f->least, (unsigned)f->most, text);
 }
 
 static void read_flag(struct json_reader *r, const struct field *f, void *to)
@@ -327,7 +338,9 @@ json_t *field_json_make(const struct field *f, const void *from)
 	switch (f->type) {
 	case FIELD_NUMBER: return make_number(f, field_number(f, from));
 	case FIELD_WORD:
-		word = field_word_of(f->words, field_number(f, from)); // NULL: one of a later version
+		word = field_word_of(f->words, field_number(f, from)); // NULL: a number, or one of a later version
+		if (word == NULL && field_takes_number(f, field_number(f, from)))
+			return json_integer((json_int_t)field_number(f, from));
 		return word != NULL && (word->value != f->standard || f->is_shown) ? json_string(word->text) : NULL;
 	case FIELD_FLAG:
 	case FIELD_NOT:

@@ -15,7 +15,7 @@
 
 enum field_type {
 	FIELD_NUMBER, // unsigned, of 1, 2, 4 or 8 bytes
-	FIELD_WORD, // a number that documents write as one of `words`
+	FIELD_WORD, // a number that documents write as one of `words`; with a `unit`, also any from `least` to `most`
 	FIELD_FLAG, // bool
 	FIELD_NOT, // bool that is true where documents say false
 	FIELD_NAME, // char[NAME_BYTES], as text_is_name has it
@@ -111,6 +111,12 @@ void field_set_number(const struct field *f, void *object, uint64_t value);
 // NULL: none.
 const struct field_word *field_word_of(const struct field_word *words, uint64_t value);
 const struct field_word *field_word_parse(const struct field_word *words, const char *text);
+
+// Of FIELD_WORD: may it be this number, whether that has a word or not?
+static inline bool field_takes_number(const struct field *f, uint64_t value)
+{
+	return f->unit != NULL && value >= f->least && value <= f->most;
+}
 
 // `"tcp", "udp" or "any"`, into FIELD_WORDS_BYTES.
 #define FIELD_WORDS_BYTES 96

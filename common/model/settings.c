@@ -82,6 +82,9 @@ bool cluster_settings_equal(const struct cluster_settings *a, const struct clust
 
 uint32_t cluster_settings_schema(const struct cluster_settings *s)
 {
+	for (uint32_t i = 0; i < s->n_open; i++)
+		if (traffic_is_by_number(&s->open[i].traffic))
+			return SCHEMA_OWNERS;
 	const bool has_walls = s->infrastructure != WALL_DEFAULT || s->dip_access != WALL_DEFAULT || s->n_closed > 0 ||
 	                       s->n_open > 0 || s->egress_pps != 0 || s->egress_bps != 0;
 	return has_walls ? SCHEMA_WALLS : SCHEMA_FIRST;

@@ -23,7 +23,8 @@ extern const struct field_word traffic_protocols[];
 // clang-format off
 #define TRAFFIC_ROWS(owner, member, prefix_text, prefix_is_required) \
 	{ "protocol", .type = FIELD_WORD, AS("protocol", owner, member.protocol), .words = traffic_protocols, .standard = TRAFFIC_ANY, \
-	  .example = "\"tcp\"", .since = "0.2.0", .text = "`icmp` includes ICMPv6; `any` is every protocol" }, \
+	  .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"", .since = "0.2.0", \
+	  .text = "`icmp` and 1 include ICMPv6; `any` is every protocol. A number without a name needs schema 5" }, \
 	{ "ports", .type = FIELD_RANGE, AS("first_port", owner, member.first_port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"", \
 	  "of `tcp` and `udp`: the destination port, or a range of them", "0.2.0", .otherwise = "all" }, \
 	{ .type = FIELD_NUMBER, AS("last_port", owner, member.last_port) }, \
@@ -33,6 +34,12 @@ extern const struct field_word traffic_protocols[];
 
 // ERR_INVALID; the sentence begins with the field.
 NODISCARD int traffic_validate(const struct traffic *t, struct error *err);
+
+// Has its protocol no name? Programs before SCHEMA_OWNERS refuse it then.
+static inline bool traffic_is_by_number(const struct traffic *t)
+{
+	return field_word_of(traffic_protocols, t->protocol) == NULL;
+}
 
 // "tcp 80", "udp 5000-5999", "icmp", "any". Returns buf.
 #define TRAFFIC_TEXT_BYTES 24

@@ -47,6 +47,9 @@ void security_group_destroy(struct security_group *g); // NULL is fine
 // NULL equals NULL only.
 bool security_group_equal(const struct security_group *a, const struct security_group *b);
 
+// Has it a rule of which traffic_is_by_number holds? NULL has none.
+bool security_group_has_numbers(const struct security_group *g);
+
 // About the bytes that it takes, by a formula that is the same on every replica.
 uint32_t security_group_weight(const struct security_group *g);
 

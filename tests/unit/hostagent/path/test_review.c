@@ -359,6 +359,21 @@ START_TEST(a_vm_that_has_always_had_groups_gets_no_keepalive)
 }
 END_TEST
 
+START_TEST(a_rule_by_number_lets_in_that_protocol_alone)
+{
+	for (int family = 0; begin(family); family++) {
+		struct change group = test_put_group("shop", "a", "in gre from anywhere");
+		group.group->rules[0].traffic.protocol = 112;
+		apply(group);
+		apply(test_put_policy(VM0, "shop", "a"));
+		for (uint8_t protocol = 111; protocol <= 113; protocol++)
+			ck_assert_int_eq(
+				receiver_of(test_ip_proto(&(struct test_tuple){ .src = PEER, .dst = VM0 }, protocol, NULL, 20)),
+				protocol == 112 ? 0 : NOBODY);
+	}
+}
+END_TEST
+
 SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_removed_dip_keeps_its_flows_until_it_is_gone_or_forgotten_or_the_vip_is_another_tenants,
            flows_end_when_their_dip_passes_to_another_owner_and_not_with_its_first_tenant,
@@ -370,4 +385,4 @@ SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_call_of_a_vm_to_itself_ends_with_its_rule, a_forbidden_conversation_stays_so_in_the_next_process,
            the_lists_of_a_whole_vip_hold_at_its_dip,
            clients_of_a_whole_vip_with_lists_need_no_flow_and_errors_about_them_pass,
-           a_vm_that_has_always_had_groups_gets_no_keepalive)
+           a_vm_that_has_always_had_groups_gets_no_keepalive, a_rule_by_number_lets_in_that_protocol_alone)

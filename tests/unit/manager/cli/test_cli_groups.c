@@ -115,6 +115,26 @@ START_TEST(a_new_cluster_is_closed_and_says_when_it_is_open)
 }
 END_TEST
 
+START_TEST(a_rule_names_a_protocol_by_number)
+{
+	begin();
+	CHECK_RUN(
+		GROUP(
+			"a",
+			"{`direction`:`in`,`protocol`:254},{`direction`:`in`,`protocol`:`6`,`ports`:22}") "ctl group apply -f - && "
+	                                                                                          "ctl group show shop/a",
+		0, "in protocol 254 from", "in tcp 22 from");
+	CHECK_RUN("ctl export | ctl apply -f -", 0, "0 changed");
+	CHECK_RUN(GROUP("a", "{`direction`:`in`,`protocol`:255}") "ctl group apply -f -", 2, "protocol: must be 1 to 254");
+	CHECK_RUN(GROUP("a", "{`direction`:`in`,`protocol`:`0`}") "ctl group apply -f -", 2, "a number from 1 to 254");
+	CHECK_RUN(JSON("{`walls`:{`open`:[{`prefix`:`10.0.0.1`,`protocol`:89}]}}") "ctl settings apply -f - && ctl "
+	                                                                           "settings show -o json",
+	          0, "\"protocol\": 89");
+	cluster_end(&cluster);
+}
+END_TEST
+
 SUITE_MAIN("cli groups", a_group_is_planned_applied_rolled_back_and_deleted,
            an_export_has_the_groups_and_documents_without_any_prune_none, a_wrong_rule_is_refused_with_its_field,
-           a_dip_is_a_member_from_its_attachment_to_its_detachment, a_new_cluster_is_closed_and_says_when_it_is_open)
+           a_dip_is_a_member_from_its_attachment_to_its_detachment, a_new_cluster_is_closed_and_says_when_it_is_open,
+           a_rule_names_a_protocol_by_number)

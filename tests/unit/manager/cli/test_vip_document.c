@@ -26,7 +26,11 @@ static void print_type(FILE *out, const struct field *f)
 		if (f->zero != NULL)
 			fprintf(out, "; 0: %s", f->zero);
 		break;
-	case FIELD_WORD: fprintf(out, "text | %s", field_words_format(f->words, words)); break;
+	case FIELD_WORD:
+		fprintf(out, "text%s | %s", f->unit != NULL ? " or number" : "", field_words_format(f->words, words));
+		if (f->unit != NULL)
+			fprintf(out, "; %llu to %llu", (unsigned long long)f->least, (unsigned long long)f->most);
+		break;
 	case FIELD_FLAG:
 	case FIELD_NOT: fprintf(out, "boolean |"); break;
 	case FIELD_NAME: fprintf(out, "text | 1 to %d of A-Z a-z 0-9 . _ -", f->size - 1); break;
