@@ -55,6 +55,20 @@ static int append_delete(const struct object_key *key, struct change_list *list)
 	return change_list_append(list, &c);
 }
 
+// All that an agent learns of a DIP that only counts as inside there.
+static int append_address(const struct ip_addr *dip, struct change_list *list)
+{
+	struct change c = { .key = object_key_of_addr(OBJECT_DIP, dip), .dip.dip = *dip };
+	return change_list_append(list, &c);
+}
+
+static bool needs_only_address(const struct store *store, const struct host_tenants *tenants,
+                               const struct dip_info *dip)
+{
+	return host_tenants_need_address(tenants, store, dip) && !dip_info_involves(dip, tenants->host) &&
+	       !dip_info_has_via(dip);
+}
+
 // Does the agent of this host need the VIP: has a DIP that is attached there connections of it, or may have?
 static bool host_needs_vip(const struct cluster_state *s, const char *host, const struct ip_addr *addr)
 {
@@ -140,6 +154,8 @@ static int append_touched(const struct distribution *d, const struct cluster_sta
 		return 0;
 	if (object_is_mark(t->key.kind) && (!object_is_for_muxes(t->key.kind) || d->audience != AUDIENCE_MUX))
 		return 0;
+	if (t->key.kind == OBJECT_DIP && needs_only_address(&s->store, tenants, store_lookup_dip(&s->store, &t->key.addr)))
+		return append_address(&t->key.addr, list);
 	if (d->audience == AUDIENCE_AGENT)
 		return agent_needs(s, tenants, &t->key) ? append_current(s, &t->key, list) : append_delete(&t->key, list);
 	if (t->is_audience_only)
@@ -154,6 +170,8 @@ static bool may_hold_other_tenants(const struct distribution *d, const struct st
 {
 	if (d->audience != AUDIENCE_AGENT || d->is_greeted)
 		return d->tenants_hash != tenants->hash;
+	if (tenants->needs_dips[0] || tenants->needs_dips[1]) // leaders up to 0.2.0 send no addresses
+		return true;
 	for (uint32_t i = 0; i < touched->n; i++) {
 		const enum object_kind kind = touched->items[i].key.kind;
 		if (object_is_of_tenant(kind) || (kind == OBJECT_VIP && store->policies.n > 0))
@@ -298,6 +316,15 @@ static int append_dips_elsewhere(const struct distribution *d, const struct clus
 	return 0;
 }
 
+static int append_addresses(const struct store *store, const struct host_tenants *tenants, struct change_list *list)
+{
+	for (uint32_t i = 0; i < store->dips.n; i++)
+		if (needs_only_address(store, tenants, store_dip(store, i)) &&
+		    append_address(&store_dip(store, i)->dip, list) != 0)
+			return ERR_NO_MEMORY;
+	return 0;
+}
+
 static int append_of_tenants(const struct cluster_state *s, const struct host_tenants *tenants,
                              struct change_list *list)
 {
@@ -403,6 +430,8 @@ static int collect_objects(const struct distribution *d, const struct cluster_st
 	if (code == ERR_NOT_FOUND) {
 		u->from_version = 0;
 		code = collect_snapshot(d, s, &u->changes);
+		if (code == 0)
+			code = append_addresses(&s->store, tenants, &u->changes);
 		if (code == 0 && tenants->n > 0)
 			code = append_of_tenants(s, tenants, &u->changes);
 		if (code == 0 && tenants->needs_vms)

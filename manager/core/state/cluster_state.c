@@ -120,6 +120,8 @@ static void unindex(struct cluster_state *s, const struct object_key *key)
 			(void)for_each_dip_of_history(h, &s->in_history, remove_holder);
 			s->n_of_schema[history_schema(h)]--;
 		}
+	} else if (key->kind == OBJECT_GROUP) {
+		s->n_of_schema[SCHEMA_OWNERS] -= security_group_has_numbers(store_lookup_group(&s->store, &key->addr));
 	} else if (key->kind == OBJECT_MUX) {
 		s->n_of_schema[SCHEMA_ATTACHED] -= has_encap_sources(s, key->name);
 	} else if (key->kind == OBJECT_DIP) {
@@ -162,6 +164,8 @@ static int index_object(struct cluster_state *s, const struct object_key *key)
 		s->n_of_schema[history_schema(h)]++;
 		return for_each_dip_of_history(h, &s->in_history, insert_holder);
 	}
+	if (key->kind == OBJECT_GROUP)
+		s->n_of_schema[SCHEMA_OWNERS] += security_group_has_numbers(store_lookup_group(&s->store, &key->addr));
 	if (key->kind == OBJECT_MUX)
 		s->n_of_schema[SCHEMA_ATTACHED] += has_encap_sources(s, key->name);
 	if (key->kind == OBJECT_DIP) {
@@ -584,6 +588,8 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
+	if (s->n_of_schema[SCHEMA_OWNERS] > 0 || cluster_settings_schema(&s->store.settings) == SCHEMA_OWNERS)
+		return SCHEMA_OWNERS;
 	if (schema >= SCHEMA_SERVICES && s->n_of_schema[SCHEMA_SERVICES] > 0)
 		return SCHEMA_SERVICES;
 	if (s->n_vips6 > 0 && store_has_keyed_hash6(&s->store))

@@ -97,6 +97,20 @@ static int check_cluster(const struct cluster_state *s, const struct change *c, 
 	return 0;
 }
 
+static bool has_protocol_number(const struct change *c)
+{
+	return !c->is_delete && (c->key.kind == OBJECT_GROUP ? security_group_has_numbers(c->group)
+	                                                     : c->key.kind == OBJECT_SETTINGS &&
+	                                                           cluster_settings_schema(&c->settings) == SCHEMA_OWNERS);
+}
+
+static int refuse_protocol_number(struct error *err)
+{
+	return error_set(
+		err, ERR_VERSION,
+		"protocol: all programs must know numbers; upgrade them, and then run `anantactl cluster finalize`");
+}
+
 static int check_settings(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	const bool is_keyed = store_would_key_hash6(&s->store, c->is_delete ? HASH6_DEFAULT : c->settings.ip6_hash);
@@ -106,6 +120,8 @@ static int check_settings(const struct cluster_state *s, struct change *c, struc
 			"security.ip6_hash: a change would move the connections of %u IPv6 VIPs; keep \"%s\", or delete "
 			"those VIPs first",
 			s->n_vips6, is_keyed ? "plain" : "keyed");
+	if (s->store.schema < SCHEMA_OWNERS && has_protocol_number(c)) // an older leader proposes it, and refuses it here
+		return refuse_protocol_number(err);
 	return c->is_delete ? 0 : cluster_settings_validate(&c->settings, err);
 }
 
@@ -635,6 +651,8 @@ uint32_t rules_node_schema_for(const struct change_list *changes)
 		const struct change *c = &changes->items[i];
 		if (c->key.kind == OBJECT_VIP && !c->is_delete && vip_config_schema(c->vip) > schema)
 			schema = vip_config_schema(c->vip);
+		if (has_protocol_number(c) && schema < SCHEMA_OWNERS)
+			schema = SCHEMA_OWNERS;
 		if (needs_walls(c) && schema < SCHEMA_WALLS)
 			schema = SCHEMA_WALLS;
 		if (sets_ownership(c) && c->settings.ownership == OWNERSHIP_ENFORCED && schema < SCHEMA_TRUST)
@@ -707,6 +725,8 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 				err, ERR_VERSION,
 				"walls, tenants of DIPs and security groups: all programs must know them; upgrade them, and then run "
 				"`anantactl cluster finalize`");
+		if (has_protocol_number(c) && next < SCHEMA_OWNERS)
+			return refuse_protocol_number(err);
 		if (needs_trust(c) && next < SCHEMA_TRUST)
 			return error_set(
 				err, ERR_VERSION,

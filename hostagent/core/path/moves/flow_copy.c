@@ -13,7 +13,7 @@ enum { AHEAD_BYTES = 4096 }; // processors do not load ahead across pages by the
 static uint8_t state_to_send(const struct flow_entry *e)
 {
 	enum flow_state state = flow_entry_state(e);
-	if (state == FLOW_UDP_DOUBTED)
+	if (state == FLOW_UDP_DOUBTED && !flow_entry_is_forbidden(e))
 		state = FLOW_UDP;
 	else if (state == FLOW_UDP_LOST)
 		state = FLOW_UDP_IN;

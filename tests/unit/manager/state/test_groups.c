@@ -245,7 +245,70 @@ START_TEST(whatever_happens_a_host_holds_what_its_tenants_have_and_no_more)
 }
 END_TEST
 
+START_TEST(a_protocol_number_needs_managers_and_nodes_that_know_it)
+{
+	struct change changes[] = { test_put_group("shop", "a", "in gre from ::/0"),
+		                        { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() } };
+	changes[0].group->rules[0].traffic.protocol = 112;
+	changes[1].settings.open[changes[1].settings.n_open++].traffic = changes[0].group->rules[0].traffic;
+	for (uint32_t i = 0; i < 2; i++) {
+		const struct change_list list = { 1, 1, &changes[i] };
+		struct state_snapshot snapshot;
+		begin();
+		ck_assert_int_eq(apply(changes[1]), ERR_VERSION);
+		ck_assert_int_eq(rules_check_operators(&state, &list, SCHEMA_SERVICES, &err), ERR_VERSION);
+		ck_assert_uint_eq(rules_node_schema_for(&list), SCHEMA_OWNERS);
+		must_apply(&state, "schema 5");
+		ck_assert_int_eq(apply(changes[i]), 0);
+		ck_assert(cluster_state_get_snapshot(&state, &snapshot) == 0 && cluster_state_restore(&state, &snapshot) == 0);
+		ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_OWNERS), SCHEMA_OWNERS);
+		ck_assert_int_eq(apply((struct change){ .key = changes[i].key, .is_delete = true }), 0);
+		ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_OWNERS), SCHEMA_FIRST);
+		state_snapshot_fini(&snapshot);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+static uint32_t dips_after(struct host *h, struct change c)
+{
+	ck_assert_int_eq(apply(c), 0);
+	(void)catch_up(h);
+	return h->store.dips.n;
+}
+
+START_TEST(a_host_that_translates_knows_the_address_of_every_dip_outside_snat_never)
+{
+	static const char *const rows[][5] = { { "2001:db8:5::1", "2001:db8:1::1", "2001:db8:2::1", "2001:db8:2::2",
+		                                     "2001:db8:2::/48" },
+		                                   { "203.0.113.1", "10.1.1.12", "192.0.2.1", "192.0.2.2", "192.0.2.0/24" } };
+	for (uint32_t i = 0; i < 2; i++) {
+		struct host h;
+		struct change exempt = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
+		struct vip_config *vip = test_empty_vip(rows[i][0]);
+		vip->snat_dips[vip->n_snat_dips++] = test_addr(rows[i][1]);
+		ck_assert_int_eq(ip_prefix_parse(rows[i][4], &exempt.settings.no_snat[exempt.settings.n_no_snat++], NULL), 0);
+		begin();
+		store_init(&h.store);
+		subscribe(&h);
+		ck_assert(apply(test_put_dip(rows[i][1], "host1", "a")) == 0 &&
+		          apply(test_put_dip("10.1.2.11", "host2", "b")) == 0);
+		ck_assert_uint_eq(dips_after(&h, test_put_dip(rows[i][2], "host2", "c")), 2);
+		subscribe(&h);
+		ck_assert_uint_eq(dips_after(&h, test_put_valid_vip(vip)), 3);
+		ck_assert_uint_eq(dips_after(&h, test_put_dip(rows[i][3], "host2", "d")), 4);
+		ck_assert(dip_info_equal(store_dip(&h.store, 3), &(struct dip_info){ .dip = test_addr(rows[i][3]) }));
+		ck_assert_uint_eq(dips_after(&h, test_delete(OBJECT_DIP, rows[i][2])), 3);
+		ck_assert_uint_eq(dips_after(&h, exempt), 2);
+		store_fini(&h.store);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
 SUITE_MAIN("groups", the_id_of_a_group_never_changes, no_dip_has_more_rules_and_no_tenant_more_groups_than_the_limits,
            groups_their_versions_and_members_are_in_a_snapshot, programs_that_know_no_walls_are_not_told_of_any,
            a_member_that_joins_a_large_group_costs_a_host_a_few_bytes,
-           whatever_happens_a_host_holds_what_its_tenants_have_and_no_more)
+           whatever_happens_a_host_holds_what_its_tenants_have_and_no_more,
+           a_protocol_number_needs_managers_and_nodes_that_know_it,
+           a_host_that_translates_knows_the_address_of_every_dip_outside_snat_never)
