@@ -7,7 +7,7 @@
 #include "hostagent/core/path/flows.h"
 #include "hostagent/core/path/inbound.h"
 #include "hostagent/core/path/moved.h"
-#include "hostagent/core/path/moves/move_wait.h"
+#include "hostagent/core/path/move_wait.h"
 #include "hostagent/core/path/mux_probe.h"
 #include "hostagent/core/path/probe_path.h"
 #include "hostagent/core/path/services.h"

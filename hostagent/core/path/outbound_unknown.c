@@ -4,7 +4,7 @@
 #include "common/packet/tcp_reset.h"
 #include "hostagent/core/path/chained.h"
 #include "hostagent/core/path/flows.h"
-#include "hostagent/core/path/moves/move_wait.h"
+#include "hostagent/core/path/move_wait.h"
 #include "hostagent/core/path/outbound.h"
 #include "hostagent/core/path/probe_path.h"
 #include "hostagent/core/path/services.h"
