@@ -39,6 +39,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/manager_addresses.c
   core/state/marks.c
   core/state/move_rules.c
+  core/state/presence.c
   core/state/rules.c
   core/state/slow_start.c
   core/state/staging.c

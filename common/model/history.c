@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/model/vip.h"
 
 // ---- life ----
 
@@ -22,6 +23,7 @@ void vip_history_destroy(struct vip_history *h)
 	memory_free(h->endpoints);
 	memory_free(h->gone);
 	memory_free(h->silent);
+	memory_free(h->keepers);
 	memory_free(h);
 }
 
@@ -55,7 +57,12 @@ struct vip_history *vip_history_clone(const struct vip_history *h)
 	copy->n_gone = h->n_gone;
 	copy->silent = memory_copy(h->silent, h->n_silent * sizeof *copy->silent);
 	copy->n_silent = h->n_silent;
-	int code = copy->endpoints == NULL || copy->gone == NULL || copy->silent == NULL ? ERR_NO_MEMORY : 0;
+	copy->keepers = memory_copy(h->keepers, h->n_keepers * sizeof *copy->keepers);
+	copy->n_keepers = h->n_keepers;
+	copy->weight = h->weight;
+	int code = copy->endpoints == NULL || copy->gone == NULL || copy->silent == NULL || copy->keepers == NULL
+	               ? ERR_NO_MEMORY
+	               : 0;
 	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
 		code = clone_endpoint(&h->endpoints[i], &copy->endpoints[copy->n_endpoints++]);
 	if (code == 0)
@@ -114,7 +121,8 @@ bool vip_history_equal(const struct vip_history *a, const struct vip_history *b)
 		if (!endpoint_equal(&a->endpoints[i], &b->endpoints[i]))
 			return false;
 	return addrs_equal(a->gone, a->n_gone, b->gone, b->n_gone) &&
-	       addrs_equal(a->silent, a->n_silent, b->silent, b->n_silent);
+	       addrs_equal(a->silent, a->n_silent, b->silent, b->n_silent) &&
+	       addrs_equal(a->keepers, a->n_keepers, b->keepers, b->n_keepers) && a->weight == b->weight;
 }
 
 const struct endpoint_history *vip_history_lookup(const struct vip_history *h, uint8_t protocol, uint16_t port)
@@ -162,6 +170,28 @@ bool vip_history_is_gone(const struct vip_history *h, const struct ip_addr *dip)
 bool vip_history_is_silent(const struct vip_history *h, const struct ip_addr *dip)
 {
 	return has_addr(h->silent, h->n_silent, dip);
+}
+
+bool vip_history_is_keeper(const struct vip_history *h, const struct ip_addr *dip)
+{
+	return has_addr(h->keepers, h->n_keepers, dip);
+}
+
+uint32_t vip_longest_list(const struct vip_config *vip)
+{
+	uint32_t n = vip->n_snat_dips > 1 ? vip->n_snat_dips : 1;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].n_dips > n)
+			n = vip->endpoints[i].n_dips;
+	return n;
+}
+
+uint32_t vip_history_weight(const struct vip_history *h, const struct vip_config *vip)
+{
+	if (vip->weight != 0)
+		return vip->weight;
+	const uint32_t n_listed = vip_longest_list(vip);
+	return h != NULL && h->weight != 0 && h->weight < n_listed ? h->weight : n_listed;
 }
 
 // ---- folding ----

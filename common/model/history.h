@@ -61,6 +61,9 @@ struct vip_history {
 	struct ip_addr *gone; // DIPs of these generations that are attached nowhere, or on a host that is dead; sorted
 	uint32_t n_silent;
 	struct ip_addr *silent; // others, on a host that nobody reaches: protocols without SYN do not ask there; sorted
+	uint32_t n_keepers;
+	struct ip_addr *keepers; // DIPs at which client affinity keeps clients with an open connection; sorted
+	uint32_t weight; // of the VIP in an overloaded mux, unless it has its own; 0: vip_longest_list
 };
 
 // NULL is fine.
@@ -79,6 +82,15 @@ bool vip_history_has_dip(const struct vip_history *h, const struct ip_addr *dip)
 
 bool vip_history_is_gone(const struct vip_history *h, const struct ip_addr *dip);
 bool vip_history_is_silent(const struct vip_history *h, const struct ip_addr *dip);
+bool vip_history_is_keeper(const struct vip_history *h, const struct ip_addr *dip);
+
+struct vip_config;
+
+// How many DIPs the longest of its endpoints and its `snat` list has, and at least 1.
+uint32_t vip_longest_list(const struct vip_config *vip);
+
+// The VIP's weight in an overloaded mux. `h` may be NULL.
+uint32_t vip_history_weight(const struct vip_history *h, const struct vip_config *vip);
 
 bool generation_has_dip(const struct generation *g, const struct ip_addr *dip);
 

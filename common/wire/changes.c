@@ -146,6 +146,8 @@ static size_t history_bytes(const struct vip_history *h)
 {
 	enum { NUMBERS_BYTES = 2 * (PB_TAG_BYTES + 10), MEMBER_BYTES = PB_ADDR_BYTES + 2 * 5 };
 	size_t n = h->n_gone + h->n_silent + PB_MESSAGE_BYTES + PB_ADDR_BYTES;
+	if (h->n_keepers > 0 || h->weight != 0) // the bits of keepers fit into what MEMBER_BYTES has to spare
+		n += NUMBERS_BYTES;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		n += PB_MESSAGE_BYTES + 2 * NUMBERS_BYTES;
 		if (h->endpoints[i].n_starts > 0)

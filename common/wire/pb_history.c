@@ -13,10 +13,10 @@ struct addresses {
 	struct ip_addr *items; // sorted, distinct
 };
 
-// The DIPs of all generations and slow starts, and those that are gone or silent, which are of them.
+// The DIPs of all generations and slow starts, and those that are gone, silent or keepers, which are of them.
 static bool collect_addresses(struct arena *a, const struct vip_history *h, struct addresses *all)
 {
-	size_t n = h->n_gone + h->n_silent;
+	size_t n = h->n_gone + h->n_silent + h->n_keepers;
 	for (uint32_t i = 0; i < h->n_endpoints; i++)
 		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
 			n += h->endpoints[i].generations[g].n_members;
@@ -38,6 +38,8 @@ static bool collect_addresses(struct arena *a, const struct vip_history *h, stru
 		all->items[n++] = h->gone[i];
 	for (uint32_t i = 0; i < h->n_silent; i++)
 		all->items[n++] = h->silent[i];
+	for (uint32_t i = 0; i < h->n_keepers; i++)
+		all->items[n++] = h->keepers[i];
 	if (n > 0)
 		qsort(all->items, n, sizeof *all->items, ip_addr_compare_items);
 	for (size_t i = 0; i < n; i++)
@@ -144,11 +146,14 @@ Ananta__VipHistory *pb_from_history(struct arena *a, const struct vip_history *h
 		return NULL;
 	ananta__vip_history__init(pb);
 	pb->vip = pb_from_addr(&h->vip);
+	pb->weight = h->weight;
 	pb->n_endpoints = h->n_endpoints;
 	pb->endpoints = arena_array(a, h->n_endpoints, sizeof *pb->endpoints);
 	Ananta__EndpointHistory *endpoints = arena_array(a, h->n_endpoints, sizeof *endpoints);
 	if (pb->endpoints == NULL || endpoints == NULL || !fill_addresses(a, &all, pb) ||
-	    !fill_bits(a, &all, h->gone, h->n_gone, &pb->gone) || !fill_bits(a, &all, h->silent, h->n_silent, &pb->silent))
+	    !fill_bits(a, &all, h->gone, h->n_gone, &pb->gone) ||
+	    !fill_bits(a, &all, h->silent, h->n_silent, &pb->silent) ||
+	    !fill_bits(a, &all, h->keepers, h->n_keepers, &pb->keepers))
 		return NULL;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		if (!fill_endpoint(a, &all, &h->endpoints[i], &endpoints[i]))
@@ -287,6 +292,9 @@ static int read_history(struct reading *r, struct vip_history *h)
 		code = read_endpoint(r, r->pb->endpoints[i], &h->endpoints[i]);
 	if (code == 0)
 		code = read_bits(r, &r->pb->gone, &h->gone, &h->n_gone);
+	if (code == 0)
+		code = read_bits(r, &r->pb->keepers, &h->keepers, &h->n_keepers);
+	h->weight = r->pb->weight;
 	return code != 0 ? code : read_bits(r, &r->pb->silent, &h->silent, &h->n_silent);
 }
 

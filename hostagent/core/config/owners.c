@@ -25,6 +25,8 @@ uint64_t owners_fingerprint(const struct vip_history *vip, const struct endpoint
 		f = add_addr(f, &vip->gone[i]);
 	for (uint32_t i = 0; i < vip->n_silent; i++)
 		f = add_addr(hash_mix64(f), &vip->silent[i]); // another one than if it were gone
+	for (uint32_t i = 0; endpoint_history_present(h)->is_by_client && i < vip->n_keepers; i++)
+		f = add_addr(hash_mix64(~f), &vip->keepers[i]);
 	return f;
 }
 
@@ -55,7 +57,9 @@ static int fill_dips(struct endpoint_owners *o, struct addr_handles *handles, co
 		o->words[i] = owners_word(dip->bytes);
 		o->is_silent[i] = vip_history_is_silent(vip, dip);
 		o->n_silent += o->is_silent[i];
-		o->by_dip[i] = (struct owner_dip){ .dip = o->dips[i], .is_present = is_in(present, dip, &at) };
+		o->by_dip[i] = (struct owner_dip){ .dip = o->dips[i],
+			                               .is_present = is_in(present, dip, &at),
+			                               .is_keeper = vip_history_is_keeper(vip, dip) };
 		if (addr_ref_is_none(o->dips[i]))
 			return ERR_NO_MEMORY;
 	}
@@ -166,7 +170,7 @@ struct bucket_owners owners_of_client(const struct endpoint_owners *o, uint64_t 
 	return name_owners(o, owners);
 }
 
-bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip)
+static inline const struct owner_dip *find_dip(const struct endpoint_owners *o, struct addr_ref dip)
 {
 	uint32_t low = 0;
 	uint32_t high = o->n_dips;
@@ -177,5 +181,17 @@ bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip)
 		else
 			high = middle;
 	}
-	return low < o->n_dips && addr_ref_equal(o->by_dip[low].dip, dip) && o->by_dip[low].is_present;
+	return low < o->n_dips && addr_ref_equal(o->by_dip[low].dip, dip) ? &o->by_dip[low] : NULL;
+}
+
+bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip)
+{
+	const struct owner_dip *d = find_dip(o, dip);
+	return d != NULL && d->is_present;
+}
+
+bool owners_is_keeper(const struct endpoint_owners *o, struct addr_ref dip)
+{
+	const struct owner_dip *d = find_dip(o, dip);
+	return d != NULL && d->is_keeper;
 }

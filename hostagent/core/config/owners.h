@@ -18,6 +18,7 @@
 struct owner_dip {
 	struct addr_ref dip;
 	bool is_present; // a member of the present generation
+	bool is_keeper; // vip_history_is_keeper
 };
 
 struct endpoint_owners {
@@ -67,3 +68,6 @@ struct bucket_owners owners_of_client(const struct endpoint_owners *o, uint64_t 
 
 // Does the DIP get new connections, by the present generation?
 bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip);
+
+// May it get new connections of clients that have an open one there?
+bool owners_is_keeper(const struct endpoint_owners *o, struct addr_ref dip);

@@ -43,11 +43,16 @@ static inline uint64_t flow_hash_of(const struct chained_flow *f, const struct f
 	                    key->seed);
 }
 
+static uint64_t client_hash_of(const struct chained_flow *f, const struct flow_hash_key *key)
+{
+	const struct chained_flow client = { .remote = f->remote, .vip = f->vip, .remote6 = f->remote6, .vip6 = f->vip6 };
+	return flow_hash_of(&client, key);
+}
+
 COLD_PATH static struct bucket_owners owners_by_client(const struct endpoint_owners *owners,
                                                        const struct chained_flow *f, const struct flow_hash_key *key)
 {
-	const struct chained_flow client = { .remote = f->remote, .vip = f->vip, .remote6 = f->remote6, .vip6 = f->vip6 };
-	return owners_of_client(owners, flow_hash_of(f, key), flow_hash_of(&client, key));
+	return owners_of_client(owners, flow_hash_of(f, key), client_hash_of(f, key));
 }
 
 // Whom to ask. TCP asks those that are silent, too, since their links may come back and the connection is still there. Of other
@@ -119,19 +124,122 @@ static uint32_t name_of(const struct agent *a, struct addr_ref dip)
 	return chain_name(addr_ref_is_ip6(dip) ? owners_word(agent_addr6(a, dip)) : dip.value);
 }
 
-// Has the client a flow at this DIP, from another port, of an endpoint with affinity? Then a new one is most likely the same connection.
-COLD_PATH static bool keeps_client(const struct agent *a, const struct chained_flow *f, struct addr_ref dip)
+// ---- client affinity: a new flow begins at the latest owner at which its client has an open one ----
+
+static bool has_affinity(const struct agent_config *c, const struct flow_entry *e)
+{
+	const uint8_t protocol = ip_protocol_of_endpoint(flow_entry_protocol(e));
+	const struct endpoint_owners *o = agent_config_lookup_owners(c, e->vip, e->vip_port, protocol);
+	if (o == NULL)
+		o = agent_config_find_present(c, e->vip, e->vip_port, protocol);
+	return o != NULL && o->history.is_by_client;
+}
+
+// Does every DIP get the flow at the port that the client asked for, as in a range?
+static bool keeps_port(const struct agent_config *c, const struct chained_flow *f)
+{
+	const be16 first = agent_config_first_port(c, f->vip, f->vip_port, f->protocol);
+	const be16 second = be16_from((uint16_t)(be16_to(first) + 1));
+	return ip_protocol_is_any(f->protocol) || agent_config_first_port(c, f->vip, second, f->protocol) == first;
+}
+
+// Has the client an open flow at the DIP that draws the new one there? A DIP that is no keeper keeps only UDP to the same port, which is
+// most likely the same connection. *ret_dip_port: for a DIP that the endpoint no longer lists.
+static bool keeps_client(const struct agent *a, const struct chained_flow *f, const struct endpoint_owners *owners,
+                         struct addr_ref dip, be16 *ret_dip_port)
 {
 	const struct flow_table *flows = a->looks_at != NULL ? a->looks_at : &a->flows;
-	const struct flow_tuple tuple = {
-		.remote = f->remote, .vip = f->vip, .vip_port = f->vip_port, .protocol = f->protocol, .remote6 = f->remote6
-	};
-	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip);
-	const struct flow_entry *flow =
-		e != NULL && e->keeps_clients ? client_flows_lookup(&a->client_flows, flows, &tuple) : NULL;
-	return flow != NULL && addr_ref_equal(flow->dip, dip) && flow_entry_state(flow) != FLOW_UDP_LOST &&
-	       flow_entry_idle_s(flows, flow) < FLOW_IDLE_S;
+	const struct flow_tuple tuple = { .remote = f->remote, .vip = f->vip, .dip = dip, .remote6 = f->remote6 };
+	const bool is_keeper = owners_is_keeper(owners, dip);
+	const bool is_listed = serves(a, f, dip);
+	if (!is_keeper && (f->protocol != IP_PROTO_UDP || !is_listed))
+		return false;
+	const bool takes_any = is_keeper && (is_listed || keeps_port(a->config, f));
+	struct client_search search = { 0 };
+	for (const struct flow_entry *e; (e = client_flows_next(flows, &tuple, &search)) != NULL;) {
+		if (takes_any ? has_affinity(a->config, e)
+		              : e->vip_port == f->vip_port && flow_entry_protocol(e) == f->protocol) {
+			*ret_dip_port = takes_any ? f->vip_port : e->dip_port;
+			return true;
+		}
+	}
+	return false;
 }
+
+// Whom a SYN asks: the present owner of its client, and the earlier ones that are keepers.
+static struct bucket_owners find_keepers(const struct agent *a, const struct endpoint_owners *owners,
+                                         const struct chained_flow *f)
+{
+	struct bucket_owners b = owners_of(owners, client_hash_of(f, &a->config->hash));
+	const uint32_t n = b.n;
+	b.n = 1;
+	for (uint32_t i = 1; i < n; i++) {
+		if (!owners_is_keeper(owners, b.dips[i]))
+			continue;
+		if (addr_ref_is_ip6(b.dips[i]))
+			b.words[b.n] = b.words[i];
+		b.dips[b.n++] = b.dips[i];
+	}
+	return b;
+}
+
+// An owner that has the client leaves the complement of its name. Restores the names, and returns the latest such owner; 0: there is none.
+static struct addr_ref read_claims(const struct agent *a, const struct bucket_owners *bucket, struct chain_asked *asked)
+{
+	struct addr_ref latest = ADDR_REF_NONE;
+	for (uint32_t i = bucket->n; asked->n != CHAIN_NO_NAMES && i-- > 0;) {
+		const uint32_t name = name_of(a, bucket->dips[i]);
+		for (uint32_t k = 0; k < asked->n; k++) {
+			if (asked->names[k] != ~name)
+				continue;
+			asked->names[k] = name;
+			latest = bucket->dips[i];
+		}
+	}
+	return latest;
+}
+
+// As decide, of a packet that may begin a flow. A SYN ends its walk where its client is. A datagram asks all owners first, since one of them may
+// know its very flow.
+COLD_PATH static struct chain_step decide_by_client(struct agent *a, struct agent_packet *p,
+                                                    const struct chained_flow *f, const struct endpoint_owners *owners,
+                                                    struct chain_asked *asked)
+{
+	const bool is_syn = f->kind == CHAIN_SYN;
+	const struct bucket_owners bucket = is_syn ? find_keepers(a, owners, f) : find_owners(a, owners, f);
+	struct chain_asked names;
+	struct chain_packet c = { .kind = bucket.n > 1 ? CHAIN_UDP : f->kind,
+		                      .mark = be16_to(chained_mark(p)),
+		                      .asked = &names };
+	for (;;) {
+		be16 dip_port;
+		names = *asked;
+		const struct addr_ref claimant = read_claims(a, &bucket, &names);
+		c.position = chain_position(&bucket, p->dip);
+		c.name = name_of(a, p->dip);
+		c.is_present = owners_is_present(owners, p->dip);
+		c.can_adopt = serves(a, f, p->dip);
+		struct chain_step step = chain_decide(&bucket, &c);
+		const bool has_client = keeps_client(a, f, owners, p->dip, &dip_port);
+		const bool is_last = step.action != CHAIN_FORWARD || (step.mark & CHAIN_MARK_ADOPT) != 0;
+		const bool is_claimed = !addr_ref_is_none(claimant) && !addr_ref_equal(claimant, p->dip);
+		if (has_client && (is_syn || (is_last && !is_claimed))) {
+			counter_add(&a->counters.flows_kept_with_client, c.position != 0);
+			return (struct chain_step){ .action = CHAIN_ADOPT };
+		}
+		if (step.action != CHAIN_FORWARD)
+			return step;
+		if (is_last && is_claimed)
+			step.to = claimant;
+		chain_asked_add(asked, has_client ? ~c.name : c.name);
+		if (agent_config_lookup_dip(a->config, step.to) == AGENT_NO_PORT)
+			return step;
+		p->dip = step.to;
+		c.mark = step.mark;
+	}
+}
+
+// ---- the walk ----
 
 // Walks on among the DIPs of this host, at most CHAIN_HOPS_MAX times: each step counts in the mark.
 static struct chain_step decide(struct agent *a, struct agent_packet *p, const struct chained_flow *f,
@@ -146,12 +254,6 @@ static struct chain_step decide(struct agent *a, struct agent_packet *p, const s
 		c.is_present = owners_is_present(owners, p->dip);
 		c.can_adopt = serves(a, f, p->dip);
 		struct chain_step step = chain_decide(&bucket, &c);
-		// Only when all owners were asked: one of them might have known the flow itself.
-		if (step.action == CHAIN_FORWARD && __builtin_expect((step.mark & CHAIN_MARK_ADOPT) != 0, 0) &&
-		    f->kind == CHAIN_UDP && keeps_client(a, f, p->dip)) {
-			counter_add(&a->counters.flows_kept_with_client, 1);
-			return (struct chain_step){ .action = CHAIN_ADOPT };
-		}
 		if (step.action == CHAIN_FORWARD)
 			chain_asked_add(asked, c.name);
 		if (step.action != CHAIN_FORWARD || agent_config_lookup_dip(a->config, step.to) == AGENT_NO_PORT)
@@ -251,12 +353,36 @@ static bool adopts_beyond_limit(struct agent *a, struct agent_packet *p, const s
 	return false;
 }
 
+// SYNs that look for their client have a share of their own, so that a flood of them leaves established connections theirs. Only the first host
+// counts them, and beyond the limit they begin there.
+COLD_PATH static bool take_syn_by_client(struct agent *a, struct agent_packet *p, const struct chained_flow *f,
+                                         const struct endpoint_owners *owners, struct chain_asked *asked)
+{
+	const struct addr_ref first = p->dip;
+	const struct chain_step step = decide_by_client(a, p, f, owners, asked);
+	if (step.action == CHAIN_DROP)
+		verdict_drop(a, p, step.reason);
+	if (step.action != CHAIN_FORWARD)
+		return step.action == CHAIN_ADOPT;
+	const uint64_t share = hash_mix64(f->vip.value ^ a->flows.seed) + 1;
+	if ((chained_mark(p) & be16_from(CHAIN_MARK)) != 0 || token_shares_take(&a->chain_limit, share, a->now)) {
+		send_on(a, p, &step, asked);
+		return false;
+	}
+	p->dip = first;
+	return owners_is_present(owners, first) || adopts_beyond_limit(a, p, f);
+}
+
 static bool take_step(struct agent *a, struct agent_packet *p, const struct chained_flow *f,
                       const struct endpoint_owners *owners)
 {
 	struct chain_asked asked;
 	read_names(a, p, &asked);
-	struct chain_step step = decide(a, p, f, owners, &asked);
+	const bool is_by_client = __builtin_expect(owners->history.is_by_client, 0);
+	if (is_by_client && f->kind == CHAIN_SYN)
+		return take_syn_by_client(a, p, f, owners, &asked);
+	struct chain_step step = is_by_client && f->kind == CHAIN_UDP ? decide_by_client(a, p, f, owners, &asked)
+	                                                              : decide(a, p, f, owners, &asked);
 	if (step.action == CHAIN_ADOPT)
 		return true;
 	if (step.action == CHAIN_DROP)
@@ -275,9 +401,9 @@ static enum chain_kind kind_of(const struct agent_packet *p)
 	return tcp_is_syn(p->ip.tcp_flags) ? CHAIN_SYN : CHAIN_TCP;
 }
 
-bool chained_adopts(struct agent *a, struct agent_packet *p, const struct endpoint_owners *owners)
+static HOT_PATH struct chained_flow flow_of_packet(const struct agent_packet *p)
 {
-	struct chained_flow f = {
+	return (struct chained_flow){
 		.remote = p->ip.src,
 		.vip = p->ip.dst,
 		.remote_port = p->ip.src_port,
@@ -287,6 +413,18 @@ bool chained_adopts(struct agent *a, struct agent_packet *p, const struct endpoi
 		.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND),
 		.vip6 = p->ip.is_ip6 ? parsed_dst6(p->frame, &p->ip) : NULL,
 	};
+}
+
+COLD_PATH bool chained_find_kept_port(const struct agent *a, struct agent_packet *p,
+                                      const struct endpoint_owners *owners)
+{
+	const struct chained_flow f = flow_of_packet(p);
+	return owners->history.is_by_client && f.kind != CHAIN_TCP && keeps_client(a, &f, owners, p->dip, &p->dip_port);
+}
+
+bool chained_adopts(struct agent *a, struct agent_packet *p, const struct endpoint_owners *owners)
+{
+	const struct chained_flow f = flow_of_packet(p);
 	if (!take_step(a, p, &f, owners))
 		return false;
 	p->port = agent_config_lookup_dip(a->config, p->dip);

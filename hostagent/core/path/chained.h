@@ -26,6 +26,9 @@ static inline be16 chained_mark(const struct agent_packet *p)
 // p->dip, behind p->port, which may be another DIP of this host than before. False: it has its verdict.
 bool chained_adopts(struct agent *a, struct agent_packet *p, const struct endpoint_owners *owners);
 
+// Of an adopted packet whose endpoint no longer lists p->dip. True: affinity keeps its client there, and p->dip_port is set.
+bool chained_find_kept_port(const struct agent *a, struct agent_packet *p, const struct endpoint_owners *owners);
+
 // Has the flow's connection ended a while ago? A packet that fits it then may be of the client's next connection from that port, which began
 // at another owner. The last packets of its own connection come sooner, and are spared the question.
 #define CHAINED_ENDED_S 2u

@@ -188,6 +188,18 @@ COLD_PATH static const struct endpoint_owners *present_owners(const struct agent
 	return owners;
 }
 
+// A removed DIP has no endpoint here, but still gets the new flows of clients that affinity keeps with it.
+COLD_PATH static void find_kept_endpoint(const struct agent *a, struct agent_packet *p,
+                                         const struct endpoint_owners *owners)
+{
+	static const struct agent_endpoint removed = { .protocol = IP_PROTO_ANY, .keeps_clients = true };
+	if (!chained_find_kept_port(a, p, owners))
+		return;
+	const struct flow_key key = inbound_reply_key(p, p->dip_port);
+	p->endpoint = &removed;
+	p->reply_hash = flow_table_hash(&a->flows, &key);
+}
+
 // Is a packet that may belong to another owner of its bucket this DIP's, or one's of this host (p->dip)? When all of them were
 // asked, or when its endpoint's DIPs have not changed, no other host can know it; and it has come for a while (strays.h).
 // False: it has its verdict.
@@ -202,6 +214,8 @@ COLD_PATH bool inbound_belongs_here(struct agent *a, struct agent_packet *p)
 	if (owners != NULL && !chained_adopts(a, p, owners))
 		return false;
 	inbound_find_endpoint(a, p); // it may be another DIP's by now
+	if (p->endpoint == NULL && owners != NULL)
+		find_kept_endpoint(a, p, owners);
 	if (p->endpoint == NULL || !is_adoption(p))
 		return true;
 	if (!strays_note(&a->strays, p->hash, a->now)) {

@@ -1,26 +1,27 @@
-// The latest UDP flow of each client of endpoints with affinity. The flow table finds flows by the client's port only; this finds one when
-// that port has changed, as it does under QUIC.
+// The flows of endpoints with affinity, by client, VIP and DIP. The flow table finds a flow by all of its ports; this finds any open one.
 //
-// It holds hints, which the flow table confirms. A set of four forgets its oldest client, so that some 20,000 clients are kept.
-// Memory: 256 KB. Threads: the worker.
+// Flows are in circular lists by hash, in the order in which they began. Removing a flow costs nothing here: its link stays until its entry is
+// noted again, or a search meets it.
+// Memory: the flow table's `links`, so there is room for every flow. Threads: the worker.
 #pragma once
 
 #include "hostagent/core/flows/flow_table.h"
 
-#define CLIENT_FLOWS_SETS 8192u
-#define CLIENT_FLOWS_WAYS 4u
-
-struct client_flow {
-	uint32_t tag; // 0: free
-	uint32_t entry;
-};
+#define CLIENT_FLOWS_SEARCHED 64u // flows that have not ended, from each end of a list
 
 struct client_flows {
-	struct client_flow sets[CLIENT_FLOWS_SETS][CLIENT_FLOWS_WAYS]; // the latest first
+	bool unused;
 };
 
 void client_flows_note(struct client_flows *c, const struct flow_table *t, const struct flow_entry *e);
 
-// A flow through an endpoint with the tuple's remote, VIP, VIP port and protocol; NULL: none is known.
-const struct flow_entry *client_flows_lookup(const struct client_flows *c, const struct flow_table *t,
-                                             const struct flow_tuple *tuple);
+// All 0 before the first call.
+struct client_search {
+	uint32_t n_seen;
+	uint32_t at;
+};
+
+// The next open flow through an endpoint with the tuple's remote, VIP and DIP: of TCP past its handshake, or of another protocol and used
+// within FLOW_IDLE_S. NULL: there are no more.
+const struct flow_entry *client_flows_next(const struct flow_table *t, const struct flow_tuple *tuple,
+                                           struct client_search *s);

@@ -324,7 +324,9 @@ static int update_vip(struct mux_tables *t, const struct mux_tables_sources *fro
 		return 0;
 	const uint32_t slot = vip_slots_lookup(from->slots, addr);
 	int code = add_vip(t, from, vip, slot, at, &cursor);
-	return code != 0 ? code : vip_policies_put_vip(t->vip_policies, vip, handle, slot, from->before->vip_policies);
+	return code != 0
+	           ? code
+	           : vip_policies_put_vip(t->vip_policies, from->store, vip, handle, slot, from->before->vip_policies);
 }
 
 int mux_tables_update(struct mux_tables *t, const struct mux_tables_sources *from, const struct tables_change *change)

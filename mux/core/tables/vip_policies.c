@@ -6,16 +6,6 @@
 #include "mux/core/tables/family.h"
 #include "mux/core/tables/tables.h"
 
-// As many as could serve: a tenant with more VMs has a larger share.
-static uint32_t weight_of(const struct vip_config *vip)
-{
-	uint32_t weight = vip->n_snat_dips > 1 ? vip->n_snat_dips : 1;
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (vip->endpoints[i].n_dips > weight)
-			weight = vip->endpoints[i].n_dips;
-	return vip->weight != 0 ? vip->weight : weight;
-}
-
 static struct access_list *share_or_create(const struct access_rule *rules, uint32_t n, uint64_t key,
                                            const struct vip_policies *before)
 {
@@ -113,15 +103,16 @@ static void count_with_policy(struct vip_policies *g, struct addr_ref handle, in
 	g->bins[bin] = g->n_in_bin[bin] > 0;
 }
 
-int vip_policies_put_vip(struct vip_policies *g, const struct vip_config *vip, struct addr_ref handle, uint32_t slot,
-                         const struct vip_policies *before)
+int vip_policies_put_vip(struct vip_policies *g, const struct store *store, const struct vip_config *vip,
+                         struct addr_ref handle, uint32_t slot, const struct vip_policies *before)
 {
 	const uint32_t n_lists = count_lists(vip);
 	const bool is_limited = vip_limits_are_set(&vip->limits);
 	int code = make_room(g, slot, n_lists);
 	if (code != 0)
 		return code;
-	g->vips[slot] = (struct vip_policy){ .weight = weight_of(vip), .limits_idx = is_limited ? slot + 1 : 0 };
+	g->vips[slot] = (struct vip_policy){ .weight = vip_history_weight(store_lookup_history(store, &vip->vip), vip),
+		                                 .limits_idx = is_limited ? slot + 1 : 0 };
 	if (is_limited)
 		g->limits[slot + 1] = policy_limits_of(&vip->limits);
 	g->n_limited += is_limited;
@@ -184,7 +175,7 @@ int vip_policies_create(const struct store *store, const struct vip_slots *slots
 		const struct vip_config *vip = store_vip(store, i);
 		struct addr_ref handle = family_give_handle(handles, &vip->vip);
 		code = addr_ref_is_none(handle) ? ERR_NO_MEMORY
-		                                : vip_policies_put_vip(g, vip, handle, vip_slots_of(slots, i), before);
+		                                : vip_policies_put_vip(g, store, vip, handle, vip_slots_of(slots, i), before);
 	}
 	if (code != 0) {
 		vip_policies_destroy(g);

@@ -52,8 +52,8 @@ NODISCARD int vip_policies_create(const struct store *store, const struct vip_sl
 void vip_policies_destroy(struct vip_policies *g); // NULL is fine
 
 // One VIP more, of this handle and slot, or less. ERR_NO_MEMORY: half of it may be there.
-NODISCARD int vip_policies_put_vip(struct vip_policies *g, const struct vip_config *vip, struct addr_ref handle,
-                                   uint32_t slot, const struct vip_policies *before);
+NODISCARD int vip_policies_put_vip(struct vip_policies *g, const struct store *store, const struct vip_config *vip,
+                                   struct addr_ref handle, uint32_t slot, const struct vip_policies *before);
 void vip_policies_remove_vip(struct vip_policies *g, struct addr_ref handle, uint32_t slot);
 
 static inline uint32_t vip_policies_bin(struct addr_ref vip)

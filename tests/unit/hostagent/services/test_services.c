@@ -191,7 +191,7 @@ START_TEST(an_agent_that_takes_the_flows_over_keeps_the_client_too)
 	answer("198.51.100.1", 1000);
 	give_buckets_away(true);
 	const struct flow_table flows = f.agent.flows;
-	memset(&f.agent.client_flows, 0, sizeof f.agent.client_flows);
+	memset(flows.links, 0, (flows.capacity + flows.capacity / FLOWS_PER_CLIENT_LIST) * sizeof *flows.links);
 	agent_use_flows(&f.agent, &flows);
 	ck_assert_int_eq(by_the_chain("198.51.100.1", 1001), AGENT_TO_VM);
 	fixture_fini(&f);

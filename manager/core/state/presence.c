@@ -1,0 +1,115 @@
+#include "manager/core/state/presence.h"
+
+#include "common/base/memory.h"
+#include "common/base/sorted.h"
+#include "common/model/schema.h"
+
+static uint32_t count_present(const struct endpoint_verdict *v)
+{
+	return (uint32_t)(v->n_dips - v->n_detached - v->n_closed);
+}
+
+// As an endpoint of the VIP would judge it.
+static bool is_present(const struct store *store, const struct vip_config *vip, const struct ip_addr *dip)
+{
+	struct endpoint_dip member = { .dip = *dip };
+	const struct endpoint alone = { .n_dips = 1, .dips = &member };
+	const struct endpoint_verdict verdict = generations_verdict(store, vip, &alone);
+	return count_present(&verdict) == 1;
+}
+
+// 0: the configuration says it.
+static uint32_t find_weight(const struct store *store, const struct vip_config *vip,
+                            const struct endpoint_verdict *verdicts)
+{
+	uint32_t n = 0;
+	if (vip->weight != 0)
+		return 0;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		n += is_present(store, vip, &vip->snat_dips[i]);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (count_present(&verdicts[i]) > n)
+			n = count_present(&verdicts[i]);
+	n = n > 0 ? n : 1;
+	return n < vip_longest_list(vip) ? n : 0;
+}
+
+// Sorts the DIPs of an endpoint's generations by whether its probe lets them keep clients.
+static int judge_members(const struct store *store, const struct vip_config *vip, const struct endpoint_history *h,
+                         struct addr_list *fit, struct addr_list *unfit)
+{
+	const struct vip_history *before = store_lookup_history(store, &vip->vip);
+	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
+	struct object_key key = { .kind = OBJECT_UNHEALTHY };
+	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
+	for (const struct generation *g = h->generations; g < h->generations + h->n_generations; g++) {
+		for (uint32_t i = 0; i < g->n_members; i++) {
+			key.addr = g->members[i].dip;
+			const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
+			const bool is_fit = is_listed ? store_lookup_mark(store, &key) == NULL
+			                              : before != NULL && vip_history_is_keeper(before, &key.addr);
+			if (addr_list_append(is_fit ? fit : unfit, &key.addr) != 0)
+				return ERR_NO_MEMORY;
+		}
+	}
+	return 0;
+}
+
+static int find_keepers(const struct store *store, const struct vip_config *vip, struct vip_history *h)
+{
+	struct addr_list fit = { 0 };
+	struct addr_list unfit = { 0 };
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
+		if (endpoint_history_present(&h->endpoints[i])->is_by_client)
+			code = judge_members(store, vip, &h->endpoints[i], &fit, &unfit);
+	addr_list_make_set(&fit);
+	addr_list_make_set(&unfit);
+	for (uint32_t i = 0; i < fit.n; i++) {
+		const struct ip_addr dip = fit.items[i];
+		if (sorted_lookup(&dip, unfit.items, unfit.n, sizeof dip, ip_addr_compare_items) == NULL &&
+		    is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
+		    store_lookup_gone_host(store, &dip) == NULL)
+			fit.items[h->n_keepers++] = dip;
+	}
+	h->keepers = memory_copy(fit.items, h->n_keepers * sizeof *h->keepers);
+	addr_list_fini(&fit);
+	addr_list_fini(&unfit);
+	return h->keepers == NULL ? ERR_NO_MEMORY : code;
+}
+
+int presence_complete(const struct store *store, const struct vip_config *vip, const struct endpoint_verdict *verdicts,
+                      struct vip_history **history)
+{
+	if (store->schema < SCHEMA_OWNERS)
+		return 0;
+	const uint32_t weight = find_weight(store, vip, verdicts);
+	if (*history == NULL && weight == 0)
+		return 0;
+	if (*history == NULL)
+		*history = memory_array(1, sizeof **history);
+	if (*history == NULL)
+		return ERR_NO_MEMORY;
+	(*history)->vip = vip->vip;
+	(*history)->weight = weight;
+	const int code = find_keepers(store, vip, *history);
+	if (code != 0)
+		vip_history_destroy(*history);
+	return code;
+}
+
+int presence_list_vips(const struct cluster_state *s, const struct object_key *key, struct addr_list *vips)
+{
+	const bool is_port = key->kind == OBJECT_UNHEALTHY && key->name[0] == '\0';
+	if (s->store.schema < SCHEMA_OWNERS || (key->kind != OBJECT_DIP && key->kind != OBJECT_DIP_POLICY && !is_port))
+		return 0;
+	uint32_t i = 0;
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != NULL;)
+		if (vip->n_snat_dips > 1 && addr_list_append(vips, &vip->vip) != 0)
+			return ERR_NO_MEMORY;
+	i = 0;
+	for (const struct vip_history *h; (h = cluster_state_next_history(s, &key->addr, &i)) != NULL;)
+		if (h->n_keepers > 0 && addr_list_append(vips, &h->vip) != 0)
+			return ERR_NO_MEMORY;
+	return 0;
+}
