@@ -57,7 +57,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DATADIR}
 list(APPEND CPACK_COMPONENTS_ALL ananta-libvirt)
 set(CPACK_COMPONENT_ANANTA-LIBVIRT_DESCRIPTION "Hook that attaches libvirt's VMs to the Ananta load balancer, and follows their migrations")
 set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_NAME ananta-libvirt)
-set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_DEPENDS "anantactl, python3")
+set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_DEPENDS "anantactl (>= ${PROJECT_VERSION}), python3")
 install(FILES completion/anantactl.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME anantactl COMPONENT anantactl)
 install(FILES completion/_anantactl DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT anantactl)
 install(DIRECTORY examples grafana prometheus DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/anantactl COMPONENT anantactl)

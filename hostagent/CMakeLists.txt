@@ -13,6 +13,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/config_vips.c
   core/config/config_wholes.c
   core/config/cut_off.c
+  core/config/deferred.c
   core/config/owners.c
   core/config/port_guard.c
   core/counters.c
@@ -95,6 +96,7 @@ ananta_library(agent_io SOURCES
   io/mac_learner.c
   io/move_control.c
   io/snat_control.c
+  io/vm_runs.c
   io/walls_status.c
   DEPENDS agent_core bgp io wire)
 include(probes.cmake)

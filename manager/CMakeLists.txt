@@ -28,6 +28,8 @@ ananta_pure_library(manager_core SOURCES
   core/state/change_log.c
   core/state/cluster_state.c
   core/state/cluster_state_adopt.c
+  core/state/cluster_state_bindings.c
+  core/state/cluster_state_change.c
   core/state/cluster_state_drops.c
   core/state/cluster_state_follow.c
   core/state/cluster_state_versions.c
@@ -41,6 +43,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/move_rules.c
   core/state/presence.c
   core/state/rules.c
+  core/state/run_rules.c
   core/state/slow_start.c
   core/state/staging.c
   core/state/vip_context.c

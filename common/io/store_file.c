@@ -31,13 +31,15 @@ static int write_file(const char *path, const uint8_t *bytes, size_t n, struct e
 	return 0;
 }
 
-int store_file_write(const struct state_dir *dir, const struct state_snapshot *all, struct error *err)
+int store_file_write_as(const struct state_dir *dir, const char *name, const struct state_snapshot *all,
+                        struct error *err)
 {
 	char path[STATE_PATH_BYTES];
 	char new_path[STATE_PATH_BYTES];
 	uint8_t *bytes;
 	size_t n;
 	uint32_t schema;
+	(void)text_format(new_path, sizeof new_path, "%s.new", state_dir_path(dir, name, path));
 	int code = snapshot_encode(all, &bytes, &n);
 	if (code != 0)
 		return error_set(err, (enum error_code)code, "no memory to save the configuration");
@@ -45,11 +47,16 @@ int store_file_write(const struct state_dir *dir, const struct state_snapshot *a
 	if (code != 0)
 		error_prefix(err, "the configuration cannot be saved, since it could not be read back: ");
 	else
-		code = write_file(state_dir_path(dir, "config.new", new_path), bytes, n, err);
+		code = write_file(new_path, bytes, n, err);
 	memory_free(bytes);
-	if (code == 0 && rename(new_path, state_dir_path(dir, "config", path)) != 0)
+	if (code == 0 && rename(new_path, path) != 0)
 		code = error_set(err, ERR_IO, "cannot name %s: %s", path, strerror(errno));
 	return code;
+}
+
+int store_file_write(const struct state_dir *dir, const struct state_snapshot *all, struct error *err)
+{
+	return store_file_write_as(dir, "config", all, err);
 }
 
 static int read_file(const char *path, uint8_t **ret_bytes, size_t *ret_n, struct error *err)
@@ -86,6 +93,13 @@ static int decode_file(const char *path, struct state_snapshot *ret_saved, struc
 	code = snapshot_decode(bytes, n, ret_saved, err);
 	memory_free(bytes);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
+}
+
+int store_file_read_as(const struct state_dir *dir, const char *name, struct state_snapshot *ret_saved,
+                       struct error *err)
+{
+	char path[STATE_PATH_BYTES];
+	return decode_file(state_dir_path(dir, name, path), ret_saved, err);
 }
 
 bool store_file_exists(const struct state_dir *dir)

@@ -18,3 +18,9 @@ bool store_file_exists(const struct state_dir *dir);
 // the store stays empty, and the file is kept as config.damaged.
 NODISCARD int store_file_load(const struct state_dir *dir, struct store *store, struct snat_image *ret_leases,
                               struct error *err);
+
+// Another file of the same format. ERR_NOT_FOUND: there is none to read.
+NODISCARD int store_file_write_as(const struct state_dir *dir, const char *name, const struct state_snapshot *all,
+                                  struct error *err);
+NODISCARD int store_file_read_as(const struct state_dir *dir, const char *name, struct state_snapshot *ret_saved,
+                                 struct error *err);

@@ -294,6 +294,7 @@ struct message {
 			uint32_t n_dips;
 			struct ip_addr *dips; // that it has, or is to have
 			bool wants_trust; // the objects of object_is_of_trust, too
+			bool wants_owners; // bindings and the addresses of stopped VMs, too: 0.2.0 does not know them
 		} state_request;
 		struct {
 			enum node_role role;

@@ -130,6 +130,7 @@ static const struct field drain_fields[] = {
 	{ .type = FIELD_NUMBER, AS("since_ms", change, mark.since_ms) },
 	{ .type = FIELD_UNKNOWN, AS(NULL, change, mark.unknown) },
 	{ .type = FIELD_TEXT, AS("cause", change, mark.cause) },
+	{ .type = FIELD_FLAG, AS("is_of_operator", change, mark.is_of_operator) },
 };
 
 static const struct field mark_fields[] = {
@@ -141,6 +142,8 @@ static const struct field mark_fields[] = {
 	{ .type = FIELD_NUMBER, AS("family", change, mark.family) },
 	{ .type = FIELD_TEXT, AS("cause", change, mark.cause) },
 	{ .type = FIELD_TEXT, AS("mux", change, mark.mux) },
+	{ .type = FIELD_TEXT, AS("tenant", change, mark.tenant) },
+	{ .type = FIELD_FLAG, AS("is_disowned", change, mark.is_disowned) },
 	{ .type = FIELD_UNKNOWN, AS(NULL, change, mark.unknown) },
 };
 
@@ -153,6 +156,7 @@ static const struct {
 	{ OBJECT_MUX_DRAIN, ANANTA__MARK_KIND__MARK_MUX_DRAIN },
 	{ OBJECT_VIP_DIVERT, ANANTA__MARK_KIND__MARK_VIP_DIVERT },
 	{ OBJECT_VIP_BLACKHOLE, ANANTA__MARK_KIND__MARK_VIP_BLACKHOLE },
+	{ OBJECT_BINDING, ANANTA__MARK_KIND__MARK_BINDING },
 };
 enum { N_MARK_KINDS = sizeof mark_kinds / sizeof *mark_kinds };
 
@@ -179,7 +183,7 @@ static int to_mark(const Ananta__Mark *pb, struct change *c, struct error *err)
 		return error_set(err, ERR_MALFORMED, "a mark of a kind that this version does not know");
 	c->key.kind = mark_kinds[i].kind;
 	int code = pb_to_fields(&pb->base, &record, c, err);
-	bool has_addr = c->key.kind == OBJECT_UNHEALTHY || object_is_vip_mark(c->key.kind);
+	bool has_addr = c->key.kind == OBJECT_UNHEALTHY || c->key.kind == OBJECT_BINDING || object_is_vip_mark(c->key.kind);
 	if (code == 0 && has_addr == ip_addr_is_unspecified(&c->key.addr))
 		code = error_set(err, ERR_MALFORMED, "a mark with an address that it cannot have");
 	return code;

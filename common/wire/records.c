@@ -611,6 +611,7 @@ ROWS(state_request) = {
 	{ .type = FIELD_ADDR, AS("vip", message, state_request.vip) },
 	{ LIST_AT("dips", FIELD_ADDRS, message, state_request.n_dips, state_request.dips), .most = LIMIT_DIPS_PER_VIP },
 	{ MESSAGE("wants_trust", state_request.wants_trust) },
+	{ MESSAGE("wants_owners", state_request.wants_owners) },
 };
 RECORD_OF(state_request, "a state request");
 

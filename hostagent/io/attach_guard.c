@@ -65,6 +65,8 @@ static void ask_managers(struct attach_guard *g, const struct store *store)
 		return;
 	for (uint32_t i = 0; code == 0 && i < g->n_undone; i++) {
 		struct change undo = cut_off_undo(&g->undone[i]);
+		if (undo.is_delete && g->undone[i].dip.declared != 0) // a VM that was started keeps its address
+			undo = change_of_step(&g->undone[i].dip, g->host, MOVE_STOP);
 		if (!is_overtaken(store, &g->undone[i]))
 			code = change_list_append(&request.changes, &undo);
 	}

@@ -57,6 +57,7 @@ struct control {
 	uv_poll_t vm_events;
 	struct mac_learner macs;
 	struct attach_guard attachments;
+	struct vm_runs runs;
 	struct node_troubles troubles;
 	struct announcer announcer;
 	struct move_control *moves;
@@ -382,6 +383,24 @@ static bool place_dip(const struct dip_info *dip, void *user)
 	return true;
 }
 
+// The agent has changed DIPs of its store ahead of the managers.
+static void use_own_changes(struct control *c)
+{
+	if (use_changes(c, &(struct config_change){ .is_all = true }) == 0 && move_control_on_store(c->moves) == 0)
+		state_saver_on_change(c->saver);
+	send_orders(c);
+}
+
+// Without a configuration there is nothing to correct.
+static void on_deferred(void *user)
+{
+	struct control *c = user;
+	if (data_plane_get_config(c->dp) == NULL)
+		return;
+	use_own_changes(c);
+	uv_timer_start(&c->tend, on_tend, 0, 0);
+}
+
 // The configuration as it was before an attachment that cut this agent off, or with that once more.
 static void tend_attachments(struct control *c)
 {
@@ -390,11 +409,8 @@ static void tend_attachments(struct control *c)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < n; i++)
 		code = store_apply(&c->store, &changes[i]);
-	if (n == 0 || code != 0)
-		return;
-	if (use_changes(c, &(struct config_change){ .is_all = true }) == 0 && move_control_on_store(c->moves) == 0)
-		state_saver_on_change(c->saver);
-	send_orders(c);
+	if (n > 0 && code == 0)
+		use_own_changes(c);
 }
 
 #define DUPLICATE "duplicate-address"
@@ -450,6 +466,7 @@ static void on_tend(uv_timer_t *timer)
 	save_seen(c);
 	tell_ejections(c);
 	tend_attachments(c);
+	vm_runs_tend(&c->runs);
 	if (c->snat.orders.n > 0) { // a VM's packets come after its leases
 		uv_timer_start(timer, on_tend, ORDERS_MS, 0);
 		return;
@@ -502,6 +519,8 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 	const bool has_arrival = move_control_merge(c->moves, &u->changes);
 	attach_guard_on_update(&c->attachments, &c->store, &u->changes, uv_now(c->loop));
 	code = store_apply_update(&c->store, &u->changes, is_snapshot, u->to_version);
+	if (code == 0 && change.is_all)
+		code = vm_runs_correct_store(&c->runs);
 	if (code == 0)
 		code = use_changes(c, &change);
 	if (code == 0)
@@ -554,7 +573,7 @@ static void load_last(struct control *c)
 		log_warn("last-config-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
 		return;
 	}
-	if (use_store(c, &(struct config_change){ .is_all = true }) == 0) {
+	if (vm_runs_correct_store(&c->runs) == 0 && use_store(c, &(struct config_change){ .is_all = true }) == 0) {
 		if (snat_control_load(&c->snat, &leases, unseen_ms(&leases), uv_now(c->loop)) != 0)
 			log_warn("last-leases-not-used", "text=\"out of memory\"");
 		log_info("last-config-used", "version=%llu vips=%u dips=%u leases=%u", (unsigned long long)c->store.version,
@@ -638,7 +657,7 @@ static void fill_direct(const struct control *c, struct node_status *status)
 static void fill_counters(const struct control *c, struct node_status *status)
 {
 	const uint32_t max =
-		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 2 * FASTPATH_VIPS_SHOWN;
+		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 1 + 2 * FASTPATH_VIPS_SHOWN;
 	status->counters = memory_array(max, sizeof *status->counters);
 	if (status->counters == NULL)
 		return;
@@ -651,6 +670,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	n += MOVE_N_COUNTERS;
 	prober_read_counters(c->prober, status->counters + n);
 	n += PROBER_N_COUNTERS;
+	status->counters[n++] = counter_of_agent(AGENT_changes_deferred, "", c->runs.deferred.n);
 	status->n_counters = n;
 	fill_direct(c, status);
 }
@@ -690,6 +710,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	send_orders(c);
 	ejections_forget(&c->ejections, false);
 	prober_on_link(c->prober, is_up);
+	vm_runs_on_link(&c->runs, is_up);
 	if (!is_up)
 		capture_node_on_link_down(c->capture);
 	if (!is_up && c->snat.leases.n > 0)
@@ -734,7 +755,7 @@ static int start_socket(struct control *c, uv_loop_t *loop, struct error *err)
 		.path = c->config->local_socket,
 		.host = c->config->node.name,
 		.store = &c->store,
-		.link = c->link,
+		.runs = &c->runs,
 		.on_status_request = on_status_request,
 		.judge_interface = judge_interface,
 		.user = c,
@@ -793,6 +814,10 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 	*c = (struct control){ .config = config, .dir = dir, .dp = dp, .handles = handles, .loop = loop };
 	c->troubles.link = &c->link;
 	store_init(&c->store);
+	c->runs = (struct vm_runs){
+		.loop = loop, .dir = dir, .store = &c->store, .troubles = &c->troubles, .on_store = on_deferred, .user = c
+	};
+	vm_runs_load(&c->runs);
 	snat_control_init(&c->snat,
 	                  &(struct snat_control_config){ .host = config->node.name,
 	                                                 .dp = dp,
@@ -827,6 +852,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 	}
 	if (code == 0) {
 		manager_link_learn(c->link, &c->store); // that was kept
+		c->runs.link = c->link;
 		c->macs = (struct mac_learner){ .dp = dp, .link = c->link };
 		c->attachments = (struct attach_guard){ .link = c->link, .troubles = &c->troubles, .host = config->node.name };
 		code = start_socket(c, loop, err);
@@ -848,6 +874,7 @@ static void on_handle_closed(uv_handle_t *handle)
 	if (--c->n_open_handles > 0)
 		return;
 	agent_config_destroy(c->spare);
+	vm_runs_fini(&c->runs);
 	store_fini(&c->store);
 	snat_control_fini(&c->snat);
 	memory_free(c);

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/model/schema.h"
 #include "hostagent/core/config/config.h"
 
 #define TICK_MS 50
@@ -75,7 +76,7 @@ static int check_interfaces(const struct local_socket *s, const struct change_li
 	char buf[CAUSE_BYTES];
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
-		const char *refusal = c->is_delete || c->key.kind != OBJECT_DIP
+		const char *refusal = c->is_delete || c->key.kind != OBJECT_DIP || c->dip.move.step == MOVE_STOP
 		                          ? NULL
 		                          : s->config.judge_interface(c->dip.interface, buf, s->config.user);
 		if (refusal != NULL)
@@ -123,6 +124,8 @@ static bool is_attached_so(const struct dip_info *info, struct dip_info wanted)
 	if (info == NULL)
 		return false;
 	wanted.outside_slot = info->outside_slot;
+	wanted.rank = info->rank;
+	wanted.declared = info->declared;
 	wanted.move = info->move;
 	return dip_info_equal(info, &wanted);
 }
@@ -130,8 +133,7 @@ static bool is_attached_so(const struct dip_info *info, struct dip_info wanted)
 // Is the DIP at an interface of this host, or does it stand by at one?
 static bool has_interface(const struct dip_info *info, const char *host)
 {
-	return info != NULL && (strcmp(info->host, host) == 0 ||
-	                        (strcmp(info->move.other_host, host) == 0 && info->move.other_interface[0] != '\0'));
+	return info != NULL && dip_info_interface_on(info, host)[0] != '\0';
 }
 
 static bool shows_dip(const struct dip_info *info, const struct change *c, const char *host)
@@ -156,6 +158,15 @@ static bool store_shows(const struct store *store, const struct change_list *cha
 	return true;
 }
 
+// The managers decide what a start or stop comes to, so only the version tells.
+static bool is_applied(const struct local_socket *s, const struct request *r)
+{
+	const struct change *first = &r->changes.items[0];
+	if (!first->is_delete && move_is_start_or_stop(&first->dip.move))
+		return s->config.store->version >= r->version;
+	return store_shows(s->config.store, &r->changes, s->config.host);
+}
+
 // Answers what is shown by the store, or has waited for long enough; says whether any is left.
 static bool answer_decided(struct local_socket *s)
 {
@@ -164,7 +175,7 @@ static bool answer_decided(struct local_socket *s)
 		struct request *r = &s->requests[i];
 		if (r->socket == NULL || !r->is_decided)
 			continue;
-		if (store_shows(s->config.store, &r->changes, s->config.host) || uv_now(s->loop) >= r->deadline_ms)
+		if (is_applied(s, r) || uv_now(s->loop) >= r->deadline_ms)
 			reply_version(r);
 		else
 			is_any_left = true;
@@ -201,8 +212,12 @@ static void on_leader_reply(struct message *reply, const struct error *err, void
 static void on_command(struct local_socket *s, struct conn *c, struct message *m)
 {
 	struct error err = { 0 };
-	if (local_command_check(&m->changes, s->config.host, s->config.store, &err) != 0 ||
-	    check_interfaces(s, &m->changes, &err) != 0) {
+	const int refusal = local_command_check(&m->changes, s->config.host, s->config.store, &err);
+	// Only the managers know the addresses of stopped VMs.
+	const bool may_be_stopped = refusal == ERR_NOT_FOUND && m->changes.n == 1 &&
+	                            manager_link_is_up(s->config.runs->link) &&
+	                            manager_link_schema(s->config.runs->link) >= SCHEMA_OWNERS;
+	if ((refusal != 0 && !may_be_stopped) || check_interfaces(s, &m->changes, &err) != 0) {
 		(void)conn_send_error(c, m->request_id, &err);
 		return;
 	}
@@ -213,14 +228,14 @@ static void on_command(struct local_socket *s, struct conn *c, struct message *m
 		return;
 	}
 	*r = (struct request){ .socket = s, .conn = c, .id = m->request_id };
-	int code = manager_link_request(s->config.link, m, LOCAL_COMMAND_MS, on_leader_reply, r);
+	bool is_done;
+	const int code = vm_runs_submit(s->config.runs, m, on_leader_reply, r, &is_done, &err);
 	r->changes = m->changes;
 	memset(&m->changes, 0, sizeof m->changes);
-	if (code == 0)
-		return;
-	error_set(&err, (enum error_code)code, "the command cannot be passed on: %s",
-	          error_code_name((enum error_code)code));
-	reply_error(r, &err);
+	if (code != 0)
+		reply_error(r, &err);
+	else if (is_done)
+		reply_version(r);
 }
 
 // ---- Connections ----

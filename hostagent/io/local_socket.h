@@ -3,18 +3,18 @@
 // Answered: STATUS_REQUEST; COMMAND_REQUEST with puts and deletes of DIPs of this host (an empty host name becomes this
 // host's), which goes to the leader. The reply to a command is given when this agent has the new configuration, too (or
 // LOCAL_APPLY_MS later), so that who attached a VM may start it. All else is an error. The socket is root's (0600).
+// A start or stop that waits for a leader (vm_runs.h) is answered at once, with version 0.
 // Limits: LOCAL_CONNS_MAX connections, LOCAL_REQUESTS_MAX commands under way.
 // Threads: everything on the thread of its uv loop.
 #pragma once
 
 #include <uv.h>
 
-#include "common/io/manager_link.h"
 #include "common/model/objects/store.h"
+#include "hostagent/io/vm_runs.h"
 
 #define LOCAL_CONNS_MAX 64
 #define LOCAL_REQUESTS_MAX 64
-#define LOCAL_COMMAND_MS 8000
 #define LOCAL_APPLY_MS 2000
 
 struct local_socket;
@@ -23,7 +23,7 @@ struct local_socket_config {
 	const char *path;
 	const char *host; // this host's name
 	const struct store *store;
-	struct manager_link *link;
+	struct vm_runs *runs;
 	void (*on_status_request)(struct node_status *status, void *user);
 	// Why no VM can have the interface, in buf of CAUSE_BYTES; NULL: one can.
 	const char *(*judge_interface)(const char *interface, char *buf, void *user);

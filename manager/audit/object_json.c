@@ -54,9 +54,10 @@ static json_t *make_document(const struct record *record, const void *object)
 static json_t *make_dip(const struct dip_info *dip)
 {
 	char mac[MAC_TEXT_BYTES];
-	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*}", "host", dip->host, "vm", dip->vm, "interface", dip->interface,
-	                 "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via", make_addr(&dip->via),
-	                 "incoming", dip->move.is_incoming ? dip->move.other_host : NULL);
+	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*, s:o*}", "host", dip->host, "vm", dip->vm, "interface",
+	                 dip->interface, "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via",
+	                 make_addr(&dip->via), "incoming", dip->move.is_incoming ? dip->move.other_host : NULL, "stopped",
+	                 dip->is_stopped ? json_true() : NULL);
 }
 
 static json_t *make_policy(const struct dip_policy *p)
@@ -104,6 +105,7 @@ json_t *object_json_make(const struct change *c)
 		                 make_addr(&c->node.addr6), "encap_sources",
 		                 make_prefixes(c->node.encap_sources, c->node.n_encap_sources));
 	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
 	case OBJECT_MUX_DRAIN:

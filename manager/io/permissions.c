@@ -105,7 +105,7 @@ static int check_agent_change(const struct identity *who, const struct change *c
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_info *dip = NULL;
 	if (c->key.kind == OBJECT_DIP)
-		dip = c->is_delete ? store_lookup_dip(store, &c->key.addr) : &c->dip;
+		dip = c->is_delete ? store_lookup_address(store, &c->key.addr) : &c->dip;
 	if (dip != NULL && strcmp(dip->host, who->name) == 0) // whether it may be taken from another host is for the rules
 		return 0;
 	if (dip != NULL && c->is_delete && dip_info_involves(dip, who->name)) // it leaves a move

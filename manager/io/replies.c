@@ -73,6 +73,18 @@ static int get_objects(const struct store *store, struct message *request, struc
 	return vip_context_get(store, &request->state_request.vip, dips.items, dips.n, ret_objects);
 }
 
+// Clients of 0.2.0 cannot read bindings, and would take a stopped VM for an attached one. Neither kind owns memory.
+static void hide_owners(struct change_list *objects)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < objects->n; i++) {
+		const struct change *c = &objects->items[i];
+		if (c->key.kind != OBJECT_BINDING && !(c->key.kind == OBJECT_DIP && c->dip.is_stopped))
+			memmove(&objects->items[n++], c, sizeof *c);
+	}
+	objects->n = n;
+}
+
 void replies_send_state(struct peer *p, struct message *request)
 {
 	const struct cluster_state *state = &p->server->machine.state;
@@ -83,6 +95,8 @@ void replies_send_state(struct peer *p, struct message *request)
 	}
 	const struct sight sight = peer_sight(p);
 	sight_filter_objects(&sight, request->state_request.wants_trust, &u.changes);
+	if (!request->state_request.wants_owners)
+		hide_owners(&u.changes);
 	server_send_update(p, request->request_id, &u);
 	change_list_fini(&u.changes);
 }

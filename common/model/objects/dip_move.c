@@ -15,6 +15,13 @@ bool dip_info_moves_with(const struct dip_info *dip, const char *host)
 	return (dip->move.other_host[0] != '\0' || dip->move.first_host[0] != '\0') && dip_info_involves(dip, host);
 }
 
+const char *dip_info_interface_on(const struct dip_info *dip, const char *host)
+{
+	if (strcmp(dip->host, host) == 0)
+		return dip->interface;
+	return strcmp(dip->move.other_host, host) == 0 ? dip->move.other_interface : "";
+}
+
 static void swap_names(char *a, char *b)
 {
 	char kept[NAME_BYTES];

@@ -15,6 +15,8 @@ enum move_step {
 	MOVE_LEAVE, // it is not here, and will not come
 	MOVE_DONE, // as of `number`, the host needs the DIP's flows no more
 	MOVE_DONE_ALL, // and the network does not send it the DIP's packets either
+	MOVE_START, // the VM starts at `interface` (manager/core/state/run_rules.h)
+	MOVE_STOP, // it has ended here, and keeps its address
 };
 
 // A VM may run on its new host before its flows have come, because one of the two agents is restarting.
@@ -38,7 +40,14 @@ struct dip_move {
 	uint8_t wait; // enum move_wait; only the agent of its host sets it, in its own store
 	bool is_incoming; // it has not switched since it was prepared
 	uint8_t step; // enum move_step
+	bool takes_interface; // of MOVE_START: the interface is this VM's for certain, so other attachments there are stale
+	bool may_defer; // of MOVE_START at an agent's socket: the VM ran here before, and may start without a leader
 };
+
+static inline bool move_is_start_or_stop(const struct dip_move *m)
+{
+	return m->step == MOVE_START || m->step == MOVE_STOP;
+}
 
 static inline bool move_is_same_preparation(uint64_t a, uint64_t b)
 {
@@ -57,6 +66,9 @@ bool dip_info_involves(const struct dip_info *dip, const char *host);
 
 // The same of a DIP that involves more hosts than one.
 bool dip_info_moves_with(const struct dip_info *dip, const char *host);
+
+// The interface that the DIP has on this host, or stands by at; "": none.
+const char *dip_info_interface_on(const struct dip_info *dip, const char *host);
 
 // The VM runs on `host`, which is its host or the other one, by the switch of this number.
 void dip_info_switch(struct dip_info *dip, const char *host, uint64_t number);

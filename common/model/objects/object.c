@@ -24,6 +24,13 @@ struct object_key object_key_of_manager(uint64_t id)
 	return key;
 }
 
+struct object_key object_key_of_binding(const struct ip_addr *vip, const struct ip_addr *dip)
+{
+	struct object_key key = object_key_of_addr(OBJECT_BINDING, vip);
+	ip_addr_format(dip, key.name);
+	return key;
+}
+
 struct object_key object_key_of_identity(enum object_kind kind, const struct identity *who)
 {
 	return (struct object_key){ .kind = kind, .addr = identity_id(who) };
@@ -69,7 +76,9 @@ static const struct field move_fields[] = {
 	{ .type = FIELD_TEXT, AT(dip_move, first_host) },
 	{ NUMBER(dip_move, wait), .most = MOVE_WAIT_EARLY },
 	{ .type = FIELD_FLAG, AT(dip_move, is_incoming) },
-	{ NUMBER(dip_move, step), .most = MOVE_DONE_ALL },
+	{ NUMBER(dip_move, step), .most = MOVE_STOP },
+	{ .type = FIELD_FLAG, AT(dip_move, takes_interface) },
+	{ .type = FIELD_FLAG, AT(dip_move, may_defer) },
 };
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
@@ -86,6 +95,9 @@ static const struct field dip_fields[] = {
 	{ NUMBER(dip_info, subnet_bits), .most = 32 },
 	{ NUMBER(dip_info, outside_slot), .most = OUTSIDE_SLOTS_MAX },
 	{ .type = FIELD_BLOCK, AT(dip_info, move), .record = &move_record },
+	{ .type = FIELD_FLAG, AT(dip_info, is_stopped) },
+	{ NUMBER(dip_info, rank) },
+	{ NUMBER(dip_info, declared) },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -105,6 +117,9 @@ static const struct field mark_fields[] = {
 	{ NUMBER(mark_info, family) },
 	{ .type = FIELD_TEXT, AT(mark_info, cause) },
 	{ .type = FIELD_TEXT, AT(mark_info, mux) },
+	{ .type = FIELD_TEXT, AT(mark_info, tenant) },
+	{ .type = FIELD_FLAG, AT(mark_info, is_disowned) },
+	{ .type = FIELD_FLAG, AT(mark_info, is_of_operator) },
 	{ UNKNOWN(mark_info) },
 };
 const struct record mark_record = { "a mark", RECORD(mark_fields) };
@@ -152,6 +167,23 @@ bool dip_info_equal(const struct dip_info *a, const struct dip_info *b)
 	return fields_equal(&dip_record, a, b);
 }
 
+void dip_info_stop(struct dip_info *dip)
+{
+	struct dip_move move = { .number = dip->move.number };
+	memcpy(move.first_host, dip->move.first_host, sizeof move.first_host);
+	memset(dip->interface, 0, sizeof dip->interface);
+	memset(dip->mac, 0, sizeof dip->mac);
+	dip->outside_slot = 0;
+	dip->move = move;
+	dip->is_stopped = true;
+}
+
+bool dip_info_is_same_card(const struct dip_info *a, const struct dip_info *b)
+{
+	return strcmp(a->vm, b->vm) == 0 &&
+	       (!dip_info_has_mac(a) || !dip_info_has_mac(b) || memcmp(a->mac, b->mac, sizeof a->mac) == 0);
+}
+
 bool manager_info_equal(const struct manager_info *a, const struct manager_info *b)
 {
 	return fields_equal(&manager_record, a, b);
@@ -177,6 +209,7 @@ const struct object_type *object_type_of(enum object_kind kind)
 		[OBJECT_UNHEALTHY] = { "unhealthy", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_HOST_GONE] = { "host-gone", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_MUX_DRAIN] = { "mux-drain", VALUE(mark_info, mark), NO_PARTS },
+		[OBJECT_BINDING] = { "binding", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_VIP_DIVERT] = { "vip-divert", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_VIP_BLACKHOLE] = { "vip-blackhole", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_MANAGER] = { "manager", VALUE(manager_info, manager), NO_PARTS },
@@ -290,4 +323,13 @@ bool change_is_policy_of_attachment(const struct change_list *list, uint32_t i)
 	const struct change *c = &list->items[i];
 	return i > 0 && c->key.kind == OBJECT_DIP_POLICY && c[-1].key.kind == OBJECT_DIP && !c[-1].is_delete &&
 	       ip_addr_equal(&c->key.addr, &c[-1].key.addr);
+}
+
+struct change change_of_step(const struct dip_info *dip, const char *host, enum move_step step)
+{
+	struct change c = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip),
+		                .dip = { .dip = dip->dip, .move.step = (uint8_t)step } };
+	memcpy(c.dip.vm, dip->vm, sizeof c.dip.vm);
+	(void)text_copy(c.dip.host, sizeof c.dip.host, host);
+	return c;
 }

@@ -35,6 +35,7 @@ enum object_kind {
 	OBJECT_UNHEALTHY, // key: the DIP's address, and the endpoint whose probe fails (endpoint_key_format), or "" for its VM's port
 	OBJECT_HOST_GONE, // key: name of the host
 	OBJECT_MUX_DRAIN, // key: name of the mux
+	OBJECT_BINDING, // key: the VIP's address, and the DIP's as text
 	OBJECT_VIP_DIVERT = 50, // key: the VIP's address, and whose mark it is: VIP_MARK_OF_LEADER, or "" for an operator's
 	OBJECT_VIP_BLACKHOLE, // likewise
 	OBJECT_MANAGER = 40, // key: its number, as text
@@ -70,7 +71,9 @@ struct node_info { // a mux, or a host with its agent
 
 bool node_info_equal(const struct node_info *a, const struct node_info *b);
 
-struct dip_info { // a VM's address and where it is attached
+// A VM's address, which lasts until it is deleted, and its attachment, which lasts while the VM runs. The attachment is `interface`, `mac`,
+// `outside_slot` and the other host of a move. Of a stopped VM, `host` is where it ran last.
+struct dip_info {
 	struct ip_addr dip;
 	char host[NAME_BYTES];
 	char vm[NAME_BYTES];
@@ -85,6 +88,10 @@ struct dip_info { // a VM's address and where it is attached
 	uint8_t subnet_bits; // of the subnet that the gateway is in
 	uint16_t outside_slot; // the managers' own (outside.h); 0: none
 	struct dip_move move; // likewise, but for its step
+	// The managers' own, from SCHEMA_OWNERS on:
+	bool is_stopped; // it has no attachment
+	uint32_t rank; // DHCP gives a card its DIP of the lowest rank, which is the oldest
+	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
 	struct unknown_fields unknown;
 };
 
@@ -101,6 +108,12 @@ static inline bool dip_info_is_vhost_user(const struct dip_info *dip)
 }
 
 bool dip_info_equal(const struct dip_info *a, const struct dip_info *b);
+
+// Takes the attachment away.
+void dip_info_stop(struct dip_info *dip);
+
+// Can both be addresses of one card: have they one VM's name, and no different MACs?
+bool dip_info_is_same_card(const struct dip_info *a, const struct dip_info *b);
 
 #define MANAGER_ADDRESS_BYTES 64
 
@@ -123,6 +136,7 @@ bool manager_info_equal(const struct manager_info *a, const struct manager_info 
 //   OBJECT_MUX_DRAIN  the mux asks routers to send its traffic elsewhere (RFC 8326), and withdraws when none comes any more
 //   OBJECT_VIP_DIVERT     muxes ask routers to send the VIP's packets to where they are scrubbed (a BGP community)
 //   OBJECT_VIP_BLACKHOLE  no mux has a route for the VIP; goes before a divert
+//   OBJECT_BINDING        the VIP may use the DIP only while that belongs to the mark's tenant, or to the VIP's (docs/adr/019-owners.md)
 #define CAUSE_BYTES 96
 
 // Who has lost a host that is gone. From SCHEMA_ATTACHED on; marks made before have HOST_REACHED.
@@ -139,6 +153,9 @@ struct mark_info {
 	uint32_t family; // likewise: 4 or 6 where only the DIPs are meant whose packets come over IPv4 or IPv6; 0: all
 	char cause[CAUSE_BYTES]; // for people: "tcp 8080: connection refused"; may be ""
 	char mux[NAME_BYTES]; // of VIP_MARK_OF_LEADER: the only mux that is told of it; "": all are
+	char tenant[NAME_BYTES]; // of OBJECT_BINDING; "": the DIP had none
+	bool is_disowned; // likewise: the DIP has another owner, and counts as detached in this VIP
+	bool is_of_operator; // of OBJECT_DRAIN, from SCHEMA_OWNERS on: no tenant may end it
 	struct unknown_fields unknown;
 };
 
@@ -157,7 +174,8 @@ static inline bool object_is_for_muxes(enum object_kind kind)
 
 static inline bool object_is_mark(enum object_kind kind)
 {
-	return kind == OBJECT_DRAIN || kind == OBJECT_UNHEALTHY || kind == OBJECT_HOST_GONE || object_is_for_muxes(kind);
+	return kind == OBJECT_DRAIN || kind == OBJECT_UNHEALTHY || kind == OBJECT_HOST_GONE || kind == OBJECT_BINDING ||
+	       object_is_for_muxes(kind);
 }
 
 // Agents get these by tenant, and muxes not at all.
@@ -233,6 +251,7 @@ struct change_list {
 struct object_key object_key_of_addr(enum object_kind kind, const struct ip_addr *addr);
 struct object_key object_key_of_name(enum object_kind kind, const char *name);
 struct object_key object_key_of_manager(uint64_t id);
+struct object_key object_key_of_binding(const struct ip_addr *vip, const struct ip_addr *dip);
 struct object_key object_key_of_identity(enum object_kind kind, const struct identity *who);
 int object_key_compare(const struct object_key *a, const struct object_key *b); // by kind, address and name
 bool object_key_equal(const struct object_key *a, const struct object_key *b);
@@ -256,3 +275,6 @@ NODISCARD int change_list_append_all(struct change_list *list, struct change_lis
 
 // Is the i-th change the policy of the DIP that the change before it attaches? Only that way may a host set one.
 bool change_is_policy_of_attachment(const struct change_list *list, uint32_t i);
+
+// Asks for a step in the name of this host, for the DIP's VM.
+struct change change_of_step(const struct dip_info *dip, const char *host, enum move_step step);

@@ -59,6 +59,7 @@ static const struct kind kinds[] = {
 	{ OBJECT_MUX, offsetof(struct store, muxes) },
 	{ OBJECT_HOST, offsetof(struct store, hosts) },
 	{ OBJECT_DIP, offsetof(struct store, dips) },
+	{ OBJECT_DIP, offsetof(struct store, stopped) },
 	{ OBJECT_HISTORY, offsetof(struct store, histories) },
 	{ OBJECT_DRAIN, offsetof(struct store, drains) },
 	{ OBJECT_UNHEALTHY, offsetof(struct store, unhealthy) },
@@ -66,6 +67,7 @@ static const struct kind kinds[] = {
 	{ OBJECT_MUX_DRAIN, offsetof(struct store, mux_drains) },
 	{ OBJECT_VIP_DIVERT, offsetof(struct store, diverted_vips) },
 	{ OBJECT_VIP_BLACKHOLE, offsetof(struct store, blackholed_vips) },
+	{ OBJECT_BINDING, offsetof(struct store, bindings) },
 	{ OBJECT_MANAGER, offsetof(struct store, managers) },
 	{ OBJECT_GROUP, offsetof(struct store, groups) },
 	{ OBJECT_DIP_POLICY, offsetof(struct store, policies) },
@@ -75,12 +77,17 @@ static const struct kind kinds[] = {
 };
 enum { N_KINDS = sizeof kinds / sizeof *kinds };
 
+static struct store_array *array_at(const struct store *s, const struct kind *k)
+{
+	return (struct store_array *)((char *)(uintptr_t)s + k->array);
+}
+
 static struct store_array *array_of(const struct store *s, enum object_kind kind)
 {
 	const struct kind *k = kinds;
 	while (k->kind != kind)
 		CHECK(++k < kinds + N_KINDS);
-	return (struct store_array *)((char *)(uintptr_t)s + k->array);
+	return array_at(s, k);
 }
 
 static struct object_key key_of(enum object_kind kind, const void *object)
@@ -126,7 +133,7 @@ static bool objects_equal(enum object_kind kind, const void *a, const void *b)
 void store_fini(struct store *s)
 {
 	for (int k = 0; k < N_KINDS; k++) {
-		struct store_array *a = array_of(s, kinds[k].kind);
+		struct store_array *a = array_at(s, &kinds[k]);
 		for (uint32_t i = 0; i < a->n; i++)
 			destroy_object(kinds[k].kind, a->items[i]);
 		memory_free(a->items);
@@ -177,9 +184,12 @@ int store_apply(struct store *s, struct change *c)
 		apply_single(s, single, c);
 		return 0;
 	}
-	struct store_array *a = array_of(s, c->key.kind);
+	const bool is_dip = c->key.kind == OBJECT_DIP;
+	struct store_array *a = is_dip && !c->is_delete && c->dip.is_stopped ? &s->stopped : array_of(s, c->key.kind);
 	if (c->is_delete) {
 		array_remove(a, &c->key);
+		if (is_dip)
+			array_remove(&s->stopped, &c->key);
 		return 0;
 	}
 	const size_t size = object_type_of(c->key.kind)->size;
@@ -192,6 +202,8 @@ int store_apply(struct store *s, struct change *c)
 		object = memory_copy(change_object(c), size);
 	}
 	int code = object == NULL ? ERR_NO_MEMORY : array_put(a, &c->key, object);
+	if (is_dip && code == 0)
+		array_remove(a == &s->dips ? &s->stopped : &s->dips, &c->key);
 	if (size == 0 && code == 0)
 		c->owned = NULL;
 	else if (size > 0 && code != 0)
@@ -224,12 +236,17 @@ int store_apply_update(struct store *s, struct change_list *changes, bool is_sna
 	return 0;
 }
 
-static const void *lookup(const struct store *s, const struct object_key *key)
+static const void *array_lookup(const struct store_array *a, const struct object_key *key)
 {
 	bool found;
-	const struct store_array *a = array_of(s, key->kind);
 	uint32_t i = array_find(a, key, &found);
 	return found ? a->items[i] : NULL;
+}
+
+static const void *lookup(const struct store *s, const struct object_key *key)
+{
+	const void *object = array_lookup(array_of(s, key->kind), key);
+	return object == NULL && key->kind == OBJECT_DIP ? array_lookup(&s->stopped, key) : object;
 }
 
 const struct vip_config *store_lookup_vip(const struct store *s, const struct ip_addr *vip)
@@ -283,7 +300,42 @@ void store_complete_mac(const struct store *s, struct dip_info *dip)
 const struct dip_info *store_lookup_dip(const struct store *s, const struct ip_addr *dip)
 {
 	struct object_key key = object_key_of_addr(OBJECT_DIP, dip);
+	return array_lookup(&s->dips, &key);
+}
+
+const struct dip_info *store_lookup_address(const struct store *s, const struct ip_addr *dip)
+{
+	struct object_key key = object_key_of_addr(OBJECT_DIP, dip);
 	return lookup(s, &key);
+}
+
+const char *store_owner(const struct store *s, const struct ip_addr *dip)
+{
+	const struct dip_policy *p = store_lookup_policy(s, dip);
+	return p != NULL ? p->tenant : "";
+}
+
+const struct store_mark *store_binding_of(const struct store *s, const struct ip_addr *vip, uint32_t i)
+{
+	const struct object_key first = object_key_of_addr(OBJECT_BINDING, vip);
+	bool found;
+	const uint32_t at = array_find(&s->bindings, &first, &found) + i;
+	const struct store_mark *mark = at < s->bindings.n ? store_mark_at(&s->bindings, at) : NULL;
+	return mark != NULL && ip_addr_equal(&mark->key.addr, vip) ? mark : NULL;
+}
+
+bool store_is_disowned(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dip)
+{
+	if (s->bindings.n == 0 || store_binding_of(s, vip, 0) == NULL)
+		return false;
+	const struct object_key key = object_key_of_binding(vip, dip);
+	const struct store_mark *mark = lookup(s, &key);
+	return mark != NULL && mark->info.is_disowned;
+}
+
+const struct dip_info *store_lookup_member(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dip)
+{
+	return store_is_disowned(s, vip, dip) ? NULL : store_lookup_dip(s, dip);
 }
 
 const struct manager_info *store_lookup_manager(const struct store *s, uint64_t id)
@@ -429,7 +481,7 @@ int store_get_all(const struct store *s, struct change_list *ret_list)
 			code = append_object(s, &key, &list);
 	}
 	for (int k = 0; code == 0 && k < N_KINDS; k++) {
-		const struct store_array *a = array_of(s, kinds[k].kind);
+		const struct store_array *a = array_at(s, &kinds[k]);
 		for (uint32_t i = 0; code == 0 && i < a->n; i++) {
 			struct object_key key = key_of(kinds[k].kind, a->items[i]);
 			code = append_object(s, &key, &list);
@@ -452,8 +504,8 @@ bool store_equal(const struct store *a, const struct store *b)
 	    !cluster_settings_equal(&a->settings, &b->settings) || !cluster_keys_equal(&a->keys, &b->keys))
 		return false;
 	for (int k = 0; k < N_KINDS; k++) {
-		const struct store_array *x = array_of(a, kinds[k].kind);
-		const struct store_array *y = array_of(b, kinds[k].kind);
+		const struct store_array *x = array_at(a, &kinds[k]);
+		const struct store_array *y = array_at(b, &kinds[k]);
 		if (x->n != y->n)
 			return false;
 		for (uint32_t i = 0; i < x->n; i++)

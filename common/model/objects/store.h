@@ -36,7 +36,8 @@ struct store {
 	struct store_array vips; // struct vip_config *
 	struct store_array muxes; // struct node_info *
 	struct store_array hosts; // struct node_info *
-	struct store_array dips; // struct dip_info *
+	struct store_array dips; // struct dip_info *: those that are attached
+	struct store_array stopped; // and the addresses of stopped VMs, which muxes and agents are not sent
 	struct store_array histories; // struct vip_history *
 	struct store_array drains; // struct store_mark *, as the following ones
 	struct store_array unhealthy;
@@ -44,6 +45,7 @@ struct store {
 	struct store_array mux_drains;
 	struct store_array diverted_vips;
 	struct store_array blackholed_vips;
+	struct store_array bindings;
 	struct store_array managers; // struct manager_info *
 	struct store_array groups; // struct security_group *
 	struct store_array policies; // struct dip_policy *
@@ -71,7 +73,20 @@ const struct vip_config *store_match_vip(const struct store *s, const struct ip_
 const struct node_info *store_find_outside(const struct store *s, const struct ip_addr *addr);
 const struct node_info *store_lookup_mux(const struct store *s, const char *name);
 const struct node_info *store_lookup_host(const struct store *s, const char *name);
-const struct dip_info *store_lookup_dip(const struct store *s, const struct ip_addr *dip);
+const struct dip_info *store_lookup_dip(const struct store *s, const struct ip_addr *dip); // if it is attached
+const struct dip_info *store_lookup_address(const struct store *s, const struct ip_addr *dip); // attached or stopped
+
+// The DIP's tenant; "": it has none.
+const char *store_owner(const struct store *s, const struct ip_addr *dip);
+
+// Has the DIP passed to an owner whose VMs this VIP may not use?
+bool store_is_disowned(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dip);
+
+// The DIP as this VIP sees it. NULL: it is not attached, or disowned.
+const struct dip_info *store_lookup_member(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dip);
+
+// The i-th binding of the VIP, from 0; NULL after the last.
+const struct store_mark *store_binding_of(const struct store *s, const struct ip_addr *vip, uint32_t i);
 
 // Gives a DIP that says no MAC the one of its VM, if the VM has one at the same interface already, by this DIP or that of the other family.
 void store_complete_mac(const struct store *s, struct dip_info *dip);
@@ -169,6 +184,17 @@ static inline const struct manager_info *store_manager(const struct store *s, ui
 static inline const struct dip_info *store_dip(const struct store *s, uint32_t i)
 {
 	return s->dips.items[i];
+}
+
+// All addresses: the attached ones, then those of stopped VMs.
+static inline uint32_t store_n_addresses(const struct store *s)
+{
+	return s->dips.n + s->stopped.n;
+}
+
+static inline const struct dip_info *store_address(const struct store *s, uint32_t i)
+{
+	return i < s->dips.n ? s->dips.items[i] : s->stopped.items[i - s->dips.n];
 }
 
 static inline const struct security_group *store_group(const struct store *s, uint32_t i)

@@ -1,4 +1,4 @@
-// Whose an attached DIP is, which security groups it is a member of, and how much it may send. It ends with the attachment.
+// Whose a DIP is, which security groups it is a member of, and how much it may send. It ends with the address.
 //
 // It is an object of its own because all hosts of the tenant need it, while an attachment concerns one host.
 #pragma once

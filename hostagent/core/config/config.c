@@ -75,14 +75,6 @@ static uint16_t port_lookup(const struct agent_config *c, const char *interface)
 	return AGENT_NO_PORT;
 }
 
-// The interface that the DIP has on this host, or stands by at; "": none.
-static const char *interface_here(const struct config_build *b, const struct dip_info *info)
-{
-	if (strcmp(info->host, b->host) == 0)
-		return info->interface;
-	return strcmp(info->move.other_host, b->host) == 0 ? info->move.other_interface : "";
-}
-
 // Interfaces that stay keep their slots, so that a running VM is not touched by what happens to others.
 static void keep_ports(const struct config_build *b)
 {
@@ -90,7 +82,7 @@ static void keep_ports(const struct config_build *b)
 	const struct store *store = b->store;
 	const struct agent_config *previous = b->previous;
 	for (uint32_t i = 0; i < store->dips.n; i++) {
-		const char *interface = interface_here(b, store_dip(store, i));
+		const char *interface = dip_info_interface_on(store_dip(store, i), b->host);
 		if (interface[0] == '\0')
 			continue;
 		uint16_t slot = port_lookup(previous, interface);
@@ -148,7 +140,8 @@ static void add_local_dips(struct config_build *b)
 			                         .subnet_bits = info->subnet_bits };
 		memcpy(dhcp->vm, info->vm, sizeof dhcp->vm);
 		uint16_t *first = &c->dhcp_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
-		*first = *first != 0 ? *first : (uint16_t)c->n_dips;
+		if (*first == 0 || info->rank < store_lookup_dip(store, &c->dips[*first - 1].dip)->rank)
+			*first = (uint16_t)c->n_dips;
 		config_map_insert(b, &c->local_dips, config_handle(b, &info->dip), dip->port);
 	}
 }

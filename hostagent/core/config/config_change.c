@@ -77,6 +77,7 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_CLUSTER:
 	case OBJECT_SETTINGS: c->is_all = true; break;
 	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
 	case OBJECT_MUX_DRAIN:

@@ -237,7 +237,7 @@ int lease_set_apply(struct lease_set *s, const struct lease_list *leases, enum l
 static bool is_detached(const struct lease_set *s, const struct store *store, const struct held_lease *h)
 {
 	struct ip_addr addr = addr_of(s, h->dip);
-	const struct dip_info *dip = store_lookup_dip(store, &addr);
+	const struct dip_info *dip = store_lookup_address(store, &addr);
 	return dip == NULL || (h->state == HELD_RETURNING && dip->move.number != 0 && strcmp(dip->host, s->host) != 0);
 }
 

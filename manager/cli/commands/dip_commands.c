@@ -26,6 +26,8 @@ struct dip_view {
 // "pending": its agent has not heard of it yet.
 static const char *find_state(const struct node_status *host, const struct dip_view *view)
 {
+	if (view->info->is_stopped)
+		return "stopped";
 	if (host == NULL || strcmp(host->state, "unreachable") == 0)
 		return "host-unreachable";
 	if (view->status == NULL)
@@ -50,7 +52,7 @@ static json_t *make_vips_json(const struct store *state, const struct ip_addr *d
 {
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < state->vips.n; i++)
-		if (vip_config_has_dip(store_vip(state, i), dip))
+		if (vip_config_has_dip(store_vip(state, i), dip) && !store_is_disowned(state, &store_vip(state, i)->vip, dip))
 			json_array_append_new(list, cli_json_addr(&store_vip(state, i)->vip));
 	return list;
 }
@@ -131,8 +133,8 @@ static json_t *format_drains(const json_t *drains)
 
 static bool has_any_via(const struct store *state)
 {
-	for (uint32_t i = 0; i < state->dips.n; i++)
-		if (dip_info_has_via(store_dip(state, i)))
+	for (uint32_t i = 0; i < store_n_addresses(state); i++)
+		if (dip_info_has_via(store_address(state, i)))
 			return true;
 	return false;
 }
@@ -140,14 +142,14 @@ static bool has_any_via(const struct store *state)
 // The column of vias is there only where somebody uses it.
 static void print_dips_text(const struct store *state, json_t *dips)
 {
-	for (uint32_t i = 0; i < state->dips.n; i++) {
+	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
 		json_t *row = json_array_get(dips, i);
 		char health_text[DIP_HEALTH_TEXT_BYTES];
-		struct dip_health health = dip_health_of_all(state, &store_dip(state, i)->dip);
+		struct dip_health health = dip_health_of_all(state, &store_address(state, i)->dip);
 		json_object_set_new(row, "vips", format_vips(json_object_get(row, "vips")));
 		json_object_set_new(row, "drained", format_drains(json_object_get(row, "drains")));
 		json_object_set_new(row, "health", json_string(dip_health_format(&health, true, health_text)));
-		json_object_set_new(row, "host", move_format_host(store_dip(state, i)));
+		json_object_set_new(row, "host", move_format_host(store_address(state, i)));
 	}
 	table_print_rows(has_any_via(state) ? "DIP VIA HOST VM INTERFACE MAC STATE <FLOWS VIPS DRAINED HEALTH"
 	                                    : "DIP HOST VM INTERFACE MAC STATE <FLOWS VIPS DRAINED HEALTH",
@@ -164,8 +166,8 @@ static enum status list_dips(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	json_t *list = json_array();
-	for (uint32_t i = 0; i < state->dips.n; i++) {
-		struct dip_view view = make_view(state, hosts, store_dip(state, i));
+	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
+		struct dip_view view = make_view(state, hosts, store_address(state, i));
 		json_t *row = make_dip_json(state, &view);
 		put_dhcp(row, view.info);
 		move_put(row, view.info);
@@ -181,8 +183,9 @@ static enum status list_dips(struct cli *cli, const char *operand)
 
 const struct command dip_commands[] = {
 	{ "dip", "list", NULL, 0, 0,
-	  "list the DIPs: where they are attached, their connections, which VIPs hold them, how they are", "dip list",
-	  list_dips },
+	  "list the DIPs, those of stopped VMs too: where they are attached, their connections, which VIPs hold them, how "
+	  "they are",
+	  "dip list", list_dips },
 	{ "dip", "show", "DIP", 0, 0, "show a DIP's tenant, security groups and limits, and what was refused last",
 	  "dip show 10.1.1.11", show_dip },
 	{ "dip", "set", "DIP", 0, POLICY_OPTIONS | OPTION_WAIT,

@@ -85,7 +85,7 @@ static enum status get_dip(struct cli *cli, const char *operand, const struct di
 		status = cli_get_state(cli, &state);
 	if (status != STATUS_DONE)
 		return status;
-	*ret_dip = store_lookup_dip(state, &addr);
+	*ret_dip = store_lookup_address(state, &addr);
 	if (*ret_dip != NULL)
 		return STATUS_DONE;
 	cli_complain("dip: %s is not attached", operand);
@@ -197,11 +197,13 @@ enum status show_dip(struct cli *cli, const char *operand)
 	const enum status status = get_dip(cli, operand, &dip);
 	if (status != STATUS_DONE)
 		return status;
-	if (client_ask_interface(cli->client, dip->host, dip->interface, &cli->nodes, &err) != 0)
+	if (!dip->is_stopped && client_ask_interface(cli->client, dip->host, dip->interface, &cli->nodes, &err) != 0)
 		return cli_report(&err);
 	const struct dip_policy *p = store_lookup_policy(&cli->state, &dip->dip);
-	json_t *refusals = make_refusals(&cli->nodes, &dip->dip);
+	json_t *refusals = dip->is_stopped ? json_array() : make_refusals(&cli->nodes, &dip->dip);
 	json_t *document = json_pack("{s:o, s:s, s:s}", "dip", cli_json_addr(&dip->dip), "vm", dip->vm, "host", dip->host);
+	if (dip->is_stopped)
+		json_object_set_new(document, "state", json_string("stopped"));
 	dip_walls_put(document, &cli->state, &dip->dip);
 	json_object_set_new(document, "egress_pps",
 	                    make_limit(p != NULL ? p->egress_pps : 0, cli->state.settings.egress_pps));

@@ -124,7 +124,7 @@ static void print_group(const struct cli *cli, const struct group_view *v)
 	json_t *members = json_array();
 	for (uint32_t i = 0; i < cli->state.policies.n; i++) {
 		const struct dip_policy *p = store_policy(&cli->state, i);
-		const struct dip_info *dip = store_lookup_dip(&cli->state, &p->dip);
+		const struct dip_info *dip = store_lookup_address(&cli->state, &p->dip);
 		if (dip != NULL && dip_policy_has_group(p, &v->group->id))
 			json_array_append_new(
 				members, json_pack("{s:o, s:s, s:s}", "dip", cli_json_addr(&p->dip), "vm", dip->vm, "host", dip->host));

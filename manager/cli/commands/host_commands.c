@@ -1,6 +1,9 @@
 // anantactl host ...: hosts, and attaching VMs on them.
+#include "manager/cli/commands/host_commands.h"
+
 #include <string.h>
 
+#include "common/model/objects/plain_step.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/commands/dip_walls.h"
 #include "manager/cli/commands/grant_commands.h"
@@ -11,6 +14,21 @@
 #include "manager/cli/views/host_nodes.h"
 
 // ---- attach and detach ----
+
+// Agents of 0.1.0 and 0.2.0 would not read a start or stop. One that does not answer fails the command itself.
+static void fit_to_agent(const struct cli *cli, const char *socket, struct change *c)
+{
+	struct error err = { 0 };
+	struct message reply = { 0 };
+	if (c->is_delete || !move_is_start_or_stop(&c->dip.move) ||
+	    client_ask(NULL, socket, cli->options->timeout_ms, &(struct message){ .type = MESSAGE_STATUS_REQUEST }, &reply,
+	               &err) != 0)
+		return;
+	const char *version = reply.type == MESSAGE_STATUS_REPLY ? reply.status.program_version : "";
+	if (strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0)
+		change_make_plain(c);
+	message_fini(&reply);
+}
 
 // To the leader, or to the agent of this very host, which asks the leader.
 static enum status send_dip_change(struct cli *cli, struct change *items, uint32_t n, uint64_t *ret_version)
@@ -32,6 +50,7 @@ static enum status send_dip_change(struct cli *cli, struct change *items, uint32
 		cli_complain("--agent-socket: must be an absolute path, got \"%.80s\"", socket);
 		return STATUS_USAGE;
 	}
+	fit_to_agent(cli, socket, &items[0]);
 	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, &err) != 0) {
 		error_prefix(&err, "agent at %s: ", socket);
 		return cli_report(&err);
@@ -54,6 +73,8 @@ static enum status report_dip(struct cli *cli, const struct ip_addr *dip, const 
 	if (cli->options->is_json)
 		document = json_pack("{s:s, s:s, s:s, s:I, s:O*}", "dip", text, "host", host, "result", what, "version",
 		                     (json_int_t)version, "vips", vips);
+	else if (version == 0)
+		printf("dip %s %s host %s (the managers have not been told yet)\n", text, what, host);
 	else
 		printf("dip %s %s host %s (version %llu)\n", text, what, host, (unsigned long long)version);
 	json_decref(vips);
@@ -110,14 +131,15 @@ static enum status read_gateway(const char *option, struct dip_info *dip)
 	return cli_parse_addr("--gateway", text, &dip->gateway);
 }
 
-static enum status read_dip(const struct options *o, const char *host, struct dip_info *dip)
+static enum status read_dip(const struct options *o, const char *host, const char *vm, struct dip_info *dip)
 {
 	struct error err = { 0 };
+	const bool is_start = dip->move.step == MOVE_START;
 	enum status status = read_host(o, host, dip->host);
 	if (status == STATUS_DONE)
-		status = copy_name("--name", options_get(o, OPTION_NAME), dip->vm, sizeof dip->vm);
+		status = copy_name(is_start ? "VM" : "--name", vm, dip->vm, sizeof dip->vm);
 	if (status == STATUS_DONE)
-		status = move_read_interface("host attach", o, dip);
+		status = move_read_interface(is_start ? "vm start" : "host attach", o, dip);
 	if (status == STATUS_DONE)
 		status = cli_parse_addr("--dip", options_get(o, OPTION_DIP), &dip->dip);
 	if (status == STATUS_DONE && options_has(o, OPTION_VIA))
@@ -175,15 +197,17 @@ static enum status ask_host(struct cli *cli, const struct dip_info *dip)
 }
 
 // The policy is in the same command, so that the VM is never there without its groups.
-static enum status attach(struct cli *cli, const char *host)
+static enum status put_dip(struct cli *cli, const char *host, const char *vm, enum move_step step)
 {
 	struct change changes[2] = { 0 };
 	struct dip_info *dip = &changes[0].dip;
 	const bool has_policy = options_has(cli->options, POLICY_OPTIONS);
 	uint64_t version = 0;
-	enum status status = read_dip(cli->options, host, dip);
+	dip->move = (struct dip_move){ .step = (uint8_t)step,
+		                           .takes_interface = options_has(cli->options, OPTION_TAKE_INTERFACE),
+		                           .may_defer = options_has(cli->options, OPTION_MAY_DEFER) };
+	enum status status = read_dip(cli->options, host, vm, dip);
 	changes[0].key = object_key_of_addr(OBJECT_DIP, &dip->dip);
-	dip->move.step = options_has(cli->options, OPTION_INCOMING) ? MOVE_PREPARE : MOVE_NONE;
 	if (status == STATUS_DONE && dip->move.step == MOVE_PREPARE &&
 	    options_has(cli->options, POLICY_OPTIONS | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY)) {
 		cli_complain(
@@ -206,6 +230,60 @@ static enum status attach(struct cli *cli, const char *host)
 	return status == STATUS_DONE && waits ? move_wait_ready(cli, dip, version) : status;
 }
 
+static enum status attach(struct cli *cli, const char *host)
+{
+	return put_dip(cli, host, options_get(cli->options, OPTION_NAME),
+	               options_has(cli->options, OPTION_INCOMING) ? MOVE_PREPARE : MOVE_NONE);
+}
+
+enum status start_vm(struct cli *cli, const char *vm)
+{
+	if (!options_has(cli->options, OPTION_MAY_DEFER) || options_has(cli->options, OPTION_AGENT_SOCKET))
+		return put_dip(cli, cli->options->operands[3], vm, MOVE_START);
+	cli_complain("--may-defer: needs --agent-socket");
+	return STATUS_USAGE;
+}
+
+// The managers ignore the stop of another VM. A person who has mistyped a name should hear of it.
+static enum status check_vm_of_dip(struct cli *cli, const struct dip_info *asked)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct store *state;
+	enum status status = cli_connect(cli);
+	if (status != STATUS_DONE || !may_ask(cli))
+		return status;
+	status = cli_get_state(cli, &state);
+	if (status != STATUS_DONE)
+		return status;
+	const struct dip_info *dip = store_lookup_address(state, &asked->dip);
+	ip_addr_format(&asked->dip, text);
+	if (dip == NULL)
+		cli_complain("dip: %s is not attached", text);
+	else if (strcmp(dip->vm, asked->vm) != 0 || (dip->move.number == 0 && strcmp(dip->host, asked->host) != 0))
+		cli_complain("dip: %s belongs to VM \"%s\" on host \"%s\"", text, dip->vm, dip->host);
+	else
+		return STATUS_DONE;
+	return STATUS_REFUSED;
+}
+
+enum status stop_vm(struct cli *cli, const char *vm)
+{
+	const char *host = cli->options->operands[3];
+	struct dip_info dip = { 0 };
+	uint64_t version = 0;
+	enum status status = read_host(cli->options, host, dip.host);
+	if (status == STATUS_DONE)
+		status = copy_name("VM", vm, dip.vm, sizeof dip.vm);
+	if (status == STATUS_DONE)
+		status = cli_parse_addr("--dip", options_get(cli->options, OPTION_DIP), &dip.dip);
+	if (status == STATUS_DONE && !options_has(cli->options, OPTION_AGENT_SOCKET))
+		status = check_vm_of_dip(cli, &dip);
+	struct change stop = change_of_step(&dip, dip.host, MOVE_STOP);
+	if (status == STATUS_DONE)
+		status = send_dip_change(cli, &stop, 1, &version);
+	return status != STATUS_DONE ? status : report_dip(cli, &dip.dip, host, "stopped on", version, NULL);
+}
+
 // The leader only knows "this DIP goes"; that it is this host's is looked up first. One that moves, or has moved, only leaves the host.
 static enum status check_host_of_dip(struct cli *cli, const char *host, struct change *delete)
 {
@@ -215,9 +293,9 @@ static enum status check_host_of_dip(struct cli *cli, const char *host, struct c
 	enum status status = cli_get_state(cli, &state);
 	if (status != STATUS_DONE)
 		return status;
-	const struct dip_info *info = store_lookup_dip(state, dip);
-	if (info != NULL && info->move.number != 0) {
-		*delete = move_make_step(info, host, MOVE_LEAVE);
+	const struct dip_info *info = store_lookup_address(state, dip);
+	if (info != NULL && !info->is_stopped && info->move.number != 0) {
+		*delete = change_of_step(info, host, MOVE_LEAVE);
 	} else if (info != NULL && strcmp(info->host, host) != 0) {
 		cli_complain("dip: %s is attached on host \"%s\", not on \"%s\"", ip_addr_format(dip, text), info->host, host);
 		status = STATUS_REFUSED;
@@ -249,7 +327,7 @@ static json_t *find_vips(const struct store *state, const struct ip_addr *dip)
 {
 	json_t *vips = json_array();
 	for (uint32_t i = 0; i < state->vips.n; i++)
-		if (vip_config_has_dip(store_vip(state, i), dip))
+		if (vip_config_has_dip(store_vip(state, i), dip) && !store_is_disowned(state, &store_vip(state, i)->vip, dip))
 			json_array_append_new(vips, cli_json_addr(&store_vip(state, i)->vip));
 	return vips;
 }
@@ -296,7 +374,8 @@ const struct command host_commands[] = {
 	  "what DHCP tells it; --incoming: it runs on another host, and its DIP moves with its first frame here",
 	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00", attach },
 	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
-	  "detach a VM from a host, or call off its move there", "host detach host1 --dip 10.1.1.11", detach },
+	  "delete a VM's address with its tenant and groups, or call off its move to this host",
+	  "host detach host1 --dip 10.1.1.11", detach },
 	{ "host", "evacuate", "HOST", 0, OPTION_WAIT,
 	  "give a host's VMs no new connections until they have moved; with --wait, return when none is left",
 	  "host evacuate host1 --wait", evacuate_host },

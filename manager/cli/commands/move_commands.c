@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "manager/cli/commands/dip_walls.h"
+#include "manager/cli/commands/host_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
@@ -26,15 +28,6 @@ enum status move_read_interface(const char *command, const struct options *o, st
 			"--vhost-user: \"%.80s\" is no absolute path of up to %zu of A-Z a-z 0-9 . _ - /, without //, . and ..",
 			path, size - 1);
 	return STATUS_USAGE;
-}
-
-struct change move_make_step(const struct dip_info *dip, const char *host, enum move_step step)
-{
-	struct change c = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip),
-		                .dip = { .dip = dip->dip, .move.step = (uint8_t)step } };
-	memcpy(c.dip.vm, dip->vm, sizeof c.dip.vm);
-	(void)text_copy(c.dip.host, sizeof c.dip.host, host);
-	return c;
 }
 
 static const char *name_or_null(const char *name)
@@ -136,7 +129,8 @@ static enum status find_vm(struct cli *cli, const struct store *state, const cha
 	}
 	if (*ret_dip != NULL)
 		return STATUS_DONE;
-	cli_complain("vm move: no VM \"%.80s\" is attached%s", vm, has_dip ? " with that DIP" : "");
+	cli_complain("vm move: no VM \"%.80s\" is attached%s; a stopped one moves with `anantactl vm start`", vm,
+	             has_dip ? " with that DIP" : "");
 	return STATUS_REFUSED;
 }
 
@@ -148,9 +142,9 @@ static int list_steps(const struct store *state, const struct dip_info *from, co
 		const struct dip_info *dip = store_dip(state, i);
 		if (strcmp(dip->host, from->host) != 0 || strcmp(dip->interface, from->interface) != 0)
 			continue;
-		struct change steps[] = { move_make_step(dip, to->host, MOVE_PREPARE),
-			                      move_make_step(dip, to->host, MOVE_SWITCH),
-			                      move_make_step(dip, from->host, MOVE_LEAVE) };
+		struct change steps[] = { change_of_step(dip, to->host, MOVE_PREPARE),
+			                      change_of_step(dip, to->host, MOVE_SWITCH),
+			                      change_of_step(dip, from->host, MOVE_LEAVE) };
 		const size_t n = strcmp(from->host, to->host) != 0 ? 3 : 1;
 		memcpy(steps[0].dip.interface, to->interface, sizeof to->interface);
 		json_array_append_new(dips, cli_json_addr(&dip->dip));
@@ -296,8 +290,18 @@ enum status evacuate_host(struct cli *cli, const char *host)
 }
 
 const struct command vm_commands[] = {
+	{ "vm", "start", "VM HOST", OPTION_DIP,
+	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
+	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_TAKE_INTERFACE | OPTION_MAY_DEFER | OPTION_WAIT,
+	  "attach a VM that starts, on any host; its address keeps the options that are left out; --take-interface: stop "
+	  "other VMs that are recorded at its interface; --may-defer: it ran here before, and may start without a leader",
+	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", start_vm },
+	{ "vm", "stop", "VM HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
+	  "detach a VM that has ended; it keeps its address, tenant, groups and leases",
+	  "vm stop vm1-1 host1 --dip 10.1.1.11", stop_vm },
 	{ "vm", "move", "VM HOST", 0, OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_DIP | OPTION_WAIT,
-	  "move the DIPs of a VM that is stopped, and starts on another host, with their leases, groups and endpoints",
+	  "move the attached DIPs of a VM that has ended, and starts on another host, with their leases, groups and "
+	  "endpoints",
 	  "vm move vm1-1 host2 --interface vnet3", move_vm },
 	{ 0 },
 };

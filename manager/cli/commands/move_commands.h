@@ -6,9 +6,6 @@
 // --interface or --vhost-user, into dip->interface. `command` is named in complaints.
 NODISCARD enum status move_read_interface(const char *command, const struct options *o, struct dip_info *dip);
 
-// The change by which a host, whose name is valid, takes a step.
-struct change move_make_step(const struct dip_info *dip, const char *host, enum move_step step);
-
 // Adds "move" to a DIP's row, if other hosts have a part in it.
 void move_put(json_t *row, const struct dip_info *dip);
 

@@ -25,7 +25,7 @@ static const char *format_ports(const struct lease *lease, char buf[PORTS_TEXT_B
 
 static json_t *make_lease(const struct store *state, const struct lease *lease)
 {
-	const struct dip_info *info = store_lookup_dip(state, &lease->dip);
+	const struct dip_info *info = store_lookup_address(state, &lease->dip);
 	return json_pack("{s:o, s:i, s:i, s:o, s:s?, s:s?, s:o, s:o, s:I}", "vip", cli_json_addr(&lease->vip), "first_port",
 	                 (int)lease->first_port, "last_port", (int)last_port(lease), "dip", cli_json_addr(&lease->dip),
 	                 "host", info != NULL ? info->host : NULL, "vm", info != NULL ? info->vm : NULL, "since",

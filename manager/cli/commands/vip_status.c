@@ -105,7 +105,7 @@ static json_t *make_unable(const struct store *state, const struct vip_config *v
 			for (uint32_t before = 0; before < i; before++)
 				is_listed = is_listed || endpoint_lookup_dip(&vip->endpoints[before], dip) != NULL;
 			const struct store_mark *closed = store_lookup_closed_port(state, dip);
-			if (is_listed || (wants_detached ? store_lookup_dip(state, dip) != NULL : closed == NULL))
+			if (is_listed || (wants_detached ? store_lookup_member(state, &vip->vip, dip) != NULL : closed == NULL))
 				continue;
 			json_t *item = wants_detached ? json_object() : dip_health_make_mark(closed);
 			json_object_set_new(item, "dip", cli_json_addr(dip));

@@ -305,18 +305,24 @@ static int get_objects(struct client *c, const struct message *m, struct store *
 
 int client_get_state(struct client *c, struct store *ret_state, struct error *err)
 {
-	return get_objects(c, &(struct message){ .type = MESSAGE_STATE_REQUEST }, ret_state, err);
+	return get_objects(c, &(struct message){ .type = MESSAGE_STATE_REQUEST, .state_request.wants_owners = true },
+	                   ret_state, err);
 }
 
 int client_get_trust(struct client *c, struct store *ret_state, struct error *err)
 {
-	return get_objects(c, &(struct message){ .type = MESSAGE_STATE_REQUEST, .state_request.wants_trust = true },
+	return get_objects(c,
+	                   &(struct message){ .type = MESSAGE_STATE_REQUEST,
+	                                      .state_request.wants_owners = true,
+	                                      .state_request.wants_trust = true },
 	                   ret_state, err);
 }
 
 int client_get_vip_context(struct client *c, const struct vip_config *vip, struct store *ret_state, struct error *err)
 {
-	struct message m = { .type = MESSAGE_STATE_REQUEST, .state_request.vip = vip->vip };
+	struct message m = { .type = MESSAGE_STATE_REQUEST,
+		                 .state_request.wants_owners = true,
+		                 .state_request.vip = vip->vip };
 	uint32_t n_dips = vip_config_has_vm(vip);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n_dips += vip->endpoints[i].n_dips;

@@ -46,8 +46,8 @@ static void offer_objects(const char *typed, const struct store *state, const ch
 	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; strcmp(kind, "vip") == 0 && i < state->vips.n; i++)
 		offer(typed, ip_addr_format(&store_vip(state, i)->vip, text));
-	for (uint32_t i = 0; strcmp(kind, "dip") == 0 && i < state->dips.n; i++)
-		offer(typed, ip_addr_format(&store_dip(state, i)->dip, text));
+	for (uint32_t i = 0; strcmp(kind, "dip") == 0 && i < store_n_addresses(state); i++)
+		offer(typed, ip_addr_format(&store_address(state, i)->dip, text));
 	for (uint32_t i = 0; strcmp(kind, "mux") == 0 && i < state->muxes.n; i++)
 		offer(typed, store_mux(state, i)->name);
 	for (uint32_t i = 0; strcmp(kind, "host") == 0 && i < state->hosts.n; i++)

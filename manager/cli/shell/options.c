@@ -66,7 +66,9 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--outside ADDRESS[,ADDRESS]",
 	                                             "--outside-ports N",
 	                                             "--incoming",
-	                                             "--max-mb N" };
+	                                             "--max-mb N",
+	                                             "--take-interface",
+	                                             "--may-defer" };
 
 static unsigned bit_index(uint64_t bit)
 {

@@ -70,9 +70,11 @@ enum option_bit {
 	OPTION_OUTSIDE_PORTS = 1ull << 57,
 	OPTION_INCOMING = 1ull << 58, // has no value
 	OPTION_MAX_MB = 1ull << 59,
+	OPTION_TAKE_INTERFACE = 1ull << 60, // has no value
+	OPTION_MAY_DEFER = 1ull << 61, // likewise
 };
 
-#define OPTION_BITS 60
+#define OPTION_BITS 62
 #define FILES_MAX 256 // that -f may name
 
 struct options {

@@ -44,6 +44,8 @@ static const struct finding_kind findings_kinds[] = {
 	{ "certificate-expired", FAIL, SUBJECT_CERTIFICATES, "issue a new one with `anantactl pki issue`" },
 	{ "attachment-undone", FAIL, SUBJECT_HOSTS,
 	  "the host needs this interface itself: attach the DIP to the VM's own, or detach it" },
+	{ "start-refused", FAIL, SUBJECT_HOSTS,
+	  "the VM started without a leader: stop it, or remove the cause of the refusal" },
 	{ "interface-refused", FAIL, SUBJECT_HOSTS,
 	  "attach the DIP to the VM's own interface: `anantactl host attach --interface`" },
 	{ "refused", FAIL, SUBJECT_CERTIFICATES,

@@ -5,11 +5,33 @@
 #include <unistd.h>
 
 #include "manager/cli/status/summary.h"
+#include "manager/core/state/addr_list.h"
 
 bool status_view_has_colours(void)
 {
 	const char *no = getenv("NO_COLOR");
 	return isatty(STDOUT_FILENO) && (no == NULL || no[0] == '\0');
+}
+
+// VIPs that use a DIP of another tenant: an operator wrote the pair, or it is older than SCHEMA_OWNERS. That is no fault.
+static json_t *make_foreign_dips(const struct store *state)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; state != NULL && state->policies.n > 0 && i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		struct addr_list dips = { 0 };
+		const int code = addr_list_of_dips(vip, &dips);
+		for (uint32_t k = 0; code == 0 && k < dips.n; k++) {
+			const char *owner = store_owner(state, &dips.items[k]);
+			if (owner[0] != '\0' && strcmp(owner, vip->tenant) != 0 &&
+			    !store_is_disowned(state, &vip->vip, &dips.items[k]))
+				json_array_append_new(list,
+				                      json_pack("{s:o, s:s, s:o, s:s}", "vip", cli_json_addr(&vip->vip), "tenant",
+				                                vip->tenant, "dip", cli_json_addr(&dips.items[k]), "owner", owner));
+		}
+		addr_list_fini(&dips);
+	}
+	return list;
 }
 
 // ---- text ----
@@ -65,6 +87,21 @@ static void print_vips(const struct status_summary *s, FILE *out)
 		        s->n_vips - s->n_vips_whole - s->n_vips_down, s->n_vips_down);
 }
 
+static void print_foreign_dips(const struct store *state, FILE *out)
+{
+	json_t *list = make_foreign_dips(state);
+	const size_t n = json_array_size(list);
+	for (size_t i = 0; i < n && i < FINDINGS_SHOWN_PER_KIND; i++) {
+		const json_t *pair = json_array_get(list, i);
+		fprintf(out, "%-14svip %s of %s uses %s of %s\n", i == 0 ? "foreign dips" : "",
+		        json_string_value(json_object_get(pair, "vip")), json_string_value(json_object_get(pair, "tenant")),
+		        json_string_value(json_object_get(pair, "dip")), json_string_value(json_object_get(pair, "owner")));
+	}
+	if (n > FINDINGS_SHOWN_PER_KIND)
+		fprintf(out, "%-14sand %zu more; `-o json` has all\n", "", n - FINDINGS_SHOWN_PER_KIND);
+	json_decref(list);
+}
+
 void status_view_print(const struct status_facts *facts, const struct findings *findings, bool has_colours, FILE *out)
 {
 	struct status_summary s;
@@ -83,8 +120,12 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 			fprintf(out, "bgp           %u of %u sessions up\n", s.n_sessions_up, s.n_sessions);
 		fputs("hosts         ", out);
 		print_tally(&s.hosts, " ", out);
-		fprintf(out, "dips          %u attached\nvips          ", s.n_dips);
+		fprintf(out, "dips          %u attached", s.n_dips);
+		if (facts->state->stopped.n > 0)
+			fprintf(out, ", %u stopped", facts->state->stopped.n);
+		fputs("\nvips          ", out);
 		print_vips(&s, out);
+		print_foreign_dips(facts->state, out);
 	}
 	if (s.certificate_days != UINT64_MAX)
 		fprintf(out, "certificates  the first ends in %llu day%s, that of %s\n", (unsigned long long)s.certificate_days,
@@ -135,6 +176,7 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	              s.leader != 0 ? json_integer((json_int_t)s.leader) : json_null(), "muxes",
 	              is_whole ? muxes : json_null(), "hosts", is_whole ? hosts : json_null(), "vips",
 	              is_whole ? vips : json_null(), "first_certificate", certificate, "programs", make_tally(&s.versions));
+	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
 	json_decref(muxes);
 	json_decref(hosts);
 	json_decref(vips);

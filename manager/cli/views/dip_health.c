@@ -11,15 +11,26 @@ void dip_health_find_gone(const struct store *state, const struct ip_addr *dip, 
 	h->is_route_gone = h->gone != NULL && strcmp(h->gone->key.name, store_lookup_dip(state, dip)->host) != 0;
 }
 
+struct dip_health dip_health_of_vip(const struct store *state, const struct ip_addr *vip, const struct ip_addr *dip)
+{
+	struct dip_health h = { .is_detached = store_lookup_member(state, vip, dip) == NULL,
+		                    .closed = store_lookup_closed_port(state, dip) };
+	dip_health_find_gone(state, dip, &h);
+	if (store_is_disowned(state, vip, dip))
+		h.why_detached = "it has another owner";
+	else if (h.is_detached && store_lookup_address(state, dip) != NULL)
+		h.why_detached = "its VM is stopped";
+	return h;
+}
+
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip)
 {
-	struct dip_health h = { .is_probed = endpoint->probe.type != PROBE_NONE };
+	struct dip_health h = dip_health_of_vip(state, vip, dip);
+	h.is_probed = endpoint->probe.type != PROBE_NONE;
 	h.unhealthy = store_lookup_unhealthy(state, dip, vip, endpoint);
 	h.n_unhealthy = h.unhealthy != NULL;
-	dip_health_find_gone(state, dip, &h);
-	h.closed = store_lookup_closed_port(state, dip);
-	h.is_detached = state->schema != 0 && store_lookup_dip(state, dip) == NULL; // 0: there is no state to look into
+	h.is_detached = state->schema != 0 && h.is_detached; // 0: there is no state to look into
 	return h;
 }
 
@@ -52,7 +63,8 @@ struct dip_health dip_health_of_all(const struct store *state, const struct ip_a
 			h.unhealthy = m;
 	}
 	for (uint32_t i = 0; i < state->vips.n && !h.is_probed; i++)
-		h.is_probed = is_probed_by(store_vip(state, i), dip);
+		h.is_probed = is_probed_by(store_vip(state, i), dip) &&
+		              store_lookup_member(state, &store_vip(state, i)->vip, dip) != NULL;
 	return h;
 }
 
@@ -85,7 +97,9 @@ static void format_unhealthy(const struct dip_health *h, bool names_endpoint, ch
 const char *dip_health_format(const struct dip_health *h, bool names_endpoint, char *buf)
 {
 	char time[UTC_TEXT_BYTES];
-	if (h->is_detached)
+	if (h->why_detached != NULL)
+		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "detached: %s", h->why_detached);
+	else if (h->is_detached)
 		(void)text_copy(buf, DIP_HEALTH_TEXT_BYTES, "detached");
 	else if (h->gone != NULL && h->is_route_gone)
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "routed to %s, host gone since %s", h->gone->key.name,

@@ -13,7 +13,11 @@ struct dip_health {
 	bool is_route_gone; // the latter
 	const struct store_mark *closed; // the port of its VM
 	bool is_detached;
+	const char *why_detached; // NULL: no VM has the address
 };
+
+// Of a DIP in this VIP, whatever its endpoints find.
+struct dip_health dip_health_of_vip(const struct store *state, const struct ip_addr *vip, const struct ip_addr *dip);
 
 void dip_health_find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h);
 

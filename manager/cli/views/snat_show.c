@@ -112,7 +112,8 @@ static int view_init(struct snat_view *v, const struct store *state, const struc
 	if (v->dips == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < v->n_dips; i++)
-		v->dips[i] = (struct dip_row){ .dip = &vip->snat_dips[i], .info = store_lookup_dip(state, &vip->snat_dips[i]) };
+		v->dips[i] =
+			(struct dip_row){ .dip = &vip->snat_dips[i], .info = store_lookup_address(state, &vip->snat_dips[i]) };
 	take_leases(v, leases);
 	for (uint32_t i = 0; i < nodes->n; i++)
 		take_node(v, &nodes->items[i]);

@@ -6,9 +6,7 @@
 
 const char *vm_address_trouble(const struct store *state, const struct vip_config *vip, char *buf)
 {
-	struct dip_health h = { .is_detached = store_lookup_dip(state, &vip->vm.dip) == NULL,
-		                    .closed = store_lookup_closed_port(state, &vip->vm.dip) };
-	dip_health_find_gone(state, &vip->vm.dip, &h);
+	struct dip_health h = dip_health_of_vip(state, &vip->vip, &vip->vm.dip);
 	return dip_health_word(&h) != NULL ? dip_health_format(&h, false, buf) : NULL;
 }
 

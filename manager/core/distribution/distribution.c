@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "manager/core/distribution/distribution_parts.h"
 #include "manager/core/distribution/host_tenants.h"
 #include "manager/core/state/addr_list.h"
@@ -77,14 +78,17 @@ static bool host_needs_vip(const struct cluster_state *s, const char *host, cons
 	if (vip == NULL)
 		return false;
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, host, &i)) != NULL;)
-		if (vip_config_has_dip(vip, &dip->dip) || cluster_state_history_has(s, addr, &dip->dip))
+		if ((vip_config_has_dip(vip, &dip->dip) || cluster_state_history_has(s, addr, &dip->dip)) &&
+		    !store_is_disowned(&s->store, addr, &dip->dip))
 			return true;
 	return false;
 }
 
-static bool is_fastpath_peer(const struct host_tenants *tenants, const struct vip_config *vip)
+static bool is_fastpath_peer(const struct store *store, const struct host_tenants *tenants,
+                             const struct vip_config *vip)
 {
-	return tenants->needs_vms && vip != NULL && vip_config_is_fastpath_vm(vip);
+	return tenants->needs_vms && vip != NULL && vip_config_is_fastpath_vm(vip) &&
+	       !store_is_disowned(store, &vip->vip, &vip->vm.dip);
 }
 
 static bool is_dip_of_host(const struct cluster_state *s, const char *host, const struct object_key *key)
@@ -111,7 +115,7 @@ static bool agent_needs(const struct cluster_state *s, const struct host_tenants
 	case OBJECT_MUX:
 	case OBJECT_HOST: return true;
 	case OBJECT_VIP:
-		return is_fastpath_peer(tenants, store_lookup_vip(&s->store, &key->addr)) ||
+		return is_fastpath_peer(&s->store, tenants, store_lookup_vip(&s->store, &key->addr)) ||
 		       host_needs_vip(s, host, &key->addr);
 	case OBJECT_HISTORY: return host_needs_vip(s, host, &key->addr);
 	case OBJECT_DIP: return is_dip_of_host(s, host, key) || has_via(s, key);
@@ -122,6 +126,7 @@ static bool agent_needs(const struct cluster_state *s, const struct host_tenants
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
 	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE: // the present generation says it
 	case OBJECT_GRANT:
@@ -149,7 +154,8 @@ static int append_touched(const struct distribution *d, const struct cluster_sta
 	if (object_is_of_trust(t->key.kind))
 		return needs_standing(d, &t->key) ? append_current(s, &t->key, list) : 0;
 	if (t->key.kind == OBJECT_DIP && needs_all_dips(d, &s->store))
-		return append_current(s, &t->key, list);
+		return store_lookup_dip(&s->store, &t->key.addr) != NULL ? append_current(s, &t->key, list)
+		                                                         : append_delete(&t->key, list);
 	if (object_is_of_tenant(t->key.kind) && tenants->n == 0)
 		return 0;
 	if (object_is_mark(t->key.kind) && (!object_is_for_muxes(t->key.kind) || d->audience != AUDIENCE_MUX))
@@ -266,11 +272,11 @@ static int list_vips_of_host(const struct cluster_state *s, const char *host, st
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, host, &i)) != NULL;) {
 		uint32_t k = 0;
 		for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &dip->dip, &k)) != NULL;)
-			if (addr_list_append(vips, &vip->vip) != 0)
+			if (!store_is_disowned(&s->store, &vip->vip, &dip->dip) && addr_list_append(vips, &vip->vip) != 0)
 				return ERR_NO_MEMORY;
 		k = 0;
 		for (const struct vip_history *h; (h = cluster_state_next_history(s, &dip->dip, &k)) != NULL;)
-			if (addr_list_append(vips, &h->vip) != 0)
+			if (!store_is_disowned(&s->store, &h->vip, &dip->dip) && addr_list_append(vips, &h->vip) != 0)
 				return ERR_NO_MEMORY;
 	}
 	addr_list_make_set(vips);
@@ -348,7 +354,7 @@ static int append_fastpath_peers(const struct cluster_state *s, const struct hos
 	for (uint32_t i = 0; i < s->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&s->store, i);
 		const struct object_key key = object_key_of_addr(OBJECT_VIP, &vip->vip);
-		if (is_fastpath_peer(tenants, vip) &&
+		if (is_fastpath_peer(&s->store, tenants, vip) &&
 		    !is_dip_of_host(s, tenants->host, &(struct object_key){ .kind = OBJECT_DIP, .addr = vip->vm.dip }) &&
 		    append_current(s, &key, list) != 0)
 			return ERR_NO_MEMORY;
@@ -396,14 +402,40 @@ static struct cluster_keys keys_for(const struct distribution *d, struct cluster
 	return keys;
 }
 
-// What differs from subscriber to subscriber: its keys, and the marks of VIPs that hold at one mux.
-static void personalise(const struct distribution *d, struct distribution_update *u)
+// An agent then opens no flow, sends no probe and applies no access list for them, whatever its version.
+static void leave_out_disowned(const struct store *store, struct vip_config *vip)
+{
+	uint32_t n = 0;
+	if (store_binding_of(store, &vip->vip, 0) == NULL)
+		return;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		if (!store_is_disowned(store, &vip->vip, &vip->snat_dips[i]))
+			vip->snat_dips[n++] = vip->snat_dips[i];
+	vip->n_snat_dips = n;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		struct endpoint *e = &vip->endpoints[i];
+		n = 0;
+		for (uint32_t k = 0; k < e->n_dips; k++)
+			if (!store_is_disowned(store, &vip->vip, &e->dips[k].dip))
+				e->dips[n++] = e->dips[k];
+		e->n_dips = n;
+	}
+	if (store_is_disowned(store, &vip->vip, &vip->vm.dip)) {
+		memory_free(vip->vm.access);
+		vip->vm = (struct vip_vm){ 0 };
+	}
+}
+
+// What differs from subscriber to subscriber: its keys, disowned DIPs, and the marks of VIPs that hold at one mux.
+static void personalise(const struct distribution *d, const struct store *store, struct distribution_update *u)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < u->changes.n; i++) {
 		struct change *c = &u->changes.items[i];
 		if (c->key.kind == OBJECT_KEYS && !c->is_delete)
 			c->keys = keys_for(d, c->keys);
+		if (c->key.kind == OBJECT_VIP && !c->is_delete && d->audience == AUDIENCE_AGENT)
+			leave_out_disowned(store, c->vip);
 		if (object_is_vip_mark(c->key.kind) && !c->is_delete && c->mark.mux[0] != '\0' &&
 		    strcmp(c->mark.mux, d->node) != 0) {
 			*c = (struct change){ .key = c->key, .is_delete = true };
@@ -460,7 +492,7 @@ int distribution_take_update(struct distribution *d, const struct cluster_state 
 		distribution_update_fini(&u);
 		return ERR_NO_MEMORY;
 	}
-	personalise(d, &u);
+	personalise(d, &s->store, &u);
 	next.has_all_dips = needs_all_dips(d, &s->store) && (d->has_all_dips || u.from_version == 0);
 	next.has_base = u.to_version > 0; // an update from version 0 would read as a snapshot
 	next.is_greeted = true;

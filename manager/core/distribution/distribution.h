@@ -10,7 +10,8 @@
 // Where hosts have keys of their own, an agent gets its own one, and a mux gets all DIPs, to know for which a host speaks. A program that
 // does not know such keys gets none. Of the objects of trust, nodes get the standings of managers.
 //
-// Drains go to nobody: the present generations say what they come to.
+// Drains go to nobody: the present generations say what they come to. To nodes, a stopped VM's DIP is detached, and to agents a disowned
+// DIP is not in its VIP.
 //
 // An update leads from one version to another; the subscriber acknowledges it when it has taken effect. At most one is
 // under way to a subscriber, and what changes meanwhile goes together into the next: so a slow one costs no memory here.

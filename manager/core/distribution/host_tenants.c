@@ -96,6 +96,8 @@ int host_tenants_init(struct host_tenants *t, const struct cluster_state *s, con
 			return ERR_NO_MEMORY;
 		uint32_t k = 0;
 		for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &dip->dip, &k)) != NULL;) {
+			if (store_is_disowned(&s->store, &vip->vip, &dip->dip))
+				continue;
 			t->needs_vms = t->needs_vms || (vip_config_is_fastpath_vm(vip) && s->store.settings.fastpath_is_on &&
 			                                s->store.settings.n_fastpath > 0);
 			if (s->store.policies.n > 0 && vip_config_has_access_lists(vip) && add(t, vip->tenant) != 0)

@@ -32,13 +32,15 @@ bool sight_has_vip(const struct sight *s, const struct ip_addr *vip)
 bool sight_has_dip(const struct sight *s, const struct ip_addr *dip)
 {
 	const struct grant *g = s->grant;
+	const char *owner = store_owner(&s->state->store, dip);
 	if (s->role == IDENTITY_PLACER)
-		return g == NULL || g->n_dips == 0 || grant_has_dip(g, dip);
+		return g == NULL || ((g->n_dips == 0 || grant_has_dip(g, dip)) &&
+		                     (g->n_tenants == 0 || owner[0] == '\0' || grant_has_tenant(g, owner)));
 	if (sight_is_whole(s) || rights_has_dip(&s->state->store, g, dip))
 		return true;
 	uint32_t i = 0;
 	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != NULL;)
-		if (has_tenant(s, vip->tenant))
+		if (has_tenant(s, vip->tenant) && !store_is_disowned(&s->state->store, &vip->vip, dip))
 			return true;
 	return false;
 }
@@ -128,6 +130,7 @@ static bool has_object(const struct sight *s, const struct change *c)
 	case OBJECT_CLUSTER: return true;
 	case OBJECT_VIP:
 	case OBJECT_HISTORY:
+	case OBJECT_BINDING:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
 	case OBJECT_GROUP: return sight_has_vip(s, &c->key.addr);
@@ -170,6 +173,8 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 		}
 		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s))
 			c->cluster.hash_seed = 0;
+		if (c->key.kind == OBJECT_BINDING && !has_tenant(s, c->mark.tenant))
+			memset(c->mark.tenant, 0, sizeof c->mark.tenant);
 		if (n++ != i)
 			objects->items[n - 1] = *c;
 	}

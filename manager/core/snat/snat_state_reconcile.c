@@ -21,13 +21,19 @@ static bool lists_dip(const struct vip_config *vip, const struct ip_addr *dip)
 	return false;
 }
 
+// A stopped VM keeps its leases.
+static bool may_hold(const struct store *store, const struct vip_config *vip, const struct ip_addr *dip)
+{
+	return store_lookup_address(store, dip) != NULL && !store_is_disowned(store, &vip->vip, dip);
+}
+
 // Ends what DIPs hold that may not any more; all DIPs, without a VIP.
 static void remove_strangers(struct snat_state *s, const struct store *store, const struct vip_config *vip,
                              struct snat_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->n_holders;) {
 		struct snat_holder *holder = pool->holders[i];
-		if (vip != NULL && lists_dip(vip, &holder->dip) && store_lookup_dip(store, &holder->dip) != NULL) {
+		if (vip != NULL && lists_dip(vip, &holder->dip) && may_hold(store, vip, &holder->dip)) {
 			i++;
 			continue;
 		}
@@ -42,7 +48,7 @@ int snat_state_put_claims(struct snat_state *s, const struct store *store, const
 {
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++) {
 		const struct ip_addr *dip = &vip->snat_dips[i];
-		if (store_lookup_dip(store, dip) == NULL)
+		if (!may_hold(store, vip, dip))
 			continue;
 		struct snat_claim claim = {
 			.pool = pool,

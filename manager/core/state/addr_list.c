@@ -31,3 +31,17 @@ void addr_list_fini(struct addr_list *list)
 	memory_free(list->items);
 	*list = (struct addr_list){ 0 };
 }
+
+int addr_list_of_dips(const struct vip_config *vip, struct addr_list *dips)
+{
+	int code = 0;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		for (uint32_t k = 0; code == 0 && k < vip->endpoints[i].n_dips; k++)
+			code = addr_list_append(dips, &vip->endpoints[i].dips[k].dip);
+	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
+		code = addr_list_append(dips, &vip->snat_dips[i]);
+	if (code == 0 && vip_config_has_vm(vip))
+		code = addr_list_append(dips, &vip->vm.dip);
+	addr_list_make_set(dips);
+	return code;
+}

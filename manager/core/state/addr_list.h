@@ -6,6 +6,7 @@
 
 #include "common/base/error.h"
 #include "common/model/ip_addr.h"
+#include "common/model/vip.h"
 
 struct addr_list {
 	uint32_t n;
@@ -20,3 +21,6 @@ NODISCARD int addr_list_append(struct addr_list *list, const struct ip_addr *add
 void addr_list_make_set(struct addr_list *list);
 
 void addr_list_fini(struct addr_list *list);
+
+// Adds the DIPs of all lists of the VIP, and makes it a set. ERR_NO_MEMORY.
+NODISCARD int addr_list_of_dips(const struct vip_config *vip, struct addr_list *dips);

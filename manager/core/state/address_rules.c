@@ -1,10 +1,15 @@
 #include "manager/core/state/address_rules.h"
 
-static int refuse_inside(const struct ip_prefix *prefix, const char *what, const struct ip_addr *addr,
-                         struct error *err)
+#include <string.h>
+
+static int refuse_inside(const struct cluster_state *s, const struct ip_prefix *prefix, const char *what,
+                         const struct ip_addr *addr, struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	char other[IP_ADDR_TEXT_BYTES];
+	if (s->hides_names)
+		return error_set(err, ERR_CONFLICT, "vip: %s contains an address that is in use; choose another prefix",
+		                 ip_prefix_format(prefix, text));
 	return error_set(err, ERR_CONFLICT, "vip: %s contains %s, which is %s; choose another prefix",
 	                 ip_prefix_format(prefix, text), ip_addr_format(addr, other), what);
 }
@@ -30,18 +35,18 @@ int address_rules_check_prefix(const struct cluster_state *s, const struct vip_c
 		return 0;
 	for (uint32_t i = 0; i < store->vips.n; i++)
 		if (store_vip(store, i) != old && ip_prefix_contains(&prefix, &store_vip(store, i)->vip))
-			return refuse_inside(&prefix, "a VIP", &store_vip(store, i)->vip, err);
-	for (uint32_t i = 0; i < store->dips.n; i++) {
-		const struct dip_info *dip = store_dip(store, i);
+			return refuse_inside(s, &prefix, "a VIP", &store_vip(store, i)->vip, err);
+	for (uint32_t i = 0; i < store_n_addresses(store); i++) {
+		const struct dip_info *dip = store_address(store, i);
 		if (ip_prefix_contains(&prefix, &dip->dip))
-			return refuse_inside(&prefix, "a DIP", &dip->dip, err);
+			return refuse_inside(s, &prefix, "a DIP", &dip->dip, err);
 		if (ip_prefix_contains(&prefix, &dip->via))
-			return refuse_inside(&prefix, "the via of a DIP", &dip->via, err);
+			return refuse_inside(s, &prefix, "the via of a DIP", &dip->via, err);
 	}
 	const struct ip_addr *node = find_node_inside(&store->muxes, &prefix);
 	if (node == NULL)
 		node = find_node_inside(&store->hosts, &prefix);
-	return node != NULL ? refuse_inside(&prefix, "the address of a mux or host", node, err) : 0;
+	return node != NULL ? refuse_inside(s, &prefix, "the address of a mux or host", node, err) : 0;
 }
 
 static bool translates(const struct vip_config *vip, const struct ip_addr *dip)
@@ -49,20 +54,30 @@ static bool translates(const struct vip_config *vip, const struct ip_addr *dip)
 	return vip_config_has_vm(vip) && !vip->vm.as_is && ip_addr_equal(&vip->vm.dip, dip);
 }
 
+const struct vip_config *address_rules_find_rival(const struct cluster_state *s, const struct vip_config *vip,
+                                                  const struct ip_addr *dip)
+{
+	uint32_t i = 0;
+	if (!translates(vip, dip))
+		return NULL;
+	for (const struct vip_config *other; (other = cluster_state_next_holder(s, dip, &i)) != NULL;)
+		if (other != vip && translates(other, dip) && !store_is_disowned(&s->store, &other->vip, dip))
+			return other;
+	return NULL;
+}
+
 int address_rules_check_translated(const struct cluster_state *s, const struct ip_addr *vip, struct error *err)
 {
 	char dip[IP_ADDR_TEXT_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *config = store_lookup_vip(&s->store, vip);
-	if (config == NULL || !translates(config, &config->vm.dip))
+	const struct vip_config *other = config != NULL ? address_rules_find_rival(s, config, &config->vm.dip) : NULL;
+	if (other == NULL || store_is_disowned(&s->store, vip, &config->vm.dip))
 		return 0;
-	uint32_t i = 0;
-	for (const struct vip_config *other; (other = cluster_state_next_holder(s, &config->vm.dip, &i)) != NULL;)
-		if (other != config && translates(other, &config->vm.dip))
-			return error_set(err, ERR_CONFLICT,
-			                 "vm.dip: %s is translated to %s already; use \"as_is\", or attach a second DIP to the VM",
-			                 ip_addr_format(&config->vm.dip, dip), ip_addr_format(&other->vip, text));
-	return 0;
+	const bool is_hidden = s->hides_names && strcmp(other->tenant, config->tenant) != 0;
+	return error_set(
+		err, ERR_CONFLICT, "vm.dip: %s is translated to %s already; use \"as_is\", or attach a second DIP to the VM",
+		ip_addr_format(&config->vm.dip, dip), is_hidden ? "another VIP" : ip_addr_format(&other->vip, text));
 }
 
 int address_rules_check_outside(struct outside *o, struct error *err)

@@ -7,8 +7,6 @@
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
-#include "manager/core/state/move_rules.h"
-#include "manager/core/state/rules.h"
 #include "manager/core/trust/rights.h"
 #include "manager/core/trust/trust_rules.h"
 
@@ -125,7 +123,7 @@ static void unindex(struct cluster_state *s, const struct object_key *key)
 	} else if (key->kind == OBJECT_MUX) {
 		s->n_of_schema[SCHEMA_ATTACHED] -= has_encap_sources(s, key->name);
 	} else if (key->kind == OBJECT_DIP) {
-		const struct dip_info *dip = store_lookup_dip(&s->store, &key->addr);
+		const struct dip_info *dip = store_lookup_address(&s->store, &key->addr);
 		if (dip != NULL) {
 			addr_index_remove(&s->attached, addr_index_key_of_name(dip->host), &dip->dip);
 			addr_index_remove(&s->attached, addr_index_key_of_name(dip->move.other_host), &dip->dip);
@@ -169,7 +167,7 @@ static int index_object(struct cluster_state *s, const struct object_key *key)
 	if (key->kind == OBJECT_MUX)
 		s->n_of_schema[SCHEMA_ATTACHED] += has_encap_sources(s, key->name);
 	if (key->kind == OBJECT_DIP) {
-		const struct dip_info *dip = store_lookup_dip(&s->store, &key->addr);
+		const struct dip_info *dip = store_lookup_address(&s->store, &key->addr);
 		return dip == NULL ? 0 : index_dip(s, dip);
 	}
 	return 0;
@@ -208,10 +206,12 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 	}
 	case OBJECT_MUX: return is_same(&node_record, store_lookup_mux(&s->store, c->key.name), &c->node);
 	case OBJECT_HOST: return is_same(&node_record, store_lookup_host(&s->store, c->key.name), &c->node);
-	case OBJECT_DIP: return is_same(&dip_record, store_lookup_dip(&s->store, &c->key.addr), &c->dip);
+	case OBJECT_DIP: return is_same(&dip_record, store_lookup_address(&s->store, &c->key.addr), &c->dip);
 	case OBJECT_MANAGER: return store_lookup_manager(&s->store, c->manager.id) != NULL; // it cannot change
 	case OBJECT_SETTINGS: return s->store.has_settings && cluster_settings_equal(&s->store.settings, &c->settings);
 	case OBJECT_DRAIN:
+		mark = store_lookup_mark(&s->store, &c->key);
+		return mark != NULL && (mark->info.is_of_operator || !c->mark.is_of_operator || c->mark.cause[0] != '\0');
 	case OBJECT_UNHEALTHY:
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
@@ -225,6 +225,7 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 	case OBJECT_STANDING:
 		return is_same(&standing_record, store_lookup_standing(&s->store, &c->standing.who), &c->standing);
 	case OBJECT_QUOTA: return is_same(&quota_record, store_lookup_quota(&s->store, c->key.name), &c->quota);
+	case OBJECT_BINDING:
 	case OBJECT_HISTORY: break;
 	}
 	return false;
@@ -235,7 +236,7 @@ static bool is_of_one_host(const struct cluster_state *s, const struct change *c
 {
 	if (c->key.kind != OBJECT_DIP)
 		return false;
-	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
+	const struct dip_info *old = store_lookup_address(&s->store, &c->key.addr);
 	return (old == NULL || !dip_info_has_via(old)) && (c->is_delete || !dip_info_has_via(&c->dip));
 }
 
@@ -252,21 +253,11 @@ void cluster_state_keep_outside(const struct cluster_state *s, struct node_info 
 	host->outside = old != NULL ? old->outside : (struct outside){ 0 };
 }
 
-static int apply_change(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
-	if (p->author.role == IDENTITY_AGENT && c->key.kind == OBJECT_HOST && !c->is_delete)
-		cluster_state_keep_outside(s, &c->node);
-	bool is_step;
-	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
-	if (code == 0 && p->author.role != IDENTITY_NONE && !(is_step && p->author.role == IDENTITY_AGENT))
-		code = rights_check_change(&s->store, &p->author, c, err);
-	if (code == 0 && !is_step)
-		code = rules_check_change(s, c, p->now_ms, err);
-	if (code != 0)
-		return code;
 	if (is_noop(s, c))
 		return 0;
-	code = cluster_state_check_terms(s, p->terms, &c->key, err);
+	const int code = cluster_state_check_terms(s, p->terms, &c->key, err);
 	if (code != 0)
 		return code;
 	struct change inverse;
@@ -319,6 +310,10 @@ static void log_touched(struct cluster_state *s, const struct touched_list *touc
 		const struct object_key *key = &touched->items[i].key;
 		if (!object_is_mark(key->kind) || object_is_for_muxes(key->kind)) // nobody is told of other marks
 			change_log_append(&s->log, s->store.version, key, touched->items[i].is_audience_only);
+		if (key->kind == OBJECT_BINDING) {
+			log_audience(s, OBJECT_VIP, &key->addr);
+			log_audience(s, OBJECT_HISTORY, &key->addr);
+		}
 		if (key->kind == OBJECT_DIP)
 			log_holders(s, &key->addr);
 		else if (key->kind == OBJECT_HISTORY) // who held a DIP may need the VIP no more
@@ -344,7 +339,7 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	if (code == 0 && trust_rules_touch_quota(&s->store, changes) && (usage = trust_rules_usage(&s->store)) == NULL)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
-		code = apply_change(s, &changes->items[i], p, err);
+		code = cluster_state_take_change(s, changes, i, p, err);
 		if (code != 0 && changes->n > 1)
 			error_prefix(err, "change %u of %u: ", i + 1, changes->n);
 	}
@@ -364,7 +359,7 @@ static int list_snat_vips(const struct cluster_state *s, const struct touched_li
 {
 	for (uint32_t i = 0; i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
-		if (key->kind == OBJECT_VIP && addr_list_append(vips, &key->addr) != 0)
+		if ((key->kind == OBJECT_VIP || key->kind == OBJECT_BINDING) && addr_list_append(vips, &key->addr) != 0)
 			return ERR_NO_MEMORY;
 		if (key->kind != OBJECT_DIP)
 			continue;
@@ -457,7 +452,8 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	if (cluster_state_follow(s, is_empty, p) != 0 || append_events(s, &command->events, p) != 0)
 		return ERR_NO_MEMORY;
 	r->event_seq = s->events.last_seq;
-	r->is_changed = touched->n > 0;
+	// Agents learn the schema with a version, and until then they take a stop for a deletion.
+	r->is_changed = touched->n > 0 || (p->raises_schema && p->schema >= SCHEMA_OWNERS && s->store.hosts.n > 0);
 	s->store.version += r->is_changed;
 	r->version = s->store.version;
 	log_touched(s, touched);
@@ -516,7 +512,9 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 		code = cluster_state_check_since(s, &command->terms, err);
 	if (code == 0) {
 		raise_schema(s, &command->terms, &p);
+		s->hides_names = rights_is_confined(&s->store, &p.author);
 		code = apply_changes(s, &command->changes, &p, err);
+		s->hides_names = false;
 	}
 	if (code != 0)
 		s->store.schema = schema;
@@ -635,15 +633,24 @@ const struct vip_history *cluster_state_next_history(const struct cluster_state 
 	return NULL;
 }
 
-const struct dip_info *cluster_state_next_involved(const struct cluster_state *s, const char *host, uint32_t *i)
+const struct dip_info *cluster_state_next_address(const struct cluster_state *s, const char *host, uint32_t *i)
 {
 	const struct addr_set *set = addr_index_lookup(&s->attached, addr_index_key_of_name(host));
 	while (set != NULL && *i < set->n) {
-		const struct dip_info *dip = store_lookup_dip(&s->store, &set->items[(*i)++]);
+		const struct dip_info *dip = store_lookup_address(&s->store, &set->items[(*i)++]);
 		if (dip != NULL && dip_info_involves(dip, host))
 			return dip;
 	}
 	return NULL;
+}
+
+const struct dip_info *cluster_state_next_involved(const struct cluster_state *s, const char *host, uint32_t *i)
+{
+	const struct dip_info *dip;
+	do
+		dip = cluster_state_next_address(s, host, i);
+	while (dip != NULL && dip->is_stopped);
+	return dip;
 }
 
 const struct dip_info *cluster_state_next_attached(const struct cluster_state *s, const char *host, uint32_t *i)
@@ -659,7 +666,7 @@ const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, c
 {
 	const struct addr_set *set = addr_index_lookup(&s->vias, addr_index_key_of_addr(via));
 	for (uint32_t i = 0; set != NULL && i < set->n; i++) {
-		const struct dip_info *dip = store_lookup_dip(&s->store, &set->items[i]);
+		const struct dip_info *dip = store_lookup_address(&s->store, &set->items[i]);
 		if (dip != NULL && ip_addr_equal(&dip->via, via))
 			return dip;
 	}

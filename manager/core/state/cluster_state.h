@@ -52,6 +52,7 @@ struct cluster_state {
 	uint32_t n_fastpath_vms; // derived: VIPs of which vip_config_is_fastpath_vm holds
 	uint32_t n_of_schema[SCHEMA_OWNERS + 1]; // derived: objects that muxes and agents must know this one for
 	uint32_t n_vips6; // derived: VIPs of IPv6
+	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal
 };
 
 struct apply_result {
@@ -116,6 +117,9 @@ const struct dip_info *cluster_state_next_attached(const struct cluster_state *s
 
 // The same of all DIPs that involve the host (dip_info_involves).
 const struct dip_info *cluster_state_next_involved(const struct cluster_state *s, const char *host, uint32_t *i);
+
+// The same with the addresses of stopped VMs.
+const struct dip_info *cluster_state_next_address(const struct cluster_state *s, const char *host, uint32_t *i);
 
 // The DIP whose packets are sent to this address of the other family; NULL: the address is no `via`.
 const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, const struct ip_addr *via);

@@ -15,9 +15,12 @@ static int drop(struct cluster_state *s, const struct object_key *key, struct pr
 
 // ---- DIPs of an endpoint ----
 
+// A tenant could otherwise end an operator's drain by taking the DIP out and putting it back.
 static int drop_drain(struct cluster_state *s, const struct object_key *key, struct progress *p)
 {
-	return drains_has_endpoint(s, key) ? 0 : drop(s, key, p);
+	const struct store_mark *drain = store_lookup_mark(&s->store, key);
+	const bool is_kept = drain != NULL && drain->info.is_of_operator && p->author.role == IDENTITY_TENANT;
+	return is_kept || drains_has_endpoint(s, key) ? 0 : drop(s, key, p);
 }
 
 static int drop_drains(struct cluster_state *s, const struct ip_addr *dip, const char *vip, struct progress *p)
@@ -89,6 +92,20 @@ static int drop_evacuation(struct cluster_state *s, const struct ip_addr *dip, s
 	return drain != NULL && strcmp(drain->info.cause, MOVE_EVACUATION) == 0 ? drop(s, &key, p) : 0;
 }
 
+// Drains that were kept without an endpoint end with the address.
+static int drop_kept_drains(struct cluster_state *s, const struct ip_addr *dip, struct progress *p)
+{
+	for (uint32_t i = s->store.drains.n; s->store.schema >= SCHEMA_OWNERS && i-- > 0;) {
+		const struct store_mark *drain = store_mark_at(&s->store.drains, i);
+		if (!ip_addr_equal(&drain->key.addr, dip))
+			continue;
+		const struct object_key key = drain->key;
+		if (!drains_has_endpoint(s, &key) && drop(s, &key, p) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
 // What the agent of another host said of a DIP counts no more. But a VM that moves is as healthy as it was, until its probes say otherwise.
 static int drop_of_dip(struct cluster_state *s, const struct dip_info *old, struct progress *p)
 {
@@ -96,7 +113,10 @@ static int drop_of_dip(struct cluster_state *s, const struct dip_info *old, stru
 	if (dip != NULL && strcmp(dip->host, old->host) == 0)
 		return 0;
 	struct change no_policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, &old->dip), .is_delete = true };
-	if (dip == NULL && store_lookup_policy(&s->store, &old->dip) != NULL && cluster_state_touch(s, &no_policy, p) != 0)
+	const bool is_deleted = store_lookup_address(&s->store, &old->dip) == NULL;
+	if (is_deleted && drop_kept_drains(s, &old->dip, p) != 0)
+		return ERR_NO_MEMORY;
+	if (is_deleted && store_lookup_policy(&s->store, &old->dip) != NULL && cluster_state_touch(s, &no_policy, p) != 0)
 		return ERR_NO_MEMORY;
 	if (drop_evacuation(s, &old->dip, p) != 0)
 		return ERR_NO_MEMORY;

@@ -73,7 +73,7 @@ static int list_touched_vips(const struct cluster_state *s, const struct touched
 	bool matters = attaching_matters(s, touched);
 	for (uint32_t i = 0; code == 0 && i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
-		if (key->kind == OBJECT_VIP)
+		if (key->kind == OBJECT_VIP || key->kind == OBJECT_BINDING)
 			code = addr_list_append(vips, &key->addr);
 		else if (key->kind == OBJECT_DRAIN)
 			code = drains_list_vips(s, key, vips);
@@ -258,7 +258,7 @@ static int update_history(struct cluster_state *s, const struct ip_addr *addr, c
 		endpoint_states_drop_vip(&s->endpoint_states, addr);
 	else if (generations_next(&s->store, vip, before, p->now_ms, &next, verdicts) != 0)
 		return ERR_NO_MEMORY;
-	if (put_history(s, addr, next, p) != 0)
+	if (put_history(s, addr, next, p) != 0 || cluster_state_unbind(s, addr) != 0)
 		return ERR_NO_MEMORY;
 	return vip == NULL ? 0 : update_states(s, vip, verdicts, p);
 }
@@ -433,7 +433,9 @@ static int follow_nodes(struct cluster_state *s, struct progress *p)
 int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress *p)
 {
 	struct addr_list vips = { 0 };
-	int code = cluster_state_drop_marks(s, p);
+	int code = cluster_state_bind(s, p);
+	if (code == 0)
+		code = cluster_state_drop_marks(s, p);
 	if (code == 0)
 		code = shut_out_removed(s, p);
 	if (code == 0)

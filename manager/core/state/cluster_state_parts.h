@@ -15,6 +15,13 @@ struct progress {
 	struct event_list events; // of what follows from the changes
 };
 
+// Checks the i-th change of a command, and applies what it comes to.
+NODISCARD int cluster_state_take_change(struct cluster_state *s, struct change_list *changes, uint32_t i,
+                                        struct progress *p, struct error *err);
+
+// Applies a change that rights and rules allow, and notes how to take it back.
+NODISCARD int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
+
 // Applies a change to the store and the indexes, without rules. ERR_NO_MEMORY.
 NODISCARD int cluster_state_replace(struct cluster_state *s, struct change *c);
 
@@ -23,6 +30,13 @@ NODISCARD int cluster_state_touch(struct cluster_state *s, struct change *c, str
 
 // Marks that are of nothing any more vanish. ERR_NO_MEMORY.
 NODISCARD int cluster_state_drop_marks(struct cluster_state *s, struct progress *p);
+
+// Binds the pairs of VIP and DIP that the command wrote, or whose owner it changed, and decides which are disowned. To be done while
+// deleted DIPs still have their policies. ERR_NO_MEMORY.
+NODISCARD int cluster_state_bind(struct cluster_state *s, struct progress *p);
+
+// Forgets the bindings of DIPs that neither the VIP nor its history has. ERR_NO_MEMORY.
+NODISCARD int cluster_state_unbind(struct cluster_state *s, const struct ip_addr *vip);
 
 // What follows from the accepted changes for other objects, and from a schema that the command raises: marks that are of nothing any more
 // vanish, removed nodes are shut out, generations begin, and older ones expire. All keys that it changes are touched. ERR_NO_MEMORY: the state is of no use any more.

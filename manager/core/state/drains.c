@@ -66,7 +66,7 @@ static bool has_other(const struct cluster_state *s, const struct ip_addr *vip, 
 {
 	for (uint32_t i = 0; i < e->n_dips; i++)
 		if (!ip_addr_equal(&e->dips[i].dip, dip) && store_lookup_drain(&s->store, &e->dips[i].dip, vip) == NULL &&
-		    marks_dip_can_answer(&s->store, &e->dips[i].dip))
+		    marks_dip_can_answer(&s->store, &e->dips[i].dip) && !store_is_disowned(&s->store, vip, &e->dips[i].dip))
 			return true;
 	return false;
 }
@@ -79,12 +79,18 @@ static int check_others_are_left(const struct cluster_state *s, const struct obj
 	for (const struct vip_config *vip; (vip = next_vip(s, key, &k)) != NULL;)
 		for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 			const struct endpoint *e = &vip->endpoints[i];
-			if (endpoint_lookup_dip(e, &key->addr) != NULL && !has_other(s, &vip->vip, e, &key->addr))
+			if (endpoint_lookup_dip(e, &key->addr) == NULL || has_other(s, &vip->vip, e, &key->addr) ||
+			    store_is_disowned(&s->store, &vip->vip, &key->addr))
+				continue;
+			if (s->hides_names && key->name[0] == '\0' && strcmp(vip->tenant, store_owner(&s->store, &key->addr)) != 0)
 				return error_set(
 					err, ERR_CONFLICT,
-					"drain: %s is the last DIP of endpoint \"%s\" of VIP %s that gets new connections; add "
-					"another one, or undrain one, first",
-					ip_addr_format(&key->addr, dip), e->name, ip_addr_format(&vip->vip, text));
+					"drain: %s is the last DIP of an endpoint that gets new connections; name a VIP with --vip",
+					ip_addr_format(&key->addr, dip));
+			return error_set(err, ERR_CONFLICT,
+			                 "drain: %s is the last DIP of endpoint \"%s\" of VIP %s that gets new connections; add "
+			                 "another one, or undrain one, first",
+			                 ip_addr_format(&key->addr, dip), e->name, ip_addr_format(&vip->vip, text));
 		}
 	return 0;
 }

@@ -179,14 +179,27 @@ static bool append_move(const struct turn *t, const char *text, const struct dip
 	return true;
 }
 
+// False: the VM has neither stopped nor started.
+static bool append_run(const struct turn *t, const char *text, const struct dip_info *old, const struct dip_info *dip)
+{
+	if (dip->is_stopped)
+		append(t, event_make("dip-stopped", text, "VM %s has stopped on host %s, and keeps its address", dip->vm,
+		                     dip->host));
+	else if (old->is_stopped)
+		append(t,
+		       event_make("dip-started", text, "VM %s on host %s, interface %s", dip->vm, dip->host, dip->interface));
+	return dip->is_stopped || old->is_stopped;
+}
+
 static void append_dip(const struct turn *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char via[VIA_TEXT_BYTES];
 	const struct dip_info *old = t->old->is_delete ? NULL : &t->old->dip;
-	const struct dip_info *dip = store_lookup_dip(t->store, &t->old->key.addr);
+	const struct dip_info *dip = store_lookup_address(t->store, &t->old->key.addr);
 	ip_addr_format(&t->old->key.addr, text);
-	if (dip != NULL && old != NULL && (dip_info_equal(old, dip) || append_move(t, text, old, dip)))
+	if (dip != NULL && old != NULL &&
+	    (dip_info_equal(old, dip) || append_run(t, text, old, dip) || append_move(t, text, old, dip)))
 		return;
 	if (dip == NULL && old != NULL)
 		append(t, event_make("dip-detached", text, "it was VM %s on host %s", old->vm, old->host));
@@ -404,6 +417,7 @@ static void append_turn(const struct turn *t)
 	case OBJECT_GRANT: // the audit record has these two
 	case OBJECT_QUOTA:
 	case OBJECT_CLUSTER:
+	case OBJECT_BINDING:
 	case OBJECT_HISTORY: break;
 	}
 }

@@ -114,7 +114,7 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
 			w->dips[i] |= DIP_REVOKED;
 		if (store->schema < SCHEMA_ATTACHED)
 			continue;
-		if (store_lookup_dip(store, dip) == NULL)
+		if (store_lookup_member(store, vip, dip) == NULL)
 			w->dips[i] |= DIP_DETACHED;
 		else if (store_lookup_closed_port(store, dip) != NULL)
 			w->dips[i] |= DIP_CLOSED;
@@ -342,9 +342,9 @@ static void limit_members(struct vip_history *h)
 }
 
 // Whom nobody can ask for a flow. Marks say that a host is silent from SCHEMA_ATTACHED on only.
-static enum host_silence silence_of(const struct store *store, const struct ip_addr *dip)
+static enum host_silence silence_of(const struct store *store, const struct ip_addr *vip, const struct ip_addr *dip)
 {
-	if (store_lookup_dip(store, dip) == NULL)
+	if (store_lookup_member(store, vip, dip) == NULL)
 		return HOST_DEAD;
 	const struct store_mark *mark = store_lookup_gone_host(store, dip);
 	return mark == NULL ? HOST_REACHED : (enum host_silence)mark->info.silence;
@@ -369,7 +369,7 @@ static int find_gone(const struct store *store, struct vip_history *h)
 	for (size_t i = 0; i < n; i++) {
 		bool is_repeated = i > 0 && ip_addr_equal(&h->gone[i], &h->gone[i - 1]);
 		struct ip_addr dip = h->gone[i];
-		enum host_silence silence = is_repeated ? HOST_REACHED : silence_of(store, &dip);
+		enum host_silence silence = is_repeated ? HOST_REACHED : silence_of(store, &h->vip, &dip);
 		if (silence >= HOST_DEAD)
 			h->gone[h->n_gone++] = dip;
 		else if (silence == HOST_SILENT)

@@ -67,7 +67,7 @@ static int check_policy_put(const struct store *s, struct dip_policy *p, struct 
 	const int code = dip_policy_validate(p, err);
 	if (code != 0)
 		return code;
-	if (store_lookup_dip(s, &p->dip) == NULL)
+	if (store_lookup_address(s, &p->dip) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached", ip_addr_format(&p->dip, text));
 	for (uint32_t i = 0; i < p->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(s, &p->groups[i]);

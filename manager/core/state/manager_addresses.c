@@ -28,7 +28,7 @@ static int check_is_free(const struct store *store, const char *endpoint, const 
 	if (ip_endpoint_parse(endpoint, &addr, &port, NULL) != 0) // the rules of the state say so
 		return 0;
 	bool is_vip = store_lookup_vip(store, &addr) != NULL;
-	if (!is_vip && store_lookup_dip(store, &addr) == NULL)
+	if (!is_vip && store_lookup_address(store, &addr) == NULL)
 		return 0;
 	return error_set(err, ERR_CONFLICT, "%s: %s is a %s; choose another address", field, ip_addr_format(&addr, text),
 	                 is_vip ? "VIP" : "DIP");
@@ -40,7 +40,7 @@ int manager_addresses_check(const struct store *store, const struct change *c, s
 		return 0;
 	if (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == NULL)
 		return check_no_manager_has(store, &c->key.addr, "vip", err);
-	if (c->key.kind == OBJECT_DIP && store_lookup_dip(store, &c->key.addr) == NULL)
+	if (c->key.kind == OBJECT_DIP && store_lookup_address(store, &c->key.addr) == NULL)
 		return check_no_manager_has(store, &c->key.addr, "dip", err);
 	if (c->key.kind != OBJECT_MANAGER)
 		return 0;

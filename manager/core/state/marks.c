@@ -22,7 +22,7 @@ const struct endpoint *marks_lookup_endpoint(const struct store *store, const st
 		return NULL;
 	if (e->probe.type == PROBE_NONE && (store->schema < SCHEMA_SERVICES || !endpoint_is_watched(e)))
 		return NULL;
-	return store_lookup_dip(store, &key->addr) == NULL ? NULL : e;
+	return store_lookup_member(store, &addr, &key->addr) == NULL ? NULL : e;
 }
 
 bool marks_may_be_unhealthy(const struct store *store, const struct object_key *key)

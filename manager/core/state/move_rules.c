@@ -5,6 +5,7 @@
 #include "common/model/schema.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/rules.h"
+#include "manager/core/trust/rights.h"
 
 static bool is_same(const char *a, const char *b)
 {
@@ -57,23 +58,6 @@ int move_rules_check_interface(const struct cluster_state *s, const struct dip_i
 				err, ERR_CONFLICT,
 				"interface: \"%s\" of host \"%s\" is kept for VM \"%s\", which moves; detach %s there first",
 				dip->interface, dip->host, other->vm, ip_addr_format(&other->dip, text));
-	return 0;
-}
-
-// Who prepares can take the DIP and its connections, so this holds whether or not the cluster enforces ownership.
-static int check_may_prepare(const struct store *store, const struct identity *agent, const struct dip_info *dip,
-                             struct error *err)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	const struct grant *g = store_lookup_grant(store, agent);
-	const struct dip_policy *policy = store_lookup_policy(store, &dip->dip);
-	if (!grant_has_dip(g, &dip->dip))
-		return error_set(err, ERR_DENIED,
-		                 "dip: %s is not in the prefixes of host \"%s\"; an operator or a placer prepares the move, or "
-		                 "runs `anantactl host set %s --prefixes`",
-		                 ip_addr_format(&dip->dip, text), agent->name, agent->name);
-	if (policy != NULL && policy->tenant[0] != '\0' && !grant_has_tenant(g, policy->tenant))
-		return error_set(err, ERR_DENIED, "tenant: \"%s\" is not granted to host \"%s\"", policy->tenant, agent->name);
 	return 0;
 }
 
@@ -131,8 +115,7 @@ static int claim(const struct cluster_state *s, const struct dip_info *asked, st
 	return 0;
 }
 
-// Returns whether the DIP stays attached.
-static bool leave(const struct cluster_state *s, const char *host, struct dip_info *dip)
+bool move_rules_leave(const struct cluster_state *s, const char *host, struct dip_info *dip)
 {
 	struct dip_move *m = &dip->move;
 	char next[NAME_BYTES];
@@ -175,9 +158,11 @@ static int take_step(const struct cluster_state *s, const struct dip_info *asked
 	switch ((enum move_step)asked->move.step) {
 	case MOVE_PREPARE: return prepare(s, asked, &c->dip, err);
 	case MOVE_SWITCH: return claim(s, asked, &c->dip, err);
-	case MOVE_LEAVE: c->is_delete = !leave(s, asked->host, &c->dip); return 0;
+	case MOVE_LEAVE: c->is_delete = !move_rules_leave(s, asked->host, &c->dip); return 0;
 	case MOVE_DONE:
 	case MOVE_DONE_ALL: finish(&s->store, asked, &c->dip); return 0;
+	case MOVE_START:
+	case MOVE_STOP:
 	case MOVE_NONE: break;
 	}
 	return error_set(err, ERR_INVALID, "move: step %u is not known here", asked->move.step);
@@ -207,8 +192,9 @@ int move_rules_resolve(const struct cluster_state *s, const struct identity *aut
 		                 ip_addr_format(&c->key.addr, text));
 	if (asked.host[0] == '\0' || (is_agent && !is_same(asked.host, author->name)))
 		return error_set(err, ERR_DENIED, "host: a step of a move must name the host that takes it");
+	// A host that prepares can take the DIP and its connections, so this holds whether or not the cluster enforces ownership.
 	if (is_agent && asked.move.step == MOVE_PREPARE && !is_same(old->host, author->name) &&
-	    check_may_prepare(&s->store, author, old, err) != 0)
+	    rights_check_takeover(&s->store, author, old, err) != 0)
 		return ERR_DENIED;
 	*ret_is_step = true;
 	c->is_delete = false;

@@ -16,6 +16,9 @@
 NODISCARD int move_rules_resolve(const struct cluster_state *s, const struct identity *author, struct change *c,
                                  bool *ret_is_step, struct error *err);
 
+// The step LEAVE. Returns whether the DIP stays attached.
+bool move_rules_leave(const struct cluster_state *s, const char *host, struct dip_info *dip);
+
 // The interface must not be one at which another DIP's VM is expected, or has just left.
 NODISCARD int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err);
 

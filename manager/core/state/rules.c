@@ -14,11 +14,18 @@
 #define INTERFACE_NAME_BYTES 16 // IFNAMSIZ of Linux, with the terminator
 
 // Is there room for one more object, unless it replaces one?
-static int check_count(const struct store_array *a, bool is_new, uint32_t limit, const char *what, struct error *err)
+static int check_count(uint32_t n, bool is_new, uint32_t limit, const char *what, struct error *err)
 {
-	if (is_new && a->n >= limit)
+	if (is_new && n >= limit)
 		return error_set(err, ERR_LIMIT, "the cluster holds %u %s already, which is the limit", limit, what);
 	return 0;
+}
+
+// For authors that may not know what has the address.
+static int refuse_in_use(const struct ip_addr *addr, const char *field, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	return error_set(err, ERR_CONFLICT, "%s: %s is in use; choose another address", field, ip_addr_format(addr, text));
 }
 
 // A mux or host other than the one of this kind and name that has the address.
@@ -46,6 +53,8 @@ static int check_no_node_has(const struct cluster_state *s, const struct ip_addr
 	const struct node_info *host = find_node_with_addr(&s->store.hosts, addr, host_name);
 	if (mux == NULL && host == NULL)
 		return 0;
+	if (s->hides_names)
+		return refuse_in_use(addr, field, err);
 	return error_set(err, ERR_CONFLICT, "%s: %s is the address of %s \"%s\"; choose another one", field,
 	                 ip_addr_format(addr, text), mux != NULL ? "mux" : "host", mux != NULL ? mux->name : host->name);
 }
@@ -54,9 +63,11 @@ static int check_not_attached(const struct cluster_state *s, const struct ip_add
                               struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct dip_info *dip = store_lookup_dip(&s->store, addr);
+	const struct dip_info *dip = store_lookup_address(&s->store, addr);
 	if (dip == NULL)
 		return 0;
+	if (s->hides_names)
+		return refuse_in_use(addr, field, err);
 	return error_set(err, ERR_CONFLICT, "%s: %s is the DIP of VM \"%s\" on host \"%s\"; choose another address", field,
 	                 ip_addr_format(addr, text), dip->vm, dip->host);
 }
@@ -80,6 +91,8 @@ static int check_no_via(const struct cluster_state *s, const struct ip_addr *add
 	const struct dip_info *dip = cluster_state_lookup_via(s, addr);
 	if (dip == NULL || (except != NULL && ip_addr_equal(&dip->dip, except)))
 		return 0;
+	if (s->hides_names)
+		return refuse_in_use(addr, field, err);
 	return error_set(err, ERR_CONFLICT, "%s: %s is the via of DIP %s; choose another address", field,
 	                 ip_addr_format(addr, text), ip_addr_format(&dip->dip, other));
 }
@@ -172,6 +185,8 @@ static int check_no_holder(const struct cluster_state *s, const struct ip_addr *
 	const struct vip_config *holder = cluster_state_next_holder(s, addr, &i);
 	if (holder == NULL)
 		return 0;
+	if (s->hides_names)
+		return refuse_in_use(addr, field, err);
 	return error_set(err, ERR_CONFLICT, "%s: %s is a DIP of VIP %s; choose another address", field,
 	                 ip_addr_format(addr, text), ip_addr_format(&holder->vip, other));
 }
@@ -256,7 +271,7 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 	if (old != NULL && strcmp(old->tenant, vip->tenant) != 0)
 		return error_set(err, ERR_CONFLICT, "tenant: %s belongs to tenant \"%s\", not to \"%s\"; delete it there first",
 		                 ip_addr_format(&vip->vip, text), old->tenant, vip->tenant);
-	code = check_count(&s->store.vips, old == NULL, LIMIT_VIPS, "VIPs", err);
+	code = check_count(s->store.vips.n, old == NULL, LIMIT_VIPS, "VIPs", err);
 	if (code == 0 && old == NULL)
 		code = check_vip_is_no_dip(s, &vip->vip, err);
 	if (code == 0 && old == NULL)
@@ -336,7 +351,7 @@ static int check_node_put(const struct cluster_state *s, struct change *c, const
 		(is_mux ? store_lookup_mux(&s->store, c->node.name) : store_lookup_host(&s->store, c->node.name)) == NULL;
 	if (!text_is_name(c->node.name))
 		return error_set(err, ERR_INVALID, "%s.name: must be 1 to 63 of A-Z a-z 0-9 . _ -", what);
-	int code = check_count(nodes, is_new, is_mux ? LIMIT_MUXES : LIMIT_HOSTS, is_mux ? "muxes" : "hosts", err);
+	int code = check_count(nodes->n, is_new, is_mux ? LIMIT_MUXES : LIMIT_HOSTS, is_mux ? "muxes" : "hosts", err);
 	if (code != 0)
 		return code;
 	code = check_node_addr(s, c, &c->node.addr, "address", err);
@@ -472,16 +487,22 @@ static int check_via(const struct cluster_state *s, const struct dip_info *dip, 
 	return code != 0 ? code : check_no_via(s, &dip->via, &dip->dip, "via", err);
 }
 
-static int check_quota_of_host(const struct cluster_state *s, const char *host, struct error *err)
+// From SCHEMA_OWNERS on, VMs that are expected count too, or a host could prepare any number of moves.
+static int check_quota_of_host(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
+	const char *host = dip->host;
 	struct identity agent = { .role = IDENTITY_AGENT };
 	memcpy(agent.name, host, sizeof agent.name);
 	const struct grant *g = store_lookup_grant(&s->store, &agent);
 	uint32_t n = 0;
 	if (g == NULL || g->max_dips == 0)
 		return 0;
-	for (uint32_t i = 0; cluster_state_next_attached(s, host, &i) != NULL;)
-		n++;
+	uint32_t i = 0;
+	for (const struct dip_info *other; (other = cluster_state_next_address(s, host, &i)) != NULL;) {
+		const bool is_expected =
+			s->store.schema >= SCHEMA_OWNERS && other->move.is_incoming && strcmp(other->move.other_host, host) == 0;
+		n += (is_expected || strcmp(other->host, host) == 0) && !ip_addr_equal(&other->dip, &dip->dip);
+	}
 	if (n < g->max_dips)
 		return 0;
 	return error_set(err, ERR_LIMIT,
@@ -502,26 +523,32 @@ int rules_check_place(const struct cluster_state *s, const struct dip_info *dip,
 	if (code == 0)
 		code = check_host_is_known(s, dip->host, err);
 	if (code == 0)
-		code = check_quota_of_host(s, dip->host, err);
+		code = check_quota_of_host(s, dip, err);
 	return code != 0 ? code : check_interface_free(s, dip, err);
 }
 
-static int check_dip_put(const struct cluster_state *s, struct dip_info *dip, struct error *err)
+int rules_refuse_attached(const struct dip_info *holder, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct dip_info *old = store_lookup_dip(&s->store, &dip->dip);
+	return error_set(err, ERR_CONFLICT, "dip: %s is attached on host \"%s\" as VM \"%s\"; detach it there first",
+	                 ip_addr_format(&holder->dip, text), holder->host, holder->vm);
+}
+
+int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, struct error *err)
+{
+	const struct dip_info *old = store_lookup_address(&s->store, &dip->dip);
+	const bool is_here = old != NULL && strcmp(old->host, dip->host) == 0;
 	int code = check_dip_fields(s, dip, err);
 	if (code == 0)
 		code = check_host_is_known(s, dip->host, err);
 	if (code != 0)
 		return code;
-	if (old != NULL && strcmp(old->host, dip->host) != 0)
-		return error_set(err, ERR_CONFLICT, "dip: %s is attached on host \"%s\" as VM \"%s\"; detach it there first",
-		                 ip_addr_format(&dip->dip, text), old->host, old->vm);
-	dip->outside_slot = old != NULL ? old->outside_slot : address_rules_free_slot(s, dip);
-	code = check_count(&s->store.dips, old == NULL, LIMIT_DIPS, "DIPs", err);
-	if (code == 0 && old == NULL)
-		code = check_quota_of_host(s, dip->host, err);
+	if (old != NULL && !is_here && s->store.schema < SCHEMA_OWNERS)
+		return rules_refuse_attached(old, err);
+	dip->outside_slot = is_here && !old->is_stopped ? old->outside_slot : address_rules_free_slot(s, dip);
+	code = check_count(store_n_addresses(&s->store), old == NULL, LIMIT_DIPS, "DIPs", err);
+	if (code == 0 && !is_here)
+		code = check_quota_of_host(s, dip, err);
 	if (code == 0)
 		code = check_no_vip(s, &dip->dip, "dip", err);
 	if (code == 0 && old == NULL)
@@ -537,8 +564,8 @@ static int check_dip(const struct cluster_state *s, struct change *c, struct err
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	if (!c->is_delete)
-		return check_dip_put(s, &c->dip, err);
-	if (store_lookup_dip(&s->store, &c->key.addr) == NULL)
+		return rules_check_attachment(s, &c->dip, err);
+	if (store_lookup_address(&s->store, &c->key.addr) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached", ip_addr_format(&c->key.addr, text));
 	return 0;
 }
@@ -563,7 +590,7 @@ static int check_manager_put(const struct cluster_state *s, const struct manager
 			return error_set(err, ERR_CONFLICT, "manager: an address of %llu is that of manager %llu", id,
 			                 (unsigned long long)other->id);
 	}
-	return check_count(&s->store.managers, true, LIMIT_MANAGERS, "managers", err);
+	return check_count(s->store.managers.n, true, LIMIT_MANAGERS, "managers", err);
 }
 
 static int check_manager(const struct cluster_state *s, const struct change *c, struct error *err)
@@ -605,6 +632,7 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_GROUP:
 	case OBJECT_DIP_POLICY: return group_rules_check(&s->store, c, err);
 	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
+	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: is made by the managers themselves");
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
@@ -641,7 +669,15 @@ static bool is_move(const struct change *c)
 {
 	if (c->key.kind == OBJECT_DRAIN) // of an evacuation
 		return !c->is_delete && c->mark.cause[0] != '\0';
-	return c->key.kind == OBJECT_DIP && !c->is_delete && c->dip.move.step != MOVE_NONE;
+	return c->key.kind == OBJECT_DIP && !c->is_delete && c->dip.move.step != MOVE_NONE &&
+	       !move_is_start_or_stop(&c->dip.move);
+}
+
+static bool needs_owners(const struct change *c)
+{
+	if (c->is_delete || c->key.kind != OBJECT_DIP)
+		return c->key.kind == OBJECT_BINDING;
+	return move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped;
 }
 
 uint32_t rules_node_schema_for(const struct change_list *changes)
@@ -672,6 +708,9 @@ static bool needs_trust(const struct change *c)
 uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (needs_owners(&changes->items[i]))
+			return SCHEMA_OWNERS;
 	for (uint32_t i = 0; of_nodes < SCHEMA_TRUST && i < changes->n; i++)
 		if (needs_trust(&changes->items[i]))
 			return SCHEMA_TRUST;
@@ -712,6 +751,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION,
 			                 "%s: all programs must know it; upgrade them, and then run `anantactl cluster finalize`",
 			                 kind == OBJECT_VIP ? "vm" : "outside");
+		if (next < SCHEMA_OWNERS && needs_owners(c))
+			return error_set(err, ERR_VERSION,
+			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
+			                 "cluster finalize`");
 		if (next < SCHEMA_MOVES && is_move(c))
 			return error_set(
 				err, ERR_VERSION,

@@ -11,6 +11,7 @@
 //             not removed
 //   DIP       attached on one known host, by a name, interface and MAC that can be; no VIP; the DIPs of an interface are one
 //             VM's, with one MAC. Its `via` is of the other family and no other object's
+//   starts    and stops: manager/core/state/run_rules.h
 //   moves     manager/core/state/move_rules.h
 //   vm        of a VIP, and outside addresses of hosts: manager/core/state/address_rules.h
 //   drain     of a DIP in an endpoint (manager/core/state/drains.h); no endpoint is left without a DIP that gets new connections
@@ -19,7 +20,7 @@
 //             that no other manager has; never changed; the last one is not removed
 //   groups    and policies of DIPs: manager/core/state/group_rules.h
 //   grants    and standings and quotas: manager/core/trust/trust_rules.h. A host has no more DIPs than its grant says
-//   history   is the managers' own
+//   history   and bindings are the managers' own
 //
 // A DIP of an endpoint need not be attached. Putting what is there already is always fine; deleting what is not there is
 // ERR_NOT_FOUND. Counts are those of common/model/limits.h.
@@ -29,6 +30,12 @@
 
 // Checks one change against the state as it is; sorts the lists of a VIP. The sentence names the field and what to do.
 NODISCARD int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t now_ms, struct error *err);
+
+// May the DIP be attached so, whichever VM had it? Gives it its outside slot.
+NODISCARD int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, struct error *err);
+
+// ERR_CONFLICT: this VM has the DIP.
+int rules_refuse_attached(const struct dip_info *holder, struct error *err);
 
 // Can the host take one more DIP, at this interface?
 NODISCARD int rules_check_place(const struct cluster_state *s, const struct dip_info *dip, struct error *err);

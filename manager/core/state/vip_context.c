@@ -17,6 +17,9 @@ static int append_dip(const struct store *s, const struct ip_addr *vip, const st
 	const struct store_mark *drain = store_lookup_drain(s, dip, vip);
 	const struct store_mark *gone = store_lookup_gone_host(s, dip);
 	int code = append(s, &key, list);
+	key = object_key_of_binding(vip, dip);
+	if (code == 0)
+		code = append(s, &key, list);
 	if (code == 0 && drain != NULL)
 		code = append(s, &drain->key, list);
 	if (code == 0 && gone != NULL)

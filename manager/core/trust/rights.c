@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "common/base/sorted.h"
 #include "common/model/defaults.h"
+#include "common/model/schema.h"
 
 struct author {
 	const struct store *store;
@@ -15,6 +17,11 @@ bool rights_has_dip(const struct store *s, const struct grant *g, const struct i
 {
 	const struct dip_policy *p = store_lookup_policy(s, dip);
 	return p != NULL && p->tenant[0] != '\0' ? grant_has_tenant(g, p->tenant) : grant_has_dip(g, dip);
+}
+
+bool rights_is_confined(const struct store *s, const struct identity *who)
+{
+	return who->role == IDENTITY_TENANT || (who->role == IDENTITY_PLACER && store_lookup_grant(s, who) != NULL);
 }
 
 static int deny_kind(const struct author *a, const struct change *c, struct error *err)
@@ -84,6 +91,27 @@ static int deny_prefix(const struct author *a, const char *field, const struct i
 		field, ip_addr_format(addr, text), a->who->name, a->who->name, ownership_hint(a));
 }
 
+int rights_check_takeover(const struct store *s, const struct identity *agent, const struct dip_info *dip,
+                          struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct grant *g = store_lookup_grant(s, agent);
+	const char *owner = store_owner(s, &dip->dip);
+	const bool has_dip = grant_has_dip(g, &dip->dip);
+	if (!has_dip || (s->schema >= SCHEMA_OWNERS && dip_info_has_via(dip) && !grant_has_dip(g, &dip->via)))
+		return error_set(err, ERR_DENIED,
+		                 "%s: %s is not in the prefixes of host \"%s\"; an operator or a placer prepares the move, or "
+		                 "runs `anantactl host set %s --prefixes`",
+		                 has_dip ? "via" : "dip", ip_addr_format(has_dip ? &dip->via : &dip->dip, text), agent->name,
+		                 agent->name);
+	if (owner[0] != '\0' && !grant_has_tenant(g, owner))
+		return error_set(
+			err, ERR_DENIED,
+			"tenant: the tenant of %s is not granted to host \"%s\"; see `anantactl host set %s --tenants`",
+			ip_addr_format(&dip->dip, text), agent->name, agent->name);
+	return 0;
+}
+
 // What an operator has attached, the host may complete (the MAC address) and detach.
 static int check_agent(const struct author *a, const struct change *c, struct error *err)
 {
@@ -91,17 +119,20 @@ static int check_agent(const struct author *a, const struct change *c, struct er
 		return check_own_node(a, c, err);
 	if (c->key.kind != OBJECT_DIP && c->key.kind != OBJECT_DIP_POLICY)
 		return deny_kind(a, c, err);
-	const struct dip_info *old = store_lookup_dip(a->store, &c->key.addr);
+	const struct dip_info *old = store_lookup_address(a->store, &c->key.addr);
 	const bool is_own = old != NULL && strcmp(old->host, a->who->name) == 0;
 	const bool attaches = c->key.kind == OBJECT_DIP && !c->is_delete;
 	if (attaches ? strcmp(c->dip.host, a->who->name) != 0 : old != NULL && !is_own)
 		return error_set(err, ERR_DENIED, "the agent of %s may change the DIPs of its own host only", a->who->name);
-	if (!store_enforces_ownership(a->store))
+	if (!store_enforces_ownership(a->store) || (attaches && c->dip.move.step == MOVE_STOP))
 		return 0;
 	if (c->key.kind == OBJECT_DIP_POLICY)
 		return check_tenants_of_policy(a, c, err);
 	if (attaches && !is_own && !grant_has_dip(a->grant, &c->dip.dip))
 		return deny_prefix(a, "dip", &c->dip.dip, err);
+	if (attaches && !is_own && old != NULL && a->store->schema >= SCHEMA_OWNERS &&
+	    rights_check_takeover(a->store, a->who, old, err) != 0)
+		return ERR_DENIED;
 	const bool has_new_via =
 		attaches && dip_info_has_via(&c->dip) && !(is_own && ip_addr_equal(&old->via, &c->dip.via));
 	return has_new_via && !grant_has_dip(a->grant, &c->dip.via) ? deny_prefix(a, "via", &c->dip.via, err) : 0;
@@ -133,11 +164,72 @@ static int check_verb(const struct author *a, enum grant_verb verb, struct error
 	                 field_word_of(grant_verbs, verb)->text);
 }
 
+// A document may keep a DIP that is not the author's, but not reach more of it. `is_kept`: the VIP had this very use of it.
 static int check_dip_of_vip(const struct author *a, const struct vip_config *old, const struct ip_addr *dip,
-                            struct error *err)
+                            bool is_kept, struct error *err)
 {
-	const bool is_known = old != NULL && vip_config_has_dip(old, dip);
-	return rights_has_dip(a->store, a->grant, dip) || is_known ? 0 : deny_addr(a, "dips", dip, err);
+	if (a->store->schema < SCHEMA_OWNERS)
+		is_kept = old != NULL && vip_config_has_dip(old, dip);
+	return is_kept || rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, "dips", dip, err);
+}
+
+// Probes pass a VM's security groups, so they are a use too.
+static bool keeps_use(const struct endpoint *old, const struct endpoint *e, const struct endpoint_dip *dip)
+{
+	const struct endpoint_dip *was = old != NULL ? endpoint_lookup_dip(old, &dip->dip) : NULL;
+	return was != NULL && was->port == dip->port && endpoint_last_port(e) <= endpoint_last_port(old) &&
+	       (e->probe.type == PROBE_NONE || fields_equal(&probe_record, &old->probe, &e->probe));
+}
+
+static bool keeps_snat(const struct vip_config *old, const struct ip_addr *dip)
+{
+	return old != NULL &&
+	       sorted_lookup(dip, old->snat_dips, old->n_snat_dips, sizeof *dip, ip_addr_compare_items) != NULL;
+}
+
+// When all DIPs of an endpoint are drained, they get new connections. This is one of those that an operator drained; NULL: none.
+static const struct ip_addr *find_voided_drain(const struct store *s, const struct ip_addr *vip,
+                                               const struct endpoint *e)
+{
+	const struct ip_addr *found = NULL;
+	for (uint32_t i = 0; e != NULL && s->drains.n > 0 && i < e->n_dips; i++) {
+		const struct ip_addr *dip = &e->dips[i].dip;
+		struct object_key of_vip = object_key_of_addr(OBJECT_DRAIN, dip);
+		ip_addr_format(vip, of_vip.name);
+		const struct store_mark *drains[] = { store_lookup_drain(s, dip, vip), store_lookup_mark(s, &of_vip) };
+		if (store_lookup_member(s, vip, dip) == NULL || store_lookup_closed_port(s, dip) != NULL)
+			continue;
+		if (drains[0] == NULL)
+			return NULL;
+		if (drains[0]->info.is_of_operator || (drains[1] != NULL && drains[1]->info.is_of_operator))
+			found = dip;
+	}
+	return found;
+}
+
+static int check_endpoint(const struct author *a, const struct vip_config *old, const struct vip_config *vip,
+                          const struct endpoint *e, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct endpoint *was = old != NULL ? vip_config_lookup_endpoint(old, e->protocol, e->port) : NULL;
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		if (check_dip_of_vip(a, old, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err) != 0)
+			return ERR_DENIED;
+	const struct ip_addr *drained = find_voided_drain(a->store, &vip->vip, e);
+	if (drained == NULL || find_voided_drain(a->store, &vip->vip, was) != NULL)
+		return 0;
+	return error_set(err, ERR_DENIED,
+	                 "dips: an operator has drained %s, so endpoint \"%s\" needs another DIP that runs",
+	                 ip_addr_format(drained, text), e->name);
+}
+
+// A mark ends with its VIP, and covers only the VIP's prefix.
+static bool sheds_mark(const struct store *s, const struct vip_config *old, const struct vip_config *vip)
+{
+	if (s->schema < SCHEMA_OWNERS || old == NULL || (vip != NULL && vip->vm.prefix_bits == old->vm.prefix_bits))
+		return false;
+	return store_lookup_vip_mark(s, OBJECT_VIP_BLACKHOLE, &old->vip) != NULL ||
+	       store_lookup_vip_mark(s, OBJECT_VIP_DIVERT, &old->vip) != NULL;
 }
 
 // These fields decide what a VIP gets of the muxes that all tenants share. NULL is a VIP without them.
@@ -162,7 +254,7 @@ static int check_vm(const struct author *a, const struct vip_config *old, const 
 		return deny_addr(a, "vm.prefix_length", &vip->vip, err);
 	if (vip->vm.is_direct && (old == NULL || !old->vm.is_direct))
 		return error_set(err, ERR_DENIED, "vm.direct: only an operator may set it");
-	return check_dip_of_vip(a, old, &vip->vm.dip, err);
+	return check_dip_of_vip(a, old, &vip->vm.dip, old != NULL && ip_addr_equal(&old->vm.dip, &vip->vm.dip), err);
 }
 
 static int check_vip(const struct author *a, const struct change *c, struct error *err)
@@ -178,14 +270,16 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 		return error_set(
 			err, ERR_DENIED,
 			"weight, limits, on_overload: only an operator may change them, or delete a VIP that has them");
+	if (sheds_mark(a->store, old, vip))
+		return error_set(err, ERR_DENIED,
+		                 "vip: it is withdrawn or diverted, so only an operator may delete it or change its prefix");
 	if (vip == NULL)
 		return 0;
 	code = check_tenant(a, vip->tenant, err);
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		for (uint32_t k = 0; code == 0 && k < vip->endpoints[i].n_dips; k++)
-			code = check_dip_of_vip(a, old, &vip->endpoints[i].dips[k].dip, err);
+	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
+		code = check_endpoint(a, old, vip, &vip->endpoints[i], err);
 	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
-		code = check_dip_of_vip(a, old, &vip->snat_dips[i], err);
+		code = check_dip_of_vip(a, old, &vip->snat_dips[i], keeps_snat(old, &vip->snat_dips[i]), err);
 	return code == 0 && vip_config_has_vm(vip) ? check_vm(a, old, vip, err) : code;
 }
 
@@ -199,6 +293,15 @@ static int check_drain(const struct author *a, const struct object_key *key, str
 		return rights_has_dip(a->store, a->grant, &key->addr) ? 0 : deny_addr(a, "dip", &key->addr, err);
 	const struct vip_config *vip = store_lookup_vip(a->store, &addr);
 	return vip != NULL && grant_has_tenant(a->grant, vip->tenant) ? 0 : deny_addr(a, "vip", &addr, err);
+}
+
+static int check_undrain(const struct author *a, const struct object_key *key, struct error *err)
+{
+	const struct store_mark *drain = store_lookup_mark(a->store, key);
+	const int code = check_drain(a, key, err);
+	if (code != 0 || drain == NULL || !drain->info.is_of_operator)
+		return code;
+	return error_set(err, ERR_DENIED, "drain: an operator has drained the DIP, so only an operator may undrain it");
 }
 
 static int check_group(const struct author *a, const struct change *c, struct error *err)
@@ -234,7 +337,7 @@ static int check_of_tenant(const struct author *a, const struct change *c, struc
 	if (c->key.kind == OBJECT_VIP)
 		return check_vip(a, c, err);
 	if (c->key.kind == OBJECT_DRAIN)
-		return check_drain(a, &c->key, err);
+		return (c->is_delete ? check_undrain : check_drain)(a, &c->key, err);
 	if (c->key.kind == OBJECT_GROUP)
 		return check_group(a, c, err);
 	return c->key.kind == OBJECT_DIP_POLICY ? check_members(a, c, err) : deny_kind(a, c, err);

@@ -6,7 +6,7 @@
 //   agent     likewise, and the DIPs of its host; where ownership is enforced, new ones only within the prefixes of its grant, and
 //             with the tenants of its grant
 //   placer    DIPs and their policies on any host; with a grant, only the prefixes and tenants that it lists
-//   tenant    by the verbs of its grant: VIPs, drains, security groups and their members
+//   tenant    by the verbs of its grant: VIPs, drains, security groups and their members. It undoes no operator's measure
 //
 // manager/io/permissions.h decides earlier which kinds of messages a role may send at all.
 #pragma once
@@ -17,5 +17,12 @@
 NODISCARD int rights_check_change(const struct store *s, const struct identity *who, const struct change *c,
                                   struct error *err);
 
-// A DIP belongs to the tenant that its attachment names. Without one, it belongs to the grants whose prefixes contain it.
+// A DIP belongs to the tenant that its policy names. Without one, it belongs to the grants whose prefixes contain it.
 bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip);
+
+// May this host take a DIP that another host has, or had last? ERR_DENIED.
+NODISCARD int rights_check_takeover(const struct store *s, const struct identity *agent, const struct dip_info *dip,
+                                    struct error *err);
+
+// Does it act for some tenants or addresses only?
+bool rights_is_confined(const struct store *s, const struct identity *who);

@@ -99,7 +99,7 @@ static int check_dip(const struct cluster_state *state, const struct vip_config 
                      uint64_t version, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (store_lookup_dip(&state->store, dip) != NULL || (now != NULL && vip_config_has_dip(now, dip)))
+	if (store_lookup_address(&state->store, dip) != NULL || (now != NULL && vip_config_has_dip(now, dip)))
 		return 0;
 	return error_set(
 		err, ERR_CONFLICT,

@@ -37,6 +37,7 @@ static void note(struct tables_change *c, const struct store *store, const struc
 	case OBJECT_SETTINGS: // likewise
 	case OBJECT_MUX:
 	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
 	case OBJECT_GROUP:

@@ -388,6 +388,7 @@ static void parse_put(struct words *w, enum object_kind kind, struct change *c)
 		break;
 	case OBJECT_KEYS: c->key.kind = kind; break; // the wish for new ones
 	case OBJECT_DRAIN: parse_drain(w, next(w), c); break;
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 		parse_unhealthy(w, next(w), c);
 		parse_cause(w, &c->mark);

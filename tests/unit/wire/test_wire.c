@@ -179,6 +179,7 @@ static void assert_changes_equal(const struct change_list *a, const struct chang
 		case OBJECT_QUOTA: ck_assert(fields_equal(&quota_record, &x->quota, &y->quota)); break;
 		case OBJECT_MANAGER: ck_assert(manager_info_equal(&x->manager, &y->manager)); break;
 		case OBJECT_DRAIN:
+		case OBJECT_BINDING:
 		case OBJECT_UNHEALTHY:
 		case OBJECT_HOST_GONE:
 		case OBJECT_MUX_DRAIN:

@@ -109,6 +109,7 @@ static bool node_wants(const struct node *n, const struct change *c)
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE: return !is_agent;
 	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_GROUP:
 	case OBJECT_GRANT:

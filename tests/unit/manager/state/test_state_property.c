@@ -181,6 +181,7 @@ static bool model_op(struct model *m, const struct op *op)
 	case OBJECT_KEYS:
 	case OBJECT_HISTORY:
 	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
 	case OBJECT_MUX_DRAIN:

@@ -1,0 +1,11 @@
+// Starts and stops for programs that do not know SCHEMA_OWNERS.
+#pragma once
+
+#include "common/model/objects/object.h"
+
+// A start becomes an attachment, and a stop a deletion.
+static inline void change_make_plain(struct change *c)
+{
+	c->is_delete = c->dip.move.step == MOVE_STOP;
+	c->dip.move = (struct dip_move){ 0 };
+}

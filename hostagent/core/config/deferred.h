@@ -1,0 +1,26 @@
+// Starts and stops of VMs that the agent accepted without a leader: a change list, the oldest first. An entry is a step, and perhaps its policy.
+//
+// Until the managers have them, they correct the agent's own store, so that no VM gets the packets of one whose interface it has inherited.
+// They never add an address: a VM that the store does not have gets no packets, since its walls are not known.
+// Pure. One entry for each DIP and VM, and DEFERRED_MAX changes in all.
+#pragma once
+
+#include "common/model/objects/store.h"
+
+#define DEFERRED_MAX 8192
+
+// May this command wait for a leader? A stop may, and the start of a VM that ran here before.
+bool deferred_admits(const struct store *store, const struct change_list *command);
+
+// Takes the changes of such a command, in place of the entry of its DIP and VM. ERR_LIMIT, ERR_NO_MEMORY.
+NODISCARD int deferred_add(struct change_list *list, struct change_list *command);
+
+// Where the entry is that this change of a DIP overtakes; list->n: there is none.
+uint32_t deferred_find(const struct change_list *list, const struct change *c);
+
+// The changes of the entry at i; borrowed.
+struct change_list deferred_entry(const struct change_list *list, uint32_t i);
+void deferred_remove(struct change_list *list, uint32_t i);
+
+// Brings the store in line with the entries. Stale attachments that a start displaces get a stop of their own. ERR_NO_MEMORY.
+NODISCARD int deferred_apply(struct change_list *list, struct store *store);

@@ -1,0 +1,210 @@
+#include "hostagent/io/vm_runs.h"
+
+#include <string.h>
+
+#include "common/io/log.h"
+#include "common/io/store_file.h"
+#include "common/model/objects/plain_step.h"
+#include "common/model/schema.h"
+#include "hostagent/core/config/deferred.h"
+
+#define FILE_NAME "deferred"
+#define REFUSED "start-refused"
+
+static void save(const struct vm_runs *r)
+{
+	struct error err = { 0 };
+	if (store_file_write_as(r->dir, FILE_NAME, &(struct state_snapshot){ .objects = r->deferred }, &err) != 0)
+		log_warn("deferred-not-saved", "text=\"%s\"", err.text);
+}
+
+void vm_runs_load(struct vm_runs *r)
+{
+	struct error err = { 0 };
+	struct state_snapshot saved;
+	const int code = store_file_read_as(r->dir, FILE_NAME, &saved, &err);
+	if (code != 0 && code != ERR_NOT_FOUND)
+		log_warn("deferred-not-used", "text=\"%s\"", err.text);
+	if (code != 0)
+		return;
+	r->deferred = saved.objects;
+	saved.objects = (struct change_list){ 0 };
+	state_snapshot_fini(&saved);
+}
+
+void vm_runs_fini(struct vm_runs *r)
+{
+	change_list_fini(&r->deferred);
+}
+
+int vm_runs_correct_store(struct vm_runs *r)
+{
+	const uint32_t n = r->deferred.n;
+	const int code = deferred_apply(&r->deferred, r->store);
+	if (r->deferred.n != n)
+		save(r);
+	return code;
+}
+
+// ---- to the leader ----
+
+static void end_trouble(struct vm_runs *r, const struct ip_addr *dip)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	node_trouble_end(r->troubles, REFUSED, ip_addr_format(dip, text));
+}
+
+static void forget(struct vm_runs *r, uint32_t i)
+{
+	end_trouble(r, &r->deferred.items[i].key.addr);
+	if (i < r->next)
+		r->next -= deferred_entry(&r->deferred, i).n;
+	deferred_remove(&r->deferred, i);
+	save(r);
+}
+
+// Managers before SCHEMA_OWNERS know only attachments, and do not ask whose a DIP is. ERR_NOT_FOUND: there is nothing to stop.
+static int fit_to_schema(const struct vm_runs *r, struct change *c, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (c->key.kind != OBJECT_DIP || c->is_delete || !move_is_start_or_stop(&c->dip.move) ||
+	    manager_link_schema(r->link) >= SCHEMA_OWNERS)
+		return 0;
+	const struct dip_info *holder = store_lookup_address(r->store, &c->key.addr);
+	const bool is_other = holder != NULL && strcmp(holder->vm, c->dip.vm) != 0;
+	if (r->defer_ms == 0)
+		return error_set(err, ERR_UNAVAILABLE, "it has no leader yet, and does not know VM \"%s\"", c->dip.vm);
+	if (c->dip.move.step == MOVE_STOP && (holder == NULL || is_other))
+		return ERR_NOT_FOUND;
+	if (is_other)
+		return error_set(err, ERR_CONFLICT, "dip: %s belongs to VM \"%s\"; detach it first",
+		                 ip_addr_format(&c->key.addr, text), holder->vm);
+	change_make_plain(c);
+	return 0;
+}
+
+static int send_command(struct vm_runs *r, struct message *command, manager_reply_fn on_reply, void *user,
+                        struct error *err)
+{
+	int code = fit_to_schema(r, &command->changes.items[0], err);
+	if (code != 0)
+		return code;
+	code = manager_link_request(r->link, command, VM_RUNS_COMMAND_MS, on_reply, user);
+	if (code == 0)
+		return 0;
+	return error_set(err, (enum error_code)code, "the command cannot be passed on: %s",
+	                 error_code_name((enum error_code)code));
+}
+
+static int send_entry(struct vm_runs *r, uint32_t i, manager_reply_fn on_reply, struct error *err)
+{
+	struct change copies[2];
+	struct message command = { .type = MESSAGE_COMMAND_REQUEST };
+	command.changes = deferred_entry(&r->deferred, i);
+	command.changes.items = memcpy(copies, command.changes.items, command.changes.n * sizeof *copies);
+	return send_command(r, &command, on_reply, r, err);
+}
+
+// False: no leader has decided.
+static bool take_answer(struct vm_runs *r, int code, const struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct dip_info *asked = &r->asked.dip;
+	if (code == ERR_UNAVAILABLE || code == ERR_TIMEOUT || code == ERR_NO_MEMORY)
+		return false;
+	const uint32_t i = deferred_find(&r->deferred, &r->asked);
+	if (i == r->deferred.n || !dip_info_equal(&r->deferred.items[i].dip, asked))
+		return true;
+	if (code == 0 || (asked->move.step == MOVE_STOP && code != ERR_LIMIT)) {
+		forget(r, i);
+		return true;
+	}
+	if (asked->move.step == MOVE_START)
+		node_trouble_begin(r->troubles, REFUSED, ip_addr_format(&asked->dip, text), "VM %s: %s", asked->vm, err->text);
+	r->next = i + deferred_entry(&r->deferred, i).n;
+	r->repeat_ms = uv_now(r->loop) + VM_RUNS_REPEAT_MS;
+	return true;
+}
+
+static void on_entry_reply(struct message *reply, const struct error *err, void *user)
+{
+	struct vm_runs *r = user;
+	r->is_asking = false;
+	if (take_answer(r, reply != NULL ? 0 : (int)err->code, err))
+		vm_runs_tend(r);
+}
+
+void vm_runs_tend(struct vm_runs *r)
+{
+	if (r->next >= r->deferred.n && uv_now(r->loop) >= r->repeat_ms)
+		r->next = 0;
+	while (!r->is_asking && r->defer_ms == UINT64_MAX && r->next < r->deferred.n) {
+		struct error err = { 0 };
+		r->asked = r->deferred.items[r->next];
+		if (deferred_find(&r->deferred, &r->asked) != r->next) { // the file held something that is no entry
+			forget(r, r->next);
+			continue;
+		}
+		const int code = send_entry(r, r->next, on_entry_reply, &err);
+		r->is_asking = code == 0;
+		if (code != 0 && !take_answer(r, code, &err))
+			return;
+	}
+}
+
+void vm_runs_on_link(struct vm_runs *r, bool is_up)
+{
+	if (is_up || r->defer_ms == UINT64_MAX)
+		r->defer_ms = is_up ? UINT64_MAX : uv_now(r->loop) + VM_RUNS_ELECTION_MS;
+	r->next = 0;
+}
+
+// ---- commands of the socket ----
+
+static int defer(struct vm_runs *r, struct change_list *command, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct dip_info step = command->items[0].dip;
+	const int code = deferred_add(&r->deferred, command);
+	if (code == ERR_LIMIT)
+		return error_set(err, ERR_LIMIT, "%u changes wait for a leader, which is the limit", r->deferred.n);
+	if (code != 0 || deferred_apply(&r->deferred, r->store) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	log_info(step.move.step == MOVE_START ? "start-deferred" : "stop-deferred", "vm=%s dip=%s", step.vm,
+	         ip_addr_format(&step.dip, text));
+	end_trouble(r, &step.dip);
+	save(r);
+	r->on_store(r->user);
+	return 0;
+}
+
+static void ignore_reply(struct message *reply, const struct error *err, void *user)
+{
+}
+
+// The store shows them already, so the managers must hear of them, and before the command that follows them.
+static void send_overtaken(struct vm_runs *r, const struct change_list *command)
+{
+	struct error err = { 0 };
+	for (uint32_t k = 0; k < command->n; k++)
+		for (uint32_t i; (i = deferred_find(&r->deferred, &command->items[k])) < r->deferred.n;) {
+			(void)send_entry(r, i, ignore_reply, &err);
+			forget(r, i);
+		}
+}
+
+int vm_runs_submit(struct vm_runs *r, struct message *command, manager_reply_fn on_reply, void *user, bool *ret_is_done,
+                   struct error *err)
+{
+	*ret_is_done = uv_now(r->loop) >= r->defer_ms && deferred_admits(r->store, &command->changes);
+	if (*ret_is_done)
+		return defer(r, &command->changes, err);
+	for (uint32_t i = 0; r->defer_ms != UINT64_MAX && i < command->changes.n; i++)
+		if (deferred_find(&r->deferred, &command->changes.items[i]) < r->deferred.n)
+			return error_set(err, ERR_UNAVAILABLE,
+			                 "it has no leader, and an earlier command for this DIP waits for one");
+	send_overtaken(r, &command->changes);
+	const int code = send_command(r, command, on_reply, user, err);
+	*ret_is_done = code == ERR_NOT_FOUND;
+	return *ret_is_done ? 0 : code;
+}

@@ -1,0 +1,249 @@
+// A VIP's use of a DIP is bound to the DIP's owner (docs/adr/019-owners.md).
+//
+// A pair without a mark is bound to the DIP's present tenant. If the DIP has none, an operator wrote the pair, and it follows the first one.
+// A pair gets a mark when that would be wrong: a tenant wrote it for a DIP that is not its own, the DIP's tenant changed, or the DIP was deleted.
+// Marks are bounded by the pairs in VIPs and their histories. Cost: the pairs of the DIPs and VIPs that a command changes.
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "manager/core/state/addr_list.h"
+#include "manager/core/state/address_rules.h"
+#include "manager/core/state/cluster_state_parts.h"
+
+struct pair {
+	const struct vip_config *vip;
+	struct ip_addr dip;
+};
+
+struct binder {
+	struct cluster_state *state;
+	struct progress *progress;
+	uint32_t n;
+	uint32_t capacity;
+	struct pair *pairs; // to be judged
+	int code;
+};
+
+static const struct store_mark *mark_of(const struct binder *b, const struct pair *pair)
+{
+	const struct object_key key = object_key_of_binding(&pair->vip->vip, &pair->dip);
+	return store_lookup_mark(&b->state->store, &key);
+}
+
+// Nodes are told nothing of it: only a change of is_disowned concerns them.
+static void replace(struct binder *b, struct change *c)
+{
+	if (b->code == 0)
+		b->code = cluster_state_replace(b->state, c);
+}
+
+// `tenant`: what it is bound to from now on; NULL: what it was.
+static void add_pair(struct binder *b, struct pair pair, const char *tenant)
+{
+	const struct store_mark *mark = mark_of(b, &pair);
+	struct pair *pairs = memory_grow(b->pairs, b->n, &b->capacity, sizeof *pairs);
+	if (pairs == NULL) {
+		b->code = ERR_NO_MEMORY;
+		return;
+	}
+	b->pairs = pairs;
+	pairs[b->n++] = pair;
+	if (tenant == NULL)
+		return;
+	struct change put = { .key = object_key_of_binding(&pair.vip->vip, &pair.dip),
+		                  .mark = { .since_ms = b->progress->now_ms,
+		                            .is_disowned = mark != NULL && mark->info.is_disowned } };
+	(void)text_copy(put.mark.tenant, sizeof put.mark.tenant, tenant);
+	replace(b, &put);
+}
+
+// ---- DIPs that change their owner ----
+
+static void add_pair_of_dip(struct binder *b, struct pair pair, const char *former)
+{
+	if (pair.vip != NULL)
+		add_pair(b, pair, mark_of(b, &pair) == NULL ? former : NULL);
+}
+
+// `former`: the owner that the DIP has left; NULL: none.
+static void add_dip(struct binder *b, const struct ip_addr *dip, const char *former)
+{
+	const struct cluster_state *s = b->state;
+	uint32_t i = 0;
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, dip, &i)) != NULL;)
+		add_pair_of_dip(b, (struct pair){ vip, *dip }, former);
+	i = 0;
+	for (const struct vip_history *h; (h = cluster_state_next_history(s, dip, &i)) != NULL;)
+		add_pair_of_dip(b, (struct pair){ store_lookup_vip(&s->store, &h->vip), *dip }, former);
+}
+
+// Policies come first: they say whose a DIP was before the command.
+static void add_changed_dips(struct binder *b)
+{
+	const struct store *store = &b->state->store;
+	const struct change_list *undo = &b->progress->undo;
+	for (uint32_t i = 0; i < undo->n; i++) {
+		const struct change *old = &undo->items[i];
+		if (old->key.kind != OBJECT_DIP_POLICY)
+			continue;
+		const char *former = old->is_delete ? "" : old->policy->tenant;
+		if (strcmp(former, store_owner(store, &old->key.addr)) != 0)
+			add_dip(b, &old->key.addr, former[0] != '\0' ? former : NULL);
+	}
+	for (uint32_t i = 0; i < undo->n; i++) {
+		const struct change *old = &undo->items[i];
+		if (old->key.kind == OBJECT_DIP && store_lookup_address(store, &old->key.addr) == NULL)
+			add_dip(b, &old->key.addr, store_owner(store, &old->key.addr));
+		else if (old->key.kind == OBJECT_DIP && old->is_delete)
+			add_dip(b, &old->key.addr, NULL);
+	}
+}
+
+// ---- pairs that are written ----
+
+static void list_dips(struct binder *b, const struct vip_config *vip, struct addr_list *dips)
+{
+	if (b->code == 0)
+		b->code = addr_list_of_dips(vip, dips);
+}
+
+// A document that is applied again, or changed elsewhere, says nothing about the pairs that it had.
+static void add_written(struct binder *b, const struct vip_config *old, const struct vip_config *vip)
+{
+	const bool is_by_tenant = b->progress->author.role == IDENTITY_TENANT;
+	const bool is_new = old == NULL || strcmp(old->tenant, vip->tenant) != 0;
+	struct addr_list dips = { 0 };
+	if (is_by_tenant || store_binding_of(&b->state->store, &vip->vip, 0) != NULL)
+		list_dips(b, vip, &dips);
+	for (uint32_t i = 0; i < dips.n; i++) {
+		const struct pair pair = { vip, dips.items[i] };
+		const char *owner = store_owner(&b->state->store, &pair.dip);
+		if (!is_new && vip_config_has_dip(old, &pair.dip))
+			continue;
+		if (is_by_tenant && strcmp(owner, vip->tenant) != 0)
+			add_pair(b, pair, owner[0] != '\0' ? vip->tenant : "");
+		else if (mark_of(b, &pair) != NULL)
+			add_pair(b, pair, owner);
+	}
+	addr_list_fini(&dips);
+}
+
+static void add_changed_vips(struct binder *b)
+{
+	const struct change_list *undo = &b->progress->undo;
+	for (uint32_t i = 0; i < undo->n; i++) {
+		const struct change *old = &undo->items[i];
+		if (old->key.kind != OBJECT_VIP)
+			continue;
+		const struct vip_config *vip = store_lookup_vip(&b->state->store, &old->key.addr);
+		if (vip != NULL)
+			add_written(b, old->is_delete ? NULL : old->vip, vip);
+		if (!old->is_delete && vip_config_has_vm(old->vip)) // another VIP may have waited for its VM
+			add_dip(b, &old->vip->vm.dip, NULL);
+	}
+}
+
+// Pairs from before the upgrade go on. But an address that no VM has may be left over from a deleted one.
+static void add_upgraded(struct binder *b)
+{
+	const struct store *store = &b->state->store;
+	for (uint32_t i = 0; i < store->vips.n; i++) {
+		struct addr_list dips = { 0 };
+		list_dips(b, store_vip(store, i), &dips);
+		for (uint32_t k = 0; k < dips.n; k++)
+			if (store_lookup_address(store, &dips.items[k]) == NULL)
+				add_pair_of_dip(b, (struct pair){ store_vip(store, i), dips.items[k] }, "");
+		addr_list_fini(&dips);
+	}
+}
+
+// ---- judging ----
+
+static void touch(struct binder *b, struct change *c)
+{
+	if (b->code == 0)
+		b->code = cluster_state_touch(b->state, c, b->progress);
+}
+
+// What the VIP's probes found, and its tenant's drain of all VIPs, say nothing about the next owner's VM.
+static void drop_marks(struct binder *b, const struct pair *pair)
+{
+	const struct object_key of_all = object_key_of_addr(OBJECT_DRAIN, &pair->dip);
+	const struct store_mark *drain = store_lookup_mark(&b->state->store, &of_all);
+	if (drain != NULL && !drain->info.is_of_operator)
+		touch(b, &(struct change){ .key = of_all, .is_delete = true });
+	for (uint32_t i = 0; i < pair->vip->n_endpoints; i++) {
+		const struct store_mark *mark =
+			store_lookup_unhealthy(&b->state->store, &pair->dip, &pair->vip->vip, &pair->vip->endpoints[i]);
+		if (mark != NULL)
+			touch(b, &(struct change){ .key = mark->key, .is_delete = true });
+	}
+}
+
+// The VIP's tenant sees the event, so it does not name the DIP's.
+static void set_disowned(struct binder *b, const struct pair *pair, struct change *put, bool is_disowned)
+{
+	char vip[IP_ADDR_TEXT_BYTES];
+	ip_addr_format(&pair->vip->vip, vip);
+	const struct cluster_event event =
+		is_disowned ? event_make("dip-disowned", vip, "DIP %s has another owner, and counts as detached", put->key.name)
+					: event_make("dip-disowned-over", vip, "it may use DIP %s again", put->key.name);
+	put->mark.is_disowned = is_disowned;
+	put->mark.since_ms = b->progress->now_ms;
+	touch(b, put);
+	if (is_disowned)
+		drop_marks(b, pair);
+	if (b->code == 0 && vip_config_has_dip(pair->vip, &pair->dip))
+		b->code = event_list_append(&b->progress->events, &event);
+}
+
+static void judge(struct binder *b, const struct pair *pair, bool may_restore)
+{
+	const struct store_mark *mark = mark_of(b, pair);
+	if (mark == NULL || store_lookup_address(&b->state->store, &pair->dip) == NULL)
+		return;
+	struct change c = { .key = mark->key, .mark = mark->info };
+	const char *owner = store_owner(&b->state->store, &pair->dip);
+	const bool is_owned = strcmp(owner, c.mark.tenant) == 0 || strcmp(owner, pair->vip->tenant) == 0;
+	if (!is_owned && !c.mark.is_disowned)
+		set_disowned(b, pair, &c, true);
+	if (!is_owned || !may_restore || address_rules_find_rival(b->state, pair->vip, &pair->dip) != NULL)
+		return;
+	if (c.mark.is_disowned)
+		set_disowned(b, pair, &c, false);
+	if (owner[0] != '\0')
+		replace(b, &(struct change){ .key = c.key, .is_delete = true });
+}
+
+int cluster_state_bind(struct cluster_state *s, struct progress *p)
+{
+	struct binder b = { .state = s, .progress = p };
+	if (s->store.schema < SCHEMA_OWNERS)
+		return 0;
+	add_changed_dips(&b);
+	add_changed_vips(&b);
+	if (p->raises_schema)
+		add_upgraded(&b);
+	// A DIP is translated to one VIP only, so the former owner's VIP must yield first.
+	for (uint32_t i = 0; i < b.n; i++)
+		judge(&b, &b.pairs[i], false);
+	for (uint32_t i = 0; i < b.n; i++)
+		judge(&b, &b.pairs[i], true);
+	memory_free(b.pairs);
+	return b.code;
+}
+
+int cluster_state_unbind(struct cluster_state *s, const struct ip_addr *vip)
+{
+	const struct vip_config *config = store_lookup_vip(&s->store, vip);
+	uint32_t i = 0;
+	for (const struct store_mark *mark; (mark = store_binding_of(&s->store, vip, i)) != NULL;) {
+		struct ip_addr dip;
+		if (config != NULL && ip_addr_parse(mark->key.name, &dip, NULL) == 0 &&
+		    (vip_config_has_dip(config, &dip) || cluster_state_history_has(s, vip, &dip)))
+			i++;
+		else if (cluster_state_replace(s, &(struct change){ .key = mark->key, .is_delete = true }) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}

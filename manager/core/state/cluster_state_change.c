@@ -1,0 +1,109 @@
+// One change of a command: the author's rights first, then the rules.
+#include <string.h>
+
+#include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/move_rules.h"
+#include "manager/core/state/rules.h"
+#include "manager/core/state/run_rules.h"
+#include "manager/core/trust/rights.h"
+
+static int check_rights(const struct cluster_state *s, const struct change *c, const struct progress *p,
+                        struct error *err)
+{
+	return p->author.role == IDENTITY_NONE ? 0 : rights_check_change(&s->store, &p->author, c, err);
+}
+
+// "vm1.100" is a VLAN on the card of "vm1".
+static size_t card_length(const char *interface)
+{
+	const char *dot = interface[0] != '/' ? strrchr(interface, '.') : NULL;
+	const bool is_vlan = dot != NULL && dot[1 + strspn(dot + 1, "0123456789")] == '\0';
+	return is_vlan ? (size_t)(dot - interface) : strlen(interface);
+}
+
+// A stopped VM has no interface, but at its start it would share one with a DIP of its name.
+static bool shares_card(const struct dip_info *other, const struct dip_info *dip)
+{
+	const char *interface = dip_info_interface_on(other, dip->host);
+	const size_t n = card_length(interface);
+	if (other->is_stopped)
+		return strcmp(other->vm, dip->vm) == 0;
+	return n > 0 && n == card_length(dip->interface) && memcmp(interface, dip->interface, n) == 0;
+}
+
+// A placer may use an interface only if it could detach all DIPs that are there.
+static int check_placer(const struct cluster_state *s, const struct change *c, const struct progress *p,
+                        struct error *err)
+{
+	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
+	const char *interface = c->dip.interface;
+	uint32_t i = 0;
+	if (check_rights(s, c, p, err) != 0)
+		return ERR_DENIED;
+	if (interface[0] == '\0' || (old != NULL && strcmp(dip_info_interface_on(old, c->dip.host), interface) == 0))
+		return 0;
+	for (const struct dip_info *other; (other = cluster_state_next_address(s, c->dip.host, &i)) != NULL;) {
+		const struct change detach = { .key = object_key_of_addr(OBJECT_DIP, &other->dip), .is_delete = true };
+		if (shares_card(other, &c->dip) && check_rights(s, &detach, p, err) != 0)
+			return error_set(err, ERR_DENIED, "%s: \"%s\" of host \"%s\" is not granted to placer/%s",
+			                 other->is_stopped ? "name" : "interface", other->is_stopped ? c->dip.vm : interface,
+			                 c->dip.host, p->author.name);
+	}
+	return 0;
+}
+
+static int take_stop(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	if (check_rights(s, c, p, err) != 0)
+		return ERR_DENIED;
+	return run_rules_resolve_stop(s, &c->dip) ? cluster_state_put(s, c, p, err) : 0;
+}
+
+static int take_attachment(struct cluster_state *s, struct change *c, struct change *policy, struct progress *p,
+                           struct error *err)
+{
+	const bool is_start = c->dip.move.step == MOVE_START;
+	struct change stop;
+	int code = check_rights(s, c, p, err);
+	if (code == 0 && is_start && run_rules_declare(&s->store, &c->dip, policy) != 0)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	while (code == 0 && is_start && run_rules_find_stale(s, &c->dip, &stop))
+		code = take_stop(s, &stop, p, err);
+	if (code == 0)
+		code = run_rules_resolve_put(s, &c->dip, err);
+	return code != 0 ? code : cluster_state_put(s, c, p, err);
+}
+
+static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	const bool is_agent = p->author.role == IDENTITY_AGENT;
+	if (is_agent && c->key.kind == OBJECT_HOST && !c->is_delete)
+		cluster_state_keep_outside(s, &c->node);
+	if (c->key.kind == OBJECT_DRAIN && !c->is_delete)
+		c->mark.is_of_operator = s->store.schema >= SCHEMA_OWNERS && p->author.role == IDENTITY_OPERATOR;
+	bool is_step;
+	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
+	if (code == 0 && !(is_step && is_agent))
+		code = check_rights(s, c, p, err);
+	if (code == 0 && !is_step)
+		code = rules_check_change(s, c, p->now_ms, err);
+	return code != 0 ? code : cluster_state_put(s, c, p, err);
+}
+
+int cluster_state_take_change(struct cluster_state *s, struct change_list *changes, uint32_t i, struct progress *p,
+                              struct error *err)
+{
+	struct change *c = &changes->items[i];
+	if (s->store.schema < SCHEMA_OWNERS || c->key.kind != OBJECT_DIP || c->is_delete)
+		return take_other(s, c, p, err);
+	if (p->author.role == IDENTITY_PLACER && check_placer(s, c, p, err) != 0)
+		return ERR_DENIED;
+	if (p->author.role == IDENTITY_TENANT)
+		return check_rights(s, c, p, err);
+	if (c->dip.move.step == MOVE_STOP)
+		return take_stop(s, c, p, err);
+	if (c->dip.move.step != MOVE_NONE && c->dip.move.step != MOVE_START)
+		return take_other(s, c, p, err);
+	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
+	return take_attachment(s, c, has_policy ? c + 1 : NULL, p, err);
+}

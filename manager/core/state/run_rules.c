@@ -1,0 +1,178 @@
+#include "manager/core/state/run_rules.h"
+
+#include <string.h>
+
+#include "common/base/hash.h"
+#include "common/base/memory.h"
+#include "manager/core/state/move_rules.h"
+#include "manager/core/state/rules.h"
+
+#define DECLARED_NOTHING 1
+
+static bool is_same(const char *a, const char *b)
+{
+	return strcmp(a, b) == 0;
+}
+
+static bool is_lost(const struct store *store, const char *host)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
+	const struct store_mark *gone = store_lookup_mark(store, &key);
+	return store_host_is_revoked(store, host) ||
+	       (gone != NULL && gone->info.silence >= HOST_SILENT && gone->info.family == 0);
+}
+
+static bool is_stale(const struct store *store, const struct dip_info *dip)
+{
+	return store_lookup_closed_port(store, &dip->dip) != NULL || is_lost(store, dip->host);
+}
+
+// ---- starts ----
+
+static uint32_t next_rank(const struct cluster_state *s, const struct dip_info *dip)
+{
+	uint32_t rank = 0;
+	uint32_t i = 0;
+	for (const struct dip_info *other; (other = cluster_state_next_address(s, dip->host, &i)) != NULL;)
+		if (is_same(other->vm, dip->vm) && ip_addr_is_same_family(&other->dip, &dip->dip) && other->rank >= rank)
+			rank = other->rank + 1;
+	return rank;
+}
+
+static int check_holder(const struct store *store, const struct dip_info *old, const struct dip_info *dip,
+                        struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const bool is_start = dip->move.step == MOVE_START;
+	const bool is_same_vm = is_same(old->vm, dip->vm);
+	const bool is_here = is_same(old->host, dip->host);
+	ip_addr_format(&dip->dip, text);
+	if (old->is_stopped && !is_same_vm)
+		return error_set(err, ERR_CONFLICT,
+		                 "dip: %s belongs to VM \"%s\", which is stopped; `anantactl host detach %s --dip %s` frees it",
+		                 text, old->vm, old->host, text);
+	if (old->is_stopped || (is_same_vm && is_here))
+		return 0;
+	if (is_start ? is_same_vm && is_stale(store, old)
+	             : is_here && (is_same(old->interface, dip->interface) || is_stale(store, old)))
+		return 0;
+	return rules_refuse_attached(old, err);
+}
+
+static void keep_options(const struct dip_info *old, struct dip_info *dip)
+{
+	if (!dip_info_has_via(dip))
+		dip->via = old->via;
+	if (ip_addr_is_unspecified(&dip->dns[0]))
+		memcpy(dip->dns, old->dns, sizeof dip->dns);
+	if (ip_addr_is_unspecified(&dip->gateway)) {
+		dip->gateway = old->gateway;
+		dip->subnet_bits = old->subnet_bits;
+	}
+}
+
+// On another host it counts as a move that has switched, so that the agents make the route follow, or forward.
+static struct dip_move route_to(const struct store *store, const struct dip_info *old, const char *host)
+{
+	const char *route = old->move.first_host[0] != '\0' ? old->move.first_host : old->host;
+	if (!old->is_stopped && is_same(old->host, host))
+		return old->move;
+	struct dip_move move = { .number = old->move.number };
+	if (!is_same(old->host, host))
+		move.number = ((store->version + 1) << MOVE_SWITCH_BITS) + 1;
+	if (!is_same(route, host) && store_lookup_host(store, route) != NULL)
+		memcpy(move.first_host, route, sizeof move.first_host);
+	return move;
+}
+
+int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, struct error *err)
+{
+	const struct dip_info *old = store_lookup_address(&s->store, &dip->dip);
+	if (old != NULL && check_holder(&s->store, old, dip, err) != 0)
+		return ERR_CONFLICT;
+	if (dip->move.step != MOVE_START)
+		dip->declared = old != NULL ? old->declared : 0;
+	else if (old != NULL)
+		keep_options(old, dip);
+	dip->is_stopped = false;
+	dip->rank = old != NULL ? old->rank : next_rank(s, dip);
+	dip->move = old != NULL ? route_to(&s->store, old, dip->host) : (struct dip_move){ 0 };
+	return rules_check_attachment(s, dip, err);
+}
+
+bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *other; (other = cluster_state_next_involved(s, start->host, &i)) != NULL;) {
+		const char *interface = dip_info_interface_on(other, start->host);
+		if (interface[0] == '\0' || !is_same(interface, start->interface) || ip_addr_equal(&other->dip, &start->dip) ||
+		    dip_info_is_same_card(other, start))
+			continue;
+		const bool is_closed =
+			is_same(other->host, start->host) && store_lookup_closed_port(&s->store, &other->dip) != NULL;
+		if (start->move.takes_interface || is_closed) {
+			*ret_stop = change_of_step(other, start->host, MOVE_STOP);
+			return true;
+		}
+	}
+	return false;
+}
+
+// ---- stops ----
+
+// After a switch, the old host keeps its interface until the VM has ended there. If the VM ends here first, its migration has failed.
+bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
+{
+	const struct dip_info asked = *dip;
+	const struct dip_info *old = store_lookup_dip(&s->store, &asked.dip);
+	if (old == NULL || !is_same(old->vm, asked.vm) || dip_info_interface_on(old, asked.host)[0] == '\0')
+		return false;
+	*dip = *old;
+	if (is_same(old->host, asked.host) && old->move.other_interface[0] != '\0')
+		dip->move.is_incoming = true;
+	if (move_rules_leave(s, asked.host, dip))
+		return true;
+	dip_info_stop(dip);
+	dip->declared = dip->declared != 0 ? dip->declared : DECLARED_NOTHING;
+	return true;
+}
+
+// ---- the policy of a start ----
+
+static uint64_t hash_policy(const struct dip_policy *p)
+{
+	const uint64_t limits[] = { p->egress_pps, p->egress_bps };
+	uint64_t hash = hash_bytes(p->tenant, strlen(p->tenant), 0);
+	for (uint32_t i = 0; i < p->n_groups; i++)
+		hash = hash_bytes(&p->groups[i], sizeof *p->groups, hash);
+	return hash_bytes(limits, sizeof limits, hash) | (DECLARED_NOTHING + 1);
+}
+
+static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
+{
+	p->egress_pps = p->egress_pps != 0 ? p->egress_pps : old->egress_pps;
+	p->egress_bps = p->egress_bps != 0 ? p->egress_bps : old->egress_bps;
+	if (p->tenant[0] == '\0')
+		memcpy(p->tenant, old->tenant, sizeof p->tenant);
+	if (p->n_groups > 0 || old->n_groups == 0 || !is_same(p->tenant, old->tenant))
+		return 0;
+	memory_free(p->groups);
+	p->groups = memory_copy(old->groups, old->n_groups * sizeof *old->groups);
+	p->n_groups = p->groups != NULL ? old->n_groups : 0;
+	return p->groups != NULL ? 0 : ERR_NO_MEMORY;
+}
+
+int run_rules_declare(const struct store *store, struct dip_info *start, struct change *policy)
+{
+	const struct dip_info *old = store_lookup_address(store, &start->dip);
+	const struct dip_policy *present = store_lookup_policy(store, &start->dip);
+	const bool names_any = policy != NULL && !policy->is_delete;
+	start->declared = names_any ? hash_policy(policy->policy) : DECLARED_NOTHING;
+	if (policy == NULL || old == NULL)
+		return 0;
+	if (names_any && start->declared != old->declared)
+		return present != NULL ? keep_unnamed(present, policy->policy) : 0;
+	const struct object_key key = policy->key;
+	change_fini(policy);
+	return store_get_change(store, &key, policy);
+}

@@ -1,0 +1,24 @@
+// What starts and stops make of a VM's address, from SCHEMA_OWNERS on.
+//
+//   (none) --START--> attached --STOP--> stopped --START, on any host--> attached        a deletion ends either state
+//
+//   START  for the VM that has the address. It must be stopped, on this host, or stale: its port is closed, or nothing reaches its host.
+//          On another host, the host that the route leads to forwards, as after a move. Options that it leaves out keep their values
+//   STOP   by the host that runs this VM; in a move it is a LEAVE. Any other stop changes nothing
+//   put    (`host attach`) starts a stopped VM, too. It may name another VM only at the same interface, or if the attachment is stale
+#pragma once
+
+#include "manager/core/state/cluster_state.h"
+
+// Turns a put without a step, or a START, into what is to be stored, and checks it. Rights are checked before.
+NODISCARD int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, struct error *err);
+
+// Turns a STOP into what is to be stored. False: it changes nothing.
+bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip);
+
+// The STOP of a stale attachment that holds the interface of this START. False: there is none.
+bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop);
+
+// A VM's definition names the same policy at each start, and that must not undo what `dip set` has changed since. Notes in the START
+// what it declares, and turns `policy` (NULL: none) into what is to hold. ERR_NO_MEMORY.
+NODISCARD int run_rules_declare(const struct store *store, struct dip_info *start, struct change *policy);
