@@ -258,7 +258,7 @@ static const struct field vip_fields[] = {
 	  .text = "both ends of such a TCP connection get a RST" },
 	{ "weight", NUMBER(vip_config, weight), 1, LIMIT_VIP_WEIGHT, 0, NULL, "20",
 	  "the VIP's part of an overloaded mux, relative to other VIPs", "0.1.0",
-	  .otherwise = "the number of DIPs in its longest list" },
+	  .otherwise = "the most DIPs with a running VM in one of its lists" },
 	{ "on_overload", .type = FIELD_WORD, AT(vip_config, on_overload), .words = overload_policy_words,
 	  .most = OVERLOAD_BLACKHOLE, .is_closed = true, .example = "\"divert\"", .since = "0.1.0",
 	  .text = "a VIP that keeps muxes overloaded: `police` keeps it to its share, `divert` has routers send its "

@@ -50,7 +50,7 @@ void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
 		a->review.serial = 0;
 	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
 	if (flow_entry_is_balanced(e)) // which endpoints have affinity is not known yet
-		client_flows_note(&a->client_flows, &a->flows, e);
+		client_flows_note(&a->flows, e);
 }
 
 void agent_use_flows(struct agent *a, const struct flow_table *flows)

@@ -191,12 +191,6 @@ struct ending_dips {
 	struct addr_ref dips[ENDING_DIPS_MAX];
 };
 
-// What a DIP has used of its way out (allowance.h).
-struct egress_use {
-	uint64_t packets;
-	uint64_t bits;
-};
-
 struct agent {
 	struct agent_settings settings;
 	const struct agent_config *config; // NULL: none has ever arrived
@@ -234,10 +228,8 @@ struct agent {
 	struct duplicates duplicates;
 	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
 	struct flow_review review;
-	struct egress_use egress[AGENT_PORTS_MAX][2]; // of a port's DIP of IPv4, and of IPv6
 	bool has_self_calls; // a VM has had a flow to itself (services.h)
 	struct refusers refusers;
-	struct client_flows client_flows;
 	struct probe_ports probe_ports;
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moved_count
 	struct addr_ref probed_directly[AGENT_PORTS_MAX]; // moved_probed

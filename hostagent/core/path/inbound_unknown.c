@@ -319,7 +319,7 @@ void inbound_deliver_unknown(struct agent *a, struct agent_packet *p)
 	if (__builtin_expect(p->ip.src_port == FASTPATH_PORT, 0))
 		fastpath_watch(a, flow);
 	if (__builtin_expect(p->endpoint->keeps_clients, 0))
-		client_flows_note(&a->client_flows, &a->flows, flow);
+		client_flows_note(&a->flows, flow);
 	rewrite_inbound_as(&a->flows, p->frame, &p->ip, flow, flow_entry_deltas(flow), p->ip.is_ip6);
 	inbound_deliver_any(a, p, p->dip);
 }

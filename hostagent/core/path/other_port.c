@@ -22,7 +22,7 @@ static struct flow_entry *move(struct agent *a, const struct flow_tuple *tuple, 
 		return NULL;
 	agent_flow_began(a, flow);
 	if (keeps_clients)
-		client_flows_note(&a->client_flows, &a->flows, flow);
+		client_flows_note(&a->flows, flow);
 	counter_add(&a->counters.flows_followed, 1);
 	return flow;
 }

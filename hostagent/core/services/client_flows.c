@@ -25,9 +25,8 @@ static void take_out(const struct flow_table *t, uint32_t at)
 	join(t, at, at);
 }
 
-void client_flows_note(struct client_flows *c, const struct flow_table *t, const struct flow_entry *e)
+void client_flows_note(const struct flow_table *t, const struct flow_entry *e)
 {
-	(void)c;
 	const uint32_t head = head_of(t, e->remote, e->vip, e->dip);
 	const uint32_t at = (uint32_t)(e - t->entries);
 	take_out(t, at);

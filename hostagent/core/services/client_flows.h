@@ -9,11 +9,7 @@
 
 #define CLIENT_FLOWS_SEARCHED 64u // flows that have not ended, from each end of a list
 
-struct client_flows {
-	bool unused;
-};
-
-void client_flows_note(struct client_flows *c, const struct flow_table *t, const struct flow_entry *e);
+void client_flows_note(const struct flow_table *t, const struct flow_entry *e);
 
 // All 0 before the first call.
 struct client_search {

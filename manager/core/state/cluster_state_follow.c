@@ -12,6 +12,7 @@
 #include "manager/core/state/generations.h"
 #include "manager/core/state/marks.h"
 #include "manager/core/state/move_rules.h"
+#include "manager/core/state/presence.h"
 #include "manager/core/trust/trust_rules.h"
 
 int cluster_state_touch(struct cluster_state *s, struct change *c, struct progress *p)
@@ -83,6 +84,8 @@ static int list_touched_vips(const struct cluster_state *s, const struct touched
 			code = list_vips_of_dip(s, &key->addr, matters, vips);
 		if (code == 0 && key->kind == OBJECT_HOST_GONE)
 			code = list_histories_of_host(s, key->name, vips);
+		if (code == 0)
+			code = presence_list_vips(s, key, vips);
 	}
 	return code;
 }
@@ -101,7 +104,7 @@ static int list_vips_of_schema(const struct cluster_state *s, struct addr_list *
 {
 	for (uint32_t i = 0; i < s->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&s->store, i);
-		if ((vip_config_schema(vip) > SCHEMA_FIRST || has_detached_dip(s, vip)) &&
+		if ((s->store.schema >= SCHEMA_OWNERS || vip_config_schema(vip) > SCHEMA_FIRST || has_detached_dip(s, vip)) &&
 		    addr_list_append(vips, &vip->vip) != 0)
 			return ERR_NO_MEMORY;
 	}
@@ -256,7 +259,8 @@ static int update_history(struct cluster_state *s, const struct ip_addr *addr, c
 	struct vip_history *next = NULL;
 	if (vip == NULL)
 		endpoint_states_drop_vip(&s->endpoint_states, addr);
-	else if (generations_next(&s->store, vip, before, p->now_ms, &next, verdicts) != 0)
+	else if (generations_next(&s->store, vip, before, p->now_ms, &next, verdicts) != 0 ||
+	         presence_complete(&s->store, vip, verdicts, &next) != 0)
 		return ERR_NO_MEMORY;
 	if (put_history(s, addr, next, p) != 0 || cluster_state_unbind(s, addr) != 0)
 		return ERR_NO_MEMORY;
