@@ -299,7 +299,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	case VM_MAC_FINE:
 	case VM_MAC_SEEN: break;
 	}
-	return NULL;
+	return move_control_find_trouble(c->moves, &dip->dip, buf);
 }
 
 // What the prober is to know of the VM's port. A VM with another MAC gets nothing either.

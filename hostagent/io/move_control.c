@@ -102,6 +102,15 @@ void move_control_fill(const struct move_control *c, struct node_status *status)
 	(void)find_blocked(c, status->interface, status->move_obstacle);
 }
 
+const char *move_control_find_trouble(const struct move_control *c, const struct ip_addr *dip, char *buf)
+{
+	if (!moves_is_unreached(&c->moves, dip))
+		return NULL;
+	(void)text_format(buf, CAUSE_BYTES, "no mux reaches it by way of %s",
+	                  store_lookup_dip(c->config.store, dip)->move.first_host);
+	return buf;
+}
+
 static void note_blocked(struct move_control *c)
 {
 	char cause[EVENT_CAUSE_BYTES];

@@ -41,6 +41,9 @@ NODISCARD int move_control_on_store(struct move_control *c);
 // The worker has news of a VM: it may be the first frame of one that is expected.
 void move_control_on_vm_events(struct move_control *c);
 
+// Why muxes do not reach a DIP that has moved here, in buf of CAUSE_BYTES; NULL: nothing is known.
+const char *move_control_find_trouble(const struct move_control *c, const struct ip_addr *dip, char *buf);
+
 // Says in the status what keeps the VM that is expected at status->interface from moving here.
 void move_control_fill(const struct move_control *c, struct node_status *status);
 

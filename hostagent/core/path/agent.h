@@ -68,6 +68,7 @@
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/path/fastpath.h"
 #include "hostagent/core/path/idle_resets.h"
+#include "hostagent/core/path/probed_routes.h"
 #include "hostagent/core/path/review.h"
 #include "hostagent/core/path/unanswered.h"
 #include "hostagent/core/path/vm_macs.h"
@@ -217,7 +218,6 @@ struct agent {
 	uint16_t advertise_cursor; // the VM port that is looked at next, for router advertisements
 	struct mono_time advertise_at[AGENT_PORTS_MAX]; // when its next one is due
 	struct token_bucket mux_probe_limit;
-	uint32_t probed_dip[2]; // counts through the DIPs that muxes are told to probe, over IPv4 and IPv6
 	bool port_is_open[AGENT_PORTS_MAX];
 	bool port_was_open[AGENT_PORTS_MAX]; // since the process began, which opens one after the other
 	uint16_t port_mtu[AGENT_PORTS_MAX]; // of the VM's interface; 0: not known
@@ -232,7 +232,7 @@ struct agent {
 	struct refusers refusers;
 	struct probe_ports probe_ports;
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moved_count
-	struct addr_ref probed_directly[AGENT_PORTS_MAX]; // moved_probed
+	struct probed_routes probed_routes;
 	struct shaper shaper;
 };
 

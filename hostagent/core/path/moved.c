@@ -19,15 +19,6 @@ bool moved_is_routed_elsewhere(const struct agent *a, struct addr_ref dip)
 	return m != NULL && m->is_routed_elsewhere;
 }
 
-void moved_note_probe(struct agent *a, const struct agent_packet *p, const struct pin_addr *mux)
-{
-	const uint8_t *outer = p->frame + ETH_BYTES;
-	const struct pin_addr source = chained_outer_is_ip6(p) ? pin_addr_from_ip6(((const struct ip6_header *)outer)->src)
-	                                                       : pin_addr_from_ip4(((const struct ip4_header *)outer)->src);
-	if (pin_addr_equal(&source, mux) && moved_is_routed_elsewhere(a, p->dip))
-		*moved_probed(a, p->dip) = p->dip;
-}
-
 static struct flow_entry *find_copy(const struct agent *a, const struct agent_packet *p, const struct parsed *ip)
 {
 	const struct flow_key key = packet_key(p->frame, ip, FLOW_INBOUND);

@@ -20,14 +20,6 @@ bool moved_is_away(const struct agent *a, struct addr_ref dip);
 // Is the DIP here, while its route may still lead to its first host?
 bool moved_is_routed_elsewhere(const struct agent *a, struct addr_ref dip);
 
-// A mux's probe has come for p->dip. If no host has forwarded it, the DIP's route leads here: moved_probed has the DIP then.
-void moved_note_probe(struct agent *a, const struct agent_packet *p, const struct pin_addr *mux);
-
-static inline struct addr_ref *moved_probed(struct agent *a, struct addr_ref dip)
-{
-	return &a->probed_directly[addr_map_start(dip) % AGENT_PORTS_MAX];
-}
-
 // A flow is to begin with this packet of the uplink: a copy that has its key gives way.
 void moved_make_way(struct agent *a, const struct agent_packet *p);
 

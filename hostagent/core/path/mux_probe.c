@@ -1,38 +1,50 @@
 #include "hostagent/core/path/mux_probe.h"
 
 #include "common/packet/martian.h"
+#include "hostagent/core/path/chained.h"
 #include "hostagent/core/path/moved.h"
 
 #define NEXT_TRIES 16 // DIPs that are looked at for one that can be named
 
-static bool is_mux(const struct agent *a, const struct pin_addr *sender)
+// LIMIT_MUXES: it is none.
+static uint32_t find_mux(const struct agent *a, const struct pin_addr *sender)
 {
 	const bool is_ip6 = !pin_addr_is_ip4(sender);
 	const struct addr_ref addr =
 		is_ip6 ? agent_lookup_handle(a, sender->bytes) : addr_ref_of_ip4(pin_addr_to_ip4(sender));
 	for (uint32_t i = 0; !addr_ref_is_none(addr) && i < a->config->n_muxes; i++)
 		if (addr_ref_equal(a->config->muxes[i].addr, addr) || addr_ref_equal(a->config->muxes[i].addr6, addr))
-			return true;
-	return false;
+			return i;
+	return LIMIT_MUXES;
 }
 
 // Where the next probe may go: one DIP after the other of those whose VMs are there, by the way of their packets.
 // The loss of a probe that another host has to forward says nothing about this one. A mux that has lost a probe goes on with small
 // ones, so only the answer to one of full size names such a DIP: the mux never loses enough in a row to give this host up.
-static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full)
+static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, struct addr_ref *ret_dip)
 {
 	const struct agent_config *c = a->config;
 	for (uint32_t i = 0; i < NEXT_TRIES && i < c->n_dips; i++) {
-		const struct agent_dip *dip = &c->dips[a->probed_dip[is_ip6]++ % c->n_dips];
+		const struct agent_dip *dip = &c->dips[a->probed_routes.cursors[is_ip6][is_full]++ % c->n_dips];
 		const struct addr_ref addr = ip_addr_is_v4(&dip->dip) ? addr_ref_of_ip4(ip_addr_to_v4(&dip->dip))
 		                                                      : agent_lookup_handle(a, dip->dip.bytes);
 		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_way_to(c, addr);
 		if (dip->port == AGENT_NO_PORT || !a->port_is_open[dip->port] || addr_ref_is_none(way) ||
 		    addr_ref_is_handle(way) != is_ip6 || (!is_full && moved_is_routed_elsewhere(a, addr)))
 			continue;
+		*ret_dip = addr;
 		return is_ip6 ? pin_addr_from_ip6(agent_addr6(a, way)) : pin_addr_from_ip4(addr_ref_ip4(way));
 	}
 	return (struct pin_addr){ { 0 } };
+}
+
+// One that another host has forwarded has this host's address as its outer source by now (moved_take).
+static bool is_direct(const struct agent_packet *p, const struct pin_addr *mux)
+{
+	const uint8_t *outer = p->frame + ETH_BYTES;
+	const struct pin_addr source = chained_outer_is_ip6(p) ? pin_addr_from_ip6(((const struct ip6_header *)outer)->src)
+	                                                       : pin_addr_from_ip4(((const struct ip4_header *)outer)->src);
+	return pin_addr_equal(&source, mux);
 }
 
 void mux_probe_answer(struct agent *a, struct agent_packet *p)
@@ -44,7 +56,8 @@ void mux_probe_answer(struct agent *a, struct agent_packet *p)
 		return;
 	}
 	const struct cluster_key *key = cluster_keys_lookup(&a->config->keys, probe.key_id);
-	if (key == NULL || !is_mux(a, &probe.sender) ||
+	const uint32_t mux_idx = find_mux(a, &probe.sender);
+	if (key == NULL || mux_idx >= LIMIT_MUXES ||
 	    !path_probe_is_authentic(p->frame, &p->ip, cluster_key_own_bytes(key))) {
 		verdict_drop(a, p, DROP_PATH_PROBE_FORGED);
 		return;
@@ -53,11 +66,17 @@ void mux_probe_answer(struct agent *a, struct agent_packet *p)
 		verdict_drop(a, p, DROP_PATH_PROBE_LIMITED);
 		return;
 	}
-	moved_note_probe(a, p, &probe.sender);
+	const bool is_full = p->ip.l3_bytes > path_probe_packet_bytes(is_ip6);
+	struct addr_ref *named = &a->probed_routes.named[mux_idx][is_ip6];
+	if (!is_full && addr_ref_is_none(p->dip) && moved_is_routed_elsewhere(a, *named))
+		probed_routes_note(&a->probed_routes, *named)->n_lost++;
+	if (moved_is_routed_elsewhere(a, p->dip) && is_direct(p, &probe.sender))
+		probed_routes_note(&a->probed_routes, p->dip)->is_direct = true;
+	*named = ADDR_REF_NONE;
 	const struct pin_addr mux = probe.sender;
 	probe.kind = PATH_ANSWER;
 	probe.sender = is_ip6 ? pin_addr_from_ip6(a->settings.address6) : pin_addr_from_ip4(a->settings.address);
-	probe.next = next_dip(a, is_ip6, p->ip.l3_bytes > path_probe_packet_bytes(is_ip6));
+	probe.next = next_dip(a, is_ip6, is_full, named);
 	probe.load = (uint32_t)a->counters.inbound_packets;
 	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
 	path_probe_write(&probe, cluster_key_own_bytes(key), &mux, n_bytes,

@@ -28,6 +28,7 @@ struct move {
 	uint64_t claim; // that is not answered; 0: none
 	struct mono_time claimed;
 	struct mono_time connect_at;
+	uint32_t n_lost; // times that a mux has not reached the DIP, since its last packet by the first host
 	// Of a giver:
 	void *to;
 	struct flow_copy copy;
@@ -93,16 +94,14 @@ static const struct ip_addr *tunnel_end(const struct moves *m, const struct dip_
 struct traffic_seen {
 	struct addr_ref dip;
 	uint32_t n_forwarded;
-	bool is_probed_directly; // since the last look
+	struct route_note probes; // since the last look
 };
 
 static void read_traffic(struct agent *a, void *arg)
 {
 	struct traffic_seen *t = arg;
 	t->n_forwarded = *moved_count(a, t->dip);
-	t->is_probed_directly = addr_ref_equal(*moved_probed(a, t->dip), t->dip);
-	if (t->is_probed_directly)
-		*moved_probed(a, t->dip) = ADDR_REF_NONE;
+	t->probes = probed_routes_take(&a->probed_routes, t->dip);
 }
 
 static bool has_switched(uint64_t number)
@@ -178,6 +177,7 @@ static void look(struct moves *m, struct move *v, struct mono_time now)
 		stop_taking(m, v);
 	v->number = number;
 	v->is_here = is_here;
+	v->n_lost = 0;
 	v->since = v->quiet_since = v->ask_at = now;
 	if (has_arrived)
 		m->io.on_arrived(info, m->io.user);
@@ -565,6 +565,14 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 	return stays ? MOVE_DONE : MOVE_DONE_ALL;
 }
 
+bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip)
+{
+	const struct move *v = find(m, dip);
+	const struct dip_info *info = v != NULL ? info_of(m, v) : NULL;
+	return info != NULL && v->n_lost >= MOVE_LOST_MAX && info->move.first_host[0] != '\0';
+}
+
+// Counts lost probes, too.
 // An operator has changed the DIP's route if a mux's probe has come directly, and no packet by the first host for MOVE_QUIET_US.
 static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *info, struct mono_time now)
 {
@@ -575,7 +583,8 @@ static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *
 	const bool is_quiet = t.n_forwarded == v->n_forwarded && mono_is_before(v->since, v->quiet_since);
 	v->n_forwarded = t.n_forwarded;
 	v->quiet_since = now;
-	return is_quiet && t.is_probed_directly;
+	v->n_lost = is_quiet && !t.probes.is_direct ? v->n_lost + t.probes.n_lost : 0;
+	return is_quiet && t.probes.is_direct;
 }
 
 static uint64_t tend_managers(struct moves *m, struct move *v, struct mono_time now)

@@ -28,6 +28,7 @@
 #define MOVE_LINGER_US 60000000u
 #define MOVE_QUIET_US 5000000u
 #define MOVE_COPIES_MAX 3u // that begin anew before the claim, because a flow was denied; one more may follow it
+#define MOVE_LOST_MAX 3u // times in a row that muxes do not reach a DIP by its first host, until that is reported
 #define MOVES_NEVER UINT64_MAX
 
 typedef void moves_work_fn(struct agent *a, void *arg);
@@ -93,6 +94,9 @@ enum move_obstacle {
 	MOVE_OBSTACLE_TUNNEL, // no probe of the giver has arrived
 };
 enum move_obstacle moves_find_obstacle(const struct moves *m, const struct ip_addr *dip);
+
+// Do muxes fail to reach this DIP, which is here, by its first host? It is looked at every MOVE_QUIET_US.
+bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip);
 
 // The managers have taken the step.
 void moves_on_answer(struct moves *m, const struct dip_info *step);

@@ -646,8 +646,10 @@ START_TEST(the_first_host_forwards_for_a_vm_that_has_started_elsewhere)
 }
 END_TEST
 
+enum probe_way { BY_SOURCE, DIRECTLY, TO_HOST };
+
 // A mux probes the DIP. Returns whether the target's answer names it for the next probe.
-static bool probe_dip(uint32_t n_bytes, bool is_direct)
+static bool probe_dip(uint32_t n_bytes, enum probe_way way)
 {
 	const struct ip_addr addrs[] = { test_addr(of(MUX)), test_addr(of(DIP)) };
 	const struct pin_addr dip = pin_addr_from_ip6(addrs[1].bytes);
@@ -661,8 +663,8 @@ static bool probe_dip(uint32_t n_bytes, bool is_direct)
 	struct parsed ip;
 	path_probe_write(&probe, cluster_key_own_bytes(key), &dip, n_bytes, test_data(&inner) + ETH_BYTES);
 	inner.len = ETH_BYTES + n_bytes;
-	struct test_frame frame = fixture_encapsulate(of(MUX), of(DIP), &inner);
-	const struct agent_packet p = is_direct ? fixture_inbound(&target->f, &frame) : by_source(frame, 0);
+	struct test_frame frame = fixture_encapsulate(of(MUX), of(way == TO_HOST ? target->f.address : DIP), &inner);
+	const struct agent_packet p = way != BY_SOURCE ? fixture_inbound(&target->f, &frame) : by_source(frame, 0);
 	ck_assert_msg(p.verdict == AGENT_TO_UPLINK, "%s", drop_reason_name(p.reason));
 	ck_assert(frame_parse(p.frame, p.len, ETH_BYTES, is_ip6, &ip) == DROP_NONE &&
 	          path_probe_read(p.frame, &ip, FIXTURE_CLUSTER_ID, &probe));
@@ -678,19 +680,43 @@ START_TEST(probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_ch
 		fixture_change(&target->f, fixture_keys());
 		start_at_target();
 		for (int i = 0; i < 4; i++) {
-			ck_assert(!probe_dip(path_probe_packet_bytes(is_ip6), false));
-			n_named += probe_dip(1000, false);
+			ck_assert(!probe_dip(path_probe_packet_bytes(is_ip6), BY_SOURCE));
+			n_named += probe_dip(1000, BY_SOURCE);
 			settle(MOVE_QUIET_US);
 		}
 		settle(MOVE_QUIET_US);
 		ck_assert(n_named > 0 && target->asked.move.step == MOVE_NONE);
-		(void)probe_dip(1000, true);
+		(void)probe_dip(1000, DIRECTLY);
 		(void)by_source(from_mux(10000, TCP_SYN), 0); // not all routers have the route
 		settle(MOVE_QUIET_US);
 		ck_assert_int_eq(target->asked.move.step, MOVE_NONE);
-		(void)probe_dip(1000, true);
+		(void)probe_dip(1000, DIRECTLY);
 		settle(MOVE_QUIET_US);
 		ck_assert_int_eq(target->asked.move.step, MOVE_DONE_ALL);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(a_dip_that_muxes_miss_again_and_again_is_unreached_until_a_packet_comes)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		const struct ip_addr dip = test_addr(of(DIP));
+		fixture_change(&target->f, fixture_cluster());
+		fixture_change(&target->f, fixture_keys());
+		start_at_target();
+		settle(MOVE_QUIET_US);
+		for (uint32_t i = 0, n_lost = 0; i < 4 * MOVE_LOST_MAX; i++) {
+			n_lost += probe_dip(1000, TO_HOST);
+			(void)probe_dip(path_probe_packet_bytes(is_ip6), TO_HOST);
+			settle(MOVE_QUIET_US);
+			ck_assert_int_eq(moves_is_unreached(&target->moves, &dip), n_lost >= MOVE_LOST_MAX);
+		}
+		ck_assert(moves_is_unreached(&target->moves, &dip));
+		(void)probe_dip(1000, BY_SOURCE);
+		settle(MOVE_QUIET_US);
+		ck_assert(!moves_is_unreached(&target->moves, &dip));
 		tear_down();
 	}
 }
@@ -830,7 +856,8 @@ START_TEST(the_walls_judge_copies_whether_they_come_before_or_after_the_switch)
 }
 END_TEST
 
-SUITE_MAIN("agent moves", a_copy_is_taken_only_if_the_configuration_allows_it,
+SUITE_MAIN("agent moves", a_dip_that_muxes_miss_again_and_again_is_unreached_until_a_packet_comes,
+           a_copy_is_taken_only_if_the_configuration_allows_it,
            a_flow_whose_lease_comes_late_is_fetched_again_but_not_for_ever,
            the_walls_judge_copies_whether_they_come_before_or_after_the_switch,
            no_connection_is_reset_while_its_flow_is_still_to_come, the_wait_for_flows_ends_in_two_steps,
