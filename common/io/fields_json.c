@@ -338,7 +338,7 @@ json_t *field_json_make(const struct field *f, const void *from)
 	switch (f->type) {
 	case FIELD_NUMBER: return make_number(f, field_number(f, from));
 	case FIELD_WORD:
-		word = field_word_of(f->words, field_number(f, from)); // NULL: a number, or one of a later version
+		word = field_word_of(f->words, field_number(f, from)); // NULL: one of a later version
 		if (word == NULL && field_takes_number(f, field_number(f, from)))
 			return json_integer((json_int_t)field_number(f, from));
 		return word != NULL && (word->value != f->standard || f->is_shown) ? json_string(word->text) : NULL;

@@ -98,6 +98,12 @@ class Walls(LabTest):
         eventually(lambda: dropped() > first, "the sender tries again")
         self.assertEqual(arrived.packets(), n_arrived)
 
+    def test_a_vm_with_snat_answers_a_dip_of_another_host_from_its_own_address(self):
+        self.serve(DB)
+        self.addCleanup(self.lab.anantactl, "vip", "delete", self.vip6)
+        self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({"vip": self.vip6, "tenant": "shop", "snat": {"dips": [dip6(DB)]}}))
+        self.assert_reaches(STRANGER, [dip6(DB)], ALL_WAYS)
+
     def test_a_connection_outlives_its_agents_but_not_its_rule(self):
         self.build_shop()
         self.set_group("db", [{"direction": "in", "group": "web"}])
