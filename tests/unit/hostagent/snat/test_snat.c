@@ -745,9 +745,9 @@ START_TEST(a_dip_that_left_the_list_leaves_its_slot_with_its_last_flow)
 {
 	struct agent_fixture f;
 	lose_lease(&f, test_delete(OBJECT_VIP, VIP));
-	fixture_pass(&f, 100);
-	ck_assert_uint_eq(status_of(&f, VM2).dip.value, test_ip4(VM2)); // its flows are not over
-	fixture_pass(&f, 150);
+	agent_snat_tend(&f.agent, f.agent.now, 1000000);
+	ck_assert_uint_eq(status_of(&f, VM2).dip.value, test_ip4(VM2)); // its flows have not been judged again
+	fixture_pass(&f, 2);
 	ck_assert_uint_eq(status_of(&f, VM2).dip.value, 0);
 	ck_assert_uint_eq(f.agent.snat->n_free_blocks, 64);
 	fixture_fini(&f);
