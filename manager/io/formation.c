@@ -12,9 +12,10 @@
 #include "manager/raft/data_dir.h"
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
+#define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
 #define DEFAULTS_COUNTER "first_defaults" // in answers before there is a cluster; managers of 0.2.0 do not send it
 
-enum { ASK_MS = 50, SAY_WAITING_MS = 5000, ASKERS_MAX = 256 };
+enum { ASK_MS = 50, SAY_WAITING_MS = 5000, ASKERS_MAX = 256, NOTED_SCHEMA_MAX = 64 };
 
 struct other {
 	bool was_empty; // has been seen without data
@@ -286,19 +287,41 @@ static int find_out(struct formation *f, uv_loop_t *loop, const bool *is_stoppin
 	return code;
 }
 
+// The log does not have the schema until the first leader writes it, and all founders may restart before that.
+static int note_schema(const struct manager_config *config, uint32_t schema, struct error *err)
+{
+	char name[NAME_BYTES];
+	int code = 0;
+	for (uint32_t i = SCHEMA_FIRST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
+		(void)text_format(name, sizeof name, SCHEMA_NOTE, i);
+		code = (i == schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
+	}
+	return code;
+}
+
+uint32_t formation_noted_schema(const struct manager_config *config)
+{
+	char name[NAME_BYTES];
+	for (uint32_t i = SCHEMA_FIRST; i <= NOTED_SCHEMA_MAX; i++)
+		if (text_format(name, sizeof name, SCHEMA_NOTE, i) && data_dir_has_note(config->data_dir, name))
+			return i < config->schema_known ? i : config->schema_known;
+	return 0;
+}
+
 int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
                      const bool *is_stopping, struct formation_outcome *ret_outcome, struct error *err)
 {
 	bool was_ready = data_dir_has_note(config->data_dir, FORMATION_NOTE);
 	if (!was_ready && !data_dir_is_empty(config->data_dir)) {
-		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_JOINS }; // it has a log, which says all
+		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_JOINS, .schema = formation_noted_schema(config) };
 		return 0;
 	}
 	if (was_ready && data_dir_clear(config->data_dir, err) != 0) // it ended while it made its log, before it had a say
 		return err->code;
 	if (config->n_replicas == 1) {
 		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_FORMS, .schema = wanted_schema(config) };
-		return data_dir_note(config->data_dir, FORMATION_NOTE, err);
+		const int code = note_schema(config, ret_outcome->schema, err);
+		return code != 0 ? code : data_dir_note(config->data_dir, FORMATION_NOTE, err);
 	}
 	struct formation *f = memory_array(1, sizeof *f);
 	if (f == NULL)
@@ -307,6 +330,8 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
 	f->credentials = credentials;
 	f->stage = was_ready ? STAGE_READY : STAGE_NEW;
 	int code = find_out(f, loop, is_stopping, err);
+	if (code == 0 && f->outcome.birth == REPLICA_FORMS)
+		code = note_schema(config, f->outcome.schema, err);
 	if (code == 0)
 		*ret_outcome = f->outcome;
 	memory_free(f);

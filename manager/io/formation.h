@@ -18,12 +18,15 @@
 
 struct formation_outcome {
 	enum replica_birth birth;
-	uint32_t schema; // of FORMS: that the cluster begins at
+	uint32_t schema; // that the cluster begins at, if it has not begun yet
 };
 
 // ERR_CONFLICT: this manager may not begin, and what to do; ERR_UNAVAILABLE when *is_stopping has become true; ERR_IO, ERR_NO_MEMORY.
 NODISCARD int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
                                const bool *is_stopping, struct formation_outcome *ret_outcome, struct error *err);
+
+// The schema that this manager has settled on as a founder, before a restart; 0: none.
+uint32_t formation_noted_schema(const struct manager_config *config);
 
 // The replica has its log: what was noted for its beginning is taken away. Before the loop runs, and so before it has a say. ERR_IO.
 NODISCARD int formation_end(const struct manager_config *config, struct error *err);
