@@ -32,15 +32,19 @@ ananta_pure_library(manager_core SOURCES
   core/state/cluster_state_change.c
   core/state/cluster_state_drops.c
   core/state/cluster_state_follow.c
+  core/state/cluster_state_sizes.c
   core/state/cluster_state_versions.c
   core/state/drains.c
   core/state/endpoint_states.c
+  core/state/event_ring.c
   core/state/events.c
   core/state/generations.c
   core/state/group_rules.c
   core/state/manager_addresses.c
   core/state/marks.c
   core/state/move_rules.c
+  core/state/name_table.c
+  core/state/precheck.c
   core/state/presence.c
   core/state/rules.c
   core/state/run_rules.c
@@ -49,6 +53,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/vip_context.c
   core/state/vip_versions.c
   core/trust/rights.c
+  core/trust/share.c
   core/trust/trust_rules.c
   DEPENDS model)
 

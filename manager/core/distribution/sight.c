@@ -90,6 +90,8 @@ bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 	struct ip_addr addr;
 	if (sight_is_whole(s))
 		return true;
+	if (e->tenant[0] != '\0' && !has_tenant(s, e->tenant))
+		return false;
 	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(e->object, " /"), e->object);
 	if (strncmp(e->what, "group-", strlen("group-")) == 0)
 		return has_tenant(s, word);

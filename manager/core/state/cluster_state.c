@@ -348,6 +348,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
 	if (code == 0 && usage != NULL)
 		code = trust_rules_check_usage(&s->store, usage, err);
+	if (code == 0)
+		code = cluster_state_check_sizes(s, p, err);
 	memory_free(usage);
 	if (code != 0 && code != ERR_NO_MEMORY && roll_back(s, &p->undo) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "memory is short");
@@ -403,12 +405,10 @@ static void apply_ops(struct cluster_state *s, const struct snat_op_list *ops, s
 
 static int append_events(struct cluster_state *s, const struct event_list *of_leader, const struct progress *p)
 {
-	if (events_append_changes(&s->events, &s->store, &p->undo, p->now_ms) != 0)
+	if (events_append_changes(&s->events, &s->store, &p->author, &p->undo, p->now_ms) != 0)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < p->events.n; i++)
-		event_ring_append(&s->events, &p->events.items[i], p->now_ms);
-	for (uint32_t i = 0; i < of_leader->n; i++)
-		event_ring_append(&s->events, &of_leader->items[i], p->now_ms);
+	events_append_list(&s->events, &s->store, &p->author, &p->events, p->now_ms);
+	events_append_list(&s->events, &s->store, &p->author, of_leader, p->now_ms);
 	return 0;
 }
 

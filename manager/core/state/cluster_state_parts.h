@@ -48,6 +48,9 @@ NODISCARD int cluster_state_check_terms(const struct cluster_state *s, const str
 NODISCARD int cluster_state_check_since(const struct cluster_state *s, const struct command_terms *terms,
                                         struct error *err);
 
+// ERR_LIMIT: the changes so far have enlarged a tenant's documents beyond their bound. ERR_NO_MEMORY.
+NODISCARD int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err);
+
 // What undoes the changes of VIPs and security groups, by key (groups come last), then in the order of the command.
 struct old_vips {
 	uint32_t n;

@@ -82,6 +82,8 @@ static int append_version(struct cluster_state *s, struct change *undo, const ch
 int cluster_state_note_versions(struct cluster_state *s, const char *author, struct progress *p)
 {
 	struct old_vips old = { 0 };
+	if (s->store.schema >= SCHEMA_OWNERS && vip_versions_begin_shares(&s->versions) != 0)
+		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < p->touched.n; i++)
 		if (p->touched.items[i].key.kind == OBJECT_SETTINGS)
 			s->versions.config_version = s->store.version;

@@ -6,82 +6,66 @@
 #include "common/base/memory.h"
 #include "common/model/fields.h"
 #include "common/model/schema.h"
-
-// ---- the ring ----
-
-int event_ring_init(struct event_ring *r)
-{
-	*r = (struct event_ring){ .items = memory_array(EVENTS_KEPT, sizeof *r->items) };
-	return r->items == NULL ? ERR_NO_MEMORY : 0;
-}
-
-void event_ring_fini(struct event_ring *r)
-{
-	memory_free(r->items);
-	*r = (struct event_ring){ 0 };
-}
-
-static struct cluster_event *at(const struct event_ring *r, uint64_t seq)
-{
-	return &r->items[seq % EVENTS_KEPT];
-}
-
-void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms)
-{
-	struct cluster_event *item = at(r, ++r->last_seq);
-	*item = *e;
-	item->seq = r->last_seq;
-	item->time_ms = time_ms;
-	item->what[sizeof item->what - 1] = item->object[sizeof item->object - 1] = '\0';
-	item->cause[sizeof item->cause - 1] = '\0';
-	r->n += r->n < EVENTS_KEPT;
-}
-
-const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq)
-{
-	uint64_t first = r->last_seq - r->n + 1;
-	if (seq >= r->last_seq)
-		return NULL;
-	return at(r, seq + 1 < first ? first : seq + 1);
-}
-
-int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list)
-{
-	struct event_list list = { 0 };
-	for (const struct cluster_event *e = event_ring_after(r, 0); e != NULL; e = event_ring_after(r, e->seq))
-		if (event_list_append(&list, e) != 0) {
-			event_list_fini(&list);
-			return ERR_NO_MEMORY;
-		}
-	*ret_list = list;
-	return 0;
-}
-
-void event_ring_restore(struct event_ring *r, const struct event_list *list)
-{
-	for (uint32_t i = 0; i < list->n; i++) {
-		const struct cluster_event *e = &list->items[i];
-		if (e->seq != r->last_seq + 1) // those before belong to another count
-			r->n = 0;
-		r->last_seq = e->seq - 1;
-		event_ring_append(r, e, e->time_ms);
-	}
-}
-
-// ---- what changes come to ----
+#include "manager/core/trust/share.h"
 
 // An object before and after a command.
 struct turn {
 	const struct store *store; // after
-	const struct change *old;
+	const struct change *old; // NULL: the event is of no change
+	const struct identity *author;
 	struct event_ring *ring;
 	uint64_t now_ms;
 };
 
+// ---- whose an event is ----
+
+// Of the VIP or DIP that the text begins with; "": none.
+static const char *tenant_of_address(const struct store *store, const char *text)
+{
+	char word[NAME_BYTES];
+	struct ip_addr addr;
+	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(text, " "), text);
+	if (ip_addr_parse(word, &addr, NULL) != 0)
+		return "";
+	const struct vip_config *vip = store_lookup_vip(store, &addr);
+	const struct dip_policy *policy = store_lookup_policy(store, &addr);
+	if (vip != NULL)
+		return vip->tenant;
+	return policy != NULL ? policy->tenant : "";
+}
+
+// The event of a VIP that changes hands describes its earlier document, so it is the earlier tenant's.
+static const char *tenant_of_change(const struct store *store, const struct change *old)
+{
+	if (old->key.kind == OBJECT_VIP && !old->is_delete)
+		return old->vip->tenant;
+	if (old->key.kind == OBJECT_GROUP)
+		return (old->is_delete ? store_lookup_group(store, &old->key.addr) : old->group)->tenant;
+	const bool may_name_vip = old->key.kind == OBJECT_UNHEALTHY || old->key.kind == OBJECT_DRAIN;
+	return may_name_vip ? tenant_of_address(store, old->key.name) : "";
+}
+
 static void append(const struct turn *t, struct cluster_event e)
 {
+	const struct identity owner = share_owner(t->store, t->author);
+	const char *tenant = t->old != NULL ? tenant_of_change(t->store, t->old) : "";
+	if (tenant[0] == '\0')
+		tenant = tenant_of_address(t->store, e.object);
+	if (tenant[0] == '\0' && owner.role == IDENTITY_TENANT)
+		tenant = owner.name;
+	if (t->store->schema >= SCHEMA_OWNERS)
+		(void)text_copy(e.tenant, sizeof e.tenant, tenant);
 	event_ring_append(t->ring, &e, t->now_ms);
 }
+
+void events_append_list(struct event_ring *r, const struct store *store, const struct identity *author,
+                        const struct event_list *events, uint64_t now_ms)
+{
+	for (uint32_t i = 0; i < events->n; i++)
+		append(&(struct turn){ .store = store, .author = author, .ring = r, .now_ms = now_ms }, events->items[i]);
+}
+
+// ---- what changes come to ----
 
 static uint32_t n_dips_of(const struct vip_config *vip)
 {
@@ -453,8 +437,8 @@ static uint32_t list_firsts(const struct change_list *undo, const struct change 
 	return n;
 }
 
-int events_append_changes(struct event_ring *r, const struct store *store, const struct change_list *undo,
-                          uint64_t now_ms)
+int events_append_changes(struct event_ring *r, const struct store *store, const struct identity *author,
+                          const struct change_list *undo, uint64_t now_ms)
 {
 	if (undo->n == 0)
 		return 0;
@@ -463,7 +447,7 @@ int events_append_changes(struct event_ring *r, const struct store *store, const
 		return ERR_NO_MEMORY;
 	uint32_t n = list_firsts(undo, firsts);
 	for (uint32_t i = 0; i < n; i++)
-		append_turn(&(struct turn){ .store = store, .old = firsts[i], .ring = r, .now_ms = now_ms });
+		append_turn(&(struct turn){ .store = store, .old = firsts[i], .author = author, .ring = r, .now_ms = now_ms });
 	memory_free(firsts);
 	return 0;
 }

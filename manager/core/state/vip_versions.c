@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "manager/core/trust/share.h"
 
 void vip_versions_init(struct vip_versions *v)
 {
@@ -24,6 +25,7 @@ void vip_versions_fini(struct vip_versions *v)
 		memory_free(v->items[i]);
 	}
 	memory_free(v->items);
+	name_table_fini(&v->shares);
 	vip_versions_init(v);
 }
 
@@ -90,30 +92,88 @@ static void remove_trail(struct vip_versions *v, uint32_t i)
 
 // ---- what is past ----
 
+static void list_push(struct version_list *list, enum version_list_kind k, struct version_node *node)
+{
+	node->older[k] = list->newest;
+	*(list->newest != NULL ? &list->newest->newer[k] : &list->oldest) = node;
+	list->newest = node;
+}
+
+static void list_remove(struct version_list *list, enum version_list_kind k, struct version_node *node)
+{
+	*(node->older[k] != NULL ? &node->older[k]->newer[k] : &list->oldest) = node->newer[k];
+	*(node->newer[k] != NULL ? &node->newer[k]->older[k] : &list->newest) = node->older[k];
+}
+
+static void resize_share(struct vip_versions *v, struct version_share *share, uint64_t n_bytes)
+{
+	share->n_bytes = n_bytes;
+	if (share->is_large == (n_bytes > v->limit_bytes / VERSIONS_SHARE))
+		return;
+	share->is_large = !share->is_large;
+	struct version_share **at = &v->large;
+	while (*at != NULL && *at != share)
+		at = &(*at)->next_large;
+	*at = share->is_large ? share : share->next_large;
+	share->next_large = NULL;
+}
+
+// Of a past one that link_past has counted.
+static int join_share(struct vip_versions *v, struct version_node *node)
+{
+	const char *tenant = node->v.group != NULL ? node->v.group->tenant : "";
+	node->share =
+		name_table_insert(&v->shares, node->v.config != NULL ? node->v.config->tenant : tenant, sizeof *node->share);
+	if (node->share == NULL)
+		return ERR_NO_MEMORY;
+	v->n_bytes -= node->n_bytes;
+	node->n_bytes = 128 + share_document_bytes(node->v.config, node->v.group);
+	v->n_bytes += node->n_bytes;
+	list_push(&node->share->past, VERSIONS_OF_TENANT, node);
+	resize_share(v, node->share, node->share->n_bytes + node->n_bytes);
+	return 0;
+}
+
+int vip_versions_begin_shares(struct vip_versions *v)
+{
+	if (v->has_shares)
+		return 0;
+	v->has_shares = true;
+	for (struct version_node *node = v->past.oldest; node != NULL; node = node->newer[VERSIONS_OF_ALL])
+		if (join_share(v, node) != 0)
+			return ERR_NO_MEMORY;
+	return 0;
+}
+
 static void link_past(struct vip_versions *v, struct version_node *node)
 {
 	node->n_bytes = 128 + (node->v.config != NULL ? vip_config_weight(node->v.config) : 0) +
 	                (node->v.group != NULL ? security_group_weight(node->v.group) : 0);
 	v->n_bytes += node->n_bytes;
-	node->older = v->newest;
-	if (v->newest != NULL)
-		v->newest->newer = node;
-	else
-		v->oldest = node;
-	v->newest = node;
+	list_push(&v->past, VERSIONS_OF_ALL, node);
 }
 
 static void unlink_past(struct vip_versions *v, struct version_node *node)
 {
+	struct version_share *share = node->share;
 	v->n_bytes -= node->n_bytes;
-	if (node->older != NULL)
-		node->older->newer = node->newer;
-	else
-		v->oldest = node->newer;
-	if (node->newer != NULL)
-		node->newer->older = node->older;
-	else
-		v->newest = node->older;
+	list_remove(&v->past, VERSIONS_OF_ALL, node);
+	if (share == NULL)
+		return;
+	list_remove(&share->past, VERSIONS_OF_TENANT, node);
+	resize_share(v, share, share->n_bytes - node->n_bytes);
+	if (share->n_bytes == 0)
+		name_table_remove(&v->shares, share);
+}
+
+// Names break ties, since the order of the list differs on a replica that began with a snapshot.
+static const struct version_node *next_to_go(const struct vip_versions *v)
+{
+	const struct version_share *largest = v->large;
+	for (const struct version_share *s = largest; s != NULL; s = s->next_large)
+		if (s->n_bytes > largest->n_bytes || (s->n_bytes == largest->n_bytes && strcmp(s->tenant, largest->tenant) < 0))
+			largest = s;
+	return largest != NULL ? largest->past.oldest : v->past.oldest;
 }
 
 // The oldest of a trail is always one that became past before the others of it.
@@ -129,7 +189,7 @@ static void drop_first(struct vip_versions *v, struct vip_trail *t)
 static void drop_oldest(struct vip_versions *v)
 {
 	bool found;
-	uint32_t i = find(v, &v->oldest->v.vip, &found);
+	uint32_t i = find(v, &next_to_go(v)->v.vip, &found);
 	struct vip_trail *t = v->items[i];
 	drop_first(v, t);
 	if (t->n > 1 || !t->nodes[0]->v.is_delete)
@@ -152,12 +212,13 @@ static struct version_node *make_node(const struct vip_version *from)
 }
 
 // The one that was present becomes past, with what it was.
-static void retire(struct vip_versions *v, struct vip_trail *t, const struct vip_version *before)
+static int retire(struct vip_versions *v, struct vip_trail *t, const struct vip_version *before)
 {
 	struct version_node *present = t->nodes[t->n - 1];
 	present->v.config = before->config;
 	present->v.group = before->group;
 	link_past(v, present);
+	return v->has_shares ? join_share(v, present) : 0;
 }
 
 static void note_expiry(struct vip_versions *v, const struct vip_version *deletion)
@@ -189,14 +250,16 @@ static int append(struct vip_versions *v, const struct vip_version *next, struct
 		vip_version_fini(before);
 		return ERR_NO_MEMORY;
 	}
-	if (t->n > 0)
-		retire(v, t, before);
+	if (t->n > 0 && retire(v, t, before) != 0) {
+		memory_free(node);
+		return ERR_NO_MEMORY;
+	}
 	if (t->n == VERSIONS_KEPT + 1)
 		drop_first(v, t);
 	t->nodes[t->n++] = node;
 	if (next->is_delete)
 		note_expiry(v, next);
-	while (v->n_bytes > v->limit_bytes && v->oldest != NULL)
+	while (v->n_bytes > v->limit_bytes && v->past.oldest != NULL)
 		drop_oldest(v);
 	return 0;
 }

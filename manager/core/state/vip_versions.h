@@ -3,10 +3,13 @@
 //   version       the state's version at which the VIP became what it is; the present one's configuration is in the store
 //   too many      of one VIP: its oldest goes. Of all together, in VERSIONS_BYTES: the one that has been past the longest goes,
 //                 never a present one
+//   shares        once they hold, the tenant with the most bytes loses its oldest version instead, if it has more than a
+//                 VERSIONS_SHARE-th of the room. So a tenant may fill unused room, but displaces no more than that part
 //   deleted VIPs  keep their versions for VERSIONS_DELETED_MS, then all of them go
 //
 // Security groups are kept in the same way, by their ids.
-// What a configuration counts in bytes is a formula (vip_config_weight), the same in every program and on every machine.
+// What a configuration counts in bytes is a formula (vip_config_weight; with shares share_document_bytes),
+// the same in every program and on every machine.
 // Deterministic: the only time is that of the commands. Threads: as the state. Cost: O(log n) a version, plus moving pointers when
 // a VIP is new.
 #pragma once
@@ -15,16 +18,35 @@
 #include <stdint.h>
 
 #include "common/model/objects/vip_version.h"
+#include "manager/core/state/name_table.h"
 
 #define VERSIONS_KEPT 16 // beside the present one
 #define VERSIONS_BYTES (32u << 20)
+#define VERSIONS_SHARE 64
 #define VERSIONS_DELETED_MS (7ull * 86400 * 1000)
 #define VERSION_UNKNOWN 1 // of a VIP that was there before versions were kept
 
+// Past versions, by when they became past.
+struct version_list {
+	struct version_node *oldest;
+	struct version_node *newest;
+};
+
+enum version_list_kind { VERSIONS_OF_ALL, VERSIONS_OF_TENANT, VERSION_LISTS };
+
+struct version_share {
+	char tenant[NAME_BYTES]; // "": deletions
+	uint64_t n_bytes;
+	struct version_list past;
+	struct version_share *next_large;
+	bool is_large; // it has more than its part
+};
+
 struct version_node {
 	struct vip_version v;
-	struct version_node *older; // past ones of all VIPs, by when they became past
-	struct version_node *newer;
+	struct version_node *older[VERSION_LISTS];
+	struct version_node *newer[VERSION_LISTS];
+	struct version_share *share; // of a past one, once shares hold
 	uint32_t n_bytes; // that it counts; 0: it is a present one
 };
 
@@ -38,8 +60,10 @@ struct vip_versions {
 	uint32_t n;
 	uint32_t capacity;
 	struct vip_trail **items; // ascending by VIP
-	struct version_node *oldest;
-	struct version_node *newest;
+	struct version_list past;
+	bool has_shares;
+	struct name_table shares; // struct version_share
+	struct version_share *large; // those that are, in no order
 	uint64_t n_bytes; // of the past ones
 	uint64_t limit_bytes; // VERSIONS_BYTES; less in tests
 	uint64_t config_version; // at which a VIP or the settings were changed last
@@ -48,6 +72,9 @@ struct vip_versions {
 
 void vip_versions_init(struct vip_versions *v);
 void vip_versions_fini(struct vip_versions *v);
+
+// Shares hold from now on, and the past versions are counted anew; none goes before the next one comes. ERR_NO_MEMORY: the state is of no use any more.
+NODISCARD int vip_versions_begin_shares(struct vip_versions *v);
 
 // A VIP has become another at this version (next->config is not looked at). `before` is what it was, and becomes the caller's no
 // more; NULL: it was not there. To be said in ascending order of VIPs and of versions. ERR_NO_MEMORY: the state is of no use any
@@ -77,5 +104,5 @@ static inline const struct vip_version *vip_trail_present(const struct vip_trail
 	return &t->nodes[t->n - 1]->v;
 }
 
-// What a configuration counts, in bytes: about what it takes in memory.
+// What a configuration counts before shares hold, in bytes: about what its endpoints and DIPs take in memory.
 uint32_t vip_config_weight(const struct vip_config *vip);

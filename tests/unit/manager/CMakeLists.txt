@@ -37,6 +37,7 @@ ananta_test(manager-staging PURE SOURCES state/test_staging.c DEPENDS test_objec
 ananta_test(manager-change-log PURE SOURCES state/test_change_log.c DEPENDS manager_core)
 ananta_test(manager-groups PURE SOURCES state/test_groups.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-rights PURE SOURCES trust/test_rights.c DEPENDS test_objects test_vips wire)
+ananta_test(manager-share PURE SOURCES trust/test_share.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-audit REAL SOURCES trust/test_audit.c DEPENDS test_objects manager_audit Threads::Threads)
 ananta_test(manager-distribution PURE SOURCES distribution/test_distribution.c DEPENDS test_objects)
 ananta_test(manager-mux-watch PURE SOURCES muxes/test_mux_watch.c DEPENDS manager_core)

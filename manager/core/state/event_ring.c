@@ -1,0 +1,103 @@
+#include "manager/core/state/event_ring.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "manager/core/state/addr_index.h"
+
+struct event_place {
+	uint64_t tenant; // a hash of its name; 0: none
+	uint32_t n_of_tenant; // this event and the later ones; 0 without a tenant
+	uint32_t item_idx;
+};
+
+int event_ring_init(struct event_ring *r)
+{
+	*r = (struct event_ring){ .places = memory_array(EVENTS_KEPT, sizeof *r->places) };
+	r->items = memory_array(EVENTS_KEPT, sizeof *r->items);
+	if (r->places != NULL && r->items != NULL)
+		return 0;
+	event_ring_fini(r);
+	return ERR_NO_MEMORY;
+}
+
+void event_ring_fini(struct event_ring *r)
+{
+	memory_free(r->places);
+	memory_free(r->items);
+	*r = (struct event_ring){ 0 };
+}
+
+static const struct cluster_event *at(const struct event_ring *r, uint32_t i)
+{
+	return &r->items[r->places[i].item_idx];
+}
+
+// Returns the item that is free. The event that goes is the oldest of its tenant, so the counts of the others stay right.
+static uint32_t make_room(struct event_ring *r, uint64_t time_ms)
+{
+	if (r->n < EVENTS_KEPT)
+		return r->n;
+	const bool is_protected = time_ms < at(r, 0)->time_ms + EVENTS_PROTECTED_MS;
+	uint32_t going = 0;
+	for (uint32_t i = 0, most = EVENTS_SHARE - 1; is_protected && i + most < r->n; i++) {
+		if (r->places[i].n_of_tenant > most) {
+			most = r->places[i].n_of_tenant;
+			going = i;
+		}
+	}
+	const uint32_t item_idx = r->places[going].item_idx;
+	memmove(r->places + going, r->places + going + 1, (--r->n - going) * sizeof *r->places);
+	return item_idx;
+}
+
+void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms)
+{
+	const uint64_t tenant = e->tenant[0] != '\0' ? addr_index_key_of_name(e->tenant) : 0;
+	const uint32_t item_idx = make_room(r, time_ms);
+	struct cluster_event *item = &r->items[item_idx];
+	*item = *e;
+	item->seq = ++r->last_seq;
+	item->time_ms = time_ms;
+	item->what[sizeof item->what - 1] = item->object[sizeof item->object - 1] = '\0';
+	item->cause[sizeof item->cause - 1] = '\0';
+	r->places[r->n++] = (struct event_place){ .tenant = tenant, .item_idx = item_idx };
+	for (uint32_t i = 0; tenant != 0 && i < r->n; i++)
+		r->places[i].n_of_tenant += r->places[i].tenant == tenant;
+}
+
+const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq)
+{
+	uint32_t low = 0;
+	for (uint32_t high = r->n; low < high;) {
+		const uint32_t middle = low + (high - low) / 2;
+		if (at(r, middle)->seq <= seq)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low < r->n ? at(r, low) : NULL;
+}
+
+int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list)
+{
+	struct event_list list = { 0 };
+	for (const struct cluster_event *e = event_ring_after(r, 0); e != NULL; e = event_ring_after(r, e->seq))
+		if (event_list_append(&list, e) != 0) {
+			event_list_fini(&list);
+			return ERR_NO_MEMORY;
+		}
+	*ret_list = list;
+	return 0;
+}
+
+void event_ring_restore(struct event_ring *r, const struct event_list *list)
+{
+	for (uint32_t i = 0; i < list->n; i++) {
+		const struct cluster_event *e = &list->items[i];
+		if (e->seq <= r->last_seq) // those before belong to another count
+			r->n = 0;
+		r->last_seq = e->seq - 1;
+		event_ring_append(r, e, e->time_ms);
+	}
+}

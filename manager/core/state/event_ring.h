@@ -1,0 +1,33 @@
+// The EVENTS_KEPT events that the cluster keeps, as a part of the replicated state. seq counts events from 1.
+//
+// Full: the tenant with the most events loses its oldest one, if it has EVENTS_SHARE or more. So a tenant may fill unused room, but
+// displaces no more than that many events of others. Otherwise, or when it is older than EVENTS_PROTECTED_MS, the oldest of all goes.
+// Threads: as the state. Memory: allocated at start. Cost: appending O(EVENTS_KEPT) small steps, looking up O(log EVENTS_KEPT).
+#pragma once
+
+#include "common/model/event.h"
+
+#define EVENTS_SHARE 100
+#define EVENTS_PROTECTED_MS (7ull * 86400 * 1000)
+
+struct event_ring {
+	uint64_t last_seq; // 0: there never was one
+	uint32_t n; // that are kept
+	struct event_place *places; // oldest first
+	struct cluster_event *items;
+};
+
+NODISCARD int event_ring_init(struct event_ring *r); // ERR_NO_MEMORY
+void event_ring_fini(struct event_ring *r);
+
+// Takes a copy, with the next seq and this time.
+void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms);
+
+// The oldest event that is kept and later than this seq; NULL: there is none. All of them:
+//   for (e = event_ring_after(r, seq); e != NULL; e = event_ring_after(r, e->seq))
+// When it has another seq than the one asked for + 1, those between are forgotten. Valid until the next command.
+const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq);
+
+// The events as a snapshot holds them, oldest first (ERR_NO_MEMORY); and an empty ring filled with them, as they are.
+NODISCARD int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list);
+void event_ring_restore(struct event_ring *r, const struct event_list *list);

@@ -1,0 +1,11 @@
+// The leader's check of an author's rights before it proposes a command, so that a denied command takes no entry of the Raft log.
+//
+// It refuses only what cluster_state_apply would refuse in the same state. A change whose right may come from an earlier change of its
+// command is left to the state machine, which checks all rights again anyway.
+#pragma once
+
+#include "manager/core/state/cluster_state.h"
+
+// ERR_DENIED, with the sentence of the state machine.
+NODISCARD int precheck_rights(const struct cluster_state *s, const struct identity *author,
+                              const struct change_list *changes, struct error *err);

@@ -1,0 +1,46 @@
+#include "manager/core/trust/share.h"
+
+#include <string.h>
+
+// The slots of all roles but operators and managers add up to less than the leader's queues hold (manager/io/queues.c). The commands of
+// tenants, at 1 MiB each, fill at most half of the bytes that may wait for Raft.
+const struct share_limits *share_limits_of(enum identity_role role)
+{
+	static const struct share_limits limits[IDENTITY_ROLES] = {
+		[IDENTITY_TENANT] = { 10000, 250, 1000, 10, { 64, 4, 4, 32 }, { 250, 32, 8, 96 } },
+		[IDENTITY_VIEWER] = { 1000, 0, 250, 2, { 200, 16, 4, 16 }, { 0, 64, 8, 32 } },
+		[IDENTITY_PLACER] = { 1000, 250, 250, 1, { 200, 64, 4, 64 }, { 0, 128, 8, 64 } },
+		[IDENTITY_AGENT] = { 2000, 250, 1000, 2, { 200, 32 }, { 0, 384 } },
+		[IDENTITY_MUX] = { 2000, 250, 1000, 2, { 200, 16, 0, 4 }, { 0, 64, 0, 32 } },
+		[IDENTITY_OPERATOR] = { .request_us = 50, .slots[SLOT_REQUEST] = 512 },
+		[IDENTITY_MANAGER] = { .request_us = 50, .slots[SLOT_REQUEST] = 512 },
+	};
+	return &limits[role];
+}
+
+struct identity share_owner(const struct store *s, const struct identity *who)
+{
+	if (who->role != IDENTITY_TENANT)
+		return *who;
+	const struct grant *g = store_lookup_grant(s, who);
+	struct identity owner = { .role = IDENTITY_TENANT };
+	if (g != NULL && g->n_tenants > 0)
+		memcpy(owner.name, g->tenants[0].name, sizeof owner.name);
+	return owner;
+}
+
+uint32_t share_document_bytes(const struct vip_config *vip, const struct security_group *group)
+{
+	enum { VIP = 512, ENDPOINT_WITH_PROBE = 704, ENTRY = 24 };
+	uint32_t n = group != NULL ? security_group_weight(group) : 0;
+	if (vip == NULL)
+		return n;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		n += ENDPOINT_WITH_PROBE + ENTRY * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
+	return n + VIP + ENTRY * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
+}
+
+uint32_t share_quota_bytes(const struct vip_config *vip, const struct security_group *group)
+{
+	return share_document_bytes(vip, group) + (vip != NULL ? SHARE_VIP_BYTES : 0);
+}
