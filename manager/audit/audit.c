@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
@@ -9,27 +10,19 @@
 #include "common/io/utc.h"
 #include "common/io/workers.h"
 #include "manager/audit/audit_export.h"
-#include "manager/audit/audit_series.h"
+#include "manager/audit/audit_files.h"
 #include "manager/audit/object_json.h"
-
-#define ENTRY_START ",\"entry\":"
-#define ITEM_START ",\"item\":"
-#define HEAD_BYTES 400 // of a line, up to the end of "item"
 
 struct audit {
 	struct audit_config config;
 	uint64_t manager;
 	struct workers *workers;
 	uint32_t n_jobs;
-	uint32_t n_waiting; // records of these
+	uint32_t n_waiting[2]; // records of these: of the main series, and of shares
 	bool is_ending;
 	struct audit_counts counts;
 	char problem[ERROR_TEXT_BYTES]; // the last one that was logged
-	// Of the thread:
-	bool is_open;
-	struct audit_series series[AUDIT_SERIES];
-	uint64_t last_entry; // that is in the files,
-	uint64_t last_item; // and its last line
+	struct audit_files files; // of the thread
 };
 
 struct note {
@@ -45,6 +38,7 @@ struct job {
 	uint64_t time_ms;
 	char who[AUTHOR_BYTES];
 	char from[IP_ENDPOINT_TEXT_BYTES];
+	char share[AUDIT_SHARE_BYTES];
 	uint64_t entry; // 0: it is not of the log
 	uint64_t version;
 	struct change_list before;
@@ -63,21 +57,6 @@ struct job {
 static uint64_t now_s(void)
 {
 	return clock_ms(CLOCK_REALTIME) / 1000;
-}
-
-static void open_once(struct audit *a)
-{
-	char head[HEAD_BYTES];
-	if (a->is_open)
-		return;
-	a->is_open = true;
-	for (int i = 0; i < AUDIT_SERIES; i++)
-		audit_series_open(&a->series[i]);
-	if (!audit_series_find_last(&a->series[AUDIT_RECORD], ENTRY_START, head, sizeof head))
-		return;
-	const char *item = strstr(head, ITEM_START);
-	a->last_entry = strtoull(strstr(head, ENTRY_START) + strlen(ENTRY_START), NULL, 10);
-	a->last_item = item != NULL ? strtoull(item + strlen(ITEM_START), NULL, 10) : 0;
 }
 
 // Peers choose some of these texts. What is not UTF-8 must not cost the record.
@@ -130,7 +109,7 @@ static char *make_line(const struct job *j, uint32_t item)
 	return text;
 }
 
-static void write_item(struct job *j, uint32_t item)
+static void write_item(struct job *j, struct audit_series *series, uint32_t item)
 {
 	struct audit *a = j->audit;
 	char *line = make_line(j, item);
@@ -141,10 +120,12 @@ static void write_item(struct job *j, uint32_t item)
 	const size_t n = strlen(line) + 1;
 	line[n - 1] = '\n';
 	const bool syncs = j->entry == 0 && j->series == AUDIT_RECORD; // the log does not have it
-	if (audit_series_append(&a->series[j->series], line, n, syncs, now_s(), &j->err) == 0)
+	if (audit_series_append(series, line, n, syncs, now_s(), &j->err) == 0) {
 		j->counts.n_written++;
-	else
+		audit_files_on_append(&a->files, j->series, n);
+	} else {
 		j->counts.n_lost++;
+	}
 	if (audit_export_line(&a->config, line, n, &j->err) != 0)
 		j->counts.n_not_exported++;
 	free(line);
@@ -153,32 +134,33 @@ static void write_item(struct job *j, uint32_t item)
 static void run_writing(struct work *work)
 {
 	struct job *j = (struct job *)work;
-	struct audit *a = j->audit;
-	open_once(a);
-	if (j->time_ms / 1000 + a->series[j->series].max_age_s < now_s()) // an old entry of the log
+	struct audit_files *files = &j->audit->files;
+	if (j->time_ms / 1000 + files->max_age_s < now_s()) // an old entry of the log
 		return;
+	struct audit_share *share = audit_files_open(files, now_s()) == 0 ? audit_files_share(files, j->share) : NULL;
+	if (share == NULL) {
+		j->counts.n_lost = j->after.n + j->n_notes;
+		return;
+	}
+	if (share->id != 0)
+		(void)mkdir(files->dir, 0700);
 	for (uint32_t item = 0; item < j->after.n + j->n_notes; item++)
-		if (j->entry == 0 || j->entry > a->last_entry || (j->entry == a->last_entry && item > a->last_item))
-			write_item(j, item);
+		if (j->entry == 0 || !audit_files_has(files, share, (struct audit_place){ j->entry, item }))
+			write_item(j, &share->series[j->series], item);
 }
 
 static void run_pruning(struct work *work)
 {
-	struct audit *a = ((struct job *)work)->audit;
-	open_once(a);
-	for (int i = 0; i < AUDIT_SERIES; i++)
-		audit_series_prune(&a->series[i], now_s());
+	struct audit_files *files = &((struct job *)work)->audit->files;
+	if (audit_files_open(files, now_s()) == 0)
+		audit_files_prune(files, now_s());
 }
 
 static void run_reading(struct work *work)
 {
 	struct job *j = (struct job *)work;
-	struct audit_page *page = &j->page;
-	open_once(j->audit);
-	if (page->series >= AUDIT_SERIES || audit_series_read(&j->audit->series[page->series], page) != 0 || page->more)
-		return;
-	page->file = page->offset = 0;
-	page->more = ++page->series < AUDIT_SERIES;
+	if (audit_files_open(&j->audit->files, now_s()) == 0)
+		audit_files_read(&j->audit->files, &j->page);
 }
 
 // ---- the loop ----
@@ -188,6 +170,7 @@ static void end_if_idle(struct audit *a)
 	if (!a->is_ending || a->n_jobs > 0)
 		return;
 	workers_destroy(a->workers);
+	audit_files_fini(&a->files);
 	memory_free(a);
 }
 
@@ -195,7 +178,7 @@ static void on_done(struct work *work)
 {
 	struct job *j = (struct job *)work;
 	struct audit *a = j->audit;
-	a->n_waiting -= j->after.n + j->n_notes;
+	a->n_waiting[j->share[0] != '\0'] -= j->after.n + j->n_notes;
 	a->counts.n_written += j->counts.n_written;
 	a->counts.n_lost += j->counts.n_lost;
 	a->counts.n_not_exported += j->counts.n_not_exported;
@@ -218,7 +201,7 @@ static void submit(struct audit *a, struct job *j, void (*run)(struct work *w))
 	j->audit = a;
 	j->work = (struct work){ .run = run, .on_done = on_done };
 	a->n_jobs++;
-	a->n_waiting += j->after.n + j->n_notes;
+	a->n_waiting[j->share[0] != '\0'] += j->after.n + j->n_notes;
 	workers_submit(a->workers, &j->work);
 }
 
@@ -226,7 +209,8 @@ static void submit(struct audit *a, struct job *j, void (*run)(struct work *w))
 static struct job *create_writing(struct audit *a, const struct audit_author *author, uint32_t n_changes,
                                   uint32_t n_notes)
 {
-	struct job *j = a->n_waiting < AUDIT_WAITING_MAX ? memory_array(1, sizeof *j + n_notes * sizeof *j->notes) : NULL;
+	const bool has_room = a->n_waiting[author->share != NULL] < AUDIT_WAITING_MAX;
+	struct job *j = has_room ? memory_array(1, sizeof *j + n_notes * sizeof *j->notes) : NULL;
 	if (j == NULL) {
 		a->counts.n_lost += n_changes + n_notes;
 		return NULL;
@@ -235,6 +219,7 @@ static struct job *create_writing(struct audit *a, const struct audit_author *au
 	j->n_notes = n_notes;
 	(void)text_format(j->who, sizeof j->who, "%s", author->who);
 	(void)text_format(j->from, sizeof j->from, "%s", author->from);
+	(void)text_format(j->share, sizeof j->share, "%s", author->share != NULL ? author->share : "");
 	return j;
 }
 
@@ -300,8 +285,6 @@ struct audit_counts audit_counts(const struct audit *a)
 int audit_create(uv_loop_t *loop, const struct audit_config *config, const char *data_dir, uint64_t manager,
                  struct audit **ret_audit)
 {
-	static const char *const names[AUDIT_SERIES] = { "record", "access" };
-	static const uint32_t quarters[AUDIT_SERIES] = { 3, 1 };
 	struct audit *a = memory_array(1, sizeof *a);
 	if (a == NULL || workers_create(loop, 1, &a->workers) != 0) {
 		memory_free(a);
@@ -309,13 +292,7 @@ int audit_create(uv_loop_t *loop, const struct audit_config *config, const char 
 	}
 	a->config = *config;
 	a->manager = manager;
-	for (int i = 0; i < AUDIT_SERIES; i++) {
-		struct audit_series *s = &a->series[i];
-		(void)text_format(s->dir, sizeof s->dir, "%s/audit", data_dir);
-		s->name = names[i];
-		s->max_bytes = ((uint64_t)(config->max_mb != 0 ? config->max_mb : AUDIT_DEFAULT_MB) << 18) * quarters[i];
-		s->max_age_s = (config->max_days != 0 ? config->max_days : AUDIT_DEFAULT_DAYS) * 86400ull;
-	}
+	audit_files_init(&a->files, config, data_dir);
 	*ret_audit = a;
 	return 0;
 }

@@ -3,6 +3,7 @@
 // Every manager writes the changes as it applies them, so each has all of them. Their lines name the entry of the Raft log: what is
 // applied again after a restart is not written twice, and what a crash has lost is written then. Refusals and readings are written by the
 // manager that has seen them. Anybody can cause refusals, so these have a series of their own and cannot push changes out.
+// Tenants and other clients with limited rights have series of their own, too (audit_files.h).
 //
 // A thread of its own makes the JSON and does the I/O. Full: beyond AUDIT_WAITING_MAX records that wait for it, further ones are
 // counted as lost. Threads: all functions on that of the loop.
@@ -13,7 +14,8 @@
 #include "common/wire/message.h"
 #include "manager/audit/audit_config.h"
 
-#define AUDIT_WAITING_MAX 100000
+#define AUDIT_WAITING_MAX 100000 // of the main series, and again of all shares
+#define AUDIT_SHARE_BYTES IDENTITY_TEXT_BYTES
 
 enum audit_series_kind {
 	AUDIT_RECORD, // changes, and readings of secrets by operators
@@ -27,6 +29,7 @@ struct audit_author {
 	uint64_t time_ms;
 	const char *who; // "operator/alice"; "": not known
 	const char *from; // ADDRESS:PORT
+	const char *share; // that the record counts against, fit for a file's name; NULL: the main series
 };
 
 // The files are in `data_dir`/audit, which is not touched before the first record or question. ERR_NO_MEMORY.

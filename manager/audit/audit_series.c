@@ -12,7 +12,6 @@
 #include "common/base/memory.h"
 #include "common/io/utc.h"
 
-#define FILES_PER_SERIES 16
 #define DAY_S 86400u
 #define SCAN_BYTES (16u << 20) // that one page looks at, so that writing does not wait long
 #define TIME_START "{\"time\":\""
@@ -71,17 +70,28 @@ void audit_series_open(struct audit_series *s)
 	fclose(file);
 }
 
+void audit_series_drop_first(struct audit_series *s)
+{
+	char path[PATH_MAX];
+	struct stat facts;
+	if (stat(path_of(s, s->first, path), &facts) == 0)
+		s->n_bytes -= (uint64_t)facts.st_size < s->n_bytes ? (uint64_t)facts.st_size : s->n_bytes;
+	(void)unlink(path);
+	if (++s->first > s->last)
+		s->n_bytes = 0;
+}
+
 void audit_series_prune(struct audit_series *s, uint64_t now_s)
 {
 	char path[PATH_MAX];
-	uint64_t n_bytes = s->max_bytes / FILES_PER_SERIES; // the room of the last file
 	uint64_t kept = s->last + 1;
+	s->n_bytes = 0;
 	for (struct stat facts; kept > s->first && kept > 1; kept--) {
 		if (stat(path_of(s, kept - 1, path), &facts) != 0)
 			continue;
-		n_bytes += kept - 1 == s->last ? 0 : (uint64_t)facts.st_size;
-		if (n_bytes > s->max_bytes || (uint64_t)facts.st_mtime + s->max_age_s < now_s)
+		if ((uint64_t)facts.st_mtime + s->max_age_s < now_s)
 			break;
+		s->n_bytes += (uint64_t)facts.st_size;
 	}
 	for (; s->first != 0 && s->first < kept; s->first++)
 		(void)unlink(path_of(s, s->first, path));
@@ -103,14 +113,13 @@ int audit_series_append(struct audit_series *s, const char *lines, size_t n, boo
                         struct error *err)
 {
 	char path[PATH_MAX];
-	const bool is_full = s->last_bytes > 0 && s->last_bytes + n > s->max_bytes / FILES_PER_SERIES;
-	if (s->last == 0 || is_full || s->last_day != now_s / DAY_S) {
+	const bool is_full = s->last_bytes > 0 && s->last_bytes + n > s->file_bytes;
+	if (s->last == 0 || s->first > s->last || is_full || s->last_day != now_s / DAY_S) {
 		(void)mkdir(s->dir, 0700);
 		s->last++;
 		s->first = s->first != 0 ? s->first : s->last;
 		s->last_bytes = 0;
 		s->last_day = now_s / DAY_S;
-		audit_series_prune(s, now_s);
 	}
 	const int fd = open(path_of(s, s->last, path), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
@@ -122,6 +131,7 @@ int audit_series_append(struct audit_series *s, const char *lines, size_t n, boo
 		s->last_bytes += n;
 	else if (ftruncate(fd, (off_t)s->last_bytes) != 0)
 		s->last_day = 0; // the next line begins a file
+	s->n_bytes += reason == 0 ? n : 0;
 	close(fd);
 	return reason == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
 }
@@ -190,13 +200,15 @@ static bool read_file(struct reader *r, FILE *file)
 	return r->n_taken < AUDIT_PAGE_BYTES && r->n_scanned < SCAN_BYTES;
 }
 
-int audit_series_read(const struct audit_series *s, struct audit_page *page)
+int audit_series_read(const struct audit_series *s, struct audit_page *page, size_t *n_scanned)
 {
-	struct reader r = { .page = page };
+	struct reader r = { .page = page, .n_scanned = *n_scanned };
 	utc_format(page->since_ms, r.since);
-	page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
+	if (page->lines == NULL)
+		page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
 	if (page->lines == NULL)
 		return ERR_NO_MEMORY;
+	r.n_taken = strlen(page->lines);
 	if (page->file < s->first) {
 		page->file = s->first;
 		page->offset = 0;
@@ -211,5 +223,6 @@ int audit_series_read(const struct audit_series *s, struct audit_page *page)
 		if (page->more)
 			break;
 	}
+	*n_scanned = r.n_scanned;
 	return 0;
 }

@@ -1,6 +1,6 @@
 // A series of files of JSON lines that only grows at its end and loses whole files at its start: NAME-00000001.jsonl and so on.
 //
-// A new file is begun when the last one holds a sixteenth of the series' size, or was begun on an earlier day. A line begins with
+// A new file is begun when the last one is full, or was begun on an earlier day. A line begins with
 // {"time":"…","who":"…", so that readers can select lines without parsing them.
 // Threads: one at a time; all of it blocks.
 #pragma once
@@ -14,11 +14,12 @@
 struct audit_series {
 	char dir[PATH_MAX];
 	const char *name;
-	uint64_t max_bytes;
+	uint64_t file_bytes;
 	uint64_t max_age_s;
 	uint64_t first; // the numbers of its files; both 0: it has none
 	uint64_t last;
 	uint64_t last_bytes;
+	uint64_t n_bytes; // of all files
 	uint64_t last_day; // since 1970, on which the last file was written
 };
 
@@ -29,12 +30,15 @@ void audit_series_open(struct audit_series *s);
 NODISCARD int audit_series_append(struct audit_series *s, const char *lines, size_t n, bool syncs, uint64_t now_s,
                                   struct error *err);
 
-// Deletes the oldest files while the series is too large or they are too old.
+// Deletes the oldest file, which may be the only one.
+void audit_series_drop_first(struct audit_series *s);
+
+// Deletes the files that are too old, and counts the bytes of the others.
 void audit_series_prune(struct audit_series *s, uint64_t now_s);
 
 // The start of the last line that has this text within its first `size` - 1 bytes, into buf. False: there is none.
 bool audit_series_find_last(const struct audit_series *s, const char *text, char *buf, size_t size);
 
-// Fills page->lines with what follows page->file and page->offset, and moves these on; page->more: the series goes on. A long line may
-// end in the next page. ERR_NO_MEMORY.
-NODISCARD int audit_series_read(const struct audit_series *s, struct audit_page *page);
+// Appends to page->lines (NULL: it is allocated) what follows page->file and page->offset, and moves these on; page->more: the series goes on. A long line may
+// end in the next page. *n_scanned counts the bytes that were looked at for this page. ERR_NO_MEMORY.
+NODISCARD int audit_series_read(const struct audit_series *s, struct audit_page *page, size_t *n_scanned);

@@ -35,6 +35,7 @@ json_t *object_json_of_quota(const struct quota *q)
 		(void)text_format(name, sizeof name, "max_%s", quota_kind_name(k));
 		json_object_set_new(document, name, q->most[k] != 0 ? json_integer(q->most[k]) : json_null());
 	}
+	json_object_set_new(document, "max_mb", q->max_mb != 0 ? json_integer(q->max_mb) : json_null());
 	return document;
 }
 

@@ -39,7 +39,7 @@ static void try_file(const char *text, size_t size)
 	CHECK(series.last_bytes <= size && (series.last_bytes == 0 || text[series.last_bytes - 1] == '\n'));
 	if (audit_series_find_last(&series, ",\"entry\":", head, sizeof head))
 		CHECK(strstr(head, ",\"entry\":") != NULL);
-	CHECK(audit_series_read(&series, &page) == 0);
+	CHECK(audit_series_read(&series, &page, &(size_t){ 0 }) == 0);
 	const size_t n = strlen(page.lines);
 	if (n > 0 && !page.more) {
 		REACHED("a line that is selected");

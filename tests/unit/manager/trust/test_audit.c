@@ -140,9 +140,10 @@ START_TEST(records_are_selected_by_time_and_by_identity_or_role)
 	begin();
 	start();
 	audit_add(audit, AUDIT_RECORD, &alice, "backup-read", "cluster", "");
-	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 10, "operator/alice2", "" }, "refused", "\"",
-	          "\xff\n");
-	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 20, "tenant/shop", "" }, "refused", "", "");
+	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 10, "operator/alice2", "", NULL }, "refused",
+	          "\"", "\xff\n");
+	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 20, "tenant/shop", "", NULL }, "refused", "",
+	          "");
 	ck_assert_uint_eq(count(0, ""), 3);
 	ck_assert_uint_eq(count(0, "operator/alice"), 1);
 	ck_assert_uint_eq(count(0, "operator"), 2);
@@ -187,7 +188,7 @@ START_TEST(a_line_that_is_longer_than_a_page_comes_whole)
 	add_command(6, "-mux a", "mux a 10.0.0.31");
 	json_t *records = read_records(0, "operator", &n_pages);
 	ck_assert_uint_eq(json_array_size(records), 2);
-	ck_assert_uint_gt(n_pages, AUDIT_SERIES);
+	ck_assert_uint_gt(n_pages, 1);
 	json_decref(records);
 	end();
 }
@@ -200,7 +201,8 @@ START_TEST(a_flood_of_refusals_stays_within_its_size_and_costs_no_change)
 	start();
 	add_command(5, "-mux a", "mux a 10.0.0.31");
 	for (int i = 0; i < 10000; i++)
-		audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms, "tenant/shop", "" }, "refused", "", "no");
+		audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms, "tenant/shop", "", NULL }, "refused", "",
+		          "no");
 	ck_assert_uint_eq(count(0, "operator"), 1);
 	ck_assert_uint_gt(count(0, "tenant"), 1500);
 	ck_assert_int_eq(shell("test $(cat audit/access-* | wc -c) -le 262144"), 0);
@@ -246,6 +248,76 @@ START_TEST(a_disk_that_refuses_is_counted_and_the_export_goes_on)
 }
 END_TEST
 
+static void write_as(const char *who, const char *share, uint64_t first_entry, uint32_t n)
+{
+	alice.who = who;
+	alice.share = share;
+	for (uint32_t i = 0; i < n; i++) {
+		add_command(first_entry + i, VIP "10.1.1.11:80", VIP "10.1.1.11:8080");
+		audit_add(audit, AUDIT_ACCESS, &alice, "refused", "command_request", "the grant does not have the verb");
+	}
+}
+
+START_TEST(a_tenant_displaces_neither_operators_nor_smaller_tenants)
+{
+	begin();
+	config.max_mb = 1;
+	start();
+	write_as("operator/alice", NULL, 1, 100);
+	write_as("tenant/bank", "tenant-bank", 101, 100);
+	write_as("tenant/shop", "tenant-shop", 1000, 2000);
+	stop();
+	start();
+	write_as("tenant/shop-ci", "tenant-shop", 3000, 2000);
+	ck_assert_uint_eq(count(0, "operator"), 200);
+	ck_assert_uint_eq(count(0, "tenant/bank"), 200);
+	ck_assert_uint_eq(count(0, "tenant/shop"), 0);
+	ck_assert_int_eq(shell("n=$(cat $(find audit -type f) | wc -c); test $n -le 1048576 -a $n -gt 1040000"), 0);
+	json_t *all = read_records(0, "", NULL); // its pages end inside series
+	char command[80];
+	(void)text_format(command, sizeof command, "test $(cat $(find audit -type f) | wc -l) = %zu", json_array_size(all));
+	ck_assert_int_eq(shell(command), 0);
+	json_decref(all);
+	end();
+}
+END_TEST
+
+START_TEST(operators_keep_two_thirds_of_a_full_record_and_shares_one)
+{
+	begin();
+	config.max_mb = 1;
+	start();
+	write_as("operator/alice", NULL, 1, 2000);
+	write_as("tenant/shop", "tenant-shop", 3000, 2000);
+	ck_assert_uint_gt(count(0, "operator"), 0);
+	ck_assert_int_eq(shell("test $(cat audit/record-* | wc -c) -ge $((524288 - 49152))"), 0); // less one file
+	write_as("operator/alice", NULL, 5000, 2000);
+	ck_assert_uint_gt(count(0, "tenant"), 0);
+	ck_assert_int_eq(shell("test $(cat audit/of-tenant-shop/record-* | wc -c) -ge $((262144 - 3072))"), 0);
+	end();
+}
+END_TEST
+
+START_TEST(each_series_gets_back_what_a_crash_cut_off_it)
+{
+	begin();
+	for (int life = 0; life < 2; life++) {
+		start();
+		for (uint64_t entry = 1; entry <= 4; entry++) {
+			alice.share = entry % 2 == 1 ? "tenant-shop" : NULL;
+			add_command(entry, "-mux a", "mux a 10.0.0.31");
+		}
+		ck_assert_uint_eq(count(0, ""), 4);
+		if (life == 0) {
+			stop();
+			ck_assert_int_eq(shell("truncate -s -20 audit/of-tenant-shop/record-00000001.jsonl"), 0);
+		}
+	}
+	ck_assert_uint_eq(audit_counts(audit).n_written, 1);
+	end();
+}
+END_TEST
+
 // /dev is the test's own, in a mount namespace.
 START_TEST(lines_go_to_syslog)
 {
@@ -269,8 +341,9 @@ START_TEST(lines_go_to_syslog)
 }
 END_TEST
 
-SUITE_MAIN("audit", a_change_says_who_from_where_what_before_and_after,
-           records_are_selected_by_time_and_by_identity_or_role,
+SUITE_MAIN("audit", a_tenant_displaces_neither_operators_nor_smaller_tenants,
+           operators_keep_two_thirds_of_a_full_record_and_shares_one, each_series_gets_back_what_a_crash_cut_off_it,
+           a_change_says_who_from_where_what_before_and_after, records_are_selected_by_time_and_by_identity_or_role,
            what_is_applied_again_is_written_once_and_what_a_crash_cut_off_is_written_again,
            a_line_that_is_longer_than_a_page_comes_whole, a_flood_of_refusals_stays_within_its_size_and_costs_no_change,
            what_is_too_old_goes_and_does_not_come_back_with_the_log,
