@@ -119,6 +119,8 @@ ananta_library(manager_io SOURCES
   io/trust/audit_service.c
   io/trust/renewal_service.c
   io/trust/reply_filters.c
+  io/trust/shares.c
+  io/trust/shares_query.c
   io/trust/sightings.c
   io/unreadable.c
   DEPENDS manager_audit manager_config manager_core manager_raft io wire)

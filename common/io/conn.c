@@ -79,7 +79,7 @@ static uint64_t next_time(const struct conn *c)
 	uint64_t dead_at = c->last_rx_ms + c->dead_ms;
 	if (c->state != CONN_OPEN)
 		return c->deadline_ms;
-	return ping_at < dead_at ? ping_at : dead_at;
+	return ping_at < dead_at || c->is_paused ? ping_at : dead_at;
 }
 
 // When there is something to do again. While messages come and go it may be early, and then looks on.

@@ -87,6 +87,9 @@ void conn_set_liveness(struct conn *c, uint32_t ping_ms, uint32_t dead_ms);
 void conn_pause(struct conn *c);
 void conn_resume(struct conn *c);
 
+// Inside on_message: the bytes that the message was decoded from. Borrowed.
+const uint8_t *conn_message_bytes(const struct conn *c, size_t *ret_n);
+
 // Since when nothing has come from the peer.
 uint64_t conn_silent_ms(const struct conn *c);
 

@@ -69,6 +69,7 @@ struct conn {
 	bool is_suspect; // silent for too long, unless what it said waits to be read
 	uint8_t *rx; // what was said, decrypted
 	size_t rx_n;
+	size_t rx_frame; // where the frame begins that is being delivered
 	size_t rx_capacity;
 };
 

@@ -84,6 +84,7 @@ static void consume_frames(struct conn *c)
 		size_t n = frame_bytes(c->rx + at);
 		if (n > MESSAGE_MAX_BYTES || c->rx_n - at - CONN_HEADER_BYTES < n)
 			break;
+		c->rx_frame = at;
 		deliver(c, c->rx + at + CONN_HEADER_BYTES, n);
 		at += CONN_HEADER_BYTES + n;
 	}
@@ -92,6 +93,12 @@ static void consume_frames(struct conn *c)
 	c->rx_n -= at;
 	if (c->state == CONN_OPEN)
 		(void)fit_buffer(c);
+}
+
+const uint8_t *conn_message_bytes(const struct conn *c, size_t *ret_n)
+{
+	*ret_n = frame_bytes(c->rx + c->rx_frame);
+	return c->rx + c->rx_frame + CONN_HEADER_BYTES;
 }
 
 // ---- TLS ----

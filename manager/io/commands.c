@@ -12,6 +12,7 @@
 struct command {
 	struct peer *peer; // NULL: gone meanwhile
 	struct command *next;
+	struct account *account; // in which it has a slot
 	uint64_t request_id;
 	command_fn on_done;
 	char object[OBJECT_NAME_BYTES]; // what it is about, should it be refused
@@ -49,6 +50,8 @@ static void unlink_command(struct command *c)
 static void on_result(const struct error *err, uint64_t result, void *user)
 {
 	struct command *c = user;
+	c->account->server->shares.n_finished++;
+	account_release(c->account, SLOT_REQUEST);
 	if (c->peer != NULL) {
 		unlink_command(c);
 		if (c->request_id != 0) // else it is a subscription's
@@ -121,6 +124,8 @@ int commands_propose(struct peer *p, uint64_t request_id, const struct change_li
 		memory_free(c);
 		return code;
 	}
+	c->account = account_take(p->account, SLOT_REQUEST);
+	p->server->shares.n_proposed++;
 	p->commands = c;
 	p->n_commands++;
 	return 0;
@@ -145,6 +150,13 @@ void commands_answer(struct peer *p, uint64_t request_id, const struct error *er
 		                                        .request_id = request_id,
 		                                        .version = machine_result_version(result),
 		                                        .is_unchanged = !machine_result_is_changed(result) });
+}
+
+void commands_refuse(struct peer *p, uint64_t request_id, const struct change_list *changes, const struct error *err)
+{
+	char object[OBJECT_NAME_BYTES];
+	audit_refusal(p, describe(changes, object), err);
+	commands_answer(p, request_id, err, 0);
 }
 
 // What a client may not ask for, beside the rules of the state.
@@ -262,9 +274,6 @@ void commands_on_request(struct peer *p, uint64_t request_id, const struct chang
 		code = check_op(p->server, &ops->items[i], &err);
 	if (code == 0)
 		code = commands_propose(p, request_id, changes, ops, terms, commands_answer, &err);
-	if (code == 0)
-		return;
-	char object[OBJECT_NAME_BYTES];
-	audit_refusal(p, describe(changes, object), &err);
-	commands_answer(p, request_id, &err, 0);
+	if (code != 0)
+		commands_refuse(p, request_id, changes, &err);
 }

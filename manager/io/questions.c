@@ -16,7 +16,8 @@ bool questions_is_one(const struct message *m)
 	       m->type == MESSAGE_LEASES_REQUEST || m->type == MESSAGE_EVENTS_REQUEST ||
 	       m->type == MESSAGE_VERSIONS_REQUEST || m->type == MESSAGE_ROLLBACK_REQUEST ||
 	       m->type == MESSAGE_BACKUP_REQUEST || m->type == MESSAGE_WAIT_REQUEST ||
-	       m->type == MESSAGE_SIGHTINGS_REQUEST || (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
+	       m->type == MESSAGE_SIGHTINGS_REQUEST || m->type == MESSAGE_SHARES_REQUEST ||
+	       (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
 }
 
 // ---- messages that wait ----
@@ -43,6 +44,8 @@ struct held_message *held_message_create(struct peer *p, struct message *m)
 	if (h != NULL) {
 		*h = (struct held_message){ .peer = p, .is_question = is_question, .message = *m };
 		p->n_questions += is_question;
+		if (shares_slot_of(m) != SHARE_SLOTS)
+			h->account = account_take(p->account, shares_slot_of(m));
 		*m = (struct message){ .type = MESSAGE_PING }; // what it owned has moved
 		return h;
 	}
@@ -57,6 +60,8 @@ struct held_message *held_message_create(struct peer *p, struct message *m)
 void held_message_destroy(struct held_message *h)
 {
 	h->peer->n_questions -= h->is_question;
+	if (h->account != NULL)
+		account_release(h->account, shares_slot_of(&h->message));
 	message_fini(&h->message);
 	memory_free(h);
 }
@@ -87,6 +92,7 @@ static void on_timer(uv_timer_t *timer)
 		q->end = q->first == NULL ? &q->first : q->end;
 		q->n--;
 		answer(s, h);
+		account_charge_work(h->account, mono_add_us(began, took_us));
 		held_message_destroy(h);
 		took_us = mono_elapsed_us(began, server_now());
 	}

@@ -193,6 +193,7 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	certificate_watch_fill(s, c->counters, &c->n_counters);
 	renewal_service_fill(s, c->counters, &c->n_counters);
 	audit_service_fill(s, c->counters, &c->n_counters);
+	shares_fill(s, c->counters, &c->n_counters);
 }
 
 void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)

@@ -65,6 +65,7 @@ void server_release(struct server *s)
 	event_service_fini(s);
 	trouble_events_fini(s);
 	sightings_fini(s);
+	shares_fini(s);
 	audit_destroy(s->audit.record);
 	machine_fini(&s->machine);
 	credentials_unref(s->credentials);
@@ -167,6 +168,7 @@ void server_take_message(struct peer *p, struct message *m)
 	case MESSAGE_RENEW_REQUEST: renewal_service_on_request(p, m->pem); return;
 	case MESSAGE_RENEW_REPLY: renewal_service_on_installed(p); return;
 	case MESSAGE_SIGHTINGS_REQUEST: sightings_send(p, m->request_id, m->skip); return;
+	case MESSAGE_SHARES_REQUEST: shares_query_answer(p, m->request_id, m->skip); return;
 	case MESSAGE_AUDIT_REQUEST: audit_service_on_request(p, m->request_id, &m->audit); return;
 	case MESSAGE_STALE: read_barriers_on_stale(p, &m->fencing_token); return;
 	case MESSAGE_ERROR:
@@ -194,18 +196,14 @@ void server_take_message(struct peer *p, struct message *m)
 	case MESSAGE_RENEW_ASK:
 	case MESSAGE_SIGHTINGS_REPLY:
 	case MESSAGE_AUDIT_REPLY:
-	case MESSAGE_SHARES_REQUEST:
 	case MESSAGE_SHARES_REPLY:
 	case MESSAGE_PATH_ASK: break;
 	}
 	refuse_unexpected(p, m);
 }
 
-static void on_message(struct conn *c, struct message *m, void *user)
+void server_route_message(struct peer *p, struct message *m)
 {
-	struct peer *p = user;
-	if (p == NULL || p->state == PEER_CLOSING)
-		return;
 	struct error err = { 0 };
 	if (p->has_expired && !message_rules_of(m->type)->is_for_expired)
 		error_set(&err, ERR_DENIED, "the certificate of %s has expired", p->author);
@@ -217,6 +215,13 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		server_send_redirect(p, m->request_id);
 	else if (message_rules_of(m->type)->needs_leader ? !read_barriers_hold(p, m) : !questions_hold(p, m))
 		server_take_message(p, m);
+}
+
+static void on_message(struct conn *c, struct message *m, void *user)
+{
+	struct peer *p = user;
+	if (p != NULL && p->state != PEER_CLOSING)
+		shares_on_message(p, m);
 }
 
 // ---- connections ----
@@ -250,6 +255,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	capture_service_forget_peer(p);
 	audit_service_forget_peer(p);
 	sightings_forget_peer(p);
+	shares_forget_peer(p);
 	if (p->previous != NULL)
 		p->previous->next = p->next;
 	else
@@ -359,6 +365,23 @@ static void on_applied(const struct change_list *changes, const struct apply_res
 	members_service_on_applied(s, changes);
 	keys_service_on_applied(s, changes, result);
 	note_changes(s, changes);
+}
+
+static int apply_timed(const struct replica_entry *entry, uint64_t *ret_version, struct error *err, void *user)
+{
+	struct machine *m = user;
+	((struct server *)m->user)->shares.apply_began = server_now();
+	return machine_callbacks(m).apply(entry, ret_version, err, m);
+}
+
+// A small command can be much work: a drain changes every VIP of its DIP.
+static void on_authored(const struct authored_command *done, void *user)
+{
+	struct server *s = user;
+	struct account *a = shares_lookup(s, done->command->author);
+	if (a != NULL && server_is_serving(s))
+		account_charge_work(a, s->shares.apply_began);
+	audit_service_on_command(done, s);
 }
 
 static void on_restored(void *user)
@@ -498,6 +521,7 @@ static void on_pump(uv_prepare_t *pump)
 {
 	struct server *s = pump->data;
 	bool is_sure = read_barriers_are_sure(s);
+	shares_step(s);
 	if (!seekers_step(s))
 		server_have_turn(s);
 	if (is_sure && !read_barriers_accept(s))
@@ -540,6 +564,7 @@ void server_stop(struct server *s)
 	capture_service_stop(s);
 	certificate_watch_end(s);
 	admission_stop(s);
+	shares_stop(s);
 	uv_close((uv_handle_t *)&s->pump, on_pump_closed);
 	uv_close((uv_handle_t *)&s->more, on_pump_closed);
 }
@@ -559,6 +584,7 @@ static int start_replica(struct server *s, const struct server_start *start, str
 		.user = s,
 		.machine = machine_callbacks(&s->machine),
 	};
+	config.machine.apply = apply_timed;
 	config.machine.on_leadership = on_leadership;
 	config.machine.on_read_barrier = on_read_barrier;
 	config.machine.on_bad_snapshot = on_bad_snapshot;
@@ -615,7 +641,7 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	s->next_request_id = 1;
 	s->machine.on_applied = on_applied;
 	s->machine.on_restored = on_restored;
-	s->machine.on_authored = audit_service_on_command;
+	s->machine.on_authored = on_authored;
 	s->machine.user = s;
 	s->credentials = credentials_ref(start->credentials);
 	s->max_conns = start->max_conns != 0 ? start->max_conns : SERVER_CONNS_MAX;
@@ -650,6 +676,7 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	questions_start(s);
 	capture_service_start(s);
 	admission_start(s);
+	shares_start(s);
 	code = listen_on_api(s, err);
 	if (code != 0) {
 		server_stop(s);

@@ -32,7 +32,9 @@
 #define SERVER_PEER_QUERIES_MAX 4 // of the next
 #define SERVER_REPORTS_PER_S 5000 // of a mux or agent: SNAT requests, health, load
 #define SERVER_REPORTS_BURST 10000
-#define SERVER_QUERIES_MAX 16
+#define SERVER_QUERIES_MAX 32
+#define SERVER_REFUSALS_PER_S 20 // that the audit record takes: of each client's share, and of all others together
+#define SERVER_REFUSALS_BURST 200
 #define SERVER_STATUS_MS 1000
 
 struct server;

@@ -1,6 +1,8 @@
 // What the files of the server share: the server itself and its connections. Included by manager/io only.
 #pragma once
 
+#include <sys/queue.h>
+
 #include "common/base/token_bucket.h"
 #include "common/io/conn.h"
 #include "manager/audit/audit.h"
@@ -12,6 +14,7 @@
 #include "manager/core/muxes/mux_watch.h"
 #include "manager/core/muxes/overload_ladder.h"
 #include "manager/core/snat/snat_queue.h"
+#include "manager/core/trust/share.h"
 #include "manager/io/machine.h"
 #include "manager/io/roster.h"
 #include "manager/io/server.h"
@@ -26,6 +29,40 @@
 enum peer_state { PEER_OPEN, PEER_SEEKING, PEER_REGISTERING, PEER_SUBSCRIBED, PEER_CLOSING };
 
 enum renewal_state { RENEWAL_NONE, RENEWAL_ASKED, RENEWAL_SIGNED };
+
+// What the owner of a share uses of this manager: see trust/shares.c.
+struct account {
+	char name[NAME_BYTES];
+	enum identity_role role;
+	struct server *server;
+	struct mono_time tat;
+	uint32_t n_slots[SHARE_SLOTS];
+	TAILQ_HEAD(, peer) peers; // that have delayed requests, in the order of their turns
+	TAILQ_ENTRY(account) turn; // while it has such peers
+	struct token_bucket refusals; // that may be written into the audit record
+	uint64_t n_left_out; // of those, since the last line that says so
+	uint64_t n_requests; // counters
+	uint64_t n_delayed;
+};
+
+struct role_accounts {
+	struct name_table accounts;
+	uint32_t n_slots[SHARE_SLOTS];
+	uint32_t n_waiting;
+	TAILQ_HEAD(, account) waiting; // in the order of their turns
+};
+
+struct shares {
+	struct role_accounts roles[IDENTITY_ROLES];
+	uv_timer_t wake;
+	struct mono_time apply_began; // of the last entry
+	uint64_t n_steps;
+	uint64_t n_proposed; // commands of peers,
+	uint64_t n_finished; // and those that have their result
+	uint32_t n_waiting; // requests
+	uint64_t n_delayed; // counters
+	uint64_t n_denied_early;
+};
 
 struct peer {
 	struct server *server;
@@ -62,6 +99,10 @@ struct peer {
 	uint64_t silent_ms; // when its connection was closed because it was silent: for so long
 	bool is_noted; // there may be something to send to it
 	struct peer *next_noted;
+	struct account *account; // NULL: it was not let in
+	STAILQ_HEAD(, delayed_request) delayed;
+	size_t delayed_bytes;
+	TAILQ_ENTRY(peer) turn; // while it has delayed requests
 };
 
 struct snat_pool_watch; // what was said of a VIP's pool
@@ -220,6 +261,7 @@ struct held_message {
 	struct peer *peer;
 	uint64_t read_barrier; // of leadership that it waits for
 	bool is_question;
+	struct account *account; // in which it has a slot; NULL: it is no request
 	struct message message;
 };
 
@@ -363,6 +405,7 @@ struct server {
 	uint32_t n_explains;
 	struct certificate_watch certificates;
 	struct admission admission;
+	struct shares shares;
 	struct sightings sightings;
 	struct renewal_service renewal;
 	struct audit_service audit;
@@ -392,6 +435,9 @@ void server_close_peer(struct peer *p, const struct error *why);
 void server_release(struct server *s);
 
 void server_have_turn(struct server *s); // the loop does not sleep before its next turn
+
+// Refuses a message, sends it to the leader, queues it or takes it.
+void server_route_message(struct peer *p, struct message *m);
 
 // Does what a message asks for.
 void server_take_message(struct peer *p, struct message *m);
@@ -479,6 +525,7 @@ NODISCARD int commands_propose(struct peer *p, uint64_t request_id, const struct
 void commands_on_request(struct peer *p, uint64_t request_id, const struct change_list *changes,
                          const struct snat_op_list *ops, const struct command_terms *terms);
 void commands_answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result); // a command_fn
+void commands_refuse(struct peer *p, uint64_t request_id, const struct change_list *changes, const struct error *err);
 void commands_forget_peer(struct peer *p);
 
 // Proposes a command, stamped with the time, for the server itself. As replica_propose.
@@ -628,6 +675,32 @@ void admission_review(struct server *s); // closes the connections that may not 
 bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user); // a replica_admits_fn
 void admission_fill(const struct server *s, struct counter *counters, uint32_t *n);
 
+// ---- trust/shares.c ----
+
+void shares_start(struct server *s); // its handle, which counts in n_open
+void shares_stop(struct server *s);
+void shares_fini(struct server *s);
+NODISCARD int shares_on_accept(struct peer *p, struct error *err); // ERR_LIMIT, ERR_NO_MEMORY
+void shares_on_message(struct peer *p, struct message *m); // routes it, now or when its turn comes
+void shares_forget_peer(struct peer *p);
+void shares_step(struct server *s); // once in each turn of the loop
+void shares_prune(struct server *s); // drops the accounts that have been idle for long
+void shares_fill(const struct server *s, struct counter *counters, uint32_t *n);
+struct account *shares_lookup(struct server *s, const char *who); // of "tenant/shop"; NULL: it has none
+
+// The slot that a message takes until it is answered; SHARE_SLOTS: none.
+enum share_slot shares_slot_of(const struct message *m);
+
+// Returns the account, which stays until the slot is released.
+struct account *account_take(struct account *a, enum share_slot slot);
+void account_release(struct account *a, enum share_slot slot);
+void account_charge_bytes(struct account *a, size_t n_bytes);
+void account_charge_work(struct account *a, struct mono_time began);
+
+// ---- trust/shares_query.c ----
+
+void shares_query_answer(struct peer *p, uint64_t request_id, uint32_t skip);
+
 // ---- trust/sightings.c ----
 
 void sightings_on_accept(struct peer *p);
@@ -635,7 +708,7 @@ void sightings_forget_peer(struct peer *p);
 void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip);
 void sightings_fini(struct server *s);
 
-// Open connections of a person or program; without a name, of all that have the role.
+// Open connections of a person or program.
 uint32_t sightings_count(const struct server *s, const struct identity *who);
 
 // ---- trust/renewal_service.c ----

@@ -89,6 +89,9 @@
 	X(refused_slow, COUNTER, "Connections refused because their handshake took too long.") \
 	X(refused_frame, COUNTER, "Connections closed because of a message that was too long or malformed.") \
 	X(refused_role, COUNTER, "Messages refused because the certificate's role does not allow them.") \
+	X(requests_waiting, GAUGE, "Requests that wait because their client is at the limit of its share.") \
+	X(requests_delayed, COUNTER, "Requests that had to wait because their client was at the limit of its share.") \
+	X(commands_denied_early, COUNTER, "Commands denied before they took an entry of the Raft log.") \
 	X(unreadable_messages, COUNTER, "Messages refused because they could not be read.") \
 	X(unreadable_commands, COUNTER, "Commands refused because they could not have been read back from the Raft log.") \
 	X(unreadable_updates, COUNTER, "Updates that a mux or agent refused because it could not read them.") \

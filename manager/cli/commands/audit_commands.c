@@ -129,11 +129,20 @@ static enum status collect(struct cli *cli, const struct audit_page *wanted, str
 
 // ---- printing ----
 
+// Changes of one millisecond may come from several series. Other records go behind them.
+static uint64_t entry_of(const json_t *record)
+{
+	const json_t *entry = json_object_get(record, "entry");
+	return entry != NULL ? (uint64_t)json_integer_value(entry) : UINT64_MAX;
+}
+
 static int compare_lines(const void *a, const void *b)
 {
 	const struct record_line *x = a;
 	const struct record_line *y = b;
 	const int order = strcmp(text_of(x->record, "time"), text_of(y->record, "time"));
+	if (order == 0 && entry_of(x->record) != entry_of(y->record))
+		return entry_of(x->record) < entry_of(y->record) ? -1 : 1;
 	return order != 0 ? order : (x->order > y->order) - (x->order < y->order);
 }
 

@@ -84,9 +84,10 @@ static void print_list(const struct event_view *v, const struct event_list *even
 static void print_lines(struct event_view *v, const struct event_list *events)
 {
 	const bool is_tenant = credentials_certificate(v->cli->credentials)->identity.role == IDENTITY_TENANT;
+	const bool is_following = v->seq != 0; // the first list has gaps where a tenant was beyond its share
 	for (uint32_t i = 0; i < events->n; i++) {
 		const struct cluster_event *e = &events->items[i];
-		if (v->seq != 0 && e->seq > v->seq + 1 && !is_tenant) // whose list lacks those of others
+		if (is_following && e->seq > v->seq + 1 && !is_tenant) // whose list lacks those of others
 			cli_complain("events: %llu of them were forgotten before they could be shown",
 			             (unsigned long long)(e->seq - v->seq - 1));
 		v->seq = e->seq;
@@ -101,15 +102,19 @@ static void print_lines(struct event_view *v, const struct event_list *events)
 // that is may change.
 static enum status follow(struct event_view *v)
 {
-	struct error err;
+	struct error err = { 0 };
 	for (;;) {
 		struct event_list events;
 		if (fflush(stdout) != 0)
 			return STATUS_DONE;
 		clock_sleep(POLL_MS);
+		const bool was_denied = err.code == ERR_DENIED;
 		memset(&err, 0, sizeof err);
-		if (client_get_events(v->cli->client, v->seq, &events, &err) != 0)
+		if (client_get_events(v->cli->client, v->seq, &events, &err) != 0) {
+			if (err.code == ERR_DENIED && !was_denied)
+				cli_complain("events: %s", err.text);
 			continue;
+		}
 		print_lines(v, &events);
 		event_list_fini(&events);
 	}

@@ -5,13 +5,15 @@
 
 #include "common/base/memory.h"
 #include "common/model/limits.h"
+#include "common/model/schema.h"
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/shell/table.h"
+#include "manager/core/trust/share.h"
 
 #define GRANT_OPTIONS (HOST_GRANT_OPTIONS | OPTION_VIP_PREFIXES | OPTION_VERBS)
-#define QUOTA_OPTIONS (OPTION_MAX_VIPS | OPTION_MAX_ENDPOINTS | OPTION_MAX_PORTS | OPTION_MAX_GROUPS)
+#define QUOTA_OPTIONS (OPTION_MAX_VIPS | OPTION_MAX_ENDPOINTS | OPTION_MAX_PORTS | OPTION_MAX_GROUPS | OPTION_MAX_MB)
 
 static enum status complain(const char *prefix, const struct error *err)
 {
@@ -313,8 +315,9 @@ static enum status set_tenant(struct cli *cli, const char *name)
 	struct change change = { .key = object_key_of_name(OBJECT_QUOTA, name), .is_delete = true };
 	struct error err = { 0 };
 	if (!text_is_name(name) || !options_has(cli->options, QUOTA_OPTIONS)) {
-		cli_complain(text_is_name(name) ? "tenant set: needs --max-vips, --max-endpoints, --max-ports or --max-groups"
-		                                : "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+		cli_complain(text_is_name(name)
+		                 ? "tenant set: needs --max-vips, --max-endpoints, --max-ports, --max-groups or --max-mb"
+		                 : "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
 	}
 	const enum status status = cli_get_trust(cli);
@@ -328,7 +331,24 @@ static enum status set_tenant(struct cli *cli, const char *name)
 			return complain("--", &err);
 		change.is_delete = change.is_delete && change.quota.most[k] == 0;
 	}
+	if (read_limit(cli->options, OPTION_MAX_MB, &change.quota.max_mb, &err) != 0)
+		return complain("--", &err);
+	if (change.quota.max_mb != 0 && cli->state.schema < SCHEMA_OWNERS) {
+		cli_complain("--max-mb: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+		return STATUS_REFUSED;
+	}
+	change.is_delete = change.is_delete && change.quota.max_mb == 0;
 	return submit(cli, &change, 1, "tenant", name, "set", NULL);
+}
+
+// NULL: the leader cannot tell.
+static void put_share(json_t *row, const struct tenant_share *s)
+{
+	json_object_set_new(row, "history_bytes", s != NULL ? json_integer((json_int_t)s->history_bytes) : json_null());
+	json_object_set_new(row, "events", s != NULL ? json_integer((json_int_t)s->events) : json_null());
+	json_object_set_new(row, "connections", s != NULL ? json_integer((json_int_t)s->connections) : json_null());
+	json_object_set_new(row, "requests", s != NULL ? json_integer((json_int_t)s->requests) : json_null());
+	json_object_set_new(row, "delayed", s != NULL ? json_integer((json_int_t)s->delayed) : json_null());
 }
 
 // The row of a tenant, which is made where there is none.
@@ -343,16 +363,41 @@ static json_t *row_of(json_t *rows, const struct store *state, const char *tenan
 	row = object_json_of_quota(quota != NULL ? quota : &none);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		json_object_set_new(row, quota_kind_name(k), json_integer(0));
+	json_object_set_new(row, "bytes", json_integer(0));
+	put_share(row, state->schema >= SCHEMA_OWNERS ? &(struct tenant_share){ 0 } : NULL);
 	json_object_set_new(rows, tenant, row);
 	return row;
 }
 
-static void add_usage(json_t *row, const struct quota_usage *usage)
+static void add_usage(json_t *row, const struct quota_usage *usage, uint32_t n_bytes)
 {
+	json_t *bytes = json_object_get(row, "bytes");
+	json_integer_set(bytes, json_integer_value(bytes) + n_bytes);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++) {
 		json_t *n = json_object_get(row, quota_kind_name(k));
 		json_integer_set(n, json_integer_value(n) + (json_int_t)usage->n[k]);
 	}
+}
+
+// A tenant without documents or quotas is listed only if its requests were delayed.
+static int add_shares(struct cli *cli, json_t *rows, struct error *err)
+{
+	struct message request = { .type = MESSAGE_SHARES_REQUEST };
+	for (bool has_more = true; has_more;) {
+		struct message reply;
+		const int code = client_request(cli->client, &request, MESSAGE_SHARES_REPLY, &reply, err);
+		if (code != 0)
+			return code;
+		for (uint32_t i = 0; i < reply.shares.n; i++) {
+			const struct tenant_share *s = &reply.shares.items[i];
+			if (s->delayed > 0 || json_object_get(rows, s->tenant) != NULL)
+				put_share(row_of(rows, &cli->state, s->tenant), s);
+		}
+		request.skip += reply.shares.n;
+		has_more = reply.shares.more && reply.shares.n > 0;
+		message_fini(&reply);
+	}
+	return 0;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -372,10 +417,17 @@ static enum status list_tenants(struct cli *cli, const char *operand)
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		struct quota_usage usage = { 0 };
 		quota_usage_add_vip(&usage, store_vip(state, i));
-		add_usage(row_of(by_name, state, store_vip(state, i)->tenant), &usage);
+		add_usage(row_of(by_name, state, store_vip(state, i)->tenant), &usage,
+		          share_quota_bytes(store_vip(state, i), NULL));
 	}
 	for (uint32_t i = 0; i < state->groups.n; i++)
-		add_usage(row_of(by_name, state, store_group(state, i)->tenant), &(struct quota_usage){ .n[QUOTA_GROUPS] = 1 });
+		add_usage(row_of(by_name, state, store_group(state, i)->tenant), &(struct quota_usage){ .n[QUOTA_GROUPS] = 1 },
+		          share_quota_bytes(NULL, store_group(state, i)));
+	struct error err = { 0 };
+	if (state->schema >= SCHEMA_OWNERS && add_shares(cli, by_name, &err) != 0) {
+		json_decref(by_name);
+		return cli_report(&err);
+	}
 	const char **names = memory_array(json_object_size(by_name), sizeof *names);
 	size_t n = 0;
 	for (void *at = json_object_iter(by_name); names != NULL && at != NULL; at = json_object_iter_next(by_name, at))
@@ -387,7 +439,11 @@ static enum status list_tenants(struct cli *cli, const char *operand)
 		json_array_append(rows, json_object_get(by_name, names[i]));
 	memory_free(names);
 	json_decref(by_name);
-	cli_print_rows(cli, "TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS", rows);
+	cli_print_rows(
+		cli,
+		"TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS <BYTES <MAX-MB "
+		"<HISTORY-BYTES <EVENTS <REQUESTS <DELAYED",
+		rows);
 	return STATUS_DONE;
 }
 

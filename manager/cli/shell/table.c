@@ -10,7 +10,7 @@
 #include "common/base/unicode.h"
 #include "manager/cli/shell/terminal.h"
 
-#define COLUMNS_MAX 12
+#define COLUMNS_MAX 16
 
 struct table {
 	uint32_t n_columns;

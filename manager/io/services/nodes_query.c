@@ -9,6 +9,7 @@ struct nodes_query {
 	struct server *server;
 	struct nodes_query *next;
 	struct peer *asker; // NULL: gone
+	struct account *account; // in which it has a slot
 	uint64_t request_id;
 	uint64_t first_status_id; // the i-th node was asked with first_status_id + i
 	uv_timer_t timer;
@@ -38,6 +39,7 @@ static void unlink_query(struct nodes_query *q)
 		at = &(*at)->next;
 	*at = q->next;
 	q->server->n_queries--;
+	account_release(q->account, SLOT_STATUS);
 }
 
 static void end_query(struct nodes_query *q)
@@ -160,6 +162,7 @@ static struct nodes_query *create_query(struct peer *p, uint64_t request_id, uin
 	}
 	q->server = s;
 	q->asker = p;
+	q->account = account_take(p->account, SLOT_STATUS);
 	q->request_id = request_id;
 	q->first_status_id = s->next_request_id;
 	s->next_request_id += n_max;
@@ -175,10 +178,9 @@ static struct nodes_query *create_query(struct peer *p, uint64_t request_id, uin
 static int check_room(const struct peer *p, struct error *err)
 {
 	uint32_t n_own = 0;
-	const bool is_tenant = p->certificate.identity.role == IDENTITY_TENANT; // half of the room is kept for operators
 	for (const struct nodes_query *q = p->server->queries; q != NULL; q = q->next)
 		n_own += q->asker == p;
-	if (p->server->n_queries < SERVER_QUERIES_MAX / (is_tenant ? 2u : 1u) && n_own < SERVER_PEER_QUERIES_MAX)
+	if (p->server->n_queries < SERVER_QUERIES_MAX && n_own < SERVER_PEER_QUERIES_MAX)
 		return 0;
 	return error_set(
 		err, ERR_LIMIT,

@@ -1,5 +1,6 @@
 // Versions of VIPs: what operators ask of them, and the way back to one.
 #include "common/base/memory.h"
+#include "manager/core/state/precheck.h"
 #include "manager/io/server_parts.h"
 
 static void refuse_for_memory(struct peer *p, uint64_t request_id)
@@ -167,6 +168,13 @@ void versions_query_roll_back(struct peer *p, uint64_t request_id, const struct 
 	}
 	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect } };
 	struct change_list changes = { .n = 1, .capacity = 1, .items = &change };
-	commands_on_request(p, request_id, &changes, &(struct snat_op_list){ 0 }, &terms);
+	account_charge_bytes(p->account, share_document_bytes(change.vip, NULL));
+	// The commands that were in flight when this request came have finished (trust/shares.c).
+	if (precheck_rights(state, &p->certificate.identity, &changes, &err) == 0) {
+		commands_on_request(p, request_id, &changes, &(struct snat_op_list){ 0 }, &terms);
+	} else {
+		p->server->shares.n_denied_early++;
+		commands_refuse(p, request_id, &changes, &err);
+	}
 	change_fini(&change);
 }

@@ -8,6 +8,7 @@
 struct wait_request {
 	struct peer *peer;
 	struct wait_request *next;
+	struct account *account; // in which it has a slot
 	uint64_t request_id;
 	uint64_t version;
 	struct mono_time deadline;
@@ -117,6 +118,7 @@ void wait_service_step(struct server *s)
 		}
 		*at = w->next;
 		s->waits.n--;
+		account_release(w->account, SLOT_WAIT);
 		answer(w, &r);
 		memory_free(w);
 	}
@@ -156,6 +158,7 @@ void wait_service_on_request(struct peer *p, uint64_t request_id, uint64_t versi
 	timeout_ms = timeout_ms < WAIT_MAX_MS ? timeout_ms : WAIT_MAX_MS;
 	*w = (struct wait_request){ .peer = p, .next = s->waits.first, .request_id = request_id, .version = version };
 	w->deadline = mono_add_us(server_now(), timeout_ms * 1000ULL);
+	w->account = account_take(p->account, SLOT_WAIT);
 	s->waits.first = w;
 	s->waits.n++;
 	wait_service_step(s);
@@ -173,6 +176,7 @@ static void drop(struct server *s, const struct peer *p, bool redirects)
 			server_send_redirect(w->peer, w->request_id);
 		*at = w->next;
 		s->waits.n--;
+		account_release(w->account, SLOT_WAIT);
 		memory_free(w);
 	}
 }

@@ -8,7 +8,6 @@
 
 #define TICK_MS 500
 #define TENANT_CONNS_MAX 32 // of one certificate
-#define TENANTS_CONNS_MAX (SERVER_READERS_MAX / 2) // of all tenants, so that operators always get in
 
 static int check_standing(const struct server *s, const struct certificate *c, struct error *err)
 {
@@ -28,15 +27,10 @@ static int check_open(const struct server *s, const struct conn *c, struct error
 
 static int check_room_of_tenant(const struct server *s, const struct certificate *c, struct error *err)
 {
-	if (c->identity.role != IDENTITY_TENANT)
+	if (c->identity.role != IDENTITY_TENANT || sightings_count(s, &c->identity) < TENANT_CONNS_MAX)
 		return 0;
-	const uint32_t n_own = sightings_count(s, &c->identity);
-	if (n_own < TENANT_CONNS_MAX &&
-	    sightings_count(s, &(struct identity){ .role = IDENTITY_TENANT }) < TENANTS_CONNS_MAX)
-		return 0;
-	return error_set(err, ERR_LIMIT, "%u connections of %s are open, which is the limit; try again later",
-	                 n_own < TENANT_CONNS_MAX ? TENANTS_CONNS_MAX : n_own,
-	                 n_own < TENANT_CONNS_MAX ? "tenants" : "this certificate");
+	return error_set(err, ERR_LIMIT, "%u connections of this certificate are open, which is the limit; try again later",
+	                 TENANT_CONNS_MAX);
 }
 
 static void refuse(struct peer *p, const struct error *err)
@@ -54,7 +48,7 @@ void admission_on_accept(struct peer *p)
 {
 	struct error err = { 0 };
 	if (check_standing(p->server, &p->certificate, &err) != 0 ||
-	    check_room_of_tenant(p->server, &p->certificate, &err) != 0) {
+	    check_room_of_tenant(p->server, &p->certificate, &err) != 0 || shares_on_accept(p, &err) != 0) {
 		refuse(p, &err);
 		return;
 	}
@@ -137,6 +131,7 @@ static void on_tick(uv_timer_t *timer)
 	}
 	replica_review_peers(s->replica);
 	audit_service_tick(s);
+	shares_prune(s);
 }
 
 // ---- life ----

@@ -4,8 +4,6 @@
 #include "common/base/memory.h"
 #include "manager/io/server_parts.h"
 
-#define REFUSALS_PER_S 20
-#define REFUSALS_BURST 200
 #define PRUNE_MS (3600 * 1000ull)
 #define READINGS_MAX 16 // that wait
 
@@ -18,35 +16,71 @@ struct audit_reading {
 
 int audit_service_init(struct server *s)
 {
-	token_bucket_init(&s->audit.refusals, REFUSALS_PER_S, REFUSALS_BURST, server_now());
+	token_bucket_init(&s->audit.refusals, SERVER_REFUSALS_PER_S, SERVER_REFUSALS_BURST, server_now());
 	return audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit.record);
+}
+
+// Into AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each.
+static const char *format_share(enum identity_role role, const char *name, char *buf)
+{
+	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER)
+		return NULL;
+	if (role == IDENTITY_MUX || role == IDENTITY_AGENT)
+		return "nodes";
+	(void)text_format(buf, AUDIT_SHARE_BYTES, "%s-%s", identity_role_name(role), name);
+	return buf;
+}
+
+static const char *share_of(const struct server *s, const char *who, char *buf)
+{
+	struct identity identity;
+	if (identity_parse(who, &identity, NULL) != 0)
+		return NULL;
+	const struct identity owner = share_owner(&s->machine.state.store, &identity);
+	return format_share(owner.role, owner.name, buf);
 }
 
 void audit_service_note(struct server *s, enum audit_series_kind series, const char *who, const char *from,
                         const char *what, const char *object, const char *text)
 {
-	const struct audit_author author = { .time_ms = server_clock_ms(), .who = who, .from = from };
+	char share[AUDIT_SHARE_BYTES];
+	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share) };
 	audit_add(s->audit.record, series, &author, what, object, text);
 }
 
 bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
                            const struct error *err)
 {
-	if (!token_bucket_take(&s->audit.refusals, server_now())) {
-		s->audit.n_left_out++;
+	struct account *a = shares_lookup(s, who);
+	const bool is_client = a != NULL && a->role != IDENTITY_MUX && a->role != IDENTITY_AGENT;
+	if (!token_bucket_take(is_client ? &a->refusals : &s->audit.refusals, server_now())) {
+		++*(is_client ? &a->n_left_out : &s->audit.n_left_out);
 		return false;
 	}
 	audit_service_note(s, AUDIT_ACCESS, who, from, "refused", object, err->text);
 	return true;
 }
 
-void audit_service_tick(struct server *s)
+static void note_left_out(struct server *s, const char *share, uint64_t *n_left_out)
 {
 	char text[64];
-	if (s->audit.n_left_out > 0) {
-		(void)text_format(text, sizeof text, "%llu further refusals", (unsigned long long)s->audit.n_left_out);
-		audit_service_note(s, AUDIT_ACCESS, "", "", "refusals-left-out", "", text);
-		s->audit.n_left_out = 0;
+	const struct audit_author author = { server_clock_ms(), "", "", share };
+	(void)text_format(text, sizeof text, "%llu further refusals", (unsigned long long)*n_left_out);
+	audit_add(s->audit.record, AUDIT_ACCESS, &author, "refusals-left-out", share != NULL ? share : "", text);
+	*n_left_out = 0;
+}
+
+void audit_service_tick(struct server *s)
+{
+	char share[AUDIT_SHARE_BYTES];
+	if (s->audit.n_left_out > 0)
+		note_left_out(s, NULL, &s->audit.n_left_out);
+	for (const struct role_accounts *r = s->shares.roles; r < s->shares.roles + IDENTITY_ROLES; r++) {
+		for (uint32_t i = 0; i < r->accounts.n; i++) {
+			struct account *a = r->accounts.items[i];
+			if (a->n_left_out > 0)
+				note_left_out(s, format_share(a->role, a->name, share), &a->n_left_out);
+		}
 	}
 	if (uv_now(s->loop) >= s->audit.prune_ms) {
 		s->audit.prune_ms = uv_now(s->loop) + PRUNE_MS;
@@ -79,7 +113,9 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 	struct server *s = user;
 	const struct state_command *command = done->command;
 	const struct store *store = &s->machine.state.store;
-	const struct audit_author author = { .time_ms = command->time_ms, .who = command->author, .from = command->from };
+	char share[AUDIT_SHARE_BYTES];
+	const struct audit_author author = { command->time_ms, command->author, command->from,
+		                                 share_of(s, command->author, share) };
 	struct event_list notes = { 0 };
 	if (command->ops.n > 0)
 		add_revocations(&command->ops, &notes);
@@ -123,7 +159,7 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 	if (n == READINGS_MAX)
 		return error_set(err, ERR_LIMIT, "%u readings of the audit record wait, which is the limit; try again later",
 		                 n);
-	if (request->series >= AUDIT_SERIES || request->since_ms > UINT32_MAX * 1000ull)
+	if (request->since_ms > UINT32_MAX * 1000ull)
 		return error_set(err, ERR_INVALID, "the audit record has no such page");
 	struct audit_reading *r = memory_array(1, sizeof *r);
 	if (r == NULL || audit_read(s->audit.record, request, on_page, r) != 0) {

@@ -91,7 +91,7 @@ uint32_t sightings_count(const struct server *s, const struct identity *who)
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < s->sightings.n; i++) {
 		const struct sighting *other = &s->sightings.items[i].sighting;
-		if (who->name[0] != '\0' ? identity_equal(&other->who, who) : other->who.role == who->role)
+		if (identity_equal(&other->who, who))
 			n += other->n_connections;
 	}
 	return n;

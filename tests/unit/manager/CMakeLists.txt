@@ -84,11 +84,13 @@ ananta_test(manager-permissions PURE SOURCES io/test_permissions.c DEPENDS test_
 ananta_test(manager-read-barriers VIRTUAL SOURCES io/test_read_barriers.c DEPENDS test_inner_manager)
 ananta_test(manager-answers VIRTUAL SOURCES io/test_answers.c DEPENDS test_inner_manager)
 ananta_test(manager-rollback VIRTUAL SOURCES io/test_rollback.c DEPENDS test_inner_manager)
+ananta_test(manager-shares VIRTUAL SOURCES io/test_shares.c DEPENDS test_inner_manager)
 ananta_test(manager-crowd VIRTUAL SOURCES io/test_crowd.c DEPENDS test_inner_manager)
 
 # These run the real programs.
 ananta_test(manager-cluster-tls VIRTUAL SOURCES cluster/test_cluster_tls.c DEPENDS test_cluster)
 ananta_test(manager-cluster-trust VIRTUAL SOURCES trust/test_cluster_trust.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cluster-tenants VIRTUAL SOURCES trust/test_cluster_tenants.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster VIRTUAL SOURCES cluster/test_cluster.c DEPENDS test_cluster)
 ananta_test(manager-cluster-members VIRTUAL SOURCES cluster/test_cluster_members.c DEPENDS test_cluster test_ctl test_played)
 ananta_test(manager-cluster-backup VIRTUAL SOURCES cluster/test_cluster_backup.c DEPENDS test_cluster test_ctl)

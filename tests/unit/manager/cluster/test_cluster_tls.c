@@ -200,7 +200,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 START_TEST(whoever_reads_cannot_take_the_connections_of_muxes_and_agents)
 {
 	static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
-	struct credentials *credentials = test_credentials("viewer/bob");
+	struct credentials *credentials = test_credentials("operator/bob"); // a viewer's share is smaller
 	struct test_node mux;
 	begin();
 	struct conn_config config = { .address = cluster.managers[0].api, .credentials = credentials, .handler = &handler };

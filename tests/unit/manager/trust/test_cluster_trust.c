@@ -459,6 +459,7 @@ START_TEST(the_audit_record_of_all_managers_has_each_change_once_and_every_refus
 	CHECK_RUN(SHOP_VIP("10.1.1.11") "ctl vip apply -f - && " SHOP_VIP("10.1.1.12") "ctl vip apply -f -", 0, "applied");
 	clock_sleep(1); // the record is sorted by milliseconds
 	CHECK_RUN(AS("bob") "vip delete 203.0.113.10", 1, "does not allow");
+	clock_sleep(1);
 	CHECK_RUN("ctl host remove nobody", 1, "no host");
 	clock_sleep(1);
 	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "");
