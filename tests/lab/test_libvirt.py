@@ -1,9 +1,12 @@
-"""Two libvirt daemons with the hook start, migrate and end an emulated machine. Each has mount and UTS namespaces of its own, inside its host."""
+"""Two libvirt daemons with the hook start, migrate and end emulated machines. Each has mount and UTS namespaces of its own, inside its host."""
 
+import contextlib
 import json
 import os
 import pathlib
 import shlex
+import shutil
+import signal
 import subprocess
 import unittest
 import uuid
@@ -50,11 +53,14 @@ DOMAIN = """<domain type="qemu" xmlns:qemu="http://libvirt.org/schemas/domain/qe
 @long_tier
 class Libvirt(unittest.TestCase):
     def start_daemon(self, host):
-        """Returns its URI."""
+        """Returns its URI. Started again, it finds /etc and /var as they were and /run empty, as after a boot."""
         node = self.nodes.node(host)
         directory = pathlib.Path(self.nodes.node_directory(node), "libvirt")
+        shutil.rmtree(directory / "run", ignore_errors=True)
+        for marker in directory.glob("markers/*.*"):
+            marker.unlink()
         for name in ("etc/libvirt/hooks/qemu.d", "var", "work-etc", "work-var", "run"):
-            (directory / name).mkdir(parents=True)
+            (directory / name).mkdir(parents=True, exist_ok=True)
         (directory / "etc/libvirt/qemu.conf").write_text(QEMU_CONF)
         (directory / "etc/libvirt/libvirtd.conf").write_text(f'auth_unix_rw = "none"\nhost_uuid = "{uuid.uuid4()}"\n')
         settings = {"PATH": self.nodes.environment()["PATH"], "ANANTA_LIBVIRT_DIR": f"{directory}/markers",
@@ -74,29 +80,76 @@ class Libvirt(unittest.TestCase):
         self.assertFalse(check and done.returncode, done.stderr)
         return done
 
-    def write_domain(self):
+    def write_domain(self, vm=VM, more=COUNT):
         """The lab's guest, for libvirt to start."""
-        guest = self.nodes.guest(self.nodes.node(VM))
+        guest = self.nodes.guest(self.nodes.node(vm))
         guest.stop()
-        for address in (dip(VM), dip6(VM)):
-            self.lab.detach(VM, address)
+        for address in (dip(vm), dip6(vm)):
+            self.lab.detach(vm, address)
         command = guest.command()
         kernel, initrd, options = (command[command.index(option) + 1] for option in ("-kernel", "-initrd", "-append"))
         script, domain = pathlib.Path(guest.directory, "script"), pathlib.Path(guest.directory, "domain.xml")
-        script.write_text(f"{guest.script}\n{COUNT}\n")
+        script.write_text(f"{guest.script}\n{more}\n")
         memory = "".join(f'<qemu:arg value="{word}"/>' for word in guest.memory_options())  # libvirt would round its size
-        domain.write_text(DOMAIN.format(guest=guest, dip=dip(VM), kernel=kernel, initrd=initrd, options=options, script=script, memory=memory))
+        domain.write_text(DOMAIN.format(guest=guest, dip=dip(vm), kernel=kernel, initrd=initrd, options=options, script=script, memory=memory))
         return str(domain)
 
     def hosts_of_dip(self):
-        return [row["host"] for row in self.lab.ask("dip", "list") if row["dip"] == dip(VM) and row["host"]]
+        return [row["host"] for row in self.lab.ask("dip", "list") if row["dip"] == dip(VM) and row["state"] != "stopped"]
 
-    def test_a_domain_keeps_its_connections_when_virsh_migrates_it(self):
+    def up(self, **sizes):
         if not os.path.exists("/run/libvirt"):
             self.addCleanup(os.rmdir, "/run/libvirt")
-        self.lab = Labs.make("v", managers=1, muxes=1, hosts=2, vms=0, guests=1).up("--timeout", 120)
+        self.lab = Labs.make("v", muxes=1, hosts=2, vms=0, **sizes).up("--timeout", 120)
         self.addCleanup(self.lab.down)
         self.nodes = lifecycle.Lab(self.lab.prefix)
+
+    def cut_power(self, host):
+        """No hook runs, and the agent's state is lost."""
+        def pids():
+            return subprocess.run(["ip", "netns", "pids", self.nodes.node(host).namespace], capture_output=True, text=True, check=True).stdout.split()
+
+        self.lab.kill(host)
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            for pid in pids():
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(int(pid), number)
+        eventually(lambda: not pids(), f"nothing runs on {host}")
+        shutil.rmtree(f"{self.lab.directory}/{host}/state")
+
+    def test_all_vms_come_back_with_their_groups_after_the_site_lost_power(self):
+        self.up(managers=3, guests=3)
+        vms, hosts, others = ("vm1-1", "vm1-2", "vm2-1"), ("host1", "host2"), ("mgr1", "mgr2", "mgr3", "mux1")
+        group = {"group": "web", "tenant": "test", "rules": [{"direction": "in", "protocol": "tcp", "ports": 8080}]}
+        self.lab.anantactl("apply", "-f", "-", stdin=json.dumps([group, document(VIP, endpoint(vms))]))
+        uris = {host: self.start_daemon(host) for host in hosts}
+        for vm in vms:
+            for command in (("define", self.write_domain(vm, "")), ("start", vm)):
+                self.virsh(uris[f"host{vm[2]}"], *command)
+            self.lab.anantactl("dip", "set", dip(vm), "--tenant", "test", "--groups", "web")
+        for vm in vms[1:]:  # vm1-1 starts later, so it swaps taps with vm1-2
+            self.virsh(uris[f"host{vm[2]}"], "autostart", vm)
+        for node in others:
+            self.lab.kill(node)
+        for host in hosts:
+            self.cut_power(host)
+
+        for host in hosts:
+            self.lab.start(host)
+            self.start_daemon(host)
+        for vm in vms[1:]:
+            eventually(lambda vm=vm: "running" in self.virsh(uris[f"host{vm[2]}"], "domstate", vm).stdout, f"{vm} runs without a leader")
+        self.virsh(uris["host1"], "start", vms[0])
+        for node in others:
+            self.lab.start(node)
+        eventually(lambda: tuple(sorted(self.lab.http(VIP, 40)["answers"])) == vms, "all VMs serve", 300)
+        self.assertEqual([(row["interface"], row["groups"]) for row in self.lab.ask("dip", "list")], [(tap, ["web"]) for tap in ("vnet1", "vnet0", "vnet0")])
+        for vm in vms:
+            self.assertEqual(self.lab.exec("mgr1", "ping", "-c1", "-W1", dip(vm), check=False).returncode, 1)
+            self.assertIn("icmp", [refusal["protocol"] for refusal in self.lab.ask("dip", "show", dip(vm))["refused"]])
+
+    def test_a_domain_keeps_its_connections_when_virsh_migrates_it(self):
+        self.up(managers=1, guests=1)
         first, second = self.start_daemon("host1"), self.start_daemon("host2")
         domain = self.write_domain()
         self.lab.apply({**document(VIP, endpoint([VM])), "snat": {"dips": [dip(VM)]}})

@@ -3,11 +3,11 @@
 import json
 import os
 import signal
-import subprocess
 import unittest
 
+import domains
 from classes import long_tier, sharp
-from harness import REPOSITORY, TOOLS, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
+from harness import TOOLS, Labs, dip, dip6, document, endpoint, eventually, lifecycle
 
 import migration  # of deploy/lab, which harness has put on the path
 
@@ -223,12 +223,7 @@ class Moves(MovesTest):
                          [(row["dip"], row["since"]) for row in leases["leases"]])
 
     def hook(self, host, operation, interface):
-        lab = lifecycle.Lab(self.lab.prefix)
-        directory = lab.node_directory(lab.node(host))
-        with open(f"{directory}/agent.json", encoding="utf-8") as file:
-            environment = {**lab.environment(), "ANANTA_AGENT_SOCKET": json.load(file)["local_socket"], "ANANTA_LIBVIRT_DIR": f"{directory}/libvirt"}
-        return subprocess.run(namespaces.inside(lab.node(host).namespace, f"{REPOSITORY}/deploy/libvirt/hook", VM, operation, "begin", "-"), text=True,
-                              input=DOMAIN.format(mac=self.lab.mac(VM), interface=interface), env=environment, capture_output=True, check=False)
+        return domains.hook(self.lab, host, VM, operation, DOMAIN.format(mac=self.lab.mac(VM), interface=interface))
 
     def test_the_hook_of_libvirt_follows_a_domain(self):
         self.up()
@@ -246,9 +241,10 @@ class Moves(MovesTest):
         self.assertEqual([self.row(address)["host"] for address in (dip(VM), dip6(VM))], ["host2", "host2"])
         self.assert_none_lost(sessions)
         self.hook("host2", "release", VM).check_returncode()
-        self.assertNotIn(VM, [row["vm"] for row in self.lab.ask("dip", "list")])
+        self.assertEqual(self.row()["state"], "stopped")
         self.hook("host2", "prepare", VM).check_returncode()
-        self.assertEqual((self.row()["host"], "move" in self.row()), ("host2", False))
+        self.assertEqual((self.row()["host"], self.row()["move"]["by"]), ("host2", "host1"))
+        eventually(lambda: self.lab.http(VIP, 3) == {"answers": {VM: 3}, "errors": []}, "it serves after its restart")
 
     @sharp
     def test_the_hook_of_libvirt_outlasts_a_leader(self):
@@ -260,7 +256,7 @@ class Moves(MovesTest):
             done = self.hook("host1", operation, "vm1")
             self.lab.kill(leader, "KILL")
             self.lab.start(leader)
-            attached = [row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == VM]
+            attached = [row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == VM and row["state"] != "stopped"]
             self.assertEqual((done.returncode, sorted(attached)), (0, dips), done.stderr)
 
 

@@ -7,6 +7,7 @@ import subprocess
 import unittest
 import unittest.mock
 
+import domains
 import harness
 from classes import in_ci
 from harness import REPOSITORY, TOOLS, Labs, dip, document, endpoint, eventually
@@ -322,10 +323,25 @@ class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
             "an identity was revoked": run("pki revoke viewer/former"),
         }
 
+    def run_a_domain(self):
+        """Returns the states of its DIPs after it has ended."""
+        def states_after(operation):
+            xml = domains.domain("10.1.1.60", "02:00:00:00:00:60", "vnet60")
+            domains.hook(self.lab, "host1", "guest", operation, xml, f"PATH={self.today}").check_returncode()
+            rows = json.loads(self.lab.exec("mgr1", f"{self.today}/anantactl", "-o", "json", "dip", "list").stdout)
+            return [row["state"] for row in rows if row["vm"] == "guest"]
+
+        self.assertEqual(len(states_after("prepare")), 1)
+        return states_after("release")
+
     def finish(self):
-        """Nothing is left to finalize, and no wall has opened."""
+        """No wall has opened. libvirt's hook works at each step, and keeps a stopped VM's address after the last."""
+        self.assertEqual(self.run_a_domain(), [])
         self.upgrade(KINDS)
-        self.assertIn("as before", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
+        self.assertEqual(self.run_a_domain(), [])
+        self.assertIn("at schema 5 now", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
+        self.assertEqual(self.run_a_domain(), ["stopped"])
+        self.assertNotIn("guest", self.lab.exec("mgr1", f"{self.before}/anantactl", "dip", "list").stdout)
         self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")
         self.assertEqual(self.lab.ask("explain", dip("vm1-1"), "10.0.0.1:22")["reason"], "infrastructure")
         self.assertEqual(self.lab.ask("explain", dip("vm1-1"), f"{CLIENT}:22")["reason"], "group_out")

@@ -5,7 +5,7 @@
 #include "manager/cli/shell/command.h"
 #include "common/io/utc.h"
 
-void dip_health_find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h)
+static void find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h)
 {
 	h->gone = store_lookup_gone_host(state, dip);
 	h->is_route_gone = h->gone != NULL && strcmp(h->gone->key.name, store_lookup_dip(state, dip)->host) != 0;
@@ -15,7 +15,7 @@ struct dip_health dip_health_of_vip(const struct store *state, const struct ip_a
 {
 	struct dip_health h = { .is_detached = store_lookup_member(state, vip, dip) == NULL,
 		                    .closed = store_lookup_closed_port(state, dip) };
-	dip_health_find_gone(state, dip, &h);
+	find_gone(state, dip, &h);
 	if (store_is_disowned(state, vip, dip))
 		h.why_detached = "it has another owner";
 	else if (h.is_detached && store_lookup_address(state, dip) != NULL)
@@ -54,7 +54,7 @@ static bool is_probed_by(const struct vip_config *vip, const struct ip_addr *dip
 struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip)
 {
 	struct dip_health h = { .closed = store_lookup_closed_port(state, dip) };
-	dip_health_find_gone(state, dip, &h);
+	find_gone(state, dip, &h);
 	for (uint32_t i = 0; i < state->unhealthy.n; i++) {
 		const struct store_mark *m = store_mark_at(&state->unhealthy, i);
 		if (!ip_addr_equal(&m->key.addr, dip) || m == h.closed)

@@ -19,8 +19,6 @@ struct dip_health {
 // Of a DIP in this VIP, whatever its endpoints find.
 struct dip_health dip_health_of_vip(const struct store *state, const struct ip_addr *vip, const struct ip_addr *dip);
 
-void dip_health_find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h);
-
 // Of all of its endpoints; of this endpoint of a VIP.
 struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip);
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,

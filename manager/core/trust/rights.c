@@ -164,12 +164,21 @@ static int check_verb(const struct author *a, enum grant_verb verb, struct error
 	                 field_word_of(grant_verbs, verb)->text);
 }
 
+// The address of a deleted VM can come back into use only as the author's own.
+static bool is_deleted_own(const struct author *a, const struct vip_config *old, const struct ip_addr *dip)
+{
+	const struct object_key key = object_key_of_binding(&old->vip, dip);
+	const struct store_mark *binding = store_lookup_mark(a->store, &key);
+	return binding != NULL && store_lookup_address(a->store, dip) == NULL &&
+	       strcmp(binding->info.tenant, old->tenant) == 0;
+}
+
 // A document may keep a DIP that is not the author's, but not reach more of it. `is_kept`: the VIP had this very use of it.
 static int check_dip_of_vip(const struct author *a, const struct vip_config *old, const struct ip_addr *dip,
                             bool is_kept, struct error *err)
 {
-	if (a->store->schema < SCHEMA_OWNERS)
-		is_kept = old != NULL && vip_config_has_dip(old, dip);
+	if (!is_kept && old != NULL && (a->store->schema < SCHEMA_OWNERS || is_deleted_own(a, old, dip)))
+		is_kept = vip_config_has_dip(old, dip);
 	return is_kept || rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, "dips", dip, err);
 }
 

@@ -10,31 +10,12 @@
 #include "tests/support/wall_builder.h"
 #include "tests/unit/manager/authors.h"
 #include "tests/unit/manager/objects.h"
+#include "tests/unit/manager/trust/grants.h"
 
 #define MAC " 02:00:00:00:00:01"
 #define HOST1 "agent/host1"
 #define SHOP "tenant/shop"
 #define OPERATOR "operator/alice"
-
-static void add_prefix(struct ip_prefix **list, uint32_t *n, const char *text)
-{
-	*list = memory_array(1, sizeof **list);
-	*n = text != NULL;
-	ck_assert(text == NULL || ip_prefix_parse(text, *list, NULL) == 0);
-}
-
-static struct change grant_of(const char *who, const char *tenant, const char *dips, const char *vips, uint32_t verbs)
-{
-	struct grant *g = memory_array(1, sizeof *g);
-	g->who = identity_of(who);
-	g->id = identity_id(&g->who);
-	g->verbs = verbs;
-	g->tenants = memory_array(1, sizeof *g->tenants);
-	g->n_tenants = tenant != NULL && text_copy(g->tenants[0].name, NAME_BYTES, tenant);
-	add_prefix(&g->dips, &g->n_dips, dips);
-	add_prefix(&g->vips, &g->n_vips, vips);
-	return (struct change){ .key = object_key_of(OBJECT_GRANT, g), .grant = g };
-}
 
 static struct change standing_of(const char *text, enum standing_state to, const char *admitted)
 {
@@ -57,7 +38,8 @@ static void begin(bool is_owned)
 {
 	now_ms = TEST_TIME_MS;
 	ck_assert_int_eq(cluster_state_init(&state), 0);
-	must_apply(&state, "schema 4 ; cluster 7 ; host host1 10.0.0.101 ; host host2 10.0.0.102 ; mux mux1 10.0.0.31");
+	must_apply(&state,
+	           "schema " SCHEMA " ; cluster 7 ; host host1 10.0.0.101 ; host host2 10.0.0.102 ; mux mux1 10.0.0.31");
 	state.store.cluster.began_owned = is_owned;
 	state.store.cluster.hash_seed = 99;
 	ALLOWED(put(OPERATOR, grant_of(HOST1, "shop", "10.1.1.0/24", NULL, 0)));
@@ -298,19 +280,6 @@ START_TEST(a_tenant_grows_up_to_its_quotas_and_may_always_shrink)
 END_TEST
 
 // ---- what is seen ----
-
-// What this reader gets of the state, as a store.
-static void get_seen(const char *reader, bool wants_trust, struct store *seen)
-{
-	const struct identity who = identity_of(reader);
-	const struct sight sight = sight_of(&state, &who);
-	struct change_list all;
-	ck_assert_int_eq(store_get_all(&state.store, &all), 0);
-	sight_filter_objects(&sight, wants_trust, &all);
-	store_init(seen);
-	ck_assert_int_eq(store_apply_update(seen, &all, true, 1), 0);
-	change_list_fini(&all);
-}
 
 START_TEST(a_tenant_sees_its_own_and_a_placer_the_attachments)
 {

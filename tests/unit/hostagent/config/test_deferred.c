@@ -1,0 +1,131 @@
+// Starts and stops without a leader. VM vmN has 10.1.0.N, and the store has it at vnetN.
+#include <string.h>
+
+#include "hostagent/core/config/deferred.h"
+#include "tests/support/suite.h"
+#include "tests/support/wall_builder.h"
+
+static struct store store;
+static struct change_list list;
+
+static struct change step_of(enum move_step step, uint32_t vm, uint32_t interface)
+{
+	struct dip_info dip = { .dip = ip_addr_from_v4(be32_from(0x0a010000 + vm)) };
+	(void)text_format(dip.vm, sizeof dip.vm, "vm%u", vm);
+	struct change c = change_of_step(&dip, "host1", step);
+	(void)text_format(c.dip.interface, sizeof c.dip.interface, "vnet%u", interface);
+	return c;
+}
+
+static void receive_snapshot(void)
+{
+	store_fini(&store);
+	for (uint32_t vm = 1; vm <= 2; vm++) {
+		struct change put = step_of(MOVE_NONE, vm, vm);
+		put.dip.outside_slot = (uint16_t)vm;
+		ck_assert_int_eq(store_apply(&store, &put), 0);
+	}
+}
+
+static int add(struct change c)
+{
+	struct change_list command = { 0 };
+	ck_assert_int_eq(change_list_append(&command, &c), 0);
+	const int code = deferred_add(&list, &command);
+	change_list_fini(&command);
+	return code;
+}
+
+static void assert_attached(const char *wanted)
+{
+	char text[4 * NAME_BYTES] = "";
+	ck_assert_int_eq(deferred_apply(&list, &store), 0);
+	for (uint32_t i = 0; i < store.dips.n; i++)
+		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s@%s ", store_dip(&store, i)->vm,
+		                  store_dip(&store, i)->interface);
+	ck_assert_str_eq(text, wanted);
+}
+
+static void end(void)
+{
+	change_list_fini(&list);
+	store_fini(&store);
+}
+
+START_TEST(only_a_known_vm_starts_without_a_leader)
+{
+	struct change c[2] = { step_of(MOVE_START, 3, 3), test_put_policy("10.1.0.1", "shop", "") };
+	struct change_list command = { .n = 1, .items = c };
+	receive_snapshot();
+	ck_assert(!deferred_admits(&store, &command));
+	c[0].dip.move.may_defer = true;
+	ck_assert(deferred_admits(&store, &command));
+	c[0].dip.dip = store_dip(&store, 0)->dip;
+	ck_assert_msg(!deferred_admits(&store, &command), "the address is another VM's");
+	c[0] = step_of(MOVE_NONE, 1, 3);
+	ck_assert(!deferred_admits(&store, &command));
+	c[0] = step_of(MOVE_START, 1, 3);
+	ck_assert(deferred_admits(&store, &command));
+	command.n = 2;
+	ck_assert_msg(!deferred_admits(&store, &command), "it asks for other walls");
+	change_fini(&c[1]);
+	end();
+}
+END_TEST
+
+START_TEST(vms_that_swapped_their_interfaces_never_get_each_others_packets)
+{
+	ck_assert(add(step_of(MOVE_START, 2, 1)) == 0 && add(step_of(MOVE_START, 1, 2)) == 0);
+	assert_attached("");
+	receive_snapshot();
+	assert_attached("vm1@vnet2 vm2@vnet1 ");
+	end();
+}
+END_TEST
+
+START_TEST(an_attachment_yields_only_to_a_vm_that_has_its_interface_for_certain)
+{
+	struct change start = step_of(MOVE_START, 2, 1);
+	receive_snapshot();
+	ck_assert_int_eq(add(start), 0);
+	assert_attached("vm1@vnet1 ");
+	start.dip.move.takes_interface = true;
+	ck_assert_int_eq(add(start), 0);
+	assert_attached("vm2@vnet1 ");
+	ck_assert(list.n == 2 && list.items[1].dip.move.step == MOVE_STOP && strcmp(list.items[1].dip.vm, "vm1") == 0);
+	end();
+}
+END_TEST
+
+START_TEST(a_vm_comes_back_as_it_was_and_its_clone_cannot_stop_it)
+{
+	struct change stop = step_of(MOVE_STOP, 1, 1);
+	receive_snapshot();
+	const struct dip_info before = *store_dip(&store, 0);
+	ck_assert_int_eq(add(stop), 0);
+	assert_attached("vm2@vnet2 ");
+	(void)text_copy(stop.dip.vm, sizeof stop.dip.vm, "clone");
+	ck_assert(add(step_of(MOVE_START, 1, 1)) == 0 && add(stop) == 0);
+	assert_attached("vm1@vnet1 vm2@vnet2 ");
+	ck_assert(list.n == 2 && dip_info_equal(&before, store_dip(&store, 0)));
+	end();
+}
+END_TEST
+
+START_TEST(a_full_list_takes_only_changes_of_its_vms)
+{
+	for (uint32_t vm = 1; vm < DEFERRED_MAX; vm++) {
+		struct change c = step_of(MOVE_STOP, vm, vm);
+		ck_assert_int_eq(change_list_append(&list, &c), 0);
+	}
+	ck_assert_int_eq(add(step_of(MOVE_STOP, DEFERRED_MAX, 0)), 0);
+	ck_assert_int_eq(add(step_of(MOVE_STOP, DEFERRED_MAX + 1, 0)), ERR_LIMIT);
+	ck_assert(add(step_of(MOVE_START, 1, 1)) == 0 && list.n == DEFERRED_MAX);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("deferred", only_a_known_vm_starts_without_a_leader,
+           vms_that_swapped_their_interfaces_never_get_each_others_packets,
+           an_attachment_yields_only_to_a_vm_that_has_its_interface_for_certain,
+           a_vm_comes_back_as_it_was_and_its_clone_cannot_stop_it, a_full_list_takes_only_changes_of_its_vms)
