@@ -175,8 +175,8 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 		}
 		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s))
 			c->cluster.hash_seed = 0;
-		if (c->key.kind == OBJECT_BINDING && !has_tenant(s, c->mark.tenant))
-			memset(c->mark.tenant, 0, sizeof c->mark.tenant);
+		if (c->key.kind == OBJECT_BINDING && !sight_is_whole(s))
+			c->mark = (struct mark_info){ .since_ms = c->mark.since_ms, .is_disowned = c->mark.is_disowned };
 		if (n++ != i)
 			objects->items[n - 1] = *c;
 	}

@@ -2,6 +2,7 @@
 //
 // A pair without a mark is bound to the DIP's present tenant. If the DIP has none, an operator wrote the pair, and it follows the first one.
 // A pair gets a mark when that would be wrong: a tenant wrote it for a DIP that is not its own, the DIP's tenant changed, or the DIP was deleted.
+// Its cause is the name of the tenant's certificate that made it, if any: a DIP without a tenant is that one's by the prefixes of its grant.
 // Marks are bounded by the pairs in VIPs and their histories. Cost: the pairs of the DIPs and VIPs that a command changes.
 #include <string.h>
 
@@ -54,6 +55,8 @@ static void add_pair(struct binder *b, struct pair pair, const char *tenant)
 		                  .mark = { .since_ms = b->progress->now_ms,
 		                            .is_disowned = mark != NULL && mark->info.is_disowned } };
 	(void)text_copy(put.mark.tenant, sizeof put.mark.tenant, tenant);
+	if (b->progress->author.role == IDENTITY_TENANT)
+		(void)text_copy(put.mark.cause, sizeof put.mark.cause, b->progress->author.name);
 	replace(b, &put);
 }
 
@@ -97,6 +100,23 @@ static void add_changed_dips(struct binder *b)
 		else if (old->key.kind == OBJECT_DIP && old->is_delete)
 			add_dip(b, &old->key.addr, NULL);
 	}
+}
+
+// DIPs without a tenant change their owner with the prefixes of grants.
+static void add_changed_grant(struct binder *b, const struct change *old)
+{
+	const struct store *store = &b->state->store;
+	struct change now = { .is_delete = true };
+	if (store_get_change(store, &old->key, &now) != 0)
+		b->code = ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < store->bindings.n; i++) {
+		const struct store_mark *mark = store_mark_at(&store->bindings, i);
+		struct pair pair = { .vip = store_lookup_vip(store, &mark->key.addr) };
+		if (mark->info.cause[0] != '\0' && ip_addr_parse(mark->key.name, &pair.dip, NULL) == 0 &&
+		    (grant_has_dip(old->grant, &pair.dip) || grant_has_dip(now.grant, &pair.dip)))
+			add_pair_of_dip(b, pair, NULL);
+	}
+	change_fini(&now);
 }
 
 // ---- pairs that are written ----
@@ -197,6 +217,28 @@ static void set_disowned(struct binder *b, const struct pair *pair, struct chang
 		b->code = event_list_append(&b->progress->events, &event);
 }
 
+// A grant that is only deleted, as after a stolen key, takes no DIP away, and gives none back.
+static bool is_granted_away(const struct store *store, const struct pair *pair, const struct mark_info *mark)
+{
+	struct identity writer = { .role = IDENTITY_TENANT };
+	bool is_away = mark->is_disowned;
+	(void)text_copy(writer.name, sizeof writer.name, mark->cause);
+	if (writer.name[0] == '\0')
+		return false;
+	const struct grant *g = store_lookup_grant(store, &writer);
+	if (grant_has_dip(g, &pair->dip) && grant_has_tenant(g, pair->vip->tenant))
+		return false;
+	for (uint32_t i = 0; i < store->grants.n; i++) {
+		g = store->grants.items[i];
+		if (g->who.role != IDENTITY_TENANT || !grant_has_dip(g, &pair->dip))
+			continue;
+		if (grant_has_tenant(g, pair->vip->tenant))
+			return false;
+		is_away = true;
+	}
+	return is_away;
+}
+
 static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 {
 	const struct store_mark *mark = mark_of(b, pair);
@@ -204,7 +246,9 @@ static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 		return;
 	struct change c = { .key = mark->key, .mark = mark->info };
 	const char *owner = store_owner(&b->state->store, &pair->dip);
-	const bool is_owned = strcmp(owner, c.mark.tenant) == 0 || strcmp(owner, pair->vip->tenant) == 0;
+	const bool is_owned =
+		strcmp(owner, pair->vip->tenant) == 0 ||
+		(strcmp(owner, c.mark.tenant) == 0 && (owner[0] != '\0' || !is_granted_away(&b->state->store, pair, &c.mark)));
 	if (!is_owned && !c.mark.is_disowned)
 		set_disowned(b, pair, &c, true);
 	if (!is_owned || !may_restore || address_rules_find_rival(b->state, pair->vip, &pair->dip) != NULL)
@@ -222,6 +266,10 @@ int cluster_state_bind(struct cluster_state *s, struct progress *p)
 		return 0;
 	add_changed_dips(&b);
 	add_changed_vips(&b);
+	for (uint32_t i = 0; i < p->undo.n; i++)
+		if (p->undo.items[i].key.kind == OBJECT_GRANT &&
+		    identity_id_role(&p->undo.items[i].key.addr) == IDENTITY_TENANT)
+			add_changed_grant(&b, &p->undo.items[i]);
 	if (p->raises_schema)
 		add_upgraded(&b);
 	// A DIP is translated to one VIP only, so the former owner's VIP must yield first.

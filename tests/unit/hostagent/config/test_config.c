@@ -42,6 +42,23 @@ START_TEST(a_config_knows_this_hosts_part_of_the_store)
 }
 END_TEST
 
+START_TEST(dhcp_offers_the_oldest_dip_of_a_card_and_not_the_lowest)
+{
+	struct store s;
+	fixture_store(&s);
+	const struct dip_info first = *store_dip(&s, 0);
+	struct change lower = { .dip = first };
+	lower.dip.dip.bytes[15]--;
+	lower.dip.rank = 1;
+	lower.key = object_key_of_addr(OBJECT_DIP, &lower.dip.dip);
+	apply(&s, lower);
+	struct agent_config *c = build(&s, 4, NULL);
+	ck_assert(ip_addr_equal(&c->dhcp[c->dhcp_of_port[0][0] - 1].dip, &first.dip));
+	agent_config_destroy(c);
+	store_fini(&s);
+}
+END_TEST
+
 START_TEST(a_mux_may_send_from_more_addresses_than_its_own)
 {
 	struct store s;
@@ -473,9 +490,9 @@ START_TEST(whose_vm_is_gone_or_another_one_is_told)
 END_TEST
 
 SUITE_MAIN("agent config", whose_vm_is_gone_or_another_one_is_told, a_mux_may_send_from_more_addresses_than_its_own,
-           a_config_knows_this_hosts_part_of_the_store, endpoints_are_found_by_vip_and_by_dip,
-           an_interface_keeps_its_port_while_others_come_and_go, dips_that_cannot_be_served_are_named,
-           two_addresses_of_one_vm_share_its_port, a_large_store_is_found_again,
+           a_config_knows_this_hosts_part_of_the_store, dhcp_offers_the_oldest_dip_of_a_card_and_not_the_lowest,
+           endpoints_are_found_by_vip_and_by_dip, an_interface_keeps_its_port_while_others_come_and_go,
+           dips_that_cannot_be_served_are_named, two_addresses_of_one_vm_share_its_port, a_large_store_is_found_again,
            dips_that_are_snated_have_their_vips_in_ascending_order,
            destinations_inside_are_known_addresses_and_prefixes,
            fastpath_is_for_vips_in_its_prefixes_that_do_not_avoid_it, no_memory_and_bad_limits_are_answers,

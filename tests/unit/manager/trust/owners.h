@@ -58,6 +58,6 @@ static inline uint32_t count_events(const char *what)
 static inline bool gets_connections(const char *dip)
 {
 	const struct endpoint_history *h =
-		vip_history_lookup(store_lookup_history(&state.store, ADDR(VIP)), PROTOCOL_TCP, 80);
+		vip_history_lookup(store_lookup_history(&state.store, ADDR(VIP)), protocol_parse("tcp"), 80);
 	return h == NULL || generation_has_dip(endpoint_history_present(h), ADDR(dip));
 }

@@ -51,7 +51,7 @@ START_TEST(a_dip_of_another_owner_counts_as_detached_until_it_comes_back)
 END_TEST
 
 // o, t: an operator or the tenant writes the pair. r: it is removed. w: its weight changes. a, d: the DIP is attached, or deleted.
-// S, B, C, N: it passes to shop, bank, a third tenant, or none. F: the cluster is finalized.
+// S, B, C, N: it passes to shop, bank, a third tenant, or none. F: the cluster is finalized. g, G: shop loses its prefix, bank gets it.
 static void play(char step)
 {
 	switch (step) {
@@ -62,6 +62,8 @@ static void play(char step)
 	case 'a': ALLOWED(say(OPERATOR, ATTACH_SPARE)); break;
 	case 'd': ALLOWED(say(OPERATOR, "-dip " SPARE)); break;
 	case 'F': ALLOWED(say(OPERATOR, "schema 5")); break;
+	case 'g': ALLOWED(put(OPERATOR, grant_of(SHOP, "shop", NULL, NULL, GRANT_ALL_VERBS))); break;
+	case 'G': ALLOWED(put(OPERATOR, grant_of(BANK, "bank", "10.1.2.0/24", NULL, GRANT_ALL_VERBS))); break;
 	case 'S': pass_to(SPARE, "shop"); break;
 	case 'N': pass_to(SPARE, NULL); break;
 	default: pass_to(SPARE, step == 'B' ? "bank" : "cafe");
@@ -70,10 +72,11 @@ static void play(char step)
 
 START_TEST(a_pair_holds_for_the_owner_that_it_was_written_for)
 {
-	static const char *const in_use[] = { "Fat",     "FatS",   "FaoB",  "FaBo", "Faoda", "FaSodaS",
-		                                  "FaBodaB", "FatBro", "aStBF", "aoFB", "aStB" };
-	static const char *const disowned[] = { "FatB",  "FtaB",   "FaSoB",  "FaSoN",  "FaSoda", "FaodaB",  "FaBoC",
-		                                    "FaoBC", "FaSoBw", "FaStBt", "FaStrB", "aStBFC", "aStdFaB", "FaBoSB" };
+	static const char *const in_use[] = { "Fat",   "Fatg",    "FatG",    "FaogG",  "FatS",  "FaoB", "FaBo",
+		                                  "Faoda", "FaSodaS", "FaBodaB", "FatBro", "aStBF", "aoFB", "aStB" };
+	static const char *const disowned[] = { "FatB",   "FatgG",  "FatGg",  "FatdgGa", "FtaB",  "FaSoB",
+		                                    "FaSoN",  "FaSoda", "FaodaB", "FaBoC",   "FaoBC", "FaSoBw",
+		                                    "FaStBt", "FaStrB", "aStBFC", "aStdFaB", "FaBoSB" };
 	const size_t n_in_use = sizeof in_use / sizeof *in_use;
 	for (size_t i = 0; i < n_in_use + sizeof disowned / sizeof *disowned; i++) {
 		const char *steps = i < n_in_use ? in_use[i] : disowned[i - n_in_use];
