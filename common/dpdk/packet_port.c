@@ -18,6 +18,7 @@
 #include "common/dpdk/packet_tunnel.h"
 #include "common/dpdk/packet_vlan.h"
 #include "common/dpdk/port.h"
+#include "common/model/objects/port_causes.h"
 #include "common/packet/checksum.h"
 #include "common/packet/vlan.h"
 
@@ -447,9 +448,7 @@ static bool look(struct frame_port *port)
 	if (ask(p, SIOCGIFFLAGS, &answer)) {
 		const bool is_up = (answer.ifr_flags & IFF_UP) != 0;
 		port->has_carrier = is_up && (answer.ifr_flags & IFF_RUNNING) != 0;
-		port->trouble = !is_up || port->has_carrier
-		                    ? NULL
-		                    : "interface without carrier: no VM has opened it, or its other end is down";
+		port->trouble = !is_up || port->has_carrier ? NULL : PORT_NO_CARRIER;
 	}
 	if (ask(p, SIOCGIFMTU, &answer))
 		port->mtu = mtu_of((uint32_t)answer.ifr_mtu);

@@ -18,6 +18,7 @@
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
 #include "common/io/clock.h"
+#include "common/model/objects/port_causes.h"
 
 #define BURST 32
 #define PAIRS_MAX 128 // that librte_vhost offers
@@ -512,12 +513,12 @@ static const char *find_trouble(const struct vhost_port *p)
 	if (atomic_load(&p->is_connected))
 		return "the guest has not started its card, or the VM's memory is not shared";
 	if (stat(p->path, &file) != 0)
-		return errno == ENOENT ? "no socket at that path: the VM does not run" : "the agent may not look at the socket";
+		return errno == ENOENT ? PORT_NO_SOCKET : "the agent may not look at the socket";
 	if (!S_ISSOCK(file.st_mode))
 		return "what lies at that path is no socket";
 	if (access(p->path, W_OK) != 0)
 		return "the agent has no right to write to the socket";
-	return p->is_refused ? "the agent is out of memory or file descriptors" : "nobody listens on the socket";
+	return p->is_refused ? "the agent is out of memory or file descriptors" : PORT_NO_LISTENER;
 }
 
 static bool vhost_look(struct frame_port *port)

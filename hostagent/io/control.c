@@ -12,6 +12,7 @@
 #include "common/io/node_troubles.h"
 #include "common/io/state_saver.h"
 #include "common/model/counters/counter_info.h"
+#include "common/model/objects/port_causes.h"
 #include "hostagent/core/services/ejections.h"
 #include "hostagent/io/announcer.h"
 #include "hostagent/io/attach_guard.h"
@@ -289,7 +290,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	case VM_PORT_REFUSED: // that has a trouble
 	case VM_PORT_FAILED: return "port-failed";
 	case VM_PORT_MISSING:
-	case VM_PORT_UNUSED: return "interface missing";
+	case VM_PORT_UNUSED: return PORT_NO_INTERFACE;
 	}
 	switch (data_plane_judge_mac(c->dp, dip->port, mac)) {
 	case VM_MAC_SILENT: return "the VM answers nothing: its MAC is not known";

@@ -92,7 +92,7 @@ struct change test_put_vip(struct vip_config *vip)
 struct change test_delete(enum object_kind kind, const char *key)
 {
 	struct change c = { .is_delete = true };
-	if (kind == OBJECT_VIP || kind == OBJECT_DIP) {
+	if (kind == OBJECT_VIP || kind == OBJECT_DIP || kind == OBJECT_DIP_POLICY) {
 		struct ip_addr addr = test_addr(key);
 		c.key = object_key_of_addr(kind, &addr);
 	} else {

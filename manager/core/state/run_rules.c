@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/model/objects/port_causes.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
 
@@ -22,9 +23,16 @@ static bool is_lost(const struct store *store, const char *host)
 	       (gone != NULL && gone->info.silence >= HOST_SILENT && gone->info.family == 0);
 }
 
+// A port is also closed while its VM boots, or has another MAC.
+static bool has_no_vm(const struct store *store, const struct dip_info *dip)
+{
+	const struct store_mark *closed = store_lookup_closed_port(store, &dip->dip);
+	return closed != NULL && port_cause_is_no_vm(closed->info.cause);
+}
+
 static bool is_stale(const struct store *store, const struct dip_info *dip)
 {
-	return store_lookup_closed_port(store, &dip->dip) != NULL || is_lost(store, dip->host);
+	return has_no_vm(store, dip) || is_lost(store, dip->host);
 }
 
 // ---- starts ----
@@ -108,9 +116,7 @@ bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *
 		if (interface[0] == '\0' || !is_same(interface, start->interface) || ip_addr_equal(&other->dip, &start->dip) ||
 		    dip_info_is_same_card(other, start))
 			continue;
-		const bool is_closed =
-			is_same(other->host, start->host) && store_lookup_closed_port(&s->store, &other->dip) != NULL;
-		if (start->move.takes_interface || is_closed) {
+		if (start->move.takes_interface || (is_same(other->host, start->host) && has_no_vm(&s->store, other))) {
 			*ret_stop = change_of_step(other, start->host, MOVE_STOP);
 			return true;
 		}

@@ -2,7 +2,7 @@
 //
 //   (none) --START--> attached --STOP--> stopped --START, on any host--> attached        a deletion ends either state
 //
-//   START  for the VM that has the address. It must be stopped, on this host, or stale: its port is closed, or nothing reaches its host.
+//   START  for the VM that has the address. It must be stopped, on this host, or stale: its port has no VM, or nothing reaches its host.
 //          On another host, the host that the route leads to forwards, as after a move. Options that it leaves out keep their values
 //   STOP   by the host that runs this VM; in a move it is a LEAVE. Any other stop changes nothing
 //   put    (`host attach`) starts a stopped VM, too. It may name another VM only at the same interface, or if the attachment is stale

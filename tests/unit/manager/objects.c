@@ -295,6 +295,8 @@ static void parse_cause(struct words *w, struct mark_info *mark)
 {
 	if (strncmp(peek(w), "cause=", 6) == 0)
 		CHECK(text_copy(mark->cause, sizeof mark->cause, next(w) + 6));
+	for (char *plus; (plus = strchr(mark->cause, '+')) != NULL;)
+		*plus = ' ';
 }
 
 static bool parse_event(struct words *w, const char *word, struct event_list *events)

@@ -119,14 +119,15 @@ START_TEST(a_vm_starts_elsewhere_only_when_it_cannot_be_running)
 		int code;
 	} rows[] = { { "gone host1", ERR_CONFLICT },
 		         { "gone host1 silence=1 family=6", ERR_CONFLICT },
+		         { "unhealthy " DIP " cause=interface+down", ERR_CONFLICT },
 		         { "gone host1 silence=1", 0 },
-		         { "unhealthy " DIP " cause=missing", 0 } };
+		         { "unhealthy " DIP " cause=interface+missing", 0 } };
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin("schema 5");
 		ALLOWED(say("", rows[i].mark));
 		ck_assert_int_eq(start(HOST2, "clone", "if2"), ERR_CONFLICT);
 		ck_assert_int_eq(start(HOST2, "web", "if2"), rows[i].code);
-		ck_assert(is_in("web") && state.store.unhealthy.n == 0);
+		ck_assert(is_in("web") && (rows[i].code != 0 || state.store.unhealthy.n == 0));
 		cluster_state_fini(&state);
 	}
 }
@@ -139,7 +140,7 @@ START_TEST(a_stale_attachment_yields_its_interface_and_keeps_its_address)
 		begin("schema 5");
 		other.dip.move.takes_interface = is_certain;
 		if (!is_certain)
-			ALLOWED(say("", "unhealthy " DIP " cause=missing"));
+			ALLOWED(say("", "unhealthy " DIP " cause=interface+missing"));
 		ALLOWED(put(HOST1, other));
 		assert_place("host1 stopped ");
 		ck_assert(is_in("web") && state.store.unhealthy.n == 0);
