@@ -3,7 +3,7 @@
 import itertools
 
 import counters
-from harness import endpoint, eventually
+from harness import dip, endpoint, eventually
 from test_survival import VMS, SurvivalTest
 
 
@@ -31,6 +31,18 @@ class Affinity(SurvivalTest):
         for client in ("client1", *VMS[4:]):
             outcome = self.lab.http(self.vip, 20, client=client)
             self.assertEqual((len(outcome["answers"]), outcome["errors"]), (1, []), f"{client}: {outcome}")
+
+    def test_a_client_with_an_open_connection_stays_at_its_drained_vm(self):
+        first, second = VMS[0], VMS[2]
+        self.serve([first, second])
+        self.apply(*self.endpoints([first]))
+        load = self.load(1)
+        self.change([first, second])
+        self.lab.anantactl("dip", "drain", dip(first), "--vip", self.vip)
+        eventually(lambda: set(self.lab.http(self.vip, 1, client=VMS[4])["answers"]) == {second}, "another client comes to the other VM")
+        self.assertEqual(self.lab.http(self.vip, 10)["answers"], {first: 10})
+        self.assert_unbroken(load)
+        eventually(lambda: set(self.lab.http(self.vip, 1)["answers"]) == {second}, "the client moves when it has no connection left")
 
     def test_fragments_go_where_whole_packets_go(self):
         port = next(self.udp_ports)

@@ -871,6 +871,69 @@ START_TEST(a_capture_shows_packets_as_they_came_large_ones_as_a_whole)
 }
 END_TEST
 
+// ---- egress limits ----
+
+// A packet of a large frame takes 5 ms.
+static void start_limited(void)
+{
+	struct change own = test_put_policy("10.1.1.11", "", "");
+	own.policy->egress_bps = 200ull * 8 * (SEGMENT_BYTES + IP4_TCP_BYTES);
+	begin();
+	fixture_change(&f, own);
+	start();
+}
+
+START_TEST(a_large_frame_over_the_limit_loses_only_its_tail_and_the_rest_is_paced)
+{
+	start_limited();
+	for (uint32_t i = 0; i < 4; i++) {
+		vm_sends_large(0, ELSEWHERE, 80);
+		pass(1);
+	}
+	ck_assert_uint_eq(rte_ring_count(sent), 1 + SHAPER_BURST_US / (5 * MS));
+	const uint32_t n_waiting = l->agent.shaper.n;
+	ck_assert_uint_ge(n_waiting, SHAPER_DELAY_US / (5 * MS));
+	ck_assert_uint_eq(l->agent.counters.egress_delayed + dropped(DROP_OVER_DIP_BPS), 4 * LARGE_SEGMENTS);
+	drop_all(sent);
+	for (uint32_t i = 0; i < n_waiting; i++) {
+		pass(5 * MS);
+		EXPECT_NEXT("10.1.1.11:50000 > 10.1.2.11:80 tcp A");
+		EXPECT_NOTHING();
+	}
+}
+END_TEST
+
+START_TEST(packets_that_wait_for_a_limit_do_not_reach_a_port_that_has_closed)
+{
+	start_limited();
+	vm_sends_large(0, "10.1.1.12", 22);
+	pass(1);
+	view.generation++;
+	view.n_open = 1;
+	view.port[1] = NULL;
+	pass(1);
+	ck_assert_uint_gt(dropped(DROP_VM_NOT_READY), 0);
+	ck_assert_uint_eq(dropped(DROP_VM_NOT_READY), l->agent.counters.egress_delayed);
+}
+END_TEST
+
+// ---- MACs ----
+
+START_TEST(a_vm_that_uses_another_mac_is_asked_until_any_frame_has_its_own)
+{
+	const struct test_frame foreign = test_udp(&(struct test_tuple){ .src = "10.1.1.12", .dst = ELSEWHERE }, NULL, 8);
+	begin();
+	start();
+	ring_port_put(from_vms[1], pool, &foreign);
+	for (uint32_t i = 0; i < VM_MACS_ASKED; i++)
+		pass(S);
+	ck_assert(vm_macs_was_asked(&l->agent.vm_macs, 1));
+	vm_sends(1, 50000, ELSEWHERE, 80, TCP_ACK);
+	pass(S);
+	ck_assert_uint_eq(rte_ring_count(sent_vm2), VM_MACS_ASKED);
+}
+END_TEST
+
 int main(void)
 {
 	const TTest *const tests[] = {
@@ -893,6 +956,9 @@ int main(void)
 		gateways_are_asked_for_again_after_half_a_minute,
 		vms_hear_of_their_gateway_of_ipv6_each_five_minutes,
 		silent_flows_are_forgotten,
+		a_large_frame_over_the_limit_loses_only_its_tail_and_the_rest_is_paced,
+		packets_that_wait_for_a_limit_do_not_reach_a_port_that_has_closed,
+		a_vm_that_uses_another_mac_is_asked_until_any_frame_has_its_own,
 		both_ends_of_a_connection_that_was_silent_too_long_are_told,
 		a_flow_that_was_reached_by_a_detour_is_reported_to_all_muxes_in_the_same_turn,
 		an_acceptance_of_fastpath_leaves_before_the_vm_gets_the_packet_that_came_with_the_offer,

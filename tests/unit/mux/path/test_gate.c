@@ -322,6 +322,21 @@ START_TEST(who_is_above_its_share_gets_all_that_the_others_leave)
 }
 END_TEST
 
+START_TEST(the_default_weight_is_that_of_the_history)
+{
+	struct vip_history *h = memory_array(1, sizeof *h);
+	*h = (struct vip_history){ .vip = test_addr(VICTIM), .weight = 2 };
+	begin(11000);
+	fixture_put_vip(f, test_letters_vip(VICTIM, "abcde"));
+	const uint32_t slot = vip_slots_lookup(&f->pair.slots, &h->vip);
+	fixture_put_history(f, h);
+	ck_assert_uint_eq(f->tables->vip_policies->vips[slot].weight, 2);
+	fixture_delete_history(f, VICTIM);
+	ck_assert_uint_eq(f->tables->vip_policies->vips[slot].weight, 5);
+	end();
+}
+END_TEST
+
 START_TEST(shares_are_by_weight_and_those_of_no_vip_have_the_least)
 {
 	begin(11000);
@@ -351,5 +366,5 @@ SUITE_MAIN("gate", sources_that_an_endpoint_denies_are_kept_out_and_counted,
            lists_that_stay_are_shared_by_the_next_tables, a_vip_keeps_its_list_when_another_one_of_its_bin_goes,
            limits_hold_always_with_their_bursts, a_flood_on_one_vip_costs_the_others_nothing,
            a_flood_that_pulses_gets_hardly_more_than_a_steady_one,
-           who_is_above_its_share_gets_all_that_the_others_leave,
+           who_is_above_its_share_gets_all_that_the_others_leave, the_default_weight_is_that_of_the_history,
            shares_are_by_weight_and_those_of_no_vip_have_the_least)
