@@ -28,7 +28,7 @@ ananta_test(manager-contract PURE SOURCES test_contract.c DEPENDS test_objects w
 ananta_test(manager-state PURE SOURCES state/test_cluster_state.c DEPENDS test_objects)
 ananta_test(manager-state-property PURE SOURCES state/test_state_property.c DEPENDS test_objects)
 ananta_test(manager-generations PURE SOURCES state/test_generations.c DEPENDS test_objects)
-ananta_test(manager-presence PURE SOURCES state/test_presence.c DEPENDS test_objects)
+ananta_test(manager-presence PURE SOURCES state/test_presence.c DEPENDS test_objects test_vips)
 ananta_test(manager-generations-property PURE SOURCES state/test_generations_property.c DEPENDS test_objects)
 ananta_test(manager-vip-versions PURE SOURCES state/test_vip_versions.c DEPENDS test_objects)
 ananta_test(manager-vip-versions-property PURE SOURCES state/test_vip_versions_property.c DEPENDS test_objects)

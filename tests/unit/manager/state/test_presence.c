@@ -1,16 +1,37 @@
 // A VIP's default weight, and the DIPs that keep their clients, as commands change them.
 #include "tests/support/suite.h"
+#include "tests/support/wall_builder.h"
 #include "tests/unit/manager/objects.h"
 
 #define VIP "vip 203.0.113.10 shop "
 #define ATTACH(n, host) "dip 10.1.1." #n " " host " vm" #n " if" #n " 02:00:00:00:00:0" #n
-#define BY_CLIENT VIP "web tcp 80 probe=80 affinity=1 "
+#define BY_CLIENT VIP "web tcp 80 affinity=1 probe=80 "
 
 struct step {
 	const char *command;
 	uint32_t weight;
 	const char *keepers; // the last digit of each
 };
+
+// Also "stop dip ...", and "give DIP" to another tenant.
+static void apply(struct cluster_state *s, const char *text)
+{
+	const bool is_stop = strncmp(text, "stop ", 5) == 0;
+	struct state_command command = { .time_ms = TEST_TIME_MS };
+	struct apply_result result;
+	struct error err = { 0 };
+	if (strncmp(text, "give ", 5) == 0) {
+		struct change policy = test_put_policy(text + 5, "bank", "");
+		ck_assert_int_eq(change_list_append(&command.changes, &policy), 0);
+	} else {
+		command = command_of(TEST_TIME_MS, is_stop ? text + 5 : text);
+	}
+	if (is_stop)
+		command.changes.items[0].dip.move.step = MOVE_STOP;
+	ck_assert_msg(cluster_state_apply(s, &command, &result, &err) == 0, "%s: %s", text, err.text);
+	apply_result_fini(&result);
+	state_command_fini(&command);
+}
 
 static void run(const struct step *steps)
 {
@@ -21,7 +42,7 @@ static void run(const struct step *steps)
 	must_apply(&s, ATTACH(1, "host1") " ; " ATTACH(2, "host1") " ; " ATTACH(3, "host2"));
 	for (; steps->command != NULL; steps++) {
 		char keepers[10] = "";
-		must_apply(&s, steps->command);
+		apply(&s, steps->command);
 		replace_by_snapshot(&s);
 		const struct vip_history *h = store_lookup_history(&s.store, &vip);
 		const uint32_t weight = vip_history_weight(h, store_lookup_vip(&s.store, &vip));
@@ -45,7 +66,9 @@ START_TEST(absent_dips_do_not_count_in_any_list)
 			{ "schema 5", 2, "" },
 			{ ATTACH(4, "host1") " ; " ATTACH(5, "host1"), 4, "" },
 			{ "unhealthy 10.1.1.4 cause=missing", 3, "" },
-			{ "-dip 10.1.1.5", 2, "" },
+			{ "stop " ATTACH(5, "host1"), 2, "" },
+			{ "-unhealthy 10.1.1.4", 3, "" },
+			{ "give 10.1.1.4", 2, "" },
 			{ "-dip 10.1.1.1 ; -dip 10.1.1.2", 1, "" },
 			{ NULL },
 		});
