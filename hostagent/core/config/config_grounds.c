@@ -36,6 +36,17 @@ const struct ground *agent_config_ground_of_dip(const struct agent_config *c, st
 	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = GROUND_ALL });
 }
 
+// The lists of a whole VIP judge each packet without a flow. Flows from before the DIP had the whole VIP must obey them, too.
+static bool is_denied_by_whole(const struct agent_config *c, const struct flow_tuple *t)
+{
+	const uint8_t *vip = t->remote6 != NULL ? addr_handle_address(c->handles, t->vip) : (const uint8_t *)&t->vip;
+	const struct agent_whole *w = whole_map_find_vip(&c->wholes, c->handles, vip, t->remote6 != NULL);
+	if (w == NULL || w->rules == NULL || w->rules->access == NULL)
+		return false;
+	return t->remote6 != NULL ? !access_list_allows6(w->rules->access, t->remote6)
+	                          : !access_list_allows4(w->rules->access, addr_ref_ip4(t->remote));
+}
+
 const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,
                                                  bool is_begun_by_vm)
 {
@@ -45,7 +56,10 @@ const struct ground *agent_config_ground_of_flow(const struct agent_config *c, c
 		key.port = agent_config_first_port(c, t->vip, t->vip_port, key.protocol);
 	}
 	const struct ground *g = find(c, &key);
-	return g != NULL ? g : find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = GROUND_ALL });
+	if (g != NULL)
+		return g;
+	g = find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = GROUND_ALL });
+	return g != NULL && !addr_ref_equal(t->vip, t->dip) && is_denied_by_whole(c, t) ? NULL : g;
 }
 
 // ---- Building ----
@@ -69,6 +83,8 @@ static void put(struct config_build *b, struct ground g, const struct ground *ol
 		g.handover = m->last_handover = b->previous->grounds.last_handover + 1;
 	else if (old != NULL)
 		g.handover = old->handover;
+	if (old != NULL)
+		g.vm_handover = has_other_vm ? g.handover : old->vm_handover;
 	struct ground *same = find(b->config, &g);
 	if (same != NULL)
 		*same = g;
@@ -97,7 +113,9 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 		                .vm = (uint32_t)hash_name(b, info->vm),
 		                .interface = (uint32_t)hash_name(b, info->interface) };
 	const struct ground *old = find(b->previous, &g);
-	const bool has_other_vm = old != NULL && is_other(old->vm, g.vm) && old->interface != g.interface;
+	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
+	const bool has_other_vm =
+		old != NULL && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
 	g.had_no_groups = policy == NULL || policy->n_groups == 0 || (old != NULL && old->had_no_groups && !has_other_vm);
 	put(b, g, old, has_other_vm);
 	put_outside(b, &info->dip, info->host);
@@ -114,24 +132,34 @@ void config_set_dip_grounds(struct config_build *b)
 	}
 }
 
+static void remove_ground(struct agent_config *c, const struct ground *key)
+{
+	const struct ground *g = find(c, key);
+	if (g != NULL)
+		map_remove(MAP_OF(&grounds, &c->grounds), (uint32_t)(g - c->grounds.slots));
+}
+
 // The first call for a DIP counts. One that is no longer listed keeps the port that it had.
 static void count_part(struct config_build *b, struct ground g, const struct ip_addr *dip, bool is_listed, int by)
 {
-	struct ground_map *m = &b->config->grounds;
 	g.dip = config_handle(b, dip);
 	if (agent_config_ground_of_dip(b->config, g.dip) == NULL || addr_ref_equal(g.vip, g.dip))
 		return;
-	const struct ground *same = find(b->config, &g);
-	if (by < 0 && same != NULL)
-		map_remove(MAP_OF(&grounds, m), (uint32_t)(same - m->slots));
-	if (by < 0 || same != NULL)
+	const struct ground pair = { .vip = g.vip, .dip = g.dip, .protocol = GROUND_PAIR, .tenant = g.tenant };
+	if (by < 0) {
+		remove_ground(b->config, &g);
+		remove_ground(b->config, &pair);
+	}
+	if (by < 0 || find(b->config, &g) != NULL)
 		return;
 	const struct ground *old = find(b->previous, &g);
 	if (old != NULL) {
 		g.asked_port = is_listed ? g.asked_port : old->asked_port;
 		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
 	}
-	put(b, g, old, false);
+	const struct ground *old_pair = find(b->previous, &pair);
+	put(b, g, old_pair, false);
+	put(b, pair, old_pair, false);
 }
 
 static void count_endpoint(struct config_build *b, struct ground g, const struct endpoint *e,

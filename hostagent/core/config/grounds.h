@@ -11,8 +11,8 @@
 
 #include "hostagent/core/flows/flow_table.h"
 
-// In the place of an endpoint's protocol.
-enum { GROUND_ALL = 0, GROUND_SNAT = IP_PROTO_IPIP };
+// In the place of an endpoint's protocol. GROUND_PAIR entitles to no flow: it keeps the VIP's owner when the DIP changes its part in the VIP.
+enum { GROUND_ALL = 0, GROUND_SNAT = IP_PROTO_IPIP, GROUND_PAIR = IP_PROTO_IP6 };
 
 struct ground {
 	struct addr_ref vip; // the DIP again, in its own ground
@@ -21,6 +21,7 @@ struct ground {
 	uint8_t protocol;
 	bool had_no_groups; // of a DIP: its VM may have connections that the agent has not seen begin
 	uint32_t handover; // the number of its last one; 0: none since the process began
+	uint32_t vm_handover; // of a DIP: likewise of its last one to another VM
 	uint64_t tenant; // a seeded hash of the name; 0: none
 	union {
 		struct { // of a DIP, hashed likewise. A VM keeps its interface when it is renamed, and its name when it moves

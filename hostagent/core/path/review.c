@@ -5,11 +5,19 @@
 #include "hostagent/core/path/services.h"
 #include "hostagent/core/path/walled.h"
 
-static bool holds(const struct agent *a, const struct ground *g)
+static bool holds(const struct agent *a, const struct ground *g, uint32_t done)
 {
-	const uint32_t done = a->review.done_handover;
 	return g != NULL && (a->config->grounds.last_handover == done ||
 	                     (g->handover <= done && agent_config_ground_of_dip(a->config, g->dip)->handover <= done));
+}
+
+bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e)
+{
+	const uint32_t done = a->review.at == a->review.end ? a->review.handover : a->review.done_handover;
+	if (a->config->grounds.last_handover == done)
+		return false;
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+	return !holds(a, agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e)), done);
 }
 
 // The flow as the walls saw it when it began: at the port that the client asked, and a call of the VM to itself from its DIP.
@@ -30,12 +38,14 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
-	if (g != NULL && a->config->walls != NULL && !moved_is_away(a, e->dip)) {
+	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
+	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
+	if (has_its_vm && a->config->walls != NULL && !moved_is_away(a, e->dip)) {
 		const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 		if (walled_end_if_forbidden(a, e, &admitted))
 			return true;
 	}
-	if (!knows_grounds || holds(a, g) || (g != NULL && flow_entry_is_forbidden(e)))
+	if (!knows_grounds || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
 		return false;
 	counter_add(&a->counters.flows_disowned, 1);
 	agent_flow_remove(a, e);

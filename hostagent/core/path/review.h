@@ -23,6 +23,12 @@ struct flow_review {
 	struct mono_time ended; // when it last ended a flow
 };
 
+struct agent;
+struct flow_entry;
+
+// May the flow be an earlier owner's that no pass has ended yet? Another host could not tell, so a move must not copy it.
+bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e);
+
 // Later fragments follow their first one without a look at its flow. Those of a datagram from `since`, whose flow may have ended, do so only
 // for REVIEW_FRAGMENTS_US.
 #define REVIEW_FRAGMENTS_US 400000u

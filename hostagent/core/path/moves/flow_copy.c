@@ -72,7 +72,7 @@ bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_mess
 		if (e->state == FLOW_FREE || !addr_ref_equal(e->dip, dip))
 			continue;
 		const uint32_t signature = signature_of(e);
-		if (sent[i] == signature)
+		if (sent[i] == signature || flow_review_awaits_handover(a, e))
 			continue;
 		sent[i] = signature;
 		m->records[m->n_records++] = record_of(t, e);
@@ -110,7 +110,13 @@ static bool is_port_of_endpoint(const struct vip_config *vip, const struct flow_
 static bool is_allowed(const struct agent *a, const struct store *store, const struct ip_addr *dip,
                        struct addr_ref dip_ref, const struct flow_record *r)
 {
-	const struct flow_tuple t = { .vip = r->vip_ref, .dip = dip_ref, .vip_port = r->vip_port, .protocol = r->protocol };
+	const bool is_ip6 = addr_ref_is_ip6(dip_ref);
+	const struct flow_tuple t = { .remote = is_ip6 ? ADDR_REF_NONE : addr_ref_of_ip4(ip_addr_to_v4(&r->remote)),
+		                          .vip = r->vip_ref,
+		                          .dip = dip_ref,
+		                          .vip_port = r->vip_port,
+		                          .protocol = r->protocol,
+		                          .remote6 = is_ip6 ? r->remote.bytes : NULL };
 	const struct ground *g = agent_config_ground_of_flow(a->config, &t, (r->state & FLOW_IS_SNAT) != 0);
 	if (g == NULL)
 		return false;

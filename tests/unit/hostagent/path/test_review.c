@@ -1,5 +1,6 @@
 // A flow lives as long as its ground. The configuration follows change by change, in two snapshots, as an agent's does.
 #include "common/base/memory.h"
+#include "hostagent/core/path/moves/flow_copy.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -374,7 +375,66 @@ START_TEST(a_rule_by_number_lets_in_that_protocol_alone)
 }
 END_TEST
 
-SUITE_MAIN("review", flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
+static struct change whole_vip(const char *tenant, bool denies_client)
+{
+	const struct access_rule rule = { .prefix = { .addr = test_addr(CLIENT), .bits = is_ip6 ? 128 : 32 } };
+	struct vip_config *vip = test_empty_vip(VIP);
+	(void)text_copy(vip->tenant, sizeof vip->tenant, tenant);
+	vip->vm =
+		(struct vip_vm){ .dip = test_addr(VM0), .n_access = denies_client, .access = memory_copy(&rule, sizeof rule) };
+	return test_put_valid_vip(vip);
+}
+
+START_TEST(flows_of_a_vip_that_has_become_whole_end_with_its_tenant_and_lists)
+{
+	for (int family = 0; begin(family); family++)
+		ck_assert_uint_eq(settle(whole_vip("bank", false)), 0);
+	for (int family = 0; begin(family); family++) {
+		ck_assert_uint_eq(settle(whole_vip("shop", false)), 1);
+		ck_assert_uint_eq(settle(whole_vip("shop", true)), 0);
+	}
+}
+END_TEST
+
+START_TEST(the_next_vm_at_the_same_interface_and_mac_inherits_no_flow_not_even_a_forbidden_one)
+{
+	for (int family = 0; begin(family); family++) {
+		struct change next = stored(OBJECT_DIP, VM0);
+		apply(test_put_group("shop", "web", "out any to anywhere"));
+		(void)settle(test_put_policy(VM0, "shop", "web"));
+		ck_assert(leaves_from(VM0, 4000, PEER));
+		ck_assert_uint_eq(settle(test_put_group("shop", "web", "")), 1);
+		(void)text_copy(next.dip.vm, sizeof next.dip.vm, "next");
+		next.dip.declared = 1;
+		ck_assert_uint_eq(settle(next), 0);
+	}
+}
+END_TEST
+
+static uint32_t count_copied_flows(void)
+{
+	static struct move_message message;
+	uint32_t sent[N_FLOWS] = { 0 };
+	struct flow_copy copy = { .dip = addr_handles_give(f.handles, test_addr(VM0).bytes), .sent = sent };
+	ck_assert(flow_copy_read(&f.agent, &copy, &message));
+	return message.n_records;
+}
+
+START_TEST(a_move_copies_no_flow_of_an_earlier_owner)
+{
+	for (int family = 0; begin(family); family++) {
+		apply(service("bank", VM0, 69));
+		ck_assert_uint_eq(count_copied_flows(), 0);
+		fixture_pass(&f, 1);
+		ck_assert_int_eq(asks(VM0), 0);
+		ck_assert_uint_eq(count_copied_flows(), 1);
+	}
+}
+END_TEST
+
+SUITE_MAIN("review", flows_of_a_vip_that_has_become_whole_end_with_its_tenant_and_lists,
+           the_next_vm_at_the_same_interface_and_mac_inherits_no_flow_not_even_a_forbidden_one,
+           a_move_copies_no_flow_of_an_earlier_owner, flows_of_a_deleted_vip_or_endpoint_end_in_both_directions,
            a_removed_dip_keeps_its_flows_until_it_is_gone_or_forgotten_or_the_vip_is_another_tenants,
            flows_end_when_their_dip_passes_to_another_owner_and_not_with_its_first_tenant,
            snat_flows_end_with_their_vip_also_those_that_begin_before_the_lease_ends,
