@@ -367,11 +367,12 @@ const struct command host_commands[] = {
 	  remove_host },
 	{ "host", "attach", "HOST", OPTION_NAME | OPTION_DIP,
 	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
-	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_INCOMING | OPTION_WAIT,
+	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_INCOMING | OPTION_TAKE_INTERFACE | OPTION_WAIT,
 	  "attach a VM on a host, by a kernel interface or a vhost-user socket, or change how it is attached; without "
 	  "--mac its "
 	  "host takes that of its first frame; --via: where packets for it are sent in the other family; --dns, --gateway: "
-	  "what DHCP tells it; --incoming: it runs on another host, and its DIP moves with its first frame here",
+	  "what DHCP tells it; --incoming: it runs on another host, and its DIP moves with its first frame here; "
+	  "--take-interface: with --incoming, as for `vm start`",
 	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00", attach },
 	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
 	  "delete a VM's address with its tenant and groups, or call off its move to this host",

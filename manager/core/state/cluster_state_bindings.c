@@ -38,6 +38,12 @@ static void replace(struct binder *b, struct change *c)
 		b->code = cluster_state_replace(b->state, c);
 }
 
+static void touch(struct binder *b, struct change *c)
+{
+	if (b->code == 0)
+		b->code = cluster_state_touch(b->state, c, b->progress);
+}
+
 // `tenant`: what it is bound to from now on; NULL: what it was.
 static void add_pair(struct binder *b, struct pair pair, const char *tenant)
 {
@@ -140,9 +146,12 @@ static void add_written(struct binder *b, const struct vip_config *old, const st
 		const char *owner = store_owner(&b->state->store, &pair.dip);
 		if (!is_new && vip_config_has_dip(old, &pair.dip))
 			continue;
+		const struct store_mark *left = mark_of(b, &pair); // while the DIP is in the VIP's history
 		if (is_by_tenant && strcmp(owner, vip->tenant) != 0)
 			add_pair(b, pair, owner[0] != '\0' ? vip->tenant : "");
-		else if (mark_of(b, &pair) != NULL)
+		else if (left != NULL && owner[0] == '\0' && address_rules_find_rival(b->state, vip, &pair.dip) == NULL)
+			touch(b, &(struct change){ .key = left->key, .is_delete = true });
+		else if (left != NULL)
 			add_pair(b, pair, owner);
 	}
 	addr_list_fini(&dips);
@@ -178,12 +187,6 @@ static void add_upgraded(struct binder *b)
 }
 
 // ---- judging ----
-
-static void touch(struct binder *b, struct change *c)
-{
-	if (b->code == 0)
-		b->code = cluster_state_touch(b->state, c, b->progress);
-}
 
 // What the VIP's probes found, and its tenant's drain of all VIPs, say nothing about the next owner's VM.
 static void drop_marks(struct binder *b, const struct pair *pair)

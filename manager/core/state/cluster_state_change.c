@@ -59,16 +59,25 @@ static int take_stop(struct cluster_state *s, struct change *c, struct progress 
 	return run_rules_resolve_stop(s, &c->dip) ? cluster_state_put(s, c, p, err) : 0;
 }
 
+// A start or a preparation takes its interface from the stale attachments there.
+static int stop_stale(struct cluster_state *s, const struct dip_info *asked, struct progress *p, struct error *err)
+{
+	struct change stop;
+	int code = 0;
+	while (code == 0 && run_rules_find_stale(s, asked, &stop))
+		code = take_stop(s, &stop, p, err);
+	return code;
+}
+
 static int take_attachment(struct cluster_state *s, struct change *c, struct change *policy, struct progress *p,
                            struct error *err)
 {
 	const bool is_start = c->dip.move.step == MOVE_START;
-	struct change stop;
 	int code = check_rights(s, c, p, err);
 	if (code == 0 && is_start && run_rules_declare(&s->store, &c->dip, policy) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
-	while (code == 0 && is_start && run_rules_find_stale(s, &c->dip, &stop))
-		code = take_stop(s, &stop, p, err);
+	if (code == 0 && is_start)
+		code = stop_stale(s, &c->dip, p, err);
 	if (code == 0)
 		code = run_rules_resolve_put(s, &c->dip, err);
 	return code != 0 ? code : cluster_state_put(s, c, p, err);
@@ -102,6 +111,8 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return check_rights(s, c, p, err);
 	if (c->dip.move.step == MOVE_STOP)
 		return take_stop(s, c, p, err);
+	if (c->dip.move.step == MOVE_PREPARE && stop_stale(s, &c->dip, p, err) != 0)
+		return err->code;
 	if (c->dip.move.step != MOVE_NONE && c->dip.move.step != MOVE_START)
 		return take_other(s, c, p, err);
 	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);

@@ -16,7 +16,7 @@ NODISCARD int run_rules_resolve_put(const struct cluster_state *s, struct dip_in
 // Turns a STOP into what is to be stored. False: it changes nothing.
 bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip);
 
-// The STOP of a stale attachment that holds the interface of this START. False: there is none.
+// The STOP of a stale attachment that holds the interface of this START or PREPARE. False: there is none.
 bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop);
 
 // A VM's definition names the same policy at each start, and that must not undo what `dip set` has changed since. Notes in the START

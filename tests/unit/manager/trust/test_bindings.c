@@ -72,7 +72,7 @@ static void play(char step)
 
 START_TEST(a_pair_holds_for_the_owner_that_it_was_written_for)
 {
-	static const char *const in_use[] = { "Fat",   "Fatg",    "FatG",    "FaogG",  "FatS",  "FaoB", "FaBo",
+	static const char *const in_use[] = { "Fat",   "Fatg",    "FatG",    "FaogG",  "FatS",  "FaoB", "FatroB", "FaBo",
 		                                  "Faoda", "FaSodaS", "FaBodaB", "FatBro", "aStBF", "aoFB", "aStB" };
 	static const char *const disowned[] = { "FatB",   "FatgG",  "FatGg",  "FatdgGa", "FtaB",  "FaSoB",
 		                                    "FaSoN",  "FaSoda", "FaodaB", "FaBoC",   "FaoBC", "FaSoBw",
