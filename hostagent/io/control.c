@@ -529,6 +529,8 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 	send_orders(c);
 	if (change.is_all && move_control_on_store(c->moves) != 0)
 		code = ERR_NO_MEMORY;
+	if (code == 0 && u->replaces_leases)
+		move_control_on_leases(c->moves);
 	if (has_arrival && c->snat.is_up) // what probes found before the managers knew of it did not count
 		prober_on_link(c->prober, true);
 	config_change_fini(&change);

@@ -372,6 +372,12 @@ int move_control_on_store(struct move_control *c)
 	return code;
 }
 
+void move_control_on_leases(struct move_control *c)
+{
+	moves_on_leases(&c->moves, now());
+	tend(c);
+}
+
 void move_control_on_vm_events(struct move_control *c)
 {
 	const struct agent_config *config = data_plane_get_config(c->config.dp);

@@ -38,6 +38,9 @@ bool move_control_merge(struct move_control *c, struct change_list *changes);
 // The store has other DIPs, and the worker has its configuration. ERR_NO_MEMORY.
 NODISCARD int move_control_on_store(struct move_control *c);
 
+// An update has replaced all leases.
+void move_control_on_leases(struct move_control *c);
+
 // The worker has news of a VM: it may be the first frame of one that is expected.
 void move_control_on_vm_events(struct move_control *c);
 

@@ -403,6 +403,8 @@ static void use_update(struct sim *s, uint32_t node, struct distribution_update 
 	host_use_store(s, host);
 	migrate_on_store(s, host);
 	agent_side_on_update(s, host, u, is_new);
+	if (u->replaces_leases)
+		migrate_on_leases(s, host);
 }
 
 static void acknowledge(struct sim *s, uint32_t node, uint64_t version, uint64_t lease_version)

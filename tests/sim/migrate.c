@@ -181,6 +181,11 @@ void migrate_on_store(struct sim *s, uint32_t host)
 	tend(s, host);
 }
 
+void migrate_on_leases(struct sim *s, uint32_t host)
+{
+	moves_on_leases(moves_of(s, host), sim_now(s));
+}
+
 void migrate_on_restart(struct sim *s, uint32_t host)
 {
 	moves_fini(moves_of(s, host));

@@ -14,5 +14,6 @@ void migrate_begin(struct sim *s, uint32_t n);
 // Of a host's agent: before and after it applies an update; a new process; a frame of a VM whose DIP it does not have.
 void migrate_merge(struct sim *s, uint32_t host, struct change_list *changes);
 void migrate_on_store(struct sim *s, uint32_t host);
+void migrate_on_leases(struct sim *s, uint32_t host);
 void migrate_on_restart(struct sim *s, uint32_t host);
 void migrate_on_frame(struct sim *s, uint32_t vm);

@@ -126,6 +126,13 @@ static bool is_held(const struct snat_block *b)
 	return b->state == BLOCK_LEASED || b->state == BLOCK_RETURNING;
 }
 
+bool snat_holds_port(const struct snat *s, struct addr_ref vip, be16 vip_port, struct addr_ref dip)
+{
+	const uint16_t slot = snat_dip_lookup(s, dip);
+	const uint32_t block = slot == SNAT_NO_SLOT ? NO_BLOCK : snat_block_lookup(s, vip, be16_to(vip_port), slot);
+	return block != NO_BLOCK && is_held(&s->blocks[block]);
+}
+
 // What has flows stays until they are over, block by block.
 static void end_lease(struct snat *s, uint32_t head)
 {

@@ -151,3 +151,6 @@ uint32_t snat_slots(const struct snat *s);
 
 // Of a slot below snat_slots (that of agent_packet.hold_slot); false when no DIP has it.
 bool snat_read_dip(const struct snat *s, uint16_t slot, struct snat_dip_status *ret_status);
+
+// Is the port in a lease that the DIP holds, or in its block of the outside address? Threads: the worker.
+bool snat_holds_port(const struct snat *s, struct addr_ref vip, be16 vip_port, struct addr_ref dip);

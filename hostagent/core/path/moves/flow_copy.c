@@ -88,12 +88,12 @@ bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_mess
 
 // ---- Admission ----
 
-static bool is_block_of_other(const struct agent_config *c, const struct flow_tuple *t)
+static bool is_port_of_other(const struct agent *a, const struct flow_tuple *t)
 {
-	for (const struct agent_snat *s = c->snats; s < c->snats + c->n_snats; s++)
-		if (s->block_port != 0 && !addr_ref_equal(s->dip, t->dip) &&
-		    addr_ref_equal(c->snat_vips[s->first_vip].vip, t->vip) &&
-		    (uint32_t)be16_to(t->vip_port) - s->block_port < s->max_ports)
+	if (snat_holds_port(a->snat, t->vip, t->vip_port, t->dip))
+		return false;
+	for (uint32_t i = 0; i < a->config->n_snats; i++)
+		if (snat_holds_port(a->snat, t->vip, t->vip_port, a->config->snats[i].dip))
 			return true;
 	return false;
 }
@@ -120,13 +120,11 @@ static bool is_allowed(const struct agent *a, const struct store *store, const s
 	const struct ground *g = agent_config_ground_of_flow(a->config, &t, (r->state & FLOW_IS_SNAT) != 0);
 	if (g == NULL)
 		return false;
-	const struct vip_config *vip = store_lookup_vip(store, &r->vip); // NULL: the DIP itself, or an outside address
-	if (g->protocol == GROUND_ALL)
-		return r->dip_port == r->vip_port && (vip == NULL || !is_port_of_endpoint(vip, &t));
-	if (vip == NULL)
-		return !is_block_of_other(a->config, &t);
 	if (g->protocol == GROUND_SNAT)
-		return a->snat != NULL && snat_has_port(a->snat, t.vip, t.vip_port, t.dip);
+		return a->snat != NULL && !is_port_of_other(a, &t);
+	const struct vip_config *vip = store_lookup_vip(store, &r->vip); // NULL: it is the DIP itself
+	if (g->protocol == GROUND_ALL || vip == NULL)
+		return r->dip_port == r->vip_port && (vip == NULL || !is_port_of_endpoint(vip, &t));
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, g->protocol, be16_to(g->port));
 	if (e == NULL || e->last_port != 0 || e->protocol == IP_PROTO_ANY)
 		return e != NULL && r->dip_port == r->vip_port;
@@ -143,6 +141,24 @@ uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struc
 		if (is_allowed(a, store, &m->dip, dip, &m->records[i]))
 			m->records[m->n_records++] = m->records[i];
 	return n - m->n_records;
+}
+
+bool flow_copy_end_unleased(struct agent *a, const struct store *store, struct lease_check *c)
+{
+	const uint32_t end = c->at + FLOW_COPY_CHECKED;
+	for (; c->at < end && c->at < a->flows.high_water; c->at++) {
+		struct flow_entry *e = &a->flows.entries[c->at];
+		struct ip_addr vip;
+		if (!flow_entry_is_snat(e) || !addr_ref_equal(e->dip, c->dip) || a->snat == NULL ||
+		    snat_holds_port(a->snat, e->vip, e->vip_port, e->dip))
+			continue;
+		addr_handles_expand(agent_handles(a), e->vip, vip.bytes);
+		if (store_lookup_vip(store, &vip) == NULL) // an outside address has no leases
+			continue;
+		agent_flow_remove(a, e);
+		c->n_ended++;
+	}
+	return c->at >= a->flows.high_water;
 }
 
 // ---- Taking ----

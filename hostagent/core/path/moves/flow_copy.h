@@ -10,6 +10,7 @@
 #include "hostagent/core/path/agent.h"
 
 #define FLOW_COPY_ENTRIES 16384u // that are looked at in one portion
+#define FLOW_COPY_CHECKED 2048u // likewise, for their leases
 // A flow that only has packets is sent again once in so many seconds. Its copy is dated ahead by as much, so that it never expires first.
 #define FLOW_COPY_SEEN_S 8u
 
@@ -29,6 +30,16 @@ bool flow_copy_make_ready(struct agent *a);
 // The giver is not trusted: takes those records out of the message that the configuration does not allow the DIP, and returns how many.
 // Their vip_ref is set. The walls judge copies like all flows, once the DIP is here (review.h).
 uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struct addr_ref dip, struct move_message *m);
+
+struct lease_check {
+	struct addr_ref dip;
+	uint32_t at; // the entry that is looked at next
+	uint32_t n_ended;
+};
+
+// Leases come later than flows while a mux lags, so a copy is admitted on any port that no other DIP here holds. Once the leases are known, this
+// ends a portion of the flows that have none. True: the check is complete.
+bool flow_copy_end_unleased(struct agent *a, const struct store *store, struct lease_check *c);
 
 // Records whose vip_ref is set. With `replaces` they are newer than what is here. Returns how many found no room.
 uint32_t flow_copy_take(struct agent *a, struct addr_ref dip, const struct move_message *m, bool replaces);

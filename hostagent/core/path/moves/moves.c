@@ -29,6 +29,11 @@ struct move {
 	struct mono_time claimed;
 	struct mono_time connect_at;
 	uint32_t n_lost; // times that a mux has not reached the DIP, since its last packet by the first host
+	bool has_unchecked; // copies, whose leases are still to be checked
+	uint32_t n_checked; // entries of the table
+	uint64_t told_number; // in the managers' last update
+	uint64_t leases_number; // what that was when they last sent all leases
+	struct mono_time check_at;
 	// Of a giver:
 	void *to;
 	struct flow_copy copy;
@@ -211,7 +216,7 @@ void moves_merge(struct moves *m, struct change_list *changes)
 		struct move *v = find(m, &c->key.addr);
 		const struct dip_info *own = store_lookup_dip(m->store, &c->key.addr);
 		if (v != NULL && own != NULL) {
-			v->committed = c->dip.move.number;
+			v->committed = v->told_number = c->dip.move.number;
 			if (c->dip.move.other_interface[0] != '\0' && move_is_later_switch(own->move.number, c->dip.move.number))
 				dip_info_switch(&c->dip, own->host, own->move.number);
 		}
@@ -246,6 +251,8 @@ int moves_on_store(struct moves *m, struct mono_time now)
 			m->list = list;
 			v = &list[m->n++];
 			*v = (struct move){ .dip = info->dip,
+				                .told_number = info->move.number,
+				                .has_unchecked = has_switched(info->move.number),
 				                .since = now,
 				                .quiet_since = now,
 				                .ref = addr_handles_give(m->handles, info->dip.bytes) };
@@ -383,6 +390,8 @@ static bool take_flows(struct moves *m, struct move *v, struct move_message *mes
 			return false;
 	m->counters.move_flows_taken += message->n_records - t.n_left;
 	m->counters.move_flows_denied += t.n_denied;
+	v->has_unchecked = true;
+	v->n_checked = 0;
 	v->has_denied |= t.n_denied > 0;
 	m->counters.move_flows_refused += t.n_left;
 	return true;
@@ -437,7 +446,7 @@ static void fetch(struct moves *m, struct move *v, struct mono_time now)
 	say(m, v->from, v, MOVE_FETCH, v->number);
 }
 
-// The giver may have heard of a lease or a VIP before this agent has. On a new link it sends all flows again.
+// The giver may have heard of a VIP or an endpoint before this agent has. On a new link it sends all flows again.
 static void copy_anew(struct moves *m, struct move *v, struct mono_time now)
 {
 	m->io.close(v->from, m->io.user);
@@ -487,6 +496,42 @@ static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now
 		v->is_claim_sent = true;
 	}
 	return v->claim != 0 && waited_us < MOVE_PATIENCE_US ? MOVE_PATIENCE_US - waited_us : MOVE_PASS_US;
+}
+
+// The managers send all leases after each change of the DIP. Those that follow its switch include all that the giver can have used.
+void moves_on_leases(struct moves *m, struct mono_time now)
+{
+	for (struct move *v = m->list; v != NULL && v < m->list + m->n; v++) {
+		if (v->leases_number != v->told_number)
+			v->check_at = mono_add_us(now, MOVE_LEASES_US);
+		v->leases_number = v->told_number;
+	}
+}
+
+struct checking {
+	const struct store *store;
+	struct lease_check check;
+	bool is_complete;
+};
+
+static void check_portion(struct agent *a, void *arg)
+{
+	struct checking *c = arg;
+	c->is_complete = flow_copy_end_unleased(a, c->store, &c->check);
+}
+
+static uint64_t tend_leases(struct moves *m, struct move *v, struct mono_time now)
+{
+	struct checking c = { .store = m->store, .check = { .dip = v->ref, .at = v->n_checked } };
+	if (!v->has_unchecked || !v->is_here || v->leases_number != v->number)
+		return REST_US;
+	if (mono_is_before(now, v->check_at))
+		return mono_elapsed_us(now, v->check_at);
+	(void)m->io.run(check_portion, &c, m->io.user); // else the portion is repeated
+	m->counters.move_flows_denied += c.check.n_ended;
+	v->n_checked = c.check.at;
+	v->has_unchecked = !c.is_complete;
+	return MOVE_PORTION_US;
 }
 
 // ---- Links ----
@@ -615,8 +660,8 @@ void moves_on_answer(struct moves *m, const struct dip_info *step)
 
 uint64_t moves_tend(struct moves *m, struct mono_time now)
 {
-	static uint64_t (*const parts[])(struct moves *, struct move *, struct mono_time) = { tend_taker, tend_giver,
-		                                                                                  tend_managers };
+	static uint64_t (*const parts[])(struct moves *, struct move *, struct mono_time) = { tend_taker, tend_leases,
+		                                                                                  tend_giver, tend_managers };
 	uint64_t due_us = MOVES_NEVER;
 	for (uint32_t i = 0; i < m->n; i++)
 		for (size_t k = 0; k < sizeof parts / sizeof *parts; k++) {

@@ -25,6 +25,7 @@
 #define MOVE_FETCHES_MAX 10u // unanswered on an open link: the giver is of a version that sends no probes
 #define MOVE_STALE_US 200000u // after a DIP has left: frames are from before the VM's pause
 #define MOVE_ASK_US 500000u // between requests to the managers
+#define MOVE_LEASES_US 500000u // for new leases to reach the worker, before copies are checked against them
 #define MOVE_LINGER_US 60000000u
 #define MOVE_QUIET_US 5000000u
 #define MOVE_COPIES_MAX 3u // that begin anew before the claim, because a flow was denied; one more may follow it
@@ -76,6 +77,9 @@ void moves_merge(struct moves *m, struct change_list *changes);
 
 // The store has other DIPs, and the worker has its configuration. ERR_NO_MEMORY.
 NODISCARD int moves_on_store(struct moves *m, struct mono_time now);
+
+// An update has replaced all leases. To be called after moves_on_store for it.
+void moves_on_leases(struct moves *m, struct mono_time now);
 
 // A frame of a VM came from this interface, at which a DIP stands by.
 void moves_on_frame(struct moves *m, const char *interface, struct mono_time now);

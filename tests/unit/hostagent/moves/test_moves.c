@@ -651,7 +651,9 @@ enum probe_way { BY_SOURCE, DIRECTLY, TO_HOST };
 // A mux probes the DIP. Returns whether the target's answer names it for the next probe.
 static bool probe_dip(uint32_t n_bytes, enum probe_way way)
 {
-	const struct ip_addr addrs[] = { test_addr(of(MUX)), test_addr(of(DIP)) };
+	const char *to = way == TO_HOST ? target->f.address : DIP;
+	const struct ip_addr addrs[] = { test_addr(of(MUX)), test_addr(of(DIP)), test_addr(of(to)) };
+	const struct pin_addr dst = pin_addr_from_ip6(addrs[2].bytes);
 	const struct pin_addr dip = pin_addr_from_ip6(addrs[1].bytes);
 	const struct cluster_key *key = &target->f.config->keys.signing;
 	struct path_probe probe = { .kind = PATH_PROBE,
@@ -661,9 +663,9 @@ static bool probe_dip(uint32_t n_bytes, enum probe_way way)
 		                        .sender = pin_addr_from_ip6(addrs[0].bytes) };
 	struct test_frame inner = plain(0, 64);
 	struct parsed ip;
-	path_probe_write(&probe, cluster_key_own_bytes(key), &dip, n_bytes, test_data(&inner) + ETH_BYTES);
+	path_probe_write(&probe, cluster_key_own_bytes(key), &dst, n_bytes, test_data(&inner) + ETH_BYTES);
 	inner.len = ETH_BYTES + n_bytes;
-	struct test_frame frame = fixture_encapsulate(of(MUX), of(way == TO_HOST ? target->f.address : DIP), &inner);
+	struct test_frame frame = fixture_encapsulate(of(MUX), of(to), &inner);
 	const struct agent_packet p = way != BY_SOURCE ? fixture_inbound(&target->f, &frame) : by_source(frame, 0);
 	ck_assert_msg(p.verdict == AGENT_TO_UPLINK, "%s", drop_reason_name(p.reason));
 	ck_assert(frame_parse(p.frame, p.len, ETH_BYTES, is_ip6, &ip) == DROP_NONE &&
@@ -764,6 +766,18 @@ END_TEST
 
 // ---- What the giver may hand over ----
 
+static void lease_to_neighbor(void)
+{
+	const struct ip_addr addr = test_addr(of("203.0.113.20"));
+	const struct ip_addr dips[] = { test_addr(of(DIP)), test_addr(of("10.1.2.11")) };
+	struct vip_config *vip = vip_config_clone(store_lookup_vip(&target->f.store, &addr));
+	memory_free(vip->snat_dips);
+	vip->snat_dips = memory_copy(dips, sizeof dips);
+	vip->n_snat_dips = 2;
+	fixture_change(&target->f, test_put_vip(vip));
+	fixture_lease(&target->f, of("203.0.113.20"), of("10.1.2.11"), 1032, 8, 2);
+}
+
 START_TEST(a_copy_is_taken_only_if_the_configuration_allows_it)
 {
 	static const struct {
@@ -779,7 +793,7 @@ START_TEST(a_copy_is_taken_only_if_the_configuration_allows_it)
 		{ "of no endpoint", VIP, 81, 8080, 0, false },
 		{ "to another port of the VM", VIP, 80, 22, 0, false },
 		{ "of its lease", "203.0.113.20", 1031, 5000, FLOW_IS_SNAT, true },
-		{ "beyond its lease", "203.0.113.20", 1032, 5000, FLOW_IS_SNAT, false },
+		{ "of another VM's lease", "203.0.113.20", 1032, 5000, FLOW_IS_SNAT, false },
 		{ "of a VIP without SNAT", VIP, 80, 8080, FLOW_IS_SNAT, false },
 		{ "to the DIP itself", DIP, 22, 22, 0, true },
 		{ "to the DIP itself, with another port", DIP, 80, 22, 0, false },
@@ -790,6 +804,7 @@ START_TEST(a_copy_is_taken_only_if_the_configuration_allows_it)
 		const typeof(*rows) *row = &rows[i / 2];
 		set_up(i & 1);
 		prepare(PREPARED);
+		lease_to_neighbor();
 		struct move_message m = { .kind = MOVE_FLOWS, .dip = test_addr(of(DIP)), .number = PREPARED, .n_records = 1 };
 		m.records[0] = (struct flow_record){ .remote = test_addr(of(CLIENT)),
 			                                 .vip = test_addr(of(row->vip)),
@@ -816,12 +831,13 @@ static void pass_with_closing(void)
 	settle(MOVE_PASS_US);
 }
 
-START_TEST(a_flow_whose_lease_comes_late_is_fetched_again_but_not_for_ever)
+START_TEST(a_flow_whose_vip_comes_late_is_fetched_again_but_not_for_ever)
 {
 	for (int comes = 0; comes < 2; comes++) {
 		set_up(false);
-		fixture_end(&target->f, "203.0.113.20", DIP, 1024, 1);
-		ck_assert_int_eq(send_segment(source, 5000, TCP_SYN), DROP_NONE);
+		struct change vip = test_delete(OBJECT_VIP, VIP);
+		fixture_change(&target->f, vip);
+		open_inbound(10000, 1);
 		prepare(PREPARED);
 		for (uint32_t i = 0; i < 2 * MOVE_COPIES_MAX; i++)
 			pass_with_closing();
@@ -829,9 +845,34 @@ START_TEST(a_flow_whose_lease_comes_late_is_fetched_again_but_not_for_ever)
 		first_frame(target);
 		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_MOVE_PENDING);
 		if (comes)
-			fixture_lease(&target->f, "203.0.113.20", DIP, 1024, 8, 2);
+			fixture_change(&target->f,
+			               test_put_vip(vip_config_clone(store_lookup_vip(&source->f.store, &vip.key.addr))));
 		pass_with_closing();
-		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), comes ? DROP_NONE : DROP_SNAT_NO_FLOW);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_SNAT_NO_FLOW);
+		ck_assert_int_eq(target->f.agent.flows.n_flows, comes);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(a_copy_ends_unless_it_is_in_the_leases_that_follow_the_switch)
+{
+	for (int i = 0; i < 4; i++) {
+		const bool is_leased = i >= 2;
+		set_up(i & 1);
+		fixture_end(&target->f, of("203.0.113.20"), of(DIP), 1024, 1);
+		ck_assert_int_eq(send_segment(source, 5000, TCP_SYN), DROP_NONE);
+		prepare(PREPARED);
+		first_frame(target);
+		moves_on_leases(&target->moves, now); // from before the switch
+		settle(MOVE_LEASES_US);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_NONE);
+		update(target, info_at(target));
+		if (is_leased)
+			fixture_lease(&target->f, of("203.0.113.20"), of(DIP), 1024, 8, 2);
+		moves_on_leases(&target->moves, now);
+		settle(MOVE_LEASES_US);
+		ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), is_leased ? DROP_NONE : DROP_SNAT_NO_FLOW);
 		tear_down();
 	}
 }
@@ -856,9 +897,10 @@ START_TEST(the_walls_judge_copies_whether_they_come_before_or_after_the_switch)
 }
 END_TEST
 
-SUITE_MAIN("agent moves", a_dip_that_muxes_miss_again_and_again_is_unreached_until_a_packet_comes,
+SUITE_MAIN("agent moves", a_copy_ends_unless_it_is_in_the_leases_that_follow_the_switch,
+           a_dip_that_muxes_miss_again_and_again_is_unreached_until_a_packet_comes,
            a_copy_is_taken_only_if_the_configuration_allows_it,
-           a_flow_whose_lease_comes_late_is_fetched_again_but_not_for_ever,
+           a_flow_whose_vip_comes_late_is_fetched_again_but_not_for_ever,
            the_walls_judge_copies_whether_they_come_before_or_after_the_switch,
            no_connection_is_reset_while_its_flow_is_still_to_come, the_wait_for_flows_ends_in_two_steps,
            a_move_is_ready_when_the_link_and_the_tunnel_work,
