@@ -129,6 +129,10 @@ static bool is_allowed(const struct agent *a, const struct store *store, const s
 	if (e == NULL || e->last_port != 0 || e->protocol == IP_PROTO_ANY)
 		return e != NULL && r->dip_port == r->vip_port;
 	// The port of a DIP that is only in the history is not known, and a UDP server may answer from any.
+	// An established connection may be older than a change of the port, and must not break.
+	const enum flow_state state = r->state & FLOW_STATE_MASK;
+	if (r->protocol == IP_PROTO_TCP && (state == FLOW_ESTABLISHED || state == FLOW_FIN_IN || state == FLOW_FIN_OUT))
+		return true;
 	const struct endpoint_dip *listed = endpoint_lookup_dip(e, dip);
 	return listed == NULL || g->asked_port != 0 || listed->port == be16_to(r->dip_port);
 }

@@ -791,7 +791,8 @@ START_TEST(a_copy_is_taken_only_if_the_configuration_allows_it)
 		{ "of its endpoint", VIP, 80, 8080, 0, true },
 		{ "of a foreign VIP", "203.0.113.99", 80, 8080, 0, false },
 		{ "of no endpoint", VIP, 81, 8080, 0, false },
-		{ "to another port of the VM", VIP, 80, 22, 0, false },
+		{ "to an earlier port of the VM", VIP, 80, 8000, 0, true },
+		{ "that begins at another port of the VM", VIP, 80, 22, FLOW_SYN, false },
 		{ "of its lease", "203.0.113.20", 1031, 5000, FLOW_IS_SNAT, true },
 		{ "of another VM's lease", "203.0.113.20", 1032, 5000, FLOW_IS_SNAT, false },
 		{ "of a VIP without SNAT", VIP, 80, 8080, FLOW_IS_SNAT, false },
@@ -806,13 +807,14 @@ START_TEST(a_copy_is_taken_only_if_the_configuration_allows_it)
 		prepare(PREPARED);
 		lease_to_neighbor();
 		struct move_message m = { .kind = MOVE_FLOWS, .dip = test_addr(of(DIP)), .number = PREPARED, .n_records = 1 };
-		m.records[0] = (struct flow_record){ .remote = test_addr(of(CLIENT)),
-			                                 .vip = test_addr(of(row->vip)),
-			                                 .dip_port = be16_from(row->dip_port),
-			                                 .vip_port = be16_from(row->vip_port),
-			                                 .remote_port = be16_from(9000),
-			                                 .protocol = IP_PROTO_TCP,
-			                                 .state = FLOW_ESTABLISHED | row->flags };
+		m.records[0] =
+			(struct flow_record){ .remote = test_addr(of(CLIENT)),
+			                      .vip = test_addr(of(row->vip)),
+			                      .dip_port = be16_from(row->dip_port),
+			                      .vip_port = be16_from(row->vip_port),
+			                      .remote_port = be16_from(9000),
+			                      .protocol = IP_PROTO_TCP,
+			                      .state = row->flags == FLOW_SYN ? FLOW_SYN : FLOW_ESTABLISHED | row->flags };
 		moves_on_bytes(&target->moves, &link_tokens[1], "host1", bytes, move_wire_write(&m, bytes), now);
 		ck_assert_msg(target->f.agent.flows.n_flows == row->is_taken &&
 		                  target->moves.counters.move_flows_denied == !row->is_taken,
