@@ -94,7 +94,7 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 	char text[16] = "";
 	uint64_t least = 0;
 	uint64_t most = 0;
-	if (f->unit != NULL && json_is_integer(json_object_get(r->object, f->name))) {
+	if (f->unit != NULL && json_is_number(json_object_get(r->object, f->name))) {
 		json_reader_u64_or(r, f->name, f->least, f->most, &least);
 		ends[0] = ends[1] = (uint16_t)least;
 		return;
