@@ -373,6 +373,8 @@ void host_on_tick(struct sim *s, uint32_t host)
 {
 	if (!host_is_up(s, host))
 		return;
+	while (agent_review_flows(host_agent(s, host)))
+		;
 	agent_expire_flows(host_agent(s, host), sim_now(s), 100000);
 	agent_side_tick(s, host);
 }
