@@ -6,7 +6,7 @@
 //   either of these       or the DIP has the VIP as a whole
 //
 // A ground also ends when it passes to another owner: a handover. Each snapshot compares owners with the one before it, and numbers the handovers.
-// Memory: 64 to 128 bytes for each part that a DIP of this host has in a VIP. Cost: up to three lookups for a flow.
+// Memory: 80 to 160 bytes for each VIP of a DIP of this host, and for each part that it has there. Cost: a few lookups for a flow.
 #pragma once
 
 #include "hostagent/core/flows/flow_table.h"
