@@ -145,7 +145,7 @@ class Libvirt(unittest.TestCase):
         eventually(lambda: tuple(sorted(self.lab.http(VIP, 40)["answers"])) == vms, "all VMs serve", 300)
         self.assertEqual([(row["interface"], row["groups"]) for row in self.lab.ask("dip", "list")], [(tap, ["web"]) for tap in ("vnet1", "vnet0", "vnet0")])
         for vm in vms:
-            self.assertEqual(self.lab.exec("mgr1", "ping", "-c1", "-W1", dip(vm), check=False).returncode, 1)
+            self.assertEqual(self.lab.exec("router1", "ping", "-c1", "-W1", dip(vm), check=False).returncode, 1)
             self.assertIn("icmp", [refusal["protocol"] for refusal in self.lab.ask("dip", "show", dip(vm))["refused"]])
 
     def test_a_domain_keeps_its_connections_when_virsh_migrates_it(self):
