@@ -52,9 +52,13 @@ static bool read_record(const uint8_t *from, const struct ip_addr *dip, struct f
 	const uint32_t state = r->state & ~FLOW_IS_SNAT;
 	const bool has_ports = r->protocol == IP_PROTO_TCP || r->protocol == IP_PROTO_UDP;
 	const bool may_show = has_ports && (r->state & FLOW_IS_SNAT) == 0;
+	// The flow of a VM that calls its own VIP has no remote.
+	const struct ip_addr nobody = ip_addr_is_v4(dip) ? ip_addr_from_v4(0) : (struct ip_addr){ 0 };
+	const bool is_self_call =
+		may_show && r->shown_port == 0 && ip_addr_equal(&r->remote, &nobody) && !ip_addr_equal(&r->vip, dip);
 	return state != FLOW_FREE && state < FLOW_STATE_COUNT && flow_state_fits(r->protocol, state) &&
-	       !ip_protocol_is_tunnel(r->protocol) && (r->shown_port == 0 || may_show) && fits_dip(&r->remote, dip) &&
-	       fits_dip(&r->vip, dip);
+	       !ip_protocol_is_tunnel(r->protocol) && (r->shown_port == 0 || may_show) &&
+	       (is_self_call || fits_dip(&r->remote, dip)) && fits_dip(&r->vip, dip);
 }
 
 int move_wire_read(const uint8_t *bytes, size_t n, struct move_message *ret_message)

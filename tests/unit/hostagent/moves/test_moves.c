@@ -253,6 +253,23 @@ START_TEST(flows_are_copied_ahead_and_the_last_ones_with_the_claim)
 }
 END_TEST
 
+START_TEST(a_call_of_the_vm_to_itself_moves_with_its_other_flows)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		const struct test_tuple t = { .src = of(DIP), .dst = of(VIP), .src_port = 40000, .dst_port = 80 };
+		const struct test_frame call = test_tcp(&t, TCP_SYN, NULL, 0);
+		struct test_frame frame = fixture_encapsulate(of(MUX), of(DIP), &call);
+		ck_assert_int_eq(fixture_inbound(&source->f, &frame).verdict, AGENT_TO_VM);
+		open_inbound(10000, 1);
+		prepare(PREPARED);
+		first_frame(target);
+		ck_assert(target->f.agent.flows.n_flows == 2 && target->f.agent.has_self_calls);
+		tear_down();
+	}
+}
+END_TEST
+
 START_TEST(a_claim_during_the_first_pass_gets_the_rest_at_once)
 {
 	set_up(false);
@@ -909,7 +926,8 @@ SUITE_MAIN("agent moves", a_copy_ends_unless_it_is_in_the_leases_that_follow_the
            the_first_host_forwards_for_a_vm_that_has_started_elsewhere,
            probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_changed_route,
            a_revoked_host_gets_neither_flows_nor_the_dip, no_tunnel_leads_from_or_to_a_revoked_node,
-           flows_are_copied_ahead_and_the_last_ones_with_the_claim, a_claim_during_the_first_pass_gets_the_rest_at_once,
+           flows_are_copied_ahead_and_the_last_ones_with_the_claim,
+           a_call_of_the_vm_to_itself_moves_with_its_other_flows, a_claim_during_the_first_pass_gets_the_rest_at_once,
            a_copy_does_not_expire_before_its_original_would, without_an_answer_the_taker_goes_on_and_repeats_its_claim,
            a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not,
            only_the_expected_host_gets_flows_or_the_dip, what_a_move_that_was_called_off_has_copied_is_forgotten,
