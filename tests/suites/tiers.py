@@ -11,7 +11,7 @@ DETERMINISTIC = ["runner", "layers", "docs", "docs-rules", "mutate", "monitoring
 STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci"]
-LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "fuzz-long", "tsan", "lint-all", "cards", "distributions"]
+LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "distributions"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY + SHARP,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -40,6 +40,7 @@ COMMANDS = {
     "distributions": ("tests/distributions", ALONE, []),
     "released": ("tests/released/check", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
+    "ownership": ("tests/property/ownership/run", ALONE, ["test-property-ownership"]),
     "cards": ("tests/cards/check", ALONE, PROGRAMS),
     "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
 }
