@@ -83,6 +83,7 @@ static void follow_model(struct trial *t)
 
 void steps_settle(struct trial *t, uint32_t duration_s)
 {
+	t->has_just_moved = false;
 	model_pass_time(&t->model, duration_s);
 	follow_model(t);
 	site_settle(t->site, duration_s);
@@ -265,6 +266,7 @@ static bool move(struct trial *t, const struct step *s)
 	d->target.host = NONE;
 	site_host_on_frame(&t->site->hosts[d->place.host], d->place.interface);
 	hook(t, s->dip, source, MOVE_LEAVE);
+	t->has_just_moved = true;
 	return true;
 }
 
@@ -336,10 +338,13 @@ static void power_off(struct trial *t, int host)
 	}
 }
 
+// If the old host fails before it has handed over, the new one waits MOVE_EARLY_US for its flows, and begins none of SNAT.
 static bool crash(struct trial *t, const struct step *s)
 {
 	if (t->model.hosts[s->host] != HOST_UP)
 		return false;
+	if (t->has_just_moved)
+		steps_settle(t, 1);
 	power_off(t, s->host);
 	mark_gone(t, s->host, trial_pick(t, 2) == 0 ? HOST_SILENT : HOST_DEAD);
 	return true;

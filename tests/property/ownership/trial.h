@@ -66,6 +66,7 @@ struct trial {
 	struct connection connections[N_CONNECTIONS];
 	uint16_t callers[N_VIPS][65536 - FIRST_SNAT_PORT]; // the client port of the call that had each leased port
 	uint16_t step_idx;
+	bool has_just_moved; // no time has passed since a VM moved
 	FILE *log; // for the steps; NULL: none
 	char violation[512]; // the first one; "": none
 };
