@@ -122,7 +122,7 @@ START_TEST(a_rule_names_a_protocol_by_number)
 		GROUP(
 			"a",
 			"{`direction`:`in`,`protocol`:254},{`direction`:`in`,`protocol`:`6`,`ports`:22}") "ctl group apply -f - && "
-	                                                                                          "ctl group show shop/a",
+																							  "ctl group show shop/a",
 		0, "in protocol 254 from", "in tcp 22 from");
 	CHECK_RUN("ctl export | ctl apply -f -", 0, "0 changed");
 	CHECK_RUN(GROUP("a", "{`direction`:`in`,`protocol`:255}") "ctl group apply -f -", 2, "protocol: must be 1 to 254");
