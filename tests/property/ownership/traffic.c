@@ -94,6 +94,8 @@ static const char *send_packet(struct trial *t, const struct connection *c, enum
 	const struct packet sent = { own->local, own->remote, own->is_tcp, tcp_flags };
 	const struct model_dip *vm = is_dip(sent.src.address) ? &m->dips[sent.src.address] : NULL;
 	const struct mac mac = trial_mac(vm != NULL ? vm->mac : 0);
+	if (t->violation[0] != '\0') // the sender may be a VM that the model does not have
+		return not_judged;
 	const struct arrival a = site_send(t->site, vm != NULL ? vm->place : (struct place){ NONE, NONE }, &mac, &sent);
 	if (shares_leased_port(t, c, a.left_as) || shares_leased_port(t, c, c->ends[SERVER].leg.remote))
 		return not_judged;
