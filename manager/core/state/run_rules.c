@@ -147,11 +147,10 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 
 static uint64_t hash_policy(const struct dip_policy *p)
 {
-	const uint64_t limits[] = { p->egress_pps, p->egress_bps };
 	uint64_t hash = hash_bytes(p->tenant, strlen(p->tenant), 0);
 	for (uint32_t i = 0; i < p->n_groups; i++)
 		hash = hash_bytes(&p->groups[i], sizeof *p->groups, hash);
-	return hash_bytes(limits, sizeof limits, hash) | (DECLARED_NOTHING + 1);
+	return hash_mix64(hash_mix64(hash ^ p->egress_pps) ^ p->egress_bps) | (DECLARED_NOTHING + 1);
 }
 
 static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
