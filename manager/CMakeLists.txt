@@ -47,6 +47,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/precheck.c
   core/state/presence.c
   core/state/rules.c
+  core/state/rules_schema.c
   core/state/run_rules.c
   core/state/slow_start.c
   core/state/staging.c

@@ -1,0 +1,160 @@
+// Of rules.h: which schema a command needs, and what the leader refuses before it proposes one.
+#include "common/model/schema.h"
+#include "manager/core/state/rules.h"
+
+static bool has_protocol_number(const struct change *c)
+{
+	return !c->is_delete && (c->key.kind == OBJECT_GROUP ? security_group_has_numbers(c->group)
+	                                                     : c->key.kind == OBJECT_SETTINGS &&
+	                                                           cluster_settings_schema(&c->settings) == SCHEMA_OWNERS);
+}
+
+int rules_check_protocols(const struct change *c, uint32_t schema, struct error *err)
+{
+	if (schema >= SCHEMA_OWNERS || !has_protocol_number(c))
+		return 0;
+	return error_set(
+		err, ERR_VERSION,
+		"protocol: all programs must know numbers; upgrade them, and then run `anantactl cluster finalize`");
+}
+
+// A deletion, too: earlier managers could not read it.
+static bool needs_walls(const struct change *c)
+{
+	return object_is_of_tenant(c->key.kind) ||
+	       (c->key.kind == OBJECT_SETTINGS && !c->is_delete && cluster_settings_schema(&c->settings) == SCHEMA_WALLS);
+}
+
+static bool sets_ownership(const struct change *c)
+{
+	return c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.ownership != OWNERSHIP_DEFAULT;
+}
+
+static bool sets_outside(const struct change *c)
+{
+	return c->key.kind == OBJECT_HOST && !c->is_delete &&
+	       !(ip_addr_is_unspecified(&c->node.outside.addrs[0]) && ip_addr_is_unspecified(&c->node.outside.addrs[1]));
+}
+
+static bool is_move(const struct change *c)
+{
+	if (c->key.kind == OBJECT_DRAIN) // of an evacuation
+		return !c->is_delete && c->mark.cause[0] != '\0';
+	return c->key.kind == OBJECT_DIP && !c->is_delete && c->dip.move.step != MOVE_NONE &&
+	       !move_is_start_or_stop(&c->dip.move);
+}
+
+static bool needs_owners(const struct change *c)
+{
+	if (c->is_delete || c->key.kind != OBJECT_DIP)
+		return c->key.kind == OBJECT_BINDING;
+	return move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped;
+}
+
+uint32_t rules_node_schema_for(const struct change_list *changes)
+{
+	uint32_t schema = SCHEMA_FIRST;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_VIP && !c->is_delete && vip_config_schema(c->vip) > schema)
+			schema = vip_config_schema(c->vip);
+		if (has_protocol_number(c) && schema < SCHEMA_OWNERS)
+			schema = SCHEMA_OWNERS;
+		if (needs_walls(c) && schema < SCHEMA_WALLS)
+			schema = SCHEMA_WALLS;
+		if (sets_ownership(c) && c->settings.ownership == OWNERSHIP_ENFORCED && schema < SCHEMA_TRUST)
+			schema = SCHEMA_TRUST;
+		if ((sets_outside(c) || is_move(c)) && schema < SCHEMA_ADDRESSES)
+			schema = SCHEMA_ADDRESSES;
+	}
+	return schema;
+}
+
+static bool needs_trust(const struct change *c)
+{
+	return object_is_of_trust(c->key.kind) || sets_ownership(c) ||
+	       (c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.ip6_hash != HASH6_DEFAULT);
+}
+
+uint32_t rules_schema_for(const struct change_list *changes)
+{
+	const uint32_t of_nodes = rules_node_schema_for(changes);
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (needs_owners(&changes->items[i]))
+			return SCHEMA_OWNERS;
+	for (uint32_t i = 0; of_nodes < SCHEMA_TRUST && i < changes->n; i++)
+		if (needs_trust(&changes->items[i]))
+			return SCHEMA_TRUST;
+	return of_nodes;
+}
+
+// Muxes and agents that do not know a field would send connections elsewhere than others.
+static int check_schema(uint32_t schema, const struct vip_config *vip, struct error *err)
+{
+	for (uint32_t i = 0; schema < SCHEMA_AFFINITY && i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].affinity != AFFINITY_NONE)
+			return error_set(err, ERR_VERSION,
+			                 "endpoint \"%s\": affinity: all programs must know it; upgrade them, and then run "
+			                 "`anantactl cluster finalize`",
+			                 vip->endpoints[i].name);
+	for (uint32_t i = 0; schema < SCHEMA_SERVICES && i < vip->n_endpoints; i++)
+		if (endpoint_service_field(&vip->endpoints[i]) != NULL)
+			return error_set(err, ERR_VERSION,
+			                 "endpoint \"%s\": %s: all programs must know it; upgrade them, and then run "
+			                 "`anantactl cluster finalize`",
+			                 vip->endpoints[i].name, endpoint_service_field(&vip->endpoints[i]));
+	return 0;
+}
+
+int rules_check_operators(const struct cluster_state *s, const struct change_list *changes, uint32_t schema,
+                          struct error *err)
+{
+	const uint32_t next = schema > s->store.schema ? schema : s->store.schema;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		enum object_kind kind = c->key.kind;
+		if (object_is_vip_mark(kind) && !c->is_delete && c->key.name[0] != '\0')
+			return error_set(err, ERR_INVALID, "vip: a mark named \"%s\" is the managers' own", c->key.name);
+		if (kind == OBJECT_VIP && !c->is_delete && check_schema(next, c->vip, err) != 0)
+			return err->code;
+		if (next < SCHEMA_ADDRESSES &&
+		    (sets_outside(c) || (kind == OBJECT_VIP && !c->is_delete && vip_config_has_vm(c->vip))))
+			return error_set(err, ERR_VERSION,
+			                 "%s: all programs must know it; upgrade them, and then run `anantactl cluster finalize`",
+			                 kind == OBJECT_VIP ? "vm" : "outside");
+		if (next < SCHEMA_OWNERS && needs_owners(c))
+			return error_set(err, ERR_VERSION,
+			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
+			                 "cluster finalize`");
+		if (next < SCHEMA_MOVES && is_move(c))
+			return error_set(
+				err, ERR_VERSION,
+				"moves: all programs must know them; upgrade them, and then run `anantactl cluster finalize`");
+		const struct vip_config *marked = object_is_vip_mark(kind) ? store_lookup_vip(&s->store, &c->key.addr) : NULL;
+		if (marked != NULL && marked->vm.is_direct && !c->is_delete)
+			return error_set(err, ERR_INVALID,
+			                 "vip: its host announces it, and no mux; apply it without vm.direct first");
+		if (needs_walls(c) && next < SCHEMA_WALLS)
+			return error_set(
+				err, ERR_VERSION,
+				"walls, tenants of DIPs and security groups: all programs must know them; upgrade them, and then run "
+				"`anantactl cluster finalize`");
+		if (rules_check_protocols(c, next, err) != 0)
+			return ERR_VERSION;
+		if (needs_trust(c) && next < SCHEMA_TRUST)
+			return error_set(
+				err, ERR_VERSION,
+				"security settings, grants, quotas and revocations: all managers must know them; upgrade them, and "
+				"then run `anantactl cluster finalize`");
+		if (object_is_vip_mark(kind) && !c->is_delete && c->mark.mux[0] != '\0')
+			return error_set(err, ERR_INVALID, "vip: an operator's mark holds at all muxes");
+		if (kind == OBJECT_KEYS && changes->items[i].keys.signing.id != 0)
+			return error_set(err, ERR_INVALID, "keys: are made by the managers themselves; ask for new ones");
+		if (kind != OBJECT_UNHEALTHY && kind != OBJECT_HOST_GONE)
+			continue;
+		return error_set(err, ERR_INVALID,
+		                 "%s: is found out by the managers themselves; drain a DIP to take it out of use",
+		                 kind == OBJECT_UNHEALTHY ? "unhealthy" : "host gone");
+	}
+	return 0;
+}
