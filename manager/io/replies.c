@@ -117,6 +117,14 @@ void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq
 	message_fini(&m);
 }
 
+static uint32_t count_disowned(const struct store *store)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < store->bindings.n; i++)
+		n += store_mark_at(&store->bindings, i)->info.is_disowned;
+	return n;
+}
+
 static void put_refusals(const struct server *s, struct cluster_reply *c)
 {
 	struct conn_refusals r = conn_listener_refusals(s->listener);
@@ -164,6 +172,8 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	const uint32_t n_closed = count_closed_ports(&state->store);
 	snat_stats_put(c->counters, &c->n_counters, "dips_unhealthy", state->store.unhealthy.n - n_closed);
 	snat_stats_put(c->counters, &c->n_counters, "ports_closed", n_closed);
+	snat_stats_put(c->counters, &c->n_counters, "dips_stopped", state->store.stopped.n);
+	snat_stats_put(c->counters, &c->n_counters, "dips_disowned", count_disowned(&state->store));
 	snat_stats_put(c->counters, &c->n_counters, "hosts_gone", state->store.gone_hosts.n);
 	snat_stats_put(c->counters, &c->n_counters, "events", state->events.last_seq);
 	health_service_fill(s, c->counters, &c->n_counters);

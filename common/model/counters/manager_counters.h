@@ -33,6 +33,8 @@
 	X(lease_version, GAUGE, "Version of the leases.") \
 	X(lease_floor, GAUGE, "Version of the leases that every live mux has acknowledged.") \
 	X(dips_unhealthy, GAUGE, "Endpoints' DIPs that are marked as unhealthy.") \
+	X(dips_stopped, GAUGE, "Addresses of stopped VMs.") \
+	X(dips_disowned, GAUGE, "Pairs of a VIP and a DIP, present or draining, whose DIP has another owner.") \
 	X(ports_closed, GAUGE, "DIPs whose VM's port is closed on its host.") \
 	X(hosts_gone, GAUGE, "Hosts that are marked as gone.") \
 	X(hosts_silent, GAUGE, "Hosts that are marked as gone and that no mux is known to reach.") \
