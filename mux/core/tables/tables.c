@@ -239,7 +239,8 @@ static uint32_t remove_vip(struct mux_tables *t, const struct ip_addr *vip, stru
 	if (ranges != NULL)
 		t->n_with_ranges[vip_range_bin(handle)]--;
 	memory_free(ranges);
-	memmove(t->endpoints + at, t->endpoints + end, (t->n_endpoints - end) * sizeof *t->endpoints);
+	if (end > at) // without any endpoint there is no array
+		memmove(t->endpoints + at, t->endpoints + end, (t->n_endpoints - end) * sizeof *t->endpoints);
 	t->n_endpoints -= end - at;
 	return at;
 }
