@@ -95,7 +95,7 @@ class Libvirt(unittest.TestCase):
         return str(domain)
 
     def hosts_of_dip(self):
-        return [row["host"] for row in self.lab.ask("dip", "list") if row["dip"] == dip(VM) and row["state"] != "stopped"]
+        return [row["host"] for row in self.lab.ask("dip", "list") if row["dip"] == dip(VM) and row["host"]]
 
     def up(self, **sizes):
         if not os.path.exists("/run/libvirt"):

@@ -31,7 +31,7 @@ class MovesTest(unittest.TestCase):
         return migration.Migration(lab, lab.node(vm), lab.node(host))
 
     def row(self, address=dip(VM)):
-        return next(row for row in self.lab.ask("dip", "list") if row["dip"] == address)
+        return next(row for row in self.lab.ask("dip", "list", "--all") if row["dip"] == address)
 
     def start(self, node, tool, *arguments):
         child = self.lab.spawn(node, "python3", f"{TOOLS}/{tool}.py", *arguments)
@@ -157,6 +157,7 @@ class Moves(MovesTest):
             self.lab.anantactl("pki", "revoke", identity, "--wait")
         eventually(lambda: not is_routed_to_mux1(), "the revoked mux withdraws")
         self.assertEqual(self.lab.http(VIP, 20), {"answers": {"vm2-1": 20}, "errors": []})
+        self.assertEqual((self.row()["host_gone"], "route_gone" in self.row()), (None, True))
         self.assertIn(f"{dip(VM)} routed to host1", self.lab.anantactl("status", check=False).stdout)
         for identity in ("agent/host1", "mux/mux1"):
             self.lab.anantactl("pki", "issue", identity, "--authority", authority)
@@ -258,7 +259,7 @@ class Moves(MovesTest):
             done = self.hook("host1", operation, "vm1")
             self.lab.kill(leader, "KILL")
             self.lab.start(leader)
-            attached = [row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == VM and row["state"] != "stopped"]
+            attached = [row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == VM]
             self.assertEqual((done.returncode, sorted(attached)), (0, dips), done.stderr)
 
 

@@ -28,7 +28,7 @@ class Owners(unittest.TestCase):
         return done.returncode, done.stderr
 
     def row(self, address=dip(VM)):
-        return next(row for row in self.lab.ask("dip", "list") if row["dip"] == address)
+        return next(row for row in self.lab.ask("dip", "list", "--all") if row["dip"] == address)
 
     def wait_serving(self, *vms):
         def serve():
@@ -41,6 +41,7 @@ class Owners(unittest.TestCase):
         self.ctl(f"vm stop {VM} host1 --dip {dip(VM)} --wait")
         self.assertEqual((self.row()["state"], self.lab.ask("dip", "show", dip(VM))["groups"]), ("stopped", ["web"]))
         self.assertEqual(self.lab.replicas()[0]["counters"]["dips_stopped"], 1)
+        self.assertIn(" stopped ", self.ctl("dip list").stdout)
         self.assertIn("its VM is stopped", self.ctl("status", check=False).stdout)
         self.wait_serving(OTHER)
         self.ctl(f"vm start {VM} host1 --dip {dip(VM)} --interface vm1 --wait")

@@ -328,7 +328,7 @@ class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
         def states_after(operation):
             xml = domains.domain("10.1.1.60", "02:00:00:00:00:60", "vnet60")
             domains.hook(self.lab, "host1", "guest", operation, xml, f"PATH={self.today}").check_returncode()
-            rows = json.loads(self.lab.exec("mgr1", f"{self.today}/anantactl", "-o", "json", "dip", "list").stdout)
+            rows = json.loads(self.lab.exec("mgr1", f"{self.today}/anantactl", "-o", "json", "dip", "list", "--all").stdout)
             return [row["state"] for row in rows if row["vm"] == "guest"]
 
         self.assertEqual(len(states_after("prepare")), 1)

@@ -220,7 +220,7 @@ class ScriptOfTheSecondRelease(Script):
         shown = self.lab.ask("dip", "show", "10.1.1.40")
         self.assertEqual((shown["vm"], shown["tenant"], shown["groups"], shown["egress_pps"]), ("guest", "shop", ["front"], 50000))
         self.lab.exec("host1", *hook, "guest", "release", "end", "-", stdin=domain)
-        self.assertEqual({row["state"] for row in self.lab.ask("dip", "list") if row["vm"] == "guest"}, {"stopped"})
+        self.assertNotIn("guest", [row["vm"] for row in self.lab.ask("dip", "list")])
 
     def watch_the_cluster(self):
         eventually(lambda: self.lab.anantactl("status"), "status finds nothing wrong")

@@ -76,12 +76,14 @@ static json_t *make_dip_json(const struct store *state, const struct dip_view *v
 	struct dip_health health = dip_health_of_all(state, &dip->dip);
 	json_t *via = dip_info_has_via(dip) ? cli_json_addr(&dip->via) : json_null();
 	json_t *flows = view->status != NULL ? json_integer((json_int_t)view->status->flows) : json_null();
-	return json_pack("{s:o, s:s, s:s, s:s, s:s?, s:o, s:s, s:o, s:o, s:o, s:s?, s:o, s:o}", "dip",
+	return json_pack("{s:o, s:s, s:s, s:s, s:s?, s:o, s:s, s:o, s:o, s:o, s:s?, s:o, s:o, s:o*}", "dip",
 	                 cli_json_addr(&dip->dip), "host", dip->host, "vm", dip->vm, "interface", dip->interface, "mac",
 	                 dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via", via, "state", view->state,
 	                 "flows", flows, "vips", make_vips_json(state, &dip->dip), "drains",
 	                 make_drains_json(state, &dip->dip), "health", dip_health_word(&health), "unhealthy",
-	                 dip_health_make_unhealthy(state, &dip->dip), "host_gone", dip_health_make_mark(health.gone));
+	                 dip_health_make_unhealthy(state, &dip->dip), "host_gone",
+	                 dip_health_make_mark(health.is_route_gone ? NULL : health.gone), "route_gone",
+	                 health.is_route_gone ? dip_health_make_mark(health.gone) : NULL);
 }
 
 // What the attachment has for DHCP, if anything.
@@ -166,7 +168,9 @@ static enum status list_dips(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	json_t *list = json_array();
-	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
+	// Scripts of 0.2.0 take each row for an attachment.
+	const bool has_stopped = !cli->options->is_json || options_has(cli->options, OPTION_ALL);
+	for (uint32_t i = 0; i < (has_stopped ? store_n_addresses(state) : state->dips.n); i++) {
 		struct dip_view view = make_view(state, hosts, store_address(state, i));
 		json_t *row = make_dip_json(state, &view);
 		put_dhcp(row, view.info);
@@ -182,9 +186,9 @@ static enum status list_dips(struct cli *cli, const char *operand)
 }
 
 const struct command dip_commands[] = {
-	{ "dip", "list", NULL, 0, 0,
-	  "list the DIPs, those of stopped VMs too: where they are attached, their connections, which VIPs hold them, how "
-	  "they are",
+	{ "dip", "list", NULL, 0, OPTION_ALL,
+	  "list the DIPs: where they are attached, their connections, which VIPs hold them, how they are; JSON has stopped "
+	  "VMs only with --all",
 	  "dip list", list_dips },
 	{ "dip", "show", "DIP", 0, 0, "show a DIP's tenant, security groups and limits, and what was refused last",
 	  "dip show 10.1.1.11", show_dip },

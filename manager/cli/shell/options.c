@@ -68,7 +68,8 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--incoming",
 	                                             "--max-mb N",
 	                                             "--take-interface",
-	                                             "--may-defer" };
+	                                             "--may-defer",
+	                                             "--all" };
 
 static unsigned bit_index(uint64_t bit)
 {

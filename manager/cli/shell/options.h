@@ -72,9 +72,10 @@ enum option_bit {
 	OPTION_MAX_MB = 1ull << 59,
 	OPTION_TAKE_INTERFACE = 1ull << 60, // has no value
 	OPTION_MAY_DEFER = 1ull << 61, // likewise
+	OPTION_ALL = 1ull << 62, // likewise
 };
 
-#define OPTION_BITS 62
+#define OPTION_BITS 63
 #define FILES_MAX 256 // that -f may name
 
 struct options {
