@@ -87,6 +87,8 @@ static enum cut_off_verdict step(struct attach_guard *g, uint64_t now_ms, uint32
 		memcpy(g->undone, g->state.suspects, sizeof g->undone);
 		g->n_undone = *ret_n;
 	}
+	for (uint32_t i = 0; v == CUT_OFF_CLEARED && i < *ret_n; i++)
+		node_trouble_end(g->troubles, UNDONE, g->state.suspects[i].dip.interface);
 	return v;
 }
 
@@ -125,12 +127,12 @@ uint32_t attach_guard_tend(struct attach_guard *g, const struct store *store, ui
 	uint32_t n;
 	const enum cut_off_verdict v = step(g, now_ms, &n);
 	ask_managers(g, store);
-	if (v != CUT_OFF_TAKE_BACK && v != CUT_OFF_PUT_BACK)
+	if (v != CUT_OFF_TAKE_BACK && v != CUT_OFF_PUT_BACK && v != CUT_OFF_TRY_AGAIN)
 		return 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct suspect *s = &g->state.suspects[i];
 		ret_changes[i] = v == CUT_OFF_TAKE_BACK ? cut_off_undo(s) : cut_off_redo(s);
-		note(g, &s->dip, v == CUT_OFF_TAKE_BACK);
+		note(g, &s->dip, v != CUT_OFF_PUT_BACK);
 	}
 	return n;
 }

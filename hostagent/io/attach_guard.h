@@ -25,6 +25,12 @@ static inline bool attach_guard_is_busy(const struct attach_guard *g)
 	return g->is_asking || g->is_told;
 }
 
+// Must attach_guard_tend put attachments back before an update, which may change them, is applied?
+static inline bool attach_guard_awaits_manager(const struct attach_guard *g)
+{
+	return g->state.is_taken_back && !g->state.is_second_try;
+}
+
 // Before an update becomes the store. now_ms: of the loop, as below.
 void attach_guard_on_update(struct attach_guard *g, const struct store *store, const struct change_list *changes,
                             uint64_t now_ms);

@@ -514,6 +514,8 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 	bool is_snapshot = update_is_snapshot(u);
 	struct config_change change;
 	*ret_is_config = is_snapshot || u->changes.n > 0; // else only the version went on
+	if (attach_guard_awaits_manager(&c->attachments))
+		tend_attachments(c);
 	int code = config_change_init(&change, &c->store, &u->changes, is_snapshot);
 	if (code != 0)
 		return code;

@@ -32,11 +32,20 @@ enum cut_off_verdict cut_off_step(struct cut_off *c, struct mono_time heard, str
 		if (!is_proven && mono_is_before(now, later(c->taken_back, CUT_OFF_MS)))
 			return CUT_OFF_NOT;
 		c->is_taken_back = false;
+		c->is_second_try = is_proven && !c->is_second_try;
+		c->last = now;
+		if (c->is_second_try)
+			return CUT_OFF_TRY_AGAIN;
 		c->n = 0;
 		return is_proven ? CUT_OFF_PROVEN : CUT_OFF_PUT_BACK;
 	}
 	if (c->n > 0 && !mono_is_before(heard, later(c->last, CUT_OFF_PROOF_MS)))
 		c->n = 0;
+	if (c->n == 0 && c->is_second_try) {
+		c->is_second_try = false;
+		*ret_n = *ret_n < CUT_OFF_MAX ? *ret_n : CUT_OFF_MAX;
+		return CUT_OFF_CLEARED;
+	}
 	const struct mono_time silent_since = mono_is_before(heard, c->woken) ? c->woken : heard;
 	if (c->n == 0 || c->n > CUT_OFF_MAX || mono_is_before(now, later(silent_since, CUT_OFF_MS)))
 		return CUT_OFF_NOT;

@@ -1,8 +1,10 @@
 // Has an attachment cut the agent off from its managers? Then it is taken back, or nobody could: a manager's word does not get here any more.
 //
-//   attached --nothing is heard for CUT_OFF_MS--> CUT_OFF_TAKE_BACK --a manager is heard--> CUT_OFF_PROVEN: managers are told to undo it
+//   attached --nothing is heard for CUT_OFF_MS--> CUT_OFF_TAKE_BACK --a manager is heard--> CUT_OFF_TRY_AGAIN: it is put back
+//                                                                   --the second time----> CUT_OFF_PROVEN: managers are told to undo it
 //                                                                   --still silence------> CUT_OFF_PUT_BACK: it was not the cause
 //
+// An outage of the network may begin and end at just these moments, but hardly twice. If the second try cuts nothing off: CUT_OFF_CLEARED.
 // A port cuts the host off at once. So attachments are innocent when a manager, or its machine, is heard CUT_OFF_PROOF_MS later, and managers that die
 // or hang by themselves (their machines answer connection requests, or they were heard after the last attachment) change nothing here. At most CUT_OFF_MAX
 // attachments may be the cause; of more nobody can say which.
@@ -18,7 +20,14 @@
 #define CUT_OFF_MS 10000
 #define CUT_OFF_STALL_MS 3000 // between two steps: the agent has stood still
 
-enum cut_off_verdict { CUT_OFF_NOT, CUT_OFF_TAKE_BACK, CUT_OFF_PROVEN, CUT_OFF_PUT_BACK };
+enum cut_off_verdict {
+	CUT_OFF_NOT,
+	CUT_OFF_TAKE_BACK,
+	CUT_OFF_PROVEN,
+	CUT_OFF_PUT_BACK,
+	CUT_OFF_TRY_AGAIN,
+	CUT_OFF_CLEARED
+};
 
 struct suspect {
 	struct dip_info dip; // as it is attached now
@@ -28,6 +37,7 @@ struct suspect {
 
 struct cut_off {
 	bool is_taken_back;
+	bool is_second_try;
 	struct mono_time taken_back;
 	uint32_t n; // as many as there were; those beyond CUT_OFF_MAX are not kept
 	struct mono_time last; // when the newest one was attached, or a port opened

@@ -21,7 +21,7 @@ static void attach(const char *dip, const char *before, uint32_t s)
 // One step a second; `heard`: until when managers are heard. "12 back, 22 put": the verdicts that came, and when.
 static const char *run(uint32_t from_s, uint32_t to_s, uint32_t heard_s, uint32_t again_s)
 {
-	static const char *const names[] = { "", "back", "proven", "put" };
+	static const char *const names[] = { "", "back", "proven", "put", "again", "cleared" };
 	static char text[256];
 	text[0] = '\0';
 	for (uint32_t s = from_s; s <= to_s; s++) {
@@ -39,9 +39,19 @@ START_TEST(what_cuts_the_host_off_is_taken_back_and_stays_so_when_that_helped)
 {
 	c = (struct cut_off){ 0 };
 	attach("10.1.1.11", NULL, 5);
-	ck_assert_str_eq(run(5, 40, 5, 16), "15 back 1, 16 proven 1");
+	ck_assert_str_eq(run(5, 16, 5, 16), "15 back 1, 16 again 1");
+	ck_assert_str_eq(run(17, 40, 16, 27), "26 back 1, 27 proven 1");
 	attach("10.1.1.12", NULL, 41);
-	ck_assert_str_eq(run(41, 80, 42, 53), "52 back 1, 53 proven 1"); // the next one likewise
+	ck_assert_str_eq(run(41, 53, 42, 53), "52 back 1, 53 again 1"); // the next one likewise
+	ck_assert_str_eq(run(54, 80, 53, 64), "63 back 1, 64 proven 1");
+}
+END_TEST
+
+START_TEST(an_outage_just_after_an_attachment_detaches_no_vm)
+{
+	c = (struct cut_off){ 0 };
+	attach("10.1.1.11", NULL, 5);
+	ck_assert_str_eq(run(5, 60, 5, 16), "15 back 1, 16 again 1, 18 cleared 1");
 }
 END_TEST
 
@@ -62,7 +72,8 @@ START_TEST(an_agent_that_stood_still_does_not_blame_an_attachment)
 	ck_assert_str_eq(run(5, 6, 5, 100), "");
 	ck_assert_str_eq(run(20, 60, 5, 21), ""); // it hears the managers as soon as it runs
 	attach("10.1.1.12", NULL, 60);
-	ck_assert_str_eq(run(80, 95, 60, 91), "90 back 1, 91 proven 1"); // one that really is cut off
+	ck_assert_str_eq(run(80, 91, 60, 91), "90 back 1, 91 again 1"); // one that really is cut off
+	ck_assert_str_eq(run(92, 110, 91, 102), "101 back 1, 102 proven 1");
 }
 END_TEST
 
@@ -103,7 +114,8 @@ START_TEST(an_attachment_is_undone_to_what_was_there_before)
 }
 END_TEST
 
-SUITE_MAIN("cut_off", what_cuts_the_host_off_is_taken_back_and_stays_so_when_that_helped,
+SUITE_MAIN("cut_off", an_outage_just_after_an_attachment_detaches_no_vm,
+           what_cuts_the_host_off_is_taken_back_and_stays_so_when_that_helped,
            a_port_that_opens_late_is_suspected_from_then_on, what_was_not_the_cause_is_put_back,
            an_agent_that_stood_still_does_not_blame_an_attachment, managers_that_die_by_themselves_change_nothing,
            an_attachment_is_undone_to_what_was_there_before)
