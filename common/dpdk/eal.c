@@ -7,6 +7,7 @@
 #include <rte_mbuf.h>
 #include <rte_mbuf_pool_ops.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -204,6 +205,20 @@ static bool has_zero_copy(const struct node_config *node)
 	       xsk_has_zero_copy(node->uplink_interface);
 }
 
+static void mask_tap_signals(int how)
+{
+	sigset_t signals;
+	sigemptyset(&signals);
+	for (int i = SIGRTMIN; i <= SIGRTMAX; i++)
+		sigaddset(&signals, i);
+	pthread_sigmask(how, &signals, NULL);
+}
+
+void dpdk_take_tap_signals(void)
+{
+	mask_tap_signals(SIG_UNBLOCK);
+}
+
 int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_eal, struct error *err)
 {
 	static struct args args; // EAL keeps pointers into it
@@ -212,6 +227,7 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 	args.n = 0;
 	build_args(&args, config, is_in_pages);
 	redirect_log();
+	mask_tap_signals(SIG_BLOCK);
 	if (rte_eal_init(args.n, args.argv) < 0)
 		return error_set(err, ERR_IO, "DPDK did not start: %s (its own messages are above)", rte_strerror(rte_errno));
 	xsk_silence_libraries();

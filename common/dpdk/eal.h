@@ -7,7 +7,7 @@
 // The pool is one for the process, because a buffer travels from port to port without a copy, and because AF_XDP pins what
 // it registers: it is sized for n_ports_max ports (and n_buffers_held) at start (2.4 KB a buffer: 15 MB for a mux, 55 MB for ten ports) and never
 // grows. When it is empty ports receive nothing until buffers come back; nothing fails.
-// Threads: all calls from the main thread.
+// Threads: all calls but dpdk_take_tap_signals from the main thread.
 #pragma once
 
 #include <rte_mempool.h>
@@ -41,6 +41,10 @@ struct dpdk_eal {
 // Starts the EAL and makes the pools; once in a process. The log of DPDK (warnings and worse) goes to log_event.
 // ERR_IO or ERR_INVALID with what EAL refused.
 NODISCARD int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_eal, struct error *err);
+
+// The thread that reads a tap calls this first. The tap's driver sees a packet only after a real-time signal. If another thread gets
+// that signal, the reader spins until that thread runs. So dpdk_eal_start blocks these signals in its thread and in all later ones.
+void dpdk_take_tap_signals(void);
 
 // A pool of n packet buffers, as dpdk_eal_start makes it; for programs that start the EAL themselves (benchmarks). NULL when
 // memory is short.

@@ -4,7 +4,6 @@
 #include <rte_ethdev.h>
 #include <rte_lcore.h>
 #include <rte_launch.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -599,7 +598,6 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 		                   (strcmp(config->node->uplink_driver, "af_packet") == 0 ? UPLINK_FRAME_BUFFERS : 0) +
 		                   (config->n_workers - 1) * PORT_WORKER_BUFFERS,
 	};
-	loop_block_tap_signals(SIG_BLOCK);
 	int code = dpdk_eal_start(&eal, &dp->eal, err);
 	if (code == 0)
 		code = start_ports(dp, config, err);

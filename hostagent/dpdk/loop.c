@@ -2,7 +2,6 @@
 
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include "common/base/compiler.h"
@@ -729,15 +728,6 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	return n + l->n_stream; // what waits for some ms is work
 }
 
-void loop_block_tap_signals(int how)
-{
-	sigset_t signals;
-	sigemptyset(&signals);
-	for (int i = SIGRTMIN; i <= SIGRTMAX; i++)
-		sigaddset(&signals, i);
-	pthread_sigmask(how, &signals, NULL);
-}
-
 // Waits for packets, when there have been none for a while; wakes the VM ports that have some.
 static void wait_or_look(struct loop *l, uint32_t idle_polls, struct mono_time now)
 {
@@ -756,7 +746,7 @@ int loop_run(void *arg)
 {
 	struct loop *l = arg;
 	uint32_t idle_polls = 0;
-	loop_block_tap_signals(SIG_UNBLOCK);
+	dpdk_take_tap_signals();
 	dpdk_rcu_online(&l->rcu, 0);
 	while (!atomic_load_explicit(&l->is_stopping, memory_order_relaxed)) {
 		const struct mono_time now = loop_now();

@@ -9,6 +9,7 @@
 #include <sys/prctl.h>
 
 #include "common/base/memory.h"
+#include "common/dpdk/eal.h"
 #include "common/io/clock.h"
 #include "common/io/pages.h"
 #include "mux/core/path/host_probe.h"
@@ -424,6 +425,8 @@ static int run(void *arg)
 	struct workers *all = l->all;
 	uint32_t idle_polls = 0;
 	prctl(PR_SET_TIMERSLACK, SLACK_NS);
+	if (l->idx == 0)
+		dpdk_take_tap_signals();
 	dpdk_rcu_online(&all->rcu, l->idx);
 	while (!atomic_load_explicit(&all->is_stopping, memory_order_relaxed)) {
 		idle_polls = loop_turn(l, loop_now(l)) > 0 ? 0 : idle_polls + 1;

@@ -621,6 +621,7 @@ int main(void)
 		fprintf(stderr, "%s\n", err.text);
 		return EXIT_FAILURE;
 	}
+	dpdk_take_tap_signals();
 	Suite *suite = suite_create("dpdk");
 	suite_add_tcase(suite, ports_case());
 	suite_add_tcase(suite, worker_case());
