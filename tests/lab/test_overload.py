@@ -17,19 +17,20 @@ class Overload(NoticingTest):
         self.lab.configure("mux1", **more)
         self.lab.wait_announced(self.vip)
 
+    def shed_by_mux1(self):
+        counted = self.lab.counters("mux", "mux1")
+        return counted["drop_over_max_pps"] + counted["drop_over_fair_share"]
+
     def test_a_flood_of_vip_traffic_leaves_bgp_and_bfd_alone(self):
         self.serve_udp()
         self.configure_mux1(max_pps=self.MAX_PPS)
         eventually(lambda: self.bgp_states()["mux1"] == "Established", "mux1's session")
         changes = self.bgp_changes()
         with self.stream("--rate", 20000) as outcome:
-            time.sleep(6)
-        counted = self.lab.counters("mux", "mux1")
-        dropped = counted["drop_over_max_pps"] + counted["drop_over_fair_share"]
+            began = time.monotonic()
+            eventually(lambda: time.monotonic() > began + 6 and self.shed_by_mux1() > 4 * 6 * self.MAX_PPS, "mux1 has shed a flood for 6 s or more")
         self.assertEqual(self.bgp_changes(), changes)
-        print(f"\n  flood: {outcome['sent']} packets, mux1 dropped {dropped} of its share, at {self.MAX_PPS} a second", end="")
-        self.assertGreater(outcome["sent"] / 2, 4 * 6 * self.MAX_PPS, "no flood")
-        self.assertGreater(dropped, 3 * 6 * self.MAX_PPS)
+        print(f"\n  flood: {outcome['sent']} packets, mux1 dropped {self.shed_by_mux1()} of its share, at {self.MAX_PPS} a second", end="")
         self.assertEqual(self.states("mux")["mux1"], "announcing")
 
     def test_a_flood_on_one_vip_costs_another_nothing(self):
@@ -44,7 +45,8 @@ class Overload(NoticingTest):
         assert client.stdout.readline() == "ready\n"
         with self.stream("--rate", 10000) as flood:
             noticed = self.wait_event("mux-overloaded", "mux1", after_seq)
-            time.sleep(4)
+            began = time.monotonic()
+            eventually(lambda: time.monotonic() > began + 4 and self.shed_by_mux1() > 4 * 2 * 2000, "mux1 has shed a flood for 4 s or more")
             top = self.lab.ask("top", "mux1", "--once")["vips"]
         client.send_signal(signal.SIGTERM)
         outcome = json.loads(client.communicate(timeout=30)[0])
@@ -53,7 +55,6 @@ class Overload(NoticingTest):
         counted = self.lab.counters("mux", "mux1")
         print(f"\n  flood on one VIP: {flood['sent']} packets; of {outcome['n']} connections to another {len(outcome['failed'])} failed, "
               f"{len(late)} later than 1 s after its begin; {noticed['cause']}", end="")
-        self.assertGreater(flood["sent"], 4 * 2 * 2000, "no flood")
         self.assertGreater(outcome["n"], 100)
         self.assertEqual(late, [])
         self.assertIn(self.vip, noticed["cause"])

@@ -1,14 +1,15 @@
 // A host with a thousand VMs that are silent, on veth pairs in a private network namespace: they cost next to nothing, and each is there when it
 // speaks.
 #include <check.h>
+#include <net/if.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "common/packet/arp.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/dpdk/data_plane.h"
@@ -22,7 +23,7 @@
 #define N_FLOWS 4096
 #define WINDOW_MS 2000 // what is measured
 #define WINDOWS_MAX 8 // until one is quiet: the kernel has work left from making the interfaces
-#define CPU_MS_MAX (WINDOW_MS * 2 / 100) // 2 % of a core
+#define LOOKUPS_MAX 2 // for each port and second: 2 % of a core where a lookup takes 10 us
 #define OPEN_MS 60000
 
 static struct node_config node = { .name = "host1",
@@ -41,14 +42,6 @@ static uint64_t now_ms(void)
 	struct timespec t;
 	clock_gettime(CLOCK_BOOTTIME, &t);
 	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-static uint64_t cpu_ms(void)
-{
-	struct rusage u;
-	getrusage(RUSAGE_SELF, &u);
-	return (uint64_t)(u.ru_utime.tv_sec + u.ru_stime.tv_sec) * 1000 +
-	       (uint64_t)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1000;
 }
 
 static void make_network(void)
@@ -111,24 +104,44 @@ START_TEST(a_host_has_room_for_a_thousand_vms)
 }
 END_TEST
 
-// As the control thread has it: it looks at the interfaces each second.
-static uint64_t cpu_ms_of_window(void)
+// The yardstick for this machine's speed: the processor time of one question to the kernel about each interface.
+static uint64_t cpu_us_of_lookups(void)
 {
-	const uint64_t before = cpu_ms();
-	for (int i = 0; i < WINDOW_MS / 1000; i++) {
-		(void)data_plane_tend_ports(dp);
-		(void)poll(NULL, 0, 1000);
+	const uint64_t before = clock_us(CLOCK_PROCESS_CPUTIME_ID);
+	int n_found = 0;
+	for (int i = 0; i < N_VMS; i++) {
+		char interface[16];
+		snprintf(interface, sizeof interface, "p%d", i);
+		n_found += if_nametoindex(interface) != 0;
 	}
-	return cpu_ms() - before;
+	ck_assert_int_eq(n_found, N_VMS);
+	return clock_us(CLOCK_PROCESS_CPUTIME_ID) - before;
 }
 
-START_TEST(a_thousand_silent_vms_take_less_than_a_fiftieth_of_a_core)
+// The cost of a port in lookups a second. Like the control thread, it looks at the interfaces each second.
+static double measure_window(void)
 {
-	uint64_t used = UINT64_MAX;
-	for (int i = 0; i < WINDOWS_MAX && used >= CPU_MS_MAX; i++)
-		used = cpu_ms_of_window();
-	printf("%d idle ports: %.2f %% of a core\n", N_VMS, (double)used * 100 / WINDOW_MS);
-	ck_assert_uint_lt(used, CPU_MS_MAX);
+	uint64_t used_us = 0;
+	uint64_t lookups_us = 0;
+	for (int i = 0; i < WINDOW_MS / 1000; i++) {
+		const uint64_t before = clock_us(CLOCK_PROCESS_CPUTIME_ID);
+		(void)data_plane_tend_ports(dp);
+		(void)poll(NULL, 0, 1000);
+		used_us += clock_us(CLOCK_PROCESS_CPUTIME_ID) - before;
+		lookups_us += cpu_us_of_lookups();
+	}
+	const double cost = (double)used_us / (double)lookups_us;
+	printf("%d idle ports: %.2f %% of a core, or %.1f lookups a second each\n", N_VMS, (double)used_us / 10 / WINDOW_MS,
+	       cost);
+	return cost;
+}
+
+START_TEST(a_silent_vm_costs_a_few_system_calls_a_second)
+{
+	double cost = LOOKUPS_MAX;
+	for (int i = 0; i < WINDOWS_MAX && cost >= LOOKUPS_MAX; i++)
+		cost = measure_window();
+	ck_assert_double_lt(cost, LOOKUPS_MAX);
 }
 END_TEST
 
@@ -162,7 +175,7 @@ int main(void)
 	TCase *tc = tcase_create("many ports");
 	tcase_set_timeout(tc, 120);
 	tcase_add_test(tc, a_host_has_room_for_a_thousand_vms);
-	tcase_add_test(tc, a_thousand_silent_vms_take_less_than_a_fiftieth_of_a_core);
+	tcase_add_test(tc, a_silent_vm_costs_a_few_system_calls_a_second);
 	tcase_add_test(tc, each_of_them_is_heard_when_it_speaks);
 	suite_add_tcase(suite, tc);
 	SRunner *runner = srunner_create(suite);
