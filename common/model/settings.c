@@ -50,6 +50,16 @@ static int validate_prefixes(const char *field, struct ip_prefix *list, uint32_t
 	return 0;
 }
 
+// A slip such as 0.0.0.0/0 would wall every VM in, and let anybody send encapsulated packets.
+static int validate_host_prefixes(struct cluster_settings *s, struct error *err)
+{
+	for (uint32_t i = 0; i < s->n_host_prefixes; i++)
+		if (s->host_prefixes[i].bits < HOST_PREFIX_BITS_MIN)
+			return error_set(err, ERR_INVALID, "hosts.prefixes[%u]: must be /%d or longer, got /%u", i,
+			                 HOST_PREFIX_BITS_MIN, s->host_prefixes[i].bits);
+	return validate_prefixes("hosts.prefixes", s->host_prefixes, s->n_host_prefixes, LIMIT_HOST_PREFIXES, err);
+}
+
 static int validate_open(const struct cluster_settings *s, struct error *err)
 {
 	for (uint32_t i = 0; i < s->n_open; i++) {
@@ -72,6 +82,8 @@ int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 		code = validate_prefixes("fastpath.prefixes", s->fastpath, s->n_fastpath, LIMIT_FASTPATH_PREFIXES, err);
 	if (code == 0)
 		code = validate_prefixes("walls.prefixes", s->closed, s->n_closed, LIMIT_CLOSED_PREFIXES, err);
+	if (code == 0)
+		code = validate_host_prefixes(s, err);
 	return code != 0 ? code : validate_open(s, err);
 }
 

@@ -12,7 +12,9 @@
 #define LIMIT_NO_SNAT_PREFIXES 16
 #define LIMIT_FASTPATH_PREFIXES 16
 #define LIMIT_CLOSED_PREFIXES 8
+#define LIMIT_HOST_PREFIXES 8
 #define LIMIT_OPEN_SERVICES 12
+#define HOST_PREFIX_BITS_MIN 8
 
 enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_closed says what holds
 enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
@@ -51,6 +53,8 @@ struct cluster_settings {
 	bool dhcp_is_off;
 	uint8_t ownership; // enum ownership_setting
 	uint8_t ip6_hash; // enum hash6_setting
+	uint32_t n_host_prefixes;
+	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted
 	struct unknown_fields unknown;
 };
 
