@@ -752,7 +752,7 @@ void manager_link_learn(struct manager_link *link, const struct store *store)
 {
 	manager_list_on_store(&link->managers, store);
 	for (uint32_t i = 0; i < store->standings.n; i++) {
-		const struct standing *standing = store->standings.items[i];
+		const struct standing *standing = store_at(&store->standings, i);
 		note_standing(link, &(struct change){ .key = object_key_of(OBJECT_STANDING, standing), .standing = *standing });
 	}
 	link->config.subscribe.cluster_id = store->cluster.cluster_id;

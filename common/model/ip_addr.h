@@ -46,7 +46,10 @@ static inline struct ip_addr ip_addr_from_v4(be32 v4)
 
 static inline int ip_addr_compare(const struct ip_addr *a, const struct ip_addr *b)
 {
-	return memcmp(a->bytes, b->bytes, sizeof a->bytes);
+	const size_t half = load64(a->bytes) == load64(b->bytes) ? 8 : 0;
+	const uint64_t x = __builtin_bswap64(load64(a->bytes + half));
+	const uint64_t y = __builtin_bswap64(load64(b->bytes + half));
+	return x < y ? -1 : x > y;
 }
 
 // The same for qsort, bsearch and sorted.h, over addresses and what begins with one.
@@ -63,7 +66,7 @@ static inline int ip_addr_compare_pointed(const void *addr, const void *item)
 
 static inline bool ip_addr_equal(const struct ip_addr *a, const struct ip_addr *b)
 {
-	return ip_addr_compare(a, b) == 0;
+	return memcmp(a->bytes, b->bytes, sizeof a->bytes) == 0;
 }
 
 static inline bool ip_addr_is_unspecified(const struct ip_addr *a)

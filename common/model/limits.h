@@ -1,7 +1,7 @@
 // The limits of a configuration. What is beyond is refused with ERR_LIMIT or ERR_INVALID; the old configuration stands.
 #pragma once
 
-#define LIMIT_VIPS 20000
+#define LIMIT_VIPS 50000
 #define LIMIT_ENDPOINTS_PER_VIP 256
 #define LIMIT_RANGES_PER_VIP 16 // endpoints with a range of ports: muxes compare a packet with each
 #define LIMIT_DIPS_PER_ENDPOINT 4096
@@ -14,7 +14,9 @@
 #define LIMIT_MUXES 256
 #define LIMIT_MANAGERS 9
 #define LIMIT_HOSTS 10000
-#define LIMIT_DIPS 100000
+#define LIMIT_DIPS 500000
+#define LIMIT_VIPS_BEFORE_SCALE 20000 // of a cluster below SCHEMA_SCALE
+#define LIMIT_DIPS_BEFORE_SCALE 100000
 #define LIMIT_CONFIG_FILE_BYTES (8u << 20)
 
 // What a DIP may be limited to send.

@@ -27,7 +27,8 @@
 #define SCHEMA_ADDRESSES SCHEMA_SERVICES // VIPs of one VM, outside addresses of hosts, and DIPs that move
 #define SCHEMA_MOVES SCHEMA_ADDRESSES // DIPs that move from host to host
 #define SCHEMA_OWNERS 5 // addresses outlive the runs of their VMs, and rights end with their grounds
+#define SCHEMA_SCALE 6 // higher limits, leases as runs, and histories that any number of changes fit into
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 5
+#define SCHEMA_KNOWN 6
 #endif

@@ -78,11 +78,11 @@ static bool groups_allow(const struct question *q)
 	return p == NULL || p->n_groups == 0;
 }
 
-static bool is_node(const struct store_array *nodes, const struct ip_addr *addr)
+static bool is_node(const struct paged_array *nodes, const struct ip_addr *addr)
 {
 	bool is = false;
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = nodes->items[i];
+		const struct node_info *node = store_at(nodes, i);
 		is = is || ip_addr_equal(&node->addr, addr) || ip_addr_equal(&node->addr6, addr);
 	}
 	return is;

@@ -4,7 +4,6 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/base/sorted.h"
 #include "common/model/fields.h"
 #include "common/model/schema.h"
 
@@ -77,12 +76,12 @@ static const struct kind kinds[] = {
 };
 enum { N_KINDS = sizeof kinds / sizeof *kinds };
 
-static struct store_array *array_at(const struct store *s, const struct kind *k)
+static struct paged_array *array_at(const struct store *s, const struct kind *k)
 {
-	return (struct store_array *)((char *)(uintptr_t)s + k->array);
+	return (struct paged_array *)((char *)(uintptr_t)s + k->array);
 }
 
-static struct store_array *array_of(const struct store *s, enum object_kind kind)
+static struct paged_array *array_of(const struct store *s, enum object_kind kind)
 {
 	const struct kind *k = kinds;
 	while (k->kind != kind)
@@ -95,18 +94,30 @@ static struct object_key key_of(enum object_kind kind, const void *object)
 	return object_is_mark(kind) ? ((const struct store_mark *)object)->key : object_key_of(kind, object);
 }
 
-static int compare(const void *of_key, const void *item)
+// Where objects have their key, and its value.
+struct key_part {
+	size_t offset;
+	const void *value;
+};
+
+static inline int compare_addr(const void *key, const void *item)
+{
+	const struct key_part *part = key;
+	return ip_addr_compare(part->value, (const void *)(*(const char *const *)item + part->offset));
+}
+
+static inline int compare_name(const void *key, const void *item)
+{
+	const struct key_part *part = key;
+	return strcmp(part->value, *(const char *const *)item + part->offset);
+}
+
+static int compare_key(const void *of_key, const void *item)
 {
 	const struct object_key *key = of_key;
-	const char *object = *(const char *const *)item;
-	const struct object_type *type = object_type_of(key->kind);
-	if (type->addr != NO_PART)
-		return ip_addr_compare(&key->addr, (const void *)(object + type->addr));
-	if (type->key_name != NO_PART)
-		return strcmp(key->name, object + type->key_name);
 	if (object_is_mark(key->kind))
-		return object_key_compare(key, &((const struct store_mark *)object)->key);
-	return strcmp(key->name, key_of(key->kind, object).name);
+		return object_key_compare(key, &(*(const struct store_mark *const *)item)->key);
+	return strcmp(key->name, key_of(key->kind, *(const void *const *)item).name);
 }
 
 static void destroy_object(enum object_kind kind, void *object)
@@ -130,51 +141,149 @@ static bool objects_equal(enum object_kind kind, const void *a, const void *b)
 	return object_key_equal(&x->key, &y->key) && fields_equal(&mark_record, &x->info, &y->info);
 }
 
-void store_fini(struct store *s)
+// ---- views ----
+
+struct retired {
+	enum object_kind kind;
+	void *object;
+};
+
+// The time from one store_freeze to the next. Objects that leave the store in it live until its view and all earlier ones have ended.
+struct store_epoch {
+	uint32_t n_users; // its view, the epoch before it, and the store while this is its last
+	struct store_epoch *next;
+	uint32_t n_retired;
+	uint32_t capacity;
+	struct retired *retired;
+	struct store remains; // of a store that has ended in it
+};
+
+static void free_arrays(struct store *s)
 {
 	for (int k = 0; k < N_KINDS; k++) {
-		struct store_array *a = array_at(s, &kinds[k]);
-		for (uint32_t i = 0; i < a->n; i++)
-			destroy_object(kinds[k].kind, a->items[i]);
-		memory_free(a->items);
+		struct paged_array *a = array_at(s, &kinds[k]);
+		for (uint32_t i = 0; !s->is_view && i < a->n; i++)
+			destroy_object(kinds[k].kind, paged_array_at(a, i));
+		paged_array_fini(a);
 	}
+}
+
+static void release(struct store_epoch *e)
+{
+	while (e != NULL && --e->n_users == 0) {
+		struct store_epoch *next = e->next;
+		for (uint32_t i = 0; i < e->n_retired; i++)
+			destroy_object(e->retired[i].kind, e->retired[i].object);
+		free_arrays(&e->remains);
+		memory_free(e->retired);
+		memory_free(e);
+		e = next;
+	}
+}
+
+void store_fini(struct store *s)
+{
+	if (s->is_view || s->epoch == NULL)
+		free_arrays(s);
+	else
+		s->epoch->remains = *s;
+	release(s->epoch);
 	store_init(s);
 }
 
-// The index of the key, or where it would be put.
-static uint32_t array_find(const struct store_array *a, const struct object_key *key, bool *ret_found)
+int store_freeze(const struct store *s, struct store *ret_view)
 {
-	return sorted_find(key, a->items, a->n, sizeof *a->items, compare, ret_found);
-}
-
-static int array_put(struct store_array *a, const struct object_key *key, void *object)
-{
-	bool found;
-	uint32_t i = array_find(a, key, &found);
-	if (found) {
-		destroy_object(key->kind, a->items[i]);
-		a->items[i] = object;
-		return 0;
+	CHECK(!s->is_view);
+	struct store view = *s;
+	view.is_view = true;
+	view.epoch = memory_array(1, sizeof *view.epoch);
+	int code = view.epoch == NULL ? ERR_NO_MEMORY : 0;
+	for (int k = 0; k < N_KINDS; k++) {
+		*array_at(&view, &kinds[k]) = (struct paged_array){ 0 };
+		if (code == 0)
+			code = paged_array_copy(array_at(s, &kinds[k]), array_at(&view, &kinds[k]));
 	}
-	void **items = memory_grow(a->items, a->n, &a->capacity, sizeof *items);
-	if (items == NULL)
-		return ERR_NO_MEMORY;
-	a->items = items;
-	memmove(a->items + i + 1, a->items + i, (a->n - i) * sizeof *a->items);
-	a->items[i] = object;
-	a->n++;
+	if (code != 0) {
+		free_arrays(&view);
+		memory_free(view.epoch);
+		return code;
+	}
+	view.epoch->n_users = 2 + (s->epoch != NULL);
+	if (s->epoch != NULL)
+		s->epoch->next = view.epoch;
+	release(s->epoch);
+	((struct store *)(uintptr_t)s)->epoch = view.epoch; // no object changes
+	*ret_view = view;
 	return 0;
 }
 
-static void array_remove(struct store_array *a, const struct object_key *key)
+// Makes room for the one object that a change may retire.
+static int prepare_retirement(struct store *s)
 {
-	bool found;
-	uint32_t i = array_find(a, key, &found);
-	if (!found)
+	struct store_epoch *e = s->epoch;
+	if (e == NULL || e->n_users == 1) {
+		release(e);
+		s->epoch = NULL;
+		return 0;
+	}
+	struct retired *retired = memory_grow(e->retired, e->n_retired, &e->capacity, sizeof *retired);
+	if (retired == NULL)
+		return ERR_NO_MEMORY;
+	e->retired = retired;
+	return 0;
+}
+
+static void retire(struct store *s, enum object_kind kind, void *object)
+{
+	if (s->epoch == NULL)
+		destroy_object(kind, object);
+	else
+		s->epoch->retired[s->epoch->n_retired++] = (struct retired){ kind, object };
+}
+
+// ---- changes and lookups ----
+
+// The index of the key, or where it would be put.
+static uint32_t array_find(const struct paged_array *a, const struct object_key *key, void **ret_object)
+{
+	const struct object_type *type = object_type_of(key->kind);
+	if (type->addr != NO_PART)
+		return paged_array_find(a, &(struct key_part){ type->addr, &key->addr }, compare_addr, ret_object);
+	if (type->key_name != NO_PART)
+		return paged_array_find(a, &(struct key_part){ type->key_name, key->name }, compare_name, ret_object);
+	return paged_array_find(a, key, compare_key, ret_object);
+}
+
+const struct paged_array *store_objects(const struct store *s, enum object_kind kind)
+{
+	return array_of(s, kind);
+}
+
+uint32_t store_seek(const struct paged_array *objects, const struct object_key *key)
+{
+	void *ignored;
+	return array_find(objects, key, &ignored);
+}
+
+static int array_put(struct store *s, struct paged_array *a, const struct object_key *key, void *object)
+{
+	void *old;
+	const uint32_t i = array_find(a, key, &old);
+	if (old == NULL)
+		return paged_array_insert(a, i, object);
+	retire(s, key->kind, old);
+	paged_array_set(a, i, object);
+	return 0;
+}
+
+static void array_remove(struct store *s, struct paged_array *a, const struct object_key *key)
+{
+	void *old;
+	const uint32_t i = array_find(a, key, &old);
+	if (old == NULL)
 		return;
-	destroy_object(key->kind, a->items[i]);
-	memmove(a->items + i, a->items + i + 1, (a->n - i - 1) * sizeof *a->items);
-	a->n--;
+	retire(s, key->kind, old);
+	paged_array_remove(a, i);
 }
 
 int store_apply(struct store *s, struct change *c)
@@ -184,12 +293,15 @@ int store_apply(struct store *s, struct change *c)
 		apply_single(s, single, c);
 		return 0;
 	}
+	CHECK(!s->is_view);
+	if (prepare_retirement(s) != 0)
+		return ERR_NO_MEMORY;
 	const bool is_dip = c->key.kind == OBJECT_DIP;
-	struct store_array *a = is_dip && !c->is_delete && c->dip.is_stopped ? &s->stopped : array_of(s, c->key.kind);
+	struct paged_array *a = is_dip && !c->is_delete && c->dip.is_stopped ? &s->stopped : array_of(s, c->key.kind);
 	if (c->is_delete) {
-		array_remove(a, &c->key);
+		array_remove(s, a, &c->key);
 		if (is_dip)
-			array_remove(&s->stopped, &c->key);
+			array_remove(s, &s->stopped, &c->key);
 		return 0;
 	}
 	const size_t size = object_type_of(c->key.kind)->size;
@@ -201,9 +313,9 @@ int store_apply(struct store *s, struct change *c)
 	} else if (size > 0) {
 		object = memory_copy(change_object(c), size);
 	}
-	int code = object == NULL ? ERR_NO_MEMORY : array_put(a, &c->key, object);
+	int code = object == NULL ? ERR_NO_MEMORY : array_put(s, a, &c->key, object);
 	if (is_dip && code == 0)
-		array_remove(a == &s->dips ? &s->stopped : &s->dips, &c->key);
+		array_remove(s, a == &s->dips ? &s->stopped : &s->dips, &c->key);
 	if (size == 0 && code == 0)
 		c->owned = NULL;
 	else if (size > 0 && code != 0)
@@ -236,11 +348,11 @@ int store_apply_update(struct store *s, struct change_list *changes, bool is_sna
 	return 0;
 }
 
-static const void *array_lookup(const struct store_array *a, const struct object_key *key)
+static const void *array_lookup(const struct paged_array *a, const struct object_key *key)
 {
-	bool found;
-	uint32_t i = array_find(a, key, &found);
-	return found ? a->items[i] : NULL;
+	void *object;
+	(void)array_find(a, key, &object);
+	return object;
 }
 
 static const void *lookup(const struct store *s, const struct object_key *key)
@@ -259,10 +371,10 @@ const struct vip_config *store_lookup_vip(const struct store *s, const struct ip
 const struct vip_config *store_match_vip(const struct store *s, const struct ip_addr *addr)
 {
 	const struct object_key key = object_key_of_addr(OBJECT_VIP, addr);
-	bool found;
-	const uint32_t i = array_find(&s->vips, &key, &found);
-	if (found || i == 0)
-		return found ? store_vip(s, i) : NULL;
+	void *exact;
+	const uint32_t i = array_find(&s->vips, &key, &exact);
+	if (exact != NULL || i == 0)
+		return exact;
 	const struct ip_prefix prefix = vip_config_prefix(store_vip(s, i - 1));
 	return ip_prefix_contains(&prefix, addr) ? store_vip(s, i - 1) : NULL;
 }
@@ -318,8 +430,7 @@ const char *store_owner(const struct store *s, const struct ip_addr *dip)
 const struct store_mark *store_binding_of(const struct store *s, const struct ip_addr *vip, uint32_t i)
 {
 	const struct object_key first = object_key_of_addr(OBJECT_BINDING, vip);
-	bool found;
-	const uint32_t at = array_find(&s->bindings, &first, &found) + i;
+	const uint32_t at = store_seek(&s->bindings, &first) + i;
 	const struct store_mark *mark = at < s->bindings.n ? store_mark_at(&s->bindings, at) : NULL;
 	return mark != NULL && ip_addr_equal(&mark->key.addr, vip) ? mark : NULL;
 }
@@ -445,47 +556,66 @@ const struct store_mark *store_lookup_mark(const struct store *s, const struct o
 	return lookup(s, key);
 }
 
-int store_get_change(const struct store *s, const struct object_key *key, struct change *ret_change)
+// Makes *c a put of the object, or a delete if that is NULL.
+static void borrow(const struct object_key *key, const void *object, struct change *c)
 {
-	struct change c = { .key = *key };
-	const struct single *single = single_of(key->kind);
 	const size_t size = object_type_of(key->kind)->size;
-	const void *object = single != NULL ? (const char *)s + single->value : lookup(s, key);
-	c.is_delete = single != NULL ? !*((const bool *)s + single->has) : object == NULL;
+	*c = (struct change){ .key = *key, .is_delete = object == NULL };
 	if (object != NULL && object_is_mark(key->kind))
-		c.mark = ((const struct store_mark *)object)->info;
+		c->mark = ((const struct store_mark *)object)->info;
 	else if (object != NULL && size > 0)
-		memcpy(change_object(&c), object, size);
-	else if (object != NULL)
-		c.owned = (void *)(uintptr_t)object;
-	if (size == 0)
-		return change_copy(&c, ret_change);
-	*ret_change = c;
-	return 0;
+		memcpy(change_object(c), object, size);
+	else
+		c->owned = (void *)(uintptr_t)object;
 }
 
-static int append_object(const struct store *s, const struct object_key *key, struct change_list *list)
+static void borrow_single(const struct store *s, const struct single *single, struct change *c)
+{
+	borrow(&(struct object_key){ .kind = single->kind }, (const char *)s + single->value, c);
+	c->is_delete = !*((const bool *)s + single->has);
+}
+
+int store_get_change(const struct store *s, const struct object_key *key, struct change *ret_change)
 {
 	struct change c;
-	int code = store_get_change(s, key, &c);
-	return code != 0 ? code : change_list_append(list, &c);
+	const struct single *single = single_of(key->kind);
+	if (single != NULL)
+		borrow_single(s, single, &c);
+	else
+		borrow(key, lookup(s, key), &c);
+	return change_copy(&c, ret_change);
+}
+
+bool store_walk(const struct store *s, struct store_cursor *cursor, struct change *ret_borrowed)
+{
+	while (cursor->array < N_SINGLES) {
+		borrow_single(s, &singles[cursor->array++], ret_borrowed);
+		if (!ret_borrowed->is_delete)
+			return true;
+	}
+	for (; cursor->array < N_SINGLES + N_KINDS; cursor->array++, cursor->index = 0) {
+		const struct kind *k = &kinds[cursor->array - N_SINGLES];
+		if (cursor->index < array_at(s, k)->n) {
+			const void *object = store_at(array_at(s, k), cursor->index++);
+			const struct object_key key = key_of(k->kind, object);
+			borrow(&key, object, ret_borrowed);
+			return true;
+		}
+	}
+	return false;
 }
 
 int store_get_all(const struct store *s, struct change_list *ret_list)
 {
 	struct change_list list = { 0 };
+	struct store_cursor cursor = { 0 };
+	struct change borrowed;
 	int code = 0;
-	for (int i = 0; code == 0 && i < N_SINGLES; i++) {
-		struct object_key key = { .kind = singles[i].kind };
-		if (*((const bool *)s + singles[i].has))
-			code = append_object(s, &key, &list);
-	}
-	for (int k = 0; code == 0 && k < N_KINDS; k++) {
-		const struct store_array *a = array_at(s, &kinds[k]);
-		for (uint32_t i = 0; code == 0 && i < a->n; i++) {
-			struct object_key key = key_of(kinds[k].kind, a->items[i]);
-			code = append_object(s, &key, &list);
-		}
+	while (code == 0 && store_walk(s, &cursor, &borrowed)) {
+		struct change c;
+		code = change_copy(&borrowed, &c);
+		if (code == 0)
+			code = change_list_append(&list, &c);
 	}
 	if (code != 0) {
 		change_list_fini(&list);
@@ -504,12 +634,12 @@ bool store_equal(const struct store *a, const struct store *b)
 	    !cluster_settings_equal(&a->settings, &b->settings) || !cluster_keys_equal(&a->keys, &b->keys))
 		return false;
 	for (int k = 0; k < N_KINDS; k++) {
-		const struct store_array *x = array_at(a, &kinds[k]);
-		const struct store_array *y = array_at(b, &kinds[k]);
+		const struct paged_array *x = array_at(a, &kinds[k]);
+		const struct paged_array *y = array_at(b, &kinds[k]);
 		if (x->n != y->n)
 			return false;
 		for (uint32_t i = 0; i < x->n; i++)
-			if (!objects_equal(kinds[k].kind, x->items[i], y->items[i]))
+			if (!objects_equal(kinds[k].kind, store_at(x, i), store_at(y, i)))
 				return false;
 	}
 	return true;

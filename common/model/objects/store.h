@@ -1,6 +1,6 @@
 // The set of objects that a program holds: the managers' replicated state, and what muxes and agents know of it.
 //
-// Sorted arrays of pointers by key: lookup is O(log n), a put moves up to n pointers, iteration is in key order, which
+// Sorted arrays of pointers by key: lookup is O(log n), a put moves one page of pointers, iteration is in key order, which
 // makes snapshots deterministic. Objects are immutable once put; a put replaces.
 // Threads: one owner. Pointers given out stay valid until the object is replaced or removed.
 #pragma once
@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
+#include "common/base/paged_array.h"
 #include "common/model/objects/object.h"
 
 // A mark with its key.
@@ -17,11 +18,7 @@ struct store_mark {
 	struct mark_info info;
 };
 
-struct store_array {
-	uint32_t n;
-	uint32_t capacity;
-	void **items;
-};
+struct store_epoch;
 
 struct store {
 	bool has_cluster;
@@ -33,29 +30,46 @@ struct store {
 	uint64_t version; // of the state as a whole: that of the last applied change
 	uint32_t
 		schema; // of the managers' state: by which rules they judge it (common/model/schema.h); muxes and agents do not know
-	struct store_array vips; // struct vip_config *
-	struct store_array muxes; // struct node_info *
-	struct store_array hosts; // struct node_info *
-	struct store_array dips; // struct dip_info *: those that are attached
-	struct store_array stopped; // and the addresses of stopped VMs, which muxes and agents are not sent
-	struct store_array histories; // struct vip_history *
-	struct store_array drains; // struct store_mark *, as the following ones
-	struct store_array unhealthy;
-	struct store_array gone_hosts;
-	struct store_array mux_drains;
-	struct store_array diverted_vips;
-	struct store_array blackholed_vips;
-	struct store_array bindings;
-	struct store_array managers; // struct manager_info *
-	struct store_array groups; // struct security_group *
-	struct store_array policies; // struct dip_policy *
-	struct store_array grants; // struct grant *
-	struct store_array standings; // struct standing *
-	struct store_array quotas; // struct quota *
+	struct paged_array vips; // struct vip_config *
+	struct paged_array muxes; // struct node_info *
+	struct paged_array hosts; // struct node_info *
+	struct paged_array dips; // struct dip_info *: those that are attached
+	struct paged_array stopped; // and the addresses of stopped VMs, which muxes and agents are not sent
+	struct paged_array histories; // struct vip_history *
+	struct paged_array drains; // struct store_mark *, as the following ones
+	struct paged_array unhealthy;
+	struct paged_array gone_hosts;
+	struct paged_array mux_drains;
+	struct paged_array diverted_vips;
+	struct paged_array blackholed_vips;
+	struct paged_array bindings;
+	struct paged_array managers; // struct manager_info *
+	struct paged_array groups; // struct security_group *
+	struct paged_array policies; // struct dip_policy *
+	struct paged_array grants; // struct grant *
+	struct paged_array standings; // struct standing *
+	struct paged_array quotas; // struct quota *
+	bool is_view; // see store_freeze
+	struct store_epoch *epoch; // keeps the objects that views still read; NULL: there is no view
 };
 
 void store_init(struct store *s);
 void store_fini(struct store *s); // leaves an empty store
+
+// Makes a view: a read-only store that keeps today's objects while `s` changes or ends. Any thread may read it. The thread that owns `s`
+// ends it with store_fini. It costs a pointer for each object, and keeps the objects that are replaced meanwhile. ERR_NO_MEMORY.
+NODISCARD int store_freeze(const struct store *s, struct store *ret_view);
+
+static inline const void *store_at(const struct paged_array *objects, uint32_t i)
+{
+	return paged_array_at(objects, i);
+}
+
+// The objects of a kind of which there are many; of DIPs, the attached ones.
+const struct paged_array *store_objects(const struct store *s, enum object_kind kind);
+
+// The index of the first object of this array whose key is not below `key`.
+uint32_t store_seek(const struct paged_array *objects, const struct object_key *key);
 
 // Applies one change: puts a copy of the object, or removes it (removing what is absent is fine). The VIP of *c changes
 // its owner and c->vip becomes NULL (a history likewise). ERR_NO_MEMORY: nothing was changed.
@@ -152,38 +166,38 @@ const struct store_mark *store_lookup_mark(const struct store *s, const struct o
 
 static inline const struct vip_history *store_history(const struct store *s, uint32_t i)
 {
-	return s->histories.items[i];
+	return store_at(&s->histories, i);
 }
 
 // Of one of the arrays of marks.
-static inline const struct store_mark *store_mark_at(const struct store_array *marks, uint32_t i)
+static inline const struct store_mark *store_mark_at(const struct paged_array *marks, uint32_t i)
 {
-	return marks->items[i];
+	return store_at(marks, i);
 }
 
 static inline const struct vip_config *store_vip(const struct store *s, uint32_t i)
 {
-	return s->vips.items[i];
+	return store_at(&s->vips, i);
 }
 
 static inline const struct node_info *store_mux(const struct store *s, uint32_t i)
 {
-	return s->muxes.items[i];
+	return store_at(&s->muxes, i);
 }
 
 static inline const struct node_info *store_host(const struct store *s, uint32_t i)
 {
-	return s->hosts.items[i];
+	return store_at(&s->hosts, i);
 }
 
 static inline const struct manager_info *store_manager(const struct store *s, uint32_t i)
 {
-	return s->managers.items[i];
+	return store_at(&s->managers, i);
 }
 
 static inline const struct dip_info *store_dip(const struct store *s, uint32_t i)
 {
-	return s->dips.items[i];
+	return store_at(&s->dips, i);
 }
 
 // All addresses: the attached ones, then those of stopped VMs.
@@ -194,21 +208,30 @@ static inline uint32_t store_n_addresses(const struct store *s)
 
 static inline const struct dip_info *store_address(const struct store *s, uint32_t i)
 {
-	return i < s->dips.n ? s->dips.items[i] : s->stopped.items[i - s->dips.n];
+	return i < s->dips.n ? store_at(&s->dips, i) : store_at(&s->stopped, i - s->dips.n);
 }
 
 static inline const struct security_group *store_group(const struct store *s, uint32_t i)
 {
-	return s->groups.items[i];
+	return store_at(&s->groups, i);
 }
 
 static inline const struct dip_policy *store_policy(const struct store *s, uint32_t i)
 {
-	return s->policies.items[i];
+	return store_at(&s->policies, i);
 }
 
 // The object of this key as a change: a put of a copy, or a delete when there is none. ERR_NO_MEMORY.
 NODISCARD int store_get_change(const struct store *s, const struct object_key *key, struct change *ret_change);
+
+// A position among all objects, in the order of store_get_all. All 0 is the start.
+struct store_cursor {
+	uint32_t array;
+	uint32_t index;
+};
+
+// Gives the next object as a put, and false after the last. The change borrows what it points to: do not finish or alter it.
+bool store_walk(const struct store *s, struct store_cursor *cursor, struct change *ret_borrowed);
 
 // All objects, as puts (cluster, settings, keys, VIPs, muxes, hosts, DIPs, histories,
 // marks by kind, managers, groups, policies, grants, standings, quotas). ERR_NO_MEMORY leaves ret_list empty.

@@ -92,7 +92,7 @@ struct agent_endpoint {
 
 #define AGENT_ENDPOINT_USERS_MAX 0x7fffffu
 
-_Static_assert(LIMIT_VIPS *LIMIT_ENDPOINTS_PER_VIP <= AGENT_ENDPOINT_USERS_MAX,
+_Static_assert(LIMIT_VIPS_BEFORE_SCALE *LIMIT_ENDPOINTS_PER_VIP <= AGENT_ENDPOINT_USERS_MAX,
                "all endpoints may use one port of one DIP");
 
 // The same of an endpoint without connections (UDP, or IP_PROTO_ANY), whose server may speak first; or of one with a range of ports.

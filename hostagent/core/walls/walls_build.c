@@ -82,10 +82,10 @@ static void close_address(struct walls *w, const struct ip_addr *addr)
 	mark_networks(w, addr, 128);
 }
 
-static void close_nodes(struct walls *w, const struct store_array *nodes)
+static void close_nodes(struct walls *w, const struct paged_array *nodes)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = nodes->items[i];
+		const struct node_info *node = store_at(nodes, i);
 		close_address(w, &node->addr);
 		close_address(w, &node->addr6);
 	}

@@ -184,12 +184,17 @@ static enum status list_grants(struct cli *cli, const char *operand)
 	const enum status status = cli_get_trust(cli);
 	if (status != STATUS_DONE)
 		return status;
-	struct store_array *grants = &cli->state.grants; // nothing is looked up in it afterwards
+	const uint32_t n = cli->state.grants.n;
+	const void **grants = memory_array(n, sizeof *grants);
+	if (grants == NULL)
+		return cli_report(&(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
+	for (uint32_t i = 0; i < n; i++)
+		grants[i] = store_at(&cli->state.grants, i);
+	qsort(grants, n, sizeof *grants, compare_grants);
 	json_t *rows = json_array();
-	if (grants->n > 0)
-		qsort(grants->items, grants->n, sizeof *grants->items, compare_grants);
-	for (uint32_t i = 0; i < grants->n; i++)
-		json_array_append_new(rows, object_json_of_grant(grants->items[i]));
+	for (uint32_t i = 0; i < n; i++)
+		json_array_append_new(rows, object_json_of_grant(grants[i]));
+	memory_free(grants);
 	cli_print_rows(cli, "WHO TENANTS PREFIXES VIP-PREFIXES VERBS <MAX-DIPS", rows);
 	return STATUS_DONE;
 }
@@ -413,7 +418,7 @@ static enum status list_tenants(struct cli *cli, const char *operand)
 		return status;
 	json_t *by_name = json_object();
 	for (uint32_t i = 0; i < state->quotas.n; i++)
-		(void)row_of(by_name, state, ((const struct quota *)state->quotas.items[i])->tenant);
+		(void)row_of(by_name, state, ((const struct quota *)store_at(&state->quotas, i))->tenant);
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		struct quota_usage usage = { 0 };
 		quota_usage_add_vip(&usage, store_vip(state, i));

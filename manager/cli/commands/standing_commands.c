@@ -186,7 +186,7 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 		for (uint32_t i = 0; i < n; i++)
 			json_array_append_new(rows, make_row(&cli->state, &items[i]));
 		for (uint32_t i = 0; i < cli->state.standings.n; i++) {
-			const struct standing *s = cli->state.standings.items[i];
+			const struct standing *s = store_at(&cli->state.standings, i);
 			if (s->state != STANDING_ADMITTED)
 				json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "identity", identity_format(&s->who, who),
 				                                      "state", standing_state_name(s->state), "revoked",

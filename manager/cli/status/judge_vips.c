@@ -75,7 +75,7 @@ static int judge_vm(const struct store *state, const struct vip_config *vip, str
 }
 
 // What an operator has taken away is no fault; what managers did because of a flood is.
-static int judge_marks(const struct store_array *marks, const char *word, struct findings *f)
+static int judge_marks(const struct paged_array *marks, const char *word, struct findings *f)
 {
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < marks->n; i++) {

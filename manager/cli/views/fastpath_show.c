@@ -34,12 +34,11 @@ static uint64_t sum_of(const struct node_list *nodes, const char *name)
 static struct vip_view *find_view(const struct store *state, struct vip_view *views, const char *text)
 {
 	struct ip_addr vip;
-	bool found;
+	void *found;
 	if (ip_addr_parse(text, &vip, &(struct error){ 0 }) != 0)
 		return NULL;
-	uint32_t i =
-		sorted_find(&vip, state->vips.items, state->vips.n, sizeof *state->vips.items, ip_addr_compare_pointed, &found);
-	return found ? &views[i] : NULL;
+	uint32_t i = paged_array_find(&state->vips, &vip, ip_addr_compare_pointed, &found);
+	return found != NULL ? &views[i] : NULL;
 }
 
 static void take_counter(const struct store *state, struct vip_view *views, const struct counter *c)

@@ -220,16 +220,16 @@ static int collect_delta(const struct distribution *d, const struct cluster_stat
 
 static int append_nodes(const struct cluster_state *s, enum object_kind kind, struct change_list *list)
 {
-	const struct store_array *nodes = kind == OBJECT_MUX ? &s->store.muxes : &s->store.hosts;
+	const struct paged_array *nodes = kind == OBJECT_MUX ? &s->store.muxes : &s->store.hosts;
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		struct object_key key = object_key_of_name(kind, ((const struct node_info *)nodes->items[i])->name);
+		struct object_key key = object_key_of_name(kind, ((const struct node_info *)store_at(nodes, i))->name);
 		if (append_current(s, &key, list) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
 }
 
-static int append_marks(const struct cluster_state *s, const struct store_array *marks, struct change_list *list)
+static int append_marks(const struct cluster_state *s, const struct paged_array *marks, struct change_list *list)
 {
 	for (uint32_t i = 0; i < marks->n; i++)
 		if (append_current(s, &store_mark_at(marks, i)->key, list) != 0)
@@ -385,7 +385,7 @@ static int collect_snapshot(const struct distribution *d, const struct cluster_s
 	if (code == 0)
 		code = append_dips_elsewhere(d, s, list);
 	for (uint32_t i = 0; code == 0 && i < s->store.standings.n; i++) {
-		const struct object_key key = object_key_of(OBJECT_STANDING, s->store.standings.items[i]);
+		const struct object_key key = object_key_of(OBJECT_STANDING, store_at(&s->store.standings, i));
 		code = needs_standing(d, &key) ? append_current(s, &key, list) : 0;
 	}
 	return code;

@@ -34,23 +34,31 @@ static const struct ip_prefix *find_exemption(const struct store *store, const s
 	return NULL;
 }
 
-static int compare_end(const void *prefix, const void *item)
+// The DIPs up to `first`, and those of the prefix that follow it.
+struct dip_run {
+	const struct ip_addr *first;
+	const struct ip_prefix *prefix;
+};
+
+static int compare_end(const void *key, const void *item)
 {
-	return ip_prefix_contains(prefix, &(*(const struct dip_info *const *)item)->dip) ? 1 : -1;
+	const struct dip_run *run = key;
+	const struct ip_addr *dip = &(*(const struct dip_info *const *)item)->dip;
+	return ip_addr_compare(dip, run->first) <= 0 || ip_prefix_contains(run->prefix, dip) ? 1 : -1;
 }
 
 // Which families have DIPs that snat.never does not cover. One search skips all DIPs of a prefix.
 static void find_uncovered(const struct store *store, bool ret_has[2])
 {
 	const struct ip_prefix families[2] = { { .addr = ip_addr_from_v4(0) }, { .bits = 0 } };
-	bool ignored;
+	void *ignored;
 	ret_has[0] = ret_has[1] = false;
 	for (uint32_t i = 0; i < store->dips.n;) {
-		const struct ip_addr *dip = &store_dip(store, i++)->dip;
+		const struct ip_addr *dip = &store_dip(store, i)->dip;
 		const struct ip_prefix *exemption = find_exemption(store, dip);
 		ret_has[!ip_addr_is_v4(dip)] |= exemption == NULL;
-		i += sorted_find(exemption != NULL ? exemption : &families[!ip_addr_is_v4(dip)], store->dips.items + i,
-		                 store->dips.n - i, sizeof *store->dips.items, compare_end, &ignored);
+		const struct dip_run run = { dip, exemption != NULL ? exemption : &families[!ip_addr_is_v4(dip)] };
+		i = paged_array_find(&store->dips, &run, compare_end, &ignored);
 	}
 }
 

@@ -300,7 +300,7 @@ static bool is_confirmed(const struct health_view *v, const struct health_host *
 static int append_unconfirmed(const struct health_view *v, const struct cluster_state *s, const struct health_host *h,
                               const struct ip_addr *dip, uint32_t most, struct change_list *changes)
 {
-	const struct store_array *marks = &s->store.unhealthy;
+	const struct paged_array *marks = &s->store.unhealthy;
 	for (uint32_t i = marks_first_of_dip(&s->store, dip); i < marks->n && changes->n < most; i++) {
 		const struct object_key *key = &store_mark_at(marks, i)->key;
 		if (!ip_addr_equal(&key->addr, dip))

@@ -188,7 +188,7 @@ static uint32_t choose_away_s(const struct overload_ladder *l, const struct ip_a
 	return first_s;
 }
 
-static int append_returns(struct overload_ladder *l, const struct store_array *marks, uint64_t now_ms,
+static int append_returns(struct overload_ladder *l, const struct paged_array *marks, uint64_t now_ms,
                           struct change_list *changes)
 {
 	for (uint32_t i = 0; i < marks->n; i++) {

@@ -14,10 +14,10 @@ static int refuse_inside(const struct cluster_state *s, const struct ip_prefix *
 	                 ip_prefix_format(prefix, text), ip_addr_format(addr, other), what);
 }
 
-static const struct ip_addr *find_node_inside(const struct store_array *nodes, const struct ip_prefix *prefix)
+static const struct ip_addr *find_node_inside(const struct paged_array *nodes, const struct ip_prefix *prefix)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = nodes->items[i];
+		const struct node_info *node = store_at(nodes, i);
 		const struct ip_addr *addrs[] = { &node->addr, &node->addr6, &node->outside.addrs[1] };
 		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
 			if (ip_prefix_contains(prefix, addrs[k]))

@@ -232,7 +232,7 @@ static bool is_granted_away(const struct store *store, const struct pair *pair, 
 	if (grant_has_dip(g, &pair->dip) && grant_has_tenant(g, pair->vip->tenant))
 		return false;
 	for (uint32_t i = 0; i < store->grants.n; i++) {
-		g = store->grants.items[i];
+		g = store_at(&store->grants, i);
 		if (g->who.role != IDENTITY_TENANT || !grant_has_dip(g, &pair->dip))
 			continue;
 		if (grant_has_tenant(g, pair->vip->tenant))

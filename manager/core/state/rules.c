@@ -29,11 +29,11 @@ static int refuse_in_use(const struct ip_addr *addr, const char *field, struct e
 }
 
 // A mux or host other than the one of this kind and name that has the address.
-static const struct node_info *find_node_with_addr(const struct store_array *nodes, const struct ip_addr *addr,
+static const struct node_info *find_node_with_addr(const struct paged_array *nodes, const struct ip_addr *addr,
                                                    const char *except)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = nodes->items[i];
+		const struct node_info *node = store_at(nodes, i);
 		bool has_it = ip_addr_equal(&node->addr, addr) || ip_addr_equal(&node->addr6, addr) ||
 		              outside_has_addr(&node->outside, addr);
 		if (has_it && (except == NULL || strcmp(node->name, except) != 0))
@@ -332,7 +332,7 @@ static int check_outside(const struct cluster_state *s, struct change *c, struct
 static int check_node_put(const struct cluster_state *s, struct change *c, const char *what, struct error *err)
 {
 	bool is_mux = c->key.kind == OBJECT_MUX;
-	const struct store_array *nodes = is_mux ? &s->store.muxes : &s->store.hosts;
+	const struct paged_array *nodes = is_mux ? &s->store.muxes : &s->store.hosts;
 	bool is_new =
 		(is_mux ? store_lookup_mux(&s->store, c->node.name) : store_lookup_host(&s->store, c->node.name)) == NULL;
 	if (!text_is_name(c->node.name))

@@ -5,16 +5,16 @@
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 
-static int check_room(const struct store_array *a, bool is_new, uint32_t limit, const char *what, struct error *err)
+static int check_room(const struct paged_array *a, bool is_new, uint32_t limit, const char *what, struct error *err)
 {
 	return is_new && a->n >= limit
 	           ? error_set(err, ERR_LIMIT, "the cluster holds %u %s already, which is the limit", limit, what)
 	           : 0;
 }
 
-static bool has_id(const struct store_array *a, const struct ip_addr *id)
+static bool has_id(const struct paged_array *a, const struct ip_addr *id)
 {
-	return sorted_lookup(id, a->items, a->n, sizeof *a->items, ip_addr_compare_pointed) != NULL;
+	return paged_array_lookup(a, id, ip_addr_compare_pointed) != NULL;
 }
 
 static int check_grant(const struct store *s, const struct change *c, struct error *err)
@@ -99,10 +99,9 @@ static int compare_tenant(const void *tenant, const void *item)
 // NULL: the tenant has no quota.
 static struct quota_usage *usage_of(const struct store *s, struct quota_usage *all, const char *tenant)
 {
-	bool is_there;
-	const uint32_t i =
-		sorted_find(tenant, s->quotas.items, s->quotas.n, sizeof *s->quotas.items, compare_tenant, &is_there);
-	return is_there ? &all[i] : NULL;
+	void *quota;
+	const uint32_t i = paged_array_find(&s->quotas, tenant, compare_tenant, &quota);
+	return quota != NULL ? &all[i] : NULL;
 }
 
 struct quota_usage *trust_rules_usage(const struct store *s)
@@ -138,7 +137,7 @@ int trust_rules_check_usage(const struct store *s, const struct quota_usage *bef
 	struct quota_usage *after = trust_rules_usage(s);
 	int code = after == NULL ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
 	for (uint32_t i = 0; after != NULL && i < s->quotas.n; i++) {
-		const struct quota *q = s->quotas.items[i];
+		const struct quota *q = store_at(&s->quotas, i);
 		for (enum quota_kind k = 0; code == 0 && k < QUOTA_KINDS; k++)
 			if (q->most[k] != 0 && after[i].n[k] > q->most[k] && after[i].n[k] > before[i].n[k])
 				code = error_set(err, ERR_LIMIT, "tenant \"%s\" would have %llu %s, and its quota is %u%s", q->tenant,

@@ -248,7 +248,7 @@ void health_service_on_applied(struct server *s, const struct change_list *chang
 
 static uint32_t count_gone(const struct server *s, enum host_silence silence)
 {
-	const struct store_array *gone = &s->machine.state.store.gone_hosts;
+	const struct paged_array *gone = &s->machine.state.store.gone_hosts;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < gone->n; i++)
 		n += store_mark_at(gone, i)->info.silence >= silence;

@@ -113,10 +113,10 @@ static uint32_t count_nodes(const struct store *store, enum node_role role)
 }
 
 // Lists the nodes that are asked for; until they answer they count as unreachable, and a mux that is not connected as down.
-static void list_nodes(struct nodes_query *q, const struct store_array *nodes, enum node_role role, const char *name)
+static void list_nodes(struct nodes_query *q, const struct paged_array *nodes, enum node_role role, const char *name)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = nodes->items[i];
+		const struct node_info *node = store_at(nodes, i);
 		if (name[0] != '\0' && strcmp(node->name, name) != 0)
 			continue;
 		struct node_status *status = &q->items[q->n++];

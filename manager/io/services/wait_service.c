@@ -26,10 +26,10 @@ static void add_laggard(struct wait_reply *r, enum node_role role, const char *n
 	(void)text_copy(l->name, sizeof l->name, name);
 }
 
-static void add_away(const struct server *s, const struct store_array *nodes, enum node_role role, struct wait_reply *r)
+static void add_away(const struct server *s, const struct paged_array *nodes, enum node_role role, struct wait_reply *r)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = nodes->items[i];
+		const struct node_info *node = store_at(nodes, i);
 		if (roster_lookup(&s->roster, role, node->name) == NULL)
 			add_laggard(r, role, node->name, 0, false);
 	}

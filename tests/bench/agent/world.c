@@ -134,7 +134,7 @@ static void put_groups(struct bench_world *w)
 		const uint16_t port = (uint16_t)((is_in ? 8080 : 443) + n_behind);
 		const struct ip_prefix prefix = { addr_of(w, be32_from((is_in ? 0x64400000u : 0x08000000u) + (n_behind << 8))),
 			                              (uint8_t)((w->is_ip6 ? 96 : 0) + (n_behind == 0 ? 16 : 24)) };
-		test_add_rule(w->store.groups.items[i * 5 / w->n_rules],
+		test_add_rule(paged_array_at(&w->store.groups, i * 5 / w->n_rules),
 		              (struct group_rule){ .direction = is_in ? RULE_IN : RULE_OUT,
 		                                   .traffic = { { prefix, true }, TRAFFIC_TCP, port, port } });
 	}
