@@ -1,7 +1,10 @@
 #include "common/wire/changes.h"
 
+#include <string.h>
+
 #include "common/base/memory.h"
 #include "common/model/schema.h"
+#include "common/wire/pb_model.h"
 #include "common/wire/pb_unknown.h"
 #include "common/wire/pb_unpack.h"
 #include "common/wire/records.h"
@@ -74,7 +77,7 @@ static int decode_snapshot(const Ananta__Snapshot *pb, struct state_snapshot *sn
 
 // A message cut between its fields is several messages: so the structs of a large state are never in memory all at once, which is what takes
 // the time.
-enum { CHECK_BYTES = 65536 };
+enum { CHECK_BYTES = 4096 };
 
 static size_t piece_bytes(const uint8_t *bytes, size_t n)
 {
@@ -141,6 +144,179 @@ int snapshot_decode(const uint8_t *bytes, size_t n, struct state_snapshot *ret_s
 	*ret_snapshot = snapshot;
 	return 0;
 }
+
+// ---- a few objects at a time ----
+
+enum { OBJECTS_FIELD = 3, BATCH_OBJECTS = 64 };
+
+struct output {
+	uint8_t *bytes;
+	size_t n;
+	size_t capacity;
+};
+
+// Returns the place of n more bytes. NULL: out of memory.
+static uint8_t *extend(struct output *out, size_t n)
+{
+	if (out->n + n >= out->capacity) {
+		const size_t capacity = 2 * (out->n + n) + 1;
+		uint8_t *bytes = memory_resize(out->bytes, capacity, 1);
+		if (bytes == NULL)
+			return NULL;
+		out->bytes = bytes;
+		out->capacity = capacity;
+	}
+	out->n += n;
+	return out->bytes + out->n - n;
+}
+
+static int append_bytes(struct output *out, const uint8_t *bytes, size_t n)
+{
+	uint8_t *at = extend(out, n);
+	if (at == NULL)
+		return ERR_NO_MEMORY;
+	memcpy(at, bytes, n);
+	return 0;
+}
+
+// The number of the field that the bytes begin with, and its length. What is no field counts as number 0, up to the end.
+static uint64_t next_field(const uint8_t *bytes, size_t n, size_t *ret_n)
+{
+	const size_t n_field = pb_field_bytes(bytes, n);
+	uint64_t key = 0;
+	for (size_t i = 0; i < n_field && (i == 0 || bytes[i - 1] >= 0x80); i++)
+		key |= (uint64_t)(bytes[i] & 0x7f) << 7 * i;
+	*ret_n = n_field != 0 ? n_field : n;
+	return key >> 3;
+}
+
+static int append_batch(struct output *out, const struct change_list *batch)
+{
+	struct arena a;
+	Ananta__Snapshot pb = ANANTA__SNAPSHOT__INIT;
+	arena_init(&a);
+	pb.n_objects = batch->n;
+	pb.objects = pb_from_changes(&a, batch);
+	uint8_t *at = pb.objects != NULL ? extend(out, ananta__snapshot__get_packed_size(&pb)) : NULL;
+	if (at != NULL)
+		ananta__snapshot__pack(&pb, at);
+	arena_fini(&a);
+	return at != NULL ? 0 : ERR_NO_MEMORY;
+}
+
+static int append_objects(struct output *out, const struct store *store)
+{
+	struct store_cursor cursor = { 0 };
+	struct change_list batch = { .n = BATCH_OBJECTS, .items = memory_array(BATCH_OBJECTS, sizeof *batch.items) };
+	int code = batch.items != NULL ? 0 : ERR_NO_MEMORY;
+	while (code == 0 && batch.n == BATCH_OBJECTS) {
+		batch.n = 0;
+		while (batch.n < BATCH_OBJECTS && store_walk(store, &cursor, &batch.items[batch.n]))
+			batch.n++;
+		code = append_batch(out, &batch);
+	}
+	memory_free(batch.items);
+	return code;
+}
+
+// Fields stand in the order of their numbers, since replicas of different versions compare digests of these bytes.
+int snapshot_encode_store(const struct store *objects, const struct state_snapshot *rest, uint8_t **ret_bytes,
+                          size_t *ret_n)
+{
+	struct state_snapshot others = *rest;
+	struct output out = { 0 };
+	uint8_t *bytes;
+	size_t n;
+	size_t n_head = 0;
+	others.objects = (struct change_list){ 0 };
+	if (snapshot_encode(&others, &bytes, &n) != 0)
+		return ERR_NO_MEMORY;
+	for (size_t n_field; n_head < n && next_field(bytes + n_head, n - n_head, &n_field) < OBJECTS_FIELD;)
+		n_head += n_field;
+	const bool ok = append_bytes(&out, bytes, n_head) == 0 && append_objects(&out, objects) == 0 &&
+	                append_bytes(&out, bytes + n_head, n - n_head) == 0;
+	memory_free(bytes);
+	if (!ok) {
+		memory_free(out.bytes);
+		return ERR_NO_MEMORY;
+	}
+	*ret_bytes = out.bytes;
+	*ret_n = out.n;
+	return 0;
+}
+
+int snapshot_decode_rest(const uint8_t *bytes, size_t n, struct state_snapshot *ret_rest, struct error *err)
+{
+	struct output rest = { 0 };
+	int code = 0;
+	for (size_t at = 0, n_field; code == 0 && at < n; at += n_field)
+		if (next_field(bytes + at, n - at, &n_field) != OBJECTS_FIELD)
+			code = append_bytes(&rest, bytes + at, n_field);
+	code =
+		code == 0 ? snapshot_decode(rest.bytes, rest.n, ret_rest, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+	memory_free(rest.bytes);
+	return code;
+}
+
+static int take_batch(const uint8_t *bytes, size_t n, snapshot_take_fn take, void *user, struct error *err)
+{
+	struct arena a;
+	struct change_list batch = { 0 };
+	arena_init(&a);
+	const Ananta__Snapshot *pb = pb_unpack(&a, &ananta__snapshot__descriptor, "a snapshot", bytes, n, err);
+	int code = pb == NULL ? err->code : pb_to_changes(pb->objects, pb->n_objects, &batch, err);
+	arena_fini(&a);
+	for (uint32_t i = 0; code == 0 && take != NULL && i < batch.n; i++)
+		if (take(&batch.items[i], user) != 0)
+			code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	change_list_fini(&batch);
+	return code;
+}
+
+int snapshot_decode_objects(const uint8_t *bytes, size_t n, snapshot_take_fn take, void *user, struct error *err)
+{
+	struct error why = { 0 };
+	int code = 0;
+	for (size_t at = 0, n_field = 0; code == 0 && at < n;) {
+		const size_t first = at;
+		for (int i = 0; i < BATCH_OBJECTS && at < n && next_field(bytes + at, n - at, &n_field) == OBJECTS_FIELD; i++)
+			at += n_field;
+		if (at == first)
+			at += n_field;
+		else
+			code = take_batch(bytes + first, at - first, take, user, &why);
+	}
+	if (code != 0 && err != NULL)
+		*err = why;
+	return code;
+}
+
+static int put_object(struct change *c, void *store)
+{
+	return store_apply(store, c);
+}
+
+int snapshot_decode_store(const uint8_t *bytes, size_t n, struct store *ret_store, struct state_snapshot *ret_rest,
+                          struct error *err)
+{
+	struct state_snapshot rest = { 0 };
+	struct store store;
+	store_init(&store);
+	int code = snapshot_decode_rest(bytes, n, &rest, err);
+	if (code == 0)
+		code = snapshot_decode_objects(bytes, n, put_object, &store, err);
+	if (code != 0) {
+		state_snapshot_fini(&rest);
+		store_fini(&store);
+		return code;
+	}
+	store.version = rest.version;
+	*ret_store = store;
+	*ret_rest = rest;
+	return 0;
+}
+
+// ---- sizes ----
 
 static size_t history_bytes(const struct vip_history *h)
 {

@@ -6,6 +6,7 @@
 
 #include "common/base/error.h"
 #include "common/model/objects/command.h"
+#include "common/model/objects/store.h"
 
 #define SNAPSHOT_FORMAT 1
 
@@ -19,6 +20,24 @@ NODISCARD int snapshot_encode(const struct state_snapshot *snapshot, uint8_t **r
 
 // ERR_VERSION for a format of a newer program.
 NODISCARD int snapshot_decode(const uint8_t *bytes, size_t n, struct state_snapshot *ret_snapshot, struct error *err);
+
+// The following make and read the same bytes without a list of all objects, which takes several times the memory of a store.
+
+// `objects` may be a view. rest->objects is ignored.
+NODISCARD int snapshot_encode_store(const struct store *objects, const struct state_snapshot *rest, uint8_t **ret_bytes,
+                                    size_t *ret_n);
+
+// Decodes everything but the objects.
+NODISCARD int snapshot_decode_rest(const uint8_t *bytes, size_t n, struct state_snapshot *ret_rest, struct error *err);
+
+// Decodes the objects, in their order. `take` may move out what a change owns, and fails only for want of memory; NULL drops them.
+typedef int (*snapshot_take_fn)(struct change *c, void *user);
+NODISCARD int snapshot_decode_objects(const uint8_t *bytes, size_t n, snapshot_take_fn take, void *user,
+                                      struct error *err);
+
+// Does both, and puts the objects and their version into a new store.
+NODISCARD int snapshot_decode_store(const uint8_t *bytes, size_t n, struct store *ret_store,
+                                    struct state_snapshot *ret_rest, struct error *err);
 
 // Could snapshot_decode read it? Of bytes that snapshot_encode has made, here or in another program: in a third of the time, and next to no
 // memory. *ret_schema: that which it says, also when objects of it cannot be read. ERR_MALFORMED, ERR_VERSION, ERR_NO_MEMORY.

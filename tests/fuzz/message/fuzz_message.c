@@ -218,7 +218,15 @@ static void try_message(const uint8_t *data, size_t size)
 static void try_backup(const uint8_t *data, size_t size)
 {
 	struct state_snapshot snapshot;
-	if (snapshot_decode(data, size, &snapshot, NULL) != 0)
+	struct store store;
+	const bool is_readable = snapshot_decode_store(data, size, &store, &snapshot, NULL) == 0;
+	if (is_readable) {
+		CHECK(snapshot.objects.n == 0);
+		state_snapshot_fini(&snapshot);
+		store_fini(&store);
+	}
+	CHECK(is_readable == (snapshot_decode(data, size, &snapshot, NULL) == 0));
+	if (!is_readable)
 		return;
 	bool is_empty = snapshot.objects.n == 0;
 	state_snapshot_fini(&snapshot);

@@ -42,6 +42,14 @@ static uint64_t digest_of(const struct cluster_state *s)
 	ck_assert_int_eq(snapshot_encode(&all, &bytes, &n), 0);
 	const uint64_t digest = hash_bytes(bytes, n, 0); // as manager/io/services/backup_service.c says it
 	state_snapshot_fini(&all);
+	struct store store;
+	ck_assert_int_eq(snapshot_decode_store(bytes, n, &store, &all, NULL), 0);
+	ck_assert(store_equal(&store, &s->store));
+	memory_free(bytes);
+	ck_assert_int_eq(snapshot_encode_store(&store, &all, &bytes, &n), 0);
+	ck_assert_uint_eq(hash_bytes(bytes, n, 0), digest);
+	store_fini(&store);
+	state_snapshot_fini(&all);
 	memory_free(bytes);
 	return digest;
 }
