@@ -374,6 +374,10 @@ static const struct field settings_fields[] = {
 	  .otherwise = "`default`: keyed, but plain in a cluster that began before schema 4",
 	  .text = "`keyed`: no client can choose IPv6 addresses that meet at one DIP; changes only while there is no IPv6 "
 	          "VIP" },
+	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, host_prefixes), .most = LIMIT_HOST_PREFIXES, .unit = "prefix",
+	  .record = &prefix_record, .group = "hosts", .example = "[\"10.0.0.0/24\"]", .since = "0.3.0",
+	  .text = "networks that hold only hosts, muxes and routers; agents are not told of each host in them",
+	  .otherwise = "none" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };
