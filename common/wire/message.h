@@ -15,6 +15,7 @@
 #include "common/model/counters/counter.h"
 #include "common/model/objects/health.h"
 #include "common/model/objects/host_path.h"
+#include "common/model/objects/query.h"
 #include "common/model/bgp_session.h"
 #include "common/model/load.h"
 #include "common/model/fencing_token.h"
@@ -109,6 +110,38 @@ struct dip_status {
 	struct dip_snat snat; // all 0 when it has none
 };
 
+// How much of a status is wanted. Programs up to 0.2.0 always send all of it.
+enum status_detail {
+	DETAIL_FULL,
+	DETAIL_NONZERO, // without the counters that are 0
+	DETAIL_BRIEF, // what `anantactl status` judges (common/io/status_report.h)
+};
+
+// Nodes are listed by role, then by name.
+struct node_key {
+	enum node_role role;
+	char name[NAME_BYTES];
+};
+
+// The DIPs that are attached on a host, as far as the reader sees them.
+struct host_census {
+	bool is_known;
+	uint32_t n_attached;
+	uint32_t n_with_block; // of ports of the host's outside address
+	uint32_t n_without_block; // although it has one of their family
+};
+
+struct nodes_request {
+	enum node_role role;
+	char name[NAME_BYTES]; // "": all
+	char interface[NAME_BYTES]; // as of STATUS_REQUEST, for hosts
+	enum status_detail detail;
+	uint32_t n_only; // 0: all
+	struct node_key *only;
+	bool is_paged; // the answer may end early, and then says where the next page begins
+	struct node_key from;
+};
+
 struct node_status {
 	char name[NAME_BYTES];
 	enum node_role role;
@@ -135,6 +168,11 @@ struct node_status {
 	char interface[NAME_BYTES]; // that a host was asked for; not sent
 	char refusal[CAUSE_BYTES]; // why no VM may be attached to that; "": one may, or it was not asked
 	char move_obstacle[EVENT_CAUSE_BYTES]; // why the VM that is expected there cannot move yet; "": it can
+	enum status_detail detail; // that was asked for; not sent
+	bool is_report; // the host sends another one when this one no longer holds
+	uint32_t
+		n_alike; // from the leader, with DETAIL_BRIEF: so many further hosts are as well as this one, and are left out
+	struct host_census census; // from the leader, but not with DETAIL_BRIEF
 };
 
 #define SUBSCRIBE_GATEWAYS_MAX 16
@@ -162,6 +200,7 @@ struct update {
 	uint64_t lease_version; // the leases are then those of this version
 	bool replaces_leases; // `leases` are all; else they are those that changed
 	struct lease_list leases; // those that have ended say so
+	struct query_page page; // of the answer to a query
 };
 
 static inline bool update_is_snapshot(const struct update *u)
@@ -295,17 +334,18 @@ struct message {
 			struct ip_addr *dips; // that it has, or is to have
 			bool wants_trust; // the objects of object_is_of_trust, too
 			bool wants_owners; // bindings and the addresses of stopped VMs, too: 0.2.0 does not know them
+			struct query query; // if it has a kind: in place of all the above
 		} state_request;
+		struct nodes_request nodes_request;
 		struct {
-			enum node_role role;
-			char name[NAME_BYTES]; // "": all
-			char interface[NAME_BYTES]; // as of STATUS_REQUEST, for hosts
-		} nodes_request;
-		char interface[NAME_BYTES]; // STATUS_REQUEST: may a VM be attached to it? "": that is not asked
+			char interface[NAME_BYTES]; // STATUS_REQUEST: may a VM be attached to it? "": that is not asked
+			enum status_detail detail;
+		};
 		struct {
 			uint32_t n;
 			struct node_status *items;
 			bool more; // another reply to the same request follows
+			struct node_key next; // where the next page begins; ROLE_NONE: there is none
 		} nodes;
 		struct cluster_reply cluster;
 		bool is_fenced; // FENCE

@@ -447,6 +447,17 @@ ROWS(refusal) = {
 };
 RECORD_OF(refusal, "a refusal");
 
+ROWS(node_key) = { { ROLE(node_key) }, { TEXT(node_key, name) } };
+RECORD_OF(node_key, "a node");
+
+ROWS(host_census) = {
+	{ FLAG(host_census, is_known) },
+	{ NUMBER(host_census, n_attached) },
+	{ NUMBER(host_census, n_with_block) },
+	{ NUMBER(host_census, n_without_block) },
+};
+RECORD_OF(host_census, "a census");
+
 ROWS(status) = {
 	{ TEXT(node_status, name) },
 	{ ROLE(node_status) },
@@ -464,6 +475,9 @@ ROWS(status) = {
 	{ TEXT(node_status, move_obstacle) },
 	{ LIST(FIELD_LIST, node_status, groups), .most = GROUPS_REPORTED_MAX, .record = &group_refusals_record },
 	{ LIST(FIELD_LIST, node_status, refused), .most = REFUSALS_KEPT, .record = &refusal_record },
+	{ FLAG(node_status, is_report) },
+	{ NUMBER(node_status, n_alike) },
+	{ BLOCK(host_census, node_status, census) },
 };
 RECORD_OF(status, "the status of a node");
 
@@ -484,6 +498,35 @@ RECORD_OF(health, "a report of probes");
 
 #define MESSAGE(name, field) .type = FIELD_NUMBER, AS(name, message, field)
 
+ROWS(query_cursor) = { { ADDR_OR_NONE(query_cursor, addr) }, { TEXT(query_cursor, name) } };
+RECORD_OF(query_cursor, "a cursor");
+
+ROWS(query) = {
+	{ NUMBER(query, kind) },
+	{ NUMBER(query, by) },
+	{ NUMBER(query, with) },
+	{ NUMBER(query, limit) },
+	{ LIST(FIELD_ADDRS, query, addrs), .most = QUERY_ADDRS_MAX, .is_closed = true },
+	{ TEXT(query, name) },
+	{ BLOCK(query_cursor, query, from) },
+};
+RECORD_OF(query, "a query");
+
+ROWS(query_totals) = {
+	{ FLAG(query_totals, is_known) },
+	{ NUMBER(query_totals, n_vips) },
+	{ NUMBER(query_totals, n_attached) },
+	{ NUMBER(query_totals, n_stopped) },
+};
+RECORD_OF(query_totals, "the totals");
+
+ROWS(query_page) = {
+	{ FLAG(query_page, is_selected) },           { FLAG(query_page, has_next) },
+	{ BLOCK(query_cursor, query_page, next) },   { NUMBER(query_page, n_found) },
+	{ BLOCK(query_totals, query_page, totals) },
+};
+RECORD_OF(query_page, "a page");
+
 ROWS(update) = {
 	{ NUMBER(update, from_version) },
 	{ NUMBER(update, to_version) },
@@ -492,6 +535,7 @@ ROWS(update) = {
 	{ NUMBER(update, lease_version) },
 	{ FLAG(update, replaces_leases) },
 	{ OWN(leases, "leases", update, leases) },
+	{ BLOCK(query_page, update, page) },
 };
 RECORD_OF(update, "a update");
 
@@ -568,6 +612,7 @@ ROWS(nodes_reply) = {
 	{ LIST_AT("nodes", FIELD_LIST, message, nodes.n, nodes.items), .most = 20000, .is_closed = true,
 	  .record = &status_record },
 	{ MESSAGE("more", nodes.more) },
+	{ .type = FIELD_BLOCK, AS("next", message, nodes.next), .record = &node_key_record },
 };
 RECORD_OF(nodes_reply, "a nodes reply");
 
@@ -604,6 +649,11 @@ ROWS(nodes_request) = {
 	{ MESSAGE("role", nodes_request.role), 0, ROLE_AGENT, ROLE_NONE },
 	{ .type = FIELD_TEXT, AS("name", message, nodes_request.name) },
 	{ .type = FIELD_TEXT, AS("interface", message, nodes_request.interface) },
+	{ MESSAGE("detail", nodes_request.detail), 0, DETAIL_BRIEF, DETAIL_FULL },
+	{ LIST_AT("only", FIELD_LIST, message, nodes_request.n_only, nodes_request.only), .most = LIMIT_HOSTS,
+	  .is_closed = true, .record = &node_key_record },
+	{ MESSAGE("is_paged", nodes_request.is_paged) },
+	{ .type = FIELD_BLOCK, AS("from", message, nodes_request.from), .record = &node_key_record },
 };
 RECORD_OF(nodes_request, "a nodes request");
 
@@ -612,10 +662,12 @@ ROWS(state_request) = {
 	{ LIST_AT("dips", FIELD_ADDRS, message, state_request.n_dips, state_request.dips), .most = LIMIT_DIPS_PER_VIP },
 	{ MESSAGE("wants_trust", state_request.wants_trust) },
 	{ MESSAGE("wants_owners", state_request.wants_owners) },
+	{ .type = FIELD_BLOCK, AS("query", message, state_request.query), .record = &query_record },
 };
 RECORD_OF(state_request, "a state request");
 
-ROWS(status_request) = { { .type = FIELD_TEXT, AS("interface", message, interface) } };
+ROWS(status_request) = { { .type = FIELD_TEXT, AS("interface", message, interface) },
+	                     { MESSAGE("detail", detail), 0, DETAIL_BRIEF, DETAIL_FULL } };
 RECORD_OF(status_request, "a status request");
 
 ROWS(ack) = { { MESSAGE("version", ack.version) }, { MESSAGE("lease_version", ack.lease_version) } };

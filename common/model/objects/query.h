@@ -1,0 +1,86 @@
+// A question about some objects of the state: a kind, a selector, and what is to come with each object. The answer comes in pages, in the
+// order of keys. manager/core/query/query_answer.h makes them; docs/internals/queries.md has the rules.
+#pragma once
+
+#include "common/model/objects/object.h"
+
+#define QUERY_ADDRS_MAX 4096 // of one request
+
+enum query_selector {
+	QUERY_ALL,
+	QUERY_KEY, // `addrs` or `name`. An address also finds the VIP whose prefix has it, and the DIP whose via it is
+	QUERY_PREFIX, // the key, as text, begins with `name`
+	QUERY_TENANT, // the VIPs, groups or DIPs of the tenant `name`
+	QUERY_DIP, // the VIPs that hold addrs[0]
+	QUERY_HOST, // the DIPs that involve the host `name` (dip_info_involves)
+	QUERY_VM, // the attached DIPs of VMs called `name`
+	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
+	QUERY_OUTSIDE, // the host whose outside address is addrs[0]
+	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound); the hosts that are gone, each with a DIP that is routed by it
+};
+
+// An object's marks always come with it.
+enum {
+	WITH_HISTORY = 1, // of a VIP
+	WITH_DIPS = 2,
+	WITH_POLICY = 4, // of a DIP, also of one that comes with a VIP
+	WITH_GROUPS = 8,
+	WITH_HOST = 16,
+};
+
+// The key at which a page begins. All 0: at the first one.
+struct query_cursor {
+	struct ip_addr addr;
+	char name[NAME_BYTES];
+};
+
+struct query {
+	uint32_t
+		kind; // enum object_kind. The cluster, its settings and its keys come with each first page, and alone for OBJECT_CLUSTER
+	uint32_t by; // enum query_selector
+	uint32_t with;
+	uint32_t limit; // so many objects of the kind are enough; 0: all
+	uint32_t n_addrs;
+	struct ip_addr *addrs; // a message owns them; elsewhere they are borrowed
+	char name[NAME_BYTES];
+	struct query_cursor from;
+};
+
+struct query_totals {
+	bool is_known; // false for a reader who sees only some of the DIPs
+	uint32_t n_vips;
+	uint32_t n_attached;
+	uint32_t n_stopped;
+};
+
+struct query_page {
+	bool is_selected; // false: the leader knows no queries, and has sent all objects
+	bool has_next;
+	struct query_cursor next;
+	uint32_t n_found; // objects of the kind
+	struct query_totals totals; // of the cluster; only for QUERY_TROUBLE
+};
+
+static inline struct query query_all(enum object_kind kind, uint32_t with)
+{
+	return (struct query){ .kind = kind, .with = with };
+}
+
+static inline struct query query_addr(enum object_kind kind, enum query_selector by, const struct ip_addr *addr,
+                                      uint32_t with)
+{
+	return (
+		struct query){ .kind = kind, .by = by, .with = with, .n_addrs = 1, .addrs = (struct ip_addr *)(uintptr_t)addr };
+}
+
+// Text that can be no name and no part of an address finds nothing.
+static inline struct query query_name(enum object_kind kind, enum query_selector by, const char *name, uint32_t with)
+{
+	struct query q = { .kind = kind, .by = by, .with = with };
+	const char *end = name;
+	while (*end > ' ' && *end <= '~')
+		end++;
+	if (*end != '\0' || !text_copy(q.name, sizeof q.name, name))
+		(void)text_copy(q.name, sizeof q.name, "?");
+	return q;
+}
