@@ -83,20 +83,26 @@ ananta_library(manager_io SOURCES
   io/certificate_watch.c
   io/commands.c
   io/formation.c
-  io/gateways.c
   io/history_watch.c
   io/machine.c
   io/manager_poll.c
-  io/mux_events.c
+  io/nodes/gateways.c
+  io/nodes/mux_events.c
+  io/nodes/node.c
+  io/nodes/roster.c
+  io/nodes/seekers.c
+  io/nodes/subscriptions.c
+  io/nodes/trouble_events.c
+  io/peer.c
   io/permissions.c
   io/questions.c
   io/queues.c
   io/read_barriers.c
   io/refusals.c
   io/replies.c
-  io/roster.c
-  io/seekers.c
+  io/requests.c
   io/server.c
+  io/service.c
   io/services/backup_service.c
   io/services/capture_service.c
   io/services/event_service.c
@@ -114,8 +120,6 @@ ananta_library(manager_io SOURCES
   io/services/versions_query.c
   io/services/wait_service.c
   io/snat_stats.c
-  io/subscriptions.c
-  io/trouble_events.c
   io/trust/admission.c
   io/trust/audit_service.c
   io/trust/renewal_service.c

@@ -1,16 +1,31 @@
 // Warns of certificates that end soon: those of all managers, of the authorities, and of the muxes and agents that are connected to the
 // leader. What a peer showed when it connected may have been renewed since, so it is asked before anything is said of it. People and
 // programs are looked at when they connect (trust/sightings.c).
+#include "manager/io/certificate_watch.h"
+
 #include <string.h>
 
 #include "common/io/manager_link.h"
+#include "manager/io/commands.h"
 #include "manager/io/manager_poll.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/snat_stats.h"
 
 #define AGAIN_MS (24 * 3600 * 1000u)
 #define POLL_MS 1000u
 #define POLL_FOR_MS 5000u
 #define DAY_S (24 * 3600u)
+
+// The certificates of managers and authorities that end soon.
+struct certificate_watch {
+	uint64_t own_due_ms; // not looked at before
+	uint64_t authorities_due_ms;
+	uint32_t n_authorities; // in ca.crt, when they were looked at
+	uint64_t managers_due_ms;
+	struct manager_poll *poll; // of other managers, for what they show now
+	uint64_t told_ms[REPLICAS_MAX]; // of the managers in the order of the state
+};
 
 void certificate_watch_tell(struct server *s, const char *whose, uint64_t days)
 {
@@ -24,12 +39,12 @@ static void check_own(struct server *s, uint64_t now_ms)
 {
 	const struct certificate *c = credentials_certificate(s->credentials);
 	char name[NAME_BYTES];
-	if (now_ms < s->certificates.own_due_ms)
+	if (now_ms < s->certificates->own_due_ms)
 		return;
 	conn_refresh(s->credentials);
 	if (now_ms / 1000 < certificate_warn_s(c))
 		return;
-	s->certificates.own_due_ms = now_ms + AGAIN_MS;
+	s->certificates->own_due_ms = now_ms + AGAIN_MS;
 	(void)text_format(name, sizeof name, "manager %llu", (unsigned long long)s->config.id);
 	certificate_watch_tell(s, name, certificate_days_left(c, now_ms / 1000));
 }
@@ -54,7 +69,7 @@ static struct certificate first_authority(const struct server *s)
 static void check_authorities(struct server *s, uint64_t now_ms)
 {
 	char name[CERTIFICATE_NAME_BYTES];
-	struct certificate_watch *w = &s->certificates;
+	struct certificate_watch *w = s->certificates;
 	uint32_t n_authorities;
 	(void)credentials_authorities(s->credentials, &n_authorities);
 	if (now_ms < w->authorities_due_ms && w->n_authorities == n_authorities)
@@ -68,7 +83,7 @@ static void check_authorities(struct server *s, uint64_t now_ms)
 		                       certificate_days_left(&first, now_ms / 1000));
 }
 
-void certificate_watch_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	const struct certificate first = first_authority(s);
 	const uint64_t now_s = server_clock_ms() / 1000;
@@ -85,10 +100,10 @@ static void on_manager(const struct cluster_reply *reply, void *user)
 	char name[NAME_BYTES];
 	for (uint32_t i = 0; i < store->managers.n && i < REPLICAS_MAX; i++) {
 		if (store_manager(store, i)->id != reply->id ||
-		    server_clock_ms() < s->certificates.told_ms[i] + POLL_FOR_MS * 2 ||
+		    server_clock_ms() < s->certificates->told_ms[i] + POLL_FOR_MS * 2 ||
 		    counter_value(reply->counters, reply->n_counters, LINK_CERTIFICATE_DUE_COUNTER, 0) == 0)
 			continue;
-		s->certificates.told_ms[i] = server_clock_ms();
+		s->certificates->told_ms[i] = server_clock_ms();
 		(void)text_format(name, sizeof name, "manager %llu", (unsigned long long)reply->id);
 		certificate_watch_tell(s, name, counter_value(reply->counters, reply->n_counters, LINK_CERTIFICATE_COUNTER, 0));
 	}
@@ -99,19 +114,19 @@ static void on_poll_closed(void *user)
 	server_release(user);
 }
 
-void certificate_watch_end(struct server *s)
+static void end(struct server *s)
 {
-	manager_poll_destroy(s->certificates.poll, on_poll_closed, s);
-	s->certificates.poll = NULL;
+	manager_poll_destroy(s->certificates->poll, on_poll_closed, s);
+	s->certificates->poll = NULL;
 }
 
 static void check_managers(struct server *s, uint64_t now_ms)
 {
 	const struct store *store = &s->machine.state.store;
-	struct certificate_watch *w = &s->certificates;
+	struct certificate_watch *w = s->certificates;
 	if (now_ms < w->managers_due_ms) {
 		if (now_ms >= w->managers_due_ms - AGAIN_MS + POLL_FOR_MS)
-			certificate_watch_end(s);
+			end(s);
 		return;
 	}
 	for (uint32_t i = 0; i < store->managers.n; i++) {
@@ -130,37 +145,40 @@ static void check_managers(struct server *s, uint64_t now_ms)
 
 // ---- muxes and agents ----
 
-static void check_peer(struct peer *p, uint64_t now_ms)
+static void check_node(struct node *node, uint64_t now_ms)
 {
-	if (now_ms < p->certificate_due_ms || now_ms / 1000 < certificate_warn_s(&p->certificate))
+	if (now_ms < node->certificate_due_ms || now_ms / 1000 < certificate_warn_s(node_certificate(node)))
 		return;
-	p->certificate_due_ms = now_ms + AGAIN_MS;
-	(void)server_send(p,
-	                  &(struct message){ .type = MESSAGE_STATUS_REQUEST, .request_id = p->server->next_request_id++ });
+	node->certificate_due_ms = now_ms + AGAIN_MS;
+	node_ask_status(node);
 }
 
-void certificate_watch_run(struct server *s)
+static void run(struct server *s)
 {
 	uint64_t now_ms = server_clock_ms();
 	check_own(s, now_ms);
 	check_authorities(s, now_ms);
 	check_managers(s, now_ms);
 	for (uint32_t i = 0; i < s->roster.n; i++)
-		check_peer(s->roster.items[i], now_ms);
+		check_node(s->roster.items[i], now_ms);
 }
 
 // Of whatever status a node tells: only of one whose certificate was to end soon is anything said, once a day.
-void certificate_watch_on_status(struct peer *p, const struct node_status *status)
+static void on_status(struct node *node, const struct node_status *status)
 {
-	const struct certificate *shown = &p->certificate;
+	const struct certificate *shown = node_certificate(node);
 	uint64_t warn_days = (shown->until_s - certificate_warn_s(shown)) / DAY_S + 1;
-	if (p->certificate_due_ms == 0 || p->certificate_due_ms == p->certificate_told_ms)
+	if (node->certificate_due_ms == 0 || node->certificate_due_ms == node->certificate_told_ms)
 		return;
 	for (uint32_t i = 0; i < status->n_counters; i++) {
 		if (strcmp(status->counters[i].name, LINK_CERTIFICATE_COUNTER) != 0)
 			continue;
 		if (status->counters[i].value <= warn_days)
-			certificate_watch_tell(p->server, p->subscribe.node.name, status->counters[i].value);
-		p->certificate_told_ms = p->certificate_due_ms;
+			certificate_watch_tell(node->server, node->name, status->counters[i].value);
+		node->certificate_told_ms = node->certificate_due_ms;
 	}
 }
+
+const struct service certificate_watch_hooks = {
+	SERVICE_STATE(certificates), .end = end, .second = run, .node_status = on_status, .fill = fill, .stop = end,
+};

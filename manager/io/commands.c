@@ -1,4 +1,6 @@
 // Commands: proposed to Raft on behalf of a peer, answered when they are applied.
+#include "manager/io/commands.h"
+
 #include <string.h>
 #include <time.h>
 
@@ -7,7 +9,12 @@
 #include "manager/audit/object_json.h"
 #include "manager/core/state/manager_addresses.h"
 #include "manager/core/state/rules.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/gateways.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/audit_service.h"
+#include "manager/io/trust/shares.h"
+#include "manager/io/unreadable.h"
 
 struct command {
 	struct peer *peer; // NULL: gone meanwhile
@@ -50,7 +57,7 @@ static void unlink_command(struct command *c)
 static void on_result(const struct error *err, uint64_t result, void *user)
 {
 	struct command *c = user;
-	c->account->server->shares.n_finished++;
+	c->account->server->shares->n_finished++;
 	account_release(c->account, SLOT_REQUEST);
 	if (c->peer != NULL) {
 		unlink_command(c);
@@ -125,13 +132,13 @@ int commands_propose(struct peer *p, uint64_t request_id, const struct change_li
 		return code;
 	}
 	c->account = account_take(p->account, SLOT_REQUEST);
-	p->server->shares.n_proposed++;
+	p->server->shares->n_proposed++;
 	p->commands = c;
 	p->n_commands++;
 	return 0;
 }
 
-void commands_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
 	for (struct command *c = p->commands; c != NULL; c = c->next)
 		c->peer = NULL;
@@ -245,12 +252,12 @@ static int check_schema(const struct server *s, const struct change_list *change
 	const uint32_t of_changes = adds_keyed_vip6(&state->store, changes) ? SCHEMA_TRUST : rules_node_schema_for(changes);
 	const uint32_t needed = of_changes > of_state ? of_changes : of_state;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
-		const struct peer *p = s->roster.items[i];
-		if (p->schema < needed)
+		const struct node *node = s->roster.items[i];
+		if (node->schema < needed)
 			return error_set(err, ERR_VERSION,
 			                 "schema: %s \"%s\" runs version %s, which knows %u, not %u; upgrade it first",
-			                 p->subscribe.role == ROLE_MUX ? "mux" : "host", p->subscribe.node.name,
-			                 p->subscribe.program_version, p->schema, needed);
+			                 node->role == ROLE_MUX ? "mux" : "host", node->name, node->subscribe->program_version,
+			                 node->schema, needed);
 	}
 	return 0;
 }
@@ -277,3 +284,7 @@ void commands_on_request(struct peer *p, uint64_t request_id, const struct chang
 	if (code != 0)
 		commands_refuse(p, request_id, changes, &err);
 }
+
+const struct service commands_hooks = {
+	.forget_peer = forget_peer,
+};

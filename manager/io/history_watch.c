@@ -1,13 +1,23 @@
 // What only time does to the state: generations that have been kept long enough are dropped. The leader proposes an empty command
 // when one is due; every replica drops the same ones.
+#include "manager/io/history_watch.h"
+
 #include "common/io/log.h"
 #include "manager/core/state/generations.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+
+// When generations expire.
+struct history_watch {
+	bool is_proposed; // a command that drops them is under way
+	bool is_known; // the time below, of this version of the state
+	uint64_t version;
+	uint64_t expire_ms;
+};
 
 static void on_pruned(const struct error *err, uint64_t version, void *user)
 {
 	struct server *s = user;
-	s->history.is_proposed = false;
+	s->history->is_proposed = false;
 	if (err->code != 0 && err->code != ERR_NOT_LEADER) // it is tried again in a second
 		log_warn("history-not-pruned", "text=\"%s\"", err->text);
 }
@@ -15,21 +25,26 @@ static void on_pruned(const struct error *err, uint64_t version, void *user)
 static uint64_t next_expire_ms(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	if (!s->history.is_known || s->history.version != store->version) {
-		s->history.is_known = true;
-		s->history.version = store->version;
-		s->history.expire_ms = generations_next_expire_ms(store);
+	if (!s->history->is_known || s->history->version != store->version) {
+		s->history->is_known = true;
+		s->history->version = store->version;
+		s->history->expire_ms = generations_next_expire_ms(store);
 	}
-	return s->history.expire_ms;
+	return s->history->expire_ms;
 }
 
-void history_watch_run(struct server *s)
+static void run(struct server *s)
 {
 	struct error err = { 0 };
 	uint64_t now_ms = server_state_ms(s);
-	if (s->history.is_proposed || next_expire_ms(s) > now_ms)
+	if (s->history->is_proposed || next_expire_ms(s) > now_ms)
 		return;
-	s->history.is_proposed = true;
+	s->history->is_proposed = true;
 	if (server_propose(s, &(struct state_command){ 0 }, on_pruned, s, &err) != 0)
 		on_pruned(&err, 0, s);
 }
+
+const struct service history_watch_hooks = {
+	SERVICE_STATE(history),
+	.second = run,
+};

@@ -3,77 +3,7 @@
 #include <string.h>
 
 #include "common/model/schema.h"
-
-#define TO(role) (1u << (role))
-
-enum {
-	TO_NOBODY = 0,
-	TO_NODES = TO(IDENTITY_MUX) | TO(IDENTITY_AGENT),
-	TO_READERS = TO(IDENTITY_MANAGER) | TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER),
-	TO_TENANTS = TO_READERS | TO(IDENTITY_TENANT),
-	TO_CLIENTS = TO_TENANTS | TO(IDENTITY_PLACER),
-	TO_ALL = TO_NODES | TO_CLIENTS,
-};
-
-const struct message_rules *message_rules_of(enum message_type type)
-{
-	static const struct message_rules of_nobody = { TO_NOBODY };
-	static const struct message_rules rules[] = {
-		[MESSAGE_PING] = { TO_ALL, .is_for_expired = true },
-		[MESSAGE_ERROR] = { TO_ALL, .is_for_expired = true },
-		[MESSAGE_CLUSTER_REQUEST] = { TO_ALL },
-		[MESSAGE_SUBSCRIBE] = { TO_NODES, .is_for_expired = true },
-		[MESSAGE_ACK] = { TO_NODES },
-		[MESSAGE_STALE] = { TO_NODES },
-		[MESSAGE_STATUS_REPLY] = { TO_NODES, .is_report = true },
-		[MESSAGE_OVERLOAD] = { TO(IDENTITY_MUX), .needs_leader = true, .is_report = true, .from = ROLE_MUX },
-		[MESSAGE_PATH_REPORT] = { TO(IDENTITY_MUX), .needs_leader = true, .is_report = true, .from = ROLE_MUX },
-		[MESSAGE_SNAT_ASK] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT },
-		[MESSAGE_HEALTH] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT },
-		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true },
-		[MESSAGE_EXPLAIN_REQUEST] = { TO_READERS }, // the leader answers, without a read barrier: muxes and agents say it, not the state
-		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .needs_leader = true },
-		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS, .needs_leader = true },
-		[MESSAGE_LEASES_REQUEST] = { TO_TENANTS, .needs_leader = true },
-		[MESSAGE_EVENTS_REQUEST] = { TO_TENANTS, .needs_leader = true },
-		[MESSAGE_VERSIONS_REQUEST] = { TO_TENANTS, .needs_leader = true },
-		[MESSAGE_WAIT_REQUEST] = { TO_CLIENTS | TO(IDENTITY_MUX), .needs_leader = true }, // mux/io/source_switch.h
-		[MESSAGE_COMMAND_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_AGENT) | TO(IDENTITY_PLACER) |
-		                                  TO(IDENTITY_TENANT),
-		                              .needs_leader = true }, // see check_agent_command
-		[MESSAGE_ROLLBACK_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true },
-		[MESSAGE_TRANSFER_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true },
-		[MESSAGE_BACKUP_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true }, // it holds keys
-		[MESSAGE_RESTORE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true },
-		[MESSAGE_CAPTURE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true }, // it shows what tenants send
-		[MESSAGE_CAPTURE_REPLY] = { TO_NODES, .is_report = true },
-		[MESSAGE_RENEW_REQUEST] = { TO_NODES, .is_report = true, .is_for_expired = true },
-		[MESSAGE_RENEW_REPLY] = { TO_NODES, .is_report = true, .is_for_expired = true },
-		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true },
-		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .needs_leader = true },
-		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER) },
-		// What only managers say is not expected, as the server says itself.
-		[MESSAGE_REDIRECT] = { TO_ALL },
-		[MESSAGE_UPDATE] = { TO_ALL },
-		[MESSAGE_STATUS_REQUEST] = { TO_ALL },
-		[MESSAGE_COMMAND_REPLY] = { TO_ALL },
-		[MESSAGE_NODES_REPLY] = { TO_ALL },
-		[MESSAGE_CLUSTER_REPLY] = { TO_ALL },
-		[MESSAGE_FENCE] = { TO_ALL },
-		[MESSAGE_PATH_ASK] = { TO_ALL },
-		[MESSAGE_SNAT_REPLY] = { TO_ALL },
-		[MESSAGE_LEASES_REPLY] = { TO_ALL },
-		[MESSAGE_EVENTS_REPLY] = { TO_ALL },
-		[MESSAGE_VERSIONS_REPLY] = { TO_ALL },
-		[MESSAGE_WAIT_REPLY] = { TO_ALL },
-		[MESSAGE_BACKUP_REPLY] = { TO_ALL },
-		[MESSAGE_RENEW_ASK] = { TO_ALL },
-		[MESSAGE_SIGHTINGS_REPLY] = { TO_ALL },
-		[MESSAGE_SHARES_REPLY] = { TO_ALL },
-		[MESSAGE_AUDIT_REPLY] = { TO_ALL },
-	};
-	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;
-}
+#include "manager/io/requests.h"
 
 static int refuse(const struct identity *who, unsigned allowed, struct error *err)
 {

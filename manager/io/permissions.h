@@ -7,23 +7,12 @@
 //
 // Which changes a role may make the state decides (manager/core/trust/rights.h).
 //
-// Pure. A new kind of message is allowed to nobody until it has its line here.
+// Pure. A new kind of message is allowed to nobody until it has its row in requests.c.
 #pragma once
 
 #include "common/model/identity.h"
 #include "common/model/objects/store.h"
 #include "common/wire/message.h"
-
-// What holds for each message of a type.
-struct message_rules {
-	unsigned roles; // that may send it: a bit for each identity_role
-	bool needs_leader; // only the leader can answer
-	bool is_report; // counts for what a node may report in a second
-	enum node_role from; // only such a subscriber may send it; ROLE_NONE: anybody
-	bool is_for_expired; // a node whose certificate waits to be renewed may send it
-};
-
-const struct message_rules *message_rules_of(enum message_type type);
 
 // ERR_DENIED says who would be allowed to; ERR_NOT_FOUND: an agent would detach what is not attached.
 NODISCARD int permissions_check(const struct identity *who, const struct message *m, const struct store *store,

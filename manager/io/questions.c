@@ -5,19 +5,28 @@
 //                                          of operators, requests for ports, health. A long answer is a slice of its own
 //
 // Of the leader, whose questions come here when a read barrier allows their answers (read_barriers.c); of every manager, the digest of its state.
+#include "manager/io/questions.h"
+
 #include "common/base/memory.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/trust/share.h"
+#include "manager/io/peer.h"
+#include "manager/io/read_barriers.h"
+#include "manager/io/requests.h"
+#include "manager/io/trust/shares.h"
 
 #define QUESTIONS_SLICE_US 5000
 
+// Questions whose turn to be answered comes.
+struct question_service {
+	struct held_message *first;
+	struct held_message **end;
+	uint32_t n;
+	uv_timer_t timer;
+};
+
 bool questions_is_one(const struct message *m)
 {
-	return m->type == MESSAGE_STATE_REQUEST || m->type == MESSAGE_EXPLAIN_REQUEST || m->type == MESSAGE_NODES_REQUEST ||
-	       m->type == MESSAGE_LEASES_REQUEST || m->type == MESSAGE_EVENTS_REQUEST ||
-	       m->type == MESSAGE_VERSIONS_REQUEST || m->type == MESSAGE_ROLLBACK_REQUEST ||
-	       m->type == MESSAGE_BACKUP_REQUEST || m->type == MESSAGE_WAIT_REQUEST ||
-	       m->type == MESSAGE_SIGHTINGS_REQUEST || m->type == MESSAGE_SHARES_REQUEST ||
-	       (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
+	return message_rules_of(m->type)->is_query || (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
 }
 
 // ---- messages that wait ----
@@ -25,7 +34,7 @@ bool questions_is_one(const struct message *m)
 static int check_room(const struct peer *p, bool is_question, struct error *err)
 {
 	const struct server *s = p->server;
-	uint32_t n = s->read_barriers.n + s->questions.n;
+	uint32_t n = s->read_barriers->n + s->questions->n;
 	if (is_question && p->n_questions >= SERVER_PEER_QUESTIONS_MAX)
 		return error_set(err, ERR_LIMIT, "%u questions of this connection wait, which is the limit; try again later",
 		                 p->n_questions);
@@ -83,7 +92,7 @@ static void answer(struct server *s, struct held_message *h)
 static void on_timer(uv_timer_t *timer)
 {
 	struct server *s = timer->data;
-	struct question_service *q = &s->questions;
+	struct question_service *q = s->questions;
 	struct mono_time began = server_now();
 	uint64_t took_us = 0;
 	while (q->first != NULL && took_us < QUESTIONS_SLICE_US) {
@@ -104,7 +113,7 @@ static void on_timer(uv_timer_t *timer)
 
 void questions_add(struct server *s, struct held_message *h)
 {
-	struct question_service *q = &s->questions;
+	struct question_service *q = s->questions;
 	h->next = NULL;
 	*q->end = h;
 	q->end = &h->next;
@@ -123,9 +132,9 @@ bool questions_hold(struct peer *p, struct message *m)
 	return true;
 }
 
-void questions_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	struct question_service *q = &p->server->questions;
+	struct question_service *q = p->server->questions;
 	struct held_message *rest = q->first;
 	q->first = NULL;
 	q->end = &q->first;
@@ -145,20 +154,19 @@ void questions_forget_peer(struct peer *p)
 
 // ---- life ----
 
-void questions_start(struct server *s)
+static void start(struct server *s)
 {
-	s->questions.end = &s->questions.first;
-	uv_timer_init(s->loop, &s->questions.timer);
-	s->questions.timer.data = s;
-	s->n_open++;
+	s->questions->end = &s->questions->first;
+	server_add_timer(s, &s->questions->timer);
 }
 
-static void on_closed(uv_handle_t *handle)
+uint32_t questions_n_waiting(const struct server *s)
 {
-	server_release(handle->data);
+	return s->read_barriers->n + s->questions->n;
 }
 
-void questions_stop(struct server *s)
-{
-	uv_close((uv_handle_t *)&s->questions.timer, on_closed);
-}
+const struct service questions_hooks = {
+	SERVICE_STATE(questions),
+	.start = start,
+	.forget_peer = forget_peer,
+};

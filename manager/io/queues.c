@@ -8,8 +8,14 @@
 //   statuses   questions to muxes and agents
 //   events     that only the leader saw
 //   connections  whose handshake has not begun (common/io/conn_turns.c)
+#include "manager/io/queues.h"
+
 #include "manager/core/snat/snat_queue.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/questions.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/services/nodes_query.h"
+#include "manager/io/services/snat_service.h"
+#include "manager/io/services/wait_service.h"
 #include "manager/io/snat_stats.h"
 
 void queues_fill(const struct server *s, struct counter *counters, uint32_t *n)
@@ -20,12 +26,12 @@ void queues_fill(const struct server *s, struct counter *counters, uint32_t *n)
 		uint64_t waiting, limit, refused;
 	} queues[] = {
 		{ "commands", replica_n_pending(s->replica), REPLICA_PENDING_MAX, s->refused.commands },
-		{ "questions", s->read_barriers.n + s->questions.n, SERVER_QUESTIONS_MAX, s->refused.questions },
-		{ "waits", s->waits.n, SERVER_WAITS_MAX, s->refused.waits },
-		{ "snat", snat_queue_n_waiting(s->snat.queue), SNAT_QUEUE_MAX, s->snat.stats.refused_queue_full },
-		{ "snat_ends", snat_queue_n_ends(s->snat.queue), SNAT_QUEUE_ENDS_MAX, s->refused.snat_ends },
-		{ "statuses", s->n_queries, SERVER_QUERIES_MAX, s->refused.statuses },
-		{ "events", s->events.queue.n, SERVER_EVENTS_MAX, s->events.n_dropped },
+		{ "questions", questions_n_waiting(s), SERVER_QUESTIONS_MAX, s->refused.questions },
+		{ "waits", wait_service_n_waiting(s), SERVER_WAITS_MAX, s->refused.waits },
+		{ "snat", snat_queue_n_waiting(s->snat->queue), SNAT_QUEUE_MAX, s->snat->stats.refused_queue_full },
+		{ "snat_ends", snat_queue_n_ends(s->snat->queue), SNAT_QUEUE_ENDS_MAX, s->refused.snat_ends },
+		{ "statuses", nodes_query_n_waiting(s), SERVER_QUERIES_MAX, s->refused.statuses },
+		{ "events", event_service_n_waiting(s), SERVER_EVENTS_MAX, event_service_n_dropped(s) },
 		{ "connections", turns.n_waiting, s->max_conns, turns.n_put_off },
 	};
 	for (uint32_t i = 0; i < sizeof queues / sizeof *queues; i++) {

@@ -7,21 +7,26 @@
 //
 // Commands prove themselves. What a mux or agent says in doubt is taken afterwards, in its order.
 // Full: see questions.c; of what finds no room requests are refused, and who sent something else must come back.
+#include "manager/io/read_barriers.h"
+
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/subscriptions.h"
+#include "manager/io/questions.h"
+#include "manager/io/requests.h"
 #include "manager/io/snat_stats.h"
 
-void read_barriers_init(struct server *s)
+static int init(struct server *s)
 {
-	s->read_barriers.end = &s->read_barriers.first;
-	s->read_barriers.last_turn_ms = uv_now(s->loop);
+	s->read_barriers->end = &s->read_barriers->first;
+	s->read_barriers->last_turn_ms = uv_now(s->loop);
+	return 0;
 }
 
 // ---- doubt ----
 
 static void doubt(struct server *s, const char *why)
 {
-	struct read_barriers *pr = &s->read_barriers;
+	struct read_barriers *pr = s->read_barriers;
 	if (pr->doubt != 0 || !server_is_serving(s))
 		return;
 	pr->doubt = replica_ask_read_barrier(s->replica);
@@ -34,29 +39,29 @@ static void doubt(struct server *s, const char *why)
 // interval at most, and had another one to arrive.
 bool read_barriers_are_sure(struct server *s)
 {
-	if (uv_now(s->loop) - s->read_barriers.last_turn_ms >= s->config.election_ms - 2 * s->config.heartbeat_ms)
+	if (uv_now(s->loop) - s->read_barriers->last_turn_ms >= s->config.election_ms - 2 * s->config.heartbeat_ms)
 		doubt(s, "this program stood still");
-	return s->read_barriers.doubt == 0;
+	return s->read_barriers->doubt == 0;
 }
 
 void read_barriers_end_turn(struct server *s)
 {
-	s->read_barriers.last_turn_ms = uv_now(s->loop);
+	s->read_barriers->last_turn_ms = uv_now(s->loop);
 }
 
 static void on_newer(struct server *s, const struct fencing_token *fencing_token)
 {
-	if (fencing_token->term <= replica_term(s->replica) || fencing_token->term <= s->read_barriers.settled_term)
+	if (fencing_token->term <= replica_term(s->replica) || fencing_token->term <= s->read_barriers->settled_term)
 		return;
 	doubt(s, "a mux or agent has heard of a newer leader");
-	s->read_barriers.settled_term = fencing_token->term; // by the read barrier that is asked for
+	s->read_barriers->settled_term = fencing_token->term; // by the read barrier that is asked for
 }
 
 // A node that refuses what this leader says leaves it. One that does not could keep it in doubt, in which nobody is told anything.
 void read_barriers_on_stale(struct peer *p, const struct fencing_token *fencing_token)
 {
 	struct server *s = p->server;
-	s->read_barriers.n_stale++;
+	s->read_barriers->n_stale++;
 	log_warn("refused-as-stale", "name=%s peer=%s term=%llu heard_term=%llu heard_version=%llu", p->subscribe.node.name,
 	         conn_peer(p->conn), (unsigned long long)replica_term(s->replica), (unsigned long long)fencing_token->term,
 	         (unsigned long long)fencing_token->version);
@@ -68,52 +73,29 @@ void read_barriers_on_stale(struct peer *p, const struct fencing_token *fencing_
 
 static struct waiting_peers *list_of(const struct peer *p)
 {
-	struct read_barriers *pr = &p->server->read_barriers;
+	struct read_barriers *pr = p->server->read_barriers;
 	return p->subscribe.role == ROLE_MUX ? &pr->muxes : &pr->agents;
-}
-
-void waiting_peers_push(struct waiting_peers *list, struct peer *p)
-{
-	p->previous_waiting = list->last;
-	if (list->last != NULL)
-		list->last->next_waiting = p;
-	else
-		list->first = p;
-	list->last = p;
-}
-
-void waiting_peers_remove(struct waiting_peers *list, struct peer *p)
-{
-	if (p->previous_waiting != NULL)
-		p->previous_waiting->next_waiting = p->next_waiting;
-	else
-		list->first = p->next_waiting;
-	if (p->next_waiting != NULL)
-		p->next_waiting->previous_waiting = p->previous_waiting;
-	else
-		list->last = p->previous_waiting;
-	p->previous_waiting = p->next_waiting = NULL;
 }
 
 void read_barriers_await_subscription(struct peer *p)
 {
 	p->read_barrier = replica_ask_read_barrier(p->server->replica);
 	waiting_peers_push(list_of(p), p);
-	p->server->read_barriers.n_subscriptions++;
+	p->server->read_barriers->n_subscriptions++;
 }
 
 static void remove_subscription(struct peer *p)
 {
 	waiting_peers_remove(list_of(p), p);
 	p->read_barrier = 0;
-	p->server->read_barriers.n_subscriptions--;
+	p->server->read_barriers->n_subscriptions--;
 }
 
 // ---- messages ----
 
 bool read_barriers_hold(struct peer *p, struct message *m)
 {
-	struct read_barriers *pr = &p->server->read_barriers;
+	struct read_barriers *pr = p->server->read_barriers;
 	if (read_barriers_are_sure(p->server) && !questions_is_one(m))
 		return false;
 	struct held_message *h = held_message_create(p, m);
@@ -136,9 +118,9 @@ static struct held_message *take(struct read_barriers *pr, struct held_message *
 	return h;
 }
 
-void read_barriers_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	struct read_barriers *pr = &p->server->read_barriers;
+	struct read_barriers *pr = p->server->read_barriers;
 	if (p->read_barrier != 0)
 		remove_subscription(p);
 	for (struct held_message **at = &pr->first; *at != NULL;) {
@@ -153,8 +135,8 @@ void read_barriers_forget_peer(struct peer *p)
 
 void read_barriers_await_fence(struct server *s)
 {
-	if (s->read_barriers.fence == 0)
-		s->read_barriers.fence = replica_ask_read_barrier(s->replica);
+	if (s->read_barriers->fence == 0)
+		s->read_barriers->fence = replica_ask_read_barrier(s->replica);
 }
 
 // ---- the read barrier ----
@@ -167,7 +149,7 @@ static bool is_ready(const struct read_barriers *pr, const struct peer *p)
 // After a change of leaders all are there at once, and each may get a snapshot. Muxes go first.
 bool read_barriers_accept(struct server *s)
 {
-	struct read_barriers *pr = &s->read_barriers;
+	struct read_barriers *pr = s->read_barriers;
 	struct mono_time began = server_now();
 	while (server_is_serving(s) && (is_ready(pr, pr->muxes.first) || is_ready(pr, pr->agents.first))) {
 		if (mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
@@ -181,7 +163,7 @@ bool read_barriers_accept(struct server *s)
 
 void read_barriers_on_done(struct server *s, uint64_t number)
 {
-	struct read_barriers *pr = &s->read_barriers;
+	struct read_barriers *pr = s->read_barriers;
 	pr->n_done++;
 	if (pr->fence != 0 && pr->fence <= number) {
 		pr->fence = 0;
@@ -208,9 +190,9 @@ void read_barriers_on_done(struct server *s, uint64_t number)
 	}
 }
 
-void read_barriers_end(struct server *s)
+static void end(struct server *s)
 {
-	struct read_barriers *pr = &s->read_barriers;
+	struct read_barriers *pr = s->read_barriers;
 	pr->doubt = pr->fence = pr->settled_term = 0;
 	while (pr->first != NULL) {
 		struct held_message *h = take(pr, &pr->first);
@@ -220,10 +202,14 @@ void read_barriers_end(struct server *s)
 	}
 }
 
-void read_barriers_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	const struct read_barriers *pr = &s->read_barriers;
+	const struct read_barriers *pr = s->read_barriers;
 	snat_stats_put(counters, n, "leadership_proofs", pr->n_done);
 	snat_stats_put(counters, n, "leadership_doubts", pr->n_doubts);
 	snat_stats_put(counters, n, "refused_as_stale", pr->n_stale);
 }
+
+const struct service read_barriers_hooks = {
+	SERVICE_STATE(read_barriers), .init = init, .end = end, .forget_peer = forget_peer, .fill = fill,
+};

@@ -1,9 +1,19 @@
 // Connections and subscriptions that were refused, as events, and as what is said of muxes and hosts that are not connected.
+#include "manager/io/refusals.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/trust/audit_service.h"
+
+struct refusals {
+	struct refused_peers refused;
+	struct refused_peers foreign; // that have used a node's key from another address
+};
 
 static void note(struct server *s, const char *peer, const char *what, const char *object, const char *cause)
 {
@@ -11,7 +21,7 @@ static void note(struct server *s, const char *peer, const char *what, const cha
 	uint16_t port;
 	struct cluster_event e;
 	if (ip_endpoint_parse(peer, &addr, &port, NULL) == 0 && server_is_serving(s) &&
-	    refused_peers_note(&s->refused_peers, server_now(), &addr, what, object, cause, &e))
+	    refused_peers_note(&s->refusals->refused, server_now(), &addr, what, object, cause, &e))
 		event_service_add(s, &e);
 }
 
@@ -72,17 +82,17 @@ void refusals_on_admitted(struct peer *p)
 	(void)text_format(object, sizeof object, "%s", p->author);
 	(void)text_format(cause, sizeof cause, "its key is used from %s, but its address is %s",
 	                  ip_addr_format(&addr, from), ip_addr_format(&node->addr, own));
-	if (refused_peers_note(&s->foreign_peers, server_now(), &addr, "subscription-elsewhere", object, cause, &e))
+	if (refused_peers_note(&s->refusals->foreign, server_now(), &addr, "subscription-elsewhere", object, cause, &e))
 		event_service_add(s, &e);
 }
 
 const struct refused_peer *refusals_lookup(const struct server *s, const struct node_info *node)
 {
 	const struct mono_time now = server_now();
-	const struct refused_peer *refused = refused_peers_lookup(&s->refused_peers, now, &node->addr);
+	const struct refused_peer *refused = refused_peers_lookup(&s->refusals->refused, now, &node->addr);
 	return refused != NULL || ip_addr_is_unspecified(&node->addr6)
 	           ? refused
-	           : refused_peers_lookup(&s->refused_peers, now, &node->addr6);
+	           : refused_peers_lookup(&s->refusals->refused, now, &node->addr6);
 }
 
 void refusals_add_to_status(const struct server *s, const struct node_info *node, struct node_status *status)
@@ -110,3 +120,7 @@ void refusals_add_to_marks(const struct server *s, struct change_list *changes)
 			refused_peer_add_to_cause(refused, c->mark.cause);
 	}
 }
+
+const struct service refusals_hooks = {
+	SERVICE_STATE(refusals),
+};

@@ -1,13 +1,26 @@
 // Answers to questions that the leader's state answers at once: all objects, events; and, of any replica, how it is itself.
+#include "manager/io/replies.h"
+
 #include <string.h>
 
 #include "common/io/log.h"
-#include "common/wire/changes.h"
 #include "common/io/manager_link.h"
 #include "common/model/schema.h"
+#include "common/wire/changes.h"
+#include "manager/core/distribution/sight.h"
+#include "manager/core/snat/snat_queue.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/vip_context.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/queues.h"
+#include "manager/io/services/backup_service.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/services/members_service.h"
+#include "manager/io/services/snat_service.h"
+#include "manager/io/services/wait_service.h"
+#include "manager/io/snat_stats.h"
+#include "manager/io/trust/reply_filters.h"
 
 // ---- updates in parts ----
 
@@ -164,11 +177,11 @@ static uint32_t count_closed_ports(const struct store *store)
 static void put_counters(const struct server *s, struct cluster_reply *c)
 {
 	const struct cluster_state *state = &s->machine.state;
-	snat_stats_fill(&s->snat.stats, server_now(), c->counters, &c->n_counters);
-	snat_stats_put(c->counters, &c->n_counters, "snat_waiting", snat_queue_n_waiting(s->snat.queue));
-	snat_stats_put(c->counters, &c->n_counters, "muxes_fenced", mux_watch_n(&s->snat.muxes, MUX_FENCED));
+	snat_stats_fill(&s->snat->stats, server_now(), c->counters, &c->n_counters);
+	snat_stats_put(c->counters, &c->n_counters, "snat_waiting", snat_queue_n_waiting(s->snat->queue));
+	snat_stats_put(c->counters, &c->n_counters, "muxes_fenced", mux_watch_n(&s->snat->muxes, MUX_FENCED));
 	snat_stats_put(c->counters, &c->n_counters, "lease_version", state->snat.version);
-	snat_stats_put(c->counters, &c->n_counters, "lease_floor", s->snat.muxes.floor);
+	snat_stats_put(c->counters, &c->n_counters, "lease_floor", s->snat->muxes.floor);
 	const uint32_t n_closed = count_closed_ports(&state->store);
 	snat_stats_put(c->counters, &c->n_counters, "dips_unhealthy", state->store.unhealthy.n - n_closed);
 	snat_stats_put(c->counters, &c->n_counters, "ports_closed", n_closed);
@@ -176,18 +189,15 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "dips_disowned", count_disowned(&state->store));
 	snat_stats_put(c->counters, &c->n_counters, "hosts_gone", state->store.gone_hosts.n);
 	snat_stats_put(c->counters, &c->n_counters, "events", state->events.last_seq);
-	health_service_fill(s, c->counters, &c->n_counters);
-	snat_stats_put(c->counters, &c->n_counters, "events_dropped", s->events.n_dropped);
+	snat_stats_put(c->counters, &c->n_counters, "events_dropped", event_service_n_dropped(s));
 	snat_stats_put(c->counters, &c->n_counters, "config_version", state->versions.config_version);
 	snat_stats_put(c->counters, &c->n_counters, "versions_bytes", state->versions.n_bytes);
 	snat_stats_put(c->counters, &c->n_counters, "transactions_staged", state->staged.n);
-	snat_stats_put(c->counters, &c->n_counters, "waits", s->waits.n);
+	snat_stats_put(c->counters, &c->n_counters, "waits", wait_service_n_waiting(s));
 	snat_stats_put(c->counters, &c->n_counters, "nodes_cut_off", s->n_cut_off);
 	snat_stats_put(c->counters, &c->n_counters, "key_signing", state->store.keys.signing.id);
 	snat_stats_put(c->counters, &c->n_counters, "key_steps_left", state->store.keys.n_hasty);
-	read_barriers_fill(s, c->counters, &c->n_counters);
 	queues_fill(s, c->counters, &c->n_counters);
-	unreadable_fill(s, c->counters, &c->n_counters);
 	snat_stats_put(c->counters, &c->n_counters, "log_room_bytes", replica_log_room_bytes(s->replica));
 	snat_stats_put(c->counters, &c->n_counters, "schema", state->store.schema);
 	snat_stats_put(c->counters, &c->n_counters, SCHEMA_COUNTER, s->config.schema_known);
@@ -199,11 +209,7 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
 	put_refusals(s, c);
 	put_turns(s, c);
-	admission_fill(s, c->counters, &c->n_counters);
-	certificate_watch_fill(s, c->counters, &c->n_counters);
-	renewal_service_fill(s, c->counters, &c->n_counters);
-	audit_service_fill(s, c->counters, &c->n_counters);
-	shares_fill(s, c->counters, &c->n_counters);
+	SERVICES_CALL(fill, s, c->counters, &c->n_counters);
 }
 
 void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)

@@ -1,13 +1,25 @@
 // What cannot be read is refused before it is stored, counted, and named in an event: at most one each EVENT_SPACING_US of a kind, which says how
 // many there were since the last one.
+#include "manager/io/unreadable.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "manager/io/server_parts.h"
+#include "manager/io/services/event_service.h"
 #include "manager/io/snat_stats.h"
 
 #define EVENT_SPACING_US 10000000
+
+struct unreadable {
+	uint64_t n; // a counter
+	uint64_t n_told; // up to the last event
+	struct mono_time next; // no event before
+};
+
+struct unreadables {
+	struct unreadable kinds[UNREADABLE_KINDS];
+};
 
 static const struct {
 	const char *event;
@@ -21,7 +33,7 @@ static const struct {
 
 void unreadable_note(struct server *s, enum unreadable_kind kind, const char *object, const char *why)
 {
-	struct unreadable *u = &s->unreadable[kind];
+	struct unreadable *u = &s->unreadable->kinds[kind];
 	struct mono_time now = server_now();
 	char more[48] = "";
 	u->n++;
@@ -50,9 +62,14 @@ static void put_passed_over(const struct event_ring *ring, struct counter *count
 	snat_stats_put(counters, n, "entry_passed_over_last", last);
 }
 
-void unreadable_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	for (uint32_t i = 0; i < UNREADABLE_KINDS; i++)
-		snat_stats_put(counters, n, kinds[i].counter, s->unreadable[i].n);
+		snat_stats_put(counters, n, kinds[i].counter, s->unreadable->kinds[i].n);
 	put_passed_over(&s->machine.state.events, counters, n);
 }
+
+const struct service unreadable_hooks = {
+	SERVICE_STATE(unreadable),
+	.fill = fill,
+};

@@ -1,13 +1,25 @@
 // The whole state on its way out, into a backup, and back: each part of one that is restored is a Raft entry.
+#include "manager/io/services/backup_service.h"
+
 #include <string.h>
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/wire/changes.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/audit_service.h"
+#include "manager/io/unreadable.h"
 
 enum { PART_BYTES = 512 * 1024 };
+
+// The part of a backup that is on its way into the state.
+struct restoring {
+	bool is_pending;
+	struct peer *peer; // who has sent it; NULL: gone meanwhile
+	uint64_t request_id;
+};
 
 static int encode_state(const struct server *s, bool is_whole, uint8_t **ret_bytes, size_t *ret_n)
 {
@@ -76,11 +88,11 @@ void backup_service_send(struct peer *p, uint64_t request_id)
 static void on_part_taken(const struct error *err, uint64_t result, void *user)
 {
 	struct server *s = user;
-	struct peer *p = s->restoring.peer;
-	s->restoring.is_pending = false;
-	s->restoring.peer = NULL;
+	struct peer *p = s->restoring->peer;
+	s->restoring->is_pending = false;
+	s->restoring->peer = NULL;
 	if (p != NULL)
-		commands_answer(p, s->restoring.request_id, err, result);
+		commands_answer(p, s->restoring->request_id, err, result);
 }
 
 // One part at a time: with the last one the leader reads back the whole, of which it must have all that went before.
@@ -94,7 +106,7 @@ void backup_service_take(struct peer *p, uint64_t request_id, const struct state
 	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
 	if (part->id == 0)
 		code = error_set(&err, ERR_INVALID, "a part of no backup");
-	else if (s->restoring.is_pending)
+	else if (s->restoring->is_pending)
 		code =
 			error_set(&err, ERR_LIMIT, "another part of a backup is being taken; send the next one after its answer");
 	else
@@ -103,13 +115,18 @@ void backup_service_take(struct peer *p, uint64_t request_id, const struct state
 		commands_answer(p, request_id, &err, 0);
 		return;
 	}
-	s->restoring.is_pending = true;
-	s->restoring.peer = p;
-	s->restoring.request_id = request_id;
+	s->restoring->is_pending = true;
+	s->restoring->peer = p;
+	s->restoring->request_id = request_id;
 }
 
-void backup_service_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	if (p->server->restoring.peer == p)
-		p->server->restoring.peer = NULL;
+	if (p->server->restoring->peer == p)
+		p->server->restoring->peer = NULL;
 }
+
+const struct service backup_service_hooks = {
+	SERVICE_STATE(restoring),
+	.forget_peer = forget_peer,
+};

@@ -4,11 +4,16 @@
 // What passes is bounded: each node sends a message, and the next one when it is told to go on. It is told so while anantactl reads, and
 // while less than CAPTURE_BYTES_PER_TICK came in a tick; so a capture takes a part of the leader's time, and what the nodes have no room for
 // they count as lost. The capture ends with its time, with anantactl's connection, and with the leadership.
+#include "manager/io/services/capture_service.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/trust/audit_service.h"
 
 #define CAPTURE_TICK_MS 20
 #define CAPTURE_BYTES_PER_TICK (256 << 10)
@@ -17,10 +22,25 @@
 #define CAPTURE_GRACE_MS 10000 // for what nodes still have when the time is over
 
 struct capture_source {
-	struct peer *peer; // NULL: it has ended
+	struct node *node; // NULL: it has ended
 	bool has_begun; // it has said so
 	bool waits; // until it is told to go on
 	uint64_t n_left_out;
+};
+
+// The capture that is being made.
+struct capture_service {
+	uv_timer_t timer;
+	struct peer *asker; // NULL: none is
+	uint64_t request_id; // its
+	uint64_t id; // of the capture; they rise
+	bool has_begun; // at all nodes, and the asker knows it
+	struct mono_time until;
+	int64_t allowance; // bytes that may come before any node is told to go on
+	uint32_t next; // whose turn that is
+	uint32_t n_active; // sources that have not ended
+	uint32_t n_sources;
+	struct capture_source *sources;
 };
 
 static bool is_on(const struct capture_service *c)
@@ -28,16 +48,16 @@ static bool is_on(const struct capture_service *c)
 	return c->asker != NULL;
 }
 
-static int tell_step(struct server *s, struct peer *p, enum capture_step step)
+static int tell_step(struct server *s, struct node *node, enum capture_step step)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REQUEST };
-	m.capture_request = (struct capture_request){ .id = s->capture.id, .step = step };
-	return server_send(p, &m);
+	m.capture_request = (struct capture_request){ .id = s->capture->id, .step = step };
+	return node_send(node, &m);
 }
 
 static void clear(struct server *s)
 {
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	uv_timer_stop(&c->timer);
 	memory_free(c->sources);
 	c->sources = NULL;
@@ -48,18 +68,18 @@ static void clear(struct server *s)
 // Nothing more comes: the last word to anantactl.
 static void finish(struct server *s)
 {
-	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = s->capture.request_id };
-	struct peer *asker = s->capture.asker;
+	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = s->capture->request_id };
+	struct peer *asker = s->capture->asker;
 	clear(s);
 	(void)server_send(asker, &m);
 }
 
 static void end_all(struct server *s)
 {
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	for (uint32_t i = 0; i < c->n_sources; i++)
-		if (c->sources[i].peer != NULL)
-			(void)tell_step(s, c->sources[i].peer, CAPTURE_END);
+		if (c->sources[i].node != NULL)
+			(void)tell_step(s, c->sources[i].node, CAPTURE_END);
 }
 
 // ---- what nodes send ----
@@ -67,17 +87,17 @@ static void end_all(struct server *s)
 // Of a node from which no more comes: that, and why.
 static void tell_ended(struct server *s, const char *node, const char *why)
 {
-	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = s->capture.request_id };
+	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = s->capture->request_id };
 	m.capture.more = true;
 	(void)text_copy(m.capture.node, sizeof m.capture.node, node);
 	(void)text_copy(m.capture.ended, sizeof m.capture.ended, why);
-	(void)server_send(s->capture.asker, &m);
+	(void)server_send(s->capture->asker, &m);
 }
 
-static struct capture_source *find(struct capture_service *c, const struct peer *p)
+static struct capture_source *find(struct capture_service *c, const struct node *node)
 {
 	for (uint32_t i = 0; i < c->n_sources; i++)
-		if (c->sources[i].peer == p)
+		if (c->sources[i].node == node)
 			return &c->sources[i];
 	return NULL;
 }
@@ -85,10 +105,10 @@ static struct capture_source *find(struct capture_service *c, const struct peer 
 // All nodes note packets from now on: whoever waits for that can do what is to be seen.
 static void tell_begun(struct server *s)
 {
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = c->request_id, .capture.more = true };
 	for (uint32_t i = 0; i < c->n_sources; i++)
-		if (c->sources[i].peer != NULL && !c->sources[i].has_begun)
+		if (c->sources[i].node != NULL && !c->sources[i].has_begun)
 			return;
 	if (!c->has_begun)
 		(void)server_send(c->asker, &m);
@@ -97,9 +117,9 @@ static void tell_begun(struct server *s)
 
 static void forget_source(struct server *s, struct capture_source *source)
 {
-	source->peer = NULL;
+	source->node = NULL;
 	tell_begun(s);
-	if (--s->capture.n_active == 0)
+	if (--s->capture->n_active == 0)
 		finish(s);
 }
 
@@ -111,11 +131,11 @@ static int64_t bytes_of(const struct capture_reply *r)
 	return n;
 }
 
-void capture_service_on_reply(struct peer *p, struct message *m)
+void capture_service_on_reply(struct node *node, struct message *m)
 {
-	struct server *s = p->server;
-	struct capture_service *c = &s->capture;
-	struct capture_source *source = is_on(c) && m->capture.id == c->id ? find(c, p) : NULL;
+	struct server *s = node->server;
+	struct capture_service *c = s->capture;
+	struct capture_source *source = is_on(c) && m->capture.id == c->id ? find(c, node) : NULL;
 	if (source == NULL || source->waits)
 		return; // of a capture that is over, or it was not told to go on
 	const uint32_t n_packets = m->capture.n_packets;
@@ -128,7 +148,7 @@ void capture_service_on_reply(struct peer *p, struct message *m)
 	m->request_id = c->request_id;
 	m->capture.more = true;
 	m->capture.n_lost += source->n_left_out;
-	(void)text_copy(m->capture.node, sizeof m->capture.node, p->subscribe.node.name);
+	(void)text_copy(m->capture.node, sizeof m->capture.node, node->name);
 	(void)server_send(c->asker, m);
 	m->capture.n_packets = n_packets; // they are freed with the message
 	if (m->capture.ended[0] != '\0')
@@ -140,28 +160,28 @@ void capture_service_on_reply(struct peer *p, struct message *m)
 // By turns, so that none waits for ever.
 static void let_go_on(struct server *s)
 {
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	for (uint32_t i = 0; i < c->n_sources; i++) {
 		struct capture_source *source = &c->sources[c->next++ % c->n_sources];
-		if (source->peer == NULL || !source->waits)
+		if (source->node == NULL || !source->waits)
 			continue;
 		source->waits = false;
-		(void)tell_step(s, source->peer, CAPTURE_GO_ON);
+		(void)tell_step(s, source->node, CAPTURE_GO_ON);
 	}
 }
 
 static void on_timer(uv_timer_t *timer)
 {
 	struct server *s = timer->data;
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	c->allowance += CAPTURE_BYTES_PER_TICK;
 	if (c->allowance > CAPTURE_BYTES_PER_TICK)
 		c->allowance = CAPTURE_BYTES_PER_TICK;
 	if (!mono_is_before(server_now(), c->until)) {
 		end_all(s);
 		for (uint32_t i = 0; i < c->n_sources; i++)
-			if (c->sources[i].peer != NULL)
-				tell_ended(s, c->sources[i].peer->subscribe.node.name, "it did not say in time that it is done");
+			if (c->sources[i].node != NULL)
+				tell_ended(s, c->sources[i].node->name, "it did not say in time that it is done");
 		finish(s);
 	} else if (c->allowance > 0 && conn_queued_bytes(c->asker->conn) < CAPTURE_UNREAD_MAX) {
 		let_go_on(s);
@@ -172,7 +192,7 @@ static void on_timer(uv_timer_t *timer)
 
 static int check(const struct server *s, const struct capture_request *r, struct error *err)
 {
-	const struct capture_service *c = &s->capture;
+	const struct capture_service *c = s->capture;
 	if (is_on(c))
 		return error_set(err, ERR_CONFLICT,
 		                 "%s captures packets now, and one capture is made at a time; try again later",
@@ -189,18 +209,18 @@ static int check(const struct server *s, const struct capture_request *r, struct
 }
 
 // Those of 0.1.0 do not know the request, and would close their connection.
-static void begin_at(struct server *s, struct peer *p, const struct capture_request *request)
+static void begin_at(struct server *s, struct node *node, const struct capture_request *request)
 {
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request = *request };
 	m.capture_request.id = c->id;
-	if (p->schema < SCHEMA_ATTACHED) {
-		tell_ended(s, p->subscribe.node.name, "its program cannot capture: it is of version 0.1.0");
+	if (node->schema < SCHEMA_ATTACHED) {
+		tell_ended(s, node->name, "its program cannot capture: it is of version 0.1.0");
 		return;
 	}
-	if (server_send(p, &m) != 0)
+	if (node_send(node, &m) != 0)
 		return;
-	c->sources[c->n_sources++] = (struct capture_source){ .peer = p };
+	c->sources[c->n_sources++] = (struct capture_source){ .node = node };
 	c->n_active++;
 }
 
@@ -224,16 +244,16 @@ static void tell_event(struct server *s, const struct capture_request *r)
 	add_text(what, sizeof what, "DIP", &r->dip);
 	const struct cluster_event e =
 		event_make("capture-begun", ip_addr_format(first, object), "by %s: %s; for %u s, at %u muxes and hosts",
-	               s->capture.asker->author, what, (r->duration_ms + 999) / 1000, s->capture.n_active);
+	               s->capture->asker->author, what, (r->duration_ms + 999) / 1000, s->capture->n_active);
 	event_service_add(s, &e);
-	audit_service_note(s, AUDIT_RECORD, s->capture.asker->author, conn_peer(s->capture.asker->conn), e.what, e.object,
+	audit_service_note(s, AUDIT_RECORD, s->capture->asker->author, conn_peer(s->capture->asker->conn), e.what, e.object,
 	                   e.cause);
 }
 
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request)
 {
 	struct server *s = p->server;
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	struct error err = { 0 };
 	bool is_known = false;
 	if (p == c->asker && request->step == CAPTURE_END) {
@@ -257,8 +277,8 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 	for (uint32_t i = s->roster.n; i > 0; i--) { // sending may close a peer and so take it out
 		if (i > s->roster.n)
 			continue;
-		struct peer *node = s->roster.items[i - 1];
-		if (request->node[0] != '\0' && strcmp(request->node, node->subscribe.node.name) != 0)
+		struct node *node = s->roster.items[i - 1];
+		if (request->node[0] != '\0' && strcmp(request->node, node->name) != 0)
 			continue;
 		is_known = true;
 		begin_at(s, node, request);
@@ -279,10 +299,10 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 
 // ---- life ----
 
-void capture_service_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
 	struct server *s = p->server;
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	if (!is_on(c))
 		return;
 	if (c->asker == p) {
@@ -290,16 +310,16 @@ void capture_service_forget_peer(struct peer *p)
 		clear(s);
 		return;
 	}
-	struct capture_source *source = find(c, p);
+	struct capture_source *source = p->node != NULL ? find(c, p->node) : NULL;
 	if (source == NULL)
 		return;
-	tell_ended(s, p->subscribe.node.name, "its connection to the leader broke");
+	tell_ended(s, p->node->name, "its connection to the leader broke");
 	forget_source(s, source);
 }
 
-void capture_service_end(struct server *s)
+static void end(struct server *s)
 {
-	struct capture_service *c = &s->capture;
+	struct capture_service *c = s->capture;
 	struct error err = { 0 };
 	if (!is_on(c))
 		return;
@@ -308,20 +328,16 @@ void capture_service_end(struct server *s)
 	clear(s); // the nodes end it with their connections
 }
 
-void capture_service_start(struct server *s)
+static void start(struct server *s)
 {
-	uv_timer_init(s->loop, &s->capture.timer);
-	s->capture.timer.data = s;
-	s->n_open++;
+	server_add_timer(s, &s->capture->timer);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-	server_release(handle->data);
-}
-
-void capture_service_stop(struct server *s)
+static void stop(struct server *s)
 {
 	clear(s);
-	uv_close((uv_handle_t *)&s->capture.timer, on_closed);
 }
+
+const struct service capture_service_hooks = {
+	SERVICE_STATE(capture), .start = start, .stop = stop, .end = end, .forget_peer = forget_peer,
+};

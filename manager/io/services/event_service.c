@@ -1,11 +1,13 @@
 // What only the leader sees, as events of the replicated state (common/model/event.h): kept here until a command has brought
 // them there. One command at a time, at most one each EVENTS_SPACING_MS. What the queue has no room for is counted, and a further
 // event says how many. With the leadership the queue goes: what still holds the next leader sees itself.
+#include "manager/io/services/event_service.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
 
 #define EVENTS_SPACING_US 100000
 
@@ -15,15 +17,25 @@ struct event_batch {
 	struct event_list events;
 };
 
+// What the leader has seen, until it is in the state.
+struct event_service {
+	struct event_list queue; // oldest first
+	bool is_proposed; // a command with events is under way
+	struct mono_time next; // no command with events before
+	uint32_t n_unsaid; // dropped, which no event says yet
+	uint64_t n_dropped; // a counter
+	uv_timer_t wake;
+};
+
 static void drop(struct server *s, uint32_t n)
 {
-	s->events.n_dropped += n;
-	s->events.n_unsaid += n;
+	s->events->n_dropped += n;
+	s->events->n_unsaid += n;
 }
 
 void event_service_add(struct server *s, const struct cluster_event *e)
 {
-	struct event_service *events = &s->events;
+	struct event_service *events = s->events;
 	if (s->is_stopping || !replica_leads(s->replica))
 		return;
 	log_info("event", "what=%s object=\"%s\" cause=\"%s\"", e->what, e->object, e->cause);
@@ -43,11 +55,11 @@ static void free_batch(struct event_batch *b)
 // Before those that have come meanwhile, as far as there is room.
 static void put_back(struct server *s, struct event_batch *b)
 {
-	struct event_list later = s->events.queue;
-	s->events.queue = b->events;
+	struct event_list later = s->events->queue;
+	s->events->queue = b->events;
 	b->events = (struct event_list){ 0 };
 	for (uint32_t i = 0; i < later.n; i++)
-		if (s->events.queue.n >= SERVER_EVENTS_MAX || event_list_append(&s->events.queue, &later.items[i]) != 0)
+		if (s->events->queue.n >= SERVER_EVENTS_MAX || event_list_append(&s->events->queue, &later.items[i]) != 0)
 			drop(s, 1);
 	event_list_fini(&later);
 }
@@ -56,8 +68,8 @@ static void on_result(const struct error *err, uint64_t version, void *user)
 {
 	struct event_batch *b = user;
 	struct server *s = b->server;
-	if (b->leadership == s->snat.leadership) {
-		s->events.is_proposed = false;
+	if (b->leadership == s->leadership) {
+		s->events->is_proposed = false;
 		s->has_updates = true;
 		if (err->code == ERR_LIMIT || err->code == ERR_NO_MEMORY)
 			put_back(s, b);
@@ -69,7 +81,7 @@ static void on_result(const struct error *err, uint64_t version, void *user)
 
 static void say_dropped(struct server *s)
 {
-	struct event_service *events = &s->events;
+	struct event_service *events = s->events;
 	struct cluster_event e =
 		event_make("events-dropped", "cluster", "%u events were more than there was room for", events->n_unsaid);
 	if (events->n_unsaid > 0 && event_list_append(&events->queue, &e) == 0)
@@ -78,14 +90,14 @@ static void say_dropped(struct server *s)
 
 static void propose(struct server *s, struct mono_time now)
 {
-	struct event_service *events = &s->events;
+	struct event_service *events = s->events;
 	struct error err = { 0 };
 	struct event_batch *b = memory_array(1, sizeof *b);
 	events->next = mono_add_us(now, EVENTS_SPACING_US);
 	if (b == NULL)
 		return; // they wait
 	say_dropped(s);
-	*b = (struct event_batch){ .server = s, .leadership = s->snat.leadership, .events = events->queue };
+	*b = (struct event_batch){ .server = s, .leadership = s->leadership, .events = events->queue };
 	events->queue = (struct event_list){ 0 };
 	int code = server_propose(s, &(struct state_command){ .events = b->events }, on_result, b, &err);
 	if (code == 0) {
@@ -105,9 +117,9 @@ static void on_wake(uv_timer_t *timer)
 	s->has_updates = true;
 }
 
-void event_service_step(struct server *s)
+static void step(struct server *s)
 {
-	struct event_service *events = &s->events;
+	struct event_service *events = s->events;
 	struct mono_time now = server_now();
 	if (events->is_proposed || events->queue.n + events->n_unsaid == 0)
 		return;
@@ -119,33 +131,21 @@ void event_service_step(struct server *s)
 
 // ---- life ----
 
-void event_service_start(struct server *s)
+static void start(struct server *s)
 {
-	uv_timer_init(s->loop, &s->events.wake);
-	s->events.wake.data = s;
-	s->n_open++;
+	server_add_timer(s, &s->events->wake);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
+static void fini(struct server *s)
 {
-	server_release(handle->data);
+	event_list_fini(&s->events->queue);
 }
 
-void event_service_stop(struct server *s)
-{
-	uv_close((uv_handle_t *)&s->events.wake, on_timer_closed);
-}
-
-void event_service_fini(struct server *s)
-{
-	event_list_fini(&s->events.queue);
-}
-
-void event_service_begin(struct server *s)
+static void begin(struct server *s)
 {
 	char object[NAME_BYTES];
-	s->events.is_proposed = false;
-	s->events.next = server_now();
+	s->events->is_proposed = false;
+	s->events->next = server_now();
 	(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)s->config.id);
 	struct cluster_event e =
 		event_make("leader-elected", object, "term %llu, version %llu", (unsigned long long)replica_term(s->replica),
@@ -153,10 +153,24 @@ void event_service_begin(struct server *s)
 	event_service_add(s, &e);
 }
 
-void event_service_end(struct server *s)
+static void end(struct server *s)
 {
-	event_list_fini(&s->events.queue);
-	s->events.n_unsaid = 0;
-	s->events.is_proposed = false;
-	uv_timer_stop(&s->events.wake);
+	event_list_fini(&s->events->queue);
+	s->events->n_unsaid = 0;
+	s->events->is_proposed = false;
+	uv_timer_stop(&s->events->wake);
 }
+
+uint32_t event_service_n_waiting(const struct server *s)
+{
+	return s->events->queue.n;
+}
+
+uint64_t event_service_n_dropped(const struct server *s)
+{
+	return s->events->n_dropped;
+}
+
+const struct service event_service_hooks = {
+	SERVICE_STATE(events), .start = start, .fini = fini, .begin = begin, .end = end, .step = step,
+};

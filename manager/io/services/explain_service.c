@@ -1,18 +1,26 @@
 // "What becomes of this packet?": passes the question on to the mux or agent that is named, and its answer back.
+#include "manager/io/services/explain_service.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
 
 struct explain_question {
 	struct server *server;
 	struct explain_question *next;
 	struct peer *asker; // NULL: gone
-	struct peer *asked; // likewise
+	struct node *asked; // likewise
 	uint64_t request_id; // of the asker
 	uint64_t asked_id; // with which it was passed on
 	uv_timer_t timer;
+};
+
+struct explain_service {
+	struct explain_question *first;
+	uint32_t n;
 };
 
 static void on_closed(uv_handle_t *handle)
@@ -25,11 +33,11 @@ static void on_closed(uv_handle_t *handle)
 
 static void end_question(struct explain_question *q)
 {
-	struct explain_question **at = &q->server->explains;
+	struct explain_question **at = &q->server->explains->first;
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
-	q->server->n_explains--;
+	q->server->explains->n--;
 	uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
@@ -48,41 +56,41 @@ static void on_deadline(uv_timer_t *timer)
 }
 
 // Any mux that can be asked, or the node of that name. NULL: err says why.
-static struct peer *find_node(struct server *s, const struct explain_query *query, struct error *err)
+static struct node *find_node(struct server *s, const struct explain_query *query, struct error *err)
 {
 	const enum node_role role = (enum node_role)query->role;
 	const char *kind = role == ROLE_MUX ? "mux" : "host";
-	struct peer *found = NULL;
+	struct node *found = NULL;
 	for (uint32_t i = 0; i < s->roster.n && (found == NULL || found->schema < SCHEMA_ATTACHED); i++) {
-		struct peer *p = s->roster.items[i];
-		const bool is_meant = query->name[0] == '\0' || strcmp(query->name, p->subscribe.node.name) == 0;
-		if (p->subscribe.role == role && p->state == PEER_SUBSCRIBED && is_meant)
-			found = p;
+		struct node *node = s->roster.items[i];
+		const bool is_meant = query->name[0] == '\0' || strcmp(query->name, node->name) == 0;
+		if (node->role == role && is_meant)
+			found = node;
 	}
 	if (found == NULL && query->name[0] == '\0')
 		error_set(err, ERR_UNAVAILABLE, "no %s is connected", kind);
 	else if (found == NULL)
 		error_set(err, ERR_UNAVAILABLE, "%s %s is not connected", kind, query->name);
 	else if (found->schema < SCHEMA_ATTACHED)
-		error_set(err, ERR_VERSION, "%s %s runs version %s, which cannot be asked about packets", kind,
-		          found->subscribe.node.name, found->subscribe.program_version);
+		error_set(err, ERR_VERSION, "%s %s runs version %s, which cannot be asked about packets", kind, found->name,
+		          found->subscribe->program_version);
 	return err->code == 0 ? found : NULL;
 }
 
-static struct explain_question *create(struct peer *asker, uint64_t request_id, struct peer *asked)
+static struct explain_question *create(struct peer *asker, uint64_t request_id, struct node *asked)
 {
 	struct server *s = asker->server;
 	struct explain_question *q = memory_array(1, sizeof *q);
 	if (q == NULL)
 		return NULL;
 	*q = (struct explain_question){ .server = s,
-		                            .next = s->explains,
+		                            .next = s->explains->first,
 		                            .asker = asker,
 		                            .asked = asked,
 		                            .request_id = request_id,
 		                            .asked_id = s->next_request_id++ };
-	s->explains = q;
-	s->n_explains++;
+	s->explains->first = q;
+	s->explains->n++;
 	s->n_open++;
 	uv_timer_init(s->loop, &q->timer);
 	q->timer.data = q;
@@ -93,11 +101,11 @@ static struct explain_question *create(struct peer *asker, uint64_t request_id, 
 void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query)
 {
 	struct error err = { 0 };
-	struct peer *asked = NULL;
+	struct node *asked = NULL;
 	struct explain_question *q = NULL;
-	if (p->server->n_explains >= SERVER_QUERIES_MAX)
+	if (p->server->explains->n >= SERVER_QUERIES_MAX)
 		error_set(&err, ERR_LIMIT, "%u questions about packets wait, which is the limit; try again",
-		          p->server->n_explains);
+		          p->server->explains->n);
 	else
 		asked = find_node(p->server, query, &err);
 	if (asked != NULL && (q = create(p, request_id, asked)) == NULL)
@@ -107,14 +115,14 @@ void explain_service_on_request(struct peer *p, uint64_t request_id, const struc
 		return;
 	}
 	struct message m = { .type = MESSAGE_EXPLAIN_REQUEST, .request_id = q->asked_id, .explain = *query };
-	if (server_send(asked, &m) != 0)
+	if (node_send(asked, &m) != 0)
 		refuse(q, ERR_UNAVAILABLE, "the mux or agent cannot be asked");
 }
 
-void explain_service_on_reply(struct peer *p, const struct message *reply)
+void explain_service_on_reply(struct node *node, const struct message *reply)
 {
-	struct explain_question *q = p->server->explains;
-	while (q != NULL && (q->asked_id != reply->request_id || q->asked != p))
+	struct explain_question *q = node->server->explains->first;
+	while (q != NULL && (q->asked_id != reply->request_id || q->asked != node))
 		q = q->next;
 	if (q == NULL)
 		return; // too late
@@ -128,22 +136,34 @@ void explain_service_on_reply(struct peer *p, const struct message *reply)
 	end_question(q);
 }
 
-void explain_service_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	for (struct explain_question *q = p->server->explains, *next; q != NULL; q = next) {
+	for (struct explain_question *q = p->server->explains->first, *next; q != NULL; q = next) {
 		next = q->next;
 		if (q->asker == p)
 			q->asker = NULL;
-		if (q->asked == p)
+		if (q->asked == p->node)
 			refuse(q, ERR_UNAVAILABLE, "the mux or agent that was asked has lost its connection");
 	}
 }
 
-void explain_service_end_all(struct server *s)
+static void end_all(struct server *s)
 {
-	while (s->explains != NULL) {
-		if (s->explains->asker != NULL)
-			server_send_redirect(s->explains->asker, s->explains->request_id);
-		end_question(s->explains);
+	while (s->explains->first != NULL) {
+		if (s->explains->first->asker != NULL)
+			server_send_redirect(s->explains->first->asker, s->explains->first->request_id);
+		end_question(s->explains->first);
 	}
 }
+
+uint32_t explain_service_n_waiting(const struct server *s)
+{
+	return s->explains->n;
+}
+
+const struct service explain_service_hooks = {
+	SERVICE_STATE(explains),
+	.end = end_all,
+	.forget_peer = forget_peer,
+	.stop = end_all,
+};

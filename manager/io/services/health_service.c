@@ -8,11 +8,18 @@
 // One such command is under way at a time, and the next begins MARKS_SPACING_US after it at the earliest: what comes meanwhile goes
 // together into that. What is refused, because another command came before, is worked out anew at once; after other failures
 // in a second. While agents pour in, hosts that have not come yet are not taken for gone. Marks of hosts that are gone have a command of their own, so that no other can make it fail.
+#include "manager/io/services/health_service.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/refusals.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/services/path_service.h"
+#include "manager/io/snat_stats.h"
 
 #define MARKS_MAX 256 // of a command
 #define MARKS_SPACING_US 50000
@@ -38,10 +45,10 @@ static bool is_refusal(enum error_code code)
 
 static void on_failed(struct server *s, const struct error *err)
 {
-	s->health.n_failed++;
+	s->health->n_failed++;
 	if (is_refusal(err->code))
 		return;
-	s->health.next = mono_add_us(server_now(), RETRY_US);
+	s->health->next = mono_add_us(server_now(), RETRY_US);
 	log_warn("marks-not-made", "text=\"%s\"", err->text);
 }
 
@@ -49,8 +56,8 @@ static void on_result(const struct error *err, uint64_t version, void *user)
 {
 	struct marks_command *c = user;
 	struct server *s = c->server;
-	if (c->leadership == s->snat.leadership) {
-		s->health.is_proposed = false;
+	if (c->leadership == s->leadership) {
+		s->health->is_proposed = false;
 		s->has_updates = true;
 		if (err->code != 0)
 			on_failed(s, err);
@@ -62,20 +69,20 @@ static void propose(struct server *s, const struct change_list *changes)
 {
 	struct error err = { 0 };
 	struct marks_command *c = memory_array(1, sizeof *c);
-	s->health.next = mono_add_us(server_now(), MARKS_SPACING_US);
+	s->health->next = mono_add_us(server_now(), MARKS_SPACING_US);
 	if (c == NULL) {
 		error_set(&err, ERR_NO_MEMORY, "memory is short");
 		on_failed(s, &err);
 		return;
 	}
-	*c = (struct marks_command){ .server = s, .leadership = s->snat.leadership };
+	*c = (struct marks_command){ .server = s, .leadership = s->leadership };
 	if (server_propose(s, &(struct state_command){ .changes = *changes }, on_result, c, &err) != 0) {
 		memory_free(c);
 		on_failed(s, &err);
 		return;
 	}
-	s->health.is_proposed = true;
-	s->health.n_marks += changes->n;
+	s->health->is_proposed = true;
+	s->health->n_marks += changes->n;
 }
 
 static void tell_all(struct server *s, struct event_list *events)
@@ -105,7 +112,7 @@ static struct mono_time rush_end(const struct health_service *h)
 // A host that is not connected may be among those that wait for their turn.
 static void watch_crowd(struct server *s, struct mono_time now)
 {
-	struct health_service *h = &s->health;
+	struct health_service *h = s->health;
 	if (conn_listener_turns(s->listener).longest_ms < CROWD_MS)
 		return;
 	if (h->crowd_seen.us == 0 || mono_elapsed_us(h->crowd_seen, now) > QUIET_US)
@@ -122,12 +129,12 @@ static struct mono_time last_word(struct mono_time now, uint64_t silent_ms)
 static void tell_last_words(struct server *s, struct mono_time now)
 {
 	struct mono_time due;
-	if (!host_watch_next_time(&s->health.hosts, &s->machine.state.store.settings, &due) || mono_is_before(now, due))
+	if (!host_watch_next_time(&s->health->hosts, &s->machine.state.store.settings, &due) || mono_is_before(now, due))
 		return;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
-		const struct peer *p = s->roster.items[i];
-		if (p->subscribe.role == ROLE_AGENT)
-			host_watch_on_word(&s->health.hosts, p->subscribe.node.name, last_word(now, conn_silent_ms(p->conn)));
+		const struct node *node = s->roster.items[i];
+		if (node->role == ROLE_AGENT)
+			host_watch_on_word(&s->health->hosts, node->name, last_word(now, node_silent_ms(node)));
 	}
 }
 
@@ -136,15 +143,15 @@ static void find_changes(struct server *s, struct mono_time now, struct change_l
 	const struct cluster_state *state = &s->machine.state;
 	struct event_list events = { 0 };
 	int code = 0;
-	if (!mono_is_before(now, rush_end(&s->health))) {
+	if (!mono_is_before(now, rush_end(s->health))) {
 		tell_last_words(s, now);
-		code = host_watch_step(&s->health.hosts, &state->store, now, MARKS_MAX, changes, &events);
+		code = host_watch_step(&s->health->hosts, &state->store, now, MARKS_MAX, changes, &events);
 	}
 	tell_all(s, &events);
 	if (code == 0 && changes->n == 0)
-		code = health_view_next_changes(&s->health.view, state, MARKS_MAX, changes);
+		code = health_view_next_changes(&s->health->view, state, MARKS_MAX, changes);
 	if (code != 0) // what has been found is good; the rest is due still
-		s->health.next = mono_add_us(now, RETRY_US);
+		s->health->next = mono_add_us(now, RETRY_US);
 }
 
 // ---- steps ----
@@ -157,7 +164,7 @@ static void on_wake(uv_timer_t *timer)
 
 static void schedule(struct server *s, struct mono_time now)
 {
-	struct health_service *h = &s->health;
+	struct health_service *h = s->health;
 	struct mono_time when;
 	bool has_time = host_watch_next_time(&h->hosts, &s->machine.state.store.settings, &when);
 	if (mono_is_before(now, rush_end(h))) { // then hosts are looked at again, whether or not one is due
@@ -176,9 +183,9 @@ static void schedule(struct server *s, struct mono_time now)
 		uv_timer_stop(&h->wake);
 }
 
-void health_service_step(struct server *s)
+static void step(struct server *s)
 {
-	struct health_service *h = &s->health;
+	struct health_service *h = s->health;
 	struct mono_time now = server_now();
 	struct change_list changes = { 0 };
 	watch_crowd(s, now);
@@ -196,53 +203,59 @@ void health_service_step(struct server *s)
 
 // ---- agents ----
 
-void health_service_on_report(struct peer *p, const struct health_report *report)
+void health_service_on_report(struct node *node, const struct health_report *report)
 {
-	struct server *s = p->server;
+	struct server *s = node->server;
 	struct error err = { 0 };
-	s->health.n_reports++;
+	s->health->n_reports++;
 	s->has_updates = true;
-	if (health_view_on_report(&s->health.view, p->subscribe.node.name, report) == 0)
+	if (health_view_on_report(&s->health->view, node->name, report) == 0)
 		return;
 	error_set(&err, ERR_NO_MEMORY, "memory is short");
-	server_close_peer(p, &err);
+	node_close(node, &err);
 }
 
-void health_service_on_subscribe(struct peer *p)
+static void on_subscribe(struct node *node)
 {
-	struct server *s = p->server;
-	s->health.subscribed = server_now();
-	if (host_watch_on_connect(&s->health.hosts, p->subscribe.node.name, s->health.subscribed) != 0)
-		log_warn("host-not-watched", "host=%s text=\"memory is short\"", p->subscribe.node.name);
+	if (node->role != ROLE_AGENT)
+		return;
+	struct server *s = node->server;
+	s->health->subscribed = server_now();
+	if (host_watch_on_connect(&s->health->hosts, node->name, s->health->subscribed) != 0)
+		log_warn("host-not-watched", "host=%s text=\"memory is short\"", node->name);
 	s->has_updates = true;
 }
 
 // A host that fell silent has been away since its last word.
-void health_service_on_unsubscribe(struct peer *p)
+static void on_unsubscribe(struct node *node, const char *why)
 {
-	struct server *s = p->server;
-	health_view_on_disconnect(&s->health.view, p->subscribe.node.name);
-	host_watch_on_disconnect(&s->health.hosts, p->subscribe.node.name, last_word(server_now(), p->silent_ms),
-	                         p->silent_ms == 0);
+	if (node->role != ROLE_AGENT)
+		return;
+	struct server *s = node->server;
+	health_view_on_disconnect(&s->health->view, node->name);
+	host_watch_on_disconnect(&s->health->hosts, node->name, last_word(server_now(), node->silent_ms),
+	                         node->silent_ms == 0);
 	s->has_updates = true;
 }
 
-void health_service_on_ack(struct peer *p)
+static void on_ack(struct node *node)
 {
-	health_view_on_ack(&p->server->health.view, p->subscribe.node.name, p->distribution.acked_version);
+	if (node->role != ROLE_AGENT)
+		return;
+	health_view_on_ack(&node->server->health->view, node->name, node->acked_version);
 }
 
-void health_service_on_applied(struct server *s, const struct change_list *changes)
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
-	if (s->health.schema != s->machine.state.store.schema) {
-		s->health.schema = s->machine.state.store.schema;
-		health_view_on_schema(&s->health.view);
+	if (s->health->schema != s->machine.state.store.schema) {
+		s->health->schema = s->machine.state.store.schema;
+		health_view_on_schema(&s->health->view);
 	}
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
-		health_view_on_change(&s->health.view, &s->machine.state, &c->key);
+		health_view_on_change(&s->health->view, &s->machine.state, &c->key);
 		if (c->key.kind == OBJECT_HOST && c->is_delete)
-			host_watch_forget(&s->health.hosts, c->key.name);
+			host_watch_forget(&s->health->hosts, c->key.name);
 	}
 }
 
@@ -255,9 +268,9 @@ static uint32_t count_gone(const struct server *s, enum host_silence silence)
 	return n;
 }
 
-void health_service_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	const struct health_service *h = &s->health;
+	const struct health_service *h = s->health;
 	snat_stats_put(counters, n, "health_reports", h->n_reports);
 	snat_stats_put(counters, n, "health_results_dropped", h->view.n_dropped);
 	snat_stats_put(counters, n, "marks_proposed", h->n_marks);
@@ -272,50 +285,54 @@ void health_service_fill(const struct server *s, struct counter *counters, uint3
 
 // ---- life ----
 
-void health_service_init(struct server *s)
+static int init(struct server *s)
 {
-	host_watch_init(&s->health.hosts);
-	health_view_init(&s->health.view);
+	host_watch_init(&s->health->hosts);
+	health_view_init(&s->health->view);
+	return 0;
 }
 
-void health_service_start(struct server *s)
+static void start(struct server *s)
 {
-	uv_timer_init(s->loop, &s->health.wake);
-	s->health.wake.data = s;
-	s->n_open++;
+	server_add_timer(s, &s->health->wake);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
+static void fini(struct server *s)
 {
-	server_release(handle->data);
+	host_watch_fini(&s->health->hosts);
+	health_view_fini(&s->health->view);
 }
 
-void health_service_stop(struct server *s)
-{
-	uv_close((uv_handle_t *)&s->health.wake, on_timer_closed);
-}
-
-void health_service_fini(struct server *s)
-{
-	host_watch_fini(&s->health.hosts);
-	health_view_fini(&s->health.view);
-}
-
-void health_service_begin(struct server *s)
+static void begin(struct server *s)
 {
 	struct mono_time now = server_now();
-	s->health.is_proposed = false;
-	s->health.next = s->health.begun = now;
-	s->health.schema = s->machine.state.store.schema;
-	health_view_clear(&s->health.view);
-	if (host_watch_begin(&s->health.hosts, &s->machine.state.store, now) != 0)
+	s->health->is_proposed = false;
+	s->health->next = s->health->begun = now;
+	s->health->schema = s->machine.state.store.schema;
+	health_view_clear(&s->health->view);
+	if (host_watch_begin(&s->health->hosts, &s->machine.state.store, now) != 0)
 		log_warn("hosts-not-watched", "text=\"memory is short\"");
 }
 
-void health_service_end(struct server *s)
+static void health_service_end(struct server *s)
 {
-	s->health.is_proposed = false;
-	health_view_clear(&s->health.view);
-	host_watch_fini(&s->health.hosts);
-	uv_timer_stop(&s->health.wake);
+	s->health->is_proposed = false;
+	health_view_clear(&s->health->view);
+	host_watch_fini(&s->health->hosts);
+	uv_timer_stop(&s->health->wake);
 }
+
+const struct service health_service_hooks = {
+	SERVICE_STATE(health),
+	.init = init,
+	.start = start,
+	.fini = fini,
+	.begin = begin,
+	.end = health_service_end,
+	.step = step,
+	.applied = on_applied,
+	.node_up = on_subscribe,
+	.node_ack = on_ack,
+	.node_down = on_unsubscribe,
+	.fill = fill,
+};

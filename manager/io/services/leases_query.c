@@ -1,8 +1,13 @@
 // "Who holds, who had?": answered from the leader's state, in as many parts as it needs, the pools first.
+#include "manager/io/services/leases_query.h"
+
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/wire/changes.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/distribution/sight.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/reply_filters.h"
 
 #define PART_POOLS_MAX 10000 // of about 40 bytes
 #define PART_LEASES_MAX ((MESSAGE_MAX_BYTES - 1024) / LEASE_ENCODED_BYTES)

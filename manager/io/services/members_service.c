@@ -1,16 +1,30 @@
 // Who the managers are: objects of the state, which Raft's membership follows (manager/raft/membership.h). The leader tells Raft what is
 // wanted; a manager that hears of no leader asks the others whether it is still one of them.
+#include "manager/io/services/members_service.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "common/io/log.h"
 #include "manager/io/manager_poll.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/audit_service.h"
 #include "manager/raft/data_dir.h"
 
 #define REMOVED_NOTE "removed" // in data_dir
 
 enum { LONELY_MS = 2000, ASK_MS = 500 }; // without a leader, before the others are asked
+
+// Who the managers are, and whether this is still one of them.
+struct members_service {
+	uv_timer_t timer;
+	struct mono_time led_at; // when there was a leader last
+	struct manager_poll *poll; // of the others, while there is none
+	bool is_alone; // the others are lost, and not out of the state yet
+	uint32_t n_vouched;
+	uint64_t vouched[2 * REPLICAS_MAX]; // members that the others know of; a ring
+	bool is_removed;
+};
 
 // ---- the leader's part ----
 
@@ -73,21 +87,21 @@ int members_service_begin(struct server *s, struct change_list *changes)
 	int code = 0;
 	if (s->machine.state.store.managers.n == 0)
 		code = list_first(s, changes);
-	else if (s->members.is_alone)
+	else if (s->members->is_alone)
 		code = list_lost(s, changes);
 	if (code == 0 && changes->n == n)
 		follow(s); // else when it is applied
 	return code;
 }
 
-void members_service_on_applied(struct server *s, const struct change_list *changes)
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
 	bool is_new = false;
 	for (uint32_t i = 0; i < changes->n; i++)
 		is_new = is_new || changes->items[i].key.kind == OBJECT_MANAGER;
 	if (!is_new)
 		return;
-	s->members.is_alone = false;
+	s->members->is_alone = false;
 	follow(s);
 }
 
@@ -160,8 +174,8 @@ static void on_poll_closed(void *user)
 
 static void stop_asking(struct server *s)
 {
-	manager_poll_destroy(s->members.poll, on_poll_closed, s);
-	s->members.poll = NULL;
+	manager_poll_destroy(s->members->poll, on_poll_closed, s);
+	s->members->poll = NULL;
 }
 
 static void on_removed(struct server *s)
@@ -171,7 +185,7 @@ static void on_removed(struct server *s)
 	          (unsigned long long)s->config.id);
 	if (data_dir_note(s->config.data_dir, REMOVED_NOTE, &err) != 0)
 		log_warn("removed-not-noted", "text=\"%s\"", err.text);
-	s->members.is_removed = true;
+	s->members->is_removed = true;
 }
 
 static bool has_vouched(const struct members_service *m, uint64_t id)
@@ -197,8 +211,8 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 	const struct store *store = &s->machine.state.store;
 	bool is_ours = reply->cluster_id != 0 && reply->cluster_id == store->cluster.cluster_id;
 	if (is_ours || !store->has_cluster)
-		note_members(&s->members, reply);
-	if (!reply->is_leader || !is_ours || s->members.is_removed || reply->id == s->config.id ||
+		note_members(s->members, reply);
+	if (!reply->is_leader || !is_ours || s->members->is_removed || reply->id == s->config.id ||
 	    reply->last_manager < s->config.id)
 		return;
 	for (uint32_t i = 0; i < reply->n_replicas; i++)
@@ -210,22 +224,22 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 static void ask_others(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	if (manager_poll_create(s->loop, s->credentials, ASK_MS, on_reply, s, &s->members.poll) != 0)
+	if (manager_poll_create(s->loop, s->credentials, ASK_MS, on_reply, s, &s->members->poll) != 0)
 		return;
 	s->n_open++;
 	for (uint32_t i = 0; i < store->managers.n; i++)
 		if (store_manager(store, i)->id != s->config.id)
-			manager_poll_add(s->members.poll, store_manager(store, i)->api);
+			manager_poll_add(s->members->poll, store_manager(store, i)->api);
 	for (uint32_t i = 0; i < s->config.n_replicas; i++)
 		if (s->config.replicas[i].id != s->config.id)
-			manager_poll_add(s->members.poll, s->config.replicas[i].api);
+			manager_poll_add(s->members->poll, s->config.replicas[i].api);
 }
 
 bool members_service_is_vouched_for(struct server *s, uint64_t id)
 {
-	if (has_vouched(&s->members, id))
+	if (has_vouched(s->members, id))
 		return true;
-	if (s->members.poll == NULL && !s->is_stopping && replica_leader_id(s->replica) == 0)
+	if (s->members->poll == NULL && !s->is_stopping && replica_leader_id(s->replica) == 0)
 		ask_others(s);
 	return false;
 }
@@ -234,18 +248,18 @@ bool members_service_is_vouched_for(struct server *s, uint64_t id)
 static void on_timer(uv_timer_t *timer)
 {
 	struct server *s = timer->data;
-	if (s->members.is_removed) {
+	if (s->members->is_removed) {
 		uv_timer_stop(timer);
-		s->members.on_removed(s->members.user);
+		s->start.on_removed(s->start.user);
 		return;
 	}
 	bool is_lonely = replica_leader_id(s->replica) == 0 && s->machine.state.store.has_cluster;
 	struct mono_time now = server_now();
 	if (!is_lonely)
-		s->members.led_at = now;
-	if (is_lonely && mono_elapsed_us(s->members.led_at, now) >= LONELY_MS * 1000ull && s->members.poll == NULL)
+		s->members->led_at = now;
+	if (is_lonely && mono_elapsed_us(s->members->led_at, now) >= LONELY_MS * 1000ull && s->members->poll == NULL)
 		ask_others(s);
-	else if (replica_leader_id(s->replica) != 0 && s->members.poll != NULL)
+	else if (replica_leader_id(s->replica) != 0 && s->members->poll != NULL)
 		stop_asking(s);
 }
 
@@ -260,23 +274,25 @@ int members_service_check(const struct manager_config *config, struct error *err
 		(unsigned long long)config->id);
 }
 
-void members_service_start(struct server *s)
+static void start(struct server *s)
 {
-	uv_timer_init(s->loop, &s->members.timer);
-	s->members.timer.data = s;
-	s->members.led_at = server_now();
-	uv_timer_start(&s->members.timer, on_timer, 500, 500);
-	s->n_open++;
+	server_add_timer(s, &s->members->timer);
+	s->members->led_at = server_now();
+	uv_timer_start(&s->members->timer, on_timer, 500, 500);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
+static void stop(struct server *s)
 {
-	server_release(handle->data);
-}
-
-void members_service_stop(struct server *s)
-{
-	if (s->members.poll != NULL)
+	if (s->members->poll != NULL)
 		stop_asking(s);
-	uv_close((uv_handle_t *)&s->members.timer, on_timer_closed);
 }
+
+static int init(struct server *s)
+{
+	s->members->is_alone = s->start.is_alone;
+	return 0;
+}
+
+const struct service members_service_hooks = {
+	SERVICE_STATE(members), .init = init, .start = start, .stop = stop, .applied = on_applied,
+};

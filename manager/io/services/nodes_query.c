@@ -1,9 +1,18 @@
 // "How are the nodes?": asks all that are subscribed at the same time, waits for a second, answers with what has come.
+#include "manager/io/services/nodes_query.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/distribution/sight.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/refusals.h"
+#include "manager/io/services/health_service.h"
+#include "manager/io/services/snat_service.h"
+#include "manager/io/trust/reply_filters.h"
+#include "manager/io/trust/shares.h"
 
 struct nodes_query {
 	struct server *server;
@@ -20,6 +29,11 @@ struct nodes_query {
 	bool *is_awaited; // the answer of the i-th
 };
 
+struct nodes_queries {
+	struct nodes_query *first;
+	uint32_t n;
+};
+
 static void on_timer_closed(uv_handle_t *handle)
 {
 	struct nodes_query *q = handle->data;
@@ -34,11 +48,11 @@ static void on_timer_closed(uv_handle_t *handle)
 
 static void unlink_query(struct nodes_query *q)
 {
-	struct nodes_query **at = &q->server->queries;
+	struct nodes_query **at = &q->server->queries->first;
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
-	q->server->n_queries--;
+	q->server->queries->n--;
 	account_release(q->account, SLOT_STATUS);
 }
 
@@ -116,32 +130,32 @@ static uint32_t count_nodes(const struct store *store, enum node_role role)
 static void list_nodes(struct nodes_query *q, const struct paged_array *nodes, enum node_role role, const char *name)
 {
 	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = store_at(nodes, i);
-		if (name[0] != '\0' && strcmp(node->name, name) != 0)
+		const struct node_info *info = store_at(nodes, i);
+		if (name[0] != '\0' && strcmp(info->name, name) != 0)
 			continue;
 		struct node_status *status = &q->items[q->n++];
 		*status = (struct node_status){ .role = role };
-		memcpy(status->name, node->name, sizeof status->name);
-		const struct peer *p = roster_lookup(&q->server->roster, role, node->name);
-		(void)text_copy(status->state, sizeof status->state, p == NULL && role == ROLE_MUX ? "down" : "unreachable");
-		if (p != NULL)
-			status->version = p->distribution.acked_version;
+		memcpy(status->name, info->name, sizeof status->name);
+		const struct node *node = roster_lookup(&q->server->roster, role, info->name);
+		(void)text_copy(status->state, sizeof status->state, node == NULL && role == ROLE_MUX ? "down" : "unreachable");
+		if (node != NULL)
+			status->version = node->acked_version;
 		else
-			refusals_add_to_status(q->server, node, status);
+			refusals_add_to_status(q->server, info, status);
 		if (role == ROLE_AGENT)
-			status->reach = host_watch_sum_paths(&q->server->health.hosts, node->name);
+			status->reach = host_watch_sum_paths(&q->server->health->hosts, info->name);
 	}
 }
 
 static void ask_nodes(struct nodes_query *q, const char *interface)
 {
 	for (uint32_t i = 0; i < q->n; i++) {
-		struct peer *p = roster_lookup(&q->server->roster, q->items[i].role, q->items[i].name);
-		if (p == NULL)
+		struct node *node = roster_lookup(&q->server->roster, q->items[i].role, q->items[i].name);
+		if (node == NULL)
 			continue;
 		struct message m = { .type = MESSAGE_STATUS_REQUEST, .request_id = q->first_status_id + i };
 		(void)text_copy(m.interface, sizeof m.interface, interface);
-		q->is_awaited[i] = server_send(p, &m) == 0;
+		q->is_awaited[i] = node_send(node, &m) == 0;
 		q->n_unanswered += q->is_awaited[i];
 	}
 }
@@ -168,9 +182,9 @@ static struct nodes_query *create_query(struct peer *p, uint64_t request_id, uin
 	s->next_request_id += n_max;
 	uv_timer_init(s->loop, &q->timer);
 	q->timer.data = q;
-	q->next = s->queries;
-	s->queries = q;
-	s->n_queries++;
+	q->next = s->queries->first;
+	s->queries->first = q;
+	s->queries->n++;
 	s->n_open++;
 	return q;
 }
@@ -178,15 +192,15 @@ static struct nodes_query *create_query(struct peer *p, uint64_t request_id, uin
 static int check_room(const struct peer *p, struct error *err)
 {
 	uint32_t n_own = 0;
-	for (const struct nodes_query *q = p->server->queries; q != NULL; q = q->next)
+	for (const struct nodes_query *q = p->server->queries->first; q != NULL; q = q->next)
 		n_own += q->asker == p;
-	if (p->server->n_queries < SERVER_QUERIES_MAX && n_own < SERVER_PEER_QUERIES_MAX)
+	if (p->server->queries->n < SERVER_QUERIES_MAX && n_own < SERVER_PEER_QUERIES_MAX)
 		return 0;
 	return error_set(
 		err, ERR_LIMIT,
 		"%u requests of all muxes' or hosts' states are being answered, %u of them of this connection: that is "
 		"the limit; try again",
-		p->server->n_queries, n_own);
+		p->server->queries->n, n_own);
 }
 
 void nodes_query_begin(struct peer *p, uint64_t request_id, enum node_role role, const char *name,
@@ -234,41 +248,53 @@ static void take_status(struct node_status *item, struct node_status *status, ui
 
 static struct nodes_query *find_query(const struct server *s, uint64_t status_id)
 {
-	struct nodes_query *q = s->queries;
+	struct nodes_query *q = s->queries->first;
 	while (q != NULL && (status_id < q->first_status_id || status_id - q->first_status_id >= q->n))
 		q = q->next;
 	return q;
 }
 
-void nodes_query_on_status(struct peer *p, uint64_t request_id, struct node_status *status)
+void nodes_query_on_status(struct node *node, uint64_t request_id, struct node_status *status)
 {
-	struct nodes_query *q = find_query(p->server, request_id);
-	if (q == NULL || p->state != PEER_SUBSCRIBED)
+	struct nodes_query *q = find_query(node->server, request_id);
+	if (q == NULL)
 		return; // too late
 	uint32_t i = (uint32_t)(request_id - q->first_status_id);
 	struct node_status *item = &q->items[i];
-	if (!q->is_awaited[i] || item->role != p->subscribe.role || strcmp(item->name, p->subscribe.node.name) != 0)
+	if (!q->is_awaited[i] || item->role != node->role || strcmp(item->name, node->name) != 0)
 		return;
 	q->is_awaited[i] = false;
-	take_status(item, status, p->distribution.acked_version,
-	            item->role == ROLE_MUX && snat_service_is_fenced(p->server, item->name));
+	take_status(item, status, node->acked_version,
+	            item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name));
 	if (--q->n_unanswered == 0)
 		finish(q);
 }
 
-void nodes_query_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	for (struct nodes_query *q = p->server->queries; q != NULL; q = q->next)
+	for (struct nodes_query *q = p->server->queries->first; q != NULL; q = q->next)
 		if (q->asker == p)
 			q->asker = NULL;
 }
 
-void nodes_query_end_all(struct server *s)
+static void end_all(struct server *s)
 {
-	while (s->queries != NULL) {
-		struct nodes_query *q = s->queries;
+	while (s->queries->first != NULL) {
+		struct nodes_query *q = s->queries->first;
 		if (q->asker != NULL)
 			server_send_redirect(q->asker, q->request_id);
 		end_query(q);
 	}
 }
+
+uint32_t nodes_query_n_waiting(const struct server *s)
+{
+	return s->queries->n;
+}
+
+const struct service nodes_query_hooks = {
+	SERVICE_STATE(queries),
+	.end = end_all,
+	.forget_peer = forget_peer,
+	.stop = end_all,
+};

@@ -1,8 +1,14 @@
 // What requests for ports came to: a refusal is answered at once; a grant when the floor has reached its leases, after the
 // Update that tells the agent of them, on the same connection. An answer whose agent is gone is dropped: it will ask again.
+#include "manager/io/services/snat_answers.h"
+
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/distribution/distribution.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/services/snat_service.h"
+#include "manager/io/services/snat_watch.h"
+#include "manager/io/snat_stats.h"
 
 struct snat_answer {
 	struct snat_answer *next;
@@ -13,7 +19,7 @@ struct snat_answer {
 	struct mono_time asked;
 };
 
-static struct peer *peer_of_dip(const struct server *s, const struct ip_addr *dip)
+static struct node *node_of_dip(const struct server *s, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(&s->machine.state.store, dip);
 	return info == NULL ? NULL : roster_lookup(&s->roster, ROLE_AGENT, info->host);
@@ -21,19 +27,19 @@ static struct peer *peer_of_dip(const struct server *s, const struct ip_addr *di
 
 // ---- refusals ----
 
-void snat_answers_refuse(struct peer *p, const struct snat_op *request, const struct error *err)
+void snat_answers_refuse(struct node *node, const struct snat_op *request, const struct error *err)
 {
 	struct message m = { .type = MESSAGE_SNAT_REPLY };
 	m.snat_reply.dip = request->dip;
 	m.snat_reply.seq = request->seq;
 	m.snat_reply.err = *err;
-	(void)server_send(p, &m);
+	(void)node_send(node, &m);
 }
 
 static void set_refusal(struct server *s, const struct snat_outcome *o, struct error *err)
 {
 	const struct vip_config *vip = store_lookup_vip(&s->machine.state.store, &o->vip);
-	struct snat_stats *stats = &s->snat.stats;
+	struct snat_stats *stats = &s->snat->stats;
 	char dip_text[IP_ADDR_TEXT_BYTES];
 	char vip_text[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(&o->dip, dip_text);
@@ -68,20 +74,20 @@ void snat_answers_on_outcome(struct server *s, const struct snat_outcome *o, uin
 {
 	struct snat_answer *a = NULL;
 	if (o->result != SNAT_DONE && o->result != SNAT_REPEATED) {
-		struct peer *p = peer_of_dip(s, &o->dip);
+		struct node *node = node_of_dip(s, &o->dip);
 		struct error err = { 0 };
 		set_refusal(s, o, &err);
-		if (p != NULL)
-			snat_answers_refuse(p, &(struct snat_op){ .dip = o->dip, .seq = o->seq }, &err);
+		if (node != NULL)
+			snat_answers_refuse(node, &(struct snat_op){ .dip = o->dip, .seq = o->seq }, &err);
 		return;
 	}
 	struct mono_time now = server_now();
-	latency_window_add(&s->snat.stats.committed, mono_elapsed_us(asked, now), now);
+	latency_window_add(&s->snat->stats.committed, mono_elapsed_us(asked, now), now);
 	if (o->result == SNAT_DONE) {
-		s->snat.stats.granted++;
-		s->snat.stats.granted_ports += o->n_ports;
+		s->snat->stats.granted++;
+		s->snat->stats.granted_ports += o->n_ports;
 	} else {
-		s->snat.stats.repeated++;
+		s->snat->stats.repeated++;
 	}
 	a = memory_array(1, sizeof *a);
 	if (a == NULL)
@@ -89,7 +95,7 @@ void snat_answers_on_outcome(struct server *s, const struct snat_outcome *o, uin
 	*a = (struct snat_answer){
 		.lease_version = lease_version, .dip = o->dip, .seq = o->seq, .n_ports = o->n_ports, .asked = asked
 	};
-	append(&s->snat.answers_end, a);
+	append(&s->snat->answers_end, a);
 }
 
 static struct snat_answer *take_first(struct snat_answer **first, struct snat_answer ***end)
@@ -103,41 +109,41 @@ static struct snat_answer *take_first(struct snat_answer **first, struct snat_an
 
 void snat_answers_release(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	while (snat->answers != NULL && snat->answers->lease_version <= snat->muxes.floor) {
 		struct snat_answer *a = take_first(&snat->answers, &snat->answers_end);
-		struct peer *p = peer_of_dip(s, &a->dip);
-		if (p == NULL) {
+		struct node *node = node_of_dip(s, &a->dip);
+		if (node == NULL) {
 			memory_free(a);
 			continue;
 		}
-		append(&p->answers_end, a);
-		snat_service_note(p);
+		append(&node->answers_end, a);
+		snat_service_note(node);
 	}
 }
 
-static void send_answer(struct peer *p, const struct snat_answer *a)
+static void send_answer(struct node *node, const struct snat_answer *a)
 {
-	struct snat_stats *stats = &p->server->snat.stats;
+	struct snat_stats *stats = &node->server->snat->stats;
 	struct mono_time now = server_now();
 	struct message m = { .type = MESSAGE_SNAT_REPLY };
 	m.snat_reply.dip = a->dip;
 	m.snat_reply.seq = a->seq;
 	m.snat_reply.n_ports = a->n_ports;
-	if (server_send(p, &m) != 0)
+	if (node_send(node, &m) != 0)
 		return;
 	stats->answers++;
 	latency_window_add(&stats->answered, mono_elapsed_us(a->asked, now), now);
 }
 
 // Called after whatever was due has been sent: what is not sent yet waits for an acknowledgement.
-void snat_answers_flush(struct peer *p)
+void snat_answers_flush(struct node *node)
 {
-	const struct distribution *d = &p->distribution;
-	while (p->answers != NULL && d->has_lease_base &&
-	       (!d->is_in_flight || p->answers->lease_version <= d->sent_lease_version)) {
-		struct snat_answer *a = take_first(&p->answers, &p->answers_end);
-		send_answer(p, a);
+	const struct distribution *d = node_distribution(node);
+	while (node->answers != NULL && d->has_lease_base &&
+	       (!d->is_in_flight || node->answers->lease_version <= d->sent_lease_version)) {
+		struct snat_answer *a = take_first(&node->answers, &node->answers_end);
+		send_answer(node, a);
 		memory_free(a);
 	}
 }
@@ -148,12 +154,12 @@ static void free_all(struct snat_answer **first, struct snat_answer ***end)
 		memory_free(take_first(first, end));
 }
 
-void snat_answers_forget_peer(struct peer *p)
+void snat_answers_forget_node(struct node *node)
 {
-	free_all(&p->answers, &p->answers_end);
+	free_all(&node->answers, &node->answers_end);
 }
 
 void snat_answers_clear(struct server *s)
 {
-	free_all(&s->snat.answers, &s->snat.answers_end);
+	free_all(&s->snat->answers, &s->snat->answers_end);
 }

@@ -5,11 +5,19 @@
 // At most BATCHES_MAX batches are under way, so that a configuration command never waits behind more, and none is proposed
 // in a turn in which another command is. When leadership is lost everything that is under way is forgotten: agents ask the next
 // leader again, with the same seq, which is carried out once.
+#include "manager/io/services/snat_service.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/distribution/distribution.h"
+#include "manager/io/commands.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/read_barriers.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/services/snat_answers.h"
+#include "manager/io/services/snat_watch.h"
 
 #define BATCH_REQUESTS_MAX 512
 #define BATCH_ENDS_MAX 2048 // requests ask for many ranges at once, ends come one by one
@@ -23,75 +31,70 @@ struct batch {
 	struct snat_op items[];
 };
 
-struct mono_time server_now(void)
-{
-	return mono_from_us(uv_hrtime() / 1000);
-}
-
 // ---- requests ----
 
 // Of a DIP that is not attached where the agent is: an agent that is behind, or one that wants what is not its own.
-static bool is_foreign(struct peer *p, const struct snat_op *op)
+static bool is_foreign(struct node *node, const struct snat_op *op)
 {
-	struct server *s = p->server;
+	struct server *s = node->server;
 	const struct dip_info *dip = store_lookup_dip(&s->machine.state.store, &op->dip);
-	if (dip != NULL && strcmp(dip->host, p->subscribe.node.name) == 0)
+	if (dip != NULL && strcmp(dip->host, node->name) == 0)
 		return false;
-	if (dip != NULL && op->kind == SNAT_REQUEST && strcmp(dip->move.other_host, p->subscribe.node.name) == 0)
+	if (dip != NULL && op->kind == SNAT_REQUEST && strcmp(dip->move.other_host, node->name) == 0)
 		return false; // the VM may run there, ahead of the commit
 	char text[IP_ADDR_TEXT_BYTES];
 	struct mono_time now = server_now();
-	s->snat.stats.refused_foreign++;
-	if (mono_elapsed_us(s->snat.foreign_logged, now) >= FOREIGN_LOG_US) {
-		s->snat.foreign_logged = now;
-		log_warn("snat-foreign-dip", "host=%s peer=%s dip=%s refused=%llu", p->subscribe.node.name, conn_peer(p->conn),
-		         ip_addr_format(&op->dip, text), (unsigned long long)s->snat.stats.refused_foreign);
+	s->snat->stats.refused_foreign++;
+	if (mono_elapsed_us(s->snat->foreign_logged, now) >= FOREIGN_LOG_US) {
+		s->snat->foreign_logged = now;
+		log_warn("snat-foreign-dip", "host=%s peer=%s dip=%s refused=%llu", node->name, node_address(node),
+		         ip_addr_format(&op->dip, text), (unsigned long long)s->snat->stats.refused_foreign);
 	}
 	return true;
 }
 
-static void on_request(struct peer *p, const struct snat_op *op)
+static void on_request(struct node *node, const struct snat_op *op)
 {
-	struct server *s = p->server;
+	struct server *s = node->server;
 	const struct cluster_state *state = &s->machine.state;
 	char text[IP_ADDR_TEXT_BYTES];
 	struct error err = { 0 };
 	ip_addr_format(&op->dip, text);
-	s->snat.stats.requests++;
-	if (is_foreign(p, op)) {
-		error_set(&err, ERR_CONFLICT, "%s is not attached on %s", text, p->subscribe.node.name);
-		snat_answers_refuse(p, op, &err);
+	s->snat->stats.requests++;
+	if (is_foreign(node, op)) {
+		error_set(&err, ERR_CONFLICT, "%s is not attached on %s", text, node->name);
+		snat_answers_refuse(node, op, &err);
 		return;
 	}
 	const struct vip_config *vip = cluster_state_snat_vip(state, &op->dip);
 	if (vip == NULL) {
-		s->snat.stats.refused_not_configured++;
+		s->snat->stats.refused_not_configured++;
 		error_set(&err, ERR_NOT_FOUND, "%s is in no `snat` list; put it into that of a VIP", text);
-	} else if (snat_queue_push_request(s->snat.queue, op, &vip->vip, server_now(), &err) != 0) {
-		s->snat.stats.refused_queue_full++;
+	} else if (snat_queue_push_request(s->snat->queue, op, &vip->vip, server_now(), &err) != 0) {
+		s->snat->stats.refused_queue_full++;
 	}
 	if (err.code != 0)
-		snat_answers_refuse(p, op, &err);
+		snat_answers_refuse(node, op, &err);
 }
 
 // While a VM is expected elsewhere, that host may use its leases before it would hear of their end.
-static void on_return(struct peer *p, const struct snat_op *op)
+static void on_return(struct node *node, const struct snat_op *op)
 {
-	if (is_foreign(p, op) || store_lookup_dip(&p->server->machine.state.store, &op->dip)->move.is_incoming)
+	if (is_foreign(node, op) || store_lookup_dip(&node->server->machine.state.store, &op->dip)->move.is_incoming)
 		return;
-	if (snat_queue_push_end(p->server->snat.queue, op, NULL) != 0)
-		p->server->refused.snat_ends++; // the agent returns it again
+	if (snat_queue_push_end(node->server->snat->queue, op, NULL) != 0)
+		node->server->refused.snat_ends++; // the agent returns it again
 }
 
-void snat_service_on_ask(struct peer *p, const struct snat_op_list *ops)
+void snat_service_on_ask(struct node *node, const struct snat_op_list *ops)
 {
 	for (uint32_t i = 0; i < ops->n; i++) {
 		if (ops->items[i].kind == SNAT_REQUEST)
-			on_request(p, &ops->items[i]);
+			on_request(node, &ops->items[i]);
 		else if (ops->items[i].kind == SNAT_RETURN)
-			on_return(p, &ops->items[i]);
+			on_return(node, &ops->items[i]);
 	}
-	p->server->has_updates = true;
+	node->server->has_updates = true;
 }
 
 // ---- batches ----
@@ -102,14 +105,14 @@ static void fail_batch(const struct batch *b, const struct error *err)
 	struct server *s = b->server;
 	for (uint32_t i = 0; i < b->ops.n; i++) {
 		const struct snat_op *op = &b->ops.items[i];
-		s->snat.stats.failed++;
+		s->snat->stats.failed++;
 		if (op->kind != SNAT_REQUEST)
 			continue;
-		(void)snat_queue_done(s->snat.queue, &op->dip, server_now());
+		(void)snat_queue_done(s->snat->queue, &op->dip, server_now());
 		const struct dip_info *dip = store_lookup_dip(&s->machine.state.store, &op->dip);
-		struct peer *p = dip == NULL ? NULL : roster_lookup(&s->roster, ROLE_AGENT, dip->host);
-		if (p != NULL && err->code == ERR_LIMIT)
-			snat_answers_refuse(p, op, err);
+		struct node *node = dip == NULL ? NULL : roster_lookup(&s->roster, ROLE_AGENT, dip->host);
+		if (node != NULL && err->code == ERR_LIMIT)
+			snat_answers_refuse(node, op, err);
 	}
 }
 
@@ -117,8 +120,8 @@ static void on_batch(const struct error *err, uint64_t version, void *user)
 {
 	struct batch *b = user;
 	struct server *s = b->server;
-	if (b->leadership == s->snat.leadership) {
-		s->snat.n_batches--;
+	if (b->leadership == s->leadership) {
+		s->snat->n_batches--;
 		s->has_updates = true;
 		if (err->code != 0)
 			fail_batch(b, err);
@@ -134,14 +137,14 @@ static uint32_t least(uint32_t a, uint32_t b)
 // NULL: there is nothing, or no memory, and it waits on.
 static struct batch *take_batch(struct server *s, struct mono_time now)
 {
-	struct snat_queue *q = s->snat.queue;
+	struct snat_queue *q = s->snat->queue;
 	uint32_t n_requests = least(snat_queue_n_waiting(q), BATCH_REQUESTS_MAX);
 	uint32_t n_ends = least(snat_queue_n_ends(q), BATCH_ENDS_MAX);
 	struct batch *b = memory_array(1, sizeof *b + (n_requests + n_ends) * sizeof b->items[0]);
 	if (b == NULL)
 		return NULL;
 	b->server = s;
-	b->leadership = s->snat.leadership;
+	b->leadership = s->leadership;
 	b->ops.items = b->items;
 	b->ops.n = snat_queue_take(q, now, b->items, n_ends, n_requests);
 	if (b->ops.n > 0)
@@ -152,7 +155,7 @@ static struct batch *take_batch(struct server *s, struct mono_time now)
 
 static bool propose_batch(struct server *s, struct mono_time now)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	struct error err = { 0 };
 	struct batch *b = take_batch(s, now);
 	if (b == NULL)
@@ -175,21 +178,21 @@ static bool propose_batch(struct server *s, struct mono_time now)
 static void on_outcome(struct server *s, const struct snat_outcome *o, uint64_t lease_version)
 {
 	if (o->kind == SNAT_REQUEST)
-		snat_answers_on_outcome(s, o, lease_version, snat_queue_done(s->snat.queue, &o->dip, server_now()));
+		snat_answers_on_outcome(s, o, lease_version, snat_queue_done(s->snat->queue, &o->dip, server_now()));
 	else if (o->kind == SNAT_RETURN && o->result == SNAT_DONE)
-		s->snat.stats.returned++;
+		s->snat->stats.returned++;
 }
 
 static void take_settings(struct server *s)
 {
 	const struct cluster_settings *settings = &s->machine.state.store.settings;
-	snat_queue_set_rate(s->snat.queue, settings->snat_dip_requests_per_s);
-	mux_watch_set_withdraw_percent(&s->snat.muxes, settings->mux_withdraw_percent);
+	snat_queue_set_rate(s->snat->queue, settings->snat_dip_requests_per_s);
+	mux_watch_set_withdraw_percent(&s->snat->muxes, settings->mux_withdraw_percent);
 }
 
-void snat_service_on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	if (!server_is_serving(s))
 		return;
 	if (result->leases_changed)
@@ -207,33 +210,33 @@ void snat_service_on_applied(struct server *s, const struct change_list *changes
 
 // ---- the floor ----
 
-void snat_service_note(struct peer *p)
+void snat_service_note(struct node *node)
 {
-	if (p->is_noted)
+	if (node->is_noted)
 		return;
-	p->is_noted = true;
-	p->next_noted = p->server->snat.noted;
-	p->server->snat.noted = p;
+	node->is_noted = true;
+	node->next_noted = node->server->snat->noted;
+	node->server->snat->noted = node;
 }
 
-static void note_agent(struct peer *p)
+static void note_agent(struct node *node)
 {
-	const struct snat_service *snat = &p->server->snat;
-	distribution_note_leases(&p->distribution, snat->noted_floor, snat->muxes.floor);
-	snat_service_note(p);
+	const struct snat_service *snat = node->server->snat;
+	distribution_note_leases(node_distribution(node), snat->noted_floor, snat->muxes.floor);
+	snat_service_note(node);
 }
 
 // The agents whose leases changed up to the floor; all of them where that is not known any more.
 static void note_agents(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	const struct cluster_state *state = &s->machine.state;
 	uint64_t at;
 	struct lease lease;
 	struct ip_addr last = { { 0 } };
 	if (snat_state_seek_changes(&state->snat, snat->noted_floor, &at) != 0) {
 		for (uint32_t i = 0; i < s->roster.n; i++)
-			if (s->roster.items[i]->subscribe.role == ROLE_AGENT)
+			if (s->roster.items[i]->role == ROLE_AGENT)
 				note_agent(s->roster.items[i]);
 		return;
 	}
@@ -246,9 +249,9 @@ static void note_agents(struct server *s)
 			continue;
 		const char *const hosts[] = { dip->host, dip->move.other_host, dip->move.first_host };
 		for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
-			struct peer *p = hosts[i][0] == '\0' ? NULL : roster_lookup(&s->roster, ROLE_AGENT, hosts[i]);
-			if (p != NULL)
-				note_agent(p);
+			struct node *node = hosts[i][0] == '\0' ? NULL : roster_lookup(&s->roster, ROLE_AGENT, hosts[i]);
+			if (node != NULL)
+				note_agent(node);
 		}
 	}
 }
@@ -256,28 +259,28 @@ static void note_agents(struct server *s)
 // The agents that have waited for this floor since they subscribed.
 static void note_waiting(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	if (!snat->has_waiting)
 		return;
 	snat->has_waiting = false;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
-		struct peer *p = s->roster.items[i];
-		if (!distribution_awaits_floor(&p->distribution))
+		struct node *node = s->roster.items[i];
+		if (!distribution_awaits_floor(node_distribution(node)))
 			continue;
-		snat_service_note(p);
+		snat_service_note(node);
 		snat->has_waiting = true;
 	}
 }
 
 static void send_to_noted(struct server *s)
 {
-	struct peer *p = s->snat.noted;
-	s->snat.noted = NULL;
-	while (p != NULL) {
-		struct peer *next = p->next_noted;
-		p->is_noted = false;
-		subscriptions_send(p);
-		p = next;
+	struct node *node = s->snat->noted;
+	s->snat->noted = NULL;
+	while (node != NULL) {
+		struct node *next = node->next_noted;
+		node->is_noted = false;
+		node_send_updates(node);
+		node = next;
 	}
 }
 
@@ -286,7 +289,7 @@ static void tell_of_fencing(struct server *s, const struct watched_mux *m)
 	struct cluster_event e;
 	if (m->told == MUX_TOLD_FENCED)
 		e = event_make("mux-fenced", m->name, "has not acknowledged leases in %u ms: it has lease version %llu of %llu",
-		               MUX_WATCH_ACK_MS, (unsigned long long)m->acked, (unsigned long long)s->snat.muxes.version);
+		               MUX_WATCH_ACK_MS, (unsigned long long)m->acked, (unsigned long long)s->snat->muxes.version);
 	else
 		e = event_make("mux-unfenced", m->name, "has caught up: lease version %llu", (unsigned long long)m->acked);
 	event_service_add(s, &e);
@@ -295,16 +298,16 @@ static void tell_of_fencing(struct server *s, const struct watched_mux *m)
 static void tell_muxes(struct server *s, struct mono_time now)
 {
 	const struct watched_mux *m;
-	mux_watch_set_proven(&s->snat.muxes, mono_from_us(replica_proven_us(s->replica)));
-	while ((m = mux_watch_step(&s->snat.muxes, now)) != NULL) {
-		struct peer *p = roster_lookup(&s->roster, ROLE_MUX, m->name);
+	mux_watch_set_proven(&s->snat->muxes, mono_from_us(replica_proven_us(s->replica)));
+	while ((m = mux_watch_step(&s->snat->muxes, now)) != NULL) {
+		struct node *node = roster_lookup(&s->roster, ROLE_MUX, m->name);
 		struct message fence = { .type = MESSAGE_FENCE };
 		fence.is_fenced = m->told == MUX_TOLD_FENCED;
-		s->snat.stats.fences += fence.is_fenced;
+		s->snat->stats.fences += fence.is_fenced;
 		if (fence.is_fenced || m->was_fenced)
 			tell_of_fencing(s, m);
-		if (p != NULL)
-			(void)server_send(p, &fence);
+		if (node != NULL)
+			(void)node_send(node, &fence);
 	}
 }
 
@@ -318,7 +321,7 @@ static void on_wake(uv_timer_t *timer)
 
 static void schedule(struct server *s, struct mono_time now)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	struct mono_time when;
 	uint64_t in_us = UINT64_MAX;
 	if (mux_watch_next_time(&snat->muxes, &when)) {
@@ -336,9 +339,9 @@ static void schedule(struct server *s, struct mono_time now)
 		uv_timer_start(&snat->wake, on_wake, in_us / 1000 + 1, 0);
 }
 
-void snat_service_step(struct server *s)
+static void step(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	struct mono_time now = server_now();
 	tell_muxes(s, now);
 	if (snat->muxes.floor > snat->noted_floor) {
@@ -356,48 +359,43 @@ void snat_service_step(struct server *s)
 
 // ---- subscribers ----
 
-void snat_service_on_subscribe(struct peer *p)
+static void on_subscribe(struct node *node)
 {
-	p->answers_end = &p->answers;
-	if (p->subscribe.role == ROLE_MUX)
-		mux_watch_on_subscribe(&p->server->snat.muxes, p->subscribe.node.name, p->distribution.acked_lease_version,
-		                       server_now());
+	node->answers_end = &node->answers;
+	if (node->role == ROLE_MUX)
+		mux_watch_on_subscribe(&node->server->snat->muxes, node->name, node->acked_lease_version, server_now());
 	else
-		p->server->snat.has_waiting = true;
-	p->server->has_updates = true;
+		node->server->snat->has_waiting = true;
+	node->server->has_updates = true;
 }
 
-void snat_service_on_unsubscribe(struct peer *p)
+static void on_unsubscribe(struct node *node, const char *why)
 {
-	if (p->subscribe.role == ROLE_MUX)
-		mux_watch_on_disconnect(&p->server->snat.muxes, p->subscribe.node.name, server_now());
-	p->server->has_updates = true;
+	if (node->role == ROLE_MUX)
+		mux_watch_on_disconnect(&node->server->snat->muxes, node->name, server_now());
+	node->server->has_updates = true;
+	snat_answers_forget_node(node);
+}
+
+static void on_ack(struct node *node)
+{
+	if (node->role != ROLE_MUX)
+		return;
+	mux_watch_on_ack(&node->server->snat->muxes, node->name, node->acked_lease_version);
+	node->server->has_updates = true;
 }
 
 bool snat_service_is_fenced(const struct server *s, const char *mux)
 {
-	const struct watched_mux *m = mux_watch_lookup(&s->snat.muxes, mux);
+	const struct watched_mux *m = mux_watch_lookup(&s->snat->muxes, mux);
 	return m != NULL && m->state == MUX_FENCED;
 }
 
 // ---- life ----
 
-static void on_second(uv_timer_t *timer)
+static int init(struct server *s)
 {
-	struct server *s = timer->data;
-	if (!server_is_serving(s))
-		return;
-	snat_watch_run(s);
-	history_watch_run(s);
-	certificate_watch_run(s);
-	keys_service_step(s);
-	mux_events_run(s);
-	overload_service_run(s);
-}
-
-int snat_service_init(struct server *s)
-{
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	snat->answers_end = &snat->answers;
 	snat->queue = snat_queue_create();
 	if (snat->queue == NULL)
@@ -406,37 +404,21 @@ int snat_service_init(struct server *s)
 	return 0;
 }
 
-void snat_service_start(struct server *s)
+static void start(struct server *s)
 {
-	uv_timer_init(s->loop, &s->snat.wake);
-	uv_timer_init(s->loop, &s->snat.second);
-	s->snat.wake.data = s;
-	s->snat.second.data = s;
-	uv_timer_start(&s->snat.second, on_second, 1000, 1000);
-	s->n_open += 2;
+	server_add_timer(s, &s->snat->wake);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-	server_release(handle->data);
-}
-
-void snat_service_stop(struct server *s)
-{
-	uv_close((uv_handle_t *)&s->snat.wake, on_timer_closed);
-	uv_close((uv_handle_t *)&s->snat.second, on_timer_closed);
-}
-
-void snat_service_fini(struct server *s)
+static void fini(struct server *s)
 {
 	snat_answers_clear(s);
 	snat_watch_clear(s);
-	snat_queue_destroy(s->snat.queue);
+	snat_queue_destroy(s->snat->queue);
 }
 
-void snat_service_begin(struct server *s)
+static void begin(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	const struct store *store = &s->machine.state.store;
 	struct mono_time now = server_now();
 	snat_queue_clear(snat->queue);
@@ -448,13 +430,27 @@ void snat_service_begin(struct server *s)
 	s->has_updates = true;
 }
 
-void snat_service_end(struct server *s)
+static void end(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
-	snat->leadership++;
+	struct snat_service *snat = s->snat;
 	snat->n_batches = 0;
 	snat_queue_clear(snat->queue);
 	snat_answers_clear(s);
 	snat_watch_clear(s);
 	uv_timer_stop(&snat->wake);
 }
+
+const struct service snat_service_hooks = {
+	SERVICE_STATE(snat),
+	.init = init,
+	.start = start,
+	.fini = fini,
+	.begin = begin,
+	.end = end,
+	.step = step,
+	.applied = on_applied,
+	.node_up = on_subscribe,
+	.node_ack = on_ack,
+	.node_down = on_unsubscribe,
+	.second = snat_watch_run,
+};

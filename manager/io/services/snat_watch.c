@@ -1,11 +1,16 @@
 // What the leader looks at every second: pools that run out of ports, and hosts that are gone for so long that they lose their
 // leases (settings.snat_gone_s).
+#include "manager/io/services/snat_watch.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "manager/core/snat/snat_pool_level.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/snat/snat_queue.h"
+#include "manager/io/commands.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/services/snat_service.h"
 
 struct snat_pool_watch {
 	struct ip_addr vip;
@@ -38,7 +43,7 @@ static struct snat_pool_counts count_pool(struct server *s, const struct ip_addr
 
 static void set_level(struct server *s, const struct ip_addr *vip, enum snat_pool_level level)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	struct snat_pool_watch *w = find_pool(snat, vip);
 	enum snat_pool_level before = w == NULL ? SNAT_POOL_OK : w->level;
 	struct snat_pool_counts counts = count_pool(s, vip);
@@ -71,7 +76,7 @@ void snat_watch_note_empty(struct server *s, const struct ip_addr *vip)
 
 static void watch_pool(struct server *s, const struct vip_config *vip)
 {
-	struct snat_pool_watch *w = find_pool(&s->snat, &vip->vip);
+	struct snat_pool_watch *w = find_pool(s->snat, &vip->vip);
 	const struct snat_pool *pool = snat_state_lookup_pool(&s->machine.state.snat, &vip->vip);
 	// Nearly all pools are far from full, which is seen without counting.
 	if (pool == NULL || (w == NULL && pool->n_held * 5 < (pool->n_ranges - pool->n_excluded) * 4))
@@ -83,12 +88,12 @@ static void watch_pool(struct server *s, const struct vip_config *vip)
 static void watch_pools(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	for (uint32_t i = 0; i < s->snat.n_pools;) {
-		const struct vip_config *vip = store_lookup_vip(store, &s->snat.pools[i].vip);
+	for (uint32_t i = 0; i < s->snat->n_pools;) {
+		const struct vip_config *vip = store_lookup_vip(store, &s->snat->pools[i].vip);
 		if (vip != NULL && vip->n_snat_dips > 0)
 			i++;
 		else
-			s->snat.pools[i] = s->snat.pools[--s->snat.n_pools];
+			s->snat->pools[i] = s->snat->pools[--s->snat->n_pools];
 	}
 	for (uint32_t i = 0; i < store->vips.n; i++)
 		if (store_vip(store, i)->n_snat_dips > 0)
@@ -110,12 +115,12 @@ static void revoke_leases(struct server *s, struct snat_gone_host *host)
 		bool has_any = code == 0 && leases.n > 0;
 		n_leases += leases.n;
 		lease_list_fini(&leases);
-		if (has_any && snat_queue_push_end(s->snat.queue, &revoke, NULL) == 0)
+		if (has_any && snat_queue_push_end(s->snat->queue, &revoke, NULL) == 0)
 			n_dips++;
 	}
 	if (n_dips == 0)
 		return;
-	s->snat.stats.revoked += n_dips;
+	s->snat->stats.revoked += n_dips;
 	s->has_updates = true;
 	if (!host->is_logged)
 		log_warn("host-gone-leases-revoked", "host=%s gone_s=%u dips=%u leases=%u", host->name,
@@ -127,7 +132,7 @@ static void revoke_leases(struct server *s, struct snat_gone_host *host)
 static int list_gone(struct server *s, struct snat_gone_host **ret_gone, uint32_t *ret_n)
 {
 	const struct store *store = &s->machine.state.store;
-	const struct snat_service *snat = &s->snat;
+	const struct snat_service *snat = s->snat;
 	struct snat_gone_host *gone = memory_array(store->hosts.n, sizeof *gone);
 	uint32_t n = 0;
 	uint32_t k = 0;
@@ -153,7 +158,7 @@ static int list_gone(struct server *s, struct snat_gone_host **ret_gone, uint32_
 
 static void watch_hosts(struct server *s)
 {
-	struct snat_service *snat = &s->snat;
+	struct snat_service *snat = s->snat;
 	uint32_t gone_s = s->machine.state.store.settings.snat_gone_s;
 	struct mono_time now = server_now();
 	struct snat_gone_host *gone;
@@ -176,9 +181,9 @@ void snat_watch_run(struct server *s)
 
 void snat_watch_clear(struct server *s)
 {
-	memory_free(s->snat.pools);
-	memory_free(s->snat.gone);
-	s->snat.pools = NULL;
-	s->snat.gone = NULL;
-	s->snat.n_pools = s->snat.n_gone = 0;
+	memory_free(s->snat->pools);
+	memory_free(s->snat->gone);
+	s->snat->pools = NULL;
+	s->snat->gone = NULL;
+	s->snat->n_pools = s->snat->n_gone = 0;
 }

@@ -1,7 +1,14 @@
 // Versions of VIPs: what operators ask of them, and the way back to one.
+#include "manager/io/services/versions_query.h"
+
 #include "common/base/memory.h"
+#include "manager/core/distribution/sight.h"
 #include "manager/core/state/precheck.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/trust/share.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/reply_filters.h"
+#include "manager/io/trust/shares.h"
 
 static void refuse_for_memory(struct peer *p, uint64_t request_id)
 {
@@ -173,7 +180,7 @@ void versions_query_roll_back(struct peer *p, uint64_t request_id, const struct 
 	if (precheck_rights(state, &p->certificate.identity, &changes, &err) == 0) {
 		commands_on_request(p, request_id, &changes, &(struct snat_op_list){ 0 }, &terms);
 	} else {
-		p->server->shares.n_denied_early++;
+		p->server->shares->n_denied_early++;
 		commands_refuse(p, request_id, &changes, &err);
 	}
 	change_fini(&change);

@@ -1,6 +1,10 @@
 // Requests that wait until all muxes and agents have acknowledged a version. Of one leadership: the next leader is asked anew.
+#include "manager/io/services/wait_service.h"
+
 #include "common/base/memory.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/shares.h"
 
 #define WAITS_OF_PEER_MAX 4
 #define WAIT_MAX_MS 3600000u
@@ -12,6 +16,13 @@ struct wait_request {
 	uint64_t request_id;
 	uint64_t version;
 	struct mono_time deadline;
+};
+
+// Who waits for acknowledgements.
+struct wait_service {
+	struct wait_request *first;
+	uint32_t n;
+	uv_timer_t timer;
 };
 
 static void add_laggard(struct wait_reply *r, enum node_role role, const char *name, uint64_t version,
@@ -38,7 +49,7 @@ static void add_away(const struct server *s, const struct paged_array *nodes, en
 static bool is_anyone_late(const struct server *s, uint64_t version)
 {
 	for (uint32_t i = 0; i < s->roster.n; i++)
-		if (s->roster.items[i]->distribution.acked_version < version)
+		if (s->roster.items[i]->acked_version < version)
 			return true;
 	return false;
 }
@@ -48,11 +59,11 @@ static void judge(const struct server *s, uint64_t version, struct wait_reply *r
 	const struct store *store = &s->machine.state.store;
 	*r = (struct wait_reply){ 0 };
 	for (uint32_t i = 0; i < s->roster.n; i++) {
-		const struct peer *p = s->roster.items[i];
-		if (p->distribution.acked_version >= version)
+		const struct node *node = s->roster.items[i];
+		if (node->acked_version >= version)
 			r->n_acked++;
 		else
-			add_laggard(r, p->subscribe.role, p->subscribe.node.name, p->distribution.acked_version, true);
+			add_laggard(r, node->role, node->name, node->acked_version, true);
 	}
 	add_away(s, &store->muxes, ROLE_MUX, r);
 	add_away(s, &store->hosts, ROLE_AGENT, r);
@@ -80,33 +91,33 @@ static void answer(struct wait_request *w, const struct wait_reply *r)
 
 static void on_timer(uv_timer_t *timer)
 {
-	wait_service_step(timer->data);
+	step(timer->data);
 }
 
 static void set_timer(struct server *s)
 {
 	struct mono_time now = server_now();
 	uint64_t us = UINT64_MAX;
-	for (const struct wait_request *w = s->waits.first; w != NULL; w = w->next) {
+	for (const struct wait_request *w = s->waits->first; w != NULL; w = w->next) {
 		uint64_t left_us = mono_elapsed_us(now, w->deadline);
 		us = left_us < us ? left_us : us;
 	}
 	uint64_t expected_us = mono_elapsed_us(now, s->muxes_expected_until);
 	if (expected_us > 0 && expected_us < us)
 		us = expected_us;
-	if (s->waits.first == NULL)
-		uv_timer_stop(&s->waits.timer);
+	if (s->waits->first == NULL)
+		uv_timer_stop(&s->waits->timer);
 	else
-		uv_timer_start(&s->waits.timer, on_timer, us / 1000 + 1, 0);
+		uv_timer_start(&s->waits->timer, on_timer, us / 1000 + 1, 0);
 }
 
-void wait_service_step(struct server *s)
+static void step(struct server *s)
 {
 	struct mono_time now = server_now();
 	struct wait_reply r;
-	if (s->waits.first == NULL)
+	if (s->waits->first == NULL)
 		return;
-	for (struct wait_request **at = &s->waits.first; *at != NULL;) {
+	for (struct wait_request **at = &s->waits->first; *at != NULL;) {
 		struct wait_request *w = *at;
 		bool is_over = !mono_is_before(now, w->deadline);
 		r.is_done = false;
@@ -117,7 +128,7 @@ void wait_service_step(struct server *s)
 			continue;
 		}
 		*at = w->next;
-		s->waits.n--;
+		s->waits->n--;
 		account_release(w->account, SLOT_WAIT);
 		answer(w, &r);
 		memory_free(w);
@@ -129,16 +140,16 @@ static int check(const struct peer *p, uint64_t version, struct error *err)
 {
 	const struct server *s = p->server;
 	uint32_t n_own = 0;
-	for (const struct wait_request *w = s->waits.first; w != NULL; w = w->next)
+	for (const struct wait_request *w = s->waits->first; w != NULL; w = w->next)
 		n_own += w->peer == p;
 	if (version > s->machine.state.store.version)
 		return error_set(err, ERR_INVALID, "wait: there is no version %llu yet; the cluster is at %llu",
 		                 (unsigned long long)version, (unsigned long long)s->machine.state.store.version);
-	if (s->waits.n >= SERVER_WAITS_MAX || n_own >= WAITS_OF_PEER_MAX)
+	if (s->waits->n >= SERVER_WAITS_MAX || n_own >= WAITS_OF_PEER_MAX)
 		return error_set(
 			err, ERR_LIMIT,
 			"%u requests wait for acknowledgements, %u of them of this connection: that is the limit; try again later",
-			s->waits.n, n_own);
+			s->waits->n, n_own);
 	return 0;
 }
 
@@ -156,17 +167,17 @@ void wait_service_on_request(struct peer *p, uint64_t request_id, uint64_t versi
 		return;
 	}
 	timeout_ms = timeout_ms < WAIT_MAX_MS ? timeout_ms : WAIT_MAX_MS;
-	*w = (struct wait_request){ .peer = p, .next = s->waits.first, .request_id = request_id, .version = version };
+	*w = (struct wait_request){ .peer = p, .next = s->waits->first, .request_id = request_id, .version = version };
 	w->deadline = mono_add_us(server_now(), timeout_ms * 1000ULL);
 	w->account = account_take(p->account, SLOT_WAIT);
-	s->waits.first = w;
-	s->waits.n++;
-	wait_service_step(s);
+	s->waits->first = w;
+	s->waits->n++;
+	step(s);
 }
 
 static void drop(struct server *s, const struct peer *p, bool redirects)
 {
-	for (struct wait_request **at = &s->waits.first; *at != NULL;) {
+	for (struct wait_request **at = &s->waits->first; *at != NULL;) {
 		struct wait_request *w = *at;
 		if (p != NULL && w->peer != p) {
 			at = &w->next;
@@ -175,35 +186,48 @@ static void drop(struct server *s, const struct peer *p, bool redirects)
 		if (redirects)
 			server_send_redirect(w->peer, w->request_id);
 		*at = w->next;
-		s->waits.n--;
+		s->waits->n--;
 		account_release(w->account, SLOT_WAIT);
 		memory_free(w);
 	}
 }
 
-void wait_service_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
 	drop(p->server, p, false);
 }
 
-void wait_service_end(struct server *s)
+static void end(struct server *s)
 {
 	drop(s, NULL, true);
 }
 
-static void on_closed(uv_handle_t *handle)
+static void start(struct server *s)
 {
-	server_release(handle->data);
+	server_add_timer(s, &s->waits->timer);
 }
 
-void wait_service_start(struct server *s)
+uint32_t wait_service_n_waiting(const struct server *s)
 {
-	uv_timer_init(s->loop, &s->waits.timer);
-	s->waits.timer.data = s;
-	s->n_open++;
+	return s->waits->n;
 }
 
-void wait_service_stop(struct server *s)
+static void on_ack(struct node *node)
 {
-	uv_close((uv_handle_t *)&s->waits.timer, on_closed);
+	node->server->has_updates |= node->server->waits->first != NULL;
 }
+
+static void on_unsubscribe(struct node *node, const char *why)
+{
+	on_ack(node);
+}
+
+const struct service wait_service_hooks = {
+	SERVICE_STATE(waits),
+	.start = start,
+	.end = end,
+	.step = step,
+	.node_ack = on_ack,
+	.node_down = on_unsubscribe,
+	.forget_peer = forget_peer,
+};

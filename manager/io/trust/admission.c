@@ -1,13 +1,27 @@
 // Who is let in at a manager's two ports, and who may stay. Every manager decides by its own copy of the state.
 //
 // Open connections are reviewed when a standing changes, and when ca.crt does, which is looked at twice a second.
+#include "manager/io/trust/admission.h"
+
 #include <string.h>
 
 #include "common/io/log.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/refusals.h"
+#include "manager/io/services/members_service.h"
+#include "manager/io/snat_stats.h"
+#include "manager/io/trust/audit_service.h"
+#include "manager/io/trust/shares.h"
+#include "manager/io/trust/sightings.h"
 
-#define TICK_MS 500
 #define TENANT_CONNS_MAX 32 // of one certificate
+
+struct admission {
+	uint32_t generation; // of the credentials, at the last review
+	uint64_t n_refused; // counters
+	uint64_t n_refused_replicas;
+};
 
 static int check_standing(const struct server *s, const struct certificate *c, struct error *err)
 {
@@ -36,7 +50,7 @@ static int check_room_of_tenant(const struct server *s, const struct certificate
 static void refuse(struct peer *p, const struct error *err)
 {
 	if (err->code == ERR_DENIED) {
-		p->server->admission.n_refused++;
+		p->server->admission->n_refused++;
 		refusals_on_identity(p, err);
 	} else {
 		p->server->refused.readers++;
@@ -92,7 +106,7 @@ bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, v
 	else if (check_open(s, c, &err) == 0 && check_replica(s, id, is_open, &err) == 0)
 		return true;
 	identity_format(&conn_certificate(c)->identity, who);
-	s->admission.n_refused_replicas++;
+	s->admission->n_refused_replicas++;
 	if (audit_service_refusal(s, who, conn_peer(c), "raft", &err))
 		log_warn("replica-refused", "peer=%s who=%s text=\"%s\"", conn_peer(c), who, err.text);
 	return false;
@@ -120,43 +134,25 @@ void admission_on_applied(struct server *s, const struct change_list *changes)
 	}
 }
 
-static void on_tick(uv_timer_t *timer)
+static void tick(struct server *s)
 {
-	struct server *s = timer->data;
 	conn_refresh(s->credentials);
-	renewal_service_tick(s);
-	if (s->admission.generation != credentials_generation(s->credentials)) {
-		s->admission.generation = credentials_generation(s->credentials);
+	if (s->admission->generation != credentials_generation(s->credentials)) {
+		s->admission->generation = credentials_generation(s->credentials);
 		admission_review(s);
 	}
 	replica_review_peers(s->replica);
-	audit_service_tick(s);
-	shares_prune(s);
 }
 
-// ---- life ----
-
-void admission_start(struct server *s)
-{
-	uv_timer_init(s->loop, &s->admission.timer);
-	s->admission.timer.data = s;
-	uv_timer_start(&s->admission.timer, on_tick, TICK_MS, TICK_MS);
-	s->n_open++;
-}
-
-static void on_timer_closed(uv_handle_t *handle)
-{
-	server_release(handle->data);
-}
-
-void admission_stop(struct server *s)
-{
-	uv_close((uv_handle_t *)&s->admission.timer, on_timer_closed);
-}
-
-void admission_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "ownership_open", !store_enforces_ownership(&s->machine.state.store));
-	snat_stats_put(counters, n, "refused_revoked", s->admission.n_refused);
-	snat_stats_put(counters, n, "refused_replicas", s->admission.n_refused_replicas);
+	snat_stats_put(counters, n, "refused_revoked", s->admission->n_refused);
+	snat_stats_put(counters, n, "refused_replicas", s->admission->n_refused_replicas);
 }
+
+const struct service admission_hooks = {
+	SERVICE_STATE(admission),
+	.tick = tick,
+	.fill = fill,
+};

@@ -1,8 +1,15 @@
 // What the server writes into its audit record (manager/audit/audit.h), and its answers to `anantactl audit`.
+#include "manager/io/trust/audit_service.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/io/server_parts.h"
+#include "common/base/token_bucket.h"
+#include "manager/core/trust/share.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
+#include "manager/io/snat_stats.h"
+#include "manager/io/trust/shares.h"
 
 #define PRUNE_MS (3600 * 1000ull)
 #define READINGS_MAX 16 // that wait
@@ -14,10 +21,18 @@ struct audit_reading {
 	uint64_t request_id;
 };
 
-int audit_service_init(struct server *s)
+struct audit_service {
+	struct audit *record;
+	struct token_bucket refusals; // that may be written
+	uint64_t n_left_out; // of those, since the last line that says so
+	uint64_t prune_ms; // by the loop's clock
+	struct audit_reading *readings;
+};
+
+static int init(struct server *s)
 {
-	token_bucket_init(&s->audit.refusals, SERVER_REFUSALS_PER_S, SERVER_REFUSALS_BURST, server_now());
-	return audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit.record);
+	token_bucket_init(&s->audit->refusals, SERVER_REFUSALS_PER_S, SERVER_REFUSALS_BURST, server_now());
+	return audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit->record);
 }
 
 // Into AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each.
@@ -45,7 +60,7 @@ void audit_service_note(struct server *s, enum audit_series_kind series, const c
 {
 	char share[AUDIT_SHARE_BYTES];
 	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share) };
-	audit_add(s->audit.record, series, &author, what, object, text);
+	audit_add(s->audit->record, series, &author, what, object, text);
 }
 
 bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
@@ -53,8 +68,8 @@ bool audit_service_refusal(struct server *s, const char *who, const char *from, 
 {
 	struct account *a = shares_lookup(s, who);
 	const bool is_client = a != NULL && a->role != IDENTITY_MUX && a->role != IDENTITY_AGENT;
-	if (!token_bucket_take(is_client ? &a->refusals : &s->audit.refusals, server_now())) {
-		++*(is_client ? &a->n_left_out : &s->audit.n_left_out);
+	if (!token_bucket_take(is_client ? &a->refusals : &s->audit->refusals, server_now())) {
+		++*(is_client ? &a->n_left_out : &s->audit->n_left_out);
 		return false;
 	}
 	audit_service_note(s, AUDIT_ACCESS, who, from, "refused", object, err->text);
@@ -66,25 +81,25 @@ static void note_left_out(struct server *s, const char *share, uint64_t *n_left_
 	char text[64];
 	const struct audit_author author = { server_clock_ms(), "", "", share };
 	(void)text_format(text, sizeof text, "%llu further refusals", (unsigned long long)*n_left_out);
-	audit_add(s->audit.record, AUDIT_ACCESS, &author, "refusals-left-out", share != NULL ? share : "", text);
+	audit_add(s->audit->record, AUDIT_ACCESS, &author, "refusals-left-out", share != NULL ? share : "", text);
 	*n_left_out = 0;
 }
 
-void audit_service_tick(struct server *s)
+static void tick(struct server *s)
 {
 	char share[AUDIT_SHARE_BYTES];
-	if (s->audit.n_left_out > 0)
-		note_left_out(s, NULL, &s->audit.n_left_out);
-	for (const struct role_accounts *r = s->shares.roles; r < s->shares.roles + IDENTITY_ROLES; r++) {
+	if (s->audit->n_left_out > 0)
+		note_left_out(s, NULL, &s->audit->n_left_out);
+	for (const struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++) {
 		for (uint32_t i = 0; i < r->accounts.n; i++) {
 			struct account *a = r->accounts.items[i];
 			if (a->n_left_out > 0)
 				note_left_out(s, format_share(a->role, a->name, share), &a->n_left_out);
 		}
 	}
-	if (uv_now(s->loop) >= s->audit.prune_ms) {
-		s->audit.prune_ms = uv_now(s->loop) + PRUNE_MS;
-		audit_prune(s->audit.record);
+	if (uv_now(s->loop) >= s->audit->prune_ms) {
+		s->audit->prune_ms = uv_now(s->loop) + PRUNE_MS;
+		audit_prune(s->audit->record);
 	}
 }
 
@@ -123,7 +138,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 		add_note(&notes, event_make("cluster-restored", "cluster", "from a backup with %u VIPs", store->vips.n));
 	if (store->schema != done->schema_before)
 		add_note(&notes, event_make("schema-raised", "cluster", "from %u to %u", done->schema_before, store->schema));
-	audit_add_command(s->audit.record, &author, done->entry, store->version, &done->result->before,
+	audit_add_command(s->audit->record, &author, done->entry, store->version, &done->result->before,
 	                  &done->result->after, &notes);
 	event_list_fini(&notes);
 }
@@ -134,7 +149,7 @@ static void on_page(const struct audit_page *page, void *user)
 {
 	struct audit_reading *r = user;
 	struct server *s = r->server;
-	struct audit_reading **at = &s->audit.readings;
+	struct audit_reading **at = &s->audit->readings;
 	struct error err = { 0 };
 	while (*at != r)
 		at = &(*at)->next;
@@ -154,7 +169,7 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 {
 	struct server *s = p->server;
 	uint32_t n = 0;
-	for (const struct audit_reading *other = s->audit.readings; other != NULL; other = other->next)
+	for (const struct audit_reading *other = s->audit->readings; other != NULL; other = other->next)
 		n++;
 	if (n == READINGS_MAX)
 		return error_set(err, ERR_LIMIT, "%u readings of the audit record wait, which is the limit; try again later",
@@ -162,12 +177,12 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 	if (request->since_ms > UINT32_MAX * 1000ull)
 		return error_set(err, ERR_INVALID, "the audit record has no such page");
 	struct audit_reading *r = memory_array(1, sizeof *r);
-	if (r == NULL || audit_read(s->audit.record, request, on_page, r) != 0) {
+	if (r == NULL || audit_read(s->audit->record, request, on_page, r) != 0) {
 		memory_free(r);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
-	*r = (struct audit_reading){ .next = s->audit.readings, .server = s, .peer = p, .request_id = request_id };
-	s->audit.readings = r;
+	*r = (struct audit_reading){ .next = s->audit->readings, .server = s, .peer = p, .request_id = request_id };
+	s->audit->readings = r;
 	s->n_open++;
 	return 0;
 }
@@ -179,17 +194,26 @@ void audit_service_on_request(struct peer *p, uint64_t request_id, const struct 
 		server_send_error(p, request_id, &err);
 }
 
-void audit_service_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	for (struct audit_reading *r = p->server->audit.readings; r != NULL; r = r->next)
+	for (struct audit_reading *r = p->server->audit->readings; r != NULL; r = r->next)
 		if (r->peer == p)
 			r->peer = NULL;
 }
 
-void audit_service_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	const struct audit_counts counts = audit_counts(s->audit.record);
+	const struct audit_counts counts = audit_counts(s->audit->record);
 	snat_stats_put(counters, n, "audit_records", counts.n_written);
 	snat_stats_put(counters, n, "audit_lost", counts.n_lost);
 	snat_stats_put(counters, n, "audit_not_exported", counts.n_not_exported);
 }
+
+static void fini(struct server *s)
+{
+	audit_destroy(s->audit->record);
+}
+
+const struct service audit_service_hooks = {
+	SERVICE_STATE(audit), .init = init, .fini = fini, .tick = tick, .forget_peer = forget_peer, .fill = fill,
+};

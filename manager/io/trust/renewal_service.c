@@ -1,13 +1,27 @@
 // Certificates that renew themselves, where the manager has an issuer (common/tls/issuer.h). Each manager renews its own. The leader
 // asks the muxes and agents whose certificates are due (common/io/renewal.h), and signs only what it has asked for, for the identity
 // of the connection. A node whose certificate has expired gets nothing but that.
+#include "manager/io/trust/renewal_service.h"
+
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/model/schema.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/refusals.h"
+#include "manager/io/services/event_service.h"
+#include "manager/io/snat_stats.h"
+#include "manager/io/trust/audit_service.h"
 
 #define ASKS_PER_TICK 10 // a signature takes the loop some milliseconds
 #define RETRY_MAX_MS (3600 * 1000ull)
+
+struct renewal_service {
+	uint64_t own_after_ms; // its own certificate is not renewed before
+	uint64_t n_issued; // counters
+	uint64_t n_failed;
+};
 
 // After a failure. Several tries fit into the half of a life that is left.
 static uint64_t retry_ms(const struct server *s)
@@ -19,7 +33,7 @@ static uint64_t retry_ms(const struct server *s)
 static void note_failure(struct server *s, const char *whose, const char *why)
 {
 	const struct cluster_event e = event_make("certificate-not-renewed", whose, "%s", why);
-	s->renewal.n_failed++;
+	s->renewal->n_failed++;
 	log_warn("certificate-not-renewed", "who=%s text=\"%s\"", whose, why);
 	event_service_add(s, &e);
 }
@@ -30,7 +44,7 @@ static void note_issued(struct server *s, const char *whose, const char *from, c
 	char text[ERROR_TEXT_BYTES];
 	(void)text_format(text, sizeof text, "until %s, fingerprint %s", certificate_format_time(c->until_s, until),
 	                  c->fingerprint);
-	s->renewal.n_issued++;
+	s->renewal->n_issued++;
 	audit_service_note(s, AUDIT_RECORD, whose, from, "certificate-issued", whose, text);
 }
 
@@ -39,7 +53,7 @@ static void renew_own(struct server *s)
 	struct error err = { 0 };
 	char who[IDENTITY_TEXT_BYTES];
 	bool is_renewed;
-	if (server_clock_ms() < s->renewal.own_after_ms)
+	if (server_clock_ms() < s->renewal->own_after_ms)
 		return;
 	const int code = issuer_renew_own(&s->config.issuer, s->credentials, server_clock_ms() / 1000, &is_renewed, &err);
 	identity_format(&credentials_certificate(s->credentials)->identity, who);
@@ -48,7 +62,7 @@ static void renew_own(struct server *s)
 	else if (is_renewed)
 		note_issued(s, who, "", credentials_certificate(s->credentials));
 	if (code != 0 || is_renewed)
-		s->renewal.own_after_ms = retry_ms(s);
+		s->renewal->own_after_ms = retry_ms(s);
 }
 
 // A certificate that is valid from this second on is not covered by an earlier revocation.
@@ -65,13 +79,13 @@ static void ask(struct peer *p)
 	(void)server_send(p, &(struct message){ .type = MESSAGE_RENEW_ASK });
 }
 
-void renewal_service_tick(struct server *s)
+static void tick(struct server *s)
 {
 	const uint64_t now_ms = server_clock_ms();
 	uint32_t n_asked = 0;
 	renew_own(s);
 	for (uint32_t i = 0; s->config.issuer.dir[0] != '\0' && n_asked < ASKS_PER_TICK && i < s->roster.n; i++) {
-		struct peer *p = s->roster.items[i];
+		struct peer *p = s->roster.items[i]->peer;
 		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms &&
 		    issuer_finds_due(&s->config.issuer, &p->certificate, now_ms / 1000) && now_ms / 1000 >= first_good_s(p)) {
 			ask(p);
@@ -130,8 +144,14 @@ void renewal_service_on_installed(struct peer *p)
 	p->renewal = RENEWAL_NONE;
 }
 
-void renewal_service_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	snat_stats_put(counters, n, "certificates_issued", s->renewal.n_issued);
-	snat_stats_put(counters, n, "certificates_not_renewed", s->renewal.n_failed);
+	snat_stats_put(counters, n, "certificates_issued", s->renewal->n_issued);
+	snat_stats_put(counters, n, "certificates_not_renewed", s->renewal->n_failed);
 }
+
+const struct service renewal_service_hooks = {
+	SERVICE_STATE(renewal),
+	.tick = tick,
+	.fill = fill,
+};

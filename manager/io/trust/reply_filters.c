@@ -1,9 +1,11 @@
 // Takes out of a reply what a tenant or a placer may not see (manager/core/distribution/sight.h). Each filter builds on an empty
 // struct, so a field that is added later stays hidden until it is listed here.
+#include "manager/io/trust/reply_filters.h"
+
 #include <string.h>
 
 #include "common/model/schema.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/peer.h"
 
 struct sight peer_sight(const struct peer *p)
 {

@@ -3,12 +3,19 @@
 // A request beyond its account's rate or slots is delayed, never refused. Accounts take turns, and so do the connections of one account; the
 // requests of one connection keep their order. They wait as bytes, because a decoded message is far larger. Full: a connection with
 // DELAYED_BYTES_MAX is not read. What muxes and agents report and acknowledge does not wait, and has its own limit (server.c).
+#include "manager/io/trust/shares.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "manager/core/state/precheck.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
 #include "manager/io/permissions.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/questions.h"
+#include "manager/io/read_barriers.h"
+#include "manager/io/requests.h"
+#include "manager/io/snat_stats.h"
 
 #define DELAYED_BYTES_MAX (256u << 10)
 #define UNREAD_BYTES_MAX (256u << 10) // of answers; with more, a client's requests wait
@@ -28,7 +35,7 @@ struct delayed_request {
 
 static struct role_accounts *role_of(const struct account *a)
 {
-	return &a->server->shares.roles[a->role];
+	return &a->server->shares->roles[a->role];
 }
 
 // NULL: out of memory.
@@ -36,7 +43,7 @@ static struct account *open_account(const struct peer *p)
 {
 	struct server *s = p->server;
 	const struct identity owner = share_owner(&s->machine.state.store, &p->certificate.identity);
-	struct account *a = name_table_insert(&s->shares.roles[owner.role].accounts, owner.name, sizeof *a);
+	struct account *a = name_table_insert(&s->shares->roles[owner.role].accounts, owner.name, sizeof *a);
 	if (a == NULL || a->server != NULL)
 		return a;
 	a->server = s;
@@ -53,7 +60,7 @@ struct account *shares_lookup(struct server *s, const char *who)
 	if (identity_parse(who, &identity, NULL) != 0)
 		return NULL;
 	const struct identity owner = share_owner(&s->machine.state.store, &identity);
-	return name_table_lookup(&s->shares.roles[owner.role].accounts, owner.name);
+	return name_table_lookup(&s->shares->roles[owner.role].accounts, owner.name);
 }
 
 struct account *account_take(struct account *a, enum share_slot slot)
@@ -67,7 +74,7 @@ void account_release(struct account *a, enum share_slot slot)
 {
 	a->n_slots[slot]--;
 	role_of(a)->n_slots[slot]--;
-	if (a->server->shares.n_waiting > 0)
+	if (a->server->shares->n_waiting > 0)
 		server_have_turn(a->server);
 }
 
@@ -116,11 +123,11 @@ int shares_on_accept(struct peer *p, struct error *err)
 	return 0;
 }
 
-void shares_prune(struct server *s)
+static void prune(struct server *s)
 {
 	static const uint32_t none[SHARE_SLOTS];
 	const struct mono_time now = server_now();
-	for (struct role_accounts *r = s->shares.roles; r < s->shares.roles + IDENTITY_ROLES; r++) {
+	for (struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++) {
 		for (uint32_t i = r->accounts.n; i-- > 0;) {
 			struct account *a = r->accounts.items[i];
 			if (memcmp(a->n_slots, none, sizeof none) == 0 && mono_elapsed_us(a->tat, now) >= IDLE_US)
@@ -167,7 +174,7 @@ static void follow_grant(struct peer *p)
 
 static void delay(struct peer *p, const struct message *m, uint64_t after)
 {
-	struct shares *shares = &p->server->shares;
+	struct shares *shares = p->server->shares;
 	struct error err = { 0 };
 	size_t n;
 	const uint8_t *bytes = conn_message_bytes(p->conn, &n);
@@ -193,7 +200,7 @@ static void drop_first(struct peer *p)
 {
 	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
 	STAILQ_REMOVE_HEAD(&p->delayed, next);
-	p->server->shares.n_waiting--;
+	p->server->shares->n_waiting--;
 	p->delayed_bytes -= sizeof *d + d->n_bytes;
 	memory_free(d);
 	leave_turns(p);
@@ -201,7 +208,7 @@ static void drop_first(struct peer *p)
 		join_turns(p);
 }
 
-void shares_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
 	while (!STAILQ_EMPTY(&p->delayed))
 		drop_first(p);
@@ -248,7 +255,7 @@ static bool lacks_rights(struct peer *p, const struct message *m, struct error *
 // False: the request may need a right that a command in flight brings, and is to be run again when *after commands have finished.
 static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *after)
 {
-	struct shares *shares = &p->server->shares;
+	struct shares *shares = p->server->shares;
 	struct account *a = p->account;
 	const struct share_limits *limits = share_limits_of(a->role);
 	const struct mono_time began = server_now();
@@ -289,7 +296,7 @@ void shares_on_message(struct peer *p, struct message *m)
 
 static void run_first(struct peer *p)
 {
-	struct shares *shares = &p->server->shares;
+	struct shares *shares = p->server->shares;
 	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
 	struct error err = { 0 };
 	struct message m;
@@ -313,7 +320,7 @@ static struct peer *next_peer(const struct account *a)
 {
 	for (struct peer *p = TAILQ_FIRST(&a->peers); p != NULL; p = TAILQ_NEXT(p, turn)) {
 		const struct delayed_request *d = STAILQ_FIRST(&p->delayed);
-		if (d->after <= a->server->shares.n_finished && may_run(p, d->slot))
+		if (d->after <= a->server->shares->n_finished && may_run(p, d->slot))
 			return p;
 	}
 	return NULL;
@@ -350,44 +357,36 @@ static void on_wake(uv_timer_t *timer)
 void shares_step(struct server *s)
 {
 	uint64_t wake_us = UINT64_MAX;
-	s->shares.n_steps++;
-	for (struct role_accounts *r = s->shares.roles; r < s->shares.roles + IDENTITY_ROLES; r++)
+	s->shares->n_steps++;
+	for (struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++)
 		if (r->n_waiting > 0)
 			serve_round(s, r, &wake_us);
 	if (wake_us != UINT64_MAX)
-		uv_timer_start(&s->shares.wake, on_wake, wake_us / 1000 + 1, 0);
+		uv_timer_start(&s->shares->wake, on_wake, wake_us / 1000 + 1, 0);
 }
 
 // ---- life ----
 
-void shares_start(struct server *s)
+static void start(struct server *s)
 {
 	for (int role = 0; role < IDENTITY_ROLES; role++)
-		TAILQ_INIT(&s->shares.roles[role].waiting);
-	uv_timer_init(s->loop, &s->shares.wake);
-	s->shares.wake.data = s;
-	s->n_open++;
+		TAILQ_INIT(&s->shares->roles[role].waiting);
+	server_add_timer(s, &s->shares->wake);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-	server_release(handle->data);
-}
-
-void shares_stop(struct server *s)
-{
-	uv_close((uv_handle_t *)&s->shares.wake, on_closed);
-}
-
-void shares_fini(struct server *s)
+static void fini(struct server *s)
 {
 	for (int role = 0; role < IDENTITY_ROLES; role++)
-		name_table_fini(&s->shares.roles[role].accounts);
+		name_table_fini(&s->shares->roles[role].accounts);
 }
 
-void shares_fill(const struct server *s, struct counter *counters, uint32_t *n)
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	snat_stats_put(counters, n, "requests_waiting", s->shares.n_waiting);
-	snat_stats_put(counters, n, "requests_delayed", s->shares.n_delayed);
-	snat_stats_put(counters, n, "commands_denied_early", s->shares.n_denied_early);
+	snat_stats_put(counters, n, "requests_waiting", s->shares->n_waiting);
+	snat_stats_put(counters, n, "requests_delayed", s->shares->n_delayed);
+	snat_stats_put(counters, n, "commands_denied_early", s->shares->n_denied_early);
 }
+
+const struct service shares_hooks = {
+	SERVICE_STATE(shares), .start = start, .fini = fini, .tick = prune, .forget_peer = forget_peer, .fill = fill,
+};

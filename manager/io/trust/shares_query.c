@@ -1,12 +1,17 @@
 // What each tenant uses of the leader and of the state's history and events, for `anantactl tenant list`.
+#include "manager/io/trust/shares_query.h"
+
 #include "common/base/memory.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/distribution/sight.h"
+#include "manager/io/peer.h"
+#include "manager/io/trust/reply_filters.h"
+#include "manager/io/trust/shares.h"
 
 // Fills a table of struct tenant_share. ERR_NO_MEMORY.
 static int collect(const struct server *s, struct name_table *rows)
 {
 	const struct cluster_state *state = &s->machine.state;
-	const struct name_table *accounts = &s->shares.roles[IDENTITY_TENANT].accounts;
+	const struct name_table *accounts = &s->shares->roles[IDENTITY_TENANT].accounts;
 	struct tenant_share *row;
 	for (uint32_t i = 0; i < state->versions.shares.n; i++) {
 		const struct version_share *share = state->versions.shares.items[i];

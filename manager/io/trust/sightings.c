@@ -1,9 +1,13 @@
 // Which certificates are in use: the manager's own files, its open connections, and the last ones of people and programs, whose
 // connections are short. It is what this manager has seen since it started.
+#include "manager/io/trust/sightings.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/certificate_watch.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
 
 #define READERS_KEPT 1000 // more than can be connected
 #define AGAIN_MS (24 * 3600 * 1000ull)
@@ -11,6 +15,12 @@
 struct reader_sighting {
 	struct sighting sighting;
 	uint64_t warned_ms; // that it ends
+};
+
+struct sightings {
+	uint32_t n;
+	uint32_t capacity;
+	struct reader_sighting *items;
 };
 
 static bool is_node(const struct identity *who)
@@ -63,9 +73,9 @@ void sightings_on_accept(struct peer *p)
 	const struct certificate *c = &p->certificate;
 	if (is_node(&c->identity) || c->identity.role == IDENTITY_MANAGER)
 		return;
-	struct reader_sighting *r = find_reader(&s->sightings, c);
+	struct reader_sighting *r = find_reader(s->sightings, c);
 	const struct reader_sighting old = r != NULL ? *r : (struct reader_sighting){ 0 };
-	if (r == NULL && (r = make_room(&s->sightings)) == NULL)
+	if (r == NULL && (r = make_room(s->sightings)) == NULL)
 		return;
 	*r = (struct reader_sighting){ .sighting = sighting_of(c, conn_peer(p->conn)), .warned_ms = old.warned_ms };
 	r->sighting.n_connections = old.sighting.n_connections + 1;
@@ -77,9 +87,9 @@ void sightings_on_accept(struct peer *p)
 	}
 }
 
-void sightings_forget_peer(struct peer *p)
+static void forget_peer(struct peer *p)
 {
-	struct reader_sighting *r = p->is_sighted ? find_reader(&p->server->sightings, &p->certificate) : NULL;
+	struct reader_sighting *r = p->is_sighted ? find_reader(p->server->sightings, &p->certificate) : NULL;
 	if (r == NULL)
 		return;
 	r->sighting.n_connections--;
@@ -89,17 +99,17 @@ void sightings_forget_peer(struct peer *p)
 uint32_t sightings_count(const struct server *s, const struct identity *who)
 {
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < s->sightings.n; i++) {
-		const struct sighting *other = &s->sightings.items[i].sighting;
+	for (uint32_t i = 0; i < s->sightings->n; i++) {
+		const struct sighting *other = &s->sightings->items[i].sighting;
 		if (identity_equal(&other->who, who))
 			n += other->n_connections;
 	}
 	return n;
 }
 
-void sightings_fini(struct server *s)
+static void fini(struct server *s)
 {
-	memory_free(s->sightings.items);
+	memory_free(s->sightings->items);
 }
 
 // ---- the list ----
@@ -155,8 +165,14 @@ void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip)
 	for (const struct peer *other = s->peers; other != NULL; other = other->next)
 		if (is_node(&other->certificate.identity) && other->state != PEER_CLOSING)
 			add(&page, sighting_of(&other->certificate, conn_peer(other->conn)));
-	for (uint32_t i = 0; i < s->sightings.n; i++)
-		add(&page, s->sightings.items[i].sighting);
+	for (uint32_t i = 0; i < s->sightings->n; i++)
+		add(&page, s->sightings->items[i].sighting);
 	(void)server_send(p, &m);
 	message_fini(&m);
 }
+
+const struct service sightings_hooks = {
+	SERVICE_STATE(sightings),
+	.fini = fini,
+	.forget_peer = forget_peer,
+};

@@ -10,6 +10,8 @@
 #include "common/io/log.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
+#include "manager/io/commands.h"
+#include "manager/io/peer.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/ports.h"

@@ -1,4 +1,7 @@
 // What a leader's answers depend on beside its state: who is connected, what they know, and what they have acknowledged.
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/services/explain_service.h"
 #include "tests/support/suite.h"
 
 #include <signal.h>
@@ -48,6 +51,12 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 	for (uint32_t i = 0; i < reply->update.changes.n; i++)
 		if (reply->update.changes.items[i].key.kind == OBJECT_KEYS)
 			*keys = reply->update.changes.items[i].keys;
+}
+
+static void set_node_schema(uint32_t schema)
+{
+	struct node *first = m.server->roster.items[0];
+	first->schema = first->peer->schema = schema;
 }
 
 START_TEST(who_asks_for_the_state_sees_no_keys)
@@ -117,14 +126,14 @@ START_TEST(affinity_is_refused_while_a_mux_does_not_know_it)
 {
 	begin();
 	const struct cluster_state *state = &m.server->machine.state;
-	m.server->roster.items[0]->schema = SCHEMA_FIRST;
+	set_node_schema(SCHEMA_FIRST);
 	ck_assert_int_eq(command("", SCHEMA_KNOWN).code, 0);
 	ck_assert_uint_eq(state->store.schema, SCHEMA_KNOWN);
 	struct error err = command(BY_CLIENT, 0);
 	ck_assert_int_eq(err.code, ERR_VERSION);
 	ck_assert_msg(strstr(err.text, "mux \"mux1\" runs version test, which knows 1, not 2") != NULL, "%s", err.text);
 	ck_assert_uint_eq(state->store.vips.n, 0);
-	m.server->roster.items[0]->schema = SCHEMA_AFFINITY;
+	set_node_schema(SCHEMA_AFFINITY);
 	ck_assert_int_eq(command(BY_CLIENT, 0).code, 0);
 	end();
 }
@@ -134,7 +143,7 @@ START_TEST(a_mux_that_came_while_affinity_did_is_sent_away)
 {
 	begin();
 	ck_assert_int_eq(command("", SCHEMA_KNOWN).code, 0);
-	m.server->roster.items[0]->schema = SCHEMA_FIRST;
+	set_node_schema(SCHEMA_FIRST);
 	inner_manager_commit(&m, BY_CLIENT);
 	RUN_BOTH_UNTIL(&m, &hung, !manager_link_is_up(mux.link));
 	ck_assert_uint_eq(mux.store.vips.n, 0);
@@ -167,7 +176,7 @@ START_TEST(questions_about_packets_are_passed_on_to_who_can_answer_them)
 	struct error err = explain("mux2", &answer);
 	ck_assert_int_eq(err.code, ERR_UNAVAILABLE);
 	ck_assert_str_eq(err.text, "mux mux2 is not connected");
-	m.server->roster.items[0]->schema = SCHEMA_FIRST;
+	set_node_schema(SCHEMA_FIRST);
 	err = explain("mux1", &answer);
 	ck_assert_int_eq(err.code, ERR_VERSION);
 	ck_assert_str_eq(err.text, "mux mux1 runs version test, which cannot be asked about packets");
@@ -185,11 +194,11 @@ START_TEST(a_question_about_packets_to_a_mux_that_hangs_or_goes_is_answered_in_t
 	RUN_UNTIL(&m.loop, answers[0].n > 0);
 	ck_assert_int_eq(answers[0].err.code, ERR_TIMEOUT);
 	inner_manager_ask(&m, &request, &answers[1]);
-	RUN_UNTIL(&m.loop, m.server->n_explains == 1);
-	server_close_peer(m.server->roster.items[0], NULL);
+	RUN_UNTIL(&m.loop, explain_service_n_waiting(m.server) == 1);
+	node_close(m.server->roster.items[0], NULL);
 	RUN_BOTH_UNTIL(&m, &hung, answers[1].n > 0);
 	ck_assert_int_eq(answers[1].err.code, ERR_UNAVAILABLE);
-	ck_assert_uint_eq(m.server->n_explains, 0);
+	ck_assert_uint_eq(explain_service_n_waiting(m.server), 0);
 	end();
 }
 END_TEST
@@ -265,7 +274,7 @@ static uint32_t sources_with_a_node_that_knows(uint32_t schema, uint32_t *ret_ne
 	begin();
 	const struct cluster_state *state = &m.server->machine.state;
 	ck_assert_int_eq(command("", SCHEMA_KNOWN).code, 0);
-	m.server->roster.items[0]->schema = schema;
+	set_node_schema(schema);
 	const struct conn_config config = {
 		.address = m.cluster.managers[0].api, .credentials = mux2, .handler = &handler, .user = &refusal
 	};

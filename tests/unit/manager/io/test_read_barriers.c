@@ -1,4 +1,7 @@
 // What a manager says only when it has proven that it leads (manager/io/read_barriers.c).
+#include "manager/core/muxes/mux_watch.h"
+#include "manager/io/read_barriers.h"
+#include "manager/io/services/snat_service.h"
 #include "tests/support/suite.h"
 
 #include <string.h>
@@ -79,7 +82,7 @@ START_TEST(who_stood_still_is_in_doubt_before_it_says_anything)
 	test_node_begin(&mux, &m.loop, &m.cluster, ROLE_MUX, "mux1", "10.0.0.31");
 	RUN_UNTIL(&m.loop, mux.n_snapshots == 1);
 	inner_manager_hold_read_barriers(true);
-	m.server->read_barriers.last_turn_ms -=
+	m.server->read_barriers->last_turn_ms -=
 		m.server->config.election_ms; // as if the last turn of the loop had been so long ago
 	inner_manager_commit(&m, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80");
 	inner_manager_settle(&m);
@@ -98,7 +101,7 @@ START_TEST(a_node_is_not_subscribed_before_a_read_barrier)
 	inner_manager_commit(&m, "mux mux1 10.0.0.31");
 	inner_manager_hold_read_barriers(true);
 	test_node_begin(&mux, &m.loop, &m.cluster, ROLE_MUX, "mux1", "10.0.0.31");
-	RUN_UNTIL(&m.loop, m.server->read_barriers.n_subscriptions == 1);
+	RUN_UNTIL(&m.loop, m.server->read_barriers->n_subscriptions == 1);
 	inner_manager_settle(&m);
 	ck_assert_uint_eq(mux.n_snapshots, 0);
 	inner_manager_hold_read_barriers(false);
@@ -127,9 +130,9 @@ START_TEST(a_mux_is_not_fenced_for_time_in_which_nobody_led_for_certain)
 	inner_manager_pass_ms(2 * MUX_WATCH_ACK_MS);
 	inner_manager_commit(&m, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80"); // there is something to do
 	inner_manager_settle(&m);
-	ck_assert_uint_eq(m.server->snat.stats.fences, 0);
+	ck_assert_uint_eq(m.server->snat->stats.fences, 0);
 	inner_manager_hold_read_barriers(false);
-	RUN_UNTIL(&m.loop, m.server->snat.stats.fences == 1);
+	RUN_UNTIL(&m.loop, m.server->snat->stats.fences == 1);
 	ck_assert(snat_service_is_fenced(m.server, "mux2"));
 	test_node_end(&good);
 	test_node_end(&late);

@@ -1,4 +1,11 @@
 // What a leader lets one client have of its time and its queues, and what it tells a tenant while grants and owners change.
+#include "manager/core/trust/share.h"
+#include "manager/io/questions.h"
+#include "manager/io/read_barriers.h"
+#include "manager/io/services/nodes_query.h"
+#include "manager/io/services/wait_service.h"
+#include "manager/io/trust/audit_service.h"
+#include "manager/io/trust/shares.h"
 #include "tests/support/suite.h"
 
 #include <signal.h>
@@ -140,7 +147,7 @@ START_TEST(a_denied_command_or_rollback_is_not_proposed)
 {
 	begin();
 	operate(command(SHOP_VIP));
-	const uint64_t n_proposed = m.server->shares.n_proposed;
+	const uint64_t n_proposed = m.server->shares->n_proposed;
 	struct visitor *reader = visit("tenant/reader");
 	ask(reader, 64, command("dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02"));
 	ask(reader, 1, command(SHOP_VIP " ; " BANK_VIP));
@@ -150,8 +157,8 @@ START_TEST(a_denied_command_or_rollback_is_not_proposed)
 	                                    .to_version = m.server->machine.state.versions.config_version } });
 	await(reader);
 	ck_assert(reader->n_errors == 66 && reader->err.code == ERR_DENIED);
-	ck_assert_uint_eq(m.server->shares.n_proposed, n_proposed);
-	ck_assert_uint_eq(m.server->shares.n_denied_early, 66);
+	ck_assert_uint_eq(m.server->shares->n_proposed, n_proposed);
+	ck_assert_uint_eq(m.server->shares->n_denied_early, 66);
 	end();
 }
 END_TEST
@@ -168,7 +175,7 @@ START_TEST(a_right_may_come_from_a_command_in_flight_or_an_earlier_change)
 	ask(reader, 1, command("drain 10.1.1.11 203.0.113.10"));
 	ask(reader, 1,
 	    command("vip 203.0.113.11 shop web tcp 80 10.1.1.11:80 10.1.1.12:80 ; drain 10.1.1.11 203.0.113.11"));
-	RUN_UNTIL(&m.loop, m.server->shares.n_waiting == 3);
+	RUN_UNTIL(&m.loop, m.server->shares->n_waiting == 3);
 	inner_manager_hold_commands(false);
 	await(reader);
 	ck_assert_msg(reader->n_errors == 0, "%s", reader->err.text);
@@ -215,7 +222,7 @@ START_TEST(large_requests_cost_their_bytes_and_wait_in_the_socket)
 	struct visitor *shop = visit("tenant/shop");
 	const uint64_t began_ms = uv_now(&m.loop);
 	ask(shop, N_REQUESTS, large);
-	RUN_UNTIL(&m.loop, shop->n_answers == N_REQUESTS || m.server->shares.n_waiting > 5);
+	RUN_UNTIL(&m.loop, shop->n_answers == N_REQUESTS || m.server->shares->n_waiting > 5);
 	ck_assert(shop->n_answers == N_REQUESTS && shop->n_errors == 0);
 	ck_assert_uint_ge(uv_now(&m.loop) - began_ms, (N_REQUESTS - 1) * (72 + 10) - 10000);
 	end();
@@ -252,12 +259,12 @@ START_TEST(a_tenant_has_four_commands_in_the_queue_and_all_tenants_thirty_two)
 		visit(who);
 	}
 	inner_manager_hold_commands(true);
-	const uint32_t *n_running = &m.server->shares.roles[IDENTITY_TENANT].n_slots[SLOT_REQUEST];
+	const uint32_t *n_running = &m.server->shares->roles[IDENTITY_TENANT].n_slots[SLOT_REQUEST];
 	for (uint32_t i = 1; i <= 9; i++) {
 		(void)text_format(text, sizeof text, "vip 203.0.113.%u t%u web tcp 80 10.1.1.11:80", i, i);
 		ask(&visitors[i], 100, command(text));
 		const uint32_t n_wanted = i < 8 ? 4 * i : 32;
-		RUN_UNTIL(&m.loop, *n_running >= n_wanted && *n_running + m.server->shares.n_waiting == 100 * i);
+		RUN_UNTIL(&m.loop, *n_running >= n_wanted && *n_running + m.server->shares->n_waiting == 100 * i);
 		inner_manager_settle(&m);
 		ck_assert_uint_eq(*n_running, n_wanted);
 	}
@@ -271,7 +278,7 @@ START_TEST(a_tenant_has_four_commands_in_the_queue_and_all_tenants_thirty_two)
 		await(&visitors[i]);
 		ck_assert_uint_eq(visitors[i].n_errors, 0);
 	}
-	ck_assert_uint_eq(*n_running + m.server->shares.n_waiting, 0);
+	ck_assert_uint_eq(*n_running + m.server->shares->n_waiting, 0);
 	end();
 }
 END_TEST
@@ -291,12 +298,12 @@ START_TEST(waits_and_queries_to_a_node_that_hangs_have_their_slots)
 		ask(&visitors[i], 4,
 		    (struct message){ .type = MESSAGE_WAIT_REQUEST,
 		                      .wait_request = { m.server->machine.state.store.version, 5000 } });
-	RUN_UNTIL(&m.loop, m.server->waits.n == 32 && m.server->shares.n_waiting == 4);
+	RUN_UNTIL(&m.loop, wait_service_n_waiting(m.server) == 32 && m.server->shares->n_waiting == 4);
 	for (int i = 1; i <= 9; i++)
 		ask(&visitors[i], 1, (struct message){ .type = MESSAGE_NODES_REQUEST });
-	RUN_UNTIL(&m.loop, m.server->n_queries == 4 && m.server->shares.n_waiting == 9);
+	RUN_UNTIL(&m.loop, nodes_query_n_waiting(m.server) == 4 && m.server->shares->n_waiting == 9);
 	inner_manager_settle(&m);
-	ck_assert(m.server->waits.n == 32 && m.server->n_queries == 4);
+	ck_assert(wait_service_n_waiting(m.server) == 32 && nodes_query_n_waiting(m.server) == 4);
 	test_node_end(&mux);
 	uv_run(&hung, UV_RUN_DEFAULT);
 	ck_assert_int_eq(uv_loop_close(&hung), 0);
@@ -360,7 +367,7 @@ static uint32_t count_seen_after(struct visitor *v, struct message query, struct
 {
 	inner_manager_hold_read_barriers(true);
 	ask(v, 1, query);
-	RUN_UNTIL(&m.loop, m.server->read_barriers.n == 1);
+	RUN_UNTIL(&m.loop, m.server->read_barriers->n == 1);
 	operate(change);
 	inner_manager_hold_read_barriers(false);
 	await(v);

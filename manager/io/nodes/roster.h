@@ -1,4 +1,4 @@
-// Who is subscribed: peers by role and name, sorted, so that lookup is O(log n) and iteration is in order.
+// Who is subscribed: nodes by role and name, sorted, so that lookup is O(log n) and iteration is in order.
 #pragma once
 
 #include <stdbool.h>
@@ -6,24 +6,24 @@
 
 #include "common/wire/message.h"
 
-struct peer;
+struct node;
 
 struct roster {
 	uint32_t n;
 	uint32_t capacity;
-	struct peer **items;
+	struct node **items;
 };
 
 void roster_fini(struct roster *r);
 
 // NULL when no such node is subscribed.
-struct peer *roster_lookup(const struct roster *r, enum node_role role, const char *name);
+struct node *roster_lookup(const struct roster *r, enum node_role role, const char *name);
 
 // There must be none of this role and name. ERR_NO_MEMORY.
-NODISCARD int roster_insert(struct roster *r, struct peer *p);
+NODISCARD int roster_insert(struct roster *r, struct node *node);
 
 // The newest schema that all of them know, and this program. Looks at each.
 uint32_t roster_schema(const struct roster *r, uint32_t known);
 
 // False: it is not in it.
-bool roster_remove(struct roster *r, struct peer *p);
+bool roster_remove(struct roster *r, struct node *node);

@@ -1,5 +1,7 @@
 // Routers' addresses, as muxes and agents name them when they subscribe: a VIP or DIP that has one would take the network apart.
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/gateways.h"
+
+#include "manager/io/nodes/node.h"
 
 #define GATEWAYS_MAX 64 // different ones that are looked at
 
@@ -23,7 +25,7 @@ static const struct subscribe *find(const struct gateways *g, const struct ip_ad
 static void collect(const struct server *s, struct gateways *g)
 {
 	for (uint32_t i = 0; i < s->roster.n; i++) {
-		const struct subscribe *sub = &s->roster.items[i]->subscribe;
+		const struct subscribe *sub = s->roster.items[i]->subscribe;
 		for (uint32_t k = 0; k < sub->n_gateways && g->n < GATEWAYS_MAX; k++) {
 			if (find(g, &sub->gateways[k].addr) != NULL)
 				continue;

@@ -1,9 +1,9 @@
-#include "manager/io/roster.h"
+#include "manager/io/nodes/roster.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/nodes/node.h"
 
 void roster_fini(struct roster *r)
 {
@@ -11,11 +11,11 @@ void roster_fini(struct roster *r)
 	memset(r, 0, sizeof *r);
 }
 
-static int compare(const struct peer *p, enum node_role role, const char *name)
+static int compare(const struct node *node, enum node_role role, const char *name)
 {
-	if (p->subscribe.role != role)
-		return p->subscribe.role < role ? -1 : 1;
-	return strcmp(p->subscribe.node.name, name);
+	if (node->role != role)
+		return node->role < role ? -1 : 1;
+	return strcmp(node->name, name);
 }
 
 static uint32_t find(const struct roster *r, enum node_role role, const char *name)
@@ -32,29 +32,29 @@ static uint32_t find(const struct roster *r, enum node_role role, const char *na
 	return low;
 }
 
-struct peer *roster_lookup(const struct roster *r, enum node_role role, const char *name)
+struct node *roster_lookup(const struct roster *r, enum node_role role, const char *name)
 {
 	uint32_t i = find(r, role, name);
 	return i < r->n && compare(r->items[i], role, name) == 0 ? r->items[i] : NULL;
 }
 
-int roster_insert(struct roster *r, struct peer *p)
+int roster_insert(struct roster *r, struct node *node)
 {
-	struct peer **items = memory_grow(r->items, r->n, &r->capacity, sizeof(struct peer *));
+	struct node **items = memory_grow(r->items, r->n, &r->capacity, sizeof(struct node *));
 	if (items == NULL)
 		return ERR_NO_MEMORY;
 	r->items = items;
-	uint32_t i = find(r, p->subscribe.role, p->subscribe.node.name);
+	uint32_t i = find(r, node->role, node->name);
 	memmove(r->items + i + 1, r->items + i, (r->n - i) * sizeof *r->items);
-	r->items[i] = p;
+	r->items[i] = node;
 	r->n++;
 	return 0;
 }
 
-bool roster_remove(struct roster *r, struct peer *p)
+bool roster_remove(struct roster *r, struct node *node)
 {
-	uint32_t i = find(r, p->subscribe.role, p->subscribe.node.name);
-	if (i == r->n || r->items[i] != p)
+	uint32_t i = find(r, node->role, node->name);
+	if (i == r->n || r->items[i] != node)
 		return false;
 	memmove(r->items + i, r->items + i + 1, (r->n - i - 1) * sizeof *r->items);
 	r->n--;

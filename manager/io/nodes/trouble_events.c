@@ -1,11 +1,15 @@
 // What is told of troubles (common/model/trouble.h) as events: that one has begun, and that it is over. Every status of a mux or agent says all
 // that it has. What a new leader knows is what the events say, so that it repeats none; a node that is not connected keeps its
 // troubles, since nobody knows that they are over.
+#include "manager/io/nodes/trouble_events.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "manager/io/server_parts.h"
+#include "manager/io/commands.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/services/event_service.h"
 
 struct told_trouble {
 	enum node_role role;
@@ -13,6 +17,13 @@ struct told_trouble {
 	char what[TROUBLE_WHAT_BYTES];
 	char object[NAME_BYTES];
 	uint64_t since_ms;
+};
+
+// The troubles of muxes and agents that events speak of, and that are not over.
+struct trouble_events {
+	uint32_t n;
+	uint32_t capacity;
+	struct told_trouble *items; // ascending by node, word and object
 };
 
 static int compare_nodes(const void *key, const void *item)
@@ -88,38 +99,39 @@ static void take_event(struct server *s, const struct cluster_event *event)
 		const bool is_known = role == ROLE_MUX ? store_lookup_mux(store, event->object) != NULL
 		                                       : store_lookup_host(store, event->object) != NULL;
 		const struct told_trouble told = make(role, event->object, &t);
-		struct told_trouble *known = lookup(&s->troubles, &told);
+		struct told_trouble *known = lookup(s->troubles, &told);
 		if (known != NULL && is_over)
-			remove_at(&s->troubles, (uint32_t)(known - s->troubles.items));
+			remove_at(s->troubles, (uint32_t)(known - s->troubles->items));
 		else if (is_known && !is_over)
-			(void)add(&s->troubles, &told);
+			(void)add(s->troubles, &told);
 	}
 }
 
-void trouble_events_begin(struct server *s)
+static void begin(struct server *s)
 {
 	const struct event_ring *events = &s->machine.state.events;
-	s->troubles.n = 0;
+	s->troubles->n = 0;
 	const struct cluster_event *e = event_ring_after(events, 0);
 	for (; e != NULL; e = event_ring_after(events, e->seq))
 		take_event(s, e);
 }
 
-void trouble_events_fini(struct server *s)
+static void fini(struct server *s)
 {
-	memory_free(s->troubles.items);
-	s->troubles = (struct trouble_events){ 0 };
+	memory_free(s->troubles->items);
 }
 
 // ---- what happens ----
 
-void trouble_events_on_subscribe(struct peer *p)
+static void on_subscribe(struct node *node)
 {
-	struct server *s = p->server;
-	const struct told_trouble node = make(p->subscribe.role, p->subscribe.node.name, &(struct trouble){ 0 });
-	uint32_t i = find_node(&s->troubles, &node);
-	if (i < s->troubles.n && compare_nodes(&node, &s->troubles.items[i]) == 0)
-		(void)server_send(p, &(struct message){ .type = MESSAGE_STATUS_REQUEST, .request_id = s->next_request_id++ });
+	if (node->role != ROLE_AGENT) // mux_events.c asks the muxes
+		return;
+	struct server *s = node->server;
+	const struct told_trouble key = make(node->role, node->name, &(struct trouble){ 0 });
+	uint32_t i = find_node(s->troubles, &key);
+	if (i < s->troubles->n && compare_nodes(&key, &s->troubles->items[i]) == 0)
+		node_ask_status(node);
 }
 
 static void tell_begun(struct server *s, const char *node, const struct trouble *t)
@@ -139,34 +151,48 @@ static void tell_over(struct server *s, const struct told_trouble *told)
 	event_service_add(s, &e);
 }
 
-void trouble_events_on_status(struct peer *p, const struct node_status *status)
+static void on_status(struct node *node, const struct node_status *status)
 {
-	struct server *s = p->server;
-	const char *name = p->subscribe.node.name;
+	struct server *s = node->server;
+	const char *name = node->name;
 	if (!server_is_serving(s)) // it goes to the next leader, too
 		return;
 	for (uint32_t i = 0; i < status->n_troubles; i++) {
-		const struct told_trouble told = make(p->subscribe.role, name, &status->troubles[i]);
-		if (add(&s->troubles, &told))
+		const struct told_trouble told = make(node->role, name, &status->troubles[i]);
+		if (add(s->troubles, &told))
 			tell_begun(s, name, &status->troubles[i]);
 	}
-	const struct told_trouble node = make(p->subscribe.role, name, &(struct trouble){ 0 });
-	uint32_t i = find_node(&s->troubles, &node);
-	while (i < s->troubles.n && compare_nodes(&node, &s->troubles.items[i]) == 0) {
-		const struct told_trouble *told = &s->troubles.items[i];
+	const struct told_trouble key = make(node->role, name, &(struct trouble){ 0 });
+	uint32_t i = find_node(s->troubles, &key);
+	while (i < s->troubles->n && compare_nodes(&key, &s->troubles->items[i]) == 0) {
+		const struct told_trouble *told = &s->troubles->items[i];
 		if (trouble_lookup(status->troubles, status->n_troubles, told->what, told->object) != NULL) {
 			i++;
 			continue;
 		}
 		tell_over(s, told);
-		remove_at(&s->troubles, i);
+		remove_at(s->troubles, i);
 	}
 }
 
-void trouble_events_forget(struct server *s, enum node_role role, const char *node)
+static void forget(struct server *s, enum node_role role, const char *node)
 {
 	const struct told_trouble key = make(role, node, &(struct trouble){ 0 });
-	uint32_t i = find_node(&s->troubles, &key);
-	while (i < s->troubles.n && compare_nodes(&key, &s->troubles.items[i]) == 0)
-		remove_at(&s->troubles, i);
+	uint32_t i = find_node(s->troubles, &key);
+	while (i < s->troubles->n && compare_nodes(&key, &s->troubles->items[i]) == 0)
+		remove_at(s->troubles, i);
 }
+
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if ((c->key.kind == OBJECT_MUX || c->key.kind == OBJECT_HOST) && c->is_delete)
+			forget(s, c->key.kind == OBJECT_MUX ? ROLE_MUX : ROLE_AGENT, c->key.name);
+	}
+}
+
+const struct service trouble_events_hooks = {
+	SERVICE_STATE(troubles),  .fini = fini, .begin = begin, .applied = on_applied, .node_up = on_subscribe,
+	.node_status = on_status,
+};

@@ -1,9 +1,21 @@
 // Subscriptions of muxes and agents: made known to the cluster, then told of every change.
+#include "manager/io/nodes/subscriptions.h"
+
 #include <string.h>
 
 #include "common/io/log.h"
 #include "common/model/schema.h"
-#include "manager/io/server_parts.h"
+#include "manager/core/distribution/distribution.h"
+#include "manager/io/commands.h"
+#include "manager/io/nodes/node.h"
+#include "manager/io/peer.h"
+#include "manager/io/read_barriers.h"
+#include "manager/io/refusals.h"
+#include "manager/io/replies.h"
+#include "manager/io/services/snat_answers.h"
+#include "manager/io/services/snat_service.h"
+#include "manager/io/trust/audit_service.h"
+#include "manager/io/trust/renewal_service.h"
 
 #define SUBSCRIBER_DEAD_MIN_MS 1000
 #define CHANGES_PER_MS 5 // that a node takes in, however busy its machine is; it says nothing meanwhile
@@ -38,7 +50,7 @@ static void watch_peer(struct peer *p)
 // Muxes are told of every lease, agents of those that all muxes know.
 static uint64_t floor_for(const struct peer *p)
 {
-	return p->subscribe.role == ROLE_MUX ? LEASE_FLOOR_NONE : p->server->snat.muxes.floor;
+	return p->subscribe.role == ROLE_MUX ? LEASE_FLOOR_NONE : p->server->snat->muxes.floor;
 }
 
 static void send_update(struct peer *p)
@@ -99,27 +111,27 @@ void subscriptions_send(struct peer *p)
 	if (p->state == PEER_SUBSCRIBED)
 		send_update(p);
 	if (p->state == PEER_SUBSCRIBED)
-		snat_answers_flush(p);
+		snat_answers_flush(p->node);
 }
 
-void subscriptions_on_settings(struct server *s)
+static void on_settings(struct server *s)
 {
 	for (uint32_t i = 0; i < s->roster.n; i++)
-		watch_peer(s->roster.items[i]);
+		watch_peer(s->roster.items[i]->peer);
 }
 
 static void replace_older(struct peer *p)
 {
-	struct peer *older = roster_lookup(&p->server->roster, p->subscribe.role, p->subscribe.node.name);
+	struct node *older = roster_lookup(&p->server->roster, p->subscribe.role, p->subscribe.node.name);
 	if (older == NULL)
 		return;
 	struct error err = { 0 };
 	error_set(&err, ERR_CONFLICT, "%s \"%s\" has subscribed anew from %s, which ends this subscription",
 	          role_name(p->subscribe.role), p->subscribe.node.name, conn_peer(p->conn));
 	log_warn("subscription-replaced", "role=%s name=%s old=%s new=%s", role_name(p->subscribe.role),
-	         p->subscribe.node.name, conn_peer(older->conn), conn_peer(p->conn));
+	         p->subscribe.node.name, node_address(older), conn_peer(p->conn));
 	older->is_replaced = true;
-	server_close_peer(older, &err);
+	node_close(older, &err);
 }
 
 // The leadership is proven since the node asked. When the node has heard of a later one even so, that was of a cluster which this
@@ -130,7 +142,8 @@ static void accept_subscription(struct peer *p)
 	const struct subscribe *sub = &p->subscribe;
 	struct error err = { 0 };
 	replace_older(p);
-	if (roster_insert(&s->roster, p) != 0) {
+	p->node = node_create(p);
+	if (p->node == NULL || roster_insert(&s->roster, p->node) != 0) {
 		error_set(&err, ERR_NO_MEMORY, "memory is short");
 		refuse(p, &err);
 		return;
@@ -144,14 +157,8 @@ static void accept_subscription(struct peer *p)
 	p->distribution.schema = p->schema;
 	audit_service_note(s, AUDIT_ACCESS, p->author, conn_peer(p->conn), "keys-read", "subscription",
 	                   sub->program_version);
-	snat_service_on_subscribe(p);
-	if (sub->role == ROLE_MUX) {
-		mux_events_on_subscribe(p);
-		path_service_on_subscribe(p);
-	} else {
-		health_service_on_subscribe(p);
-		trouble_events_on_subscribe(p);
-	}
+	node_take_acks(p->node);
+	SERVICES_CALL(node_up, p->node);
 	log_info("subscribed", "role=%s name=%s peer=%s have=%llu program=%s", role_name(sub->role), sub->node.name,
 	         conn_peer(p->conn), (unsigned long long)sub->have_version, sub->program_version);
 	subscriptions_send(p);
@@ -261,7 +268,6 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 
 void subscriptions_on_ack(struct peer *p, uint64_t version, uint64_t lease_version)
 {
-	struct server *s = p->server;
 	struct error err = { 0 };
 	if (p->state != PEER_SUBSCRIBED)
 		return;
@@ -274,32 +280,18 @@ void subscriptions_on_ack(struct peer *p, uint64_t version, uint64_t lease_versi
 		p->busy_ms = 0;
 		watch_peer(p);
 	}
-	s->has_updates = s->has_updates || s->waits.first != NULL || keys_service_awaits_acks(s);
-	if (p->subscribe.role == ROLE_MUX) {
-		mux_watch_on_ack(&s->snat.muxes, p->subscribe.node.name, p->distribution.acked_lease_version);
-		s->has_updates = true;
-	} else {
-		health_service_on_ack(p);
-	}
+	node_take_acks(p->node);
+	SERVICES_CALL(node_ack, p->node);
 	subscriptions_send(p);
 }
 
 void subscriptions_forget_peer(struct peer *p, const char *why)
 {
-	bool was_subscribed = roster_remove(&p->server->roster, p);
-	p->server->has_updates = p->server->has_updates || p->server->waits.first != NULL;
-	if (was_subscribed)
-		snat_service_on_unsubscribe(p);
-	if (was_subscribed && p->subscribe.role == ROLE_MUX)
-		path_service_on_unsubscribe(p);
-	if (was_subscribed && p->subscribe.role == ROLE_AGENT)
-		health_service_on_unsubscribe(p);
-	else if (was_subscribed && !p->is_replaced)
-		mux_events_on_unsubscribe(p, why);
-	snat_answers_forget_peer(p);
+	if (p->node != NULL && roster_remove(&p->server->roster, p->node))
+		SERVICES_CALL(node_down, p->node, why);
 }
 
-void subscriptions_end_all(struct server *s)
+static void end_all(struct server *s)
 {
 	for (struct peer *p = s->peers; p != NULL; p = p->next) {
 		if (p->state != PEER_SUBSCRIBED && p->state != PEER_REGISTERING)
@@ -325,7 +317,8 @@ bool subscriptions_pump(struct server *s)
 	for (uint32_t i = 0; i < n && s->roster.n > 0; i++) {
 		if (s->n_unpumped == 0 || s->n_unpumped > s->roster.n)
 			s->n_unpumped = s->roster.n;
-		if (send_much(s->roster.items[--s->n_unpumped]) || mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
+		if (send_much(s->roster.items[--s->n_unpumped]->peer) ||
+		    mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
 			return false;
 	}
 	return s->roster.n == n;
@@ -334,9 +327,23 @@ bool subscriptions_pump(struct server *s)
 void subscriptions_pump_muxes(struct server *s)
 {
 	uint32_t n = 0;
-	while (n < s->roster.n && s->roster.items[n]->subscribe.role == ROLE_MUX) // they come first
+	while (n < s->roster.n && s->roster.items[n]->role == ROLE_MUX) // they come first
 		n++;
 	for (; n > 0; n--)
 		if (n <= s->roster.n)
-			subscriptions_send(s->roster.items[n - 1]);
+			subscriptions_send(s->roster.items[n - 1]->peer);
 }
+
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_SETTINGS)
+			on_settings(s);
+	}
+}
+
+const struct service subscriptions_hooks = {
+	.end = end_all,
+	.applied = on_applied,
+};

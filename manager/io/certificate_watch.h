@@ -1,0 +1,8 @@
+// Warns of certificates that expire soon.
+#pragma once
+
+#include "manager/io/service.h"
+
+void certificate_watch_tell(struct server *s, const char *whose, uint64_t days);
+
+extern const struct service certificate_watch_hooks;

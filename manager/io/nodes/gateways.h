@@ -1,0 +1,7 @@
+// Routers' addresses, which no VIP or DIP may take.
+#pragma once
+
+#include "manager/io/service.h"
+
+// Refuses new VIPs and DIPs that have the address of a router. ERR_CONFLICT.
+NODISCARD int gateways_check(const struct server *s, const struct change_list *changes, struct error *err);

@@ -1,0 +1,72 @@
+// A connection to the API port, and its subscription if it has one.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "common/base/token_bucket.h"
+#include "manager/core/distribution/distribution.h"
+#include "manager/io/service.h"
+
+// A connection. It subscribes at most once:
+//
+//   PEER_OPEN --Subscribe--> PEER_REGISTERING --applied, or proven--> PEER_SUBSCRIBED     (PEER_SEEKING before, while nobody leads)
+//       |                          |                                        |
+//       '------ asks only          '-- refused: closed                      '-- replaced, removed, leadership lost: closed
+enum peer_state { PEER_OPEN, PEER_SEEKING, PEER_REGISTERING, PEER_SUBSCRIBED, PEER_CLOSING };
+
+enum renewal_state { RENEWAL_NONE, RENEWAL_ASKED, RENEWAL_SIGNED };
+
+struct peer {
+	struct server *server;
+	struct conn *conn;
+	struct peer *previous;
+	struct peer *next;
+	enum peer_state state;
+	struct subscribe subscribe; // once it has asked to
+	struct fencing_token fencing_token; // what it had heard of leaders then
+	uint32_t schema; // that it knows
+	uint64_t read_barrier; // of leadership that its subscription waits for; 0: none
+	uint64_t sought_ms; // when it asked for the leader
+	struct peer *previous_waiting; // for the one or the other
+	struct peer *next_waiting;
+	struct distribution distribution;
+	struct node *node; // the leader's record of it; NULL: it never came to PEER_SUBSCRIBED
+	struct command *commands; // that wait for their result
+	uint32_t n_commands;
+	uint32_t n_questions; // that wait
+	struct token_bucket reports; // that it may send unasked
+	char author[AUTHOR_BYTES]; // who is at the other end, for the versions of what it changes
+	struct certificate certificate; // that it has shown, or has got since
+	bool has_expired; // when it was shown: it is let in to be renewed only
+	bool is_sighted; // it counts in `sightings`
+	enum renewal_state renewal;
+	uint64_t renew_after_ms; // it is not asked again before
+	struct certificate renewed; // of RENEWAL_SIGNED
+	bool has_acked; // an update
+	uint32_t busy_ms; // how much longer it may be silent, since it takes in an update
+	struct account *account; // NULL: it was not let in
+	STAILQ_HEAD(, delayed_request) delayed;
+	size_t delayed_bytes;
+	TAILQ_ENTRY(peer) turn; // while it has delayed requests
+};
+
+// Subscriptions that wait for the same, the oldest first.
+struct waiting_peers {
+	struct peer *first;
+	struct peer *last;
+};
+
+void waiting_peers_push(struct waiting_peers *list, struct peer *p);
+void waiting_peers_remove(struct waiting_peers *list, struct peer *p);
+
+extern const struct conn_handler peer_handler;
+void peer_on_accept(struct conn *c, void *user); // user: the server
+
+// Every message goes out by this one: it gets the term, the version of the state, and to subscribers what they had heard.
+int server_send(struct peer *p, struct message *m);
+
+void server_send_redirect(struct peer *p, uint64_t request_id);
+void server_send_error(struct peer *p, uint64_t request_id, const struct error *err);
+
+// Says why, closes; the peer stays until its connection is closed.
+void server_close_peer(struct peer *p, const struct error *why);

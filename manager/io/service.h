@@ -1,0 +1,143 @@
+// What a service sees of the server, and the hooks by which the server calls it.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/io/conn.h"
+#include "manager/io/machine.h"
+#include "manager/io/nodes/roster.h"
+#include "manager/io/server.h"
+#include "manager/raft/replica.h"
+
+struct node;
+struct peer;
+
+// Of a turn of the loop: so long subscribers are told things, and others accepted, before all else has its turn.
+#define SERVER_SLICE_US 5000
+#define SERVER_TIMERS_MAX 24
+
+// Counters of what found no place.
+struct queue_refusals {
+	uint64_t readers; // connections
+	uint64_t commands;
+	uint64_t questions;
+	uint64_t waits;
+	uint64_t snat_ends;
+	uint64_t statuses;
+};
+
+struct server {
+	uv_loop_t *loop;
+	struct manager_config config;
+	struct server_start start;
+	struct credentials *credentials;
+	struct machine machine;
+	bool has_warned_of_defaults;
+	struct replica *replica;
+	struct conn_listener *listener;
+	uint32_t max_conns; // that it takes
+	uv_prepare_t pump; // sends updates, once in each turn of the loop in which something has changed
+	uv_idle_t more; // is active while the pump has more to send: the loop does not sleep
+	bool has_updates; // for the pump
+	bool has_changes; // of objects: all subscribers are looked at
+	uint32_t n_unpumped; // up to where the next look at them goes first
+	bool is_other; // a backup was restored: whatever the leader knew is over
+	bool is_stopping;
+	struct { // a time that the state had come to, and since when
+		uint64_t ms;
+		struct mono_time since;
+	} clock;
+	uint32_t n_open; // what must be closed before the server is freed
+	struct peer *peers;
+	uint32_t n_readers; // of them
+	struct roster roster; // of the subscribed ones
+	uint32_t leadership; // counts those that have ended, so that a late result is known as such
+	struct mono_time muxes_expected_until; // a leadership has begun
+	uint64_t next_request_id; // of requests to nodes
+	uv_timer_t tick;
+	uv_timer_t second;
+	uint32_t n_timers;
+	uv_timer_t *timers[SERVER_TIMERS_MAX];
+	struct queue_refusals refused;
+	uint64_t n_cut_off; // connections of nodes that sent more than they may
+	uint64_t n_denied; // messages that a certificate does not allow
+	// The state of each service, which the service defines.
+	struct read_barriers *read_barriers;
+	struct certificate_watch *certificates;
+	struct nodes_queries *queries;
+	struct explain_service *explains;
+	struct capture_service *capture;
+	struct waiting_peers *seekers;
+	struct snat_service *snat;
+	struct health_service *health;
+	struct event_service *events;
+	struct wait_service *waits;
+	struct members_service *members;
+	struct history_watch *history;
+	struct keys_service *keys;
+	struct told_muxes *mux_events;
+	struct overload_service *overload;
+	struct trouble_events *troubles;
+	struct restoring *restoring;
+	struct question_service *questions;
+	struct refusals *refusals;
+	struct unreadables *unreadable;
+	struct admission *admission;
+	struct renewal_service *renewal;
+	struct audit_service *audit;
+	struct sightings *sightings;
+	struct shares *shares;
+};
+
+// A row of the table in service.c. Any hook may be NULL.
+struct service {
+	size_t offset; // see SERVICE_STATE
+	size_t size;
+	// At every manager:
+	int (*init)(struct server *s); // before Raft starts; ERR_NO_MEMORY
+	void (*start)(struct server *s);
+	void (*tick)(struct server *s); // twice a second
+	void (*forget_peer)(struct peer *p); // just before it is freed
+	void (*fill)(const struct server *s, struct counter *counters, uint32_t *n);
+	void (*stop)(struct server *s);
+	void (*fini)(struct server *s);
+	// At the leader:
+	void (*begin)(struct server *s);
+	void (*applied)(struct server *s, const struct change_list *changes, const struct apply_result *result);
+	void (*step)(struct server *s); // in each turn of the loop that has_updates asks for
+	void (*second)(struct server *s);
+	void (*node_up)(struct node *node);
+	void (*node_ack)(struct node *node);
+	void (*node_status)(struct node *node, const struct node_status *status);
+	void (*node_down)(struct node *node, const char *why);
+	void (*end)(struct server *s);
+};
+
+// The server allocates what this member points to, zeroed, before `init`, and frees it after `fini`.
+#define SERVICE_STATE(member) .offset = offsetof(struct server, member), .size = sizeof *((struct server *)NULL)->member
+
+extern const struct service *const services[]; // ends with NULL
+
+#define SERVICES_CALL(hook, ...)                                                  \
+	do {                                                                          \
+		for (const struct service *const *row_ = services; *row_ != NULL; row_++) \
+			if ((*row_)->hook != NULL)                                            \
+				(*row_)->hook(__VA_ARGS__);                                       \
+	} while (0)
+
+NODISCARD int services_init(struct server *s); // ERR_NO_MEMORY; services_fini follows either way
+void services_start(struct server *s);
+void services_stop(struct server *s);
+void services_fini(struct server *s);
+
+// Initialises a timer whose data is the server, and which is closed when the server stops.
+void server_add_timer(struct server *s, uv_timer_t *timer);
+
+// Does this replica answer for the cluster?
+bool server_is_serving(const struct server *s);
+
+// The api address of the leader if another replica leads, or "".
+const char *server_leader_api(const struct server *s);
+
+struct mono_time server_now(void);
+void server_have_turn(struct server *s); // the loop does not sleep before its next turn
+void server_release(struct server *s); // one of n_open is closed

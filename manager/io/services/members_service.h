@@ -1,0 +1,17 @@
+// Keeps Raft's members in line with the state.
+#pragma once
+
+#include "manager/io/service.h"
+
+NODISCARD int members_service_check(const struct manager_config *config,
+                                    struct error *err); // ERR_CONFLICT: it was removed
+NODISCARD int members_service_begin(
+	struct server *s,
+	struct change_list *changes); // leadership has begun; appends what is to be made known
+// Does another manager list it as a member? If not, and this manager knows no leader, the others are asked.
+bool members_service_is_vouched_for(struct server *s, uint64_t id);
+void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to);
+uint32_t members_service_list(const struct server *s, struct replica_info *ret_infos); // into REPLICAS_MAX; how many
+const char *members_service_api(const struct server *s, uint64_t id); // "": not known
+
+extern const struct service members_service_hooks;

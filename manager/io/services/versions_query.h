@@ -1,0 +1,7 @@
+// Earlier versions of VIPs and groups, and rollbacks.
+#pragma once
+
+#include "manager/io/service.h"
+
+void versions_query_answer(struct peer *p, uint64_t request_id, const struct ip_addr *vip, uint64_t version);
+void versions_query_roll_back(struct peer *p, uint64_t request_id, const struct message *m);

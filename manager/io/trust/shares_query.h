@@ -1,0 +1,6 @@
+// Lists what tenants use of their shares.
+#pragma once
+
+#include "manager/io/service.h"
+
+void shares_query_answer(struct peer *p, uint64_t request_id, uint32_t skip);
