@@ -118,7 +118,7 @@ enum status_detail {
 };
 
 // Nodes are listed by role, then by name.
-struct node_key {
+struct node_name {
 	enum node_role role;
 	char name[NAME_BYTES];
 };
@@ -137,9 +137,9 @@ struct nodes_request {
 	char interface[NAME_BYTES]; // as of STATUS_REQUEST, for hosts
 	enum status_detail detail;
 	uint32_t n_only; // 0: all
-	struct node_key *only;
+	struct node_name *only;
 	bool is_paged; // the answer may end early, and then says where the next page begins
-	struct node_key from;
+	struct node_name from;
 };
 
 struct node_status {
@@ -345,7 +345,7 @@ struct message {
 			uint32_t n;
 			struct node_status *items;
 			bool more; // another reply to the same request follows
-			struct node_key next; // where the next page begins; ROLE_NONE: there is none
+			struct node_name next; // where the next page begins; ROLE_NONE: there is none
 		} nodes;
 		struct cluster_reply cluster;
 		bool is_fenced; // FENCE

@@ -447,8 +447,8 @@ ROWS(refusal) = {
 };
 RECORD_OF(refusal, "a refusal");
 
-ROWS(node_key) = { { ROLE(node_key) }, { TEXT(node_key, name) } };
-RECORD_OF(node_key, "a node");
+ROWS(node_name) = { { ROLE(node_name) }, { TEXT(node_name, name) } };
+RECORD_OF(node_name, "a node");
 
 ROWS(host_census) = {
 	{ FLAG(host_census, is_known) },
@@ -612,7 +612,7 @@ ROWS(nodes_reply) = {
 	{ LIST_AT("nodes", FIELD_LIST, message, nodes.n, nodes.items), .most = 20000, .is_closed = true,
 	  .record = &status_record },
 	{ MESSAGE("more", nodes.more) },
-	{ .type = FIELD_BLOCK, AS("next", message, nodes.next), .record = &node_key_record },
+	{ .type = FIELD_BLOCK, AS("next", message, nodes.next), .record = &node_name_record },
 };
 RECORD_OF(nodes_reply, "a nodes reply");
 
@@ -651,9 +651,9 @@ ROWS(nodes_request) = {
 	{ .type = FIELD_TEXT, AS("interface", message, nodes_request.interface) },
 	{ MESSAGE("detail", nodes_request.detail), 0, DETAIL_BRIEF, DETAIL_FULL },
 	{ LIST_AT("only", FIELD_LIST, message, nodes_request.n_only, nodes_request.only), .most = LIMIT_HOSTS,
-	  .is_closed = true, .record = &node_key_record },
+	  .is_closed = true, .record = &node_name_record },
 	{ MESSAGE("is_paged", nodes_request.is_paged) },
-	{ .type = FIELD_BLOCK, AS("from", message, nodes_request.from), .record = &node_key_record },
+	{ .type = FIELD_BLOCK, AS("from", message, nodes_request.from), .record = &node_name_record },
 };
 RECORD_OF(nodes_request, "a nodes request");
 

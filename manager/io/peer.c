@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "manager/io/nodes/node.h"
 #include "manager/io/nodes/seekers.h"
 #include "manager/io/nodes/subscriptions.h"
 #include "manager/io/trust/admission.h"
