@@ -19,6 +19,7 @@ void vip_history_destroy(struct vip_history *h)
 			memory_free(e->generations[g].members);
 		memory_free(e->generations);
 		memory_free(e->starts);
+		memory_free(e->merged);
 	}
 	memory_free(h->endpoints);
 	memory_free(h->gone);
@@ -33,7 +34,8 @@ static int clone_endpoint(const struct endpoint_history *from, struct endpoint_h
 	to->n_generations = 0;
 	to->generations = memory_array(from->n_generations, sizeof *to->generations);
 	to->starts = memory_copy(from->starts, from->n_starts * sizeof *to->starts);
-	if (to->generations == NULL || to->starts == NULL)
+	to->merged = from->n_merged > 0 ? memory_copy(from->merged, from->n_merged * sizeof *to->merged) : NULL;
+	if (to->generations == NULL || to->starts == NULL || (from->n_merged > 0 && to->merged == NULL))
 		return ERR_NO_MEMORY;
 	for (uint32_t g = 0; g < from->n_generations; g++) {
 		const struct generation *old = &from->generations[g];
@@ -87,6 +89,9 @@ static bool endpoint_equal(const struct endpoint_history *a, const struct endpoi
 {
 	if (a->port != b->port || a->protocol != b->protocol || a->n_generations != b->n_generations ||
 	    a->is_refusing != b->is_refusing || a->n_starts != b->n_starts)
+		return false;
+	if (a->starts_have_room != b->starts_have_room || a->n_merged != b->n_merged ||
+	    (a->n_merged > 0 && memcmp(a->merged, b->merged, a->n_merged * sizeof *a->merged) != 0))
 		return false;
 	for (uint32_t i = 0; i < a->n_starts; i++) {
 		const struct dip_start *x = &a->starts[i];
@@ -150,10 +155,14 @@ bool generation_has_dip(const struct generation *g, const struct ip_addr *dip)
 
 bool vip_history_has_dip(const struct vip_history *h, const struct ip_addr *dip)
 {
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
-			if (generation_has_dip(&h->endpoints[i].generations[g], dip))
+	for (uint32_t i = 0; i < h->n_endpoints; i++) {
+		const struct endpoint_history *e = &h->endpoints[i];
+		if (sorted_lookup(dip, e->merged, e->n_merged, sizeof *e->merged, ip_addr_compare_items) != NULL)
+			return true;
+		for (uint32_t g = 0; g < e->n_generations; g++)
+			if (generation_has_dip(&e->generations[g], dip))
 				return true;
+	}
 	return false;
 }
 
@@ -194,158 +203,313 @@ uint32_t vip_history_weight(const struct vip_history *h, const struct vip_config
 	return h != NULL && h->weight != 0 && h->weight < n_listed ? h->weight : n_listed;
 }
 
-// ---- folding ----
+// ---- all its DIPs ----
 
-static int collect_dips(const struct endpoint_history *h, struct owner_history *o)
+const struct ip_addr *endpoint_history_next_dip(const struct endpoint_history *h, struct history_walk *w)
 {
-	size_t n = 0;
+	for (; w->generation_idx < h->n_generations; w->generation_idx++, w->member_idx = 0)
+		if (w->member_idx < h->generations[w->generation_idx].n_members)
+			return &h->generations[w->generation_idx].members[w->member_idx++].dip;
+	return w->member_idx < h->n_merged ? &h->merged[w->member_idx++].dip : NULL;
+}
+
+const struct ip_addr *vip_history_next_dip(const struct vip_history *h, struct history_walk *w)
+{
+	for (; w->endpoint_idx < h->n_endpoints; *w = (struct history_walk){ .endpoint_idx = w->endpoint_idx + 1 }) {
+		const struct ip_addr *dip = endpoint_history_next_dip(&h->endpoints[w->endpoint_idx], w);
+		if (dip != NULL)
+			return dip;
+	}
+	return NULL;
+}
+
+uint32_t endpoint_history_count_members(const struct endpoint_history *h)
+{
+	uint32_t n = h->n_merged;
 	for (uint32_t g = 0; g < h->n_generations; g++)
 		n += h->generations[g].n_members;
-	o->dips = memory_array(n, sizeof *o->dips);
-	if (o->dips == NULL)
+	return n;
+}
+
+uint32_t vip_history_count_members(const struct vip_history *h)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		n += endpoint_history_count_members(&h->endpoints[i]);
+	return n;
+}
+
+// Appends the members of g that `before` lacks. Generations differ little, so that few DIPs remain to be sorted.
+static struct ip_addr *append_newcomers(const struct generation *before, const struct generation *g,
+                                        struct ip_addr *end)
+{
+	uint32_t k = 0;
+	for (uint32_t i = 0; i < g->n_members; i++) {
+		int order = -1;
+		while (order < 0 && k < before->n_members) {
+			order = ip_addr_compare(&before->members[k].dip, &g->members[i].dip);
+			k += order <= 0;
+		}
+		if (order != 0)
+			*end++ = g->members[i].dip;
+	}
+	return end;
+}
+
+int vip_history_list_dips(const struct vip_history *h, struct ip_addr **ret_dips, uint32_t *ret_n)
+{
+	const struct generation *before = &(struct generation){ 0 };
+	struct ip_addr *dips = memory_array(vip_history_count_members(h), sizeof *dips);
+	struct ip_addr *end = dips;
+	if (dips == NULL)
 		return ERR_NO_MEMORY;
-	n = 0;
-	for (uint32_t g = 0; g < h->n_generations; g++)
-		for (uint32_t i = 0; i < h->generations[g].n_members; i++)
-			o->dips[n++] = h->generations[g].members[i].dip;
-	qsort(o->dips, n, sizeof *o->dips, ip_addr_compare_items);
-	for (size_t i = 0; i < n; i++)
-		if (o->n_dips == 0 || !ip_addr_equal(&o->dips[o->n_dips - 1], &o->dips[i]))
-			o->dips[o->n_dips++] = o->dips[i];
+	for (uint32_t i = 0; i < h->n_endpoints; i++) {
+		const struct endpoint_history *e = &h->endpoints[i];
+		for (uint32_t k = 0; k < e->n_merged; k++)
+			*end++ = e->merged[k].dip;
+		for (uint32_t g = 0; g < e->n_generations; before = &e->generations[g++])
+			end = append_newcomers(before, &e->generations[g], end);
+	}
+	qsort(dips, (size_t)(end - dips), sizeof *dips, ip_addr_compare_items);
+	uint32_t n = 0;
+	for (const struct ip_addr *dip = dips; dip < end; dip++)
+		if (n == 0 || !ip_addr_equal(&dips[n - 1], dip))
+			dips[n++] = *dip;
+	*ret_dips = dips;
+	*ret_n = n;
 	return 0;
 }
 
-static uint16_t dip_index(const struct owner_history *o, const struct ip_addr *dip)
+int endpoint_history_list_dips(const struct endpoint_history *h, struct ip_addr **ret_dips, uint32_t *ret_n)
 {
-	const struct ip_addr *found = bsearch(dip, o->dips, o->n_dips, sizeof *o->dips, ip_addr_compare_items);
-	return (uint16_t)(found - o->dips);
+	struct endpoint_history alone = *h;
+	return vip_history_list_dips(&(struct vip_history){ .n_endpoints = 1, .endpoints = &alone }, ret_dips, ret_n);
 }
 
-// The owner becomes the first; the others keep their order, and the last goes when there is no room.
-static void push_owner(uint16_t owners[OWNERS_MAX], uint16_t owner)
+static uint64_t add_addr(uint64_t f, const struct ip_addr *addr, uint64_t detail)
 {
-	uint32_t at = 0;
-	while (at < OWNERS_MAX - 1 && owners[at] != owner && owners[at] != OWNER_NONE)
-		at++;
-	for (; at > 0; at--)
-		owners[at] = owners[at - 1];
-	owners[0] = owner;
+	return hash_mix64(hash_bytes(addr, sizeof *addr, f) ^ detail);
+}
+
+static uint64_t generation_fingerprint(const struct generation *g)
+{
+	uint64_t f = g->n_members;
+	for (uint32_t i = 0; i < g->n_members; i++)
+		f = add_addr(f, &g->members[i].dip, g->members[i].weight);
+	return f;
+}
+
+// The oldest generation that a quick fold takes.
+static uint32_t find_first_of_quick(const struct vip_history *vip, const struct endpoint_history *h)
+{
+	uint64_t n_buckets = 0;
+	for (uint32_t n = 1; n <= h->n_generations; n++) {
+		const uint32_t size = maglev_table_size(h->generations[h->n_generations - n].n_members);
+		n_buckets = size > n_buckets ? size : n_buckets;
+		if (n > 2 && n * n_buckets * vip->n_endpoints > FOLD_QUICK_BUCKETS)
+			return h->n_generations - n + 1;
+	}
+	return 0;
+}
+
+uint64_t endpoint_history_fingerprint(const struct vip_history *vip, const struct endpoint_history *h)
+{
+	enum { MERGED, GONE, SILENT };
+	uint64_t f = find_first_of_quick(vip, h);
+	for (uint32_t g = 0; g < h->n_generations; g++)
+		f = hash_mix64(f ^ generation_fingerprint(&h->generations[g])) + h->generations[g].is_by_client;
+	for (uint32_t i = 0; i < h->n_merged; i++)
+		f = add_addr(f, &h->merged[i].dip, MERGED);
+	struct history_walk w = { 0 };
+	for (const struct ip_addr *dip;
+	     vip->n_gone + vip->n_silent > 0 && (dip = endpoint_history_next_dip(h, &w)) != NULL;) {
+		if (vip_history_is_gone(vip, dip))
+			f = add_addr(f, dip, GONE);
+		else if (vip_history_is_silent(vip, dip))
+			f = add_addr(f, dip, SILENT);
+	}
+	return f;
+}
+
+// ---- folding ----
+
+struct generation_table {
+	uint64_t fingerprint;
+	uint32_t n_refs;
+	uint32_t n_members;
+	uint16_t slots[];
+};
+
+static void table_unref(struct generation_table *t)
+{
+	if (t != NULL && --t->n_refs == 0)
+		memory_free(t);
+}
+
+// With a reference; NULL when memory is short.
+static struct generation_table *get_table(const struct owner_history *before, const struct generation *g)
+{
+	const uint64_t fingerprint = generation_fingerprint(g);
+	for (uint32_t i = 0; before != NULL && i < before->n_tables; i++) {
+		struct generation_table *t = before->tables[i];
+		if (t->fingerprint == fingerprint && t->n_members == g->n_members) {
+			t->n_refs++;
+			return t;
+		}
+	}
+	const uint32_t n_slots = maglev_table_size(g->n_members);
+	struct generation_table *t = memory_array(1, sizeof *t + n_slots * sizeof *t->slots);
+	if (t == NULL || maglev_build(g->members, g->n_members, t->slots, n_slots) != 0) {
+		memory_free(t);
+		return NULL;
+	}
+	*t = (struct generation_table){ .fingerprint = fingerprint, .n_refs = 1, .n_members = g->n_members };
+	return t;
 }
 
 struct fold {
-	struct owner_history *o;
-	bool *gone; // of dips
-	uint16_t *slots; // of one generation's table
+	const struct vip_history *vip;
+	const struct endpoint_history *h;
+	const struct owner_history *before;
+	struct owner_history *o; // of the latest run
 	uint16_t *index; // of a generation's member: into dips; OWNER_NONE: it is left out
 };
 
 // Which owners count: those that are gone only in the present generation, where nobody else can answer.
-static void index_members(struct fold *f, const struct generation *g, bool is_present)
+static uint16_t index_of(const struct fold *f, const struct ip_addr *dip, bool is_present)
 {
-	for (uint32_t i = 0; i < g->n_members; i++) {
-		uint16_t dip = dip_index(f->o, &g->members[i].dip);
-		f->index[i] = f->gone[dip] && !is_present ? OWNER_NONE : dip;
+	if (!is_present && vip_history_is_gone(f->vip, dip))
+		return OWNER_NONE;
+	bool is_found;
+	return (uint16_t)sorted_find(dip, f->o->dips, f->o->n_dips, sizeof *dip, ip_addr_compare_items, &is_found);
+}
+
+// Compares four owners at a time: the subtraction borrows where two are equal.
+static inline bool lists_owner(const uint16_t owners[OWNERS_MAX], uint16_t owner)
+{
+	_Static_assert(OWNERS_MAX >= 4 && OWNERS_MAX <= 8, "two words cover them");
+	const uint64_t ones = 0x0001000100010001;
+	const uint64_t first = load64(owners) ^ owner * ones;
+	const uint64_t last = load64(owners + OWNERS_MAX - 4) ^ owner * ones;
+	return ((((first - ones) & ~first) | ((last - ones) & ~last)) & ones << 15) != 0;
+}
+
+// Generations come from the latest to the oldest, so an owner that is new to a bucket becomes its last.
+static void append_owners(const struct fold *f, struct owner_history *run, const struct generation_table *t)
+{
+	const uint32_t shift = (uint32_t)__builtin_ctz(run->n_buckets / maglev_table_size(t->n_members));
+	for (uint32_t b = 0; b < run->n_buckets; b++) {
+		const uint16_t owner = f->index[t->slots[b >> shift]];
+		uint16_t *owners = run->owners[b];
+		if (lists_owner(owners, owner) || owner == OWNER_NONE)
+			continue;
+		if (owners[OWNERS_MAX - 1] != OWNER_NONE) {
+			run->has_more[b] = f->o->is_unlisted[owner] = true;
+			continue;
+		}
+		while (*owners != OWNER_NONE)
+			owners++;
+		*owners = owner;
 	}
 }
 
-static int fold_generation(struct fold *f, const struct generation *g, bool is_present)
+static int fold_generation(struct fold *f, struct owner_history *run, const struct generation *g)
 {
-	uint32_t n_slots = maglev_table_size(g->n_members);
-	uint32_t shift = (uint32_t)__builtin_ctz(f->o->n_buckets / n_slots);
-	int code = maglev_build(g->members, g->n_members, f->slots, n_slots);
-	if (code != 0)
-		return code;
-	index_members(f, g, is_present);
-	for (uint32_t b = 0; b < f->o->n_buckets; b++) {
-		uint16_t owner = f->index[f->slots[b >> shift]];
-		if (owner != OWNER_NONE)
-			push_owner(f->o->owners[b], owner);
+	struct generation_table *t = get_table(f->before, g);
+	if (t == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < g->n_members; i++) {
+		f->index[i] = index_of(f, &g->members[i].dip, g == endpoint_history_present(f->h));
+		if (run != f->o && f->index[i] != OWNER_NONE) // later runs may fill the list of a flow
+			f->o->is_unlisted[f->index[i]] = true;
 	}
+	append_owners(f, run, t);
+	if (f->o->tables != NULL)
+		f->o->tables[f->o->n_tables++] = t;
+	else
+		table_unref(t);
 	return 0;
 }
 
-// Those from `first` on that are before `end`.
-static int fold_run(const struct endpoint_history *h, uint32_t first, uint32_t end, struct fold *f)
+// The generations from `first` on that are before `end`. They have one hash.
+static int fold_run(struct fold *f, struct owner_history *run, uint32_t first, uint32_t end)
 {
-	int code = 0;
-	memset(f->o->owners, 0xff, f->o->n_buckets * sizeof *f->o->owners);
-	for (uint32_t g = first; code == 0 && g < end; g++)
-		code = fold_generation(f, &h->generations[g], g + 1 == h->n_generations);
-	return code;
-}
-
-static void find_gone(const struct vip_history *vip, struct fold *f)
-{
-	for (uint32_t i = 0; i < f->o->n_dips; i++)
-		f->gone[i] = vip_history_is_gone(vip, &f->o->dips[i]);
-}
-
-static uint32_t find_first_of_run(const struct endpoint_history *h, uint32_t end)
-{
-	uint32_t first = end - 1;
-	while (first > 0 && h->generations[first - 1].is_by_client == h->generations[end - 1].is_by_client)
-		first--;
-	return first;
-}
-
-// Of the last run before `end`. Returns where it begins in *ret_first.
-static int build_run(const struct vip_history *vip, const struct endpoint_history *h, uint32_t end,
-                     struct owner_history *o, uint32_t *ret_first)
-{
-	const uint32_t first = find_first_of_run(h, end);
+	const struct generation *generations = f->h->generations;
+	const bool may_overflow = end - first > OWNERS_MAX;
 	uint32_t n_members = 0;
 	for (uint32_t g = first; g < end; g++)
-		if (h->generations[g].n_members > n_members)
-			n_members = h->generations[g].n_members;
-	*ret_first = first;
-	o->is_by_client = h->generations[first].is_by_client;
-	o->n_buckets = maglev_table_size(n_members);
-	o->owners = memory_array(o->n_buckets, sizeof *o->owners);
-	struct fold f = { .o = o,
-		              .gone = memory_array(o->n_dips, sizeof *f.gone),
-		              .slots = memory_array(o->n_buckets, sizeof *f.slots),
-		              .index = memory_array(n_members, sizeof *f.index) };
-	int code = o->owners == NULL || f.gone == NULL || f.slots == NULL || f.index == NULL ? ERR_NO_MEMORY : 0;
-	if (code == 0) {
-		find_gone(vip, &f);
-		code = fold_run(h, first, end, &f);
-	}
-	memory_free(f.gone);
-	memory_free(f.slots);
-	memory_free(f.index);
+		if (generations[g].n_members > n_members)
+			n_members = generations[g].n_members;
+	run->is_by_client = generations[first].is_by_client;
+	run->n_buckets = maglev_table_size(n_members);
+	run->owners = memory_array(run->n_buckets, sizeof *run->owners);
+	run->has_more = may_overflow ? memory_array(run->n_buckets, sizeof *run->has_more) : NULL;
+	if (run->owners == NULL || (may_overflow && run->has_more == NULL))
+		return ERR_NO_MEMORY;
+	memset(run->owners, 0xff, run->n_buckets * sizeof *run->owners);
+	int code = 0;
+	for (uint32_t g = end; code == 0 && g > first; g--)
+		code = fold_generation(f, run, &generations[g - 1]);
 	return code;
 }
 
-static int build_owners(const struct vip_history *vip, const struct endpoint_history *h, struct owner_history *o)
+static int fold_runs(struct fold *f, uint32_t oldest)
 {
-	uint32_t end;
-	int code = build_run(vip, h, h->n_generations, o, &end);
-	for (struct owner_history *last = o; code == 0 && end > 0; last = last->earlier) {
-		last->earlier = memory_array(1, sizeof *last->earlier);
-		if (last->earlier == NULL)
-			return ERR_NO_MEMORY;
-		last->earlier->n_dips = o->n_dips;
-		last->earlier->dips = o->dips;
-		code = build_run(vip, h, end, last->earlier, &end);
-		last->earlier->n_dips = 0;
-		last->earlier->dips = NULL;
+	const struct generation *generations = f->h->generations;
+	uint32_t end = f->h->n_generations;
+	for (struct owner_history *run = f->o; run != NULL; run = run->earlier) {
+		uint32_t first = end - 1;
+		while (first > oldest && generations[first - 1].is_by_client == generations[first].is_by_client)
+			first--;
+		const int code = fold_run(f, run, first, end);
+		if (code != 0 || first == oldest)
+			return code;
+		end = first;
+		run->earlier = memory_array(1, sizeof *run->earlier);
 	}
-	return code;
+	return ERR_NO_MEMORY;
+}
+
+// Merged owners, and the members of generations before the oldest that is folded.
+static void note_unfolded(struct fold *f, uint32_t oldest)
+{
+	struct endpoint_history rest = *f->h;
+	struct history_walk w = { 0 };
+	rest.n_generations = oldest;
+	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(&rest, &w)) != NULL;) {
+		const uint16_t owner = index_of(f, dip, false);
+		if (owner != OWNER_NONE)
+			f->o->all_have_more = f->o->is_unlisted[owner] = true;
+	}
+}
+
+int owner_history_fold(const struct vip_history *vip, const struct endpoint_history *h,
+                       const struct fold_options *options, struct owner_history *ret_history)
+{
+	struct owner_history o = { 0 };
+	if (endpoint_history_list_dips(h, &o.dips, &o.n_dips) != 0)
+		return ERR_NO_MEMORY;
+	const uint32_t oldest = options->is_quick || h->n_merged > 0 ? find_first_of_quick(vip, h) : 0;
+	struct fold f = { .vip = vip, .h = h, .before = options->before, .o = &o };
+	f.index = memory_array(o.n_dips, sizeof *f.index);
+	o.is_unlisted = memory_array(o.n_dips, sizeof *o.is_unlisted);
+	o.tables = options->keeps_tables ? memory_array(h->n_generations, sizeof *o.tables) : NULL;
+	const bool has_memory = f.index != NULL && o.is_unlisted != NULL && (o.tables != NULL || !options->keeps_tables);
+	const int code = has_memory ? fold_runs(&f, oldest) : ERR_NO_MEMORY;
+	memory_free(f.index);
+	if (code != 0) {
+		owner_history_fini(&o);
+		return code;
+	}
+	note_unfolded(&f, oldest);
+	*ret_history = o;
+	return 0;
 }
 
 int owner_history_build(const struct vip_history *vip, const struct endpoint_history *h,
                         struct owner_history *ret_history)
 {
-	struct owner_history o = { 0 };
-	int code = collect_dips(h, &o);
-	if (code == 0)
-		code = build_owners(vip, h, &o);
-	if (code != 0) {
-		owner_history_fini(&o);
-		return code;
-	}
-	*ret_history = o;
-	return 0;
+	return owner_history_fold(vip, h, &(struct fold_options){ 0 }, ret_history);
 }
 
 void owner_history_fini(struct owner_history *h)
@@ -354,27 +518,36 @@ void owner_history_fini(struct owner_history *h)
 		struct owner_history *next = h->earlier;
 		h->earlier = next->earlier;
 		memory_free(next->owners);
+		memory_free(next->has_more);
 		memory_free(next);
 	}
+	for (uint32_t i = 0; i < h->n_tables; i++)
+		table_unref(h->tables[i]);
+	memory_free(h->tables);
 	memory_free(h->dips);
 	memory_free(h->owners);
+	memory_free(h->has_more);
+	memory_free(h->is_unlisted);
 	*h = (struct owner_history){ 0 };
 }
 
-void owner_history_gather(const struct owner_history *h, uint64_t flow_hash, uint64_t client_hash,
+bool owner_history_gather(const struct owner_history *h, uint64_t flow_hash, uint64_t client_hash,
                           uint16_t ret_owners[OWNERS_MAX])
 {
 	uint32_t n = 0;
+	bool has_more = false;
+	memset(ret_owners, 0xff, OWNERS_MAX * sizeof *ret_owners);
 	for (; h != NULL; h = h->earlier) {
-		const uint16_t *owners = owner_history_of(h, h->is_by_client ? client_hash : flow_hash);
-		for (uint32_t i = 0; i < OWNERS_MAX && owners[i] != OWNER_NONE && n < OWNERS_MAX; i++) {
-			uint32_t at = 0;
-			while (at < n && ret_owners[at] != owners[i])
-				at++;
-			ret_owners[at] = owners[i];
-			n += at == n;
+		const uint64_t hash = h->is_by_client ? client_hash : flow_hash;
+		const uint16_t *owners = owner_history_of(h, hash);
+		has_more = has_more || owner_history_has_more(h, hash);
+		for (uint32_t i = 0; i < OWNERS_MAX && owners[i] != OWNER_NONE; i++) {
+			if (lists_owner(ret_owners, owners[i]))
+				continue;
+			if (n == OWNERS_MAX)
+				return true;
+			ret_owners[n++] = owners[i];
 		}
 	}
-	while (n < OWNERS_MAX)
-		ret_owners[n++] = OWNER_NONE;
+	return has_more;
 }

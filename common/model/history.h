@@ -9,6 +9,8 @@
 // (common/model/maglev.h), so that a bucket of the larger table lies in exactly one bucket of the smaller.
 // The hash is that of the 5-tuple, or by client that of the addresses alone (flow_hash.h). Where it changes, a flow comes into another
 // bucket, and the owners before are those of the bucket that it was in. So each run of generations with one hash has its own table.
+// No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which may have owned any
+// bucket. A bucket with more owners than it can list says so, and agents then search for its flows (hostagent/core/chain/search.h).
 // Memory: a generation 20 bytes a DIP; an owner history 12 bytes a bucket of the largest table of each run.
 // Threads: none of it has state.
 #pragma once
@@ -22,7 +24,7 @@
 
 #define GENERATIONS_MAX 64 // of an endpoint, the present one included
 #define HISTORY_MEMBERS_MAX \
-	32768 // of a VIP, in all generations of all endpoints together: its history fits into one message
+	32768 // of a VIP, in all generations and merged owners together: its history fits into one message
 #define OWNERS_MAX 6
 #define OWNER_NONE UINT16_MAX
 
@@ -42,14 +44,23 @@ struct dip_start {
 	uint8_t step; // it has so many of SLOW_START_STEPS parts of its weight, from 1
 };
 
+// A member of generations that are no longer kept one by one, from SCHEMA_SCALE on. Older programs do not see it.
+struct merged_owner {
+	struct ip_addr dip;
+	uint32_t until_s; // when the last of these generations ended, rounded up
+};
+
 struct endpoint_history {
 	uint16_t port; // of the VIP
 	uint8_t protocol;
 	bool is_refusing; // all its DIPs are unhealthy, and the VIP wants new connections refused then
+	bool starts_have_room; // it has slow starts, and their steps need no room, since generations merge
 	uint32_t n_generations; // at least 1
 	struct generation *generations; // oldest first; the last is the present one
 	uint32_t n_starts;
+	uint32_t n_merged;
 	struct dip_start *starts; // sorted by DIP
+	struct merged_owner *merged; // sorted by DIP
 };
 
 // Of a VIP. Endpoints that are not in it have one generation: all DIPs of their configuration.
@@ -77,7 +88,29 @@ const struct endpoint_history *vip_history_lookup(const struct vip_history *h, u
 // NULL: it has none, or h is NULL.
 const struct dip_start *endpoint_history_lookup_start(const struct endpoint_history *h, const struct ip_addr *dip);
 
-// Is the DIP a member of any generation of any endpoint?
+// Goes through the members of all generations and the merged owners, so a DIP may come many times. It begins as zeros.
+struct history_walk {
+	uint32_t endpoint_idx;
+	uint32_t generation_idx;
+	uint32_t member_idx;
+};
+
+// NULL after the last.
+const struct ip_addr *endpoint_history_next_dip(const struct endpoint_history *h, struct history_walk *w);
+const struct ip_addr *vip_history_next_dip(const struct vip_history *h, struct history_walk *w);
+
+// How many steps such a walk has. HISTORY_MEMBERS_MAX limits it.
+uint32_t endpoint_history_count_members(const struct endpoint_history *h);
+uint32_t vip_history_count_members(const struct vip_history *h);
+
+// The same DIPs, sorted and distinct, as the caller's. ERR_NO_MEMORY.
+NODISCARD int endpoint_history_list_dips(const struct endpoint_history *h, struct ip_addr **ret_dips, uint32_t *ret_n);
+NODISCARD int vip_history_list_dips(const struct vip_history *h, struct ip_addr **ret_dips, uint32_t *ret_n);
+
+// Equal for histories that give all flows the same owners, with the same ones gone or silent.
+uint64_t endpoint_history_fingerprint(const struct vip_history *vip, const struct endpoint_history *h);
+
+// Is it one of these DIPs?
 bool vip_history_has_dip(const struct vip_history *h, const struct ip_addr *dip);
 
 bool vip_history_is_gone(const struct vip_history *h, const struct ip_addr *dip);
@@ -102,16 +135,37 @@ static inline const struct generation *endpoint_history_present(const struct end
 	return &h->generations[h->n_generations - 1];
 }
 
+struct generation_table; // the Maglev table of a generation
+
 struct owner_history {
 	uint32_t n_dips;
-	struct ip_addr *dips; // of all generations, sorted
-	uint32_t n_buckets; // of the largest generation's table
+	struct ip_addr *dips; // of all generations and merged owners, sorted
+	uint32_t n_buckets; // of the largest table that was folded
 	uint16_t (*owners)[OWNERS_MAX]; // indices into dips, the present owner first; the rest is OWNER_NONE
 	bool is_by_client; // as its generations are
-	struct owner_history *earlier; // of the run before, without a list of DIPs; NULL: all generations have one hash
+	struct owner_history *earlier; // of the run before, with its buckets only; NULL: all generations have one hash
+	bool *has_more; // of each bucket: it had more owners than it lists; NULL: none had
+	bool all_have_more; // some owners are known without their buckets
+	bool *is_unlisted; // of each DIP: it may be missing among the owners of one of its flows
+	uint32_t n_tables;
+	struct generation_table **tables; // kept for the next history
 };
 
-// ERR_NO_MEMORY: nothing to finish. Cost: one Maglev table a generation.
+// A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least two. Members of
+// the others count as merged owners.
+#define FOLD_QUICK_BUCKETS (1u << 19)
+
+struct fold_options {
+	bool is_quick; // a history with merged owners always is: its buckets all have more owners anyway
+	bool keeps_tables; // 2 bytes for each bucket of each generation
+	const struct owner_history *before; // whose tables it shares, on one thread; NULL: none
+};
+
+// ERR_NO_MEMORY: nothing to finish. Cost: a pass over the buckets for each generation, and a Maglev table for each that `before` lacks.
+NODISCARD int owner_history_fold(const struct vip_history *vip, const struct endpoint_history *h,
+                                 const struct fold_options *options, struct owner_history *ret_history);
+
+// The same without options.
 NODISCARD int owner_history_build(const struct vip_history *vip, const struct endpoint_history *h,
                                   struct owner_history *ret_history);
 void owner_history_fini(struct owner_history *h);
@@ -122,12 +176,18 @@ static inline const uint16_t *owner_history_of(const struct owner_history *h, ui
 	return h->owners[hash_reduce(flow_hash, h->n_buckets)];
 }
 
+// May the flow be at an unlisted DIP, too?
+static inline bool owner_history_has_more(const struct owner_history *h, uint64_t flow_hash)
+{
+	return h->all_have_more || (h->has_more != NULL && h->has_more[hash_reduce(flow_hash, h->n_buckets)]);
+}
+
 // Does it take the client's hash, too, to find the owners of a flow?
 static inline bool owner_history_knows_clients(const struct owner_history *h)
 {
 	return h->is_by_client || h->earlier != NULL;
 }
 
-// The owners of a flow by all generations, as owner_history_of has those of a bucket.
-void owner_history_gather(const struct owner_history *h, uint64_t flow_hash, uint64_t client_hash,
+// The owners of a flow by all generations, as owner_history_of has those of a bucket. Returns whether it has more.
+bool owner_history_gather(const struct owner_history *h, uint64_t flow_hash, uint64_t client_hash,
                           uint16_t ret_owners[OWNERS_MAX]);
