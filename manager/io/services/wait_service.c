@@ -89,6 +89,8 @@ static void answer(struct wait_request *w, const struct wait_reply *r)
 	(void)server_send(w->peer, &m);
 }
 
+static void step(struct server *s);
+
 static void on_timer(uv_timer_t *timer)
 {
 	step(timer->data);
