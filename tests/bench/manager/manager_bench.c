@@ -6,6 +6,7 @@
 
 #include "tests/bench/manager/configure.h"
 #include "tests/bench/manager/failover.h"
+#include "tests/bench/manager/live_cloud.h"
 #include "tests/bench/manager/scrapes.h"
 #include "tests/bench/manager/storm.h"
 #include "tests/bench/manager/world.h"
@@ -106,6 +107,8 @@ int main(int argc, char **argv)
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (options.n_failover > 0)
 		failover_run(&options);
+	else if (options.n_cloud > 0)
+		live_cloud_run(&options);
 	else if (options.n_idle > 0)
 		idle_run(&options);
 	else if (options.is_configure)

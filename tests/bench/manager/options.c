@@ -21,6 +21,11 @@ static const char help[] =
 	"  --failover N     N agents come back at once when the leader dies\n"
 	"  --restart        with --failover: all managers die, and are started again\n"
 	"  --idle N         what N agents cost the leader that have nothing to say\n"
+	"  --cloud N        N hosts of 25 VMs with tenants, groups and SNAT: changes, anantactl, churn, failover\n"
+	"  --live N         with --cloud: connect only N agents\n"
+	"  --ip6            with --cloud: both families, so twice the DIPs and VIPs\n"
+	"  --no-prefixes    with --cloud: leave hosts.prefixes and snat.never empty\n"
+	"  --run COMMAND    with --cloud: run this before the churn, with anantactl's environment\n"
 	"  --seconds N      how long in all (10)\n"
 	"  --dir DIR        where the managers' data lie while it runs (/var/tmp)\n"
 	"  --agents N       (16)\n"
@@ -55,6 +60,11 @@ struct bench_options bench_options_read(int argc, char **argv)
 		{ "failover", required_argument, NULL, 'o' },
 		{ "restart", no_argument, NULL, 'r' },
 		{ "idle", required_argument, NULL, 'i' },
+		{ "cloud", required_argument, NULL, 'C' },
+		{ "live", required_argument, NULL, 'L' },
+		{ "ip6", no_argument, NULL, '6' },
+		{ "no-prefixes", no_argument, NULL, 'P' },
+		{ "run", required_argument, NULL, 'R' },
 		{ "seconds", required_argument, NULL, 's' },
 		{ "dir", required_argument, NULL, 'd' },
 		{ "agents", required_argument, NULL, 'a' },
@@ -76,6 +86,11 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'o': o.n_failover = number("failover", optarg, 10000); break;
 		case 'r': o.is_restart = true; break;
 		case 'i': o.n_idle = number("idle", optarg, 10000); break;
+		case 'C': o.n_cloud = number("cloud", optarg, 10000); break;
+		case 'L': o.n_live = number("live", optarg, 10000); break;
+		case '6': o.has_ip6 = true; break;
+		case 'P': o.has_no_prefixes = true; break;
+		case 'R': o.command = optarg; break;
 		case 's': o.seconds = number("seconds", optarg, 600); break;
 		case 'd': o.dir = optarg; break;
 		case 'a': o.n_agents = number("agents", optarg, 200); break;

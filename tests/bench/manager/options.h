@@ -12,6 +12,11 @@ struct bench_options {
 	bool is_restart; // with n_failover: all managers
 	uint32_t n_failover; // agents that come back at once; 0: the other measurements
 	uint32_t n_idle; // agents that only ping; 0: the other measurements
+	uint32_t n_cloud; // hosts of the realistic cloud; 0: the other measurements
+	uint32_t n_live; // of them, whose agents are connected; 0: all
+	bool has_ip6;
+	bool has_no_prefixes;
+	const char *command; // to run against the cloud; NULL: none
 	uint32_t seconds; // in all
 	uint32_t n_agents;
 	uint32_t n_dips; // of each agent

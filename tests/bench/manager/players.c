@@ -1,0 +1,101 @@
+#include "tests/bench/manager/players.h"
+
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "tests/support/test_pki.h"
+
+#define CONNECTING_MAX 32 // of all processes, at the start
+
+static int on_update(struct update *u, void *user)
+{
+	struct players *p = user;
+	p->n_updates++;
+	p->n_snapshots += update_is_snapshot(u);
+	return 0;
+}
+
+static void on_status_request(struct node_status *status, void *user)
+{
+	(void)text_copy(status->state, sizeof status->state, "ready");
+}
+
+static void on_state(bool is_up, const struct error *err, void *user)
+{
+	struct players *p = user;
+	p->n_up += is_up ? 1U : -1U;
+	p->n_downs += !is_up;
+}
+
+static void connect_node(uv_loop_t *loop, const struct cluster *cluster, const struct change *node, struct players *p)
+{
+	const bool is_mux = node->key.kind == OBJECT_MUX;
+	const char *managers[CLUSTER_MAX];
+	char who[IDENTITY_TEXT_BYTES];
+	struct manager_link *link;
+	for (uint32_t i = 0; i < cluster->n; i++)
+		managers[i] = cluster->managers[i].api;
+	(void)text_format(who, sizeof who, "%s/%s", is_mux ? "mux" : "agent", node->key.name);
+	const struct manager_link_config config = {
+		.managers = managers,
+		.n_managers = cluster->n,
+		.credentials = test_credentials(who),
+		.subscribes = true,
+		.subscribe = { .role = is_mux ? ROLE_MUX : ROLE_AGENT, .node = node->node, .program_version = ANANTA_VERSION },
+		.handler = { .on_update = on_update, .on_status_request = on_status_request, .on_state = on_state },
+		.user = p,
+	};
+	CHECK(manager_link_create(loop, &config, &link, &(struct error){ 0 }) == 0);
+	credentials_unref(config.credentials);
+}
+
+static void on_wake(uv_timer_t *timer)
+{
+}
+
+// Until the process is killed.
+static void play(struct players *p, const struct cluster *cluster, const struct cloud *cloud, enum node_role role,
+                 uint32_t first)
+{
+	uv_loop_t loop;
+	uv_timer_t wake;
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	uv_loop_init(&loop);
+	uv_timer_init(&loop, &wake);
+	uv_timer_start(&wake, on_wake, CLUSTER_POLL_MS, CLUSTER_POLL_MS);
+	for (uint32_t i = first; i < p->n_nodes && i < first + PLAYER_NODES; i++) {
+		const struct change node = role == ROLE_MUX ? cloud_put_mux(cloud, i) : cloud_put_host(cloud, i);
+		while (p->n_up + CONNECTING_MAX < i)
+			uv_run(&loop, UV_RUN_ONCE);
+		connect_node(&loop, cluster, &node, p);
+	}
+	uv_timer_stop(&wake);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	_exit(1);
+}
+
+struct players *players_begin(const struct cluster *cluster, const struct cloud *cloud, enum node_role role, uint32_t n)
+{
+	struct players *p = mmap(NULL, sizeof *p, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	CHECK(p != MAP_FAILED && n <= LIMIT_HOSTS);
+	p->n_nodes = n;
+	for (uint32_t first = 0; first < n; first += PLAYER_NODES) {
+		const pid_t pid = fork();
+		CHECK(pid >= 0);
+		if (pid == 0)
+			play(p, cluster, cloud, role, first);
+		p->pids[p->n_pids++] = pid;
+	}
+	return p;
+}
+
+void players_end(struct players *p)
+{
+	for (uint32_t i = 0; i < p->n_pids; i++)
+		CHECK(kill(p->pids[i], SIGKILL) == 0 && waitpid(p->pids[i], NULL, 0) == p->pids[i]);
+	munmap(p, sizeof *p);
+}
