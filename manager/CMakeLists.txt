@@ -8,6 +8,8 @@ ananta_pure_library(manager_core SOURCES
   core/health/host_paths.c
   core/health/host_watch.c
   core/health/refused_peers.c
+  core/index/object_index.c
+  core/index/state_index.c
   core/muxes/mux_watch.c
   core/muxes/overload_ladder.c
   core/snat/snat_changes.c

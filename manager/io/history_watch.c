@@ -3,15 +3,11 @@
 #include "manager/io/history_watch.h"
 
 #include "common/io/log.h"
-#include "manager/core/state/generations.h"
 #include "manager/io/commands.h"
 
 // When generations expire.
 struct history_watch {
 	bool is_proposed; // a command that drops them is under way
-	bool is_known; // the time below, of this version of the state
-	uint64_t version;
-	uint64_t expire_ms;
 };
 
 static void on_pruned(const struct error *err, uint64_t version, void *user)
@@ -22,22 +18,11 @@ static void on_pruned(const struct error *err, uint64_t version, void *user)
 		log_warn("history-not-pruned", "text=\"%s\"", err->text);
 }
 
-static uint64_t next_expire_ms(struct server *s)
-{
-	const struct store *store = &s->machine.state.store;
-	if (!s->history->is_known || s->history->version != store->version) {
-		s->history->is_known = true;
-		s->history->version = store->version;
-		s->history->expire_ms = generations_next_expire_ms(store);
-	}
-	return s->history->expire_ms;
-}
-
 static void run(struct server *s)
 {
 	struct error err = { 0 };
 	uint64_t now_ms = server_state_ms(s);
-	if (s->history->is_proposed || next_expire_ms(s) > now_ms)
+	if (s->history->is_proposed || cluster_state_next_expire_ms(&s->machine.state) > now_ms)
 		return;
 	s->history->is_proposed = true;
 	if (server_propose(s, &(struct state_command){ 0 }, on_pruned, s, &err) != 0)

@@ -237,13 +237,10 @@ void health_view_on_change(struct health_view *v, const struct cluster_state *s,
 	if (v->results.n == 0 || (!is_vip && key->kind != OBJECT_DIP))
 		return;
 	const uint64_t index_key = addr_index_key_of_addr(&key->addr);
-	const struct addr_set *set = addr_index_lookup(&v->results.pairs, index_key);
-	for (uint32_t i = set == NULL ? 0 : set->n; i > 0; i--) { // from the end: reviewing may take members out
-		struct ip_addr other = set->items[i - 1];
+	// From the end: reviewing may take the member out.
+	for (uint32_t i = addr_index_count(&v->results.pairs, index_key); i > 0; i--) {
+		struct ip_addr other = *addr_index_at(&v->results.pairs, index_key, i - 1);
 		review_pair(v, s, is_vip ? &other : &key->addr, is_vip ? &key->addr : &other);
-		set = addr_index_lookup(&v->results.pairs, index_key);
-		if (set == NULL)
-			break;
 	}
 }
 

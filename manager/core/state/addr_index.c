@@ -3,143 +3,73 @@
 #include <string.h>
 
 #include "common/base/hash.h"
-#include "common/base/memory.h"
-
-#define MIN_BUCKETS 64
+#include "manager/core/index/owned_array.h"
 
 void addr_index_init(struct addr_index *x)
 {
 	memset(x, 0, sizeof *x);
 }
 
-static void destroy_set(struct addr_set *set)
-{
-	memory_free(set->items);
-	memory_free(set);
-}
-
 void addr_index_fini(struct addr_index *x)
 {
-	for (uint32_t i = 0; i < x->n_buckets; i++) {
-		struct addr_set *next;
-		for (struct addr_set *set = x->buckets[i]; set != NULL; set = next) {
-			next = set->next;
-			destroy_set(set);
-		}
-	}
-	memory_free(x->buckets);
-	memset(x, 0, sizeof *x);
+	owned_array_fini(&x->pairs);
 }
 
-// The link that points to the set of this key, or to the NULL where it would be linked. n_buckets > 0.
-static struct addr_set **find_link(const struct addr_index *x, uint64_t key)
+static int compare_pairs(const void *key, const void *item)
 {
-	struct addr_set **link = &x->buckets[key & (x->n_buckets - 1)];
-	while (*link != NULL && (*link)->key != key)
-		link = &(*link)->next;
-	return link;
+	const struct addr_pair *a = key;
+	const struct addr_pair *b = *(const struct addr_pair *const *)item;
+	if (a->key != b->key)
+		return a->key > b->key ? 1 : -1;
+	return ip_addr_compare(&a->addr, &b->addr);
 }
 
-static int grow_buckets(struct addr_index *x)
+// Never 0, so that a search ends before the key's first pair.
+static int compare_start(const void *key, const void *item)
 {
-	uint32_t n_buckets = x->n_buckets == 0 ? MIN_BUCKETS : x->n_buckets * 2;
-	struct addr_set **buckets = memory_array(n_buckets, sizeof(struct addr_set *));
-	if (buckets == NULL)
-		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < x->n_buckets; i++) {
-		struct addr_set *next;
-		for (struct addr_set *set = x->buckets[i]; set != NULL; set = next) {
-			next = set->next;
-			struct addr_set **head = &buckets[set->key & (n_buckets - 1)];
-			set->next = *head;
-			*head = set;
-		}
-	}
-	memory_free(x->buckets);
-	x->buckets = buckets;
-	x->n_buckets = n_buckets;
-	return 0;
+	return *(const uint64_t *)key > (*(const struct addr_pair *const *)item)->key ? 1 : -1;
 }
 
-// The index of addr in the set, or where it belongs.
-static uint32_t find_member(const struct addr_set *set, const struct ip_addr *addr)
+static uint32_t start_of(const struct addr_index *x, uint64_t key)
 {
-	uint32_t low = 0;
-	uint32_t high = set->n;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		if (ip_addr_compare(&set->items[middle], addr) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
-}
-
-static int insert_member(struct addr_set *set, const struct ip_addr *addr)
-{
-	uint32_t i = find_member(set, addr);
-	if (i < set->n && ip_addr_equal(&set->items[i], addr))
-		return 0;
-	struct ip_addr *items = memory_grow(set->items, set->n, &set->capacity, sizeof *items);
-	if (items == NULL)
-		return ERR_NO_MEMORY;
-	set->items = items;
-	memmove(set->items + i + 1, set->items + i, (set->n - i) * sizeof *set->items);
-	set->items[i] = *addr;
-	set->n++;
-	return 0;
+	return owned_array_seek(&x->pairs, &key, compare_start);
 }
 
 int addr_index_insert(struct addr_index *x, uint64_t key, const struct ip_addr *addr)
 {
-	if (x->n_sets >= x->n_buckets && grow_buckets(x) != 0)
-		return ERR_NO_MEMORY;
-	struct addr_set **link = find_link(x, key);
-	if (*link != NULL)
-		return insert_member(*link, addr);
-	struct addr_set *set = memory_array(1, sizeof *set);
-	if (set == NULL)
-		return ERR_NO_MEMORY;
-	set->key = key;
-	if (insert_member(set, addr) != 0) {
-		destroy_set(set);
-		return ERR_NO_MEMORY;
-	}
-	*link = set;
-	x->n_sets++;
-	return 0;
+	const struct addr_pair pair = { key, *addr };
+	return owned_array_put(&x->pairs, &pair, sizeof pair, compare_pairs);
 }
 
 void addr_index_remove(struct addr_index *x, uint64_t key, const struct ip_addr *addr)
 {
-	if (x->n_buckets == 0)
-		return;
-	struct addr_set **link = find_link(x, key);
-	struct addr_set *set = *link;
-	if (set == NULL)
-		return;
-	uint32_t i = find_member(set, addr);
-	if (i == set->n || !ip_addr_equal(&set->items[i], addr))
-		return;
-	memmove(set->items + i, set->items + i + 1, (set->n - i - 1) * sizeof *set->items);
-	set->n--;
-	if (set->n > 0)
-		return;
-	*link = set->next;
-	destroy_set(set);
-	x->n_sets--;
+	owned_array_remove(&x->pairs, &(struct addr_pair){ key, *addr }, compare_pairs);
 }
 
-const struct addr_set *addr_index_lookup(const struct addr_index *x, uint64_t key)
+const struct addr_pair *addr_index_pair(const struct addr_index *x, uint32_t i)
 {
-	return x->n_buckets == 0 ? NULL : *find_link(x, key);
+	return owned_array_at(&x->pairs, i);
 }
 
-bool addr_set_has(const struct addr_set *set, const struct ip_addr *addr)
+const struct ip_addr *addr_index_at(const struct addr_index *x, uint64_t key, uint32_t i)
 {
-	uint32_t i = find_member(set, addr);
-	return i < set->n && ip_addr_equal(&set->items[i], addr);
+	const struct addr_pair *pair = addr_index_pair(x, start_of(x, key) + i);
+	return pair != NULL && pair->key == key ? &pair->addr : NULL;
+}
+
+bool addr_index_has(const struct addr_index *x, uint64_t key, const struct ip_addr *addr)
+{
+	return paged_array_lookup(&x->pairs, &(struct addr_pair){ key, *addr }, compare_pairs) != NULL;
+}
+
+uint32_t addr_index_count(const struct addr_index *x, uint64_t key)
+{
+	return (key == UINT64_MAX ? x->pairs.n : start_of(x, key + 1)) - start_of(x, key);
+}
+
+uint32_t addr_index_rank(const struct addr_index *x, uint64_t key, const struct ip_addr *addr)
+{
+	return owned_array_seek(&x->pairs, &(struct addr_pair){ key, *addr }, compare_pairs) - start_of(x, key);
 }
 
 uint64_t addr_index_key_of_addr(const struct ip_addr *addr)

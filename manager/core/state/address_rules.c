@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "manager/core/index/owned_array.h"
+
 static int refuse_inside(const struct cluster_state *s, const struct ip_prefix *prefix, const char *what,
                          const struct ip_addr *addr, struct error *err)
 {
@@ -14,16 +16,47 @@ static int refuse_inside(const struct cluster_state *s, const struct ip_prefix *
 	                 ip_prefix_format(prefix, text), ip_addr_format(addr, other), what);
 }
 
-static const struct ip_addr *find_node_inside(const struct paged_array *nodes, const struct ip_prefix *prefix)
+// The first of these VIPs or DIPs inside the prefix, after skipping some.
+static const void *find_inside(const struct paged_array *objects, const struct ip_prefix *prefix, uint32_t n_skipped)
 {
-	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = store_at(nodes, i);
-		const struct ip_addr *addrs[] = { &node->addr, &node->addr6, &node->outside.addrs[1] };
-		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
-			if (ip_prefix_contains(prefix, addrs[k]))
-				return addrs[k];
+	const struct ip_addr *addr =
+		owned_array_at(objects, owned_array_seek(objects, &prefix->addr, ip_addr_compare_pointed) + n_skipped);
+	return addr != NULL && ip_prefix_contains(prefix, addr) ? addr : NULL;
+}
+
+// The first DIP in the order of store_address whose address or `via` is inside.
+static const struct dip_info *find_dip_inside(const struct cluster_state *s, const struct ip_prefix *prefix)
+{
+	const struct dip_info *first = find_inside(&s->store.dips, prefix, 0);
+	if (first == NULL)
+		first = find_inside(&s->store.stopped, prefix, 0);
+	struct object_walk walk = object_index_within(&s->index.vias, prefix);
+	for (const struct dip_info *dip; (dip = object_walk_next(&walk)) != NULL;) {
+		const bool is_earlier =
+			first == NULL ||
+			(dip->is_stopped != first->is_stopped ? first->is_stopped : ip_addr_compare(&dip->dip, &first->dip) < 0);
+		if (is_earlier && ip_prefix_contains(prefix, &dip->via))
+			first = dip;
 	}
-	return NULL;
+	return first;
+}
+
+// Of the first node by name that has an address inside.
+static const struct ip_addr *find_node_inside(const struct object_index *nodes, const struct ip_prefix *prefix)
+{
+	const struct ip_addr *found = NULL;
+	const char *name = NULL;
+	struct object_walk walk = object_index_within(nodes, prefix);
+	for (const struct node_info *node; (node = object_walk_next(&walk)) != NULL;) {
+		const struct ip_addr *addrs[] = { &node->addr, &node->addr6, &node->outside.addrs[1] };
+		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++) {
+			if (ip_prefix_contains(prefix, addrs[k]) && (name == NULL || strcmp(node->name, name) < 0)) {
+				found = addrs[k];
+				name = node->name;
+			}
+		}
+	}
+	return found;
 }
 
 int address_rules_check_prefix(const struct cluster_state *s, const struct vip_config *vip, struct error *err)
@@ -33,19 +66,17 @@ int address_rules_check_prefix(const struct cluster_state *s, const struct vip_c
 	const struct vip_config *old = store_lookup_vip(store, &vip->vip);
 	if (vip->vm.prefix_bits == 0 || (old != NULL && vip_config_prefix(old).bits <= prefix.bits))
 		return 0;
-	for (uint32_t i = 0; i < store->vips.n; i++)
-		if (store_vip(store, i) != old && ip_prefix_contains(&prefix, &store_vip(store, i)->vip))
-			return refuse_inside(s, &prefix, "a VIP", &store_vip(store, i)->vip, err);
-	for (uint32_t i = 0; i < store_n_addresses(store); i++) {
-		const struct dip_info *dip = store_address(store, i);
-		if (ip_prefix_contains(&prefix, &dip->dip))
-			return refuse_inside(s, &prefix, "a DIP", &dip->dip, err);
-		if (ip_prefix_contains(&prefix, &dip->via))
-			return refuse_inside(s, &prefix, "the via of a DIP", &dip->via, err);
-	}
-	const struct ip_addr *node = find_node_inside(&store->muxes, &prefix);
+	const struct vip_config *other = find_inside(&store->vips, &prefix, old != NULL);
+	if (other != NULL)
+		return refuse_inside(s, &prefix, "a VIP", &other->vip, err);
+	const struct dip_info *dip = find_dip_inside(s, &prefix);
+	if (dip != NULL && ip_prefix_contains(&prefix, &dip->dip))
+		return refuse_inside(s, &prefix, "a DIP", &dip->dip, err);
+	if (dip != NULL)
+		return refuse_inside(s, &prefix, "the via of a DIP", &dip->via, err);
+	const struct ip_addr *node = find_node_inside(&s->index.muxes, &prefix);
 	if (node == NULL)
-		node = find_node_inside(&store->hosts, &prefix);
+		node = find_node_inside(&s->index.hosts, &prefix);
 	return node != NULL ? refuse_inside(s, &prefix, "the address of a mux or host", node, err) : 0;
 }
 

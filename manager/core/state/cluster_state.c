@@ -7,18 +7,14 @@
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/rules.h"
 #include "manager/core/trust/rights.h"
-#include "manager/core/trust/trust_rules.h"
 
 int cluster_state_init(struct cluster_state *s)
 {
 	memset(s, 0, sizeof *s);
 	store_init(&s->store);
 	s->store.schema = SCHEMA_FIRST;
-	addr_index_init(&s->holders);
-	addr_index_init(&s->in_history);
-	addr_index_init(&s->attached);
-	addr_index_init(&s->vias);
 	vip_versions_init(&s->versions);
 	if (change_log_init(&s->log, 0) == 0 && event_ring_init(&s->events) == 0 && snat_state_init(&s->snat) == 0)
 		return 0;
@@ -29,10 +25,7 @@ int cluster_state_init(struct cluster_state *s)
 void cluster_state_fini(struct cluster_state *s)
 {
 	store_fini(&s->store);
-	addr_index_fini(&s->holders);
-	addr_index_fini(&s->in_history);
-	addr_index_fini(&s->attached);
-	addr_index_fini(&s->vias);
+	state_index_fini(&s->index);
 	endpoint_states_fini(&s->endpoint_states);
 	change_log_fini(&s->log);
 	snat_state_fini(&s->snat);
@@ -47,31 +40,6 @@ void apply_result_fini(struct apply_result *r)
 	r->outcomes = (struct snat_outcome_list){ 0 };
 	change_list_fini(&r->before);
 	change_list_fini(&r->after);
-}
-
-// Calls fn for each DIP that a VIP holds, also when it is in several lists; stops at the first failure.
-typedef int (*dip_fn)(struct addr_index *x, const struct ip_addr *dip, const struct ip_addr *vip);
-
-static int for_each_dip(const struct vip_config *vip, struct addr_index *x, dip_fn fn)
-{
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
-			if (fn(x, &vip->endpoints[i].dips[k].dip, &vip->vip) != 0)
-				return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
-		if (fn(x, &vip->snat_dips[i], &vip->vip) != 0)
-			return ERR_NO_MEMORY;
-	return vip_config_has_vm(vip) ? fn(x, &vip->vm.dip, &vip->vip) : 0;
-}
-
-static int for_each_dip_of_history(const struct vip_history *h, struct addr_index *x, dip_fn fn)
-{
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
-			for (uint32_t k = 0; k < h->endpoints[i].generations[g].n_members; k++)
-				if (fn(x, &h->endpoints[i].generations[g].members[k].dip, &h->vip) != 0)
-					return ERR_NO_MEMORY;
-	return 0;
 }
 
 static uint32_t history_schema(const struct vip_history *h)
@@ -90,94 +58,31 @@ static bool has_encap_sources(const struct cluster_state *s, const char *mux_nam
 	return mux != NULL && mux->n_encap_sources > 0;
 }
 
-static int insert_holder(struct addr_index *x, const struct ip_addr *dip, const struct ip_addr *vip)
+// Adds (sign 1) or subtracts (sign -1) what the object of this key needs of muxes and agents.
+static void count_needs(struct cluster_state *s, const struct object_key *key, int sign)
 {
-	return addr_index_insert(x, addr_index_key_of_addr(dip), vip);
-}
-
-static int remove_holder(struct addr_index *x, const struct ip_addr *dip, const struct ip_addr *vip)
-{
-	addr_index_remove(x, addr_index_key_of_addr(dip), vip);
-	return 0;
-}
-
-// Takes the object of this key out of the indexes, if there is one; and puts it in.
-static void unindex(struct cluster_state *s, const struct object_key *key)
-{
-	if (key->kind == OBJECT_VIP) {
-		const struct vip_config *vip = store_lookup_vip(&s->store, &key->addr);
-		if (vip != NULL) {
-			(void)for_each_dip(vip, &s->holders, remove_holder);
-			s->n_of_schema[vip_config_schema(vip)]--;
-			s->n_vips6 -= !ip_addr_is_v4(&vip->vip);
-			s->n_fastpath_vms -= vip_config_is_fastpath_vm(vip);
-		}
-	} else if (key->kind == OBJECT_HISTORY) {
-		const struct vip_history *h = store_lookup_history(&s->store, &key->addr);
-		if (h != NULL) {
-			(void)for_each_dip_of_history(h, &s->in_history, remove_holder);
-			s->n_of_schema[history_schema(h)]--;
-		}
+	const uint32_t step = (uint32_t)sign;
+	const struct vip_config *vip = key->kind == OBJECT_VIP ? store_lookup_vip(&s->store, &key->addr) : NULL;
+	const struct vip_history *h = key->kind == OBJECT_HISTORY ? store_lookup_history(&s->store, &key->addr) : NULL;
+	if (vip != NULL) {
+		s->n_of_schema[vip_config_schema(vip)] += step;
+		s->n_vips6 += step * !ip_addr_is_v4(&vip->vip);
+		s->n_fastpath_vms += step * vip_config_is_fastpath_vm(vip);
+	} else if (h != NULL) {
+		s->n_of_schema[history_schema(h)] += step;
 	} else if (key->kind == OBJECT_GROUP) {
-		s->n_of_schema[SCHEMA_OWNERS] -= security_group_has_numbers(store_lookup_group(&s->store, &key->addr));
+		s->n_of_schema[SCHEMA_OWNERS] += step * security_group_has_numbers(store_lookup_group(&s->store, &key->addr));
 	} else if (key->kind == OBJECT_MUX) {
-		s->n_of_schema[SCHEMA_ATTACHED] -= has_encap_sources(s, key->name);
-	} else if (key->kind == OBJECT_DIP) {
-		const struct dip_info *dip = store_lookup_address(&s->store, &key->addr);
-		if (dip != NULL) {
-			addr_index_remove(&s->attached, addr_index_key_of_name(dip->host), &dip->dip);
-			addr_index_remove(&s->attached, addr_index_key_of_name(dip->move.other_host), &dip->dip);
-			addr_index_remove(&s->attached, addr_index_key_of_name(dip->move.first_host), &dip->dip);
-			addr_index_remove(&s->vias, addr_index_key_of_addr(&dip->via), &dip->dip);
-		}
+		s->n_of_schema[SCHEMA_ATTACHED] += step * has_encap_sources(s, key->name);
 	}
-}
-
-static int index_dip(struct cluster_state *s, const struct dip_info *dip)
-{
-	if (dip_info_has_via(dip) && addr_index_insert(&s->vias, addr_index_key_of_addr(&dip->via), &dip->dip) != 0)
-		return ERR_NO_MEMORY;
-	const char *const hosts[] = { dip->host, dip->move.other_host, dip->move.first_host };
-	for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
-		if (hosts[i][0] != '\0' && addr_index_insert(&s->attached, addr_index_key_of_name(hosts[i]), &dip->dip) != 0)
-			return ERR_NO_MEMORY;
-	return 0;
-}
-
-static int index_object(struct cluster_state *s, const struct object_key *key)
-{
-	if (key->kind == OBJECT_VIP) {
-		const struct vip_config *vip = store_lookup_vip(&s->store, &key->addr);
-		if (vip == NULL)
-			return 0;
-		s->n_of_schema[vip_config_schema(vip)]++;
-		s->n_vips6 += !ip_addr_is_v4(&vip->vip);
-		s->n_fastpath_vms += vip_config_is_fastpath_vm(vip);
-		return for_each_dip(vip, &s->holders, insert_holder);
-	}
-	if (key->kind == OBJECT_HISTORY) {
-		const struct vip_history *h = store_lookup_history(&s->store, &key->addr);
-		if (h == NULL)
-			return 0;
-		s->n_of_schema[history_schema(h)]++;
-		return for_each_dip_of_history(h, &s->in_history, insert_holder);
-	}
-	if (key->kind == OBJECT_GROUP)
-		s->n_of_schema[SCHEMA_OWNERS] += security_group_has_numbers(store_lookup_group(&s->store, &key->addr));
-	if (key->kind == OBJECT_MUX)
-		s->n_of_schema[SCHEMA_ATTACHED] += has_encap_sources(s, key->name);
-	if (key->kind == OBJECT_DIP) {
-		const struct dip_info *dip = store_lookup_address(&s->store, &key->addr);
-		return dip == NULL ? 0 : index_dip(s, dip);
-	}
-	return 0;
 }
 
 int cluster_state_replace(struct cluster_state *s, struct change *c)
 {
-	unindex(s, &c->key);
-	int code = store_apply(&s->store, c);
-	return code != 0 ? code : index_object(s, &c->key);
+	count_needs(s, &c->key, -1);
+	const int code = state_index_apply(&s->index, &s->store, c);
+	count_needs(s, &c->key, 1);
+	return code;
 }
 
 static bool is_same(const struct record *record, const void *old, const void *new)
@@ -323,7 +228,7 @@ static void log_touched(struct cluster_state *s, const struct touched_list *touc
 	}
 }
 
-// Usage is compared by the place of a quota, so a command that changes quotas changes nothing else.
+// Usage before and after a command is held against the same quotas.
 static int check_quotas_stand_alone(const struct change_list *changes, struct error *err)
 {
 	for (uint32_t i = 1; i < changes->n; i++)
@@ -334,10 +239,7 @@ static int check_quotas_stand_alone(const struct change_list *changes, struct er
 
 static int apply_changes(struct cluster_state *s, struct change_list *changes, struct progress *p, struct error *err)
 {
-	struct quota_usage *usage = NULL;
 	int code = check_quotas_stand_alone(changes, err);
-	if (code == 0 && trust_rules_touch_quota(&s->store, changes) && (usage = trust_rules_usage(&s->store)) == NULL)
-		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
 		code = cluster_state_take_change(s, changes, i, p, err);
 		if (code != 0 && changes->n > 1)
@@ -346,11 +248,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
 		if (p->touched.items[i].key.kind == OBJECT_VIP)
 			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
-	if (code == 0 && usage != NULL)
-		code = trust_rules_check_usage(&s->store, usage, err);
 	if (code == 0)
 		code = cluster_state_check_sizes(s, p, err);
-	memory_free(usage);
 	if (code != 0 && code != ERR_NO_MEMORY && roll_back(s, &p->undo) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "memory is short");
 	return code;
@@ -475,7 +374,7 @@ static int take_stage(struct cluster_state *s, struct state_command *command, co
 		return 0;
 	if (stage->is_commit)
 		return staging_commit(&s->staged, stage, &command->changes, err);
-	return staging_take(&s->staged, stage, &command->changes, p->now_ms, err);
+	return staging_take(&s->staged, stage, &command->changes, p->now_ms, s->store.schema, err);
 }
 
 // Before the changes, which may need it. Of a transaction the commit does it.
@@ -483,6 +382,7 @@ static void raise_schema(struct cluster_state *s, const struct command_terms *te
 {
 	const bool is_part = terms->stage.id != 0 && !terms->stage.is_commit;
 	p->raises_schema = terms->schema > s->store.schema && !is_part;
+	p->old_schema = s->store.schema;
 	if (p->raises_schema)
 		s->store.schema = terms->schema;
 	p->schema = s->store.schema;
@@ -586,6 +486,8 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
+	if (s->n_of_schema[SCHEMA_SCALE] > 0 || rules_size_needs_scale(s->store.vips.n, store_n_addresses(&s->store)))
+		return SCHEMA_SCALE;
 	if (s->n_of_schema[SCHEMA_OWNERS] > 0 || cluster_settings_schema(&s->store.settings) == SCHEMA_OWNERS)
 		return SCHEMA_OWNERS;
 	if (schema >= SCHEMA_SERVICES && s->n_of_schema[SCHEMA_SERVICES] > 0)
@@ -603,10 +505,10 @@ uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schem
 const struct vip_config *cluster_state_next_holder(const struct cluster_state *s, const struct ip_addr *dip,
                                                    uint32_t *i)
 {
-	const struct addr_set *set = addr_index_lookup(&s->holders, addr_index_key_of_addr(dip));
-	while (set != NULL && *i < set->n) {
-		const struct vip_config *vip = store_lookup_vip(&s->store, &set->items[(*i)++]);
-		if (vip != NULL && vip_config_has_dip(vip, dip))
+	const uint64_t key = addr_index_key_of_addr(dip);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.holders, key, (*i)++)) != NULL;) {
+		const struct vip_config *vip = store_lookup_vip(&s->store, addr);
+		if (vip_config_has_dip(vip, dip))
 			return vip;
 	}
 	return NULL;
@@ -614,20 +516,17 @@ const struct vip_config *cluster_state_next_holder(const struct cluster_state *s
 
 bool cluster_state_history_has(const struct cluster_state *s, const struct ip_addr *vip, const struct ip_addr *dip)
 {
-	const struct addr_set *set = addr_index_lookup(&s->in_history, addr_index_key_of_addr(dip));
-	if (set == NULL || !addr_set_has(set, vip))
-		return false;
-	const struct vip_history *h = store_lookup_history(&s->store, vip);
-	return h != NULL && vip_history_has_dip(h, dip);
+	return addr_index_has(&s->index.in_history, addr_index_key_of_addr(dip), vip) &&
+	       vip_history_has_dip(store_lookup_history(&s->store, vip), dip);
 }
 
 const struct vip_history *cluster_state_next_history(const struct cluster_state *s, const struct ip_addr *dip,
                                                      uint32_t *i)
 {
-	const struct addr_set *set = addr_index_lookup(&s->in_history, addr_index_key_of_addr(dip));
-	while (set != NULL && *i < set->n) {
-		const struct vip_history *h = store_lookup_history(&s->store, &set->items[(*i)++]);
-		if (h != NULL && vip_history_has_dip(h, dip))
+	const uint64_t key = addr_index_key_of_addr(dip);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.in_history, key, (*i)++)) != NULL;) {
+		const struct vip_history *h = store_lookup_history(&s->store, addr);
+		if (vip_history_has_dip(h, dip))
 			return h;
 	}
 	return NULL;
@@ -635,10 +534,10 @@ const struct vip_history *cluster_state_next_history(const struct cluster_state 
 
 const struct dip_info *cluster_state_next_address(const struct cluster_state *s, const char *host, uint32_t *i)
 {
-	const struct addr_set *set = addr_index_lookup(&s->attached, addr_index_key_of_name(host));
-	while (set != NULL && *i < set->n) {
-		const struct dip_info *dip = store_lookup_address(&s->store, &set->items[(*i)++]);
-		if (dip != NULL && dip_info_involves(dip, host))
+	const uint64_t key = addr_index_key_of_name(host);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.attached, key, (*i)++)) != NULL;) {
+		const struct dip_info *dip = store_lookup_address(&s->store, addr);
+		if (dip_info_involves(dip, host))
 			return dip;
 	}
 	return NULL;
@@ -662,15 +561,60 @@ const struct dip_info *cluster_state_next_attached(const struct cluster_state *s
 	return dip;
 }
 
-const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, const struct ip_addr *via)
+const struct vip_config *cluster_state_next_vip_of(const struct cluster_state *s, const char *tenant, uint32_t *i)
 {
-	const struct addr_set *set = addr_index_lookup(&s->vias, addr_index_key_of_addr(via));
-	for (uint32_t i = 0; set != NULL && i < set->n; i++) {
-		const struct dip_info *dip = store_lookup_address(&s->store, &set->items[i]);
-		if (dip != NULL && ip_addr_equal(&dip->via, via))
-			return dip;
+	const uint64_t key = addr_index_key_of_name(tenant);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.vips, key, (*i)++)) != NULL;) {
+		const struct vip_config *vip = store_lookup_vip(&s->store, addr);
+		if (strcmp(vip->tenant, tenant) == 0)
+			return vip;
 	}
 	return NULL;
+}
+
+const struct security_group *cluster_state_next_group_of(const struct cluster_state *s, const char *tenant, uint32_t *i)
+{
+	const uint64_t key = addr_index_key_of_name(tenant);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.groups, key, (*i)++)) != NULL;) {
+		const struct security_group *group = store_lookup_group(&s->store, addr);
+		if (strcmp(group->tenant, tenant) == 0)
+			return group;
+	}
+	return NULL;
+}
+
+const struct dip_policy *cluster_state_next_policy_of(const struct cluster_state *s, const char *tenant, uint32_t *i)
+{
+	const uint64_t key = addr_index_key_of_name(tenant);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.policies, key, (*i)++)) != NULL;) {
+		const struct dip_policy *policy = store_lookup_policy(&s->store, addr);
+		if (strcmp(policy->tenant, tenant) == 0)
+			return policy;
+	}
+	return NULL;
+}
+
+const struct dip_policy *cluster_state_next_member(const struct cluster_state *s, const struct ip_addr *group,
+                                                   uint32_t *i)
+{
+	const uint64_t key = addr_index_key_of_addr(group);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.members, key, (*i)++)) != NULL;) {
+		const struct dip_policy *policy = store_lookup_policy(&s->store, addr);
+		if (dip_policy_has_group(policy, group))
+			return policy;
+	}
+	return NULL;
+}
+
+uint64_t cluster_state_next_expire_ms(const struct cluster_state *s)
+{
+	const struct addr_pair *first = addr_index_pair(&s->index.expiries, 0);
+	return first != NULL ? first->key : UINT64_MAX;
+}
+
+const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, const struct ip_addr *via)
+{
+	return object_index_lookup(&s->index.vias, via);
 }
 
 const struct vip_config *cluster_state_snat_vip(const struct cluster_state *s, const struct ip_addr *dip)

@@ -12,7 +12,7 @@
 //            then    operations on leases, each with its outcome; lease version + 1 if any lease changed
 //
 // A command without changes, operations and events is there for its time: what has been kept long enough is dropped
-// (generations_next_expire_ms says when there is something).
+// (cluster_state_next_expire_ms says when there is something).
 //
 // Deterministic: no clock but the command's, no randomness, no iteration in the order of memory. The store, the
 // leases, the events, the versions of VIPs and what is staged are the state; the indexes and the logs of changes are derived from it and from the commands since, and are in no snapshot.
@@ -26,22 +26,21 @@
 #include "common/model/objects/command.h"
 #include "common/model/objects/store.h"
 #include "common/model/schema.h"
+#include "manager/core/index/state_index.h"
 #include "manager/core/snat/snat_outcome.h"
 #include "manager/core/snat/snat_state.h"
-#include "manager/core/state/addr_index.h"
 #include "manager/core/state/change_log.h"
 #include "manager/core/state/endpoint_states.h"
 #include "manager/core/state/events.h"
 #include "manager/core/state/staging.h"
 #include "manager/core/state/vip_versions.h"
 
+#define EXPIRIES_PER_COMMAND 500 // histories, from SCHEMA_SCALE on; the others wait for the next command
+
 struct cluster_state {
 	struct store
 		store; // store.version counts the commands that changed something; store.schema is what managers may write
-	struct addr_index holders; // of a DIP: the VIPs that hold it
-	struct addr_index in_history; // of a DIP: the VIPs whose history has it
-	struct addr_index attached; // of a host's name: the DIPs attached there, and those whose move it has a part in
-	struct addr_index vias; // of a `via`: the DIP that has it
+	struct state_index index; // derived
 	struct endpoint_states endpoint_states; // derived
 	struct change_log log;
 	struct snat_state snat;
@@ -120,6 +119,17 @@ const struct dip_info *cluster_state_next_involved(const struct cluster_state *s
 
 // The same with the addresses of stopped VMs.
 const struct dip_info *cluster_state_next_address(const struct cluster_state *s, const char *host, uint32_t *i);
+
+// A tenant's VIPs, groups and policies, and the policies of a group's members, likewise.
+const struct vip_config *cluster_state_next_vip_of(const struct cluster_state *s, const char *tenant, uint32_t *i);
+const struct security_group *cluster_state_next_group_of(const struct cluster_state *s, const char *tenant,
+                                                         uint32_t *i);
+const struct dip_policy *cluster_state_next_policy_of(const struct cluster_state *s, const char *tenant, uint32_t *i);
+const struct dip_policy *cluster_state_next_member(const struct cluster_state *s, const struct ip_addr *group,
+                                                   uint32_t *i);
+
+// When an empty command changes a history next; UINT64_MAX: never.
+uint64_t cluster_state_next_expire_ms(const struct cluster_state *s);
 
 // The DIP whose packets are sent to this address of the other family; NULL: the address is no `via`.
 const struct dip_info *cluster_state_lookup_via(const struct cluster_state *s, const struct ip_addr *via);

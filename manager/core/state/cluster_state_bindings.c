@@ -4,6 +4,7 @@
 // A pair gets a mark when that would be wrong: a tenant wrote it for a DIP that is not its own, the DIP's tenant changed, or the DIP was deleted.
 // Its cause is the name of the tenant's certificate that made it, if any: a DIP without a tenant is that one's by the prefixes of its grant.
 // Marks are bounded by the pairs in VIPs and their histories. Cost: the pairs of the DIPs and VIPs that a command changes.
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -108,21 +109,37 @@ static void add_changed_dips(struct binder *b)
 	}
 }
 
-// DIPs without a tenant change their owner with the prefixes of grants.
+static void add_granted(struct binder *b, const struct grant *g)
+{
+	for (uint32_t i = 0; g != NULL && i < g->n_dips; i++) {
+		struct object_walk walk = object_index_within(&b->state->index.tenant_bindings, &g->dips[i]);
+		for (const struct store_mark *mark; (mark = object_walk_next(&walk)) != NULL;) {
+			struct pair pair = { .vip = store_lookup_vip(&b->state->store, &mark->key.addr) };
+			if (ip_addr_parse(mark->key.name, &pair.dip, NULL) == 0 && ip_prefix_contains(&g->dips[i], &pair.dip))
+				add_pair_of_dip(b, pair, NULL);
+		}
+	}
+}
+
+static int compare_pairs(const void *a, const void *b)
+{
+	const struct pair *x = a;
+	const struct pair *y = b;
+	if (x->vip != y->vip)
+		return ip_addr_compare(&x->vip->vip, &y->vip->vip);
+	const struct object_key of_x = object_key_of_binding(&x->vip->vip, &x->dip);
+	const struct object_key of_y = object_key_of_binding(&y->vip->vip, &y->dip);
+	return object_key_compare(&of_x, &of_y);
+}
+
+// DIPs without a tenant change their owner with the prefixes of grants. The pairs are judged in the order of the store, since events follow it.
 static void add_changed_grant(struct binder *b, const struct change *old)
 {
-	const struct store *store = &b->state->store;
-	struct change now = { .is_delete = true };
-	if (store_get_change(store, &old->key, &now) != 0)
-		b->code = ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < store->bindings.n; i++) {
-		const struct store_mark *mark = store_mark_at(&store->bindings, i);
-		struct pair pair = { .vip = store_lookup_vip(store, &mark->key.addr) };
-		if (mark->info.cause[0] != '\0' && ip_addr_parse(mark->key.name, &pair.dip, NULL) == 0 &&
-		    (grant_has_dip(old->grant, &pair.dip) || grant_has_dip(now.grant, &pair.dip)))
-			add_pair_of_dip(b, pair, NULL);
-	}
-	change_fini(&now);
+	const uint32_t first = b->n;
+	add_granted(b, old->is_delete ? NULL : old->grant);
+	add_granted(b, paged_array_lookup(&b->state->store.grants, &old->key.addr, ip_addr_compare_pointed));
+	if (b->n > first)
+		qsort(b->pairs + first, b->n - first, sizeof *b->pairs, compare_pairs);
 }
 
 // ---- pairs that are written ----
@@ -221,23 +238,27 @@ static void set_disowned(struct binder *b, const struct pair *pair, struct chang
 }
 
 // A grant that is only deleted, as after a stolen key, takes no DIP away, and gives none back.
-static bool is_granted_away(const struct store *store, const struct pair *pair, const struct mark_info *mark)
+static bool is_granted_away(const struct cluster_state *s, const struct pair *pair, const struct mark_info *mark)
 {
 	struct identity writer = { .role = IDENTITY_TENANT };
 	bool is_away = mark->is_disowned;
 	(void)text_copy(writer.name, sizeof writer.name, mark->cause);
 	if (writer.name[0] == '\0')
 		return false;
-	const struct grant *g = store_lookup_grant(store, &writer);
+	const struct grant *g = store_lookup_grant(&s->store, &writer);
 	if (grant_has_dip(g, &pair->dip) && grant_has_tenant(g, pair->vip->tenant))
 		return false;
-	for (uint32_t i = 0; i < store->grants.n; i++) {
-		g = store_at(&store->grants, i);
-		if (g->who.role != IDENTITY_TENANT || !grant_has_dip(g, &pair->dip))
-			continue;
-		if (grant_has_tenant(g, pair->vip->tenant))
-			return false;
-		is_away = true;
+	for (struct ip_prefix around = { .addr = pair->dip }; around.bits <= (ip_addr_is_v4(&pair->dip) ? 32 : 128);
+	     around.bits++) {
+		const struct ip_addr first = object_index_first_of(&around);
+		for (struct object_walk walk = object_index_at(&s->index.tenant_grants, &first);
+		     (g = object_walk_next(&walk)) != NULL;) {
+			if (!grant_has_dip(g, &pair->dip))
+				continue;
+			if (grant_has_tenant(g, pair->vip->tenant))
+				return false;
+			is_away = true;
+		}
 	}
 	return is_away;
 }
@@ -251,7 +272,7 @@ static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 	const char *owner = store_owner(&b->state->store, &pair->dip);
 	const bool is_owned =
 		strcmp(owner, pair->vip->tenant) == 0 ||
-		(strcmp(owner, c.mark.tenant) == 0 && (owner[0] != '\0' || !is_granted_away(&b->state->store, pair, &c.mark)));
+		(strcmp(owner, c.mark.tenant) == 0 && (owner[0] != '\0' || !is_granted_away(b->state, pair, &c.mark)));
 	if (!is_owned && !c.mark.is_disowned)
 		set_disowned(b, pair, &c, true);
 	if (!is_owned || !may_restore || address_rules_find_rival(b->state, pair->vip, &pair->dip) != NULL)
@@ -273,7 +294,7 @@ int cluster_state_bind(struct cluster_state *s, struct progress *p)
 		if (p->undo.items[i].key.kind == OBJECT_GRANT &&
 		    identity_id_role(&p->undo.items[i].key.addr) == IDENTITY_TENANT)
 			add_changed_grant(&b, &p->undo.items[i]);
-	if (p->raises_schema)
+	if (p->raises_schema && p->old_schema < SCHEMA_OWNERS)
 		add_upgraded(&b);
 	// A DIP is translated to one VIP only, so the former owner's VIP must yield first.
 	for (uint32_t i = 0; i < b.n; i++)

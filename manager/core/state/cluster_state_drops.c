@@ -95,10 +95,12 @@ static int drop_evacuation(struct cluster_state *s, const struct ip_addr *dip, s
 // Drains that were kept without an endpoint end with the address.
 static int drop_kept_drains(struct cluster_state *s, const struct ip_addr *dip, struct progress *p)
 {
-	for (uint32_t i = s->store.drains.n; s->store.schema >= SCHEMA_OWNERS && i-- > 0;) {
+	struct object_key end = object_key_of_addr(OBJECT_DRAIN, dip);
+	end.name[0] = '~'; // after the text of any VIP
+	for (uint32_t i = store_seek(&s->store.drains, &end); s->store.schema >= SCHEMA_OWNERS && i-- > 0;) {
 		const struct store_mark *drain = store_mark_at(&s->store.drains, i);
 		if (!ip_addr_equal(&drain->key.addr, dip))
-			continue;
+			break;
 		const struct object_key key = drain->key;
 		if (!drains_has_endpoint(s, &key) && drop(s, &key, p) != 0)
 			return ERR_NO_MEMORY;

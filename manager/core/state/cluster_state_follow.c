@@ -113,12 +113,11 @@ static int list_vips_of_schema(const struct cluster_state *s, struct addr_list *
 
 static int list_expired_vips(const struct cluster_state *s, uint64_t now_ms, struct addr_list *vips)
 {
-	for (uint32_t i = 0; i < s->store.histories.n; i++) {
-		const struct vip_history *h = store_history(&s->store, i);
-		const struct vip_config *vip = store_lookup_vip(&s->store, &h->vip);
-		if (vip != NULL && generations_expire_ms(h, vip) <= now_ms && addr_list_append(vips, &h->vip) != 0)
+	const uint32_t most = s->store.schema >= SCHEMA_SCALE ? EXPIRIES_PER_COMMAND : UINT32_MAX;
+	const struct addr_pair *due;
+	for (uint32_t i = 0; i < most && (due = addr_index_pair(&s->index.expiries, i)) != NULL && due->key <= now_ms; i++)
+		if (addr_list_append(vips, &due->addr) != 0)
 			return ERR_NO_MEMORY;
-	}
 	return 0;
 }
 
@@ -423,7 +422,7 @@ static int follow_nodes(struct cluster_state *s, struct progress *p)
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++)
 		code = follow_nodes_of(s, &p->undo.items[i], p);
-	if (!p->raises_schema)
+	if (!p->raises_schema || p->old_schema >= SCHEMA_OWNERS)
 		return code;
 	for (uint32_t i = 0; code == 0 && i < s->store.muxes.n; i++)
 		code = follow_node(s, IDENTITY_MUX, store_mux(&s->store, i)->name, p);

@@ -10,6 +10,7 @@ struct progress {
 	struct identity author; // IDENTITY_NONE: no rights are checked
 	uint32_t schema; // of the state, after the command
 	bool raises_schema;
+	uint32_t old_schema; // before the command
 	struct change_list undo; // how to take the changes back: the object before each, in their order
 	struct touched_list touched;
 	struct event_list events; // of what follows from the changes
@@ -48,7 +49,7 @@ NODISCARD int cluster_state_check_terms(const struct cluster_state *s, const str
 NODISCARD int cluster_state_check_since(const struct cluster_state *s, const struct command_terms *terms,
                                         struct error *err);
 
-// ERR_LIMIT: the changes so far have enlarged a tenant's documents beyond their bound. ERR_NO_MEMORY.
+// ERR_LIMIT: the changes so far have enlarged a tenant beyond its quota, or the cluster's documents beyond a limit. ERR_NO_MEMORY.
 NODISCARD int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err);
 
 // What undoes the changes of VIPs and security groups, by key (groups come last), then in the order of the command.

@@ -1,92 +1,101 @@
-// The bound on the size of a tenant's documents. Cost: O(VIPs + groups) for a command that enlarges a tenant to which a bound applies.
+// The quotas of tenants, and the limits on all documents together. Only growth is refused, so whatever is beyond a bound can still be changed.
+// Cost: the VIPs and groups that the command changes.
 #include "common/base/memory.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/trust/share.h"
 
-struct tenant_size {
-	char tenant[NAME_BYTES];
-	uint32_t max_mb;
-	int64_t growth_bytes; // by this command
-	uint64_t n_bytes; // after it
+// Differences between after the command and before it, modulo 2^64.
+struct growth {
+	struct name_table tenants; // struct tenant_usage
+	struct tenant_usage total;
 };
 
-struct sizes {
-	const struct store *store;
-	uint32_t default_mb; // 0: no limit
-	struct name_table tenants; // that the command touches, and that have a bound
-};
-
-static int add_growth(struct sizes *sizes, const struct vip_config *vip, const struct security_group *group,
-                      int64_t sign)
+static bool grows_beyond(uint64_t growth, uint64_t n, uint64_t most)
 {
-	if (vip == NULL && group == NULL)
+	return most != 0 && n > most && (int64_t)growth > 0;
+}
+
+static int add_document(struct growth *g, enum object_kind kind, const void *document, int sign)
+{
+	if (document == NULL)
 		return 0;
-	const char *tenant = vip != NULL ? vip->tenant : group->tenant;
-	const struct quota *q = store_lookup_quota(sizes->store, tenant);
-	const uint32_t max_mb = q != NULL && q->max_mb != 0 ? q->max_mb : sizes->default_mb;
-	if (max_mb == 0)
-		return 0;
-	struct tenant_size *t = name_table_insert(&sizes->tenants, tenant, sizeof *t);
+	struct tenant_usage *t = name_table_insert(&g->tenants, tenant_of_document(kind, document), sizeof *t);
 	if (t == NULL)
 		return ERR_NO_MEMORY;
-	t->max_mb = max_mb;
-	t->growth_bytes += sign * share_quota_bytes(vip, group);
+	tenant_usage_add(t, kind, document, sign);
+	tenant_usage_add(&g->total, kind, document, sign);
 	return 0;
 }
 
-static int add_change(struct sizes *sizes, const struct change *old)
+static int add_change(struct growth *g, const struct store *store, const struct change *old)
 {
-	const bool is_vip = old->key.kind == OBJECT_VIP;
-	if (!old->is_delete && add_growth(sizes, is_vip ? old->vip : NULL, is_vip ? NULL : old->group, -1) != 0)
-		return ERR_NO_MEMORY;
-	return is_vip ? add_growth(sizes, store_lookup_vip(sizes->store, &old->key.addr), NULL, 1)
-	              : add_growth(sizes, NULL, store_lookup_group(sizes->store, &old->key.addr), 1);
+	const enum object_kind kind = old->key.kind;
+	const void *now = kind == OBJECT_VIP ? (const void *)store_lookup_vip(store, &old->key.addr)
+	                                     : store_lookup_group(store, &old->key.addr);
+	const int code = add_document(g, kind, old->is_delete ? NULL : old->owned, -1);
+	return code != 0 ? code : add_document(g, kind, now, 1);
 }
 
-static void add_all_documents(struct sizes *sizes)
+static int check_counts(const struct cluster_state *s, const struct tenant_usage *growth, struct error *err)
 {
-	const struct store *s = sizes->store;
-	struct tenant_size *t;
-	for (uint32_t i = 0; i < s->vips.n; i++)
-		if ((t = name_table_lookup(&sizes->tenants, store_vip(s, i)->tenant)) != NULL)
-			t->n_bytes += share_quota_bytes(store_vip(s, i), NULL);
-	for (uint32_t i = 0; i < s->groups.n; i++)
-		if ((t = name_table_lookup(&sizes->tenants, store_group(s, i)->tenant)) != NULL)
-			t->n_bytes += share_quota_bytes(NULL, store_group(s, i));
-}
-
-static int check_growth(struct sizes *sizes, struct error *err)
-{
-	bool is_counted = false;
-	for (uint32_t i = 0; i < sizes->tenants.n; i++) {
-		const struct tenant_size *t = sizes->tenants.items[i];
-		if (t->growth_bytes <= 0)
-			continue;
-		if (!is_counted)
-			add_all_documents(sizes);
-		is_counted = true;
-		if (t->n_bytes > (uint64_t)t->max_mb << 20)
-			return error_set(err, ERR_LIMIT,
-			                 "tenant \"%s\" would have %llu bytes of documents, and its quota is %u MiB; an operator "
-			                 "raises it with `anantactl tenant set --max-mb`",
-			                 t->tenant, (unsigned long long)t->n_bytes, t->max_mb);
-	}
+	const struct quota *q = store_lookup_quota(&s->store, growth->tenant);
+	const uint64_t *n = state_index_usage(&s->index, growth->tenant)->counts.n;
+	for (enum quota_kind k = 0; q != NULL && k < QUOTA_KINDS; k++)
+		if (grows_beyond(growth->counts.n[k], n[k], q->most[k]))
+			return error_set(err, ERR_LIMIT, "tenant \"%s\" would have %llu %s, and its quota is %u%s", q->tenant,
+			                 (unsigned long long)n[k], quota_kind_name(k), q->most[k],
+			                 k == QUOTA_PORTS ? "; each DIP of `snat` counts with `max_ports_per_dip`" : "");
 	return 0;
+}
+
+static int check_bytes(const struct cluster_state *s, const struct tenant_usage *growth, uint32_t default_mb,
+                       struct error *err)
+{
+	const struct quota *q = store_lookup_quota(&s->store, growth->tenant);
+	const uint32_t max_mb = q != NULL && q->max_mb != 0 ? q->max_mb : default_mb;
+	const uint64_t n_bytes = state_index_usage(&s->index, growth->tenant)->n_bytes;
+	if (!grows_beyond(growth->n_bytes, n_bytes, (uint64_t)max_mb << 20))
+		return 0;
+	return error_set(err, ERR_LIMIT,
+	                 "tenant \"%s\" would have %llu bytes of documents, and its quota is %u MiB; an operator "
+	                 "raises it with `anantactl tenant set --max-mb`",
+	                 growth->tenant, (unsigned long long)n_bytes, max_mb);
+}
+
+static int check_cluster(const struct tenant_usage *total, const struct tenant_usage *growth, struct error *err)
+{
+	if (grows_beyond(growth->n_access, total->n_access, LIMIT_ACCESS_ENTRIES))
+		return error_set(
+			err, ERR_LIMIT,
+			"allow, deny: the access lists of the cluster would have more than %u entries, which is the limit",
+			LIMIT_ACCESS_ENTRIES);
+	if (grows_beyond(growth->n_bytes, total->n_bytes, (uint64_t)LIMIT_DOCUMENTS_MB << 20))
+		return error_set(err, ERR_LIMIT, "the cluster would have more than %u MiB of documents, which is the limit",
+		                 LIMIT_DOCUMENTS_MB);
+	return 0;
+}
+
+static int check_growth(const struct cluster_state *s, const struct growth *g, const struct identity *author,
+                        struct error *err)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < g->tenants.n; i++)
+		code = check_counts(s, g->tenants.items[i], err);
+	for (uint32_t i = 0; code == 0 && s->store.schema >= SCHEMA_OWNERS && i < g->tenants.n; i++)
+		code = check_bytes(s, g->tenants.items[i], author->role == IDENTITY_TENANT ? SHARE_DOCUMENTS_MB : 0, err);
+	return code != 0 || s->store.schema < SCHEMA_SCALE ? code : check_cluster(&s->index.total, &g->total, err);
 }
 
 int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err)
 {
-	if (s->store.schema < SCHEMA_OWNERS)
-		return 0;
-	struct sizes sizes = { .store = &s->store,
-		                   .default_mb = p->author.role == IDENTITY_TENANT ? SHARE_DOCUMENTS_MB : 0 };
+	struct growth growth = { 0 };
 	struct old_vips old = { 0 };
 	int code = cluster_state_collect_old_vips(&p->undo, &old);
 	for (uint32_t i = 0; code == 0 && i < old.n; i++)
 		if (i == 0 || !ip_addr_equal(&old.items[i]->key.addr, &old.items[i - 1]->key.addr))
-			code = add_change(&sizes, old.items[i]);
-	code = code == 0 ? check_growth(&sizes, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+			code = add_change(&growth, &s->store, old.items[i]);
+	code = code == 0 ? check_growth(s, &growth, &p->author, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
 	memory_free(old.items);
-	name_table_fini(&sizes.tenants);
+	name_table_fini(&growth.tenants);
 	return code;
 }

@@ -1,85 +1,42 @@
 #include "manager/core/state/endpoint_states.h"
 
-#include <string.h>
-
-#include "common/base/memory.h"
+#include "manager/core/index/owned_array.h"
 
 void endpoint_states_fini(struct endpoint_states *s)
 {
-	memory_free(s->items);
-	*s = (struct endpoint_states){ 0 };
+	owned_array_fini(&s->entries);
 }
 
-static int compare(const struct endpoint_state_entry *e, const struct ip_addr *vip, uint8_t protocol, uint16_t port)
+static int compare(const void *key, const void *item)
 {
-	int order = ip_addr_compare(&e->vip, vip);
+	const struct endpoint_state_entry *a = key;
+	const struct endpoint_state_entry *b = *(const struct endpoint_state_entry *const *)item;
+	int order = ip_addr_compare(&a->vip, &b->vip);
 	if (order != 0)
 		return order;
-	return e->protocol != protocol ? (int)e->protocol - (int)protocol : (int)e->port - (int)port;
-}
-
-// The first entry that is not before this endpoint's.
-static uint32_t find(const struct endpoint_states *s, const struct ip_addr *vip, uint8_t protocol, uint16_t port)
-{
-	uint32_t low = 0;
-	uint32_t high = s->n;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		if (compare(&s->items[middle], vip, protocol, port) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
-}
-
-static bool is_at(const struct endpoint_states *s, uint32_t i, const struct ip_addr *vip, uint8_t protocol,
-                  uint16_t port)
-{
-	return i < s->n && compare(&s->items[i], vip, protocol, port) == 0;
+	return a->protocol != b->protocol ? (int)a->protocol - (int)b->protocol : (int)a->port - (int)b->port;
 }
 
 enum endpoint_state endpoint_states_lookup(const struct endpoint_states *s, const struct ip_addr *vip, uint8_t protocol,
                                            uint16_t port)
 {
-	uint32_t i = find(s, vip, protocol, port);
-	return is_at(s, i, vip, protocol, port) ? (enum endpoint_state)s->items[i].state : ENDPOINT_SERVED;
-}
-
-static void remove_at(struct endpoint_states *s, uint32_t i, uint32_t n)
-{
-	s->n -= n;
-	memmove(s->items + i, s->items + i + n, (s->n - i) * sizeof *s->items);
+	const struct endpoint_state_entry key = { .vip = *vip, .port = port, .protocol = protocol };
+	const struct endpoint_state_entry *e = paged_array_lookup(&s->entries, &key, compare);
+	return e != NULL ? (enum endpoint_state)e->state : ENDPOINT_SERVED;
 }
 
 int endpoint_states_set(struct endpoint_states *s, const struct ip_addr *vip, uint8_t protocol, uint16_t port,
                         enum endpoint_state state)
 {
-	uint32_t i = find(s, vip, protocol, port);
-	bool is_listed = is_at(s, i, vip, protocol, port);
-	if (state == ENDPOINT_SERVED) {
-		if (is_listed)
-			remove_at(s, i, 1);
-		return 0;
-	}
-	if (!is_listed) {
-		struct endpoint_state_entry *items = memory_grow(s->items, s->n, &s->capacity, sizeof *items);
-		if (items == NULL)
-			return ERR_NO_MEMORY;
-		s->items = items;
-		memmove(items + i + 1, items + i, (s->n++ - i) * sizeof *items);
-	}
-	s->items[i] =
-		(struct endpoint_state_entry){ .vip = *vip, .port = port, .protocol = protocol, .state = (uint8_t)state };
+	const struct endpoint_state_entry e = { .vip = *vip, .port = port, .protocol = protocol, .state = (uint8_t)state };
+	if (state != ENDPOINT_SERVED)
+		return owned_array_put(&s->entries, &e, sizeof e, compare);
+	owned_array_remove(&s->entries, &e, compare);
 	return 0;
 }
 
 void endpoint_states_drop_vip(struct endpoint_states *s, const struct ip_addr *vip)
 {
-	uint32_t i = find(s, vip, 0, 0);
-	uint32_t n = 0;
-	while (i + n < s->n && ip_addr_equal(&s->items[i + n].vip, vip))
-		n++;
-	if (n > 0)
-		remove_at(s, i, n);
+	while (owned_array_remove(&s->entries, vip, ip_addr_compare_pointed))
+		continue;
 }

@@ -1,12 +1,12 @@
 // The endpoints whose new connections do not go where health says that they should, because nothing would be left: which, and why.
 // Derived from the store, so that a command's events can say what begins and what ends.
 //
-// Threads: as the state. Cost: lookup O(log n), a change moves up to n entries; n is 0 in a healthy cluster.
+// Threads: as the state. Cost: O(log n); n is 0 in a healthy cluster.
 #pragma once
 
 #include <stdint.h>
 
-#include "common/base/error.h"
+#include "common/base/paged_array.h"
 #include "common/model/ip_addr.h"
 
 enum endpoint_state {
@@ -24,9 +24,7 @@ struct endpoint_state_entry {
 };
 
 struct endpoint_states {
-	uint32_t n;
-	uint32_t capacity;
-	struct endpoint_state_entry *items; // ascending by VIP, protocol and port
+	struct paged_array entries; // ascending by VIP, protocol and port
 };
 
 void endpoint_states_fini(struct endpoint_states *s);

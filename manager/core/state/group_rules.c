@@ -17,47 +17,50 @@ static int check_rule_count(const struct store *s, const struct dip_policy *p, u
 	                 ip_addr_format(&p->dip, text), n, LIMIT_RULES_PER_DIP);
 }
 
-static int check_room(const struct store *s, const char *tenant, struct error *err)
+static int check_room(const struct cluster_state *s, const char *tenant, struct error *err)
 {
-	uint32_t n = 0;
-	if (s->groups.n >= LIMIT_GROUPS)
+	const uint32_t n = (uint32_t)state_index_usage(&s->index, tenant)->counts.n[QUOTA_GROUPS];
+	if (s->store.groups.n >= LIMIT_GROUPS)
 		return error_set(err, ERR_LIMIT, "the cluster holds %u groups already, which is the limit", LIMIT_GROUPS);
-	for (uint32_t i = 0; s->groups.n >= LIMIT_GROUPS_PER_TENANT && i < s->groups.n; i++)
-		n += strcmp(store_group(s, i)->tenant, tenant) == 0;
 	if (n >= LIMIT_GROUPS_PER_TENANT)
 		return error_set(err, ERR_LIMIT, "tenant \"%s\" has %u groups already, which is the limit", tenant, n);
 	return 0;
 }
 
-static int check_group_put(const struct store *s, struct security_group *g, struct error *err)
+static int check_group_put(const struct cluster_state *s, struct security_group *g, struct error *err)
 {
 	int code = security_group_validate(g, err);
 	if (code != 0)
 		return code;
-	const struct security_group *old = store_lookup_group(s, &g->id);
+	const struct security_group *old = store_lookup_group(&s->store, &g->id);
 	if (old == NULL)
 		return check_room(s, g->tenant, err);
 	if (strcmp(old->name, g->name) != 0 || strcmp(old->tenant, g->tenant) != 0)
 		return error_set(err, ERR_CONFLICT, "group: \"%s\" has the same hash as another group; choose another name",
 		                 g->name);
-	for (uint32_t i = 0; code == 0 && g->n_rules > old->n_rules && i < s->policies.n; i++)
-		if (dip_policy_has_group(store_policy(s, i), &g->id))
-			code = check_rule_count(s, store_policy(s, i), g->n_rules - old->n_rules, err);
+	// No member has more rules than its tenant, so a large group is rarely walked.
+	const uint32_t n_more = g->n_rules > old->n_rules ? g->n_rules - old->n_rules : 0;
+	if (n_more == 0 || state_index_usage(&s->index, g->tenant)->n_rules + n_more <= LIMIT_RULES_PER_DIP)
+		return 0;
+	uint32_t i = 0;
+	for (const struct dip_policy *member; code == 0 && (member = cluster_state_next_member(s, &g->id, &i)) != NULL;)
+		code = check_rule_count(&s->store, member, n_more, err);
 	return code;
 }
 
-static int check_group_delete(const struct store *s, const struct ip_addr *id, struct error *err)
+static int check_group_delete(const struct cluster_state *s, const struct ip_addr *id, struct error *err)
 {
 	char name[GROUP_TEXT_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct security_group *g = store_lookup_group(s, id);
+	const struct security_group *g = store_lookup_group(&s->store, id);
 	if (g == NULL)
 		return error_set(err, ERR_NOT_FOUND, "group: there is no such group; `anantactl group list` shows them");
-	for (uint32_t i = 0; i < s->policies.n; i++)
-		if (dip_policy_has_group(store_policy(s, i), id))
-			return error_set(err, ERR_CONFLICT,
-			                 "group: %s has members, such as %s; take them out with `anantactl dip set` first",
-			                 security_group_format(g, name), ip_addr_format(&store_policy(s, i)->dip, text));
+	uint32_t i = 0;
+	const struct dip_policy *member = cluster_state_next_member(s, id, &i);
+	if (member != NULL)
+		return error_set(err, ERR_CONFLICT,
+		                 "group: %s has members, such as %s; take them out with `anantactl dip set` first",
+		                 security_group_format(g, name), ip_addr_format(&member->dip, text));
 	return 0;
 }
 
@@ -79,9 +82,10 @@ static int check_policy_put(const struct store *s, struct dip_policy *p, struct 
 	return check_rule_count(s, p, 0, err);
 }
 
-int group_rules_check(const struct store *s, struct change *c, struct error *err)
+int group_rules_check(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	if (c->is_delete)
 		return c->key.kind == OBJECT_GROUP ? check_group_delete(s, &c->key.addr, err) : 0;
-	return c->key.kind == OBJECT_GROUP ? check_group_put(s, c->group, err) : check_policy_put(s, c->policy, err);
+	return c->key.kind == OBJECT_GROUP ? check_group_put(s, c->group, err)
+	                                   : check_policy_put(&s->store, c->policy, err);
 }

@@ -5,6 +5,6 @@
 //   both    leave no DIP with more than LIMIT_RULES_PER_DIP rules
 #pragma once
 
-#include "common/model/objects/store.h"
+#include "manager/core/state/cluster_state.h"
 
-NODISCARD int group_rules_check(const struct store *s, struct change *c, struct error *err);
+NODISCARD int group_rules_check(const struct cluster_state *s, struct change *c, struct error *err);

@@ -21,6 +21,22 @@ static int check_count(uint32_t n, bool is_new, uint32_t limit, const char *what
 	return 0;
 }
 
+// Is there room for a new VIP or DIP?
+static int check_room(const struct store *store, enum object_kind kind, struct error *err)
+{
+	const bool is_vip = kind == OBJECT_VIP;
+	const char *what = is_vip ? "VIPs" : "DIPs";
+	const uint32_t n = is_vip ? store->vips.n : store_n_addresses(store);
+	const uint32_t limit = is_vip ? LIMIT_VIPS : LIMIT_DIPS;
+	const uint32_t earlier = is_vip ? LIMIT_VIPS_BEFORE_SCALE : LIMIT_DIPS_BEFORE_SCALE;
+	if (store->schema < SCHEMA_SCALE && n >= earlier)
+		return error_set(
+			err, ERR_LIMIT,
+			"the cluster holds %u %s already, which is the limit; `anantactl cluster finalize` raises it to %u",
+			earlier, what, limit);
+	return check_count(n, true, limit, what, err);
+}
+
 // For authors that may not know what has the address.
 static int refuse_in_use(const struct ip_addr *addr, const char *field, struct error *err)
 {
@@ -29,16 +45,13 @@ static int refuse_in_use(const struct ip_addr *addr, const char *field, struct e
 }
 
 // A mux or host other than the one of this kind and name that has the address.
-static const struct node_info *find_node_with_addr(const struct paged_array *nodes, const struct ip_addr *addr,
+static const struct node_info *find_node_with_addr(const struct object_index *nodes, const struct ip_addr *addr,
                                                    const char *except)
 {
-	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = store_at(nodes, i);
-		bool has_it = ip_addr_equal(&node->addr, addr) || ip_addr_equal(&node->addr6, addr) ||
-		              outside_has_addr(&node->outside, addr);
-		if (has_it && (except == NULL || strcmp(node->name, except) != 0))
+	struct object_walk walk = object_index_at(nodes, addr);
+	for (const struct node_info *node; (node = object_walk_next(&walk)) != NULL;)
+		if (except == NULL || strcmp(node->name, except) != 0)
 			return node;
-	}
 	return NULL;
 }
 
@@ -49,8 +62,8 @@ static int check_no_node_has(const struct cluster_state *s, const struct ip_addr
 	char text[IP_ADDR_TEXT_BYTES];
 	const char *mux_name = except != NULL && except->kind == OBJECT_MUX ? except->name : NULL;
 	const char *host_name = except != NULL && except->kind == OBJECT_HOST ? except->name : NULL;
-	const struct node_info *mux = find_node_with_addr(&s->store.muxes, addr, mux_name);
-	const struct node_info *host = find_node_with_addr(&s->store.hosts, addr, host_name);
+	const struct node_info *mux = find_node_with_addr(&s->index.muxes, addr, mux_name);
+	const struct node_info *host = find_node_with_addr(&s->index.hosts, addr, host_name);
 	if (mux == NULL && host == NULL)
 		return 0;
 	if (s->hides_names)
@@ -257,7 +270,7 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 	if (old != NULL && strcmp(old->tenant, vip->tenant) != 0)
 		return error_set(err, ERR_CONFLICT, "tenant: %s belongs to tenant \"%s\", not to \"%s\"; delete it there first",
 		                 ip_addr_format(&vip->vip, text), old->tenant, vip->tenant);
-	code = check_count(s->store.vips.n, old == NULL, LIMIT_VIPS, "VIPs", err);
+	code = old == NULL ? check_room(&s->store, OBJECT_VIP, err) : 0;
 	if (code == 0 && old == NULL)
 		code = check_vip_is_no_dip(s, &vip->vip, err);
 	if (code == 0 && old == NULL)
@@ -532,7 +545,7 @@ int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, 
 	if (old != NULL && !is_here && s->store.schema < SCHEMA_OWNERS)
 		return rules_refuse_attached(old, err);
 	dip->outside_slot = is_here && !old->is_stopped ? old->outside_slot : address_rules_free_slot(s, dip);
-	code = check_count(store_n_addresses(&s->store), old == NULL, LIMIT_DIPS, "DIPs", err);
+	code = old == NULL ? check_room(&s->store, OBJECT_DIP, err) : 0;
 	if (code == 0 && !is_here)
 		code = check_quota_of_host(s, dip, err);
 	if (code == 0)
@@ -616,7 +629,7 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_DIP: return check_dip(s, c, err);
 	case OBJECT_MANAGER: return check_manager(s, c, err);
 	case OBJECT_GROUP:
-	case OBJECT_DIP_POLICY: return group_rules_check(&s->store, c, err);
+	case OBJECT_DIP_POLICY: return group_rules_check(s, c, err);
 	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
 	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: is made by the managers themselves");
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);

@@ -44,6 +44,11 @@ NODISCARD int rules_check_place(const struct cluster_state *s, const struct dip_
 uint32_t rules_schema_for(const struct change_list *changes);
 uint32_t rules_node_schema_for(const struct change_list *changes);
 
+// Is this more than muxes and agents before SCHEMA_SCALE can hold? And would the state be, after these changes and the earlier parts of their transaction?
+bool rules_size_needs_scale(uint32_t n_vips, uint32_t n_dips);
+bool rules_changes_need_scale(const struct cluster_state *s, const struct change_list *changes,
+                              const struct stage_ref *stage);
+
 // ERR_VERSION: the change names a protocol by number, which this schema does not have.
 NODISCARD int rules_check_protocols(const struct change *c, uint32_t schema, struct error *err);
 

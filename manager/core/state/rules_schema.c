@@ -1,4 +1,5 @@
 // Of rules.h: which schema a command needs, and what the leader refuses before it proposes one.
+#include "common/model/limits.h"
 #include "common/model/schema.h"
 #include "manager/core/state/rules.h"
 
@@ -68,6 +69,35 @@ uint32_t rules_node_schema_for(const struct change_list *changes)
 			schema = SCHEMA_ADDRESSES;
 	}
 	return schema;
+}
+
+bool rules_size_needs_scale(uint32_t n_vips, uint32_t n_dips)
+{
+	return n_vips > LIMIT_VIPS_BEFORE_SCALE || n_dips > LIMIT_DIPS_BEFORE_SCALE;
+}
+
+static void count_after(const struct store *store, const struct change_list *changes, uint32_t *n_vips,
+                        uint32_t *n_dips)
+{
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_VIP)
+			*n_vips += (uint32_t)(!c->is_delete - (store_lookup_vip(store, &c->key.addr) != NULL));
+		if (c->key.kind == OBJECT_DIP)
+			*n_dips += (uint32_t)(!c->is_delete - (store_lookup_address(store, &c->key.addr) != NULL));
+	}
+}
+
+bool rules_changes_need_scale(const struct cluster_state *s, const struct change_list *changes,
+                              const struct stage_ref *stage)
+{
+	uint32_t n_vips = s->store.vips.n;
+	uint32_t n_dips = store_n_addresses(&s->store);
+	count_after(&s->store, changes, &n_vips, &n_dips);
+	for (uint32_t i = 0; i < s->staged.n; i++)
+		if (s->staged.items[i].id == stage->id)
+			count_after(&s->store, &s->staged.items[i].changes, &n_vips, &n_dips);
+	return rules_size_needs_scale(n_vips, n_dips);
 }
 
 static bool needs_trust(const struct change *c)

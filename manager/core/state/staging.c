@@ -1,6 +1,8 @@
 #include "manager/core/state/staging.h"
 
+#include "common/model/schema.h"
 #include "manager/core/state/vip_versions.h"
+#include "manager/core/trust/share.h"
 
 static uint32_t find(const struct staged_list *list, uint64_t id)
 {
@@ -10,12 +12,14 @@ static uint32_t find(const struct staged_list *list, uint64_t id)
 	return i;
 }
 
-static uint64_t weigh(const struct change_list *changes)
+static uint64_t weigh(const struct change_list *changes, uint32_t schema)
 {
 	uint64_t n = 0;
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		n += 512 + (c->key.kind == OBJECT_VIP && !c->is_delete ? vip_config_weight(c->vip) : 0);
+		if (c->key.kind == OBJECT_VIP && !c->is_delete && schema >= SCHEMA_SCALE)
+			n += SHARE_ENTRY_BYTES * (uint64_t)share_access_entries(c->vip);
 		if (c->key.kind == OBJECT_GRANT && !c->is_delete)
 			n += NAME_BYTES * (uint64_t)(c->grant->n_tenants + c->grant->n_vips + c->grant->n_dips);
 		if (object_is_of_tenant(c->key.kind) && !c->is_delete)
@@ -43,7 +47,7 @@ static int begin(struct staged_list *list, uint64_t id, uint64_t now_ms, struct 
 }
 
 int staging_take(struct staged_list *list, const struct stage_ref *part, struct change_list *changes, uint64_t now_ms,
-                 struct error *err)
+                 uint32_t schema, struct error *err)
 {
 	uint32_t i = find(list, part->id);
 	if (i == list->n && part->part != 0)
@@ -58,14 +62,14 @@ int staging_take(struct staged_list *list, const struct stage_ref *part, struct 
 		change_list_fini(changes);
 		return 0;
 	}
-	uint64_t n_bytes = weigh(changes);
+	uint64_t n_bytes = weigh(changes, schema);
 	for (uint32_t k = 0; k < list->n; k++)
-		n_bytes += weigh(&list->items[k].changes);
-	if (n_bytes > STAGED_BYTES) {
+		n_bytes += weigh(&list->items[k].changes, schema);
+	const uint32_t most = schema >= SCHEMA_SCALE ? STAGED_BYTES_AT_SCALE : STAGED_BYTES;
+	if (n_bytes > most) {
 		staged_list_remove(list, i);
 		return error_set(err, ERR_LIMIT,
-		                 "transactions that wait for their commit would take more than %u MiB; divide it",
-		                 STAGED_BYTES >> 20);
+		                 "transactions that wait for their commit would take more than %u MiB; divide it", most >> 20);
 	}
 	s->n_parts++;
 	return change_list_append_all(&s->changes, changes) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "memory is short");

@@ -29,15 +29,23 @@ struct identity share_owner(const struct store *s, const struct identity *who)
 	return owner;
 }
 
+uint32_t share_access_entries(const struct vip_config *vip)
+{
+	uint32_t n = vip->vm.n_access;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		n += vip->endpoints[i].n_access;
+	return n;
+}
+
 uint32_t share_document_bytes(const struct vip_config *vip, const struct security_group *group)
 {
-	enum { VIP = 512, ENDPOINT_WITH_PROBE = 704, ENTRY = 24 };
+	enum { VIP = 512, ENDPOINT_WITH_PROBE = 704 };
 	uint32_t n = group != NULL ? security_group_weight(group) : 0;
 	if (vip == NULL)
 		return n;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		n += ENDPOINT_WITH_PROBE + ENTRY * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
-	return n + VIP + ENTRY * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
+		n += ENDPOINT_WITH_PROBE + SHARE_ENTRY_BYTES * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
+	return n + VIP + SHARE_ENTRY_BYTES * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
 }
 
 uint32_t share_quota_bytes(const struct vip_config *vip, const struct security_group *group)

@@ -10,6 +10,11 @@
 #define SHARE_BURST_US 10000000
 #define SHARE_DOCUMENTS_MB 32 // that tenants' certificates may configure for a tenant without a `max_mb`
 #define SHARE_VIP_BYTES 4096 // beside its document: so the default holds less than half of LIMIT_VIPS
+#define SHARE_ENTRY_BYTES 24 // of a DIP or prefix in a list
+
+// Of all tenants together, from SCHEMA_SCALE on. A tenant with the default quota can use up neither.
+#define LIMIT_DOCUMENTS_MB 512 // share_quota_bytes
+#define LIMIT_ACCESS_ENTRIES 2000000
 
 // What a client occupies for a time.
 enum share_slot {
@@ -52,3 +57,6 @@ uint32_t share_document_bytes(const struct vip_config *vip, const struct securit
 
 // What they count against the tenant's `max_mb`.
 uint32_t share_quota_bytes(const struct vip_config *vip, const struct security_group *group);
+
+// The prefixes in all of its `allow` and `deny` lists.
+uint32_t share_access_entries(const struct vip_config *vip);

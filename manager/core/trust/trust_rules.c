@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/base/memory.h"
-#include "common/base/sorted.h"
+#include "common/model/limits.h"
+#include "common/model/schema.h"
 
 static int check_room(const struct paged_array *a, bool is_new, uint32_t limit, const char *what, struct error *err)
 {
@@ -23,6 +23,9 @@ static int check_grant(const struct store *s, const struct change *c, struct err
 	if (c->is_delete)
 		return is_there ? 0 : error_set(err, ERR_NOT_FOUND, "grant: there is none; see `anantactl grant list`");
 	const int code = grant_validate(c->grant, err);
+	if (code == 0 && s->schema < SCHEMA_SCALE && c->grant->max_dips > LIMIT_DIPS_BEFORE_SCALE)
+		return error_set(err, ERR_INVALID, "max-dips: must be 0 to %d, got %u", LIMIT_DIPS_BEFORE_SCALE,
+		                 c->grant->max_dips);
 	return code != 0 ? code : check_room(&s->grants, !is_there, LIMIT_GRANTS, "grants", err);
 }
 
@@ -87,63 +90,4 @@ bool trust_rules_removal(const struct store *s, const struct object_key *node, s
 	ret_change->standing = old != NULL ? *old : (struct standing){ .id = ret_change->key.addr, .who = who };
 	ret_change->standing.state = STANDING_REMOVED;
 	return old == NULL || old->state == STANDING_ADMITTED;
-}
-
-// ---- quotas ----
-
-static int compare_tenant(const void *tenant, const void *item)
-{
-	return strcmp(tenant, (*(const struct quota *const *)item)->tenant);
-}
-
-// NULL: the tenant has no quota.
-static struct quota_usage *usage_of(const struct store *s, struct quota_usage *all, const char *tenant)
-{
-	void *quota;
-	const uint32_t i = paged_array_find(&s->quotas, tenant, compare_tenant, &quota);
-	return quota != NULL ? &all[i] : NULL;
-}
-
-struct quota_usage *trust_rules_usage(const struct store *s)
-{
-	struct quota_usage *all = memory_array(s->quotas.n, sizeof *all);
-	for (uint32_t i = 0; all != NULL && i < s->vips.n; i++) {
-		struct quota_usage *usage = usage_of(s, all, store_vip(s, i)->tenant);
-		if (usage != NULL)
-			quota_usage_add_vip(usage, store_vip(s, i));
-	}
-	for (uint32_t i = 0; all != NULL && i < s->groups.n; i++) {
-		struct quota_usage *usage = usage_of(s, all, store_group(s, i)->tenant);
-		if (usage != NULL)
-			usage->n[QUOTA_GROUPS]++;
-	}
-	return all;
-}
-
-bool trust_rules_touch_quota(const struct store *s, const struct change_list *changes)
-{
-	for (uint32_t i = 0; s->quotas.n > 0 && i < changes->n; i++) {
-		const struct change *c = &changes->items[i];
-		if (c->is_delete || (c->key.kind != OBJECT_VIP && c->key.kind != OBJECT_GROUP))
-			continue;
-		if (store_lookup_quota(s, c->key.kind == OBJECT_VIP ? c->vip->tenant : c->group->tenant) != NULL)
-			return true;
-	}
-	return false;
-}
-
-int trust_rules_check_usage(const struct store *s, const struct quota_usage *before, struct error *err)
-{
-	struct quota_usage *after = trust_rules_usage(s);
-	int code = after == NULL ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
-	for (uint32_t i = 0; after != NULL && i < s->quotas.n; i++) {
-		const struct quota *q = store_at(&s->quotas, i);
-		for (enum quota_kind k = 0; code == 0 && k < QUOTA_KINDS; k++)
-			if (q->most[k] != 0 && after[i].n[k] > q->most[k] && after[i].n[k] > before[i].n[k])
-				code = error_set(err, ERR_LIMIT, "tenant \"%s\" would have %llu %s, and its quota is %u%s", q->tenant,
-				                 (unsigned long long)after[i].n[k], quota_kind_name(k), q->most[k],
-				                 k == QUOTA_PORTS ? "; each DIP of `snat` counts with `max_ports_per_dip`" : "");
-	}
-	memory_free(after);
-	return code;
 }

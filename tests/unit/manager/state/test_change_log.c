@@ -109,16 +109,17 @@ START_TEST(an_address_index_holds_what_a_plain_table_holds)
 			addr_index_remove(&x, key * 0x9e3779b97f4a7c15ULL, &addr);
 	}
 	for (unsigned key = 0; key < N_KEYS; key++) {
-		const struct addr_set *set = addr_index_lookup(&x, key * 0x9e3779b97f4a7c15ULL);
+		const uint64_t hash = key * 0x9e3779b97f4a7c15ULL;
 		uint32_t n = 0;
 		for (unsigned a = 0; a < N_ADDRS; a++) {
 			struct ip_addr addr = ip_addr_from_v4(be32_from(0x0a000000u + a));
 			if (!table[key][a])
 				continue;
-			ck_assert_ptr_nonnull(set);
-			ck_assert(n < set->n && ip_addr_equal(&set->items[n++], &addr));
+			ck_assert_uint_eq(addr_index_rank(&x, hash, &addr), n);
+			ck_assert(ip_addr_equal(addr_index_at(&x, hash, n++), &addr));
 		}
-		ck_assert_uint_eq(set == NULL ? 0 : set->n, n);
+		ck_assert_uint_eq(addr_index_count(&x, hash), n);
+		ck_assert_ptr_null(addr_index_at(&x, hash, n));
 	}
 	addr_index_fini(&x);
 }

@@ -610,8 +610,8 @@ static void run(bool asks_who_can_answer)
 		compare(model, &leader);
 		ck_assert(snapshots_are_equal(&leader, &follower));
 		n_accepted += code == 0;
-		for (unsigned i = 0; i < leader.endpoint_states.n; i++)
-			n_states[leader.endpoint_states.items[i].state]++;
+		for (unsigned i = 0; i < leader.endpoint_states.entries.n; i++)
+			n_states[((struct endpoint_state_entry *)paged_array_at(&leader.endpoint_states.entries, i))->state]++;
 		for (unsigned i = 0; i < leader.store.histories.n; i++) {
 			const struct endpoint_history *e = &store_history(&leader.store, i)->endpoints[0];
 			n_refusing += e->is_refusing;

@@ -653,7 +653,7 @@ START_TEST(a_replica_from_a_snapshot_says_the_same_of_endpoints_that_are_all_dow
 	must_apply(&state, BAD("1.11") " ; " BAD("1.12") " ; " BAD("2.13"));
 	struct cluster_state copy;
 	copy_by_snapshot(&state, &copy);
-	ck_assert_uint_eq(copy.endpoint_states.n, 1);
+	ck_assert_uint_eq(copy.endpoint_states.entries.n, 1);
 	must_apply(&state, WELL("1.11"));
 	must_apply(&copy, WELL("1.11"));
 	ck_assert(snapshots_are_equal(&state, &copy));

@@ -1,0 +1,57 @@
+// A sorted paged array that owns a copy of each item. Items are their own keys.
+// The functions are inline, so that the comparison is compiled into the search.
+#pragma once
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/base/paged_array.h"
+
+static inline void owned_array_fini(struct paged_array *a)
+{
+	for (uint32_t i = 0; i < a->n; i++)
+		memory_free(paged_array_at(a, i));
+	paged_array_fini(a);
+}
+
+// The index of the first item that is not below the key.
+static inline uint32_t owned_array_seek(const struct paged_array *a, const void *key, sorted_compare_fn compare)
+{
+	void *found;
+	return paged_array_find(a, key, compare, &found);
+}
+
+// NULL after the last item.
+static inline const void *owned_array_at(const struct paged_array *a, uint32_t i)
+{
+	return i < a->n ? paged_array_at(a, i) : NULL;
+}
+
+// Inserts the item, or overwrites the one with its key. ERR_NO_MEMORY changes nothing.
+NODISCARD static inline int owned_array_put(struct paged_array *a, const void *item, size_t size,
+                                            sorted_compare_fn compare)
+{
+	void *copy;
+	const uint32_t i = paged_array_find(a, item, compare, &copy);
+	if (copy != NULL) {
+		memcpy(copy, item, size);
+		return 0;
+	}
+	copy = memory_copy(item, size);
+	if (copy != NULL && paged_array_insert(a, i, copy) == 0)
+		return 0;
+	memory_free(copy);
+	return ERR_NO_MEMORY;
+}
+
+// Removes the first item with the key. False: there is none.
+static inline bool owned_array_remove(struct paged_array *a, const void *key, sorted_compare_fn compare)
+{
+	void *found;
+	const uint32_t i = paged_array_find(a, key, compare, &found);
+	if (found == NULL)
+		return false;
+	paged_array_remove(a, i);
+	memory_free(found);
+	return true;
+}

@@ -1,0 +1,322 @@
+#include "manager/core/index/state_index.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "manager/core/state/generations.h"
+#include "manager/core/trust/share.h"
+
+// ---- sets of addresses ----
+
+// The keys under which an object's address is listed.
+struct keys {
+	uint32_t n;
+	uint32_t capacity;
+	uint64_t *items;
+	int code;
+};
+
+static void add_key(struct keys *keys, uint64_t key)
+{
+	uint64_t *items = memory_grow(keys->items, keys->n, &keys->capacity, sizeof *items);
+	if (items == NULL) {
+		keys->code = ERR_NO_MEMORY;
+		return;
+	}
+	keys->items = items;
+	items[keys->n++] = key;
+}
+
+static void add_addr(struct keys *keys, const struct ip_addr *addr)
+{
+	add_key(keys, addr_index_key_of_addr(addr));
+}
+
+static void add_name(struct keys *keys, const char *name)
+{
+	if (name[0] != '\0')
+		add_key(keys, addr_index_key_of_name(name));
+}
+
+static void list_dips_of_vip(const void *object, struct keys *keys)
+{
+	const struct vip_config *vip = object;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
+			add_addr(keys, &vip->endpoints[i].dips[k].dip);
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		add_addr(keys, &vip->snat_dips[i]);
+	if (vip_config_has_vm(vip))
+		add_addr(keys, &vip->vm.dip);
+}
+
+static void list_dips_of_history(const void *object, struct keys *keys)
+{
+	struct ip_addr *dips;
+	uint32_t n;
+	if (vip_history_list_dips(object, &dips, &n) != 0) {
+		keys->code = ERR_NO_MEMORY;
+		return;
+	}
+	for (uint32_t i = 0; i < n; i++)
+		add_addr(keys, &dips[i]);
+	memory_free(dips);
+}
+
+static void list_hosts_of_dip(const void *object, struct keys *keys)
+{
+	const struct dip_info *dip = object;
+	add_name(keys, dip->host);
+	add_name(keys, dip->move.other_host);
+	add_name(keys, dip->move.first_host);
+}
+
+static void list_vm_of_dip(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct dip_info *)object)->vm);
+}
+
+static void list_tenant_of_vip(const void *object, struct keys *keys)
+{
+	add_name(keys, tenant_of_document(OBJECT_VIP, object));
+}
+
+static void list_tenant_of_group(const void *object, struct keys *keys)
+{
+	add_name(keys, tenant_of_document(OBJECT_GROUP, object));
+}
+
+static void list_tenant_of_policy(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct dip_policy *)object)->tenant);
+}
+
+static void list_groups_of_policy(const void *object, struct keys *keys)
+{
+	const struct dip_policy *policy = object;
+	for (uint32_t i = 0; i < policy->n_groups; i++)
+		add_addr(keys, &policy->groups[i]);
+}
+
+static const struct set_kind {
+	enum object_kind kind;
+	size_t offset;
+	void (*list)(const void *object, struct keys *keys);
+} set_kinds[] = {
+	{ OBJECT_VIP, offsetof(struct state_index, holders), list_dips_of_vip },
+	{ OBJECT_VIP, offsetof(struct state_index, vips), list_tenant_of_vip },
+	{ OBJECT_HISTORY, offsetof(struct state_index, in_history), list_dips_of_history },
+	{ OBJECT_DIP, offsetof(struct state_index, attached), list_hosts_of_dip },
+	{ OBJECT_DIP, offsetof(struct state_index, vms), list_vm_of_dip },
+	{ OBJECT_GROUP, offsetof(struct state_index, groups), list_tenant_of_group },
+	{ OBJECT_DIP_POLICY, offsetof(struct state_index, policies), list_tenant_of_policy },
+	{ OBJECT_DIP_POLICY, offsetof(struct state_index, members), list_groups_of_policy },
+};
+enum { N_SET_KINDS = sizeof set_kinds / sizeof *set_kinds };
+
+static struct addr_index *sets_of(struct state_index *x, const struct set_kind *kind)
+{
+	return (struct addr_index *)((char *)x + kind->offset);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+	return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+static struct keys sorted_keys(const struct set_kind *kind, const void *object)
+{
+	struct keys keys = { 0 };
+	if (object != NULL)
+		kind->list(object, &keys);
+	if (keys.n > 1)
+		qsort(keys.items, keys.n, sizeof *keys.items, compare_keys);
+	return keys;
+}
+
+// Moves *i past the key. False: the list does not have it.
+static bool pass_key(const struct keys *keys, uint32_t *i, uint64_t key)
+{
+	const uint32_t first = *i;
+	while (*i < keys->n && keys->items[*i] == key)
+		++*i;
+	return *i > first;
+}
+
+static int update_sets(struct state_index *x, const struct set_kind *kind, const struct ip_addr *addr, const void *old,
+                       const void *next)
+{
+	const struct keys before = sorted_keys(kind, old);
+	const struct keys after = sorted_keys(kind, next);
+	int code = before.code != 0 ? before.code : after.code;
+	for (uint32_t i = 0, k = 0; code == 0 && (i < before.n || k < after.n);) {
+		const uint64_t key =
+			k >= after.n || (i < before.n && before.items[i] < after.items[k]) ? before.items[i] : after.items[k];
+		const bool was_listed = pass_key(&before, &i, key);
+		if (!pass_key(&after, &k, key))
+			addr_index_remove(sets_of(x, kind), key, addr);
+		else if (!was_listed)
+			code = addr_index_insert(sets_of(x, kind), key, addr);
+	}
+	memory_free(before.items);
+	memory_free(after.items);
+	return code;
+}
+
+// ---- sums ----
+
+const char *tenant_of_document(enum object_kind kind, const void *document)
+{
+	return kind == OBJECT_VIP ? ((const struct vip_config *)document)->tenant
+	                          : ((const struct security_group *)document)->tenant;
+}
+
+void tenant_usage_add(struct tenant_usage *usage, enum object_kind kind, const void *document, int sign)
+{
+	const uint64_t factor = (uint64_t)sign; // modulo 2^64
+	if (kind == OBJECT_GROUP) {
+		const struct security_group *group = document;
+		usage->counts.n[QUOTA_GROUPS] += factor;
+		usage->n_bytes += factor * share_quota_bytes(NULL, group);
+		usage->n_rules += factor * group->n_rules;
+		return;
+	}
+	struct quota_usage counts = { 0 };
+	quota_usage_add_vip(&counts, document);
+	for (int i = 0; i < QUOTA_KINDS; i++)
+		usage->counts.n[i] += factor * counts.n[i];
+	usage->n_bytes += factor * share_quota_bytes(document, NULL);
+	usage->n_access += factor * share_access_entries(document);
+}
+
+static int count_document(struct state_index *x, enum object_kind kind, const void *document, int sign)
+{
+	if (document == NULL || (kind != OBJECT_VIP && kind != OBJECT_GROUP))
+		return 0;
+	struct tenant_usage *usage = name_table_insert(&x->tenants, tenant_of_document(kind, document), sizeof *usage);
+	if (usage == NULL)
+		return ERR_NO_MEMORY;
+	tenant_usage_add(usage, kind, document, sign);
+	tenant_usage_add(&x->total, kind, document, sign);
+	if (usage->n_bytes == 0)
+		name_table_remove(&x->tenants, usage);
+	return 0;
+}
+
+const struct tenant_usage *state_index_usage(const struct state_index *x, const char *tenant)
+{
+	static const struct tenant_usage nothing;
+	const struct tenant_usage *usage = name_table_lookup(&x->tenants, tenant);
+	return usage != NULL ? usage : &nothing;
+}
+
+// ---- objects of the store: each is taken out before it is replaced (sign -1), and its successor is put in (sign 1) ----
+
+static int link_addr(struct object_index *index, const struct ip_addr *addr, const void *object, int sign)
+{
+	if (sign > 0)
+		return object_index_insert(index, addr, object);
+	object_index_remove(index, addr, object);
+	return 0;
+}
+
+static int link_node(struct object_index *index, const struct node_info *node, int sign)
+{
+	const struct ip_addr addrs[] = { node->addr, node->addr6, node->outside.addrs[0], node->outside.addrs[1] };
+	for (size_t i = 0; i < sizeof addrs / sizeof *addrs; i++)
+		if (!ip_addr_is_unspecified(&addrs[i]) && link_addr(index, &addrs[i], node, sign) != 0)
+			return ERR_NO_MEMORY;
+	return 0;
+}
+
+static int link_grant(struct state_index *x, const struct grant *g, int sign)
+{
+	for (uint32_t i = 0; g->who.role == IDENTITY_TENANT && i < g->n_dips; i++) {
+		const struct ip_addr first = object_index_first_of(&g->dips[i]);
+		if (link_addr(&x->tenant_grants, &first, g, sign) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+static int link_binding(struct state_index *x, const struct store_mark *mark, int sign)
+{
+	struct ip_addr dip;
+	x->n_disowned += (uint32_t)sign * mark->info.is_disowned;
+	if (mark->info.cause[0] == '\0' || ip_addr_parse(mark->key.name, &dip, NULL) != 0)
+		return 0;
+	return link_addr(&x->tenant_bindings, &dip, mark, sign);
+}
+
+static int link_expiry(struct state_index *x, const struct store *store, const struct ip_addr *addr, int sign)
+{
+	const struct vip_history *h = store_lookup_history(store, addr);
+	const struct vip_config *vip = h != NULL ? store_lookup_vip(store, addr) : NULL;
+	const uint64_t ms = vip != NULL ? generations_expire_ms(h, vip) : UINT64_MAX;
+	if (ms == UINT64_MAX)
+		return 0;
+	if (sign > 0)
+		return addr_index_insert(&x->expiries, ms, addr);
+	addr_index_remove(&x->expiries, ms, addr);
+	return 0;
+}
+
+static int link_object(struct state_index *x, const struct store *store, const struct object_key *key,
+                       const void *object, int sign)
+{
+	if (object == NULL)
+		return 0;
+	if (key->kind == OBJECT_VIP || key->kind == OBJECT_HISTORY)
+		return link_expiry(x, store, &key->addr, sign);
+	if (key->kind == OBJECT_DIP && dip_info_has_via(object))
+		return link_addr(&x->vias, &((const struct dip_info *)object)->via, object, sign);
+	if (key->kind == OBJECT_MUX || key->kind == OBJECT_HOST)
+		return link_node(key->kind == OBJECT_MUX ? &x->muxes : &x->hosts, object, sign);
+	if (key->kind == OBJECT_GRANT)
+		return link_grant(x, object, sign);
+	if (key->kind == OBJECT_UNHEALTHY && key->name[0] == '\0')
+		x->n_closed_ports += (uint32_t)sign;
+	return key->kind == OBJECT_BINDING ? link_binding(x, object, sign) : 0;
+}
+
+// NULL also for kinds that no index has.
+static const void *lookup(const struct store *store, const struct object_key *key)
+{
+	const enum object_kind kind = key->kind;
+	if (kind == OBJECT_DIP)
+		return store_lookup_address(store, &key->addr);
+	if (kind == OBJECT_MUX || kind == OBJECT_HOST)
+		return (kind == OBJECT_MUX ? store_lookup_mux : store_lookup_host)(store, key->name);
+	if (kind == OBJECT_VIP || kind == OBJECT_HISTORY || kind == OBJECT_GRANT || object_is_of_tenant(kind))
+		return paged_array_lookup(store_objects(store, kind), &key->addr, ip_addr_compare_pointed);
+	return object_is_mark(kind) ? store_lookup_mark(store, key) : NULL;
+}
+
+int state_index_apply(struct state_index *x, struct store *store, struct change *c)
+{
+	const struct object_key *key = &c->key;
+	const bool is_copied = object_type_of(key->kind)->size > 0;
+	const void *old = lookup(store, key);
+	const void *next = c->is_delete ? NULL : is_copied ? change_object(c) : c->owned;
+	for (int i = 0; i < N_SET_KINDS; i++)
+		if (set_kinds[i].kind == key->kind && update_sets(x, &set_kinds[i], &key->addr, old, next) != 0)
+			return ERR_NO_MEMORY;
+	if (count_document(x, key->kind, next, 1) != 0 || count_document(x, key->kind, old, -1) != 0 ||
+	    link_object(x, store, key, old, -1) != 0 || store_apply(store, c) != 0)
+		return ERR_NO_MEMORY;
+	return link_object(x, store, key, is_copied ? lookup(store, key) : next, 1);
+}
+
+void state_index_fini(struct state_index *x)
+{
+	for (int i = 0; i < N_SET_KINDS; i++)
+		addr_index_fini(sets_of(x, &set_kinds[i]));
+	addr_index_fini(&x->expiries);
+	object_index_fini(&x->vias);
+	object_index_fini(&x->muxes);
+	object_index_fini(&x->hosts);
+	object_index_fini(&x->tenant_grants);
+	object_index_fini(&x->tenant_bindings);
+	name_table_fini(&x->tenants);
+	*x = (struct state_index){ 0 };
+}

@@ -1,0 +1,54 @@
+// Everything that is derived from the managers' store alone, so that no command scans it. It is in no snapshot.
+//
+// Every change of the store goes through state_index_apply. All 0 is the index of an empty store.
+// Cost of a change: its lists are sorted, and each entry that differs costs O(log n). Threads: as the store.
+#pragma once
+
+#include "common/model/objects/store.h"
+#include "manager/core/index/object_index.h"
+#include "manager/core/state/addr_index.h"
+#include "manager/core/state/name_table.h"
+
+// Sums over VIPs and security groups.
+struct tenant_usage {
+	char tenant[NAME_BYTES];
+	struct quota_usage counts;
+	uint64_t n_bytes; // share_quota_bytes
+	uint64_t n_access; // entries of access lists
+	uint64_t n_rules; // of groups
+};
+
+struct state_index {
+	struct addr_index holders; // of a DIP: the VIPs that hold it
+	struct addr_index in_history; // of a DIP: the VIPs whose history has it
+	struct addr_index attached; // of a host's name: the DIPs attached there, and those whose move it has a part in
+	struct addr_index vms; // of a VM's name: its DIPs, attached or stopped
+	struct addr_index vips; // of a tenant's name, as are the next two
+	struct addr_index groups;
+	struct addr_index policies;
+	struct addr_index members; // of a group's id: its DIPs
+	struct addr_index expiries; // of a time (generations_expire_ms): the VIPs whose history changes then
+	struct object_index vias; // struct dip_info
+	struct object_index muxes; // struct node_info, by each of its addresses
+	struct object_index hosts; // likewise, with outside addresses
+	struct object_index tenant_grants; // struct grant, by each prefix of its DIPs
+	struct object_index tenant_bindings; // struct store_mark, by DIP: the bindings that a tenant's certificate made
+	struct name_table tenants; // struct tenant_usage, of those that have a VIP or a group
+	struct tenant_usage total; // of all tenants
+	uint32_t n_disowned; // bindings
+	uint32_t n_closed_ports;
+};
+
+void state_index_fini(struct state_index *x);
+
+// store_apply, and the index follows. ERR_NO_MEMORY: both can only be finished.
+NODISCARD int state_index_apply(struct state_index *x, struct store *store, struct change *c);
+
+// All 0 for a tenant that has nothing. Valid until the next change.
+const struct tenant_usage *state_index_usage(const struct state_index *x, const char *tenant);
+
+// The tenant of a VIP or group.
+const char *tenant_of_document(enum object_kind kind, const void *document);
+
+// Adds (sign 1) or subtracts (sign -1) a VIP or group.
+void tenant_usage_add(struct tenant_usage *usage, enum object_kind kind, const void *document, int sign);
