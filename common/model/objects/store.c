@@ -605,6 +605,35 @@ bool store_walk(const struct store *s, struct store_cursor *cursor, struct chang
 	return false;
 }
 
+uint32_t store_rank(const struct store *s, const struct object_key *key)
+{
+	uint32_t n = 0;
+	for (int i = 0; i < N_SINGLES; i++) {
+		const bool has = *((const bool *)s + singles[i].has);
+		if (has && singles[i].kind == key->kind)
+			return n;
+		n += has;
+	}
+	for (int k = 0; k < N_KINDS; k++) {
+		const struct paged_array *a = array_at(s, &kinds[k]);
+		void *object = NULL;
+		const uint32_t i = kinds[k].kind == key->kind ? array_find(a, key, &object) : 0;
+		if (object != NULL)
+			return n + i;
+		n += a->n;
+	}
+	return UINT32_MAX;
+}
+
+bool store_holds(const struct store *s, const struct change *c)
+{
+	const enum object_kind kind = c->key.kind;
+	if (c->is_delete || object_is_mark(kind) || single_of(kind) != NULL)
+		return false;
+	const void *object = lookup(s, &c->key);
+	return object != NULL && objects_equal(kind, object, object_type_of(kind)->size > 0 ? change_object(c) : c->owned);
+}
+
 int store_get_all(const struct store *s, struct change_list *ret_list)
 {
 	struct change_list list = { 0 };

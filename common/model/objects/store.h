@@ -233,6 +233,12 @@ struct store_cursor {
 // Gives the next object as a put, and false after the last. The change borrows what it points to: do not finish or alter it.
 bool store_walk(const struct store *s, struct store_cursor *cursor, struct change *ret_borrowed);
 
+// How many objects store_walk gives before the one of this key; UINT32_MAX: there is none.
+uint32_t store_rank(const struct store *s, const struct object_key *key);
+
+// Has the store the very object that this change puts? Never of a deletion, a mark, or a kind of which there is one.
+bool store_holds(const struct store *s, const struct change *c);
+
 // All objects, as puts (cluster, settings, keys, VIPs, muxes, hosts, DIPs, histories,
 // marks by kind, managers, groups, policies, grants, standings, quotas). ERR_NO_MEMORY leaves ret_list empty.
 NODISCARD int store_get_all(const struct store *s, struct change_list *ret_list);
