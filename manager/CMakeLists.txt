@@ -23,6 +23,7 @@ ananta_pure_library(manager_core SOURCES
   core/snat/snat_state_image.c
   core/snat/snat_state_ops.c
   core/snat/snat_state_reconcile.c
+  core/snat/snat_view.c
   core/state/addr_index.c
   core/state/addr_list.c
   core/state/address_rules.c

@@ -1,5 +1,6 @@
 #include "common/model/lease.h"
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 
 int lease_list_append(struct lease_list *list, const struct lease *lease)
@@ -16,6 +17,87 @@ void lease_list_fini(struct lease_list *list)
 {
 	memory_free(list->items);
 	*list = (struct lease_list){ 0 };
+}
+
+struct lease lease_range_at(const struct lease *run, uint32_t i)
+{
+	struct lease range = *run;
+	range.n_ports = (uint16_t)lease_range_size(run);
+	range.first_port = (uint16_t)(run->first_port + i * range.n_ports);
+	range.epoch += i;
+	range.n_more = 0;
+	return range;
+}
+
+struct lease lease_range_of_port(const struct lease *run, uint32_t port)
+{
+	return lease_range_at(run, (port - run->first_port) / lease_range_size(run));
+}
+
+bool lease_join(struct lease *run, const struct lease *other)
+{
+	const struct lease *low = run->first_port < other->first_port ? run : other;
+	const struct lease *high = low == run ? other : run;
+	if (low->first_port + low->n_ports != high->first_port || low->epoch + low->n_more + 1 != high->epoch ||
+	    run->granted_ms != other->granted_ms || run->ended_ms != other->ended_ms ||
+	    lease_range_size(run) != lease_range_size(other) || run->n_ports + other->n_ports > UINT16_MAX ||
+	    !ip_addr_equal(&run->vip, &other->vip) || !ip_addr_equal(&run->dip, &other->dip))
+		return false;
+	run->first_port = low->first_port;
+	run->epoch = low->epoch;
+	run->n_ports = (uint16_t)(run->n_ports + other->n_ports);
+	run->n_more = (uint16_t)(run->n_more + other->n_more + 1);
+	return true;
+}
+
+int lease_list_append_as(struct lease_list *list, const struct lease *run, enum lease_form form)
+{
+	if (form == LEASE_RUNS)
+		return lease_list_append(list, run);
+	const uint32_t end = (uint32_t)run->first_port + run->n_ports;
+	for (uint32_t port = run->first_port; port < end;) {
+		struct lease part = lease_range_of_port(run, port);
+		while (form == LEASE_BLOCKS && port + part.n_ports * 2u <= end && lease_range_is_valid(port, part.n_ports * 2u))
+			part.n_ports *= 2;
+		if (lease_list_append(list, &part) != 0)
+			return ERR_NO_MEMORY;
+		port += part.n_ports;
+	}
+	return 0;
+}
+
+int lease_list_convert(struct lease_list *list, enum lease_form form)
+{
+	struct lease_list converted = { 0 };
+	if (form == LEASE_RUNS || lease_list_count_ranges(list) == list->n)
+		return 0;
+	for (uint32_t i = 0; i < list->n; i++) {
+		if (lease_list_append_as(&converted, &list->items[i], form) != 0) {
+			lease_list_fini(&converted);
+			return ERR_NO_MEMORY;
+		}
+	}
+	lease_list_fini(list);
+	*list = converted;
+	return 0;
+}
+
+uint64_t lease_list_count_ranges(const struct lease_list *list)
+{
+	uint64_t n = list->n;
+	for (uint32_t i = 0; i < list->n; i++)
+		n += list->items[i].n_more;
+	return n;
+}
+
+// The digests of adjacent ranges telescope: each is the difference between the hashes of its two ends.
+uint64_t lease_digest(const struct lease *run)
+{
+	uint64_t seed = hash_bytes(run->vip.bytes, sizeof run->vip.bytes, run->granted_ms);
+	seed = hash_bytes(run->dip.bytes, sizeof run->dip.bytes, seed);
+	const uint64_t begin = (uint64_t)run->epoch << 32 | run->first_port;
+	const uint64_t end = begin + ((run->n_more + 1ULL) << 32 | run->n_ports);
+	return hash_mix64(seed ^ end) - hash_mix64(seed ^ begin);
 }
 
 int snat_op_list_append(struct snat_op_list *list, const struct snat_op *op)

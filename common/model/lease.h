@@ -2,6 +2,9 @@
 //
 // A range is a power-of-two block of ports, aligned to its size; a lease is the right of one DIP to one range, from when
 // managers granted it until they ended it. Ports of a range are good for every protocol.
+//
+// One record holds a run: leases of adjacent ranges with consecutive epochs, and the same DIP and times. Each range of a run can end by itself.
+// Runs of several ranges exist from SCHEMA_SCALE on.
 #pragma once
 
 #include <stdbool.h>
@@ -17,11 +20,13 @@
 struct lease {
 	struct ip_addr vip;
 	struct ip_addr dip;
-	uint16_t first_port; // a multiple of n_ports
-	uint16_t n_ports; // a power of two, SNAT_UNIT_PORTS to SNAT_RANGE_PORTS_MAX
-	uint32_t epoch; // different for every lease of the cluster; whoever returns one says which he means
+	uint16_t first_port; // a multiple of the size of a range
+	uint16_t n_ports; // of all its ranges
+	uint32_t
+		epoch; // of the first range; different for every lease of the cluster; whoever returns one says which he means
 	uint64_t granted_ms; // by the managers' clock, milliseconds since 1970
 	uint64_t ended_ms; // 0: it is held
+	uint16_t n_more; // ranges after the first
 };
 
 struct lease_list {
@@ -44,6 +49,52 @@ static inline bool lease_range_is_valid(uint32_t first_port, uint32_t n_ports)
 static inline bool lease_has_port(const struct lease *lease, uint32_t port)
 {
 	return port >= lease->first_port && port - lease->first_port < lease->n_ports;
+}
+
+static inline uint32_t lease_range_size(const struct lease *run)
+{
+	return run->n_ports / (run->n_more + 1u);
+}
+
+static inline bool lease_is_valid(const struct lease *run)
+{
+	return lease_range_is_valid(run->first_port, lease_range_size(run)) && run->n_ports % (run->n_more + 1u) == 0 &&
+	       run->first_port + run->n_ports <= 65536;
+}
+
+// Range i of a valid run, or the range that holds one of its ports.
+struct lease lease_range_at(const struct lease *run, uint32_t i);
+struct lease lease_range_of_port(const struct lease *run, uint32_t port);
+
+// Extends the run by `other` if that continues it at either end.
+bool lease_join(struct lease *run, const struct lease *other);
+
+enum lease_form {
+	LEASE_RUNS,
+	LEASE_RANGES, // a record for each range: for agents and clients before SCHEMA_SCALE
+	LEASE_BLOCKS, // the largest aligned blocks, without epochs of their own: for muxes before SCHEMA_SCALE
+};
+
+// Appends a valid run in that form. ERR_NO_MEMORY: a part of it may have been appended.
+NODISCARD int lease_list_append_as(struct lease_list *list, const struct lease *run, enum lease_form form);
+
+// Converts all records. ERR_NO_MEMORY leaves the list as it was.
+NODISCARD int lease_list_convert(struct lease_list *list, enum lease_form form);
+
+uint64_t lease_list_count_ranges(const struct lease_list *list);
+
+// The digest of a set of leases is the sum of these. It does not depend on how the ranges are grouped into runs.
+uint64_t lease_digest(const struct lease *run);
+
+// In an update for an agent, this record says that the update holds all leases of the DIP, so that its others have ended.
+static inline struct lease lease_renewal_of(const struct ip_addr *dip)
+{
+	return (struct lease){ .dip = *dip, .n_ports = SNAT_UNIT_PORTS, .ended_ms = 1 };
+}
+
+static inline bool lease_is_renewal(const struct lease *lease)
+{
+	return ip_addr_is_unspecified(&lease->vip);
 }
 
 // What agents and operators ask of the leases; carried out in the order of the Raft log (manager/core/snat/snat_pool.h).

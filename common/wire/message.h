@@ -187,6 +187,7 @@ struct subscribe {
 	uint64_t cluster_id;
 	uint64_t have_version;
 	uint64_t have_lease_version;
+	uint64_t lease_digest; // of the leases that an agent holds; 0: it needs them all
 	char program_version[32];
 	uint32_t n_gateways;
 	struct gateway_info gateways[SUBSCRIBE_GATEWAYS_MAX]; // of its configuration
@@ -213,6 +214,16 @@ struct snat_pool_status {
 	uint32_t n_ports; // that can be leased
 	uint32_t n_held;
 	uint32_t n_quarantined;
+};
+
+struct leases_request {
+	struct ip_addr vip; // unspecified: of all VIPs
+	uint16_t port; // 0: any
+	uint64_t at_ms; // 0: now, and of a port also all that the log knows
+	// Managers before SCHEMA_SCALE ignore the following.
+	struct ip_addr dip; // unspecified: of all DIPs
+	bool pools_only;
+	bool takes_runs; // else each range is a record
 };
 
 struct leases_reply {
@@ -355,11 +366,7 @@ struct message {
 			uint32_t n_ports; // granted
 			struct error err; // code 0, or why not
 		} snat_reply;
-		struct {
-			struct ip_addr vip; // unspecified: of all VIPs
-			uint16_t port; // 0: any
-			uint64_t at_ms; // 0: now, and of a port also all that the log knows
-		} leases_request;
+		struct leases_request leases_request;
 		struct leases_reply leases;
 		struct health_report health;
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept

@@ -49,11 +49,12 @@ static bool allocate_columns(struct arena *a, Ananta__Leases *pb, uint32_t n)
 	pb->dip = arena_array(a, n, sizeof *pb->dip);
 	pb->first_port = arena_array(a, n, sizeof *pb->first_port);
 	pb->n_ports = arena_array(a, n, sizeof *pb->n_ports);
+	pb->more_ranges = arena_array(a, n, sizeof *pb->more_ranges);
 	pb->epoch = arena_array(a, n, sizeof *pb->epoch);
 	pb->granted_ms = arena_array(a, n, sizeof *pb->granted_ms);
 	pb->ended_ms = arena_array(a, n, sizeof *pb->ended_ms);
 	return pb->vip != NULL && pb->dip != NULL && pb->first_port != NULL && pb->n_ports != NULL && pb->epoch != NULL &&
-	       pb->granted_ms != NULL && pb->ended_ms != NULL;
+	       pb->granted_ms != NULL && pb->ended_ms != NULL && pb->more_ranges != NULL;
 }
 
 Ananta__Leases *pb_from_leases(struct arena *a, const struct lease_list *leases)
@@ -74,6 +75,9 @@ Ananta__Leases *pb_from_leases(struct arena *a, const struct lease_list *leases)
 		pb->epoch[i] = l->epoch;
 		pb->granted_ms[i] = l->granted_ms;
 		pb->ended_ms[i] = l->ended_ms;
+		pb->more_ranges[i] = l->n_more;
+		if (l->n_more > 0)
+			pb->n_more_ranges = leases->n;
 	}
 	return pb;
 }
@@ -91,16 +95,18 @@ static int addr_at(const Ananta__Leases *pb, uint32_t idx, struct ip_addr *ret_a
 
 static int pb_to_lease(const Ananta__Leases *pb, uint32_t i, struct lease *ret_lease, struct error *err)
 {
-	if (!lease_range_is_valid(pb->first_port[i] & 0xffff, pb->n_ports[i]) || pb->first_port[i] > UINT16_MAX)
-		return error_set(err, ERR_MALFORMED, "a lease of %u ports from %u, which cannot be", pb->n_ports[i],
-		                 pb->first_port[i]);
+	const uint32_t n_more = pb->n_more_ranges > 0 ? pb->more_ranges[i] : 0;
 	struct lease l = {
 		.first_port = (uint16_t)pb->first_port[i],
 		.n_ports = (uint16_t)pb->n_ports[i],
 		.epoch = pb->epoch[i],
 		.granted_ms = pb->granted_ms[i],
 		.ended_ms = pb->ended_ms[i],
+		.n_more = (uint16_t)n_more,
 	};
+	if ((pb->first_port[i] | pb->n_ports[i] | n_more) > UINT16_MAX || !lease_is_valid(&l))
+		return error_set(err, ERR_MALFORMED, "a lease of %u ports from %u, which cannot be", pb->n_ports[i],
+		                 pb->first_port[i]);
 	int code = addr_at(pb, pb->vip[i], &l.vip, err);
 	if (code == 0)
 		code = addr_at(pb, pb->dip[i], &l.dip, err);
@@ -114,7 +120,7 @@ int pb_to_leases(const Ananta__Leases *pb, struct lease_list *ret_leases, struct
 	struct lease_list list = { 0 };
 	size_t n = pb == NULL ? 0 : pb->n_vip;
 	if (n > 0 && (pb->n_dip != n || pb->n_first_port != n || pb->n_n_ports != n || pb->n_epoch != n ||
-	              pb->n_granted_ms != n || pb->n_ended_ms != n))
+	              pb->n_granted_ms != n || pb->n_ended_ms != n || (pb->n_more_ranges != 0 && pb->n_more_ranges != n)))
 		return error_set(err, ERR_MALFORMED, "leases whose columns differ in length");
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < n; i++) {

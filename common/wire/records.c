@@ -341,6 +341,7 @@ ROWS(subscribe) = {
 	{ NUMBER(subscribe, have_version) },
 	{ TEXT(subscribe, program_version) },
 	{ NUMBER(subscribe, have_lease_version) },
+	{ NUMBER(subscribe, lease_digest) },
 	{ LIST(FIELD_ARRAY, subscribe, gateways), .most = SUBSCRIBE_GATEWAYS_MAX, .record = &gateway_info_record },
 };
 RECORD_OF(subscribe, "a subscription");
@@ -628,6 +629,9 @@ ROWS(leases_request) = {
 	{ .type = FIELD_ADDR, AS("vip", message, leases_request.vip) },
 	{ MESSAGE("port", leases_request.port) },
 	{ MESSAGE("at_ms", leases_request.at_ms) },
+	{ .type = FIELD_ADDR, AS("dip", message, leases_request.dip) },
+	{ .type = FIELD_FLAG, AS("pools_only", message, leases_request.pools_only) },
+	{ .type = FIELD_FLAG, AS("takes_runs", message, leases_request.takes_runs) },
 };
 RECORD_OF(leases_request, "a leases request");
 

@@ -272,6 +272,16 @@ static int apply_objects(struct control *c, const struct update *u, const struct
 	return 0;
 }
 
+static int apply_leases(struct control *c, const struct lease_list *leases)
+{
+	warn_of_ignored(snat_maps_apply(&c->tables.snat, leases));
+	if (snat_maps_should_collect(&c->tables.snat)) {
+		(void)workers_publish(c->parts.workers, c->tables.live); // waits until no worker reads a retired page
+		snat_maps_collect(&c->tables.snat);
+	}
+	return c->tables.snat.is_incomplete ? ERR_NO_MEMORY : 0;
+}
+
 static int apply_update(struct control *c, struct update *u)
 {
 	bool is_snapshot = update_is_snapshot(u);
@@ -284,7 +294,7 @@ static int apply_update(struct control *c, struct update *u)
 	if (code == 0 && has_objects)
 		code = apply_objects(c, u, &change);
 	else if (code == 0)
-		warn_of_ignored(snat_maps_apply(&c->tables.snat, &u->leases));
+		code = apply_leases(c, &u->leases);
 	tables_change_fini(&change);
 	if (code != 0) {
 		log_error("config-failed", "version=%llu error=%s", (unsigned long long)version,

@@ -131,7 +131,7 @@ static inline bool find_lessee(const struct mux_tables *t, struct ip6_burst_pack
 	x->entry = e;
 	if (__builtin_expect(e == NULL || e->snat == NULL, 0))
 		return false;
-	x->lessee = snat_map_at(e->snat, be16_to((be16)(x->key >> 48)));
+	x->lessee = snat_map_at(e->snat, (uint16_t)__builtin_bswap64(x->key)); // the key ends with the port
 	__builtin_prefetch((const void *)x->lessee);
 	return true;
 }

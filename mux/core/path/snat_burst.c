@@ -69,7 +69,7 @@ static inline bool find_lessee(const struct mux_tables *t, struct snat_burst_pac
 	x->entry = e;
 	if (__builtin_expect(e == NULL || e->snat == NULL || (x->key & OTHER_PROTOCOLS) != 0, 0))
 		return false;
-	x->lessee = snat_map_at(e->snat, be16_to((be16)(x->key >> 48)));
+	x->lessee = snat_map_at(e->snat, (uint16_t)__builtin_bswap64(x->key)); // the key ends with the port
 	__builtin_prefetch((const void *)x->lessee);
 	return true;
 }

@@ -21,7 +21,7 @@ void tables_pair_fini(struct tables_pair *p)
 	drop_spare(p);
 	mux_tables_destroy(p->live);
 	p->live = NULL;
-	snat_maps_fini(&p->snat, NULL);
+	snat_maps_fini(&p->snat);
 }
 
 static bool is_all(const struct tables_pair *p, const struct tables_update *u)
@@ -62,12 +62,14 @@ static int update_slots(struct tables_pair *p, const struct tables_update *u)
 
 static int make_maps(struct tables_pair *p, const struct tables_update *u, uint32_t *ret_n_ignored)
 {
-	const struct snat_maps *before = u->replaces_leases ? NULL : &p->snat;
-	int code = is_all(p, u) ? snat_maps_create(u->store, u->handles, before, &p->next_snat)
-	                        : snat_maps_update(u->store, before, u->change->vips, u->change->n_vips, &p->next_snat);
+	p->snat.handles = u->handles;
+	if (u->replaces_leases)
+		snat_maps_clear(&p->snat);
+	int code = is_all(p, u) ? snat_maps_follow_all(&p->snat, u->store)
+	                        : snat_maps_follow(&p->snat, u->store, u->change->vips, u->change->n_vips);
 	if (code == 0)
-		*ret_n_ignored = snat_maps_apply(&p->next_snat, u->leases);
-	return code;
+		*ret_n_ignored = snat_maps_apply(&p->snat, u->leases);
+	return p->snat.is_incomplete ? ERR_NO_MEMORY : code;
 }
 
 // ---- tables ----
@@ -78,7 +80,7 @@ static int bring_up_spare(struct tables_pair *p, const struct tables_update *u)
 		                                     .own_addr = u->own_addr,
 		                                     .handles = u->handles,
 		                                     .slots = &p->slots,
-		                                     .snat = &p->next_snat,
+		                                     .snat = &p->snat,
 		                                     .before = p->live };
 	if (is_all(p, u))
 		drop_spare(p);
@@ -96,8 +98,6 @@ int tables_pair_prepare(struct tables_pair *p, const struct tables_update *u, ui
 	code = update_slots(p, u);
 	if (code == 0)
 		code = bring_up_spare(p, u);
-	if (code != 0)
-		snat_maps_fini(&p->next_snat, &p->snat);
 	return code;
 }
 
@@ -107,6 +107,5 @@ void tables_pair_turn(struct tables_pair *p, const struct tables_update *u)
 	p->live = p->spare;
 	p->spare = old;
 	(void)!bring_up_spare(p, u); // without memory there is none, until the next change
-	snat_maps_fini(&p->snat, &p->next_snat);
-	p->snat = p->next_snat;
+	snat_maps_collect(&p->snat);
 }

@@ -20,7 +20,6 @@ struct tables_pair {
 	struct vip_slots slots;
 	uint32_t n_new; // VIPs that came with what was prepared last, and their slots
 	uint32_t new_slots[VIP_SLOTS_MAX];
-	struct snat_maps next_snat; // of what is prepared
 };
 
 struct tables_update {

@@ -229,7 +229,8 @@ void bench_tables_init(struct bench_tables *t, const struct bench_options *o)
 		put_vips(&store, o, true);
 	put_vias(&store, o);
 	vip_slots_init(slots);
-	if (vip_slots_update(slots, &store, NULL) != 0 || snat_maps_create(&store, t->handles, NULL, &t->snat) != 0)
+	t->snat = (struct snat_maps){ .handles = t->handles };
+	if (vip_slots_update(slots, &store, NULL) != 0 || snat_maps_follow_all(&t->snat, &store) != 0)
 		bench_die("no tables");
 	if (o->path == PATH_HISTORY)
 		t->without_history = make_tables(t, &store, slots);

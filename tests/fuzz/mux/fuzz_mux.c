@@ -24,13 +24,13 @@ static struct fixture *make_mux(void)
 		fixture_put_vip(f, test_random_vip(&seed, i + 8));
 	for (unsigned i = 1; i <= 4; i++)
 		fixture_put_vip(f, test_random_vip6(&seed, i + 8));
-	for (uint32_t i = 0; i < f->pair.snat.n; i++) { // every other range of some
+	for (uint32_t i = 0; i < f->pair.snat.items.n; i++) { // every other range of some
 		char vip[IP_ADDR_TEXT_BYTES];
-		ip_addr_format(&f->pair.snat.items[i]->vip, vip);
+		ip_addr_format(&((const struct snat_map *)paged_array_at(&f->pair.snat.items, i))->vip, vip);
 		for (uint32_t port = 1024; port < 2048; port += 16)
 			fixture_lease(f, vip, strchr(vip, ':') != NULL ? "2001:db8::10.1.7.7" : "10.1.7.7", (uint16_t)port, 8);
 	}
-	CHECK(f->pair.snat.n > 1 && f->pair.snat.n < f->store.vips.n);
+	CHECK(f->pair.snat.items.n > 1 && f->pair.snat.items.n < f->store.vips.n);
 	fixture_put_host(f, "host1", HOST);
 	for (uint32_t i = 0; i < f->store.vips.n; i += 2)
 		fixture_put_history(f, test_random_history(&seed, store_vip(&f->store, i)));

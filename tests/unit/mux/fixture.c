@@ -107,12 +107,12 @@ static void apply_lease(struct fixture *f, struct lease lease)
 
 void fixture_lease(struct fixture *f, const char *vip, const char *dip, uint16_t first_port, uint16_t n_ports)
 {
-	apply_lease(f, (struct lease){ test_addr(vip), test_addr(dip), first_port, n_ports, 1, 1, 0 });
+	apply_lease(f, (struct lease){ test_addr(vip), test_addr(dip), first_port, n_ports, 1, 1, 0, 0 });
 }
 
 void fixture_end_lease(struct fixture *f, const char *vip, const char *dip, uint16_t first_port, uint16_t n_ports)
 {
-	apply_lease(f, (struct lease){ test_addr(vip), test_addr(dip), first_port, n_ports, 1, 1, 2 });
+	apply_lease(f, (struct lease){ test_addr(vip), test_addr(dip), first_port, n_ports, 1, 1, 2, 0 });
 }
 
 void fixture_put_vip(struct fixture *f, struct vip_config *vip)

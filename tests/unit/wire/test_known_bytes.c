@@ -117,7 +117,7 @@ END_TEST
 
 static const struct ip_addr vip = { { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 203, 0, 113, 10 } };
 static const struct ip_addr dip = { { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 1, 1, 11 } };
-static struct lease leases[] = { { { { 0 } }, { { 0 } }, 2048, 16, 5, TEST_TIME_MS, 0 } };
+static struct lease leases[] = { { { { 0 } }, { { 0 } }, 2048, 16, 5, TEST_TIME_MS, 0, 0 } };
 static struct snat_op ops[] = { { .kind = SNAT_REQUEST, .seq = 3, .n_ports = 16 },
 	                            { .kind = SNAT_RETURN, .first_port = 2048, .epoch = 5 } };
 static struct probe_result results[] = { { .protocol = 6, .port = 80, .is_healthy = false, .cause = "refused" } };

@@ -168,7 +168,7 @@ static void add_vip(struct message *m, const char *text, bool has_snat)
 
 static void add_lease(struct message *m, const char *vip, const char *dip, uint16_t first_port, uint64_t ended_ms)
 {
-	struct lease lease = { test_addr(vip), test_addr(dip), first_port, 8, 1, 1, ended_ms };
+	struct lease lease = { test_addr(vip), test_addr(dip), first_port, 8, 1, 1, ended_ms, 0 };
 	ck_assert_int_eq(lease_list_append(&m->update.leases, &lease), 0);
 }
 

@@ -42,12 +42,12 @@ static struct fixture *with_vips(unsigned seed)
 // Leases and ends the same in both.
 static void change_leases(struct fixture *a, struct fixture *b, unsigned *seed)
 {
-	for (uint32_t i = 0; i < a->pair.snat.n; i++) {
+	for (uint32_t i = 0; i < a->pair.snat.items.n; i++) {
 		char vip[IP_ADDR_TEXT_BYTES];
 		char dip[IP_ADDR_TEXT_BYTES];
 		uint16_t port = (uint16_t)(1024 + pick(seed, N_LEASED / 8) * 8);
-		bool is_ip6 = !ip_addr_is_v4(&a->pair.snat.items[i]->vip);
-		ip_addr_format(&a->pair.snat.items[i]->vip, vip);
+		bool is_ip6 = !ip_addr_is_v4(&((const struct snat_map *)paged_array_at(&a->pair.snat.items, i))->vip);
+		ip_addr_format(&((const struct snat_map *)paged_array_at(&a->pair.snat.items, i))->vip, vip);
 		snprintf(dip, sizeof dip, "%s10.1.7.%u", is_ip6 ? "2001:db8::" : "", 1 + pick(seed, 3));
 		if (pick(seed, 4) == 0) {
 			fixture_end_lease(a, vip, dip, port, 8);

@@ -86,11 +86,14 @@ static struct lease random_lease(unsigned *seed)
 {
 	uint16_t n_ports = (uint16_t)(8u << pick(seed, 8));
 	uint32_t n_ranges = pick(seed, 3) == 0 ? PORTS / n_ports : 16; // many meet
+	uint32_t first = pick(seed, n_ranges);
+	uint32_t n_more = first == 0 || pick(seed, 2) == 0 ? 0 : pick(seed, PORTS / n_ports - first) % 200;
 	return (struct lease){ .vip = vip_of(pick(seed, N_VIPS)),
 		                   .dip = dip_of(pick(seed, N_DIPS)),
-		                   .first_port = (uint16_t)(pick(seed, n_ranges) * n_ports),
-		                   .n_ports = n_ports,
-		                   .ended_ms = pick(seed, 2) };
+		                   .first_port = (uint16_t)(first * n_ports),
+		                   .n_ports = (uint16_t)(n_ports * (n_more + 1)),
+		                   .ended_ms = pick(seed, 2),
+		                   .n_more = (uint16_t)n_more };
 }
 
 // Some leases at once.
@@ -118,10 +121,8 @@ static void change_vip(struct fixture *f, unsigned *seed)
 static void replace_all(struct fixture *f)
 {
 	memset(model.dips, 0, sizeof model.dips);
-	struct snat_maps old = f->pair.snat;
-	ck_assert_int_eq(snat_maps_create(&f->store, NULL, NULL, &f->pair.snat), 0);
+	snat_maps_clear(&f->pair.snat);
 	fixture_rebuild(f);
-	snat_maps_fini(&old, &f->pair.snat);
 }
 
 START_TEST(maps_agree_with_a_naive_model_through_random_changes)
@@ -154,7 +155,7 @@ START_TEST(what_ends_is_cleared_only_where_it_is_still_that_dips)
 	fixture_lease(f, "203.0.113.0", "10.1.0.1", 1024, 64);
 	fixture_lease(f, "203.0.113.0", "10.1.0.2", 1032, 8); // somebody else's by now
 	fixture_end_lease(f, "203.0.113.0", "10.1.0.1", 1024, 64);
-	const struct snat_map *m = f->pair.snat.items[0];
+	const struct snat_map *m = paged_array_at(&f->pair.snat.items, 0);
 	for (uint16_t port = 1000; port < 1100; port++)
 		ck_assert_uint_eq(snat_map_lookup(m, port).value, port / 8 == 1032 / 8 ? test_ip4("10.1.0.2") : 0);
 	ck_assert_uint_eq(snat_maps_leased_ports(&f->pair.snat), 8);
@@ -167,12 +168,12 @@ START_TEST(a_range_that_moves_within_one_update_belongs_to_the_new_dip)
 	struct fixture *f = fixture_create(MUX_ADDRESS);
 	put_vip(f, 0, true);
 	fixture_lease(f, "203.0.113.0", "10.1.0.1", 1024, 8);
-	struct lease leases[] = { { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 1, 10, 15 },
-		                      { vip_of(0), test_addr("10.1.0.2"), 1024, 8, 2, 20, 25 },
-		                      { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 3, 30, 0 } }; // again
+	struct lease leases[] = { { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 1, 10, 15, 0 },
+		                      { vip_of(0), test_addr("10.1.0.2"), 1024, 8, 2, 20, 25, 0 },
+		                      { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 3, 30, 0, 0 } }; // again
 	struct lease_list list = { .n = 3, .items = leases };
 	ck_assert_uint_eq(snat_maps_apply(&f->pair.snat, &list), 0);
-	ck_assert_uint_eq(snat_map_lookup(f->pair.snat.items[0], 1031).value, test_ip4("10.1.0.1"));
+	ck_assert_uint_eq(snat_map_lookup(paged_array_at(&f->pair.snat.items, 0), 1031).value, test_ip4("10.1.0.1"));
 	fixture_destroy(f);
 }
 END_TEST
@@ -181,11 +182,11 @@ START_TEST(a_lease_that_begins_and_ends_within_one_update_is_nobodys)
 {
 	struct fixture *f = fixture_create(MUX_ADDRESS);
 	put_vip(f, 0, true);
-	struct lease leases[] = { { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 1, 10, 0 },
-		                      { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 1, 10, 15 } };
+	struct lease leases[] = { { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 1, 10, 0, 0 },
+		                      { vip_of(0), test_addr("10.1.0.1"), 1024, 8, 1, 10, 15, 0 } };
 	struct lease_list list = { .n = 2, .items = leases };
 	ck_assert_uint_eq(snat_maps_apply(&f->pair.snat, &list), 0);
-	ck_assert_uint_eq(snat_map_lookup(f->pair.snat.items[0], 1024).value, 0);
+	ck_assert_uint_eq(snat_map_lookup(paged_array_at(&f->pair.snat.items, 0), 1024).value, 0);
 	ck_assert_uint_eq(snat_maps_leased_ports(&f->pair.snat), 0);
 	fixture_destroy(f);
 }
@@ -197,11 +198,11 @@ START_TEST(leases_that_fit_no_map_are_ignored_and_counted)
 	put_vip(f, 0, true);
 	put_vip(f, 1, false);
 	struct lease leases[] = {
-		{ vip_of(1), dip_of(1), 1024, 8, 1, 1, 0 }, // no map
-		{ vip_of(2), dip_of(1), 1024, 8, 1, 1, 0 }, // no VIP
-		{ vip_of(2), dip_of(1), 1024, 8, 1, 1, 9 }, // that has ended, as it should
-		{ vip_of(0), dip_of(1), 1028, 8, 1, 1, 0 }, // not aligned
-		{ vip_of(0), dip_of(1), 65528, 16, 1, 1, 0 }, { vip_of(0), dip_of(1), 1024, 4, 1, 1, 0 },
+		{ vip_of(1), dip_of(1), 1024, 8, 1, 1, 0, 0 }, // no map
+		{ vip_of(2), dip_of(1), 1024, 8, 1, 1, 0, 0 }, // no VIP
+		{ vip_of(2), dip_of(1), 1024, 8, 1, 1, 9, 0 }, // that has ended, as it should
+		{ vip_of(0), dip_of(1), 1028, 8, 1, 1, 0, 0 }, // not aligned
+		{ vip_of(0), dip_of(1), 65528, 16, 1, 1, 0, 0 }, { vip_of(0), dip_of(1), 1024, 4, 1, 1, 0, 0 },
 	};
 	struct lease_list list = { .n = 6, .items = leases };
 	ck_assert_uint_eq(snat_maps_apply(&f->pair.snat, &list), 5);
@@ -220,18 +221,21 @@ START_TEST(every_failed_allocation_leaves_the_old_maps)
 	vip->vip = vip_of(4);
 	struct change c = test_put_vip(vip);
 	ck_assert_int_eq(store_apply(&f->store, &c), 0);
-	struct snat_maps after;
 	uint64_t n = 0;
 	for (int code = ERR_NO_MEMORY; code != 0; n++) {
 		memory_fail_after(n);
-		code = snat_maps_create(&f->store, NULL, &f->pair.snat, &after);
+		code = snat_maps_follow_all(&f->pair.snat, &f->store);
 		memory_fail_after(UINT64_MAX);
 		ck_assert(code == 0 || code == ERR_NO_MEMORY);
-		ck_assert_uint_eq(snat_map_lookup(f->pair.snat.items[1], 1024).value, test_ip4("10.1.0.1"));
+		ck_assert_uint_eq(snat_map_lookup(paged_array_at(&f->pair.snat.items, 1), 1024).value, test_ip4("10.1.0.1"));
 	}
-	ck_assert_uint_eq(n, 3); // the list, one map, and success
-	ck_assert_uint_eq(after.n, 4);
-	snat_maps_fini(&after, &f->pair.snat);
+	ck_assert_uint_gt(n, 1);
+	ck_assert_uint_eq(f->pair.snat.items.n, 4);
+	memory_fail_after(0);
+	fixture_lease(f, "203.0.113.1", "10.1.0.1", 4096, 8);
+	ck_assert(f->pair.snat.is_incomplete);
+	struct snat_maps_view view;
+	ck_assert_int_eq(snat_maps_view_init(&f->pair.snat, &view), ERR_NO_MEMORY); // such a state is never saved
 	fixture_destroy(f);
 }
 END_TEST
@@ -243,15 +247,15 @@ START_TEST(more_than_a_million_and_a_half_leased_ports_take_less_than_ten_megaby
 		put_vip(f, i, true);
 		struct lease_list list = { 0 };
 		for (uint32_t port = 1024; port < PORTS; port += 8) {
-			struct lease lease = { vip_of(i), dip_of(port % 1000), (uint16_t)port, 8, 1, 1, 0 };
+			struct lease lease = { vip_of(i), dip_of(port % 1000), (uint16_t)port, 8, 1, 1, 0, 0 };
 			ck_assert_int_eq(lease_list_append(&list, &lease), 0);
 		}
 		ck_assert_uint_eq(snat_maps_apply(&f->pair.snat, &list), 0);
 		lease_list_fini(&list);
 	}
 	uint64_t n_ports = snat_maps_leased_ports(&f->pair.snat);
-	uint64_t n_bytes = f->pair.snat.n * (sizeof *f->pair.snat.items + sizeof **f->pair.snat.items);
-	printf("%llu leased ports of %u VIPs: %.2f MB\n", (unsigned long long)n_ports, f->pair.snat.n,
+	uint64_t n_bytes = f->pair.snat.n_bytes;
+	printf("%llu leased ports of %u VIPs: %.2f MB\n", (unsigned long long)n_ports, f->pair.snat.items.n,
 	       (double)n_bytes / 1e6);
 	ck_assert_uint_ge(n_ports, 1600000);
 	ck_assert_uint_lt(n_bytes, 10000000);
@@ -278,12 +282,12 @@ static void apply_one(struct snat_maps *maps, struct lease lease)
 
 static bool are_equal(const struct snat_maps *a, const struct snat_maps *b)
 {
-	for (uint32_t i = 0; i < a->n; i++)
+	for (uint32_t i = 0; i < a->items.n; i++)
 		for (uint32_t port = 0; port < PORTS; port += SNAT_UNIT_PORTS)
-			if (!addr_ref_equal(snat_map_lookup(a->items[i], (uint16_t)port),
-			                    snat_map_lookup(b->items[i], (uint16_t)port)))
+			if (!addr_ref_equal(snat_map_lookup(paged_array_at(&a->items, i), (uint16_t)port),
+			                    snat_map_lookup(paged_array_at(&b->items, i), (uint16_t)port)))
 				return false;
-	return a->n == b->n;
+	return a->items.n == b->items.n;
 }
 
 START_TEST(the_leases_of_maps_make_the_same_maps)
@@ -293,10 +297,10 @@ START_TEST(the_leases_of_maps_make_the_same_maps)
 	put_vip(f, 0, true);
 	put_vip(f, 1, true);
 	for (int round = 0; round < 50; round++) {
-		struct snat_maps maps, again;
+		struct snat_maps maps = { 0 }, again = { 0 };
 		struct lease_list leases = { 0 };
-		ck_assert_int_eq(snat_maps_create(&f->store, NULL, NULL, &maps), 0);
-		ck_assert_int_eq(snat_maps_create(&f->store, NULL, NULL, &again), 0);
+		ck_assert_int_eq(snat_maps_follow_all(&maps, &f->store), 0);
+		ck_assert_int_eq(snat_maps_follow_all(&again, &f->store), 0);
 		for (uint32_t i = pick(&seed, 400); i > 0; i--)
 			apply_one(&maps, lease_of_any_shape(&seed));
 		ck_assert_int_eq(snat_maps_get_leases(&maps, &leases), 0);
@@ -304,8 +308,8 @@ START_TEST(the_leases_of_maps_make_the_same_maps)
 		ck_assert_msg(are_equal(&maps, &again), "seed %u", seed);
 		ck_assert_uint_eq(snat_maps_leased_ports(&maps), snat_maps_leased_ports(&again));
 		lease_list_fini(&leases);
-		snat_maps_fini(&maps, NULL);
-		snat_maps_fini(&again, NULL);
+		snat_maps_fini(&maps);
+		snat_maps_fini(&again);
 	}
 	fixture_destroy(f);
 }
@@ -328,8 +332,66 @@ START_TEST(a_whole_range_of_one_dip_is_one_lease)
 }
 END_TEST
 
-SUITE_MAIN("snat map", the_leases_of_maps_make_the_same_maps, a_whole_range_of_one_dip_is_one_lease,
-           maps_agree_with_a_naive_model_through_random_changes, what_ends_is_cleared_only_where_it_is_still_that_dips,
+START_TEST(a_map_takes_memory_by_use_and_a_run_is_saved_as_one_record)
+{
+	struct fixture *f = fixture_create(MUX_ADDRESS);
+	struct snat_maps *maps = &f->pair.snat;
+	struct lease_list leases = { 0 };
+	put_vip(f, 0, true);
+	for (unsigned i = 1; i <= 10; i++)
+		apply_one(maps, (struct lease){ vip_of(0), dip_of(i), (uint16_t)(1024 * i), 1024, 1, 1, 0, 127 });
+	const uint64_t n_bytes = maps->n_bytes;
+	ck_assert_uint_lt(n_bytes, 1600);
+	for (uint32_t port = 16384; !snat_maps_should_collect(maps); port += 8)
+		for (uint64_t ended_ms = 0; ended_ms < 2; ended_ms++)
+			apply_one(maps, (struct lease){ vip_of(0), dip_of(1), (uint16_t)port, 8, 1, 1, ended_ms, 0 });
+	snat_maps_collect(maps);
+	ck_assert_uint_eq(maps->n_bytes, n_bytes);
+	apply_one(maps, (struct lease){ vip_of(0), dip_of(11), 20008, 808, 1, 1, 0, 100 });
+	ck_assert_int_eq(snat_maps_get_leases(maps, &leases), 0);
+	ck_assert_uint_eq(leases.n, 11);
+	lease_list_fini(&leases);
+	fixture_destroy(f);
+}
+END_TEST
+
+START_TEST(a_view_and_the_changes_since_it_began_make_the_same_maps)
+{
+	unsigned seed = test_seed();
+	struct fixture *f = fixture_create(MUX_ADDRESS);
+	struct snat_maps *maps = &f->pair.snat, again = { 0 };
+	struct lease_list saved = { 0 }, later = { 0 };
+	struct snat_maps_view view;
+	for (unsigned i = 0; i < N_VIPS; i++)
+		put_vip(f, i, true);
+	for (int i = 0; i < 200; i++)
+		apply_one(maps, random_lease(&seed));
+	ck_assert_int_eq(snat_maps_view_init(maps, &view), 0);
+	put_vip(f, 1, false);
+	ck_assert_ptr_nonnull(maps->retired_maps);
+	for (int i = 0; i < 200; i++) {
+		struct lease lease = random_lease(&seed);
+		ck_assert_int_eq(lease_list_append(&later, &lease), 0);
+		(void)snat_maps_apply(maps, &(struct lease_list){ .n = 1, .items = &lease });
+		if (i == 100)
+			ck_assert_int_eq(snat_maps_view_get_leases(&view, &saved), 0);
+	}
+	snat_maps_view_fini(maps, &view);
+	ck_assert_int_eq(snat_maps_follow_all(&again, &f->store), 0);
+	(void)snat_maps_apply(&again, &saved);
+	(void)snat_maps_apply(&again, &later);
+	ck_assert(are_equal(maps, &again));
+	lease_list_fini(&saved);
+	lease_list_fini(&later);
+	snat_maps_fini(&again);
+	fixture_destroy(f);
+}
+END_TEST
+
+SUITE_MAIN("snat map", a_map_takes_memory_by_use_and_a_run_is_saved_as_one_record,
+           a_view_and_the_changes_since_it_began_make_the_same_maps, the_leases_of_maps_make_the_same_maps,
+           a_whole_range_of_one_dip_is_one_lease, maps_agree_with_a_naive_model_through_random_changes,
+           what_ends_is_cleared_only_where_it_is_still_that_dips,
            a_range_that_moves_within_one_update_belongs_to_the_new_dip,
            a_lease_that_begins_and_ends_within_one_update_is_nobodys, leases_that_fit_no_map_are_ignored_and_counted,
            every_failed_allocation_leaves_the_old_maps,
