@@ -8,8 +8,8 @@ ananta_pure_library(manager_core SOURCES
   core/health/host_paths.c
   core/health/host_watch.c
   core/health/refused_peers.c
+  core/index/addr_index.c
   core/index/object_index.c
-  core/index/state_index.c
   core/muxes/mux_watch.c
   core/muxes/overload_ladder.c
   core/snat/snat_changes.c
@@ -24,7 +24,6 @@ ananta_pure_library(manager_core SOURCES
   core/snat/snat_state_ops.c
   core/snat/snat_state_reconcile.c
   core/snat/snat_view.c
-  core/state/addr_index.c
   core/state/addr_list.c
   core/state/address_rules.c
   core/state/bucket_moves.c
@@ -54,6 +53,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/run_rules.c
   core/state/slow_start.c
   core/state/staging.c
+  core/state/state_index.c
   core/state/vip_context.c
   core/state/vip_versions.c
   core/trust/rights.c

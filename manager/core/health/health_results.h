@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "common/model/objects/health.h"
-#include "manager/core/state/addr_index.h"
+#include "manager/core/index/addr_index.h"
 
 struct health_host;
 

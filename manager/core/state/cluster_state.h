@@ -26,7 +26,7 @@
 #include "common/model/objects/command.h"
 #include "common/model/objects/store.h"
 #include "common/model/schema.h"
-#include "manager/core/index/state_index.h"
+#include "manager/core/state/state_index.h"
 #include "manager/core/snat/snat_outcome.h"
 #include "manager/core/snat/snat_state.h"
 #include "manager/core/state/change_log.h"

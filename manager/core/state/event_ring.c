@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/core/state/addr_index.h"
+#include "manager/core/index/addr_index.h"
 
 struct event_place {
 	uint64_t tenant; // a hash of its name; 0: none

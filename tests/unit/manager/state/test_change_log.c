@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "manager/core/state/addr_index.h"
+#include "manager/core/index/addr_index.h"
 #include "manager/core/state/change_log.h"
 
 static struct change_log ring;

@@ -1,4 +1,4 @@
-#include "manager/core/state/addr_index.h"
+#include "manager/core/index/addr_index.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 
 #include "common/model/objects/store.h"
 #include "manager/core/index/object_index.h"
-#include "manager/core/state/addr_index.h"
+#include "manager/core/index/addr_index.h"
 #include "manager/core/state/name_table.h"
 
 // Sums over VIPs and security groups.
@@ -27,7 +27,7 @@ struct state_index {
 	struct addr_index groups;
 	struct addr_index policies;
 	struct addr_index members; // of a group's id: its DIPs
-	struct addr_index expiries; // of a time (generations_expire_ms): the VIPs whose history changes then
+	struct addr_index expiries; // of a generations_expire_ms: the VIPs whose history changes then
 	struct object_index vias; // struct dip_info
 	struct object_index muxes; // struct node_info, by each of its addresses
 	struct object_index hosts; // likewise, with outside addresses

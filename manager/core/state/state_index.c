@@ -1,4 +1,4 @@
-#include "manager/core/index/state_index.h"
+#include "manager/core/state/state_index.h"
 
 #include <stdlib.h>
 
