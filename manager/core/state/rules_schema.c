@@ -106,9 +106,18 @@ static bool needs_trust(const struct change *c)
 	       (c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.ip6_hash != HASH6_DEFAULT);
 }
 
+// Earlier managers would not send an agent the hosts that it lacks for a move. Earlier agents get all hosts, and need not know it.
+static bool sets_host_prefixes(const struct change *c)
+{
+	return c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.n_host_prefixes > 0;
+}
+
 uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (sets_host_prefixes(&changes->items[i]))
+			return SCHEMA_SCALE;
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (needs_owners(&changes->items[i]))
 			return SCHEMA_OWNERS;
@@ -155,6 +164,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 		if (next < SCHEMA_OWNERS && needs_owners(c))
 			return error_set(err, ERR_VERSION,
 			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
+			                 "cluster finalize`");
+		if (next < SCHEMA_SCALE && sets_host_prefixes(c))
+			return error_set(err, ERR_VERSION,
+			                 "hosts.prefixes: all managers must know them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
 		if (next < SCHEMA_MOVES && is_move(c))
 			return error_set(
