@@ -3,6 +3,7 @@ ananta_pure_library(agent_core SOURCES
   core/chain/pin_reports.c
   core/chain/strays.c
   core/config/config.c
+  core/config/config_addresses.c
   core/config/config_change.c
   core/config/config_grounds.c
   core/config/config_maps.c
@@ -22,6 +23,7 @@ ananta_pure_library(agent_core SOURCES
   core/flows/flow_attach.c
   core/flows/flow_state.c
   core/flows/flow_table.c
+  core/maps/map.c
   core/path/moves/flow_copy.c
   core/path/moves/move_wire.c
   core/path/moves/moves.c
@@ -72,6 +74,7 @@ ananta_pure_library(agent_core SOURCES
   core/walls/refusal_log.c
   core/walls/ruleset.c
   core/walls/shaper.c
+  core/walls/wall_peers.c
   core/walls/walls.c
   core/walls/walls_build.c
   DEPENDS packet model)
