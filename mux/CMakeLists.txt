@@ -30,7 +30,9 @@ ananta_pure_library(mux_core SOURCES
   core/routes/announcement.c
   core/routes/bfd_down.c
   core/routes/watchdog.c
+  core/tables/dip_users.c
   core/tables/endpoint_table.c
+  core/tables/keyed_array.c
   core/tables/next_hops.c
   core/tables/pin_senders.c
   core/tables/snat_map.c

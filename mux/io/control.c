@@ -236,8 +236,8 @@ static int prepare_tables(struct control *c, const struct tables_update *u)
 	if (code != 0)
 		return code;
 	warn_of_ignored(n_ignored);
-	for (uint32_t i = 0; i < c->tables.n_new; i++) {
-		const uint32_t slot = c->tables.new_slots[i];
+	for (uint32_t i = 0; i < c->tables.slots.reused.n; i++) {
+		const uint32_t slot = c->tables.slots.reused.items[i];
 		c->bases[slot] = vip_counts_sum(&c->parts.workers->vips, slot);
 		telemetry_begin_vip(c->telemetry, slot);
 	}
@@ -262,8 +262,7 @@ static int apply_objects(struct control *c, const struct update *u, const struct
 		announce(c, c->tables.live);
 	(void)workers_publish(c->parts.workers, c->tables.spare);
 	tables_pair_turn(&c->tables, &update);
-	if (change->is_all || change->has_hosts)
-		path_prober_on_hosts(c->prober, &c->store);
+	path_prober_on_hosts(c->prober, &c->store, change);
 	source_switch_on_config(c->source_switch);
 	apply_drain_mark(c);
 	if (is_first || change->announces || announcement_state(&c->announcement) != state)

@@ -95,9 +95,9 @@ static void on_timer(uv_timer_t *timer)
 
 // ---- what the managers say ----
 
-void path_prober_on_hosts(struct path_prober *p, const struct store *store)
+void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change)
 {
-	if (path_probes_update(&p->paths, store) != 0)
+	if (path_probes_change(&p->paths, store, change) != 0)
 		log_warn("hosts-not-probed", "text=\"out of memory for %u hosts\"", store->hosts.n);
 }
 

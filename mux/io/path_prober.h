@@ -28,7 +28,7 @@ NODISCARD int path_prober_create(uv_loop_t *loop, const struct path_prober_parts
 void path_prober_destroy(struct path_prober *p); // NULL is fine
 
 // Other hosts may be in the store now.
-void path_prober_on_hosts(struct path_prober *p, const struct store *store);
+void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change);
 
 // A PATH_ASK came, after which reports are welcome; the connection is gone, and they are not.
 void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts);

@@ -57,7 +57,7 @@ static void put_refused(struct node_status *s, const struct vip_refused *base, c
 static void put_vip(const struct status_facts *f, struct node_status *s, uint32_t i)
 {
 	char vip[IP_ADDR_TEXT_BYTES];
-	uint32_t slot = vip_slots_of(f->slots, i);
+	uint32_t slot = vip_slots_of(f->slots, f->store, i);
 	const struct vip_sums *base = &f->bases[slot];
 	struct vip_sums now = vip_counts_sum(&f->workers->vips, slot);
 	ip_addr_format(&store_vip(f->store, i)->vip, vip);

@@ -147,7 +147,7 @@ START_TEST(a_range_takes_no_line_and_the_buckets_of_one_port)
 	(void)test_add_endpoint(vip, IP_PROTO_TCP, 1000, 60999, "10.1.1.1", 0);
 	fixture_put_vip(f, test_put_valid_vip(vip).vip);
 	ck_assert_uint_eq(f->tables->n_entries, 2); // the VIP and port 80
-	ck_assert_uint_eq(f->tables->endpoints[1]->n_buckets, f->tables->endpoints[0]->n_buckets);
+	ck_assert_uint_eq(f->tables->endpoints[0].items[1]->n_buckets, f->tables->endpoints[0].items[0]->n_buckets);
 	ck_assert_uint_le(sizeof(struct vip_range), 2 * sizeof(struct vip_line)); // what an entry has of the lines at least
 	fixture_destroy(f);
 }

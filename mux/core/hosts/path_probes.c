@@ -24,14 +24,16 @@ static uint32_t step_of(struct mono_time now)
 
 void path_probes_init(struct path_probes *p, bool has_ip4, bool has_ip6, struct mono_time now)
 {
-	*p = (struct path_probes){ .has_family = { has_ip4, has_ip6 }, .step = step_of(now) };
+	*p = (struct path_probes){ .has_family = { has_ip4, has_ip6 },
+		                       .hosts = KEYED_ARRAY(struct probed_host, name),
+		                       .step = step_of(now) };
 	token_bucket_init(&p->usual, PATH_PROBES_PER_S, PATH_PROBES_PER_S / 5, now);
 	token_bucket_init(&p->urgent, PATH_PROBES_URGENT_PER_S, PATH_PROBES_URGENT_PER_S / 5, now);
 }
 
 void path_probes_fini(struct path_probes *p)
 {
-	memory_free(p->hosts);
+	keyed_array_fini(&p->hosts);
 	memory_free(p->due);
 	*p = (struct path_probes){ 0 };
 }
@@ -41,7 +43,31 @@ static bool is_none(const struct pin_addr *a)
 	return (load64(a->bytes) | load64(a->bytes + 8)) == 0;
 }
 
+static void report(struct path_probes *p, struct probed_host *h)
+{
+	p->n_due += !h->is_due;
+	h->is_due = true;
+}
+
 // ---- which hosts there are ----
+
+static struct probed_host *host_at(const struct path_probes *p, uint32_t i)
+{
+	return (struct probed_host *)p->hosts.items + i;
+}
+
+static struct probed_host *lookup_host(const struct path_probes *p, const char *name)
+{
+	char key[NAME_BYTES] = "";
+	(void)text_copy(key, sizeof key, name);
+	return keyed_array_lookup(&p->hosts, key);
+}
+
+// Of both of its paths.
+static uint32_t *due_of(const struct path_probes *p, const struct probed_host *h)
+{
+	return &p->due[(h - host_at(p, 0)) * PATH_FAMILIES];
+}
 
 static struct pin_addr address_of(const struct path_probes *p, const struct node_info *node, uint32_t family)
 {
@@ -53,63 +79,77 @@ static struct pin_addr address_of(const struct path_probes *p, const struct node
 }
 
 // New paths are looked at one after the other.
-static void follow(const struct path_probes *p, const struct node_info *node, const struct probed_host *old,
-                   const uint32_t *old_due, struct probed_host *h, uint32_t *due, uint32_t *n_new)
+static int follow(struct path_probes *p, const struct node_info *node, uint32_t *n_new)
 {
-	if (old != NULL)
-		*h = *old;
-	else
-		memcpy(h->name, node->name, sizeof h->name);
+	char key[NAME_BYTES] = "";
+	const uint32_t n_before = p->hosts.n;
+	uint32_t *due = memory_grow(p->due, n_before, &p->due_capacity, PATH_FAMILIES * sizeof *due);
+	if (due == NULL)
+		return ERR_NO_MEMORY;
+	p->due = due;
+	(void)text_copy(key, sizeof key, node->name);
+	struct probed_host *h = keyed_array_put(&p->hosts, key);
+	if (h == NULL)
+		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
 		const struct pin_addr addr = address_of(p, node, i);
-		if (old != NULL && pin_addr_equal(&addr, &old->paths[i].host)) {
-			due[i] = old_due[i];
+		if (p->hosts.n == n_before && pin_addr_equal(&addr, &h->paths[i].host))
 			continue;
-		}
-		h->is_due = h->is_due || h->paths[i].state != PATH_UNKNOWN;
+		if (h->paths[i].state != PATH_UNKNOWN)
+			report(p, h);
+		p->n_often -= h->paths[i].is_often;
 		h->paths[i] = (struct path){ .host = addr };
-		due[i] = is_none(&addr) ? PATH_NEVER : p->step + (*n_new)++ / PER_STEP;
+		due_of(p, h)[i] = is_none(&addr) ? PATH_NEVER : p->step + (*n_new)++ / PER_STEP;
 	}
+	return 0;
+}
+
+// The last host takes its number. An answer that is on its way to that one is ignored, and must not count as a loss.
+static void forget(struct path_probes *p, const struct probed_host *h)
+{
+	struct probed_host *last = host_at(p, p->hosts.n - 1);
+	p->n_due -= h->is_due;
+	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
+		p->n_often -= h->paths[i].is_often;
+		due_of(p, h)[i] = due_of(p, last)[i];
+		last->paths[i].awaits = false;
+	}
+	keyed_array_remove(&p->hosts, h->name);
+	if (p->cursor >= p->hosts.n * PATH_FAMILIES)
+		p->cursor = 0;
 }
 
 int path_probes_update(struct path_probes *p, const struct store *store)
 {
-	const uint32_t n = store->hosts.n < LIMIT_HOSTS ? store->hosts.n : LIMIT_HOSTS;
-	struct probed_host *hosts = memory_array(n, sizeof *hosts);
-	uint32_t *due = memory_array((size_t)n * PATH_FAMILIES, sizeof *due);
 	uint32_t n_new = 0;
-	if (hosts == NULL || due == NULL) {
-		memory_free(hosts);
-		memory_free(due);
-		return ERR_NO_MEMORY;
+	int code = 0;
+	for (uint32_t i = p->hosts.n; i-- > 0;)
+		if (store_lookup_host(store, host_at(p, i)->name) == NULL)
+			forget(p, host_at(p, i));
+	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
+		code = follow(p, store_host(store, i), &n_new);
+	return code;
+}
+
+int path_probes_change(struct path_probes *p, const struct store *store, const struct tables_change *change)
+{
+	const struct changed_host *hosts = change->hosts.items;
+	uint32_t n_new = 0;
+	int code = 0;
+	if (change->is_all)
+		return path_probes_update(p, store);
+	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
+		const struct node_info *node = store_lookup_host(store, hosts[i].name);
+		const struct probed_host *h = lookup_host(p, hosts[i].name);
+		if (node != NULL)
+			code = follow(p, node, &n_new);
+		else if (h != NULL)
+			forget(p, h);
 	}
-	p->n_due = p->n_often = 0;
-	for (uint32_t i = 0, k = 0; i < n; i++) { // both are by name
-		const struct node_info *node = store_host(store, i);
-		while (k < p->n && strcmp(p->hosts[k].name, node->name) < 0)
-			k++;
-		const bool is_known = k < p->n && strcmp(p->hosts[k].name, node->name) == 0;
-		follow(p, node, is_known ? &p->hosts[k] : NULL, is_known ? &p->due[k * PATH_FAMILIES] : NULL, &hosts[i],
-		       &due[i * PATH_FAMILIES], &n_new);
-		p->n_due += hosts[i].is_due;
-		p->n_often += hosts[i].paths[PATH_IP4].is_often + hosts[i].paths[PATH_IP6].is_often;
-	}
-	memory_free(p->hosts);
-	memory_free(p->due);
-	p->hosts = hosts;
-	p->due = due;
-	p->n = n;
-	p->cursor = 0;
-	return 0;
+	return code;
 }
 
 // ---- states ----
-
-static void report(struct path_probes *p, struct probed_host *h)
-{
-	p->n_due += !h->is_due;
-	h->is_due = true;
-}
 
 // is_clear: the leader need not wait any more.
 static void set_state(struct path_probes *p, struct probed_host *h, struct path *x, enum path_state state,
@@ -167,7 +207,8 @@ static uint32_t steps_to_next(const struct path_probes *p, const struct path *x)
 		return 1;
 	if (x->is_often)
 		return at_least(PATH_PROBES_USED_US / PATH_PROBES_STEP_US, p->n_often / PER_STEP);
-	const uint32_t n_steps = at_least(PATH_PROBES_USED_US / PATH_PROBES_STEP_US, p->n * PATH_FAMILIES / IDLE_PER_STEP);
+	const uint32_t n_steps =
+		at_least(PATH_PROBES_USED_US / PATH_PROBES_STEP_US, p->hosts.n * PATH_FAMILIES / IDLE_PER_STEP);
 	return n_steps < longest ? n_steps : longest;
 }
 
@@ -201,14 +242,14 @@ static void note_loss(struct path_probes *p, struct probed_host *h, struct path 
 
 uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max)
 {
-	const uint32_t n_paths = p->n * PATH_FAMILIES;
+	const uint32_t n_paths = p->hosts.n * PATH_FAMILIES;
 	const uint32_t step = p->step = step_of(now);
 	bool has_room = true; // for those that are not urgent
 	uint32_t n = 0;
 	for (uint32_t i = 0, at = p->cursor; i < n_paths; i++, at = at + 1 < n_paths ? at + 1 : 0) {
 		if (__builtin_expect(p->due[at] > step, 1))
 			continue;
-		struct probed_host *h = &p->hosts[at / PATH_FAMILIES];
+		struct probed_host *h = host_at(p, at / PATH_FAMILIES);
 		struct path *x = &h->paths[at % PATH_FAMILIES];
 		if (x->awaits)
 			note_loss(p, h, x);
@@ -232,9 +273,9 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 {
 	const uint32_t number = answer->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
 	const uint32_t kind = answer->cookie >> COOKIE_KIND_SHIFT;
-	if (number >= p->n * PATH_FAMILIES || kind >= KINDS)
+	if (number >= p->hosts.n * PATH_FAMILIES || kind >= KINDS)
 		return;
-	struct probed_host *h = &p->hosts[number / PATH_FAMILIES];
+	struct probed_host *h = host_at(p, number / PATH_FAMILIES);
 	struct path *x = &h->paths[number % PATH_FAMILIES];
 	if (is_none(&answer->addr) && answer->stamp_us == x->sent_us) { // not sent: the mux knows no more than that
 		x->awaits = false;
@@ -270,17 +311,9 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 
 void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now)
 {
-	uint32_t begin = 0;
-	for (uint32_t end = p->n; begin < end;) {
-		const uint32_t middle = begin + (end - begin) / 2;
-		if (strcmp(p->hosts[middle].name, host) < 0)
-			begin = middle + 1;
-		else
-			end = middle;
-	}
-	if (begin == p->n || strcmp(p->hosts[begin].name, host) != 0)
+	struct probed_host *h = lookup_host(p, host);
+	if (h == NULL)
 		return;
-	struct probed_host *h = &p->hosts[begin];
 	bool is_asked = false;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
 		struct path *x = &h->paths[i];
@@ -292,7 +325,7 @@ void path_probes_ask(struct path_probes *p, const char *host, struct mono_time n
 		x->is_asked = true;
 		x->awaits = false;
 		x->n_lost = 0;
-		p->due[begin * PATH_FAMILIES + i] = step_of(now);
+		due_of(p, h)[i] = step_of(now);
 	}
 	if (!is_asked)
 		report(p, h); // that nothing can be said
@@ -310,16 +343,16 @@ static struct host_path path_of(const struct probed_host *h)
 
 void path_probes_report_all(struct path_probes *p)
 {
-	for (uint32_t i = 0; i < p->n; i++)
-		if ((p->hosts[i].paths[PATH_IP4].state | p->hosts[i].paths[PATH_IP6].state) != PATH_UNKNOWN)
-			report(p, &p->hosts[i]);
+	for (uint32_t i = 0; i < p->hosts.n; i++)
+		if ((host_at(p, i)->paths[PATH_IP4].state | host_at(p, i)->paths[PATH_IP6].state) != PATH_UNKNOWN)
+			report(p, host_at(p, i));
 }
 
 bool path_probes_next_report(struct path_probes *p, struct host_path *ret_path)
 {
-	for (uint32_t i = 0; p->n_due > 0 && i < p->n; i++) {
-		p->report_cursor = p->report_cursor + 1 < p->n ? p->report_cursor + 1 : 0;
-		struct probed_host *h = &p->hosts[p->report_cursor];
+	for (uint32_t i = 0; p->n_due > 0 && i < p->hosts.n; i++) {
+		p->report_cursor = p->report_cursor + 1 < p->hosts.n ? p->report_cursor + 1 : 0;
+		struct probed_host *h = host_at(p, p->report_cursor);
 		if (!h->is_due || h->paths[PATH_IP4].is_asked || h->paths[PATH_IP6].is_asked)
 			continue;
 		h->is_due = false;
@@ -344,19 +377,27 @@ static enum path_state worse_of(const struct host_path *path)
 	return rank_of(path->ip4) > rank_of(path->ip6) ? path->ip4 : path->ip6;
 }
 
+// Of equals the first by name.
+static bool is_listed_before(const struct host_path *a, const struct host_path *b)
+{
+	const uint32_t rank = rank_of(worse_of(a));
+	const uint32_t other = rank_of(worse_of(b));
+	return rank != other ? rank > other : strcmp(a->host, b->host) < 0;
+}
+
 uint32_t path_probes_list(const struct path_probes *p, uint32_t ret_n_in[PATH_STATES], struct host_path *ret_worst,
                           uint32_t max)
 {
 	uint32_t n = 0;
 	memset(ret_n_in, 0, PATH_STATES * sizeof *ret_n_in);
-	for (uint32_t i = 0; i < p->n; i++) {
-		const struct host_path path = path_of(&p->hosts[i]);
+	for (uint32_t i = 0; i < p->hosts.n; i++) {
+		const struct host_path path = path_of(host_at(p, i));
 		const enum path_state state = worse_of(&path);
 		ret_n_in[state]++;
 		if (rank_of(state) <= rank_of(PATH_REACHED))
 			continue;
-		uint32_t at = n < max ? n++ : max; // of equals the first by name
-		while (at > 0 && rank_of(worse_of(&ret_worst[at - 1])) < rank_of(state)) {
+		uint32_t at = n < max ? n++ : max;
+		while (at > 0 && is_listed_before(&path, &ret_worst[at - 1])) {
 			if (at < max)
 				ret_worst[at] = ret_worst[at - 1];
 			at--;

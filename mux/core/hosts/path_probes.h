@@ -23,6 +23,7 @@
 #include "common/model/objects/host_path.h"
 #include "common/model/objects/store.h"
 #include "mux/core/hosts/path_notes.h"
+#include "mux/core/tables/tables_change.h"
 
 #define PATH_PROBES_STEP_US 100000u
 #define PATH_PROBES_USED_US 1000000u
@@ -64,8 +65,8 @@ struct path_probes_counters {
 
 struct path_probes {
 	bool has_family[PATH_FAMILIES]; // whether the mux has an address of it
-	uint32_t n;
-	struct probed_host *hosts; // by name
+	struct keyed_array hosts; // struct probed_host
+	uint32_t due_capacity; // in hosts
 	uint32_t *due; // of path i of host k, at k * PATH_FAMILIES + i: the step in which it is looked at; PATH_NEVER
 	uint32_t cursor; // the path whose turn it is
 	uint32_t n_due; // hosts to be reported
@@ -80,8 +81,11 @@ struct path_probes {
 void path_probes_init(struct path_probes *p, bool has_ip4, bool has_ip6, struct mono_time now);
 void path_probes_fini(struct path_probes *p);
 
-// Follows the hosts of the store; what is known of those that stay is kept. ERR_NO_MEMORY: all is as it was.
+// Follows the hosts of the store; what is known of those that stay is kept. ERR_NO_MEMORY: some hosts are missing.
 NODISCARD int path_probes_update(struct path_probes *p, const struct store *store);
+
+// The same for the hosts of one change.
+NODISCARD int path_probes_change(struct path_probes *p, const struct store *store, const struct tables_change *change);
 
 // The probes that are due, up to `max`; returns how many. Stamps are of `now`, which rises from step to step.
 uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max);

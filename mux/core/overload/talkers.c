@@ -13,8 +13,9 @@ void talkers_note(struct talkers *t, const struct vip_counts *vips, const struct
 {
 	const uint32_t at = t->n_notes++;
 	t->times[at % TALKER_NOTES] = now;
-	for (uint32_t i = 0; i < slots->n_sorted; i++) {
-		const uint32_t slot = slots->sorted[i];
+	for (uint32_t slot = 0; slot < slots->n_high; slot++) {
+		if (!slots->slots[slot].is_used)
+			continue;
 		const struct vip_sums sums = vip_counts_sum(vips, slot);
 		t->items[slot].notes[at % TALKER_NOTES] = note_of(&sums);
 		t->items[slot].refused[at % 2] = sums.refused;
@@ -79,7 +80,9 @@ static bool is_before(const struct vip_load *a, const struct vip_load *b, enum t
 {
 	if (order == TALKERS_BY_EXCESS && a->over_share_pps != b->over_share_pps)
 		return a->over_share_pps > b->over_share_pps;
-	return a->offered_pps != b->offered_pps ? a->offered_pps > b->offered_pps : a->long_pps > b->long_pps;
+	if (a->offered_pps != b->offered_pps)
+		return a->offered_pps > b->offered_pps;
+	return a->long_pps != b->long_pps ? a->long_pps > b->long_pps : ip_addr_compare(&a->vip, &b->vip) < 0;
 }
 
 uint32_t talkers_list(const struct talkers *t, const struct vip_counts *vips, const struct vip_slots *slots,
@@ -91,11 +94,13 @@ uint32_t talkers_list(const struct talkers *t, const struct vip_counts *vips, co
 	const struct base recent = short_base(t, now);
 	const struct base old = base_of(t, t->n_notes <= TALKER_NOTES ? 0 : t->n_notes - TALKER_NOTES, now);
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < slots->n_sorted; i++) {
-		const uint32_t slot = slots->sorted[i];
+	for (uint32_t slot = 0; slot < slots->n_high; slot++) {
+		if (!slots->slots[slot].is_used)
+			continue;
 		struct vip_load load = load_of(t, vips, slot, &recent, &old);
 		if (load.long_pps == 0 && load.offered_pps == 0)
 			continue;
+		load.vip = slots->slots[slot].vip;
 		if (n == max && !is_before(&load, &ret_loads[n - 1], order))
 			continue;
 		uint32_t at = n < max ? n++ : n - 1;
@@ -103,7 +108,6 @@ uint32_t talkers_list(const struct talkers *t, const struct vip_counts *vips, co
 			ret_loads[at] = ret_loads[at - 1];
 			ret_slots[at] = ret_slots[at - 1];
 		}
-		load.vip = slots->slots[slot].vip;
 		ret_loads[at] = load;
 		ret_slots[at] = slot;
 	}

@@ -21,6 +21,12 @@ static inline struct addr_ref family_find_handle(const struct addr_handles *hand
 	return handles == NULL ? ADDR_REF_NONE : addr_handles_lookup(handles, addr);
 }
 
+// As family_give_handle, on any thread: an IPv6 address without a handle is 0.
+static inline struct addr_ref family_lookup(const struct addr_handles *handles, const struct ip_addr *addr)
+{
+	return ip_addr_is_v4(addr) ? addr_ref_of_ip4(ip_addr_to_v4(addr)) : family_find_handle(handles, addr->bytes);
+}
+
 // Of an address in a signed message. 0: not known here. What looks like a handle is none when it comes as an address.
 static inline struct addr_ref family_find_ref(const struct addr_handles *handles, const struct pin_addr *addr)
 {

@@ -1,8 +1,8 @@
 // Who may send pins: the addresses of the configuration's hosts, each with a number that stays the same while it exists, under which a
 // worker keeps the last stamp that it took from it (struct pin_stamps).
 //
-// Open addressing, at most half full. A slot may go from a host that is gone to a new one, whose stamps then begin anew.
-// Memory: 16 to 32 bytes a host; stamps 320 KB a worker. Threads: made on the control thread; read by any worker.
+// A slot may go from a host that is gone to a new one, whose stamps then begin anew.
+// Memory: 20 KB, and some 24 bytes an address; stamps 320 KB a worker. Threads: changed while no worker reads them; read by any worker.
 #pragma once
 
 #include <stdbool.h>
@@ -13,18 +13,21 @@
 #include "common/model/limits.h"
 #include "common/model/objects/store.h"
 #include "common/packet/addr_handles.h"
+#include "mux/core/tables/tables_change.h"
 
 #define PIN_SENDER_NONE UINT32_MAX
 #define PIN_SENDERS_MAX (2 * LIMIT_HOSTS) // a host may have an address of each family
 
 struct pin_sender {
-	struct addr_ref addr; // 0: free
+	struct addr_ref addr;
 	uint32_t slot; // below PIN_SENDERS_MAX
+	uint32_t n_hosts; // that have this address
 };
 
 struct pin_senders {
-	uint32_t mask;
-	struct pin_sender *items;
+	struct keyed_array items; // struct pin_sender
+	uint32_t cursor; // where the search for a free slot begins
+	bool is_taken[PIN_SENDERS_MAX];
 };
 
 // Of a worker: the last stamp of each slot, and whose it was.
@@ -40,6 +43,10 @@ struct pin_stamps {
 NODISCARD int pin_senders_create(const struct store *store, struct addr_handles *handles,
                                  const struct pin_senders *before, struct pin_senders **ret_senders);
 void pin_senders_destroy(struct pin_senders *s); // NULL is fine
+
+// The same in place, for the hosts of a change. After a failure they are good for pin_senders_destroy only.
+NODISCARD int pin_senders_update(struct pin_senders *s, const struct tables_change *change,
+                                 struct addr_handles *handles, const struct pin_senders *before);
 
 // The slot of a sender; PIN_SENDER_NONE when it is no host.
 uint32_t pin_senders_lookup(const struct pin_senders *s, struct addr_ref addr);

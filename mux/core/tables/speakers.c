@@ -1,71 +1,128 @@
 #include "mux/core/tables/speakers.h"
 
-#include <stdlib.h>
+struct via_owner {
+	struct ip_addr via;
+	struct ip_addr dip;
+};
 
-#include "common/base/memory.h"
-#include "common/base/sorted.h"
+struct host_address {
+	struct ip_addr addr;
+	struct speaker speaker;
+};
 
-static void add_other(struct speakers *s, const struct ip_addr *addr, struct speaker speaker)
+struct revoked_host {
+	uint64_t id;
+};
+
+static int insert_dip(struct speakers *s, const struct table_dip *dip)
 {
-	speaker.addr = *addr;
-	if (!ip_addr_is_unspecified(addr))
-		s->items[s->n_dips + s->n_others++] = speaker;
+	const bool has_via = !ip_addr_is_unspecified(&dip->via);
+	if (dip->host_id == 0)
+		return 0;
+	struct speaker *speaker = keyed_array_put(&s->dips, &dip->dip);
+	struct via_owner *owner = has_via ? keyed_array_put(&s->vias, &dip->via) : NULL;
+	if (speaker == NULL || (has_via && owner == NULL))
+		return ERR_NO_MEMORY;
+	speaker->way = has_via ? dip->via : dip->dip;
+	speaker->host_id = dip->host_id;
+	if (has_via)
+		owner->dip = dip->dip;
+	return 0;
+}
+
+static void remove_dip(struct speakers *s, const struct table_dip *dip)
+{
+	const struct speaker *old = keyed_array_lookup(&s->dips, &dip->dip);
+	if (old == NULL)
+		return;
+	if (!ip_addr_equal(&old->way, &old->dip))
+		keyed_array_remove(&s->vias, &old->way);
+	keyed_array_remove(&s->dips, &dip->dip);
+}
+
+static int insert_host(struct speakers *s, const char *name, struct table_host host)
+{
+	const uint64_t id = cluster_keys_host_id(name);
+	for (uint32_t i = 0; i < 2; i++) {
+		if (ip_addr_is_unspecified(&host.addrs[i]))
+			continue;
+		struct host_address *address = keyed_array_put(&s->hosts, &host.addrs[i]);
+		if (address == NULL)
+			return ERR_NO_MEMORY;
+		address->speaker.host_id = id;
+	}
+	return host.is_revoked && keyed_array_put(&s->revoked, &id) == NULL ? ERR_NO_MEMORY : 0;
+}
+
+static void remove_host(struct speakers *s, const struct changed_host *host)
+{
+	const uint64_t id = cluster_keys_host_id(host->name);
+	keyed_array_remove(&s->hosts, &host->before.addrs[0]);
+	keyed_array_remove(&s->hosts, &host->before.addrs[1]);
+	keyed_array_remove(&s->revoked, &id);
 }
 
 int speakers_create(const struct store *store, struct speakers *ret_speakers)
 {
-	struct speakers s = { .is_filled = cluster_keys_have_node_keys(&store->keys) };
-	uint32_t n_vias = 0;
-	*ret_speakers = (struct speakers){ 0 };
-	if (!s.is_filled)
-		return 0;
-	for (uint32_t i = 0; i < store->dips.n; i++)
-		n_vias += dip_info_has_via(store_dip(store, i));
-	bool has_revoked = false;
-	for (uint32_t i = 0; i < store->hosts.n; i++)
-		has_revoked |= store_host(store, i)->is_revoked;
-	s.items = memory_array(store->dips.n + n_vias + 2 * (size_t)store->hosts.n, sizeof *s.items);
-	if (s.items == NULL)
-		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < store->dips.n; i++) {
-		const struct dip_info *dip = store_dip(store, i);
-		if (has_revoked && store_host_is_revoked(store, dip->host))
-			continue;
-		s.items[s.n_dips++] = (struct speaker){ .addr = dip->dip,
-			                                    .dip = dip->dip,
-			                                    .way = dip_info_has_via(dip) ? dip->via : dip->dip,
-			                                    .host_id = cluster_keys_host_id(dip->host) };
+	struct speakers s = { .is_filled = cluster_keys_have_node_keys(&store->keys),
+		                  .dips = KEYED_ARRAY(struct speaker, dip),
+		                  .vias = KEYED_ARRAY(struct via_owner, via),
+		                  .hosts = KEYED_ARRAY(struct host_address, addr),
+		                  .revoked = KEYED_ARRAY(struct revoked_host, id) };
+	int code = 0;
+	for (uint32_t i = 0; s.is_filled && code == 0 && i < store->dips.n; i++) {
+		const struct table_dip dip = table_dip_of(store_dip(store, i));
+		code = insert_dip(&s, &dip);
 	}
-	for (uint32_t i = 0; i < s.n_dips; i++)
-		if (!ip_addr_equal(&s.items[i].way, &s.items[i].dip))
-			add_other(&s, &s.items[i].way, s.items[i]);
-	for (uint32_t i = 0; i < store->hosts.n; i++) {
-		const struct node_info *host = store_host(store, i);
-		if (host->is_revoked)
-			continue;
-		const struct speaker own = { .host_id = cluster_keys_host_id(host->name) };
-		add_other(&s, &host->addr, own);
-		add_other(&s, &host->addr6, own);
-	}
-	qsort(s.items + s.n_dips, s.n_others, sizeof *s.items, ip_addr_compare_items);
+	for (uint32_t i = 0; s.is_filled && code == 0 && i < store->hosts.n; i++)
+		code = insert_host(&s, store_host(store, i)->name, table_host_of(store_host(store, i)));
+	if (code != 0)
+		speakers_fini(&s);
 	*ret_speakers = s;
-	return 0;
+	return code;
 }
 
 void speakers_fini(struct speakers *s)
 {
-	memory_free(s->items);
-	*s = (struct speakers){ 0 };
+	keyed_array_fini(&s->dips);
+	keyed_array_fini(&s->vias);
+	keyed_array_fini(&s->hosts);
+	keyed_array_fini(&s->revoked);
+}
+
+// All removals come first, since an address can pass from one owner to another in one update.
+int speakers_update(struct speakers *s, const struct store *store, const struct tables_change *change)
+{
+	int code = 0;
+	if (s->is_filled != cluster_keys_have_node_keys(&store->keys)) {
+		speakers_fini(s);
+		return speakers_create(store, s);
+	}
+	if (!s->is_filled)
+		return 0;
+	for (uint32_t i = 0; i < change->dips.n; i++)
+		remove_dip(s, keyed_array_at(&change->dips, i));
+	for (uint32_t i = 0; i < change->hosts.n; i++)
+		remove_host(s, keyed_array_at(&change->hosts, i));
+	for (uint32_t i = 0; code == 0 && i < change->dips.n; i++)
+		code = insert_dip(s, keyed_array_at(&change->dips, i));
+	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
+		const struct changed_host *host = keyed_array_at(&change->hosts, i);
+		code = insert_host(s, host->name, host->after);
+	}
+	return code;
 }
 
 const struct speaker *speakers_lookup(const struct speakers *s, const struct pin_addr *addr)
 {
-	if (s->items == NULL)
-		return NULL;
-	const struct speaker *found = sorted_lookup(addr, s->items, s->n_dips, sizeof *s->items, ip_addr_compare_items);
-	if (found != NULL || s->n_others == 0)
-		return found;
-	return sorted_lookup(addr, s->items + s->n_dips, s->n_others, sizeof *s->items, ip_addr_compare_items);
+	const struct speaker *of_dip = keyed_array_lookup(&s->dips, addr);
+	const struct via_owner *owner = of_dip == NULL ? keyed_array_lookup(&s->vias, addr) : NULL;
+	if (owner != NULL)
+		of_dip = keyed_array_lookup(&s->dips, &owner->dip);
+	if (of_dip != NULL && keyed_array_lookup(&s->revoked, &of_dip->host_id) == NULL)
+		return of_dip;
+	const struct host_address *own = keyed_array_lookup(&s->hosts, addr);
+	return own != NULL ? &own->speaker : NULL;
 }
 
 bool speakers_find_key(const struct speakers *s, const struct cluster_key *key, const struct pin_addr *addr,

@@ -1,15 +1,13 @@
 // Which host may speak for an address: for its own addresses, its DIPs and their vias. The table is empty unless hosts have keys of
 // their own (common/model/cluster_keys.h).
 //
-// Sorted arrays; a lookup is a binary search, which signed messages can afford. Memory: 56 bytes an address. It is made anew when a
-// DIP or a host changes. Threads: made on the control thread; read by any worker.
+// Memory: some 50 bytes an address. Threads: changed while no worker reads it (tables_pair.h); read by any worker.
 #pragma once
 
-#include "common/model/objects/store.h"
 #include "common/packet/signed/pin.h"
+#include "mux/core/tables/tables_change.h"
 
 struct speaker {
-	struct ip_addr addr;
 	struct ip_addr dip; // whose address or via this is; unspecified: it is the host's own
 	struct ip_addr way; // to that DIP: its via, or the DIP itself
 	uint64_t host_id;
@@ -17,14 +15,18 @@ struct speaker {
 
 struct speakers {
 	bool is_filled;
-	uint32_t n_dips;
-	uint32_t n_others;
-	struct speaker *items; // the DIPs, then the others
+	struct keyed_array dips; // struct speaker
+	struct keyed_array vias;
+	struct keyed_array hosts; // by address
+	struct keyed_array revoked; // hosts, by id: their DIPs stay in the table, and lookups pass over them
 };
 
 // ERR_NO_MEMORY.
 NODISCARD int speakers_create(const struct store *store, struct speakers *ret_speakers);
 void speakers_fini(struct speakers *s);
+
+// `store`: as it is after the change. ERR_NO_MEMORY: the table is good for speakers_fini only.
+NODISCARD int speakers_update(struct speakers *s, const struct store *store, const struct tables_change *change);
 
 // NULL: it is no address of a host.
 const struct speaker *speakers_lookup(const struct speakers *s, const struct pin_addr *addr);

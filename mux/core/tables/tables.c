@@ -3,45 +3,23 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/base/sorted.h"
 #include "common/packet/address_nat.h"
 #include "mux/core/tables/family.h"
 #include "mux/core/tables/vip_lines.h"
 
-// The order of the store: by VIP, then by protocol and port.
-static int compare_to_endpoint(const struct endpoint_table *e, const struct ip_addr *vip, const struct endpoint *config)
+const struct vip_entry *mux_tables_lookup_vip(const struct mux_tables *t, const struct ip_addr *vip)
 {
-	int order = ip_addr_compare(&e->vip, vip);
-	if (order != 0)
-		return order;
-	if (e->protocol != config->protocol)
-		return e->protocol < config->protocol ? -1 : 1;
-	return e->port < config->port ? -1 : e->port > config->port;
+	return t != NULL ? vip_lookup_key(t, vip_own_key(family_lookup(t->handles, vip))) : NULL;
 }
 
-static int compare_vip(const void *vip, const void *endpoint)
+// Both go through the same order, so that `rest` loses what lies before this endpoint.
+static struct endpoint_table *find_before(struct vip_endpoints *rest, const struct endpoint *config)
 {
-	return ip_addr_compare(vip, &(*(struct endpoint_table *const *)endpoint)->vip);
-}
-
-// Where the endpoints of a VIP begin, or would.
-static uint32_t find_vip(const struct mux_tables *t, const struct ip_addr *vip)
-{
-	bool found;
-	return sorted_find(vip, t->endpoints, t->n_endpoints, sizeof *t->endpoints, compare_vip, &found);
-}
-
-// Both go through the same order, so that a cursor finds what was there before.
-static struct endpoint_table *find_before(const struct mux_tables *before, uint32_t *cursor, const struct ip_addr *vip,
-                                          const struct endpoint *config)
-{
-	while (before != NULL && *cursor < before->n_endpoints) {
-		int order = compare_to_endpoint(before->endpoints[*cursor], vip, config);
-		if (order == 0)
-			return before->endpoints[*cursor];
-		if (order > 0)
-			return NULL;
-		(*cursor)++;
+	for (; rest->n > 0; rest->n--, rest->items++) {
+		struct endpoint_table *e = rest->items[0];
+		const int order = e->protocol != config->protocol ? e->protocol - config->protocol : e->port - config->port;
+		if (order >= 0)
+			return order == 0 ? e : NULL;
 	}
 	return NULL;
 }
@@ -59,44 +37,52 @@ static struct endpoint_table *share_or_create(struct mux_tables *t, struct endpo
 	return endpoint_table_create(from);
 }
 
-static int insert_endpoint(struct mux_tables *t, uint32_t at, struct endpoint_table *e)
+static int reserve_endpoints(struct mux_tables *t, uint32_t slot, uint32_t n)
 {
-	struct endpoint_table **endpoints =
-		memory_grow(t->endpoints, t->n_endpoints, &t->endpoints_capacity, sizeof *endpoints);
-	if (endpoints == NULL)
-		return ERR_NO_MEMORY;
-	t->endpoints = endpoints;
-	memmove(endpoints + at + 1, endpoints + at, (t->n_endpoints - at) * sizeof *endpoints);
-	endpoints[at] = e;
-	t->n_endpoints++;
-	return 0;
+	while (slot >= t->n_slots) {
+		const uint32_t n_before = t->n_slots;
+		struct vip_endpoints *endpoints = memory_grow(t->endpoints, n_before, &t->n_slots, sizeof *endpoints);
+		if (endpoints == NULL)
+			return ERR_NO_MEMORY;
+		memset(endpoints + n_before, 0, (t->n_slots - n_before) * sizeof *endpoints);
+		t->endpoints = endpoints;
+	}
+	t->endpoints[slot].items = memory_array(n, sizeof(struct endpoint_table *));
+	return t->endpoints[slot].items == NULL ? ERR_NO_MEMORY : 0;
+}
+
+static void free_endpoints(struct vip_endpoints *endpoints)
+{
+	for (uint32_t i = 0; i < endpoints->n; i++)
+		endpoint_table_unref(endpoints->items[i]);
+	memory_free(endpoints->items);
+	*endpoints = (struct vip_endpoints){ 0 };
 }
 
 // What all endpoints come to; `by`: 1 or -1.
 static void count_endpoint(struct mux_tables *t, const struct endpoint_table *e, int by)
 {
+	t->n_endpoints += (uint32_t)by;
 	t->n_with_history += e->n_flagged > 0 ? (uint32_t)by : 0;
 	t->n_flagged += (uint64_t)((int64_t)e->n_flagged * by);
 	t->n_apart += e->is_apart && ip_addr_is_v4(&e->vip) ? (uint32_t)by : 0;
 }
 
 static struct endpoint_table *add_endpoint(struct mux_tables *t, const struct mux_tables_sources *from,
-                                           const struct vip_config *vip, uint32_t i, uint32_t at, uint32_t *cursor)
+                                           const struct vip_config *vip, struct vip_endpoints *endpoints,
+                                           struct vip_endpoints *before)
 {
-	const struct endpoint *config = &vip->endpoints[i];
+	const struct endpoint *config = &vip->endpoints[endpoints->n];
 	struct endpoint_source source = {
 		.vip = &vip->vip, .config = config, .own_addr = from->own_addr, .handles = from->handles, .vias = &t->vias
 	};
 	source.vip_history = store_lookup_history(from->store, &vip->vip);
 	source.history = vip_history_lookup(source.vip_history, config->protocol, config->port);
-	struct endpoint_table *old = find_before(from->before, cursor, &vip->vip, config);
+	struct endpoint_table *old = find_before(before, config);
 	struct endpoint_table *e = share_or_create(t, old, &source);
 	if (e == NULL)
 		return NULL;
-	if (insert_endpoint(t, at, e) != 0) {
-		endpoint_table_unref(e);
-		return NULL;
-	}
+	endpoints->items[endpoints->n++] = e;
 	count_endpoint(t, e, 1);
 	return e;
 }
@@ -160,15 +146,17 @@ static void count_vm(struct mux_tables *t, const struct vip_entry *own, int by)
 	t->lengths |= (unsigned __int128)(t->n_of_length[bits] > 0) << bits;
 }
 
-// `at`: where its endpoints are to be; `cursor`: from where on those before are looked for.
 static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, const struct vip_config *vip,
-                   uint32_t slot, uint32_t at, uint32_t *cursor)
+                   uint32_t slot)
 {
+	const struct vip_entry *old = mux_tables_lookup_vip(from->before, &vip->vip);
+	struct vip_endpoints before = old != NULL ? from->before->endpoints[old->slot] : (struct vip_endpoints){ 0 };
 	struct addr_ref addr = family_give_handle(from->handles, &vip->vip);
 	const struct addr_ref vm = vip_config_has_vm(vip) ? family_give_handle(from->handles, &vip->vm.dip) : ADDR_REF_NONE;
 	uint32_t n_ranges = count_ranges(vip);
 	if (addr_ref_is_none(addr) || (vip_config_has_vm(vip) && addr_ref_is_none(vm)) ||
-	    vip_lines_reserve(t, t->n_entries + 1 + vip->n_endpoints - n_ranges) != 0)
+	    vip_lines_reserve(t, t->n_entries + 1 + vip->n_endpoints - n_ranges) != 0 ||
+	    reserve_endpoints(t, slot, vip->n_endpoints) != 0)
 		return ERR_NO_MEMORY;
 	struct vip_range *range = n_ranges > 0 ? memory_array(n_ranges, sizeof *range) : NULL;
 	if (n_ranges > 0 && range == NULL)
@@ -186,7 +174,7 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 	vip_lines_insert(t, &entry);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *config = &vip->endpoints[i];
-		struct endpoint_table *e = add_endpoint(t, from, vip, i, at + i, cursor);
+		struct endpoint_table *e = add_endpoint(t, from, vip, &t->endpoints[slot], &before);
 		if (e == NULL)
 			return ERR_NO_MEMORY;
 		entry.owners = e->owners;
@@ -208,7 +196,7 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 	return 0;
 }
 
-static void remove_endpoint(struct mux_tables *t, struct endpoint_table *e, struct addr_ref handle)
+static void remove_endpoint(struct mux_tables *t, const struct endpoint_table *e, struct addr_ref handle)
 {
 	const be16 port = be16_from(e->port);
 	if (vip_lookup_range(t, handle, vip_key(handle, port, e->protocol)) != NULL) {
@@ -219,30 +207,25 @@ static void remove_endpoint(struct mux_tables *t, struct endpoint_table *e, stru
 		vip_lines_remove(t, key);
 	}
 	count_endpoint(t, e, -1);
-	endpoint_table_unref(e);
 }
 
-// Returns where its endpoints were.
-static uint32_t remove_vip(struct mux_tables *t, const struct ip_addr *vip, struct addr_ref handle)
+static void remove_vip(struct mux_tables *t, const struct ip_addr *vip)
 {
+	const struct addr_ref handle = family_lookup(t->handles, vip);
 	const struct vip_entry *own = vip_lookup_key(t, vip_own_key(handle));
-	const uint32_t at = find_vip(t, vip);
-	uint32_t end = at;
 	if (own == NULL)
-		return at;
+		return;
 	struct vip_range *ranges = own->ranges; // entries move when others are removed
-	vip_policies_remove_vip(t->vip_policies, handle, own->slot);
+	struct vip_endpoints *endpoints = &t->endpoints[own->slot];
+	vip_policies_remove_vip(t->vip_policies, handle, own->slot, endpoints);
 	count_vm(t, own, -1);
-	while (end < t->n_endpoints && ip_addr_equal(&t->endpoints[end]->vip, vip))
-		remove_endpoint(t, t->endpoints[end++], handle);
+	for (uint32_t i = 0; i < endpoints->n; i++)
+		remove_endpoint(t, endpoints->items[i], handle);
 	vip_lines_remove(t, vip_own_key(handle));
 	if (ranges != NULL)
 		t->n_with_ranges[vip_range_bin(handle)]--;
 	memory_free(ranges);
-	if (end > at) // without any endpoint there is no array
-		memmove(t->endpoints + at, t->endpoints + end, (t->n_endpoints - end) * sizeof *t->endpoints);
-	t->n_endpoints -= end - at;
-	return at;
+	free_endpoints(endpoints);
 }
 
 // ---- all of them ----
@@ -251,12 +234,11 @@ static int add_all_vips(struct mux_tables *t, const struct mux_tables_sources *f
 {
 	const struct store *store = from->store;
 	uint32_t n_entries = store->vips.n;
-	uint32_t cursor = 0;
 	for (uint32_t i = 0; i < store->vips.n; i++)
 		n_entries += store_vip(store, i)->n_endpoints;
 	int code = vip_lines_reserve(t, n_entries);
 	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++)
-		code = add_vip(t, from, store_vip(store, i), vip_slots_of(from->slots, i), t->n_endpoints, &cursor);
+		code = add_vip(t, from, store_vip(store, i), vip_slots_of(from->slots, store, i));
 	return code;
 }
 
@@ -304,44 +286,41 @@ int mux_tables_create(const struct mux_tables_sources *from, struct mux_tables *
 
 // ---- changing ----
 
-static int replace_pin_senders(struct mux_tables *t, const struct mux_tables_sources *from)
-{
-	struct pin_senders *senders;
-	int code = pin_senders_create(from->store, from->handles, from->before->pin_senders, &senders);
-	if (code != 0)
-		return code;
-	pin_senders_destroy(t->pin_senders);
-	t->pin_senders = senders;
-	return 0;
-}
-
-static int update_vip(struct mux_tables *t, const struct mux_tables_sources *from, const struct ip_addr *addr)
+static int add_if_present(struct mux_tables *t, const struct mux_tables_sources *from, const struct ip_addr *addr)
 {
 	const struct vip_config *vip = store_lookup_vip(from->store, addr);
-	const struct addr_ref handle = family_give_handle(from->handles, addr);
-	uint32_t cursor = find_vip(from->before, addr);
-	const uint32_t at = remove_vip(t, addr, handle);
 	if (vip == NULL)
 		return 0;
 	const uint32_t slot = vip_slots_lookup(from->slots, addr);
-	int code = add_vip(t, from, vip, slot, at, &cursor);
-	return code != 0
-	           ? code
-	           : vip_policies_put_vip(t->vip_policies, from->store, vip, handle, slot, from->before->vip_policies);
+	int code = add_vip(t, from, vip, slot);
+	if (code != 0)
+		return code;
+	return vip_policies_put_vip(t->vip_policies, from->store, vip, family_lookup(t->handles, addr), slot,
+	                            from->before->vip_policies);
 }
 
 int mux_tables_update(struct mux_tables *t, const struct mux_tables_sources *from, const struct tables_change *change)
 {
-	int code = change->has_hosts ? replace_pin_senders(t, from) : 0;
-	if (code == 0 && (change->has_hosts || change->has_dips ||
-	                  t->speakers.is_filled != cluster_keys_have_node_keys(&from->store->keys))) {
-		speakers_fini(&t->speakers);
-		code = speakers_create(from->store, &t->speakers);
-	}
+	const struct table_dip *dips = change->dips.items;
+	int code = pin_senders_update(t->pin_senders, change, from->handles, from->before->pin_senders);
+	if (code == 0)
+		code = speakers_update(&t->speakers, from->store, change);
+	for (uint32_t i = 0; code == 0 && i < change->dips.n; i++)
+		code = vias_set(&t->vias, from->handles, &dips[i].dip, &dips[i].via);
 	t->keys = from->store->keys;
 	t->n_rebuilt = 0;
+	for (uint32_t i = 0; i < change->n_vips; i++) // first, since a slot can pass from one VIP to another
+		remove_vip(t, &change->vips[i]);
 	for (uint32_t i = 0; code == 0 && i < change->n_vips; i++)
-		code = update_vip(t, from, &change->vips[i]);
+		code = add_if_present(t, from, &change->vips[i]);
+	set_overhead(t);
+	return code;
+}
+
+int mux_tables_renew_vip(struct mux_tables *t, const struct mux_tables_sources *from, const struct ip_addr *vip)
+{
+	remove_vip(t, vip);
+	const int code = add_if_present(t, from, vip);
 	set_overhead(t);
 	return code;
 }
@@ -350,8 +329,8 @@ void mux_tables_destroy(struct mux_tables *t)
 {
 	if (t == NULL)
 		return;
-	for (uint32_t i = 0; i < t->n_endpoints; i++)
-		endpoint_table_unref(t->endpoints[i]);
+	for (uint32_t i = 0; i < t->n_slots; i++)
+		free_endpoints(&t->endpoints[i]);
 	for (uint32_t i = 0; t->lines != NULL && i < (t->line_mask + 1) * VIP_LINE_ENTRIES; i++) {
 		const struct vip_entry *e = &t->lines[i / VIP_LINE_ENTRIES].entries[i % VIP_LINE_ENTRIES];
 		if (e->key == vip_own_key((struct addr_ref){ (uint32_t)e->key }))

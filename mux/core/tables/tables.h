@@ -1,4 +1,4 @@
-// What a mux knows, as its workers use it: a snapshot, made by the control thread and swapped by RCU.
+// What a mux knows, as its workers use it: a snapshot, made beside the one in use and swapped by RCU.
 //
 //   (VIP, protocol, port) --hash--> line of 2 entries --> bucket of the Maglev table --> owner --> outer header template
 //            |                                                     '- had other owners --> pins ----------^
@@ -18,7 +18,7 @@
 // A bucket that had other owners before the present one is flagged (mux/core/tables/endpoint_table.h): its packets ask for a pin first.
 // Memory: 256 to 512 bytes per endpoint and per VIP in both, 2 bytes per bucket (1,009 to 516,608 buckets, common/model/maglev.h), 12 bytes
 // per DIP, and 20 per DIP and generation. 20,000 endpoints of 10 DIPs: 68 MB; with 3 generations each: 79 MB.
-// Threads: built, changed and destroyed on the control thread, while no worker reads them; read by any worker between two quiescent
+// Threads: built, changed and destroyed by one thread at a time, while no worker reads them; read by any worker between two quiescent
 // states.
 #pragma once
 
@@ -86,6 +86,12 @@ struct vip_line {
 
 _Static_assert(sizeof(struct vip_line) == 64, "an entry is half a cache line");
 
+// The bucket tables of one VIP, by protocol and port; shared with other snapshots.
+struct vip_endpoints {
+	uint32_t n;
+	struct endpoint_table **items;
+};
+
 struct mux_tables {
 	struct flow_hash_key hash;
 	struct encap_template to_dip; // the outer header to a DIP that is not known yet: see encap_template_to
@@ -96,8 +102,8 @@ struct mux_tables {
 	uint8_t endpoint_ports[ENDPOINT_PORT_BINS]; // whether any VIP has an endpoint on one of these ports
 	uint32_t n_at_port[ENDPOINT_PORT_BINS]; // endpoints that it stands for
 	uint32_t n_endpoints;
-	uint32_t endpoints_capacity;
-	struct endpoint_table **endpoints; // in the order of the store; shared with other snapshots
+	uint32_t n_slots; // that there is room for
+	struct vip_endpoints *endpoints; // by slot
 	uint32_t n_rebuilt; // bucket tables that had to be made: what the change cost
 	uint32_t n_with_history; // endpoints with flagged buckets
 	uint64_t n_flagged; // buckets
@@ -135,11 +141,17 @@ struct mux_tables_sources {
 // Tables for the store's VIPs; `before` stays as it is. ERR_NO_MEMORY; ERR_INVALID when the store holds no cluster object yet.
 NODISCARD int mux_tables_create(const struct mux_tables_sources *from, struct mux_tables **ret_tables);
 
-// Brings tables that no worker reads up to the store, where only these VIPs and their histories, and keys and hosts, are others than
-// when they were made. `before`, which is not NULL, has the bucket tables to share. ERR_NO_MEMORY: the tables are good for
-// mux_tables_destroy only.
+// Brings tables that no worker reads up to the store, where only the keys and what the change names are others than when they were
+// made. `before`, which is not NULL, has the bucket tables to share. ERR_NO_MEMORY, ERR_LIMIT: the tables are good for mux_tables_destroy only.
 NODISCARD int mux_tables_update(struct mux_tables *t, const struct mux_tables_sources *from,
                                 const struct tables_change *change);
+
+// The same for a VIP that is as it was, but of whose DIPs one has gained or lost a via.
+NODISCARD int mux_tables_renew_vip(struct mux_tables *t, const struct mux_tables_sources *from,
+                                   const struct ip_addr *vip);
+
+// The VIP's own entry; NULL: it has none, or `t` is NULL.
+const struct vip_entry *mux_tables_lookup_vip(const struct mux_tables *t, const struct ip_addr *vip);
 
 // NULL is fine. Bucket tables that other snapshots share stay.
 void mux_tables_destroy(struct mux_tables *t);

@@ -4,12 +4,49 @@
 
 #include "common/base/memory.h"
 
-static void note_dip(struct tables_change *c, const struct store *store, const struct change *change)
+struct table_dip table_dip_of(const struct dip_info *dip)
 {
-	const bool has_via = !change->is_delete && dip_info_has_via(&change->dip);
-	const struct dip_info *old = store_lookup_dip(store, &change->key.addr);
-	c->is_all = c->is_all || has_via || (old != NULL && dip_info_has_via(old));
-	c->has_dips = true;
+	return (struct table_dip){ .dip = dip->dip, .via = dip->via, .host_id = cluster_keys_host_id(dip->host) };
+}
+
+struct table_host table_host_of(const struct node_info *host)
+{
+	if (host == NULL || host->is_revoked)
+		return (struct table_host){ .is_revoked = host != NULL };
+	return (struct table_host){ .addrs = { host->addr, host->addr6 } };
+}
+
+static int note_dip(struct tables_change *c, const struct change *change)
+{
+	struct table_dip *dip = keyed_array_put(&c->dips, &change->key.addr);
+	if (dip == NULL)
+		return ERR_NO_MEMORY;
+	const bool is_attached = !change->is_delete && !change->dip.is_stopped;
+	*dip = is_attached ? table_dip_of(&change->dip) : (struct table_dip){ .dip = change->key.addr };
+	return 0;
+}
+
+static int note_host(struct tables_change *c, const struct store *store, const struct change *change)
+{
+	char name[NAME_BYTES] = "";
+	(void)text_copy(name, sizeof name, change->key.name);
+	struct changed_host *host = keyed_array_put(&c->hosts, name);
+	if (host == NULL)
+		return ERR_NO_MEMORY;
+	host->before = table_host_of(store_lookup_host(store, name));
+	host->after = table_host_of(change->is_delete ? NULL : &change->node);
+	c->has_hosts = true;
+	return 0;
+}
+
+static int note_vip(struct tables_change *c, const struct ip_addr *vip)
+{
+	struct ip_addr *vips = memory_grow(c->vips, c->n_vips, &c->vips_capacity, sizeof *vips);
+	if (vips == NULL)
+		return ERR_NO_MEMORY;
+	c->vips = vips;
+	vips[c->n_vips++] = *vip;
+	return 0;
 }
 
 static bool has_other_route(const struct vip_config *old, const struct change *change)
@@ -18,21 +55,20 @@ static bool has_other_route(const struct vip_config *old, const struct change *c
 	                                              old->vm.prefix_bits != change->vip->vm.prefix_bits));
 }
 
-static void note(struct tables_change *c, const struct store *store, const struct change *change)
+int tables_change_note(struct tables_change *c, const struct store *store, const struct change *change)
 {
 	switch (change->key.kind) {
 	case OBJECT_VIP:
 		c->withdraws = c->withdraws || change->is_delete;
 		c->announces = c->announces || has_other_route(store_lookup_vip(store, &change->key.addr), change);
-		c->vips[c->n_vips++] = change->key.addr;
-		break;
-	case OBJECT_HISTORY: c->vips[c->n_vips++] = change->key.addr; break;
+		return note_vip(c, &change->key.addr);
+	case OBJECT_HISTORY: return note_vip(c, &change->key.addr);
 	case OBJECT_CLUSTER: c->is_all = true; break;
-	case OBJECT_HOST: c->has_hosts = true; break;
-	case OBJECT_DIP: note_dip(c, store, change); break;
-	case OBJECT_MUX_DRAIN:
+	case OBJECT_HOST: return note_host(c, store, change);
+	case OBJECT_DIP: return note_dip(c, change);
+	case OBJECT_MUX_DRAIN: c->announces = true; break;
 	case OBJECT_VIP_DIVERT:
-	case OBJECT_VIP_BLACKHOLE: c->announces = true; break;
+	case OBJECT_VIP_BLACKHOLE: c->announces = true; return note_vip(c, &change->key.addr);
 	case OBJECT_KEYS: // always taken over
 	case OBJECT_SETTINGS: // likewise
 	case OBJECT_MUX:
@@ -47,9 +83,19 @@ static void note(struct tables_change *c, const struct store *store, const struc
 	case OBJECT_QUOTA:
 	case OBJECT_MANAGER: break;
 	}
+	return 0;
 }
 
-static void make_set(struct tables_change *c)
+void tables_change_begin(struct tables_change *c, bool is_snapshot)
+{
+	*c = (struct tables_change){ .is_all = is_snapshot,
+		                         .withdraws = is_snapshot,
+		                         .announces = is_snapshot,
+		                         .dips = KEYED_ARRAY(struct table_dip, dip),
+		                         .hosts = KEYED_ARRAY(struct changed_host, name) };
+}
+
+void tables_change_end(struct tables_change *c)
 {
 	uint32_t n = 0;
 	if (c->n_vips > 0)
@@ -63,20 +109,18 @@ static void make_set(struct tables_change *c)
 int tables_change_init(struct tables_change *c, const struct store *store, const struct change_list *changes,
                        bool is_snapshot)
 {
-	*c = (struct tables_change){ .is_all = is_snapshot, .withdraws = is_snapshot, .announces = is_snapshot };
-	if (is_snapshot)
-		return 0;
-	c->vips = memory_array(changes->n, sizeof *c->vips);
-	if (c->vips == NULL)
-		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < changes->n; i++)
-		note(c, store, &changes->items[i]);
-	make_set(c);
-	return 0;
+	int code = 0;
+	tables_change_begin(c, is_snapshot);
+	for (uint32_t i = 0; code == 0 && !is_snapshot && i < changes->n; i++)
+		code = tables_change_note(c, store, &changes->items[i]);
+	tables_change_end(c);
+	return code;
 }
 
 void tables_change_fini(struct tables_change *c)
 {
 	memory_free(c->vips);
+	keyed_array_fini(&c->dips);
+	keyed_array_fini(&c->hosts);
 	*c = (struct tables_change){ 0 };
 }

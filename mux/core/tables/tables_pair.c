@@ -2,12 +2,14 @@
 
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/sorted.h"
 
 void tables_pair_init(struct tables_pair *p)
 {
 	memset(p, 0, sizeof *p);
 	vip_slots_init(&p->slots);
+	dip_users_init(&p->users);
+	p->renewed = KEYED_ARRAY(struct ip_addr, bytes);
 }
 
 static void drop_spare(struct tables_pair *p)
@@ -21,6 +23,8 @@ void tables_pair_fini(struct tables_pair *p)
 	drop_spare(p);
 	mux_tables_destroy(p->live);
 	p->live = NULL;
+	dip_users_fini(&p->users);
+	keyed_array_fini(&p->renewed);
 	snat_maps_fini(&p->snat);
 }
 
@@ -29,33 +33,68 @@ static bool is_all(const struct tables_pair *p, const struct tables_update *u)
 	return p->live == NULL || u->change->is_all || u->replaces_leases; // all VIPs have other maps then
 }
 
-// ---- slots ----
-
-static int update_all_slots(struct tables_pair *p, const struct store *store)
+int tables_pair_assign_slots(struct tables_pair *p, const struct tables_update *u)
 {
-	bool *is_new = memory_array(VIP_SLOTS_MAX, sizeof *is_new);
-	int code = is_new == NULL ? ERR_NO_MEMORY : vip_slots_update(&p->slots, store, is_new);
-	for (uint32_t i = 0; code == 0 && i < p->slots.n_high; i++)
-		if (is_new[i])
-			p->new_slots[p->n_new++] = i;
-	memory_free(is_new);
+	if (is_all(p, u))
+		return vip_slots_update(&p->slots, u->store, NULL);
+	return vip_slots_update_some(&p->slots, u->store, u->change->vips, u->change->n_vips);
+}
+
+// ---- the VIPs of DIPs ----
+
+static int note_uses(struct tables_pair *p, const struct mux_tables *t, const struct ip_addr *vip, bool is_used)
+{
+	const struct vip_entry *own = ip_addr_is_v4(vip) ? mux_tables_lookup_vip(t, vip) : NULL;
+	for (uint32_t i = 0; own != NULL && i < t->endpoints[own->slot].n; i++) {
+		const struct dip_templates *templates = t->endpoints[own->slot].items[i]->templates;
+		for (uint32_t k = 0; k < templates->n; k++) {
+			const struct addr_ref dip = dip_of_template(&templates->items[k]);
+			if (!is_used)
+				dip_users_remove(&p->users, dip, own->slot);
+			else if (dip_users_insert(&p->users, dip, own->slot) != 0)
+				return ERR_NO_MEMORY;
+		}
+	}
+	return 0;
+}
+
+// From the live tables to the spare.
+static int update_users(struct tables_pair *p, const struct tables_update *u)
+{
+	int code = 0;
+	if (is_all(p, u)) {
+		dip_users_fini(&p->users);
+		for (uint32_t i = 0; code == 0 && i < u->store->vips.n; i++)
+			code = note_uses(p, p->spare, &store_vip(u->store, i)->vip, true);
+		return code;
+	}
+	for (uint32_t i = 0; i < u->change->n_vips; i++)
+		(void)note_uses(p, p->live, &u->change->vips[i], false);
+	for (uint32_t i = 0; code == 0 && i < u->change->n_vips; i++)
+		code = note_uses(p, p->spare, &u->change->vips[i], true);
 	return code;
 }
 
-static int update_slots(struct tables_pair *p, const struct tables_update *u)
+static int find_renewed(struct tables_pair *p, const struct tables_update *u)
 {
 	const struct tables_change *change = u->change;
-	int code = 0;
-	p->n_new = 0;
-	if (is_all(p, u))
-		return update_all_slots(p, u->store);
-	for (uint32_t i = 0; code == 0 && i < change->n_vips; i++) {
-		bool is_new;
-		code = vip_slots_update_one(&p->slots, u->store, &change->vips[i], &is_new);
-		if (code == 0 && is_new)
-			p->new_slots[p->n_new++] = vip_slots_lookup(&p->slots, &change->vips[i]);
+	const struct table_dip *dips = change->dips.items;
+	keyed_array_fini(&p->renewed);
+	for (uint32_t i = 0; !is_all(p, u) && i < change->dips.n; i++) {
+		if (!ip_addr_is_v4(&dips[i].dip))
+			continue;
+		const struct addr_ref dip = addr_ref_of_ip4(ip_addr_to_v4(&dips[i].dip));
+		if (addr_ref_equal(vias_way_to(&p->live->vias, dip), dip) == ip_addr_is_unspecified(&dips[i].via))
+			continue;
+		for (uint32_t slot = DIP_USERS_END; (slot = dip_users_next(&p->users, dip, slot)) != DIP_USERS_END;) {
+			const struct vip_slot *user = &p->slots.slots[slot];
+			const bool is_named = !user->is_used || sorted_lookup(&user->vip, change->vips, change->n_vips,
+			                                                      sizeof *change->vips, ip_addr_compare_items) != NULL;
+			if (!is_named && keyed_array_put(&p->renewed, &user->vip) == NULL)
+				return ERR_NO_MEMORY;
+		}
 	}
-	return code;
+	return 0;
 }
 
 // ---- SNAT maps ----
@@ -85,27 +124,47 @@ static int bring_up_spare(struct tables_pair *p, const struct tables_update *u)
 	if (is_all(p, u))
 		drop_spare(p);
 	int code = p->spare != NULL ? mux_tables_update(p->spare, &from, u->change) : mux_tables_create(&from, &p->spare);
+	for (uint32_t i = 0; code == 0 && i < p->renewed.n; i++)
+		code = mux_tables_renew_vip(p->spare, &from, keyed_array_at(&p->renewed, i));
 	if (code != 0)
 		drop_spare(p);
 	return code;
 }
 
-int tables_pair_prepare(struct tables_pair *p, const struct tables_update *u, uint32_t *ret_n_ignored)
+int tables_pair_build(struct tables_pair *p, const struct tables_update *u, uint32_t *ret_n_ignored)
 {
 	int code = make_maps(p, u, ret_n_ignored);
 	if (code != 0)
 		return code;
-	code = update_slots(p, u);
+	code = find_renewed(p, u);
 	if (code == 0)
 		code = bring_up_spare(p, u);
+	if (code == 0)
+		code = update_users(p, u);
 	return code;
 }
 
-void tables_pair_turn(struct tables_pair *p, const struct tables_update *u)
+int tables_pair_prepare(struct tables_pair *p, const struct tables_update *u, uint32_t *ret_n_ignored)
+{
+	const int code = tables_pair_assign_slots(p, u);
+	return code != 0 ? code : tables_pair_build(p, u, ret_n_ignored);
+}
+
+void tables_pair_swap(struct tables_pair *p)
 {
 	struct mux_tables *old = p->live;
 	p->live = p->spare;
 	p->spare = old;
+}
+
+void tables_pair_catch_up(struct tables_pair *p, const struct tables_update *u)
+{
 	(void)!bring_up_spare(p, u); // without memory there is none, until the next change
 	snat_maps_collect(&p->snat);
+}
+
+void tables_pair_turn(struct tables_pair *p, const struct tables_update *u)
+{
+	tables_pair_swap(p);
+	tables_pair_catch_up(p, u);
 }

@@ -3,14 +3,15 @@
 //
 //   change --> the spare is brought up to the store --> workers go over to it --> what they read before is brought up, too: the spare
 //
-// So a change costs the VIPs that it names, twice, and no worker ever sees one that is half made. It is the left-right technique
-// (Ramalhete and Correia, 2013), with RCU in place of its counters of readers. What cannot be told VIP by VIP (tables_change.h) makes
+// So a change costs the objects that it names, twice, and no worker ever sees one that is half made. It is the left-right technique
+// (Ramalhete and Correia, 2013), with RCU in place of its counters of readers. What cannot be told object by object (tables_change.h) makes
 // both anew; bucket tables are shared by both in any case.
 // SNAT maps that stay are changed in place; where an update replaces all leases, fresh ones take their place in the same moment as the
 // tables, so that no packet meets a map that is half full.
-// Threads: the control thread.
+// Threads: one at a time changes the pair. Others may read `live` and `slots` during tables_pair_build and tables_pair_catch_up.
 #pragma once
 
+#include "mux/core/tables/dip_users.h"
 #include "mux/core/tables/tables.h"
 
 struct tables_pair {
@@ -18,8 +19,8 @@ struct tables_pair {
 	struct mux_tables *spare; // equal to it; NULL: there was no memory for it, and the next change makes tables anew
 	struct snat_maps snat;
 	struct vip_slots slots;
-	uint32_t n_new; // VIPs that came with what was prepared last, and their slots
-	uint32_t new_slots[VIP_SLOTS_MAX];
+	struct dip_users users; // as the newest tables have them
+	struct keyed_array renewed; // VIPs that the prepared update concerns only by the via of a DIP
 };
 
 struct tables_update {
@@ -40,3 +41,9 @@ NODISCARD int tables_pair_prepare(struct tables_pair *p, const struct tables_upd
 
 // Workers read what was prepared, and nobody what was live: makes both equal. With the same update.
 void tables_pair_turn(struct tables_pair *p, const struct tables_update *u);
+
+// The halves of tables_pair_prepare and of tables_pair_turn. Of each, only the second can take long.
+NODISCARD int tables_pair_assign_slots(struct tables_pair *p, const struct tables_update *u);
+NODISCARD int tables_pair_build(struct tables_pair *p, const struct tables_update *u, uint32_t *ret_n_ignored);
+void tables_pair_swap(struct tables_pair *p);
+void tables_pair_catch_up(struct tables_pair *p, const struct tables_update *u);

@@ -17,44 +17,75 @@ struct addr_ref vias_find(const struct vias *v, struct addr_ref dip)
 	return dip;
 }
 
-static uint32_t count(const struct store *store)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < store->dips.n; i++)
-		n += !ip_addr_is_unspecified(&store_dip(store, i)->via);
-	return n;
-}
-
-static void insert(struct vias *v, struct addr_ref dip, struct addr_ref via)
+// The DIP's place, or the free one that it would take.
+static uint32_t place_of(const struct vias *v, struct addr_ref dip)
 {
 	uint32_t i = via_at(v, dip);
-	if (addr_ref_is_none(dip) || addr_ref_is_none(via)) // no handle was left for it: its packets go to itself
-		return;
-	while (!addr_ref_is_none(v->items[i].dip))
+	while (!addr_ref_is_none(v->items[i].dip) && !addr_ref_equal(v->items[i].dip, dip))
 		i = (i + 1) & v->mask;
-	v->items[i] = (struct via){ dip, via };
+	return i;
+}
+
+static int make_room(struct vias *v)
+{
+	if (2 * v->n < v->mask)
+		return 0;
+	struct vias grown = { .n = v->n, .mask = 2 * v->mask | 3 };
+	grown.items = memory_array(grown.mask + 1, sizeof *grown.items);
+	if (grown.items == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; v->n > 0 && i <= v->mask; i++)
+		if (!addr_ref_is_none(v->items[i].dip))
+			grown.items[place_of(&grown, v->items[i].dip)] = v->items[i];
+	memory_free(v->items);
+	*v = grown;
+	return 0;
+}
+
+// Entries behind the hole move up, so that no search ends before its key (Knuth, volume 3, 6.4, algorithm R).
+static void remove_dip(struct vias *v, struct addr_ref dip)
+{
+	uint32_t hole = place_of(v, dip);
+	if (addr_ref_is_none(v->items[hole].dip))
+		return;
+	for (uint32_t i = (hole + 1) & v->mask; !addr_ref_is_none(v->items[i].dip); i = (i + 1) & v->mask) {
+		if (((i - via_at(v, v->items[i].dip)) & v->mask) < ((i - hole) & v->mask))
+			continue;
+		v->items[hole] = v->items[i];
+		hole = i;
+	}
+	v->items[hole] = (struct via){ 0 };
+	v->n--;
+}
+
+int vias_set(struct vias *v, struct addr_handles *handles, const struct ip_addr *dip, const struct ip_addr *via)
+{
+	if (v->n > 0)
+		remove_dip(v, family_lookup(handles, dip));
+	if (ip_addr_is_unspecified(via))
+		return 0;
+	const struct via item = { family_give_handle(handles, dip), family_give_handle(handles, via) };
+	if (addr_ref_is_none(item.dip) || addr_ref_is_none(item.via)) // no handle was left for it: its packets go to itself
+		return 0;
+	if (make_room(v) != 0)
+		return ERR_NO_MEMORY;
+	v->items[place_of(v, item.dip)] = item;
 	v->n++;
+	return 0;
 }
 
 int vias_create(const struct store *store, struct addr_handles *handles, struct vias *ret_vias)
 {
-	uint32_t n = count(store);
-	uint32_t n_slots = 4;
+	int code = 0;
 	*ret_vias = (struct vias){ 0 };
-	if (n == 0)
-		return 0;
-	while (n_slots < n * 2)
-		n_slots *= 2;
-	ret_vias->items = memory_array(n_slots, sizeof *ret_vias->items);
-	if (ret_vias->items == NULL)
-		return ERR_NO_MEMORY;
-	ret_vias->mask = n_slots - 1;
-	for (uint32_t i = 0; i < store->dips.n; i++) {
+	for (uint32_t i = 0; code == 0 && i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
-		if (!ip_addr_is_unspecified(&dip->via))
-			insert(ret_vias, family_give_handle(handles, &dip->dip), family_give_handle(handles, &dip->via));
+		if (dip_info_has_via(dip))
+			code = vias_set(ret_vias, handles, &dip->dip, &dip->via);
 	}
-	return 0;
+	if (code != 0)
+		vias_fini(ret_vias);
+	return code;
 }
 
 void vias_fini(struct vias *v)

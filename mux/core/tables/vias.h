@@ -1,7 +1,7 @@
 // Where packets for a DIP are sent: to itself, unless it has an address of the other family for that (struct dip_info, via).
 //
-// Open addressing, at most half full; of DIPs with a via only. Memory: 16 to 32 bytes for each. Threads: made on the control thread,
-// read by any worker.
+// Open addressing, at most half full; of DIPs with a via only. Memory: 16 to 32 bytes for each. Threads: changed while no worker
+// reads them; read by any worker.
 #pragma once
 
 #include <stdint.h>
@@ -19,12 +19,16 @@ struct via {
 struct vias {
 	uint32_t n;
 	uint32_t mask;
-	struct via *items; // NULL when there is none
+	struct via *items; // NULL before the first
 };
 
 // ERR_NO_MEMORY.
 NODISCARD int vias_create(const struct store *store, struct addr_handles *handles, struct vias *ret_vias);
 void vias_fini(struct vias *v);
+
+// Gives a DIP its via, or takes it away if `via` is unspecified. ERR_NO_MEMORY.
+NODISCARD int vias_set(struct vias *v, struct addr_handles *handles, const struct ip_addr *dip,
+                       const struct ip_addr *via);
 
 // The address to which packets for a DIP are sent.
 struct addr_ref vias_find(const struct vias *v, struct addr_ref dip);

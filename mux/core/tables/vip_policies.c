@@ -142,19 +142,22 @@ static void remove_at(struct vip_policies *g, uint32_t hole)
 	g->n_endpoints--;
 }
 
-static uint32_t remove_lists(struct vip_policies *g, uint32_t slot)
+static void remove_list(struct vip_policies *g, uint64_t key)
 {
-	const uint32_t n_before = g->n_endpoints;
-	for (uint32_t i = 0; n_before > 0 && i <= g->mask; i++)
-		while (g->endpoints[i].key != 0 && g->endpoints[i].slot == slot)
-			remove_at(g, i);
-	return n_before - g->n_endpoints;
+	const struct endpoint_policy *e = vip_policies_lookup(g, key);
+	if (e != NULL)
+		remove_at(g, (uint32_t)(e - g->endpoints));
 }
 
-void vip_policies_remove_vip(struct vip_policies *g, struct addr_ref handle, uint32_t slot)
+void vip_policies_remove_vip(struct vip_policies *g, struct addr_ref handle, uint32_t slot,
+                             const struct vip_endpoints *endpoints)
 {
 	const bool is_limited = g->vips[slot].limits_idx != 0;
-	if (remove_lists(g, slot) > 0 || is_limited)
+	const uint32_t n_before = g->n_endpoints;
+	remove_list(g, vip_own_key(handle));
+	for (uint32_t i = 0; i < endpoints->n; i++)
+		remove_list(g, vip_key(handle, be16_from(endpoints->items[i]->port), endpoints->items[i]->protocol));
+	if (g->n_endpoints < n_before || is_limited)
 		count_with_policy(g, handle, -1);
 	g->n_limited -= is_limited;
 	g->vips[slot] = (struct vip_policy){ 0 };
@@ -174,8 +177,9 @@ int vip_policies_create(const struct store *store, const struct vip_slots *slots
 	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(store, i);
 		struct addr_ref handle = family_give_handle(handles, &vip->vip);
-		code = addr_ref_is_none(handle) ? ERR_NO_MEMORY
-		                                : vip_policies_put_vip(g, store, vip, handle, vip_slots_of(slots, i), before);
+		code = addr_ref_is_none(handle)
+		           ? ERR_NO_MEMORY
+		           : vip_policies_put_vip(g, store, vip, handle, vip_slots_of(slots, store, i), before);
 	}
 	if (code != 0) {
 		vip_policies_destroy(g);

@@ -44,6 +44,7 @@ struct vip_policies {
 _Static_assert(VIP_SLOTS_MAX <= UINT16_MAX, "all VIPs may fall into one bin");
 
 struct addr_handles;
+struct vip_endpoints;
 
 // Lists that `before` (NULL: none) has are shared. ERR_NO_MEMORY.
 NODISCARD int vip_policies_create(const struct store *store, const struct vip_slots *slots,
@@ -54,7 +55,8 @@ void vip_policies_destroy(struct vip_policies *g); // NULL is fine
 // One VIP more, of this handle and slot, or less. ERR_NO_MEMORY: half of it may be there.
 NODISCARD int vip_policies_put_vip(struct vip_policies *g, const struct store *store, const struct vip_config *vip,
                                    struct addr_ref handle, uint32_t slot, const struct vip_policies *before);
-void vip_policies_remove_vip(struct vip_policies *g, struct addr_ref handle, uint32_t slot);
+void vip_policies_remove_vip(struct vip_policies *g, struct addr_ref handle, uint32_t slot,
+                             const struct vip_endpoints *endpoints);
 
 static inline uint32_t vip_policies_bin(struct addr_ref vip)
 {

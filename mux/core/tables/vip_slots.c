@@ -3,107 +3,100 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/base/hash.h"
 
 void vip_slots_init(struct vip_slots *s)
 {
 	memset(s, 0, sizeof *s);
 }
 
-// Both lists are sorted: those that are gone are freed, and the rest kept in order.
-static void keep_present(struct vip_slots *s, const struct store *store, uint32_t *slot_of_vip)
+static uint32_t chain_of(const struct ip_addr *vip)
 {
-	uint32_t i = 0;
-	for (uint32_t k = 0; k < s->n_sorted; k++) {
-		struct vip_slot *slot = &s->slots[s->sorted[k]];
-		while (i < store->vips.n && ip_addr_compare(&store_vip(store, i)->vip, &slot->vip) < 0)
-			i++;
-		if (i < store->vips.n && ip_addr_equal(&store_vip(store, i)->vip, &slot->vip)) {
-			slot_of_vip[i] = s->sorted[k];
-		} else {
-			slot->is_used = false;
-		}
-	}
+	return hash_mix64(hash_mix64(load64(vip->bytes)) ^ load64(vip->bytes + 8)) % VIP_SLOT_CHAINS;
 }
 
-static uint32_t take_free(struct vip_slots *s, uint32_t *cursor)
+uint32_t vip_slots_lookup(const struct vip_slots *s, const struct ip_addr *vip)
 {
-	while (s->slots[*cursor].is_used)
-		(*cursor)++;
-	if (*cursor >= s->n_high)
-		s->n_high = *cursor + 1;
-	return *cursor;
+	for (uint32_t at = s->chains[chain_of(vip)]; at != 0; at = s->slots[at - 1].next)
+		if (ip_addr_equal(&s->slots[at - 1].vip, vip))
+			return at - 1;
+	return VIP_SLOT_NONE;
+}
+
+static void release(struct vip_slots *s, uint32_t slot)
+{
+	uint16_t *link = &s->chains[chain_of(&s->slots[slot].vip)];
+	while (*link != slot + 1)
+		link = &s->slots[*link - 1].next;
+	*link = s->slots[slot].next;
+	s->slots[slot] = (struct vip_slot){ .next = s->first_free };
+	s->first_free = (uint16_t)(slot + 1);
+	s->freed.items[s->freed.n++] = (uint16_t)slot;
+}
+
+static uint32_t take(struct vip_slots *s, const struct ip_addr *vip)
+{
+	const uint32_t slot = s->first_free != 0 ? s->first_free - 1u : s->n_high++;
+	uint16_t *chain = &s->chains[chain_of(vip)];
+	CHECK(slot < VIP_SLOTS_MAX);
+	if (s->first_free != 0) {
+		s->first_free = s->slots[slot].next;
+		s->reused.items[s->reused.n++] = (uint16_t)slot;
+	}
+	s->slots[slot] = (struct vip_slot){ .is_used = true, .vip = *vip, .next = *chain };
+	*chain = (uint16_t)(slot + 1);
+	return slot;
+}
+
+// Returns how many slots stay.
+static uint32_t release_absent(struct vip_slots *s, const struct store *store)
+{
+	uint32_t n_kept = 0;
+	for (uint32_t i = 0; s->n_high > 0 && i < store->vips.n; i++) {
+		const uint32_t slot = vip_slots_of(s, store, i);
+		if (slot != VIP_SLOT_NONE)
+			s->slots[slot].is_kept = true;
+	}
+	for (uint32_t slot = 0; slot < s->n_high; slot++) {
+		if (s->slots[slot].is_used && !s->slots[slot].is_kept)
+			release(s, slot);
+		n_kept += s->slots[slot].is_kept;
+		s->slots[slot].is_kept = false;
+	}
+	return n_kept;
 }
 
 int vip_slots_update(struct vip_slots *s, const struct store *store, bool *is_new)
 {
 	if (store->vips.n > VIP_SLOTS_MAX)
 		return ERR_LIMIT;
-	uint32_t slot_of_vip[VIP_SLOTS_MAX]; // 80 KB of a control thread's stack
-	uint32_t cursor = 0;
-	memset(slot_of_vip, 0xff, store->vips.n * sizeof *slot_of_vip);
-	keep_present(s, store, slot_of_vip);
+	s->freed.n = s->reused.n = 0;
 	if (is_new != NULL)
 		memset(is_new, 0, VIP_SLOTS_MAX * sizeof *is_new);
-	for (uint32_t i = 0; i < store->vips.n; i++) {
-		if (slot_of_vip[i] == UINT32_MAX) {
-			uint32_t free_slot = take_free(s, &cursor);
-			s->slots[free_slot] = (struct vip_slot){ .is_used = true, .vip = store_vip(store, i)->vip };
-			slot_of_vip[i] = free_slot;
-			if (is_new != NULL)
-				is_new[free_slot] = true;
-		}
-		s->sorted[i] = slot_of_vip[i];
+	for (uint32_t i = 0, n = release_absent(s, store); n < store->vips.n; i++) {
+		const struct ip_addr *vip = &store_vip(store, i)->vip;
+		if (vip_slots_lookup(s, vip) != VIP_SLOT_NONE)
+			continue;
+		const uint32_t slot = take(s, vip);
+		n++;
+		if (is_new != NULL)
+			is_new[slot] = true;
 	}
-	s->n_sorted = store->vips.n;
 	return 0;
 }
 
-// Where the VIP is in the order, or would be.
-static uint32_t find(const struct vip_slots *s, const struct ip_addr *vip, bool *ret_found)
+int vip_slots_update_some(struct vip_slots *s, const struct store *store, const struct ip_addr *vips, uint32_t n_vips)
 {
-	uint32_t low = 0;
-	uint32_t high = s->n_sorted;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		if (ip_addr_compare(&s->slots[s->sorted[middle]].vip, vip) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	*ret_found = low < s->n_sorted && ip_addr_equal(&s->slots[s->sorted[low]].vip, vip);
-	return low;
-}
-
-int vip_slots_update_one(struct vip_slots *s, const struct store *store, const struct ip_addr *vip, bool *ret_is_new)
-{
-	bool had;
-	const uint32_t at = find(s, vip, &had);
-	const bool has = store_lookup_vip(store, vip) != NULL;
-	const size_t n_behind = s->n_sorted - at;
-	*ret_is_new = has && !had;
-	if (has == had)
-		return 0;
-	if (had) {
-		s->slots[s->sorted[at]].is_used = false;
-		memmove(&s->sorted[at], &s->sorted[at + 1], (n_behind - 1) * sizeof s->sorted[0]);
-		s->n_sorted--;
-		return 0;
-	}
-	if (s->n_sorted == VIP_SLOTS_MAX)
+	if (store->vips.n > VIP_SLOTS_MAX)
 		return ERR_LIMIT;
-	uint32_t free_slot = 0;
-	free_slot = take_free(s, &free_slot);
-	s->slots[free_slot] = (struct vip_slot){ .is_used = true, .vip = *vip };
-	memmove(&s->sorted[at + 1], &s->sorted[at], n_behind * sizeof s->sorted[0]);
-	s->sorted[at] = free_slot;
-	s->n_sorted++;
+	s->freed.n = s->reused.n = 0;
+	for (uint32_t i = 0; i < n_vips; i++) {
+		const uint32_t slot = vip_slots_lookup(s, &vips[i]);
+		if (slot != VIP_SLOT_NONE && store_lookup_vip(store, &vips[i]) == NULL)
+			release(s, slot);
+	}
+	for (uint32_t i = 0; i < n_vips; i++)
+		if (vip_slots_lookup(s, &vips[i]) == VIP_SLOT_NONE && store_lookup_vip(store, &vips[i]) != NULL)
+			(void)take(s, &vips[i]);
 	return 0;
-}
-
-uint32_t vip_slots_lookup(const struct vip_slots *s, const struct ip_addr *vip)
-{
-	bool found;
-	const uint32_t at = find(s, vip, &found);
-	CHECK(found);
-	return s->sorted[at];
 }

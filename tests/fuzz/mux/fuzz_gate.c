@@ -68,7 +68,7 @@ static bool read_source(const uint8_t *frame, uint32_t len, struct ip_addr *ret_
 static void check_vip(struct fixture *f, uint32_t i, const struct ip_addr *source, bool has_source)
 {
 	const struct vip_config *vip = store_vip(&f->store, i);
-	const uint32_t slot = vip_slots_of(&f->pair.slots, i);
+	const uint32_t slot = vip_slots_of(&f->pair.slots, &f->store, i);
 	const uint64_t n_answered = f->vips.endpoints[slot].packets, n_denied = f->vips.refused[slot].denied;
 	f->vips.endpoints[slot].packets = f->vips.refused[slot].denied = 0;
 	if (n_answered == 0 && n_denied == 0)

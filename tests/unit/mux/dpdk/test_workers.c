@@ -163,7 +163,7 @@ START_TEST(a_packet_leaves_by_the_queue_of_the_worker_that_received_it_for_the_d
 	const struct mux_counters sum = workers_counters(&w);
 	ck_assert_uint_eq(sum.drops[DROP_NO_ENDPOINT], N_WORKERS);
 	ck_assert_uint_ge(sum.forwarded_packets, 80);
-	ck_assert_uint_eq(vip_counts_sum(&w.vips, vip_slots_of(&f->pair.slots, 0)).endpoints.packets,
+	ck_assert_uint_eq(vip_counts_sum(&w.vips, vip_slots_of(&f->pair.slots, &f->store, 0)).endpoints.packets,
 	                  sum.forwarded_packets);
 	end();
 }

@@ -212,7 +212,7 @@ START_TEST(a_rack_that_dies_is_known_as_soon)
 		w.hosts[i].is_dead = true;
 	const uint32_t n = w.n_reports;
 	for (uint32_t i = 100; i < 400; i++)
-		path_probes_ask(&w.paths, w.paths.hosts[i].name, w.now);
+		path_probes_ask(&w.paths, store_host(&w.store, i)->name, w.now);
 	run_ms(1500);
 	ck_assert_uint_eq(w.n_reports - n, 300);
 	ck_assert_int_eq(w.last.ip4, PATH_SILENT);
@@ -378,9 +378,41 @@ START_TEST(what_is_known_stays_when_hosts_come_and_go)
 }
 END_TEST
 
+static void change_host(struct change c)
+{
+	struct tables_change change;
+	ck_assert_int_eq(tables_change_init(&change, &w.store, &(struct change_list){ .n = 1, .items = &c }, false), 0);
+	ck_assert_int_eq(store_apply(&w.store, &c), 0);
+	ck_assert_int_eq(path_probes_change(&w.paths, &w.store, &change), 0);
+	tables_change_fini(&change);
+}
+
+START_TEST(a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others)
+{
+	struct host_path worst[2];
+	uint32_t n_in[PATH_STATES];
+	begin(100);
+	w.hosts[10].is_dead = w.hosts[50].is_dead = w.hosts[99].is_dead = true;
+	run_ms(20000);
+	w.paths.cursor = 77;
+	change_host(test_delete(OBJECT_HOST, "host00010"));
+	change_host(test_put_node(OBJECT_HOST, "new", "10.0.0.77"));
+	ck_assert_uint_eq(w.paths.cursor, 77);
+	ck_assert_uint_eq(w.paths.n_often, 2);
+	ck_assert_uint_eq(path_probes_list(&w.paths, n_in, worst, 2), 2);
+	ck_assert(n_in[PATH_REACHED] == 97 && n_in[PATH_SILENT] == 2 && n_in[PATH_UNKNOWN] == 1);
+	ck_assert(strcmp(worst[0].host, "host00050") == 0 && strcmp(worst[1].host, "host00099") == 0);
+	w.hosts[99].is_dead = false; // it has taken the number of the host that went
+	run_ms(5000);
+	ck_assert_uint_eq(path_probes_list(&w.paths, n_in, worst, 2), 1);
+	end();
+}
+END_TEST
+
 SUITE_MAIN("path_probes", hosts_that_answer_are_reached, what_breaks_is_told_apart,
            the_leader_hears_of_a_dead_host_in_time, a_rack_that_dies_is_known_as_soon,
            a_host_that_cannot_be_probed_is_reported_as_unknown, a_dip_that_is_gone_is_not_taken_for_a_broken_path,
            to_a_mux_that_cannot_send_paths_are_unknown, loss_for_an_hour_changes_nothing,
            used_paths_are_probed_each_second_and_all_each_minute, when_all_paths_are_used_they_take_turns,
-           answers_of_others_and_repeated_ones_are_ignored, what_is_known_stays_when_hosts_come_and_go)
+           answers_of_others_and_repeated_ones_are_ignored, what_is_known_stays_when_hosts_come_and_go,
+           a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others)

@@ -60,7 +60,7 @@ static void begin(void)
 	add_host("host1", "10.0.0.21");
 	add_host("host2", "10.0.0.22");
 	ck_assert_int_eq(path_prober_create(&loop, &parts, &prober), 0);
-	path_prober_on_hosts(prober, &store);
+	path_prober_on_hosts(prober, &store, &(struct tables_change){ .is_all = true });
 	while (path_prober_paths(prober)->counters.answered < 2)
 		turn();
 }
@@ -96,7 +96,7 @@ START_TEST(a_whole_report_is_sent_though_it_is_empty)
 	const struct path_list nobody = { 0 };
 	begin();
 	store_fini(&store);
-	path_prober_on_hosts(prober, &store);
+	path_prober_on_hosts(prober, &store, &(struct tables_change){ .is_all = true });
 	path_prober_on_ask(prober, &nobody);
 	while (n_told == 0)
 		turn();

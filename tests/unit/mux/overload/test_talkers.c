@@ -28,10 +28,9 @@ static void begin(void)
 	counts = (struct vip_counts){ .n = 2, .workers = { &idle, vips } };
 	slots = memory_array(1, sizeof *slots);
 	now = mono_from_us(5000000);
-	slots->n_sorted = slots->n_high = N_VIPS;
+	slots->n_high = N_VIPS;
 	for (uint32_t i = 0; i < N_VIPS; i++) {
-		slots->sorted[i] = i;
-		slots->slots[i] = (struct vip_slot){ true, ip_addr_from_v4(be32_from(0xcb007100u + i)) };
+		slots->slots[i] = (struct vip_slot){ .is_used = true, .vip = ip_addr_from_v4(be32_from(0xcb007100u + i)) };
 		talkers_begin_vip(talkers, &counts, i);
 	}
 	talkers_note(talkers, &counts, slots, now);

@@ -635,7 +635,7 @@ START_TEST(icmp_goes_to_the_dip_whose_connection_it_is_about)
 	};
 	check_steering(f, cases, sizeof cases / sizeof *cases);
 	const struct vip_counters *vips = &f->vips;
-	uint32_t slot = vip_slots_of(&f->pair.slots, 1);
+	uint32_t slot = vip_slots_of(&f->pair.slots, &f->store, 1);
 	ck_assert_uint_eq(f->worker.counters.icmp_errors_steered, 5);
 	ck_assert_uint_eq(vips->icmp_errors_steered[slot], 5);
 	ck_assert_uint_eq(vips->snat[slot].packets, 1);
@@ -677,7 +677,7 @@ START_TEST(snat_is_counted_for_the_mux_and_for_the_vip)
 	uint32_t in_bytes = in.len - ETH_BYTES;
 	(void)fixture_send(f, &in);
 	const struct mux_counters *c = &f->worker.counters;
-	uint32_t slot = vip_slots_of(&f->pair.slots, 1);
+	uint32_t slot = vip_slots_of(&f->pair.slots, &f->store, 1);
 	ck_assert_uint_eq(c->forwarded_packets, 6);
 	ck_assert_uint_eq(c->snat_packets, 5);
 	ck_assert_uint_eq(c->snat_bytes, bytes);
@@ -707,7 +707,7 @@ START_TEST(counters_tell_what_was_done)
 	ck_assert_uint_eq(c->forwarded_packets, 10);
 	ck_assert_uint_eq(c->forwarded_bytes, in_bytes + 10 * ENCAP_BYTES);
 	ck_assert_uint_eq(c->to_tap_packets, 1);
-	const struct vip_traffic *vip = &f->vips.endpoints[vip_slots_of(&f->pair.slots, 0)];
+	const struct vip_traffic *vip = &f->vips.endpoints[vip_slots_of(&f->pair.slots, &f->store, 0)];
 	ck_assert_uint_eq(vip->packets, 10);
 	ck_assert_uint_eq(vip->bytes, inner_bytes);
 	fixture_destroy(f);
@@ -725,8 +725,8 @@ START_TEST(counters_of_a_vip_survive_changes_of_it_and_of_others)
 	frame = tcp_to("203.0.113.10", 80);
 	struct mux_frame m = fixture_send(f, &frame);
 	ck_assert_uint_eq(outer_dst(&m), test_ip4("10.1.9.11"));
-	ck_assert_uint_eq(f->vips.endpoints[vip_slots_of(&f->pair.slots, 1)].packets, 2);
-	ck_assert_uint_eq(f->vips.endpoints[vip_slots_of(&f->pair.slots, 0)].packets, 0);
+	ck_assert_uint_eq(f->vips.endpoints[vip_slots_of(&f->pair.slots, &f->store, 1)].packets, 2);
+	ck_assert_uint_eq(f->vips.endpoints[vip_slots_of(&f->pair.slots, &f->store, 0)].packets, 0);
 	fixture_destroy(f);
 }
 END_TEST

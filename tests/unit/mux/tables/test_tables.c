@@ -42,7 +42,7 @@ static void check_all(const struct fixture *f)
 	for (uint32_t i = 0; i < f->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&f->store, i);
 		be32 addr = ip_addr_to_v4(&vip->vip);
-		uint32_t slot = vip_slots_of(&f->pair.slots, i);
+		uint32_t slot = vip_slots_of(&f->pair.slots, &f->store, i);
 		const struct vip_entry *itself = vip_lookup(f->tables, addr_ref_of_ip4(addr), 0, 0);
 		ck_assert_ptr_nonnull(itself);
 		ck_assert_ptr_null(itself->owners);

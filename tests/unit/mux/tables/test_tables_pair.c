@@ -1,4 +1,4 @@
-// Tables that are changed VIP by VIP against tables that are made from scratch, through random changes; both of the pair.
+// Tables that are changed in place against tables that are made from scratch, through random changes; both of the pair.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "mux/core/tables/vip_lines.h"
 #include "tests/unit/mux/fixture.h"
 
 enum { N_VIPS = 40, N_STEPS = 400 };
@@ -55,10 +56,43 @@ static void check_vip_policies(const struct vip_policies *a, const struct vip_po
 
 static void check_senders(const struct pin_senders *a, const struct pin_senders *b)
 {
-	ck_assert_uint_eq(a->mask, b->mask);
-	for (uint32_t i = 0; i <= b->mask; i++)
-		if (!addr_ref_is_none(b->items[i].addr))
-			ck_assert_uint_eq(pin_senders_lookup(a, b->items[i].addr), pin_senders_lookup(b, b->items[i].addr));
+	const struct pin_sender *senders = b->items.items;
+	ck_assert_uint_eq(a->items.n, b->items.n);
+	ck_assert(memcmp(a->is_taken, b->is_taken, sizeof a->is_taken) == 0);
+	for (uint32_t i = 0; i < b->items.n; i++)
+		ck_assert_uint_eq(pin_senders_lookup(a, senders[i].addr), senders[i].slot);
+}
+
+static bool have_same_items(const struct keyed_array *a, const struct keyed_array *b)
+{
+	for (uint32_t i = 0; i < b->n; i++) {
+		const void *item = keyed_array_lookup(a, keyed_array_at(b, i));
+		if (item == NULL || memcmp(item, keyed_array_at(b, i), b->item_bytes) != 0)
+			return false;
+	}
+	return a->n == b->n;
+}
+
+static void check_speakers(const struct speakers *a, const struct speakers *b)
+{
+	ck_assert(have_same_items(&a->dips, &b->dips) && have_same_items(&a->vias, &b->vias));
+	ck_assert(have_same_items(&a->hosts, &b->hosts) && have_same_items(&a->revoked, &b->revoked));
+}
+
+static void check_vias(const struct vias *a, const struct vias *b)
+{
+	ck_assert_uint_eq(a->n, b->n);
+	for (uint32_t i = 0; b->n > 0 && i <= b->mask; i++)
+		if (!addr_ref_is_none(b->items[i].dip))
+			ck_assert(addr_ref_equal(vias_find(a, b->items[i].dip), b->items[i].via));
+}
+
+static void check_endpoints(const struct vip_endpoints *a, const struct vip_endpoints *b)
+{
+	ck_assert_uint_eq(a->n, b->n);
+	for (uint32_t i = 0; i < b->n; i++)
+		ck_assert(ip_addr_equal(&a->items[i]->vip, &b->items[i]->vip) && a->items[i]->port == b->items[i]->port &&
+		          a->items[i]->protocol == b->items[i]->protocol);
 }
 
 // As many entries, and each of the one in the other: so all of them.
@@ -71,15 +105,16 @@ static void check_equal(const struct mux_tables *a, const struct mux_tables *b)
 			check_entry(vip_lookup_key(a, e->key), e);
 	}
 	ck_assert_uint_eq(a->n_endpoints, b->n_endpoints);
-	for (uint32_t i = 0; i < b->n_endpoints; i++)
-		ck_assert(ip_addr_equal(&a->endpoints[i]->vip, &b->endpoints[i]->vip) &&
-		          a->endpoints[i]->port == b->endpoints[i]->port &&
-		          a->endpoints[i]->protocol == b->endpoints[i]->protocol);
+	for (uint32_t slot = 0; slot < b->n_slots; slot++)
+		if (b->endpoints[slot].n > 0)
+			check_endpoints(&a->endpoints[slot], &b->endpoints[slot]);
 	ck_assert_mem_eq(a->endpoint_ports, b->endpoint_ports, sizeof a->endpoint_ports);
 	ck_assert(a->n_with_history == b->n_with_history && a->n_flagged == b->n_flagged);
 	ck_assert(a->n_refusing == b->n_refusing && a->n_apart == b->n_apart && a->overhead_max == b->overhead_max);
 	check_vip_policies(a->vip_policies, b->vip_policies);
 	check_senders(a->pin_senders, b->pin_senders);
+	check_speakers(&a->speakers, &b->speakers);
+	check_vias(&a->vias, &b->vias);
 }
 
 static void check_against_scratch(const struct fixture *f)
@@ -88,11 +123,13 @@ static void check_against_scratch(const struct fixture *f)
 	struct mux_tables_sources from = fixture_sources(f);
 	struct mux_tables before = { .pin_senders = f->tables->pin_senders }; // slots of senders depend on what was
 	before.vip_policies = f->tables->vip_policies;
+	ck_assert_int_eq(vip_lines_reserve(&before, 0), 0);
 	from.before = &before;
 	ck_assert_int_eq(mux_tables_create(&from, &scratch), 0);
 	check_equal(f->pair.live, scratch);
 	check_equal(f->pair.spare, scratch);
 	mux_tables_destroy(scratch);
+	memory_free(before.lines);
 }
 
 // ---- changes ----
@@ -171,7 +208,7 @@ START_TEST(what_changes_vip_by_vip_equals_what_is_made_from_scratch)
 }
 END_TEST
 
-START_TEST(a_via_makes_all_tables_anew)
+START_TEST(a_via_changes_the_templates_of_its_dip)
 {
 	unsigned seed = 11;
 	struct fixture *f = fixture_create(MUX_ADDRESS);
@@ -185,6 +222,114 @@ START_TEST(a_via_makes_all_tables_anew)
 	fixture_put_via(f, text, NULL);
 	check_against_scratch(f);
 	ck_assert_uint_eq(f->tables->vias.n, 0);
+	fixture_destroy(f);
+}
+END_TEST
+
+// ---- updates of several objects ----
+
+// Managers give an address to one host or via at a time.
+static bool is_in_use(const struct store *s, const struct ip_addr *addr)
+{
+	bool is = false;
+	for (uint32_t i = 0; i < s->hosts.n; i++)
+		is = is || ip_addr_equal(&store_host(s, i)->addr, addr) || ip_addr_equal(&store_host(s, i)->addr6, addr);
+	for (uint32_t i = 0; i < s->dips.n; i++)
+		is = is || ip_addr_equal(&store_dip(s, i)->via, addr);
+	return is;
+}
+
+// One of a few, so that they change hands; unspecified if it is in use.
+static struct ip_addr spare_addr(const struct store *s, unsigned *seed, bool is_v4)
+{
+	struct ip_addr addr = test_addr(is_v4 ? "10.77.0.0" : "fd77::");
+	addr.bytes[15] = (uint8_t)(1 + pick(seed, 24));
+	return is_in_use(s, &addr) ? (struct ip_addr){ { 0 } } : addr;
+}
+
+static struct change random_dip(const struct store *s, unsigned *seed, const char *host)
+{
+	struct change c = test_put_dip("10.1.1.1", host, "vm");
+	if (s->dips.n > 0 && pick(seed, 3) != 0) {
+		c.dip.dip = store_dip(s, pick(seed, s->dips.n))->dip;
+	} else if (s->vips.n > 0) {
+		const struct endpoint *e = &store_vip(s, pick(seed, s->vips.n))->endpoints[0];
+		c.dip.dip = e->dips[pick(seed, e->n_dips)].dip;
+	}
+	c.key.addr = c.dip.dip;
+	c.dip.via = spare_addr(s, seed, !ip_addr_is_v4(&c.dip.dip));
+	return c;
+}
+
+static struct change random_change(const struct store *s, unsigned *seed)
+{
+	char host[16];
+	struct change c = { .key.kind = OBJECT_KEYS };
+	const unsigned kind = pick(seed, 40);
+	snprintf(host, sizeof host, "host%u", pick(seed, 8));
+	if (kind == 0) {
+		c.keys.signing = c.keys.other = (struct cluster_key){ .id = 1, .node.is_set = pick(seed, 4) != 0 };
+		return c;
+	}
+	if (kind < 10) {
+		c = test_put_vip(random_vip(seed));
+	} else if (kind < 20) {
+		c = test_put_node(OBJECT_HOST, host, "10.77.0.1");
+		c.node.addr = spare_addr(s, seed, true);
+		c.node.addr6 = spare_addr(s, seed, false);
+		c.node.is_revoked = pick(seed, 4) == 0;
+	} else {
+		c = random_dip(s, seed, host);
+	}
+	const struct change deletion = { .key = c.key, .is_delete = true };
+	if (pick(seed, 5) < 3)
+		return c;
+	change_fini(&c);
+	return deletion;
+}
+
+// The DIPs of a VIP that is gone must not stay in the index.
+static void check_users(const struct tables_pair *p, const struct tables_update *u)
+{
+	static struct tables_pair scratch;
+	uint32_t n_ignored;
+	tables_pair_init(&scratch);
+	ck_assert_int_eq(tables_pair_prepare(&scratch, u, &n_ignored), 0);
+	tables_pair_turn(&scratch, u);
+	ck_assert_uint_eq(p->users.links.n, scratch.users.links.n);
+	tables_pair_fini(&scratch);
+}
+
+START_TEST(updates_of_vips_dips_vias_and_hosts_in_place_equal_what_is_made_from_scratch)
+{
+	static const struct lease_list no_leases;
+	unsigned seed = test_seed();
+	struct fixture *f = fixture_create(MUX_ADDRESS);
+	struct tables_change change = { 0 };
+	const struct tables_update update = { .store = &f->store,
+		                                  .change = &change,
+		                                  .leases = &no_leases,
+		                                  .own_addr = f->worker.settings.address,
+		                                  .handles = f->handles };
+	fixture_rebuild(f);
+	for (int i = 0; i < N_STEPS / 2; i++) {
+		struct store before;
+		uint32_t n_ignored;
+		ck_assert_int_eq(store_freeze(&f->store, &before), 0);
+		tables_change_begin(&change, false);
+		for (unsigned n = 1 + pick(&seed, 16); n > 0; n--) {
+			struct change c = random_change(&f->store, &seed);
+			ck_assert(tables_change_note(&change, &before, &c) == 0 && store_apply(&f->store, &c) == 0);
+		}
+		tables_change_end(&change);
+		ck_assert(!change.is_all && tables_pair_prepare(&f->pair, &update, &n_ignored) == 0);
+		f->tables = f->pair.spare;
+		tables_pair_turn(&f->pair, &update);
+		check_against_scratch(f);
+		tables_change_fini(&change);
+		store_fini(&before);
+	}
+	check_users(&f->pair, &update);
 	fixture_destroy(f);
 }
 END_TEST
@@ -252,7 +397,7 @@ START_TEST(an_update_says_which_vips_it_changes_and_whether_that_is_all)
 		{ test_put_node(OBJECT_HOST, "host1", "10.0.0.21"), { .has_hosts = true } },
 		{ test_put_node(OBJECT_MUX, "mux1", "10.0.0.31"), { 0 } },
 		{ test_delete(OBJECT_DIP, "10.1.1.11"), { 0 } }, // that it never had
-		{ test_delete(OBJECT_DIP, "10.1.1.12"), { .is_all = true } },
+		{ test_delete(OBJECT_DIP, "10.1.1.12"), { 0 } },
 		{ test_delete(OBJECT_MUX_DRAIN, "mux1"), { .announces = true } },
 		{ { .key = { .kind = OBJECT_CLUSTER }, .cluster = { 1, 2 } }, { .is_all = true } },
 	};
@@ -275,6 +420,7 @@ START_TEST(an_update_says_which_vips_it_changes_and_whether_that_is_all)
 }
 END_TEST
 
-SUITE_MAIN("mux tables pair", what_changes_vip_by_vip_equals_what_is_made_from_scratch, a_via_makes_all_tables_anew,
+SUITE_MAIN("mux tables pair", updates_of_vips_dips_vias_and_hosts_in_place_equal_what_is_made_from_scratch,
+           what_changes_vip_by_vip_equals_what_is_made_from_scratch, a_via_changes_the_templates_of_its_dip,
            every_failed_allocation_leaves_the_workers_tables_and_the_next_change_makes_all_good,
            an_update_says_which_vips_it_changes_and_whether_that_is_all)

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/check.h"
+#include "common/base/memory.h"
 #include "mux/core/tables/vip_slots.h"
 #include "tests/support/vip_builder.h"
 
@@ -39,7 +41,7 @@ static uint32_t slot_of(const struct store *s, unsigned n)
 	struct ip_addr vip = test_addr(vip_text(n));
 	for (uint32_t i = 0; i < s->vips.n; i++)
 		if (ip_addr_equal(&store_vip(s, i)->vip, &vip))
-			return vip_slots_of(&slots, i);
+			return vip_slots_of(&slots, s, i);
 	ck_abort_msg("no VIP %u", n);
 	return 0;
 }
@@ -88,7 +90,7 @@ START_TEST(slots_are_distinct_through_random_changes)
 		ck_assert_int_eq(vip_slots_update(&slots, &s, is_new), 0);
 		bool taken[VIP_SLOTS_MAX] = { false };
 		for (uint32_t v = 0; v < s.vips.n; v++) {
-			uint32_t slot = vip_slots_of(&slots, v);
+			uint32_t slot = vip_slots_of(&slots, &s, v);
 			unsigned n = store_vip(&s, v)->vip.bytes[15];
 			ck_assert(!taken[slot]);
 			taken[slot] = true;
@@ -102,4 +104,35 @@ START_TEST(slots_are_distinct_through_random_changes)
 }
 END_TEST
 
-SUITE_MAIN("mux vip slots", a_vip_keeps_its_slot_while_others_come_and_go, slots_are_distinct_through_random_changes)
+static struct ip_addr put_bare(struct store *s, uint32_t n)
+{
+	struct vip_config *vip = memory_array(1, sizeof *vip);
+	vip->vip = ip_addr_from_v4(be32_from(0xc6120000u + n));
+	struct change c = test_put_vip(vip);
+	CHECK(store_apply(s, &c) == 0);
+	return c.key.addr;
+}
+
+START_TEST(at_the_limit_a_vip_can_replace_another_in_one_update)
+{
+	struct store s;
+	struct ip_addr vips[2];
+	store_init(&s);
+	vip_slots_init(&slots);
+	for (uint32_t n = 1; n <= LIMIT_VIPS; n++)
+		vips[1] = put_bare(&s, n);
+	ck_assert_int_eq(vip_slots_update(&slots, &s, NULL), 0);
+	const uint32_t slot = vip_slots_lookup(&slots, &vips[1]);
+	vips[0] = put_bare(&s, 0);
+	ck_assert_int_eq(vip_slots_update_some(&slots, &s, vips, 1), ERR_LIMIT);
+	apply(&s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &vips[1]), .is_delete = true });
+	ck_assert_int_eq(vip_slots_update_some(&slots, &s, vips, 2), 0);
+	ck_assert_uint_eq(vip_slots_lookup(&slots, &vips[0]), slot);
+	ck_assert_uint_eq(vip_slots_lookup(&slots, &vips[1]), VIP_SLOT_NONE);
+	ck_assert(slots.reused.n == 1 && slots.reused.items[0] == slot);
+	store_fini(&s);
+}
+END_TEST
+
+SUITE_MAIN("mux vip slots", at_the_limit_a_vip_can_replace_another_in_one_update,
+           a_vip_keeps_its_slot_while_others_come_and_go, slots_are_distinct_through_random_changes)

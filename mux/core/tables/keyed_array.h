@@ -1,0 +1,38 @@
+// An unordered array with a hash index. Each item begins with its key, which is compared byte by byte.
+//
+// An insertion appends, and a removal moves the last item into the gap; either ends all pointers to items. Both cost O(1), amortised.
+// Memory: the items, and 8 to 16 bytes for each. Threads: one owner, or only readers.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct keyed_array {
+	uint32_t key_bytes; // a multiple of 4
+	uint32_t item_bytes;
+	uint32_t n;
+	uint32_t capacity;
+	void *items;
+	uint32_t mask;
+	uint32_t *index; // open addressing, at most half full: an item's position plus 1; 0: free
+};
+
+// An empty array of `type`, whose first member is `key`.
+#define KEYED_ARRAY(type, key) ((struct keyed_array){ .key_bytes = sizeof((type *)0)->key, .item_bytes = sizeof(type) })
+
+void keyed_array_fini(struct keyed_array *a); // leaves an empty array
+
+// NULL: no item has the key.
+void *keyed_array_lookup(const struct keyed_array *a, const void *key);
+
+// The item with this key; a new one is all 0 behind the key. NULL: memory is short, and the items are as they were.
+void *keyed_array_put(struct keyed_array *a, const void *key);
+
+// A key that is absent is fine.
+void keyed_array_remove(struct keyed_array *a, const void *key);
+
+static inline void *keyed_array_at(const struct keyed_array *a, uint32_t i)
+{
+	return (char *)a->items + (size_t)i * a->item_bytes;
+}
