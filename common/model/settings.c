@@ -53,10 +53,15 @@ static int validate_prefixes(const char *field, struct ip_prefix *list, uint32_t
 // A slip such as 0.0.0.0/0 would wall every VM in, and let anybody send encapsulated packets.
 static int validate_host_prefixes(struct cluster_settings *s, struct error *err)
 {
-	for (uint32_t i = 0; i < s->n_host_prefixes; i++)
+	for (uint32_t i = 0; i < s->n_host_prefixes; i++) {
+		const char *problem = ip_addr_problem(&s->host_prefixes[i].addr);
 		if (s->host_prefixes[i].bits < HOST_PREFIX_BITS_MIN)
 			return error_set(err, ERR_INVALID, "hosts.prefixes[%u]: must be /%d or longer, got /%u", i,
 			                 HOST_PREFIX_BITS_MIN, s->host_prefixes[i].bits);
+		if (problem != NULL)
+			return error_set(err, ERR_INVALID, "hosts.prefixes[%u]: no host can have its first address: %s", i,
+			                 problem);
+	}
 	return validate_prefixes("hosts.prefixes", s->host_prefixes, s->n_host_prefixes, LIMIT_HOST_PREFIXES, err);
 }
 

@@ -67,6 +67,8 @@ struct control {
 
 // ---- Configuration ----
 
+static const struct config_change everything = { .is_all = true };
+
 // A snapshot for the store, of `spare` (taken) if that lacks nothing but the change. `live` has what can be shared.
 static int bring_up(struct control *c, struct agent_config *spare, const struct config_change *change,
                     const struct agent_config *live, struct agent_config **ret_config, struct error *err)
@@ -81,12 +83,21 @@ static int bring_up(struct control *c, struct agent_config *spare, const struct 
 	return agent_config_create(&c->store, host, c->config->max_vms, c->handles, live, ret_config, err);
 }
 
+static bool concerns_vms(const struct control *c, const struct config_change *change)
+{
+	return agent_config_concerns_vms(data_plane_get_config(c->dp), &c->store, c->config->node.name, change);
+}
+
 // The worker goes over to the spare, and what it had becomes the next one.
 static int use_store(struct control *c, const struct config_change *change)
 {
 	struct agent_config *config;
 	struct error err = { 0 };
 	struct agent_config *spare = c->spare;
+	// Without a spare, the last change may have failed, and the worker's snapshot then lacks more than this one.
+	if (spare == NULL)
+		change = &everything;
+	const bool has_vms = concerns_vms(c, change);
 	c->spare = NULL;
 	int code = bring_up(c, spare, change, data_plane_get_config(c->dp), &config, &err);
 	if (code != 0) {
@@ -94,9 +105,9 @@ static int use_store(struct control *c, const struct config_change *change)
 		return code;
 	}
 	walls_add_gateways(config->walls, c->config->node.gateways, c->config->node.n_gateways);
-	if (change->is_all || change->has_probes)
+	if (has_vms || change->has_probes)
 		code = prober_configure(c->prober, &c->store);
-	if (code == 0 && change->is_all)
+	if (code == 0 && has_vms)
 		code = snat_control_on_vms(&c->snat, data_plane_get_config(c->dp), config);
 	if (code == 0)
 		code = snat_control_on_blocks(&c->snat, data_plane_get_config(c->dp), config);
@@ -364,7 +375,7 @@ static void note_refused(struct control *c)
 static int use_changes(struct control *c, const struct config_change *change)
 {
 	int code = config_change_is_empty(change) ? 0 : use_store(c, change);
-	if (code == 0 && change->is_all) // DIPs may have left
+	if (code == 0 && concerns_vms(c, change)) // DIPs may have left
 		code = snat_control_on_config(&c->snat, &c->store);
 	return code;
 }
@@ -376,7 +387,7 @@ static bool place_dip(const struct dip_info *dip, void *user)
 {
 	struct control *c = user;
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
-	if (store_apply(&c->store, &put) != 0 || use_changes(c, &(struct config_change){ .is_all = true }) != 0)
+	if (store_apply(&c->store, &put) != 0 || use_changes(c, &everything) != 0)
 		return false;
 	send_orders(c);
 	state_saver_on_change(c->saver);
@@ -387,7 +398,7 @@ static bool place_dip(const struct dip_info *dip, void *user)
 // The agent has changed DIPs of its store ahead of the managers.
 static void use_own_changes(struct control *c)
 {
-	if (use_changes(c, &(struct config_change){ .is_all = true }) == 0 && move_control_on_store(c->moves) == 0)
+	if (use_changes(c, &everything) == 0 && move_control_on_store(c->moves) == 0)
 		state_saver_on_change(c->saver);
 	send_orders(c);
 }
@@ -410,7 +421,7 @@ static void tend_attachments(struct control *c)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < n; i++)
 		code = store_apply(&c->store, &changes[i]);
-	if (n > 0 && code == 0)
+	if (n > 0)
 		use_own_changes(c);
 }
 
@@ -513,23 +524,26 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 {
 	bool is_snapshot = update_is_snapshot(u);
 	struct config_change change;
-	*ret_is_config = is_snapshot || u->changes.n > 0; // else only the version went on
 	if (attach_guard_awaits_manager(&c->attachments))
 		tend_attachments(c);
 	int code = config_change_init(&change, &c->store, &u->changes, is_snapshot);
 	if (code != 0)
 		return code;
+	*ret_is_config = !config_change_is_empty(&change) || change.has_standings; // else only the version went on
 	const bool has_arrival = move_control_merge(c->moves, &u->changes);
 	attach_guard_on_update(&c->attachments, &c->store, &u->changes, uv_now(c->loop));
 	code = store_apply_update(&c->store, &u->changes, is_snapshot, u->to_version);
-	if (code == 0 && change.is_all)
+	const bool has_vms = concerns_vms(c, &change);
+	if (code == 0 && has_vms && c->runs.deferred.n > 0) {
+		change.is_all = true; // further DIPs may change
 		code = vm_runs_correct_store(&c->runs);
+	}
 	if (code == 0)
 		code = use_changes(c, &change);
 	if (code == 0)
 		code = snat_control_on_update(&c->snat, u, ret_is_leases);
 	send_orders(c);
-	if (change.is_all && move_control_on_store(c->moves) != 0)
+	if (has_vms && move_control_on_store(c->moves) != 0)
 		code = ERR_NO_MEMORY;
 	if (code == 0 && u->replaces_leases)
 		move_control_on_leases(c->moves);
@@ -551,12 +565,12 @@ static int on_update(struct update *u, void *user)
 		return code;
 	if (is_config || is_leases)
 		state_saver_on_change(c->saver);
+	local_socket_on_version(c->socket);
 	if (!is_config)
 		return 0;
 	log_info("config-applied", "version=%llu snapshot=%d vips=%u dips=%u leases=%u", (unsigned long long)version,
 	         is_snapshot, c->store.vips.n, c->store.dips.n, c->snat.leases.n);
 	uv_timer_start(&c->tend, on_tend, 0, 0); // new VMs at once
-	local_socket_on_version(c->socket);
 	return 0;
 }
 
@@ -578,7 +592,7 @@ static void load_last(struct control *c)
 		log_warn("last-config-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
 		return;
 	}
-	if (vm_runs_correct_store(&c->runs) == 0 && use_store(c, &(struct config_change){ .is_all = true }) == 0) {
+	if (vm_runs_correct_store(&c->runs) == 0 && use_store(c, &everything) == 0) {
 		if (snat_control_load(&c->snat, &leases, unseen_ms(&leases), uv_now(c->loop)) != 0)
 			log_warn("last-leases-not-used", "text=\"out of memory\"");
 		log_info("last-config-used", "version=%llu vips=%u dips=%u leases=%u", (unsigned long long)c->store.version,

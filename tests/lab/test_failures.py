@@ -91,7 +91,8 @@ class ManagerFailures(LabTest):
         self.lab.kill(old, "CONT")  # some nodes have followed the new leader by now, some wait for an answer of the old one
         eventually(lambda: self.roles(other) == ["follower", "follower", "leader"], f"{old} follows")
         version = self.lab.ask("vip", "history", self.vip)[0]["version"]
-        eventually(lambda: all(self.versions(node)[-1:] >= [version] for node in nodes), "all nodes have the new leader's version")
+        concerned = [node for node in nodes if node != "host3"]
+        eventually(lambda: all(self.versions(node)[-1:] >= [version] for node in concerned), "the VIP's nodes have the new leader's version")
         for node in nodes:
             self.assertEqual(self.versions(node), sorted(self.versions(node)), f"{node} went back")
             self.assertEqual(self.lab.log(node).count("event=fenced"), fences[node])

@@ -94,6 +94,8 @@ static bool is_closed(const struct question *q)
 	bool is = is_node(&f.store.muxes, &q->remote) || is_node(&f.store.hosts, &q->remote);
 	for (uint32_t i = 0; i < s->n_closed; i++)
 		is = is || holds(&s->closed[i], &q->remote);
+	for (uint32_t i = 0; i < s->n_host_prefixes; i++)
+		is = is || holds(&s->host_prefixes[i], &q->remote);
 	for (uint32_t i = 0; i < s->n_open; i++)
 		is = is && !matches(&s->open[i].traffic, q);
 	return is && s->infrastructure == WALL_CLOSED;
@@ -186,6 +188,8 @@ static struct change any_settings(void)
 	c.settings.dip_access = pick(4) != 0 ? WALL_CLOSED : WALL_OPEN;
 	for (unsigned n = pick(3); n > 0; n--)
 		c.settings.closed[c.settings.n_closed++] = any_prefix(pick(2) == 0);
+	if (pick(4) == 0)
+		c.settings.host_prefixes[c.settings.n_host_prefixes++] = any_prefix(pick(2) == 0);
 	for (unsigned n = pick(4); n > 0; n--)
 		c.settings.open[c.settings.n_open++].traffic = any_traffic(true);
 	return c;
@@ -298,9 +302,10 @@ START_TEST(walls_that_find_no_memory_leave_nothing_behind)
 	fixture_add_access(&f, "203.0.113.10", 80, "192.0.2.0/24", true);
 	fixture_change(&f, test_put_group("shop", "a", "in tcp 80 from group a, out udp to 10.0.0.0/8"));
 	fixture_change(&f, test_put_policy("10.1.1.11", "shop", "a"));
+	const struct walls_source source = { &f.store, f.host, f.config->own.list, f.config->own.n, f.handles, NULL };
 	for (; w == NULL; n++) {
 		memory_fail_after(n);
-		const int code = walls_create(&f.store, f.host, f.handles, NULL, &w);
+		const int code = walls_build(&source, &w);
 		memory_fail_after(UINT64_MAX);
 		ck_assert_int_eq(code, w == NULL ? ERR_NO_MEMORY : 0);
 	}

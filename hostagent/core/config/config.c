@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/config/config_build.h"
+#include "hostagent/core/walls/wall_peers.h"
 
 bool agent_config_dip_is_local(const struct store *store, const char *host, const struct ip_addr *dip)
 {
@@ -42,27 +43,10 @@ void config_map_remove(struct addr_map *m, struct addr_ref addr)
 	map_remove(MAP_OF(&config_addrs, m), (uint32_t)(addr_map_lookup(m, addr) - m->slots));
 }
 
-static void add_pair(struct config_build *b, struct addr_pair_map *m, struct addr_ref key, struct addr_ref value)
+void config_add_pair(struct config_build *b, struct addr_pair_map *m, struct addr_ref key, struct addr_ref value)
 {
 	if (!addr_ref_is_none(key) && addr_ref_is_none(addr_pair_lookup(m, key)))
 		config_note(b, map_insert(MAP_OF(&config_pairs, m), &(struct addr_pair){ .key = key, .value = value }));
-}
-
-void config_count_known(struct config_build *b, const struct ip_addr *addr, int by)
-{
-	struct addr_pair_map *m = &b->config->known;
-	const struct addr_ref handle = config_handle(b, addr);
-	uint32_t i = addr_map_start(handle) & m->mask;
-	while (!addr_ref_is_none(m->slots[i].key) && !addr_ref_equal(m->slots[i].key, handle))
-		i = (i + 1) & m->mask;
-	if (addr_ref_is_none(m->slots[i].key)) {
-		if (!addr_ref_is_none(handle))
-			config_note(b, map_insert(MAP_OF(&config_pairs, m), &(struct addr_pair){ .key = handle, .n_objects = 1 }));
-		return;
-	}
-	m->slots[i].n_objects += (uint32_t)by;
-	if (m->slots[i].n_objects == 0)
-		map_remove(MAP_OF(&config_pairs, m), i);
 }
 
 // ---- Ports ----
@@ -79,10 +63,9 @@ static uint16_t port_lookup(const struct agent_config *c, const char *interface)
 static void keep_ports(const struct config_build *b)
 {
 	struct agent_config *c = b->config;
-	const struct store *store = b->store;
 	const struct agent_config *previous = b->previous;
-	for (uint32_t i = 0; i < store->dips.n; i++) {
-		const char *interface = dip_info_interface_on(store_dip(store, i), b->host);
+	for (uint32_t i = 0; i < c->own.n; i++) {
+		const char *interface = dip_info_interface_on(config_own_dip(b, i), b->host);
 		if (interface[0] == '\0')
 			continue;
 		uint16_t slot = port_lookup(previous, interface);
@@ -122,8 +105,8 @@ static void add_local_dips(struct config_build *b)
 {
 	struct agent_config *c = b->config;
 	const struct store *store = b->store;
-	for (uint32_t i = 0; i < store->dips.n; i++) {
-		const struct dip_info *info = store_dip(store, i);
+	for (uint32_t i = 0; i < c->own.n; i++) {
+		const struct dip_info *info = config_own_dip(b, i);
 		if (strcmp(info->host, b->host) != 0)
 			continue;
 		struct agent_dip *dip = &c->dips[c->n_dips++];
@@ -143,6 +126,7 @@ static void add_local_dips(struct config_build *b)
 		if (*first == 0 || info->rank < store_lookup_dip(store, &c->dips[*first - 1].dip)->rank)
 			*first = (uint16_t)c->n_dips;
 		config_map_insert(b, &c->local_dips, config_handle(b, &info->dip), dip->port);
+		config_add_pair(b, &c->local_vias, config_handle(b, &info->via), config_handle(b, &info->dip));
 	}
 }
 
@@ -150,8 +134,8 @@ static void add_local_dips(struct config_build *b)
 static void add_moves(struct config_build *b)
 {
 	struct agent_config *c = b->config;
-	for (uint32_t i = 0; i < b->store->dips.n; i++) {
-		const struct dip_info *info = store_dip(b->store, i);
+	for (uint32_t i = 0; i < c->own.n; i++) {
+		const struct dip_info *info = config_own_dip(b, i);
 		uint16_t port;
 		if (!dip_info_moves_with(info, b->host))
 			continue;
@@ -167,70 +151,14 @@ static void add_moves(struct config_build *b)
 
 // ---- Building ----
 
-static void add_known(struct config_build *b, const struct ip_addr *addr)
-{
-	if (!ip_addr_is_unspecified(addr))
-		config_count_known(b, addr, 1);
-}
-
-// Who may send what is encapsulated.
-static void add_encap_source(struct config_build *b, const struct ip_addr *addr)
+static void add_muxes(struct config_build *b)
 {
 	struct agent_config *c = b->config;
-	if (!ip_addr_is_unspecified(addr))
-		config_map_insert(b, ip_addr_is_v4(addr) ? &c->encap_sources : &c->encap_sources6, config_handle(b, addr), 0);
-}
-
-static void add_node(struct config_build *b, const struct node_info *node)
-{
-	if (!node->is_revoked) {
-		add_encap_source(b, &node->addr);
-		add_encap_source(b, &node->addr6);
-	}
-	add_known(b, &node->addr);
-	add_known(b, &node->addr6);
-}
-
-static void add_encap_sources_of_mux(struct config_build *b, const struct node_info *mux)
-{
-	for (uint32_t i = 0; i < mux->n_encap_sources; i++)
-		for (uint32_t k = 0; k < encap_sources_count(&mux->encap_sources[i]); k++) {
-			const struct ip_addr addr = encap_source_at(&mux->encap_sources[i], k);
-			add_encap_source(b, &addr);
-		}
-}
-
-static void add_via(struct config_build *b, const struct dip_info *info)
-{
-	if (ip_addr_is_unspecified(&info->via))
-		return;
-	struct agent_config *c = b->config;
-	struct addr_ref dip = config_handle(b, &info->dip);
-	struct addr_ref via = config_handle(b, &info->via);
-	add_known(b, &info->via);
-	add_pair(b, &c->vias, dip, via);
-	if (agent_config_lookup_dip(c, dip) != AGENT_NO_PORT)
-		add_pair(b, &c->local_vias, via, dip);
-}
-
-static void add_addresses(struct config_build *b)
-{
-	struct agent_config *c = b->config;
-	const struct store *store = b->store;
-	for (uint32_t i = 0; i < store->muxes.n; i++) {
-		const struct node_info *mux = store_mux(store, i);
-		add_node(b, mux);
-		if (mux->is_revoked)
-			continue;
-		c->muxes[c->n_muxes++] =
-			(struct agent_mux){ .addr = config_handle(b, &mux->addr), .addr6 = config_handle(b, &mux->addr6) };
-		add_encap_sources_of_mux(b, mux);
-	}
-	for (uint32_t i = 0; i < store->hosts.n; i++)
-		add_node(b, store_host(store, i));
-	for (uint32_t i = 0; i < store->dips.n; i++) {
-		add_known(b, &store_dip(store, i)->dip);
-		add_via(b, store_dip(store, i));
+	for (uint32_t i = 0; i < b->store->muxes.n; i++) {
+		const struct node_info *mux = store_mux(b->store, i);
+		if (!mux->is_revoked)
+			c->muxes[c->n_muxes++] =
+				(struct agent_mux){ .addr = config_handle(b, &mux->addr), .addr6 = config_handle(b, &mux->addr6) };
 	}
 }
 
@@ -250,10 +178,13 @@ static void add_all_vips(struct config_build *b)
 static void set_walls(struct config_build *b)
 {
 	struct agent_config *c = b->config;
-	struct walls *old = c->walls;
-	config_note(
-		b, walls_create(b->store, b->host, b->handles, b->previous != NULL ? b->previous->walls : NULL, &c->walls));
-	walls_destroy(old);
+	const struct walls_source source = { .store = b->store,
+		                                 .host = b->host,
+		                                 .dips = c->own.list,
+		                                 .n_dips = c->own.n,
+		                                 .handles = b->handles,
+		                                 .previous = b->previous != NULL ? b->previous->walls : NULL };
+	config_note(b, walls_build(&source, &c->walls));
 	c->has_egress_limits = c->walls != NULL && c->walls->has_limits;
 	memset(c->is_walled, 0, sizeof c->is_walled);
 	for (uint32_t i = 0; c->walls != NULL && i < c->n_dips; i++) {
@@ -265,20 +196,10 @@ static void set_walls(struct config_build *b)
 
 // ---- All of it ----
 
-static uint32_t count_dips(const struct store *store, const char *host)
+static int allocate(struct agent_config *c, const struct store *store)
 {
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < store->dips.n; i++)
-		n += dip_info_involves(store_dip(store, i), host);
-	return n;
-}
-
-static int allocate(struct agent_config *c, const struct store *store, const char *host)
-{
-	struct addr_map *maps[] = { &c->local_dips, &c->encap_sources, &c->encap_sources6,
-		                        &c->snat_dips,  &c->fastpath_vips, &c->move_ways };
-	struct addr_pair_map *pairs[] = { &c->vias, &c->local_vias, &c->known };
-	const uint32_t n_dips = count_dips(store, host);
+	struct addr_map *maps[] = { &c->local_dips, &c->snat_dips, &c->fastpath_vips, &c->move_ways };
+	const uint32_t n_dips = c->own.n;
 	int code = 0;
 	c->ports = memory_array(c->n_ports, sizeof *c->ports);
 	c->dips = memory_array(n_dips, sizeof *c->dips);
@@ -291,8 +212,8 @@ static int allocate(struct agent_config *c, const struct store *store, const cha
 		return ERR_NO_MEMORY;
 	for (size_t i = 0; code == 0 && i < sizeof maps / sizeof *maps; i++)
 		code = map_init(MAP_OF(&config_addrs, maps[i]));
-	for (size_t i = 0; code == 0 && i < sizeof pairs / sizeof *pairs; i++)
-		code = map_init(MAP_OF(&config_pairs, pairs[i]));
+	if (code == 0)
+		code = map_init(MAP_OF(&config_pairs, &c->local_vias));
 	if (code == 0)
 		code = config_init_vips(c);
 	if (code == 0)
@@ -309,10 +230,15 @@ static void follow_previous(const struct config_build *b)
 	c->grounds.seed = previous != NULL ? previous->grounds.seed : b->store->cluster.hash_seed;
 }
 
+// All but the tables of config_add_addresses.
 static void fill(struct config_build *b)
 {
 	struct agent_config *c = b->config;
 	const struct store *store = b->store;
+	config_note(b, allocate(c, store));
+	if (b->code != 0)
+		return;
+	b->is_new = true;
 	c->handles = b->handles;
 	c->version = store->version;
 	c->keys = store->keys;
@@ -324,7 +250,7 @@ static void fill(struct config_build *b)
 		keep_ports(b);
 	add_local_dips(b);
 	add_moves(b);
-	add_addresses(b);
+	add_muxes(b);
 	config_add_settings(b);
 	follow_previous(b);
 	config_set_dip_grounds(b);
@@ -341,13 +267,11 @@ int agent_config_create(const struct store *store, const char *host, uint16_t ma
 		                      .handles = handles,
 		                      .store = store,
 		                      .host = host,
-		                      .previous = previous,
-		                      .is_new = true };
+		                      .previous = previous };
 	if (b.config != NULL) {
 		b.config->n_ports = max_ports;
-		b.code = allocate(b.config, store, host);
-		if (b.code == 0)
-			fill(&b);
+		config_add_addresses(&b);
+		fill(&b);
 	}
 	if (b.config == NULL || b.code != 0) {
 		agent_config_destroy(b.config);
@@ -357,11 +281,79 @@ int agent_config_create(const struct store *store, const char *host, uint16_t ma
 	return 0;
 }
 
+static bool is_host_of_moves(const struct agent_config *c, const struct store *store, const char *name)
+{
+	for (uint32_t i = 0; c->n_moves > 0 && i < c->own.n; i++) {
+		const struct dip_info *info = store_lookup_dip(store, &c->own.list[i]);
+		if (info != NULL && dip_info_involves(info, name))
+			return true;
+	}
+	return false;
+}
+
+bool agent_config_concerns_vms(const struct agent_config *c, const struct store *store, const char *host,
+                               const struct config_change *change)
+{
+	if (change->is_all || c == NULL)
+		return !config_change_is_empty(change);
+	for (uint32_t i = 0; i < change->n_dips; i++) {
+		const struct dip_info *before = &change->dips[i].before;
+		const struct dip_info *now = store_lookup_dip(store, &before->dip);
+		if (dip_info_involves(before, host) || (now != NULL && dip_info_involves(now, host)))
+			return true;
+	}
+	for (uint32_t i = 0; i < change->n_hosts; i++)
+		if (strcmp(change->hosts[i].name, host) == 0 || is_host_of_moves(c, store, change->hosts[i].name))
+			return true;
+	return false;
+}
+
+// Leaves only the tables that change in place.
+static int strip(struct agent_config *c)
+{
+	struct agent_config *rest = memory_copy(c, sizeof *c);
+	if (rest == NULL)
+		return ERR_NO_MEMORY;
+	*c = (struct agent_config){ .n_ports = rest->n_ports, .walls = rest->walls };
+	rest->walls = NULL;
+	config_move_addresses(c, rest);
+	agent_config_destroy(rest);
+	return 0;
+}
+
+// Tells the walls of other hosts and DIPs. True: that is not enough, and they must be built.
+static bool change_peers(struct config_build *b, const struct config_change *change)
+{
+	struct walls *w = b->config->walls;
+	bool needs_build = false;
+	if (w == NULL)
+		return change->n_policies > 0;
+	for (uint32_t i = 0; i < change->n_hosts; i++) {
+		config_note(b, wall_peers_count_node(w, &change->hosts[i], -1));
+		config_note(b, wall_peers_count_node(w, store_lookup_host(b->store, change->hosts[i].name), 1));
+	}
+	for (uint32_t i = 0; i < change->n_policies; i++) {
+		const struct ip_addr *dip = &change->policies[i];
+		const struct dip_info *info = store_lookup_dip(b->store, dip);
+		config_note(b, wall_peers_set_policy(w, dip, store_lookup_policy(b->store, dip)));
+		needs_build |= b->store->policies.n == 0 || (info != NULL && dip_info_involves(info, b->host));
+	}
+	return needs_build || w->lacks_rows;
+}
+
 int agent_config_update(struct agent_config *c, const struct store *store, const char *host,
                         struct addr_handles *handles, const struct config_change *change,
                         const struct agent_config *previous)
 {
 	struct config_build b = { .config = c, .handles = handles, .store = store, .host = host, .previous = previous };
+	config_change_addresses(&b, change);
+	const bool has_walls = change_peers(&b, change) || change->has_walls;
+	if (b.code == 0 && agent_config_concerns_vms(c, store, host, change)) {
+		b.code = strip(c);
+		if (b.code == 0)
+			fill(&b);
+		return b.code;
+	}
 	c->version = store->version;
 	c->keys = store->keys;
 	follow_previous(&b);
@@ -371,7 +363,7 @@ int agent_config_update(struct agent_config *c, const struct store *store, const
 		config_count_vip(&b, store_lookup_vip(store, &v->addr), store_lookup_history(store, &v->addr), 1);
 	}
 	config_end_vips(&b);
-	if (change->has_walls) {
+	if (b.code == 0 && has_walls) {
 		config_set_dip_grounds(&b);
 		set_walls(&b);
 	}
@@ -391,15 +383,12 @@ void agent_config_destroy(struct agent_config *c)
 		                    c->muxes,
 		                    c->snat_vips,
 		                    c->local_dips.slots,
-		                    c->encap_sources.slots,
-		                    c->encap_sources6.slots,
 		                    c->snat_dips.slots,
 		                    c->fastpath_vips.slots,
-		                    c->vias.slots,
 		                    c->local_vias.slots,
-		                    c->grounds.slots,
-		                    c->known.slots };
+		                    c->grounds.slots };
 	walls_destroy(c->walls);
+	config_fini_addresses(c);
 	config_fini_owners(c);
 	config_fini_vips(c);
 	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)

@@ -4,8 +4,8 @@
 // packets (every mux and every host), the addresses of the data centre that are known here, and which DIPs are SNATed with
 // which VIPs. All of it in flat hash tables; a lookup is one or two cache lines. Beside it, shared with other
 // snapshots, who owned the buckets of endpoints whose DIPs have changed (owners.h).
-// There are two: the worker reads one, and a change of some VIPs is made in the other, so that it costs what these VIPs cost
-// (hostagent/io/control.c; the mux does likewise).
+// There are two: the worker reads one, and a change is made in the other (hostagent/io/control.c; the mux does likewise). Tables that
+// grow with the cluster change in place. The others are made anew when this host or one of its DIPs changes.
 //
 // Addresses are 32 bits, of both families (common/packet/addr_ref.h): those of IPv6 get handles when a snapshot is built. A handle that
 // the packet path looked up is asked for here as an IPv4 address is; 0, which nothing here has, stands for an unknown one.
@@ -84,16 +84,26 @@ struct agent_endpoint {
 	struct addr_ref dip;
 	be16 vip_port; // of a range the first one
 	be16 dip_port; // likewise; but 0 in struct agent_service
-	uint32_t protocol : 8;
-	uint32_t keeps_clients : 1; // it has client affinity (services/client_flows.h)
-	uint32_t
-		n_users : 23; // 0: the slot is free; above 1, in the table by DIP:port: so many endpoints use it, and which VIPs is not said
+	union {
+		struct {
+			uint32_t protocol : 8;
+			uint32_t : 23;
+			uint32_t
+				keeps_clients : 1; // it has client affinity (services/client_flows.h); not in the table by DIP:port
+		};
+		struct {
+			uint32_t : 8;
+			// 0: the slot is free. In the table by DIP:port, so many endpoints use it; above 1, which VIPs is not said.
+			uint32_t n_users : 24;
+		};
+	};
 };
 
-#define AGENT_ENDPOINT_USERS_MAX 0x7fffffu
+#define AGENT_ENDPOINT_USERS_MAX 0xffffffu
 
-_Static_assert(LIMIT_VIPS_BEFORE_SCALE *LIMIT_ENDPOINTS_PER_VIP <= AGENT_ENDPOINT_USERS_MAX,
+_Static_assert(LIMIT_VIPS *LIMIT_ENDPOINTS_PER_VIP <= AGENT_ENDPOINT_USERS_MAX,
                "all endpoints may use one port of one DIP");
+_Static_assert(sizeof(struct agent_endpoint) == 16, "four fill a cache line");
 
 // The same of an endpoint without connections (UDP, or IP_PROTO_ANY), whose server may speak first; or of one with a range of ports.
 struct agent_service {
@@ -162,7 +172,7 @@ struct agent_prefix6 {
 };
 
 // Prefixes of both families.
-#define AGENT_PREFIXES_MAX 16
+#define AGENT_PREFIXES_MAX (LIMIT_NO_SNAT_PREFIXES + LIMIT_HOST_PREFIXES)
 struct agent_prefixes {
 	uint32_t n;
 	uint32_t n6;
@@ -212,6 +222,13 @@ struct owners_map { // by VIP, port and protocol
 	uint32_t mask;
 	uint32_t n;
 	struct endpoint_owners **slots; // each holds a reference
+};
+
+// The DIPs that involve this host (dip_info_involves).
+struct own_dips {
+	uint32_t n;
+	uint32_t capacity;
+	struct ip_addr *list; // ascending
 };
 
 struct agent_config {
@@ -267,6 +284,8 @@ struct agent_config {
 	bool dhcp_is_off;
 	struct agent_dhcp *dhcp; // as `dips`
 	uint16_t dhcp_of_port[AGENT_PORTS_MAX][2]; // of its lowest DIP of IPv4, and of IPv6: the index + 1; 0: it has none
+	struct own_dips own;
+	struct agent_prefixes hosts; // they stand for hosts that the store need not have
 };
 
 // Builds the snapshot for `host`. `names`: of the process, which the calling thread gives. `previous` (or NULL) is the one in use: its interfaces keep their slots.
@@ -280,6 +299,11 @@ NODISCARD int agent_config_create(const struct store *store, const char *host, u
 NODISCARD int agent_config_update(struct agent_config *c, const struct store *store, const char *host,
                                   struct addr_handles *handles, const struct config_change *change,
                                   const struct agent_config *previous);
+
+// May the change concern the VMs of this host: their attachments, the host itself, or another host of their moves? `store` has the change
+// already; `c` is from before or after it, or NULL.
+bool agent_config_concerns_vms(const struct agent_config *c, const struct store *store, const char *host,
+                               const struct config_change *change);
 
 void agent_config_destroy(struct agent_config *c); // NULL is fine
 
@@ -338,19 +362,49 @@ static inline uint16_t agent_config_lookup_dip(const struct agent_config *c, str
 	return slot == NULL ? AGENT_NO_PORT : slot->value;
 }
 
-static inline bool agent_config_is_encap_source(const struct agent_config *c, be32 addr)
+static inline bool agent_prefixes_hold(const struct agent_prefixes *p, be32 addr)
 {
-	return addr_map_lookup(&c->encap_sources, addr_ref_of_ip4(addr)) != NULL;
+	for (uint32_t i = 0; i < p->n; i++)
+		if ((addr & p->list[i].mask) == p->list[i].addr)
+			return true;
+	return false;
 }
 
-static inline bool agent_config_is_encap_source6(const struct agent_config *c, struct addr_ref handle)
+static inline bool agent_prefixes_hold6(const struct agent_prefixes *prefixes, const uint8_t *addr)
 {
-	return addr_map_lookup(&c->encap_sources6, handle) != NULL;
+	for (uint32_t i = 0; i < prefixes->n6; i++) {
+		const struct agent_prefix6 *p = &prefixes->list6[i];
+		if ((load64(addr) & p->mask[0]) == p->addr[0] && (load64(addr + 8) & p->mask[1]) == p->addr[1])
+			return true;
+	}
+	return false;
 }
 
+// Does an object of the store name the address?
 static inline bool agent_config_is_known(const struct agent_config *c, struct addr_ref addr)
 {
 	return !addr_ref_is_none(addr_pair_lookup(&c->known, addr));
+}
+
+// The same, or is it in the prefixes of hosts? `addr6`: its 16 bytes; NULL for IPv4.
+static inline bool agent_config_is_of_cluster(const struct agent_config *c, struct addr_ref addr, const uint8_t *addr6)
+{
+	return agent_config_is_known(c, addr) || (addr6 != NULL ? agent_prefixes_hold6(&c->hosts, addr6)
+	                                                        : agent_prefixes_hold(&c->hosts, addr_ref_ip4(addr)));
+}
+
+// Prefixes do not vouch for an address that the store names: if that is no source by itself, it is a revoked node's or a DIP.
+static inline bool agent_config_is_encap_source(const struct agent_config *c, be32 addr)
+{
+	return __builtin_expect(addr_map_lookup(&c->encap_sources, addr_ref_of_ip4(addr)) != NULL, 1) ||
+	       (agent_prefixes_hold(&c->hosts, addr) && !agent_config_is_known(c, addr_ref_of_ip4(addr)));
+}
+
+static inline bool agent_config_is_encap_source6(const struct agent_config *c, const uint8_t *addr,
+                                                 struct addr_ref handle)
+{
+	return __builtin_expect(addr_map_lookup(&c->encap_sources6, handle) != NULL, 1) ||
+	       (agent_prefixes_hold6(&c->hosts, addr) && !agent_config_is_known(c, handle));
 }
 
 // By DIP or via; NULL: this host has no part in a move of it.

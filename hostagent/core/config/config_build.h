@@ -22,8 +22,18 @@ void config_map_insert(struct config_build *b, struct addr_map *m, struct addr_r
                        uint16_t value); // or replaces the value
 void config_map_remove(struct addr_map *m, struct addr_ref addr);
 
-// One more, or one less (-1), that knows the address.
-void config_count_known(struct config_build *b, const struct ip_addr *addr, int by);
+void config_add_pair(struct config_build *b, struct addr_pair_map *m, struct addr_ref key, struct addr_ref value);
+
+// The tables that grow with the cluster: `known`, the sources of encapsulated packets, `vias`; and `own`. config_addresses.c
+void config_add_addresses(struct config_build *b);
+void config_change_addresses(struct config_build *b, const struct config_change *change);
+void config_move_addresses(struct agent_config *to, struct agent_config *from);
+void config_fini_addresses(struct agent_config *c);
+
+static inline const struct dip_info *config_own_dip(const struct config_build *b, uint32_t i)
+{
+	return store_lookup_dip(b->store, &b->config->own.list[i]);
+}
 
 // Where the search for (address, port, protocol) begins.
 static inline uint32_t config_service_start(struct addr_ref addr, be16 port, uint8_t protocol)

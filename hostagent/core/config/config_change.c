@@ -1,6 +1,7 @@
 #include "hostagent/core/config/config_change.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/memory.h"
 
@@ -32,12 +33,15 @@ static int note_vip(struct config_change *c, const struct store *store, const st
 	const struct ip_addr *addr = &change->key.addr;
 	const struct vip_config *config = store_lookup_vip(store, addr);
 	const struct vip_history *history = store_lookup_history(store, addr);
+	if (change->is_delete ? (change->key.kind == OBJECT_VIP ? config == NULL : history == NULL)
+	                      : change->key.kind == OBJECT_VIP && config != NULL && vip_config_equal(config, change->vip))
+		return 0;
 	if (change->key.kind == OBJECT_VIP && !change->is_delete)
 		c->has_probes = c->has_probes || has_probes(change->vip);
 	if (change->key.kind == OBJECT_VIP)
 		c->has_walls =
 			c->has_walls || shapes_walls(store, config) || (!change->is_delete && shapes_walls(store, change->vip));
-	if ((change->is_delete && config == NULL && history == NULL) || is_listed(c, addr))
+	if (is_listed(c, addr))
 		return 0;
 	c->has_probes = c->has_probes || has_probes(config);
 	struct changed_vip *v = &c->vips[c->n_vips++];
@@ -64,6 +68,39 @@ static bool is_same_address(const struct dip_info *before, const struct change *
 	return before->host[0] == '\0' && change->dip.host[0] == '\0';
 }
 
+static void note_dip(struct config_change *c, const struct store *store, const struct change *change)
+{
+	const struct dip_info *before = store_lookup_address(store, &change->key.addr);
+	if (is_same_address(before, change))
+		return;
+	for (uint32_t i = 0; i < c->n_dips; i++)
+		if (ip_addr_equal(&c->dips[i].before.dip, &change->key.addr))
+			return;
+	c->dips[c->n_dips++] = before != NULL ? (struct changed_dip){ *before, !before->is_stopped }
+	                                      : (struct changed_dip){ .before.dip = change->key.addr };
+}
+
+static void note_host(struct config_change *c, const struct store *store, const struct change *change)
+{
+	const struct node_info *before = store_lookup_host(store, change->key.name);
+	if (is_same_node(before, change))
+		return;
+	for (uint32_t i = 0; i < c->n_hosts; i++)
+		if (strcmp(c->hosts[i].name, change->key.name) == 0)
+			return;
+	if (before != NULL)
+		c->hosts[c->n_hosts] = *before;
+	memcpy(c->hosts[c->n_hosts++].name, change->key.name, NAME_BYTES);
+}
+
+static void note_policy(struct config_change *c, const struct store *store, const struct change *change)
+{
+	const struct dip_policy *before = store_lookup_policy(store, &change->key.addr);
+	if (change->is_delete ? before != NULL
+	                      : before == NULL || !fields_equal(&dip_policy_record, before, change->policy))
+		c->policies[c->n_policies++] = change->key.addr;
+}
+
 static int note(struct config_change *c, const struct store *store, const struct change *change)
 {
 	const struct object_key *key = &change->key;
@@ -71,9 +108,10 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_VIP:
 	case OBJECT_HISTORY: return note_vip(c, store, change);
 	case OBJECT_KEYS: c->has_keys = true; break;
-	case OBJECT_DIP: c->is_all = c->is_all || !is_same_address(store_lookup_dip(store, &key->addr), change); break;
+	case OBJECT_DIP: note_dip(c, store, change); break;
 	case OBJECT_MUX: c->is_all = c->is_all || !is_same_node(store_lookup_mux(store, key->name), change); break;
-	case OBJECT_HOST: c->is_all = c->is_all || !is_same_node(store_lookup_host(store, key->name), change); break;
+	case OBJECT_HOST: note_host(c, store, change); break;
+	case OBJECT_MANAGER:
 	case OBJECT_CLUSTER:
 	case OBJECT_SETTINGS: c->is_all = true; break;
 	case OBJECT_DRAIN:
@@ -83,27 +121,32 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_GRANT:
-	case OBJECT_STANDING:
 	case OBJECT_QUOTA:
 	case OBJECT_VIP_BLACKHOLE: break;
-	case OBJECT_MANAGER: c->has_walls = true; break;
-	case OBJECT_GROUP: c->has_walls |= !change->is_delete || store_lookup_group(store, &key->addr) != NULL; break;
-	case OBJECT_DIP_POLICY: c->has_walls |= !change->is_delete || store_lookup_policy(store, &key->addr) != NULL; break;
+	case OBJECT_STANDING: c->has_standings = true; break;
+	case OBJECT_GROUP:
+		c->has_walls |=
+			!security_group_equal(store_lookup_group(store, &key->addr), change->is_delete ? NULL : change->group);
+		break;
+	case OBJECT_DIP_POLICY: note_policy(c, store, change); break;
 	}
 	return 0;
 }
 
 // From so many on the snapshot is made anew as fast, and nobody looks for what is listed twice.
-#define VIPS_MAX 1000
+#define CHANGES_MAX 1000
 
 int config_change_init(struct config_change *c, const struct store *store, const struct change_list *changes,
                        bool is_snapshot)
 {
-	*c = (struct config_change){ .is_all = is_snapshot || changes->n > VIPS_MAX };
+	*c = (struct config_change){ .is_all = is_snapshot || changes->n > CHANGES_MAX };
 	if (c->is_all)
 		return 0;
 	c->vips = memory_array(changes->n, sizeof *c->vips);
-	int code = c->vips == NULL ? ERR_NO_MEMORY : 0;
+	c->dips = memory_array(changes->n, sizeof *c->dips);
+	c->hosts = memory_array(changes->n, sizeof *c->hosts);
+	c->policies = memory_array(changes->n, sizeof *c->policies);
+	int code = c->vips == NULL || c->dips == NULL || c->hosts == NULL || c->policies == NULL ? ERR_NO_MEMORY : 0;
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
 		code = note(c, store, &changes->items[i]);
 	if (code != 0)
@@ -118,5 +161,8 @@ void config_change_fini(struct config_change *c)
 		vip_history_destroy(c->vips[i].history);
 	}
 	memory_free(c->vips);
+	memory_free(c->dips);
+	memory_free(c->hosts);
+	memory_free(c->policies);
 	*c = (struct config_change){ 0 };
 }

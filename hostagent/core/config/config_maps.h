@@ -1,33 +1,8 @@
-// The maps of a snapshot (config.h) as they are written: open addressing, at most half full, slots of any kind.
-//
-// Only of snapshots that no worker reads. Cost of each call: constant, but for the growth to twice the slots.
+// The kinds of maps that a snapshot (config.h) has several of.
 #pragma once
 
 #include "hostagent/core/config/config.h"
-
-struct map_kind {
-	size_t slot_bytes;
-	bool (*is_used)(const void *slot);
-	uint32_t (*start)(const void *slot); // where the search for what it holds begins
-};
-
-// One of a snapshot's maps, whatever it holds: they are all a mask, a number and slots.
-struct map {
-	const struct map_kind *kind;
-	uint32_t *mask;
-	uint32_t *n;
-	void **slots;
-};
-
-#define MAP_OF(map_kind, m) ((struct map){ (map_kind), &(m)->mask, &(m)->n, (void **)&(m)->slots })
-
-// Empty, so that it can be searched. ERR_NO_MEMORY.
-NODISCARD int map_init(struct map m);
-
-// What is the same already stays beside it. ERR_NO_MEMORY: nothing has changed.
-NODISCARD int map_insert(struct map m, const void *item);
-
-void map_remove(struct map m, uint32_t i);
+#include "hostagent/core/maps/map.h"
 
 extern const struct map_kind config_addrs; // struct addr_map
 extern const struct map_kind config_pairs; // struct addr_pair_map

@@ -139,29 +139,11 @@ static void add_prefixes(struct agent_prefixes *to, const struct ip_prefix *list
 	}
 }
 
-static bool prefixes_hold(const struct agent_prefixes *p, be32 addr)
-{
-	for (uint32_t i = 0; i < p->n; i++)
-		if ((addr & p->list[i].mask) == p->list[i].addr)
-			return true;
-	return false;
-}
-
-static bool prefixes_hold6(const struct agent_prefixes *prefixes, const uint8_t *addr)
-{
-	for (uint32_t i = 0; i < prefixes->n6; i++) {
-		const struct agent_prefix6 *p = &prefixes->list6[i];
-		if ((load64(addr) & p->mask[0]) == p->addr[0] && (load64(addr + 8) & p->mask[1]) == p->addr[1])
-			return true;
-	}
-	return false;
-}
-
 void config_count_fastpath(struct config_build *b, const struct vip_config *vip, int by)
 {
 	const struct agent_prefixes *peers = &b->config->fastpath_peers;
-	bool is_peer = ip_addr_is_v4(&vip->vip) ? prefixes_hold(peers, ip_addr_to_v4(&vip->vip))
-	                                        : prefixes_hold6(peers, vip->vip.bytes);
+	bool is_peer = ip_addr_is_v4(&vip->vip) ? agent_prefixes_hold(peers, ip_addr_to_v4(&vip->vip))
+	                                        : agent_prefixes_hold6(peers, vip->vip.bytes);
 	if (!is_peer || vip->avoids_fastpath)
 		return;
 	if (by > 0)
@@ -177,26 +159,28 @@ void config_add_settings(struct config_build *b)
 	c->snat_gone_s = settings->snat_gone_s;
 	c->dhcp_is_off = settings->dhcp_is_off;
 	add_prefixes(&c->no_snat, settings->no_snat, settings->n_no_snat);
+	add_prefixes(&c->no_snat, settings->host_prefixes, settings->n_host_prefixes);
+	add_prefixes(&c->hosts, settings->host_prefixes, settings->n_host_prefixes);
 	if (settings->fastpath_is_on)
 		add_prefixes(&c->fastpath_peers, settings->fastpath, settings->n_fastpath);
 }
 
 bool agent_config_is_inside(const struct agent_config *c, be32 addr)
 {
-	return prefixes_hold(&c->no_snat, addr) || agent_config_is_known(c, addr_ref_of_ip4(addr));
+	return agent_prefixes_hold(&c->no_snat, addr) || agent_config_is_known(c, addr_ref_of_ip4(addr));
 }
 
 bool agent_config_is_inside6(const struct agent_config *c, const uint8_t *addr, struct addr_ref handle)
 {
-	return prefixes_hold6(&c->no_snat, addr) || (!addr_ref_is_none(handle) && agent_config_is_known(c, handle));
+	return agent_prefixes_hold6(&c->no_snat, addr) || (!addr_ref_is_none(handle) && agent_config_is_known(c, handle));
 }
 
 bool agent_config_is_fastpath_peer(const struct agent_config *c, be32 vip)
 {
-	return prefixes_hold(&c->fastpath_peers, vip);
+	return agent_prefixes_hold(&c->fastpath_peers, vip);
 }
 
 bool agent_config_is_fastpath_peer6(const struct agent_config *c, const uint8_t *vip)
 {
-	return prefixes_hold6(&c->fastpath_peers, vip);
+	return agent_prefixes_hold6(&c->fastpath_peers, vip);
 }

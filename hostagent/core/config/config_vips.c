@@ -67,7 +67,9 @@ static void count_user(struct config_build *b, const struct agent_endpoint *e, i
 	struct agent_endpoint *service =
 		(struct agent_endpoint *)agent_config_lookup_service(b->config, e->dip, e->dip_port, e->protocol);
 	if (service == NULL) {
-		config_note(b, map_insert(MAP_OF(&services, m), e));
+		struct agent_endpoint first = *e;
+		first.n_users = 1;
+		config_note(b, map_insert(MAP_OF(&services, m), &first));
 		return;
 	}
 	service->vip.value ^= e->vip.value;
@@ -111,7 +113,6 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 	struct access_list *access = NULL;
 	for (uint32_t i = 0; b->code == 0 && i < endpoint->n_dips; i++) {
 		const struct endpoint_dip *dip = &endpoint->dips[i];
-		config_count_known(b, &dip->dip, by);
 		if (ip_addr_is_v4(vip) != ip_addr_is_v4(&dip->dip) || !agent_config_dip_is_local(b->store, b->host, &dip->dip))
 			continue;
 		struct agent_endpoint e = {
@@ -120,9 +121,9 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 			.vip_port = be16_from(endpoint->port),
 			.dip_port = be16_from(dip->port),
 			.protocol = endpoint->protocol,
-			.keeps_clients = endpoint->affinity == AFFINITY_CLIENT,
-			.n_users = 1,
 		};
+		e.n_users = 1;
+		e.keeps_clients = endpoint->affinity == AFFINITY_CLIENT;
 		if (access == NULL)
 			access = access_of(b, endpoint, by);
 		const struct agent_service service = { .endpoint = e,
@@ -142,10 +143,8 @@ static void count_snat(struct config_build *b, const struct vip_config *vip, int
 {
 	struct agent_config *c = b->config;
 	bool is_served = false;
-	for (uint32_t d = 0; d < vip->n_snat_dips; d++) {
-		config_count_known(b, &vip->snat_dips[d], by);
+	for (uint32_t d = 0; d < vip->n_snat_dips; d++)
 		is_served = is_served || config_snat_is_served(b, &vip->vip, &vip->snat_dips[d]);
-	}
 	if (!is_served)
 		return;
 	b->has_snat_change = true;

@@ -1,1 +1,73 @@
-#include "common/base/error.h"
+#include "hostagent/core/maps/map.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+
+#define SLOTS_MIN 4u
+
+static char *slot_at(struct map m, uint32_t i)
+{
+	return (char *)*m.slots + i * m.kind->slot_bytes;
+}
+
+static int set_slots(struct map m, uint32_t n_slots)
+{
+	void *slots = memory_array(n_slots, m.kind->slot_bytes);
+	if (slots == NULL)
+		return ERR_NO_MEMORY;
+	*m.slots = slots;
+	*m.mask = n_slots - 1;
+	return 0;
+}
+
+int map_init(struct map m)
+{
+	return set_slots(m, SLOTS_MIN);
+}
+
+static void put(struct map m, const void *item)
+{
+	uint32_t i = m.kind->start(item) & *m.mask;
+	while (m.kind->is_used(slot_at(m, i)))
+		i = (i + 1) & *m.mask;
+	memcpy(slot_at(m, i), item, m.kind->slot_bytes);
+}
+
+static int grow(struct map m)
+{
+	char *old = *m.slots;
+	const uint32_t n_old = *m.mask + 1;
+	int code = set_slots(m, n_old * 2);
+	if (code != 0)
+		return code;
+	for (uint32_t i = 0; i < n_old; i++)
+		if (m.kind->is_used(old + i * m.kind->slot_bytes))
+			put(m, old + i * m.kind->slot_bytes);
+	memory_free(old);
+	return 0;
+}
+
+int map_insert(struct map m, const void *item)
+{
+	int code = 2 * (*m.n + 1) > *m.mask + 1 ? grow(m) : 0;
+	if (code != 0)
+		return code;
+	put(m, item);
+	++*m.n;
+	return 0;
+}
+
+// Those behind it move up, so that no search ends before what it looks for (Knuth, volume 3, 6.4, algorithm R).
+void map_remove(struct map m, uint32_t i)
+{
+	uint32_t hole = i;
+	for (uint32_t k = (i + 1) & *m.mask; m.kind->is_used(slot_at(m, k)); k = (k + 1) & *m.mask) {
+		if (((k - m.kind->start(slot_at(m, k))) & *m.mask) < ((k - hole) & *m.mask))
+			continue;
+		memcpy(slot_at(m, hole), slot_at(m, k), m.kind->slot_bytes);
+		hole = k;
+	}
+	memset(slot_at(m, hole), 0, m.kind->slot_bytes);
+	--*m.n;
+}

@@ -94,7 +94,7 @@ static HOT_PATH bool inbound_burst6_enter(struct agent *a, struct agent_packet *
 	if (__builtin_expect(ip6_addr_equal(outer + 24, a->settings.address6) || ip6_is_link_local(outer + 24), 0))
 		return false;
 	struct addr_ref source = agent_lookup_handle(a, outer + 8);
-	if (__builtin_expect(!agent_config_is_encap_source6(a->config, source), 0))
+	if (__builtin_expect(!agent_config_is_encap_source6(a->config, outer + 8, source), 0))
 		return false;
 	p->ip.src = flow_table_addr_hash(&a->flows, ip + 8);
 	p->ip.dst = agent_lookup_handle(a, ip + 24);

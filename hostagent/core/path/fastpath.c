@@ -193,7 +193,7 @@ static bool remote_is_peer(const struct agent *a, const struct flow_entry *flow)
 	if (flow_entry_is_ip6(flow))
 		return agent_config_is_fastpath_peer6(a->config, flow_table_addrs(&a->flows, flow)->remote);
 	return agent_config_is_fastpath_peer(a->config, addr_ref_ip4(flow->remote)) &&
-	       !agent_config_is_known(a->config, flow->remote);
+	       !agent_config_is_of_cluster(a->config, flow->remote, NULL);
 }
 
 static bool is_allowed(const struct agent *a, const struct flow_entry *flow)

@@ -130,8 +130,10 @@ COLD_PATH static void on_encapsulated_other(struct agent *a, struct agent_packet
 // `source`: of the outer packet.
 static inline bool is_from_mux_or_host(const struct agent *a, const struct agent_packet *p, struct addr_ref source)
 {
-	return __builtin_expect(chained_outer_is_ip6(p), 0) ? agent_config_is_encap_source6(a->config, source)
-	                                                    : agent_config_is_encap_source(a->config, addr_ref_ip4(source));
+	return __builtin_expect(chained_outer_is_ip6(p), 0)
+	           ? agent_config_is_encap_source6(a->config, p->frame + ETH_BYTES + offsetof(struct ip6_header, src),
+	                                           source)
+	           : agent_config_is_encap_source(a->config, addr_ref_ip4(source));
 }
 
 // A packet to a VIP inside one to the DIP (RFC 2003, RFC 2473, RFC 4213). `source`: of the outer one.
@@ -182,7 +184,7 @@ static HOT_PATH bool is_mistakable(const struct agent *a, const struct agent_pac
 	if (ip->protocol == IP_PROTO_TCP)
 		return true;
 	const struct addr_ref peer = ip->is_ip6 ? agent_lookup_handle(a, parsed_src6(p->frame, ip)) : ip->src;
-	if (agent_config_is_known(c, peer))
+	if (agent_config_is_of_cluster(c, peer, packet_remote6(p->frame, ip, FLOW_INBOUND)))
 		return false;
 	return agent_config_lookup_snat(c, ip->dst) == NULL ||
 	       (ip->is_ip6 ? agent_config_is_inside6(c, parsed_src6(p->frame, ip), peer)

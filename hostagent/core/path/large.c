@@ -99,8 +99,7 @@ const struct flow_entry *large_passes_inbound(struct agent *a, struct agent_pack
 static bool may_be_adopted(const struct agent *a, const struct agent_packet *p)
 {
 	return agent_config_is_served(a->config, p->ip.src, p->ip.src_port, p->ip.protocol) &&
-	       !agent_config_is_known(a->config, packet_peer(p, &p->ip)) &&
-	       !(whole_any(a) && whole_of_sender(a, p, &p->ip) != NULL);
+	       !packet_is_to_cluster(a, p, &p->ip) && !(whole_any(a) && whole_of_sender(a, p, &p->ip) != NULL);
 }
 
 bool large_passes_outbound(struct agent *a, struct agent_packet *p)

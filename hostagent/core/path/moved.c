@@ -82,12 +82,13 @@ static void send_on(struct agent *a, struct agent_packet *p, const struct agent_
 	counter_add(&a->counters.move_forwarded_packets, p->verdict == AGENT_TO_UPLINK);
 }
 
-static enum drop_reason judge(const struct agent *a, const struct agent_move *m, const struct parsed *ip,
+static enum drop_reason judge(const struct agent *a, const struct agent_move *m, const struct agent_packet *p,
                               enum drop_reason reason, struct addr_ref source)
 {
+	const struct parsed *ip = &p->ip;
 	if (!ip_protocol_is_tunnel(ip->protocol))
 		return addr_ref_equal(ip->dst, m->dip) ? DROP_NONE : DROP_NOT_FOR_US;
-	const bool is_known = ip->is_ip6 ? agent_config_is_encap_source6(a->config, source)
+	const bool is_known = ip->is_ip6 ? agent_config_is_encap_source6(a->config, parsed_src6(p->frame, ip), source)
 	                                 : agent_config_is_encap_source(a->config, addr_ref_ip4(source));
 	return reason != DROP_NONE || is_known ? reason : DROP_ENCAP_SOURCE;
 }
@@ -104,7 +105,7 @@ bool moved_send_on(struct agent *a, struct agent_packet *p, const struct parsed 
 	const struct ip4_header *ip4 = (const struct ip4_header *)(p->frame + ETH_BYTES);
 	p->ip = *ip;
 	p->hash = 0;
-	reason = judge(a, m, ip, reason, source);
+	reason = judge(a, m, p, reason, source);
 	if (reason != DROP_NONE || addr_ref_is_none(host))
 		verdict_drop(a, p, reason != DROP_NONE ? reason : DROP_NO_NEXT_HOP);
 	else if (p->segment_bytes != 0)

@@ -59,7 +59,7 @@ static void on_arp(struct agent *a, struct agent_packet *p)
 static bool may_have_flow(const struct agent *a, const struct agent_packet *p, const struct parsed *ip)
 {
 	return dip_flows_read(&a->dip_flows, ip->src) > 0 || outbound_snat(a, p, ip) != NULL ||
-	       (agent_config_has_service(a->config, ip->src) && !agent_config_is_known(a->config, packet_peer(p, ip)));
+	       (agent_config_has_service(a->config, ip->src) && !packet_is_to_cluster(a, p, ip));
 }
 
 // What has no flow and can have none: a header that is none, another protocol. A DIP that is SNATed does not

@@ -130,8 +130,7 @@ APART static struct flow_entry *adopt_served(struct agent *a, struct agent_packe
 	struct agent_endpoint room;
 	if (move_wait_drops(a, p, p->ip.src, MOVE_WAIT_EARLY))
 		return NULL;
-	if (agent_config_is_known(a->config, packet_peer(p, &p->ip)) ||
-	    (whole_any(a) && whole_of_sender(a, p, &p->ip) != NULL) ||
+	if (packet_is_to_cluster(a, p, &p->ip) || (whole_any(a) && whole_of_sender(a, p, &p->ip) != NULL) ||
 	    (a->has_self_calls && self_call_flow_of_reply(a, p) != NULL))
 		return NULL;
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;

@@ -176,6 +176,12 @@ static inline struct addr_ref packet_peer(const struct agent_packet *p, const st
 	return ip->is_ip6 ? p->remote_handle : ip->dst;
 }
 
+// Does a VM's packet go to a mux, a host or a DIP that is known here?
+static inline bool packet_is_to_cluster(const struct agent *a, const struct agent_packet *p, const struct parsed *ip)
+{
+	return agent_config_is_of_cluster(a->config, packet_peer(p, ip), packet_remote6(p->frame, ip, FLOW_REPLY));
+}
+
 // The whole address of a handle, 16 bytes.
 static inline const uint8_t *agent_addr6(const struct agent *a, struct addr_ref handle)
 {

@@ -232,7 +232,8 @@ static bool answers_denied_client(const struct agent *a, const struct plain *x)
 	const struct flow_tuple *t = &x->tuple;
 	return x->direction == FLOW_REPLY && t->protocol == IP_PROTO_UDP && t->remote_port != t->dip_port &&
 	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != NULL &&
-	       agent_config_is_known(a->config, peer_of(a, t)) && judge(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
+	       agent_config_is_of_cluster(a->config, peer_of(a, t), t->remote6) &&
+	       judge(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
 }
 
 static enum drop_reason track(struct agent *a, const struct plain *x)

@@ -1,1 +1,229 @@
-#include "common/base/error.h"
+#include "hostagent/core/walls/wall_peers.h"
+
+#include <string.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/base/sorted.h"
+#include "hostagent/core/maps/map.h"
+
+// A table of this size that is half full still has room for the gateways.
+#define SLOTS_MIN (4 * WALLS_GATEWAYS_MAX)
+
+static bool peer_is_used(const void *slot)
+{
+	return ((const struct wall_peer *)slot)->is_used;
+}
+
+static uint32_t peer_start(const void *slot)
+{
+	return walls_peer_start(((const struct wall_peer *)slot)->key);
+}
+
+static struct map map_of(struct walls *w)
+{
+	static const struct map_kind kind = { sizeof(struct wall_peer), peer_is_used, peer_start };
+	return (struct map){ &kind, &w->peers_mask, &w->n_peers, (void **)&w->peers };
+}
+
+// Adds it if it is new. NULL: out of memory.
+static struct wall_peer *take_peer(struct walls *w, const struct ip_addr *addr)
+{
+	const struct wall_peer peer = { .key = peer_key_of(addr), .is_used = true };
+	if (!walls_find_peer(w, peer.key)->is_used && map_insert(map_of(w), &peer) != 0)
+		return NULL;
+	return walls_find_peer(w, peer.key);
+}
+
+static void remove_if_unused(struct walls *w, const struct wall_peer *peer)
+{
+	if (peer->n_closers == 0 && peer->groups == NULL)
+		map_remove(map_of(w), (uint32_t)(peer - w->peers));
+}
+
+// ---- the infrastructure ----
+
+// Marks stay when their address goes: they only say that the table must be asked.
+static void mark_networks(struct walls *w, const struct ip_addr *addr, uint32_t bits)
+{
+	const bool is_ip6 = !ip_addr_is_v4(addr);
+	const uint32_t at = is_ip6 ? WALLS_NETWORK_AT6 : WALLS_NETWORK_AT4;
+	const uint32_t n_free = bits < 8 * at + 16 ? 8 * at + 16 - bits : 0;
+	const uint32_t mask = n_free < 16 ? (1u << n_free) - 1 : UINT16_MAX;
+	const uint8_t *bytes = addr->bytes + (is_ip6 ? 0 : 12);
+	const uint32_t first = be16_to(load16(bytes + at)) & ~mask;
+	for (uint32_t i = first; i <= (first | mask); i++)
+		w->networks[be16_from((uint16_t)i)] |= (uint8_t)(bits < 8 ? UINT8_MAX : 1u << walls_network_bit(bytes, is_ip6));
+}
+
+static int count_address(struct walls *w, const struct ip_addr *addr, int by)
+{
+	if (ip_addr_is_unspecified(addr))
+		return 0;
+	struct wall_peer *peer = take_peer(w, addr);
+	if (peer == NULL)
+		return ERR_NO_MEMORY;
+	peer->n_closers += (uint32_t)by;
+	remove_if_unused(w, peer);
+	mark_networks(w, addr, 128);
+	return 0;
+}
+
+int wall_peers_count_node(struct walls *w, const struct node_info *node, int by)
+{
+	if (node == NULL || w->closed == NULL)
+		return 0;
+	const int code = count_address(w, &node->addr, by);
+	return code != 0 ? code : count_address(w, &node->addr6, by);
+}
+
+static int close_endpoint(struct walls *w, const char *text)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	return ip_endpoint_parse(text, &addr, &port, NULL) == 0 ? count_address(w, &addr, 1) : 0;
+}
+
+static int close_prefixes(struct walls *w, const struct cluster_settings *s)
+{
+	struct rule closed[LIMIT_CLOSED_PREFIXES + LIMIT_HOST_PREFIXES] = { 0 };
+	struct rule open[LIMIT_OPEN_SERVICES] = { 0 };
+	const uint32_t n_closed = s->n_closed + s->n_host_prefixes;
+	for (uint32_t i = 0; i < n_closed; i++) {
+		const struct ip_prefix *prefix = i < s->n_closed ? &s->closed[i] : &s->host_prefixes[i - s->n_closed];
+		closed[i] = (struct rule){ { .peers = { *prefix, true }, .protocol = TRAFFIC_ANY }, RULE_NO_GROUP };
+		mark_networks(w, &prefix->addr, prefix->bits);
+	}
+	for (uint32_t i = 0; i < s->n_open; i++)
+		open[i] = (struct rule){ s->open[i].traffic, RULE_NO_GROUP };
+	w->closed = ruleset_create(closed, n_closed, NULL);
+	w->open = ruleset_create(open, s->n_open, NULL);
+	return w->closed != NULL && w->open != NULL ? 0 : ERR_NO_MEMORY;
+}
+
+static int close_infrastructure(struct walls *w, const struct store *store)
+{
+	int code = close_prefixes(w, &store->settings);
+	for (uint32_t i = 0; code == 0 && i < store->muxes.n; i++)
+		code = wall_peers_count_node(w, store_mux(store, i), 1);
+	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
+		code = wall_peers_count_node(w, store_host(store, i), 1);
+	for (uint32_t i = 0; code == 0 && i < store->managers.n; i++) {
+		code = close_endpoint(w, store_manager(store, i)->api);
+		if (code == 0)
+			code = close_endpoint(w, store_manager(store, i)->raft);
+	}
+	return code;
+}
+
+void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_t n)
+{
+	CHECK(n <= WALLS_GATEWAYS_MAX);
+	if (w == NULL || w->closed == NULL || w->has_gateways)
+		return;
+	w->has_gateways = true;
+	for (uint32_t i = 0; i < n; i++) {
+		struct wall_peer *peer = walls_find_peer(w, peer_key_of(&gateways[i]));
+		w->n_peers += !peer->is_used;
+		peer->key = peer_key_of(&gateways[i]);
+		peer->is_used = true;
+		peer->n_closers++;
+		mark_networks(w, &gateways[i], 128);
+	}
+}
+
+// ---- the DIPs of tenants ----
+
+uint64_t wall_peers_tenant(const struct walls *w, const char *name)
+{
+	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), w->seed) | 1;
+}
+
+struct set_key {
+	uint32_t n_groups;
+	const struct ip_addr *groups;
+};
+
+static int compare_sets(const void *key, const void *item)
+{
+	const struct set_key *a = key;
+	const struct group_set *b = *(const struct group_set *const *)item;
+	if (a->n_groups != b->n_groups)
+		return a->n_groups < b->n_groups ? -1 : 1;
+	return a->n_groups == 0 ? 0 : memcmp(a->groups, b->groups, a->n_groups * sizeof *a->groups);
+}
+
+// NULL: out of memory.
+static struct group_set *ref_set(struct walls *w, struct set_key key)
+{
+	bool is_known;
+	const uint32_t at = sorted_find(&key, w->sets, w->n_sets, sizeof *w->sets, compare_sets, &is_known);
+	if (is_known) {
+		w->sets[at]->n_users++;
+		return w->sets[at];
+	}
+	struct group_set **sets = memory_grow(w->sets, w->n_sets, &w->sets_capacity, sizeof *sets);
+	if (sets == NULL)
+		return NULL;
+	w->sets = sets;
+	struct group_set *set = memory_array(1, sizeof *set + key.n_groups * sizeof *key.groups);
+	if (set == NULL)
+		return NULL;
+	set->n_users = 1;
+	for (; set->n_groups < key.n_groups; set->n_groups++)
+		set->groups[set->n_groups] = key.groups[set->n_groups];
+	memmove(sets + at + 1, sets + at, (w->n_sets++ - at) * sizeof *sets);
+	sets[at] = set;
+	w->lacks_rows = true;
+	return set;
+}
+
+static void unref_set(struct walls *w, struct group_set *set)
+{
+	bool ignored;
+	if (set == NULL || --set->n_users > 0)
+		return;
+	const struct set_key key = { set->n_groups, set->groups };
+	const uint32_t at = sorted_find(&key, w->sets, w->n_sets, sizeof *w->sets, compare_sets, &ignored);
+	memmove(w->sets + at, w->sets + at + 1, (--w->n_sets - at) * sizeof *w->sets);
+	memory_free(set);
+}
+
+int wall_peers_set_policy(struct walls *w, const struct ip_addr *dip, const struct dip_policy *policy)
+{
+	struct wall_peer *peer = take_peer(w, dip);
+	const struct group_set *set =
+		policy != NULL ? ref_set(w, (struct set_key){ policy->n_groups, policy->groups }) : NULL;
+	if (peer == NULL || (policy != NULL && set == NULL))
+		return ERR_NO_MEMORY;
+	unref_set(w, (struct group_set *)peer->groups);
+	peer->groups = policy != NULL ? set->row : NULL;
+	peer->tenant = policy != NULL ? wall_peers_tenant(w, policy->tenant) : 0;
+	remove_if_unused(w, peer);
+	return 0;
+}
+
+// ---- all of them ----
+
+int wall_peers_init(struct walls *w, const struct store *store)
+{
+	w->seed = store->cluster.hash_seed;
+	w->peers_mask = SLOTS_MIN - 1;
+	w->peers = memory_array(SLOTS_MIN, sizeof *w->peers);
+	int code = w->peers != NULL ? 0 : ERR_NO_MEMORY;
+	for (uint32_t i = 0; code == 0 && i < store->policies.n; i++)
+		code = wall_peers_set_policy(w, &store_policy(store, i)->dip, store_policy(store, i));
+	if (code == 0 && store_wall_is_closed(store, store->settings.infrastructure))
+		code = close_infrastructure(w, store);
+	return code;
+}
+
+void wall_peers_fini(struct walls *w)
+{
+	for (uint32_t i = 0; i < w->n_sets; i++)
+		memory_free(w->sets[i]);
+	memory_free(w->sets);
+	memory_free(w->peers);
+	ruleset_unref(w->closed);
+	ruleset_unref(w->open);
+}

@@ -109,7 +109,7 @@ bool walls_is_infrastructure(const struct walls *w, const struct flow_tuple *t)
 {
 	const bool is_ip6 = t->remote6 != NULL;
 	return walls_may_be_infrastructure(w, is_ip6 ? t->remote6 : (const uint8_t *)&t->remote, is_ip6) &&
-	       (walls_find_peer(w, remote_of(t))->is_infrastructure || matches(w->closed, t));
+	       (walls_find_peer(w, remote_of(t))->n_closers > 0 || matches(w->closed, t));
 }
 
 enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t)

@@ -7,7 +7,8 @@
 //                        or else of all its whole VIPs
 //                        the DIP's security groups                       -> DROP_GROUP_IN
 //
-// Made anew for each change that concerns it. Compiled rules and lists that have not changed are shared with the walls before.
+// Other machines are changed in place (wall_peers.h). The rest is built anew for each change that concerns it.
+// Compiled rules and lists that have not changed are shared with the walls before.
 // Threads: made by the control thread, read by any. The worker writes the tallies.
 #pragma once
 
@@ -54,7 +55,7 @@ struct wall_list {
 struct wall_peer {
 	struct peer_key key;
 	bool is_used;
-	bool is_infrastructure;
+	uint32_t n_closers; // nodes, managers and gateways that have the address
 	uint64_t tenant;
 	const uint64_t *groups; // a bit for each of the tenant's groups; NULL: it is no DIP
 };
@@ -67,13 +68,19 @@ struct walls {
 	struct dip_wall *dips;
 	struct wall_list *lists;
 	struct wall_peer *peers;
-	uint64_t *member_rows;
 	struct ruleset *closed; // further prefixes of the infrastructure; NULL: all of it is open
 	struct ruleset *open;
 	uint32_t n_tallies;
 	struct group_tally **tallies; // by id
 	bool has_limits;
 	bool has_ranges; // among the lists
+	bool has_gateways;
+	bool lacks_rows; // a set of groups is new, and its members are in no group until walls_build
+	uint32_t n_peers;
+	uint32_t n_sets;
+	uint32_t sets_capacity;
+	struct group_set **sets; // by their groups
+	uint64_t seed; // of the names of tenants
 	// May an address be of the infrastructure? By two of its bytes, then by walls_network_bit.
 	uint8_t networks[UINT16_MAX + 1];
 };
@@ -86,9 +93,18 @@ static inline uint32_t walls_network_bit(const uint8_t *addr, bool is_ip6)
 	return is_ip6 ? 4 : addr[0] % 4;
 }
 
-// *ret_walls is NULL when the host has none at all. `previous` may be NULL. ERR_NO_MEMORY.
-NODISCARD int walls_create(const struct store *store, const char *host, struct addr_handles *handles,
-                           const struct walls *previous, struct walls **ret_walls);
+struct walls_source {
+	const struct store *store;
+	const char *host;
+	const struct ip_addr *dips; // among them all that are attached to the host
+	uint32_t n_dips;
+	struct addr_handles *handles;
+	const struct walls *previous; // or NULL
+};
+
+// *walls is NULL, or walls of the same settings whose peers are up to date. It is NULL afterwards when the host has no walls at all, and after
+// ERR_NO_MEMORY or ERR_LIMIT (a tenant has more than LIMIT_GROUPS_PER_TENANT groups).
+NODISCARD int walls_build(const struct walls_source *source, struct walls **walls);
 void walls_destroy(struct walls *w); // NULL is fine
 
 // The host's gateways, which the store does not know, up to WALLS_GATEWAYS_MAX. Before a worker reads the walls; NULL is fine.
@@ -127,9 +143,14 @@ static inline struct dip_wall *walls_find_dip(const struct walls *w, struct addr
 	return &w->dips[i];
 }
 
+static inline uint32_t walls_peer_start(struct peer_key key)
+{
+	return (uint32_t)hash_mix64(key.high ^ key.low * 0x9e3779b97f4a7c15ULL);
+}
+
 static inline struct wall_peer *walls_find_peer(const struct walls *w, struct peer_key key)
 {
-	for (uint32_t i = (uint32_t)hash_mix64(key.high ^ key.low * 0x9e3779b97f4a7c15ULL);; i++) {
+	for (uint32_t i = walls_peer_start(key);; i++) {
 		struct wall_peer *p = &w->peers[i & w->peers_mask];
 		if (!p->is_used || (p->key.high == key.high && p->key.low == key.low && p->key.is_ip6 == key.is_ip6))
 			return p;

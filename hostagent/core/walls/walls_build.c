@@ -3,10 +3,9 @@
 #include <string.h>
 
 #include "common/base/allowance.h"
-#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "hostagent/core/walls/walls.h"
+#include "hostagent/core/walls/wall_peers.h"
 
 struct numbered_group {
 	const struct security_group *group;
@@ -31,11 +30,6 @@ struct build {
 	struct compiled *compiled;
 };
 
-static uint64_t tenant_of(const struct build *b, const char *name)
-{
-	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), b->store->cluster.hash_seed) | 1;
-}
-
 static bool is_local(const struct build *b, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(b->store, dip);
@@ -49,84 +43,6 @@ static void *make_table(uint32_t n, size_t size, uint32_t *ret_mask)
 		n_slots *= 2;
 	*ret_mask = n_slots - 1;
 	return memory_array(n_slots, size);
-}
-
-static struct wall_peer *add_peer(struct walls *w, const struct ip_addr *addr)
-{
-	const struct peer_key key = peer_key_of(addr);
-	struct wall_peer *p = walls_find_peer(w, key);
-	p->key = key;
-	p->is_used = true;
-	return p;
-}
-
-// ---- the infrastructure ----
-
-static void mark_networks(struct walls *w, const struct ip_addr *addr, uint32_t bits)
-{
-	const bool is_ip6 = !ip_addr_is_v4(addr);
-	const uint32_t at = is_ip6 ? WALLS_NETWORK_AT6 : WALLS_NETWORK_AT4;
-	const uint32_t n_free = bits < 8 * at + 16 ? 8 * at + 16 - bits : 0;
-	const uint32_t mask = n_free < 16 ? (1u << n_free) - 1 : UINT16_MAX;
-	const uint8_t *bytes = addr->bytes + (is_ip6 ? 0 : 12);
-	const uint32_t first = be16_to(load16(bytes + at)) & ~mask;
-	for (uint32_t i = first; i <= (first | mask); i++)
-		w->networks[be16_from((uint16_t)i)] |= (uint8_t)(bits < 8 ? UINT8_MAX : 1u << walls_network_bit(bytes, is_ip6));
-}
-
-static void close_address(struct walls *w, const struct ip_addr *addr)
-{
-	if (ip_addr_is_unspecified(addr))
-		return;
-	add_peer(w, addr)->is_infrastructure = true;
-	mark_networks(w, addr, 128);
-}
-
-static void close_nodes(struct walls *w, const struct paged_array *nodes)
-{
-	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = store_at(nodes, i);
-		close_address(w, &node->addr);
-		close_address(w, &node->addr6);
-	}
-}
-
-static void close_endpoint(struct walls *w, const char *text)
-{
-	struct ip_addr addr;
-	uint16_t port;
-	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)
-		close_address(w, &addr);
-}
-
-static int close_infrastructure(const struct build *b)
-{
-	struct walls *w = b->walls;
-	const struct cluster_settings *s = &b->store->settings;
-	struct rule closed[LIMIT_CLOSED_PREFIXES] = { 0 };
-	struct rule open[LIMIT_OPEN_SERVICES] = { 0 };
-	close_nodes(w, &b->store->muxes);
-	close_nodes(w, &b->store->hosts);
-	for (uint32_t i = 0; i < b->store->managers.n; i++) {
-		close_endpoint(w, store_manager(b->store, i)->api);
-		close_endpoint(w, store_manager(b->store, i)->raft);
-	}
-	for (uint32_t i = 0; i < s->n_closed; i++) {
-		closed[i] = (struct rule){ { .peers = { s->closed[i], true }, .protocol = TRAFFIC_ANY }, RULE_NO_GROUP };
-		mark_networks(w, &s->closed[i].addr, s->closed[i].bits);
-	}
-	for (uint32_t i = 0; i < s->n_open; i++)
-		open[i] = (struct rule){ s->open[i].traffic, RULE_NO_GROUP };
-	w->closed = ruleset_create(closed, s->n_closed, NULL);
-	w->open = ruleset_create(open, s->n_open, NULL);
-	return w->closed != NULL && w->open != NULL ? 0 : ERR_NO_MEMORY;
-}
-
-void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_t n)
-{
-	CHECK(n <= WALLS_GATEWAYS_MAX);
-	for (uint32_t i = 0; w != NULL && w->closed != NULL && i < n; i++)
-		close_address(w, &gateways[i]);
 }
 
 // ---- groups and their members ----
@@ -144,11 +60,9 @@ static int compare_tenants(const void *a, const void *b)
 	return order != 0 ? order : compare_ids(a, b);
 }
 
-// Returns the words of the longest row.
-static uint32_t number_groups(const struct build *b)
+static int number_groups(const struct build *b)
 {
 	const uint32_t n = b->store->groups.n;
-	uint32_t most_words = 0;
 	for (uint32_t i = 0; i < n; i++)
 		b->groups[i].group = store_group(b->store, i);
 	qsort(b->groups, n, sizeof *b->groups, compare_tenants);
@@ -156,10 +70,10 @@ static uint32_t number_groups(const struct build *b)
 		if (strcmp(b->groups[i].group->tenant, b->groups[i - 1].group->tenant) == 0)
 			b->groups[i].number = b->groups[i - 1].number + 1;
 	for (uint32_t i = 0; i < n; i++)
-		if (range_row_words(b->groups[i].number + 1u) > most_words)
-			most_words = range_row_words(b->groups[i].number + 1u);
+		if (b->groups[i].number >= LIMIT_GROUPS_PER_TENANT)
+			return ERR_LIMIT;
 	qsort(b->groups, n, sizeof *b->groups, compare_ids);
-	return most_words;
+	return 0;
 }
 
 // NULL: there is none; it then has no members and no rules.
@@ -168,25 +82,18 @@ static struct numbered_group *find_group(const struct build *b, const struct ip_
 	return sorted_lookup(id, b->groups, b->store->groups.n, sizeof *b->groups, ip_addr_compare_pointed);
 }
 
-static int add_members(const struct build *b, uint32_t row_words)
+static void fill_rows(const struct build *b)
 {
-	struct walls *w = b->walls;
-	w->member_rows = memory_array(b->store->policies.n * row_words, sizeof *w->member_rows);
-	if (w->member_rows == NULL)
-		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < b->store->policies.n; i++) {
-		const struct dip_policy *policy = store_policy(b->store, i);
-		struct wall_peer *peer = add_peer(w, &policy->dip);
-		uint64_t *row = w->member_rows + i * row_words;
-		peer->tenant = tenant_of(b, policy->tenant);
-		peer->groups = row;
-		for (uint32_t k = 0; k < policy->n_groups; k++) {
-			const struct numbered_group *g = find_group(b, &policy->groups[k]);
+	for (uint32_t i = 0; i < b->walls->n_sets; i++) {
+		struct group_set *set = b->walls->sets[i];
+		memset(set->row, 0, sizeof set->row);
+		for (uint32_t k = 0; k < set->n_groups; k++) {
+			const struct numbered_group *g = find_group(b, &set->groups[k]);
 			if (g != NULL)
-				row[g->number / 64] |= 1ull << g->number % 64;
+				set->row[g->number / 64] |= 1ull << g->number % 64;
 		}
 	}
-	return 0;
+	b->walls->lacks_rows = false;
 }
 
 // ---- the DIPs of this host ----
@@ -285,19 +192,19 @@ static int add_dip(struct build *b, const struct ip_addr *dip)
 	const uint64_t bps = policy->egress_bps != 0 ? policy->egress_bps : b->store->settings.egress_bps;
 	struct dip_wall *d = walls_find_dip(b->walls, ref);
 	d->dip = ref;
-	d->tenant = tenant_of(b, policy->tenant);
+	d->tenant = wall_peers_tenant(b->walls, policy->tenant);
 	d->packet_price = pps != 0 ? allowance_price(pps) : 0;
 	d->bits_price = bps != 0 ? allowance_bits_price(bps) : 0;
 	b->walls->has_limits = b->walls->has_limits || pps != 0 || bps != 0;
 	return policy->n_groups > 0 ? add_groups(b, d, policy) : 0;
 }
 
-static int add_dips(struct build *b)
+static int add_dips(struct build *b, const struct walls_source *source)
 {
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < b->store->dips.n; i++)
-		if (strcmp(store_dip(b->store, i)->host, b->host) == 0)
-			code = add_dip(b, &store_dip(b->store, i)->dip);
+	for (uint32_t i = 0; code == 0 && i < source->n_dips; i++)
+		if (is_local(b, &source->dips[i]))
+			code = add_dip(b, &source->dips[i]);
 	for (uint32_t i = 0; i < b->store->groups.n; i++)
 		if (b->groups[i].tally != NULL)
 			b->walls->tallies[b->walls->n_tallies++] = b->groups[i].tally;
@@ -355,7 +262,7 @@ static int add_endpoint(const struct build *b, const struct vip_config *vip, con
 		return ERR_NO_MEMORY;
 	const bool is_range = e->last_port != 0;
 	const uint64_t key = walls_list_key(ref, is_range ? 0 : be16_from(e->port), e->protocol);
-	const uint64_t tenant = tenant_of(b, vip->tenant);
+	const uint64_t tenant = wall_peers_tenant(b->walls, vip->tenant);
 	struct access_list *access = take_list(b, key, e->access, e->n_access);
 	if (access == NULL)
 		return ERR_NO_MEMORY;
@@ -390,7 +297,8 @@ static int add_vm(const struct build *b, const struct vip_config *vip)
 	struct access_list *access = take_list(b, key, vip->vm.access, vip->vm.n_access);
 	if (access == NULL)
 		return ERR_NO_MEMORY;
-	add_list(b->walls, (struct wall_list){ .key = key, .access = access, .tenant = tenant_of(b, vip->tenant) });
+	add_list(b->walls,
+	         (struct wall_list){ .key = key, .access = access, .tenant = wall_peers_tenant(b->walls, vip->tenant) });
 	d->has_lists = d->has_vm_lists = true;
 	return 0;
 }
@@ -415,53 +323,9 @@ static int add_lists(const struct build *b)
 
 // ---- all of it ----
 
-static int fill(struct build *b, uint32_t n_lists, bool is_closed)
+// Frees all but the peers.
+static void release(struct walls *w)
 {
-	struct walls *w = b->walls;
-	const struct store *s = b->store;
-	const uint32_t n_closed = is_closed ? 2 * (s->muxes.n + s->hosts.n + s->managers.n) + WALLS_GATEWAYS_MAX : 0;
-	w->dips = make_table(s->dips.n, sizeof *w->dips, &w->dips_mask);
-	w->lists = make_table(n_lists, sizeof *w->lists, &w->lists_mask);
-	w->peers = make_table(n_closed + s->policies.n, sizeof *w->peers, &w->peers_mask);
-	w->tallies = memory_array(s->groups.n, sizeof *w->tallies);
-	b->groups = memory_array(s->groups.n, sizeof *b->groups);
-	b->compiled = memory_array(s->dips.n, sizeof *b->compiled);
-	if (w->dips == NULL || w->lists == NULL || w->peers == NULL || w->tallies == NULL || b->groups == NULL ||
-	    b->compiled == NULL)
-		return ERR_NO_MEMORY;
-	int code = add_members(b, number_groups(b));
-	if (code == 0 && is_closed)
-		code = close_infrastructure(b);
-	if (code == 0)
-		code = add_dips(b);
-	return code != 0 || n_lists == 0 ? code : add_lists(b);
-}
-
-int walls_create(const struct store *store, const char *host, struct addr_handles *handles,
-                 const struct walls *previous, struct walls **ret_walls)
-{
-	struct build b = { .previous = previous, .store = store, .host = host, .handles = handles };
-	const uint32_t n_lists = count_lists(&b);
-	const bool is_closed = store_wall_is_closed(store, store->settings.infrastructure);
-	*ret_walls = NULL;
-	if (!is_closed && n_lists == 0 && store->policies.n == 0 && store->settings.egress_pps == 0 &&
-	    store->settings.egress_bps == 0)
-		return 0;
-	b.walls = memory_array(1, sizeof *b.walls);
-	const int code = b.walls != NULL ? fill(&b, n_lists, is_closed) : ERR_NO_MEMORY;
-	memory_free(b.groups);
-	memory_free(b.compiled);
-	if (code == 0)
-		*ret_walls = b.walls;
-	else
-		walls_destroy(b.walls);
-	return code;
-}
-
-void walls_destroy(struct walls *w)
-{
-	if (w == NULL)
-		return;
 	for (uint32_t i = 0; w->dips != NULL && i <= w->dips_mask; i++) {
 		ruleset_unref(w->dips[i].rules[RULE_IN]);
 		ruleset_unref(w->dips[i].rules[RULE_OUT]);
@@ -472,12 +336,65 @@ void walls_destroy(struct walls *w)
 	for (uint32_t i = 0; w->tallies != NULL && i < w->n_tallies; i++)
 		if (--w->tallies[i]->n_users == 0)
 			memory_free(w->tallies[i]);
-	ruleset_unref(w->closed);
-	ruleset_unref(w->open);
 	memory_free(w->dips);
 	memory_free(w->lists);
-	memory_free(w->peers);
-	memory_free(w->member_rows);
 	memory_free(w->tallies);
+}
+
+static int fill(struct build *b, const struct walls_source *source, uint32_t n_lists)
+{
+	struct walls *w = b->walls;
+	release(w);
+	w->n_lists = w->n_tallies = 0;
+	w->has_limits = w->has_ranges = false;
+	w->dips = make_table(source->n_dips, sizeof *w->dips, &w->dips_mask);
+	w->lists = make_table(n_lists, sizeof *w->lists, &w->lists_mask);
+	w->tallies = memory_array(b->store->groups.n, sizeof *w->tallies);
+	b->groups = memory_array(b->store->groups.n, sizeof *b->groups);
+	b->compiled = memory_array(source->n_dips, sizeof *b->compiled);
+	if (w->dips == NULL || w->lists == NULL || w->tallies == NULL || b->groups == NULL || b->compiled == NULL)
+		return ERR_NO_MEMORY;
+	if (number_groups(b) != 0)
+		return ERR_LIMIT;
+	fill_rows(b);
+	const int code = add_dips(b, source);
+	return code != 0 || n_lists == 0 ? code : add_lists(b);
+}
+
+int walls_build(const struct walls_source *source, struct walls **walls)
+{
+	const struct store *store = source->store;
+	struct build b = {
+		.walls = *walls, .previous = source->previous, .store = store, .host = source->host, .handles = source->handles
+	};
+	const uint32_t n_lists = count_lists(&b);
+	int code = 0;
+	*walls = NULL;
+	if (!store_wall_is_closed(store, store->settings.infrastructure) && n_lists == 0 && store->policies.n == 0 &&
+	    store->settings.egress_pps == 0 && store->settings.egress_bps == 0) {
+		walls_destroy(b.walls);
+		return 0;
+	}
+	if (b.walls == NULL) {
+		b.walls = memory_array(1, sizeof *b.walls);
+		code = b.walls != NULL ? wall_peers_init(b.walls, store) : ERR_NO_MEMORY;
+	}
+	if (code == 0)
+		code = fill(&b, source, n_lists);
+	memory_free(b.groups);
+	memory_free(b.compiled);
+	if (code == 0)
+		*walls = b.walls;
+	else
+		walls_destroy(b.walls);
+	return code;
+}
+
+void walls_destroy(struct walls *w)
+{
+	if (w == NULL)
+		return;
+	release(w);
+	wall_peers_fini(w);
 	memory_free(w);
 }

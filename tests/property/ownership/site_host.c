@@ -65,7 +65,7 @@ static void use_store(struct site_host *h, const struct config_change *change)
 {
 	struct agent_config *before = h->config;
 	h->dp.agent.config = h->config = bring_up(h, h->spare, change);
-	if (change->is_all) {
+	if (agent_config_concerns_vms(before, &h->store, h->name, change)) {
 		CHECK(snat_control_on_vms(&h->snat, before, h->config) == 0);
 		CHECK(snat_control_on_config(&h->snat, &h->store) == 0);
 	}
@@ -92,7 +92,7 @@ void site_host_on_update(struct site_host *h, struct distribution_update *u)
 		use_store(h, &change);
 	CHECK(snat_control_on_update(&h->snat, &leases, &has_new_leases) == 0);
 	(void)snat_control_send_orders(&h->snat);
-	if (change.is_all)
+	if (agent_config_concerns_vms(h->config, &h->store, h->name, &change))
 		CHECK(moves_on_store(&h->moves, h->site->now) == 0);
 	if (u->replaces_leases)
 		moves_on_leases(&h->moves, h->site->now);

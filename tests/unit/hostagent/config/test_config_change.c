@@ -1,4 +1,4 @@
-// Snapshots that are changed VIP by VIP against snapshots that are made from scratch, through random changes.
+// Snapshots that are changed object by object against snapshots that are made from scratch, through random changes.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -103,6 +103,33 @@ static void check_snats(const struct agent_config *a, const struct agent_config 
 	}
 }
 
+static void check_walls(const struct walls *a, const struct walls *b)
+{
+	ck_assert((a == NULL) == (b == NULL));
+	if (a == NULL)
+		return;
+	bool is_same = a->n_peers == b->n_peers && a->n_sets == b->n_sets && a->n_tallies == b->n_tallies;
+	for (uint32_t i = 0; i <= b->peers_mask; i++) {
+		const struct wall_peer *y = &b->peers[i];
+		const struct wall_peer *x = y->is_used ? walls_find_peer(a, y->key) : y;
+		is_same &= x->n_closers == y->n_closers && x->tenant == y->tenant &&
+		           (x->groups == NULL) == (y->groups == NULL) && (x->groups == NULL || x->groups[0] == y->groups[0]);
+	}
+	for (uint32_t i = 0; i <= b->dips_mask; i++) {
+		const struct dip_wall *x = walls_find_dip(a, b->dips[i].dip);
+		is_same &= x->tenant == b->dips[i].tenant && x->n_tallies == b->dips[i].n_tallies;
+	}
+	ck_assert(is_same);
+}
+
+static void check_moves(const struct agent_config *a, const struct agent_config *b)
+{
+	check_addrs(&a->move_ways, &b->move_ways);
+	for (uint32_t i = 0; i < b->n_moves; i++)
+		ck_assert(addr_ref_equal(a->moves[i].host[0], b->moves[i].host[0]) &&
+		          a->moves[i].has_forwarder == b->moves[i].has_forwarder);
+}
+
 static void check_equal(const struct agent_config *a, const struct agent_config *b)
 {
 	ck_assert(a->version == b->version && a->n_owners == b->n_owners && a->idles.n == b->idles.n);
@@ -112,6 +139,13 @@ static void check_equal(const struct agent_config *a, const struct agent_config 
 	check_addrs(&a->local_dips, &b->local_dips);
 	check_addrs(&a->fastpath_vips, &b->fastpath_vips);
 	check_pairs(&a->known, &b->known);
+	check_pairs(&a->vias, &b->vias);
+	check_pairs(&a->local_vias, &b->local_vias);
+	check_addrs(&a->encap_sources, &b->encap_sources);
+	check_addrs(&a->encap_sources6, &b->encap_sources6);
+	ck_assert(a->own.n == b->own.n && a->grounds.n == b->grounds.n);
+	check_walls(a->walls, b->walls);
+	check_moves(a, b);
 	check_endpoints(a, b);
 	check_services(a, b);
 	check_owners(a, &a->owners, &b->owners, agent_config_find_owners);
@@ -146,6 +180,7 @@ static void begin_store(struct store *s)
 	struct change settings = { .key = { .kind = OBJECT_SETTINGS }, .settings = cluster_settings_default() };
 	settings.settings.fastpath_is_on = true;
 	settings.settings.n_fastpath = 1;
+	settings.settings.infrastructure = WALL_CLOSED;
 	ck_assert_int_eq(ip_prefix_parse("203.0.113.0/28", &settings.settings.fastpath[0], NULL), 0);
 	apply(s, settings);
 	for (unsigned i = 0; i < 60; i++) {
@@ -195,6 +230,55 @@ static struct change random_history(const struct vip_config *vip)
 	return (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &vip->vip), .history = h };
 }
 
+static const char *const hosts[] = { "host1", "host2", "host3", "host4" };
+
+// Addresses are few, so hosts take each other's.
+static struct change random_host(unsigned *seed)
+{
+	static const char *const addrs[] = { "10.0.0.21", "10.0.0.22", "10.0.0.23" };
+	struct change c = test_put_node(OBJECT_HOST, hosts[pick(seed, 4)], addrs[pick(seed, 3)]);
+	c.node.is_revoked = pick(seed, 4) == 0;
+	if (pick(seed, 2) == 0)
+		c.node.addr6 = to_ip6(c.node.addr);
+	return c;
+}
+
+// Here or elsewhere: plain, with a via, moving, stopped, or a bare address.
+static struct change random_dip(unsigned *seed, const char *addr)
+{
+	struct change c = test_put_dip(addr, hosts[pick(seed, 4)], addr);
+	if (pick(seed, 2) == 0) {
+		c.dip.via = to_ip6(c.dip.dip);
+		c.dip.via.bytes[5] = (uint8_t)(1 + pick(seed, 2));
+	}
+	if (pick(seed, 4) == 0)
+		ck_assert(text_copy(c.dip.move.other_host, NAME_BYTES, hosts[strcmp(c.dip.host, hosts[0]) == 0]));
+	c.dip.is_stopped = pick(seed, 8) == 0;
+	if (pick(seed, 8) == 0)
+		c.dip = (struct dip_info){ .dip = c.key.addr };
+	return c;
+}
+
+static struct change random_other(unsigned *seed)
+{
+	static const char *const sets[] = { "a", "b", "c", "a b", "b c", "" };
+	const char *tenant = pick(seed, 2) == 0 ? "shop" : "bank";
+	char dip[24];
+	struct change c;
+	snprintf(dip, sizeof dip, "10.1.%u.%u", pick(seed, 4), 11 + pick(seed, 4));
+	switch (pick(seed, 4)) {
+	case 0: c = random_host(seed); break;
+	case 1: c = random_dip(seed, dip); break;
+	case 2: c = test_put_group(tenant, sets[pick(seed, 3)], "in tcp 80 from group a"); break;
+	default: c = test_put_policy(dip, tenant, sets[pick(seed, 6)]);
+	}
+	const struct change deletion = { .key = c.key, .is_delete = true };
+	if (pick(seed, 4) != 0)
+		return c;
+	change_fini(&c);
+	return deletion;
+}
+
 static struct change random_change(const struct store *s, unsigned *seed)
 {
 	const struct vip_config *vip = s->vips.n == 0 ? NULL : store_vip(s, pick(seed, s->vips.n));
@@ -217,7 +301,7 @@ static struct agent_config *build(const struct store *s, const struct agent_conf
 	return c;
 }
 
-START_TEST(what_changes_vip_by_vip_equals_what_is_made_from_scratch)
+START_TEST(what_changes_in_place_equals_what_is_made_from_scratch)
 {
 	unsigned seed = test_seed();
 	struct store s;
@@ -229,7 +313,7 @@ START_TEST(what_changes_vip_by_vip_equals_what_is_made_from_scratch)
 		struct change_list list = { .n = 1 + pick(&seed, 3), .items = changes };
 		struct config_change change;
 		for (uint32_t k = 0; k < list.n; k++)
-			changes[k] = random_change(&s, &seed);
+			changes[k] = pick(&seed, 3) == 0 ? random_other(&seed) : random_change(&s, &seed);
 		ck_assert_int_eq(config_change_init(&change, &s, &list, false), 0);
 		ck_assert(!change.is_all);
 		for (uint32_t k = 0; k < list.n; k++)
@@ -279,7 +363,7 @@ START_TEST(owners_follow_the_weights_of_dips)
 }
 END_TEST
 
-START_TEST(an_update_without_memory_says_so_and_leaves_what_can_be_destroyed)
+static void fail_each_allocation(bool has_others)
 {
 	unsigned seed = 3;
 	struct store s;
@@ -291,10 +375,15 @@ START_TEST(an_update_without_memory_says_so_and_leaves_what_can_be_destroyed)
 	int code = ERR_NO_MEMORY;
 	for (uint64_t n = 0; code != 0; n++) {
 		struct agent_config *spare = build(&s, live);
-		struct change c = test_put_vip(test_random_vip(&seed, 1));
+		struct change c[] = { test_put_vip(test_random_vip(&seed, 1)), random_other(&seed),
+			                  test_put_dip("10.1.9.9", hosts[n % 2], "new") };
 		struct config_change change;
-		ck_assert_int_eq(config_change_init(&change, &s, &(struct change_list){ .n = 1, .items = &c }, false), 0);
-		apply(&s, c);
+		ck_assert_int_eq(
+			config_change_init(&change, &s, &(struct change_list){ .n = has_others ? 3 : 1, .items = c }, false), 0);
+		for (int i = 0; i < (has_others ? 3 : 1); i++)
+			apply(&s, c[i]);
+		if (!has_others)
+			change_fini(&c[1]);
 		memory_fail_after(n);
 		code = agent_config_update(spare, &s, "host1", test_handles(), &change, live);
 		memory_fail_after(UINT64_MAX);
@@ -308,6 +397,12 @@ START_TEST(an_update_without_memory_says_so_and_leaves_what_can_be_destroyed)
 	agent_config_destroy(live);
 	store_fini(&s);
 }
+
+START_TEST(an_update_without_memory_says_so_and_leaves_what_can_be_destroyed)
+{
+	fail_each_allocation(false);
+	fail_each_allocation(true);
+}
 END_TEST
 
 START_TEST(what_does_not_concern_the_host_changes_nothing)
@@ -316,21 +411,32 @@ START_TEST(what_does_not_concern_the_host_changes_nothing)
 	struct config_change got;
 	begin_store(&s);
 	apply(&s, test_put_node(OBJECT_HOST, "host2", "10.0.0.22"));
-	struct change others[] = { test_delete(OBJECT_VIP, "203.0.113.99"), test_delete(OBJECT_DIP, "10.9.9.9"),
-		                       test_delete(OBJECT_MUX_DRAIN, "mux1"), test_delete(OBJECT_HOST, "host7"),
+	apply(&s, test_put_group("shop", "a", ""));
+	apply(&s, test_put_policy("10.1.1.11", "shop", "a"));
+	apply(&s, test_put_vip(fixture_service("203.0.113.10", "10.1.0.11")));
+	struct change others[] = { test_put_group("shop", "a", ""),
+		                       test_put_policy("10.1.1.11", "shop", "a"),
+		                       test_put_vip(fixture_service("203.0.113.10", "10.1.0.11")),
+		                       test_delete(OBJECT_DIP_POLICY, "10.9.9.9"),
+		                       test_delete(OBJECT_VIP, "203.0.113.99"),
+		                       test_delete(OBJECT_DIP, "10.9.9.9"),
+		                       test_delete(OBJECT_MUX_DRAIN, "mux1"),
+		                       test_delete(OBJECT_HOST, "host7"),
 		                       test_put_node(OBJECT_HOST, "host2", "10.0.0.22") };
 	struct change_list list = { .n = sizeof others / sizeof *others, .items = others };
 	ck_assert_int_eq(config_change_init(&got, &s, &list, false), 0);
 	ck_assert(config_change_is_empty(&got));
 	config_change_fini(&got);
+	for (uint32_t i = 0; i < list.n; i++)
+		change_fini(&others[i]);
 	struct change moved = test_put_node(OBJECT_HOST, "host2", "10.0.0.23");
 	ck_assert_int_eq(config_change_init(&got, &s, &(struct change_list){ .n = 1, .items = &moved }, false), 0);
-	ck_assert(got.is_all);
+	ck_assert(!config_change_is_empty(&got) && !got.is_all);
 	config_change_fini(&got);
 	store_fini(&s);
 }
 END_TEST
 
-SUITE_MAIN("agent config change", what_changes_vip_by_vip_equals_what_is_made_from_scratch,
+SUITE_MAIN("agent config change", what_changes_in_place_equals_what_is_made_from_scratch,
            owners_follow_the_weights_of_dips, an_update_without_memory_says_so_and_leaves_what_can_be_destroyed,
            what_does_not_concern_the_host_changes_nothing)

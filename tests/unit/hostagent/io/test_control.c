@@ -332,6 +332,34 @@ START_TEST(an_update_becomes_the_data_planes_configuration_and_is_kept)
 }
 END_TEST
 
+START_TEST(an_update_that_changes_nothing_is_not_saved)
+{
+	struct store s;
+	struct snat_image leases;
+	struct error err = { 0 };
+	struct change_list changes = { 0 };
+	struct change unknown = test_delete(OBJECT_DIP, "10.9.9.9");
+	set_up();
+	start_manager();
+	start_control();
+	RUN_UNTIL(w.acked == CONFIG_VERSION);
+	store_init(&s);
+	RUN_UNTIL(store_file_load(&w.dir, &s, &leases, &err) == 0);
+	snat_image_fini(&leases);
+	store_fini(&s);
+	ck_assert_int_eq(change_list_append(&changes, &unknown), 0);
+	send_update(CONFIG_VERSION, CONFIG_VERSION + 1, &changes);
+	RUN_UNTIL(w.acked == CONFIG_VERSION + 1);
+	control_destroy(w.control);
+	w.control = NULL;
+	ck_assert_int_eq(store_file_load(&w.dir, &s, &leases, &err), 0);
+	ck_assert_uint_eq(s.version, CONFIG_VERSION);
+	snat_image_fini(&leases);
+	store_fini(&s);
+	tear_down();
+}
+END_TEST
+
 START_TEST(the_last_configuration_is_used_while_no_manager_answers)
 {
 	set_up();
@@ -950,7 +978,7 @@ START_TEST(a_client_that_leaves_with_a_command_under_way_does_no_harm)
 END_TEST
 
 SUITE_MAIN("agent control", another_machine_with_the_hosts_address_is_a_trouble_that_names_both,
-           an_update_becomes_the_data_planes_configuration_and_is_kept,
+           an_update_becomes_the_data_planes_configuration_and_is_kept, an_update_that_changes_nothing_is_not_saved,
            the_last_configuration_is_used_while_no_manager_answers,
            an_agent_that_has_work_serves_whatever_is_wrong_with_its_certificate,
            without_work_it_does_not_start_with_the_certificate_of_another, a_vm_is_attached_by_way_of_the_leader,
