@@ -676,7 +676,7 @@ static void fill_direct(const struct control *c, struct node_status *status)
 static void fill_counters(const struct control *c, struct node_status *status)
 {
 	const uint32_t max =
-		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 1 + 2 * FASTPATH_VIPS_SHOWN;
+		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 2 + 2 * FASTPATH_VIPS_SHOWN;
 	status->counters = memory_array(max, sizeof *status->counters);
 	if (status->counters == NULL)
 		return;
@@ -690,6 +690,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	prober_read_counters(c->prober, status->counters + n);
 	n += PROBER_N_COUNTERS;
 	status->counters[n++] = counter_of_agent(AGENT_changes_deferred, "", c->runs.deferred.n);
+	status->counters[n++] = counter_of_agent(AGENT_hosts_known, "", c->store.hosts.n);
 	status->n_counters = n;
 	fill_direct(c, status);
 }

@@ -115,6 +115,7 @@
 #define AGENT_OTHER_COUNTERS(X) \
 	X(drops, COUNTER, "Packets dropped, by reason.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
+	X(hosts_known, GAUGE, "Hosts that the agent holds: itself, those of its moves, and those outside hosts.prefixes.") \
 	X(changes_deferred, GAUGE, "Starts and stops of VMs, and their policies, that wait for a leader to accept them.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
 	X(clock_us, GAUGE, "Time of the program's clock, since 1970.") \

@@ -125,11 +125,8 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 
 void config_set_dip_grounds(struct config_build *b)
 {
-	for (uint32_t i = 0; i < b->store->dips.n; i++) {
-		const struct dip_info *info = store_dip(b->store, i);
-		if (dip_info_involves(info, b->host))
-			put_dip(b, info);
-	}
+	for (uint32_t i = 0; i < b->config->own.n; i++)
+		put_dip(b, config_own_dip(b, i));
 }
 
 static void remove_ground(struct agent_config *c, const struct ground *key)
