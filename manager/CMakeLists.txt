@@ -16,9 +16,11 @@ ananta_pure_library(manager_core SOURCES
   core/snat/snat_dips.c
   core/snat/snat_log.c
   core/snat/snat_pool.c
+  core/snat/snat_pool_grant.c
   core/snat/snat_pool_image.c
   core/snat/snat_pool_level.c
   core/snat/snat_queue.c
+  core/snat/snat_spans.c
   core/snat/snat_state.c
   core/snat/snat_state_image.c
   core/snat/snat_state_ops.c

@@ -83,7 +83,9 @@ NODISCARD int lease_list_convert(struct lease_list *list, enum lease_form form);
 
 uint64_t lease_list_count_ranges(const struct lease_list *list);
 
-// The digest of a set of leases is the sum of these. It does not depend on how the ranges are grouped into runs.
+#define LEASE_DIGEST_EMPTY 1
+
+// The digest of a set of leases is LEASE_DIGEST_EMPTY plus the sum of these. It does not depend on how the ranges are grouped into runs.
 uint64_t lease_digest(const struct lease *run);
 
 // In an update for an agent, this record says that the update holds all leases of the DIP, so that its others have ended.

@@ -222,7 +222,6 @@ struct leases_request {
 	uint64_t at_ms; // 0: now, and of a port also all that the log knows
 	// Managers before SCHEMA_SCALE ignore the following.
 	struct ip_addr dip; // unspecified: of all DIPs
-	bool pools_only;
 	bool takes_runs; // else each range is a record
 };
 

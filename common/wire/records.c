@@ -630,7 +630,6 @@ ROWS(leases_request) = {
 	{ MESSAGE("port", leases_request.port) },
 	{ MESSAGE("at_ms", leases_request.at_ms) },
 	{ .type = FIELD_ADDR, AS("dip", message, leases_request.dip) },
-	{ .type = FIELD_FLAG, AS("pools_only", message, leases_request.pools_only) },
 	{ .type = FIELD_FLAG, AS("takes_runs", message, leases_request.takes_runs) },
 };
 RECORD_OF(leases_request, "a leases request");

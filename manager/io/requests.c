@@ -58,7 +58,7 @@ static void on_nodes_request(struct peer *p, struct message *m)
 
 static void on_leases_request(struct peer *p, struct message *m)
 {
-	leases_query_answer(p, m->request_id, &m->leases_request.vip, m->leases_request.port, m->leases_request.at_ms);
+	leases_query_answer(p, m->request_id, &m->leases_request);
 }
 
 static void on_snat_ask(struct node *node, struct message *m)

@@ -18,11 +18,13 @@
 #include "manager/io/services/explain_service.h"
 #include "manager/io/services/health_service.h"
 #include "manager/io/services/keys_service.h"
+#include "manager/io/services/leases_query.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/services/nodes_query.h"
 #include "manager/io/services/overload_service.h"
 #include "manager/io/services/path_service.h"
 #include "manager/io/services/snat_service.h"
+#include "manager/io/services/snat_watch.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
 #include "manager/io/trust/audit_service.h"
@@ -43,6 +45,8 @@ const struct service *const services[] = {
 	&seekers_hooks,
 	&subscriptions_hooks,
 	&snat_service_hooks,
+	&snat_watch_hooks,
+	&leases_query_hooks,
 	&health_service_hooks,
 	&event_service_hooks,
 	&wait_service_hooks,

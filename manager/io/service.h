@@ -68,6 +68,8 @@ struct server {
 	struct capture_service *capture;
 	struct waiting_peers *seekers;
 	struct snat_service *snat;
+	struct snat_watch *snat_watch;
+	struct leases_queries *leases_queries;
 	struct health_service *health;
 	struct event_service *events;
 	struct wait_service *waits;

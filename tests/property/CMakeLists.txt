@@ -1,7 +1,7 @@
 ananta_test(property-store PURE SOURCES test_store.c DEPENDS model)
 ananta_test(property-maglev PURE SOURCES test_maglev.c DEPENDS model)
 ananta_test(property-owner-history PURE SOURCES test_owner_history.c DEPENDS model)
-ananta_test(property-snat-leases PURE SOURCES test_snat_leases.c DEPENDS test_objects manager_core)
+ananta_test(property-snat-leases PURE SOURCES test_snat_leases.c DEPENDS test_objects manager_core wire)
 ananta_test(property-nat-differential PURE SOURCES test_nat_differential.c naive_nat.c DEPENDS agent_fixture)
 ananta_test(property-fragments PURE SOURCES test_fragments.c DEPENDS packet)
 ananta_test(property-isolation PURE SOURCES test_isolation.c DEPENDS mux_core)

@@ -7,10 +7,13 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/wire/changes.h"
+#include "manager/core/snat/snat_view.h"
 #include "tests/unit/manager/objects.h"
 
-enum { N_VIPS = 4, N_DIPS = 8, N_COMMANDS = 20000, N_PORTS = 65536, FIRST_PORT = 57344 };
+enum { N_VIPS = 4, N_DIPS = 8, N_COMMANDS = 30000, N_PORTS = 65536, FIRST_PORT = 57344 };
 
 struct port { // of a VIP, by the record
 	unsigned dip; // 0: not leased
@@ -84,10 +87,13 @@ static void follow(struct ledger *r, const struct cluster_state *s)
 	struct lease lease;
 	REQUIRE(snat_state_seek_changes(&s->snat, r->lease_version, &at) == 0);
 	while (snat_state_next_change(&s->snat, &at, s->snat.version, &lease)) {
-		if (lease.ended_ms == 0)
-			record_grant(r, s, &lease);
-		else
-			record_end(r, s, &lease);
+		for (uint32_t i = 0; i <= lease.n_more; i++) {
+			const struct lease range = lease_range_at(&lease, i);
+			if (range.ended_ms == 0)
+				record_grant(r, s, &range);
+			else
+				record_end(r, s, &range);
+		}
 	}
 	r->lease_version = s->snat.version;
 }
@@ -124,6 +130,7 @@ static void check_pool(const struct ledger *r, const struct cluster_state *s, un
 	struct snat_pool_counts counts;
 	uint32_t n_held = 0, n_recorded = 0;
 	REQUIRE(snat_state_list(&s->snat, &addr, 0, 0, &list) == 0);
+	REQUIRE(lease_list_convert(&list, LEASE_RANGES) == 0);
 	for (uint32_t k = 0; k < list.n; k++) {
 		const struct lease *l = &list.items[k];
 		REQUIRE(may_hold(s, vip, &l->dip));
@@ -243,6 +250,19 @@ static void count_outcomes(const struct apply_result *result, unsigned *counts)
 		counts[result->outcomes.items[i].result]++;
 }
 
+static uint64_t digest_of(const struct snat_view *view)
+{
+	struct state_snapshot all = { 0 };
+	uint8_t *bytes = NULL;
+	size_t n = 0;
+	REQUIRE(snat_view_get_image(view, &all.snat) == 0 && snapshot_encode(&all, &bytes, &n) == 0);
+	const uint64_t digest = hash_bytes(bytes, n, 0);
+	state_snapshot_fini(&all);
+	memory_free(bytes);
+	return digest;
+}
+
+// The first half has no runs. One replica always has a view open, and one goes on from snapshots.
 START_TEST(replicas_agree_and_no_lease_breaks_a_rule)
 {
 	unsigned seed = test_seed();
@@ -257,12 +277,17 @@ START_TEST(replicas_agree_and_no_lease_breaks_a_rule)
 		must_apply(&states[k], "dip 10.1.1.1 host1 vm if1 02:00:00:00:00:01 ; cluster 7");
 	}
 	follow(r, &states[0]);
+	struct snat_view *view;
+	REQUIRE(snat_view_create(&states[1].snat, &view) == 0);
+	uint64_t viewed = digest_of(view);
 	for (int step = 0; step < N_COMMANDS; step++) {
 		char text[4096];
 		struct apply_result results[3];
 		struct error errors[3];
 		int code = 0;
 		random_command(&seed, &states[0], r, text, sizeof text);
+		if (step == N_COMMANDS / 2)
+			(void)snprintf(text, sizeof text, "schema 6");
 		now_ms += pick(&seed, 3) == 0 ? pick(&seed, 3000) : pick(&seed, 50);
 		for (int k = 0; k < 3; k++) {
 			int c = apply(&states[k], now_ms, text, &results[k], &errors[k]);
@@ -286,6 +311,11 @@ START_TEST(replicas_agree_and_no_lease_breaks_a_rule)
 			ck_assert_msg(snapshots_are_equal(&states[0], &states[1]), "step %d", step);
 			ck_assert_msg(snapshots_are_equal(&states[0], &states[2]), "step %d", step);
 			replace_by_snapshot(&states[2]);
+			REQUIRE(states[0].snat.n_runs == states[2].snat.n_runs);
+			REQUIRE(digest_of(view) == viewed);
+			snat_view_destroy(view);
+			REQUIRE(snat_view_create(&states[1].snat, &view) == 0);
+			viewed = digest_of(view);
 		}
 	}
 	ck_assert(snapshots_are_equal(&states[0], &states[2]));
@@ -296,6 +326,8 @@ START_TEST(replicas_agree_and_no_lease_breaks_a_rule)
 		ck_assert_uint_gt(n_outcomes[i], 10);
 	for (int k = 0; k < 3; k++)
 		cluster_state_fini(&states[k]);
+	REQUIRE(digest_of(view) == viewed);
+	snat_view_destroy(view);
 	free(r);
 }
 END_TEST

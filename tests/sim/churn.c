@@ -229,6 +229,7 @@ static void revoke(struct sim *s, uint32_t n)
 		struct ip_addr dip = ip_addr_from_v4(dip_address((uint32_t)random_below(&s->trouble, s->options.n_dips)));
 		struct lease_list leases = { 0 };
 		CHECK(snat_state_list_of_dip(&s->state.snat, &dip, &leases) == 0);
+		CHECK(lease_list_convert(&leases, LEASE_RANGES) == 0);
 		if (leases.n > 0) {
 			const struct lease *l = &leases.items[random_below(&s->trouble, leases.n)];
 			managers_revoke(s, &(struct snat_op){ .kind = SNAT_REVOKE, .vip = l->vip, .first_port = l->first_port });

@@ -69,7 +69,7 @@ static void on_grant(struct sim *s, const struct lease *lease, uint64_t version,
 		truth_violated(s, VIOLATION_QUARANTINE, "port %u is granted to DIP %u %u ms too early", port, dip_number(dip),
 		               (uint32_t)(free_ms - lease->granted_ms));
 	u->dip = dip;
-	u->epoch = lease->epoch;
+	u->epoch = lease_range_of_port(lease, port).epoch;
 	u->is_held = true;
 	u->version = version;
 	u->granted_ms = lease->granted_ms;
@@ -111,9 +111,9 @@ void truth_on_applied(struct sim *s, bool cuts)
 			else
 				on_grant(s, &lease, snat->version, port);
 		}
-		s->stats.leases_granted += !is_end;
-		s->stats.leases_revoked += is_end && cuts;
-		s->stats.leases_returned += is_end && !cuts;
+		s->stats.leases_granted += !is_end ? lease.n_more + 1u : 0;
+		s->stats.leases_revoked += is_end && cuts ? lease.n_more + 1u : 0;
+		s->stats.leases_returned += is_end && !cuts ? lease.n_more + 1u : 0;
 		if (is_end && cuts)
 			cut_connections(s, &lease);
 	}

@@ -11,6 +11,7 @@
 	X(repeated, COUNTER, "Requests for ports that had been carried out before.") \
 	X(refused_at_limit, COUNTER, "Requests for ports refused because the DIP held as many as it may.") \
 	X(refused_pool_empty, COUNTER, "Requests for ports refused because the VIPs had none left.") \
+	X(refused_too_many_runs, COUNTER, "Requests for ports refused because the cluster held its limit of runs of leases.") \
 	X(refused_not_configured, COUNTER, "Requests for ports refused because no VIP lists the DIP for SNAT.") \
 	X(refused_queue_full, COUNTER, "Requests for ports refused because too many were waiting.") \
 	X(refused_foreign, COUNTER, "Requests for ports refused because the DIP was not attached on the agent's host.") \
@@ -31,6 +32,7 @@
 	X(snat_waiting, GAUGE, "Requests for ports that wait.") \
 	X(muxes_fenced, GAUGE, "Muxes that are fenced.") \
 	X(lease_version, GAUGE, "Version of the leases.") \
+	X(lease_runs, GAUGE, "Runs of leases that are held. The limit is 2,000,000.") \
 	X(lease_floor, GAUGE, "Version of the leases that every live mux has acknowledged.") \
 	X(dips_unhealthy, GAUGE, "Endpoints' DIPs that are marked as unhealthy.") \
 	X(dips_stopped, GAUGE, "Addresses of stopped VMs.") \

@@ -187,8 +187,7 @@ static void hold_lease(struct lease_set *s, const struct lease *lease, struct sn
 static void apply_one(struct lease_set *s, const struct lease *lease, struct snat_order_queue *orders)
 {
 	if (addr_ref_is_none(handle_of(s, &lease->vip)) || addr_ref_is_none(handle_of(s, &lease->dip)) ||
-	    ip_addr_is_v4(&lease->vip) != ip_addr_is_v4(&lease->dip) ||
-	    !lease_range_is_valid(lease->first_port, lease->n_ports))
+	    ip_addr_is_v4(&lease->vip) != ip_addr_is_v4(&lease->dip))
 		return;
 	if (lease->ended_ms == 0) {
 		hold_lease(s, lease, orders);
@@ -199,37 +198,54 @@ static void apply_one(struct lease_set *s, const struct lease *lease, struct sna
 		end_lease(s, h, orders);
 }
 
-static void end_unseen(struct lease_set *s, struct snat_order_queue *orders)
+// Those of one DIP, or (NULL) of all.
+static void end_unseen(struct lease_set *s, const struct ip_addr *dip, struct snat_order_queue *orders)
 {
+	const struct addr_ref ref = dip != NULL ? handle_of(s, dip) : ADDR_REF_NONE;
 	for (uint32_t i = 0; i <= s->mask; i++)
-		while (s->slots[i].state != HELD_NONE && s->slots[i].seen != s->n_updates)
+		while (s->slots[i].state != HELD_NONE && s->slots[i].seen != s->n_updates &&
+		       (dip == NULL || addr_ref_equal(s->slots[i].dip, ref)))
 			end_lease(s, &s->slots[i], orders); // another may have moved here
 }
 
-// What a whole update holds, before it is applied: leases that it does not hold end first.
+static uint32_t count_ranges(const struct lease *run)
+{
+	return lease_is_valid(run) && !lease_is_renewal(run) ? run->n_more + 1u : 0;
+}
+
+// What an update holds, before it is applied: leases that it replaces and does not hold end first.
 static void mark_seen(struct lease_set *s, const struct lease_list *leases)
 {
 	s->n_updates++;
 	for (uint32_t i = 0; i < leases->n; i++) {
-		const struct lease *lease = &leases->items[i];
-		struct held_lease *h = find(s, handle_of(s, &lease->vip), lease->first_port);
-		if (h->state != HELD_NONE && lease->ended_ms == 0 && h->epoch == lease->epoch)
-			h->seen = s->n_updates;
+		for (uint32_t k = 0, n = count_ranges(&leases->items[i]); k < n; k++) {
+			const struct lease lease = lease_range_at(&leases->items[i], k);
+			struct held_lease *h = find(s, handle_of(s, &lease.vip), lease.first_port);
+			if (h->state != HELD_NONE && lease.ended_ms == 0 && h->epoch == lease.epoch)
+				h->seen = s->n_updates;
+		}
 	}
 }
 
 int lease_set_apply(struct lease_set *s, const struct lease_list *leases, enum lease_update_kind kind,
                     struct snat_order_queue *orders)
 {
-	bool is_all = kind != LEASES_CHANGED;
-	if (snat_order_queue_reserve(orders, 2 * leases->n + (is_all ? s->n : 0)) != 0 || reserve(s, leases->n) != 0)
+	const uint64_t n_ranges = lease_list_count_ranges(leases);
+	if (n_ranges > UINT32_MAX / 8 || snat_order_queue_reserve(orders, 2 * (uint32_t)n_ranges + s->n) != 0 ||
+	    reserve(s, (uint32_t)n_ranges) != 0)
 		return ERR_NO_MEMORY;
-	if (is_all) {
-		mark_seen(s, leases);
-		end_unseen(s, orders);
-	}
+	mark_seen(s, leases);
+	if (kind == LEASES_ALL)
+		end_unseen(s, NULL, orders);
 	for (uint32_t i = 0; i < leases->n; i++)
-		apply_one(s, &leases->items[i], orders);
+		if (lease_is_renewal(&leases->items[i]))
+			end_unseen(s, &leases->items[i].dip, orders);
+	for (uint32_t i = 0; i < leases->n; i++) {
+		for (uint32_t k = 0, n = count_ranges(&leases->items[i]); k < n; k++) {
+			const struct lease lease = lease_range_at(&leases->items[i], k);
+			apply_one(s, &lease, orders);
+		}
+	}
 	return 0;
 }
 
@@ -296,6 +312,37 @@ int lease_set_suspend(struct lease_set *s, struct snat_order_queue *orders)
 	return 0;
 }
 
+static struct lease lease_of(const struct lease_set *s, const struct held_lease *h)
+{
+	return (struct lease){ .vip = addr_of(s, h->vip),
+		                   .dip = addr_of(s, h->dip),
+		                   .first_port = h->first_port,
+		                   .n_ports = h->n_ports,
+		                   .epoch = h->epoch,
+		                   .granted_ms = h->granted_ms };
+}
+
+int lease_set_resume(struct lease_set *s, struct snat_order_queue *orders)
+{
+	struct lease_list held;
+	const int code = lease_set_get(s, &held) != 0 ? ERR_NO_MEMORY : lease_set_apply(s, &held, LEASES_CHANGED, orders);
+	lease_list_fini(&held);
+	return code;
+}
+
+uint64_t lease_set_digest(const struct lease_set *s, const struct store *store)
+{
+	uint64_t digest = LEASE_DIGEST_EMPTY;
+	for (uint32_t i = 0; s->slots != NULL && i <= s->mask; i++) {
+		if (s->slots[i].state == HELD_NONE)
+			continue;
+		const struct lease lease = lease_of(s, &s->slots[i]);
+		if (store_lookup_dip(store, &lease.dip) != NULL)
+			digest += lease_digest(&lease);
+	}
+	return digest;
+}
+
 static int compare_grants(const void *a, const void *b)
 {
 	const struct lease *l = a;
@@ -312,12 +359,7 @@ int lease_set_get(const struct lease_set *s, struct lease_list *ret_list)
 		const struct held_lease *h = &s->slots[i];
 		if (h->state == HELD_NONE || h->state == HELD_RETURNING)
 			continue;
-		struct lease lease = { .vip = addr_of(s, h->vip),
-			                   .dip = addr_of(s, h->dip),
-			                   .first_port = h->first_port,
-			                   .n_ports = h->n_ports,
-			                   .epoch = h->epoch,
-			                   .granted_ms = h->granted_ms };
+		struct lease lease = lease_of(s, h);
 		if (lease_list_append(ret_list, &lease) != 0) {
 			lease_list_fini(ret_list);
 			return ERR_NO_MEMORY;

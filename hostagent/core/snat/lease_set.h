@@ -52,7 +52,7 @@ struct held_lease {
 	uint16_t n_ports;
 	uint32_t epoch;
 	uint64_t granted_ms;
-	uint32_t seen; // the whole update that held it last
+	uint32_t seen; // the update that held it last
 	uint8_t state; // enum held_lease_state
 	bool is_asked; // of one that is being returned: lease_set_next_unasked has given it
 };
@@ -62,7 +62,7 @@ struct lease_set {
 	uint32_t n;
 	uint32_t n_returning;
 	uint32_t n_suspended;
-	uint32_t n_updates; // whole ones
+	uint32_t n_updates;
 	uint32_t mask;
 	struct held_lease *slots; // NULL until there is a lease
 	struct addr_handles *handles; // of the process, which the owner gives; NULL: leases of IPv6 are left out
@@ -72,11 +72,11 @@ struct lease_set {
 void lease_set_fini(struct lease_set *s);
 
 enum lease_update_kind {
-	LEASES_CHANGED, // what changed; what has ended says so
+	LEASES_CHANGED, // what changed; what has ended says so, or is missing beside a renewal of its DIP (lease_renewal_of)
 	LEASES_ALL, // all there are
 };
 
-// Applies an update of the managers. What is no range, or of two families, is left out. ERR_NO_MEMORY: nothing has changed.
+// Applies an update of the managers, each range of a run by itself. What is no range, or of two families, is left out. ERR_NO_MEMORY: nothing has changed.
 NODISCARD int lease_set_apply(struct lease_set *s, const struct lease_list *leases, enum lease_update_kind kind,
                               struct snat_order_queue *orders);
 
@@ -89,6 +89,10 @@ bool lease_set_return(struct lease_set *s, struct addr_ref vip, uint16_t first_p
 
 // No new connections from any lease until a whole update holds it again. ERR_NO_MEMORY: nothing has changed.
 NODISCARD int lease_set_suspend(struct lease_set *s, struct snat_order_queue *orders);
+NODISCARD int lease_set_resume(struct lease_set *s, struct snat_order_queue *orders); // undoes that
+
+// Of the leases of the DIPs that are attached, as lease_digest defines it.
+uint64_t lease_set_digest(const struct lease_set *s, const struct store *store);
 
 // Goes through those that are being returned: *cursor is 0 at first; NULL when there are no more.
 const struct held_lease *lease_set_next_returning(const struct lease_set *s, uint32_t *cursor);

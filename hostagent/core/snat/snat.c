@@ -392,6 +392,22 @@ static uint32_t leased_of_vip(const struct snat_dip *d, struct addr_ref vip)
 	return 0;
 }
 
+// The list begins with what each VIP has leased ahead of need. That is one run at the managers, and a return from its middle would cut it.
+static bool is_preallocated(const struct snat_dip *d, const struct snat_block *b, const struct agent_config *config)
+{
+	uint32_t first = 0;
+	for (uint32_t i = 0; i < SNAT_VIPS_PER_DIP; i++) {
+		const struct snat_policy *policy = d->vips[i].n_ports > 0 ? policy_of(config, d->dip, d->vips[i].vip) : NULL;
+		if (policy == NULL)
+			continue;
+		const uint32_t n_blocks = (policy->prealloc_ports + SNAT_UNIT_PORTS - 1) / SNAT_UNIT_PORTS;
+		if (addr_ref_equal(d->vips[i].vip, b->vip))
+			return b->position - first < n_blocks;
+		first += n_blocks;
+	}
+	return false;
+}
+
 // Without flows for long enough, more than the window, and more than what is kept of its VIP?
 static bool may_be_returned(const struct snat *s, const struct snat_block *b, const struct agent_config *config)
 {
@@ -403,7 +419,8 @@ static bool may_be_returned(const struct snat *s, const struct snat_block *b, co
 	if (move != NULL && move->is_leaving) // the next host may use the lease before it hears of its end
 		return false;
 	return s->is_rebuilt && policy != NULL && idle_s >= policy->idle_s && !d->is_asking && !d->has_held &&
-	       d->n_blocks >= d->window + b->n_blocks && leased_of_vip(d, b->vip) >= policy->prealloc_ports + n_ports;
+	       d->n_blocks >= d->window + b->n_blocks && leased_of_vip(d, b->vip) >= policy->prealloc_ports + n_ports &&
+	       !is_preallocated(d, b, config);
 }
 
 static void tend_block(struct snat *s, uint32_t block, const struct agent_config *config)

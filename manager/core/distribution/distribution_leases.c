@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/model/schema.h"
 #include "manager/core/distribution/distribution_parts.h"
 
 // The version to which the subscriber may know the leases.
@@ -94,16 +95,6 @@ static int collect_all(const struct cluster_state *s, struct lease_list *list)
 	return snat_state_list(&s->snat, &any, 0, 0, list);
 }
 
-static void drop_later_grants(const struct cluster_state *s, uint64_t target, struct lease_list *list)
-{
-	uint32_t first_epoch = snat_state_first_epoch_after(&s->snat, target);
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < list->n; i++)
-		if (list->items[i].epoch - first_epoch >= s->snat.next_epoch - first_epoch)
-			list->items[n++] = list->items[i];
-	list->n = n;
-}
-
 static int collect_all_of_host(const struct distribution *d, const struct cluster_state *s, uint64_t target,
                                struct lease_list *list)
 {
@@ -111,8 +102,7 @@ static int collect_all_of_host(const struct distribution *d, const struct cluste
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, d->node, &i)) != NULL;)
 		if (snat_state_list_of_dip(&s->snat, &dip->dip, list) != 0)
 			return ERR_NO_MEMORY;
-	if (target < s->snat.version)
-		drop_later_grants(s, target, list);
+	snat_state_drop_later_grants(&s->snat, target, list, 0);
 	return 0;
 }
 
@@ -129,11 +119,16 @@ int distribution_collect_leases(const struct distribution *d, const struct clust
 	if (!distribution_leases_are_due(d, s, lease_floor))
 		return 0;
 	u->lease_version = target_version(d, s, lease_floor);
-	if (is_delta_possible(d, s))
-		return collect_changes(d, s, u->lease_version, &u->leases);
-	u->replaces_leases = true;
-	return d->audience == AUDIENCE_MUX ? collect_all(s, &u->leases)
-	                                   : collect_all_of_host(d, s, u->lease_version, &u->leases);
+	u->replaces_leases = !is_delta_possible(d, s);
+	const bool is_mux = d->audience == AUDIENCE_MUX;
+	int code;
+	if (!u->replaces_leases)
+		code = collect_changes(d, s, u->lease_version, &u->leases);
+	else
+		code = is_mux ? collect_all(s, &u->leases) : collect_all_of_host(d, s, u->lease_version, &u->leases);
+	if (code != 0 || d->schema >= SCHEMA_SCALE)
+		return code;
+	return lease_list_convert(&u->leases, is_mux ? LEASE_BLOCKS : LEASE_RANGES);
 }
 
 void distribution_on_leases_sent(struct distribution *d, const struct distribution_update *u)

@@ -40,6 +40,12 @@ void snat_changes_append(struct snat_changes *x, uint64_t version, const struct 
 	x->n++;
 }
 
+bool snat_changes_join(struct snat_changes *x, uint64_t version, const struct lease *lease)
+{
+	struct snat_change *last = entry_at(x, x->n_appended - 1);
+	return x->n > 0 && last->version == version && lease_join(&last->lease, lease);
+}
+
 int snat_changes_seek(const struct snat_changes *x, uint64_t version, uint64_t *ret_at)
 {
 	if (version < x->floor_version)

@@ -2,7 +2,7 @@
 //
 // Derived, not replicated: a replica that starts or restores a snapshot begins with an empty ring at that version.
 // Full: the oldest entries make room, and whoever is behind them gets all leases instead.
-// Threads: one owner. Cost: append O(1), seek O(log n). Memory: SNAT_CHANGES_CAPACITY entries of 64 bytes, allocated at start,
+// Threads: one owner. Cost: append O(1), seek O(log n). Memory: SNAT_CHANGES_CAPACITY entries of 72 bytes, allocated at start,
 // touched as they are used.
 #pragma once
 
@@ -12,7 +12,7 @@
 #include "common/base/error.h"
 #include "common/model/lease.h"
 
-#define SNAT_CHANGES_CAPACITY 131072 // at 20,000 grants and 20,000 returns a second: three seconds
+#define SNAT_CHANGES_CAPACITY 131072 // runs: 54 minutes at 40 changes a second, three seconds at 40,000
 
 struct snat_change {
 	uint64_t version;
@@ -34,6 +34,9 @@ void snat_changes_reset(struct snat_changes *x, uint64_t version);
 
 // Versions never fall from one call to the next.
 void snat_changes_append(struct snat_changes *x, uint64_t version, const struct lease *lease);
+
+// Extends the last entry if it has this version and the lease continues it.
+bool snat_changes_join(struct snat_changes *x, uint64_t version, const struct lease *lease);
 
 // *ret_at: where the changes after `version` begin. ERR_NOT_FOUND: the ring does not reach back that far.
 NODISCARD int snat_changes_seek(const struct snat_changes *x, uint64_t version, uint64_t *ret_at);

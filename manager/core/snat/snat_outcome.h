@@ -10,6 +10,7 @@ enum snat_result {
 	SNAT_AT_LIMIT, // the DIP has max_ports_per_dip of every VIP that it may use
 	SNAT_POOL_EMPTY, // no range of its VIPs is free
 	SNAT_NOT_HELD, // a return or revocation of what nobody holds (any more)
+	SNAT_TOO_MANY_RUNS, // the cluster has LIMIT_LEASE_RUNS
 };
 
 struct snat_outcome {

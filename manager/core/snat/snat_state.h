@@ -16,7 +16,9 @@
 // The version rises by one with every command that changed a lease; beside it the state keeps which leases changed lately.
 // Deterministic: the only time is that of the commands, and it never goes back.
 // A pool outlives its VIP until the quarantine of its ranges has passed, for the case that the VIP comes back.
-// Cost: a request O(1) a range granted, without allocation. Threads: as cluster_state.
+// From SCHEMA_SCALE on, leases are granted in runs. At max_runs, requests and new holders are refused, and holders get no more ahead of need.
+// An end is never refused, although it may cut a run in two.
+// Cost: that of the pools concerned, and O(log n) to find them. Threads: as cluster_state.
 #pragma once
 
 #include <stdbool.h>
@@ -29,6 +31,7 @@
 #include "manager/core/snat/snat_outcome.h"
 #include "manager/core/snat/snat_pool.h"
 
+#define LIMIT_LEASE_RUNS 2000000 // that are held in a cluster
 #define SNAT_DEMAND_MS 1000 // whoever asks again within this time of its last grant gets twice as many
 #define SNAT_DEMAND_RANGES 64 // up to this many
 #define SNAT_REST_MS \
@@ -44,10 +47,11 @@ struct snat_state {
 	uint64_t clock_ms; // of the last command
 	uint32_t next_epoch;
 	bool has_changed; // within this command: `version` will rise at its end
-	uint32_t n_pools;
-	uint32_t capacity;
-	struct snat_pool **pools; // ascending by VIP
-	uint32_t n_retired; // of them: their VIP has no `snat` any more
+	bool is_broken; // memory was short: the state is of no use any more
+	uint32_t n_runs; // that are held
+	uint32_t max_runs; // LIMIT_LEASE_RUNS
+	struct paged_array pools; // struct snat_pool, ascending by VIP
+	struct paged_array retired; // those whose VIP has no `snat` any more, ascending by retired_ms
 	struct snat_dips dips;
 	struct snat_changes changes;
 	struct snat_log log;
@@ -71,6 +75,10 @@ static inline uint64_t snat_state_clock(const struct snat_state *s, uint64_t tim
 	return ms == 0 ? 1 : ms; // 0 stands for never
 }
 
+// Before anything else: is there room for a run of each DIP that becomes a holder of these VIPs? ERR_LIMIT.
+NODISCARD int snat_state_check_room(const struct snat_state *s, const struct store *store, const struct ip_addr *vips,
+                                    uint32_t n_vips, struct error *err);
+
 void snat_state_begin(struct snat_state *s, uint64_t time_ms);
 
 // Brings the leases of a VIP in line with the store, after the VIP or one of its DIPs has changed. ERR_NO_MEMORY: the state
@@ -83,9 +91,8 @@ NODISCARD int snat_state_reseed(struct snat_state *s, const struct store *store)
 // Forgets pools without VIP whose quarantine is over; after changes of objects.
 void snat_state_sweep(struct snat_state *s, const struct cluster_settings *settings);
 
-// One operation. Never fails; the outcome says what it came to.
-struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op *op,
-                                     const struct cluster_settings *settings);
+// One operation. The outcome says what it came to. This and snat_state_end may set is_broken.
+struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op *op, const struct store *store);
 
 // Has a lease changed? Then it is also the turn of one VIP: ranges that have rested there are forgotten.
 bool snat_state_end(struct snat_state *s, const struct store *store);
@@ -99,7 +106,8 @@ NODISCARD int snat_state_restore(struct snat_state *s, const struct store *store
 
 // ---- questions ----
 
-struct snat_pool *snat_state_lookup_pool(const struct snat_state *s, const struct ip_addr *vip);
+// Valid until the next command.
+const struct snat_pool *snat_state_lookup_pool(const struct snat_state *s, const struct ip_addr *vip);
 
 // The lease that holds the port now. False: nobody does.
 bool snat_state_lookup(const struct snat_state *s, const struct ip_addr *vip, uint32_t port, struct lease *ret_lease);
@@ -109,12 +117,12 @@ bool snat_state_lookup(const struct snat_state *s, const struct ip_addr *vip, ui
 const struct ip_addr *snat_state_next_vip(const struct snat_state *s, const struct ip_addr *dip,
                                           const struct cluster_settings *settings);
 
-// Appends the leases of a VIP (unspecified: of all) that hold a port (0: any) now, or (at_ms not 0) held it then: by VIP and
+// Appends the runs of a VIP (unspecified: of all), or the one range that holds a port (0: any), now, or (at_ms not 0) then: by VIP and
 // port, then those that have ended meanwhile, in that order. ERR_NO_MEMORY leaves the list to the caller, incomplete.
 NODISCARD int snat_state_list(const struct snat_state *s, const struct ip_addr *vip, uint16_t port, uint64_t at_ms,
                               struct lease_list *list);
 
-// Appends the leases of a DIP, by VIP, oldest first.
+// Appends the runs of a DIP, by VIP, oldest first.
 NODISCARD int snat_state_list_of_dip(const struct snat_state *s, const struct ip_addr *dip, struct lease_list *list);
 
 // All 0 when the VIP has no pool.
@@ -129,6 +137,5 @@ uint64_t snat_state_log_since_ms(const struct snat_state *s);
 NODISCARD int snat_state_seek_changes(const struct snat_state *s, uint64_t after_version, uint64_t *ret_at);
 bool snat_state_next_change(const struct snat_state *s, uint64_t *at, uint64_t to_version, struct lease *ret_lease);
 
-// The epoch of the first lease that was granted after this version, to which the changes must reach back; next_epoch when
-// none was. Leases from it on, and only those, were granted later.
-uint32_t snat_state_first_epoch_after(const struct snat_state *s, uint64_t version);
+// Removes from the list, from item `from` on, the held runs that were granted after this version, to which the changes must reach back.
+void snat_state_drop_later_grants(const struct snat_state *s, uint64_t version, struct lease_list *list, uint32_t from);

@@ -24,107 +24,108 @@ static uint32_t max_u32(uint32_t a, uint32_t b)
 }
 
 // What one request may get: as much as the DIP holds already, or its share of what its pools have left; at least 1.
-static uint32_t most_of(const struct snat_dip *d)
+static uint32_t most_of(const struct snat_state *s, const struct ip_addr *dip)
 {
+	const struct snat_pool *pool;
 	uint32_t n_held = 0;
 	uint32_t n_left = 0;
-	for (uint32_t i = 0; i < d->n_claims; i++) {
-		const struct snat_pool *pool = d->claims[i].pool;
-		n_held += d->claims[i].holder->n_ranges * pool->range_size;
+	for (uint32_t at = 0; (pool = snat_state_next_pool(s, dip, &at)) != NULL;) {
+		n_held += snat_pool_lookup_holder(pool, dip)->n_ranges * pool->range_size;
 		n_left += (pool->n_unused + pool->n_freed) * pool->range_size;
 	}
 	return max_u32(max_u32(n_held, n_left / SNAT_DEMAND_SHARE), 1);
 }
 
 // Grants from one VIP until `wanted` ports are granted in all, as far as its ranges and the DIP's limit there go.
-static void grant_from(struct snat_state *s, const struct snat_claim *claim, struct snat_now now, uint32_t wanted,
+static void grant_from(struct snat_state *s, const struct ip_addr *vip, struct snat_now now, uint32_t wanted,
                        struct snat_outcome *out)
 {
-	while (out->n_ports < wanted && claim->holder->n_ranges < claim->max_ranges) {
-		if (!snat_state_grant(s, claim->pool, claim->holder, now)) {
-			if (out->n_ports == 0)
-				out->result = SNAT_POOL_EMPTY; // it would be within the limit
-			return;
-		}
-		if (out->n_ports == 0)
-			out->vip = claim->pool->vip;
-		out->n_ports += claim->pool->range_size;
+	struct snat_pool *pool = snat_state_own_pool(s, vip);
+	struct snat_holder *holder = pool != NULL ? snat_pool_lookup_holder(pool, &out->dip) : NULL;
+	if (holder == NULL || holder->n_ranges >= pool->max_ranges)
+		return;
+	const uint32_t n_missing = (wanted - out->n_ports - 1) / pool->range_size + 1;
+	const uint32_t n_allowed = pool->max_ranges - holder->n_ranges;
+	const bool is_full = snat_state_is_full(s, now);
+	const uint32_t n =
+		is_full ? 0 : snat_state_grant(s, pool, holder, n_missing < n_allowed ? n_missing : n_allowed, now);
+	if (out->n_ports == 0 && n > 0) {
+		out->vip = *vip;
 		out->result = SNAT_DONE;
+	} else if (out->n_ports == 0) {
+		out->result = is_full ? SNAT_TOO_MANY_RUNS : SNAT_POOL_EMPTY; // it would be within the limit
 	}
+	out->n_ports += n * pool->range_size;
 }
 
-static void request(struct snat_state *s, const struct snat_op *op, const struct cluster_settings *settings,
-                    struct snat_outcome *out)
+static void request(struct snat_state *s, const struct snat_op *op, const struct store *store, struct snat_outcome *out)
 {
-	struct snat_dip *d = snat_dips_lookup(&s->dips, &op->dip);
-	if (d == NULL) {
+	const struct snat_pool *first = snat_state_next_pool(s, &op->dip, &(uint32_t){ 0 });
+	if (first == NULL) {
 		out->result = SNAT_NOT_CONFIGURED;
 		return;
 	}
-	out->vip = d->claims[0].pool->vip;
-	if (is_repeated(&d->demand, op->seq)) {
+	const struct snat_demand last = snat_pool_lookup_holder(first, &op->dip)->demand;
+	out->vip = first->vip;
+	if (is_repeated(&last, op->seq)) {
 		out->result = SNAT_REPEATED;
-		out->n_ports = op->seq == d->demand.seq ? d->demand.n_ports : 0; // what older ones got is not known any more
+		out->n_ports = op->seq == last.seq ? last.n_ports : 0; // what older ones got is not known any more
 		return;
 	}
-	uint32_t predicted = predict(&d->demand, op->n_ports, s->clock_ms, d->claims[0].pool->range_size);
-	uint32_t most = most_of(d);
-	uint32_t wanted = predicted < most ? predicted : most;
-	struct snat_now now = snat_now_of(s->clock_ms, settings);
+	uint32_t predicted = predict(&last, op->n_ports, s->clock_ms, first->range_size);
+	uint32_t most = most_of(s, &op->dip);
+	uint32_t wanted = max_u32(predicted < most ? predicted : most, 1);
+	const struct ip_addr *vip;
 	out->result = SNAT_AT_LIMIT;
-	for (uint32_t i = 0; i < d->n_claims; i++)
-		grant_from(s, &d->claims[i], now, max_u32(wanted, 1), out);
-	if (out->result != SNAT_DONE)
-		return;
-	d->demand.seq = op->seq;
-	d->demand.asked_ms = s->clock_ms;
-	d->demand.n_ports = out->n_ports;
+	for (uint32_t at = 0; out->n_ports < wanted && (vip = snat_dips_next_vip(&s->dips, &op->dip, &at)) != NULL;)
+		grant_from(s, vip, snat_now_of(s, store), wanted, out);
+	if (out->result == SNAT_DONE)
+		snat_state_put_demand(
+			s,
+			&(struct snat_demand){ .dip = op->dip, .seq = op->seq, .asked_ms = s->clock_ms, .n_ports = out->n_ports });
 }
 
-static void give_back(struct snat_state *s, const struct snat_op *op, const struct cluster_settings *settings,
+static void give_back(struct snat_state *s, const struct snat_op *op, const struct store *store,
                       struct snat_outcome *out)
 {
 	struct lease lease;
-	struct snat_pool *pool = snat_state_lookup_pool(s, &op->vip);
-	bool is_held = pool != NULL && snat_pool_lookup(pool, op->first_port, &lease) &&
-	               lease.first_port == op->first_port && lease.epoch == op->epoch &&
-	               ip_addr_equal(&lease.dip, &op->dip);
+	const struct snat_pool *pool = snat_state_lookup_pool(s, &op->vip);
+	bool is_held = pool != NULL && snat_pool_lookup_of(pool, &op->dip, op->first_port, &lease) &&
+	               lease.first_port == op->first_port && lease.epoch == op->epoch;
 	if (!is_held)
 		return;
-	(void)snat_state_end_lease(s, pool, op->first_port, settings);
+	snat_state_end_lease(s, &lease, store);
 	out->result = SNAT_DONE;
 	out->n_ports = lease.n_ports;
 }
 
-static void revoke_port(struct snat_state *s, const struct snat_op *op, const struct cluster_settings *settings,
+static void revoke_port(struct snat_state *s, const struct snat_op *op, const struct store *store,
                         struct snat_outcome *out)
 {
 	struct lease lease;
-	struct snat_pool *pool = snat_state_lookup_pool(s, &op->vip);
-	if (pool == NULL || !snat_pool_lookup(pool, op->first_port, &lease))
+	if (!snat_state_lookup(s, &op->vip, op->first_port, &lease))
 		return;
-	(void)snat_state_end_lease(s, pool, op->first_port, settings);
+	snat_state_end_lease(s, &lease, store);
 	out->result = SNAT_DONE;
 	out->dip = lease.dip;
 	out->n_ports = lease.n_ports;
 }
 
-static void revoke_dip(struct snat_state *s, const struct snat_op *op, const struct cluster_settings *settings,
+static void revoke_dip(struct snat_state *s, const struct snat_op *op, const struct store *store,
                        struct snat_outcome *out)
 {
-	const struct snat_dip *d = snat_dips_lookup(&s->dips, &op->dip);
-	for (uint32_t i = 0; d != NULL && i < d->n_claims; i++) {
-		uint32_t n_ports = snat_state_end_all_of(s, d->claims[i].pool, d->claims[i].holder, settings);
+	const struct ip_addr *vip;
+	for (uint32_t at = 0; (vip = snat_dips_next_vip(&s->dips, &op->dip, &at)) != NULL;) {
+		uint32_t n_ports = snat_state_end_all_of(s, vip, &op->dip, store);
 		if (n_ports > 0 && out->n_ports == 0)
-			out->vip = d->claims[i].pool->vip;
+			out->vip = *vip;
 		out->n_ports += n_ports;
 	}
 	if (out->n_ports > 0)
 		out->result = SNAT_DONE;
 }
 
-struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op *op,
-                                     const struct cluster_settings *settings)
+struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op *op, const struct store *store)
 {
 	struct snat_outcome out = {
 		.kind = op->kind,
@@ -134,13 +135,13 @@ struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op 
 		.seq = op->seq,
 	};
 	switch (op->kind) {
-	case SNAT_REQUEST: request(s, op, settings, &out); break;
-	case SNAT_RETURN: give_back(s, op, settings, &out); break;
+	case SNAT_REQUEST: request(s, op, store, &out); break;
+	case SNAT_RETURN: give_back(s, op, store, &out); break;
 	case SNAT_REVOKE:
 		if (ip_addr_is_unspecified(&op->vip))
-			revoke_dip(s, op, settings, &out);
+			revoke_dip(s, op, store, &out);
 		else
-			revoke_port(s, op, settings, &out);
+			revoke_port(s, op, store, &out);
 		break;
 	}
 	return out;

@@ -2,11 +2,19 @@
 #pragma once
 
 #include "common/base/hash.h"
+#include "common/model/schema.h"
 #include "manager/core/snat/snat_state.h"
 
-static inline struct snat_now snat_now_of(uint64_t ms, const struct cluster_settings *settings)
+static inline struct snat_now snat_now_of(const struct snat_state *s, const struct store *store)
 {
-	return (struct snat_now){ .ms = ms, .quarantine_ms = settings->snat_quarantine_s * 1000ULL };
+	return (struct snat_now){ .ms = s->clock_ms,
+		                      .quarantine_ms = store->settings.snat_quarantine_s * 1000ULL,
+		                      .has_runs = store->schema >= SCHEMA_SCALE };
+}
+
+static inline bool snat_state_is_full(const struct snat_state *s, struct snat_now now)
+{
+	return now.has_runs && s->n_runs >= s->max_runs;
 }
 
 static inline uint64_t snat_seed_of(const struct store *store, const struct ip_addr *vip)
@@ -14,16 +22,27 @@ static inline uint64_t snat_seed_of(const struct store *store, const struct ip_a
 	return hash_bytes(vip->bytes, sizeof vip->bytes, store->cluster.hash_seed);
 }
 
-// False: the pool has no range to grant.
-bool snat_state_grant(struct snat_state *s, struct snat_pool *pool, struct snat_holder *holder, struct snat_now now);
+// The next four set is_broken when memory is short, and do nothing once it is set.
 
-// Ends the lease that holds the port; false when nobody does.
-bool snat_state_end_lease(struct snat_state *s, struct snat_pool *pool, uint32_t port,
-                          const struct cluster_settings *settings);
+// The VIP's pool, for changing it: a copy takes its place if a view shares it. NULL: it has none.
+struct snat_pool *snat_state_own_pool(struct snat_state *s, const struct ip_addr *vip);
 
-// Ends all leases of a holder; returns how many ports that were.
-uint32_t snat_state_end_all_of(struct snat_state *s, struct snat_pool *pool, struct snat_holder *holder,
-                               const struct cluster_settings *settings);
+// Grants up to n_ranges, and returns how many. It stops after a run that leaves the cluster full.
+uint32_t snat_state_grant(struct snat_state *s, struct snat_pool *pool, struct snat_holder *holder, uint32_t n_ranges,
+                          struct snat_now now);
+
+// Ends a held run, or a part of one.
+void snat_state_end_lease(struct snat_state *s, const struct lease *run, const struct store *store);
+
+// Ends all leases of a DIP at a VIP; returns how many ports that were.
+uint32_t snat_state_end_all_of(struct snat_state *s, const struct ip_addr *vip, const struct ip_addr *dip,
+                               const struct store *store);
+
+// The pools in which a DIP is a holder, ascending by VIP; *at is 0 at first. NULL after the last.
+const struct snat_pool *snat_state_next_pool(const struct snat_state *s, const struct ip_addr *dip, uint32_t *at);
+
+// Stores the demand in all pools of its DIP.
+void snat_state_put_demand(struct snat_state *s, const struct snat_demand *demand);
 
 // A pool for a VIP that has none.
 NODISCARD int snat_state_make_pool(struct snat_state *s, const struct store *store, const struct ip_addr *vip,
@@ -33,4 +52,4 @@ NODISCARD int snat_state_make_pool(struct snat_state *s, const struct store *sto
 NODISCARD int snat_state_put_claims(struct snat_state *s, const struct store *store, const struct vip_config *vip,
                                     struct snat_pool *pool);
 
-void snat_state_set_retired(struct snat_state *s, struct snat_pool *pool, bool is_retired);
+NODISCARD int snat_state_set_retired(struct snat_state *s, struct snat_pool *pool, bool is_retired);

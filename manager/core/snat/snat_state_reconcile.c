@@ -1,7 +1,7 @@
 // Leases follow the configuration: pools and their shape, who may hold ranges, and what they get before they ask.
 #include "manager/core/snat/snat_state.h"
 
-#include "common/base/memory.h"
+#include "common/model/limits.h"
 #include "manager/core/snat/snat_state_parts.h"
 
 static bool lists_dip(const struct vip_config *vip, const struct ip_addr *dip)
@@ -31,32 +31,63 @@ static bool may_hold(const struct store *store, const struct vip_config *vip, co
 static void remove_strangers(struct snat_state *s, const struct store *store, const struct vip_config *vip,
                              struct snat_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->n_holders;) {
-		struct snat_holder *holder = pool->holders[i];
-		if (vip != NULL && lists_dip(vip, &holder->dip) && may_hold(store, vip, &holder->dip)) {
+	for (uint32_t i = 0; i < pool->holders.n;) {
+		struct snat_holder *holder = &pool->holders.items[i];
+		const struct ip_addr *dip = &holder->demand.dip;
+		if (vip != NULL && lists_dip(vip, dip) && may_hold(store, vip, dip)) {
 			i++;
 			continue;
 		}
-		(void)snat_state_end_all_of(s, pool, holder, &store->settings);
-		snat_dips_remove_claim(&s->dips, &holder->dip, pool);
+		(void)snat_state_end_all_of(s, &pool->vip, dip, store);
+		if (s->is_broken)
+			return;
+		snat_dips_remove(&s->dips, dip, &pool->vip);
 		snat_pool_remove_holder(pool, holder);
 	}
+}
+
+static bool is_new_holder(const struct store *store, const struct vip_config *vip, const struct snat_pool *pool,
+                          const struct ip_addr *dip)
+{
+	return (pool == NULL || snat_pool_lookup_holder(pool, dip) == NULL) && may_hold(store, vip, dip);
 }
 
 int snat_state_put_claims(struct snat_state *s, const struct store *store, const struct vip_config *vip,
                           struct snat_pool *pool)
 {
+	pool->max_ranges = vip->snat.max_ports_per_dip / vip->snat.range_size;
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++) {
 		const struct ip_addr *dip = &vip->snat_dips[i];
-		if (!may_hold(store, vip, dip))
+		if (!is_new_holder(store, vip, pool, dip))
 			continue;
-		struct snat_claim claim = {
-			.pool = pool,
-			.holder = snat_pool_insert_holder(pool, dip),
-			.max_ranges = vip->snat.max_ports_per_dip / vip->snat.range_size,
-		};
-		if (claim.holder == NULL || snat_dips_put_claim(&s->dips, &claim) != 0)
+		const struct snat_pool *other = snat_state_next_pool(s, dip, &(uint32_t){ 0 });
+		struct snat_holder *holder = snat_pool_insert_holder(pool, dip);
+		if (holder == NULL || snat_dips_insert(&s->dips, dip, &pool->vip) != 0)
 			return ERR_NO_MEMORY;
+		if (other != NULL)
+			holder->demand = snat_pool_lookup_holder(other, dip)->demand;
+	}
+	return 0;
+}
+
+int snat_state_check_room(const struct snat_state *s, const struct store *store, const struct ip_addr *vips,
+                          uint32_t n_vips, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	uint64_t n_runs = s->n_runs;
+	if (store->schema < SCHEMA_SCALE || n_runs + (uint64_t)n_vips * LIMIT_SNAT_DIPS_PER_VIP <= s->max_runs)
+		return 0;
+	for (uint32_t i = 0; i < n_vips; i++) {
+		const struct vip_config *vip = store_lookup_vip(store, &vips[i]);
+		const struct snat_pool *pool = snat_state_lookup_pool(s, &vips[i]);
+		if (vip == NULL || vip_config_prealloc_ports(vip) == 0)
+			continue;
+		for (uint32_t k = 0; k < vip->n_snat_dips; k++)
+			if (is_new_holder(store, vip, pool, &vip->snat_dips[k]) && ++n_runs > s->max_runs)
+				return error_set(err, ERR_LIMIT,
+				                 "snat: no room for the ports of %s: a cluster holds at most %u runs of leases; remove "
+				                 "DIPs from `snat` lists, or lower idle_s",
+				                 ip_addr_format(&vip->snat_dips[k], text), s->max_runs);
 	}
 	return 0;
 }
@@ -68,11 +99,9 @@ static int shape_pool(struct snat_state *s, const struct store *store, const str
 	if (*pool == NULL && snat_state_make_pool(s, store, &vip->vip, vip->snat.range_size, pool) != 0)
 		return ERR_NO_MEMORY;
 	if ((*pool)->range_size != vip->snat.range_size &&
-	    snat_pool_reshape(*pool, vip->snat.range_size, (*pool)->seed) != 0)
+	    snat_pool_reshape(*pool, vip->snat.range_size, (*pool)->seed, store->schema >= SCHEMA_SCALE) != 0)
 		return ERR_NO_MEMORY;
-	snat_state_set_retired(s, *pool, false);
-	snat_pool_set_exclusions(*pool, vip);
-	return 0;
+	return snat_state_set_retired(s, *pool, false) != 0 ? ERR_NO_MEMORY : snat_pool_set_exclusions(*pool, vip);
 }
 
 static uint32_t min_u32(uint32_t a, uint32_t b)
@@ -85,49 +114,80 @@ static uint32_t prealloc_ranges(const struct vip_config *vip, const struct snat_
 {
 	const struct snat_policy *policy = &vip->snat;
 	uint32_t wanted = (vip_config_prealloc_ports(vip) + policy->range_size - 1) / policy->range_size;
-	uint32_t share = pool->n_holders == 0 ? 0 : (pool->n_ranges - pool->n_excluded) / pool->n_holders;
+	uint32_t share = pool->holders.n == 0 ? 0 : (pool->n_ranges - pool->n_excluded) / pool->holders.n;
 	return min_u32(min_u32(wanted, share), policy->max_ports_per_dip / policy->range_size);
 }
 
 // One range after the other to each, so that everybody has as many when ranges run out.
-static void preallocate(struct snat_state *s, const struct vip_config *vip, struct snat_pool *pool,
-                        const struct cluster_settings *settings)
+static void preallocate_ranges(struct snat_state *s, struct snat_pool *pool, uint32_t wanted, struct snat_now now)
 {
-	struct snat_now now = snat_now_of(s->clock_ms, settings);
-	uint32_t wanted = prealloc_ranges(vip, pool);
 	for (uint32_t n = 1; n <= wanted; n++)
-		for (uint32_t i = 0; i < pool->n_holders; i++)
-			if (pool->holders[i]->n_ranges < n && !snat_state_grant(s, pool, pool->holders[i], now))
+		for (uint32_t i = 0; i < pool->holders.n; i++)
+			if (pool->holders.items[i].n_ranges < n && snat_state_grant(s, pool, &pool->holders.items[i], 1, now) == 0)
 				return;
+}
+
+// How many ranges it takes until each holder has at least `level`.
+static uint32_t count_missing(const struct snat_pool *pool, uint32_t level)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < pool->holders.n; i++)
+		n += level - min_u32(level, pool->holders.items[i].n_ranges);
+	return n;
+}
+
+// The same amounts, but to each holder at once.
+static void preallocate_runs(struct snat_state *s, struct snat_pool *pool, uint32_t wanted, struct snat_now now)
+{
+	const uint32_t n_free = pool->n_unused + pool->n_freed - snat_pool_count_quarantined(pool, now);
+	uint32_t level = wanted;
+	while (count_missing(pool, level) > n_free) // wanted is at most an equal share, so this is O(ranges)
+		level--;
+	uint32_t n_spare = level < wanted ? n_free - count_missing(pool, level) : 0;
+	for (uint32_t i = 0; i < pool->holders.n; i++) {
+		struct snat_holder *holder = &pool->holders.items[i];
+		if (holder->n_ranges > level || (holder->n_ranges > 0 && snat_state_is_full(s, now)))
+			continue;
+		const uint32_t n_extra = min_u32(n_spare, 1);
+		n_spare -= n_extra;
+		(void)snat_state_grant(s, pool, holder, level + n_extra - holder->n_ranges, now);
+	}
 }
 
 int snat_state_reconcile(struct snat_state *s, const struct store *store, const struct ip_addr *vip_addr)
 {
+	const struct snat_now now = snat_now_of(s, store);
 	const struct vip_config *vip = store_lookup_vip(store, vip_addr);
-	struct snat_pool *pool = snat_state_lookup_pool(s, vip_addr);
+	struct snat_pool *pool = snat_state_own_pool(s, vip_addr);
 	if (vip != NULL && vip->n_snat_dips == 0)
 		vip = NULL;
 	if (pool != NULL)
 		remove_strangers(s, store, vip, pool);
-	if (vip != NULL) {
-		if (shape_pool(s, store, vip, &pool) != 0 || snat_state_put_claims(s, store, vip, pool) != 0)
-			return ERR_NO_MEMORY;
-		preallocate(s, vip, pool, &store->settings);
-	} else if (pool != NULL) {
-		snat_pool_set_exclusions(pool, NULL); // so that nothing but its leases tells one retired pool from another
-		snat_state_set_retired(s, pool, true);
-	}
-	return 0;
+	if (s->is_broken)
+		return ERR_NO_MEMORY;
+	if (vip == NULL && pool == NULL)
+		return 0;
+	if (vip == NULL) // without exclusions, so that nothing but its leases tells one retired pool from another
+		return snat_pool_set_exclusions(pool, NULL) != 0 ? ERR_NO_MEMORY : snat_state_set_retired(s, pool, true);
+	if (shape_pool(s, store, vip, &pool) != 0 || snat_state_put_claims(s, store, vip, pool) != 0)
+		return ERR_NO_MEMORY;
+	if (now.has_runs)
+		preallocate_runs(s, pool, prealloc_ranges(vip, pool), now);
+	else
+		preallocate_ranges(s, pool, prealloc_ranges(vip, pool), now);
+	return s->is_broken ? ERR_NO_MEMORY : 0;
 }
 
 int snat_state_reseed(struct snat_state *s, const struct store *store)
 {
-	for (uint32_t i = 0; i < s->n_pools; i++) {
-		struct snat_pool *pool = s->pools[i];
-		if (snat_pool_reshape(pool, pool->range_size, snat_seed_of(store, &pool->vip)) != 0)
+	for (uint32_t i = 0; i < s->pools.n; i++) {
+		const struct ip_addr vip = ((const struct snat_pool *)paged_array_at(&s->pools, i))->vip;
+		struct snat_pool *pool = snat_state_own_pool(s, &vip);
+		if (pool == NULL ||
+		    snat_pool_reshape(pool, pool->range_size, snat_seed_of(store, &vip), store->schema >= SCHEMA_SCALE) != 0)
 			return ERR_NO_MEMORY;
-		if (!pool->is_retired)
-			snat_pool_set_exclusions(pool, store_lookup_vip(store, &pool->vip));
+		if (!pool->is_retired && snat_pool_set_exclusions(pool, store_lookup_vip(store, &vip)) != 0)
+			return ERR_NO_MEMORY;
 	}
 	return 0;
 }

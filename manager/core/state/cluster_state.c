@@ -237,24 +237,6 @@ static int check_quotas_stand_alone(const struct change_list *changes, struct er
 	return 0;
 }
 
-static int apply_changes(struct cluster_state *s, struct change_list *changes, struct progress *p, struct error *err)
-{
-	int code = check_quotas_stand_alone(changes, err);
-	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
-		code = cluster_state_take_change(s, changes, i, p, err);
-		if (code != 0 && changes->n > 1)
-			error_prefix(err, "change %u of %u: ", i + 1, changes->n);
-	}
-	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
-		if (p->touched.items[i].key.kind == OBJECT_VIP)
-			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
-	if (code == 0)
-		code = cluster_state_check_sizes(s, p, err);
-	if (code != 0 && code != ERR_NO_MEMORY && roll_back(s, &p->undo) != 0)
-		code = error_set(err, ERR_NO_MEMORY, "memory is short");
-	return code;
-}
-
 // The VIPs whose leases may not be in line with the store any more.
 static int list_snat_vips(const struct cluster_state *s, const struct touched_list *touched, struct addr_list *vips)
 {
@@ -271,6 +253,36 @@ static int list_snat_vips(const struct cluster_state *s, const struct touched_li
 	}
 	addr_list_make_set(vips);
 	return 0;
+}
+
+static int check_lease_room(const struct cluster_state *s, const struct touched_list *touched, struct error *err)
+{
+	struct addr_list vips = { 0 };
+	const int code = list_snat_vips(s, touched, &vips) != 0
+	                     ? error_set(err, ERR_NO_MEMORY, "memory is short")
+	                     : snat_state_check_room(&s->snat, &s->store, vips.items, vips.n, err);
+	addr_list_fini(&vips);
+	return code;
+}
+
+static int apply_changes(struct cluster_state *s, struct change_list *changes, struct progress *p, struct error *err)
+{
+	int code = check_quotas_stand_alone(changes, err);
+	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
+		code = cluster_state_take_change(s, changes, i, p, err);
+		if (code != 0 && changes->n > 1)
+			error_prefix(err, "change %u of %u: ", i + 1, changes->n);
+	}
+	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
+		if (p->touched.items[i].key.kind == OBJECT_VIP)
+			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
+	if (code == 0)
+		code = cluster_state_check_sizes(s, p, err);
+	if (code == 0)
+		code = check_lease_room(s, &p->touched, err);
+	if (code != 0 && code != ERR_NO_MEMORY && roll_back(s, &p->undo) != 0)
+		code = error_set(err, ERR_NO_MEMORY, "memory is short");
+	return code;
 }
 
 static bool has_new_cluster(const struct change_list *undo)
@@ -299,7 +311,7 @@ static int reconcile_leases(struct cluster_state *s, const struct progress *p)
 static void apply_ops(struct cluster_state *s, const struct snat_op_list *ops, struct snat_outcome_list *outcomes)
 {
 	for (uint32_t i = 0; i < ops->n; i++)
-		outcomes->items[outcomes->n++] = snat_state_apply(&s->snat, &ops->items[i], &s->store.settings);
+		outcomes->items[outcomes->n++] = snat_state_apply(&s->snat, &ops->items[i], &s->store);
 }
 
 static int append_events(struct cluster_state *s, const struct event_list *of_leader, const struct progress *p)
@@ -362,7 +374,7 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	apply_ops(s, &command->ops, &r->outcomes);
 	r->leases_changed = snat_state_end(&s->snat, &s->store);
 	r->lease_version = s->snat.version;
-	return 0;
+	return s->snat.is_broken ? ERR_NO_MEMORY : 0;
 }
 
 // A part waits, and brings no changes now; a commit brings those of all parts.

@@ -3,4 +3,6 @@
 
 #include "manager/io/service.h"
 
-void leases_query_answer(struct peer *p, uint64_t request_id, const struct ip_addr *vip, uint16_t port, uint64_t at_ms);
+void leases_query_answer(struct peer *p, uint64_t request_id, const struct leases_request *request);
+
+extern const struct service leases_query_hooks;

@@ -54,6 +54,12 @@ static void set_refusal(struct server *s, const struct snat_outcome *o, struct e
 		          "all ports of %s are leased or in quarantine; give %s a further VIP, or lower max_ports_per_dip",
 		          vip_text, dip_text);
 		snat_watch_note_empty(s, &o->vip);
+	} else if (o->result == SNAT_TOO_MANY_RUNS) {
+		stats->refused_too_many_runs++;
+		error_set(err, ERR_LIMIT,
+		          "no room for more ports of %s: a cluster holds at most %u runs of leases; remove DIPs from `snat` "
+		          "lists, or lower idle_s",
+		          dip_text, s->machine.state.snat.max_runs);
 	} else {
 		stats->refused_not_configured++;
 		error_set(err, ERR_NOT_FOUND, "%s is in no `snat` list; put it into that of a VIP", dip_text);

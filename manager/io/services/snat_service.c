@@ -17,7 +17,6 @@
 #include "manager/io/read_barriers.h"
 #include "manager/io/services/event_service.h"
 #include "manager/io/services/snat_answers.h"
-#include "manager/io/services/snat_watch.h"
 
 #define BATCH_REQUESTS_MAX 512
 #define BATCH_ENDS_MAX 2048 // requests ask for many ranges at once, ends come one by one
@@ -234,7 +233,8 @@ static void note_agents(struct server *s)
 	uint64_t at;
 	struct lease lease;
 	struct ip_addr last = { { 0 } };
-	if (snat_state_seek_changes(&state->snat, snat->noted_floor, &at) != 0) {
+	const uint64_t after = snat->noted_floor > snat->first_version ? snat->noted_floor : snat->first_version;
+	if (snat_state_seek_changes(&state->snat, after, &at) != 0) {
 		for (uint32_t i = 0; i < s->roster.n; i++)
 			if (s->roster.items[i]->role == ROLE_AGENT)
 				note_agent(s->roster.items[i]);
@@ -412,7 +412,6 @@ static void start(struct server *s)
 static void fini(struct server *s)
 {
 	snat_answers_clear(s);
-	snat_watch_clear(s);
 	snat_queue_destroy(s->snat->queue);
 }
 
@@ -423,6 +422,7 @@ static void begin(struct server *s)
 	struct mono_time now = server_now();
 	snat_queue_clear(snat->queue);
 	snat->noted_floor = 0;
+	snat->first_version = s->machine.state.snat.version;
 	mux_watch_begin(&snat->muxes, s->machine.state.snat.version);
 	take_settings(s);
 	for (uint32_t i = 0; i < store->muxes.n; i++)
@@ -436,8 +436,12 @@ static void end(struct server *s)
 	snat->n_batches = 0;
 	snat_queue_clear(snat->queue);
 	snat_answers_clear(s);
-	snat_watch_clear(s);
 	uv_timer_stop(&snat->wake);
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "lease_runs", s->machine.state.snat.n_runs);
 }
 
 const struct service snat_service_hooks = {
@@ -452,5 +456,5 @@ const struct service snat_service_hooks = {
 	.node_up = on_subscribe,
 	.node_ack = on_ack,
 	.node_down = on_unsubscribe,
-	.second = snat_watch_run,
+	.fill = fill,
 };

@@ -6,13 +6,11 @@
 #include "manager/io/service.h"
 #include "manager/io/snat_stats.h"
 
-struct snat_pool_watch; // what was said of a VIP's pool
-struct snat_gone_host; // since when a host is not connected
-
 // The leader's work on leases. Everything in it is of one leadership, but for the counters.
 struct snat_service {
 	struct snat_queue *queue;
 	struct mux_watch muxes;
+	uint64_t first_version; // of the leases when this leadership began; each subscription covers what is older
 	uint64_t noted_floor; // up to here the agents concerned were noted
 	bool has_waiting; // an agent may wait for the floor to come to where it subscribed
 	struct snat_answer *answers; // that wait for the floor; oldest first
@@ -21,10 +19,6 @@ struct snat_service {
 	uint32_t n_batches; // under way
 	struct mono_time foreign_logged; // when a foreign request was logged last
 	uv_timer_t wake; // when time alone brings something to do
-	uint32_t n_pools;
-	struct snat_pool_watch *pools; // ascending by VIP
-	uint32_t n_gone;
-	struct snat_gone_host *gone; // ascending by name
 	struct snat_stats stats;
 };
 

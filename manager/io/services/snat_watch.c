@@ -1,5 +1,8 @@
 // What the leader looks at every second: pools that run out of ports, and hosts that are gone for so long that they lose their
 // leases (settings.snat_gone_s).
+//
+// A second costs the same at any size. The leader looks at the pools whose leases have changed, and at the next VIPs and hosts in turn. At the
+// limits a round takes 196 s for the VIPs, and 40 s for the hosts.
 #include "manager/io/services/snat_watch.h"
 
 #include <string.h>
@@ -9,8 +12,12 @@
 #include "manager/core/snat/snat_pool_level.h"
 #include "manager/core/snat/snat_queue.h"
 #include "manager/io/commands.h"
+#include "manager/io/nodes/node.h"
 #include "manager/io/services/event_service.h"
 #include "manager/io/services/snat_service.h"
+
+#define ROUND_STEP 256 // VIPs and hosts in a second
+#define CHANGES_STEP 4096 // of leases in a second; the round finds the pools of further ones
 
 struct snat_pool_watch {
 	struct ip_addr vip;
@@ -23,15 +30,37 @@ struct snat_gone_host {
 	bool is_logged;
 };
 
-// ---- pools ----
+struct snat_watch {
+	struct paged_array pools; // struct snat_pool_watch, ascending by VIP
+	struct paged_array gone; // struct snat_gone_host, ascending by name
+	uint64_t version; // of the leases that were looked at
+	uint32_t next_vip; // of the rounds
+	uint32_t next_pool;
+	uint32_t next_host;
+};
 
-static struct snat_pool_watch *find_pool(struct snat_service *snat, const struct ip_addr *vip)
+static void remove_at(struct paged_array *array, uint32_t i)
 {
-	for (uint32_t i = 0; i < snat->n_pools; i++)
-		if (ip_addr_equal(&snat->pools[i].vip, vip))
-			return &snat->pools[i];
-	return NULL;
+	memory_free(paged_array_at(array, i));
+	paged_array_remove(array, i);
 }
+
+// Without memory nothing is inserted, and the next round tries again.
+static void insert_copy(struct paged_array *array, uint32_t i, const void *item, size_t n_bytes)
+{
+	void *copy = memory_copy(item, n_bytes);
+	if (copy != NULL && paged_array_insert(array, i, copy) != 0)
+		memory_free(copy);
+}
+
+static uint32_t take_turn(uint32_t *next, uint32_t n)
+{
+	if (*next >= n)
+		*next = 0;
+	return (*next)++;
+}
+
+// ---- pools ----
 
 static struct snat_pool_counts count_pool(struct server *s, const struct ip_addr *vip)
 {
@@ -43,8 +72,10 @@ static struct snat_pool_counts count_pool(struct server *s, const struct ip_addr
 
 static void set_level(struct server *s, const struct ip_addr *vip, enum snat_pool_level level)
 {
-	struct snat_service *snat = s->snat;
-	struct snat_pool_watch *w = find_pool(snat, vip);
+	struct paged_array *pools = &s->snat_watch->pools;
+	void *found;
+	const uint32_t i = paged_array_find(pools, vip, ip_addr_compare_pointed, &found);
+	struct snat_pool_watch *w = found;
 	enum snat_pool_level before = w == NULL ? SNAT_POOL_OK : w->level;
 	struct snat_pool_counts counts = count_pool(s, vip);
 	char text[IP_ADDR_TEXT_BYTES];
@@ -56,17 +87,12 @@ static void set_level(struct server *s, const struct ip_addr *vip, enum snat_poo
 			"%u ports, %u leased, %u in quarantine", counts.n_ports, counts.n_held, counts.n_quarantined);
 		event_service_add(s, &e);
 	}
-	if (w == NULL) {
-		struct snat_pool_watch *pools = memory_resize(snat->pools, snat->n_pools + 1, sizeof *pools);
-		if (pools == NULL)
-			return; // it is logged again
-		snat->pools = pools;
-		w = &pools[snat->n_pools++];
-		w->vip = *vip;
-	}
-	w->level = level;
-	if (level == SNAT_POOL_OK)
-		*w = snat->pools[--snat->n_pools];
+	if (w == NULL)
+		insert_copy(pools, i, &(struct snat_pool_watch){ *vip, level }, sizeof *w);
+	else if (level == SNAT_POOL_OK)
+		remove_at(pools, i);
+	else
+		w->level = level;
 }
 
 void snat_watch_note_empty(struct server *s, const struct ip_addr *vip)
@@ -74,30 +100,34 @@ void snat_watch_note_empty(struct server *s, const struct ip_addr *vip)
 	set_level(s, vip, SNAT_POOL_EXHAUSTED);
 }
 
-static void watch_pool(struct server *s, const struct vip_config *vip)
+static void watch_pool(struct server *s, struct ip_addr vip)
 {
-	struct snat_pool_watch *w = find_pool(s->snat, &vip->vip);
-	const struct snat_pool *pool = snat_state_lookup_pool(&s->machine.state.snat, &vip->vip);
+	const struct snat_pool_watch *w = paged_array_lookup(&s->snat_watch->pools, &vip, ip_addr_compare_pointed);
+	const struct snat_pool *pool = snat_state_lookup_pool(&s->machine.state.snat, &vip);
+	const bool has_snat = pool != NULL && !pool->is_retired;
 	// Nearly all pools are far from full, which is seen without counting.
-	if (pool == NULL || (w == NULL && pool->n_held * 5 < (pool->n_ranges - pool->n_excluded) * 4))
+	if (w == NULL && (!has_snat || pool->n_held * 5 < (pool->n_ranges - pool->n_excluded) * 4))
 		return;
-	struct snat_pool_counts counts = count_pool(s, &vip->vip);
-	set_level(s, &vip->vip, snat_pool_level_next(w == NULL ? SNAT_POOL_OK : w->level, &counts));
+	struct snat_pool_counts counts = count_pool(s, &vip);
+	set_level(s, &vip, has_snat ? snat_pool_level_next(w == NULL ? SNAT_POOL_OK : w->level, &counts) : SNAT_POOL_OK);
 }
 
 static void watch_pools(struct server *s)
 {
-	const struct store *store = &s->machine.state.store;
-	for (uint32_t i = 0; i < s->snat->n_pools;) {
-		const struct vip_config *vip = store_lookup_vip(store, &s->snat->pools[i].vip);
-		if (vip != NULL && vip->n_snat_dips > 0)
-			i++;
-		else
-			s->snat->pools[i] = s->snat->pools[--s->snat->n_pools];
+	struct snat_watch *watch = s->snat_watch;
+	const struct cluster_state *state = &s->machine.state;
+	struct lease lease;
+	uint64_t at;
+	if (snat_state_seek_changes(&state->snat, watch->version, &at) == 0)
+		for (uint32_t i = 0; i < CHANGES_STEP && snat_state_next_change(&state->snat, &at, UINT64_MAX, &lease); i++)
+			watch_pool(s, lease.vip);
+	watch->version = state->snat.version;
+	for (uint32_t i = 0; i < ROUND_STEP && i < watch->pools.n; i++) {
+		const struct snat_pool_watch *w = paged_array_at(&watch->pools, take_turn(&watch->next_pool, watch->pools.n));
+		watch_pool(s, w->vip);
 	}
-	for (uint32_t i = 0; i < store->vips.n; i++)
-		if (store_vip(store, i)->n_snat_dips > 0)
-			watch_pool(s, store_vip(store, i));
+	for (uint32_t i = 0; i < ROUND_STEP && i < state->store.vips.n; i++)
+		watch_pool(s, store_vip(&state->store, take_turn(&watch->next_vip, state->store.vips.n))->vip);
 }
 
 // ---- hosts ----
@@ -113,7 +143,7 @@ static void revoke_leases(struct server *s, struct snat_gone_host *host)
 		struct snat_op revoke = { .kind = SNAT_REVOKE, .dip = dip->dip };
 		int code = snat_state_list_of_dip(&state->snat, &dip->dip, &leases);
 		bool has_any = code == 0 && leases.n > 0;
-		n_leases += leases.n;
+		n_leases += (uint32_t)lease_list_count_ranges(&leases);
 		lease_list_fini(&leases);
 		if (has_any && snat_queue_push_end(s->snat->queue, &revoke, NULL) == 0)
 			n_dips++;
@@ -128,62 +158,79 @@ static void revoke_leases(struct server *s, struct snat_gone_host *host)
 	host->is_logged = true;
 }
 
-// Those that are not connected now, ascending by name as the store has them; since when is taken over from the last time.
-static int list_gone(struct server *s, struct snat_gone_host **ret_gone, uint32_t *ret_n)
+static int compare_name(const void *name, const void *item)
+{
+	const struct snat_gone_host *host = *(void *const *)item;
+	return strcmp(name, host->name);
+}
+
+static void forget_host(struct server *s, const char *name)
+{
+	void *found;
+	const uint32_t i = paged_array_find(&s->snat_watch->gone, name, compare_name, &found);
+	if (found != NULL)
+		remove_at(&s->snat_watch->gone, i);
+}
+
+static void watch_host(struct server *s, const char name[NAME_BYTES])
+{
+	const uint32_t gone_s = s->machine.state.store.settings.snat_gone_s;
+	void *found;
+	if (roster_lookup(&s->roster, ROLE_AGENT, name) != NULL)
+		return;
+	const uint32_t i = paged_array_find(&s->snat_watch->gone, name, compare_name, &found);
+	struct snat_gone_host *host = found;
+	if (host == NULL) {
+		struct snat_gone_host gone = { .since = server_now() };
+		memcpy(gone.name, name, sizeof gone.name);
+		insert_copy(&s->snat_watch->gone, i, &gone, sizeof gone);
+	} else if (gone_s > 0 && mono_elapsed_us(host->since, server_now()) >= gone_s * 1000000ULL) {
+		revoke_leases(s, host);
+	}
+}
+
+// ---- hooks ----
+
+static void on_second(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	const struct snat_service *snat = s->snat;
-	struct snat_gone_host *gone = memory_array(store->hosts.n, sizeof *gone);
-	uint32_t n = 0;
-	uint32_t k = 0;
-	if (gone == NULL)
-		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < store->hosts.n; i++) {
-		const char *name = store_host(store, i)->name;
-		if (roster_lookup(&s->roster, ROLE_AGENT, name) != NULL)
-			continue;
-		while (k < snat->n_gone && strcmp(snat->gone[k].name, name) < 0)
-			k++;
-		if (k < snat->n_gone && strcmp(snat->gone[k].name, name) == 0) {
-			gone[n++] = snat->gone[k];
-			continue;
-		}
-		gone[n] = (struct snat_gone_host){ .since = server_now() };
-		memcpy(gone[n++].name, name, sizeof gone->name);
-	}
-	*ret_gone = gone;
-	*ret_n = n;
-	return 0;
-}
-
-static void watch_hosts(struct server *s)
-{
-	struct snat_service *snat = s->snat;
-	uint32_t gone_s = s->machine.state.store.settings.snat_gone_s;
-	struct mono_time now = server_now();
-	struct snat_gone_host *gone;
-	uint32_t n;
-	if (list_gone(s, &gone, &n) != 0)
-		return;
-	memory_free(snat->gone);
-	snat->gone = gone;
-	snat->n_gone = n;
-	for (uint32_t i = 0; i < n && gone_s > 0; i++)
-		if (mono_elapsed_us(gone[i].since, now) >= gone_s * 1000000ULL)
-			revoke_leases(s, &gone[i]);
-}
-
-void snat_watch_run(struct server *s)
-{
 	watch_pools(s);
-	watch_hosts(s);
+	for (uint32_t i = 0; i < ROUND_STEP && i < store->hosts.n; i++)
+		watch_host(s, store_host(store, take_turn(&s->snat_watch->next_host, store->hosts.n))->name);
 }
 
-void snat_watch_clear(struct server *s)
+static void on_node_up(struct node *node)
 {
-	memory_free(s->snat->pools);
-	memory_free(s->snat->gone);
-	s->snat->pools = NULL;
-	s->snat->gone = NULL;
-	s->snat->n_pools = s->snat->n_gone = 0;
+	if (node->role == ROLE_AGENT)
+		forget_host(node->server, node->name);
 }
+
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (changes->items[i].key.kind == OBJECT_HOST && changes->items[i].is_delete)
+			forget_host(s, changes->items[i].key.name);
+}
+
+static void begin(struct server *s)
+{
+	s->snat_watch->version = s->machine.state.snat.version;
+}
+
+static void clear(struct paged_array *array)
+{
+	while (array->n > 0)
+		remove_at(array, array->n - 1);
+	paged_array_fini(array);
+}
+
+static void end(struct server *s)
+{
+	clear(&s->snat_watch->pools);
+	clear(&s->snat_watch->gone);
+}
+
+const struct service snat_watch_hooks = {
+	SERVICE_STATE(snat_watch), .fini = end,           .begin = begin,      .end = end,
+	.applied = on_applied,     .node_up = on_node_up, .second = on_second,
+};

@@ -283,14 +283,19 @@ uint64_t cluster_must(struct cluster *c, const char *command)
 
 // ---- nodes ----
 
-static void remove_lease(struct lease_list *list, const struct lease *ended)
+static bool is_covered(const struct lease *run, const struct lease *range)
 {
-	uint32_t i = 0;
-	while (i < list->n && !(list->items[i].epoch == ended->epoch && list->items[i].first_port == ended->first_port &&
-	                        ip_addr_equal(&list->items[i].vip, &ended->vip)))
-		i++;
-	if (i < list->n)
-		list->items[i] = list->items[--list->n];
+	if (lease_is_renewal(run))
+		return ip_addr_equal(&run->dip, &range->dip);
+	return lease_has_port(run, range->first_port) && ip_addr_equal(&run->vip, &range->vip) &&
+	       lease_range_of_port(run, range->first_port).epoch == range->epoch;
+}
+
+static void remove_leases(struct lease_list *list, const struct lease *run)
+{
+	for (uint32_t i = list->n; i-- > 0;)
+		if (is_covered(run, &list->items[i]))
+			list->items[i] = list->items[--list->n];
 }
 
 static void apply_leases(struct test_node *n, const struct update *u)
@@ -302,10 +307,11 @@ static void apply_leases(struct test_node *n, const struct update *u)
 	n->n_lease_snapshots += u->replaces_leases;
 	n->lease_version = u->lease_version;
 	for (uint32_t i = 0; i < u->leases.n; i++) {
-		if (u->leases.items[i].ended_ms != 0)
-			remove_lease(&n->leases, &u->leases.items[i]);
-		else
-			CHECK(lease_list_append(&n->leases, &u->leases.items[i]) == 0);
+		const struct lease *run = &u->leases.items[i];
+		if (!u->replaces_leases)
+			remove_leases(&n->leases, run);
+		if (run->ended_ms == 0)
+			CHECK(lease_list_append_as(&n->leases, run, LEASE_RANGES) == 0);
 	}
 }
 

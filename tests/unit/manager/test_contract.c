@@ -92,12 +92,12 @@ START_TEST(ports_are_leased_in_the_same_order)
 		struct snat_holder *holder = snat_pool_insert_holder(pool, &dip);
 		for (uint32_t k = 0; k < 16; k++) {
 			struct lease lease;
-			ck_assert(snat_pool_grant(pool, holder, now, 1, &lease));
+			ck_assert_int_eq(snat_pool_grant(pool, holder, 1, now, 1, &lease), 0);
 			const size_t at = strlen(ports);
 			snprintf(ports + at, sizeof ports - at, at == 0 ? "%u" : " %u", lease.first_port);
 		}
 		ck_assert_answer_text(pools[i].vip, ports, pools[i].first_ports);
-		snat_pool_destroy(pool);
+		snat_pool_unref(pool);
 	}
 }
 END_TEST

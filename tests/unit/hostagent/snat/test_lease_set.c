@@ -345,8 +345,27 @@ START_TEST(random_updates_give_the_worker_what_is_leased)
 }
 END_TEST
 
-SUITE_MAIN("agent lease set", only_differences_become_orders, another_epoch_is_another_lease,
-           a_return_is_confirmed_by_an_update, what_is_returned_is_not_used_again_whatever_an_update_still_holds,
-           leases_of_a_dip_that_is_detached_end, suspended_leases_come_back_when_they_are_confirmed,
-           what_cannot_be_used_is_left_out, what_is_saved_is_in_the_order_of_the_grants, without_memory_nothing_changes,
+START_TEST(a_run_is_held_range_by_range_and_a_renewal_concerns_only_its_dip)
+{
+	struct lease_list list = list_of("+1024@5 +2048@9");
+	list.items[0].n_ports = 24;
+	list.items[0].n_more = 2;
+	list.items[1].dip = test_addr("10.1.1.12");
+	ck_assert_int_eq(lease_set_apply(&set, &list, LEASES_CHANGED, &orders), 0);
+	ck_assert_str_eq(take_orders(), "+1024@5 +1032@6 +1040@7 +2048@9");
+	ck_assert_str_eq(apply(LEASES_CHANGED, "-1032@6"), "-1032@6");
+	list.items[1] = lease_range_at(&list.items[0], 2);
+	list.items[0] = lease_renewal_of(&list.items[1].dip);
+	ck_assert_int_eq(lease_set_apply(&set, &list, LEASES_CHANGED, &orders), 0);
+	ck_assert_str_eq(take_orders(), "-1024@5");
+	lease_list_fini(&list);
+	fini();
+}
+END_TEST
+
+SUITE_MAIN("agent lease set", a_run_is_held_range_by_range_and_a_renewal_concerns_only_its_dip,
+           only_differences_become_orders, another_epoch_is_another_lease, a_return_is_confirmed_by_an_update,
+           what_is_returned_is_not_used_again_whatever_an_update_still_holds, leases_of_a_dip_that_is_detached_end,
+           suspended_leases_come_back_when_they_are_confirmed, what_cannot_be_used_is_left_out,
+           what_is_saved_is_in_the_order_of_the_grants, without_memory_nothing_changes,
            random_updates_give_the_worker_what_is_leased)

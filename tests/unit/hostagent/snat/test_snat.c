@@ -431,6 +431,7 @@ START_TEST(what_is_idle_goes_back_once_and_what_is_kept_stays)
 	for (; reported(&f, SNAT_REPORT_RETURNED, &r); returned++) {
 		ck_assert_uint_eq(r.n_ports, 8);
 		ck_assert_uint_eq(r.epoch, 1 + (r.first_port - 1024) / 8);
+		ck_assert_uint_ne(r.first_port, 1024); // the oldest stays
 	}
 	ck_assert_uint_eq(returned, 3);
 	ck_assert_uint_eq(status_of(&f, VM2).leased_ports, 8);

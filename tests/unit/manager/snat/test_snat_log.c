@@ -1,6 +1,7 @@
 // The rings: of leases that have ended, and of lately changed ones.
 #include "tests/support/suite.h"
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "manager/core/snat/snat_changes.h"
 #include "manager/core/snat/snat_log.h"
@@ -19,14 +20,15 @@ static struct lease lease_of(uint32_t epoch, uint64_t granted_ms, uint64_t ended
 
 START_TEST(a_full_log_forgets_the_oldest)
 {
-	struct snat_log log;
+	struct snat_log log = { 0 }, copy = { 0 };
 	struct lease lease = lease_of(1, 1, 0);
 	struct lease_list found = { 0 };
-	ck_assert_int_eq(snat_log_init(&log), 0);
 	for (uint32_t i = 0; i < SNAT_LOG_CAPACITY + 1000; i++) {
 		lease.granted_ms = i;
 		lease.ended_ms = i + 5;
-		snat_log_append(&log, &lease, 1000000);
+		CHECK(snat_log_append(&log, &lease, 1000000) == 0);
+		if (i == 1500)
+			snat_log_share(&log, &copy);
 	}
 	ck_assert_uint_eq(log.n, SNAT_LOG_CAPACITY);
 	ck_assert_uint_eq(log.forgot_ms, 999 + 5);
@@ -35,9 +37,13 @@ START_TEST(a_full_log_forgets_the_oldest)
 	ck_assert_uint_eq(found.n, 5); // granted at 1996 to 2000
 	ck_assert_uint_eq(found.items[0].granted_ms, 1996);
 	lease_list_fini(&found);
-	snat_log_append(&log, &lease, 10); // all that ended earlier than ten milliseconds before it
+	ck_assert_int_eq(snat_log_append(&log, &lease, 10), 0); // all that ended earlier than ten milliseconds before it
 	ck_assert_uint_eq(log.n, 12);
 	snat_log_fini(&log);
+	ck_assert_uint_eq(copy.n, 1501);
+	for (uint32_t i = 0; i < copy.n; i++)
+		ck_assert_uint_eq(snat_log_at(&copy, i)->granted_ms, i);
+	snat_log_fini(&copy);
 }
 END_TEST
 

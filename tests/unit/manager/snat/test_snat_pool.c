@@ -34,8 +34,22 @@ static void exclude_as(struct snat_pool *pool, const char *text)
 	struct vip_config *vip = vip_of(text);
 	struct error err;
 	ck_assert_msg(vip_config_validate(vip, &err) == 0, "%s", err.text);
-	snat_pool_set_exclusions(pool, vip);
+	ck_assert_int_eq(snat_pool_set_exclusions(pool, vip), 0);
 	vip_config_destroy(vip);
+}
+
+static bool has_runs;
+
+static bool grant_one(struct snat_pool *pool, struct snat_holder *holder, struct snat_now now, uint32_t epoch,
+                      struct lease *ret_lease)
+{
+	return snat_pool_grant(pool, holder, 1, now, epoch, ret_lease) == 0;
+}
+
+static bool end_one(struct snat_pool *pool, uint32_t port, uint64_t now_ms, struct lease *ret_lease)
+{
+	return snat_pool_lookup(pool, port, ret_lease) &&
+	       snat_pool_end(pool, ret_lease, (struct snat_now){ .ms = now_ms, .has_runs = has_runs }) == 0;
 }
 
 // ---- the model ----
@@ -118,7 +132,7 @@ static void check_holders(const struct model *m, const struct snat_pool *pool)
 		const struct snat_holder *holder = snat_pool_lookup_holder(pool, &dip);
 		struct lease lease;
 		uint32_t n = 0, n_wanted = 0, last_epoch = 0;
-		for (uint16_t at = SNAT_NO_RANGE; snat_pool_next_of(pool, holder, &at, &lease); n++) {
+		for (uint32_t at = 0; snat_pool_next_of(pool, &dip, &at, &lease); n += lease.n_more + 1u) {
 			ck_assert_uint_gt(lease.epoch, last_epoch); // oldest first
 			last_epoch = lease.epoch;
 			ck_assert_uint_eq(m->ranges[lease.first_port / m->range_size].holder, h);
@@ -138,7 +152,7 @@ static void model_grant(struct model *m, struct snat_pool *pool, unsigned h)
 	bool has_unused;
 	const struct model_range *next = find_next(m, &has_unused);
 	bool has_room = snat_pool_has_room(pool, now);
-	bool is_granted = snat_pool_grant(pool, snat_pool_lookup_holder(pool, &dip), now, m->next_epoch, &lease);
+	bool is_granted = grant_one(pool, snat_pool_lookup_holder(pool, &dip), now, m->next_epoch, &lease);
 	ck_assert(is_granted == (has_unused || next != NULL));
 	ck_assert(has_room == is_granted);
 	if (!is_granted)
@@ -153,17 +167,56 @@ static void model_grant(struct model *m, struct snat_pool *pool, unsigned h)
 	*r = (struct model_range){ .holder = h, .epoch = m->next_epoch++, .time_ms = m->now_ms };
 }
 
+// The longest span of free ranges that are unused, or were freed before this time.
+static uint32_t longest_free(const struct model *m, uint64_t before_ms)
+{
+	uint32_t longest = 0;
+	for (uint32_t i = 0, n = 0; i < m->n; i++) {
+		const struct model_range *r = &m->ranges[i];
+		n = !r->is_excluded && r->holder == 0 && (r->time_ms == 0 || (is_ripe(m, r) && r->time_ms < before_ms)) ? n + 1
+		                                                                                                        : 0;
+		longest = n > longest ? n : longest;
+	}
+	return longest;
+}
+
+// A run is as long as it can be, and has no range that was freed later than need be.
+static void model_grant_run(struct model *m, struct snat_pool *pool, unsigned h, uint32_t n)
+{
+	const struct ip_addr dip = dip_of(h);
+	const struct snat_now now = { .ms = m->now_ms, .quarantine_ms = m->quarantine_ms, .has_runs = true };
+	const uint32_t longest = longest_free(m, UINT64_MAX);
+	struct lease run;
+	ck_assert_int_eq(snat_pool_grant(pool, snat_pool_lookup_holder(pool, &dip), n, now, m->next_epoch, &run),
+	                 longest > 0 ? 0 : ERR_LIMIT);
+	if (longest == 0)
+		return;
+	ck_assert(lease_is_valid(&run) && run.n_more + 1u == (n < longest ? n : longest));
+	struct model_range *r = &m->ranges[run.first_port / m->range_size];
+	for (uint32_t i = 0; i <= run.n_more; i++)
+		ck_assert(r[i].time_ms == 0 ? !r[i].is_excluded : is_ripe(m, &r[i]) && longest_free(m, r[i].time_ms) < n);
+	for (uint32_t i = 0; i <= run.n_more; i++)
+		r[i] = (struct model_range){ .holder = h, .epoch = m->next_epoch++, .time_ms = m->now_ms };
+}
+
+static void model_forget(struct model *m, struct snat_pool *pool, uint64_t until_ms)
+{
+	ck_assert_int_eq(snat_pool_forget(pool, until_ms), 0);
+	for (uint32_t i = 0; i < m->n; i++)
+		if (m->ranges[i].holder == 0 && !m->ranges[i].is_excluded && m->ranges[i].time_ms <= until_ms)
+			m->ranges[i].time_ms = 0;
+}
+
 static void model_end(struct model *m, struct snat_pool *pool, uint32_t i)
 {
 	struct model_range *r = &m->ranges[i];
 	struct lease lease;
-	bool is_ended = snat_pool_end(pool, i * m->range_size + 3, m->now_ms, &lease);
+	bool is_ended = end_one(pool, i * m->range_size + 3, m->now_ms, &lease);
 	ck_assert(is_ended == (r->holder != 0));
 	if (!is_ended)
 		return;
 	ck_assert_uint_eq(lease.epoch, r->epoch);
 	ck_assert_uint_eq(lease.granted_ms, r->time_ms);
-	ck_assert_uint_eq(lease.ended_ms, m->now_ms);
 	r->holder = 0;
 	r->time_ms = m->now_ms;
 	r->order = m->next_order++;
@@ -191,7 +244,7 @@ static void model_configure(struct model *m, struct snat_pool *pool, unsigned *s
 			m->ranges[i].order = m->next_order++;
 		m->ranges[i].is_excluded = is_excluded;
 	}
-	snat_pool_set_exclusions(pool, &vip);
+	ck_assert_int_eq(snat_pool_set_exclusions(pool, &vip), 0);
 }
 
 // A pool from what a snapshot would hold of this one.
@@ -203,16 +256,16 @@ static struct snat_pool *restored_twin(const struct model *m, const struct snat_
 	for (uint32_t i = 0; i < m->n; i++)
 		if (m->ranges[i].is_excluded)
 			endpoints[vip.n_endpoints++].port = (uint16_t)(i * m->range_size);
-	snat_pool_set_exclusions(twin, &vip);
+	ck_assert_int_eq(snat_pool_set_exclusions(twin, &vip), 0);
 	free(endpoints);
 	struct lease lease;
-	for (uint32_t i = 0; i < pool->n_holders; i++) {
-		ck_assert_ptr_nonnull(snat_pool_insert_holder(twin, &pool->holders[i]->dip));
-		for (uint16_t at = SNAT_NO_RANGE; snat_pool_next_of(pool, pool->holders[i], &at, &lease);)
-			ck_assert(snat_pool_restore_held(twin, &lease));
+	for (uint32_t i = 0; i < pool->holders.n; i++) {
+		ck_assert_ptr_nonnull(snat_pool_insert_holder(twin, &pool->holders.items[i].demand.dip));
+		for (uint32_t at = 0; snat_pool_next_of(pool, &pool->holders.items[i].demand.dip, &at, &lease);)
+			ck_assert_int_eq(snat_pool_restore_held(twin, &lease), 0);
 	}
 	for (uint32_t at = 0; snat_pool_next_freed(pool, &at, &lease);)
-		ck_assert(snat_pool_restore_freed(twin, &lease));
+		ck_assert_int_eq(snat_pool_restore_freed(twin, &lease), 0);
 	return twin;
 }
 
@@ -229,7 +282,11 @@ static void run_against_model(uint32_t range_size, unsigned *seed)
 	for (int step = 0; step < N_STEPS; step++) {
 		unsigned what = pick(seed, 1000);
 		bool is_rising = step / 5000 % 2 == 0;
-		if (what < (is_rising ? 600 : 300)) {
+		if (what < 2) {
+			model_forget(m, pool, m->now_ms - pick(seed, 1000));
+		} else if (has_runs && what < (is_rising ? 150 : 30)) {
+			model_grant_run(m, pool, 1 + pick(seed, N_HOLDERS), 1 + pick(seed, 12));
+		} else if (!has_runs && what < (is_rising ? 600 : 300)) {
 			model_grant(m, pool, 1 + pick(seed, N_HOLDERS));
 		} else if (what < 900) {
 			model_end(m, pool, pick(seed, m->n));
@@ -241,7 +298,7 @@ static void run_against_model(uint32_t range_size, unsigned *seed)
 			model_configure(m, pool, seed);
 		} else if (what < 995) {
 			struct snat_pool *twin = restored_twin(m, pool);
-			snat_pool_destroy(pool);
+			snat_pool_unref(pool);
 			pool = twin;
 		} else {
 			check_counts(m, pool);
@@ -250,7 +307,7 @@ static void run_against_model(uint32_t range_size, unsigned *seed)
 	}
 	check_counts(m, pool);
 	check_holders(m, pool);
-	snat_pool_destroy(pool);
+	snat_pool_unref(pool);
 	free(m);
 }
 
@@ -260,6 +317,15 @@ START_TEST(random_operations_do_to_a_pool_what_they_do_to_a_naive_model)
 	run_against_model(1024, &seed);
 	run_against_model(256, &seed);
 	run_against_model(1024, &seed);
+}
+END_TEST
+
+START_TEST(runs_are_granted_and_cut_as_in_a_naive_model)
+{
+	unsigned seed = test_seed();
+	has_runs = true;
+	run_against_model(512, &seed);
+	has_runs = false;
 }
 END_TEST
 
@@ -278,7 +344,7 @@ START_TEST(every_port_is_granted_once_in_an_order_that_is_scrambled_and_depends_
 			ck_assert_ptr_nonnull(snat_pool_insert_holder(pools[k], &dip));
 		for (uint32_t i = 0; i < pool->n_ranges; i++) {
 			for (uint32_t k = 0; k < 3; k++)
-				ck_assert(snat_pool_grant(pools[k], pools[k]->holders[0], (struct snat_now){ .ms = 7 }, i, &lease[k]));
+				ck_assert(grant_one(pools[k], &pools[k]->holders.items[0], (struct snat_now){ .ms = 7 }, i, &lease[k]));
 			ck_assert(!is_granted[lease[0].first_port / size]);
 			is_granted[lease[0].first_port / size] = true;
 			ck_assert_uint_eq(lease[0].first_port, lease[1].first_port);
@@ -288,9 +354,9 @@ START_TEST(every_port_is_granted_once_in_an_order_that_is_scrambled_and_depends_
 		}
 		ck_assert_uint_lt(n_alike, pool->n_ranges / 8);
 		ck_assert_uint_lt(n_neighbours, pool->n_ranges / 8);
-		ck_assert(!snat_pool_grant(pool, pool->holders[0], (struct snat_now){ .ms = UINT64_MAX / 2 }, 1, &last));
+		ck_assert(!grant_one(pool, &pool->holders.items[0], (struct snat_now){ .ms = UINT64_MAX / 2 }, 1, &last));
 		for (int k = 0; k < 3; k++)
-			snat_pool_destroy(pools[k]);
+			snat_pool_unref(pools[k]);
 		free(is_granted);
 	}
 }
@@ -306,22 +372,22 @@ START_TEST(a_port_stays_quarantined_when_the_ranges_change_their_size)
 	struct lease leases[3], other;
 	exclude_as(pool, "203.0.113.10 shop snat size=8 10.1.1.1");
 	for (uint32_t i = 0; i < 3; i++) {
-		ck_assert(snat_pool_grant(pool, holder, (struct snat_now){ .ms = 5 }, i, &leases[i]));
-		ck_assert(snat_pool_end(pool, leases[i].first_port, 1000 + i * 1000, &leases[i]));
+		ck_assert(grant_one(pool, holder, (struct snat_now){ .ms = 5 }, i, &leases[i]));
+		ck_assert(end_one(pool, leases[i].first_port, 1000 + i * 1000, &leases[i]));
 	}
-	ck_assert_int_eq(snat_pool_reshape(pool, 64, 5), 0);
+	ck_assert_int_eq(snat_pool_reshape(pool, 64, 5, false), 0);
 	exclude_as(pool, "203.0.113.10 shop snat size=64 10.1.1.1");
 	uint32_t n_unused = pool->n_unused;
 	ck_assert_uint_eq(n_unused + pool->n_freed, (65536 - 1024) / 64);
 	for (uint32_t i = 0; i < n_unused; i++) {
-		ck_assert(snat_pool_grant(pool, holder, (struct snat_now){ .ms = 5000, .quarantine_ms = 4500 }, 9, &other));
+		ck_assert(grant_one(pool, holder, (struct snat_now){ .ms = 5000, .quarantine_ms = 4500 }, 9, &other));
 		for (uint32_t k = 0; k < 3; k++)
 			ck_assert(!lease_has_port(&other, leases[k].first_port));
 	}
-	ck_assert(!snat_pool_grant(pool, holder, (struct snat_now){ .ms = 5499, .quarantine_ms = 4500 }, 9, &other));
-	ck_assert(snat_pool_grant(pool, holder, (struct snat_now){ .ms = 7500, .quarantine_ms = 4500 }, 9, &other));
+	ck_assert(!grant_one(pool, holder, (struct snat_now){ .ms = 5499, .quarantine_ms = 4500 }, 9, &other));
+	ck_assert(grant_one(pool, holder, (struct snat_now){ .ms = 7500, .quarantine_ms = 4500 }, 9, &other));
 	ck_assert(lease_has_port(&other, leases[0].first_port));
-	snat_pool_destroy(pool);
+	snat_pool_unref(pool);
 }
 END_TEST
 
@@ -333,9 +399,9 @@ START_TEST(another_seed_changes_the_order_and_no_lease)
 	for (int k = 0; k < 2; k++)
 		ck_assert_ptr_nonnull(snat_pool_insert_holder(pool, &dips[k]));
 	for (uint32_t i = 0; i < 20; i++)
-		ck_assert(snat_pool_grant(pool, pool->holders[i % 2], (struct snat_now){ .ms = 5 + i }, i, &before[i]));
-	ck_assert(snat_pool_end(pool, before[0].first_port, 100, &lease));
-	ck_assert_int_eq(snat_pool_reshape(pool, 512, 77), 0);
+		ck_assert(grant_one(pool, &pool->holders.items[i % 2], (struct snat_now){ .ms = 5 + i }, i, &before[i]));
+	ck_assert(end_one(pool, before[0].first_port, 100, &lease));
+	ck_assert_int_eq(snat_pool_reshape(pool, 512, 77, false), 0);
 	ck_assert_uint_eq(pool->n_held, 19);
 	ck_assert_uint_eq(pool->n_freed, 1);
 	ck_assert_uint_eq(pool->n_unused, 128 - 20);
@@ -346,11 +412,11 @@ START_TEST(another_seed_changes_the_order_and_no_lease)
 		ck_assert_uint_eq(lease.granted_ms, 5 + i);
 		ck_assert(ip_addr_equal(&lease.dip, &dips[i % 2]));
 	}
-	snat_pool_destroy(pool);
+	snat_pool_unref(pool);
 }
 END_TEST
 
-START_TEST(short_memory_leaves_a_pool_in_its_shape)
+START_TEST(short_memory_is_reported_and_a_failed_copy_leaves_the_pool)
 {
 	struct snat_pool *pool = NULL;
 	struct ip_addr vip = addr_of("203.0.113.10");
@@ -365,20 +431,23 @@ START_TEST(short_memory_leaves_a_pool_in_its_shape)
 		memory_fail_after(n);
 		holder = snat_pool_insert_holder(pool, &dip);
 	}
-	ck_assert_uint_eq(n, 3); // the third try had all it needs
-	int code = ERR_NO_MEMORY;
-	for (n = 0; code != 0; n++) {
-		ck_assert_uint_eq(pool->range_size, 8);
+	ck_assert_uint_eq(n, 2);
+	struct snat_pool *copy = NULL;
+	for (n = 0; copy == NULL; n++) {
 		memory_fail_after(n);
-		code = snat_pool_reshape(pool, 16, 1);
+		ck_assert_int_eq(snat_pool_clone(pool, &copy), n < 3 ? ERR_NO_MEMORY : 0);
 	}
-	memory_fail_after(UINT64_MAX);
-	ck_assert_uint_eq(pool->range_size, 16);
-	snat_pool_destroy(pool);
+	memory_fail_after(0);
+	ck_assert_int_eq(snat_pool_reshape(copy, 16, 1, false), ERR_NO_MEMORY);
+	snat_pool_unref(copy);
+	ck_assert_uint_eq(pool->range_size, 8);
+	ck_assert_ptr_eq(snat_pool_lookup_holder(pool, &dip), holder);
+	snat_pool_unref(pool);
 }
 END_TEST
 
-SUITE_MAIN("snat_pool", random_operations_do_to_a_pool_what_they_do_to_a_naive_model,
+SUITE_MAIN("snat_pool", runs_are_granted_and_cut_as_in_a_naive_model,
+           random_operations_do_to_a_pool_what_they_do_to_a_naive_model,
            every_port_is_granted_once_in_an_order_that_is_scrambled_and_depends_on_the_seed,
            a_port_stays_quarantined_when_the_ranges_change_their_size, another_seed_changes_the_order_and_no_lease,
-           short_memory_leaves_a_pool_in_its_shape)
+           short_memory_is_reported_and_a_failed_copy_leaves_the_pool)

@@ -394,7 +394,7 @@ START_TEST(leases_end_with_the_attachment_the_listing_or_the_vip)
 		ck_assert_uint_eq(counts_of("203.0.113.10", T + 1).n_quarantined, keeps_other ? 168 : 328);
 		ck_assert_uint_eq(state.snat.log.n, keeps_other ? 21 : 41);
 		struct ip_addr dip = addr_of("10.1.1.11");
-		ck_assert_ptr_null(snat_dips_lookup(&state.snat.dips, &dip)); // with its demand
+		ck_assert_ptr_null(snat_dips_next_vip(&state.snat.dips, &dip, &(uint32_t){ 0 })); // with its demand
 		end();
 	}
 }
@@ -412,9 +412,9 @@ START_TEST(a_vip_that_comes_back_finds_its_ports_quarantined)
 	must_get("10.1.1.11", T + 30, 1024);
 	must_do(T + 30, "request 10.1.1.11 9999 8", SNAT_POOL_EMPTY, 0);
 	(void)must_apply_at(&state, T + 40, "-vip 203.0.113.10", NULL);
-	ck_assert_uint_eq(state.snat.n_pools, 1);
+	ck_assert_uint_eq(state.snat.pools.n, 1);
 	(void)must_apply_at(&state, T + 60040, "mux mux9 10.0.0.99", NULL); // the quarantine is over: it is forgotten
-	ck_assert_uint_eq(state.snat.n_pools, 0);
+	ck_assert_uint_eq(state.snat.pools.n, 0);
 	end();
 }
 END_TEST
@@ -562,7 +562,7 @@ START_TEST(a_snapshot_that_finds_no_memory_changes_nothing)
 			state_snapshot_fini(&snapshot);
 		}
 		memory_fail_after(UINT64_MAX);
-		ck_assert(code == 0 || (code == ERR_NO_MEMORY && copy.snat.n_pools == 0));
+		ck_assert(code == 0 || (code == ERR_NO_MEMORY && copy.snat.pools.n == 0));
 		is_done = code == 0;
 	}
 	ck_assert(snapshots_are_equal(&state, &before));
@@ -573,7 +573,112 @@ START_TEST(a_snapshot_that_finds_no_memory_changes_nothing)
 }
 END_TEST
 
-SUITE_MAIN("snat_state", a_request_is_granted_whole_ranges_and_a_repeated_one_nothing_more,
+// ---- runs ----
+
+static void begin_with_runs(void)
+{
+	begin();
+	must_apply(&state, "schema 6");
+	must_apply(&state, "vip 203.0.113.10 shop snat prealloc=1024 10.1.1.11 10.1.1.12 10.1.1.14");
+}
+
+START_TEST(what_a_dip_gets_ahead_of_need_stays_one_record_through_churn)
+{
+	char text[512];
+	begin_with_runs();
+	ck_assert_uint_eq(state.snat.changes.n, 2);
+	for (unsigned i = 1; i <= 1000; i++) { // many times around the pool, and faster than ranges are forgotten
+		const uint64_t now_ms = T + i * 3000ull;
+		(void)must_apply_at(&state, now_ms, "dip 10.1.1.14 host2 vm4 if4 02:00:00:00:00:04", NULL);
+		ck_assert_uint_eq(first_lease_of("10.1.1.14").n_ports, 1024);
+		(void)text_format(text, sizeof text, "request 10.1.1.14 %u %u", i, 8 + i % 13 * 8);
+		must_do(now_ms, text, SNAT_DONE, 8 + i % 13 * 8);
+		ck_assert_uint_eq(state.snat.n_runs, 4);
+		(void)must_apply_at(&state, now_ms, "-dip 10.1.1.14", NULL);
+	}
+	struct snat_image image;
+	ck_assert_int_eq(snat_state_get_image(&state.snat, &image), 0);
+	ck_assert_uint_eq(image.held.n, 2);
+	ck_assert_uint_le(image.log.n, 2000);
+	ck_assert_uint_lt(image.freed.n, 150);
+	snat_image_fini(&image);
+	end();
+}
+END_TEST
+
+START_TEST(ranges_of_a_run_that_are_returned_together_end_as_one_record)
+{
+	char text[512] = "";
+	begin_with_runs();
+	const struct lease run = first_lease_of("10.1.1.11");
+	for (uint32_t i = 5; i < 9; i++) {
+		const struct lease range = lease_range_at(&run, i);
+		const size_t n = strlen(text);
+		(void)text_format(text + n, sizeof text - n, "%s%s", n > 0 ? " ; " : "", return_of(&range, range.epoch));
+	}
+	must_do(T + 1, text, SNAT_DONE, 8);
+	ck_assert_uint_eq(ports_of("10.1.1.11"), 1024 - 32);
+	ck_assert_uint_eq(state.snat.n_runs, 3);
+	ck_assert_uint_eq(state.snat.changes.n, 3);
+	ck_assert_uint_eq(state.snat.log.n, 1);
+	ck_assert_uint_eq(snat_log_at(&state.snat.log, 0)->n_ports, 32);
+	end();
+}
+END_TEST
+
+START_TEST(runs_are_shared_evenly_when_ranges_run_out)
+{
+	begin_with_runs();
+	must_apply(&state, "-vip 203.0.113.10 ; vip 203.0.113.11 shop snat first=64512 prealloc=920 10.1.1.11");
+	must_apply(&state, "vip 203.0.113.11 shop snat first=64512 prealloc=920 10.1.1.11 10.1.1.12 10.1.1.13");
+	ck_assert_uint_eq(ports_of("10.1.1.12"), 56);
+	ck_assert_uint_eq(ports_of("10.1.1.13"), 48);
+	end();
+}
+END_TEST
+
+START_TEST(at_the_limit_of_runs_only_what_needs_more_is_refused)
+{
+	const char *attach = "dip 10.1.1.14 host2 vm4 if4 02:00:00:00:00:04";
+	struct state_command command = command_of(T, attach);
+	struct apply_result result;
+	struct error err = { 0 };
+	begin_with_runs();
+	state.snat.max_runs = 3;
+	must_do(T, "request 10.1.1.11 1 64", SNAT_DONE, 64);
+	must_do(T, "request 10.1.1.12 1 64", SNAT_TOO_MANY_RUNS, 0);
+	ck_assert_int_eq(cluster_state_apply(&state, &command, &result, &err), ERR_LIMIT);
+	ck_assert_ptr_nonnull(strstr(err.text, "10.1.1.14: a cluster holds at most 3 runs of leases"));
+	ck_assert_uint_eq(state.store.dips.n, 3);
+	state_command_fini(&command);
+	must_apply(&state, "vip 203.0.113.10 shop snat prealloc=1024 10.1.1.11 10.1.1.14");
+	must_apply(&state, attach);
+	ck_assert_uint_eq(state.snat.n_runs, 3);
+	end();
+}
+END_TEST
+
+START_TEST(an_old_lease_is_not_taken_for_a_new_one_when_epochs_wrap)
+{
+	begin_with_runs();
+	const uint64_t version = state.snat.version;
+	state.snat.next_epoch = UINT32_MAX - 3;
+	must_do(T + 1, "request 10.1.1.11 1 64", SNAT_DONE, 64);
+	struct lease_list list = leases_of("10.1.1.11");
+	ck_assert_uint_eq(list.items[0].epoch, list.items[1].epoch);
+	snat_state_drop_later_grants(&state.snat, version, &list, 0);
+	ck_assert_uint_eq(list.n, 1);
+	ck_assert_uint_eq(list.items[0].n_ports, 1024);
+	lease_list_fini(&list);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("snat_state", what_a_dip_gets_ahead_of_need_stays_one_record_through_churn,
+           ranges_of_a_run_that_are_returned_together_end_as_one_record, runs_are_shared_evenly_when_ranges_run_out,
+           at_the_limit_of_runs_only_what_needs_more_is_refused,
+           an_old_lease_is_not_taken_for_a_new_one_when_epochs_wrap,
+           a_request_is_granted_whole_ranges_and_a_repeated_one_nothing_more,
            an_agent_whose_clock_was_set_back_is_served, whoever_asks_again_soon_gets_twice_as_many,
            nobody_gets_more_than_it_holds_or_a_sixteenth_of_what_is_left,
            a_dip_that_is_in_no_list_or_not_attached_is_not_configured, a_request_spills_over_to_the_next_vip,
