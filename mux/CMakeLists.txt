@@ -32,11 +32,13 @@ ananta_pure_library(mux_core SOURCES
   core/routes/watchdog.c
   core/tables/dip_users.c
   core/tables/endpoint_table.c
+  core/tables/handle_sweep.c
   core/tables/keyed_array.c
   core/tables/next_hops.c
   core/tables/pin_senders.c
   core/tables/snat_map.c
   core/tables/speakers.c
+  core/tables/staged_update.c
   core/tables/tables.c
   core/tables/tables_change.c
   core/tables/tables_pair.c
@@ -65,6 +67,8 @@ ananta_library(mux_io SOURCES
   io/source_switch.c
   io/status.c
   io/telemetry.c
+  io/updater.c
+  io/vip_announcer.c
   io/watchdog_process.c
   DEPENDS mux_core mux_dpdk bgp io)
 

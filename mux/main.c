@@ -1,4 +1,5 @@
 // ananta-mux: reads its configuration, opens the uplink and the tap, starts the worker and its control.
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,10 +207,20 @@ static void stop(struct program *p)
 	state_dir_close(&p->dir);
 }
 
+// Several threads take turns at the state. With a heap for each, one could not use what another has freed.
+static void configure_heap(void)
+{
+	(void)mallopt(M_ARENA_MAX, 1);
+	(void)mallopt(M_MXFAST, 0); // or one call pays for merging a million freed blocks
+	(void)mallopt(M_MMAP_THRESHOLD, 4 << 20); // large tables go back to the system
+	(void)mallopt(M_TRIM_THRESHOLD, 16 << 20);
+}
+
 static int run(struct program *p)
 {
 	struct error err = { 0 };
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
+	configure_heap();
 	uv_loop_init(&p->uv);
 	p->dir.lock_fd = -1;
 	p->routes.tun_fd = -1; // stop() finds what start() did not get to

@@ -18,8 +18,7 @@ void routes_fini(struct routes *r)
 	if (r->tun_fd >= 0)
 		close(r->tun_fd);
 	r->tun_fd = -1;
-	r->n_announced = 0;
-	r->n_routes = 0;
+	r->counts = (struct route_counts){ 0 };
 }
 
 static bool is_ours(const struct routes *r, const struct netlink_route *route)
@@ -102,10 +101,24 @@ int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips,
 	code = set_routes(r, wanted, n_wanted, err);
 	memory_free(wanted);
 	if (code == 0) {
-		r->n_announced = 0;
-		for (uint32_t i = 0; i < n_vips; i++)
-			r->n_announced += vips[i].way != VIP_BLACKHOLED;
-		r->n_routes = n_wanted;
+		r->counts = (struct route_counts){ 0 };
+		route_counts_add(&r->counts, &r->config->prefixes, vips, n_vips, 1);
 	}
+	return code;
+}
+
+int routes_change(struct routes *r, const struct routed_change *change, struct error *err)
+{
+	const struct route_prefixes *prefixes = &r->config->prefixes;
+	struct route_counts counts = r->counts;
+	struct routes_plan plan;
+	route_counts_add(&counts, prefixes, change->before, change->n_before, -1);
+	route_counts_add(&counts, prefixes, change->after, change->n_after, 1);
+	if (routes_plan_change(change, prefixes, &counts, &plan) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const int code = apply_plan(r, &plan, err);
+	routes_plan_fini(&plan);
+	if (code == 0)
+		r->counts = counts;
 	return code;
 }

@@ -3,7 +3,7 @@
 //
 // The tun belongs to this process and goes with it, however it ends, and with it every route: that is what ties the
 // announcement to the mux's life. BIRD learns the table (docs/guides/routers.md has its configuration). The
-// kernel's table is the truth: each change is planned against what is there. A change of the protocol replaces a route: there
+// kernel's table is the truth: routes_set plans against what is there. A change of the protocol replaces a route: there
 // is no moment without it (fib_table_insert and fib6_add swap it under RCU, and send one notification).
 // Threads: the control thread.
 #pragma once
@@ -26,8 +26,7 @@ struct routes {
 	const struct routes_config *config; // likewise
 	int tun_fd;
 	uint32_t link_index;
-	uint32_t n_announced; // VIPs
-	uint32_t n_routes; // which announce them
+	struct route_counts counts;
 };
 
 // Makes the tun; nothing is announced yet. ERR_IO with the kernel's reason (another mux runs here: the name is taken).
@@ -41,3 +40,6 @@ void routes_fini(struct routes *r);
 // a failure what could be done is done, and the next call tries again.
 NODISCARD int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol,
                          struct error *err);
+
+// Changes the routes of some VIPs, at a cost that does not depend on the others. After a failure, routes_set must come next.
+NODISCARD int routes_change(struct routes *r, const struct routed_change *change, struct error *err);

@@ -74,6 +74,11 @@ struct manager_link {
 	uint64_t n_stale; // messages refused
 	bool has_update; // parts of an update are being collected
 	struct update update;
+	bool is_held;
+	bool is_applying; // the subscriber has an update, which leads to the next two
+	uint64_t next_version;
+	uint64_t next_lease_version;
+	bool is_subscribed; // on the present connection
 };
 
 static void try_next(struct manager_link *l);
@@ -103,6 +108,8 @@ static void note_leader(struct manager_link *l)
 
 static void drop_update(struct manager_link *l)
 {
+	if (l->has_update && l->config.handler.on_parts_end != NULL)
+		l->config.handler.on_parts_end(l->config.user);
 	change_list_fini(&l->update.changes);
 	lease_list_fini(&l->update.leases);
 	memset(&l->update, 0, sizeof l->update);
@@ -341,7 +348,8 @@ static void resubscribe_from_scratch(struct manager_link *l)
 	l->config.subscribe.have_version = 0;
 	l->config.subscribe.have_lease_version = 0;
 	l->config.subscribe.cluster_id = 0;
-	conn_close(l->conn);
+	if (l->is_subscribed)
+		conn_close(l->conn);
 }
 
 static void note_standing(struct manager_link *l, struct change *c)
@@ -366,6 +374,31 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 			l->config.subscribe.cluster_id = changes->items[i].cluster.cluster_id;
 }
 
+static void end_update(struct manager_link *l, int code)
+{
+	const uint64_t version = l->next_version;
+	const uint64_t lease_version = l->next_lease_version;
+	l->is_applying = false;
+	if (code != 0) {
+		log_warn("update-failed", "manager=%s version=%llu error=%s", l->target, (unsigned long long)version,
+		         error_code_name((enum error_code)code));
+		resubscribe_from_scratch(l);
+		return;
+	}
+	l->config.subscribe.have_version = version;
+	l->config.subscribe.have_lease_version = lease_version;
+	if (!l->is_subscribed)
+		return; // the connection that brought it is gone
+	note_leader(l);
+	conn_set_liveness(l->conn, CONN_SUBSCRIBER_PING_MS, CONN_SUBSCRIBER_DEAD_MS);
+	set_up(l, true, NULL);
+	struct message ack = { .type = MESSAGE_ACK,
+		                   .fencing_token = l->fencing_token,
+		                   .ack = { .version = version, .lease_version = lease_version } };
+	(void)conn_send(l->conn, &ack);
+	send_pending(l);
+}
+
 static void finish_update(struct manager_link *l)
 {
 	struct update *u = &l->update;
@@ -378,27 +411,14 @@ static void finish_update(struct manager_link *l)
 		return;
 	}
 	note_cluster(l, &u->changes, is_snapshot);
-	uint64_t version = u->to_version;
-	uint64_t lease_version = u->lease_version;
+	const uint64_t version = l->next_version = u->to_version;
+	l->next_lease_version = u->lease_version;
+	l->is_applying = true;
 	bool is_new = is_snapshot || version != l->config.subscribe.have_version || u->replaces_leases || u->leases.n > 0;
 	int code = is_new ? l->config.handler.on_update(u, l->config.user) : 0;
 	drop_update(l);
-	if (code != 0) {
-		log_warn("update-failed", "manager=%s version=%llu error=%s", l->target, (unsigned long long)version,
-		         error_code_name((enum error_code)code));
-		resubscribe_from_scratch(l);
-		return;
-	}
-	l->config.subscribe.have_version = version;
-	l->config.subscribe.have_lease_version = lease_version;
-	note_leader(l);
-	conn_set_liveness(l->conn, CONN_SUBSCRIBER_PING_MS, CONN_SUBSCRIBER_DEAD_MS);
-	set_up(l, true, NULL);
-	struct message ack = { .type = MESSAGE_ACK,
-		                   .fencing_token = l->fencing_token,
-		                   .ack = { .version = version, .lease_version = lease_version } };
-	(void)conn_send(l->conn, &ack);
-	send_pending(l);
+	if (l->is_applying && !l->is_held)
+		end_update(l, code);
 }
 
 // Adds what a further part holds to what is there.
@@ -413,8 +433,38 @@ static int collect_part(struct update *u, struct update *part)
 	return 0;
 }
 
+// Gives a part to a subscriber that takes them one by one, and keeps of its changes those that note_cluster needs.
+static int pass_part(struct manager_link *l, struct update *part)
+{
+	uint32_t n = 0;
+	if (l->config.handler.on_part == NULL)
+		return 0;
+	const int code = l->config.handler.on_part(part, l->config.user);
+	for (uint32_t i = 0; i < part->changes.n; i++) {
+		struct change *c = &part->changes.items[i];
+		if (c->key.kind == OBJECT_CLUSTER || c->key.kind == OBJECT_MANAGER || c->key.kind == OBJECT_STANDING)
+			memmove(&part->changes.items[n++], c, sizeof *c);
+		else
+			change_fini(c);
+	}
+	part->changes.n = n;
+	return code;
+}
+
+static void on_resume(uv_timer_t *timer)
+{
+	struct manager_link *l = timer->data;
+	if (l->conn != NULL)
+		conn_resume(l->conn);
+}
+
 static void on_update_part(struct manager_link *l, struct update *part)
 {
+	if (l->is_held) { // the next subscription gets it again
+		conn_close(l->conn);
+		return;
+	}
+	int code = pass_part(l, part);
 	if (!l->has_update) {
 		l->update = *part;
 		memset(&part->changes, 0, sizeof part->changes);
@@ -422,12 +472,17 @@ static void on_update_part(struct manager_link *l, struct update *part)
 		l->has_update = true;
 	} else if (part->from_version != l->update.from_version || part->to_version != l->update.to_version ||
 	           part->lease_version != l->update.lease_version || collect_part(&l->update, part) != 0) {
+		code = ERR_INVALID;
+	}
+	if (code != 0) {
 		drop_update(l);
 		resubscribe_from_scratch(l);
-		return;
-	}
-	if (!part->more)
+	} else if (!part->more) {
 		finish_update(l);
+	} else if (l->config.handler.on_part != NULL) { // libuv would read megabytes in this turn
+		conn_pause(l->conn);
+		uv_timer_start(&l->retry, on_resume, 0, 0);
+	}
 }
 
 // Of the link itself: the program does not see them.
@@ -564,6 +619,30 @@ static void on_review(uv_timer_t *timer)
 	(void)review_manager(l);
 }
 
+static void subscribe(struct manager_link *l)
+{
+	l->is_subscribed = true;
+	l->told_term = l->fencing_token.term;
+	(void)conn_send(l->conn, &(struct message){ .type = MESSAGE_SUBSCRIBE,
+	                                            .schema = SCHEMA_KNOWN,
+	                                            .fencing_token = l->fencing_token,
+	                                            .subscribe = l->config.subscribe });
+}
+
+void manager_link_hold(struct manager_link *link)
+{
+	link->is_held = true;
+}
+
+void manager_link_release(struct manager_link *link, int code)
+{
+	link->is_held = false;
+	if (link->is_applying)
+		end_update(link, code);
+	if (link->state == LINK_OPEN && !link->is_subscribed)
+		subscribe(link);
+}
+
 static void on_open(struct conn *c, void *user)
 {
 	struct manager_link *l = user;
@@ -573,11 +652,8 @@ static void on_open(struct conn *c, void *user)
 	l->n_denied = 0;
 	if (l->config.subscribes) {
 		conn_set_liveness(c, CONN_SUBSCRIBER_PING_MS, CONN_DEAD_MS); // the leader may have many at a time to begin with
-		l->told_term = l->fencing_token.term;
-		(void)conn_send(c, &(struct message){ .type = MESSAGE_SUBSCRIBE,
-		                                      .schema = SCHEMA_KNOWN,
-		                                      .fencing_token = l->fencing_token,
-		                                      .subscribe = l->config.subscribe });
+		if (!l->is_held)
+			subscribe(l);
 		return; // requests wait for the first update: it shows that this one leads
 	}
 	send_pending(l);
@@ -612,6 +688,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 		return;
 	l->heard_ms = manager_link_heard_ms(l);
 	l->conn = NULL;
+	l->is_subscribed = false;
 	l->state = LINK_WAITING;
 	drop_update(l);
 	(void)text_format(l->trouble, sizeof l->trouble, "%s: %s", l->target, reason->text);

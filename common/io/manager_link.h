@@ -36,6 +36,10 @@ struct manager_link_handler {
 	void (*on_notice)(const struct message *m, void *user);
 	// The link to the leader came (true) or went; err says why. May be NULL.
 	void (*on_state)(bool is_up, const struct error *err, void *user);
+	// For a subscriber whose updates can be too large for one list; both or neither. on_part gets each part as it comes, a few in a
+	// turn of the loop, and may move out what its changes own. on_update then gets the leases, and must not use the changes.
+	int (*on_part)(struct update *part, void *user);
+	void (*on_parts_end)(void *user); // after on_update, or in its place
 };
 
 struct manager_link_config {
@@ -54,6 +58,11 @@ NODISCARD int manager_link_create(uv_loop_t *loop, const struct manager_link_con
 // What a state that was kept says of the managers: they are tried before those that only the configuration names. From then on the link
 // learns by itself, from its updates.
 void manager_link_learn(struct manager_link *link, const struct store *store);
+
+// From hold to release the subscriber is busy, and takes no update: a new connection waits with its subscription. An update whose
+// on_update leaves the link held is acknowledged at the release, or has failed with `code`.
+void manager_link_hold(struct manager_link *link);
+void manager_link_release(struct manager_link *link, int code);
 
 // Closes; pending requests fail with ERR_UNAVAILABLE before it returns. NULL is fine.
 void manager_link_destroy(struct manager_link *link);

@@ -14,6 +14,8 @@ struct state_saver {
 	uv_work_t work;
 	bool is_unsaved;
 	bool is_writing; // `snapshot` is the other thread's
+	bool is_held;
+	void (*postponed)(struct state_saver *s); // until it is no longer held
 	bool is_ending;
 	bool is_timer_closed;
 	uint64_t taken_ms;
@@ -34,8 +36,17 @@ static int take_snapshot(struct state_saver *s, struct state_snapshot *ret_snaps
 	return 0;
 }
 
+static int write_snapshot(struct state_saver *s)
+{
+	if (s->config.write != NULL)
+		return s->config.write(&s->snapshot, s->config.user, &s->err);
+	return store_file_write(s->config.dir, &s->snapshot, &s->err);
+}
+
 static void end_write(struct state_saver *s, int code)
 {
+	if (s->config.release != NULL)
+		s->config.release(s->config.user);
 	if (code == 0)
 		s->saved_version = s->snapshot.version;
 	state_snapshot_fini(&s->snapshot);
@@ -48,8 +59,11 @@ static void end_write(struct state_saver *s, int code)
 
 static void free_when_done(struct state_saver *s)
 {
-	if (s->is_timer_closed && !s->is_writing)
-		memory_free(s);
+	if (!s->is_timer_closed || s->is_writing)
+		return;
+	if (s->config.on_ended != NULL)
+		s->config.on_ended(s->config.user);
+	memory_free(s);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -63,7 +77,7 @@ static void save_soon(struct state_saver *s)
 	uint64_t wait_ms = s->config.delay_ms;
 	if (s->taken_ms != 0 && since_ms + wait_ms < every_ms)
 		wait_ms = every_ms - since_ms;
-	if (!s->is_ending && !s->is_writing && !uv_is_active((uv_handle_t *)&s->timer))
+	if (!s->is_ending && !s->is_writing && s->postponed == NULL && !uv_is_active((uv_handle_t *)&s->timer))
 		uv_timer_start(&s->timer, on_timer, wait_ms, 0);
 }
 
@@ -71,7 +85,7 @@ static void on_work(uv_work_t *work)
 {
 	struct state_saver *s = work->data;
 	s->err = (struct error){ 0 };
-	(void)!store_file_write(s->config.dir, &s->snapshot, &s->err);
+	(void)write_snapshot(s);
 }
 
 static void save_now(struct state_saver *s)
@@ -80,24 +94,24 @@ static void save_now(struct state_saver *s)
 		return;
 	int code = take_snapshot(s, &s->snapshot);
 	if (code == 0)
-		code = store_file_write(s->config.dir, &s->snapshot, &s->err);
+		code = write_snapshot(s);
 	end_write(s, code);
 }
 
 static void write_last(struct state_saver *s)
 {
+	if (s->config.on_ended != NULL)
+		save_now(s);
 	if (!s->has_last)
 		return;
 	s->snapshot = s->last;
-	end_write(s, store_file_write(s->config.dir, &s->snapshot, &s->err));
+	end_write(s, write_snapshot(s));
 }
 
-static void on_written(uv_work_t *work, int status)
+static void end_save(struct state_saver *s)
 {
-	struct state_saver *s = work->data;
 	const int code = s->err.code;
 	s->is_writing = false;
-	s->took_ms = uv_now(s->loop) - s->taken_ms;
 	end_write(s, code);
 	if (s->is_ending) {
 		write_last(s);
@@ -110,9 +124,22 @@ static void on_written(uv_work_t *work, int status)
 		save_soon(s);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void unless_held(struct state_saver *s, void (*step)(struct state_saver *s))
 {
-	struct state_saver *s = timer->data;
+	s->postponed = s->is_held ? step : NULL;
+	if (!s->is_held)
+		step(s);
+}
+
+static void on_written(uv_work_t *work, int status)
+{
+	struct state_saver *s = work->data;
+	s->took_ms = uv_now(s->loop) - s->taken_ms;
+	unless_held(s, end_save);
+}
+
+static void begin_save(struct state_saver *s)
+{
 	s->taken_ms = uv_now(s->loop);
 	if (take_snapshot(s, &s->snapshot) != 0) {
 		end_write(s, s->err.code);
@@ -125,6 +152,18 @@ static void on_timer(uv_timer_t *timer)
 		s->is_writing = false;
 		end_write(s, error_set(&s->err, ERR_NO_MEMORY, "no thread to save the configuration"));
 	}
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	unless_held(timer->data, begin_save);
+}
+
+void state_saver_hold(struct state_saver *s, bool is_held)
+{
+	s->is_held = is_held;
+	if (s->postponed != NULL)
+		unless_held(s, s->postponed);
 }
 
 int state_saver_create(uv_loop_t *loop, const struct state_saver_config *config, struct state_saver **ret_saver,
@@ -156,7 +195,7 @@ void state_saver_destroy(struct state_saver *s)
 	s->is_ending = true;
 	if (!s->is_writing)
 		save_now(s);
-	else if (s->is_unsaved)
+	else if (s->is_unsaved && s->config.on_ended == NULL)
 		s->has_last = take_snapshot(s, &s->last) == 0;
 	uv_close((uv_handle_t *)&s->timer, on_closed);
 }

@@ -1,4 +1,4 @@
-// Keeps a program's state file (store_file.h) close to what the program holds, without standing in its way: what is to be saved is copied on
+// Keeps a program's state file (store_file.h) close to what the program holds, without standing in its way: what is to be saved is copied or frozen on
 // the loop's thread, and written by another one.
 //
 //   changed --delay_ms--> take --> written by the other thread --> on_saved --changed meanwhile--> again, every_ms after the last time
@@ -21,6 +21,10 @@ struct state_saver_config {
 	int (*take)(struct state_snapshot *ret_snapshot, void *user);
 	void (*on_saved)(void *user); // what was taken last is in the file. May be NULL
 	void *user;
+	// For a state that is too large to be copied; all three or none. `take` then freezes views, of which there is one set at a time.
+	int (*write)(struct state_snapshot *snapshot, void *user, struct error *err); // on any thread
+	void (*release)(void *user); // ends the views
+	void (*on_ended)(void *user); // after state_saver_destroy: the state is not needed any more
 };
 
 NODISCARD int state_saver_create(uv_loop_t *loop, const struct state_saver_config *config,
@@ -30,6 +34,9 @@ NODISCARD int state_saver_create(uv_loop_t *loop, const struct state_saver_confi
 void state_saver_destroy(struct state_saver *s);
 
 void state_saver_on_change(struct state_saver *s);
+
+// While it is held, neither `take` nor `release` is called. It must not be held at state_saver_destroy.
+void state_saver_hold(struct state_saver *s, bool is_held);
 
 // By the loop's clock, when something was taken last; 0: never.
 uint64_t state_saver_taken_ms(const struct state_saver *s);

@@ -11,7 +11,7 @@
 #include "common/io/new_file.h"
 #include "common/wire/changes.h"
 
-#define STORE_FILE_BYTES_MAX ((off_t)256 << 20)
+#define STORE_FILE_BYTES_MAX ((off_t)1 << 30)
 
 static int write_file(const char *path, const uint8_t *bytes, size_t n, struct error *err)
 {
@@ -31,8 +31,9 @@ static int write_file(const char *path, const uint8_t *bytes, size_t n, struct e
 	return 0;
 }
 
-int store_file_write_as(const struct state_dir *dir, const char *name, const struct state_snapshot *all,
-                        struct error *err)
+// `objects`: NULL for those of `all`.
+static int replace_file(const struct state_dir *dir, const char *name, const struct store *objects,
+                        const struct state_snapshot *all, struct error *err)
 {
 	char path[STATE_PATH_BYTES];
 	char new_path[STATE_PATH_BYTES];
@@ -40,7 +41,7 @@ int store_file_write_as(const struct state_dir *dir, const char *name, const str
 	size_t n;
 	uint32_t schema;
 	(void)text_format(new_path, sizeof new_path, "%s.new", state_dir_path(dir, name, path));
-	int code = snapshot_encode(all, &bytes, &n);
+	int code = objects != NULL ? snapshot_encode_store(objects, all, &bytes, &n) : snapshot_encode(all, &bytes, &n);
 	if (code != 0)
 		return error_set(err, (enum error_code)code, "no memory to save the configuration");
 	code = snapshot_check(bytes, n, &schema, err);
@@ -52,6 +53,18 @@ int store_file_write_as(const struct state_dir *dir, const char *name, const str
 	if (code == 0 && rename(new_path, path) != 0)
 		code = error_set(err, ERR_IO, "cannot name %s: %s", path, strerror(errno));
 	return code;
+}
+
+int store_file_write_as(const struct state_dir *dir, const char *name, const struct state_snapshot *all,
+                        struct error *err)
+{
+	return replace_file(dir, name, NULL, all, err);
+}
+
+int store_file_write_store(const struct state_dir *dir, const struct store *objects, const struct state_snapshot *rest,
+                           struct error *err)
+{
+	return replace_file(dir, "config", objects, rest, err);
 }
 
 int store_file_write(const struct state_dir *dir, const struct state_snapshot *all, struct error *err)
@@ -83,14 +96,16 @@ static int read_file(const char *path, uint8_t **ret_bytes, size_t *ret_n, struc
 	return 0;
 }
 
-static int decode_file(const char *path, struct state_snapshot *ret_saved, struct error *err)
+// `ret_store`: NULL to leave the objects in *ret_saved.
+static int decode_file(const char *path, struct store *ret_store, struct state_snapshot *ret_saved, struct error *err)
 {
 	uint8_t *bytes = NULL;
 	size_t n = 0;
 	int code = read_file(path, &bytes, &n, err);
 	if (code != 0)
 		return code;
-	code = snapshot_decode(bytes, n, ret_saved, err);
+	code = ret_store != NULL ? snapshot_decode_store(bytes, n, ret_store, ret_saved, err)
+	                         : snapshot_decode(bytes, n, ret_saved, err);
 	memory_free(bytes);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
 }
@@ -99,7 +114,7 @@ int store_file_read_as(const struct state_dir *dir, const char *name, struct sta
                        struct error *err)
 {
 	char path[STATE_PATH_BYTES];
-	return decode_file(state_dir_path(dir, name, path), ret_saved, err);
+	return decode_file(state_dir_path(dir, name, path), NULL, ret_saved, err);
 }
 
 bool store_file_exists(const struct state_dir *dir)
@@ -113,18 +128,13 @@ int store_file_load(const struct state_dir *dir, struct store *store, struct sna
 	char path[STATE_PATH_BYTES];
 	char kept_path[STATE_PATH_BYTES];
 	struct state_snapshot saved;
-	int code = decode_file(state_dir_path(dir, "config", path), &saved, err);
+	int code = decode_file(state_dir_path(dir, "config", path), store, &saved, err);
 	if (code == ERR_MALFORMED || code == ERR_VERSION)
 		(void)rename(path, state_dir_path(dir, "config.damaged", kept_path));
 	if (code != 0)
 		return code;
-	code = store_apply_update(store, &saved.objects, true, saved.version);
-	if (code == 0) {
-		change_list_fini(&saved.objects);
-		*ret_leases = saved.snat;
-		return 0;
-	}
+	*ret_leases = saved.snat;
+	saved.snat = (struct snat_image){ 0 };
 	state_snapshot_fini(&saved);
-	store_fini(store);
-	return error_set(err, ERR_NO_MEMORY, "no memory for the configuration in %s", path);
+	return 0;
 }

@@ -1,7 +1,7 @@
 // The last configuration and the leases that managers sent, kept in a program's state_dir: restarted it works at once, whoever
 // can be reached. The format is that of the managers' snapshots (common/wire/changes.h); of SNAT it has the leases that are held,
 // their version, and in clock_ms when a leader was there last.
-// Threads: the main one; store_file_write any, one at a time.
+// Threads: any, one at a time.
 #pragma once
 
 #include "common/model/objects/command.h"
@@ -11,6 +11,10 @@
 // Replaces the file as a whole; by nothing that store_file_load could not read (ERR_MALFORMED). ERR_IO, ERR_NO_MEMORY. Writing is the part that takes time: a snapshot is taken on the main thread
 // (what it holds is the caller's to finish) and may be written by another one.
 NODISCARD int store_file_write(const struct state_dir *dir, const struct state_snapshot *all, struct error *err);
+
+// The same with the objects of a store, or of its view, in place of rest->objects.
+NODISCARD int store_file_write_store(const struct state_dir *dir, const struct store *objects,
+                                     const struct state_snapshot *rest, struct error *err);
 
 bool store_file_exists(const struct state_dir *dir);
 

@@ -1,11 +1,11 @@
 // The handles of IPv6 addresses (struct addr_ref): 32 bits for each address that the configuration names, and the address of each.
 //
-// A handle stands for one address, for as long as the table lives; it means nothing outside of the process. A hash does not say which
+// A handle stands for one address, until a sweep takes it back; it means nothing outside of the process. A hash does not say which
 // address it is of: who compares hashes compares the addresses, too.
 //
-// Handles are never given back: a program that runs for years holds those of all addresses that were ever configured, 40 bytes each,
-// at most ADDR_HANDLES_MAX of them. Memory: 64 KiB for the first ones.
-// Threads: one thread gives handles; any may look up meanwhile, and finds those that were given before what told it to look.
+// A program that never sweeps holds the handles of all addresses that were ever configured, at most ADDR_HANDLES_MAX of them.
+// Memory: 64 KiB for the first ones, then 64 to 112 bytes each, and up to 96 more without addr_handles_collect.
+// Threads: one thread at a time gives handles; any may look up meanwhile, and finds those that were given before what told it to look.
 #pragma once
 
 #include <stdatomic.h>
@@ -20,6 +20,7 @@
 
 #define IP6_ADDR_BYTES 16
 #define ADDR_HANDLES_MAX (1u << 22)
+#define ADDR_HANDLES_SWEEP_MIN 4096 // new handles from one sweep to the next
 #define ADDR_HANDLES_CHUNK 1024
 #define ADDR_HANDLES_CHUNKS (ADDR_HANDLES_MAX / ADDR_HANDLES_CHUNK)
 
@@ -29,10 +30,10 @@ struct addr_handle_slot {
 	uint32_t reserved;
 };
 
-// Open addressing, at most half full; one that has become too small is kept until the end, since somebody may still look into it.
+// Open addressing, at most half full; one that was replaced is kept until addr_handles_collect, since somebody may still look into it.
 struct addr_handle_index {
 	uint32_t mask;
-	struct addr_handle_index *smaller;
+	struct addr_handle_index *older;
 	struct addr_handle_slot slots[];
 };
 
@@ -40,6 +41,11 @@ struct addr_handles {
 	_Atomic(struct addr_handle_index *) index;
 	uint32_t n; // given, 1 to n
 	uint8_t (*_Atomic chunks[ADDR_HANDLES_CHUNKS])[IP6_ADDR_BYTES];
+	uint32_t n_in_use;
+	uint32_t n_kept; // by the last sweep
+	uint32_t n_states; // `n` at the last sweep; later handles are in use
+	uint8_t *states; // of handle i + 1
+	uint32_t free_cursor; // no state before it is free
 };
 
 // NULL: no memory.
@@ -49,6 +55,16 @@ void addr_handles_destroy(struct addr_handles *n); // NULL is fine
 // The reference to an address: of an IPv4-mapped one (RFC 4291 section 2.5.5.2) the IPv4 address, else its handle, which is given now if it
 // has none; 0 for the unspecified address, and when there is no memory or ADDR_HANDLES_MAX are given. Of the one thread that gives handles.
 struct addr_ref addr_handles_give(struct addr_handles *n, const uint8_t addr[IP6_ADDR_BYTES]);
+
+// Have so many handles been given since the last sweep that another one costs each of them O(1)?
+bool addr_handles_should_sweep(const struct addr_handles *n);
+
+// Takes back each handle i, from 1 to n->n, without is_kept[i]. Lookups no longer find it, but it keeps its address until the next
+// sweep, for readers that hold it still. Without memory nothing happens.
+void addr_handles_sweep(struct addr_handles *n, const bool *is_kept);
+
+// Frees the indexes that were replaced. No lookup may be under way that began before the last addr_handles_give or _sweep.
+void addr_handles_collect(struct addr_handles *n);
 
 // Both halves of a product, so that every bit of an address reaches the bits that choose the slot: those of a data centre differ in
 // their last byte, which is the highest of the word.

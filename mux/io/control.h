@@ -6,7 +6,7 @@
 // is told to the leader at once, as a status without counters. A fenced mux forwards what still comes and goes on applying updates; a leader tells every mux that subscribed and has caught
 // up that it is not fenced. Without any manager the mux goes on with what it has, announced or fenced as it is; one that starts so
 // uses after CONTROL_ALONE_MS what an earlier process saved (mux/io/last_state.h).
-// Threads: the control thread.
+// Threads: the control thread. Tables are built on another one (mux/io/updater.h).
 #pragma once
 
 #include <uv.h>

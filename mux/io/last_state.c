@@ -14,19 +14,52 @@ struct last_state {
 	const struct state_dir *dir;
 	struct last_state_source from;
 	struct state_saver *saver;
+	bool is_whole; // the source: no update has left it half changed
+	bool has_views;
+	struct store objects;
+	struct snat_maps_view leases;
 };
 
-static int take_snapshot(struct state_snapshot *ret_snapshot, void *user)
+static int take_views(struct state_snapshot *ret_snapshot, void *user)
 {
-	const struct last_state *l = user;
-	struct state_snapshot s = { .version = l->from.store->version,
-		                        .snat = { .version = *l->from.lease_version, .clock_ms = clock_ms(CLOCK_REALTIME) } };
-	if (store_get_all(l->from.store, &s.objects) != 0 || snat_maps_get_leases(l->from.snat, &s.snat.held) != 0) {
-		state_snapshot_fini(&s);
+	struct last_state *l = user;
+	if (!l->is_whole || store_freeze(l->from.store, &l->objects) != 0)
+		return ERR_NO_MEMORY;
+	if (snat_maps_view_init(l->from.snat, &l->leases) != 0) {
+		store_fini(&l->objects);
 		return ERR_NO_MEMORY;
 	}
-	*ret_snapshot = s;
+	l->has_views = true;
+	ret_snapshot->version = l->objects.version;
+	ret_snapshot->snat = (struct snat_image){ .version = *l->from.lease_version, .clock_ms = clock_ms(CLOCK_REALTIME) };
 	return 0;
+}
+
+static int write_views(struct state_snapshot *snapshot, void *user, struct error *err)
+{
+	const struct last_state *l = user;
+	const int code = snat_maps_view_get_leases(&l->leases, &snapshot->snat.held) != 0
+	                     ? error_set(err, ERR_NO_MEMORY, "no memory to save the configuration")
+	                     : store_file_write_store(l->dir, &l->objects, snapshot, err);
+	lease_list_fini(&snapshot->snat.held);
+	return code;
+}
+
+static void release_views(void *user)
+{
+	struct last_state *l = user;
+	if (!l->has_views)
+		return;
+	l->has_views = false;
+	store_fini(&l->objects);
+	snat_maps_view_fini(l->from.snat, &l->leases);
+}
+
+static void on_ended(void *user)
+{
+	struct last_state *l = user;
+	l->from.on_ended(l->from.user);
+	memory_free(l);
 }
 
 int last_state_create(uv_loop_t *loop, const struct state_dir *dir, const struct last_state_source *from,
@@ -36,9 +69,14 @@ int last_state_create(uv_loop_t *loop, const struct state_dir *dir, const struct
 	if (l == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	*l = (struct last_state){ .dir = dir, .from = *from };
-	const struct state_saver_config config = {
-		.dir = dir, .delay_ms = LAST_STATE_DELAY_MS, .every_ms = LAST_STATE_SAVE_MS, .take = take_snapshot, .user = l
-	};
+	const struct state_saver_config config = { .dir = dir,
+		                                       .delay_ms = LAST_STATE_DELAY_MS,
+		                                       .every_ms = LAST_STATE_SAVE_MS,
+		                                       .take = take_views,
+		                                       .write = write_views,
+		                                       .release = release_views,
+		                                       .on_ended = on_ended,
+		                                       .user = l };
 	int code = state_saver_create(loop, &config, &l->saver, err);
 	if (code != 0) {
 		memory_free(l);
@@ -50,10 +88,8 @@ int last_state_create(uv_loop_t *loop, const struct state_dir *dir, const struct
 
 void last_state_destroy(struct last_state *l)
 {
-	if (l == NULL)
-		return;
-	state_saver_destroy(l->saver);
-	memory_free(l);
+	if (l != NULL)
+		state_saver_destroy(l->saver);
 }
 
 uint64_t last_state_saved_version(const struct last_state *l)
@@ -61,10 +97,20 @@ uint64_t last_state_saved_version(const struct last_state *l)
 	return l != NULL ? state_saver_saved_version(l->saver) : 0;
 }
 
-void last_state_on_change(struct last_state *l)
+void last_state_begin_update(struct last_state *l)
 {
 	if (l != NULL)
+		state_saver_hold(l->saver, true);
+}
+
+void last_state_end_update(struct last_state *l, bool is_applied)
+{
+	if (l == NULL)
+		return;
+	l->is_whole = is_applied;
+	if (is_applied)
 		state_saver_on_change(l->saver);
+	state_saver_hold(l->saver, false);
 }
 
 // ---- the fence ----
@@ -89,18 +135,19 @@ void last_state_set_fenced(struct last_state *l, bool is_fenced)
 		close(fd);
 }
 
-bool last_state_load(const struct last_state *l, struct store *store, struct snat_image *ret_leases,
-                     bool *ret_is_fenced)
+bool last_state_is_fenced(const struct last_state *l)
 {
 	char path[STATE_PATH_BYTES];
+	return l != NULL && access(state_dir_path(l->dir, FENCE_FILE, path), F_OK) == 0;
+}
+
+bool last_state_load(const struct last_state *l, struct store *store, struct snat_image *ret_leases)
+{
 	struct error err = { 0 };
 	if (l == NULL)
 		return false;
 	int code = store_file_load(l->dir, store, ret_leases, &err);
-	if (code == ERR_NOT_FOUND)
-		log_info("last-state", "text=\"none is there: nothing is announced until a manager is reached\"");
-	else if (code != 0)
+	if (code != 0)
 		log_warn("last-state-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
-	*ret_is_fenced = access(state_dir_path(l->dir, FENCE_FILE, path), F_OK) == 0;
 	return code == 0;
 }

@@ -111,6 +111,13 @@ void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts)
 		path_probes_ask(&p->paths, hosts->items[i].host, now_of_clock());
 }
 
+void path_prober_on_link_up(struct path_prober *p)
+{
+	p->is_whole = p->reports;
+	if (p->reports)
+		path_probes_report_all(&p->paths);
+}
+
 void path_prober_on_link_down(struct path_prober *p)
 {
 	p->reports = p->is_whole = false;

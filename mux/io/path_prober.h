@@ -36,3 +36,6 @@ void path_prober_on_link_down(struct path_prober *p);
 
 // What the core knows.
 const struct path_probes *path_prober_paths(const struct path_prober *p);
+
+// The leader asks before it sends the first update, and reports reach it only from now on.
+void path_prober_on_link_up(struct path_prober *p);

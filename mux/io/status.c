@@ -6,7 +6,7 @@
 #include "common/model/counters/counter_info.h"
 
 #define WORKER_COUNTERS 6 // of each, where there are several
-#define BASE_COUNTERS_MAX (80 + DROP_REASON_COUNT + WORKER_COUNTERS * MUX_WORKERS_MAX)
+#define BASE_COUNTERS_MAX (96 + DROP_REASON_COUNT + WORKER_COUNTERS * MUX_WORKERS_MAX)
 #define STATUS_VIPS_MAX 4000 // those of further VIPs are left out
 #define STATUS_VIPS_BYTES (MESSAGE_MAX_BYTES - 128 * 1024) // and what has no room in the message beside the mux's own
 #define VIP_COUNTERS 8 // of one VIP, at most
@@ -58,6 +58,8 @@ static void put_vip(const struct status_facts *f, struct node_status *s, uint32_
 {
 	char vip[IP_ADDR_TEXT_BYTES];
 	uint32_t slot = vip_slots_of(f->slots, f->store, i);
+	if (slot == VIP_SLOT_NONE)
+		return; // its update is under way
 	const struct vip_sums *base = &f->bases[slot];
 	struct vip_sums now = vip_counts_sum(&f->workers->vips, slot);
 	ip_addr_format(&store_vip(f->store, i)->vip, vip);
@@ -140,14 +142,15 @@ static void fill_mux_counters(const struct status_facts *f, struct node_status *
 	MUX_PATH_COUNTERS(X)
 #undef X
 	put(s, MUX_rx_missed, workers_rx_missed(f->workers));
-	put(s, MUX_announced_vips, f->routes->n_announced);
-	put(s, MUX_announced_routes, f->routes->n_routes);
+	put(s, MUX_announced_vips, f->routes->counts.n_announced);
+	put(s, MUX_announced_routes, f->routes->counts.n_routes);
 	put(s, MUX_snat_leased_ports, snat_maps_leased_ports(f->snat));
 	put(s, MUX_pins, f->workers->loops[0]->pins.n_pins);
 	put(s, MUX_endpoints_with_history, f->tables != NULL ? f->tables->n_with_history : 0);
 	put(s, MUX_endpoints_refusing, f->tables != NULL ? f->tables->n_refusing : 0);
 	put(s, MUX_buckets_with_history, f->tables != NULL ? f->tables->n_flagged : 0);
 	put(s, MUX_saved_version, f->saved_version);
+	put(s, MUX_longest_turn_us, f->longest_turn_us);
 	put(s, MUX_overloaded, is_overloaded(f->workers));
 	put(s, MUX_encap_sources, workers_encap_sources(f->workers));
 	put(s, MUX_vips_guarded, f->tables != NULL ? f->tables->vip_policies->n_with_policy : 0);

@@ -50,6 +50,7 @@
 	X(endpoints_refusing, GAUGE, "Endpoints that refuse new connections because all their DIPs are unhealthy.") \
 	X(buckets_with_history, GAUGE, "Buckets that had other owners lately.") \
 	X(saved_version, GAUGE, "Version of the configuration that a start without managers would use.") \
+	X(longest_turn_us, GAUGE, "CPU time of the longest turn of the control thread since the start.") \
 	X(overloaded, GAUGE, "1 while the mux is overloaded and VIPs get their fair shares only.") \
 	X(vips_guarded, GAUGE, "VIPs with limits or access lists.") \
 	X(encap_sources, GAUGE, "Outer source addresses that packets to hosts are spread over. 0: all have the mux's own.") \

@@ -135,6 +135,54 @@ int routes_plan_make(const struct vip_route *wanted, uint32_t n_wanted, const st
 	return 0;
 }
 
+// prefixes->n: the route is a VIP's own.
+static uint32_t find_prefix(const struct route_prefixes *prefixes, const struct vip_route *route)
+{
+	uint32_t i = 0;
+	while (i < prefixes->n && compare(&prefixes->items[i], &route->dst) != 0)
+		i++;
+	return i;
+}
+
+void route_counts_add(struct route_counts *c, const struct route_prefixes *prefixes, const struct routed_vip *vips,
+                      uint32_t n_vips, int by)
+{
+	for (uint32_t i = 0; i < n_vips; i++) {
+		struct vip_route route = { 0 };
+		c->n_announced += vips[i].way != VIP_BLACKHOLED ? (uint32_t)by : 0;
+		if (!make_route(&vips[i], prefixes, 0, &route))
+			continue;
+		const uint32_t k = find_prefix(prefixes, &route);
+		if (k < prefixes->n)
+			c->n_of_prefix[k] += (uint32_t)by;
+		if (k == prefixes->n || c->n_of_prefix[k] == (by > 0 ? 1u : 0u)) // a prefix counts with its first and last VIP
+			c->n_routes += (uint32_t)by;
+	}
+}
+
+int routes_plan_change(const struct routed_change *change, const struct route_prefixes *prefixes,
+                       const struct route_counts *counts, struct routes_plan *ret_plan)
+{
+	struct vip_route *before = NULL;
+	struct vip_route *after = NULL;
+	uint32_t n_before = 0;
+	uint32_t n_after = 0;
+	uint32_t n_unshared = 0;
+	int code = vip_routes_make(change->before, change->n_before, prefixes, 0, &before, &n_before);
+	if (code == 0)
+		code = vip_routes_make(change->after, change->n_after, prefixes, change->protocol, &after, &n_after);
+	for (uint32_t i = 0; i < n_before; i++) {
+		const uint32_t k = find_prefix(prefixes, &before[i]);
+		if (k == prefixes->n || counts->n_of_prefix[k] == 0)
+			before[n_unshared++] = (struct vip_route){ .dst = before[i].dst };
+	}
+	if (code == 0)
+		code = routes_plan_make(after, n_after, before, n_unshared, ret_plan);
+	memory_free(before);
+	memory_free(after);
+	return code;
+}
+
 void routes_plan_fini(struct routes_plan *plan)
 {
 	memory_free(plan->add);

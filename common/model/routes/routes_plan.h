@@ -26,6 +26,22 @@ struct routed_vip {
 	uint8_t bits; // of a VIP that stands for a prefix; else 0
 };
 
+// Some VIPs as they were announced, and as they are to be; either list may lack a VIP of the other.
+struct routed_change {
+	uint32_t n_before;
+	uint32_t n_after;
+	const struct routed_vip *before;
+	const struct routed_vip *after;
+	uint8_t protocol; // of VIP_ROUTED
+};
+
+// What the announced VIPs come to.
+struct route_counts {
+	uint32_t n_announced; // VIPs
+	uint32_t n_routes; // which announce them
+	uint32_t n_of_prefix[ROUTE_PREFIXES_MAX]; // VIPs whose route it is
+};
+
 struct vip_route {
 	struct ip_prefix dst;
 	uint8_t protocol; // says how it is announced
@@ -61,5 +77,13 @@ int vip_route_compare_items(const void *a, const void *b);
 // Both lists are sorted; `wanted` has a destination once. ERR_NO_MEMORY; the plan is the caller's to finish on success.
 NODISCARD int routes_plan_make(const struct vip_route *wanted, uint32_t n_wanted, const struct vip_route *present,
                                uint32_t n_present, struct routes_plan *ret_plan);
+
+// Counts these VIPs in (`by` 1) or out (-1).
+void route_counts_add(struct route_counts *c, const struct route_prefixes *prefixes, const struct routed_vip *vips,
+                      uint32_t n_vips, int by);
+
+// The plan for a change, with `counts` as they are after it. It adds all routes of `after`, and removes routes whatever their protocol.
+NODISCARD int routes_plan_change(const struct routed_change *change, const struct route_prefixes *prefixes,
+                                 const struct route_counts *counts, struct routes_plan *ret_plan);
 
 void routes_plan_fini(struct routes_plan *plan);

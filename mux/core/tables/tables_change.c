@@ -59,7 +59,6 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 {
 	switch (change->key.kind) {
 	case OBJECT_VIP:
-		c->withdraws = c->withdraws || change->is_delete;
 		c->announces = c->announces || has_other_route(store_lookup_vip(store, &change->key.addr), change);
 		return note_vip(c, &change->key.addr);
 	case OBJECT_HISTORY: return note_vip(c, &change->key.addr);
@@ -89,7 +88,7 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 void tables_change_begin(struct tables_change *c, bool is_snapshot)
 {
 	*c = (struct tables_change){ .is_all = is_snapshot,
-		                         .withdraws = is_snapshot,
+
 		                         .announces = is_snapshot,
 		                         .dips = KEYED_ARRAY(struct table_dip, dip),
 		                         .hosts = KEYED_ARRAY(struct changed_host, name) };

@@ -34,7 +34,6 @@ struct changed_host {
 struct tables_change {
 	bool is_all; // what follows does not say everything
 	bool has_hosts;
-	bool withdraws; // VIPs went: their routes go before the tables do
 	bool announces; // VIPs came, or are marked otherwise
 	uint32_t n_vips;
 	uint32_t vips_capacity;

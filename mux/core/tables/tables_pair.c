@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/sorted.h"
+#include "mux/core/tables/handle_sweep.h"
 
 void tables_pair_init(struct tables_pair *p)
 {
@@ -161,6 +162,9 @@ void tables_pair_catch_up(struct tables_pair *p, const struct tables_update *u)
 {
 	(void)!bring_up_spare(p, u); // without memory there is none, until the next change
 	snat_maps_collect(&p->snat);
+	if (u->handles != NULL && p->snat.n_views == 0 &&
+	    addr_handles_should_sweep(u->handles)) // a view reads retired maps too
+		handle_sweep(u->handles, p->live);
 }
 
 void tables_pair_turn(struct tables_pair *p, const struct tables_update *u)

@@ -39,23 +39,44 @@ uint64_t workers_rx_missed(struct workers *w)
 	return fake.rx_missed;
 }
 
-int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol, struct error *err)
+static void remove_vip(const struct ip_addr *vip)
+{
+	uint32_t i = 0;
+	while (i < fake.n_vips && !ip_addr_equal(&fake.vips[i].vip, vip))
+		i++;
+	ck_assert_uint_lt(i, fake.n_vips);
+	fake.vips[i] = fake.vips[--fake.n_vips];
+}
+
+int routes_change(struct routes *r, const struct routed_change *change, struct error *err)
 {
 	if (fake.routes_fail)
 		return error_set(err, ERR_IO, "the kernel does not want to");
-	ck_assert_uint_le(n_vips, 16);
-	memcpy(fake.vips, vips, n_vips * sizeof *vips);
-	fake.n_vips = r->n_announced = n_vips;
-	for (uint32_t i = 0; i < n_vips; i++)
-		if (ip_addr_to_v4(&vips[i].vip) == fake.watched_vip)
+	for (uint32_t i = 0; i < change->n_before; i++)
+		remove_vip(&change->before[i].vip);
+	ck_assert_uint_le(fake.n_vips + change->n_after, FAKE_VIPS_MAX);
+	for (uint32_t i = 0; i < change->n_after; i++) {
+		fake.vips[fake.n_vips++] = change->after[i];
+		if (ip_addr_to_v4(&change->after[i].vip) == fake.watched_vip)
 			fake.lessee_when_announced = fake_lessee(fake.watched_vip, fake.watched_port);
-	fake.protocol = protocol;
-	fake_note(protocol == ROUTES_PROTOCOL_SERVING ? "announce %u, " : "drain %u, ", n_vips);
+	}
+	if (change->n_after > fake.n_written_max)
+		fake.n_written_max = change->n_after;
+	r->counts.n_announced = fake.n_vips;
+	fake.protocol = change->protocol;
+	fake_note(fake.protocol == ROUTES_PROTOCOL_SERVING ? "announce %u, " : "drain %u, ", fake.n_vips);
 	return 0;
+}
+
+int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol, struct error *err)
+{
+	if (!fake.routes_fail)
+		fake.n_vips = 0;
+	return routes_change(r, &(struct routed_change){ .n_after = n_vips, .after = vips, .protocol = protocol }, err);
 }
 
 void routes_fini(struct routes *r)
 {
-	fake.n_vips = r->n_announced = 0;
+	fake.n_vips = r->counts.n_announced = 0;
 	fake_note("withdraw, ");
 }

@@ -7,12 +7,15 @@
 #include "common/bgp/routes.h"
 #include "mux/dpdk/workers.h"
 
+#define FAKE_VIPS_MAX 2048
+
 struct fake_data_plane {
 	char events[4096];
 	const struct mux_tables *tables; // published
 	uint32_t n_vips; // announced
 	uint8_t protocol; // by routes of it
-	struct routed_vip vips[16];
+	struct routed_vip vips[FAKE_VIPS_MAX];
+	uint32_t n_written_max; // VIPs in one call
 	be32 lessee_when_announced; // of the watched port, at the last announcement of its VIP
 	be32 watched_vip;
 	uint16_t watched_port;

@@ -181,14 +181,53 @@ START_TEST(a_prefix_stands_as_long_as_a_vip_inside_it_does)
 	netns_run("ip route show table 100 | grep -q '^203.0.113.0/24 dev vip0 proto 200'");
 	netns_run("ip route show table 100 | grep -q '^203.0.114.1 dev vip0 proto 200'");
 	netns_run("test $(ip route show table 100 | wc -l) = 2");
-	ck_assert_uint_eq(r.n_announced, 3);
-	ck_assert_uint_eq(r.n_routes, 2);
+	ck_assert_uint_eq(r.counts.n_announced, 3);
+	ck_assert_uint_eq(r.counts.n_routes, 2);
 	struct mnl_socket *ear = listen_to_routes();
 	set(&r, 1, vips + 1);
 	ck_assert_int_eq(hear(ear).n_gone, 1); // that of 203.0.114.1
 	set(&r, 0, NULL);
 	netns_run("test $(ip route show table 100 | wc -l) = 0");
 	mnl_socket_close(ear);
+	routes_fini(&r);
+}
+END_TEST
+
+// routes_set finds nothing to do after routes_change, and counts the same.
+START_TEST(changes_of_single_vips_leave_the_routes_of_all)
+{
+	static const char *const texts[] = { "203.0.113.1", "203.0.113.2", "198.51.100.1", "198.51.100.2", "2001:db8::1" };
+	enum { N = sizeof texts / sizeof *texts };
+	struct routes_config covered = config;
+	struct routed_vip vips[N] = { 0 };
+	bool is_announced[N] = { false };
+	unsigned seed = 1;
+	struct routes r;
+	covered.prefixes =
+		(struct route_prefixes){ 2, { { test_addr("203.0.113.0"), 24 }, { test_addr("198.51.100.2"), 32 } } };
+	ck_assert_int_eq(routes_init(&r, netlink, &covered, NULL), 0);
+	struct mnl_socket *kernel = listen_to_routes();
+	for (int step = 0; step < 200; step++) {
+		const int i = rand_r(&seed) % N;
+		const struct routed_vip before = vips[i];
+		const struct routed_change change = { is_announced[i], rand_r(&seed) % 3 != 0, &before, &vips[i],
+			                                  ROUTES_PROTOCOL_SERVING };
+		struct routed_vip all[N];
+		uint32_t n = 0;
+		vips[i] = (struct routed_vip){ .vip = test_addr(texts[i]), .way = (enum vip_way)(rand_r(&seed) % 4 % 3) };
+		is_announced[i] = change.n_after > 0;
+		ck_assert_int_eq(routes_change(&r, &change, NULL), 0);
+		const struct route_counts counts = r.counts;
+		for (int k = 0; k < N; k++)
+			if (is_announced[k])
+				all[n++] = vips[k];
+		(void)hear(kernel);
+		ck_assert_int_eq(routes_set(&r, all, n, ROUTES_PROTOCOL_SERVING, NULL), 0);
+		const struct fencing_token heard = hear(kernel);
+		ck_assert_int_eq(heard.n_new + heard.n_gone, 0);
+		ck_assert_mem_eq(&counts, &r.counts, sizeof counts);
+	}
+	mnl_socket_close(kernel);
 	routes_fini(&r);
 }
 END_TEST
@@ -209,6 +248,7 @@ int main(void)
 	tcase_add_test(tc, draining_replaces_routes_without_a_moment_without_them);
 	tcase_add_test(tc, ipv6_vips_have_routes_too);
 	tcase_add_test(tc, a_prefix_stands_as_long_as_a_vip_inside_it_does);
+	tcase_add_test(tc, changes_of_single_vips_leave_the_routes_of_all);
 	suite_add_tcase(suite, tc);
 	SRunner *runner = srunner_create(suite);
 	srunner_set_fork_status(runner, CK_NOFORK);

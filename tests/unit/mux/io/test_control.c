@@ -11,6 +11,7 @@
 #include "common/io/store_file.h"
 #include "mux/io/control.h"
 #include "mux/io/status.h"
+#include "mux/io/vip_announcer.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_pki.h"
@@ -49,6 +50,7 @@ struct world {
 	uint32_t n_waits; // how often it was asked,
 	uint64_t waited_for; // and for which version
 	uint32_t n_drained;
+	uint32_t n_whole_reports; // of paths
 	struct state_dir dir; // of the second life of a mux; lock_fd < 0: none
 	char dir_path[32];
 };
@@ -85,6 +87,8 @@ static void manager_message(struct conn *c, struct message *m, void *user)
 		if (m->status.n_troubles > 0)
 			(void)text_format(w.told_trouble, sizeof w.told_trouble, "%s %s: %s", m->status.troubles[0].what,
 			                  m->status.troubles[0].object, m->status.troubles[0].cause);
+	} else if (m->type == MESSAGE_PATH_REPORT) {
+		w.n_whole_reports += m->is_whole;
 	} else if (m->type == MESSAGE_OVERLOAD) {
 		w.overload = m->overload;
 		w.n_overloads++;
@@ -1129,6 +1133,122 @@ START_TEST(outer_sources_are_used_when_every_agent_knows_them_and_as_long)
 }
 END_TEST
 
+// ---- large updates ----
+
+enum { N_PARTS = 6, PART_VIPS = 200, MANY_VIPS = N_PARTS * PART_VIPS };
+
+// The first parts of a snapshot of version 20; it does not wait.
+static void send_parts(uint32_t n_parts)
+{
+	for (uint32_t part = 0; part < n_parts; part++) {
+		struct message m;
+		char vip[IP_ADDR_TEXT_BYTES];
+		begin_update(&m, 0, 20, 5);
+		m.update.replaces_leases = true;
+		m.update.more = part + 1 < N_PARTS;
+		if (part == 0)
+			add_cluster(&m);
+		for (uint32_t i = 1; i <= PART_VIPS; i++) {
+			(void)text_format(vip, sizeof vip, "198.18.%u.%u", part, i);
+			add_vip(&m, vip, true);
+		}
+		ck_assert_int_eq(conn_send(w.mux, &m), 0);
+		message_fini(&m);
+	}
+}
+
+START_TEST(many_routes_are_written_in_slices_before_the_acknowledgement_and_a_new_one_alone)
+{
+	struct message m;
+	set_up();
+	send_snapshot();
+	send_parts(N_PARTS);
+	RUN_UNTIL(w.acked == 20);
+	ck_assert_ptr_eq(strstr(fake.events, "announce 0, publish, announce "), fake.events);
+	ck_assert_ptr_nonnull(strstr(fake.events, "announce 1200, ack 20/5, "));
+	ck_assert_uint_eq(fake.n_written_max, VIP_ANNOUNCER_SLICE);
+	ck_assert_ptr_null(vip_lookup(fake.tables, test_ref4(VIP), 0, 0));
+	fake.n_written_max = 0;
+	begin_update(&m, 20, 21, 5);
+	add_vip(&m, VIP, true);
+	send_update(&m);
+	ck_assert(fake.n_vips == MANY_VIPS + 1 && fake.n_written_max == 1);
+	send_fence(true);
+	RUN_UNTIL(fake.n_vips == 0);
+	ck_assert_uint_gt(counter_of(ask_status(), "longest_turn_us"), 0);
+	tear_down();
+}
+END_TEST
+
+START_TEST(routes_of_a_slice_that_failed_are_tried_again)
+{
+	set_up();
+	log_set_level(LOG_ERROR + 1);
+	send_parts(N_PARTS);
+	RUN_UNTIL(fake.n_vips > 0);
+	fake.routes_fail = true;
+	RUN_UNTIL(w.acked == 20);
+	ck_assert_uint_lt(fake.n_vips, MANY_VIPS);
+	fake.routes_fail = false;
+	RUN_UNTIL(fake.n_vips == MANY_VIPS);
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_snapshot_that_breaks_off_leaves_nothing_behind)
+{
+	struct message m;
+	set_up();
+	send_snapshot();
+	send_parts(1);
+	ck_assert_uint_eq(ask_status()->version, 10);
+	conn_close(w.mux);
+	RUN_UNTIL(w.n_subscribed == 2);
+	ck_assert_uint_eq(w.subscribe.have_version, 10);
+	begin_update(&m, 10, 11, 5);
+	add_vip(&m, "203.0.113.12", false);
+	send_update(&m);
+	ck_assert_str_eq(fake.events, "publish, announce 3, ack 11/5, ");
+	tear_down();
+}
+END_TEST
+
+START_TEST(an_update_outlasts_its_connection)
+{
+	set_up();
+	send_parts(N_PARTS);
+	RUN_UNTIL(fake.tables != NULL);
+	conn_close(w.mux);
+	RUN_UNTIL(w.n_subscribed == 2);
+	ck_assert(w.subscribe.have_version == 20 && w.subscribe.cluster_id == 7 && fake.n_vips == MANY_VIPS);
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_mux_that_ends_during_an_update_saves_it)
+{
+	set_up_with_dir();
+	send_snapshot();
+	send_parts(N_PARTS);
+	RUN_UNTIL(fake.n_vips != 2); // the VIPs of before are withdrawn
+	start_again();
+	RUN_UNTIL(fake.n_vips == MANY_VIPS);
+	tear_down_with_dir();
+}
+END_TEST
+
+START_TEST(paths_are_reported_however_late_the_first_update_comes)
+{
+	set_up();
+	ck_assert_int_eq(conn_send(w.mux, &(struct message){ .type = MESSAGE_PATH_ASK }), 0);
+	const uint64_t until = uv_now(&w.loop) + 3 * PATH_PROBES_STEP_US / 1000;
+	RUN_UNTIL(uv_now(&w.loop) >= until);
+	send_snapshot();
+	RUN_UNTIL(w.n_whole_reports > 0);
+	tear_down();
+}
+END_TEST
+
 SUITE_MAIN("mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_not_mind_gateways_that_they_do_not_need,
            nothing_is_announced_before_a_gateway_has_answered,
            outer_sources_are_used_when_every_agent_knows_them_and_as_long,
@@ -1154,4 +1274,8 @@ SUITE_MAIN("mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_n
            without_a_leader_the_mux_goes_on_announcing_and_says_later_what_it_has,
            a_fence_holds_through_the_loss_of_the_leader_until_another_lifts_it,
            routes_that_failed_are_tried_again_as_fenced_as_they_are,
-           status_counts_snat_for_the_mux_and_for_vips_that_have_it, status_says_how_many_packets_were_dropped_and_why)
+           status_counts_snat_for_the_mux_and_for_vips_that_have_it, status_says_how_many_packets_were_dropped_and_why,
+           many_routes_are_written_in_slices_before_the_acknowledgement_and_a_new_one_alone,
+           routes_of_a_slice_that_failed_are_tried_again, a_snapshot_that_breaks_off_leaves_nothing_behind,
+           an_update_outlasts_its_connection, a_mux_that_ends_during_an_update_saves_it,
+           paths_are_reported_however_late_the_first_update_comes)

@@ -7,7 +7,9 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "mux/core/tables/family.h"
 #include "mux/core/tables/vip_lines.h"
+#include "tests/support/cloud.h"
 #include "tests/unit/mux/fixture.h"
 
 enum { N_VIPS = 40, N_STEPS = 400 };
@@ -393,7 +395,7 @@ START_TEST(an_update_says_which_vips_it_changes_and_whether_that_is_all)
 	} cases[] = {
 		{ test_put_vip(test_vip("203.0.113.1", "shop", dips)), { .n_vips = 1 } },
 		{ test_put_vip(test_vip("203.0.113.9", "shop", dips)), { .n_vips = 1, .announces = true } },
-		{ test_delete(OBJECT_VIP, "203.0.113.1"), { .n_vips = 1, .withdraws = true } },
+		{ test_delete(OBJECT_VIP, "203.0.113.1"), { .n_vips = 1 } },
 		{ test_put_node(OBJECT_HOST, "host1", "10.0.0.21"), { .has_hosts = true } },
 		{ test_put_node(OBJECT_MUX, "mux1", "10.0.0.31"), { 0 } },
 		{ test_delete(OBJECT_DIP, "10.1.1.11"), { 0 } }, // that it never had
@@ -411,7 +413,7 @@ START_TEST(an_update_says_which_vips_it_changes_and_whether_that_is_all)
 		struct tables_change got;
 		ck_assert_int_eq(tables_change_init(&got, &f->store, &(struct change_list){ 2, 2, twice }, false), 0);
 		ck_assert_msg(got.n_vips == want->n_vips && got.is_all == want->is_all && got.has_hosts == want->has_hosts &&
-		                  got.announces == want->announces && got.withdraws == want->withdraws,
+		                  got.announces == want->announces,
 		              "case %zu", i);
 		tables_change_fini(&got);
 		change_fini(&c);
@@ -420,7 +422,41 @@ START_TEST(an_update_says_which_vips_it_changes_and_whether_that_is_all)
 }
 END_TEST
 
+// ---- handles ----
+
+START_TEST(handles_of_addresses_that_went_are_used_again_and_all_others_stay)
+{
+	const struct cloud cloud = cloud_default(2);
+	struct fixture *f = fixture_create(MUX_ADDRESS);
+	const struct ip_addr vip = cloud_vip(0, true);
+	const struct ip_addr lessee = test_addr("fd09::1");
+	struct vip_config *whole = test_empty_vip("2001:db8:9::1");
+	char text[IP_ADDR_TEXT_BYTES];
+	whole->vm.dip = test_addr("fd09::2");
+	fixture_put_vip(f, whole);
+	fixture_change(f, cloud_put_vip(&cloud, 0, true, 1));
+	fixture_lease(f, ip_addr_format(&vip, text), "fd09::1", 1032, 8);
+	fixture_put_host(f, "host1", "fd09::3");
+	fixture_put_via(f, "fd09::4", "10.9.0.4");
+	fixture_put_via(f, "10.9.0.5", "fd09::5");
+	for (uint32_t i = 0; i < 5 * ADDR_HANDLES_SWEEP_MIN; i++) {
+		struct change c = { .dip = { .dip = cloud_dip(100 + i, true), .via = cloud_dip(100, false) } };
+		c.key = object_key_of_addr(OBJECT_DIP, &c.dip.dip);
+		fixture_change(f, c);
+		CHECK(memcmp(addr_handle_address(f->handles, family_lookup(f->handles, &c.dip.dip)), &c.dip.dip,
+		             IP6_ADDR_BYTES) == 0);
+		delete_of(f, OBJECT_DIP, c.dip.dip);
+	}
+	ck_assert_uint_lt(f->handles->n, 3 * ADDR_HANDLES_SWEEP_MIN);
+	check_against_scratch(f);
+	const struct addr_ref found = snat_map_lookup(mux_tables_lookup_vip(f->tables, &vip)->snat, 1032);
+	ck_assert(addr_ref_equal(found, family_lookup(f->handles, &lessee)));
+	fixture_destroy(f);
+}
+END_TEST
+
 SUITE_MAIN("mux tables pair", updates_of_vips_dips_vias_and_hosts_in_place_equal_what_is_made_from_scratch,
            what_changes_vip_by_vip_equals_what_is_made_from_scratch, a_via_changes_the_templates_of_its_dip,
            every_failed_allocation_leaves_the_workers_tables_and_the_next_change_makes_all_good,
-           an_update_says_which_vips_it_changes_and_whether_that_is_all)
+           an_update_says_which_vips_it_changes_and_whether_that_is_all,
+           handles_of_addresses_that_went_are_used_again_and_all_others_stay)

@@ -1,0 +1,111 @@
+#include "mux/core/tables/staged_update.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+
+// The part of a struct change that its kind uses.
+struct staged_change {
+	struct staged_change *next;
+	uint32_t n_bytes;
+	uint8_t bytes[];
+};
+
+static int push(struct staged_update *u, struct change *c)
+{
+	const size_t size = object_type_of(c->key.kind)->size;
+	const size_t n_bytes = offsetof(struct change, owned) + (c->is_delete || size == 0 ? sizeof c->owned : size);
+	struct staged_change *staged = memory_array(1, sizeof *staged + n_bytes);
+	if (staged == NULL)
+		return ERR_NO_MEMORY;
+	staged->n_bytes = (uint32_t)n_bytes;
+	memcpy(staged->bytes, c, n_bytes);
+	if (size == 0)
+		c->owned = NULL;
+	if (u->first == NULL)
+		u->first = staged;
+	else
+		u->last->next = staged;
+	u->last = staged;
+	u->n_kept++;
+	return 0;
+}
+
+static void pop(struct staged_update *u, struct change *ret_change)
+{
+	struct staged_change *staged = u->first;
+	u->first = staged->next;
+	memcpy(ret_change, staged->bytes, staged->n_bytes);
+	memory_free(staged);
+}
+
+void staged_update_begin(struct staged_update *u, bool is_snapshot)
+{
+	*u = (struct staged_update){ .has_begun = true, .is_snapshot = is_snapshot, .seeks_absent = is_snapshot };
+	tables_change_begin(&u->change, is_snapshot);
+}
+
+void staged_update_fini(struct staged_update *u)
+{
+	for (struct change c; u->first != NULL; change_fini(&c))
+		pop(u, &c);
+	tables_change_fini(&u->change);
+	memory_free(u->is_named);
+	*u = (struct staged_update){ 0 };
+}
+
+static int note_named(struct staged_update *u, const struct store *store, const struct object_key *key)
+{
+	const uint32_t rank = store_rank(store, key);
+	if (rank == UINT32_MAX)
+		return 0;
+	while (rank >= u->n_ranks) {
+		const uint32_t n_before = u->n_ranks;
+		bool *is_named = memory_grow(u->is_named, n_before, &u->n_ranks, sizeof *is_named);
+		if (is_named == NULL)
+			return ERR_NO_MEMORY;
+		memset(is_named + n_before, 0, (u->n_ranks - n_before) * sizeof *is_named);
+		u->is_named = is_named;
+	}
+	u->is_named[rank] = true;
+	return 0;
+}
+
+int staged_update_add(struct staged_update *u, const struct store *store, struct change_list *part)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < part->n; i++) {
+		struct change *c = &part->items[i];
+		code = u->is_snapshot ? note_named(u, store, &c->key) : tables_change_note(&u->change, store, c);
+		if (code == 0 && !(u->is_snapshot && store_holds(store, c)))
+			code = push(u, c);
+	}
+	return code;
+}
+
+// Looks at the store's next object.
+static int delete_if_absent(struct staged_update *u, const struct store *store)
+{
+	struct change c;
+	const uint32_t rank = u->rank++;
+	u->seeks_absent = store_walk(store, &u->cursor, &c);
+	if (!u->seeks_absent || (rank < u->n_ranks && u->is_named[rank]))
+		return 0;
+	return push(u, &(struct change){ .key = c.key, .is_delete = true });
+}
+
+int staged_update_apply(struct staged_update *u, struct store *store, uint32_t n_objects, bool *ret_is_done)
+{
+	int code = 0;
+	for (; code == 0 && n_objects > 0 && u->seeks_absent; n_objects--)
+		code = delete_if_absent(u, store);
+	for (struct change c; code == 0 && n_objects > 0 && u->first != NULL; n_objects--) {
+		pop(u, &c);
+		code = store_apply(store, &c);
+		change_fini(&c);
+	}
+	*ret_is_done = !u->seeks_absent && u->first == NULL;
+	if (*ret_is_done)
+		tables_change_end(&u->change);
+	return code;
+}

@@ -1,0 +1,261 @@
+#include "mux/io/updater.h"
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+
+void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts *parts)
+{
+	u->parts = *parts;
+	store_init(&u->store);
+	store_init(&u->loaded);
+	tables_pair_init(&u->tables);
+	uv_idle_init(loop, &u->turn);
+	u->work.data = u;
+}
+
+void updater_fini(struct updater *u)
+{
+	(void)workers_publish(u->parts.workers, NULL);
+	staged_update_fini(&u->staged);
+	tables_pair_fini(&u->tables);
+	store_fini(&u->store);
+}
+
+void updater_stop(struct updater *u)
+{
+	u->is_stopping = true;
+	u->parts.watchdog = NULL;
+}
+
+// ---- parts ----
+
+int updater_add_part(struct updater *u, struct update *part)
+{
+	if (!u->staged.has_begun)
+		staged_update_begin(&u->staged, update_is_snapshot(part));
+	return staged_update_add(&u->staged, &u->store, &part->changes);
+}
+
+struct dropped {
+	uv_work_t work;
+	struct staged_update staged;
+};
+
+static void free_dropped(uv_work_t *work)
+{
+	staged_update_fini(&((struct dropped *)work)->staged);
+}
+
+static void on_freed(uv_work_t *work, int status)
+{
+	memory_free(work);
+}
+
+void updater_drop_parts(struct updater *u)
+{
+	if (u->is_busy)
+		return;
+	struct dropped *dropped = u->staged.first != NULL ? memory_array(1, sizeof *dropped) : NULL;
+	if (dropped == NULL) {
+		staged_update_fini(&u->staged);
+		return;
+	}
+	dropped->staged = u->staged;
+	u->staged = (struct staged_update){ 0 };
+	(void)uv_queue_work(u->turn.loop, &dropped->work, free_dropped, on_freed);
+}
+
+// ---- from step to step ----
+
+static void finish(struct updater *u, int code)
+{
+	if (code == 0)
+		u->lease_version = u->update.lease_version;
+	u->snat_totals = u->tables.snat;
+	u->is_busy = false;
+	u->parts.on_done(code, u->parts.user);
+	u->file = NULL;
+	lease_list_fini(&u->update.leases);
+	updater_drop_parts(u);
+}
+
+// A step that names no next one is the last.
+static void run(struct updater *u, updater_step_fn step)
+{
+	u->next = NULL;
+	const int code = step(u);
+	if (code != 0 || u->next == NULL)
+		finish(u, code);
+}
+
+static void on_turn(uv_idle_t *turn)
+{
+	struct updater *u = (struct updater *)((char *)turn - offsetof(struct updater, turn));
+	uv_idle_stop(turn);
+	run(u, u->next);
+}
+
+static int in_next_turn(struct updater *u, updater_step_fn step)
+{
+	u->next = step;
+	uv_idle_start(&u->turn, on_turn);
+	return 0;
+}
+
+static void on_work(uv_work_t *work)
+{
+	struct updater *u = work->data;
+	u->job_code = u->job(u);
+}
+
+static void on_worked(uv_work_t *work, int status)
+{
+	struct updater *u = work->data;
+	if (u->job_code != 0)
+		finish(u, u->job_code);
+	else
+		run(u, u->next);
+}
+
+static int on_other_thread(struct updater *u, updater_step_fn job, updater_step_fn then)
+{
+	u->job = job;
+	u->next = then;
+	(void)uv_queue_work(u->turn.loop, &u->work, on_work, on_worked); // it refuses only a missing function
+	return 0;
+}
+
+// ---- the steps, from the last to the first ----
+
+static struct tables_update tables_update_of(const struct updater *u)
+{
+	return (struct tables_update){ .store = &u->store,
+		                           .change = &u->staged.change,
+		                           .leases = &u->update.leases,
+		                           .replaces_leases = u->update.replaces_leases,
+		                           .own_addr = u->parts.own_addr,
+		                           .handles = u->parts.handles };
+}
+
+static bool are_routes_due(const struct updater *u)
+{
+	return !u->is_stopping && vip_announcer_is_busy(u->parts.announcer);
+}
+
+static int await_announcement(struct updater *u)
+{
+	return are_routes_due(u) ? in_next_turn(u, await_announcement) : 0;
+}
+
+static int catch_up(struct updater *u)
+{
+	const struct tables_update update = tables_update_of(u);
+	tables_pair_catch_up(&u->tables, &update);
+	return 0;
+}
+
+// It waits for the workers, and a worker that hangs is the watchdog's finding.
+static int publish(struct updater *u)
+{
+	watchdog_page_begin_work(u->parts.watchdog);
+	(void)workers_publish(u->parts.workers, u->tables.spare);
+	watchdog_page_end_work(u->parts.watchdog);
+	tables_pair_swap(&u->tables);
+	if (u->parts.handles != NULL)
+		addr_handles_collect(u->parts.handles);
+	u->store.version = u->update.to_version;
+	if (!u->is_stopping)
+		u->parts.on_published(&u->staged.change, u->parts.user);
+	return on_other_thread(u, catch_up, await_announcement);
+}
+
+static void warn_of_ignored(uint32_t n_leases)
+{
+	if (n_leases > 0)
+		log_warn("leases-ignored", "n=%u text=\"of VIPs that have no SNAT DIPs here\"", n_leases);
+}
+
+static int build(struct updater *u)
+{
+	const struct tables_update update = tables_update_of(u);
+	uint32_t n_ignored = 0;
+	const int code = tables_pair_build(&u->tables, &update, &n_ignored);
+	warn_of_ignored(n_ignored);
+	return code;
+}
+
+static int await_withdrawal(struct updater *u)
+{
+	return are_routes_due(u) ? in_next_turn(u, await_withdrawal) : on_other_thread(u, build, publish);
+}
+
+static int assign_slots(struct updater *u)
+{
+	const struct tables_update update = tables_update_of(u);
+	const int code = tables_pair_assign_slots(&u->tables, &update);
+	if (code != 0)
+		return code;
+	if (!u->is_stopping) {
+		u->parts.on_slots(u->parts.user);
+		vip_announcer_on_freed_slots(u->parts.announcer);
+	}
+	return await_withdrawal(u);
+}
+
+static int apply_objects(struct updater *u)
+{
+	bool is_done;
+	const int code = staged_update_apply(&u->staged, &u->store, UPDATER_SLICE, &is_done);
+	return code != 0 ? code : in_next_turn(u, is_done ? assign_slots : apply_objects);
+}
+
+static int apply_leases(struct updater *u)
+{
+	warn_of_ignored(snat_maps_apply(&u->tables.snat, &u->update.leases));
+	u->store.version = u->update.to_version;
+	return u->tables.snat.is_incomplete ? ERR_NO_MEMORY : 0;
+}
+
+// What the maps have retired is freed on the long way, which waits for the workers.
+void updater_apply(struct updater *u, struct update *whole)
+{
+	u->update = *whole;
+	u->update.changes = (struct change_list){ 0 };
+	whole->leases = (struct lease_list){ 0 };
+	u->is_busy = true;
+	const bool is_short =
+		!updater_has_objects(u) && u->update.leases.n <= UPDATER_SLICE && !snat_maps_should_collect(&u->tables.snat);
+	run(u, is_short ? apply_leases : apply_objects);
+}
+
+// ---- from the saved file ----
+
+static int read_file(struct updater *u)
+{
+	struct snat_image leases;
+	if (!last_state_load(u->file, &u->loaded, &leases))
+		return ERR_NOT_FOUND;
+	u->update = (struct update){
+		.to_version = u->loaded.version, .lease_version = leases.version, .replaces_leases = true, .leases = leases.held
+	};
+	u->saved_ms = leases.clock_ms;
+	leases.held = (struct lease_list){ 0 };
+	snat_image_fini(&leases);
+	return 0;
+}
+
+static int adopt_loaded(struct updater *u)
+{
+	store_fini(&u->store);
+	u->store = u->loaded;
+	store_init(&u->loaded);
+	return assign_slots(u);
+}
+
+void updater_load(struct updater *u, const struct last_state *file)
+{
+	staged_update_begin(&u->staged, true);
+	u->file = file;
+	u->is_busy = true;
+	(void)on_other_thread(u, read_file, adopt_loaded);
+}

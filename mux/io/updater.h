@@ -1,0 +1,80 @@
+// Takes a mux's store and tables through one update after the other, without a long turn of the control thread.
+//
+//   control thread   parts --> store, in slices --> slots, withdraw --.       .--> publish, announce --.          .--> on_done
+//   another thread                 or the saved file --^              '-- build                        '-- catch up
+//
+// While it is busy the control thread may read the store, the slots and the live tables, but not the set of SNAT maps. The store may then
+// be ahead of the tables, or half updated; its version is that of the live tables. A few leases alone are applied at once.
+// Threads: the control thread.
+#pragma once
+
+#include <uv.h>
+
+#include "common/wire/message.h"
+#include "mux/core/tables/staged_update.h"
+#include "mux/dpdk/workers.h"
+#include "mux/io/last_state.h"
+#include "mux/io/vip_announcer.h"
+
+#define UPDATER_SLICE 1024 // objects or leases in a turn
+
+struct updater_parts { // borrowed
+	struct workers *workers;
+	be32 own_addr; // as struct mux_tables_sources has them
+	struct addr_handles *handles;
+	struct watchdog_page *watchdog; // NULL: nobody watches
+	struct vip_announcer *announcer;
+	void (*on_slots)(void *user); // they were assigned; no worker counts for the new VIPs yet
+	void (*on_published)(const struct tables_change *change, void *user);
+	void (*on_done)(int code, void *user); // after a failure, the next update must be a snapshot
+	void *user;
+};
+
+struct updater;
+typedef int (*updater_step_fn)(struct updater *u);
+
+struct updater {
+	struct updater_parts parts;
+	struct store store;
+	struct tables_pair tables; // `live` is what the workers use
+	struct snat_maps snat_totals; // a copy of tables.snat after the last update, of which only the numbers may be read
+	uint64_t lease_version;
+	bool is_busy;
+	bool is_stopping;
+	// Of the present update:
+	struct staged_update staged;
+	struct update update; // without its changes
+	const struct last_state *file; // that it comes from; NULL: from the leader
+	struct store loaded; // from that file
+	uint64_t saved_ms; // likewise
+	updater_step_fn job; // on the other thread
+	int job_code;
+	updater_step_fn next;
+	uv_work_t work;
+	uv_idle_t turn; // the owner closes it with uv_close when the updater is not busy, and may use its `data`
+};
+
+// `u` is all 0.
+void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts *parts);
+void updater_fini(struct updater *u); // takes the tables from the workers
+
+// Takes the changes of an update's next part, while it is not busy. ERR_NO_MEMORY.
+NODISCARD int updater_add_part(struct updater *u, struct update *part);
+
+// Forgets the parts of an update that broke off.
+void updater_drop_parts(struct updater *u);
+
+// Applies the parts, and the leases of `whole`, which it takes. on_done follows, perhaps before this returns.
+void updater_apply(struct updater *u, struct update *whole);
+
+// Is the present update more than a change of leases? It can be asked until on_done returns.
+static inline bool updater_has_objects(const struct updater *u)
+{
+	return u->staged.is_snapshot || u->staged.n_kept > 0 || u->update.replaces_leases;
+}
+
+// Applies what an earlier process saved; ERR_NOT_FOUND if nothing can be used.
+void updater_load(struct updater *u, const struct last_state *file);
+
+// An update that is under way goes on to its end, but uses neither announcer nor watchdog, and calls on_done only.
+void updater_stop(struct updater *u);

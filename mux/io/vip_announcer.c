@@ -1,0 +1,193 @@
+#include "mux/io/vip_announcer.h"
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+
+struct slot_route {
+	struct routed_vip vip;
+	bool is_announced;
+	bool is_marked;
+};
+
+struct vip_announcer {
+	struct vip_announcer_parts parts;
+	uv_idle_t slices;
+	uv_timer_t retry;
+	uint32_t n_open_handles;
+	bool renews; // until no slot is marked
+	bool sets_all; // when no slot is marked any more; slices write nothing until then
+	struct slot_list marked;
+	struct slot_route routes[VIP_SLOTS_MAX];
+};
+
+static enum vip_way way_of(const struct store *store, const struct ip_addr *vip)
+{
+	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, vip) != NULL)
+		return VIP_BLACKHOLED;
+	return store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) != NULL ? VIP_DIVERTED : VIP_ROUTED;
+}
+
+static struct slot_route wanted_route(const struct vip_announcer_parts *p, uint32_t slot)
+{
+	const struct vip_slot *owner = &p->tables->slots.slots[slot];
+	const bool may_have = owner->is_used && mux_state_has_routes(announcement_state(p->announcement));
+	const struct vip_config *vip = may_have ? store_lookup_vip(p->store, &owner->vip) : NULL;
+	if (vip == NULL || vip->vm.is_direct || mux_tables_lookup_vip(p->tables->live, &vip->vip) == NULL ||
+	    !gateway_watch_serves(p->gateways, p->store, vip))
+		return (struct slot_route){ 0 };
+	return (
+		struct slot_route){ .vip = { .vip = vip->vip, .way = way_of(p->store, &vip->vip), .bits = vip->vm.prefix_bits },
+		                    .is_announced = true };
+}
+
+static bool is_same(const struct routed_vip *a, const struct routed_vip *b)
+{
+	return ip_addr_equal(&a->vip, &b->vip) && a->way == b->way && a->bits == b->bits;
+}
+
+static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *err)
+{
+	struct routed_vip before[VIP_ANNOUNCER_SLICE];
+	struct routed_vip after[VIP_ANNOUNCER_SLICE];
+	struct routed_change change = { .before = before, .after = after, .protocol = protocol };
+	for (uint32_t i = 0; i < VIP_ANNOUNCER_SLICE && a->marked.n > 0; i++) {
+		const uint32_t slot = a->marked.items[--a->marked.n];
+		const struct slot_route old = a->routes[slot];
+		const struct slot_route wanted = a->routes[slot] = wanted_route(&a->parts, slot);
+		if (!a->renews && is_same(&old.vip, &wanted.vip))
+			continue;
+		if (old.is_announced)
+			before[change.n_before++] = old.vip;
+		if (wanted.is_announced)
+			after[change.n_after++] = wanted.vip;
+	}
+	return a->sets_all || change.n_before + change.n_after == 0 ? 0 : routes_change(a->parts.routes, &change, err);
+}
+
+static int set_all(struct vip_announcer *a, uint8_t protocol, struct error *err)
+{
+	const uint32_t n_slots = a->parts.tables->slots.n_high;
+	struct routed_vip *vips = memory_array(n_slots, sizeof *vips);
+	uint32_t n = 0;
+	if (vips == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t slot = 0; slot < n_slots; slot++)
+		if (a->routes[slot].is_announced)
+			vips[n++] = a->routes[slot].vip;
+	const int code = routes_set(a->parts.routes, vips, n, protocol, err);
+	memory_free(vips);
+	a->sets_all = false;
+	uv_timer_stop(&a->retry);
+	return code;
+}
+
+static void run(struct vip_announcer *a);
+
+static void on_slice(uv_idle_t *idle)
+{
+	run(idle->data);
+}
+
+static void on_retry(uv_timer_t *timer)
+{
+	run(timer->data);
+}
+
+// The kernel may keep a request waiting while another program holds its routing lock.
+static void run(struct vip_announcer *a)
+{
+	const enum mux_state state = announcement_state(a->parts.announcement);
+	const uint8_t protocol = state == MUX_DRAINING ? ROUTES_PROTOCOL_DRAINING : ROUTES_PROTOCOL_SERVING;
+	struct error err = { 0 };
+	uv_idle_stop(&a->slices);
+	if (state == MUX_WITHDRAWN)
+		return; // the tun is gone
+	watchdog_page_begin_work(a->parts.watchdog);
+	int code = write_slice(a, protocol, &err);
+	if (a->sets_all && a->marked.n == 0)
+		code = set_all(a, protocol, &err);
+	watchdog_page_end_work(a->parts.watchdog);
+	if (a->marked.n > 0)
+		uv_idle_start(&a->slices, on_slice);
+	else
+		a->renews = false;
+	if (code == 0)
+		return;
+	a->sets_all = true;
+	log_error("routes-failed", "text=\"%s\" retry_ms=%d", err.text, VIP_ANNOUNCER_RETRY_MS);
+	uv_timer_start(&a->retry, on_retry, VIP_ANNOUNCER_RETRY_MS, 0);
+}
+
+static void mark(struct vip_announcer *a, uint32_t slot)
+{
+	if (!a->routes[slot].is_marked)
+		a->marked.items[a->marked.n++] = (uint16_t)slot;
+	a->routes[slot].is_marked = true;
+}
+
+// With few VIPs it is cheap to ask the kernel, which spares BIRD the routes that are there already.
+void vip_announcer_renew_all(struct vip_announcer *a)
+{
+	for (uint32_t slot = a->parts.tables->slots.n_high; slot-- > 0;)
+		mark(a, slot);
+	a->renews = true;
+	a->sets_all = a->sets_all || a->marked.n <= VIP_ANNOUNCER_SLICE;
+	run(a);
+}
+
+void vip_announcer_on_freed_slots(struct vip_announcer *a)
+{
+	const struct slot_list *freed = &a->parts.tables->slots.freed;
+	for (uint32_t i = 0; i < freed->n; i++)
+		mark(a, freed->items[i]);
+	if (freed->n > 0)
+		run(a);
+}
+
+// A VIP without a route may have lacked a gateway to a DIP that it no longer has.
+void vip_announcer_on_change(struct vip_announcer *a, const struct tables_change *change)
+{
+	for (uint32_t i = 0; i < change->n_vips; i++) {
+		const uint32_t slot = vip_slots_lookup(&a->parts.tables->slots, &change->vips[i]);
+		if (slot != VIP_SLOT_NONE && (change->announces || !a->routes[slot].is_announced))
+			mark(a, slot);
+	}
+	if (a->marked.n > 0)
+		run(a);
+}
+
+bool vip_announcer_is_busy(const struct vip_announcer *a)
+{
+	return uv_is_active((const uv_handle_t *)&a->slices);
+}
+
+// ---- life ----
+
+int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *parts, struct vip_announcer **ret_announcer)
+{
+	struct vip_announcer *a = memory_array(1, sizeof *a);
+	if (a == NULL)
+		return ERR_NO_MEMORY;
+	a->parts = *parts;
+	uv_idle_init(loop, &a->slices);
+	uv_timer_init(loop, &a->retry);
+	a->slices.data = a->retry.data = a;
+	a->n_open_handles = 2;
+	*ret_announcer = a;
+	return 0;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	struct vip_announcer *a = handle->data;
+	if (--a->n_open_handles == 0)
+		memory_free(a);
+}
+
+void vip_announcer_destroy(struct vip_announcer *a)
+{
+	if (a == NULL)
+		return;
+	uv_close((uv_handle_t *)&a->slices, on_closed);
+	uv_close((uv_handle_t *)&a->retry, on_closed);
+}

@@ -1,0 +1,40 @@
+// Keeps the kernel's routes in step with the VIPs. It remembers what it has announced for each slot (mux/core/tables/vip_slots.h), and
+// looks only at slots that were marked, VIP_ANNOUNCER_SLICE of them in a turn of the loop.
+//
+// After a failure it no longer knows what the kernel has. It then sets all routes at once, each VIP_ANNOUNCER_RETRY_MS until that succeeds.
+// Memory: 1.7 MB. Threads: the control thread.
+#pragma once
+
+#include <uv.h>
+
+#include "common/bgp/routes.h"
+#include "mux/core/routes/announcement.h"
+#include "mux/core/tables/tables_pair.h"
+#include "mux/io/gateway_watch.h"
+#include "mux/io/watchdog_process.h"
+
+#define VIP_ANNOUNCER_SLICE 64
+#define VIP_ANNOUNCER_RETRY_MS 1000
+
+struct vip_announcer;
+
+struct vip_announcer_parts { // borrowed; they outlive the announcer
+	struct routes *routes;
+	const struct announcement *announcement;
+	const struct gateway_watch *gateways;
+	const struct store *store;
+	const struct tables_pair *tables; // a VIP is announced only while the live tables have it
+	struct watchdog_page *watchdog; // NULL: nobody watches
+};
+
+NODISCARD int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *parts,
+                                   struct vip_announcer **ret_announcer);
+void vip_announcer_destroy(struct vip_announcer *a); // NULL is fine
+
+// These do the first slice at once.
+void vip_announcer_renew_all(struct vip_announcer *a); // also writes routes that should be there already
+void vip_announcer_on_freed_slots(struct vip_announcer *a);
+void vip_announcer_on_change(struct vip_announcer *a, const struct tables_change *change);
+
+// Are slices left? The loop keeps turning until none is.
+bool vip_announcer_is_busy(const struct vip_announcer *a);
