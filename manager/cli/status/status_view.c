@@ -102,6 +102,8 @@ static void print_foreign_dips(const struct store *state, FILE *out)
 	json_decref(list);
 }
 
+#define HOSTS_FOR_PREFIXES 200 // from so many on, telling every agent of every host costs noticeably
+
 void status_view_print(const struct status_facts *facts, const struct findings *findings, bool has_colours, FILE *out)
 {
 	struct status_summary s;
@@ -120,6 +122,8 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 			fprintf(out, "bgp           %u of %u sessions up\n", s.n_sessions_up, s.n_sessions);
 		fputs("hosts         ", out);
 		print_tally(&s.hosts, " ", out);
+		if (s.hosts.n >= HOSTS_FOR_PREFIXES && facts->state->settings.n_host_prefixes == 0)
+			fputs("              every agent is told of every host; set hosts.prefixes to avoid that\n", out);
 		fprintf(out, "dips          %u attached", s.n_dips);
 		if (facts->state->stopped.n > 0)
 			fprintf(out, ", %u stopped", facts->state->stopped.n);

@@ -332,6 +332,24 @@ START_TEST(an_empty_cluster_is_well)
 }
 END_TEST
 
+START_TEST(a_large_cluster_without_prefixes_gets_a_hint_and_is_well)
+{
+	static struct node_status hosts[200];
+	struct store state;
+	store_init(&state);
+	play_managers(3, 3, 2);
+	for (uint32_t i = 0; i < 200; i++)
+		hosts[i] = host_in("host", "ready");
+	for (uint32_t row = 0; row < 3; row++) {
+		const struct node_list nodes = { .n = row == 0 ? 199 : 200, .items = hosts };
+		state.settings.n_host_prefixes = row == 2;
+		print_page(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes });
+		ck_assert(strstr(page, "all is well") != NULL && (strstr(page, "hosts.prefixes") != NULL) == (row == 1));
+	}
+	store_fini(&state);
+}
+END_TEST
+
 START_TEST(bgp_sessions_of_all_muxes_are_counted)
 {
 	struct store state;
@@ -475,6 +493,7 @@ START_TEST(doctor_does_not_call_well_what_only_a_leader_knows)
 END_TEST
 
 SUITE_MAIN("findings", a_clock_is_wrong_when_no_delay_explains_it,
+           a_large_cluster_without_prefixes_gets_a_hint_and_is_well,
            doctor_has_a_line_for_each_subject_and_the_repair_of_each_finding,
            doctor_does_not_call_well_what_only_a_leader_knows, managers_are_judged_by_what_each_says,
            certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
