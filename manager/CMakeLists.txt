@@ -12,6 +12,8 @@ ananta_pure_library(manager_core SOURCES
   core/index/object_index.c
   core/muxes/mux_watch.c
   core/muxes/overload_ladder.c
+  core/query/query_answer.c
+  core/query/query_keys.c
   core/snat/snat_changes.c
   core/snat/snat_dips.c
   core/snat/snat_log.c
@@ -57,6 +59,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/staging.c
   core/state/state_index.c
   core/state/vip_context.c
+  core/state/vip_doubts.c
   core/state/vip_versions.c
   core/trust/rights.c
   core/trust/share.c
@@ -92,6 +95,7 @@ ananta_library(manager_io SOURCES
   io/machine.c
   io/manager_poll.c
   io/nodes/gateways.c
+  io/nodes/host_reports.c
   io/nodes/mux_events.c
   io/nodes/node.c
   io/nodes/roster.c
@@ -116,12 +120,14 @@ ananta_library(manager_io SOURCES
   io/services/keys_service.c
   io/services/leases_query.c
   io/services/members_service.c
+  io/services/nodes_batch.c
   io/services/nodes_query.c
   io/services/overload_service.c
   io/services/path_service.c
   io/services/snat_answers.c
   io/services/snat_service.c
   io/services/snat_watch.c
+  io/services/state_query.c
   io/services/versions_query.c
   io/services/wait_service.c
   io/snat_stats.c

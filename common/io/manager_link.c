@@ -9,6 +9,7 @@
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/io/renewal.h"
+#include "common/io/status_report.h"
 #include "common/model/schema.h"
 #include "common/io/manager_list.h"
 
@@ -72,6 +73,8 @@ struct manager_link {
 	uint32_t schema; // of the state that updates are of
 	uint64_t told_term; // of it, with the present subscription; 0 once the leader has repeated it
 	uint64_t n_stale; // messages refused
+	bool was_asked_briefly; // on the present connection, so its leader keeps reports whatever the schema
+	struct status_report report;
 	bool has_update; // parts of an update are being collected
 	struct update update;
 	bool is_held;
@@ -82,6 +85,7 @@ struct manager_link {
 };
 
 static void try_next(struct manager_link *l);
+static void report_status(struct manager_link *l, bool may_have_changed);
 
 // ---- the link's state ----
 
@@ -396,6 +400,7 @@ static void end_update(struct manager_link *l, int code)
 		                   .fencing_token = l->fencing_token,
 		                   .ack = { .version = version, .lease_version = lease_version } };
 	(void)conn_send(l->conn, &ack);
+	report_status(l, false);
 	send_pending(l);
 }
 
@@ -513,16 +518,40 @@ void manager_link_describe(const struct manager_link *link, struct node_status *
 	(void)text_copy(status->program_version, sizeof status->program_version, self->program_version);
 }
 
+static void fill_status(struct manager_link *l, struct node_status *status, enum status_detail detail)
+{
+	status->detail = detail;
+	manager_link_describe(l, status);
+	if (l->config.handler.on_status_request != NULL)
+		l->config.handler.on_status_request(status, l->config.user);
+	add_counter(status, "stale_refused", l->n_stale);
+	add_certificate(status, l->config.credentials);
+	add_counter(status, LINK_CLOCK_COUNTER, clock_us(CLOCK_REALTIME));
+	node_status_trim(status, detail);
+}
+
+static void report_status(struct manager_link *l, bool may_have_changed)
+{
+	if (!l->is_up || l->config.subscribe.role != ROLE_AGENT || (l->schema < SCHEMA_SCALE && !l->was_asked_briefly))
+		return;
+	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
+	const uint64_t time_ms = clock_ms(CLOCK_REALTIME);
+	if (!may_have_changed && !status_report_is_due(&l->report, now_ms, time_ms))
+		return;
+	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.is_report = true };
+	fill_status(l, &m.status, DETAIL_BRIEF);
+	if (status_report_take(&l->report, &m.status, now_ms, time_ms) && conn_send(l->conn, &m) != 0)
+		l->report = (struct status_report){ 0 };
+	message_fini(&m);
+}
+
 static void send_status(struct manager_link *l, const struct message *request)
 {
 	struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
+	l->was_asked_briefly |= request->detail == DETAIL_BRIEF;
+	report_status(l, false);
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
-	manager_link_describe(l, &reply.status);
-	if (l->config.handler.on_status_request != NULL)
-		l->config.handler.on_status_request(&reply.status, l->config.user);
-	add_counter(&reply.status, "stale_refused", l->n_stale);
-	add_certificate(&reply.status, l->config.credentials);
-	add_counter(&reply.status, LINK_CLOCK_COUNTER, clock_us(CLOCK_REALTIME));
+	fill_status(l, &reply.status, request->detail);
 	(void)conn_send(l->conn, &reply);
 	message_fini(&reply);
 }
@@ -616,7 +645,8 @@ static void on_review(uv_timer_t *timer)
 	if (l->state != LINK_OPEN)
 		return;
 	conn_refresh(l->config.credentials);
-	(void)review_manager(l);
+	if (review_manager(l))
+		report_status(l, l->config.status_varies);
 }
 
 static void subscribe(struct manager_link *l)
@@ -649,6 +679,8 @@ static void on_open(struct conn *c, void *user)
 	if (l == NULL || l->conn != c || !review_manager(l))
 		return;
 	l->state = LINK_OPEN;
+	l->was_asked_briefly = false;
+	l->report = (struct status_report){ 0 };
 	l->n_denied = 0;
 	if (l->config.subscribes) {
 		conn_set_liveness(c, CONN_SUBSCRIBER_PING_MS, CONN_DEAD_MS); // the leader may have many at a time to begin with

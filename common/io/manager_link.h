@@ -47,6 +47,7 @@ struct manager_link_config {
 	uint32_t n_managers;
 	struct credentials *credentials; // a reference is taken
 	bool subscribes;
+	bool status_varies; // of an agent: its brief status is checked for changes twice a second (status_report.h)
 	struct subscribe subscribe; // role, node, program_version; have_version and cluster_id are kept by the link
 	struct manager_link_handler handler;
 	void *user;

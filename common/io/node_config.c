@@ -214,6 +214,7 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 		.managers = c->manager_list,
 		.n_managers = c->n_managers,
 		.subscribes = true,
+		.status_varies = true,
 		.subscribe = { .role = role, .node = node_config_info(c), .program_version = ANANTA_VERSION },
 		.handler = *handler,
 		.user = user,

@@ -310,6 +310,8 @@ struct tenant_share {
 	uint64_t connections; // to the leader
 	uint64_t requests; // counters of the leader
 	uint64_t delayed;
+	struct quota_usage usage; // 0 from a leader up to 0.2.0, as is the next
+	uint64_t document_bytes;
 };
 
 struct message {

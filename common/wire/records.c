@@ -841,8 +841,17 @@ ROWS(sightings_reply) = {
 RECORD_OF(sightings_reply, "a list of certificates");
 
 ROWS(tenant_share) = {
-	{ TEXT(tenant_share, tenant) },        { NUMBER(tenant_share, history_bytes) }, { NUMBER(tenant_share, events) },
-	{ NUMBER(tenant_share, connections) }, { NUMBER(tenant_share, requests) },      { NUMBER(tenant_share, delayed) },
+	{ TEXT(tenant_share, tenant) },
+	{ NUMBER(tenant_share, history_bytes) },
+	{ NUMBER(tenant_share, events) },
+	{ NUMBER(tenant_share, connections) },
+	{ NUMBER(tenant_share, requests) },
+	{ NUMBER(tenant_share, delayed) },
+	{ .type = FIELD_NUMBER, AS("vips", tenant_share, usage.n[QUOTA_VIPS]) },
+	{ .type = FIELD_NUMBER, AS("endpoints", tenant_share, usage.n[QUOTA_ENDPOINTS]) },
+	{ .type = FIELD_NUMBER, AS("ports", tenant_share, usage.n[QUOTA_PORTS]) },
+	{ .type = FIELD_NUMBER, AS("groups", tenant_share, usage.n[QUOTA_GROUPS]) },
+	{ NUMBER(tenant_share, document_bytes) },
 };
 RECORD_OF(tenant_share, "a tenant's share");
 ROWS(shares_request) = { { MESSAGE("skip", skip) } };

@@ -706,15 +706,17 @@ static void on_status_request(struct node_status *status, void *user)
 	(void)text_copy(status->name, sizeof status->name, c->config->node.name);
 	(void)text_copy(status->program_version, sizeof status->program_version, ANANTA_VERSION);
 	(void)text_copy(status->state, sizeof status->state, config != NULL ? "ready" : "no-config");
-	if (config != NULL) {
+	if (config != NULL && status->detail != DETAIL_BRIEF) {
 		fill_dips(c, config, status);
 		fill_snat(c, status);
 		walls_status_fill(c->dp, config, status);
 	}
-	fill_counters(c, status);
+	if (status->detail != DETAIL_BRIEF) {
+		fill_counters(c, status);
+		move_control_fill(c->moves, status);
+	}
 	node_troubles_fill(&c->troubles, status);
 	announcer_fill(&c->announcer, status);
-	move_control_fill(c->moves, status);
 }
 
 static void on_link_state(bool is_up, const struct error *err, void *user)

@@ -22,6 +22,7 @@
 #include "manager/io/services/overload_service.h"
 #include "manager/io/services/path_service.h"
 #include "manager/io/services/snat_service.h"
+#include "manager/io/services/state_query.h"
 #include "manager/io/services/versions_query.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/audit_service.h"
@@ -49,11 +50,6 @@ static void on_status_reply(struct node *node, struct message *m)
 static void on_command_request(struct peer *p, struct message *m)
 {
 	commands_on_request(p, m->request_id, &m->changes, &m->ops, &m->terms);
-}
-
-static void on_nodes_request(struct peer *p, struct message *m)
-{
-	nodes_query_begin(p, m->request_id, m->nodes_request.role, m->nodes_request.name, m->nodes_request.interface);
 }
 
 static void on_leases_request(struct peer *p, struct message *m)
@@ -203,8 +199,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
 		// The leader answers without a read barrier: muxes and agents say it, not the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_READERS, .is_query = true, .take = on_explain_request },
-		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true, .take = replies_send_state },
-		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true, .take = on_nodes_request },
+		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true, .take = state_query_answer },
+		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true, .take = nodes_query_begin },
 		[MESSAGE_LEASES_REQUEST] = { TO_TENANTS, .needs_leader = true, .is_query = true, .take = on_leases_request },
 		[MESSAGE_EVENTS_REQUEST] = { TO_TENANTS, .needs_leader = true, .is_query = true, .take = on_events_request },
 		[MESSAGE_VERSIONS_REQUEST] = { TO_TENANTS, .needs_leader = true, .is_query = true,

@@ -5,6 +5,7 @@
 #include "manager/io/certificate_watch.h"
 #include "manager/io/commands.h"
 #include "manager/io/history_watch.h"
+#include "manager/io/nodes/host_reports.h"
 #include "manager/io/nodes/mux_events.h"
 #include "manager/io/nodes/seekers.h"
 #include "manager/io/nodes/subscriptions.h"
@@ -24,6 +25,7 @@
 #include "manager/io/services/overload_service.h"
 #include "manager/io/services/path_service.h"
 #include "manager/io/services/snat_service.h"
+#include "manager/io/services/state_query.h"
 #include "manager/io/services/snat_watch.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
@@ -40,6 +42,8 @@ const struct service *const services[] = {
 	&read_barriers_hooks,
 	&certificate_watch_hooks,
 	&nodes_query_hooks,
+	&host_reports_hooks,
+	&state_query_hooks,
 	&explain_service_hooks,
 	&capture_service_hooks,
 	&seekers_hooks,

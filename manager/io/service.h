@@ -64,6 +64,7 @@ struct server {
 	struct read_barriers *read_barriers;
 	struct certificate_watch *certificates;
 	struct nodes_queries *queries;
+	struct state_queries *state_queries;
 	struct explain_service *explains;
 	struct capture_service *capture;
 	struct waiting_peers *seekers;

@@ -53,6 +53,11 @@
 	X(events_dropped, COUNTER, "Events that came faster than they could be kept.") \
 	X(config_version, GAUGE, "Version of the state at which a VIP or the settings last changed.") \
 	X(versions_bytes, GAUGE, "Memory taken by earlier versions of VIPs.") \
+	X(query_pages, COUNTER, "Pages of queries that were made.") \
+	X(query_objects, COUNTER, "Objects that were sent in pages of queries.") \
+	X(queries_whole, COUNTER, "Requests for all objects at once, such as those of anantactl 0.2.0.") \
+	X(nodes_asked, COUNTER, "Requests for the status of a mux or host that were sent for clients.") \
+	X(status_reports, COUNTER, "Brief statuses that hosts sent unasked.") \
 	X(transactions_staged, GAUGE, "Transactions of which parts have arrived and the commit has not.") \
 	X(waits, GAUGE, "Clients that wait for muxes and agents to acknowledge a version.") \
 	X(nodes_cut_off, COUNTER, "Connections closed because a mux or agent sent too much.") \

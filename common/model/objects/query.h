@@ -15,11 +15,11 @@ enum query_selector {
 	QUERY_HOST, // the DIPs that involve the host `name` (dip_info_involves)
 	QUERY_VM, // the attached DIPs of VMs called `name`
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
-	QUERY_OUTSIDE, // the host whose outside address is addrs[0]
-	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound); the hosts that are gone, each with a DIP that is routed by it
+	QUERY_OUTSIDE, // the host that has addrs[0] as its outside address, or as its own
+	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound)
 };
 
-// An object's marks always come with it.
+// An object's marks always come with it. An OBJECT_HOST_GONE comes with its host, and with one DIP that has lost its route by it.
 enum {
 	WITH_HISTORY = 1, // of a VIP
 	WITH_DIPS = 2,
@@ -36,7 +36,7 @@ struct query_cursor {
 
 struct query {
 	uint32_t
-		kind; // enum object_kind. The cluster, its settings and its keys come with each first page, and alone for OBJECT_CLUSTER
+		kind; // enum object_kind. The cluster, its settings and its keys come with each page, and alone for OBJECT_CLUSTER
 	uint32_t by; // enum query_selector
 	uint32_t with;
 	uint32_t limit; // so many objects of the kind are enough; 0: all

@@ -361,6 +361,14 @@ static const void *lookup(const struct store *s, const struct object_key *key)
 	return object == NULL && key->kind == OBJECT_DIP ? array_lookup(&s->stopped, key) : object;
 }
 
+const void *store_lookup(const struct store *s, const struct object_key *key)
+{
+	const struct single *single = single_of(key->kind);
+	if (single == NULL)
+		return lookup(s, key);
+	return *((const bool *)s + single->has) ? (const char *)s + single->value : NULL;
+}
+
 const struct vip_config *store_lookup_vip(const struct store *s, const struct ip_addr *vip)
 {
 	struct object_key key = object_key_of_addr(OBJECT_VIP, vip);

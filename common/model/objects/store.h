@@ -80,6 +80,9 @@ NODISCARD int store_apply(struct store *s, struct change *c);
 // good for a snapshot only.
 NODISCARD int store_apply_update(struct store *s, struct change_list *changes, bool is_snapshot, uint64_t version);
 
+// The object of any key; of a mark, its struct store_mark. NULL: there is none.
+const void *store_lookup(const struct store *s, const struct object_key *key);
+
 const struct vip_config *store_lookup_vip(const struct store *s, const struct ip_addr *vip);
 // The same, or the VIP whose prefix contains the address.
 const struct vip_config *store_match_vip(const struct store *s, const struct ip_addr *addr);

@@ -214,8 +214,8 @@ static enum status follow_keys(struct cli *cli)
 	bool waits = options_has(cli->options, OPTION_WAIT);
 	struct polling polling = polling_begin(KEYS_PAUSE_MS, KEYS_PAUSE_MS, cli->options->wait_ms);
 	for (;;) {
-		const struct store *state;
-		enum status status = cli_get_state(cli, &state);
+		const struct store *state = &cli->state;
+		enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 		if (status != STATUS_DONE)
 			return status;
 		if (!waits || state->keys.n_hasty == 0 || !polling_pause(&polling)) {

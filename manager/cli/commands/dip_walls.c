@@ -79,10 +79,10 @@ enum status dip_walls_read(struct cli *cli, const struct ip_addr *dip, const str
 static enum status get_dip(struct cli *cli, const char *operand, const struct dip_info **ret_dip)
 {
 	struct ip_addr addr;
-	const struct store *state;
+	const struct store *state = &cli->state;
 	enum status status = cli_parse_addr("DIP", operand, &addr);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status = cli_query(cli, query_addr(OBJECT_DIP, QUERY_KEY, &addr, WITH_GROUPS));
 	if (status != STATUS_DONE)
 		return status;
 	*ret_dip = store_lookup_address(state, &addr);
@@ -109,6 +109,23 @@ static json_t *warn_of_other_dips(const struct store *state, const struct dip_in
 	return warnings;
 }
 
+// The groups that --groups names, and the other DIPs of the VM. Faults of the options are reported later.
+static enum status get_context(struct cli *cli, const struct dip_info *dip)
+{
+	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	const char *groups = options_get(cli->options, OPTION_GROUPS);
+	struct dip_policy p = { 0 };
+	enum status status = cli_query_more(cli, query_name(OBJECT_DIP, QUERY_HOST, dip->host, WITH_POLICY));
+	if (status != STATUS_DONE || groups == NULL)
+		return status;
+	(void)text_copy(p.tenant, sizeof p.tenant, tenant != NULL ? tenant : store_owner(&cli->state, &dip->dip));
+	(void)read_groups(groups, NULL, &p, NULL);
+	status = cli_query_more(
+		cli, (struct query){ .kind = OBJECT_GROUP, .by = QUERY_KEY, .n_addrs = p.n_groups, .addrs = p.groups });
+	memory_free(p.groups);
+	return status;
+}
+
 enum status set_dip(struct cli *cli, const char *operand)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -121,6 +138,8 @@ enum status set_dip(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	}
 	enum status status = get_dip(cli, operand, &dip);
+	if (status == STATUS_DONE)
+		status = get_context(cli, dip);
 	if (status != STATUS_DONE)
 		return status;
 	status = dip_walls_read(cli, &dip->dip, &cli->state, &change);

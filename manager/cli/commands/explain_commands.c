@@ -87,6 +87,15 @@ static enum status complete_ports(struct explain_trace *t, const char *const *te
 	return STATUS_DONE;
 }
 
+// The trace fetches the other objects as it meets them.
+static enum status get_ends(struct cli *cli, struct explain_trace *t)
+{
+	t->state = &cli->state;
+	const enum status status = cli_query_both(cli, query_addr(OBJECT_VIP, QUERY_KEY, &t->query.dst, WITH_HISTORY),
+	                                          query_addr(OBJECT_DIP, QUERY_KEY, &t->query.src, 0));
+	return status != STATUS_DONE ? status : cli_query_more(cli, query_addr(OBJECT_VIP, QUERY_DIP, &t->query.dst, 0));
+}
+
 // From a VM, or to a VIP.
 static enum status complete(struct explain_trace *t, const char *const *texts)
 {
@@ -125,7 +134,7 @@ static enum status explain(struct cli *cli, const char *operand)
 	if (status == STATUS_DONE)
 		status = parse_protocol(cli, &t->query.protocol);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &t->state);
+		status = get_ends(cli, t);
 	if (status == STATUS_DONE)
 		status = complete(t, texts);
 	if (status == STATUS_DONE)

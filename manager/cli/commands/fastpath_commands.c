@@ -42,8 +42,9 @@ static enum status turn(struct cli *cli, const struct ip_addr *vip, bool is_on, 
 {
 	struct error err = { .code = ERR_CONFLICT };
 	for (uint32_t i = 0; err.code == ERR_CONFLICT && i < TRIES; i++) {
-		const struct store *state;
-		enum status status = cli_get_state(cli, &state);
+		const struct store *state = &cli->state;
+		enum status status =
+			cli_query(cli, vip != NULL ? query_addr(OBJECT_VIP, QUERY_KEY, vip, 0) : query_all(OBJECT_CLUSTER, 0));
 		if (status != STATUS_DONE)
 			return status;
 		err = (struct error){ 0 };
@@ -88,11 +89,11 @@ static enum status turn_off(struct cli *cli, const char *operand)
 
 static enum status show_fastpath(struct cli *cli, const char *operand)
 {
-	const struct store *state;
-	const struct node_list *nodes;
-	enum status status = cli_get_state(cli, &state);
+	const struct store *state = &cli->state;
+	const struct node_list *nodes = &cli->nodes;
+	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
 	if (status == STATUS_DONE)
-		status = cli_get_nodes(cli, ROLE_NONE, "", &nodes);
+		status = cli_list_nodes(cli, ROLE_NONE, DETAIL_NONZERO);
 	if (status == STATUS_DONE && cli->options->is_json)
 		cli_print_json(fastpath_show_json(state, nodes));
 	else if (status == STATUS_DONE)

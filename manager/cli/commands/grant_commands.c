@@ -146,6 +146,12 @@ static json_t *warn_of_open_ownership(const struct store *state, const struct id
 	                        "\"enforced\"");
 }
 
+static enum status get_grant(struct cli *cli, const struct identity *who)
+{
+	const struct ip_addr id = identity_id(who);
+	return cli_query(cli, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0));
+}
+
 static enum status set_grant(struct cli *cli, const char *operand)
 {
 	struct identity who;
@@ -153,7 +159,7 @@ static enum status set_grant(struct cli *cli, const char *operand)
 	struct error err = { 0 };
 	if (identity_parse(operand, &who, &err) != 0)
 		return complain("", &err);
-	enum status status = cli_get_trust(cli);
+	enum status status = get_grant(cli, &who);
 	if (status == STATUS_DONE)
 		status = read_grant(cli, &who, &change);
 	if (status == STATUS_DONE)
@@ -181,7 +187,7 @@ static int compare_grants(const void *a, const void *b)
 
 static enum status list_grants(struct cli *cli, const char *operand)
 {
-	const enum status status = cli_get_trust(cli);
+	const enum status status = cli_query(cli, query_all(OBJECT_GRANT, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const uint32_t n = cli->state.grants.n;
@@ -289,7 +295,9 @@ static enum status set_node(struct cli *cli, enum object_kind kind, const char *
 		cli_complain("host set: needs --prefixes, --tenants, --max-dips, --address or --outside");
 		return STATUS_USAGE;
 	}
-	enum status status = cli_get_trust(cli);
+	enum status status = get_grant(cli, &who);
+	if (status == STATUS_DONE && has_node)
+		status = cli_query_more(cli, query_name(kind, QUERY_KEY, name, 0));
 	if (status == STATUS_DONE && has_node)
 		status = read_node(cli, &key, &changes[n++]);
 	if (status == STATUS_DONE && has_grant)
@@ -325,7 +333,7 @@ static enum status set_tenant(struct cli *cli, const char *name)
 		                 : "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
 	}
-	const enum status status = cli_get_trust(cli);
+	const enum status status = cli_query(cli, query_name(OBJECT_QUOTA, QUERY_KEY, name, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const struct quota *old = store_lookup_quota(&cli->state, name);
@@ -374,10 +382,10 @@ static json_t *row_of(json_t *rows, const struct store *state, const char *tenan
 	return row;
 }
 
-static void add_usage(json_t *row, const struct quota_usage *usage, uint32_t n_bytes)
+static void add_usage(json_t *row, const struct quota_usage *usage, uint64_t n_bytes)
 {
 	json_t *bytes = json_object_get(row, "bytes");
-	json_integer_set(bytes, json_integer_value(bytes) + n_bytes);
+	json_integer_set(bytes, json_integer_value(bytes) + (json_int_t)n_bytes);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++) {
 		json_t *n = json_object_get(row, quota_kind_name(k));
 		json_integer_set(n, json_integer_value(n) + (json_int_t)usage->n[k]);
@@ -395,6 +403,8 @@ static int add_shares(struct cli *cli, json_t *rows, struct error *err)
 			return code;
 		for (uint32_t i = 0; i < reply.shares.n; i++) {
 			const struct tenant_share *s = &reply.shares.items[i];
+			if (s->document_bytes > 0 && !client_has_everything(cli->client))
+				add_usage(row_of(rows, &cli->state, s->tenant), &s->usage, s->document_bytes);
 			if (s->delayed > 0 || json_object_get(rows, s->tenant) != NULL)
 				put_share(row_of(rows, &cli->state, s->tenant), s);
 		}
@@ -413,7 +423,11 @@ static int compare_names(const void *a, const void *b)
 static enum status list_tenants(struct cli *cli, const char *operand)
 {
 	const struct store *state = &cli->state;
-	const enum status status = cli_get_trust(cli);
+	enum status status = cli_query(cli, query_all(OBJECT_QUOTA, 0));
+	if (status == STATUS_DONE && state->schema < SCHEMA_OWNERS) // later the sums come with the shares
+		status = cli_query_more(cli, query_all(OBJECT_VIP, 0));
+	if (status == STATUS_DONE && state->schema < SCHEMA_OWNERS)
+		status = cli_query_more(cli, query_all(OBJECT_GROUP, 0));
 	if (status != STATUS_DONE)
 		return status;
 	json_t *by_name = json_object();

@@ -165,13 +165,13 @@ static bool may_ask(const struct cli *cli)
 // A VM that is attached once more keeps the MAC that its host has seen. The agent does this, too.
 static enum status complete_mac(struct cli *cli, struct dip_info *dip)
 {
-	const struct store *state;
+	const struct store *state = &cli->state;
 	if (dip_info_has_mac(dip) || options_has(cli->options, OPTION_AGENT_SOCKET))
 		return STATUS_DONE;
 	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE || !may_ask(cli))
 		return status;
-	status = cli_get_state(cli, &state);
+	status = cli_query(cli, query_name(OBJECT_DIP, QUERY_HOST, dip->host, 0));
 	if (status == STATUS_DONE)
 		store_complete_mac(state, dip);
 	return status;
@@ -248,11 +248,11 @@ enum status start_vm(struct cli *cli, const char *vm)
 static enum status check_vm_of_dip(struct cli *cli, const struct dip_info *asked)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct store *state;
+	const struct store *state = &cli->state;
 	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE || !may_ask(cli))
 		return status;
-	status = cli_get_state(cli, &state);
+	status = cli_query(cli, query_addr(OBJECT_DIP, QUERY_KEY, &asked->dip, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const struct dip_info *dip = store_lookup_address(state, &asked->dip);
@@ -288,9 +288,10 @@ enum status stop_vm(struct cli *cli, const char *vm)
 static enum status check_host_of_dip(struct cli *cli, const char *host, struct change *delete)
 {
 	const struct ip_addr *dip = &delete->key.addr;
-	const struct store *state;
+	const struct store *state = &cli->state;
 	char text[IP_ADDR_TEXT_BYTES];
-	enum status status = cli_get_state(cli, &state);
+	enum status status =
+		cli_query_both(cli, query_addr(OBJECT_DIP, QUERY_KEY, dip, 0), query_addr(OBJECT_VIP, QUERY_DIP, dip, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const struct dip_info *info = store_lookup_address(state, dip);

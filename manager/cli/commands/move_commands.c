@@ -115,6 +115,10 @@ static enum status find_vm(struct cli *cli, const struct store *state, const cha
 	*ret_dip = NULL;
 	if (has_dip && cli_parse_addr("--dip", options_get(cli->options, OPTION_DIP), &addr) != STATUS_DONE)
 		return STATUS_USAGE;
+	const enum status status = cli_query_more(cli, has_dip ? query_addr(OBJECT_DIP, QUERY_KEY, &addr, 0)
+	                                                       : query_name(OBJECT_DIP, QUERY_VM, vm, 0));
+	if (status != STATUS_DONE)
+		return status;
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
 		if (strcmp(dip->vm, vm) != 0 || (has_dip && !ip_addr_equal(&dip->dip, &addr)))
@@ -158,16 +162,18 @@ static int list_steps(const struct store *state, const struct dip_info *from, co
 static enum status move_vm(struct cli *cli, const char *vm)
 {
 	const char *host = cli->options->operands[3];
-	const struct store *state = NULL;
+	const struct store *state = &cli->state;
 	const struct dip_info *from = NULL;
 	struct dip_info to = { 0 };
 	enum status status = move_read_interface("vm move", cli->options, &to);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status = cli_query(cli, query_name(OBJECT_HOST, QUERY_KEY, host, 0));
 	if (status == STATUS_DONE)
 		status = check_host(state, host);
 	if (status == STATUS_DONE)
 		status = find_vm(cli, state, vm, &from);
+	if (status == STATUS_DONE)
+		status = cli_query_more(cli, query_name(OBJECT_DIP, QUERY_HOST, from->host, 0));
 	if (status != STATUS_DONE)
 		return status;
 	struct change_list changes = { 0 };
@@ -246,7 +252,7 @@ static json_t *wait_for_vms(struct cli *cli, const char *host, json_t *left)
 	while (json_array_size(json_object_get(left, "vms")) > 0 && polling_pause(&polling)) {
 		struct store state;
 		struct error err = { 0 };
-		if (client_get_state(cli->client, &state, &err) != 0)
+		if (client_query(cli->client, query_name(OBJECT_DIP, QUERY_HOST, host, 0), &state, &err) != 0)
 			continue;
 		json_t *next = make_left(&state, host);
 		store_fini(&state);
@@ -260,8 +266,9 @@ static json_t *wait_for_vms(struct cli *cli, const char *host, json_t *left)
 
 enum status evacuate_host(struct cli *cli, const char *host)
 {
-	const struct store *state = NULL;
-	enum status status = cli_get_state(cli, &state);
+	const struct store *state = &cli->state;
+	enum status status =
+		cli_query_both(cli, query_name(OBJECT_HOST, QUERY_KEY, host, 0), query_name(OBJECT_DIP, QUERY_HOST, host, 0));
 	if (status == STATUS_DONE)
 		status = check_host(state, host);
 	for (uint32_t i = 0; status == STATUS_DONE && i < state->dips.n; i++)

@@ -5,6 +5,7 @@
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
+#include "common/io/status_report.h"
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/host_reach.h"
 #include "manager/cli/views/mux_drain.h"
@@ -41,12 +42,15 @@ static const struct node_info *find_info(const struct store *state, const struct
 	return node->role == ROLE_MUX ? store_lookup_mux(state, node->name) : store_lookup_host(state, node->name);
 }
 
-static uint32_t count_vms(const struct store *state, const char *host)
+// A leader up to 0.2.0 sends all DIPs instead of counting them.
+static void complete_census(const struct store *state, struct node_list *nodes)
 {
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < state->dips.n; i++)
-		n += strcmp(store_dip(state, i)->host, host) == 0;
-	return n;
+	for (uint32_t i = 0; i < state->dips.n; i++) {
+		const struct dip_info *dip = store_dip(state, i);
+		struct node_status *host = node_list_lookup(nodes, ROLE_AGENT, dip->host);
+		if (host != NULL && !host->census.is_known)
+			host_census_add(&host->census, store_lookup_host(state, dip->host), dip);
+	}
 }
 
 uint64_t node_find_lag(const struct store *state, const struct node_status *node)
@@ -93,10 +97,10 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 
 static void put_host_facts(json_t *document, const struct store *state, const struct node_status *node)
 {
-	json_object_set_new(document, "vms", json_integer(count_vms(state, node->name)));
+	json_object_set_new(document, "vms", json_integer(node->census.n_attached));
 	host_reach_put(document, state, node);
 	if (find_info(state, node) != NULL)
-		json_object_set_new(document, "outside", outside_make(state, find_info(state, node)));
+		json_object_set_new(document, "outside", outside_make(&node->census, find_info(state, node)));
 }
 
 static json_t *make_node_json(const struct store *state, const struct node_status *node)
@@ -153,7 +157,7 @@ static void add_node(struct table *t, const struct store *state, const struct no
 	if (node->role == ROLE_MUX) {
 		add_counter(t, node, node_find_lag(state, node));
 	} else {
-		table_add_u64(t, count_vms(state, node->name));
+		table_add_u64(t, node->census.n_attached);
 		add_counter(t, node, find_counter(node, "flows"));
 	}
 	add_counter(t, node, find_counter(node, "rx_packets"));
@@ -171,10 +175,10 @@ static void print_nodes(const struct cli *cli, enum node_role role, const struct
                         const struct node_list *nodes)
 {
 	if (cli->options->is_json) {
-		json_t *list = json_array();
 		for (uint32_t i = 0; i < nodes->n; i++)
-			json_array_append_new(list, make_node_json(state, &nodes->items[i]));
-		cli_print_json(list);
+			cli_print_item(make_node_json(state, &nodes->items[i]), i, 0);
+		cli_end_items(nodes->n, 0);
+		putchar('\n');
 		return;
 	}
 	struct table *t = table_create(role == ROLE_MUX ? "NAME ADDRESS STATE <VERSION <LAG <PACKETS <DROPS BGP"
@@ -199,7 +203,7 @@ static void print_node_text(const struct store *state, const struct node_status 
 	if (node->role == ROLE_AGENT && host_reach_format(state, node, reach)[0] != '\0')
 		printf("reach    %s\n", reach);
 	if (info != NULL)
-		outside_print(state, info);
+		outside_print(&node->census, info);
 	if (node_is_unreachable(node))
 		return;
 	printf("version  %llu\n", (unsigned long long)node->version);
@@ -224,18 +228,26 @@ static void print_node_text(const struct store *state, const struct node_status 
 	table_destroy(t);
 }
 
-static enum status get_nodes(struct cli *cli, enum node_role role, const char *name, const struct store **ret_state,
-                             const struct node_list **ret_nodes)
+// Into cli->state and cli->nodes. `name`: "" for all.
+static enum status get_nodes(struct cli *cli, enum node_role role, const char *name)
 {
-	enum status status = cli_get_state(cli, ret_state);
-	return status != STATUS_DONE ? status : cli_get_nodes(cli, role, name, ret_nodes);
+	const enum query_selector by = name[0] != '\0' ? QUERY_KEY : QUERY_ALL;
+	const struct node_list *nodes;
+	enum status status = cli_query(cli, query_name(role == ROLE_MUX ? OBJECT_MUX : OBJECT_HOST, by, name, 0));
+	if (status == STATUS_DONE && role == ROLE_AGENT && cli->state.hosts.n == 0) // a tenant sees only the marks
+		status = cli_query_more(cli, query_name(OBJECT_HOST_GONE, by, name, 0));
+	if (status == STATUS_DONE)
+		status = by == QUERY_ALL && !cli->options->is_json ? cli_list_nodes(cli, role, DETAIL_NONZERO)
+		                                                   : cli_get_nodes(cli, role, name, &nodes);
+	complete_census(&cli->state, &cli->nodes);
+	return status;
 }
 
 static enum status list_nodes(struct cli *cli, enum node_role role)
 {
-	const struct store *state;
-	const struct node_list *nodes;
-	enum status status = get_nodes(cli, role, "", &state, &nodes);
+	const struct store *state = &cli->state;
+	const struct node_list *nodes = &cli->nodes;
+	enum status status = get_nodes(cli, role, "");
 	if (status == STATUS_DONE)
 		print_nodes(cli, role, state, nodes);
 	return status;
@@ -243,14 +255,14 @@ static enum status list_nodes(struct cli *cli, enum node_role role)
 
 static enum status show_node(struct cli *cli, enum node_role role, const char *name)
 {
-	const struct store *state;
-	const struct node_list *nodes;
+	const struct store *state = &cli->state;
+	const struct node_list *nodes = &cli->nodes;
 	const char *what = role == ROLE_MUX ? "mux" : "host";
 	if (!text_is_name(name)) {
 		cli_complain("%s: a name is 1 to 63 of A-Z a-z 0-9 . _ -", what);
 		return STATUS_USAGE;
 	}
-	enum status status = get_nodes(cli, role, name, &state, &nodes);
+	enum status status = get_nodes(cli, role, name);
 	if (status != STATUS_DONE)
 		return status;
 	if (nodes->n == 0) {

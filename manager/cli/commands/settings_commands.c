@@ -48,8 +48,8 @@ static void print_settings(const struct store *state)
 
 static enum status show_settings(struct cli *cli, const char *operand)
 {
-	const struct store *state;
-	enum status status = cli_get_state(cli, &state);
+	const struct store *state = &cli->state;
+	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status != STATUS_DONE)
 		return status;
 	if (cli->options->is_json)

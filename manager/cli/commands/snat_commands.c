@@ -8,6 +8,7 @@
 #include "common/io/utc.h"
 #include "manager/cli/views/snat_show.h"
 #include "manager/cli/views/vm_address.h"
+#include "manager/core/state/addr_list.h"
 
 #define PORTS_TEXT_BYTES 16
 #define REVOKED_SHOWN 20 // -o json prints all
@@ -76,11 +77,36 @@ static bool is_wanted(const struct lease_filter *f, const struct lease *lease)
 	return lease->granted_ms <= f->at_ms && (lease->ended_ms == 0 || f->at_ms < lease->ended_ms);
 }
 
+// The DIPs that have these leases, or blocks of the outside address of `host`, which may be NULL.
+static enum status get_holders(struct cli *cli, const struct lease_filter *f, const struct node_info *host,
+                               const struct lease_list *leases)
+{
+	if (!ip_addr_is_unspecified(&f->dip))
+		return cli_query_more(cli, query_addr(OBJECT_DIP, QUERY_KEY, &f->dip, WITH_HOST));
+	if (ip_addr_is_unspecified(&f->vip))
+		return cli_query_more(cli, query_all(OBJECT_DIP, WITH_HOST));
+	struct addr_list dips = { 0 };
+	enum status status =
+		host != NULL ? cli_query_more(cli, query_name(OBJECT_DIP, QUERY_HOST, host->name, 0)) : STATUS_DONE;
+	for (uint32_t i = 0; status == STATUS_DONE && i < leases->n; i++)
+		if (addr_list_append(&dips, &leases->items[i].dip) != 0)
+			status = cli_report(&(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
+	addr_list_make_set(&dips);
+	if (status == STATUS_DONE)
+		status = cli_query_more(
+			cli, (struct query){ .kind = OBJECT_DIP, .by = QUERY_KEY, .n_addrs = dips.n, .addrs = dips.items });
+	addr_list_fini(&dips);
+	return status;
+}
+
 // The state, and the leases that a filter lets pass.
 static enum status get_leases(struct cli *cli, const struct lease_filter *f, const struct store **ret_state,
                               struct leases_reply **ret_leases)
 {
-	enum status status = cli_get_state(cli, ret_state);
+	*ret_state = &cli->state;
+	enum status status =
+		cli_query(cli, ip_addr_is_unspecified(&f->vip) ? query_all(OBJECT_CLUSTER, 0)
+	                                                   : query_addr(OBJECT_HOST, QUERY_OUTSIDE, &f->vip, 0));
 	const struct node_info *host = status == STATUS_DONE ? store_find_outside(*ret_state, &f->vip) : NULL;
 	if (host != NULL && (f->at_ms != 0 || f->is_revoke)) {
 		cli_complain(
@@ -91,6 +117,8 @@ static enum status get_leases(struct cli *cli, const struct lease_filter *f, con
 	}
 	if (status == STATUS_DONE)
 		status = cli_get_leases(cli, &f->vip, f->port, f->at_ms, ret_leases);
+	if (status == STATUS_DONE)
+		status = get_holders(cli, f, host, &(*ret_leases)->leases);
 	if (status != STATUS_DONE)
 		return status;
 	struct lease_list *list = &(*ret_leases)->leases;

@@ -50,13 +50,14 @@ static json_t *warn_of_unknown_node(const struct store *state, const struct iden
 static enum status revoke(struct cli *cli, const char *operand)
 {
 	struct change changes[2] = { [1].key.kind = OBJECT_KEYS };
-	const struct store *state;
+	const struct store *state = &cli->state;
+	const struct identity *who = &changes[0].standing.who;
 	enum status status = read_standing(operand, STANDING_REVOKED, &changes[0]);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status =
+			cli_query(cli, query_name(who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, QUERY_KEY, who->name, 0));
 	if (status != STATUS_DONE)
 		return status;
-	const struct identity *who = &changes[0].standing.who;
 	const bool knows_keys =
 		who->role != IDENTITY_VIEWER && who->role != IDENTITY_PLACER && who->role != IDENTITY_TENANT;
 	return submit(cli, changes, knows_keys ? 2 : 1, operand, "revoked", warn_of_unknown_node(state, who));
@@ -97,7 +98,7 @@ static enum status admit(struct cli *cli, const char *operand)
 	struct error err = { 0 };
 	enum status status = read_standing(operand, STANDING_ADMITTED, &change);
 	if (status == STATUS_DONE)
-		status = cli_get_trust(cli);
+		status = cli_query(cli, query_addr(OBJECT_STANDING, QUERY_KEY, &change.standing.id, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const struct standing *old = store_lookup_standing(&cli->state, &change.standing.who);
@@ -176,7 +177,7 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 	struct sighting *items = NULL;
 	uint32_t n = 0;
 	struct error err = { 0 };
-	enum status status = cli_get_trust(cli);
+	enum status status = cli_query(cli, query_all(OBJECT_STANDING, 0));
 	if (status == STATUS_DONE && get_sightings(cli, &items, &n, &err) != 0)
 		status = cli_report(&err);
 	if (status == STATUS_DONE) {

@@ -156,9 +156,10 @@ static void print_table(const struct load_list *sums)
 
 static enum status show_once(struct cli *cli, const char *mux, bool is_live)
 {
-	const struct node_list *nodes;
+	const struct node_list *nodes = &cli->nodes;
 	struct load_list sums;
-	enum status status = cli_get_nodes(cli, ROLE_MUX, mux, &nodes);
+	enum status status =
+		mux[0] != '\0' ? cli_get_nodes(cli, ROLE_MUX, mux, &nodes) : cli_list_nodes(cli, ROLE_MUX, DETAIL_BRIEF);
 	if (status != STATUS_DONE)
 		return status;
 	if (nodes->n == 0 && mux[0] != '\0') {

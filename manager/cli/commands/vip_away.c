@@ -97,10 +97,10 @@ enum status restore_vip(struct cli *cli, const char *operand)
 {
 	uint64_t version;
 	struct ip_addr vip;
-	const struct store *state;
+	const struct store *state = &cli->state;
 	enum status status = cli_parse_addr("VIP", operand, &vip);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status = cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &vip, 0));
 	if (status != STATUS_DONE)
 		return status;
 	status = send_deletes(cli, state, &vip, &version);

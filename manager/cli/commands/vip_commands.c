@@ -207,22 +207,22 @@ static enum status take_vip(struct cli *cli, const char *operand)
 	return submit_vip(cli, &delete, "deleted", &version);
 }
 
-static json_t *make_health(const struct store *state, const struct vip_config *vip)
+static json_t *make_health(const struct store *troubled, const struct vip_config *vip)
 {
 	char text[VIP_HEALTH_TEXT_BYTES];
-	const struct vip_health h = vip_health_of(state, vip);
+	const struct vip_health h = vip_health_among(troubled, vip);
 	return json_pack("{s:o, s:i, s:i, s:i}", "text",
 	                 h.n_endpoints > 0 ? json_string(vip_health_format(&h, text)) : json_null(), "dips", (int)h.n_dips,
 	                 "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down);
 }
 
 // Each is what `vip apply` accepts; it ignores "status".
-static void print_vips_json(const struct store *state)
+static void print_vips_json(const struct store *state, const struct store *troubled)
 {
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		json_t *document = vip_json_make(vip);
-		json_object_set_new(document, "status", json_pack("{s:o}", "health", make_health(state, vip)));
+		json_object_set_new(document, "status", json_pack("{s:o}", "health", make_health(troubled, vip)));
 		cli_print_item(document, i, 0);
 	}
 	cli_end_items(state->vips.n, 0);
@@ -253,7 +253,7 @@ static uint32_t count_dips(const struct vip_config *vip)
 	return n;
 }
 
-static void print_vips_text(const struct store *state)
+static void print_vips_text(const struct store *state, const struct store *troubled)
 {
 	struct table *t = table_create("VIP TENANT ENDPOINTS <DIPS <SNAT HEALTH");
 	for (uint32_t i = 0; i < state->vips.n; i++) {
@@ -261,7 +261,7 @@ static void print_vips_text(const struct store *state)
 		char text[IP_ADDR_TEXT_BYTES];
 		char endpoints[64];
 		char health[VIP_HEALTH_TEXT_BYTES];
-		const struct vip_health h = vip_health_of(state, vip);
+		const struct vip_health h = vip_health_among(troubled, vip);
 		format_endpoints(vip, endpoints, sizeof endpoints);
 		table_add(t, ip_addr_format(&vip->vip, text));
 		table_add(t, vip->tenant);
@@ -276,14 +276,17 @@ static void print_vips_text(const struct store *state)
 
 static enum status list_vips(struct cli *cli, const char *operand)
 {
-	const struct store *state;
-	enum status status = cli_get_state(cli, &state);
+	const struct store *state = &cli->state;
+	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
+	const struct store *troubled;
+	if (status == STATUS_DONE)
+		status = cli_get_troubled(cli, &troubled);
 	if (status != STATUS_DONE)
 		return status;
 	if (cli->options->is_json)
-		print_vips_json(state);
+		print_vips_json(state, troubled);
 	else
-		print_vips_text(state);
+		print_vips_text(state, troubled);
 	return STATUS_DONE;
 }
 
@@ -418,12 +421,12 @@ static enum status show_version(struct cli *cli, const struct ip_addr *addr)
 static enum status show_vip(struct cli *cli, const char *operand)
 {
 	struct ip_addr addr;
-	const struct store *state;
+	const struct store *state = &cli->state;
 	enum status status = cli_parse_addr("VIP", operand, &addr);
 	if (status == STATUS_DONE && options_has(cli->options, OPTION_VERSION))
 		return show_version(cli, &addr);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status = cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &addr, WITH_HISTORY | WITH_DIPS));
 	if (status != STATUS_DONE)
 		return status;
 	const struct vip_config *vip = store_lookup_vip(state, &addr);

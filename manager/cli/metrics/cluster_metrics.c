@@ -123,12 +123,14 @@ static void add_node(struct metrics *m, const struct store *state, const struct 
 		add_counter(m, &s, &node->counters[i]);
 }
 
-static void add_vips(struct metrics *m, const struct store *state, const struct leases_reply *leases)
+static void add_vips(struct metrics *m, const struct store *state, const struct store *troubled,
+                     const struct leases_reply *leases)
 {
 	char vip[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *found = store_lookup_vip(troubled, &store_vip(state, i)->vip);
 		ip_addr_format(&store_vip(state, i)->vip, vip);
-		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, vip_status_count_down(state, store_vip(state, i)));
+		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != NULL ? vip_status_count_down(troubled, found) : 0);
 	}
 	for (uint32_t i = 0; i < leases->n_pools; i++) {
 		const struct snat_pool_status *p = &leases->pools[i];
@@ -143,10 +145,13 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 static enum status add_cluster(struct cli *cli, struct metrics *m)
 {
 	const struct ip_addr any = { 0 };
-	const struct store *state;
+	const struct store *state = &cli->state;
+	const struct store *troubled;
 	const struct node_list *nodes;
 	struct leases_reply *leases;
-	enum status status = cli_get_state(cli, &state);
+	enum status status = cli_query_both(cli, query_all(OBJECT_VIP, 0), query_all(OBJECT_GROUP, 0));
+	if (status == STATUS_DONE)
+		status = cli_get_troubled(cli, &troubled);
 	if (status == STATUS_DONE)
 		status = cli_get_nodes(cli, ROLE_NONE, "", &nodes);
 	if (status == STATUS_DONE)
@@ -155,7 +160,7 @@ static enum status add_cluster(struct cli *cli, struct metrics *m)
 		return status;
 	for (uint32_t i = 0; i < nodes->n; i++)
 		add_node(m, state, &nodes->items[i]);
-	add_vips(m, state, leases);
+	add_vips(m, state, troubled, leases);
 	return STATUS_DONE;
 }
 

@@ -5,17 +5,25 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/sorted.h"
 #include "common/io/manager_link.h"
+#include "common/io/status_report.h"
+
+#define HOSTS_NAMED_MAX 4096 // each page repeats the names, so all hosts are asked instead of more
 
 struct client {
 	uv_loop_t loop;
 	struct manager_link *link;
 	uint32_t timeout_ms;
+	bool has_everything; // the leader answered the last query with all objects
+	bool has_trust; // and with those of object_is_of_trust
+	struct query_totals totals;
 	// Of the request that is being waited for:
 	bool is_done;
 	struct error err;
 	struct message answer; // all of its parts together; but for an Update, which goes into `state`
 	struct store *state;
+	bool keeps_objects; // those that `state` has already
 	// Of a capture:
 	const struct client_capture *capture;
 	bool has_enough;
@@ -62,8 +70,11 @@ static int take_objects(struct client *c, struct update *u)
 {
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < u->changes.n; i++)
-		code = store_apply(c->state, &u->changes.items[i]);
-	c->state->version = u->to_version;
+		if (!c->keeps_objects || store_lookup(c->state, &u->changes.items[i].key) == NULL)
+			code = store_apply(c->state, &u->changes.items[i]);
+	if (!c->keeps_objects)
+		c->state->version = u->to_version;
+	c->answer.update.page = u->page;
 	return code;
 }
 
@@ -76,6 +87,7 @@ static int take_nodes(struct message *all, struct message *part)
 		memcpy(items + all->nodes.n, part->nodes.items, part->nodes.n * sizeof *items);
 	all->nodes.items = items;
 	all->nodes.n += part->nodes.n;
+	all->nodes.next = part->nodes.next;
 	part->nodes.n = 0; // their counters are the list's now
 	return 0;
 }
@@ -295,6 +307,7 @@ static int get_objects(struct client *c, const struct message *m, struct store *
 	struct store state;
 	store_init(&state);
 	c->state = &state;
+	c->keeps_objects = false;
 	int code = request(c, m, MESSAGE_UPDATE, err);
 	if (code == 0)
 		*ret_state = state;
@@ -309,13 +322,67 @@ int client_get_state(struct client *c, struct store *ret_state, struct error *er
 	                   ret_state, err);
 }
 
-int client_get_trust(struct client *c, struct store *ret_state, struct error *err)
+static int get_pages(struct client *c, const struct query *query, struct error *err)
 {
-	return get_objects(c,
-	                   &(struct message){ .type = MESSAGE_STATE_REQUEST,
-	                                      .state_request.wants_owners = true,
-	                                      .state_request.wants_trust = true },
-	                   ret_state, err);
+	struct message m = { .type = MESSAGE_STATE_REQUEST,
+		                 .state_request = {
+							 .wants_owners = true, .wants_trust = object_is_of_trust(query->kind), .query = *query } };
+	struct query *rest = &m.state_request.query;
+	if (c->has_everything && (c->has_trust || !m.state_request.wants_trust))
+		return 0;
+	for (;;) {
+		const int code = request(c, &m, MESSAGE_UPDATE, err);
+		if (code != 0)
+			return code;
+		const struct query_page *page = &c->answer.update.page;
+		c->keeps_objects = true;
+		c->has_everything = !page->is_selected;
+		c->has_trust = m.state_request.wants_trust;
+		c->totals = page->totals;
+		if (!page->has_next || (rest->limit != 0 && page->n_found >= rest->limit))
+			return 0;
+		rest->limit -= rest->limit != 0 ? page->n_found : 0;
+		rest->from = page->next;
+	}
+}
+
+static int run_query(struct client *c, struct query query, struct store *state, struct error *err)
+{
+	c->state = state;
+	for (; query.n_addrs > QUERY_ADDRS_MAX; query.n_addrs -= QUERY_ADDRS_MAX, query.addrs += QUERY_ADDRS_MAX) {
+		struct query part = query;
+		part.n_addrs = QUERY_ADDRS_MAX;
+		const int code = get_pages(c, &part, err);
+		if (code != 0)
+			return code;
+	}
+	return get_pages(c, &query, err);
+}
+
+int client_query(struct client *c, struct query query, struct store *ret_state, struct error *err)
+{
+	store_init(ret_state);
+	c->keeps_objects = c->has_everything = false;
+	const int code = run_query(c, query, ret_state, err);
+	if (code != 0)
+		store_fini(ret_state);
+	return code;
+}
+
+int client_query_more(struct client *c, struct query query, struct store *state, struct error *err)
+{
+	c->keeps_objects = true;
+	return run_query(c, query, state, err);
+}
+
+bool client_has_everything(const struct client *c)
+{
+	return c->has_everything;
+}
+
+struct query_totals client_totals(const struct client *c)
+{
+	return c->totals;
 }
 
 int client_get_vip_context(struct client *c, const struct vip_config *vip, struct store *ret_state, struct error *err)
@@ -339,16 +406,68 @@ int client_get_vip_context(struct client *c, const struct vip_config *vip, struc
 	return code;
 }
 
+static int compare_nodes(const void *a, const void *b)
+{
+	const struct node_status *x = a;
+	const struct node_status *y = b;
+	return x->role != y->role ? (int)x->role - (int)y->role : strcmp(x->name, y->name);
+}
+
+int client_list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
+                      struct error *err)
+{
+	struct message m = { .type = MESSAGE_NODES_REQUEST, .nodes_request = *which };
+	struct message all = { .type = MESSAGE_NODES_REPLY };
+	int code;
+	m.nodes_request.is_paged = true;
+	do {
+		code = request(c, &m, MESSAGE_NODES_REPLY, err);
+		if (code != 0)
+			break;
+		// A leader of 0.2.0 has taken over, and has begun anew.
+		if (all.nodes.n > 0 && c->answer.nodes.n > 0 &&
+		    compare_nodes(c->answer.nodes.items, &all.nodes.items[all.nodes.n - 1]) <= 0)
+			while (all.nodes.n > 0)
+				node_status_fini(&all.nodes.items[--all.nodes.n]);
+		if (take_nodes(&all, &c->answer) != 0)
+			code = error_set(err, ERR_NO_MEMORY, "out of memory");
+		message_fini(&c->answer);
+		m.nodes_request.from = all.nodes.next;
+	} while (code == 0 && all.nodes.next.role != ROLE_NONE);
+	if (code == 0)
+		*ret_nodes = (struct node_list){ .n = all.nodes.n, .items = all.nodes.items };
+	else
+		message_fini(&all);
+	return code;
+}
+
 int client_get_nodes(struct client *c, enum node_role role, const char *name, struct node_list *ret_nodes,
                      struct error *err)
 {
-	struct message m = { .type = MESSAGE_NODES_REQUEST };
-	m.nodes_request.role = role;
-	if (!text_copy(m.nodes_request.name, sizeof m.nodes_request.name, name))
+	struct nodes_request which = { .role = role };
+	if (!text_copy(which.name, sizeof which.name, name))
 		return error_set(err, ERR_INVALID, "a name has at most %d characters", NAME_BYTES - 1);
-	int code = request(c, &m, MESSAGE_NODES_REPLY, err);
-	if (code == 0)
-		*ret_nodes = (struct node_list){ .n = c->answer.nodes.n, .items = c->answer.nodes.items };
+	return client_list_nodes(c, &which, ret_nodes, err);
+}
+
+int client_get_hosts_of(struct client *c, const struct store *state, struct node_list *ret_nodes, struct error *err)
+{
+	const uint32_t n = store_n_addresses(state);
+	struct node_name *hosts = memory_array(n, sizeof *hosts);
+	if (hosts == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = 0; i < n; i++) {
+		hosts[i].role = ROLE_AGENT;
+		memcpy(hosts[i].name, store_address(state, i)->host, NAME_BYTES);
+	}
+	struct nodes_request which = {
+		.role = ROLE_AGENT, .detail = DETAIL_NONZERO, .n_only = node_names_make_set(hosts, n), .only = hosts
+	};
+	if (which.n_only > HOSTS_NAMED_MAX)
+		which.n_only = 0;
+	*ret_nodes = (struct node_list){ 0 };
+	const int code = n > 0 ? client_list_nodes(c, &which, ret_nodes, err) : 0;
+	memory_free(hosts);
 	return code;
 }
 
@@ -364,6 +483,13 @@ int client_ask_interface(struct client *c, const char *host, const char *interfa
 		return code;
 	*ret_nodes = (struct node_list){ .n = c->answer.nodes.n, .items = c->answer.nodes.items };
 	return 0;
+}
+
+struct node_status *node_list_lookup(const struct node_list *list, enum node_role role, const char *name)
+{
+	struct node_status key = { .role = role };
+	(void)text_copy(key.name, sizeof key.name, name);
+	return sorted_lookup(&key, list->items, list->n, sizeof key, compare_nodes);
 }
 
 void node_list_fini(struct node_list *list)

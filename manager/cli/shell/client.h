@@ -58,14 +58,23 @@ NODISCARD int client_restore(struct client *c, const struct state_part *part, ui
 // All objects; the store is the caller's to finish on success.
 NODISCARD int client_get_state(struct client *c, struct store *ret_state, struct error *err);
 
-// Likewise, with the objects of object_is_of_trust.
-NODISCARD int client_get_trust(struct client *c, struct store *ret_state, struct error *err);
-
 // Likewise, but only what says how the endpoints of this VIP would fare, which the cluster may have otherwise, or not at all. A leader of
 // version 0.1.0 sends all objects.
 NODISCARD int client_get_vip_context(struct client *c, const struct vip_config *vip, struct store *ret_state,
                                      struct error *err);
 
+// All pages of a query, which may have any number of addresses. The store has the version of the first page, and is empty after a failure.
+// It may hold more than was asked for: a leader up to 0.2.0 sends all objects.
+NODISCARD int client_query(struct client *c, struct query query, struct store *ret_state, struct error *err);
+
+// Adds to the store of the last client_query. The objects that it has stay, and so do pointers to them.
+NODISCARD int client_query_more(struct client *c, struct query query, struct store *state, struct error *err);
+
+// Of the last query.
+bool client_has_everything(const struct client *c);
+struct query_totals client_totals(const struct client *c);
+
+// Sorted by role and name.
 struct node_list {
 	uint32_t n;
 	struct node_status *items;
@@ -74,6 +83,16 @@ struct node_list {
 // The muxes or hosts (ROLE_NONE: both), or the one of a name ("" for all).
 NODISCARD int client_get_nodes(struct client *c, enum node_role role, const char *name, struct node_list *ret_nodes,
                                struct error *err);
+
+// All pages of any request. A leader up to 0.2.0 ignores `detail` and `only`.
+NODISCARD int client_list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
+                                struct error *err);
+
+// At least the hosts of the store's DIPs, with DETAIL_NONZERO.
+NODISCARD int client_get_hosts_of(struct client *c, const struct store *state, struct node_list *ret_nodes,
+                                  struct error *err);
+
+struct node_status *node_list_lookup(const struct node_list *list, enum node_role role, const char *name);
 void node_list_fini(struct node_list *list);
 
 // The status of one host, with what it says of one of its interfaces: why no VM may have it, and what was refused of its VM.

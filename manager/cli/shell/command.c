@@ -141,12 +141,54 @@ enum status cli_get_state(struct cli *cli, const struct store **ret_state)
 	return status;
 }
 
-enum status cli_get_trust(struct cli *cli)
+enum status cli_query(struct cli *cli, struct query query)
 {
 	struct error err = { 0 };
 	enum status status = cli_connect(cli);
 	store_fini(&cli->state);
-	if (status == STATUS_DONE && client_get_trust(cli->client, &cli->state, &err) != 0)
+	if (status == STATUS_DONE && client_query(cli->client, query, &cli->state, &err) != 0)
+		status = cli_report(&err);
+	return status;
+}
+
+enum status cli_query_more(struct cli *cli, struct query query)
+{
+	struct error err = { 0 };
+	return client_query_more(cli->client, query, &cli->state, &err) == 0 ? STATUS_DONE : cli_report(&err);
+}
+
+enum status cli_query_both(struct cli *cli, struct query first, struct query second)
+{
+	const enum status status = cli_query(cli, first);
+	return status != STATUS_DONE ? status : cli_query_more(cli, second);
+}
+
+enum status cli_get_troubled(struct cli *cli, const struct store **ret_troubled)
+{
+	struct error err = { 0 };
+	const struct query query = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS };
+	*ret_troubled = &cli->state;
+	if (client_has_everything(cli->client))
+		return STATUS_DONE;
+	*ret_troubled = &cli->troubled;
+	store_fini(&cli->troubled);
+	return client_query(cli->client, query, &cli->troubled, &err) == 0 ? STATUS_DONE : cli_report(&err);
+}
+
+enum status cli_get_hosts_of_dips(struct cli *cli)
+{
+	struct error err = { 0 };
+	node_list_fini(&cli->nodes);
+	return client_get_hosts_of(cli->client, &cli->state, &cli->nodes, &err) == 0 ? STATUS_DONE : cli_report(&err);
+}
+
+enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail)
+{
+	struct error err = { 0 };
+	const struct nodes_request which = { .role = role, .detail = detail };
+	enum status status = cli_connect(cli);
+	node_list_fini(&cli->nodes);
+	if (status == STATUS_DONE && client_list_nodes(cli->client, &which, &cli->nodes, &err) != 0)
 		status = cli_report(&err);
 	return status;
 }
@@ -176,6 +218,7 @@ enum status cli_get_leases(struct cli *cli, const struct ip_addr *vip, uint16_t 
 
 void cli_fini(struct cli *cli)
 {
+	store_fini(&cli->troubled);
 	store_fini(&cli->state);
 	node_list_fini(&cli->nodes);
 	client_leases_fini(&cli->leases);

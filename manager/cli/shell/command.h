@@ -27,6 +27,7 @@ struct cli {
 	struct manager_names names; // what they point into
 	// What the managers have answered:
 	struct store state;
+	struct store troubled;
 	struct node_list nodes;
 	struct leases_reply leases;
 };
@@ -99,9 +100,20 @@ NODISCARD enum status cli_submit_change(struct cli *cli, struct change *change, 
 
 // What is got stays until it is asked for again, or the command has ended.
 NODISCARD enum status cli_get_state(struct cli *cli, const struct store **ret_state);
-NODISCARD enum status cli_get_trust(struct cli *cli); // into cli->state, with grants, standings and quotas
 NODISCARD enum status cli_get_nodes(struct cli *cli, enum node_role role, const char *name,
                                     const struct node_list **ret_nodes);
+
+// client_query and client_query_more, into cli->state; and one after the other.
+NODISCARD enum status cli_query(struct cli *cli, struct query query);
+NODISCARD enum status cli_query_more(struct cli *cli, struct query query);
+NODISCARD enum status cli_query_both(struct cli *cli, struct query first, struct query second);
+
+// After a command's other queries: a store that has at least the VIPs that are not sound, each with its DIPs.
+NODISCARD enum status cli_get_troubled(struct cli *cli, const struct store **ret_troubled);
+
+// Into cli->nodes: all nodes of a role (ROLE_NONE: of both); the hosts of the DIPs in cli->state.
+NODISCARD enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail);
+NODISCARD enum status cli_get_hosts_of_dips(struct cli *cli);
 
 // The leases of a VIP (unspecified: of all) that hold a port (0: any), at a time (0: now).
 NODISCARD enum status cli_get_leases(struct cli *cli, const struct ip_addr *vip, uint16_t port, uint64_t at_ms,

@@ -5,6 +5,7 @@
 #include "manager/cli/shell/dispatch.h"
 
 #define TIMEOUT_MS 1000
+#define OFFERS_MAX 1000
 
 static void offer(const char *typed, const char *candidate)
 {
@@ -54,15 +55,22 @@ static void offer_objects(const char *typed, const struct store *state, const ch
 		offer(typed, store_host(state, i)->name);
 }
 
-static void ask_for_objects(const char *typed, struct options *o, const char *kind)
+static void ask_for_objects(const char *typed, struct options *o, const char *noun)
 {
-	const struct store *state;
+	static const enum object_kind kinds[] = { OBJECT_VIP, OBJECT_DIP, OBJECT_MUX, OBJECT_HOST };
 	struct cli cli = { .options = o };
-	if (strcmp(kind, "vip") != 0 && strcmp(kind, "dip") != 0 && strcmp(kind, "mux") != 0 && strcmp(kind, "host") != 0)
-		return;
 	o->timeout_ms = TIMEOUT_MS;
-	if (cli_get_state(&cli, &state) == STATUS_DONE)
-		offer_objects(typed, state, kind);
+	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+		struct query query = query_name(kinds[i], QUERY_PREFIX, typed, 0);
+		query.limit = OFFERS_MAX;
+		if (strcmp(noun, object_type_of(kinds[i])->name) != 0 || cli_query(&cli, query) != STATUS_DONE)
+			continue;
+		offer_objects(typed, &cli.state, noun);
+		// The shell would complete what these have in common, and the others may not have it.
+		if (typed[0] != '\0' && !client_has_everything(cli.client) &&
+		    store_objects(&cli.state, kinds[i])->n + cli.state.stopped.n == OFFERS_MAX)
+			puts(typed);
+	}
 	cli_fini(&cli);
 }
 

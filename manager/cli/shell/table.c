@@ -15,6 +15,10 @@
 struct table {
 	uint32_t n_columns;
 	bool is_number[COLUMNS_MAX];
+	int widths[COLUMNS_MAX]; // of all rows that were ever added, as are the next two
+	bool has_value[COLUMNS_MAX];
+	bool has_rows;
+	bool has_printed_titles;
 	const char *members[COLUMNS_MAX]; // table_print_rows; each ends with a space or the text
 	uint32_t n_cells; // the titles too
 	uint32_t capacity;
@@ -44,6 +48,7 @@ struct table *table_create(const char *titles)
 		at += *at == '<';
 		size_t n = strcspn(at, " =");
 		add_cell(t, at, n);
+		t->widths[t->n_columns] = (int)n;
 		t->members[t->n_columns++] = at[n] == '=' ? at + n + 1 : at;
 		at += strcspn(at, " ");
 		at += *at == ' ';
@@ -65,6 +70,11 @@ void table_add(struct table *t, const char *text)
 	char *shown = memory_array(size, 1);
 	CHECK(shown != NULL);
 	unicode_escape(text[0] == '\0' ? "-" : text, shown, size);
+	const uint32_t column = t->n_cells % t->n_columns;
+	if ((int)strlen(shown) > t->widths[column])
+		t->widths[column] = (int)strlen(shown);
+	t->has_value[column] |= strcmp(shown, "-") != 0;
+	t->has_rows = true;
 	add_cell(t, shown, strlen(shown));
 	memory_free(shown);
 }
@@ -76,39 +86,22 @@ void table_add_u64(struct table *t, uint64_t value)
 	table_add(t, text);
 }
 
-static int column_width(const struct table *t, uint32_t column)
-{
-	size_t width = 0;
-	for (uint32_t i = column; i < t->n_cells; i += t->n_columns)
-		if (strlen(t->cells[i]) > width)
-			width = strlen(t->cells[i]);
-	return (int)width;
-}
-
-static bool is_empty(const struct table *t, uint32_t column)
-{
-	for (uint32_t i = column + t->n_columns; i < t->n_cells; i += t->n_columns)
-		if (strcmp(t->cells[i], "-") != 0)
-			return false;
-	return column > 0 && t->n_cells > t->n_columns;
-}
-
 void table_print(const struct table *t, FILE *out)
 {
 	int widths[COLUMNS_MAX] = { 0 }; // 0: left out
 	size_t total = 0;
 	uint32_t last = 0;
 	for (uint32_t c = 0; c < t->n_columns; c++) {
-		widths[c] = column_width(t, c);
+		widths[c] = t->widths[c];
 		total += (size_t)widths[c] + (c > 0 ? 2 : 0);
 	}
 	for (uint32_t c = 0; c < t->n_columns; c++) {
-		if (total > terminal_width() && is_empty(t, c))
+		if (total > terminal_width() && c > 0 && t->has_rows && !t->has_value[c])
 			widths[c] = 0;
 		else
 			last = c;
 	}
-	for (uint32_t i = 0; i < t->n_cells; i++) {
+	for (uint32_t i = t->has_printed_titles ? t->n_columns : 0; i < t->n_cells; i++) {
 		const uint32_t c = i % t->n_columns;
 		if (widths[c] == 0)
 			continue;
@@ -118,6 +111,19 @@ void table_print(const struct table *t, FILE *out)
 			fprintf(out, "%-*s", c == last ? 0 : widths[c], t->cells[i]);
 		fputs(c == last ? "\n" : "  ", out);
 	}
+}
+
+void table_drop_rows(struct table *t)
+{
+	while (t->n_cells > t->n_columns)
+		memory_free(t->cells[--t->n_cells]);
+}
+
+void table_flush(struct table *t, FILE *out)
+{
+	table_print(t, out);
+	table_drop_rows(t);
+	t->has_printed_titles = true;
 }
 
 // "agent.used" is a member of a member.
@@ -146,20 +152,24 @@ static void add_list(struct table *t, const json_t *list)
 	free(text);
 }
 
+void table_add_row(struct table *t, const json_t *row)
+{
+	for (uint32_t c = 0; c < t->n_columns; c++) {
+		const json_t *value = find_member(row, t->members[c]);
+		if (json_is_integer(value))
+			table_add_u64(t, (uint64_t)json_integer_value(value));
+		else if (json_is_array(value))
+			add_list(t, value);
+		else
+			table_add(t, json_is_string(value) ? json_string_value(value) : "");
+	}
+}
+
 void table_print_rows(const char *titles, json_t *rows)
 {
 	struct table *t = table_create(titles);
-	for (size_t i = 0; i < json_array_size(rows); i++) {
-		for (uint32_t c = 0; c < t->n_columns; c++) {
-			const json_t *value = find_member(json_array_get(rows, i), t->members[c]);
-			if (json_is_integer(value))
-				table_add_u64(t, (uint64_t)json_integer_value(value));
-			else if (json_is_array(value))
-				add_list(t, value);
-			else
-				table_add(t, json_is_string(value) ? json_string_value(value) : "");
-		}
-	}
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		table_add_row(t, json_array_get(rows, i));
 	table_print(t, stdout);
 	table_destroy(t);
 	json_decref(rows);

@@ -24,3 +24,8 @@ void table_print(const struct table *t, FILE *out);
 // title, in small letters and with '_' for '-', or the one behind a '=': "DIP HOST <USED=agent.used". Null is "-", like what is not there.
 // A list of strings is joined by commas.
 void table_print_rows(const char *titles, json_t *rows);
+void table_add_row(struct table *t, const json_t *row); // one such row
+
+// For a table that is too long for memory: add and drop each row, which sets the widths, then add and flush each row.
+void table_drop_rows(struct table *t);
+void table_flush(struct table *t, FILE *out); // prints the rows, the first time with the titles, and drops them

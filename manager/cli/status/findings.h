@@ -3,7 +3,7 @@
 //
 // findings_kinds[] in findings.c has a row for every kind, the worst first. What muxes and agents find out themselves comes as their
 // troubles, by the same words. What an operator has done on purpose (a drain, a withdrawn VIP) is no finding.
-// Pure. Cost: every DIP of every VIP is looked up, 0.1 s for 20,000 VIPs.
+// Pure. Cost: O(log n) for each node, path and DIP of the facts.
 #pragma once
 
 #include <stdbool.h>
@@ -21,12 +21,19 @@ struct moment {
 struct status_facts {
 	const struct cluster_view *managers;
 	const struct store *state; // NULL: no leader has answered
+	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct certificate *own; // of the person who asks; NULL: not looked at
 	uint64_t now_ms; // since 1970
 	struct moment managers_asked;
 	struct moment nodes_asked;
 };
+
+static inline struct query_totals status_facts_totals(const struct status_facts *facts)
+{
+	const struct store *s = facts->state;
+	return facts->totals.is_known ? facts->totals : (struct query_totals){ true, s->vips.n, s->dips.n, s->stopped.n };
+}
 
 enum severity {
 	SEVERITY_WARN, // it works, with less in reserve than there should be, or not for long

@@ -16,6 +16,19 @@ static enum status ask_managers(const struct cli *cli, struct cluster_view *view
 	return cluster_view_ask(&hasty, view);
 }
 
+// The exceptions and the totals. A reader who gets no totals counts what it sees.
+static int get_objects(struct cli *cli, struct status_facts *facts, struct error *err)
+{
+	const struct query troubled = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS | WITH_POLICY };
+	const struct query others[] = { query_all(OBJECT_HOST_GONE, 0), query_all(OBJECT_MUX, 0),
+		                            query_all(OBJECT_VIP, WITH_DIPS), query_all(OBJECT_DIP, 0) };
+	int code = client_query(cli->client, troubled, &cli->state, err);
+	facts->totals = client_totals(cli->client);
+	for (int i = 0; code == 0 && i < (facts->totals.is_known ? 2 : 4); i++)
+		code = client_query_more(cli->client, others[i], &cli->state, err);
+	return code;
+}
+
 enum status status_gather(struct cli *cli, struct status_facts *ret_facts)
 {
 	static struct cluster_view view;
@@ -32,9 +45,10 @@ enum status status_gather(struct cli *cli, struct status_facts *ret_facts)
 		return status;
 	store_fini(&cli->state);
 	node_list_fini(&cli->nodes);
-	bool is_whole = cluster_view_leader(&view) != NULL && client_get_state(cli->client, &cli->state, &err) == 0;
+	bool is_whole = cluster_view_leader(&view) != NULL && get_objects(cli, &facts, &err) == 0;
 	facts.nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
-	is_whole = is_whole && client_get_nodes(cli->client, ROLE_NONE, "", &cli->nodes, &err) == 0;
+	is_whole = is_whole && client_list_nodes(cli->client, &(struct nodes_request){ .detail = DETAIL_BRIEF },
+	                                         &cli->nodes, &err) == 0;
 	facts.now_ms = facts.nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	facts.state = is_whole ? &cli->state : NULL;
 	facts.nodes = is_whole ? &cli->nodes : NULL;

@@ -9,12 +9,12 @@ struct node_words {
 	char command[96];
 };
 
-static struct node_words words_of(const struct node_status *node)
+static struct node_words words_of(enum node_role role, const char *name)
 {
-	const char *kind = node->role == ROLE_MUX ? "mux" : "host";
+	const char *kind = role == ROLE_MUX ? "mux" : "host";
 	struct node_words w;
-	(void)text_format(w.object, sizeof w.object, "%s %s", kind, node->name);
-	(void)text_format(w.command, sizeof w.command, "%s show %s", kind, node->name);
+	(void)text_format(w.object, sizeof w.object, "%s %s", kind, name);
+	(void)text_format(w.command, sizeof w.command, "%s show %s", kind, name);
 	return w;
 }
 
@@ -27,7 +27,7 @@ static uint64_t counter_of(const struct node_status *node, const char *name, uin
 
 static int judge_mux(const struct node_status *mux, struct findings *f)
 {
-	const struct node_words w = words_of(mux);
+	const struct node_words w = words_of(mux->role, mux->name);
 	if (strcmp(mux->state, "down") == 0)
 		return findings_add(f, "mux-down", 0, w.object, w.command, "it is not connected to the managers");
 	if (strcmp(mux->state, "unreachable") == 0)
@@ -56,7 +56,7 @@ static int judge_muxes_together(const struct status_facts *facts, struct finding
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < facts->nodes->n; i++)
 		n += facts->nodes->items[i].role == ROLE_MUX && is_announcing(&facts->nodes->items[i]);
-	if (n > 0 || facts->state->vips.n == 0)
+	if (n > 0 || status_facts_totals(facts).n_vips == 0)
 		return 0;
 	return findings_add(f, "no-mux", 0, "muxes", "mux list", "none of %u is known to announce VIPs",
 	                    facts->state->muxes.n);
@@ -89,7 +89,7 @@ static int judge_ecmp(const struct status_facts *facts, struct findings *f)
 		const struct node_status *mux = &facts->nodes->items[i];
 		if (mux->role != ROLE_MUX || strcmp(mux->state, "announcing") != 0 || sum_talkers(mux) > sum / n / ECMP_PART)
 			continue;
-		const struct node_words w = words_of(mux);
+		const struct node_words w = words_of(mux->role, mux->name);
 		code = findings_add(f, "mux-unused", 0, w.object, w.command,
 		                    "routers send it %llu packets a second, and %llu to a mux on average",
 		                    (unsigned long long)sum_talkers(mux), (unsigned long long)(sum / n));
@@ -98,23 +98,6 @@ static int judge_ecmp(const struct status_facts *facts, struct findings *f)
 }
 
 // ---- hosts, and the ways to them ----
-
-// A path in this state, and the mux that says so. NULL: none does, or it names other hosts.
-static const struct host_path *find_path(const struct status_facts *facts, const char *host, enum path_state state,
-                                         const char **ret_mux)
-{
-	for (uint32_t i = 0; i < facts->nodes->n; i++) {
-		const struct node_status *mux = &facts->nodes->items[i];
-		for (uint32_t k = 0; k < mux->n_paths; k++) {
-			const struct host_path *path = &mux->paths[k];
-			if (strcmp(path->host, host) != 0 || (path->ip4 != state && path->ip6 != state))
-				continue;
-			*ret_mux = mux->name;
-			return path;
-		}
-	}
-	return NULL;
-}
 
 // "1,520 bytes"; a mux of another version does not say how many.
 static const char *format_size(const struct host_path *path, char buf[32])
@@ -126,52 +109,83 @@ static const char *format_size(const struct host_path *path, char buf[32])
 	return buf;
 }
 
-static int judge_paths(const struct status_facts *facts, const struct node_status *host, struct findings *f)
+static int judge_path(const struct host_path *path, enum path_state state, const char *mux, struct findings *f)
 {
-	const struct node_words w = words_of(host);
-	const char *mux;
+	const struct node_words w = words_of(ROLE_AGENT, path->host);
 	char size[32];
-	int code = 0;
-	if (find_path(facts, host->name, PATH_SILENT, &mux) != NULL)
-		code =
-			findings_add(f, "path-broken", 0, w.object, w.command, "no encapsulated packet arrives from mux %s", mux);
-	if (code == 0 && find_path(facts, host->name, PATH_HOST_ONLY, &mux) != NULL)
-		code = findings_add(f, "route-missing", 0, w.object, w.command,
+	if (state == PATH_SILENT)
+		return findings_add(f, "path-broken", 0, w.object, w.command, "no encapsulated packet arrives from mux %s",
+		                    mux);
+	if (state == PATH_HOST_ONLY)
+		return findings_add(f, "route-missing", 0, w.object, w.command,
 		                    "packets of mux %s arrive at the host's own address, and not at its DIPs", mux);
-	const struct host_path *path = find_path(facts, host->name, PATH_SMALL_ONLY, &mux);
-	if (code == 0 && path != NULL)
-		code =
-			findings_add(f, "large-packets-lost", 0, w.object, w.command,
-		                 "from mux %s only small packets arrive, those of %s are lost", mux, format_size(path, size));
+	return findings_add(f, "large-packets-lost", 0, w.object, w.command,
+	                    "from mux %s only small packets arrive, those of %s are lost", mux, format_size(path, size));
+}
+
+static const struct store_mark *find_gone(const struct store *state, const char *host)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
+	return store_lookup_mark(state, &key);
+}
+
+// A leader that gives totals leaves out hosts that are well.
+static bool is_in_service(const struct status_facts *facts, const char *name)
+{
+	const struct node_status *host = node_list_lookup(facts->nodes, ROLE_AGENT, name);
+	return find_gone(facts->state, name) == NULL &&
+	       (host != NULL ? !node_is_unreachable(host) : facts->totals.is_known);
+}
+
+// For each host that has a path in this state, the first mux that says so.
+static int judge_paths(const struct status_facts *facts, enum path_state state, struct findings *f)
+{
+	json_t *seen = json_object();
+	int code = 0;
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
+		const struct node_status *mux = &facts->nodes->items[i];
+		for (uint32_t k = 0; code == 0 && k < mux->n_paths; k++) {
+			const struct host_path *path = &mux->paths[k];
+			if ((path->ip4 == state || path->ip6 == state) && json_object_get(seen, path->host) == NULL &&
+			    is_in_service(facts, path->host))
+				code = json_object_set_new(seen, path->host, json_true()) != 0 ? ERR_NO_MEMORY
+				                                                               : judge_path(path, state, mux->name, f);
+		}
+	}
+	json_decref(seen);
 	return code;
 }
 
-static bool is_route_of_others(const struct store *state, const struct store_mark *gone)
+// The hosts that are gone, and take the route of another host's DIP with them: the keys of an object.
+static json_t *find_lost_routes(const struct store *state)
 {
+	json_t *hosts = json_object();
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
-		if (strcmp(dip->move.first_host, gone->key.name) == 0 && store_lookup_gone_host(state, &dip->dip) == gone)
-			return true;
+		const struct store_mark *gone =
+			dip->move.first_host[0] != '\0' ? store_lookup_gone_host(state, &dip->dip) : NULL;
+		if (gone != NULL && strcmp(dip->move.first_host, gone->key.name) == 0)
+			json_object_set_new(hosts, gone->key.name, json_true());
 	}
-	return false;
+	return hosts;
 }
 
-static int judge_host(const struct status_facts *facts, const struct node_status *host, struct findings *f)
+static int judge_host(const struct status_facts *facts, const json_t *lost_routes, const struct node_status *host,
+                      struct findings *f)
 {
 	char reach[HOST_REACH_TEXT_BYTES];
-	const struct node_words w = words_of(host);
-	struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
-	const struct store_mark *gone = store_lookup_mark(facts->state, &key);
+	const struct node_words w = words_of(host->role, host->name);
+	const struct store_mark *gone = find_gone(facts->state, host->name);
 	host_reach_format(facts->state, host, reach);
 	if (gone != NULL)
 		return findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
 		                    "its VMs%s get no new connections: %s",
-		                    is_route_of_others(facts->state, gone) ? ", and those that it forwards for," : "",
+		                    json_object_get(lost_routes, host->name) != NULL ? ", and those that it forwards for," : "",
 		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
 	if (node_is_unreachable(host))
 		return findings_add(f, "host-away", 0, w.object, w.command, "its agent does not answer the managers%s%s",
 		                    reach[0] != '\0' ? "; " : "", reach);
-	return judge_paths(facts, host, f);
+	return 0;
 }
 
 // What the node knows to be wrong with itself.
@@ -187,15 +201,20 @@ static int judge_troubles(const struct node_status *node, const struct node_word
 
 int judge_nodes(const struct status_facts *facts, struct findings *f)
 {
+	static const enum path_state faults[] = { PATH_SILENT, PATH_HOST_ONLY, PATH_SMALL_ONLY };
+	json_t *lost_routes = find_lost_routes(facts->state);
 	int code = judge_muxes_together(facts, f);
 	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
 		const struct node_status *node = &facts->nodes->items[i];
-		const struct node_words w = words_of(node);
-		code = node->role == ROLE_MUX ? judge_mux(node, f) : judge_host(facts, node, f);
+		const struct node_words w = words_of(node->role, node->name);
+		code = node->role == ROLE_MUX ? judge_mux(node, f) : judge_host(facts, lost_routes, node, f);
 		if (code == 0)
 			code = judge_troubles(node, &w, f);
 		if (code == 0)
 			code = judge_certificate(f, node->counters, node->n_counters, w.object, w.command);
 	}
+	json_decref(lost_routes);
+	for (size_t i = 0; code == 0 && i < sizeof faults / sizeof *faults; i++)
+		code = judge_paths(facts, faults[i], f);
 	return code != 0 ? code : judge_ecmp(facts, f);
 }

@@ -125,8 +125,8 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 		if (s.hosts.n >= HOSTS_FOR_PREFIXES && facts->state->settings.n_host_prefixes == 0)
 			fputs("              every agent is told of every host; set hosts.prefixes to avoid that\n", out);
 		fprintf(out, "dips          %u attached", s.n_dips);
-		if (facts->state->stopped.n > 0)
-			fprintf(out, ", %u stopped", facts->state->stopped.n);
+		if (s.n_stopped > 0)
+			fprintf(out, ", %u stopped", s.n_stopped);
 		fputs("\nvips          ", out);
 		print_vips(&s, out);
 		print_foreign_dips(facts->state, out);

@@ -6,7 +6,7 @@
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/vip_health.h"
 
-static void count(struct tally *t, const char *word)
+static void count(struct tally *t, const char *word, uint32_t n)
 {
 	uint32_t i = 0;
 	while (i < t->n_words && strcmp(t->words[i].word, word) != 0)
@@ -15,8 +15,8 @@ static void count(struct tally *t, const char *word)
 		i--;
 	else if (i == t->n_words)
 		(void)text_format(t->words[t->n_words++].word, sizeof t->words[i].word, "%s", word);
-	t->words[i].n++;
-	t->n++;
+	t->words[i].n += n;
+	t->n += n;
 }
 
 uint32_t tally_of(const struct tally *t, const char *word)
@@ -50,7 +50,7 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 		if (!r->has_answered)
 			continue;
 		(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
-		count(&s->versions, r->reply.program_version);
+		count(&s->versions, r->reply.program_version, 1);
 		look_at_certificate(s, cluster_reply_counter(&r->reply, LINK_CERTIFICATE_COUNTER, UINT64_MAX), "manager", id);
 	}
 }
@@ -58,21 +58,24 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 static void summarise_node(const struct node_status *node, struct status_summary *s)
 {
 	const bool is_mux = node->role == ROLE_MUX;
-	count(is_mux ? &s->muxes : &s->hosts, node->state);
+	const uint32_t n = 1 + node->n_alike;
+	count(is_mux ? &s->muxes : &s->hosts, node->state, n);
 	if (node_is_unreachable(node))
 		return;
-	count(&s->versions, node->program_version);
-	s->n_sessions += node->n_sessions;
+	count(&s->versions, node->program_version, n);
+	s->n_sessions += n * node->n_sessions;
 	for (uint32_t i = 0; i < node->n_sessions; i++)
-		s->n_sessions_up += node->sessions[i].is_up;
+		s->n_sessions_up += n * node->sessions[i].is_up;
 	look_at_certificate(s, counter_value(node->counters, node->n_counters, LINK_CERTIFICATE_COUNTER, UINT64_MAX),
 	                    is_mux ? "mux" : "host", node->name);
 }
 
-static void summarise_state(const struct store *state, struct status_summary *s)
+static void summarise_state(const struct store *state, struct query_totals totals, struct status_summary *s)
 {
-	s->n_dips = state->dips.n;
-	s->n_vips = state->vips.n;
+	s->n_dips = totals.n_attached;
+	s->n_stopped = totals.n_stopped;
+	s->n_vips = totals.n_vips > state->vips.n ? totals.n_vips : state->vips.n; // VIPs may go between two pages
+	s->n_vips_whole = s->n_vips - state->vips.n;
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_health h = vip_health_of(state, store_vip(state, i));
 		s->n_vips_whole += vip_health_is_whole(&h);
@@ -87,6 +90,6 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 	for (uint32_t i = 0; facts->nodes != NULL && i < facts->nodes->n; i++)
 		summarise_node(&facts->nodes->items[i], &s);
 	if (facts->state != NULL)
-		summarise_state(facts->state, &s);
+		summarise_state(facts->state, status_facts_totals(facts), &s);
 	*ret_summary = s;
 }

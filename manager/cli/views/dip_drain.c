@@ -76,8 +76,9 @@ static bool serves_endpoint(const struct vip_config *vip, const struct ip_addr *
 // Agents count a DIP's connections of all VIPs together: waiting makes sense when no other VIP gives it new ones.
 static enum status check_can_wait(struct cli *cli, const struct drain_target *t)
 {
-	const struct store *state;
-	enum status status = cli_get_state(cli, &state);
+	const struct store *state = &cli->state;
+	enum status status = cli_query_both(cli, query_addr(OBJECT_DIP, QUERY_KEY, &t->dip, 0),
+	                                    query_addr(OBJECT_VIP, QUERY_DIP, &t->dip, 0));
 	if (status != STATUS_DONE)
 		return status;
 	for (uint32_t i = 0; status == STATUS_DONE && i < state->vips.n; i++) {
@@ -179,13 +180,13 @@ static enum status list_undrains(const struct store *state, const struct drain_t
 enum status undrain_dip(struct cli *cli, const char *operand)
 {
 	struct drain_target t;
-	const struct store *state;
+	const struct store *state = &cli->state;
 	struct change_list deletes = { 0 };
 	struct error err = { 0 };
 	uint64_t version;
 	enum status status = read_target(cli, operand, &t);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status = cli_query(cli, query_addr(OBJECT_DIP, QUERY_KEY, &t.dip, 0));
 	if (status != STATUS_DONE)
 		return status;
 	status = list_undrains(state, &t, &deletes);

@@ -43,28 +43,31 @@ uint32_t dip_health_start_percent(const struct store *state, const struct ip_add
 	return start != NULL ? start->step * 100u / SLOW_START_STEPS : 100;
 }
 
-static bool is_probed_by(const struct vip_config *vip, const struct ip_addr *dip)
+bool dip_health_is_probed(const struct store *state, const struct vip_config *vip, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].probe.type != PROBE_NONE && endpoint_lookup_dip(&vip->endpoints[i], dip) != NULL)
-			return true;
+			return store_lookup_member(state, &vip->vip, dip) != NULL;
 	return false;
 }
 
-struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip)
+const struct store_mark *dip_health_mark(const struct store *state, enum object_kind kind, const struct ip_addr *dip,
+                                         uint32_t i)
 {
-	struct dip_health h = { .closed = store_lookup_closed_port(state, dip) };
+	const struct paged_array *marks = store_objects(state, kind);
+	const struct object_key first = object_key_of_addr(kind, dip);
+	const uint32_t at = store_seek(marks, &first) + i;
+	return at < marks->n && ip_addr_equal(&store_mark_at(marks, at)->key.addr, dip) ? store_mark_at(marks, at) : NULL;
+}
+
+struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip, bool is_probed)
+{
+	struct dip_health h = { .closed = store_lookup_closed_port(state, dip), .is_probed = is_probed };
+	const struct store_mark *m;
 	find_gone(state, dip, &h);
-	for (uint32_t i = 0; i < state->unhealthy.n; i++) {
-		const struct store_mark *m = store_mark_at(&state->unhealthy, i);
-		if (!ip_addr_equal(&m->key.addr, dip) || m == h.closed)
-			continue;
-		if (h.n_unhealthy++ == 0)
+	for (uint32_t i = 0; (m = dip_health_mark(state, OBJECT_UNHEALTHY, dip, i)) != NULL; i++)
+		if (m != h.closed && h.n_unhealthy++ == 0)
 			h.unhealthy = m;
-	}
-	for (uint32_t i = 0; i < state->vips.n && !h.is_probed; i++)
-		h.is_probed = is_probed_by(store_vip(state, i), dip) &&
-		              store_lookup_member(state, &store_vip(state, i)->vip, dip) != NULL;
 	return h;
 }
 
@@ -126,12 +129,12 @@ json_t *dip_health_make_mark(const struct store_mark *mark)
 json_t *dip_health_make_unhealthy(const struct store *state, const struct ip_addr *dip)
 {
 	json_t *list = json_array();
-	for (uint32_t i = 0; i < state->unhealthy.n; i++) {
-		const struct store_mark *m = store_mark_at(&state->unhealthy, i);
+	const struct store_mark *m;
+	for (uint32_t i = 0; (m = dip_health_mark(state, OBJECT_UNHEALTHY, dip, i)) != NULL; i++) {
 		struct ip_addr vip;
 		uint8_t protocol;
 		uint16_t port;
-		if (!ip_addr_equal(&m->key.addr, dip) || endpoint_key_parse(m->key.name, &vip, &protocol, &port) != 0)
+		if (endpoint_key_parse(m->key.name, &vip, &protocol, &port) != 0)
 			continue;
 		json_array_append_new(list, json_pack("{s:o, s:s, s:i, s:o, s:s}", "vip", cli_json_addr(&vip), "protocol",
 		                                      protocol_name(protocol), "port", (int)port, "since",

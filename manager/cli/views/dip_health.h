@@ -19,8 +19,14 @@ struct dip_health {
 // Of a DIP in this VIP, whatever its endpoints find.
 struct dip_health dip_health_of_vip(const struct store *state, const struct ip_addr *vip, const struct ip_addr *dip);
 
+bool dip_health_is_probed(const struct store *state, const struct vip_config *vip, const struct ip_addr *dip);
+
+// The DIP's i-th mark of a kind, from 0; NULL after the last.
+const struct store_mark *dip_health_mark(const struct store *state, enum object_kind kind, const struct ip_addr *dip,
+                                         uint32_t i);
+
 // Of all of its endpoints; of this endpoint of a VIP.
-struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip);
+struct dip_health dip_health_of_all(const struct store *state, const struct ip_addr *dip, bool is_probed);
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip);
 

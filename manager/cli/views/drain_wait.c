@@ -58,9 +58,10 @@ static enum status look_up(struct wait *w)
 {
 	struct store state;
 	struct error err = { 0 };
-	if (client_get_state(w->cli->client, &state, &err) != 0)
-		return STATUS_DONE;
-	enum status status = take_state(w, &state);
+	enum status status = STATUS_DONE;
+	if (client_query(w->cli->client, query_addr(OBJECT_DIP, QUERY_KEY, &w->target->dip, 0), &state, &err) == 0 &&
+	    client_query_more(w->cli->client, query_addr(OBJECT_VIP, QUERY_DIP, &w->target->dip, 0), &state, &err) == 0)
+		status = take_state(w, &state);
 	store_fini(&state);
 	return status;
 }
@@ -72,9 +73,10 @@ static bool is_reachable(const struct node_status *node)
 
 static void ask_muxes(struct wait *w)
 {
+	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF };
 	struct node_list muxes;
 	struct error err = { 0 };
-	if (w->have_muxes_heard || client_get_nodes(w->cli->client, ROLE_MUX, "", &muxes, &err) != 0)
+	if (w->have_muxes_heard || client_list_nodes(w->cli->client, &which, &muxes, &err) != 0)
 		return;
 	w->have_muxes_heard = true;
 	for (uint32_t i = 0; i < muxes.n; i++)

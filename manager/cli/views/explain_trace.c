@@ -44,6 +44,14 @@ static const struct dip_info *find_dip(const struct store *state, const struct i
 	return dip;
 }
 
+static int fetch(struct cli *cli, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
+{
+	const struct object_key key = object_key_of_addr(kind, addr);
+	if (ip_addr_is_unspecified(addr) || store_lookup(&cli->state, &key) != NULL)
+		return 0;
+	return client_query_more(cli->client, query_addr(kind, QUERY_KEY, addr, 0), &cli->state, &t->err);
+}
+
 static int ask_host(struct cli *cli, struct explain_trace *t, const char *host, const struct explain_query *query)
 {
 	struct explain_hop *hop = &t->hops[t->n_hops];
@@ -54,7 +62,7 @@ static int ask_host(struct cli *cli, struct explain_trace *t, const char *host, 
 		return t->err.code;
 	(void)text_copy(hop->host, sizeof hop->host, host);
 	t->n_hops++;
-	return 0;
+	return fetch(cli, t, OBJECT_DIP, &hop->answer.dip);
 }
 
 // A packet in a tunnel: from a mux, or from an agent that knows who may have the connection.
@@ -64,6 +72,8 @@ static void follow_tunnel(struct cli *cli, struct explain_trace *t)
 	t->n_hops = 0;
 	for (const struct explain_answer *last = &t->at_mux; last->verdict == EXPLAIN_SENT && t->n_hops < EXPLAIN_HOPS_MAX;
 	     last = explain_trace_end(t)) {
+		if (fetch(cli, t, OBJECT_DIP, &last->to) != 0)
+			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
 		if (dip == NULL) {
 			error_set(&t->err, ERR_NOT_FOUND, "%s is attached to no host: what is sent there is lost",
@@ -102,7 +112,7 @@ static void run_outbound(struct cli *cli, struct explain_trace *t)
 	struct explain_query query = t->query;
 	query.is_from_vm = true;
 	t->n_hops = 0;
-	if (ask_host(cli, t, dip->host, &query) == 0)
+	if (ask_host(cli, t, dip->host, &query) == 0 && fetch(cli, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
 		ask_about_answer(cli, t);
 }
 
@@ -127,7 +137,8 @@ static bool is_known(const struct explain_trace *t)
 enum status explain_trace_run(struct cli *cli, struct explain_trace *t)
 {
 	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
-	enum status status = cli_get_nodes(cli, ROLE_MUX, "", &t->muxes);
+	enum status status = cli_list_nodes(cli, ROLE_MUX, DETAIL_BRIEF);
+	t->muxes = &cli->nodes;
 	if (status != STATUS_DONE)
 		return status;
 	(void)text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));

@@ -88,7 +88,7 @@ static bool is_mark_there(struct mux_wait *w)
 	struct store state;
 	struct error err = { 0 };
 	struct object_key key = object_key_of_name(OBJECT_MUX_DRAIN, w->name);
-	if (client_get_state(w->cli->client, &state, &err) != 0)
+	if (client_query(w->cli->client, query_name(OBJECT_MUX, QUERY_KEY, w->name, 0), &state, &err) != 0)
 		return true; // no answer is no reason to end
 	bool is_there = store_lookup_mark(&state, &key) != NULL;
 	store_fini(&state);

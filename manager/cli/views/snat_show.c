@@ -263,21 +263,20 @@ static enum status find_vip(const struct store *state, const struct ip_addr *add
 static enum status show_vip(struct cli *cli, const struct store *state, const struct vip_config *vip)
 {
 	struct leases_reply *leases;
-	const struct node_list *nodes;
 	enum status status = cli_get_leases(cli, &vip->vip, 0, 0, &leases);
 	if (status == STATUS_DONE)
-		status = cli_get_nodes(cli, ROLE_AGENT, "", &nodes);
-	return status != STATUS_DONE ? status : print_view(cli, state, vip, leases, nodes);
+		status = cli_get_hosts_of_dips(cli);
+	return status != STATUS_DONE ? status : print_view(cli, state, vip, leases, &cli->nodes);
 }
 
 enum status show_snat(struct cli *cli, const char *operand)
 {
 	struct ip_addr addr;
-	const struct store *state;
+	const struct store *state = &cli->state;
 	const struct vip_config *vip;
 	enum status status = cli_parse_addr("VIP", operand, &addr);
 	if (status == STATUS_DONE)
-		status = cli_get_state(cli, &state);
+		status = cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &addr, WITH_DIPS));
 	if (status != STATUS_DONE)
 		return status;
 	status = find_vip(state, &addr, operand, &vip);

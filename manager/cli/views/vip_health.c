@@ -25,6 +25,19 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 	return h;
 }
 
+struct vip_health vip_health_among(const struct store *troubled, const struct vip_config *vip)
+{
+	const struct vip_config *found = store_lookup_vip(troubled, &vip->vip);
+	if (found != NULL)
+		return vip_health_of(troubled, found);
+	uint32_t n_dips = vip_config_has_vm(vip);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		n_dips += vip->endpoints[i].n_dips;
+	return (struct vip_health){ .n_endpoints = vip->n_endpoints + vip_config_has_vm(vip),
+		                        .n_dips = n_dips,
+		                        .n_fit = n_dips };
+}
+
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES])
 {
 	buf[0] = '\0';

@@ -13,6 +13,9 @@ struct vip_health {
 
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip);
 
+// The same by the store of cli_get_troubled: a VIP that is not in it is sound.
+struct vip_health vip_health_among(const struct store *troubled, const struct vip_config *vip);
+
 static inline bool vip_health_is_whole(const struct vip_health *h)
 {
 	return h->n_down == 0 && h->n_fit + h->n_drained >= h->n_dips;

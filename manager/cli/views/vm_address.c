@@ -37,48 +37,30 @@ json_t *vm_address_make_status(const struct store *state, const struct vip_confi
 	                 "trouble", vm_address_trouble(state, vip, buf));
 }
 
-// Of the host's DIPs that its outside addresses are for.
-static void count_dips(const struct store *state, const struct node_info *host, uint32_t *ret_with,
-                       uint32_t *ret_without)
-{
-	*ret_with = *ret_without = 0;
-	for (uint32_t i = 0; i < state->dips.n; i++) {
-		const struct dip_info *dip = store_dip(state, i);
-		if (strcmp(dip->host, host->name) == 0 && outside_addr_for(&host->outside, &dip->dip) != NULL)
-			++*(dip->outside_slot != 0 ? ret_with : ret_without);
-	}
-}
-
-void outside_print(const struct store *state, const struct node_info *host)
+void outside_print(const struct host_census *census, const struct node_info *host)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	uint32_t n_with;
-	uint32_t n_without;
 	if (host->outside.n_ports == 0)
 		return;
-	count_dips(state, host, &n_with, &n_without);
 	fputs("outside  ", stdout);
 	for (int i = 0; i < 2; i++)
 		if (!ip_addr_is_unspecified(&host->outside.addrs[i]))
 			printf("%s, ", ip_addr_format(&host->outside.addrs[i], text));
 	printf("%u blocks of %u ports each; %u DIPs have one, %u none\n", outside_n_slots(&host->outside),
-	       host->outside.n_ports, n_with, n_without);
+	       host->outside.n_ports, census->n_with_block, census->n_without_block);
 }
 
-json_t *outside_make(const struct store *state, const struct node_info *host)
+json_t *outside_make(const struct host_census *census, const struct node_info *host)
 {
-	uint32_t n_with;
-	uint32_t n_without;
 	if (host->outside.n_ports == 0)
 		return json_null();
-	count_dips(state, host, &n_with, &n_without);
 	json_t *addrs = json_array();
 	for (int i = 0; i < 2; i++)
 		if (!ip_addr_is_unspecified(&host->outside.addrs[i]))
 			json_array_append_new(addrs, cli_json_addr(&host->outside.addrs[i]));
 	return json_pack("{s:o, s:i, s:i, s:i, s:i}", "addresses", addrs, "ports_per_dip", (int)host->outside.n_ports,
-	                 "blocks", (int)outside_n_slots(&host->outside), "dips_with_block", (int)n_with,
-	                 "dips_without_block", (int)n_without);
+	                 "blocks", (int)outside_n_slots(&host->outside), "dips_with_block", (int)census->n_with_block,
+	                 "dips_without_block", (int)census->n_without_block);
 }
 
 int outside_append_blocks(const struct store *state, struct lease_list *list)

@@ -125,25 +125,26 @@ static bool has_dip_behind(const struct sight *s, const char *host)
 	return false;
 }
 
-static bool has_object(const struct sight *s, const struct change *c)
+// `owner`: the tenant of a policy.
+static bool has_object(const struct sight *s, const struct object_key *key, const char *owner)
 {
 	const bool is_placer = s->role == IDENTITY_PLACER;
-	switch (c->key.kind) {
+	switch (key->kind) {
 	case OBJECT_CLUSTER: return true;
 	case OBJECT_VIP:
 	case OBJECT_HISTORY:
 	case OBJECT_BINDING:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
-	case OBJECT_GROUP: return sight_has_vip(s, &c->key.addr);
-	case OBJECT_DIP: return sight_has_dip(s, &c->key.addr);
-	case OBJECT_DIP_POLICY: return is_placer ? sight_has_dip(s, &c->key.addr) : has_tenant(s, c->policy->tenant);
+	case OBJECT_GROUP: return sight_has_vip(s, &key->addr);
+	case OBJECT_DIP: return sight_has_dip(s, &key->addr);
+	case OBJECT_DIP_POLICY: return is_placer ? sight_has_dip(s, &key->addr) : has_tenant(s, owner);
 	case OBJECT_DRAIN:
-	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, &c->key);
+	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, key);
 	case OBJECT_HOST: return is_placer;
-	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, c->key.name) || has_dip_behind(s, c->key.name);
-	case OBJECT_GRANT: return s->grant != NULL && ip_addr_equal(&c->key.addr, &s->grant->id);
-	case OBJECT_QUOTA: return has_tenant(s, c->key.name);
+	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, key->name) || has_dip_behind(s, key->name);
+	case OBJECT_GRANT: return s->grant != NULL && ip_addr_equal(&key->addr, &s->grant->id);
+	case OBJECT_QUOTA: return has_tenant(s, key->name);
 	case OBJECT_SETTINGS:
 	case OBJECT_KEYS:
 	case OBJECT_MUX:
@@ -152,6 +153,12 @@ static bool has_object(const struct sight *s, const struct change *c)
 	case OBJECT_STANDING: break;
 	}
 	return false;
+}
+
+bool sight_has_key(const struct sight *s, const struct object_key *key)
+{
+	return sight_is_whole(s) ||
+	       has_object(s, key, key->kind == OBJECT_DIP_POLICY ? store_owner(&s->state->store, &key->addr) : NULL);
 }
 
 static void hide_key(struct cluster_key *key)
@@ -165,7 +172,9 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < objects->n; i++) {
 		struct change *c = &objects->items[i];
-		if ((object_is_of_trust(c->key.kind) && !wants_trust) || (!sight_is_whole(s) && !has_object(s, c))) {
+		const char *owner = c->key.kind == OBJECT_DIP_POLICY ? c->policy->tenant : NULL;
+		if ((object_is_of_trust(c->key.kind) && !wants_trust) ||
+		    (!sight_is_whole(s) && !has_object(s, &c->key, owner))) {
 			change_fini(c);
 			continue;
 		}

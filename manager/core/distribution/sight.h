@@ -20,6 +20,7 @@ static inline bool sight_is_whole(const struct sight *s)
 	return s->role != IDENTITY_PLACER && s->role != IDENTITY_TENANT;
 }
 
+bool sight_has_key(const struct sight *s, const struct object_key *key);
 bool sight_has_vip(const struct sight *s, const struct ip_addr *vip);
 bool sight_has_dip(const struct sight *s, const struct ip_addr *dip);
 bool sight_has_dip_on(const struct sight *s, const char *host);

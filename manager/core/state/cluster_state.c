@@ -8,6 +8,7 @@
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/rules.h"
+#include "manager/core/state/vip_doubts.h"
 #include "manager/core/trust/rights.h"
 
 int cluster_state_init(struct cluster_state *s)
@@ -26,6 +27,7 @@ void cluster_state_fini(struct cluster_state *s)
 {
 	store_fini(&s->store);
 	state_index_fini(&s->index);
+	addr_index_fini(&s->doubted);
 	endpoint_states_fini(&s->endpoint_states);
 	change_log_fini(&s->log);
 	snat_state_fini(&s->snat);
@@ -82,7 +84,7 @@ int cluster_state_replace(struct cluster_state *s, struct change *c)
 	count_needs(s, &c->key, -1);
 	const int code = state_index_apply(&s->index, &s->store, c);
 	count_needs(s, &c->key, 1);
-	return code;
+	return code != 0 ? code : vip_doubts_note(s, &c->key);
 }
 
 static bool is_same(const struct record *record, const void *old, const void *new)

@@ -41,6 +41,7 @@ struct cluster_state {
 	struct store
 		store; // store.version counts the commands that changed something; store.schema is what managers may write
 	struct state_index index; // derived
+	struct addr_index doubted; // not replicated (vip_doubts.h)
 	struct endpoint_states endpoint_states; // derived
 	struct change_log log;
 	struct snat_state snat;

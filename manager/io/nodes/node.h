@@ -17,6 +17,7 @@ struct node {
 	bool is_replaced; // by a newer subscription
 	uint64_t silent_ms; // when its connection was closed because it was silent: for so long
 	struct peer *peer; // its subscriber: for subscriptions.c and the renewal of its certificate
+	struct host_report *report; // of host_reports.c; NULL: none
 	// Of the SNAT service:
 	struct snat_answer *answers; // to its requests, that wait for an Update to go before; oldest first
 	struct snat_answer **answers_end;

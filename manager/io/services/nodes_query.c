@@ -1,18 +1,23 @@
-// "How are the nodes?": asks all that are subscribed at the same time, waits for a second, answers with what has come.
+// "How are the nodes?": asks a batch of them, waits for a second at most, and answers with what has come. A client that pages asks for the
+// next batch itself. Others get one batch after the other, as fast as they read.
 #include "manager/io/services/nodes_query.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/io/status_report.h"
 #include "manager/core/distribution/sight.h"
 #include "manager/io/nodes/node.h"
 #include "manager/io/peer.h"
-#include "manager/io/refusals.h"
-#include "manager/io/services/health_service.h"
-#include "manager/io/services/snat_service.h"
+#include "manager/io/services/nodes_batch.h"
+#include "manager/io/snat_stats.h"
 #include "manager/io/trust/reply_filters.h"
 #include "manager/io/trust/shares.h"
+
+#define UNREAD_BYTES_MAX (4u << 20) // with more, the next batch waits
+#define UNREAD_PAUSE_MS 20
+#define UNREAD_PAUSES_MAX 500 // in a row; then the client is cut off, since it holds a slot
 
 struct nodes_query {
 	struct server *server;
@@ -22,26 +27,35 @@ struct nodes_query {
 	uint64_t request_id;
 	uint64_t first_status_id; // the i-th node was asked with first_status_id + i
 	uv_timer_t timer;
-	uint32_t n;
+	uint32_t n_pauses;
 	uint32_t n_unanswered; // of those that were asked
 	bool is_done;
-	struct node_status *items;
+	struct nodes_request request;
+	struct nodes_batch batch;
 	bool *is_awaited; // the answer of the i-th
 };
 
 struct nodes_queries {
 	struct nodes_query *first;
 	uint32_t n;
+	uint64_t n_asked;
+	uint64_t n_reports;
 };
+
+static void drop_batch(struct nodes_query *q)
+{
+	nodes_batch_fini(&q->batch);
+	memory_free(q->is_awaited);
+	q->is_awaited = NULL;
+	q->n_unanswered = 0;
+}
 
 static void on_timer_closed(uv_handle_t *handle)
 {
 	struct nodes_query *q = handle->data;
 	struct server *s = q->server;
-	for (uint32_t i = 0; i < q->n; i++)
-		node_status_fini(&q->items[i]);
-	memory_free(q->items);
-	memory_free(q->is_awaited);
+	drop_batch(q);
+	memory_free(q->request.only);
 	memory_free(q);
 	server_release(s);
 }
@@ -65,12 +79,11 @@ static void end_query(struct nodes_query *q)
 	uv_close((uv_handle_t *)&q->timer, on_timer_closed);
 }
 
-// A node's counters are a few hundred bytes: about a thousand nodes go into one message.
 #define PART_MAX_BYTES (MESSAGE_MAX_BYTES - 1024)
 
 static size_t status_max_bytes(const struct node_status *s)
 {
-	return 256 + s->n_counters * (sizeof(struct counter) + 16) + s->n_dips * (sizeof(struct dip_status) + 16) +
+	return sizeof *s + s->n_counters * (sizeof(struct counter) + 16) + s->n_dips * (sizeof(struct dip_status) + 16) +
 	       s->n_talkers * sizeof(struct vip_load) + s->n_paths * (sizeof(struct host_path) + 16) +
 	       s->n_troubles * (sizeof(struct trouble) + 16) + s->n_sessions * (sizeof(struct bgp_session) + 16) +
 	       s->n_groups * (sizeof(struct group_refusals) + 16) + s->n_refused * (sizeof(struct refusal) + 32);
@@ -80,15 +93,15 @@ static void filter(struct nodes_query *q)
 {
 	const struct sight sight = peer_sight(q->asker);
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < q->n; i++)
-		if (reply_filters_status(&sight, &q->items[i]))
-			memmove(&q->items[n++], &q->items[i], sizeof *q->items);
+	for (uint32_t i = 0; i < q->batch.n; i++)
+		if (reply_filters_status(&sight, &q->batch.items[i]))
+			memmove(&q->batch.items[n++], &q->batch.items[i], sizeof *q->batch.items);
 		else
-			node_status_fini(&q->items[i]);
-	q->n = n;
+			node_status_fini(&q->batch.items[i]);
+	q->batch.n = n;
 }
 
-static void answer(struct nodes_query *q)
+static int answer(struct nodes_query *q, bool is_end)
 {
 	filter(q);
 	uint32_t first = 0;
@@ -96,90 +109,110 @@ static void answer(struct nodes_query *q)
 	do {
 		size_t n_bytes = 0;
 		uint32_t n = 0;
-		while (first + n < q->n && (n == 0 || n_bytes + status_max_bytes(&q->items[first + n]) <= PART_MAX_BYTES))
-			n_bytes += status_max_bytes(&q->items[first + n++]);
+		while (first + n < q->batch.n &&
+		       (n == 0 || n_bytes + status_max_bytes(&q->batch.items[first + n]) <= PART_MAX_BYTES))
+			n_bytes += status_max_bytes(&q->batch.items[first + n++]);
 		struct message m = { .type = MESSAGE_NODES_REPLY, .request_id = q->request_id };
 		m.nodes.n = n;
-		m.nodes.items = q->items + first;
-		m.nodes.more = first + n < q->n;
+		m.nodes.items = n > 0 ? q->batch.items + first : NULL;
+		m.nodes.more = first + n < q->batch.n || !is_end;
+		if (!m.nodes.more && !q->batch.is_last)
+			m.nodes.next = q->batch.next;
 		code = server_send(q->asker, &m);
 		first += n;
-	} while (code == 0 && first < q->n);
+	} while (code == 0 && first < q->batch.n);
 	if (code != 0)
 		log_warn("nodes-reply", "peer=%s error=%s", conn_peer(q->asker->conn), error_code_name((enum error_code)code));
+	return code;
 }
 
-static void finish(struct nodes_query *q)
+static void on_next(uv_timer_t *timer);
+
+static void finish_batch(struct nodes_query *q)
 {
-	if (q->asker != NULL)
-		answer(q);
-	end_query(q);
+	const bool is_end = q->batch.is_last || (q->request.is_paged && q->batch.n > 0);
+	if (q->asker == NULL || ((is_end || q->batch.n > 0) && answer(q, is_end) != 0) || is_end) {
+		end_query(q);
+		return;
+	}
+	drop_batch(q);
+	uv_timer_start(&q->timer, on_next, 1, 0);
 }
 
 static void on_deadline(uv_timer_t *timer)
 {
-	finish(timer->data);
+	finish_batch(timer->data);
 }
 
-static uint32_t count_nodes(const struct store *store, enum node_role role)
+static void ask_nodes(struct nodes_query *q)
 {
-	return (role != ROLE_AGENT ? store->muxes.n : 0) + (role != ROLE_MUX ? store->hosts.n : 0);
-}
-
-// Lists the nodes that are asked for; until they answer they count as unreachable, and a mux that is not connected as down.
-static void list_nodes(struct nodes_query *q, const struct paged_array *nodes, enum node_role role, const char *name)
-{
-	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *info = store_at(nodes, i);
-		if (name[0] != '\0' && strcmp(info->name, name) != 0)
-			continue;
-		struct node_status *status = &q->items[q->n++];
-		*status = (struct node_status){ .role = role };
-		memcpy(status->name, info->name, sizeof status->name);
-		const struct node *node = roster_lookup(&q->server->roster, role, info->name);
-		(void)text_copy(status->state, sizeof status->state, node == NULL && role == ROLE_MUX ? "down" : "unreachable");
-		if (node != NULL)
-			status->version = node->acked_version;
-		else
-			refusals_add_to_status(q->server, info, status);
-		if (role == ROLE_AGENT)
-			status->reach = host_watch_sum_paths(&q->server->health->hosts, info->name);
-	}
-}
-
-static void ask_nodes(struct nodes_query *q, const char *interface)
-{
-	for (uint32_t i = 0; i < q->n; i++) {
-		struct node *node = roster_lookup(&q->server->roster, q->items[i].role, q->items[i].name);
+	struct server *s = q->server;
+	q->first_status_id = s->next_request_id;
+	s->next_request_id += q->batch.n;
+	for (uint32_t i = 0; i < q->batch.n; i++) {
+		const struct node_status *item = &q->batch.items[i];
+		struct node *node = item->is_report ? NULL : roster_lookup(&s->roster, item->role, item->name);
 		if (node == NULL)
 			continue;
-		struct message m = { .type = MESSAGE_STATUS_REQUEST, .request_id = q->first_status_id + i };
-		(void)text_copy(m.interface, sizeof m.interface, interface);
+		struct message m = { .type = MESSAGE_STATUS_REQUEST,
+			                 .request_id = q->first_status_id + i,
+			                 .detail = q->request.detail };
+		(void)text_copy(m.interface, sizeof m.interface, q->request.interface);
 		q->is_awaited[i] = node_send(node, &m) == 0;
 		q->n_unanswered += q->is_awaited[i];
 	}
+	s->queries->n_asked += q->n_unanswered;
 }
 
-static struct nodes_query *create_query(struct peer *p, uint64_t request_id, uint32_t n_max)
+static void begin_batch(struct nodes_query *q)
+{
+	const struct sight sight = peer_sight(q->asker);
+	if (nodes_batch_init(&q->batch, q->server, &sight, &q->request) == 0)
+		q->is_awaited = memory_array(q->batch.n, sizeof *q->is_awaited);
+	if (q->is_awaited == NULL) {
+		server_send_error(q->asker, q->request_id, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
+		end_query(q);
+		return;
+	}
+	ask_nodes(q);
+	if (q->n_unanswered == 0)
+		finish_batch(q);
+	else
+		uv_timer_start(&q->timer, on_deadline, SERVER_STATUS_MS, 0);
+}
+
+static void on_next(uv_timer_t *timer)
+{
+	struct nodes_query *q = timer->data;
+	struct peer *p = q->asker;
+	if (p == NULL || p->state == PEER_CLOSING) {
+		end_query(q);
+	} else if (conn_queued_bytes(p->conn) <= UNREAD_BYTES_MAX) {
+		const struct mono_time began = server_now();
+		q->n_pauses = 0;
+		begin_batch(q);
+		account_charge_work(p->account, began);
+	} else if (++q->n_pauses <= UNREAD_PAUSES_MAX) {
+		uv_timer_start(timer, on_next, UNREAD_PAUSE_MS, 0);
+	} else {
+		end_query(q);
+		server_close_peer(p, NULL);
+	}
+}
+
+static struct nodes_query *create_query(struct peer *p, struct message *m)
 {
 	struct server *s = p->server;
-	struct nodes_query *q = memory_array(1, sizeof *q);
+	const struct sight sight = peer_sight(p);
+	struct nodes_query *q = nodes_batch_prepare(&sight, &m->nodes_request) == 0 ? memory_array(1, sizeof *q) : NULL;
 	if (q == NULL)
 		return NULL;
-	q->items = memory_array(n_max, sizeof *q->items);
-	q->is_awaited = memory_array(n_max, sizeof *q->is_awaited);
-	if (q->items == NULL || q->is_awaited == NULL) {
-		memory_free(q->items);
-		memory_free(q->is_awaited);
-		memory_free(q);
-		return NULL;
-	}
 	q->server = s;
 	q->asker = p;
 	q->account = account_take(p->account, SLOT_STATUS);
-	q->request_id = request_id;
-	q->first_status_id = s->next_request_id;
-	s->next_request_id += n_max;
+	q->request_id = m->request_id;
+	q->request = m->nodes_request;
+	m->nodes_request = (struct nodes_request){ 0 };
 	uv_timer_init(s->loop, &q->timer);
 	q->timer.data = q;
 	q->next = s->queries->first;
@@ -203,53 +236,26 @@ static int check_room(const struct peer *p, struct error *err)
 		p->server->queries->n, n_own);
 }
 
-void nodes_query_begin(struct peer *p, uint64_t request_id, enum node_role role, const char *name,
-                       const char *interface)
+void nodes_query_begin(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
-	const struct store *store = &s->machine.state.store;
 	struct error err = { 0 };
 	int code = check_room(p, &err);
-	struct nodes_query *q = code == 0 ? create_query(p, request_id, count_nodes(store, role)) : NULL;
+	struct nodes_query *q = code == 0 ? create_query(p, request) : NULL;
 	if (code == 0 && q == NULL)
 		code = error_set(&err, ERR_NO_MEMORY, "memory is short");
 	if (code != 0) {
 		s->refused.statuses += code == ERR_LIMIT;
-		server_send_error(p, request_id, &err);
+		server_send_error(p, request->request_id, &err);
 		return;
 	}
-	if (role != ROLE_AGENT)
-		list_nodes(q, &store->muxes, ROLE_MUX, name);
-	if (role != ROLE_MUX)
-		list_nodes(q, &store->hosts, ROLE_AGENT, name);
-	ask_nodes(q, interface);
-	if (q->n_unanswered == 0)
-		finish(q);
-	else
-		uv_timer_start(&q->timer, on_deadline, SERVER_STATUS_MS, 0);
-}
-
-// The node says its own name and role; what counts is whom we asked. What it has acknowledged is in use, also where the
-// version went on without changing anything for it.
-static void take_status(struct node_status *item, struct node_status *status, uint64_t acked_version, bool is_fenced)
-{
-	struct node_status taken = *status;
-	memset(status, 0, sizeof *status);
-	memcpy(taken.name, item->name, sizeof taken.name);
-	taken.role = item->role;
-	taken.reach = item->reach;
-	if (taken.version < acked_version)
-		taken.version = acked_version;
-	if (is_fenced)
-		(void)text_copy(taken.state, sizeof taken.state, "fenced");
-	node_status_fini(item);
-	*item = taken;
+	begin_batch(q);
 }
 
 static struct nodes_query *find_query(const struct server *s, uint64_t status_id)
 {
 	struct nodes_query *q = s->queries->first;
-	while (q != NULL && (status_id < q->first_status_id || status_id - q->first_status_id >= q->n))
+	while (q != NULL && (status_id < q->first_status_id || status_id - q->first_status_id >= q->batch.n))
 		q = q->next;
 	return q;
 }
@@ -257,17 +263,18 @@ static struct nodes_query *find_query(const struct server *s, uint64_t status_id
 void nodes_query_on_status(struct node *node, uint64_t request_id, struct node_status *status)
 {
 	struct nodes_query *q = find_query(node->server, request_id);
+	node->server->queries->n_reports += status->is_report;
 	if (q == NULL)
 		return; // too late
 	uint32_t i = (uint32_t)(request_id - q->first_status_id);
-	struct node_status *item = &q->items[i];
+	struct node_status *item = &q->batch.items[i];
 	if (!q->is_awaited[i] || item->role != node->role || strcmp(item->name, node->name) != 0)
 		return;
 	q->is_awaited[i] = false;
-	take_status(item, status, node->acked_version,
-	            item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name));
+	node_status_trim(status, q->request.detail);
+	nodes_batch_take(item, node, status);
 	if (--q->n_unanswered == 0)
-		finish(q);
+		finish_batch(q);
 }
 
 static void forget_peer(struct peer *p)
@@ -292,9 +299,12 @@ uint32_t nodes_query_n_waiting(const struct server *s)
 	return s->queries->n;
 }
 
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "nodes_asked", s->queries->n_asked);
+	snat_stats_put(counters, n, "status_reports", s->queries->n_reports);
+}
+
 const struct service nodes_query_hooks = {
-	SERVICE_STATE(queries),
-	.end = end_all,
-	.forget_peer = forget_peer,
-	.stop = end_all,
+	SERVICE_STATE(queries), .end = end_all, .fill = fill, .forget_peer = forget_peer, .stop = end_all,
 };

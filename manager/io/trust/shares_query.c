@@ -13,6 +13,13 @@ static int collect(const struct server *s, struct name_table *rows)
 	const struct cluster_state *state = &s->machine.state;
 	const struct name_table *accounts = &s->shares->roles[IDENTITY_TENANT].accounts;
 	struct tenant_share *row;
+	for (uint32_t i = 0; i < state->index.tenants.n; i++) {
+		const struct tenant_usage *usage = state->index.tenants.items[i];
+		if ((row = name_table_insert(rows, usage->tenant, sizeof *row)) == NULL)
+			return ERR_NO_MEMORY;
+		row->usage = usage->counts;
+		row->document_bytes = usage->n_bytes;
+	}
 	for (uint32_t i = 0; i < state->versions.shares.n; i++) {
 		const struct version_share *share = state->versions.shares.items[i];
 		if ((row = name_table_insert(rows, share->tenant, sizeof *row)) == NULL)

@@ -12,6 +12,7 @@
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "common/wire/message.h"
+#include "manager/core/query/query_answer.h"
 #include "manager/io/machine.h"
 #include "tests/unit/manager/objects.h"
 
@@ -175,6 +176,19 @@ static void propose_subscriber(const struct subscribe *sub)
 	propose(&(struct state_command){ .time_ms = NOW_MS, .changes = { .n = 1, .capacity = 1, .items = &put } }, false);
 }
 
+static void ask(const struct query *q)
+{
+	static const enum identity_role roles[] = { IDENTITY_OPERATOR, IDENTITY_PLACER, IDENTITY_TENANT };
+	for (size_t i = 0; i < sizeof roles / sizeof *roles; i++) {
+		struct query_answer a;
+		if (query_answer(&machine_of(&small)->state, &(struct identity){ .role = roles[i], .name = "x" }, q, &a,
+		                 NULL) != 0)
+			continue;
+		CHECK(roles[i] != IDENTITY_TENANT || a.objects.n == 1); // without a grant it sees only the cluster
+		change_list_fini(&a.objects);
+	}
+}
+
 static void take_message(const struct message *m)
 {
 	if (m->type == MESSAGE_COMMAND_REQUEST && !has_own_objects(&m->changes))
@@ -182,6 +196,8 @@ static void take_message(const struct message *m)
 			&(struct state_command){
 				.time_ms = NOW_MS, .changes = m->changes, .ops = m->ops, .terms = m->terms, .author = "operator/x" },
 			false);
+	else if (m->type == MESSAGE_STATE_REQUEST)
+		ask(&m->state_request.query);
 	else if (m->type == MESSAGE_SNAT_ASK)
 		propose(&(struct state_command){ .time_ms = NOW_MS, .ops = m->ops }, false);
 	else if (m->type == MESSAGE_SUBSCRIBE && m->subscribe.role != ROLE_NONE)

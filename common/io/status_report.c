@@ -1,0 +1,80 @@
+#include "common/io/status_report.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/hash.h"
+#include "common/io/manager_link.h"
+
+bool status_report_is_due(const struct status_report *last, uint64_t now_ms, uint64_t clock_ms)
+{
+	const uint64_t age_ms = now_ms - last->at_ms;
+	return last->digest == 0 || age_ms >= STATUS_REPORT_AGAIN_MS ||
+	       llabs((int64_t)(clock_ms - last->clock_ms - age_ms)) >= STATUS_REPORT_STEP_MS;
+}
+
+// Troubles are left out: node_troubles.h tells each change at once.
+static uint64_t digest_of(const struct node_status *brief)
+{
+	uint64_t digest = hash_bytes(brief->state, strlen(brief->state), 0);
+	for (uint32_t i = 0; i < brief->n_sessions; i++)
+		digest = hash_mix64(digest + 1 + brief->sessions[i].is_up);
+	for (uint32_t i = 0; i < brief->n_counters; i++)
+		if (strcmp(brief->counters[i].name, LINK_CLOCK_COUNTER) != 0)
+			digest = hash_mix64(digest + brief->counters[i].value);
+	return digest | 1;
+}
+
+bool status_report_take(struct status_report *last, const struct node_status *brief, uint64_t now_ms, uint64_t clock_ms)
+{
+	const uint64_t digest = digest_of(brief);
+	if (digest == last->digest && !status_report_is_due(last, now_ms, clock_ms))
+		return false;
+	*last = (struct status_report){ .digest = digest, .at_ms = now_ms, .clock_ms = clock_ms };
+	return true;
+}
+
+static bool is_brief(const struct counter *c)
+{
+	return strcmp(c->name, LINK_CERTIFICATE_COUNTER) == 0 || strcmp(c->name, LINK_CERTIFICATE_DUE_COUNTER) == 0 ||
+	       strcmp(c->name, LINK_CLOCK_COUNTER) == 0 || strcmp(c->name, "overloaded") == 0;
+}
+
+void node_status_trim(struct node_status *status, enum status_detail detail)
+{
+	uint32_t n = 0;
+	if (detail == DETAIL_FULL)
+		return;
+	for (uint32_t i = 0; i < status->n_counters; i++)
+		if ((detail == DETAIL_NONZERO && status->counters[i].value != 0) || is_brief(&status->counters[i]))
+			memmove(&status->counters[n++], &status->counters[i], sizeof *status->counters);
+	status->n_counters = n;
+	if (detail == DETAIL_BRIEF)
+		status->n_dips = status->n_groups = status->n_refused = 0;
+}
+
+int node_name_compare(const void *a, const void *b)
+{
+	const struct node_name *x = a;
+	const struct node_name *y = b;
+	return x->role != y->role ? (int)x->role - (int)y->role : strcmp(x->name, y->name);
+}
+
+uint32_t node_names_make_set(struct node_name *keys, uint32_t n)
+{
+	uint32_t n_left = 1;
+	if (n == 0)
+		return 0;
+	qsort(keys, n, sizeof *keys, node_name_compare);
+	for (uint32_t i = 1; i < n; i++)
+		if (node_name_compare(&keys[n_left - 1], &keys[i]) != 0)
+			memmove(&keys[n_left++], &keys[i], sizeof *keys);
+	return n_left;
+}
+
+void host_census_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip)
+{
+	census->n_attached++;
+	if (host != NULL && outside_addr_for(&host->outside, &dip->dip) != NULL)
+		++*(dip->outside_slot != 0 ? &census->n_with_block : &census->n_without_block);
+}

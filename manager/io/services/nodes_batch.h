@@ -1,0 +1,26 @@
+// The next batch of the nodes that a request means and its reader may see, each with what the leader knows of it.
+//
+// A batch is bounded by the work that it makes for the leader: about 150 hosts that are asked, or 4,000 that have reported.
+#pragma once
+
+#include "manager/core/distribution/sight.h"
+#include "manager/io/service.h"
+
+struct nodes_batch {
+	uint32_t n;
+	uint32_t capacity;
+	struct node_status *items; // those without is_report count as unreachable until they answer
+	struct node_name next; // right behind the last node that the reader may see
+	bool is_last;
+};
+
+// Sorts `only`, and narrows it to a tenant's hosts. The request owns it. ERR_NO_MEMORY.
+NODISCARD int nodes_batch_prepare(const struct sight *sight, struct nodes_request *request);
+
+// Moves request->from on. ERR_NO_MEMORY; for nodes_batch_fini either way.
+NODISCARD int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight *sight,
+                               struct nodes_request *request);
+void nodes_batch_fini(struct nodes_batch *b);
+
+// Moves what a node has said into its item.
+void nodes_batch_take(struct node_status *item, const struct node *node, struct node_status *status);

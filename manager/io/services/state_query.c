@@ -1,0 +1,60 @@
+#include "manager/io/services/state_query.h"
+
+#include "manager/core/query/query_answer.h"
+#include "manager/io/peer.h"
+#include "manager/io/questions.h"
+#include "manager/io/replies.h"
+#include "manager/io/snat_stats.h"
+
+struct state_queries {
+	uint64_t n_pages;
+	uint64_t n_objects;
+	uint64_t n_whole;
+};
+
+// The search goes on behind the other queries that wait.
+static void resume_later(struct peer *p, struct message *request, const struct query_cursor *from)
+{
+	request->state_request.query.from = *from;
+	struct held_message *h = held_message_create(p, request);
+	if (h != NULL)
+		questions_add(p->server, h);
+}
+
+void state_query_answer(struct peer *p, struct message *request)
+{
+	struct server *s = p->server;
+	struct error err = { 0 };
+	struct query_answer a;
+	if (request->state_request.query.kind == 0) {
+		s->state_queries->n_whole += ip_addr_is_unspecified(&request->state_request.vip);
+		replies_send_state(p, request);
+		return;
+	}
+	if (query_answer(&s->machine.state, &p->certificate.identity, &request->state_request.query, &a, &err) != 0) {
+		server_send_error(p, request->request_id, &err);
+		return;
+	}
+	s->state_queries->n_pages++;
+	if (a.is_private) {
+		resume_later(p, request, &a.page.next);
+	} else {
+		s->state_queries->n_objects += a.objects.n;
+		server_send_update(
+			p, request->request_id,
+			&(struct update){ .to_version = s->machine.state.store.version, .changes = a.objects, .page = a.page });
+	}
+	change_list_fini(&a.objects);
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "query_pages", s->state_queries->n_pages);
+	snat_stats_put(counters, n, "query_objects", s->state_queries->n_objects);
+	snat_stats_put(counters, n, "queries_whole", s->state_queries->n_whole);
+}
+
+const struct service state_query_hooks = {
+	SERVICE_STATE(state_queries),
+	.fill = fill,
+};

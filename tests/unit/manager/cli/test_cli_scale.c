@@ -1,0 +1,306 @@
+// anantactl in a cloud with connected hosts: what its commands fetch and whom they ask, and that they print the same as with a leader
+// that sends everything.
+#include "tests/support/suite.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "common/io/status_report.h"
+#include "common/model/schema.h"
+#include "tests/support/cloud.h"
+#include "tests/support/test_pki.h"
+#include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
+#include "tests/unit/manager/played.h"
+
+#define VIP "198.18.0.1"
+#define DIP "10.64.0.1"
+enum { SMALL = 10, LARGE = 240 }; // hosts: more than one batch
+
+static struct cluster cluster;
+static pid_t hosts;
+
+static uint64_t counter(const char *name)
+{
+	static struct cluster_reply reply;
+	ck_assert(cluster_ask(&cluster, 0, &reply));
+	return counter_value(reply.counters, reply.n_counters, name, UINT64_MAX);
+}
+
+#define WAIT_UNTIL(condition)                                                        \
+	for (uint32_t ms_ = 0; !(condition); ms_ += 100) {                               \
+		ck_assert_msg(ms_ < CLUSTER_WAIT_MS, "%s: %.2000s", #condition, ctl_output); \
+		clock_sleep(100);                                                            \
+	}
+
+static bool has_file(const char *name)
+{
+	char path[96];
+	return text_format(path, sizeof path, "%s/%s", cluster.dir, name) && access(path, F_OK) == 0;
+}
+
+// The test gives its orders by files.
+static void obey(uv_timer_t *timer)
+{
+	struct test_node *node = timer->data;
+	if (has_file("trouble"))
+		node_trouble_begin(&node->troubles, "duplicate-address", "uplink", "another machine has it");
+	else
+		node_trouble_end(&node->troubles, "duplicate-address", "uplink");
+	while (has_file("hang"))
+		clock_sleep(100);
+}
+
+static void play_hosts(const struct cloud *cloud)
+{
+	static struct test_node nodes[LARGE];
+	static struct node_info infos[LARGE];
+	char addr[IP_ADDR_TEXT_BYTES];
+	uv_loop_t loop;
+	uv_timer_t timer = { .data = &nodes[3] };
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	uv_loop_init(&loop);
+	for (uint32_t i = 0; i < cloud->n_hosts; i++) {
+		infos[i] = cloud_put_host(cloud, i).node;
+		test_node_begin(&nodes[i], &loop, &cluster, ROLE_AGENT, infos[i].name, ip_addr_format(&infos[i].addr, addr));
+		nodes[i].ignores_leases = true;
+		RUN_UNTIL(&loop, nodes[i].n_ups > 0);
+	}
+	uv_timer_init(&loop, &timer);
+	uv_timer_start(&timer, obey, 100, 100);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	_exit(0);
+}
+
+static void begin(uint32_t n_hosts)
+{
+	struct cloud cloud = cloud_default(n_hosts);
+	struct change_list changes = { 0 };
+	struct error err = { 0 };
+	uint64_t version;
+	cloud.n_muxes = 1;
+	cloud.vms_per_host = 2;
+	cloud.vms_per_tenant = cloud.vms_per_vip = 5;
+	cluster_begin(&cluster, 1);
+	cluster_leader(&cluster);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	setenv("DIR", cluster.dir, 1);
+	CHECK_RUN("ctl cluster finalize", 0, "");
+	for (uint32_t cursor = 0; cloud_next(&cloud, &cursor, 500, &changes); change_list_fini(&changes)) {
+		for (uint32_t i = 0; i < changes.n; i++)
+			if (changes.items[i].key.kind == OBJECT_HOST) // as the hosts will say, so that they change nothing
+				changes.items[i].node.answers_probes = changes.items[i].node.routes_follow = false;
+		ck_assert_msg(client_command(cluster.client, &changes, &version, &err) == 0, "%s", err.text);
+	}
+	hosts = fork();
+	if (hosts == 0)
+		play_hosts(&cloud);
+	WAIT_UNTIL(counter("status_reports") >= n_hosts && counter("hosts_gone") == 0);
+}
+
+static void end(void)
+{
+	kill(hosts, SIGKILL);
+	ck_assert_int_eq(waitpid(hosts, NULL, 0), hosts);
+	cluster_end(&cluster);
+}
+
+// ---- costs ----
+
+static const struct {
+	const char *command;
+	int code;
+	uint32_t n_asked;
+} about_one[] = {
+	{ "ctl status", 5, 0 }, // the mux is down
+	{ "ctl vip show " VIP, 0, 0 },
+	{ "ctl snat show " VIP, 0, 5 },
+	{ "ctl snat list --dip " DIP " >/dev/null", 0, 0 },
+	{ "ctl dip show " DIP, 0, 1 },
+	{ "ctl dip set " DIP " --groups servers --egress-pps 9", 0, 0 },
+	{ "ctl dip drain " DIP " && ctl dip undrain " DIP, 0, 0 },
+	{ "ctl host show host00001", 0, 1 },
+	{ "ctl host set host00001 --max-dips 9", 0, 0 },
+	{ "ctl settings show", 0, 0 },
+	{ "ctl fastpath off --vip " VIP, 0, 0 },
+	{ "ctl host attach host00001 --name new --dip 10.99.0.1 --interface new", 0, 1 },
+	{ "ctl vm stop new host00001 --dip 10.99.0.1", 0, 0 },
+	{ "ctl vm start new host00001 --dip 10.99.0.1 --interface new", 0, 1 },
+	{ "ctl vm move new host00002 --interface new", 0, 0 },
+	{ "ctl __complete dip show 10.99 | grep 10.99.0.1", 0, 0 },
+	{ "ctl host detach host00002 --dip 10.99.0.1", 0, 0 },
+	{ "ctl host evacuate host00004", 0, 0 },
+};
+#define N_COMMANDS (sizeof about_one / sizeof *about_one)
+
+static void count_objects(uint64_t n_objects[N_COMMANDS])
+{
+	const uint64_t n_whole = counter("queries_whole");
+	CHECK_RUN("ctl status", 5, ""); // the first one judges all VIPs
+	for (size_t i = 0; i < N_COMMANDS; i++) {
+		const uint64_t objects = counter("query_objects");
+		const uint64_t asked = counter("nodes_asked");
+		CHECK_RUN(about_one[i].command, about_one[i].code, "");
+		n_objects[i] = counter("query_objects") - objects;
+		ck_assert_msg(counter("nodes_asked") - asked == about_one[i].n_asked, "%s", about_one[i].command);
+	}
+	ck_assert_uint_eq(counter("queries_whole"), n_whole);
+}
+
+static uint32_t count_rows(struct nodes_request which)
+{
+	struct message reply;
+	struct error err = { 0 };
+	const struct message m = { .type = MESSAGE_NODES_REQUEST, .nodes_request = which };
+	ck_assert_int_eq(client_request(cluster.client, &m, MESSAGE_NODES_REPLY, &reply, &err), 0);
+	const uint32_t n = reply.nodes.n;
+	message_fini(&reply);
+	return n;
+}
+
+START_TEST(commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster)
+{
+	uint64_t small[N_COMMANDS];
+	uint64_t large[N_COMMANDS];
+	begin(SMALL);
+	count_objects(small);
+	end();
+	begin(LARGE);
+	count_objects(large);
+	for (size_t i = 0; i < N_COMMANDS; i++)
+		ck_assert_msg(large[i] == small[i], "%s: %lu and %lu objects", about_one[i].command, small[i], large[i]);
+	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT, .detail = DETAIL_BRIEF }), 1);
+	ck_assert_uint_lt(count_rows((struct nodes_request){ .role = ROLE_AGENT, .is_paged = true }), LARGE);
+	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE); // as anantactl 0.2.0 asks
+	CHECK_RUN("ctl status", 5, "240 ready", "480 attached", "96: 96 healthy");
+	CHECK_RUN("ctl metrics | grep -c '^ananta_host_up.* 1$'", 0, "240\n");
+	end();
+}
+END_TEST
+
+// ---- reports ----
+
+START_TEST(status_follows_what_hosts_report_and_asks_those_that_fall_silent)
+{
+	begin(SMALL);
+	CHECK_RUN("touch $DIR/trouble", 0, "");
+	WAIT_UNTIL(ctl_run("ctl status | grep 'host host00003: uplink: another machine'") == 0);
+	CHECK_RUN("rm $DIR/trouble; ctl status", 5, "10 ready");
+	WAIT_UNTIL(ctl_run("ctl status | grep host00003") != 0);
+	clock_sleep(5000);
+	ck_assert_uint_eq(counter("nodes_asked"), 0);
+	ck_assert_uint_eq(counter("status_reports"), SMALL);
+	CHECK_RUN("touch $DIR/hang", 0, "");
+	clock_sleep(2 * CONN_SUBSCRIBER_PING_MS + 150);
+	CHECK_RUN("ctl status", 5, "10 unreachable");
+	ck_assert_uint_gt(counter("nodes_asked"), 0);
+	end();
+}
+END_TEST
+
+START_TEST(a_host_reports_changes_steps_of_its_clock_and_little_else)
+{
+	struct counter counters[] = { { .name = LINK_CLOCK_COUNTER }, { .name = LINK_CERTIFICATE_COUNTER, .value = 9 } };
+	struct bgp_session session = { 0 };
+	struct node_status s = {
+		.state = "ready", .n_counters = 2, .counters = counters, .n_sessions = 1, .sessions = &session
+	};
+	struct status_report last = { 0 };
+	ck_assert(status_report_take(&last, &s, 0, 5000));
+	s.version++;
+	counters[0].value++;
+	ck_assert(!status_report_take(&last, &s, 1000, 6001));
+	session.is_up = true;
+	ck_assert(status_report_take(&last, &s, 1000, 6000));
+	counters[1].value--;
+	ck_assert(status_report_take(&last, &s, 1000, 6000));
+	s.state[0] = 'x';
+	ck_assert(status_report_take(&last, &s, 1000, 6000));
+	ck_assert(status_report_take(&last, &s, 1000, 1000));
+	ck_assert(!status_report_take(&last, &s, STATUS_REPORT_AGAIN_MS, STATUS_REPORT_AGAIN_MS));
+	ck_assert(status_report_take(&last, &s, 1000 + STATUS_REPORT_AGAIN_MS, 1000 + STATUS_REPORT_AGAIN_MS));
+}
+END_TEST
+
+// ---- with an older leader ----
+
+// Passes a request on to the real leader, without the fields that 0.2.0 ignores. It runs in a process that the test kills.
+static void relay(struct conn *c, struct message *m, void *user)
+{
+	static struct client *client;
+	const struct client_config config = {
+		1, { cluster.managers[0].api }, cluster.operator_credentials, CLUSTER_WAIT_MS
+	};
+	struct message reply = { .type = MESSAGE_UPDATE, .schema = SCHEMA_KNOWN };
+	struct error err = { 0 };
+	struct store all;
+	CHECK(client != NULL || client_create(&config, &client, &err) == 0);
+	if (m->type == MESSAGE_STATE_REQUEST) {
+		CHECK(client_get_state(client, &all, &err) == 0 && store_get_all(&all, &reply.update.changes) == 0);
+		reply.update.to_version = all.version;
+	} else if (m->type == MESSAGE_NODES_REQUEST) {
+		m->nodes_request.detail = DETAIL_FULL;
+		m->nodes_request.n_only = 0;
+		CHECK(client_request(client, m, MESSAGE_NODES_REPLY, &reply, &err) == 0);
+		for (uint32_t i = 0; i < reply.nodes.n; i++)
+			reply.nodes.items[i].census = (struct host_census){ 0 };
+	} else {
+		CHECK(client_request(client, m,
+		                     m->type == MESSAGE_LEASES_REQUEST ? MESSAGE_LEASES_REPLY : MESSAGE_CLUSTER_REPLY, &reply,
+		                     &err) == 0);
+	}
+	if (reply.type == MESSAGE_CLUSTER_REPLY)
+		(void)text_copy(reply.cluster.replicas[0].api, ENDPOINT_TEXT_BYTES, getenv("ANANTA_MANAGERS"));
+	reply.request_id = m->request_id;
+	CHECK(conn_send(c, &reply) == 0);
+}
+
+START_TEST(commands_print_the_same_with_a_leader_that_sends_everything)
+{
+	static const char *const commands[] = {
+		"status",
+		"vip list",
+		"vip show " VIP,
+		"dip list --all",
+		"dip show " DIP,
+		"host list",
+		"host show host00001",
+		"mux list",
+		"snat show " VIP,
+		"snat list --vip 198.51.100.1",
+		"snat lookup " VIP ":1030",
+	};
+	char line[512];
+	begin(SMALL);
+	cluster_must(&cluster, "drain " DIP " ; -dip 10.64.0.7 ; blackhole " VIP " ; vip 203.0.113.10 shop web tcp 80 " DIP
+	                       ":80 10.9.9.9:80");
+	CHECK_RUN("touch $DIR/trouble && ctl vm stop vm0000002 host00002 --dip 10.64.0.3 && ctl host set host00001 "
+	          "--outside 198.51.100.1 && "
+	          "ctl host attach host00001 --name new --dip 10.99.0.1 --interface new --wait",
+	          0, "");
+	WAIT_UNTIL(ctl_run("ctl status | grep 'another machine'") == 0);
+	const uint64_t n_whole = counter("queries_whole");
+	played_begin(relay);
+	for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+		(void)text_format(line, sizeof line,
+		                  "run() { { ctl -o json %s \"$@\"; echo $?; } | grep -v clock_us; }; run >$DIR/old; run "
+		                  "--managers %s | diff $DIR/old - && tail -1 $DIR/old",
+		                  commands[i], cluster.managers[0].api);
+		CHECK_RUN(line, 0, i == 0 ? "5\n" : "0\n");
+		ck_assert_uint_eq(counter("queries_whole"), n_whole + i + 1);
+	}
+	played_end();
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cli scale", commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster,
+           status_follows_what_hosts_report_and_asks_those_that_fall_silent,
+           a_host_reports_changes_steps_of_its_clock_and_little_else,
+           commands_print_the_same_with_a_leader_that_sends_everything)
