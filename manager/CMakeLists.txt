@@ -85,7 +85,7 @@ ananta_library(manager_raft SOURCES
 # anantactl reads the file of a manager, too.
 ananta_library(manager_config SOURCES io/config.c DEPENDS io)
 
-ananta_library(manager_audit SOURCES audit/audit.c audit/audit_export.c audit/audit_files.c audit/audit_series.c audit/object_json.c DEPENDS io)
+ananta_library(manager_audit SOURCES audit/audit.c audit/audit_export.c audit/audit_files.c audit/audit_series.c audit/line_sort.c audit/object_json.c DEPENDS io)
 
 ananta_library(manager_io SOURCES
   io/certificate_watch.c

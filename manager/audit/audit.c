@@ -230,6 +230,15 @@ static void set_note(struct note *note, const char *what, const char *object, co
 	(void)text_format(note->text, sizeof note->text, "%s", text);
 }
 
+// A list has room for eight changes at least, and a restart may queue the whole log.
+static struct change_list move_changes(struct change_list *from)
+{
+	struct change_list list = *from;
+	struct change *fitted = memory_resize(list.items, list.n, sizeof *fitted);
+	*from = (struct change_list){ 0 };
+	return fitted != NULL ? (struct change_list){ .n = list.n, .capacity = list.n, .items = fitted } : list;
+}
+
 void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
                        struct change_list *before, struct change_list *after, const struct event_list *notes)
 {
@@ -238,9 +247,8 @@ void audit_add_command(struct audit *a, const struct audit_author *author, uint6
 		return;
 	j->entry = entry;
 	j->version = version;
-	j->before = *before;
-	j->after = *after;
-	*before = *after = (struct change_list){ 0 };
+	j->before = move_changes(before);
+	j->after = move_changes(after);
 	for (uint32_t i = 0; i < notes->n; i++)
 		set_note(&j->notes[i], notes->items[i].what, notes->items[i].object, notes->items[i].cause);
 	submit(a, j, run_writing);

@@ -1,24 +1,28 @@
 // anantactl audit: the audit records of all managers as one. Each has all changes, and the refusals and readings that it has seen itself.
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/io/utc.h"
+#include "manager/audit/line_sort.h"
+#include "manager/cli/shell/table.h"
 #include "manager/cli/views/cluster_view.h"
 
 #define DEFAULT_SINCE "24h"
 #define DETAIL_BYTES 200
+#define SORT_BYTES (8u << 20)
 
-struct record_line {
-	json_t *record; // owned
-	size_t order; // in which they came
-};
+// Records sort by a key of text: time, entry, item and the order of arrival. The copies of a change differ in the last only.
+enum { TIME_CHARS = 24, PLACE_CHARS = TIME_CHARS + 2 * 16, KEY_CHARS = PLACE_CHARS + 16 };
 
 struct records {
-	uint32_t n;
-	uint32_t capacity;
-	struct record_line *items;
-	json_t *known; // "entry/item" of the changes among them
+	struct line_sort sorted; // a key and a line of JSON each
+	struct table *table; // NULL: they are printed as JSON
+	uint64_t n_taken;
+	uint32_t n_printed;
+	char last_place[PLACE_CHARS]; // of the last one that was printed
+	struct error err; // of sorting
 	char *rest; // of a line that goes on in the next page
 	size_t n_rest;
 };
@@ -29,122 +33,7 @@ static const char *text_of(const json_t *record, const char *key)
 	return text != NULL ? text : "";
 }
 
-// ---- collecting ----
-
-static bool is_known(struct records *all, const json_t *record)
-{
-	char key[48];
-	if (json_object_get(record, "entry") == NULL)
-		return false;
-	(void)text_format(key, sizeof key, "%lld/%lld", (long long)json_integer_value(json_object_get(record, "entry")),
-	                  (long long)json_integer_value(json_object_get(record, "item")));
-	if (json_object_get(all->known, key) != NULL)
-		return true;
-	json_object_set_new(all->known, key, json_true());
-	return false;
-}
-
-static int take_line(struct records *all, const char *line, size_t n, uint32_t *n_damaged)
-{
-	json_t *record = json_loadb(line, n, 0, NULL);
-	*n_damaged += !json_is_object(record);
-	if (!json_is_object(record) || is_known(all, record)) {
-		json_decref(record);
-		return 0;
-	}
-	struct record_line *items = memory_grow(all->items, all->n, &all->capacity, sizeof *items);
-	if (items == NULL) {
-		json_decref(record);
-		return ERR_NO_MEMORY;
-	}
-	all->items = items;
-	items[all->n] = (struct record_line){ .record = record, .order = all->n };
-	all->n++;
-	return 0;
-}
-
-static int take_lines(struct records *all, const char *lines, uint32_t *n_damaged)
-{
-	const size_t n_new = strlen(lines);
-	char *text = memory_resize(all->rest, all->n_rest + n_new + 1, 1);
-	if (text == NULL)
-		return ERR_NO_MEMORY;
-	all->rest = text;
-	memcpy(text + all->n_rest, lines, n_new + 1);
-	int code = 0;
-	for (char *end; code == 0 && (end = strchr(text, '\n')) != NULL; text = end + 1)
-		code = take_line(all, text, (size_t)(end - text), n_damaged);
-	all->n_rest = strlen(text);
-	memmove(all->rest, text, all->n_rest);
-	return code;
-}
-
-static int read_manager(const struct cli *cli, const struct replica_info *manager, const struct audit_page *wanted,
-                        struct records *all, struct error *err)
-{
-	struct message request = { .type = MESSAGE_AUDIT_REQUEST, .audit = *wanted };
-	uint32_t n_damaged = 0;
-	int code = 0;
-	all->n_rest = 0;
-	for (bool has_more = true; code == 0 && has_more;) {
-		struct message reply;
-		code = client_ask(cli->credentials, manager->api, cli->options->timeout_ms, &request, &reply, err);
-		if (code != 0)
-			return code;
-		if (reply.type != MESSAGE_AUDIT_REPLY)
-			code = error_set(err, ERR_MALFORMED, "gave an answer that cannot be used");
-		else if (reply.audit.lines != NULL && take_lines(all, reply.audit.lines, &n_damaged) != 0)
-			code = error_set(err, ERR_NO_MEMORY, "out of memory");
-		has_more = code == 0 && reply.audit.more;
-		request.audit.series = reply.audit.series;
-		request.audit.file = reply.audit.file;
-		request.audit.offset = reply.audit.offset;
-		message_fini(&reply);
-	}
-	if (n_damaged > 0)
-		cli_complain("warning: manager %llu has %u damaged lines", (unsigned long long)manager->id, n_damaged);
-	return code;
-}
-
-// Done when any has answered; the others are named.
-static enum status collect(struct cli *cli, const struct audit_page *wanted, struct records *all)
-{
-	static struct cluster_view view;
-	uint32_t n_answers = 0;
-	enum status status = cli_read_managers(cli);
-	if (status == STATUS_DONE)
-		status = cluster_view_ask(cli, &view);
-	for (uint32_t i = 0; status == STATUS_DONE && i < view.n; i++) {
-		struct error err = view.items[i].err;
-		const struct replica_info *manager = &view.items[i].info;
-		if (view.items[i].has_answered && read_manager(cli, manager, wanted, all, &err) == 0)
-			n_answers++;
-		else if (err.code == ERR_DENIED)
-			status = cli_report(&err);
-		else
-			cli_complain("warning: the record of the manager at %s is missing: %s", manager->api, err.text);
-	}
-	return status == STATUS_DONE && n_answers == 0 ? STATUS_UNREACHABLE : status;
-}
-
-// ---- printing ----
-
-// Changes of one millisecond may come from several series. Other records go behind them.
-static uint64_t entry_of(const json_t *record)
-{
-	const json_t *entry = json_object_get(record, "entry");
-	return entry != NULL ? (uint64_t)json_integer_value(entry) : UINT64_MAX;
-}
-
-static int compare_lines(const void *a, const void *b)
-{
-	const struct record_line *x = a;
-	const struct record_line *y = b;
-	const int order = strcmp(text_of(x->record, "time"), text_of(y->record, "time"));
-	if (order == 0 && entry_of(x->record) != entry_of(y->record))
-		return entry_of(x->record) < entry_of(y->record) ? -1 : 1;
-	return order != 0 ? order : (x->order > y->order) - (x->order < y->order);
-}
+// ---- rows ----
 
 static void append_difference(char *buf, const char *key, const json_t *before, const json_t *after)
 {
@@ -187,19 +76,147 @@ static const char *format_detail(const json_t *record, char *buf)
 	return buf;
 }
 
-static void print(const struct cli *cli, struct records *all)
+static void add_row(struct table *t, json_t *record)
 {
 	char detail[DETAIL_BYTES];
-	json_t *rows = json_array();
-	if (all->n > 0)
-		qsort(all->items, all->n, sizeof *all->items, compare_lines);
-	for (uint32_t i = 0; i < all->n; i++) {
-		json_t *record = all->items[i].record;
-		if (!cli->options->is_json)
-			json_object_set_new(record, "detail", json_string_nocheck(format_detail(record, detail)));
-		json_array_append(rows, record);
+	json_object_set_new(record, "detail", json_string_nocheck(format_detail(record, detail)));
+	table_add_row(t, record);
+}
+
+// ---- collecting ----
+
+// Changes of one millisecond may come from several series. Other records go behind them.
+static void format_key(const json_t *record, unsigned long long order, char *buf)
+{
+	const json_t *entry = json_object_get(record, "entry");
+	(void)text_format(
+		buf, KEY_CHARS + 1, "%-*.*s%016llx%016llx%016llx", TIME_CHARS, TIME_CHARS, text_of(record, "time"),
+		entry != NULL ? (unsigned long long)json_integer_value(entry) : UINT64_MAX,
+		entry != NULL ? (unsigned long long)json_integer_value(json_object_get(record, "item")) : order, order);
+}
+
+static int take_line(struct records *all, const char *line, uint32_t *n_damaged)
+{
+	char key[KEY_CHARS + 1];
+	json_t *record = json_loads(line, 0, NULL);
+	if (!json_is_object(record)) {
+		++*n_damaged;
+		json_decref(record);
+		return 0;
 	}
-	cli_print_rows(cli, "TIME WHO FROM WHAT OBJECT DETAIL", rows);
+	format_key(record, all->n_taken++, key);
+	if (all->table != NULL) {
+		add_row(all->table, record);
+		table_drop_rows(all->table);
+	}
+	json_decref(record);
+	return line_sort_add(&all->sorted, key, line, &all->err);
+}
+
+static int take_lines(struct records *all, const char *lines, uint32_t *n_damaged)
+{
+	const size_t n_new = strlen(lines);
+	char *text = memory_resize(all->rest, all->n_rest + n_new + 1, 1);
+	if (text == NULL)
+		return error_set(&all->err, ERR_NO_MEMORY, "out of memory");
+	all->rest = text;
+	memcpy(text + all->n_rest, lines, n_new + 1);
+	int code = 0;
+	for (char *end; code == 0 && (end = strchr(text, '\n')) != NULL; text = end + 1) {
+		*end = '\0';
+		code = take_line(all, text, n_damaged);
+	}
+	all->n_rest = strlen(text);
+	memmove(all->rest, text, all->n_rest);
+	return code;
+}
+
+static int read_manager(const struct cli *cli, const struct replica_info *manager, const struct audit_page *wanted,
+                        struct records *all, struct error *err)
+{
+	struct message request = { .type = MESSAGE_AUDIT_REQUEST, .audit = *wanted };
+	uint32_t n_damaged = 0;
+	int code = 0;
+	all->n_rest = 0;
+	for (bool has_more = true; code == 0 && has_more;) {
+		struct message reply;
+		code = client_ask(cli->credentials, manager->api, cli->options->timeout_ms, &request, &reply, err);
+		if (code != 0)
+			return code;
+		if (reply.type != MESSAGE_AUDIT_REPLY)
+			code = error_set(err, ERR_MALFORMED, "gave an answer that cannot be used");
+		else if (reply.audit.lines != NULL)
+			code = take_lines(all, reply.audit.lines, &n_damaged);
+		has_more = code == 0 && reply.audit.more;
+		request.audit.series = reply.audit.series;
+		request.audit.file = reply.audit.file;
+		request.audit.offset = reply.audit.offset;
+		message_fini(&reply);
+	}
+	if (n_damaged > 0)
+		cli_complain("warning: manager %llu has %u damaged lines", (unsigned long long)manager->id, n_damaged);
+	return code;
+}
+
+static enum status report_sorting(const struct records *all)
+{
+	cli_complain("%s", all->err.text);
+	return STATUS_USAGE;
+}
+
+// Done when any has answered; the others are named.
+static enum status collect(struct cli *cli, const struct audit_page *wanted, struct records *all)
+{
+	static struct cluster_view view;
+	uint32_t n_answers = 0;
+	enum status status = cli_read_managers(cli);
+	if (status == STATUS_DONE)
+		status = cluster_view_ask(cli, &view);
+	for (uint32_t i = 0; status == STATUS_DONE && i < view.n; i++) {
+		struct error err = view.items[i].err;
+		const struct replica_info *manager = &view.items[i].info;
+		if (view.items[i].has_answered && read_manager(cli, manager, wanted, all, &err) == 0)
+			n_answers++;
+		else if (all->err.code != 0)
+			status = report_sorting(all);
+		else if (err.code == ERR_DENIED)
+			status = cli_report(&err);
+		else
+			cli_complain("warning: the record of the manager at %s is missing: %s", manager->api, err.text);
+	}
+	return status == STATUS_DONE && n_answers == 0 ? STATUS_UNREACHABLE : status;
+}
+
+// ---- printing ----
+
+static void print_line(const char *line, void *user)
+{
+	struct records *all = user;
+	if (memcmp(line, all->last_place, PLACE_CHARS) == 0)
+		return;
+	memcpy(all->last_place, line, PLACE_CHARS);
+	json_t *record = json_loads(line + KEY_CHARS, 0, NULL);
+	CHECK(record != NULL); // it was read before
+	if (all->table == NULL) {
+		cli_print_item(record, all->n_printed++, 0);
+		return;
+	}
+	add_row(all->table, record);
+	table_flush(all->table, stdout);
+	json_decref(record);
+}
+
+static enum status print(struct records *all)
+{
+	if (line_sort_drain(&all->sorted, print_line, all, &all->err) != 0)
+		return report_sorting(all);
+	if (all->table != NULL) {
+		table_flush(all->table, stdout);
+	} else {
+		cli_end_items(all->n_printed, 0);
+		putchar('\n');
+	}
+	return STATUS_DONE;
 }
 
 // ---- the command ----
@@ -231,15 +248,16 @@ static enum status show_audit(struct cli *cli, const char *operand)
 	}
 	if (options_has(cli->options, OPTION_SINCE) && !cli->options->is_json)
 		cli_complain("since %s", utc_format(wanted.since_ms, (char[UTC_TEXT_BYTES]){ 0 }));
-	struct records all = { .known = json_object() };
-	const enum status status = collect(cli, &wanted, &all);
+	struct records all = { .sorted.max_bytes = SORT_BYTES };
+	if (!cli->options->is_json)
+		all.table = table_create("TIME WHO FROM WHAT OBJECT DETAIL");
+	enum status status = collect(cli, &wanted, &all);
 	if (status == STATUS_DONE)
-		print(cli, &all);
-	for (uint32_t i = 0; i < all.n; i++)
-		json_decref(all.items[i].record);
-	memory_free(all.items);
+		status = print(&all);
+	if (all.table != NULL)
+		table_destroy(all.table);
+	line_sort_fini(&all.sorted);
 	memory_free(all.rest);
-	json_decref(all.known);
 	return status;
 }
 
