@@ -58,6 +58,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/slow_start.c
   core/state/staging.c
   core/state/state_index.c
+  core/state/state_view.c
   core/state/vip_context.c
   core/state/vip_doubts.c
   core/state/vip_versions.c
@@ -78,6 +79,7 @@ ananta_library(manager_raft SOURCES
   raft/repeat_guard.c
   raft/replica.c
   raft/snapshot_guard.c
+  raft/snapshot_work.c
   raft/state_machine.c
   raft/transport.c
   DEPENDS io PkgConfig::RAFT PkgConfig::UV)
@@ -131,6 +133,9 @@ ananta_library(manager_io SOURCES
   io/services/versions_query.c
   io/services/wait_service.c
   io/snat_stats.c
+  io/streams/image_streams.c
+  io/streams/object_streams.c
+  io/streams/streams.c
   io/trust/admission.c
   io/trust/audit_service.c
   io/trust/renewal_service.c

@@ -1,4 +1,5 @@
 // ananta-manager: reads its configuration, starts the server, waits for a signal.
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -138,6 +139,9 @@ static int run(const struct manager_config *config, bool is_alone)
 {
 	static struct program p;
 	struct error err = { 0 };
+	// glibc raises these with each large block that is freed, and each thread would then keep the memory of its last snapshot.
+	mallopt(M_MMAP_THRESHOLD, 4 << 20);
+	mallopt(M_TRIM_THRESHOLD, 8 << 20);
 	uv_loop_init(&p.loop);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	program_watch_signals(&p.signals, &p.loop, on_signal, &p); // one that comes early is kept until the loop runs

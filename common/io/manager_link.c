@@ -29,6 +29,7 @@ struct pending {
 	struct pending *next;
 	uint64_t id;
 	uint64_t deadline_ms;
+	uint32_t timeout_ms; // for the answer, and again after each part of it
 	bool was_sent; // on the present connection
 	bool is_command; // must not be sent twice
 	bool is_capture; // which changes nothing
@@ -269,6 +270,8 @@ static void on_reply(struct manager_link *l, struct message *m)
 	}
 	if (p == NULL)
 		return; // its deadline has passed
+	if (!p->is_capture)
+		p->deadline_ms = uv_now(l->loop) + p->timeout_ms;
 	note_leader(l);
 	if (m->type == MESSAGE_ERROR)
 		p->on_reply(NULL, &m->error, p->user);
@@ -298,6 +301,7 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	}
 	p->id = copy.request_id;
 	p->deadline_ms = uv_now(link->loop) + timeout_ms;
+	p->timeout_ms = timeout_ms;
 	p->is_command = request->type == MESSAGE_COMMAND_REQUEST || request->type == MESSAGE_ROLLBACK_REQUEST ||
 	                request->type == MESSAGE_RESTORE_REQUEST;
 	p->is_capture = request->type == MESSAGE_CAPTURE_REQUEST;

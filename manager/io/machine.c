@@ -1,12 +1,15 @@
 #include "manager/io/machine.h"
 
+#include <malloc.h>
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/wire/changes.h"
 
-#define RESTORE_MAX_BYTES (256u << 20)
+// A snapshot copies staged transactions and the parts of a backup on the loop's thread, so it waits while they are more than this.
+#define BUSY_PARTS 8
+#define BUSY_CHANGES 4096
 
 int machine_init(struct machine *m, uint32_t schema_known)
 {
@@ -15,10 +18,40 @@ int machine_init(struct machine *m, uint32_t schema_known)
 	return cluster_state_init(&m->state);
 }
 
+static void await_backup(const struct machine *m)
+{
+	if (m->await_backup != NULL)
+		m->await_backup(m->user);
+}
+
+// Comes before each change of m->restore.
+static void forget_backup(struct machine *m)
+{
+	if (m->backup.schema == 0)
+		return;
+	await_backup(m);
+	adoption_fini(&m->backup.adoption);
+	m->backup = (struct machine_backup){ 0 };
+}
+
+static void forget_parts(struct machine *m)
+{
+	forget_backup(m);
+	state_part_fini(&m->restore);
+}
+
+static void clear_load(struct machine_load *load)
+{
+	cluster_state_fini(&load->state);
+	state_part_fini(&load->restore);
+	load->state = (struct cluster_state){ 0 };
+}
+
 void machine_fini(struct machine *m)
 {
 	cluster_state_fini(&m->state);
-	state_part_fini(&m->restore);
+	clear_load(&m->load);
+	forget_parts(m);
 }
 
 static int check_schema(const struct machine *m, uint32_t schema, struct error *err)
@@ -33,41 +66,79 @@ static int check_schema(const struct machine *m, uint32_t schema, struct error *
 
 // ---- a state that comes in parts ----
 
-static int take_part(struct state_part *all, const struct state_part *part, struct error *err)
+static int take_part(struct machine *m, const struct state_part *part, struct error *err)
 {
+	struct state_part *all = &m->restore;
+	const uint32_t max_bytes =
+		m->state.store.schema >= SCHEMA_SCALE ? ADOPTION_MAX_BYTES : ADOPTION_MAX_BYTES_BEFORE_SCALE;
+	await_backup(m);
 	if (part->part == 0) {
-		state_part_fini(all); // another one was given up
+		forget_parts(m); // another one was given up
 		all->id = part->id;
 	}
 	if (part->id != all->id || part->part != all->part)
 		return error_set(err, ERR_CONFLICT, "part %u of the backup does not follow; restore it anew", part->part);
-	if (all->n_bytes + part->n_bytes > RESTORE_MAX_BYTES) {
-		state_part_fini(all);
-		return error_set(err, ERR_LIMIT, "the backup is larger than %u MiB", RESTORE_MAX_BYTES >> 20);
+	if (all->n_bytes + part->n_bytes > max_bytes) {
+		forget_parts(m);
+		return error_set(err, ERR_LIMIT, "the backup is larger than %u MiB", max_bytes >> 20);
 	}
 	uint8_t *bytes = memory_resize(all->bytes, all->n_bytes + part->n_bytes, 1);
 	if (bytes == NULL)
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
-	if (part->n_bytes > 0)
+	if (part->n_bytes > 0) {
+		forget_backup(m);
 		memcpy(bytes + all->n_bytes, part->bytes, part->n_bytes);
+	}
 	all->bytes = bytes;
 	all->n_bytes += part->n_bytes;
 	all->part++;
 	return 0;
 }
 
+static int adopt_object(struct change *c, void *adoption)
+{
+	return adoption_take(adoption, c);
+}
+
+void machine_decode_backup(struct machine *m)
+{
+	struct machine_backup *b = &m->backup;
+	struct state_snapshot rest;
+	if (snapshot_decode_rest(m->restore.bytes, m->restore.n_bytes, &rest, &b->err) != 0)
+		return;
+	int code = adoption_init(&b->adoption, rest.schema, b->schema);
+	if (code == 0)
+		code = snapshot_decode_objects(m->restore.bytes, m->restore.n_bytes, adopt_object, &b->adoption, &b->err);
+	if (code == 0)
+		code = adoption_complete(&b->adoption, &rest);
+	if (code == ERR_NO_MEMORY)
+		error_set(&b->err, ERR_NO_MEMORY, "out of memory");
+	state_snapshot_fini(&rest);
+}
+
+// False: it has been decoded already.
+static bool begin_decoding(struct machine *m)
+{
+	if (m->backup.schema == m->state.store.schema)
+		return false;
+	forget_backup(m);
+	m->backup.schema = m->state.store.schema;
+	return true;
+}
+
 // What the leader could read is not refused: the others carry it out. What nobody has looked at (0.1.0) is refused by all.
 static int adopt(struct machine *m, uint64_t now_ms, bool is_checked, struct error *err)
 {
-	struct state_snapshot backup;
-	int code = snapshot_decode(m->restore.bytes, m->restore.n_bytes, &backup, err);
+	if (begin_decoding(m))
+		machine_decode_backup(m);
+	const int code = m->backup.err.code;
+	if (code != 0)
+		*err = m->backup.err;
 	if (code == ERR_NO_MEMORY || (code != 0 && is_checked))
 		return code;
 	if (code != 0)
 		return error_set(err, ERR_INVALID, "the backup is damaged, or of a newer version");
-	code = cluster_state_adopt(&m->state, &backup, now_ms, err);
-	state_snapshot_fini(&backup);
-	return code;
+	return adoption_commit(&m->backup.adoption, &m->state, now_ms, err);
 }
 
 static int apply_restore(struct machine *m, const struct state_command *command, bool is_checked, uint64_t *ret_version,
@@ -75,11 +146,14 @@ static int apply_restore(struct machine *m, const struct state_command *command,
 {
 	int code = cluster_state_check_adopts(&m->state, err);
 	if (code == 0)
-		code = take_part(&m->restore, &command->restore, err);
+		code = take_part(m, &command->restore, err);
+	const bool is_whole = code == 0 && command->restore.n_bytes == 0 && !command->restore.is_last;
+	if (is_whole && m->on_backup_whole != NULL && begin_decoding(m))
+		m->on_backup_whole(m->user);
 	if (code == 0 && command->restore.is_last) {
 		code = adopt(m, command->time_ms, is_checked, err);
 		if (code != ERR_NO_MEMORY)
-			state_part_fini(&m->restore);
+			forget_parts(m);
 		if (code == 0 && m->on_restored != NULL)
 			m->on_restored(m->user);
 	}
@@ -93,6 +167,11 @@ static int check_restore(const struct machine *m, const struct state_part *part,
 	size_t n_before = part->part == 0 ? 0 : m->restore.n_bytes;
 	if (!part->is_last || (part->part != 0 && (part->id != m->restore.id || part->part != m->restore.part)))
 		return 0; // the state refuses what does not follow
+	if (part->part != 0 && part->n_bytes == 0 && m->backup.schema != 0) {
+		await_backup(m);
+		*err = m->backup.err;
+		return err->code;
+	}
 	uint8_t *bytes = memory_array(n_before + part->n_bytes, 1);
 	if (bytes == NULL)
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
@@ -100,11 +179,13 @@ static int check_restore(const struct machine *m, const struct state_part *part,
 		memcpy(bytes, m->restore.bytes, n_before);
 	if (part->n_bytes > 0)
 		memcpy(bytes + n_before, part->bytes, part->n_bytes);
-	struct state_snapshot backup = { 0 }; // it is from outside: no short cut
-	int code = snapshot_decode(bytes, n_before + part->n_bytes, &backup, err);
-	state_snapshot_fini(&backup);
+	struct state_snapshot rest = { 0 }; // it is from outside: no short cut
+	int code = snapshot_decode_rest(bytes, n_before + part->n_bytes, &rest, err);
+	if (code == 0)
+		code = snapshot_decode_objects(bytes, n_before + part->n_bytes, NULL, NULL, err);
+	state_snapshot_fini(&rest);
 	memory_free(bytes);
-	return code == 0 ? 0 : error_prefix(err, "the backup is damaged, or of a newer version: ");
+	return code;
 }
 
 // ---- entries that cannot be read ----
@@ -166,7 +247,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	if (code == 0)
 		code = cluster_state_apply(&m->state, &command, &result, err);
 	if (m->state.store.vips.n > 0)
-		state_part_fini(&m->restore); // it was given up: there is nothing any more that it could become
+		forget_parts(m); // it was given up: there is nothing any more that it could become
 	if (code == 0) {
 		bool is_new = result.is_changed || result.leases_changed || result.outcomes.n > 0;
 		*ret_version = machine_result(result.version, result.is_changed || result.leases_changed);
@@ -179,17 +260,60 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	return code;
 }
 
-static int snapshot(uint8_t **ret_bytes, size_t *ret_n, void *user)
+static bool is_busy(void *user)
 {
 	const struct machine *m = user;
-	struct state_snapshot s;
-	int code = cluster_state_get_snapshot(&m->state, &s);
-	if (code != 0)
-		return code;
-	s.restore = m->restore; // borrowed
-	code = snapshot_encode(&s, ret_bytes, ret_n);
-	s.restore = (struct state_part){ 0 };
-	state_snapshot_fini(&s);
+	uint32_t n_parts = m->restore.part;
+	uint32_t n_changes = 0;
+	for (uint32_t i = 0; i < m->state.staged.n; i++) {
+		n_parts += m->state.staged.items[i].n_parts;
+		n_changes += m->state.staged.items[i].changes.n;
+	}
+	return m->is_backing_up || n_parts > BUSY_PARTS || n_changes > BUSY_CHANGES;
+}
+
+static int freeze(void *user)
+{
+	struct machine *m = user;
+	struct state_part parts = m->restore;
+	if (parts.bytes != NULL && (parts.bytes = memory_copy(parts.bytes, parts.n_bytes)) == NULL)
+		return ERR_NO_MEMORY;
+	if (state_view_init(&m->frozen, &m->state, true) != 0) {
+		state_part_fini(&parts);
+		return ERR_NO_MEMORY;
+	}
+	m->frozen.copied.restore = parts;
+	m->is_frozen = true;
+	m->n_snapshots++;
+	return 0;
+}
+
+static void thaw(void *user)
+{
+	struct machine *m = user;
+	state_view_fini(&m->frozen);
+	m->is_frozen = false;
+}
+
+int machine_encode_view(struct state_view *view, uint8_t **ret_bytes, size_t *ret_n)
+{
+	struct state_snapshot rest;
+	if (state_view_take_rest(view, &rest) != 0)
+		return ERR_NO_MEMORY;
+	const int code = snapshot_encode_store(&view->store, &rest, ret_bytes, ret_n);
+	state_snapshot_fini(&rest);
+	return code;
+}
+
+static int snapshot(uint8_t **ret_bytes, size_t *ret_n, void *user)
+{
+	struct machine *m = user;
+	const bool was_frozen = m->is_frozen;
+	if (!was_frozen && freeze(m) != 0)
+		return ERR_NO_MEMORY;
+	const int code = machine_encode_view(&m->frozen, ret_bytes, ret_n);
+	if (!was_frozen)
+		thaw(m);
 	return code;
 }
 
@@ -202,27 +326,98 @@ static int check_snapshot(const uint8_t *bytes, size_t n, struct error *err, voi
 	return schema_code != 0 ? schema_code : code;
 }
 
+static int copy_object(const struct store *from, struct object_key key, struct store *to)
+{
+	struct change c;
+	if (store_get_change(from, &key, &c) != 0)
+		return ERR_NO_MEMORY;
+	const int code = store_apply(to, &c);
+	change_fini(&c);
+	return code;
+}
+
+// What a follower needs to admit and refuse connections.
+static int copy_admission(const struct store *from, struct store *to)
+{
+	static const enum object_kind singles[] = { OBJECT_CLUSTER, OBJECT_SETTINGS, OBJECT_KEYS };
+	static const enum object_kind kinds[] = { OBJECT_MANAGER, OBJECT_GRANT, OBJECT_STANDING };
+	int code = 0;
+	to->version = from->version;
+	to->schema = from->schema;
+	for (size_t k = 0; code == 0 && k < sizeof singles / sizeof *singles; k++)
+		code = copy_object(from, (struct object_key){ .kind = singles[k] }, to);
+	for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
+		const struct paged_array *objects = store_objects(from, kinds[k]);
+		for (uint32_t i = 0; code == 0 && i < objects->n; i++)
+			code = copy_object(from, object_key_of(kinds[k], store_at(objects, i)), to);
+	}
+	return code;
+}
+
+// Two whole states would double the manager's memory, so the old one goes before the new one is decoded.
+static void shed(void *user)
+{
+	struct machine *m = user;
+	struct cluster_state stub;
+	m->n_snapshots_received++;
+	forget_parts(m);
+	if (cluster_state_init(&stub) != 0)
+		return;
+	if (copy_admission(&m->state.store, &stub.store) != 0) {
+		cluster_state_fini(&stub);
+		return;
+	}
+	stub.last_manager = m->state.last_manager;
+	m->load.state = m->state;
+	m->load.is_shed = true;
+	m->state = stub;
+	if (m->n_views > 0) // only this thread may touch what they share with it
+		clear_load(&m->load);
+}
+
+static int restore_object(struct change *c, void *state)
+{
+	return cluster_state_restore_object(state, c);
+}
+
+static int load(const uint8_t *bytes, size_t n, struct error *err, void *user)
+{
+	struct machine *m = user;
+	struct state_snapshot rest = { 0 };
+	clear_load(&m->load);
+	if (m->load.is_shed)
+		malloc_trim(0); // this thread does not allocate from the arena of the old state
+	int code = snapshot_decode_rest(bytes, n, &rest, err);
+	if (code == ERR_MALFORMED && check_snapshot(bytes, n, err, m) == ERR_VERSION)
+		code = ERR_VERSION;
+	if (code == 0)
+		code = check_schema(m, rest.schema, err);
+	if (code == 0)
+		code = cluster_state_restore_begin(&m->load.state, rest.schema);
+	if (code == 0)
+		code = snapshot_decode_objects(bytes, n, restore_object, &m->load.state, err);
+	if (code == 0)
+		code = cluster_state_restore_end(&m->load.state, &rest);
+	m->load.restore = rest.restore;
+	rest.restore = (struct state_part){ 0 };
+	state_snapshot_fini(&rest);
+	m->load.is_done = code == 0;
+	if (code != 0)
+		clear_load(&m->load);
+	return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
+}
+
 static int restore(const uint8_t *bytes, size_t n, struct error *err, void *user)
 {
 	struct machine *m = user;
-	struct state_snapshot s;
-	int code = snapshot_decode(bytes, n, &s, err);
-	if (code == ERR_MALFORMED)
-		return check_snapshot(bytes, n, err, user);
+	const int code = m->load.is_done ? 0 : load(bytes, n, err, m);
 	if (code != 0)
 		return code;
-	code = check_schema(m, s.schema, err);
-	if (code != 0) {
-		state_snapshot_fini(&s);
-		return code;
-	}
-	code = cluster_state_restore(&m->state, &s);
-	state_part_fini(&m->restore);
-	m->restore = s.restore;
-	s.restore = (struct state_part){ 0 };
-	state_snapshot_fini(&s);
-	if (code != 0)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
+	forget_parts(m);
+	cluster_state_fini(&m->state);
+	m->state = m->load.state;
+	m->restore = m->load.restore;
+	m->load = (struct machine_load){ 0 };
 	if (m->on_restored != NULL)
 		m->on_restored(m->user);
 	return 0;
@@ -234,7 +429,10 @@ static int check_command(const uint8_t *bytes, size_t n, struct error *err, void
 	int code = command_decode(bytes, n, &command, err);
 	if (code != 0)
 		return code;
-	code = command.restore.id == 0 ? 0 : check_restore(user, &command.restore, err);
+	if (command.restore.id != 0)
+		code = check_restore(user, &command.restore, err);
+	if (code != 0 && code != ERR_NO_MEMORY)
+		error_prefix(err, "the backup is damaged, or of a newer version: ");
 	state_command_fini(&command);
 	return code;
 }
@@ -243,7 +441,12 @@ struct replica_machine machine_callbacks(struct machine *m)
 {
 	return (struct replica_machine){
 		.apply = apply,
+		.freeze = freeze,
 		.snapshot = snapshot,
+		.thaw = thaw,
+		.is_busy = is_busy,
+		.shed = shed,
+		.load = load,
 		.restore = restore,
 		.check_command = check_command,
 		.check_snapshot = check_snapshot,

@@ -1,4 +1,4 @@
-// Answers to questions that the leader's state answers at once: all objects, events; and, of any replica, how it is itself.
+// Answers to questions that the leader's state answers at once: a VIP's context, events; and, of any replica, how it is itself.
 #include "manager/io/replies.h"
 
 #include <string.h>
@@ -14,12 +14,13 @@
 #include "manager/io/commands.h"
 #include "manager/io/peer.h"
 #include "manager/io/queues.h"
-#include "manager/io/services/backup_service.h"
 #include "manager/io/services/event_service.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/services/snat_service.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/snat_stats.h"
+#include "manager/io/streams/image_streams.h"
+#include "manager/io/streams/object_streams.h"
 #include "manager/io/trust/reply_filters.h"
 
 // ---- updates in parts ----
@@ -59,6 +60,7 @@ void server_send_update(struct peer *p, uint64_t request_id, const struct update
 		struct message m = { .type = MESSAGE_UPDATE, .request_id = request_id };
 		m.update = take_part(&rest);
 		has_more = m.update.more;
+		m.update.more = has_more || update->more;
 		code = server_send(p, &m);
 	} while (code == 0 && has_more);
 	if (code != 0 && code != ERR_UNAVAILABLE) {
@@ -80,8 +82,6 @@ static void refuse_for_memory(struct peer *p, uint64_t request_id)
 static int get_objects(const struct store *store, struct message *request, struct change_list *ret_objects)
 {
 	struct addr_list dips = { .n = request->state_request.n_dips, .items = request->state_request.dips };
-	if (ip_addr_is_unspecified(&request->state_request.vip))
-		return store_get_all(store, ret_objects);
 	addr_list_make_set(&dips);
 	return vip_context_get(store, &request->state_request.vip, dips.items, dips.n, ret_objects);
 }
@@ -98,18 +98,27 @@ static void hide_owners(struct change_list *objects)
 	objects->n = n;
 }
 
+void replies_filter_objects(const struct peer *p, bool wants_trust, bool wants_owners, struct change_list *objects)
+{
+	const struct sight sight = peer_sight(p);
+	sight_filter_objects(&sight, wants_trust, objects);
+	if (!wants_owners)
+		hide_owners(objects);
+}
+
 void replies_send_state(struct peer *p, struct message *request)
 {
 	const struct cluster_state *state = &p->server->machine.state;
 	struct update u = { .to_version = state->store.version };
+	if (ip_addr_is_unspecified(&request->state_request.vip)) {
+		object_streams_add_reader(p, request);
+		return;
+	}
 	if (get_objects(&state->store, request, &u.changes) != 0) {
 		refuse_for_memory(p, request->request_id);
 		return;
 	}
-	const struct sight sight = peer_sight(p);
-	sight_filter_objects(&sight, request->state_request.wants_trust, &u.changes);
-	if (!request->state_request.wants_owners)
-		hide_owners(&u.changes);
+	replies_filter_objects(p, request->state_request.wants_trust, request->state_request.wants_owners, &u.changes);
 	server_send_update(p, request->request_id, &u);
 	change_list_fini(&u.changes);
 }
@@ -199,6 +208,9 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "key_steps_left", state->store.keys.n_hasty);
 	queues_fill(s, c->counters, &c->n_counters);
 	snat_stats_put(c->counters, &c->n_counters, "log_room_bytes", replica_log_room_bytes(s->replica));
+	snat_stats_put(c->counters, &c->n_counters, "raft_snapshots", s->machine.n_snapshots);
+	snat_stats_put(c->counters, &c->n_counters, "raft_snapshots_received", s->machine.n_snapshots_received);
+	snat_stats_put(c->counters, &c->n_counters, "longest_turn_us", s->turns.longest_us);
 	snat_stats_put(c->counters, &c->n_counters, "schema", state->store.schema);
 	snat_stats_put(c->counters, &c->n_counters, SCHEMA_COUNTER, s->config.schema_known);
 	snat_stats_put(c->counters, &c->n_counters, SCHEMA_NODES_COUNTER,
@@ -212,11 +224,9 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	SERVICES_CALL(fill, s, c->counters, &c->n_counters);
 }
 
-void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)
+void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 {
 	const struct server *s = p->server;
-	struct message m = { .type = MESSAGE_CLUSTER_REPLY, .request_id = request_id };
-	struct cluster_reply *c = &m.cluster;
 	c->id = s->config.id;
 	c->is_leader = replica_leads(s->replica);
 	c->leader_id = replica_leader_id(s->replica);
@@ -228,9 +238,19 @@ void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest
 	c->n_replicas = members_service_list(s, c->replicas);
 	c->last_manager = s->machine.state.last_manager;
 	const struct sight sight = peer_sight(p);
-	c->digest = wants_digest && sight_is_whole(&sight) ? backup_service_digest(s) : 0;
 	(void)text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
 	put_counters(s, c);
 	reply_filters_cluster(&sight, c);
+}
+
+void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)
+{
+	struct message m = { .type = MESSAGE_CLUSTER_REPLY, .request_id = request_id };
+	const struct sight sight = peer_sight(p);
+	if (wants_digest && sight_is_whole(&sight)) {
+		image_streams_add_digest(p, request_id);
+		return;
+	}
+	replies_describe_cluster(p, &m.cluster);
 	(void)server_send(p, &m);
 }

@@ -25,6 +25,7 @@
 #include "manager/io/services/state_query.h"
 #include "manager/io/services/versions_query.h"
 #include "manager/io/services/wait_service.h"
+#include "manager/io/streams/image_streams.h"
 #include "manager/io/trust/audit_service.h"
 #include "manager/io/trust/renewal_service.h"
 #include "manager/io/trust/shares_query.h"
@@ -110,7 +111,7 @@ static void on_wait_request(struct peer *p, struct message *m)
 
 static void on_backup_request(struct peer *p, struct message *m)
 {
-	backup_service_send(p, m->request_id);
+	image_streams_add_backup(p, m->request_id);
 }
 
 static void on_restore_request(struct peer *p, struct message *m)

@@ -28,6 +28,7 @@
 #include "manager/io/services/state_query.h"
 #include "manager/io/services/snat_watch.h"
 #include "manager/io/services/wait_service.h"
+#include "manager/io/streams/streams.h"
 #include "manager/io/trust/admission.h"
 #include "manager/io/trust/audit_service.h"
 #include "manager/io/trust/renewal_service.h"
@@ -63,6 +64,7 @@ const struct service *const services[] = {
 	&trouble_events_hooks,
 	&commands_hooks,
 	&backup_service_hooks,
+	&streams_hooks,
 	&questions_hooks,
 	&refusals_hooks,
 	&unreadable_hooks,
@@ -129,10 +131,13 @@ void services_start(struct server *s)
 	server_add_timer(s, &s->tick);
 	uv_timer_start(&s->second, on_second, 1000, 1000);
 	uv_timer_start(&s->tick, on_tick, TICK_MS, TICK_MS);
+	turn_meter_init(&s->turns, s->loop);
+	s->turns.handle.data = s;
+	s->n_open++;
 	SERVICES_CALL(start, s);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
+static void on_closed(uv_handle_t *handle)
 {
 	server_release(handle->data);
 }
@@ -140,6 +145,7 @@ static void on_timer_closed(uv_handle_t *handle)
 void services_stop(struct server *s)
 {
 	SERVICES_CALL(stop, s);
+	uv_close((uv_handle_t *)&s->turns.handle, on_closed);
 	for (uint32_t i = 0; i < s->n_timers; i++)
-		uv_close((uv_handle_t *)s->timers[i], on_timer_closed);
+		uv_close((uv_handle_t *)s->timers[i], on_closed);
 }

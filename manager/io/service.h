@@ -3,6 +3,7 @@
 
 #include "common/base/mono.h"
 #include "common/io/conn.h"
+#include "common/io/turn_meter.h"
 #include "manager/io/machine.h"
 #include "manager/io/nodes/roster.h"
 #include "manager/io/server.h"
@@ -55,6 +56,7 @@ struct server {
 	uint64_t next_request_id; // of requests to nodes
 	uv_timer_t tick;
 	uv_timer_t second;
+	struct turn_meter turns;
 	uint32_t n_timers;
 	uv_timer_t *timers[SERVER_TIMERS_MAX];
 	struct queue_refusals refused;
@@ -81,6 +83,7 @@ struct server {
 	struct overload_service *overload;
 	struct trouble_events *troubles;
 	struct restoring *restoring;
+	struct streams *streams;
 	struct question_service *questions;
 	struct refusals *refusals;
 	struct unreadables *unreadable;

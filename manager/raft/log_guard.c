@@ -60,18 +60,6 @@ static int append(struct raft_io *io, struct raft_io_append *request, const stru
 	return r->guard.append(io, request, entries, n, on_done);
 }
 
-// The library stores the snapshot that another replica sends (which has no entries behind it) before it restores it, and drops its own
-// state and log for it. One that cannot be read must not come so far: this replica ends, and has all that it had.
-static int snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
-                        const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb on_done)
-{
-	const struct replica *r = ((struct raft *)io->data)->data;
-	struct error err = { 0 };
-	if (trailing == 0 && state_machine_check_snapshot(r, &snapshot->bufs[0], &err) != 0)
-		replica_die(r, "the snapshot that the leader has sent cannot be read", &err);
-	return r->guard.snapshot_put(io, trailing, request, snapshot, on_done);
-}
-
 void log_guard_install(struct replica *r)
 {
 	r->guard.tracer = (struct raft_tracer){ .impl = r, .version = 2, .emit = on_trace };
@@ -82,6 +70,4 @@ void log_guard_install(struct replica *r)
 	r->io.set_vote = set_vote;
 	r->guard.append = r->io.append;
 	r->io.append = append;
-	r->guard.snapshot_put = r->io.snapshot_put;
-	r->io.snapshot_put = snapshot_put;
 }

@@ -28,6 +28,15 @@ int padded_encode(const uint8_t *bytes, size_t n, bool is_checked, struct raft_b
 	return 0;
 }
 
+void padded_wrap(uint8_t *bytes, size_t n, uint64_t *length, struct raft_buffer *ret_bufs)
+{
+	static uint8_t zeros[WORD_BYTES];
+	store64(length, n);
+	ret_bufs[0] = (struct raft_buffer){ .base = length, .len = WORD_BYTES };
+	ret_bufs[1] = (struct raft_buffer){ .base = bytes, .len = n };
+	ret_bufs[2] = (struct raft_buffer){ .base = zeros, .len = padded_bytes(n) - WORD_BYTES - n };
+}
+
 bool padded_decode(const struct raft_buffer *buf, const uint8_t **ret_bytes, size_t *ret_n)
 {
 	if (buf->len < WORD_BYTES)

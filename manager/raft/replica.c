@@ -8,7 +8,7 @@
 #include "manager/raft/replica_parts.h"
 
 // A snapshot is taken after so many entries, or so many bytes of them, whichever comes first: small entries come by the
-// thousand each second while leases are asked for, and a snapshot of a large state holds everything up for its time.
+// thousand each second while leases are asked for, and a snapshot of a large state takes a core for seconds.
 #define DEFAULT_SNAPSHOT_THRESHOLD 65536
 #define DEFAULT_SNAPSHOT_TRAILING 4096
 #define RESEND_SNAPSHOT_MS 600000 // one that a member has not got by then is sent again
@@ -39,7 +39,7 @@ int replica_hand_over(struct replica *r, uint64_t to, struct error *err)
 }
 // ---- stopping ----
 
-static void release(struct replica *r)
+void replica_release(struct replica *r)
 {
 	if (--r->n_open > 0)
 		return;
@@ -56,12 +56,12 @@ static void release(struct replica *r)
 
 static void on_raft_closed(struct raft *raft)
 {
-	release(raft->data);
+	replica_release(raft->data);
 }
 
 static void on_prepare_closed(uv_handle_t *handle)
 {
-	release(handle->data);
+	replica_release(handle->data);
 }
 void replica_stop(struct replica *r, void (*on_stopped)(void *user), void *user)
 {
@@ -72,6 +72,7 @@ void replica_stop(struct replica *r, void (*on_stopped)(void *user), void *user)
 	proposals_fail_waiting(r);
 	uv_close((uv_handle_t *)&r->prepare, on_prepare_closed);
 	raft_close(&r->raft, on_raft_closed); // fails what is submitted
+	snapshot_work_stop(r);
 }
 
 // ---- starting ----
@@ -91,6 +92,7 @@ static void apply_settings(struct replica *r, const struct replica_config *confi
 	raft_set_capacity_threshold(&r->raft, 0); // else nobody is elected while the disks are full; see watch_disks
 	raft_set_install_snapshot_timeout(&r->raft, RESEND_SNAPSHOT_MS);
 	r->snapshot_threshold = config->snapshot_threshold != 0 ? config->snapshot_threshold : DEFAULT_SNAPSHOT_THRESHOLD;
+	r->takes_turns = config->snapshot_threshold == 0;
 	r->snapshot_trailing = config->snapshot_trailing != 0 ? config->snapshot_trailing : DEFAULT_SNAPSHOT_TRAILING;
 	raft_set_snapshot_threshold(&r->raft, r->snapshot_threshold);
 	raft_set_snapshot_trailing(&r->raft, r->snapshot_trailing);
@@ -109,6 +111,7 @@ static int init_raft(struct replica *r, const struct replica_config *config, str
 	}
 	r->fsm = state_machine_of(r);
 	log_guard_install(r);
+	snapshot_work_install(r);
 	if (HAS_KNOWN_FAULTS) {
 		snapshot_guard_install(r);
 		repeat_guard_install(r);
@@ -186,6 +189,7 @@ static void on_prepare(uv_prepare_t *prepare)
 {
 	struct replica *r = prepare->data;
 	snapshot_guard_step(r);
+	state_machine_step(r);
 	leadership_step(r);
 	if (replica_leads(r))
 		membership_step(&r->members, uv_hrtime() / 1000000);

@@ -12,7 +12,7 @@
 // A replica that cannot carry out such an entry, for want of memory or because a newer program wrote it, ends itself: to skip it would make it
 // differ from the others for ever; started again, it goes on from its disk. Snapshots are read back before they are stored, too: those of this
 // replica, and those that another one sends (docs/adr/011-entries-that-cannot-be-read.md).
-// Threads: everything on the thread of its uv loop. Full: REPLICA_PENDING_MAX commands wait; more are refused (ERR_LIMIT).
+// Threads: that of its uv loop, but for the work on snapshots. Full: REPLICA_PENDING_MAX commands wait; more are refused (ERR_LIMIT).
 #pragma once
 
 #include <stdbool.h>
@@ -48,11 +48,19 @@ struct replica_machine {
 	// Applies a command: 0 and the state's version, or a refusal that is the same on every replica. ERR_NO_MEMORY,
 	// ERR_MALFORMED and ERR_VERSION end the program.
 	int (*apply)(const struct replica_entry *entry, uint64_t *ret_version, struct error *err, void *user);
-	// The whole state in memory of memory_*. And back; what was there before is replaced.
+	// A snapshot is taken in three steps, one snapshot at a time. `freeze` keeps the present state, `snapshot` encodes that on another
+	// thread into memory of memory_*, and `thaw` (may be NULL) lets it go. ERR_NO_MEMORY.
+	int (*freeze)(void *user);
 	int (*snapshot)(uint8_t **ret_bytes, size_t *ret_n, void *user);
+	void (*thaw)(void *user);
+	bool (*is_busy)(void *user); // a snapshot would cost less later, so it may wait a while. May be NULL
+	// `restore` replaces the state. A leader's snapshot passes two steps before, which may both be NULL: `shed` says that no command
+	// will be applied to the present state any more, and `load` checks and decodes the bytes on another thread.
+	void (*shed)(void *user);
+	int (*load)(const uint8_t *bytes, size_t n, struct error *err, void *user);
 	int (*restore)(const uint8_t *bytes, size_t n, struct error *err, void *user);
 	// Can these be read, a command that is about to be proposed, a snapshot that is about to be stored? ERR_MALFORMED, ERR_VERSION: no.
-	// NULL: nobody looks, and the entries do not say that they were checked.
+	// NULL: nobody looks, and the entries do not say that they were checked. check_snapshot runs on another thread.
 	int (*check_command)(const uint8_t *bytes, size_t n, struct error *err, void *user);
 	int (*check_snapshot)(const uint8_t *bytes, size_t n, struct error *err, void *user);
 	void (*on_bad_snapshot)(const struct error *err, void *user); // its own, which was not stored. May be NULL
@@ -89,7 +97,7 @@ struct replica_config {
 	bool is_alone; // the others are lost: goes on from its log as the only member
 	uint32_t heartbeat_ms;
 	uint32_t election_ms; // at least 5 heartbeats
-	uint32_t snapshot_threshold; // entries between snapshots, or 64 MB of them; 0: 65536
+	uint32_t snapshot_threshold; // entries between snapshots, or 64 MB of them; 0: 65536, and the replicas take turns
 	uint32_t snapshot_trailing; // entries kept behind a snapshot, for followers that are late; 0: 4096
 	replica_admits_fn admits; // NULL: every manager is
 	void *user; // of `admits`

@@ -5,6 +5,7 @@
 #include <raft/uv.h>
 
 #include "manager/raft/membership.h"
+#include "manager/raft/padded.h"
 #include "manager/raft/replica.h"
 #include "manager/raft/transport.h"
 
@@ -38,8 +39,26 @@ struct log_guard {
 	int (*set_vote)(struct raft_io *io, raft_id id);
 	int (*append)(struct raft_io *io, struct raft_io_append *request, const struct raft_entry entries[], unsigned n,
 	              raft_io_append_cb on_done);
+};
+
+// The snapshot that snapshot_work.c holds back from the disk.
+struct snapshot_work {
 	int (*snapshot_put)(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
 	                    const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb on_done);
+	uv_work_t work;
+	bool is_running;
+	unsigned trailing; // 0: it is the leader's
+	struct raft_io_snapshot_put *request;
+	const struct raft_snapshot *snapshot;
+	raft_io_snapshot_put_cb on_done;
+	// The thread's, while it runs:
+	struct raft_buffer received;
+	uint8_t *bytes; // of this replica's own
+	size_t n_bytes;
+	uint64_t took_us;
+	struct error err;
+	uint64_t length;
+	struct raft_buffer bufs[PADDED_BUFFERS];
 };
 
 // A follower to which this leader sends a snapshot; `id` 0: none.
@@ -94,18 +113,21 @@ struct replica {
 	struct raft_io io;
 	struct log_guard guard;
 	struct snapshot_guard snapshot_guard;
+	struct snapshot_work snapshot_work;
 	struct repeat_guard repeat_guard;
 	struct raft_fsm fsm;
 	struct transport transport;
 	uint32_t snapshot_threshold;
 	uint32_t snapshot_trailing;
+	bool takes_turns; // with the other replicas, in taking snapshots
+	uint64_t snapshot_due_ms; // of the loop: since when one waits for a busy machine; 0: none does
 	uint64_t n_log_entries; // applied since the last snapshot
 	uint64_t n_log_bytes;
 	uint64_t no_snapshot_until_ms; // of the loop: the last one could not be read back
 	bool is_started; // the library has read the disk
 	struct error start_err; // why it could not
 	uv_prepare_t prepare; // sees changes of leadership and submits proposals, once in each turn of the loop
-	uint32_t n_open; // of raft and prepare
+	uint32_t n_open; // of raft, prepare and snapshot_work
 	bool is_stopping;
 	void (*on_stopped)(void *user);
 	void *on_stopped_user;
@@ -138,6 +160,8 @@ struct replica {
 	size_t n_pending_bytes;
 };
 
+void replica_release(struct replica *r); // one of n_open
+
 // Ends the program: it can neither go on nor leave this out.
 void replica_die(const struct replica *r, const char *what, const struct error *err);
 
@@ -154,9 +178,16 @@ void proposals_on_entry(struct replica *r, raft_index index, uint64_t version, c
 // ---- state_machine.c ----
 
 struct raft_fsm state_machine_of(struct replica *r);
+void state_machine_step(struct replica *r); // once in each turn of the loop
 
-// A snapshot as the library has it: can it be restored?
-NODISCARD int state_machine_check_snapshot(const struct replica *r, const struct raft_buffer *buf, struct error *err);
+// After how many entries the replica at this place of n takes the snapshot that follows the one at `last_index`.
+uint32_t state_machine_snapshot_distance(uint64_t last_index, uint32_t period, uint32_t place, uint32_t n);
+
+// ---- snapshot_work.c ----
+
+void snapshot_work_install(struct replica *r); // before the library starts
+void snapshot_work_stop(struct replica *r); // right after raft_close
+void snapshot_work_free_bytes(struct replica *r); // the library is done with this replica's snapshot
 
 // ---- leadership.c ----
 

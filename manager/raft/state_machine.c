@@ -1,7 +1,6 @@
 // What the library applies, and its snapshots: from and to the machine that is replicated.
 #include <stdlib.h>
 
-#include "common/base/memory.h"
 #include "common/io/log.h"
 #include "manager/raft/padded.h"
 #include "manager/raft/replica_parts.h"
@@ -9,7 +8,8 @@
 #define SNAPSHOT_BYTES (64u << 20)
 #define TRAILING_BYTES (16u << 20)
 #define TRAILING_MIN 64
-#define BAD_SNAPSHOT_PAUSE_MS 60000 // after one that could not be read back; each try takes as long as a snapshot
+#define BUSY_MAX_MS 120000 // that a snapshot waits for a busy machine,
+#define BUSY_MAX_BYTES (3 * SNAPSHOT_BYTES) // unless the log grows to this
 
 void replica_die(const struct replica *r, const char *what, const struct error *err)
 {
@@ -18,13 +18,26 @@ void replica_die(const struct replica *r, const char *what, const struct error *
 	abort();
 }
 
-// The library compares entries only: when the bytes are too many the next one is enough.
-static void count_entry(struct replica *r, size_t n_bytes)
+// Each replica has its own remainder of the index, so that they stay apart after restarts and snapshots from the leader.
+uint32_t state_machine_snapshot_distance(uint64_t last_index, uint32_t period, uint32_t place, uint32_t n)
 {
-	r->n_log_entries++;
-	r->n_log_bytes += n_bytes;
-	if (r->n_log_bytes >= SNAPSHOT_BYTES)
-		raft_set_snapshot_threshold(&r->raft, 1);
+	const uint32_t distance = period - (uint32_t)((last_index + (uint64_t)period * place / n) % period);
+	return distance < period / 4 ? distance + period : distance;
+}
+
+// The library compares entries only: when the bytes are too many the next one is enough.
+void state_machine_step(struct replica *r)
+{
+	const struct raft_configuration *members = &r->raft.configuration;
+	uint32_t distance = r->snapshot_threshold;
+	uint64_t max_bytes = SNAPSHOT_BYTES;
+	for (unsigned i = 0; r->takes_turns && i < members->n; i++) {
+		if (members->servers[i].id != r->id)
+			continue;
+		distance = state_machine_snapshot_distance(r->raft.trail.snapshot.index, distance, i, members->n);
+		max_bytes -= SNAPSHOT_BYTES / 4 / members->n * i;
+	}
+	raft_set_snapshot_threshold(&r->raft, r->n_log_bytes >= max_bytes ? 1 : distance);
 }
 
 // Called when a snapshot is being taken: how many entries are kept behind it depends on how large they were.
@@ -38,7 +51,6 @@ static void begin_log_anew(struct replica *r)
 	if (trailing > r->snapshot_trailing)
 		trailing = r->snapshot_trailing;
 	raft_set_snapshot_trailing(&r->raft, (unsigned)trailing);
-	raft_set_snapshot_threshold(&r->raft, r->snapshot_threshold);
 	r->n_log_entries = r->n_log_bytes = 0;
 }
 
@@ -49,7 +61,8 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 	struct error err = { 0 };
 	uint64_t version = 0;
 	*result = NULL;
-	count_entry(r, buf->len);
+	r->n_log_entries++;
+	r->n_log_bytes += buf->len;
 	if (padded_decode(buf, &entry.bytes, &entry.n))
 		entry.is_checked = padded_is_checked(buf);
 	err.code = (enum error_code)r->machine.apply(&entry, &version, &err, r->machine.user);
@@ -59,61 +72,36 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 	return 0;
 }
 
-int state_machine_check_snapshot(const struct replica *r, const struct raft_buffer *buf, struct error *err)
+static bool waits_for_machine(struct replica *r)
 {
-	const uint8_t *bytes;
-	size_t n;
-	if (!padded_decode(buf, &bytes, &n))
-		return error_set(err, ERR_MALFORMED, "a snapshot that is none of ours");
-	return r->machine.check_snapshot == NULL ? 0 : r->machine.check_snapshot(bytes, n, err, r->machine.user);
+	if (r->snapshot_due_ms == 0)
+		r->snapshot_due_ms = uv_now(r->loop);
+	return r->machine.is_busy != NULL && r->machine.is_busy(r->machine.user) &&
+	       uv_now(r->loop) - r->snapshot_due_ms < BUSY_MAX_MS && r->n_log_bytes < BUSY_MAX_BYTES;
 }
 
-// The log is kept as long as there is no better snapshot: this replica, and one that is started again, can go on from the last one.
-static void refuse_snapshot(struct replica *r, const struct error *err)
-{
-	log_error("snapshot-not-stored", "replica=%llu index=%llu reason=\"it could not be read back: %s\"",
-	          (unsigned long long)r->id, (unsigned long long)r->raft.last_applied, err->text);
-	r->no_snapshot_until_ms = uv_now(r->loop) + BAD_SNAPSHOT_PAUSE_MS;
-	if (r->machine.on_bad_snapshot != NULL)
-		r->machine.on_bad_snapshot(err, r->machine.user);
-}
-
-static int make_snapshot(const struct replica *r, struct raft_buffer *buf, size_t *ret_n, struct error *err)
-{
-	uint8_t *bytes;
-	if (r->machine.snapshot(&bytes, ret_n, r->machine.user) != 0)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
-	int code = padded_encode(bytes, *ret_n, false, buf);
-	memory_free(bytes);
-	if (code != 0)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
-	code = state_machine_check_snapshot(r, buf, err);
-	if (code != 0)
-		raft_free(buf->base);
-	return code;
-}
-
+// snapshot_work.c fills the buffers. The library tries again after a failure.
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
 	struct replica *r = fsm->data;
-	struct error err = { 0 };
-	size_t n;
-	uint64_t begin_ns = uv_hrtime();
-	if (uv_now(r->loop) < r->no_snapshot_until_ms)
+	if (!r->is_started || uv_now(r->loop) < r->no_snapshot_until_ms || waits_for_machine(r))
 		return RAFT_BUSY;
-	struct raft_buffer *buf = raft_malloc(sizeof *buf);
-	int code = buf == NULL ? ERR_NO_MEMORY : make_snapshot(r, buf, &n, &err);
-	if (code != 0) {
-		raft_free(buf);
-		if (code != ERR_NO_MEMORY)
-			refuse_snapshot(r, &err);
-		return RAFT_NOMEM; // it will be tried again
-	}
-	log_info("snapshot", "replica=%llu index=%llu bytes=%zu us=%llu", (unsigned long long)r->id,
-	         (unsigned long long)r->raft.last_applied, n, (unsigned long long)(uv_hrtime() - begin_ns) / 1000);
+	if (r->machine.freeze(r->machine.user) != 0)
+		return RAFT_NOMEM;
+	r->snapshot_due_ms = 0;
 	begin_log_anew(r);
-	*bufs = buf;
-	*n_bufs = 1;
+	*bufs = r->snapshot_work.bufs;
+	*n_bufs = PADDED_BUFFERS;
+	return 0;
+}
+
+static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
+{
+	struct replica *r = fsm->data;
+	raft_set_snapshot_threshold(&r->raft, r->snapshot_threshold); // until the next step, which knows the new index
+	snapshot_work_free_bytes(r);
+	*bufs = NULL;
+	*n_bufs = 0;
 	return 0;
 }
 
@@ -142,6 +130,11 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 struct raft_fsm state_machine_of(struct replica *r)
 {
 	return (struct raft_fsm){
-		.version = 1, .data = r, .apply = fsm_apply, .snapshot = fsm_snapshot, .restore = fsm_restore
+		.version = 2,
+		.data = r,
+		.apply = fsm_apply,
+		.snapshot = fsm_snapshot,
+		.restore = fsm_restore,
+		.snapshot_finalize = fsm_snapshot_finalize,
 	};
 }

@@ -67,6 +67,13 @@
 	X(leadership_doubts, COUNTER, "Times that the manager said nothing until it had proved that it leads.") \
 	X(refused_as_stale, COUNTER, "Messages that muxes and agents refused because they had heard of a newer leader.") \
 	X(log_room_bytes, GAUGE, "Room on the disk that the Raft log has allotted ahead; less than 2 MiB: the disk is full.") \
+	X(raft_snapshots, COUNTER, "Snapshots of its state that the manager has begun.") \
+	X(raft_snapshots_received, COUNTER, "Snapshots that the manager got from the leader, because it was too far behind.") \
+	X(longest_turn_us, GAUGE, "The longest iteration of the manager's event loop since its start, in CPU time. Raft waits that long.") \
+	X(streams, COUNTER, "Answers that hold the whole state: snapshots for muxes, queries of all objects, backups and digests.") \
+	X(streams_active, GAUGE, "Answers with the whole state that are being made or sent.") \
+	X(streams_waiting, GAUGE, "Answers with the whole state that wait for others to end.") \
+	X(streams_stalled, COUNTER, "Connections that were closed because they read nothing of such an answer for 60 s.") \
 	X(walls_infrastructure_open, GAUGE, "1 while VMs may begin connections to managers, muxes, hosts and gateways.") \
 	X(ownership_open, GAUGE, "1 while a host may attach any DIP, and all hosts share their keys.") \
 	X(refused_revoked, COUNTER, "Connections that were refused or ended because their certificate is revoked, their node was removed, or their authority was taken out of ca.crt.") \

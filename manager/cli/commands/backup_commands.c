@@ -18,8 +18,9 @@
 #include "common/wire/changes.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/views/cluster_view.h"
+#include "manager/core/state/cluster_state_adopt.h"
 
-enum { LINE_BYTES = 128, PART_BYTES = 512 * 1024, FILE_MAX_BYTES = 256 << 20 };
+enum { LINE_BYTES = 128, PART_BYTES = 512 * 1024, FILE_MAX_BYTES = ADOPTION_MAX_BYTES };
 
 // ---- the file ----
 
@@ -93,11 +94,28 @@ static bool find_snapshot(const char *path, const uint8_t *bytes, size_t n, cons
 
 // ---- the commands ----
 
-static bool decode(const char *path, const uint8_t *bytes, size_t n, struct state_snapshot *ret_snapshot)
+struct summary {
+	uint64_t version;
+	uint32_t schema;
+	uint32_t n_vips;
+};
+
+static int count_vip(struct change *c, void *summary)
+{
+	((struct summary *)summary)->n_vips += c->key.kind == OBJECT_VIP;
+	return 0;
+}
+
+static bool decode(const char *path, const uint8_t *bytes, size_t n, struct summary *ret_summary)
 {
 	struct error err = { 0 };
-	if (snapshot_decode(bytes, n, ret_snapshot, &err) == 0)
-		return true;
+	struct state_snapshot rest;
+	if (snapshot_decode_rest(bytes, n, &rest, &err) == 0) {
+		*ret_summary = (struct summary){ .version = rest.version, .schema = rest.schema };
+		state_snapshot_fini(&rest);
+		if (snapshot_decode_objects(bytes, n, count_vip, ret_summary, &err) == 0)
+			return true;
+	}
 	cli_complain("%s: %s", path, err.text);
 	return false;
 }
@@ -115,14 +133,6 @@ static enum status prepare_schema(struct cli *cli, uint32_t schema)
 	return state->vips.n == 0 ? schema_raise(cli, &schema, &is_raised) : STATUS_DONE;
 }
 
-static uint32_t count_vips(const struct state_snapshot *s)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < s->objects.n; i++)
-		n += s->objects.items[i].key.kind == OBJECT_VIP;
-	return n;
-}
-
 static enum status print_done(const struct cli *cli, const char *what, const char *path, uint64_t version,
                               uint32_t n_vips, size_t n)
 {
@@ -137,7 +147,7 @@ static enum status print_done(const struct cli *cli, const char *what, const cha
 enum status backup_write(struct cli *cli, const char *operand)
 {
 	struct error err = { 0 };
-	struct state_snapshot snapshot;
+	struct summary snapshot;
 	uint8_t *bytes = NULL;
 	size_t n = 0;
 	const bool is_stdout = strcmp(operand, "-") == 0;
@@ -153,8 +163,7 @@ enum status backup_write(struct cli *cli, const char *operand)
 	if (decode(operand, bytes, n, &snapshot)) {
 		status = write_file(operand, snapshot.version, bytes, n);
 		if (status == STATUS_DONE && !is_stdout)
-			print_done(cli, "written", operand, snapshot.version, count_vips(&snapshot), n);
-		state_snapshot_fini(&snapshot);
+			print_done(cli, "written", operand, snapshot.version, snapshot.n_vips, n);
 	} else {
 		status = STATUS_REFUSED;
 	}
@@ -181,7 +190,7 @@ static enum status send_parts(struct cli *cli, const uint8_t *bytes, size_t n, u
 
 enum status backup_restore(struct cli *cli, const char *operand)
 {
-	struct state_snapshot snapshot;
+	struct summary snapshot;
 	const uint8_t *inside;
 	size_t n = 0;
 	size_t n_inside;
@@ -199,8 +208,7 @@ enum status backup_restore(struct cli *cli, const char *operand)
 		if (status == STATUS_DONE)
 			status = send_parts(cli, inside, n_inside, &version);
 		if (status == STATUS_DONE)
-			print_done(cli, "restored", operand, version, count_vips(&snapshot), n_inside);
-		state_snapshot_fini(&snapshot);
+			print_done(cli, "restored", operand, version, snapshot.n_vips, n_inside);
 	}
 	memory_free(bytes);
 	return status;

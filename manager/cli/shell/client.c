@@ -242,7 +242,11 @@ int client_get_backup(struct client *c, uint8_t **ret_bytes, size_t *ret_n, stru
 int client_restore(struct client *c, const struct state_part *part, uint64_t *ret_version, struct error *err)
 {
 	struct message m = { .type = MESSAGE_RESTORE_REQUEST, .state_part = *part };
-	return send_command(c, &m, ret_version, err);
+	const uint32_t decoding_ms = part->is_last ? part->part * 1000 : 0; // the managers then read all parts
+	const int code = request_for(c, &m, MESSAGE_COMMAND_REPLY, c->timeout_ms + decoding_ms, err);
+	if (code == 0)
+		*ret_version = c->answer.version;
+	return code;
 }
 
 int client_submit(struct client *c, const struct change_list *changes, const struct command_terms *terms,

@@ -26,6 +26,8 @@ static void add_api(struct cluster_view *v, const char *api)
 		(void)text_copy(v->items[v->n++].info.api, ENDPOINT_TEXT_BYTES, api);
 }
 
+#define DIGEST_TIMEOUT_MS 60000 // unless --timeout is given: a large state takes seconds
+
 // Asks those from `first` on, all at once.
 static int ask_from(const struct cli *cli, struct cluster_view *v, uint32_t first)
 {
@@ -37,8 +39,10 @@ static int ask_from(const struct cli *cli, struct cluster_view *v, uint32_t firs
 	struct error errs[2 * REPLICAS_MAX];
 	for (uint32_t i = first; i < v->n; i++)
 		addresses[i] = v->items[i].info.api;
-	int code = client_ask_all(cli->credentials, v->n - first, addresses + first, cli->options->timeout_ms, &request,
-	                          replies + first, ok + first, errs + first);
+	const uint32_t timeout_ms =
+		request.wants_digest && cli->options->wait_ms == 0 ? DIGEST_TIMEOUT_MS : cli->options->timeout_ms;
+	int code = client_ask_all(cli->credentials, v->n - first, addresses + first, timeout_ms, &request, replies + first,
+	                          ok + first, errs + first);
 	for (uint32_t i = first; code == 0 && i < v->n; i++) {
 		v->items[i].has_answered = ok[i] && replies[i].type == MESSAGE_CLUSTER_REPLY;
 		v->items[i].err = errs[i];

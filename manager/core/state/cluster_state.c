@@ -461,13 +461,25 @@ int cluster_state_get_snapshot(const struct cluster_state *s, struct state_snaps
 	return 0;
 }
 
-static int restore_all(struct cluster_state *fresh, struct state_snapshot *snapshot)
+int cluster_state_restore_begin(struct cluster_state *fresh, uint32_t schema)
 {
-	if (snat_state_init(&fresh->snat) != 0 || event_ring_init(&fresh->events) != 0)
+	*fresh = (struct cluster_state){ 0 };
+	store_init(&fresh->store);
+	fresh->store.schema = schema;
+	vip_versions_init(&fresh->versions);
+	if (change_log_init(&fresh->log, 0) != 0 || snat_state_init(&fresh->snat) != 0)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < snapshot->objects.n; i++)
-		if (cluster_state_replace(fresh, &snapshot->objects.items[i]) != 0)
-			return ERR_NO_MEMORY;
+	return event_ring_init(&fresh->events);
+}
+
+int cluster_state_restore_object(struct cluster_state *fresh, struct change *object)
+{
+	return cluster_state_replace(fresh, object);
+}
+
+int cluster_state_restore_end(struct cluster_state *fresh, struct state_snapshot *snapshot)
+{
+	change_log_reset(&fresh->log, snapshot->version);
 	fresh->store.version = snapshot->version;
 	fresh->last_manager = snapshot->last_manager;
 	event_ring_restore(&fresh->events, &snapshot->events);
@@ -482,17 +494,14 @@ static int restore_all(struct cluster_state *fresh, struct state_snapshot *snaps
 
 int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapshot)
 {
-	struct cluster_state fresh = { 0 };
-	store_init(&fresh.store);
-	fresh.store.schema = snapshot->schema;
-	vip_versions_init(&fresh.versions);
-	if (restore_all(&fresh, snapshot) != 0) {
+	struct cluster_state fresh;
+	int code = cluster_state_restore_begin(&fresh, snapshot->schema);
+	for (uint32_t i = 0; code == 0 && i < snapshot->objects.n; i++)
+		code = cluster_state_restore_object(&fresh, &snapshot->objects.items[i]);
+	if (code != 0 || cluster_state_restore_end(&fresh, snapshot) != 0) {
 		cluster_state_fini(&fresh);
 		return ERR_NO_MEMORY;
 	}
-	fresh.log = s->log;
-	s->log = (struct change_log){ 0 };
-	change_log_reset(&fresh.log, snapshot->version);
 	cluster_state_fini(s);
 	*s = fresh;
 	return 0;

@@ -86,15 +86,14 @@ NODISCARD int cluster_state_get_snapshot(const struct cluster_state *s, struct s
 // Becomes what a snapshot holds; VIPs are moved out of it. ERR_NO_MEMORY: *s is as it was.
 NODISCARD int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapshot);
 
-// Becomes what a backup holds, of this cluster or of another one that is no more: its objects, leases, events and versions, but the
-// managers of now. Versions go on above all that anybody can have seen of either, so that no mux or agent takes a delta to what it holds.
-// VIPs are moved out of the backup. ERR_CONFLICT: there are VIPs here already; ERR_INVALID: it is of no cluster; ERR_NO_MEMORY as with
-// cluster_state_apply.
+// The same in steps, into a new state, without a list of all objects. ERR_NO_MEMORY: the caller finishes the state.
+NODISCARD int cluster_state_restore_begin(struct cluster_state *fresh, uint32_t schema);
+NODISCARD int cluster_state_restore_object(struct cluster_state *fresh, struct change *object);
+NODISCARD int cluster_state_restore_end(struct cluster_state *fresh, struct state_snapshot *snapshot);
+
+// Becomes what a backup holds: all steps of cluster_state_adopt.h at once.
 NODISCARD int cluster_state_adopt(struct cluster_state *s, struct state_snapshot *backup, uint64_t now_ms,
                                   struct error *err);
-
-// ERR_CONFLICT: not this state, since there are VIPs.
-NODISCARD int cluster_state_check_adopts(const struct cluster_state *s, struct error *err);
 
 // Which schema muxes and agents must know to follow the state, were it at `schema`: the first one, unless it holds something that earlier
 // programs would misunderstand. Later schemas may be a matter of the managers alone.

@@ -1,5 +1,4 @@
-// A state from a backup.
-#include <string.h>
+#include "manager/core/state/cluster_state_adopt.h"
 
 #include "manager/core/state/cluster_state_parts.h"
 
@@ -11,45 +10,65 @@ static uint64_t later(uint64_t a, uint64_t b, uint64_t elapsed_ms)
 	return (a > b ? a : b) + VERSIONS_SKIPPED + elapsed_ms;
 }
 
-static bool has_cluster(const struct change_list *objects)
+int adoption_init(struct adoption *a, uint32_t backup_schema, uint32_t cluster_schema)
 {
-	for (uint32_t i = 0; i < objects->n; i++)
-		if (objects->items[i].key.kind == OBJECT_CLUSTER && !objects->items[i].is_delete)
-			return true;
-	return false;
+	*a = (struct adoption){ .schema = backup_schema };
+	return cluster_state_restore_begin(&a->state, cluster_schema);
+}
+
+void adoption_fini(struct adoption *a)
+{
+	cluster_state_fini(&a->state);
+}
+
+static bool is_usable(const struct adoption *a)
+{
+	return a->problem.code == 0 && a->schema <= a->state.store.schema;
 }
 
 // A snapshot of our own is taken as it is. This one comes from outside, and all managers would end by what one cannot bear.
-static int check_objects(const struct change_list *objects, struct error *err)
+static int check_object(struct change *c, struct error *err)
 {
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < objects->n; i++) {
-		struct change *c = &objects->items[i];
-		if (c->is_delete)
-			code = error_set(err, ERR_INVALID, "it holds an object that is none");
-		else if (c->key.kind == OBJECT_VIP)
-			code = vip_config_validate(c->vip, err);
-		else if (c->key.kind == OBJECT_SETTINGS)
-			code = cluster_settings_validate(&c->settings, err);
-		else if (c->key.kind == OBJECT_GRANT)
-			code = grant_validate(c->grant, err);
-	}
-	return code == 0 ? 0 : error_prefix(err, "the backup cannot be used: ");
+	if (c->is_delete)
+		return error_set(err, ERR_INVALID, "it holds an object that is none");
+	if (c->key.kind == OBJECT_VIP)
+		return vip_config_validate(c->vip, err);
+	if (c->key.kind == OBJECT_SETTINGS)
+		return cluster_settings_validate(&c->settings, err);
+	return c->key.kind == OBJECT_GRANT ? grant_validate(c->grant, err) : 0;
 }
 
-static int take_managers_of(const struct store *store, struct change_list *objects)
+int adoption_take(struct adoption *a, struct change *object)
 {
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < objects->n; i++)
-		if (objects->items[i].key.kind != OBJECT_MANAGER)
-			objects->items[n++] = objects->items[i];
-	objects->n = n;
-	for (uint32_t i = 0; i < store->managers.n; i++) {
-		const struct manager_info *m = store_manager(store, i);
+	a->has_cluster = a->has_cluster || (object->key.kind == OBJECT_CLUSTER && !object->is_delete);
+	if (!is_usable(a) || check_object(object, &a->problem) != 0 || object->key.kind == OBJECT_MANAGER)
+		return 0;
+	return cluster_state_restore_object(&a->state, object);
+}
+
+int adoption_complete(struct adoption *a, struct state_snapshot *rest)
+{
+	staged_list_fini(&rest->staged);
+	rest->snat.next_epoch += VERSIONS_SKIPPED;
+	return is_usable(a) && a->has_cluster ? cluster_state_restore_end(&a->state, rest) : 0;
+}
+
+// Gives the new state the managers of the old one, and versions above both.
+static int succeed(struct cluster_state *fresh, const struct cluster_state *old, uint64_t now_ms)
+{
+	const uint64_t elapsed_ms = now_ms > fresh->snat.clock_ms ? now_ms - fresh->snat.clock_ms : 0;
+	for (uint32_t i = 0; i < old->store.managers.n; i++) {
+		const struct manager_info *m = store_manager(&old->store, i);
 		struct change put = { .key = object_key_of_manager(m->id), .manager = *m };
-		if (change_list_append(objects, &put) != 0)
+		if (cluster_state_replace(fresh, &put) != 0)
 			return ERR_NO_MEMORY;
 	}
+	if (fresh->last_manager < old->last_manager)
+		fresh->last_manager = old->last_manager;
+	fresh->store.version = later(fresh->store.version, old->store.version, elapsed_ms);
+	fresh->snat.version = later(fresh->snat.version, old->snat.version, elapsed_ms);
+	change_log_reset(&fresh->log, fresh->store.version);
+	snat_changes_reset(&fresh->snat.changes, fresh->snat.version);
 	return 0;
 }
 
@@ -73,36 +92,43 @@ static int raise_schema(struct cluster_state *s, uint64_t now_ms)
 	return code;
 }
 
-int cluster_state_adopt(struct cluster_state *s, struct state_snapshot *backup, uint64_t now_ms, struct error *err)
+int adoption_commit(struct adoption *a, struct cluster_state *s, uint64_t now_ms, struct error *err)
 {
-	uint64_t old_version = backup->version;
-	uint64_t elapsed_ms = now_ms > backup->snat.clock_ms ? now_ms - backup->snat.clock_ms : 0;
+	const uint64_t old_version = a->state.store.version;
 	int code = cluster_state_check_adopts(s, err);
 	if (code != 0)
 		return code;
-	if (!has_cluster(&backup->objects))
+	if (!a->has_cluster)
 		return error_set(err, ERR_INVALID, "the backup is that of no cluster");
-	if (backup->schema > s->store.schema)
+	if (a->schema > s->store.schema)
 		return error_set(
 			err, ERR_CONFLICT,
-			"the backup is of schema %u, and this cluster at %u; raise it first: anantactl cluster finalize",
-			backup->schema, s->store.schema);
-	code = check_objects(&backup->objects, err);
-	if (code != 0)
-		return code;
-	const bool is_raised = backup->schema < s->store.schema;
-	backup->schema = s->store.schema;
-	staged_list_fini(&backup->staged);
-	backup->version = later(backup->version, s->store.version, elapsed_ms);
-	backup->snat.version = later(backup->snat.version, s->snat.version, elapsed_ms);
-	backup->snat.next_epoch += VERSIONS_SKIPPED;
-	if (backup->last_manager < s->last_manager)
-		backup->last_manager = s->last_manager;
-	if (take_managers_of(&s->store, &backup->objects) != 0 || cluster_state_restore(s, backup) != 0 ||
-	    (is_raised && raise_schema(s, now_ms) != 0))
+			"the backup is of schema %u, and this cluster at %u; raise it first: anantactl cluster finalize", a->schema,
+			s->store.schema);
+	if (a->problem.code != 0)
+		return error_set(err, a->problem.code, "the backup cannot be used: %s", a->problem.text);
+	if (succeed(&a->state, s, now_ms) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	cluster_state_fini(s);
+	*s = a->state;
+	a->state = (struct cluster_state){ 0 };
+	if (a->schema < s->store.schema && raise_schema(s, now_ms) != 0)
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	struct cluster_event e = event_make("cluster-restored", "cluster", "from a backup of version %llu, with %u VIPs",
 	                                    (unsigned long long)old_version, s->store.vips.n);
 	event_ring_append(&s->events, &e, now_ms);
 	return 0;
+}
+
+int cluster_state_adopt(struct cluster_state *s, struct state_snapshot *backup, uint64_t now_ms, struct error *err)
+{
+	struct adoption a;
+	int code = adoption_init(&a, backup->schema, s->store.schema);
+	for (uint32_t i = 0; code == 0 && i < backup->objects.n; i++)
+		code = adoption_take(&a, &backup->objects.items[i]);
+	if (code == 0)
+		code = adoption_complete(&a, backup);
+	code = code == 0 ? adoption_commit(&a, s, now_ms, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+	adoption_fini(&a);
+	return code;
 }

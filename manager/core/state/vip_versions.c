@@ -13,6 +13,8 @@ void vip_versions_init(struct vip_versions *v)
 
 static void node_destroy(struct version_node *node)
 {
+	if (node->n_more_owners-- > 0)
+		return;
 	vip_version_fini(&node->v);
 	memory_free(node);
 }
@@ -211,10 +213,16 @@ static struct version_node *make_node(const struct vip_version *from)
 	return node;
 }
 
-// The one that was present becomes past, with what it was.
-static int retire(struct vip_versions *v, struct vip_trail *t, const struct vip_version *before)
+// The one that was present becomes past, with what it was. It gets a new node, since a view may read the old one.
+static int retire(struct vip_versions *v, struct vip_trail *t, struct vip_version *before)
 {
-	struct version_node *present = t->nodes[t->n - 1];
+	struct version_node *present = make_node(vip_trail_present(t));
+	if (present == NULL) {
+		vip_version_fini(before);
+		return ERR_NO_MEMORY;
+	}
+	node_destroy(t->nodes[t->n - 1]);
+	t->nodes[t->n - 1] = present;
 	present->v.config = before->config;
 	present->v.group = before->group;
 	link_past(v, present);
@@ -316,15 +324,38 @@ uint64_t vip_versions_present(const struct vip_versions *v, const struct ip_addr
 
 // ---- snapshots ----
 
-int vip_versions_get_all(const struct vip_versions *v, struct vip_version_list *ret_list)
+int vip_versions_freeze(const struct vip_versions *v, struct vip_versions_view *ret_view)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < v->n; i++)
+		n += v->items[i]->n;
+	struct vip_versions_view view = { .nodes = memory_array(n, sizeof *view.nodes) };
+	if (view.nodes == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < v->n; i++)
+		for (uint32_t k = 0; k < v->items[i]->n; k++)
+			view.nodes[view.n++] = v->items[i]->nodes[k];
+	for (uint32_t i = 0; i < view.n; i++)
+		view.nodes[i]->n_more_owners++;
+	*ret_view = view;
+	return 0;
+}
+
+void vip_versions_view_fini(struct vip_versions_view *view)
+{
+	for (uint32_t i = 0; i < view->n; i++)
+		node_destroy(view->nodes[i]);
+	memory_free(view->nodes);
+	*view = (struct vip_versions_view){ 0 };
+}
+
+int vip_versions_view_get_all(const struct vip_versions_view *view, struct vip_version_list *ret_list)
 {
 	struct vip_version_list list = { 0 };
 	int code = 0;
-	for (uint32_t i = 0; i < v->n; i++) {
-		for (uint32_t k = 0; code == 0 && k < v->items[i]->n; k++) {
-			struct vip_version copy = v->items[i]->nodes[k]->v;
-			code = vip_version_own(&copy) == 0 ? vip_version_list_append(&list, &copy) : ERR_NO_MEMORY;
-		}
+	for (uint32_t i = 0; code == 0 && i < view->n; i++) {
+		struct vip_version copy = view->nodes[i]->v;
+		code = vip_version_own(&copy) == 0 ? vip_version_list_append(&list, &copy) : ERR_NO_MEMORY;
 	}
 	if (code != 0) {
 		vip_version_list_fini(&list);
@@ -332,6 +363,16 @@ int vip_versions_get_all(const struct vip_versions *v, struct vip_version_list *
 	}
 	*ret_list = list;
 	return 0;
+}
+
+int vip_versions_get_all(const struct vip_versions *v, struct vip_version_list *ret_list)
+{
+	struct vip_versions_view view;
+	if (vip_versions_freeze(v, &view) != 0)
+		return ERR_NO_MEMORY;
+	const int code = vip_versions_view_get_all(&view, ret_list);
+	vip_versions_view_fini(&view);
+	return code;
 }
 
 // A past version, and when it became past.

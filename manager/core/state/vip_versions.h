@@ -48,6 +48,7 @@ struct version_node {
 	struct version_node *newer[VERSION_LISTS];
 	struct version_share *share; // of a past one, once shares hold
 	uint32_t n_bytes; // that it counts; 0: it is a present one
+	uint32_t n_more_owners; // beside the first; its trail and views own it
 };
 
 struct vip_trail { // of a VIP; there is at least one version
@@ -98,6 +99,16 @@ uint64_t vip_versions_present(const struct vip_versions *v, const struct ip_addr
 // All, by VIP, oldest first, as copies. And back, into an initialized, empty one; configurations are moved. ERR_NO_MEMORY.
 NODISCARD int vip_versions_get_all(const struct vip_versions *v, struct vip_version_list *ret_list);
 NODISCARD int vip_versions_restore(struct vip_versions *v, struct vip_version_list *list, uint64_t config_version);
+
+// The versions of one moment, at a pointer for each. Any thread may read a view; the state's thread makes and ends it.
+struct vip_versions_view {
+	uint32_t n;
+	struct version_node **nodes; // by VIP, oldest first
+};
+
+NODISCARD int vip_versions_freeze(const struct vip_versions *v, struct vip_versions_view *ret_view); // ERR_NO_MEMORY
+void vip_versions_view_fini(struct vip_versions_view *view);
+NODISCARD int vip_versions_view_get_all(const struct vip_versions_view *view, struct vip_version_list *ret_list);
 
 static inline const struct vip_version *vip_trail_present(const struct vip_trail *t)
 {

@@ -1,123 +1,142 @@
-// The whole state on its way out, into a backup, and back: each part of one that is restored is a Raft entry.
+// Each part of a backup that is restored is a Raft entry. To decode a large backup takes seconds, so the leader makes three entries of the
+// last part:
+//
+//   RESTORE_BYTES    its bytes
+//   RESTORE_WHOLE    an empty part, at which each replica decodes the backup on another thread
+//   RESTORE_FINAL    an empty last part, once the leader has decoded it. A replica that is not ready yet waits for its thread
 #include "manager/io/services/backup_service.h"
 
-#include <string.h>
-
-#include "common/base/hash.h"
-#include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/wire/changes.h"
+#include "common/base/check.h"
 #include "manager/io/commands.h"
 #include "manager/io/peer.h"
-#include "manager/io/trust/audit_service.h"
-#include "manager/io/unreadable.h"
 
-enum { PART_BYTES = 512 * 1024 };
+enum restore_step { RESTORE_IDLE, RESTORE_BYTES, RESTORE_WHOLE, RESTORE_DECODING, RESTORE_FINAL };
 
-// The part of a backup that is on its way into the state.
 struct restoring {
-	bool is_pending;
-	struct peer *peer; // who has sent it; NULL: gone meanwhile
+	enum restore_step step; // RESTORE_FINAL also of a part that is one entry
+	struct peer *peer; // NULL: gone
 	uint64_t request_id;
+	struct state_command command; // the last one, without its bytes
+	uint32_t n_decodings; // whose end the loop has not seen
+	bool must_wait; // for `decoded`
+	uv_sem_t decoded;
 };
 
-static int encode_state(const struct server *s, bool is_whole, uint8_t **ret_bytes, size_t *ret_n)
-{
-	struct state_snapshot all;
-	int code = cluster_state_get_snapshot(&s->machine.state, &all);
-	if (code != 0)
-		return code;
-	if (!is_whole)
-		staged_list_fini(&all.staged); // nobody will commit them
-	code = snapshot_encode(&all, ret_bytes, ret_n);
-	state_snapshot_fini(&all);
-	return code;
-}
+// ---- at the leader ----
 
-uint64_t backup_service_digest(const struct server *s)
+static void finish(struct server *s, const struct error *err, uint64_t result)
 {
-	uint8_t *bytes;
-	size_t n;
-	if (encode_state(s, true, &bytes, &n) != 0)
-		return 0;
-	uint64_t digest = hash_bytes(bytes, n, 0);
-	memory_free(bytes);
-	return digest;
-}
-
-// A backup that cannot be read back would be found out when it is needed.
-static int make_backup(struct peer *p, uint8_t **ret_bytes, size_t *ret_n, struct error *err)
-{
-	uint32_t schema;
-	if (encode_state(p->server, false, ret_bytes, ret_n) != 0)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
-	int code = snapshot_check(*ret_bytes, *ret_n, &schema, err);
-	if (code == 0)
-		return 0;
-	memory_free(*ret_bytes);
-	if (code != ERR_NO_MEMORY)
-		unreadable_note(p->server, UNREADABLE_SNAPSHOT, "backup", err->text);
-	return error_prefix(err, "the state cannot be backed up, since it could not be read back: ");
-}
-
-void backup_service_send(struct peer *p, uint64_t request_id)
-{
-	uint8_t *bytes;
-	size_t n;
-	struct error err = { 0 };
-	int code = make_backup(p, &bytes, &n, &err);
-	if (code != 0) {
-		server_send_error(p, request_id, &err);
-		return;
-	}
-	audit_service_note(p->server, AUDIT_RECORD, p->author, conn_peer(p->conn), "backup-read", "cluster",
-	                   "the whole state, with the cluster's keys");
-	struct message m = { .type = MESSAGE_BACKUP_REPLY, .request_id = request_id };
-	for (size_t at = 0; code == 0 && at < n; at += PART_BYTES) {
-		size_t n_part = n - at < PART_BYTES ? n - at : PART_BYTES;
-		m.state_part = (struct state_part){ .id = 1, .part = (uint32_t)(at / PART_BYTES), .is_last = at + n_part == n };
-		m.state_part.bytes = bytes + at;
-		m.state_part.n_bytes = n_part;
-		code = conn_send(p->conn, &m);
-	}
-	memory_free(bytes);
-	log_info("backup", "peer=%s version=%llu bytes=%zu", conn_peer(p->conn),
-	         (unsigned long long)p->server->machine.state.store.version, n);
-}
-
-static void on_part_taken(const struct error *err, uint64_t result, void *user)
-{
-	struct server *s = user;
 	struct peer *p = s->restoring->peer;
-	s->restoring->is_pending = false;
+	s->restoring->step = RESTORE_IDLE;
 	s->restoring->peer = NULL;
 	if (p != NULL)
 		commands_answer(p, s->restoring->request_id, err, result);
 }
 
+static void on_part_taken(const struct error *err, uint64_t result, void *user);
+
+static void propose(struct server *s, enum restore_step step)
+{
+	struct restoring *r = s->restoring;
+	struct state_command command = r->command;
+	struct error err = { 0 };
+	r->step = step;
+	r->command.restore =
+		(struct state_part){ .id = command.restore.id, .part = command.restore.part + 1, .is_last = true };
+	command.restore.is_last = command.restore.is_last && step == RESTORE_FINAL;
+	if (!server_is_serving(s))
+		error_set(&err, ERR_UNAVAILABLE,
+		          "this manager no longer leads, and the backup was not restored; restore it anew");
+	if (err.code != 0 || server_propose(s, &command, on_part_taken, s, &err) != 0)
+		finish(s, &err, 0);
+}
+
+static void on_part_taken(const struct error *err, uint64_t result, void *user)
+{
+	struct server *s = user;
+	struct restoring *r = s->restoring;
+	if (err->code != 0 || r->step == RESTORE_FINAL)
+		finish(s, err, result);
+	else if (r->step == RESTORE_BYTES)
+		propose(s, RESTORE_WHOLE);
+	else if (r->n_decodings > 0)
+		r->step = RESTORE_DECODING;
+	else
+		propose(s, RESTORE_FINAL);
+}
+
 // One part at a time: with the last one the leader reads back the whole, of which it must have all that went before.
 void backup_service_take(struct peer *p, uint64_t request_id, const struct state_part *part)
 {
-	struct server *s = p->server;
-	struct state_command command = { .restore = *part };
+	struct restoring *r = p->server->restoring;
 	struct error err = { 0 };
-	int code = 0;
-	(void)text_copy(command.author, sizeof command.author, p->author);
-	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
 	if (part->id == 0)
-		code = error_set(&err, ERR_INVALID, "a part of no backup");
-	else if (s->restoring->is_pending)
-		code =
-			error_set(&err, ERR_LIMIT, "another part of a backup is being taken; send the next one after its answer");
-	else
-		code = server_propose(s, &command, on_part_taken, s, &err);
-	if (code != 0) {
+		error_set(&err, ERR_INVALID, "a part of no backup");
+	else if (r->step != RESTORE_IDLE)
+		error_set(&err, ERR_LIMIT, "another part of a backup is being taken; send the next one after its answer");
+	if (err.code != 0) {
 		commands_answer(p, request_id, &err, 0);
 		return;
 	}
-	s->restoring->is_pending = true;
-	s->restoring->peer = p;
-	s->restoring->request_id = request_id;
+	r->peer = p;
+	r->request_id = request_id;
+	r->command = (struct state_command){ .restore = *part };
+	(void)text_copy(r->command.author, sizeof r->command.author, p->author);
+	(void)text_copy(r->command.from, sizeof r->command.from, conn_peer(p->conn));
+	propose(p->server, part->is_last && part->part > 0 ? RESTORE_BYTES : RESTORE_FINAL);
+}
+
+// ---- at every replica ----
+
+static void decode(uv_work_t *work)
+{
+	struct server *s = work->data;
+	machine_decode_backup(&s->machine);
+	uv_sem_post(&s->restoring->decoded);
+}
+
+static void on_decoded(uv_work_t *work, int status)
+{
+	struct server *s = work->data;
+	memory_free(work);
+	if (--s->restoring->n_decodings == 0 && s->restoring->step == RESTORE_DECODING)
+		propose(s, RESTORE_FINAL);
+	server_release(s);
+}
+
+static void on_backup_whole(void *user)
+{
+	struct server *s = user;
+	uv_work_t *work = memory_array(1, sizeof *work);
+	if (work == NULL) {
+		machine_decode_backup(&s->machine);
+		return;
+	}
+	work->data = s;
+	s->restoring->n_decodings++;
+	s->restoring->must_wait = true;
+	s->n_open++;
+	CHECK(uv_queue_work(s->loop, work, decode, on_decoded) == 0);
+}
+
+static void await_backup(void *user)
+{
+	struct restoring *r = ((struct server *)user)->restoring;
+	if (r->must_wait)
+		uv_sem_wait(&r->decoded);
+	r->must_wait = false;
+}
+
+static int init(struct server *s)
+{
+	CHECK(uv_sem_init(&s->restoring->decoded, 0) == 0);
+	return 0;
+}
+
+static void start(struct server *s)
+{
+	s->machine.on_backup_whole = on_backup_whole;
+	s->machine.await_backup = await_backup;
 }
 
 static void forget_peer(struct peer *p)
@@ -126,7 +145,12 @@ static void forget_peer(struct peer *p)
 		p->server->restoring->peer = NULL;
 }
 
+static void fini(struct server *s)
+{
+	s->machine.await_backup = NULL;
+	uv_sem_destroy(&s->restoring->decoded);
+}
+
 const struct service backup_service_hooks = {
-	SERVICE_STATE(restoring),
-	.forget_peer = forget_peer,
+	SERVICE_STATE(restoring), .init = init, .start = start, .forget_peer = forget_peer, .fini = fini,
 };

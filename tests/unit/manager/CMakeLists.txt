@@ -95,6 +95,7 @@ ananta_test(manager-read-barriers VIRTUAL SOURCES io/test_read_barriers.c DEPEND
 ananta_test(manager-answers VIRTUAL SOURCES io/test_answers.c DEPENDS test_inner_manager)
 ananta_test(manager-rollback VIRTUAL SOURCES io/test_rollback.c DEPENDS test_inner_manager)
 ananta_test(manager-shares VIRTUAL SOURCES io/test_shares.c DEPENDS test_inner_manager)
+ananta_test(manager-streams VIRTUAL SOURCES io/test_streams.c DEPENDS test_inner_manager test_vips)
 ananta_test(manager-crowd VIRTUAL SOURCES io/test_crowd.c DEPENDS test_inner_manager)
 
 # These run the real programs.

@@ -170,6 +170,58 @@ START_TEST(a_snapshot_that_there_is_no_memory_to_restore_leaves_the_state_as_it_
 }
 END_TEST
 
+START_TEST(a_snapshot_holds_the_state_at_its_freezing_whatever_follows)
+{
+	begin();
+	for (uint32_t at = 0; at < N; at++) {
+		struct machine m;
+		ck_assert_int_eq(machine_init(&m, SCHEMA_KNOWN), 0);
+		const struct replica_machine r = machine_callbacks(&m);
+		struct bytes empty = snapshot_of(&m);
+		for (uint32_t i = 0; i < at; i++)
+			(void)apply(&m, &entries[i]);
+		struct bytes want = snapshot_of(&m);
+		ck_assert_int_eq(r.freeze(r.user), 0);
+		for (uint32_t i = at; i < N; i++)
+			(void)apply(&m, &entries[i]);
+		restart_from(&m, &empty);
+		assert_state_is(&m, &want);
+		r.thaw(r.user);
+		memory_free(want.data);
+		memory_free(empty.data);
+		machine_fini(&m);
+	}
+	end();
+}
+END_TEST
+
+START_TEST(a_follower_keeps_only_who_may_connect_while_it_loads_a_snapshot)
+{
+	struct machine m;
+	struct error err = { 0 };
+	struct change standing = { .standing.id.bytes = { 1 } };
+	standing.key = object_key_of(OBJECT_STANDING, &standing.standing);
+	begin();
+	ck_assert_int_eq(machine_init(&m, SCHEMA_KNOWN), 0);
+	for (uint32_t i = 0; i < N; i++)
+		(void)apply(&m, &entries[i]);
+	struct bytes image = snapshot_of(&m);
+	ck_assert_int_eq(store_apply(&m.state.store, &standing), 0);
+	const struct replica_machine r = machine_callbacks(&m);
+	r.shed(r.user);
+	ck_assert_int_eq(r.load(image.data, image.n, &err, r.user), 0);
+	ck_assert_uint_eq(m.state.store.vips.n + m.state.store.dips.n, 0);
+	ck_assert(m.state.store.has_cluster && m.state.store.managers.n == 1 && m.state.store.standings.n == 1);
+	memory_fail_after(0); // all work is done
+	restart_from(&m, &image);
+	memory_fail_after(UINT64_MAX);
+	assert_state_is(&m, &image);
+	memory_free(image.data);
+	machine_fini(&m);
+	end();
+}
+END_TEST
+
 // ---- a backup that is restored ----
 
 static struct bytes part_entry(const struct bytes *image, uint64_t id, uint32_t part, size_t from, size_t to)
@@ -216,6 +268,51 @@ START_TEST(parts_of_a_backup_take_effect_together_and_survive_a_restart_in_betwe
 	memory_free(image.data);
 	machine_fini(&m);
 	machine_fini(&full);
+	end();
+}
+END_TEST
+
+static void decode_at_once(void *m)
+{
+	machine_decode_backup(m);
+}
+
+// The first replica decodes at the empty parts, one of which comes too early. The second decodes at the last part, as after a restart.
+START_TEST(a_backup_comes_to_the_same_whenever_it_is_decoded)
+{
+	struct machine m[2];
+	struct error err = { 0 };
+	begin();
+	ck_assert_int_eq(machine_init(&m[0], SCHEMA_KNOWN), 0);
+	for (uint32_t i = 0; i < N; i++)
+		(void)apply(&m[0], &entries[i]);
+	const struct bytes image = snapshot_of(&m[0]);
+	const struct bytes endless = { image.data, SIZE_MAX };
+	const size_t n = image.n;
+	struct bytes parts[] = { part_entry(&endless, 5, 0, 0, 9), part_entry(&endless, 5, 1, 9, 9),
+		                     part_entry(&endless, 5, 2, 9, n), part_entry(&endless, 5, 3, n, n),
+		                     part_entry(&image, 5, 4, n, n),   part_entry(&image, 5, 2, n, n) };
+	machine_fini(&m[0]);
+	for (uint32_t k = 0; k < 2; k++) {
+		ck_assert_int_eq(machine_init(&m[k], SCHEMA_KNOWN), 0);
+		m[k].on_backup_whole = k == 0 ? decode_at_once : NULL;
+		m[k].user = &m[k];
+		for (uint32_t i = 0; i < 5; i++) {
+			if (i == 2)
+				ck_assert_int_eq(machine_callbacks(&m[k]).check_command(parts[5].data, parts[5].n, &err, &m[k]),
+				                 ERR_MALFORMED);
+			if (i == 4)
+				ck_assert_int_eq(apply(&m[k], &entries[0]), 0);
+			ck_assert_int_eq(apply(&m[k], &parts[i]), 0);
+		}
+	}
+	ck_assert(snapshots_are_equal(&m[0].state, &m[1].state));
+	ck_assert_uint_eq(m[0].state.store.managers.n, 1);
+	for (uint32_t i = 0; i < 6; i++)
+		memory_free(parts[i].data);
+	memory_free(image.data);
+	machine_fini(&m[0]);
+	machine_fini(&m[1]);
 	end();
 }
 END_TEST
@@ -268,7 +365,10 @@ START_TEST(a_backup_with_any_byte_changed_is_taken_or_refused_and_ends_nobody)
 }
 END_TEST
 
-SUITE_MAIN("machine_faults", a_backup_that_was_given_up_leaves_nothing_once_there_is_a_vip,
+SUITE_MAIN("machine_faults", a_snapshot_holds_the_state_at_its_freezing_whatever_follows,
+           a_follower_keeps_only_who_may_connect_while_it_loads_a_snapshot,
+           a_backup_comes_to_the_same_whenever_it_is_decoded,
+           a_backup_that_was_given_up_leaves_nothing_once_there_is_a_vip,
            a_backup_with_any_byte_changed_is_taken_or_refused_and_ends_nobody,
            a_command_for_which_there_is_no_memory_is_carried_out_after_a_restart_as_by_the_others,
            a_snapshot_for_which_there_is_no_memory_is_not_made_and_leaves_the_state,

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/base/bytes.h"
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/log.h"
@@ -42,10 +43,23 @@ static int machine_apply(const struct replica_entry *entry, uint64_t *ret_versio
 	return 0;
 }
 
+static int machine_freeze(void *user)
+{
+	struct machine *m = user;
+	memcpy(m->frozen, m, sizeof m->frozen);
+	m->n_frozen++;
+	return 0;
+}
+
+static bool machine_is_busy(void *user)
+{
+	return ((struct machine *)user)->is_busy;
+}
+
 static int machine_snapshot(uint8_t **ret_bytes, size_t *ret_n, void *user)
 {
 	const struct machine *m = user;
-	*ret_bytes = memory_copy(m, 2 * sizeof(uint64_t));
+	*ret_bytes = memory_copy(m->frozen, 2 * sizeof(uint64_t));
 	*ret_n = 2 * sizeof(uint64_t);
 	return 0;
 }
@@ -61,8 +75,12 @@ static int machine_check_command(const uint8_t *bytes, size_t n, struct error *e
 
 static int machine_check_snapshot(const uint8_t *bytes, size_t n, struct error *err, void *user)
 {
-	(void)user;
-	ck_assert_uint_eq(n, 2 * sizeof(uint64_t));
+	const struct machine *m = user;
+	CHECK(n == 2 * sizeof(uint64_t));
+	if (m->gate != NULL) {
+		uv_sem_wait(m->gate);
+		uv_sem_post(m->gate);
+	}
 	return load64(bytes + 8) >= unreadable_sum ? error_set(err, ERR_MALFORMED, "a sum that cannot be read") : 0;
 }
 
@@ -118,6 +136,8 @@ struct replica_config config_of(unsigned i)
 		.snapshot_threshold = snapshot_threshold,
 		.snapshot_trailing = snapshot_threshold / 2,
 		.machine = { .apply = machine_apply,
+		             .freeze = machine_freeze,
+		             .is_busy = machine_is_busy,
 		             .snapshot = machine_snapshot,
 		             .restore = machine_restore,
 		             .check_command = machine_check_command,

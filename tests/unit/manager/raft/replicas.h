@@ -17,6 +17,10 @@ struct machine {
 	uint64_t sum;
 	bool leads;
 	uint64_t proven; // the newest read barrier that came
+	uint64_t frozen[2]; // n_applied and sum
+	uint32_t n_frozen; // ever
+	uv_sem_t *gate; // each check of a snapshot passes it; NULL: none
+	bool is_busy;
 };
 
 struct test_replica {

@@ -303,6 +303,7 @@ START_TEST(a_snapshot_that_cannot_be_read_back_is_not_stored_and_the_log_goes_on
 	start(0);
 	start(1);
 	propose_ones(50);
+	RUN_UNTIL(n_bad_snapshots >= 2);
 	ck_assert_uint_eq(n_bad_snapshots, 2); // each tries once, and again much later
 	stop(0);
 	stop(1);

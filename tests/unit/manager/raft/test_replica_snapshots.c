@@ -193,5 +193,143 @@ START_TEST(a_snapshot_that_comes_while_the_replica_writes_its_own_waits_for_it)
 }
 END_TEST
 
-SUITE_MAIN("replica_snapshots", a_snapshot_is_sent_once_however_long_it_is_on_its_way,
+// ---- the work on a snapshot takes long ----
+
+static uv_sem_t gate;
+
+static void close_gate(struct test_replica *m)
+{
+	ck_assert_int_eq(uv_sem_init(&gate, 0), 0);
+	m->machine.gate = &gate;
+}
+
+static void add_ones(unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		ck_assert_int_eq(propose(leader(), 1).code, 0);
+}
+
+static struct test_replica *begin_with_two(void)
+{
+	snapshot_threshold = 16;
+	begin();
+	start(0);
+	start(1);
+	RUN_UNTIL(leader() != NULL);
+	return leader();
+}
+
+static void restart_and_expect(struct test_replica *m, uint64_t n)
+{
+	start((unsigned)(m - members));
+	RUN_UNTIL(leader() != NULL && all_have_applied(n));
+	ck_assert_uint_eq(m->machine.sum, n);
+	end();
+}
+
+START_TEST(commands_go_on_while_a_snapshot_is_made_and_are_not_in_it)
+{
+	struct test_replica *m = begin_with_two();
+	close_gate(m);
+	while (m->machine.n_frozen == 0)
+		add_ones(1);
+	add_ones(5);
+	const uint64_t n = m->machine.n_applied;
+	ck_assert(!has_forgotten(m, 1));
+	uv_sem_post(&gate);
+	RUN_UNTIL(has_forgotten(m, 1));
+	stop((unsigned)(m - members));
+	restart_and_expect(m, n);
+}
+END_TEST
+
+static void note_stop(void *user)
+{
+	((struct test_replica *)user)->replica = NULL;
+}
+
+static void stop_at_gate(struct test_replica *m)
+{
+	RUN_UNTIL(m->replica->snapshot_work.is_running);
+	replica_stop(m->replica, note_stop, m);
+	RUN_UNTIL(m->replica->n_open == 1); // the library has closed
+	uv_sem_post(&gate);
+	RUN_UNTIL(m->replica == NULL);
+}
+
+START_TEST(a_replica_stops_in_the_middle_of_its_own_snapshot)
+{
+	struct test_replica *m = begin_with_two();
+	close_gate(m);
+	add_ones(20);
+	stop_at_gate(m);
+	restart_and_expect(m, 20);
+}
+END_TEST
+
+START_TEST(a_replica_stops_in_the_middle_of_the_leaders_snapshot)
+{
+	snapshot_threshold = 16;
+	begin_with_snapshot();
+	start(2);
+	close_gate(&members[2]);
+	stop_at_gate(&members[2]);
+	restart_and_expect(&members[2], N_ENTRIES);
+}
+END_TEST
+
+static int count_get(struct raft_io *io, struct raft_io_snapshot_get *request, raft_io_snapshot_get_cb on_done)
+{
+	n_sent++;
+	return real_get(io, request, on_done);
+}
+
+START_TEST(a_snapshot_is_sent_once_however_long_it_takes_to_load)
+{
+	snapshot_threshold = 16;
+	begin_with_snapshot();
+	count_snapshots_sent(count_get);
+	start(2);
+	close_gate(&members[2]);
+	RUN_UNTIL(members[2].replica->snapshot_work.is_running);
+	const uint32_t n_before = n_sent;
+	const uint64_t loaded_ms = uv_now(&loop) + 5ull * members[2].replica->election_ms;
+	RUN_UNTIL(uv_now(&loop) >= loaded_ms);
+	ck_assert_uint_eq(n_sent, n_before);
+	uv_sem_post(&gate);
+	RUN_UNTIL(all_have_applied(N_ENTRIES));
+	end();
+}
+END_TEST
+
+START_TEST(a_snapshot_waits_for_a_busy_machine)
+{
+	struct test_replica *m = begin_with_two();
+	m->machine.is_busy = true;
+	add_ones(20);
+	ck_assert_uint_eq(m->machine.n_frozen, 0);
+	m->machine.is_busy = false;
+	RUN_UNTIL(has_forgotten(m, 1));
+	end();
+}
+END_TEST
+
+START_TEST(replicas_take_their_snapshots_far_apart_wherever_they_began)
+{
+	enum { PERIOD = 900 };
+	for (uint64_t last = 0; last < 2 * PERIOD; last += 37) {
+		for (uint32_t place = 0; place < N; place++) {
+			const uint32_t distance = state_machine_snapshot_distance(last, PERIOD, place, N);
+			ck_assert(distance >= PERIOD / 4 && distance < PERIOD + PERIOD / 4);
+			ck_assert_uint_eq((last + distance) % PERIOD, (N - place) % N * PERIOD / N);
+		}
+	}
+}
+END_TEST
+
+SUITE_MAIN("replica_snapshots", commands_go_on_while_a_snapshot_is_made_and_are_not_in_it,
+           a_replica_stops_in_the_middle_of_its_own_snapshot, a_replica_stops_in_the_middle_of_the_leaders_snapshot,
+           a_snapshot_is_sent_once_however_long_it_takes_to_load, a_snapshot_waits_for_a_busy_machine,
+           replicas_take_their_snapshots_far_apart_wherever_they_began,
+           a_snapshot_is_sent_once_however_long_it_is_on_its_way,
            a_snapshot_that_comes_while_the_replica_writes_its_own_waits_for_it)

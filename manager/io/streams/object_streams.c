@@ -1,0 +1,104 @@
+#include "manager/io/streams/object_streams.h"
+
+#include "common/wire/changes.h"
+#include "manager/core/snat/snat_view.h"
+#include "manager/io/nodes/subscriptions.h"
+#include "manager/io/replies.h"
+#include "manager/io/trust/reply_filters.h"
+
+// Of one step:
+#define SLICE_OBJECTS 1024 // that it looks at
+#define SLICE_BYTES (MESSAGE_MAX_BYTES / 2)
+#define SLICE_LEASES 4096
+
+struct objects {
+	struct store view;
+	struct store_cursor cursor;
+	bool has_more;
+};
+
+// Copies the next objects that this mux holds, or all of them. If `present` is not NULL, they are as that store has them.
+static int take_slice(struct objects *o, const struct distribution *mux, const struct store *present,
+                      struct change_list *slice)
+{
+	struct change object;
+	size_t n_bytes = 0;
+	for (uint32_t i = 0; o->has_more && i < SLICE_OBJECTS && n_bytes < SLICE_BYTES; i++) {
+		struct change copy;
+		o->has_more = store_walk(&o->view, &o->cursor, &object);
+		if (!o->has_more)
+			continue;
+		if ((present != NULL ? store_get_change(present, &object.key, &copy) : change_copy(&object, &copy)) != 0)
+			return ERR_NO_MEMORY;
+		n_bytes += change_encoded_bytes(&copy);
+		if (!copy.is_delete && change_list_append(slice, &copy) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// ---- readers ----
+
+struct reader_stream {
+	struct stream stream;
+	bool wants_trust;
+	bool wants_owners;
+	struct objects objects;
+};
+
+static int begin_reader(struct stream *st)
+{
+	struct objects *o = &((struct reader_stream *)st)->objects;
+	o->has_more = true;
+	return store_freeze(&st->server->machine.state.store, &o->view);
+}
+
+// Rights are judged by the present state. So a reader with limited rights gets present objects: a frozen one may be an earlier owner's.
+static enum stream_step step_reader(struct stream *st)
+{
+	struct reader_stream *r = (struct reader_stream *)st;
+	const struct sight sight = peer_sight(st->peer);
+	struct update part = { .to_version = r->objects.view.version };
+	if (!sight_is_whole(&sight) && st->server->machine.load.is_shed) {
+		server_close_peer(st->peer, NULL);
+		return STREAM_DONE;
+	}
+	const int code = take_slice(&r->objects, NULL, sight_is_whole(&sight) ? NULL : &sight.state->store, &part.changes);
+	replies_filter_objects(st->peer, r->wants_trust, r->wants_owners, &part.changes);
+	part.more = r->objects.has_more;
+	if (code == 0 && (part.changes.n > 0 || !part.more))
+		server_send_update(st->peer, st->request_id, &part);
+	change_list_fini(&part.changes);
+	if (code != 0)
+		return STREAM_NO_MEMORY;
+	return part.more ? STREAM_MORE : STREAM_DONE;
+}
+
+static void keep_reader_alive(struct stream *st)
+{
+	const struct update empty = { .to_version = ((struct reader_stream *)st)->objects.view.version, .more = true };
+	server_send_update(st->peer, st->request_id, &empty);
+}
+
+static void fini_reader(struct stream *st)
+{
+	store_fini(&((struct reader_stream *)st)->objects.view);
+}
+
+void object_streams_add_reader(struct peer *p, const struct message *request)
+{
+	static const struct stream_type type = { .begin = begin_reader,
+		                                     .step = step_reader,
+		                                     .keep_alive = keep_reader_alive,
+		                                     .fini = fini_reader,
+		                                     .needs_leader = true };
+	const struct reader_stream r = {
+		.stream = { .type = &type,
+		            .lane = p->certificate.identity.role == IDENTITY_OPERATOR ? LANE_OPERATORS : LANE_OTHERS,
+		            .peer = p,
+		            .request_id = request->request_id },
+		.wants_trust = request->state_request.wants_trust,
+		.wants_owners = request->state_request.wants_owners,
+	};
+	streams_add(&r.stream, sizeof r);
+}

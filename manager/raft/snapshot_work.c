@@ -1,0 +1,134 @@
+// Encodes, checks and decodes snapshots on another thread. The library (0.22.1) calls even its `snapshot_async` on the loop's thread, but it
+// waits for its disk as long as that takes. So the work stands between the library and the disk:
+//
+//   this replica's   freeze --thread: encode, read back--> thaw --> disk
+//   the leader's     shed   --thread: load--> disk --> restore
+//
+// A snapshot that cannot be read never reaches the disk. If it is this replica's, the log stays. If it is the leader's, this replica ends,
+// and has all that it had.
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "manager/raft/replica_parts.h"
+
+#define FAILURE_PAUSE_MS 60000 // each try takes as long as a snapshot
+
+static int check(const struct replica_machine *m, const uint8_t *bytes, size_t n, struct error *err)
+{
+	return m->check_snapshot == NULL ? 0 : m->check_snapshot(bytes, n, err, m->user);
+}
+
+static int encode(const struct replica_machine *m, struct snapshot_work *w)
+{
+	if (m->snapshot(&w->bytes, &w->n_bytes, m->user) != 0)
+		return error_set(&w->err, ERR_NO_MEMORY, "out of memory");
+	padded_wrap(w->bytes, w->n_bytes, &w->length, w->bufs);
+	return check(m, w->bytes, w->n_bytes, &w->err);
+}
+
+static int load(const struct replica_machine *m, struct snapshot_work *w)
+{
+	const uint8_t *bytes;
+	size_t n;
+	if (!padded_decode(&w->received, &bytes, &n))
+		return error_set(&w->err, ERR_MALFORMED, "a snapshot that is none of ours");
+	return m->load != NULL ? m->load(bytes, n, &w->err, m->user) : check(m, bytes, n, &w->err);
+}
+
+static void run(uv_work_t *work)
+{
+	struct replica *r = work->data;
+	struct snapshot_work *w = &r->snapshot_work;
+	const uint64_t begin_ns = uv_hrtime();
+	w->err.code = (enum error_code)(w->trailing != 0 ? encode(&r->machine, w) : load(&r->machine, w));
+	w->took_us = (uv_hrtime() - begin_ns) / 1000;
+}
+
+void snapshot_work_free_bytes(struct replica *r)
+{
+	if (r->snapshot_work.is_running)
+		return; // the replica stops, and on_ran frees them
+	memory_free(r->snapshot_work.bytes);
+	r->snapshot_work.bytes = NULL;
+}
+
+// The library drops a cancelled snapshot and keeps its log, but asserts that this happens only while it closes.
+static void give_up(struct replica *r)
+{
+	const struct snapshot_work *w = &r->snapshot_work;
+	const bool is_unreadable = w->err.code != ERR_NO_MEMORY;
+	log_error("snapshot-not-stored", "replica=%llu index=%llu reason=\"%s%s\"", (unsigned long long)r->id,
+	          (unsigned long long)w->snapshot->index, is_unreadable ? "it could not be read back: " : "", w->err.text);
+	r->no_snapshot_until_ms = uv_now(r->loop) + FAILURE_PAUSE_MS;
+	r->raft.legacy.closing = true;
+	w->on_done(w->request, RAFT_CANCELED);
+	r->raft.legacy.closing = false;
+	if (is_unreadable && r->machine.on_bad_snapshot != NULL)
+		r->machine.on_bad_snapshot(&w->err, r->machine.user);
+}
+
+static void store(struct replica *r)
+{
+	struct snapshot_work *w = &r->snapshot_work;
+	if (w->err.code == 0 && w->snapshot_put(&r->io, w->trailing, w->request, w->snapshot, w->on_done) != 0)
+		error_set(&w->err, ERR_NO_MEMORY, "out of memory");
+	if (w->err.code != 0 && w->trailing == 0)
+		replica_die(r, "the snapshot that the leader has sent cannot be read", &w->err);
+	else if (w->err.code != 0)
+		give_up(r);
+	else if (w->trailing != 0)
+		log_info("snapshot", "replica=%llu index=%llu bytes=%zu us=%llu", (unsigned long long)r->id,
+		         (unsigned long long)w->snapshot->index, w->n_bytes, (unsigned long long)w->took_us);
+}
+
+static void on_ran(uv_work_t *work, int status)
+{
+	struct replica *r = work->data;
+	struct snapshot_work *w = &r->snapshot_work;
+	w->is_running = false;
+	if (w->trailing != 0 && r->machine.thaw != NULL)
+		r->machine.thaw(r->machine.user);
+	if (!r->is_stopping)
+		store(r);
+	else if (w->trailing != 0)
+		snapshot_work_free_bytes(r);
+	else
+		raft_free(w->received.base);
+	replica_release(r);
+}
+
+static int put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
+               const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb on_done)
+{
+	struct replica *r = ((struct raft *)io->data)->data;
+	struct snapshot_work *w = &r->snapshot_work;
+	CHECK(!w->is_running);
+	w->is_running = true;
+	w->trailing = trailing;
+	w->request = request;
+	w->snapshot = snapshot;
+	w->on_done = on_done;
+	w->received = snapshot->bufs[0];
+	if (trailing == 0 && r->machine.shed != NULL)
+		r->machine.shed(r->machine.user);
+	r->n_open++;
+	CHECK(uv_queue_work(r->loop, &w->work, run, on_ran) == 0);
+	return 0;
+}
+
+void snapshot_work_stop(struct replica *r)
+{
+	const struct snapshot_work *w = &r->snapshot_work;
+	if (!w->is_running)
+		return;
+	if (w->trailing == 0)
+		w->snapshot->bufs[0].base = NULL; // the thread still reads it
+	w->on_done(w->request, RAFT_CANCELED);
+}
+
+void snapshot_work_install(struct replica *r)
+{
+	r->snapshot_work.work.data = r;
+	r->snapshot_work.snapshot_put = r->io.snapshot_put;
+	r->io.snapshot_put = put;
+}
