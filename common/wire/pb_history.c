@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/sorted.h"
 #include "common/model/limits.h"
 
 // ---- to pb ----
@@ -13,45 +14,52 @@ struct addresses {
 	struct ip_addr *items; // sorted, distinct
 };
 
-// The DIPs of all generations and slow starts, and those that are gone, silent or keepers, which are of them.
-static bool collect_addresses(struct arena *a, const struct vip_history *h, struct addresses *all)
-{
-	size_t n = h->n_gone + h->n_silent + h->n_keepers;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
-			n += h->endpoints[i].generations[g].n_members;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		n += h->endpoints[i].n_starts;
-	all->n = 0;
-	all->items = arena_array(a, n, sizeof *all->items);
-	if (all->items == NULL)
-		return false;
-	n = 0;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
-			for (uint32_t k = 0; k < h->endpoints[i].generations[g].n_members; k++)
-				all->items[n++] = h->endpoints[i].generations[g].members[k].dip;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t k = 0; k < h->endpoints[i].n_starts; k++)
-			all->items[n++] = h->endpoints[i].starts[k].dip;
-	for (uint32_t i = 0; i < h->n_gone; i++)
-		all->items[n++] = h->gone[i];
-	for (uint32_t i = 0; i < h->n_silent; i++)
-		all->items[n++] = h->silent[i];
-	for (uint32_t i = 0; i < h->n_keepers; i++)
-		all->items[n++] = h->keepers[i];
-	if (n > 0)
-		qsort(all->items, n, sizeof *all->items, ip_addr_compare_items);
-	for (size_t i = 0; i < n; i++)
-		if (all->n == 0 || !ip_addr_equal(&all->items[all->n - 1], &all->items[i]))
-			all->items[all->n++] = all->items[i];
-	return true;
-}
-
 static uint32_t index_of(const struct addresses *all, const struct ip_addr *dip)
 {
-	const struct ip_addr *found = bsearch(dip, all->items, all->n, sizeof *all->items, ip_addr_compare_items);
-	return (uint32_t)(found - all->items);
+	bool is_found;
+	return sorted_find(dip, all->items, all->n, sizeof *dip, ip_addr_compare_items, &is_found);
+}
+
+// Of a sorted list, where it is most often the one after the last.
+static uint32_t index_after(const struct addresses *all, const uint32_t *indices, uint32_t i, const struct ip_addr *dip)
+{
+	const uint32_t next = i > 0 ? indices[i - 1] + 1 : 0;
+	return next < all->n && ip_addr_equal(&all->items[next], dip) ? next : index_of(all, dip);
+}
+
+static void insert_addresses(struct addresses *all, const struct ip_addr *dips, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const uint32_t at = index_of(all, &dips[i]);
+		if (at < all->n && ip_addr_equal(&all->items[at], &dips[i]))
+			continue;
+		memmove(all->items + at + 1, all->items + at, (all->n++ - at) * sizeof *dips);
+		all->items[at] = dips[i];
+	}
+}
+
+// The DIPs of the history and its slow starts, and those that are gone, silent or keepers, which are of them.
+static bool collect_addresses(struct arena *a, const struct vip_history *h, struct addresses *all)
+{
+	struct ip_addr *dips;
+	if (vip_history_list_dips(h, &dips, &all->n) != 0)
+		return false;
+	size_t n = all->n + h->n_gone + h->n_silent + h->n_keepers;
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		n += h->endpoints[i].n_starts;
+	all->items = arena_array(a, n, sizeof *all->items);
+	if (all->items != NULL)
+		memcpy(all->items, dips, all->n * sizeof *dips);
+	memory_free(dips);
+	if (all->items == NULL)
+		return false;
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		for (uint32_t k = 0; k < h->endpoints[i].n_starts; k++)
+			insert_addresses(all, &h->endpoints[i].starts[k].dip, 1);
+	insert_addresses(all, h->gone, h->n_gone);
+	insert_addresses(all, h->silent, h->n_silent);
+	insert_addresses(all, h->keepers, h->n_keepers);
+	return true;
 }
 
 static bool fill_generation(struct arena *a, const struct addresses *all, const struct generation *g,
@@ -66,7 +74,7 @@ static bool fill_generation(struct arena *a, const struct addresses *all, const 
 	if (pb->dip == NULL || pb->weight == NULL)
 		return false;
 	for (uint32_t i = 0; i < g->n_members; i++) {
-		pb->dip[i] = index_of(all, &g->members[i].dip);
+		pb->dip[i] = index_after(all, pb->dip, i, &g->members[i].dip);
 		pb->weight[i] = g->members[i].weight;
 	}
 	return true;
@@ -89,6 +97,21 @@ static bool fill_starts(struct arena *a, const struct addresses *all, const stru
 	return true;
 }
 
+static bool fill_merged(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
+                        Ananta__EndpointHistory *pb)
+{
+	pb->n_merged_dip = pb->n_merged_until_s = e->n_merged;
+	pb->merged_dip = arena_array(a, e->n_merged, sizeof *pb->merged_dip);
+	pb->merged_until_s = arena_array(a, e->n_merged, sizeof *pb->merged_until_s);
+	if (pb->merged_dip == NULL || pb->merged_until_s == NULL)
+		return false;
+	for (uint32_t i = 0; i < e->n_merged; i++) {
+		pb->merged_dip[i] = index_after(all, pb->merged_dip, i, &e->merged[i].dip);
+		pb->merged_until_s[i] = e->merged[i].until_s;
+	}
+	return true;
+}
+
 static bool fill_endpoint(struct arena *a, const struct addresses *all, const struct endpoint_history *e,
                           Ananta__EndpointHistory *pb)
 {
@@ -96,6 +119,7 @@ static bool fill_endpoint(struct arena *a, const struct addresses *all, const st
 	pb->protocol = e->protocol;
 	pb->port = e->port;
 	pb->is_refusing = e->is_refusing;
+	pb->starts_have_room = e->starts_have_room;
 	pb->n_generations = e->n_generations;
 	pb->generations = arena_array(a, e->n_generations, sizeof *pb->generations);
 	Ananta__Generation *items = arena_array(a, e->n_generations, sizeof *items);
@@ -106,7 +130,7 @@ static bool fill_endpoint(struct arena *a, const struct addresses *all, const st
 			return false;
 		pb->generations[g] = &items[g];
 	}
-	return e->n_starts == 0 || fill_starts(a, all, e, pb);
+	return (e->n_starts == 0 || fill_starts(a, all, e, pb)) && (e->n_merged == 0 || fill_merged(a, all, e, pb));
 }
 
 static bool fill_addresses(struct arena *a, const struct addresses *all, Ananta__VipHistory *pb)
@@ -229,6 +253,30 @@ static int read_starts(struct reading *r, const Ananta__EndpointHistory *pb, str
 	return code;
 }
 
+static int read_merged(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
+{
+	const size_t n = pb->n_merged_dip;
+	if (pb->n_merged_until_s != n || r->n_members + n > HISTORY_MEMBERS_MAX)
+		return error_set(r->err, ERR_MALFORMED, "a history of %zu merged owners", n);
+	if (n == 0)
+		return 0;
+	e->merged = memory_array(n, sizeof *e->merged);
+	if (e->merged == NULL)
+		return no_memory(r->err);
+	e->n_merged = (uint32_t)n;
+	r->n_members += e->n_merged;
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < n; i++) {
+		if (pb->merged_dip[i] >= r->pb->n_addresses)
+			return error_set(r->err, ERR_MALFORMED, "a merged owner without an address");
+		e->merged[i].until_s = pb->merged_until_s[i];
+		code = pb_to_addr(&r->pb->addresses[pb->merged_dip[i]], &e->merged[i].dip, r->err);
+		if (code == 0 && i > 0 && ip_addr_compare(&e->merged[i - 1].dip, &e->merged[i].dip) >= 0)
+			code = error_set(r->err, ERR_MALFORMED, "merged owners that are not in order");
+	}
+	return code;
+}
+
 static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, struct endpoint_history *e)
 {
 	if (pb->protocol > UINT8_MAX || pb->port > UINT16_MAX || pb->n_generations == 0 ||
@@ -237,6 +285,7 @@ static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, s
 	e->protocol = (uint8_t)pb->protocol;
 	e->port = (uint16_t)pb->port;
 	e->is_refusing = pb->is_refusing;
+	e->starts_have_room = pb->starts_have_room;
 	e->generations = memory_array(pb->n_generations, sizeof *e->generations);
 	if (e->generations == NULL)
 		return no_memory(r->err);
@@ -244,7 +293,7 @@ static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, s
 	int code = read_starts(r, pb, e);
 	for (uint32_t g = 0; code == 0 && g < e->n_generations; g++)
 		code = read_generation(r, pb->generations[g], &e->generations[g]);
-	return code;
+	return code != 0 ? code : read_merged(r, pb, e);
 }
 
 static bool has_bit(const ProtobufCBinaryData *bits, size_t i)

@@ -57,6 +57,8 @@
 	X(fragments, COUNTER, "Fragments sent where the first fragment of their datagram went.") \
 	X(fragments_held, COUNTER, "Fragments that came before the first one of their datagram and waited for it.") \
 	X(chain_forwarded, COUNTER, "Packets of unknown connections sent on to an earlier owner of their bucket.") \
+	X(chain_searches, COUNTER, "Searches begun among the earlier owners that a bucket does not list.") \
+	X(chain_searches_limited, COUNTER, "Searches that ended early at the rate limit of the chain.") \
 	X(chain_delivered, COUNTER, "Packets delivered that came by way of another host.") \
 	X(chain_adopted, COUNTER, "Packets of connections that no host knew, taken up here.") \
 	X(handshakes_split, COUNTER, "Packets sent on because they acknowledge another VM's answer to the client's SYN.") \

@@ -1,5 +1,7 @@
 #include "hostagent/core/chain/chain.h"
 
+#include "common/base/compiler.h"
+
 enum { LISTS_DIFFER = 0, LIST_MASK = 0x7f };
 
 struct mark {
@@ -25,7 +27,7 @@ static bool was_asked(const struct chain_packet *p, uint32_t name)
 }
 
 // Of the first of them: agents of version 0.1 know no more than these.
-static uint8_t list_hash(const struct bucket_owners *owners)
+static HOT_PATH uint8_t list_hash(const struct bucket_owners *owners)
 {
 	const uint32_t n = owners->n < 4 ? owners->n : 4;
 	uint64_t h = n;
@@ -35,7 +37,7 @@ static uint8_t list_hash(const struct bucket_owners *owners)
 }
 
 // Who has it first sets the list that the others compare with.
-static struct mark mark_parse(uint16_t bits, const struct bucket_owners *owners)
+static HOT_PATH struct mark mark_parse(uint16_t bits, const struct bucket_owners *owners)
 {
 	uint8_t list = list_hash(owners);
 	if ((bits & CHAIN_MARK) == 0)
@@ -98,6 +100,26 @@ static struct chain_step nobody_knows_it(const struct bucket_owners *owners, con
 	return give_away(owners, p, m);
 }
 
+static struct chain_step end_walk(const struct bucket_owners *owners, const struct chain_packet *p, struct mark m)
+{
+	if (owners->more != MORE_NONE)
+		return (struct chain_step){ .action = CHAIN_SEARCH, .mark = mark_format(&m) };
+	return nobody_knows_it(owners, p, m);
+}
+
+uint16_t chain_search_mark(const struct bucket_owners *owners, uint16_t mark, enum search_round round)
+{
+	const struct mark m = { .list = mark_parse(mark, owners).list, .hops = (uint8_t)round };
+	return (uint16_t)(mark_format(&m) | SEARCH_MARK);
+}
+
+struct chain_step chain_end_search(const struct bucket_owners *owners, const struct chain_packet *p)
+{
+	if (p->kind == CHAIN_TCP && owners->more == MORE_AND_SILENT)
+		return drop_it(DROP_CHAIN_SKEW);
+	return nobody_knows_it(owners, p, mark_parse(p->mark, owners));
+}
+
 // The latest owner whom the holder knows and nobody asked yet.
 static struct chain_step ask_another(const struct bucket_owners *owners, const struct chain_packet *p, struct mark m)
 {
@@ -105,7 +127,7 @@ static struct chain_step ask_another(const struct bucket_owners *owners, const s
 	while (next < owners->n && was_asked(p, chain_name(owner_word(owners, next))))
 		next++;
 	if (next == owners->n || m.hops >= CHAIN_HOPS_MAX)
-		return nobody_knows_it(owners, p, m);
+		return end_walk(owners, p, m);
 	return forward_to(owners->dips[next], m);
 }
 
@@ -143,5 +165,5 @@ struct chain_step chain_decide(const struct bucket_owners *owners, const struct 
 	bool more_in_list = is_owner && p->position + 1 < owners->n && !m.has_wrapped;
 	if ((m.n_asked < owners->n || more_in_list) && m.hops < CHAIN_HOPS_MAX)
 		return ask_next(owners, p, m);
-	return nobody_knows_it(owners, p, m);
+	return end_walk(owners, p, m);
 }

@@ -8,6 +8,7 @@
 //   SYN, DIP gets new connections    a new flow
 //   mark ADOPT                       a new flow, adopted
 //   an owner was not asked yet       on to the latest of them
+//   the bucket had more owners       the search goes on among those (search.h)
 //   all were asked                   adopted if this is the present owner, else to it, with the mark ADOPT
 //
 // Behind the packet, inside the outer one, lie the names of those who were asked, 4 bytes for each hop: what follows a packet there is padding
@@ -42,6 +43,7 @@
 
 #include "common/packet/drop.h"
 #include "common/packet/encap.h"
+#include "hostagent/core/chain/search.h"
 #include "hostagent/core/config/owners.h"
 
 #define CHAIN_HOPS_MAX (OWNERS_MAX + 1)
@@ -95,17 +97,23 @@ struct chain_packet {
 	bool can_adopt; // it serves the endpoint, by its configuration
 };
 
-enum chain_action { CHAIN_ADOPT, CHAIN_FORWARD, CHAIN_DROP };
+enum chain_action { CHAIN_ADOPT, CHAIN_FORWARD, CHAIN_DROP, CHAIN_SEARCH };
 
 struct chain_step {
 	enum chain_action action;
 	struct addr_ref to; // of CHAIN_FORWARD, as what follows
-	uint16_t mark;
+	uint16_t mark; // of CHAIN_SEARCH, too
 	enum drop_reason reason; // of CHAIN_DROP
 };
 
 // Of a packet whose flow is not known where it is.
 struct chain_step chain_decide(const struct bucket_owners *owners, const struct chain_packet *p);
+
+// The mark with which a search goes on from a holder that has these owners.
+uint16_t chain_search_mark(const struct bucket_owners *owners, uint16_t mark, enum search_round round);
+
+// Of a packet whose search has found nothing.
+struct chain_step chain_end_search(const struct bucket_owners *owners, const struct chain_packet *p);
 
 static inline uint32_t chain_position(const struct bucket_owners *owners, struct addr_ref dip)
 {

@@ -170,12 +170,10 @@ static void count_endpoint(struct config_build *b, struct ground g, const struct
 		count_part(b, g, &e->dips[i].dip, true, by);
 	}
 	const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
-	for (uint32_t i = 0; h != NULL && i < h->n_generations; i++)
-		for (uint32_t k = 0; k < h->generations[i].n_members; k++) {
-			const struct ip_addr *dip = &h->generations[i].members[k].dip;
-			if (!vip_history_is_gone(history, dip))
-				count_part(b, g, dip, false, by);
-		}
+	struct history_walk w = { 0 };
+	for (const struct ip_addr *dip; h != NULL && (dip = endpoint_history_next_dip(h, &w)) != NULL;)
+		if (!vip_history_is_gone(history, dip))
+			count_part(b, g, dip, false, by);
 }
 
 void config_count_grounds(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,

@@ -50,21 +50,14 @@ const struct endpoint_owners *agent_config_find_first_present(const struct agent
 	return *owners_slot(&c->present, vip, vip_port, protocol);
 }
 
-// Of the snapshot before, when the history is still the same.
-static struct endpoint_owners *owners_shared(const struct owners_map *previous, struct addr_ref handle,
-                                             const struct vip_history *vip, const struct endpoint_history *h)
-{
-	if (previous == NULL)
-		return NULL;
-	struct endpoint_owners *o = *owners_slot(previous, handle, be16_from(h->port), h->protocol);
-	return o != NULL && o->fingerprint == owners_fingerprint(vip, h) ? owners_ref(o) : NULL;
-}
-
 static int add_owners(struct config_build *b, struct owners_map *m, const struct owners_map *previous,
                       const struct vip_history *vip, const struct endpoint_history *h)
 {
-	struct endpoint_owners *o = owners_shared(previous, config_handle(b, &vip->vip), vip, h);
-	int code = o == NULL ? owners_create(b->handles, vip, h, &o) : 0;
+	struct endpoint_owners *before =
+		previous == NULL ? NULL : *owners_slot(previous, config_handle(b, &vip->vip), be16_from(h->port), h->protocol);
+	struct endpoint_owners *o =
+		before != NULL && before->fingerprint == owners_fingerprint(vip, h) ? owners_ref(before) : NULL;
+	int code = o == NULL ? owners_create_next(b->handles, vip, h, before, &o) : 0;
 	if (code != 0)
 		return code;
 	code = map_insert(MAP_OF(&owners_kind, m), &o);
@@ -79,7 +72,7 @@ static bool has_only_affinity(const struct vip_config *vip, const struct endpoin
 {
 	const struct endpoint *e = vip == NULL ? NULL : vip_config_lookup_endpoint(vip, h->protocol, h->port);
 	const struct generation *g = &h->generations[0];
-	return e != NULL && h->n_generations == 1 && g->is_by_client && g->n_members == e->n_dips;
+	return e != NULL && h->n_generations == 1 && h->n_merged == 0 && g->is_by_client && g->n_members == e->n_dips;
 }
 
 static int add_history(struct config_build *b, const struct vip_config *vip, const struct vip_history *history)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "hostagent/core/chain/search.h"
 
 // ---- Which history it is made from ----
 
@@ -14,17 +15,7 @@ static uint64_t add_addr(uint64_t h, const struct ip_addr *addr)
 
 uint64_t owners_fingerprint(const struct vip_history *vip, const struct endpoint_history *h)
 {
-	uint64_t f = add_addr(h->port | (uint64_t)h->protocol << 16, &vip->vip);
-	for (uint32_t g = 0; g < h->n_generations; g++) {
-		const struct generation *generation = &h->generations[g];
-		f = hash_mix64(f ^ generation->n_members ^ (uint64_t)generation->is_by_client << 32);
-		for (uint32_t i = 0; i < generation->n_members; i++)
-			f = hash_mix64(add_addr(f, &generation->members[i].dip) ^ generation->members[i].weight);
-	}
-	for (uint32_t i = 0; i < vip->n_gone; i++)
-		f = add_addr(f, &vip->gone[i]);
-	for (uint32_t i = 0; i < vip->n_silent; i++)
-		f = add_addr(hash_mix64(f), &vip->silent[i]); // another one than if it were gone
+	uint64_t f = endpoint_history_fingerprint(vip, h);
 	for (uint32_t i = 0; endpoint_history_present(h)->is_by_client && i < vip->n_keepers; i++)
 		f = add_addr(hash_mix64(~f), &vip->keepers[i]);
 	return f;
@@ -67,6 +58,46 @@ static int fill_dips(struct endpoint_owners *o, struct addr_handles *handles, co
 	return 0;
 }
 
+struct keyed_dip {
+	uint64_t key;
+	struct addr_ref dip;
+};
+
+static int compare_keys(const void *a, const void *b)
+{
+	const uint64_t x = ((const struct keyed_dip *)a)->key;
+	const uint64_t y = ((const struct keyed_dip *)b)->key;
+	return x < y ? -1 : x > y;
+}
+
+static int fill_unlisted(struct endpoint_owners *o)
+{
+	struct keyed_dip *sorted = memory_array(o->n_dips, sizeof *sorted);
+	if (sorted == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < o->n_dips; i++) {
+		const struct ip_addr *dip = &o->history.dips[i];
+		if (!o->history.is_unlisted[i])
+			continue;
+		const uint64_t key = ip_addr_is_v4(dip) ? be32_to(ip_addr_to_v4(dip)) : search_key6(dip->bytes);
+		if (o->is_silent[i])
+			o->has_silent_unlisted = true;
+		else
+			sorted[o->n_unlisted++] = (struct keyed_dip){ key, o->dips[i] };
+	}
+	qsort(sorted, o->n_unlisted, sizeof *sorted, compare_keys);
+	o->is_plain = o->n_silent + o->n_unlisted == 0;
+	o->unlisted_keys = memory_array(o->n_unlisted, sizeof *o->unlisted_keys);
+	o->unlisted = memory_array(o->n_unlisted, sizeof *o->unlisted);
+	const bool has_memory = o->unlisted_keys != NULL && o->unlisted != NULL;
+	for (uint32_t i = 0; has_memory && i < o->n_unlisted; i++) {
+		o->unlisted_keys[i] = sorted[i].key;
+		o->unlisted[i] = sorted[i].dip;
+	}
+	memory_free(sorted);
+	return has_memory ? 0 : ERR_NO_MEMORY;
+}
+
 static int fill(struct endpoint_owners *o, struct addr_handles *handles, const struct vip_history *vip,
                 const struct endpoint_history *h)
 {
@@ -78,6 +109,8 @@ static int fill(struct endpoint_owners *o, struct addr_handles *handles, const s
 	if (o->dips == NULL || o->words == NULL || o->by_dip == NULL || o->is_silent == NULL)
 		return ERR_NO_MEMORY;
 	int code = fill_dips(o, handles, vip, endpoint_history_present(h));
+	if (code == 0)
+		code = fill_unlisted(o);
 	memory_free(o->history.dips);
 	o->history.dips = NULL;
 	return code;
@@ -86,6 +119,14 @@ static int fill(struct endpoint_owners *o, struct addr_handles *handles, const s
 int owners_create(struct addr_handles *handles, const struct vip_history *vip, const struct endpoint_history *h,
                   struct endpoint_owners **ret_owners)
 {
+	return owners_create_next(handles, vip, h, NULL, ret_owners);
+}
+
+int owners_create_next(struct addr_handles *handles, const struct vip_history *vip, const struct endpoint_history *h,
+                       const struct endpoint_owners *before, struct endpoint_owners **ret_owners)
+{
+	const struct fold_options options = { .keeps_tables = h->n_generations > 1,
+		                                  .before = before != NULL ? &before->history : NULL };
 	struct endpoint_owners *o = memory_array(1, sizeof *o);
 	if (o == NULL)
 		return ERR_NO_MEMORY;
@@ -94,7 +135,7 @@ int owners_create(struct addr_handles *handles, const struct vip_history *vip, c
 	o->protocol = h->protocol;
 	o->fingerprint = owners_fingerprint(vip, h);
 	o->vip = addr_handles_give(handles, vip->vip.bytes);
-	int code = addr_ref_is_none(o->vip) ? ERR_NO_MEMORY : owner_history_build(vip, h, &o->history);
+	int code = addr_ref_is_none(o->vip) ? ERR_NO_MEMORY : owner_history_fold(vip, h, &options, &o->history);
 	if (code == 0)
 		code = fill(o, handles, vip, h);
 	if (code == 0)
@@ -119,6 +160,8 @@ void owners_unref(struct endpoint_owners *o)
 	memory_free(o->words);
 	memory_free(o->by_dip);
 	memory_free(o->is_silent);
+	memory_free(o->unlisted_keys);
+	memory_free(o->unlisted);
 	memory_free(o);
 }
 
@@ -133,7 +176,7 @@ static inline void add_owner(const struct endpoint_owners *o, uint16_t owner, st
 }
 
 // The present owner and earlier ones that are not silent, then the others.
-static struct bucket_owners name_by_silence(const struct endpoint_owners *o, const uint16_t *owners)
+static struct bucket_owners name_by_silence(const struct endpoint_owners *o, const uint16_t *owners, bool has_more)
 {
 	struct bucket_owners b = { 0 };
 	for (uint32_t i = 0; i < OWNERS_MAX && owners[i] != OWNER_NONE; i++)
@@ -143,31 +186,31 @@ static struct bucket_owners name_by_silence(const struct endpoint_owners *o, con
 	for (uint32_t i = 1; i < OWNERS_MAX && owners[i] != OWNER_NONE; i++)
 		if (o->is_silent[owners[i]])
 			add_owner(o, owners[i], &b);
-	b.n_silent = b.n - n_first;
-	return b;
-}
-
-static inline struct bucket_owners name_owners(const struct endpoint_owners *o, const uint16_t *owners)
-{
-	if (__builtin_expect(o->n_silent > 0, 0))
-		return name_by_silence(o, owners);
-	struct bucket_owners b;
-	b.n = b.n_silent = 0;
-	while (b.n < OWNERS_MAX && owners[b.n] != OWNER_NONE)
-		add_owner(o, owners[b.n], &b);
+	if (has_more) {
+		b.more = b.n > n_first || o->has_silent_unlisted ? MORE_AND_SILENT : MORE_TO_SEARCH;
+		b.n = n_first;
+	}
+	b.n_silent = (uint16_t)(b.n - n_first);
 	return b;
 }
 
 struct bucket_owners owners_of(const struct endpoint_owners *o, uint64_t flow_hash)
 {
-	return name_owners(o, owner_history_of(&o->history, flow_hash));
+	const uint16_t *owners = owner_history_of(&o->history, flow_hash);
+	if (__builtin_expect(!o->is_plain, 0))
+		return name_by_silence(o, owners, owner_history_has_more(&o->history, flow_hash));
+	struct bucket_owners b;
+	b.n = b.n_silent = b.more = 0;
+	while (b.n < OWNERS_MAX && owners[b.n] != OWNER_NONE)
+		add_owner(o, owners[b.n], &b);
+	return b;
 }
 
 struct bucket_owners owners_of_client(const struct endpoint_owners *o, uint64_t flow_hash, uint64_t client_hash)
 {
 	uint16_t owners[OWNERS_MAX];
-	owner_history_gather(&o->history, flow_hash, client_hash, owners);
-	return name_owners(o, owners);
+	const bool has_more = owner_history_gather(&o->history, flow_hash, client_hash, owners);
+	return name_by_silence(o, owners, has_more);
 }
 
 static inline const struct owner_dip *find_dip(const struct endpoint_owners *o, struct addr_ref dip)

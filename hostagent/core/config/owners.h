@@ -3,7 +3,7 @@
 //
 // Made from a VIP's history when a snapshot is built, and shared by all snapshots in between whose history of the endpoint is
 // the same: folding generations costs a Maglev table each, and an update that touches other VIPs should cost nothing here.
-// Memory: 12 bytes a bucket of the largest generation's table (about 100 buckets a DIP), 21 bytes a DIP.
+// Memory: 12 bytes a bucket of the largest generation's table (about 100 buckets a DIP), 2 a bucket of each generation, about 50 a DIP.
 // Threads: references are taken and given back on the control thread alone; what is inside never changes.
 #pragma once
 
@@ -32,14 +32,26 @@ struct endpoint_owners {
 	uint64_t *words; // of each, what stands for its whole address in the hash of a list: the same for every program
 	bool *is_silent; // of each: nobody reaches its host
 	uint32_t n_silent;
+	bool is_plain; // no DIP is silent or unlisted
+	bool has_silent_unlisted;
+	uint32_t n_unlisted; // DIPs that a search asks (hostagent/core/chain/search.h)
+	uint64_t *unlisted_keys; // ascending
+	struct addr_ref *unlisted; // in the same order
 	struct owner_dip *by_dip; // ascending by the number that `dip` is
 	struct owner_history history; // its own list of DIPs is given back
+};
+
+enum more_owners {
+	MORE_NONE,
+	MORE_TO_SEARCH,
+	MORE_AND_SILENT, // a search cannot ask all of them
 };
 
 // The owners of one bucket, the present one first. Earlier ones that are silent are the last: a packet that is lost there has been to all others.
 struct bucket_owners {
 	uint32_t n; // at least 1
-	uint32_t n_silent; // of them, earlier ones
+	uint16_t n_silent; // of them, earlier ones
+	uint16_t more; // enum more_owners. With any, silent ones are not listed
 	struct addr_ref dips[OWNERS_MAX];
 	uint64_t words[OWNERS_MAX]; // of those of IPv6, whose handles differ from program to program; see endpoint_owners
 };
@@ -56,6 +68,11 @@ uint64_t owners_fingerprint(const struct vip_history *vip, const struct endpoint
 // Holds one reference. `names`: of the process; the calling thread gives them. ERR_NO_MEMORY.
 NODISCARD int owners_create(struct addr_handles *handles, const struct vip_history *vip,
                             const struct endpoint_history *h, struct endpoint_owners **ret_owners);
+
+// The same at the cost of the generations that `before` lacks, which may be NULL.
+NODISCARD int owners_create_next(struct addr_handles *handles, const struct vip_history *vip,
+                                 const struct endpoint_history *h, const struct endpoint_owners *before,
+                                 struct endpoint_owners **ret_owners);
 
 struct endpoint_owners *owners_ref(struct endpoint_owners *o);
 void owners_unref(struct endpoint_owners *o); // the last one destroys; NULL is fine

@@ -78,7 +78,8 @@ static HOT_PATH struct bucket_owners find_owners(const struct agent *a, const st
 static void note_lost(struct agent *a, const struct agent_packet *p, const struct chained_flow *f,
                       const struct bucket_owners *bucket)
 {
-	if (bucket->n_silent > 0 && f->kind == CHAIN_TCP && addr_ref_equal(bucket->dips[0], p->dip))
+	if ((bucket->n_silent > 0 || bucket->more == MORE_AND_SILENT) && f->kind == CHAIN_TCP &&
+	    addr_ref_equal(bucket->dips[0], p->dip))
 		(void)strays_note(&a->strays, p->hash, a->now);
 }
 
@@ -208,7 +209,7 @@ COLD_PATH static struct chain_step decide_by_client(struct agent *a, struct agen
 	const bool is_syn = f->kind == CHAIN_SYN;
 	const struct bucket_owners bucket = is_syn ? find_keepers(a, owners, f) : find_owners(a, owners, f);
 	struct chain_asked names;
-	struct chain_packet c = { .kind = bucket.n > 1 ? CHAIN_UDP : f->kind,
+	struct chain_packet c = { .kind = bucket.n > 1 || bucket.more != MORE_NONE ? CHAIN_UDP : f->kind,
 		                      .mark = be16_to(chained_mark(p)),
 		                      .asked = &names };
 	for (;;) {
@@ -220,6 +221,8 @@ COLD_PATH static struct chain_step decide_by_client(struct agent *a, struct agen
 		c.is_present = owners_is_present(owners, p->dip);
 		c.can_adopt = serves(a, f, p->dip);
 		struct chain_step step = chain_decide(&bucket, &c);
+		if (step.action == CHAIN_SEARCH && !is_syn)
+			return step;
 		const bool has_client = keeps_client(a, f, owners, p->dip, &dip_port);
 		const bool is_last = step.action != CHAIN_FORWARD || (step.mark & CHAIN_MARK_ADOPT) != 0;
 		const bool is_claimed = !addr_ref_is_none(claimant) && !addr_ref_equal(claimant, p->dip);
@@ -353,6 +356,112 @@ static bool adopts_beyond_limit(struct agent *a, struct agent_packet *p, const s
 	return false;
 }
 
+// ---- the search (search.h) ----
+
+struct search {
+	const struct chained_flow *flow;
+	const struct endpoint_owners *owners;
+	struct bucket_owners bucket;
+	uint64_t hash;
+	enum search_round round;
+};
+
+static uint64_t rank_of(const struct agent *a, const struct search *s, struct addr_ref dip)
+{
+	return s->hash ^ (addr_ref_is_ip6(dip) ? search_key6(agent_addr6(a, dip)) : be32_to(addr_ref_ip4(dip)));
+}
+
+// The candidate after this one, or the first after none; none after the last. Listed owners are asked again, since other agents may not list them.
+static struct addr_ref next_candidate(const struct agent *a, const struct search *s, struct addr_ref dip)
+{
+	uint64_t from = 0;
+	if (!addr_ref_is_none(dip) && __builtin_add_overflow(rank_of(a, s, dip), 1, &from))
+		return ADDR_REF_NONE;
+	const uint32_t at = search_find(s->owners->unlisted_keys, s->owners->n_unlisted, s->hash, from);
+	struct addr_ref next = at == SEARCH_NOT_FOUND ? ADDR_REF_NONE : s->owners->unlisted[at];
+	for (uint32_t i = 0; i < s->bucket.n; i++) {
+		const uint64_t rank = rank_of(a, s, s->bucket.dips[i]);
+		if (rank >= from && (addr_ref_is_none(next) || rank < rank_of(a, s, next)))
+			next = s->bucket.dips[i];
+	}
+	return next;
+}
+
+// Walks on from this candidate. Returns the next one on another host, or one of this host that keeps the client; none: all were asked.
+static struct addr_ref search_here(const struct agent *a, struct search *s, struct addr_ref dip)
+{
+	const enum chain_kind kind = s->flow->kind;
+	const bool wants_client = s->owners->history.is_by_client && (kind == CHAIN_SYN || kind == CHAIN_UDP);
+	for (;; dip = next_candidate(a, s, dip)) {
+		be16 dip_port;
+		if (addr_ref_is_none(dip)) {
+			if (s->round != SEARCH_FLOW_THEN_CLIENT)
+				return dip;
+			s->round = SEARCH_CLIENT;
+		} else if (agent_config_lookup_dip(a->config, dip) == AGENT_NO_PORT) {
+			if (kind != CHAIN_SYN || owners_is_keeper(s->owners, dip))
+				return dip;
+		} else if (wants_client && keeps_client(a, s->flow, s->owners, dip, &dip_port)) {
+			if (s->round == SEARCH_CLIENT)
+				return dip;
+			s->round = SEARCH_FLOW_THEN_CLIENT;
+		}
+	}
+}
+
+static struct chain_step end_search(const struct agent *a, struct agent_packet *p, const struct search *s,
+                                    uint16_t mark)
+{
+	if (agent_config_lookup_dip(a->config, s->bucket.dips[0]) != AGENT_NO_PORT)
+		p->dip = s->bucket.dips[0];
+	const struct chain_packet c = { .kind = s->flow->kind,
+		                            .mark = mark,
+		                            .position = chain_position(&s->bucket, p->dip),
+		                            .can_adopt = serves(a, s->flow, p->dip) };
+	return chain_end_search(&s->bucket, &c);
+}
+
+// As take_step. `round` is SEARCH_NONE where the search begins. Each kind of packet has its own share of the limit. Beyond it, a packet that may begin
+// a flow goes to the present owner.
+COLD_PATH static bool take_search_step(struct agent *a, struct agent_packet *p, const struct chained_flow *f,
+                                       const struct endpoint_owners *owners, uint16_t mark, enum search_round round)
+{
+	static const struct chain_asked no_names = { .n = CHAIN_NO_NAMES };
+	struct search s = { .flow = f,
+		                .owners = owners,
+		                .bucket = find_owners(a, owners, f),
+		                .hash = flow_hash_of(f, &a->config->hash),
+		                .round = round };
+	if (round == SEARCH_NONE) {
+		s.round = f->kind == CHAIN_SYN ? SEARCH_CLIENT : SEARCH_FLOW;
+		counter_add(&a->counters.chain_searches, 1);
+	}
+	const struct addr_ref next =
+		search_here(a, &s, round == SEARCH_NONE ? next_candidate(a, &s, ADDR_REF_NONE) : p->dip);
+	struct chain_step step = { .action = CHAIN_FORWARD,
+		                       .to = next,
+		                       .mark = chain_search_mark(&s.bucket, mark, s.round) };
+	if (addr_ref_is_none(next)) {
+		step = end_search(a, p, &s, step.mark);
+	} else if (agent_config_lookup_dip(a->config, next) != AGENT_NO_PORT) {
+		p->dip = next;
+		counter_add(&a->counters.flows_kept_with_client, !addr_ref_equal(next, s.bucket.dips[0]));
+		return true;
+	} else if (!token_shares_take(&a->chain_limit, hash_mix64(f->vip.value ^ a->flows.seed) + 2 + f->kind, a->now)) {
+		counter_add(&a->counters.chain_searches_limited, 1);
+		step = f->kind == CHAIN_SYN || f->kind == CHAIN_UDP
+		           ? end_search(a, p, &s, step.mark)
+		           : (struct chain_step){ .action = CHAIN_DROP, .reason = DROP_CHAIN_LIMITED };
+	}
+	if (step.action == CHAIN_DROP)
+		verdict_drop(a, p, step.reason);
+	else if (step.action == CHAIN_FORWARD)
+		send_on(a, p, &step, &no_names);
+	return step.action == CHAIN_ADOPT;
+}
+
+// ---- a packet's step ----
+
 // SYNs that look for their client have a share of their own, so that a flood of them leaves established connections theirs. Only the first host
 // counts them, and beyond the limit they begin there.
 COLD_PATH static bool take_syn_by_client(struct agent *a, struct agent_packet *p, const struct chained_flow *f,
@@ -360,6 +469,8 @@ COLD_PATH static bool take_syn_by_client(struct agent *a, struct agent_packet *p
 {
 	const struct addr_ref first = p->dip;
 	const struct chain_step step = decide_by_client(a, p, f, owners, asked);
+	if (step.action == CHAIN_SEARCH)
+		return take_search_step(a, p, f, owners, step.mark, SEARCH_NONE);
 	if (step.action == CHAIN_DROP)
 		verdict_drop(a, p, step.reason);
 	if (step.action != CHAIN_FORWARD)
@@ -377,6 +488,9 @@ static bool take_step(struct agent *a, struct agent_packet *p, const struct chai
                       const struct endpoint_owners *owners)
 {
 	struct chain_asked asked;
+	const uint16_t mark = be16_to(chained_mark(p));
+	if (__builtin_expect(search_round_of(mark) != SEARCH_NONE, 0))
+		return take_search_step(a, p, f, owners, mark, search_round_of(mark));
 	read_names(a, p, &asked);
 	const bool is_by_client = __builtin_expect(owners->history.is_by_client, 0);
 	if (is_by_client && f->kind == CHAIN_SYN)
@@ -385,6 +499,8 @@ static bool take_step(struct agent *a, struct agent_packet *p, const struct chai
 	                                                              : decide(a, p, f, owners, &asked);
 	if (step.action == CHAIN_ADOPT)
 		return true;
+	if (step.action == CHAIN_SEARCH)
+		return take_search_step(a, p, f, owners, step.mark, SEARCH_NONE);
 	if (step.action == CHAIN_DROP)
 		verdict_drop(a, p, step.reason);
 	else if (!may_send_on(a, f->vip))
@@ -456,6 +572,16 @@ bool chained_owners(const struct agent *a, const struct flow_tuple *tuple, struc
 	return owners != NULL;
 }
 
+// Does a search for the flow come to its DIP?
+COLD_PATH static bool is_unlisted(const struct agent *a, const struct flow_tuple *tuple)
+{
+	const struct endpoint_owners *o =
+		agent_config_lookup_owners(a->config, tuple->vip, tuple->vip_port, ip_protocol_of_endpoint(tuple->protocol));
+	const uint64_t key = rank_of(a, &(struct search){ 0 }, tuple->dip);
+	const uint32_t at = o == NULL ? SEARCH_NOT_FOUND : search_find(o->unlisted_keys, o->n_unlisted, 0, key);
+	return at != SEARCH_NOT_FOUND && o->unlisted_keys[at] == key;
+}
+
 // Without the cluster's seed nobody can tell buckets apart.
 enum chained_way chained_way_back(const struct agent *a, const struct flow_tuple *tuple)
 {
@@ -465,7 +591,7 @@ enum chained_way chained_way_back(const struct agent *a, const struct flow_tuple
 	for (uint32_t i = 0; i < bucket.n; i++)
 		if (agent_config_lookup_dip(a->config, bucket.dips[i]) != AGENT_NO_PORT)
 			return i == 0 ? CHAINED_FROM_MUXES : CHAINED_BY_CHAIN;
-	return CHAINED_NOT_BACK;
+	return bucket.more != MORE_NONE && is_unlisted(a, tuple) ? CHAINED_BY_CHAIN : CHAINED_NOT_BACK;
 }
 
 void chained_error(struct agent *a, struct agent_packet *p, const struct icmp_error *error)
@@ -524,7 +650,9 @@ bool chained_keeps_ended(struct agent *a, struct agent_packet *p, const struct f
 	const struct endpoint_owners *owners = owners_of_flow(a, flow);
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
 	const uint16_t port = p->port;
-	if (owners == NULL || tcp_is_syn(p->ip.tcp_flags) || chained_way_back(a, &tuple) != CHAINED_FROM_MUXES)
+	if (owners == NULL || tcp_is_syn(p->ip.tcp_flags))
+		return true;
+	if (search_round_of(be16_to(chained_mark(p))) == SEARCH_NONE && chained_way_back(a, &tuple) != CHAINED_FROM_MUXES)
 		return true;
 	if (!chained_adopts(a, p, owners))
 		return false;

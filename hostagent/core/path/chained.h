@@ -39,7 +39,7 @@ static inline bool chained_has_ended(const struct agent *a, const struct flow_en
 }
 
 // Of a packet of such a flow. The other owners are asked first, but only by the present one, to which the chain brings back what nobody knows.
-// True: it is the flow's. False: it has its verdict.
+// A search passes it by. True: it is the flow's. False: it has its verdict.
 bool chained_keeps_ended(struct agent *a, struct agent_packet *p, const struct flow_entry *flow);
 
 // Would what the remote of this flow sends to the VIP come to this host: from the muxes, as the bucket is one's of its DIPs, or by the

@@ -36,6 +36,89 @@ static void endpoint_fini(struct endpoint_history *h)
 		drop_generation(h, h->n_generations - 1);
 	memory_free(h->generations);
 	memory_free(h->starts);
+	memory_free(h->merged);
+}
+
+// ---- merged owners ----
+
+static uint64_t merged_expire_ms(const struct merged_owner *m, const struct vip_config *vip)
+{
+	return ((uint64_t)m->until_s + vip->drain_s) * 1000;
+}
+
+// A DIP that is detached has lost its connections, so replaced VMs do not pile up.
+static void prune_merged(const struct store *store, const struct vip_config *vip, uint64_t now_ms,
+                         struct endpoint_history *h)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < h->n_merged; i++)
+		if (merged_expire_ms(&h->merged[i], vip) > now_ms &&
+		    store_lookup_member(store, &vip->vip, &h->merged[i].dip) != NULL)
+			h->merged[n++] = h->merged[i];
+	h->n_merged = n;
+}
+
+static int merge_oldest(const struct store *store, const struct ip_addr *vip, struct endpoint_history *h)
+{
+	const struct generation *g = &h->generations[0];
+	const uint32_t until_s = (uint32_t)((h->generations[1].since_ms + 999) / 1000);
+	struct merged_owner *all = memory_array(h->n_merged + g->n_members, sizeof *all);
+	if (all == NULL)
+		return ERR_NO_MEMORY;
+	uint32_t n = 0;
+	uint32_t k = 0;
+	for (uint32_t i = 0; i < g->n_members; i++) {
+		const struct ip_addr *dip = &g->members[i].dip;
+		while (k < h->n_merged && ip_addr_compare(&h->merged[k].dip, dip) < 0)
+			all[n++] = h->merged[k++];
+		k += k < h->n_merged && ip_addr_equal(&h->merged[k].dip, dip);
+		if (store_lookup_member(store, vip, dip) != NULL)
+			all[n++] = (struct merged_owner){ .dip = *dip, .until_s = until_s };
+	}
+	while (k < h->n_merged)
+		all[n++] = h->merged[k++];
+	memory_free(h->merged);
+	h->merged = all;
+	h->n_merged = n;
+	return 0;
+}
+
+// The oldest generation goes before its time.
+static int push_out_oldest(const struct store *store, const struct ip_addr *vip, struct endpoint_history *h)
+{
+	if (store->schema >= SCHEMA_SCALE && merge_oldest(store, vip, h) != 0)
+		return ERR_NO_MEMORY;
+	drop_generation(h, 0);
+	return 0;
+}
+
+static uint32_t count_merged_before(const struct vip_history *h, uint32_t end_s)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < h->n_endpoints; i++)
+		for (uint32_t k = 0; k < h->endpoints[i].n_merged; k++)
+			n += h->endpoints[i].merged[k].until_s < end_s;
+	return n;
+}
+
+// Forgets the n oldest ones.
+static void forget_merged(struct vip_history *h, uint32_t n)
+{
+	uint32_t last_s = 0; // of the latest that goes
+	for (uint32_t bit = 1u << 31; bit != 0; bit >>= 1)
+		last_s |= count_merged_before(h, last_s | bit) < n ? bit : 0;
+	uint32_t n_of_last = n - count_merged_before(h, last_s);
+	for (uint32_t i = 0; i < h->n_endpoints; i++) {
+		struct endpoint_history *e = &h->endpoints[i];
+		uint32_t n_kept = 0;
+		for (uint32_t k = 0; k < e->n_merged; k++) {
+			if (e->merged[k].until_s == last_s && n_of_last > 0)
+				n_of_last--;
+			else if (e->merged[k].until_s >= last_s)
+				e->merged[n_kept++] = e->merged[k];
+		}
+		e->n_merged = n_kept;
+	}
 }
 
 // ---- members ----
@@ -227,7 +310,11 @@ static int copy_generations(const struct endpoint_history *from, struct endpoint
 		g.members = memory_copy(g.members, g.n_members * sizeof *g.members);
 		code = g.members == NULL ? ERR_NO_MEMORY : append_generation(to, &g);
 	}
-	return code;
+	if (code != 0 || from->n_merged == 0)
+		return code;
+	to->merged = memory_copy(from->merged, from->n_merged * sizeof *to->merged);
+	to->n_merged = from->n_merged;
+	return to->merged == NULL ? ERR_NO_MEMORY : 0;
 }
 
 // The generations that it had. One that was not listed had its whole configuration, since when nobody knows, and was not by client.
@@ -297,6 +384,7 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 	const struct slow_start_facts facts = { .vip = vip,
 		                                    .endpoint = e,
 		                                    .before = before->history,
+		                                    .has_room = store->schema >= SCHEMA_SCALE,
 		                                    .serving =
 		                                        ret_verdict->state == ENDPOINT_SERVED ? find_serving(before, h) : NULL,
 		                                    .now_ms = now_ms };
@@ -306,39 +394,34 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 	}
 	if (begin_generation(h, &g) != 0)
 		return ERR_NO_MEMORY;
-	while (h->n_generations > GENERATIONS_MAX || expire_ms(h, vip) <= now_ms)
+	while (expire_ms(h, vip) <= now_ms)
 		drop_generation(h, 0);
-	return 0;
+	prune_merged(store, vip, now_ms, h);
+	return h->n_generations > GENERATIONS_MAX ? push_out_oldest(store, &vip->vip, h) : 0;
 }
 
 // ---- a VIP ----
 
-static uint32_t n_members_of(const struct endpoint_history *h)
+static int limit_members(const struct store *store, struct vip_history *h)
 {
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < h->n_generations; i++)
-		n += h->generations[i].n_members;
-	return n;
-}
-
-static void limit_members(struct vip_history *h)
-{
-	for (;;) {
-		uint32_t n_all = 0;
+	for (uint32_t n_all; (n_all = vip_history_count_members(h)) > HISTORY_MEMBERS_MAX;) {
 		uint32_t n_most = 0;
 		struct endpoint_history *largest = NULL;
 		for (uint32_t i = 0; i < h->n_endpoints; i++) {
-			uint32_t n = n_members_of(&h->endpoints[i]);
-			n_all += n;
+			uint32_t n = endpoint_history_count_members(&h->endpoints[i]);
 			if (h->endpoints[i].n_generations < 2 || n <= n_most)
 				continue;
 			n_most = n;
 			largest = &h->endpoints[i];
 		}
-		if (n_all <= HISTORY_MEMBERS_MAX || largest == NULL)
-			return;
-		drop_generation(largest, 0);
+		if (largest == NULL) {
+			forget_merged(h, n_all - HISTORY_MEMBERS_MAX);
+			break;
+		}
+		if (push_out_oldest(store, &h->vip, largest) != 0)
+			return ERR_NO_MEMORY;
 	}
+	return 0;
 }
 
 // Whom nobody can ask for a flow. Marks say that a host is silent from SCHEMA_ATTACHED on only.
@@ -352,30 +435,22 @@ static enum host_silence silence_of(const struct store *store, const struct ip_a
 
 static int find_gone(const struct store *store, struct vip_history *h)
 {
-	size_t n = 0;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		n += n_members_of(&h->endpoints[i]);
-	h->gone = memory_array(n, sizeof *h->gone);
-	h->silent = memory_array(store->gone_hosts.n > 0 ? n : 0, sizeof *h->silent);
-	if (h->gone == NULL || h->silent == NULL)
+	struct ip_addr *dips;
+	uint32_t n;
+	if (vip_history_list_dips(h, &dips, &n) != 0)
 		return ERR_NO_MEMORY;
-	n = 0;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
-			for (uint32_t k = 0; k < h->endpoints[i].generations[g].n_members; k++)
-				h->gone[n++] = h->endpoints[i].generations[g].members[k].dip;
-	if (n > 0)
-		qsort(h->gone, n, sizeof *h->gone, ip_addr_compare_items);
-	for (size_t i = 0; i < n; i++) {
-		bool is_repeated = i > 0 && ip_addr_equal(&h->gone[i], &h->gone[i - 1]);
-		struct ip_addr dip = h->gone[i];
-		enum host_silence silence = is_repeated ? HOST_REACHED : silence_of(store, &h->vip, &dip);
+	h->silent = memory_array(store->gone_hosts.n > 0 ? n : 0, sizeof *h->silent);
+	for (uint32_t i = 0; h->silent != NULL && i < n; i++) {
+		const struct ip_addr dip = dips[i];
+		const enum host_silence silence = silence_of(store, &h->vip, &dip);
 		if (silence >= HOST_DEAD)
-			h->gone[h->n_gone++] = dip;
+			dips[h->n_gone++] = dip;
 		else if (silence == HOST_SILENT)
 			h->silent[h->n_silent++] = dip;
 	}
-	return 0;
+	h->gone = memory_copy(dips, h->n_gone * sizeof *dips);
+	memory_free(dips);
+	return h->gone == NULL || h->silent == NULL ? ERR_NO_MEMORY : 0;
 }
 
 static int next_endpoints(const struct store *store, const struct vip_config *vip,
@@ -395,6 +470,8 @@ static bool is_plain(const struct endpoint_history *h, const struct endpoint *co
 {
 	if (h->n_generations == 0)
 		return true;
+	if (h->n_merged > 0)
+		return false;
 	return h->n_generations == 1 && !h->is_refusing && h->n_starts == 0 && !h->generations[0].is_by_client &&
 	       is_all_of(&h->generations[0], config);
 }
@@ -423,7 +500,9 @@ int generations_next(const struct store *store, const struct vip_config *vip, co
 	int code = next_endpoints(store, vip, before, now_ms, h, ret_verdicts);
 	if (code == 0) {
 		leave_out_plain(vip, h);
-		limit_members(h);
+		code = limit_members(store, h);
+	}
+	if (code == 0) {
 		leave_out_plain(vip, h);
 		code = find_gone(store, h);
 	}
@@ -436,6 +515,52 @@ int generations_next(const struct store *store, const struct vip_config *vip, co
 	return code;
 }
 
+// ---- bounds ----
+
+// Can a bucket have more owners than it lists? An exact answer would take a fold.
+static bool may_overflow(const struct vip_history *vip, const struct endpoint_history *h)
+{
+	struct ip_addr seen[OWNERS_MAX + 1];
+	uint32_t n = 0;
+	struct history_walk w = { 0 };
+	if (h->n_generations <= OWNERS_MAX)
+		return false;
+	for (const struct ip_addr *dip; n <= OWNERS_MAX && (dip = endpoint_history_next_dip(h, &w)) != NULL;) {
+		uint32_t at = 0;
+		while (at < n && !ip_addr_equal(&seen[at], dip))
+			at++;
+		if (at == n && !vip_history_is_gone(vip, dip))
+			seen[n++] = *dip;
+	}
+	return n > OWNERS_MAX;
+}
+
+const char *generations_find_bound(const struct vip_history *h, uint32_t schema, uint32_t nodes_schema)
+{
+	uint32_t n_longest = 0;
+	bool needs_search = false;
+	if (h == NULL)
+		return NULL;
+	for (uint32_t i = 0; i < h->n_endpoints; i++) {
+		const struct endpoint_history *e = &h->endpoints[i];
+		n_longest = e->n_generations > n_longest ? e->n_generations : n_longest;
+		needs_search = needs_search || (nodes_schema < SCHEMA_SCALE && (e->n_merged > 0 || may_overflow(h, e)));
+	}
+	// A generation that was pushed out leaves less room than the largest one takes.
+	const bool is_full = vip_history_count_members(h) + LIMIT_DIPS_PER_ENDPOINT > HISTORY_MEMBERS_MAX;
+	if (schema < SCHEMA_SCALE && (n_longest == GENERATIONS_MAX || is_full))
+		return "the history is full: changes drop generations before drain_s, and break connections; run `anantactl "
+		       "cluster finalize`";
+	if (is_full && n_longest == 1)
+		return "the history is full: changes drop removed DIPs before drain_s, and break connections; detach them, or "
+		       "lower drain_s";
+	if (needs_search)
+		return "the history is too long for muxes and agents of older versions: connections may break; upgrade them";
+	return NULL;
+}
+
+// ---- time ----
+
 uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_config *vip)
 {
 	uint64_t first = UINT64_MAX;
@@ -444,6 +569,10 @@ uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_con
 		const uint64_t step_ms = slow_start_due_ms(vip, h, &h->endpoints[i]);
 		first = ms < first ? ms : first;
 		first = step_ms < first ? step_ms : first;
+		for (uint32_t k = 0; k < h->endpoints[i].n_merged; k++) {
+			const uint64_t merged_ms = merged_expire_ms(&h->endpoints[i].merged[k], vip);
+			first = merged_ms < first ? merged_ms : first;
+		}
 	}
 	return first;
 }

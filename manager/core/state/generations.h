@@ -19,6 +19,8 @@
 //                   DIPs that flap push nothing out
 //   limits          GENERATIONS_MAX of an endpoint, the oldest goes; HISTORY_MEMBERS_MAX of a VIP, the oldest of the endpoint
 //                   with the most members goes
+//   merged          from SCHEMA_SCALE on, the members of a generation that goes at a limit stay as merged owners, until it would have
+//                   expired or they are detached. Only if these alone fill the history are the oldest of them forgotten
 //   not listed      an endpoint whose only generation is its whole configuration, unless it refuses or is by client; one that never
 //                   had a DIP; a VIP without
 //                   any other has no history
@@ -62,7 +64,11 @@ NODISCARD int generations_next(const struct store *store, const struct vip_confi
                                const struct generations_before *before, uint64_t now_ms,
                                struct vip_history **ret_history, struct endpoint_verdict *ret_verdicts);
 
-// When the first generation of this history has been kept long enough, or a slow start is due; UINT64_MAX: time changes nothing.
+// Says, for a warning or an event, which bound may cost the VIP connections within drain_s; NULL: none. `h` may be NULL.
+// `nodes_schema` is the one that all muxes and agents know.
+const char *generations_find_bound(const struct vip_history *h, uint32_t schema, uint32_t nodes_schema);
+
+// When the first generation or merged owner of this history has been kept long enough, or a slow start is due; UINT64_MAX: time changes nothing.
 uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_config *vip);
 
 // The same of all histories.

@@ -42,17 +42,18 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
 	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
-	for (const struct generation *g = h->generations; g < h->generations + h->n_generations; g++) {
-		for (uint32_t i = 0; i < g->n_members; i++) {
-			key.addr = g->members[i].dip;
-			const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
-			const bool is_fit = is_listed ? store_lookup_mark(store, &key) == NULL
-			                              : before != NULL && vip_history_is_keeper(before, &key.addr);
-			if (addr_list_append(is_fit ? fit : unfit, &key.addr) != 0)
-				return ERR_NO_MEMORY;
-		}
+	struct ip_addr *dips = NULL;
+	uint32_t n = 0;
+	int code = endpoint_history_list_dips(h, &dips, &n);
+	for (uint32_t i = 0; code == 0 && i < n; i++) {
+		key.addr = dips[i];
+		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
+		const bool is_fit = is_listed ? store_lookup_mark(store, &key) == NULL
+		                              : before != NULL && vip_history_is_keeper(before, &key.addr);
+		code = addr_list_append(is_fit ? fit : unfit, &key.addr);
 	}
-	return 0;
+	memory_free(dips);
+	return code;
 }
 
 static int find_keepers(const struct store *store, const struct vip_config *vip, struct vip_history *h)

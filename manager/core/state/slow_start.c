@@ -10,11 +10,8 @@ static enum room find_room(const struct vip_config *vip, const struct vip_histor
                            const struct endpoint_history *h)
 {
 	const uint32_t n_generations = h != NULL ? h->n_generations : 1;
-	uint32_t n_members = 0;
+	const uint32_t n_members = history != NULL ? vip_history_count_members(history) : 0;
 	uint32_t n_next = 0;
-	for (uint32_t i = 0; history != NULL && i < history->n_endpoints; i++)
-		for (uint32_t g = 0; g < history->endpoints[i].n_generations; g++)
-			n_members += history->endpoints[i].generations[g].n_members;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n_next += vip->endpoints[i].slow_start_s != 0 ? 2 * vip->endpoints[i].n_dips : 0;
 	if (n_generations >= GENERATIONS_MAX || n_members + n_next > HISTORY_MEMBERS_MAX)
@@ -78,7 +75,7 @@ int slow_start_apply(const struct slow_start_facts *facts, struct endpoint_histo
 	if (e->slow_start_s == 0 || e->n_dips == 0)
 		return 0;
 	const struct endpoint_history *old = vip_history_lookup(facts->before, e->protocol, e->port);
-	const enum room room = find_room(facts->vip, facts->before, old);
+	const enum room room = facts->has_room ? ROOM_FOR_STEPS : find_room(facts->vip, facts->before, old);
 	const bool may_begin = room == ROOM_FOR_STEPS && facts->serving != NULL && has_common_member(next, facts->serving);
 	h->starts = memory_array(e->n_dips, sizeof *h->starts);
 	if (h->starts == NULL)
@@ -96,6 +93,7 @@ int slow_start_apply(const struct slow_start_facts *facts, struct endpoint_histo
 			h->n_starts++;
 		}
 	}
+	h->starts_have_room = facts->has_room && h->n_starts > 0;
 	set_weights(h, next);
 	return 0;
 }
@@ -107,7 +105,7 @@ uint64_t slow_start_due_ms(const struct vip_config *vip, const struct vip_histor
 	uint64_t first = UINT64_MAX;
 	if (e == NULL)
 		return first;
-	const enum room room = find_room(vip, history, h);
+	const enum room room = h->starts_have_room ? ROOM_FOR_STEPS : find_room(vip, history, h);
 	for (uint32_t i = 0; i < h->n_starts; i++) {
 		const uint64_t ms = due_ms(&h->starts[i], e, room);
 		first = ms < first ? ms : first;

@@ -5,21 +5,10 @@
 #include "common/base/memory.h"
 #include "mux/core/tables/family.h"
 
-struct table_member {
-	struct ip_addr dip;
-	uint16_t weight;
-	bool is_last; // of its generation
-	bool is_gone;
-	bool is_silent;
-	bool is_by_client; // as its generation
-	struct addr_ref way; // where packets for it are sent
-};
-
 void endpoint_table_unref(struct endpoint_table *e)
 {
 	if (e == NULL || --e->n_refs > 0)
 		return;
-	memory_free(e->members);
 	memory_free(e->templates);
 	memory_free(e->owners);
 	memory_free(e);
@@ -27,80 +16,34 @@ void endpoint_table_unref(struct endpoint_table *e)
 
 // ---- what it was made from ----
 
-static uint32_t count_generations(const struct endpoint_source *from)
+// Where packets for the DIP are sent.
+static uint64_t add_way(uint64_t f, const struct endpoint_source *from, const struct ip_addr *dip)
 {
-	return from->history == NULL ? 1 : from->history->n_generations;
+	const struct addr_ref way =
+		from->vias->n == 0 ? ADDR_REF_NONE : vias_find(from->vias, family_give_handle(from->handles, dip));
+	return hash_mix64(f ^ way.value) + 1;
 }
 
-static uint32_t count_members(const struct endpoint_source *from, uint32_t generation)
+static uint64_t fingerprint_of(const struct endpoint_source *from)
 {
-	return from->history == NULL ? from->config->n_dips : from->history->generations[generation].n_members;
-}
-
-static struct addr_ref way_of(const struct endpoint_source *from, const struct ip_addr *dip)
-{
-	return from->vias->n == 0 ? ADDR_REF_NONE : vias_find(from->vias, family_give_handle(from->handles, dip));
-}
-
-static struct table_member member_of(const struct endpoint_source *from, uint32_t generation, uint32_t i)
-{
-	bool is_last = i == count_members(from, generation) - 1;
-	if (from->history == NULL)
-		return (struct table_member){ .dip = from->config->dips[i].dip,
-			                          .weight = from->config->dips[i].weight,
-			                          .is_last = is_last,
-			                          .way = way_of(from, &from->config->dips[i].dip) };
-	const struct generation *g = &from->history->generations[generation];
-	const struct maglev_member *m = &g->members[i];
-	return (struct table_member){ .dip = m->dip,
-		                          .weight = m->weight,
-		                          .is_last = is_last,
-		                          .is_gone = vip_history_is_gone(from->vip_history, &m->dip),
-		                          .is_silent = vip_history_is_silent(from->vip_history, &m->dip),
-		                          .is_by_client = g->is_by_client,
-		                          .way = way_of(from, &m->dip) };
-}
-
-static bool is_same_member(const struct table_member *a, const struct table_member *b)
-{
-	return ip_addr_equal(&a->dip, &b->dip) && a->weight == b->weight && a->is_last == b->is_last &&
-	       a->is_gone == b->is_gone && a->is_silent == b->is_silent && a->is_by_client == b->is_by_client &&
-	       addr_ref_equal(a->way, b->way);
-}
-
-static uint32_t count_all_members(const struct endpoint_source *from)
-{
-	uint32_t n = 0;
-	for (uint32_t g = 0; g < count_generations(from); g++)
-		n += count_members(from, g);
-	return n;
+	if (from->history == NULL) {
+		uint64_t f = 0;
+		for (uint32_t i = 0; i < from->config->n_dips; i++) {
+			const struct endpoint_dip *d = &from->config->dips[i];
+			f = add_way(hash_bytes(&d->dip, sizeof d->dip, hash_mix64(f + d->weight)), from, &d->dip);
+		}
+		return f;
+	}
+	uint64_t f = endpoint_history_fingerprint(from->vip_history, from->history);
+	struct history_walk w = { 0 };
+	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(from->history, &w)) != NULL;)
+		f = add_way(f, from, dip);
+	return f;
 }
 
 bool endpoint_table_is_same(const struct endpoint_table *e, const struct endpoint_source *from)
 {
-	uint32_t n = 0;
-	if (e->n_members != count_all_members(from))
-		return false;
-	for (uint32_t g = 0; g < count_generations(from); g++)
-		for (uint32_t i = 0; i < count_members(from, g); i++) {
-			struct table_member member = member_of(from, g, i);
-			if (!is_same_member(&e->members[n++], &member))
-				return false;
-		}
-	return true;
-}
-
-static int remember_members(struct endpoint_table *e, const struct endpoint_source *from)
-{
-	uint32_t n = 0;
-	e->n_members = count_all_members(from);
-	e->members = memory_array(e->n_members, sizeof *e->members);
-	if (e->members == NULL)
-		return ERR_NO_MEMORY;
-	for (uint32_t g = 0; g < count_generations(from); g++)
-		for (uint32_t i = 0; i < count_members(from, g); i++)
-			e->members[n++] = member_of(from, g, i);
-	return 0;
+	return e->fingerprint == fingerprint_of(from);
 }
 
 // ---- making ----
@@ -167,6 +110,7 @@ static void fill_owners(struct endpoint_table *e, const struct owner_history *o,
 {
 	for (uint32_t b = 0; b < e->n_buckets; b++) {
 		bool had_others = o->owners[b][1] != OWNER_NONE || o->earlier != NULL;
+		had_others |= o->all_have_more;
 		e->owners[b] = (uint16_t)(index_of[o->owners[b][0]] | (had_others ? BUCKET_HAD_OTHERS : 0));
 		e->n_flagged += had_others;
 	}
@@ -175,7 +119,7 @@ static void fill_owners(struct endpoint_table *e, const struct owner_history *o,
 static int fill_from_history(struct endpoint_table *e, const struct endpoint_source *from)
 {
 	struct owner_history o;
-	int code = owner_history_build(from->vip_history, from->history, &o);
+	int code = owner_history_fold(from->vip_history, from->history, &(struct fold_options){ .is_quick = true }, &o);
 	if (code != 0)
 		return code;
 	uint16_t *index_of = memory_array(o.n_dips, sizeof *index_of);
@@ -203,9 +147,8 @@ struct endpoint_table *endpoint_table_create(const struct endpoint_source *from)
 	e->vip = *from->vip;
 	e->port = from->config->port;
 	e->protocol = from->config->protocol;
-	int code = remember_members(e, from);
-	if (code == 0)
-		code = from->history != NULL ? fill_from_history(e, from) : fill_from_config(e, from);
+	e->fingerprint = fingerprint_of(from);
+	const int code = from->history != NULL ? fill_from_history(e, from) : fill_from_config(e, from);
 	if (code == 0)
 		return e;
 	endpoint_table_unref(e);

@@ -4,7 +4,8 @@
 // With a history (common/model/history.h) it has the buckets of the largest generation, their owners are those of the present
 // one, and a bucket that other DIPs owned before is flagged: they may have flows in it. Where affinity has changed all are. Templates
 // are those of all DIPs that a flow may be pinned to: of all generations, but for DIPs that are gone or silent and not of the present one.
-// Memory: 2 bytes a bucket, 12 for each template, 20 for each DIP of each generation.
+// The fold is a quick one, and all buckets are flagged if it leaves owners out: a needless flag costs only the lookup of a pin.
+// Memory: 2 bytes a bucket, 12 for each template.
 // Threads: the control thread; workers read `owners` and `templates`.
 #pragma once
 
@@ -28,15 +29,12 @@ struct dip_templates {
 	struct encap_template items[];
 };
 
-struct table_member; // of a generation that it was made from
-
 struct endpoint_table {
 	uint32_t n_refs;
-	uint32_t n_members; // of all generations
 	uint32_t n_buckets;
 	uint32_t n_flagged; // buckets
 	bool is_apart; // some templates have no source: see struct dip_templates
-	struct table_member *members; // one generation after the other
+	uint64_t fingerprint; // of what it was made from
 	struct dip_templates *templates;
 	uint16_t *owners; // bucket -> index into templates, and the flag
 	struct ip_addr vip; // whose it was first: where to look for it again
