@@ -306,7 +306,8 @@ static uint32_t find_first_of_quick(const struct vip_history *vip, const struct 
 	for (uint32_t n = 1; n <= h->n_generations; n++) {
 		const uint32_t size = maglev_table_size(h->generations[h->n_generations - n].n_members);
 		n_buckets = size > n_buckets ? size : n_buckets;
-		if (n > 2 && n * n_buckets * vip->n_endpoints > FOLD_QUICK_BUCKETS)
+		if ((n > 2 && n * n_buckets * vip->n_endpoints > FOLD_QUICK_BUCKETS) ||
+		    (h->n_merged > 0 && n > FOLD_MERGED_GENERATIONS))
 			return h->n_generations - n + 1;
 	}
 	return 0;

@@ -154,6 +154,7 @@ struct owner_history {
 // A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least two. Members of
 // the others count as merged owners.
 #define FOLD_QUICK_BUCKETS (1u << 19)
+#define FOLD_MERGED_GENERATIONS 8 // at most, beside merged owners
 
 struct fold_options {
 	bool is_quick; // a history with merged owners always is: its buckets all have more owners anyway

@@ -6,6 +6,7 @@
 #include "manager/cli/commands/vip_away.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
+#include "common/base/memory.h"
 #include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
 #include "manager/core/state/generations.h"
@@ -30,14 +31,26 @@ static json_t *make_generation(const struct generation *g)
 	return generation;
 }
 
+static json_t *make_merged(const struct vip_config *vip, const struct endpoint_history *h)
+{
+	json_t *list = json_array();
+	for (const struct merged_owner *m = h->merged; m < h->merged + h->n_merged; m++)
+		json_array_append_new(list, json_pack("{s:o, s:o}", "dip", cli_json_addr(&m->dip), "goes",
+		                                      cli_json_time(((uint64_t)m->until_s + vip->drain_s) * 1000)));
+	return list;
+}
+
 static json_t *make_endpoint(const struct vip_config *vip, const struct endpoint *e, const struct endpoint_history *h)
 {
 	json_t *generations = json_array();
 	for (uint32_t i = 0; i < h->n_generations; i++)
 		json_array_append_new(generations, make_generation(&h->generations[i]));
-	return json_pack("{s:s, s:s, s:i, s:o, s:o}", "name", e->name, "protocol", protocol_name(e->protocol), "port",
-	                 (int)e->port, "oldest_goes", cli_json_time(find_oldest_goes_ms(vip, h)), "generations",
-	                 generations);
+	json_t *endpoint =
+		json_pack("{s:s, s:s, s:i, s:o, s:o}", "name", e->name, "protocol", protocol_name(e->protocol), "port",
+	              (int)e->port, "oldest_goes", cli_json_time(find_oldest_goes_ms(vip, h)), "generations", generations);
+	if (h->n_merged > 0)
+		json_object_set_new(endpoint, "merged", make_merged(vip, h));
+	return endpoint;
 }
 
 static json_t *make_endpoints(const struct store *state, const struct vip_config *vip)
@@ -189,28 +202,15 @@ json_t *vip_status_make(const struct store *state, const struct vip_config *vip)
 
 // ---- text ----
 
-static int compare_member(const void *dip, const void *member)
-{
-	return ip_addr_compare(dip, &((const struct maglev_member *)member)->dip);
-}
-
-static bool has_member(const struct generation *g, const struct ip_addr *dip)
-{
-	return bsearch(dip, g->members, g->n_members, sizeof *g->members, compare_member) != NULL;
-}
-
-// DIPs that are no member of the present generation, but of an earlier one; each counted at its last.
+// DIPs that are no member of the present generation, but of an earlier one.
 static uint32_t count_earlier(const struct endpoint_history *h)
 {
-	uint32_t n = 0;
-	for (uint32_t g = 0; g + 1 < h->n_generations; g++)
-		for (uint32_t i = 0; i < h->generations[g].n_members; i++) {
-			bool comes_again = false;
-			for (uint32_t later = g + 1; later < h->n_generations && !comes_again; later++)
-				comes_again = has_member(&h->generations[later], &h->generations[g].members[i].dip);
-			n += !comes_again;
-		}
-	return n;
+	struct ip_addr *dips;
+	uint32_t n;
+	if (endpoint_history_list_dips(h, &dips, &n) != 0)
+		return 0;
+	memory_free(dips);
+	return n - endpoint_history_present(h)->n_members;
 }
 
 static uint32_t count_by_client(const struct endpoint_history *h)
@@ -262,6 +262,13 @@ void vip_status_print_generations(const struct store *state, const struct vip_co
 		table_print(t, stdout);
 	}
 	table_destroy(t);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
+		if (h != NULL && h->n_merged > 0)
+			printf("%s: older generations are merged; agents search %u DIPs for their connections\n", e->name,
+			       h->n_merged);
+	}
 }
 
 // "http 8080 /health": the type, its port when it is not the DIP's own, and the path, service or name.

@@ -24,19 +24,29 @@ static uint64_t add_way(uint64_t f, const struct endpoint_source *from, const st
 	return hash_mix64(f ^ way.value) + 1;
 }
 
+static uint64_t add_member(uint64_t f, const struct endpoint_source *from, const struct ip_addr *dip, uint16_t weight)
+{
+	return add_way(hash_bytes(dip, sizeof *dip, hash_mix64(f + weight)), from, dip);
+}
+
 static uint64_t fingerprint_of(const struct endpoint_source *from)
 {
-	if (from->history == NULL) {
-		uint64_t f = 0;
-		for (uint32_t i = 0; i < from->config->n_dips; i++) {
-			const struct endpoint_dip *d = &from->config->dips[i];
-			f = add_way(hash_bytes(&d->dip, sizeof d->dip, hash_mix64(f + d->weight)), from, &d->dip);
-		}
+	const struct endpoint_history *h = from->history;
+	uint64_t f = 0;
+	if (h == NULL) {
+		for (uint32_t i = 0; i < from->config->n_dips; i++)
+			f = add_member(f, from, &from->config->dips[i].dip, from->config->dips[i].weight);
 		return f;
 	}
-	uint64_t f = endpoint_history_fingerprint(from->vip_history, from->history);
+	const struct generation *g = endpoint_history_present(h);
+	if (h->n_generations == 1 && h->n_merged == 0 && !g->is_by_client) { // the table of such a configuration
+		for (uint32_t i = 0; i < g->n_members; i++)
+			f = add_member(f, from, &g->members[i].dip, g->members[i].weight);
+		return f;
+	}
+	f = endpoint_history_fingerprint(from->vip_history, h);
 	struct history_walk w = { 0 };
-	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(from->history, &w)) != NULL;)
+	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(h, &w)) != NULL;)
 		f = add_way(f, from, dip);
 	return f;
 }

@@ -49,7 +49,12 @@ static struct vip_history *make_history(const struct vip_config *vip, const char
 		e->port = vip->endpoints[h->n_endpoints].port;
 		e->protocol = vip->endpoints[h->n_endpoints].protocol;
 		e->generations = memory_array(strlen(owners), sizeof *e->generations);
+		e->merged = memory_array(strlen(owners), sizeof *e->merged);
 		for (const char *vm = owners; *vm != '\0'; vm++) {
+			if (*vm >= 'a') {
+				e->merged[e->n_merged++].dip = dip_of((char)(*vm - 'a' + 'A'));
+				continue;
+			}
 			const struct maglev_member member = { .dip = dip_of(*vm), .weight = 1 };
 			e->generations[e->n_generations++] = (struct generation){ .is_by_client = true,
 				                                                      .n_members = 1,
@@ -62,7 +67,7 @@ static struct vip_history *make_history(const struct vip_config *vip, const char
 	return h;
 }
 
-// `owners` of all buckets, the oldest first.
+// `owners` of all buckets, the oldest first. Small letters are merged owners.
 static void configure(const char *listed, const char *owners, const char *keepers)
 {
 	present = owners[strlen(owners) - 1];
@@ -167,6 +172,32 @@ START_TEST(a_client_stays_wherever_its_vm_is_among_the_owners)
 }
 END_TEST
 
+static void merge_owners(void)
+{
+	static const char *const owners[] = { "aB", "aC", "abC", "acB", "abcC", "aCB", "aBC", "cAB" };
+	for (uint16_t i = 0; i < 64; i++) { // each port has its own order of search
+		configure("ABC", owners[i % 8], "ABC");
+		ck_assert_int_eq(client_sends(CLIENT, 1000, CONTROL, TCP_ACK), 'A');
+		ck_assert_int_eq(transfer(CLIENT, 2000 + i), 'A');
+		ck_assert_int_eq(client_sends(CLIENT, 2000 + i, MEDIA, 0), 'A');
+		ck_assert_int_eq(transfer(OTHER, 2000 + i), present);
+	}
+	configure("C", "aC", "C");
+	ck_assert_int_eq(client_sends(CLIENT, 1000, CONTROL, TCP_ACK), 'A');
+	ck_assert_int_eq(client_sends(CLIENT, 2000, MEDIA, 0), 'A');
+	ck_assert_int_eq(client_sends(OTHER, 2000, MEDIA, 0), 'C');
+	for (uint32_t i = 0; i < AGENT_CHAIN_PPS; i++)
+		(void)client_sends(CLIENT, 2000, MEDIA, 0);
+	ck_assert_uint_eq(hosts[1].agent.counters.chain_searches_limited, 1);
+	ck_assert_int_eq(client_sends(CLIENT, 1000, CONTROL, TCP_ACK), 'A');
+}
+
+START_TEST(a_search_finds_flows_and_clients_at_merged_owners)
+{
+	run(merge_owners);
+}
+END_TEST
+
 static void remove_dip(void)
 {
 	configure("C", "AC", "AC");
@@ -260,8 +291,9 @@ START_TEST(syns_beyond_the_limit_of_the_chain_begin_at_the_present_owner)
 }
 END_TEST
 
-SUITE_MAIN("kept clients", a_client_stays_wherever_its_vm_is_among_the_owners,
-           a_removed_dip_keeps_clients_where_its_port_is_known, a_client_moves_without_a_keeper_or_an_open_connection,
+SUITE_MAIN("kept clients", a_search_finds_flows_and_clients_at_merged_owners,
+           a_client_stays_wherever_its_vm_is_among_the_owners, a_removed_dip_keeps_clients_where_its_port_is_known,
+           a_client_moves_without_a_keeper_or_an_open_connection,
            a_client_at_two_vms_keeps_its_flows_and_begins_new_ones_at_the_latest,
            a_silent_connection_is_found_among_many_and_after_a_restart,
            syns_beyond_the_limit_of_the_chain_begin_at_the_present_owner)
