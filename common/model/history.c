@@ -306,7 +306,7 @@ static uint32_t find_first_of_quick(const struct vip_history *vip, const struct 
 	for (uint32_t n = 1; n <= h->n_generations; n++) {
 		const uint32_t size = maglev_table_size(h->generations[h->n_generations - n].n_members);
 		n_buckets = size > n_buckets ? size : n_buckets;
-		if ((n > 2 && n * n_buckets * vip->n_endpoints > FOLD_QUICK_BUCKETS) ||
+		if ((n > 1 && n * n_buckets * vip->n_endpoints > FOLD_QUICK_BUCKETS) ||
 		    (h->n_merged > 0 && n > FOLD_MERGED_GENERATIONS))
 			return h->n_generations - n + 1;
 	}
@@ -347,8 +347,8 @@ static void table_unref(struct generation_table *t)
 		memory_free(t);
 }
 
-// With a reference; NULL when memory is short.
-static struct generation_table *get_table(const struct owner_history *before, const struct generation *g)
+// With a reference; NULL: `before` has none for this generation.
+static struct generation_table *share_table(const struct owner_history *before, const struct generation *g)
 {
 	const uint64_t fingerprint = generation_fingerprint(g);
 	for (uint32_t i = 0; before != NULL && i < before->n_tables; i++) {
@@ -358,13 +358,19 @@ static struct generation_table *get_table(const struct owner_history *before, co
 			return t;
 		}
 	}
+	return NULL;
+}
+
+// NULL when memory is short.
+static struct generation_table *table_create(const struct generation *g)
+{
 	const uint32_t n_slots = maglev_table_size(g->n_members);
 	struct generation_table *t = memory_array(1, sizeof *t + n_slots * sizeof *t->slots);
 	if (t == NULL || maglev_build(g->members, g->n_members, t->slots, n_slots) != 0) {
 		memory_free(t);
 		return NULL;
 	}
-	*t = (struct generation_table){ .fingerprint = fingerprint, .n_refs = 1, .n_members = g->n_members };
+	*t = (struct generation_table){ .fingerprint = generation_fingerprint(g), .n_refs = 1, .n_members = g->n_members };
 	return t;
 }
 
@@ -373,6 +379,9 @@ struct fold {
 	const struct endpoint_history *h;
 	const struct owner_history *before;
 	struct owner_history *o; // of the latest run
+	uint32_t oldest; // generation that is folded
+	uint32_t n_optional; // so many of the oldest generations are left out once the buckets are crowded
+	uint32_t n_crowded; // buckets that have more owners
 	uint16_t *index; // of a generation's member: into dips; OWNER_NONE: it is left out
 };
 
@@ -396,15 +405,17 @@ static inline bool lists_owner(const uint16_t owners[OWNERS_MAX], uint16_t owner
 }
 
 // Generations come from the latest to the oldest, so an owner that is new to a bucket becomes its last.
-static void append_owners(const struct fold *f, struct owner_history *run, const struct generation_table *t)
+static void append_owners(struct fold *f, struct owner_history *run, const struct generation_table *t)
 {
-	const uint32_t shift = (uint32_t)__builtin_ctz(run->n_buckets / maglev_table_size(t->n_members));
-	for (uint32_t b = 0; b < run->n_buckets; b++) {
+	const uint32_t n_buckets = run->n_buckets;
+	const uint32_t shift = (uint32_t)__builtin_ctz(n_buckets / maglev_table_size(t->n_members));
+	for (uint32_t b = 0; b < n_buckets; b++) {
 		const uint16_t owner = f->index[t->slots[b >> shift]];
 		uint16_t *owners = run->owners[b];
 		if (lists_owner(owners, owner) || owner == OWNER_NONE)
 			continue;
 		if (owners[OWNERS_MAX - 1] != OWNER_NONE) {
+			f->n_crowded += !run->has_more[b];
 			run->has_more[b] = f->o->is_unlisted[owner] = true;
 			continue;
 		}
@@ -416,7 +427,9 @@ static void append_owners(const struct fold *f, struct owner_history *run, const
 
 static int fold_generation(struct fold *f, struct owner_history *run, const struct generation *g)
 {
-	struct generation_table *t = get_table(f->before, g);
+	struct generation_table *t = share_table(f->before, g);
+	if (t == NULL)
+		t = table_create(g);
 	if (t == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < g->n_members; i++) {
@@ -449,21 +462,24 @@ static int fold_run(struct fold *f, struct owner_history *run, uint32_t first, u
 		return ERR_NO_MEMORY;
 	memset(run->owners, 0xff, run->n_buckets * sizeof *run->owners);
 	int code = 0;
-	for (uint32_t g = end; code == 0 && g > first; g--)
+	for (uint32_t g = end; code == 0 && g > first && g > f->oldest; g--) {
 		code = fold_generation(f, run, &generations[g - 1]);
+		if (g - 1 <= f->n_optional && f->n_crowded > run->n_buckets / FOLD_CROWDED_PART)
+			f->oldest = g - 1;
+	}
 	return code;
 }
 
-static int fold_runs(struct fold *f, uint32_t oldest)
+static int fold_runs(struct fold *f)
 {
 	const struct generation *generations = f->h->generations;
 	uint32_t end = f->h->n_generations;
 	for (struct owner_history *run = f->o; run != NULL; run = run->earlier) {
 		uint32_t first = end - 1;
-		while (first > oldest && generations[first - 1].is_by_client == generations[first].is_by_client)
+		while (first > f->oldest && generations[first - 1].is_by_client == generations[first].is_by_client)
 			first--;
 		const int code = fold_run(f, run, first, end);
-		if (code != 0 || first == oldest)
+		if (code != 0 || first <= f->oldest)
 			return code;
 		end = first;
 		run->earlier = memory_array(1, sizeof *run->earlier);
@@ -472,11 +488,11 @@ static int fold_runs(struct fold *f, uint32_t oldest)
 }
 
 // Merged owners, and the members of generations before the oldest that is folded.
-static void note_unfolded(struct fold *f, uint32_t oldest)
+static void note_unfolded(struct fold *f)
 {
 	struct endpoint_history rest = *f->h;
 	struct history_walk w = { 0 };
-	rest.n_generations = oldest;
+	rest.n_generations = f->oldest;
 	for (const struct ip_addr *dip; (dip = endpoint_history_next_dip(&rest, &w)) != NULL;) {
 		const uint16_t owner = index_of(f, dip, false);
 		if (owner != OWNER_NONE)
@@ -490,19 +506,29 @@ int owner_history_fold(const struct vip_history *vip, const struct endpoint_hist
 	struct owner_history o = { 0 };
 	if (endpoint_history_list_dips(h, &o.dips, &o.n_dips) != 0)
 		return ERR_NO_MEMORY;
-	const uint32_t oldest = options->is_quick || h->n_merged > 0 ? find_first_of_quick(vip, h) : 0;
+	const uint32_t quick = find_first_of_quick(vip, h);
 	struct fold f = { .vip = vip, .h = h, .before = options->before, .o = &o };
+	if (options->depth == FOLD_ALL_OR_PRESENT && (quick > 0 || h->n_merged > 0))
+		f.oldest = h->n_generations - 1;
+	else if (h->n_merged > 0)
+		f.oldest = quick;
+	else if (options->depth == FOLD_UNTIL_CROWDED)
+		f.n_optional = quick;
 	f.index = memory_array(o.n_dips, sizeof *f.index);
 	o.is_unlisted = memory_array(o.n_dips, sizeof *o.is_unlisted);
 	o.tables = options->keeps_tables ? memory_array(h->n_generations, sizeof *o.tables) : NULL;
 	const bool has_memory = f.index != NULL && o.is_unlisted != NULL && (o.tables != NULL || !options->keeps_tables);
-	const int code = has_memory ? fold_runs(&f, oldest) : ERR_NO_MEMORY;
+	const int code = has_memory ? fold_runs(&f) : ERR_NO_MEMORY;
 	memory_free(f.index);
 	if (code != 0) {
 		owner_history_fini(&o);
 		return code;
 	}
-	note_unfolded(&f, oldest);
+	note_unfolded(&f);
+	for (uint32_t g = 0; o.tables != NULL && f.n_optional > 0 && g < f.oldest; g++) { // the next fold may go further
+		o.tables[o.n_tables] = share_table(f.before, &h->generations[g]);
+		o.n_tables += o.tables[o.n_tables] != NULL;
+	}
 	*ret_history = o;
 	return 0;
 }

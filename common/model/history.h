@@ -10,7 +10,7 @@
 // The hash is that of the 5-tuple, or by client that of the addresses alone (flow_hash.h). Where it changes, a flow comes into another
 // bucket, and the owners before are those of the bucket that it was in. So each run of generations with one hash has its own table.
 // No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which may have owned any
-// bucket. A bucket with more owners than it can list says so, and agents then search for its flows (hostagent/core/chain/search.h).
+// bucket. A bucket with more owners than it can list says so, and agents then search for its flows (hostagent/core/config/owner_search.h).
 // Memory: a generation 20 bytes a DIP; an owner history 12 bytes a bucket of the largest table of each run.
 // Threads: none of it has state.
 #pragma once
@@ -151,13 +151,20 @@ struct owner_history {
 	struct generation_table **tables; // kept for the next history
 };
 
-// A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least two. Members of
-// the others count as merged owners.
+// A quick fold takes the latest generations whose tables have so many buckets in all endpoints of the VIP, and at least the present one.
+// Members of the others count as merged owners. Every fold of a history with merged owners is quick: all its buckets have more owners anyway.
 #define FOLD_QUICK_BUCKETS (1u << 19)
 #define FOLD_MERGED_GENERATIONS 8 // at most, beside merged owners
+#define FOLD_CROWDED_PART 16
+
+enum fold_depth {
+	FOLD_ALL,
+	FOLD_UNTIL_CROWDED, // beyond a quick fold, only until one bucket in FOLD_CROWDED_PART has more owners than it lists
+	FOLD_ALL_OR_PRESENT, // only the present generation, unless a quick fold takes all owners
+};
 
 struct fold_options {
-	bool is_quick; // a history with merged owners always is: its buckets all have more owners anyway
+	enum fold_depth depth;
 	bool keeps_tables; // 2 bytes for each bucket of each generation
 	const struct owner_history *before; // whose tables it shares, on one thread; NULL: none
 };

@@ -3,7 +3,7 @@
 
 #include "common/base/memory.h"
 #include "common/wire/changes.h"
-#include "hostagent/core/chain/search.h"
+#include "hostagent/core/config/owner_search.h"
 #include "manager/core/state/generations.h"
 #include "tests/support/suite.h"
 #include "tests/unit/manager/objects.h"
@@ -152,6 +152,30 @@ START_TEST(every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_chan
 }
 END_TEST
 
+START_TEST(a_fold_that_ends_early_loses_no_owner)
+{
+	struct owner_history all;
+	begin(SCHEMA_SCALE, 300);
+	for (uint32_t i = 0; i < 24; i++)
+		put(WEB "10.1.0.1:80", 4 * i, 200);
+	ck_assert_int_eq(owner_history_build(history(), history()->endpoints, &all), 0);
+	for (enum fold_depth depth = FOLD_UNTIL_CROWDED; depth <= FOLD_ALL_OR_PRESENT; depth++) {
+		struct owner_history o;
+		const struct fold_options options = { .depth = depth, .keeps_tables = true };
+		ck_assert_int_eq(owner_history_fold(history(), history()->endpoints, &options, &o), 0);
+		ck_assert_uint_le(o.n_tables, depth == FOLD_UNTIL_CROWDED ? 20 : 1);
+		for (uint32_t i = 0; i < 10000; i++) {
+			const uint64_t hash = random64();
+			const uint16_t owner = owner_history_of(&all, hash)[i % OWNERS_MAX];
+			ck_assert(owner == OWNER_NONE || is_asked(&o, &(struct flow){ .hash = hash, .dip = all.dips[owner] }));
+		}
+		owner_history_fini(&o);
+	}
+	owner_history_fini(&all);
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(a_history_does_not_grow_with_its_changes)
 {
 	begin(SCHEMA_SCALE, 4);
@@ -257,7 +281,8 @@ START_TEST(a_search_comes_to_each_key_once_in_the_order_of_ranks)
 }
 END_TEST
 
-SUITE_MAIN("property-long-history", every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_change,
+SUITE_MAIN("property-long-history", a_fold_that_ends_early_loses_no_owner,
+           every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_change,
            a_history_does_not_grow_with_its_changes, a_merged_owner_stays_until_it_expires_or_is_detached,
            an_earlier_schema_forgets_generations_and_says_so,
            a_history_full_of_distinct_owners_forgets_the_oldest_and_says_so,

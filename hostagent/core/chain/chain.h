@@ -8,7 +8,7 @@
 //   SYN, DIP gets new connections    a new flow
 //   mark ADOPT                       a new flow, adopted
 //   an owner was not asked yet       on to the latest of them
-//   the bucket had more owners       the search goes on among those (search.h)
+//   the bucket had more owners       the search goes on among those (owner_search.h)
 //   all were asked                   adopted if this is the present owner, else to it, with the mark ADOPT
 //
 // Behind the packet, inside the outer one, lie the names of those who were asked, 4 bytes for each hop: what follows a packet there is padding
@@ -43,7 +43,7 @@
 
 #include "common/packet/drop.h"
 #include "common/packet/encap.h"
-#include "hostagent/core/chain/search.h"
+#include "hostagent/core/config/owner_search.h"
 #include "hostagent/core/config/owners.h"
 
 #define CHAIN_HOPS_MAX (OWNERS_MAX + 1)

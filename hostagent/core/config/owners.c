@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "hostagent/core/chain/search.h"
+#include "hostagent/core/config/owner_search.h"
 
 // ---- Which history it is made from ----
 
@@ -125,7 +125,8 @@ int owners_create(struct addr_handles *handles, const struct vip_history *vip, c
 int owners_create_next(struct addr_handles *handles, const struct vip_history *vip, const struct endpoint_history *h,
                        const struct endpoint_owners *before, struct endpoint_owners **ret_owners)
 {
-	const struct fold_options options = { .keeps_tables = h->n_generations > 1,
+	const struct fold_options options = { .depth = FOLD_UNTIL_CROWDED,
+		                                  .keeps_tables = h->n_generations > 1,
 		                                  .before = before != NULL ? &before->history : NULL };
 	struct endpoint_owners *o = memory_array(1, sizeof *o);
 	if (o == NULL)

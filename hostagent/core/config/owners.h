@@ -34,7 +34,7 @@ struct endpoint_owners {
 	uint32_t n_silent;
 	bool is_plain; // no DIP is silent or unlisted
 	bool has_silent_unlisted;
-	uint32_t n_unlisted; // DIPs that a search asks (hostagent/core/chain/search.h)
+	uint32_t n_unlisted; // DIPs that a search asks (hostagent/core/config/owner_search.h)
 	uint64_t *unlisted_keys; // ascending
 	struct addr_ref *unlisted; // in the same order
 	struct owner_dip *by_dip; // ascending by the number that `dip` is

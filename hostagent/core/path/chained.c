@@ -356,7 +356,7 @@ static bool adopts_beyond_limit(struct agent *a, struct agent_packet *p, const s
 	return false;
 }
 
-// ---- the search (search.h) ----
+// ---- the search (owner_search.h) ----
 
 struct search {
 	const struct chained_flow *flow;

@@ -71,5 +71,5 @@ const char *generations_find_bound(const struct vip_history *h, uint32_t schema,
 // When the first generation or merged owner of this history has been kept long enough, or a slow start is due; UINT64_MAX: time changes nothing.
 uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_config *vip);
 
-// The same of all histories.
+// The same of all histories, by a scan. The state has it at hand: cluster_state_next_expire_ms.
 uint64_t generations_next_expire_ms(const struct store *store);

@@ -129,7 +129,8 @@ static void fill_owners(struct endpoint_table *e, const struct owner_history *o,
 static int fill_from_history(struct endpoint_table *e, const struct endpoint_source *from)
 {
 	struct owner_history o;
-	int code = owner_history_fold(from->vip_history, from->history, &(struct fold_options){ .is_quick = true }, &o);
+	int code = owner_history_fold(from->vip_history, from->history,
+	                              &(struct fold_options){ .depth = FOLD_ALL_OR_PRESENT }, &o);
 	if (code != 0)
 		return code;
 	uint16_t *index_of = memory_array(o.n_dips, sizeof *index_of);

@@ -4,7 +4,7 @@
 // With a history (common/model/history.h) it has the buckets of the largest generation, their owners are those of the present
 // one, and a bucket that other DIPs owned before is flagged: they may have flows in it. Where affinity has changed all are. Templates
 // are those of all DIPs that a flow may be pinned to: of all generations, but for DIPs that are gone or silent and not of the present one.
-// The fold is a quick one, and all buckets are flagged if it leaves owners out: a needless flag costs only the lookup of a pin.
+// All buckets are flagged, too, where a quick fold would leave owners out: a needless flag costs only the lookup of a pin.
 // Memory: 2 bytes a bucket, 12 for each template.
 // Threads: the control thread; workers read `owners` and `templates`.
 #pragma once
