@@ -93,6 +93,7 @@ ananta_library(manager_io SOURCES
   io/certificate_watch.c
   io/commands.c
   io/formation.c
+  io/history_bounds.c
   io/history_watch.c
   io/machine.c
   io/manager_poll.c

@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "manager/io/certificate_watch.h"
 #include "manager/io/commands.h"
+#include "manager/io/history_bounds.h"
 #include "manager/io/history_watch.h"
 #include "manager/io/nodes/host_reports.h"
 #include "manager/io/nodes/mux_events.h"
@@ -57,6 +58,7 @@ const struct service *const services[] = {
 	&wait_service_hooks,
 	&members_service_hooks,
 	&history_watch_hooks,
+	&history_bounds_hooks,
 	&keys_service_hooks,
 	&mux_events_hooks,
 	&path_service_hooks,
@@ -73,6 +75,7 @@ const struct service *const services[] = {
 	&audit_service_hooks,
 	&sightings_hooks,
 	&shares_hooks,
+	// The end.
 	NULL,
 };
 

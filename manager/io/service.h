@@ -78,6 +78,7 @@ struct server {
 	struct wait_service *waits;
 	struct members_service *members;
 	struct history_watch *history;
+	struct history_bounds *history_bounds;
 	struct keys_service *keys;
 	struct told_muxes *mux_events;
 	struct overload_service *overload;

@@ -30,6 +30,7 @@ struct store {
 	uint64_t version; // of the state as a whole: that of the last applied change
 	uint32_t
 		schema; // of the managers' state: by which rules they judge it (common/model/schema.h); muxes and agents do not know
+	uint32_t nodes_schema; // that all muxes and agents know, where anantactl has asked; else 0
 	struct paged_array vips; // struct vip_config *
 	struct paged_array muxes; // struct node_info *
 	struct paged_array hosts; // struct node_info *

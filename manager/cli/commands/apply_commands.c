@@ -39,6 +39,7 @@ static json_t *make_plan(struct apply *a, const struct store *after)
 	struct node_list hosts = { 0 };
 	struct error err = { 0 };
 	bool has_hosts = client_get_nodes(a->cli->client, ROLE_AGENT, "", &hosts, &err) == 0;
+	schema_ask_for_nodes(a->cli, &a->state);
 	json_t *plan = plan_make(&a->state, after, &a->diff.changes, a->diff.n_unchanged, has_hosts ? &hosts : NULL);
 	node_list_fini(&hosts);
 	return plan;
@@ -204,6 +205,7 @@ static enum status submit_all(struct apply *a)
 	for (uint32_t attempt = 1;; attempt++) {
 		struct error err = { 0 };
 		uint64_t version = 0;
+		schema_ask_for_nodes(a->cli, &a->state);
 		json_t *warnings = plan_warnings(&a->state, &a->diff.changes, a->schema.to, (uint64_t)time(NULL) * 1000);
 		int code = submit(a, &version, &err);
 		enum status status = STATUS_DONE;

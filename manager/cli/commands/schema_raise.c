@@ -105,6 +105,30 @@ enum status schema_step_for(struct cli *cli, const struct change_list *changes, 
 	return STATUS_DONE;
 }
 
+static bool has_long_history(const struct store *state)
+{
+	for (uint32_t i = 0; i < state->histories.n; i++) {
+		const struct vip_history *h = store_history(state, i);
+		for (uint32_t k = 0; k < h->n_endpoints; k++)
+			if (h->endpoints[k].n_generations >= OWNERS_MAX || h->endpoints[k].n_merged > 0)
+				return true;
+		if (vip_history_count_members(h) > HISTORY_MEMBERS_MAX / 2)
+			return true;
+	}
+	return false;
+}
+
+void schema_ask_for_nodes(struct cli *cli, struct store *state)
+{
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	struct message reply;
+	struct error err = { 0 };
+	if (!has_long_history(state) || client_request(cli->client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err) != 0)
+		return;
+	state->nodes_schema = (uint32_t)cluster_reply_counter(&reply.cluster, SCHEMA_NODES_COUNTER, SCHEMA_FIRST);
+	message_fini(&reply);
+}
+
 void schema_step_report(const struct schema_step *step)
 {
 	if (step->to > step->from)

@@ -17,6 +17,9 @@ struct schema_step {
 // Nobody is asked when the changes have no such field. STATUS_UNREACHABLE: the cluster must be raised, and a manager does not answer.
 enum status schema_step_for(struct cli *cli, const struct change_list *changes, struct schema_step *ret_step);
 
+// Sets state->nodes_schema, if a history is so long that it matters to a plan's warnings, and the leader answers.
+void schema_ask_for_nodes(struct cli *cli, struct store *state);
+
 // Tells the user that the command has done it.
 void schema_step_report(const struct schema_step *step);
 

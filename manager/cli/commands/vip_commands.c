@@ -30,6 +30,7 @@ static enum status find_warnings(struct cli *cli, struct change *change, uint32_
 	if (code == ERR_UNAVAILABLE)
 		return cli_report(&err);
 	if (code == 0) {
+		schema_ask_for_nodes(cli, &state);
 		*ret_warnings = plan_warnings(&state, &changes, schema, (uint64_t)time(NULL) * 1000);
 		store_fini(&state);
 	}

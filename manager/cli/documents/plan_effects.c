@@ -210,10 +210,23 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 		warn(list, "vm: %s loses the VIP: its %sconnections by it break", text, has_exception ? "other " : "");
 }
 
+// The history before counts, too: the state at hand may lack removed DIPs, which then seem detached afterwards.
+static void warn_of_history(const struct plan_sides *s, json_t *list)
+{
+	const uint32_t nodes_schema = s->before->nodes_schema != 0 ? s->before->nodes_schema : SCHEMA_KNOWN;
+	const struct vip_history *after = store_lookup_history(s->after, s->vip);
+	const char *bound = generations_find_bound(after, s->after->schema, nodes_schema);
+	if (bound == NULL && after != NULL)
+		bound = generations_find_bound(store_lookup_history(s->before, s->vip), s->after->schema, nodes_schema);
+	if (bound != NULL)
+		warn(list, "%s", bound);
+}
+
 json_t *plan_make_warnings(const struct plan_sides *sides)
 {
 	json_t *list = json_array();
 	warn_of_endpoints(sides, list);
+	warn_of_history(sides, list);
 	warn_of_snat(sides, list);
 	warn_of_vm(sides, list);
 	if (sides->old != NULL && sides->new != NULL && sides->new->drain_s < sides->old->drain_s)

@@ -70,8 +70,9 @@ static void follow_tunnel(struct cli *cli, struct explain_trace *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	t->n_hops = 0;
-	for (const struct explain_answer *last = &t->at_mux; last->verdict == EXPLAIN_SENT && t->n_hops < EXPLAIN_HOPS_MAX;
-	     last = explain_trace_end(t)) {
+	uint32_t n_asked = 0;
+	for (const struct explain_answer *last = &t->at_mux;
+	     last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP; last = explain_trace_end(t)) {
 		if (fetch(cli, t, OBJECT_DIP, &last->to) != 0)
 			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
@@ -81,6 +82,7 @@ static void follow_tunnel(struct cli *cli, struct explain_trace *t)
 			return;
 		}
 		const struct explain_query query = { .inner = last->outer };
+		t->n_hops -= t->n_hops == EXPLAIN_HOPS_MAX; // of a long search, the last place shows where it ends
 		if (ask_host(cli, t, dip->host, &query) != 0)
 			return;
 	}
