@@ -140,6 +140,7 @@ struct nodes_request {
 	struct node_name *only;
 	bool is_paged; // the answer may end early, and then says where the next page begins
 	struct node_name from;
+	uint32_t vip_page; // as of STATUS_REQUEST
 };
 
 struct node_status {
@@ -169,6 +170,8 @@ struct node_status {
 	char refusal[CAUSE_BYTES]; // why no VM may be attached to that; "": one may, or it was not asked
 	char move_obstacle[EVENT_CAUSE_BYTES]; // why the VM that is expected there cannot move yet; "": it can
 	enum status_detail detail; // that was asked for; not sent
+	uint32_t vip_page; // likewise
+	uint32_t n_vip_pages; // of a mux that was asked for one of them; else 0
 	bool is_report; // the host sends another one when this one no longer holds
 	uint32_t
 		n_alike; // from the leader, with DETAIL_BRIEF: so many further hosts are as well as this one, and are left out
@@ -352,6 +355,7 @@ struct message {
 		struct {
 			char interface[NAME_BYTES]; // STATUS_REQUEST: may a VM be attached to it? "": that is not asked
 			enum status_detail detail;
+			uint32_t vip_page; // whose counters a mux sends, from 1; 0: those of its first VIPs (mux/io/status.h)
 		};
 		struct {
 			uint32_t n;

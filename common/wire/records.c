@@ -478,6 +478,7 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, refused), .most = REFUSALS_KEPT, .record = &refusal_record },
 	{ FLAG(node_status, is_report) },
 	{ NUMBER(node_status, n_alike) },
+	{ NUMBER(node_status, n_vip_pages) },
 	{ BLOCK(host_census, node_status, census) },
 };
 RECORD_OF(status, "the status of a node");
@@ -655,6 +656,7 @@ ROWS(nodes_request) = {
 	{ MESSAGE("detail", nodes_request.detail), 0, DETAIL_BRIEF, DETAIL_FULL },
 	{ LIST_AT("only", FIELD_LIST, message, nodes_request.n_only, nodes_request.only), .most = LIMIT_HOSTS,
 	  .is_closed = true, .record = &node_name_record },
+	{ MESSAGE("vip_page", nodes_request.vip_page) },
 	{ MESSAGE("is_paged", nodes_request.is_paged) },
 	{ .type = FIELD_BLOCK, AS("from", message, nodes_request.from), .record = &node_name_record },
 };
@@ -670,6 +672,7 @@ ROWS(state_request) = {
 RECORD_OF(state_request, "a state request");
 
 ROWS(status_request) = { { .type = FIELD_TEXT, AS("interface", message, interface) },
+	                     { MESSAGE("vip_page", vip_page) },
 	                     { MESSAGE("detail", detail), 0, DETAIL_BRIEF, DETAIL_FULL } };
 RECORD_OF(status_request, "a status request");
 

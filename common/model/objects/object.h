@@ -76,12 +76,12 @@ bool node_info_equal(const struct node_info *a, const struct node_info *b);
 struct dip_info {
 	struct ip_addr dip;
 	char host[NAME_BYTES];
+	struct ip_addr
+		via; // where encapsulated packets for it are sent instead, in the other family; unspecified: to the DIP itself
 	char vm[NAME_BYTES];
 	char
 		interface[NAME_BYTES]; // of the VM's port, on the host; or the path of its vhost-user socket (from SCHEMA_ATTACHED on)
 	uint8_t mac[6]; // of the VM; all 0 until its host has seen it (likewise)
-	struct ip_addr
-		via; // where encapsulated packets for it are sent instead, in the other family; unspecified: to the DIP itself
 	// What DHCP tells the VM beside its address; each may be unspecified.
 	struct ip_addr dns[2];
 	struct ip_addr gateway; // of IPv4
@@ -94,6 +94,9 @@ struct dip_info {
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
 	struct unknown_fields unknown;
 };
+
+// Address, host and via, which is all that a mux needs of a DIP.
+#define DIP_BRIEF_BYTES offsetof(struct dip_info, vm)
 
 static inline bool dip_info_has_via(const struct dip_info *dip)
 {

@@ -128,8 +128,20 @@ static void destroy_object(enum object_kind kind, void *object)
 		memory_free(object);
 }
 
-static bool objects_equal(enum object_kind kind, const void *a, const void *b)
+size_t store_object_bytes(const struct store *s, enum object_kind kind)
 {
+	return kind == OBJECT_DIP && s->has_brief_dips ? DIP_BRIEF_BYTES : object_type_of(kind)->size;
+}
+
+static bool brief_dips_equal(const struct dip_info *a, const struct dip_info *b)
+{
+	return ip_addr_equal(&a->dip, &b->dip) && strcmp(a->host, b->host) == 0 && ip_addr_equal(&a->via, &b->via);
+}
+
+static bool objects_equal(enum object_kind kind, const void *a, const void *b, bool is_brief)
+{
+	if (kind == OBJECT_DIP && is_brief)
+		return brief_dips_equal(a, b);
 	if (kind == OBJECT_VIP)
 		return vip_config_equal(a, b);
 	if (kind == OBJECT_HISTORY)
@@ -304,7 +316,7 @@ int store_apply(struct store *s, struct change *c)
 			array_remove(s, &s->stopped, &c->key);
 		return 0;
 	}
-	const size_t size = object_type_of(c->key.kind)->size;
+	const size_t size = store_object_bytes(s, c->key.kind);
 	struct store_mark mark = { .key = c->key };
 	void *object = c->owned;
 	if (object_is_mark(c->key.kind)) {
@@ -338,6 +350,7 @@ int store_apply_update(struct store *s, struct change_list *changes, bool is_sna
 		return apply_all(s, changes, version);
 	struct store fresh;
 	store_init(&fresh);
+	fresh.has_brief_dips = s->has_brief_dips;
 	int code = apply_all(&fresh, changes, version);
 	if (code != 0) {
 		store_fini(&fresh);
@@ -565,9 +578,9 @@ const struct store_mark *store_lookup_mark(const struct store *s, const struct o
 }
 
 // Makes *c a put of the object, or a delete if that is NULL.
-static void borrow(const struct object_key *key, const void *object, struct change *c)
+static void borrow(const struct store *s, const struct object_key *key, const void *object, struct change *c)
 {
-	const size_t size = object_type_of(key->kind)->size;
+	const size_t size = store_object_bytes(s, key->kind);
 	*c = (struct change){ .key = *key, .is_delete = object == NULL };
 	if (object != NULL && object_is_mark(key->kind))
 		c->mark = ((const struct store_mark *)object)->info;
@@ -579,7 +592,7 @@ static void borrow(const struct object_key *key, const void *object, struct chan
 
 static void borrow_single(const struct store *s, const struct single *single, struct change *c)
 {
-	borrow(&(struct object_key){ .kind = single->kind }, (const char *)s + single->value, c);
+	borrow(s, &(struct object_key){ .kind = single->kind }, (const char *)s + single->value, c);
 	c->is_delete = !*((const bool *)s + single->has);
 }
 
@@ -590,7 +603,7 @@ int store_get_change(const struct store *s, const struct object_key *key, struct
 	if (single != NULL)
 		borrow_single(s, single, &c);
 	else
-		borrow(key, lookup(s, key), &c);
+		borrow(s, key, lookup(s, key), &c);
 	return change_copy(&c, ret_change);
 }
 
@@ -606,7 +619,7 @@ bool store_walk(const struct store *s, struct store_cursor *cursor, struct chang
 		if (cursor->index < array_at(s, k)->n) {
 			const void *object = store_at(array_at(s, k), cursor->index++);
 			const struct object_key key = key_of(k->kind, object);
-			borrow(&key, object, ret_borrowed);
+			borrow(s, &key, object, ret_borrowed);
 			return true;
 		}
 	}
@@ -639,7 +652,8 @@ bool store_holds(const struct store *s, const struct change *c)
 	if (c->is_delete || object_is_mark(kind) || single_of(kind) != NULL)
 		return false;
 	const void *object = lookup(s, &c->key);
-	return object != NULL && objects_equal(kind, object, object_type_of(kind)->size > 0 ? change_object(c) : c->owned);
+	return object != NULL &&
+	       objects_equal(kind, object, object_type_of(kind)->size > 0 ? change_object(c) : c->owned, s->has_brief_dips);
 }
 
 int store_get_all(const struct store *s, struct change_list *ret_list)
@@ -676,7 +690,7 @@ bool store_equal(const struct store *a, const struct store *b)
 		if (x->n != y->n)
 			return false;
 		for (uint32_t i = 0; i < x->n; i++)
-			if (!objects_equal(kinds[k].kind, store_at(x, i), store_at(y, i)))
+			if (!objects_equal(kinds[k].kind, store_at(x, i), store_at(y, i), a->has_brief_dips || b->has_brief_dips))
 				return false;
 	}
 	return true;

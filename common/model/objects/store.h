@@ -50,6 +50,9 @@ struct store {
 	struct paged_array grants; // struct grant *
 	struct paged_array standings; // struct standing *
 	struct paged_array quotas; // struct quota *
+	// Set while the store is empty: it keeps only the first DIP_BRIEF_BYTES of each DIP, and readers must not look beyond them.
+	// Changes that it gives out have 0 in the rest.
+	bool has_brief_dips;
 	bool is_view; // see store_freeze
 	struct store_epoch *epoch; // keeps the objects that views still read; NULL: there is no view
 };
@@ -236,6 +239,9 @@ struct store_cursor {
 
 // Gives the next object as a put, and false after the last. The change borrows what it points to: do not finish or alter it.
 bool store_walk(const struct store *s, struct store_cursor *cursor, struct change *ret_borrowed);
+
+// What the store copies of an object of this kind; 0 for those that changes own.
+size_t store_object_bytes(const struct store *s, enum object_kind kind);
 
 // How many objects store_walk gives before the one of this key; UINT32_MAX: there is none.
 uint32_t store_rank(const struct store *s, const struct object_key *key);

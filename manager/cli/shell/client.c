@@ -9,6 +9,7 @@
 #include "common/io/manager_link.h"
 #include "common/io/status_report.h"
 
+#define VIP_PAGES_MAX 256 // whatever a mux says
 #define HOSTS_NAMED_MAX 4096 // each page repeats the names, so all hosts are asked instead of more
 
 struct client {
@@ -417,7 +418,7 @@ static int compare_nodes(const void *a, const void *b)
 	return x->role != y->role ? (int)x->role - (int)y->role : strcmp(x->name, y->name);
 }
 
-int client_list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
+static int list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
                       struct error *err)
 {
 	struct message m = { .type = MESSAGE_NODES_REQUEST, .nodes_request = *which };
@@ -442,6 +443,50 @@ int client_list_nodes(struct client *c, const struct nodes_request *which, struc
 		*ret_nodes = (struct node_list){ .n = all.nodes.n, .items = all.nodes.items };
 	else
 		message_fini(&all);
+	return code;
+}
+
+// Adds the VIPs' counters of a further page to their mux.
+static int add_vip_page(struct node_list *nodes, const struct node_status *page, struct error *err)
+{
+	struct node_status *mux = sorted_lookup(page, nodes->items, nodes->n, sizeof *mux, compare_nodes);
+	if (mux == NULL || mux->n_vip_pages == 0 || page->n_vip_pages == 0)
+		return 0;
+	struct counter *counters = memory_resize(mux->counters, mux->n_counters + page->n_counters, sizeof *counters);
+	if (counters == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	mux->counters = counters;
+	for (uint32_t i = 0; i < page->n_counters; i++)
+		if (page->counters[i].label[0] != '\0')
+			counters[mux->n_counters++] = page->counters[i];
+	return 0;
+}
+
+int client_list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
+                      struct error *err)
+{
+	struct nodes_request next = *which;
+	struct node_list nodes = { 0 };
+	uint32_t n_pages = 0;
+	if (which->vip_page != 0)
+		return list_nodes(c, which, ret_nodes, err);
+	next.vip_page = 1;
+	int code = list_nodes(c, &next, &nodes, err);
+	for (uint32_t i = 0; i < nodes.n; i++)
+		if (nodes.items[i].role == ROLE_MUX && nodes.items[i].n_vip_pages > n_pages)
+			n_pages = nodes.items[i].n_vip_pages;
+	next.role = ROLE_MUX;
+	while (code == 0 && ++next.vip_page <= n_pages && next.vip_page <= VIP_PAGES_MAX) {
+		struct node_list page = { 0 };
+		code = list_nodes(c, &next, &page, err);
+		for (uint32_t i = 0; code == 0 && i < page.n; i++)
+			code = add_vip_page(&nodes, &page.items[i], err);
+		node_list_fini(&page);
+	}
+	if (code == 0)
+		*ret_nodes = nodes;
+	else
+		node_list_fini(&nodes);
 	return code;
 }
 

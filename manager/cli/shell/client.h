@@ -85,6 +85,7 @@ NODISCARD int client_get_nodes(struct client *c, enum node_role role, const char
                                struct error *err);
 
 // All pages of any request. A leader up to 0.2.0 ignores `detail` and `only`.
+// With a vip_page of 0 it fetches all pages of the muxes' VIPs.
 NODISCARD int client_list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
                                 struct error *err);
 

@@ -185,7 +185,8 @@ enum status cli_get_hosts_of_dips(struct cli *cli)
 enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail)
 {
 	struct error err = { 0 };
-	const struct nodes_request which = { .role = role, .detail = detail };
+	// A list of muxes shows no counters of VIPs, so one page of them is enough.
+	const struct nodes_request which = { .role = role, .detail = detail, .vip_page = role == ROLE_MUX };
 	enum status status = cli_connect(cli);
 	node_list_fini(&cli->nodes);
 	if (status == STATUS_DONE && client_list_nodes(cli->client, &which, &cli->nodes, &err) != 0)

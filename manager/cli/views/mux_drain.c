@@ -105,8 +105,10 @@ static enum status ask(struct mux_wait *w, bool *ret_is_drained)
 {
 	struct node_list nodes;
 	struct error err = { 0 };
+	struct nodes_request which = { .role = ROLE_MUX, .vip_page = 1 };
 	*ret_is_drained = false;
-	if (client_get_nodes(w->cli->client, ROLE_MUX, w->name, &nodes, &err) != 0)
+	if (!text_copy(which.name, sizeof which.name, w->name) ||
+	    client_list_nodes(w->cli->client, &which, &nodes, &err) != 0)
 		return STATUS_DONE;
 	bool is_undrained = nodes.n == 0;
 	for (uint32_t i = 0; i < nodes.n; i++) {

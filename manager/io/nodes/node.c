@@ -33,10 +33,13 @@ void node_send_updates(struct node *node)
 	subscriptions_send(node->peer);
 }
 
+// The leader itself has no use for the counters of a mux's VIPs.
 void node_ask_status(struct node *node)
 {
-	(void)node_send(node,
-	                &(struct message){ .type = MESSAGE_STATUS_REQUEST, .request_id = node->server->next_request_id++ });
+	const enum status_detail detail = node->role == ROLE_MUX ? DETAIL_BRIEF : DETAIL_FULL;
+	(void)node_send(node, &(struct message){ .type = MESSAGE_STATUS_REQUEST,
+	                                         .request_id = node->server->next_request_id++,
+	                                         .detail = detail });
 }
 
 void node_close(struct node *node, const struct error *why)

@@ -156,7 +156,8 @@ static void ask_nodes(struct nodes_query *q)
 			continue;
 		struct message m = { .type = MESSAGE_STATUS_REQUEST,
 			                 .request_id = q->first_status_id + i,
-			                 .detail = q->request.detail };
+			                 .detail = q->request.detail,
+			                 .vip_page = q->request.vip_page };
 		(void)text_copy(m.interface, sizeof m.interface, q->request.interface);
 		q->is_awaited[i] = node_send(node, &m) == 0;
 		q->n_unanswered += q->is_awaited[i];

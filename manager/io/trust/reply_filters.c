@@ -35,9 +35,11 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	if (sight_is_whole(sight))
 		return true;
 	const bool is_placer = sight->role == IDENTITY_PLACER;
-	struct node_status seen = {
-		.role = status->role, .version = status->version, .reach = status->reach, .census = status->census
-	};
+	struct node_status seen = { .role = status->role,
+		                        .version = status->version,
+		                        .reach = status->reach,
+		                        .census = status->census,
+		                        .n_vip_pages = status->n_vip_pages };
 	memcpy(seen.name, status->name, sizeof seen.name);
 	memcpy(seen.state, status->state, sizeof seen.state);
 	if (is_placer) {
