@@ -1,7 +1,8 @@
 ananta_pure_library(manager_core SOURCES
   core/distribution/distribution.c
   core/distribution/distribution_leases.c
-  core/distribution/host_tenants.c
+  core/distribution/fanout.c
+  core/distribution/host_view.c
   core/distribution/sight.c
   core/health/health_results.c
   core/health/health_view.c
@@ -30,6 +31,7 @@ ananta_pure_library(manager_core SOURCES
   core/snat/snat_view.c
   core/state/addr_list.c
   core/state/address_rules.c
+  core/state/audiences.c
   core/state/bucket_moves.c
   core/state/change_log.c
   core/state/cluster_state.c
@@ -57,6 +59,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/run_rules.c
   core/state/slow_start.c
   core/state/staging.c
+  core/state/topics.c
   core/state/state_index.c
   core/state/state_view.c
   core/state/vip_context.c
@@ -97,6 +100,7 @@ ananta_library(manager_io SOURCES
   io/history_watch.c
   io/machine.c
   io/manager_poll.c
+  io/nodes/agent_queue.c
   io/nodes/gateways.c
   io/nodes/host_reports.c
   io/nodes/mux_events.c

@@ -101,8 +101,10 @@ static void check_peer(struct conn *c, uint64_t now)
 		return;
 	}
 	c->is_suspect = is_silent;
-	if (now - c->last_tx_ms >= c->ping_ms)
-		(void)conn_send(c, &(struct message){ .type = MESSAGE_PING });
+	if (now - c->last_tx_ms >= c->ping_ms) {
+		const uint64_t bookmark = c->handler->take_bookmark != NULL ? c->handler->take_bookmark(c, c->user) : 0;
+		(void)conn_send(c, &(struct message){ .type = MESSAGE_PING, .state_version = bookmark });
+	}
 	conn_schedule(c);
 }
 

@@ -48,6 +48,9 @@ struct conn_handler {
 	void (*on_close)(struct conn *c, const struct error *reason, void *user);
 	// Everything that was queued is with the kernel; for those who send a lot. May be NULL.
 	void (*on_drained)(struct conn *c, void *user);
+	// A ping may carry a version, its bookmark: the sender is asked for one (0: none), and the receiver is told. May be NULL.
+	uint64_t (*take_bookmark)(struct conn *c, void *user);
+	void (*on_bookmark)(struct conn *c, uint64_t version, void *user);
 };
 
 struct conn_config {

@@ -48,6 +48,8 @@ static void deliver(struct conn *c, const uint8_t *bytes, size_t n)
 	}
 	if (m.type != MESSAGE_PING && c->handler->on_message != NULL)
 		c->handler->on_message(c, &m, c->user);
+	else if (m.type == MESSAGE_PING && m.state_version != 0 && c->handler->on_bookmark != NULL)
+		c->handler->on_bookmark(c, m.state_version, c->user);
 	message_fini(&m);
 }
 

@@ -76,6 +76,7 @@ struct manager_link {
 	uint64_t n_stale; // messages refused
 	bool was_asked_briefly; // on the present connection, so its leader keeps reports whatever the schema
 	struct status_report report;
+	uint64_t acked_version; // on the present connection; bookmarks have led from there to have_version
 	bool has_update; // parts of an update are being collected
 	struct update update;
 	bool is_held;
@@ -393,7 +394,7 @@ static void end_update(struct manager_link *l, int code)
 		resubscribe_from_scratch(l);
 		return;
 	}
-	l->config.subscribe.have_version = version;
+	l->config.subscribe.have_version = l->acked_version = version;
 	l->config.subscribe.have_lease_version = lease_version;
 	if (!l->is_subscribed)
 		return; // the connection that brought it is gone
@@ -412,7 +413,7 @@ static void finish_update(struct manager_link *l)
 {
 	struct update *u = &l->update;
 	bool is_snapshot = update_is_snapshot(u);
-	if (!is_snapshot && u->from_version != l->config.subscribe.have_version) {
+	if (!is_snapshot && u->from_version != (l->is_up ? l->acked_version : l->config.subscribe.have_version)) {
 		log_warn("update-refused", "manager=%s from=%llu have=%llu", l->target, (unsigned long long)u->from_version,
 		         (unsigned long long)l->config.subscribe.have_version);
 		drop_update(l);
@@ -428,6 +429,24 @@ static void finish_update(struct manager_link *l)
 	drop_update(l);
 	if (l->is_applying && !l->is_held)
 		end_update(l, code);
+}
+
+// Nothing up to this version concerns the subscriber. It is not acknowledged, so the next delta begins at acked_version.
+static void on_bookmark(struct conn *c, uint64_t version, void *user)
+{
+	struct manager_link *l = user;
+	if (l == NULL || l->conn != c || !l->is_up || l->has_update || l->is_held)
+		return;
+	struct subscribe *self = &l->config.subscribe;
+	struct update u = { .from_version = self->have_version,
+		                .to_version = version,
+		                .lease_version = self->have_lease_version };
+	if (self->role != ROLE_AGENT || self->have_version == 0 || version <= self->have_version)
+		return;
+	if (l->config.handler.on_update(&u, l->config.user) == 0)
+		self->have_version = version;
+	else
+		resubscribe_from_scratch(l);
 }
 
 // Adds what a further part holds to what is there.
@@ -751,7 +770,9 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	wait_and_retry(l);
 }
 
-static const struct conn_handler link_handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
+static const struct conn_handler link_handler = {
+	.on_open = on_open, .on_message = on_message, .on_close = on_close, .on_bookmark = on_bookmark
+};
 
 // Whoever asks at each door finds the leader soonest, which costs a tenth of a whole handshake. When nobody opens, or only one door is known, it
 // goes in anywhere, and is told where the leader is; a subscriber, which never gives up, does so after each SEEK_ROUNDS.

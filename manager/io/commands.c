@@ -148,6 +148,8 @@ static void forget_peer(struct peer *p)
 
 void commands_answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
 {
+	if (err->code == 0 && p->state == PEER_SUBSCRIBED)
+		agent_queue_ask_version(p->node, machine_result_version(result));
 	if (err->code == ERR_NOT_LEADER) // nothing was done: the new leader may be asked
 		server_send_redirect(p, request_id);
 	else if (err->code != 0)
@@ -251,6 +253,8 @@ static int check_schema(const struct server *s, const struct change_list *change
 		cluster_state_node_schema(state, schema > state->store.schema ? schema : state->store.schema);
 	const uint32_t of_changes = adds_keyed_vip6(&state->store, changes) ? SCHEMA_TRUST : rules_node_schema_for(changes);
 	const uint32_t needed = of_changes > of_state ? of_changes : of_state;
+	if (roster_schema(&s->roster, needed) == needed)
+		return 0;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
 		const struct node *node = s->roster.items[i];
 		if (node->schema < needed)

@@ -143,4 +143,12 @@ void peer_on_accept(struct conn *c, void *user)
 	admission_on_accept(p);
 }
 
-const struct conn_handler peer_handler = { .on_message = on_message, .on_close = on_close };
+static uint64_t take_bookmark(struct conn *c, void *user)
+{
+	struct peer *p = user;
+	return p != NULL && p->state == PEER_SUBSCRIBED ? agent_queue_take_bookmark(p->node) : 0;
+}
+
+const struct conn_handler peer_handler = { .take_bookmark = take_bookmark,
+	                                       .on_message = on_message,
+	                                       .on_close = on_close };

@@ -171,7 +171,7 @@ void read_barriers_on_done(struct server *s, uint64_t number)
 	}
 	if (pr->doubt != 0 && pr->doubt <= number) {
 		pr->doubt = 0;
-		s->has_updates = s->has_changes = true;
+		s->has_updates = true;
 		log_info("leadership-proven", "replica=%llu term=%llu", (unsigned long long)s->config.id,
 		         (unsigned long long)replica_term(s->replica));
 	}

@@ -82,7 +82,6 @@ static void on_applied(const struct change_list *changes, const struct apply_res
 {
 	struct server *s = user;
 	s->has_updates = true;
-	s->has_changes = s->has_changes || result->is_changed;
 	admission_on_applied(s, changes);
 	warn_of_unused_defaults(s);
 	if (s->replica == NULL || !replica_leads(s->replica)) // what is read from the disk at start
@@ -112,7 +111,7 @@ static void on_authored(const struct authored_command *done, void *user)
 static void on_restored(void *user)
 {
 	struct server *s = user;
-	s->has_updates = s->has_changes = s->is_other = true;
+	s->has_updates = s->is_other = true;
 	admission_review(s);
 	warn_of_unused_defaults(s);
 }
@@ -215,12 +214,6 @@ static void send_updates(struct server *s)
 		begin_leadership(s);
 	}
 	subscriptions_pump_muxes(s);
-	if (s->has_changes)
-		s->has_changes = !subscriptions_pump(s);
-	if (s->has_changes) {
-		s->has_updates = true;
-		server_have_turn(s);
-	}
 	SERVICES_CALL(step, s);
 }
 

@@ -6,6 +6,7 @@
 #include "manager/io/commands.h"
 #include "manager/io/history_bounds.h"
 #include "manager/io/history_watch.h"
+#include "manager/io/nodes/agent_queue.h"
 #include "manager/io/nodes/host_reports.h"
 #include "manager/io/nodes/mux_events.h"
 #include "manager/io/nodes/seekers.h"
@@ -53,6 +54,7 @@ const struct service *const services[] = {
 	&snat_service_hooks,
 	&snat_watch_hooks,
 	&leases_query_hooks,
+	&agent_queue_hooks, // after the lease floor has risen, and before waits are judged
 	&health_service_hooks,
 	&event_service_hooks,
 	&wait_service_hooks,

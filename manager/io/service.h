@@ -39,8 +39,6 @@ struct server {
 	uv_prepare_t pump; // sends updates, once in each turn of the loop in which something has changed
 	uv_idle_t more; // is active while the pump has more to send: the loop does not sleep
 	bool has_updates; // for the pump
-	bool has_changes; // of objects: all subscribers are looked at
-	uint32_t n_unpumped; // up to where the next look at them goes first
 	bool is_other; // a backup was restored: whatever the leader knew is over
 	bool is_stopping;
 	struct { // a time that the state had come to, and since when
@@ -73,6 +71,7 @@ struct server {
 	struct snat_service *snat;
 	struct snat_watch *snat_watch;
 	struct leases_queries *leases_queries;
+	struct agent_queue *agents;
 	struct health_service *health;
 	struct event_service *events;
 	struct wait_service *waits;

@@ -81,7 +81,7 @@ class ManagerFailures(LabTest):
 
     @sharp
     def test_a_leader_that_was_stopped_and_replaced_changes_nothing(self):
-        self.apply(endpoint(["vm1-1"]))
+        self.apply(endpoint(VMS))  # so that the next change concerns every host
         old = self.lab.leader()
         other = next(node for node in self.managers() if node != old)
         nodes = [node for node in self.lab.status() if node.startswith(("mux", "host"))]

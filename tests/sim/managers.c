@@ -240,7 +240,7 @@ void managers_turn_keys(struct sim *s)
 		return;
 	for (uint32_t node = 0; node < s->options.n_muxes + s->options.n_hosts; node++) {
 		const struct subscriber *sub = subscriber_of(s, node);
-		if (sub->is_connected && sub->distribution.acked_version < s->keys_version)
+		if (sub->is_connected && distribution_version(&sub->distribution, &s->state) < s->keys_version)
 			return;
 	}
 	const uint64_t number = random_below(&s->trouble, UINT32_MAX);

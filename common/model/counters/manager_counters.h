@@ -41,6 +41,10 @@
 	X(hosts_gone, GAUGE, "Hosts that are marked as gone.") \
 	X(hosts_silent, GAUGE, "Hosts that are marked as gone and that no mux is known to reach.") \
 	X(hosts_dead, GAUGE, "Hosts of these whose connections are given up.") \
+	X(agent_updates, COUNTER, "Updates sent to agents, snapshots included.") \
+	X(agent_snapshots, COUNTER, "Snapshots sent to agents.") \
+	X(agent_bookmarks, COUNTER, "Pings that told an agent a new version which does not concern its host.") \
+	X(agents_behind, GAUGE, "Connected agents whose update is queued or not acknowledged.") \
 	X(path_asks, COUNTER, "Questions to muxes which hosts they reach.") \
 	X(path_reports, COUNTER, "Reports of muxes which hosts they reach.") \
 	X(hosts_away, GAUGE, "Hosts whose agent is not connected.") \

@@ -2,10 +2,10 @@
 //
 //   a mux gets     the cluster, its settings and keys, all VIPs and their histories, all muxes, all hosts (they send pins), the DIPs that
 //                  have a `via`, all leases
-//   an agent gets  the cluster, its settings and keys, all muxes, all hosts, the DIPs attached on its host, the VIPs (and their
-//                  histories) that hold one of those or held it in a generation that is kept, the leases of those DIPs;
-//                  and the DIPs elsewhere that have a `via`, since chains go there; the groups and DIP policies of its tenants
-//                  (host_tenants.h), and a snapshot when these become others. A DIP counts as attached on each host that has a part in its move
+//   an agent gets  the objects of the topics that its host follows (audiences.h), and the leases of its DIPs. A DIP counts as attached on
+//                  each host that has a part in its move
+//
+// A mux is due at every version, an agent only at those that concern its host.
 //
 // Where hosts have keys of their own, an agent gets its own one, and a mux gets all DIPs, to know for which a host speaks. A program that
 // does not know such keys gets none. Of the objects of trust, nodes get the standings of managers.
@@ -15,7 +15,7 @@
 //
 // An update leads from one version to another; the subscriber acknowledges it when it has taken effect. At most one is
 // under way to a subscriber, and what changes meanwhile goes together into the next: so a slow one costs no memory here.
-// A delta says "deleted" also of objects that the subscriber never had, which costs it nothing.
+// A delta may say "deleted" also of objects that the subscriber never had, which costs it nothing.
 //
 // Leases have a version of their own. A mux gets them at once. An agent gets them only up to the lease floor, the version that
 // every live mux has acknowledged, so that a reply never meets a mux that does not know the lease:
@@ -48,7 +48,10 @@ struct distribution {
 	bool is_in_flight; // sent_version and sent_lease_version are not acknowledged yet
 	uint64_t sent_version; // what it holds, or will when the update under way has arrived
 	uint64_t acked_version; // what it says that it holds
-	uint64_t tenants_hash; // of an agent that was greeted: of the tenants whose objects it holds
+	// The caller sets these three:
+	uint64_t asked_version; // an agent is due until it was sent this version, concerned or not
+	bool is_resting; // changed objects do not make an agent due, so that the caller can gather them
+	bool streams_snapshots; // a mux's snapshot comes without changes: the caller walks the store
 	bool has_lease_base; // false: all leases are to be sent
 	bool has_lease_updates; // an agent's: something of its own has changed
 	uint64_t lease_base; // nothing of its own changed between sent_lease_version and this version
@@ -79,7 +82,7 @@ void distribution_init(struct distribution *d, enum audience audience, const cha
 void distribution_note_leases(struct distribution *d, uint64_t after_version, uint64_t to_version);
 
 // Does an agent wait for the floor to come to first_lease_version? Nothing else will say that it has become due: whoever raises
-// the floor asks all agents.
+// the floor asks these agents.
 static inline bool distribution_awaits_floor(const struct distribution *d)
 {
 	return d->audience == AUDIENCE_AGENT && !d->has_lease_base;
@@ -87,6 +90,15 @@ static inline bool distribution_awaits_floor(const struct distribution *d)
 
 // Is there something to send now?
 bool distribution_is_due(const struct distribution *d, const struct cluster_state *s, uint64_t lease_floor);
+
+// The last version up to which the subscriber has acknowledged all that concerns it.
+uint64_t distribution_version(const struct distribution *d, const struct cluster_state *s);
+
+// Is this stored object in a mux's snapshot? Both functions read only `d` and the store, which may be a view.
+bool distribution_mux_holds(const struct distribution *d, const struct store *store, const struct object_key *key);
+
+// Makes a change what this subscriber gets. For a mux it alters nothing that the change points to.
+void distribution_personalise(const struct distribution *d, const struct store *store, struct change *c);
 
 // The next update, when one is due; it counts as sent. What it holds is the caller's. ERR_NO_MEMORY: nothing has happened.
 NODISCARD int distribution_take_update(struct distribution *d, const struct cluster_state *s, uint64_t lease_floor,

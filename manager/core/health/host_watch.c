@@ -43,12 +43,32 @@ static struct watched_host *lookup(const struct host_watch *w, const char *name)
 	return found ? w->items[i] : NULL;
 }
 
+static bool is_broken(const struct host_path *path)
+{
+	return path->ip4 > PATH_REACHED || path->ip6 > PATH_REACHED;
+}
+
+// To be called with -1 before the host's state or the mux's word of it changes, and with 1 afterwards.
+static void count_broken(struct host_watch *w, const struct watched_host *h, uint32_t mux, int step)
+{
+	const struct host_path path = host_paths_get(&h->paths, mux);
+	if (h->state == HOST_CONNECTED && is_broken(&path))
+		w->n_broken[mux] += (uint32_t)step;
+}
+
+static void count_all_broken(struct host_watch *w, const struct watched_host *h, int step)
+{
+	for (uint32_t mux = 0; mux < w->muxes.n; mux++)
+		count_broken(w, h, mux, step);
+}
+
 static void unlink_host(struct host_watch *w, struct watched_host *h)
 {
 	struct watched_hosts *list = &w->by_state[h->state];
 	*(h->previous != NULL ? &h->previous->next : &list->first) = h->next;
 	*(h->next != NULL ? &h->next->previous : &list->last) = h->previous;
 	list->n--;
+	count_all_broken(w, h, -1);
 }
 
 static void link_host(struct host_watch *w, struct watched_host *h, enum host_watch_state state, struct mono_time since)
@@ -64,6 +84,7 @@ static void link_host(struct host_watch *w, struct watched_host *h, enum host_wa
 	*(previous != NULL ? &previous->next : &list->first) = h;
 	*(h->next != NULL ? &h->next->previous : &list->last) = h;
 	list->n++;
+	count_all_broken(w, h, 1);
 }
 
 static void move_host(struct host_watch *w, struct watched_host *h, enum host_watch_state state, struct mono_time since)
@@ -81,7 +102,18 @@ static void set_marked(struct host_watch *w, struct watched_host *h, bool is_mar
 
 static void set_to_ask(struct host_watch *w, struct watched_host *h, bool is_to_ask)
 {
-	w->n_to_ask += (uint32_t)is_to_ask - (uint32_t)h->is_to_ask;
+	struct watched_hosts *list = &w->to_ask;
+	if (is_to_ask && !h->is_to_ask) {
+		h->previous_to_ask = list->last;
+		h->next_to_ask = NULL;
+		*(list->last != NULL ? &list->last->next_to_ask : &list->first) = h;
+		list->last = h;
+		list->n++;
+	} else if (!is_to_ask && h->is_to_ask) {
+		*(h->previous_to_ask != NULL ? &h->previous_to_ask->next_to_ask : &list->first) = h->next_to_ask;
+		*(h->next_to_ask != NULL ? &h->next_to_ask->previous_to_ask : &list->last) = h->previous_to_ask;
+		list->n--;
+	}
 	h->is_to_ask = is_to_ask;
 }
 
@@ -160,6 +192,7 @@ int host_watch_begin(struct host_watch *w, const struct store *store, struct mon
 // What muxes have said may be out of date: they are asked.
 static void begin_paths(struct host_watch *w, struct watched_host *h)
 {
+	count_all_broken(w, h, -1);
 	host_paths_clear(&h->paths);
 	set_to_ask(w, h, true);
 }
@@ -239,11 +272,7 @@ static void unset_paths(struct host_watch *w, uint32_t mux, struct mono_time now
 		host_paths_unset(&w->items[i]->paths, mux);
 		follow_paths(w, w->items[i], &before, now);
 	}
-}
-
-static bool is_broken(const struct host_path *path)
-{
-	return path->ip4 > PATH_REACHED || path->ip6 > PATH_REACHED;
+	w->n_broken[mux] = 0;
 }
 
 // "host2 10.0.0.102"
@@ -283,11 +312,7 @@ static int tell_broken(struct host_watch *w, uint32_t mux, const struct mux_path
                        const struct host_path *latest, struct event_list *events)
 {
 	uint32_t *n_told = &w->muxes.n_told[mux];
-	uint32_t n = 0;
-	for (const struct watched_host *h = w->by_state[HOST_CONNECTED].first; h != NULL; h = h->next) {
-		const struct host_path path = host_paths_get(&h->paths, mux);
-		n += is_broken(&path);
-	}
+	const uint32_t n = w->n_broken[mux];
 	if (n > 0 ? latest == NULL || n < 2 * *n_told : *n_told == 0)
 		return 0;
 	struct cluster_event e = n > 0 ? make_broken_event(report, latest, n)
@@ -315,7 +340,10 @@ int host_watch_on_paths(struct host_watch *w, const struct mux_paths *report, st
 		if (h == NULL)
 			continue;
 		const struct host_paths before = h->paths;
-		if (host_paths_set(&h->paths, mux, path) != 0)
+		count_broken(w, h, mux, -1);
+		const int code = host_paths_set(&h->paths, mux, path);
+		count_broken(w, h, mux, 1);
+		if (code != 0)
 			return ERR_NO_MEMORY;
 		follow_paths(w, h, &before, now);
 		if (h->state == HOST_CONNECTED && is_broken(path))
@@ -371,16 +399,21 @@ static bool are_too_many(const struct host_watch *w, const struct cluster_settin
 }
 
 // Connected hosts that had said nothing for a ping's time then, and still have not.
-static uint32_t count_silent(const struct host_watch *w, struct mono_time then)
+static uint32_t count_silent(struct host_watch *w, struct mono_time then)
 {
 	uint32_t n = 0;
+	if (w->has_silent && w->silent_at.us == then.us)
+		return w->n_silent;
 	for (const struct watched_host *h = w->by_state[HOST_CONNECTED].first; h != NULL; h = h->next)
 		n += mono_is_before(mono_add_us(h->heard, PING_US), then);
+	w->has_silent = true;
+	w->silent_at = then;
+	w->n_silent = n;
 	return n;
 }
 
 // Could it be that too many have failed together with this host, whose mark is due, and are connected still?
-static bool may_others_be_gone(const struct host_watch *w, const struct watched_host *h,
+static bool may_others_be_gone(struct host_watch *w, const struct watched_host *h,
                                const struct cluster_settings *settings, struct mono_time now)
 {
 	struct mono_time due = h->state == HOST_DEFERRED ? h->due : now;
@@ -395,12 +428,13 @@ static bool has_to_look(const struct host_watch *w, const struct cluster_setting
 
 int host_watch_take_ask(struct host_watch *w, const struct cluster_settings *settings, struct path_list *hosts)
 {
-	if (w->n_to_ask == 0 || settings->host_gone_ms == 0 || are_too_many(w, settings, host_watch_n_away(w)))
+	if (w->to_ask.n == 0 || settings->host_gone_ms == 0 || are_too_many(w, settings, host_watch_n_away(w)))
 		return 0;
 	for (int state = HOST_EXPECTED; state <= HOST_CONNECTED; state++)
-		for (struct watched_host *h = w->by_state[state].first; h != NULL; h = h->next) {
+		for (struct watched_host *h = w->to_ask.first, *next; h != NULL; h = next) {
 			struct host_path path = { 0 };
-			if (!h->is_to_ask)
+			next = h->next_to_ask;
+			if ((int)h->state != state)
 				continue;
 			(void)text_copy(path.host, sizeof path.host, h->name);
 			if (path_list_append(hosts, &path) != 0)
@@ -424,6 +458,20 @@ static const struct store_mark *mark_of(const struct store *store, const struct 
 {
 	struct object_key key = object_key_of_name(OBJECT_HOST_GONE, h->name);
 	return store_lookup_mark(store, &key);
+}
+
+bool host_watch_needs_words(const struct host_watch *w, const struct store *store, struct mono_time now)
+{
+	for (int state = HOST_EXPECTED; state <= HOST_MARKED && !w->is_fail_static; state++) {
+		uint64_t us;
+		if (!stay_us((enum host_watch_state)state, &store->settings, &us))
+			continue;
+		for (const struct watched_host *h = w->by_state[state].first;
+		     h != NULL && !mono_is_before(now, mono_add_us(h->since, us)); h = h->next)
+			if (mark_of(store, h) == NULL)
+				return true;
+	}
+	return false;
 }
 
 // When its connections are given up, if nobody reaches it until then.
@@ -640,6 +688,7 @@ int host_watch_step(struct host_watch *w, const struct store *store, struct mono
 	const struct step s = { store, now, changes->n + max, changes, events };
 	const struct cluster_settings *settings = &store->settings;
 	int code = 0;
+	w->has_silent = false;
 	bool is_cut_off = settings->host_gone_ms > 0 && are_too_many(w, settings, host_watch_n_away(w));
 	if (w->is_fail_static && !is_cut_off)
 		code = end_fail_static(w, settings, now, events);

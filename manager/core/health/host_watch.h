@@ -43,7 +43,7 @@
 // Nothing needs to be told of the fate of a command: what was proposed and is not in the state is proposed again after a second.
 //
 // Threads: one owner. Pure: the time comes in. Cost: an event O(log hosts), joining moves up to so many pointers; a disconnect
-// also passes the hosts that are away and were heard later; a mux that comes or goes O(hosts). A step takes O(connected hosts) for each mark that is due.
+// also passes the hosts that are away and were heard later; a mux that comes or goes O(hosts). A step takes O(connected hosts) if new marks are due.
 #pragma once
 
 #include <stdbool.h>
@@ -82,6 +82,8 @@ struct watched_host {
 	struct host_paths paths; // what muxes say of it
 	bool has_ended; // not connected: its agent ended, and did not fall silent
 	bool is_to_ask; // muxes are to be asked about it
+	struct watched_host *previous_to_ask;
+	struct watched_host *next_to_ask;
 	uint32_t unreached; // it is connected, and no mux reaches it over these families (host_paths_broken)
 	bool is_marked; // it is connected, and was marked because of that
 	struct watched_host *previous; // of the same state, ascending by `since`
@@ -101,10 +103,14 @@ struct host_watch {
 	struct watched_host **items; // ascending by name
 	struct watched_hosts by_state[HOST_WATCH_STATES];
 	struct path_muxes muxes;
-	uint32_t n_to_ask;
+	uint32_t n_broken[LIMIT_MUXES]; // connected hosts that get no packets of this mux, or no large ones
+	struct watched_hosts to_ask; // the longest there first
 	uint32_t n_unreached;
 	uint32_t n_marked;
 	struct mono_time look; // at these two kinds
+	bool has_silent; // within a step: count_silent has counted
+	struct mono_time silent_at;
+	uint32_t n_silent;
 };
 
 void host_watch_init(struct host_watch *w);
@@ -120,7 +126,8 @@ NODISCARD int host_watch_on_connect(struct host_watch *w, const char *host, stru
 // `has_ended`: its machine said so, and is there; else it fell silent.
 void host_watch_on_disconnect(struct host_watch *w, const char *host, struct mono_time heard, bool has_ended);
 
-// The last word of a connected host. To be told of all of them before a step at or after host_watch_next_time.
+// The last word of a connected host. To be told of all of them before a step if host_watch_needs_words: a new mark is due.
+bool host_watch_needs_words(const struct host_watch *w, const struct store *store, struct mono_time now);
 void host_watch_on_word(struct host_watch *w, const char *host, struct mono_time heard);
 void host_watch_forget(struct host_watch *w, const char *host); // it was removed from the cluster
 

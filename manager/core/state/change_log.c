@@ -7,7 +7,7 @@
 
 int change_log_init(struct change_log *log, uint64_t version)
 {
-	struct change_log_entry *entries = memory_array(CHANGE_LOG_CAPACITY, sizeof *entries);
+	struct change_log_entry *entries = memory_resize(NULL, CHANGE_LOG_CAPACITY, sizeof *entries);
 	if (entries == NULL)
 		return ERR_NO_MEMORY;
 	*log = (struct change_log){ .floor_version = version, .entries = entries };
@@ -64,9 +64,10 @@ static int compare_touched(const void *a, const void *b)
 	return object_key_compare(&((const struct touched_key *)a)->key, &((const struct touched_key *)b)->key);
 }
 
-// Sorts, and makes one of those with the same key: the object changed if it did in any of them.
-static void merge_same_keys(struct touched_list *list)
+void touched_list_make_set(struct touched_list *list)
 {
+	if (list->n < 2)
+		return;
 	qsort(list->items, list->n, sizeof *list->items, compare_touched);
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < list->n; i++) {
@@ -91,8 +92,7 @@ int change_log_since(const struct change_log *log, uint64_t version, struct touc
 			return ERR_NO_MEMORY;
 		}
 	}
-	if (list.n > 1)
-		merge_same_keys(&list);
+	touched_list_make_set(&list);
 	*ret_keys = list;
 	return 0;
 }

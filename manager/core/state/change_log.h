@@ -1,4 +1,4 @@
-// What changed lately: a ring of (version, object key), from which a subscriber that was away for a while gets a delta
+// What changed lately: a ring of (version, object key), from which a mux that was away for a while gets a delta
 // instead of a snapshot.
 //
 // Derived, not replicated: a replica that starts or restores a snapshot begins with an empty log at that version.
@@ -12,12 +12,11 @@
 #include "common/base/error.h"
 #include "common/model/objects/object.h"
 
-#define CHANGE_LOG_CAPACITY 8192
+#define CHANGE_LOG_CAPACITY 16384
 
 struct touched_key {
 	struct object_key key;
-	// The object itself is as it was; only who must know of it has changed (a VIP whose DIP was attached or detached). Of a DIP:
-	// only its host must know of it.
+	// A DIP that has no `via`, and had none: only muxes that get all DIPs must know of it.
 	bool is_audience_only;
 };
 
@@ -53,4 +52,7 @@ void change_log_append(struct change_log *log, uint64_t version, const struct ob
 NODISCARD int change_log_since(const struct change_log *log, uint64_t version, struct touched_list *ret_keys);
 
 NODISCARD int touched_list_append(struct touched_list *list, const struct object_key *key, bool is_audience_only);
+
+// Sorts, and makes one of those with the same key.
+void touched_list_make_set(struct touched_list *list);
 void touched_list_fini(struct touched_list *list);

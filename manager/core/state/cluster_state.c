@@ -17,7 +17,8 @@ int cluster_state_init(struct cluster_state *s)
 	store_init(&s->store);
 	s->store.schema = SCHEMA_FIRST;
 	vip_versions_init(&s->versions);
-	if (change_log_init(&s->log, 0) == 0 && event_ring_init(&s->events) == 0 && snat_state_init(&s->snat) == 0)
+	if (change_log_init(&s->log, 0) == 0 && event_ring_init(&s->events) == 0 && snat_state_init(&s->snat) == 0 &&
+	    audiences_build(s) == 0)
 		return 0;
 	cluster_state_fini(s);
 	return ERR_NO_MEMORY;
@@ -30,6 +31,7 @@ void cluster_state_fini(struct cluster_state *s)
 	addr_index_fini(&s->doubted);
 	endpoint_states_fini(&s->endpoint_states);
 	change_log_fini(&s->log);
+	audiences_fini(&s->audiences);
 	snat_state_fini(&s->snat);
 	event_ring_fini(&s->events);
 	vip_versions_fini(&s->versions);
@@ -69,7 +71,6 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 	if (vip != NULL) {
 		s->n_of_schema[vip_config_schema(vip)] += step;
 		s->n_vips6 += step * !ip_addr_is_v4(&vip->vip);
-		s->n_fastpath_vms += step * vip_config_is_fastpath_vm(vip);
 	} else if (h != NULL) {
 		s->n_of_schema[history_schema(h)] += step;
 	} else if (key->kind == OBJECT_GROUP) {
@@ -81,6 +82,8 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 
 int cluster_state_replace(struct cluster_state *s, struct change *c)
 {
+	if (audiences_note(s, c) != 0)
+		return ERR_NO_MEMORY;
 	count_needs(s, &c->key, -1);
 	const int code = state_index_apply(&s->index, &s->store, c);
 	count_needs(s, &c->key, 1);
@@ -187,46 +190,12 @@ static int roll_back(struct cluster_state *s, struct change_list *undo)
 	return 0;
 }
 
-static void log_audience(struct cluster_state *s, enum object_kind kind, const struct ip_addr *vip)
-{
-	struct object_key key = object_key_of_addr(kind, vip);
-	change_log_append(&s->log, s->store.version, &key, true);
-}
-
-// A DIP that came or went changes which agents need the VIPs that hold it, or held it.
-static void log_holders(struct cluster_state *s, const struct ip_addr *dip)
-{
-	uint32_t i = 0;
-	if (store_lookup_policy(&s->store, dip) != NULL)
-		log_audience(s, OBJECT_DIP_POLICY, dip);
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, dip, &i)) != NULL;) {
-		log_audience(s, OBJECT_VIP, &vip->vip);
-		if (store_lookup_history(&s->store, &vip->vip) != NULL)
-			log_audience(s, OBJECT_HISTORY, &vip->vip);
-	}
-	i = 0;
-	for (const struct vip_history *h; (h = cluster_state_next_history(s, dip, &i)) != NULL;) {
-		log_audience(s, OBJECT_VIP, &h->vip);
-		log_audience(s, OBJECT_HISTORY, &h->vip);
-	}
-}
-
 static void log_touched(struct cluster_state *s, const struct touched_list *touched)
 {
 	for (uint32_t i = 0; i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
-		if (!object_is_mark(key->kind) || object_is_for_muxes(key->kind)) // nobody is told of other marks
+		if (object_is_mark(key->kind) ? object_is_for_muxes(key->kind) : !object_is_of_tenant(key->kind))
 			change_log_append(&s->log, s->store.version, key, touched->items[i].is_audience_only);
-		if (key->kind == OBJECT_BINDING) {
-			log_audience(s, OBJECT_VIP, &key->addr);
-			log_audience(s, OBJECT_HISTORY, &key->addr);
-		}
-		if (key->kind == OBJECT_DIP)
-			log_holders(s, &key->addr);
-		else if (key->kind == OBJECT_HISTORY) // who held a DIP may need the VIP no more
-			log_audience(s, OBJECT_VIP, &key->addr);
-		else if (key->kind == OBJECT_VIP && store_lookup_history(&s->store, &key->addr) != NULL)
-			log_audience(s, OBJECT_HISTORY, &key->addr); // also when only its `snat` list is another
 	}
 }
 
@@ -370,6 +339,8 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	s->store.version += r->is_changed;
 	r->version = s->store.version;
 	log_touched(s, touched);
+	if (r->is_changed && audiences_commit(s, touched) != 0)
+		return ERR_NO_MEMORY;
 	note_managers(s, touched);
 	if (reconcile_leases(s, p) != 0 || cluster_state_note_versions(s, command->author, p) != 0)
 		return ERR_NO_MEMORY;
@@ -417,6 +388,7 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	const uint32_t schema = s->store.schema;
 	struct progress p = { .now_ms = snat_state_clock(&s->snat, command->time_ms), .terms = &command->terms };
 	struct apply_result result = { 0 };
+	audiences_begin(&s->audiences);
 	staging_expire(&s->staged, p.now_ms);
 	vip_versions_expire(&s->versions, p.now_ms);
 	int code = take_author(s, command->author, &p, err);
@@ -438,6 +410,7 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 		*ret_result = result;
 	else
 		apply_result_fini(&result);
+	audiences_end(&s->audiences);
 	change_list_fini(&p.undo);
 	touched_list_fini(&p.touched);
 	event_list_fini(&p.events);
@@ -487,7 +460,7 @@ int cluster_state_restore_end(struct cluster_state *fresh, struct state_snapshot
 	snapshot->staged = (struct staged_list){ 0 };
 	if (vip_versions_restore(&fresh->versions, &snapshot->versions, snapshot->config_version) != 0)
 		return ERR_NO_MEMORY;
-	if (cluster_state_judge_all(fresh) != 0)
+	if (cluster_state_judge_all(fresh) != 0 || audiences_build(fresh) != 0)
 		return ERR_NO_MEMORY;
 	return snat_state_restore(&fresh->snat, &fresh->store, &snapshot->snat);
 }

@@ -29,6 +29,7 @@
 #include "manager/core/state/state_index.h"
 #include "manager/core/snat/snat_outcome.h"
 #include "manager/core/snat/snat_state.h"
+#include "manager/core/state/audiences.h"
 #include "manager/core/state/change_log.h"
 #include "manager/core/state/endpoint_states.h"
 #include "manager/core/state/events.h"
@@ -43,13 +44,13 @@ struct cluster_state {
 	struct state_index index; // derived
 	struct addr_index doubted; // not replicated (vip_doubts.h)
 	struct endpoint_states endpoint_states; // derived
-	struct change_log log;
+	struct change_log log; // for muxes
+	struct audiences audiences; // for agents
 	struct snat_state snat;
 	struct event_ring events;
 	struct vip_versions versions;
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
-	uint32_t n_fastpath_vms; // derived: VIPs of which vip_config_is_fastpath_vm holds
 	uint32_t n_of_schema[SCHEMA_SCALE + 1]; // derived: objects that muxes and agents must know this one for
 	uint32_t n_vips6; // derived: VIPs of IPv6
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal

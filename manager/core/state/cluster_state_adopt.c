@@ -68,6 +68,7 @@ static int succeed(struct cluster_state *fresh, const struct cluster_state *old,
 	fresh->store.version = later(fresh->store.version, old->store.version, elapsed_ms);
 	fresh->snat.version = later(fresh->snat.version, old->snat.version, elapsed_ms);
 	change_log_reset(&fresh->log, fresh->store.version);
+	audiences_skip_to(&fresh->audiences, fresh->store.version);
 	snat_changes_reset(&fresh->snat.changes, fresh->snat.version);
 	return 0;
 }
@@ -89,7 +90,7 @@ static int raise_schema(struct cluster_state *s, uint64_t now_ms)
 	change_list_fini(&p.undo);
 	touched_list_fini(&p.touched);
 	event_list_fini(&p.events);
-	return code;
+	return code != 0 ? code : audiences_build(s);
 }
 
 int adoption_commit(struct adoption *a, struct cluster_state *s, uint64_t now_ms, struct error *err)

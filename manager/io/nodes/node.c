@@ -19,8 +19,12 @@ struct node *node_create(struct peer *p)
 
 void node_take_acks(struct node *node)
 {
-	node->acked_version = node->peer->distribution.acked_version;
 	node->acked_lease_version = node->peer->distribution.acked_lease_version;
+}
+
+uint64_t node_version(const struct node *node)
+{
+	return distribution_version(&node->peer->distribution, &node->server->machine.state);
 }
 
 int node_send(struct node *node, struct message *m)

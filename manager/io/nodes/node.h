@@ -1,7 +1,7 @@
 // The leader's record of a connected mux or agent. Services reach a node through these functions, and do not see its connection.
 #pragma once
 
-#include "manager/io/service.h"
+#include "manager/io/nodes/agent_queue.h"
 
 struct distribution;
 
@@ -12,12 +12,12 @@ struct node {
 	const char *name;
 	const struct subscribe *subscribe; // what it said of itself
 	uint32_t schema; // that it knows
-	uint64_t acked_version;
 	uint64_t acked_lease_version;
 	bool is_replaced; // by a newer subscription
 	uint64_t silent_ms; // when its connection was closed because it was silent: for so long
 	struct peer *peer; // its subscriber: for subscriptions.c and the renewal of its certificate
 	struct host_report *report; // of host_reports.c; NULL: none
+	struct agent_place place;
 	// Of the SNAT service:
 	struct snat_answer *answers; // to its requests, that wait for an Update to go before; oldest first
 	struct snat_answer **answers_end;
@@ -30,6 +30,7 @@ struct node {
 
 struct node *node_create(struct peer *p); // NULL: out of memory
 void node_take_acks(struct node *node); // from its subscriber
+uint64_t node_version(const struct node *node); // up to which it has acknowledged all that concerns it
 int node_send(struct node *node, struct message *m);
 void node_send_updates(struct node *node); // those that are due
 void node_ask_status(struct node *node);

@@ -19,7 +19,6 @@
 
 #define SUBSCRIBER_DEAD_MIN_MS 1000
 #define CHANGES_PER_MS 5 // that a node takes in, however busy its machine is; it says nothing meanwhile
-#define MUCH_MS 100 // of busy_ms: some 500 changes, which take the leader milliseconds
 
 static const char *role_name(enum node_role role)
 {
@@ -57,7 +56,10 @@ static void send_update(struct peer *p)
 {
 	struct server *s = p->server;
 	struct distribution_update u;
-	if (!distribution_is_due(&p->distribution, &s->machine.state, floor_for(p)))
+	const bool is_due = distribution_is_due(&p->distribution, &s->machine.state, floor_for(p));
+	if (!p->distribution.is_in_flight) // else it is looked at again with its acknowledgement
+		p->distribution.is_resting = true;
+	if (!is_due)
 		return;
 	if (distribution_take_update(&p->distribution, &s->machine.state, floor_for(p), &u) != 0) {
 		struct error err = { 0 };
@@ -65,6 +67,7 @@ static void send_update(struct peer *p)
 		server_close_peer(p, &err);
 		return;
 	}
+	agent_queue_count_update(p->node, u.from_version == 0);
 	server_send_update(p, 0,
 	                   &(struct update){ .from_version = u.from_version,
 	                                     .to_version = u.to_version,
@@ -104,14 +107,19 @@ static void refuse_schema(struct peer *p)
 
 void subscriptions_send(struct peer *p)
 {
-	if (!read_barriers_are_sure(p->server))
-		return; // all are looked at when the read barrier is there
+	if (!read_barriers_are_sure(p->server)) {
+		if (p->state == PEER_SUBSCRIBED)
+			agent_queue_wake(p->node); // for when the read barrier is there
+		return;
+	}
 	if (p->state == PEER_SUBSCRIBED && !knows_schema(p)) // it came while the command that needs it was under way
 		refuse_schema(p);
 	if (p->state == PEER_SUBSCRIBED)
 		send_update(p);
 	if (p->state == PEER_SUBSCRIBED)
 		snat_answers_flush(p->node);
+	if (p->state == PEER_SUBSCRIBED)
+		agent_queue_on_served(p->node);
 }
 
 static void on_settings(struct server *s)
@@ -287,8 +295,10 @@ void subscriptions_on_ack(struct peer *p, uint64_t version, uint64_t lease_versi
 
 void subscriptions_forget_peer(struct peer *p, const char *why)
 {
-	if (p->node != NULL && roster_remove(&p->server->roster, p->node))
+	if (p->node != NULL && roster_remove(&p->server->roster, p->node)) {
+		p->state = PEER_CLOSING; // nothing may queue the node again
 		SERVICES_CALL(node_down, p->node, why);
+	}
 }
 
 static void end_all(struct server *s)
@@ -301,36 +311,11 @@ static void end_all(struct server *s)
 	}
 }
 
-// Sends what is due. Was it so much that everything else should have a turn now?
-static bool send_much(struct peer *p)
-{
-	bool was_in_flight = p->distribution.is_in_flight;
-	subscriptions_send(p);
-	return !was_in_flight && p->distribution.is_in_flight && p->busy_ms >= MUCH_MS;
-}
-
-// Goes on where it stopped, until it has looked at all in one go. Backwards, since sending may close a peer and so take it out of the roster.
-bool subscriptions_pump(struct server *s)
-{
-	struct mono_time began = server_now();
-	uint32_t n = s->roster.n;
-	for (uint32_t i = 0; i < n && s->roster.n > 0; i++) {
-		if (s->n_unpumped == 0 || s->n_unpumped > s->roster.n)
-			s->n_unpumped = s->roster.n;
-		if (send_much(s->roster.items[--s->n_unpumped]->peer) ||
-		    mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
-			return false;
-	}
-	return s->roster.n == n;
-}
-
+// Backwards, since sending may close a peer and so take it out of the roster.
 void subscriptions_pump_muxes(struct server *s)
 {
-	uint32_t n = 0;
-	while (n < s->roster.n && s->roster.items[n]->role == ROLE_MUX) // they come first
-		n++;
-	for (; n > 0; n--)
-		if (n <= s->roster.n)
+	for (uint32_t n = s->roster.n_muxes; n > 0; n--)
+		if (n <= s->roster.n_muxes)
 			subscriptions_send(s->roster.items[n - 1]->peer);
 }
 

@@ -7,7 +7,6 @@ void subscriptions_on_request(struct peer *p, const struct message *m);
 void subscriptions_on_read_barrier(struct peer *p); // that it waited for
 void subscriptions_on_ack(struct peer *p, uint64_t version, uint64_t lease_version);
 void subscriptions_forget_peer(struct peer *p, const char *why);
-bool subscriptions_pump(struct server *s); // all of them; false: the rest is for the next turn of the loop
 void subscriptions_pump_muxes(struct server *s);
 void subscriptions_send(struct peer *p); // what is due to it
 

@@ -128,8 +128,7 @@ static struct mono_time last_word(struct mono_time now, uint64_t silent_ms)
 // When a mark is due, the watch looks at who else is silent.
 static void tell_last_words(struct server *s, struct mono_time now)
 {
-	struct mono_time due;
-	if (!host_watch_next_time(&s->health->hosts, &s->machine.state.store.settings, &due) || mono_is_before(now, due))
+	if (!host_watch_needs_words(&s->health->hosts, &s->machine.state.store, now))
 		return;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
 		const struct node *node = s->roster.items[i];
@@ -242,7 +241,7 @@ static void on_ack(struct node *node)
 {
 	if (node->role != ROLE_AGENT)
 		return;
-	health_view_on_ack(&node->server->health->view, node->name, node->acked_version);
+	health_view_on_ack(&node->server->health->view, node->name, node_version(node));
 }
 
 static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)

@@ -154,8 +154,8 @@ void nodes_batch_take(struct node_status *item, const struct node *node, struct 
 	taken.census = item->census;
 	taken.is_report = item->is_report;
 	taken.n_alike = 0;
-	if (taken.version < node->acked_version)
-		taken.version = node->acked_version;
+	if (taken.version < node_version(node))
+		taken.version = node_version(node);
 	if (item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name))
 		(void)text_copy(taken.state, sizeof taken.state, "fenced");
 	node_status_fini(item);
@@ -198,7 +198,7 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	memcpy(item->name, info->name, sizeof item->name);
 	(void)text_copy(item->state, sizeof item->state, node == NULL && role == ROLE_MUX ? "down" : "unreachable");
 	if (node != NULL)
-		item->version = node->acked_version;
+		item->version = node_version(node);
 	else
 		refusals_add_to_status(l->server, info, item);
 	if (role == ROLE_AGENT)

@@ -52,8 +52,8 @@ void path_service_step(struct server *s)
 	struct path_list hosts = { 0 };
 	int code = host_watch_take_ask(&s->health->hosts, &s->machine.state.store.settings, &hosts);
 	// Sending may close a peer and so take it out of the roster.
-	for (uint32_t i = s->roster.n; code == 0 && hosts.n > 0 && i > 0; i--)
-		if (i <= s->roster.n)
+	for (uint32_t i = s->roster.n_muxes; code == 0 && hosts.n > 0 && i > 0; i--)
+		if (i <= s->roster.n_muxes)
 			ask(s->roster.items[i - 1], &hosts);
 	path_list_fini(&hosts);
 }

@@ -256,22 +256,6 @@ static void note_agents(struct server *s)
 	}
 }
 
-// The agents that have waited for this floor since they subscribed.
-static void note_waiting(struct server *s)
-{
-	struct snat_service *snat = s->snat;
-	if (!snat->has_waiting)
-		return;
-	snat->has_waiting = false;
-	for (uint32_t i = 0; i < s->roster.n; i++) {
-		struct node *node = s->roster.items[i];
-		if (!distribution_awaits_floor(node_distribution(node)))
-			continue;
-		snat_service_note(node);
-		snat->has_waiting = true;
-	}
-}
-
 static void send_to_noted(struct server *s)
 {
 	struct node *node = s->snat->noted;
@@ -346,7 +330,6 @@ static void step(struct server *s)
 	tell_muxes(s, now);
 	if (snat->muxes.floor > snat->noted_floor) {
 		note_agents(s);
-		note_waiting(s);
 		snat->noted_floor = snat->muxes.floor;
 	}
 	snat_answers_release(s);
@@ -364,8 +347,6 @@ static void on_subscribe(struct node *node)
 	node->answers_end = &node->answers;
 	if (node->role == ROLE_MUX)
 		mux_watch_on_subscribe(&node->server->snat->muxes, node->name, node->acked_lease_version, server_now());
-	else
-		node->server->snat->has_waiting = true;
 	node->server->has_updates = true;
 }
 

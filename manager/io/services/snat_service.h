@@ -12,7 +12,6 @@ struct snat_service {
 	struct mux_watch muxes;
 	uint64_t first_version; // of the leases when this leadership began; each subscription covers what is older
 	uint64_t noted_floor; // up to here the agents concerned were noted
-	bool has_waiting; // an agent may wait for the floor to come to where it subscribed
 	struct snat_answer *answers; // that wait for the floor; oldest first
 	struct snat_answer **answers_end;
 	struct node *noted;

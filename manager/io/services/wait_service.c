@@ -1,4 +1,5 @@
-// Requests that wait until all muxes and agents have acknowledged a version. Of one leadership: the next leader is asked anew.
+// Requests that wait until all muxes and agents have acknowledged what concerns them up to a version.
+// Of one leadership: the next leader is asked anew.
 #include "manager/io/services/wait_service.h"
 
 #include "common/base/memory.h"
@@ -23,6 +24,8 @@ struct wait_service {
 	struct wait_request *first;
 	uint32_t n;
 	uv_timer_t timer;
+	bool knows_away; // from the first request of a leadership on, unless memory was short
+	struct name_table away; // the hosts that are not connected
 };
 
 static void add_laggard(struct wait_reply *r, enum node_role role, const char *name, uint64_t version,
@@ -37,36 +40,59 @@ static void add_laggard(struct wait_reply *r, enum node_role role, const char *n
 	(void)text_copy(l->name, sizeof l->name, name);
 }
 
-static void add_away(const struct server *s, const struct paged_array *nodes, enum node_role role, struct wait_reply *r)
+// To be called when the host or its connection has come or gone.
+static void review_host(const struct server *s, const char *name)
 {
-	for (uint32_t i = 0; i < nodes->n; i++) {
-		const struct node_info *node = store_at(nodes, i);
-		if (roster_lookup(&s->roster, role, node->name) == NULL)
-			add_laggard(r, role, node->name, 0, false);
+	struct wait_service *w = s->waits;
+	void *item = name_table_lookup(&w->away, name);
+	if (!w->knows_away)
+		return;
+	if (store_lookup_host(&s->machine.state.store, name) != NULL && roster_lookup(&s->roster, ROLE_AGENT, name) == NULL)
+		w->knows_away = name_table_insert(&w->away, name, NAME_BYTES) != NULL;
+	else if (item != NULL)
+		name_table_remove(&w->away, item);
+}
+
+static void add_away(const struct server *s, struct wait_reply *r)
+{
+	const struct store *store = &s->machine.state.store;
+	struct wait_service *w = s->waits;
+	if (!w->knows_away) {
+		name_table_fini(&w->away);
+		w->knows_away = true;
+		for (uint32_t i = 0; i < store->hosts.n; i++)
+			review_host(s, store_host(store, i)->name);
 	}
+	for (uint32_t i = 0; i < store->muxes.n; i++)
+		if (roster_lookup(&s->roster, ROLE_MUX, store_mux(store, i)->name) == NULL)
+			add_laggard(r, ROLE_MUX, store_mux(store, i)->name, 0, false);
+	uint32_t n = 0;
+	while (n < w->away.n && r->n_laggards < LAGGARDS_MAX)
+		add_laggard(r, ROLE_AGENT, w->away.items[n++], 0, false);
+	r->n_away += w->away.n - n;
 }
 
 static bool is_anyone_late(const struct server *s, uint64_t version)
 {
-	for (uint32_t i = 0; i < s->roster.n; i++)
-		if (s->roster.items[i]->acked_version < version)
+	for (uint32_t i = 0; i < s->roster.n_muxes; i++)
+		if (node_version(s->roster.items[i]) < version)
 			return true;
-	return false;
+	return agent_queue_is_anyone_late(s, version);
 }
 
+// Only a request that has run out of time has late nodes, and costs a look at all.
 static void judge(const struct server *s, uint64_t version, struct wait_reply *r)
 {
-	const struct store *store = &s->machine.state.store;
+	const bool has_late = is_anyone_late(s, version);
 	*r = (struct wait_reply){ 0 };
-	for (uint32_t i = 0; i < s->roster.n; i++) {
+	for (uint32_t i = 0; has_late && i < s->roster.n; i++) {
 		const struct node *node = s->roster.items[i];
-		if (node->acked_version >= version)
-			r->n_acked++;
-		else
-			add_laggard(r, node->role, node->name, node->acked_version, true);
+		const uint64_t reached = node_version(node);
+		if (reached < version)
+			add_laggard(r, node->role, node->name, reached, true);
 	}
-	add_away(s, &store->muxes, ROLE_MUX, r);
-	add_away(s, &store->hosts, ROLE_AGENT, r);
+	r->n_acked = s->roster.n - r->n_late;
+	add_away(s, r);
 	// In a new leadership all that are known are still expected to come.
 	bool are_expected = mono_is_before(server_now(), s->muxes_expected_until);
 	r->is_done = r->n_late == 0 && (r->n_away == 0 || !are_expected);
@@ -202,6 +228,12 @@ static void forget_peer(struct peer *p)
 static void end(struct server *s)
 {
 	drop(s, NULL, true);
+	s->waits->knows_away = false;
+}
+
+static void fini(struct server *s)
+{
+	name_table_fini(&s->waits->away);
 }
 
 static void start(struct server *s)
@@ -221,13 +253,29 @@ static void on_ack(struct node *node)
 
 static void on_unsubscribe(struct node *node, const char *why)
 {
+	review_host(node->server, node->name);
 	on_ack(node);
+}
+
+static void on_subscribe(struct node *node)
+{
+	review_host(node->server, node->name);
+}
+
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (changes->items[i].key.kind == OBJECT_HOST)
+			review_host(s, changes->items[i].key.name);
 }
 
 const struct service wait_service_hooks = {
 	SERVICE_STATE(waits),
 	.start = start,
+	.fini = fini,
 	.end = end,
+	.applied = on_applied,
+	.node_up = on_subscribe,
 	.step = step,
 	.node_ack = on_ack,
 	.node_down = on_unsubscribe,

@@ -50,6 +50,7 @@ ananta_test(manager-bindings PURE SOURCES trust/test_bindings.c DEPENDS test_obj
 ananta_test(manager-line-sort PURE SOURCES trust/test_line_sort.c DEPENDS manager_audit)
 ananta_test(manager-audit REAL SOURCES trust/test_audit.c DEPENDS test_objects manager_audit Threads::Threads)
 ananta_test(manager-distribution PURE SOURCES distribution/test_distribution.c DEPENDS test_objects)
+ananta_test(manager-fanout PURE SOURCES distribution/test_fanout.c DEPENDS test_objects test_vips)
 ananta_test(manager-mux-watch PURE SOURCES muxes/test_mux_watch.c DEPENDS manager_core)
 ananta_test(manager-marks PURE SOURCES state/test_marks.c DEPENDS test_objects)
 ananta_test(manager-overload-ladder PURE SOURCES muxes/test_overload_ladder.c DEPENDS test_objects)
@@ -93,6 +94,7 @@ ananta_test(manager-permissions PURE SOURCES io/test_permissions.c DEPENDS test_
 # A manager in the test's process, on a Raft that the test plays.
 ananta_test(manager-read-barriers VIRTUAL SOURCES io/test_read_barriers.c DEPENDS test_inner_manager)
 ananta_test(manager-answers VIRTUAL SOURCES io/test_answers.c DEPENDS test_inner_manager)
+ananta_test(manager-agent-queue VIRTUAL SOURCES io/test_agent_queue.c DEPENDS test_inner_manager)
 ananta_test(manager-rollback VIRTUAL SOURCES io/test_rollback.c DEPENDS test_inner_manager)
 ananta_test(manager-shares VIRTUAL SOURCES io/test_shares.c DEPENDS test_inner_manager)
 ananta_test(manager-streams VIRTUAL SOURCES io/test_streams.c DEPENDS test_inner_manager test_vips)

@@ -131,7 +131,7 @@ static void collect_wanted(const struct node *n, struct store *wanted)
 		if (node_wants(n, &all.items[i]))
 			ck_assert_int_eq(store_apply(wanted, &all.items[i]), 0);
 	}
-	wanted->version = state.store.version;
+	wanted->version = n->store.version; // an agent is not told the versions that do not concern it
 	change_list_fini(&all);
 }
 
@@ -142,6 +142,7 @@ static void check_converged(struct node *n)
 	node_send(n);
 	node_receive(n);
 	ck_assert(!distribution_is_due(&n->d, &state, LEASE_FLOOR_NONE));
+	ck_assert_uint_eq(distribution_version(&n->d, &state), state.store.version);
 	collect_wanted(n, &wanted);
 	ck_assert_msg(store_equal(&n->store, &wanted), "%s at version %llu", n->name, (unsigned long long)wanted.version);
 	store_fini(&wanted);
@@ -397,11 +398,11 @@ static void random_command(unsigned *seed)
 		apply_result_fini(&result);
 }
 
-// A burst that the change log cannot hold.
+// A burst that neither the change log nor the ring of topics can hold.
 static void overflow_log(void)
 {
 	char text[64];
-	for (unsigned i = 0; i < CHANGE_LOG_CAPACITY + 10; i++) {
+	for (unsigned i = 0; i < TOPICS_LOG_CAPACITY + 10; i++) {
 		(void)text_format(text, sizeof text, "mux burst 10.8.%u.%u", i / 250, i % 250 + 1);
 		must_apply(&state, text);
 	}

@@ -56,7 +56,9 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 static void set_node_schema(uint32_t schema)
 {
 	struct node *first = m.server->roster.items[0];
+	ck_assert(roster_remove(&m.server->roster, first)); // it counts the nodes of each schema
 	first->schema = first->peer->schema = schema;
+	ck_assert_int_eq(roster_insert(&m.server->roster, first), 0);
 }
 
 START_TEST(who_asks_for_the_state_sees_no_keys)

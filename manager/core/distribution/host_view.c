@@ -1,0 +1,321 @@
+#include "manager/core/distribution/host_view.h"
+
+#include <string.h>
+
+#include "common/model/objects/covered.h"
+
+struct host_view host_view_of(const struct cluster_state *s, const char *host, uint32_t schema)
+{
+	return (struct host_view){ .state = s,
+		                       .name = host,
+		                       .schema = schema,
+		                       .host = topics_lookup(&s->audiences.topics, topic_id_of_name(TOPIC_HOST, host)) };
+}
+
+// The topics of the view, from *i = 0; .topic is NULL after the last.
+static struct interest next_topic(const struct host_view *v, uint32_t *i)
+{
+	const uint32_t n_for_all = v->schema < SCHEMA_SCALE ? TOPIC_COVERED_HOSTS + 1 : TOPIC_UNCOVERED + 1;
+	const uint32_t at = (*i)++;
+	if (at < n_for_all)
+		return (struct interest){ .topic = v->state->audiences.single[at] };
+	if (v->host == NULL || at - n_for_all >= v->host->follows.n)
+		return (struct interest){ 0 };
+	return *v->host->follows.items[at - n_for_all];
+}
+
+static struct entry_ref last_of_host(const struct host_view *v)
+{
+	return v->host != NULL ? v->host->last
+	                       : (struct entry_ref){ .version = v->state->audiences.topics.dropped_version };
+}
+
+uint64_t host_view_last_version(const struct host_view *v)
+{
+	uint64_t version = last_of_host(v).version;
+	uint32_t i = 0;
+	for (const struct topic *t; (t = next_topic(v, &i).topic) != NULL;)
+		version = t->last.version > version ? t->last.version : version;
+	return version;
+}
+
+// ---- the objects of a topic ----
+
+struct listing {
+	const struct cluster_state *state;
+	struct touched_list *keys; // NULL: only `reach` is asked for
+	uint64_t version; // that the agent holds
+	uint64_t reach;
+	int code;
+};
+
+static void add(struct listing *l, struct object_key key)
+{
+	if (l->code == 0 && l->keys != NULL)
+		l->code = touched_list_append(l->keys, &key, false);
+}
+
+static void add_kind(struct listing *l, enum object_kind kind)
+{
+	const struct paged_array *objects = store_objects(&l->state->store, kind);
+	for (uint32_t i = 0; i < objects->n; i++)
+		add(l, object_key_of(kind, store_at(objects, i)));
+}
+
+static void add_cluster(struct listing *l)
+{
+	const struct paged_array *standings = &l->state->store.standings;
+	add(l, (struct object_key){ .kind = OBJECT_CLUSTER });
+	add(l, (struct object_key){ .kind = OBJECT_SETTINGS });
+	add(l, (struct object_key){ .kind = OBJECT_KEYS });
+	add_kind(l, OBJECT_MANAGER);
+	add_kind(l, OBJECT_MUX);
+	struct object_key first = object_key_of_identity(OBJECT_STANDING, &(struct identity){ .role = IDENTITY_MANAGER });
+	memset(first.addr.bytes + 2, 0, sizeof first.addr.bytes - 2); // the hash of the name follows the role
+	for (uint32_t i = store_seek(standings, &first); i < standings->n; i++) {
+		const struct object_key key = object_key_of(OBJECT_STANDING, store_at(standings, i));
+		if (!audiences_is_manager_standing(&key))
+			break;
+		add(l, key);
+	}
+}
+
+static void add_uncovered(struct listing *l)
+{
+	const struct audiences *a = &l->state->audiences;
+	const struct ip_addr *dip;
+	for (uint32_t i = 0; i < a->uncovered_hosts.n; i++)
+		add(l, object_key_of_name(OBJECT_HOST, a->uncovered_hosts.items[i]));
+	for (uint32_t i = 0; (dip = addr_index_at(&a->sets, SET_UNCOVERED_VIAS, i)) != NULL; i++)
+		add(l, object_key_of_addr(OBJECT_DIP, dip));
+}
+
+static void add_addresses(struct listing *l, bool is_ip6)
+{
+	const struct store *store = &l->state->store;
+	uint32_t i = 0;
+	for (const struct dip_info *dip; (dip = audiences_next_address(store, &store->settings, is_ip6, &i)) != NULL;)
+		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
+}
+
+static void add_vip(struct listing *l, const struct topic *t)
+{
+	add(l, object_key_of_addr(OBJECT_VIP, &t->id.vip));
+	for (uint32_t i = 0; i < t->vias.n; i++)
+		add(l, object_key_of_addr(OBJECT_DIP, &t->vias.items[i]));
+}
+
+static void add_fastpath_vms(struct listing *l)
+{
+	const struct audiences *a = &l->state->audiences;
+	const struct ip_addr *vip;
+	if (!audiences_have_fastpath(&a->settings))
+		return;
+	for (uint32_t i = 0; (vip = addr_index_at(&a->sets, SET_FASTPATH_VMS, i)) != NULL; i++)
+		add_vip(l, topics_lookup(&a->topics, topic_id_of_vip(vip)));
+}
+
+static void add_host(struct listing *l, const char *host)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(l->state, host, &i)) != NULL;) {
+		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
+		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip));
+	}
+}
+
+static void add_tenant(struct listing *l, const char *tenant)
+{
+	uint32_t i = 0;
+	for (const struct security_group *g; (g = cluster_state_next_group_of(l->state, tenant, &i)) != NULL;)
+		add(l, object_key_of_addr(OBJECT_GROUP, &g->id));
+	i = 0;
+	for (const struct dip_policy *p; (p = cluster_state_next_policy_of(l->state, tenant, &i)) != NULL;)
+		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &p->dip));
+}
+
+static void add_objects(struct listing *l, const struct topic *t)
+{
+	if (l->keys == NULL || l->code != 0)
+		return;
+	switch (t->id.kind) {
+	case TOPIC_CLUSTER: add_cluster(l); break;
+	case TOPIC_UNCOVERED: add_uncovered(l); break;
+	case TOPIC_COVERED_HOSTS: add_kind(l, OBJECT_HOST); break;
+	case TOPIC_ADDRESSES4:
+	case TOPIC_ADDRESSES6: add_addresses(l, t->id.kind == TOPIC_ADDRESSES6); break;
+	case TOPIC_FASTPATH_VMS: add_fastpath_vms(l); break;
+	case TOPIC_HOST: add_host(l, t->id.name); break;
+	case TOPIC_NODE: add(l, object_key_of_name(OBJECT_HOST, t->id.name)); break;
+	case TOPIC_TENANT: add_tenant(l, t->id.name); break;
+	case TOPIC_VIP:
+		add_vip(l, t);
+		if (store_lookup_history(&l->state->store, &t->id.vip) != NULL)
+			add(l, object_key_of_addr(OBJECT_HISTORY, &t->id.vip));
+		break;
+	}
+}
+
+int host_view_list_all(const struct host_view *v, struct touched_list *keys)
+{
+	struct listing l = { .state = v->state, .keys = keys };
+	uint32_t i = 0;
+	add_host(&l, v->name);
+	for (const struct topic *t; (t = next_topic(v, &i).topic) != NULL;)
+		add_objects(&l, t);
+	return l.code;
+}
+
+// ---- what an agent has missed ----
+
+// Takes the entry at *at, and steps back to the one before. NULL: the agent has it, or the listing has failed.
+static const struct topic_entry *take_entry(struct listing *l, struct entry_ref *at)
+{
+	if (l->code != 0 || at->version <= l->version)
+		return NULL;
+	const struct topic_entry *e = topics_entry(&l->state->audiences.topics, at->seq);
+	if (e == NULL || (e->kind == ENTRY_RESET && l->keys != NULL)) {
+		l->code = ERR_NOT_FOUND;
+		return NULL;
+	}
+	if (e->kind == ENTRY_OBJECT)
+		add(l, e->key);
+	if (e->version <= l->reach)
+		l->reach = e->version - 1;
+	*at = e->previous;
+	return e;
+}
+
+static void add_changes(struct listing *l, const struct topic *t)
+{
+	for (struct entry_ref at = t->last; take_entry(l, &at) != NULL;)
+		continue;
+}
+
+// What the agent holds of a topic that it has left is either still in the topic, or among the topic's changes.
+static void add_missed(struct listing *l, const struct host_view *v)
+{
+	struct entry_ref at = last_of_host(v);
+	uint32_t i = 0;
+	for (const struct topic_entry *e; (e = take_entry(l, &at)) != NULL;)
+		if (e->kind == ENTRY_LEFT && e->left.since_version <= l->version) {
+			add_changes(l, e->left.topic);
+			add_objects(l, e->left.topic);
+		}
+	for (struct interest in; (in = next_topic(v, &i)).topic != NULL;)
+		if (in.since_version > l->version)
+			add_objects(l, in.topic);
+		else
+			add_changes(l, in.topic);
+}
+
+int host_view_list_missed(const struct host_view *v, uint64_t version, struct touched_list *keys)
+{
+	struct listing l = { .state = v->state, .keys = keys, .version = version };
+	add_missed(&l, v);
+	return l.code;
+}
+
+uint64_t host_view_reach(const struct host_view *v, uint64_t version)
+{
+	struct listing l = { .state = v->state, .version = version, .reach = v->state->store.version };
+	add_missed(&l, v);
+	return l.code == 0 ? l.reach : version;
+}
+
+// ---- what an agent needs ----
+
+static bool follows(const struct host_view *v, struct topic_id id)
+{
+	return topic_is_followed(topics_lookup(&v->state->audiences.topics, id), v->host);
+}
+
+// The VIP's topic if the agent needs the VIP, else NULL.
+static const struct topic *needed_vip(const struct host_view *v, const struct ip_addr *vip)
+{
+	const struct audiences *a = &v->state->audiences;
+	const struct topic *t = topics_lookup(&a->topics, topic_id_of_vip(vip));
+	const bool is_peer = t != NULL && t->is_fastpath_peer && audiences_have_fastpath(&a->settings) &&
+	                     topic_is_followed(a->single[TOPIC_FASTPATH_VMS], v->host);
+	return is_peer || topic_is_followed(t, v->host) ? t : NULL;
+}
+
+static bool needs_via(const struct host_view *v, const struct ip_addr *dip)
+{
+	uint32_t i = 0;
+	if (addr_index_has(&v->state->audiences.sets, SET_UNCOVERED_VIAS, dip))
+		return true;
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(v->state, dip, &i)) != NULL;)
+		if (audiences_has_via(needed_vip(v, &vip->vip), dip))
+			return true;
+	i = 0;
+	for (const struct vip_history *h; (h = cluster_state_next_history(v->state, dip, &i)) != NULL;)
+		if (audiences_has_via(needed_vip(v, &h->vip), dip))
+			return true;
+	return false;
+}
+
+static bool needs_policy(const struct host_view *v, const struct ip_addr *addr)
+{
+	const struct dip_policy *policy = store_lookup_policy(&v->state->store, addr);
+	if (policy != NULL && policy->tenant[0] != '\0')
+		return follows(v, topic_id_of_name(TOPIC_TENANT, policy->tenant));
+	const struct dip_info *dip = store_lookup_dip(&v->state->store, addr);
+	return dip != NULL && dip_info_involves(dip, v->name);
+}
+
+bool host_view_needs(const struct host_view *v, const struct object_key *key)
+{
+	const struct store *store = &v->state->store;
+	switch (key->kind) {
+	case OBJECT_CLUSTER:
+	case OBJECT_KEYS:
+	case OBJECT_SETTINGS:
+	case OBJECT_MANAGER:
+	case OBJECT_MUX: return true;
+	case OBJECT_STANDING: return audiences_is_manager_standing(key);
+	case OBJECT_HOST:
+		return v->schema < SCHEMA_SCALE || name_table_lookup(&v->state->audiences.uncovered_hosts, key->name) != NULL ||
+		       follows(v, topic_id_of_name(TOPIC_NODE, key->name));
+	case OBJECT_VIP: return needed_vip(v, &key->addr) != NULL;
+	case OBJECT_HISTORY: return follows(v, topic_id_of_vip(&key->addr));
+	case OBJECT_DIP: {
+		const struct dip_info *dip = store_lookup_dip(store, &key->addr);
+		return dip != NULL && (dip_info_involves(dip, v->name) || (dip_info_has_via(dip) && needs_via(v, &key->addr)));
+	}
+	case OBJECT_GROUP: {
+		const struct security_group *group = store_lookup_group(store, &key->addr);
+		return group != NULL && store->policies.n > 0 && follows(v, topic_id_of_name(TOPIC_TENANT, group->tenant));
+	}
+	case OBJECT_DIP_POLICY: return needs_policy(v, &key->addr);
+	case OBJECT_MUX_DRAIN:
+	case OBJECT_VIP_DIVERT:
+	case OBJECT_VIP_BLACKHOLE:
+	case OBJECT_DRAIN:
+	case OBJECT_BINDING:
+	case OBJECT_UNHEALTHY:
+	case OBJECT_HOST_GONE: // the present generation says it
+	case OBJECT_GRANT:
+	case OBJECT_QUOTA: break;
+	}
+	return false;
+}
+
+bool host_view_needs_address(const struct host_view *v, const struct ip_addr *dip)
+{
+	const struct store *store = &v->state->store;
+	return topic_is_followed(audiences_addresses(&v->state->audiences, dip), v->host) &&
+	       !ip_prefixes_contain(store->settings.no_snat, store->settings.n_no_snat, dip) &&
+	       store_lookup_dip(store, dip) != NULL;
+}
+
+bool host_view_needs_any_address(const struct host_view *v)
+{
+	const struct store *store = &v->state->store;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const struct dip_info *dip = audiences_next_address(store, &store->settings, is_ip6, &(uint32_t){ 0 });
+		if (dip != NULL && host_view_needs_address(v, &dip->dip))
+			return true;
+	}
+	return false;
+}

@@ -1,0 +1,240 @@
+#include "manager/core/state/topics.h"
+
+#include <string.h>
+
+#include "common/base/hash.h"
+#include "common/base/memory.h"
+#include "common/base/sorted.h"
+
+#define MIN_BUCKETS 64
+
+// ---- topics ----
+
+struct topic_id topic_id_of_name(enum topic_kind kind, const char *name)
+{
+	struct topic_id id = { .kind = kind };
+	memcpy(id.name, name, strnlen(name, sizeof id.name - 1));
+	return id;
+}
+
+struct topic_id topic_id_of_vip(const struct ip_addr *vip)
+{
+	struct topic_id id = { .kind = TOPIC_VIP };
+	memcpy(id.name, vip, sizeof *vip);
+	return id;
+}
+
+// The link that points to the topic, or to the NULL where it would be linked.
+static struct topic **find_link(struct topic **buckets, uint32_t n_buckets, const struct topic_id *id)
+{
+	const size_t n = id->kind == TOPIC_VIP ? sizeof id->vip : strlen(id->name) + 1;
+	struct topic **link = &buckets[hash_bytes(id->name, n, id->kind) & (n_buckets - 1)];
+	while (*link != NULL && ((*link)->id.kind != id->kind || memcmp((*link)->id.name, id->name, n) != 0))
+		link = &(*link)->next;
+	return link;
+}
+
+static bool grow_buckets(struct topics *x)
+{
+	const uint32_t n_buckets = x->n_buckets == 0 ? MIN_BUCKETS : x->n_buckets * 2;
+	struct topic **buckets = memory_array(n_buckets, sizeof(struct topic *));
+	if (buckets == NULL)
+		return false;
+	for (uint32_t i = 0; i < x->n_buckets; i++)
+		for (struct topic *t; (t = x->buckets[i]) != NULL;) {
+			x->buckets[i] = t->next;
+			t->next = NULL;
+			*find_link(buckets, n_buckets, &t->id) = t;
+		}
+	memory_free(x->buckets);
+	x->buckets = buckets;
+	x->n_buckets = n_buckets;
+	return true;
+}
+
+struct topic *topics_lookup(const struct topics *x, struct topic_id id)
+{
+	return x->n == 0 ? NULL : *find_link(x->buckets, x->n_buckets, &id);
+}
+
+struct topic *topics_ref(struct topics *x, struct topic_id id)
+{
+	struct topic *t = topics_lookup(x, id);
+	if (t == NULL) {
+		t = x->n < x->n_buckets || grow_buckets(x) ? memory_array(1, sizeof *t) : NULL;
+		if (t == NULL) {
+			x->code = ERR_NO_MEMORY;
+			return NULL;
+		}
+		t->id = id;
+		t->last.version = x->dropped_version; // it may have existed before
+		*find_link(x->buckets, x->n_buckets, &id) = t;
+		x->n++;
+	}
+	t->n_refs++;
+	return t;
+}
+
+static void destroy(struct topic *t)
+{
+	for (uint32_t i = 0; i < t->follows.n; i++)
+		memory_free(t->follows.items[i]);
+	memory_free(t->follows.items);
+	memory_free(t->followers.items);
+	memory_free(t->causes.items);
+	addr_list_fini(&t->vias);
+	memory_free(t);
+}
+
+void topics_unref(struct topics *x, struct topic *t)
+{
+	if (t == NULL || --t->n_refs > 0 || t->causes.n + t->vias.n > 0 || t->is_fastpath_peer)
+		return;
+	*find_link(x->buckets, x->n_buckets, &t->id) = t->next;
+	x->n--;
+	destroy(t);
+}
+
+void topics_fini(struct topics *x)
+{
+	for (uint32_t i = 0; i < x->n_buckets; i++)
+		for (struct topic *t; (t = x->buckets[i]) != NULL;) {
+			x->buckets[i] = t->next;
+			destroy(t);
+		}
+	memory_free(x->buckets);
+	memory_free(x->entries);
+	*x = (struct topics){ 0 };
+}
+
+// ---- the ring ----
+
+const struct topic_entry *topics_entry(const struct topics *x, uint64_t seq)
+{
+	const bool is_there = seq > 0 && seq <= x->last_seq && x->last_seq - seq < TOPICS_LOG_CAPACITY;
+	return is_there ? &x->entries[(seq - 1) % TOPICS_LOG_CAPACITY] : NULL;
+}
+
+static void append(struct topics *x, struct topic_entry e)
+{
+	if (x->version == x->first_version)
+		return;
+	const uint32_t at = (uint32_t)(x->last_seq % TOPICS_LOG_CAPACITY);
+	struct topic_entry *entries = memory_grow(x->entries, at, &x->capacity, sizeof *entries);
+	if (entries == NULL) {
+		x->code = ERR_NO_MEMORY;
+		return;
+	}
+	x->entries = entries;
+	e.version = x->version;
+	e.n_followers = e.topic->followers.n;
+	e.previous = e.topic->last;
+	e.topic->last = (struct entry_ref){ .version = x->version, .seq = ++x->last_seq };
+	e.topic->n_refs++;
+	if (e.kind == ENTRY_LEFT)
+		e.left.topic->n_refs++;
+	if (x->last_seq > TOPICS_LOG_CAPACITY) {
+		x->dropped_version = entries[at].version;
+		topics_unref(x, entries[at].topic);
+		topics_unref(x, entries[at].kind == ENTRY_LEFT ? entries[at].left.topic : NULL);
+	}
+	entries[at] = e;
+}
+
+void topics_append(struct topics *x, struct topic *t, enum entry_kind kind, const struct object_key *key)
+{
+	if (t == NULL)
+		return;
+	const struct topic_entry *last = t->last.version == x->version ? topics_entry(x, t->last.seq) : NULL;
+	if (last != NULL &&
+	    (kind == ENTRY_VERSION || (key != NULL && last->kind == ENTRY_OBJECT && object_key_equal(&last->key, key))))
+		return;
+	struct topic_entry e = { .topic = t, .kind = kind };
+	if (key != NULL)
+		e.key = *key;
+	append(x, e);
+}
+
+// ---- interests ----
+
+static int compare_topic(const void *topic, const void *item)
+{
+	const uintptr_t other = (uintptr_t)(*(struct interest *const *)item)->topic;
+	return ((uintptr_t)topic > other) - ((uintptr_t)topic < other);
+}
+
+static uint32_t find_interest(const struct topic *host, const struct topic *t, bool *ret_found)
+{
+	return sorted_find(t, host->follows.items, host->follows.n, sizeof(struct interest *), compare_topic, ret_found);
+}
+
+bool topic_is_followed(const struct topic *t, const struct topic *host)
+{
+	bool found = false;
+	if (host != NULL)
+		(void)find_interest(host, t, &found);
+	return found;
+}
+
+static bool make_room(struct interest_list *list)
+{
+	struct interest **items = memory_grow(list->items, list->n, &list->capacity, sizeof(struct interest *));
+	if (items != NULL)
+		list->items = items;
+	return items != NULL;
+}
+
+static struct interest *insert_interest(struct topics *x, struct topic *host, struct topic *t)
+{
+	bool found;
+	struct interest_list *follows = &host->follows;
+	const uint32_t at = find_interest(host, t, &found);
+	if (found)
+		return follows->items[at];
+	struct interest *in = make_room(follows) && make_room(&t->followers) ? memory_array(1, sizeof *in) : NULL;
+	if (in == NULL)
+		return NULL;
+	*in = (struct interest){ .host = host, .topic = t, .since_version = x->version, .follower_idx = t->followers.n };
+	t->followers.items[t->followers.n++] = in;
+	memmove(follows->items + at + 1, follows->items + at, (follows->n++ - at) * sizeof(struct interest *));
+	follows->items[at] = in;
+	host->n_refs++;
+	t->n_refs++;
+	topics_append(x, host, ENTRY_VERSION, NULL);
+	return in;
+}
+
+void topics_follow(struct topics *x, struct topic *host, struct topic *t, struct interest_list *causes)
+{
+	struct interest *in = host != NULL && t != NULL && make_room(causes) ? insert_interest(x, host, t) : NULL;
+	if (in == NULL) {
+		x->code = ERR_NO_MEMORY;
+		return;
+	}
+	in->n_refs++;
+	causes->items[causes->n++] = in;
+}
+
+static void remove_interest(struct topics *x, struct interest *in)
+{
+	bool found;
+	struct interest_list *follows = &in->host->follows;
+	struct interest_list *followers = &in->topic->followers;
+	const uint32_t at = find_interest(in->host, in->topic, &found);
+	memmove(follows->items + at, follows->items + at + 1, (--follows->n - at) * sizeof(struct interest *));
+	followers->items[in->follower_idx] = followers->items[--followers->n];
+	followers->items[in->follower_idx]->follower_idx = in->follower_idx;
+	append(x, (struct topic_entry){ .topic = in->host, .kind = ENTRY_LEFT, .left = { in->topic, in->since_version } });
+	topics_unref(x, in->topic);
+	topics_unref(x, in->host);
+	memory_free(in);
+}
+
+void topics_release(struct topics *x, struct interest_list *causes)
+{
+	for (uint32_t i = 0; i < causes->n; i++)
+		if (--causes->items[i]->n_refs == 0)
+			remove_interest(x, causes->items[i]);
+	memory_free(causes->items);
+	*causes = (struct interest_list){ 0 };
+}
