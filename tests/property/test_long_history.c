@@ -246,6 +246,24 @@ START_TEST(a_history_full_of_distinct_owners_forgets_the_oldest_and_says_so)
 }
 END_TEST
 
+START_TEST(no_syn_searches_for_its_client_at_an_older_agent)
+{
+	struct change_list hosts = changes_of("host h1 10.0.0.2");
+	struct state_command command = { .time_ms = TEST_TIME_MS, .changes = hosts };
+	struct apply_result result;
+	begin(SCHEMA_SCALE, 102);
+	hosts.items[0].node.knows_search = true;
+	ck_assert_int_eq(cluster_state_apply(&state, &command, &result, NULL), 0);
+	for (uint32_t i = 0; i < GENERATIONS_MAX + 4; i++) {
+		put(WEB "affinity=1 10.1.0.1:80", 97, 5);
+		ck_assert_uint_eq(history()->n_keepers, i < GENERATIONS_MAX ? 5 : 2);
+	}
+	apply_result_fini(&result);
+	state_command_fini(&command);
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(a_slow_start_takes_all_its_steps_in_a_full_history)
 {
 	begin(SCHEMA_SCALE, 100);
@@ -281,7 +299,8 @@ START_TEST(a_search_comes_to_each_key_once_in_the_order_of_ranks)
 }
 END_TEST
 
-SUITE_MAIN("property-long-history", a_fold_that_ends_early_loses_no_owner,
+SUITE_MAIN("property-long-history", no_syn_searches_for_its_client_at_an_older_agent,
+           a_fold_that_ends_early_loses_no_owner,
            every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_change,
            a_history_does_not_grow_with_its_changes, a_merged_owner_stays_until_it_expires_or_is_detached,
            an_earlier_schema_forgets_generations_and_says_so,

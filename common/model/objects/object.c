@@ -61,6 +61,7 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_ADDR, AS("address", node_info, addr), .is_required = true },
 	{ .type = FIELD_ADDR, AS("address6", node_info, addr6) },
 	{ .type = FIELD_FLAG, AT(node_info, answers_probes) },
+	{ .type = FIELD_FLAG, AT(node_info, knows_search) },
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
 	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },

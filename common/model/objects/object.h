@@ -61,6 +61,7 @@ struct node_info { // a mux, or a host with its agent
 	struct ip_addr addr6; // likewise over IPv6, when addr is IPv4; else unspecified
 	bool
 		answers_probes; // of a host: its agent answers muxes that probe the path to it (common/packet/signed/path_probe.h)
+	bool knows_search; // of a host: its agent passes on the search for an owner (common/model/history.h)
 	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
 	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
 	uint32_t n_encap_sources;

@@ -125,7 +125,9 @@ int owners_create(struct addr_handles *handles, const struct vip_history *vip, c
 int owners_create_next(struct addr_handles *handles, const struct vip_history *vip, const struct endpoint_history *h,
                        const struct endpoint_owners *before, struct endpoint_owners **ret_owners)
 {
-	const struct fold_options options = { .depth = FOLD_UNTIL_CROWDED,
+	// SYNs search in all buckets only where the managers expect it, and have chosen the keepers for it.
+	const enum fold_depth depth = endpoint_history_present(h)->is_by_client ? FOLD_ALL : FOLD_UNTIL_CROWDED;
+	const struct fold_options options = { .depth = depth,
 		                                  .keeps_tables = h->n_generations > 1,
 		                                  .before = before != NULL ? &before->history : NULL };
 	struct endpoint_owners *o = memory_array(1, sizeof *o);

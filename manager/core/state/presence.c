@@ -34,6 +34,14 @@ static uint32_t find_weight(const struct store *store, const struct vip_config *
 	return n < vip_longest_list(vip) ? n : 0;
 }
 
+// An older agent would begin a connection with any SYN that searches for its client there.
+static bool may_be_searched(const struct store *store, const struct ip_addr *addr)
+{
+	const struct dip_info *dip = store_lookup_dip(store, addr);
+	const struct node_info *host = dip != NULL ? store_lookup_host(store, dip->host) : NULL;
+	return host != NULL && host->knows_search;
+}
+
 // Sorts the DIPs of an endpoint's generations by whether its probe lets them keep clients.
 static int judge_members(const struct store *store, const struct vip_config *vip, const struct endpoint_history *h,
                          struct addr_list *fit, struct addr_list *unfit)
@@ -50,7 +58,8 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
 		const bool is_fit = is_listed ? store_lookup_mark(store, &key) == NULL
 		                              : before != NULL && vip_history_is_keeper(before, &key.addr);
-		code = addr_list_append(is_fit ? fit : unfit, &key.addr);
+		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &key.addr);
+		code = addr_list_append(is_fit && may_be_asked ? fit : unfit, &key.addr);
 	}
 	memory_free(dips);
 	return code;
