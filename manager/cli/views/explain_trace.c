@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/limits.h"
 #include "common/packet/headers.h"
 
 const struct explain_answer *explain_trace_end(const struct explain_trace *t)
