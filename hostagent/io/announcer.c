@@ -60,7 +60,7 @@ static uint32_t list_routes(const struct data_plane *dp, const struct agent_conf
 		if (is_forwarded(dp, c->dips[i].port))
 			routes[n++] = (struct routed_vip){ .vip = c->dips[i].dip };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++) {
-		const struct addr_pair *via = &c->local_vias.slots[i];
+		const struct addr_pair_slot *via = &c->local_vias.slots[i];
 		if (!addr_ref_is_none(via->key) && is_forwarded(dp, agent_config_lookup_dip(c, via->value)))
 			routes[n++] = route_of(c, via->key, 0);
 	}

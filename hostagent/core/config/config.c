@@ -46,7 +46,7 @@ void config_map_remove(struct addr_map *m, struct addr_ref addr)
 void config_add_pair(struct config_build *b, struct addr_pair_map *m, struct addr_ref key, struct addr_ref value)
 {
 	if (!addr_ref_is_none(key) && addr_ref_is_none(addr_pair_lookup(m, key)))
-		config_note(b, map_insert(MAP_OF(&config_pairs, m), &(struct addr_pair){ .key = key, .value = value }));
+		config_note(b, map_insert(MAP_OF(&config_pairs, m), &(struct addr_pair_slot){ .key = key, .value = value }));
 }
 
 // ---- Ports ----

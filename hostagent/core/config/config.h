@@ -198,7 +198,7 @@ struct addr_map { // open addressing, at most half full
 	struct addr_slot *slots;
 };
 
-struct addr_pair {
+struct addr_pair_slot {
 	struct addr_ref key; // 0: the slot is unused
 	union {
 		struct addr_ref value;
@@ -209,7 +209,7 @@ struct addr_pair {
 struct addr_pair_map { // open addressing, at most half full
 	uint32_t mask;
 	uint32_t n;
-	struct addr_pair *slots;
+	struct addr_pair_slot *slots;
 };
 
 struct endpoint_map {

@@ -23,7 +23,7 @@ static void count_known(struct config_build *b, const struct ip_addr *addr, int 
 		return;
 	const uint32_t i = find_pair(m, handle);
 	if (addr_ref_is_none(m->slots[i].key)) {
-		config_note(b, map_insert(MAP_OF(&config_pairs, m), &(struct addr_pair){ .key = handle, .n_objects = 1 }));
+		config_note(b, map_insert(MAP_OF(&config_pairs, m), &(struct addr_pair_slot){ .key = handle, .n_objects = 1 }));
 		return;
 	}
 	m->slots[i].n_objects += (uint32_t)by;
