@@ -574,6 +574,7 @@ static void send_status(struct manager_link *l, const struct message *request)
 	l->was_asked_briefly |= request->detail == DETAIL_BRIEF;
 	report_status(l, false);
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
+	reply.status.vip_page = request->vip_page;
 	fill_status(l, &reply.status, request->detail);
 	(void)conn_send(l->conn, &reply);
 	message_fini(&reply);

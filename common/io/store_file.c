@@ -96,16 +96,36 @@ static int read_file(const char *path, uint8_t **ret_bytes, size_t *ret_n, struc
 	return 0;
 }
 
-// `ret_store`: NULL to leave the objects in *ret_saved.
-static int decode_file(const char *path, struct store *ret_store, struct state_snapshot *ret_saved, struct error *err)
+static int put_object(struct change *c, void *store)
+{
+	return store_apply(store, c);
+}
+
+// Into the caller's own empty store, which may keep its DIPs brief.
+static int decode_into(const uint8_t *bytes, size_t n, struct store *store, struct state_snapshot *ret_rest,
+                       struct error *err)
+{
+	int code = snapshot_decode_rest(bytes, n, ret_rest, err);
+	if (code != 0)
+		return code;
+	store->version = ret_rest->version;
+	code = snapshot_decode_objects(bytes, n, put_object, store, err);
+	if (code != 0) {
+		state_snapshot_fini(ret_rest);
+		store_fini(store);
+	}
+	return code;
+}
+
+// `store`: NULL to leave the objects in *ret_saved.
+static int decode_file(const char *path, struct store *store, struct state_snapshot *ret_saved, struct error *err)
 {
 	uint8_t *bytes = NULL;
 	size_t n = 0;
 	int code = read_file(path, &bytes, &n, err);
 	if (code != 0)
 		return code;
-	code = ret_store != NULL ? snapshot_decode_store(bytes, n, ret_store, ret_saved, err)
-	                         : snapshot_decode(bytes, n, ret_saved, err);
+	code = store != NULL ? decode_into(bytes, n, store, ret_saved, err) : snapshot_decode(bytes, n, ret_saved, err);
 	memory_free(bytes);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
 }

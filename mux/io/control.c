@@ -76,7 +76,8 @@ static void fill_status(struct node_status *s, void *user)
 		                          .saved_version = last_state_saved_version(c->last_state),
 		                          .paths = path_prober_paths(c->prober) };
 	status_fill(s, &facts);
-	telemetry_fill(c->telemetry, s);
+	if (s->vip_page <= 1)
+		telemetry_fill(c->telemetry, s);
 	node_troubles_fill(&c->troubles, s);
 	session_watch_fill(c->sessions, s);
 }

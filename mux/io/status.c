@@ -1,5 +1,6 @@
 #include "mux/io/status.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -7,8 +8,7 @@
 
 #define WORKER_COUNTERS 6 // of each, where there are several
 #define BASE_COUNTERS_MAX (96 + DROP_REASON_COUNT + WORKER_COUNTERS * MUX_WORKERS_MAX)
-#define STATUS_VIPS_MAX 4000 // those of further VIPs are left out
-#define STATUS_VIPS_BYTES (MESSAGE_MAX_BYTES - 128 * 1024) // and what has no room in the message beside the mux's own
+#define STATUS_VIPS_BYTES (MESSAGE_MAX_BYTES - 128 * 1024) // the room in a message beside the mux's own
 #define VIP_COUNTERS 8 // of one VIP, at most
 
 uint64_t mux_counters_vip_packets(const struct mux_counters *c)
@@ -54,31 +54,31 @@ static void put_refused(struct node_status *s, const struct vip_refused *base, c
 		put_of(s, MUX_vip_access_denied, vip, now->denied - base->denied);
 }
 
-static void put_vip(const struct status_facts *f, struct node_status *s, uint32_t i)
+static void put_vip(const struct status_facts *f, struct node_status *s, const struct vip_config *config)
 {
 	char vip[IP_ADDR_TEXT_BYTES];
-	uint32_t slot = vip_slots_of(f->slots, f->store, i);
+	uint32_t slot = config != NULL ? vip_slots_lookup(f->slots, &config->vip) : VIP_SLOT_NONE;
 	if (slot == VIP_SLOT_NONE)
 		return; // its update is under way
 	const struct vip_sums *base = &f->bases[slot];
 	struct vip_sums now = vip_counts_sum(&f->workers->vips, slot);
-	ip_addr_format(&store_vip(f->store, i)->vip, vip);
+	ip_addr_format(&config->vip, vip);
 	put_of(s, MUX_vip_packets, vip, now.endpoints.packets - base->endpoints.packets);
 	put_of(s, MUX_vip_bytes, vip, now.endpoints.bytes - base->endpoints.bytes);
 	put_of(s, MUX_vip_icmp_errors_steered, vip, now.icmp_errors_steered - base->icmp_errors_steered);
 	put_refused(s, &base->refused, &now.refused, vip);
-	if (store_vip(f->store, i)->n_snat_dips == 0)
+	if (config->n_snat_dips == 0)
 		return;
 	put_of(s, MUX_vip_snat_packets, vip, now.snat.packets - base->snat.packets);
 	put_of(s, MUX_vip_snat_bytes, vip, now.snat.bytes - base->snat.bytes);
 }
 
-static void fill_vip_counters(const struct status_facts *f, struct node_status *s)
+static void fill_first_vips(const struct status_facts *f, struct node_status *s)
 {
 	size_t n_bytes = 0;
-	for (uint32_t i = 0; i < f->store->vips.n && i < STATUS_VIPS_MAX; i++) {
+	for (uint32_t i = 0; i < f->store->vips.n && i < STATUS_FIRST_VIPS; i++) {
 		uint32_t n_before = s->n_counters;
-		put_vip(f, s, i);
+		put_vip(f, s, store_vip(f->store, i));
 		for (uint32_t k = n_before; k < s->n_counters; k++)
 			n_bytes += wire_bytes(&s->counters[k]);
 		if (n_bytes > STATUS_VIPS_BYTES) {
@@ -86,6 +86,29 @@ static void fill_vip_counters(const struct status_facts *f, struct node_status *
 			return;
 		}
 	}
+}
+
+static bool is_reported(const struct status_facts *f, uint32_t slot)
+{
+	const struct vip_sums now = vip_counts_sum(&f->workers->vips, slot);
+	return f->store->vips.n <= STATUS_FIRST_VIPS || memcmp(&now, &f->bases[slot], sizeof now) != 0 ||
+	       ip_addr_compare(&f->slots->slots[slot].vip, &store_vip(f->store, STATUS_FIRST_VIPS)->vip) < 0;
+}
+
+static void fill_page(const struct status_facts *f, struct node_status *s)
+{
+	struct ip_addr vips[STATUS_PAGE_SLOTS];
+	uint32_t n = 0;
+	s->n_vip_pages = (f->slots->n_high + STATUS_PAGE_SLOTS - 1) / STATUS_PAGE_SLOTS;
+	if (s->vip_page > s->n_vip_pages)
+		return;
+	const uint32_t end = s->vip_page * STATUS_PAGE_SLOTS;
+	for (uint32_t slot = end - STATUS_PAGE_SLOTS; slot < end && slot < f->slots->n_high; slot++)
+		if (f->slots->slots[slot].is_used && is_reported(f, slot))
+			vips[n++] = f->slots->slots[slot].vip;
+	qsort(vips, n, sizeof *vips, ip_addr_compare_items);
+	for (uint32_t i = 0; i < n; i++)
+		put_vip(f, s, store_lookup_vip(f->store, &vips[i]));
 }
 
 static uint64_t drops_of(const struct mux_counters *c)
@@ -163,11 +186,19 @@ void status_fill(struct node_status *s, const struct status_facts *f)
 {
 	(void)text_copy(s->state, sizeof s->state, mux_state_name(f->state));
 	s->version = f->store->version;
-	uint32_t n_vips = f->store->vips.n < STATUS_VIPS_MAX ? f->store->vips.n : STATUS_VIPS_MAX;
+	const uint32_t n_most = s->detail == DETAIL_BRIEF ? 0 : s->vip_page > 0 ? STATUS_PAGE_SLOTS : STATUS_FIRST_VIPS;
+	const uint32_t n_vips = f->store->vips.n < n_most ? f->store->vips.n : n_most;
 	s->counters = memory_array(BASE_COUNTERS_MAX + VIP_COUNTERS * n_vips, sizeof *s->counters);
 	if (s->counters == NULL)
 		return;
-	fill_mux_counters(f, s);
-	fill_worker_counters(f->workers, s);
-	fill_vip_counters(f, s);
+	if (s->vip_page <= 1) {
+		fill_mux_counters(f, s);
+		fill_worker_counters(f->workers, s);
+	}
+	if (s->detail == DETAIL_BRIEF)
+		return;
+	if (s->vip_page > 0)
+		fill_page(f, s);
+	else
+		fill_first_vips(f, s);
 }

@@ -1,4 +1,7 @@
 // What a mux tells the leader of itself: its state and everything that it counts, of the mux and of each VIP.
+//
+// VIPs come in pages of STATUS_PAGE_SLOTS slots, and only the first page has the mux's own counters. Beyond the first STATUS_FIRST_VIPS by
+// address, VIPs without any packet are left out. A request without a page gets those first VIPs, or as many as fit into a message.
 // Threads: the control thread, which reads the workers' counters as they write them.
 #pragma once
 
@@ -7,6 +10,9 @@
 #include "mux/core/hosts/path_probes.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/dpdk/workers.h"
+
+#define STATUS_FIRST_VIPS 4000
+#define STATUS_PAGE_SLOTS 768 // they fit into a message, with the longest addresses and numbers
 
 struct status_facts { // all borrowed
 	enum mux_state state;

@@ -7,7 +7,7 @@ void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts
 {
 	u->parts = *parts;
 	store_init(&u->store);
-	store_init(&u->loaded);
+	u->store.has_brief_dips = true;
 	tables_pair_init(&u->tables);
 	uv_idle_init(loop, &u->turn);
 	u->work.data = u;
@@ -233,6 +233,8 @@ void updater_apply(struct updater *u, struct update *whole)
 static int read_file(struct updater *u)
 {
 	struct snat_image leases;
+	store_init(&u->loaded);
+	u->loaded.has_brief_dips = true;
 	if (!last_state_load(u->file, &u->loaded, &leases))
 		return ERR_NOT_FOUND;
 	u->update = (struct update){
@@ -248,7 +250,6 @@ static int adopt_loaded(struct updater *u)
 {
 	store_fini(&u->store);
 	u->store = u->loaded;
-	store_init(&u->loaded);
 	return assign_slots(u);
 }
 

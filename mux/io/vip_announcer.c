@@ -61,7 +61,11 @@ static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *
 		if (wanted.is_announced)
 			after[change.n_after++] = wanted.vip;
 	}
-	return a->sets_all || change.n_before + change.n_after == 0 ? 0 : routes_change(a->parts.routes, &change, err);
+	if (change.n_before + change.n_after == 0 && !a->renews)
+		return 0;
+	// With few VIPs it is cheap to ask the kernel, which repairs what others have done to the table.
+	a->sets_all = a->sets_all || a->parts.tables->slots.n_high <= VIP_ANNOUNCER_SLICE;
+	return a->sets_all ? 0 : routes_change(a->parts.routes, &change, err);
 }
 
 static int set_all(struct vip_announcer *a, uint8_t protocol, struct error *err)
@@ -125,13 +129,11 @@ static void mark(struct vip_announcer *a, uint32_t slot)
 	a->routes[slot].is_marked = true;
 }
 
-// With few VIPs it is cheap to ask the kernel, which spares BIRD the routes that are there already.
 void vip_announcer_renew_all(struct vip_announcer *a)
 {
 	for (uint32_t slot = a->parts.tables->slots.n_high; slot-- > 0;)
 		mark(a, slot);
 	a->renews = true;
-	a->sets_all = a->sets_all || a->marked.n <= VIP_ANNOUNCER_SLICE;
 	run(a);
 }
 

@@ -4,16 +4,16 @@
 
 #include "common/base/memory.h"
 
-// The part of a struct change that its kind uses.
+// The part of a struct change that the store uses.
 struct staged_change {
 	struct staged_change *next;
 	uint32_t n_bytes;
 	uint8_t bytes[];
 };
 
-static int push(struct staged_update *u, struct change *c)
+static int push(struct staged_update *u, const struct store *store, struct change *c)
 {
-	const size_t size = object_type_of(c->key.kind)->size;
+	const size_t size = store_object_bytes(store, c->key.kind);
 	const size_t n_bytes = offsetof(struct change, owned) + (c->is_delete || size == 0 ? sizeof c->owned : size);
 	struct staged_change *staged = memory_array(1, sizeof *staged + n_bytes);
 	if (staged == NULL)
@@ -35,6 +35,7 @@ static void pop(struct staged_update *u, struct change *ret_change)
 {
 	struct staged_change *staged = u->first;
 	u->first = staged->next;
+	memset(ret_change, 0, sizeof *ret_change);
 	memcpy(ret_change, staged->bytes, staged->n_bytes);
 	memory_free(staged);
 }
@@ -76,9 +77,10 @@ int staged_update_add(struct staged_update *u, const struct store *store, struct
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < part->n; i++) {
 		struct change *c = &part->items[i];
+		c->is_delete = c->is_delete || (c->key.kind == OBJECT_DIP && c->dip.is_stopped); // a brief DIP cannot say so
 		code = u->is_snapshot ? note_named(u, store, &c->key) : tables_change_note(&u->change, store, c);
 		if (code == 0 && !(u->is_snapshot && store_holds(store, c)))
-			code = push(u, c);
+			code = push(u, store, c);
 	}
 	return code;
 }
@@ -91,7 +93,7 @@ static int delete_if_absent(struct staged_update *u, const struct store *store)
 	u->seeks_absent = store_walk(store, &u->cursor, &c);
 	if (!u->seeks_absent || (rank < u->n_ranks && u->is_named[rank]))
 		return 0;
-	return push(u, &(struct change){ .key = c.key, .is_delete = true });
+	return push(u, store, &(struct change){ .key = c.key, .is_delete = true });
 }
 
 int staged_update_apply(struct staged_update *u, struct store *store, uint32_t n_objects, bool *ret_is_done)

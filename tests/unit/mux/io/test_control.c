@@ -1249,6 +1249,29 @@ START_TEST(paths_are_reported_however_late_the_first_update_comes)
 }
 END_TEST
 
+START_TEST(of_a_dip_only_address_host_and_via_are_kept_and_saved)
+{
+	struct message m;
+	struct store saved;
+	struct snat_image leases;
+	struct change c = test_put_dip("10.1.1.11", "host1", "vm1");
+	c.dip.via = test_addr("fd00::11");
+	set_up_with_dir();
+	send_snapshot();
+	begin_update(&m, 10, 11, 5);
+	add_change(&m, c);
+	send_update(&m);
+	start_again();
+	store_init(&saved);
+	ck_assert_int_eq(store_file_load(&w.dir, &saved, &leases, NULL), 0);
+	ck_assert(dip_info_equal(store_dip(&saved, 0),
+	                         &(struct dip_info){ .dip = c.dip.dip, .host = "host1", .via = c.dip.via }));
+	snat_image_fini(&leases);
+	store_fini(&saved);
+	tear_down_with_dir();
+}
+END_TEST
+
 SUITE_MAIN("mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_not_mind_gateways_that_they_do_not_need,
            nothing_is_announced_before_a_gateway_has_answered,
            outer_sources_are_used_when_every_agent_knows_them_and_as_long,
@@ -1278,4 +1301,5 @@ SUITE_MAIN("mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_n
            many_routes_are_written_in_slices_before_the_acknowledgement_and_a_new_one_alone,
            routes_of_a_slice_that_failed_are_tried_again, a_snapshot_that_breaks_off_leaves_nothing_behind,
            an_update_outlasts_its_connection, a_mux_that_ends_during_an_update_saves_it,
-           paths_are_reported_however_late_the_first_update_comes)
+           paths_are_reported_however_late_the_first_update_comes,
+           of_a_dip_only_address_host_and_via_are_kept_and_saved)

@@ -58,7 +58,7 @@ static void tear_down(void)
 }
 
 // As its leader gets it.
-static struct message send_status(void)
+static struct message send_status(uint32_t vip_page)
 {
 	static const struct routes routes;
 	static const struct snat_maps maps;
@@ -69,7 +69,9 @@ static struct message send_status(void)
 		                          .slots = &slots,
 		                          .paths = &paths,
 		                          .bases = bases };
-	struct message m = { .type = MESSAGE_STATUS_REPLY, .request_id = 1, .status.role = ROLE_MUX };
+	struct message m = { .type = MESSAGE_STATUS_REPLY,
+		                 .request_id = 1,
+		                 .status = { .role = ROLE_MUX, .vip_page = vip_page } };
 	struct message got;
 	struct error err = { 0 };
 	uint8_t *bytes;
@@ -103,7 +105,7 @@ START_TEST(as_many_vips_as_fit_into_a_message_are_there_as_a_whole)
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		set_up(rows[i].format);
-		struct message m = send_status();
+		struct message m = send_status(0);
 		uint32_t n = count(&m, "vip_packets");
 		printf("%s: %u of %d VIPs\n", rows[i].format, n, N_VIPS);
 		ck_assert_uint_ge(n, rows[i].least);
@@ -117,4 +119,29 @@ START_TEST(as_many_vips_as_fit_into_a_message_are_there_as_a_whole)
 }
 END_TEST
 
-SUITE_MAIN("mux status", as_many_vips_as_fit_into_a_message_are_there_as_a_whole)
+static uint32_t count_in_pages(const char *name)
+{
+	uint32_t n = 0;
+	for (uint32_t page = 1, n_pages = 1; page <= n_pages + 1; page++) { // and one beyond the last
+		struct message m = send_status(page);
+		n_pages = m.status.n_vip_pages;
+		n += count(&m, name);
+		ck_assert_int_eq(count(&m, "drops") > 0, page == 1);
+		message_fini(&m);
+	}
+	return n;
+}
+
+START_TEST(pages_have_the_first_vips_and_all_others_that_had_packets)
+{
+	set_up("2001:1db8:1111:2222:3333:4444:5555:%x");
+	ck_assert_uint_eq(count_in_pages("vip_snat_bytes"), N_VIPS);
+	memset(counters, 0, sizeof *counters);
+	counters->refused[N_VIPS - 1].denied = 1;
+	ck_assert_uint_eq(count_in_pages("vip_packets"), STATUS_FIRST_VIPS + 1);
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("mux status", as_many_vips_as_fit_into_a_message_are_there_as_a_whole,
+           pages_have_the_first_vips_and_all_others_that_had_packets)

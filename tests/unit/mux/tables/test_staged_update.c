@@ -7,10 +7,11 @@
 
 enum { SLICE = 16 };
 
-static void fill(struct store *s, const struct cloud *c)
+static void fill(struct store *s, const struct cloud *c, bool is_of_mux)
 {
 	struct change_list list = { 0 };
 	store_init(s);
+	s->has_brief_dips = is_of_mux;
 	for (uint32_t cursor = 0; cloud_next(c, &cursor, SLICE, &list); change_list_fini(&list))
 		ck_assert_int_eq(store_apply_update(s, &list, false, 1), 0);
 }
@@ -26,7 +27,7 @@ static void stage(struct staged_update *u, const struct store *s, const struct c
 static void check_holds(const struct store *s, const struct cloud *c)
 {
 	struct store want;
-	fill(&want, c);
+	fill(&want, c, false);
 	ck_assert(store_equal(s, &want));
 	store_fini(&want);
 }
@@ -36,11 +37,12 @@ START_TEST(a_snapshot_replaces_whatever_the_store_had)
 	unsigned seed = test_seed();
 	struct cloud c = cloud_default(2);
 	struct store s;
-	fill(&s, &c);
+	fill(&s, &c, true);
 	for (int round = 0; round < 20; round++) {
 		struct staged_update u;
 		c = cloud_default(2 + 2 * ((unsigned)rand_r(&seed) % 3));
 		c.has_ip6 = rand_r(&seed) % 2;
+		c.has_vias = c.has_ip6 && rand_r(&seed) % 2;
 		c.has_snat = rand_r(&seed) % 2;
 		c.has_prefixes = rand_r(&seed) % 2;
 		stage(&u, &s, &c);
@@ -61,7 +63,7 @@ START_TEST(objects_that_the_store_has_are_not_held_twice)
 	const struct cloud c = cloud_default(8);
 	struct staged_update u;
 	struct store s;
-	fill(&s, &c);
+	fill(&s, &c, true);
 	stage(&u, &s, &c);
 	ck_assert_uint_eq(u.n_kept, 1); // the settings
 	staged_update_fini(&u);
@@ -75,7 +77,7 @@ START_TEST(a_snapshot_that_breaks_off_or_lacks_memory_changes_nothing)
 	const struct cloud other = cloud_default(4);
 	struct staged_update u;
 	struct store s;
-	fill(&s, &c);
+	fill(&s, &c, true);
 	stage(&u, &s, &other);
 	struct change vip = cloud_put_vip(&other, 0, false, 7);
 	memory_fail_after(0);
