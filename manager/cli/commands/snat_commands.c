@@ -42,14 +42,45 @@ static json_t *make_leases(const struct store *state, const struct lease_list *l
 	return leases;
 }
 
-static void print_leases(const struct store *state, const struct lease_list *list, bool has_until)
+static void print_leases_json(const struct store *state, const struct lease_list *runs)
 {
-	json_t *leases = make_leases(state, list);
-	for (uint32_t i = 0; i < list->n; i++) {
-		char ports[PORTS_TEXT_BYTES];
-		json_object_set_new(json_array_get(leases, i), "ports", json_string(format_ports(&list->items[i], ports)));
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < runs->n; i++) {
+		for (uint32_t k = 0; k <= runs->items[i].n_more; k++) {
+			const struct lease range = lease_range_at(&runs->items[i], k);
+			cli_print_item(make_lease(state, &range), n++, 0);
+		}
 	}
-	table_print_rows(has_until ? "VIP PORTS DIP HOST SINCE UNTIL <EPOCH" : "VIP PORTS DIP HOST SINCE <EPOCH", leases);
+	cli_end_items(n, 0);
+	putchar('\n');
+}
+
+static void add_range(struct table *t, const struct store *state, const struct lease *run, uint32_t i)
+{
+	char ports[PORTS_TEXT_BYTES];
+	const struct lease range = lease_range_at(run, i);
+	json_t *row = make_lease(state, &range);
+	json_object_set_new(row, "ports", json_string(format_ports(&range, ports)));
+	table_add_row(t, row);
+	json_decref(row);
+}
+
+// A row for each range, of which a cluster can have millions. The last range of a run has its widest row.
+static void print_leases(const struct store *state, const struct lease_list *runs, bool has_until)
+{
+	struct table *t =
+		table_create(has_until ? "VIP PORTS DIP HOST SINCE UNTIL <EPOCH" : "VIP PORTS DIP HOST SINCE <EPOCH");
+	for (uint32_t i = 0; i < runs->n; i++) {
+		add_range(t, state, &runs->items[i], runs->items[i].n_more);
+		table_drop_rows(t);
+	}
+	table_flush(t, stdout);
+	for (uint32_t i = 0; i < runs->n; i++) {
+		for (uint32_t k = 0; k <= runs->items[i].n_more; k++)
+			add_range(t, state, &runs->items[i], k);
+		table_flush(t, stdout);
+	}
+	table_destroy(t);
 }
 
 // What of the leases is asked for. An unspecified address is any.
@@ -60,6 +91,7 @@ struct lease_filter {
 	uint64_t at_ms; // 0: those that are held now
 	bool is_history; // whenever they were held
 	bool is_revoke; // without the blocks of outside addresses, which cannot be taken
+	bool takes_runs;
 };
 
 static bool is_wanted(const struct lease_filter *f, const struct lease *lease)
@@ -103,6 +135,9 @@ static enum status get_holders(struct cli *cli, const struct lease_filter *f, co
 static enum status get_leases(struct cli *cli, const struct lease_filter *f, const struct store **ret_state,
                               struct leases_reply **ret_leases)
 {
+	const struct leases_request which = {
+		.vip = f->vip, .port = f->port, .at_ms = f->at_ms, .dip = f->dip, .takes_runs = f->takes_runs
+	};
 	*ret_state = &cli->state;
 	enum status status =
 		cli_query(cli, ip_addr_is_unspecified(&f->vip) ? query_all(OBJECT_CLUSTER, 0)
@@ -116,7 +151,7 @@ static enum status get_leases(struct cli *cli, const struct lease_filter *f, con
 		return STATUS_REFUSED;
 	}
 	if (status == STATUS_DONE)
-		status = cli_get_leases(cli, &f->vip, f->port, f->at_ms, ret_leases);
+		status = cli_get_leases(cli, &which, ret_leases);
 	if (status == STATUS_DONE)
 		status = get_holders(cli, f, host, &(*ret_leases)->leases);
 	if (status != STATUS_DONE)
@@ -153,7 +188,7 @@ static enum status parse_vip_port(const char *text, struct lease_filter *f)
 
 static enum status list_leases(struct cli *cli, const char *operand)
 {
-	struct lease_filter f = { 0 };
+	struct lease_filter f = { .takes_runs = true };
 	const struct store *state;
 	struct leases_reply *leases;
 	enum status status = parse_option(cli, OPTION_VIP, "--vip", &f.vip);
@@ -164,7 +199,7 @@ static enum status list_leases(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	if (cli->options->is_json)
-		cli_print_json(make_leases(state, &leases->leases));
+		print_leases_json(state, &leases->leases);
 	else
 		print_leases(state, &leases->leases, false);
 	return STATUS_DONE;

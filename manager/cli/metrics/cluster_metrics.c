@@ -144,7 +144,7 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 // What only a leader can say: all of it, or nothing.
 static enum status add_cluster(struct cli *cli, struct metrics *m)
 {
-	const struct ip_addr any = { 0 };
+	const struct leases_request pools = { .port = 1 }; // nobody leases that port
 	const struct store *state = &cli->state;
 	const struct store *troubled;
 	const struct node_list *nodes;
@@ -155,11 +155,13 @@ static enum status add_cluster(struct cli *cli, struct metrics *m)
 	if (status == STATUS_DONE)
 		status = cli_get_nodes(cli, ROLE_NONE, "", &nodes);
 	if (status == STATUS_DONE)
-		status = cli_get_leases(cli, &any, 1, 0, &leases); // nobody leases port 1: only the pools come
+		status = cli_get_leases(cli, &pools, &leases);
 	if (status != STATUS_DONE)
 		return status;
-	for (uint32_t i = 0; i < nodes->n; i++)
+	for (uint32_t i = 0; i < nodes->n; i++) {
 		add_node(m, state, &nodes->items[i]);
+		node_status_fini(&cli->nodes.items[i]); // its counters take more memory than their text
+	}
 	add_vips(m, state, troubled, leases);
 	return STATUS_DONE;
 }

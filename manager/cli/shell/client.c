@@ -576,13 +576,10 @@ static void sort_leases(struct lease_list *list)
 	list->n = n;
 }
 
-int client_get_leases(struct client *c, const struct ip_addr *vip, uint16_t port, uint64_t at_ms,
-                      struct leases_reply *ret_leases, struct error *err)
+int client_get_leases(struct client *c, const struct leases_request *which, struct leases_reply *ret_leases,
+                      struct error *err)
 {
-	struct message m = { .type = MESSAGE_LEASES_REQUEST };
-	m.leases_request.vip = *vip;
-	m.leases_request.port = port;
-	m.leases_request.at_ms = at_ms;
+	struct message m = { .type = MESSAGE_LEASES_REQUEST, .leases_request = *which };
 	int code = request(c, &m, MESSAGE_LEASES_REPLY, err);
 	if (code != 0)
 		return code;

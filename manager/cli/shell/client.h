@@ -100,10 +100,9 @@ void node_list_fini(struct node_list *list);
 NODISCARD int client_ask_interface(struct client *c, const char *host, const char *interface,
                                    struct node_list *ret_nodes, struct error *err);
 
-// The leases of a VIP (unspecified: of all) that hold a port (0: any), at a time in ms since 1970 (0: those held now and,
-// of a port, all that the log knows), sorted by VIP, port and time, each once; and how the VIPs' pools are.
-NODISCARD int client_get_leases(struct client *c, const struct ip_addr *vip, uint16_t port, uint64_t at_ms,
-                                struct leases_reply *ret_leases, struct error *err);
+// The leases that are asked for, sorted by VIP, port and time, each once; and how the VIPs' pools are.
+NODISCARD int client_get_leases(struct client *c, const struct leases_request *which, struct leases_reply *ret_leases,
+                                struct error *err);
 void client_leases_fini(struct leases_reply *leases);
 
 // What becomes of a packet at the mux or agent that the query names.

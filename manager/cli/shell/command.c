@@ -205,13 +205,12 @@ enum status cli_get_nodes(struct cli *cli, enum node_role role, const char *name
 	return status;
 }
 
-enum status cli_get_leases(struct cli *cli, const struct ip_addr *vip, uint16_t port, uint64_t at_ms,
-                           struct leases_reply **ret_leases)
+enum status cli_get_leases(struct cli *cli, const struct leases_request *which, struct leases_reply **ret_leases)
 {
 	struct error err = { 0 };
 	enum status status = cli_connect(cli);
 	client_leases_fini(&cli->leases);
-	if (status == STATUS_DONE && client_get_leases(cli->client, vip, port, at_ms, &cli->leases, &err) != 0)
+	if (status == STATUS_DONE && client_get_leases(cli->client, which, &cli->leases, &err) != 0)
 		status = cli_report(&err);
 	*ret_leases = &cli->leases;
 	return status;

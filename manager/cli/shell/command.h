@@ -115,8 +115,7 @@ NODISCARD enum status cli_get_troubled(struct cli *cli, const struct store **ret
 NODISCARD enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail);
 NODISCARD enum status cli_get_hosts_of_dips(struct cli *cli);
 
-// The leases of a VIP (unspecified: of all) that hold a port (0: any), at a time (0: now).
-NODISCARD enum status cli_get_leases(struct cli *cli, const struct ip_addr *vip, uint16_t port, uint64_t at_ms,
+NODISCARD enum status cli_get_leases(struct cli *cli, const struct leases_request *which,
                                      struct leases_reply **ret_leases);
 
 // Frees all of it, also the client: it is as at the beginning.

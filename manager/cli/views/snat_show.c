@@ -263,7 +263,7 @@ static enum status find_vip(const struct store *state, const struct ip_addr *add
 static enum status show_vip(struct cli *cli, const struct store *state, const struct vip_config *vip)
 {
 	struct leases_reply *leases;
-	enum status status = cli_get_leases(cli, &vip->vip, 0, 0, &leases);
+	enum status status = cli_get_leases(cli, &(struct leases_request){ .vip = vip->vip, .takes_runs = true }, &leases);
 	if (status == STATUS_DONE)
 		status = cli_get_hosts_of_dips(cli);
 	return status != STATUS_DONE ? status : print_view(cli, state, vip, leases, &cli->nodes);

@@ -251,6 +251,8 @@ static void relay(struct conn *c, struct message *m, void *user)
 		for (uint32_t i = 0; i < reply.nodes.n; i++)
 			reply.nodes.items[i].census = (struct host_census){ 0 };
 	} else {
+		if (m->type == MESSAGE_LEASES_REQUEST)
+			m->leases_request.takes_runs = false;
 		CHECK(client_request(client, m,
 		                     m->type == MESSAGE_LEASES_REQUEST ? MESSAGE_LEASES_REPLY : MESSAGE_CLUSTER_REPLY, &reply,
 		                     &err) == 0);
@@ -273,6 +275,7 @@ START_TEST(commands_print_the_same_with_a_leader_that_sends_everything)
 		"host show host00001",
 		"mux list",
 		"snat show " VIP,
+		"snat list --dip " DIP,
 		"snat list --vip 198.51.100.1",
 		"snat lookup " VIP ":1030",
 	};

@@ -76,7 +76,7 @@ START_TEST(a_vip_that_changes_hands_shows_neither_tenant_the_time_of_the_other)
 	CHECK_RUN(AS("bank") "snat show " VIP " -o json", 0, "10.1.2.11");
 	struct leases_reply leases;
 	struct error err = { 0 };
-	ck_assert_int_eq(client_get_leases(cluster.client, &(struct ip_addr){ 0 }, 0, 0, &leases, &err), 0);
+	ck_assert_int_eq(client_get_leases(cluster.client, &(struct leases_request){ 0 }, &leases, &err), 0);
 	(void)text_format(version, sizeof version, VIP ":%u", leases.leases.items[0].first_port);
 	setenv("LEASED", version, 1);
 	client_leases_fini(&leases);
