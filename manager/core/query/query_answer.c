@@ -178,7 +178,7 @@ static void select_page(struct cluster_state *state, struct query_keys *keys, st
 	struct object_key key;
 	struct object_key next = keys->from;
 	for (bool is_selected; !a->page.has_next && query_keys_next(keys, &key, &is_selected);) {
-		s->work += sees_all ? 1 : 4;
+		s->work += sees_all && q->by != QUERY_PREFIX ? 1 : 4;
 		if (key.kind == OBJECT_HOST_GONE)
 			s->work += 4 * addr_index_count(&state->index.attached, addr_index_key_of_name(key.name));
 		if (is_selected && q->by == QUERY_TROUBLE) {

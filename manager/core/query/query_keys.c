@@ -153,11 +153,18 @@ static void choose_index(struct query_keys *k)
 	}
 }
 
+// Spares a search that can find nothing.
+static bool has_none(const struct sight *sight, enum object_kind kind)
+{
+	return kind == OBJECT_CLUSTER || (sight->role == IDENTITY_TENANT && kind == OBJECT_HOST) ||
+	       (sight->role == IDENTITY_PLACER && (kind == OBJECT_VIP || kind == OBJECT_GROUP));
+}
+
 int query_keys_init(struct query_keys *k, const struct sight *sight, const struct query *q, struct error *err)
 {
 	if (check_query(q, err) != 0)
 		return ERR_INVALID;
-	*k = (struct query_keys){ .sight = sight, .query = q, .is_over = q->kind == OBJECT_CLUSTER };
+	*k = (struct query_keys){ .sight = sight, .query = q, .is_over = has_none(sight, q->kind) };
 	if (!has_addr_key(q->kind)) {
 		const struct node_info *host =
 			q->by == QUERY_OUTSIDE ? object_index_lookup(&sight->state->index.hosts, q->addrs) : NULL;

@@ -1,5 +1,7 @@
 #include "manager/io/services/state_query.h"
 
+#include <string.h>
+
 #include "manager/core/query/query_answer.h"
 #include "manager/io/peer.h"
 #include "manager/io/questions.h"
@@ -17,8 +19,11 @@ static void resume_later(struct peer *p, struct message *request, const struct q
 {
 	request->state_request.query.from = *from;
 	struct held_message *h = held_message_create(p, request);
-	if (h != NULL)
-		questions_add(p->server, h);
+	if (h == NULL)
+		return;
+	memset(&request->state_request, 0, sizeof request->state_request);
+	request->type = MESSAGE_STATE_REQUEST; // its holder releases a slot by the type
+	questions_add(p->server, h);
 }
 
 void state_query_answer(struct peer *p, struct message *request)

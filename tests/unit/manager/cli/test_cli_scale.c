@@ -78,14 +78,15 @@ static void play_hosts(const struct cloud *cloud)
 	_exit(0);
 }
 
-static void begin(uint32_t n_hosts)
+static void begin_with(uint32_t n_hosts, uint32_t vms_per_host)
 {
 	struct cloud cloud = cloud_default(n_hosts);
 	struct change_list changes = { 0 };
 	struct error err = { 0 };
 	uint64_t version;
 	cloud.n_muxes = 1;
-	cloud.vms_per_host = 2;
+	cloud.vms_per_host = vms_per_host;
+	cloud.has_snat = vms_per_host < 100;
 	cloud.vms_per_tenant = cloud.vms_per_vip = 5;
 	cluster_begin(&cluster, 1);
 	cluster_leader(&cluster);
@@ -102,6 +103,11 @@ static void begin(uint32_t n_hosts)
 	if (hosts == 0)
 		play_hosts(&cloud);
 	WAIT_UNTIL(counter("status_reports") >= n_hosts && counter("hosts_gone") == 0);
+}
+
+static void begin(uint32_t n_hosts)
+{
+	begin_with(n_hosts, 2);
 }
 
 static void end(void)
@@ -180,6 +186,22 @@ START_TEST(commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster)
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE); // as anantactl 0.2.0 asks
 	CHECK_RUN("ctl status", 5, "240 ready", "480 attached", "96: 96 healthy");
 	CHECK_RUN("ctl metrics | grep -c '^ananta_host_up.* 1$'", 0, "240\n");
+	end();
+}
+END_TEST
+
+// Its grant's prefix has more DIPs than QUERY_OWN_MAX, and only the last five are its own.
+START_TEST(a_tenants_search_goes_on_over_several_turns_and_frees_its_slots)
+{
+	char path[96];
+	begin_with(40, 125);
+	(void)text_format(path, sizeof path, "%s/tenant", cluster.dir);
+	test_pki_write(path, "tenant/tenant00999");
+	CHECK_RUN("ctl grant set tenant/tenant00999 --dips 10.64.0.0/16", 0, "");
+	for (int i = 0; i < 3; i++)
+		CHECK_RUN("ANANTA_TLS=$DIR/tenant ctl dip list | grep -c pending", 0, "5\n");
+	CHECK_RUN("ANANTA_TLS=$DIR/tenant ctl host list | grep -c ready", 0, "5\n");
+	ck_assert_uint_eq(counter("nodes_asked"), 20);
 	end();
 }
 END_TEST
@@ -303,7 +325,8 @@ START_TEST(commands_print_the_same_with_a_leader_that_sends_everything)
 }
 END_TEST
 
-SUITE_MAIN("cli scale", commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster,
+SUITE_MAIN("cli scale", a_tenants_search_goes_on_over_several_turns_and_frees_its_slots,
+           commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster,
            status_follows_what_hosts_report_and_asks_those_that_fall_silent,
            a_host_reports_changes_steps_of_its_clock_and_little_else,
            commands_print_the_same_with_a_leader_that_sends_everything)

@@ -181,7 +181,7 @@ START_TEST(a_prefix_finds_the_addresses_whose_text_begins_with_it)
 			n += strncmp(ip_addr_format(&store_dip(&state.store, i)->dip, text), prefixes[k], strlen(prefixes[k])) == 0;
 		ck_assert_uint_eq(get(OPERATOR, query_name(OBJECT_DIP, QUERY_PREFIX, prefixes[k], 0)).n_found, n);
 	}
-	ck_assert_uint_lt(get(OPERATOR, query_name(OBJECT_DIP, QUERY_PREFIX, "10.65", 0)).work, 20);
+	ck_assert_uint_lt(get(OPERATOR, query_name(OBJECT_DIP, QUERY_PREFIX, "10.65", 0)).work, 32);
 	ck_assert_uint_eq(get(OPERATOR, query_name(OBJECT_HOST, QUERY_PREFIX, "host0001", 0)).n_found, 10);
 	ck_assert_uint_eq(get(OPERATOR, query_addr(OBJECT_DIP, QUERY_KEY, ADDR("10.190.0.1"), 0)).n_found, 1);
 	end();
