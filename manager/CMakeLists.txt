@@ -191,6 +191,7 @@ ananta_library(manager_cli SOURCES
   cli/doctor/report.c
   cli/documents/config_diff.c
   cli/documents/config_export.c
+  cli/documents/config_fetch.c
   cli/documents/config_files.c
   cli/documents/document.c
   cli/documents/document_dir.c

@@ -82,7 +82,7 @@ enum message_type {
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
 
-#define CLUSTER_COUNTERS_MAX 128 // of a manager; what is more is left out
+#define CLUSTER_COUNTERS_MAX 192 // of a manager; what is more is left out
 
 struct snat_destination {
 	struct ip_addr addr;

@@ -243,8 +243,10 @@ static bool adds_keyed_vip6(const struct store *store, const struct change_list 
 }
 
 // Muxes and agents must know what they are about to be told. The other managers answer for themselves, to anantactl.
-static int check_schema(const struct server *s, const struct change_list *changes, uint32_t schema, struct error *err)
+static int check_schema(const struct server *s, const struct change_list *changes, const struct command_terms *terms,
+                        struct error *err)
 {
+	const uint32_t schema = terms->schema;
 	const struct cluster_state *state = &s->machine.state;
 	if (schema > s->config.schema_known)
 		return error_set(err, ERR_VERSION, "schema: this manager knows %u, not %u; install the newer version first",
@@ -252,7 +254,9 @@ static int check_schema(const struct server *s, const struct change_list *change
 	const uint32_t of_state =
 		cluster_state_node_schema(state, schema > state->store.schema ? schema : state->store.schema);
 	const uint32_t of_changes = adds_keyed_vip6(&state->store, changes) ? SCHEMA_TRUST : rules_node_schema_for(changes);
-	const uint32_t needed = of_changes > of_state ? of_changes : of_state;
+	uint32_t needed = of_changes > of_state ? of_changes : of_state;
+	if (needed < SCHEMA_SCALE && rules_changes_need_scale(state, changes, &terms->stage))
+		needed = SCHEMA_SCALE;
 	if (roster_schema(&s->roster, needed) == needed)
 		return 0;
 	for (uint32_t i = 0; i < s->roster.n; i++) {
@@ -274,7 +278,7 @@ void commands_on_request(struct peer *p, uint64_t request_id, const struct chang
 	if (code == 0)
 		code = rules_check_operators(&p->server->machine.state, changes, terms->schema, &err);
 	if (code == 0)
-		code = check_schema(p->server, changes, terms->schema, &err);
+		code = check_schema(p->server, changes, terms, &err);
 	if (code == 0)
 		code = gateways_check(p->server, changes, &err);
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)

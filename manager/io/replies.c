@@ -139,14 +139,6 @@ void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq
 	message_fini(&m);
 }
 
-static uint32_t count_disowned(const struct store *store)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < store->bindings.n; i++)
-		n += store_mark_at(&store->bindings, i)->info.is_disowned;
-	return n;
-}
-
 static void put_refusals(const struct server *s, struct cluster_reply *c)
 {
 	struct conn_refusals r = conn_listener_refusals(s->listener);
@@ -175,12 +167,14 @@ static void put_turns(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "accept_pauses", t.n_pauses);
 }
 
-static uint32_t count_closed_ports(const struct store *store)
+// These come last: anantactl 0.2.0 reads only the first 128 counters.
+static void put_usage(const struct cluster_state *state, struct cluster_reply *c)
 {
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < store->unhealthy.n; i++)
-		n += store_mark_at(&store->unhealthy, i)->key.name[0] == '\0';
-	return n;
+	snat_stats_put(c->counters, &c->n_counters, "used_vips", state->store.vips.n);
+	snat_stats_put(c->counters, &c->n_counters, "used_dips", store_n_addresses(&state->store));
+	snat_stats_put(c->counters, &c->n_counters, "used_groups", state->store.groups.n);
+	snat_stats_put(c->counters, &c->n_counters, "used_access_entries", state->index.total.n_access);
+	snat_stats_put(c->counters, &c->n_counters, "used_document_bytes", state->index.total.n_bytes);
 }
 
 static void put_counters(const struct server *s, struct cluster_reply *c)
@@ -191,11 +185,11 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "muxes_fenced", mux_watch_n(&s->snat->muxes, MUX_FENCED));
 	snat_stats_put(c->counters, &c->n_counters, "lease_version", state->snat.version);
 	snat_stats_put(c->counters, &c->n_counters, "lease_floor", s->snat->muxes.floor);
-	const uint32_t n_closed = count_closed_ports(&state->store);
+	const uint32_t n_closed = state->index.n_closed_ports;
 	snat_stats_put(c->counters, &c->n_counters, "dips_unhealthy", state->store.unhealthy.n - n_closed);
 	snat_stats_put(c->counters, &c->n_counters, "ports_closed", n_closed);
 	snat_stats_put(c->counters, &c->n_counters, "dips_stopped", state->store.stopped.n);
-	snat_stats_put(c->counters, &c->n_counters, "dips_disowned", count_disowned(&state->store));
+	snat_stats_put(c->counters, &c->n_counters, "dips_disowned", state->index.n_disowned);
 	snat_stats_put(c->counters, &c->n_counters, "hosts_gone", state->store.gone_hosts.n);
 	snat_stats_put(c->counters, &c->n_counters, "events", state->events.last_seq);
 	snat_stats_put(c->counters, &c->n_counters, "events_dropped", event_service_n_dropped(s));
@@ -240,6 +234,7 @@ void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 	const struct sight sight = peer_sight(p);
 	(void)text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
 	put_counters(s, c);
+	put_usage(&s->machine.state, c);
 	reply_filters_cluster(&sight, c);
 }
 

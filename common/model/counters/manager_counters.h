@@ -35,6 +35,11 @@
 	X(lease_runs, GAUGE, "Runs of leases that are held. The limit is 2,000,000.") \
 	X(lease_floor, GAUGE, "Version of the leases that every live mux has acknowledged.") \
 	X(dips_unhealthy, GAUGE, "Endpoints' DIPs that are marked as unhealthy.") \
+	X(used_vips, GAUGE, "VIPs that count towards the cluster's limit.") \
+	X(used_dips, GAUGE, "DIPs that count towards the cluster's limit.") \
+	X(used_groups, GAUGE, "Security groups that count towards the cluster's limit.") \
+	X(used_access_entries, GAUGE, "Prefixes of access lists that count towards the cluster's limit.") \
+	X(used_document_bytes, GAUGE, "Bytes of documents that count towards the cluster's limit.") \
 	X(dips_stopped, GAUGE, "Addresses of stopped VMs.") \
 	X(dips_disowned, GAUGE, "Pairs of a VIP and a DIP, present or draining, whose DIP has another owner.") \
 	X(ports_closed, GAUGE, "DIPs whose VM's port is closed on its host.") \

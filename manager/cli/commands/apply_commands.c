@@ -6,7 +6,7 @@
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/documents/config_diff.h"
+#include "manager/cli/documents/config_fetch.h"
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/document_dir.h"
 #include "manager/cli/documents/plan.h"
@@ -19,10 +19,12 @@ struct apply {
 	struct cli *cli;
 	struct config_set set;
 	struct config_scope scope;
+	bool is_plan;
 	bool takes_groups_only;
 	uint64_t if_version; // 0: not given
-	struct store state;
+	struct store state; // as much as the documents concern
 	struct config_diff diff;
+	json_t *warnings; // about the changes
 	struct schema_step schema; // that the changes want
 };
 
@@ -38,7 +40,7 @@ static json_t *make_plan(struct apply *a, const struct store *after)
 {
 	struct node_list hosts = { 0 };
 	struct error err = { 0 };
-	bool has_hosts = client_get_nodes(a->cli->client, ROLE_AGENT, "", &hosts, &err) == 0;
+	bool has_hosts = client_get_hosts_of(a->cli->client, &a->state, &hosts, &err) == 0;
 	schema_ask_for_nodes(a->cli, &a->state);
 	json_t *plan = plan_make(&a->state, after, &a->diff.changes, a->diff.n_unchanged, has_hosts ? &hosts : NULL);
 	node_list_fini(&hosts);
@@ -164,11 +166,29 @@ static int check_deletions(const struct apply *a, struct error *err)
 	return 0;
 }
 
+static int make_diff(struct apply *a, struct error *err)
+{
+	config_diff_fini(&a->diff);
+	return config_diff_make(&a->state, &a->set, &a->scope, &a->diff, err);
+}
+
+static int fetch_context(struct apply *a, struct error *err)
+{
+	struct client *client = a->cli->client;
+	if (a->is_plan && config_fetch_needs_all(client, &a->diff.changes, &a->state)) {
+		store_fini(&a->state);
+		return client_get_state(client, &a->state, err) != 0 ? (int)err->code : make_diff(a, err);
+	}
+	const int code = config_fetch_effects(client, &a->diff.changes, &a->state, err);
+	return code != 0 || !a->is_plan ? code : config_fetch_conflicts(client, &a->diff.changes, &a->state, err);
+}
+
 static enum status compare(struct apply *a)
 {
 	struct error err = { 0 };
-	config_diff_fini(&a->diff);
-	int code = config_diff_make(&a->state, &a->set, &a->scope, &a->diff, &err);
+	int code = make_diff(a, &err);
+	if (code == 0)
+		code = fetch_context(a, &err);
 	if (code == 0)
 		code = check_deletions(a, &err);
 	if (code != 0)
@@ -187,17 +207,35 @@ static int submit(struct apply *a, uint64_t *ret_version, struct error *err)
 	return transaction_submit(a->cli->client, &a->diff.changes, &terms, ret_version, &is_unchanged, err);
 }
 
+// In a busy cluster somebody always changes a VIP meanwhile. All documents together, changed or not, are right at any version.
+static int submit_documents(struct apply *a, uint64_t *ret_version, struct error *err)
+{
+	struct store empty;
+	struct config_diff all = { 0 };
+	bool is_unchanged;
+	store_init(&empty);
+	int code = config_diff_make(&empty, &a->set, &a->scope, &all, err);
+	if (code == 0)
+		code = transaction_submit(a->cli->client, &all.changes, &(struct command_terms){ .schema = a->schema.to },
+		                          ret_version, &is_unchanged, err);
+	config_diff_fini(&all);
+	return code;
+}
+
 // Others may have changed something since the state was read: then all is compared again.
 static bool has_changed_meanwhile(struct apply *a)
 {
-	struct store now;
+	const uint64_t version = a->state.version;
 	struct error err = { 0 };
-	if (a->if_version != 0 || client_get_state(a->cli->client, &now, &err) != 0)
-		return false;
-	bool is_changed = !config_is_same(&a->state, &now);
-	store_fini(&a->state);
-	a->state = now;
-	return is_changed;
+	return a->if_version == 0 && config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, &err) == 0 &&
+	       a->state.version != version;
+}
+
+static void find_warnings(void *user)
+{
+	struct apply *a = user;
+	json_decref(a->warnings);
+	a->warnings = plan_warnings(&a->state, &a->diff.changes, a->schema.to, (uint64_t)time(NULL) * 1000);
 }
 
 static enum status submit_all(struct apply *a)
@@ -206,20 +244,17 @@ static enum status submit_all(struct apply *a)
 		struct error err = { 0 };
 		uint64_t version = 0;
 		schema_ask_for_nodes(a->cli, &a->state);
-		json_t *warnings = plan_warnings(&a->state, &a->diff.changes, a->schema.to, (uint64_t)time(NULL) * 1000);
-		int code = submit(a, &version, &err);
-		enum status status = STATUS_DONE;
+		client_work(a->cli->client, find_warnings, a);
+		const bool is_last_resort = attempt == ATTEMPTS_MAX && !a->scope.prunes && !a->set.has_settings;
+		int code = (is_last_resort ? submit_documents : submit)(a, &version, &err);
 		if (code == 0) {
 			schema_step_report(&a->schema);
-			status = report(a, version, warnings);
+			return report(a, version, a->warnings);
 		}
-		json_decref(warnings);
-		if (code == 0)
-			return status;
 		bool may_be_late = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
 		if (attempt == ATTEMPTS_MAX || !may_be_late || !has_changed_meanwhile(a))
 			return cli_report(&err);
-		status = compare(a);
+		const enum status status = compare(a);
 		if (status != STATUS_DONE)
 			return status;
 	}
@@ -281,7 +316,7 @@ static enum status begin(struct apply *a)
 		return STATUS_USAGE;
 	}
 	status = cli_connect(a->cli);
-	if (status == STATUS_DONE && client_get_state(a->cli->client, &a->state, &err) != 0)
+	if (status == STATUS_DONE && config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, &err) != 0)
 		status = cli_report(&err);
 	return status != STATUS_DONE ? status : compare(a);
 }
@@ -291,11 +326,12 @@ static void end(struct apply *a)
 	config_set_fini(&a->set);
 	store_fini(&a->state);
 	config_diff_fini(&a->diff);
+	json_decref(a->warnings);
 }
 
 static enum status run_set(struct cli *cli, const struct config_set *set, bool is_plan, bool takes_groups_only)
 {
-	struct apply a = { .cli = cli, .set = *set, .takes_groups_only = takes_groups_only };
+	struct apply a = { .cli = cli, .set = *set, .is_plan = is_plan, .takes_groups_only = takes_groups_only };
 	bool has_change = false;
 	store_init(&a.state);
 	enum status status = begin(&a);

@@ -60,13 +60,14 @@ static void add_up(struct group_view *views, const struct store *state, const st
 }
 
 // One for each group of cli->state, by id; for memory_free.
-static enum status get_views(struct cli *cli, struct group_view **ret_views)
+static enum status get_views(struct cli *cli, struct query groups, struct query members, struct group_view **ret_views)
 {
-	const struct store *state;
-	const struct node_list *hosts;
-	enum status status = cli_get_state(cli, &state);
+	const struct store *state = &cli->state;
+	enum status status = cli_query(cli, groups);
 	if (status == STATUS_DONE)
-		status = cli_get_nodes(cli, ROLE_AGENT, "", &hosts);
+		status = cli_query_more(cli, members);
+	if (status == STATUS_DONE)
+		status = cli_get_hosts_of_dips(cli);
 	if (status != STATUS_DONE)
 		return status;
 	*ret_views = memory_array(state->groups.n, sizeof **ret_views);
@@ -74,7 +75,7 @@ static enum status get_views(struct cli *cli, struct group_view **ret_views)
 		cli_complain("out of memory");
 		return STATUS_UNREACHABLE;
 	}
-	add_up(*ret_views, state, hosts);
+	add_up(*ret_views, state, &cli->nodes);
 	return STATUS_DONE;
 }
 
@@ -90,7 +91,10 @@ static enum status list_groups(struct cli *cli, const char *operand)
 {
 	const char *tenant = options_get(cli->options, OPTION_TENANT);
 	struct group_view *views;
-	const enum status status = get_views(cli, &views);
+	const enum query_selector by = tenant != NULL ? QUERY_TENANT : QUERY_ALL;
+	const char *name = tenant != NULL ? tenant : "";
+	const enum status status =
+		get_views(cli, query_name(OBJECT_GROUP, by, name, 0), query_name(OBJECT_DIP, by, name, WITH_POLICY), &views);
 	if (status != STATUS_DONE)
 		return status;
 	qsort(views, cli->state.groups.n, sizeof *views, compare_names);
@@ -205,7 +209,8 @@ static enum status show_group(struct cli *cli, const char *operand)
 		return show_version(cli, operand);
 	enum status status = read_id(operand, &id);
 	if (status == STATUS_DONE)
-		status = get_views(cli, &views);
+		status = get_views(cli, query_addr(OBJECT_GROUP, QUERY_KEY, &id, 0),
+		                   query_addr(OBJECT_DIP, QUERY_GROUP, &id, WITH_POLICY), &views);
 	if (status != STATUS_DONE)
 		return status;
 	const struct group_view *v = find_view(views, &cli->state, &id);

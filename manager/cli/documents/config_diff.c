@@ -109,16 +109,3 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	*ret_diff = d;
 	return 0;
 }
-
-bool config_is_same(const struct store *a, const struct store *b)
-{
-	if (a->vips.n != b->vips.n || a->groups.n != b->groups.n || !cluster_settings_equal(&a->settings, &b->settings))
-		return false;
-	for (uint32_t i = 0; i < a->vips.n; i++)
-		if (!vip_config_equal(store_vip(a, i), store_vip(b, i)))
-			return false;
-	for (uint32_t i = 0; i < a->groups.n; i++)
-		if (!security_group_equal(store_group(a, i), store_group(b, i)))
-			return false;
-	return true;
-}

@@ -17,6 +17,3 @@ struct config_diff {
 NODISCARD int config_diff_make(const struct store *state, const struct config_set *set,
                                const struct config_scope *scope, struct config_diff *ret_diff, struct error *err);
 void config_diff_fini(struct config_diff *d);
-
-// Are the VIPs, groups and settings of two states the same?
-bool config_is_same(const struct store *a, const struct store *b);

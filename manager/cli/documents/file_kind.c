@@ -44,6 +44,7 @@ struct signs {
 	bool has_keys;
 	bool has_top_key;
 	bool is_play;
+	bool is_after_hosts; // the settings have "hosts" too, with "prefixes" inside
 	bool has_expr; // Prometheus' rules have "groups" at the top, too
 };
 
@@ -60,7 +61,10 @@ static void note_key(const char *key, bool is_top, void *user)
 	struct signs *s = user;
 	s->telling |= bit_of(telling_keys, key);
 	s->has_keys = true;
-	s->has_top_key = s->has_top_key || (is_top && is_top_key(key));
+	const bool is_hosts = is_top && strcasecmp(key, "hosts") == 0;
+	s->has_top_key = s->has_top_key ||
+	                 (is_top ? !is_hosts && is_top_key(key) : s->is_after_hosts && strcasecmp(key, "prefixes") == 0);
+	s->is_after_hosts = is_hosts;
 	s->is_play = s->is_play || (is_top && bit_of(play_keys, key) != 0);
 	s->has_expr = s->has_expr || strcmp(key, "expr") == 0;
 }

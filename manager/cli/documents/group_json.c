@@ -60,16 +60,14 @@ static json_t *list_missing(const struct security_group *from, const struct secu
 	return list;
 }
 
-json_t *group_json_plan(const struct store *before, const struct store *after, const struct ip_addr *id)
+json_t *group_json_plan(const struct store *before, const struct store *after, const struct ip_addr *id,
+                        uint32_t n_members)
 {
 	char name[GROUP_TEXT_BYTES];
 	const struct security_group *old = store_lookup_group(before, id);
 	const struct security_group *now = store_lookup_group(after, id);
 	const char *action = old == NULL ? "create" : now == NULL ? "delete" : "change";
-	int n_members = 0;
-	for (uint32_t i = 0; i < after->policies.n; i++)
-		n_members += dip_policy_has_group(store_policy(after, i), id);
 	return json_pack("{s:s, s:s, s:i, s:o, s:o, s:o}", "group", security_group_format(now != NULL ? now : old, name),
-	                 "action", action, "members", n_members, "add", list_missing(now, old), "remove",
+	                 "action", action, "members", (int)n_members, "add", list_missing(now, old), "remove",
 	                 list_missing(old, now), "warnings", group_json_warnings(after, now));
 }

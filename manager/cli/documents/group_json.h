@@ -13,4 +13,5 @@ json_t *group_json_make(const struct security_group *g);
 json_t *group_json_warnings(const struct store *state, const struct security_group *g);
 
 // { "group": "shop/db", "action": "create" | "change" | "delete", "members": N, "add": [ RULE, .. ], "remove": [ .. ], "warnings": [ .. ] }
-json_t *group_json_plan(const struct store *before, const struct store *after, const struct ip_addr *id);
+json_t *group_json_plan(const struct store *before, const struct store *after, const struct ip_addr *id,
+                        uint32_t n_members);

@@ -29,15 +29,28 @@ static int copy_changes(const struct change_list *from, struct change_list *to)
 	return code;
 }
 
+static int copy_objects(const struct store *from, struct cluster_state *to)
+{
+	struct change object;
+	int code = 0;
+	to->store.version = from->version;
+	to->store.schema = from->schema;
+	for (struct store_cursor at = { 0 }; code == 0 && store_walk(from, &at, &object);) {
+		struct change copy;
+		if (change_copy(&object, &copy) != 0)
+			return ERR_NO_MEMORY;
+		code = cluster_state_replace(to, &copy);
+		change_fini(&copy);
+	}
+	return code != 0 ? code : audiences_build(to);
+}
+
 static int apply_to(struct cluster_state *s, const struct store *before, const struct change_list *changes,
                     uint64_t now_ms, struct error *err)
 {
-	struct state_snapshot snapshot = { .version = before->version, .schema = before->schema };
 	struct state_command command = { .time_ms = now_ms };
 	struct apply_result result;
-	int code = store_get_all(before, &snapshot.objects);
-	if (code == 0)
-		code = cluster_state_restore(s, &snapshot);
+	int code = copy_objects(before, s);
 	if (code == 0)
 		code = copy_changes(changes, &command.changes);
 	if (code != 0)
@@ -47,7 +60,6 @@ static int apply_to(struct cluster_state *s, const struct store *before, const s
 	if (code == 0)
 		apply_result_fini(&result);
 	state_command_fini(&command);
-	state_snapshot_fini(&snapshot);
 	return code;
 }
 
@@ -399,6 +411,22 @@ static void add_group(json_t *plan, json_t *group)
 	json_array_append_new(json_object_get(plan, "groups"), group);
 }
 
+// The members of each group, in the order of s->groups; for memory_free. NULL: out of memory.
+static uint32_t *count_members(const struct store *s)
+{
+	uint32_t *counts = memory_array(s->groups.n, sizeof *counts);
+	for (uint32_t i = 0; counts != NULL && i < s->policies.n; i++) {
+		const struct dip_policy *p = store_policy(s, i);
+		for (uint32_t k = 0; k < p->n_groups; k++) {
+			void *group;
+			const uint32_t at = paged_array_find(&s->groups, &p->groups[k], ip_addr_compare_pointed, &group);
+			if (group != NULL)
+				counts[at]++;
+		}
+	}
+	return counts;
+}
+
 json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,
                   uint32_t n_unchanged, const struct node_list *hosts)
 {
@@ -406,13 +434,16 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 	                         0, "delete", 0, "unchanged", (int)n_unchanged);
 	json_t *vips = json_array();
 	struct plan_sides sides = { .before = before, .after = after };
-	bool ok = plan_flows_init(&sides.flows, hosts) == 0;
+	uint32_t *members = count_members(after);
+	bool ok = plan_flows_init(&sides.flows, hosts) == 0 && members != NULL;
 	for (uint32_t i = 0; ok && i < changes->n; i++) {
 		const struct object_key *key = &changes->items[i].key;
 		if (key->kind == OBJECT_SETTINGS)
 			json_object_set_new(plan, "settings", make_settings(before, after));
 		if (key->kind == OBJECT_GROUP)
-			add_group(plan, group_json_plan(before, after, &key->addr));
+			add_group(plan,
+			          group_json_plan(before, after, &key->addr,
+			                          changes->items[i].is_delete ? 0 : members[store_seek(&after->groups, key)]));
 		if (key->kind != OBJECT_VIP)
 			continue;
 		sides.vip = &key->addr;
@@ -427,6 +458,7 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 	}
 	json_object_set_new(plan, "vips", vips);
 	plan_flows_fini(&sides.flows);
+	memory_free(members);
 	if (ok)
 		return plan;
 	json_decref(plan);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/io/manager_link.h"
@@ -62,6 +63,32 @@ void client_destroy(struct client *c)
 	uv_run(&c->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&c->loop);
 	memory_free(c);
+}
+
+struct job {
+	uv_work_t request;
+	void (*work)(void *user);
+	void *user;
+	bool is_done;
+};
+
+static void run_job(uv_work_t *request)
+{
+	const struct job *job = (struct job *)request;
+	job->work(job->user);
+}
+
+static void on_job_done(uv_work_t *request, int status)
+{
+	((struct job *)request)->is_done = true;
+}
+
+void client_work(struct client *c, void (*work)(void *user), void *user)
+{
+	struct job job = { .work = work, .user = user };
+	CHECK(uv_queue_work(&c->loop, &job.request, run_job, on_job_done) == 0);
+	while (!job.is_done)
+		uv_run(&c->loop, UV_RUN_ONCE);
 }
 
 // ---- through the leader ----

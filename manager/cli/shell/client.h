@@ -19,6 +19,9 @@ struct client_config {
 NODISCARD int client_create(const struct client_config *config, struct client **ret_client, struct error *err);
 void client_destroy(struct client *c);
 
+// Runs long work on another thread and waits for it, so that the leader gets its pings meanwhile. The work must not use the client.
+void client_work(struct client *c, void (*work)(void *user), void *user);
+
 // Any request whose answer is one message of this type. *ret_reply is finished by the caller on success.
 NODISCARD int client_request(struct client *c, const struct message *m, enum message_type answer,
                              struct message *ret_reply, struct error *err);

@@ -100,6 +100,9 @@ NODISCARD int cluster_state_adopt(struct cluster_state *s, struct state_snapshot
 // programs would misunderstand. Later schemas may be a matter of the managers alone.
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema);
 
+// Applies a change to the store and the indexes, without rules. ERR_NO_MEMORY.
+NODISCARD int cluster_state_replace(struct cluster_state *s, struct change *c);
+
 // Gives what an agent says of its host the outside addresses that an operator has set.
 void cluster_state_keep_outside(const struct cluster_state *s, struct node_info *host);
 

@@ -83,9 +83,11 @@ int cluster_state_check_adopts(const struct cluster_state *s, struct error *err)
 }
 
 // The backup may be of an earlier schema than the cluster is at.
-static int raise_schema(struct cluster_state *s, uint64_t now_ms)
+static int raise_schema(struct cluster_state *s, uint32_t old_schema, uint64_t now_ms)
 {
-	struct progress p = { .now_ms = now_ms, .schema = s->store.schema, .raises_schema = true };
+	struct progress p = {
+		.now_ms = now_ms, .schema = s->store.schema, .raises_schema = true, .old_schema = old_schema
+	};
 	int code = cluster_state_follow(s, false, &p);
 	change_list_fini(&p.undo);
 	touched_list_fini(&p.touched);
@@ -113,7 +115,7 @@ int adoption_commit(struct adoption *a, struct cluster_state *s, uint64_t now_ms
 	cluster_state_fini(s);
 	*s = a->state;
 	a->state = (struct cluster_state){ 0 };
-	if (a->schema < s->store.schema && raise_schema(s, now_ms) != 0)
+	if (a->schema < s->store.schema && raise_schema(s, a->schema, now_ms) != 0)
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	struct cluster_event e = event_make("cluster-restored", "cluster", "from a backup of version %llu, with %u VIPs",
 	                                    (unsigned long long)old_version, s->store.vips.n);

@@ -23,10 +23,7 @@ NODISCARD int cluster_state_take_change(struct cluster_state *s, struct change_l
 // Applies a change that rights and rules allow, and notes how to take it back.
 NODISCARD int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
 
-// Applies a change to the store and the indexes, without rules. ERR_NO_MEMORY.
-NODISCARD int cluster_state_replace(struct cluster_state *s, struct change *c);
-
-// The same, and its key is touched; what it owns is freed on failure. ERR_NO_MEMORY.
+// cluster_state_replace, and its key is touched; what it owns is freed on failure. ERR_NO_MEMORY.
 NODISCARD int cluster_state_touch(struct cluster_state *s, struct change *c, struct progress *p);
 
 // Marks that are of nothing any more vanish. ERR_NO_MEMORY.

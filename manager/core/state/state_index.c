@@ -279,24 +279,11 @@ static int link_object(struct state_index *x, const struct store *store, const s
 	return key->kind == OBJECT_BINDING ? link_binding(x, object, sign) : 0;
 }
 
-// NULL also for kinds that no index has.
-static const void *lookup(const struct store *store, const struct object_key *key)
-{
-	const enum object_kind kind = key->kind;
-	if (kind == OBJECT_DIP)
-		return store_lookup_address(store, &key->addr);
-	if (kind == OBJECT_MUX || kind == OBJECT_HOST)
-		return (kind == OBJECT_MUX ? store_lookup_mux : store_lookup_host)(store, key->name);
-	if (kind == OBJECT_VIP || kind == OBJECT_HISTORY || kind == OBJECT_GRANT || object_is_of_tenant(kind))
-		return paged_array_lookup(store_objects(store, kind), &key->addr, ip_addr_compare_pointed);
-	return object_is_mark(kind) ? store_lookup_mark(store, key) : NULL;
-}
-
 int state_index_apply(struct state_index *x, struct store *store, struct change *c)
 {
 	const struct object_key *key = &c->key;
 	const bool is_copied = object_type_of(key->kind)->size > 0;
-	const void *old = lookup(store, key);
+	const void *old = store_lookup(store, key);
 	const void *next = c->is_delete ? NULL : is_copied ? change_object(c) : c->owned;
 	for (int i = 0; i < N_SET_KINDS; i++)
 		if (set_kinds[i].kind == key->kind && update_sets(x, &set_kinds[i], &key->addr, old, next) != 0)
@@ -304,7 +291,7 @@ int state_index_apply(struct state_index *x, struct store *store, struct change 
 	if (count_document(x, key->kind, next, 1) != 0 || count_document(x, key->kind, old, -1) != 0 ||
 	    link_object(x, store, key, old, -1) != 0 || store_apply(store, c) != 0)
 		return ERR_NO_MEMORY;
-	return link_object(x, store, key, is_copied ? lookup(store, key) : next, 1);
+	return link_object(x, store, key, is_copied ? store_lookup(store, key) : next, 1);
 }
 
 void state_index_fini(struct state_index *x)

@@ -18,6 +18,7 @@ static const char *const vip_texts[] = { "vip 203.0.113.10 shop web tcp 80 10.1.
 // What the played manager knows.
 static uint64_t version = FIRST_VERSION; // of the state, and of its VIP
 static bool has_other_changed; // another operator, between the first question and the first command
+static bool is_busy; // and before each later one
 
 static const char *vip_text(void)
 {
@@ -52,7 +53,7 @@ static void answer_command(struct conn *c, const struct message *m)
 	uint64_t based_on = terms->expects.n == 1 ? terms->expects.items[0].version : terms->since_version;
 	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id, .version = version };
 	struct error err = { 0 };
-	if (!is_part && !has_other_changed) {
+	if (!is_part && (is_busy || !has_other_changed)) {
 		has_other_changed = true;
 		version++;
 	}
@@ -89,6 +90,17 @@ START_TEST(apply_compares_again_with_what_others_have_changed_meanwhile)
 	played_begin(on_message);
 	CHECK_RUN("echo \"" VIP("11") "\" | ctl apply -f -", 0, "vip 203.0.113.11 created", "(version 7)");
 	played_end();
+}
+END_TEST
+
+START_TEST(apply_gets_through_a_busy_cluster_unless_it_prunes)
+{
+	is_busy = true;
+	played_begin(on_message);
+	CHECK_RUN("echo \"" VIP("11") "\" | ctl apply -f -", 0, "vip 203.0.113.11 created", "(version 99)");
+	CHECK_RUN("echo \"" VIP("11") "\" | ctl apply -f - --prune", 1, "it was changed at version");
+	played_end();
+	is_busy = false;
 }
 END_TEST
 
@@ -185,7 +197,7 @@ START_TEST(what_managers_without_a_leader_say_is_shown_as_a_failure)
 END_TEST
 
 SUITE_MAIN("cli_races", apply_compares_again_with_what_others_have_changed_meanwhile,
-           apply_with_a_version_does_not_try_again, so_does_one_that_is_larger_than_a_message,
-           a_policy_is_not_put_over_another_change_of_the_vip,
+           apply_gets_through_a_busy_cluster_unless_it_prunes, apply_with_a_version_does_not_try_again,
+           so_does_one_that_is_larger_than_a_message, a_policy_is_not_put_over_another_change_of_the_vip,
            of_two_that_say_they_lead_the_one_of_the_later_term_counts,
            what_managers_without_a_leader_say_is_shown_as_a_failure)

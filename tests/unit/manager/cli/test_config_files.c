@@ -38,6 +38,19 @@ static void fill(struct store *s, unsigned *seed)
 	}
 }
 
+static bool config_is_same(const struct store *a, const struct store *b)
+{
+	if (a->vips.n != b->vips.n || a->groups.n != b->groups.n || !cluster_settings_equal(&a->settings, &b->settings))
+		return false;
+	for (uint32_t i = 0; i < a->vips.n; i++)
+		if (!vip_config_equal(store_vip(a, i), store_vip(b, i)))
+			return false;
+	for (uint32_t i = 0; i < a->groups.n; i++)
+		if (!security_group_equal(store_group(a, i), store_group(b, i)))
+			return false;
+	return true;
+}
+
 // Applied to nothing, with everything else pruned, it is the same again.
 static void check_same(const struct store *s, const struct config_set *set)
 {
