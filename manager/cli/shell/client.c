@@ -159,6 +159,8 @@ static int take_reply(struct client *c, struct message *m, bool *ret_more)
 		return ERR_MALFORMED;
 	if (m->type == MESSAGE_UPDATE) {
 		*ret_more = m->update.more;
+		if (!c->keeps_objects && c->state->version != m->update.to_version)
+			store_fini(c->state); // the connection broke between two parts, and this is a new answer
 		c->state->schema = m->schema;
 		return take_objects(c, &m->update);
 	}

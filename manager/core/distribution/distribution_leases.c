@@ -120,6 +120,8 @@ int distribution_collect_leases(const struct distribution *d, const struct clust
 		return 0;
 	u->lease_version = target_version(d, s, lease_floor);
 	u->replaces_leases = !is_delta_possible(d, s);
+	if (u->replaces_leases && d->audience == AUDIENCE_MUX && d->streams_snapshots)
+		return 0; // the caller takes them from a view
 	const bool is_mux = d->audience == AUDIENCE_MUX;
 	int code;
 	if (!u->replaces_leases)

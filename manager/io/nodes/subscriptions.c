@@ -14,10 +14,12 @@
 #include "manager/io/replies.h"
 #include "manager/io/services/snat_answers.h"
 #include "manager/io/services/snat_service.h"
+#include "manager/io/streams/object_streams.h"
 #include "manager/io/trust/audit_service.h"
 #include "manager/io/trust/renewal_service.h"
 
 #define SUBSCRIBER_DEAD_MIN_MS 1000
+#define STREAMED_VERSIONS 256 // a mux that is further behind gets its delta as a stream
 #define CHANGES_PER_MS 5 // that a node takes in, however busy its machine is; it says nothing meanwhile
 
 static const char *role_name(enum node_role role)
@@ -52,6 +54,13 @@ static uint64_t floor_for(const struct peer *p)
 	return p->subscribe.role == ROLE_MUX ? LEASE_FLOOR_NONE : p->server->snat->muxes.floor;
 }
 
+void subscriptions_allow_silence(struct peer *p, uint32_t n_changes)
+{
+	p->busy_ms = n_changes / CHANGES_PER_MS;
+	if (p->busy_ms > 0 && p->state == PEER_SUBSCRIBED)
+		watch_peer(p);
+}
+
 static void send_update(struct peer *p)
 {
 	struct server *s = p->server;
@@ -61,6 +70,12 @@ static void send_update(struct peer *p)
 		p->distribution.is_resting = true;
 	if (!is_due)
 		return;
+	const struct distribution before = p->distribution;
+	if (before.streams_snapshots && before.has_base &&
+	    s->machine.state.store.version > before.sent_version + STREAMED_VERSIONS) {
+		object_streams_add_mux(p, &before);
+		return;
+	}
 	if (distribution_take_update(&p->distribution, &s->machine.state, floor_for(p), &u) != 0) {
 		struct error err = { 0 };
 		error_set(&err, ERR_NO_MEMORY, "memory is short");
@@ -68,6 +83,11 @@ static void send_update(struct peer *p)
 		return;
 	}
 	agent_queue_count_update(p->node, u.from_version == 0);
+	if (before.streams_snapshots && (u.from_version == 0 || u.replaces_leases)) {
+		distribution_update_fini(&u);
+		object_streams_add_mux(p, &before);
+		return;
+	}
 	server_send_update(p, 0,
 	                   &(struct update){ .from_version = u.from_version,
 	                                     .to_version = u.to_version,
@@ -75,9 +95,7 @@ static void send_update(struct peer *p)
 	                                     .lease_version = u.lease_version,
 	                                     .replaces_leases = u.replaces_leases,
 	                                     .leases = u.leases });
-	p->busy_ms = u.changes.n / CHANGES_PER_MS;
-	if (p->busy_ms > 0 && p->state == PEER_SUBSCRIBED)
-		watch_peer(p);
+	subscriptions_allow_silence(p, u.changes.n);
 	distribution_update_fini(&u);
 }
 
@@ -163,6 +181,7 @@ static void accept_subscription(struct peer *p)
 	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
 	p->distribution.schema = p->schema;
+	p->distribution.streams_snapshots = sub->role == ROLE_MUX;
 	audit_service_note(s, AUDIT_ACCESS, p->author, conn_peer(p->conn), "keys-read", "subscription",
 	                   sub->program_version);
 	node_take_acks(p->node);

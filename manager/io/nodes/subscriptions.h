@@ -10,4 +10,6 @@ void subscriptions_forget_peer(struct peer *p, const char *why);
 void subscriptions_pump_muxes(struct server *s);
 void subscriptions_send(struct peer *p); // what is due to it
 
+void subscriptions_allow_silence(struct peer *p, uint32_t n_changes); // while it takes in an update of so many
+
 extern const struct service subscriptions_hooks;

@@ -27,17 +27,22 @@ static void begin_empty(void)
 	machine->state.store.schema = SCHEMA_KNOWN;
 }
 
-// Several times what the kernel takes for a connection.
-static void begin(void)
+static void begin_with_hosts(uint32_t n_hosts)
 {
 	struct change_list list = { 0 };
 	begin_empty();
-	cloud = cloud_default(100);
+	cloud = cloud_default(n_hosts);
 	cloud.n_muxes = 0;
 	cloud.vms_per_vip = 2;
 	for (uint32_t cursor = 0; cloud_next(&cloud, &cursor, 512, &list);)
 		cloud_state_apply(&machine->state, &list);
 	inner_manager_commit(&m, "vip " LAST_VIP " shop web tcp 80 10.2.1.11:8080");
+}
+
+// Several times what the kernel takes for a connection.
+static void begin(void)
+{
+	begin_with_hosts(100);
 }
 
 static void run_for_a_tick(void)
@@ -191,6 +196,88 @@ START_TEST(a_tenant_that_gets_an_address_meanwhile_sees_nothing_of_its_last_owne
 }
 END_TEST
 
+static uint64_t n_streams(void)
+{
+	static struct counter counters[CLUSTER_COUNTERS_MAX];
+	streams_hooks.fill(m.server, counters, &(uint32_t){ 0 });
+	ck_assert_str_eq(counters[0].name, "streams");
+	return counters[0].value;
+}
+
+static struct test_node muxes[STREAM_MUXES_MAX + 2];
+enum { N_MUXES = sizeof muxes / sizeof *muxes };
+
+static bool muxes_have_all(void)
+{
+	CHECK(machine->n_views <= STREAM_MUXES_MAX);
+	for (uint32_t i = 0; i < N_MUXES; i++)
+		if (muxes[i].store.version != machine->state.store.version)
+			return false;
+	return true;
+}
+
+static uint64_t count_ports(const struct lease_list *leases)
+{
+	uint64_t n = 0;
+	for (uint32_t i = 0; i < leases->n; i++)
+		n += leases->items[i].n_ports;
+	return n;
+}
+
+START_TEST(more_muxes_than_views_get_one_snapshot_each_while_the_state_changes)
+{
+	static char names[N_MUXES][NAME_BYTES];
+	const struct ip_addr any = { 0 };
+	struct lease_list leases = { 0 };
+	begin_with_hosts(20);
+	inner_manager_hold_commands(true);
+	for (uint32_t i = 0; i < N_MUXES; i++) {
+		char addr[IP_ADDR_TEXT_BYTES];
+		(void)text_format(names[i], sizeof names[i], "mux%u", i);
+		(void)text_format(addr, sizeof addr, "10.0.0.%u", 31 + i);
+		test_node_begin(&muxes[i], &m.loop, &m.cluster, ROLE_MUX, names[i], addr);
+		muxes[i].ignores_leases = i > 0;
+	}
+	run_for_a_tick();
+	inner_manager_hold_commands(false);
+	RUN_UNTIL(&m.loop, n_streams() > 0);
+	inner_manager_commit(&m, "-vip " LAST_VIP);
+	RUN_UNTIL(&m.loop, muxes_have_all());
+	ck_assert_int_eq(snat_state_list(&machine->state.snat, &any, 0, 0, &leases), 0);
+	ck_assert_uint_eq(count_ports(&muxes[0].leases), count_ports(&leases));
+	lease_list_fini(&leases);
+	for (uint32_t i = 0; i < N_MUXES; i++) {
+		ck_assert_uint_eq(muxes[i].n_snapshots, 1);
+		ck_assert_uint_eq(muxes[i].store.vips.n, cloud_n_vips(&cloud));
+		ck_assert_uint_eq(muxes[i].store.policies.n, 0);
+		test_node_end(&muxes[i]);
+	}
+	inner_manager_end(&m);
+}
+END_TEST
+
+START_TEST(a_mux_that_is_far_behind_gets_its_delta_in_slices)
+{
+	enum { N_VIPS = 1100 }; // more than one slice
+	struct test_node *mux = &muxes[0];
+	begin_empty();
+	test_node_begin(mux, &m.loop, &m.cluster, ROLE_MUX, "mux1", "10.0.0.31");
+	RUN_UNTIL(&m.loop, mux->n_snapshots == 1 && machine->n_views == 0);
+	for (uint32_t i = 0; i < N_VIPS; i++) {
+		char text[96];
+		(void)text_format(text, sizeof text, "vip 198.18.%u.%u shop web tcp 80 10.2.1.11:%u", i / 200, 1 + i % 200,
+		                  8000 + i);
+		inner_manager_commit(&m, text);
+	}
+	RUN_UNTIL(&m.loop, mux->store.version == machine->state.store.version);
+	ck_assert_uint_eq(mux->store.vips.n, N_VIPS);
+	ck_assert_uint_eq(mux->n_snapshots, 1);
+	ck_assert_uint_eq(n_streams(), 2);
+	test_node_end(mux);
+	inner_manager_end(&m);
+}
+END_TEST
+
 static uint64_t digest_by_list(void)
 {
 	struct state_snapshot all;
@@ -246,7 +333,9 @@ START_TEST(a_backup_is_made_and_restored_beside_the_loop)
 }
 END_TEST
 
-SUITE_MAIN("streams", a_slow_reader_gets_the_state_of_one_moment, stuck_readers_lose_their_views_to_one_that_waits,
+SUITE_MAIN("streams", more_muxes_than_views_get_one_snapshot_each_while_the_state_changes,
+           a_mux_that_is_far_behind_gets_its_delta_in_slices, a_slow_reader_gets_the_state_of_one_moment,
+           stuck_readers_lose_their_views_to_one_that_waits,
            a_tenant_that_gets_an_address_meanwhile_sees_nothing_of_its_last_owner,
 
            a_backup_is_made_and_restored_beside_the_loop)
