@@ -7,7 +7,7 @@ from suites.lab import PROGRAMS, LabSuite
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
 
-DETERMINISTIC = ["runner", "layers", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus", "bench"]
+DETERMINISTIC = ["runner", "layers", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus", "bench", "growth"]
 STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci"]
@@ -43,6 +43,7 @@ COMMANDS = {
     "ownership": ("tests/property/ownership/run", ALONE, ["test-property-ownership"]),
     "cards": ("tests/cards/check", ALONE, PROGRAMS),
     "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
+    "growth": ("tests/bench/check-growth", CALCULATES, ["config-bench"]),
 }
 # Suites of lab tests: the class of their tests (tests/lab/classes.py), and the profile of their labs (tests/lab/profiles.py).
 LABS = {

@@ -1,5 +1,7 @@
 #include "tests/support/cloud.h"
 
+#include <stdlib.h>
+
 #include "common/base/check.h"
 #include "common/base/memory.h"
 
@@ -74,6 +76,11 @@ uint32_t cloud_n_tenants(const struct cloud *c)
 uint32_t cloud_n_vips(const struct cloud *c)
 {
 	return cloud_n_vms(c) / c->vms_per_vip;
+}
+
+uint32_t cloud_host_number(const char *name)
+{
+	return (uint32_t)strtoul(name + strlen("host"), NULL, 10);
 }
 
 struct ip_addr cloud_dip(uint32_t vm, bool is_ip6)
@@ -157,6 +164,7 @@ struct change cloud_put_vip(const struct cloud *c, uint32_t vip, bool is_ip6, ui
 	for (uint32_t i = 0; i < v->n_snat_dips; i++)
 		v->snat_dips[i] = e->dips[i].dip;
 	CHECK(vip_config_validate(v, NULL) == 0);
+	v->snat.prealloc_grows = c->has_snat; // as in a document that names no prealloc_ports
 	return (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v };
 }
 

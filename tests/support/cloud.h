@@ -34,6 +34,7 @@ uint32_t cloud_n_vms(const struct cloud *c);
 uint32_t cloud_n_tenants(const struct cloud *c);
 uint32_t cloud_n_vips(const struct cloud *c); // of one family
 
+uint32_t cloud_host_number(const char *name);
 struct ip_addr cloud_dip(uint32_t vm, bool is_ip6);
 struct ip_addr cloud_vip(uint32_t vip, bool is_ip6);
 

@@ -77,6 +77,10 @@ int main(int argc, char **argv)
 	struct machine machine;
 	struct config_figures mux;
 	struct config_figures agent;
+	if (o.cloud.n_hosts > 0) {
+		bench_churn(&o);
+		return 0;
+	}
 	machine_read(&machine);
 	const struct samples maglev = measure_maglev(machine.tsc_ghz);
 	bench_mux(&o, machine.tsc_ghz, &mux);

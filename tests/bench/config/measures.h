@@ -40,3 +40,6 @@ void bench_changes(const struct bench_subject *s, double tsc_ghz, struct config_
 
 void bench_mux(const struct bench_options *o, double tsc_ghz, struct config_figures *ret_figures);
 void bench_agent(const struct bench_options *o, double tsc_ghz, struct config_figures *ret_figures);
+
+// Measures the cloud of the options, and prints the figures.
+void bench_churn(const struct bench_options *o);

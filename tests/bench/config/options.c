@@ -17,7 +17,14 @@ static void print_help(void)
 		"  --vips N      VIPs of one endpoint each                 (20000)\n"
 		"  --dips N      DIPs of each endpoint                     (10)\n"
 		"  --changes N   of one VIP, one after the other           (2000)\n"
-		"  --json        print JSON\n");
+		"  --json        print JSON\n\n"
+		"With --hosts: what one change costs the cores of a leader, a mux and an agent in a cloud with 25 VMs a host,\n"
+		"tenants, groups, SNAT and churn. tests/bench/check-growth compares two sizes, and counts instructions.\n\n"
+		"  --hosts N        a multiple of 50, from 150\n"
+		"  --vms-per-vip N  a divisor of 50                        (10)\n"
+		"  --ip6            DIPs and VIPs of both families\n"
+		"  --vias           the same on a network with IPv4 only\n"
+		"  --no-prefixes    the settings name no prefixes of hosts and of IPv6 DIPs\n");
 }
 
 static uint32_t read_number(const char *name, uint64_t max)
@@ -32,20 +39,40 @@ static uint32_t read_number(const char *name, uint64_t max)
 struct bench_options bench_options_read(int argc, char **argv)
 {
 	static const struct option table[] = {
-		{ "vips", required_argument, NULL, 'v' },    { "dips", required_argument, NULL, 'd' },
-		{ "changes", required_argument, NULL, 'c' }, { "json", no_argument, NULL, 'j' },
-		{ "help", no_argument, NULL, 'h' },          { 0 },
+		{ "vips", required_argument, NULL, 'v' },
+		{ "dips", required_argument, NULL, 'd' },
+		{ "changes", required_argument, NULL, 'c' },
+		{ "json", no_argument, NULL, 'j' },
+		{ "hosts", required_argument, NULL, 'H' },
+		{ "vms-per-vip", required_argument, NULL, 'p' },
+		{ "ip6", no_argument, NULL, '6' },
+		{ "vias", no_argument, NULL, 'V' },
+		{ "no-prefixes", no_argument, NULL, 'n' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
 	};
-	struct bench_options o = { .n_vips = LIMIT_VIPS, .n_dips = 10, .n_changes = 2000 };
+	struct bench_options o = { .n_vips = 20000, .n_dips = 10, .n_changes = 2000, .cloud = cloud_default(0) };
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;) {
 		switch (c) {
 		case 'v': o.n_vips = read_number("vips", LIMIT_VIPS); break;
 		case 'd': o.n_dips = read_number("dips", 1000); break;
 		case 'c': o.n_changes = read_number("changes", 1000000); break;
+		case 'H': o.cloud.n_hosts = read_number("hosts", LIMIT_HOSTS - 1); break;
+		case 'p': o.cloud.vms_per_vip = read_number("vms-per-vip", o.cloud.vms_per_tenant); break;
+		case '6': o.cloud.has_ip6 = true; break;
+		case 'V': o.cloud.has_ip6 = o.cloud.has_vias = true; break;
+		case 'n': o.cloud.has_prefixes = false; break;
 		case 'j': o.is_json = true; break;
 		case 'h': print_help(); exit(0);
 		default: exit(2);
 		}
+	}
+	const uint32_t block = o.cloud.vms_per_tenant;
+	if (o.cloud.n_hosts > 0 &&
+	    (o.cloud.n_hosts % block != 0 || o.cloud.n_hosts < 3 * block || block % o.cloud.vms_per_vip != 0)) {
+		fprintf(stderr, "config-bench: --hosts must be a multiple of %u from %u on, and --vms-per-vip must divide %u\n",
+		        block, 3 * block, block);
+		exit(2);
 	}
 	if (optind == argc)
 		return o;

@@ -4,11 +4,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "tests/support/cloud.h"
+
 struct bench_options {
 	uint32_t n_vips; // of one endpoint each
 	uint32_t n_dips; // of each endpoint
 	uint32_t n_changes; // measured
 	bool is_json;
+	struct cloud cloud; // with hosts, it is measured in place of the VIPs above
 };
 
 // Reads the command line; prints what is wrong, or the help, and ends the program.
