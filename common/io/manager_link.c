@@ -677,6 +677,8 @@ static void subscribe(struct manager_link *l)
 {
 	l->is_subscribed = true;
 	l->told_term = l->fencing_token.term;
+	if (l->config.handler.on_subscribe != NULL)
+		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
 	(void)conn_send(l->conn, &(struct message){ .type = MESSAGE_SUBSCRIBE,
 	                                            .schema = SCHEMA_KNOWN,
 	                                            .fencing_token = l->fencing_token,

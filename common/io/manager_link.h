@@ -36,6 +36,8 @@ struct manager_link_handler {
 	void (*on_notice)(const struct message *m, void *user);
 	// The link to the leader came (true) or went; err says why. May be NULL.
 	void (*on_state)(bool is_up, const struct error *err, void *user);
+	// A subscription is about to be sent: set its lease_digest. May be NULL.
+	void (*on_subscribe)(struct subscribe *subscribe, void *user);
 	// For a subscriber whose updates can be too large for one list; both or neither. on_part gets each part as it comes, a few in a
 	// turn of the loop, and may move out what its changes own. on_update then gets the leases, and must not use the changes.
 	int (*on_part)(struct update *part, void *user);

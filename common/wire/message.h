@@ -212,6 +212,15 @@ static inline bool update_is_snapshot(const struct update *u)
 	return u->from_version == 0;
 }
 
+// Does the update bring an agent the leases of all DIPs whose changes it has been told of?
+static inline bool update_renews_leases(const struct update *u)
+{
+	for (uint32_t i = 0; i < u->leases.n; i++)
+		if (lease_is_renewal(&u->leases.items[i]))
+			return true;
+	return u->replaces_leases;
+}
+
 struct snat_pool_status {
 	struct ip_addr vip;
 	uint32_t n_ports; // that can be leased

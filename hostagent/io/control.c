@@ -545,7 +545,7 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 	send_orders(c);
 	if (has_vms && move_control_on_store(c->moves) != 0)
 		code = ERR_NO_MEMORY;
-	if (code == 0 && u->replaces_leases)
+	if (code == 0 && update_renews_leases(u))
 		move_control_on_leases(c->moves);
 	if (has_arrival && c->snat.is_up) // what probes found before the managers knew of it did not count
 		prober_on_link(c->prober, true);
@@ -741,9 +741,19 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 
 // ---- Life ----
 
-static const struct manager_link_handler link_handler = {
-	.on_update = on_update, .on_status_request = on_status_request, .on_notice = on_notice, .on_state = on_link_state
-};
+// A move may still wait for the leases that follow a change of its DIP.
+static void on_subscribe(struct subscribe *subscribe, void *user)
+{
+	struct control *c = user;
+	subscribe->lease_digest =
+		snat_control_tell_digest(&c->snat, move_control_awaits_leases(c->moves) ? NULL : &c->store);
+}
+
+static const struct manager_link_handler link_handler = { .on_update = on_update,
+	                                                      .on_status_request = on_status_request,
+	                                                      .on_notice = on_notice,
+	                                                      .on_state = on_link_state,
+	                                                      .on_subscribe = on_subscribe };
 
 static void set_captures(struct capture_tap *const *taps, void *user)
 {

@@ -372,6 +372,11 @@ int move_control_on_store(struct move_control *c)
 	return code;
 }
 
+bool move_control_awaits_leases(const struct move_control *c)
+{
+	return moves_await_leases(&c->moves);
+}
+
 void move_control_on_leases(struct move_control *c)
 {
 	moves_on_leases(&c->moves, now());

@@ -40,6 +40,7 @@ NODISCARD int move_control_on_store(struct move_control *c);
 
 // An update has replaced all leases.
 void move_control_on_leases(struct move_control *c);
+bool move_control_awaits_leases(const struct move_control *c);
 
 // The worker has news of a VM: it may be the first frame of one that is expected.
 void move_control_on_vm_events(struct move_control *c);

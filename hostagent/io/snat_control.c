@@ -315,11 +315,20 @@ void snat_control_on_reply(struct snat_control *s, const struct message *reply, 
 		snat_order_queue_put(&s->orders, &order);
 }
 
+uint64_t snat_control_tell_digest(struct snat_control *s, const struct store *store)
+{
+	s->has_told_digest = store != NULL && !s->needs_rebuild && s->leases.n_suspended == 0;
+	return s->has_told_digest ? lease_set_digest(&s->leases, store) : 0;
+}
+
 void snat_control_on_link(struct snat_control *s, bool is_up, uint64_t now_ms)
 {
 	s->is_up = is_up;
 	s->seen_ms = now_ms;
 	if (!is_up)
+		return;
+	// The time ran out while the subscription was under way, and the leader may see no reason to send the leases.
+	if (s->has_told_digest && s->leases.n_suspended > 0 && lease_set_resume(&s->leases, &s->orders) != 0)
 		return;
 	if (s->is_gone)
 		log_info("snat-leases-confirmed", "leases=%u", s->leases.n);

@@ -46,6 +46,7 @@ struct snat_control {
 	bool has_refusals; // since the worker was last told to ask again
 	bool needs_rebuild; // the worker has not been told to count the flows of the process before
 	bool is_gone; // leases are suspended
+	bool has_told_digest; // in its last subscription
 	uint64_t lease_version;
 	uint64_t seen_ms; // when there was a leader last
 	uint64_t returns_repeated_ms;
@@ -83,6 +84,9 @@ NODISCARD int snat_control_on_update(struct snat_control *s, const struct update
 
 void snat_control_on_reply(struct snat_control *s, const struct message *reply, uint64_t now_ms);
 void snat_control_on_link(struct snat_control *s, bool is_up, uint64_t now_ms);
+
+// The digest for a subscription that is about to be sent. `store` is NULL if the agent wants all its leases anyway. 0: it needs them all.
+uint64_t snat_control_tell_digest(struct snat_control *s, const struct store *store);
 
 // Takes what the worker has reported and sends what it asks for, in as few messages as possible.
 void snat_control_on_reports(struct snat_control *s, uint64_t now_ms);

@@ -403,7 +403,7 @@ static void use_update(struct sim *s, uint32_t node, struct distribution_update 
 	host_use_store(s, host);
 	migrate_on_store(s, host);
 	agent_side_on_update(s, host, u, is_new);
-	if (u->replaces_leases)
+	if (update_renews_leases(&(struct update){ .replaces_leases = u->replaces_leases, .leases = u->leases }))
 		migrate_on_leases(s, host);
 }
 

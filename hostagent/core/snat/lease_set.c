@@ -254,7 +254,10 @@ static bool is_detached(const struct lease_set *s, const struct store *store, co
 {
 	struct ip_addr addr = addr_of(s, h->dip);
 	const struct dip_info *dip = store_lookup_address(store, &addr);
-	return dip == NULL || (h->state == HELD_RETURNING && dip->move.number != 0 && strcmp(dip->host, s->host) != 0);
+	if (dip == NULL ||
+	    (s->host != NULL && !dip_info_involves(dip, s->host))) // the store also has some DIPs of other hosts
+		return true;
+	return h->state == HELD_RETURNING && dip->move.number != 0 && strcmp(dip->host, s->host) != 0;
 }
 
 int lease_set_end_detached(struct lease_set *s, const struct store *store, struct snat_order_queue *orders)

@@ -229,17 +229,6 @@ static int collect_for_agent(const struct distribution *d, const struct cluster_
 	return code;
 }
 
-// Such a DIP may have been detached and attached again.
-static bool has_own_dip(const struct distribution *d, const struct distribution_update *u)
-{
-	for (uint32_t i = 0; i < u->changes.n; i++) {
-		const struct change *c = &u->changes.items[i];
-		if (c->key.kind == OBJECT_DIP && !c->is_delete && dip_info_involves(&c->dip, d->node))
-			return true;
-	}
-	return false;
-}
-
 // ---- updates ----
 
 int distribution_take_update(struct distribution *d, const struct cluster_state *s, uint64_t lease_floor,
@@ -248,10 +237,8 @@ int distribution_take_update(struct distribution *d, const struct cluster_state 
 	struct distribution next = *d;
 	struct distribution_update u = { .from_version = d->sent_version, .to_version = s->store.version };
 	int code = d->audience == AUDIENCE_MUX ? collect_for_mux(d, s, &u) : collect_for_agent(d, s, &u);
-	if (code == 0 && d->audience == AUDIENCE_AGENT && (u.from_version == 0 || has_own_dip(d, &u)))
-		distribution_renew_leases(&next, s);
 	if (code == 0)
-		code = distribution_collect_leases(&next, s, lease_floor, &u);
+		code = distribution_take_leases(&next, s, lease_floor, &u);
 	if (code != 0) {
 		distribution_update_fini(&u);
 		return ERR_NO_MEMORY;
@@ -261,7 +248,6 @@ int distribution_take_update(struct distribution *d, const struct cluster_state 
 	next.is_greeted = true;
 	next.is_in_flight = true;
 	next.sent_version = u.to_version;
-	distribution_on_leases_sent(&next, &u);
 	*d = next;
 	*ret_update = u;
 	return 0;

@@ -21,9 +21,11 @@
 // every live mux has acknowledged, so that a reply never meets a mux that does not know the lease:
 //
 //   on subscribing   all leases of its DIPs, as soon as the floor has come to what was there when it subscribed; until then the
-//                    updates have no word of leases, and the agent keeps those that it has from the leader before
+//                    updates have no word of leases, and the agent keeps those that it has from the leader before.
+//                    Nothing if its digest shows that it has them
 //   later            what has changed, when distribution_note_leases says that something of its own has
-//   a DIP attached   all leases again, as when subscribing: while it was not attached, its leases were nobody's
+//   a DIP attached   a renewal: all leases of that DIP, at the floor as when subscribing. While it was not attached, its leases were nobody's.
+//                    Before SCHEMA_SCALE, and for more than RENEWED_DIPS_MAX at once, all leases of the host
 //   behind the ring  all leases again
 //
 // Threads: as the state. Pure: the caller sends.
@@ -36,6 +38,7 @@
 
 enum audience { AUDIENCE_MUX, AUDIENCE_AGENT };
 
+#define RENEWED_DIPS_MAX 8
 #define LEASE_FLOOR_NONE UINT64_MAX // what muxes get, and agents when there is no mux to wait for
 
 struct distribution {
@@ -59,6 +62,8 @@ struct distribution {
 	uint64_t first_lease_version; // an agent gets no leases before the floor has come to this
 	uint64_t sent_lease_version; // what it holds, or will; before leases were sent, what it says that it holds
 	uint64_t acked_lease_version;
+	uint32_t n_renewed;
+	struct ip_addr renewed[RENEWED_DIPS_MAX]; // DIPs whose leases are all to be sent
 };
 
 struct distribution_update {
@@ -77,6 +82,9 @@ void distribution_update_fini(struct distribution_update *u);
 void distribution_init(struct distribution *d, enum audience audience, const char *node, uint64_t cluster_id,
                        uint64_t have_version, uint64_t have_lease_version, const struct cluster_state *s);
 
+// After distribution_init: an agent says which leases it holds (lease_digest; 0: it does not say).
+void distribution_take_digest(struct distribution *d, const struct cluster_state *s, uint64_t digest);
+
 // Leases of DIPs on the agent's host have changed after the one lease version and up to the other, which is the floor now. To be
 // said at each step of the floor that holds such a change, with the floor as it was before and as it is.
 void distribution_note_leases(struct distribution *d, uint64_t after_version, uint64_t to_version);
@@ -85,7 +93,7 @@ void distribution_note_leases(struct distribution *d, uint64_t after_version, ui
 // the floor asks these agents.
 static inline bool distribution_awaits_floor(const struct distribution *d)
 {
-	return d->audience == AUDIENCE_AGENT && !d->has_lease_base;
+	return d->audience == AUDIENCE_AGENT && (!d->has_lease_base || d->n_renewed > 0);
 }
 
 // Is there something to send now?

@@ -28,7 +28,7 @@ bool distribution_leases_are_due(const struct distribution *d, const struct clus
 	uint64_t target = target_version(d, s, lease_floor);
 	if (d->audience == AUDIENCE_MUX)
 		return !d->has_lease_base || d->sent_lease_version != target;
-	if (!d->has_lease_base)
+	if (distribution_awaits_floor(d))
 		return target >= d->first_lease_version && are_all_possible(s, target);
 	return d->has_lease_updates && target > d->sent_lease_version &&
 	       (is_delta_possible(d, s) || are_all_possible(s, target));
@@ -58,6 +58,14 @@ static struct sieve sieve_of_host(const struct cluster_state *s, const char *hos
 	return sieve;
 }
 
+static bool is_renewed(const struct distribution *d, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; i < d->n_renewed; i++)
+		if (ip_addr_equal(&d->renewed[i], dip))
+			return true;
+	return false;
+}
+
 static bool is_of_host(const struct sieve *sieve, const struct cluster_state *s, const char *host,
                        const struct ip_addr *dip)
 {
@@ -82,7 +90,7 @@ static int collect_changes(const struct distribution *d, const struct cluster_st
 		sieve = sieve_of_host(s, d->node);
 	int code = snat_state_seek_changes(&s->snat, d->lease_base, &at);
 	while (code == 0 && snat_state_next_change(&s->snat, &at, target, &lease))
-		if (is_mux || is_of_host(&sieve, s, d->node, &lease.dip))
+		if (is_mux || (is_of_host(&sieve, s, d->node, &lease.dip) && !is_renewed(d, &lease.dip)))
 			code = lease_list_append(list, &lease);
 	return code;
 }
@@ -106,46 +114,100 @@ static int collect_all_of_host(const struct distribution *d, const struct cluste
 	return 0;
 }
 
-void distribution_renew_leases(struct distribution *d, const struct cluster_state *s)
+// The agent holds these already, so they need not wait for the floor.
+void distribution_take_digest(struct distribution *d, const struct cluster_state *s, uint64_t digest)
 {
-	d->has_lease_base = false;
-	d->first_lease_version = s->snat.version;
+	struct lease_list held = { 0 };
+	if (digest == 0 || d->audience != AUDIENCE_AGENT || !d->has_base)
+		return;
+	const int code = collect_all_of_host(d, s, s->snat.version, &held);
+	for (uint32_t i = 0; i < held.n; i++)
+		digest -= lease_digest(&held.items[i]);
+	lease_list_fini(&held);
+	if (code != 0 || digest != LEASE_DIGEST_EMPTY)
+		return;
+	d->has_lease_base = true;
+	d->lease_base = d->sent_lease_version = s->snat.version;
 }
 
-int distribution_collect_leases(const struct distribution *d, const struct cluster_state *s, uint64_t lease_floor,
-                                struct distribution_update *u)
+// ---- renewals ----
+
+// What ended while a DIP was not attached was said to nobody, and a DIP in an update may have been detached and attached again.
+static void note_renewals(struct distribution *d, const struct cluster_state *s, const struct distribution_update *u)
 {
+	const bool takes_renewals = d->schema >= SCHEMA_SCALE && s->store.schema >= SCHEMA_SCALE;
+	if (u->from_version == 0) {
+		d->first_lease_version = s->snat.version;
+		d->has_lease_base = false;
+	}
+	for (uint32_t i = 0; i < u->changes.n; i++) {
+		const struct change *c = &u->changes.items[i];
+		if (c->key.kind != OBJECT_DIP || c->is_delete || c->dip.is_stopped || !dip_info_involves(&c->dip, d->node))
+			continue;
+		d->first_lease_version = s->snat.version;
+		if (!takes_renewals || d->n_renewed == RENEWED_DIPS_MAX)
+			d->has_lease_base = false;
+		else if (!is_renewed(d, &c->key.addr))
+			d->renewed[d->n_renewed++] = c->key.addr;
+	}
+}
+
+// Stopped VMs get empty renewals, so that their leases do not fill the agent's tables.
+static int collect_renewals(const struct distribution *d, const struct cluster_state *s, uint64_t target,
+                            struct lease_list *list)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *dip; (dip = cluster_state_next_address(s, d->node, &i)) != NULL;) {
+		if (!dip->is_stopped && !is_renewed(d, &dip->dip))
+			continue;
+		const struct lease renewal = lease_renewal_of(&dip->dip);
+		const uint32_t first = list->n + 1;
+		if (lease_list_append(list, &renewal) != 0 ||
+		    (!dip->is_stopped && snat_state_list_of_dip(&s->snat, &dip->dip, list) != 0))
+			return ERR_NO_MEMORY;
+		snat_state_drop_later_grants(&s->snat, target, list, first);
+	}
+	return 0;
+}
+
+// ---- updates ----
+
+int distribution_take_leases(struct distribution *d, const struct cluster_state *s, uint64_t lease_floor,
+                             struct distribution_update *u)
+{
+	const bool is_mux = d->audience == AUDIENCE_MUX;
+	const uint64_t target = target_version(d, s, lease_floor);
+	int code = 0;
+	if (!is_mux)
+		note_renewals(d, s, u);
 	u->lease_version = d->sent_lease_version;
 	if (!distribution_leases_are_due(d, s, lease_floor))
 		return 0;
-	u->lease_version = target_version(d, s, lease_floor);
-	u->replaces_leases = !is_delta_possible(d, s);
-	if (u->replaces_leases && d->audience == AUDIENCE_MUX && d->streams_snapshots)
-		return 0; // the caller takes them from a view
-	const bool is_mux = d->audience == AUDIENCE_MUX;
-	int code;
-	if (!u->replaces_leases)
-		code = collect_changes(d, s, u->lease_version, &u->leases);
-	else
-		code = is_mux ? collect_all(s, &u->leases) : collect_all_of_host(d, s, u->lease_version, &u->leases);
+	// Renewals alone leave the version as it is: changes of the host's other DIPs may not have been noted yet.
+	if (is_mux || !d->has_lease_base || d->has_lease_updates) {
+		u->replaces_leases = !is_delta_possible(d, s);
+		if (!u->replaces_leases)
+			code = collect_changes(d, s, target, &u->leases);
+		else if (!is_mux)
+			code = collect_all_of_host(d, s, target, &u->leases);
+		else if (!d->streams_snapshots)
+			code = collect_all(s, &u->leases);
+		d->has_lease_base = true;
+		d->has_lease_updates = d->lease_updates_version > target;
+		u->lease_version = d->sent_lease_version = d->lease_base = target;
+	}
+	if (code == 0 && d->n_renewed > 0 && !u->replaces_leases)
+		code = collect_renewals(d, s, target, &u->leases);
+	d->n_renewed = 0;
 	if (code != 0 || d->schema >= SCHEMA_SCALE)
 		return code;
 	return lease_list_convert(&u->leases, is_mux ? LEASE_BLOCKS : LEASE_RANGES);
 }
 
-void distribution_on_leases_sent(struct distribution *d, const struct distribution_update *u)
-{
-	bool is_told = u->replaces_leases || u->lease_version != d->sent_lease_version;
-	if (!is_told)
-		return;
-	d->has_lease_base = true;
-	d->has_lease_updates = d->lease_updates_version > u->lease_version;
-	d->sent_lease_version = u->lease_version;
-	d->lease_base = u->lease_version;
-}
-
 void distribution_note_leases(struct distribution *d, uint64_t after_version, uint64_t to_version)
 {
+	if (d->has_lease_base && to_version <= d->sent_lease_version)
+		return;
 	if (!d->has_lease_updates && after_version > d->lease_base)
 		d->lease_base = after_version;
 	d->has_lease_updates = true;

@@ -182,6 +182,7 @@ static void accept_subscription(struct peer *p)
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
 	p->distribution.schema = p->schema;
 	p->distribution.streams_snapshots = sub->role == ROLE_MUX;
+	distribution_take_digest(&p->distribution, &s->machine.state, sub->lease_digest);
 	audit_service_note(s, AUDIT_ACCESS, p->author, conn_peer(p->conn), "keys-read", "subscription",
 	                   sub->program_version);
 	node_take_acks(p->node);

@@ -94,7 +94,7 @@ void site_host_on_update(struct site_host *h, struct distribution_update *u)
 	(void)snat_control_send_orders(&h->snat);
 	if (agent_config_concerns_vms(h->config, &h->store, h->name, &change))
 		CHECK(moves_on_store(&h->moves, h->site->now) == 0);
-	if (u->replaces_leases)
+	if (update_renews_leases(&leases))
 		moves_on_leases(&h->moves, h->site->now);
 	config_change_fini(&change);
 }

@@ -219,7 +219,8 @@ static struct lease_list some_leases(uint32_t n)
 		struct lease l = {
 			.vip = test_addr(i % 2 == 0 ? "203.0.113.10" : "203.0.113.11"),
 			.first_port = (uint16_t)(1024 + 8 * i),
-			.n_ports = 8,
+			.n_ports = i % 4 == 1 ? 24 : 8,
+			.n_more = i % 4 == 1 ? 2 : 0,
 			.epoch = i,
 			.granted_ms = 1700000000000 + i,
 			.ended_ms = i % 3 == 0 ? 0 : 1700000001000 + i,
@@ -239,7 +240,7 @@ static void assert_leases_equal(const struct lease_list *a, const struct lease_l
 		const struct lease *y = &b->items[i];
 		ck_assert(ip_addr_equal(&x->vip, &y->vip) && ip_addr_equal(&x->dip, &y->dip));
 		ck_assert(x->first_port == y->first_port && x->n_ports == y->n_ports && x->epoch == y->epoch);
-		ck_assert(x->granted_ms == y->granted_ms && x->ended_ms == y->ended_ms);
+		ck_assert(x->granted_ms == y->granted_ms && x->ended_ms == y->ended_ms && x->n_more == y->n_more);
 	}
 }
 

@@ -498,7 +498,15 @@ static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now
 	return v->claim != 0 && waited_us < MOVE_PATIENCE_US ? MOVE_PATIENCE_US - waited_us : MOVE_PASS_US;
 }
 
-// The managers send all leases after each change of the DIP. Those that follow its switch include all that the giver can have used.
+bool moves_await_leases(const struct moves *m)
+{
+	for (const struct move *v = m->list; v != NULL && v < m->list + m->n; v++)
+		if (v->leases_number != v->told_number)
+			return true;
+	return false;
+}
+
+// The managers send all leases of a DIP after each change of it. Those that follow its switch include all that the giver can have used.
 void moves_on_leases(struct moves *m, struct mono_time now)
 {
 	for (struct move *v = m->list; v != NULL && v < m->list + m->n; v++) {

@@ -78,8 +78,9 @@ void moves_merge(struct moves *m, struct change_list *changes);
 // The store has other DIPs, and the worker has its configuration. ERR_NO_MEMORY.
 NODISCARD int moves_on_store(struct moves *m, struct mono_time now);
 
-// An update has replaced all leases. To be called after moves_on_store for it.
+// An update has renewed the leases (update_renews_leases). To be called after moves_on_store for it.
 void moves_on_leases(struct moves *m, struct mono_time now);
+bool moves_await_leases(const struct moves *m);
 
 // A frame of a VM came from this interface, at which a DIP stands by.
 void moves_on_frame(struct moves *m, const char *interface, struct mono_time now);

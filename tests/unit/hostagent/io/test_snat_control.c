@@ -449,12 +449,42 @@ START_TEST(an_update_without_memory_is_refused_and_can_come_again)
 }
 END_TEST
 
-SUITE_MAIN("agent snat control", leases_reach_the_worker_once_and_then_the_count_of_flows,
-           orders_that_have_no_room_wait_and_keep_their_order, what_is_reported_together_is_one_message,
-           a_message_holds_a_bounded_number_of_operations, an_answer_follows_its_leases,
-           after_a_refusal_the_worker_asks_again_when_a_vip_or_dip_changes, a_return_is_asked_until_it_is_confirmed,
-           a_return_is_asked_in_the_end_also_when_nothing_can_be_saved, a_lost_return_is_repeated_after_a_reconnect,
-           the_worker_hears_of_the_link, a_link_that_refuses_a_message_loses_nothing,
+START_TEST(a_digest_is_told_only_of_leases_that_the_worker_has_or_gets_back)
+{
+	struct store store;
+	struct change c = { .key = { .kind = OBJECT_DIP, .addr = lease_of(1024, 1, false).dip },
+		                .dip.dip = lease_of(1024, 1, false).dip };
+	struct snat_image image;
+	store_init(&store);
+	ck_assert_int_eq(store_apply(&store, &c), 0);
+	set_up();
+	ck_assert_uint_eq(snat_control_tell_digest(&w.snat, &store), 0);
+	connect_with(1, START_MS);
+	ck_assert_int_eq(snat_control_get(&w.snat, &image), 0);
+	snat_control_on_link(&w.snat, false, START_MS);
+	ck_assert_uint_eq(snat_control_tell_digest(&w.snat, &store), LEASE_DIGEST_EMPTY + lease_digest(image.held.items));
+	snat_control_tick(&w.snat, 1, START_MS + 1000);
+	ck_assert_uint_eq(w.snat.leases.n_suspended, 1);
+	snat_control_on_link(&w.snat, true, START_MS + 1000);
+	ck_assert_uint_eq(w.snat.leases.n_suspended, 0);
+	snat_control_on_link(&w.snat, false, START_MS + 1000);
+	snat_control_tick(&w.snat, 1, START_MS + 2000);
+	ck_assert_uint_eq(snat_control_tell_digest(&w.snat, &store), 0);
+	snat_control_on_link(&w.snat, true, START_MS + 2000);
+	ck_assert_uint_eq(w.snat.leases.n_suspended, 1); // until the leader sends them
+	snat_image_fini(&image);
+	store_fini(&store);
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("agent snat control", a_digest_is_told_only_of_leases_that_the_worker_has_or_gets_back,
+           leases_reach_the_worker_once_and_then_the_count_of_flows, orders_that_have_no_room_wait_and_keep_their_order,
+           what_is_reported_together_is_one_message, a_message_holds_a_bounded_number_of_operations,
+           an_answer_follows_its_leases, after_a_refusal_the_worker_asks_again_when_a_vip_or_dip_changes,
+           a_return_is_asked_until_it_is_confirmed, a_return_is_asked_in_the_end_also_when_nothing_can_be_saved,
+           a_lost_return_is_repeated_after_a_reconnect, the_worker_hears_of_the_link,
+           a_link_that_refuses_a_message_loses_nothing,
            without_a_leader_for_long_no_lease_is_used_until_it_is_confirmed, a_gone_time_of_0_never_comes,
            a_restarted_agent_has_its_leases_at_once, leases_that_were_saved_too_long_ago_are_counted_but_not_used,
            events_are_limited_and_the_rest_is_counted, an_update_without_memory_is_refused_and_can_come_again)

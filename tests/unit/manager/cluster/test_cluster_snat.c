@@ -621,8 +621,42 @@ START_TEST(when_leaders_are_killed_in_a_storm_of_requests_no_range_is_held_twice
 }
 END_TEST
 
-SUITE_MAIN("cluster-snat", an_agent_has_its_leases_when_the_answer_comes_and_muxes_had_them_before,
-           refusals_say_at_once_what_to_do,
+START_TEST(more_runs_than_one_message_or_slice_holds_are_all_sent_and_listed)
+{
+	enum { N_DIPS = 12, N_VIPS = 1100, BATCH = 10 };
+	char dips[256] = "", text[4096];
+	struct test_node mux;
+	begin(1);
+	for (int i = 1, n = 0; i <= N_DIPS; i++) {
+		n += sprintf(dips + n, " 10.1.3.%d", i);
+		(void)sprintf(text, "dip 10.1.3.%d host2 w%d w%d 02:00:00:00:03:%02x", i, i, i, i);
+		cluster_must(&cluster, text);
+	}
+	for (int i = 0; i < N_VIPS; i += BATCH) {
+		for (int k = i, n = 0; k < i + BATCH; k++)
+			n += sprintf(text + n, "%svip 198.18.%d.%d shop snat prealloc=16%s", k > i ? " ; " : "", k / 200,
+			             k % 200 + 1, dips);
+		cluster_must(&cluster, text);
+	}
+	struct leases_reply reply;
+	struct error err = { 0 };
+	const struct leases_request of_dip = { .dip = addr_of("10.1.3.2"), .takes_runs = true };
+	ck_assert_int_eq(client_get_leases(cluster.client, &of_dip, &reply, &err), 0);
+	ck_assert_uint_eq(reply.leases.n, N_VIPS);
+	ck_assert_uint_eq(reply.n_pools, N_VIPS);
+	client_leases_fini(&reply);
+	struct leases_answer all = get_leases("", 0, 0);
+	ck_assert_uint_eq(all.leases.n, 2 * N_DIPS * N_VIPS);
+	begin_mux(&mux, "mux1");
+	assert_equal_leases(&mux.leases, &all.leases);
+	lease_list_fini(&all.leases);
+	test_node_end(&mux);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cluster-snat", more_runs_than_one_message_or_slice_holds_are_all_sent_and_listed,
+           an_agent_has_its_leases_when_the_answer_comes_and_muxes_had_them_before, refusals_say_at_once_what_to_do,
            a_mux_that_hangs_is_fenced_and_not_waited_for_and_free_when_it_has_caught_up,
            a_request_that_is_repeated_is_granted_once_also_by_another_leader,
            a_node_that_subscribes_anew_gets_all_of_its_leases,

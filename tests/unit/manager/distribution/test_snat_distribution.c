@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "tests/unit/manager/objects.h"
 
@@ -36,6 +37,7 @@ struct node {
 	bool is_under_way;
 	unsigned n_replaced;
 	unsigned n_deltas;
+	bool is_old; // it knows schema 5
 };
 
 static struct node nodes[N_NODES];
@@ -48,7 +50,8 @@ static void note_grants(void)
 		if (snat_state_seek_changes(&state.snat, v, &at) != 0)
 			continue;
 		while (snat_state_next_change(&state.snat, &at, v + 1, &lease))
-			granted_in[lease.epoch] = lease.ended_ms == 0 ? v + 1 : granted_in[lease.epoch];
+			for (uint32_t i = 0; lease.ended_ms == 0 && i <= lease.n_more; i++)
+				granted_in[lease.epoch + i] = v + 1;
 	}
 	versions_noted = state.snat.version;
 }
@@ -71,6 +74,13 @@ static void node_subscribe(struct node *n)
 	n->is_under_way = false;
 	uint64_t cluster_id = n->store.has_cluster ? n->store.cluster.cluster_id : 0;
 	distribution_init(&n->d, n->audience, n->name, cluster_id, n->store.version, n->lease_version, &state);
+	uint64_t digest = LEASE_DIGEST_EMPTY;
+	for (uint32_t i = 0; i < n->leases.n; i++)
+		digest += lease_digest(&n->leases.items[i]);
+	if (n->is_old)
+		n->d.schema = SCHEMA_OWNERS;
+	else if (state.store.schema >= SCHEMA_SCALE)
+		distribution_take_digest(&n->d, &state, digest);
 }
 
 static void node_begin(struct node *n, enum audience audience, const char *name)
@@ -100,6 +110,11 @@ static void node_send(struct node *n)
 	REQUIRE(!n->is_under_way);
 	REQUIRE(distribution_take_update(&n->d, &state, f, &n->under_way) == 0);
 	n->is_under_way = true;
+	for (uint32_t i = 0; i < n->under_way.leases.n; i++) {
+		const struct lease *l = &n->under_way.leases.items[i];
+		REQUIRE(!n->is_old || (l->n_more == 0 && !lease_is_renewal(l)));
+		REQUIRE(l->ended_ms != 0 || granted_in[l->epoch] <= f);
+	}
 }
 
 // The floor rises, and the agents that have something to hear of it are told so.
@@ -179,12 +194,24 @@ static void replace_leases(struct node *n, const struct lease_list *all)
 	n->n_replaced++;
 }
 
+static void renew_leases(struct node *n, const struct ip_addr *dip, const struct lease_list *update)
+{
+	for (uint32_t i = n->leases.n; i-- > 0;) {
+		struct lease *l = &n->leases.items[i];
+		if (!ip_addr_equal(&l->dip, dip))
+			continue;
+		REQUIRE(!stands(l) || find_lease(update, l) != NULL);
+		*l = n->leases.items[--n->leases.n];
+	}
+}
+
 static void check_leases(const struct node *n)
 {
 	for (uint32_t i = 0; i < n->leases.n && n->audience == AUDIENCE_AGENT; i++) {
 		const struct lease *l = &n->leases.items[i];
 		const struct dip_info *dip = store_lookup_dip(&n->store, &l->dip);
-		REQUIRE(granted_in[l->epoch] <= n->lease_version);
+		// A renewal may be ahead of the version; node_send checks it against the floor.
+		REQUIRE(granted_in[l->epoch] <= n->lease_version || (state.store.schema >= SCHEMA_SCALE && !n->is_old));
 		REQUIRE(dip != NULL && strcmp(dip->host, n->name) == 0);
 	}
 }
@@ -199,6 +226,10 @@ static void node_receive(struct node *n)
 	REQUIRE(store_apply_update(&n->store, &u->changes, u->from_version == 0, u->to_version) == 0);
 	if (n->audience == AUDIENCE_AGENT)
 		drop_leases_of_detached(n);
+	REQUIRE(lease_list_convert(&u->leases, LEASE_RANGES) == 0);
+	for (uint32_t i = 0; i < u->leases.n; i++)
+		if (lease_is_renewal(&u->leases.items[i]))
+			renew_leases(n, &u->leases.items[i].dip, &u->leases);
 	if (u->replaces_leases)
 		replace_leases(n, &u->leases);
 	for (uint32_t i = 0; i < u->leases.n && !u->replaces_leases; i++)
@@ -225,6 +256,7 @@ static void check_converged(struct node *n)
 	}
 	REQUIRE(!n->is_under_way);
 	REQUIRE(snat_state_list(&state.snat, &any, 0, 0, &all) == 0);
+	REQUIRE(lease_list_convert(&all, LEASE_RANGES) == 0);
 	for (uint32_t i = 0; i < all.n; i++) {
 		const struct dip_info *dip = store_lookup_dip(&state.store, &all.items[i].dip);
 		if (n->audience == AUDIENCE_AGENT && strcmp(dip->host, n->name) != 0)
@@ -340,6 +372,28 @@ START_TEST(whatever_happens_every_node_comes_to_hold_its_own_leases_and_none_too
 		printf("%s: %u times all, %u deltas\n", nodes[i].name, nodes[i].n_replaced, nodes[i].n_deltas);
 		ck_assert_uint_gt(nodes[i].n_replaced, 2);
 		ck_assert_uint_gt(nodes[i].n_deltas, 100);
+		node_end(&nodes[i]);
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(the_same_holds_with_runs_renewals_and_digests_beside_an_old_agent)
+{
+	unsigned seed = test_seed();
+	srand(seed);
+	begin();
+	must_apply(&state, "schema 6");
+	node_begin(&nodes[0], AUDIENCE_MUX, "mux1");
+	for (int i = 1; i < N_NODES; i++)
+		node_begin(&nodes[i], AUDIENCE_AGENT, (const char *[]){ "host0", "host1", "host2" }[i - 1]);
+	nodes[1].is_old = true;
+	node_subscribe(&nodes[1]);
+	for (int step = 0; step < N_STEPS / 2; step++)
+		random_step(&seed);
+	ck_assert_uint_lt(nodes[2].n_replaced * 2, nodes[1].n_replaced);
+	for (int i = 0; i < N_NODES; i++) {
+		check_converged(&nodes[i]);
 		node_end(&nodes[i]);
 	}
 	cluster_state_fini(&state);
@@ -481,7 +535,57 @@ START_TEST(an_update_that_finds_no_memory_is_made_later)
 }
 END_TEST
 
-SUITE_MAIN("snat_distribution", whatever_happens_every_node_comes_to_hold_its_own_leases_and_none_too_early,
+START_TEST(an_attach_brings_the_leases_of_its_dip_and_a_returning_agent_gets_none)
+{
+	struct node *n = &nodes[1];
+	begin();
+	run("schema 6");
+	run("vip 203.0.113.1 shop snat prealloc=1024 10.1.1.1 10.1.1.3");
+	node_begin(n, AUDIENCE_AGENT, "host0");
+	check_converged(n);
+	run("dip 10.1.1.3 host0 vm3 if3 02:00:00:00:00:03");
+	send_and_receive(n);
+	ck_assert(distribution_awaits_floor(&n->d));
+	raise_floor(state.snat.version);
+	node_send(n);
+	ck_assert_uint_eq(n->under_way.leases.n, 2); // the renewal, and one run
+	node_receive(n);
+	ck_assert_uint_eq(n->leases.n, 256);
+	lease_floor = 0; // another leader
+	node_subscribe(n);
+	node_send(n);
+	ck_assert_uint_eq(n->under_way.leases.n, 0);
+	node_receive(n);
+	raise_floor(state.snat.version);
+	ck_assert(!distribution_is_due(&n->d, &state, lease_floor));
+	ck_assert_uint_eq(n->n_replaced, 1);
+	node_end(n);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(an_old_mux_gets_aligned_blocks)
+{
+	struct node *n = &nodes[0];
+	begin();
+	run("schema 6");
+	run("vip 203.0.113.1 shop snat first=63488 prealloc=1048 10.1.1.1");
+	node_begin(n, AUDIENCE_MUX, "mux1");
+	n->is_old = true;
+	node_subscribe(n);
+	send_and_receive(n);
+	ck_assert_uint_eq(n->leases.n, 3);
+	for (uint32_t i = 0; i < 3; i++)
+		ck_assert(lease_is_valid(&n->leases.items[i]));
+	ck_assert_uint_eq(n->leases.items[0].n_ports + n->leases.items[1].n_ports + n->leases.items[2].n_ports, 1048);
+	node_end(n);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("snat_distribution", the_same_holds_with_runs_renewals_and_digests_beside_an_old_agent,
+           an_attach_brings_the_leases_of_its_dip_and_a_returning_agent_gets_none, an_old_mux_gets_aligned_blocks,
+           whatever_happens_every_node_comes_to_hold_its_own_leases_and_none_too_early,
            an_agent_gets_a_grant_when_the_floor_has_passed_it,
            under_a_new_leader_an_agent_keeps_its_leases_until_the_floor_is_known,
            what_ended_while_a_dip_was_detached_is_not_kept, a_mux_goes_on_from_the_version_that_it_has,
