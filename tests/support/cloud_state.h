@@ -25,8 +25,8 @@ static inline void cloud_state_apply(struct cluster_state *s, struct change_list
 	state_command_fini(&command);
 }
 
-// A new cluster, with closed walls and keys for each node, that has applied all of the cloud.
-static inline void cloud_state_init(struct cluster_state *s, const struct cloud *c)
+// What the first leader of a new cluster puts: closed walls, and keys for each node.
+static inline struct change_list cloud_state_first_changes(void)
 {
 	const struct cluster_key secrets[2] = { { .node.is_set = true }, { .node.is_set = true } };
 	struct change cluster = {
@@ -35,9 +35,33 @@ static inline void cloud_state_init(struct cluster_state *s, const struct cloud 
 	};
 	struct change keys = { .key.kind = OBJECT_KEYS, .keys = cluster_keys_begin(secrets) };
 	struct change_list list = { 0 };
-	CHECK(cluster_state_init(s) == 0 && change_list_append(&list, &cluster) == 0 &&
-	      change_list_append(&list, &keys) == 0);
+	CHECK(change_list_append(&list, &cluster) == 0 && change_list_append(&list, &keys) == 0);
+	return list;
+}
+
+// A new cluster that has applied all of the cloud.
+static inline void cloud_state_init(struct cluster_state *s, const struct cloud *c)
+{
+	struct change_list list = cloud_state_first_changes();
+	CHECK(cluster_state_init(s) == 0);
 	s->store.schema = SCHEMA_KNOWN;
 	for (uint32_t cursor = 0; cloud_next(c, &cursor, 64, &list);)
 		cloud_state_apply(s, &list);
+}
+
+// The same objects and leases, put in as a snapshot's are. That is faster, and leaves out events and the versions of VIPs.
+static inline void cloud_state_restore(struct cluster_state *s, const struct cloud *c)
+{
+	struct change_list list = cloud_state_first_changes();
+	struct state_snapshot rest = { .version = 1000, .schema = SCHEMA_KNOWN, .snat.next_epoch = 1 };
+	CHECK(cluster_state_restore_begin(s, SCHEMA_KNOWN) == 0);
+	for (uint32_t cursor = 0; cloud_next(c, &cursor, 64, &list); list.n = 0)
+		for (uint32_t i = 0; i < list.n; i++)
+			CHECK(cluster_state_restore_object(s, &list.items[i]) == 0);
+	change_list_fini(&list);
+	CHECK(cluster_state_restore_end(s, &rest) == 0);
+	snat_state_begin(&s->snat, CLOUD_TIME_MS);
+	for (uint32_t i = 0; i < s->store.vips.n; i++)
+		CHECK(snat_state_reconcile(&s->snat, &s->store, &store_vip(&s->store, i)->vip) == 0);
+	(void)snat_state_end(&s->snat, &s->store);
 }

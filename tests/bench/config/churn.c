@@ -10,11 +10,12 @@
 #include <valgrind/callgrind.h>
 
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/snat/snat_view.h"
 #include "tests/bench/config/cores.h"
 #include "tests/bench/config/measures.h"
 #include "tests/support/cloud_state.h"
 
-enum { N_ROUNDS = 5, CHURN_VMS = 4 };
+enum { N_ROUNDS = 3, CHURN_VMS = 4 };
 enum { ATTACH, DETACH, STOP, START, VIP_CHANGE, NEW_HOST, RETURN, N_EVENTS };
 enum { LEADER, MUX, AGENT, NEIGHBOUR, N_ROLES };
 enum { MESSAGES, BYTES, CPU_US, N_FIGURES };
@@ -251,22 +252,49 @@ static void begin_agent(struct churn *c, int role, uint32_t host)
 	c->agent_mb = heap_mb() - before_mb;
 }
 
-static void begin(struct churn *c)
+// Object by object, as a leader streams it: a list of all of them would be larger than the state.
+static void begin_mux(struct churn *c)
+{
+	const double before_mb = heap_mb();
+	const struct store *store = &c->state.store;
+	struct distribution *d = &c->subscribers[0];
+	distribution_init(d, AUDIENCE_MUX, store_mux(store, 0)->name, 0, 0, 0, &c->state);
+	d->streams_snapshots = true;
+	c->mux = mux_core_create(c->cloud.has_ip6 && !c->cloud.has_vias);
+	struct message m = take_update(c, 0);
+	d->streams_snapshots = false; // a further snapshot is to show in the figures
+
+	struct store_cursor cursor = { 0 };
+	for (struct change object; store_walk(store, &cursor, &object);) {
+		struct change copy;
+		if (!distribution_mux_holds(d, store, &object.key))
+			continue;
+		CHECK(change_copy(&object, &copy) == 0);
+		mux_core_add(c->mux, &copy);
+	}
+	struct snat_view *view;
+	int code = snat_view_create(&c->state.snat, &view);
+	for (uint32_t vip = 0; code == 0;)
+		code = snat_view_next_leases(view, SCHEMA_KNOWN, &vip, &m.update.leases);
+	CHECK(code == ERR_NOT_FOUND);
+	snat_view_destroy(view);
+	deliver(c, MUX, m);
+	c->mux_mb = heap_mb() - before_mb;
+}
+
+static void begin(struct churn *c, bool is_restored)
 {
 	c->n_subscribers = 1 + c->cloud.n_hosts;
 	c->subscribers = memory_array(c->n_subscribers + N_ROUNDS, sizeof *c->subscribers);
 	CHECK(c->subscribers != NULL);
-	double before_mb = heap_mb();
-	cloud_state_init(&c->state, &c->cloud);
+	const double before_mb = heap_mb();
+	if (is_restored)
+		cloud_state_restore(&c->state, &c->cloud);
+	else
+		cloud_state_init(&c->state, &c->cloud);
 	c->manager_mb = heap_mb() - before_mb;
 	c->served_seq = c->state.audiences.topics.last_seq;
-
-	before_mb = heap_mb();
-	distribution_init(&c->subscribers[0], AUDIENCE_MUX, store_mux(&c->state.store, 0)->name, 0, 0, 0, &c->state);
-	c->mux = mux_core_create(c->cloud.has_ip6 && !c->cloud.has_vias);
-	deliver(c, MUX, take_update(c, 0));
-	c->mux_mb = heap_mb() - before_mb;
-
+	begin_mux(c);
 	for (uint32_t host = 0; host < c->cloud.n_hosts; host++) {
 		subscribe(c, host, c->state.store.version, c->state.snat.version);
 		struct message greeting = take_update(c, 1 + host);
@@ -312,7 +340,7 @@ void bench_churn(const struct bench_options *o)
 {
 	static struct churn c;
 	c.cloud = o->cloud;
-	begin(&c);
+	begin(&c, o->is_restored);
 	CALLGRIND_START_INSTRUMENTATION;
 	for (; c.round < N_ROUNDS; c.round++)
 		run_round(&c);

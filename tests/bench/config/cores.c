@@ -38,12 +38,17 @@ struct mux_core *mux_core_create(bool has_ip6)
 	return m;
 }
 
+void mux_core_add(struct mux_core *m, struct change *object)
+{
+	CHECK(store_apply(&m->store, object) == 0);
+}
+
 void mux_core_on_update(struct mux_core *m, struct update *u)
 {
 	struct tables_change change;
 	uint32_t n_ignored;
 	CHECK(tables_change_init(&change, &m->store, &u->changes, update_is_snapshot(u)) == 0);
-	CHECK(store_apply_update(&m->store, &u->changes, update_is_snapshot(u), u->to_version) == 0);
+	CHECK(store_apply_update(&m->store, &u->changes, false, u->to_version) == 0);
 	const struct tables_update update = { .store = &m->store,
 		                                  .change = &change,
 		                                  .leases = &u->leases,

@@ -8,6 +8,7 @@ struct agent_core;
 
 // All abort when something fails.
 struct mux_core *mux_core_create(bool has_ip6);
+void mux_core_add(struct mux_core *m, struct change *object); // of a snapshot, whose update follows without objects
 void mux_core_on_update(struct mux_core *m, struct update *u);
 
 struct agent_core *agent_core_create(const char *host);

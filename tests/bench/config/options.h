@@ -11,6 +11,7 @@ struct bench_options {
 	uint32_t n_dips; // of each endpoint
 	uint32_t n_changes; // measured
 	bool is_json;
+	bool is_restored; // the cloud, by cloud_state_restore
 	struct cloud cloud; // with hosts, it is measured in place of the VIPs above
 };
 
