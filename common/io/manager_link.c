@@ -331,6 +331,12 @@ static bool has_request(const struct snat_op_list *ops)
 	return false;
 }
 
+void manager_link_allow_silence(struct manager_link *link, uint32_t extra_ms)
+{
+	if (link->state == LINK_OPEN)
+		conn_set_liveness(link->conn, CONN_PING_MS, CONN_DEAD_MS + extra_ms);
+}
+
 int manager_link_send(struct manager_link *link, const struct message *m)
 {
 	if (m->type == MESSAGE_SNAT_ASK && has_request(&m->ops))

@@ -85,6 +85,9 @@ const char *manager_link_certificate_problem(struct manager_link *link);
 // When any manager, or its machine, gave a sign of life last, in ms of the loop: it said something, or accepted or refused a connection. 0: none ever did.
 uint64_t manager_link_heard_ms(const struct manager_link *link);
 
+// On the present connection, the leader may be silent for so much longer than usual. For a link that does not subscribe.
+void manager_link_allow_silence(struct manager_link *link, uint32_t extra_ms);
+
 // Sends what is not answered as such (SnatAsk) to the leader; only while the link is up, else ERR_UNAVAILABLE. It may be lost
 // with the connection.
 int manager_link_send(struct manager_link *link, const struct message *m);

@@ -17,6 +17,7 @@ struct client {
 	uv_loop_t loop;
 	struct manager_link *link;
 	uint32_t timeout_ms;
+	uint32_t extra_ms;
 	bool has_everything; // the leader answered the last query with all objects
 	bool has_trust; // and with those of object_is_of_trust
 	struct query_totals totals;
@@ -63,6 +64,12 @@ void client_destroy(struct client *c)
 	uv_run(&c->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&c->loop);
 	memory_free(c);
+}
+
+void client_allow_delay(struct client *c, uint32_t extra_ms)
+{
+	c->extra_ms = extra_ms;
+	manager_link_allow_silence(c->link, extra_ms);
 }
 
 struct job {
@@ -226,7 +233,7 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 
 static int request(struct client *c, const struct message *m, enum message_type answer, struct error *err)
 {
-	return request_for(c, m, answer, c->timeout_ms, err);
+	return request_for(c, m, answer, c->timeout_ms + c->extra_ms, err);
 }
 
 int client_request(struct client *c, const struct message *m, enum message_type answer, struct message *ret_reply,

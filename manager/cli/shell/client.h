@@ -22,6 +22,9 @@ void client_destroy(struct client *c);
 // Runs long work on another thread and waits for it, so that the leader gets its pings meanwhile. The work must not use the client.
 void client_work(struct client *c, void (*work)(void *user), void *user);
 
+// Further requests may take so much longer, and the leader may be silent meanwhile.
+void client_allow_delay(struct client *c, uint32_t extra_ms);
+
 // Any request whose answer is one message of this type. *ret_reply is finished by the caller on success.
 NODISCARD int client_request(struct client *c, const struct message *m, enum message_type answer,
                              struct message *ret_reply, struct error *err);

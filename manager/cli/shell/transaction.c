@@ -6,6 +6,7 @@
 #include "common/wire/changes.h"
 
 #define PART_BYTES (MESSAGE_MAX_BYTES - 4096) // what is left for changes beside the envelope and the terms
+#define MS_PER_CHANGE 1 // that a busy manager may need, and in which it sends no ping
 
 // How many of the changes from i on fit into a part: at least one.
 static uint32_t count_part(const struct change_list *changes, uint32_t i)
@@ -23,6 +24,7 @@ static uint32_t count_part(const struct change_list *changes, uint32_t i)
 int transaction_submit(struct client *c, const struct change_list *changes, const struct command_terms *whole,
                        uint64_t *ret_version, bool *ret_is_unchanged, struct error *err)
 {
+	client_allow_delay(c, changes->n * MS_PER_CHANGE);
 	struct command_terms terms = *whole;
 	uint32_t n = count_part(changes, 0);
 	if (n < changes->n) {

@@ -8,7 +8,12 @@
 
 void vip_versions_init(struct vip_versions *v)
 {
-	*v = (struct vip_versions){ .limit_bytes = VERSIONS_BYTES, .expire_ms = UINT64_MAX };
+	*v = (struct vip_versions){ .limit_bytes = VERSIONS_BYTES };
+}
+
+static struct vip_trail *trail_at(const struct vip_versions *v, uint32_t i)
+{
+	return paged_array_at(&v->trails, i);
 }
 
 static void node_destroy(struct version_node *node)
@@ -21,12 +26,13 @@ static void node_destroy(struct version_node *node)
 
 void vip_versions_fini(struct vip_versions *v)
 {
-	for (uint32_t i = 0; i < v->n; i++) {
-		for (uint32_t k = 0; k < v->items[i]->n; k++)
-			node_destroy(v->items[i]->nodes[k]);
-		memory_free(v->items[i]);
+	for (uint32_t i = 0; i < v->trails.n; i++) {
+		for (uint32_t k = 0; k < trail_at(v, i)->n; k++)
+			node_destroy(trail_at(v, i)->nodes[k]);
+		memory_free(trail_at(v, i));
 	}
-	memory_free(v->items);
+	paged_array_fini(&v->trails);
+	addr_index_fini(&v->deletions);
 	name_table_fini(&v->shares);
 	vip_versions_init(v);
 }
@@ -42,54 +48,39 @@ uint32_t vip_config_weight(const struct vip_config *vip)
 // ---- the trails ----
 
 // The index of the VIP, or where it would be put.
-static uint32_t find(const struct vip_versions *v, const struct ip_addr *vip, bool *ret_found)
+static uint32_t find(const struct vip_versions *v, const struct ip_addr *vip)
 {
-	uint32_t low = 0;
-	uint32_t high = v->n;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		if (ip_addr_compare(&v->items[middle]->vip, vip) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	*ret_found = low < v->n && ip_addr_equal(&v->items[low]->vip, vip);
-	return low;
+	void *found;
+	return paged_array_find(&v->trails, vip, ip_addr_compare_pointed, &found);
 }
 
 const struct vip_trail *vip_versions_lookup(const struct vip_versions *v, const struct ip_addr *vip)
 {
-	bool found;
-	uint32_t i = find(v, vip, &found);
-	return found ? v->items[i] : NULL;
+	return paged_array_lookup(&v->trails, vip, ip_addr_compare_pointed);
 }
 
 // NULL when memory is short.
 static struct vip_trail *make_trail(struct vip_versions *v, const struct ip_addr *vip)
 {
-	bool found;
-	uint32_t i = find(v, vip, &found);
-	if (found)
-		return v->items[i];
-	struct vip_trail **items = memory_grow(v->items, v->n, &v->capacity, sizeof *items);
-	if (items == NULL)
-		return NULL;
-	v->items = items;
-	struct vip_trail *t = memory_array(1, sizeof *t);
-	if (t == NULL)
-		return NULL;
-	t->vip = *vip;
-	memmove(items + i + 1, items + i, (v->n - i) * sizeof *items);
-	items[i] = t;
-	v->n++;
-	return t;
+	void *t;
+	const uint32_t i = paged_array_find(&v->trails, vip, ip_addr_compare_pointed, &t);
+	if (t != NULL)
+		return t;
+	t = memory_copy(&(struct vip_trail){ .vip = *vip }, sizeof(struct vip_trail));
+	if (t != NULL && paged_array_insert(&v->trails, i, t) == 0)
+		return t;
+	memory_free(t);
+	return NULL;
 }
 
+// Of a trail that has nothing but its deletion.
 static void remove_trail(struct vip_versions *v, uint32_t i)
 {
-	memory_free(v->items[i]);
-	memmove(v->items + i, v->items + i + 1, (v->n - i - 1) * sizeof *v->items);
-	v->n--;
+	struct vip_trail *t = trail_at(v, i);
+	addr_index_remove(&v->deletions, t->nodes[0]->v.time_ms, &t->vip);
+	paged_array_remove(&v->trails, i);
+	node_destroy(t->nodes[0]);
+	memory_free(t);
 }
 
 // ---- what is past ----
@@ -190,13 +181,11 @@ static void drop_first(struct vip_versions *v, struct vip_trail *t)
 // A deletion of which nothing is known any more is nothing to keep.
 static void drop_oldest(struct vip_versions *v)
 {
-	bool found;
-	uint32_t i = find(v, &next_to_go(v)->v.vip, &found);
-	struct vip_trail *t = v->items[i];
+	uint32_t i = find(v, &next_to_go(v)->v.vip);
+	struct vip_trail *t = trail_at(v, i);
 	drop_first(v, t);
 	if (t->n > 1 || !t->nodes[0]->v.is_delete)
 		return;
-	node_destroy(t->nodes[0]);
 	remove_trail(v, i);
 }
 
@@ -225,14 +214,14 @@ static int retire(struct vip_versions *v, struct vip_trail *t, struct vip_versio
 	t->nodes[t->n - 1] = present;
 	present->v.config = before->config;
 	present->v.group = before->group;
+	addr_index_remove(&v->deletions, present->v.time_ms, &t->vip);
 	link_past(v, present);
 	return v->has_shares ? join_share(v, present) : 0;
 }
 
-static void note_expiry(struct vip_versions *v, const struct vip_version *deletion)
+static int note_deletion(struct vip_versions *v, const struct vip_version *present)
 {
-	if (deletion->time_ms + VERSIONS_DELETED_MS < v->expire_ms)
-		v->expire_ms = deletion->time_ms + VERSIONS_DELETED_MS;
+	return present->is_delete ? addr_index_insert(&v->deletions, present->time_ms, &present->vip) : 0;
 }
 
 // A version before the first one that was noted.
@@ -265,8 +254,8 @@ static int append(struct vip_versions *v, const struct vip_version *next, struct
 	if (t->n == VERSIONS_KEPT + 1)
 		drop_first(v, t);
 	t->nodes[t->n++] = node;
-	if (next->is_delete)
-		note_expiry(v, next);
+	if (note_deletion(v, next) != 0)
+		return ERR_NO_MEMORY;
 	while (v->n_bytes > v->limit_bytes && v->past.oldest != NULL)
 		drop_oldest(v);
 	return 0;
@@ -284,22 +273,13 @@ int vip_versions_append_group(struct vip_versions *v, const struct vip_version *
 
 void vip_versions_expire(struct vip_versions *v, uint64_t now_ms)
 {
-	if (now_ms < v->expire_ms)
-		return;
-	v->expire_ms = UINT64_MAX;
-	for (uint32_t i = v->n; i > 0; i--) {
-		struct vip_trail *t = v->items[i - 1];
-		const struct vip_version *present = vip_trail_present(t);
-		if (!present->is_delete)
-			continue;
-		if (now_ms < present->time_ms + VERSIONS_DELETED_MS) {
-			note_expiry(v, present);
-			continue;
-		}
+	const struct addr_pair *first;
+	while ((first = addr_index_pair(&v->deletions, 0)) != NULL && now_ms >= first->key + VERSIONS_DELETED_MS) {
+		const uint32_t i = find(v, &first->addr);
+		struct vip_trail *t = trail_at(v, i);
 		while (t->n > 1)
 			drop_first(v, t);
-		node_destroy(t->nodes[0]);
-		remove_trail(v, i - 1);
+		remove_trail(v, i);
 	}
 }
 
@@ -327,14 +307,14 @@ uint64_t vip_versions_present(const struct vip_versions *v, const struct ip_addr
 int vip_versions_freeze(const struct vip_versions *v, struct vip_versions_view *ret_view)
 {
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < v->n; i++)
-		n += v->items[i]->n;
+	for (uint32_t i = 0; i < v->trails.n; i++)
+		n += trail_at(v, i)->n;
 	struct vip_versions_view view = { .nodes = memory_array(n, sizeof *view.nodes) };
 	if (view.nodes == NULL)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < v->n; i++)
-		for (uint32_t k = 0; k < v->items[i]->n; k++)
-			view.nodes[view.n++] = v->items[i]->nodes[k];
+	for (uint32_t i = 0; i < v->trails.n; i++)
+		for (uint32_t k = 0; k < trail_at(v, i)->n; k++)
+			view.nodes[view.n++] = trail_at(v, i)->nodes[k];
 	for (uint32_t i = 0; i < view.n; i++)
 		view.nodes[i]->n_more_owners++;
 	*ret_view = view;
@@ -396,9 +376,9 @@ static int link_all(struct vip_versions *v, uint32_t n_nodes)
 	struct retired *all = memory_array(n_nodes, sizeof *all);
 	if (all == NULL)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < v->n; i++)
-		for (uint32_t k = 0; k + 1 < v->items[i]->n; k++)
-			all[n++] = (struct retired){ v->items[i]->nodes[k + 1]->v.version, v->items[i]->nodes[k] };
+	for (uint32_t i = 0; i < v->trails.n; i++)
+		for (uint32_t k = 0; k + 1 < trail_at(v, i)->n; k++)
+			all[n++] = (struct retired){ trail_at(v, i)->nodes[k + 1]->v.version, trail_at(v, i)->nodes[k] };
 	if (n > 0)
 		qsort(all, n, sizeof *all, compare_retired);
 	for (uint32_t i = 0; i < n; i++)
@@ -433,8 +413,8 @@ int vip_versions_restore(struct vip_versions *v, struct vip_version_list *list, 
 		from->group = NULL;
 		t->nodes[t->n++] = node;
 	}
-	for (uint32_t i = 0; i < v->n; i++)
-		if (vip_trail_present(v->items[i])->is_delete)
-			note_expiry(v, vip_trail_present(v->items[i]));
+	for (uint32_t i = 0; i < v->trails.n; i++)
+		if (note_deletion(v, vip_trail_present(trail_at(v, i))) != 0)
+			return ERR_NO_MEMORY;
 	return link_all(v, list->n);
 }

@@ -10,14 +10,14 @@
 // Security groups are kept in the same way, by their ids.
 // What a configuration counts in bytes is a formula (vip_config_weight; with shares share_document_bytes),
 // the same in every program and on every machine.
-// Deterministic: the only time is that of the commands. Threads: as the state. Cost: O(log n) a version, plus moving pointers when
-// a VIP is new.
+// Deterministic: the only time is that of the commands. Threads: as the state. Cost: O(log n) a version.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/objects/vip_version.h"
+#include "manager/core/index/addr_index.h"
 #include "manager/core/state/name_table.h"
 
 #define VERSIONS_KEPT 16 // beside the present one
@@ -58,9 +58,7 @@ struct vip_trail { // of a VIP; there is at least one version
 };
 
 struct vip_versions {
-	uint32_t n;
-	uint32_t capacity;
-	struct vip_trail **items; // ascending by VIP
+	struct paged_array trails; // struct vip_trail, ascending by VIP
 	struct version_list past;
 	bool has_shares;
 	struct name_table shares; // struct version_share
@@ -68,7 +66,7 @@ struct vip_versions {
 	uint64_t n_bytes; // of the past ones
 	uint64_t limit_bytes; // VERSIONS_BYTES; less in tests
 	uint64_t config_version; // at which a VIP or the settings were changed last
-	uint64_t expire_ms; // no deleted VIP goes before
+	struct addr_index deletions; // of a time_ms: the VIPs whose present version is a deletion made then
 };
 
 void vip_versions_init(struct vip_versions *v);

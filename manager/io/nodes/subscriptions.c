@@ -235,7 +235,7 @@ static bool would_be_emptied(const struct server *s, const struct subscribe *sub
 {
 	const struct cluster_state *state = &s->machine.state;
 	return sub->cluster_id != 0 && sub->cluster_id != state->store.cluster.cluster_id && state->store.vips.n == 0 &&
-	       state->versions.n == 0; // of VIPs that were deleted
+	       state->versions.trails.n == 0; // of VIPs that were deleted
 }
 
 void subscriptions_on_read_barrier(struct peer *p)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -18,6 +19,7 @@ static const char *const vip_texts[] = { "vip 203.0.113.10 shop web tcp 80 10.1.
 // What the played manager knows.
 static uint64_t version = FIRST_VERSION; // of the state, and of its VIP
 static bool has_other_changed; // another operator, between the first question and the first command
+static bool is_slow; // it stands still during a commit
 static bool is_busy; // and before each later one
 
 static const char *vip_text(void)
@@ -57,6 +59,8 @@ static void answer_command(struct conn *c, const struct message *m)
 		has_other_changed = true;
 		version++;
 	}
+	if (!is_part && is_slow)
+		clock_sleep(CONN_DEAD_MS + 1000);
 	if (!is_part && based_on == 0)
 		reply.version = OVERWRITTEN;
 	else if (!is_part && based_on != version)
@@ -115,7 +119,9 @@ END_TEST
 
 START_TEST(so_does_one_that_is_larger_than_a_message)
 {
+	is_slow = true;
 	played_begin(on_message);
+	is_slow = false;
 	CHECK_RUN(
 		"python3 -c \"import json; print(json.dumps([{'vip':'203.0.%d.%d'%(a,b),'tenant':'t','endpoints':["
 		"{'name':'e%d'%p,'protocol':'tcp','port':p,'dips':[{'dip':'10.1.1.1','port':p}]} for p in range(1,11)]}"

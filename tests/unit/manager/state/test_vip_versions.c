@@ -82,7 +82,7 @@ START_TEST(what_a_command_makes_and_unmakes_is_no_version)
 	ck_assert_uint_eq(trail()->n, 2);
 	ck_assert_uint_eq(vip_trail_present(trail())->version, 4);
 	ck_assert(kept(2, A));
-	ck_assert_uint_eq(state.versions.n, 1);
+	ck_assert_uint_eq(state.versions.trails.n, 1);
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -109,9 +109,9 @@ START_TEST(beyond_the_bytes_the_one_that_is_past_the_longest_goes_and_never_a_pr
 	must_apply(&state, A); // 3
 	must_apply(&state, "-vip 203.0.113.11"); // 4: 2 is past
 	must_apply(&state, B); // 5: 3 is past
-	ck_assert_uint_eq(state.versions.n, 2);
+	ck_assert_uint_eq(state.versions.trails.n, 2);
 	must_apply(&state, A); // 6: 5 is past, 2 goes, and with it all of the VIP that was deleted
-	ck_assert_uint_eq(state.versions.n, 1);
+	ck_assert_uint_eq(state.versions.trails.n, 1);
 	ck_assert(kept(3, A) && kept(5, B));
 	must_apply(&state, B); // 7: 6 is past, 3 goes
 	ck_assert(!kept(3, A) && kept(5, B) && kept(6, A));
@@ -136,7 +136,7 @@ START_TEST(versions_of_a_deleted_vip_go_when_seven_days_have_passed)
 	replace_by_snapshot(&state);
 	(void)must_apply_at(&state, TEST_TIME_MS + VERSIONS_DELETED_MS, "mux mux2 10.0.0.32", NULL);
 	ck_assert(trail() == NULL);
-	ck_assert_uint_eq(state.versions.n, 1);
+	ck_assert_uint_eq(state.versions.trails.n, 1);
 	cluster_state_fini(&state);
 }
 END_TEST
