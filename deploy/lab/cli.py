@@ -48,6 +48,8 @@ def parser():
     for name, of in (("managers", ""), ("muxes", ""), ("hosts", ""), ("vms", " per host"), ("clients", ""), ("routers", "")):
         value = getattr(defaults, name)
         up.add_argument(f"--{name}", type=int, default=value, metavar="N", help=f"number of {name}{of} (default {value})")
+    up.add_argument("--clusters", type=int, default=1, metavar="N",
+                    help="number of independent clusters behind the same routers, each with so many managers, muxes and hosts (default 1)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
     up.add_argument("--driver", choices=("af_xdp", "af_packet"), default="af_xdp", help="how DPDK takes hold of interfaces (default af_xdp)")
@@ -118,7 +120,8 @@ def node_status(lab, node):
         process = lab.process(node, name)
         pid = process.pid()
         programs.append({"program": name, "pid": pid, "state": process.state(), "cpu_seconds": processes.cpu_seconds(pid) if pid else 0.0})
-    return {"node": node.name, "namespace": node.namespace, "address": node.address, "partitioned": lab.is_partitioned(node), "programs": programs}
+    return {"node": node.name, "namespace": node.namespace, "address": node.address, "cluster": node.cluster or None,
+            "partitioned": lab.is_partitioned(node), "programs": programs}
 
 
 def cmd_list(_, args):
@@ -159,7 +162,7 @@ def cmd_shell(lab, args):
 def _become(lab, node, argv):
     command = namespaces.inside(node.namespace, *argv)
     sys.stdout.flush()
-    os.execvpe(command[0], command, lab.environment())
+    os.execvpe(command[0], command, lab.environment(node.cluster))
 
 
 def cmd_logs(lab, args):

@@ -11,7 +11,7 @@ class Refused(RuntimeError):
 
 
 class Control:
-    """Asks from inside a manager's namespace, as an operator on that machine would."""
+    """Asks from inside a manager's namespace, as an operator on that machine would. `topo` is that of one cluster."""
 
     def __init__(self, topo, environment):
         self.topo = topo
@@ -19,7 +19,7 @@ class Control:
 
     def anantactl(self, *arguments, timeout_s=10, stdin=""):
         """Standard output of one command."""
-        argv = namespaces.inside(self.topo.nodes["mgr1"].namespace, "anantactl", *arguments)
+        argv = namespaces.inside(self.topo.of_kind("mgr")[0].namespace, "anantactl", *arguments)
         return _output(argv, self.environment, timeout_s, stdin)
 
     def ask(self, *arguments):

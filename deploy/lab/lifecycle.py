@@ -137,15 +137,19 @@ class Lab:
         socket = self.card_socket(vm)
         return ["--vhost-user", socket] if socket else ["--interface", vm.interface.peer]
 
-    def environment(self):
-        """For people and tests inside: anantactl and lab work without further settings."""
+    def environment(self, cluster=1):
+        """For people and tests inside: anantactl and lab work without further settings. Shared nodes get the first cluster's."""
+        cluster = cluster or 1
         path = [self.settings["binaries"], HERE, os.environ.get("PATH", DEFAULT_PATH)]
         return {**os.environ, "PATH": ":".join(part for part in path if part), "ANANTA_LAB": self.prefix,
-                "ANANTA_MANAGERS": ",".join(self.topo.manager_endpoints), "ANANTA_TLS": self.certificate_directory(OPERATOR)}
+                "ANANTA_MANAGERS": ",".join(self.topo.of_cluster(cluster).manager_endpoints), "ANANTA_TLS": self.certificate_directory(OPERATOR, cluster)}
 
-    def certificate_directory(self, identity):
+    def _authority(self, cluster):
+        return f"{self.directory}/authority{cluster if cluster > 1 else ''}"
+
+    def certificate_directory(self, identity, cluster=1):
         """Where `anantactl pki issue` puts the certificate of "mux/mux1"."""
-        return f"{self.directory}/authority/{identity.replace('/', '-')}"
+        return f"{self._authority(cluster)}/{identity.replace('/', '-')}"
 
     def _program_environment(self, node):
         """For the lab's own programs: nothing of the caller's, but for what sanitizers are told.
@@ -157,9 +161,9 @@ class Lab:
             kept["LD_PRELOAD"] = self.settings["preload"]
         return {**kept, "PATH": DEFAULT_PATH, "LANG": "C.UTF-8", "RUNTIME_DIRECTORY": self.node_directory(node)}
 
-    def control(self):
+    def control(self, cluster=1):
         self.require()
-        return control.Control(self.topo, self.environment())
+        return control.Control(self.topo.of_cluster(cluster), self.environment(cluster))
 
     @property
     def timers(self):
@@ -204,7 +208,8 @@ class Lab:
         namespaces.create(self.topo, has_offloads=self.settings["driver"] == "af_packet")
         say(f"{len(self.topo.nodes)} namespaces")
         if not self.settings["bare"]:
-            self._make_certificates()
+            for cluster in self.topo.clusters:
+                self._make_certificates(cluster)
         if self.topo.of_kind("guest"):
             self._write_big_file()
         for node in sorted(self.topo.nodes.values(), key=lambda node: node.kind != "guest"):  # what takes longest to start comes first
@@ -220,27 +225,28 @@ class Lab:
     def _is_wanted(self, program):
         return not (self.settings["bare"] and program.startswith("ananta-"))
 
-    def _make_certificates(self):
-        """An authority of the lab's own, and a certificate for each of its programs and for whoever operates it."""
+    def _make_certificates(self, cluster):
+        """An authority of the cluster's own, and a certificate for each of its programs and for whoever operates it."""
         def pki(of, *arguments):
             done = subprocess.run([f"{self.settings['binaries']}/anantactl", "pki", *arguments], capture_output=True, text=True, check=False)
             if done.returncode != 0:
                 raise LabError(f"no certificate for {of}: anantactl pki: {done.stderr.strip()}")
 
-        authority = f"{self.directory}/authority"
-        identities = {node.name: node.identity for node in self.topo.nodes.values() if node.identity}
+        authority = self._authority(cluster)
+        identities = {node.name: node.identity for node in self.topo.of_cluster(cluster).nodes.values() if node.identity}
         pki(" ".join(identities), "init", authority)
         for name, identity in {**identities, "operators": OPERATOR, "viewers": "viewer/lab"}.items():
             pki(name, "issue", identity, "--authority", authority)
 
     def _configure(self, node):
         directory = self.node_directory(node)
-        tls = self.certificate_directory(node.identity)
+        tls = self.certificate_directory(node.identity, node.cluster)
+        own = self.topo.of_cluster(node.cluster)
         os.mkdir(directory)
         files = {
-            "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate() else self.timers)},
-            "mux": lambda: {"mux.json": configs.mux(self.topo, node, self.settings["driver"], tls, directory, self.timers)},
-            "host": lambda: {"agent.json": configs.agent(self.topo, node, self.settings["driver"], tls, directory, self.timers)},
+            "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate(own) else self.timers)},
+            "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers)},
+            "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers)},
             "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
         }.get(node.kind, dict)()
@@ -250,22 +256,24 @@ class Lab:
             self._write_bird(node, directory)
 
     def _manager_config(self, node, with_timers):
-        return configs.manager(self.topo, node, self.certificate_directory(node.identity), self.node_directory(node), with_timers,
-                               self.settings["defaults"])
+        return configs.manager(self.topo.of_cluster(node.cluster), node, self.certificate_directory(node.identity, node.cluster),
+                               self.node_directory(node), with_timers, self.settings["defaults"])
 
-    def _first_candidate(self):
+    def _first_candidate(self, topo):
         """The manager that starts with the election timeout of production, so that the first election does not take the lab's own. It may be None."""
-        managers = self.topo.of_kind("mgr")
+        managers = topo.of_kind("mgr")
         return managers[-1] if len(managers) > 1 and self.timers.manager and not self.settings["bare"] else None
 
     def _hand_over(self, deadline, operator, candidate):
-        """Makes mgr1 the leader, and gives the first candidate the timers of the others."""
-        def transfer():
-            if operator.leader() != "mgr1":
-                operator.anantactl("cluster", "transfer", "1")
-            return "" if operator.leader() == "mgr1" else "another manager leads"
+        """Makes the cluster's first manager the leader, and gives the first candidate the timers of the others."""
+        first = operator.topo.of_kind("mgr")[0]
 
-        self._wait(deadline, "mgr1 leads", transfer)
+        def transfer():
+            if operator.leader() != first.name:
+                operator.anantactl("cluster", "transfer", str(first.number))
+            return "" if operator.leader() == first.name else "another manager leads"
+
+        self._wait(deadline, f"{first.name} leads", transfer)
         self.kill(candidate, signal.SIGKILL)
         self._write(f"{self.node_directory(candidate)}/manager.json", self._manager_config(candidate, self.timers))
         self.start(candidate)
@@ -331,39 +339,43 @@ class Lab:
     def _wait_until_ready(self, deadline, say):
         topo = self.topo
         if not self.settings["bare"]:
-            operator = self.control()
-            self._wait(deadline, "the managers elect a leader", lambda: "" if operator.leader() else "none yet")
-            if (candidate := self._first_candidate()) is not None:
-                self._hand_over(deadline, operator, candidate)
-            say("leader elected")
-            if self.timers.settings:
-                self._wait(deadline, "the settings are applied", lambda: operator.apply_settings(self.timers.settings) or "")
-            self._wait(deadline, "muxes and hosts subscribe", lambda: self._not_subscribed(operator))
-            say(f"{len(topo.of_kind('mux'))} muxes, {len(topo.of_kind('host'))} hosts subscribed")
-            for host in topo.of_kind("host"):
-                operator.grant_prefixes(host, [f"10.1.{host.number}.0/24", f"{topology.VMS6}:{host.number}::/64"])
-            vms = topo.vms
-            with ThreadPoolExecutor(max_workers=8) as pool:
-                attached = [pool.submit(self._wait, deadline, f"{vm.name} is attached", lambda vm=vm: operator.attach(vm, self.port_options(vm)) or "")
-                            for vm in vms]
-                for waiting in attached:
-                    waiting.result()
-            self._wait(deadline, "all VMs are attached", lambda: self._not_attached(operator))
-            say(f"{len(vms)} VMs attached")
-            self._wait(deadline, "BGP sessions are established", lambda: self._without_bgp(operator))
+            for cluster in topo.clusters:
+                self._wait_for_cluster(self.control(cluster), deadline, say)
+            self._wait(deadline, "BGP sessions are established", lambda: self._without_bgp(self.control()))
             say("BGP established")
         for node in topo.of_kind("guest"):
             self._wait(deadline, f"{node.name} has booted", lambda guest=self.guest(node): "" if guest.is_up() else "not yet")
         self._wait(deadline, "BIRD and nginx run", lambda: "")
 
+    def _wait_for_cluster(self, operator, deadline, say):
+        topo = operator.topo
+        self._wait(deadline, "the managers elect a leader", lambda: "" if operator.leader() else "none yet")
+        if (candidate := self._first_candidate(topo)) is not None:
+            self._hand_over(deadline, operator, candidate)
+        say("leader elected")
+        if self.timers.settings:
+            self._wait(deadline, "the settings are applied", lambda: operator.apply_settings(self.timers.settings) or "")
+        self._wait(deadline, "muxes and hosts subscribe", lambda: self._not_subscribed(operator))
+        say(f"{len(topo.of_kind('mux'))} muxes, {len(topo.of_kind('host'))} hosts subscribed")
+        for host in topo.of_kind("host"):
+            operator.grant_prefixes(host, [f"10.1.{host.number}.0/24", f"{topology.VMS6}:{host.number}::/64"])
+        vms = topo.vms
+        with ThreadPoolExecutor(max_workers=8) as pool:
+            attached = [pool.submit(self._wait, deadline, f"{vm.name} is attached", lambda vm=vm: operator.attach(vm, self.port_options(vm)) or "")
+                        for vm in vms]
+            for waiting in attached:
+                waiting.result()
+        self._wait(deadline, "all VMs are attached", lambda: self._not_attached(operator))
+        say(f"{len(vms)} VMs attached")
+
     def _not_subscribed(self, operator):
         states = {row["name"]: row["state"] for kind in ("mux", "host") for row in operator.ask(kind, "list")}
-        return _listed({node.name: states.get(node.name, "unknown") for kind in ("mux", "host") for node in self.topo.of_kind(kind)},
+        return _listed({node.name: states.get(node.name, "unknown") for kind in ("mux", "host") for node in operator.topo.of_kind(kind)},
                        lambda state: state in ("announcing", "isolated", "no-config", "ready"))
 
     def _not_attached(self, operator):
         states = {row["dip"]: row["state"] for row in operator.ask("dip", "list")}
-        return _listed({f"{vm.name} {dip}": states.get(dip, "unknown") for vm in self.topo.vms for dip in (vm.address, vm.address6)},
+        return _listed({f"{vm.name} {dip}": states.get(dip, "unknown") for vm in operator.topo.vms for dip in (vm.address, vm.address6)},
                        lambda state: state == "attached")
 
     def _without_bgp(self, operator):

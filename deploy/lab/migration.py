@@ -56,6 +56,8 @@ class Migration:
             raise MigrationError(f"a VM moves to a host, not {vm.name} to {host.name}")
         if vm.host_number == host.number:
             raise MigrationError(f"{vm.name} is on {host.name} already")
+        if vm.cluster != host.cluster:
+            raise MigrationError(f"{vm.name} and {host.name} are in different clusters")
         self.lab = lab
         self.before = vm
         self.after = lab.topo.placed(vm, host.number)
@@ -75,7 +77,7 @@ class Migration:
         self.finish()
 
     def prepare(self):
-        self.lab.control().attach(self.after, [*self.lab.port_options(self.after), "--incoming"])
+        self.lab.control(self.after.cluster).attach(self.after, [*self.lab.port_options(self.after), "--incoming"])
         self.start_receiver()
 
     def start_receiver(self):
@@ -115,7 +117,7 @@ class Migration:
 
     def detach(self, host):
         for dip in (self.before.address, self.before.address6):
-            self.lab.control().anantactl("host", "detach", host.name, "--dip", dip)
+            self.lab.control(host.cluster).anantactl("host", "detach", host.name, "--dip", dip)
 
     def _has_arrived(self):
         sent = ask_qemu(self.sender.monitor, "query-migrate")

@@ -4,6 +4,7 @@ Addresses are a function of a node's kind and number (docs/internals/lab.md has 
 and nothing has to be looked up.
 """
 
+import copy
 import re
 from dataclasses import asdict, dataclass, field, replace
 
@@ -32,7 +33,7 @@ class TopologyError(ValueError):
 
 @dataclass(frozen=True)
 class Sizes:
-    """How many nodes of each kind; `vms` is per host, `guests` are spread over the hosts."""
+    """How many nodes of each kind; `vms` is per host, `guests` are spread over all hosts. Managers, muxes and hosts are per cluster."""
 
     managers: int = 3
     muxes: int = 2
@@ -42,11 +43,13 @@ class Sizes:
     routers: int = 1
     guests: int = 0
     host_bgp: bool = False  # hosts announce the addresses of their VMs
+    clusters: int = 1  # they share the routers and the clients
 
     def check(self):
+        n = max(self.clusters, 1)
         for name, least, most in (
-            ("managers", 1, 9), ("muxes", 0, 60), ("hosts", 0, 99), ("vms", 0, 100), ("clients", 0, 100), ("routers", 1, 9),
-            ("guests", 0, 100 if self.hosts else 0),
+            ("clusters", 1, 4), ("managers", 1, min(9, 19 // n)), ("muxes", 0, 60 // n), ("hosts", 0, 99 // n), ("vms", 0, 100),
+            ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0),
         ):
             value = getattr(self, name)
             if not least <= value <= most:
@@ -85,6 +88,7 @@ class Node:
     default_via6: list = field(default_factory=list)
     routes: list = field(default_factory=list)  # (subnet, next hop), of both families
     has_bird: bool = False  # of a host
+    cluster: int = 0  # 0: all clusters share it
 
     @property
     def programs(self):
@@ -139,30 +143,41 @@ class Topology:
         sizes.check()
         self.prefix = prefix
         self.sizes = sizes
+        self.n_hosts = sizes.clusters * sizes.hosts
         self.nodes = {}
         self._add("fabric", "fabric", 0)
         for n in range(1, sizes.routers + 1):
             self._add_router(n)
-        for n in range(1, sizes.managers + 1):
+        for n in range(1, sizes.clusters * sizes.managers + 1):
             node = self._add(f"mgr{n}", "mgr", n, f"10.0.0.{10 + n}", f"{FABRIC6}::{10 + n}")
             self._plug(node, "fabric", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
-        for n in range(1, sizes.muxes + 1):
+        for n in range(1, sizes.clusters * sizes.muxes + 1):
             node = self._add(f"mux{n}", "mux", n, f"10.0.0.{30 + n}", f"{FABRIC6}::{30 + n}")
             self._plug(node, "fabric", dpdk=True)
-        for n in range(1, sizes.hosts + 1):
+        for n in range(1, self.n_hosts + 1):
             node = self._add(f"host{n}", "host", n, f"10.0.0.{100 + n}", f"{FABRIC6}::{100 + n}")
             node.has_bird = sizes.host_bgp
             self._plug(node, "fabric", dpdk=True)
-        for h in range(1, sizes.hosts + 1):
+        for h in range(1, self.n_hosts + 1):
             for n in range(1, sizes.vms + 1):
                 self._add_vm(h, n, "vm")
         for g in range(sizes.guests):
-            self._add_vm(1 + g % sizes.hosts, 1 + sizes.vms + g // sizes.hosts, "guest")
+            self._add_vm(1 + g % self.n_hosts, 1 + sizes.vms + g // self.n_hosts, "guest")
         for n in range(1, sizes.clients + 1):
             node = self._add(f"client{n}", "client", n, f"198.51.100.{10 + n}", f"{INTERNET6}::{10 + n}")
             self._plug(node, "internet", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
             node.default_via = [f"198.51.100.{r}" for r in range(1, sizes.routers + 1)]
             node.default_via6 = [f"{INTERNET6}::{r}" for r in range(1, sizes.routers + 1)]
+
+    @property
+    def clusters(self):
+        return range(1, self.sizes.clusters + 1)
+
+    def of_cluster(self, cluster):
+        """The lab as one cluster knows it: its own nodes and the shared ones."""
+        part = copy.copy(self)
+        part.nodes = {name: node for name, node in self.nodes.items() if node.cluster in (0, cluster)}
+        return part
 
     def of_kind(self, kind):
         return [node for node in self.nodes.values() if node.kind == kind]
@@ -191,6 +206,8 @@ class Topology:
 
     def _add(self, name, kind, number, address="", address6=""):
         node = Node(name=name, kind=kind, namespace=f"{self.prefix}-{name}", address=address, address6=address6, number=number)
+        if per_cluster := {"mgr": self.sizes.managers, "mux": self.sizes.muxes, "host": self.sizes.hosts}.get(kind):
+            node.cluster = 1 + (number - 1) // per_cluster
         self.nodes[name] = node
         return node
 
@@ -204,12 +221,13 @@ class Topology:
         node = self._add(f"router{n}", "router", n, f"10.0.0.{n}", f"{FABRIC6}::{n}")
         self._plug(node, "fabric", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
         self._plug(node, "internet", name="eth1", port=f"router{n}-inet", cidr=f"198.51.100.{n}/24", cidr6=f"{INTERNET6}::{n}/64")
-        node.routes = [(f"10.1.{h}.0/24", f"10.0.0.{100 + h}") for h in range(1, self.sizes.hosts + 1)]
-        node.routes += [(f"{VMS6}:{h}::/64", f"{FABRIC6}::{100 + h}") for h in range(1, self.sizes.hosts + 1)]
+        node.routes = [(f"10.1.{h}.0/24", f"10.0.0.{100 + h}") for h in range(1, self.n_hosts + 1)]
+        node.routes += [(f"{VMS6}:{h}::/64", f"{FABRIC6}::{100 + h}") for h in range(1, self.n_hosts + 1)]
 
     def _add_vm(self, h, n, kind):
         node = self._add(f"vm{h}-{n}", kind, n, f"10.1.{h}.{10 + n}", f"{VMS6}:{h}::{10 + n}")
         node.host_number = h
+        node.cluster = self.nodes[f"host{h}"].cluster
         if kind == "guest":
             node.namespace = self.nodes[f"host{h}"].namespace  # where its emulator runs
         node.interfaces.append(Interface(

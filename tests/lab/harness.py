@@ -186,8 +186,8 @@ class Lab:
         program = sys.executable if argv[0] == "python3" else argv[0]
         words, namespace = [str(program), *map(str, argv[1:])], lab.node(node).namespace
         if program == "anantactl":  # it needs the network alone, and a /sys of its own takes longer to make than most commands
-            return ["nsenter", f"--net={namespaces.NETNS_DIR}/{namespace}", *words], lab.environment()
-        return namespaces.inside(namespace, *words), lab.environment()
+            return ["nsenter", f"--net={namespaces.NETNS_DIR}/{namespace}", *words], lab.environment(lab.node(node).cluster)
+        return namespaces.inside(namespace, *words), lab.environment(lab.node(node).cluster)
 
     def exec(self, node, *argv, check=True, timeout_s=120, stdin=""):
         """Runs to its end; .stdout and .stderr are text, and one in an emulated machine."""
