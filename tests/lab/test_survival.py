@@ -50,9 +50,9 @@ class SurvivalTest(LabTest):
         self.dip_port = next(self.dip_ports)
         self.lab.apply_settings(health=self.health)
 
-    def serve(self, vms=VMS):
+    def serve(self, vms=VMS, *more):
         for vm in vms:
-            self.servers[vm] = self.lab.spawn(vm, "python3", f"{TOOLS}/long_lived.py", "serve", self.dip_port, vm)
+            self.servers[vm] = self.lab.spawn(vm, "python3", f"{TOOLS}/long_lived.py", "serve", self.dip_port, vm, *more)
         for vm, child in self.servers.items():
             self.assertEqual(child.stdout.readline(), "ready\n", f"{vm} serves")
 
@@ -126,6 +126,22 @@ class Changes(SurvivalTest):
         outcome = self.assert_unbroken(load)
         self.assertEqual(outcome["by_vm"], load.tcp)
         self.assert_servers_saw_no_harm()
+
+    def test_more_changes_than_a_history_has_generations_break_nothing(self):
+        """Both ends are silent meanwhile, so that no pin finds their connections."""
+        self.serve(VMS[:3], "--patience", 600)
+        self.apply(*self.endpoints(VMS[:3]))
+        load = self.load(40, 0, "--patience", 600)
+        for child in (load.child, *self.servers.values()):
+            child.send_signal(signal.SIGSTOP)
+        for n in range(1, 67):
+            said = self.lab.apply(document(self.vip, endpoint({VMS[4]: n, VMS[5]: 10}, port=PORT, dip_port=self.dip_port)))
+        self.assertEqual(said.stderr, "")
+        merged = self.lab.ask("vip", "show", self.vip)["status"]["endpoints"][0]["merged"]
+        self.assertLessEqual({dip(vm) for vm in VMS[:3]}, {owner["dip"] for owner in merged})
+        for child in (load.child, *self.servers.values()):
+            child.send_signal(signal.SIGCONT)
+        self.assertEqual(self.assert_unbroken(load)["by_vm"], load.tcp)
 
     def test_a_dip_that_flaps_breaks_nothing(self):
         self.use(VMS)
@@ -295,11 +311,7 @@ def at_once(actions):
 
 
 class Trouble(SurvivalTest):
-    """500 connections, and in a minute what a data centre sees in a bad year.
-
-    The changes of DIPs are chosen so that no bucket has more than OWNERS_MAX owners: with six DIPs an arbitrary minute of changes would, and what is
-    then beyond the history is beyond the promise (docs/internals/connection-survival.md).
-    """
+    """500 connections, and in a minute what a data centre sees in a bad year."""
 
     def setUp(self):
         super().setUp()

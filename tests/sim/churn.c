@@ -112,6 +112,32 @@ static void change_weights(struct sim *s, uint32_t n)
 	put_touched(s, touched);
 }
 
+static void scale(struct sim *s, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const uint64_t dip = random_below(&s->trouble, s->options.n_dips);
+		s->vms[dip].weight = (uint16_t)(1 + random_below(&s->trouble, 100));
+	}
+	for (uint32_t vip = 0; vip < s->options.n_vips && managers_lead(s); vip++)
+		managers_put_vip(s, vip);
+}
+
+static void roll(struct sim *s, uint32_t n)
+{
+	for (uint32_t i = 0; i < n && managers_lead(s); i++) {
+		const uint32_t out = pick_dip(s, false);
+		uint32_t in = (uint32_t)random_below(&s->trouble, s->options.n_dips);
+		for (uint32_t k = 0; out != NONE && k < s->options.n_dips; k++, in = (in + 1) % s->options.n_dips) {
+			if (!s->vms[in].is_in || s->vms[in].vip != s->vms[out].vip)
+				continue;
+			s->vms[in].is_in = s->vms[in].is_drained = false;
+			s->vms[out].is_in = true;
+			managers_put_vip(s, s->vms[in].vip);
+			break;
+		}
+	}
+}
+
 static void flap(struct sim *s, uint32_t n)
 {
 	uint32_t step = s->options.n_dips / n;
@@ -302,6 +328,8 @@ static void act(struct sim *s, const struct churn_item *item)
 	case CHURN_KEYS: managers_turn_keys(s); break;
 	case CHURN_MIGRATE: migrate_begin(s, amount_of(item, s->options.n_dips)); break;
 	case CHURN_FLOOD: flood_begin(s, item->amount, us_of(item->period_s)); break;
+	case CHURN_SCALE: scale(s, amount_of(item, s->options.n_dips)); break;
+	case CHURN_ROLL: roll(s, amount_of(item, s->options.n_dips)); break;
 	case CHURN_ACTIONS: break;
 	}
 }

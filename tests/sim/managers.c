@@ -267,7 +267,7 @@ static struct change put_settings(const struct sim *s)
 
 void managers_start(struct sim *s)
 {
-	struct state_command command = { .terms.schema = SCHEMA_ATTACHED };
+	struct state_command command = { .terms.schema = sim_is_sabotaged(s, "no-merging") ? SCHEMA_OWNERS : SCHEMA_SCALE };
 	struct change cluster = { .key = { .kind = OBJECT_CLUSTER },
 		                      .cluster = { .cluster_id = 1, .hash_seed = hash_mix64(s->options.seed + 99) } };
 	struct change keys = { .key = { .kind = OBJECT_KEYS } };
@@ -296,7 +296,7 @@ void managers_start(struct sim *s)
 void managers_tick(struct sim *s)
 {
 	struct state_command command = { 0 };
-	if (managers_lead(s) && generations_next_expire_ms(&s->state.store) <= sim_now_ms(s))
+	if (managers_lead(s) && cluster_state_next_expire_ms(&s->state) <= sim_now_ms(s))
 		apply(s, &command);
 }
 
@@ -343,6 +343,7 @@ static void shorten(struct vip_history *h, uint32_t n_generations)
 {
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		struct endpoint_history *e = &h->endpoints[i];
+		e->n_merged = 0;
 		while (e->n_generations > n_generations) {
 			memory_free(e->generations[0].members);
 			memmove(e->generations, e->generations + 1, --e->n_generations * sizeof *e->generations);
@@ -525,6 +526,8 @@ bool managers_knows_owner(struct sim *s, uint32_t connection)
 	bool is_owner = false;
 	for (uint32_t i = 0; i < OWNERS_MAX && of[i] != OWNER_NONE; i++)
 		is_owner = is_owner || ip_addr_equal(&owners.dips[of[i]], &dip);
+	for (uint32_t i = 0; owner_history_has_more(&owners, hash) && i < owners.n_dips; i++)
+		is_owner = is_owner || (owners.is_unlisted[i] && ip_addr_equal(&owners.dips[i], &dip));
 	owner_history_fini(&owners);
 	return is_owner;
 }

@@ -27,6 +27,8 @@ static const char *const action_names[CHURN_ACTIONS] = {
 	[CHURN_KEYS] = "keys",
 	[CHURN_FLOOD] = "flood",
 	[CHURN_MIGRATE] = "migrate",
+	[CHURN_SCALE] = "scale",
+	[CHURN_ROLL] = "roll",
 };
 
 static const struct {
@@ -40,6 +42,7 @@ static const struct {
 	{ "drain", "drain=10%@8+3,mux-kill=1@11+5" },
 	{ "flap", "flap=5%@2+3,mux-kill=1@7+4" },
 	{ "weights", "weights=10%@10+3,mux-kill=1@11+5" },
+	{ "orchestrator", "scale=25%@0.02+1,roll=1@0.1+1,mux-kill=1@7+4,agent-restart=10%@9+5" },
 	{ "hosts", "host-kill=1@13+6,mux-kill=1@11+5" },
 	{ "deaths", "host-die=1@10+5,detach=2@10+10" },
 	{ "moves", "migrate=20%@5+3,mux-kill=1@5+4,leader=1@5+4" },
@@ -146,10 +149,10 @@ static const char help[] =
 	"  --sabotage WHAT:  a mechanism is broken on purpose, to see that it is noticed (docs/internals/simulator.md)\n"
 	"PLAN: none, trouble, muxes, dips, drain, flap, weights, hosts, deaths, agents, agents-lose, leader, late, storm, "
 	"snat, "
-	"fastpath, or a list\n"
+	"fastpath, orchestrator, or a list\n"
 	"      ACTION[=N[%]][@PERIOD_S[+FIRST_S]],... of mux-kill mux-hang dips drain flap weights host-kill "
 	"host-die agent-restart\n"
-	"      agent-lose leader late link revoke detach keys flood migrate\n"
+	"      agent-lose leader late link revoke detach keys flood migrate scale roll\n"
 	"Exit code: 0, or 1 when a connection was broken.\n";
 
 static void die(const char *option, const char *text)

@@ -30,6 +30,8 @@ enum churn_action {
 	CHURN_KEYS, // a quarter of the nodes gets what comes next `amount` seconds late
 	CHURN_FLOOD, // `amount` SYNs a second come to one VIP for half a period, from addresses that nobody has
 	CHURN_MIGRATE, // so many VMs move to other hosts while they run
+	CHURN_SCALE, // so many DIPs get a weight from 1 to 100, each VIP's in a command at once
+	CHURN_ROLL, // so many DIPs leave their VIPs for others that are out, likewise; their VMs run on
 	CHURN_ACTIONS
 };
 

@@ -28,7 +28,7 @@ static bool plan_has(const struct sim_options *o, enum churn_action action)
 static void make_vms(struct sim *s)
 {
 	const struct sim_options *o = &s->options;
-	uint32_t out_percent = plan_has(o, CHURN_DIPS) ? o->out_percent : 0;
+	uint32_t out_percent = plan_has(o, CHURN_DIPS) || plan_has(o, CHURN_ROLL) ? o->out_percent : 0;
 	for (uint32_t i = 0; i < o->n_dips; i++)
 		s->vms[i] = (struct sim_vm){ .host = i % o->n_hosts,
 			                         .routed = i % o->n_hosts,

@@ -222,7 +222,33 @@ START_TEST(a_document_with_a_field_of_the_next_schema_takes_the_cluster_there)
 }
 END_TEST
 
-SUITE_MAIN("upgrade", a_cluster_begins_with_the_first_defaults_when_all_files_say_so,
+#define ONE_MORE_WEIGHT                                                                                          \
+	"echo '{\"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"endpoints\": [{\"name\": \"web\", \"protocol\": " \
+	"\"tcp\", \"port\": 80, \"dips\": [{\"dip\": \"10.1.1.11\", \"port\": 80, \"weight\": 99}]}]}' | "
+
+START_TEST(a_full_history_is_reported_until_the_upgrade_is_final)
+{
+	begin_with(NULL);
+	stop_all();
+	CHECK_RUN("cd $DIR; rm -r 1 2 3; " ADD_DEFAULTS "m?.json", 0, "");
+	start_all();
+	(void)cluster_leader(&cluster);
+	for (uint32_t weight = 1; weight <= GENERATIONS_MAX; weight++) {
+		char command[64];
+		(void)text_format(command, sizeof command, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80*%u", weight);
+		(void)cluster_must(&cluster, command);
+	}
+	CHECK_RUN(ONE_MORE_WEIGHT "ctl vip plan -f - | grep warning", 0, "the history is full");
+	CHECK_RUN(ONE_MORE_WEIGHT "ctl vip apply -f -", 0, "the history is full");
+	wait_for_log("ctl events | grep 'history-at-limit.*203.0.113.10.*finalize'");
+	CHECK_RUN("ctl cluster finalize", 0, "");
+	CHECK_RUN(ONE_MORE_WEIGHT "sed s/99/98/ | ctl vip apply -f - 2>&1 | grep history", 1, "");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("upgrade", a_full_history_is_reported_until_the_upgrade_is_final,
+           a_cluster_begins_with_the_first_defaults_when_all_files_say_so,
            the_first_defaults_open_no_cluster_that_exists, a_new_cluster_begins_at_what_all_of_its_managers_know,
            a_document_with_a_field_of_the_next_schema_takes_the_cluster_there,
            managers_go_to_the_next_version_and_back_one_by_one,
