@@ -197,7 +197,7 @@ START_TEST(a_tenants_search_goes_on_over_several_turns_and_frees_its_slots)
 	begin_with(40, 125);
 	(void)text_format(path, sizeof path, "%s/tenant", cluster.dir);
 	test_pki_write(path, "tenant/tenant00999");
-	CHECK_RUN("ctl grant set tenant/tenant00999 --dips 10.64.0.0/16", 0, "");
+	CHECK_RUN("ctl grant set tenant/tenant00999 --prefixes 10.64.0.0/16", 0, "");
 	for (int i = 0; i < 3; i++)
 		CHECK_RUN("ANANTA_TLS=$DIR/tenant ctl dip list | grep -c pending", 0, "5\n");
 	CHECK_RUN("ANANTA_TLS=$DIR/tenant ctl host list | grep -c ready", 0, "5\n");
