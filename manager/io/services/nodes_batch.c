@@ -14,7 +14,7 @@
 #include "manager/io/services/snat_service.h"
 
 // In units of about one microsecond.
-enum { BATCH_WORK = 16384, LOOK_WORK = 4, ROW_WORK = 8, ASK_WORK = 64, VIP_WORK = 2 };
+enum { BATCH_WORK = 16384, LOOK_WORK = 4, ROW_WORK = 8, ASK_WORK = 160, VIP_WORK = 2 };
 #define COUNTED_VIPS 4096 // about so many have counters in a mux's status
 #define SAMPLES_MAX 16
 

@@ -1,6 +1,6 @@
 // The next batch of the nodes that a request means and its reader may see, each with what the leader knows of it.
 //
-// A batch is bounded by the work that it makes for the leader: about 150 hosts that are asked, or 4,000 that have reported.
+// A batch is bounded by the work that it makes for the leader: up to 100 hosts that are asked, or 4,000 that have reported.
 #pragma once
 
 #include "manager/core/distribution/sight.h"
