@@ -449,7 +449,6 @@ static int fold_generation(struct fold *f, struct owner_history *run, const stru
 static int fold_run(struct fold *f, struct owner_history *run, uint32_t first, uint32_t end)
 {
 	const struct generation *generations = f->h->generations;
-	const bool may_overflow = end - first > OWNERS_MAX;
 	uint32_t n_members = 0;
 	for (uint32_t g = first; g < end; g++)
 		if (generations[g].n_members > n_members)
@@ -457,8 +456,8 @@ static int fold_run(struct fold *f, struct owner_history *run, uint32_t first, u
 	run->is_by_client = generations[first].is_by_client;
 	run->n_buckets = maglev_table_size(n_members);
 	run->owners = memory_array(run->n_buckets, sizeof *run->owners);
-	run->has_more = may_overflow ? memory_array(run->n_buckets, sizeof *run->has_more) : NULL;
-	if (run->owners == NULL || (may_overflow && run->has_more == NULL))
+	run->has_more = memory_array(run->n_buckets, sizeof *run->has_more);
+	if (run->owners == NULL || run->has_more == NULL)
 		return ERR_NO_MEMORY;
 	memset(run->owners, 0xff, run->n_buckets * sizeof *run->owners);
 	int code = 0;
