@@ -72,7 +72,9 @@ struct snapshot_guard {
 	int (*start)(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb on_tick, raft_io_recv_cb on_received);
 	int (*send)(struct raft_io *io, struct raft_io_send *request, const struct raft_message *message,
 	            raft_io_send_cb on_sent);
+	int (*get)(struct raft_io *io, struct raft_io_snapshot_get *request, raft_io_snapshot_get_cb on_got);
 	raft_io_recv_cb on_message;
+	struct snapshot_transfer *transfers;
 	struct snapshot_receiver receivers[REPLICA_SERVERS_MAX];
 	uint64_t spoke_ms; // of the loop: for them
 	bool has_waiting;

@@ -2,6 +2,8 @@
 //
 //   leader    takes a follower that is silent for a moment for gone, and sends the whole snapshot again. But a follower says nothing while
 //             the snapshot is on its way, since all else waits behind it. As long as its connection lives, the leader hears of it here.
+//             It also sends heartbeats while it reads the snapshot, and reads it once more for each that the follower refuses. Here such a
+//             refusal is only a sign of life until the snapshot has left.
 //   follower  follows a NULL pointer when the snapshot comes while it writes one of its own. It gets it here when that is written, and
 //             until then no entries, which it would refuse, so that the leader sent the snapshot again.
 //             Nor does it free a snapshot that comes while it stores another one, which takes long on a slow or full disk. It is dropped
@@ -10,6 +12,7 @@
 // Full: one snapshot waits; a newer one takes its place.
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/base/text.h"
 #include "manager/raft/replica_parts.h"
 
@@ -73,19 +76,98 @@ static struct snapshot_receiver *find_receiver(struct snapshot_guard *g, raft_id
 	return NULL;
 }
 
+// A request of the library to read a snapshot or to send one, inside a request of this file.
+struct snapshot_transfer {
+	struct snapshot_transfer *next;
+	struct snapshot_guard *guard;
+	raft_id to; // 0: it is being read, and the library does not say for whom
+	struct raft_io_snapshot_get get;
+	struct raft_io_send send;
+	void *request; // the library's
+	raft_io_snapshot_get_cb on_got;
+	raft_io_send_cb on_sent;
+};
+
+static struct snapshot_transfer *begin_transfer(struct snapshot_guard *g, raft_id to, void *request)
+{
+	struct snapshot_transfer *t = memory_array(1, sizeof *t);
+	if (t == NULL)
+		return NULL;
+	*t = (struct snapshot_transfer){
+		.next = g->transfers, .guard = g, .to = to, .get.data = t, .send.data = t, .request = request
+	};
+	g->transfers = t;
+	return t;
+}
+
+static void end_transfer(struct snapshot_transfer *t)
+{
+	struct snapshot_transfer **at = &t->guard->transfers;
+	while (*at != t)
+		at = &(*at)->next;
+	*at = t->next;
+	memory_free(t);
+}
+
+static void on_snapshot_got(struct raft_io_snapshot_get *request, struct raft_snapshot *snapshot, int status)
+{
+	struct snapshot_transfer *t = request->data;
+	t->on_got(t->request, snapshot, status);
+	end_transfer(t);
+}
+
+static int get_snapshot(struct raft_io *io, struct raft_io_snapshot_get *request, raft_io_snapshot_get_cb on_got)
+{
+	struct replica *r = ((struct raft *)io->data)->data;
+	struct snapshot_transfer *t = begin_transfer(&r->snapshot_guard, 0, request);
+	if (t == NULL)
+		return RAFT_NOMEM;
+	t->on_got = on_got;
+	const int status = r->snapshot_guard.get(io, &t->get, on_snapshot_got);
+	if (status != 0)
+		end_transfer(t);
+	return status;
+}
+
+static void on_snapshot_sent(struct raft_io_send *request, int status)
+{
+	struct snapshot_transfer *t = request->data;
+	t->on_sent(t->request, status);
+	end_transfer(t);
+}
+
 static int send_message(struct raft_io *io, struct raft_io_send *request, const struct raft_message *m,
                         raft_io_send_cb on_sent)
 {
 	struct replica *r = ((struct raft *)io->data)->data;
 	struct snapshot_guard *g = &r->snapshot_guard;
-	if (m->type == RAFT_INSTALL_SNAPSHOT) {
-		struct snapshot_receiver *receiver = find_receiver(g, m->server_id);
-		if (receiver == NULL)
-			receiver = find_receiver(g, 0);
-		if (receiver != NULL)
-			*receiver = (struct snapshot_receiver){ .id = m->server_id, .term = m->install_snapshot.term };
-	}
-	return g->send(io, request, m, on_sent);
+	if (m->type != RAFT_INSTALL_SNAPSHOT)
+		return g->send(io, request, m, on_sent);
+	struct snapshot_receiver *receiver = find_receiver(g, m->server_id);
+	if (receiver == NULL)
+		receiver = find_receiver(g, 0);
+	if (receiver != NULL)
+		*receiver = (struct snapshot_receiver){ .id = m->server_id, .term = m->install_snapshot.term };
+	struct snapshot_transfer *t = begin_transfer(g, m->server_id, request);
+	if (t == NULL)
+		return RAFT_NOMEM;
+	t->on_sent = on_sent;
+	const int status = g->send(io, &t->send, m, on_snapshot_sent);
+	if (status != 0)
+		end_transfer(t);
+	return status;
+}
+
+// Does the follower lack what a snapshot that has not left yet may bring it?
+static bool is_early_refusal(const struct replica *r, const struct raft_message *m)
+{
+	if (m->type != RAFT_APPEND_ENTRIES_RESULT || m->append_entries_result.rejected == 0 ||
+	    m->append_entries_result.rejected > r->raft.trail.snapshot.index)
+		return false;
+	for (const struct snapshot_transfer *t = r->snapshot_guard.transfers; t != NULL; t = t->next)
+		if (t->to == 0 || t->to == m->server_id)
+			return true;
+	return false;
 }
 
 static void on_message(struct raft_io *io, struct raft_message *m)
@@ -95,7 +177,9 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 	struct snapshot_receiver *receiver = find_receiver(g, m->server_id);
 	if (m->type == RAFT_APPEND_ENTRIES_RESULT)
 		leadership_on_result(r, m);
-	if (m->type == RAFT_APPEND_ENTRIES_RESULT && receiver != NULL)
+	if (is_early_refusal(r, m))
+		m->append_entries_result.rejected = m->append_entries_result.last_log_index = 0;
+	else if (m->type == RAFT_APPEND_ENTRIES_RESULT && receiver != NULL)
 		receiver->id = 0; // it speaks for itself again
 	if (!intercept(r, m))
 		g->on_message(io, m);
@@ -146,6 +230,8 @@ void snapshot_guard_install(struct replica *r)
 {
 	r->snapshot_guard.start = r->io.start;
 	r->snapshot_guard.send = r->io.send;
+	r->snapshot_guard.get = r->io.snapshot_get;
+	r->io.snapshot_get = get_snapshot;
 	r->io.start = start_io;
 	r->io.send = send_message;
 }

@@ -302,6 +302,34 @@ START_TEST(a_snapshot_is_sent_once_however_long_it_takes_to_load)
 }
 END_TEST
 
+static struct raft_io_snapshot_get *held_get;
+
+static int hold_get(struct raft_io *io, struct raft_io_snapshot_get *request, raft_io_snapshot_get_cb on_done)
+{
+	ck_assert_msg(held_get == NULL, "the snapshot is read twice");
+	held_get = request;
+	request->cb = on_done;
+	return 0;
+}
+
+START_TEST(a_snapshot_is_read_once_however_long_that_takes)
+{
+	snapshot_threshold = 16;
+	begin_with_snapshot();
+	struct replica *r = leader()->replica;
+	real_get = r->snapshot_guard.get;
+	r->snapshot_guard.get = hold_get;
+	start(2);
+	RUN_UNTIL(held_get != NULL);
+	const uint64_t read_ms = uv_now(&loop) + 3ull * r->election_ms;
+	RUN_UNTIL(uv_now(&loop) >= read_ms);
+	r->snapshot_guard.get = real_get;
+	ck_assert_int_eq(real_get(&r->io, held_get, held_get->cb), 0);
+	RUN_UNTIL(all_have_applied(N_ENTRIES));
+	end();
+}
+END_TEST
+
 START_TEST(a_snapshot_waits_for_a_busy_machine)
 {
 	struct test_replica *m = begin_with_two();
@@ -327,9 +355,9 @@ START_TEST(replicas_take_their_snapshots_far_apart_wherever_they_began)
 }
 END_TEST
 
-SUITE_MAIN("replica_snapshots", commands_go_on_while_a_snapshot_is_made_and_are_not_in_it,
-           a_replica_stops_in_the_middle_of_its_own_snapshot, a_replica_stops_in_the_middle_of_the_leaders_snapshot,
-           a_snapshot_is_sent_once_however_long_it_takes_to_load, a_snapshot_waits_for_a_busy_machine,
-           replicas_take_their_snapshots_far_apart_wherever_they_began,
+SUITE_MAIN("replica_snapshots", a_snapshot_is_read_once_however_long_that_takes,
+           commands_go_on_while_a_snapshot_is_made_and_are_not_in_it, a_replica_stops_in_the_middle_of_its_own_snapshot,
+           a_replica_stops_in_the_middle_of_the_leaders_snapshot, a_snapshot_is_sent_once_however_long_it_takes_to_load,
+           a_snapshot_waits_for_a_busy_machine, replicas_take_their_snapshots_far_apart_wherever_they_began,
            a_snapshot_is_sent_once_however_long_it_is_on_its_way,
            a_snapshot_that_comes_while_the_replica_writes_its_own_waits_for_it)
