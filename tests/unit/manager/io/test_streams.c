@@ -291,11 +291,12 @@ static uint64_t digest_by_list(void)
 	return digest;
 }
 
-static int restore_in_parts(uint8_t *bytes, size_t n)
+static int restore_in_parts(const struct state_part *backup)
 {
+	size_t n = backup->n_bytes;
 	enum { PART_BYTES = 512 * 1024 };
 	struct inner_answer answer = { 0 };
-	for (struct state_part part = { .id = 5, .bytes = bytes }; !part.is_last; part.part++) {
+	for (struct state_part part = { .id = 5, .bytes = backup->bytes }; !part.is_last; part.part++) {
 		part.bytes += part.n_bytes;
 		part.is_last = n <= PART_BYTES;
 		part.n_bytes = part.is_last ? n : PART_BYTES;
@@ -326,7 +327,7 @@ START_TEST(a_backup_is_made_and_restored_beside_the_loop)
 	ck_assert_uint_eq(hash_bytes(r.backup.bytes, r.backup.n_bytes, 0), digest);
 	inner_manager_end(&m);
 	begin_empty();
-	ck_assert_int_eq(restore_in_parts(r.backup.bytes, r.backup.n_bytes), 0);
+	ck_assert_int_eq(restore_in_parts(&r.backup), 0);
 	ck_assert_uint_eq(machine->state.store.vips.n, cloud_n_vips(&cloud) + 1);
 	end_reader(&r);
 	inner_manager_end(&m);

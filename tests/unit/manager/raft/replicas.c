@@ -186,8 +186,10 @@ void on_deadline(uv_timer_t *timer)
 	ck_abort_msg("not in time: %s", (const char *)timer->data);
 }
 
+// The library (0.22.1) does not always close while it writes a snapshot. A manager then ends by its deadline (manager/main.c).
 void stop(unsigned i)
 {
+	RUN_UNTIL(!members[i].replica->raft.legacy.snapshot_taking);
 	members[i].is_stopped = false;
 	replica_stop(members[i].replica, on_stopped, &members[i]);
 	RUN_UNTIL(members[i].is_stopped);
