@@ -31,6 +31,7 @@ static struct {
 	struct players *mux;
 	struct players *agents;
 	uint32_t leader;
+	uint64_t first_term;
 	double idle_share; // of a core, of the leader's main thread
 	uint32_t n_churned;
 } world;
@@ -237,8 +238,8 @@ static void print_managers(void)
 		const pid_t pid = world.cluster.managers[i].pid;
 		if (pid == 0 || !cluster_ask(&world.cluster, i, &reply))
 			continue;
-		printf("  manager %u%s: term %llu, %.0f MB, peak %.0f MB", i + 1, reply.is_leader ? " (leader)" : "",
-		       (unsigned long long)reply.term, proc_number(pid, "status", "VmRSS:") / 1024,
+		printf("  manager %u%s: %llu elections, %.0f MB, peak %.0f MB", i + 1, reply.is_leader ? " (leader)" : "",
+		       (unsigned long long)(reply.term - world.first_term), proc_number(pid, "status", "VmRSS:") / 1024,
 		       proc_number(pid, "status", "VmHWM:") / 1024);
 		for (const struct counter *c = reply.counters; c < reply.counters + reply.n_counters; c++)
 			if (c->value != 0 && (strstr(c->name, "longest_turn") != NULL || strstr(c->name, "snapshot") != NULL))
@@ -272,6 +273,9 @@ void live_cloud_run(const struct bench_options *options)
 	printf("%u hosts, %u DIPs, %u VIPs with SNAT, %u tenants\n", c->n_hosts, cloud_n_vms(c) << c->has_ip6,
 	       cloud_n_vips(c) << c->has_ip6, cloud_n_tenants(c));
 	cluster_begin_in(&world.cluster, 3, options->dir);
+	static struct cluster_reply reply;
+	CHECK(cluster_ask(&world.cluster, cluster_leader(&world.cluster), &reply));
+	world.first_term = reply.term;
 	fill(n_live == c->n_hosts);
 	print_managers();
 	world.mux = connect_all(ROLE_MUX, 1);
