@@ -19,9 +19,9 @@
 
 struct agent {
 	const char *host;
-	uint32_t schema;
 	struct distribution d;
 	struct store store;
+	uint32_t schema;
 	bool is_connected;
 	bool is_woken;
 	struct distribution_update under_way;

@@ -22,15 +22,21 @@ struct agent_queue {
 	uint64_t n_bookmarks;
 };
 
+static void take_out(struct node *node)
+{
+	if (node->place.list == NULL)
+		return;
+	TAILQ_REMOVE(node->place.list, node, place.link);
+	node->place.list = NULL;
+	node->server->agents->n_behind--;
+}
+
 static void move_to(struct node *node, struct agent_list *list)
 {
-	struct agent_place *place = &node->place;
-	node->server->agents->n_behind += (uint32_t)(list != NULL) - (uint32_t)(place->list != NULL);
-	if (place->list != NULL)
-		TAILQ_REMOVE(place->list, node, place.link);
-	if (list != NULL)
-		TAILQ_INSERT_TAIL(list, node, place.link);
-	place->list = list;
+	take_out(node);
+	TAILQ_INSERT_TAIL(list, node, place.link);
+	node->place.list = list;
+	node->server->agents->n_behind++;
 }
 
 static void set_awaits_floor(struct node *node, bool awaits)
@@ -65,7 +71,10 @@ void agent_queue_on_served(struct node *node)
 	const struct distribution *d = node_distribution(node);
 	if (node->role != ROLE_AGENT)
 		return;
-	move_to(node, d->is_in_flight ? &node->server->agents->lists[LIST_SENT] : NULL);
+	if (d->is_in_flight)
+		move_to(node, &node->server->agents->lists[LIST_SENT]);
+	else
+		take_out(node);
 	set_awaits_floor(node, distribution_awaits_floor(d));
 }
 
@@ -185,7 +194,7 @@ static void on_subscribe(struct node *node)
 static void on_unsubscribe(struct node *node, const char *why)
 {
 	node->server->agents->fanout.n_old_agents -= is_old_agent(node);
-	move_to(node, NULL);
+	take_out(node);
 	set_awaits_floor(node, false);
 }
 
