@@ -96,27 +96,6 @@ static int read_file(const char *path, uint8_t **ret_bytes, size_t *ret_n, struc
 	return 0;
 }
 
-static int put_object(struct change *c, void *store)
-{
-	return store_apply(store, c);
-}
-
-// Into the caller's own empty store, which may keep its DIPs brief.
-static int decode_into(const uint8_t *bytes, size_t n, struct store *store, struct state_snapshot *ret_rest,
-                       struct error *err)
-{
-	int code = snapshot_decode_rest(bytes, n, ret_rest, err);
-	if (code != 0)
-		return code;
-	store->version = ret_rest->version;
-	code = snapshot_decode_objects(bytes, n, put_object, store, err);
-	if (code != 0) {
-		state_snapshot_fini(ret_rest);
-		store_fini(store);
-	}
-	return code;
-}
-
 // `store`: NULL to leave the objects in *ret_saved.
 static int decode_file(const char *path, struct store *store, struct state_snapshot *ret_saved, struct error *err)
 {
@@ -125,7 +104,8 @@ static int decode_file(const char *path, struct store *store, struct state_snaps
 	int code = read_file(path, &bytes, &n, err);
 	if (code != 0)
 		return code;
-	code = store != NULL ? decode_into(bytes, n, store, ret_saved, err) : snapshot_decode(bytes, n, ret_saved, err);
+	code = store != NULL ? snapshot_decode_store(bytes, n, store, ret_saved, err)
+	                     : snapshot_decode(bytes, n, ret_saved, err);
 	memory_free(bytes);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
 }

@@ -296,22 +296,19 @@ static int put_object(struct change *c, void *store)
 	return store_apply(store, c);
 }
 
-int snapshot_decode_store(const uint8_t *bytes, size_t n, struct store *ret_store, struct state_snapshot *ret_rest,
+int snapshot_decode_store(const uint8_t *bytes, size_t n, struct store *store, struct state_snapshot *ret_rest,
                           struct error *err)
 {
 	struct state_snapshot rest = { 0 };
-	struct store store;
-	store_init(&store);
 	int code = snapshot_decode_rest(bytes, n, &rest, err);
 	if (code == 0)
-		code = snapshot_decode_objects(bytes, n, put_object, &store, err);
+		code = snapshot_decode_objects(bytes, n, put_object, store, err);
 	if (code != 0) {
 		state_snapshot_fini(&rest);
-		store_fini(&store);
+		store_fini(store);
 		return code;
 	}
-	store.version = rest.version;
-	*ret_store = store;
+	store->version = rest.version;
 	*ret_rest = rest;
 	return 0;
 }

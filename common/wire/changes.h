@@ -35,8 +35,8 @@ typedef int (*snapshot_take_fn)(struct change *c, void *user);
 NODISCARD int snapshot_decode_objects(const uint8_t *bytes, size_t n, snapshot_take_fn take, void *user,
                                       struct error *err);
 
-// Does both, and puts the objects and their version into a new store.
-NODISCARD int snapshot_decode_store(const uint8_t *bytes, size_t n, struct store *ret_store,
+// Does both, and puts the objects and their version into an empty store, which may keep its DIPs brief. A failure leaves it empty.
+NODISCARD int snapshot_decode_store(const uint8_t *bytes, size_t n, struct store *store,
                                     struct state_snapshot *ret_rest, struct error *err);
 
 // Could snapshot_decode read it? Of bytes that snapshot_encode has made, here or in another program: in a third of the time, and next to no

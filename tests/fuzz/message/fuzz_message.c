@@ -235,6 +235,7 @@ static void try_backup(const uint8_t *data, size_t size)
 {
 	struct state_snapshot snapshot;
 	struct store store;
+	store_init(&store);
 	const bool is_readable = snapshot_decode_store(data, size, &store, &snapshot, NULL) == 0;
 	if (is_readable) {
 		CHECK(snapshot.objects.n == 0);

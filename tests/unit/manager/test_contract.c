@@ -43,6 +43,7 @@ static uint64_t digest_of(const struct cluster_state *s)
 	const uint64_t digest = hash_bytes(bytes, n, 0); // as manager/io/streams/image_streams.c says it
 	state_snapshot_fini(&all);
 	struct store store;
+	store_init(&store);
 	ck_assert_int_eq(snapshot_decode_store(bytes, n, &store, &all, NULL), 0);
 	ck_assert(store_equal(&store, &s->store));
 	memory_free(bytes);
