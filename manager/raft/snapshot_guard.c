@@ -143,6 +143,8 @@ static int send_message(struct raft_io *io, struct raft_io_send *request, const 
 	struct snapshot_guard *g = &r->snapshot_guard;
 	if (m->type != RAFT_INSTALL_SNAPSHOT)
 		return g->send(io, request, m, on_sent);
+	if (r->is_stopping) // the library would open a connection for it, and never finish closing
+		return RAFT_CANCELED;
 	struct snapshot_receiver *receiver = find_receiver(g, m->server_id);
 	if (receiver == NULL)
 		receiver = find_receiver(g, 0);

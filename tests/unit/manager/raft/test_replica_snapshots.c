@@ -292,6 +292,8 @@ START_TEST(a_snapshot_is_sent_once_however_long_it_takes_to_load)
 	start(2);
 	close_gate(&members[2]);
 	RUN_UNTIL(members[2].replica->snapshot_work.is_running);
+	const uint64_t settled_ms = uv_now(&loop) + 1; // a refusal may have crossed the snapshot
+	RUN_UNTIL(uv_now(&loop) >= settled_ms);
 	const uint32_t n_before = n_sent;
 	const uint64_t loaded_ms = uv_now(&loop) + 5ull * members[2].replica->election_ms;
 	RUN_UNTIL(uv_now(&loop) >= loaded_ms);
@@ -312,15 +314,31 @@ static int hold_get(struct raft_io *io, struct raft_io_snapshot_get *request, ra
 	return 0;
 }
 
-START_TEST(a_snapshot_is_read_once_however_long_that_takes)
+// The third replica's start may bring an election.
+static struct test_replica *begin_with_held_get(void)
 {
 	snapshot_threshold = 16;
 	begin_with_snapshot();
-	struct replica *r = leader()->replica;
-	real_get = r->snapshot_guard.get;
-	r->snapshot_guard.get = hold_get;
+	real_get = members[0].replica->snapshot_guard.get;
+	members[0].replica->snapshot_guard.get = members[1].replica->snapshot_guard.get = hold_get;
 	start(2);
-	RUN_UNTIL(held_get != NULL);
+	RUN_UNTIL(held_get != NULL && leader() != NULL);
+	return leader();
+}
+
+START_TEST(a_leader_stops_while_it_reads_a_snapshot)
+{
+	struct test_replica *m = begin_with_held_get();
+	RUN_UNTIL(!m->replica->raft.legacy.snapshot_taking);
+	ck_assert_int_eq(real_get(&m->replica->io, held_get, held_get->cb), 0);
+	stop((unsigned)(m - members));
+	end();
+}
+END_TEST
+
+START_TEST(a_snapshot_is_read_once_however_long_that_takes)
+{
+	struct replica *r = begin_with_held_get()->replica;
 	const uint64_t read_ms = uv_now(&loop) + 3ull * r->election_ms;
 	RUN_UNTIL(uv_now(&loop) >= read_ms);
 	r->snapshot_guard.get = real_get;
@@ -355,9 +373,10 @@ START_TEST(replicas_take_their_snapshots_far_apart_wherever_they_began)
 }
 END_TEST
 
-SUITE_MAIN("replica_snapshots", a_snapshot_is_read_once_however_long_that_takes,
-           commands_go_on_while_a_snapshot_is_made_and_are_not_in_it, a_replica_stops_in_the_middle_of_its_own_snapshot,
-           a_replica_stops_in_the_middle_of_the_leaders_snapshot, a_snapshot_is_sent_once_however_long_it_takes_to_load,
-           a_snapshot_waits_for_a_busy_machine, replicas_take_their_snapshots_far_apart_wherever_they_began,
+SUITE_MAIN("replica_snapshots", a_leader_stops_while_it_reads_a_snapshot,
+           a_snapshot_is_read_once_however_long_that_takes, commands_go_on_while_a_snapshot_is_made_and_are_not_in_it,
+           a_replica_stops_in_the_middle_of_its_own_snapshot, a_replica_stops_in_the_middle_of_the_leaders_snapshot,
+           a_snapshot_is_sent_once_however_long_it_takes_to_load, a_snapshot_waits_for_a_busy_machine,
+           replicas_take_their_snapshots_far_apart_wherever_they_began,
            a_snapshot_is_sent_once_however_long_it_is_on_its_way,
            a_snapshot_that_comes_while_the_replica_writes_its_own_waits_for_it)
