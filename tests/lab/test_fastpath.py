@@ -107,6 +107,17 @@ class OverIpv6(FastpathTest):
         self.assertLessEqual(seen.packets(), 3 * 10)
 
 
+class HostPrefixes(FastpathTest):
+    def test_hosts_that_know_each_other_by_prefix_alone_send_directly(self):
+        self.addCleanup(self.lab.apply_settings)
+        self.lab.apply_settings(fastpath={"prefixes": PREFIXES}, hosts={"prefixes": ["10.0.0.96/27", "2001:db8:f::100/120"]})
+        self.connect_tenants()
+        self.assertEqual(self.lab.counters("host", "host2")["hosts_known"], 1)
+        seen = self.watch_muxes()
+        self.send("--connections", 10)
+        self.assertLessEqual(seen.packets(), 3 * 10)
+
+
 class Trouble(FastpathTest):
     """Connections that go direct and do not end by themselves."""
 
