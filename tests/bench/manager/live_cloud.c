@@ -125,7 +125,8 @@ static void measure_idle(void)
 static void add_attach(uint32_t i, struct change_list *list)
 {
 	const struct cloud *c = &world.cloud;
-	cloud_add_event(c, cloud_vm(c, cloud_n_vms(c) + i), CLOUD_ATTACH, list);
+	const uint32_t step = c->vms_per_tenant + 1; // to the next tenant, so that none grows much
+	cloud_add_event(c, cloud_vm(c, cloud_n_vms(c) + i * step), CLOUD_ATTACH, list);
 }
 
 static void add_vip_change(uint32_t i, struct change_list *list)

@@ -14,7 +14,7 @@
 static int on_update(struct update *u, void *user)
 {
 	struct players *p = user;
-	p->n_updates++;
+	p->n_updates += u->changes.n + u->leases.n > 0; // a bookmark has neither
 	p->n_snapshots += update_is_snapshot(u);
 	return 0;
 }

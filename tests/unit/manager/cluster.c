@@ -223,7 +223,8 @@ uint32_t cluster_leader(struct cluster *c)
 	for (;;) {
 		struct store state;
 		struct error err = { 0 };
-		if (client_get_state(c->client, &state, &err) != 0) { // waits for a leader that serves
+		if (client_query(c->client, query_all(OBJECT_CLUSTER, 0), &state, &err) !=
+		    0) { // waits for a leader that serves
 			fprintf(stderr, "no leader: %s\n", err.text);
 			abort();
 		}
