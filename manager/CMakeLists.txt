@@ -93,40 +93,49 @@ ananta_library(manager_config SOURCES io/config.c DEPENDS io)
 ananta_library(manager_audit SOURCES audit/audit.c audit/audit_export.c audit/audit_files.c audit/audit_series.c audit/line_sort.c audit/object_json.c DEPENDS io)
 
 ananta_library(manager_io SOURCES
-  io/certificate_watch.c
-  io/commands.c
   io/formation.c
-  io/history_bounds.c
-  io/history_watch.c
   io/machine.c
   io/manager_poll.c
-  io/nodes/agent_queue.c
-  io/nodes/gateways.c
-  io/nodes/host_reports.c
-  io/nodes/mux_events.c
-  io/nodes/node.c
-  io/nodes/roster.c
-  io/nodes/seekers.c
-  io/nodes/subscriptions.c
-  io/nodes/trouble_events.c
-  io/peer.c
-  io/permissions.c
-  io/questions.c
-  io/queues.c
-  io/read_barriers.c
-  io/refusals.c
-  io/replies.c
-  io/requests.c
-  io/server.c
+  io/peers/agent_queue.c
+  io/peers/audit_service.c
+  io/peers/commands.c
+  io/peers/event_service.c
+  io/peers/gateways.c
+  io/peers/node.c
+  io/peers/object_streams.c
+  io/peers/peer.c
+  io/peers/permissions.c
+  io/peers/questions.c
+  io/peers/read_barriers.c
+  io/peers/refusals.c
+  io/peers/renewal_service.c
+  io/peers/replies.c
+  io/peers/reply_filters.c
+  io/peers/requests.c
+  io/peers/roster.c
+  io/peers/seekers.c
+  io/peers/shares.c
+  io/peers/streams.c
+  io/peers/subscriptions.c
+  io/peers/unreadable.c
+  io/server/cluster_reply.c
+  io/server/image_streams.c
+  io/server/message_table.c
+  io/server/queues.c
+  io/server/server.c
+  io/server/service_table.c
   io/service.c
   io/services/backup_service.c
   io/services/capture_service.c
-  io/services/event_service.c
   io/services/explain_service.c
   io/services/health_service.c
+  io/services/history_bounds.c
+  io/services/history_watch.c
+  io/services/host_reports.c
   io/services/keys_service.c
   io/services/leases_query.c
   io/services/members_service.c
+  io/services/mux_events.c
   io/services/nodes_batch.c
   io/services/nodes_query.c
   io/services/overload_service.c
@@ -135,20 +144,14 @@ ananta_library(manager_io SOURCES
   io/services/snat_service.c
   io/services/snat_watch.c
   io/services/state_query.c
+  io/services/trouble_events.c
   io/services/versions_query.c
   io/services/wait_service.c
   io/snat_stats.c
-  io/streams/image_streams.c
-  io/streams/object_streams.c
-  io/streams/streams.c
   io/trust/admission.c
-  io/trust/audit_service.c
-  io/trust/renewal_service.c
-  io/trust/reply_filters.c
-  io/trust/shares.c
+  io/trust/certificate_watch.c
   io/trust/shares_query.c
   io/trust/sightings.c
-  io/unreadable.c
   DEPENDS manager_audit manager_config manager_core manager_raft io wire)
 
 ananta_program(ananta-manager SOURCES main.c DEPENDS manager_io)

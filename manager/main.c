@@ -16,7 +16,7 @@
 #include "common/tls/pki.h"
 #include "manager/io/config.h"
 #include "manager/io/formation.h"
-#include "manager/io/server.h"
+#include "manager/io/server/server.h"
 
 enum {
 	EXIT_NOT_A_MEMBER = 3

@@ -2,84 +2,55 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "manager/io/certificate_watch.h"
-#include "manager/io/commands.h"
-#include "manager/io/history_bounds.h"
-#include "manager/io/history_watch.h"
-#include "manager/io/nodes/agent_queue.h"
-#include "manager/io/nodes/host_reports.h"
-#include "manager/io/nodes/mux_events.h"
-#include "manager/io/nodes/seekers.h"
-#include "manager/io/nodes/subscriptions.h"
-#include "manager/io/nodes/trouble_events.h"
-#include "manager/io/questions.h"
-#include "manager/io/read_barriers.h"
-#include "manager/io/refusals.h"
-#include "manager/io/services/backup_service.h"
-#include "manager/io/services/capture_service.h"
-#include "manager/io/services/event_service.h"
-#include "manager/io/services/explain_service.h"
-#include "manager/io/services/health_service.h"
-#include "manager/io/services/keys_service.h"
-#include "manager/io/services/leases_query.h"
-#include "manager/io/services/members_service.h"
-#include "manager/io/services/nodes_query.h"
-#include "manager/io/services/overload_service.h"
-#include "manager/io/services/path_service.h"
-#include "manager/io/services/snat_service.h"
-#include "manager/io/services/state_query.h"
-#include "manager/io/services/snat_watch.h"
-#include "manager/io/services/wait_service.h"
-#include "manager/io/streams/streams.h"
-#include "manager/io/trust/admission.h"
-#include "manager/io/trust/audit_service.h"
-#include "manager/io/trust/renewal_service.h"
-#include "manager/io/trust/shares.h"
-#include "manager/io/trust/sightings.h"
-#include "manager/io/unreadable.h"
 
 #define TICK_MS 500
 
-// Hooks run in this order. Subscriptions end before the services that follow nodes do. Shares come last, since others hold their accounts.
-const struct service *const services[] = {
-	&read_barriers_hooks,
-	&certificate_watch_hooks,
-	&nodes_query_hooks,
-	&host_reports_hooks,
-	&state_query_hooks,
-	&explain_service_hooks,
-	&capture_service_hooks,
-	&seekers_hooks,
-	&subscriptions_hooks,
-	&snat_service_hooks,
-	&snat_watch_hooks,
-	&leases_query_hooks,
-	&agent_queue_hooks, // after the lease floor has risen, and before waits are judged
-	&health_service_hooks,
-	&event_service_hooks,
-	&wait_service_hooks,
-	&members_service_hooks,
-	&history_watch_hooks,
-	&history_bounds_hooks,
-	&keys_service_hooks,
-	&mux_events_hooks,
-	&path_service_hooks,
-	&overload_service_hooks,
-	&trouble_events_hooks,
-	&commands_hooks,
-	&backup_service_hooks,
-	&streams_hooks,
-	&questions_hooks,
-	&refusals_hooks,
-	&unreadable_hooks,
-	&admission_hooks,
-	&renewal_service_hooks,
-	&audit_service_hooks,
-	&sightings_hooks,
-	&shares_hooks,
-	// The end.
-	NULL,
-};
+const char *server_api_of(const struct server *s, uint64_t id)
+{
+	const struct manager_info *m = store_lookup_manager(&s->machine.state.store, id);
+	const struct replica_info *configured = manager_config_lookup(&s->config, id);
+	if (m != NULL)
+		return m->api;
+	return configured != NULL ? configured->api : "";
+}
+
+bool server_is_serving(const struct server *s)
+{
+	return !s->is_stopping && s->machine.state.store.has_cluster && replica_leads(s->replica);
+}
+
+const char *server_leader_api(const struct server *s)
+{
+	uint64_t id = s->is_stopping ? 0 : replica_leader_id(s->replica);
+	return id == 0 || id == s->config.id ? "" : server_api_of(s, id);
+}
+
+void server_release(struct server *s)
+{
+	if (--s->n_open > 0)
+		return;
+	services_fini(s);
+	machine_fini(&s->machine);
+	credentials_unref(s->credentials);
+	memory_free(s);
+}
+
+struct mono_time server_now(void)
+{
+	return mono_from_us(uv_hrtime() / 1000);
+}
+
+// The next turn's pump begins it again, if it must.
+static void on_more(uv_idle_t *more)
+{
+	uv_idle_stop(more);
+}
+
+void server_have_turn(struct server *s)
+{
+	if (!s->is_stopping)
+		uv_idle_start(&s->more, on_more);
+}
 
 static void **state_of(struct server *s, const struct service *service)
 {

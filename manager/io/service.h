@@ -4,13 +4,34 @@
 #include "common/base/mono.h"
 #include "common/io/conn.h"
 #include "common/io/turn_meter.h"
+#include "manager/io/formation.h"
 #include "manager/io/machine.h"
-#include "manager/io/nodes/roster.h"
-#include "manager/io/server.h"
 #include "manager/raft/replica.h"
 
 struct node;
 struct peer;
+
+#define SERVER_THREADS 2 // for TLS handshakes
+#define SERVER_CONNS_MAX 12000 // every host and mux, and some
+#define SERVER_READERS_MAX 500 // of them: of operators, viewers and managers; the others are for muxes and agents
+#define SERVER_PEER_COMMANDS_MAX 64
+#define SERVER_PEER_QUESTIONS_MAX 16 // that wait
+#define SERVER_PEER_QUERIES_MAX 4 // of the next
+#define SERVER_REPORTS_PER_S 5000 // of a mux or agent: SNAT requests, health, load
+#define SERVER_REPORTS_BURST 10000
+#define SERVER_QUERIES_MAX 32
+#define SERVER_REFUSALS_PER_S 20 // that the audit record takes: of each client's share, and of all others together
+#define SERVER_REFUSALS_BURST 200
+#define SERVER_STATUS_MS 1000
+
+struct server_start {
+	struct formation_outcome formation; // of an empty data_dir
+	uint32_t max_conns; // 0: SERVER_CONNS_MAX
+	bool is_alone; // the others are lost: this one goes on as the only manager
+	struct credentials *credentials; // its own; a reference is taken
+	void (*on_removed)(void *user); // the others have removed it from the cluster: it is to be stopped
+	void *user;
+};
 
 // Of a turn of the loop: so long subscribers are told things, and others accepted, before all else has its turn.
 #define SERVER_SLICE_US 5000
@@ -48,7 +69,7 @@ struct server {
 	uint32_t n_open; // what must be closed before the server is freed
 	struct peer *peers;
 	uint32_t n_readers; // of them
-	struct roster roster; // of the subscribed ones
+	const uint64_t *lease_floor; // the lease version that all live muxes have; the SNAT service owns it
 	uint32_t leadership; // counts those that have ended, so that a late result is known as such
 	struct mono_time muxes_expected_until; // a leadership has begun
 	uint64_t next_request_id; // of requests to nodes
@@ -61,6 +82,7 @@ struct server {
 	uint64_t n_cut_off; // connections of nodes that sent more than they may
 	uint64_t n_denied; // messages that a certificate does not allow
 	// The state of each service, which the service defines.
+	struct roster *roster;
 	struct read_barriers *read_barriers;
 	struct certificate_watch *certificates;
 	struct nodes_queries *queries;
@@ -94,7 +116,7 @@ struct server {
 	struct shares *shares;
 };
 
-// A row of the table in service.c. Any hook may be NULL.
+// A row of the table in server/service_table.c. Any hook may be NULL.
 struct service {
 	size_t offset; // see SERVICE_STATE
 	size_t size;
@@ -102,6 +124,7 @@ struct service {
 	int (*init)(struct server *s); // before Raft starts; ERR_NO_MEMORY
 	void (*start)(struct server *s);
 	void (*tick)(struct server *s); // twice a second
+	void (*accept_peer)(struct peer *p); // may close it
 	void (*forget_peer)(struct peer *p); // just before it is freed
 	void (*fill)(const struct server *s, struct counter *counters, uint32_t *n);
 	void (*stop)(struct server *s);
@@ -112,6 +135,7 @@ struct service {
 	void (*step)(struct server *s); // in each turn of the loop that has_updates asks for
 	void (*second)(struct server *s);
 	void (*node_up)(struct node *node);
+	void (*node_served)(struct node *node); // it was sent what was due
 	void (*node_ack)(struct node *node);
 	void (*node_status)(struct node *node, const struct node_status *status);
 	void (*node_down)(struct node *node, const char *why);
@@ -140,6 +164,8 @@ void server_add_timer(struct server *s, uv_timer_t *timer);
 
 // Does this replica answer for the cluster?
 bool server_is_serving(const struct server *s);
+
+const char *server_api_of(const struct server *s, uint64_t id); // "": not known
 
 // The api address of the leader if another replica leads, or "".
 const char *server_leader_api(const struct server *s);

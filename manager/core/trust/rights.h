@@ -8,7 +8,7 @@
 //   placer    DIPs and their policies on any host; with a grant, only the prefixes and tenants that it lists
 //   tenant    by the verbs of its grant: VIPs, drains, security groups and their members. It undoes no operator's measure
 //
-// manager/io/permissions.h decides earlier which kinds of messages a role may send at all.
+// manager/io/peers/permissions.h decides earlier which kinds of messages a role may send at all.
 #pragma once
 
 #include "common/model/objects/store.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-// The slots of all roles but operators and managers add up to less than the leader's queues hold (manager/io/queues.c). The commands of
+// The slots of all roles but operators and managers add up to less than the leader's queues hold (manager/io/server/queues.c). The commands of
 // tenants, at 1 MiB each, fill at most half of the bytes that may wait for Raft.
 const struct share_limits *share_limits_of(enum identity_role role)
 {

@@ -7,8 +7,8 @@
 #include "manager/io/services/backup_service.h"
 
 #include "common/base/check.h"
-#include "manager/io/commands.h"
-#include "manager/io/peer.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
 
 enum restore_step { RESTORE_IDLE, RESTORE_BYTES, RESTORE_WHOLE, RESTORE_DECODING, RESTORE_FINAL };
 

@@ -10,10 +10,11 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/peer.h"
-#include "manager/io/services/event_service.h"
-#include "manager/io/trust/audit_service.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/roster.h"
 
 #define CAPTURE_TICK_MS 20
 #define CAPTURE_BYTES_PER_TICK (256 << 10)
@@ -261,7 +262,7 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 		return;
 	}
 	struct capture_source *sources = NULL;
-	if (check(s, request, &err) == 0 && (sources = memory_array(s->roster.n, sizeof *sources)) == NULL)
+	if (check(s, request, &err) == 0 && (sources = memory_array(s->roster->n, sizeof *sources)) == NULL)
 		error_set(&err, ERR_NO_MEMORY, "memory is short");
 	if (sources == NULL) {
 		server_send_error(p, request_id, &err);
@@ -274,10 +275,10 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 	c->has_begun = false;
 	c->allowance = CAPTURE_BYTES_PER_TICK;
 	c->until = mono_add_us(server_now(), (request->duration_ms + CAPTURE_GRACE_MS) * 1000ull);
-	for (uint32_t i = s->roster.n; i > 0; i--) { // sending may close a peer and so take it out
-		if (i > s->roster.n)
+	for (uint32_t i = s->roster->n; i > 0; i--) { // sending may close a peer and so take it out
+		if (i > s->roster->n)
 			continue;
-		struct node *node = s->roster.items[i - 1];
+		struct node *node = s->roster->items[i - 1];
 		if (request->node[0] != '\0' && strcmp(request->node, node->name) != 0)
 			continue;
 		is_known = true;

@@ -5,8 +5,9 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/peer.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/roster.h"
 
 struct explain_question {
 	struct server *server;
@@ -61,8 +62,8 @@ static struct node *find_node(struct server *s, const struct explain_query *quer
 	const enum node_role role = (enum node_role)query->role;
 	const char *kind = role == ROLE_MUX ? "mux" : "host";
 	struct node *found = NULL;
-	for (uint32_t i = 0; i < s->roster.n && (found == NULL || found->schema < SCHEMA_ATTACHED); i++) {
-		struct node *node = s->roster.items[i];
+	for (uint32_t i = 0; i < s->roster->n && (found == NULL || found->schema < SCHEMA_ATTACHED); i++) {
+		struct node *node = s->roster->items[i];
 		const bool is_meant = query->name[0] == '\0' || strcmp(query->name, node->name) == 0;
 		if (node->role == role && is_meant)
 			found = node;

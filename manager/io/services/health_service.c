@@ -14,10 +14,11 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/commands.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/refusals.h"
-#include "manager/io/services/event_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/roster.h"
 #include "manager/io/services/path_service.h"
 #include "manager/io/snat_stats.h"
 
@@ -130,8 +131,8 @@ static void tell_last_words(struct server *s, struct mono_time now)
 {
 	if (!host_watch_needs_words(&s->health->hosts, &s->machine.state.store, now))
 		return;
-	for (uint32_t i = 0; i < s->roster.n; i++) {
-		const struct node *node = s->roster.items[i];
+	for (uint32_t i = 0; i < s->roster->n; i++) {
+		const struct node *node = s->roster->items[i];
 		if (node->role == ROLE_AGENT)
 			host_watch_on_word(&s->health->hosts, node->name, last_word(now, node_silent_ms(node)));
 	}

@@ -5,8 +5,8 @@
 
 #include "common/base/check.h"
 #include "common/io/log.h"
-#include "manager/io/commands.h"
-#include "manager/io/nodes/node.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/node.h"
 #include "manager/io/services/wait_service.h"
 
 // The cluster's keys, and who has them.

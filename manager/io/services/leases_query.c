@@ -7,9 +7,9 @@
 #include "common/io/log.h"
 #include "common/wire/changes.h"
 #include "manager/core/distribution/sight.h"
-#include "manager/io/commands.h"
-#include "manager/io/peer.h"
-#include "manager/io/trust/reply_filters.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
 
 #define SLICE_VIPS 1024 // a pool takes about 40 bytes
 #define SLICE_LEASES 8192 // records; the VIP that reaches it ends the slice

@@ -7,8 +7,8 @@
 
 #include "common/io/log.h"
 #include "manager/io/manager_poll.h"
-#include "manager/io/peer.h"
-#include "manager/io/trust/audit_service.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/peer.h"
 #include "manager/raft/data_dir.h"
 
 #define REMOVED_NOTE "removed" // in data_dir
@@ -154,15 +154,6 @@ uint32_t members_service_list(const struct server *s, struct replica_info *ret_i
 		ret_infos[n++].state = MEMBER_JOINS;
 	}
 	return n;
-}
-
-const char *members_service_api(const struct server *s, uint64_t id)
-{
-	const struct manager_info *m = store_lookup_manager(&s->machine.state.store, id);
-	const struct replica_info *configured = manager_config_lookup(&s->config, id);
-	if (m != NULL)
-		return m->api;
-	return configured != NULL ? configured->api : "";
 }
 
 // ---- whether it is still one ----

@@ -12,6 +12,5 @@ NODISCARD int members_service_begin(
 bool members_service_is_vouched_for(struct server *s, uint64_t id);
 void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to);
 uint32_t members_service_list(const struct server *s, struct replica_info *ret_infos); // into REPLICAS_MAX; how many
-const char *members_service_api(const struct server *s, uint64_t id); // "": not known
 
 extern const struct service members_service_hooks;

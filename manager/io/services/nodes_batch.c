@@ -7,10 +7,11 @@
 #include "common/io/manager_link.h"
 #include "common/io/status_report.h"
 #include "manager/core/query/query_keys.h"
-#include "manager/io/nodes/host_reports.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/refusals.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/roster.h"
 #include "manager/io/services/health_service.h"
+#include "manager/io/services/host_reports.h"
 #include "manager/io/services/snat_service.h"
 
 // In units of about one microsecond.
@@ -184,7 +185,7 @@ static uint32_t work_of_asking(const struct lister *l, const struct node *node)
 static int add_node(struct lister *l, enum node_role role, const struct node_info *info)
 {
 	struct nodes_batch *b = l->batch;
-	struct node *node = roster_lookup(&l->server->roster, role, info->name);
+	struct node *node = roster_lookup(l->server->roster, role, info->name);
 	const struct node_status *report = node != NULL && l->detail == DETAIL_BRIEF ? host_reports_lookup(node) : NULL;
 	if (report != NULL && sight_is_whole(l->sight) && is_well(&l->sight->state->store, info->name, report) &&
 	    fold(l, report))

@@ -8,12 +8,13 @@
 #include "common/io/log.h"
 #include "common/io/status_report.h"
 #include "manager/core/distribution/sight.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/peer.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/peers/shares.h"
 #include "manager/io/services/nodes_batch.h"
 #include "manager/io/snat_stats.h"
-#include "manager/io/trust/reply_filters.h"
-#include "manager/io/trust/shares.h"
 
 #define UNREAD_BYTES_MAX (4u << 20) // with more, the next batch waits
 #define UNREAD_PAUSE_MS 20
@@ -151,7 +152,7 @@ static void ask_nodes(struct nodes_query *q)
 	s->next_request_id += q->batch.n;
 	for (uint32_t i = 0; i < q->batch.n; i++) {
 		const struct node_status *item = &q->batch.items[i];
-		struct node *node = item->is_report ? NULL : roster_lookup(&s->roster, item->role, item->name);
+		struct node *node = item->is_report ? NULL : roster_lookup(s->roster, item->role, item->name);
 		if (node == NULL)
 			continue;
 		struct message m = { .type = MESSAGE_STATUS_REQUEST,

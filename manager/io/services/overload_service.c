@@ -4,9 +4,9 @@
 
 #include "common/io/log.h"
 #include "manager/core/muxes/overload_ladder.h"
-#include "manager/io/commands.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/services/event_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
 
 // What follows when muxes stay overloaded.
 struct overload_service {

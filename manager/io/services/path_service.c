@@ -4,8 +4,9 @@
 #include "manager/io/services/path_service.h"
 
 #include "common/model/schema.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/services/event_service.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/roster.h"
 #include "manager/io/services/health_service.h"
 
 static void ask(struct node *node, const struct path_list *hosts)
@@ -52,9 +53,9 @@ void path_service_step(struct server *s)
 	struct path_list hosts = { 0 };
 	int code = host_watch_take_ask(&s->health->hosts, &s->machine.state.store.settings, &hosts);
 	// Sending may close a peer and so take it out of the roster.
-	for (uint32_t i = s->roster.n_muxes; code == 0 && hosts.n > 0 && i > 0; i--)
-		if (i <= s->roster.n_muxes)
-			ask(s->roster.items[i - 1], &hosts);
+	for (uint32_t i = s->roster->n_muxes; code == 0 && hosts.n > 0 && i > 0; i--)
+		if (i <= s->roster->n_muxes)
+			ask(s->roster->items[i - 1], &hosts);
 	path_list_fini(&hosts);
 }
 

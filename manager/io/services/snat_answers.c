@@ -5,7 +5,8 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/io/nodes/node.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/roster.h"
 #include "manager/io/services/snat_service.h"
 #include "manager/io/services/snat_watch.h"
 #include "manager/io/snat_stats.h"
@@ -22,7 +23,7 @@ struct snat_answer {
 static struct node *node_of_dip(const struct server *s, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(&s->machine.state.store, dip);
-	return info == NULL ? NULL : roster_lookup(&s->roster, ROLE_AGENT, info->host);
+	return info == NULL ? NULL : roster_lookup(s->roster, ROLE_AGENT, info->host);
 }
 
 // ---- refusals ----

@@ -12,10 +12,11 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/io/commands.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/read_barriers.h"
-#include "manager/io/services/event_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/roster.h"
 #include "manager/io/services/snat_answers.h"
 
 #define BATCH_REQUESTS_MAX 512
@@ -109,7 +110,7 @@ static void fail_batch(const struct batch *b, const struct error *err)
 			continue;
 		(void)snat_queue_done(s->snat->queue, &op->dip, server_now());
 		const struct dip_info *dip = store_lookup_dip(&s->machine.state.store, &op->dip);
-		struct node *node = dip == NULL ? NULL : roster_lookup(&s->roster, ROLE_AGENT, dip->host);
+		struct node *node = dip == NULL ? NULL : roster_lookup(s->roster, ROLE_AGENT, dip->host);
 		if (node != NULL && err->code == ERR_LIMIT)
 			snat_answers_refuse(node, op, err);
 	}
@@ -235,9 +236,9 @@ static void note_agents(struct server *s)
 	struct ip_addr last = { { 0 } };
 	const uint64_t after = snat->noted_floor > snat->first_version ? snat->noted_floor : snat->first_version;
 	if (snat_state_seek_changes(&state->snat, after, &at) != 0) {
-		for (uint32_t i = 0; i < s->roster.n; i++)
-			if (s->roster.items[i]->role == ROLE_AGENT)
-				note_agent(s->roster.items[i]);
+		for (uint32_t i = 0; i < s->roster->n; i++)
+			if (s->roster->items[i]->role == ROLE_AGENT)
+				note_agent(s->roster->items[i]);
 		return;
 	}
 	while (snat_state_next_change(&state->snat, &at, snat->muxes.floor, &lease)) {
@@ -249,7 +250,7 @@ static void note_agents(struct server *s)
 			continue;
 		const char *const hosts[] = { dip->host, dip->move.other_host, dip->move.first_host };
 		for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
-			struct node *node = hosts[i][0] == '\0' ? NULL : roster_lookup(&s->roster, ROLE_AGENT, hosts[i]);
+			struct node *node = hosts[i][0] == '\0' ? NULL : roster_lookup(s->roster, ROLE_AGENT, hosts[i]);
 			if (node != NULL)
 				note_agent(node);
 		}
@@ -284,7 +285,7 @@ static void tell_muxes(struct server *s, struct mono_time now)
 	const struct watched_mux *m;
 	mux_watch_set_proven(&s->snat->muxes, mono_from_us(replica_proven_us(s->replica)));
 	while ((m = mux_watch_step(&s->snat->muxes, now)) != NULL) {
-		struct node *node = roster_lookup(&s->roster, ROLE_MUX, m->name);
+		struct node *node = roster_lookup(s->roster, ROLE_MUX, m->name);
 		struct message fence = { .type = MESSAGE_FENCE };
 		fence.is_fenced = m->told == MUX_TOLD_FENCED;
 		s->snat->stats.fences += fence.is_fenced;
@@ -378,6 +379,7 @@ static int init(struct server *s)
 {
 	struct snat_service *snat = s->snat;
 	snat->answers_end = &snat->answers;
+	s->lease_floor = &snat->muxes.floor;
 	snat->queue = snat_queue_create();
 	if (snat->queue == NULL)
 		return ERR_NO_MEMORY;
@@ -435,6 +437,7 @@ const struct service snat_service_hooks = {
 	.step = step,
 	.applied = on_applied,
 	.node_up = on_subscribe,
+	.node_served = snat_answers_flush,
 	.node_ack = on_ack,
 	.node_down = on_unsubscribe,
 	.fill = fill,

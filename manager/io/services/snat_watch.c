@@ -11,9 +11,10 @@
 #include "common/io/log.h"
 #include "manager/core/snat/snat_pool_level.h"
 #include "manager/core/snat/snat_queue.h"
-#include "manager/io/commands.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/services/event_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/roster.h"
 #include "manager/io/services/snat_service.h"
 
 #define ROUND_STEP 256 // VIPs and hosts in a second
@@ -176,7 +177,7 @@ static void watch_host(struct server *s, const char name[NAME_BYTES])
 {
 	const uint32_t gone_s = s->machine.state.store.settings.snat_gone_s;
 	void *found;
-	if (roster_lookup(&s->roster, ROLE_AGENT, name) != NULL)
+	if (roster_lookup(s->roster, ROLE_AGENT, name) != NULL)
 		return;
 	const uint32_t i = paged_array_find(&s->snat_watch->gone, name, compare_name, &found);
 	struct snat_gone_host *host = found;

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "manager/core/query/query_answer.h"
-#include "manager/io/peer.h"
-#include "manager/io/questions.h"
-#include "manager/io/replies.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/questions.h"
+#include "manager/io/peers/replies.h"
 #include "manager/io/snat_stats.h"
 
 struct state_queries {

@@ -5,10 +5,10 @@
 #include "manager/core/distribution/sight.h"
 #include "manager/core/state/precheck.h"
 #include "manager/core/trust/share.h"
-#include "manager/io/commands.h"
-#include "manager/io/peer.h"
-#include "manager/io/trust/reply_filters.h"
-#include "manager/io/trust/shares.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
+#include "manager/io/peers/shares.h"
 
 static void refuse_for_memory(struct peer *p, uint64_t request_id)
 {
@@ -176,7 +176,7 @@ void versions_query_roll_back(struct peer *p, uint64_t request_id, const struct 
 	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect } };
 	struct change_list changes = { .n = 1, .capacity = 1, .items = &change };
 	account_charge_bytes(p->account, share_document_bytes(change.vip, NULL));
-	// The commands that were in flight when this request came have finished (trust/shares.c).
+	// The commands that were in flight when this request came have finished (peers/shares.c).
 	if (precheck_rights(state, &p->certificate.identity, &changes, &err) == 0) {
 		commands_on_request(p, request_id, &changes, &(struct snat_op_list){ 0 }, &terms);
 	} else {

@@ -3,9 +3,10 @@
 #include "manager/io/services/wait_service.h"
 
 #include "common/base/memory.h"
-#include "manager/io/nodes/node.h"
-#include "manager/io/peer.h"
-#include "manager/io/trust/shares.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/peers/shares.h"
 
 #define WAITS_OF_PEER_MAX 4
 #define WAIT_MAX_MS 3600000u
@@ -47,7 +48,7 @@ static void review_host(const struct server *s, const char *name)
 	void *item = name_table_lookup(&w->away, name);
 	if (!w->knows_away)
 		return;
-	if (store_lookup_host(&s->machine.state.store, name) != NULL && roster_lookup(&s->roster, ROLE_AGENT, name) == NULL)
+	if (store_lookup_host(&s->machine.state.store, name) != NULL && roster_lookup(s->roster, ROLE_AGENT, name) == NULL)
 		w->knows_away = name_table_insert(&w->away, name, NAME_BYTES) != NULL;
 	else if (item != NULL)
 		name_table_remove(&w->away, item);
@@ -64,7 +65,7 @@ static void add_away(const struct server *s, struct wait_reply *r)
 			review_host(s, store_host(store, i)->name);
 	}
 	for (uint32_t i = 0; i < store->muxes.n; i++)
-		if (roster_lookup(&s->roster, ROLE_MUX, store_mux(store, i)->name) == NULL)
+		if (roster_lookup(s->roster, ROLE_MUX, store_mux(store, i)->name) == NULL)
 			add_laggard(r, ROLE_MUX, store_mux(store, i)->name, 0, false);
 	uint32_t n = 0;
 	while (n < w->away.n && r->n_laggards < LAGGARDS_MAX)
@@ -74,8 +75,8 @@ static void add_away(const struct server *s, struct wait_reply *r)
 
 static bool is_anyone_late(const struct server *s, uint64_t version)
 {
-	for (uint32_t i = 0; i < s->roster.n_muxes; i++)
-		if (node_version(s->roster.items[i]) < version)
+	for (uint32_t i = 0; i < s->roster->n_muxes; i++)
+		if (node_version(s->roster->items[i]) < version)
 			return true;
 	return agent_queue_is_anyone_late(s, version);
 }
@@ -85,13 +86,13 @@ static void judge(const struct server *s, uint64_t version, struct wait_reply *r
 {
 	const bool has_late = is_anyone_late(s, version);
 	*r = (struct wait_reply){ 0 };
-	for (uint32_t i = 0; has_late && i < s->roster.n; i++) {
-		const struct node *node = s->roster.items[i];
+	for (uint32_t i = 0; has_late && i < s->roster->n; i++) {
+		const struct node *node = s->roster->items[i];
 		const uint64_t reached = node_version(node);
 		if (reached < version)
 			add_laggard(r, node->role, node->name, reached, true);
 	}
-	r->n_acked = s->roster.n - r->n_late;
+	r->n_acked = s->roster->n - r->n_late;
 	add_away(s, r);
 	// In a new leadership all that are known are still expected to come.
 	bool are_expected = mono_is_before(server_now(), s->muxes_expected_until);

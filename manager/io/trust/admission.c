@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "common/io/log.h"
-#include "manager/io/commands.h"
-#include "manager/io/peer.h"
-#include "manager/io/refusals.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/shares.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/snat_stats.h"
-#include "manager/io/trust/audit_service.h"
-#include "manager/io/trust/shares.h"
 #include "manager/io/trust/sightings.h"
 
 #define TENANT_CONNS_MAX 32 // of one certificate
@@ -58,7 +58,7 @@ static void refuse(struct peer *p, const struct error *err)
 	server_close_peer(p, err);
 }
 
-void admission_on_accept(struct peer *p)
+static void on_accept(struct peer *p)
 {
 	struct error err = { 0 };
 	if (check_standing(p->server, &p->certificate, &err) != 0 ||
@@ -153,6 +153,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 
 const struct service admission_hooks = {
 	SERVICE_STATE(admission),
+	.accept_peer = on_accept,
 	.tick = tick,
 	.fill = fill,
 };

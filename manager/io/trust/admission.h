@@ -3,7 +3,6 @@
 
 #include "manager/io/service.h"
 
-void admission_on_accept(struct peer *p); // may close it
 void admission_on_applied(struct server *s, const struct change_list *changes); // at every manager
 void admission_review(struct server *s); // closes the connections that may not stay
 bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user); // a replica_admits_fn

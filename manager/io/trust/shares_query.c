@@ -3,9 +3,9 @@
 
 #include "common/base/memory.h"
 #include "manager/core/distribution/sight.h"
-#include "manager/io/peer.h"
-#include "manager/io/trust/reply_filters.h"
-#include "manager/io/trust/shares.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
+#include "manager/io/peers/shares.h"
 
 // Fills a table of struct tenant_share. ERR_NO_MEMORY.
 static int collect(const struct server *s, struct name_table *rows)

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/io/certificate_watch.h"
-#include "manager/io/commands.h"
-#include "manager/io/peer.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/trust/certificate_watch.h"
 
 #define READERS_KEPT 1000 // more than can be connected
 #define AGAIN_MS (24 * 3600 * 1000ull)

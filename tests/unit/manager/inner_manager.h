@@ -5,7 +5,7 @@
 #pragma once
 
 #include "common/io/clock.h"
-#include "manager/io/service.h"
+#include "manager/io/server/server.h"
 #include "tests/unit/manager/cluster.h"
 
 struct inner_manager {

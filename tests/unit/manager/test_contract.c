@@ -40,7 +40,7 @@ static uint64_t digest_of(const struct cluster_state *s)
 	size_t n;
 	ck_assert_int_eq(cluster_state_get_snapshot(s, &all), 0);
 	ck_assert_int_eq(snapshot_encode(&all, &bytes, &n), 0);
-	const uint64_t digest = hash_bytes(bytes, n, 0); // as manager/io/streams/image_streams.c says it
+	const uint64_t digest = hash_bytes(bytes, n, 0); // as manager/io/server/image_streams.c says it
 	state_snapshot_fini(&all);
 	struct store store;
 	store_init(&store);

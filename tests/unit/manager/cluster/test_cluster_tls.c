@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "common/io/clock.h"
-#include "manager/io/server.h"
+#include "manager/io/server/server.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"

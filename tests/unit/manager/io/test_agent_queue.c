@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-#include "manager/io/nodes/node.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/roster.h"
 #include "tests/unit/manager/inner_manager.h"
 #include "tests/unit/manager/objects.h"
 
@@ -33,7 +34,7 @@ static uint64_t counter(const char *name)
 static void catch_up(void)
 {
 	RUN_BOTH_UNTIL(&m, &hung,
-	               m.server->roster.n == 2 && near.store.version == version() && far.store.version == version() &&
+	               m.server->roster->n == 2 && near.store.version == version() && far.store.version == version() &&
 	                   counter("agents_behind") == 0);
 }
 

@@ -1,6 +1,6 @@
 // What a leader's answers depend on beside its state: who is connected, what they know, and what they have acknowledged.
-#include "manager/io/nodes/node.h"
-#include "manager/io/peer.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
 #include "manager/io/services/explain_service.h"
 #include "tests/support/suite.h"
 
@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/model/schema.h"
+#include "manager/io/peers/roster.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/inner_manager.h"
 #include "tests/unit/manager/objects.h"
@@ -55,10 +56,10 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 
 static void set_node_schema(uint32_t schema)
 {
-	struct node *first = m.server->roster.items[0];
-	ck_assert(roster_remove(&m.server->roster, first)); // it counts the nodes of each schema
+	struct node *first = m.server->roster->items[0];
+	ck_assert(roster_remove(m.server->roster, first)); // it counts the nodes of each schema
 	first->schema = first->peer->schema = schema;
-	ck_assert_int_eq(roster_insert(&m.server->roster, first), 0);
+	ck_assert_int_eq(roster_insert(m.server->roster, first), 0);
 }
 
 START_TEST(who_asks_for_the_state_sees_no_keys)
@@ -197,7 +198,7 @@ START_TEST(a_question_about_packets_to_a_mux_that_hangs_or_goes_is_answered_in_t
 	ck_assert_int_eq(answers[0].err.code, ERR_TIMEOUT);
 	inner_manager_ask(&m, &request, &answers[1]);
 	RUN_UNTIL(&m.loop, explain_service_n_waiting(m.server) == 1);
-	node_close(m.server->roster.items[0], NULL);
+	node_close(m.server->roster->items[0], NULL);
 	RUN_BOTH_UNTIL(&m, &hung, answers[1].n > 0);
 	ck_assert_int_eq(answers[1].err.code, ERR_UNAVAILABLE);
 	ck_assert_uint_eq(explain_service_n_waiting(m.server), 0);

@@ -1,5 +1,5 @@
 // Many agents come at once, while there is no leader, or more than can be served.
-#include "manager/io/peer.h"
+#include "manager/io/peers/peer.h"
 #include "tests/support/suite.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
-#include "manager/io/permissions.h"
+#include "manager/io/peers/permissions.h"
 #include "tests/unit/manager/objects.h"
 
 struct row {

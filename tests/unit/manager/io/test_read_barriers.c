@@ -1,6 +1,6 @@
-// What a manager says only when it has proven that it leads (manager/io/read_barriers.c).
+// What a manager says only when it has proven that it leads (manager/io/peers/read_barriers.c).
 #include "manager/core/muxes/mux_watch.h"
-#include "manager/io/read_barriers.h"
+#include "manager/io/peers/read_barriers.h"
 #include "manager/io/services/snat_service.h"
 #include "tests/support/suite.h"
 

@@ -1,11 +1,11 @@
 // What a leader lets one client have of its time and its queues, and what it tells a tenant while grants and owners change.
 #include "manager/core/trust/share.h"
-#include "manager/io/questions.h"
-#include "manager/io/read_barriers.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/questions.h"
+#include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/shares.h"
 #include "manager/io/services/nodes_query.h"
 #include "manager/io/services/wait_service.h"
-#include "manager/io/trust/audit_service.h"
-#include "manager/io/trust/shares.h"
 #include "tests/support/suite.h"
 
 #include <signal.h>

@@ -3,7 +3,7 @@
 
 #include "common/base/hash.h"
 #include "common/wire/changes.h"
-#include "manager/io/streams/streams.h"
+#include "manager/io/peers/streams.h"
 #include "tests/support/cloud_state.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/inner_manager.h"

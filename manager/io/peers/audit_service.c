@@ -1,0 +1,219 @@
+// What the server writes into its audit record (manager/audit/audit.h), and its answers to `anantactl audit`.
+#include "manager/io/peers/audit_service.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/base/token_bucket.h"
+#include "manager/core/trust/share.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/shares.h"
+#include "manager/io/snat_stats.h"
+
+#define PRUNE_MS (3600 * 1000ull)
+#define READINGS_MAX 16 // that wait
+
+struct audit_reading {
+	struct audit_reading *next;
+	struct server *server;
+	struct peer *peer; // NULL: gone
+	uint64_t request_id;
+};
+
+struct audit_service {
+	struct audit *record;
+	struct token_bucket refusals; // that may be written
+	uint64_t n_left_out; // of those, since the last line that says so
+	uint64_t prune_ms; // by the loop's clock
+	struct audit_reading *readings;
+};
+
+static int init(struct server *s)
+{
+	token_bucket_init(&s->audit->refusals, SERVER_REFUSALS_PER_S, SERVER_REFUSALS_BURST, server_now());
+	return audit_create(s->loop, &s->config.audit, s->config.data_dir, s->config.id, &s->audit->record);
+}
+
+// Into AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each.
+static const char *format_share(enum identity_role role, const char *name, char *buf)
+{
+	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER)
+		return NULL;
+	if (role == IDENTITY_MUX || role == IDENTITY_AGENT)
+		return "nodes";
+	(void)text_format(buf, AUDIT_SHARE_BYTES, "%s-%s", identity_role_name(role), name);
+	return buf;
+}
+
+static const char *share_of(const struct server *s, const char *who, char *buf)
+{
+	struct identity identity;
+	if (identity_parse(who, &identity, NULL) != 0)
+		return NULL;
+	const struct identity owner = share_owner(&s->machine.state.store, &identity);
+	return format_share(owner.role, owner.name, buf);
+}
+
+void audit_service_note(struct server *s, enum audit_series_kind series, const char *who, const char *from,
+                        const char *what, const char *object, const char *text)
+{
+	char share[AUDIT_SHARE_BYTES];
+	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share) };
+	audit_add(s->audit->record, series, &author, what, object, text);
+}
+
+bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
+                           const struct error *err)
+{
+	struct account *a = shares_lookup(s, who);
+	const bool is_client = a != NULL && a->role != IDENTITY_MUX && a->role != IDENTITY_AGENT;
+	if (!token_bucket_take(is_client ? &a->refusals : &s->audit->refusals, server_now())) {
+		++*(is_client ? &a->n_left_out : &s->audit->n_left_out);
+		return false;
+	}
+	audit_service_note(s, AUDIT_ACCESS, who, from, "refused", object, err->text);
+	return true;
+}
+
+static void note_left_out(struct server *s, const char *share, uint64_t *n_left_out)
+{
+	char text[64];
+	const struct audit_author author = { server_clock_ms(), "", "", share };
+	(void)text_format(text, sizeof text, "%llu further refusals", (unsigned long long)*n_left_out);
+	audit_add(s->audit->record, AUDIT_ACCESS, &author, "refusals-left-out", share != NULL ? share : "", text);
+	*n_left_out = 0;
+}
+
+static void tick(struct server *s)
+{
+	char share[AUDIT_SHARE_BYTES];
+	if (s->audit->n_left_out > 0)
+		note_left_out(s, NULL, &s->audit->n_left_out);
+	for (const struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++) {
+		for (uint32_t i = 0; i < r->accounts.n; i++) {
+			struct account *a = r->accounts.items[i];
+			if (a->n_left_out > 0)
+				note_left_out(s, format_share(a->role, a->name, share), &a->n_left_out);
+		}
+	}
+	if (uv_now(s->loop) >= s->audit->prune_ms) {
+		s->audit->prune_ms = uv_now(s->loop) + PRUNE_MS;
+		audit_prune(s->audit->record);
+	}
+}
+
+// ---- commands ----
+
+static void add_note(struct event_list *notes, struct cluster_event note)
+{
+	const int code = event_list_append(notes, &note);
+	(void)code; // the command's changes are still recorded
+}
+
+static void add_revocations(const struct snat_op_list *ops, struct event_list *notes)
+{
+	char text[IP_ENDPOINT_TEXT_BYTES];
+	for (const struct snat_op *op = ops->items; op < ops->items + ops->n; op++)
+		if (op->kind == SNAT_REVOKE)
+			add_note(notes,
+			         event_make("leases-revoked",
+			                    ip_addr_is_unspecified(&op->vip) ? ip_addr_format(&op->dip, text)
+			                                                     : ip_endpoint_format(&op->vip, op->first_port, text),
+			                    "%s", ip_addr_is_unspecified(&op->vip) ? "all of this DIP" : "that of this port"));
+}
+
+void audit_service_on_command(const struct authored_command *done, void *user)
+{
+	struct server *s = user;
+	const struct state_command *command = done->command;
+	const struct store *store = &s->machine.state.store;
+	char share[AUDIT_SHARE_BYTES];
+	const struct audit_author author = { command->time_ms, command->author, command->from,
+		                                 share_of(s, command->author, share) };
+	struct event_list notes = { 0 };
+	if (command->ops.n > 0)
+		add_revocations(&command->ops, &notes);
+	if (command->restore.is_last)
+		add_note(&notes, event_make("cluster-restored", "cluster", "from a backup with %u VIPs", store->vips.n));
+	if (store->schema != done->schema_before)
+		add_note(&notes, event_make("schema-raised", "cluster", "from %u to %u", done->schema_before, store->schema));
+	audit_add_command(s->audit->record, &author, done->entry, store->version, &done->result->before,
+	                  &done->result->after, &notes);
+	event_list_fini(&notes);
+}
+
+// ---- questions ----
+
+static void on_page(const struct audit_page *page, void *user)
+{
+	struct audit_reading *r = user;
+	struct server *s = r->server;
+	struct audit_reading **at = &s->audit->readings;
+	struct error err = { 0 };
+	while (*at != r)
+		at = &(*at)->next;
+	*at = r->next;
+	if (r->peer != NULL && page != NULL) {
+		(void)conn_send(r->peer->conn,
+		                &(struct message){ .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page });
+	} else if (r->peer != NULL) {
+		error_set(&err, ERR_NO_MEMORY, "out of memory");
+		server_send_error(r->peer, r->request_id, &err);
+	}
+	memory_free(r);
+	server_release(s);
+}
+
+static int begin_reading(struct peer *p, uint64_t request_id, const struct audit_page *request, struct error *err)
+{
+	struct server *s = p->server;
+	uint32_t n = 0;
+	for (const struct audit_reading *other = s->audit->readings; other != NULL; other = other->next)
+		n++;
+	if (n == READINGS_MAX)
+		return error_set(err, ERR_LIMIT, "%u readings of the audit record wait, which is the limit; try again later",
+		                 n);
+	if (request->since_ms > UINT32_MAX * 1000ull)
+		return error_set(err, ERR_INVALID, "the audit record has no such page");
+	struct audit_reading *r = memory_array(1, sizeof *r);
+	if (r == NULL || audit_read(s->audit->record, request, on_page, r) != 0) {
+		memory_free(r);
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
+	*r = (struct audit_reading){ .next = s->audit->readings, .server = s, .peer = p, .request_id = request_id };
+	s->audit->readings = r;
+	s->n_open++;
+	return 0;
+}
+
+void audit_service_on_request(struct peer *p, uint64_t request_id, const struct audit_page *request)
+{
+	struct error err = { 0 };
+	if (begin_reading(p, request_id, request, &err) != 0)
+		server_send_error(p, request_id, &err);
+}
+
+static void forget_peer(struct peer *p)
+{
+	for (struct audit_reading *r = p->server->audit->readings; r != NULL; r = r->next)
+		if (r->peer == p)
+			r->peer = NULL;
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	const struct audit_counts counts = audit_counts(s->audit->record);
+	snat_stats_put(counters, n, "audit_records", counts.n_written);
+	snat_stats_put(counters, n, "audit_lost", counts.n_lost);
+	snat_stats_put(counters, n, "audit_not_exported", counts.n_not_exported);
+}
+
+static void fini(struct server *s)
+{
+	audit_destroy(s->audit->record);
+}
+
+const struct service audit_service_hooks = {
+	SERVICE_STATE(audit), .init = init, .fini = fini, .tick = tick, .forget_peer = forget_peer, .fill = fill,
+};

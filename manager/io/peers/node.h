@@ -1,0 +1,41 @@
+// The leader's record of a connected mux or agent. Services reach a node through these functions, and do not see its connection.
+#pragma once
+
+#include "manager/io/peers/agent_queue.h"
+
+struct distribution;
+
+// It is in the roster from node_up to node_down (service.h), and is freed with its connection, in a later turn of the loop.
+struct node {
+	struct server *server;
+	enum node_role role;
+	const char *name;
+	const struct subscribe *subscribe; // what it said of itself
+	uint32_t schema; // that it knows
+	uint64_t acked_lease_version;
+	bool is_replaced; // by a newer subscription
+	uint64_t silent_ms; // when its connection was closed because it was silent: for so long
+	struct peer *peer; // its subscriber: for subscriptions.c and the renewal of its certificate
+	struct host_report *report; // of host_reports.c; NULL: none
+	struct agent_place place;
+	// Of the SNAT service:
+	struct snat_answer *answers; // to its requests, that wait for an Update to go before; oldest first
+	struct snat_answer **answers_end;
+	bool is_noted; // there may be something to send to it
+	struct node *next_noted;
+	// Of certificate_watch.c:
+	uint64_t certificate_due_ms; // not looked at before; 0: never asked for
+	uint64_t certificate_told_ms; // the due time whose answer has come
+};
+
+struct node *node_create(struct peer *p); // NULL: out of memory
+void node_take_acks(struct node *node); // from its subscriber
+uint64_t node_version(const struct node *node); // up to which it has acknowledged all that concerns it
+int node_send(struct node *node, struct message *m);
+void node_send_updates(struct node *node); // those that are due
+void node_ask_status(struct node *node);
+void node_close(struct node *node, const struct error *why);
+const char *node_address(const struct node *node); // from which it has connected
+uint64_t node_silent_ms(const struct node *node);
+const struct certificate *node_certificate(const struct node *node);
+struct distribution *node_distribution(const struct node *node);

@@ -1,0 +1,153 @@
+#include "manager/io/peers/peer.h"
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/seekers.h"
+#include "manager/io/peers/shares.h"
+#include "manager/io/peers/subscriptions.h"
+#include "manager/io/peers/unreadable.h"
+
+void waiting_peers_push(struct waiting_peers *list, struct peer *p)
+{
+	p->previous_waiting = list->last;
+	if (list->last != NULL)
+		list->last->next_waiting = p;
+	else
+		list->first = p;
+	list->last = p;
+}
+
+void waiting_peers_remove(struct waiting_peers *list, struct peer *p)
+{
+	if (p->previous_waiting != NULL)
+		p->previous_waiting->next_waiting = p->next_waiting;
+	else
+		list->first = p->next_waiting;
+	if (p->next_waiting != NULL)
+		p->next_waiting->previous_waiting = p->previous_waiting;
+	else
+		list->last = p->previous_waiting;
+	p->previous_waiting = p->next_waiting = NULL;
+}
+
+int server_send(struct peer *p, struct message *m)
+{
+	struct server *s = p->server;
+	m->term = replica_term(s->replica);
+	m->state_version = s->machine.state.store.version;
+	m->schema = s->machine.state.store.schema;
+	m->fencing_token.term = p->fencing_token.term;
+	return conn_send(p->conn, m);
+}
+
+void server_send_redirect(struct peer *p, uint64_t request_id)
+{
+	struct message m = { .type = MESSAGE_REDIRECT, .request_id = request_id };
+	(void)text_copy(m.leader, sizeof m.leader, server_leader_api(p->server));
+	(void)conn_send(p->conn, &m);
+}
+
+void server_send_error(struct peer *p, uint64_t request_id, const struct error *err)
+{
+	(void)conn_send_error(p->conn, request_id, err);
+}
+
+void server_close_peer(struct peer *p, const struct error *why)
+{
+	if (p->state == PEER_CLOSING)
+		return;
+	if (why != NULL)
+		server_send_error(p, 0, why);
+	seekers_forget_peer(p);
+	subscriptions_forget_peer(p, why != NULL ? why->text : "the leader closed its connection");
+	p->state = PEER_CLOSING;
+	conn_close(p->conn);
+}
+
+static void on_message(struct conn *c, struct message *m, void *user)
+{
+	struct peer *p = user;
+	if (p != NULL && p->state != PEER_CLOSING)
+		shares_on_message(p, m);
+}
+
+static bool is_reader(const struct conn *c)
+{
+	enum identity_role role = conn_certificate(c)->identity.role;
+	return role != IDENTITY_MUX && role != IDENTITY_AGENT;
+}
+
+static void on_close(struct conn *c, const struct error *reason, void *user)
+{
+	struct peer *p = user;
+	if (p == NULL) // there was no memory to serve it
+		return;
+	struct server *s = p->server;
+	if (p->state == PEER_SUBSCRIBED)
+		log_info("unsubscribed", "name=%s peer=%s reason=\"%s\"", p->subscribe.node.name, conn_peer(c), reason->text);
+	if (reason->code == ERR_MALFORMED)
+		unreadable_note(s, UNREADABLE_MESSAGE, p->author, reason->text);
+	if (p->node != NULL && reason->code == ERR_TIMEOUT)
+		p->node->silent_ms = conn_silent_ms(c);
+	seekers_forget_peer(p);
+	subscriptions_forget_peer(p, reason->text);
+	SERVICES_CALL(forget_peer, p);
+	if (p->previous != NULL)
+		p->previous->next = p->next;
+	else
+		s->peers = p->next;
+	if (p->next != NULL)
+		p->next->previous = p->previous;
+	s->n_readers -= is_reader(c);
+	memory_free(p->node);
+	memory_free(p);
+	server_release(s);
+}
+
+static void refuse_reader(struct conn *c)
+{
+	struct error err = { 0 };
+	error_set(&err, ERR_LIMIT, "%u connections of operators and viewers are there, which is the limit; try again later",
+	          SERVER_READERS_MAX);
+	(void)conn_send_error(c, 0, &err);
+	conn_close(c);
+}
+
+void peer_on_accept(struct conn *c, void *user)
+{
+	struct server *s = user;
+	if (is_reader(c) && s->n_readers >= SERVER_READERS_MAX) {
+		s->refused.readers++;
+		refuse_reader(c);
+		return;
+	}
+	struct peer *p = memory_array(1, sizeof *p);
+	if (p == NULL) {
+		conn_close(c);
+		return;
+	}
+	s->n_readers += is_reader(c);
+	p->server = s;
+	p->conn = c;
+	token_bucket_init(&p->reports, SERVER_REPORTS_PER_S, SERVER_REPORTS_BURST, server_now());
+	p->next = s->peers;
+	if (p->next != NULL)
+		p->next->previous = p;
+	s->peers = p;
+	s->n_open++;
+	p->certificate = *conn_certificate(c);
+	identity_format(&p->certificate.identity, p->author);
+	conn_set_user(c, p);
+	SERVICES_CALL(accept_peer, p);
+}
+
+static uint64_t take_bookmark(struct conn *c, void *user)
+{
+	struct peer *p = user;
+	return p != NULL && p->state == PEER_SUBSCRIBED ? agent_queue_take_bookmark(p->node) : 0;
+}
+
+const struct conn_handler peer_handler = { .take_bookmark = take_bookmark,
+	                                       .on_message = on_message,
+	                                       .on_close = on_close };

@@ -1,0 +1,126 @@
+// Connections and subscriptions that were refused, as events, and as what is said of muxes and hosts that are not connected.
+#include "manager/io/peers/refusals.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/peer.h"
+
+struct refusals {
+	struct refused_peers refused;
+	struct refused_peers foreign; // that have used a node's key from another address
+};
+
+static void note(struct server *s, const char *peer, const char *what, const char *object, const char *cause)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	struct cluster_event e;
+	if (ip_endpoint_parse(peer, &addr, &port, NULL) == 0 && server_is_serving(s) &&
+	    refused_peers_note(&s->refusals->refused, server_now(), &addr, what, object, cause, &e))
+		event_service_add(s, &e);
+}
+
+void refusals_on_connection(const char *peer, const struct error *reason, void *user)
+{
+	if (reason->code != ERR_DENIED)
+		return;
+	note(user, peer, "connection-refused", peer, reason->text);
+	(void)audit_service_refusal(user, "", peer, "connection", reason);
+}
+
+// Agents drop what a revoked mux sends, so it must not attract traffic. The leader lifts the fence when it has subscribed again.
+static void fence_if_revoked(struct peer *p)
+{
+	const struct identity *who = &p->certificate.identity;
+	const struct node_info *mux = store_lookup_mux(&p->server->machine.state.store, who->name);
+	if (who->role == IDENTITY_MUX && mux != NULL && mux->is_revoked && server_is_serving(p->server))
+		(void)server_send(p, &(struct message){ .type = MESSAGE_FENCE, .is_fenced = true });
+}
+
+void refusals_on_identity(struct peer *p, const struct error *reason)
+{
+	const char *peer = conn_peer(p->conn);
+	fence_if_revoked(p);
+	note(p->server, peer, "connection-refused", peer, reason->text);
+	if (audit_service_refusal(p->server, p->author, peer, "connection", reason))
+		log_warn("connection-refused", "peer=%s who=%s text=\"%s\"", peer, p->author, reason->text);
+}
+
+void refusals_on_subscription(struct peer *p, const struct error *reason)
+{
+	char object[NAME_BYTES];
+	(void)text_format(object, sizeof object, "%s", p->author);
+	note(p->server, conn_peer(p->conn), "subscription-refused", object, reason->text);
+	(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), "subscription", reason);
+}
+
+// A node's key that comes from another address is reported and not refused: the node may reach the managers over a network of its own.
+void refusals_on_admitted(struct peer *p)
+{
+	struct server *s = p->server;
+	const struct identity *who = &p->certificate.identity;
+	struct ip_addr addr;
+	uint16_t port;
+	if ((who->role != IDENTITY_AGENT && who->role != IDENTITY_MUX) || !server_is_serving(s) ||
+	    ip_endpoint_parse(conn_peer(p->conn), &addr, &port, NULL) != 0)
+		return;
+	const struct node_info *node =
+		(who->role == IDENTITY_MUX ? store_lookup_mux : store_lookup_host)(&s->machine.state.store, who->name);
+	const bool is_local = ip_addr_problem(&addr) != NULL; // loopback: it runs on the manager's machine
+	if (node == NULL || is_local || ip_addr_equal(&addr, &node->addr) || ip_addr_equal(&addr, &node->addr6))
+		return;
+	char from[IP_ADDR_TEXT_BYTES];
+	char own[IP_ADDR_TEXT_BYTES];
+	char object[NAME_BYTES];
+	char cause[EVENT_CAUSE_BYTES];
+	struct cluster_event e;
+	(void)text_format(object, sizeof object, "%s", p->author);
+	(void)text_format(cause, sizeof cause, "its key is used from %s, but its address is %s",
+	                  ip_addr_format(&addr, from), ip_addr_format(&node->addr, own));
+	if (refused_peers_note(&s->refusals->foreign, server_now(), &addr, "subscription-elsewhere", object, cause, &e))
+		event_service_add(s, &e);
+}
+
+const struct refused_peer *refusals_lookup(const struct server *s, const struct node_info *node)
+{
+	const struct mono_time now = server_now();
+	const struct refused_peer *refused = refused_peers_lookup(&s->refusals->refused, now, &node->addr);
+	return refused != NULL || ip_addr_is_unspecified(&node->addr6)
+	           ? refused
+	           : refused_peers_lookup(&s->refusals->refused, now, &node->addr6);
+}
+
+void refusals_add_to_status(const struct server *s, const struct node_info *node, struct node_status *status)
+{
+	const struct refused_peer *refused = refusals_lookup(s, node);
+	struct trouble *t = refused != NULL ? memory_array(1, sizeof *t) : NULL;
+	if (t == NULL)
+		return;
+	*t = (struct trouble){ .what = "refused", .object = "managers" };
+	t->since_ms = server_clock_ms() - mono_elapsed_us(refused->since, server_now()) / 1000;
+	memcpy(t->cause, refused->cause, sizeof t->cause);
+	status->troubles = t;
+	status->n_troubles = 1;
+}
+
+void refusals_add_to_marks(const struct server *s, struct change_list *changes)
+{
+	for (uint32_t i = 0; i < changes->n; i++) {
+		struct change *c = &changes->items[i];
+		const struct node_info *host = c->key.kind == OBJECT_HOST_GONE && !c->is_delete
+		                                   ? store_lookup_host(&s->machine.state.store, c->key.name)
+		                                   : NULL;
+		const struct refused_peer *refused = host != NULL ? refusals_lookup(s, host) : NULL;
+		if (refused != NULL)
+			refused_peer_add_to_cause(refused, c->mark.cause);
+	}
+}
+
+const struct service refusals_hooks = {
+	SERVICE_STATE(refusals),
+};

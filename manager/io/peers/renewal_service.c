@@ -1,0 +1,158 @@
+// Certificates that renew themselves, where the manager has an issuer (common/tls/issuer.h). Each manager renews its own. The leader
+// asks the muxes and agents whose certificates are due (common/io/renewal.h), and signs only what it has asked for, for the identity
+// of the connection. A node whose certificate has expired gets nothing but that.
+#include "manager/io/peers/renewal_service.h"
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "common/model/schema.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/snat_stats.h"
+
+#define ASKS_PER_TICK 10 // a signature takes the loop some milliseconds
+#define RETRY_MAX_MS (3600 * 1000ull)
+
+struct renewal_service {
+	uint64_t own_after_ms; // its own certificate is not renewed before
+	uint64_t n_issued; // counters
+	uint64_t n_failed;
+};
+
+// After a failure. Several tries fit into the half of a life that is left.
+static uint64_t retry_ms(const struct server *s)
+{
+	const uint64_t ms = s->config.issuer.life_s * 1000ull / 16;
+	return server_clock_ms() + (ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS);
+}
+
+static void note_failure(struct server *s, const char *whose, const char *why)
+{
+	const struct cluster_event e = event_make("certificate-not-renewed", whose, "%s", why);
+	s->renewal->n_failed++;
+	log_warn("certificate-not-renewed", "who=%s text=\"%s\"", whose, why);
+	event_service_add(s, &e);
+}
+
+static void note_issued(struct server *s, const char *whose, const char *from, const struct certificate *c)
+{
+	char until[CERTIFICATE_TIME_BYTES];
+	char text[ERROR_TEXT_BYTES];
+	(void)text_format(text, sizeof text, "until %s, fingerprint %s", certificate_format_time(c->until_s, until),
+	                  c->fingerprint);
+	s->renewal->n_issued++;
+	audit_service_note(s, AUDIT_RECORD, whose, from, "certificate-issued", whose, text);
+}
+
+static void renew_own(struct server *s)
+{
+	struct error err = { 0 };
+	char who[IDENTITY_TEXT_BYTES];
+	bool is_renewed;
+	if (server_clock_ms() < s->renewal->own_after_ms)
+		return;
+	const int code = issuer_renew_own(&s->config.issuer, s->credentials, server_clock_ms() / 1000, &is_renewed, &err);
+	identity_format(&credentials_certificate(s->credentials)->identity, who);
+	if (code != 0)
+		note_failure(s, who, err.text);
+	else if (is_renewed)
+		note_issued(s, who, "", credentials_certificate(s->credentials));
+	if (code != 0 || is_renewed)
+		s->renewal->own_after_ms = retry_ms(s);
+}
+
+// A certificate that is valid from this second on is not covered by an earlier revocation.
+static uint64_t first_good_s(const struct peer *p)
+{
+	const struct standing *standing = store_lookup_standing(&p->server->machine.state.store, &p->certificate.identity);
+	return standing != NULL ? standing->revoked_ms / 1000 + 1 : 0;
+}
+
+static void ask(struct peer *p)
+{
+	p->renewal = RENEWAL_ASKED;
+	p->renew_after_ms = retry_ms(p->server);
+	(void)server_send(p, &(struct message){ .type = MESSAGE_RENEW_ASK });
+}
+
+static void tick(struct server *s)
+{
+	const uint64_t now_ms = server_clock_ms();
+	uint32_t n_asked = 0;
+	renew_own(s);
+	for (uint32_t i = 0; s->config.issuer.dir[0] != '\0' && n_asked < ASKS_PER_TICK && i < s->roster->n; i++) {
+		struct peer *p = s->roster->items[i]->peer;
+		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms &&
+		    issuer_finds_due(&s->config.issuer, &p->certificate, now_ms / 1000) && now_ms / 1000 >= first_good_s(p)) {
+			ask(p);
+			n_asked++;
+		}
+	}
+}
+
+void renewal_service_on_expired(struct peer *p)
+{
+	struct error err = { 0 };
+	char day[CERTIFICATE_TIME_BYTES];
+	if (p->schema >= SCHEMA_TRUST && p->renew_after_ms == 0) {
+		ask(p);
+		return;
+	}
+	error_set(&err, ERR_DENIED, "certificate refused: expired on %s (%s)",
+	          certificate_format_day(p->certificate.until_s, day), p->author);
+	refusals_on_identity(p, &err);
+	server_close_peer(p, &err);
+}
+
+void renewal_service_on_failure(struct peer *p, const char *why)
+{
+	if (p->renewal == RENEWAL_NONE)
+		return;
+	p->renewal = RENEWAL_NONE;
+	note_failure(p->server, p->author, why);
+	if (p->has_expired)
+		renewal_service_on_expired(p);
+}
+
+void renewal_service_on_request(struct peer *p, const char *request)
+{
+	struct server *s = p->server;
+	struct message m = { .type = MESSAGE_RENEW_REPLY };
+	struct error err = { 0 };
+	if (p->renewal != RENEWAL_ASKED)
+		return;
+	if (issuer_sign(&s->config.issuer, &p->certificate.identity, request != NULL ? request : "",
+	                server_clock_ms() / 1000, first_good_s(p), &m.pem, &err) != 0 ||
+	    certificate_parse(m.pem, &p->renewed, &err) != 0) {
+		renewal_service_on_failure(p, err.text);
+	} else {
+		p->renewal = RENEWAL_SIGNED;
+		note_issued(s, p->author, conn_peer(p->conn), &p->renewed);
+		(void)server_send(p, &m);
+	}
+	message_fini(&m);
+}
+
+void renewal_service_on_installed(struct peer *p)
+{
+	if (p->renewal == RENEWAL_SIGNED)
+		p->certificate = p->renewed;
+	p->renewal = RENEWAL_NONE;
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "certificates_issued", s->renewal->n_issued);
+	snat_stats_put(counters, n, "certificates_not_renewed", s->renewal->n_failed);
+}
+
+const struct service renewal_service_hooks = {
+	SERVICE_STATE(renewal),
+	.tick = tick,
+	.fill = fill,
+};

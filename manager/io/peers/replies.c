@@ -1,0 +1,130 @@
+// Answers to questions that the leader's state answers at once: a VIP's context, events; and, of any replica, how it is itself.
+#include "manager/io/peers/replies.h"
+
+#include <string.h>
+
+#include "common/io/log.h"
+#include "common/model/schema.h"
+#include "common/wire/changes.h"
+#include "manager/core/distribution/sight.h"
+#include "manager/core/state/addr_list.h"
+#include "manager/core/state/vip_context.h"
+#include "manager/io/peers/object_streams.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
+
+// ---- updates in parts ----
+
+#define PART_MAX_BYTES (MESSAGE_MAX_BYTES - 256) // what is left for changes and leases beside the envelope
+
+// The next part of what `whole` still holds, taken from its front: at least one change or lease, if there are any.
+static struct update take_part(struct update *whole)
+{
+	struct update part = *whole;
+	size_t n_bytes = 0;
+	uint32_t n = 0;
+	while (n < whole->changes.n) {
+		n_bytes += change_encoded_bytes(&whole->changes.items[n]);
+		if (n > 0 && n_bytes > PART_MAX_BYTES)
+			break;
+		n++;
+	}
+	part.changes.n = n;
+	whole->changes.items += n;
+	whole->changes.n -= n;
+	size_t room = n_bytes < PART_MAX_BYTES ? (PART_MAX_BYTES - n_bytes) / LEASE_ENCODED_BYTES : 0;
+	if (part.leases.n > room)
+		part.leases.n = (uint32_t)room;
+	whole->leases.items += part.leases.n;
+	whole->leases.n -= part.leases.n;
+	part.more = whole->changes.n + whole->leases.n > 0;
+	return part;
+}
+
+void server_send_update(struct peer *p, uint64_t request_id, const struct update *update)
+{
+	struct update rest = *update;
+	bool has_more;
+	int code;
+	do {
+		struct message m = { .type = MESSAGE_UPDATE, .request_id = request_id };
+		m.update = take_part(&rest);
+		has_more = m.update.more;
+		m.update.more = has_more || update->more;
+		code = server_send(p, &m);
+	} while (code == 0 && has_more);
+	if (code != 0 && code != ERR_UNAVAILABLE) {
+		log_error("update-not-sent", "peer=%s version=%llu error=%s", conn_peer(p->conn),
+		          (unsigned long long)update->to_version, error_code_name((enum error_code)code));
+		server_close_peer(p, NULL);
+	}
+}
+
+// ---- answers ----
+
+static void refuse_for_memory(struct peer *p, uint64_t request_id)
+{
+	struct error err = { 0 };
+	error_set(&err, ERR_NO_MEMORY, "memory is short");
+	server_send_error(p, request_id, &err);
+}
+
+static int get_objects(const struct store *store, struct message *request, struct change_list *ret_objects)
+{
+	struct addr_list dips = { .n = request->state_request.n_dips, .items = request->state_request.dips };
+	addr_list_make_set(&dips);
+	return vip_context_get(store, &request->state_request.vip, dips.items, dips.n, ret_objects);
+}
+
+// Clients of 0.2.0 cannot read bindings, and would take a stopped VM for an attached one. Neither kind owns memory.
+static void hide_owners(struct change_list *objects)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < objects->n; i++) {
+		const struct change *c = &objects->items[i];
+		if (c->key.kind != OBJECT_BINDING && !(c->key.kind == OBJECT_DIP && c->dip.is_stopped))
+			memmove(&objects->items[n++], c, sizeof *c);
+	}
+	objects->n = n;
+}
+
+void replies_filter_objects(const struct peer *p, bool wants_trust, bool wants_owners, struct change_list *objects)
+{
+	const struct sight sight = peer_sight(p);
+	sight_filter_objects(&sight, wants_trust, objects);
+	if (!wants_owners)
+		hide_owners(objects);
+}
+
+void replies_send_state(struct peer *p, struct message *request)
+{
+	const struct cluster_state *state = &p->server->machine.state;
+	struct update u = { .to_version = state->store.version };
+	if (ip_addr_is_unspecified(&request->state_request.vip)) {
+		object_streams_add_reader(p, request);
+		return;
+	}
+	if (get_objects(&state->store, request, &u.changes) != 0) {
+		refuse_for_memory(p, request->request_id);
+		return;
+	}
+	replies_filter_objects(p, request->state_request.wants_trust, request->state_request.wants_owners, &u.changes);
+	server_send_update(p, request->request_id, &u);
+	change_list_fini(&u.changes);
+}
+
+void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq)
+{
+	const struct event_ring *ring = &p->server->machine.state.events;
+	struct message m = { .type = MESSAGE_EVENTS_REPLY, .request_id = request_id };
+	int code = 0;
+	const struct sight sight = peer_sight(p);
+	const struct cluster_event *e = event_ring_after(ring, after_seq);
+	for (; e != NULL && code == 0; e = event_ring_after(ring, e->seq))
+		code = sight_has_event(&sight, e) ? event_list_append(&m.events, e) : 0;
+	if (code == 0)
+		(void)server_send(p, &m); // all that are kept fit into one message
+	else
+		refuse_for_memory(p, request_id);
+	message_fini(&m);
+}

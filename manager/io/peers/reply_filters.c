@@ -1,0 +1,90 @@
+// Takes out of a reply what a tenant or a placer may not see (manager/core/distribution/sight.h). Each filter builds on an empty
+// struct, so a field that is added later stays hidden until it is listed here.
+#include "manager/io/peers/reply_filters.h"
+
+#include <string.h>
+
+#include "common/model/schema.h"
+#include "manager/io/peers/peer.h"
+
+struct sight peer_sight(const struct peer *p)
+{
+	return sight_of(&p->server->machine.state, &p->certificate.identity);
+}
+
+// Moves the elements of an array for which `is_seen` holds, an expression of `item`, from one status to the other.
+#define MOVE_SEEN(to, from, field, is_seen)                                     \
+	do {                                                                        \
+		for (uint32_t i = 0; i < (from)->n_##field; i++) {                      \
+			const typeof(*(from)->field) *item = &(from)->field[i];             \
+			if (is_seen)                                                        \
+				memmove(&(from)->field[(to)->n_##field++], item, sizeof *item); \
+		}                                                                       \
+		(to)->field = (from)->field;                                            \
+		(from)->field = NULL;                                                   \
+	} while (0)
+
+static bool has_counter(const struct sight *sight, const struct counter *c)
+{
+	struct ip_addr vip;
+	return ip_addr_parse(c->label, &vip, NULL) == 0 && sight_has_vip(sight, &vip);
+}
+
+bool reply_filters_status(const struct sight *sight, struct node_status *status)
+{
+	if (sight_is_whole(sight))
+		return true;
+	const bool is_placer = sight->role == IDENTITY_PLACER;
+	struct node_status seen = { .role = status->role,
+		                        .version = status->version,
+		                        .reach = status->reach,
+		                        .census = status->census,
+		                        .n_vip_pages = status->n_vip_pages };
+	memcpy(seen.name, status->name, sizeof seen.name);
+	memcpy(seen.state, status->state, sizeof seen.state);
+	if (is_placer) {
+		memcpy(seen.refusal, status->refusal, sizeof seen.refusal);
+		memcpy(seen.move_obstacle, status->move_obstacle, sizeof seen.move_obstacle);
+	}
+	MOVE_SEEN(&seen, status, counters, has_counter(sight, item));
+	MOVE_SEEN(&seen, status, dips, sight_has_dip(sight, &item->dip));
+	MOVE_SEEN(&seen, status, talkers, sight_has_vip(sight, &item->vip));
+	MOVE_SEEN(&seen, status, groups, sight_has_vip(sight, &item->id));
+	MOVE_SEEN(&seen, status, refused, !is_placer && sight_has_dip(sight, &item->dip));
+	node_status_fini(status);
+	*status = seen;
+	if (seen.role == ROLE_MUX)
+		return !is_placer;
+	return is_placer || sight_has_dip_on(sight, seen.name);
+}
+
+void reply_filters_leases(const struct sight *sight, struct leases_reply *reply)
+{
+	uint32_t n = 0;
+	if (sight_is_whole(sight))
+		return;
+	for (uint32_t i = 0; i < reply->leases.n; i++) {
+		const struct lease *l = &reply->leases.items[i];
+		if (l->ended_ms == 0 ? sight_has_vip(sight, &l->vip) : sight_has_vip_at(sight, &l->vip, l->granted_ms))
+			reply->leases.items[n++] = *l;
+	}
+	reply->leases.n = n;
+	n = 0;
+	for (uint32_t i = 0; i < reply->n_pools; i++)
+		if (sight_has_vip(sight, &reply->pools[i].vip))
+			reply->pools[n++] = reply->pools[i];
+	reply->n_pools = n;
+}
+
+// anantactl needs the schemas to know whether it may send a document.
+void reply_filters_cluster(const struct sight *sight, struct cluster_reply *reply)
+{
+	uint32_t n = 0;
+	if (sight_is_whole(sight))
+		return;
+	for (uint32_t i = 0; i < reply->n_counters; i++)
+		if (strncmp(reply->counters[i].name, "schema", strlen("schema")) == 0)
+			reply->counters[n++] = reply->counters[i];
+	reply->n_counters = n;
+	reply->n_subscribers = 0;
+}

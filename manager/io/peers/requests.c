@@ -1,0 +1,76 @@
+#include "manager/io/peers/requests.h"
+
+#include "common/io/log.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/permissions.h"
+#include "manager/io/peers/questions.h"
+#include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/seekers.h"
+
+static void refuse_denied(struct peer *p, const struct message *m, const struct error *err)
+{
+	log_warn("denied", "peer=%s who=%s text=\"%s\"", conn_peer(p->conn), p->author, err->text);
+	p->server->n_denied++;
+	if (m->type == MESSAGE_SUBSCRIBE)
+		refusals_on_subscription(p, err);
+	else
+		(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), message_type_name(m->type), err);
+	server_send_error(p, m->request_id, err);
+	if (m->request_id == 0) // who subscribes, or reports, as somebody else
+		server_close_peer(p, NULL);
+}
+
+static void refuse_unexpected(struct peer *p, const struct message *m)
+{
+	struct error err = { 0 };
+	error_set(&err, ERR_INVALID, "a manager does not expect messages of kind %d", (int)m->type);
+	server_send_error(p, m->request_id, &err);
+	server_close_peer(p, NULL);
+}
+
+// What a node reports and asks for costs the leader time that belongs to all: one that floods it is cut off, and begins anew, with a whole
+// report. False: it was.
+static bool may_report(struct peer *p)
+{
+	struct error err = { 0 };
+	if (token_bucket_take(&p->reports, server_now()))
+		return true;
+	p->server->n_cut_off++;
+	error_set(&err, ERR_LIMIT, "more than %u reports and requests a second, which is the limit of a connection",
+	          SERVER_REPORTS_PER_S);
+	server_close_peer(p, &err);
+	return false;
+}
+
+void server_take_message(struct peer *p, struct message *m)
+{
+	const struct message_rules *rules = message_rules_of(m->type);
+	if (rules->is_report && !may_report(p))
+		return;
+	const bool is_node = p->state == PEER_SUBSCRIBED;
+	const bool is_from_other = rules->from != ROLE_NONE && (!is_node || p->node->role != rules->from);
+	if (is_from_other || (rules->take == NULL && rules->take_of_node == NULL))
+		refuse_unexpected(p, m);
+	else if (rules->take != NULL)
+		rules->take(p, m);
+	else if (is_node)
+		rules->take_of_node(p->node, m);
+}
+
+void server_route_message(struct peer *p, struct message *m)
+{
+	struct error err = { 0 };
+	if (p->has_expired && !message_rules_of(m->type)->is_for_expired)
+		error_set(&err, ERR_DENIED, "the certificate of %s has expired", p->author);
+	if (err.code != 0 || permissions_check(&p->certificate.identity, m, &p->server->machine.state.store, &err) != 0)
+		refuse_denied(p, m, &err);
+	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
+		seekers_add(p, m);
+	else if (message_rules_of(m->type)->needs_leader && !server_is_serving(p->server))
+		server_send_redirect(p, m->request_id);
+	else if (message_rules_of(m->type)->needs_leader ? !read_barriers_hold(p, m) : !questions_hold(p, m))
+		server_take_message(p, m);
+}

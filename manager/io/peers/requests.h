@@ -1,0 +1,36 @@
+// Routes a message by its row in server/message_table.c: who may send it, what it waits for, and who takes it.
+#pragma once
+
+#include "manager/io/service.h"
+
+#define TO(role) (1u << (role))
+
+enum {
+	TO_NOBODY = 0,
+	TO_NODES = TO(IDENTITY_MUX) | TO(IDENTITY_AGENT),
+	TO_READERS = TO(IDENTITY_MANAGER) | TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER),
+	TO_TENANTS = TO_READERS | TO(IDENTITY_TENANT),
+	TO_CLIENTS = TO_TENANTS | TO(IDENTITY_PLACER),
+	TO_ALL = TO_NODES | TO_CLIENTS,
+};
+
+// What holds for each message of a type.
+struct message_rules {
+	unsigned roles; // that may send it: a bit for each identity_role
+	bool needs_leader; // only the leader can answer
+	bool is_report; // counts for what a node may report in a second
+	enum node_role from; // only such a subscriber may send it; ROLE_NONE: anybody
+	bool is_for_expired; // a node whose certificate waits to be renewed may send it
+	bool is_query; // waits for its turn (questions.c)
+	// One of these takes it. With neither, a manager does not expect it.
+	void (*take)(struct peer *p, struct message *m);
+	void (*take_of_node)(struct node *node, struct message *m); // ignored unless the sender is subscribed
+};
+
+const struct message_rules *message_rules_of(enum message_type type);
+
+// Refuses a message, sends it to the leader, queues it or takes it.
+void server_route_message(struct peer *p, struct message *m);
+
+// Does what a message asks for.
+void server_take_message(struct peer *p, struct message *m);

@@ -1,0 +1,56 @@
+// Muxes and agents that subscribe at a manager which does not lead. When the leader has died, nobody knows yet who comes next, and it may be this
+// one: they wait, instead of coming again and again, each time with a handshake. They are sent on when the leader was heard since they
+// asked, or after ELECTION_MS. (Programs of this version mostly wait before their handshake: common/io/conn_turns.c.)
+#include "manager/io/peers/seekers.h"
+
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/subscriptions.h"
+
+#define ELECTION_MS 2000
+
+void seekers_add(struct peer *p, const struct message *m)
+{
+	struct server *s = p->server;
+	if (p->state != PEER_OPEN) {
+		subscriptions_on_request(p, m);
+		return;
+	}
+	p->state = PEER_SEEKING;
+	p->subscribe = m->subscribe;
+	p->fencing_token = m->fencing_token;
+	p->schema = m->schema;
+	p->sought_ms = uv_now(s->loop);
+	waiting_peers_push(s->seekers, p);
+}
+
+void seekers_forget_peer(struct peer *p)
+{
+	if (p->state == PEER_SEEKING)
+		waiting_peers_remove(p->server->seekers, p);
+}
+
+static bool is_known(const struct server *s, const struct peer *p)
+{
+	return server_is_serving(s) || replica_leader_heard_ms(s->replica) > p->sought_ms + CONN_LEADER_SURE_MS ||
+	       uv_now(s->loop) - p->sought_ms >= ELECTION_MS;
+}
+
+// Those that came later know no more than the first one.
+bool seekers_step(struct server *s)
+{
+	struct mono_time began = server_now();
+	for (struct peer *p; (p = s->seekers->first) != NULL && is_known(s, p);) {
+		struct message m = { .type = MESSAGE_SUBSCRIBE, .schema = p->schema, .fencing_token = p->fencing_token };
+		if (mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
+			return false;
+		m.subscribe = p->subscribe;
+		waiting_peers_remove(s->seekers, p);
+		p->state = PEER_OPEN;
+		subscriptions_on_request(p, &m);
+	}
+	return true;
+}
+
+const struct service seekers_hooks = {
+	SERVICE_STATE(seekers),
+};

@@ -1,0 +1,392 @@
+// Holds each client to its share (manager/core/trust/share.h). Every request passes here first.
+//
+// A request beyond its account's rate or slots is delayed, never refused. Accounts take turns, and so do the connections of one account; the
+// requests of one connection keep their order. They wait as bytes, because a decoded message is far larger. Full: a connection with
+// DELAYED_BYTES_MAX is not read. What muxes and agents report and acknowledge does not wait, and has its own limit (server.c).
+#include "manager/io/peers/shares.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "manager/core/state/precheck.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/permissions.h"
+#include "manager/io/peers/questions.h"
+#include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/requests.h"
+#include "manager/io/snat_stats.h"
+
+#define DELAYED_BYTES_MAX (256u << 10)
+#define UNREAD_BYTES_MAX (256u << 10) // of answers; with more, a client's requests wait
+#define WORK_COST_MAX_US 2000000 // of one request: a manager that stood still must not lock a client out
+#define IDLE_US (3600 * 1000000ull)
+
+struct delayed_request {
+	STAILQ_ENTRY(delayed_request) next;
+	enum share_slot slot;
+	uint64_t step; // n_steps when it came
+	uint64_t after; // it waits until so many commands have finished; 0: for none
+	size_t n_bytes;
+	uint8_t bytes[];
+};
+
+// ---- accounts ----
+
+static struct role_accounts *role_of(const struct account *a)
+{
+	return &a->server->shares->roles[a->role];
+}
+
+// NULL: out of memory.
+static struct account *open_account(const struct peer *p)
+{
+	struct server *s = p->server;
+	const struct identity owner = share_owner(&s->machine.state.store, &p->certificate.identity);
+	struct account *a = name_table_insert(&s->shares->roles[owner.role].accounts, owner.name, sizeof *a);
+	if (a == NULL || a->server != NULL)
+		return a;
+	a->server = s;
+	a->role = owner.role;
+	a->tat = server_now();
+	TAILQ_INIT(&a->peers);
+	token_bucket_init(&a->refusals, SERVER_REFUSALS_PER_S, SERVER_REFUSALS_BURST, a->tat);
+	return a;
+}
+
+struct account *shares_lookup(struct server *s, const char *who)
+{
+	struct identity identity;
+	if (identity_parse(who, &identity, NULL) != 0)
+		return NULL;
+	const struct identity owner = share_owner(&s->machine.state.store, &identity);
+	return name_table_lookup(&s->shares->roles[owner.role].accounts, owner.name);
+}
+
+struct account *account_take(struct account *a, enum share_slot slot)
+{
+	a->n_slots[slot]++;
+	role_of(a)->n_slots[slot]++;
+	return a;
+}
+
+void account_release(struct account *a, enum share_slot slot)
+{
+	a->n_slots[slot]--;
+	role_of(a)->n_slots[slot]--;
+	if (a->server->shares->n_waiting > 0)
+		server_have_turn(a->server);
+}
+
+void account_charge_bytes(struct account *a, size_t n_bytes)
+{
+	share_charge(&a->tat, server_now(), n_bytes * share_limits_of(a->role)->kib_us / 1024);
+}
+
+void account_charge_work(struct account *a, struct mono_time began)
+{
+	const struct mono_time now = server_now();
+	const uint64_t cost_us = mono_elapsed_us(began, now) * share_limits_of(a->role)->work_factor;
+	share_charge(&a->tat, now, cost_us < WORK_COST_MAX_US ? cost_us : WORK_COST_MAX_US);
+}
+
+static bool is_below(uint32_t n, uint32_t limit)
+{
+	return limit == 0 || n < limit;
+}
+
+static bool has_slot(const struct account *a, enum share_slot slot)
+{
+	const struct share_limits *limits = share_limits_of(a->role);
+	return slot == SHARE_SLOTS || (is_below(a->n_slots[slot], limits->slots[slot]) &&
+	                               is_below(role_of(a)->n_slots[slot], limits->role_slots[slot]));
+}
+
+static int refuse_connection(const struct account *a, struct error *err)
+{
+	const uint32_t n = a->n_slots[SLOT_CONNECTION];
+	const bool is_own = n >= share_limits_of(a->role)->slots[SLOT_CONNECTION];
+	const char *owner = a->role == IDENTITY_TENANT ? "this tenant" : "this identity";
+	return error_set(err, ERR_LIMIT, "%u connections of %s are open, which is the limit; try again later",
+	                 is_own ? n : role_of(a)->n_slots[SLOT_CONNECTION], is_own ? owner : "tenants");
+}
+
+int shares_on_accept(struct peer *p, struct error *err)
+{
+	struct account *a = open_account(p);
+	if (a == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (!has_slot(a, SLOT_CONNECTION))
+		return refuse_connection(a, err);
+	p->account = account_take(a, SLOT_CONNECTION);
+	STAILQ_INIT(&p->delayed);
+	return 0;
+}
+
+static void prune(struct server *s)
+{
+	static const uint32_t none[SHARE_SLOTS];
+	const struct mono_time now = server_now();
+	for (struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++) {
+		for (uint32_t i = r->accounts.n; i-- > 0;) {
+			struct account *a = r->accounts.items[i];
+			if (memcmp(a->n_slots, none, sizeof none) == 0 && mono_elapsed_us(a->tat, now) >= IDLE_US)
+				name_table_remove(&r->accounts, a);
+		}
+	}
+}
+
+// ---- turns ----
+
+static void join_turns(struct peer *p)
+{
+	struct account *a = p->account;
+	if (TAILQ_EMPTY(&a->peers)) {
+		TAILQ_INSERT_TAIL(&role_of(a)->waiting, a, turn);
+		role_of(a)->n_waiting++;
+	}
+	TAILQ_INSERT_TAIL(&a->peers, p, turn);
+}
+
+static void leave_turns(struct peer *p)
+{
+	struct account *a = p->account;
+	TAILQ_REMOVE(&a->peers, p, turn);
+	if (TAILQ_EMPTY(&a->peers)) {
+		TAILQ_REMOVE(&role_of(a)->waiting, a, turn);
+		role_of(a)->n_waiting--;
+	}
+}
+
+// A grant may have changed since the peer connected.
+static void follow_grant(struct peer *p)
+{
+	struct account *a = p->account->role == IDENTITY_TENANT ? open_account(p) : NULL;
+	if (a == NULL || a == p->account)
+		return;
+	if (!STAILQ_EMPTY(&p->delayed))
+		leave_turns(p);
+	account_release(p->account, SLOT_CONNECTION);
+	p->account = account_take(a, SLOT_CONNECTION);
+	if (!STAILQ_EMPTY(&p->delayed))
+		join_turns(p);
+}
+
+static void delay(struct peer *p, const struct message *m, uint64_t after)
+{
+	struct shares *shares = p->server->shares;
+	struct error err = { 0 };
+	size_t n;
+	const uint8_t *bytes = conn_message_bytes(p->conn, &n);
+	struct delayed_request *d = memory_array(1, sizeof *d + n);
+	if (d == NULL) {
+		error_set(&err, ERR_NO_MEMORY, "out of memory");
+		server_close_peer(p, &err);
+		return;
+	}
+	*d = (struct delayed_request){ .slot = shares_slot_of(m), .step = shares->n_steps, .after = after, .n_bytes = n };
+	memcpy(d->bytes, bytes, n);
+	if (STAILQ_EMPTY(&p->delayed))
+		join_turns(p);
+	STAILQ_INSERT_TAIL(&p->delayed, d, next);
+	shares->n_waiting++;
+	p->delayed_bytes += sizeof *d + n;
+	if (p->delayed_bytes >= DELAYED_BYTES_MAX)
+		conn_pause(p->conn);
+}
+
+// The peer's next request goes behind those of the account's other connections.
+static void drop_first(struct peer *p)
+{
+	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
+	STAILQ_REMOVE_HEAD(&p->delayed, next);
+	p->server->shares->n_waiting--;
+	p->delayed_bytes -= sizeof *d + d->n_bytes;
+	memory_free(d);
+	leave_turns(p);
+	if (!STAILQ_EMPTY(&p->delayed))
+		join_turns(p);
+}
+
+static void forget_peer(struct peer *p)
+{
+	while (!STAILQ_EMPTY(&p->delayed))
+		drop_first(p);
+	if (p->account != NULL)
+		account_release(p->account, SLOT_CONNECTION);
+}
+
+// ---- requests ----
+
+enum share_slot shares_slot_of(const struct message *m)
+{
+	if (m->type == MESSAGE_NODES_REQUEST)
+		return SLOT_STATUS;
+	if (m->type == MESSAGE_WAIT_REQUEST)
+		return SLOT_WAIT;
+	return m->type == MESSAGE_COMMAND_REQUEST || questions_is_one(m) ? SLOT_REQUEST : SHARE_SLOTS;
+}
+
+static bool is_request(const struct peer *p, const struct message *m)
+{
+	const enum identity_role role = p->account->role;
+	return (role != IDENTITY_MUX && role != IDENTITY_AGENT) || shares_slot_of(m) != SHARE_SLOTS ||
+	       m->type == MESSAGE_CLUSTER_REQUEST || (message_rules_of(m->type)->roles & 1u << role) == 0;
+}
+
+// A subscriber's queue holds updates, and an operator's the packets of a capture.
+static bool may_run(const struct peer *p, enum share_slot slot)
+{
+	const bool reads = p->state == PEER_SUBSCRIBED || p->account->role == IDENTITY_OPERATOR ||
+	                   conn_queued_bytes(p->conn) < UNREAD_BYTES_MAX;
+	return reads && p->state != PEER_CLOSING && has_slot(p->account, slot);
+}
+
+// Only where nothing else refuses or redirects the command, and the leader has no reason to doubt its state.
+static bool lacks_rights(struct peer *p, const struct message *m, struct error *err)
+{
+	struct server *s = p->server;
+	const struct identity *who = &p->certificate.identity;
+	return m->type == MESSAGE_COMMAND_REQUEST && !p->has_expired && server_is_serving(s) && read_barriers_are_sure(s) &&
+	       permissions_check(who, m, &s->machine.state.store, err) == 0 &&
+	       precheck_rights(&s->machine.state, who, &m->changes, err) != 0;
+}
+
+// False: the request may need a right that a command in flight brings, and is to be run again when *after commands have finished.
+static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *after)
+{
+	struct shares *shares = p->server->shares;
+	struct account *a = p->account;
+	const struct share_limits *limits = share_limits_of(a->role);
+	const struct mono_time began = server_now();
+	struct error err = { 0 };
+	const bool is_denied = lacks_rights(p, m, &err);
+	const bool is_checked_later = m->type == MESSAGE_ROLLBACK_REQUEST && a->role == IDENTITY_TENANT;
+	if ((is_denied || is_checked_later) && *after == 0 && shares->n_finished < shares->n_proposed) {
+		*after = shares->n_proposed;
+		return false;
+	}
+	const uint64_t n_changes = m->type == MESSAGE_COMMAND_REQUEST ? m->changes.n : 0;
+	share_charge(&a->tat, began, limits->request_us + n_changes * limits->change_us);
+	account_charge_bytes(a, n_bytes);
+	a->n_requests++;
+	shares->n_denied_early += is_denied;
+	if (is_denied)
+		commands_refuse(p, m->request_id, &m->changes, &err);
+	else
+		server_route_message(p, m);
+	account_charge_work(a, began);
+	return true;
+}
+
+void shares_on_message(struct peer *p, struct message *m)
+{
+	if (!is_request(p, m)) {
+		server_route_message(p, m);
+		return;
+	}
+	uint64_t after = 0;
+	size_t n_bytes;
+	(void)conn_message_bytes(p->conn, &n_bytes);
+	follow_grant(p);
+	if (role_of(p->account)->n_waiting > 0 || share_delay_us(p->account->tat, server_now()) > 0 ||
+	    !may_run(p, shares_slot_of(m)) || !run(p, m, n_bytes, &after))
+		delay(p, m, after);
+}
+
+static void run_first(struct peer *p)
+{
+	struct shares *shares = p->server->shares;
+	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
+	struct error err = { 0 };
+	struct message m;
+	if (message_decode(d->bytes, d->n_bytes, &m, &err) != 0) { // for want of memory
+		server_close_peer(p, &err);
+		return;
+	}
+	const bool has_run = run(p, &m, d->n_bytes, &d->after);
+	message_fini(&m);
+	if (!has_run)
+		return;
+	const bool has_missed_a_turn = shares->n_steps > d->step + 1;
+	shares->n_delayed += has_missed_a_turn;
+	p->account->n_delayed += has_missed_a_turn;
+	drop_first(p);
+	if (p->delayed_bytes < DELAYED_BYTES_MAX)
+		conn_resume(p->conn);
+}
+
+static struct peer *next_peer(const struct account *a)
+{
+	for (struct peer *p = TAILQ_FIRST(&a->peers); p != NULL; p = TAILQ_NEXT(p, turn)) {
+		const struct delayed_request *d = STAILQ_FIRST(&p->delayed);
+		if (d->after <= a->server->shares->n_finished && may_run(p, d->slot))
+			return p;
+	}
+	return NULL;
+}
+
+// One request of each account. An account that is passed over keeps its place. Lowers *wake_us to when a rate allows more.
+static void serve_round(struct server *s, struct role_accounts *r, uint64_t *wake_us)
+{
+	const struct mono_time began = server_now();
+	struct account *next = TAILQ_FIRST(&r->waiting);
+	for (uint32_t n = r->n_waiting; n > 0 && next != NULL; n--) {
+		struct account *a = next;
+		next = TAILQ_NEXT(a, turn);
+		const uint64_t delay_us = share_delay_us(a->tat, began);
+		if (delay_us > 0 && delay_us < *wake_us)
+			*wake_us = delay_us;
+		struct peer *p = delay_us == 0 ? next_peer(a) : NULL;
+		if (p == NULL)
+			continue;
+		TAILQ_REMOVE(&r->waiting, a, turn);
+		TAILQ_INSERT_TAIL(&r->waiting, a, turn);
+		run_first(p);
+		server_have_turn(s);
+		if (mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
+			return;
+	}
+}
+
+static void on_wake(uv_timer_t *timer)
+{
+	server_have_turn(timer->data);
+}
+
+void shares_step(struct server *s)
+{
+	uint64_t wake_us = UINT64_MAX;
+	s->shares->n_steps++;
+	for (struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++)
+		if (r->n_waiting > 0)
+			serve_round(s, r, &wake_us);
+	if (wake_us != UINT64_MAX)
+		uv_timer_start(&s->shares->wake, on_wake, wake_us / 1000 + 1, 0);
+}
+
+// ---- life ----
+
+static void start(struct server *s)
+{
+	for (int role = 0; role < IDENTITY_ROLES; role++)
+		TAILQ_INIT(&s->shares->roles[role].waiting);
+	server_add_timer(s, &s->shares->wake);
+}
+
+static void fini(struct server *s)
+{
+	for (int role = 0; role < IDENTITY_ROLES; role++)
+		name_table_fini(&s->shares->roles[role].accounts);
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "requests_waiting", s->shares->n_waiting);
+	snat_stats_put(counters, n, "requests_delayed", s->shares->n_delayed);
+	snat_stats_put(counters, n, "commands_denied_early", s->shares->n_denied_early);
+}
+
+const struct service shares_hooks = {
+	SERVICE_STATE(shares), .start = start, .fini = fini, .tick = prune, .forget_peer = forget_peer, .fill = fill,
+};

@@ -1,0 +1,353 @@
+// Subscriptions of muxes and agents: made known to the cluster, then told of every change.
+#include "manager/io/peers/subscriptions.h"
+
+#include <string.h>
+
+#include "common/io/log.h"
+#include "common/model/schema.h"
+#include "manager/core/distribution/distribution.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/object_streams.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/renewal_service.h"
+#include "manager/io/peers/replies.h"
+#include "manager/io/peers/roster.h"
+
+#define SUBSCRIBER_DEAD_MIN_MS 1000
+#define STREAMED_VERSIONS 256 // a mux that is further behind gets its delta as a stream
+#define CHANGES_PER_MS 5 // that a node takes in, however busy its machine is; it says nothing meanwhile
+
+static const char *role_name(enum node_role role)
+{
+	return role == ROLE_MUX ? "mux" : "host";
+}
+
+static void refuse(struct peer *p, const struct error *err)
+{
+	log_warn("subscription-refused", "role=%s name=%s peer=%s text=\"%s\"", role_name(p->subscribe.role),
+	         p->subscribe.node.name, conn_peer(p->conn), err->text);
+	refusals_on_subscription(p, err);
+	server_close_peer(p, err);
+}
+
+// A machine that is gone says nothing: its connection must end before its host is due to be gone. A node that has not
+// acknowledged anything yet may be busy with a snapshot.
+static void watch_peer(struct peer *p)
+{
+	uint32_t gone_ms = p->server->machine.state.store.settings.host_gone_ms;
+	uint32_t dead_ms = CONN_SUBSCRIBER_DEAD_MS;
+	if (gone_ms != 0)
+		dead_ms = gone_ms < CONN_DEAD_MS ? gone_ms / 4 * 3 : CONN_DEAD_MS / 4 * 3;
+	if (dead_ms < SUBSCRIBER_DEAD_MIN_MS)
+		dead_ms = SUBSCRIBER_DEAD_MIN_MS;
+	conn_set_liveness(p->conn, CONN_SUBSCRIBER_PING_MS, (p->has_acked ? dead_ms : CONN_DEAD_MS) + p->busy_ms);
+}
+
+// Muxes are told of every lease, agents of those that all muxes know.
+static uint64_t floor_for(const struct peer *p)
+{
+	return p->subscribe.role == ROLE_MUX ? LEASE_FLOOR_NONE : *p->server->lease_floor;
+}
+
+void subscriptions_allow_silence(struct peer *p, uint32_t n_changes)
+{
+	p->busy_ms = n_changes / CHANGES_PER_MS;
+	if (p->busy_ms > 0 && p->state == PEER_SUBSCRIBED)
+		watch_peer(p);
+}
+
+static void send_update(struct peer *p)
+{
+	struct server *s = p->server;
+	struct distribution_update u;
+	const bool is_due = distribution_is_due(&p->distribution, &s->machine.state, floor_for(p));
+	if (!p->distribution.is_in_flight) // else it is looked at again with its acknowledgement
+		p->distribution.is_resting = true;
+	if (!is_due)
+		return;
+	const struct distribution before = p->distribution;
+	if (before.streams_snapshots && before.has_base &&
+	    s->machine.state.store.version > before.sent_version + STREAMED_VERSIONS) {
+		object_streams_add_mux(p, &before);
+		return;
+	}
+	if (distribution_take_update(&p->distribution, &s->machine.state, floor_for(p), &u) != 0) {
+		struct error err = { 0 };
+		error_set(&err, ERR_NO_MEMORY, "memory is short");
+		server_close_peer(p, &err);
+		return;
+	}
+	agent_queue_count_update(p->node, u.from_version == 0);
+	if (before.streams_snapshots && (u.from_version == 0 || u.replaces_leases)) {
+		distribution_update_fini(&u);
+		object_streams_add_mux(p, &before);
+		return;
+	}
+	server_send_update(p, 0,
+	                   &(struct update){ .from_version = u.from_version,
+	                                     .to_version = u.to_version,
+	                                     .changes = u.changes,
+	                                     .lease_version = u.lease_version,
+	                                     .replaces_leases = u.replaces_leases,
+	                                     .leases = u.leases });
+	subscriptions_allow_silence(p, u.changes.n);
+	distribution_update_fini(&u);
+}
+
+// Would the node understand all of the state?
+static bool knows_schema(const struct peer *p)
+{
+	const struct cluster_state *s = &p->server->machine.state;
+	// Where hosts have keys of their own, an earlier program gets no keys. A mux then loses the offers of Fastpath, and a host that answers
+	// probes would be taken for dead.
+	const bool needs_keys =
+		p->subscribe.role == ROLE_MUX ? s->store.settings.n_fastpath > 0 : p->subscribe.node.answers_probes;
+	if (p->schema < SCHEMA_TRUST && needs_keys && cluster_keys_have_node_keys(&s->store.keys))
+		return false;
+	return p->schema >= cluster_state_node_schema(s, s->store.schema);
+}
+
+static void refuse_schema(struct peer *p)
+{
+	struct error err = { 0 };
+	error_set(&err, ERR_VERSION,
+	          "%s \"%s\" runs version %s, which knows schema %u; the cluster is at %u: install the version that the "
+	          "managers have",
+	          role_name(p->subscribe.role), p->subscribe.node.name, p->subscribe.program_version, p->schema,
+	          p->server->machine.state.store.schema);
+	refuse(p, &err);
+}
+
+void subscriptions_send(struct peer *p)
+{
+	if (!read_barriers_are_sure(p->server)) {
+		if (p->state == PEER_SUBSCRIBED)
+			agent_queue_wake(p->node); // for when the read barrier is there
+		return;
+	}
+	if (p->state == PEER_SUBSCRIBED && !knows_schema(p)) // it came while the command that needs it was under way
+		refuse_schema(p);
+	if (p->state == PEER_SUBSCRIBED)
+		send_update(p);
+	if (p->state == PEER_SUBSCRIBED)
+		SERVICES_CALL(node_served, p->node);
+	if (p->state == PEER_SUBSCRIBED)
+		agent_queue_on_served(p->node);
+}
+
+static void on_settings(struct server *s)
+{
+	for (uint32_t i = 0; i < s->roster->n; i++)
+		watch_peer(s->roster->items[i]->peer);
+}
+
+static void replace_older(struct peer *p)
+{
+	struct node *older = roster_lookup(p->server->roster, p->subscribe.role, p->subscribe.node.name);
+	if (older == NULL)
+		return;
+	struct error err = { 0 };
+	error_set(&err, ERR_CONFLICT, "%s \"%s\" has subscribed anew from %s, which ends this subscription",
+	          role_name(p->subscribe.role), p->subscribe.node.name, conn_peer(p->conn));
+	log_warn("subscription-replaced", "role=%s name=%s old=%s new=%s", role_name(p->subscribe.role),
+	         p->subscribe.node.name, node_address(older), conn_peer(p->conn));
+	older->is_replaced = true;
+	node_close(older, &err);
+}
+
+// The leadership is proven since the node asked. When the node has heard of a later one even so, that was of a cluster which this
+// one, restored from a backup, has replaced: what the node holds is of no use.
+static void accept_subscription(struct peer *p)
+{
+	struct server *s = p->server;
+	const struct subscribe *sub = &p->subscribe;
+	struct error err = { 0 };
+	replace_older(p);
+	p->node = node_create(p);
+	if (p->node == NULL || roster_insert(s->roster, p->node) != 0) {
+		error_set(&err, ERR_NO_MEMORY, "memory is short");
+		refuse(p, &err);
+		return;
+	}
+	p->state = PEER_SUBSCRIBED;
+	watch_peer(p);
+	bool is_of_us =
+		!fencing_token_is_stale(&p->fencing_token, replica_term(s->replica), s->machine.state.store.version);
+	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
+	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
+	p->distribution.schema = p->schema;
+	p->distribution.streams_snapshots = sub->role == ROLE_MUX;
+	distribution_take_digest(&p->distribution, &s->machine.state, sub->lease_digest);
+	audit_service_note(s, AUDIT_ACCESS, p->author, conn_peer(p->conn), "keys-read", "subscription",
+	                   sub->program_version);
+	node_take_acks(p->node);
+	SERVICES_CALL(node_up, p->node);
+	log_info("subscribed", "role=%s name=%s peer=%s have=%llu program=%s", role_name(sub->role), sub->node.name,
+	         conn_peer(p->conn), (unsigned long long)sub->have_version, sub->program_version);
+	subscriptions_send(p);
+}
+
+static void on_registered(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
+{
+	if (p->state != PEER_REGISTERING)
+		return;
+	if (err->code == ERR_NOT_LEADER || !server_is_serving(p->server)) {
+		server_send_redirect(p, 0);
+		server_close_peer(p, NULL);
+	} else if (err->code != 0) {
+		refuse(p, err);
+	} else {
+		accept_subscription(p);
+	}
+}
+
+// Is the node known at these addresses already?
+static bool is_registered(const struct server *s, const struct subscribe *sub)
+{
+	const struct store *store = &s->machine.state.store;
+	const struct node_info *node =
+		sub->role == ROLE_MUX ? store_lookup_mux(store, sub->node.name) : store_lookup_host(store, sub->node.name);
+	return node != NULL && node_info_equal(node, &sub->node);
+}
+
+static void register_node(struct peer *p)
+{
+	struct change put = {
+		.key = object_key_of_name(p->subscribe.role == ROLE_MUX ? OBJECT_MUX : OBJECT_HOST, p->subscribe.node.name),
+		.node = p->subscribe.node,
+	};
+	struct change_list changes = { .n = 1, .capacity = 1, .items = &put };
+	struct error err = { 0 };
+	p->state = PEER_REGISTERING;
+	if (commands_propose(p, 0, &changes, &(struct snat_op_list){ 0 }, &(struct command_terms){ 0 }, on_registered,
+	                     &err) != 0)
+		on_registered(p, 0, &err, 0);
+}
+
+// Would this cluster, which is new and holds nothing, take away what the node has of another one? A lost cluster is made anew before its
+// backup is restored, and no VIP is to vanish meanwhile.
+static bool would_be_emptied(const struct server *s, const struct subscribe *sub)
+{
+	const struct cluster_state *state = &s->machine.state;
+	return sub->cluster_id != 0 && sub->cluster_id != state->store.cluster.cluster_id && state->store.vips.n == 0 &&
+	       state->versions.trails.n == 0; // of VIPs that were deleted
+}
+
+void subscriptions_on_read_barrier(struct peer *p)
+{
+	if (p->state == PEER_REGISTERING)
+		accept_subscription(p);
+}
+
+// Nodes that do not know of a mux's encap_sources would be refused as soon as the state has them: then it goes without.
+static void leave_out_unknown(struct peer *p)
+{
+	struct node_info *node = &p->subscribe.node;
+	const struct server *s = p->server;
+	if (node->n_encap_sources == 0 || s->machine.state.store.schema < SCHEMA_ATTACHED ||
+	    roster_schema(s->roster, SCHEMA_ATTACHED) == SCHEMA_ATTACHED)
+		return;
+	log_warn("encap-sources-left-out",
+	         "mux=%s text=\"nodes of an earlier version are connected; upgrade them, then start the mux anew\"",
+	         node->name);
+	node->n_encap_sources = 0;
+}
+
+void subscriptions_on_request(struct peer *p, const struct message *m)
+{
+	struct error err = { 0 };
+	if (p->state != PEER_OPEN) {
+		error_set(&err, ERR_INVALID, "this connection has subscribed already");
+		server_close_peer(p, &err);
+		return;
+	}
+	p->subscribe = m->subscribe;
+	p->fencing_token = m->fencing_token;
+	p->schema = m->schema;
+	leave_out_unknown(p);
+	if (p->subscribe.role == ROLE_AGENT)
+		cluster_state_keep_outside(&p->server->machine.state, &p->subscribe.node);
+	if (!server_is_serving(p->server)) {
+		server_send_redirect(p, 0);
+		server_close_peer(p, NULL);
+	} else if (p->has_expired) {
+		renewal_service_on_expired(p);
+	} else if (!knows_schema(p)) {
+		refuse_schema(p);
+	} else if (would_be_emptied(p->server, &p->subscribe)) {
+		error_set(
+			&err, ERR_CONFLICT,
+			"this cluster is new and holds nothing, and %s \"%s\" keeps what it has of another one until a backup is "
+			"restored, or a VIP applied",
+			role_name(p->subscribe.role), p->subscribe.node.name);
+		refuse(p, &err);
+	} else if (is_registered(p->server, &p->subscribe)) {
+		p->state = PEER_REGISTERING;
+		read_barriers_await_subscription(p);
+	} else {
+		register_node(p);
+	}
+}
+
+void subscriptions_on_ack(struct peer *p, uint64_t version, uint64_t lease_version)
+{
+	struct error err = { 0 };
+	if (p->state != PEER_SUBSCRIBED)
+		return;
+	if (distribution_on_ack(&p->distribution, version, lease_version, &err) != 0) {
+		refuse(p, &err);
+		return;
+	}
+	if (!p->has_acked || p->busy_ms > 0) {
+		p->has_acked = true;
+		p->busy_ms = 0;
+		watch_peer(p);
+	}
+	node_take_acks(p->node);
+	SERVICES_CALL(node_ack, p->node);
+	subscriptions_send(p);
+}
+
+void subscriptions_forget_peer(struct peer *p, const char *why)
+{
+	if (p->node != NULL && roster_remove(p->server->roster, p->node)) {
+		p->state = PEER_CLOSING; // nothing may queue the node again
+		SERVICES_CALL(node_down, p->node, why);
+	}
+}
+
+static void end_all(struct server *s)
+{
+	for (struct peer *p = s->peers; p != NULL; p = p->next) {
+		if (p->state != PEER_SUBSCRIBED && p->state != PEER_REGISTERING)
+			continue;
+		server_send_redirect(p, 0);
+		server_close_peer(p, NULL);
+	}
+}
+
+// Backwards, since sending may close a peer and so take it out of the roster.
+void subscriptions_pump_muxes(struct server *s)
+{
+	for (uint32_t n = s->roster->n_muxes; n > 0; n--)
+		if (n <= s->roster->n_muxes)
+			subscriptions_send(s->roster->items[n - 1]->peer);
+}
+
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_SETTINGS)
+			on_settings(s);
+	}
+}
+
+const struct service subscriptions_hooks = {
+	.end = end_all,
+	.applied = on_applied,
+};

@@ -1,0 +1,80 @@
+// The services of a manager.
+#include "manager/io/peers/agent_queue.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/questions.h"
+#include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/refusals.h"
+#include "manager/io/peers/renewal_service.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/peers/seekers.h"
+#include "manager/io/peers/shares.h"
+#include "manager/io/peers/streams.h"
+#include "manager/io/peers/subscriptions.h"
+#include "manager/io/peers/unreadable.h"
+#include "manager/io/service.h"
+#include "manager/io/services/backup_service.h"
+#include "manager/io/services/capture_service.h"
+#include "manager/io/services/explain_service.h"
+#include "manager/io/services/health_service.h"
+#include "manager/io/services/history_bounds.h"
+#include "manager/io/services/history_watch.h"
+#include "manager/io/services/host_reports.h"
+#include "manager/io/services/keys_service.h"
+#include "manager/io/services/leases_query.h"
+#include "manager/io/services/members_service.h"
+#include "manager/io/services/mux_events.h"
+#include "manager/io/services/nodes_query.h"
+#include "manager/io/services/overload_service.h"
+#include "manager/io/services/path_service.h"
+#include "manager/io/services/snat_service.h"
+#include "manager/io/services/snat_watch.h"
+#include "manager/io/services/state_query.h"
+#include "manager/io/services/trouble_events.h"
+#include "manager/io/services/wait_service.h"
+#include "manager/io/trust/admission.h"
+#include "manager/io/trust/certificate_watch.h"
+#include "manager/io/trust/sightings.h"
+
+// Hooks run in this order. Subscriptions end before the services that follow nodes do. Shares come last, since others hold their accounts.
+const struct service *const services[] = {
+	&read_barriers_hooks,
+	&certificate_watch_hooks,
+	&nodes_query_hooks,
+	&host_reports_hooks,
+	&state_query_hooks,
+	&explain_service_hooks,
+	&capture_service_hooks,
+	&seekers_hooks,
+	&roster_hooks,
+	&subscriptions_hooks,
+	&snat_service_hooks,
+	&snat_watch_hooks,
+	&leases_query_hooks,
+	&agent_queue_hooks, // after the lease floor has risen, and before waits are judged
+	&health_service_hooks,
+	&event_service_hooks,
+	&wait_service_hooks,
+	&members_service_hooks,
+	&history_watch_hooks,
+	&history_bounds_hooks,
+	&keys_service_hooks,
+	&mux_events_hooks,
+	&path_service_hooks,
+	&overload_service_hooks,
+	&trouble_events_hooks,
+	&commands_hooks,
+	&backup_service_hooks,
+	&streams_hooks,
+	&questions_hooks,
+	&refusals_hooks,
+	&unreadable_hooks,
+	&admission_hooks,
+	&renewal_service_hooks,
+	&audit_service_hooks,
+	&sightings_hooks,
+	&shares_hooks,
+	// The end.
+	NULL,
+};
