@@ -210,13 +210,15 @@ static void churn_once(struct samples *latency)
 }
 
 // For so long, and then until all agents are connected.
-static void churn(double ms)
+static void churn(double ms, bool kills_leader)
 {
 	const double began = now_ms();
 	const uint32_t n_snapshots = world.agents->n_snapshots;
 	const uint32_t n_mux_snapshots = world.mux->n_snapshots;
 	const uint32_t n_downs = world.agents->n_downs;
 	struct samples latency = { 0 };
+	if (kills_leader)
+		cluster_kill(&world.cluster, cluster_leader(&world.cluster), SIGKILL);
 	while (now_ms() - began < (world.agents->n_up < world.agents->n_nodes ? GIVE_UP_MS : ms)) {
 		churn_once(&latency);
 		const double early_ms = began + (double)latency.n * CHURN_MS - now_ms();
@@ -254,12 +256,11 @@ static void measure_churn(uint32_t seconds)
 	printf("20 starts and 20 stops a second\n");
 	const double before = leader_ms();
 	const double began = now_ms();
-	churn(seconds * 1000.0);
+	churn(seconds * 1000.0, false);
 	printf("  the leader uses %.1f %% of a core\n", (leader_ms() - before) / (now_ms() - began) * 100);
 	print_managers();
 	printf("the leader is killed, and the churn goes on\n");
-	cluster_kill(&world.cluster, cluster_leader(&world.cluster), SIGKILL);
-	churn(1000);
+	churn(1000, true);
 	print_managers();
 }
 
