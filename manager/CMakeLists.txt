@@ -119,6 +119,7 @@ ananta_library(manager_io SOURCES
   io/peers/subscriptions.c
   io/peers/unreadable.c
   io/server/cluster_reply.c
+  io/server/counter_order.c
   io/server/image_streams.c
   io/server/message_table.c
   io/server/queues.c

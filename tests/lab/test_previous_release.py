@@ -226,12 +226,19 @@ class Upgrade:
                 step()
                 self.expect_one_state(what)
 
+    def counters_that_the_release_reads(self):
+        status = json.loads(self.lab.exec("mgr1", f"{self.before}/anantactl", "-o", "json", "cluster", "status").stdout)
+        return {name for row in status["replicas"] for name in row.get("counters") or ()}
+
     def upgrade_in_each_order_and_back(self):
         self.begin(self.before)
         self.use_features()
         self.begin_connections()
+        counters = self.counters_that_the_release_reads()
+        self.assertIn("health_reports", counters)
         for i in range(len(KINDS)):
             self.upgrade(KINDS[i:] + KINDS[:i])
+            self.assertEqual(counters - self.counters_that_the_release_reads(), set())
             self.go_back()
         self.finish()
         self.end_connections()

@@ -11,6 +11,7 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/roster.h"
+#include "manager/io/server/counter_order.h"
 #include "manager/io/server/image_streams.h"
 #include "manager/io/server/queues.h"
 #include "manager/io/services/members_service.h"
@@ -46,7 +47,6 @@ static void put_turns(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "accept_pauses", t.n_pauses);
 }
 
-// These come last: anantactl 0.2.0 reads only the first 128 counters.
 static void put_usage(const struct cluster_state *state, struct cluster_reply *c)
 {
 	snat_stats_put(c->counters, &c->n_counters, "used_vips", state->store.vips.n);
@@ -114,6 +114,7 @@ void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 	put_counters(s, c);
 	put_usage(&s->machine.state, c);
 	reply_filters_cluster(&sight, c);
+	counter_order_by_release(c);
 }
 
 void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)

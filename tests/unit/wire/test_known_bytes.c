@@ -141,7 +141,7 @@ static struct message messages[] = {
 	{ .type = MESSAGE_SUBSCRIBE,
 	  .schema = 1,
 	  .fencing_token = { 6, 7 },
-	  .subscribe = { ROLE_AGENT, { .name = "host1" }, 0x1122334455667788, 8, 9, "0.1.0" } },
+	  .subscribe = { ROLE_AGENT, { .name = "host1" }, 0x1122334455667788, 8, 9, .program_version = "0.1.0" } },
 	{ .type = MESSAGE_UPDATE,
 	  .term = 4,
 	  .state_version = 5,

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "manager/io/peers/permissions.h"
+#include "manager/io/peers/requests.h"
 #include "tests/unit/manager/objects.h"
 
 struct row {
