@@ -92,7 +92,7 @@ ananta_test(manager-machine-faults PURE SOURCES io/test_machine_faults.c DEPENDS
 ananta_test(manager-machine-entries PURE SOURCES io/test_machine_entries.c DEPENDS test_objects manager_io)
 ananta_test(manager-config PURE SOURCES io/test_config.c DEPENDS manager_io)
 
-ananta_test(manager-permissions PURE SOURCES io/test_permissions.c DEPENDS test_objects manager_io)
+ananta_test(manager-permissions VIRTUAL SOURCES io/test_permissions.c DEPENDS test_objects manager_io)
 # A manager in the test's process, on a Raft that the test plays.
 ananta_test(manager-read-barriers VIRTUAL SOURCES io/test_read_barriers.c DEPENDS test_inner_manager)
 ananta_test(manager-answers VIRTUAL SOURCES io/test_answers.c DEPENDS test_inner_manager)
