@@ -294,7 +294,7 @@ class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
             self.replace(name, self.today)
         eventually(lambda: self.lab.anantactl("vip", "apply", "-f", "-", stdin=by_client, check=False).returncode == 0, "all know affinity")
         self.replace("mux1", self.before)
-        eventually(lambda: any("knows schema 1; the cluster is at 5" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
+        eventually(lambda: any("knows schema 1; the cluster is at 6" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
                    "a mux that does not know affinity is refused")
 
 
