@@ -500,6 +500,7 @@ RECORD_OF(health, "a report of probes");
 
 #define MESSAGE(name, field) .type = FIELD_NUMBER, AS(name, message, field)
 
+// Always sent: a name alone does not make a block count as set.
 ROWS(query_cursor) = { { ADDR_OR_NONE(query_cursor, addr) }, { TEXT(query_cursor, name) } };
 RECORD_OF(query_cursor, "a cursor");
 
@@ -510,7 +511,7 @@ ROWS(query) = {
 	{ NUMBER(query, limit) },
 	{ LIST(FIELD_ADDRS, query, addrs), .most = QUERY_ADDRS_MAX, .is_closed = true },
 	{ TEXT(query, name) },
-	{ BLOCK(query_cursor, query, from) },
+	{ BLOCK(query_cursor, query, from), .is_required = true },
 };
 RECORD_OF(query, "a query");
 
@@ -523,8 +524,10 @@ ROWS(query_totals) = {
 RECORD_OF(query_totals, "the totals");
 
 ROWS(query_page) = {
-	{ FLAG(query_page, is_selected) },           { FLAG(query_page, has_next) },
-	{ BLOCK(query_cursor, query_page, next) },   { NUMBER(query_page, n_found) },
+	{ FLAG(query_page, is_selected) },
+	{ FLAG(query_page, has_next) },
+	{ BLOCK(query_cursor, query_page, next), .is_required = true },
+	{ NUMBER(query_page, n_found) },
 	{ BLOCK(query_totals, query_page, totals) },
 };
 RECORD_OF(query_page, "a page");

@@ -382,6 +382,8 @@ static int get_pages(struct client *c, const struct query *query, struct error *
 		c->totals = page->totals;
 		if (!page->has_next || (rest->limit != 0 && page->n_found >= rest->limit))
 			return 0;
+		if (ip_addr_equal(&page->next.addr, &rest->from.addr) && strcmp(page->next.name, rest->from.name) == 0)
+			return error_set(err, ERR_MALFORMED, "the manager's list does not advance to its next page");
 		rest->limit -= rest->limit != 0 ? page->n_found : 0;
 		rest->from = page->next;
 	}

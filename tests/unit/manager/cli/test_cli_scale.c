@@ -324,7 +324,32 @@ START_TEST(commands_print_the_same_with_a_leader_that_sends_everything)
 }
 END_TEST
 
-SUITE_MAIN("cli scale", a_tenants_search_goes_on_over_several_turns_and_frees_its_slots,
+START_TEST(a_list_by_name_goes_on_behind_its_first_page)
+{
+	const struct cloud cloud = cloud_default(2000);
+	struct change_list changes = { 0 };
+	struct error err = { 0 };
+	struct store listed;
+	uint64_t version;
+	cluster_begin(&cluster, 1);
+	(void)cluster_leader(&cluster);
+	for (uint32_t i = 0; i < cloud.n_hosts; i++) {
+		struct change host = cloud_put_host(&cloud, i);
+		ck_assert_int_eq(change_list_append(&changes, &host), 0);
+	}
+	ck_assert_int_eq(client_command(cluster.client, &changes, &version, &err), 0);
+	const uint64_t n_pages = counter("query_pages");
+	ck_assert_msg(client_query(cluster.client, query_all(OBJECT_HOST, 0), &listed, &err) == 0, "%s", err.text);
+	ck_assert_uint_gt(counter("query_pages"), n_pages + 1);
+	ck_assert_uint_eq(listed.hosts.n, cloud.n_hosts);
+	store_fini(&listed);
+	change_list_fini(&changes);
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cli scale", a_list_by_name_goes_on_behind_its_first_page,
+           a_tenants_search_goes_on_over_several_turns_and_frees_its_slots,
            commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster,
            status_follows_what_hosts_report_and_asks_those_that_fall_silent,
            a_host_reports_changes_steps_of_its_clock_and_little_else,
