@@ -550,10 +550,10 @@ const char *generations_find_bound(const struct vip_history *h, uint32_t schema,
 	const bool is_full = vip_history_count_members(h) + LIMIT_DIPS_PER_ENDPOINT > HISTORY_MEMBERS_MAX;
 	if (schema < SCHEMA_SCALE && (n_longest == GENERATIONS_MAX || is_full))
 		return "the history is full: changes drop generations before drain_s, and break connections; run `anantactl "
-		       "cluster finalize`";
+			   "cluster finalize`";
 	if (is_full && n_longest == 1)
 		return "the history is full: changes drop removed DIPs before drain_s, and break connections; detach them, or "
-		       "lower drain_s";
+			   "lower drain_s";
 	if (needs_search)
 		return "the history is too long for muxes and agents of older versions: connections may break; upgrade them";
 	return NULL;
