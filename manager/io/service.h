@@ -53,20 +53,20 @@ struct server {
 	struct server_start start;
 	struct credentials *credentials;
 	struct machine machine;
-	bool has_warned_of_defaults;
 	struct replica *replica;
 	struct conn_listener *listener;
 	uint32_t max_conns; // that it takes
+	uint32_t n_open; // what must be closed before the server is freed
 	uv_prepare_t pump; // sends updates, once in each turn of the loop in which something has changed
 	uv_idle_t more; // is active while the pump has more to send: the loop does not sleep
 	bool has_updates; // for the pump
 	bool is_other; // a backup was restored: whatever the leader knew is over
 	bool is_stopping;
+	bool has_warned_of_defaults;
 	struct { // a time that the state had come to, and since when
 		uint64_t ms;
 		struct mono_time since;
 	} clock;
-	uint32_t n_open; // what must be closed before the server is freed
 	struct peer *peers;
 	uint32_t n_readers; // of them
 	const uint64_t *lease_floor; // the lease version that all live muxes have; the SNAT service owns it

@@ -77,8 +77,9 @@ static int find_keepers(const struct store *store, const struct vip_config *vip,
 	addr_list_make_set(&unfit);
 	for (uint32_t i = 0; i < fit.n; i++) {
 		const struct ip_addr dip = fit.items[i];
-		if (sorted_lookup(&dip, unfit.items, unfit.n, sizeof dip, ip_addr_compare_items) == NULL &&
-		    is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
+		bool is_unfit;
+		(void)sorted_find(&dip, unfit.items, unfit.n, sizeof dip, ip_addr_compare_items, &is_unfit);
+		if (!is_unfit && is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
 		    store_lookup_gone_host(store, &dip) == NULL)
 			fit.items[h->n_keepers++] = dip;
 	}
