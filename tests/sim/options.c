@@ -133,31 +133,107 @@ bool churn_parse(const char *text, struct sim_options *o, const char **ret_probl
 // ---- The command line ----
 
 static const char help[] =
-	"usage: ananta-sim [--seed N] [--mode ananta|maglev|flow-table] [--churn PLAN] [--json]\n"
-	"  the world:        --muxes N  --hosts N  --dips N  --vips N  --routers N\n"
-	"  connections:      --connections N  --requests N  --udp PERCENT  --again PERCENT  --snat PERCENT  --inner "
-	"PERCENT  --seconds S  "
-	"--lifetime "
-	"MIN:MAX  --patience "
-	"S\n"
-	"  links:            --delay US  --client-delay US  --jitter US  --loss P  --duplicate P  --reorder P   (P: 0 to "
-	"1)\n"
-	"  configuration:    --skew S  --detect S  --drain S  --out PERCENT  --max-pins N  --max-pps N (of a mux)\n"
-	"  SNAT:             --snat-ports N (of a VIP)  --snat-max-ports N (of a DIP)  --quarantine S\n"
-	"  looking closer:   --explain N (asks about every Nth packet before it goes)  --trace N (the first N broken "
-	"connections)  --follow CONNECTION\n"
-	"  --sabotage WHAT:  a mechanism is broken on purpose, to see that it is noticed (docs/internals/simulator.md)\n"
-	"PLAN: none, trouble, muxes, dips, drain, flap, weights, hosts, deaths, agents, agents-lose, leader, late, storm, "
-	"snat, "
-	"fastpath, orchestrator, or a list\n"
-	"      ACTION[=N[%]][@PERIOD_S[+FIRST_S]],... of mux-kill mux-hang dips drain flap weights host-kill "
-	"host-die agent-restart\n"
-	"      agent-lose leader late link revoke detach keys flood migrate scale roll\n"
-	"Exit code: 0, or 1 when a connection was broken.\n";
+	"usage: ananta-sim [OPTION...]\n"
+	"\n"
+	"Runs connections through a simulated data centre (docs/internals/simulator.md). Defaults are in brackets.\n"
+	"\n"
+	"  --seed N             the source of all randomness [1]\n"
+	"  --mode MODE          ananta; maglev: no histories and no chain; flow-table: the same, with a flow\n"
+	"                       table on each mux, as in the paper [ananta]\n"
+	"  --churn PLAN         the faults [none]\n"
+	"  --sabotage NAME      break a mechanism, to prove that the checks notice\n"
+	"  --json               print one object, with keys in a fixed order; traces go to standard error\n"
+	"  --trace N            trace the first N broken connections\n"
+	"  --follow C           trace connection C\n"
+	"  --explain N          predict every Nth packet as `anantactl explain` does, and check the result\n"
+	"\n"
+	"The data centre:\n"
+	"  --muxes N, --hosts N, --dips N, --routers N  [8, 20, 80, 2]\n"
+	"  --vips N             each has a TCP and a UDP endpoint [DIPs / 20]\n"
+	"  --out PERCENT        DIPs that start in no VIP, if the plan has dips or roll [20]\n"
+	"  --skew S             the longest delay of an update [1]\n"
+	"  --detect S           routers notice a dead mux after 0.5 to 1.5 times this [0.3]\n"
+	"  --drain S            the VIPs' drain_s [3600]\n"
+	"  --max-pins N         pins of a mux; 0: none [262144]\n"
+	"  --max-pps N          packets a second of a mux; 0: unlimited [0]\n"
+	"  --snat-ports N       ports that a VIP can lease [2048]\n"
+	"  --snat-max-ports N   the same, to one DIP [512]\n"
+	"  --quarantine S       the quarantine of ranges [30]\n"
+	"  --delay US, --client-delay US, --jitter US  of links [100, 5000, 50]\n"
+	"  --loss P, --duplicate P, --reorder P        probabilities on each link, from 0 to below 1 [0]\n"
+	"\n"
+	"Connections:\n"
+	"  --connections N      their number [20000]\n"
+	"  --seconds S          the period in which they start [60]\n"
+	"  --lifetime MIN:MAX   in seconds; short ones are more frequent [0.5:25]\n"
+	"  --requests N         consecutive requests of each [2 to 5]\n"
+	"  --patience S         a client gives up after this time without progress [60]\n"
+	"  --udp PERCENT        UDP connections [10]\n"
+	"  --again PERCENT      clients that return from the same port after losing their VM [0]\n"
+	"  --snat PERCENT       connections that VMs open to outside servers [0]\n"
+	"  --inner PERCENT      the part of those that go to VIPs instead, with Fastpath [0]\n"
+	"\n"
+	"PLAN is a list ACTION[=AMOUNT[%]][@PERIOD[+FIRST]],... For example, mux-kill=1@10+5 kills one mux\n"
+	"every 10 s, starting 5 s after the first connection.\n"
+	"  mux-kill=N           muxes die, and return empty after half a period\n"
+	"  mux-hang=S           a mux pauses, and continues with its old state\n"
+	"  dips=N%              half as many DIPs leave their VIPs, and others join\n"
+	"  drain=N%             DIPs are drained or undrained\n"
+	"  flap=N%              the same DIPs leave and return within a second\n"
+	"  weights=N%           DIPs get another weight\n"
+	"  scale=N%             DIPs get weights from 1 to 100, in one command each\n"
+	"  roll=N               DIPs are replaced while their VMs keep running, in one command each\n"
+	"  host-kill=N          hosts die, and their DIPs are removed and detached 3 s later\n"
+	"  host-die=N           hosts die, and are only marked: as silent after 2 s, as dead after 15 s\n"
+	"  agent-restart=N%     agents restart with their flow tables\n"
+	"  agent-lose=N%        agents restart without them\n"
+	"  leader=S             the cluster has no leader\n"
+	"  link=N%              nodes lose the leader, and reconnect within 0.8 s\n"
+	"  late=S               for half a period, a quarter of the nodes get their updates this much later\n"
+	"  revoke=N             an operator revokes leases\n"
+	"  detach=N             VMs are detached, and attached within two periods, half of them on any host\n"
+	"  migrate=N%           running VMs move to another host\n"
+	"  keys                 the keys rotate by one step, once all nodes have the last one\n"
+	"  flood=N              one VIP gets N SYNs a second from distinct addresses, for half a period\n"
+	"\n"
+	"--sabotage NAME (tests/sim/seeds.txt has the expected results):\n"
+	"  no-chain             agents get neither histories nor the hash seed\n"
+	"  lost-chain           packets that agents pass on are lost\n"
+	"  short-history        nodes know only two generations\n"
+	"  no-merging           the cluster stays at schema 5, where the 65th generation evicts the first\n"
+	"  other-seed           agents and muxes hash differently\n"
+	"  no-flags             muxes know one generation and use no pins, so every moved packet detours\n"
+	"  wrong-pins           pins name another DIP of the VIP, with the same result\n"
+	"  damaged-pins         pins have a wrong signature, with the same result\n"
+	"  no-copy              a VM moves without its flows\n"
+	"  no-silence           managers do not report unreachable hosts\n"
+	"  no-floor             agents get leases without waiting for the muxes\n"
+	"  shifted-leases       a worker uses the range next to its own\n"
+	"  wrong-vm             one packet in 64 reaches another VM\n"
+	"  no-nat               the servers are in snat.never\n"
+	"  no-quarantine        managers skip the quarantine\n"
+	"  lost-answers         agents get leases, but no answers\n"
+	"  forged-offers        messages between agents are corrupt, so connections stay with the muxes\n"
+	"  no-fastpath          Fastpath is off, for comparison\n"
+	"  slow-muxes           the path through muxes takes 50 ms more\n"
+	"  no-shares            overloaded muxes drop packets of any VIP\n"
+	"\n"
+	"Exit code: 0, or 1 after a broken connection or a violation, or 2 for wrong usage.\n"
+	"\n"
+	"PLAN may also be one of these names:\n";
+
+static const char see_help[] = "See ananta-sim --help.\n";
+
+static void print_help(void)
+{
+	fputs(help, stdout);
+	for (uint32_t i = 0; i < sizeof built_in / sizeof *built_in; i++)
+		printf("  %-20s %s\n", built_in[i].name, built_in[i].plan);
+}
 
 static void die(const char *option, const char *text)
 {
-	fprintf(stderr, "ananta-sim: --%s %s: not a value of this option\n%s", option, text, help);
+	fprintf(stderr, "ananta-sim: --%s %s: not a value of this option\n%s", option, text, see_help);
 	exit(2);
 }
 
@@ -356,8 +432,8 @@ static void take_option(struct sim_options *o, int id, const char *text)
 	case OPT_FOLLOW: o->follow = number("follow", text, 0, UINT32_MAX - 1); break;
 	case OPT_SABOTAGE: o->sabotage = text; break;
 	case OPT_JSON: o->json = true; break;
-	case OPT_HELP: fputs(help, stdout); exit(0);
-	default: fputs(help, stderr); exit(2);
+	case OPT_HELP: print_help(); exit(0);
+	default: fputs(see_help, stderr); exit(2);
 	}
 }
 
@@ -393,7 +469,7 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 	for (int id; (id = getopt_long(argc, argv, "", table, NULL)) != -1;)
 		take_option(ret_options, id, optarg);
 	if (optind != argc) {
-		fprintf(stderr, "ananta-sim: %s: not an option\n%s", argv[optind], help);
+		fprintf(stderr, "ananta-sim: %s: not an option\n%s", argv[optind], see_help);
 		exit(2);
 	}
 	if (ret_options->n_vips == 0)
