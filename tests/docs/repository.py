@@ -5,7 +5,9 @@ import os
 import re
 import subprocess
 
-PRINTED = ("docs/reference/vip-document.md", "docs/reference/metrics.md")  # by unit tests, which also compare them with the code
+DROP_REASONS = "docs/reference/drop-reasons.md"
+# Unit tests compare the first three with the code.
+PRINTED = ("docs/reference/vip-document.md", "docs/reference/metrics.md", "docs/reference/commands.md", DROP_REASONS)
 MOVED = "This page has moved"  # begins a page that only keeps a released path alive
 
 

@@ -3,7 +3,7 @@
 import re
 
 from names import Names, other_names
-from repository import PRINTED
+from repository import DROP_REASONS, PRINTED
 
 NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
 COLUMNS = 160
@@ -79,5 +79,16 @@ def budgets(repository):
             yield f"{what}: {words} words, the budget is {budget}"
 
 
+def drop_reasons_page(repository):
+    reasons = sorted(re.findall(r'X\(\w+, "(\w+)", "(.*)"\)', repository.files["common/packet/drop.h"]))
+    return ("# Drop reasons\n\nMuxes and agents count each dropped packet under one of these names. [Packets](packets.md#drop-reasons) has the repairs.\n\n"
+            "| counter | cause |\n| --- | --- |\n" + "".join(f"| `drop_{name}` | {text} |\n" for name, text in reasons))
+
+
+def drop_reasons(repository):
+    if DROP_REASONS in repository.files and repository.files[DROP_REASONS] != drop_reasons_page(repository):
+        yield f"{DROP_REASONS}:1: outdated: run tests/docs/check --print"
+
+
 def findings(repository):
-    return [finding for rule in (links, paths_of_pages, names, line_lengths, budgets) for finding in rule(repository)]
+    return [finding for rule in (links, paths_of_pages, names, line_lengths, budgets, drop_reasons) for finding in rule(repository)]

@@ -6,7 +6,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 import rules  # noqa: E402
-from repository import MOVED, Repository  # noqa: E402
+from repository import DROP_REASONS, MOVED, Repository  # noqa: E402
 
 GUIDE = "docs/guides/snat.md"
 RIGHT = {
@@ -75,6 +75,12 @@ class Rules(unittest.TestCase):
         self.assert_finds(f"the budget is {rules.README_WORDS}", "word\n" * rules.README_WORDS, "README.md")
         self.assert_finds(f"the budget is {rules.GUIDE_WORDS}", "word\n" * rules.GUIDE_WORDS)
         self.assert_finds(f"the budget is {rules.WRITTEN_WORDS}", "word\n" * rules.WRITTEN_WORDS, "docs/internals/agent.md")
+
+    def test_a_new_drop_reason_outdates_its_page(self):
+        printed = {**RIGHT, DROP_REASONS: rules.drop_reasons_page(Repository(RIGHT))}
+        self.assertEqual(list(rules.drop_reasons(Repository(printed))), [])
+        printed["common/packet/drop.h"] += 'X(GIANT, "giant", "too long")\n'
+        self.assertIn(f"{DROP_REASONS}:1: outdated", " ".join(rules.findings(Repository(printed))))
 
     def test_all_guides_share_a_budget(self):
         pages = {f"docs/guides/{i}.md": "word\n" * 1000 for i in range(rules.ALL_GUIDES_WORDS // 1000)}

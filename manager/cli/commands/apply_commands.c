@@ -410,18 +410,14 @@ static enum status export_all(struct cli *cli, const char *operand)
 
 const struct command apply_commands[] = {
 	{ "apply", NULL, NULL, OPTION_FILE, OPTION_PRUNE | OPTION_TENANT | OPTION_IF_VERSION | OPTION_DRY_RUN | OPTION_WAIT,
-	  "make VIPs, groups and the settings what documents say, all of them or none; -f takes files and directories, and "
-	  "may be "
-	  "repeated; with --prune, VIPs (of --tenant) that are in none are deleted",
-	  "apply -f vips/ --prune --dry-run", apply_all },
+	  "apply VIPs, groups and settings from documents, in one atomic change", "apply -f vips/ --prune --dry-run",
+	  apply_all },
 	{ 0 },
 };
 
 const struct command export_commands[] = {
 	{ "export", NULL, "[DIR]", 0, OPTION_TENANT,
-	  "write all VIPs, groups and the settings as files that `apply` reads (without DIR, or \"-\": as one document to "
-	  "standard "
-	  "output)",
+	  "write all VIPs, groups and settings as files for `apply`. Without DIR, or with \"-\", print one document",
 	  "export vips/", export_all },
 	{ 0 },
 };

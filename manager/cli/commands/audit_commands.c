@@ -263,7 +263,7 @@ static enum status show_audit(struct cli *cli, const char *operand)
 
 const struct command audit_commands[] = {
 	{ "audit", NULL, NULL, 0, OPTION_SINCE | OPTION_WHO,
-	  "show who changed what, who was refused and who read secrets, in the last 24 hours unless --since says otherwise",
-	  "audit --since 2h --who operator/alice", show_audit },
+	  "list changes, refusals and reads of secrets, each with its identity", "audit --since 2h --who operator/alice",
+	  show_audit },
 	{ 0 },
 };

@@ -361,7 +361,7 @@ const struct command capture_commands[] = {
 	{ "capture", NULL, "[FILE]", 0,
 	  OPTION_VIP | OPTION_CLIENT | OPTION_DIP | OPTION_PORT | OPTION_PROTOCOL | OPTION_SECONDS | OPTION_PACKETS |
 	      OPTION_SNAPLEN | OPTION_NODE,
-	  "write packets as muxes and hosts get them into a file for Wireshark, each with what became of it",
+	  "capture packets at muxes and hosts as pcapng, each with its fate. Needs --vip, --client or --dip",
 	  "capture --vip 203.0.113.10 --seconds 20 trace.pcapng", capture },
 	{ 0 },
 };

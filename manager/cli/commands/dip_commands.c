@@ -208,20 +208,15 @@ static enum status list_dips(struct cli *cli, const char *operand)
 }
 
 const struct command dip_commands[] = {
-	{ "dip", "list", NULL, 0, OPTION_ALL,
-	  "list the DIPs: where they are attached, their connections, which VIPs hold them, how they are; JSON has stopped "
-	  "VMs only with --all",
-	  "dip list", list_dips },
-	{ "dip", "show", "DIP", 0, 0, "show a DIP's tenant, security groups and limits, and what was refused last",
+	{ "dip", "list", NULL, 0, OPTION_ALL, "list the DIPs with their hosts, connections, VIPs and health", "dip list",
+	  list_dips },
+	{ "dip", "show", "DIP", 0, 0, "show a DIP's tenant, security groups, limits and recently refused packets",
 	  "dip show 10.1.1.11", show_dip },
-	{ "dip", "set", "DIP", 0, POLICY_OPTIONS | OPTION_WAIT,
-	  "change a DIP's tenant, security groups (\"\": none) or limits (0: the cluster's)",
+	{ "dip", "set", "DIP", 0, POLICY_OPTIONS | OPTION_WAIT, "change a DIP's tenant, security groups or egress limits",
 	  "dip set 10.1.1.11 --tenant shop --groups web,ssh", set_dip },
-	{ "dip", "drain", "DIP", 0, OPTION_VIP | OPTION_WAIT,
-	  "give a DIP no new connections, of one VIP or of all; with --wait, return when none is left (or --timeout "
-	  "passed)",
+	{ "dip", "drain", "DIP", 0, OPTION_VIP | OPTION_WAIT, "stop sending new connections to a DIP",
 	  "dip drain 10.1.1.11 --wait", drain_dip },
-	{ "dip", "undrain", "DIP", 0, OPTION_VIP, "give a drained DIP new connections again", "dip undrain 10.1.1.11",
+	{ "dip", "undrain", "DIP", 0, OPTION_VIP, "send new connections to a drained DIP again", "dip undrain 10.1.1.11",
 	  undrain_dip },
 	{ 0 },
 };

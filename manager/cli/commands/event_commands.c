@@ -180,7 +180,6 @@ static enum status show_events(struct cli *cli, const char *operand)
 
 const struct command event_commands[] = {
 	{ "events", NULL, NULL, 0, OPTION_FOLLOW | OPTION_VIP | OPTION_OBJECT | OPTION_SINCE | OPTION_TAIL,
-	  "show what happened to the cluster, the oldest first; with --follow (or -f), go on with what happens",
-	  "events --since 1h --tail 20", show_events },
+	  "list the cluster's events, oldest first", "events --since 1h --tail 20", show_events },
 	{ 0 },
 };

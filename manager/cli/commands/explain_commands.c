@@ -147,7 +147,7 @@ static enum status explain(struct cli *cli, const char *operand)
 
 const struct command explain_commands[] = {
 	{ "explain", NULL, "CLIENT[:PORT] VIP[:PORT]", 0, OPTION_PROTOCOL,
-	  "say step by step what happens to a packet, and why; from a VM: explain DIP[:PORT] DESTINATION:PORT",
+	  "trace a packet step by step. For a VM's packet, give DIP[:PORT] DESTINATION:PORT",
 	  "explain 198.51.100.7:40000 203.0.113.10:80", explain },
 	{ 0 },
 };

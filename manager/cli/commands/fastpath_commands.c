@@ -103,12 +103,11 @@ static enum status show_fastpath(struct cli *cli, const char *operand)
 
 const struct command fastpath_commands[] = {
 	{ "fastpath", "show", NULL, 0, 0,
-	  "show which share of each VIP's traffic leaves the muxes, and what became of offers", "fastpath show",
+	  "show the share of each VIP's traffic that bypasses the muxes, and the results of offers", "fastpath show",
 	  show_fastpath },
 	{ "fastpath", "on", NULL, 0, OPTION_VIP | OPTION_WAIT,
-	  "let connections leave the muxes: of all VIPs that may (settings fastpath.prefixes), or of one",
-	  "fastpath on --vip 203.0.113.10", turn_on },
+	  "let connections between VIPs in fastpath.prefixes bypass the muxes", "fastpath on --vip 203.0.113.10", turn_on },
 	{ "fastpath", "off", NULL, 0, OPTION_VIP | OPTION_WAIT,
-	  "take all connections, or those of one VIP, back to the muxes; none is broken", "fastpath off --wait", turn_off },
+	  "send connections through the muxes again, without breaking any", "fastpath off --wait", turn_off },
 	{ 0 },
 };

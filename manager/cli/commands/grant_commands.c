@@ -467,15 +467,13 @@ static enum status list_tenants(struct cli *cli, const char *operand)
 }
 
 const struct command grant_commands[] = {
-	{ "grant", "list", NULL, 0, 0, "list what hosts, placers and tenants' certificates are granted", "grant list",
-	  list_grants },
+	{ "grant", "list", NULL, 0, 0, "list the rights of hosts, placers and tenants", "grant list", list_grants },
 	{ "grant", "set", "ROLE/NAME", 0, GRANT_OPTIONS,
-	  "give a tenant's certificate its tenants, addresses and verbs, or confine a placer; what is not named stays",
+	  "grant rights to a tenant's certificate, or restrict a placer. Omitted options keep their values",
 	  "grant set tenant/shop --vip-prefixes 203.0.113.0/28 --prefixes 10.1.0.0/16", set_grant },
-	{ "grant", "delete", "ROLE/NAME", 0, 0, "take a grant back", "grant delete tenant/shop", delete_grant },
-	{ "tenant", "list", NULL, 0, 0, "list the tenants, with what they use and their quotas", "tenant list",
-	  list_tenants },
-	{ "tenant", "set", "NAME", 0, QUOTA_OPTIONS, "set a tenant's quotas; \"none\" lifts one",
+	{ "grant", "delete", "ROLE/NAME", 0, 0, "delete a grant", "grant delete tenant/shop", delete_grant },
+	{ "tenant", "list", NULL, 0, 0, "list the tenants with their usage and quotas", "tenant list", list_tenants },
+	{ "tenant", "set", "NAME", 0, QUOTA_OPTIONS, "set a tenant's quotas. The value \"none\" removes one",
 	  "tenant set shop --max-vips 10 --max-ports 200000", set_tenant },
 	{ 0 },
 };

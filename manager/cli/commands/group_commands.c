@@ -261,16 +261,16 @@ static enum status delete_group(struct cli *cli, const char *operand)
 }
 
 const struct command group_commands[] = {
-	{ "group", "apply", NULL, OPTION_FILE, OPTION_IF_VERSION | OPTION_WAIT, "make security groups what documents say",
-	  "group apply -f groups.json", apply_groups },
+	{ "group", "apply", NULL, OPTION_FILE, OPTION_IF_VERSION | OPTION_WAIT,
+	  "create or replace security groups from documents", "group apply -f groups.json", apply_groups },
 	{ "group", "plan", NULL, OPTION_FILE, 0, "show which rules `group apply` would add and remove",
 	  "group plan -f groups.json", plan_groups },
 	{ "group", "list", NULL, 0, OPTION_TENANT, "list the security groups, with their members and refusals",
 	  "group list", list_groups },
-	{ "group", "show", "TENANT/NAME", 0, OPTION_VERSION, "show a group's rules and members; with -o json its document",
-	  "group show shop/db", show_group },
+	{ "group", "show", "TENANT/NAME", 0, OPTION_VERSION,
+	  "show a group's rules and members. With -o json, print its document", "group show shop/db", show_group },
 	{ "group", "history", "TENANT/NAME", 0, 0, "list a group's versions", "group history shop/db", show_history },
-	{ "group", "rollback", "TENANT/NAME", OPTION_TO, OPTION_WAIT, "make a group what it was at a version",
+	{ "group", "rollback", "TENANT/NAME", OPTION_TO, OPTION_WAIT, "restore an earlier version of a group",
 	  "group rollback shop/db --to 12", roll_back },
 	{ "group", "delete", "TENANT/NAME", 0, OPTION_WAIT, "delete a group that has no members", "group delete shop/db",
 	  delete_group },

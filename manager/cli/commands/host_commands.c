@@ -361,25 +361,19 @@ const struct command host_commands[] = {
 	{ "host", "list", NULL, 0, 0, "list the hosts, with their state, VMs, flows and packets", "host list", list_hosts },
 	{ "host", "show", "NAME", 0, 0, "show a host with all its agent's counters", "host show host1", show_host },
 	{ "host", "set", "NAME", 0, HOST_GRANT_OPTIONS | OPTION_ADDRESS | OPTION_OUTSIDE | OPTION_OUTSIDE_PORTS,
-	  "say which DIPs a host may attach itself, for which tenants, and how many it may have; change its address; or "
-	  "give it an outside address for its DIPs without SNAT",
+	  "change a host's rights, address or outside address. The value \"none\" clears an option",
 	  "host set host1 --prefixes 10.1.1.0/24,2001:db8:1:1::/64", set_host },
-	{ "host", "remove", "NAME", 0, 0, "forget a host that is gone for good, and shut it out", "host remove host1",
+	{ "host", "remove", "NAME", 0, 0, "remove a decommissioned host, and lock it out", "host remove host1",
 	  remove_host },
 	{ "host", "attach", "HOST", OPTION_NAME | OPTION_DIP,
 	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
 	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_INCOMING | OPTION_TAKE_INTERFACE | OPTION_WAIT,
-	  "attach a VM on a host, by a kernel interface or a vhost-user socket, or change how it is attached; without "
-	  "--mac its "
-	  "host takes that of its first frame; --via: where packets for it are sent in the other family; --dns, --gateway: "
-	  "what DHCP tells it; --incoming: it runs on another host, and its DIP moves with its first frame here; "
-	  "--take-interface: with --incoming, as for `vm start`",
+	  "attach a VM to a host, or change its attachment",
 	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00", attach },
 	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
-	  "delete a VM's address with its tenant and groups, or call off its move to this host",
+	  "delete a VM's address with its tenant and groups, or cancel its move to this host",
 	  "host detach host1 --dip 10.1.1.11", detach },
-	{ "host", "evacuate", "HOST", 0, OPTION_WAIT,
-	  "give a host's VMs no new connections until they have moved; with --wait, return when none is left",
+	{ "host", "evacuate", "HOST", 0, OPTION_WAIT, "drain a host's VMs until they have moved",
 	  "host evacuate host1 --wait", evacuate_host },
 	{ 0 },
 };

@@ -300,15 +300,13 @@ const struct command vm_commands[] = {
 	{ "vm", "start", "VM HOST", OPTION_DIP,
 	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
 	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_TAKE_INTERFACE | OPTION_MAY_DEFER | OPTION_WAIT,
-	  "attach a VM that starts, on any host; its address keeps the options that are left out; --take-interface: stop "
-	  "other VMs that are recorded at its interface; --may-defer: it ran here before, and may start without a leader",
+	  "attach a starting VM on any host. Omitted options keep their values",
 	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", start_vm },
 	{ "vm", "stop", "VM HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
-	  "detach a VM that has ended; it keeps its address, tenant, groups and leases",
-	  "vm stop vm1-1 host1 --dip 10.1.1.11", stop_vm },
+	  "detach a stopped VM. It keeps its address, tenant, groups and leases", "vm stop vm1-1 host1 --dip 10.1.1.11",
+	  stop_vm },
 	{ "vm", "move", "VM HOST", 0, OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_DIP | OPTION_WAIT,
-	  "move the attached DIPs of a VM that has ended, and starts on another host, with their leases, groups and "
-	  "endpoints",
+	  "move the attached DIPs of a powered-off VM to another host, with their leases, groups and endpoints",
 	  "vm move vm1-1 host2 --interface vnet3", move_vm },
 	{ 0 },
 };

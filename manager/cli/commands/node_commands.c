@@ -328,14 +328,11 @@ enum status remove_host(struct cli *cli, const char *operand)
 const struct command mux_commands[] = {
 	{ "mux", "list", NULL, 0, 0, "list the muxes, with their state and packets", "mux list", list_muxes },
 	{ "mux", "show", "NAME", 0, 0, "show a mux with all its counters", "mux show mux1", show_mux },
-	{ "mux", "drain", "NAME", 0, OPTION_WAIT,
-	  "have routers send a mux's traffic to the others, then withdraw it; with --wait, return when no packet comes any "
-	  "more (or --timeout passed)",
+	{ "mux", "drain", "NAME", 0, OPTION_WAIT, "shift a mux's traffic to the other muxes, then withdraw its routes",
 	  "mux drain mux1 --wait", drain_mux },
-	{ "mux", "undrain", "NAME", 0, 0, "have a drained mux announce its routes again", "mux undrain mux1", undrain_mux },
+	{ "mux", "undrain", "NAME", 0, 0, "let a drained mux announce its routes again", "mux undrain mux1", undrain_mux },
 	{ "mux", "set", "NAME", OPTION_ADDRESS, 0, "change the address that a mux may subscribe with",
 	  "mux set mux1 --address 10.0.0.31,2001:db8:f::31", set_mux },
-	{ "mux", "remove", "NAME", 0, 0, "forget a mux that is gone for good, and shut it out", "mux remove mux1",
-	  remove_mux },
+	{ "mux", "remove", "NAME", 0, 0, "remove a decommissioned mux, and lock it out", "mux remove mux1", remove_mux },
 	{ 0 },
 };

@@ -263,15 +263,15 @@ static enum status show_certificates(struct cli *cli, const char *dir)
 }
 
 const struct command pki_commands[] = {
-	{ "pki", "init", "DIR", 0, OPTION_DAYS, "make a certificate authority in a directory", "pki init ./authority",
-	  init_authority },
+	{ "pki", "init", "DIR", 0, OPTION_DAYS, "create a certificate authority (CA) in a directory",
+	  "pki init ./authority", init_authority },
 	{ "pki", "issue", "ROLE/NAME", OPTION_AUTHORITY, OPTION_DAYS,
-	  "make a certificate; roles: manager (by its number), mux, agent, operator, viewer, placer, tenant",
+	  "issue a certificate. ROLE is manager (named by its number), mux, agent, operator, viewer, placer or tenant",
 	  "pki issue mux/mux1 --authority ./authority", issue_certificate },
 	{ "pki", "delegate", NULL, OPTION_AUTHORITY, OPTION_DAYS,
-	  "make an intermediate authority with which managers renew the certificates of all nodes",
+	  "create an intermediate CA with which managers renew the nodes' certificates",
 	  "pki delegate --authority ./authority", make_issuer },
-	{ "pki", "show", "[DIR]", 0, 0, "show whose the certificates of a directory are, and until when",
+	{ "pki", "show", "[DIR]", 0, 0, "show the identity and expiry of each certificate in a directory",
 	  "pki show /etc/ananta/tls", show_certificates },
 	{ 0 },
 };

@@ -100,12 +100,12 @@ static enum status reset_settings(struct cli *cli, const char *operand)
 }
 
 const struct command settings_commands[] = {
-	{ "settings", "show", NULL, 0, 0, "show the cluster's settings; with -o json what `settings apply` accepts",
-	  "settings show -o json", show_settings },
+	{ "settings", "show", NULL, 0, 0,
+	  "show the cluster's settings. With -o json, print a document for `settings apply`", "settings show -o json",
+	  show_settings },
 	{ "settings", "apply", NULL, OPTION_FILE, 0,
-	  "make the settings what a document in JSON or YAML says (\"-\": standard input); what it leaves out is the "
-	  "default",
+	  "replace all settings from a JSON or YAML document. Omitted settings return to their defaults",
 	  "settings apply -f settings.json", apply_settings },
-	{ "settings", "reset", NULL, 0, 0, "make all settings the defaults", "settings reset", reset_settings },
+	{ "settings", "reset", NULL, 0, 0, "restore the default settings", "settings reset", reset_settings },
 	{ 0 },
 };

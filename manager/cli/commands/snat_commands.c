@@ -342,18 +342,17 @@ static enum status revoke(struct cli *cli, const char *operand)
 }
 
 const struct command snat_commands[] = {
-	{ "snat", "show", "VIP", 0, 0,
-	  "show how a VIP's ports are used: as a whole, by DIP, and by the busiest destinations", "snat show 203.0.113.10",
-	  show_snat },
-	{ "snat", "list", NULL, 0, OPTION_VIP | OPTION_DIP, "list the leases: which DIP holds which ports, since when",
-	  "snat list --vip 203.0.113.10", list_leases },
-	{ "snat", "whohad", "VIP:PORT", 0, OPTION_AT,
-	  "say who held a port at a time; without one, who holds it and all who did as far as the log reaches",
+	{ "snat", "show", "VIP", 0, 0, "show the use of a VIP's ports: in total, by DIP, and for the busiest destinations",
+	  "snat show 203.0.113.10", show_snat },
+	{ "snat", "list", NULL, 0, OPTION_VIP | OPTION_DIP, "list the current port leases", "snat list --vip 203.0.113.10",
+	  list_leases },
+	{ "snat", "whohad", "VIP:PORT", 0, OPTION_AT, "the same as `snat lookup`",
 	  "snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00Z", show_holders },
-	{ "snat", "lookup", "VIP:PORT", 0, OPTION_AT, "the same; both also take the outside address of a host",
+	{ "snat", "lookup", "VIP:PORT", 0, OPTION_AT,
+	  "find the holders of a port of a VIP or outside address. Exit with 0 even if there is none",
 	  "snat lookup 198.51.100.101:2056", show_holders },
 	{ "snat", "revoke", "[VIP:PORT]", 0, OPTION_DIP,
-	  "take the lease that holds a port, or all leases of a DIP, by force: connections that use them are cut",
-	  "snat revoke 203.0.113.10:2056", revoke },
+	  "end the lease of a port, or all leases of a DIP. Their connections break", "snat revoke 203.0.113.10:2056",
+	  revoke },
 	{ 0 },
 };

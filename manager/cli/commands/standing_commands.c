@@ -201,16 +201,15 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 
 const struct command standing_commands[] = {
 	{ "pki", "list", NULL, 0, 0,
-	  "list the certificates in use, until when and from where, and the identities that are revoked or removed",
+	  "list the certificates in use with their expiry and source address, and revoked or removed identities",
 	  "pki list", list_certificates },
 	{ "pki", "revoke", "ROLE/NAME", 0, OPTION_WAIT,
-	  "shut out every certificate of an identity, end its connections, and replace the cluster's keys",
+	  "refuse all certificates of an identity, close its connections, and rotate the cluster's keys",
 	  "pki revoke agent/host1", revoke },
-	{ "pki", "admit", "ROLE/NAME", 0, OPTION_FILE,
-	  "let a removed node in again, or a revoked identity with the new certificate that -f names",
+	{ "pki", "admit", "ROLE/NAME", 0, OPTION_FILE, "readmit a removed node or a revoked identity",
 	  "pki admit agent/host1 -f authority/agent-host1/tls.crt", admit },
 	{ "pki", "forget", "ROLE/NAME", 0, 0,
-	  "forget a revocation or removal: every certificate of the identity that has not expired is good again",
+	  "delete a revocation or removal. All unexpired certificates of the identity are valid again",
 	  "pki forget agent/host1", forget },
 	{ 0 },
 };

@@ -197,8 +197,7 @@ static enum status show_top(struct cli *cli, const char *operand)
 }
 
 const struct command top_commands[] = {
-	{ "top", NULL, "[MUX]", 0, OPTION_ONCE,
-	  "show which VIPs have the most packets, at all muxes or at one, every 2 s; with --once, once", "top --once",
-	  show_top },
+	{ "top", NULL, "[MUX]", 0, OPTION_ONCE, "show the VIPs with the most packets, at all muxes or at one, every 2 s",
+	  "top --once", show_top },
 	{ 0 },
 };

@@ -73,8 +73,7 @@ static enum status show_metrics(struct cli *cli, const char *operand)
 
 const struct command metrics_commands[] = {
 	{ "metrics", NULL, "[FILE]", 0, OPTION_LISTEN,
-	  "write all counters and gauges in the text format of Prometheus; a FILE is replaced as a whole; with --listen "
-	  "serve them over HTTP",
+	  "print all metrics in Prometheus's text format, or atomically replace FILE with them",
 	  "metrics /var/lib/prometheus/node-exporter/ananta.prom", show_metrics },
 	{ 0 },
 };

@@ -128,6 +128,8 @@ static enum status show_help(const char *noun, const char *verb)
 		help_print_command(c);
 	else if (strcmp(noun, "man") == 0)
 		help_print_manual(dispatch_table);
+	else if (strcmp(noun, "markdown") == 0)
+		help_print_markdown(dispatch_table);
 	else if (verb == NULL && list_verbs(noun, verbs, sizeof verbs))
 		help_print_noun(dispatch_table, noun);
 	else

@@ -8,3 +8,4 @@ void help_print_all(const struct command *const *groups);
 void help_print_noun(const struct command *const *groups, const char *noun);
 void help_print_command(const struct command *c);
 void help_print_manual(const struct command *const *groups); // docs/man/anantactl.8
+void help_print_markdown(const struct command *const *groups); // docs/reference/commands.md

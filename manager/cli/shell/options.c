@@ -108,12 +108,13 @@ enum {
 }; // behind the indexes of the bits
 
 const struct global_option global_options[] = {
-	{ "--managers A:P,B:P,...",
-	  "where the managers are, by address or name; also from the environment: ANANTA_MANAGERS" },
-	{ "--tls DIR", "your certificate, key and authority; also ANANTA_TLS, else /etc/ananta/tls" },
-	{ "-o text|json", "for people (the default) or for programs" },
-	{ "--timeout SECONDS", "how long to wait for an answer (default 5); with --wait, how long to wait at most" },
-	{ "--help", "of anantactl, of `anantactl NOUN`, of `anantactl NOUN VERB`" },
+	{ "--managers A:P,B:P,...", "the managers' addresses or names, with ports (default: ANANTA_MANAGERS). One is "
+	                            "enough, but all find the leader soonest" },
+	{ "--tls DIR", "the directory of your certificate, key and CA (default: ANANTA_TLS, then /etc/ananta/tls)" },
+	{ "-o text|json", "the output format (default: text)" },
+	{ "--timeout SECONDS",
+	  "the time limit for finding the leader and getting an answer (default: 5). With --wait, it limits the wait" },
+	{ "--help", "print help for anantactl, a noun or a command" },
 	{ "--version", "print the version" },
 	{ 0 },
 };

@@ -280,6 +280,15 @@ END_TEST
 START_TEST(the_manual_page_is_what_the_table_says)
 {
 	CHECK_RUN("ctl help man | diff " EXAMPLES "/../../docs/man/anantactl.8 -", 0, "");
+	CHECK_RUN("ctl help markdown | diff " EXAMPLES "/../../docs/reference/commands.md -", 0, "");
+}
+END_TEST
+
+START_TEST(help_explains_each_option_for_its_command)
+{
+	CHECK_RUN("ctl help markdown | grep ': $'", 1, "");
+	CHECK_RUN("ctl dip drain --help", 0, "wait until no connection is left");
+	CHECK_RUN("ctl dip set --help", 0, "wait until the affected");
 }
 END_TEST
 
@@ -314,4 +323,5 @@ SUITE_MAIN("cli input", every_reader_takes_the_encodings_of_editors, a_users_tex
            a_file_means_the_same_to_every_command, check_names_the_faults_of_all_files_without_a_cluster,
            addresses_and_managers_are_read_as_people_write_them, an_option_is_never_taken_for_another,
            common_words_are_aliases_or_get_the_right_suggestion, help_and_tables_fit_the_terminal,
-           the_manual_page_is_what_the_table_says, bash_completes_words_options_and_the_clusters_objects)
+           the_manual_page_is_what_the_table_says, help_explains_each_option_for_its_command,
+           bash_completes_words_options_and_the_clusters_objects)
