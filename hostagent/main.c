@@ -76,6 +76,7 @@ static int start_data_plane(struct program *p, const struct flow_table *flows, s
 		.is_restored = p->flows.is_restored,
 		.snat = p->snat,
 	};
+	card_choose_driver(&p->config.node, 1);
 	return data_plane_start(&config, &p->dp, err);
 }
 

@@ -71,10 +71,11 @@ static void on_signal(uv_signal_t *handle, int number)
 	control_drain(p->control, p->config.drain_on_stop_ms, on_drained, p);
 }
 
-// Several workers need an uplink with as many queues, which a packet socket is not.
+// Several workers need an uplink with as many queues, which a packet socket is not. "auto" may fall back to one.
 static bool uses_frames(const struct mux_config *c)
 {
-	return c->n_workers == 1 && c->node.uplink_interface[0] != '\0' && strcmp(c->node.uplink_driver, "af_packet") == 0;
+	return c->n_workers == 1 && c->node.uplink_interface[0] != '\0' &&
+	       (c->node.uplink_is_auto || strcmp(c->node.uplink_driver, "af_packet") == 0);
 }
 
 static int start_dpdk(struct program *p, struct error *err)
@@ -82,6 +83,7 @@ static int start_dpdk(struct program *p, struct error *err)
 	struct dpdk_eal_config eal = {
 		.program = "ananta-mux", .node = &p->config.node, .n_workers = p->config.n_workers, .n_ports_max = 2
 	};
+	card_choose_driver(&p->config.node, p->config.n_workers);
 	if (uses_frames(&p->config))
 		eal.n_frame_buffers = FRAME_BUFFERS;
 	int code = dpdk_eal_start(&eal, &p->eal, err);
@@ -138,8 +140,7 @@ static int start_workers(struct program *p, struct error *err)
 		.uplink_frames = p->ports.uplink_frames,
 		.tap = &p->ports.tap,
 		.n = p->config.n_workers,
-		.skips_sent = p->ports.uplink_frames == NULL && node->uplink_interface[0] != '\0' &&
-		              strcmp(node->uplink_driver, "af_packet") == 0,
+		.skips_sent = p->ports.uplink_frames == NULL && p->ports.uplink.driver == DPDK_AF_PACKET,
 		.loop = { .settings = &settings, .max_pins = p->config.max_pins, .max_pps = p->config.max_pps },
 	};
 	int code = workers_init(&p->workers, &config, err);

@@ -15,6 +15,7 @@
 
 #include "common/base/check.h"
 #include "common/dpdk/frame_port.h"
+#include "common/dpdk/port.h"
 #include "common/dpdk/xsk.h"
 #include "common/io/log.h"
 
@@ -60,10 +61,15 @@ static uint32_t pool_buffers(const struct dpdk_eal_config *config)
 	       config->n_buffers_held;
 }
 
+static uint16_t pool_data_bytes(const struct dpdk_eal_config *config)
+{
+	return dpdk_port_buffer_bytes(config->node, config->n_frame_buffers > 0);
+}
+
 static uint32_t memory_mb(const struct dpdk_eal_config *config, bool is_in_pages)
 {
 	const uint64_t more_bytes = RTE_PKTMBUF_HEADROOM + OVERHEAD_BYTES_PER_BUFFER;
-	const uint64_t buffer_bytes = is_in_pages ? (uint64_t)getpagesize() : DPDK_BUFFER_DATA_BYTES + more_bytes;
+	const uint64_t buffer_bytes = is_in_pages ? (uint64_t)getpagesize() : pool_data_bytes(config) + more_bytes;
 	const uint64_t bytes =
 		pool_buffers(config) * buffer_bytes + config->n_frame_buffers * (FRAME_ORDINARY_BYTES + more_bytes);
 	return (uint32_t)(bytes >> 20) + OTHER_MEMORY_MB;
@@ -186,12 +192,12 @@ static struct rte_mempool *create_pool(const char *name, uint32_t n, uint16_t da
 
 struct rte_mempool *dpdk_pool_create(uint32_t n)
 {
-	return create_pool("packets", n, DPDK_BUFFER_DATA_BYTES, false);
+	return create_pool("packets", n, mtu_class_of(NODE_MTU_DEFAULT).buffer_bytes, false);
 }
 
 struct rte_mempool *dpdk_pool_create_in_pages(uint32_t n)
 {
-	return create_pool("packets", n, DPDK_BUFFER_DATA_BYTES, true);
+	return create_pool("packets", n, mtu_class_of(NODE_MTU_DEFAULT).buffer_bytes, true);
 }
 
 struct rte_mempool *dpdk_frame_pool_create(uint32_t n)
@@ -202,7 +208,7 @@ struct rte_mempool *dpdk_frame_pool_create(uint32_t n)
 static bool has_zero_copy(const struct node_config *node)
 {
 	return node->uplink_interface[0] != '\0' && strcmp(node->uplink_driver, "af_xdp") == 0 &&
-	       xsk_has_zero_copy(node->uplink_interface);
+	       node->mtu <= MTU_XDP_MAX && xsk_has_zero_copy(node->uplink_interface);
 }
 
 static void mask_tap_signals(int how)
@@ -236,8 +242,7 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 		rte_eal_cleanup();
 		return code;
 	}
-	ret_eal->pool =
-		is_in_pages ? dpdk_pool_create_in_pages(pool_buffers(config)) : dpdk_pool_create(pool_buffers(config));
+	ret_eal->pool = create_pool("packets", pool_buffers(config), pool_data_bytes(config), is_in_pages);
 	ret_eal->frame_pool = config->n_frame_buffers > 0 ? dpdk_frame_pool_create(config->n_frame_buffers) : NULL;
 	if (ret_eal->pool == NULL || (config->n_frame_buffers > 0 && ret_eal->frame_pool == NULL)) {
 		rte_eal_cleanup();

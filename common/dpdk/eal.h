@@ -6,20 +6,20 @@
 //
 // The pool is one for the process, because a buffer travels from port to port without a copy, and because AF_XDP pins what
 // it registers: it is sized for n_ports_max ports (and n_buffers_held) at start (2.4 KB a buffer: 15 MB for a mux, 55 MB for ten ports) and never
-// grows. When it is empty ports receive nothing until buffers come back; nothing fails.
+// grows. When it is empty ports receive nothing until buffers come back; nothing fails. Jumbo frames make the buffers longer (common/packet/mtu.h).
 // Threads: all calls but dpdk_take_tap_signals from the main thread.
 #pragma once
 
+#include <rte_mbuf.h>
 #include <rte_mempool.h>
 
 #include "common/base/error.h"
 #include "common/io/node_config.h"
+#include "common/packet/mtu.h"
 
 #define DPDK_WORKERS_MAX 16
 #define DPDK_BUFFERS_PER_QUEUE 2304 // AF_XDP keeps 2048 in its fill and receive rings; the rest is under way
 #define DPDK_BUFFERS_SHARED 1408 // in bursts, transmit rings and the workers' caches
-#define DPDK_BUFFER_DATA_BYTES 2048 // beside the headroom: AF_XDP takes 256 of it, the MTU goes up to 1700
-#define DPDK_MTU_MAX 1700
 
 struct dpdk_eal_config {
 	const char *program; // "ananta-mux"; with the node's name it makes the file prefix
@@ -46,13 +46,19 @@ NODISCARD int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_e
 // that signal, the reader spins until that thread runs. So dpdk_eal_start blocks these signals in its thread and in all later ones.
 void dpdk_take_tap_signals(void);
 
-// A pool of n packet buffers, as dpdk_eal_start makes it; for programs that start the EAL themselves (benchmarks). NULL when
+// A pool of n packet buffers, as dpdk_eal_start makes it for a standard MTU; for programs that start the EAL themselves (benchmarks). NULL when
 // memory is short.
 struct rte_mempool *dpdk_pool_create(uint32_t n);
 // The same, and no buffer lies in two pages, as an uplink by AF_XDP with zero copy needs it. Twice the memory where there are no hugepages.
 struct rte_mempool *dpdk_pool_create_in_pages(uint32_t n);
 // As the first one, with buffers of FRAME_ORDINARY_BYTES.
 struct rte_mempool *dpdk_frame_pool_create(uint32_t n);
+
+// How many bytes a buffer holds beside its headroom.
+static inline uint32_t dpdk_pool_data_bytes(struct rte_mempool *pool)
+{
+	return (uint32_t)rte_pktmbuf_data_room_size(pool) - RTE_PKTMBUF_HEADROOM;
+}
 
 // After all workers returned and all ports are closed.
 void dpdk_eal_stop(struct dpdk_eal *eal);

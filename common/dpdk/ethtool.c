@@ -52,8 +52,14 @@ int ethtool_reduce_queues(const char *interface, uint32_t n, struct error *err)
 	return code;
 }
 
-int ethtool_explain_xdp(const char *interface, uint32_t n, struct error *err)
+int ethtool_explain_xdp(const char *interface, uint32_t n, const char *refusal, struct error *err)
 {
+	if (strstr(refusal, "MTU") != NULL)
+		return error_set(err, err->code,
+		                 "%s: the link's MTU is too large for AF_XDP (%s); set \"driver\" to \"auto\" or \"af_packet\"",
+		                 interface, refusal);
+	if (refusal[0] != '\0')
+		(void)error_prefix(err, "the kernel says \"%s\": ", refusal);
 	struct ethtool_drvinfo info = { .cmd = ETHTOOL_GDRVINFO };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	bool is_known = fd >= 0 && ask(fd, interface, &info) == 0;
@@ -97,12 +103,13 @@ void ethtool_stop_merging(const char *interface)
 	close(fd);
 }
 
-void ethtool_keep_tags(const char *interface)
+bool ethtool_keep_tags(const char *interface)
 {
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
-		return;
-	if (!turn_off(fd, interface, ETH_FLAG_RXVLAN))
+		return true;
+	const bool keeps = turn_off(fd, interface, ETH_FLAG_RXVLAN);
+	if (!keeps)
 		log_warn(
 			"port-hides-vlans",
 			"interface=%s text=\"the card takes the tags of VLANs off, and does not let that be changed (ethtool -K %s "
@@ -110,6 +117,7 @@ void ethtool_keep_tags(const char *interface)
 			"the driver af_packet\"",
 			interface, interface);
 	close(fd);
+	return keeps;
 }
 
 void ethtool_read(const char *interface, struct ethtool_facts *ret_facts)

@@ -2,11 +2,12 @@
 //
 // Queues: a socket of AF_XDP gets the packets of one receive queue. What the card spreads over the others goes into the kernel, unseen by the
 // program. So an interface is given as many receive queues as the program reads.
-// Merging: AF_PACKET sees packets behind the kernel's GRO, which makes one of up to 64 KB of several TCP segments. The program's buffers hold 2.
+// Merging: AF_PACKET sees packets behind the kernel's GRO, which makes one of up to 64 KB of several TCP segments. The program's buffers hold one packet.
 // Tags of VLANs: a card takes them off, and AF_XDP has no place for them beside the frame, so that a frame of any VLAN would look like an untagged one.
 // Threads: any.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"
@@ -17,13 +18,14 @@ NODISCARD int ethtool_reduce_queues(const char *interface, uint32_t n, struct er
 
 // Why opening an interface by AF_XDP may have failed, before the error itself. Many drivers have no native XDP, and libxdp does not try the
 // kernel's generic one. One end of a veth takes a program of XDP only when the other end sends by no more queues than this one receives by.
-int ethtool_explain_xdp(const char *interface, uint32_t n, struct error *err);
+// `refusal` is the kernel's own reason, or "".
+int ethtool_explain_xdp(const char *interface, uint32_t n, const char *refusal, struct error *err);
 
 // Turns off GRO and LRO. Where that is refused, the log says so.
 void ethtool_stop_merging(const char *interface);
 
-// Has the card leave the tags of VLANs in the frames. Where that is refused, the log says so.
-void ethtool_keep_tags(const char *interface);
+// Has the card leave the tags of VLANs in the frames. False: that is refused, and the log says so.
+bool ethtool_keep_tags(const char *interface);
 
 struct ethtool_facts {
 	char driver[32]; // of the kernel: "ixgbe", "veth"; "" when it does not say

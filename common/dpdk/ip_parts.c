@@ -29,7 +29,7 @@ static struct rte_mbuf *cut_last(struct rte_mbuf *frame, uint32_t most_bytes, st
 uint16_t ip_parts_cut(struct rte_mbuf *frame, uint16_t most_bytes, struct rte_mempool *pool,
                       struct rte_mbuf *ret_parts[IP_PARTS_MAX])
 {
-	const uint32_t room = DPDK_BUFFER_DATA_BYTES - ETH_BYTES;
+	const uint32_t room = dpdk_pool_data_bytes(pool) - ETH_BYTES;
 	const uint32_t most = most_bytes < room ? most_bytes : room;
 	uint16_t first = IP_PARTS_MAX; // the last one is there first
 	while (frame->data_len > ETH_BYTES + most) {

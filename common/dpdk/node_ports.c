@@ -72,7 +72,7 @@ static void describe_frames(struct node_ports *p, const struct dpdk_port_config 
 	const struct frame_port *f = p->uplink_frames;
 	p->uplink =
 		(struct dpdk_port){ .driver = config->driver, .id = UINT16_MAX, .n_queues = 1, .mac = f->mac, .pool = f->pool };
-	p->uplink.mtu = config->mtu != 0 ? (uint16_t)config->mtu : f->mtu < DPDK_MTU_MAX ? f->mtu : DPDK_MTU_MAX;
+	p->uplink.mtu = config->mtu != 0 ? (uint16_t)config->mtu : f->mtu < MTU_STANDARD_MAX ? f->mtu : MTU_STANDARD_MAX;
 	p->uplink.n_fds = 1;
 	p->uplink.fds[0] = f->fd;
 	(void)text_copy(p->uplink.name, sizeof p->uplink.name, config->interface);
@@ -82,11 +82,8 @@ static void describe_frames(struct node_ports *p, const struct dpdk_port_config 
 static int open_frames(struct node_ports *p, const struct dpdk_port_config *config, struct netlink *nl,
                        struct error *err)
 {
-	struct netlink_link link;
 	char name[32]; // with the VLAN (packet_vlan.h)
-	int code = netlink_get_link(nl, config->interface, &link, err);
-	if (code == 0 && config->mtu > link.mtu)
-		code = netlink_set_mtu(nl, link.index, config->mtu, err);
+	const int code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
 	(void)text_format(name, sizeof name, config->vlan != 0 ? "%s.%u" : "%s", config->interface, config->vlan);
 	return code != 0 ? code : packet_port_open(p->uplink_buffers, nl, name, &p->uplink_frames, err);
 }
@@ -95,8 +92,6 @@ static int open_uplink_frames(struct node_ports *p, const struct dpdk_port_confi
                               struct error *err)
 {
 	struct netlink *nl;
-	if (config->mtu > DPDK_MTU_MAX)
-		return error_set(err, ERR_INVALID, "mtu: at most %d, got %u", DPDK_MTU_MAX, config->mtu);
 	p->uplink_buffers = packet_buffers_create(pool);
 	if (p->uplink_buffers == NULL)
 		return error_set(err, ERR_NO_MEMORY, "no memory for a port");
@@ -131,10 +126,13 @@ static int open_uplink(struct node_ports *p, const struct node_config *node, uin
 	int code = dpdk_port_config_of_uplink(node, n_queues, eal->pool, &config, err);
 	if (code != 0)
 		return code;
-	if (config.driver == DPDK_AF_PACKET && eal->frame_pool != NULL)
-		return open_uplink_frames(p, &config, eal->frame_pool, err);
 	config.sends_other_pools = eal->frame_pool != NULL;
-	return dpdk_port_open(&p->uplink, &config, err);
+	do {
+		if (config.driver == DPDK_AF_PACKET && eal->frame_pool != NULL)
+			return open_uplink_frames(p, &config, eal->frame_pool, err);
+		code = dpdk_port_open(&p->uplink, &config, err);
+	} while (code != 0 && dpdk_port_fall_back(&config, err));
+	return code;
 }
 
 int node_ports_open(struct node_ports *p, const struct node_config *node, uint16_t n_queues, const struct dpdk_eal *eal,
@@ -149,6 +147,7 @@ int node_ports_open(struct node_ports *p, const struct node_config *node, uint16
 	struct dpdk_port_config tap = { .driver = DPDK_TAP,
 		                            .interface = node->tap,
 		                            .mac = &p->uplink.mac,
+		                            .mtu = node->mtu,
 		                            .n_queues = 1,
 		                            .pool = eal->pool,
 		                            .sends_other_pools = eal->frame_pool != NULL };

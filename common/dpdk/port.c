@@ -1,6 +1,7 @@
 #include "common/dpdk/port.h"
 
 #include <errno.h>
+#include <net/if.h>
 #include <rte_bus_vdev.h>
 #include <rte_dev.h>
 #include <rte_errno.h>
@@ -8,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/ethtool.h"
 #include "common/dpdk/port_fds.h"
@@ -45,6 +47,7 @@ int dpdk_port_config_of_uplink(const struct node_config *node, uint16_t n_queues
 		.n_queues = n_queues,
 		.vlan = node->uplink_vlan,
 		.pool = pool,
+		.may_fall_back = node->uplink_is_auto,
 	};
 	if (node->uplink_device[0] != '\0')
 		return 0;
@@ -79,14 +82,78 @@ static int silence_kernel(struct netlink *nl, const struct dpdk_port_config *con
 	return netlink_set_arp(nl, link_index, false, err);
 }
 
-static int prepare_link(struct netlink *nl, const struct dpdk_port_config *config, uint16_t *ret_mtu, struct error *err)
+static int get_link(const char *interface, struct netlink_link *ret_link, struct error *err)
+{
+	struct netlink *nl;
+	int code = netlink_open(&nl, err);
+	if (code != 0)
+		return code;
+	code = netlink_get_link(nl, interface, ret_link, err);
+	netlink_close(nl);
+	return code;
+}
+
+static int set_mtu(const char *interface, uint32_t mtu, struct error *err)
+{
+	struct netlink *nl;
+	int code = netlink_open(&nl, err);
+	if (code != 0)
+		return code;
+	code = netlink_set_mtu(nl, if_nametoindex(interface), mtu, err);
+	netlink_close(nl);
+	return code == 0 ? 0 : error_prefix(err, "%s does not take an MTU of %u: ", interface, mtu);
+}
+
+int dpdk_port_raise_mtu(const char *interface, uint32_t mtu, struct error *err)
+{
+	struct netlink_link link;
+	const int code = get_link(interface, &link, err);
+	if (code != 0 || mtu <= link.mtu)
+		return code;
+	if (link.mtu_max != 0 && mtu > link.mtu_max)
+		return error_set(err, ERR_INVALID, "mtu: %s takes an MTU of at most %u, got %u", interface, link.mtu_max, mtu);
+	return set_mtu(interface, mtu, err);
+}
+
+// DPDK's AF_PACKET truncates what a buffer does not hold. The sender of a packet beyond `mtu` would then get no ICMP error.
+uint16_t dpdk_port_buffer_bytes(const struct node_config *node, bool has_frame_pool)
+{
+	struct netlink_link link;
+	const bool follows_link = !has_frame_pool && strcmp(node->uplink_driver, "af_packet") == 0 &&
+	                          get_link(node->uplink_interface, &link, NULL) == 0 && link.mtu > node->mtu;
+	return mtu_class_of(follows_link ? link.mtu : node->mtu).buffer_bytes;
+}
+
+static int prepare_xdp(struct dpdk_port *port, const struct dpdk_port_config *config, uint32_t link_mtu,
+                       struct error *err)
+{
+	if (!ethtool_keep_tags(port->interface) && config->vlan != 0 && config->may_fall_back)
+		return error_set(err, ERR_IO, "%s hides the tags of VLANs", port->interface);
+	const int code = ethtool_reduce_queues(port->interface, port->n_queues, err);
+	if (code != 0 || link_mtu <= MTU_XDP_MAX)
+		return code;
+	const uint32_t mtu = mtu_class_of(port->mtu).mtu_max;
+	log_warn(
+		"port-mtu-lowered",
+		"interface=%s before=%u now=%u text=\"AF_XDP loses longer packets; the drivers auto and af_packet take them\"",
+		port->interface, link_mtu, mtu);
+	port->link_mtu_before = link_mtu;
+	return set_mtu(port->interface, mtu, err);
+}
+
+static void restore_mtu(struct dpdk_port *port)
+{
+	struct error err;
+	if (port->link_mtu_before != 0)
+		(void)set_mtu(port->interface, port->link_mtu_before, &err); // the interface may be gone
+	port->link_mtu_before = 0;
+}
+
+static int prepare_link(struct netlink *nl, struct dpdk_port *port, const struct dpdk_port_config *config,
+                        struct error *err)
 {
 	struct netlink_link link;
 	int code = netlink_get_link(nl, config->interface, &link, err);
-	if (code == 0 && config->mtu > link.mtu) {
-		code = netlink_set_mtu(nl, link.index, config->mtu, err);
-		link.mtu = config->mtu;
-	}
 	if (code == 0)
 		code = silence_kernel(nl, config, link.index, err);
 	if (code == 0) // Neighbor Discovery is sent to groups (RFC 4861), and the kernel on this side is in none
@@ -97,23 +164,20 @@ static int prepare_link(struct netlink *nl, const struct dpdk_port_config *confi
 		code = xsk_wait_free(link.index, err);
 	if (code != 0)
 		return error_prefix(err, "%s: ", config->interface);
-	if (config->driver == DPDK_AF_XDP) {
-		ethtool_keep_tags(config->interface);
-		code = ethtool_reduce_queues(config->interface, config->n_queues == 0 ? 1 : config->n_queues, err);
-	}
-	if (code != 0)
-		return code;
-	*ret_mtu = (uint16_t)(config->mtu != 0 ? config->mtu : link.mtu < DPDK_MTU_MAX ? link.mtu : DPDK_MTU_MAX);
-	return 0;
+	if (config->mtu == 0)
+		port->mtu = (uint16_t)(link.mtu < MTU_STANDARD_MAX ? link.mtu : MTU_STANDARD_MAX);
+	return config->driver == DPDK_AF_XDP ? prepare_xdp(port, config, link.mtu, err) : 0;
 }
 
-static int prepare_interface(const struct dpdk_port_config *config, uint16_t *ret_mtu, struct error *err)
+static int prepare_interface(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
 {
 	struct netlink *nl;
-	int code = netlink_open(&nl, err);
+	int code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
+	if (code == 0)
+		code = netlink_open(&nl, err);
 	if (code != 0)
 		return code;
-	code = prepare_link(nl, config, ret_mtu, err);
+	code = prepare_link(nl, port, config, err);
 	netlink_close(nl);
 	return code;
 }
@@ -129,10 +193,11 @@ static void build_device_args(const struct dpdk_port_config *config, uint16_t n_
 		         config->interface, config->interface, n_queues);
 		return;
 	case DPDK_AF_PACKET:
-		// frames of 2048 hold the MTU and fit a buffer; 1024 of them are 2 MB each way
+		// A slot of the ring is as long as a buffer. The driver expects no gap between blocks, and 32 slots fill whole pages.
 		snprintf(args, ARGS_BYTES,
-		         "net_af_packet_%s,iface=%s,qpairs=%u,blocksz=65536,framesz=2048,framecnt=1024,qdisc_bypass=1",
-		         config->interface, config->interface, n_queues);
+		         "net_af_packet_%s,iface=%s,qpairs=%u,blocksz=%u,framesz=%u,framecnt=1024,qdisc_bypass=1",
+		         config->interface, config->interface, n_queues, 32 * dpdk_pool_data_bytes(config->pool),
+		         dpdk_pool_data_bytes(config->pool));
 		return;
 	case DPDK_TAP:
 		if (config->mac == NULL) {
@@ -201,6 +266,12 @@ static uint16_t descriptors(enum dpdk_driver driver)
 	return DEVICE_DESCRIPTORS;
 }
 
+static uint32_t device_mtu_max(const struct rte_eth_dev_info *info)
+{
+	const uint32_t by_frame = info->max_rx_pktlen - RTE_ETHER_HDR_LEN - RTE_ETHER_CRC_LEN;
+	return info->max_mtu < by_frame ? info->max_mtu : by_frame;
+}
+
 static int configure(struct dpdk_port *port, const struct dpdk_port_config *config)
 {
 	struct rte_eth_dev_info info;
@@ -210,7 +281,7 @@ static int configure(struct dpdk_port *port, const struct dpdk_port_config *conf
 		return cause;
 	if (config->driver == DPDK_DEVICE && config->mtu != 0) {
 		// Some drivers name a limit that they do not have (net_memif: 1518 bytes, and carries 2048).
-		if (config->mtu <= info.max_mtu && config->mtu + RTE_ETHER_HDR_LEN + RTE_ETHER_CRC_LEN <= info.max_rx_pktlen)
+		if (config->mtu <= device_mtu_max(&info))
 			conf.rxmode.mtu = config->mtu;
 		else
 			log_warn("port-mtu", "port=%s mtu=%u text=\"the driver promises frames of %u bytes only\"", port->name,
@@ -241,6 +312,20 @@ static int setup_queues(struct dpdk_port *port, const struct dpdk_port_config *c
 	return cause;
 }
 
+static int take_jumbo_frames(struct dpdk_port *port, struct error *err)
+{
+	struct rte_eth_dev_info info;
+	if (port->driver == DPDK_TAP)
+		return set_mtu(port->interface, port->mtu, err) != 0 ? err->code : jumbo_widen_tap(&port->jumbo, port->id, err);
+	if (port->driver != DPDK_DEVICE)
+		return 0;
+	const bool is_card = strchr(port->name, ':') != NULL; // virtual devices may take more than they say
+	if (is_card && rte_eth_dev_info_get(port->id, &info) == 0 && port->mtu > device_mtu_max(&info))
+		return error_set(err, ERR_INVALID, "mtu: %s takes an MTU of at most %u, got %u", port->name,
+		                 device_mtu_max(&info), port->mtu);
+	return jumbo_join_received(&port->jumbo, port->id, port->n_queues, err);
+}
+
 static int start(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
 {
 	const char *what = "configure";
@@ -249,6 +334,8 @@ static int start(struct dpdk_port *port, const struct dpdk_port_config *config, 
 		what = "set up the queues of";
 		cause = setup_queues(port, config);
 	}
+	if (cause == 0 && port->mtu > MTU_STANDARD_MAX && take_jumbo_frames(port, err) != 0)
+		return err->code;
 	if (cause == 0 && config->vlan != 0 &&
 	    vlan_port_start(port->id, port->n_queues, config->vlan, &port->vlan, err) != 0)
 		return err->code;
@@ -273,6 +360,7 @@ static void remove_device(struct dpdk_port *port)
 	struct rte_eth_dev_info info;
 	vlan_port_stop(port->vlan);
 	port->vlan = NULL;
+	jumbo_remove(&port->jumbo, port->id);
 	if (rte_eth_dev_info_get(port->id, &info) != 0)
 		return;
 	(void)rte_eth_dev_stop(port->id);
@@ -281,23 +369,11 @@ static void remove_device(struct dpdk_port *port)
 		log_warn("port-not-removed", "port=%s text=\"%s\"", port->name, rte_strerror(rte_errno));
 }
 
-int dpdk_port_open(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
+static int open_device(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
 {
-	*port = (struct dpdk_port){ .n_queues = config->n_queues == 0 ? 1 : config->n_queues,
-		                        .pool = config->pool,
-		                        .driver = config->driver };
-	port->mtu = (uint16_t)config->mtu;
-	if (config->mtu > DPDK_MTU_MAX)
-		return error_set(err, ERR_INVALID, "mtu: at most %d, got %u", DPDK_MTU_MAX, config->mtu);
-	if (config->driver != DPDK_DEVICE)
-		snprintf(port->interface, sizeof port->interface, "%s", config->interface);
-	if (config->driver == DPDK_AF_XDP || config->driver == DPDK_AF_PACKET) {
-		int code = prepare_interface(config, &port->mtu, err);
-		if (code != 0)
-			return code;
-	}
 	struct port_fds_mark mark;
 	port_fds_mark(&mark);
+	xsk_forget_refusal();
 	int code = probe(port, config, err);
 	if (code != 0)
 		return code;
@@ -306,7 +382,9 @@ int dpdk_port_open(struct dpdk_port *port, const struct dpdk_port_config *config
 		code = start(port, config, err);
 	if (code != 0) {
 		remove_device(port);
-		return config->driver == DPDK_AF_XDP ? ethtool_explain_xdp(config->interface, port->n_queues, err) : code;
+		return config->driver == DPDK_AF_XDP
+		           ? ethtool_explain_xdp(config->interface, port->n_queues, xsk_refusal(), err)
+		           : code;
 	}
 	port_fds_find(&mark, port);
 	code = xsk_state_create(port, &port->xsk, err);
@@ -317,6 +395,43 @@ int dpdk_port_open(struct dpdk_port *port, const struct dpdk_port_config *config
 	}
 	port->is_open = true;
 	return 0;
+}
+
+int dpdk_port_open(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
+{
+	*port = (struct dpdk_port){ .n_queues = config->n_queues == 0 ? 1 : config->n_queues,
+		                        .pool = config->pool,
+		                        .driver = config->driver };
+	port->mtu = (uint16_t)config->mtu;
+	if (config->driver == DPDK_AF_XDP && config->mtu > MTU_XDP_MAX)
+		return error_set(err, ERR_INVALID,
+		                 "mtu: AF_XDP takes an MTU of at most %u, got %u; set \"driver\" to \"auto\" or \"af_packet\"",
+		                 MTU_XDP_MAX, config->mtu);
+	CHECK(mtu_class_of(config->mtu).buffer_bytes <= dpdk_pool_data_bytes(config->pool));
+	if (config->driver != DPDK_DEVICE)
+		snprintf(port->interface, sizeof port->interface, "%s", config->interface);
+	int code =
+		config->driver == DPDK_AF_XDP || config->driver == DPDK_AF_PACKET ? prepare_interface(port, config, err) : 0;
+	if (code == 0)
+		code = open_device(port, config, err);
+	if (code != 0)
+		restore_mtu(port);
+	return code;
+}
+
+bool dpdk_port_fall_back(struct dpdk_port_config *config, const struct error *err)
+{
+	if (!config->may_fall_back || config->driver != DPDK_AF_XDP)
+		return false;
+	if (err->code == ERR_CONFLICT && xsk_wait_free(if_nametoindex(config->interface), NULL) == ERR_CONFLICT)
+		return false; // the program that holds the queue gets the packets before AF_PACKET does
+	struct error said = *err;
+	for (char *quote = said.text; (quote = strchr(quote, '"')) != NULL;)
+		*quote = '\'';
+	log_warn("uplink-driver", "interface=%s driver=af_packet text=\"AF_XDP did not start: %s\"", config->interface,
+	         said.text);
+	config->driver = DPDK_AF_PACKET;
+	return true;
 }
 
 // Takes back what the AF_XDP driver would forget: packets received and not yet read, sent and not yet returned.
@@ -347,6 +462,7 @@ void dpdk_port_close(struct dpdk_port *port)
 	port_fds_close_bpf(port);
 	(void)xsk_state_destroy(port->xsk);
 	port->xsk = NULL;
+	restore_mtu(port);
 	port->is_open = false;
 	port->n_fds = 0;
 }

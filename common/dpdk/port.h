@@ -3,7 +3,8 @@
 //
 // With AF_XDP the program takes every packet of the interface, which gets as many receive queues as the program reads (ethtool.h); with AF_PACKET the kernel sees them too, so opening such a
 // port silences the kernel on it (no ARP, no IPv6, strict rp_filter): the interface must be the program's own. Opening sets
-// the link up, and its MTU where `mtu` asks for more than it has; frames to all groups are received.
+// the link up, and its MTU where `mtu` asks for more than it has; frames to all groups are received. AF_XDP lowers an MTU above
+// MTU_XDP_MAX until the port closes.
 // Transmit and receive functions are DPDK's: rte_eth_rx_burst(port->id, queue, ...). Offloads are off: checksums of what the
 // kernel's peer of a veth sends must be complete (`ethtool -K IF tx off` there).
 //
@@ -21,6 +22,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
+#include "common/dpdk/jumbo.h"
 #include "common/io/node_config.h"
 #include "common/packet/headers.h"
 
@@ -40,11 +42,13 @@ struct dpdk_port_config {
 	const char *interface;
 	const char *device; // "net_memif0,role=client,id=0" or "0000:3b:00.0"
 	const struct mac *mac; // of a tap; NULL: a random one
-	uint32_t mtu; // bytes after the Ethernet header, up to DPDK_MTU_MAX; 0: as the interface has it
+	uint32_t
+		mtu; // bytes after the Ethernet header, which the pool's buffers must hold; 0: as the interface has it, without jumbo frames
 	uint16_t n_queues; // receive and transmit queues, one of each for a worker; 0 means 1
 	uint16_t vlan; // whose tags the port removes and writes (vlan_port.h); 0: it is untagged
 	struct rte_mempool *pool;
 	bool sends_other_pools; // buffers that are sent come from other pools, too
+	bool may_fall_back; // the driver was chosen by "auto"
 };
 
 struct dpdk_bpf_fd {
@@ -69,6 +73,8 @@ struct dpdk_port {
 	struct rte_mempool *pool;
 	struct xsk_state *xsk; // of AF_XDP ports
 	struct vlan_port *vlan; // NULL: untagged
+	struct jumbo_callbacks jumbo;
+	uint32_t link_mtu_before; // 0: the port has not lowered the interface's MTU
 };
 
 // "af_xdp", "af_packet". ERR_INVALID for other names.
@@ -81,6 +87,15 @@ NODISCARD int dpdk_port_config_of_uplink(const struct node_config *node, uint16_
 // Makes the device, configures n_queues receive and transmit queues, starts it. ERR_NOT_FOUND: no such interface; ERR_IO with
 // the driver's reason; nothing is left behind on failure.
 NODISCARD int dpdk_port_open(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err);
+
+// To be called when dpdk_port_open has failed with `err`. True: `config` now names AF_PACKET, which is worth a try, and the log says why.
+bool dpdk_port_fall_back(struct dpdk_port_config *config, const struct error *err);
+
+// Raises the interface's MTU to `mtu` if it is lower. ERR_INVALID names the most that the interface takes. ERR_NOT_FOUND, ERR_IO.
+NODISCARD int dpdk_port_raise_mtu(const char *interface, uint32_t mtu, struct error *err);
+
+// How many bytes the main pool's buffers must hold for the node's uplink.
+uint16_t dpdk_port_buffer_bytes(const struct node_config *node, bool has_frame_pool);
 
 // No worker may use the port any more. Closing a closed port is fine.
 void dpdk_port_close(struct dpdk_port *port);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/text.h"
 
 enum {
 	ENTRIES_MAX = 1 << 16,
@@ -256,12 +257,32 @@ bool xsk_has_zero_copy(const char *interface)
 
 // ---- libraries
 
-static int print_nothing(int level, const char *format, va_list args)
+static char refusal[160];
+
+// DPDK reports only that a queue was not set up. The kernel's reason appears in a message of libbpf, and nowhere else.
+__attribute__((format(printf, 2, 0))) static int keep_refusal(int level, const char *format, va_list args)
 {
+	static const char lead[] = "Kernel error message: ";
+	char line[256];
 	(void)level;
-	(void)format;
-	(void)args;
+	if (strstr(format, lead) == NULL)
+		return 0;
+	(void)text_vformat(line, sizeof line, format, args);
+	line[strcspn(line, "\n")] = '\0';
+	const char *at = strstr(line, lead);
+	if (at != NULL)
+		(void)text_format(refusal, sizeof refusal, "%s", at + strlen(lead));
 	return 0;
+}
+
+const char *xsk_refusal(void)
+{
+	return refusal;
+}
+
+void xsk_forget_refusal(void)
+{
+	refusal[0] = '\0';
 }
 
 typedef int (*print_fn)(int level, const char *format, va_list args);
@@ -274,7 +295,7 @@ static void silence(const char *library, const char *function)
 	print_fn (*set_print)(print_fn) = NULL;
 	*(void **)&set_print = dlsym(handle, function);
 	if (set_print != NULL)
-		set_print(print_nothing);
+		set_print(keep_refusal);
 	dlclose(handle);
 }
 

@@ -32,3 +32,7 @@ bool xsk_has_zero_copy(const char *interface);
 
 // libbpf and libxdp print to stderr what does not matter; once they are loaded they can be told not to.
 void xsk_silence_libraries(void);
+
+// Why the kernel last refused a program of XDP, in its own words: "veth: Peer MTU is too large to set XDP". "": it has not said.
+const char *xsk_refusal(void);
+void xsk_forget_refusal(void);

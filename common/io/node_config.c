@@ -5,6 +5,7 @@
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/packet/headers.h"
+#include "common/packet/mtu.h"
 #include "common/packet/vlan.h"
 
 _Static_assert(NODE_GATEWAYS_MAX <= SUBSCRIBE_GATEWAYS_MAX, "a node tells the managers all of its gateways");
@@ -69,8 +70,10 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	c->uplink_vlan = (uint16_t)vlan;
 	if ((c->uplink_interface[0] == '\0') == (c->uplink_device[0] == '\0'))
 		json_reader_fail(r, "uplink", "must have either \"interface\" or \"device\"");
-	if (strcmp(c->uplink_driver, "af_xdp") != 0 && strcmp(c->uplink_driver, "af_packet") != 0)
-		json_reader_fail(&uplink, "driver", "must be \"af_xdp\" or \"af_packet\"");
+	const bool is_auto = strcmp(c->uplink_driver, "auto") == 0;
+	c->uplink_is_auto = is_auto && c->uplink_interface[0] != '\0';
+	if (!is_auto && strcmp(c->uplink_driver, "af_xdp") != 0 && strcmp(c->uplink_driver, "af_packet") != 0)
+		json_reader_fail(&uplink, "driver", "must be \"auto\", \"af_xdp\" or \"af_packet\"");
 	(void)!json_reader_finish(&uplink);
 }
 
@@ -173,7 +176,7 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 	read_managers(c, r);
 	strcpy(c->tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(r, "tls", c->tls_dir, sizeof c->tls_dir);
-	json_reader_u64_or(r, "mtu", 576, 9000, &mtu);
+	json_reader_u64_or(r, "mtu", 576, MTU_MAX, &mtu);
 	c->mtu = (uint32_t)mtu;
 	if (mtu < IP6_MTU_MIN && (node_config_address(c, true) != NULL || node_config_gateway(c, true) != NULL))
 		json_reader_fail(r, "mtu", "must be at least %d where IPv6 is used (RFC 8200), got %u", IP6_MTU_MIN, c->mtu);

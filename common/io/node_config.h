@@ -1,6 +1,6 @@
 // The part of the configuration that muxes and agents share: who they are, their uplink, and their managers.
 //
-//   { "name": "mux1", "address": "10.0.0.31/24", "uplink": { "interface": "eth0", "driver": "af_xdp" }, "tap": "mux0",
+//   { "name": "mux1", "address": "10.0.0.31/24", "uplink": { "interface": "eth0", "driver": "auto" }, "tap": "mux0",
 //     "gateways": ["10.0.0.1"], "managers": ["10.0.0.11:7400"], "tls": "/etc/ananta/tls", "mtu": 1600, "eal": ["--no-huge", "-m", "64"] }
 //
 // "address" is of either family; a node of both families has its IPv4 address there and the other one in "address6"
@@ -27,7 +27,8 @@ struct node_config {
 	struct ip_prefix address; // of the node on the uplink's segment
 	struct ip_prefix address6; // likewise, when address is IPv4; all 0: none
 	char uplink_interface[16]; // "" when a device is given
-	char uplink_driver[16]; // "af_xdp" or "af_packet"
+	char uplink_driver[16]; // "af_xdp" or "af_packet"; or "auto", until card_choose_driver replaces it
+	bool uplink_is_auto; // the file says "auto" for an interface
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
 	char tap[16]; // kernel interface for the node's own traffic

@@ -595,7 +595,9 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 		.n_buffers_held = held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FIRST_FRAMES_MAX +
 		                  FAIR_QUEUE_BUFFERS + SHAPER_PACKETS,
 		.n_frame_buffers = FRAME_BUFFERS +
-		                   (strcmp(config->node->uplink_driver, "af_packet") == 0 ? UPLINK_FRAME_BUFFERS : 0) +
+		                   (config->node->uplink_is_auto || strcmp(config->node->uplink_driver, "af_packet") == 0
+		                        ? UPLINK_FRAME_BUFFERS
+		                        : 0) +
 		                   (config->n_workers - 1) * PORT_WORKER_BUFFERS,
 	};
 	int code = dpdk_eal_start(&eal, &dp->eal, err);

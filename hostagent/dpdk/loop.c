@@ -45,7 +45,7 @@ static struct rte_mbuf *to_keep(struct loop *l, struct rte_mbuf *m)
 	if (m->pool == l->pool)
 		return m;
 	struct rte_mbuf *copy =
-		m->nb_segs == 1 && m->data_len <= DPDK_BUFFER_DATA_BYTES ? rte_pktmbuf_alloc(l->pool) : NULL;
+		m->nb_segs == 1 && m->data_len <= dpdk_pool_data_bytes(l->pool) ? rte_pktmbuf_alloc(l->pool) : NULL;
 	if (copy == NULL && rte_mempool_avail_count(m->pool) > m->pool->size / 2)
 		return m;
 	if (copy != NULL)

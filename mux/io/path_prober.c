@@ -2,8 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "common/packet/encap.h"
-#include "common/packet/signed/path_probe.h"
+#include "mux/core/path/host_probe.h"
 
 #define PROBES_PER_STEP (PATH_PROBES_URGENT_PER_S / 5)
 
@@ -40,13 +39,11 @@ static void log_report(const struct path_list *list)
 		         path_state_name(first->ip6));
 }
 
-// As mux/core/path/host_probe.c makes them.
 static uint32_t full_bytes(const struct path_prober *p, const struct host_path *path)
 {
-	const uint32_t bytes = PATH_PACKET_BYTES_MAX + (host_path_is_about_ip6(path) ? ENCAP6_BYTES : ENCAP_BYTES);
 	if (path->ip4 <= PATH_REACHED && path->ip6 <= PATH_REACHED)
 		return 0;
-	return bytes < p->parts.mtu ? bytes : p->parts.mtu;
+	return host_probe_full_bytes(p->parts.mtu, host_path_is_about_ip6(path));
 }
 
 // What is due, in as many messages as it takes.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/packet/mtu.h"
 
 #define VLAN_DRIVER "802.1Q VLAN Support" // of interfaces that the kernel has for VLANs
 
@@ -23,6 +24,11 @@ static void say(struct card_report *r, enum card_line_kind kind, const char *for
 	va_end(args);
 }
 
+static uint32_t least(uint32_t a, uint32_t b)
+{
+	return a < b ? a : b;
+}
+
 // ---- what holds for an interface, whoever drives the card
 
 // The program gives the node's address to a tap of its own, and takes what comes for all others.
@@ -40,6 +46,12 @@ static void check_addresses(struct card_report *r, const struct card_link *link,
 
 static void check_mtu(struct card_report *r, const struct card_link *link, const struct card_program *program)
 {
+	if (link->mtu > MTU_STANDARD_MAX) {
+		r->mtu = least(link->mtu, MTU_MAX);
+		say(r, CARD_FACT, "jumbo frames: \"mtu\" is %u. Lower it if a link between muxes and hosts carries less",
+		    r->mtu);
+		return;
+	}
 	if (link->mtu_max == 0 || link->mtu_max >= program->mtu)
 		return;
 	r->mtu = link->mtu_max;
@@ -57,36 +69,54 @@ static void check_mtu(struct card_report *r, const struct card_link *link, const
 // from 6.3 on.
 static bool has_native_xdp(const char *driver)
 {
-	static const char *const drivers[] = { "atlantic", "bnxt_en",   "ena",        "gve",   "hv_netvsc", "i40e",
-		                                   "ice",      "igb",       "igc",        "ixgbe", "ixgbevf",   "mana",
-		                                   "mlx4_en",  "mlx5_core", "nfp",        "qede",  "sfc",       "st_gmac",
-		                                   "tun",      "veth",      "virtio_net", "vif" };
+	static const char *const drivers[] = { "atlantic", "bnxt_en",    "ena", "gve",   "hv_netvsc", "i40e",
+		                                   "ice",      "igb",        "igc", "ixgbe", "ixgbevf",   "mana",
+		                                   "mlx4_en",  "mlx5_core",  "nfp", "qede",  "sfc",       "st_gmac",
+		                                   "tun",      "virtio_net", "vif" };
 	for (size_t i = 0; i < sizeof drivers / sizeof *drivers; i++)
 		if (strcmp(driver, drivers[i]) == 0)
 			return true;
 	return false;
 }
 
-static void check_driver(struct card_report *r, const struct card_facts *f)
+struct card_choice card_choose(const struct card_facts *facts, uint32_t mtu, uint32_t n_queues)
 {
-	const bool has_xdp = has_native_xdp(f->link.driver);
-	r->driver = has_xdp && f->machine.has_af_xdp ? "af_xdp" : "af_packet";
-	if (!f->machine.has_af_xdp)
-		say(r, CARD_FACT, "driven by AF_PACKET: this machine has no AF_XDP (the kernel, or DPDK's driver for it)");
-	else if (!has_xdp)
-		say(r, CARD_FACT, "driven by AF_PACKET: AF_XDP needs native XDP, which the driver %s is not known to have",
-		    f->link.driver);
-	else
-		say(r, CARD_FACT, "driven by AF_XDP");
+	const struct card_link *link = &facts->link;
+	const uint32_t xdp_mtu = least(mtu_class_of(mtu).mtu_max, MTU_XDP_MAX);
+	const uint32_t longest = mtu > link->mtu ? mtu : link->mtu;
+	const uint32_t n_xdp_queues = least(link->n_queues, link->n_combined_max);
+	struct card_choice c = { .driver = "af_packet" };
+	if (longest > xdp_mtu) {
+		(void)text_format(c.why, sizeof c.why, "the MTU is %u, and AF_XDP would take at most %u", longest, xdp_mtu);
+	} else if (strcmp(link->driver, "veth") == 0) {
+		(void)text_copy(c.why, sizeof c.why, "it is faster than AF_XDP on a veth");
+	} else if (strcmp(link->driver, "bonding") == 0) {
+		(void)text_copy(c.why, sizeof c.why, "AF_XDP gets no packets on a bond");
+	} else if (!facts->machine.has_af_xdp) {
+		(void)text_copy(c.why, sizeof c.why, "this machine has no AF_XDP (the kernel, or DPDK's driver for it)");
+	} else if (!has_native_xdp(link->driver)) {
+		(void)text_format(c.why, sizeof c.why, "AF_XDP needs native XDP, which the driver %s is not known to have",
+		                  link->driver);
+	} else if (n_queues > n_xdp_queues) {
+		(void)text_format(c.why, sizeof c.why,
+		                  "AF_XDP needs a queue for each of %u workers, and the interface has %u (ethtool -l)",
+		                  n_queues, n_xdp_queues);
+	} else {
+		c.driver = "af_xdp";
+		(void)text_format(c.why, sizeof c.why, "the driver %s has native XDP", link->driver);
+	}
+	return c;
+}
+
+static void check_driver(struct card_report *r, const struct card_facts *f, const struct card_program *program)
+{
+	const struct card_choice c = card_choose(f, r->mtu != 0 ? r->mtu : program->mtu, 1);
+	r->driver = c.driver;
+	say(r, CARD_FACT, "driven by %s: %s", strcmp(c.driver, "af_xdp") == 0 ? "AF_XDP" : "AF_PACKET", c.why);
 	if (strcmp(f->link.driver, VLAN_DRIVER) == 0)
 		say(r, CARD_FACT,
 		    "this is the kernel's interface for a VLAN. If nobody else needs the card, name the card's own and put "
 		    "\"vlan\" beside it: that is faster");
-}
-
-static uint32_t least(uint32_t a, uint32_t b)
-{
-	return a < b ? a : b;
 }
 
 static void say_queues(struct card_report *r, uint32_t n)
@@ -133,14 +163,15 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 	    : link->has_carrier ? "up"
 	                        : "up, without a carrier",
 	    link->n_queues, link->n_queues == 1 ? "" : "s");
-	check_driver(r, f);
+	check_mtu(r, link, program);
+	check_driver(r, f, program);
 	check_interface_queues(r, link, program);
 	check_addresses(r, link, program);
-	check_mtu(r, link, program);
 	if (link->is_up && !link->has_carrier)
 		say(r, CARD_WARNING, "%s has no carrier: is there a cable, and is the other end up?", link->name);
-	if (strcmp(link->driver, "veth") == 0)
-		say(r, CARD_FACT, "on the other end of a veth checksums must be complete: `ethtool -K PEER tx off`");
+	if (strcmp(link->driver, "veth") == 0 && program->n_workers_max > 1)
+		say(r, CARD_FACT,
+		    "several workers need complete checksums from the other end of a veth: `ethtool -K PEER tx off`");
 	if (f->pci.dpdk_driver[0] != '\0')
 		say(r, CARD_FACT,
 		    "DPDK has a driver of its own for this card (%s), which is many times faster: `%s --probe %s` says what it "

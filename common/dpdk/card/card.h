@@ -1,6 +1,6 @@
 // How a mux or agent would drive a card as its uplink, and what is missing for that: `--probe INTERFACE|PCI`.
 //
-// An interface of the kernel is driven by AF_XDP, or by AF_PACKET where its driver does not have that; a PCI card by DPDK's own driver for it. Pure: facts in
+// An interface of the kernel is driven by AF_XDP or AF_PACKET, as card_choose decides; a PCI card by DPDK's own driver for it. Pure: facts in
 // (card_facts.h reads them), sentences and the uplink's part of the configuration out. Nothing here knows the machine.
 #pragma once
 
@@ -86,9 +86,17 @@ struct card_report {
 	uint32_t n_missing; // lines of that kind
 	bool has_uplink; // there is a way; what follows goes into the configuration
 	char interface[16]; // "": device
-	const char *driver; // of the interface: "af_xdp", "af_packet"
+	const char *driver; // that "auto" chooses for the interface: "af_xdp", "af_packet"
 	char device[CARD_NAME_BYTES];
 	uint32_t mtu; // 0: as the configuration has it by default
 };
+
+struct card_choice {
+	const char *driver; // "af_xdp" or "af_packet"
+	char why[160];
+};
+
+// What "driver": "auto" means for an interface: the fastest driver that works with this `mtu` and this many receive queues.
+struct card_choice card_choose(const struct card_facts *facts, uint32_t mtu, uint32_t n_queues);
 
 void card_check(const struct card_facts *facts, const struct card_program *program, struct card_report *ret_report);

@@ -281,3 +281,11 @@ void card_facts_read(const char *root, const char *what, struct card_facts *ret_
 		read_pci(root, &f->pci);
 	read_machine(root, f->pci.module, &f->machine);
 }
+
+void card_facts_read_interface(const char *interface, struct card_facts *ret_facts)
+{
+	char bus[CARD_NAME_BYTES];
+	*ret_facts = (struct card_facts){ .machine.has_af_xdp = has_af_xdp("") };
+	(void)text_copy(ret_facts->link.name, sizeof ret_facts->link.name, interface);
+	read_link(&ret_facts->link, bus);
+}

@@ -4,8 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/text.h"
 #include "common/dpdk/card/card_facts.h"
-#include "common/io/node_config.h"
+#include "common/io/log.h"
 #include "common/packet/encap.h"
 #include "common/packet/signed/path_probe.h"
 
@@ -19,7 +20,7 @@ static void print_lines(const struct card_report *r)
 static json_t *config_of(const struct card_report *r)
 {
 	json_t *config = r->interface[0] != '\0'
-	                     ? json_pack("{s:{s:s,s:s}}", "uplink", "interface", r->interface, "driver", r->driver)
+	                     ? json_pack("{s:{s:s,s:s}}", "uplink", "interface", r->interface, "driver", "auto")
 	                     : json_pack("{s:{s:s}}", "uplink", "device", r->device);
 	char memory[16];
 	snprintf(memory, sizeof memory, "%u", CARD_MEMORY_MB);
@@ -48,4 +49,16 @@ int card_probe(const char *what, const char *program, uint32_t n_workers_max)
 		json_decref(config);
 	}
 	return report.n_missing == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+void card_choose_driver(struct node_config *node, uint32_t n_queues)
+{
+	struct card_facts facts;
+	if (!node->uplink_is_auto)
+		return;
+	card_facts_read_interface(node->uplink_interface, &facts);
+	const struct card_choice c = card_choose(&facts, node->mtu, n_queues);
+	(void)text_copy(node->uplink_driver, sizeof node->uplink_driver, c.driver);
+	if (facts.link.exists)
+		log_info("uplink-driver", "interface=%s driver=%s text=\"%s\"", node->uplink_interface, c.driver, c.why);
 }

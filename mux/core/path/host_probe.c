@@ -2,6 +2,12 @@
 
 #include "common/packet/encap.h"
 
+uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6)
+{
+	const uint32_t n_bytes = PATH_PACKET_BYTES_MAX + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
+	return mtu < n_bytes || mtu > MTU_STANDARD_MAX ? mtu : n_bytes;
+}
+
 uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *probe,
                           uint8_t *frame)
 {
@@ -17,7 +23,7 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 		return 0;
 	uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
 	if (probe->is_full)
-		n_bytes = s->mtu < PATH_PACKET_BYTES_MAX + overhead ? s->mtu - overhead : PATH_PACKET_BYTES_MAX;
+		n_bytes = host_probe_full_bytes(s->mtu, is_ip6) - overhead;
 	const struct path_probe p = {
 		.kind = PATH_PROBE,
 		.key_id = t->keys.signing.id,

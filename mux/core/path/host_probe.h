@@ -3,11 +3,15 @@
 // Threads: the worker.
 #pragma once
 
+#include "common/packet/mtu.h"
 #include "common/packet/signed/path_probe.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/path/pipeline.h"
 
-#define HOST_PROBE_FRAME_BYTES (ETH_BYTES + IP6_BYTES + PATH_PACKET_BYTES_MAX)
+#define HOST_PROBE_FRAME_BYTES (ETH_BYTES + MTU_MAX) // a frame is never longer than the uplink's MTU allows
+
+// The length of a probe of full size, with its outer header: the longest packet that the Internet brings, or a whole jumbo frame.
+uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6);
 
 // Writes the frame; returns its bytes. 0: the mux itself cannot send it, for want of an address, a gateway or a configuration (t NULL).
 uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *probe,
