@@ -56,14 +56,6 @@ static uint32_t write_second_header(uint8_t *second, const uint8_t *packet, uint
 	return n;
 }
 
-bool ip4_cut(uint8_t *packet, uint32_t n_bytes, uint32_t mtu, uint8_t *second, struct ip4_cut *ret_cut)
-{
-	uint32_t header_bytes = header_bytes_of((const struct ip4_header *)packet);
-	if (mtu < header_bytes + 8 || n_bytes - header_bytes > ((mtu - header_bytes) & ~7u) + mtu - header_bytes)
-		return false;
-	return ip4_cut_last(packet, n_bytes, mtu, second, ret_cut);
-}
-
 bool ip4_cut_last(uint8_t *packet, uint32_t n_bytes, uint32_t mtu, uint8_t *second, struct ip4_cut *ret_cut)
 {
 	struct ip4_header *ip = (struct ip4_header *)packet;

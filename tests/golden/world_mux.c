@@ -124,8 +124,8 @@ static bool set(void *world, const char *words)
 	} else if (strcmp(words, "no gateway") == 0) {
 		neighbor_table_init(&f->worker.neighbors, &MUX_MAC, f->worker.settings.address);
 		neighbor_table_init6(&f->worker.neighbors6, &MUX_MAC, f->worker.settings.address6);
-	} else if (strcmp(words, "mtu 1500") == 0)
-		f->worker.settings.mtu = 1500;
+	} else if (strncmp(words, "mtu ", 4) == 0)
+		f->worker.settings.mtu = (uint32_t)strtoul(words + 4, NULL, 10);
 	else if (strcmp(words, "any") == 0) {
 		struct vip_config *vip = make_vip(ANY_VIP, 2, "10.1.1.13");
 		fill_endpoint(&vip->endpoints[0], "web", IP_PROTO_TCP, 80, "10.1.1.11");

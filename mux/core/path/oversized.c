@@ -20,7 +20,7 @@ bool oversized_take(struct mux_worker *w, struct mux_frame *f, const struct enca
 {
 	const struct ip4_header *ip = (const struct ip4_header *)(f->data + ETH_BYTES);
 	uint32_t most = w->settings.mtu - encapsulate_overhead(w, template);
-	struct ip4_cut cut = { 0 };
+	struct ip4_cut cut = { .first_bytes = inner_bytes };
 	if (family_frame_is_ip6(f->data) || (ip->fragment & be16_from(IP4_DONT_FRAGMENT)) != 0) {
 		answer_too_big(w, f, most);
 		return false;
@@ -29,19 +29,21 @@ bool oversized_take(struct mux_worker *w, struct mux_frame *f, const struct enca
 		mux_drop(w, f, DROP_TOO_BIG);
 		return false;
 	}
-	struct mux_frame *second = side_frames_spare(w->side, ETH_BYTES + most);
-	if (second == NULL) {
-		mux_drop(w, f, DROP_NO_BUFFER);
-		return false;
-	}
-	if (!ip4_cut(f->data + ETH_BYTES, inner_bytes, most, second->data + ETH_BYTES, &cut)) {
-		mux_drop(w, f, DROP_TOO_BIG);
-		return false;
-	}
-	if (!encapsulate(w, f, template, hash, cut.first_bytes))
-		return false;
+	do {
+		struct mux_frame *last = side_frames_spare(w->side, ETH_BYTES + most);
+		if (last == NULL) {
+			mux_drop(w, f, DROP_NO_BUFFER);
+			return false;
+		}
+		if (!ip4_cut_last(f->data + ETH_BYTES, cut.first_bytes, most, last->data + ETH_BYTES, &cut)) {
+			mux_drop(w, f, DROP_TOO_BIG);
+			return false;
+		}
+		if (cut.first_bytes <= most && !encapsulate(w, f, template, hash, cut.first_bytes))
+			return false;
+		if (encapsulate(w, last, template, hash, cut.second_bytes))
+			side_frames_send_spare(w->side);
+	} while (cut.first_bytes > most);
 	w->counters.packets_cut++;
-	if (encapsulate(w, second, template, hash, cut.second_bytes))
-		side_frames_send_spare(w->side);
 	return true;
 }

@@ -80,12 +80,13 @@ START_TEST(two_parts_are_what_was_cut)
 		uint32_t mtu = 68 + pick(&seed, 1700);
 		uint32_t n = f.len - ETH_BYTES;
 		uint8_t *packet = test_data(&f) + ETH_BYTES;
-		if (!ip4_cut(packet, n, mtu, second, &cut)) {
-			ck_assert_msg(n <= mtu || n > 2 * mtu - header_bytes_of(packet) - 7 - 8, "seed %u", round_seed);
+		if (!ip4_cut_last(packet, n, mtu, second, &cut)) {
+			ck_assert_msg(n <= mtu, "seed %u", round_seed);
 			ck_assert_mem_eq(&f, &before, sizeof f);
 			continue;
 		}
-		ck_assert(n > mtu && cut.first_bytes <= mtu && cut.second_bytes <= mtu);
+		ck_assert(n > mtu && cut.second_bytes <= mtu);
+		ck_assert(cut.first_bytes <= mtu || n > 2 * mtu - header_bytes_of(packet) - 7 - 8);
 		check_parts(&before, packet, second, &cut, offset * 8u, !more, round_seed);
 	}
 }
@@ -127,7 +128,7 @@ START_TEST(options_are_copied_when_they_say_so)
 	static const uint8_t copied[4] = { ROUTER_ALERT, 4, 0, 0 };
 	memcpy(packet + IP4_BYTES, options, sizeof options);
 	test_fix_checksums(&f);
-	ck_assert(ip4_cut(packet, f.len - ETH_BYTES, 100, second, &cut));
+	ck_assert(ip4_cut_last(packet, f.len - ETH_BYTES, 100, second, &cut));
 	ck_assert_mem_eq(packet + IP4_BYTES, options, sizeof options);
 	ck_assert_uint_eq(second[0], 0x46);
 	ck_assert_mem_eq(second + IP4_BYTES, copied, sizeof copied);
@@ -145,7 +146,7 @@ START_TEST(options_that_cannot_be_read_end_there)
 		uint8_t *packet = test_data(&f) + ETH_BYTES;
 		memcpy(packet + IP4_BYTES, bad[i], 4);
 		test_fix_checksums(&f);
-		ck_assert(ip4_cut(packet, f.len - ETH_BYTES, 100, second, &cut));
+		ck_assert(ip4_cut_last(packet, f.len - ETH_BYTES, 100, second, &cut));
 		ck_assert_uint_eq(second[0], 0x45);
 		ck_assert(header_is_right(second));
 	}
@@ -165,7 +166,7 @@ START_TEST(a_damaged_header_gives_two_damaged_ones)
 		ip->checksum = 0;
 		ip->checksum = checksum_compute(ip, IP4_BYTES);
 		ip->ttl ^= 0x10;
-		ck_assert(ip4_cut(packet, f.len - ETH_BYTES, 150, second, &cut));
+		ck_assert(ip4_cut_last(packet, f.len - ETH_BYTES, 150, second, &cut));
 		ck_assert_msg(!header_is_right(packet) && !header_is_right(second), "id %u", id);
 	}
 }
