@@ -133,7 +133,7 @@ def mux(topo, node, driver, tls, directory, timers):
         "routes": {"interface": "vip0", "table": 100},
         "bgp": bgp(topo, topology.MUX_AS, directory, timers),
         "state_dir": f"{directory}/state",
-        "mtu": topology.FABRIC_MTU,
+        "mtu": node.interface.mtu,
         "workers": 1,
         **timers.mux,
     }, indent=2) + "\n"
@@ -151,11 +151,11 @@ def agent(topo, node, driver, tls, directory, timers):
         "tls": tls,
         "local_socket": f"{directory}/agent.sock",
         "state_dir": f"{directory}/state",
-        "vm_driver": driver,
+        **({} if driver == "auto" else {"vm_driver": driver}),
         "max_flows": 262144,
         "max_vms": sum(vm.host_number == node.number for vm in topo.vms) + 2,
-        "mtu": topology.FABRIC_MTU,
-        "mss": 1440,
+        "mtu": node.interface.mtu,
+        "mss": topo.sizes.mtu_of("vm") - 60,
         "proxy_arp": False,
         **({"bgp": bgp(topo, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
     }, indent=2) + "\n"

@@ -103,7 +103,7 @@ class Guest:
             return ["-netdev", f"tap,id=card,ifname={where},script=no,downscript=no", "-device", device]
         if kind == "vhost-user":  # QEMU 7.2 crashes there when it has no KVM and the card has MSI-X vectors
             return ["-chardev", f"socket,id=card,path={where},server=on,wait=off", "-netdev", "vhost-user,id=card,chardev=card",
-                    "-device", f"{device},vectors=0"]
+                    "-device", f"{device},vectors=0" + (f",host_mtu={self.mtu}" if self.mtu != Guest.mtu else "")]
         raise GuestError(f"{self.name}: a card is tap:INTERFACE or vhost-user:SOCKET, not '{self.card}'")
 
     def start(self):

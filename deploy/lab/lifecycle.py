@@ -43,7 +43,7 @@ class LabError(RuntimeError):
 class Options:
     """The options of `lab up` beside the sizes."""
 
-    driver: str = "af_xdp"
+    driver: str = "auto"
     bare: bool = False
     preload: str = ""
     timers: str = "production"
@@ -205,7 +205,7 @@ class Lab:
             os.close(lock)
 
     def _bring_up(self, timeout_s, say):
-        namespaces.create(self.topo, has_offloads=self.settings["driver"] == "af_packet")
+        namespaces.create(self.topo, has_offloads=self.settings["driver"] != "af_xdp")
         say(f"{len(self.topo.nodes)} namespaces")
         if not self.settings["bare"]:
             for cluster in self.topo.clusters:
@@ -282,11 +282,29 @@ class Lab:
 
     def _write_bird(self, node, directory):
         """As the mux or agent itself will write it, so that BIRD can start first."""
+        self._fit_driver(node)
         done = subprocess.run([*self._command(node, node.programs[0]), "--print-bird"], capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise LabError(f"{node.name}: {node.programs[0]} --print-bird: {done.stderr.strip()}")
         self._write(f"{directory}/bird.conf", done.stdout)
         os.chmod(f"{directory}/bird.conf", 0o600)  # it holds a password; else the mux writes it anew
+
+    def _fit_driver(self, node):
+        """In a lab with the driver "auto": a release that does not know it gets AF_XDP, and an uplink that takes no large frames gets none."""
+        if self.settings["driver"] != "auto":
+            return
+        command = self._command(node, node.programs[0])
+        try:
+            with open(command[-1], encoding="utf-8") as file:
+                config = json.load(file)
+            driver = config["uplink"].get("driver")
+        except (OSError, ValueError, LookupError, TypeError, AttributeError):
+            return  # the program says what is wrong with its file
+        if driver == "auto" and "uplink.driver" in subprocess.run([*command, "--check"], capture_output=True, text=True, check=False).stderr:
+            driver = config["uplink"]["driver"] = "af_xdp"
+            self._write(command[-1], json.dumps(config, indent=2) + "\n")
+        if driver not in ("auto", "af_packet") or (node.kind == "mux" and config.get("workers", 1) != 1):
+            namespaces.stop_offloads(self.topo, node)
 
     def _binaries(self, node):
         """Where the node's programs are: its own place, if it was started with one, else the lab's."""
@@ -321,6 +339,8 @@ class Lab:
             raise LabError(f"{process.program} of {node.name} runs already, as process {pid}")
         if binaries:
             self._use_binaries(node, binaries)
+        if process.program in ("ananta-mux", "ananta-agent"):
+            self._fit_driver(node)
         if node.kind == "guest":
             self.guest(node).start()
         else:

@@ -95,7 +95,8 @@ def _cable_lines(topo, owner):
     """For `ip -batch`: the cables whose far end lies in the namespace of `owner`."""
     lines = []
     if owner == "fabric":
-        for bridge, mtu in (("fabric", topology.FABRIC_MTU), ("internet", topology.INTERNET_MTU)):
+        for bridge in ("fabric", "internet"):
+            mtu = topo.sizes.mtu_of(bridge)
             lines.append(f"link add name {bridge} mtu {mtu} address 02:a2:00:00:00:{len(lines):02x} type bridge mcast_snooping 0 forward_delay 0")
     for node in topo.nodes.values():
         for i in node.interfaces:
@@ -147,6 +148,11 @@ def _setup_script(topo, node, has_offloads):
         script += ["nft -f - <<'END'", "table netdev dpdk_ports {", "chain ingress {",
                    f"type filter hook ingress devices = {{ {devices} }} priority 0; policy drop;", "}", "}", "END"]
     return "\n".join(script) + "\n"
+
+
+def stop_offloads(topo, node):
+    """Makes the fabric send the node ordinary frames with complete checksums. A cable that someone has replaced is left alone."""
+    subprocess.run(inside(topo.nodes["fabric"].namespace, "ethtool", "-K", node.interface.peer, "tx", "off", "txvlan", "off"), capture_output=True, check=False)
 
 
 def delete(names):

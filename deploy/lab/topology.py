@@ -44,12 +44,17 @@ class Sizes:
     guests: int = 0
     host_bgp: bool = False  # hosts announce the addresses of their VMs
     clusters: int = 1  # they share the routers and the clients
+    mtu: int = 0  # of all links; 0: FABRIC_MTU and INTERNET_MTU
+
+    def mtu_of(self, network):
+        """Of "fabric", "internet" or "vm"."""
+        return self.mtu or (FABRIC_MTU if network == "fabric" else INTERNET_MTU)
 
     def check(self):
         n = max(self.clusters, 1)
         for name, least, most in (
             ("clusters", 1, 4), ("managers", 1, min(9, 19 // n)), ("muxes", 0, 60 // n), ("hosts", 0, 99 // n), ("vms", 0, 100),
-            ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0),
+            ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0), ("mtu", INTERNET_MTU if self.mtu else 0, 9000),
         ):
             value = getattr(self, name)
             if not least <= value <= most:
@@ -214,7 +219,7 @@ class Topology:
     def _plug(self, node, bridge, name="eth0", port=None, **more):
         """A cable from the node to a bridge of the fabric namespace."""
         node.interfaces.append(Interface(
-            name=name, mac=_mac(node.kind, node.number, interface=len(node.interfaces)), mtu=FABRIC_MTU if bridge == "fabric" else INTERNET_MTU,
+            name=name, mac=_mac(node.kind, node.number, interface=len(node.interfaces)), mtu=self.sizes.mtu_of(bridge),
             peer_node="fabric", peer=port or node.name, bridge=bridge, **more))
 
     def _add_router(self, n):
@@ -231,7 +236,7 @@ class Topology:
         if kind == "guest":
             node.namespace = self.nodes[f"host{h}"].namespace  # where its emulator runs
         node.interfaces.append(Interface(
-            name="eth0", mac=_mac("vm", h, n), mtu=INTERNET_MTU, peer_node=f"host{h}", peer=f"vm{n}", cidr=f"{node.address}/24",
+            name="eth0", mac=_mac("vm", h, n), mtu=self.sizes.mtu_of("vm"), peer_node=f"host{h}", peer=f"vm{n}", cidr=f"{node.address}/24",
             cidr6=f"{node.address6}/64"))
         node.default_via = [f"10.1.{h}.1"]
         node.default_via6 = [f"{VM_GATEWAY6} dev eth0"]

@@ -102,6 +102,8 @@ class Lab:
         return subprocess.run(argv, capture_output=True, text=True, check=check, timeout=timeout_s, input=stdin, **more)
 
     def up(self, *more):
+        """With AF_XDP, unless `more` names a driver: it is the programs' default, and "auto" never chooses it in a lab."""
+        more = ("--driver", "af_xdp", *more)
         done = self.lab("up", "--quiet", *self.profile.options(), *more, *itertools.chain(*((f"--{name}", n) for name, n in self.sizes.items())), check=False)
         if done.returncode != 0:
             raise AssertionError(f"lab up: {done.stderr.strip()}")

@@ -68,7 +68,7 @@ class Installing(unittest.TestCase):
             script = f"ip link add up0 type veth peer name up1; exec {BIN}/{program} --probe up0"
             done = subprocess.run(["unshare", "--net", "sh", "-c", script], capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 0, done.stderr)
-            self.assertIn("driven by AF_XDP", done.stderr)
+            self.assertIn("driven by AF_PACKET", done.stderr)
             written = json.loads(done.stdout)
-            self.assertEqual(written, {"uplink": {"interface": "up0", "driver": "af_xdp"}})
+            self.assertEqual(written, {"uplink": {"interface": "up0", "driver": "auto"}})
             self.check_config(program, json.dumps({**json.loads(read(f"deploy/config/{name}.json")), **written}))

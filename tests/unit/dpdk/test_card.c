@@ -142,6 +142,47 @@ START_TEST(af_packet_is_the_way_where_af_xdp_is_none)
 }
 END_TEST
 
+START_TEST(auto_is_the_fastest_driver_that_works)
+{
+	static const struct {
+		const char *kernel_driver;
+		uint32_t link_mtu, mtu, n_queues;
+		const char *driver, *why;
+	} cases[] = {
+		{ "igb", 1500, 1600, 4, "af_xdp", "has native XDP" },
+		{ "igb", 1500, 1600, 5, "af_packet", "5 workers, and the interface has 4" },
+		{ "igb", 1700, 1600, 1, "af_xdp", "has native XDP" },
+		{ "igb", 1701, 1600, 1, "af_packet", "the MTU is 1701" },
+		{ "igb", 3000, 3000, 1, "af_xdp", "has native XDP" },
+		{ "igb", 1500, 3001, 1, "af_packet", "the MTU is 3001" },
+		{ "igb", 9000, 1600, 1, "af_packet", "the MTU is 9000" },
+		{ "veth", 1500, 1600, 1, "af_packet", "faster" },
+		{ "bonding", 1500, 1600, 1, "af_packet", "on a bond" },
+		{ "macvlan", 1500, 1500, 1, "af_packet", "needs native XDP" },
+		{ "802.1Q VLAN Support", 1500, 1500, 1, "af_packet", "needs native XDP" },
+	};
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		struct card_facts f = interface_facts();
+		snprintf(f.link.driver, sizeof f.link.driver, "%s", cases[i].kernel_driver);
+		f.link.mtu = cases[i].link_mtu;
+		const struct card_choice c = card_choose(&f, cases[i].mtu, cases[i].n_queues);
+		ck_assert_msg(strcmp(c.driver, cases[i].driver) == 0 && strstr(c.why, cases[i].why) != NULL, "%zu: %s: %s", i,
+		              c.driver, c.why);
+	}
+}
+END_TEST
+
+START_TEST(an_interface_with_jumbo_frames_gets_their_mtu)
+{
+	struct card_report r;
+	struct card_facts f = interface_facts();
+	f.link.mtu = 9216;
+	card_check(&f, &MUX, &r);
+	ck_assert_uint_eq(r.mtu, 9000);
+	assert_says(&f, &MUX, CARD_FACT, "driven by AF_PACKET: the MTU is 9216");
+}
+END_TEST
+
 START_TEST(an_interface_that_cannot_carry_the_usual_mtu_gets_its_own)
 {
 	struct card_report r;
@@ -328,6 +369,8 @@ int main(void)
 		what_keeps_an_interface_from_being_an_uplink_is_named,
 		an_interface_with_the_machines_addresses_is_warned_of,
 		af_packet_is_the_way_where_af_xdp_is_none,
+		auto_is_the_fastest_driver_that_works,
+		an_interface_with_jumbo_frames_gets_their_mtu,
 		an_interface_that_cannot_carry_the_usual_mtu_gets_its_own,
 		a_card_that_dpdk_can_have_is_driven_by_its_address,
 		what_a_card_lacks_is_named_with_its_remedy,

@@ -21,7 +21,8 @@
 #include "tests/support/hang.h"
 #include "tests/unit/dpdk/netns.h"
 
-enum { N_PORTS_MAX = 4, FRAME_BYTES = 200 };
+// An AF_XDP port that fails to start may keep its buffers.
+enum { N_PORTS_MAX = 8, FRAME_BYTES = 200 };
 
 // In 300 ms: a stray packet or two cost POLLER_IDLE_POLLS each; spinning would be tens of thousands.
 enum { IDLE_TURNS_MAX = 10 * POLLER_IDLE_POLLS };
@@ -348,6 +349,85 @@ static struct node_config node_of_ip4(void)
 	};
 }
 
+START_TEST(af_xdp_lowers_a_jumbo_mtu_while_it_runs_or_names_it_as_the_cause)
+{
+	struct dpdk_port port;
+	struct error err = { 0 };
+	const struct dpdk_port_config config = { .driver = DPDK_AF_XDP, .interface = "dv0", .mtu = 1600, .pool = eal.pool };
+	make_veth();
+	netns_run("ip link set dv0 mtu 9000");
+	open_port(&port, DPDK_AF_XDP, "dv0", 1600);
+	netns_run("ip link show dv0 | grep -q 'mtu 1700'");
+	dpdk_port_close(&port);
+	netns_run("ip link show dv0 | grep -q 'mtu 9000' && ip link set dv1 mtu 65535");
+	ck_assert_int_eq(dpdk_port_open(&port, &config, &err), ERR_IO);
+	ck_assert_msg(strstr(err.text, "MTU is too large for AF_XDP") != NULL, "%s", err.text);
+	netns_run("ip link show dv0 | grep -q 'mtu 9000'");
+	ck_assert_int_eq(dpdk_port_raise_mtu("dv0", 65536, &err), ERR_INVALID);
+	ck_assert_str_eq(err.text, "mtu: dv0 takes an MTU of at most 65535, got 65536");
+	netns_run("ip link del dv0");
+}
+END_TEST
+
+START_TEST(auto_falls_back_to_af_packet_when_af_xdp_does_not_start)
+{
+	struct node_config chosen = node_of_ip4();
+	struct node_ports ports;
+	struct error err = { 0 };
+	strcpy(chosen.uplink_driver, "af_xdp");
+	strcpy(chosen.uplink_interface, "dv0");
+	make_veth();
+	netns_run("ip link set dv1 mtu 65535");
+	ck_assert_int_eq(node_ports_open(&ports, &chosen, 1, &eal, &err), ERR_IO);
+	chosen.uplink_is_auto = true;
+	ck_assert_msg(node_ports_open(&ports, &chosen, 1, &eal, &err) == 0, "%s", err.text);
+	ck_assert_int_eq(ports.uplink.driver, DPDK_AF_PACKET);
+	wait_carrier();
+	const int fd = netns_raw_socket("dv1");
+	send_raw(fd, 10, 7);
+	ck_assert_uint_eq(receive(&ports.uplink, 10, 7), 10);
+	close(fd);
+	node_ports_close(&ports);
+	netns_run("ip link del dv0");
+}
+END_TEST
+
+START_TEST(buffers_grow_only_for_jumbo_frames)
+{
+	struct node_config n = node_of_ip4();
+	netns_run("ip link add nv0 type veth peer name nv1");
+	ck_assert_uint_eq(dpdk_port_buffer_bytes(&n, false), 2048);
+	netns_run("ip link set nv0 mtu 9000");
+	ck_assert_uint_eq(dpdk_port_buffer_bytes(&n, false), 9216);
+	ck_assert_uint_eq(dpdk_port_buffer_bytes(&n, true), 2048);
+	n.mtu = 9000;
+	ck_assert_uint_eq(dpdk_port_buffer_bytes(&n, true), 9216);
+	netns_run("ip link del nv0");
+}
+END_TEST
+
+// The device gives back what it is sent. The second frame is too long for one buffer.
+START_TEST(a_frame_in_several_buffers_is_joined)
+{
+	struct dpdk_port port;
+	struct error err = { 0 };
+	const struct dpdk_port_config config = { .driver = DPDK_DEVICE, .device = "net_ring0", .pool = eal.pool };
+	ck_assert_msg(dpdk_port_open(&port, &config, &err) == 0, "%s", err.text);
+	ck_assert_int_eq(jumbo_join_received(&port.jumbo, port.id, 1, &err), 0);
+	for (uint16_t n = 1000; n <= 2000; n += 1000) {
+		struct rte_mbuf *m[2];
+		ck_assert_int_eq(rte_pktmbuf_alloc_bulk(eal.pool, m, 2), 0);
+		ck_assert(rte_pktmbuf_append(m[0], n) != NULL && rte_pktmbuf_append(m[1], n) != NULL);
+		ck_assert_int_eq(rte_pktmbuf_chain(m[0], m[1]), 0);
+		ck_assert_uint_eq(rte_eth_tx_burst(port.id, 0, m, 1), 1);
+		ck_assert_uint_eq(rte_eth_rx_burst(port.id, 0, m, 1), 1);
+		ck_assert(m[0]->nb_segs == 1 && m[0]->data_len == 2000 && m[0]->pkt_len == 2000);
+		rte_pktmbuf_free(m[0]);
+	}
+	dpdk_port_close(&port);
+}
+END_TEST
+
 START_TEST(the_tap_of_a_node_has_its_addresses_and_a_default_route_of_each_family)
 {
 	static const char *const more_gateways[] = { "fe80::1", "2001:db8::1", "10.0.0.2" };
@@ -592,6 +672,10 @@ static TCase *ports_case(void)
 	tcase_add_test(tc, an_interface_that_vanishes_leaves_a_port_that_closes);
 	tcase_add_test(tc, a_device_string_opens_any_driver);
 	tcase_add_test(tc, a_tap_has_the_name_and_mac_asked_for);
+	tcase_add_test(tc, af_xdp_lowers_a_jumbo_mtu_while_it_runs_or_names_it_as_the_cause);
+	tcase_add_test(tc, auto_falls_back_to_af_packet_when_af_xdp_does_not_start);
+	tcase_add_test(tc, buffers_grow_only_for_jumbo_frames);
+	tcase_add_test(tc, a_frame_in_several_buffers_is_joined);
 	tcase_add_test(tc, the_tap_of_a_node_has_its_addresses_and_a_default_route_of_each_family);
 	tcase_add_test(tc, a_default_route_that_the_machine_has_already_is_left_to_it);
 	return tc;

@@ -241,7 +241,21 @@ START_TEST(a_mux_without_a_way_sends_no_probe)
 }
 END_TEST
 
-SUITE_MAIN("mux_probe", a_probe_comes_back_from_a_dip_and_from_the_host_itself,
-           the_next_probe_goes_the_way_of_the_dips_packets, only_signed_probes_of_muxes_are_answered,
-           a_tenants_packet_with_these_ports_is_no_probe, a_mux_takes_signed_answers_of_hosts_only,
-           a_mux_without_a_way_sends_no_probe)
+START_TEST(a_probe_of_full_size_fills_a_jumbo_frame)
+{
+	static const uint32_t mtu_and_bytes[][2] = { { 1500, 1500 }, { 1700, 1520 }, { 1701, 1701 }, { 9000, 9000 } };
+	begin();
+	uint8_t frame[HOST_PROBE_FRAME_BYTES];
+	const struct path_note probe = { .addr = addr_of("10.0.0.21", false), .stamp_us = 1, .is_full = true };
+	for (size_t i = 0; i < sizeof mtu_and_bytes / sizeof *mtu_and_bytes; i++) {
+		mux.settings.mtu = mtu_and_bytes[i][0];
+		ck_assert_uint_eq(host_probe_write(&mux, pair.live, &probe, frame), ETH_BYTES + mtu_and_bytes[i][1]);
+	}
+	end();
+}
+END_TEST
+
+SUITE_MAIN("mux_probe", a_probe_of_full_size_fills_a_jumbo_frame,
+           a_probe_comes_back_from_a_dip_and_from_the_host_itself, the_next_probe_goes_the_way_of_the_dips_packets,
+           only_signed_probes_of_muxes_are_answered, a_tenants_packet_with_these_ports_is_no_probe,
+           a_mux_takes_signed_answers_of_hosts_only, a_mux_without_a_way_sends_no_probe)
