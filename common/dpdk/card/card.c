@@ -52,15 +52,18 @@ static void check_mtu(struct card_report *r, const struct card_link *link, const
 		    r->mtu);
 		return;
 	}
-	if (link->mtu_max == 0 || link->mtu_max >= program->mtu)
+	// An interface on top of another one names a limit of its own, but cannot rise above the MTU that it has inherited.
+	const bool is_stacked = strcmp(link->driver, VLAN_DRIVER) == 0 || strcmp(link->driver, "macvlan") == 0;
+	const uint32_t mtu_max = is_stacked ? link->mtu : link->mtu_max;
+	if (mtu_max == 0 || mtu_max >= program->mtu)
 		return;
-	r->mtu = link->mtu_max;
-	if (link->mtu_max < program->mtu_min)
+	r->mtu = mtu_max;
+	if (mtu_max < program->mtu_min)
 		say(r, CARD_WARNING,
 		    "%s carries packets of %u bytes at most. Packets to VMs have one more header: below %u bytes, those of "
 		    "1500 "
 		    "bytes are cut in two or refused",
-		    link->name, link->mtu_max, program->mtu_min);
+		    link->name, mtu_max, program->mtu_min);
 }
 
 // ---- an interface

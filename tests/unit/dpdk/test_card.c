@@ -196,6 +196,9 @@ START_TEST(an_interface_that_cannot_carry_the_usual_mtu_gets_its_own)
 	f.link.mtu_max = 0; // not known
 	card_check(&f, &MUX, &r);
 	ck_assert_uint_eq(r.mtu, 0);
+	strcpy(f.link.driver, "macvlan");
+	card_check(&f, &MUX, &r);
+	ck_assert_uint_eq(r.mtu, 1500);
 }
 END_TEST
 
