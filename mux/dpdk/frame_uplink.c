@@ -80,10 +80,8 @@ static uint16_t give_received(struct frame_uplink *u, struct rte_mbuf **packets,
 	return n_given;
 }
 
-uint16_t frame_uplink_receive(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n)
+static uint16_t receive_more(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n)
 {
-	if (u->n_received > 0)
-		return give_received(u, packets, n);
 	const uint16_t n_received = frame_port_receive(u->port, packets, n < FRAME_UPLINK_BURST ? n : FRAME_UPLINK_BURST);
 	uint16_t n_ordinary = 0;
 	while (n_ordinary < n_received && !frame_is_large(packets[n_ordinary]))
@@ -94,6 +92,13 @@ uint16_t frame_uplink_receive(struct frame_uplink *u, struct rte_mbuf **packets,
 	u->n_received = (uint16_t)(n_received - n_ordinary);
 	memcpy(u->received, packets + n_ordinary, u->n_received * sizeof *packets);
 	return (uint16_t)(n_ordinary + give_received(u, packets + n_ordinary, (uint16_t)(n - n_ordinary)));
+}
+
+// A short burst means that the port has no more: the worker judges its backlog by that.
+uint16_t frame_uplink_receive(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n)
+{
+	const uint16_t n_given = give_received(u, packets, n);
+	return n_given == n ? n : (uint16_t)(n_given + receive_more(u, packets + n_given, (uint16_t)(n - n_given)));
 }
 
 // ---- sending ----
@@ -224,7 +229,8 @@ struct frame_uplink_sent frame_uplink_flush(struct frame_uplink *u)
 	const struct frame_port_counters *c = &u->port->counters;
 	sent.n_unreadable = u->n_unreadable + (uint32_t)(c->rx_refused - u->seen.rx_refused);
 	sent.n_too_big = (uint32_t)(c->tx_refused - u->seen.tx_refused);
-	u->seen = *c;
+	u->seen.rx_refused = c->rx_refused;
+	u->seen.tx_refused = c->tx_refused;
 	u->n_unreadable = u->n_unbuffered = 0;
 	return sent;
 }

@@ -267,10 +267,8 @@ static void sample(struct loop *l, const struct rx_batch *g)
 
 static void end_window(struct loop *l, struct mono_time now)
 {
-	const uint64_t n_missed = workers_rx_missed(l->all);
-	// The port does not say which ring was full. That of a worker who never took all that there was at a time was not.
-	if (l->all->n == 1 || l->gate->seen.n_full > 0)
-		l->gate->seen.n_missed = n_missed - l->n_missed;
+	const uint64_t n_missed = atomic_load_explicit(&l->all->rx_missed, memory_order_relaxed);
+	l->gate->seen.n_missed = n_missed - l->n_missed;
 	l->n_missed = n_missed;
 	gate_end_window(l->gate, now);
 }
@@ -292,11 +290,11 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 	struct rx_batch g;
 	struct overload_window *seen = &l->gate->seen;
 	uint32_t n = rx_batch_take(&g, &l->source, &l->worker.settings);
-	seen->n_turns++;
-	seen->n_idle += n == 0;
-	seen->n_full += n >= RX_BATCH_MAX;
-	if (n == 0)
+	struct overload_turn turn = { .begun = l->worker.now, .is_idle = n == 0, .is_full = n >= RX_BATCH_MAX };
+	if (n == 0) {
+		overload_note_turn(&l->gate->overload, seen, turn);
 		return 0;
+	}
 	hand_over_others(l, &g);
 	hear_gateways(l, &g);
 	process(l, tables, g.own, g.n_own);
@@ -307,8 +305,9 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 	if (n_passing < n_in)
 		drop_over(l, g.rest + n_passing, n_in - n_passing);
 	seen->n_offered += g.n_rest;
-	seen->n_served += n_passing;
 	seen->n_over += n_in - n_passing;
+	turn.n_served = n_passing;
+	overload_note_turn(&l->gate->overload, seen, turn);
 	return n;
 }
 

@@ -5,6 +5,8 @@
 #include "mux/core/overload/heavy_sources.h"
 #include "mux/core/overload/talkers.h"
 
+#define LOSSES_US 1000000
+
 struct telemetry {
 	struct telemetry_parts parts;
 	uv_timer_t timer;
@@ -12,6 +14,10 @@ struct telemetry {
 	struct mono_time reported;
 	bool is_overloaded; // as was told
 	struct mono_time overloaded;
+	struct mono_time asked; // the port, for its losses
+	uint64_t n_backlog_turns; // then
+	uint64_t n_missed;
+	uint64_t missed_pps;
 	struct talkers talkers;
 	struct heavy_sources sources;
 };
@@ -80,22 +86,36 @@ static void report(struct telemetry *t, const struct overload_sum *o, struct mon
 		                                   .lasted_ms = mono_elapsed_us(t->overloaded, now) / 1000,
 		                                   .capacity_pps = overload_sum_scale(o->can_pps, o->n_able, o->n),
 		                                   .offered_pps = o->offered_pps,
-		                                   .missed_pps = o->missed_pps };
+		                                   .missed_pps = t->missed_pps };
 	m.overload.n_talkers = list_talkers(t, TALKERS_BY_EXCESS, OVERLOAD_TALKERS_MAX, m.overload.talkers);
 	t->reported = now;
 	t->parts.tell(&m, t->parts.user);
+}
+
+// Asking slows some cards down, so it is frequent only while a worker has a backlog.
+static void look_at_losses(struct telemetry *t, const struct overload_sum *o, struct mono_time now)
+{
+	const uint64_t elapsed_us = mono_elapsed_us(t->asked, now);
+	if (elapsed_us == 0 || (o->n_backlog_turns == t->n_backlog_turns && elapsed_us < LOSSES_US))
+		return;
+	const uint64_t n_missed = workers_rx_missed(t->parts.workers);
+	t->missed_pps = (n_missed - t->n_missed) * 1000000 / elapsed_us;
+	t->n_missed = n_missed;
+	t->n_backlog_turns = o->n_backlog_turns;
+	t->asked = now;
 }
 
 static void look_at_overload(struct telemetry *t, struct mono_time now)
 {
 	const struct overload_sum o = sum_up(t);
 	const bool is_overloaded = o.n_policed > 0;
+	look_at_losses(t, &o, now);
 	if (is_overloaded != t->is_overloaded) {
 		t->is_overloaded = is_overloaded;
 		if (is_overloaded)
 			t->overloaded = now;
 		log_warn(is_overloaded ? "overloaded" : "overload-over", "offered_pps=%llu missed_pps=%llu lasted_ms=%llu",
-		         (unsigned long long)o.offered_pps, (unsigned long long)o.missed_pps,
+		         (unsigned long long)o.offered_pps, (unsigned long long)t->missed_pps,
 		         (unsigned long long)mono_elapsed_us(t->overloaded, now) / 1000);
 		report(t, &o, now);
 	} else if (is_overloaded && mono_elapsed_us(t->reported, now) >= TELEMETRY_REPORT_MS * 1000ull) {

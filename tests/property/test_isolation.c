@@ -188,23 +188,44 @@ struct world {
 	struct overload overload;
 	struct overload_window seen;
 	struct mono_time now;
-	uint64_t window_us;
+	struct mono_time free_at; // when the worker ends its turn
 	uint32_t n_waiting;
+	uint32_t slower_ns; // that serving a packet takes beyond a microsecond
+	uint32_t drop_ns; // that dropping one takes; 0: the worker drops none
+	uint64_t allowed; // millionths of packets that the capacity lets in
+	uint32_t ask_ms; // between readings of the port's losses; 0: they are known at once
+	uint64_t n_unread;
+	uint64_t n_lost;
+	uint64_t n_dropped;
 };
+
+static uint32_t let_in(struct world *w, uint32_t n)
+{
+	if (w->drop_ns == 0 || w->overload.state != OVERLOAD_POLICED)
+		return n;
+	const uint32_t n_in = w->allowed / 1000000 < n ? (uint32_t)(w->allowed / 1000000) : n;
+	w->allowed -= n_in * 1000000ull;
+	w->n_dropped += n - n_in;
+	return n_in;
+}
 
 static void serve(struct world *w)
 {
-	for (uint32_t done = 0; done < PER_MS;) {
-		uint32_t n = w->n_waiting < RX_BATCH ? w->n_waiting : RX_BATCH;
-		if (n > PER_MS - done)
-			n = PER_MS - done;
-		w->seen.n_turns++;
-		w->seen.n_idle += n == 0;
-		w->seen.n_full += n == RX_BATCH;
+	if (w->overload.state != OVERLOAD_POLICED)
+		w->allowed = 2 * RING * 1000000ull;
+	else if (w->allowed < 2 * RING * 1000000ull)
+		w->allowed += overload_capacity_pps(&w->overload) * 1000;
+	if (w->free_at.us < w->now.us)
+		w->free_at = w->now;
+	while (w->free_at.us < w->now.us + 1000) {
+		const uint32_t n = w->n_waiting < RX_BATCH ? w->n_waiting : RX_BATCH;
+		const struct overload_turn turn = {
+			.begun = w->free_at, .is_idle = n == 0, .is_full = n == RX_BATCH, .n_served = let_in(w, n)
+		};
+		overload_note_turn(&w->overload, &w->seen, turn);
 		w->seen.n_offered += n;
-		w->seen.n_served += n;
 		w->n_waiting -= n;
-		done += n;
+		w->free_at.us += (turn.n_served * (1000 + w->slower_ns) + (n - turn.n_served) * w->drop_ns) / 1000;
 		if (n == 0)
 			return; // it sleeps for the rest of it
 	}
@@ -214,8 +235,13 @@ static void run_ms(struct world *w, uint32_t n_arriving)
 {
 	uint32_t n_fitting = RING - w->n_waiting < n_arriving ? RING - w->n_waiting : n_arriving;
 	w->n_waiting += n_fitting;
-	w->seen.n_missed += n_arriving - n_fitting;
+	w->n_lost += n_arriving - n_fitting;
+	w->n_unread += n_arriving - n_fitting;
 	serve(w);
+	if (w->ask_ms == 0 || w->now.us / 1000 % w->ask_ms == 0) {
+		w->seen.n_missed += w->n_unread;
+		w->n_unread = 0;
+	}
 	w->now.us += 1000;
 	w->seen.elapsed_us += 1000;
 	if (w->seen.elapsed_us < OVERLOAD_WINDOW_US)
@@ -223,6 +249,59 @@ static void run_ms(struct world *w, uint32_t n_arriving)
 	overload_step(&w->overload, &w->seen, w->now);
 	w->seen = (struct overload_window){ 0 };
 }
+
+static void run(struct world *w, uint32_t ms, uint32_t n_each_ms)
+{
+	w->n_lost = w->n_dropped = 0;
+	while (ms-- > 0)
+		run_ms(w, n_each_ms);
+}
+
+START_TEST(losses_without_a_backlog_are_no_overload)
+{
+	struct world w = { .now = { 1000000 } };
+	overload_init(&w.overload, 0);
+	for (uint32_t ms = 0; ms < 7000; ms++) {
+		w.n_unread++; // a frame that is too long
+		run_ms(&w, ms % 1000 == 0 ? RING / 2 : ms / 10);
+		ck_assert_int_ne(w.overload.state, OVERLOAD_POLICED);
+	}
+}
+END_TEST
+
+START_TEST(a_worker_that_is_kept_from_its_cpu_keeps_its_capacity)
+{
+	struct world w = { .now = { 1000000 }, .drop_ns = 200, .ask_ms = 30 };
+	overload_init(&w.overload, 0);
+	for (uint32_t i = 0; i < 200; i++) {
+		w.free_at.us = w.now.us + 12000;
+		run(&w, 23, 200);
+		ck_assert_uint_ge(overload_capacity_pps(&w.overload), 1000 * PER_MS);
+		ck_assert_uint_eq(w.n_dropped, 0);
+	}
+	ck_assert_int_eq(w.overload.state, OVERLOAD_POLICED);
+}
+END_TEST
+
+START_TEST(the_capacity_leaves_time_for_dropping_and_is_back_when_the_flood_ends)
+{
+	for (uint32_t slower_ns = 0; slower_ns <= 3000; slower_ns += 1000) {
+		struct world w = { .now = { 1000000 }, .drop_ns = 400, .ask_ms = 30 };
+		const uint32_t per_ms = 1000000 / (1000 + slower_ns);
+		overload_init(&w.overload, 0);
+		run(&w, 100, 950);
+		w.slower_ns = slower_ns;
+		run(&w, 1000, 3 * per_ms / 2);
+		run(&w, 1000, 3 * per_ms / 2);
+		ck_assert_uint_lt(w.n_lost, w.n_dropped / 10);
+		ck_assert_uint_lt(w.n_dropped, 1000 * per_ms);
+		run(&w, 1000, 10 * PER_MS);
+		run(&w, 40, per_ms / 2);
+		run(&w, 1000, per_ms / 2);
+		ck_assert_uint_eq(w.n_dropped, 0);
+	}
+}
+END_TEST
 
 // Ten minutes: a steady part, and bursts on top that come and go, of a length and height that ring and worker together can bear.
 START_TEST(bursts_of_honest_load_are_no_overload)
@@ -247,7 +326,7 @@ END_TEST
 START_TEST(a_flood_is_noticed_within_100_ms_and_its_end_after_2_s)
 {
 	for (uint32_t begin_ms = 0; begin_ms < 20; begin_ms++) { // at every place in a window
-		struct world w = { .now = { 1000000 } };
+		struct world w = { .now = { 1000000 }, .ask_ms = 30 };
 		overload_init(&w.overload, 0);
 		for (uint32_t ms = 0; ms < 40 + begin_ms; ms++)
 			run_ms(&w, 500);
@@ -265,9 +344,9 @@ START_TEST(a_flood_is_noticed_within_100_ms_and_its_end_after_2_s)
 END_TEST
 
 // Each pulse fills the ring, and may be over before the second window.
-static uint32_t ms_until_pulses_are_noticed(uint32_t pulse_ms, uint32_t period_ms, uint32_t begin_ms)
+static uint32_t ms_until_pulses_are_noticed(uint32_t pulse_ms, uint32_t period_ms, uint32_t begin_ms, uint32_t ask_ms)
 {
-	struct world w = { .now = { 1000000 } };
+	struct world w = { .now = { 1000000 }, .ask_ms = ask_ms };
 	uint32_t ms = 0;
 	overload_init(&w.overload, 0);
 	for (uint32_t i = 0; i < begin_ms; i++)
@@ -281,11 +360,16 @@ START_TEST(a_flood_that_pulses_is_noticed_as_well)
 {
 	for (uint32_t period_ms = 20; period_ms <= 160; period_ms += 20)
 		for (uint32_t pulse_ms = 1; pulse_ms <= 20; pulse_ms += 3)
-			for (uint32_t begin_ms = 0; begin_ms < 20; begin_ms += 5)
-				ck_assert_uint_le(ms_until_pulses_are_noticed(pulse_ms, period_ms, begin_ms), 200);
+			for (uint32_t begin_ms = 0; begin_ms < 20; begin_ms += 5) {
+				ck_assert_uint_le(ms_until_pulses_are_noticed(pulse_ms, period_ms, begin_ms, 0), 200);
+				ck_assert_uint_le(ms_until_pulses_are_noticed(pulse_ms, period_ms, begin_ms, 30), 230);
+			}
 }
 END_TEST
 
 SUITE_MAIN("property-isolation", shares_are_max_min_fair, the_worst_demands_cost_few_rounds, the_longest_prefix_decides,
            a_list_is_made_or_not_when_memory_is_short, bursts_of_honest_load_are_no_overload,
-           a_flood_is_noticed_within_100_ms_and_its_end_after_2_s, a_flood_that_pulses_is_noticed_as_well)
+           a_flood_is_noticed_within_100_ms_and_its_end_after_2_s, losses_without_a_backlog_are_no_overload,
+           a_worker_that_is_kept_from_its_cpu_keeps_its_capacity,
+           the_capacity_leaves_time_for_dropping_and_is_back_when_the_flood_ends,
+           a_flood_that_pulses_is_noticed_as_well)
