@@ -20,6 +20,8 @@ ananta_pure_library(packet SOURCES
   packet/neighbor.c
   packet/sample_packet.c
   packet/sctp.c
+  packet/offload/gso.c
+  packet/offload/large_watch.c
   packet/segments.c
   packet/signed/fastpath.c
   packet/signed/path_probe.c

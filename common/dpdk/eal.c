@@ -16,6 +16,7 @@
 #include "common/base/check.h"
 #include "common/dpdk/frame_port.h"
 #include "common/dpdk/port.h"
+#include "common/dpdk/vhost/ring_memory.h"
 #include "common/dpdk/xsk.h"
 #include "common/io/log.h"
 
@@ -24,6 +25,7 @@ enum {
 	ARG_BYTES = 256,
 	POOL_CACHE = 256,
 	OVERHEAD_BYTES_PER_BUFFER = 304, // mbuf, mempool header and spreading, beside headroom and data
+	PINNED_RINGS_MB = 64, // VFIO pins the whole heap, and by default maps at most 65,535 pages
 	OTHER_MEMORY_MB = 8, // rings, device structures, per-lcore caches
 };
 
@@ -102,6 +104,12 @@ static bool is_pci(const char *device)
 	       sscanf(device, "%x:%x.%x", &bus, &slot, &function) == 3;
 }
 
+static uint32_t rings_mb(const struct dpdk_eal_config *config)
+{
+	const uint32_t mb = ring_memory_heap_mb(config->n_vhost_ports);
+	return is_pci(config->node->uplink_device) && mb > PINNED_RINGS_MB ? PINNED_RINGS_MB : mb;
+}
+
 static void build_args(struct args *a, const struct dpdk_eal_config *config, bool is_in_pages)
 {
 	const struct node_config *node = config->node;
@@ -112,7 +120,7 @@ static void build_args(struct args *a, const struct dpdk_eal_config *config, boo
 		args_add(a, "--no-huge");
 		args_add(a, "--no-shconf");
 		args_add(a, "-m");
-		args_add(a, "%u", memory_mb(config, is_in_pages));
+		args_add(a, "%u", memory_mb(config, is_in_pages) + rings_mb(config));
 	}
 	if (!node_has_arg(node, "-l") && !node_has_arg(node, "--lcores") && !node_has_arg(node, "-c"))
 		add_lcores(a, config->n_workers);

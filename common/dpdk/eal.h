@@ -29,6 +29,7 @@ struct dpdk_eal_config {
 	uint32_t n_ports_max; // ports that may be open at a time, the uplink and the tap among them
 	uint32_t n_buffers_held; // that the program keeps for a while, beside those that are in ports and bursts
 	uint32_t n_frame_buffers; // of FRAME_ORDINARY_BYTES, for ports of VMs (frame_port.h); 0: none
+	uint32_t n_vhost_ports; // whose rings the default heap has room for; what they do not use is only address space
 };
 
 struct dpdk_eal {

@@ -592,6 +592,7 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 		.n_workers = config->n_workers,
 		.n_without_queues = config->n_workers - 1,
 		.n_ports_max = 2, // the uplink and the tap
+		.n_vhost_ports = config->max_vms,
 		.n_buffers_held = held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FIRST_FRAMES_MAX +
 		                  FAIR_QUEUE_BUFFERS + SHAPER_PACKETS,
 		.n_frame_buffers = FRAME_BUFFERS +
