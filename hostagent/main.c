@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <uv.h>
 
+#include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/card/card_probe.h"
 #include "common/io/clock.h"
 #include "common/io/log.h"
@@ -22,6 +23,7 @@ struct program {
 	struct snat *snat;
 	struct data_plane *dp;
 	struct control *control;
+	struct uplink_watch *uplink_watch;
 	uv_loop_t loop;
 	struct program_signals signals;
 };
@@ -31,6 +33,7 @@ static void on_signal(uv_signal_t *handle, int number)
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
 	program_close_signals(&p->signals);
+	uplink_watch_destroy(p->uplink_watch);
 	control_destroy(p->control);
 }
 
@@ -97,6 +100,11 @@ static int start(struct program *p, struct error *err)
 		code = start_data_plane(p, &flows, err);
 	if (code == 0)
 		code = control_create(&p->loop, &p->config, &p->dir, p->dp, p->handles, &p->control, err);
+	if (code != 0)
+		return code;
+	code = uplink_watch_create(&p->loop, data_plane_uplink(p->dp), control_troubles(p->control), &p->uplink_watch, err);
+	if (code != 0)
+		control_destroy(p->control);
 	return code;
 }
 
@@ -115,6 +123,7 @@ static int run(struct program *p)
 	struct error err = { 0 };
 	p->dir.lock_fd = -1;
 	raise_descriptor_limit();
+	card_numa_place("", &p->config.node, p->config.n_workers);
 	uv_loop_init(&p->loop);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	program_watch_signals(&p->signals, &p->loop, on_signal, p); // one that comes early is kept until the loop runs

@@ -7,9 +7,11 @@
 #include <uv.h>
 
 #include "common/base/memory.h"
+#include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/card/card_probe.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/node_ports.h"
+#include "common/dpdk/uplink_watch.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "mux/core/path/encap_sources.h"
@@ -29,6 +31,7 @@ struct program {
 	struct workers workers;
 	struct addr_handles *handles;
 	struct control *control;
+	struct uplink_watch *uplink_watch;
 	struct watchdog_process *watchdog; // NULL: off
 	uv_loop_t uv;
 	struct program_signals signals;
@@ -40,6 +43,7 @@ static void leave(struct program *p)
 {
 	program_close_signals(&p->signals);
 	uv_close((uv_handle_t *)&p->linger, NULL);
+	uplink_watch_destroy(p->uplink_watch);
 	control_destroy(p->control);
 	watchdog_process_destroy(p->watchdog);
 }
@@ -162,6 +166,15 @@ static int start_workers(struct program *p, struct error *err)
 	return workers_start(&p->workers, p->eal.workers, err);
 }
 
+static int start_watches(struct program *p, struct error *err)
+{
+	const struct uplink_watch_parts uplink = { .port = &p->ports.uplink,
+		                                       .frames = p->ports.uplink_frames,
+		                                       .rcu = &p->workers.rcu };
+	const int code = uplink_watch_create(&p->uv, uplink, control_troubles(p->control), &p->uplink_watch, err);
+	return code != 0 || p->watchdog == NULL ? code : watchdog_process_start(p->watchdog, &p->uv, err);
+}
+
 static int start(struct program *p, struct error *err)
 {
 	const struct mux_config *c = &p->config;
@@ -189,7 +202,8 @@ static int start(struct program *p, struct error *err)
 		parts.watchdog = watchdog_process_page(p->watchdog);
 	if (code == 0)
 		code = control_create(&p->uv, &parts, &p->control, err);
-	if (code == 0 && p->watchdog != NULL && watchdog_process_start(p->watchdog, &p->uv, err) != 0) {
+	if (code == 0 && start_watches(p, err) != 0) {
+		uplink_watch_destroy(p->uplink_watch);
 		control_destroy(p->control);
 		code = err->code;
 	}
@@ -222,6 +236,7 @@ static int run(struct program *p)
 	struct error err = { 0 };
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	configure_heap();
+	card_numa_place("", &p->config.node, p->config.n_workers);
 	uv_loop_init(&p->uv);
 	p->dir.lock_fd = -1;
 	p->routes.tun_fd = -1; // stop() finds what start() did not get to

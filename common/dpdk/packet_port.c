@@ -15,6 +15,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/dpdk/frame_checksum.h"
+#include "common/dpdk/packet_sender.h"
 #include "common/dpdk/packet_tunnel.h"
 #include "common/dpdk/packet_vlan.h"
 #include "common/dpdk/port.h"
@@ -55,6 +56,7 @@ struct packet_port {
 	int link_index;
 	uint16_t vlan; // of a trunk; 0: untagged
 	uint8_t tag[TAG_BYTES]; // of that VLAN, as it is sent
+	bool is_tap;
 	bool is_empty; // as the last receive found it
 	// Frames that were received and are to be given out first: since one of them is UDP that must be cut.
 	uint16_t left_first;
@@ -401,6 +403,12 @@ static uint16_t lay_out(struct packet_port *p, struct rte_mbuf **frames, uint16_
 	return n;
 }
 
+// A tap does not charge its queue to the socket, so a full one would look like a refusal.
+static bool is_refusal(const struct packet_port *p, int cause)
+{
+	return !(p->is_tap && cause == ENOBUFS) && packet_sender_is_refusal(p->port.fd, cause);
+}
+
 static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
 	struct packet_port *p = (struct packet_port *)port;
@@ -410,7 +418,7 @@ static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, u
 		const int n_sent = n_laid == 0 ? 0 : sendmmsg(port->fd, p->buffers->out, n_laid, MSG_DONTWAIT);
 		if (n_sent > 0) {
 			n_taken = (uint16_t)(n_taken + n_sent);
-		} else if (n_laid == 0 || errno == EMSGSIZE || errno == EINVAL) { // the fault of this frame
+		} else if (n_laid == 0 || is_refusal(p, errno)) {
 			counter_add(&port->counters.tx_refused, 1);
 			n_taken++;
 		} else {
@@ -530,6 +538,7 @@ int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *i
 		.buffers = b,
 		.link_index = (int)vlan.link.index,
 		.vlan = vlan.id,
+		.is_tap = vlan.link.is_tun,
 		.tag = { ETHER_VLAN >> 8, ETHER_VLAN & 0xff, (uint8_t)(vlan.id >> 8), (uint8_t)vlan.id },
 	};
 	if (p->port.fd < 0) {

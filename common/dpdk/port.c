@@ -13,6 +13,7 @@
 #include "common/dpdk/eal.h"
 #include "common/dpdk/ethtool.h"
 #include "common/dpdk/port_fds.h"
+#include "common/dpdk/port_io.h"
 #include "common/dpdk/vlan_port.h"
 #include "common/dpdk/xsk.h"
 #include "common/io/log.h"
@@ -303,11 +304,12 @@ static int setup_queues(struct dpdk_port *port, const struct dpdk_port_config *c
 {
 	uint16_t n_rx = descriptors(config->driver);
 	uint16_t n_tx = n_rx;
+	const unsigned socket = (unsigned)config->pool->socket_id; // the NUMA node of the buffers
 	int cause = rte_eth_dev_adjust_nb_rx_tx_desc(port->id, &n_rx, &n_tx);
 	for (uint16_t q = 0; q < port->n_queues && cause == 0; q++) {
-		cause = rte_eth_rx_queue_setup(port->id, q, n_rx, SOCKET_ID_ANY, NULL, config->pool);
+		cause = rte_eth_rx_queue_setup(port->id, q, n_rx, socket, NULL, config->pool);
 		if (cause == 0)
-			cause = rte_eth_tx_queue_setup(port->id, q, n_tx, SOCKET_ID_ANY, NULL);
+			cause = rte_eth_tx_queue_setup(port->id, q, n_tx, socket, NULL);
 	}
 	return cause;
 }
@@ -355,12 +357,38 @@ static int start(struct dpdk_port *port, const struct dpdk_port_config *config, 
 	return 0;
 }
 
-static void remove_device(struct dpdk_port *port)
+static void remove_callbacks(struct dpdk_port *port)
 {
-	struct rte_eth_dev_info info;
 	vlan_port_stop(port->vlan);
 	port->vlan = NULL;
 	jumbo_remove(&port->jumbo, port->id);
+}
+
+int dpdk_port_reset(struct dpdk_port *port, struct error *err)
+{
+	struct rte_ether_addr mac;
+	memcpy(mac.addr_bytes, port->mac.bytes, sizeof mac.addr_bytes);
+	remove_callbacks(port);
+	int cause = rte_eth_dev_reset(port->id);
+	if (cause == -ENOTSUP)
+		cause = rte_eth_dev_stop(port->id);
+	if (cause != 0)
+		return error_set(err, ERR_IO, "cannot reset DPDK port %s: %s", port->name, rte_strerror(-cause));
+	const int code = start(port, &port->config, err);
+	if (code != 0 || memcmp(mac.addr_bytes, port->mac.bytes, sizeof mac.addr_bytes) == 0)
+		return code;
+	// A virtual function without an assigned address gets a random one, but the tap and the neighbours know the old one.
+	memcpy(port->mac.bytes, mac.addr_bytes, sizeof mac.addr_bytes);
+	if (rte_eth_dev_default_mac_addr_set(port->id, &mac) != 0)
+		return error_set(err, ERR_IO, "DPDK port %s has another MAC address now: restart the program", port->name);
+	return 0;
+}
+
+static void remove_device(struct dpdk_port *port)
+{
+	struct rte_eth_dev_info info;
+	remove_callbacks(port);
+	port_io_fini(port->id);
 	if (rte_eth_dev_info_get(port->id, &info) != 0)
 		return;
 	(void)rte_eth_dev_stop(port->id);
@@ -387,7 +415,10 @@ static int open_device(struct dpdk_port *port, const struct dpdk_port_config *co
 		           : code;
 	}
 	port_fds_find(&mark, port);
-	code = xsk_state_create(port, &port->xsk, err);
+	port->config = *config;
+	code = port_io_init(port, config->vlan, err);
+	if (code == 0)
+		code = xsk_state_create(port, &port->xsk, err);
 	if (code != 0) {
 		remove_device(port);
 		port_fds_close_bpf(port);

@@ -5,7 +5,7 @@
 // port silences the kernel on it (no ARP, no IPv6, strict rp_filter): the interface must be the program's own. Opening sets
 // the link up, and its MTU where `mtu` asks for more than it has; frames to all groups are received. AF_XDP lowers an MTU above
 // MTU_XDP_MAX until the port closes.
-// Transmit and receive functions are DPDK's: rte_eth_rx_burst(port->id, queue, ...). Offloads are off: checksums of what the
+// Workers receive and send by port_io.h. Offloads are off: checksums of what the
 // kernel's peer of a veth sends must be complete (`ethtool -K IF tx off` there).
 //
 // Removing a port under a running worker, in this order (control thread):
@@ -71,6 +71,7 @@ struct dpdk_port {
 	uint32_t n_bpf_fds; // programs and maps of AF_XDP, which the driver does not close
 	struct dpdk_bpf_fd bpf_fds[DPDK_PORT_BPF_FDS_MAX];
 	struct rte_mempool *pool;
+	struct dpdk_port_config config; // for a reset, which uses none of its texts
 	struct xsk_state *xsk; // of AF_XDP ports
 	struct vlan_port *vlan; // NULL: untagged
 	struct jumbo_callbacks jumbo;
@@ -96,6 +97,10 @@ NODISCARD int dpdk_port_raise_mtu(const char *interface, uint32_t mtu, struct er
 
 // How many bytes the main pool's buffers must hold for the node's uplink.
 uint16_t dpdk_port_buffer_bytes(const struct node_config *node, bool has_frame_pool);
+
+// Resets a card and starts it again as it was, with the same MAC address. The port must be paused (port_io.h). Any thread; it can take seconds.
+// After ERR_IO it can be tried again.
+NODISCARD int dpdk_port_reset(struct dpdk_port *port, struct error *err);
 
 // No worker may use the port any more. Closing a closed port is fine.
 void dpdk_port_close(struct dpdk_port *port);

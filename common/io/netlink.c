@@ -95,11 +95,17 @@ static int fail(struct error *err, const char *what, int cause)
 
 // ---- links
 
+static bool is_kind(const struct nlattr *attr, const char *kind)
+{
+	return mnl_attr_get_type(attr) == IFLA_INFO_KIND && mnl_attr_validate(attr, MNL_TYPE_NUL_STRING) >= 0 &&
+	       strcmp(mnl_attr_get_str(attr), kind) == 0;
+}
+
 static int on_info_attr(const struct nlattr *attr, void *data)
 {
 	struct netlink_link *link = data;
-	if (mnl_attr_get_type(attr) == IFLA_INFO_KIND && mnl_attr_validate(attr, MNL_TYPE_NUL_STRING) >= 0)
-		link->is_bridge = strcmp(mnl_attr_get_str(attr), "bridge") == 0;
+	link->is_bridge |= is_kind(attr, "bridge");
+	link->is_tun |= is_kind(attr, "tun");
 	return MNL_CB_OK;
 }
 
@@ -115,6 +121,13 @@ static int on_link_attr(const struct nlattr *attr, void *data)
 		link->master_index = mnl_attr_get_u32(attr);
 	if (mnl_attr_get_type(attr) == IFLA_ADDRESS && mnl_attr_get_payload_len(attr) == sizeof link->mac)
 		memcpy(link->mac, mnl_attr_get_payload(attr), sizeof link->mac);
+	if (mnl_attr_get_type(attr) == IFLA_LINK && is_u32)
+		link->peer_index = mnl_attr_get_u32(attr);
+	if (mnl_attr_get_type(attr) == IFLA_LINK_NETNSID && is_u32)
+		link->peer_netns = (int32_t)mnl_attr_get_u32(attr);
+	const size_t at = offsetof(struct rtnl_link_stats64, tx_dropped);
+	if (mnl_attr_get_type(attr) == IFLA_STATS64 && mnl_attr_get_payload_len(attr) >= at + sizeof link->tx_dropped)
+		memcpy(&link->tx_dropped, (const char *)mnl_attr_get_payload(attr) + at, sizeof link->tx_dropped);
 	if (mnl_attr_get_type(attr) == IFLA_LINKINFO)
 		return mnl_attr_parse_nested(attr, on_info_attr, link);
 	return MNL_CB_OK;
@@ -125,6 +138,7 @@ static int on_link(const struct nlmsghdr *nlh, void *data)
 	const struct ifinfomsg *info = mnl_nlmsg_get_payload(nlh);
 	struct netlink_link *link = data;
 	link->index = (uint32_t)info->ifi_index;
+	link->peer_netns = -1;
 	link->is_ethernet = info->ifi_type == ARPHRD_ETHER;
 	link->is_loopback = (info->ifi_flags & IFF_LOOPBACK) != 0;
 	link->is_up = (info->ifi_flags & IFF_UP) != 0;
@@ -149,6 +163,18 @@ int netlink_get_link(struct netlink *nl, const char *name, struct netlink_link *
 		return fail(err, name, cause);
 	*ret_link = link;
 	return 0;
+}
+
+uint32_t netlink_get_peer_mtu(struct netlink *nl, const struct netlink_link *link)
+{
+	char buf[REQUEST_BYTES];
+	struct netlink_link peer = { 0 };
+	struct nlmsghdr *nlh = begin_request(nl, buf, RTM_GETLINK, NLM_F_ACK);
+	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
+	info->ifi_index = (int)link->peer_index;
+	if (link->peer_netns >= 0)
+		mnl_attr_put_u32(nlh, IFLA_TARGET_NETNSID, (uint32_t)link->peer_netns);
+	return link->peer_index != 0 && transact(nl, nlh, on_link, &peer) == 0 ? peer.mtu : UINT32_MAX;
 }
 
 static struct nlmsghdr *begin_link_change(struct netlink *nl, char *buf, uint32_t link_index, unsigned flags,

@@ -24,10 +24,14 @@ struct netlink_link {
 	uint32_t mtu;
 	uint32_t mtu_max; // 0: the driver names none
 	uint32_t master_index; // of the bridge or bond that it belongs to; 0: none
+	uint32_t peer_index; // of a veth's other end, or of the link below; 0: none
+	int32_t peer_netns; // the id of its namespace; -1: this one
+	uint64_t tx_dropped;
 	uint8_t mac[6];
 	bool is_ethernet;
 	bool is_loopback;
 	bool is_bridge;
+	bool is_tun; // or a tap
 	bool is_up; // by configuration (IFF_UP)
 	bool has_carrier; // IFF_RUNNING
 };
@@ -48,6 +52,9 @@ void netlink_close(struct netlink *nl); // NULL is fine
 
 // ERR_NOT_FOUND when there is no such interface.
 NODISCARD int netlink_get_link(struct netlink *nl, const char *name, struct netlink_link *ret_link, struct error *err);
+
+// UINT32_MAX: the link has no peer, or the program may not look into the peer's namespace.
+uint32_t netlink_get_peer_mtu(struct netlink *nl, const struct netlink_link *link);
 
 // An address of the interface by which other machines can reach this one: none of 127.0.0.0/8, 169.254.0.0/16, ::1 or fe80::/10. Unspecified
 // when it has none. One of IPv6 that came with a lifetime does not count: any VM that sends router advertisements can give the interface such a one. ERR_IO.

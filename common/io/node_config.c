@@ -241,3 +241,17 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	credentials_unref(config.credentials);
 	return code;
 }
+
+bool node_config_has_eal_arg(const struct node_config *node, const char *prefix)
+{
+	for (uint32_t i = 0; i < node->n_eal_args; i++)
+		if (strncmp(node->eal_args[i], prefix, strlen(prefix)) == 0)
+			return true;
+	return false;
+}
+
+bool node_config_names_lcores(const struct node_config *node)
+{
+	return node_config_has_eal_arg(node, "-l") || node_config_has_eal_arg(node, "--lcores") ||
+	       node_config_has_eal_arg(node, "-c");
+}

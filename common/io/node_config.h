@@ -64,3 +64,9 @@ NODISCARD int node_config_subscribe(const struct node_config *c, enum node_role 
 
 // Of an interface that the program makes: the name must be possible, and neither that of the uplink nor that of the tap.
 void node_config_check_made(const struct node_config *c, struct json_reader *r, const char *field, const char *name);
+
+// Does an argument of "eal" begin with `prefix`?
+bool node_config_has_eal_arg(const struct node_config *node, const char *prefix);
+
+// Does "eal" say on which CPUs the threads run?
+bool node_config_names_lcores(const struct node_config *node);

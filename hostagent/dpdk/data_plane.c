@@ -1,7 +1,6 @@
 #include "hostagent/dpdk/data_plane.h"
 
 #include <inttypes.h>
-#include <rte_ethdev.h>
 #include <rte_lcore.h>
 #include <rte_launch.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/node_ports.h"
+#include "common/dpdk/port_io.h"
 #include "common/io/log.h"
 #include "common/io/netlink.h"
 #include "common/io/pages.h"
@@ -139,16 +139,17 @@ static void count_losses_of_uplink(struct data_plane *dp)
 {
 	struct agent_counters *counters = &dp->loop.agent.counters;
 	struct frame_port *uplink = dp->host.uplink_frames;
-	struct rte_eth_stats stats;
-	if (uplink != NULL) {
-		(void)frame_port_look(uplink);
-		const uint64_t n_refused =
-			counter_read(&uplink->counters.rx_refused) + counter_read(&uplink->counters.tx_refused);
-		__atomic_store_n(&counters->rx_missed, counter_read(&uplink->counters.rx_missed), __ATOMIC_RELAXED);
-		__atomic_store_n(&counters->uplink_refused, n_refused, __ATOMIC_RELAXED);
-	} else if (rte_eth_stats_get(dp->host.uplink.id, &stats) == 0) {
-		__atomic_store_n(&counters->rx_missed, stats.imissed, __ATOMIC_RELAXED);
-	}
+	const struct port_io_counters c = port_io_read_counters(dp->host.uplink.id, uplink);
+	const uint64_t rx_refused = uplink != NULL ? counter_read(&uplink->counters.rx_refused) : 0;
+	__atomic_store_n(&counters->rx_missed, c.rx_missed, __ATOMIC_RELAXED);
+	__atomic_store_n(&counters->uplink_refused, rx_refused + c.tx_refused, __ATOMIC_RELAXED);
+	__atomic_store_n(&counters->uplink_resets, c.resets, __ATOMIC_RELAXED);
+}
+
+struct uplink_watch_parts data_plane_uplink(struct data_plane *dp)
+{
+	return (
+		struct uplink_watch_parts){ .port = &dp->host.uplink, .frames = dp->host.uplink_frames, .rcu = &dp->loop.rcu };
 }
 
 bool data_plane_tend_ports(struct data_plane *dp)

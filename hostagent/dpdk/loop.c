@@ -1,6 +1,5 @@
 #include "hostagent/dpdk/loop.h"
 
-#include <rte_ethdev.h>
 #include <rte_mbuf.h>
 #include <unistd.h>
 
@@ -9,6 +8,7 @@
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/ip_parts.h"
 #include "common/dpdk/large_frames.h"
+#include "common/dpdk/port_io.h"
 #include "common/io/clock.h"
 #include "hostagent/dpdk/loop_send.h"
 
@@ -289,7 +289,7 @@ static uint16_t turn_uplink(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
 	const uint16_t n = l->uplink_frames != NULL ? frame_port_receive(l->uplink_frames, mbufs, AGENT_BURST)
-	                                            : rte_eth_rx_burst(l->uplink, 0, mbufs, AGENT_BURST);
+	                                            : port_io_receive(l->uplink, 0, mbufs, AGENT_BURST);
 	if (n == 0)
 		return 0;
 	counter_add(&l->agent.counters.rx_packets, l->uplink_frames != NULL ? loop_count_packets(mbufs, n) : n);
@@ -376,7 +376,7 @@ static uint16_t turn_tap(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
 	struct agent_packet packets[AGENT_BURST];
-	uint16_t n = rte_eth_rx_burst(l->tap, 0, mbufs, AGENT_BURST);
+	uint16_t n = port_io_receive(l->tap, 0, mbufs, AGENT_BURST);
 	if (n == 0)
 		return 0;
 	for (uint16_t i = 0; i < n; i++)

@@ -1,10 +1,10 @@
 #include "hostagent/dpdk/loop_send.h"
 
-#include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
+#include "common/dpdk/port_io.h"
 
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n)
 {
@@ -25,14 +25,6 @@ static uint32_t drop_unsent(struct loop *l, struct rte_mbuf **frames, uint16_t n
 	return n_packets;
 }
 
-static uint16_t send_buffer(struct loop *l, struct tx_buffer *b, uint16_t dpdk_port)
-{
-	const uint16_t n_sent = rte_eth_tx_burst(dpdk_port, 0, b->frames, b->n);
-	(void)drop_unsent(l, b->frames + n_sent, (uint16_t)(b->n - n_sent));
-	b->n = 0;
-	return n_sent;
-}
-
 // Returns how many packets it took.
 static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_port *port)
 {
@@ -47,7 +39,7 @@ static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_po
 static uint16_t offer_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
 {
 	if (l->uplink_frames == NULL) {
-		const uint16_t n_sent = rte_eth_tx_burst(l->uplink, 0, frames, n);
+		const uint16_t n_sent = port_io_send(l->uplink, 0, frames, n);
 		counter_add(&l->agent.counters.tx_packets, n_sent);
 		return n_sent;
 	}
@@ -63,6 +55,14 @@ void loop_trim_backlog(struct loop *l, uint32_t most_buffers)
 		(void)drop_unsent(l, &m, 1);
 }
 
+// Each frame is offered once more, since the uplink may refuse only the first.
+static void give_up_backlog(struct loop *l)
+{
+	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != NULL; fair_queue_pop(&l->backlog))
+		if (offer_uplink(l, &m, 1) == 0)
+			(void)drop_unsent(l, &m, 1);
+}
+
 bool loop_send_backlog(struct loop *l)
 {
 	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != NULL && offer_uplink(l, &m, 1) == 1;) {
@@ -70,7 +70,7 @@ bool loop_send_backlog(struct loop *l)
 		l->uplink_took = l->agent.now;
 	}
 	if (mono_elapsed_us(l->uplink_took, l->agent.now) >= BACKLOG_STALL_US)
-		loop_trim_backlog(l, 0);
+		give_up_backlog(l);
 	return l->backlog.n_buffers > 0;
 }
 
@@ -97,8 +97,12 @@ void loop_send_uplink(struct loop *l)
 
 static void send_tap(struct loop *l)
 {
-	if (l->to_tap.n > 0)
-		(void)send_buffer(l, &l->to_tap, l->tap);
+	struct tx_buffer *b = &l->to_tap;
+	const uint16_t n_sent = b->n > 0 ? port_io_send(l->tap, 0, b->frames, b->n) : 0;
+	if (n_sent < b->n)
+		counter_add(&l->agent.counters.drops[DROP_TX_FULL],
+		            port_io_give_up(l->tap, 0, b->frames + n_sent, (uint16_t)(b->n - n_sent)).n);
+	b->n = 0;
 }
 
 static void send_vm(struct loop *l, uint16_t number)

@@ -936,3 +936,8 @@ void control_destroy(struct control *c)
 	uv_close((uv_handle_t *)&c->vm_events, on_handle_closed);
 	link_watch_close(&c->links, on_handle_closed);
 }
+
+struct node_troubles *control_troubles(struct control *c)
+{
+	return &c->troubles;
+}

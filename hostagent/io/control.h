@@ -29,3 +29,6 @@ NODISCARD int control_create(uv_loop_t *loop, const struct agent_file_config *co
 
 // Closes everything; the memory goes with the loop's next turns. The data plane stays as it is.
 void control_destroy(struct control *c);
+
+// Valid until control_destroy.
+struct node_troubles *control_troubles(struct control *c);

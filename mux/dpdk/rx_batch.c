@@ -1,8 +1,8 @@
 #include "mux/dpdk/rx_batch.h"
 
-#include <rte_ethdev.h>
 #include <rte_ring.h>
 
+#include "common/dpdk/port_io.h"
 #include "mux/core/path/own_first.h"
 #include "mux/core/path/steering.h"
 #include "mux/dpdk/frame_uplink.h"
@@ -54,7 +54,7 @@ uint32_t rx_batch_take(struct rx_batch *g, const struct rx_source *from, const s
 		     (uint16_t)rte_ring_sc_dequeue_burst(from->handed, (void **)mbufs, RX_BATCH_HANDED_MAX, NULL));
 	uint16_t n = RX_BATCH_BURST;
 	for (uint32_t n_taken = 0; n == RX_BATCH_BURST && n_taken < RX_BATCH_MAX; n_taken += n) {
-		n = __builtin_expect(from->frames == NULL, 1) ? rte_eth_rx_burst(from->port, from->queue, mbufs, RX_BATCH_BURST)
+		n = __builtin_expect(from->frames == NULL, 1) ? port_io_receive(from->port, from->queue, mbufs, RX_BATCH_BURST)
 		                                              : frame_uplink_receive(from->frames, mbufs, RX_BATCH_BURST);
 		sort(g, from, settings, mbufs, n);
 	}

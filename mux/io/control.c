@@ -588,3 +588,8 @@ void control_destroy(struct control *c)
 	uv_close((uv_handle_t *)&c->drain_step, on_closed);
 	uv_close((uv_handle_t *)&c->drain_deadline, on_closed);
 }
+
+struct node_troubles *control_troubles(struct control *c)
+{
+	return &c->troubles;
+}

@@ -44,3 +44,6 @@ void control_withdraw(struct control *c);
 
 // Leaves the managers. NULL is fine.
 void control_destroy(struct control *c);
+
+// Valid until control_destroy.
+struct node_troubles *control_troubles(struct control *c);

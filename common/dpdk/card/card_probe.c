@@ -6,6 +6,7 @@
 
 #include "common/base/text.h"
 #include "common/dpdk/card/card_facts.h"
+#include "common/dpdk/card/card_numa.h"
 #include "common/io/log.h"
 #include "common/packet/encap.h"
 #include "common/packet/signed/path_probe.h"
@@ -43,6 +44,7 @@ int card_probe(const char *what, const char *program, uint32_t n_workers_max)
 	card_check(&facts, &asker, &report);
 	print_lines(&report);
 	if (report.has_uplink) {
+		card_numa_print(what);
 		json_t *config = config_of(&report);
 		(void)json_dumpf(config, stdout, JSON_INDENT(2));
 		printf("\n");

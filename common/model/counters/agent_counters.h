@@ -8,7 +8,8 @@
 	X(rx_packets, COUNTER, "Frames received from the uplink.") \
 	X(tx_packets, COUNTER, "Frames sent to the uplink.") \
 	X(rx_missed, COUNTER, "Frames lost at the uplink because nobody fetched them in time.") \
-	X(uplink_refused, COUNTER, "Frames at the uplink that were too long for it, or came with offloads that nobody can undo.") \
+	X(uplink_resets, COUNTER, "Resets of the uplink that its card asked for.") \
+	X(uplink_refused, COUNTER, "Frames at the uplink that the kernel or card refused to send, or that came with offloads that nobody can undo.") \
 	X(inbound_packets, COUNTER, "Packets to VIPs, rewritten and delivered to a VM.") \
 	X(inbound_bytes, COUNTER, "Bytes of the packets to VIPs that were delivered to a VM, without the outer header.") \
 	X(outbound_packets, COUNTER, "Packets of VMs, rewritten to a VIP; those sent by Fastpath are not counted here.") \

@@ -1,0 +1,94 @@
+#include "common/dpdk/port_io.h"
+
+#include "common/base/memory.h"
+
+struct port_io port_ios[RTE_MAX_ETHPORTS];
+
+int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err)
+{
+	struct port_io *io = &port_ios[port->id];
+	io->is_device = port->driver == DPDK_DEVICE;
+	if (port->driver != DPDK_AF_PACKET)
+		return 0;
+	io->senders = memory_array(port->n_queues, sizeof *io->senders);
+	if (io->senders == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for a port");
+	for (; io->n_senders < port->n_queues; io->n_senders++) {
+		const int code = packet_sender_init(&io->senders[io->n_senders], port->interface, vlan, err);
+		if (code != 0)
+			return code;
+	}
+	return 0;
+}
+
+void port_io_fini(uint16_t port)
+{
+	struct port_io *io = &port_ios[port];
+	for (uint16_t i = 0; i < io->n_senders; i++)
+		packet_sender_fini(&io->senders[i]);
+	memory_free(io->senders);
+	*io = (struct port_io){ .senders = NULL };
+}
+
+struct port_io_dropped port_io_give_up(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+{
+	struct port_io_dropped dropped = { 0 };
+	uint32_t refused_bytes = n > 0 ? frames[0]->pkt_len : 0;
+	for (uint16_t i = 0; i < n; i++) {
+		const uint32_t n_bytes = frames[i]->pkt_len;
+		if (n_bytes < refused_bytes) {
+			if (port_io_send(port, queue, &frames[i], 1) == 1)
+				continue;
+			refused_bytes = n_bytes;
+		}
+		dropped.n++;
+		dropped.n_bytes += n_bytes;
+		rte_pktmbuf_free(frames[i]);
+	}
+	return dropped;
+}
+
+void port_io_pause(uint16_t port, struct dpdk_rcu *rcu)
+{
+	atomic_store(&port_ios[port].is_paused, true);
+	dpdk_rcu_synchronize(rcu);
+}
+
+void port_io_resume(uint16_t port)
+{
+	port_ios[port].counters.resets++;
+	atomic_store(&port_ios[port].is_paused, false);
+}
+
+void port_io_count_refused(uint16_t port, uint64_t n)
+{
+	port_ios[port].counters.tx_refused += n;
+}
+
+// A driver's counter may start from 0 again after a reset.
+static uint64_t take_growth(uint64_t *before, uint64_t now)
+{
+	const uint64_t growth = now >= *before ? now - *before : now;
+	*before = now;
+	return growth;
+}
+
+struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *frames)
+{
+	if (frames != NULL) {
+		(void)frame_port_look(frames);
+		return (struct port_io_counters){ .rx_missed = counter_read(&frames->counters.rx_missed),
+			                              .tx_refused = counter_read(&frames->counters.tx_refused) };
+	}
+	struct port_io *io = &port_ios[port];
+	struct rte_eth_stats stats;
+	if (!port_io_is_paused(port) && rte_eth_stats_get(port, &stats) == 0) {
+		io->counters.rx_missed += take_growth(&io->of_driver.rx_missed, stats.imissed);
+		if (io->is_device) // the others also count a full ring there
+			io->counters.tx_refused += take_growth(&io->of_driver.tx_refused, stats.oerrors);
+	}
+	struct port_io_counters sum = io->counters;
+	for (uint16_t i = 0; i < io->n_senders; i++)
+		sum.tx_refused += counter_read(&io->senders[i].n_refused);
+	return sum;
+}

@@ -1,0 +1,170 @@
+#include "common/dpdk/uplink_watch.h"
+
+#include <errno.h>
+#include <sched.h>
+
+#include "common/base/memory.h"
+#include "common/dpdk/library_log.h"
+#include "common/dpdk/port_io.h"
+#include "common/io/netlink.h"
+
+#define CARD_RESET "card-reset"
+#define MTU_TOO_SMALL "mtu-too-small"
+
+struct uplink_watch {
+	struct uplink_watch_parts parts;
+	struct node_troubles *troubles; // NULL: the watch is being destroyed
+	struct netlink *netlink;
+	uv_timer_t timer;
+	uv_async_t asked; // for a reset, by the driver
+	uv_work_t reset;
+	uint32_t n_open; // of these three
+	bool needs_reset;
+	bool is_resetting;
+	int reset_code;
+	struct error reset_error;
+	uint64_t n_link_dropped; // at the last look; UINT64_MAX before the first
+	uint64_t n_refused;
+	uint64_t quiet_at_ms; // on the loop's clock, unless more is refused
+};
+
+static void release(struct uplink_watch *w)
+{
+	if (--w->n_open > 0)
+		return;
+	netlink_close(w->netlink);
+	memory_free(w);
+}
+
+// ---- Resets ----
+
+static void run_reset(uv_work_t *work)
+{
+	struct uplink_watch *w = work->data;
+	w->reset_code = dpdk_port_reset(w->parts.port, &w->reset_error);
+}
+
+static void on_reset_done(uv_work_t *work, int status)
+{
+	struct uplink_watch *w = work->data;
+	const struct dpdk_port *port = w->parts.port;
+	w->is_resetting = false;
+	if (w->troubles != NULL && w->reset_code != 0) {
+		w->needs_reset = true;
+		node_trouble_begin(w->troubles, CARD_RESET, port->name, "%s", w->reset_error.text);
+	} else if (w->troubles != NULL && !w->needs_reset) {
+		port_io_resume(port->id);
+		node_trouble_end(w->troubles, CARD_RESET, port->name);
+	}
+	release(w);
+}
+
+static void reset_if_due(struct uplink_watch *w)
+{
+	const struct dpdk_port *port = w->parts.port;
+	if (!w->needs_reset || w->is_resetting)
+		return;
+	if (!port_io_is_paused(port->id)) {
+		port_io_pause(port->id, w->parts.rcu);
+		node_trouble_begin(w->troubles, CARD_RESET, port->name, "the card has asked for a reset");
+	}
+	w->needs_reset = false;
+	w->is_resetting = true;
+	w->n_open++;
+	uv_queue_work(w->timer.loop, &w->reset, run_reset, on_reset_done);
+}
+
+static void on_asked(uv_async_t *handle)
+{
+	struct uplink_watch *w = handle->data;
+	w->needs_reset = true;
+	reset_if_due(w);
+}
+
+// Runs on a thread of the driver, which must not reset the port itself.
+static int on_card_event(uint16_t port, enum rte_eth_event_type event, void *user, void *details)
+{
+	return uv_async_send(&((struct uplink_watch *)user)->asked);
+}
+
+// ---- Refused frames ----
+
+static void note_refusals(struct uplink_watch *w, const struct netlink_link *link)
+{
+	const struct dpdk_port *port = w->parts.port;
+	if (w->parts.frames == NULL && port->driver == DPDK_AF_XDP && link->tx_dropped > w->n_link_dropped)
+		port_io_count_refused(port->id, link->tx_dropped - w->n_link_dropped);
+	w->n_link_dropped = link->tx_dropped;
+	const uint64_t n_refused = port_io_read_counters(port->id, w->parts.frames).tx_refused;
+	if (n_refused != w->n_refused)
+		w->quiet_at_ms = uv_now(w->timer.loop) + UPLINK_WATCH_QUIET_MS;
+	w->n_refused = n_refused;
+}
+
+static void look_at_link(struct uplink_watch *w)
+{
+	const struct dpdk_port *port = w->parts.port;
+	struct netlink_link link;
+	if (port->driver == DPDK_DEVICE || netlink_get_link(w->netlink, port->interface, &link, NULL) != 0)
+		return;
+	note_refusals(w, &link);
+	const bool is_refusing = uv_now(w->timer.loop) < w->quiet_at_ms;
+	const uint32_t peer_mtu = is_refusing ? netlink_get_peer_mtu(w->netlink, &link) : UINT32_MAX;
+	const uint32_t mtu = peer_mtu < link.mtu ? peer_mtu : link.mtu;
+	if (is_refusing && mtu < port->mtu)
+		node_trouble_begin(w->troubles, MTU_TOO_SMALL, port->interface,
+		                   "frames are refused: %s has an MTU of %u, and the configured mtu is %u",
+		                   mtu == link.mtu ? "the interface" : "the other end of the link", mtu, port->mtu);
+	else
+		node_trouble_end(w->troubles, MTU_TOO_SMALL, port->interface);
+}
+
+// ---- Life ----
+
+static void on_timer(uv_timer_t *timer)
+{
+	reset_if_due(timer->data);
+	look_at_link(timer->data);
+	library_log_flush();
+}
+
+int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct node_troubles *troubles,
+                        struct uplink_watch **ret_watch, struct error *err)
+{
+	struct uplink_watch *w = memory_array(1, sizeof *w);
+	if (w == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	*w = (struct uplink_watch){ .parts = parts, .troubles = troubles, .n_open = 2, .n_link_dropped = UINT64_MAX };
+	uv_timer_init(loop, &w->timer);
+	uv_async_init(loop, &w->asked, on_asked);
+	w->timer.data = w->asked.data = w->reset.data = w;
+	int code = netlink_open(&w->netlink, err);
+	if (code == 0 && parts.port->driver == DPDK_DEVICE &&
+	    rte_eth_dev_callback_register(parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_card_event, w) != 0)
+		code = error_set(err, ERR_IO, "cannot listen to the events of port %s", parts.port->name);
+	if (code != 0) {
+		uplink_watch_destroy(w);
+		return code;
+	}
+	look_at_link(w);
+	uv_timer_start(&w->timer, on_timer, UPLINK_WATCH_MS, UPLINK_WATCH_MS);
+	*ret_watch = w;
+	return 0;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	release(handle->data);
+}
+
+void uplink_watch_destroy(struct uplink_watch *w)
+{
+	if (w == NULL)
+		return;
+	while (w->parts.port->driver == DPDK_DEVICE &&
+	       rte_eth_dev_callback_unregister(w->parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_card_event, w) == -EAGAIN)
+		sched_yield(); // the callback is running
+	w->troubles = NULL;
+	uv_close((uv_handle_t *)&w->timer, on_closed);
+	uv_close((uv_handle_t *)&w->asked, on_closed);
+}
