@@ -31,7 +31,7 @@
 	X(fragment_packets, COUNTER, "Fragments forwarded to where the first fragment of their datagram went.") \
 	X(fragments_held, COUNTER, "Fragments that came before the first one of their datagram and waited for it.") \
 	X(fragment_datagrams_evicted, COUNTER, "Fragmented datagrams forgotten early because the table was full.") \
-	X(packets_cut, COUNTER, "Packets that did not fit with the outer header and were forwarded in two parts.") \
+	X(packets_cut, COUNTER, "Packets that did not fit with the outer header and were forwarded in fragments.") \
 	X(refused_tcp, COUNTER, "Connection attempts answered with a RST for endpoints that refuse.") \
 	X(refused_no_endpoint, COUNTER, "Packets to a port or protocol without an endpoint that were answered with a RST or an ICMP error.") \
 	X(refused_udp, COUNTER, "Datagrams answered with ICMP port unreachable for endpoints that refuse.") \
