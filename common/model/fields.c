@@ -107,7 +107,7 @@ static const struct field probe_fields[] = {
 	{ "name", .type = FIELD_TEXT, AT(probe, name), .is_alternative = true, .example = "\"www.example.com\"",
 	  .since = "0.2.0",
 	  .text = "of `dns`: the name whose A record is asked for; without it any answer counts, also a refusal. Of `tls`, "
-	          "`https`, `grpc` and `grpcs`: the server's name (SNI, Host, `:authority`)" },
+	          "`https`, `grpc` and `grpcs`: the server's name (SNI, Host, `:authority`). Since 0.3.0 also of `http`" },
 	{ "service", .type = FIELD_TEXT, AT(probe, service), .is_alternative = true, .example = "\"shop.Cart\"",
 	  .since = "0.2.0", .text = "of `grpc` and `grpcs`: the service whose health is asked for",
 	  .otherwise = "the server as a whole" },
@@ -358,6 +358,9 @@ static const struct field settings_fields[] = {
 	{ "dips", .type = FIELD_WORD, AT(cluster_settings, dip_access), .words = walls, .group = "walls",
 	  .example = "\"closed\"", .since = "0.2.0", .otherwise = wall_default,
 	  .text = "`closed`: an endpoint's `allow` and `deny` also hold for packets that are sent to its DIPs directly" },
+	{ "link_local", .type = FIELD_WORD, AT(cluster_settings, link_local), .words = walls, .group = "walls",
+	  .example = "\"closed\"", .since = "0.3.0", .otherwise = "`default`: open",
+	  .text = "`closed`: VMs cannot begin connections to 169.254.0.0/16, except to the services in `open`" },
 	{ "egress_pps", NUMBER(cluster_settings, egress_pps), 1, LIMIT_EGRESS_PPS, 0, "packets/s", "500000",
 	  "what a DIP may send, unless it has a limit of its own (`drop_over_dip_pps`)", "0.2.0", .group = "walls" },
 	{ "egress_bps", NUMBER(cluster_settings, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS, 0, "bit/s",

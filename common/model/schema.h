@@ -28,7 +28,8 @@
 #define SCHEMA_MOVES SCHEMA_ADDRESSES // DIPs that move from host to host
 #define SCHEMA_OWNERS 5 // addresses outlive the runs of their VMs, and rights end with their grounds
 #define SCHEMA_SCALE 6 // higher limits, leases as runs, and histories that any number of changes fit into
+#define SCHEMA_SERVERS 7 // walls.link_local, and site names in http probes
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 6
+#define SCHEMA_KNOWN 7
 #endif

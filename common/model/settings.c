@@ -97,6 +97,11 @@ bool cluster_settings_equal(const struct cluster_settings *a, const struct clust
 	return fields_equal(&settings_record, a, b);
 }
 
+struct ip_prefix cluster_settings_link_local(void)
+{
+	return (struct ip_prefix){ .addr = ip_addr_from_v4(be32_from(0xa9fe0000u)), .bits = 16 };
+}
+
 uint32_t cluster_settings_schema(const struct cluster_settings *s)
 {
 	for (uint32_t i = 0; i < s->n_open; i++)

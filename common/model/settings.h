@@ -44,6 +44,7 @@ struct cluster_settings {
 	uint32_t keys_rotate_s; // in which the cluster's keys are replaced by themselves; 0: never
 	uint8_t infrastructure; // enum wall_setting
 	uint8_t dip_access; // likewise
+	uint8_t link_local; // likewise, but the default is open in every cluster
 	uint32_t n_closed;
 	struct ip_prefix closed[LIMIT_CLOSED_PREFIXES]; // sorted
 	uint32_t n_open;
@@ -66,5 +67,8 @@ NODISCARD int cluster_settings_validate(struct cluster_settings *s, struct error
 
 bool cluster_settings_equal(const struct cluster_settings *a, const struct cluster_settings *b);
 
-// The schema that all programs must know for these settings to hold (schema.h).
+// 169.254.0.0/16, which walls.link_local closes.
+struct ip_prefix cluster_settings_link_local(void);
+
+// The schema that all programs must know for these settings to hold (schema.h), apart from link_local.
 uint32_t cluster_settings_schema(const struct cluster_settings *s);

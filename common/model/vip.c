@@ -277,10 +277,12 @@ static int validate_probe_data(const struct probe *p, const char *field, const c
 static int validate_probe_names(const struct probe *p, struct error *err)
 {
 	const bool is_grpc = p->type == PROBE_GRPC || p->type == PROBE_GRPCS;
-	const bool has_name = p->type == PROBE_DNS || p->type == PROBE_TLS || p->type == PROBE_HTTPS || is_grpc;
+	const bool has_name =
+		p->type == PROBE_DNS || p->type == PROBE_TLS || p->type == PROBE_HTTP || p->type == PROBE_HTTPS || is_grpc;
 	if (p->name[0] != '\0' && !has_name)
-		return error_set(err, ERR_INVALID,
-		                 "probe.name: belongs to probes of type \"dns\", \"tls\", \"https\", \"grpc\" or \"grpcs\"");
+		return error_set(
+			err, ERR_INVALID,
+			"probe.name: belongs to probes of type \"dns\", \"tls\", \"http\", \"https\", \"grpc\" or \"grpcs\"");
 	if (p->name[0] != '\0' && !text_is_host_name(p->name))
 		return error_set(err, ERR_INVALID,
 		                 "probe.name: must be labels of 1 to 63 of A-Z a-z 0-9 _ -, with dots between them");
@@ -495,7 +497,9 @@ const char *endpoint_service_field(const struct endpoint *e)
 		return "ports";
 	if (e->slow_start_s != 0)
 		return "slow_start_s";
-	return e->probe.type > PROBE_HTTP ? "probe.type" : NULL;
+	if (e->probe.type > PROBE_HTTP)
+		return "probe.type";
+	return e->probe.type == PROBE_HTTP && e->probe.name[0] != '\0' ? "probe.name" : NULL;
 }
 
 uint32_t vip_config_schema(const struct vip_config *vip)

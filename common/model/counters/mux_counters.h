@@ -63,6 +63,7 @@
 	X(hosts_silent, GAUGE, "Hosts that answer no probe, in one address family at least.") \
 	X(hosts_unknown, GAUGE, "Hosts of which no probe has an outcome, or whose agent answers none.") \
 	X(drops, COUNTER, "Packets dropped, by reason.") \
+	X(kernel_repairs, COUNTER, "Times that the program restored its routes, addresses, links or filters after another program changed them.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
 	X(clock_us, GAUGE, "Time of the program's clock, since 1970.") \

@@ -71,7 +71,7 @@ static int count_address(struct walls *w, const struct ip_addr *addr, int by)
 
 int wall_peers_count_node(struct walls *w, const struct node_info *node, int by)
 {
-	if (node == NULL || w->closed == NULL)
+	if (node == NULL || !w->closes_machines)
 		return 0;
 	const int code = count_address(w, &node->addr, by);
 	return code != 0 ? code : count_address(w, &node->addr6, by);
@@ -84,16 +84,21 @@ static int close_endpoint(struct walls *w, const char *text)
 	return ip_endpoint_parse(text, &addr, &port, NULL) == 0 ? count_address(w, &addr, 1) : 0;
 }
 
+static struct rule close_prefix(struct walls *w, struct ip_prefix prefix)
+{
+	mark_networks(w, &prefix.addr, prefix.bits);
+	return (struct rule){ { .peers = { prefix, true }, .protocol = TRAFFIC_ANY }, RULE_NO_GROUP };
+}
+
 static int close_prefixes(struct walls *w, const struct cluster_settings *s)
 {
-	struct rule closed[LIMIT_CLOSED_PREFIXES + LIMIT_HOST_PREFIXES] = { 0 };
+	struct rule closed[LIMIT_CLOSED_PREFIXES + LIMIT_HOST_PREFIXES + 1] = { 0 };
 	struct rule open[LIMIT_OPEN_SERVICES] = { 0 };
-	const uint32_t n_closed = s->n_closed + s->n_host_prefixes;
-	for (uint32_t i = 0; i < n_closed; i++) {
-		const struct ip_prefix *prefix = i < s->n_closed ? &s->closed[i] : &s->host_prefixes[i - s->n_closed];
-		closed[i] = (struct rule){ { .peers = { *prefix, true }, .protocol = TRAFFIC_ANY }, RULE_NO_GROUP };
-		mark_networks(w, &prefix->addr, prefix->bits);
-	}
+	uint32_t n_closed = w->closes_machines ? s->n_closed + s->n_host_prefixes : 0;
+	for (uint32_t i = 0; i < n_closed; i++)
+		closed[i] = close_prefix(w, i < s->n_closed ? s->closed[i] : s->host_prefixes[i - s->n_closed]);
+	if (s->link_local == WALL_CLOSED)
+		closed[n_closed++] = close_prefix(w, cluster_settings_link_local());
 	for (uint32_t i = 0; i < s->n_open; i++)
 		open[i] = (struct rule){ s->open[i].traffic, RULE_NO_GROUP };
 	w->closed = ruleset_create(closed, n_closed, NULL);
@@ -101,9 +106,9 @@ static int close_prefixes(struct walls *w, const struct cluster_settings *s)
 	return w->closed != NULL && w->open != NULL ? 0 : ERR_NO_MEMORY;
 }
 
-static int close_infrastructure(struct walls *w, const struct store *store)
+static int close_machines(struct walls *w, const struct store *store)
 {
-	int code = close_prefixes(w, &store->settings);
+	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < store->muxes.n; i++)
 		code = wall_peers_count_node(w, store_mux(store, i), 1);
 	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
@@ -119,7 +124,7 @@ static int close_infrastructure(struct walls *w, const struct store *store)
 void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_t n)
 {
 	CHECK(n <= WALLS_GATEWAYS_MAX);
-	if (w == NULL || w->closed == NULL || w->has_gateways)
+	if (w == NULL || !w->closes_machines || w->has_gateways)
 		return;
 	w->has_gateways = true;
 	for (uint32_t i = 0; i < n; i++) {
@@ -213,8 +218,11 @@ int wall_peers_init(struct walls *w, const struct store *store)
 	int code = w->peers != NULL ? 0 : ERR_NO_MEMORY;
 	for (uint32_t i = 0; code == 0 && i < store->policies.n; i++)
 		code = wall_peers_set_policy(w, &store_policy(store, i)->dip, store_policy(store, i));
-	if (code == 0 && store_wall_is_closed(store, store->settings.infrastructure))
-		code = close_infrastructure(w, store);
+	w->closes_machines = store_wall_is_closed(store, store->settings.infrastructure);
+	if (code == 0 && (w->closes_machines || store->settings.link_local == WALL_CLOSED))
+		code = close_prefixes(w, &store->settings);
+	if (code == 0 && w->closes_machines)
+		code = close_machines(w, store);
 	return code;
 }
 

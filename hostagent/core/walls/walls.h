@@ -68,12 +68,13 @@ struct walls {
 	struct dip_wall *dips;
 	struct wall_list *lists;
 	struct wall_peer *peers;
-	struct ruleset *closed; // further prefixes of the infrastructure; NULL: all of it is open
+	struct ruleset *closed; // further prefixes of the infrastructure, and the link-local one; NULL: all of that is open
 	struct ruleset *open;
 	uint32_t n_tallies;
 	struct group_tally **tallies; // by id
 	bool has_limits;
 	bool has_ranges; // among the lists
+	bool closes_machines; // managers, muxes, hosts and gateways
 	bool has_gateways;
 	bool lacks_rows; // a set of groups is new, and its members are in no group until walls_build
 	uint32_t n_peers;

@@ -370,8 +370,8 @@ int walls_build(const struct walls_source *source, struct walls **walls)
 	const uint32_t n_lists = count_lists(&b);
 	int code = 0;
 	*walls = NULL;
-	if (!store_wall_is_closed(store, store->settings.infrastructure) && n_lists == 0 && store->policies.n == 0 &&
-	    store->settings.egress_pps == 0 && store->settings.egress_bps == 0) {
+	if (!store_wall_is_closed(store, store->settings.infrastructure) && store->settings.link_local != WALL_CLOSED &&
+	    n_lists == 0 && store->policies.n == 0 && store->settings.egress_pps == 0 && store->settings.egress_bps == 0) {
 		walls_destroy(b.walls);
 		return 0;
 	}

@@ -42,6 +42,15 @@ static void add_findings(const char *check, enum subject subject, const struct f
 	}
 }
 
+// No fault, since some sites run a metadata service for their VMs there.
+static void advise_on_link_local(const struct cluster_settings *s, struct report *r)
+{
+	report_add(r, "link-local", CHECK_OK, NULL, "169.254.0.0/16 is %s",
+	           s->link_local == WALL_CLOSED
+	               ? "closed to VMs"
+	               : "open to VMs; unless they need a metadata service there, set walls.link_local to \"closed\"");
+}
+
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)
 {
 	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
@@ -56,4 +65,6 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 		else
 			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
 	}
+	if (facts->state != NULL)
+		advise_on_link_local(&facts->state->settings, r);
 }

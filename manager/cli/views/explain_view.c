@@ -369,7 +369,11 @@ static bool is_guarded_dip(const struct explain_trace *t)
 static void say_walls(const struct explain_trace *t, const struct explain_answer *a)
 {
 	const struct cluster_settings *s = &t->state->settings;
-	if (strcmp(a->reason, drop_reason_name(DROP_INFRASTRUCTURE)) == 0)
+	const struct ip_prefix link_local = cluster_settings_link_local();
+	const bool is_closed = strcmp(a->reason, drop_reason_name(DROP_INFRASTRUCTURE)) == 0;
+	if (is_closed && s->link_local == WALL_CLOSED && ip_prefix_contains(&link_local, &t->query.dst))
+		say_wall("169.254.0.0/16 is closed", "walls.link_local", s->link_local);
+	else if (is_closed)
 		say_wall("the infrastructure is closed", "walls.infrastructure", s->infrastructure);
 	else if (store_wall_is_closed(t->state, s->dip_access) && is_guarded_dip(t))
 		say_wall("the destination's host applies an endpoint's access lists to its DIP, too", "walls.dips",

@@ -482,6 +482,8 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
+	if (schema >= SCHEMA_SERVERS && s->store.settings.link_local == WALL_CLOSED)
+		return SCHEMA_SERVERS;
 	if (s->n_of_schema[SCHEMA_SCALE] > 0 || rules_size_needs_scale(s->store.vips.n, store_n_addresses(&s->store)))
 		return SCHEMA_SCALE;
 	if (s->n_of_schema[SCHEMA_OWNERS] > 0 || cluster_settings_schema(&s->store.settings) == SCHEMA_OWNERS)

@@ -287,6 +287,8 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 static int check_vip(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
+	if (rules_check_probes(c, s->store.schema, err) != 0)
+		return ERR_INVALID;
 	if (!c->is_delete)
 		return check_vip_put(s, c->vip, err);
 	if (store_lookup_vip(&s->store, &c->key.addr) == NULL)

@@ -52,6 +52,9 @@ bool rules_changes_need_scale(const struct cluster_state *s, const struct change
 // ERR_VERSION: the change names a protocol by number, which this schema does not have.
 NODISCARD int rules_check_protocols(const struct change *c, uint32_t schema, struct error *err);
 
+// ERR_INVALID, as from earlier managers: an http probe has a name, and the schema is below SCHEMA_SERVERS.
+NODISCARD int rules_check_probes(const struct change *c, uint32_t schema, struct error *err);
+
 // May an operator ask for these changes in a command that raises the cluster to this schema (0: to none)? ERR_INVALID: one is the leader's own
 // (unhealthy, host gone, keys). ERR_VERSION: one has a field that is not followed at the schema that the cluster is at then (affinity). To be
 // asked of each command that comes from outside, before it is proposed: in the replicated log nobody knows any more who asked.

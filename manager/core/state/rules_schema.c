@@ -52,6 +52,29 @@ static bool needs_owners(const struct change *c)
 	return move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped;
 }
 
+static bool closes_link_local(const struct change *c)
+{
+	return c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.link_local == WALL_CLOSED;
+}
+
+// Earlier managers refuse it. Agents send the name from SCHEMA_SERVICES on.
+static bool names_http_site(const struct change *c)
+{
+	for (uint32_t i = 0; c->key.kind == OBJECT_VIP && !c->is_delete && i < c->vip->n_endpoints; i++)
+		if (c->vip->endpoints[i].probe.type == PROBE_HTTP && c->vip->endpoints[i].probe.name[0] != '\0')
+			return true;
+	return false;
+}
+
+int rules_check_probes(const struct change *c, uint32_t schema, struct error *err)
+{
+	if (schema >= SCHEMA_SERVERS || !names_http_site(c))
+		return 0;
+	return error_set(err, ERR_INVALID,
+	                 "probe.name: all managers must know it for type \"http\"; upgrade them, and then run `anantactl "
+	                 "cluster finalize`");
+}
+
 uint32_t rules_node_schema_for(const struct change_list *changes)
 {
 	uint32_t schema = SCHEMA_FIRST;
@@ -59,6 +82,8 @@ uint32_t rules_node_schema_for(const struct change_list *changes)
 		const struct change *c = &changes->items[i];
 		if (c->key.kind == OBJECT_VIP && !c->is_delete && vip_config_schema(c->vip) > schema)
 			schema = vip_config_schema(c->vip);
+		if (closes_link_local(c))
+			schema = SCHEMA_SERVERS;
 		if (has_protocol_number(c) && schema < SCHEMA_OWNERS)
 			schema = SCHEMA_OWNERS;
 		if (needs_walls(c) && schema < SCHEMA_WALLS)
@@ -116,6 +141,9 @@ uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
 	for (uint32_t i = 0; i < changes->n; i++)
+		if (closes_link_local(&changes->items[i]) || names_http_site(&changes->items[i]))
+			return SCHEMA_SERVERS;
+	for (uint32_t i = 0; i < changes->n; i++)
 		if (sets_host_prefixes(&changes->items[i]))
 			return SCHEMA_SCALE;
 	for (uint32_t i = 0; i < changes->n; i++)
@@ -169,6 +197,12 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION,
 			                 "hosts.prefixes: all managers must know them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
+		if (next < SCHEMA_SERVERS && closes_link_local(c))
+			return error_set(
+				err, ERR_VERSION,
+				"walls.link_local: all programs must know it; upgrade them, and then run `anantactl cluster finalize`");
+		if (rules_check_probes(c, next, err) != 0)
+			return ERR_INVALID;
 		if (next < SCHEMA_MOVES && is_move(c))
 			return error_set(
 				err, ERR_VERSION,

@@ -254,8 +254,10 @@ static int check_schema(const struct server *s, const struct change_list *change
 		                 s->config.schema_known, schema);
 	const uint32_t of_state =
 		cluster_state_node_schema(state, schema > state->store.schema ? schema : state->store.schema);
-	const uint32_t of_changes = adds_keyed_vip6(&state->store, changes) ? SCHEMA_TRUST : rules_node_schema_for(changes);
+	const uint32_t of_changes = rules_node_schema_for(changes);
 	uint32_t needed = of_changes > of_state ? of_changes : of_state;
+	if (needed < SCHEMA_TRUST && adds_keyed_vip6(&state->store, changes))
+		needed = SCHEMA_TRUST;
 	if (needed < SCHEMA_SCALE && rules_changes_need_scale(state, changes, &terms->stage))
 		needed = SCHEMA_SCALE;
 	if (roster_schema(s->roster, needed) == needed)

@@ -114,7 +114,7 @@ END_TEST
 
 enum kind { SYN, LARGE, UDP, FRAGMENT, ECHO, GRE, N_KINDS };
 
-static enum drop_reason send_options(const char *src, const char *dst, enum kind kind, const uint8_t options[12])
+static struct agent_packet send_kind(const char *src, const char *dst, enum kind kind, const uint8_t options[12])
 {
 	struct test_tuple t = from_vm(src, dst);
 	t.ip_options_bytes = 12;
@@ -130,6 +130,12 @@ static enum drop_reason send_options(const char *src, const char *dst, enum kind
 		                      .len = frame.len | (kind == LARGE ? AGENT_LARGE : 0),
 		                      .segment_bytes = kind == LARGE ? 100 : 0 };
 	agent_outbound(&f.agent, &p, 1);
+	return p;
+}
+
+static enum drop_reason send_options(const char *src, const char *dst, enum kind kind, const uint8_t options[12])
+{
+	const struct agent_packet p = send_kind(src, dst, kind, options);
 	ck_assert(p.reason != DROP_SOURCE_ROUTE || p.verdict == AGENT_DROP);
 	return p.reason;
 }
@@ -184,7 +190,66 @@ START_TEST(no_header_of_ipv6_hides_a_source_route)
 }
 END_TEST
 
-SUITE_MAIN("a VM's first hop", the_gateway_answers_behind_closed_walls_on_every_way_out,
+// ---- Link-local destinations ----
+
+#define LINK_LOCAL "169.254.77.7"
+
+static void set_link_local(enum wall_setting setting)
+{
+	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+	c.settings.link_local = (uint8_t)setting;
+	c.settings.n_no_snat = 0;
+	fixture_change(&f, c);
+}
+
+static struct agent_packet send_datagram(const char *src, const char *dst, uint16_t port)
+{
+	struct test_tuple t = from_vm(src, dst);
+	t.dst_port = port;
+	struct test_frame frame = test_udp(&t, NULL, 8);
+	return fixture_outbound(&f, 0, &frame);
+}
+
+START_TEST(a_setting_closes_link_local_addresses_and_nothing_else)
+{
+	static const uint8_t no_options[12];
+	for (enum way way = 0; way < N_WAYS; way++) {
+		const char *src = begin(way);
+		set_link_local(WALL_CLOSED);
+		for (enum kind kind = 0; kind < N_KINDS; kind++)
+			ck_assert_int_ne(send_kind(src, LINK_LOCAL, kind, no_options).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_datagram(src, "169.254.0.0", 80).reason, DROP_INFRASTRUCTURE);
+		ck_assert_int_eq(send_datagram(src, "169.254.255.255", 80).reason, DROP_INFRASTRUCTURE);
+		ck_assert_int_eq(send_datagram(src, "169.253.255.255", 80).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_eq(send_datagram(src, "169.255.0.0", 80).verdict, AGENT_TO_UPLINK);
+		ck_assert_int_ne(send_datagram(src, "10.0.0.31", 80).reason, DROP_INFRASTRUCTURE);
+		ck_assert_int_ne(send_datagram(VM, "169.254.0.1", 67).reason, DROP_INFRASTRUCTURE); // DHCP
+		ck_assert(is_answered(src, "169.254.0.1", ALL));
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(link_local_addresses_are_open_by_default_and_as_listed_services)
+{
+	(void)begin(PLAIN);
+	fixture_close_walls(&f);
+	ck_assert_int_eq(send_datagram(VM, LINK_LOCAL, 80).verdict, AGENT_TO_UPLINK);
+	set_link_local(WALL_CLOSED);
+	ck_assert_int_eq(send_datagram(VM, LINK_LOCAL, 80).reason, DROP_INFRASTRUCTURE);
+	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+	c.settings.open[c.settings.n_open++].traffic =
+		(struct traffic){ .peers = { { test_addr(LINK_LOCAL), 32 }, true }, .protocol = TRAFFIC_ANY };
+	fixture_change(&f, c);
+	ck_assert_int_eq(send_datagram(VM, LINK_LOCAL, 80).verdict, AGENT_TO_UPLINK);
+	ck_assert_int_eq(send_datagram(VM, "169.254.77.8", 80).reason, DROP_INFRASTRUCTURE);
+	fixture_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("a VM's first hop", a_setting_closes_link_local_addresses_and_nothing_else,
+           link_local_addresses_are_open_by_default_and_as_listed_services,
+           the_gateway_answers_behind_closed_walls_on_every_way_out,
            no_other_address_answers_and_no_other_source_is_answered,
            the_gateway_of_the_attachment_replaces_the_customary_one,
            no_source_route_of_ipv4_leaves_not_even_in_a_known_flow, no_header_of_ipv6_hides_a_source_route)

@@ -449,7 +449,7 @@ START_TEST(doctor_has_a_line_for_each_subject_and_the_repair_of_each_finding)
 	ck_assert_int_eq(findings_make(&facts, &f), 0);
 	report_begin(&r);
 	cluster_checks_run(&facts, &f, &r);
-	ck_assert_uint_eq(json_array_size(r.lines), SUBJECTS);
+	ck_assert_uint_eq(json_array_size(r.lines), SUBJECTS + 1); // and link-local
 	ck_assert_uint_eq(r.n_bad, 0);
 	report_end(&r);
 	findings_fini(&f);
@@ -459,7 +459,7 @@ START_TEST(doctor_has_a_line_for_each_subject_and_the_repair_of_each_finding)
 	ck_assert_int_eq(findings_make(&facts, &f), 0);
 	report_begin(&r);
 	cluster_checks_run(&facts, &f, &r);
-	ck_assert_uint_eq(json_array_size(r.lines), SUBJECTS);
+	ck_assert_uint_eq(json_array_size(r.lines), SUBJECTS + 1); // and link-local
 	ck_assert_uint_eq(r.n_bad, 2);
 	ck_assert_str_eq(result_of(&r, "gateways"), "fail");
 	ck_assert_str_eq(result_of(&r, "others"), "fail");
