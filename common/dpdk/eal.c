@@ -3,7 +3,6 @@
 #include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_lcore.h>
-#include <rte_log.h>
 #include <rte_mbuf.h>
 #include <rte_mbuf_pool_ops.h>
 #include <sched.h>
@@ -14,7 +13,9 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/frame_port.h"
+#include "common/dpdk/library_log.h"
 #include "common/dpdk/port.h"
 #include "common/dpdk/vhost/ring_memory.h"
 #include "common/dpdk/xsk.h"
@@ -46,14 +47,6 @@ static void args_add(struct args *a, const char *format, ...)
 	va_end(list);
 	a->argv[a->n] = a->text[a->n];
 	a->n++;
-}
-
-static bool node_has_arg(const struct node_config *node, const char *prefix)
-{
-	for (uint32_t i = 0; i < node->n_eal_args; i++)
-		if (strncmp(node->eal_args[i], prefix, strlen(prefix)) == 0)
-			return true;
-	return false;
 }
 
 static uint32_t pool_buffers(const struct dpdk_eal_config *config)
@@ -122,44 +115,23 @@ static void build_args(struct args *a, const struct dpdk_eal_config *config, boo
 		args_add(a, "-m");
 		args_add(a, "%u", memory_mb(config, is_in_pages) + rings_mb(config));
 	}
-	if (!node_has_arg(node, "-l") && !node_has_arg(node, "--lcores") && !node_has_arg(node, "-c"))
+	if (!node_config_names_lcores(node))
 		add_lcores(a, config->n_workers);
-	if (!node_has_arg(node, "--file-prefix") && !node_has_arg(node, "--in-memory"))
+	if (!node_config_has_eal_arg(node, "--file-prefix") && !node_config_has_eal_arg(node, "--in-memory"))
 		args_add(a, "--file-prefix=%s-%s", config->program, node->name);
-	if (!node_has_arg(node, "--telemetry"))
+	if (!node_config_has_eal_arg(node, "--telemetry"))
 		args_add(a, "--no-telemetry");
-	if (!is_pci(node->uplink_device) && !node_has_arg(node, "-a") && !node_has_arg(node, "--allow"))
+	if (!is_pci(node->uplink_device) && !node_config_has_eal_arg(node, "-a") &&
+	    !node_config_has_eal_arg(node, "--allow"))
 		args_add(a, "--no-pci");
-	else if (!node_has_arg(node, "-a") && !node_has_arg(node, "--allow"))
+	else if (!node_config_has_eal_arg(node, "-a") && !node_config_has_eal_arg(node, "--allow"))
 		args_add(a, "--allow=%s", node->uplink_device); // and no other card of the machine
-	if (!node_has_arg(node, "--log-level")) {
+	if (!node_config_has_eal_arg(node, "--log-level")) {
 		args_add(a, "--log-level=warning");
 		args_add(a, "--log-level=lib.vhost.*:critical"); // complains of each VM that ends or does not run
 	}
 	// The tap's driver complains of features that nobody here asks of it (flow rules, secondary processes).
 	args_add(a, "--log-level=pmd.net.tap:critical");
-}
-
-// DPDK's log lines become events of ours.
-static ssize_t log_line(void *cookie, const char *text, size_t n)
-{
-	(void)cookie;
-	size_t length = n;
-	while (length > 0 && (text[length - 1] == '\n' || text[length - 1] == ' '))
-		length--;
-	if (length > 0)
-		log_warn("dpdk", "text=\"%.*s\"", (int)length, text);
-	return (ssize_t)n;
-}
-
-static void redirect_log(void)
-{
-	cookie_io_functions_t functions = { .write = log_line };
-	FILE *stream = fopencookie(NULL, "w", functions);
-	if (stream == NULL)
-		return;
-	setvbuf(stream, NULL, _IOLBF, BUFSIZ);
-	rte_openlog_stream(stream);
 }
 
 static int collect_workers(uint32_t n_workers, struct dpdk_eal *eal, struct error *err)
@@ -179,13 +151,14 @@ static int collect_workers(uint32_t n_workers, struct dpdk_eal *eal, struct erro
 // As rte_pktmbuf_pool_create, but that would lay one buffer into each page of 4 KB where there are no hugepages, for the sake
 // of devices that do DMA: twice the memory, and buffers that all compete for the same few sets of the cache (20 cycles a packet in bursts of 32).
 // Without hugepages only AF_XDP brings such a device, with zero copy: for that `is_in_pages`.
-static struct rte_mempool *create_pool(const char *name, uint32_t n, uint16_t data_bytes, bool is_in_pages)
+static struct rte_mempool *create_pool_on(int numa_node, const char *name, uint32_t n, uint16_t data_bytes,
+                                          bool is_in_pages)
 {
 	struct rte_pktmbuf_pool_private priv = { .mbuf_data_room_size = (uint16_t)(data_bytes + RTE_PKTMBUF_HEADROOM) };
 	unsigned flags = is_in_pages || rte_eal_has_hugepages() ? 0 : RTE_MEMPOOL_F_NO_IOVA_CONTIG;
 	unsigned element_bytes = (unsigned)sizeof(struct rte_mbuf) + priv.mbuf_data_room_size;
 	struct rte_mempool *pool =
-		rte_mempool_create_empty(name, n, element_bytes, POOL_CACHE, sizeof priv, SOCKET_ID_ANY, flags);
+		rte_mempool_create_empty(name, n, element_bytes, POOL_CACHE, sizeof priv, numa_node, flags);
 	if (pool == NULL)
 		return NULL;
 	rte_pktmbuf_pool_init(pool, &priv);
@@ -196,6 +169,18 @@ static struct rte_mempool *create_pool(const char *name, uint32_t n, uint16_t da
 	}
 	rte_mempool_obj_iter(pool, rte_pktmbuf_init, NULL);
 	return pool;
+}
+
+// DPDK chooses the node of hugepages itself. Ordinary pages follow the thread's policy.
+static struct rte_mempool *create_pool(const char *name, uint32_t n, uint16_t data_bytes, bool is_in_pages)
+{
+	const int node = rte_eal_has_hugepages() ? card_numa_preferred() : SOCKET_ID_ANY;
+	struct rte_mempool *pool = create_pool_on(node, name, n, data_bytes, is_in_pages);
+	if (pool != NULL || node == SOCKET_ID_ANY)
+		return pool;
+	log_warn("numa-memory-elsewhere", "node=%d text=\"the node has too few free hugepages for the packet buffers\"",
+	         node);
+	return create_pool_on(SOCKET_ID_ANY, name, n, data_bytes, is_in_pages);
 }
 
 struct rte_mempool *dpdk_pool_create(uint32_t n)
@@ -240,7 +225,7 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 	CHECK(config->n_workers >= 1 && config->n_workers <= DPDK_WORKERS_MAX);
 	args.n = 0;
 	build_args(&args, config, is_in_pages);
-	redirect_log();
+	library_log_redirect();
 	mask_tap_signals(SIG_BLOCK);
 	if (rte_eal_init(args.n, args.argv) < 0)
 		return error_set(err, ERR_IO, "DPDK did not start: %s (its own messages are above)", rte_strerror(rte_errno));

@@ -1,7 +1,6 @@
 #include "mux/dpdk/loop.h"
 
 #include <rte_cycles.h>
-#include <rte_ethdev.h>
 #include <rte_launch.h>
 #include <rte_mbuf.h>
 #include <rte_random.h>
@@ -10,6 +9,7 @@
 
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
+#include "common/dpdk/port_io.h"
 #include "common/io/clock.h"
 #include "common/io/pages.h"
 #include "mux/core/path/host_probe.h"
@@ -99,14 +99,16 @@ static void flush_uplink(struct loop *l)
 }
 
 // Takes the buffers over; what the port does not take is dropped.
-static uint16_t send_burst(struct loop *l, uint16_t port, struct rte_mbuf **mbufs, uint16_t n)
+static struct port_io_dropped send_burst(struct loop *l, uint16_t port, struct rte_mbuf **mbufs, uint16_t n)
 {
-	uint16_t n_sent = n == 0 ? 0 : rte_eth_tx_burst(port, port == l->all->uplink ? (uint16_t)l->idx : 0, mbufs, n);
+	const uint16_t queue = port == l->all->tap ? 0 : (uint16_t)l->idx;
+	const uint16_t n_sent = n == 0 ? 0 : port_io_send(port, queue, mbufs, n);
+	struct port_io_dropped dropped = { 0 };
 	if (n_sent < n) {
-		rte_pktmbuf_free_bulk(mbufs + n_sent, (unsigned)(n - n_sent));
-		l->worker.counters.drops[DROP_TX_FULL] += (uint64_t)(n - n_sent);
+		dropped = port_io_give_up(port, queue, mbufs + n_sent, (uint16_t)(n - n_sent));
+		l->worker.counters.drops[DROP_TX_FULL] += dropped.n;
 	}
-	return n_sent;
+	return dropped;
 }
 
 // n_bytes[i]: of the first i buffers.
@@ -117,10 +119,10 @@ static void add_up(struct rte_mbuf **mbufs, uint16_t n, uint64_t n_bytes[LOOP_BU
 		n_bytes[i + 1] = n_bytes[i] + mbufs[i]->pkt_len;
 }
 
-static void count_sent(struct loop *l, uint16_t n_sent, const uint64_t n_bytes[LOOP_BURST + 1])
+static void count_sent(struct loop *l, uint32_t n, uint64_t n_bytes)
 {
-	l->worker.counters.tx_packets += n_sent;
-	l->worker.counters.tx_bytes += n_bytes[n_sent];
+	l->worker.counters.tx_packets += n;
+	l->worker.counters.tx_bytes += n_bytes;
 }
 
 static void send_uplink(struct loop *l, struct rte_mbuf **mbufs, uint16_t n)
@@ -134,21 +136,37 @@ static void send_uplink(struct loop *l, struct rte_mbuf **mbufs, uint16_t n)
 		return;
 	}
 	add_up(mbufs, n, n_bytes); // before they are gone
-	count_sent(l, send_burst(l, l->all->uplink, mbufs, n), n_bytes);
+	const struct port_io_dropped dropped = send_burst(l, l->all->uplink, mbufs, n);
+	count_sent(l, (uint32_t)(n - dropped.n), n_bytes[n] - dropped.n_bytes);
+}
+
+// One by one, since the uplink may refuse only the first.
+static void give_up_own(struct loop *l)
+{
+	for (uint16_t i = 0; i < l->n_own; i++) {
+		send_uplink(l, &l->own[i], 1);
+		flush_uplink(l);
+	}
+	l->n_own = 0;
 }
 
 // The node's own frames: those that the uplink does not take wait, and are the first of the next turn.
 static void send_own(struct loop *l)
 {
 	uint64_t n_bytes[LOOP_BURST + 1];
+	if (l->n_own == 0)
+		return;
 	add_up(l->own, l->n_own, n_bytes);
-	uint16_t n_sent = 0;
-	if (l->n_own > 0)
-		n_sent = l->source.frames != NULL ? frame_port_send(l->source.frames->port, l->own, l->n_own)
-		                                  : rte_eth_tx_burst(l->all->uplink, (uint16_t)l->idx, l->own, l->n_own);
-	count_sent(l, n_sent, n_bytes);
+	const uint16_t n_sent = l->source.frames != NULL ? frame_port_send(l->source.frames->port, l->own, l->n_own)
+	                                                 : port_io_send(l->all->uplink, (uint16_t)l->idx, l->own, l->n_own);
+	count_sent(l, n_sent, n_bytes[n_sent]);
 	l->n_own = (uint16_t)(l->n_own - n_sent);
 	memmove(l->own, l->own + n_sent, l->n_own * sizeof *l->own);
+	if (n_sent > 0 || !l->is_own_waiting)
+		l->own_moved = l->worker.now;
+	else if (mono_elapsed_us(l->own_moved, l->worker.now) >= LOOP_OWN_WAIT_US)
+		give_up_own(l);
+	l->is_own_waiting = l->n_own > 0;
 }
 
 // ---- other workers ----
@@ -315,7 +333,7 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 static uint32_t turn_tap(struct loop *l)
 {
 	if (l->n_own == 0) {
-		l->n_own = rte_eth_rx_burst(l->all->tap, 0, l->own, LOOP_BURST);
+		l->n_own = port_io_receive(l->all->tap, 0, l->own, LOOP_BURST);
 		l->worker.counters.from_tap_packets += l->n_own;
 		for (uint16_t i = 0; l->all->bfd != NULL && i < l->n_own; i++)
 			bfd_book_note(l->all->bfd, rte_pktmbuf_mtod(l->own[i], uint8_t *), l->own[i]->data_len);

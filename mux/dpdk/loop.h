@@ -2,7 +2,7 @@
 //
 // One turn is: the node's own traffic from the tap, then a receive batch from the uplink, own traffic of it first, and some
 // ten times a second the next hops. What a port does not take is dropped and counted (drop_tx_full), but for the node's own
-// frames to the uplink: those wait, and are the first to find room. VIP traffic passes the gate (mux/core/path/gate.h)
+// frames to the uplink: those wait up to LOOP_OWN_WAIT_US, and are the first to find room. VIP traffic passes the gate (mux/core/path/gate.h)
 // before any work; what is beyond max_pps and no VIP's fault yet is dropped as it comes.
 // Workers have everything of their own but what workers.h names. The first one also has the tap, and with it all that is the node's own.
 // Threads: all functions are the control thread's; the worker runs between loop_start and loop_stop.
@@ -19,6 +19,7 @@
 #include "mux/dpdk/side_buffers.h"
 
 #define LOOP_BURST RX_BATCH_BURST
+#define LOOP_OWN_WAIT_US 20000u
 
 struct capture_tap;
 struct workers;
@@ -34,6 +35,8 @@ struct loop {
 	struct rx_source source;
 	uint16_t n_own; // the node's own frames that wait for room in the uplink's ring
 	struct rte_mbuf *own[LOOP_BURST];
+	struct mono_time own_moved; // when the first of them was left over
+	bool is_own_waiting;
 	struct packet_budget budget;
 	struct gate *gate;
 	struct samples *samples;

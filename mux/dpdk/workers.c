@@ -1,7 +1,6 @@
 #include "mux/dpdk/workers.h"
 
 #include <rte_cycles.h>
-#include <rte_ethdev.h>
 #include <rte_ring.h>
 #include <stdio.h>
 
@@ -160,15 +159,9 @@ void workers_set_captures(struct workers *w, struct capture_tap *const *taps)
 	dpdk_rcu_synchronize(&w->rcu);
 }
 
-uint64_t workers_rx_missed(struct workers *w)
+struct port_io_counters workers_read_uplink(struct workers *w)
 {
-	struct rte_eth_stats stats;
-	if (!atomic_flag_test_and_set_explicit(&w->is_asking, memory_order_acquire)) {
-		if (w->uplink_frames != NULL && frame_port_look(w->uplink_frames))
-			atomic_store_explicit(&w->rx_missed, w->uplink_frames->counters.rx_missed, memory_order_relaxed);
-		else if (w->uplink_frames == NULL && rte_eth_stats_get(w->uplink, &stats) == 0)
-			atomic_store_explicit(&w->rx_missed, stats.imissed, memory_order_relaxed);
-		atomic_flag_clear_explicit(&w->is_asking, memory_order_release);
-	}
-	return atomic_load_explicit(&w->rx_missed, memory_order_relaxed); // what another one has just found out
+	const struct port_io_counters counters = port_io_read_counters(w->uplink, w->uplink_frames);
+	atomic_store_explicit(&w->rx_missed, counters.rx_missed, memory_order_relaxed);
+	return counters;
 }

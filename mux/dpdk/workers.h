@@ -18,6 +18,7 @@
 
 #include "common/dpdk/errand.h"
 #include "common/dpdk/port.h"
+#include "common/dpdk/port_io.h"
 #include "common/dpdk/rcu.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
@@ -40,8 +41,7 @@ struct workers {
 	struct rte_mempool *pool;
 	uint64_t tsc_per_us;
 	struct bfd_book *bfd; // where BFD packets of the node are noted; NULL: nowhere. Set before the start
-	atomic_flag is_asking; // the port for what it lost: drivers do not expect two at a time
-	_Atomic uint64_t rx_missed;
+	_Atomic uint64_t rx_missed; // as workers_read_uplink has found it
 	atomic_bool spreads_sources; // over encap_sources of the settings: the control thread says when
 	struct next_hops next_hops;
 	_Atomic uint64_t gateways; // struct gateway_view, in a word
@@ -99,8 +99,8 @@ const struct mux_tables *workers_publish(struct workers *w, const struct mux_tab
 // Gives each worker a tap for a capture; NULL: there is none any more. Returns when no worker uses the ones before.
 void workers_set_captures(struct workers *w, struct capture_tap *const *taps);
 
-// What the uplink lost because a ring was full, as far as its driver counts that (AF_PACKET's does not). Any thread.
-uint64_t workers_rx_missed(struct workers *w);
+// Asks the port, which may be slow, and tells the workers of its losses. DPDK's AF_PACKET driver counts none.
+struct port_io_counters workers_read_uplink(struct workers *w);
 
 // How many outer sources are in use; 0: the mux's own only.
 static inline uint32_t workers_encap_sources(const struct workers *w)

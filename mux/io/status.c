@@ -164,7 +164,7 @@ static void fill_mux_counters(const struct status_facts *f, struct node_status *
 #define X(name, type, help) put(s, MUX_##name, counters.name);
 	MUX_PATH_COUNTERS(X)
 #undef X
-	put(s, MUX_rx_missed, workers_rx_missed(f->workers));
+	put(s, MUX_rx_missed, workers_read_uplink(f->workers).rx_missed);
 	put(s, MUX_announced_vips, f->routes->counts.n_announced);
 	put(s, MUX_announced_routes, f->routes->counts.n_routes);
 	put(s, MUX_snat_leased_ports, snat_maps_leased_ports(f->snat));

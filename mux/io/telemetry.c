@@ -98,7 +98,7 @@ static void look_at_losses(struct telemetry *t, const struct overload_sum *o, st
 	const uint64_t elapsed_us = mono_elapsed_us(t->asked, now);
 	if (elapsed_us == 0 || (o->n_backlog_turns == t->n_backlog_turns && elapsed_us < LOSSES_US))
 		return;
-	const uint64_t n_missed = workers_rx_missed(t->parts.workers);
+	const uint64_t n_missed = workers_read_uplink(t->parts.workers).rx_missed;
 	t->missed_pps = (n_missed - t->n_missed) * 1000000 / elapsed_us;
 	t->n_missed = n_missed;
 	t->n_backlog_turns = o->n_backlog_turns;

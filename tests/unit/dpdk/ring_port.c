@@ -45,6 +45,23 @@ bool ring_port_open(const char *name, struct rte_ring *const *received, struct r
 	return rte_eth_dev_start(*ret_port) == 0;
 }
 
+static uint32_t limits_bytes[RTE_MAX_ETHPORTS];
+
+static uint16_t stop_at_long(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n, void *user)
+{
+	uint16_t i = 0;
+	while (i < n && frames[i]->pkt_len <= limits_bytes[port])
+		i++;
+	return i;
+}
+
+void ring_port_refuse(uint16_t port, uint32_t most_bytes)
+{
+	if (limits_bytes[port] == 0)
+		CHECK(rte_eth_add_tx_callback(port, 0, stop_at_long, NULL) != NULL);
+	limits_bytes[port] = most_bytes != 0 ? most_bytes : UINT32_MAX;
+}
+
 struct ring_vm {
 	struct frame_port port;
 	struct rte_ring *received;

@@ -22,6 +22,9 @@ struct rte_ring *ring_port_create_ring(const char *name);
 bool ring_port_open(const char *name, struct rte_ring *const *received, struct rte_ring *const *sent, uint16_t n,
                     struct rte_mempool *pool, uint16_t *ret_port);
 
+// From now on the port's first queue stops at each frame of more than so many bytes, as the tap's driver does. 0: no longer.
+void ring_port_refuse(uint16_t port, uint32_t most_bytes);
+
 // A port of a VM over two rings, which never sleeps; frame_port_close frees it, not the rings.
 struct frame_port *ring_port_create_vm(struct rte_ring *received, struct rte_ring *sent);
 

@@ -34,9 +34,9 @@ void workers_set_captures(struct workers *w, struct capture_tap *const *taps)
 {
 }
 
-uint64_t workers_rx_missed(struct workers *w)
+struct port_io_counters workers_read_uplink(struct workers *w)
 {
-	return fake.rx_missed;
+	return (struct port_io_counters){ .rx_missed = fake.rx_missed };
 }
 
 static void remove_vip(const struct ip_addr *vip)

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
+#include "common/dpdk/port_io.h"
 #include "common/packet/checksum.h"
 #include "common/packet/signed/fastpath.h"
 #include "hostagent/core/chain/chain.h"
@@ -268,6 +269,37 @@ START_TEST(vms_share_a_full_uplink_by_bytes_and_a_modest_one_loses_nothing)
 	ck_assert_uint_eq(pass(BACKLOG_STALL_US), 0);
 	ck_assert_uint_eq(l->agent.counters.tx_packets + dropped(DROP_TX_FULL),
 	                  l->vms[0].rx_packets + l->vms[1].rx_packets);
+}
+END_TEST
+
+START_TEST(a_frame_that_the_uplink_refuses_is_dropped_and_those_behind_it_leave)
+{
+	begin();
+	start();
+	ring_port_refuse(l->uplink, 500);
+	vm_floods(0, 2, 1000);
+	vm_floods(0, 3, 200);
+	pass(1);
+	pass(BACKLOG_STALL_US);
+	ring_port_refuse(l->uplink, 0);
+	ck_assert_uint_eq(dropped(DROP_TX_FULL), 2);
+	ck_assert_uint_eq(l->backlog.n_buffers, 0);
+}
+END_TEST
+
+START_TEST(the_worker_does_not_touch_a_card_while_it_is_reset)
+{
+	begin();
+	start();
+	port_io_pause(l->uplink, &l->rcu);
+	vm_floods(0, 1, 200);
+	client_sends(1, TCP_SYN);
+	pass(1);
+	ck_assert_uint_eq(l->agent.counters.rx_packets + l->agent.counters.tx_packets, 0);
+	port_io_resume(l->uplink);
+	pass(1);
+	ck_assert_uint_eq(l->agent.counters.rx_packets, 1);
+	ck_assert_uint_ge(l->agent.counters.tx_packets, 1);
 }
 END_TEST
 
@@ -939,6 +971,8 @@ int main(void)
 	const TTest *const tests[] = {
 		a_capture_shows_packets_as_they_came_large_ones_as_a_whole,
 		packets_go_between_clients_and_vms_and_are_counted,
+		a_frame_that_the_uplink_refuses_is_dropped_and_those_behind_it_leave,
+		the_worker_does_not_touch_a_card_while_it_is_reset,
 		the_hosts_own_traffic_goes_between_uplink_and_tap,
 		an_uplink_that_takes_large_frames_gets_all_but_those_in_tunnels,
 		the_host_itself_gets_the_packets_of_a_large_frame,

@@ -320,6 +320,85 @@ START_TEST(what_the_node_sends_goes_first_and_waits_for_room_while_other_packets
 }
 END_TEST
 
+START_TEST(a_frame_that_a_port_refuses_is_dropped_and_those_behind_it_leave)
+{
+	const struct test_frame long_own =
+		test_tcp(&(struct test_tuple){ .src = MUX_ADDRESS, .dst = ROUTER }, TCP_ACK, NULL, 1200);
+	const struct test_frame own = bgp(false);
+	f = fixture_create(MUX_ADDRESS);
+	fixture_put_vip(f, test_letters_vip(VIP, "ab"));
+	start(1, (struct loop_config){ 0 });
+	ring_port_refuse(w.uplink, 1000);
+	ring_port_refuse(w.tap, 1000);
+	const struct mux_counters before = counters();
+	ring_port_put(to_tap, pool, &long_own);
+	ring_port_put(to_tap, pool, &own);
+	give(0, test_tcp(&(struct test_tuple){ .src = ROUTER, .dst = MUX_ADDRESS, .src_port = 1, .dst_port = 179 }, TCP_ACK,
+	                 NULL, 1200));
+	give(0, bgp(true));
+	give(0, test_tcp(&(struct test_tuple){ .src = CLIENT, .dst = VIP, .src_port = 1, .dst_port = 80 }, TCP_ACK, NULL,
+	                 1200));
+	flood(VIP, 1);
+	pass(1);
+	pass(LOOP_OWN_WAIT_US - 1);
+	ck_assert_uint_eq(next_port(), 179);
+	ck_assert_uint_eq(next_port(), 80);
+	ck_assert_uint_eq(next_port(), 0);
+	pass(1);
+	ck_assert_uint_eq(next_port(), 40000);
+	ck_assert_uint_eq(counters().drops[DROP_TX_FULL], 3);
+	ck_assert_uint_eq(counters().tx_packets - before.tx_packets, 2);
+	ring_port_refuse(w.uplink, 0);
+	ring_port_refuse(w.tap, 0);
+}
+END_TEST
+
+START_TEST(no_worker_touches_a_card_while_it_is_reset)
+{
+	const struct test_frame own = bgp(false);
+	f = fixture_create(MUX_ADDRESS);
+	fixture_put_vip(f, test_letters_vip(VIP, "ab"));
+	start(2, (struct loop_config){ 0 });
+	port_io_pause(w.uplink, &w.rcu);
+	give(0, packet_to(VIP, CLIENT, 1));
+	give(1, packet_to(VIP, CLIENT, 2));
+	ring_port_put(to_tap, pool, &own);
+	pass(1);
+	ck_assert_uint_eq(drop_sent(), 0);
+	port_io_resume(w.uplink);
+	pass(1);
+	ck_assert_uint_eq(drop_sent(), 3);
+}
+END_TEST
+
+// Each batch takes a millisecond.
+static void lose_packets_for_a_window(uint32_t n_full_batches)
+{
+	for (uint32_t ms = 0; ms < OVERLOAD_WINDOW_US / MS; ms++) {
+		flood(VIP, ms < n_full_batches ? RX_BATCH_MAX : 1);
+		atomic_fetch_add(&w.rx_missed, 1);
+		pass(MS);
+		drop_sent();
+	}
+}
+
+START_TEST(losses_of_the_port_are_an_overload_only_with_a_backlog)
+{
+	f = fixture_create(MUX_ADDRESS);
+	fixture_put_vip(f, test_letters_vip(VIP, "ab"));
+	start(1, (struct loop_config){ 0 });
+	const struct overload *o = &w.loops[0]->gate->overload;
+	for (uint32_t i = 0; i < 3; i++)
+		lose_packets_for_a_window(OVERLOAD_BACKLOG_TURNS - 1);
+	ck_assert_int_eq(o->state, OVERLOAD_NONE);
+	for (uint32_t i = 0; i < 10; i++)
+		lose_packets_for_a_window(OVERLOAD_BACKLOG_TURNS);
+	ck_assert_int_eq(o->state, OVERLOAD_POLICED);
+	ck_assert_uint_eq(overload_capacity_pps(o), RX_BATCH_MAX * 1000ull);
+	ck_assert_uint_eq(counters().drops[DROP_OVER_FAIR_SHARE], 0);
+}
+END_TEST
+
 START_TEST(probes_of_hosts_leave_with_the_nodes_own_frames)
 {
 	struct path_note probe = {
@@ -626,6 +705,9 @@ int main(void)
 		bgp_bfd_and_arp_go_before_the_flood_that_they_came_behind,
 		what_the_node_sends_goes_first_and_waits_for_room_while_other_packets_are_dropped,
 		what_bfd_says_last_is_noted_for_whoever_survives_the_mux,
+		a_frame_that_a_port_refuses_is_dropped_and_those_behind_it_leave,
+		no_worker_touches_a_card_while_it_is_reset,
+		losses_of_the_port_are_an_overload_only_with_a_backlog,
 		probes_of_hosts_leave_with_the_nodes_own_frames,
 		without_tables_the_node_is_reached_and_vips_are_not,
 		frames_for_a_worker_that_does_not_take_them_are_dropped_and_counted,
