@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
-#include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/frame_port.h"
 #include "common/dpdk/library_log.h"
+#include "common/dpdk/memory_policy.h"
 #include "common/dpdk/port.h"
 #include "common/dpdk/vhost/ring_memory.h"
 #include "common/dpdk/xsk.h"
@@ -174,7 +174,7 @@ static struct rte_mempool *create_pool_on(int numa_node, const char *name, uint3
 // DPDK chooses the node of hugepages itself. Ordinary pages follow the thread's policy.
 static struct rte_mempool *create_pool(const char *name, uint32_t n, uint16_t data_bytes, bool is_in_pages)
 {
-	const int node = rte_eal_has_hugepages() ? card_numa_preferred() : SOCKET_ID_ANY;
+	const int node = rte_eal_has_hugepages() ? memory_policy_preferred() : SOCKET_ID_ANY;
 	struct rte_mempool *pool = create_pool_on(node, name, n, data_bytes, is_in_pages);
 	if (pool != NULL || node == SOCKET_ID_ANY)
 		return pool;

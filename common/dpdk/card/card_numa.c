@@ -2,17 +2,15 @@
 
 #include <glob.h>
 #include <limits.h>
-#include <linux/mempolicy.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/dpdk/memory_policy.h"
 #include "common/io/log.h"
 
-enum { NODES_MAX = 1024, LOWER_LEVELS_MAX = 4 };
+enum { LOWER_LEVELS_MAX = 4 };
 
 // ---- The card's node ----
 
@@ -34,7 +32,7 @@ static int read_node(const char *directory, const char *file)
 	char line[16];
 	read_line(directory, file, line, sizeof line);
 	const unsigned long node = strtoul(line, NULL, 10);
-	return line[0] != '\0' && node < NODES_MAX ? (int)node : CARD_NUMA_NONE;
+	return line[0] != '\0' && node < MEMORY_NODES_MAX ? (int)node : CARD_NUMA_NONE;
 }
 
 static int node_of_interface(const char *directory, int n_levels)
@@ -124,46 +122,18 @@ struct card_numa_plan card_numa_plan(const struct card_numa *card, const struct 
 	return plan;
 }
 
-struct memory_policy {
-	int mode;
-	uint64_t nodes[NODES_MAX / 64];
-};
-
-static struct memory_policy read_policy(void)
-{
-	struct memory_policy policy = { .mode = MPOL_DEFAULT };
-	(void)syscall(SYS_get_mempolicy, &policy.mode, policy.nodes, (unsigned long)NODES_MAX, NULL, 0UL);
-	return policy;
-}
-
-int card_numa_preferred(void)
-{
-	const struct memory_policy policy = read_policy();
-	for (int node = 0; policy.mode == MPOL_PREFERRED && node < NODES_MAX; node++)
-		if ((policy.nodes[node / 64] >> node % 64 & 1) != 0)
-			return node;
-	return CARD_NUMA_NONE;
-}
-
-static bool prefer(int node)
-{
-	struct memory_policy policy = { .mode = MPOL_PREFERRED };
-	policy.nodes[node / 64] = 1ULL << node % 64;
-	return syscall(SYS_set_mempolicy, policy.mode, policy.nodes, (unsigned long)NODES_MAX) == 0;
-}
-
 void card_numa_place(const char *root, const struct node_config *node, uint32_t n_workers)
 {
 	const char *name = node->uplink_device[0] != '\0' ? node->uplink_device : node->uplink_interface;
 	const struct card_numa card = card_numa_read(root, name);
 	struct card_numa_start start = { .node = node,
 		                             .n_threads = n_workers + 1,
-		                             .has_memory_policy = read_policy().mode != MPOL_DEFAULT };
+		                             .has_memory_policy = memory_policy_read().mode != MPOL_DEFAULT };
 	(void)sched_getaffinity(0, sizeof start.allowed, &start.allowed);
 	struct card_numa_plan plan = card_numa_plan(&card, &start);
 	if (plan.moves_threads && sched_setaffinity(0, sizeof plan.cpus, &plan.cpus) != 0)
 		plan.threads_text = "anywhere: the kernel refused the node";
-	if (plan.memory_node != CARD_NUMA_NONE && !prefer(plan.memory_node))
+	if (plan.memory_node != CARD_NUMA_NONE && !memory_policy_prefer(plan.memory_node))
 		plan.memory_text = "anywhere: the kernel refused the node";
 	if (card.node == CARD_NUMA_NONE)
 		log_info("numa", "node=none");

@@ -42,8 +42,5 @@ struct card_numa_plan card_numa_plan(const struct card_numa *card, const struct 
 // Reads, plans, applies and logs. Call it before the program has other threads or large tables, which inherit the result.
 void card_numa_place(const char *root, const struct node_config *node, uint32_t n_workers);
 
-// The node whose memory this thread prefers, or CARD_NUMA_NONE.
-int card_numa_preferred(void);
-
 // Prints the line of `--probe` to standard error.
 void card_numa_print(const char *card);

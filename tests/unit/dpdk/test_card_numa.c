@@ -3,6 +3,7 @@
 
 #include "common/base/text.h"
 #include "common/dpdk/card/card_numa.h"
+#include "common/dpdk/memory_policy.h"
 #include "tests/support/suite.h"
 #include "tests/unit/dpdk/netns.h"
 
@@ -88,9 +89,11 @@ START_TEST(the_program_moves_to_the_cpus_of_its_card)
 	const int cpu = sched_getcpu();
 	cpu_set_t cpus;
 	make_machine(cpu);
+	const bool has_policy = memory_policy_read().mode != MPOL_DEFAULT;
 	card_numa_place(root, &node, 0);
 	ck_assert_int_eq(sched_getaffinity(0, sizeof cpus, &cpus), 0);
 	ck_assert(CPU_COUNT(&cpus) == 1 && CPU_ISSET(cpu, &cpus));
+	ck_assert(has_policy || memory_policy_preferred() == 0 || !memory_policy_prefer(0)); // containers may forbid it
 	netns_run("rm -r %s", root);
 }
 END_TEST
