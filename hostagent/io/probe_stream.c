@@ -17,8 +17,7 @@ struct probe_stream {
 	bool is_decided;
 	char objection[PROBE_OBJECTION_BYTES];
 	size_t n_received;
-	size_t n_status;
-	uint8_t status_line[HTTP_STATUS_BYTES];
+	struct http_response response;
 	size_t n_output;
 	uint8_t output[OUTPUT_BYTES];
 };
@@ -78,11 +77,7 @@ static void hear_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
 {
 	char text[PROBE_OBJECTION_BYTES] = "";
 	uint16_t status;
-	size_t room = sizeof s->status_line - s->n_status;
-	size_t n_kept = n < room ? n : room;
-	memcpy(s->status_line + s->n_status, bytes, n_kept);
-	s->n_status += n_kept;
-	switch (http_status_parse(s->status_line, s->n_status, &status)) {
+	switch (http_response_read(&s->response, &s->what, bytes, n, &status)) {
 	case HTTP_STATUS_FOUND:
 		if (status < s->what.expect_min || status > s->what.expect_max)
 			text_format(text, sizeof text, "status %u, not %u-%u", status, s->what.expect_min, s->what.expect_max);

@@ -41,3 +41,30 @@ enum http_status_outcome http_status_parse(const uint8_t *bytes, size_t n, uint1
 	*ret_status = (uint16_t)((status[0] - '0') * 100 + (status[1] - '0') * 10 + (status[2] - '0'));
 	return HTTP_STATUS_FOUND;
 }
+
+enum http_status_outcome http_response_read(struct http_response *r, const struct probe_what *what,
+                                            const uint8_t *bytes, size_t n, uint16_t *ret_status)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (!r->is_interim) {
+			uint16_t status = 0;
+			if (r->n_line < HTTP_STATUS_BYTES)
+				r->line[r->n_line++] = bytes[i];
+			const enum http_status_outcome outcome = http_status_parse(r->line, r->n_line, &status);
+			if (outcome == HTTP_STATUS_NONE)
+				return outcome;
+			if (outcome == HTTP_STATUS_MORE)
+				continue;
+			if (status >= 200 || status == 101 || (status >= what->expect_min && status <= what->expect_max)) {
+				*ret_status = status;
+				return outcome;
+			}
+			r->is_interim = true;
+		}
+		if (bytes[i] == '\n' && r->is_line_empty)
+			*r = (struct http_response){ 0 };
+		else if (bytes[i] != '\r')
+			r->is_line_empty = bytes[i] == '\n';
+	}
+	return HTTP_STATUS_MORE;
+}

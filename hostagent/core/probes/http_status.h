@@ -21,3 +21,15 @@ enum http_status_outcome {
 
 // *ret_status is set on HTTP_STATUS_FOUND: 100 to 599.
 enum http_status_outcome http_status_parse(const uint8_t *bytes, size_t n, uint16_t *ret_status);
+
+// Reads a response in pieces, and skips interim responses (RFC 9110 section 15.2). All 0 at first.
+struct http_response {
+	uint8_t line[HTTP_STATUS_BYTES];
+	uint8_t n_line;
+	bool is_interim; // its header fields are being skipped
+	bool is_line_empty; // so far
+};
+
+// As http_status_parse, of the final status. 101 is final, since no HTTP follows it. So is a 1xx that the probe expects.
+enum http_status_outcome http_response_read(struct http_response *r, const struct probe_what *what,
+                                            const uint8_t *bytes, size_t n, uint16_t *ret_status);

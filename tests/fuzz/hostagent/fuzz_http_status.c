@@ -8,8 +8,23 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static void read_response(const uint8_t *data, size_t size)
+{
+	static const struct probe_what what = { .expect_min = 200, .expect_max = 399 };
+	struct http_response whole = { 0 };
+	struct http_response pieces = { 0 };
+	uint16_t status = 0;
+	uint16_t of_pieces = 0;
+	enum http_status_outcome so_far = HTTP_STATUS_MORE;
+	for (size_t i = 0; i < size; i++)
+		so_far = http_response_read(&pieces, &what, data + i, 1, &of_pieces);
+	CHECK(http_response_read(&whole, &what, data, size, &status) == so_far && status == of_pieces);
+	CHECK(status == 0 || status == 101 || status >= 200);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	read_response(data, size);
 	uint16_t status = 0;
 	enum http_status_outcome whole = http_status_parse(data, size, &status);
 	CHECK((whole == HTTP_STATUS_FOUND) == (status >= 100 && status <= 599));

@@ -40,6 +40,7 @@ ananta_test(manager-staging PURE SOURCES state/test_staging.c DEPENDS test_objec
 ananta_test(manager-queries PURE SOURCES query/test_queries.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-change-log PURE SOURCES state/test_change_log.c DEPENDS manager_core)
 ananta_test(manager-groups PURE SOURCES state/test_groups.c DEPENDS test_objects test_vips wire)
+ananta_test(manager-schema-servers PURE SOURCES state/test_schema_servers.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-rights PURE SOURCES trust/test_rights.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-share PURE SOURCES trust/test_share.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-rights-unfinalized PURE SOURCES trust/test_rights.c DEPENDS test_objects test_vips wire)

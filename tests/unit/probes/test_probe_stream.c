@@ -195,6 +195,30 @@ static void begin_https(void)
 	start_tls_server(TLS1_3_VERSION, 0);
 }
 
+START_TEST(interim_responses_are_skipped_wherever_the_bytes_are_cut)
+{
+	static const char *const rows[][2] = {
+		{ "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n", "" },
+		{ "HTTP/1.1 100\n\nHTTP/1.1 102\r\n\r\nHTTP/1.1 503 \r\n", "status 503, not 200-299" },
+		{ "HTTP/1.1 103 \r\nHTTP/1.1 200 OK\r\n\r\nhello", "the answer is no HTTP" },
+		{ "HTTP/1.1 101 \r\n\r\nHTTP/1.1 200 OK\r\n", "status 101, not 200-299" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const uint8_t *bytes = (const uint8_t *)rows[i][0];
+		const size_t n = strlen(rows[i][0]);
+		for (size_t cut = 1; cut < n; cut++) {
+			begin((struct probe_what){
+				.type = PROBE_HTTP, .path = "/", .name = "shop.example", .expect_min = 200, .expect_max = 299 });
+			exchange();
+			ck_assert_ptr_nonnull(memmem(heard, n_heard, BYTES("\r\nHost: shop.example\r\n")));
+			server_says(bytes, cut);
+			server_says(bytes + cut, n - cut);
+			expect(rows[i][1]);
+		}
+	}
+}
+END_TEST
+
 START_TEST(an_https_probe_judges_the_status)
 {
 	begin_https();
@@ -302,5 +326,6 @@ END_TEST
 
 SUITE_MAIN("probe stream", a_tls_probe_names_the_server_accepts_any_certificate_and_says_goodbye,
            a_failed_handshake_says_why, a_server_cannot_choose_finite_field_diffie_hellman,
-           an_https_probe_judges_the_status, a_health_check_waits_for_the_trailers_and_ends_with_goaway,
-           a_failed_health_check_says_why, a_server_that_talks_without_end_has_failed, without_memory_no_probe_begins)
+           interim_responses_are_skipped_wherever_the_bytes_are_cut, an_https_probe_judges_the_status,
+           a_health_check_waits_for_the_trailers_and_ends_with_goaway, a_failed_health_check_says_why,
+           a_server_that_talks_without_end_has_failed, without_memory_no_probe_begins)
