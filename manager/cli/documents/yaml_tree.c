@@ -6,6 +6,53 @@
 #include "common/base/text.h"
 #include "common/io/json_reader.h"
 
+// Between brackets libyaml takes no plain value that begins or ends with a colon, as ::/0 and 2001:db8:: do. It gets a noncharacter of Unicode in the
+// place of such a colon, so columns stay as they are.
+#define MASK "\xef\xb7\x90"
+#define MASK_BYTES (sizeof MASK - 1)
+
+struct input {
+	const char *text;
+	size_t n;
+	size_t at;
+};
+
+static bool is_masked(const struct input *in, size_t i)
+{
+	const char *c = in->text + i;
+	if (i == 0 || i + 1 == in->n || c[0] != ':' || c[-1] == '\0' || c[1] == '\0')
+		return false;
+	return (c[1] == ':' && strchr(" \t\n[{,", c[-1]) != NULL) || (c[-1] == ':' && strchr(",]}", c[1]) != NULL);
+}
+
+// libyaml asks for kilobytes at a time.
+static int read_input(void *data, unsigned char *buffer, size_t room, size_t *ret_n)
+{
+	struct input *in = data;
+	unsigned char *end = buffer;
+	for (; in->at < in->n && (size_t)(end - buffer) + MASK_BYTES <= room; in->at++) {
+		if (is_masked(in, in->at))
+			end = mempcpy(end, MASK, MASK_BYTES);
+		else
+			*end++ = (unsigned char)in->text[in->at];
+	}
+	*ret_n = (size_t)(end - buffer);
+	return 1;
+}
+
+static void unmask(char *text)
+{
+	for (const char *from = text; *from != '\0'; from++, text++) {
+		if (strncmp(from, MASK, MASK_BYTES) == 0) {
+			*text = ':';
+			from += MASK_BYTES - 1;
+		} else {
+			*text = *from;
+		}
+	}
+	*text = '\0';
+}
+
 // A list or mapping that has begun and not ended.
 struct level {
 	json_t *container; // owned
@@ -126,12 +173,13 @@ static json_t *make_plain(const char *text)
 static int take_scalar(struct tree *t, const yaml_event_t *e)
 {
 	const struct level *l = &t->levels[t->depth];
-	const char *text = (const char *)e->data.scalar.value;
+	char *text = (char *)e->data.scalar.value;
 	const char *tag = (const char *)e->data.scalar.tag;
 	if (tag != NULL && strcmp(tag, YAML_STR_TAG) != 0)
 		return fail(t, ERR_INVALID, "tags are not read: ", tag);
 	if (strlen(text) != e->data.scalar.length)
 		return fail(t, ERR_INVALID, "a text holds \\0", "");
+	unmask(text);
 	const bool is_key = json_is_object(l->container) && l->key == NULL;
 	const bool is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && tag == NULL && !is_key;
 	json_t *value = is_plain ? make_plain(text) : json_string(text);
@@ -197,19 +245,24 @@ static int take_event(struct tree *t, const yaml_event_t *e)
 	return begin(t, json_object(), e->data.mapping_start.anchor, e->data.mapping_start.tag);
 }
 
-static int explain(struct tree *t, const yaml_parser_t *parser, const char *text)
+static int explain(struct tree *t, const yaml_parser_t *parser, const struct input *in)
 {
+	const char *text = in->text;
 	if (parser->error == YAML_MEMORY_ERROR)
 		return no_memory(t);
 	if (parser->error != YAML_READER_ERROR) {
 		t->mark = parser->problem_mark;
 	} else { // it reads ahead, and knows the byte only
 		t->mark = (yaml_mark_t){ 0 };
-		for (size_t i = 0; i < parser->problem_offset; i++) {
+		for (size_t i = 0, n_given = 0; i < in->n && n_given < parser->problem_offset; i++) {
+			n_given += is_masked(in, i) ? MASK_BYTES : 1;
 			t->mark.line += text[i] == '\n';
 			t->mark.column = text[i] == '\n' ? 0 : t->mark.column + 1;
 		}
 	}
+	if (strstr(parser->problem, "mapping values are not allowed") != NULL ||
+	    (strstr(parser->problem, "expected ','") != NULL && memmem(text, in->n, ":: ", 3) != NULL))
+		return fail(t, ERR_INVALID, parser->problem, " (a value that ends with a colon needs quotes)");
 	const bool may_be_tab = strstr(parser->problem, "cannot start any token") != NULL;
 	return fail(t, ERR_INVALID, parser->problem, may_be_tab ? " (YAML is indented by spaces, not tabs)" : "");
 }
@@ -221,12 +274,13 @@ static int parse(struct tree *t, const char *text, size_t n, json_t **ret_docume
 	*ret_documents = t->levels[0].container = json_array();
 	if (*ret_documents == NULL || !yaml_parser_initialize(&parser))
 		return no_memory(t);
-	yaml_parser_set_input_string(&parser, (const unsigned char *)text, n);
+	struct input input = { .text = text, .n = n };
+	yaml_parser_set_input(&parser, read_input, &input);
 	t->anchors = json_object();
 	int code = 0;
 	for (bool is_over = false; code == 0 && !is_over;) {
 		yaml_event_t e;
-		code = yaml_parser_parse(&parser, &e) ? take_event(t, &e) : explain(t, &parser, text);
+		code = yaml_parser_parse(&parser, &e) ? take_event(t, &e) : explain(t, &parser, &input);
 		is_over = e.type == YAML_STREAM_END_EVENT;
 		yaml_event_delete(&e);
 	}
@@ -267,7 +321,8 @@ bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *u
 	bool has_hidden_key = false;
 	if (!yaml_parser_initialize(&parser))
 		return false;
-	yaml_parser_set_input_string(&parser, (const unsigned char *)text, n);
+	struct input input = { .text = text, .n = n };
+	yaml_parser_set_input(&parser, read_input, &input);
 	while (!is_over && depth < YAML_DEPTH_MAX && yaml_parser_parse(&parser, &e)) {
 		const bool is_mapping = e.type == YAML_MAPPING_START_EVENT;
 		const bool begins = is_mapping || e.type == YAML_SEQUENCE_START_EVENT;

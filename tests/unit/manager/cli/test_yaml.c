@@ -27,6 +27,8 @@ START_TEST(yaml_reads_as_its_json)
 		  "{\"a\": 80, \"b\": \"80\", \"c\": \"010\", \"d\": \"no\", \"e\": true, \"f\": null, \"g\": -1, \"7\": "
 		  "\"1.5\"}" },
 		{ "- 2001:db8::1\n- 5000-5010\n- 1:2:3:4:5:6:7:8", "[\"2001:db8::1\", \"5000-5010\", \"1:2:3:4:5:6:7:8\"]" },
+		{ "[::/0, 2001:db8::,::, {a: ::1, b: 1::}, ' ::1, a::]'] # ::1",
+		  "[\"::/0\", \"2001:db8::\", \"::\", {\"a\": \"::1\", \"b\": \"1::\"}, \" ::1, a::]\"]" },
 		{ "---\na: 1\n---\n# nothing\n---\na: 2\n---\n", "[{\"a\": 1}, {\"a\": 2}]" },
 		{ "a: &x {p: 1, q: 2}\nb: {<<: *x, q: 3}\nc: *x",
 		  "{\"a\": {\"p\": 1, \"q\": 2}, \"b\": {\"p\": 1, \"q\": 3}, \"c\": {\"p\": 1, \"q\": 2}}" },
@@ -65,6 +67,10 @@ START_TEST(faults_have_line_and_column)
 	check_refused("a:\n\tb: 1",
 	              "line 2, column 1: found character that cannot start any token (YAML is indented by spaces");
 	check_refused("a: 1\nb: caf\xe9 x", "line 2, column");
+	check_refused("[::/0, ::1, *b]", "line 1, column 13: there is no anchor");
+	check_refused("[::/0, ::1, \xff]", "line 1, column 13:");
+	check_refused("vip: 2001:db8::\n", "needs quotes");
+	check_refused("{ vip: 2001:db8:: }", "needs quotes");
 	check_refused("a: *b", "line 1, column 4: there is no anchor &b");
 	check_refused("a: &b [*b]", "there is no anchor &b");
 	check_refused("a: !vault x", "tags are not read: !vault");
