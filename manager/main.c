@@ -165,7 +165,8 @@ static int check_issuer(const struct manager_config *config, struct error *err)
 	struct pki_pair request = { 0 };
 	char *chain = NULL;
 	if (access(config->issuer.dir, F_OK) != 0) {
-		fprintf(stderr, "ananta-manager: warning: issuer: %s does not exist on this machine\n", config->issuer.dir);
+		fprintf(stderr, "%sananta-manager: warning: issuer: %s does not exist on this machine\n",
+		        log_priority(LOG_WARN), config->issuer.dir);
 		return 0;
 	}
 	int code = pki_make_request(&request, err);
@@ -190,13 +191,13 @@ int main(int argc, char **argv)
 	                           &flag, 1, &o, &status))
 		return status;
 	if (manager_config_read_file(o.config, &config, &err) != 0) {
-		fprintf(stderr, "ananta-manager: %s\n", err.text);
+		fprintf(stderr, "%sananta-manager: %s\n", log_priority(LOG_ERROR), err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;
 	}
 	char id[NAME_BYTES];
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)config.id);
 	if (o.checks_only && config.issuer.dir[0] != '\0' && check_issuer(&config, &err) != 0) {
-		fprintf(stderr, "ananta-manager: issuer: %s\n", err.text);
+		fprintf(stderr, "%sananta-manager: issuer: %s\n", log_priority(LOG_ERROR), err.text);
 		return EXIT_FAILURE;
 	}
 	if (o.checks_only)

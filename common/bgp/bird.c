@@ -16,6 +16,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/io/file_access.h"
 
 #define FILE_BYTES_MAX (1 << 20)
 #define WORDS_BYTES 400 // of BIRD's, that are kept
@@ -177,7 +178,7 @@ static int check(const struct bird_files *f, const char *path, int inherited, st
 {
 	char words[WORDS_BYTES] = "";
 	int status = 0;
-	if (access(f->program, X_OK) != 0)
+	if (!file_is_accessible(f->program, X_OK))
 		return error_set(err, ERR_NOT_FOUND, "%s: %s", f->program, strerror(errno));
 	int cause = run_check(f->program, path, inherited, &status, words, sizeof words);
 	if (cause != 0)
@@ -202,7 +203,7 @@ int bird_check_text(const struct bird_files *f, const char *text, struct error *
 
 int bird_check_file(const struct bird_files *f, const char *path, struct error *err)
 {
-	if (access(path, R_OK) != 0)
+	if (!file_is_accessible(path, R_OK))
 		return fail(err, "read", path);
 	return check(f, path, -1, err);
 }

@@ -2,7 +2,9 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -18,6 +20,18 @@ void log_set_level(enum log_level level)
 	min_level = level;
 }
 
+const char *log_priority(enum log_level level)
+{
+	static const char *const priorities[] = { "<7>", "<6>", "<4>", "<3>" };
+	const char *journal = getenv("JOURNAL_STREAM");
+	char own[48];
+	struct stat st;
+	if (journal == NULL || fstat(STDERR_FILENO, &st) != 0)
+		return "";
+	text_format(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+	return strcmp(own, journal) == 0 ? priorities[level] : "";
+}
+
 static size_t format_head(char *line, size_t size, enum log_level level, const char *event)
 {
 	static const char *const names[] = { "debug", "info", "warn", "error" };
@@ -25,7 +39,9 @@ static size_t format_head(char *line, size_t size, enum log_level level, const c
 	struct tm tm;
 	clock_gettime(CLOCK_REALTIME, &now);
 	gmtime_r(&now.tv_sec, &tm);
-	size_t n = strftime(line, size, "%Y-%m-%dT%H:%M:%S", &tm);
+	text_format(line, size, "%s", log_priority(level));
+	size_t n = strlen(line);
+	n += strftime(line + n, size - n, "%Y-%m-%dT%H:%M:%S", &tm);
 	text_format(line + n, size - n, ".%03ldZ level=%s event=%s ", now.tv_nsec / 1000000, names[level], event);
 	return strlen(line);
 }

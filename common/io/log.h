@@ -10,6 +10,9 @@ enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 // Below this nothing is written; LOG_INFO at start.
 void log_set_level(enum log_level level);
 
+// What a line on stderr begins with: its priority, such as "<3>", if stderr is the journal (systemd.exec(5), $JOURNAL_STREAM), and else "".
+const char *log_priority(enum log_level level);
+
 // `event` is a short-name; the format makes "key=value key=value"; texts are written as text="%s".
 void log_event(enum log_level level, const char *event, const char *format, ...) __attribute__((format(printf, 3, 4)));
 

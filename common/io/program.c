@@ -104,7 +104,8 @@ int program_check_credentials(const char *name, const char *tls_dir, enum identi
 	credentials_check(tls_dir, &identity, (uint64_t)time(NULL), &faults);
 	for (uint32_t i = 0; i < faults.n; i++) {
 		const struct credentials_fault *fault = &faults.items[i];
-		fprintf(stderr, "%s: %s%s\n", name, fault->is_warning ? "warning: " : "", fault->text);
+		fprintf(stderr, "%s%s: %s%s\n", log_priority(fault->is_warning ? LOG_WARN : LOG_ERROR), name,
+		        fault->is_warning ? "warning: " : "", fault->text);
 		status = fault->is_warning ? status : EXIT_FAILURE;
 	}
 	return status;
@@ -166,7 +167,7 @@ void program_tell_status(const char *format, ...)
 int program_fail(const char *name, int code, const struct error *err)
 {
 	char status[sizeof "STATUS=" + sizeof err->text];
-	fprintf(stderr, "%s: %s\n", name, err->text);
+	fprintf(stderr, "%s%s: %s\n", log_priority(LOG_ERROR), name, err->text);
 	snprintf(status, sizeof status, "STATUS=%s", err->text);
 	if (tell_systemd(status))
 		sleep(RETRY_S);

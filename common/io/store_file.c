@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/file_access.h"
 #include "common/io/new_file.h"
 #include "common/wire/changes.h"
 
@@ -120,7 +121,7 @@ int store_file_read_as(const struct state_dir *dir, const char *name, struct sta
 bool store_file_exists(const struct state_dir *dir)
 {
 	char path[STATE_PATH_BYTES];
-	return access(state_dir_path(dir, "config", path), F_OK) == 0;
+	return file_is_accessible(state_dir_path(dir, "config", path), F_OK);
 }
 
 int store_file_load(const struct state_dir *dir, struct store *store, struct snat_image *ret_leases, struct error *err)

@@ -142,6 +142,6 @@ void credentials_finish_replacing(const char *dir)
 	char key[PATH_BYTES];
 	char certificate[PATH_BYTES];
 	if (name_file(dir, NEXT_KEY, key, NULL) == 0 && name_file(dir, NEXT_CERTIFICATE, certificate, NULL) == 0 &&
-	    access(certificate, F_OK) == 0 && access(key, F_OK) != 0)
+	    faccessat(AT_FDCWD, certificate, F_OK, AT_EACCESS) == 0 && faccessat(AT_FDCWD, key, F_OK, AT_EACCESS) != 0)
 		(void)move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], NULL);
 }

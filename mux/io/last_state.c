@@ -7,6 +7,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
+#include "common/io/file_access.h"
 #include "common/io/log.h"
 #include "common/io/state_saver.h"
 
@@ -138,7 +139,7 @@ void last_state_set_fenced(struct last_state *l, bool is_fenced)
 bool last_state_is_fenced(const struct last_state *l)
 {
 	char path[STATE_PATH_BYTES];
-	return l != NULL && access(state_dir_path(l->dir, FENCE_FILE, path), F_OK) == 0;
+	return l != NULL && file_is_accessible(state_dir_path(l->dir, FENCE_FILE, path), F_OK);
 }
 
 bool last_state_load(const struct last_state *l, struct store *store, struct snat_image *ret_leases)
