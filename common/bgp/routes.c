@@ -5,12 +5,30 @@
 
 #include "common/base/memory.h"
 
+static int create_tun(struct routes *r, struct error *err)
+{
+	const int old_fd = r->tun_fd;
+	if (netlink_create_tun(r->netlink, r->config->interface, &r->tun_fd, &r->watched.link_index, err) != 0)
+		return error_prefix(err, "routes.interface: ");
+	if (old_fd >= 0)
+		close(old_fd);
+	return 0;
+}
+
+static int restore_tun(struct routes *r, struct error *err)
+{
+	struct netlink_link link;
+	const int code = netlink_get_link_at(r->netlink, r->watched.link_index, &link, NULL);
+	if (code == ERR_NOT_FOUND && r->tun_fd >= 0)
+		return create_tun(r, err);
+	return code != 0 || link.is_up ? 0 : netlink_set_up(r->netlink, link.index, true, err);
+}
+
 int routes_init(struct routes *r, struct netlink *netlink, const struct routes_config *config, struct error *err)
 {
 	*r = (struct routes){ .netlink = netlink, .config = config, .tun_fd = -1 };
-	if (netlink_create_tun(netlink, config->interface, &r->tun_fd, &r->link_index, err) != 0)
-		return error_prefix(err, "routes.interface: ");
-	return 0;
+	r->watched = (struct watched_routes){ .table = config->table, .writer = netlink_port(netlink) };
+	return create_tun(r, err);
 }
 
 void routes_fini(struct routes *r)
@@ -23,7 +41,7 @@ void routes_fini(struct routes *r)
 
 static bool is_ours(const struct routes *r, const struct netlink_route *route)
 {
-	return route->link_index == r->link_index && route->protocol >= ROUTES_PROTOCOL_SERVING &&
+	return route->link_index == r->watched.link_index && route->protocol >= ROUTES_PROTOCOL_SERVING &&
 	       route->protocol <= ROUTES_PROTOCOL_BLACKHOLE;
 }
 
@@ -52,9 +70,10 @@ static int list_present(struct routes *r, struct vip_route **ret_routes, uint32_
 static void fill(const struct routes *r, const struct vip_route *from, uint32_t n, struct netlink_route *to)
 {
 	for (uint32_t i = 0; i < n; i++)
-		to[i] = (struct netlink_route){
-			.dst = from[i].dst, .link_index = r->link_index, .table = r->config->table, .protocol = from[i].protocol
-		};
+		to[i] = (struct netlink_route){ .dst = from[i].dst,
+			                            .link_index = r->watched.link_index,
+			                            .table = r->config->table,
+			                            .protocol = from[i].protocol };
 }
 
 static int apply_plan(struct routes *r, const struct routes_plan *plan, struct error *err)
@@ -69,6 +88,7 @@ static int apply_plan(struct routes *r, const struct routes_plan *plan, struct e
 	} else {
 		error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
+	r->watched.n_changes += code == 0 && plan->n_add + plan->n_remove > 0;
 	memory_free(add);
 	memory_free(remove);
 	return code;
@@ -79,7 +99,9 @@ static int set_routes(struct routes *r, const struct vip_route *wanted, uint32_t
 	struct vip_route *present = NULL;
 	uint32_t n_present = 0;
 	struct routes_plan plan;
-	int code = list_present(r, &present, &n_present, err);
+	int code = restore_tun(r, err);
+	if (code == 0)
+		code = list_present(r, &present, &n_present, err);
 	if (code != 0)
 		return code;
 	code = routes_plan_make(wanted, n_wanted, present, n_present, &plan);
@@ -89,6 +111,15 @@ static int set_routes(struct routes *r, const struct vip_route *wanted, uint32_t
 	code = apply_plan(r, &plan, err);
 	routes_plan_fini(&plan);
 	return code;
+}
+
+static void count_lost(struct routes *r)
+{
+	struct vip_route *present = NULL;
+	uint32_t n = 0;
+	if (list_present(r, &present, &n, NULL) == 0)
+		r->watched.n_lost = n < r->counts.n_routes ? r->counts.n_routes - n : 0;
+	memory_free(present);
 }
 
 int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol, struct error *err)
@@ -103,6 +134,9 @@ int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips,
 	if (code == 0) {
 		r->counts = (struct route_counts){ 0 };
 		route_counts_add(&r->counts, &r->config->prefixes, vips, n_vips, 1);
+		r->watched.n_lost = 0;
+	} else {
+		count_lost(r);
 	}
 	return code;
 }

@@ -25,9 +25,16 @@ struct routes {
 	struct netlink *netlink; // borrowed
 	const struct routes_config *config; // likewise
 	int tun_fd;
-	uint32_t link_index;
-	struct route_counts counts;
+	struct watched_routes watched;
+	struct route_counts counts; // as they were written
 };
+
+// One of `counts`, less what the kernel has lost since. A lost prefix counts as one VIP while other routes are left.
+static inline uint32_t routes_present(const struct routes *r, uint32_t n_written)
+{
+	const uint32_t n_lost = r->watched.n_lost;
+	return n_lost >= n_written || (n_lost > 0 && n_lost >= r->counts.n_routes) ? 0 : n_written - n_lost;
+}
 
 // Makes the tun; nothing is announced yet. ERR_IO with the kernel's reason (another mux runs here: the name is taken).
 NODISCARD int routes_init(struct routes *r, struct netlink *netlink, const struct routes_config *config,
@@ -37,7 +44,7 @@ NODISCARD int routes_init(struct routes *r, struct netlink *netlink, const struc
 void routes_fini(struct routes *r);
 
 // Makes the announced VIPs exactly these (without repetition), those of VIP_ROUTED by routes of this protocol; what goes, goes first. After
-// a failure what could be done is done, and the next call tries again.
+// a failure what could be done is done, and the next call tries again. It also restores a tun that is down or deleted.
 NODISCARD int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol,
                          struct error *err);
 

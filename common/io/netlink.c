@@ -17,9 +17,12 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/text.h"
+#include "common/io/kernel_claims.h"
 
 enum {
 	RECEIVE_BYTES = 32768,
+	NOTICES_AT_ONCE = 1024,
 	REQUEST_BYTES = 512, // the largest single request, with room to spare
 	BATCH_BYTES = 16384, // of route requests in one system call; their acknowledgements fit the socket
 	SOCKET_BUFFER_BYTES = 4 << 20, // so that a dump of 20,000 routes and the acknowledgements of a batch fit
@@ -29,6 +32,7 @@ struct netlink {
 	struct mnl_socket *socket;
 	uint32_t port;
 	uint32_t seq;
+	bool has_overflown; // the kernel says so once, and goes on dropping until the socket is empty
 };
 
 int netlink_open(struct netlink **ret_netlink, struct error *err)
@@ -81,11 +85,24 @@ static int transact(struct netlink *nl, const struct nlmsghdr *nlh, mnl_cb_t on_
 		ssize_t n = mnl_socket_recvfrom(nl->socket, buf, sizeof buf);
 		if (n < 0)
 			return errno;
+		// libmnl would give up on a dump during a change, and leave its rest in the socket. The change has a notification.
+		int left = (int)n;
+		for (struct nlmsghdr *m = (void *)buf; mnl_nlmsg_ok(m, left); m = mnl_nlmsg_next(m, &left))
+			m->nlmsg_flags &= (uint16_t)~NLM_F_DUMP_INTR;
 		more = mnl_cb_run(buf, (size_t)n, nlh->nlmsg_seq, nl->port, on_message, data);
 		if (more < 0)
 			return errno;
 	}
 	return 0;
+}
+
+// With strict checks the kernel dumps only the table or the interface that the request names.
+static int dump_selected(struct netlink *nl, const struct nlmsghdr *nlh, mnl_cb_t on_message, void *data)
+{
+	(void)mnl_socket_setsockopt(nl->socket, NETLINK_GET_STRICT_CHK, &(int){ 1 }, sizeof(int));
+	const int cause = transact(nl, nlh, on_message, data);
+	(void)mnl_socket_setsockopt(nl->socket, NETLINK_GET_STRICT_CHK, &(int){ 0 }, sizeof(int));
+	return cause == ENOENT ? 0 : cause; // a table exists from its first route on
 }
 
 static int fail(struct error *err, const char *what, int cause)
@@ -109,10 +126,23 @@ static int on_info_attr(const struct nlattr *attr, void *data)
 	return MNL_CB_OK;
 }
 
+static int on_xdp_attr(const struct nlattr *attr, void *data)
+{
+	struct netlink_xdp *xdp = data;
+	const uint16_t type = mnl_attr_get_type(attr);
+	if ((type == IFLA_XDP_DRV_PROG_ID || type == IFLA_XDP_SKB_PROG_ID) && mnl_attr_validate(attr, MNL_TYPE_U32) >= 0)
+		*xdp = (struct netlink_xdp){ mnl_attr_get_u32(attr), type == IFLA_XDP_SKB_PROG_ID };
+	return MNL_CB_OK;
+}
+
 static int on_link_attr(const struct nlattr *attr, void *data)
 {
 	struct netlink_link *link = data;
 	const bool is_u32 = mnl_attr_validate(attr, MNL_TYPE_U32) >= 0;
+	if (mnl_attr_get_type(attr) == IFLA_IFNAME && mnl_attr_validate(attr, MNL_TYPE_NUL_STRING) >= 0)
+		(void)text_copy(link->name, sizeof link->name, mnl_attr_get_str(attr));
+	if (mnl_attr_get_type(attr) == IFLA_XDP)
+		return mnl_attr_parse_nested(attr, on_xdp_attr, &link->xdp);
 	if (mnl_attr_get_type(attr) == IFLA_MTU && is_u32)
 		link->mtu = mnl_attr_get_u32(attr);
 	if (mnl_attr_get_type(attr) == IFLA_MAX_MTU && is_u32)
@@ -139,6 +169,7 @@ static int on_link(const struct nlmsghdr *nlh, void *data)
 	struct netlink_link *link = data;
 	link->index = (uint32_t)info->ifi_index;
 	link->peer_netns = -1;
+	link->flags = info->ifi_flags;
 	link->is_ethernet = info->ifi_type == ARPHRD_ETHER;
 	link->is_loopback = (info->ifi_flags & IFF_LOOPBACK) != 0;
 	link->is_up = (info->ifi_flags & IFF_UP) != 0;
@@ -177,6 +208,19 @@ uint32_t netlink_get_peer_mtu(struct netlink *nl, const struct netlink_link *lin
 	return link->peer_index != 0 && transact(nl, nlh, on_link, &peer) == 0 ? peer.mtu : UINT32_MAX;
 }
 
+int netlink_get_link_at(struct netlink *nl, uint32_t link_index, struct netlink_link *ret_link, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct nlmsghdr *nlh = begin_request(nl, buf, RTM_GETLINK, NLM_F_ACK);
+	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
+	info->ifi_index = (int)link_index;
+	*ret_link = (struct netlink_link){ 0 };
+	const int cause = transact(nl, nlh, on_link, ret_link);
+	if (cause == ENODEV)
+		return error_set(err, ERR_NOT_FOUND, "the interface is gone");
+	return cause == 0 ? 0 : fail(err, "reading the interface", cause);
+}
+
 static struct nlmsghdr *begin_link_change(struct netlink *nl, char *buf, uint32_t link_index, unsigned flags,
                                           unsigned flag_mask)
 {
@@ -200,6 +244,8 @@ int netlink_set_arp(struct netlink *nl, uint32_t link_index, bool arp, struct er
 {
 	char buf[REQUEST_BYTES];
 	int cause = transact(nl, begin_link_change(nl, buf, link_index, arp ? 0 : IFF_NOARP, IFF_NOARP), NULL, NULL);
+	if (cause == 0)
+		kernel_claim_flag(link_index, IFF_NOARP, !arp);
 	return cause == 0 ? 0 : fail(err, "setting the interface's ARP", cause);
 }
 
@@ -208,6 +254,8 @@ int netlink_set_all_multicast(struct netlink *nl, uint32_t link_index, struct er
 	char buf[REQUEST_BYTES];
 	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, IFF_ALLMULTI, IFF_ALLMULTI);
 	int cause = transact(nl, nlh, NULL, NULL);
+	if (cause == 0)
+		kernel_claim_flag(link_index, IFF_ALLMULTI, true);
 	return cause == 0 ? 0 : fail(err, "having the interface receive all multicast", cause);
 }
 
@@ -220,10 +268,41 @@ int netlink_set_mtu(struct netlink *nl, uint32_t link_index, uint32_t mtu, struc
 	return cause == 0 ? 0 : fail(err, "setting the interface's MTU", cause);
 }
 
+int netlink_set_flags(struct netlink *nl, uint32_t link_index, uint32_t flags, uint32_t mask, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	const int cause = transact(nl, begin_link_change(nl, buf, link_index, flags, mask), NULL, NULL);
+	return cause == 0 ? 0 : fail(err, "setting the interface's flags", cause);
+}
+
+int netlink_set_mac(struct netlink *nl, uint32_t link_index, const uint8_t mac[6], struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, 0, 0);
+	mnl_attr_put(nlh, IFLA_ADDRESS, ETH_ALEN, mac);
+	const int cause = transact(nl, nlh, NULL, NULL);
+	return cause == 0 ? 0 : fail(err, "setting the interface's MAC address", cause);
+}
+
+int netlink_put_xdp(struct netlink *nl, uint32_t link_index, int program_fd, bool is_generic, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, 0, 0);
+	struct nlattr *xdp = mnl_attr_nest_start(nlh, IFLA_XDP);
+	mnl_attr_put_u32(nlh, IFLA_XDP_FD, (uint32_t)program_fd);
+	mnl_attr_put_u32(nlh, IFLA_XDP_FLAGS, is_generic ? XDP_FLAGS_SKB_MODE : XDP_FLAGS_DRV_MODE);
+	mnl_attr_nest_end(nlh, xdp);
+	const int cause = transact(nl, nlh, NULL, NULL);
+	return cause == 0 ? 0 : fail(err, "attaching the XDP program", cause);
+}
+
 // ---- what the kernel makes of received packets
 
 #define FILTER_PRIORITY 1u // before all other filters
 #define FILTER_HANDLE 1u
+#define FILTER_NAME "ananta"
+
+static const struct sock_filter drop_all = { .code = BPF_RET | BPF_K, .k = TC_ACT_SHOT };
 
 static struct nlmsghdr *begin_tc(struct netlink *nl, void *buf, uint16_t type, uint16_t flags, uint32_t link_index)
 {
@@ -253,6 +332,48 @@ struct filter {
 	int program_fd;
 };
 
+static void name_filter(struct nlmsghdr *nlh, uint32_t direction)
+{
+	struct tcmsg *tc = mnl_nlmsg_get_payload(nlh);
+	tc->tcm_parent = TC_H_MAKE(TC_H_CLSACT, direction);
+	tc->tcm_handle = FILTER_HANDLE;
+	tc->tcm_info = TC_H_MAKE(FILTER_PRIORITY << 16, htobe16(ETH_P_ALL));
+	mnl_attr_put_strz(nlh, TCA_KIND, "bpf");
+}
+
+static bool attr_is(const struct nlattr *attr, uint16_t type, const void *bytes, size_t n)
+{
+	return mnl_attr_get_type(attr) == type && mnl_attr_get_payload_len(attr) == n &&
+	       memcmp(mnl_attr_get_payload(attr), bytes, n) == 0;
+}
+
+static int on_filter_option(const struct nlattr *attr, void *data)
+{
+	if (attr_is(attr, TCA_BPF_OPS, &drop_all, sizeof drop_all) ||
+	    attr_is(attr, TCA_BPF_NAME, FILTER_NAME, sizeof FILTER_NAME))
+		*(bool *)data = true;
+	return MNL_CB_OK;
+}
+
+static int on_filter_attr(const struct nlattr *attr, void *data)
+{
+	return mnl_attr_get_type(attr) == TCA_OPTIONS ? mnl_attr_parse_nested(attr, on_filter_option, data) : MNL_CB_OK;
+}
+
+static int on_filter(const struct nlmsghdr *nlh, void *data)
+{
+	return mnl_attr_parse(nlh, sizeof(struct tcmsg), on_filter_attr, data);
+}
+
+bool netlink_has_filter(struct netlink *nl, uint32_t link_index, bool is_egress)
+{
+	char buf[REQUEST_BYTES];
+	bool is_ours = false;
+	struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_GETTFILTER, 0, link_index);
+	name_filter(nlh, is_egress ? TC_H_MIN_EGRESS : TC_H_MIN_INGRESS);
+	return transact(nl, nlh, on_filter, &is_ours) == 0 && is_ours;
+}
+
 // Makes it, or takes it away. Returns the cause of a failure; 0: none.
 static int change_filter(struct netlink *nl, uint32_t link_index, const struct filter *f, bool is_wanted)
 {
@@ -261,11 +382,7 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 		add_clsact(nl, link_index);
 	struct nlmsghdr *nlh =
 		begin_tc(nl, buf, is_wanted ? RTM_NEWTFILTER : RTM_DELTFILTER, is_wanted ? NLM_F_CREATE : 0, link_index);
-	struct tcmsg *tc = mnl_nlmsg_get_payload(nlh);
-	tc->tcm_parent = TC_H_MAKE(TC_H_CLSACT, f->direction);
-	tc->tcm_handle = FILTER_HANDLE;
-	tc->tcm_info = TC_H_MAKE(FILTER_PRIORITY << 16, htobe16(ETH_P_ALL));
-	mnl_attr_put_strz(nlh, TCA_KIND, "bpf");
+	name_filter(nlh, f->direction);
 	if (is_wanted) {
 		struct nlattr *options = mnl_attr_nest_start(nlh, TCA_OPTIONS);
 		if (f->instruction != NULL) {
@@ -273,7 +390,7 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 			mnl_attr_put(nlh, TCA_BPF_OPS, sizeof *f->instruction, f->instruction);
 		} else {
 			mnl_attr_put_u32(nlh, TCA_BPF_FD, (uint32_t)f->program_fd);
-			mnl_attr_put_strz(nlh, TCA_BPF_NAME, "ananta");
+			mnl_attr_put_strz(nlh, TCA_BPF_NAME, FILTER_NAME);
 		}
 		mnl_attr_put_u32(nlh, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
 		mnl_attr_nest_end(nlh, options);
@@ -284,9 +401,12 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 
 int netlink_drop_received(struct netlink *nl, uint32_t link_index, bool drops, struct error *err)
 {
-	static const struct sock_filter drop = { .code = BPF_RET | BPF_K, .k = TC_ACT_SHOT };
-	const struct filter filter = { .direction = TC_H_MIN_INGRESS, .instruction = &drop };
+	const struct filter filter = { .direction = TC_H_MIN_INGRESS, .instruction = &drop_all };
 	const int cause = change_filter(nl, link_index, &filter, drops);
+	if (!drops)
+		kernel_claims_release(link_index); // the kernel has the interface back
+	else if (cause == 0)
+		kernel_claim_drop(link_index);
 	if (cause == 0 || (drops && cause == EEXIST))
 		return 0;
 	return fail(err, "having the kernel drop what the interface receives (sch_ingress, cls_bpf)", cause);
@@ -296,6 +416,8 @@ int netlink_put_egress_program(struct netlink *nl, uint32_t link_index, int prog
 {
 	const struct filter filter = { .direction = TC_H_MIN_EGRESS, .program_fd = program_fd };
 	const int cause = change_filter(nl, link_index, &filter, program_fd >= 0);
+	if (cause == 0 || program_fd < 0)
+		kernel_claim_egress(link_index, program_fd);
 	return cause == 0 ? 0 : fail(err, "a program for what the interface sends (sch_ingress, cls_bpf)", cause);
 }
 
@@ -356,9 +478,11 @@ int netlink_add_addr(struct netlink *nl, uint32_t link_index, const struct ip_pr
 	put_addr(nlh, IFA_ADDRESS, &addr->addr);
 	int cause = transact(nl, nlh, NULL, NULL);
 	char text[IP_ADDR_TEXT_BYTES];
-	if (cause == 0)
-		return 0;
-	return error_set(err, ERR_IO, "cannot add the address %s: %s", ip_addr_format(&addr->addr, text), strerror(cause));
+	if (cause != 0)
+		return error_set(err, ERR_IO, "cannot add the address %s: %s", ip_addr_format(&addr->addr, text),
+		                 strerror(cause));
+	kernel_claim_addr(link_index, addr);
+	return 0;
 }
 
 static struct nlmsghdr *put_route(struct netlink *nl, void *buf, const struct netlink_route *route, bool is_removal)
@@ -371,7 +495,9 @@ static struct nlmsghdr *put_route(struct netlink *nl, void *buf, const struct ne
 	info->rtm_table = route->table < 256 ? (uint8_t)route->table : RT_TABLE_UNSPEC;
 	info->rtm_protocol = route->protocol;
 	info->rtm_scope = route->has_gateway ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
-	info->rtm_type = RTN_UNICAST;
+	info->rtm_type = route->type != 0 ? route->type : RTN_UNICAST;
+	if (route->type == RTN_LOCAL)
+		info->rtm_scope = RT_SCOPE_HOST;
 	if (is_removal)
 		info->rtm_scope = RT_SCOPE_NOWHERE; // any
 	if (route->dst.bits > 0)
@@ -381,6 +507,8 @@ static struct nlmsghdr *put_route(struct netlink *nl, void *buf, const struct ne
 		put_addr(nlh, RTA_SRC, &route->src.addr);
 	if (route->has_gateway)
 		put_addr(nlh, RTA_GATEWAY, &route->gateway);
+	if (!ip_addr_is_unspecified(&route->source))
+		put_addr(nlh, RTA_PREFSRC, &route->source);
 	mnl_attr_put_u32(nlh, RTA_OIF, route->link_index);
 	mnl_attr_put_u32(nlh, RTA_TABLE, route->table);
 	if (route->metric != 0)
@@ -406,7 +534,38 @@ static int fail_route(const struct netlink_route *route, bool is_removal, int ca
 
 int netlink_add_route(struct netlink *nl, const struct netlink_route *route, struct error *err)
 {
-	return netlink_change_routes(nl, route, 1, NULL, 0, err);
+	const int code = netlink_change_routes(nl, route, 1, NULL, 0, err);
+	if (code == 0)
+		kernel_claim_route(route);
+	return code;
+}
+
+int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, bool *ret_is_added, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct nlmsghdr *nlh = put_route(nl, buf, route, false);
+	nlh->nlmsg_flags =
+		NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | (route->protocol == RTPROT_KERNEL ? NLM_F_APPEND : NLM_F_EXCL);
+	const int cause = transact(nl, nlh, NULL, NULL);
+	*ret_is_added = cause == 0;
+	return cause == 0 || cause == EEXIST ? 0 : fail_route(route, false, cause, err);
+}
+
+static int on_route_found(const struct nlmsghdr *nlh, void *data)
+{
+	*(uint8_t *)data = ((const struct rtmsg *)mnl_nlmsg_get_payload(nlh))->rtm_type;
+	return MNL_CB_OK;
+}
+
+bool netlink_is_local(struct netlink *nl, const struct ip_addr *addr)
+{
+	char buf[REQUEST_BYTES];
+	uint8_t type = RTN_UNSPEC;
+	struct nlmsghdr *nlh = begin_request(nl, buf, RTM_GETROUTE, NLM_F_ACK);
+	struct rtmsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
+	info->rtm_family = family_of(addr);
+	put_addr(nlh, RTA_DST, addr);
+	return transact(nl, nlh, on_route_found, &type) == 0 && type == RTN_LOCAL;
 }
 
 // Reads the acknowledgements of requests first_seq to first_seq + n - 1, which are of `routes` in that order.
@@ -548,7 +707,8 @@ static int list_family(struct netlink *nl, uint8_t family, struct listing *l)
 	struct rtmsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
 	info->rtm_family = family;
 	l->family = family;
-	return transact(nl, nlh, on_route, l);
+	mnl_attr_put_u32(nlh, RTA_TABLE, l->table);
+	return dump_selected(nl, nlh, on_route, l);
 }
 
 int netlink_list_routes(struct netlink *nl, uint32_t table, uint8_t protocol, struct netlink_route **ret_routes,
@@ -615,4 +775,116 @@ int netlink_find_addr(struct netlink *nl, uint32_t link_index, struct ip_addr *r
 		return fail(err, "listing addresses", cause);
 	*ret_addr = own.addr;
 	return 0;
+}
+
+struct addr_listing {
+	uint32_t link_index;
+	uint32_t n;
+	uint32_t room;
+	struct ip_prefix *addrs;
+};
+
+static int on_listed_addr(const struct nlmsghdr *nlh, void *data)
+{
+	struct addr_listing *l = data;
+	const struct ifaddrmsg *info = mnl_nlmsg_get_payload(nlh);
+	struct ip_prefix addr = { .bits = info->ifa_prefixlen };
+	if (info->ifa_index != l->link_index || mnl_attr_parse(nlh, sizeof *info, on_addr_attr, &addr.addr) < 0)
+		return MNL_CB_OK;
+	if (l->n < l->room)
+		l->addrs[l->n] = addr;
+	l->n++;
+	return MNL_CB_OK;
+}
+
+int netlink_list_addrs(struct netlink *nl, uint32_t link_index, struct ip_prefix *addrs, uint32_t *n, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct addr_listing l = { .link_index = link_index, .room = *n, .addrs = addrs };
+	struct nlmsghdr *nlh = begin_request(nl, buf, RTM_GETADDR, NLM_F_DUMP);
+	struct ifaddrmsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
+	info->ifa_index = link_index;
+	const int cause = dump_selected(nl, nlh, on_listed_addr, &l);
+	if (cause != 0)
+		return fail(err, "listing addresses", cause);
+	if (l.n > l.room)
+		return error_set(err, ERR_LIMIT, "it has more than %u addresses", l.room);
+	*n = l.n;
+	return 0;
+}
+
+// ---- notifications
+
+uint32_t netlink_port(const struct netlink *nl)
+{
+	return nl->port;
+}
+
+int netlink_fd(const struct netlink *nl)
+{
+	return mnl_socket_get_fd(nl->socket);
+}
+
+int netlink_listen(struct netlink *nl, uint32_t ignored_port, struct error *err)
+{
+	int groups[] = { RTNLGRP_LINK,        RTNLGRP_TC,         RTNLGRP_IPV4_IFADDR,
+		             RTNLGRP_IPV6_IFADDR, RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE };
+	struct sock_filter steps[] = {
+		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct nlmsghdr, nlmsg_pid)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, htobe32(ignored_port), 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+		BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+	};
+	const struct sock_fprog filter = { sizeof steps / sizeof *steps, steps };
+	if (ignored_port != 0 && setsockopt(netlink_fd(nl), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) != 0)
+		return fail(err, "netlink: filtering notifications", errno);
+	for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
+		if (mnl_socket_setsockopt(nl->socket, NETLINK_ADD_MEMBERSHIP, &groups[i], sizeof *groups) != 0)
+			return fail(err, "netlink: asking for notifications", errno);
+	return 0;
+}
+
+static struct netlink_notice read_notice(const struct nlmsghdr *nlh)
+{
+	const uint16_t type = nlh->nlmsg_type;
+	struct netlink_notice n = { .kind = NOTICE_OTHER };
+	if (type == RTM_NEWLINK || type == RTM_DELLINK) {
+		const struct ifinfomsg *link = mnl_nlmsg_get_payload(nlh);
+		n.link_index = (uint32_t)link->ifi_index;
+		const bool is_new = link->ifi_change == UINT32_MAX;
+		n.kind = type == RTM_DELLINK || (!is_new && (link->ifi_flags & IFF_UP) == 0) ? NOTICE_LINK_DOWN : NOTICE_OTHER;
+	} else if (type == RTM_NEWADDR || type == RTM_DELADDR) {
+		n.link_index = ((const struct ifaddrmsg *)mnl_nlmsg_get_payload(nlh))->ifa_index;
+		n.kind = type == RTM_DELADDR ? NOTICE_ADDR_GONE : NOTICE_OTHER;
+	} else if (type == RTM_NEWROUTE || type == RTM_DELROUTE) {
+		struct netlink_route route = { 0 };
+		(void)mnl_attr_parse(nlh, sizeof(struct rtmsg), on_route_attr, &route);
+		n.link_index = route.link_index;
+		n.table = route.table;
+		if (type == RTM_DELROUTE || (nlh->nlmsg_flags & NLM_F_REPLACE) != 0)
+			n.kind = type == RTM_DELROUTE ? NOTICE_ROUTE_GONE : NOTICE_ROUTE_REPLACED;
+	} else if ((type >= RTM_NEWQDISC && type <= RTM_DELTFILTER) || type == RTM_DELCHAIN) {
+		n.link_index = (uint32_t)((const struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_ifindex;
+	}
+	return n;
+}
+
+void netlink_read_notices(struct netlink *nl, void (*on_notice)(const struct netlink_notice *n, void *user), void *user)
+{
+	_Alignas(struct nlmsghdr) char buf[RECEIVE_BYTES];
+	for (uint32_t i = 0; i < NOTICES_AT_ONCE; i++) {
+		int left = (int)recv(netlink_fd(nl), buf, sizeof buf, MSG_DONTWAIT);
+		if (left < 0 && errno != ENOBUFS)
+			break;
+		nl->has_overflown = nl->has_overflown || left < 0;
+		for (const struct nlmsghdr *nlh = (const void *)buf; mnl_nlmsg_ok(nlh, left);
+		     nlh = mnl_nlmsg_next(nlh, &left)) {
+			const struct netlink_notice notice = read_notice(nlh);
+			on_notice(&notice, user);
+		}
+	}
+	if (!nl->has_overflown)
+		return;
+	nl->has_overflown = recv(netlink_fd(nl), buf, 1, MSG_DONTWAIT | MSG_PEEK) >= 0 || errno == ENOBUFS;
+	on_notice(&(struct netlink_notice){ .kind = NOTICE_OVERFLOW }, user);
 }

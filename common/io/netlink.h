@@ -2,7 +2,8 @@
 //
 // One request at a time on a socket of its own; each waits for the kernel's acknowledgement (microseconds). Routes can be
 // sent in batches. Adding what is there and removing what is not are no errors.
-// Threads: one at a time. Acts in the network namespace of the thread that called netlink_open.
+// Addresses, single routes, filters, ARP and multicast that are set here are recorded in kernel_claims.h, to be restored.
+// Threads: one at a time in the process. Acts in the network namespace of the thread that called netlink_open.
 #pragma once
 
 #include <stdbool.h>
@@ -10,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
-#include "common/model/ip_addr.h"
+#include "common/io/netlink_objects.h"
 
 #define NETLINK_PROTOCOL_ANY 0 // for listing
 #define NETLINK_PROTOCOL_STATIC 4 // linux/rtnetlink.h: RTPROT_STATIC, RT_TABLE_MAIN
@@ -18,34 +19,6 @@
 #define NETLINK_PROTOCOL_ANANTA 200 // rtm_protocol of VIP routes; see rt_protos
 
 struct netlink;
-
-struct netlink_link {
-	uint32_t index;
-	uint32_t mtu;
-	uint32_t mtu_max; // 0: the driver names none
-	uint32_t master_index; // of the bridge or bond that it belongs to; 0: none
-	uint32_t peer_index; // of a veth's other end, or of the link below; 0: none
-	int32_t peer_netns; // the id of its namespace; -1: this one
-	uint64_t tx_dropped;
-	uint8_t mac[6];
-	bool is_ethernet;
-	bool is_loopback;
-	bool is_bridge;
-	bool is_tun; // or a tap
-	bool is_up; // by configuration (IFF_UP)
-	bool has_carrier; // IFF_RUNNING
-};
-
-struct netlink_route {
-	struct ip_prefix dst; // bits 0: the default route
-	struct ip_prefix src; // of IPv6, when bits is not 0: only of packets from there
-	struct ip_addr gateway; // where has_gateway
-	bool has_gateway;
-	uint32_t link_index;
-	uint32_t table;
-	uint32_t metric; // of routes to the same destination the lowest is used; 0: the kernel's default
-	uint8_t protocol;
-};
 
 NODISCARD int netlink_open(struct netlink **ret_netlink, struct error *err);
 void netlink_close(struct netlink *nl); // NULL is fine
@@ -94,3 +67,54 @@ NODISCARD int netlink_list_routes(struct netlink *nl, uint32_t table, uint8_t pr
 // A tun device of the given name that lives as long as the descriptor (and so never longer than the process). Set up.
 NODISCARD int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32_t *ret_link_index,
                                  struct error *err);
+
+// ---- Checking and restoring; none of this is recorded ----
+
+NODISCARD int netlink_get_link_at(struct netlink *nl, uint32_t link_index, struct netlink_link *ret_link,
+                                  struct error *err);
+NODISCARD int netlink_set_flags(struct netlink *nl, uint32_t link_index, uint32_t flags, uint32_t mask,
+                                struct error *err);
+NODISCARD int netlink_set_mac(struct netlink *nl, uint32_t link_index, const uint8_t mac[6], struct error *err);
+NODISCARD int netlink_put_xdp(struct netlink *nl, uint32_t link_index, int program_fd, bool is_generic,
+                              struct error *err);
+
+// Is the filter of netlink_drop_received there, or that of netlink_put_egress_program?
+bool netlink_has_filter(struct netlink *nl, uint32_t link_index, bool is_egress);
+
+// *n is the room before, and their number afterwards. ERR_LIMIT: there are more.
+NODISCARD int netlink_list_addrs(struct netlink *nl, uint32_t link_index, struct ip_prefix *addrs, uint32_t *n,
+                                 struct error *err);
+
+// Does the kernel deliver packets for the address to this machine?
+bool netlink_is_local(struct netlink *nl, const struct ip_addr *addr);
+
+// Adds it unless a route with its destination, table and metric exists. One of protocol `kernel` is added beside those of other interfaces.
+NODISCARD int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, bool *ret_is_added,
+                                   struct error *err);
+
+// ---- Notifications ----
+
+enum notice_kind {
+	NOTICE_OTHER,
+	NOTICE_OVERFLOW, // some were lost
+	NOTICE_LINK_DOWN, // or deleted
+	NOTICE_ADDR_GONE,
+	NOTICE_ROUTE_GONE,
+	NOTICE_ROUTE_REPLACED, // link_index is the new route's
+};
+
+struct netlink_notice {
+	enum notice_kind kind;
+	uint32_t link_index;
+	uint32_t table; // 0: it is not about a route
+};
+
+uint32_t netlink_port(const struct netlink *nl);
+int netlink_fd(const struct netlink *nl);
+
+// Subscribes to links, addresses, routes and tc. The kernel leaves out what requests from `ignored_port` cause (0: nothing). No requests may follow.
+NODISCARD int netlink_listen(struct netlink *nl, uint32_t ignored_port, struct error *err);
+
+// Reads up to 1,024 without waiting.
+void netlink_read_notices(struct netlink *nl, void (*on_notice)(const struct netlink_notice *n, void *user),
+                          void *user);

@@ -88,26 +88,39 @@ static void note_direct(struct announcer *a, const struct agent_config *c)
 	node_trouble_end(a->troubles, NOT_ANNOUNCED, "bgp");
 }
 
+static int announce(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
+{
+	const struct agent_config *c = data_plane_get_config(dp);
+	if (c == NULL)
+		return 0;
+	struct routed_vip *routes = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *routes);
+	if (routes == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const uint32_t n = list_routes(dp, c, routes);
+	uint64_t hash = 0;
+	for (uint32_t i = 0; i < n; i++)
+		hash += hash_bytes(&routes[i].vip, sizeof routes[i].vip, routes[i].bits);
+	const int code =
+		asks_kernel || hash != a->announced ? routes_set(&a->routes, routes, n, ROUTES_PROTOCOL_SERVING, err) : 0;
+	if (code == 0)
+		a->announced = hash;
+	memory_free(routes);
+	return code;
+}
+
 void announcer_tend(struct announcer *a, const struct data_plane *dp)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
 	struct error err = { 0 };
 	if (c != NULL && a->netlink == NULL)
 		note_direct(a, c);
-	if (c == NULL || a->netlink == NULL)
-		return;
-	struct routed_vip *routes = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *routes);
-	if (routes == NULL)
-		return;
-	const uint32_t n = list_routes(dp, c, routes);
-	uint64_t hash = 0;
-	for (uint32_t i = 0; i < n; i++)
-		hash += hash_bytes(&routes[i].vip, sizeof routes[i].vip, routes[i].bits);
-	if (hash != a->announced && routes_set(&a->routes, routes, n, ROUTES_PROTOCOL_SERVING, &err) != 0)
+	if (a->netlink != NULL && announce(a, dp, false, &err) != 0)
 		log_error("routes-failed", "text=\"%s\"", err.text);
-	else
-		a->announced = hash;
-	memory_free(routes);
+}
+
+int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err)
+{
+	return announce(a, dp, true, err);
 }
 
 void announcer_fill(const struct announcer *a, struct node_status *status)

@@ -25,4 +25,7 @@ void announcer_fini(struct announcer *a);
 // Brings the routes in line with the data plane. What fails is tried again by the next call.
 void announcer_tend(struct announcer *a, const struct data_plane *dp);
 
+// The same with "bgp", but it compares with the kernel's table even if the data plane has not changed.
+NODISCARD int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err);
+
 void announcer_fill(const struct announcer *a, struct node_status *status);

@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/io/capture/capture_node.h"
 #include "common/io/clock.h"
+#include "common/io/kernel_watch.h"
 #include "common/io/log.h"
 #include "common/io/node_troubles.h"
 #include "common/io/state_saver.h"
@@ -61,6 +62,7 @@ struct control {
 	struct vm_runs runs;
 	struct node_troubles troubles;
 	struct announcer announcer;
+	struct kernel_watch *kernel;
 	struct move_control *moves;
 	uint32_t n_open_handles;
 };
@@ -676,7 +678,7 @@ static void fill_direct(const struct control *c, struct node_status *status)
 static void fill_counters(const struct control *c, struct node_status *status)
 {
 	const uint32_t max =
-		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 2 + 2 * FASTPATH_VIPS_SHOWN;
+		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 3 + 2 * FASTPATH_VIPS_SHOWN;
 	status->counters = memory_array(max, sizeof *status->counters);
 	if (status->counters == NULL)
 		return;
@@ -691,6 +693,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	n += PROBER_N_COUNTERS;
 	status->counters[n++] = counter_of_agent(AGENT_changes_deferred, "", c->runs.deferred.n);
 	status->counters[n++] = counter_of_agent(AGENT_hosts_known, "", c->store.hosts.n);
+	status->counters[n++] = counter_of_agent(AGENT_kernel_repairs, "", kernel_watch_repairs(c->kernel));
 	status->n_counters = n;
 	fill_direct(c, status);
 }
@@ -837,6 +840,23 @@ static int start_moves(struct control *c, struct error *err)
 	return 0;
 }
 
+static int restore_routes(void *user, struct error *err)
+{
+	struct control *c = user;
+	return announcer_restore(&c->announcer, c->dp, err);
+}
+
+static int watch_kernel(struct control *c, struct error *err)
+{
+	const struct kernel_watch_parts parts = { .tap = c->config->node.tap,
+		                                      .troubles = &c->troubles,
+		                                      .routes =
+		                                          c->announcer.netlink != NULL ? &c->announcer.routes.watched : NULL,
+		                                      .restore_routes = restore_routes,
+		                                      .user = c };
+	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
+}
+
 int control_create(uv_loop_t *loop, const struct agent_file_config *config, const struct state_dir *dir,
                    struct data_plane *dp, struct addr_handles *handles, struct control **ret_control, struct error *err)
 {
@@ -871,6 +891,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 	else
 		log_warn("links-not-watched", "text=\"%s; they are looked at every second\"", err->text);
 	int code = announcer_init(&c->announcer, loop, config, &c->troubles, err);
+	if (code == 0)
+		code = watch_kernel(c, err);
 	if (code == 0)
 		code = start_saver(c, err);
 	if (code == 0)
@@ -920,6 +942,7 @@ void control_destroy(struct control *c)
 		state_saver_on_change(c->saver); // a leader was there until now
 	snat_control_on_link(&c->snat, false,
 	                     uv_now(c->loop)); // what is given back in this moment the next process has again
+	kernel_watch_destroy(c->kernel);
 	announcer_fini(&c->announcer);
 	state_saver_destroy(c->saver);
 	manager_link_destroy(c->link);

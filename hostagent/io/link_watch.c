@@ -19,9 +19,10 @@ void link_watch_drain(struct link_watch *w)
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
 	struct link_watch *w = poll->data;
-	(void)status;
 	(void)events;
 	link_watch_drain(w);
+	if (status < 0) // an overflow is an error of the socket, after which libuv no longer polls it
+		uv_poll_start(poll, UV_READABLE, on_poll);
 	w->on_change(w->user);
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/capture/capture_node.h"
+#include "common/io/kernel_watch.h"
 #include "common/io/log.h"
 #include "common/io/manager_link.h"
 #include "common/io/node_troubles.h"
@@ -35,6 +36,7 @@ struct control {
 	struct capture_node *capture;
 	struct gateway_watch *gateways;
 	struct session_watch *sessions;
+	struct kernel_watch *kernel;
 	struct announcement announcement;
 	struct node_troubles troubles;
 	enum mux_state told_state; // to the log, and to the leader if there was one
@@ -71,6 +73,7 @@ static void fill_status(struct node_status *s, void *user)
 		                          .tables = c->updater.tables.live,
 		                          .snat = &c->updater.snat_totals,
 		                          .longest_turn_us = c->turns.longest_us,
+		                          .kernel_repairs = kernel_watch_repairs(c->kernel),
 		                          .slots = &c->updater.tables.slots,
 		                          .bases = c->bases,
 		                          .saved_version = last_state_saved_version(c->last_state),
@@ -445,6 +448,31 @@ static int announce_vips(struct control *c, struct error *err)
 	                                                                 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
+static int restore_routes(void *user, struct error *err)
+{
+	return vip_announcer_restore(((struct control *)user)->announcer, err);
+}
+
+static void on_kernel_work(bool begins, void *user)
+{
+	const struct control *c = user;
+	if (begins)
+		watchdog_page_begin_work(c->parts.watchdog);
+	else
+		watchdog_page_end_work(c->parts.watchdog);
+}
+
+static int watch_kernel(struct control *c, struct error *err)
+{
+	const struct kernel_watch_parts parts = { .tap = c->parts.config->node.tap,
+		                                      .troubles = &c->troubles,
+		                                      .routes = &c->parts.routes->watched,
+		                                      .restore_routes = restore_routes,
+		                                      .on_work = on_kernel_work,
+		                                      .user = c };
+	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
+}
+
 static void take_updates(struct control *c)
 {
 	const struct updater_parts parts = { .workers = c->parts.workers,
@@ -514,6 +542,8 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 		code = watch_sessions(c, err);
 	if (code == 0)
 		code = announce_vips(c, err);
+	if (code == 0)
+		code = watch_kernel(c, err);
 	take_updates(c);
 	open_handles(c);
 	if (code == 0)
@@ -576,6 +606,7 @@ void control_destroy(struct control *c)
 	if (!c->updater.is_busy)
 		end_state(c);
 	watchdog_page_end_work(c->parts.watchdog);
+	kernel_watch_destroy(c->kernel);
 	vip_announcer_destroy(c->announcer);
 	telemetry_destroy(c->telemetry);
 	path_prober_destroy(c->prober);

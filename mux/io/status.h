@@ -25,6 +25,7 @@ struct status_facts { // all borrowed
 	const struct vip_sums *bases; // what a slot had counted before it was this VIP's
 	uint64_t saved_version; // of the configuration in state_dir
 	uint64_t longest_turn_us;
+	uint64_t kernel_repairs;
 	const struct path_probes *paths;
 };
 

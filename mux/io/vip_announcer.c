@@ -85,6 +85,19 @@ static int set_all(struct vip_announcer *a, uint8_t protocol, struct error *err)
 	return code;
 }
 
+static uint8_t protocol_of(enum mux_state state)
+{
+	return state == MUX_DRAINING ? ROUTES_PROTOCOL_DRAINING : ROUTES_PROTOCOL_SERVING;
+}
+
+int vip_announcer_restore(struct vip_announcer *a, struct error *err)
+{
+	const enum mux_state state = announcement_state(a->parts.announcement);
+	const int code = state == MUX_WITHDRAWN ? 0 : set_all(a, protocol_of(state), err);
+	a->sets_all = code != 0;
+	return code;
+}
+
 static void run(struct vip_announcer *a);
 
 static void on_slice(uv_idle_t *idle)
@@ -101,7 +114,7 @@ static void on_retry(uv_timer_t *timer)
 static void run(struct vip_announcer *a)
 {
 	const enum mux_state state = announcement_state(a->parts.announcement);
-	const uint8_t protocol = state == MUX_DRAINING ? ROUTES_PROTOCOL_DRAINING : ROUTES_PROTOCOL_SERVING;
+	const uint8_t protocol = protocol_of(state);
 	struct error err = { 0 };
 	uv_idle_stop(&a->slices);
 	if (state == MUX_WITHDRAWN)

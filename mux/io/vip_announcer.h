@@ -36,5 +36,8 @@ void vip_announcer_renew_all(struct vip_announcer *a); // also writes routes tha
 void vip_announcer_on_freed_slots(struct vip_announcer *a);
 void vip_announcer_on_change(struct vip_announcer *a, const struct tables_change *change);
 
+// Compares the kernel's table with what was announced, and writes the difference, all in this call.
+NODISCARD int vip_announcer_restore(struct vip_announcer *a, struct error *err);
+
 // Are slices left? The loop keeps turning until none is.
 bool vip_announcer_is_busy(const struct vip_announcer *a);

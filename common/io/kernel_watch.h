@@ -1,0 +1,29 @@
+// Restores what other programs take from the node's network configuration: its claims (kernel_claims.h), and the routes that it announces.
+//
+// It listens to rtnetlink, and checks only the interfaces that a notification names, or all when notifications were lost. Without notifications it
+// costs nothing. common/model/repair_pace.h sets the pace. A repair is the trouble `network-changed`, and a failure `network-broken`.
+// DPDK cannot replace a tap that was deleted, so the process then sends itself SIGTERM.
+// Threads: the control thread.
+#pragma once
+
+#include "common/io/netlink.h"
+#include "common/io/node_troubles.h"
+
+struct kernel_watch_parts { // borrowed
+	const char *tap;
+	struct node_troubles *troubles;
+	struct watched_routes *routes; // NULL: the node announces nothing
+	int (*restore_routes)(void *user, struct error *err);
+	void (*on_work)(bool begins, void *user); // around requests, which may wait for the kernel's lock; may be NULL
+	void *user;
+};
+
+struct kernel_watch;
+
+// Also claims the tap's state, MTU and MAC address. *ret_watch is NULL if the process has claimed nothing of the tap. ERR_IO, ERR_NO_MEMORY.
+NODISCARD int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
+                                  struct kernel_watch **ret_watch, struct error *err);
+
+// NULL is fine for both.
+void kernel_watch_destroy(struct kernel_watch *w);
+uint64_t kernel_watch_repairs(const struct kernel_watch *w);
