@@ -94,7 +94,7 @@ class Machine:
             configuration = {**json.load(file), **fields}
         shutil.copytree(configuration.pop("tls"), self.path(self.paths.get("tls", "/etc/ananta/tls")))
         configuration.update(self.paths)
-        if self.name == "mux":
+        if "bgp" in configuration and "bgp" not in fields:
             configuration["bgp"].update(BIRD)
         with open(self.path(f"/etc/ananta/{self.name}.json"), "w", encoding="utf-8") as file:
             json.dump(configuration, file)

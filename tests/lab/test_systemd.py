@@ -25,7 +25,7 @@ SANDBOX_PROBE = """
 for directory in $(find /etc /usr /var/lib /var/log /srv /opt /run /dev -maxdepth 3 -type d ! -path /dev/hugepages 2> /dev/null) "$@"; do
   if true 2> /dev/null > "$directory/probe.new"; then rm "$directory/probe.new"; echo "probe: writes $directory"; fi
 done
-for file in /etc/shadow /etc/ananta/other/tls.key; do
+for file in /etc/shadow $(cat /usr/local/secrets); do
   if [ -n "$(head -c 1 $file 2> /dev/null)" ]; then echo "probe: reads $file"; fi
 done
 if [ -w /etc/bird/envvars ]; then echo "probe: writes /etc/bird/envvars"; fi
@@ -81,11 +81,16 @@ class Machines(unittest.TestCase):
         self.assertEqual(re.findall(".*(?:Permission denied|not permitted|Read-only file system|daemon-reload).*", machine.journal()), [])
 
     def assert_writes_only(self, machine, *directories):
-        """Runs a script in the service's sandbox, as a part of its reload. Another program has a key on that machine."""
+        """Runs a script in the service's sandbox, as a part of its reload. Other programs have secrets on that machine."""
         other = "mux" if machine.name == "manager" else "manager"
-        write(machine, f"/etc/ananta/{other}.json", '{"tls": "/etc/ananta/other"}')
-        write(machine, "/etc/ananta/other/tls.key", "secret")
-        os.chmod(machine.path("/etc/ananta/other/tls.key"), 0o600)
+        write(machine, f"/etc/ananta/{other}.json",
+              json.dumps({"tls": "/etc/ananta/other", "issuer": {"dir": "/srv/signer"}, "audit": {"file": "/srv/record"}}))
+        secrets = ["/etc/ananta/other/tls.key", "/srv/signer/ca.key", "/srv/record", "/etc/ananta/viewer/tls.key",
+                   f"/etc/ananta/{'mux' if machine.name == 'agent' else 'agent'}.json"]
+        for secret in secrets:
+            write(machine, secret, "secret")
+            os.chmod(machine.path(secret), 0o600)
+        write(machine, "/usr/local/secrets", " ".join(secrets))
         write(machine, "/usr/local/probe", SANDBOX_PROBE)
         tls = machine.paths.get("tls", "/etc/ananta/tls")
         write(machine, f"/etc/systemd/system/{machine.service}.service.d/probe.conf",
@@ -231,6 +236,46 @@ class Systemd(Machines, LabTest):
 
 
 class OwnLabs(Machines):
+    def test_each_optional_block_of_the_configurations_works(self):
+        self.lab = Labs.make("y", managers=1, muxes=1, hosts=1, vms=1).up("--host-bgp")
+        self.addCleanup(self.lab.down)
+        self.lab.anantactl("pki", "delegate", "--authority", f"{self.lab.directory}/authority")
+        manager = self.boot("mgr1", issuer={"dir": "/root/issuer", "life_s": 3600}, audit={"file": "/srv/audit/record", "syslog": True})
+        shutil.copytree(f"{self.lab.directory}/authority/issuer", manager.path("/root/issuer"))
+
+        self.lab.lab("kill", "host1", "TERM", "--program", "bird")
+        host = self.boot("host1", routes={"interface": "routes0", "table": 120}, workers=2, proxy_arp=True)
+        write(host, "/etc/ananta/manager.json", '{"data_dir": "/srv/later", "issuer": {"dir": "/etc/ananta"}}')
+        write(host, "/etc/ananta/ca.key", "secret")
+
+        printed = self.lab.exec("mux1", f"{BUILD}/bin/ananta-mux", "--config", f"{self.lab.directory}/mux1/mux.json", "--print-bird").stdout
+        mux = self.boot("mux1", bgp={"operator_file": "/etc/bird/ananta.conf"}, uplink={"interface": "eth0", "driver": "auto"})
+        write(mux, "/etc/bird/ananta.conf", printed)
+        for machine in (manager, host, mux):
+            self.start(machine)
+        for machine in (host, mux):
+            start_bird(machine)
+            eventually(lambda machine=machine: machine.run("grep", "-c", "BEGIN", "/etc/ananta/tls/tls.crt").stdout == "2\n", "the issuer has signed")
+        self.lab.apply(document(VIP, endpoint(["vm1-1"])))
+        self.lab.wait_announced(VIP)
+        eventually(lambda: self.lab.exec("router1", "ip", "route", "show", dip("vm1-1")).stdout, "the host announces")
+        self.assertEqual(self.lab.http(VIP, 10)["errors"], [])
+        eventually(lambda: VIP in manager.run("cat", "/srv/audit/record").stdout and VIP in manager.journal(), "the audit record is exported")
+
+        write(host, "/srv/later/log", "secret")
+        inside = ["nsenter", "--mount", "--target", host.show("MainPID")["MainPID"]]
+        self.assertEqual(host.run(*inside, "sh", "-c", "cat /srv/later/log /etc/ananta/ca.key; echo no more").stdout, "no more\n")
+
+        self.lab.exec("host1", "ip", "link", "set", "eth0", "xdp", "off")
+        eventually(lambda: "the XDP program of eth0" in host.run("journalctl", "--priority=warning..warning").stdout, "the repair is a warning")
+        self.assertNotIn("level=info", host.run("journalctl", "--priority=warning").stdout)
+        pid = mux.show("MainPID")
+        self.lab.exec("mux1", "ip", "link", "delete", "mux0")
+        eventually(lambda: mux.show("MainPID") != pid and mux.state() == "active", "the mux has a new tap")
+        for machine in (manager, host, mux):
+            self.assert_unit_is_good(machine)
+        self.assert_writes_only(host, "/etc/bird", "/run/ananta")
+
     def test_af_packet_a_tap_and_a_vhost_user_socket_of_root_work_in_the_sandbox(self):
         self.lab = Labs.make("y", managers=1, muxes=1, hosts=1, vms=0, guests=2).up("--timeout", 120, "--driver", "af_packet")
         self.addCleanup(self.lab.down)
