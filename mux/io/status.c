@@ -164,7 +164,10 @@ static void fill_mux_counters(const struct status_facts *f, struct node_status *
 #define X(name, type, help) put(s, MUX_##name, counters.name);
 	MUX_PATH_COUNTERS(X)
 #undef X
-	put(s, MUX_rx_missed, workers_read_uplink(f->workers).rx_missed);
+	const struct port_io_counters uplink = workers_read_uplink(f->workers);
+	put(s, MUX_rx_missed, uplink.rx_missed);
+	put(s, MUX_uplink_refused, uplink.tx_refused);
+	put(s, MUX_uplink_resets, uplink.resets);
 	put(s, MUX_announced_vips, f->routes->counts.n_announced);
 	put(s, MUX_announced_routes, f->routes->counts.n_routes);
 	put(s, MUX_snat_leased_ports, snat_maps_leased_ports(f->snat));

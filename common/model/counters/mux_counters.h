@@ -41,7 +41,9 @@
 
 // Of the program as a whole, of each worker where there are several, and of each VIP.
 #define MUX_OTHER_COUNTERS(X) \
-	X(rx_missed, COUNTER, "Frames lost at the uplink because its receive ring was full.") \
+	X(rx_missed, COUNTER, "Frames lost at the uplink because its receive ring was full, or with AF_XDP because they were too long.") \
+	X(uplink_refused, COUNTER, "Frames that the kernel or card refused to send.") \
+	X(uplink_resets, COUNTER, "Resets of the uplink that its card asked for.") \
 	X(announced_vips, GAUGE, "VIPs that are announced to the routers.") \
 	X(announced_routes, GAUGE, "Routes that announce VIPs.") \
 	X(snat_leased_ports, GAUGE, "Ports of VIPs that are leased to DIPs.") \
