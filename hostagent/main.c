@@ -168,7 +168,7 @@ int main(int argc, char **argv)
 	if (code == 0 && flags[PRINT_BIRD].given != NULL)
 		code = bgp_config_print(&p.config.bgp, &p.config.node, &p.config.routes, &err);
 	if (code != 0) {
-		fprintf(stderr, "ananta-agent: %s\n", err.text);
+		fprintf(stderr, "%sananta-agent: %s\n", log_priority(LOG_ERROR), err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;
 	}
 	if (o.checks_only)

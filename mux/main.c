@@ -286,7 +286,7 @@ int main(int argc, char **argv)
 	if (code == 0 && prints_bird)
 		code = bgp_config_print(&p.config.bgp, &p.config.node, &p.config.routes, &err);
 	if (code != 0) {
-		fprintf(stderr, "ananta-mux: %s\n", err.text);
+		fprintf(stderr, "%sananta-mux: %s\n", log_priority(LOG_ERROR), err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;
 	}
 	if (o.checks_only)

@@ -16,6 +16,7 @@
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/vlan_port.h"
 #include "common/dpdk/xsk.h"
+#include "common/io/kernel_repair.h"
 #include "common/io/log.h"
 #include "common/io/netlink.h"
 
@@ -424,6 +425,8 @@ static int open_device(struct dpdk_port *port, const struct dpdk_port_config *co
 		port_fds_close_bpf(port);
 		return code;
 	}
+	if (config->driver == DPDK_AF_XDP)
+		kernel_repair_keep_xdp(port->interface);
 	port->is_open = true;
 	return 0;
 }
@@ -484,6 +487,7 @@ void dpdk_port_close(struct dpdk_port *port)
 {
 	if (!port->is_open)
 		return;
+	kernel_claims_release(if_nametoindex(port->interface));
 	struct port_fds_mark mark;
 	port_fds_mark(&mark);
 	if (port->xsk != NULL)
