@@ -286,11 +286,23 @@ START_TEST(frames_that_no_packets_can_be_made_of_are_counted)
 }
 END_TEST
 
+START_TEST(bursts_are_full_as_long_as_the_port_has_frames)
+{
+	struct rte_mbuf *packets[FRAME_UPLINK_BURST];
+	for (int i = 0; i < 4; i++) {
+		give_large(false);
+		ck_assert_uint_eq(frame_uplink_receive(u, packets, FRAME_UPLINK_BURST), FRAME_UPLINK_BURST);
+		rte_pktmbuf_free_bulk(packets, FRAME_UPLINK_BURST);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const TTest *const tests[] = {
 		a_large_frame_is_packets_for_the_pipeline_and_one_frame_on_the_wire,
 		the_same_over_ip6,
+		bursts_are_full_as_long_as_the_port_has_frames,
 		only_packets_that_follow_each_other_on_one_way_are_joined,
 		what_came_alone_or_was_rewritten_leaves_alone,
 		a_port_without_tunnels_gets_packets,

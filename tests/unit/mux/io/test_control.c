@@ -420,6 +420,12 @@ START_TEST(the_leader_hears_of_an_overload_while_it_lasts_and_by_whom)
 	ck_assert_uint_eq(load->share_pps, 21); // of two DIPs
 	ck_assert_uint_eq(load->n_sources, 1);
 	ck_assert(ip_addr_equal(&load->sources[0].addr, &client));
+	for (const uint64_t n_before = w.n_overloads; w.n_overloads < n_before + 2;) {
+		w.gate.overload.n_backlog_turns++;
+		fake.rx_missed += 100;
+		uv_run(&w.loop, UV_RUN_ONCE);
+	}
+	ck_assert_uint_gt(w.overload.missed_pps, 0);
 	w.gate.overload.state = OVERLOAD_NONE;
 	RUN_UNTIL(!w.overload.is_overloaded);
 	tear_down();
