@@ -21,6 +21,7 @@ struct uplink_watch {
 	uint32_t n_open; // of these three
 	bool needs_reset;
 	bool is_resetting;
+	uint64_t reset_done_ms; // on the loop's clock
 	int reset_code;
 	struct error reset_error;
 	uint64_t n_link_dropped; // at the last look; UINT64_MAX before the first
@@ -54,7 +55,8 @@ static void on_reset_done(uv_work_t *work, int status)
 		node_trouble_begin(w->troubles, CARD_RESET, port->name, "%s", w->reset_error.text);
 	} else if (w->troubles != NULL && !w->needs_reset) {
 		port_io_resume(port->id);
-		node_trouble_end(w->troubles, CARD_RESET, port->name);
+		w->reset_done_ms = uv_now(w->timer.loop);
+		node_trouble_begin(w->troubles, CARD_RESET, port->name, "the card was reset, and serves again");
 	}
 	release(w);
 }
@@ -72,6 +74,12 @@ static void reset_if_due(struct uplink_watch *w)
 	w->is_resetting = true;
 	w->n_open++;
 	uv_queue_work(w->timer.loop, &w->reset, run_reset, on_reset_done);
+}
+
+static void forget_reset(struct uplink_watch *w)
+{
+	if (!w->needs_reset && !w->is_resetting && uv_now(w->timer.loop) - w->reset_done_ms >= UPLINK_WATCH_RESET_SHOWN_MS)
+		node_trouble_end(w->troubles, CARD_RESET, w->parts.port->name);
 }
 
 static void on_asked(uv_async_t *handle)
@@ -124,6 +132,7 @@ static void look_at_link(struct uplink_watch *w)
 static void on_timer(uv_timer_t *timer)
 {
 	reset_if_due(timer->data);
+	forget_reset(timer->data);
 	look_at_link(timer->data);
 	library_log_flush();
 }

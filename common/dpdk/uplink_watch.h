@@ -1,7 +1,8 @@
 // Does for an uplink what is too slow for a worker, and reports two troubles:
 //
 //   card-reset     The card has asked for a reset, as a virtual function does after one of its physical function. The port is paused, reset
-//                  and started again. A reset that fails is repeated each second.
+//                  and started again. A reset that fails is repeated each second. The trouble outlasts the reset, since the leader
+//                  cannot hear of it before the node has connected again.
 //   mtu-too-small  The kernel refuses frames, and the interface or its veth peer has a lower MTU than the port.
 //
 // Threads: the control thread. A reset can take seconds, so it runs on libuv's pool.
@@ -12,6 +13,7 @@
 #include "common/io/node_troubles.h"
 
 #define UPLINK_WATCH_MS 1000
+#define UPLINK_WATCH_RESET_SHOWN_MS 30000
 #define UPLINK_WATCH_QUIET_MS 60000 // without a refusal, after which an MTU is no trouble any more
 
 struct dpdk_port;

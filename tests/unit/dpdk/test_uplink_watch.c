@@ -183,7 +183,13 @@ START_TEST(a_card_that_asks_for_it_is_reset_and_serves_again)
 		ask_for_reset();
 		for (const uint64_t begun_ms = uv_now(&loop); port_io_read_counters(port.id, NULL).resets < i;)
 			run_once(begun_ms);
-		ck_assert(n_resets == (int)i && !was_in_use && troubles.list.n == 0);
+		ck_assert(n_resets == (int)i && !was_in_use);
+		pass_a_second();
+		ck_assert_uint_eq(troubles.list.n, 1);
+		loop.time += UPLINK_WATCH_RESET_SHOWN_MS;
+		pass_a_second();
+		uv_update_time(&loop);
+		ck_assert_uint_eq(troubles.list.n, 0);
 		ck_assert(send_frame(SHORT_BYTES));
 		ck_assert_uint_eq(port_io_receive(port.id, 1, &m, 1), 1);
 		ck_assert_uint_eq(m->pkt_len, SHORT_BYTES);
@@ -204,9 +210,9 @@ START_TEST(a_reset_that_fails_is_reported_and_repeated)
 	ck_assert(!send_frame(SHORT_BYTES));
 	n_failing = 0;
 	pass_a_second();
-	while (troubles.list.n > 0)
+	while (port_io_is_paused(port.id))
 		run_once(begun_ms);
-	ck_assert(!port_io_is_paused(port.id));
+	ck_assert_str_eq(troubles.list.items[0].cause, "the card was reset, and serves again");
 	ask_for_reset(); // the watch ends during this one
 	uv_run(&loop, UV_RUN_NOWAIT);
 }
