@@ -10,6 +10,7 @@
 
 #include "common/dpdk/eal.h"
 #include "common/dpdk/port.h"
+#include "common/dpdk/port_io.h"
 #include "common/dpdk/vlan_port.h"
 #include "common/packet/vlan.h"
 #include "tests/support/hang.h"
@@ -128,7 +129,7 @@ static void send_marked(const struct dpdk_port *port, uint8_t mark)
 	uint8_t frame[128];
 	const uint32_t n = make_frame(frame, NO_TAG, mark);
 	memcpy(rte_pktmbuf_append(m, (uint16_t)n), frame, n);
-	ck_assert_uint_eq(rte_eth_tx_burst(port->id, 0, &m, 1), 1);
+	ck_assert_uint_eq(port_io_send(port->id, 0, &m, 1), 1);
 }
 
 static const enum dpdk_driver drivers[] = { DPDK_AF_XDP, DPDK_AF_PACKET };
@@ -228,10 +229,10 @@ START_TEST(a_frame_that_waits_for_room_gets_one_tag)
 		const uint32_t n = make_frame(frame, NO_TAG, (uint8_t)i);
 		memcpy(rte_pktmbuf_append(frames[i], (uint16_t)n), frame, n);
 	}
-	ck_assert_uint_eq(rte_eth_tx_burst(port, 0, frames, RING_PORT_FRAMES + 1), RING_PORT_FRAMES);
+	ck_assert_uint_eq(port_io_send(port, 0, frames, RING_PORT_FRAMES + 1), RING_PORT_FRAMES);
 	for (uint32_t i = 0; i < RING_PORT_FRAMES; i++)
 		ck_assert(ring_port_take(sent, &f));
-	ck_assert_uint_eq(rte_eth_tx_burst(port, 0, frames + RING_PORT_FRAMES, 1), 1);
+	ck_assert_uint_eq(port_io_send(port, 0, frames + RING_PORT_FRAMES, 1), 1);
 	ck_assert(ring_port_take(sent, &f));
 	ck_assert(vlan_has_tag(test_data(&f), f.len, 100));
 	ck_assert_uint_eq(f.len, ETH_BYTES + VLAN_TAG_BYTES + PAYLOAD_BYTES);
