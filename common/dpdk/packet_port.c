@@ -15,12 +15,13 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/dpdk/frame_checksum.h"
+#include "common/dpdk/large_frames.h"
 #include "common/dpdk/packet_sender.h"
 #include "common/dpdk/packet_tunnel.h"
 #include "common/dpdk/packet_vlan.h"
 #include "common/dpdk/port.h"
 #include "common/model/objects/port_causes.h"
-#include "common/packet/checksum.h"
+#include "common/packet/offload/gso.h"
 #include "common/packet/vlan.h"
 
 enum {
@@ -58,10 +59,11 @@ struct packet_port {
 	uint8_t tag[TAG_BYTES]; // of that VLAN, as it is sent
 	bool is_tap;
 	bool is_empty; // as the last receive found it
-	// Frames that were received and are to be given out first: since one of them is UDP that must be cut.
+	// Frames that were received and are to be given out first: since one of them must be cut.
 	uint16_t left_first;
 	uint16_t n_left;
-	uint32_t left_offset; // into the payload of the first one, in bytes
+	uint32_t n_cut; // packets that were made of the first one
+	struct gso gso; // of the first one, once n_cut is above 0
 	struct rte_mbuf *left[BATCH];
 };
 
@@ -163,22 +165,46 @@ static void put_tag(struct rte_mbuf *m, const struct tpacket_auxdata *aux)
 	store16(frame + 2 * MAC_BYTES + 2, be16_from(aux->tp_vlan_tci));
 }
 
-// A large frame of the given protocol: its segment size is noted. False: it is none.
-static bool is_segmented(struct rte_mbuf *m, const struct virtio_net_hdr *h, uint8_t protocol, struct parsed *ret_ip)
+// Until a frame that cannot pass whole is cut, it has this flag, and the offset of its innermost TCP or UDP header in hash.usr.
+#define TO_CUT RTE_MBUF_F_TX_UDP_SEG
+
+static bool is_to_cut(const struct rte_mbuf *m)
 {
-	m->tso_segsz = h->gso_size;
-	if (frame_read_headers(m, ret_ip) != DROP_NONE)
+	return (m->ol_flags & TO_CUT) != 0;
+}
+
+static bool read_gso(const struct rte_mbuf *m, struct gso *g)
+{
+	*g = (struct gso){ .frame_bytes = m->pkt_len,
+		               .segment_bytes = m->tso_segsz,
+		               .l4_off = (uint16_t)m->hash.usr,
+		               .protocol = frame_is_large(m) ? IP_PROTO_TCP : IP_PROTO_UDP };
+	return gso_read(g, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len) &&
+	       (uint32_t)g->headers_bytes + g->segment_bytes <= FRAME_ORDINARY_BYTES;
+}
+
+// Marks a frame with a segment size as a large one, or as one to cut. False: it is neither.
+static bool mark_segmented(struct rte_mbuf *m, const struct virtio_net_hdr *h, bool is_tcp)
+{
+	struct parsed ip;
+	struct gso gso;
+	if (frame_read_headers(m, &ip) != DROP_NONE || !frame_may_have_segments(&ip, h->gso_size))
 		return false;
-	const bool is_in_tunnel =
-		protocol == IP_PROTO_TCP && ip_protocol_is_tunnel(ret_ip->protocol); // merged by the kernel
-	return (ret_ip->protocol == protocol || is_in_tunnel) && frame_may_have_segments(ret_ip, h->gso_size);
+	m->tso_segsz = h->gso_size;
+	if (is_tcp) {
+		m->ol_flags |= RTE_MBUF_F_TX_TCP_SEG;
+		if (ip.protocol == IP_PROTO_TCP || large_frame_is_in_tunnel(m))
+			return true;
+	}
+	m->ol_flags |= TO_CUT;
+	m->hash.usr = (h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 ? h->csum_start : ip.l4_off;
+	return read_gso(m, &gso);
 }
 
 // Makes what the port promises of a frame, as the kernel describes it. False: it cannot be.
 static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const struct tpacket_auxdata *tag)
 {
 	const uint8_t gso_type = h->gso_type & (uint8_t)~VIRTIO_NET_HDR_GSO_ECN;
-	struct parsed ip;
 	if (__builtin_expect(gso_type == VIRTIO_NET_HDR_GSO_NONE, 1)) {
 		if (m->nb_segs > 1)
 			return false;
@@ -188,63 +214,25 @@ static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const s
 			put_tag(m, tag);
 		return true;
 	}
-	if (tag != NULL)
-		return false;
-	if (gso_type == VIRTIO_NET_HDR_GSO_TCPV4 || gso_type == VIRTIO_NET_HDR_GSO_TCPV6) {
-		m->ol_flags |= RTE_MBUF_F_TX_TCP_SEG;
-		return is_segmented(m, h, IP_PROTO_TCP, &ip);
-	}
-	m->ol_flags |= RTE_MBUF_F_TX_UDP_SEG;
-	return gso_type == GSO_UDP_L4 && is_segmented(m, h, IP_PROTO_UDP, &ip);
+	const bool is_tcp = gso_type == VIRTIO_NET_HDR_GSO_TCPV4 || gso_type == VIRTIO_NET_HDR_GSO_TCPV6;
+	return tag == NULL && (is_tcp || gso_type == GSO_UDP_L4) && mark_segmented(m, h, is_tcp);
 }
 
-static bool is_to_cut(const struct rte_mbuf *m)
-{
-	return (m->ol_flags & RTE_MBUF_F_TX_UDP_SEG) != 0;
-}
-
-// Its datagram has this many bytes, and is the i-th of those that it was cut into.
-static void finish_datagram(struct rte_mbuf *m, const struct parsed *ip, uint16_t udp_bytes, uint16_t i)
-{
-	uint8_t *frame = rte_pktmbuf_mtod(m, uint8_t *);
-	struct udp_header *udp = (struct udp_header *)(frame + ip->l4_off);
-	const uint16_t l3_bytes = (uint16_t)(ip->l4_off - ip->l3_off + udp_bytes);
-	udp->length = be16_from(udp_bytes);
-	if (ip->is_ip6) {
-		struct ip6_header *ip6 = (struct ip6_header *)(frame + ip->l3_off);
-		ip6->payload_length = be16_from((uint16_t)(l3_bytes - IP6_BYTES));
-		udp->checksum = checksum_fold(checksum_pseudo_ip6(ip6->src, udp_bytes, IP_PROTO_UDP));
-	} else {
-		struct ip4_header *ip4 = (struct ip4_header *)(frame + ip->l3_off);
-		ip4->total_length = be16_from(l3_bytes);
-		ip4->id = be16_from((uint16_t)(be16_to(ip4->id) + i));
-		ip4->checksum = 0;
-		ip4->checksum = checksum_compute(ip4, ip->l4_off - (uint32_t)ip->l3_off);
-		udp->checksum =
-			checksum_fold(checksum_add(&ip4->src, 8, (uint32_t)be16_from(IP_PROTO_UDP) + be16_from(udp_bytes)));
-	}
-	(void)!frame_complete_checksum(m, ip->l4_off, offsetof(struct udp_header, checksum));
-}
-
-// Of a large frame of UDP: the headers, and what of the payload starts at *offset, which then is where the next one starts; 0: this was the last.
 // NULL: no buffer is left.
-static struct rte_mbuf *cut_datagram(const struct rte_mbuf *large, struct rte_mempool *pool, uint32_t *offset)
+static struct rte_mbuf *cut_packet(const struct rte_mbuf *large, const struct gso *g, uint32_t idx,
+                                   struct rte_mempool *pool)
 {
-	struct parsed ip;
-	(void)frame_read_headers(large, &ip); // as it was when it came
-	const uint32_t header_bytes = ip.l4_off + (uint32_t)sizeof(struct udp_header);
-	const uint32_t n_left = large->pkt_len - header_bytes - *offset;
-	const uint32_t n = n_left < large->tso_segsz ? n_left : large->tso_segsz;
+	const uint32_t n = gso_payload_bytes(g, idx);
 	struct rte_mbuf *m = rte_pktmbuf_alloc(pool);
 	if (m == NULL)
 		return NULL;
-	uint8_t *frame = (uint8_t *)rte_pktmbuf_append(m, (uint16_t)(header_bytes + n));
-	memcpy(frame, rte_pktmbuf_mtod(large, uint8_t *), header_bytes);
-	const void *payload = rte_pktmbuf_read(large, header_bytes + *offset, n, frame + header_bytes);
-	if (payload != frame + header_bytes)
-		memcpy(frame + header_bytes, payload, n);
-	finish_datagram(m, &ip, (uint16_t)(sizeof(struct udp_header) + n), (uint16_t)(*offset / large->tso_segsz));
-	*offset = n == n_left ? 0 : *offset + n;
+	uint8_t *packet = (uint8_t *)rte_pktmbuf_append(m, (uint16_t)(g->headers_bytes + n));
+	uint8_t *to = packet + g->headers_bytes;
+	memcpy(packet, rte_pktmbuf_mtod(large, uint8_t *), g->headers_bytes);
+	const void *payload = rte_pktmbuf_read(large, g->headers_bytes + idx * g->segment_bytes, n, to);
+	if (payload != to)
+		memcpy(to, payload, n);
+	gso_finish(g, packet, idx);
 	return m;
 }
 
@@ -252,11 +240,14 @@ static struct rte_mbuf *next_left(struct packet_port *p)
 {
 	struct rte_mbuf *m = p->left[p->left_first];
 	if (is_to_cut(m)) {
-		struct rte_mbuf *datagram = cut_datagram(m, p->port.pool, &p->left_offset);
-		if (datagram == NULL || p->left_offset > 0)
-			return datagram;
+		if (p->n_cut == 0)
+			(void)read_gso(m, &p->gso); // as it was when it came
+		struct rte_mbuf *packet = cut_packet(m, &p->gso, p->n_cut, p->port.pool);
+		if (packet == NULL || ++p->n_cut < p->gso.n_packets)
+			return packet;
+		p->n_cut = 0;
 		rte_pktmbuf_free(m);
-		m = datagram;
+		m = packet;
 	}
 	p->left_first++;
 	p->n_left--;
@@ -409,6 +400,22 @@ static bool is_refusal(const struct packet_port *p, int cause)
 	return !(p->is_tap && cause == ENOBUFS) && packet_sender_is_refusal(p->port.fd, cause);
 }
 
+// For a large frame of IP in IP, which the kernel has refused whole. False: it is none, or not all of its packets were taken.
+static bool send_cut(struct packet_port *p, const struct rte_mbuf *m)
+{
+	struct large_cut cut;
+	struct rte_mbuf *packets[BATCH];
+	if (!frame_is_large(m) || !large_cut_begin(&cut, m, p->port.pool) || cut.segments.outer_off == 0)
+		return false;
+	for (uint16_t n; (n = large_cut_next(&cut, p->port.pool, packets, BATCH)) > 0;) {
+		const int n_sent = sendmmsg(p->port.fd, p->buffers->out, lay_out(p, packets, n), MSG_DONTWAIT);
+		rte_pktmbuf_free_bulk(packets, n);
+		if (n_sent != n)
+			return false;
+	}
+	return cut.segments.n_left == 0;
+}
+
 static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
 	struct packet_port *p = (struct packet_port *)port;
@@ -419,7 +426,8 @@ static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, u
 		if (n_sent > 0) {
 			n_taken = (uint16_t)(n_taken + n_sent);
 		} else if (n_laid == 0 || is_refusal(p, errno)) {
-			counter_add(&port->counters.tx_refused, 1);
+			if (port->takes_tunnels || !send_cut(p, frames[n_taken]))
+				counter_add(&port->counters.tx_refused, 1);
 			n_taken++;
 		} else {
 			break;

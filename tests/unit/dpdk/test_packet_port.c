@@ -374,6 +374,30 @@ START_TEST(large_frames_leave_whole_in_a_tunnel_and_the_kernel_can_cut_them)
 }
 END_TEST
 
+START_TEST(a_vm_gets_the_packets_of_a_large_frame_of_ip_in_ip)
+{
+	enum { SEGMENT = 1400, N_PACKETS = 40 };
+	static struct card_frame received;
+	const struct test_frame headers = test_tcp(&to_ip6, TCP_ACK, "", 0);
+	make_veth();
+	struct frame_port *port = open_port("pv0");
+	const int card = open_card("pv1");
+	const struct card_frame *sent = large(&headers, VIRTIO_NET_HDR_GSO_TCPV6, SEGMENT, N_PACKETS * SEGMENT);
+	card_sends(card, sent);
+	struct rte_mbuf *m = receive_one(port);
+	put_outer(m, true);
+	ck_assert_uint_eq(frame_port_send(port, &m, 1), 1);
+	ck_assert_uint_eq(port->counters.tx_refused, 0);
+	for (uint32_t i = 0; i < N_PACKETS; i++) {
+		ck_assert(card_receives(card, &received, HANG_MS));
+		expect_packet(&received, true, i, sent->data + IP6_TCP + i * SEGMENT, SEGMENT);
+	}
+	frame_port_close(port);
+	close(card);
+	netns_run("ip link del pv0");
+}
+END_TEST
+
 // From another host, in a tunnel, as an uplink gets them: the kernel merges them for everybody.
 START_TEST(packets_in_tunnels_that_the_kernel_merged_are_a_large_frame)
 {
@@ -762,6 +786,7 @@ int main(void)
 	tcase_add_test(tc, large_frames_come_and_go_whole);
 	tcase_add_test(tc, large_frames_leave_whole_in_a_tunnel_and_the_kernel_can_cut_them);
 	tcase_add_test(tc, packets_in_tunnels_that_the_kernel_merged_are_a_large_frame);
+	tcase_add_test(tc, a_vm_gets_the_packets_of_a_large_frame_of_ip_in_ip);
 	tcase_add_test(tc, large_frames_of_udp_are_cut);
 	tcase_add_test(tc, a_frame_with_a_tag_keeps_it);
 	tcase_add_test(tc, each_vlan_of_a_trunk_is_a_port_of_its_own);

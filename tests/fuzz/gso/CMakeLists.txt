@@ -1,0 +1,1 @@
+ananta_fuzz_target(gso SOURCES fuzz_gso.c DEPENDS packet)
