@@ -1,6 +1,7 @@
 #include "common/dpdk/vhost_port.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <rte_net.h>
 #include <rte_sctp.h>
@@ -17,11 +18,13 @@
 #include "common/base/text.h"
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
+#include "common/dpdk/vhost/setup.h"
 #include "common/io/clock.h"
+#include "common/io/log.h"
 #include "common/model/objects/port_causes.h"
+#include "common/packet/offload/large_watch.h"
 
 #define BURST 32
-#define PAIRS_MAX 128 // that librte_vhost offers
 #define NO_DEVICE (-1)
 #define IDLE_ASKS 100 // before a kick is ordered, which costs the guest an exit to its hypervisor
 #define MTU_DEFAULT 1500 // of a guest whose card was not told one (host_mtu)
@@ -45,7 +48,8 @@ struct vhost_port {
 	int bell_fd; // wakes the worker when there is something new to look at; never read, as the kicks, and cannot overflow
 	atomic_bool is_closing;
 	bool is_registered; // librte_vhost knows the path
-	bool is_refused; // it did not take the path at the last attempt
+	bool is_unanswered; // nobody listened at the last attempt
+	bool was_cutting; // at the last look
 	_Atomic uint64_t connect_at_ms;
 	// Written by librte_vhost's calls:
 	atomic_int vid; // of the device that the worker may use, or NO_DEVICE
@@ -56,9 +60,12 @@ struct vhost_port {
 	atomic_uint mtu;
 	atomic_bool takes_large4; // the guest
 	atomic_bool takes_large6;
-	bool is_on[2 * PAIRS_MAX];
-	int kick_fds[PAIRS_MAX]; // that `fd` watches; -1: none
+	bool is_on[2 * VHOST_PAIRS_MAX];
+	int kick_fds[VHOST_PAIRS_MAX]; // that `fd` watches; -1: none
+	struct vhost_setup setup;
 	// Of the worker:
+	struct large_watch large;
+	atomic_bool is_cutting; // as `large` says, for the control thread
 	bool is_asleep;
 	uint16_t n_idle; // times in a row that nothing was there
 	uint16_t first_pair; // to be asked first
@@ -96,10 +103,27 @@ static void ring(int fd)
 
 // ---- What librte_vhost tells: of a new connection on the control thread, the rest on its own
 
+static enum rte_vhost_msg_result on_message(int vid, void *message)
+{
+	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
+	return p == NULL || vhost_setup_on_message(&p->setup, message) ? RTE_VHOST_MSG_RESULT_NOT_HANDLED
+	                                                               : RTE_VHOST_MSG_RESULT_ERR;
+}
+
+static enum rte_vhost_msg_result on_handled(int vid, void *message)
+{
+	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
+	(void)message;
+	if (p != NULL)
+		vhost_setup_on_handled(&p->setup);
+	return RTE_VHOST_MSG_RESULT_NOT_HANDLED;
+}
+
 static int on_connection(int vid)
 {
+	static const struct rte_vhost_user_extern_ops ops = { .pre_msg_handle = on_message, .post_msg_handle = on_handled };
 	char path[PATH_MAX];
-	if (rte_vhost_get_ifname(vid, path, sizeof path) != 0)
+	if (rte_vhost_get_ifname(vid, path, sizeof path) != 0 || rte_vhost_extern_callback_register(vid, &ops, NULL) != 0)
 		return -1;
 	pthread_mutex_lock(&ports_lock);
 	struct vhost_port *p = find(path);
@@ -120,6 +144,7 @@ static void on_connection_end(int vid)
 	if (p == NULL)
 		return;
 	put_off_connecting(p);
+	vhost_setup_on_end(&p->setup);
 	memset(p->is_on, 0, sizeof p->is_on);
 	atomic_store(&p->n_to_guest, 0);
 	atomic_store(&p->n_from_guest, 0);
@@ -149,10 +174,12 @@ static void unwatch(struct vhost_port *p, uint16_t pair)
 static int on_ring(int vid, uint16_t i, int is_on)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
-	if (p == NULL || i >= 2 * PAIRS_MAX || p->is_on[i] == (is_on != 0))
+	if (p == NULL || i >= 2 * VHOST_PAIRS_MAX || p->is_on[i] == (is_on != 0))
 		return 0;
 	const bool is_from_guest = (i & 1) != 0;
 	p->is_on[i] = is_on != 0;
+	if (is_on)
+		vhost_setup_on_ring(&p->setup, vid, i);
 	atomic_fetch_add(is_from_guest ? &p->n_from_guest : &p->n_to_guest, is_on != 0 ? 1u : -1u);
 	if (is_from_guest) {
 		unwatch(p, i / 2);
@@ -163,12 +190,14 @@ static int on_ring(int vid, uint16_t i, int is_on)
 	return 0;
 }
 
+// librte_vhost asks again after each message. During post-copy the worker must not touch the VM's memory: it would wait for a page that
+// comes by the uplink, which it serves itself.
 static int on_device(int vid)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
 	uint64_t features = 0;
 	uint16_t mtu = 0;
-	if (p == NULL || atomic_load(&p->is_closing))
+	if (p == NULL || atomic_load(&p->is_closing) || p->setup.is_refused || atomic_load(&p->setup.is_postcopy))
 		return -1;
 	(void)rte_vhost_get_negotiated_features(vid, &features);
 	if (rte_vhost_get_mtu(vid, &mtu) != 0 || mtu == 0)
@@ -177,6 +206,7 @@ static int on_device(int vid)
 	atomic_store(&p->takes_large4, (features >> VIRTIO_GUEST_TSO4 & 1) != 0);
 	atomic_store(&p->takes_large6, (features >> VIRTIO_GUEST_TSO6 & 1) != 0);
 	atomic_store(&p->n_failed, 0);
+	atomic_store(&p->setup.refusal, NULL);
 	atomic_store(&p->vid, vid);
 	ring(p->bell_fd);
 	ring(p->events_fd);
@@ -192,7 +222,7 @@ static void on_device_end(int vid)
 		return;
 	atomic_store(&p->vid, NO_DEVICE);
 	ring(p->events_fd);
-	for (uint16_t pair = 0; pair < PAIRS_MAX; pair++)
+	for (uint16_t pair = 0; pair < VHOST_PAIRS_MAX; pair++)
 		unwatch(p, pair);
 	if (!atomic_load(&p->is_closing))
 		dpdk_rcu_synchronize(p->rcu);
@@ -241,6 +271,8 @@ static uint16_t accept_burst(struct vhost_port *p, struct rte_mbuf **frames, uin
 		rte_pktmbuf_free(frames[i]);
 		counter_add(&p->base.counters.rx_refused, 1);
 	}
+	for (uint16_t i = 0; p->large.has_sample && i < n_kept; i++)
+		large_watch_on_received(&p->large, rte_pktmbuf_mtod(frames[i], const uint8_t *), frames[i]->data_len);
 	return n_kept;
 }
 
@@ -380,6 +412,7 @@ struct run {
 	uint16_t pair;
 	uint16_t n;
 	uint16_t n_splits;
+	uint64_t now_ms; // read at the first large frame
 	struct rte_mbuf *frames[BURST];
 	struct split splits[BURST];
 };
@@ -388,6 +421,7 @@ struct run {
 static void run_begin(struct run *r, const struct vhost_port *p, struct rte_mbuf *const *frames, uint16_t n)
 {
 	r->n = r->n_splits = 0;
+	r->now_ms = 0;
 	r->pair = pair_of(p, frames[0]);
 	for (; r->n < n && r->n < BURST; r->n++) {
 		struct rte_mbuf *m = frames[r->n];
@@ -399,7 +433,11 @@ static void run_begin(struct run *r, const struct vhost_port *p, struct rte_mbuf
 			continue;
 		}
 		struct split *s = &r->splits[r->n_splits];
-		if (!takes_whole(p, m) || !split_begin(s, m))
+		if (r->n_splits == 0)
+			r->now_ms = clock_ms(CLOCK_MONOTONIC_COARSE);
+		else if (large_watch_is_cutting(&p->large)) // a trial is one frame
+			return;
+		if (!takes_whole(p, m) || !large_watch_allows(&p->large, r->now_ms) || !split_begin(s, m))
 			return;
 		r->frames[r->n] = &s->head;
 		r->n_splits++;
@@ -412,6 +450,17 @@ static uint16_t run_send(struct run *r, int vid)
 	for (uint16_t i = 0; i < r->n_splits; i++)
 		split_end(&r->splits[i]);
 	return n;
+}
+
+static void watch_sent(struct vhost_port *p, struct rte_mbuf *const *frames, uint16_t n, uint64_t now_ms)
+{
+	for (uint16_t i = 0; i < n; i++) {
+		const uint8_t *frame = rte_pktmbuf_mtod(frames[i], const uint8_t *);
+		large_watch_on_sent(&p->large, frame, frames[i]->data_len);
+		if (frame_is_large(frames[i]))
+			large_watch_on_whole(&p->large, frame, frames[i]->data_len, now_ms);
+	}
+	atomic_store_explicit(&p->is_cutting, large_watch_is_cutting(&p->large), memory_order_relaxed);
 }
 
 // For a guest that takes no large frames. False: it has no room even for the first packet. What it has none for after that is lost, as on any wire.
@@ -428,6 +477,7 @@ static bool send_cut(struct vhost_port *p, int vid, struct rte_mbuf *m)
 		rte_pktmbuf_free(m);
 		return true;
 	}
+	large_watch_on_sent(&p->large, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len);
 	do {
 		n = large_cut_next(&cut, p->base.pool, packets, BURST);
 		n_sent = n > 0 ? rte_vhost_enqueue_burst(vid, ring_idx, packets, n) : 0;
@@ -454,6 +504,8 @@ static uint16_t vhost_send(struct frame_port *port, struct rte_mbuf **frames, ui
 			continue;
 		}
 		const uint16_t n_sent = run_send(&run, vid); // copied
+		if (run.n_splits > 0 || p->large.has_sample)
+			watch_sent(p, frames + n_taken, n_sent, run.now_ms);
 		rte_pktmbuf_free_bulk(frames + n_taken, n_sent);
 		n_taken += n_sent;
 		if (n_sent == 0) // once more as long as the guest makes room
@@ -491,34 +543,54 @@ static void try_to_connect(struct vhost_port *p)
 		return;
 	put_off_connecting(p);
 	unregister(p);
-	p->is_refused = rte_vhost_driver_register(p->path, flags) != 0;
-	if (p->is_refused)
+	const uint64_t postcopy = vhost_setup_can_postcopy() ? RTE_VHOST_USER_POSTCOPY_SUPPORT : 0;
+	const char *shortage = vhost_setup_find_shortage();
+	if (shortage != NULL || rte_vhost_driver_register(p->path, flags | postcopy) != 0) {
+		atomic_store(&p->setup.refusal, shortage != NULL ? shortage : "the agent is out of memory or file descriptors");
+		p->is_unanswered = false;
 		return;
+	}
 	p->is_registered = true;
 	(void)rte_vhost_driver_disable_features(p->path, udp); // these fail only for a path that it does not know
 	(void)rte_vhost_driver_callback_register(p->path, &device_ops);
 	pthread_mutex_lock(&connect_lock);
-	(void)rte_vhost_driver_start(p->path);
+	p->is_unanswered = rte_vhost_driver_start(p->path) != 0;
 	pthread_mutex_unlock(&connect_lock);
 }
 
-// While nobody has answered: librte_vhost does not say why it could not connect.
-static const char *find_trouble(const struct vhost_port *p)
+// librte_vhost does not say why it could not connect. NULL: the socket is not the cause.
+static const char *find_socket_trouble(const struct vhost_port *p)
 {
 	struct stat file;
-	if (atomic_load(&p->vid) != NO_DEVICE)
-		return NULL;
-	if (atomic_load(&p->n_failed) >= FAILED_MIN)
-		return "QEMU hangs up before the card works: is the VM's memory shared (share=on)?";
-	if (atomic_load(&p->is_connected))
-		return "the guest has not started its card, or the VM's memory is not shared";
 	if (stat(p->path, &file) != 0)
 		return errno == ENOENT ? PORT_NO_SOCKET : "the agent may not look at the socket";
 	if (!S_ISSOCK(file.st_mode))
 		return "what lies at that path is no socket";
-	if (access(p->path, W_OK) != 0)
+	if (faccessat(AT_FDCWD, p->path, W_OK, AT_EACCESS) !=
+	    0) // access() ignores the capabilities of a user other than root
 		return "the agent has no right to write to the socket";
-	return p->is_refused ? "the agent is out of memory or file descriptors" : PORT_NO_LISTENER;
+	return p->is_unanswered ? PORT_NO_LISTENER : NULL;
+}
+
+static const char *find_trouble(struct vhost_port *p)
+{
+	if (atomic_load(&p->vid) != NO_DEVICE)
+		return NULL;
+	const bool is_connected = atomic_load(&p->is_connected);
+	const char *of_socket = is_connected ? NULL : find_socket_trouble(p);
+	if (of_socket != NULL) { // the next QEMU starts with a clean record
+		atomic_store(&p->setup.refusal, NULL);
+		atomic_store(&p->n_failed, 0);
+		return of_socket;
+	}
+	if (atomic_load(&p->setup.is_postcopy))
+		return "the VM's memory still arrives by post-copy";
+	const char *refusal = atomic_load(&p->setup.refusal);
+	if (refusal != NULL)
+		return refusal;
+	if (atomic_load(&p->n_failed) >= FAILED_MIN)
+		return "QEMU hangs up before the card works: is the VM's memory shared (share=on), in up to 8 regions?";
+	return is_connected ? "the guest has not started its card, or the VM's memory is not shared" : PORT_NO_LISTENER;
 }
 
 static bool vhost_look(struct frame_port *port)
@@ -530,6 +602,10 @@ static bool vhost_look(struct frame_port *port)
 	port->n_queues = (uint16_t)atomic_load(&p->n_from_guest);
 	port->wants_large = atomic_load(&p->takes_large4) || atomic_load(&p->takes_large6);
 	port->trouble = find_trouble(p);
+	const bool is_cutting = atomic_load(&p->is_cutting);
+	if (is_cutting != p->was_cutting)
+		log_info("vm-large-frames", "interface=%s state=%s", p->path, is_cutting ? "cut" : "whole");
+	p->was_cutting = is_cutting;
 	return true;
 }
 
@@ -566,6 +642,7 @@ static void vhost_close(struct frame_port *port)
 		(void)atomic_compare_exchange_strong(&port_of_vid[vid], &expected, NULL);
 	}
 	rte_pktmbuf_free_bulk(p->early, p->n_early);
+	ring_memory_release(&p->setup.memory);
 	forget(p);
 	destroy(p);
 }
@@ -593,7 +670,7 @@ static int make_descriptors(struct vhost_port *p, struct error *err)
 	p->base.fd = epoll_create1(EPOLL_CLOEXEC);
 	p->bell_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (p->base.fd < 0 || p->bell_fd < 0 || epoll_ctl(p->base.fd, EPOLL_CTL_ADD, p->bell_fd, &event) != 0)
-		return error_set(err, ERR_IO, "cannot watch the port of %s: %s", p->path, strerror(errno));
+		return error_set(err, ERR_IO, "the agent cannot watch the port: %s", strerror(errno));
 	return 0;
 }
 
@@ -607,9 +684,10 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 	p->rcu = config->rcu;
 	p->events_fd = config->events_fd;
 	p->bell_fd = -1;
+	vhost_setup_init(&p->setup);
 	atomic_init(&p->vid, NO_DEVICE);
 	atomic_init(&p->mtu, MTU_DEFAULT);
-	for (uint16_t pair = 0; pair < PAIRS_MAX; pair++)
+	for (uint16_t pair = 0; pair < VHOST_PAIRS_MAX; pair++)
 		p->kick_fds[pair] = -1;
 	int code =
 		config->path[0] == '/' && text_copy(p->path, sizeof p->path, config->path)

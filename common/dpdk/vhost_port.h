@@ -7,14 +7,14 @@
 // the VM gets is spread over them by flow.
 // has_carrier: the guest's driver runs. `trouble` says what is wrong before that.
 // Threads: those of frame_port.h. librte_vhost has one of its own, which hears that a device goes and waits for the worker by `rcu`.
-// Limits: VHOST_PORTS_MAX ports in a process, which are as many as librte_vhost has.
+// Limits: those of vhost/ring_memory.h. No IOMMU, for which librte_vhost 22.11 would take over 100 KB more for each ring of every card.
 #pragma once
 
 #include "common/base/error.h"
 #include "common/dpdk/frame_port.h"
 #include "common/dpdk/rcu.h"
+#include "common/dpdk/vhost/ring_memory.h"
 
-#define VHOST_PORTS_MAX 1000
 #define VHOST_PATH_BYTES 108 // as the kernel has it, with its terminator
 
 struct vhost_port_config {
@@ -25,5 +25,5 @@ struct vhost_port_config {
 	int events_fd; // an eventfd that is written to when a look would see something new; -1: none
 };
 
-// The socket need not be there yet. ERR_INVALID: no path of a socket can be that; ERR_CONFLICT: another port has it; ERR_NO_MEMORY, ERR_IO.
+// The socket need not be there yet. ERR_INVALID: no path of a socket can be that; ERR_CONFLICT: another port has it; ERR_LIMIT, ERR_NO_MEMORY, ERR_IO.
 NODISCARD int vhost_port_open(const struct vhost_port_config *config, struct frame_port **ret_port, struct error *err);

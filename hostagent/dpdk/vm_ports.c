@@ -8,6 +8,7 @@
 
 #include "common/base/counter.h"
 #include "common/base/memory.h"
+#include "common/base/text.h"
 #include "common/dpdk/packet_vlan.h"
 #include "common/io/clock.h"
 #include "common/io/log.h"
@@ -250,6 +251,10 @@ static bool try_open(struct vm_ports *v, struct vm_port *p)
 	if (code != 0) {
 		frame_port_close(p->port);
 		p->port = NULL;
+		if (code != ERR_NOT_FOUND) {
+			(void)text_format(p->refusal, sizeof p->refusal, "%.*s", CAUSE_BYTES - 1, err.text);
+			p->trouble = p->refusal;
+		}
 		set_state(p, code == ERR_NOT_FOUND ? VM_PORT_MISSING : VM_PORT_FAILED, &err);
 		return false;
 	}

@@ -32,7 +32,7 @@ struct vm_port {
 	char interface[INTERFACE_BYTES];
 	struct mono_time opened;
 	const char *trouble; // why it is not open, or nobody listens, in words; NULL: not known, or nothing
-	char refusal[CAUSE_BYTES]; // of VM_PORT_REFUSED, which `trouble` is then
+	char refusal[CAUSE_BYTES]; // of VM_PORT_REFUSED and VM_PORT_FAILED, which `trouble` is then
 	struct frame_port *port; // while it is open
 };
 

@@ -38,7 +38,8 @@ static uint32_t chain_length(const struct ring *r, uint32_t place)
 // One used descriptor stands for a whole chain, or for a batch that ends with its id. The others seem to wait.
 static uint32_t skip_rest(const struct ring *r, uint32_t place, bool is_in_order)
 {
-	const int id = place > 0 ? desc_at(r, place - 1)->id : -1;
+	const bool follows_used = place > 0 && desc_at(r, place - 1)->addr != 0; // a new ring is all zeros
+	const int id = follows_used ? desc_at(r, place - 1)->id : -1;
 	if ((flags_at(r, place) & VRING_DESC_F_WRITE) != 0) { // a guest's receive buffers are all alike
 		const uint32_t n = chain_length(r, place);
 		const bool is_rest =

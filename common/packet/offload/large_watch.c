@@ -73,8 +73,11 @@ void large_watch_on_whole(struct large_watch *w, const uint8_t *frame, uint32_t 
 void large_watch_on_received(struct large_watch *w, const uint8_t *frame, uint32_t n)
 {
 	const struct seen s = read_frame(frame, n);
-	if (!w->has_sample || s.tcp == NULL || s.flow != w->flow || (s.tcp->flags & TCP_ACK) == 0 ||
-	    (int32_t)(be32_to(s.tcp->ack) - w->seq) <= 0)
+	if (!w->has_sample || s.tcp == NULL || s.flow != w->flow)
+		return;
+	if ((s.tcp->flags & TCP_RST) != 0) // nothing more will be heard of the sample
+		w->has_sample = false;
+	if ((s.tcp->flags & TCP_ACK) == 0 || (int32_t)(be32_to(s.tcp->ack) - w->seq) <= 0)
 		return;
 	w->has_sample = false;
 	w->n_lost = 0;

@@ -444,6 +444,27 @@ START_TEST(a_guest_without_offloads_gets_the_packets_of_a_large_frame)
 }
 END_TEST
 
+// As one with an XDP program. After a stall of this machine a further frame may come whole.
+START_TEST(a_guest_that_acknowledges_no_large_frame_gets_packets)
+{
+	uint32_t n_whole = 0;
+	open_port();
+	struct guest g = guest_start(1, true);
+	for (bool is_whole = true; is_whole; n_whole += is_whole) {
+		struct rte_mbuf *m = make_large(&to_vm, vm_pool);
+		uint16_t queue;
+		ck_assert_uint_lt(n_whole, 10);
+		ck_assert_uint_eq(send_frames(&m, 1), 1);
+		m = guest_receive(&g, &queue);
+		is_whole = m->pkt_len > HEADERS_BYTES + SEGMENT_BYTES;
+		rte_pktmbuf_free(m);
+	}
+	ck_assert_uint_ge(n_whole, 2);
+	guest_stop(&g);
+	close_port();
+}
+END_TEST
+
 START_TEST(a_flow_keeps_its_queue_and_flows_use_all)
 {
 	uint32_t n_of_queue[QUEUES] = { 0 };
@@ -599,6 +620,7 @@ static Suite *make_suite(void)
 		a_sleeping_port_has_an_event_for_each_first_frame,
 		a_large_frame_comes_to_the_guest_whole,
 		a_guest_without_offloads_gets_the_packets_of_a_large_frame,
+		a_guest_that_acknowledges_no_large_frame_gets_packets,
 		a_flow_keeps_its_queue_and_flows_use_all,
 		frames_pass_again_when_the_guest_was_started_anew,
 		the_end_of_a_connection_starts_no_new_one_without_a_look,
