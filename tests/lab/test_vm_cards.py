@@ -28,6 +28,18 @@ class Overlays(LabTest):
         self.assertEqual(self.lab.counters("host", "host1").get("drop_vm_offload", 0), refused)
 
 
+class Limits(LabTest):
+    def test_an_attachment_has_a_path_of_63_characters_and_two_dns_servers(self):
+        def attach(length, dns):
+            path = "/nonexistent/".ljust(length, "x")
+            return self.lab.anantactl("host", "attach", "host1", "--name", "long", "--dip", "10.1.1.199", "--vhost-user", path, "--dns", dns, check=False)
+        self.assertIn("63", attach(64, "10.0.0.53").stderr)
+        self.assertIn("--dns", attach(63, "10.0.0.53,10.0.0.54,10.0.0.55").stderr)
+        self.assertEqual(attach(63, "10.0.0.53,10.0.0.54").returncode, 0)
+        self.addCleanup(self.lab.anantactl, "host", "detach", "host1", "--dip", "10.1.1.199")
+        eventually(lambda: "no socket at that path" in self.lab.anantactl("dip", "list").stdout, "the agent has looked there")
+
+
 @long_tier
 class VhostUser(unittest.TestCase):
     def setUp(self):
