@@ -253,6 +253,7 @@ class OwnLabs(Machines):
         write(mux, "/etc/bird/ananta.conf", printed)
         for machine in (manager, host, mux):
             self.start(machine)
+        self.assert_unit_is_good(manager)
         for machine in (host, mux):
             start_bird(machine)
             eventually(lambda machine=machine: machine.run("grep", "-c", "BEGIN", "/etc/ananta/tls/tls.crt").stdout == "2\n", "the issuer has signed")
