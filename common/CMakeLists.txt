@@ -15,6 +15,7 @@ ananta_pure_library(packet SOURCES
   packet/icmp6.c
   packet/icmp_error.c
   packet/ip4_cut.c
+  packet/link_pair.c
   packet/nat.c
   packet/nd.c
   packet/neighbor.c

@@ -23,7 +23,7 @@ struct program {
 	struct snat *snat;
 	struct data_plane *dp;
 	struct control *control;
-	struct uplink_watch *uplink_watch;
+	struct failover_watch *failover_watch;
 	uv_loop_t loop;
 	struct program_signals signals;
 };
@@ -33,7 +33,7 @@ static void on_signal(uv_signal_t *handle, int number)
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
 	program_close_signals(&p->signals);
-	uplink_watch_destroy(p->uplink_watch);
+	failover_watch_destroy(p->failover_watch);
 	control_destroy(p->control);
 }
 
@@ -102,7 +102,10 @@ static int start(struct program *p, struct error *err)
 		code = control_create(&p->loop, &p->config, &p->dir, p->dp, p->handles, &p->control, err);
 	if (code != 0)
 		return code;
-	code = uplink_watch_create(&p->loop, data_plane_uplink(p->dp), control_troubles(p->control), &p->uplink_watch, err);
+	struct failover_watch_parts uplink = data_plane_uplink(p->dp);
+	uplink.node = &p->config.node;
+	uplink.troubles = control_troubles(p->control);
+	code = failover_watch_create(&p->loop, &uplink, &p->failover_watch, err);
 	if (code != 0)
 		control_destroy(p->control);
 	return code;

@@ -11,7 +11,7 @@
 #include "common/dpdk/card/card_probe.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/node_ports.h"
-#include "common/dpdk/uplink_watch.h"
+#include "common/dpdk/failover_watch.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "mux/core/path/encap_sources.h"
@@ -31,7 +31,7 @@ struct program {
 	struct workers workers;
 	struct addr_handles *handles;
 	struct control *control;
-	struct uplink_watch *uplink_watch;
+	struct failover_watch *failover_watch;
 	struct watchdog_process *watchdog; // NULL: off
 	uv_loop_t uv;
 	struct program_signals signals;
@@ -43,7 +43,7 @@ static void leave(struct program *p)
 {
 	program_close_signals(&p->signals);
 	uv_close((uv_handle_t *)&p->linger, NULL);
-	uplink_watch_destroy(p->uplink_watch);
+	failover_watch_destroy(p->failover_watch);
 	control_destroy(p->control);
 	watchdog_process_destroy(p->watchdog);
 }
@@ -100,7 +100,7 @@ static int start_dpdk(struct program *p, struct error *err)
 static void take_tunnels(struct program *p)
 {
 	struct error err;
-	if (p->ports.uplink_frames != NULL && packet_port_take_tunnels(p->ports.uplink_frames, p->netlink, &err) != 0)
+	if (p->ports.uplink_frames != NULL && node_ports_take_tunnels(&p->ports, p->netlink, &err) != 0)
 		log_info("uplink-cuts", "text=\"large frames of TCP leave in packets: %s\"", err.text);
 }
 
@@ -148,6 +148,8 @@ static int start_workers(struct program *p, struct error *err)
 		.loop = { .settings = &settings, .max_pins = p->config.max_pins, .max_pps = p->config.max_pps },
 	};
 	int code = workers_init(&p->workers, &config, err);
+	for (uint16_t i = 0; code == 0 && i < p->workers.n; i++)
+		code = link_ports_watch(p->ports.links, &p->workers.loops[i]->poller, i, err);
 	if (code != 0)
 		return code;
 	for (uint32_t i = 0; i < p->workers.n; i++)
@@ -166,12 +168,25 @@ static int start_workers(struct program *p, struct error *err)
 	return workers_start(&p->workers, p->eal.workers, err);
 }
 
+static void on_long_work(bool begins, void *page)
+{
+	if (begins)
+		watchdog_page_begin_work(page);
+	else
+		watchdog_page_end_work(page);
+}
+
 static int start_watches(struct program *p, struct error *err)
 {
-	const struct uplink_watch_parts uplink = { .port = &p->ports.uplink,
-		                                       .frames = p->ports.uplink_frames,
-		                                       .rcu = &p->workers.rcu };
-	const int code = uplink_watch_create(&p->uv, uplink, control_troubles(p->control), &p->uplink_watch, err);
+	const struct failover_watch_parts uplink = {
+		.node = &p->config.node,
+		.ports = &p->ports,
+		.troubles = control_troubles(p->control),
+		.rcu = &p->workers.rcu,
+		.on_work = on_long_work,
+		.user = p->watchdog != NULL ? watchdog_process_page(p->watchdog) : NULL,
+	};
+	const int code = failover_watch_create(&p->uv, &uplink, &p->failover_watch, err);
 	return code != 0 || p->watchdog == NULL ? code : watchdog_process_start(p->watchdog, &p->uv, err);
 }
 
@@ -189,8 +204,9 @@ static int start(struct program *p, struct error *err)
 		take_tunnels(p);
 	if (code == 0)
 		code = routes_init(&p->routes, p->netlink, &c->routes, err);
-	if (code == 0 && c->watchdog_ms > 0)
-		code = watchdog_process_create(c->node.name, c->node.uplink_interface, c->watchdog_ms, &p->watchdog, err);
+	if (code == 0 && c->watchdog_ms > 0) // it does not know the MACs of routed links, and so sends nothing there
+		code = watchdog_process_create(c->node.name, c->node.n_links == 0 ? c->node.uplink_interface : "",
+		                               c->watchdog_ms, &p->watchdog, err);
 	if (code == 0 && (p->handles = addr_handles_create()) == NULL)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
@@ -203,7 +219,7 @@ static int start(struct program *p, struct error *err)
 	if (code == 0)
 		code = control_create(&p->uv, &parts, &p->control, err);
 	if (code == 0 && start_watches(p, err) != 0) {
-		uplink_watch_destroy(p->uplink_watch);
+		failover_watch_destroy(p->failover_watch);
 		control_destroy(p->control);
 		code = err->code;
 	}

@@ -115,6 +115,32 @@ static void read_divert_community(struct bgp_config *c, struct json_reader *r)
 	c->divert_community[1] = (uint16_t)value;
 }
 
+// Each session stays on one link, so that the link's routes go with it.
+static void put_peers_on_links(struct bgp_config *c, const struct node_config *node, struct json_reader *r)
+{
+	bool has_peer[NODE_LINKS] = { false };
+	for (uint32_t i = 0; i < c->n_peers; i++) {
+		struct bgp_peer *p = &c->peers[i];
+		const struct node_link *link = node_config_link_to(node, &p->address);
+		if (link == NULL || p->multihop > 0) {
+			json_reader_fail(r, "peers",
+			                 "\"%s\" must be the gateway of one of the uplink's \"links\", without \"multihop\"",
+			                 p->name);
+			return;
+		}
+		has_peer[link - node->links] = true;
+		p->link_addresses[0] = link->addresses[0].addr;
+		p->link_addresses[1] = link->addresses[1].addr;
+	}
+	for (uint32_t i = 0; i < NODE_LINKS; i++)
+		if (!has_peer[i])
+			json_reader_fail(r, "peers", "add the gateway of %s: each link needs a session",
+			                 node_link_name(&node->links[i]));
+	if (!c->has_bfd)
+		json_reader_fail(
+			r, "bfd", "routed \"links\" need it, or routers send into a dead link for seconds; without BFD use a bond");
+}
+
 static void read_written(struct bgp_file_config *c, const struct node_config *node, struct json_reader *r)
 {
 	uint64_t as = 0;
@@ -140,6 +166,8 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 		if (node_config_address(node, !ip_addr_is_v4(&c->bgp.peers[i].address)) == NULL)
 			json_reader_fail(r, "peers", "\"%s\" is of a family of which this node has no address",
 			                 c->bgp.peers[i].name);
+	if (r->err->code == 0 && node->n_links > 0)
+		put_peers_on_links(&c->bgp, node, r);
 }
 
 void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, struct json_reader *r)
@@ -147,6 +175,9 @@ void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, 
 	struct json_reader bgp;
 	char path[JSON_PATH_BYTES];
 	json_t *object = json_reader_object(r, "bgp", false);
+	if (object == NULL && node->n_links > 0)
+		json_reader_fail(
+			r, "bgp", "routed \"links\" need a session on each; without BGP, make a bond and name it as \"interface\"");
 	if (object == NULL)
 		return;
 	json_reader_init(&bgp, object, json_reader_path(r, "bgp", -1, path), r->err);
@@ -206,6 +237,18 @@ void routes_config_read(struct routes_config *c, const struct node_config *node,
 
 // ---- use ----
 
+_Static_assert(2 + ENCAP_PREFIXES_MAX <= BIRD_OWN_PREFIXES_MAX, "a node's addresses and outer sources");
+
+// With routed links no subnet leads to the node, and a static route would not follow a failure.
+static void list_own(const struct node_config *node, struct bird_place *at)
+{
+	at->own[at->n_own++] = node->address;
+	if (!ip_addr_is_unspecified(&node->address6.addr))
+		at->own[at->n_own++] = node->address6;
+	for (uint32_t i = 0; i < node->n_encap_sources; i++)
+		at->own[at->n_own++] = node->encap_sources[i];
+}
+
 int bgp_config_text(const struct bgp_file_config *c, const struct node_config *node, const struct routes_config *routes,
                     char *buf, struct error *err)
 {
@@ -216,6 +259,8 @@ int bgp_config_text(const struct bgp_file_config *c, const struct node_config *n
 		at.address = address->addr;
 	if (address6 != NULL)
 		at.address6 = address6->addr;
+	if (node->n_links > 0)
+		list_own(node, &at);
 	int code = bird_config_format(&c->bgp, &at, buf, BIRD_CONFIG_BYTES_MAX);
 	return code == 0
 	           ? 0

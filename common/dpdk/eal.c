@@ -52,7 +52,8 @@ static void args_add(struct args *a, const char *format, ...)
 static uint32_t pool_buffers(const struct dpdk_eal_config *config)
 {
 	const uint32_t n_queues = config->n_workers - config->n_without_queues;
-	return config->n_ports_max * n_queues * DPDK_BUFFERS_PER_QUEUE + config->n_workers * DPDK_BUFFERS_SHARED +
+	const uint32_t n_ports = config->n_ports_max + (config->node->n_links > 0 ? 1 : 0); // the second link
+	return n_ports * n_queues * DPDK_BUFFERS_PER_QUEUE + config->n_workers * DPDK_BUFFERS_SHARED +
 	       config->n_buffers_held;
 }
 
@@ -103,6 +104,17 @@ static uint32_t rings_mb(const struct dpdk_eal_config *config)
 	return is_pci(config->node->uplink_device) && mb > PINNED_RINGS_MB ? PINNED_RINGS_MB : mb;
 }
 
+// Those of the uplink, and no other card of the machine.
+static void allow_cards(struct args *a, const struct node_config *node)
+{
+	if (is_pci(node->uplink_device))
+		args_add(a, "--allow=%s", node->uplink_device);
+	if (is_pci(node->links[1].device))
+		args_add(a, "--allow=%s", node->links[1].device);
+	else if (!is_pci(node->uplink_device))
+		args_add(a, "--no-pci");
+}
+
 static void build_args(struct args *a, const struct dpdk_eal_config *config, bool is_in_pages)
 {
 	const struct node_config *node = config->node;
@@ -121,11 +133,8 @@ static void build_args(struct args *a, const struct dpdk_eal_config *config, boo
 		args_add(a, "--file-prefix=%s-%s", config->program, node->name);
 	if (!node_config_has_eal_arg(node, "--telemetry"))
 		args_add(a, "--no-telemetry");
-	if (!is_pci(node->uplink_device) && !node_config_has_eal_arg(node, "-a") &&
-	    !node_config_has_eal_arg(node, "--allow"))
-		args_add(a, "--no-pci");
-	else if (!node_config_has_eal_arg(node, "-a") && !node_config_has_eal_arg(node, "--allow"))
-		args_add(a, "--allow=%s", node->uplink_device); // and no other card of the machine
+	if (!node_config_has_eal_arg(node, "-a") && !node_config_has_eal_arg(node, "--allow"))
+		allow_cards(a, node);
 	if (!node_config_has_eal_arg(node, "--log-level")) {
 		args_add(a, "--log-level=warning");
 		args_add(a, "--log-level=lib.vhost.*:critical"); // complains of each VM that ends or does not run
@@ -201,7 +210,9 @@ struct rte_mempool *dpdk_frame_pool_create(uint32_t n)
 static bool has_zero_copy(const struct node_config *node)
 {
 	return node->uplink_interface[0] != '\0' && strcmp(node->uplink_driver, "af_xdp") == 0 &&
-	       node->mtu <= MTU_XDP_MAX && xsk_has_zero_copy(node->uplink_interface);
+	       node->mtu <= MTU_XDP_MAX &&
+	       (xsk_has_zero_copy(node->uplink_interface) ||
+	        (node->n_links > 0 && xsk_has_zero_copy(node->links[1].interface)));
 }
 
 static void mask_tap_signals(int how)

@@ -1,6 +1,9 @@
 #include "common/dpdk/node_ports.h"
 
 #include "common/base/text.h"
+#include "common/dpdk/ethtool.h"
+#include "common/dpdk/port_io.h"
+#include "common/io/bond.h"
 #include "common/io/netlink.h"
 
 // Behind any other default route: a machine that is reached over a port for its management stays within reach.
@@ -10,7 +13,12 @@ static int add_address(struct netlink *nl, const struct node_config *node, uint3
                        struct error *err)
 {
 	const struct ip_prefix *address = node_config_address(node, is_ip6);
-	return address != NULL ? netlink_add_addr(nl, link_index, address, err) : 0;
+	if (address == NULL)
+		return 0;
+	int code = netlink_add_addr(nl, link_index, address, err);
+	for (uint32_t i = 0; code == 0 && i < node->n_links; i++)
+		code = netlink_add_addr(nl, link_index, &node->links[i].addresses[is_ip6], err);
+	return code;
 }
 
 // Where the node has an address and a gateway of the family.
@@ -29,6 +37,8 @@ static int add_default_route(struct netlink *nl, const struct node_config *node,
 		.metric = DEFAULT_ROUTE_METRIC,
 		.protocol = NETLINK_PROTOCOL_STATIC,
 	};
+	if (node->n_links > 0) // the kernel would choose the first link's address, which fails with that link
+		route.source = node_config_address(node, is_ip6)->addr;
 	return netlink_add_route(nl, &route, err);
 }
 
@@ -66,73 +76,148 @@ static int set_up_tap(const struct node_config *node, struct error *err)
 
 // ---- The uplink ----
 
+// Where one link is opened into.
+struct link_place {
+	struct dpdk_port *port;
+	struct frame_port **frames;
+};
+
+static struct link_place place_of_uplink(struct node_ports *p)
+{
+	return (struct link_place){ &p->uplink, &p->uplink_frames };
+}
+
+static struct link_place place_of_link(struct node_ports *p, uint32_t i)
+{
+	return (struct link_place){ &p->link_ports[i], &p->link_frames[i] };
+}
+
 // What the rest of the program asks a port of DPDK for.
-static void describe_frames(struct node_ports *p, const struct dpdk_port_config *config)
+static void describe_frames(struct dpdk_port *port, const struct frame_port *f, const struct dpdk_port_config *config)
 {
-	const struct frame_port *f = p->uplink_frames;
-	p->uplink =
+	*port =
 		(struct dpdk_port){ .driver = config->driver, .id = UINT16_MAX, .n_queues = 1, .mac = f->mac, .pool = f->pool };
-	p->uplink.mtu = config->mtu != 0 ? (uint16_t)config->mtu : f->mtu < MTU_STANDARD_MAX ? f->mtu : MTU_STANDARD_MAX;
-	p->uplink.n_fds = 1;
-	p->uplink.fds[0] = f->fd;
-	(void)text_copy(p->uplink.name, sizeof p->uplink.name, config->interface);
-	(void)text_copy(p->uplink.interface, sizeof p->uplink.interface, config->interface);
+	port->mtu = config->mtu != 0 ? (uint16_t)config->mtu : f->mtu < MTU_STANDARD_MAX ? f->mtu : MTU_STANDARD_MAX;
+	port->n_fds = 1;
+	port->fds[0] = f->fd;
+	(void)text_copy(port->name, sizeof port->name, config->interface);
+	(void)text_copy(port->interface, sizeof port->interface, config->interface);
 }
 
-static int open_frames(struct node_ports *p, const struct dpdk_port_config *config, struct netlink *nl,
-                       struct error *err)
-{
-	char name[32]; // with the VLAN (packet_vlan.h)
-	const int code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
-	(void)text_format(name, sizeof name, config->vlan != 0 ? "%s.%u" : "%s", config->interface, config->vlan);
-	return code != 0 ? code : packet_port_open(p->uplink_buffers, nl, name, &p->uplink_frames, err);
-}
-
-static int open_uplink_frames(struct node_ports *p, const struct dpdk_port_config *config, struct rte_mempool *pool,
-                              struct error *err)
+static int open_frames(struct node_ports *p, struct link_place at, const struct dpdk_port_config *config,
+                       struct rte_mempool *pool, struct error *err)
 {
 	struct netlink *nl;
-	p->uplink_buffers = packet_buffers_create(pool);
+	char name[32]; // with the VLAN (packet_vlan.h)
+	if (p->uplink_buffers == NULL)
+		p->uplink_buffers = packet_buffers_create(pool);
 	if (p->uplink_buffers == NULL)
 		return error_set(err, ERR_NO_MEMORY, "no memory for a port");
-	int code = netlink_open(&nl, err);
+	int code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
+	if (code == 0)
+		code = netlink_open(&nl, err);
 	if (code != 0)
 		return code;
-	code = open_frames(p, config, nl, err);
+	(void)text_format(name, sizeof name, config->vlan != 0 ? "%s.%u" : "%s", config->interface, config->vlan);
+	code = packet_port_open(p->uplink_buffers, nl, name, at.frames, err);
 	netlink_close(nl);
 	if (code == 0)
-		describe_frames(p, config);
+		describe_frames(at.port, *at.frames, config);
 	return code;
 }
 
-static void close_uplink_frames(struct node_ports *p)
+static void close_link(struct link_place at)
 {
 	struct netlink *nl;
 	struct error err;
-	frame_port_close(p->uplink_frames);
-	packet_buffers_destroy(p->uplink_buffers);
-	if (p->uplink_frames != NULL && netlink_open(&nl, &err) == 0) {
-		packet_port_give_back(nl, p->uplink.interface);
+	dpdk_port_close(at.port);
+	frame_port_close(*at.frames);
+	if (*at.frames != NULL && netlink_open(&nl, &err) == 0) {
+		packet_port_give_back(nl, at.port->interface);
 		netlink_close(nl);
 	}
-	p->uplink_frames = NULL;
-	p->uplink_buffers = NULL;
+	*at.frames = NULL;
 }
+
+// Leaves the driver that was used in `config`.
+static int open_link(struct node_ports *p, struct link_place at, struct dpdk_port_config *config,
+                     const struct dpdk_eal *eal, struct error *err)
+{
+	struct bond bond;
+	int code;
+	bond_read(config->interface, &bond);
+	do {
+		code = bond_check(&bond, config->interface, config->driver == DPDK_AF_XDP, err);
+		if (code == 0 && config->driver == DPDK_AF_PACKET && eal->frame_pool != NULL)
+			return open_frames(p, at, config, eal->frame_pool, err);
+		if (code == 0)
+			code = dpdk_port_open(at.port, config, err);
+	} while (code != 0 && dpdk_port_fall_back(config, err));
+	for (uint32_t i = 0; code == 0 && i < bond.n_members; i++) // they merge packets before the bond sees them
+		ethtool_stop_merging(bond.members[i].name);
+	return code;
+}
+
+// ---- Two routed links ----
+
+_Static_assert(NODE_LINKS == PAIR_LINKS, "the links are a pair");
+
+static struct link_subnet subnet_of(const struct node_link *link, bool is_ip6)
+{
+	const size_t skip = is_ip6 ? 0 : IP6_ADDR_BYTES - sizeof(be32);
+	struct link_subnet s = { .bits = link->addresses[is_ip6].bits };
+	memcpy(s.address, link->addresses[is_ip6].addr.bytes + skip, IP6_ADDR_BYTES - skip);
+	memcpy(s.gateway, link->gateways[is_ip6].bytes + skip, IP6_ADDR_BYTES - skip);
+	return s;
+}
+
+static int join_links(struct node_ports *p, const struct node_config *node, struct error *err)
+{
+	struct link_ports_config config = { .tap = &p->tap };
+	for (uint32_t i = 0; i < NODE_LINKS; i++) {
+		config.ports[i] = &p->link_ports[i];
+		config.frames[i] = p->link_frames[i];
+		config.links[i].mac = p->link_ports[i].mac;
+		for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
+			config.links[i].subnets[is_ip6] = subnet_of(&node->links[i], is_ip6);
+	}
+	const int code = link_ports_create(&config, &p->links, err);
+	if (code != 0)
+		return code;
+	port_io_links = p->links;
+	p->uplink = p->link_ports[0];
+	p->uplink.id = PORT_IO_LINKS;
+	p->uplink_frames = link_ports_frames(p->links);
+	return 0;
+}
+
+// Both need the same driver. If the second link falls back to another one, the first is opened again.
+static int open_links(struct node_ports *p, const struct node_config *node, struct dpdk_port_config *config,
+                      const struct dpdk_eal *eal, struct error *err)
+{
+	int code = 0;
+	for (uint32_t n = 0; code == 0 && (n < NODE_LINKS || p->link_ports[0].driver != config->driver); n++) {
+		const uint32_t i = n % NODE_LINKS;
+		config->interface = node->links[i].interface;
+		config->device = node->links[i].device;
+		close_link(place_of_link(p, i));
+		code = open_link(p, place_of_link(p, i), config, eal, err);
+	}
+	return code != 0 ? code : join_links(p, node, err);
+}
+
+// ---- All ports ----
 
 static int open_uplink(struct node_ports *p, const struct node_config *node, uint16_t n_queues,
                        const struct dpdk_eal *eal, struct error *err)
 {
 	struct dpdk_port_config config;
-	int code = dpdk_port_config_of_uplink(node, n_queues, eal->pool, &config, err);
+	const int code = dpdk_port_config_of_uplink(node, n_queues, eal->pool, &config, err);
 	if (code != 0)
 		return code;
 	config.sends_other_pools = eal->frame_pool != NULL;
-	do {
-		if (config.driver == DPDK_AF_PACKET && eal->frame_pool != NULL)
-			return open_uplink_frames(p, &config, eal->frame_pool, err);
-		code = dpdk_port_open(&p->uplink, &config, err);
-	} while (code != 0 && dpdk_port_fall_back(&config, err));
-	return code;
+	return node->n_links > 0 ? open_links(p, node, &config, eal, err)
+	                         : open_link(p, place_of_uplink(p), &config, eal, err);
 }
 
 int node_ports_open(struct node_ports *p, const struct node_config *node, uint16_t n_queues, const struct dpdk_eal *eal,
@@ -141,7 +226,7 @@ int node_ports_open(struct node_ports *p, const struct node_config *node, uint16
 	*p = (struct node_ports){ .uplink_frames = NULL };
 	int code = open_uplink(p, node, n_queues, eal, err);
 	if (code != 0) {
-		close_uplink_frames(p);
+		node_ports_close(p);
 		return error_prefix(err, "uplink: ");
 	}
 	struct dpdk_port_config tap = { .driver = DPDK_TAP,
@@ -164,6 +249,22 @@ int node_ports_open(struct node_ports *p, const struct node_config *node, uint16
 void node_ports_close(struct node_ports *p)
 {
 	dpdk_port_close(&p->tap);
-	dpdk_port_close(&p->uplink);
-	close_uplink_frames(p);
+	if (p->links == NULL)
+		close_link(place_of_uplink(p));
+	link_ports_destroy(p->links);
+	for (uint32_t i = 0; i < NODE_LINKS; i++)
+		close_link(place_of_link(p, i));
+	packet_buffers_destroy(p->uplink_buffers);
+	*p = (struct node_ports){ .uplink_frames = NULL };
+}
+
+int node_ports_take_tunnels(struct node_ports *p, struct netlink *nl, struct error *err)
+{
+	int code = 0;
+	if (p->links == NULL)
+		return packet_port_take_tunnels(p->uplink_frames, nl, err);
+	for (uint32_t i = 0; code == 0 && i < NODE_LINKS; i++)
+		code = packet_port_take_tunnels(p->link_frames[i], nl, err);
+	p->uplink_frames->takes_tunnels = code == 0;
+	return code;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/dpdk/eal.h"
+#include "common/dpdk/link_ports.h"
 #include "common/dpdk/packet_port.h"
 #include "common/dpdk/port.h"
 
@@ -13,6 +14,10 @@ struct node_ports {
 	struct frame_port *uplink_frames;
 	struct packet_buffers *uplink_buffers;
 	struct dpdk_port tap;
+	// With two routed links, `uplink` and `uplink_frames` stand for both. They have the MAC and the descriptors of the first.
+	struct link_ports *links; // NULL: there is one uplink
+	struct dpdk_port link_ports[NODE_LINKS];
+	struct frame_port *link_frames[NODE_LINKS];
 };
 
 // Opens both, the uplink with n_queues, the tap with one; the tap gets the uplink's MAC address, the node's addresses, and of each family a default route by its first
@@ -21,3 +26,6 @@ struct node_ports {
 NODISCARD int node_ports_open(struct node_ports *p, const struct node_config *node, uint16_t n_queues,
                               const struct dpdk_eal *eal, struct error *err);
 void node_ports_close(struct node_ports *p);
+
+// Calls packet_port_take_tunnels for each link of an uplink that takes large frames.
+NODISCARD int node_ports_take_tunnels(struct node_ports *p, struct netlink *nl, struct error *err);

@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 
 struct port_io port_ios[RTE_MAX_ETHPORTS];
+struct link_ports *port_io_links;
 
 int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err)
 {
@@ -73,7 +74,7 @@ static uint64_t take_growth(uint64_t *before, uint64_t now)
 	return growth;
 }
 
-struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *frames)
+static struct port_io_counters read_one(uint16_t port, struct frame_port *frames)
 {
 	if (frames != NULL) {
 		(void)frame_port_look(frames);
@@ -91,4 +92,15 @@ struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *
 	for (uint16_t i = 0; i < io->n_senders; i++)
 		sum.tx_refused += counter_read(&io->senders[i].n_refused);
 	return sum;
+}
+
+struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *frames)
+{
+	if (port != PORT_IO_LINKS || frames != NULL)
+		return read_one(port, frames);
+	const struct port_io_counters a = read_one(link_ports_id(port_io_links, 0), NULL);
+	const struct port_io_counters b = read_one(link_ports_id(port_io_links, 1), NULL);
+	return (struct port_io_counters){ .rx_missed = a.rx_missed + b.rx_missed,
+		                              .tx_refused = a.tx_refused + b.tx_refused,
+		                              .resets = a.resets + b.resets };
 }

@@ -8,9 +8,12 @@
 #include <stdatomic.h>
 
 #include "common/dpdk/frame_port.h"
+#include "common/dpdk/link_ports.h"
 #include "common/dpdk/packet_sender.h"
 #include "common/dpdk/port.h"
 #include "common/dpdk/rcu.h"
+
+#define PORT_IO_LINKS RTE_MAX_ETHPORTS // the id under which two routed links are one port
 
 // They never fall.
 struct port_io_counters {
@@ -29,6 +32,7 @@ struct port_io {
 };
 
 extern struct port_io port_ios[RTE_MAX_ETHPORTS];
+extern struct link_ports *port_io_links; // set by node_ports_open
 
 // For dpdk_port_open and dpdk_port_close. ERR_NO_MEMORY, ERR_IO; port_io_fini is due in any case.
 NODISCARD int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err);
@@ -39,17 +43,29 @@ static inline bool port_io_is_paused(uint16_t port)
 	return __builtin_expect(atomic_load_explicit(&port_ios[port].is_paused, memory_order_acquire), 0);
 }
 
-static inline uint16_t port_io_receive(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+static inline uint16_t port_io_receive_one(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
 	return port_io_is_paused(port) ? 0 : rte_eth_rx_burst(port, queue, frames, n);
 }
 
-// Takes frames in order, and returns how many. The others stay the caller's.
-static inline uint16_t port_io_send(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+static inline uint16_t port_io_send_one(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
 	if (port_ios[port].senders != NULL)
 		return packet_sender_send(&port_ios[port].senders[queue], frames, n);
 	return port_io_is_paused(port) ? 0 : rte_eth_tx_burst(port, queue, frames, n);
+}
+
+static inline uint16_t port_io_receive(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+{
+	return __builtin_expect(port == PORT_IO_LINKS, 0) ? link_ports_receive(port_io_links, queue, frames, n)
+	                                                  : port_io_receive_one(port, queue, frames, n);
+}
+
+// Returns how many frames it took. The others are the last of the array, and stay the caller's.
+static inline uint16_t port_io_send(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+{
+	return __builtin_expect(port == PORT_IO_LINKS, 0) ? link_ports_send(port_io_links, queue, frames, n)
+	                                                  : port_io_send_one(port, queue, frames, n);
 }
 
 struct port_io_dropped {

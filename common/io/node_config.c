@@ -52,31 +52,6 @@ static bool is_interface_name(const char *name)
 	return strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
 }
 
-static void read_uplink(struct node_config *c, struct json_reader *r)
-{
-	json_t *object = json_reader_object(r, "uplink", true);
-	if (object == NULL)
-		return;
-	char path[JSON_PATH_BYTES];
-	struct json_reader uplink;
-	json_reader_init(&uplink, object, json_reader_path(r, "uplink", -1, path), r->err);
-	json_reader_string_or(&uplink, "interface", c->uplink_interface, sizeof c->uplink_interface);
-	if (!is_interface_name(c->uplink_interface))
-		json_reader_fail(&uplink, "interface", NO_INTERFACE_NAME, c->uplink_interface);
-	json_reader_string_or(&uplink, "driver", c->uplink_driver, sizeof c->uplink_driver);
-	json_reader_string_or(&uplink, "device", c->uplink_device, sizeof c->uplink_device);
-	uint64_t vlan = 0;
-	json_reader_u64_or(&uplink, "vlan", 1, VLAN_ID_MAX, &vlan);
-	c->uplink_vlan = (uint16_t)vlan;
-	if ((c->uplink_interface[0] == '\0') == (c->uplink_device[0] == '\0'))
-		json_reader_fail(r, "uplink", "must have either \"interface\" or \"device\"");
-	const bool is_auto = strcmp(c->uplink_driver, "auto") == 0;
-	c->uplink_is_auto = is_auto && c->uplink_interface[0] != '\0';
-	if (!is_auto && strcmp(c->uplink_driver, "af_xdp") != 0 && strcmp(c->uplink_driver, "af_packet") != 0)
-		json_reader_fail(&uplink, "driver", "must be \"auto\", \"af_xdp\" or \"af_packet\"");
-	(void)!json_reader_finish(&uplink);
-}
-
 static void read_gateway(struct node_config *c, struct json_reader *r, const char *text)
 {
 	struct ip_addr *gateway = &c->gateways[c->n_gateways];
@@ -105,6 +80,124 @@ static void read_gateways(struct node_config *c, struct json_reader *r)
 	}
 	for (size_t i = 0; i < n; i++)
 		read_gateway(c, r, json_string_value(json_array_get(array, i)));
+}
+
+// DPDK's LACP needs a transmit call every 100 ms, which a sleeping worker does not make.
+static bool is_dpdk_lacp(const char *device)
+{
+	return strncmp(device, "net_bonding", strlen("net_bonding")) == 0 && strstr(device, ",mode=4") != NULL;
+}
+
+// False: it has both or neither.
+static bool read_interface_or_device(struct node_config *c, struct json_reader *r)
+{
+	json_reader_string_or(r, "interface", c->uplink_interface, sizeof c->uplink_interface);
+	if (!is_interface_name(c->uplink_interface))
+		json_reader_fail(r, "interface", NO_INTERFACE_NAME, c->uplink_interface);
+	json_reader_string_or(r, "device", c->uplink_device, sizeof c->uplink_device);
+	if (is_dpdk_lacp(c->uplink_device))
+		json_reader_fail(
+			r, "device",
+			"DPDK's bond cannot keep LACP up here: name a kernel bond as \"interface\", or use two routed \"links\"");
+	return (c->uplink_interface[0] == '\0') != (c->uplink_device[0] == '\0');
+}
+
+// A link has the fields of a node with a single uplink.
+static void read_link(struct node_link *link, struct json_reader *r)
+{
+	struct node_config single = { 0 };
+	uint32_t n_addresses = 0;
+	bool is_paired = true;
+	if (!read_interface_or_device(&single, r))
+		json_reader_fail(r, "interface", "give either this or \"device\"");
+	read_addresses(&single, r);
+	read_gateways(&single, r);
+	memcpy(link->interface, single.uplink_interface, sizeof link->interface);
+	memcpy(link->device, single.uplink_device, sizeof link->device);
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const struct ip_prefix *address = node_config_address(&single, is_ip6);
+		const struct ip_addr *gateway = node_config_gateway(&single, is_ip6);
+		n_addresses += address != NULL;
+		if (address != NULL && gateway != NULL && address->bits != 0 && ip_prefix_contains(address, gateway) &&
+		    !ip_addr_equal(&address->addr, gateway)) {
+			link->addresses[is_ip6] = *address;
+			link->gateways[is_ip6] = *gateway;
+		} else if (address != NULL) {
+			is_paired = false;
+		}
+	}
+	if (!is_paired || single.n_gateways != n_addresses)
+		json_reader_fail(r, "gateways", "must hold one router in the subnet of each address of the link");
+}
+
+static const char *family_problem(const struct node_config *c, bool is_ip6)
+{
+	const struct ip_prefix *own = node_config_address(c, is_ip6);
+	const struct ip_prefix *a = &c->links[0].addresses[is_ip6];
+	const struct ip_prefix *b = &c->links[1].addresses[is_ip6];
+	if ((a->bits != 0) != (own != NULL) || (b->bits != 0) != (own != NULL))
+		return "each must have an address of the same families as the node";
+	if (own == NULL)
+		return NULL;
+	if (ip_prefix_contains(a, &b->addr) || ip_prefix_contains(b, &a->addr))
+		return "must be in different subnets; for two links into one subnet, make a bond and name it as \"interface\"";
+	if (own->bits != (is_ip6 ? 128 : 32) || ip_prefix_contains(a, &own->addr) || ip_prefix_contains(b, &own->addr))
+		return "the node's own address must be a /32 or /128 outside their subnets, so that it outlasts either link";
+	return NULL;
+}
+
+static void read_links(struct node_config *c, struct json_reader *r)
+{
+	json_t *array = json_reader_array(r, "links", true);
+	if (json_array_size(array) != NODE_LINKS)
+		json_reader_fail(r, "links", "must hold two links; name a single one as \"interface\" or \"device\"");
+	if (json_reader_has(r, "interface") || json_reader_has(r, "device"))
+		json_reader_fail(r, "links", "takes the place of \"interface\" and \"device\"");
+	for (; r->err->code == 0 && c->n_links < NODE_LINKS; c->n_links++) {
+		struct node_link *link = &c->links[c->n_links];
+		struct json_reader fields;
+		char path[JSON_PATH_BYTES];
+		json_reader_init(&fields, json_array_get(array, c->n_links),
+		                 json_reader_path(r, "links", (int)c->n_links, path), r->err);
+		read_link(link, &fields);
+		(void)!json_reader_finish(&fields);
+		for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
+			if (link->addresses[is_ip6].bits != 0)
+				c->gateways[c->n_gateways++] = link->gateways[is_ip6];
+	}
+	if ((c->links[0].device[0] == '\0') != (c->links[1].device[0] == '\0') ||
+	    strcmp(node_link_name(&c->links[0]), node_link_name(&c->links[1])) == 0)
+		json_reader_fail(r, "links", "must be two different interfaces, or two different devices");
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const char *problem = family_problem(c, is_ip6);
+		if (problem != NULL)
+			json_reader_fail(r, "links", "%s", problem);
+	}
+	memcpy(c->uplink_interface, c->links[0].interface, sizeof c->uplink_interface);
+	memcpy(c->uplink_device, c->links[0].device, sizeof c->uplink_device);
+}
+
+static void read_uplink(struct node_config *c, struct json_reader *r)
+{
+	json_t *object = json_reader_object(r, "uplink", true);
+	if (object == NULL)
+		return;
+	char path[JSON_PATH_BYTES];
+	struct json_reader uplink;
+	json_reader_init(&uplink, object, json_reader_path(r, "uplink", -1, path), r->err);
+	json_reader_string_or(&uplink, "driver", c->uplink_driver, sizeof c->uplink_driver);
+	uint64_t vlan = 0;
+	json_reader_u64_or(&uplink, "vlan", 1, VLAN_ID_MAX, &vlan);
+	c->uplink_vlan = (uint16_t)vlan;
+	if (json_reader_has(&uplink, "links"))
+		read_links(c, &uplink);
+	else if (!read_interface_or_device(c, &uplink))
+		json_reader_fail(r, "uplink", "must have either \"interface\" or \"device\"");
+	const bool is_auto = strcmp(c->uplink_driver, "auto") == 0;
+	c->uplink_is_auto = is_auto && c->uplink_interface[0] != '\0';
+	if (!is_auto && strcmp(c->uplink_driver, "af_xdp") != 0 && strcmp(c->uplink_driver, "af_packet") != 0)
+		json_reader_fail(&uplink, "driver", "must be \"auto\", \"af_xdp\" or \"af_packet\"");
+	(void)!json_reader_finish(&uplink);
 }
 
 static void read_managers(struct node_config *c, struct json_reader *r)
@@ -151,11 +244,13 @@ static void read_eal(struct node_config *c, struct json_reader *r)
 
 void node_config_check_made(const struct node_config *c, struct json_reader *r, const char *field, const char *name)
 {
+	const bool is_uplink =
+		strcmp(name, c->uplink_interface) == 0 || (c->n_links > 0 && strcmp(name, c->links[1].interface) == 0);
 	if (!is_interface_name(name))
 		json_reader_fail(r, field, NO_INTERFACE_NAME, name);
-	else if (strcmp(name, c->uplink_interface) == 0 || (name != c->tap && strcmp(name, c->tap) == 0))
+	else if (is_uplink || (name != c->tap && strcmp(name, c->tap) == 0))
 		json_reader_fail(r, field, "\"%s\" is the name of the %s; the program makes an interface of its own", name,
-		                 strcmp(name, c->uplink_interface) == 0 ? "uplink" : "tap");
+		                 is_uplink ? "uplink" : "tap");
 }
 
 void node_config_read(struct node_config *c, struct json_reader *r)
@@ -172,7 +267,10 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 	if (c->tap[0] == '\0')
 		json_reader_fail(r, "tap", "must name the interface to make for the node's own traffic");
 	node_config_check_made(c, r, "tap", c->tap);
-	read_gateways(c, r);
+	if (c->n_links == 0)
+		read_gateways(c, r);
+	else if (json_reader_has(r, "gateways"))
+		json_reader_fail(r, "gateways", "leave this out: each of the uplink's \"links\" has its own");
 	read_managers(c, r);
 	strcpy(c->tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(r, "tls", c->tls_dir, sizeof c->tls_dir);
@@ -195,6 +293,14 @@ const struct ip_addr *node_config_gateway(const struct node_config *c, bool is_i
 	for (uint32_t i = 0; i < c->n_gateways; i++)
 		if (ip_addr_is_v4(&c->gateways[i]) != is_ip6)
 			return &c->gateways[i];
+	return NULL;
+}
+
+const struct node_link *node_config_link_to(const struct node_config *c, const struct ip_addr *gateway)
+{
+	for (uint32_t i = 0; i < c->n_links; i++)
+		if (ip_addr_equal(&c->links[i].gateways[!ip_addr_is_v4(gateway)], gateway))
+			return &c->links[i];
 	return NULL;
 }
 

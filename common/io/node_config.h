@@ -7,6 +7,9 @@
 // ("2001:db8::31/64"). "gateways" may be of both families, link-local ones too ("fe80::1"): each is the next hop of packets of its
 // family. "uplink" may instead name any DPDK device:
 // { "device": "net_memif0,role=client" } or { "device": "0000:3b:00.0" }. With "vlan": 100 beside either, the node is in that VLAN of a trunk.
+//
+// With two routed links, "uplink" has "links" instead, each with an interface or device, addresses and "gateways". The node's own address is then in no
+// link's subnet, and is announced by BGP (docs/guides/uplinks.md).
 #pragma once
 
 #include "common/base/error.h"
@@ -21,6 +24,20 @@
 #define NODE_EAL_ARGS_MAX 16
 #define NODE_DEVICE_BYTES 256
 #define NODE_MTU_DEFAULT 1600 // of the uplink
+#define NODE_LINKS 2
+
+// One of two routed links.
+struct node_link {
+	char interface[16];
+	char device[NODE_DEVICE_BYTES];
+	struct ip_prefix addresses[2]; // by is_ip6; all 0: none
+	struct ip_addr gateways[2]; // likewise
+};
+
+static inline const char *node_link_name(const struct node_link *link)
+{
+	return link->interface[0] != '\0' ? link->interface : link->device;
+}
 
 struct node_config {
 	char name[NAME_BYTES];
@@ -31,6 +48,8 @@ struct node_config {
 	bool uplink_is_auto; // the file says "auto" for an interface
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
+	uint32_t n_links; // 0, or NODE_LINKS: then the uplink above is the first link, and `gateways` has those of both
+	struct node_link links[NODE_LINKS];
 	char tap[16]; // kernel interface for the node's own traffic
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux, which reads them itself
@@ -52,6 +71,9 @@ void node_config_read(struct node_config *c, struct json_reader *r);
 // The node's address of a family, or NULL; the first gateway of a family, or NULL.
 const struct ip_prefix *node_config_address(const struct node_config *c, bool is_ip6);
 const struct ip_addr *node_config_gateway(const struct node_config *c, bool is_ip6);
+
+// The routed link that has this gateway, or NULL.
+const struct node_link *node_config_link_to(const struct node_config *c, const struct ip_addr *gateway);
 
 // The node as it subscribes.
 struct node_info node_config_info(const struct node_config *c);

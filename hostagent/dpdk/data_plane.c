@@ -146,10 +146,9 @@ static void count_losses_of_uplink(struct data_plane *dp)
 	__atomic_store_n(&counters->uplink_resets, c.resets, __ATOMIC_RELAXED);
 }
 
-struct uplink_watch_parts data_plane_uplink(struct data_plane *dp)
+struct failover_watch_parts data_plane_uplink(struct data_plane *dp)
 {
-	return (
-		struct uplink_watch_parts){ .port = &dp->host.uplink, .frames = dp->host.uplink_frames, .rcu = &dp->loop.rcu };
+	return (struct failover_watch_parts){ .ports = &dp->host, .rcu = &dp->loop.rcu };
 }
 
 bool data_plane_tend_ports(struct data_plane *dp)
@@ -538,11 +537,15 @@ static int start_ports(struct data_plane *dp, const struct data_plane_config *co
 	if (code == 0)
 		code = dpdk_poller_add_port(&l->poller, &dp->host.uplink, err);
 	if (code == 0)
+		code = link_ports_watch(dp->host.links, &l->poller, 0, err);
+	if (code == 0)
 		code = dpdk_poller_add_port(&l->poller, &dp->host.tap, err);
 	if (code == 0)
 		code = vm_ports_init(&dp->vms, config->max_vms, dp->eal.frame_pool, &l->poller, &l->rcu, err);
 	l->vm_events_fd = dp->vms.events_fd;
-	dp->vms.host = (struct host_interfaces){ .uplink = config->node->uplink_interface, .tap = config->node->tap };
+	dp->vms.host = (struct host_interfaces){ .uplink = config->node->uplink_interface,
+		                                     .second_link = config->node->links[1].interface,
+		                                     .tap = config->node->tap };
 	if (code == 0)
 		code = start_port_workers(dp, config->n_workers - 1, err);
 	return code;

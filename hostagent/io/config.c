@@ -74,6 +74,10 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	json_reader_u64_or(r, "max_vms", 1, AGENT_PORTS_MAX, &max_vms);
 	json_reader_u64_or(r, "workers", 1, AGENT_WORKERS_MAX, &n_workers);
 	json_reader_bool_or(r, "proxy_arp", &c->proxy_arp);
+	if (c->proxy_arp && c->node.n_links > 0)
+		json_reader_fail(
+			r, "proxy_arp",
+			"needs one segment: leave it out, since BGP announces the DIPs on routed \"links\", or use a bond");
 	read_probe_address(&c->node, r, false, &c->probe_address);
 	read_probe_address(&c->node, r, true, &c->probe_address6);
 	c->max_vms = (uint16_t)max_vms;

@@ -130,10 +130,20 @@ static void put_learning(struct writer *w, int family, uint32_t table)
 	    family, family, family, table, family, family, family, family, family);
 }
 
-static void put_filter(struct writer *w, const struct bgp_config *c)
+static void put_own(struct writer *w, const struct bird_place *at)
 {
-	put(w, "filter vip_out {\n"
-	       "  if source != RTS_INHERIT then reject;\n"
+	char text[IP_PREFIX_TEXT_BYTES];
+	for (uint32_t i = 0; i < at->n_own; i++)
+		put(w, "protocol static ananta_own%u { ipv%d; route %s/%u via \"%s\"; }\n", i,
+		    ip_addr_is_v4(&at->own[i].addr) ? 4 : 6, ip_addr_format(&at->own[i].addr, text), at->own[i].bits, at->tap);
+}
+
+static void put_filter(struct writer *w, const struct bgp_config *c, const struct bird_place *at)
+{
+	put(w, "filter vip_out {\n");
+	if (at->n_own > 0)
+		put(w, "  if proto ~ \"ananta_own*\" then accept;\n");
+	put(w, "  if source != RTS_INHERIT then reject;\n"
 	       "  if krt_source = 201 then bgp_community.add((65535, 0));\n");
 	if (c->divert_community[0] != 0 || c->divert_community[1] != 0)
 		put(w, "  if krt_source = 202 then bgp_community.add((%u, %u));\n", c->divert_community[0],
@@ -160,8 +170,11 @@ static void put_peer(struct writer *w, const struct bgp_config *c, const struct 
 	char own[IP_ADDR_TEXT_BYTES];
 	char address[IP_ADDR_TEXT_BYTES];
 	bool is_v4 = ip_addr_is_v4(&p->address);
+	const bool is_on_link = !ip_addr_is_unspecified(&p->link_addresses[!is_v4]);
+	const struct ip_addr *local = is_on_link ? &p->link_addresses[0] : &at->address;
+	const struct ip_addr *local6 = is_on_link ? &p->link_addresses[1] : &at->address6;
 	put(w, "protocol bgp peer_%s {\n  local %s as %u; neighbor %s as %u; ", p->name,
-	    ip_addr_format(is_v4 ? &at->address : &at->address6, own), c->as, ip_addr_format(&p->address, address), p->as);
+	    ip_addr_format(is_v4 ? local : local6, own), c->as, ip_addr_format(&p->address, address), p->as);
 	if (p->multihop > 0)
 		put(w, "multihop %u;\n", p->multihop);
 	else
@@ -174,8 +187,8 @@ static void put_peer(struct writer *w, const struct bgp_config *c, const struct 
 	if (p->password[0] != '\0')
 		put(w, " password \"%s\";", p->password);
 	put(w, "\n");
-	put_channel(w, 4, &at->address, is_v4);
-	put_channel(w, 6, &at->address6, !is_v4);
+	put_channel(w, 4, local, is_v4);
+	put_channel(w, 6, local6, !is_v4);
 	put(w, "}\n");
 }
 
@@ -186,7 +199,8 @@ int bird_config_format(const struct bgp_config *c, const struct bird_place *at, 
 	put_bfd(&w, c, at);
 	put_learning(&w, 4, at->table);
 	put_learning(&w, 6, at->table);
-	put_filter(&w, c);
+	put_own(&w, at);
+	put_filter(&w, c, at);
 	for (uint32_t i = 0; i < c->n_peers; i++)
 		put_peer(&w, c, &c->peers[i], at);
 	return w.is_cut ? ERR_LIMIT : 0;

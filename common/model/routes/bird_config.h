@@ -17,6 +17,7 @@
 #define BGP_PEERS_MAX 16
 #define BGP_PEER_NAME_BYTES 33
 #define BGP_PASSWORD_BYTES 81 // TCP MD5 signatures take 80 (linux/tcp.h: TCP_MD5SIG_MAXKEYLEN)
+#define BIRD_OWN_PREFIXES_MAX 4
 #define BIRD_CONFIG_BYTES_MAX 16384
 
 struct bgp_peer {
@@ -26,6 +27,8 @@ struct bgp_peer {
 	char password[BGP_PASSWORD_BYTES]; // "": none
 	bool ttl_security;
 	uint8_t multihop; // how many hops it may be away; 0: on the same segment
+	struct ip_addr
+		link_addresses[2]; // of the node on the routed link to this peer, by is_ip6; all 0 without such links
 };
 
 struct bgp_config {
@@ -47,6 +50,8 @@ struct bird_place {
 	struct ip_addr address6;
 	const char *tap; // its interface
 	uint32_t table; // of VIP routes
+	uint32_t n_own;
+	struct ip_prefix own[BIRD_OWN_PREFIXES_MAX]; // announced for as long as the tap exists
 };
 
 // ERR_INVALID with the field ("peers[1].password") and what is right.

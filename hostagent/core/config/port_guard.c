@@ -9,18 +9,23 @@ static bool is_same(const char *a, const char *b)
 	return a[0] != '\0' && strcmp(a, b) == 0;
 }
 
+static bool is_uplink(const struct host_interfaces *host, const char *name)
+{
+	return is_same(name, host->uplink) || (host->second_link != NULL && is_same(name, host->second_link));
+}
+
 const char *port_guard_judge(const struct host_interfaces *host, const struct port_facts *f, char *buf)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
-	if (is_same(f->interface, host->uplink) && strcmp(f->name, f->interface) != 0)
+	if (is_uplink(host, f->interface) && strcmp(f->name, f->interface) != 0)
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's uplink: add %s with `ip link`", f->interface, f->name);
-	else if (is_same(f->interface, host->uplink))
+	else if (is_uplink(host, f->interface))
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's own uplink", f->interface);
 	else if (is_same(f->interface, host->tap))
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's own tap", f->interface);
 	else if (f->is_loopback)
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's loopback", f->interface);
-	else if (is_same(f->master, host->uplink))
+	else if (is_uplink(host, f->master))
 		(void)text_format(buf, CAUSE_BYTES, "%s belongs to %s, the host's own uplink", f->interface, f->master);
 	else if (f->is_bridge)
 		(void)text_format(buf, CAUSE_BYTES, "%s is a bridge: attach the VM's own interface", f->interface);

@@ -21,6 +21,7 @@ struct port_facts {
 // What the agent's configuration names.
 struct host_interfaces {
 	const char *uplink; // "": a device without an interface
+	const char *second_link; // of two routed ones; "" or NULL: none
 	const char *tap;
 };
 

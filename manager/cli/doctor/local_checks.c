@@ -102,13 +102,12 @@ static const char *read_link(const char *interface, const char *what, char buf[6
 	return buf;
 }
 
-static void check_uplink(struct machine *m, struct report *r)
+static void check_link(struct machine *m, const char *name, const char *device, struct report *r)
 {
 	char carrier[64];
 	char mtu[64];
-	const char *name = m->node.uplink_interface;
 	if (name[0] == '\0')
-		report_add(r, "uplink", CHECK_OK, NULL, "DPDK drives %s itself", m->node.uplink_device);
+		report_add(r, "uplink", CHECK_OK, NULL, "DPDK drives %s itself", device);
 	else if (read_link(name, "mtu", mtu)[0] == '\0')
 		report_add(r, "uplink", CHECK_FAIL, "correct `uplink` in the configuration", "there is no interface %s", name);
 	else if (read_link(name, "carrier", carrier)[0] != '1') // one that is set down has none, either
@@ -118,6 +117,13 @@ static void check_uplink(struct machine *m, struct report *r)
 		           "%s takes packets of %lu bytes, and `mtu` says %u", name, strtoul(mtu, NULL, 10), m->node.mtu);
 	else
 		report_add(r, "uplink", CHECK_OK, NULL, "%s is up, with an MTU of %lu", name, strtoul(mtu, NULL, 10));
+}
+
+static void check_uplink(struct machine *m, struct report *r)
+{
+	check_link(m, m->node.uplink_interface, m->node.uplink_device, r);
+	for (uint32_t i = 1; i < m->node.n_links; i++)
+		check_link(m, m->node.links[i].interface, m->node.links[i].device, r);
 }
 
 static void check_program(struct machine *m, struct report *r)

@@ -54,6 +54,8 @@ static const struct finding_kind findings_kinds[] = {
 	{ "", FAIL, SUBJECT_OTHERS, "see the events and the log of the program" },
 	{ "dips-down", WARN, SUBJECT_VIPS,
 	  "attach the DIPs with `anantactl host attach`, or repair what their probes find" },
+	{ "uplink-degraded", WARN, SUBJECT_OTHERS,
+	  "repair the cable, the switch port or the bond before the other link fails: docs/guides/uplinks.md" },
 	{ "host-away", WARN, SUBJECT_HOSTS, "start ananta-agent on the host; see its log" },
 	{ "fail-static", WARN, SUBJECT_HOSTS, "see what cuts the managers off from so many hosts" },
 	{ "manager-down", WARN, SUBJECT_MANAGERS,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Long-lived connections with data flowing both ways all the time, every byte of it checked at both ends; prints JSON.
 
-  long_lived.py serve PORT NAME
+  long_lived.py serve PORT NAME [--address ADDRESS]
       In a VM: TCP and UDP. Prints "ready" once it listens; on SIGTERM: {"name": NAME, "accepted": N, "finished": N, "broken": {WHY: N},
       "wrong_bytes": N, "received": BYTES}
   long_lived.py run HOST:PORT [--connections N] [--udp-flows N] [--every S] [--patience S] [--seconds S] [--reset]
@@ -192,12 +192,12 @@ class Server:
     def on_broken(self, _, why):
         self.broken[why] += 1
 
-    async def serve(self, port, every_s, patience_s):
+    async def serve(self, address, port, every_s, patience_s):
         loop = asyncio.get_running_loop()
         over = asyncio.Event()
         loop.add_signal_handler(signal.SIGTERM, over.set)
-        await loop.create_server(lambda: ServerPeer(self), "0.0.0.0", port, backlog=1024)
-        await loop.create_datagram_endpoint(lambda: UdpServer(self.name), local_addr=("0.0.0.0", port))
+        await loop.create_server(lambda: ServerPeer(self), address, port, backlog=1024)
+        await loop.create_datagram_endpoint(lambda: UdpServer(self.name), local_addr=(address, port))
         beside = [asyncio.create_task(tick(lambda: self.peers, every_s)), asyncio.create_task(watch_clock(lambda: self.peers, patience_s))]
         print("ready", flush=True)
         await over.wait()
@@ -305,6 +305,7 @@ class Client:
     def __init__(self, args):
         self.args = args
         self.host, port = args.target.rsplit(":", 1)
+        self.host = self.host.strip("[]")
         self.port = int(port)
         self.peers, self.flows = [], []
         self.failed = collections.Counter()
@@ -413,6 +414,7 @@ def main():
     serve = kinds.add_parser("serve")
     serve.add_argument("port", type=int)
     serve.add_argument("name")
+    serve.add_argument("--address", default="0.0.0.0")
     run = kinds.add_parser("run")
     run.add_argument("target")
     run.add_argument("--connections", type=int, default=1)
@@ -426,7 +428,7 @@ def main():
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     if args.kind == "serve":
-        asyncio.run(Server(args.name).serve(args.port, args.every, args.patience))
+        asyncio.run(Server(args.name).serve(args.address, args.port, args.every, args.patience))
     else:
         asyncio.run(Client(args).run())
 

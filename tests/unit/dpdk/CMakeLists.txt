@@ -8,5 +8,6 @@ ananta_test(vhost-port REAL SOURCES test_vhost_port.c DEPENDS dpdk_io test_suppo
 ananta_test(dpdk-errand REAL SOURCES test_errand.c DEPENDS dpdk_io Threads::Threads)
 ananta_test(netlink REAL SOURCES test_netlink.c netns.c DEPENDS io)
 ananta_test(large-frames REAL SOURCES test_large_frames.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
+ananta_test(link-ports REAL SOURCES test_link_ports.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(packet-port REAL SOURCES test_packet_port.c netns.c DEPENDS dpdk_io test_support)
 ananta_test(pool REAL SOURCES test_pool.c netns.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)

@@ -51,5 +51,14 @@ START_TEST(an_uplink_without_an_interface_is_no_interface)
 }
 END_TEST
 
-SUITE_MAIN("port_guard", interfaces_of_the_host_itself_are_refused_with_the_cause,
-           an_uplink_without_an_interface_is_no_interface)
+START_TEST(the_second_routed_link_is_refused_too)
+{
+	const struct host_interfaces routed = { .uplink = "eth0", .second_link = "eth1", .tap = "host0" };
+	const struct port_facts facts = { FACTS("eth1", "eth1", "") };
+	char buf[CAUSE_BYTES];
+	ck_assert_pstr_eq(port_guard_judge(&routed, &facts, buf), "eth1 is the host's own uplink");
+}
+END_TEST
+
+SUITE_MAIN("port_guard", the_second_routed_link_is_refused_too,
+           interfaces_of_the_host_itself_are_refused_with_the_cause, an_uplink_without_an_interface_is_no_interface)

@@ -1,0 +1,351 @@
+#include "common/dpdk/link_ports.h"
+
+#include <rte_cycles.h>
+#include <rte_ring.h>
+
+#include "common/base/memory.h"
+#include "common/base/token_bucket.h"
+#include "common/dpdk/eal.h"
+#include "common/dpdk/large_frames.h"
+#include "common/dpdk/port_io.h"
+
+enum {
+	BURST = 32,
+	RING_FRAMES = 256,
+	REMOTE_PER_S = 1000, // for each worker
+	STEP_US = 10000,
+	STALE_STEPS = 2, // after which a link's own frames no longer wait for room
+};
+
+struct frame_queue {
+	uint16_t n;
+	struct rte_mbuf *frames[BURST];
+};
+
+struct link_worker {
+	_Alignas(64) uint32_t first_link; // alternates, so that a busy link does not starve the other
+	struct token_bucket remote_limit;
+};
+
+struct link_ports {
+	struct frame_port port;
+	struct link_ports_config config;
+	uint64_t tsc_per_us;
+	struct rte_ring *to_first;
+	struct dpdk_poller *first_poller;
+	struct link_pair pair;
+	// The first worker owns these.
+	struct mono_time stepped;
+	struct frame_queue to_core;
+	struct frame_queue to_wire[PAIR_LINKS];
+	uint32_t n_stuck_steps[PAIR_LINKS];
+	struct link_worker workers[DPDK_WORKERS_MAX];
+};
+
+static struct mono_time read_clock(const struct link_ports *p)
+{
+	return mono_from_us(rte_rdtsc() / p->tsc_per_us);
+}
+
+static struct link_frame frame_of(struct rte_mbuf *m, uint32_t link)
+{
+	return (struct link_frame){ .data = rte_pktmbuf_mtod(m, uint8_t *), .len = m->data_len, .link = link };
+}
+
+static void queue_put(struct frame_queue *q, struct rte_mbuf *m)
+{
+	if (q->n < BURST)
+		q->frames[q->n++] = m;
+	else
+		rte_pktmbuf_free(m);
+}
+
+static void queue_skip(struct frame_queue *q, uint16_t n)
+{
+	q->n = (uint16_t)(q->n - n);
+	memmove(q->frames, q->frames + n, q->n * sizeof *q->frames);
+}
+
+static void queue_clear(struct frame_queue *q)
+{
+	rte_pktmbuf_free_bulk(q->frames, q->n);
+	q->n = 0;
+}
+
+// Leaves in `q` what the link does not take.
+static void send_link(struct link_ports *p, uint32_t link, uint16_t queue, struct frame_queue *q)
+{
+	struct frame_port *port = p->config.frames[link];
+	if (q->n > 0)
+		queue_skip(q, port != NULL ? frame_port_send(port, q->frames, q->n)
+		                           : port_io_send_one(p->config.ports[link]->id, queue, q->frames, q->n));
+}
+
+// ---- The links' own frames ----
+
+static void wake_first(struct link_ports *p)
+{
+	if (p->first_poller != NULL)
+		dpdk_poller_wake(p->first_poller);
+}
+
+static void send_own(struct link_ports *p)
+{
+	for (uint32_t link = 0; link < PAIR_LINKS; link++) {
+		send_link(p, link, 0, &p->to_wire[link]);
+		if (p->to_wire[link].n == 0)
+			p->n_stuck_steps[link] = 0;
+	}
+}
+
+static void send_tap(const struct dpdk_port *tap, struct rte_mbuf *m)
+{
+	struct large_cut cut;
+	struct rte_mbuf *packet;
+	if (!frame_is_large(m) && port_io_send_one(tap->id, 0, &m, 1) == 1)
+		return;
+	if (frame_is_large(m) && large_cut_begin(&cut, m, tap->pool))
+		while (large_cut_next(&cut, tap->pool, &packet, 1) == 1)
+			if (port_io_send_one(tap->id, 0, &packet, 1) == 0)
+				rte_pktmbuf_free(packet);
+	rte_pktmbuf_free(m);
+}
+
+static void deliver(struct link_ports *p, struct rte_mbuf *m, const struct link_frame *f, enum link_target target)
+{
+	m->pkt_len = m->pkt_len - m->data_len + f->len;
+	m->data_len = (uint16_t)f->len;
+	if (target == LINK_TO_WIRE) {
+		queue_put(&p->to_wire[f->link], m);
+	} else if (target == LINK_TO_TAP) {
+		send_tap(p->config.tap, m);
+	} else if (target == LINK_TO_CORE) {
+		queue_put(&p->to_core, m);
+		wake_first(p);
+	} else {
+		rte_pktmbuf_free(m);
+	}
+}
+
+static void step(struct link_ports *p, struct mono_time now)
+{
+	uint8_t request[NEIGHBOR_FRAME_BYTES];
+	struct link_frame f = { .data = request };
+	p->stepped = now;
+	for (uint32_t link = 0; link < PAIR_LINKS; link++)
+		if (++p->n_stuck_steps[link] > STALE_STEPS)
+			queue_clear(&p->to_wire[link]);
+	while (link_pair_step(&p->pair, now, &f)) {
+		struct rte_mbuf *m = rte_pktmbuf_alloc(p->config.tap->pool);
+		if (m == NULL)
+			continue;
+		memcpy(rte_pktmbuf_mtod(m, void *), request, f.len);
+		deliver(p, m, &f, LINK_TO_WIRE);
+	}
+}
+
+static void tend(struct link_ports *p)
+{
+	const struct mono_time now = read_clock(p);
+	struct rte_mbuf *m;
+	for (uint32_t i = 0; i < RING_FRAMES && rte_ring_sc_dequeue(p->to_first, (void **)&m) == 0; i++) {
+		struct link_frame f = frame_of(m, m->port);
+		deliver(p, m, &f, link_pair_on_received(&p->pair, &f, now));
+	}
+	if (mono_elapsed_us(p->stepped, now) >= STEP_US)
+		step(p, now);
+	send_own(p);
+}
+
+// ---- Receiving ----
+
+static void hand_over(struct link_ports *p, uint16_t queue, struct rte_mbuf *m, enum link_class class)
+{
+	const bool is_wanted = class == LINK_ADJACENT ||
+	                       (class == LINK_REMOTE && token_bucket_take(&p->workers[queue].remote_limit, read_clock(p)));
+	if (!is_wanted || rte_ring_mp_enqueue(p->to_first, m) != 0)
+		rte_pktmbuf_free(m);
+	else if (queue != 0)
+		wake_first(p);
+}
+
+static uint16_t receive_link(struct link_ports *p, uint32_t link, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+{
+	struct frame_port *port = p->config.frames[link];
+	uint16_t n_kept = 0;
+	n = port != NULL ? frame_port_receive(port, frames, n)
+	                 : port_io_receive_one(p->config.ports[link]->id, queue, frames, n);
+	for (uint16_t i = 0; i < n; i++)
+		rte_prefetch0(rte_pktmbuf_mtod(frames[i], void *));
+	for (uint16_t i = 0; i < n; i++) {
+		const struct link_frame f = frame_of(frames[i], link);
+		const enum link_class class = link_pair_sort_received(&p->pair, &f);
+		if (class == LINK_TRAFFIC) {
+			frames[n_kept++] = frames[i];
+			continue;
+		}
+		frames[i]->port = (uint16_t)link;
+		hand_over(p, queue, frames[i], class);
+	}
+	return n_kept;
+}
+
+uint16_t link_ports_receive(struct link_ports *p, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+{
+	uint16_t n_taken = 0;
+	while (queue == 0 && n_taken < n && p->to_core.n > 0)
+		frames[n_taken++] = p->to_core.frames[--p->to_core.n];
+	const uint32_t first = p->workers[queue].first_link ^= 1;
+	for (uint32_t i = 0; i < PAIR_LINKS && n_taken < n; i++)
+		n_taken += receive_link(p, first ^ i, queue, frames + n_taken, (uint16_t)(n - n_taken));
+	if (queue == 0)
+		tend(p);
+	return n_taken;
+}
+
+// ---- Sending ----
+
+// Leaves in `q` what was not sent, and returns a bit for each link that had no room.
+static uint32_t spread(struct link_ports *p, uint16_t queue, struct frame_queue *q, uint32_t refusing)
+{
+	const struct link_ways ways = link_pair_ways(&p->pair);
+	const uint16_t n = q->n;
+	struct frame_queue out[PAIR_LINKS];
+	q->n = out[0].n = out[1].n = 0;
+	for (uint16_t i = 0; i < n; i++) {
+		struct rte_mbuf *m = q->frames[i];
+		const int link = link_ways_choose(&ways, &p->pair, rte_pktmbuf_mtod(m, uint8_t *), refusing);
+		if (link < 0 && refusing == 0) // no router is known: waiting would only block the other family
+			rte_pktmbuf_free(m);
+		else
+			queue_put(link < 0 ? q : &out[link], m);
+	}
+	for (uint32_t link = 0; link < PAIR_LINKS; link++) {
+		send_link(p, link, queue, &out[link]);
+		for (uint16_t i = 0; i < out[link].n; i++) {
+			link_pair_take_back(&p->pair, rte_pktmbuf_mtod(out[link].frames[i], uint8_t *), link);
+			queue_put(q, out[link].frames[i]);
+			refusing |= 1u << link;
+		}
+	}
+	return refusing;
+}
+
+uint16_t link_ports_send(struct link_ports *p, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
+{
+	struct frame_queue q;
+	uint16_t n_seen = 0;
+	for (q.n = 0; n_seen < n && q.n == 0;) {
+		while (n_seen < n && q.n < BURST) {
+			struct rte_mbuf *m = frames[n_seen++];
+			struct link_frame f = frame_of(m, 0);
+			const enum link_target target = queue == 0 ? link_pair_on_sending(&p->pair, &f) : LINK_TO_EITHER;
+			if (target == LINK_TO_EITHER)
+				queue_put(&q, m);
+			else
+				deliver(p, m, &f, target);
+		}
+		if (queue == 0)
+			send_own(p);
+		const uint32_t refusing = spread(p, queue, &q, 0);
+		if (refusing != 0)
+			(void)spread(p, queue, &q, refusing);
+	}
+	memcpy(frames + n_seen - q.n, q.frames, q.n * sizeof *frames);
+	return (uint16_t)(n_seen - q.n);
+}
+
+// ---- As a port of large frames ----
+
+static void put_sum(uint64_t *sum, const uint64_t *a, const uint64_t *b)
+{
+	counter_add(sum, counter_read(a) + counter_read(b) - counter_read(sum));
+}
+
+static uint16_t receive_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
+{
+	struct link_ports *p = (struct link_ports *)port;
+	const struct frame_port_counters *a = &p->config.frames[0]->counters;
+	const struct frame_port_counters *b = &p->config.frames[1]->counters;
+	put_sum(&port->counters.rx_refused, &a->rx_refused, &b->rx_refused);
+	put_sum(&port->counters.tx_refused, &a->tx_refused, &b->tx_refused);
+	return link_ports_receive(p, 0, frames, n);
+}
+
+static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
+{
+	return link_ports_send((struct link_ports *)port, 0, frames, n);
+}
+
+static bool look(struct frame_port *port)
+{
+	struct frame_port *a = ((struct link_ports *)port)->config.frames[0];
+	struct frame_port *b = ((struct link_ports *)port)->config.frames[1];
+	const bool has_a = frame_port_look(a);
+	const bool has_b = frame_port_look(b);
+	put_sum(&port->counters.rx_missed, &a->counters.rx_missed, &b->counters.rx_missed);
+	port->has_carrier = a->has_carrier || b->has_carrier;
+	return has_a || has_b;
+}
+
+struct frame_port *link_ports_frames(struct link_ports *p)
+{
+	return p->config.frames[0] != NULL ? &p->port : NULL;
+}
+
+// ---- The control thread ----
+
+int link_ports_create(const struct link_ports_config *config, struct link_ports **ret_ports, struct error *err)
+{
+	static const struct frame_port_ops ops = { .receive = receive_frames, .send = send_frames, .look = look };
+	struct link_ports *p = memory_aligned(64, sizeof *p);
+	if (p != NULL)
+		p->to_first = rte_ring_create("links", RING_FRAMES, SOCKET_ID_ANY, RING_F_SC_DEQ);
+	if (p == NULL || p->to_first == NULL) {
+		memory_free(p);
+		return error_set(err, ERR_NO_MEMORY, "no memory for two links");
+	}
+	p->config = *config;
+	if (config->frames[0] != NULL)
+		p->port = *config->frames[0];
+	p->port.ops = &ops;
+	p->tsc_per_us = rte_get_tsc_hz() / 1000000;
+	link_pair_init(&p->pair, config->links);
+	for (uint32_t i = 0; i < DPDK_WORKERS_MAX; i++)
+		token_bucket_init(&p->workers[i].remote_limit, REMOTE_PER_S, BURST, read_clock(p));
+	*ret_ports = p;
+	return 0;
+}
+
+void link_ports_destroy(struct link_ports *p)
+{
+	struct rte_mbuf *m;
+	if (p == NULL)
+		return;
+	while (rte_ring_sc_dequeue(p->to_first, (void **)&m) == 0)
+		rte_pktmbuf_free(m);
+	rte_ring_free(p->to_first);
+	queue_clear(&p->to_core);
+	for (uint32_t link = 0; link < PAIR_LINKS; link++)
+		queue_clear(&p->to_wire[link]);
+	memory_free(p);
+}
+
+int link_ports_watch(struct link_ports *p, struct dpdk_poller *poller, uint16_t queue, struct error *err)
+{
+	if (p == NULL)
+		return 0;
+	if (queue == 0)
+		p->first_poller = poller;
+	return dpdk_poller_add_queue(poller, p->config.ports[1], queue, err);
+}
+
+uint16_t link_ports_id(const struct link_ports *p, uint32_t link)
+{
+	return p->config.ports[link]->id;
+}
+
+struct link_ways link_ports_ways(const struct link_ports *p)
+{
+	return link_pair_ways(&p->pair);
+}

@@ -1,0 +1,335 @@
+#include "common/packet/link_pair.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "common/packet/martian.h"
+#include "common/packet/vlan.h"
+
+enum { BFD_PORT = 3784, BFD_STATE_UP = 3 };
+
+struct bfd_packet { // RFC 5880 section 4.1
+	uint8_t version_diag;
+	uint8_t state_flags;
+	uint8_t detect_multiplier;
+	uint8_t length;
+	be32 discriminators[2];
+	be32 desired_tx_us;
+	be32 required_rx_us;
+	be32 required_echo_us;
+} PACKED;
+
+_Static_assert(sizeof(struct link_way) == sizeof(uint64_t), "a way is published as one word");
+
+static struct mac stand_in(uint32_t link, bool is_ip6)
+{
+	return (struct mac){ { 0x02, 0xa1, 0x4c, 0x4b, is_ip6, (uint8_t)link } };
+}
+
+static void put_macs(uint8_t *frame, struct mac dst, struct mac src)
+{
+	memcpy(frame, &dst, MAC_BYTES);
+	memcpy(frame + MAC_BYTES, &src, MAC_BYTES);
+}
+
+static bool is_mac(const uint8_t *bytes, const struct mac *mac)
+{
+	return memcmp(bytes, mac, MAC_BYTES) == 0;
+}
+
+static bool is_same_addr(const uint8_t *a, const uint8_t *b, bool is_ip6)
+{
+	return is_ip6 ? memcmp(a, b, IP6_ADDR_BYTES) == 0 : load32(a) == load32(b);
+}
+
+static bool is_address(const struct link_config *link, const uint8_t *addr, bool is_ip6)
+{
+	return link->subnets[is_ip6].bits != 0 && is_same_addr(addr, link->subnets[is_ip6].address, is_ip6);
+}
+
+// ---- Reading frames ----
+
+struct glance {
+	enum { GLANCE_OTHER, GLANCE_NEIGHBOR, GLANCE_IP } kind;
+	bool is_ip6;
+	uint8_t ttl;
+	const uint8_t *src;
+	const uint8_t *dst;
+};
+
+static inline struct glance glance_at(const struct link_frame *f)
+{
+	const uint8_t *l3 = f->data + ETH_BYTES;
+	const be16 type = f->len >= ETH_BYTES + IP4_BYTES ? frame_ether_type(f->data) : 0;
+	if (type == be16_from(ETHER_IP4))
+		return (struct glance){ .kind = GLANCE_IP,
+			                    .ttl = ((const struct ip4_header *)l3)->ttl,
+			                    .src = l3 + offsetof(struct ip4_header, src),
+			                    .dst = l3 + offsetof(struct ip4_header, dst) };
+	if (type != be16_from(ETHER_IP6) || f->len <= ETH_BYTES + IP6_BYTES)
+		return (struct glance){ .kind = type == be16_from(ETHER_ARP) ? GLANCE_NEIGHBOR : GLANCE_OTHER };
+	const struct ip6_header *ip = (const struct ip6_header *)l3;
+	const bool is_nd = ip->next_header == IP_PROTO_ICMP6 && ip->hop_limit == UINT8_MAX &&
+	                   l3[IP6_BYTES] >= ICMP6_ROUTER_SOLICITATION && l3[IP6_BYTES] <= ICMP6_REDIRECT;
+	return (struct glance){ .kind = is_nd ? GLANCE_NEIGHBOR : GLANCE_IP,
+		                    .is_ip6 = true,
+		                    .ttl = ip->hop_limit,
+		                    .src = ip->src,
+		                    .dst = ip->dst };
+}
+
+// An ARP packet, or a Neighbor Solicitation or Advertisement.
+struct neighbor_message {
+	bool is_ip6;
+	bool is_request;
+	uint8_t sender[IP6_ADDR_BYTES];
+	uint8_t target[IP6_ADDR_BYTES];
+	struct arp_info arp;
+	struct nd_info nd;
+};
+
+static bool read_message(const struct link_frame *f, bool is_ip6, struct neighbor_message *m)
+{
+	struct parsed ip;
+	*m = (struct neighbor_message){ .is_ip6 = is_ip6 };
+	if (!is_ip6) {
+		if (arp_parse(f->data, f->len, &m->arp) != DROP_NONE)
+			return false;
+		m->is_request = m->arp.operation == ARP_REQUEST;
+		store32(m->sender, m->arp.sender_ip);
+		store32(m->target, m->arp.target_ip);
+		return true;
+	}
+	if (parse_ip6(f->data, f->len, ETH_BYTES, &ip) != DROP_NONE || nd_parse(f->data, &ip, &m->nd) != DROP_NONE)
+		return false;
+	m->is_request = m->nd.type == ICMP6_NEIGHBOR_SOLICITATION;
+	memcpy(m->sender, m->nd.src, IP6_ADDR_BYTES);
+	memcpy(m->target, m->nd.target, IP6_ADDR_BYTES);
+	return m->is_request || m->nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT;
+}
+
+static void write_answer(struct link_frame *f, const struct neighbor_message *m, struct mac mac)
+{
+	const struct mac asker = ((const struct eth_header *)f->data)->src;
+	if (m->is_ip6)
+		nd_write_advertisement(f->data, &mac, &m->nd, &asker, ND_ROUTER, false);
+	else
+		arp_write_reply(f->data, &mac);
+	f->len = m->is_ip6 ? ND_ADVERTISEMENT_BYTES : ARP_FRAME_BYTES;
+}
+
+static const struct bfd_packet *find_bfd(const struct link_frame *f, const struct glance *g)
+{
+	struct parsed ip;
+	const enum drop_reason reason =
+		g->is_ip6 ? parse_ip6(f->data, f->len, ETH_BYTES, &ip) : parse_ip4(f->data, f->len, ETH_BYTES, &ip);
+	if (reason != DROP_NONE || ip.protocol != IP_PROTO_UDP || ip.dst_port != be16_from(BFD_PORT) ||
+	    g->ttl != UINT8_MAX || f->len < ip.l4_off + sizeof(struct udp_header) + sizeof(struct bfd_packet))
+		return NULL;
+	return (const struct bfd_packet *)(f->data + ip.l4_off + sizeof(struct udp_header));
+}
+
+// ---- Grades ----
+
+void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LINKS])
+{
+	memset(p, 0, sizeof *p);
+	for (uint32_t i = 0; i < PAIR_LINKS; i++) {
+		const struct link_subnet *s = links[i].subnets;
+		struct link_router *r = p->routers[i];
+		p->links[i] = links[i];
+		neighbor_table_init(&r[0].neighbor, &links[i].mac, load32(s[0].address));
+		neighbor_table_init6(&r[1].neighbor, &links[i].mac, s[1].address);
+		r[0].neighbor.is_watched = s[0].bits != 0 && neighbor_table_insert(&r[0].neighbor, load32(s[0].gateway));
+		r[1].neighbor.is_watched = s[1].bits != 0 && neighbor_table_insert6(&r[1].neighbor, s[1].gateway);
+	}
+}
+
+static enum link_grade grade_of(const struct neighbor *n, bool is_bfd_up)
+{
+	if (n->is_silent)
+		return n->has_mac ? LINK_SILENT : LINK_LOST;
+	if (!n->has_mac)
+		return LINK_UNKNOWN;
+	return is_bfd_up ? LINK_CONFIRMED : LINK_ANSWERS;
+}
+
+// A session of either family carries the routes of both, so it vouches for both.
+static void publish(struct link_pair *p, uint32_t link, struct mono_time now)
+{
+	const struct link_router *r = p->routers[link];
+	const bool is_bfd_up = mono_is_before(now, r[0].bfd_up_until) || mono_is_before(now, r[1].bfd_up_until);
+	for (uint32_t family = 0; family < 2; family++) {
+		const struct neighbor *n = r[family].neighbor.entries;
+		const struct link_way way = { .router = n->mac, .grade = (uint16_t)grade_of(n, is_bfd_up) };
+		uint64_t word;
+		memcpy(&word, &way, sizeof word);
+		atomic_store_explicit(&p->ways[link][family], word, memory_order_relaxed);
+	}
+}
+
+bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame *f)
+{
+	for (f->link = 0; f->link < PAIR_LINKS; f->link++) {
+		for (uint32_t family = 0; family < 2; family++) {
+			f->len = neighbor_table_step(&p->routers[f->link][family].neighbor, now, f->data);
+			if (f->len > 0)
+				return true;
+		}
+		publish(p, f->link, now);
+	}
+	return false;
+}
+
+struct link_ways link_pair_ways(const struct link_pair *p)
+{
+	struct link_ways w;
+	for (uint32_t link = 0; link < PAIR_LINKS; link++) {
+		for (uint32_t family = 0; family < 2; family++) {
+			const uint64_t word = atomic_load_explicit(&p->ways[link][family], memory_order_relaxed);
+			memcpy(&w.of[link][family], &word, sizeof word);
+		}
+	}
+	return w;
+}
+
+// ---- From the routers ----
+
+// Only the router may talk to a link's address. The walls do not know that address, so VMs could otherwise reach the node by it.
+enum link_class link_pair_sort_received(const struct link_pair *p, const struct link_frame *f)
+{
+	const struct link_config *link = &p->links[f->link];
+	const struct glance g = glance_at(f);
+	if (f->len >= ETH_BYTES && is_mac(f->data + MAC_BYTES, &link->mac))
+		return LINK_ECHO;
+	if (g.kind == GLANCE_NEIGHBOR)
+		return LINK_ADJACENT;
+	if (g.kind == GLANCE_OTHER || !is_mac(f->data, &link->mac))
+		return LINK_TRAFFIC; // the core drops and counts it
+	if (is_address(link, g.dst, g.is_ip6) && is_same_addr(g.src, link->subnets[g.is_ip6].gateway, g.is_ip6))
+		return g.ttl == UINT8_MAX ? LINK_ADJACENT : LINK_REMOTE;
+	put_macs(f->data, p->links[0].mac, stand_in(f->link, g.is_ip6));
+	return LINK_TRAFFIC;
+}
+
+// BIRD names the tap's link-local address as a second next hop (RFC 2545 section 3), and some routers prefer it.
+static bool is_tap_link_local(const struct link_pair *p, const uint8_t *addr)
+{
+	const uint8_t *m = p->links[0].mac.bytes;
+	const uint8_t own[IP6_ADDR_BYTES] = { 0xfe, 0x80, [8] = m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5] };
+	return is_same_addr(addr, own, true);
+}
+
+static enum link_target on_router_message(struct link_pair *p, struct link_frame *f, bool is_ip6, struct mono_time now)
+{
+	struct neighbor_table *t = &p->routers[f->link][is_ip6].neighbor;
+	struct neighbor_message m;
+	if (!read_message(f, is_ip6, &m))
+		return LINK_TO_NOBODY;
+	// A request does not show that the router hears the node, so it counts only if it brings a new MAC.
+	const bool counts = !m.is_request || !is_mac(f->data + MAC_BYTES, &t->entries[0].mac);
+	if (counts && is_ip6)
+		neighbor_table_on_nd(t, &m.nd, now);
+	else if (counts)
+		neighbor_table_on_arp(t, &m.arp, now);
+	publish(p, f->link, now);
+	if (!m.is_request || !(is_address(&p->links[f->link], m.target, is_ip6) || is_tap_link_local(p, m.target)))
+		return LINK_TO_NOBODY;
+	write_answer(f, &m, p->links[f->link].mac);
+	return LINK_TO_WIRE;
+}
+
+enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f, struct mono_time now)
+{
+	const struct glance g = glance_at(f);
+	struct link_router *r = &p->routers[f->link][g.is_ip6];
+	if (g.kind == GLANCE_NEIGHBOR)
+		return on_router_message(p, f, g.is_ip6, now);
+	const struct bfd_packet *bfd = find_bfd(f, &g);
+	if (bfd != NULL) {
+		const bool is_up = bfd->state_flags >> 6 == BFD_STATE_UP;
+		const uint32_t tx_us = be32_to(bfd->desired_tx_us);
+		const uint64_t interval_us = tx_us > r->bfd_rx_us ? tx_us : r->bfd_rx_us; // RFC 5880 section 6.8.4
+		r->bfd_up_until = mono_add_us(now, is_up ? interval_us * bfd->detect_multiplier : 0);
+		if (is_up)
+			neighbor_table_on_frame(&r->neighbor, f->data + MAC_BYTES, now);
+		publish(p, f->link, now);
+	}
+	put_macs(f->data, p->links[0].mac, stand_in(f->link, g.is_ip6));
+	return LINK_TO_TAP;
+}
+
+// ---- From the inside ----
+
+static bool is_neighbor(const struct link_config *link, const uint8_t *addr, bool is_ip6)
+{
+	const struct link_subnet *s = &link->subnets[is_ip6];
+	const uint32_t n = s->bits / 8u;
+	const uint32_t n_bits = s->bits % 8u;
+	return s->bits != 0 && !is_address(link, addr, is_ip6) && memcmp(addr, s->address, n) == 0 &&
+	       (n_bits == 0 || (addr[n] ^ s->address[n]) >> (8 - n_bits) == 0);
+}
+
+// Both gateways answer while one link works, so that the inside notices only the loss of both.
+static enum link_target on_inside_message(const struct link_pair *p, struct link_frame *f, bool is_ip6)
+{
+	const struct link_ways w = link_pair_ways(p);
+	struct neighbor_message m;
+	if (!read_message(f, is_ip6, &m) || !m.is_request || ip6_is_unspecified(m.sender) ||
+	    is_same_addr(m.sender, m.target, true))
+		return LINK_TO_NOBODY;
+	if (w.of[0][is_ip6].grade < LINK_ANSWERS && w.of[1][is_ip6].grade < LINK_ANSWERS)
+		return LINK_TO_NOBODY;
+	for (uint32_t i = 0; i < PAIR_LINKS; i++) {
+		if (!is_neighbor(&p->links[i], m.target, is_ip6))
+			continue;
+		write_answer(f, &m, stand_in(i, is_ip6));
+		return is_address(&p->links[i], m.sender, is_ip6) ? LINK_TO_TAP : LINK_TO_CORE;
+	}
+	return LINK_TO_NOBODY;
+}
+
+enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
+{
+	const struct glance g = glance_at(f);
+	if (g.kind == GLANCE_NEIGHBOR)
+		return on_inside_message(p, f, g.is_ip6);
+	if (f->len < ETH_BYTES + IP4_BYTES || (f->data[0] & 1) != 0) // groups end at the inside
+		return LINK_TO_NOBODY;
+	for (f->link = 0; g.kind == GLANCE_IP && f->link < PAIR_LINKS; f->link++) {
+		if (!is_address(&p->links[f->link], g.src, g.is_ip6))
+			continue;
+		struct link_router *r = &p->routers[f->link][g.is_ip6];
+		const struct bfd_packet *bfd = find_bfd(f, &g);
+		if (bfd != NULL)
+			r->bfd_rx_us = be32_to(bfd->required_rx_us);
+		put_macs(f->data, r->neighbor.entries[0].mac, p->links[f->link].mac);
+		return r->neighbor.entries[0].has_mac ? LINK_TO_WIRE : LINK_TO_NOBODY;
+	}
+	return LINK_TO_EITHER;
+}
+
+// A frame that a port has refused keeps its VLAN tag.
+static bool carries_ip6(const uint8_t *frame)
+{
+	const bool is_tagged = frame_ether_type(frame) == be16_from(ETHER_VLAN);
+	return frame_ether_type(is_tagged ? frame + VLAN_TAG_BYTES : frame) == be16_from(ETHER_IP6);
+}
+
+int link_ways_choose(const struct link_ways *w, const struct link_pair *p, uint8_t *frame, uint32_t refusing)
+{
+	const bool is_ip6 = carries_ip6(frame);
+	uint32_t link = frame[MAC_BYTES - 1] & 1u;
+	if ((refusing >> link & 1) != 0 || w->of[link][is_ip6].grade < w->of[link ^ 1][is_ip6].grade)
+		link ^= 1;
+	const struct link_way *way = &w->of[link][is_ip6];
+	if ((refusing >> link & 1) != 0 || way->grade < LINK_SILENT || way->grade < w->of[link ^ 1][is_ip6].grade)
+		return -1;
+	put_macs(frame, way->router, p->links[link].mac);
+	return (int)link;
+}
+
+void link_pair_take_back(const struct link_pair *p, uint8_t *frame, uint32_t link)
+{
+	put_macs(frame, stand_in(link, carries_ip6(frame)), p->links[0].mac);
+}

@@ -1,0 +1,97 @@
+// Two routed links that look like one segment to a node's core and kernel (the inside).
+//
+//   core, tap -- inside MAC --+-- stand-in MAC 0 ... link 0's MAC -- router
+//                             +-- stand-in MAC 1 ... link 1's MAC -- router
+//
+// ARP and Neighbor Discovery do not cross. The pair speaks them with the routers, and answers the inside with one stand-in MAC for each link. The core
+// spreads flows over its gateways as usual, and so names a preferred link in each frame. The frame takes the other link when that has a better grade.
+// Frames from a link's own address (BGP, BFD) never change the link.
+//
+// A link has the best grade while its router's BFD says Up. Traffic thus leaves a link within BFD's detection time, also if only one direction fails.
+// Pure. Threads: link_pair_sort_received, link_pair_ways and the link_ways functions by any thread; the rest by the first worker.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "common/packet/addr_handles.h"
+#include "common/packet/neighbor.h"
+
+#define PAIR_LINKS 2
+
+enum link_grade {
+	LINK_UNKNOWN, // the router has not answered yet, or the link lacks this family
+	LINK_LOST, // it does not answer, and its MAC is forgotten
+	LINK_SILENT, // it does not answer
+	LINK_ANSWERS,
+	LINK_CONFIRMED, // it answers, and BFD is up
+};
+
+// One family of one link. An IPv4 address takes the first four bytes.
+struct link_subnet {
+	uint8_t bits; // 0: the link lacks this family
+	uint8_t address[IP6_ADDR_BYTES];
+	uint8_t gateway[IP6_ADDR_BYTES];
+};
+
+struct link_config {
+	struct mac mac;
+	struct link_subnet subnets[2]; // by is_ip6
+};
+
+struct link_way {
+	struct mac router;
+	uint16_t grade; // enum link_grade
+};
+
+// A snapshot, for one burst.
+struct link_ways {
+	struct link_way of[PAIR_LINKS][2]; // by link and is_ip6
+};
+
+struct link_router {
+	struct neighbor_table neighbor; // has one entry
+	uint32_t bfd_rx_us; // the interval that the node has asked for
+	struct mono_time bfd_up_until;
+};
+
+struct link_pair {
+	struct link_config links[PAIR_LINKS]; // the inside uses the MAC of the first
+	_Atomic uint64_t ways[PAIR_LINKS][2]; // struct link_way
+	struct link_router routers[PAIR_LINKS][2];
+};
+
+enum link_class {
+	LINK_TRAFFIC, // for the core
+	LINK_ADJACENT, // for link_pair_on_received; it has passed no router
+	LINK_REMOTE, // likewise, but the source may be forged, so the caller limits the rate
+	LINK_ECHO, // the link has sent it itself
+};
+
+enum link_target { LINK_TO_NOBODY, LINK_TO_WIRE, LINK_TO_TAP, LINK_TO_CORE, LINK_TO_EITHER };
+
+// A frame that is rewritten in place. Its buffer has room for NEIGHBOR_FRAME_BYTES, and holds all headers.
+struct link_frame {
+	uint8_t *data;
+	uint32_t len;
+	uint32_t link; // that it came from, or must leave by
+};
+
+void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LINKS]);
+
+// LINK_TRAFFIC gets the inside's MACs.
+enum link_class link_pair_sort_received(const struct link_pair *p, const struct link_frame *f);
+enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f, struct mono_time now);
+
+// Takes a frame from the inside. LINK_TO_EITHER is ordinary traffic, which is left unchanged for link_ways_choose.
+enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f);
+
+// Writes the next request to a router that is due. To be called until it returns false, ten times a second or more. Then the grades are up to date.
+bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame *f);
+
+struct link_ways link_pair_ways(const struct link_pair *p);
+
+// Returns the link for a frame of the inside, and writes its MACs. -1: no link can take it. `refusing` has a bit for each link that has no room.
+int link_ways_choose(const struct link_ways *w, const struct link_pair *p, uint8_t *frame, uint32_t refusing);
+
+// Gives a frame that `link` did not take the inside's MACs again.
+void link_pair_take_back(const struct link_pair *p, uint8_t *frame, uint32_t link);
