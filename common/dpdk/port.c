@@ -175,6 +175,8 @@ static int prepare_interface(struct dpdk_port *port, const struct dpdk_port_conf
 {
 	struct netlink *nl;
 	int code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
+	if (code == ERR_NOT_FOUND)
+		return error_prefix(err, "%s: ", config->interface);
 	if (code == 0)
 		code = netlink_open(&nl, err);
 	if (code != 0)
