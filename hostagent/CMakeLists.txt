@@ -24,39 +24,62 @@ ananta_pure_library(agent_core SOURCES
   core/flows/flow_state.c
   core/flows/flow_table.c
   core/maps/map.c
+  core/path/agent.c
+  core/path/burst/burst.c
+  core/path/commit/commit.c
+  core/path/commit/follow.c
+  core/path/conntrack/datagrams.c
+  core/path/conntrack/flows.c
+  core/path/conntrack/idle_resets.c
+  core/path/conntrack/opening.c
+  core/path/conntrack/owners.c
+  core/path/conntrack/review.c
+  core/path/conntrack/unanswered.c
+  core/path/explain/agent_explain.c
+  core/path/fastpath/fastpath.c
+  core/path/fastpath/messages.c
+  core/path/fastpath/stream.c
+  core/path/filter/large.c
+  core/path/filter/walls.c
+  core/path/inbound.c
+  core/path/ingress/classify.c
+  core/path/ingress/host.c
+  core/path/ingress/source_route.c
+  core/path/ingress/uplink.c
+  core/path/ingress/vm.c
+  core/path/local/arp.c
+  core/path/local/dhcp.c
+  core/path/local/fastpath.c
+  core/path/local/gateway_echo.c
+  core/path/local/health_probe.c
+  core/path/local/local.c
+  core/path/local/mux_probe.c
+  core/path/local/nd.c
+  core/path/local/own_frames.c
+  core/path/local/segment.c
+  core/path/lookup/lookup.c
   core/path/moves/flow_copy.c
   core/path/moves/move_wire.c
   core/path/moves/moves.c
-  core/path/agent.c
-  core/path/burst_path.c
-  core/path/chained.c
-  core/path/dhcp_path.c
-  core/path/explain/agent_explain.c
-  core/path/fastpath.c
-  core/path/fastpath_notes.c
-  core/path/fastpath_stream.c
-  core/path/flows.c
-  core/path/fragmented.c
-  core/path/gateway_echo.c
-  core/path/idle_resets.c
-  core/path/inbound.c
-  core/path/inbound_unknown.c
-  core/path/large.c
-  core/path/moved.c
-  core/path/mux_probe.c
-  core/path/nd_path.c
-  core/path/other_port.c
   core/path/outbound.c
-  core/path/outbound_unknown.c
-  core/path/oversized.c
-  core/path/probe_path.c
-  core/path/review.c
-  core/path/self_call.c
-  core/path/source_route.c
-  core/path/unanswered.c
-  core/path/vm_macs.c
-  core/path/walled.c
-  core/path/whole.c
+  core/path/output/count.c
+  core/path/output/egress.c
+  core/path/output/output.c
+  core/path/output/rewrite.c
+  core/path/resolve/adoption.c
+  core/path/resolve/affinity.c
+  core/path/resolve/chain.c
+  core/path/resolve/inbound.c
+  core/path/resolve/moves.c
+  core/path/resolve/other_port.c
+  core/path/resolve/outbound.c
+  core/path/resolve/plain.c
+  core/path/resolve/self_call.c
+  core/path/resolve/special.c
+  core/path/resolve/whole.c
+  core/path/scalar/pipeline.c
+  core/path/state/fastpath_table.c
+  core/path/state/vm_macs.c
   core/services/client_flows.c
   core/services/ejections.c
   core/services/refusers.c

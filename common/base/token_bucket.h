@@ -19,6 +19,12 @@ static inline void token_bucket_init(struct token_bucket *b, uint32_t rate_per_s
 	b->tokens_us = (uint64_t)burst * (1000000u / rate_per_s);
 }
 
+// Would token_bucket_take succeed? `burst` is at least 1.
+static inline bool token_bucket_has(const struct token_bucket *b, struct mono_time now)
+{
+	return b->tokens_us + mono_elapsed_us(b->filled, now) >= 1000000u / b->rate_per_s;
+}
+
 // Takes a token; false when there is none. rate_per_s up to 1,000,000.
 static inline bool token_bucket_take(struct token_bucket *b, struct mono_time now)
 {

@@ -27,3 +27,9 @@ static inline bool token_shares_take(struct token_shares *s, uint64_t hash, stru
 {
 	return token_bucket_take(&s->own[hash % TOKEN_SHARES], now) || token_bucket_take(&s->rest, now);
 }
+
+// Would token_shares_take succeed?
+static inline bool token_shares_has(const struct token_shares *s, uint64_t hash, struct mono_time now)
+{
+	return token_bucket_has(&s->own[hash % TOKEN_SHARES], now) || token_bucket_has(&s->rest, now);
+}

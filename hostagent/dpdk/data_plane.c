@@ -13,7 +13,7 @@
 #include "common/io/log.h"
 #include "common/io/netlink.h"
 #include "common/io/pages.h"
-#include "hostagent/core/path/moved.h"
+#include "hostagent/core/path/local/own_frames.h"
 #include "hostagent/dpdk/explain.h"
 #include "hostagent/dpdk/loop.h"
 #include "hostagent/dpdk/loop_send.h"
@@ -356,7 +356,7 @@ static void announce(struct agent *a, void *arg)
 {
 	const struct announcement *what = arg;
 	uint8_t frame[AGENT_FRAME_BYTES_MAX];
-	const uint32_t n = moved_write_announcement(a, what->addr, frame);
+	const uint32_t n = moves_write_announcement(a, what->addr, frame);
 	if (n > 0 && loop_write_uplink(what->loop, frame, n))
 		loop_send_uplink(what->loop);
 }
@@ -377,7 +377,7 @@ static void probe_tunnel(struct agent *a, void *arg)
 {
 	const struct tunnel_probe *probe = arg;
 	uint8_t frame[AGENT_FRAME_BYTES_MAX];
-	const uint32_t n = moved_write_tunnel_probe(a, probe->dip, probe->host, frame);
+	const uint32_t n = moves_write_tunnel_probe(a, probe->dip, probe->host, frame);
 	if (n > 0 && loop_write_uplink(probe->loop, frame, n))
 		loop_send_uplink(probe->loop);
 }

@@ -21,7 +21,7 @@
 #include "hostagent/core/counters.h"
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/flow_table.h"
-#include "hostagent/core/path/fastpath.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/snat/snat.h"
 
 struct data_plane;
@@ -140,7 +140,7 @@ bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port);
 // With proxy_arp: tells the uplink's segment that the address is here now. An unspecified one is fine.
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr);
 
-// Sends the packet of moved_write_tunnel_probe.
+// Sends the packet of moves_write_tunnel_probe.
 void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, const struct ip_addr *host);
 
 // ---- Captures ----

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hostagent/core/path/fastpath_forward.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
 
 enum { N_FLOWS = 256, FIRST_LEASED = 2048, N_LEASED = 8 };
 
@@ -174,6 +174,18 @@ void twins_unpack(struct twins *t)
 {
 	unpack(&t->one.agent);
 	unpack(&t->other.agent);
+}
+
+void twins_expect_same_packet(const struct twins *t, const struct agent_packet *a, const struct agent_packet *b)
+{
+	char text[2][512];
+	ck_assert_msg(a->verdict == b->verdict && a->reason == b->reason, "seed %u: %s, scalar: %s", t->seed,
+	              fixture_text(a, text[0], sizeof text[0]), fixture_text(b, text[1], sizeof text[1]));
+	if (a->verdict == AGENT_DROP)
+		return;
+	ck_assert_uint_eq(a->port, b->port);
+	ck_assert_msg(a->len == b->len && memcmp(a->frame, b->frame, a->len) == 0, "seed %u: %s, scalar: %s", t->seed,
+	              fixture_text(a, text[0], sizeof text[0]), fixture_text(b, text[1], sizeof text[1]));
 }
 
 void twins_expect_same_state(struct twins *t)

@@ -33,3 +33,6 @@ void twins_unpack(struct twins *t);
 
 // Counters, flows, and what Fastpath knows.
 void twins_expect_same_state(struct twins *t);
+
+// Verdict and bytes: `a` of a burst, `b` of the scalar path.
+void twins_expect_same_packet(const struct twins *t, const struct agent_packet *a, const struct agent_packet *b);

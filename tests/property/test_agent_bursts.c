@@ -21,18 +21,6 @@ static void spoil(struct twins *t, struct test_frame *f)
 		f->len += twins_pick(t, 10);
 }
 
-static void compare(struct twins *t, const struct agent_packet *a, const struct agent_packet *b)
-{
-	char text[2][512];
-	ck_assert_msg(a->verdict == b->verdict && a->reason == b->reason, "seed %u: %s, scalar: %s", t->seed,
-	              fixture_text(a, text[0], sizeof text[0]), fixture_text(b, text[1], sizeof text[1]));
-	if (a->verdict == AGENT_DROP)
-		return;
-	ck_assert_uint_eq(a->port, b->port);
-	ck_assert_msg(a->len == b->len && memcmp(a->frame, b->frame, a->len) == 0, "seed %u: %s, scalar: %s", t->seed,
-	              fixture_text(a, text[0], sizeof text[0]), fixture_text(b, text[1], sizeof text[1]));
-}
-
 static void send_burst(struct twins *t, bool is_inbound)
 {
 	static struct test_frame frames[2][AGENT_BURST];
@@ -53,7 +41,7 @@ static void send_burst(struct twins *t, bool is_inbound)
 	(is_inbound ? agent_inbound : agent_outbound)(&t->one.agent, packets[0], n);
 	for (uint32_t i = 0; i < n; i++) {
 		(is_inbound ? agent_inbound_scalar : agent_outbound_scalar)(&t->other.agent, &packets[1][i], 1);
-		compare(t, &packets[0][i], &packets[1][i]);
+		twins_expect_same_packet(t, &packets[0][i], &packets[1][i]);
 	}
 }
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "hostagent/core/path/fastpath_forward.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/flow_block.h"
 #include "tests/unit/hostagent/two_hosts.h"

@@ -268,7 +268,7 @@ static enum drop_reason ask(void)
 	                 wanted);
 	ck_assert(wanted == DROP_NONE || walls_need_flow(w, &t));
 	ck_assert(wanted == DROP_NONE || wanted == DROP_INFRASTRUCTURE ||
-	          f.config->is_walled[agent_config_lookup_dip(f.config, t.dip)]);
+	          f.config->has_walls[agent_config_lookup_dip(f.config, t.dip)]);
 	return wanted;
 }
 

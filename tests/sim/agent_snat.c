@@ -104,7 +104,7 @@ static int send_to_leader(const struct message *m, void *user)
 
 // ---- Frames ----
 
-static void drop(struct sim *s, uint32_t host, struct packet *p, enum drop_reason reason)
+static void drop(struct sim *s, uint32_t host, struct sim_packet *p, enum drop_reason reason)
 {
 	TRACE(s, p->outbound, "    host %u drops it: %s", host, drop_reason_name(reason));
 	counter_add(&host_agent(s, host)->counters.drops[reason], 1);
@@ -113,13 +113,13 @@ static void drop(struct sim *s, uint32_t host, struct packet *p, enum drop_reaso
 
 static void hold(struct sim *s, uint32_t host, uint16_t slot, const struct held_frame *frame)
 {
-	struct packet *gone = hold_queue_put(&s->hosts[host].snat->held, slot, frame);
+	struct sim_packet *gone = hold_queue_put(&s->hosts[host].snat->held, slot, frame);
 	if (gone != NULL)
 		drop(s, host, gone, DROP_SNAT_HOLD_FULL);
 }
 
 // What the agent could not send: with an answer for the VM, or without. A TCP's RST speaks for itself.
-static void note_refusal(struct sim *s, struct packet *p, const struct agent_packet *ap)
+static void note_refusal(struct sim *s, struct sim_packet *p, const struct agent_packet *ap)
 {
 	struct connection *c = &s->connections[p->outbound];
 	bool is_for_want = ap->reason == DROP_SNAT_EXHAUSTED || ap->reason == DROP_SNAT_HOLD_TIMEOUT;
@@ -130,7 +130,7 @@ static void note_refusal(struct sim *s, struct packet *p, const struct agent_pac
 		client_refused(s, p->outbound);
 }
 
-static void deliver_refusal(struct sim *s, uint32_t host, struct packet *p, const struct agent_packet *ap)
+static void deliver_refusal(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
 {
 	note_refusal(s, p, ap);
 	p->answerer = s->connections[p->outbound].vm; // it comes back to who sent it
@@ -148,7 +148,7 @@ static void put_stream(struct sim *s, uint32_t host, const struct held_frame *fr
 	a->stream[a->n_stream++] = *frame;
 }
 
-static void on_verdict(struct sim *s, uint32_t host, struct packet *p, const struct agent_packet *ap,
+static void on_verdict(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap,
                        const struct held_frame *frame)
 {
 	if (ap->verdict == AGENT_HOLD && ap->held_too_long) {
@@ -174,7 +174,7 @@ static void on_verdict(struct sim *s, uint32_t host, struct packet *p, const str
 
 static void submit(struct sim *s, uint32_t host, const struct held_frame *frame, bool was_held, bool held_too_long)
 {
-	struct packet *p = frame->frame;
+	struct sim_packet *p = frame->frame;
 	struct agent_packet ap = { .frame = packet_frame(p),
 		                       .len = p->len,
 		                       .port = frame->port,
@@ -226,7 +226,7 @@ static void free_held(struct sim *s, uint32_t host, bool is_all)
 		struct held_frame frame;
 		for (uint32_t n = hold_queue_count(q, (uint16_t)slot); n > 0 && hold_queue_take(q, (uint16_t)slot, &frame);
 		     n--) {
-			struct packet *p = frame.frame;
+			struct sim_packet *p = frame.frame;
 			be32 source = load32(packet_frame(p) + ETH_BYTES + 12);
 			if (is_all || agent_config_lookup_dip(config, addr_ref_of_ip4(source)) != frame.port)
 				drop(s, host, p, DROP_VM_NOT_READY);
@@ -262,7 +262,7 @@ static void turn(struct sim *s, uint32_t host)
 	a->is_in_turn = false;
 }
 
-void agent_side_outbound(struct sim *s, uint32_t host, uint16_t port, struct packet *p)
+void agent_side_outbound(struct sim *s, uint32_t host, uint16_t port, struct sim_packet *p)
 {
 	struct held_frame frame = { .frame = p, .since = sim_now(s), .port = port };
 	agent_side_release(s, host);

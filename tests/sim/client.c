@@ -219,7 +219,7 @@ static void write_and_send(struct sim *s, uint32_t connection, const struct data
 {
 	static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
 	const struct connection *c = &s->connections[connection];
-	struct packet *p = packet_take(s);
+	struct sim_packet *p = packet_take(s);
 	if (!c->is_outbound) {
 		packet_write(p, d, content, &router_mac, &client_mac);
 		network_from_client(s, p, connection);
@@ -525,7 +525,7 @@ static void on_udp(struct sim *s, uint32_t connection, const struct datagram *d)
 	update_timer(s, connection);
 }
 
-void client_on_packet(struct sim *s, struct packet *p)
+void client_on_packet(struct sim *s, struct sim_packet *p)
 {
 	struct datagram d;
 	bool is_whole = packet_read(packet_frame(p), p->len, &d);
@@ -555,7 +555,7 @@ static void on_wrong_vm(struct sim *s, uint32_t connection, uint32_t vm)
 	client_break(s, connection, CAUSE_WRONG_VM);
 }
 
-void client_on_reply(struct sim *s, uint32_t vm, struct packet *p)
+void client_on_reply(struct sim *s, uint32_t vm, struct sim_packet *p)
 {
 	struct datagram d;
 	uint32_t connection = p->outbound;

@@ -170,7 +170,7 @@ struct agent *host_agent(struct sim *s, uint32_t host)
 	return &s->hosts[host].core->agent;
 }
 
-static void lose(struct sim *s, struct packet *p)
+static void lose(struct sim *s, struct sim_packet *p)
 {
 	s->stats.lost++;
 	packet_give_back(s, p);
@@ -179,14 +179,14 @@ static void lose(struct sim *s, struct packet *p)
 // ---- Packets ----
 
 // The VM of the packet's address; or, where that is broken on purpose, its neighbour.
-static uint32_t vm_of(const struct sim *s, const struct packet *p, const uint8_t *frame)
+static uint32_t vm_of(const struct sim *s, const struct sim_packet *p, const uint8_t *frame)
 {
 	uint32_t vm = be32_to(load32(frame + ETH_BYTES + 16)) - DIP_BASE;
 	bool is_astray = p->outbound != NONE && sim_is_sabotaged(s, "wrong-vm") && p->idx % 64 == 0;
 	return is_astray ? (vm + 1) % s->options.n_dips : vm;
 }
 
-static void to_vm(struct sim *s, uint32_t host, uint32_t vm, struct packet *p)
+static void to_vm(struct sim *s, uint32_t host, uint32_t vm, struct sim_packet *p)
 {
 	if (s->vms[vm].is_migrating && (s->vms[vm].is_paused || s->vms[vm].host != host))
 		lose(s, p);
@@ -194,7 +194,7 @@ static void to_vm(struct sim *s, uint32_t host, uint32_t vm, struct packet *p)
 		vm_on_packet(s, vm, p);
 }
 
-void host_forward(struct sim *s, uint32_t host, struct packet *p, const struct agent_packet *ap)
+void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
 {
 	p->offset = (uint16_t)(ap->frame - p->bytes);
 	p->len = (uint16_t)ap->len;
@@ -210,7 +210,7 @@ void host_forward(struct sim *s, uint32_t host, struct packet *p, const struct a
 		packet_give_back(s, p);
 }
 
-static void note_detour(struct sim *s, struct packet *p, uint32_t connection, const struct agent_packet *ap)
+static void note_detour(struct sim *s, struct sim_packet *p, uint32_t connection, const struct agent_packet *ap)
 {
 	struct connection *c = &s->connections[connection];
 	s->stats.hops++;
@@ -223,7 +223,7 @@ static void note_detour(struct sim *s, struct packet *p, uint32_t connection, co
 	      be16_to(load16(ap->frame + ETH_BYTES + 4)));
 }
 
-static void note_verdict(struct sim *s, struct packet *p, uint32_t host, uint32_t connection,
+static void note_verdict(struct sim *s, struct sim_packet *p, uint32_t host, uint32_t connection,
                          const struct agent_packet *ap, uint64_t n_adopted)
 {
 	if (n_adopted > 0)
@@ -250,7 +250,7 @@ void host_send_messages(struct sim *s, uint32_t host)
 	if (a->fastpath == NULL)
 		return;
 	for (uint32_t n; (n = agent_next_message(a, frame)) > 0;) {
-		struct packet *p = packet_take(s);
+		struct sim_packet *p = packet_take(s);
 		p->is_message = true;
 		p->offset = PACKET_HEADROOM - 64; // a mux writes in front, and the longest fits behind
 		p->len = (uint16_t)n;
@@ -261,7 +261,7 @@ void host_send_messages(struct sim *s, uint32_t host)
 	}
 }
 
-static void on_message(struct sim *s, uint32_t host, struct packet *p)
+static void on_message(struct sim *s, uint32_t host, struct sim_packet *p)
 {
 	struct agent *a = host_agent(s, host);
 	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len };
@@ -277,7 +277,7 @@ static void on_message(struct sim *s, uint32_t host, struct packet *p)
 		packet_give_back(s, p);
 }
 
-void host_on_packet(struct sim *s, uint32_t host, struct packet *p)
+void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 {
 	struct sim_host *h = &s->hosts[host];
 	if (p->is_message && host_is_up(s, host)) {
@@ -310,7 +310,7 @@ void host_on_packet(struct sim *s, uint32_t host, struct packet *p)
 	host_forward(s, host, p, &ap);
 }
 
-void host_from_vm(struct sim *s, uint32_t vm, struct packet *p)
+void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
 {
 	uint32_t host = s->vms[vm].host;
 	struct host_core *core = s->hosts[host].core;

@@ -1,13 +1,13 @@
 // Connections from VM to VM by way of VIPs: with Fastpath they change between the muxes and the direct way, and must keep their order.
 #include "tests/sim/snat.h"
 
-void inner_on_sent(struct sim *s, struct packet *p)
+void inner_on_sent(struct sim *s, struct sim_packet *p)
 {
 	p->n_sent = ++s->connections[p->outbound].n_sent[p->answerer != NONE];
 }
 
 // Links may reorder what goes one way (--jitter), but nothing of one way may overtake what went the other way before.
-void inner_on_arrival(struct sim *s, const struct packet *p)
+void inner_on_arrival(struct sim *s, const struct sim_packet *p)
 {
 	struct connection *c = &s->connections[p->outbound];
 	uint32_t direction = p->answerer != NONE;

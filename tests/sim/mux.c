@@ -225,7 +225,7 @@ static void note_called(struct sim *s, uint32_t mux, uint32_t connection, const 
 	TRACE(s, connection, "mux %u sends it to DIP %u", mux, s->connections[connection].target);
 }
 
-void mux_on_packet(struct sim *s, uint32_t mux, struct packet *p)
+void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p)
 {
 	struct sim_mux *m = &s->muxes[mux];
 	if (!mux_is_up(s, m)) {

@@ -16,14 +16,14 @@ static uint64_t link_delay(struct sim *s, uint32_t base_us)
 	return base_us + random_below(&s->net, jitter + 1);
 }
 
-static void send(struct sim *s, struct packet *p, enum place to, uint32_t idx, uint32_t base_us)
+static void send(struct sim *s, struct sim_packet *p, enum place to, uint32_t idx, uint32_t base_us)
 {
 	p->to = (uint8_t)to;
 	p->to_idx = idx;
 	sim_at(s, s->now_us + link_delay(s, base_us), EVENT_PACKET, p->idx);
 }
 
-static void send_over_link(struct sim *s, struct packet *p, enum place to, uint32_t idx, uint32_t base_us)
+static void send_over_link(struct sim *s, struct sim_packet *p, enum place to, uint32_t idx, uint32_t base_us)
 {
 	if (random_hits(&s->net, s->options.loss)) {
 		s->stats.lost++;
@@ -35,20 +35,20 @@ static void send_over_link(struct sim *s, struct packet *p, enum place to, uint3
 	send(s, p, to, idx, base_us);
 }
 
-void network_to(struct sim *s, struct packet *p, enum place to, uint32_t idx)
+void network_to(struct sim *s, struct sim_packet *p, enum place to, uint32_t idx)
 {
 	send_over_link(s, p, to, idx,
 	               to == AT_CLIENT || to == AT_SERVER ? s->options.client_delay_us : s->options.delay_us);
 }
 
-static void lose(struct sim *s, struct packet *p)
+static void lose(struct sim *s, struct sim_packet *p)
 {
 	s->stats.lost++;
 	packet_give_back(s, p);
 }
 
 // Next hops by the remainder of a hash, as many routers do it: nearly all flows move when their number changes.
-static void route(struct sim *s, struct packet *p, uint32_t router, uint32_t delay_us)
+static void route(struct sim *s, struct sim_packet *p, uint32_t router, uint32_t delay_us)
 {
 	const uint8_t *ip = packet_frame(p) + ETH_BYTES;
 	const struct sim_router *r = &s->routers[router];
@@ -61,19 +61,19 @@ static void route(struct sim *s, struct packet *p, uint32_t router, uint32_t del
 	send_over_link(s, p, AT_MUX, r->next_hops[hash % r->n_next_hops], delay_us);
 }
 
-void network_from_client(struct sim *s, struct packet *p, uint32_t connection)
+void network_from_client(struct sim *s, struct sim_packet *p, uint32_t connection)
 {
 	route(s, p, (uint32_t)(hash_mix64(connection ^ 0x70) % s->options.n_routers), s->options.client_delay_us);
 }
 
-void network_to_muxes(struct sim *s, struct packet *p)
+void network_to_muxes(struct sim *s, struct sim_packet *p)
 {
 	uint32_t late_us = sim_is_sabotaged(s, "slow-muxes") ? 50000 : 0;
 	route(s, p, (uint32_t)(hash_mix64(load32(packet_frame(p) + ETH_BYTES + 12)) % s->options.n_routers),
 	      s->options.delay_us + late_us);
 }
 
-void network_by_address(struct sim *s, struct packet *p)
+void network_by_address(struct sim *s, struct sim_packet *p)
 {
 	const uint8_t *ip = packet_frame(p) + ETH_BYTES;
 	uint32_t dst = be32_to(load32(ip + 16));

@@ -27,7 +27,7 @@ struct mux_limits *overload_limits_create(const struct sim *s)
 	return l;
 }
 
-static void note_beside(struct sim *s, struct packet *p, bool passes)
+static void note_beside(struct sim *s, struct sim_packet *p, bool passes)
 {
 	const struct flood *f = &s->flood;
 	if (load32(packet_frame(p) + ETH_BYTES + 16) == vip_address(f->vip))
@@ -41,7 +41,7 @@ static void note_beside(struct sim *s, struct packet *p, bool passes)
 }
 
 bool overload_lets_in(struct sim *s, struct mux_limits *l, struct mux_worker *w, const struct mux_tables *t,
-                      struct packet *p)
+                      struct sim_packet *p)
 {
 	struct overload_window *seen = &l->gate.seen;
 	w->now = sim_now(s);
@@ -87,7 +87,7 @@ void flood_on_turn(struct sim *s)
 			                  .dst_port = be16_from(VIP_TCP_PORT),
 			                  .protocol = IP_PROTO_TCP,
 			                  .tcp = { .flags = TCP_SYN, .seq = (uint32_t)(drawn >> 32) } };
-		struct packet *p = packet_take(s);
+		struct sim_packet *p = packet_take(s);
 		p->is_message = p->is_flood = true;
 		packet_write(p, &d, NULL, &router_mac, &router_mac);
 		network_from_client(s, p, (uint32_t)drawn);

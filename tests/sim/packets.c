@@ -10,7 +10,7 @@ static void grow(struct sim *s)
 {
 	struct packet_pool *pool = &s->packets;
 	CHECK(pool->n_chunks < PACKET_CHUNKS_MAX);
-	struct packet *chunk = memory_array(PACKET_CHUNK, sizeof *chunk);
+	struct sim_packet *chunk = memory_array(PACKET_CHUNK, sizeof *chunk);
 	CHECK(chunk != NULL);
 	uint32_t first = pool->n_chunks * PACKET_CHUNK;
 	pool->chunks[pool->n_chunks++] = chunk;
@@ -20,26 +20,26 @@ static void grow(struct sim *s)
 	}
 }
 
-struct packet *packet_take(struct sim *s)
+struct sim_packet *packet_take(struct sim *s)
 {
 	if (s->packets.free_head == NONE)
 		grow(s);
-	struct packet *p = packet_at(s, s->packets.free_head);
+	struct sim_packet *p = packet_at(s, s->packets.free_head);
 	s->packets.free_head = p->next_free;
 	p->is_detoured = p->is_message = p->is_flood = p->went_by_mux = false;
 	p->outbound = p->answerer = NONE;
 	return p;
 }
 
-void packet_give_back(struct sim *s, struct packet *p)
+void packet_give_back(struct sim *s, struct sim_packet *p)
 {
 	p->next_free = s->packets.free_head;
 	s->packets.free_head = p->idx;
 }
 
-struct packet *packet_copy(struct sim *s, const struct packet *p)
+struct sim_packet *packet_copy(struct sim *s, const struct sim_packet *p)
 {
-	struct packet *copy = packet_take(s);
+	struct sim_packet *copy = packet_take(s);
 	uint32_t idx = copy->idx;
 	memcpy(copy, p, sizeof *copy);
 	copy->idx = idx;
@@ -74,7 +74,7 @@ static uint32_t write_udp(uint8_t *l4, const struct datagram *d, uint32_t n_data
 	return sizeof(struct udp_header);
 }
 
-void packet_write(struct packet *p, const struct datagram *d, const struct content *content, const struct mac *dst,
+void packet_write(struct sim_packet *p, const struct datagram *d, const struct content *content, const struct mac *dst,
                   const struct mac *src)
 {
 	p->offset = PACKET_HEADROOM;

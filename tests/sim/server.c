@@ -66,7 +66,7 @@ void server_send(struct sim *s, uint32_t connection, const struct datagram *d, c
 {
 	static const struct mac server_mac = { { 2, 0, 0, 0, 0, 5 } };
 	static const struct mac router_mac = { { 2, 0, 0, 0, 0, 1 } };
-	struct packet *p = packet_take(s);
+	struct sim_packet *p = packet_take(s);
 	p->outbound = connection;
 	packet_write(p, d, content, &router_mac, &server_mac);
 	network_from_client(s, p, connection);
@@ -125,7 +125,7 @@ static void on_udp(struct sim *s, uint32_t connection, const struct datagram *d)
 	server_send(s, connection, &answer, &content);
 }
 
-void server_on_packet(struct sim *s, struct packet *p)
+void server_on_packet(struct sim *s, struct sim_packet *p)
 {
 	struct datagram d;
 	uint32_t connection = p->outbound;

@@ -62,7 +62,7 @@ enum place { AT_MUX, AT_HOST, AT_CLIENT, AT_SERVER };
 
 #define PACKET_HEADROOM 160 // for what agents and muxes write in front
 
-struct packet {
+struct sim_packet {
 	uint32_t idx; // of itself
 	uint32_t next_free;
 	uint32_t to_idx;
@@ -85,7 +85,7 @@ struct packet {
 struct packet_pool { // grows by chunks, so that packets stay where they are
 	uint32_t n_chunks;
 	uint32_t free_head;
-	struct packet *chunks[PACKET_CHUNKS_MAX];
+	struct sim_packet *chunks[PACKET_CHUNKS_MAX];
 };
 
 // ---- Connections ----
@@ -415,14 +415,14 @@ static inline uint32_t node_of_host(const struct sim *s, uint32_t host)
 }
 
 // packets.c
-struct packet *packet_take(struct sim *s);
-static inline struct packet *packet_at(struct sim *s, uint32_t idx)
+struct sim_packet *packet_take(struct sim *s);
+static inline struct sim_packet *packet_at(struct sim *s, uint32_t idx)
 {
 	return &s->packets.chunks[idx / PACKET_CHUNK][idx % PACKET_CHUNK];
 }
-void packet_give_back(struct sim *s, struct packet *p);
-struct packet *packet_copy(struct sim *s, const struct packet *p);
-static inline uint8_t *packet_frame(struct packet *p)
+void packet_give_back(struct sim *s, struct sim_packet *p);
+struct sim_packet *packet_copy(struct sim *s, const struct sim_packet *p);
+static inline uint8_t *packet_frame(struct sim_packet *p)
 {
 	return p->bytes + p->offset;
 }
@@ -450,7 +450,7 @@ struct content {
 _Static_assert(sizeof(struct content) == TCP_SEGMENT_BYTES, "a segment is one content");
 
 // Writes a frame with right checksums; content NULL: no data.
-void packet_write(struct packet *p, const struct datagram *d, const struct content *content, const struct mac *dst,
+void packet_write(struct sim_packet *p, const struct datagram *d, const struct content *content, const struct mac *dst,
                   const struct mac *src);
 
 // False: damaged (length, checksums, or the content's own check).
@@ -458,10 +458,10 @@ bool packet_read(uint8_t *frame, uint32_t len, struct datagram *ret_datagram);
 void content_seal(struct content *c);
 
 // network.c
-void network_from_client(struct sim *s, struct packet *p, uint32_t connection); // to a mux, by a router
-void network_to(struct sim *s, struct packet *p, enum place to, uint32_t idx); // a link
-void network_to_muxes(struct sim *s, struct packet *p); // from inside the data centre, to a VIP
-void network_by_address(struct sim *s, struct packet *p); // where the IP header says: what leaves a mux or host
+void network_from_client(struct sim *s, struct sim_packet *p, uint32_t connection); // to a mux, by a router
+void network_to(struct sim *s, struct sim_packet *p, enum place to, uint32_t idx); // a link
+void network_to_muxes(struct sim *s, struct sim_packet *p); // from inside the data centre, to a VIP
+void network_by_address(struct sim *s, struct sim_packet *p); // where the IP header says: what leaves a mux or host
 void network_pins(struct sim *s, uint32_t mux, const uint8_t *frame, uint32_t n_bytes); // a host's, to a mux
 void network_mux_changed(struct sim *s); // routers will see it
 void network_on_router(struct sim *s, uint32_t router);
@@ -498,7 +498,7 @@ void mux_on_update(struct sim *s, uint32_t mux, struct distribution_update *u); 
 void mux_on_fence(struct sim *s, uint32_t mux, bool is_fenced);
 be32 mux_lessee(const struct sim *s, uint32_t mux, be32 vip,
                 uint16_t port); // whose port it is for the mux; 0: nobody's
-void mux_on_packet(struct sim *s, uint32_t mux, struct packet *p);
+void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p);
 void mux_on_pins(struct sim *s, uint32_t pin_frame);
 void mux_free(struct sim *s, uint32_t mux);
 void mux_collect(struct sim *s, uint32_t mux); // its counters into the stats
@@ -506,7 +506,7 @@ void mux_collect(struct sim *s, uint32_t mux); // its counters into the stats
 // overload.c
 struct mux_limits *overload_limits_create(const struct sim *s); // NULL: none; for memory_free
 bool overload_lets_in(struct sim *s, struct mux_limits *l, struct mux_worker *w, const struct mux_tables *t,
-                      struct packet *p);
+                      struct sim_packet *p);
 void flood_begin(struct sim *s, uint32_t pps, uint64_t period_us);
 void flood_on_turn(struct sim *s);
 
@@ -517,10 +517,10 @@ void host_kill(struct sim *s, uint32_t host);
 void host_use_store(struct sim *s, uint32_t host);
 bool host_is_up(const struct sim *s, uint32_t host);
 struct agent *host_agent(struct sim *s, uint32_t host);
-void host_forward(struct sim *s, uint32_t host, struct packet *p,
+void host_forward(struct sim *s, uint32_t host, struct sim_packet *p,
                   const struct agent_packet *ap); // as the agent's verdict says
-void host_on_packet(struct sim *s, uint32_t host, struct packet *p);
-void host_from_vm(struct sim *s, uint32_t vm, struct packet *p);
+void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p);
+void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p);
 void host_send_messages(struct sim *s, uint32_t host); // of its agent, about Fastpath
 void host_on_flush(struct sim *s, uint32_t host);
 void host_on_tick(struct sim *s, uint32_t host);
@@ -529,17 +529,17 @@ void host_collect(struct sim *s, uint32_t host); // its counters into the stats
 
 // client.c
 void client_begin_next(struct sim *s);
-void client_on_packet(struct sim *s, struct packet *p);
+void client_on_packet(struct sim *s, struct sim_packet *p);
 void client_on_event(struct sim *s, uint32_t connection);
 void client_break(struct sim *s, uint32_t connection, enum cause cause);
 void client_died(struct sim *s, uint32_t connection);
 void client_lost_vm(struct sim *s, uint32_t connection); // its VM is gone
 void client_cut(struct sim *s, uint32_t connection);
 void client_refused(struct sim *s, uint32_t connection);
-void client_on_reply(struct sim *s, uint32_t vm, struct packet *p); // to a VM, of a connection that it opened
+void client_on_reply(struct sim *s, uint32_t vm, struct sim_packet *p); // to a VM, of a connection that it opened
 
 // vm.c
-void vm_on_packet(struct sim *s, uint32_t vm, struct packet *p);
+void vm_on_packet(struct sim *s, uint32_t vm, struct sim_packet *p);
 void vm_on_event(struct sim *s, uint32_t half);
 void vm_forget(struct sim *s, uint32_t vm); // it died, or is detached
 uint32_t half_new(struct sim *s, uint32_t connection, uint32_t vm);
@@ -548,15 +548,15 @@ void half_on_segment(struct sim *s, uint32_t half, const struct datagram *d);
 void half_accept(struct sim *s, uint32_t half, const struct tcp_segment *syn);
 
 // server.c
-void server_on_packet(struct sim *s, struct packet *p);
+void server_on_packet(struct sim *s, struct sim_packet *p);
 void server_create(struct sim *s);
 void server_remove(struct sim *s, uint32_t half); // from the table
 struct datagram server_datagram(const struct half *h);
 void server_send(struct sim *s, uint32_t connection, const struct datagram *d, const struct content *content);
 
 // inner.c
-void inner_on_sent(struct sim *s, struct packet *p);
-void inner_on_arrival(struct sim *s, const struct packet *p); // at a VM
+void inner_on_sent(struct sim *s, struct sim_packet *p);
+void inner_on_arrival(struct sim *s, const struct sim_packet *p); // at a VM
 
 // churn.c
 void churn_start(struct sim *s);

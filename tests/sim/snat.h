@@ -46,7 +46,7 @@ void agent_side_on_update(struct sim *s, uint32_t host, struct distribution_upda
 void agent_side_on_placed(struct sim *s, uint32_t host); // a DIP that moves
 void agent_side_on_message(struct sim *s, uint32_t host, const struct message *m);
 void agent_side_on_link(struct sim *s, uint32_t host, bool is_up);
-void agent_side_outbound(struct sim *s, uint32_t host, uint16_t port, struct packet *p);
+void agent_side_outbound(struct sim *s, uint32_t host, uint16_t port, struct sim_packet *p);
 void agent_side_release(struct sim *s, uint32_t host); // streams that have waited to go direct
 void agent_side_tick(struct sim *s, uint32_t host);
 void agent_side_collect(struct sim *s, uint32_t host);
@@ -63,7 +63,7 @@ void truth_on_applied(struct sim *s,
 void truth_on_order(struct sim *s, uint32_t host, const struct snat_order *order); // to the worker
 void truth_on_returned(struct sim *s, be32 vip, uint16_t first_port, uint32_t epoch); // by the worker
 void truth_on_process(struct sim *s, uint32_t host); // a new one, whose worker has nothing
-void truth_on_leaving(struct sim *s, const struct packet *p); // to a server
+void truth_on_leaving(struct sim *s, const struct sim_packet *p); // to a server
 void truth_on_steered(struct sim *s, uint32_t mux, uint32_t connection, be32 vip, uint16_t port,
                       be32 dip); // 0: dropped
 void truth_at_end(struct sim *s);

@@ -186,7 +186,7 @@ static void check_use(struct sim *s, uint32_t connection, be32 vip, uint16_t por
 		               u->is_held ? "has" : "had last");
 }
 
-void truth_on_leaving(struct sim *s, const struct packet *p)
+void truth_on_leaving(struct sim *s, const struct sim_packet *p)
 {
 	struct connection *c = &s->connections[p->outbound];
 	const uint8_t *ip = p->bytes + p->offset + ETH_BYTES;

@@ -66,7 +66,7 @@ static void write_and_send(struct sim *s, uint32_t connection, uint32_t vm, cons
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	struct mac mac = vm_mac(vm);
-	struct packet *p = packet_take(s);
+	struct sim_packet *p = packet_take(s);
 	if (s->connections[connection].is_inner) {
 		p->outbound = connection;
 		p->answerer = vm;
@@ -231,7 +231,7 @@ static void on_udp(struct sim *s, uint32_t connection, uint32_t vm, const struct
 	write_and_send(s, connection, vm, &answer, &content);
 }
 
-void vm_on_packet(struct sim *s, uint32_t vm, struct packet *p)
+void vm_on_packet(struct sim *s, uint32_t vm, struct sim_packet *p)
 {
 	struct datagram d;
 	CHECK(vm < s->options.n_dips);

@@ -139,7 +139,7 @@ void sim_destroy(struct sim *s)
 
 static void on_packet(struct sim *s, uint32_t packet)
 {
-	struct packet *p = packet_at(s, packet);
+	struct sim_packet *p = packet_at(s, packet);
 	s->stats.packets++;
 	switch ((enum place)p->to) {
 	case AT_MUX: mux_on_packet(s, p->to_idx, p); break;

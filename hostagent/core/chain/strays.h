@@ -26,5 +26,8 @@ struct strays {
 	} slots[STRAY_SLOTS];
 };
 
-// A packet of an unknown connection came, at the end of all asking. Has it been so for long enough?
-bool strays_note(struct strays *s, uint64_t flow_hash, struct mono_time now);
+// A packet of an unknown connection came, at the end of all asking.
+void strays_note(struct strays *s, uint64_t flow_hash, struct mono_time now);
+
+// Has it been so for long enough?
+bool strays_are_due(const struct strays *s, uint64_t flow_hash, struct mono_time now);

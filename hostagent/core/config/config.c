@@ -186,11 +186,11 @@ static void set_walls(struct config_build *b)
 		                                 .previous = b->previous != NULL ? b->previous->walls : NULL };
 	config_note(b, walls_build(&source, &c->walls));
 	c->has_egress_limits = c->walls != NULL && c->walls->has_limits;
-	memset(c->is_walled, 0, sizeof c->is_walled);
+	memset(c->has_walls, 0, sizeof c->has_walls);
 	for (uint32_t i = 0; c->walls != NULL && i < c->n_dips; i++) {
 		const struct dip_wall *d = walls_find_dip(c->walls, config_handle(b, &c->dips[i].dip));
 		if (c->dips[i].port != AGENT_NO_PORT && (d->has_lists || d->rules[RULE_IN] != NULL))
-			c->is_walled[c->dips[i].port] = true;
+			c->has_walls[c->dips[i].port] = true;
 	}
 }
 

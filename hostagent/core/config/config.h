@@ -279,7 +279,7 @@ struct agent_config {
 	uint64_t serial; // changes when flows must be judged again; never 0
 	bool has_egress_limits;
 	// A DIP behind the port has security groups, or serves a VIP with access lists.
-	bool is_walled[AGENT_PORTS_MAX];
+	bool has_walls[AGENT_PORTS_MAX];
 	bool is_standby[AGENT_PORTS_MAX]; // a DIP that is elsewhere may come to the port: nothing passes
 	bool dhcp_is_off;
 	struct agent_dhcp *dhcp; // as `dips`

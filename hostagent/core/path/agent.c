@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/packet/martian.h"
-#include "hostagent/core/path/flows.h"
-#include "hostagent/core/path/moved.h"
-#include "hostagent/core/path/services.h"
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/unanswered.h"
+#include "hostagent/core/path/ingress/classify.h"
+#include "hostagent/core/path/ingress/ingress.h"
+#include "hostagent/core/path/output/egress.h"
+#include "hostagent/core/path/scalar/pipeline.h"
 
 void agent_init(struct agent *a, const struct agent_settings *settings, const struct ip_addr *gateways,
                 uint32_t n_gateways)
@@ -41,16 +43,6 @@ void agent_put_port_mtus(struct agent *a, const uint16_t *mtus)
 	for (uint32_t i = 0; i < AGENT_PORTS_MAX; i++)
 		if (mtus[i] != 0 && mtus[i] < a->least_vm_mtu)
 			a->least_vm_mtu = mtus[i];
-}
-
-void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
-{
-	agent_flow_began(a, e);
-	if (!moved_any(a) || !moved_is_away(a, e->dip)) // it has not passed the walls of this process
-		a->review.serial = 0;
-	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
-	if (flow_entry_is_balanced(e)) // which endpoints have affinity is not known yet
-		client_flows_note(&a->flows, e);
 }
 
 void agent_use_flows(struct agent *a, const struct flow_table *flows)
@@ -174,22 +166,57 @@ void agent_snat_tend(struct agent *a, struct mono_time now, uint64_t elapsed_us)
 	snat_tend(a->snat, a->config, now, elapsed_us);
 }
 
-// ---- Duplicate addresses ----
+// ---- Single frames ----
 
-void agent_note_sender(struct agent *a, const struct ip_addr *addr, struct addr_ref ref, const struct mac *mac)
+void agent_from_host(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
-	static const struct mac none;
-	const struct mac *ours = &a->settings.uplink_mac;
-	const bool is_host = ip_addr_is_v4(addr) ? ip_addr_to_v4(addr) == a->settings.address
-	                                         : ip6_addr_equal(addr->bytes, a->settings.address6);
-	if (!is_host) {
-		const uint16_t port =
-			a->config == NULL || addr_ref_is_none(ref) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, ref);
-		if (port == AGENT_NO_PORT)
-			return;
-		ours = &a->config->ports[port].mac;
+	for (uint32_t i = 0; i < n; i++) {
+		ingress_host(a, &packets[i]);
+		pipeline_run(a, &packets[i]);
 	}
-	if (!ip_addr_is_unspecified(addr) && !mac_equal(mac, ours) && !mac_equal(mac, &a->settings.uplink_mac) &&
-	    !mac_equal(ours, &none))
-		duplicates_note(&a->duplicates, addr, ours, mac, a->now);
+}
+
+uint32_t agent_next_message(struct agent *a, uint8_t *frame)
+{
+	struct agent_packet p;
+	struct decision d;
+	while (own_next_message(a, frame, &p, &d)) {
+		pipeline_send(a, &p, &d);
+		if (p.verdict != AGENT_TO_UPLINK)
+			continue;
+		counter_add(&a->counters.fastpath_messages, 1);
+		return p.len;
+	}
+	return 0;
+}
+
+bool agent_next_idle_frame(struct agent *a, uint8_t *frame, struct agent_packet *ret_packet)
+{
+	struct decision d;
+	while (own_next_idle_frame(a, frame, ret_packet, &d)) {
+		pipeline_send(a, ret_packet, &d);
+		if (ret_packet->verdict != AGENT_DROP)
+			return true;
+	}
+	return false;
+}
+
+// The configuration may have changed while it waited, so ingress checks it again.
+void agent_release_fragment(struct agent *a, const struct agent_released *released, struct agent_packet *p)
+{
+	const bool is_from_vm = released->slot >= FRAGMENT_SLOTS;
+	(is_from_vm ? ingress_vm : ingress_uplink)(a, p);
+	const struct sender sender = { p->in.dip, p->port };
+	if (released->reason != DROP_NONE) {
+		classify_invalid(&p->in, released->reason);
+	} else if (p->in.kind == PACKET_FRAGMENT) {
+		p->in.kind = PACKET_LATER_FRAGMENT;
+		p->in.stored = released->decision;
+	} else if (is_from_vm || a->config == NULL) {
+		classify_invalid(&p->in, DROP_VM_NOT_READY);
+	}
+	p->in.notes = 0; // they were noted when it came
+	pipeline_run(a, p);
+	if (is_from_vm && a->config != NULL && a->config->has_egress_limits)
+		egress_limit(a, p, 1, &sender);
 }

@@ -24,15 +24,15 @@ static uint32_t swap_macs(struct agent_packet *packets, uint32_t n, bool is_ip6)
 	uint32_t sum = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		struct agent_packet *p = &packets[i];
-		enum drop_reason reason =
-			is_ip6 ? parse_ip6(p->frame, p->len, ETH_BYTES, &p->ip) : parse_ip4(p->frame, p->len, ETH_BYTES, &p->ip);
+		enum drop_reason reason = is_ip6 ? parse_ip6(p->frame, p->len, ETH_BYTES, &p->in.ip)
+		                                 : parse_ip4(p->frame, p->len, ETH_BYTES, &p->in.ip);
 		if (reason != DROP_NONE)
 			continue;
 		struct eth_header *eth = (struct eth_header *)p->frame;
 		struct mac dst = eth->dst;
 		eth->dst = eth->src;
 		eth->src = dst;
-		sum += p->ip.dst.value;
+		sum += p->in.ip.dst.value;
 	}
 	return sum;
 }

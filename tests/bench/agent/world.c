@@ -6,8 +6,8 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "hostagent/core/path/fastpath_forward.h"
-#include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/wall_builder.h"
 

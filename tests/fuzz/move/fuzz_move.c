@@ -3,7 +3,7 @@
 
 #include "common/base/check.h"
 #include "hostagent/core/path/moves/flow_copy.h"
-#include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "tests/fuzz/reached.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

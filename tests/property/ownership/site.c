@@ -228,7 +228,7 @@ static void carry_fastpath_messages(struct site *s)
 	}
 }
 
-static struct test_frame build(const struct site *s, const struct mac *mac, const struct packet *p)
+static struct test_frame build(const struct site *s, const struct mac *mac, const struct site_packet *p)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	const struct test_tuple t = { .src = s->texts[p->src.address],
@@ -247,7 +247,7 @@ static struct test_frame build(const struct site *s, const struct mac *mac, cons
 	return frame;
 }
 
-struct arrival site_send(struct site *s, struct place from, const struct mac *mac, const struct packet *p)
+struct arrival site_send(struct site *s, struct place from, const struct mac *mac, const struct site_packet *p)
 {
 	struct test_frame frame = build(s, mac, p);
 	struct agent_packet sent = { .frame = test_data(&frame), .len = frame.len, .verdict = AGENT_TO_UPLINK };
@@ -266,7 +266,7 @@ struct arrival site_send(struct site *s, struct place from, const struct mac *ma
 	return arrival;
 }
 
-struct arrival site_send_tunneled(struct site *s, int host, int dip, const struct packet *p)
+struct arrival site_send_tunneled(struct site *s, int host, int dip, const struct site_packet *p)
 {
 	const struct test_tuple outer = { .src = s->texts[FIRST_HOST + host], .dst = s->texts[dip] };
 	const struct test_frame inner = build(s, NULL, p);

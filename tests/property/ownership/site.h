@@ -73,7 +73,7 @@ struct site {
 struct arrival {
 	const char *loss; // the cause; NULL: it arrived
 	struct place place;
-	struct packet packet; // as it arrived
+	struct site_packet packet; // as it arrived
 	struct socket left_as; // its source on the uplink of its VM's host, even if it was lost; all 0 in a tunnel
 };
 
@@ -93,10 +93,10 @@ void site_settle(struct site *s, uint32_t duration_s);
 void site_resubscribe(struct site *s);
 
 // From a VM with this MAC address, or from the network.
-struct arrival site_send(struct site *s, struct place from, const struct mac *mac, const struct packet *p);
+struct arrival site_send(struct site *s, struct place from, const struct mac *mac, const struct site_packet *p);
 
 // In a tunnel from a host's address to a DIP.
-struct arrival site_send_tunneled(struct site *s, int host, int dip, const struct packet *p);
+struct arrival site_send_tunneled(struct site *s, int host, int dip, const struct site_packet *p);
 
 // ---- site_host.c ----
 

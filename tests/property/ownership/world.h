@@ -33,7 +33,7 @@ struct socket {
 	uint16_t port;
 };
 
-struct packet {
+struct site_packet {
 	struct socket src;
 	struct socket dst;
 	bool is_tcp;

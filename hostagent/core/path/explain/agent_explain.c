@@ -5,104 +5,33 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/packet/sample_packet.h"
-#include "hostagent/core/path/chained.h"
-#include "hostagent/core/path/fastpath_forward.h"
-#include "hostagent/core/path/flows.h"
-#include "hostagent/core/path/verdict.h"
+#include "hostagent/core/path/commit/commit.h"
+#include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/filter/filter.h"
+#include "hostagent/core/path/ingress/ingress.h"
+#include "hostagent/core/path/local/local.h"
+#include "hostagent/core/path/lookup/lookup.h"
+#include "hostagent/core/path/output/output.h"
+#include "hostagent/core/path/output/rewrite.h"
+#include "common/packet/ethernet.h"
+#include "hostagent/core/path/resolve/resolve.h"
+#include "hostagent/core/path/resolve/self_call.h"
+#include "hostagent/core/path/scalar/pipeline.h"
 #include "hostagent/core/snat/snat_moment.h"
 
-#define FLOWS 64u // that the copy has room for
-#define KNOWN_MAX 32u // of the agent's flows
-
-#define ROOM_BYTES (AGENT_HEADROOM + ETH_BYTES + EXPLAIN_PACKET_BYTES + 64)
-
 struct agent_explainer {
-	struct agent agent;
-	void *block; // of its flow table
 	struct snat_moment snat;
-	uint32_t n_known;
-	const struct flow_entry *known[KNOWN_MAX];
-	uint8_t room[ROOM_BYTES];
-	uint8_t back_room[ROOM_BYTES]; // for the VM's answer
+	uint8_t room[AGENT_HEADROOM + ETH_BYTES + EXPLAIN_PACKET_BYTES + 64];
 };
 
 struct agent_explainer *agent_explainer_create(void)
 {
-	struct agent_explainer *x = memory_aligned(64, sizeof *x);
-	if (x == NULL)
-		return NULL;
-	x->block = memory_aligned(4096, (flow_table_bytes(FLOWS) + 4095) & ~(size_t)4095);
-	if (x->block != NULL)
-		return x;
-	memory_free(x);
-	return NULL;
+	return memory_aligned(64, sizeof(struct agent_explainer));
 }
 
 void agent_explainer_destroy(struct agent_explainer *x)
 {
-	if (x != NULL)
-		memory_free(x->block);
 	memory_free(x);
-}
-
-// ---- the copy ----
-
-static void copy_flow(struct flow_table *to, const struct flow_table *from, const struct flow_entry *e)
-{
-	const struct flow_tuple tuple = flow_entry_tuple(from, e);
-	struct flow_entry *copy = flow_table_insert(to, &tuple, e->state & ~(FLOW_HAS_FASTPATH | FLOW_IS_PACKED));
-	if (copy == NULL)
-		return;
-	copy->seen_s = e->seen_s;
-	if (flow_state_lacks_deltas(flow_entry_state(e)))
-		copy->vm_isn = e->vm_isn; // or what else stands there
-}
-
-static void copy_agent(struct agent_explainer *x, const struct agent *a)
-{
-	struct agent *copy = &x->agent;
-	*copy = *a;
-	copy->looks_at = &a->flows;
-	copy->fastpath = NULL;
-	copy->fragments = NULL;
-	copy->refusals = NULL;
-	copy->settings.max_dip_flows = copy->settings.max_dip_evictable = UINT32_MAX;
-	flow_table_init(&copy->flows, x->block, FLOWS, a->flows.seed, 0, a->flows.handles, a->now);
-	copy->flows.lacks_room6 = a->flows.lacks_room6;
-	for (uint32_t i = 0; i < x->n_known; i++)
-		copy_flow(&copy->flows, &a->flows, x->known[i]);
-	copy->flows.n_shown_ports = a->flows.n_shown_ports; // whether there are any
-}
-
-static bool is_known(const struct agent_explainer *x, const struct flow_entry *e)
-{
-	for (uint32_t i = 0; i < x->n_known; i++)
-		if (x->known[i] == e)
-			return true;
-	return false;
-}
-
-static bool note_known(struct agent_explainer *x, const struct flow_entry *e)
-{
-	if (e == NULL || x->n_known == KNOWN_MAX || is_known(x, e))
-		return false;
-	x->known[x->n_known++] = e;
-	return true;
-}
-
-// Has the agent a flow that the copy did not know, and that has a key of one of the copy's? Then the copy gets it.
-static bool find_unknown(struct agent_explainer *x, const struct agent *a)
-{
-	const struct flow_table *flows = &x->agent.flows;
-	bool is_any = false;
-	for (uint32_t i = 0; i < flows->high_water; i++) {
-		const struct flow_entry *e = &flows->entries[i];
-		for (int direction = FLOW_INBOUND; e->state != FLOW_FREE && direction <= FLOW_REPLY; direction++) {
-			const struct flow_key key = flow_entry_key(flows, e, (enum flow_direction)direction);
-			is_any |= note_known(x, flow_table_lookup(&a->flows, &key, flow_table_hash(&a->flows, &key)));
-		}
-	}
-	return is_any;
 }
 
 // ---- the packet ----
@@ -128,38 +57,20 @@ static struct agent_packet make_packet(uint8_t *room, const struct explain_query
 	return (struct agent_packet){ .frame = frame, .len = ETH_BYTES + write_packet(frame + ETH_BYTES, q) };
 }
 
-static void address(const struct agent *a, struct agent_packet *p, bool is_from_vm)
+static void enter(const struct agent *a, struct agent_packet *io, bool is_from_vm)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	const bool is_ip6 = p->frame[ETH_BYTES] >> 4 == 6;
-	if (is_from_vm)
-		eth_put(p->frame, &gateway, &a->config->ports[p->port].mac, is_ip6);
-	else
-		eth_put(p->frame, &a->settings.uplink_mac, &gateway, is_ip6);
-}
-
-// The packet that a flow would be of: of one in a tunnel the one inside. False: it is none.
-static bool read_packet(const struct agent *a, const struct agent_packet *p, enum flow_direction direction,
-                        struct parsed *ret_ip)
-{
-	memset(ret_ip, 0, sizeof *ret_ip);
-	bool is_ip6 = p->frame[ETH_BYTES] >> 4 == 6;
-	enum drop_reason reason = frame_parse(p->frame, p->len, ETH_BYTES, is_ip6, ret_ip);
-	if (reason == DROP_NONE && direction == FLOW_INBOUND && ip_protocol_is_tunnel(ret_ip->protocol)) {
-		is_ip6 = ret_ip->protocol == IP_PROTO_IP6;
-		reason = frame_parse(p->frame, (uint32_t)ret_ip->l3_off + ret_ip->l3_bytes, ret_ip->l4_off, is_ip6, ret_ip);
+	const bool is_ip6 = io->frame[ETH_BYTES] >> 4 == 6;
+	if (is_from_vm) {
+		eth_put(io->frame, &gateway, &a->config->ports[io->port].mac, is_ip6);
+		ingress_vm(a, io);
+	} else {
+		eth_put(io->frame, &a->settings.uplink_mac, &gateway, is_ip6);
+		ingress_uplink(a, io);
 	}
-	ret_ip->is_ip6 = is_ip6;
-	if (reason != DROP_NONE)
-		return false;
-	if (is_ip6 && direction == FLOW_INBOUND)
-		parsed_handle_inbound(a, p->frame, ret_ip);
-	else if (is_ip6)
-		(void)parsed_handle_outbound(a, p->frame, ret_ip);
-	return true;
 }
 
-// ---- what came of it ----
+// ---- what comes of it ----
 
 static struct ip_addr addr_of(const struct agent *a, struct addr_ref ref)
 {
@@ -202,9 +113,8 @@ static void note_flow(const struct agent *a, const struct flow_entry *e, struct 
 	               (flow_entry_is_packed(e) || fastpath_flow_of(a, e)->state == FASTPATH_DIRECT);
 }
 
-static void note_tuple(const struct agent *a, const struct flow_entry *e, struct explain_answer *r)
+static void note_tuple(const struct agent *a, struct flow_tuple tuple, struct explain_answer *r)
 {
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	r->dip = addr_of(a, tuple.dip);
 	r->dip_port = be16_to(tuple.dip_port);
 	r->shown_port = be16_to(tuple.shown_port);
@@ -215,7 +125,7 @@ static void note_tuple(const struct agent *a, const struct flow_entry *e, struct
 static void note_owners(const struct agent *a, const struct flow_tuple *tuple, struct explain_answer *r)
 {
 	struct bucket_owners bucket;
-	if (!chained_owners(a, tuple, &bucket))
+	if (!chain_owners(a, tuple, &bucket))
 		return;
 	for (uint32_t i = 0; i < bucket.n; i++)
 		r->dips[r->n_dips++].dip = addr_of(a, bucket.dips[i]);
@@ -240,46 +150,94 @@ static void note_interface(const struct agent *a, uint16_t port, struct explain_
 		                  a->config->ports[port].interface);
 }
 
-// Flows that ever began here.
-static uint64_t count_begun(const struct agent *a)
+// The flow of a whole VIP's packet, if it has one, is that of the walls.
+static void note_decision(const struct agent *a, const struct packet *p, const struct decision *d,
+                          struct explain_answer *r)
 {
-	const struct agent_counters *c = &a->counters;
-	return c->flows_created + c->flows_adopted + c->flows_begun_by_service + c->snat_flows + c->flows_tracked +
-	       c->flows_to_self;
+	struct flow_tuple tuple = packet_tuple(p, packet_direction(p));
+	const struct flow_entry *flow = lookup_flow(a, p);
+	if (flow != NULL)
+		note_flow(a, flow, r);
+	if (p->origin == FROM_MUX)
+		note_owners(a, &tuple, r);
+	r->is_whole = d->by == BY_WHOLE && d->reason == DROP_NONE;
+	if (r->is_whole) {
+		tuple.vip = d->vip;
+		tuple.dip = d->dip;
+		note_tuple(a, tuple, r);
+	} else if (decision_opens(d)) {
+		note_tuple(a, d->tuple, r);
+	} else if (d->flow != NULL) {
+		note_tuple(a, flow_entry_tuple(&a->flows, d->flow), r);
+	}
 }
 
-// ---- the way ----
+// ---- the stages ----
 
-// One start. The flow of the packet, if any, is in the copy.
-static struct agent_packet try_packet(struct agent_explainer *x, const struct agent *a, const struct explain_query *q,
-                                      uint16_t vm_port)
+// Local, lookup, resolve and filter, and the peek at SNAT.
+static void decide(struct agent_explainer *x, const struct agent *a, const struct agent_packet *io, struct decision *d)
 {
-	copy_agent(x, a);
-	struct agent_packet p = make_packet(x->room, q);
-	p.port = vm_port;
-	address(a, &p, q->is_from_vm);
-	if (q->is_from_vm)
-		agent_outbound_scalar(&x->agent, &p, 1);
-	else
-		agent_inbound_scalar(&x->agent, &p, 1);
-	return p;
+	const struct packet *p = &io->in;
+	decision_begin(d, p);
+	if (local_is_concerned(p)) {
+		decide_drop(d, local_peek(a, p));
+		return;
+	}
+	d->flow = lookup_flow(a, p);
+	resolve(a, p, d);
+	filter(a, p, d);
+	if (d->by != BY_SNAT || a->snat == NULL)
+		return;
+	const struct flow_tuple tuple = packet_tuple(p, FLOW_REPLY);
+	snat_moment_keep(&x->snat, a->snat, &a->flows, &tuple);
+	commit_peek_snat(a, a->snat, io, d);
+	snat_moment_put_back(&x->snat, a->snat);
 }
 
-// The VM's answer to a packet that was delivered, with the copy as it is by now.
-static void try_answer(struct agent_explainer *x, const struct agent_packet *p, struct explain_answer *r)
+// Shows the frame that a decision gives, through all further passes. *d is the last one afterwards. Returns whether a flow begins.
+static bool preview(struct agent_explainer *x, const struct agent *a, struct agent_packet *io, struct decision *d)
 {
-	x->agent.snat = NULL; // an answer takes no port
-	struct agent_packet back = { .frame = x->back_room + AGENT_HEADROOM, .len = p->len, .port = p->port };
-	memcpy(back.frame, p->frame, p->len);
-	sample_packet_turn(back.frame + ETH_BYTES);
-	address(&x->agent, &back, true);
-	agent_outbound_scalar(&x->agent, &back, 1);
-	r->back = verdict_of(&back, r->back_reason);
+	bool begins = false;
+	for (uint32_t n_passes = 1;; n_passes++) {
+		begins = begins || (decision_opens(d) && d->opening != OPENS_UNCOUNTED && d->opening != OPENS_OTHER_PORT);
+		output_preview(a, io, d);
+		if (d->action != ACTION_AGAIN || n_passes == PIPELINE_PASSES_MAX)
+			return begins;
+		ingress_again(a, io, d);
+		decide(x, a, io, d);
+	}
 }
 
-static struct flow_entry *find_flow(const struct flow_table *flows, const struct flow_key *key)
+// The VM's answer to a packet that `first` has delivered. It finds the table as commit would have left it: a flow that the packet has opened or
+// revived passes the walls.
+static void explain_reply(struct agent_explainer *x, const struct agent *a, struct agent_packet *io,
+                          const struct decision *first, struct explain_answer *r)
 {
-	return flow_table_lookup(flows, key, flow_table_hash(flows, key));
+	const struct packet *p = &io->in;
+	struct flow_entry opened;
+	struct decision d;
+	sample_packet_turn(io->frame + ETH_BYTES);
+	enter(a, io, true);
+	decision_begin(&d, p);
+	d.flow = decision_spares(first, lookup_flow(a, p));
+	if (decision_opens(first)) {
+		opened = rewrite_entry_of(&first->tuple, first->state);
+		d.flow = &opened;
+	}
+	if (local_is_concerned(p))
+		decide_drop(&d, local_peek(a, p));
+	else if (first->by != BY_SELF_CALL || !self_call_reply(p, &d, d.flow))
+		resolve(a, p, &d);
+	if (!decision_opens(first))
+		filter(a, p, &d);
+	if (d.flow == &opened) {
+		d.tuple = first->tuple;
+		d.flow = NULL;
+	}
+	if (d.flow_op == OP_OPEN_SNAT) // an answer takes no port
+		decide_drop(&d, DROP_SNAT_EXHAUSTED);
+	(void)preview(x, a, io, &d);
+	r->back = verdict_of(io, r->back_reason);
 }
 
 // The port of the VM that has this address; AGENT_NO_PORT: none here has.
@@ -303,62 +261,6 @@ static void note_verdict(const struct agent_packet *p, struct explain_answer *r)
 		note_sent(p, r);
 }
 
-// Of a packet that went by a whole VIP, whose flow, if it has one, is that of the walls.
-static void note_whole(const struct agent *a, const struct explain_query *q, const struct parsed *ip,
-                       const uint8_t *dst, struct explain_answer *r)
-{
-	const struct whole_map *m = &a->config->wholes;
-	const struct agent_whole *w =
-		q->is_from_vm ? whole_map_lookup(m, ip->src) : whole_map_find_vip(m, a->flows.handles, dst, ip->is_ip6);
-	r->is_whole = true;
-	r->dip = addr_of(a, w->dip);
-	r->vip = addr_of(a, w->vip);
-	r->dip_port = r->vip_port = be16_to(q->is_from_vm ? ip->src_port : ip->dst_port);
-}
-
-static void explain_packet(struct agent_explainer *x, struct agent *a, const struct explain_query *q, uint16_t vm_port,
-                           const struct parsed *ip, struct explain_answer *r)
-{
-	const enum flow_direction direction = q->is_from_vm ? FLOW_REPLY : FLOW_INBOUND;
-	uint8_t remote6[IP6_ADDR_BYTES]; // the path writes over the packet
-	struct flow_key key = packet_key(x->room + AGENT_HEADROOM, ip, direction);
-	if (key.remote6 != NULL)
-		key.remote6 = memcpy(remote6, key.remote6, sizeof remote6);
-	uint8_t dst[IP6_ADDR_BYTES];
-	memcpy(dst, x->room + AGENT_HEADROOM + ip->l3_off + (ip->is_ip6 ? 24 : 16), sizeof dst);
-	const struct flow_entry *flow = find_flow(&a->flows, &key);
-	x->n_known = 0;
-	(void)note_known(x, flow);
-	struct agent_packet p = try_packet(x, a, q, vm_port);
-	while (find_unknown(x, a))
-		p = try_packet(x, a, q, vm_port);
-	note_verdict(&p, r);
-	const struct flow_entry *now = find_flow(&x->agent.flows, &key);
-	if (flow != NULL)
-		note_flow(a, flow, r);
-	r->begins = count_begun(&x->agent) != count_begun(a);
-	if (now != NULL)
-		note_tuple(&x->agent, now, r);
-	if (q->is_from_vm ? x->agent.counters.whole_outbound_packets != a->counters.whole_outbound_packets
-	                  : x->agent.counters.whole_inbound_packets != a->counters.whole_inbound_packets)
-		note_whole(a, q, ip, dst, r);
-	if (q->is_from_vm) {
-		note_interface(a, vm_port, r);
-		return;
-	}
-	const struct flow_tuple tuple = { .remote = ip->src,
-		                              .vip = ip->dst,
-		                              .remote_port = ip->src_port,
-		                              .vip_port = ip->dst_port,
-		                              .protocol = ip->protocol,
-		                              .remote6 = key.remote6 };
-	note_owners(a, &tuple, r);
-	if (r->verdict != EXPLAIN_DELIVERED)
-		return;
-	note_interface(a, p.port, r);
-	try_answer(x, &p, r);
-}
-
 void agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
                    struct explain_answer *ret_answer)
 {
@@ -372,21 +274,20 @@ void agent_explain(struct agent_explainer *x, struct agent *a, const struct expl
 		refuse(ret_answer, vm_port == AGENT_NO_PORT ? DROP_NOT_FOR_US : DROP_VM_NOT_READY);
 		return;
 	}
-	struct agent_packet p = make_packet(x->room, query);
-	struct parsed ip;
-	if (!read_packet(a, &p, query->is_from_vm ? FLOW_REPLY : FLOW_INBOUND, &ip)) { // of no flow, whatever comes of it
-		x->n_known = 0;
-		p = try_packet(x, a, query, vm_port);
-		note_verdict(&p, ret_answer);
-		return;
+	struct agent_packet io = make_packet(x->room, query);
+	struct decision d;
+	io.port = vm_port;
+	enter(a, &io, query->is_from_vm);
+	decide(x, a, &io, &d);
+	const bool is_whole_packet = io.in.status == DROP_NONE;
+	if (is_whole_packet && io.in.kind <= PACKET_OTHER)
+		note_decision(a, &io.in, &d, ret_answer);
+	ret_answer->begins = preview(x, a, &io, &d);
+	note_verdict(&io, ret_answer);
+	if (query->is_from_vm) {
+		note_interface(a, vm_port, ret_answer);
+	} else if (is_whole_packet && ret_answer->verdict == EXPLAIN_DELIVERED) {
+		note_interface(a, io.port, ret_answer);
+		explain_reply(x, a, &io, &d, ret_answer);
 	}
-	const bool has_snat = a->snat != NULL;
-	const struct flow_tuple tuple = { .remote = query->is_from_vm ? ip.dst : ip.src,
-		                              .remote_port = query->is_from_vm ? ip.dst_port : ip.src_port,
-		                              .dip = query->is_from_vm ? ip.src : ip.dst };
-	if (has_snat && query->is_from_vm)
-		snat_moment_keep(&x->snat, a->snat, &a->flows, &tuple);
-	explain_packet(x, a, query, vm_port, &ip, ret_answer);
-	if (has_snat && query->is_from_vm)
-		snat_moment_put_back(&x->snat, a->snat);
 }

@@ -1,10 +1,9 @@
-// What an agent would do with a packet, by doing it: the packet path takes a packet that nobody has sent, on a copy of the agent. So the answer is
-// that of the packet path, and no counter, flow, port, pin or limit of the agent notices it.
+// What an agent would do with a packet: the first five stages of the scalar path decide about one that nobody has sent, and nothing is committed.
+// So the answer is that of the packet path, and no counter, flow, port, pin or limit of the agent notices it.
 //
-// The flow table is too large for a copy. The path gets a small one, with the flow that the packet is of; where it begins a flow whose keys another
-// flow has in the large one, it starts again with that one, too, until there is none. Of Fastpath the copy knows nothing: whether a flow is direct
-// is said beside it. That the table or the DIP's share of it may be full is not asked.
-// Cost: 20 to 50 us of the worker for each start, mostly one or two. Threads: the worker whose state it is; or none runs.
+// Of what only commit knows, it peeks at SNAT. It says whether a flow is direct, and shows the packet as it would go by the muxes. It does not ask
+// whether the table or the DIP's share of it is full.
+// Threads: the worker whose state it is; or none runs.
 #pragma once
 
 #include "common/model/explain.h"

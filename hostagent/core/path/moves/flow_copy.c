@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "common/base/simd.h"
-#include "hostagent/core/path/flows.h"
-#include "hostagent/core/path/services.h"
+#include "hostagent/core/path/conntrack/flows.h"
 
 enum { AHEAD_BYTES = 4096 }; // processors do not load ahead across pages by themselves
 

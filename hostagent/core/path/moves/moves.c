@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "hostagent/core/path/moved.h"
 
 #define BUSY_US 1000u
 #define REST_US 1000000u
@@ -105,7 +104,7 @@ struct traffic_seen {
 static void read_traffic(struct agent *a, void *arg)
 {
 	struct traffic_seen *t = arg;
-	t->n_forwarded = *moved_count(a, t->dip);
+	t->n_forwarded = *moves_count(a, t->dip);
 	t->probes = probed_routes_take(&a->probed_routes, t->dip);
 }
 

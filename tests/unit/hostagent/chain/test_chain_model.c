@@ -7,7 +7,7 @@
 #include "common/base/memory.h"
 #include "common/model/flow_hash.h"
 #include "hostagent/core/chain/chain.h"
-#include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

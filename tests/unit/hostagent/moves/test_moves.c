@@ -1,9 +1,9 @@
 // The VM of 10.1.1.11 moves from host1 to host2: what the two agents say and do, and where its packets go meanwhile.
 #include "common/base/memory.h"
 #include "hostagent/core/path/moves/moves.h"
-#include "hostagent/core/path/flows.h"
-#include "hostagent/core/path/moved.h"
-#include "hostagent/core/path/mux_probe.h"
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/local/own_frames.h"
+#include "hostagent/core/path/local/mux_probe.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 
@@ -589,7 +589,7 @@ static bool is_tunnel_filtered;
 static void probe_tunnel(const struct dip_info *dip, const struct ip_addr *host, void *user)
 {
 	struct test_frame frame = { .offset = TEST_HEADROOM };
-	frame.len = moved_write_tunnel_probe(&source->f.agent, dip, host, test_data(&frame));
+	frame.len = moves_write_tunnel_probe(&source->f.agent, dip, host, test_data(&frame));
 	memcpy(test_data(&frame), &TEST_MAC_B, MAC_BYTES);
 	if (!is_tunnel_filtered)
 		ck_assert_int_eq(fixture_inbound(&target->f, &frame).reason, DROP_NONE);

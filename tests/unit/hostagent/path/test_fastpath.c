@@ -2,8 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hostagent/core/path/fastpath_forward.h"
-#include "hostagent/core/path/flows.h"
+#include "common/packet/ethernet.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/flow_block.h"
 #include "tests/unit/hostagent/two_hosts.h"

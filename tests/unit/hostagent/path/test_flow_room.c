@@ -1,5 +1,5 @@
 // Who gives way when there is no room for a new flow: quotas of a DIP, and the full table.
-#include "hostagent/core/path/flows.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "hostagent/core/chain/chain.h"
-#include "hostagent/core/path/nd_path.h"
+#include "hostagent/core/path/local/nd.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

@@ -1,7 +1,7 @@
 // Large frames as VMs send them: 64 KB, of which the core has the headers only. What they come to beside ordinary frames is in tests/property.
 #include <string.h>
 
-#include "hostagent/core/path/fastpath_forward.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/two_hosts.h"
 

@@ -1,7 +1,7 @@
 // One client port, several VIPs, one port of the VM: each connection is one of its own, at both ends.
 #include <stdlib.h>
 
-#include "hostagent/core/path/inbound.h"
+#include "hostagent/core/path/conntrack/opening.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

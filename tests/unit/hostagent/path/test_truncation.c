@@ -52,7 +52,7 @@ static uint16_t ping_identifier(struct agent_fixture *f)
 	struct test_frame ping = from_vm("echo request");
 	struct agent_packet p = fixture_outbound(f, 0, &ping);
 	ck_assert_int_eq(p.verdict, AGENT_TO_UPLINK);
-	return be16_to(((const struct icmp_header *)(p.frame + p.ip.l4_off))->id);
+	return be16_to(((const struct icmp_header *)(p.frame + p.in.ip.l4_off))->id);
 }
 
 static struct test_frame from_uplink(struct agent_fixture *f, const char *what)

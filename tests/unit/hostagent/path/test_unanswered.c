@@ -5,9 +5,9 @@
 #include "common/base/memory.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/chain/chain.h"
-#include "hostagent/core/path/chained.h"
-#include "hostagent/core/path/unanswered.h"
-#include "hostagent/core/path/verdict.h"
+#include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/conntrack/unanswered.h"
+#include "common/packet/ethernet.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 
@@ -178,7 +178,7 @@ START_TEST(what_is_never_answered_leaves_a_drained_vm_and_no_other)
 	set_generations(DIP, "10.1.1.11 10.1.2.11"); // some of their buckets are host2's by now
 	uint32_t n_elsewhere = 0;
 	for (uint32_t i = 0; i < N; i++)
-		n_elsewhere += chained_owner_of(&f.agent, &f.agent.flows.entries[i]) == CHAINED_ELSEWHERE;
+		n_elsewhere += chain_owner_of(&f.agent, &f.agent.flows.entries[i]) == CHAIN_ELSEWHERE;
 	ck_assert_uint_gt(n_elsewhere, 0);
 	for (uint32_t second = 0; second < 100; second++) {
 		for (uint32_t i = 0; i < N; i++)

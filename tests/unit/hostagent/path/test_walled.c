@@ -1,5 +1,5 @@
 // What tests/golden/agent-walls.golden cannot show: counters, limits, time, large frames, and a restart.
-#include "hostagent/core/path/walled.h"
+#include "hostagent/core/path/filter/filter.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

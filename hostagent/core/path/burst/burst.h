@@ -1,0 +1,145 @@
+// The burst path, which is tried before the scalar one.
+//
+// Nearly all packets are whole ones of TCP or UDP, without options of IPv4 or extension headers of IPv6, of a flow that is known and goes on. These take the three
+// stages of a burst without being parsed into parts: stage 1 looks whether a frame is of that kind in a few comparisons, and hashes;
+// stage 3 compares it with the flow's entry and rewrites it. What is any different leaves the path wherever that is found, and goes on as if it had
+// never been on it: the path writes nothing before it is sure. So the scalar stages beside it are its twin, which tests compare it with.
+// What is counted is summed up in the burst's own struct.
+#pragma once
+
+#include "common/base/simd.h"
+#include "common/packet/martian.h"
+#include "hostagent/core/flows/rewrite.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
+#include "common/packet/ethernet.h"
+#include "hostagent/core/path/packet/frame.h"
+
+enum { BURST_PACKET_BYTES_MIN = IP4_BYTES + 20 }; // with a TCP header: UDP with less than 12 bytes of data is seldom
+
+// How much longer than the least one a packet may be that goes where this MTU is. Large frames (agent.h) are longer in any case.
+static inline uint32_t burst_beyond_max(uint32_t mtu, uint32_t least)
+{
+	return mtu > least ? mtu - least : 0;
+}
+
+#define BURST_PROTOCOLS (1u << IP_PROTO_TCP | 1u << IP_PROTO_UDP)
+#define MAC48 0xffffffffffffull
+
+static inline uint64_t mac48(const struct mac *m)
+{
+	return load32(m->bytes) | (uint64_t)load16(m->bytes + 4) << 32;
+}
+
+// TCP or UDP, with all of its header? `content`: by how many bytes it is longer than the header of TCP.
+static HOT_PATH bool burst_has_l4(const uint8_t *l4, uint32_t protocol, uint32_t content)
+{
+	if (__builtin_expect(protocol > 31 || (BURST_PROTOCOLS >> protocol & 1) == 0, 0))
+		return false;
+	// The words of TCP options, in the upper four bits. In a UDP packet (the protocol is odd) the byte is payload, and a branch
+	// on it could not be predicted.
+	uint32_t options = l4[12] - 0x50u;
+	uint32_t options_max = (content * 4 | 15) | -(protocol & 1);
+	return __builtin_expect(options <= options_max, 1);
+}
+
+// The total length of a packet of the path's kind; 0: it is none. `beyond_min`: by how much it may be longer than BURST_PACKET_BYTES_MIN.
+static HOT_PATH uint32_t burst_packet_bytes(const uint8_t *ip, uint32_t beyond_min)
+{
+	uint64_t start = load64(ip);
+	// version and header length; more fragments and offset
+	if (__builtin_expect((start & 0xff3f0000000000ffull) != 0x45, 0))
+		return 0;
+	uint32_t total = __builtin_bswap16((uint16_t)(start >> 16));
+	uint32_t content = total - BURST_PACKET_BYTES_MIN;
+	if (__builtin_expect(content > beyond_min, 0)) // too long, or (below 0 is very large) too short
+		return 0;
+	return burst_has_l4(ip + IP4_BYTES, ip[9], content) ? total : 0;
+}
+
+// The flags of TCP; 0 of UDP.
+static inline uint8_t burst_tcp_flags(const uint8_t *l4, uint8_t protocol)
+{
+	return l4[13] & (uint8_t)((protocol & 1) - 1);
+}
+
+// Has it data, which its receiver acknowledges?
+static inline bool burst_has_data(const uint8_t *ip, uint32_t total)
+{
+	uint32_t headers = IP4_BYTES + (ip[IP4_BYTES + 12] >> 4) * 4u;
+	return (total > headers) | (ip[9] & 1);
+}
+
+// Stage 1 ends: the packet waits for the flow of that key.
+static HOT_PATH void burst_wait(struct agent *a, struct agent_packet *p, const uint8_t *ip,
+                                enum flow_direction direction)
+{
+	struct flow_key key = {
+		.addrs = load64(ip + 12), .ports = load32(ip + 20), .protocol = ip[9], .direction = direction
+	};
+	p->wait = WAIT_BURST;
+	p->reason = DROP_NONE;
+	p->in.hash = flow_table_hash(&a->flows, &key);
+	flow_table_prefetch(&a->flows, p->in.hash);
+}
+
+// Is it another flow? `addrs`, `ports`: where its key begins in the entry. Without a branch for each.
+static HOT_PATH bool burst_is_other_flow(const uint8_t *ip, const struct flow_entry *e, const void *addrs,
+                                         const void *ports)
+{
+	uint64_t differs = load64(ip + 12) ^ load64(addrs);
+	differs |= load32(ip + 20) ^ load32(ports);
+	differs |= (uint64_t)(ip[9] ^ e->protocol);
+	return differs != 0;
+}
+
+// What the scalar stages know of a packet on the path, `l3_off` into its frame.
+static HOT_PATH void burst_parse(struct packet *p, uint32_t l3_off)
+{
+	const uint8_t *ip = p->frame + l3_off;
+	p->ip = (struct parsed){ .l3_off = (uint16_t)l3_off,
+		                     .l4_off = (uint16_t)(l3_off + IP4_BYTES),
+		                     .l3_bytes = be16_to(load16(ip + 2)),
+		                     .protocol = ip[9],
+		                     .tcp_flags = burst_tcp_flags(ip + IP4_BYTES, ip[9]),
+		                     .src = addr_ref_of_ip4(load32(ip + 12)),
+		                     .dst = addr_ref_of_ip4(load32(ip + 16)),
+		                     .src_port = load16(ip + 20),
+		                     .dst_port = load16(ip + 22) };
+}
+
+// As rewrite_l4, without a branch on the protocol: ports are the caller's to write.
+static HOT_PATH void burst_rewrite_l4(uint8_t *l4, uint8_t protocol, uint16_t l4_delta)
+{
+	uint32_t is_udp = protocol & 1;
+	uint8_t *l4_checksum = l4 + 16 - 10 * is_udp;
+	be16 before = load16(l4_checksum);
+	uint32_t after = checksum_apply(before, l4_delta);
+	// RFC 768: 0 says that there is none, and a sum of 0 is sent as 0xffff.
+	after = after == 0 && is_udp ? 0xffff : after;
+	after = before == 0 && is_udp ? 0 : after;
+	store16(l4_checksum, (be16)after);
+}
+
+// As rewrite_inbound and rewrite_reply, but for addresses and ports.
+static HOT_PATH void burst_rewrite_checksums(uint8_t *ip, uint16_t ip_delta, uint16_t l4_delta)
+{
+	burst_rewrite_l4(ip + IP4_BYTES, ip[9], l4_delta);
+	store16(ip + 10, checksum_apply(load16(ip + 10), ip_delta));
+}
+
+// What a burst has done on the path; both ways use what they need.
+struct burst_sums {
+	uint64_t packets;
+	uint64_t bytes;
+	uint64_t direct_packets; // by Fastpath, of VMs
+	uint64_t direct_bytes;
+};
+
+// Between stage 2 and 3: what Fastpath knows of the flows that use it. Which ones do is in their entries, which are there by now.
+void burst_prefetch_fastpath_of(const struct agent *a, const struct agent_packet *packets, uint32_t n);
+
+static inline void burst_prefetch_fastpath(const struct agent *a, const struct agent_packet *packets, uint32_t n)
+{
+	if (a->fastpath != NULL && a->fastpath->n_direct > 0)
+		burst_prefetch_fastpath_of(a, packets, n);
+}

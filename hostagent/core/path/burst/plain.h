@@ -1,0 +1,163 @@
+// The burst path (burst.h) of packets to and from a DIP itself, of both families: the traffic between VMs.
+//
+// A packet takes it if it needs no flow, or has a steady one, which the walls have judged when it began. resolve/plain.c is its twin, and both
+// ask the same questions (packet/addresses.h). `is_ip6` is a constant, and a `view` stays in registers.
+#pragma once
+
+#include "hostagent/core/path/burst/inbound.h"
+#include "hostagent/core/path/burst/outbound.h"
+
+FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enum packet_origin origin, bool is_ip6)
+{
+	struct packet view = { .frame = p->frame, .origin = (uint8_t)origin };
+	if (is_ip6) {
+		view.ip.src = p->in.ip.src;
+		view.ip.dst = p->in.ip.dst;
+		burst6_parse(&view, ETH_BYTES);
+	} else {
+		burst_parse(&view, ETH_BYTES);
+	}
+	view.peer = is_ip6 && origin == FROM_VM ? p->in.peer : view.ip.dst;
+	return view;
+}
+
+FOR_EACH_FAMILY void plain_burst_give(const struct agent *a, struct agent_packet *p, uint32_t total, uint16_t port,
+                                      bool is_ip6)
+{
+	static const struct mac gateway = AGENT_GATEWAY_MAC;
+	p->len = ETH_BYTES + total;
+	p->port = port;
+	p->verdict = AGENT_TO_VM;
+	eth_put(p->frame, &a->config->ports[port].mac, &gateway, is_ip6);
+}
+
+// The candidate, if it is the packet's flow, steady and not translated; else NULL.
+static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const struct packet *view,
+                                                    uint32_t candidate, enum flow_direction direction)
+{
+	struct flow_entry *e = &a->flows.entries[candidate];
+	const uint8_t *ip = view->frame + ETH_BYTES;
+	struct flow_key key = packet_key(view->frame, &view->ip, direction);
+	key.ports = load32(view->frame + view->ip.l4_off);
+	key.addrs = view->ip.is_ip6 ? key.addrs : load64(ip + 12);
+	return addr_ref_equal(e->vip, e->dip) && flow_entry_has_key(&a->flows, e, &key) &&
+	               flow_entry_is_steady(e, direction, view->ip.tcp_flags)
+	           ? e
+	           : NULL;
+}
+
+// ---- From the uplink ----
+
+// Stage 1, of a frame of this family to the uplink's MAC address. One that needs no flow is delivered at once. False: it is not for the path.
+FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, uint32_t beyond_max, bool is_ip6)
+{
+	const uint8_t *ip = p->frame + ETH_BYTES;
+	const uint32_t beyond_min = p->len - (ETH_BYTES + (is_ip6 ? BURST6_PACKET_BYTES_MIN : BURST_PACKET_BYTES_MIN));
+	if (beyond_min > beyond_max ||
+	    (is_ip6 ? burst6_packet_bytes(ip, beyond_min) : burst_packet_bytes(ip, beyond_min)) == 0)
+		return false;
+	if (is_ip6) {
+		p->in.ip.src = flow_table_addr_hash(&a->flows, ip + 8);
+		p->in.ip.dst = agent_lookup_handle(a, ip + 24);
+	}
+	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
+	const uint16_t port = agent_config_lookup_dip(a->config, view.ip.dst);
+	if (port == AGENT_NO_PORT || !a->port_is_open[port] || addr_ref_is_handle(view.ip.dst) != is_ip6 ||
+	    packet_is_to_host(a, &view) || packet_is_from_prober(a, &view))
+		return false;
+	if (walls_are_concerned(a, &view, port) || packet_is_mistakable(a, &view)) {
+		is_ip6 ? burst6_wait(a, p, ip, FLOW_INBOUND) : burst_wait(a, p, ip, FLOW_INBOUND);
+		p->wait = is_ip6 ? WAIT_PLAIN6 : WAIT_PLAIN;
+		p->in.port = port;
+		return true;
+	}
+	p->wait = WAIT_NOTHING;
+	p->reason = DROP_NONE;
+	plain_burst_give(a, p, view.ip.l3_bytes, port, is_ip6);
+	counter_add(&a->counters.inbound_plain_packets, 1);
+	return true;
+}
+
+// Stage 3. False: it leaves the path, as it came.
+FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p, bool is_ip6)
+{
+	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
+	struct flow_entry *e =
+		p->in.candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, p->in.candidate, FLOW_INBOUND);
+	if (e == NULL)
+		return false;
+	flow_entry_see(&a->flows, e);
+	plain_burst_give(a, p, view.ip.l3_bytes, p->in.port, is_ip6);
+	counter_add(&a->counters.inbound_plain_packets, 1);
+	return true;
+}
+
+// ---- From a VM ----
+
+// Has the packet no flow, not even of an earlier packet of the burst, and would no resolver give it one?
+static HOT_PATH bool plain_burst_needs_no_flow(const struct agent *a, const struct agent_packet *p,
+                                               const struct packet *view)
+{
+	const struct agent_config *c = a->config;
+	const struct flow_bucket *b = flow_table_bucket(&a->flows, p->in.hash);
+	uint32_t n_services = 0;
+	if (flow_bucket_match(b, flow_signature(p->in.hash)) != 0 || b->n_elsewhere != 0 ||
+	    walls_are_concerned(a, view, p->port))
+		return false;
+	if (view->ip.protocol == IP_PROTO_UDP && c->services.n > 0)
+		(void)agent_config_find_udp_services(c, view->ip.src, &n_services);
+	if (n_services > 0 || (a->has_self_calls && !packet_is_to_cluster(a, view)))
+		return false;
+	return !agent_config_is_served(c, view->ip.src, view->ip.src_port, view->ip.protocol) ||
+	       (c->n_moves == 0 && packet_is_to_cluster(a, view));
+}
+
+// Is it for a VM of this host that takes it without a question? One with walls has a steady flow of it.
+FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet view, uint16_t port, bool is_ip6)
+{
+	if (!a->port_is_open[port] || view.ip.l3_bytes > a->least_vm_mtu)
+		return false;
+	if (!a->config->has_walls[port])
+		return true;
+	view.ip.src = is_ip6 ? flow_table_addr_hash(&a->flows, packet_src(&view)) : view.ip.src;
+	view.ip.dst = view.peer;
+	const struct flow_key key = packet_key(view.frame, &view.ip, FLOW_INBOUND);
+	const uint32_t candidate = flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
+	struct flow_entry *e = candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
+	if (e != NULL)
+		flow_entry_see(&a->flows, e);
+	return e != NULL;
+}
+
+// Stage 3, of a packet that stage 1 of the outbound burst path has taken. False: it leaves the path, as it came.
+FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
+                                      bool is_ip6)
+{
+	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
+	struct flow_entry *e =
+		p->in.candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, p->in.candidate, FLOW_REPLY);
+	if (e == NULL && (p->in.candidate != FLOW_NO_CANDIDATE || !plain_burst_needs_no_flow(a, p, &view)))
+		return false;
+	const uint16_t port = agent_config_lookup_dip(a->config, view.peer);
+	if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_prober(a, &view) || packet_is_dhcp_renewal(&view.ip))
+		return false;
+	if (port != AGENT_NO_PORT) {
+		if (!plain_burst_reaches(a, view, port, is_ip6))
+			return false;
+		plain_burst_give(a, p, view.ip.l3_bytes, port, is_ip6);
+		counter_add(&a->counters.local_packets, 1);
+	} else {
+		if ((!is_ip6 && r->n_gateways == 0) || packet_snat(a, &view) != NULL || whole_of_sender(a, &view) != NULL)
+			return false;
+		const struct mac *gateway = is_ip6 ? neighbor_table_select(&a->neighbors6, (uint32_t)(p->in.hash >> 32))
+		                                   : outbound_burst_gateway(r, p->in.hash);
+		if (gateway == NULL)
+			return false;
+		p->verdict = AGENT_TO_UPLINK;
+		eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);
+		counter_add(&a->counters.outbound_plain_packets, 1);
+	}
+	if (e != NULL)
+		flow_entry_see(&a->flows, e);
+	return true;
+}

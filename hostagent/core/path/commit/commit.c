@@ -1,0 +1,151 @@
+#include "hostagent/core/path/commit/commit.h"
+
+#include "hostagent/core/path/commit/follow.h"
+#include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/unanswered.h"
+
+// For the VM, and for its groups.
+COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const struct decision *d)
+{
+	const struct flow_tuple *t = &d->tuple;
+	const enum drop_reason reason = d->reason;
+	const bool is_in = reason == DROP_GROUP_IN || reason == DROP_ACCESS_DENIED;
+	struct refusal_kind kind = { .protocol = t->protocol, .direction = is_in ? RULE_IN : RULE_OUT, .reason = reason };
+	addr_handles_expand(agent_handles(a), t->dip, kind.dip.bytes);
+	if (t->remote6 != NULL)
+		memcpy(kind.remote.bytes, t->remote6, IP6_ADDR_BYTES);
+	else
+		kind.remote = ip_addr_from_v4(addr_ref_ip4(t->remote));
+	if (ip_protocol_is_icmp(t->protocol))
+		kind.protocol = TRAFFIC_ICMP;
+	else
+		kind.port = be16_to(is_in ? t->dip_port : t->remote_port);
+	refusal_log_note(&a->refusals[decision_vm_port(d, p)], &kind, p->n_packets, a->now);
+	const struct dip_wall *wall = walls_find_dip(a->config->walls, t->dip);
+	for (uint32_t i = 0; (reason == DROP_GROUP_IN || reason == DROP_GROUP_OUT) && i < wall->n_tallies; i++)
+		counter_add(is_in ? &wall->tallies[i]->refusals.n_in : &wall->tallies[i]->refusals.n_out, p->n_packets);
+}
+
+APART static void commit_rare_notes(struct agent *a, const struct packet *p, const struct decision *d)
+{
+	if ((d->notes & NOTE_OWN_MAC) != 0)
+		vm_macs_note_own(&a->vm_macs, p->port);
+	if ((d->notes & NOTE_OTHER_MAC) != 0)
+		vm_macs_note_other(&a->vm_macs, p->port, &((const struct eth_header *)p->frame)->src);
+	if ((d->notes & NOTE_STRAY) != 0)
+		strays_note(&a->strays, p->hash, a->now);
+	if ((d->notes & NOTE_MOVE) != 0)
+		++*moves_count(a, p->move->dip);
+	if ((d->notes & NOTE_REFUSAL) != 0 && a->refusals != NULL)
+		log_refusal(a, p, d);
+	if ((d->notes & NOTE_STALE) != 0)
+		agent_flow_remove(a, flow_to_change(a, d->stale));
+	for (uint32_t i = 0; i < d->n_in_way; i++)
+		agent_flow_remove(a, flow_to_change(a, d->in_way[i]));
+	counter_add(&a->counters.flows_replaced, d->n_in_way);
+}
+
+// Is the flow one of an endpoint whose refusals count against its DIP?
+static bool is_watched(const struct agent_config *c, const struct flow_entry *flow)
+{
+	uint32_t n;
+	const struct agent_service *s =
+		agent_config_find_services(c, flow->dip, flow->dip_port, flow_entry_protocol(flow), &n);
+	for (uint32_t i = 0; i < n; i++)
+		if (addr_ref_equal(s[i].endpoint.vip, flow->vip) && s[i].endpoint.vip_port == flow->vip_port)
+			return s[i].is_watched;
+	return false;
+}
+
+static void on_refused(struct agent *a, struct flow_entry *flow)
+{
+	unanswered_on_refused(a, flow);
+	if (is_watched(a->config, flow) && refusers_on_refused(&a->refusers, flow, a->now))
+		counter_add(&a->counters.services_refusing, 1);
+}
+
+static void on_idle_answer(struct agent *a, const struct packet *p, struct flow_entry *flow)
+{
+	idle_resets_on_answer(a, p, flow);
+	agent_flow_touch(a, flow, FLOW_REPLY, TCP_RST); // as if the VM had said it
+}
+
+static void touch(struct agent *a, const struct packet *p, struct flow_entry *flow)
+{
+	if (p->origin == FROM_VM)
+		flow_entry_note_pause(&a->flows, flow);
+	agent_flow_touch(a, flow, packet_direction(p), p->ip.tcp_flags);
+}
+
+static void revive(struct agent *a, const struct packet *p, struct flow_entry *flow)
+{
+	agent_flow_turn(a, flow, flow->protocol == IP_PROTO_TCP ? FLOW_ESTABLISHED : FLOW_UDP);
+	touch(a, p, flow);
+}
+
+// When the VM's interface is gone, the flow's next packet may go to another VM. One that was never open may well have its VM.
+static HOT_PATH void check_interface(struct agent *a, const struct decision *d, struct flow_entry *flow)
+{
+	if (__builtin_expect(!a->port_is_open[d->port], 0) && a->port_was_open[d->port])
+		unanswered_on_refused(a, flow);
+}
+
+static HOT_PATH void follow(struct agent *a, const struct agent_packet *io, struct decision *d, struct flow_entry *flow)
+{
+	if (io->in.origin == FROM_VM) {
+		commit_reply(a, io, d, flow);
+		return;
+	}
+	commit_inbound(a, &io->in, flow);
+	check_interface(a, d, flow);
+}
+
+// A flow of an endpoint that begins from the VM's side goes on as a known one does.
+static HOT_PATH void open_flow(struct agent *a, const struct agent_packet *io, struct decision *d)
+{
+	struct flow_entry *flow = commit_open(a, io, d, false);
+	if (flow == NULL || d->rewrite != REWRITE_FLOW)
+		return;
+	if (io->in.origin == FROM_VM)
+		commit_reply(a, io, d, flow);
+	else
+		check_interface(a, d, flow);
+}
+
+static void limit_answers(struct snat *snat, struct decision *d)
+{
+	if (d->rewrite == REWRITE_PROHIBITED && (snat == NULL || !snat_take_answer(snat, d->dip)))
+		decide_drop(d, d->reason);
+}
+
+void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
+{
+	const struct packet *p = &io->in;
+	if ((d->notes & NOTE_CHAIN_TOKEN) != 0)
+		(void)token_shares_take(&a->chain_limit, d->share, a->now);
+	if ((d->notes & NOTES_OF_COMMIT & ~(uint32_t)NOTE_CHAIN_TOKEN) != 0)
+		commit_rare_notes(a, p, d);
+	switch ((enum flow_op)d->flow_op) {
+	case OP_NONE: break;
+	case OP_FOLLOW: follow(a, io, d, flow_to_change(a, d->flow)); break;
+	case OP_TOUCH: touch(a, p, flow_to_change(a, d->flow)); break;
+	case OP_SEE: flow_entry_see(&a->flows, flow_to_change(a, d->flow)); break;
+	case OP_REVIVE: revive(a, p, flow_to_change(a, d->flow)); break;
+	case OP_REFUSED: on_refused(a, flow_to_change(a, d->flow)); break;
+	case OP_IDLE_RESET: on_idle_answer(a, p, flow_to_change(a, d->flow)); break;
+	case OP_OPEN:
+	case OP_TRY_OPEN: open_flow(a, io, d); break;
+	case OP_OPEN_SNAT: (void)commit_open(a, io, d, true); break;
+	}
+	limit_answers(a->snat, d);
+}
+
+COLD_PATH void commit_peek_snat(const struct agent *a, struct snat *snat, const struct agent_packet *io,
+                                struct decision *d)
+{
+	struct snat_choice choice;
+	if (d->flow_op == OP_OPEN_SNAT)
+		(void)commit_choose_port(a, snat, io, d, &choice);
+	limit_answers(snat, d);
+}

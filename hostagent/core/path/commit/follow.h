@@ -1,0 +1,9 @@
+// A packet of a translated flow moves its state on, and that of Fastpath.
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+void commit_inbound(struct agent *a, const struct packet *p, struct flow_entry *flow);
+
+// Fastpath may hold the packet, send it direct, or put it into an offer.
+void commit_reply(struct agent *a, const struct agent_packet *io, struct decision *d, struct flow_entry *flow);

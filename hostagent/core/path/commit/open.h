@@ -1,0 +1,76 @@
+// The one place where a packet opens a flow.
+#pragma once
+
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/packet/decision.h"
+
+// Gives d->tuple a leased port. False: the packet is held or refused instead.
+static HOT_PATH bool commit_choose_port(const struct agent *a, struct snat *snat, const struct agent_packet *io,
+                                        struct decision *d, struct snat_choice *ret_choice)
+{
+	const enum snat_outcome outcome =
+		snat_choose(snat, &a->flows, a->config, d->policy, &d->tuple, io->held_too_long, ret_choice);
+	if (outcome == SNAT_CHOSEN) {
+		d->hashes[FLOW_INBOUND] = ret_choice->inbound_hash;
+		return true;
+	}
+	d->flow_op = OP_NONE;
+	if (outcome == SNAT_REFUSED) {
+		decide_refusal(&io->in, d, io->held_too_long ? DROP_SNAT_HOLD_TIMEOUT : DROP_SNAT_EXHAUSTED);
+	} else {
+		decide_as_is(d, AGENT_HOLD);
+		d->hold_slot = ret_choice->slot;
+	}
+	return false;
+}
+
+static HOT_PATH void commit_count_opening(struct agent_counters *c, const struct decision *d)
+{
+	switch ((enum opening)d->opening) {
+	case OPENS_UNCOUNTED: break;
+	case OPENS_NEW: counter_add(&c->flows_created, 1); break;
+	case OPENS_ADOPTED: counter_add(&c->flows_adopted, 1); break;
+	case OPENS_BY_SERVICE: counter_add(&c->flows_begun_by_service, 1); break;
+	case OPENS_SNAT: counter_add(&c->snat_flows, 1); break;
+	case OPENS_TRACKED: counter_add(&c->flows_tracked, 1); break;
+	case OPENS_SELF_CALL: counter_add(&c->flows_to_self, 1); break;
+	case OPENS_OTHER_PORT: counter_add(&c->flows_followed, 1); return;
+	}
+	if (d->tuple.shown_port != 0)
+		counter_add(&c->client_ports_changed, 1);
+}
+
+// NULL: there is no room or no port, and the decision says what becomes of the packet.
+static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct agent_packet *io, struct decision *d,
+                                               bool is_snat)
+{
+	struct snat_choice choice;
+	const enum drop_reason no_room = agent_flows_make_room(a, d->tuple.dip);
+	if (no_room == DROP_NONE && is_snat && !commit_choose_port(a, a->snat, io, d, &choice)) {
+		counter_add(&a->counters.snat_held, d->action == ACTION_AS_IS && !io->was_held);
+		return NULL;
+	}
+	struct flow_entry *flow =
+		no_room != DROP_NONE
+			? NULL
+			: flow_table_insert_hashed(&a->flows, &d->tuple, d->state, d->hashes[FLOW_INBOUND], d->hashes[FLOW_REPLY]);
+	if (__builtin_expect(flow == NULL, 0)) {
+		if (d->flow_op != OP_TRY_OPEN)
+			decide_drop(d, no_room != DROP_NONE ? no_room : DROP_FLOW_TABLE_FULL);
+		return NULL;
+	}
+	if (is_snat)
+		snat_flow_began(a->snat, &d->tuple, &choice);
+	agent_flow_began(a, flow);
+	commit_count_opening(&a->counters, d);
+	if (d->keeps_client)
+		client_flows_note(&a->flows, flow);
+	if (d->opening == OPENS_SELF_CALL)
+		a->has_self_calls = true;
+	else if (flow->remote_port == FASTPATH_PORT)
+		fastpath_watch(a, flow);
+	else if (is_snat && a->fastpath != NULL)
+		fastpath_on_begun(a, &io->in, flow);
+	d->flow = flow;
+	return flow;
+}

@@ -1,0 +1,198 @@
+#include "hostagent/core/path/conntrack/flows.h"
+
+#include "hostagent/core/path/conntrack/idle_resets.h"
+
+void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
+{
+	agent_flow_began(a, e);
+	if (!moves_any(a) || !moves_is_away(a, e->dip)) // it has not passed the walls of this process
+		a->review.serial = 0;
+	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
+	if (flow_entry_is_balanced(e)) // which endpoints have affinity is not known yet
+		client_flows_note(&a->flows, e);
+}
+
+void agent_flow_remove(struct agent *a, struct flow_entry *e)
+{
+	if (flow_entry_is_snat(e) && a->snat != NULL) {
+		struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+		snat_flow_ended(a->snat, &tuple);
+	}
+	if (agent_flow_is_over(e))
+		dip_flows_turn_over(&a->dip_flows, e->dip, false);
+	dip_flows_take(&a->dip_flows, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
+	if (flow_entry_has_fastpath(e))
+		fastpath_leave(a, e);
+	flow_table_remove(&a->flows, e);
+}
+
+#define EXPIRED_TOGETHER 16u
+
+// What agent_flow_remove will look at is on its way.
+static void prefetch_removal(const struct agent *a, const struct flow_entry *e)
+{
+	flow_table_prefetch_removal(&a->flows, e);
+	if (!flow_entry_is_snat(e) || a->snat == NULL)
+		return;
+	struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+	snat_prefetch_destination(a->snat, &tuple);
+}
+
+// Finds up to EXPIRED_TOGETHER of them; no entry comes twice, as the budget ends with the table.
+static uint32_t find_expired(struct agent *a, uint32_t *budget, struct flow_entry **ret_expired)
+{
+	const struct flow_idles *idles = a->config == NULL ? NULL : &a->config->idles;
+	uint32_t n = 0;
+	for (struct flow_entry *e; n < EXPIRED_TOGETHER; n++) {
+		e = flow_table_next_expired(&a->flows, idles, budget);
+		if (e == NULL)
+			break;
+		prefetch_removal(a, e);
+		ret_expired[n] = e;
+	}
+	return n;
+}
+
+// In groups, so that memory is waited for once and not per flow.
+uint32_t agent_flows_expire(struct agent *a, uint32_t budget, bool has_time)
+{
+	struct flow_entry *expired[EXPIRED_TOGETHER];
+	uint32_t n_removed = 0;
+	uint32_t n;
+	do {
+		n = find_expired(a, &budget, expired);
+		for (uint32_t i = 0; i < n; i++) {
+			if (has_time && idle_resets_ask(a, expired[i]))
+				continue;
+			if (flow_state_is_query(flow_entry_state(expired[i])) && flow_entry_is_snat(expired[i]))
+				counter_add(&a->counters.snat_lookups_ended, 1);
+			agent_flow_remove(a, expired[i]);
+			n_removed++;
+		}
+	} while (n == EXPIRED_TOGETHER);
+	return n_removed;
+}
+
+static bool is_ending(const struct ending_dips *ending, struct addr_ref dip)
+{
+	for (uint32_t i = 0; i < ending->n; i++)
+		if (addr_ref_equal(ending->dips[i], dip))
+			return true;
+	return false;
+}
+
+void agent_flows_go_on_ending(struct agent *a, uint32_t budget)
+{
+	struct ending_dips *ending = &a->ending;
+	for (; ending->n > 0 && ending->at < a->flows.high_water; ending->at++) {
+		struct flow_entry *e = &a->flows.entries[ending->at];
+		if (e->state == FLOW_FREE || !is_ending(ending, e->dip))
+			continue;
+		if (budget-- == 0)
+			return;
+		agent_flow_remove(a, e);
+	}
+	ending->n = 0;
+}
+
+void agent_flows_end(struct agent *a, struct addr_ref dip)
+{
+	uint32_t at = dip_flows_place(&a->dip_flows, dip);
+	if (at != DIP_FLOWS_NO_PLACE && a->dip_flows.n_flows[at] == 0)
+		return;
+	if (a->ending.n == ENDING_DIPS_MAX)
+		agent_flows_go_on_ending(a, UINT32_MAX);
+	a->ending.dips[a->ending.n++] = dip;
+	a->ending.at = 0;
+	agent_flows_go_on_ending(a, FLOWS_END_BUDGET);
+}
+
+static void note_evictable(struct agent *a, const struct flow_entry *e, bool was_evictable)
+{
+	bool is_evictable = flow_entry_is_evictable(e);
+	if (was_evictable == is_evictable)
+		return;
+	dip_flows_turn(&a->dip_flows, e->dip, is_evictable);
+	if (is_evictable)
+		flow_table_note(&a->flows, e);
+}
+
+static inline void note_over(struct agent *a, const struct flow_entry *e, bool was_over)
+{
+	if (was_over != flow_state_is_over(flow_entry_state(e)) && flow_entry_is_balanced(e))
+		dip_flows_turn_over(&a->dip_flows, e->dip, !was_over);
+}
+
+void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction direction, uint8_t tcp_flags)
+{
+	bool was_evictable = flow_entry_is_evictable(e);
+	bool was_over = flow_state_is_over(flow_entry_state(e));
+	flow_entry_move(&a->flows, e, direction, tcp_flags);
+	if (flow_entry_has_fastpath(e))
+		fastpath_on_moved(a, e, was_over);
+	note_over(a, e, was_over);
+	note_evictable(a, e, was_evictable);
+}
+
+void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state state)
+{
+	bool was_evictable = flow_entry_is_evictable(e);
+	bool was_over = flow_state_is_over(flow_entry_state(e));
+	if (flow_entry_has_fastpath(e))
+		(void)fastpath_unpack(a, e);
+	flow_entry_turn(&a->flows, e, state);
+	note_over(a, e, was_over);
+	note_evictable(a, e, was_evictable);
+}
+
+// Forgets a flow of the DIP in this place: the oldest evictable one, or with `takes_idle` one that is idle. False: there is none.
+// Where evictable ones of others are by far the most, notes are not worth the search: the entries are looked through.
+static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
+{
+	const struct dip_flows *f = &a->dip_flows;
+	if (at == DIP_FLOWS_NO_PLACE)
+		return false;
+	struct addr_ref dip = dip_flows_dip_at(f, at);
+	struct flow_entry *e = NULL;
+	if (f->n_evictable[at] > f->n_evictable_all / 64)
+		e = flow_table_take_evictable(&a->flows, dip, FLOWS_NOTES_BUDGET);
+	if (e == NULL)
+		e = flow_table_find_idle(&a->flows, dip, takes_idle, FLOWS_GIVE_WAY_BUDGET);
+	if (e == NULL)
+		return false;
+	counter_add(flow_entry_is_evictable(e) ? &a->counters.flows_gave_way_loose : &a->counters.flows_gave_way_idle, 1);
+	agent_flow_remove(a, e);
+	return true;
+}
+
+static bool table_gives_way(struct agent *a)
+{
+	(void)agent_flows_expire(a, FLOWS_FULL_BUDGET, false);
+	if (!flow_table_is_full(&a->flows))
+		return true;
+	const struct dip_flows *f = &a->dip_flows;
+	uint32_t flooded = dip_flows_most(f->n_evictable);
+	if (f->n_evictable[flooded] > a->flows.capacity / 64 && give_way(a, flooded, false))
+		return true;
+	return give_way(a, dip_flows_most(f->n_flows), true);
+}
+
+// So many notes are out of date that the search for evictable flows would take long.
+static bool notes_are_stale(const struct agent *a)
+{
+	uint64_t n_evictable = a->dip_flows.n_evictable_all;
+	return a->flows.n_noted - a->flows.n_taken > n_evictable + n_evictable / 16 + FLOWS_TIDY_BUDGET;
+}
+
+COLD_PATH enum drop_reason agent_flows_give_way(struct agent *a, struct addr_ref dip)
+{
+	const struct dip_flows *f = &a->dip_flows;
+	uint32_t at = dip_flows_place(&a->dip_flows, dip);
+	if (notes_are_stale(a))
+		flow_table_tidy(&a->flows, FLOWS_TIDY_BUDGET);
+	if (f->n_evictable[at] >= a->settings.max_dip_evictable && !give_way(a, at, false))
+		return DROP_DIP_FLOWS_FULL;
+	if (f->n_flows[at] >= a->settings.max_dip_flows && !give_way(a, at, true))
+		return DROP_DIP_FLOWS_FULL;
+	return flow_table_is_full(&a->flows) && !table_gives_way(a) ? DROP_FLOW_TABLE_FULL : DROP_NONE;
+}

@@ -1,0 +1,34 @@
+// RST-on-idle: when a connection of a VIP that wants it (`idle.reset`) has been silent for too long, both of its ends are told,
+// instead of finding out when they speak again. Internal to the core, but for agent_next_idle_frame (agent.h).
+//
+// A RST is believed only with the very number that its receiver expects next (RFC 9293 section 3.10.7.4, RFC 5961 section 3.2), and
+// flows keep none: they would cost every packet. So the VM is asked. A segment far from what it can be is answered by an ACK (RFC 9293
+// section 3.10.7.4), which says both: SEG.SEQ, what the remote expects next, and SEG.ACK, what the VM does itself.
+//
+//   ESTABLISHED --silent for too long: a question to the VM--> ASKED --its ACK: a RST to each end--> RESET
+//   ASKED --anything else, of either end--> on as if nothing had been    --10 s without an answer--> forgotten, silently
+//
+// In one of 2^32 / window cases the question is no strange segment, and is not answered; nor do stacks answer that drop what lacks the
+// timestamps that they agreed on (RFC 7323 section 3.2).
+// Capacity: IDLE_WORDS_MAX frames to be sent; when they are too many, flows wait for the next round of expiry. Nothing is asked
+// when the table needs the room. Cost: nothing for packets of a connection that is alive. Threads: the worker.
+#pragma once
+
+#include "hostagent/core/path/packet/addresses.h"
+
+// A flow has expired. True: it is to stay, for its VM is asked, or will be.
+bool idle_resets_ask(struct agent *a, struct flow_entry *e);
+
+// Is this packet of a VM the answer to the question? It has no data, and nothing that begins or ends.
+static inline bool idle_resets_is_answer(const struct packet *p, const struct flow_entry *e)
+{
+	return flow_entry_state(e) == FLOW_ASKED &&
+	       (p->ip.tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST | TCP_ACK)) == TCP_ACK &&
+	       p->ip.l4_off + (uint32_t)(packet_tcp(p)->data_offset >> 4) * 4 == packet_end(p);
+}
+
+// Queues the remote's RST, which needs the answer's sequence number.
+void idle_resets_on_answer(struct agent *a, const struct packet *p, const struct flow_entry *e);
+
+// The flow of the next frame that is to be sent; NULL: there is none.
+const struct flow_entry *idle_resets_next(struct agent *a, struct idle_word *ret_word);

@@ -1,0 +1,80 @@
+#include "hostagent/core/path/conntrack/opening.h"
+
+#include "common/base/check.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+// What the shown port depends on beside the client's own: the same for every process, so that an agent that has lost its table
+// may well find it again.
+static uint64_t service_word(const struct agent *a, const struct flow_tuple *t)
+{
+	uint64_t vip = t->remote6 != NULL ? hash_bytes(agent_addr6(a, t->vip), IP6_ADDR_BYTES, 0) : t->vip.value;
+	return hash_mix64(vip ^ (uint64_t)t->vip_port << 48);
+}
+
+// Another port on the same side of 1024, by which some services know who may ask (NFS, rsh): never 0, nor the port itself.
+static be16 other_port(be16 port, uint64_t hash)
+{
+	uint32_t number = be16_to(port);
+	uint32_t first = number < 1024 ? 1 : 1024;
+	uint32_t n = number < 1024 ? 1023 : 65536 - 1024;
+	uint32_t step = 1 + (uint32_t)(hash % (n - 1));
+	return be16_from((uint16_t)(first + (number + n - first + step) % n));
+}
+
+// A port with which the VM has no flow of this client.
+static bool find_shown_port(const struct agent *a, struct decision *d)
+{
+	struct flow_tuple t = d->tuple;
+	if (t.protocol != IP_PROTO_TCP && t.protocol != IP_PROTO_UDP)
+		return false;
+	const uint64_t service = service_word(a, &t);
+	for (uint32_t i = 0; i < SHOWN_PORT_TRIES; i++) {
+		t.shown_port = other_port(t.remote_port, hash_mix64(service + i));
+		if (decision_spares(d, flow_of_tuple(a, &t, FLOW_REPLY)) != NULL)
+			continue;
+		d->tuple = t;
+		return true;
+	}
+	return false;
+}
+
+// Is there nothing behind it that the VM, or anybody else, would miss?
+static bool is_forgotten(const struct agent *a, const struct flow_entry *old)
+{
+	const enum flow_state state = flow_entry_state(old);
+	return state == FLOW_RESET || state == FLOW_REFUSED || flow_entry_is_guess(old) || moves_is_away(a, old->dip);
+}
+
+bool opening_displaces(const struct agent *a, struct decision *d, const struct flow_entry *old, enum claim claim)
+{
+	if (old == NULL || decision_spares(d, old) == NULL)
+		return true;
+	if (!is_forgotten(a, old)) {
+		if (claim == CLAIM_SHOWN_PORT && find_shown_port(a, d))
+			return true;
+		const enum flow_state state = flow_entry_state(old);
+		if (!flow_state_is_over(state) && !(claim >= CLAIM_LATEST && flow_state_is_udp(state)))
+			return false;
+	}
+	CHECK(d->n_in_way < DECISION_IN_WAY_MAX);
+	d->in_way[d->n_in_way++] = old;
+	d->notes |= NOTE_IN_WAY;
+	return true;
+}
+
+bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, uint32_t state, enum opening opening)
+{
+	const uint8_t n_before = d->n_in_way;
+	if (!opening_displaces(a, d, flow_of_tuple(a, &d->tuple, FLOW_INBOUND), CLAIM_UNUSED) ||
+	    !opening_displaces(a, d, flow_of_tuple(a, &d->tuple, FLOW_REPLY), claim)) {
+		d->n_in_way = n_before;
+		return false;
+	}
+	for (enum flow_direction direction = FLOW_INBOUND; direction <= FLOW_REPLY; direction++) {
+		const struct flow_key key = flow_tuple_key(&d->tuple, direction);
+		d->hashes[direction] = flow_table_hash(&a->flows, &key);
+	}
+	opening_decide(d, state, opening);
+	return true;
+}

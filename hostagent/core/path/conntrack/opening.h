@@ -1,0 +1,40 @@
+// The one rule for a new flow whose key another flow holds. It only plans: commit/open.h carries it out.
+//
+// A VM cannot tell two connections of one client address and port to one port of its own apart. In this order:
+//
+//   the old flow is reset, refused, only guessed, or the copy of a VM that has left  -->  it gives way
+//   the new flow is translated by an endpoint, and a port is free                    -->  the VM is shown another client port
+//   the old connection is over                                                       -->  it gives way
+//   neither has a connection, and the new one comes through a VIP                    -->  the latest VIP speaks
+//   otherwise                                                                        -->  the old flow stays
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+// So many client ports are tried for a VM that has a connection with the client's own.
+#define SHOWN_PORT_TRIES 16u
+
+// How much of the rule a new flow may use. Each includes those before it.
+enum claim { CLAIM_UNUSED, CLAIM_LATEST, CLAIM_SHOWN_PORT };
+
+// Plans the end of a flow that is in the way, if it gives way. False: it stays. NULL is fine.
+bool opening_displaces(const struct agent *a, struct decision *d, const struct flow_entry *old, enum claim claim);
+
+// Plans the flow d->tuple. False: another flow keeps one of its keys, and the decision is as it was.
+bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, uint32_t state, enum opening opening);
+
+// The same where both keys are known to be free, and d->hashes are set.
+static inline void opening_decide(struct decision *d, uint32_t state, enum opening opening)
+{
+	d->flow = NULL;
+	d->flow_op = OP_OPEN;
+	d->state = (uint8_t)state;
+	d->opening = (uint8_t)opening;
+	d->keeps_client = false;
+}
+
+// The counter of a flow that a remote's packet begins in this state.
+static inline enum opening opening_of_state(enum flow_state state)
+{
+	return state == FLOW_UDP_IN || state == FLOW_SYN ? OPENS_NEW : OPENS_ADOPTED;
+}

@@ -1,0 +1,83 @@
+#include "hostagent/core/path/conntrack/owners.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+COLD_PATH struct bucket_owners chain_owners_by_client(const struct endpoint_owners *owners, const struct chain_flow *f,
+                                                      const struct flow_hash_key *key)
+{
+	return owners_of_client(owners, chain_flow_hash(f, key), chain_client_hash(f, key));
+}
+
+static struct chain_flow chain_flow_of(const struct agent *a, const struct flow_tuple *tuple)
+{
+	return (struct chain_flow){
+		.remote = tuple->remote,
+		.vip = tuple->vip,
+		.remote_port = tuple->remote_port,
+		.vip_port = tuple->vip_port,
+		.protocol = tuple->protocol,
+		.remote6 = tuple->remote6,
+		.vip6 = tuple->remote6 == NULL ? NULL : agent_addr6(a, tuple->vip),
+	};
+}
+
+bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct bucket_owners *ret_owners)
+{
+	if (addr_ref_is_none(tuple->vip)) // an IPv6 address without a handle
+		return false;
+	const struct chain_flow f = chain_flow_of(a, tuple);
+	const uint8_t protocol = ip_protocol_of_endpoint(f.protocol);
+	const struct endpoint_owners *owners = agent_config_lookup_owners(a->config, f.vip, f.vip_port, protocol);
+	if (owners == NULL)
+		owners = agent_config_find_present(a->config, f.vip, f.vip_port, protocol);
+	if (owners != NULL)
+		*ret_owners = chain_find_owners(a, owners, &f);
+	return owners != NULL;
+}
+
+// Does a search for the flow come to its DIP?
+COLD_PATH static bool is_unlisted(const struct agent *a, const struct flow_tuple *tuple)
+{
+	const struct endpoint_owners *o =
+		agent_config_lookup_owners(a->config, tuple->vip, tuple->vip_port, ip_protocol_of_endpoint(tuple->protocol));
+	const uint64_t key = chain_search_key(a, tuple->dip);
+	const uint32_t at = o == NULL ? SEARCH_NOT_FOUND : search_find(o->unlisted_keys, o->n_unlisted, 0, key);
+	return at != SEARCH_NOT_FOUND && o->unlisted_keys[at] == key;
+}
+
+// Without the cluster's seed nobody can tell buckets apart.
+enum chain_way chain_way_back(const struct agent *a, const struct flow_tuple *tuple)
+{
+	struct bucket_owners bucket;
+	if (!chain_owners(a, tuple, &bucket))
+		return CHAIN_FROM_MUXES;
+	for (uint32_t i = 0; i < bucket.n; i++)
+		if (agent_config_lookup_dip(a->config, bucket.dips[i]) != AGENT_NO_PORT)
+			return i == 0 ? CHAIN_FROM_MUXES : CHAIN_BY_CHAIN;
+	return bucket.more != MORE_NONE && is_unlisted(a, tuple) ? CHAIN_BY_CHAIN : CHAIN_NOT_BACK;
+}
+
+const struct endpoint_owners *chain_owners_of_flow(const struct agent *a, const struct flow_entry *flow)
+{
+	return agent_config_lookup_owners(a->config, flow->vip, flow->vip_port,
+	                                  ip_protocol_of_endpoint(flow_entry_protocol(flow)));
+}
+
+bool chain_is_out(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
+	return owners != NULL && !owners_is_present(owners, flow->dip);
+}
+
+enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
+	if (owners == NULL)
+		return CHAIN_HERE;
+	if (!owners_is_present(owners, flow->dip))
+		return CHAIN_OUT;
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
+	const struct chain_flow f = chain_flow_of(a, &tuple);
+	const struct bucket_owners bucket = chain_find_owners(a, owners, &f);
+	return addr_ref_equal(bucket.dips[0], flow->dip) ? CHAIN_HERE : CHAIN_ELSEWHERE;
+}

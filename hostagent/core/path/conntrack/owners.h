@@ -1,0 +1,91 @@
+// The DIPs that own, or owned, the bucket of a flow (chain/chain.h). It only reads.
+#pragma once
+
+#include "hostagent/core/chain/chain.h"
+#include "hostagent/core/path/state/state.h"
+
+// The flow as its packets to the VIP have it.
+struct chain_flow {
+	struct addr_ref remote;
+	struct addr_ref vip;
+	be16 remote_port;
+	be16 vip_port;
+	uint8_t protocol;
+	enum chain_kind kind;
+	const uint8_t *remote6; // of IPv6, as the next one: the whole address; else NULL
+	const uint8_t *vip6;
+};
+
+// As muxes have it: over whole addresses.
+static inline uint64_t chain_flow_hash(const struct chain_flow *f, const struct flow_hash_key *key)
+{
+	if (f->remote6 != NULL)
+		return flow_hash_ip6(f->remote6, f->vip6, f->remote_port, f->vip_port, f->protocol, key);
+	return flow_hash_v4(addr_ref_ip4(f->remote), addr_ref_ip4(f->vip), f->remote_port, f->vip_port, f->protocol,
+	                    key->seed);
+}
+
+static inline uint64_t chain_client_hash(const struct chain_flow *f, const struct flow_hash_key *key)
+{
+	const struct chain_flow client = { .remote = f->remote, .vip = f->vip, .remote6 = f->remote6, .vip6 = f->vip6 };
+	return chain_flow_hash(&client, key);
+}
+
+// The owners of an endpoint that hashes by client, or did so.
+struct bucket_owners chain_owners_by_client(const struct endpoint_owners *owners, const struct chain_flow *f,
+                                            const struct flow_hash_key *key);
+
+// Whom to ask. TCP asks those that are silent, too, since their links may come back and the connection is still there. Of other
+// protocols any packet may begin a flow, and none is to wait for them.
+static HOT_PATH struct bucket_owners chain_find_owners(const struct agent *a, const struct endpoint_owners *owners,
+                                                       const struct chain_flow *f)
+{
+	const struct flow_hash_key *key = &a->config->hash;
+	struct bucket_owners bucket;
+	if (__builtin_expect(owner_history_knows_clients(&owners->history), 0))
+		bucket = chain_owners_by_client(owners, f, key);
+	else
+		bucket = owners_of(owners, chain_flow_hash(f, key));
+	if (f->protocol != IP_PROTO_TCP) {
+		bucket.n -= bucket.n_silent;
+		bucket.n_silent = 0;
+	}
+	return bucket;
+}
+
+// Of the flow's endpoint; NULL: they have not changed lately.
+const struct endpoint_owners *chain_owners_of_flow(const struct agent *a, const struct flow_entry *flow);
+
+// A DIP's key in a search (config/owner_search.h).
+static inline uint64_t chain_search_key(const struct agent *a, struct addr_ref dip)
+{
+	return addr_ref_is_ip6(dip) ? search_key6(agent_addr6(a, dip)) : be32_to(addr_ref_ip4(dip));
+}
+
+// Would what the remote of this flow sends to the VIP come to this host: from the muxes, as the bucket is one's of its DIPs, or by the
+// chain, as it was?
+enum chain_way { CHAIN_NOT_BACK, CHAIN_BY_CHAIN, CHAIN_FROM_MUXES };
+enum chain_way chain_way_back(const struct agent *a, const struct flow_tuple *tuple);
+
+// Who owned the bucket of this flow, as far as they are known here: the present owner first. False: it is of no endpoint that this host serves.
+bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct bucket_owners *ret_owners);
+
+// Where the packets of a flow through an endpoint go by now, as far as this agent knows.
+enum chain_owner {
+	CHAIN_HERE, // to its own DIP
+	CHAIN_ELSEWHERE, // its bucket has another owner
+	CHAIN_OUT, // likewise, and its DIP gets no new flows: it is drained, unhealthy or was removed
+};
+enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow);
+
+// Is it CHAIN_OUT? That takes less.
+bool chain_is_out(const struct agent *a, const struct flow_entry *flow);
+
+// Has the flow's connection ended a while ago? A packet that fits it then may be of the client's next connection from that port, which began
+// at another owner. The last packets of its own connection come sooner, and are spared the question.
+#define CHAIN_ENDED_S 2u
+static inline bool chain_has_ended(const struct agent *a, const struct flow_entry *flow)
+{
+	return flow_state_is_over(flow_entry_state(flow)) && flow_entry_is_balanced(flow) &&
+	       flow_entry_idle_s(&a->flows, flow) >= CHAIN_ENDED_S;
+}

@@ -1,0 +1,114 @@
+#include "hostagent/core/path/conntrack/review.h"
+
+#include "hostagent/core/path/conntrack/flows.h"
+
+// Might the next packet of a flow that is removed pass for that of an allowed connection in the other direction? An echo reply begins none.
+static bool could_reopen(const struct agent_config *c, const struct flow_entry *e, const struct flow_tuple *t)
+{
+	if (!addr_ref_equal(e->vip, e->dip) || ip_protocol_is_icmp(t->protocol))
+		return false;
+	return !flow_entry_is_evictable(e) ||
+	       (t->protocol != IP_PROTO_TCP && walls_judge(c, t, flow_opposite(flow_first_direction(e))) == DROP_NONE);
+}
+
+// Judges a flow again, as `t`. True: it has ended now.
+static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct flow_tuple *t)
+{
+	if (flow_entry_is_forbidden(e) || walls_judge(a->config, t, flow_first_direction(e)) == DROP_NONE)
+		return false;
+	counter_add(&a->counters.flows_forbidden, 1);
+	if (could_reopen(a->config, e, t))
+		agent_flow_turn(a, e, t->protocol == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
+	else
+		agent_flow_remove(a, e);
+	return true;
+}
+
+static bool holds(const struct agent *a, const struct ground *g, uint32_t done)
+{
+	return g != NULL && (a->config->grounds.last_handover == done ||
+	                     (g->handover <= done && agent_config_ground_of_dip(a->config, g->dip)->handover <= done));
+}
+
+bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e)
+{
+	const uint32_t done = a->review.at == a->review.end ? a->review.handover : a->review.done_handover;
+	if (a->config->grounds.last_handover == done)
+		return false;
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+	return !holds(a, agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e)), done);
+}
+
+// The flow as the walls saw it when it began: at the port that the client asked, and a call of the VM to itself from its DIP.
+static struct flow_tuple as_admitted(const struct agent *a, const struct flow_entry *e, struct flow_tuple t,
+                                     const struct ground *g)
+{
+	if (g->protocol == IP_PROTO_UDP && g->asked_port != 0 && t.dip_port != g->earlier_port)
+		t.dip_port = g->asked_port;
+	if (self_call_is_flow(a, e)) {
+		t.remote = t.dip;
+		t.remote6 = t.remote6 != NULL ? agent_addr6(a, t.dip) : NULL;
+	}
+	return t;
+}
+
+// True: it has ended. The walls of a DIP that is away are at its own host.
+static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
+{
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
+	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
+	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
+	if (has_its_vm && a->config->walls != NULL && !moves_is_away(a, e->dip)) {
+		const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
+		if (end_if_forbidden(a, e, &admitted))
+			return true;
+	}
+	if (!knows_grounds || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
+		return false;
+	counter_add(&a->counters.flows_disowned, 1);
+	agent_flow_remove(a, e);
+	return true;
+}
+
+// The configuration is saved with a delay. After a crash, the first one may lack the grounds of the newest flows.
+static bool is_older_than_flows(struct agent *a)
+{
+	const uint64_t version = a->config->version;
+	uint64_t *of_flows = flow_table_config_version(&a->flows);
+	if (a->review.first_version == 0)
+		a->review.first_version = version;
+	if (version == a->review.first_version && version < *of_flows)
+		return true;
+	*of_flows = version;
+	return false;
+}
+
+static bool is_due(const struct agent *a)
+{
+	return a->config != NULL && (a->review.at < a->review.end || a->review.serial != a->config->serial);
+}
+
+bool agent_review_flows(struct agent *a)
+{
+	struct flow_review *r = &a->review;
+	if (!is_due(a))
+		return false;
+	if (r->at == r->end) {
+		r->serial = a->config->serial;
+		r->done_handover = r->handover;
+		r->handover = a->config->grounds.last_handover;
+		r->at = 0;
+		r->end = a->flows.high_water;
+		r->last = a->now;
+	}
+	const bool knows_grounds = !is_older_than_flows(a);
+	uint64_t budget = REVIEW_FLOWS_MIN + r->end * mono_elapsed_us(r->last, a->now) / REVIEW_US;
+	r->last = a->now;
+	for (; budget > 0 && r->at < r->end; budget--) {
+		struct flow_entry *e = &a->flows.entries[r->at++];
+		if (e->state != FLOW_FREE && review(a, e, knows_grounds))
+			r->ended = a->now;
+	}
+	return is_due(a);
+}

@@ -1,0 +1,28 @@
+// Flows are judged again after each change of the configuration, so that packets of known flows need no check (agent_review_flows).
+//
+//   its ground is gone, or has had a handover (config/grounds.h)  -->  it is removed
+//   the walls forbid it (filter/walls.c)                          -->  it is removed, or remembered as forbidden
+//
+// A pass always runs to the end of the table, and another one follows if the configuration has changed meanwhile: frequent changes starve no flow.
+// A flow does not say when it began, so one that begins between a handover and the end of its pass may end, too.
+// Threads: the worker's.
+#pragma once
+
+#include "hostagent/core/path/state/state.h"
+
+// Ends flows that the present configuration forbids, a part of the table at a time and all within REVIEW_US. To be called in each
+// turn, without a sleep while it returns true.
+#define REVIEW_US 500000u
+#define REVIEW_FLOWS_MIN 64u
+bool agent_review_flows(struct agent *a);
+
+// May the flow be an earlier owner's that no pass has ended yet? Another host could not tell, so a move must not copy it.
+bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry *e);
+
+// Later fragments follow their first one without a look at its flow. Those of a datagram from `since`, whose flow may have ended, do so only
+// for REVIEW_FRAGMENTS_US.
+#define REVIEW_FRAGMENTS_US 400000u
+static inline bool flow_review_outdates(const struct flow_review *r, struct mono_time since, struct mono_time now)
+{
+	return !mono_is_before(r->ended, since) && mono_elapsed_us(since, now) > REVIEW_FRAGMENTS_US;
+}

@@ -1,0 +1,22 @@
+#include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/filter/filter.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+// A flow that is half-open or has ended may not be the one that is meant, and a detour is reported to the muxes.
+static bool is_for_one_packet(const struct agent *a, const struct packet *p, const struct decision *d)
+{
+	if (d->by >= BY_CHAIN || decision_opens(d) || (d->notes & NOTE_STALE) != 0)
+		return true;
+	return d->flow_op == OP_FOLLOW && p->origin == FROM_MUX &&
+	       (flow_entry_is_half_open(d->flow) || chain_has_ended(a, d->flow) || chain_is_detour(p->mark));
+}
+
+void filter_large(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const bool is_for_vm = d->action == ACTION_TO_VM || (d->action == ACTION_AGAIN && d->again == FROM_NEIGHBOR);
+	if (!is_for_one_packet(a, p, d) && (!is_for_vm || packet_fits_port(a, p, d->port)))
+		return;
+	decision_begin(d, p);
+	decide_as_is(d, AGENT_CUT);
+}

@@ -1,0 +1,225 @@
+// The walls of connections without translation. A packet of a whole VIP counts as one to or from its DIP.
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/opening.h"
+#include "hostagent/core/path/filter/filter.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+enum plain_kind {
+	PLAIN_OPENING, // a SYN or an echo request: it is never a reply
+	PLAIN_DATAGRAM, // begins a flow when it has none
+	PLAIN_SEGMENT, // TCP that is no SYN
+	PLAIN_ANSWER, // an echo reply or a RST: it begins no flow
+	PLAIN_ALONE, // has no flow of its own: other ICMP, broken headers
+	PLAIN_LATER_FRAGMENT,
+};
+
+struct plain {
+	enum plain_kind kind;
+	enum flow_direction direction;
+	struct parsed ip;
+	struct flow_tuple tuple;
+};
+
+static enum plain_kind read_icmp(const uint8_t *frame, struct parsed *ip)
+{
+	const enum icmp_kind kind = icmp_kind_of(frame, ip);
+	if (kind != ICMP_KIND_ECHO && kind != ICMP_KIND_ECHO_REPLY)
+		return PLAIN_ALONE;
+	*(kind == ICMP_KIND_ECHO ? &ip->src_port : &ip->dst_port) = ((const struct icmp_header *)(frame + ip->l4_off))->id;
+	return kind == ICMP_KIND_ECHO ? PLAIN_OPENING : PLAIN_ANSWER;
+}
+
+// A fragment that lookup has not tracked has no ports yet.
+static enum plain_kind read_kind(const struct packet *p, struct parsed *ip)
+{
+	struct fragment fragment;
+	if (p->kind == PACKET_LATER_FRAGMENT)
+		return PLAIN_LATER_FRAGMENT;
+	if (p->kind == PACKET_FRAGMENT) {
+		if (fragment_parse(p->frame, ip, &fragment) != DROP_NONE)
+			return PLAIN_ALONE;
+		if (fragment.begin != 0)
+			return PLAIN_LATER_FRAGMENT;
+		fragment_read_ports(p->frame, ip);
+	} else if (p->status == DROP_L4_LENGTH) {
+		return PLAIN_ALONE;
+	}
+	if (ip_protocol_is_icmp(ip->protocol)) {
+		ip->src_port = ip->dst_port = 0;
+		return read_icmp(p->frame, ip);
+	}
+	if (ip->protocol != IP_PROTO_TCP)
+		return ip_protocol_is_tunnel(ip->protocol) ? PLAIN_ALONE : PLAIN_DATAGRAM;
+	if ((ip->tcp_flags & TCP_RST) != 0)
+		return PLAIN_ANSWER;
+	return tcp_is_syn(ip->tcp_flags) ? PLAIN_OPENING : PLAIN_SEGMENT;
+}
+
+static void read_plain(const struct packet *p, struct addr_ref dip, struct plain *x)
+{
+	x->direction = packet_direction(p);
+	x->ip = p->ip;
+	x->kind = read_kind(p, &x->ip);
+	x->tuple = packet_tuple(&(struct packet){ .frame = p->frame, .ip = x->ip }, x->direction);
+	x->tuple.vip = x->tuple.dip = dip;
+}
+
+static struct addr_ref peer_of(const struct agent *a, const struct flow_tuple *t)
+{
+	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
+}
+
+// Clients whom the lists of a whole VIP let in get no flow, as each packet to the VIP is judged. Those inside may use the DIP, and be refused later.
+static bool needs_flow(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct agent_config *c = a->config;
+	if (walls_need_flow(c->walls, t))
+		return true;
+	return walls_find_dip(c->walls, t->dip)->has_vm_lists && agent_is_inside(a, peer_of(a, t), t->remote6);
+}
+
+// Was the packet inside a VM's error sent to the address that the error comes from?
+static bool quotes_sender(const struct packet *p)
+{
+	return p->ip.is_ip6 ? ip6_addr_equal(icmp_error_dst6(p->frame, &p->error), packet_src(p))
+	                    : addr_ref_equal(p->error.dst, p->ip.src);
+}
+
+// An error may come from any router, also about a connection that needs no flow.
+static bool is_error_of_flow(const struct agent *a, const struct packet *p, const struct plain *x)
+{
+	struct icmp_error error = p->error;
+	if (x->direction == FLOW_INBOUND)
+		error.src = x->tuple.dip;
+	else if (quotes_sender(p))
+		error.dst = x->tuple.dip;
+	const struct flow_key key = error_key(p->frame, &error, x->direction);
+	const struct flow_entry *flow = flow_of_key(a, key);
+	if (flow != NULL)
+		return !flow_entry_is_forbidden(flow);
+	const struct flow_tuple quoted = { .remote = error.dst,
+		                               .vip = error.src,
+		                               .dip = error.src,
+		                               .remote_port = error.dst_port,
+		                               .vip_port = error.src_port,
+		                               .dip_port = error.src_port,
+		                               .protocol = error.protocol,
+		                               .remote6 = key.remote6 };
+	return x->direction == FLOW_INBOUND && !needs_flow(a, &quoted);
+}
+
+// The higher it is, the likelier the port is a client's. Linux connects from even ports of 32768 to 60999. Privileged clients, such as those of NFS,
+// take one of 600 to 1023, where few services listen: IPP, LDAP, DNS over TLS, rsync, and FTP and mail over TLS.
+static uint32_t client_rank(be16 wire_port)
+{
+	const uint32_t port = be16_to(wire_port);
+	const bool is_service = port == 631 || port == 636 || port == 853 || port == 873 || (port >= 989 && port <= 995);
+	if (port >= 600 && port < 1024 && !is_service)
+		return 32767;
+	return port >= 32768 && port <= 60999 && port % 2 == 0 ? port + UINT16_MAX : port;
+}
+
+// Who began a TCP connection that is older than the walls.
+static enum flow_direction first_by_ports(const struct flow_tuple *t)
+{
+	return client_rank(t->dip_port) > client_rank(t->remote_port) ? FLOW_REPLY : FLOW_INBOUND;
+}
+
+// A segment that the rules let in needs no guess, unless it would reopen a VM's connection to the infrastructure.
+static enum flow_direction guess_first(const struct walls *w, const struct plain *x)
+{
+	if (x->direction == FLOW_INBOUND && !walls_is_infrastructure(w, &x->tuple))
+		return FLOW_INBOUND;
+	return first_by_ports(&x->tuple);
+}
+
+static enum flow_state first_state(const struct plain *x)
+{
+	if (x->direction == FLOW_REPLY && x->kind != PLAIN_SEGMENT)
+		return flow_state_begun(x->tuple.protocol, x->tuple.remote_port);
+	return packet_is_icmp(&x->ip) ? FLOW_PINGED : flow_state_first(x->tuple.protocol, x->direction, x->ip.tcp_flags);
+}
+
+static enum drop_reason follow_flow(const struct agent *a, const struct plain *x, struct decision *d,
+                                    const struct flow_entry *flow)
+{
+	d->flow = flow;
+	d->flow_op = flow_entry_is_forbidden(flow) ? OP_REVIVE : OP_TOUCH;
+	return d->flow_op == OP_REVIVE ? walls_judge(a->config, &x->tuple, flow_first_direction(flow)) : DROP_NONE;
+}
+
+// Datagrams of known DIPs to an endpoint's port have no flow while it has no lists. The server's next answer must not let such a client back in.
+// A remote with the service's own port is a peer, to which the VM may well be a client.
+static bool answers_denied_client(const struct agent *a, const struct plain *x)
+{
+	const struct flow_tuple *t = &x->tuple;
+	return x->direction == FLOW_REPLY && t->protocol == IP_PROTO_UDP && t->remote_port != t->dip_port &&
+	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != NULL &&
+	       agent_config_is_of_cluster(a->config, peer_of(a, t), t->remote6) &&
+	       walls_judge(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
+}
+
+static enum drop_reason track(const struct agent *a, const struct plain *x, struct decision *d)
+{
+	const struct flow_entry *flow = decision_spares(d, flow_of_tuple(a, &x->tuple, x->direction));
+	if (flow != NULL && x->kind != PLAIN_OPENING)
+		return follow_flow(a, x, d, flow);
+	if (flow == NULL && !needs_flow(a, &x->tuple))
+		return DROP_NONE;
+	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
+	enum drop_reason reason = walls_judge(a->config, &x->tuple, x->direction);
+	// A bare RST answers a segment. After a keep-alive it would show the VM to a remote that the walls keep out.
+	const bool is_bare_reset =
+		x->direction == FLOW_REPLY && x->tuple.protocol == IP_PROTO_TCP && x->ip.tcp_flags == TCP_RST;
+	if (reason == DROP_NONE && (first != x->direction || is_bare_reset))
+		reason = walls_judge(a->config, &x->tuple, flow_opposite(x->direction));
+	const bool has_no_host = x->tuple.remote6 == NULL && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
+	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host || answers_denied_client(a, x))
+		return reason;
+	if (flow != NULL && !flow_state_is_over(flow_entry_state(flow)))
+		return follow_flow(a, x, d, flow);
+	// A flow through a VIP may keep the reply's key. The packet then passes without a flow.
+	d->tuple = x->tuple;
+	(void)opening_plan(a, d, CLAIM_UNUSED, first_state(x) | (first == FLOW_REPLY ? FLOW_IS_SNAT : 0), OPENS_TRACKED);
+	return DROP_NONE;
+}
+
+// Of a refused segment: may it be a server's, of an allowed connection that is older than the walls?
+static bool may_be_older_reply(const struct agent *a, const struct plain *x)
+{
+	const struct agent_config *c = a->config;
+	const struct flow_tuple *t = &x->tuple;
+	const struct flow_key key = flow_tuple_key(t, x->direction);
+	const struct ground *g = agent_config_ground_of_dip(c, t->dip);
+	if (g == NULL || !g->had_no_groups || (x->ip.tcp_flags & (TCP_SYN | TCP_ACK)) != TCP_ACK ||
+	    flow_of_key(a, key) != NULL)
+		return false;
+	if (x->direction == FLOW_INBOUND && agent_config_is_served(c, t->dip, t->dip_port, IP_PROTO_TCP))
+		return false;
+	return first_by_ports(t) != x->direction && walls_judge(c, t, flow_opposite(x->direction)) == DROP_NONE;
+}
+
+void filter_plain(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	struct plain x;
+	read_plain(p, d->dip, &x);
+	if (x.kind == PLAIN_LATER_FRAGMENT ? agent_tracks_fragments(a)
+	                                   : p->kind == PACKET_ERROR && is_error_of_flow(a, p, &x))
+		return;
+	const enum drop_reason reason =
+		x.kind < PLAIN_ALONE ? track(a, &x, d) : walls_judge(a->config, &x.tuple, x.direction);
+	if (reason == DROP_NONE)
+		return;
+	// Only the client knows. Its answer to the keep-alive begins the flow, and the server's retransmission passes.
+	if ((reason == DROP_GROUP_IN || reason == DROP_GROUP_OUT || reason == DROP_ACCESS_DENIED) &&
+	    x.kind == PLAIN_SEGMENT && p->status == DROP_NONE && p->segment_bytes == 0 && may_be_older_reply(a, &x)) {
+		d->notes |= NOTE_KEEPALIVE;
+		return;
+	}
+	const bool stays_forbidden = d->flow_op == OP_REVIVE;
+	d->tuple = x.tuple;
+	filter_refuse(d, reason);
+	if (stays_forbidden)
+		d->flow_op = OP_SEE;
+}

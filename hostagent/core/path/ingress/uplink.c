@@ -1,0 +1,237 @@
+// Frames from the uplink, and packets that come to a DIP of this host from another one.
+#include "hostagent/core/path/ingress/classify.h"
+#include "hostagent/core/path/ingress/ingress.h"
+#include "hostagent/core/path/local/nd.h"
+
+// ---- To a VIP ----
+
+// p->ip is parsed, or p->status says why not.
+static void to_vip(const struct agent *a, struct packet *p)
+{
+	p->origin = FROM_MUX;
+	if (p->status != DROP_NONE && p->status != DROP_FRAGMENT) {
+		classify_invalid(p, p->status == DROP_UDP6_NO_CHECKSUM ? p->status : DROP_ENCAP_MALFORMED);
+		return;
+	}
+	if (p->ip.is_ip6)
+		parsed_handle_inbound(a, p->frame, &p->ip);
+	classify_packet(a, p);
+	if (p->kind != PACKET_FLOW)
+		return;
+	if (packet_has_l4(&p->ip))
+		classify_message(a, p);
+	else
+		classify_invalid(p, DROP_L4_LENGTH);
+}
+
+// The outer Identification, or the lower 16 bits of the outer flow label.
+static be16 mark_of(const struct packet *p)
+{
+	return p->ip.is_ip6 ? load16(p->frame + ETH_BYTES + 2) : packet_ip4(p)->id;
+}
+
+// Only muxes and hosts may send through a tunnel. A piece of its packet is nothing that a VM may see.
+static HOT_PATH bool is_good_tunnel(const struct agent *a, struct packet *p)
+{
+	const struct agent_config *c = a->config;
+	if (p->status == DROP_NONE && (p->ip.is_ip6 ? agent_config_is_encap_source6(c, packet_src(p), packet_sender(a, p))
+	                                            : agent_config_is_encap_source(c, addr_ref_ip4(p->ip.src))))
+		return true;
+	classify_invalid(p, p->status != DROP_NONE ? p->status : DROP_ENCAP_SOURCE);
+	return false;
+}
+
+// p->ip becomes the packet inside.
+static bool parse_inner(struct packet *p)
+{
+	return classify_parse(p, packet_end(p), p->ip.l4_off, p->ip.protocol == IP_PROTO_IP6) &&
+	       p->status != DROP_L4_LENGTH;
+}
+
+// A packet to a VIP inside one to the DIP (RFC 2003, RFC 2473, RFC 4213).
+static void leave_tunnel(const struct agent *a, struct agent_packet *io)
+{
+	struct packet *p = &io->in;
+	const uint32_t end = packet_end(p);
+	if (!is_good_tunnel(a, p))
+		return;
+	p->mark = mark_of(p);
+	if (parse_inner(p) && !ecn_leave_tunnel(io->frame + p->ip.l3_off, ip_tos(io->frame + ETH_BYTES))) {
+		classify_invalid(p, DROP_ENCAP_ECN);
+		return;
+	}
+	p->trailer_bytes = (uint16_t)(end - packet_end(p));
+	to_vip(a, p);
+}
+
+static bool is_for_dip(const struct agent *a, struct packet *p, struct addr_ref dip)
+{
+	p->dip = dip;
+	p->port = agent_config_lookup_dip(a->config, dip);
+	return p->port != AGENT_NO_PORT;
+}
+
+// To a VIP that this host announces, or to its outside address. A flow of that address is found whichever DIP the packet names, and may be that
+// of a DIP that has left.
+static bool comes_without_mux(const struct agent *a, struct packet *p)
+{
+	const struct agent_whole *w = whole_of_receiver(a, p);
+	if (p->ip.l3_bytes > UINT16_MAX - ENCAP6_BYTES || (w != NULL ? !w->is_direct : !agent_is_outside(a, p->ip.dst)))
+		return false;
+	if (!is_for_dip(a, p, w != NULL ? w->dip : a->config->outside[p->ip.is_ip6].any_dip) &&
+	    (!moves_any(a) || p->status != DROP_NONE))
+		return false;
+	p->is_to_outside = w == NULL;
+	p->notes |= w == NULL ? NOTE_OUTSIDE : 0;
+	p->mark = be16_from(FASTPATH_MARK);
+	to_vip(a, p);
+	return true;
+}
+
+// ---- Moves (resolve/moves.h) ----
+
+static bool has_moved_away(const struct agent *a, struct packet *p)
+{
+	p->move = agent_config_lookup_move(a->config, p->ip.dst);
+	if (p->move == NULL || p->move->is_here)
+		return false;
+	p->kind = PACKET_MOVED_AWAY;
+	if (ip_protocol_is_tunnel(p->ip.protocol))
+		(void)is_good_tunnel(a, p);
+	else if (!addr_ref_equal(p->ip.dst, p->move->dip))
+		classify_invalid(p, DROP_NOT_FOR_US);
+	return true;
+}
+
+static bool has_moved_here(const struct agent *a, struct packet *p)
+{
+	const struct addr_ref source = packet_sender(a, p);
+	p->move = addr_ref_is_ip6(source) == p->ip.is_ip6 ? agent_config_lookup_move(a->config, source) : NULL;
+	if (p->move == NULL)
+		return false;
+	p->kind = PACKET_MOVED_HERE;
+	p->mark = mark_of(p);
+	if (!p->move->has_forwarder)
+		classify_invalid(p, DROP_ENCAP_SOURCE);
+	return true;
+}
+
+// ---- By destination ----
+
+static bool is_nd(const struct packet *p)
+{
+	return p->ip.is_ip6 && p->status == DROP_NONE && nd_is_nd(p->frame, &p->ip);
+}
+
+static void to_host(const struct agent *a, struct packet *p)
+{
+	if (p->status != DROP_NONE || !ip_protocol_is_tunnel(p->ip.protocol) || a->config == NULL)
+		p->kind = is_nd(p) ? PACKET_ND : PACKET_HOST;
+	else if (!moves_any(a) || !has_moved_here(a, p))
+		p->kind = parse_inner(p) && mux_probe_is_one(p) ? PACKET_MUX_PROBE : PACKET_HOST;
+}
+
+static void to_group(struct packet *p)
+{
+	if (is_nd(p))
+		p->kind = PACKET_ND;
+	else if (nd_is_all_nodes(packet_dst(p)))
+		p->kind = PACKET_HOST;
+	else
+		classify_invalid(p, DROP_NOT_FOR_US);
+}
+
+static void to_tenant(const struct agent *a, struct agent_packet *io)
+{
+	struct packet *p = &io->in;
+	const bool is_tunnel = ip_protocol_is_tunnel(p->ip.protocol);
+	if (p->ip.is_ip6)
+		parsed_handle_inbound(a, p->frame, &p->ip);
+	if (!is_for_dip(a, p, p->ip.dst)) {
+		if (comes_without_mux(a, p) || (moves_any(a) && has_moved_away(a, p)))
+			return;
+		if (!is_tunnel || !is_for_dip(a, p, agent_config_dip_of_via(a->config, p->ip.dst))) {
+			classify_invalid(p, DROP_NOT_FOR_US);
+			return;
+		}
+	}
+	if (is_tunnel)
+		leave_tunnel(a, io);
+	else if (packet_is_from_prober(a, p)) // the VM's firewall lets that in
+		classify_invalid(p, DROP_PROBE_NOT_LOCAL);
+	else
+		classify_packet(a, p);
+}
+
+static void to_unicast(const struct agent *a, struct agent_packet *io)
+{
+	struct packet *p = &io->in;
+	if (packet_is_to_host(a, p))
+		to_host(a, p);
+	else if (a->config == NULL)
+		classify_invalid(p, DROP_NO_CONFIG);
+	else if (is_nd(p)) // it is of the segment, and no VM's
+		p->kind = PACKET_ND;
+	else if (!p->ip.is_ip6 && addr_ref_is_ip6(p->ip.dst)) // 0.0.0.0/8 and 240.0.0.0/4 stand for IPv6
+		classify_invalid(p, DROP_NOT_FOR_US);
+	else
+		to_tenant(a, io);
+}
+
+void ingress_uplink(const struct agent *a, struct agent_packet *io)
+{
+	struct packet *p = &io->in;
+	if (!classify_begin(io, FROM_NETWORK))
+		return;
+	const struct eth_header *eth = (const struct eth_header *)io->frame;
+	const bool is_ip6 = eth->ether_type == be16_from(ETHER_IP6);
+	const bool is_to_group = is_ip6 && mac_is_group(&eth->dst);
+	if (eth->ether_type == be16_from(ETHER_ARP))
+		p->kind = PACKET_ARP;
+	else if (!is_to_group && !mac_equal(&eth->dst, &a->settings.uplink_mac))
+		classify_invalid(p, DROP_NOT_FOR_US);
+	else if (!is_ip6 && eth->ether_type != be16_from(ETHER_IP4))
+		classify_invalid(p, DROP_ETHER_TYPE);
+	else if (!classify_parse(p, io->len, ETH_BYTES, is_ip6))
+		return;
+	else if (is_to_group)
+		to_group(p);
+	else
+		to_unicast(a, io);
+}
+
+// ---- Again ----
+
+// The packet's bytes may have been rewritten, and its size as a large frame stays.
+static void hand_over(const struct agent *a, struct agent_packet *io, enum packet_origin origin, struct addr_ref dip)
+{
+	const struct packet before = io->in;
+	packet_reframe(io, io->frame + before.ip.l3_off, before.ip.l3_bytes);
+	struct packet *p = packet_reset(io, origin);
+	p->n_packets = before.n_packets;
+	p->header_bytes = before.header_bytes;
+	p->segment_bytes = before.segment_bytes;
+	p->candidate = 0;
+	p->mark = be16_from(FASTPATH_MARK);
+	if (!classify_parse(p, io->len, ETH_BYTES, before.ip.is_ip6))
+		return;
+	if (!is_for_dip(a, p, dip)) {
+		classify_invalid(p, DROP_NOT_FOR_US);
+	} else if (origin == FROM_MUX) {
+		to_vip(a, p);
+	} else {
+		if (p->ip.is_ip6)
+			parsed_handle_inbound(a, p->frame, &p->ip);
+		classify_packet(a, p);
+	}
+}
+
+void ingress_again(const struct agent *a, struct agent_packet *io, const struct decision *d)
+{
+	if (d->again == FROM_NETWORK)
+		ingress_uplink(a, io);
+	else if (d->again == FROM_VM)
+		ingress_vm(a, io);
+	else
+		hand_over(a, io, d->again, d->next);
+}

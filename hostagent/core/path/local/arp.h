@@ -1,0 +1,6 @@
+// ARP from the uplink, from VMs and from the host's kernel.
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+void arp_take(struct agent *a, struct agent_packet *io, struct decision *d);

@@ -1,0 +1,7 @@
+// The messages of Fastpath that come in (fastpath/fastpath.h).
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+// False: it has brought a SYN-ACK for a VM, which is *p from now on.
+bool fastpath_take_message(struct agent *a, struct packet *p, struct decision *d);

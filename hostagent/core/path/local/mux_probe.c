@@ -1,0 +1,92 @@
+#include "hostagent/core/path/local/mux_probe.h"
+
+// Is the DIP here, while its route may still lead to its first host?
+static bool moves_is_routed_elsewhere(const struct agent *a, struct addr_ref dip)
+{
+	const struct agent_move *m = addr_ref_is_none(dip) ? NULL : agent_config_lookup_move(a->config, dip);
+	return m != NULL && m->is_routed_elsewhere;
+}
+
+#define NEXT_TRIES 16 // DIPs that are looked at for one that can be named
+
+// LIMIT_MUXES: it is none.
+static uint32_t find_mux(const struct agent *a, const struct pin_addr *sender)
+{
+	const bool is_ip6 = !pin_addr_is_ip4(sender);
+	const struct addr_ref addr =
+		is_ip6 ? agent_lookup_handle(a, sender->bytes) : addr_ref_of_ip4(pin_addr_to_ip4(sender));
+	for (uint32_t i = 0; !addr_ref_is_none(addr) && i < a->config->n_muxes; i++)
+		if (addr_ref_equal(a->config->muxes[i].addr, addr) || addr_ref_equal(a->config->muxes[i].addr6, addr))
+			return i;
+	return LIMIT_MUXES;
+}
+
+// Where the next probe may go: one DIP after the other of those whose VMs are there, by the way of their packets.
+// The loss of a probe that another host has to forward says nothing about this one. A mux that has lost a probe goes on with small
+// ones, so only the answer to one of full size names such a DIP: the mux never loses enough in a row to give this host up.
+static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, struct addr_ref *ret_dip)
+{
+	const struct agent_config *c = a->config;
+	for (uint32_t i = 0; i < NEXT_TRIES && i < c->n_dips; i++) {
+		const struct agent_dip *dip = &c->dips[a->probed_routes.cursors[is_ip6][is_full]++ % c->n_dips];
+		const struct addr_ref addr = ip_addr_is_v4(&dip->dip) ? addr_ref_of_ip4(ip_addr_to_v4(&dip->dip))
+		                                                      : agent_lookup_handle(a, dip->dip.bytes);
+		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_way_to(c, addr);
+		if (dip->port == AGENT_NO_PORT || !a->port_is_open[dip->port] || addr_ref_is_none(way) ||
+		    addr_ref_is_handle(way) != is_ip6 || (!is_full && moves_is_routed_elsewhere(a, addr)))
+			continue;
+		*ret_dip = addr;
+		return is_ip6 ? pin_addr_from_ip6(agent_addr6(a, way)) : pin_addr_from_ip4(addr_ref_ip4(way));
+	}
+	return (struct pin_addr){ { 0 } };
+}
+
+// One that another host has forwarded has this host's address as its outer source by now (resolve/moves.h).
+static bool is_direct(const struct packet *p, const struct pin_addr *mux)
+{
+	const uint8_t *outer = p->frame + ETH_BYTES;
+	const struct pin_addr source = p->ip.is_ip6 ? pin_addr_from_ip6(((const struct ip6_header *)outer)->src)
+	                                            : pin_addr_from_ip4(((const struct ip4_header *)outer)->src);
+	return pin_addr_equal(&source, mux);
+}
+
+void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const struct packet *p = &io->in;
+	struct path_probe probe;
+	const bool is_ip6 = p->ip.is_ip6;
+	if (!path_probe_read(p->frame, &p->ip, a->config->cluster_id, &probe) || probe.kind != PATH_PROBE) {
+		decide_drop(d, DROP_PATH_PROBE_MALFORMED);
+		return;
+	}
+	const struct cluster_key *key = cluster_keys_lookup(&a->config->keys, probe.key_id);
+	const uint32_t mux_idx = find_mux(a, &probe.sender);
+	if (key == NULL || mux_idx >= LIMIT_MUXES ||
+	    !path_probe_is_authentic(p->frame, &p->ip, cluster_key_own_bytes(key))) {
+		decide_drop(d, DROP_PATH_PROBE_FORGED);
+		return;
+	}
+	if (!token_bucket_take(&a->mux_probe_limit, a->now)) {
+		decide_drop(d, DROP_PATH_PROBE_LIMITED);
+		return;
+	}
+	const bool is_full = p->ip.l3_bytes > path_probe_packet_bytes(is_ip6);
+	struct addr_ref *named = &a->probed_routes.named[mux_idx][is_ip6];
+	if (!is_full && addr_ref_is_none(p->dip) && moves_is_routed_elsewhere(a, *named))
+		probed_routes_note(&a->probed_routes, *named)->n_lost++;
+	if (moves_is_routed_elsewhere(a, p->dip) && is_direct(p, &probe.sender))
+		probed_routes_note(&a->probed_routes, p->dip)->is_direct = true;
+	*named = ADDR_REF_NONE;
+	const struct pin_addr mux = probe.sender;
+	probe.kind = PATH_ANSWER;
+	probe.sender = is_ip6 ? pin_addr_from_ip6(a->settings.address6) : pin_addr_from_ip4(a->settings.address);
+	probe.next = next_dip(a, is_ip6, is_full, named);
+	probe.load = (uint32_t)a->counters.inbound_packets;
+	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
+	path_probe_write(&probe, cluster_key_own_bytes(key), &mux, n_bytes,
+	                 io->frame + ETH_BYTES); // over the outer header: the probe is longer
+	packet_reframe(io, io->frame + ETH_BYTES, n_bytes);
+	counter_add(&a->counters.mux_probes_answered, 1);
+	d->action = ACTION_TO_UPLINK;
+	d->hash = hash_mix64(probe.stamp_us ^ probe.cookie);
+}

@@ -1,0 +1,24 @@
+// The answer to a mux's probe of the path to this host (common/packet/signed/path_probe.h). The probe comes in a tunnel to the host, or to a DIP
+// or via here, and the answer goes as replies do.
+//
+// Only a mux of the configuration is answered, at the address from which it asked, when the probe is signed; the answer is shorter than the
+// probe. So nobody gets more out of the host than he sends, and one that was recorded and is sent again brings the mux an answer that it
+// ignores. No flow is made, and no VM gets anything.
+#pragma once
+
+#include "common/packet/signed/path_probe.h"
+#include "hostagent/core/path/packet/decision.h"
+
+// Is the packet inside an outer header, at p->ip, for who the outer packet is for, from and to the port of probes? A tenant's goes to a VIP.
+static inline bool mux_probe_is_one(const struct packet *p)
+{
+	const uint8_t *outer = p->frame + ETH_BYTES;
+	if (__builtin_expect(!path_probe_has_port(&p->ip), 1) || !packet_has_outer(p) ||
+	    (outer[0] >> 4 == 6) != p->ip.is_ip6)
+		return false;
+	if (p->ip.is_ip6)
+		return ip6_addr_equal(parsed_dst6(p->frame, &p->ip), ((const struct ip6_header *)outer)->dst);
+	return addr_ref_ip4(p->ip.dst) == ((const struct ip4_header *)outer)->dst;
+}
+
+void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d);

@@ -1,0 +1,139 @@
+#include "hostagent/core/path/local/own_frames.h"
+
+#include "common/base/check.h"
+#include "common/packet/tcp_reset.h"
+#include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/fastpath/messages.h"
+#include "hostagent/core/path/output/tunnel.h"
+#include "common/packet/ethernet.h"
+
+_Static_assert(ETH_BYTES + TCP_SEGMENT_BYTES_MAX <= AGENT_FRAME_BYTES_MAX, "a frame about an idle flow");
+
+static void begin_frame(struct agent_packet *io, struct decision *d, uint8_t *packet, uint32_t n_bytes, bool is_ip6)
+{
+	*io = (struct agent_packet){ .in.ip.is_ip6 = is_ip6 };
+	packet_reframe(io, packet, n_bytes);
+	decision_begin(d, packet_reset(io, FROM_HOST));
+}
+
+// ---- Fastpath ----
+
+static void write_message(const struct agent *a, const struct fastpath_note *note, uint8_t *room,
+                          struct agent_packet *io, struct decision *d)
+{
+	const bool is_ip6 = !pin_addr_is_ip4(&note->message.to);
+	const bool is_by_muxes = addr_ref_is_none(note->way);
+	const uint32_t n_bytes = (is_ip6 ? IP6_BYTES : IP4_BYTES) + (uint32_t)sizeof(struct udp_header) + FASTPATH_BYTES;
+	uint8_t *packet = room + ETH_BYTES + (is_by_muxes ? 0 : tunnel_bytes(addr_ref_is_ip6(note->way)));
+	const uint32_t n_written = fastpath_write_signed(a, &note->message, packet + n_bytes, 0);
+	CHECK(n_written == n_bytes);
+	begin_frame(io, d, packet, n_bytes, is_ip6);
+	d->hash = note->hash;
+	const struct addr_ref local_dip = fastpath_local_dip(a, note->way, note->way6);
+	if (is_by_muxes)
+		d->action = ACTION_TO_UPLINK;
+	else if (addr_ref_is_none(local_dip))
+		decide_tunnel(d, note->way, note->way6, FASTPATH_MARK);
+	else
+		decide_again(d, FROM_MUX, local_dip);
+}
+
+bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d)
+{
+	struct fastpath *f = a->fastpath;
+	while (f != NULL && f->n_sent != f->n_notes) {
+		const struct fastpath_note *note = &f->notes[f->n_sent++ % FASTPATH_NOTES];
+		if (a->config == NULL || a->config->keys.signing.id != note->message.key_id)
+			continue; // as good as lost
+		write_message(a, note, room, ret_io, ret_d);
+		return true;
+	}
+	return false;
+}
+
+// ---- Idle flows ----
+
+// In the remote's name. The numbers are right by chance only.
+static void write_question(const struct agent *a, const struct flow_entry *e, uint8_t *frame, struct agent_packet *io,
+                           struct decision *d)
+{
+	const struct flow_addrs *addrs = flow_table_addrs(&a->flows, e);
+	struct tcp_header tcp = { .src_port = flow_entry_port_at_vm(e),
+		                      .dst_port = e->dip_port,
+		                      .seq = e->check,
+		                      .ack = ~e->check,
+		                      .flags = TCP_ACK,
+		                      .window = 0xffff };
+	bool is_ip6 = flow_entry_is_ip6(e);
+	uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, addrs->remote, addrs->dip, &tcp)
+	                    : tcp_write_segment(frame + ETH_BYTES, addr_ref_ip4(e->remote), addr_ref_ip4(e->dip), &tcp);
+	begin_frame(io, d, frame + ETH_BYTES, n, is_ip6);
+	uint16_t port = agent_config_lookup_dip(a->config, e->dip);
+	if (port == AGENT_NO_PORT)
+		decide_drop(d, DROP_VM_NOT_READY);
+	else
+		decide_to_vm(d, port, REWRITE_NONE, COUNT_NOTHING);
+}
+
+// In the VIP's name.
+static void write_reset(const struct agent *a, const struct flow_entry *e, be32 seq, uint8_t *frame,
+                        struct agent_packet *io, struct decision *d)
+{
+	const struct flow_addrs *addrs = flow_table_addrs(&a->flows, e);
+	struct tcp_header tcp = { .src_port = e->vip_port, .dst_port = e->remote_port, .seq = seq, .flags = TCP_RST };
+	bool is_ip6 = flow_entry_is_ip6(e);
+	uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, addrs->vip, addrs->remote, &tcp)
+	                    : tcp_write_segment(frame + ETH_BYTES, addr_ref_ip4(e->vip), addr_ref_ip4(e->remote), &tcp);
+	struct flow_key key = flow_entry_key(&a->flows, e, FLOW_REPLY);
+	begin_frame(io, d, frame + ETH_BYTES, n, is_ip6);
+	io->in.peer = is_ip6 ? agent_lookup_handle(a, addrs->remote) : e->remote;
+	d->hash = flow_table_hash(&a->flows, &key); // by the gateway of its other packets
+	decide_forward(a, &io->in, d, REWRITE_NONE, COUNT_NOTHING);
+}
+
+bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d)
+{
+	struct idle_word word;
+	const struct flow_entry *e = idle_resets_next(a, &word);
+	if (e == NULL)
+		return false;
+	if (word.is_question)
+		write_question(a, e, room, ret_io, ret_d);
+	else
+		write_reset(a, e, word.seq, room, ret_io, ret_d);
+	return true;
+}
+
+// ---- Moves ----
+
+uint32_t moves_write_announcement(const struct agent *a, const struct ip_addr *addr, uint8_t *frame)
+{
+	const struct mac *mac = &a->settings.uplink_mac;
+	struct nd_info to_all = { 0 };
+	if (!a->settings.proxy_arp || ip_addr_is_unspecified(addr))
+		return 0;
+	if (ip_addr_is_v4(addr)) {
+		arp_write_request(frame, mac, ip_addr_to_v4(addr), ip_addr_to_v4(addr), NULL);
+		return ARP_FRAME_BYTES;
+	}
+	memcpy(to_all.target, addr->bytes, sizeof to_all.target);
+	nd_write_advertisement(frame, mac, &to_all, mac, ND_ROUTER, false);
+	return ND_ADVERTISEMENT_BYTES;
+}
+
+uint32_t moves_write_tunnel_probe(const struct agent *a, const struct dip_info *dip, const struct ip_addr *host,
+                                  uint8_t *frame)
+{
+	const struct ip_addr *way = dip_info_has_via(dip) ? &dip->via : &dip->dip;
+	const bool is_ip6 = !ip_addr_is_v4(way);
+	const bool carries_ip6 = !ip_addr_is_v4(&dip->dip);
+	const struct mac *gateway =
+		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)hash_mix64(a->now.us));
+	if (gateway == NULL)
+		return 0;
+	eth_put(frame, gateway, &a->settings.uplink_mac, is_ip6);
+	const uint32_t at = is_ip6 ? 0 : IP6_ADDR_BYTES - sizeof(be32);
+	tunnel_write(frame + ETH_BYTES, &(struct tunnel){ way->bytes + at, host->bytes + at, is_ip6, 0 }, carries_ip6, 0,
+	             0);
+	return ETH_BYTES + tunnel_bytes(is_ip6);
+}

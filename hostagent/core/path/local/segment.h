@@ -1,0 +1,13 @@
+// What ARP and Neighbor Discovery share: this host's addresses on the uplink's segment.
+#pragma once
+
+#include "hostagent/core/path/packet/addresses.h"
+
+// With proxy_arp: local DIPs, their vias, and the host's outside addresses.
+static inline bool segment_answers_for(const struct agent *a, struct addr_ref addr)
+{
+	return a->settings.proxy_arp && (!addr_ref_is_none(agent_dip_at(a, addr)) || agent_is_outside(a, addr));
+}
+
+// Somebody on the uplink's segment says that it has an address (`ref`: its handle). It is noted when that is the host's or a VM's here.
+void segment_note_sender(struct agent *a, const struct ip_addr *addr, struct addr_ref ref, const struct mac *mac);

@@ -1,0 +1,44 @@
+// Stage 3: from a packet's key to its flow, or to the stored decision of its datagram.
+#pragma once
+
+#include "hostagent/core/path/conntrack/datagrams.h"
+#include "hostagent/core/path/resolve/target.h"
+#include "hostagent/core/snat/snat_state.h"
+
+// Of PACKET_FRAGMENT. Where the datagram must be tracked, a first fragment gets its ports and a later one the stored decision. The table of
+// datagrams notes each piece, which is all that lookup changes. True: the fragment waits or is refused.
+bool lookup_datagram(struct agent *a, struct packet *p, struct decision *d, struct open_datagram *ret_datagram);
+
+static HOT_PATH const struct flow_entry *lookup_flow(const struct agent *a, const struct packet *p)
+{
+	if (__builtin_expect(p->kind != PACKET_FLOW, 0))
+		return p->kind == PACKET_ERROR ? flow_of_key(a, error_key(p->frame, &p->error, packet_direction(p))) : NULL;
+	if (p->origin == FROM_VM)
+		return flow_of_hash(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->hash, p->candidate);
+	return flow_of_hash(a, packet_key(p->frame, &p->ip, FLOW_INBOUND), p->hash, p->candidate);
+}
+
+// ---- Ahead of it, for a whole burst, so that memory is waited for once ----
+
+static inline void lookup_prefetch_flow(const struct agent *a, struct packet *p)
+{
+	if (p->kind <= PACKET_ERROR)
+		p->candidate = p->ip.is_ip6 ? flow_table_prefetch_entry6(&a->flows, p->hash)
+		                            : flow_table_prefetch_entry(&a->flows, p->hash);
+}
+
+// A new flow to a VIP must look up its reply key.
+static HOT_PATH void lookup_prefetch_target(const struct agent *a, struct packet *p)
+{
+	if (p->candidate != FLOW_NO_CANDIDATE || p->kind != PACKET_FLOW || p->origin != FROM_MUX ||
+	    !tcp_is_syn(p->ip.tcp_flags))
+		return;
+	p->target = target_find(a, p, p->dip);
+	flow_table_prefetch(&a->flows, p->target.reply_hash);
+}
+
+// Will a VM's packet begin a connection, for which SNAT may choose a port?
+static HOT_PATH bool lookup_expects_snat(const struct agent *a, const struct packet *p)
+{
+	return p->candidate == FLOW_NO_CANDIDATE && tcp_is_syn(p->ip.tcp_flags) && a->snat != NULL;
+}

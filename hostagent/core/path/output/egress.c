@@ -1,0 +1,55 @@
+#include "hostagent/core/path/output/egress.h"
+
+// What a VM sends from a VIP on its interface counts for that VIP's DIP.
+static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint32_t len, struct sender *sender)
+{
+	const bool is_ip6 = len >= ETH_BYTES + IP6_BYTES && frame_ether_type(frame) == be16_from(ETHER_IP6);
+	const struct agent_whole *w =
+		len < ETH_BYTES + IP4_BYTES
+			? NULL
+			: whole_map_find_vip(&a->config->wholes, agent_handles(a), frame + ETH_BYTES + (is_ip6 ? 8 : 12), is_ip6);
+	if (w != NULL)
+		sender->dip = w->dip;
+}
+
+void egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
+                         struct sender *ret_senders)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const struct agent_packet *p = &packets[i];
+		const uint32_t len = p->len & ~AGENT_LARGE;
+		ret_senders[i] = (struct sender){ .port = p->port };
+		if (len >= ETH_BYTES + IP6_BYTES && frame_ether_type(p->frame) == be16_from(ETHER_IP6))
+			ret_senders[i].dip = agent_lookup_handle(a, ((const struct ip6_header *)(p->frame + ETH_BYTES))->src);
+		else if (len >= ETH_BYTES + IP4_BYTES)
+			ret_senders[i].dip = addr_ref_of_ip4(((const struct ip4_header *)(p->frame + ETH_BYTES))->src);
+		if (a->config->wholes.n > 0)
+			note_sender_as_is(a, p->frame, len, &ret_senders[i]);
+	}
+}
+
+void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		struct agent_packet *p = &packets[i];
+		if (p->verdict != AGENT_TO_UPLINK && (p->verdict != AGENT_TO_VM || p->port == senders[i].port))
+			continue;
+		const struct dip_wall *d = walls_find_dip(a->config->walls, senders[i].dip);
+		const uint32_t n_packets = p->segment_bytes != 0 ? p->in.n_packets : 1;
+		const uint32_t n_bytes = p->len - ETH_BYTES + (n_packets > 1 ? (n_packets - 1) * p->in.header_bytes : 0);
+		const struct shaper_offer offer = { .lane = shaper_lane_of(senders[i].port, addr_ref_is_ip6(senders[i].dip)),
+			                                .prices = { d->packet_price, d->bits_price },
+			                                .n_packets = n_packets,
+			                                .n_bytes = n_bytes };
+		if (shaper_pass(&a->shaper, &offer, a->now))
+			continue;
+		const enum drop_reason reason = shaper_refusal(&a->shaper, offer.lane);
+		if (reason == DROP_NONE) {
+			p->hold_slot = (uint16_t)(1 + offer.lane);
+			continue;
+		}
+		p->verdict = AGENT_DROP;
+		p->reason = reason;
+		counter_add(&a->counters.drops[reason], n_packets);
+	}
+}

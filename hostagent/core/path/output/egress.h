@@ -1,0 +1,15 @@
+// The limits of a DIP's way out, around a whole burst. They apply to forwarded packets, so ARP and answers to probes always pass.
+#pragma once
+
+#include "hostagent/core/path/packet/frame.h"
+#include "hostagent/core/path/state/state.h"
+
+struct sender {
+	struct addr_ref dip;
+	uint16_t port;
+};
+
+// Before the packets are rewritten; and when they have their verdicts.
+void egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
+                         struct sender *ret_senders);
+void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders);

@@ -1,0 +1,161 @@
+#include "hostagent/core/path/output/output.h"
+
+#include "common/packet/icmp.h"
+#include "common/packet/nat.h"
+#include "common/packet/sctp.h"
+#include "hostagent/core/path/output/count.h"
+#include "hostagent/core/path/output/rewrite.h"
+#include "hostagent/core/path/output/tunnel.h"
+#include "common/packet/ethernet.h"
+
+static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
+
+// What a handshake of a VM behind this port is clamped to: no more than its own interface takes, and the way carries on which what is
+// encapsulated comes to its DIP.
+static inline uint16_t agent_mss(const struct agent *a, uint16_t port, struct addr_ref dip)
+{
+	uint32_t headers = IP4_TCP_BYTES;
+	uint32_t mss = a->settings.mss; // of IPv4 in IPv4
+	if (__builtin_expect(addr_ref_is_ip6(dip) || a->config->vias.n > 0, 0)) {
+		uint32_t longer = IP6_BYTES - IP4_BYTES;
+		uint32_t more = addr_ref_is_ip6(agent_config_way_to(a->config, dip)) ? longer : 0;
+		headers = addr_ref_is_ip6(dip) ? IP6_TCP_BYTES : IP4_TCP_BYTES;
+		more += headers - IP4_TCP_BYTES;
+		mss = mss > more ? mss - more : 0;
+	}
+	uint16_t mtu = a->port_mtu[port];
+	return (uint16_t)(mtu > headers && mtu - headers < mss ? mtu - headers : mss);
+}
+
+// An answer that is lost keeps the reason of the packet that it answers.
+static void lose(struct agent_packet *io, struct decision *d, enum drop_reason reason)
+{
+	decide_drop(d, d->reason != DROP_NONE ? d->reason : reason);
+	io->verdict = AGENT_DROP;
+}
+
+// The edge cuts the packet into fragments.
+static void fragment(struct agent_packet *io, struct decision *d, uint16_t mtu)
+{
+	io->part_bytes = mtu;
+	d->notes |= NOTE_FRAGMENTED;
+}
+
+// The error quotes the packet as the VM would have got it, and takes the way of the VM's own errors. That way translates it, and knows the
+// sender: a client, a VM by Fastpath, or one of this host. A VM has AGENT_ERROR_PPS of them.
+COLD_PATH static void answer_for_vm(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	struct packet *p = &io->in;
+	lose(io, d, DROP_TOO_BIG_FOR_VM);
+	(void)frame_parse(p->frame, packet_end(p), p->ip.l3_off, p->ip.is_ip6, &p->ip); // it has been rewritten
+	if (!icmp_may_answer(p->frame, &p->ip) || !token_bucket_has(&a->error_limit[d->port], a->now))
+		return;
+	rewrite_into_error(io, ICMP_SAYS_TOO_BIG, a->port_mtu[d->port]);
+	eth_put(io->frame, &gateway_mac, &a->config->ports[d->port].mac, p->ip.is_ip6);
+	io->port = d->port;
+	d->notes |= NOTE_MTU_TOLD;
+	decide_again(d, FROM_VM, d->dip);
+}
+
+static HOT_PATH void to_vm(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const struct packet *p = &io->in;
+	const uint16_t port = d->port;
+	if (__builtin_expect(!a->port_is_open[port], 0)) {
+		lose(io, d, DROP_VM_NOT_READY);
+		return;
+	}
+	if (__builtin_expect(p->ip.l3_bytes > a->least_vm_mtu, 0) && !packet_fits_port(a, p, port)) {
+		if (!packet_may_be_fragmented(p)) {
+			answer_for_vm(a, io, d);
+			return;
+		}
+		fragment(io, d, a->port_mtu[port]);
+	}
+	io->frame += (uint32_t)p->ip.l3_off - ETH_BYTES;
+	io->len = ETH_BYTES + (uint32_t)p->ip.l3_bytes;
+	io->port = port;
+	io->verdict = AGENT_TO_VM;
+	eth_put(io->frame, &a->config->ports[port].mac, &gateway_mac, p->ip.is_ip6);
+}
+
+// `is_ip6`: of the outermost header.
+static HOT_PATH void to_gateway(const struct agent *a, struct agent_packet *io, struct decision *d, bool is_ip6)
+{
+	const struct mac *gateway =
+		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(d->hash >> 32));
+	if (__builtin_expect(gateway == NULL, 0)) {
+		lose(io, d, DROP_NO_NEXT_HOP);
+		return;
+	}
+	io->verdict = AGENT_TO_UPLINK;
+	eth_put(io->frame, gateway, &a->settings.uplink_mac, is_ip6);
+}
+
+// Ingress has stopped a packet that is too long and must not be fragmented.
+static HOT_PATH void to_uplink(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const struct packet *p = &io->in;
+	if (__builtin_expect(p->ip.l3_bytes > a->uplink_mtu, 0) && !p->ip.is_ip6 && p->segment_bytes == 0)
+		fragment(io, d, a->uplink_mtu);
+	to_gateway(a, io, d, p->ip.is_ip6);
+}
+
+static HOT_PATH void to_tunnel(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const bool is_ip6 = addr_ref_is_ip6(d->way);
+	const struct tunnel t = { agent_own_addr(a, is_ip6), is_ip6 ? d->way6 : (const uint8_t *)&d->way, is_ip6, d->mark };
+	const uint32_t name_bytes = d->names.n == CHAIN_NO_NAMES ? 0 : d->names.n * (uint32_t)sizeof *d->names.names;
+	if (name_bytes != 0)
+		memcpy(io->frame + packet_end(&io->in), d->names.names, name_bytes);
+	tunnel_enter(io, &t, name_bytes);
+	to_gateway(a, io, d, is_ip6);
+}
+
+// The edge submits a frame that it has cut or held once more. One to a VIP then needs an outer header, which says whose it is.
+static void to_edge(const struct agent *a, struct agent_packet *io, const struct decision *d)
+{
+	const struct packet *p = &io->in;
+	io->verdict = d->verdict;
+	io->hold_slot = d->hold_slot;
+	io->part_bytes = d->mtu;
+	if (d->verdict == AGENT_CUT && p->origin != FROM_VM)
+		io->port = AGENT_NO_PORT;
+	if (p->origin == FROM_MUX && !packet_has_outer(p))
+		rewrite_wrap(a, io, p->dip);
+}
+
+static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const struct packet *p = &io->in;
+	if (d->rewrite == REWRITE_FLOW && d->flow != NULL && p->ip.protocol != IP_PROTO_SCTP)
+		rewrite_by_flow(&a->flows, io, d->flow);
+	else if (d->rewrite != REWRITE_NONE)
+		rewrite_packet(a, io, d);
+	if (d->traffic >= COUNT_INBOUND && (p->ip.tcp_flags & TCP_SYN) != 0 &&
+	    nat_clamp_mss(io->frame, &p->ip, agent_mss(a, decision_vm_port(d, p), d->dip)))
+		d->notes |= NOTE_MSS_CLAMPED;
+	if ((d->notes & (NOTE_KEEPALIVE | NOTE_NEW_ID | NOTE_OFFER)) != 0)
+		rewrite_by_notes(a, io, d);
+	switch ((enum action)d->action) {
+	case ACTION_DROP: io->verdict = AGENT_DROP; break;
+	case ACTION_TO_VM: to_vm(a, io, d); break;
+	case ACTION_TO_UPLINK: to_uplink(a, io, d); break;
+	case ACTION_TUNNEL: to_tunnel(a, io, d); break;
+	case ACTION_AS_IS: to_edge(a, io, d); break;
+	case ACTION_AGAIN: break;
+	}
+	if (d->reason != DROP_NONE && io->reason == DROP_NONE) // that of the first pass stays
+		io->reason = d->reason;
+}
+
+void output(struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	write_frame(a, io, d);
+	count_packet(a, &io->in, d);
+}
+
+COLD_PATH void output_preview(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	write_frame(a, io, d);
+}

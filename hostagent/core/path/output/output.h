@@ -1,0 +1,10 @@
+// Stage 7, the one exit: it rewrites the frame as the decision says, minds MSS and MTU, gives the verdict, and counts.
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+// Afterwards the decision says what has happened: output may still drop the packet, or answer it. With ACTION_AGAIN there is no verdict yet.
+void output(struct agent *a, struct agent_packet *io, struct decision *d);
+
+// The same without counters, for explain.
+void output_preview(const struct agent *a, struct agent_packet *io, struct decision *d);

@@ -1,0 +1,33 @@
+// What a decision does to the bytes of its packet (enum rewrite).
+#pragma once
+
+#include "common/packet/icmp.h"
+#include "hostagent/core/flows/rewrite.h"
+#include "hostagent/core/path/packet/decision.h"
+
+// REWRITE_FLOW of an existing flow. SCTP's ports are the caller's.
+static HOT_PATH void rewrite_by_flow(const struct flow_table *t, struct agent_packet *io, const struct flow_entry *e)
+{
+	const struct parsed *ip = &io->in.ip;
+	const struct flow_deltas deltas =
+		flow_entry_is_packed(e) ? flow_entry_make_deltas4(e) : flow_entry_any_deltas(t, e);
+	if (io->in.origin == FROM_VM)
+		rewrite_reply_as(t, io->frame, ip, e, deltas, ip->is_ip6);
+	else
+		rewrite_inbound_as(t, io->frame, ip, e, deltas, ip->is_ip6);
+}
+
+// The entry that a flow would have, outside of any table and without its deltas.
+struct flow_entry rewrite_entry_of(const struct flow_tuple *t, uint8_t state);
+
+// Any rewrite. It may still drop the packet.
+void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decision *d);
+
+// The packet becomes an ICMP error about itself, in the name of its destination.
+void rewrite_into_error(struct agent_packet *io, enum icmp_meaning meaning, uint16_t mtu);
+
+// REWRITE_WRAP, for this DIP.
+void rewrite_wrap(const struct agent *a, struct agent_packet *io, struct addr_ref dip);
+
+// The decision's notes for output, after the translation.
+void rewrite_by_notes(const struct agent *a, struct agent_packet *io, const struct decision *d);

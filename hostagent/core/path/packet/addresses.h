@@ -1,0 +1,234 @@
+// Questions to the configuration about a packet's addresses. Several stages ask them, and the burst path.
+#pragma once
+
+#include "common/packet/dhcp/dhcp.h"
+#include "common/packet/martian.h"
+#include "hostagent/core/path/packet/keys.h"
+
+// ---- This host ----
+
+static inline bool agent_has_family(const struct agent *a, bool is_ip6)
+{
+	return is_ip6 ? !ip6_is_unspecified(a->settings.address6) : a->settings.address != 0;
+}
+
+// The local DIP that is this address, or has it as its via; 0: none.
+static inline struct addr_ref agent_dip_at(const struct agent *a, struct addr_ref addr)
+{
+	if (a->config == NULL || addr_ref_is_none(addr))
+		return ADDR_REF_NONE;
+	return agent_config_lookup_dip(a->config, addr) != AGENT_NO_PORT ? addr : agent_config_dip_of_via(a->config, addr);
+}
+
+static inline bool agent_is_outside(const struct agent *a, struct addr_ref addr)
+{
+	return a->config != NULL && !addr_ref_is_none(addr) &&
+	       addr_ref_equal(addr, a->config->outside[addr_ref_is_ip6(addr)].addr);
+}
+
+// Of an address that an ARP packet says, which may be any: none of one that no host has, and that looks like a handle or a hash.
+static inline struct addr_ref arp_addr_ref(be32 addr)
+{
+	const struct addr_ref ref = addr_ref_of_ip4(addr);
+	return addr_ref_is_ip6(ref) ? ADDR_REF_NONE : ref;
+}
+
+static HOT_PATH bool packet_is_to_host(const struct agent *a, const struct packet *p)
+{
+	if (!p->ip.is_ip6)
+		return p->ip.dst.value == a->settings.address;
+	const uint8_t *dst = packet_dst(p);
+	return (ip6_addr_equal(dst, a->settings.address6) && !ip6_is_unspecified(dst)) || ip6_is_link_local(dst);
+}
+
+static HOT_PATH bool agent_is_prober(const struct agent *a, const uint8_t *addr, bool is_ip6)
+{
+	return is_ip6 ? ip6_addr_equal(addr, a->settings.probe_address6) && !ip6_is_unspecified(addr)
+	              : load32(addr) == a->settings.probe_address && load32(addr) != 0;
+}
+
+static HOT_PATH bool packet_is_from_prober(const struct agent *a, const struct packet *p)
+{
+	return p->ip.is_ip6 ? agent_is_prober(a, packet_src(p), true)
+	                    : agent_is_prober(a, (const uint8_t *)&p->ip.src, false);
+}
+
+static HOT_PATH bool packet_is_to_prober(const struct agent *a, const struct packet *p)
+{
+	return p->ip.is_ip6 ? agent_is_prober(a, packet_dst(p), true)
+	                    : agent_is_prober(a, (const uint8_t *)&p->ip.dst, false);
+}
+
+// A request that a VM sends to the server's own address, as it does to renew.
+static inline bool packet_is_dhcp_renewal(const struct parsed *ip)
+{
+	return ip->dst.value == be32_from(AGENT_DHCP_SERVER) && ip->dst_port == be16_from(DHCP_SERVER_PORT) &&
+	       ip->protocol == IP_PROTO_UDP;
+}
+
+static inline bool packet_fits_port(const struct agent *a, const struct packet *p, uint16_t port)
+{
+	return a->port_mtu[port] == 0 || packet_fits(p, a->port_mtu[port]);
+}
+
+// ---- Remotes ----
+
+static HOT_PATH bool packet_is_from_martian(const struct packet *p)
+{
+	return p->ip.is_ip6 ? ip6_is_martian(packet_src(p)) : ip4_is_martian(addr_ref_ip4(p->ip.src));
+}
+
+static HOT_PATH bool packet_is_to_martian(const struct packet *p)
+{
+	return p->ip.is_ip6 ? ip6_is_martian(packet_dst(p)) : ip4_is_martian(addr_ref_ip4(p->ip.dst));
+}
+
+// The source as the configuration knows it; 0: an IPv6 address without a handle.
+static HOT_PATH struct addr_ref packet_sender(const struct agent *a, const struct packet *p)
+{
+	return p->ip.is_ip6 ? agent_lookup_handle(a, packet_src(p)) : p->ip.src;
+}
+
+// Do VMs reach it with their own address? `addr6`: NULL for IPv4.
+static HOT_PATH bool agent_is_inside(const struct agent *a, struct addr_ref addr, const uint8_t *addr6)
+{
+	return addr6 != NULL ? agent_config_is_inside6(a->config, addr6, addr)
+	                     : agent_config_is_inside(a->config, addr_ref_ip4(addr));
+}
+
+static HOT_PATH bool packet_is_to_inside(const struct agent *a, const struct packet *p)
+{
+	return agent_is_inside(a, p->peer, packet_remote6(p->frame, &p->ip, FLOW_REPLY));
+}
+
+// Does a VM's packet go to a mux, a host or a DIP that is known here?
+static HOT_PATH bool packet_is_to_cluster(const struct agent *a, const struct packet *p)
+{
+	return agent_config_is_of_cluster(a->config, p->peer, packet_remote6(p->frame, &p->ip, FLOW_REPLY));
+}
+
+// ---- Whole VIPs ----
+
+static inline bool whole_any(const struct agent *a)
+{
+	return __builtin_expect(a->config->wholes.n > 0, 0);
+}
+
+// `addr`: as a packet has it. NULL: there is none, here and below.
+static inline const struct agent_whole *whole_of_vip(const struct agent *a, const uint8_t *addr, bool is_ip6)
+{
+	return whole_any(a) ? whole_map_find_vip(&a->config->wholes, agent_handles(a), addr, is_ip6) : NULL;
+}
+
+// The packet's destination, if a VM of this host has it.
+static inline const struct agent_whole *whole_of_receiver(const struct agent *a, const struct packet *p)
+{
+	const struct agent_whole *w = whole_of_vip(a, packet_dst(p), p->ip.is_ip6);
+	return w != NULL && w->port != AGENT_NO_PORT ? w : NULL;
+}
+
+// The VIP that a packet of a DIP leaves with, unless it is of a flow.
+static HOT_PATH const struct agent_whole *whole_of_sender(const struct agent *a, const struct packet *p)
+{
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.src) : NULL;
+	return w == NULL || packet_is_to_inside(a, p) ? NULL : w;
+}
+
+// The address, if it is a VIP that the VM behind the port has on its interface.
+static inline const struct agent_whole *whole_on_interface(const struct agent *a, uint16_t port, const uint8_t *addr,
+                                                           bool is_ip6)
+{
+	const struct agent_whole *w = whole_of_vip(a, addr, is_ip6);
+	return w != NULL && w->as_is && w->port == port ? w : NULL;
+}
+
+// May the VM behind the port use this address?
+static inline bool agent_port_has_addr(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
+{
+	const struct addr_ref dip = is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr));
+	return agent_config_lookup_dip(a->config, dip) == port || whole_on_interface(a, port, addr, is_ip6) != NULL;
+}
+
+// ---- SNAT and endpoints ----
+
+// How the sender is SNATed towards this destination; NULL: the packet leaves as it is, or with a whole VIP.
+static HOT_PATH const struct agent_snat *packet_snat(const struct agent *a, const struct packet *p)
+{
+	const struct agent_snat *policy = agent_config_lookup_snat(a->config, p->ip.src);
+	return policy == NULL || packet_is_to_inside(a, p) || whole_of_sender(a, p) != NULL ? NULL : policy;
+}
+
+// The identifier of an ICMP echo stands for a port: in a request that is SNATed, and in a reply to a VIP (RFC 5508 section 3.1). False: it is neither.
+static inline bool packet_read_echo(const struct agent *a, struct packet *p)
+{
+	const struct icmp_header *icmp = packet_icmp(p);
+	if (p->origin == FROM_MUX && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO_REPLY : ICMP_ECHO_REPLY))
+		p->ip.dst_port = icmp->id;
+	else if (p->origin == FROM_VM && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO : ICMP_ECHO) && packet_snat(a, p) != NULL)
+		p->ip.src_port = icmp->id;
+	else
+		return false;
+	return true;
+}
+
+// Would the VM's reply to this packet to the DIP itself be taken for one of an endpoint's lost flow (resolve/adoption.c)? Not without a
+// connection, when it is for an address of the data centre, or could not leave from the DIP in any case.
+static HOT_PATH bool packet_is_mistakable(const struct agent *a, const struct packet *p)
+{
+	const struct agent_config *c = a->config;
+	if (!agent_config_is_served(c, p->ip.dst, p->ip.dst_port, ip_protocol_of_endpoint(p->ip.protocol)))
+		return false;
+	if (p->ip.protocol == IP_PROTO_TCP)
+		return true;
+	const struct addr_ref peer = packet_sender(a, p);
+	const uint8_t *remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND);
+	return !agent_config_is_of_cluster(c, peer, remote6) &&
+	       (agent_config_lookup_snat(c, p->ip.dst) == NULL || agent_is_inside(a, peer, remote6));
+}
+
+// ---- Walls ----
+
+// At a glance: can the walls have a say about this packet, to or from the VM at `port`?
+static HOT_PATH bool walls_are_concerned(const struct agent *a, const struct packet *p, uint16_t port)
+{
+	const struct agent_config *c = a->config;
+	return c->walls != NULL &&
+	       (c->has_walls[port] ||
+	        walls_may_be_infrastructure(c->walls, p->origin == FROM_VM ? packet_dst(p) : packet_src(p), p->ip.is_ip6));
+}
+
+// `first`: the direction of the connection's first packet.
+static inline enum drop_reason walls_judge(const struct agent_config *c, const struct flow_tuple *t,
+                                           enum flow_direction first)
+{
+	if (first == FLOW_REPLY)
+		return walls_judge_out(c->walls, t);
+	struct agent_endpoint ignored;
+	const uint32_t n_endpoints =
+		c->walls->n_lists == 0
+			? 0
+			: agent_config_count_users(c, t->dip, t->dip_port, ip_protocol_of_endpoint(t->protocol), &ignored);
+	return walls_judge_in(c->walls, t, n_endpoints);
+}
+
+// ---- Moves ----
+
+static inline bool moves_any(const struct agent *a)
+{
+	return a->config != NULL && a->config->n_moves > 0;
+}
+
+// Does the DIP move, and run elsewhere at the moment? Its flows here are copies then.
+static inline bool moves_is_away(const struct agent *a, struct addr_ref dip)
+{
+	const struct agent_move *m = agent_config_lookup_move(a->config, dip);
+	return m != NULL && !m->is_here;
+}
+
+// Are the flows of a VM that has moved here still to come? Packets of unknown flows are dropped then, and their senders repeat them.
+static inline bool moves_await_flows(const struct agent *a, struct addr_ref dip, enum move_wait wait)
+{
+	const struct agent_move *m =
+		__builtin_expect(a->config->n_moves == 0, 1) ? NULL : agent_config_lookup_move(a->config, dip);
+	return m != NULL && m->wait >= wait;
+}

@@ -1,0 +1,274 @@
+// A decision says what is to happen to a packet and to the agent. Nothing has happened yet: commit changes the agent, and output the frame.
+#pragma once
+
+#include "hostagent/core/chain/chain.h"
+#include "hostagent/core/path/packet/addresses.h"
+#include "hostagent/core/path/packet/frame.h"
+
+enum action {
+	ACTION_DROP, // without a reason: the packet was for the agent itself
+	ACTION_TO_VM, // at `port`
+	ACTION_TO_UPLINK, // to a gateway
+	ACTION_TUNNEL, // to the DIP `next`, by `way`
+	ACTION_AGAIN, // through the stages once more, for the DIP `next`
+	ACTION_AS_IS, // to the edge with `verdict`: the frame is complete, or is to be held or cut
+};
+
+// The resolver that has decided. From BY_CHAIN on, a decision holds for a single packet, and not for a large frame.
+enum resolver {
+	BY_NONE,
+	BY_FLOW,
+	BY_WHOLE,
+	BY_PLAIN,
+	BY_FRAGMENT,
+	BY_MOVE,
+	BY_CHAIN,
+	BY_SELF_CALL,
+	BY_ENDPOINT,
+	BY_ADOPTION,
+	BY_SNAT,
+	BY_MTU,
+};
+
+enum flow_op {
+	OP_NONE,
+	OP_FOLLOW, // the packet belongs to the translated `flow`
+	OP_TOUCH, // the same without Fastpath and pins
+	OP_SEE, // only the flow's idle time restarts
+	OP_REVIVE, // the walls allow the forbidden flow again
+	OP_REFUSED, // the VM has refused a packet of the flow
+	OP_IDLE_RESET, // the VM has answered the question about an idle flow
+	OP_OPEN, // a flow begins with `tuple` and `state`; without room the packet is dropped
+	OP_TRY_OPEN, // without room the packet goes on
+	OP_OPEN_SNAT, // on a leased port; without one the packet is held or refused
+};
+
+enum rewrite {
+	REWRITE_NONE,
+	REWRITE_FLOW, // VIP:port to DIP:port or back, by `flow`, or by `tuple` if that is NULL
+	REWRITE_ERROR, // the same of an ICMP error about `flow`
+	REWRITE_ADDRESS, // the address alone, to `dip` or to `vip`
+	REWRITE_SELF_CALL, // both addresses, by `tuple`
+	REWRITE_QUOTED, // an ICMP error becomes the packet inside, to `tuple.dip_port`
+	REWRITE_WRAP, // an outer header to `next`, as a mux would have written it
+	REWRITE_MOVED_AWAY,
+	REWRITE_MOVED_HERE,
+	REWRITE_RESET, // the packet becomes the answer to itself: a RST,
+	REWRITE_PROHIBITED, // or an ICMP error,
+	REWRITE_TOO_BIG, // with `mtu`
+};
+
+// The filter's task.
+enum walls_check {
+	WALLS_IN = 1, // may a remote begin the translated connection `tuple`?
+	WALLS_OUT = 2, // may the VM?
+	WALLS_TRACK = 4, // judge and track the packet as one to or from `dip` itself
+};
+
+// The counters of a packet that gets through.
+enum traffic_class {
+	COUNT_NOTHING,
+	COUNT_PLAIN_IN,
+	COUNT_PLAIN_OUT,
+	COUNT_ERROR,
+	COUNT_CHAIN,
+	COUNT_MOVED_AWAY,
+	COUNT_MOVED_HERE,
+	COUNT_SNAT_ANSWER,
+	COUNT_INBOUND, // from here on, the packet is a VIP's and its MSS is clamped
+	COUNT_OUTBOUND,
+	COUNT_FASTPATH,
+};
+
+// The counter of a flow that begins.
+enum opening {
+	OPENS_UNCOUNTED,
+	OPENS_NEW,
+	OPENS_ADOPTED,
+	OPENS_BY_SERVICE,
+	OPENS_SNAT,
+	OPENS_TRACKED,
+	OPENS_SELF_CALL,
+	OPENS_OTHER_PORT,
+};
+
+// Rare things that happen beside the packet's way.
+enum decision_note {
+	// For commit.
+	NOTE_OWN_MAC = 1 << 0, // the VM has used its MAC address
+	NOTE_OTHER_MAC = 1 << 1,
+	NOTE_STRAY = 1 << 2, // chain/strays.h
+	NOTE_CHAIN_TOKEN = 1 << 3, // of `share`
+	NOTE_MOVE = 1 << 4, // a packet of the move was forwarded
+	NOTE_REFUSAL = 1 << 5, // the walls have refused `tuple`
+	NOTE_STALE = 1 << 6, // the flow `stale` ends, whatever becomes of the packet
+	NOTE_IN_WAY = 1 << 7, // so do those `in_way`
+	NOTES_OF_COMMIT = (1 << 8) - 1,
+	// For output.
+	NOTE_OFFER = 1 << 8, // the SYN-ACK leaves inside an offer of Fastpath
+	NOTE_NEW_ID = 1 << 9, // the fragment gets the Identification `id`
+	NOTE_KEEPALIVE = 1 << 10, // an empty segment goes in the packet's place
+	// Only counted, as the last one is too (output/count.c).
+	NOTE_REPLACED = 1 << 11,
+	NOTE_LEFT_LOST = 1 << 12,
+	NOTE_LEFT_SILENT = 1 << 13,
+	NOTE_SPLIT = 1 << 14,
+	NOTE_CHAIN_ADOPTED = 1 << 15,
+	NOTE_SEARCH = 1 << 16,
+	NOTE_SEARCH_LIMITED = 1 << 17,
+	NOTE_KEPT_WITH_CLIENT = 1 << 18,
+	NOTE_LATER_FRAGMENT = 1 << 19,
+	NOTE_OUTSIDE = 1 << 20,
+	NOTE_MSS_CLAMPED = 1 << 21,
+	NOTE_FRAGMENTED = 1 << 22,
+	NOTE_MTU_TOLD = 1 << 23,
+	NOTE_LOCAL = 1 << 24, // between two VMs of this host
+};
+
+#define DECISION_IN_WAY_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself
+
+struct decision {
+	uint8_t action; // enum action
+	uint8_t reason; // enum drop_reason. With another action than ACTION_DROP, an answer goes in the packet's place
+	uint8_t by; // enum resolver
+	uint8_t flow_op; // enum flow_op
+	uint8_t rewrite; // enum rewrite
+	uint8_t walls; // enum walls_check
+	uint8_t traffic; // enum traffic_class
+	uint8_t n_in_way;
+	uint32_t notes; // enum decision_note
+	struct addr_ref dip; // the local DIP whose packet it is
+	uint64_t hash; // chooses among gateways
+	const struct flow_entry *flow;
+	// The rest has a value only where a field above names it.
+	uint16_t port;
+	uint16_t mtu; // also of AGENT_CUT: the size of fragments, or 0
+	uint16_t hold_slot;
+	uint16_t mark; // of a tunnel
+	uint8_t verdict; // enum agent_verdict
+	uint8_t again; // enum packet_origin
+	uint8_t state; // enum flow_state, maybe with FLOW_IS_SNAT
+	uint8_t opening; // enum opening
+	bool keeps_client; // the new flow's endpoint has affinity
+	uint32_t id;
+	struct addr_ref vip;
+	struct addr_ref next;
+	struct addr_ref way;
+	const uint8_t *way6; // its 16 bytes, if it is of IPv6
+	struct chain_asked names; // they follow the packet in its tunnel
+	uint64_t share;
+	struct flow_tuple tuple; // both sides of the translation
+	uint64_t hashes[2]; // of its keys, by direction
+	const struct agent_snat *policy; // of OP_OPEN_SNAT
+	const struct flow_entry *stale;
+	const struct flow_entry *in_way[DECISION_IN_WAY_MAX];
+};
+
+static inline void decision_begin(struct decision *d, const struct packet *p)
+{
+	memset(d, 0, offsetof(struct decision, notes));
+	d->notes = p->notes;
+	d->dip = p->dip;
+	d->hash = p->hash;
+	d->flow = NULL;
+}
+
+static inline bool decision_opens(const struct decision *d)
+{
+	return d->flow_op >= OP_OPEN;
+}
+
+// The port of the VM that has `dip`.
+static inline uint16_t decision_vm_port(const struct decision *d, const struct packet *p)
+{
+	return p->origin == FROM_VM ? p->port : d->port;
+}
+
+// The flow, or NULL if the decision ends it.
+static inline const struct flow_entry *decision_spares(const struct decision *d, const struct flow_entry *flow)
+{
+	for (uint32_t i = 0; i < d->n_in_way; i++)
+		if (d->in_way[i] == flow)
+			return NULL;
+	return (d->notes & NOTE_STALE) != 0 && d->stale == flow ? NULL : flow;
+}
+
+// Those that return true do so for a resolver to say that it has decided.
+static inline bool decide_drop(struct decision *d, enum drop_reason reason)
+{
+	d->action = ACTION_DROP;
+	d->reason = (uint8_t)reason;
+	d->rewrite = REWRITE_NONE;
+	d->traffic = COUNT_NOTHING;
+	d->notes &= ~(uint32_t)NOTE_LOCAL;
+	return true;
+}
+
+static inline bool decide_as_is(struct decision *d, enum agent_verdict verdict)
+{
+	decide_drop(d, DROP_NONE);
+	d->action = ACTION_AS_IS;
+	d->verdict = (uint8_t)verdict;
+	d->hold_slot = 0;
+	d->mtu = 0;
+	return true;
+}
+
+static inline bool decide_to_vm(struct decision *d, uint16_t port, enum rewrite rewrite, enum traffic_class traffic)
+{
+	d->action = ACTION_TO_VM;
+	d->port = port;
+	d->rewrite = (uint8_t)rewrite;
+	d->traffic = (uint8_t)traffic;
+	return true;
+}
+
+static inline void decide_again(struct decision *d, enum packet_origin origin, struct addr_ref dip)
+{
+	d->action = ACTION_AGAIN;
+	d->again = (uint8_t)origin;
+	d->next = dip;
+}
+
+static inline void decide_tunnel(struct decision *d, struct addr_ref way, const uint8_t *way6, uint16_t mark)
+{
+	d->action = ACTION_TUNNEL;
+	d->way = way;
+	d->way6 = way6;
+	d->mark = mark;
+	d->names.n = CHAIN_NO_NAMES;
+}
+
+// A VM's packet goes to its destination: by a gateway, or to a VM of this host, whose walls get a pass of their own.
+static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *p, struct decision *d,
+                                    enum rewrite rewrite, enum traffic_class traffic)
+{
+	decide_to_vm(d, addr_ref_is_none(p->peer) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, p->peer), rewrite,
+	             traffic);
+	if (d->port == AGENT_NO_PORT)
+		d->action = ACTION_TO_UPLINK;
+	else if (a->config->has_walls[d->port])
+		decide_again(d, FROM_NEIGHBOR, p->peer);
+	else
+		d->notes |= NOTE_LOCAL;
+	return true;
+}
+
+// SNAT refuses a VM's packet. TCP gets a RST at once, and all else an ICMP error, which commit limits.
+static inline bool decide_refusal(const struct packet *p, struct decision *d, enum drop_reason reason)
+{
+	decide_drop(d, reason);
+	d->by = BY_SNAT;
+	if ((p->ip.tcp_flags & TCP_RST) != 0)
+		return true;
+	return decide_to_vm(d, p->port, p->ip.protocol == IP_PROTO_TCP ? REWRITE_RESET : REWRITE_PROHIBITED,
+	                    COUNT_SNAT_ANSWER);
+}
+
+// The flow that lookup has found ends. `counter`: an enum decision_note, or 0.
+static inline void decide_stale(struct decision *d, uint32_t counter)
+{
+	d->stale = d->flow;
+	d->flow = NULL;
+	d->notes |= NOTE_STALE | counter;
+}

@@ -1,0 +1,107 @@
+// From a packet to the key of its flow, and to the flow.
+#pragma once
+
+#include "hostagent/core/path/packet/packet.h"
+#include "hostagent/core/path/state/state.h"
+
+// The same of either family.
+static inline enum drop_reason frame_parse(const uint8_t *frame, uint32_t len, uint32_t l3_off, bool is_ip6,
+                                           struct parsed *ret_ip)
+{
+	return is_ip6 ? parse_ip6(frame, len, l3_off, ret_ip) : parse_ip4(frame, len, l3_off, ret_ip);
+}
+
+// Of a packet that comes from a remote, to a VIP or DIP; the destination stays 0 when nobody here knows it.
+static inline void parsed_handle_inbound(const struct agent *a, const uint8_t *frame, struct parsed *ip)
+{
+	ip->src = flow_table_addr_hash(&a->flows, parsed_src6(frame, ip));
+	ip->dst = agent_lookup_handle(a, parsed_dst6(frame, ip));
+}
+
+// Of one that a DIP sends to a remote; returns the remote's handle, or 0.
+static inline struct addr_ref parsed_handle_outbound(const struct agent *a, const uint8_t *frame, struct parsed *ip)
+{
+	ip->src = agent_lookup_handle(a, parsed_src6(frame, ip));
+	ip->dst = flow_table_addr_hash(&a->flows, parsed_dst6(frame, ip));
+	return agent_lookup_handle(a, parsed_dst6(frame, ip));
+}
+
+// The whole remote of a packet in that direction; NULL of IPv4.
+static inline const uint8_t *packet_remote6(const uint8_t *frame, const struct parsed *ip,
+                                            enum flow_direction direction)
+{
+	if (!ip->is_ip6)
+		return NULL;
+	return direction == FLOW_INBOUND ? parsed_src6(frame, ip) : parsed_dst6(frame, ip);
+}
+
+static inline struct flow_key packet_key(const uint8_t *frame, const struct parsed *ip, enum flow_direction direction)
+{
+	struct flow_key key = flow_key_make(ip->src, ip->dst, ip->src_port, ip->dst_port, ip->protocol, direction);
+	key.remote6 = packet_remote6(frame, ip, direction);
+	return key;
+}
+
+// How an ICMP error finds the flow that it is about: the packet inside went the other way.
+static inline struct flow_key error_key(const uint8_t *frame, const struct icmp_error *e, enum flow_direction direction)
+{
+	struct flow_key key = flow_key_make(e->dst, e->src, e->dst_port, e->src_port, e->protocol, direction);
+	if (e->is_ip6)
+		key.remote6 = direction == FLOW_INBOUND ? icmp_error_dst6(frame, e) : icmp_error_src6(frame, e);
+	return key;
+}
+
+static inline uint64_t packet_hash(const struct agent *a, const struct packet *p)
+{
+	const struct flow_key key = packet_key(p->frame, &p->ip, packet_direction(p));
+	return flow_table_hash(&a->flows, &key);
+}
+
+// The packet's connection without translation.
+static HOT_PATH struct flow_tuple packet_tuple(const struct packet *p, enum flow_direction direction)
+{
+	const struct parsed *ip = &p->ip;
+	const bool is_in = direction == FLOW_INBOUND;
+	return (struct flow_tuple){ .remote = is_in ? ip->src : ip->dst,
+		                        .vip = is_in ? ip->dst : ip->src,
+		                        .dip = is_in ? ip->dst : ip->src,
+		                        .remote_port = is_in ? ip->src_port : ip->dst_port,
+		                        .vip_port = is_in ? ip->dst_port : ip->src_port,
+		                        .dip_port = is_in ? ip->dst_port : ip->src_port,
+		                        .protocol = ip->protocol,
+		                        .remote6 = packet_remote6(p->frame, ip, direction) };
+}
+
+// The key with which a VM's replies find the flow of this inbound packet.
+static HOT_PATH struct flow_key packet_reply_key(const struct packet *p, struct addr_ref dip, be16 dip_port)
+{
+	struct flow_key key = flow_key_make(dip, p->ip.src, dip_port, p->ip.src_port, p->ip.protocol, FLOW_REPLY);
+	key.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND);
+	return key;
+}
+
+// NULL: there is none, here and below.
+static inline const struct flow_entry *flow_of_key(const struct agent *a, struct flow_key key)
+{
+	return flow_table_lookup(&a->flows, &key, flow_table_hash(&a->flows, &key));
+}
+
+static inline const struct flow_entry *flow_of_tuple(const struct agent *a, const struct flow_tuple *t,
+                                                     enum flow_direction direction)
+{
+	return flow_of_key(a, flow_tuple_key(t, direction));
+}
+
+// With the hash and the candidate that a burst has prefetched. The key stays in registers.
+static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, struct flow_key key, uint64_t hash,
+                                                      uint32_t candidate)
+{
+	const struct flow_entry *flow = flow_table_lookup_staged(&a->flows, &key, hash, candidate);
+	return __builtin_expect(flow == NULL && a->flows.n_shown_ports != 0, 0) ? flow_of_key(a, key) : flow;
+}
+
+// Only the holder of a mutable agent may change a flow.
+static inline struct flow_entry *flow_to_change(struct agent *a, const struct flow_entry *flow)
+{
+	return &a->flows.entries[flow - a->flows.entries];
+}

@@ -1,0 +1,385 @@
+#include "hostagent/core/path/resolve/chain.h"
+
+#include "common/packet/icmp.h"
+#include "hostagent/core/path/resolve/affinity.h"
+#include "hostagent/core/path/resolve/target.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+// A connection that may be at a silent DIP: the present owner's patience with it (strays.h) begins, so that its VM says that the connection is
+// lost as soon as that DIP is known to be dead.
+static void note_lost(struct decision *d, const struct chain_flow *f, const struct bucket_owners *bucket)
+{
+	if ((bucket->n_silent > 0 || bucket->more == MORE_AND_SILENT) && f->kind == CHAIN_TCP &&
+	    addr_ref_equal(bucket->dips[0], d->dip))
+		d->notes |= NOTE_STRAY;
+}
+
+static bool has_room_for_names(const struct agent *a, const struct packet *p)
+{
+	return p->ip.l3_bytes + ENCAP6_BYTES + CHAIN_HOPS_MAX * sizeof(uint32_t) <= a->settings.mtu;
+}
+
+// The names of those who were asked lie behind the packet.
+static void read_names(const struct agent *a, const struct packet *p, struct chain_asked *ret_asked)
+{
+	const uint16_t mark = be16_to(p->mark);
+	const uint32_t n = (mark & CHAIN_MARK) != 0 ? mark & CHAIN_MARK_HOPS : 0;
+	const uint32_t n_bytes = n * (uint32_t)sizeof *ret_asked->names;
+	ret_asked->n = CHAIN_NO_NAMES;
+	if (!has_room_for_names(a, p) || p->trailer_bytes != n_bytes)
+		return;
+	ret_asked->n = n;
+	memcpy(ret_asked->names, p->frame + packet_end(p), n_bytes);
+}
+
+// Walks on among the DIPs of this host, at most CHAIN_HOPS_MAX times: each step counts in the mark.
+static struct chain_step walk(const struct agent *a, const struct packet *p, struct decision *d,
+                              const struct chain_flow *f, const struct endpoint_owners *owners,
+                              struct chain_asked *asked)
+{
+	struct bucket_owners bucket = chain_find_owners(a, owners, f);
+	note_lost(d, f, &bucket);
+	struct chain_packet c = { .kind = f->kind, .mark = be16_to(p->mark), .asked = asked };
+	for (;;) {
+		c.position = chain_position(&bucket, d->dip);
+		c.name = chain_name_of(a, d->dip);
+		c.is_present = owners_is_present(owners, d->dip);
+		c.can_adopt = chain_is_served(a, f, d->dip);
+		struct chain_step step = chain_decide(&bucket, &c);
+		if (step.action == CHAIN_FORWARD)
+			chain_asked_add(asked, c.name);
+		if (step.action != CHAIN_FORWARD || agent_config_lookup_dip(a->config, step.to) == AGENT_NO_PORT)
+			return step;
+		d->dip = step.to;
+		c.mark = step.mark;
+	}
+}
+
+// Ways are of both families, so the next outer header may be longer than the last one. A packet that may be cut (IPv4 without DF) is lost:
+// there is no second buffer here.
+COLD_PATH void chain_refuse_too_big(const struct packet *p, struct decision *d, uint32_t most)
+{
+	decide_drop(d, DROP_TOO_BIG);
+	if (packet_may_be_fragmented(p) || packet_is_piece(p) || !icmp_may_answer(p->frame, &p->ip))
+		return;
+	d->action = ACTION_TO_UPLINK;
+	d->rewrite = REWRITE_TOO_BIG;
+	d->mtu = (uint16_t)most;
+}
+
+// `asked`: NULL for no names.
+static HOT_PATH void send_on(const struct agent *a, const struct packet *p, struct decision *d,
+                             const struct chain_step *step, const struct chain_asked *asked)
+{
+	const struct addr_ref way = agent_config_way_to(a->config, step->to);
+	const bool is_ip6 = addr_ref_is_ip6(way);
+	const uint32_t outer_bytes = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
+	if (!agent_has_family(a, is_ip6)) {
+		decide_drop(d, DROP_NO_NEXT_HOP);
+	} else if (a->settings.mtu != 0 && p->ip.l3_bytes + outer_bytes > a->settings.mtu) {
+		chain_refuse_too_big(p, d, a->settings.mtu - outer_bytes);
+	} else {
+		decide_tunnel(d, way, is_ip6 ? agent_addr6(a, way) : NULL, step->mark);
+		d->next = step->to;
+		d->traffic = COUNT_CHAIN;
+		if (asked != NULL)
+			d->names = *asked;
+	}
+}
+
+// A VIP has several shares of the limit, so that a flood of one kind of packet leaves the others their way. Commit takes the token.
+enum { SHARE_CHAIN, SHARE_SYN, SHARE_SEARCH };
+
+static HOT_PATH bool is_within_limit(const struct agent *a, struct decision *d, struct addr_ref vip, uint32_t share)
+{
+	d->share = hash_mix64(vip.value ^ a->flows.seed) + share;
+	d->notes |= NOTE_CHAIN_TOKEN;
+	return token_shares_has(&a->chain_limit, d->share, a->now);
+}
+
+void chain_follow(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct chain_step step = { .action = CHAIN_FORWARD, .to = p->stored.addr, .mark = (uint16_t)p->stored.id };
+	d->hash = hash_mix64(step.to.value); // one gateway for all of them
+	if (is_within_limit(a, d, p->ip.dst, SHARE_CHAIN))
+		send_on(a, p, d, &step, NULL);
+	else
+		decide_drop(d, DROP_CHAIN_LIMITED);
+}
+
+// Beyond the limit a TCP packet is lost and comes again; a datagram does not, so its flow begins here.
+static bool adopts_beyond_limit(const struct agent *a, struct decision *d, const struct chain_flow *f)
+{
+	if (f->kind == CHAIN_UDP && chain_is_served(a, f, d->dip))
+		return true;
+	decide_drop(d, DROP_CHAIN_LIMITED);
+	return false;
+}
+
+// ---- the search (owner_search.h) ----
+
+struct search {
+	const struct chain_flow *flow;
+	const struct endpoint_owners *owners;
+	struct bucket_owners bucket;
+	uint64_t hash;
+	enum search_round round;
+};
+
+static uint64_t rank_of(const struct agent *a, const struct search *s, struct addr_ref dip)
+{
+	return s->hash ^ chain_search_key(a, dip);
+}
+
+// The candidate after this one, or the first after none; none after the last. Listed owners are asked again, since other agents may not list them.
+static struct addr_ref next_candidate(const struct agent *a, const struct search *s, struct addr_ref dip)
+{
+	uint64_t from = 0;
+	if (!addr_ref_is_none(dip) && __builtin_add_overflow(rank_of(a, s, dip), 1, &from))
+		return ADDR_REF_NONE;
+	const uint32_t at = search_find(s->owners->unlisted_keys, s->owners->n_unlisted, s->hash, from);
+	struct addr_ref next = at == SEARCH_NOT_FOUND ? ADDR_REF_NONE : s->owners->unlisted[at];
+	for (uint32_t i = 0; i < s->bucket.n; i++) {
+		const uint64_t rank = rank_of(a, s, s->bucket.dips[i]);
+		if (rank >= from && (addr_ref_is_none(next) || rank < rank_of(a, s, next)))
+			next = s->bucket.dips[i];
+	}
+	return next;
+}
+
+// Walks on from this candidate. Returns the next one on another host, or one of this host that keeps the client; none: all were asked.
+static struct addr_ref search_here(const struct agent *a, const struct decision *d, struct search *s,
+                                   struct addr_ref dip)
+{
+	const enum chain_kind kind = s->flow->kind;
+	const bool wants_client = s->owners->history.is_by_client && (kind == CHAIN_SYN || kind == CHAIN_UDP);
+	for (;; dip = next_candidate(a, s, dip)) {
+		be16 dip_port;
+		if (addr_ref_is_none(dip)) {
+			if (s->round != SEARCH_FLOW_THEN_CLIENT)
+				return dip;
+			s->round = SEARCH_CLIENT;
+		} else if (agent_config_lookup_dip(a->config, dip) == AGENT_NO_PORT) {
+			if (kind != CHAIN_SYN || owners_is_keeper(s->owners, dip))
+				return dip;
+		} else if (wants_client && affinity_keeps_client(a, d, s->flow, s->owners, dip, &dip_port)) {
+			if (s->round == SEARCH_CLIENT)
+				return dip;
+			s->round = SEARCH_FLOW_THEN_CLIENT;
+		}
+	}
+}
+
+static struct chain_step end_search(const struct agent *a, struct decision *d, const struct search *s, uint16_t mark)
+{
+	if (agent_config_lookup_dip(a->config, s->bucket.dips[0]) != AGENT_NO_PORT)
+		d->dip = s->bucket.dips[0];
+	const struct chain_packet c = { .kind = s->flow->kind,
+		                            .mark = mark,
+		                            .position = chain_position(&s->bucket, d->dip),
+		                            .can_adopt = chain_is_served(a, s->flow, d->dip) };
+	return chain_end_search(&s->bucket, &c);
+}
+
+// As take_step. `round` is SEARCH_NONE where the search begins. Each kind of packet has its own share of the limit. Beyond it, a packet that may begin
+// a flow goes to the present owner.
+COLD_PATH static bool take_search_step(const struct agent *a, const struct packet *p, struct decision *d,
+                                       const struct chain_flow *f, const struct endpoint_owners *owners, uint16_t mark,
+                                       enum search_round round)
+{
+	struct search s = { .flow = f,
+		                .owners = owners,
+		                .bucket = chain_find_owners(a, owners, f),
+		                .hash = chain_flow_hash(f, &a->config->hash),
+		                .round = round };
+	if (round == SEARCH_NONE) {
+		s.round = f->kind == CHAIN_SYN ? SEARCH_CLIENT : SEARCH_FLOW;
+		d->notes |= NOTE_SEARCH;
+	}
+	const struct addr_ref next =
+		search_here(a, d, &s, round == SEARCH_NONE ? next_candidate(a, &s, ADDR_REF_NONE) : d->dip);
+	struct chain_step step = { .action = CHAIN_FORWARD,
+		                       .to = next,
+		                       .mark = chain_search_mark(&s.bucket, mark, s.round) };
+	if (addr_ref_is_none(next)) {
+		step = end_search(a, d, &s, step.mark);
+	} else if (agent_config_lookup_dip(a->config, next) != AGENT_NO_PORT) {
+		d->dip = next;
+		d->notes |= addr_ref_equal(next, s.bucket.dips[0]) ? 0 : NOTE_KEPT_WITH_CLIENT;
+		return true;
+	} else if (!is_within_limit(a, d, f->vip, SHARE_SEARCH + f->kind)) {
+		d->notes |= NOTE_SEARCH_LIMITED;
+		step = f->kind == CHAIN_SYN || f->kind == CHAIN_UDP
+		           ? end_search(a, d, &s, step.mark)
+		           : (struct chain_step){ .action = CHAIN_DROP, .reason = DROP_CHAIN_LIMITED };
+	}
+	if (step.action == CHAIN_DROP)
+		decide_drop(d, step.reason);
+	else if (step.action == CHAIN_FORWARD)
+		send_on(a, p, d, &step, NULL);
+	return step.action == CHAIN_ADOPT;
+}
+
+// ---- a packet's step ----
+
+// SYNs that look for their client have a share of their own, so that a flood of them leaves established connections theirs. Only the first host
+// counts them, and beyond the limit they begin there.
+COLD_PATH static bool take_syn_by_client(const struct agent *a, const struct packet *p, struct decision *d,
+                                         const struct chain_flow *f, const struct endpoint_owners *owners,
+                                         struct chain_asked *asked)
+{
+	const struct addr_ref first = d->dip;
+	const struct chain_step step = affinity_walk(a, p, d, f, owners, asked);
+	if (step.action == CHAIN_SEARCH)
+		return take_search_step(a, p, d, f, owners, step.mark, SEARCH_NONE);
+	if (step.action == CHAIN_DROP)
+		decide_drop(d, step.reason);
+	if (step.action != CHAIN_FORWARD)
+		return step.action == CHAIN_ADOPT;
+	if ((p->mark & be16_from(CHAIN_MARK)) != 0 || is_within_limit(a, d, f->vip, SHARE_SYN)) {
+		send_on(a, p, d, &step, asked);
+		return false;
+	}
+	d->dip = first;
+	return owners_is_present(owners, first) || adopts_beyond_limit(a, d, f);
+}
+
+// True: d->dip adopts the packet. False: it is decided.
+static bool take_step(const struct agent *a, const struct packet *p, struct decision *d, const struct chain_flow *f,
+                      const struct endpoint_owners *owners)
+{
+	struct chain_asked asked;
+	const uint16_t mark = be16_to(p->mark);
+	if (__builtin_expect(search_round_of(mark) != SEARCH_NONE, 0))
+		return take_search_step(a, p, d, f, owners, mark, search_round_of(mark));
+	read_names(a, p, &asked);
+	const bool is_by_client = __builtin_expect(owners->history.is_by_client, 0);
+	if (is_by_client && f->kind == CHAIN_SYN)
+		return take_syn_by_client(a, p, d, f, owners, &asked);
+	struct chain_step step = is_by_client && f->kind == CHAIN_UDP ? affinity_walk(a, p, d, f, owners, &asked)
+	                                                              : walk(a, p, d, f, owners, &asked);
+	if (step.action == CHAIN_ADOPT)
+		return true;
+	if (step.action == CHAIN_SEARCH)
+		return take_search_step(a, p, d, f, owners, step.mark, SEARCH_NONE);
+	if (step.action == CHAIN_DROP)
+		decide_drop(d, step.reason);
+	else if (!is_within_limit(a, d, f->vip, SHARE_CHAIN))
+		return adopts_beyond_limit(a, d, f);
+	else
+		send_on(a, p, d, &step, &asked);
+	return false;
+}
+
+static enum chain_kind kind_of(const struct packet *p)
+{
+	if (p->ip.protocol != IP_PROTO_TCP)
+		return CHAIN_UDP;
+	return tcp_is_syn(p->ip.tcp_flags) ? CHAIN_SYN : CHAIN_TCP;
+}
+
+static HOT_PATH struct chain_flow flow_of_packet(const struct packet *p)
+{
+	return (struct chain_flow){
+		.remote = p->ip.src,
+		.vip = p->ip.dst,
+		.remote_port = p->ip.src_port,
+		.vip_port = p->ip.dst_port,
+		.protocol = p->ip.protocol,
+		.kind = kind_of(p),
+		.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND),
+		.vip6 = p->ip.is_ip6 ? parsed_dst6(p->frame, &p->ip) : NULL,
+	};
+}
+
+// ---- the resolvers ----
+
+// From the middle of a connection, and more than a RST: its flow would be adopted.
+static bool is_adoption(const struct packet *p)
+{
+	return p->ip.protocol == IP_PROTO_TCP && (p->ip.tcp_flags & TCP_RST) == 0 && !tcp_is_syn(p->ip.tcp_flags);
+}
+
+// Of an endpoint that is not known to have changed, unless a SYN asks: was the packet sent by a mux that knows of a change before this
+// agent does? And of one for all protocols.
+COLD_PATH static const struct endpoint_owners *present_owners(const struct agent *a, const struct parsed *ip)
+{
+	uint8_t protocol = ip_protocol_of_endpoint(ip->protocol);
+	const struct endpoint_owners *owners = NULL;
+	if (protocol == IP_PROTO_ANY)
+		owners = agent_config_lookup_owners(a->config, ip->dst, 0, IP_PROTO_ANY);
+	if (owners == NULL && !tcp_is_syn(ip->tcp_flags))
+		owners = agent_config_find_present(a->config, ip->dst, ip->dst_port, protocol);
+	return owners;
+}
+
+// A removed DIP has no endpoint here, but still gets the new flows of clients that affinity keeps with it.
+COLD_PATH static void find_kept_target(const struct agent *a, const struct packet *p, const struct decision *d,
+                                       const struct endpoint_owners *owners, struct packet_target *target)
+{
+	static const struct agent_endpoint removed = { .protocol = IP_PROTO_ANY, .keeps_clients = true };
+	const struct chain_flow f = flow_of_packet(p);
+	be16 dip_port;
+	if (owners->history.is_by_client && f.kind != CHAIN_TCP &&
+	    affinity_keeps_client(a, d, &f, owners, d->dip, &dip_port))
+		*target = target_at(a, p, d->dip, &removed, dip_port);
+}
+
+bool chain_resolve(const struct agent *a, const struct packet *p, struct decision *d, struct packet_target *ret_target)
+{
+	d->by = BY_CHAIN;
+	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY) && is_adoption(p))
+		return decide_drop(d, DROP_MOVE_PENDING);
+	const struct endpoint_owners *owners =
+		agent_config_lookup_owners(a->config, p->ip.dst, p->ip.dst_port, p->ip.protocol);
+	if (owners == NULL)
+		owners = present_owners(a, &p->ip);
+	const struct chain_flow f = flow_of_packet(p);
+	if (owners != NULL && !take_step(a, p, d, &f, owners))
+		return true;
+	*ret_target = target_find(a, p, d->dip);
+	if (ret_target->endpoint == NULL && owners != NULL)
+		find_kept_target(a, p, d, owners, ret_target);
+	if (ret_target->endpoint == NULL || !is_adoption(p))
+		return false;
+	d->notes |= NOTE_STRAY;
+	if (!strays_are_due(&a->strays, p->hash, a->now))
+		return decide_drop(d, DROP_CHAIN_SKEW);
+	d->notes |= (p->mark & be16_from(CHAIN_MARK)) != 0 ? NOTE_CHAIN_ADOPTED : 0;
+	return false;
+}
+
+bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, d->flow);
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d->flow);
+	const struct chain_flow f = flow_of_packet(p);
+	if (owners == NULL || tcp_is_syn(p->ip.tcp_flags))
+		return false;
+	if (search_round_of(be16_to(p->mark)) == SEARCH_NONE && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES)
+		return false;
+	d->by = BY_CHAIN;
+	return !take_step(a, p, d, &f, owners);
+}
+
+bool chain_resolve_error(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct icmp_error *error = &p->error;
+	const struct chain_flow f = {
+		.remote = error->dst,
+		.vip = error->src,
+		.remote_port = error->dst_port,
+		.vip_port = error->src_port,
+		.protocol = error->protocol,
+		.kind = CHAIN_ERROR,
+		.remote6 = error->is_ip6 ? icmp_error_dst6(p->frame, error) : NULL,
+		.vip6 = error->is_ip6 ? icmp_error_src6(p->frame, error) : NULL,
+	};
+	const struct endpoint_owners *owners =
+		agent_config_lookup_owners(a->config, f.vip, f.vip_port, ip_protocol_of_endpoint(f.protocol));
+	d->by = BY_CHAIN;
+	if (owners == NULL || take_step(a, p, d, &f, owners)) // an error is adopted nowhere
+		decide_drop(d, DROP_ICMP_UNKNOWN);
+	return true;
+}

@@ -1,0 +1,144 @@
+// The resolvers of a VM's packets. Their order is at the end of the file.
+#include "common/packet/icmp.h"
+#include "common/packet/sctp.h"
+#include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/opening.h"
+#include "hostagent/core/path/resolve/adoption.h"
+#include "hostagent/core/path/resolve/other_port.h"
+#include "hostagent/core/path/resolve/plain.h"
+#include "hostagent/core/path/resolve/resolve.h"
+#include "hostagent/core/path/resolve/self_call.h"
+#include "hostagent/core/path/resolve/whole.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+// ---- A known flow ----
+
+// To the outside, a SNATed DIP has no connection of its own: what came from there came by mistake.
+static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct flow_entry *flow = d->flow;
+	if (tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(flow))) {
+		decide_stale(d, NOTE_REPLACED); // the VM itself connects, from a port that it used or served before
+		return false;
+	}
+	if (addr_ref_equal(flow->vip, flow->dip)) {
+		d->flow_op = OP_TOUCH;
+		return packet_snat(a, p) != NULL ? decide_refusal(p, d, DROP_SNAT_NO_FLOW) : plain_send(a, p, d);
+	}
+	d->by = BY_FLOW;
+	if (idle_resets_is_answer(p, flow)) {
+		d->flow_op = OP_IDLE_RESET;
+		return decide_to_vm(d, p->port, REWRITE_RESET, COUNT_NOTHING);
+	}
+	d->flow_op = OP_FOLLOW;
+	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
+}
+
+// Says the error that nobody takes such packets there?
+static bool is_refusal(const uint8_t *frame, const struct parsed *ip)
+{
+	const struct icmp_header *icmp = (const struct icmp_header *)(frame + ip->l4_off);
+	if (!ip->is_ip6)
+		return icmp->type == ICMP_UNREACHABLE &&
+		       (icmp->code == ICMP_PORT_UNREACHABLE || icmp->code == ICMP_PROTOCOL_UNREACHABLE);
+	return (icmp->type == ICMP6_UNREACHABLE && icmp->code == ICMP6_PORT_UNREACHABLE) ||
+	       (icmp->type == ICMP6_PARAMETER_PROBLEM && icmp->code == ICMP6_UNKNOWN_NEXT_HEADER);
+}
+
+// From the VM, about a packet that it received: to that packet's sender.
+COLD_PATH static bool known_error(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (d->flow == NULL || addr_ref_equal(d->flow->vip, d->flow->dip)) {
+		d->flow = NULL;
+		d->hash = packet_hash(a, p);
+		return false;
+	}
+	d->by = BY_FLOW;
+	if (is_refusal(p->frame, &p->ip)) {
+		if (other_port_refusal(a, p, d))
+			return true;
+		d->flow_op = OP_REFUSED;
+	}
+	return decide_forward(a, p, d, REWRITE_ERROR, COUNT_ERROR);
+}
+
+// ---- SNAT: nothing of a SNATed DIP reaches the outside but with a leased port ----
+
+// d->tuple and d->hash are those of the packet.
+static HOT_PATH bool lease_port(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
+		return decide_drop(d, DROP_MOVE_PENDING);
+	d->walls = walls_are_concerned(a, p, p->port) ? WALLS_OUT : 0;
+	if (agent_read_snat(a) == NULL)
+		return decide_drop(d, DROP_SNAT_EXHAUSTED);
+	opening_decide(d, flow_state_begun(p->ip.protocol, d->tuple.remote_port) | FLOW_IS_SNAT, OPENS_SNAT);
+	d->flow_op = OP_OPEN_SNAT;
+	d->hashes[FLOW_REPLY] = d->hash;
+	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
+}
+
+// SCTP has ports in flows of SNAT only, so each of its packets comes here. Other protocols cannot share an address; nor can fragments of
+// SCTP, whose checksum covers the whole.
+COLD_PATH static bool lease_other(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (!sctp_has_ports(&p->ip) || packet_is_piece(p))
+		return decide_refusal(p, d, DROP_SNAT_UNSUPPORTED);
+	d->tuple.dip_port = sctp_header_of(p->frame, &p->ip)->src_port;
+	d->tuple.remote_port = sctp_header_of(p->frame, &p->ip)->dst_port;
+	if (d->tuple.dip_port == 0 || d->tuple.remote_port == 0) // no packet has them (RFC 9260 section 3.1)
+		return decide_drop(d, DROP_SNAT_UNSUPPORTED);
+	const struct flow_key key = flow_tuple_key(&d->tuple, FLOW_REPLY);
+	d->hash = flow_table_hash(&a->flows, &key);
+	d->flow = flow_of_key(a, key);
+	if (d->flow == NULL)
+		return lease_port(a, p, d);
+	d->flow_op = OP_TOUCH;
+	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
+}
+
+static HOT_PATH bool source_nat(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	d->policy = packet_snat(a, p);
+	if (d->policy == NULL)
+		return false;
+	d->by = BY_SNAT;
+	if (p->kind != PACKET_FLOW) {
+		const bool is_error = p->status == DROP_NONE && icmp_kind_of(p->frame, &p->ip) == ICMP_KIND_ERROR;
+		return decide_drop(d, is_error ? DROP_ICMP_UNKNOWN : DROP_SNAT_UNSUPPORTED);
+	}
+	if (packet_is_to_martian(p))
+		return decide_drop(d, DROP_BAD_DESTINATION);
+	d->tuple = packet_tuple(p, FLOW_REPLY);
+	if (!packet_has_ports(&p->ip) && !packet_is_icmp(&p->ip))
+		return lease_other(a, p, d);
+	if (p->ip.protocol != IP_PROTO_TCP || tcp_is_syn(p->ip.tcp_flags))
+		return lease_port(a, p, d);
+	return moves_await_flows(a, p->dip, MOVE_WAIT_LATE) ? decide_drop(d, DROP_MOVE_PENDING)
+	                                                    : decide_refusal(p, d, DROP_SNAT_NO_FLOW);
+}
+
+// ---- The order ----
+
+static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (d->flow != NULL && known_flow(a, p, d))
+		return true;
+	if (tcp_is_syn(p->ip.tcp_flags))
+		return false;
+	if (p->ip.protocol == IP_PROTO_UDP && a->config->services.n > 0 && other_port_follow(a, p, d))
+		return true;
+	if (a->has_self_calls && self_call_reply(p, d, self_call_flow_of_reply(a, p)))
+		return true;
+	return adoption_is_possible(a, p) && adoption_resolve(a, p, d);
+}
+
+void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->as_is != NULL && whole_send_as_is(a, p, d))
+		return;
+	if (p->kind == PACKET_FLOW ? of_connection(a, p, d) : p->kind == PACKET_ERROR && known_error(a, p, d))
+		return;
+	(void)(source_nat(a, p, d) || plain_send(a, p, d));
+}

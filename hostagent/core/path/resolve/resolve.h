@@ -1,0 +1,23 @@
+// Stage 4: from a packet, its flow (d->flow) and a const agent to a decision.
+//
+// Each direction has one ordered list of resolvers. A resolver returns true when it has decided, and the list ends there. One that returns false
+// may have noted something for those behind it: that the flow is stale, or that the packet is another local DIP's.
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+void resolve_inbound(const struct agent *a, const struct packet *p, struct decision *d);
+void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d);
+
+// The kinds from PACKET_LATER_FRAGMENT on, which need no flow.
+void resolve_special(const struct agent *a, const struct packet *p, struct decision *d);
+
+static HOT_PATH void resolve(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->kind >= PACKET_LATER_FRAGMENT)
+		resolve_special(a, p, d);
+	else if (p->origin == FROM_VM)
+		resolve_outbound(a, p, d);
+	else
+		resolve_inbound(a, p, d);
+}

@@ -1,0 +1,27 @@
+// A VM that calls its own VIP without SNAT, and is chosen to answer.
+//
+// It would drop a packet from its own address, so it is shown the VIP as the client:
+//
+//   DIP:s --> VIP:80      becomes    VIP:s --> DIP:8080
+//   DIP:8080 --> VIP:s    becomes    VIP:80 --> DIP:s, and does not leave the host
+//
+// The flow has the unspecified address for its remote: no packet finds it but here. Fragments and ICMP errors of it are not translated.
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+// Of a packet to a VIP: is its source this DIP?
+static inline bool self_call_is_one(const struct agent *a, const struct packet *p, struct addr_ref dip)
+{
+	return p->ip.is_ip6 ? ip6_addr_equal(packet_src(p), agent_addr6(a, dip)) : addr_ref_equal(p->ip.src, dip);
+}
+
+// Any packet to a VIP, which may belong to such a flow.
+bool self_call_known(const struct agent *a, const struct packet *p, struct decision *d);
+
+// Such a packet of TCP or UDP, with the decision of its endpoint. It always decides.
+bool self_call_begin(const struct agent *a, const struct packet *p, struct decision *d);
+
+// Any packet of a VM but a SYN: the flow of which it is a reply, or NULL. Then its way back to the VM.
+const struct flow_entry *self_call_flow_of_reply(const struct agent *a, const struct packet *p);
+bool self_call_reply(const struct packet *p, struct decision *d, const struct flow_entry *flow);

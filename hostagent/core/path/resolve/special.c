@@ -1,0 +1,71 @@
+// Packets that need no flow: later fragments, which follow a stored decision, and those that ingress has set aside.
+#include "common/packet/icmp.h"
+#include "hostagent/core/path/resolve/chain.h"
+#include "hostagent/core/path/resolve/moves.h"
+#include "hostagent/core/path/resolve/plain.h"
+#include "hostagent/core/path/resolve/resolve.h"
+#include "hostagent/core/path/resolve/whole.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+static void follow_inbound(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->stored.way == FRAGMENT_SENT_ON) {
+		chain_follow(a, p, d);
+		return;
+	}
+	d->dip = p->stored.addr;
+	const uint16_t port = agent_config_lookup_dip(a->config, d->dip);
+	if (port == AGENT_NO_PORT) {
+		decide_drop(d, DROP_NOT_FOR_US);
+	} else if (p->origin == FROM_NETWORK) {
+		decide_to_vm(d, port, REWRITE_NONE, COUNT_PLAIN_IN);
+	} else if (p->stored.way == FRAGMENT_TRANSLATED) {
+		decide_to_vm(d, port, REWRITE_ADDRESS, COUNT_INBOUND);
+	} else if (whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) != NULL) {
+		d->by = BY_WHOLE;
+		decide_to_vm(d, port, REWRITE_NONE, COUNT_INBOUND);
+	} else {
+		decide_drop(d, DROP_NOT_FOR_US);
+	}
+}
+
+static void follow_outbound(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->stored.way == FRAGMENT_AS_IT_IS) {
+		(void)(whole_send_as_is(a, p, d) || plain_send(a, p, d));
+		return;
+	}
+	d->vip = p->stored.addr;
+	d->id = p->stored.id;
+	d->notes |= NOTE_NEW_ID;
+	decide_forward(a, p, d, REWRITE_ADDRESS, COUNT_OUTBOUND);
+}
+
+// The VM learns the uplink's MTU, AGENT_ERROR_PPS times a second.
+static void refuse_too_big(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	d->by = BY_MTU;
+	decide_drop(d, DROP_TOO_BIG);
+	if (!icmp_may_answer(p->frame, &p->ip) || !token_bucket_has(&a->error_limit[p->port], a->now))
+		return;
+	d->mtu = a->uplink_mtu;
+	d->notes |= NOTE_MTU_TOLD;
+	decide_to_vm(d, p->port, REWRITE_TOO_BIG, COUNT_NOTHING);
+}
+
+void resolve_special(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	switch (p->kind) {
+	case PACKET_LATER_FRAGMENT:
+		d->by = BY_FRAGMENT;
+		d->notes |= NOTE_LATER_FRAGMENT;
+		(p->origin == FROM_VM ? follow_outbound : follow_inbound)(a, p, d);
+		break;
+	case PACKET_MOVED_AWAY: moves_send_on(a, p, d); break;
+	case PACKET_MOVED_HERE: moves_restore(p, d); break;
+	case PACKET_TOO_BIG: refuse_too_big(a, p, d); break;
+	case PACKET_UNCUT: decide_as_is(d, AGENT_CUT); break;
+	default: decide_drop(d, p->status); break;
+	}
+}

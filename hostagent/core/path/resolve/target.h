@@ -1,0 +1,25 @@
+// The endpoint at which a packet to a VIP would begin a flow.
+#pragma once
+
+#include "hostagent/core/path/packet/keys.h"
+
+static HOT_PATH struct packet_target target_at(const struct agent *a, const struct packet *p, struct addr_ref dip,
+                                               const struct agent_endpoint *endpoint, be16 dip_port)
+{
+	const struct flow_key key = packet_reply_key(p, dip, dip_port);
+	return (struct packet_target){ endpoint, flow_table_hash(&a->flows, &key), dip_port };
+}
+
+// That of its port, or else a range or the endpoint of all protocols.
+static HOT_PATH struct packet_target target_find(const struct agent *a, const struct packet *p, struct addr_ref dip)
+{
+	const struct agent_config *c = a->config;
+	const struct agent_endpoint *e = agent_config_find_endpoint(c, p->ip.dst, p->ip.dst_port, p->ip.protocol, dip);
+	if (__builtin_expect(e != NULL, 1))
+		return target_at(a, p, dip, e, e->dip_port);
+	const uint8_t protocol = ip_protocol_of_endpoint(p->ip.protocol);
+	if (c->ranges.n > 0 || protocol != p->ip.protocol)
+		e = agent_config_find_endpoint(c, p->ip.dst, agent_config_first_port(c, p->ip.dst, p->ip.dst_port, protocol),
+		                               protocol, dip);
+	return target_at(a, p, dip, e, p->ip.dst_port);
+}

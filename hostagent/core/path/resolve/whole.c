@@ -1,0 +1,104 @@
+#include "hostagent/core/path/resolve/whole.h"
+
+#include "hostagent/core/path/conntrack/opening.h"
+#include "hostagent/core/path/fastpath/fastpath.h"
+
+#include "hostagent/core/path/packet/read_only.h"
+
+// ---- In ----
+
+// As the mux decides it.
+static bool is_for_endpoint(const struct packet *p, const struct agent_whole *w)
+{
+	if (w->rules == NULL)
+		return false;
+	if (p->kind == PACKET_ERROR)
+		return whole_has_endpoint(w, p->error.protocol, be16_to(p->error.src_port));
+	return whole_has_endpoint(w, p->ip.protocol, be16_to(p->ip.dst_port));
+}
+
+// An error may come from any router, so it counts as sent by the other end of the packet inside.
+static bool is_let_in(const struct packet *p, const struct agent_whole *w)
+{
+	const bool is_error = p->kind == PACKET_ERROR;
+	if (w->rules == NULL || w->rules->access == NULL)
+		return true;
+	if (p->ip.is_ip6)
+		return access_list_allows6(w->rules->access, is_error ? icmp_error_dst6(p->frame, &p->error) : packet_src(p));
+	return access_list_allows4(w->rules->access, addr_ref_ip4(is_error ? p->error.dst : p->ip.src));
+}
+
+// A flow of the same client port to the same port of the VM, by way of an endpoint, would take the VM's answers. No other client port can
+// be shown without a flow.
+static void clear_way_back(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->ip.protocol != IP_PROTO_UDP && !tcp_is_syn(p->ip.tcp_flags))
+		return;
+	const struct flow_entry *old = flow_of_key(a, packet_reply_key(p, d->dip, p->ip.dst_port));
+	if (old != NULL && flow_entry_is_balanced(old))
+		(void)opening_displaces(a, d, old, CLAIM_LATEST);
+}
+
+bool whole_deliver(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct agent_whole *w = whole_of_receiver(a, p);
+	if (w == NULL || (p->kind == PACKET_FRAGMENT ? !whole_takes_any_fragment(a, p, w) : is_for_endpoint(p, w)))
+		return false;
+	d->by = BY_WHOLE;
+	d->dip = w->dip;
+	d->vip = w->vip;
+	if (packet_is_from_martian(p))
+		return decide_drop(d, DROP_BAD_SOURCE);
+	if (packet_is_from_prober(a, p)) // the VM's firewall lets that in
+		return decide_drop(d, DROP_PROBE_NOT_LOCAL);
+	if (!is_let_in(p, w))
+		return decide_drop(d, DROP_ACCESS_DENIED);
+	if (!w->as_is && dip_flows_has_any(&a->dip_flows, w->dip))
+		clear_way_back(a, p, d);
+	d->walls = walls_are_concerned(a, p, w->port) ? WALLS_TRACK : 0;
+	return decide_to_vm(d, w->port, w->as_is ? REWRITE_NONE : REWRITE_ADDRESS, COUNT_INBOUND);
+}
+
+// ---- Out ----
+
+// The VM of another whole VIP that the packet goes to without a mux; a VM's own VIP is always one. NULL: none. What does not fit the
+// tunnel, the mux cuts or answers; and it keeps fragments together.
+static const struct agent_whole *find_peer(const struct agent *a, const struct packet *p, const struct agent_whole *w)
+{
+	const struct agent_whole *peer = whole_of_vip(a, packet_dst(p), p->ip.is_ip6);
+	if (peer == NULL || packet_is_piece(p))
+		return NULL;
+	const bool is_itself = addr_ref_equal(peer->vip, w->vip) && (peer->rules == NULL || peer->rules->n_endpoints == 0);
+	if (!is_itself && !(w->is_peer && peer->is_peer))
+		return NULL;
+	const bool is_ip6 = addr_ref_is_ip6(agent_config_way_to(a->config, peer->dip));
+	const bool fits = peer->port != AGENT_NO_PORT || packet_fits(p, fastpath_most_bytes(a, is_ip6));
+	return fits && agent_has_family(a, is_ip6) ? peer : NULL;
+}
+
+bool whole_send(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_whole *w)
+{
+	const enum rewrite rewrite = p->as_is != NULL ? REWRITE_NONE : REWRITE_ADDRESS;
+	const struct agent_whole *peer = find_peer(a, p, w);
+	d->by = BY_WHOLE;
+	d->vip = w->vip;
+	if (peer == NULL)
+		return decide_forward(a, p, d, rewrite, COUNT_OUTBOUND);
+	const struct addr_ref way = agent_config_way_to(a->config, peer->dip);
+	d->rewrite = (uint8_t)rewrite;
+	d->traffic = COUNT_FASTPATH;
+	if (peer->port != AGENT_NO_PORT)
+		decide_again(d, FROM_MUX, peer->dip);
+	else
+		decide_tunnel(d, way, addr_ref_is_ip6(way) ? agent_addr6(a, way) : NULL, FASTPATH_MARK);
+	return true;
+}
+
+bool whole_send_as_is(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->as_is == NULL)
+		return false;
+	d->flow = NULL;
+	d->walls = walls_are_concerned(a, p, p->port) ? WALLS_TRACK : 0;
+	return whole_send(a, p, d, p->as_is);
+}

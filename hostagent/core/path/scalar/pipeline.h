@@ -1,0 +1,17 @@
+// The scalar path: any packet, one stage after the other (docs/internals/architecture.md).
+//
+//   ingress -> local -> lookup -> resolve -> filter -> commit -> output
+//      ^                                                           |
+//      +------------------- again, for this DIP -------------------+
+#pragma once
+
+#include "hostagent/core/path/packet/decision.h"
+
+// The longest way: from a VM to another one, too big for it, and the error back to the first. A packet that asks for more is dropped.
+#define PIPELINE_PASSES_MAX 4
+
+// Gives the verdict of a frame that ingress has read.
+void pipeline_run(struct agent *a, struct agent_packet *io);
+
+// The same of a frame that the agent has made itself, with its decision.
+void pipeline_send(struct agent *a, struct agent_packet *io, struct decision *d);

@@ -1,0 +1,73 @@
+// The state of the work that conntrack/ does between packets.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/mono.h"
+#include "common/packet/addr_ref.h"
+
+// DIPs whose VMs are gone, while some of their flows are still there (conntrack/flows.h).
+#define ENDING_DIPS_MAX 16u
+struct ending_dips {
+	uint32_t n;
+	uint32_t at; // the entry that is looked at next
+	struct addr_ref dips[ENDING_DIPS_MAX];
+};
+
+// ---- conntrack/idle_resets.h ----
+
+#define IDLE_WORDS_MAX 256u
+
+// What is to be said, about a flow that may have gone since.
+struct idle_word {
+	uint32_t entry_idx;
+	uint32_t check; // of the entry
+	be32 seq; // of the RST to the remote
+	bool is_question; // to the VM
+};
+
+struct idle_resets {
+	uint32_t first;
+	uint32_t n;
+	struct idle_word words[IDLE_WORDS_MAX];
+};
+
+// ---- conntrack/unanswered.h ----
+
+#define UNANSWERED_SLOTS \
+	1024u // a power of two. Half of them are services of which probes said something; beyond, the pass is ended at once
+
+// What the probes said of an endpoint at a DIP, in the order in which it is carried out.
+struct unanswered_service {
+	struct addr_ref vip;
+	struct addr_ref dip;
+	be16 vip_port;
+	uint8_t protocol; // 0: the slot is free
+	bool is_well : 1;
+	bool is_doubted : 1;
+	bool is_ill : 1;
+	uint64_t until; // the pass is there by then
+};
+
+struct unanswered {
+	uint64_t n_seen; // entries, in all passes
+	uint64_t until; // the latest of the services'
+	uint32_t at; // the entry that is looked at next
+	uint32_t look_at; // and the one of unanswered_look
+	uint32_t n_services;
+	struct unanswered_service services[UNANSWERED_SLOTS];
+};
+
+// ---- conntrack/review.h ----
+
+struct flow_review {
+	uint64_t serial; // of the configuration when the pass began; 0: another pass is due
+	uint64_t first_version; // of the first configuration of the process
+	uint32_t handover; // the last one when the pass began
+	uint32_t done_handover; // up to this one, flows of the owners before are gone
+	uint32_t at;
+	uint32_t end;
+	struct mono_time last;
+	struct mono_time ended; // when it last ended a flow
+};

@@ -1,0 +1,134 @@
+// Everything that the packet path keeps between packets.
+// Threads: one worker owns a struct agent. `config` is borrowed: the worker sets it once a turn.
+#pragma once
+
+#include "common/base/token_shares.h"
+#include "common/packet/fragments.h"
+#include "common/packet/neighbor.h"
+#include "hostagent/core/chain/pin_reports.h"
+#include "hostagent/core/chain/strays.h"
+#include "hostagent/core/config/config.h"
+#include "hostagent/core/counters.h"
+#include "hostagent/core/duplicates.h"
+#include "hostagent/core/flows/dip_flows.h"
+#include "hostagent/core/flows/flow_table.h"
+#include "hostagent/core/path/state/fastpath_table.h"
+#include "hostagent/core/path/state/gateway.h"
+#include "hostagent/core/path/state/housekeeping.h"
+#include "hostagent/core/path/state/probed_routes.h"
+#include "hostagent/core/path/state/vm_macs.h"
+#include "hostagent/core/probes/probe_ports.h"
+#include "hostagent/core/services/client_flows.h"
+#include "hostagent/core/services/refusers.h"
+#include "hostagent/core/snat/snat.h"
+#include "hostagent/core/walls/refusal_log.h"
+#include "hostagent/core/walls/shaper.h"
+
+// Packets of unknown flows of a VIP that are sent on to other owners: some 1 % of what the worker can do, so that a flood of strays costs
+// the network no more than that.
+#define AGENT_CHAIN_PPS 20000u
+// Packets of one VM to the probe address: some ten for each of as many probes a second as one DIP may reasonably have.
+#define AGENT_PROBE_PPS 2000u
+// ICMP errors about packets that were too big, from or for one VM (output/output.c): as many as a mux sends of a VIP.
+#define AGENT_ERROR_PPS 100u
+// Probes of muxes that are answered: LIMIT_MUXES that all ask every 100 ms have room in it.
+#define AGENT_MUX_PROBE_PPS 5000u
+
+struct agent_settings {
+	struct mac uplink_mac; // of the uplink port; the tap has the same
+	be32 address; // the host's own; 0: it has none of IPv4
+	uint8_t address6[IP6_ADDR_BYTES]; // likewise of IPv6; all 0: none
+	uint8_t probe_address6[IP6_ADDR_BYTES]; // as probe_address
+	be32 probe_address; // the host's own as well, and known to nobody but its VMs: what probes come from; 0: none
+	uint16_t mtu; // of the uplink; 0: not known
+	uint16_t mss; // what TCP handshakes are clamped to: what a way with the outer header carries, of IPv4 in IPv4
+	uint32_t max_dip_flows; // that one DIP may have at a time; 0: as many as the table holds
+	uint32_t max_dip_evictable; // and of them evictable ones (flow_state.h): beyond, its own oldest gives way
+	bool
+		proxy_arp; // answer ARP and ND on the uplink for local DIPs and vias (a shared segment without routes per host)
+};
+
+struct agent {
+	struct agent_settings settings;
+	const struct agent_config *config; // NULL: none has ever arrived
+	struct flow_table flows;
+	struct fastpath *fastpath; // borrowed, for as many flows as the table; NULL: all go through muxes
+	struct neighbor_table neighbors; // the gateways of IPv4
+	struct neighbor_table neighbors6; // and of IPv6
+	struct agent_counters counters;
+	struct snat *snat; // borrowed; NULL: no SNAT here, and packets that would need it are dropped
+	struct agent_fragments
+		*fragments; // borrowed; NULL: what is in fragments is dropped, unless it needs no translation
+	struct mono_time now;
+	struct token_shares chain_limit; // by VIP
+	struct pin_reports pin_reports;
+	struct token_bucket probe_limit[AGENT_PORTS_MAX];
+	struct strays strays;
+	struct dip_flows dip_flows;
+	struct idle_resets idle_resets;
+	struct unanswered unanswered;
+	struct ending_dips ending;
+	uint16_t advertise_cursor; // the VM port that is looked at next, for router advertisements
+	struct mono_time advertise_at[AGENT_PORTS_MAX]; // when its next one is due
+	struct token_bucket mux_probe_limit;
+	bool port_is_open[AGENT_PORTS_MAX];
+	bool port_was_open[AGENT_PORTS_MAX]; // since the process began, which opens one after the other
+	uint16_t port_mtu[AGENT_PORTS_MAX]; // of the VM's interface; 0: not known
+	uint16_t least_vm_mtu; // of those; UINT16_MAX: none is known
+	uint16_t uplink_mtu; // likewise
+	struct token_bucket error_limit[AGENT_PORTS_MAX];
+	struct vm_macs vm_macs;
+	struct duplicates duplicates;
+	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
+	struct flow_review review;
+	bool has_self_calls; // a VM has had a flow to itself (resolve/self_call.h)
+	struct refusers refusers;
+	struct probe_ports probe_ports;
+	uint32_t n_moved[AGENT_PORTS_MAX]; // moves_count
+	struct probed_routes probed_routes;
+	struct shaper shaper;
+};
+
+// `const` does not reach through the agent's pointers, so the stages that only decide use these (packet/read_only.h).
+static inline const struct snat *agent_read_snat(const struct agent *a)
+{
+	return a->snat;
+}
+
+static inline bool agent_tracks_fragments(const struct agent *a)
+{
+	return a->fragments != NULL;
+}
+
+static inline const struct addr_handles *agent_handles(const struct agent *a)
+{
+	return a->flows.handles;
+}
+
+static inline struct addr_ref agent_lookup_handle(const struct agent *a, const uint8_t *addr)
+{
+	return addr_handles_lookup(agent_handles(a), addr);
+}
+
+// The whole address of a handle, 16 bytes.
+static inline const uint8_t *agent_addr6(const struct agent *a, struct addr_ref handle)
+{
+	return addr_handle_address(agent_handles(a), handle);
+}
+
+// The 4 or 16 bytes of an address, as a packet has them.
+static inline const uint8_t *agent_addr_bytes(const struct agent *a, const struct addr_ref *addr)
+{
+	return addr_ref_is_ip6(*addr) ? agent_addr6(a, *addr) : (const uint8_t *)addr;
+}
+
+static inline const uint8_t *agent_own_addr(const struct agent *a, bool is_ip6)
+{
+	return is_ip6 ? a->settings.address6 : (const uint8_t *)&a->settings.address;
+}
+
+// How many packets were forwarded for the DIP, by this host or to it, and for those few that share its counter.
+static inline uint32_t *moves_count(struct agent *a, struct addr_ref dip)
+{
+	return &a->n_moved[addr_map_start(dip) % AGENT_PORTS_MAX];
+}
