@@ -25,7 +25,7 @@ struct probe_socket_config {
 	uv_loop_t *loop;
 	struct ip_addr source; // the probe address of IPv4, and of IPv6; unspecified: the kernel's choice
 	struct ip_addr source6;
-	const char *device; // every DIP is taken for a neighbour on it (core/path/probe_path.h); "": by the kernel's routes
+	const char *device; // every DIP is taken for a neighbour on it (local/health_probe.h); "": by the kernel's routes
 	struct probe_clients *tls; // for probes over TLS
 	// Once, with the result; cause is "" for a success.
 	void (*on_result)(struct probe_socket *s, enum probe_outcome outcome, const char *cause);

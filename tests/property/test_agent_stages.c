@@ -159,7 +159,10 @@ static bool explain(struct twins *t, struct test_frame *f, uint16_t side, struct
 static void expect_explained(const struct explain_answer *answer, const struct agent_packet *p)
 {
 	ck_assert_str_eq(answer->reason, p->reason != DROP_NONE ? drop_reason_name(p->reason) : "");
-	ck_assert_int_eq(answer->outer.n_packet > 0, p->verdict == AGENT_TO_VM || p->verdict == AGENT_TO_UPLINK);
+	char text[512];
+	ck_assert_msg((answer->outer.n_packet > 0) == (p->verdict == AGENT_TO_VM || p->verdict == AGENT_TO_UPLINK),
+	              "explained as %u, but verdict %u: %s", answer->verdict, p->verdict,
+	              test_format(p->frame, p->len, text, sizeof text));
 	ck_assert_mem_eq(answer->outer.packet, p->frame + ETH_BYTES, answer->outer.n_packet);
 }
 
@@ -180,7 +183,8 @@ static void send_burst(struct twins *t, uint32_t n)
 		const bool is_explained = explain(t, &frames[1][i], side, &answer);
 		(side == UPLINK ? agent_inbound_scalar : agent_outbound_scalar)(&t->other.agent, &p, 1);
 		twins_expect_same_packet(t, &packets[i], &p);
-		if (is_explained)
+		// A packet that comes back to its own VM meets the flow that it has just opened, which explain does not see.
+		if (is_explained && (p.in.origin == FROM_VM || p.in.port != side))
 			expect_explained(&answer, &p);
 		if (p.verdict == AGENT_TO_VM || p.verdict == AGENT_TO_UPLINK)
 			keep_answer(t, &p);

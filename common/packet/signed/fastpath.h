@@ -10,7 +10,7 @@
 //
 // Numbers are in network byte order. The tag is SipHash-2-4 under the cluster's key of that id, over both VIPs, the port and all that
 // follows: a message that is changed, or sent to somebody else, is none. It is fresh when it answers: `echo` is the last `count` that the
-// other side said, and an offer that brings a SYN-ACK answers the SYN's sequence number (hostagent/core/path/fastpath.h).
+// other side said, and an offer that brings a SYN-ACK answers the SYN's sequence number (hostagent/core/path/fastpath/).
 //
 // Where hosts have keys of their own, the two messages that name a way need a mux's word (docs/adr/015-keys-of-hosts.md):
 //

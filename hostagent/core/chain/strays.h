@@ -3,7 +3,7 @@
 // Who is asked for a connection and does not know it cannot tell whether it is lost, or lies at a DIP of which only others have heard
 // yet: configuration reaches programs at different times. To adopt it at once would be to let a VM reset it that never had it.
 // So its packets are dropped (DROP_CHAIN_SKEW) until they have come for STRAY_PATIENCE_US: TCP repeats them. By then everyone knows
-// the same, or nobody will answer anyway. A connection whose VM still speaks is adopted at once from that side (outbound.c).
+// the same, or nobody will answer anyway. A connection whose VM still speaks is adopted at once from that side (path/resolve/adoption.c).
 //
 // Flows share slots: in a flood of strays, and after the flow table was lost, patience is that of the slot. A slot is quiet
 // again after STRAY_QUIET_US.

@@ -440,9 +440,27 @@ bool agent_config_is_fastpath_peer6(const struct agent_config *c, const uint8_t 
 // The port by which the endpoint of VIP:port is named: the first one of its range, or this one.
 be16 agent_config_first_port(const struct agent_config *c, struct addr_ref vip, be16 vip_port, uint8_t protocol);
 
+static inline uint32_t config_endpoint_start(struct addr_ref vip, be16 vip_port, uint8_t protocol, struct addr_ref dip)
+{
+	return (uint32_t)flow_mix((uint64_t)vip.value << 32 | (uint64_t)vip_port << 8 | protocol,
+	                          0x9e3779b97f4a7c15ULL ^ (uint64_t)dip.value << 16);
+}
+
 // The endpoint of this name, VIP:port, of which this local DIP is a part, or NULL.
-const struct agent_endpoint *agent_config_find_endpoint(const struct agent_config *c, struct addr_ref vip,
-                                                        be16 vip_port, uint8_t protocol, struct addr_ref dip);
+static inline const struct agent_endpoint *agent_config_find_endpoint(const struct agent_config *c, struct addr_ref vip,
+                                                                      be16 vip_port, uint8_t protocol,
+                                                                      struct addr_ref dip)
+{
+	const struct endpoint_map *m = &c->by_vip;
+	for (uint32_t i = config_endpoint_start(vip, vip_port, protocol, dip) & m->mask; m->slots[i].n_users != 0;
+	     i = (i + 1) & m->mask) {
+		const struct agent_endpoint *e = &m->slots[i];
+		if (addr_ref_equal(e->vip, vip) && e->vip_port == vip_port && e->protocol == protocol &&
+		    addr_ref_equal(e->dip, dip))
+			return e;
+	}
+	return NULL;
+}
 
 // The same by any of its ports.
 static inline const struct agent_endpoint *agent_config_lookup_endpoint(const struct agent_config *c,
@@ -455,9 +473,26 @@ static inline const struct agent_endpoint *agent_config_lookup_endpoint(const st
 	return agent_config_find_endpoint(c, vip, agent_config_first_port(c, vip, vip_port, protocol), protocol, dip);
 }
 
+// Where the search for (address, port, protocol) begins.
+static inline uint32_t config_service_start(struct addr_ref addr, be16 port, uint8_t protocol)
+{
+	return (uint32_t)flow_mix((uint64_t)addr.value << 32 | (uint64_t)port << 8 | protocol, 0x9e3779b97f4a7c15ULL);
+}
+
 // The endpoint of one port that uses DIP:port, or NULL; n_users says when there are several.
-const struct agent_endpoint *agent_config_lookup_service(const struct agent_config *c, struct addr_ref dip,
-                                                         be16 dip_port, uint8_t protocol);
+static inline const struct agent_endpoint *agent_config_lookup_service(const struct agent_config *c,
+                                                                       struct addr_ref dip, be16 dip_port,
+                                                                       uint8_t protocol)
+{
+	const struct endpoint_map *m = &c->by_dip;
+	for (uint32_t i = config_service_start(dip, dip_port, protocol) & m->mask; m->slots[i].n_users != 0;
+	     i = (i + 1) & m->mask) {
+		const struct agent_endpoint *e = &m->slots[i];
+		if (addr_ref_equal(e->dip, dip) && e->dip_port == dip_port && e->protocol == protocol)
+			return e;
+	}
+	return NULL;
+}
 
 // How many endpoints use DIP:port, those with a range of ports included. If that is one, *ret_endpoint is it, with the ports of this case.
 uint32_t agent_config_count_users(const struct agent_config *c, struct addr_ref dip, be16 dip_port, uint8_t protocol,

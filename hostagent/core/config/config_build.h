@@ -35,12 +35,6 @@ static inline const struct dip_info *config_own_dip(const struct config_build *b
 	return store_lookup_dip(b->store, &b->config->own.list[i]);
 }
 
-// Where the search for (address, port, protocol) begins.
-static inline uint32_t config_service_start(struct addr_ref addr, be16 port, uint8_t protocol)
-{
-	return (uint32_t)(hash_mix64((uint64_t)addr.value << 32 | (uint64_t)port << 8 | protocol) >> 16);
-}
-
 // All that a VIP means here, with its history (either may be NULL): added, or taken away (-1) as it was when it was added.
 void config_count_vip(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,
                       int by); // config_vips.c

@@ -7,11 +7,6 @@
 
 // ---- endpoints ----
 
-static uint32_t by_vip_start(struct addr_ref vip, be16 vip_port, uint8_t protocol, struct addr_ref dip)
-{
-	return (uint32_t)(hash_mix64(((uint64_t)vip.value << 32 | dip.value) ^ ((uint64_t)vip_port << 8 | protocol)) >> 16);
-}
-
 static bool endpoint_is_used(const void *slot)
 {
 	return ((const struct agent_endpoint *)slot)->n_users != 0;
@@ -20,7 +15,7 @@ static bool endpoint_is_used(const void *slot)
 static uint32_t endpoint_start(const void *slot)
 {
 	const struct agent_endpoint *e = slot;
-	return by_vip_start(e->vip, e->vip_port, e->protocol, e->dip);
+	return config_endpoint_start(e->vip, e->vip_port, e->protocol, e->dip);
 }
 
 static uint32_t service_start(const void *slot)
@@ -31,33 +26,6 @@ static uint32_t service_start(const void *slot)
 
 static const struct map_kind endpoints = { sizeof(struct agent_endpoint), endpoint_is_used, endpoint_start };
 static const struct map_kind services = { sizeof(struct agent_endpoint), endpoint_is_used, service_start };
-
-const struct agent_endpoint *agent_config_find_endpoint(const struct agent_config *c, struct addr_ref vip,
-                                                        be16 vip_port, uint8_t protocol, struct addr_ref dip)
-{
-	const struct endpoint_map *m = &c->by_vip;
-	for (uint32_t i = by_vip_start(vip, vip_port, protocol, dip) & m->mask; m->slots[i].n_users != 0;
-	     i = (i + 1) & m->mask) {
-		const struct agent_endpoint *e = &m->slots[i];
-		if (addr_ref_equal(e->vip, vip) && e->vip_port == vip_port && e->protocol == protocol &&
-		    addr_ref_equal(e->dip, dip))
-			return e;
-	}
-	return NULL;
-}
-
-const struct agent_endpoint *agent_config_lookup_service(const struct agent_config *c, struct addr_ref dip,
-                                                         be16 dip_port, uint8_t protocol)
-{
-	const struct endpoint_map *m = &c->by_dip;
-	for (uint32_t i = config_service_start(dip, dip_port, protocol) & m->mask; m->slots[i].n_users != 0;
-	     i = (i + 1) & m->mask) {
-		const struct agent_endpoint *e = &m->slots[i];
-		if (addr_ref_equal(e->dip, dip) && e->dip_port == dip_port && e->protocol == protocol)
-			return e;
-	}
-	return NULL;
-}
 
 // Several endpoints may use one DIP:port. The VIPs and their ports are then laid over each other by exclusive or, so that the last one is
 // there again when the others have gone.

@@ -1,4 +1,4 @@
-// Of a snapshot (config.h): what entitles a DIP to a flow. A flow ends with its ground (path/review.h).
+// Of a snapshot (config.h): what entitles a DIP to a flow. A flow ends with its ground (path/conntrack/review.h).
 //
 //   any flow              the DIP's VM runs on this host, or moves from or to it
 //   through an endpoint   and the endpoint lists the DIP, or has it in a generation and not as gone

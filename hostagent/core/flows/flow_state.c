@@ -195,17 +195,6 @@ enum flow_state flow_state_after(enum flow_state state, enum flow_direction dire
 	return next == FLOW_FREE ? state : next;
 }
 
-enum flow_state flow_state_first(uint8_t protocol, enum flow_direction direction, uint8_t tcp_flags)
-{
-	if (protocol != IP_PROTO_TCP)
-		return direction == FLOW_INBOUND ? FLOW_UDP_IN : FLOW_UDP;
-	if (tcp_flags & TCP_RST)
-		return FLOW_RESET;
-	if (direction == FLOW_REPLY)
-		return tcp_is_syn_ack(tcp_flags) ? FLOW_SYN_ACK : FLOW_UNCONFIRMED_OUT;
-	return tcp_is_syn(tcp_flags) ? FLOW_SYN : FLOW_UNCONFIRMED_IN;
-}
-
 // Of the well-known ports those whose registered application asks one question and gets one answer.
 static bool is_query_port(uint16_t port)
 {

@@ -141,9 +141,6 @@ bool flow_idles_want_reset(const struct flow_idles *idles, struct addr_ref vip);
 // The state after a packet with these TCP flags went in that direction. UDP stays UDP, ICMP stays ICMP.
 enum flow_state flow_state_after(enum flow_state state, enum flow_direction direction, uint8_t tcp_flags);
 
-// The state of a flow that begins with this packet.
-enum flow_state flow_state_first(uint8_t protocol, enum flow_direction direction, uint8_t tcp_flags);
-
 // The state of a flow that a VM begins: with a SYN, a UDP packet or an echo request, to this port.
 enum flow_state flow_state_begun(uint8_t protocol, be16 remote_port);
 
@@ -188,4 +185,16 @@ static inline bool tcp_is_syn(uint8_t tcp_flags)
 static inline bool tcp_is_syn_ack(uint8_t tcp_flags)
 {
 	return (tcp_flags & (TCP_SYN | TCP_ACK | TCP_RST)) == (TCP_SYN | TCP_ACK);
+}
+
+// The state of a flow that begins with this packet.
+static inline enum flow_state flow_state_first(uint8_t protocol, enum flow_direction direction, uint8_t tcp_flags)
+{
+	if (protocol != IP_PROTO_TCP)
+		return direction == FLOW_INBOUND ? FLOW_UDP_IN : FLOW_UDP;
+	if (tcp_flags & TCP_RST)
+		return FLOW_RESET;
+	if (direction == FLOW_REPLY)
+		return tcp_is_syn_ack(tcp_flags) ? FLOW_SYN_ACK : FLOW_UNCONFIRMED_OUT;
+	return tcp_is_syn(tcp_flags) ? FLOW_SYN : FLOW_UNCONFIRMED_IN;
 }

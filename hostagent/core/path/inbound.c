@@ -1,5 +1,6 @@
 // A burst from the uplink, in three rounds: read each frame, prefetch its flow, and deliver it.
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/burst/direct6.h"
 #include "hostagent/core/path/burst/plain.h"
 #include "hostagent/core/path/burst/whole.h"
 #include "hostagent/core/path/ingress/classify.h"
@@ -77,7 +78,8 @@ APART static void prefetch_all(const struct agent *a, struct agent_packet *packe
 
 APART static void deliver_rest(struct agent *a, struct agent_packet *p)
 {
-	if (p->wait == WAIT_PLAIN6 && plain_burst_deliver(a, p, true))
+	if (p->wait == WAIT_PLAIN6 ? plain_burst_deliver(a, p, true)
+	                           : p->wait == WAIT_BURST6 && direct_burst6_deliver(a, p))
 		return;
 	if (p->wait == WAIT_BURST || p->wait == WAIT_BURST6)
 		leave_burst_path(a, p);
@@ -86,24 +88,30 @@ APART static void deliver_rest(struct agent *a, struct agent_packet *p)
 	pipeline_run(a, p);
 }
 
-APART static void deliver_other(struct agent *a, struct agent_packet *p)
+// Plain packets mostly follow each other. This and enter_plain take such a run, or else one other packet, and return the last one taken.
+APART static struct agent_packet *deliver_plain(struct agent *a, struct agent_packet *p, const struct agent_packet *end)
 {
-	if (p->wait == WAIT_SCALAR)
-		pipeline_run(a, p);
-	else if (p->wait == WAIT_PLAIN ? !plain_burst_deliver(a, p, false) : p->wait != WAIT_NOTHING)
-		deliver_rest(a, p);
+	for (; plain_burst_deliver(a, p, false); p++)
+		if (p + 1 == end || p[1].wait != WAIT_PLAIN)
+			return p;
+	deliver_rest(a, p);
+	return p;
 }
 
 static HOT_PATH void deliver_all(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	struct burst_sums sums = { 0 };
-	for (uint32_t i = 0; i < n; i++) {
-		struct agent_packet *p = &packets[i];
+	for (struct agent_packet *p = packets, *end = packets + n; p != end; p++) {
 		if (__builtin_expect(p->wait == WAIT_BURST, 1) && inbound_burst_deliver(a, p, &sums))
 			continue;
 		if (p->wait == WAIT_BURST6 && inbound_burst6_deliver(a, p, &sums))
 			continue;
-		deliver_other(a, p);
+		if (p->wait == WAIT_SCALAR)
+			pipeline_run(a, p);
+		else if (p->wait == WAIT_PLAIN)
+			p = deliver_plain(a, p, end);
+		else if (p->wait != WAIT_NOTHING)
+			deliver_rest(a, p);
 	}
 	counter_add(&a->counters.inbound_packets, sums.packets);
 	counter_add(&a->counters.inbound_bytes, sums.bytes);
@@ -123,18 +131,24 @@ APART static void enter_rest(struct agent *a, struct agent_packet *p)
 		enter_scalar(a, p);
 }
 
-APART static void enter_other(struct agent *a, struct agent_packet *p, uint32_t beyond_max)
+APART static struct agent_packet *enter_plain(struct agent *a, struct agent_packet *first,
+                                              const struct agent_packet *end)
 {
-	if (!is_to_us(a, p, ETHER_IP4) || !plain_burst_enter(a, p, beyond_max, false))
-		enter_rest(a, p);
+	const uint32_t beyond_max = burst_beyond_max(a->least_vm_mtu, BURST_PACKET_BYTES_MIN);
+	struct agent_packet *p = first;
+	while (p != end && is_to_us(a, p, ETHER_IP4) && plain_burst_enter(a, p, beyond_max, false))
+		p++;
+	if (p != first)
+		return p - 1;
+	enter_rest(a, p);
+	return p;
 }
 
 static HOT_PATH void take_burst_as(struct agent *a, struct agent_packet *packets, uint32_t n, bool has_wholes)
 {
 	const struct inbound_burst burst = inbound_burst_of(a);
 	struct whole_burst wholes = { 0 };
-	for (uint32_t i = 0; i < n; i++) {
-		struct agent_packet *p = &packets[i];
+	for (struct agent_packet *p = packets, *end = packets + n; p != end; p++) {
 		const uint32_t total = inbound_burst_read(a, &burst, p);
 		if (__builtin_expect(total != 0, 1)) {
 			if (!has_wholes || !whole_burst_deliver(a, &wholes, p, total))
@@ -143,7 +157,7 @@ static HOT_PATH void take_burst_as(struct agent *a, struct agent_packet *packets
 		}
 		if (is_to_us(a, p, ETHER_IP6) && inbound_burst6_enter(a, p, burst.beyond6_max))
 			continue;
-		enter_other(a, p, burst.beyond_max);
+		p = enter_plain(a, p, end);
 	}
 	if (has_wholes) {
 		counter_add(&a->counters.inbound_packets, wholes.n_packets);

@@ -1,5 +1,6 @@
 // A burst from VMs, in three rounds: read each frame, prefetch its flow, and send it on its way.
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/burst/direct6.h"
 #include "hostagent/core/path/burst/plain.h"
 #include "hostagent/core/path/burst/whole.h"
 #include "hostagent/core/path/ingress/classify.h"
@@ -86,46 +87,44 @@ static HOT_PATH void prefetch_all(struct agent *a, struct agent_packet *packets,
 
 // ---- Round 3 ----
 
-FOR_EACH_FAMILY void forward_rest_as(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p,
-                                     bool is_ip6)
+// Plain packets mostly follow each other, so this takes such a run, or else one other packet. It returns the last one taken.
+APART static struct agent_packet *forward_rest4(struct agent *a, struct agent_packet *first,
+                                                const struct agent_packet *end)
 {
-	if (plain_burst_send(a, burst, p, is_ip6))
-		return;
-	leave_burst_path(a, p, is_ip6);
+	struct agent_packet *p = first;
+	for (; plain_burst_send(a, p, false); p++)
+		if (p + 1 == end || (p[1].wait != WAIT_BURST && p[1].wait != WAIT_PLAIN))
+			return p;
+	if (p != first)
+		return p - 1;
+	leave_burst_path(a, p, false);
 	pipeline_run(a, p);
+	return p;
 }
 
-APART static void forward_rest4(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p)
+APART static void forward_rest6(struct agent *a, struct agent_packet *p)
 {
-	forward_rest_as(a, burst, p, false);
-}
-
-APART static void forward_rest6(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p)
-{
-	forward_rest_as(a, burst, p, true);
-}
-
-static HOT_PATH void forward_other(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p)
-{
-	if (p->wait == WAIT_BURST || p->wait == WAIT_PLAIN)
-		forward_rest4(a, burst, p);
-	else if (p->wait == WAIT_SCALAR)
-		pipeline_run(a, p);
-	else if (p->wait != WAIT_NOTHING)
-		forward_rest6(a, burst, p);
+	if ((p->wait == WAIT_BURST6 && direct_burst6_send(a, p)) || plain_burst_send(a, p, true))
+		return;
+	leave_burst_path(a, p, true);
+	pipeline_run(a, p);
 }
 
 static HOT_PATH void forward_all(struct agent *a, const struct outbound_burst *burst, struct agent_packet *packets,
                                  uint32_t n)
 {
 	struct burst_sums sums = { 0 };
-	for (uint32_t i = 0; i < n; i++) {
-		struct agent_packet *p = &packets[i];
+	for (struct agent_packet *p = packets, *end = packets + n; p != end; p++) {
 		if (__builtin_expect(p->wait == WAIT_BURST, 1) && outbound_burst_forward(a, burst, p, &sums))
 			continue;
 		if (p->wait == WAIT_BURST6 && outbound_burst6_forward(a, p, &sums))
 			continue;
-		forward_other(a, burst, p);
+		if (p->wait == WAIT_BURST || p->wait == WAIT_PLAIN)
+			p = forward_rest4(a, p, end);
+		else if (p->wait == WAIT_SCALAR)
+			pipeline_run(a, p);
+		else if (p->wait != WAIT_NOTHING)
+			forward_rest6(a, p);
 	}
 	counter_add(&a->counters.outbound_packets, sums.packets);
 	counter_add(&a->counters.outbound_bytes, sums.bytes);

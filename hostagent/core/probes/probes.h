@@ -13,7 +13,7 @@
 // is unhealthy at once, and not probed; as long as nobody said whether it is there, nothing is known.
 // Reports. After probes_on_link(true) one whole report as soon as every target of that moment has a first result, cut into
 // parts, of which the last is_whole; before it nothing, after it what changes. While there is no link everything goes on.
-// Words. The data plane of this host hears at once what a probe says of an endpoint without connections (core/path/unanswered.h), from its first
+// Words. The data plane of this host hears at once what a probe says of an endpoint without connections (core/path/conntrack/unanswered.h), from its first
 // failure on: probes_next_word.
 // Pure, time is given. Cost: probes_next and probes_on_result O(log n); a report and a change of interfaces O(n).
 #pragma once

@@ -1,4 +1,4 @@
-// Which connections the VMs of one host may have. It knows no packets; path/walled.h asks it.
+// Which connections the VMs of one host may have. It knows no packets; path/filter/ asks it.
 //
 //   a VM begins one      the infrastructure, unless the service is open  -> DROP_INFRASTRUCTURE
 //                        the DIP's security groups                       -> DROP_GROUP_OUT

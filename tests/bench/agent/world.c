@@ -238,7 +238,7 @@ static uint32_t write_inbound(const struct bench_world *w, uint8_t *frame, const
 {
 	if (w->is_plain) {
 		write_eth(w, frame, &TEST_MAC_B, &TEST_MAC_A);
-		write_tcp(w, frame + ETH_BYTES, f->client, dip_of(f->vm), f->client_port, be16_from(8080), flags);
+		write_tcp(w, frame + ETH_BYTES, f->client, dip_of(f->vm), f->client_port, be16_from(w->vm_port), flags);
 		return ETH_BYTES + packet_bytes(w);
 	}
 	write_outer(w, frame, dip_of(f->vm));
@@ -251,7 +251,7 @@ static uint32_t write_reply(const struct bench_world *w, uint8_t *frame, const s
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	struct mac mac = { { 2, 0, 0, 0, 0, (uint8_t)f->vm } };
 	write_eth(w, frame, &gateway, &mac);
-	write_tcp(w, frame + ETH_BYTES, dip_of(f->vm), f->client, be16_from(8080), f->client_port, TCP_ACK);
+	write_tcp(w, frame + ETH_BYTES, dip_of(f->vm), f->client, be16_from(w->vm_port), f->client_port, TCP_ACK);
 	return ETH_BYTES + packet_bytes(w);
 }
 
@@ -546,6 +546,7 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o)
 	w->n_vms = o->n_vms;
 	w->n_rules = o->n_rules;
 	w->is_plain = o->is_plain;
+	w->vm_port = o->is_unserved ? 9090 : 8080;
 	w->random = 88172645463325252ULL;
 	w->frames = aligned_alloc(4096, BENCH_FRAMES * BENCH_FRAME_BYTES);
 	CHECK(w->frames != NULL);
@@ -560,7 +561,7 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o)
 	agent_set_now(&w->agent, mono_from_us(1000000000));
 	if (w->is_snat)
 		make_snat(w, o->path);
-	else if (!w->is_whole)
+	else if (!w->is_whole && !o->is_unserved)
 		open_flows(w);
 	if (o->has_expiry && bench_makes_flows(o->path))
 		let_expire(w);

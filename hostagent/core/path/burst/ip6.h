@@ -1,7 +1,7 @@
 // The burst path over IPv6 (burst.h), both ways.
 //
 // As over IPv4, but that addresses have handles and hashes (common/packet/addr_ref.h): stage 1 looks them up, and leaves them in p->in.ip.src and
-// p->in.ip.dst. Whose DIP the outer header names is compared with the flow's own. What goes by Fastpath is not on this path.
+// p->in.ip.dst. Whose DIP the outer header names is compared with the flow's own. Packets of Fastpath are in direct6.h.
 #pragma once
 
 #include "hostagent/core/chain/chain.h"

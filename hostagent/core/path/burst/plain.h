@@ -48,6 +48,29 @@ static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const
 
 // ---- From the uplink ----
 
+APART static bool plain_burst_is_mistakable(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+{
+	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
+	return packet_is_mistakable(a, &view);
+}
+
+// Without ranges, one lookup settles all but UDP to an endpoint's port.
+FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct agent_packet *p, uint16_t port,
+                                            bool is_ip6)
+{
+	const struct agent_config *c = a->config;
+	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
+	if (c->has_walls[port])
+		return true;
+	if (__builtin_expect(c->ranges.n == 0, 1)) {
+		if (agent_config_lookup_service(c, view.ip.dst, view.ip.dst_port, view.ip.protocol) == NULL)
+			return walls_are_concerned(a, &view, port);
+		if (__builtin_expect(view.ip.protocol == IP_PROTO_TCP, 1))
+			return true;
+	}
+	return walls_are_concerned(a, &view, port) || plain_burst_is_mistakable(a, p, is_ip6);
+}
+
 // Stage 1, of a frame of this family to the uplink's MAC address. One that needs no flow is delivered at once. False: it is not for the path.
 FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, uint32_t beyond_max, bool is_ip6)
 {
@@ -65,15 +88,15 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 	if (port == AGENT_NO_PORT || !a->port_is_open[port] || addr_ref_is_handle(view.ip.dst) != is_ip6 ||
 	    packet_is_to_host(a, &view) || packet_is_from_prober(a, &view))
 		return false;
-	if (walls_are_concerned(a, &view, port) || packet_is_mistakable(a, &view)) {
+	p->in.port = port;
+	if (plain_burst_needs_flow(a, p, port, is_ip6)) {
 		is_ip6 ? burst6_wait(a, p, ip, FLOW_INBOUND) : burst_wait(a, p, ip, FLOW_INBOUND);
 		p->wait = is_ip6 ? WAIT_PLAIN6 : WAIT_PLAIN;
-		p->in.port = port;
 		return true;
 	}
 	p->wait = WAIT_NOTHING;
 	p->reason = DROP_NONE;
-	plain_burst_give(a, p, view.ip.l3_bytes, port, is_ip6);
+	plain_burst_give(a, p, plain_burst_view(p, FROM_NETWORK, is_ip6).ip.l3_bytes, p->in.port, is_ip6);
 	counter_add(&a->counters.inbound_plain_packets, 1);
 	return true;
 }
@@ -94,22 +117,39 @@ FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p
 
 // ---- From a VM ----
 
-// Has the packet no flow, not even of an earlier packet of the burst, and would no resolver give it one?
-static HOT_PATH bool plain_burst_needs_no_flow(const struct agent *a, const struct agent_packet *p,
-                                               const struct packet *view)
+// The rare questions are out of line, so that the view need not survive a call.
+APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct agent_config *c = a->config;
-	const struct flow_bucket *b = flow_table_bucket(&a->flows, p->in.hash);
+	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
 	uint32_t n_services = 0;
+	if (view.ip.protocol == IP_PROTO_UDP && c->services.n > 0)
+		(void)agent_config_find_udp_services(c, view.ip.src, &n_services);
+	if (n_services > 0 || (a->has_self_calls && !packet_is_to_cluster(a, &view)))
+		return true;
+	return agent_config_is_served(c, view.ip.src, view.ip.src_port, view.ip.protocol) &&
+	       (c->n_moves > 0 || !packet_is_to_cluster(a, &view));
+}
+
+APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+{
+	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
+	return packet_snat(a, &view) != NULL || whole_of_sender(a, &view) != NULL;
+}
+
+// Has the packet no flow, not even of an earlier packet of the burst, and would no resolver give it one?
+FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+{
+	const struct agent_config *c = a->config;
+	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
+	const struct flow_bucket *b = flow_table_bucket(&a->flows, p->in.hash);
 	if (flow_bucket_match(b, flow_signature(p->in.hash)) != 0 || b->n_elsewhere != 0 ||
-	    walls_are_concerned(a, view, p->port))
+	    walls_are_concerned(a, &view, p->port))
 		return false;
-	if (view->ip.protocol == IP_PROTO_UDP && c->services.n > 0)
-		(void)agent_config_find_udp_services(c, view->ip.src, &n_services);
-	if (n_services > 0 || (a->has_self_calls && !packet_is_to_cluster(a, view)))
-		return false;
-	return !agent_config_is_served(c, view->ip.src, view->ip.src_port, view->ip.protocol) ||
-	       (c->n_moves == 0 && packet_is_to_cluster(a, view));
+	const bool is_simple = (view.ip.protocol == IP_PROTO_TCP || c->services.n == 0) && c->ranges.n == 0 &&
+	                       !a->has_self_calls &&
+	                       agent_config_lookup_service(c, view.ip.src, view.ip.src_port, view.ip.protocol) == NULL;
+	return __builtin_expect(is_simple, 1) || !plain_burst_may_be_adopted(a, p, is_ip6);
 }
 
 // Is it for a VM of this host that takes it without a question? One with walls has a steady flow of it.
@@ -130,13 +170,14 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet vi
 }
 
 // Stage 3, of a packet that stage 1 of the outbound burst path has taken. False: it leaves the path, as it came.
-FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
-                                      bool is_ip6)
+FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
+	if (p->in.candidate == FLOW_NO_CANDIDATE && !plain_burst_needs_no_flow(a, p, is_ip6))
+		return false;
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
 	struct flow_entry *e =
 		p->in.candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, p->in.candidate, FLOW_REPLY);
-	if (e == NULL && (p->in.candidate != FLOW_NO_CANDIDATE || !plain_burst_needs_no_flow(a, p, &view)))
+	if (e == NULL && p->in.candidate != FLOW_NO_CANDIDATE)
 		return false;
 	const uint16_t port = agent_config_lookup_dip(a->config, view.peer);
 	if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_prober(a, &view) || packet_is_dhcp_renewal(&view.ip))
@@ -147,10 +188,10 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, const struct outbound_bur
 		plain_burst_give(a, p, view.ip.l3_bytes, port, is_ip6);
 		counter_add(&a->counters.local_packets, 1);
 	} else {
-		if ((!is_ip6 && r->n_gateways == 0) || packet_snat(a, &view) != NULL || whole_of_sender(a, &view) != NULL)
+		if ((a->config->n_snats > 0 || whole_any(a)) && plain_burst_is_translated(a, p, is_ip6))
 			return false;
-		const struct mac *gateway = is_ip6 ? neighbor_table_select(&a->neighbors6, (uint32_t)(p->in.hash >> 32))
-		                                   : outbound_burst_gateway(r, p->in.hash);
+		const struct mac *gateway =
+			neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->in.hash >> 32));
 		if (gateway == NULL)
 			return false;
 		p->verdict = AGENT_TO_UPLINK;

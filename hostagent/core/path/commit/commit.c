@@ -27,8 +27,10 @@ COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const
 		counter_add(is_in ? &wall->tallies[i]->refusals.n_in : &wall->tallies[i]->refusals.n_out, p->n_packets);
 }
 
-APART static void commit_rare_notes(struct agent *a, const struct packet *p, const struct decision *d)
+APART static void commit_notes(struct agent *a, const struct packet *p, const struct decision *d)
 {
+	if ((d->notes & NOTE_CHAIN_TOKEN) != 0)
+		(void)token_shares_take(&a->chain_limit, d->share, a->now);
 	if ((d->notes & NOTE_OWN_MAC) != 0)
 		vm_macs_note_own(&a->vm_macs, p->port);
 	if ((d->notes & NOTE_OTHER_MAC) != 0)
@@ -122,10 +124,8 @@ static void limit_answers(struct snat *snat, struct decision *d)
 void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
 {
 	const struct packet *p = &io->in;
-	if ((d->notes & NOTE_CHAIN_TOKEN) != 0)
-		(void)token_shares_take(&a->chain_limit, d->share, a->now);
-	if ((d->notes & NOTES_OF_COMMIT & ~(uint32_t)NOTE_CHAIN_TOKEN) != 0)
-		commit_rare_notes(a, p, d);
+	if ((d->notes & NOTES_OF_COMMIT) != 0)
+		commit_notes(a, p, d);
 	switch ((enum flow_op)d->flow_op) {
 	case OP_NONE: break;
 	case OP_FOLLOW: follow(a, io, d, flow_to_change(a, d->flow)); break;
@@ -135,7 +135,7 @@ void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
 	case OP_REFUSED: on_refused(a, flow_to_change(a, d->flow)); break;
 	case OP_IDLE_RESET: on_idle_answer(a, p, flow_to_change(a, d->flow)); break;
 	case OP_OPEN:
-	case OP_TRY_OPEN: open_flow(a, io, d); break;
+	case OP_TRY_OPEN: open_flow(a, io, d); return;
 	case OP_OPEN_SNAT: (void)commit_open(a, io, d, true); break;
 	}
 	limit_answers(a->snat, d);

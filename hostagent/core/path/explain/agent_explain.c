@@ -190,7 +190,8 @@ static void decide(struct agent_explainer *x, const struct agent *a, const struc
 		return;
 	const struct flow_tuple tuple = packet_tuple(p, FLOW_REPLY);
 	snat_moment_keep(&x->snat, a->snat, &a->flows, &tuple);
-	commit_peek_snat(a, a->snat, io, d);
+	// Only the choice of a port gives a DIP its slot, and a DIP without one gets no ICMP errors.
+	commit_peek_snat(a, x->snat.was_added && !decision_opens(d) ? NULL : a->snat, io, d);
 	snat_moment_put_back(&x->snat, a->snat);
 }
 

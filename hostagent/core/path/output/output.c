@@ -93,7 +93,7 @@ static HOT_PATH void to_gateway(const struct agent *a, struct agent_packet *io, 
 }
 
 // Ingress has stopped a packet that is too long and must not be fragmented.
-static HOT_PATH void to_uplink(const struct agent *a, struct agent_packet *io, struct decision *d)
+APART static void to_uplink(const struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	const struct packet *p = &io->in;
 	if (__builtin_expect(p->ip.l3_bytes > a->uplink_mtu, 0) && !p->ip.is_ip6 && p->segment_bytes == 0)
@@ -101,7 +101,7 @@ static HOT_PATH void to_uplink(const struct agent *a, struct agent_packet *io, s
 	to_gateway(a, io, d, p->ip.is_ip6);
 }
 
-static HOT_PATH void to_tunnel(const struct agent *a, struct agent_packet *io, struct decision *d)
+APART static void to_tunnel(const struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	const bool is_ip6 = addr_ref_is_ip6(d->way);
 	const struct tunnel t = { agent_own_addr(a, is_ip6), is_ip6 ? d->way6 : (const uint8_t *)&d->way, is_ip6, d->mark };
@@ -137,7 +137,7 @@ static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io,
 		d->notes |= NOTE_MSS_CLAMPED;
 	if ((d->notes & (NOTE_KEEPALIVE | NOTE_NEW_ID | NOTE_OFFER)) != 0)
 		rewrite_by_notes(a, io, d);
-	switch ((enum action)d->action) {
+	switch ((enum action)__builtin_expect(d->action, ACTION_TO_VM)) {
 	case ACTION_DROP: io->verdict = AGENT_DROP; break;
 	case ACTION_TO_VM: to_vm(a, io, d); break;
 	case ACTION_TO_UPLINK: to_uplink(a, io, d); break;

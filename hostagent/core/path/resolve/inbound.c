@@ -86,7 +86,7 @@ static bool split_handshake(const struct agent *a, const struct packet *p, struc
 
 // A known flow goes to its own DIP, whatever the endpoint's DIPs are by now, and whichever of this host's DIPs the mux chose. One whose VM has
 // left this host gives way to whoever serves the endpoint now. The copy of a flow whose VM moves counts as none.
-static bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
+APART static bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct flow_entry *flow = d->flow;
 	const uint16_t port = addr_ref_equal(flow->dip, p->dip) ? p->port : port_of_other_dip(a, p, flow);
@@ -110,7 +110,7 @@ static bool known_flow(const struct agent *a, const struct packet *p, struct dec
 }
 
 // From any router, to the VM that sent the packet inside.
-static bool known_error(const struct agent *a, const struct packet *p, struct decision *d)
+COLD_PATH static bool known_error(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (packet_is_from_martian(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
@@ -136,7 +136,7 @@ COLD_PATH static bool no_endpoint(const struct agent *a, const struct packet *p,
 
 // A place that nothing comes from: no answer would get there, or it would go round (RFC 1812 section 5.3.7; a "land" packet has the
 // very address and port that it goes to).
-static bool has_bad_source(const struct packet *p)
+static HOT_PATH bool has_bad_source(const struct packet *p)
 {
 	bool is_same_port = p->ip.src_port == p->ip.dst_port;
 	if (!p->ip.is_ip6)
@@ -201,8 +201,11 @@ static HOT_PATH bool to_vip(const struct agent *a, const struct packet *p, struc
 		return true;
 	if (whole_any(a) && whole_deliver(a, p, d))
 		return true;
-	if (tcp_is_syn(p->ip.tcp_flags) && a->config->n_owners == 0)
-		target = p->candidate == FLOW_NO_CANDIDATE ? p->target : target_find(a, p, p->dip);
+	const bool is_ours = tcp_is_syn(p->ip.tcp_flags) && a->config->n_owners == 0;
+	if (is_ours && p->candidate == FLOW_NO_CANDIDATE)
+		return endpoint(a, p, d, &p->target);
+	if (is_ours)
+		target = target_find(a, p, p->dip);
 	else if ((a->has_self_calls && self_call_known(a, p, d)) || chain_resolve(a, p, d, &target))
 		return true;
 	return endpoint(a, p, d, &target);
