@@ -7,8 +7,8 @@ from suites.lab import PROGRAMS, LabSuite
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
 
-DETERMINISTIC = ["runner", "layers", "loops", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus", "bench",
-                 "growth"]
+DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus",
+                 "bench", "growth"]
 STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci"]
@@ -31,6 +31,7 @@ COMMANDS = {
     "runner": ("tests/suites/test_suites.py", CALCULATES, []),
     "layers": (".ci/check-layers", CALCULATES, []),
     "loops": (".ci/check-loops", CALCULATES, []),
+    "house": ("tests/measure-house --check", CALCULATES, []),
     "docs": ("tests/docs/check", CALCULATES, []),
     "docs-rules": ("tests/docs/test_rules.py", CALCULATES, []),
     "mutate": ("tests/mutate/run --check", CALCULATES, []),
