@@ -1010,6 +1010,28 @@ START_TEST(a_stolen_key_names_no_way_by_an_offer_or_an_accept)
 }
 END_TEST
 
+START_TEST(a_plain_flow_with_remote_port_0_gets_no_state)
+{
+	set_up(false);
+	struct agent_fixture *host = &w.hosts[0];
+	fixture_change(host, test_put_group("shop", "a", "in udp 5353 from anywhere"));
+	fixture_change(host, test_put_policy("10.1.1.11", "shop", "a"));
+	const struct test_tuple in = { .src = "10.1.2.11", .dst = "10.1.1.11", .src_port = 0, .dst_port = 5353 };
+	const struct test_tuple out = vm_tuple(in.dst, in.dst_port, in.src, in.src_port);
+	for (uint32_t i = 1; i <= 4; i++) {
+		struct test_frame question = test_udp(&in, NULL, 20);
+		struct test_frame answer = test_udp(&out, NULL, 20);
+		ck_assert_int_eq(fixture_inbound(host, &question).verdict, AGENT_TO_VM);
+		pass_ms(1000);
+		ck_assert_int_eq(fixture_outbound(host, 0, &answer).verdict, AGENT_TO_UPLINK);
+		pass_ms(1000);
+		ck_assert(!flow_entry_has_fastpath(only_flow(0)));
+		ck_assert_uint_eq(host->agent.counters.outbound_plain_packets, i);
+	}
+	two_hosts_fini(&w);
+}
+END_TEST
+
 SUITE_MAIN("fastpath", under_keys_of_hosts_connections_go_direct_as_before,
            a_stolen_key_names_no_way_by_an_offer_or_an_accept,
            a_vm_that_speaks_again_is_heard_though_its_flow_goes_direct,
@@ -1029,4 +1051,4 @@ SUITE_MAIN("fastpath", under_keys_of_hosts_connections_go_direct_as_before,
            what_does_not_fit_with_an_outer_header_goes_by_the_muxes, forged_and_changed_messages_are_refused,
            true_messages_that_answer_nothing_are_refused, only_what_confirms_the_last_acceptance_is_believed,
            messages_for_somebody_else_are_refused, an_offer_of_an_earlier_connection_is_refused,
-           a_vip_and_a_host_offer_no_more_connections_than_their_limits)
+           a_vip_and_a_host_offer_no_more_connections_than_their_limits, a_plain_flow_with_remote_port_0_gets_no_state)

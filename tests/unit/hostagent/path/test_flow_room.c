@@ -281,9 +281,32 @@ START_TEST(a_drain_does_not_wait_for_connections_that_are_over)
 }
 END_TEST
 
+// Sent from the DIP, or answered with a RST, it would end the connection.
+START_TEST(a_vms_packet_of_a_lost_flow_is_dropped_without_room)
+{
+	for (int has_snat = 0; has_snat < 2; has_snat++) {
+		for (int has_quota = 0; has_quota < 2; has_quota++) {
+			set_up(64, has_quota ? 10 : UINT32_MAX, 64);
+			if (has_snat)
+				fixture_add_snat(&f, NULL);
+			for (uint32_t i = 0; i < (has_quota ? 10 : 64); i++)
+				(void)establish(VM1, 80, i);
+			const struct test_tuple t = vm_tuple(VM1, 8080, "198.51.100.7", 40000);
+			struct test_frame frame = test_tcp(&t, TCP_ACK, NULL, 10);
+			const struct agent_packet p = fixture_outbound(&f, 0, &frame);
+			ck_assert_int_eq(p.verdict, AGENT_DROP);
+			ck_assert_int_eq(p.reason, has_quota ? DROP_DIP_FLOWS_FULL : DROP_FLOW_TABLE_FULL);
+			check_counts();
+			fixture_fini(&f);
+		}
+	}
+}
+END_TEST
+
 SUITE_MAIN("agent flow room", the_flows_of_a_vm_that_is_gone_end_by_and_by_and_those_of_others_stay,
            a_syn_flood_costs_none_of_100000_established_connections,
            half_open_flows_of_a_dip_stay_within_its_quota_and_the_oldest_go,
            unanswered_udp_gives_way_and_answered_udp_does_not, a_full_table_takes_idle_flows_of_the_heaviest_dip_only,
            a_syn_flood_takes_no_idle_flow_of_a_heavier_dip, a_dip_at_its_quota_is_refused_and_others_are_not,
-           counts_are_those_of_the_table_whatever_happens, a_drain_does_not_wait_for_connections_that_are_over)
+           counts_are_those_of_the_table_whatever_happens, a_drain_does_not_wait_for_connections_that_are_over,
+           a_vms_packet_of_a_lost_flow_is_dropped_without_room)

@@ -142,5 +142,30 @@ START_TEST(of_a_stream_that_waits_it_waits_whole)
 }
 END_TEST
 
+START_TEST(a_plain_one_whose_segments_exceed_the_vms_mtu_is_cut)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		two_hosts_init(&w, is_ip6, 256);
+		struct agent *a = &w.hosts[0].agent;
+		a->port_mtu[0] = a->least_vm_mtu = SEGMENT + (is_ip6 ? IP6_TCP_BYTES : IP4_TCP_BYTES);
+		const struct test_tuple t = { .src = two_hosts_addr(&w, "10.1.2.11"),
+			                          .dst = two_hosts_addr(&w, "10.1.1.11"),
+			                          .src_port = 40000,
+			                          .dst_port = 22 };
+		for (uint16_t segment = SEGMENT; segment <= SEGMENT + 1; segment++) {
+			struct test_frame frame = test_tcp(&t, TCP_ACK, NULL, SEGMENT + 100);
+			struct agent_packet p = { .frame = test_data(&frame),
+				                      .len = frame.len | AGENT_LARGE,
+				                      .segment_bytes = segment };
+			agent_inbound(a, &p, 1);
+			ck_assert_int_eq(p.verdict, segment == SEGMENT ? AGENT_TO_VM : AGENT_CUT);
+			ck_assert_uint_eq(p.port, segment == SEGMENT ? 0 : AGENT_NO_PORT);
+		}
+		two_hosts_fini(&w);
+	}
+}
+END_TEST
+
 SUITE_MAIN("agent large frames", between_vms_of_a_host_it_stays_whole, its_outer_header_has_the_length_of_the_whole,
-           one_that_is_too_long_for_an_outer_header_is_cut, of_a_stream_that_waits_it_waits_whole)
+           one_that_is_too_long_for_an_outer_header_is_cut, of_a_stream_that_waits_it_waits_whole,
+           a_plain_one_whose_segments_exceed_the_vms_mtu_is_cut)

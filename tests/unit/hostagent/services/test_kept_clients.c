@@ -291,9 +291,25 @@ START_TEST(syns_beyond_the_limit_of_the_chain_begin_at_the_present_owner)
 }
 END_TEST
 
+static void speak_first(void)
+{
+	const struct test_tuple t = vm_tuple(of(dips[0]), MEDIA, of(OTHER), 1000);
+	struct test_frame frame = test_udp(&t, NULL, 20);
+	ck_assert_int_eq(fixture_outbound(&hosts[0], 0, &frame).verdict, AGENT_TO_UPLINK);
+	ck_assert_uint_eq(hosts[0].agent.counters.flows_begun_by_service, 1);
+	configure("ABC", "AC", "ABC");
+	ck_assert_int_eq(transfer(OTHER, 2000), 'A');
+}
+
+START_TEST(a_flow_that_the_vm_began_keeps_its_client)
+{
+	run(speak_first);
+}
+END_TEST
+
 SUITE_MAIN("kept clients", a_search_finds_flows_and_clients_at_merged_owners,
            a_client_stays_wherever_its_vm_is_among_the_owners, a_removed_dip_keeps_clients_where_its_port_is_known,
            a_client_moves_without_a_keeper_or_an_open_connection,
            a_client_at_two_vms_keeps_its_flows_and_begins_new_ones_at_the_latest,
            a_silent_connection_is_found_among_many_and_after_a_restart,
-           syns_beyond_the_limit_of_the_chain_begin_at_the_present_owner)
+           syns_beyond_the_limit_of_the_chain_begin_at_the_present_owner, a_flow_that_the_vm_began_keeps_its_client)
