@@ -24,8 +24,9 @@ static HOT_PATH bool commit_choose_port(const struct agent *a, struct snat *snat
 	return false;
 }
 
-static HOT_PATH void commit_count_opening(struct agent_counters *c, const struct decision *d)
+static HOT_PATH void commit_note_opening(struct agent *a, const struct decision *d)
 {
+	struct agent_counters *c = &a->counters;
 	switch ((enum opening)d->opening) {
 	case OPENS_UNCOUNTED: break;
 	case OPENS_NEW: counter_add(&c->flows_created, 1); break;
@@ -33,7 +34,10 @@ static HOT_PATH void commit_count_opening(struct agent_counters *c, const struct
 	case OPENS_BY_SERVICE: counter_add(&c->flows_begun_by_service, 1); break;
 	case OPENS_SNAT: counter_add(&c->snat_flows, 1); break;
 	case OPENS_TRACKED: counter_add(&c->flows_tracked, 1); break;
-	case OPENS_SELF_CALL: counter_add(&c->flows_to_self, 1); break;
+	case OPENS_SELF_CALL:
+		counter_add(&c->flows_to_self, 1);
+		a->has_self_calls = true;
+		break;
 	case OPENS_OTHER_PORT: counter_add(&c->flows_followed, 1); return;
 	}
 	if (d->tuple.shown_port != 0)
@@ -62,12 +66,10 @@ static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct age
 	if (is_snat)
 		snat_flow_began(a->snat, &d->tuple, &choice);
 	agent_flow_began(a, flow);
-	commit_count_opening(&a->counters, d);
+	commit_note_opening(a, d);
 	if (d->keeps_client)
 		client_flows_note(&a->flows, flow);
-	if (d->opening == OPENS_SELF_CALL)
-		a->has_self_calls = true;
-	else if (flow->remote_port == FASTPATH_PORT)
+	if (flow->remote_port == FASTPATH_PORT && d->opening != OPENS_SELF_CALL)
 		fastpath_watch(a, flow);
 	else if (is_snat && a->fastpath != NULL)
 		fastpath_on_begun(a, &io->in, flow);

@@ -151,7 +151,8 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
 {
 	const enum flow_state state = flow_state_first(p->ip.protocol, FLOW_INBOUND, p->ip.tcp_flags);
 	const struct flow_key reply = packet_reply_key(p, d->dip, target->dip_port);
-	if (has_copy || flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
+	if (has_copy || a->flows.n_shown_ports != 0 ||
+	    flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
 		return opening_plan(a, d, CLAIM_SHOWN_PORT, state, opening_of_state(state));
 	d->hashes[FLOW_INBOUND] = p->hash;
 	d->hashes[FLOW_REPLY] = target->reply_hash;
@@ -195,7 +196,7 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 static HOT_PATH bool to_vip(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	struct packet_target target;
-	if (p->ip.protocol == IP_PROTO_SCTP && sctp_flow(a, p, d))
+	if (__builtin_expect(p->ip.protocol == IP_PROTO_SCTP, 0) && sctp_flow(a, p, d))
 		return true;
 	if (d->flow != NULL && known_flow(a, p, d))
 		return true;
