@@ -12,7 +12,7 @@
 #define HELP_SUMMARY "print help. `help man` and `help markdown` print the whole reference"
 
 static const char exit_codes[] = "0 success; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader or no "
-                                 "answer in time; 4 a plan would change something; 5 status or doctor found a problem";
+								 "answer in time; 4 a plan would change something; 5 status or doctor found a problem";
 
 static void add_options(char *buf, uint64_t bits, const char *format)
 {
