@@ -74,7 +74,7 @@ static HOT_PATH void burst_wait(struct agent *a, struct agent_packet *p, const u
                                 enum flow_direction direction)
 {
 	struct flow_key key = {
-		.addrs = load64(ip + 12), .ports = load32(ip + 20), .protocol = ip[9], .direction = direction
+		.addrs = load64(ip + 12), .ports = load32(ip + 20), .protocol = ip[9], .direction = (uint8_t)direction
 	};
 	p->wait = WAIT_BURST;
 	p->reason = DROP_NONE;

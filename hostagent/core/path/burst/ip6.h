@@ -40,9 +40,10 @@ static inline uint32_t burst6_beyond_min(const struct agent_packet *p, uint32_t 
 static HOT_PATH void burst6_wait(struct agent *a, struct agent_packet *p, const uint8_t *ip,
                                  enum flow_direction direction)
 {
-	struct flow_key key = {
-		.addrs = load64(&p->in.ip.src), .ports = load32(ip + IP6_BYTES), .protocol = ip[6], .direction = direction
-	};
+	struct flow_key key = { .addrs = load64(&p->in.ip.src),
+		                    .ports = load32(ip + IP6_BYTES),
+		                    .protocol = ip[6],
+		                    .direction = (uint8_t)direction };
 	p->wait = WAIT_BURST6;
 	p->reason = DROP_NONE;
 	p->in.hash = flow_table_hash(&a->flows, &key);

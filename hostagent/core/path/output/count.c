@@ -24,11 +24,11 @@ static uint64_t *counter_of(struct agent_counters *c, uint32_t bit)
 
 void count_notes(struct agent *a, const struct packet *p, const struct decision *d)
 {
+	if ((d->notes & NOTE_MTU_TOLD) != 0)
+		(void)token_bucket_take(&a->error_limit[d->port], a->now);
 	for (uint32_t notes = d->notes; notes != 0; notes &= notes - 1) {
 		uint64_t *counter = counter_of(&a->counters, (uint32_t)__builtin_ctz(notes));
 		if (counter != NULL)
 			counter_add(counter, p->n_packets);
 	}
-	if ((d->notes & NOTE_MTU_TOLD) != 0)
-		(void)token_bucket_take(&a->error_limit[d->port], a->now);
 }

@@ -16,18 +16,14 @@ static void follow_inbound(const struct agent *a, const struct packet *p, struct
 	}
 	d->dip = p->stored.addr;
 	const uint16_t port = agent_config_lookup_dip(a->config, d->dip);
-	if (port == AGENT_NO_PORT) {
+	const bool is_as_is = p->origin == FROM_MUX && p->stored.way == FRAGMENT_AS_IT_IS;
+	d->by = is_as_is ? BY_WHOLE : BY_FRAGMENT;
+	if (port == AGENT_NO_PORT || (is_as_is && whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) == NULL))
 		decide_drop(d, DROP_NOT_FOR_US);
-	} else if (p->origin == FROM_NETWORK) {
+	else if (p->origin == FROM_NETWORK)
 		decide_to_vm(d, port, REWRITE_NONE, COUNT_PLAIN_IN);
-	} else if (p->stored.way == FRAGMENT_TRANSLATED) {
-		decide_to_vm(d, port, REWRITE_ADDRESS, COUNT_INBOUND);
-	} else if (whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) != NULL) {
-		d->by = BY_WHOLE;
-		decide_to_vm(d, port, REWRITE_NONE, COUNT_INBOUND);
-	} else {
-		decide_drop(d, DROP_NOT_FOR_US);
-	}
+	else
+		decide_to_vm(d, port, is_as_is ? REWRITE_NONE : REWRITE_ADDRESS, COUNT_INBOUND);
 }
 
 static void follow_outbound(const struct agent *a, const struct packet *p, struct decision *d)

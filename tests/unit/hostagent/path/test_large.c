@@ -152,7 +152,7 @@ START_TEST(a_plain_one_whose_segments_exceed_the_vms_mtu_is_cut)
 			                          .dst = two_hosts_addr(&w, "10.1.1.11"),
 			                          .src_port = 40000,
 			                          .dst_port = 22 };
-		for (uint16_t segment = SEGMENT; segment <= SEGMENT + 1; segment++) {
+		for (int segment = SEGMENT; segment <= SEGMENT + 1; segment++) {
 			struct test_frame frame = test_tcp(&t, TCP_ACK, NULL, SEGMENT + 100);
 			struct agent_packet p = { .frame = test_data(&frame),
 				                      .len = frame.len | AGENT_LARGE,
