@@ -29,7 +29,7 @@ static void write_message(const struct agent *a, const struct fastpath_note *not
 	CHECK(n_written == n_bytes);
 	begin_frame(io, d, packet, n_bytes, is_ip6);
 	d->hash = note->hash;
-	const struct addr_ref local_dip = fastpath_local_dip(a, note->way, note->way6);
+	const struct addr_ref local_dip = is_by_muxes ? ADDR_REF_NONE : fastpath_local_dip(a, note->way, note->way6);
 	if (is_by_muxes)
 		d->action = ACTION_TO_UPLINK;
 	else if (addr_ref_is_none(local_dip))
