@@ -460,6 +460,8 @@ int cluster_state_restore_end(struct cluster_state *fresh, struct state_snapshot
 	snapshot->staged = (struct staged_list){ 0 };
 	if (vip_versions_restore(&fresh->versions, &snapshot->versions, snapshot->config_version) != 0)
 		return ERR_NO_MEMORY;
+	if (fresh->store.schema >= SCHEMA_OWNERS && vip_versions_begin_shares(&fresh->versions) != 0)
+		return ERR_NO_MEMORY;
 	if (cluster_state_judge_all(fresh) != 0 || audiences_build(fresh) != 0)
 		return ERR_NO_MEMORY;
 	return snat_state_restore(&fresh->snat, &fresh->store, &snapshot->snat);
@@ -469,6 +471,7 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 {
 	struct cluster_state fresh;
 	int code = cluster_state_restore_begin(&fresh, snapshot->schema);
+	fresh.versions.limit_bytes = s->versions.limit_bytes;
 	for (uint32_t i = 0; code == 0 && i < snapshot->objects.n; i++)
 		code = cluster_state_restore_object(&fresh, &snapshot->objects.items[i]);
 	if (code != 0 || cluster_state_restore_end(&fresh, snapshot) != 0) {

@@ -513,6 +513,7 @@ void replace_by_snapshot(struct cluster_state *s)
 {
 	struct cluster_state copy;
 	copy_by_snapshot(s, &copy);
+	CHECK(snapshots_are_equal(s, &copy));
 	cluster_state_fini(s);
 	*s = copy;
 }

@@ -220,6 +220,7 @@ START_TEST(a_replica_that_restarts_from_snapshots_drops_the_same_versions_and_ev
 		if (i % 50 == 0) {
 			ck_assert(snapshots_are_equal(&state, &other));
 			restart(&other);
+			ck_assert(snapshots_are_equal(&state, &other));
 		}
 	}
 	cluster_state_fini(&other);
