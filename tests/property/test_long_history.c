@@ -152,6 +152,21 @@ START_TEST(every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_chan
 }
 END_TEST
 
+static bool are_latest_crowded(uint32_t n_generations)
+{
+	struct endpoint_history latest = history()->endpoints[0];
+	struct owner_history o;
+	uint32_t n_crowded = 0;
+	latest.generations += latest.n_generations - n_generations;
+	latest.n_generations = n_generations;
+	ck_assert_int_eq(owner_history_build(history(), &latest, &o), 0);
+	for (uint32_t b = 0; b < o.n_buckets; b++)
+		n_crowded += o.has_more[b];
+	const bool is_crowded = n_crowded > o.n_buckets / FOLD_CROWDED_PART;
+	owner_history_fini(&o);
+	return is_crowded;
+}
+
 START_TEST(a_fold_that_ends_early_loses_no_owner)
 {
 	struct owner_history all;
@@ -163,7 +178,11 @@ START_TEST(a_fold_that_ends_early_loses_no_owner)
 		struct owner_history o;
 		const struct fold_options options = { .depth = depth, .keeps_tables = true };
 		ck_assert_int_eq(owner_history_fold(history(), history()->endpoints, &options, &o), 0);
-		ck_assert_uint_le(o.n_tables, depth == FOLD_UNTIL_CROWDED ? 20 : 1);
+		ck_assert_uint_lt(o.n_tables, history()->endpoints[0].n_generations);
+		if (depth == FOLD_UNTIL_CROWDED) // how many generations that takes depends on the weights
+			ck_assert(are_latest_crowded(o.n_tables) && !are_latest_crowded(o.n_tables - 1));
+		else
+			ck_assert_uint_eq(o.n_tables, 1);
 		for (uint32_t i = 0; i < 10000; i++) {
 			const uint64_t hash = random64();
 			const uint16_t owner = owner_history_of(&all, hash)[i % OWNERS_MAX];
