@@ -3,7 +3,9 @@
 
 import contextlib
 import io
+import math
 import os
+import pathlib
 import re
 import select
 import sys
@@ -13,10 +15,11 @@ import unittest.mock
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.realpath(__file__))
-sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab")]
+sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"), os.path.join(HERE, "..", "..", ".ci")]
 
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
+from lint_cache import LintCache  # noqa: E402
 from suites import fuzz, tiers, unit  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
@@ -161,6 +164,36 @@ class Harness(unittest.TestCase):
     def test_the_class_of_a_method_goes_before_that_of_its_test_case(self):
         tests = [of(name) for of in (Examples.OfLab, Examples.OfLongTier) for name in ("passes", "causes_an_election")]
         self.assertEqual([classes.class_of(test) for test in tests], ["steady", "sharp", "long", "sharp"])
+
+
+class LintPasses(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(unittest.mock.patch.dict(os.environ, XDG_CACHE_HOME=self.enterContext(tempfile.TemporaryDirectory())))
+        self.enter_clone().note_pass("a.c", f"-I{os.getcwd()}", [os.path.abspath("a.h")], math.inf)
+        self.cache = self.enter_clone()
+        self.flags = f"-I{os.getcwd()}"
+
+    def enter_clone(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        for name in ("a.c", "a.h"):
+            pathlib.Path(name).write_bytes(b"old")
+        return LintCache()
+
+    def test_a_pass_holds_in_another_clone_until_an_input_changes(self):
+        self.assertFalse(self.cache.has_passed("a.c", self.flags + " -DX"))
+        for path in map(pathlib.Path, ("a.c", "a.h")):
+            self.assertTrue(self.cache.has_passed("a.c", self.flags))
+            path.write_bytes(b"new")
+            self.assertFalse(self.cache.has_passed("a.c", self.flags))
+            path.unlink()
+            self.assertFalse(self.cache.has_passed("a.c", self.flags))
+            path.write_bytes(b"old")
+
+    def test_a_file_that_changes_while_the_linter_runs_has_not_passed(self):
+        began = os.stat("a.h").st_ctime
+        pathlib.Path("a.h").write_bytes(b"new")
+        self.cache.note_pass("a.c", self.flags, ["a.h"], began)
+        self.assertFalse(self.cache.has_passed("a.c", self.flags))
 
 
 class Tiers(unittest.TestCase):
