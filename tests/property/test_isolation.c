@@ -87,7 +87,7 @@ END_TEST
 static bool contains(const struct ip_prefix *p, const struct ip_addr *a)
 {
 	const uint32_t bits = p->bits + (ip_addr_is_v4(&p->addr) ? 96u : 0u);
-	for (uint32_t i = 0; i < bits; i++)
+	for (uint32_t i = bits; i-- > 0;) // IPv4 addresses all begin with the same 96 bits
 		if (((p->addr.bytes[i / 8] ^ a->bytes[i / 8]) >> (7 - i % 8) & 1) != 0)
 			return false;
 	return true;
