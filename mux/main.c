@@ -16,6 +16,7 @@
 #include "common/io/program.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/io/control.h"
+#include "mux/io/watchdog_process.h"
 
 // From the withdrawal of the routes until the worker stops, so that packets that are on their way are still served.
 #define LINGER_MS 500
@@ -168,14 +169,6 @@ static int start_workers(struct program *p, struct error *err)
 	return workers_start(&p->workers, p->eal.workers, err);
 }
 
-static void on_long_work(bool begins, void *page)
-{
-	if (begins)
-		watchdog_page_begin_work(page);
-	else
-		watchdog_page_end_work(page);
-}
-
 static int start_watches(struct program *p, struct error *err)
 {
 	const struct failover_watch_parts uplink = {
@@ -183,8 +176,6 @@ static int start_watches(struct program *p, struct error *err)
 		.ports = &p->ports,
 		.troubles = control_troubles(p->control),
 		.rcu = &p->workers.rcu,
-		.on_work = on_long_work,
-		.user = p->watchdog != NULL ? watchdog_process_page(p->watchdog) : NULL,
 	};
 	const int code = failover_watch_create(&p->uv, &uplink, &p->failover_watch, err);
 	return code != 0 || p->watchdog == NULL ? code : watchdog_process_start(p->watchdog, &p->uv, err);
@@ -214,8 +205,6 @@ static int start(struct program *p, struct error *err)
 	struct control_parts parts = { .config = c, .handles = p->handles, .routes = &p->routes, .workers = &p->workers };
 	if (p->dir.lock_fd >= 0)
 		parts.dir = &p->dir;
-	if (p->watchdog != NULL)
-		parts.watchdog = watchdog_process_page(p->watchdog);
 	if (code == 0)
 		code = control_create(&p->uv, &parts, &p->control, err);
 	if (code == 0 && start_watches(p, err) != 0) {

@@ -8,6 +8,7 @@
 #include "common/dpdk/uplink_watch.h"
 #include "common/io/bond.h"
 #include "common/io/netlink.h"
+#include "common/io/long_work.h"
 
 #define DEGRADED "uplink-degraded"
 
@@ -145,11 +146,9 @@ static void look_at_bond(struct failover_watch *w)
 static void on_bond_timer(uv_timer_t *timer)
 {
 	struct failover_watch *w = timer->data;
-	if (w->parts.on_work != NULL)
-		w->parts.on_work(true, w->parts.user);
+	long_work_begin();
 	look_at_bond(w);
-	if (w->parts.on_work != NULL)
-		w->parts.on_work(false, w->parts.user);
+	long_work_end();
 }
 
 static int watch_uplink(struct failover_watch *w, struct error *err)

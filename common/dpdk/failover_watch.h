@@ -21,8 +21,6 @@ struct failover_watch_parts { // borrowed; they outlive the watch
 	struct node_ports *ports;
 	struct dpdk_rcu *rcu; // of the workers that use them
 	struct node_troubles *troubles;
-	void (*on_work)(bool begins, void *user); // around requests, which may wait for the kernel's lock; may be NULL
-	void *user;
 };
 
 NODISCARD int failover_watch_create(uv_loop_t *loop, const struct failover_watch_parts *parts,

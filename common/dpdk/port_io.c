@@ -1,6 +1,7 @@
 #include "common/dpdk/port_io.h"
 
 #include "common/base/memory.h"
+#include "common/io/long_work.h"
 
 struct port_io port_ios[RTE_MAX_ETHPORTS];
 struct link_ports *port_io_links;
@@ -74,6 +75,15 @@ static uint64_t take_growth(uint64_t *before, uint64_t now)
 	return growth;
 }
 
+// On some cards this is a command to the firmware.
+static bool ask_card(uint16_t port, struct rte_eth_stats *ret_stats)
+{
+	long_work_begin();
+	const int code = rte_eth_stats_get(port, ret_stats);
+	long_work_end();
+	return code == 0;
+}
+
 static struct port_io_counters read_one(uint16_t port, struct frame_port *frames)
 {
 	if (frames != NULL) {
@@ -83,7 +93,7 @@ static struct port_io_counters read_one(uint16_t port, struct frame_port *frames
 	}
 	struct port_io *io = &port_ios[port];
 	struct rte_eth_stats stats;
-	if (!port_io_is_paused(port) && rte_eth_stats_get(port, &stats) == 0) {
+	if (!port_io_is_paused(port) && ask_card(port, &stats)) {
 		io->counters.rx_missed += take_growth(&io->of_driver.rx_missed, stats.imissed);
 		if (io->is_device) // the others also count a full ring there
 			io->counters.tx_refused += take_growth(&io->of_driver.tx_refused, stats.oerrors);

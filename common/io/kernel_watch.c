@@ -9,6 +9,7 @@
 #include "common/io/kernel_repair.h"
 #include "common/io/log.h"
 #include "common/model/repair_pace.h"
+#include "common/io/long_work.h"
 
 #define CHANGED "network-changed"
 #define BROKEN "network-broken"
@@ -148,11 +149,9 @@ static void on_slice(uv_idle_t *idle)
 {
 	struct kernel_watch *w = idle->data;
 	const uint64_t began_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
-	if (w->parts.on_work != NULL)
-		w->parts.on_work(true, w->parts.user);
+	long_work_begin();
 	const bool is_complete = check_slice(w);
-	if (w->parts.on_work != NULL)
-		w->parts.on_work(false, w->parts.user);
+	long_work_end();
 	w->pass.cpu_us += clock_us(CLOCK_THREAD_CPUTIME_ID) - began_us;
 	if (is_complete)
 		end_pass(w);

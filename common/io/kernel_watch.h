@@ -14,7 +14,6 @@ struct kernel_watch_parts { // borrowed
 	struct node_troubles *troubles;
 	struct watched_routes *routes; // NULL: the node announces nothing
 	int (*restore_routes)(void *user, struct error *err);
-	void (*on_work)(bool begins, void *user); // around requests, which may wait for the kernel's lock; may be NULL
 	void *user;
 };
 

@@ -19,6 +19,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/kernel_claims.h"
+#include "common/io/long_work.h"
 
 enum {
 	RECEIVE_BYTES = 32768,
@@ -75,7 +76,7 @@ static struct nlmsghdr *begin_request(struct netlink *nl, void *buf, uint16_t ty
 
 // Sends one request and runs on_message over its answers, up to the acknowledgement or the end of the dump. Returns 0 or
 // errno.
-static int transact(struct netlink *nl, const struct nlmsghdr *nlh, mnl_cb_t on_message, void *data)
+static int exchange(struct netlink *nl, const struct nlmsghdr *nlh, mnl_cb_t on_message, void *data)
 {
 	static _Thread_local char buf[RECEIVE_BYTES];
 	if (mnl_socket_sendto(nl->socket, nlh, nlh->nlmsg_len) < 0)
@@ -94,6 +95,14 @@ static int transact(struct netlink *nl, const struct nlmsghdr *nlh, mnl_cb_t on_
 			return errno;
 	}
 	return 0;
+}
+
+static int transact(struct netlink *nl, const struct nlmsghdr *nlh, mnl_cb_t on_message, void *data)
+{
+	long_work_begin();
+	const int cause = exchange(nl, nlh, on_message, data);
+	long_work_end();
+	return cause;
 }
 
 // With strict checks the kernel dumps only the table or the interface that the request names.
@@ -617,7 +626,9 @@ static int change_all(struct netlink *nl, const struct netlink_route *routes, ui
 	int first_code = 0;
 	for (uint32_t i = 0; i < n;) {
 		uint32_t taken = 0;
+		long_work_begin();
 		int code = send_batch(nl, routes + i, n - i, is_removal, &taken, first_code == 0 ? err : NULL);
+		long_work_end();
 		if (first_code == 0)
 			first_code = code;
 		i += taken;

@@ -1,6 +1,6 @@
 // What muxes and agents ask of the kernel's network configuration, by rtnetlink (rtnetlink(7)): links, addresses, routes.
 //
-// One request at a time on a socket of its own; each waits for the kernel's acknowledgement (microseconds). Routes can be
+// One request at a time on a socket of its own; each waits for the kernel's acknowledgement (long_work.h). Routes can be
 // sent in batches. Adding what is there and removing what is not are no errors.
 // Addresses, single routes, filters, ARP and multicast that are set here are recorded in kernel_claims.h, to be restored.
 // Threads: one at a time in the process. Acts in the network namespace of the thread that called netlink_open.

@@ -15,6 +15,7 @@
 #include "mux/io/last_state.h"
 #include "mux/io/path_prober.h"
 #include "common/bgp/session_watch.h"
+#include "common/io/long_work.h"
 #include "mux/io/source_switch.h"
 #include "mux/io/status.h"
 #include "mux/io/telemetry.h"
@@ -442,8 +443,7 @@ static int announce_vips(struct control *c, struct error *err)
 		                                       .announcement = &c->announcement,
 		                                       .gateways = c->gateways,
 		                                       .store = &c->updater.store,
-		                                       .tables = &c->updater.tables,
-		                                       .watchdog = c->parts.watchdog };
+		                                       .tables = &c->updater.tables };
 	return vip_announcer_create(c->loop, &parts, &c->announcer) == 0 ? 0
 	                                                                 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
@@ -453,22 +453,12 @@ static int restore_routes(void *user, struct error *err)
 	return vip_announcer_restore(((struct control *)user)->announcer, err);
 }
 
-static void on_kernel_work(bool begins, void *user)
-{
-	const struct control *c = user;
-	if (begins)
-		watchdog_page_begin_work(c->parts.watchdog);
-	else
-		watchdog_page_end_work(c->parts.watchdog);
-}
-
 static int watch_kernel(struct control *c, struct error *err)
 {
 	const struct kernel_watch_parts parts = { .tap = c->parts.config->node.tap,
 		                                      .troubles = &c->troubles,
 		                                      .routes = &c->parts.routes->watched,
 		                                      .restore_routes = restore_routes,
-		                                      .on_work = on_kernel_work,
 		                                      .user = c };
 	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
 }
@@ -478,7 +468,6 @@ static void take_updates(struct control *c)
 	const struct updater_parts parts = { .workers = c->parts.workers,
 		                                 .own_addr = own_addr(c),
 		                                 .handles = c->parts.handles,
-		                                 .watchdog = c->parts.watchdog,
 		                                 .announcer = c->announcer,
 		                                 .on_slots = on_slots,
 		                                 .on_published = on_published,
@@ -578,9 +567,9 @@ void control_drain(struct control *c, uint32_t timeout_ms, control_drained_fn on
 void control_withdraw(struct control *c)
 {
 	c->announcement.is_withdrawn = true;
-	watchdog_page_begin_work(c->parts.watchdog); // the kernel removes all routes in this call
+	long_work_begin(); // the kernel removes all routes in this call
 	routes_fini(c->parts.routes);
-	watchdog_page_end_work(c->parts.watchdog);
+	long_work_end();
 	tell_state(c);
 }
 
@@ -602,10 +591,10 @@ void control_destroy(struct control *c)
 		return;
 	manager_link_destroy(c->link);
 	updater_stop(&c->updater);
-	watchdog_page_begin_work(c->parts.watchdog); // the last save is made on this thread
+	long_work_begin(); // the last save is made on this thread
 	if (!c->updater.is_busy)
 		end_state(c);
-	watchdog_page_end_work(c->parts.watchdog);
+	long_work_end();
 	kernel_watch_destroy(c->kernel);
 	vip_announcer_destroy(c->announcer);
 	telemetry_destroy(c->telemetry);

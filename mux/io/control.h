@@ -15,7 +15,6 @@
 #include "mux/dpdk/workers.h"
 #include "common/io/state_dir.h"
 #include "mux/io/config.h"
-#include "mux/io/watchdog_process.h"
 
 #define CONTROL_ALONE_MS 3000
 
@@ -26,7 +25,6 @@ struct control_parts { // borrowed; they outlive the control
 	struct addr_handles *handles; // of the workers' settings, too; NULL: IPv4 only
 	struct routes *routes;
 	struct workers *workers;
-	struct watchdog_page *watchdog; // NULL: nobody watches
 	const struct state_dir *dir; // NULL: nothing is remembered
 };
 

@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/io/long_work.h"
 
 void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts *parts)
 {
@@ -24,7 +25,6 @@ void updater_fini(struct updater *u)
 void updater_stop(struct updater *u)
 {
 	u->is_stopping = true;
-	u->parts.watchdog = NULL;
 }
 
 // ---- parts ----
@@ -157,9 +157,9 @@ static int catch_up(struct updater *u)
 // It waits for the workers, and a worker that hangs is the watchdog's finding.
 static int publish(struct updater *u)
 {
-	watchdog_page_begin_work(u->parts.watchdog);
+	long_work_begin();
 	(void)workers_publish(u->parts.workers, u->tables.spare);
-	watchdog_page_end_work(u->parts.watchdog);
+	long_work_end();
 	tables_pair_swap(&u->tables);
 	if (u->parts.handles != NULL)
 		addr_handles_collect(u->parts.handles);

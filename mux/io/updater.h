@@ -22,7 +22,6 @@ struct updater_parts { // borrowed
 	struct workers *workers;
 	be32 own_addr; // as struct mux_tables_sources has them
 	struct addr_handles *handles;
-	struct watchdog_page *watchdog; // NULL: nobody watches
 	struct vip_announcer *announcer;
 	void (*on_slots)(void *user); // they were assigned; no worker counts for the new VIPs yet
 	void (*on_published)(const struct tables_change *change, void *user);
@@ -76,5 +75,5 @@ static inline bool updater_has_objects(const struct updater *u)
 // Applies what an earlier process saved; ERR_NOT_FOUND if nothing can be used.
 void updater_load(struct updater *u, const struct last_state *file);
 
-// An update that is under way goes on to its end, but uses neither announcer nor watchdog, and calls on_done only.
+// An update that is under way goes on to its end, but does not use the announcer, and calls on_done only.
 void updater_stop(struct updater *u);

@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/io/long_work.h"
 
 struct slot_route {
 	struct routed_vip vip;
@@ -119,11 +120,11 @@ static void run(struct vip_announcer *a)
 	uv_idle_stop(&a->slices);
 	if (state == MUX_WITHDRAWN)
 		return; // the tun is gone
-	watchdog_page_begin_work(a->parts.watchdog);
+	long_work_begin();
 	int code = write_slice(a, protocol, &err);
 	if (a->sets_all && a->marked.n == 0)
 		code = set_all(a, protocol, &err);
-	watchdog_page_end_work(a->parts.watchdog);
+	long_work_end();
 	if (a->marked.n > 0)
 		uv_idle_start(&a->slices, on_slice);
 	else

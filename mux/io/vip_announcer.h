@@ -11,7 +11,6 @@
 #include "mux/core/routes/announcement.h"
 #include "mux/core/tables/tables_pair.h"
 #include "mux/io/gateway_watch.h"
-#include "mux/io/watchdog_process.h"
 
 #define VIP_ANNOUNCER_SLICE 64
 #define VIP_ANNOUNCER_RETRY_MS 1000
@@ -24,7 +23,6 @@ struct vip_announcer_parts { // borrowed; they outlive the announcer
 	const struct gateway_watch *gateways;
 	const struct store *store;
 	const struct tables_pair *tables; // a VIP is announced only while the live tables have it
-	struct watchdog_page *watchdog; // NULL: nobody watches
 };
 
 NODISCARD int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *parts,

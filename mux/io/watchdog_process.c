@@ -20,6 +20,7 @@
 #include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/packet/vlan.h"
+#include "common/io/long_work.h"
 
 #define PAGE_FD 3 // in the watchdog
 #define LIFE_FD 4 // the end of a pipe: at its end the mux is dead
@@ -108,6 +109,18 @@ static void on_turn(uv_timer_t *timer)
 	watchdog_page_count(w->page, WATCHDOG_CONTROL);
 }
 
+// The end of long work counts as a turn.
+static void on_long_work(bool begins, void *user)
+{
+	struct watchdog_page *page = user;
+	if (begins) {
+		atomic_fetch_add_explicit(&page->long_works, 1, memory_order_relaxed);
+		return;
+	}
+	watchdog_page_count(page, WATCHDOG_CONTROL);
+	atomic_fetch_sub_explicit(&page->long_works, 1, memory_order_release);
+}
+
 static void on_process_closed(uv_handle_t *handle)
 {
 	struct watchdog_process *w = handle->data;
@@ -169,6 +182,7 @@ int watchdog_process_start(struct watchdog_process *w, uv_loop_t *loop, struct e
 	w->turns.data = w->restart.data = w;
 	w->n_open_handles = 2;
 	w->is_started = true;
+	long_work_observe(on_long_work, w->page);
 	uv_timer_start(&w->turns, on_turn, 0, WATCHDOG_LOOK_US / 1000);
 	int code = spawn(w);
 	return code == 0 ? 0 : error_set(err, ERR_IO, "watchdog: did not start: %s", uv_strerror(code));
@@ -183,6 +197,7 @@ void watchdog_process_destroy(struct watchdog_process *w)
 		return;
 	}
 	w->is_ending = true;
+	long_work_observe(NULL, NULL);
 	if (w->has_process && !uv_is_closing((uv_handle_t *)&w->process))
 		uv_process_kill(&w->process, SIGKILL);
 	uv_close((uv_handle_t *)&w->turns, on_closed);

@@ -26,7 +26,7 @@ struct watchdog_page {
 	uint32_t limit_ms;
 	int32_t pid; // of the mux
 	uint32_t n_workers; // 1 unless set before the start
-	_Atomic uint32_t long_works; // that the control thread is in, one inside the other
+	_Atomic uint32_t long_works; // that the control thread is in, one inside the other (common/io/long_work.h)
 	struct {
 		_Alignas(64) _Atomic uint64_t n; // one writer
 	} turns[WATCHDOG_THREADS];
@@ -37,21 +37,6 @@ static inline void watchdog_page_count(struct watchdog_page *page, enum watchdog
 {
 	uint64_t n = atomic_load_explicit(&page->turns[thread].n, memory_order_relaxed);
 	atomic_store_explicit(&page->turns[thread].n, n + 1, memory_order_relaxed);
-}
-
-// Around what may keep the control thread from its loop for long; the end is a turn. NULL is fine.
-static inline void watchdog_page_begin_work(struct watchdog_page *page)
-{
-	if (page != NULL)
-		atomic_fetch_add_explicit(&page->long_works, 1, memory_order_relaxed);
-}
-
-static inline void watchdog_page_end_work(struct watchdog_page *page)
-{
-	if (page == NULL)
-		return;
-	watchdog_page_count(page, WATCHDOG_CONTROL);
-	atomic_fetch_sub_explicit(&page->long_works, 1, memory_order_release);
 }
 
 struct watchdog_process;

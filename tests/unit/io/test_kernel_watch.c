@@ -10,6 +10,7 @@
 #include "common/io/kernel_repair.h"
 #include "common/io/kernel_watch.h"
 #include "common/io/log.h"
+#include "common/io/long_work.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/dpdk/netns.h"
 
@@ -18,7 +19,7 @@
 #define OK(call) ck_assert_msg((call) == 0, "%s", err.text)
 #define RUN_UNTIL(condition) \
 	while (!(condition))     \
-	uv_run(&loop, UV_RUN_ONCE)
+	run_once()
 
 static const struct routes_config config = { .interface = "vip0", .table = 100 };
 static uv_loop_t loop;
@@ -42,7 +43,16 @@ static int restore_routes(void *user, struct error *e)
 
 static void on_work(bool begins, void *user)
 {
-	n_slices += begins;
+	static int depth;
+	n_slices += begins && depth == 0;
+	depth += begins ? 1 : -1;
+}
+
+static void run_once(void)
+{
+	long_work_observe(on_work, NULL);
+	uv_run(&loop, UV_RUN_ONCE);
+	long_work_observe(NULL, NULL);
 }
 
 static bool has_trouble(const char *what)
@@ -53,11 +63,9 @@ static bool has_trouble(const char *what)
 // A new watch has no rest to wait for.
 static void watch_anew(void)
 {
-	const struct kernel_watch_parts parts = { .tap = "tap0",
-		                                      .troubles = &troubles,
-		                                      .routes = &routes.watched,
-		                                      .restore_routes = restore_routes,
-		                                      .on_work = on_work };
+	const struct kernel_watch_parts parts = {
+		.tap = "tap0", .troubles = &troubles, .routes = &routes.watched, .restore_routes = restore_routes
+	};
 	kernel_watch_destroy(watch);
 	troubles.list.n = n_slices = n_route_checks = 0;
 	OK(kernel_watch_create(&loop, &parts, &watch, &err));

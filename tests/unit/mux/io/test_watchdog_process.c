@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/io/clock.h"
+#include "common/io/netlink.h"
 #include "mux/io/watchdog_process.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/virtual_time/virtual_time.h"
@@ -54,12 +55,37 @@ static void count_for_ever(struct played *p)
 	}
 }
 
+static struct played *slow_kernel_of;
+
+// Stands in for that of the C library. It waits as the kernel does while another program holds its lock, and the worker goes on.
+ssize_t sendto(int fd, const void *buf, size_t n, int flags, __CONST_SOCKADDR_ARG addr, socklen_t addr_len)
+{
+	for (int i = 0; slow_kernel_of != NULL && i < LOOPS_OF_A_LIFE; i++) {
+		watchdog_page_count(watchdog_process_page(slow_kernel_of->watchdog), WATCHDOG_WORKER);
+		clock_sleep(50);
+	}
+	slow_kernel_of = NULL;
+	return syscall(SYS_sendto, fd, buf, n, flags, addr.__sockaddr__, addr_len);
+}
+
+static void ask_slow_kernel(struct played *p)
+{
+	struct netlink *nl;
+	struct netlink_link link;
+	slow_kernel_of = p;
+	if (netlink_open(&nl, NULL) != 0 || netlink_get_link(nl, "lo", &link, NULL) != 0 || slow_kernel_of != NULL)
+		exit(EXIT_FAILURE);
+	netlink_close(nl);
+}
+
 static void on_worker(uv_timer_t *timer)
 {
 	struct played *p = timer->data;
 	p->n_loops++;
 	if (strcmp(p->role, "worker-hangs") != 0 || p->n_loops < 3)
 		watchdog_page_count(watchdog_process_page(p->watchdog), WATCHDOG_WORKER);
+	if ((strcmp(p->role, "lives") == 0 || strcmp(p->role, "control-hangs") == 0) && p->n_loops == 2)
+		ask_slow_kernel(p);
 	if (strcmp(p->role, "control-hangs") == 0 && p->n_loops == 3)
 		count_for_ever(p);
 	if (strcmp(p->role, "lives") == 0 && p->n_loops == LOOPS_OF_A_LIFE)
@@ -187,7 +213,7 @@ static bool was_killed(int status)
 	return WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
 }
 
-START_TEST(a_mux_that_moves_lives_three_times_as_long_as_the_limit)
+START_TEST(a_mux_that_moves_or_waits_for_the_kernel_lives_three_times_as_long_as_the_limit)
 {
 	struct mux m = start("lives");
 	int status = status_of(&m);
@@ -296,7 +322,7 @@ int main(int argc, char **argv)
 	if (argc == 2)
 		return play(argv[1]);
 	has_namespace = netns_enter();
-	const TTest *const tests[] = { a_mux_that_moves_lives_three_times_as_long_as_the_limit,
+	const TTest *const tests[] = { a_mux_that_moves_or_waits_for_the_kernel_lives_three_times_as_long_as_the_limit,
 		                           a_mux_that_is_stopped_is_killed_and_not_before_the_limit,
 		                           a_mux_whose_worker_hangs_is_killed,
 		                           a_mux_whose_control_thread_hangs_is_killed,
