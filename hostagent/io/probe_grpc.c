@@ -19,12 +19,6 @@ struct probe_grpc {
 	char objection[PROBE_OBJECTION_BYTES];
 };
 
-static void decide(struct probe_grpc *g)
-{
-	g->is_decided = true;
-	(void)nghttp2_session_terminate_session(g->session, NGHTTP2_NO_ERROR);
-}
-
 static void fail(struct probe_grpc *g, const char *what, uint32_t error_code)
 {
 	if (g->is_decided)
@@ -33,7 +27,7 @@ static void fail(struct probe_grpc *g, const char *what, uint32_t error_code)
 		text_format(g->objection, sizeof g->objection, "HTTP/2: %s, %s", what, nghttp2_http2_strerror(error_code));
 	else
 		text_format(g->objection, sizeof g->objection, "the answer is not HTTP/2");
-	decide(g);
+	g->is_decided = true;
 }
 
 // ---- What nghttp2 calls ----
@@ -76,7 +70,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 	g->has_settings |= head->type == NGHTTP2_SETTINGS;
 	if (is_response && (head->flags & NGHTTP2_FLAG_END_STREAM) != 0 && !g->is_decided) {
 		(void)grpc_health_judge(&g->response, g->objection);
-		decide(g);
+		g->is_decided = true;
 	}
 	return 0;
 }
@@ -171,6 +165,8 @@ int probe_grpc_receive(struct probe_grpc *g, const uint8_t *bytes, size_t n)
 
 int probe_grpc_next_output(struct probe_grpc *g, const uint8_t **ret_bytes, size_t *ret_n)
 {
+	if (g->is_decided) // never from a callback: nghttp2 would read on, and abort the program at a malformed frame
+		(void)nghttp2_session_terminate_session(g->session, NGHTTP2_NO_ERROR);
 	ssize_t n = nghttp2_session_mem_send(g->session, ret_bytes);
 	*ret_n = n > 0 ? (size_t)n : 0;
 	return n < 0 ? ERR_NO_MEMORY : 0;
