@@ -1,5 +1,5 @@
 // Any frames, from the uplink and from both VMs. The first VM may accept UDP at two ports and begin nothing, and the infrastructure is closed:
-// nothing else reaches it, and nothing but replies leaves it, whatever the bytes are.
+// nothing else reaches it, and nothing but replies leaves it, whatever the bytes are. Only its gateway answers its pings.
 #include "common/packet/icmp_error.h"
 #include "tests/fuzz/hostagent/frames.h"
 
@@ -16,10 +16,19 @@ static void init(struct agent_fixture *f)
 }
 
 static bool has_heard_uplink;
+static bool is_first_sending;
 
 static bool is_open(be16 port)
 {
 	return port == be16_from(5353) || port == be16_from(5354);
+}
+
+static bool is_from_gateway(const uint8_t *frame, const struct parsed *ip)
+{
+	if (!ip->is_ip6)
+		return addr_ref_equal(ip->src, test_ref4("169.254.0.1")) || addr_ref_equal(ip->src, test_ref4("10.1.1.1"));
+	const uint8_t *src = parsed_src6(frame, ip);
+	return ip6_addr_equal(src, test_ip6("fe80::1")) || ip6_addr_equal(src, test_ip6("2001:db8::1"));
 }
 
 static void check_walls(const struct agent *a, const struct agent_packet *p)
@@ -45,7 +54,9 @@ static void check_walls(const struct agent *a, const struct agent_packet *p)
 	if (!is_to_first && !is_from_first)
 		return;
 	REACHED("a packet that a group allows");
-	if (ip_protocol_is_icmp(ip.protocol))
+	if (ip_protocol_is_icmp(ip.protocol) && p->frame[ip.l4_off] == (ip.is_ip6 ? ICMP6_ECHO_REPLY : ICMP_ECHO_REPLY))
+		CHECK(is_first_sending && is_to_first && is_from_gateway(p->frame, &ip));
+	else if (ip_protocol_is_icmp(ip.protocol))
 		CHECK(icmp_kind_of(p->frame, &ip) == ICMP_KIND_ERROR || nd_is_nd(p->frame, &ip));
 	else
 		CHECK(ip.protocol == IP_PROTO_UDP && is_open(is_to_first ? ip.dst_port : ip.src_port));
@@ -69,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			                      .port = len > 11 && frame[11] == 12 };
 		agent_set_now(&f->agent, mono_from_us(frames.now_us));
 		has_heard_uplink = has_heard_uplink || is_inbound;
+		is_first_sending = !is_inbound && p.port == 0;
 		(is_inbound ? agent_inbound : agent_outbound)(&f->agent, &p, 1);
 		check_verdict(&f->agent, &p, frame, len);
 		check_walls(&f->agent, &p);
