@@ -164,7 +164,7 @@ void virtual_time_resume(pid_t pid)
 
 enum { READERS_MAX = 1024 }; // as many events as libuv asks for
 
-static THREAD_LOCAL int readers[READERS_MAX]; // the descriptors that the last epoll_wait reported as readable
+static THREAD_LOCAL int readers[READERS_MAX]; // the descriptors that were reported as readable since the last wait
 static THREAD_LOCAL int n_readers;
 
 static void remember_readers(const struct epoll_event *events, int n)
@@ -254,9 +254,16 @@ int epoll_wait(int epoll_fd, struct epoll_event *events, int n_max, int timeout_
 
 int poll(struct pollfd *fds, nfds_t n_fds, int timeout_ms)
 {
-	if (shared == NULL || timeout_ms == 0)
+	if (shared == NULL)
 		return (int)syscall(SYS_poll, fds, n_fds, timeout_ms);
-	return wait_until(fds, n_fds, deadline_after_ms(timeout_ms), NULL);
+	if (timeout_ms != 0)
+		flush_delayed_acks();
+	const int n = timeout_ms == 0 ? (int)syscall(SYS_poll, fds, n_fds, 0)
+	                              : wait_until(fds, n_fds, deadline_after_ms(timeout_ms), NULL);
+	for (nfds_t i = 0; n > 0 && i < n_fds && n_readers < READERS_MAX; i++)
+		if ((fds[i].revents & POLLIN) != 0)
+			readers[n_readers++] = fds[i].fd;
+	return n;
 }
 
 int nanosleep(const struct timespec *duration, struct timespec *ret_left)
