@@ -132,12 +132,16 @@ def _unpacked_kernel(package):
 def _module_order(kernel, names):
     """Paths of modules, each after those that it needs."""
     found = {}
-    for path, _, files in os.walk(f"{kernel}/lib/modules"):
+    built_in = set()
+    for path, _, files in os.walk(kernel):  # lib/modules, or usr/lib/modules since Debian 13
         found.update({re.sub(r"\.ko(\.xz)?$", "", name).replace("-", "_"): f"{path}/{name}" for name in files if ".ko" in name})
+        if "modules.builtin" in files:
+            with open(f"{path}/modules.builtin", encoding="ascii") as file:
+                built_in.update(re.findall(r"(\w+)\.ko$", file.read().replace("-", "_"), re.MULTILINE))
     order = {}
 
     def add(name):
-        if name in order:
+        if name in order or name in built_in:
             return
         if name not in found:
             raise ImageError(f"this kernel has no module {name}")
