@@ -226,13 +226,13 @@ static void print_summary(struct capture_view *v, bool is_json)
 
 // ---- the command ----
 
-static enum status read_addr(struct cli *cli, uint64_t option, const char *name, struct ip_addr *ret_addr)
+static enum status read_addr(struct cli *cli, option_set option, const char *name, struct ip_addr *ret_addr)
 {
 	const char *text = options_get(cli->options, option);
 	return text == NULL ? STATUS_DONE : cli_parse_addr(name, text, ret_addr);
 }
 
-static enum status read_number(struct cli *cli, uint64_t option, uint64_t least, uint64_t most, uint64_t *value)
+static enum status read_number(struct cli *cli, option_set option, uint64_t least, uint64_t most, uint64_t *value)
 {
 	const char *text = options_get(cli->options, option);
 	if (text == NULL || text_parse_u64(text, least, most, value))

@@ -96,7 +96,7 @@ static int read_verbs(const char *text, struct grant *g, struct error *err)
 }
 
 // A limit that the option does not name stays.
-static int read_limit(const struct options *o, uint64_t bit, uint32_t *limit, struct error *err)
+static int read_limit(const struct options *o, option_set bit, uint32_t *limit, struct error *err)
 {
 	uint64_t value;
 	const char *usage = option_usage(bit) + strlen("--");
@@ -323,8 +323,8 @@ enum status set_mux(struct cli *cli, const char *operand)
 
 static enum status set_tenant(struct cli *cli, const char *name)
 {
-	static const uint64_t bits[QUOTA_KINDS] = { OPTION_MAX_VIPS, OPTION_MAX_ENDPOINTS, OPTION_MAX_PORTS,
-		                                        OPTION_MAX_GROUPS };
+	static const option_set bits[QUOTA_KINDS] = { OPTION_MAX_VIPS, OPTION_MAX_ENDPOINTS, OPTION_MAX_PORTS,
+		                                          OPTION_MAX_GROUPS };
 	struct change change = { .key = object_key_of_name(OBJECT_QUOTA, name), .is_delete = true };
 	struct error err = { 0 };
 	if (!text_is_name(name) || !options_has(cli->options, QUOTA_OPTIONS)) {

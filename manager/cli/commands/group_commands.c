@@ -166,7 +166,7 @@ static enum status get_versions(struct cli *cli, const char *operand, uint64_t v
 }
 
 // The change that makes the group what it was at the version that an option names.
-static enum status get_version(struct cli *cli, const char *operand, uint64_t option, struct change *ret_put)
+static enum status get_version(struct cli *cli, const char *operand, option_set option, struct change *ret_put)
 {
 	uint64_t version;
 	struct vip_version_list list = { 0 };

@@ -46,7 +46,7 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 	return status;
 }
 
-enum status read_number_option(struct cli *cli, uint64_t bit, uint64_t *ret_number)
+enum status read_number_option(struct cli *cli, option_set bit, uint64_t *ret_number)
 {
 	struct error err = { 0 };
 	if (options_get_u64(cli->options, bit, ret_number, &err) == 0)

@@ -27,4 +27,4 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 void print_versions(const struct cli *cli, const struct vip_version_list *list);
 
 // Of an option that was given.
-enum status read_number_option(struct cli *cli, uint64_t bit, uint64_t *ret_number);
+enum status read_number_option(struct cli *cli, option_set bit, uint64_t *ret_number);

@@ -37,8 +37,8 @@ struct command {
 	const char *verb; // "apply"; NULL: the noun alone is the command
 	const char *
 		operand; // "VIP", or "[VIP]" when it may be left out, or NULL; "CLIENT VIP": the second is the next of the options' operands; "FILE...": any number
-	uint64_t required; // option bits
-	uint64_t optional;
+	option_set required;
+	option_set optional;
 	const char *summary; // one line
 	const char *example; // what follows `anantactl `
 	enum status (*run)(struct cli *cli, const char *operand);

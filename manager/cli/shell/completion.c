@@ -37,7 +37,7 @@ static void offer_options(const char *typed, const struct command *c)
 	char name[OPTION_NAME_BYTES];
 	for (const struct global_option *g = global_options; g->usage != NULL; g++)
 		offer(typed, option_name(g->usage, name));
-	for (uint64_t bit = 1; c != NULL && bit < 1ull << OPTION_BITS; bit <<= 1)
+	for (option_set bit = 1; c != NULL && bit < OPTION_BIT(OPTION_BITS); bit <<= 1)
 		if (((c->required | c->optional) & bit) != 0)
 			offer(typed, option_name(option_usage(bit), name));
 }

@@ -141,7 +141,7 @@ static enum status check_options(const struct command *c, const struct options *
 {
 	char name[COMMAND_NAME_BYTES];
 	command_name(c, name);
-	for (uint64_t bit = 1; bit < 1ull << OPTION_BITS; bit <<= 1) {
+	for (option_set bit = 1; bit < OPTION_BIT(OPTION_BITS); bit <<= 1) {
 		if ((c->required & bit) != 0 && (o->given & bit) == 0) {
 			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, option_usage(bit), name);
 			return STATUS_USAGE;

@@ -14,9 +14,9 @@
 static const char exit_codes[] = "0 success; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader or no "
 								 "answer in time; 4 a plan would change something; 5 status or doctor found a problem";
 
-static void add_options(char *buf, uint64_t bits, const char *format)
+static void add_options(char *buf, option_set bits, const char *format)
 {
-	for (uint64_t bit = 1; bit < 1ull << OPTION_BITS; bit <<= 1) {
+	for (option_set bit = 1; bit < OPTION_BIT(OPTION_BITS); bit <<= 1) {
 		size_t used = strlen(buf);
 		if ((bits & bit) != 0)
 			(void)text_format(buf + used, USAGE_BYTES - used, format, option_usage(bit));
@@ -34,7 +34,7 @@ static const char *format_usage(const struct command *c, char buf[USAGE_BYTES])
 	return buf;
 }
 
-static const char *option_text(const struct command *c, uint64_t bit)
+static const char *option_text(const struct command *c, option_set bit)
 {
 	char name[COMMAND_NAME_BYTES];
 	for (const struct option_help *h = option_helps; h->bit != 0; h++)
@@ -45,7 +45,7 @@ static const char *option_text(const struct command *c, uint64_t bit)
 
 static void print_own_options(const struct command *c, void (*print)(const char *usage, const char *text))
 {
-	for (uint64_t left = c->required | c->optional; left != 0; left &= left - 1)
+	for (option_set left = c->required | c->optional; left != 0; left &= left - 1)
 		print(option_usage(left & -left), option_text(c, left & -left));
 }
 

@@ -5,13 +5,16 @@
 #include "manager/cli/shell/options.h"
 
 static const struct option_help {
-	uint64_t bit;
+	option_set bit;
 	const char *commands;
 	const char *text;
 } option_helps[] = {
 	{ OPTION_FILE, "pki admit", "the new certificate of a revoked identity" },
 	{ OPTION_FILE, "apply", "a document or a directory of documents. May be repeated" },
 	{ OPTION_FILE, "", "the input file, or \"-\" for standard input" },
+	{ OPTION_VERBOSE, "", "also print internal counters and identifiers" },
+	{ OPTION_COUNT, "", "the number of connections to open" },
+	{ OPTION_YES, "", "confirm a step that cannot be undone" },
 	{ OPTION_NAME, "", "the VM's name" },
 	{ OPTION_DIP, "capture", "only packets of this DIP" },
 	{ OPTION_DIP, "snat", "the leases of this DIP" },

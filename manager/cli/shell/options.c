@@ -69,24 +69,28 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--max-mb N",
 	                                             "--take-interface",
 	                                             "--may-defer",
-	                                             "--all" };
+	                                             "--all",
+	                                             "--verbose",
+	                                             "--count N",
+	                                             "--yes" };
 
-static unsigned bit_index(uint64_t bit)
+static unsigned bit_index(option_set bit)
 {
-	return (unsigned)__builtin_ctzll(bit);
+	return (unsigned)((uint64_t)bit != 0 ? __builtin_ctzll((uint64_t)bit)
+	                                     : 64 + __builtin_ctzll((uint64_t)(bit >> 64)));
 }
 
-const char *option_usage(uint64_t bit)
+const char *option_usage(option_set bit)
 {
 	return usages[bit_index(bit)];
 }
 
-const char *options_get(const struct options *o, uint64_t bit)
+const char *options_get(const struct options *o, option_set bit)
 {
 	return o->values[bit_index(bit)];
 }
 
-int options_get_u64(const struct options *o, uint64_t bit, uint64_t *ret_value, struct error *err)
+int options_get_u64(const struct options *o, option_set bit, uint64_t *ret_value, struct error *err)
 {
 	if (text_parse_u64(options_get(o, bit), 0, UINT64_MAX - 1, ret_value))
 		return 0;
@@ -135,7 +139,7 @@ const char *option_name(const char *usage, char *buf)
 // Version 0.1.0 took any abbreviation that fitted one of its options only. Later options are never reached by one.
 static bool may_be_shortened(int index)
 {
-	return index >= OPTION_BITS || (index <= (int)bit_index(OPTION_ON_OVERLOAD) && 1ull << index != OPTION_VERSION);
+	return index >= OPTION_BITS || (index <= (int)bit_index(OPTION_ON_OVERLOAD) && OPTION_BIT(index) != OPTION_VERSION);
 }
 
 static int find_long(struct options *o, const char *word, size_t n, struct error *err)
@@ -188,7 +192,7 @@ static int parse_output(struct options *o, const char *value, struct error *err)
 	return 0;
 }
 
-static int give(struct options *o, uint64_t bit, const char *value, struct error *err)
+static int give(struct options *o, option_set bit, const char *value, struct error *err)
 {
 	o->given |= bit;
 	o->values[bit_index(bit)] = value;
@@ -206,7 +210,7 @@ static int take_value(struct options *o, int index, const char *value, struct er
 	case TLS: o->tls_dir = value; return 0;
 	case OUTPUT: return parse_output(o, value, err);
 	case TIMEOUT: return parse_timeout(o, "--timeout", value, err);
-	default: return give(o, 1ull << index, value, err);
+	default: return give(o, OPTION_BIT(index), value, err);
 	}
 }
 
@@ -245,7 +249,7 @@ static int take_option(struct options *o, struct line *l, const char *word, int 
 	if (*behind == ' ' && value == NULL)
 		return error_set(err, ERR_INVALID, "%.60s: needs a value", word);
 	if (value == NULL)
-		return give(o, 1ull << index, NULL, err);
+		return give(o, OPTION_BIT(index), NULL, err);
 	return take_value(o, index, value, err);
 }
 

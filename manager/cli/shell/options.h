@@ -8,74 +8,78 @@
 
 #define OPERANDS_MAX 4096 // noun, verb, and files to check
 
-// Bits of 64: what is above an int is GNU C.
-enum option_bit {
-	OPTION_FILE = 1ull << 0,
-	OPTION_NAME = 1ull << 1,
-	OPTION_DIP = 1ull << 2,
-	OPTION_INTERFACE = 1ull << 3,
-	OPTION_MAC = 1ull << 4,
-	OPTION_AGENT_SOCKET = 1ull << 5,
-	OPTION_VIP = 1ull << 6,
-	OPTION_AT = 1ull << 7,
-	OPTION_WAIT = 1ull << 8, // may have a value: --wait=SECONDS
-	OPTION_FOLLOW = 1ull << 9, // likewise
-	OPTION_OBJECT = 1ull << 10,
-	OPTION_IF_VERSION = 1ull << 11,
-	OPTION_DRY_RUN = 1ull << 12, // has no value
-	OPTION_PRUNE = 1ull << 13, // likewise
-	OPTION_TENANT = 1ull << 14,
-	OPTION_VERSION = 1ull << 15, // of a VIP; without a value it is asked for the program's
-	OPTION_TO = 1ull << 16,
-	OPTION_VIA = 1ull << 17,
-	OPTION_AUTHORITY = 1ull << 18,
-	OPTION_DAYS = 1ull << 19,
-	OPTION_API = 1ull << 20,
-	OPTION_RAFT = 1ull << 21,
-	OPTION_DIGEST = 1ull << 22, // has no value
-	OPTION_ONCE = 1ull << 23, // likewise
-	OPTION_ON_OVERLOAD = 1ull << 24,
-	OPTION_VHOST_USER = 1ull << 25,
-	OPTION_WATCH = 1ull << 26, // has no value
-	OPTION_LOCAL = 1ull << 27, // likewise
-	OPTION_LISTEN = 1ull << 28,
-	OPTION_PROTOCOL = 1ull << 29,
-	OPTION_CLIENT = 1ull << 30,
-	OPTION_PORT = 1ull << 31,
-	OPTION_NODE = 1ull << 32,
-	OPTION_SECONDS = 1ull << 33,
-	OPTION_PACKETS = 1ull << 34,
-	OPTION_SNAPLEN = 1ull << 35,
-	OPTION_GROUPS = 1ull << 36,
-	OPTION_EGRESS_PPS = 1ull << 37,
-	OPTION_EGRESS_BPS = 1ull << 38,
-	OPTION_PREFIXES = 1ull << 39,
-	OPTION_VIP_PREFIXES = 1ull << 40,
-	OPTION_TENANTS = 1ull << 41,
-	OPTION_VERBS = 1ull << 42,
-	OPTION_ADDRESS = 1ull << 43,
-	OPTION_MAX_DIPS = 1ull << 44,
-	OPTION_MAX_VIPS = 1ull << 45,
-	OPTION_MAX_ENDPOINTS = 1ull << 46,
-	OPTION_MAX_PORTS = 1ull << 47,
-	OPTION_MAX_GROUPS = 1ull << 48,
-	OPTION_SINCE = 1ull << 49,
-	OPTION_WHO = 1ull << 50,
-	OPTION_DNS = 1ull << 51,
-	OPTION_GATEWAY = 1ull << 52,
-	OPTION_TAIL = 1ull << 53,
-	OPTION_AS_IS = 1ull << 54, // has no value
-	OPTION_DIRECT = 1ull << 55, // likewise
-	OPTION_OUTSIDE = 1ull << 56,
-	OPTION_OUTSIDE_PORTS = 1ull << 57,
-	OPTION_INCOMING = 1ull << 58, // has no value
-	OPTION_MAX_MB = 1ull << 59,
-	OPTION_TAKE_INTERFACE = 1ull << 60, // has no value
-	OPTION_MAY_DEFER = 1ull << 61, // likewise
-	OPTION_ALL = 1ull << 62, // likewise
-};
+// Each option is a bit, so that a command names its options as a constant set.
+typedef unsigned __int128 option_set;
+#define OPTION_BIT(index) ((option_set)1 << (index))
 
-#define OPTION_BITS 63
+#define OPTION_FILE OPTION_BIT(0)
+#define OPTION_NAME OPTION_BIT(1)
+#define OPTION_DIP OPTION_BIT(2)
+#define OPTION_INTERFACE OPTION_BIT(3)
+#define OPTION_MAC OPTION_BIT(4)
+#define OPTION_AGENT_SOCKET OPTION_BIT(5)
+#define OPTION_VIP OPTION_BIT(6)
+#define OPTION_AT OPTION_BIT(7)
+#define OPTION_WAIT OPTION_BIT(8)
+#define OPTION_FOLLOW OPTION_BIT(9)
+#define OPTION_OBJECT OPTION_BIT(10)
+#define OPTION_IF_VERSION OPTION_BIT(11)
+#define OPTION_DRY_RUN OPTION_BIT(12)
+#define OPTION_PRUNE OPTION_BIT(13)
+#define OPTION_TENANT OPTION_BIT(14)
+#define OPTION_VERSION OPTION_BIT(15)
+#define OPTION_TO OPTION_BIT(16)
+#define OPTION_VIA OPTION_BIT(17)
+#define OPTION_AUTHORITY OPTION_BIT(18)
+#define OPTION_DAYS OPTION_BIT(19)
+#define OPTION_API OPTION_BIT(20)
+#define OPTION_RAFT OPTION_BIT(21)
+#define OPTION_DIGEST OPTION_BIT(22)
+#define OPTION_ONCE OPTION_BIT(23)
+#define OPTION_ON_OVERLOAD OPTION_BIT(24)
+#define OPTION_VHOST_USER OPTION_BIT(25)
+#define OPTION_WATCH OPTION_BIT(26)
+#define OPTION_LOCAL OPTION_BIT(27)
+#define OPTION_LISTEN OPTION_BIT(28)
+#define OPTION_PROTOCOL OPTION_BIT(29)
+#define OPTION_CLIENT OPTION_BIT(30)
+#define OPTION_PORT OPTION_BIT(31)
+#define OPTION_NODE OPTION_BIT(32)
+#define OPTION_SECONDS OPTION_BIT(33)
+#define OPTION_PACKETS OPTION_BIT(34)
+#define OPTION_SNAPLEN OPTION_BIT(35)
+#define OPTION_GROUPS OPTION_BIT(36)
+#define OPTION_EGRESS_PPS OPTION_BIT(37)
+#define OPTION_EGRESS_BPS OPTION_BIT(38)
+#define OPTION_PREFIXES OPTION_BIT(39)
+#define OPTION_VIP_PREFIXES OPTION_BIT(40)
+#define OPTION_TENANTS OPTION_BIT(41)
+#define OPTION_VERBS OPTION_BIT(42)
+#define OPTION_ADDRESS OPTION_BIT(43)
+#define OPTION_MAX_DIPS OPTION_BIT(44)
+#define OPTION_MAX_VIPS OPTION_BIT(45)
+#define OPTION_MAX_ENDPOINTS OPTION_BIT(46)
+#define OPTION_MAX_PORTS OPTION_BIT(47)
+#define OPTION_MAX_GROUPS OPTION_BIT(48)
+#define OPTION_SINCE OPTION_BIT(49)
+#define OPTION_WHO OPTION_BIT(50)
+#define OPTION_DNS OPTION_BIT(51)
+#define OPTION_GATEWAY OPTION_BIT(52)
+#define OPTION_TAIL OPTION_BIT(53)
+#define OPTION_AS_IS OPTION_BIT(54)
+#define OPTION_DIRECT OPTION_BIT(55)
+#define OPTION_OUTSIDE OPTION_BIT(56)
+#define OPTION_OUTSIDE_PORTS OPTION_BIT(57)
+#define OPTION_INCOMING OPTION_BIT(58)
+#define OPTION_MAX_MB OPTION_BIT(59)
+#define OPTION_TAKE_INTERFACE OPTION_BIT(60)
+#define OPTION_MAY_DEFER OPTION_BIT(61)
+#define OPTION_ALL OPTION_BIT(62)
+#define OPTION_VERBOSE OPTION_BIT(63)
+#define OPTION_COUNT OPTION_BIT(64)
+#define OPTION_YES OPTION_BIT(65)
+
+#define OPTION_BITS 66 // at most 127
 #define FILES_MAX 256 // that -f may name
 
 struct options {
@@ -86,7 +90,7 @@ struct options {
 	bool wants_version;
 	uint32_t timeout_ms; // of one request
 	uint32_t wait_ms; // with --wait, what it or --timeout says; 0: as long as it takes
-	uint64_t given; // option bits
+	option_set given;
 	const char *values[OPTION_BITS]; // of bit 1 << i; the last one that was given
 	uint32_t n_files;
 	const char *files[FILES_MAX]; // all that -f named
@@ -110,15 +114,15 @@ NODISCARD int options_parse(int n_words, char **words, struct options *ret_optio
 const char *option_name(const char *usage, char *buf);
 
 // "--file FILE"; for one bit.
-const char *option_usage(uint64_t bit);
+const char *option_usage(option_set bit);
 
 // The value of an option that was given, or NULL.
-const char *options_get(const struct options *o, uint64_t bit);
+const char *options_get(const struct options *o, option_set bit);
 
 // The number that an option was given. ERR_INVALID.
-NODISCARD int options_get_u64(const struct options *o, uint64_t bit, uint64_t *ret_value, struct error *err);
+NODISCARD int options_get_u64(const struct options *o, option_set bit, uint64_t *ret_value, struct error *err);
 
-static inline bool options_has(const struct options *o, uint64_t bit)
+static inline bool options_has(const struct options *o, option_set bit)
 {
 	return (o->given & bit) != 0;
 }
