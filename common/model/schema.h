@@ -29,7 +29,8 @@
 #define SCHEMA_OWNERS 5 // addresses outlive the runs of their VMs, and rights end with their grounds
 #define SCHEMA_SCALE 6 // higher limits, leases as runs, and histories that any number of changes fit into
 #define SCHEMA_SERVERS 7 // walls.link_local, and site names in http probes
+#define SCHEMA_SERVED 8 // the history of settings, and health as clients experience it
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 7
+#define SCHEMA_KNOWN 8
 #endif
