@@ -120,7 +120,7 @@ static enum status read_dns(const char *list, struct dip_info *dip)
 static enum status read_gateway(const char *option, struct dip_info *dip)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
-	option_set bits;
+	uint64_t bits;
 	char *length = text_copy(text, sizeof text, option) ? strchr(text, '/') : NULL;
 	if (length == NULL || !text_parse_u64(length + 1, 1, 32, &bits)) {
 		cli_complain("--gateway: must be like 10.1.1.1/24, got \"%.80s\"", option);
