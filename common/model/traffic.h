@@ -1,77 +1,46 @@
-// The traffic of one DIP for one VIP, as its agent counts it (hostagent/core/traffic), and the failures that real clients meet there.
+// A kind of traffic, as the rules of security groups and the cluster's open services name it.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/error.h"
+#include "common/model/fields.h"
 #include "common/model/ip_addr.h"
 
-#define TRAFFIC_METERS_MAX 8191u // of a host
-#define TRAFFIC_DEADLINE_MS 4000u // for a handshake: clients retransmit after 1 and 3 s
-#define TRAFFIC_FAILURE_S 60u // a failure is forgotten after so long without another one
+enum { TRAFFIC_ICMP = 1, TRAFFIC_TCP = 6, TRAFFIC_UDP = 17, TRAFFIC_ANY = 255 };
 
-enum traffic_kind {
-	TRAFFIC_OF_ENDPOINT,
-	TRAFFIC_OF_SNAT, // counts only begun, open, packets and bytes. The VIP may be the host's outside address
-	TRAFFIC_OF_WHOLE, // a whole VIP has no flows, so it counts only packets and bytes
+struct traffic {
+	struct optional_prefix peers; // not set: all addresses of both families
+	uint8_t protocol; // TRAFFIC_ICMP is ICMP of both families
+	uint16_t first_port; // destination ports of TCP or UDP; 0: all
+	uint16_t last_port;
 };
 
-struct traffic_key {
-	struct ip_addr vip;
-	struct ip_addr dip;
-	uint16_t port; // the endpoint's, or the first of its range; 0 for the other kinds
-	uint8_t protocol; // as in struct endpoint; 0 for the other kinds
-	uint8_t kind; // enum traffic_kind
-};
+extern const struct field_word traffic_protocols[];
 
-// Each connection that begins gets exactly one outcome. The numbers are on the wire.
-enum traffic_outcome {
-	TRAFFIC_COMPLETED, // without connections: the VM has answered the flow
-	TRAFFIC_REFUSED, // by the VM, with a RST or an ICMP error
-	TRAFFIC_UNANSWERED,
-	TRAFFIC_INCOMPLETE, // the VM has answered, and the client never acknowledged that
-	TRAFFIC_WALLED, // dropped by a security group or an access list at the host
-	TRAFFIC_LIMITED, // dropped because the host or the DIP has too many flows
-	TRAFFIC_OUTCOMES
-};
+// The rows of `member`, a struct traffic. Needs field_rows.h.
+// clang-format off
+#define TRAFFIC_ROWS(owner, member, prefix_text, prefix_is_required) \
+	{ "protocol", .type = FIELD_WORD, AS("protocol", owner, member.protocol), .words = traffic_protocols, .standard = TRAFFIC_ANY, \
+	  .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"", .since = "0.2.0", \
+	  .text = "`icmp` and 1 include ICMPv6; `any` is every protocol. A number without a name needs schema 5" }, \
+	{ "ports", .type = FIELD_RANGE, AS("first_port", owner, member.first_port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"", \
+	  "of `tcp` and `udp`: the destination port, or a range of them", "0.2.0", .otherwise = "all" }, \
+	{ .type = FIELD_NUMBER, AS("last_port", owner, member.last_port) }, \
+	{ "prefix", .type = FIELD_PREFIX, AS("prefix", owner, member.peers), .is_required = prefix_is_required, \
+	  .example = "\"192.0.2.0/24\"", .since = "0.2.0", .text = prefix_text }
+// clang-format on
 
-#define TRAFFIC_BUCKETS 14
+// ERR_INVALID; the sentence begins with the field.
+NODISCARD int traffic_validate(const struct traffic *t, struct error *err);
 
-// The upper bound of a bucket of handshake times. The last one has none.
-static inline uint32_t traffic_bucket_us(uint32_t bucket)
+// Has its protocol no name? Programs before SCHEMA_OWNERS refuse it then.
+static inline bool traffic_is_by_number(const struct traffic *t)
 {
-	static const uint32_t bounds[TRAFFIC_BUCKETS] = { 250,   500,    1000,   2500,   5000,    10000,   25000,
-		                                              50000, 100000, 250000, 500000, 1000000, 2500000, UINT32_MAX };
-	return bounds[bucket];
+	return field_word_of(traffic_protocols, t->protocol) == NULL;
 }
 
-// All but `open` only grow. They restart at 0 with the agent, and when the DIP comes to a host or to the endpoint.
-struct traffic_counts {
-	uint64_t begun;
-	uint64_t outcomes[TRAFFIC_OUTCOMES];
-	uint64_t open;
-	uint64_t packets_in; // to the VM
-	uint64_t packets_out;
-	uint64_t bytes_in; // of IP packets, without a tunnel's header
-	uint64_t bytes_out;
-	uint64_t handshakes
-		[TRAFFIC_BUCKETS]; // not cumulative: from the first SYN to the client's ACK, or to a flow's first answer
-	uint64_t handshake_us; // their sum
-};
-
-struct traffic_row {
-	struct traffic_key key;
-	struct traffic_counts counts;
-};
-
-// Real clients fail at a DIP of an endpoint: all since its last success, or a high share of many. Scans and floods are left out.
-// One failure is enough to be reported, because only the leader sees all DIPs.
-struct traffic_failure {
-	struct traffic_key key;
-	uint32_t cause; // the most frequent enum traffic_outcome
-	uint32_t n_failed;
-	uint32_t n_served; // in the same time
-	uint32_t age_s; // of the latest failure
-	bool hits_served_client; // a client that this DIP has served is among them
-	bool has_ever_served;
-};
+// "tcp 80", "udp 5000-5999", "icmp", "any". Returns buf.
+#define TRAFFIC_TEXT_BYTES 24
+const char *traffic_format_service(const struct traffic *t, char buf[TRAFFIC_TEXT_BYTES]);
