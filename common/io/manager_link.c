@@ -581,6 +581,7 @@ static void send_status(struct manager_link *l, const struct message *request)
 	report_status(l, false);
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
 	reply.status.vip_page = request->vip_page;
+	reply.status.arrivals_of = request->arrivals_of;
 	fill_status(l, &reply.status, request->detail);
 	(void)conn_send(l->conn, &reply);
 	message_fini(&reply);

@@ -30,6 +30,19 @@ struct vip_load {
 	struct source_load sources[LOAD_SOURCES_MAX]; // the heaviest first
 };
 
+#define UNUSED_VIPS_MAX 1024 // in one status of a mux
+
+// Whether packets for VIPs reach a mux.
+struct vip_arrivals {
+	bool is_known; // false if the mux or the leader is of 0.2.0
+	bool has_more_unused; // the status's list of unused VIPs is cut
+	uint32_t counted_s; // since the mux started
+	struct ip_addr vip; // that was asked for, and that the rest is about; unspecified: the mux has no such VIP
+	uint64_t n_packets; // forwarded, or dropped by the VIP's policy
+	uint64_t n_over_limits;
+	uint32_t limited_ago_s; // since the last of those
+};
+
 // Sent as soon as overload is noticed, repeatedly while it lasts, and once when it is over.
 struct overload_report {
 	bool is_overloaded;

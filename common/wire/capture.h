@@ -36,6 +36,7 @@ struct capture_request {
 	uint64_t n_packets; // at most, of each node
 	uint32_t snaplen;
 	char node[NAME_BYTES]; // "": all
+	bool skips_other_hosts; // those without a DIP of the VIP; a leader of 0.2.0 ignores it
 };
 
 struct captured_packet {

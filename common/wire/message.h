@@ -140,6 +140,7 @@ struct nodes_request {
 	struct node_name *only;
 	bool is_paged; // the answer may end early, and then says where the next page begins
 	struct node_name from;
+	struct ip_addr arrivals_of; // as of STATUS_REQUEST
 	uint32_t vip_page; // as of STATUS_REQUEST
 };
 
@@ -155,6 +156,10 @@ struct node_status {
 	struct dip_status *dips;
 	uint32_t n_talkers;
 	struct vip_load *talkers; // of a mux: up to LOAD_TALKERS_MAX VIPs, those with the most packets first
+	struct ip_addr arrivals_of; // that was asked for; not sent
+	struct vip_arrivals arrivals; // of a mux, with DETAIL_BRIEF
+	uint32_t n_unused;
+	struct ip_addr *unused; // likewise: VIPs for clients that have had no packet, ascending from arrivals_of
 	struct path_sum reach; // of a host: what muxes say of it; from the leader
 	uint32_t n_paths;
 	struct host_path *paths; // of a mux: up to PATHS_SHOWN_MAX hosts that it does not reach, the worst first
@@ -363,6 +368,7 @@ struct message {
 		struct nodes_request nodes_request;
 		struct {
 			char interface[NAME_BYTES]; // STATUS_REQUEST: may a VM be attached to it? "": that is not asked
+			struct ip_addr arrivals_of; // the VIP of a mux's `arrivals`
 			enum status_detail detail;
 			uint32_t vip_page; // whose counters a mux sends, from 1; 0: those of its first VIPs (mux/io/status.h)
 		};

@@ -451,6 +451,14 @@ RECORD_OF(refusal, "a refusal");
 ROWS(node_name) = { { ROLE(node_name) }, { TEXT(node_name, name) } };
 RECORD_OF(node_name, "a node");
 
+ROWS(vip_arrivals) = {
+	{ FLAG(vip_arrivals, is_known) },        { FLAG(vip_arrivals, has_more_unused) },
+	{ NUMBER(vip_arrivals, counted_s) },     { ADDR_OR_NONE(vip_arrivals, vip) },
+	{ NUMBER(vip_arrivals, n_packets) },     { NUMBER(vip_arrivals, n_over_limits) },
+	{ NUMBER(vip_arrivals, limited_ago_s) },
+};
+RECORD_OF(vip_arrivals, "a mux's arrivals");
+
 ROWS(host_census) = {
 	{ FLAG(host_census, is_known) },
 	{ NUMBER(host_census, n_attached) },
@@ -468,6 +476,8 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, counters), .record = &counter_record },
 	{ LIST(FIELD_LIST, node_status, dips), .record = &dip_status_record },
 	{ LIST(FIELD_LIST, node_status, talkers), .most = LOAD_TALKERS_MAX, .record = &vip_load_record },
+	{ BLOCK(vip_arrivals, node_status, arrivals) },
+	{ LIST(FIELD_ADDRS, node_status, unused), .most = UNUSED_VIPS_MAX },
 	{ BLOCK(path_sum, node_status, reach) },
 	{ LIST(FIELD_LIST, node_status, paths), .most = PATHS_SHOWN_MAX, .record = &host_path_record },
 	{ LIST(FIELD_LIST, node_status, troubles), .most = TROUBLES_MAX, .record = &trouble_record },
@@ -655,6 +665,7 @@ RECORD_OF(rollback, "a rollback");
 ROWS(nodes_request) = {
 	{ MESSAGE("role", nodes_request.role), 0, ROLE_AGENT, ROLE_NONE },
 	{ .type = FIELD_TEXT, AS("name", message, nodes_request.name) },
+	{ .type = FIELD_ADDR, AS("arrivals_of", message, nodes_request.arrivals_of) },
 	{ .type = FIELD_TEXT, AS("interface", message, nodes_request.interface) },
 	{ MESSAGE("detail", nodes_request.detail), 0, DETAIL_BRIEF, DETAIL_FULL },
 	{ LIST_AT("only", FIELD_LIST, message, nodes_request.n_only, nodes_request.only), .most = LIMIT_HOSTS,
@@ -675,6 +686,7 @@ ROWS(state_request) = {
 RECORD_OF(state_request, "a state request");
 
 ROWS(status_request) = { { .type = FIELD_TEXT, AS("interface", message, interface) },
+	                     { ADDR_OR_NONE(message, arrivals_of) },
 	                     { MESSAGE("vip_page", vip_page) },
 	                     { MESSAGE("detail", detail), 0, DETAIL_BRIEF, DETAIL_FULL } };
 RECORD_OF(status_request, "a status request");
@@ -800,7 +812,7 @@ ROWS(capture_request) = {
 	{ ADDR_OR_NONE(capture_request, dip) }, { NUMBER(capture_request, port) },
 	{ NUMBER(capture_request, protocol) },  { NUMBER(capture_request, duration_ms) },
 	{ NUMBER(capture_request, n_packets) }, { NUMBER(capture_request, snaplen) },
-	{ TEXT(capture_request, node) },
+	{ TEXT(capture_request, node) },        { FLAG(capture_request, skips_other_hosts) },
 };
 RECORD_OF(capture_request, "a capture request");
 

@@ -657,14 +657,17 @@ int client_explain(struct client *c, const struct explain_query *query, struct e
 #define CAPTURE_TICK_MS 200
 #define CAPTURE_ANSWER_MS 15000 // for what comes when its time is over
 
-// The first one asks for what the nodes still have, the second one does not wait for it.
-static void on_signal(uv_signal_t *handle, int number)
+void client_end_capture(struct client *c)
 {
-	struct client *c = handle->data;
 	const struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request.step = CAPTURE_END };
 	if (c->is_ending || manager_link_send(c->link, &m) != 0)
 		c->has_enough = c->is_done = true;
 	c->is_ending = true;
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+	client_end_capture(handle->data);
 }
 
 static void on_tick(uv_timer_t *timer)

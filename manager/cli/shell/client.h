@@ -129,6 +129,9 @@ struct client_capture {
 NODISCARD int client_capture(struct client *c, const struct capture_request *what, const struct client_capture *capture,
                              struct error *err);
 
+// For a capture's callbacks. The first call asks for the packets that the nodes still have, and a second one stops waiting for them.
+void client_end_capture(struct client *c);
+
 // Asks one server (a manager, or an agent's socket, for which credentials may be NULL) directly, without looking for the leader.
 // *ret_reply is finished by the caller on success.
 NODISCARD int client_ask(struct credentials *credentials, const char *address, uint32_t timeout_ms,

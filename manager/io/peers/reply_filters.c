@@ -49,6 +49,12 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	MOVE_SEEN(&seen, status, counters, has_counter(sight, item));
 	MOVE_SEEN(&seen, status, dips, sight_has_dip(sight, &item->dip));
 	MOVE_SEEN(&seen, status, talkers, sight_has_vip(sight, &item->vip));
+	MOVE_SEEN(&seen, status, unused, sight_has_vip(sight, item));
+	seen.arrivals = (struct vip_arrivals){ .is_known = status->arrivals.is_known,
+		                                   .has_more_unused = status->arrivals.has_more_unused,
+		                                   .counted_s = status->arrivals.counted_s };
+	if (sight_has_vip(sight, &status->arrivals.vip))
+		seen.arrivals = status->arrivals;
 	MOVE_SEEN(&seen, status, groups, sight_has_vip(sight, &item->id));
 	MOVE_SEEN(&seen, status, refused, !is_placer && sight_has_dip(sight, &item->dip));
 	node_status_fini(status);

@@ -85,9 +85,10 @@ static void end_query(struct nodes_query *q)
 static size_t status_max_bytes(const struct node_status *s)
 {
 	return sizeof *s + s->n_counters * (sizeof(struct counter) + 16) + s->n_dips * (sizeof(struct dip_status) + 16) +
-	       s->n_talkers * sizeof(struct vip_load) + s->n_paths * (sizeof(struct host_path) + 16) +
-	       s->n_troubles * (sizeof(struct trouble) + 16) + s->n_sessions * (sizeof(struct bgp_session) + 16) +
-	       s->n_groups * (sizeof(struct group_refusals) + 16) + s->n_refused * (sizeof(struct refusal) + 32);
+	       s->n_unused * (sizeof(struct ip_addr) + 4) + s->n_talkers * sizeof(struct vip_load) +
+	       s->n_paths * (sizeof(struct host_path) + 16) + s->n_troubles * (sizeof(struct trouble) + 16) +
+	       s->n_sessions * (sizeof(struct bgp_session) + 16) + s->n_groups * (sizeof(struct group_refusals) + 16) +
+	       s->n_refused * (sizeof(struct refusal) + 32);
 }
 
 static void filter(struct nodes_query *q)
@@ -158,6 +159,7 @@ static void ask_nodes(struct nodes_query *q)
 		struct message m = { .type = MESSAGE_STATUS_REQUEST,
 			                 .request_id = q->first_status_id + i,
 			                 .detail = q->request.detail,
+			                 .arrivals_of = q->request.arrivals_of,
 			                 .vip_page = q->request.vip_page };
 		(void)text_copy(m.interface, sizeof m.interface, q->request.interface);
 		q->is_awaited[i] = node_send(node, &m) == 0;
