@@ -5,9 +5,9 @@ import os
 import re
 import subprocess
 
-DROP_REASONS = "docs/reference/drop-reasons.md"
-# Unit tests compare the first three with the code.
-PRINTED = ("docs/reference/vip-document.md", "docs/reference/metrics.md", "docs/reference/commands.md", DROP_REASONS)
+PRINTED_BY_PROGRAMS = ("docs/reference/vip-document.md", "docs/reference/metrics.md", "docs/reference/commands.md")  # unit tests compare these
+CONFIGURATION = "docs/reference/configuration.md"
+PRINTED = (*PRINTED_BY_PROGRAMS, CONFIGURATION, "docs/reference/limits.md", "docs/reference/drop-reasons.md")
 MOVED = "This page has moved"  # begins a page that only keeps a released path alive
 
 

@@ -2,10 +2,13 @@
 
 import re
 
+import printed
 from names import Names, other_names
-from repository import DROP_REASONS, PRINTED
+from repository import CONFIGURATION, PRINTED, PRINTED_BY_PROGRAMS
 
 NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
+INSTALLED = ("docs/", "deploy/")  # the packages have no other folder that a page could link to
+CONFIGURATION_READERS = ("/io/config.c", "/io/node_config.c", "/bgp/bgp_config.c")
 COLUMNS = 160
 README_WORDS = 600
 GUIDE_WORDS = 3000  # of one page of start/ or guides/
@@ -20,6 +23,8 @@ def links(repository):
             target = repository.pages.get(path)
             if path not in repository.paths:
                 yield f"{page.path}:{number}: link to {path}: no such file"
+            elif page.path.startswith("docs/") and not path.startswith(INSTALLED):
+                yield f"{page.path}:{number}: link to {path}: the packages do not install it"
             elif target and target.is_moved:
                 yield f"{page.path}:{number}: link to {path}: the page has moved"
             elif target and anchor and anchor not in target.anchors:
@@ -49,7 +54,7 @@ def paths_of_pages(repository):
 def names(repository):
     known = Names(repository)
     for page in repository.pages.values():
-        if page.is_record or page.path in PRINTED:
+        if page.is_record or page.path in PRINTED_BY_PROGRAMS:
             continue
         is_public = page.is_for_operators and page.path not in NAME_TESTS
         for number, span in page.spans():
@@ -79,16 +84,22 @@ def budgets(repository):
             yield f"{what}: {words} words, the budget is {budget}"
 
 
-def drop_reasons_page(repository):
-    reasons = sorted(re.findall(r'X\(\w+, "(\w+)", "(.*)"\)', repository.files["common/packet/drop.h"]))
-    return ("# Drop reasons\n\nMuxes and agents count each dropped packet under one of these names. [Packets](packets.md#drop-reasons) has the repairs.\n\n"
-            "| counter | cause |\n| --- | --- |\n" + "".join(f"| `drop_{name}` | {text} |\n" for name, text in reasons))
+def printed_pages(repository):
+    try:
+        for path, text in printed.pages(repository):
+            if repository.files.get(path) != text:
+                yield f"{path}:1: differs from its template or the source: run tests/docs/check --print"
+    except ValueError as error:
+        yield str(error)
 
 
-def drop_reasons(repository):
-    if DROP_REASONS in repository.files and repository.files[DROP_REASONS] != drop_reasons_page(repository):
-        yield f"{DROP_REASONS}:1: outdated: run tests/docs/check --print"
+def configuration_fields(repository):
+    described = set(re.findall(r"[`.](\w+)(?=[`.])", repository.files.get(CONFIGURATION, "")))
+    for path, text in repository.files.items():
+        if path.endswith(CONFIGURATION_READERS):
+            for field in sorted(set(re.findall(r'\b(?:json_reader|read)_(?!fail)\w+\(&?\w+, "(\w+)"', text)) - described):
+                yield f"{path}: {CONFIGURATION} lacks the field `{field}`"
 
 
 def findings(repository):
-    return [finding for rule in (links, paths_of_pages, names, line_lengths, budgets, drop_reasons) for finding in rule(repository)]
+    return [finding for rule in (links, paths_of_pages, names, line_lengths, budgets, printed_pages, configuration_fields) for finding in rule(repository)]

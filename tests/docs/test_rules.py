@@ -5,8 +5,9 @@ import sys
 import unittest
 
 sys.dont_write_bytecode = True
+import printed  # noqa: E402
 import rules  # noqa: E402
-from repository import DROP_REASONS, MOVED, Repository  # noqa: E402
+from repository import MOVED, Repository  # noqa: E402
 
 GUIDE = "docs/guides/snat.md"
 RIGHT = {
@@ -76,11 +77,23 @@ class Rules(unittest.TestCase):
         self.assert_finds(f"the budget is {rules.GUIDE_WORDS}", "word\n" * rules.GUIDE_WORDS)
         self.assert_finds(f"the budget is {rules.WRITTEN_WORDS}", "word\n" * rules.WRITTEN_WORDS, "docs/internals/agent.md")
 
-    def test_a_new_drop_reason_outdates_its_page(self):
-        printed = {**RIGHT, DROP_REASONS: rules.drop_reasons_page(Repository(RIGHT))}
-        self.assertEqual(list(rules.drop_reasons(Repository(printed))), [])
-        printed["common/packet/drop.h"] += 'X(GIANT, "giant", "too long")\n'
-        self.assertIn(f"{DROP_REASONS}:1: outdated", " ".join(rules.findings(Repository(printed))))
+    def test_a_page_links_only_to_installed_files(self):
+        self.assert_finds("the packages do not install it", "[a](../../common/counters.h)")
+
+    def test_a_change_of_the_source_outdates_a_printed_page(self):
+        files = {"tests/docs/limits.md.in": '{{BYTES >> 10}}, {{"mtu", @, @,}}, {{"mtu", ?, ?, @);}}\n{{drop reasons}}',
+                 "mux/a.c": '#define UNIT 2u // MB\n#define BYTES \\\n\t(UNIT << 20)\nread(r, "mtu", 576,\n\t9000, "auto");\n'
+                            '#define DROP_REASONS(X) X(RUNT, "runt", "too short")\n'}
+        files.update(dict(printed.pages(Repository(files))))
+        self.assertIn("2,048, 576 to 9,000, auto\n| `drop_runt` | too short |", files["docs/reference/limits.md"])
+        self.assertEqual(list(rules.printed_pages(Repository(files))), [])
+        for old, new, expected in [("2u", "3u", "differs"), ("576", "577", "differs"), ('short")', 'short") X(GIANT, "giant", "too long")', "differs"),
+                                   ("define UNIT", "define MB", "0 values for `UNIT`"), ("576", "least", "not a constant"),
+                                   (";", '; read(r, "mtu", 1, 2, 3);', "2 values")]:
+            self.assertIn(expected, " ".join(rules.findings(Repository({**files, "mux/a.c": files["mux/a.c"].replace(old, new)}))))
+
+    def test_each_field_of_a_configuration_file_is_described(self):
+        self.assert_finds("lacks the field `turbo`", 'json_reader_bool_or(&r, "turbo", &on);', "mux/io/config.c")
 
     def test_all_guides_share_a_budget(self):
         pages = {f"docs/guides/{i}.md": "word\n" * 1000 for i in range(rules.ALL_GUIDES_WORDS // 1000)}
