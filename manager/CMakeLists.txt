@@ -193,6 +193,7 @@ ananta_library(manager_cli SOURCES
   cli/doctor/local_checks.c
   cli/doctor/local_peers.c
   cli/doctor/report.c
+  cli/documents/census.c
   cli/documents/config_diff.c
   cli/documents/config_export.c
   cli/documents/config_fetch.c
@@ -206,6 +207,7 @@ ananta_library(manager_cli SOURCES
   cli/documents/plan_print.c
   cli/documents/settings_json.c
   cli/documents/vip_json.c
+  cli/documents/yaml_source.c
   cli/documents/yaml_tree.c
   cli/metrics/cluster_metrics.c
   cli/metrics/http_request.c
