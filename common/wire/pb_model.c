@@ -51,7 +51,7 @@ int pb_to_text(const char *pb, char *buf, size_t size, const char *what, struct 
 
 // ---- objects ----
 
-static void *from_settings(struct arena *a, const struct cluster_settings *s)
+void *pb_from_settings(struct arena *a, const struct cluster_settings *s)
 {
 	void *message = pb_from_fields(a, &settings_record, s, &ananta__cluster_settings__descriptor);
 	Ananta__ClusterSettings *pb = message;
@@ -66,7 +66,7 @@ static void *from_settings(struct arena *a, const struct cluster_settings *s)
 	return pb;
 }
 
-static int to_settings(const Ananta__ClusterSettings *pb, struct cluster_settings *s, struct error *err)
+int pb_to_settings(const Ananta__ClusterSettings *pb, struct cluster_settings *s, struct error *err)
 {
 	const struct cluster_settings defaults = cluster_settings_default();
 	int code = pb_to_fields(&pb->base, &settings_record, s, err);
@@ -236,7 +236,7 @@ static bool fill_put(struct arena *a, const struct change *c, const ProtobufCMes
 	else if (c->key.kind == OBJECT_HISTORY)
 		message = pb_from_history(a, c->history);
 	else if (c->key.kind == OBJECT_SETTINGS)
-		message = from_settings(a, &c->settings);
+		message = pb_from_settings(a, &c->settings);
 	else if (object_type_of(c->key.kind)->owned_size > 0)
 		message = pb_from_fields(a, object_type_of(c->key.kind)->record, c->owned, type);
 	else
@@ -293,7 +293,7 @@ static int take_put(const Ananta__Change *pb, struct change *c, struct error *er
 	else if (kind == OBJECT_HISTORY)
 		code = pb_to_history(pb->history, &c->history, err);
 	else if (kind == OBJECT_SETTINGS)
-		code = to_settings(pb->settings, &c->settings, err);
+		code = pb_to_settings(pb->settings, &c->settings, err);
 	else if (kind == OBJECT_KEYS)
 		code = to_keys(pb->keys, &c->keys, err);
 	else if (object_type_of(kind)->owned_size > 0)

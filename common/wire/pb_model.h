@@ -25,6 +25,9 @@ NODISCARD int pb_to_vip(const Ananta__VipConfig *pb, struct vip_config **ret_vip
 
 NODISCARD int pb_to_group(const Ananta__SecurityGroup *pb, struct security_group **ret_group, struct error *err);
 
+void *pb_from_settings(struct arena *a, const struct cluster_settings *s);
+NODISCARD int pb_to_settings(const Ananta__ClusterSettings *pb, struct cluster_settings *s, struct error *err);
+
 // An array of n pointers to changes; NULL when memory is short.
 Ananta__Change **pb_from_changes(struct arena *a, const struct change_list *changes);
 NODISCARD int pb_to_changes(Ananta__Change **pb, size_t n, struct change_list *ret_changes, struct error *err);

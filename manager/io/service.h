@@ -108,6 +108,7 @@ struct server {
 	struct streams *streams;
 	struct question_service *questions;
 	struct refusals *refusals;
+	struct recovery *recovery;
 	struct unreadables *unreadable;
 	struct admission *admission;
 	struct renewal_service *renewal;

@@ -2,12 +2,16 @@
 
 #include "common/base/memory.h"
 
+const struct ip_addr vip_version_settings_id = { .bytes[15] = 1 };
+
 void vip_version_fini(struct vip_version *v)
 {
 	vip_config_destroy(v->config);
 	security_group_destroy(v->group);
+	memory_free(v->settings);
 	v->config = NULL;
 	v->group = NULL;
+	v->settings = NULL;
 }
 
 int vip_version_own(struct vip_version *v)
@@ -15,7 +19,9 @@ int vip_version_own(struct vip_version *v)
 	const struct vip_version from = *v;
 	v->config = from.config != NULL ? vip_config_clone(from.config) : NULL;
 	v->group = from.group != NULL ? security_group_clone(from.group) : NULL;
-	if ((v->config == NULL) == (from.config == NULL) && (v->group == NULL) == (from.group == NULL))
+	v->settings = from.settings != NULL ? memory_copy(from.settings, sizeof *from.settings) : NULL;
+	if ((v->config == NULL) == (from.config == NULL) && (v->group == NULL) == (from.group == NULL) &&
+	    (v->settings == NULL) == (from.settings == NULL))
 		return 0;
 	vip_version_fini(v);
 	return ERR_NO_MEMORY;
@@ -40,5 +46,6 @@ int vip_version_list_append(struct vip_version_list *list, struct vip_version *v
 	list->items[list->n++] = *v;
 	v->config = NULL;
 	v->group = NULL;
+	v->settings = NULL;
 	return 0;
 }

@@ -1,10 +1,11 @@
 // Versions of a VIP's configuration: what it was, since when, and who made it so. The managers keep the last ones of each VIP
-// (manager/core/state/vip_versions.h). Security groups have them, too, with their id in the place of the VIP.
+// (manager/core/state/vip_versions.h). Security groups and the settings have them, too, with an id in the place of the VIP.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/model/settings.h"
 #include "common/model/vip.h"
 #include "common/model/walls/security_group.h"
 
@@ -18,7 +19,11 @@ struct vip_version {
 	bool is_delete; // the VIP was deleted then
 	struct vip_config *config; // owned; NULL: deleted, or not part of this list
 	struct security_group *group; // likewise
+	struct cluster_settings *settings; // likewise
 };
+
+// The id of the settings: ::1, which no VIP or group can have.
+extern const struct ip_addr vip_version_settings_id;
 
 struct vip_version_list {
 	uint32_t n;

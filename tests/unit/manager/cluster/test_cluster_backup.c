@@ -102,11 +102,11 @@ START_TEST(a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any)
 		const char *into; // founder of the new cluster
 		const char *want;
 	} rows[] = {
-		{ ANANTA_MANAGER_FIRST, "none", NULL, "\"schema\": 7," },
-		{ ANANTA_MANAGER_FIRST, "client", NULL, "\"schema\": 7," },
+		{ ANANTA_MANAGER_FIRST, "none", NULL, "\"schema\": 8," },
+		{ ANANTA_MANAGER_FIRST, "client", NULL, "\"schema\": 8," },
 		{ ANANTA_MANAGER_FIRST, "client", ANANTA_MANAGER_FIRST, "\"schema\": 2," },
-		{ NULL, "client", ANANTA_MANAGER_FIRST, "\"schema\": 7," },
-		{ NULL, "none", NULL, "\"schema\": 7," },
+		{ NULL, "client", ANANTA_MANAGER_FIRST, "\"schema\": 8," },
+		{ NULL, "none", NULL, "\"schema\": 8," },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_with(1, rows[i].founder);

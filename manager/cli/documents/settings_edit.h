@@ -1,0 +1,22 @@
+// Changes single settings by the operands of `anantactl settings set`, and describes how two sets of settings differ.
+//
+//   KEY=VALUE    a number, a word, true or false; a list as "a,b" or in JSON, where nothing is the empty list
+//   KEY=default
+//   KEY+=VALUE   adds to a list; KEY-=VALUE removes from it. Both are idempotent
+//
+// Fields that only later versions know are kept. Fuzz target: tests/fuzz/vip_json.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/model/objects/store.h"
+
+// ERR_INVALID or ERR_LIMIT, with a sentence that begins with the key: *s is as it was. Appends to `warnings` (fields_json_warn).
+NODISCARD int settings_edit_apply(struct cluster_settings *s, const char *assignment, json_t *warnings,
+                                  struct error *err);
+
+// [{"field": "walls.dips", "from": "closed", "to": null}, ..]; null is a value that documents omit.
+json_t *settings_edit_diff(const struct cluster_settings *from, const struct cluster_settings *to);
+
+// One line for each element of such a list.
+void settings_edit_print(const json_t *diff);

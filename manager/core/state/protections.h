@@ -1,0 +1,29 @@
+// Finds the protections that a change removes or weakens. The managers raise events from the sentences, and anantactl warns with them.
+//
+// From SCHEMA_SERVED on, the sentences are part of the replicated state: changing them needs a new schema.
+// Pure. Cost: linear in the objects, except that a group's old rules are searched for each new rule that admits any source.
+#pragma once
+
+#include "common/model/event.h"
+#include "common/model/objects/store.h"
+
+#define LOST_PROTECTIONS_MAX 24 // room for all settings; further ones of a VIP are left out
+
+struct lost_protections {
+	uint32_t n;
+	char items[LOST_PROTECTIONS_MAX][EVENT_CAUSE_BYTES]; // each begins with the field
+};
+
+// The settings with each "default" replaced by the word that it stands for in this cluster.
+struct cluster_settings protections_resolve(const struct store *s, const struct cluster_settings *settings);
+
+// Each of these replaces *lost. A NULL object does not exist.
+void protections_compare_settings(const struct store *s, const struct cluster_settings *before,
+                                  const struct cluster_settings *after, struct lost_protections *lost);
+void protections_compare_vips(const struct vip_config *before, const struct vip_config *after,
+                              struct lost_protections *lost);
+void protections_compare_groups(const struct security_group *before, const struct security_group *after,
+                                struct lost_protections *lost);
+void protections_compare_policies(const struct dip_policy *before, const struct dip_policy *after,
+                                  struct lost_protections *lost);
+void protections_compare_grants(const struct grant *before, const struct grant *after, struct lost_protections *lost);

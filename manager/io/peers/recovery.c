@@ -1,0 +1,92 @@
+#include "manager/io/peers/recovery.h"
+
+#include <string.h>
+
+#include "manager/core/health/foreign_nodes.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/snat_stats.h"
+
+struct recovery {
+	struct foreign_nodes nodes;
+	uint64_t seen_seq; // events up to this one were searched for a decision
+	bool is_decided;
+};
+
+static struct own_nodes count_own(const struct server *s)
+{
+	const struct store *store = &s->machine.state.store;
+	return (struct own_nodes){ s->roster->n, store->muxes.n + store->hosts.n, store->vips.n > 0 };
+}
+
+// Every replica looks twice a second, because the events of many joining hosts soon displace that of the decision.
+static bool is_decided(const struct server *s)
+{
+	struct recovery *r = s->recovery;
+	const struct event_ring *events = &s->machine.state.events;
+	if (s->is_other) // a backup or snapshot has replaced the events
+		r->seen_seq = 0;
+	for (const struct cluster_event *e; !r->is_decided && (e = event_ring_after(events, r->seen_seq)) != NULL;) {
+		r->seen_seq = e->seq;
+		r->is_decided = strcmp(e->what, RECOVERY_RESET_EVENT) == 0 || strcmp(e->what, "cluster-restored") == 0;
+	}
+	return r->is_decided;
+}
+
+static bool needs_restore(const struct server *s)
+{
+	return foreign_nodes_need_restore(&s->recovery->nodes, count_own(s)) && !is_decided(s);
+}
+
+int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err)
+{
+	const struct store *store = &s->machine.state.store;
+	const bool is_mux = sub->role == ROLE_MUX;
+	const char *name = sub->node.name;
+	const struct foreign_attempt attempt = { name, is_mux,
+		                                     (is_mux ? store_lookup_mux : store_lookup_host)(store, name) != NULL };
+	const bool is_foreign = sub->cluster_id != 0 && sub->cluster_id != store->cluster.cluster_id;
+	if (is_foreign && !is_decided(s) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
+		return error_set(
+			err, ERR_CONFLICT,
+			"%s \"%s\" keeps the state of another cluster until `anantactl cluster restore` or `cluster reset-nodes`",
+			is_mux ? "mux" : "host", name);
+	foreign_nodes_remove(&s->recovery->nodes, is_mux, name);
+	return 0;
+}
+
+int recovery_check_change(const struct server *s, const struct change *c, struct error *err)
+{
+	if (c->key.kind != OBJECT_VIP || c->is_delete || !needs_restore(s))
+		return 0;
+	return error_set(
+		err, ERR_CONFLICT,
+		"the managers have lost the state that muxes and hosts still serve; restore a backup with `anantactl "
+		"cluster restore FILE`, or begin afresh with `anantactl cluster reset-nodes --yes`");
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "foreign_nodes", is_decided(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
+	snat_stats_put(counters, n, "restore_needed", needs_restore(s));
+}
+
+static void on_tick(struct server *s)
+{
+	(void)is_decided(s);
+}
+
+static void on_second(struct server *s)
+{
+	foreign_nodes_step(&s->recovery->nodes, count_own(s));
+}
+
+static void reset(struct server *s)
+{
+	foreign_nodes_fini(&s->recovery->nodes);
+	s->recovery->seen_seq = 0;
+}
+
+const struct service recovery_hooks = {
+	SERVICE_STATE(recovery), .tick = on_tick,     .fill = fill, .fini = reset,
+	.begin = reset,          .second = on_second, .end = reset,
+};

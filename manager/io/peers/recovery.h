@@ -1,0 +1,16 @@
+// Keeps the state of muxes and agents safe after the managers have lost theirs (manager/core/health/foreign_nodes.h).
+//
+// The operator decides by `cluster restore` or `cluster reset-nodes`. The event of either tells later leaders of the decision, at any schema.
+#pragma once
+
+#include "manager/io/service.h"
+
+#define RECOVERY_RESET_EVENT "nodes-reset"
+
+// ERR_CONFLICT: the node must keep the state that it holds.
+NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err);
+
+// ERR_CONFLICT: the change applies a VIP while a restore is needed.
+NODISCARD int recovery_check_change(const struct server *s, const struct change *c, struct error *err);
+
+extern const struct service recovery_hooks;
