@@ -4,6 +4,7 @@ ananta_pure_library(manager_core SOURCES
   core/distribution/fanout.c
   core/distribution/host_view.c
   core/distribution/sight.c
+  core/health/foreign_nodes.c
   core/health/health_results.c
   core/health/health_view.c
   core/health/host_paths.c
@@ -54,6 +55,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/name_table.c
   core/state/precheck.c
   core/state/presence.c
+  core/state/protections.c
   core/state/rules.c
   core/state/rules_schema.c
   core/state/run_rules.c
@@ -107,6 +109,7 @@ ananta_library(manager_io SOURCES
   io/peers/permissions.c
   io/peers/questions.c
   io/peers/read_barriers.c
+  io/peers/recovery.c
   io/peers/refusals.c
   io/peers/renewal_service.c
   io/peers/replies.c
@@ -205,6 +208,7 @@ ananta_library(manager_cli SOURCES
   cli/documents/plan.c
   cli/documents/plan_effects.c
   cli/documents/plan_print.c
+  cli/documents/settings_edit.c
   cli/documents/settings_json.c
   cli/documents/vip_json.c
   cli/documents/yaml_source.c
@@ -235,6 +239,7 @@ ananta_library(manager_cli SOURCES
   cli/status/judge_vips.c
   cli/status/status_view.c
   cli/status/summary.c
+  cli/views/cluster_notes.c
   cli/views/cluster_view.c
   cli/views/dip_drain.c
   cli/views/dip_health.c

@@ -112,6 +112,34 @@ static void release_group(void *member)
 	*(struct security_group **)member = NULL;
 }
 
+static bool put_settings(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
+                         const ProtobufCFieldDescriptor *d)
+{
+	const struct cluster_settings *settings = *(struct cluster_settings *const *)member;
+	if (settings == NULL)
+		return true;
+	*(Ananta__ClusterSettings **)pb_slot(pb, d) = pb_from_settings(a, settings);
+	return *(Ananta__ClusterSettings **)pb_slot(pb, d) != NULL;
+}
+
+static int take_settings(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
+                         void *member, struct error *err)
+{
+	const Ananta__ClusterSettings *from = *(Ananta__ClusterSettings **)pb_slot(pb, d);
+	struct cluster_settings **to = member;
+	if (from == NULL)
+		return 0;
+	*to = memory_array(1, sizeof **to);
+	return *to != NULL ? pb_to_settings(from, *to, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+static const struct pb_codec settings_codec = { put_settings, take_settings };
+
+static void release_settings(void *member)
+{
+	memory_free(*(struct cluster_settings **)member);
+	*(struct cluster_settings **)member = NULL;
+}
+
 // A text of any length, with its line ends.
 static bool put_lines(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                       const ProtobufCFieldDescriptor *d)
@@ -302,6 +330,7 @@ ROWS(vip_version) = {
 	{ FLAG(vip_version, is_delete) },
 	{ OWN(vip, "config", vip_version, config) },
 	{ OWN(group, "group", vip_version, group) },
+	{ OWN(settings, "settings", vip_version, settings) },
 };
 RECORD_OF(vip_version, "a version of a VIP");
 

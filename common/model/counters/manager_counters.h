@@ -101,6 +101,8 @@
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
 	X(clock_us, GAUGE, "Time of the program's clock, since 1970.") \
 	X(certificate_due, GAUGE, "1 when the program's certificate is to be renewed: two weeks of it are left, or a third if that is less.") \
+	X(foreign_nodes, GAUGE, "Muxes and agents that the leader refuses because they hold the state of another cluster.") \
+	X(restore_needed, GAUGE, "1 when most nodes hold the state of another cluster, because the managers have lost their data.") \
 	X(refused_full, COUNTER, "Connections refused because there were too many.") \
 	X(connections_waited, COUNTER, "Connections that waited for over 100 ms for their turn to be secured.") \
 	X(connections_turned_away, COUNTER, "Connections that sought the leader at another manager.") \
