@@ -34,6 +34,7 @@ ananta_pure_library(model SOURCES
   model/cluster_keys.c
   model/counters/counter.c
   model/counters/counter_info.c
+  model/dip_traffic.c
   model/event.c
   model/field_values.c
   model/fields.c
@@ -54,6 +55,7 @@ ananta_pure_library(model SOURCES
   model/routes/routes_plan.c
   model/settings.c
   model/traffic.c
+  model/traffic_finding.c
   model/trouble.c
   model/trust/grant.c
   model/trust/quota.c

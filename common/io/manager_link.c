@@ -76,6 +76,7 @@ struct manager_link {
 	uint64_t n_stale; // messages refused
 	bool was_asked_briefly; // on the present connection, so its leader keeps reports whatever the schema
 	struct status_report report;
+	struct failure_report failures;
 	uint64_t acked_version; // on the present connection; bookmarks have led from there to have_version
 	bool has_update; // parts of an update are being collected
 	struct update update;
@@ -574,6 +575,20 @@ static void report_status(struct manager_link *l, bool may_have_changed)
 	message_fini(&m);
 }
 
+void manager_link_report_failures(struct manager_link *link, const struct traffic_failure *items, uint32_t n)
+{
+	if (!link->is_up)
+		return;
+	struct failure_report next = link->failures;
+	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.failures = failure_report_select(items, n) };
+	if (m.status.failures.is_known && failure_report_take(&next, &m.status.failures, clock_ms(CLOCK_MONOTONIC))) {
+		fill_status(link, &m.status, DETAIL_BRIEF);
+		if (manager_link_send(link, &m) == 0)
+			link->failures = next;
+	}
+	message_fini(&m);
+}
+
 static void send_status(struct manager_link *l, const struct message *request)
 {
 	struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
@@ -581,6 +596,7 @@ static void send_status(struct manager_link *l, const struct message *request)
 	report_status(l, false);
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
 	reply.status.vip_page = request->vip_page;
+	reply.status.traffic_ask = request->traffic.page != 0 ? &request->traffic : NULL;
 	reply.status.arrivals_of = request->arrivals_of;
 	fill_status(l, &reply.status, request->detail);
 	(void)conn_send(l->conn, &reply);
@@ -713,6 +729,7 @@ static void on_open(struct conn *c, void *user)
 		return;
 	l->state = LINK_OPEN;
 	l->was_asked_briefly = false;
+	l->failures = (struct failure_report){ 0 };
 	l->report = (struct status_report){ 0 };
 	l->n_denied = 0;
 	if (l->config.subscribes) {

@@ -92,6 +92,10 @@ void manager_link_allow_silence(struct manager_link *link, uint32_t extra_ms);
 // with the connection.
 int manager_link_send(struct manager_link *link, const struct message *m);
 
+// Call it each second with all of the node's failures. They go to the leader if they have changed notably or the connection is new, inside
+// a brief status, which leaders of all versions accept.
+void manager_link_report_failures(struct manager_link *link, const struct traffic_failure *items, uint32_t n);
+
 // Those that it connects with; borrowed.
 struct credentials *manager_link_credentials(const struct manager_link *link);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/base/memory.h"
 #include "common/io/manager_link.h"
 
 bool status_report_is_due(const struct status_report *last, uint64_t now_ms, uint64_t clock_ms)
@@ -32,6 +33,35 @@ bool status_report_take(struct status_report *last, const struct node_status *br
 		return false;
 	*last = (struct status_report){ .digest = digest, .at_ms = now_ms, .clock_ms = clock_ms };
 	return true;
+}
+
+bool failure_report_take(struct failure_report *last, const struct traffic_failures *failures, uint64_t now_ms)
+{
+	struct failure_report next = { .at_ms = now_ms };
+	bool has_recent = false;
+	for (uint32_t i = 0; i < failures->n; i++) {
+		const struct traffic_failure *f = &failures->items[i];
+		const uint64_t magnitude = f->n_failed < 4 ? f->n_failed : 33 - (uint32_t)__builtin_clz(f->n_failed);
+		const uint64_t flags = (f->hits_served_client ? 2u : 0u) | (f->has_ever_served ? 1u : 0u);
+		next.outline += hash_bytes(&f->key, sizeof f->key, magnitude << 40 | flags << 32 | f->cause);
+		has_recent |= f->age_s * 1000ull <= now_ms - last->at_ms;
+	}
+	if (next.outline == last->outline && (!has_recent || now_ms - last->at_ms < TRAFFIC_REFRESH_S * 1000))
+		return false;
+	*last = next;
+	return true;
+}
+
+struct traffic_failures failure_report_select(const struct traffic_failure *items, uint32_t n)
+{
+	const uint32_t n_most = n < TRAFFIC_FAILURES_MAX ? n : TRAFFIC_FAILURES_MAX;
+	struct traffic_failures list = { .items = memory_array(n_most, sizeof *items) };
+	list.is_known = list.items != NULL;
+	for (int pass = 0; list.is_known && pass < 2; pass++)
+		for (uint32_t i = 0; i < n && list.n < n_most; i++)
+			if ((items[i].cause == TRAFFIC_WALLED) == (pass == 1))
+				list.items[list.n++] = items[i];
+	return list;
 }
 
 static bool is_brief(const struct counter *c)

@@ -23,6 +23,18 @@ bool status_report_is_due(const struct status_report *last, uint64_t now_ms, uin
 bool status_report_take(struct status_report *last, const struct node_status *brief, uint64_t now_ms,
                         uint64_t clock_ms);
 
+// The failures that the leader was told last. All 0: none.
+struct failure_report {
+	uint64_t outline; // a digest of what may change a verdict
+	uint64_t at_ms; // monotonic
+};
+
+// Must these failures be sent? If so, they become the last ones.
+bool failure_report_take(struct failure_report *last, const struct traffic_failures *failures, uint64_t now_ms);
+
+// Copies up to TRAFFIC_FAILURES_MAX. Those at walls come last, since most of them are no fault. Out of memory: is_known is false.
+struct traffic_failures failure_report_select(const struct traffic_failure *items, uint32_t n);
+
 // Drops what is not wanted.
 void node_status_trim(struct node_status *status, enum status_detail detail);
 

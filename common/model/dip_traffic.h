@@ -75,3 +75,46 @@ struct traffic_failure {
 	bool hits_served_client; // a client that this DIP has served is among them
 	bool has_ever_served;
 };
+
+#define TRAFFIC_FAILURES_MAX 1024 // that a node reports
+#define TRAFFIC_REFRESH_S 10 // between reports that differ only a little
+
+// All failures at a node. A mux reports the VIPs whose limits cut connections: the key has only the VIP, and the counts are packets.
+struct traffic_failures {
+	bool is_known;
+	uint32_t n;
+	struct traffic_failure *items;
+};
+
+#define TRAFFIC_PAGE_ROWS 128
+#define TRAFFIC_PAGES_MAX ((TRAFFIC_METERS_MAX + TRAFFIC_PAGE_ROWS - 1) / TRAFFIC_PAGE_ROWS)
+#define TRAFFIC_ASK_VIPS_MAX 32
+
+// Selects rows of a host.
+struct traffic_ask {
+	uint32_t page; // from 1; 0: no rows
+	uint32_t n_vips; // 0: all
+	struct ip_addr *vips; // a message owns them; elsewhere they are borrowed
+	struct ip_addr below; // only VIPs with a lower address; unspecified: all
+};
+
+struct traffic_page {
+	bool is_known; // false: the host was not asked, has not answered, or is of 0.2.0
+	bool has_more;
+	uint32_t n_rows;
+	struct traffic_row *rows; // ascending by key
+};
+
+// Orders by VIP, kind, protocol and port. Both take anything that begins with a key.
+int traffic_key_compare_endpoints(const void *a, const void *b);
+int traffic_key_compare(const void *a, const void *b); // and then by DIP
+
+// The page that is asked for, out of all rows of a host. It takes their memory.
+struct traffic_page traffic_page_select(const struct traffic_ask *ask, struct traffic_row *rows, uint32_t n);
+
+const char *traffic_outcome_name(enum traffic_outcome outcome);
+void traffic_counts_add(struct traffic_counts *sum, const struct traffic_counts *c);
+uint64_t traffic_counts_failed(const struct traffic_counts *c);
+
+// The upper bound of the bucket that holds this percentile of the handshakes; 0: there are none.
+uint32_t traffic_counts_percentile_us(const struct traffic_counts *c, uint32_t percent);

@@ -39,6 +39,7 @@ struct vip_arrivals {
 	uint32_t counted_s; // since the mux started
 	struct ip_addr vip; // that was asked for, and that the rest is about; unspecified: the mux has no such VIP
 	uint64_t n_packets; // forwarded, or dropped by the VIP's policy
+	uint64_t n_denied; // by access lists
 	uint64_t n_over_limits;
 	uint32_t limited_ago_s; // since the last of those
 };

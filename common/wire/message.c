@@ -17,6 +17,9 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->sessions);
 	memory_free(status->groups);
 	memory_free(status->refused);
+	memory_free(status->unused);
+	memory_free(status->traffic.rows);
+	memory_free(status->failures.items);
 	memset(status, 0, sizeof *status);
 }
 

@@ -20,6 +20,7 @@
 #include "common/model/load.h"
 #include "common/model/fencing_token.h"
 #include "common/wire/capture.h"
+#include "common/model/traffic_finding.h"
 #include "common/model/trouble.h"
 #include "common/model/trust/sighting.h"
 #include "common/model/walls/refusal.h"
@@ -78,6 +79,8 @@ enum message_type {
 	MESSAGE_AUDIT_REPLY,
 	MESSAGE_SHARES_REQUEST, // what tenants use of the managers
 	MESSAGE_SHARES_REPLY,
+	MESSAGE_FINDINGS_REQUEST, // where clients fail; only to a leader that has said query_totals.judges_traffic
+	MESSAGE_FINDINGS_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -142,6 +145,7 @@ struct nodes_request {
 	struct node_name from;
 	struct ip_addr arrivals_of; // as of STATUS_REQUEST
 	uint32_t vip_page; // as of STATUS_REQUEST
+	struct traffic_ask traffic;
 };
 
 struct node_status {
@@ -180,6 +184,9 @@ struct node_status {
 	bool is_report; // the host sends another one when this one no longer holds
 	uint32_t
 		n_alike; // from the leader, with DETAIL_BRIEF: so many further hosts are as well as this one, and are left out
+	const struct traffic_ask *traffic_ask; // not sent; NULL: no rows are asked for
+	struct traffic_page traffic;
+	struct traffic_failures failures; // only from manager_link_report_failures
 	struct host_census census; // from the leader, but not with DETAIL_BRIEF
 };
 
@@ -370,6 +377,7 @@ struct message {
 			char interface[NAME_BYTES]; // STATUS_REQUEST: may a VM be attached to it? "": that is not asked
 			struct ip_addr arrivals_of; // the VIP of a mux's `arrivals`
 			enum status_detail detail;
+			struct traffic_ask traffic;
 			uint32_t vip_page; // whose counters a mux sends, from 1; 0: those of its first VIPs (mux/io/status.h)
 		};
 		struct {
@@ -427,6 +435,8 @@ struct message {
 			bool more; // there are others behind these
 		} sightings;
 		struct audit_page audit;
+		struct findings_request findings_request;
+		struct traffic_findings findings;
 		struct {
 			uint32_t n;
 			struct tenant_share *items;

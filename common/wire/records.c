@@ -255,6 +255,30 @@ static int take_error(const struct field *f, const ProtobufCMessage *pb, const P
 static const struct pb_codec error_codec = { put_error, take_error };
 #define release_error NULL
 
+// An array of uint64_t, without the zeros at its end. Further elements of a later version are ignored.
+static bool put_counts(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
+                       const ProtobufCFieldDescriptor *d)
+{
+	const uint64_t *counts = member;
+	size_t n = f->size / sizeof *counts;
+	while (n > 0 && counts[n - 1] == 0)
+		n--;
+	*pb_count(pb, d) = n;
+	*(const uint64_t **)pb_slot(pb, d) = counts;
+	return true;
+}
+
+static int take_counts(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
+                       void *member, struct error *err)
+{
+	uint64_t *counts = member;
+	for (size_t i = 0; i < *pb_count(pb, d) && i < f->size / sizeof *counts; i++)
+		counts[i] = (*(uint64_t **)pb_slot(pb, d))[i];
+	return 0;
+}
+static const struct pb_codec counts_codec = { put_counts, take_counts };
+#define release_counts NULL
+
 // ---- what the state keeps ----
 
 ROWS(event) = {
@@ -484,7 +508,7 @@ ROWS(vip_arrivals) = {
 	{ FLAG(vip_arrivals, is_known) },        { FLAG(vip_arrivals, has_more_unused) },
 	{ NUMBER(vip_arrivals, counted_s) },     { ADDR_OR_NONE(vip_arrivals, vip) },
 	{ NUMBER(vip_arrivals, n_packets) },     { NUMBER(vip_arrivals, n_over_limits) },
-	{ NUMBER(vip_arrivals, limited_ago_s) },
+	{ NUMBER(vip_arrivals, limited_ago_s) }, { NUMBER(vip_arrivals, n_denied) },
 };
 RECORD_OF(vip_arrivals, "a mux's arrivals");
 
@@ -495,6 +519,56 @@ ROWS(host_census) = {
 	{ NUMBER(host_census, n_without_block) },
 };
 RECORD_OF(host_census, "a census");
+
+ROWS(traffic_key) = {
+	{ ADDR_OR_NONE(traffic_key, vip) }, { ADDR_OR_NONE(traffic_key, dip) }, { NUMBER(traffic_key, port) },
+	{ NUMBER(traffic_key, protocol) },  { NUMBER(traffic_key, kind) },
+};
+RECORD_OF(traffic_key, "a key of traffic");
+
+#define COUNT(name) .type = FIELD_NUMBER, AS(#name, traffic_row, counts.name)
+ROWS(traffic_row) = {
+	{ BLOCK(traffic_key, traffic_row, key) },
+	{ COUNT(begun) },
+	{ OWN(counts, "outcomes", traffic_row, counts.outcomes) },
+	{ COUNT(open) },
+	{ COUNT(packets_in) },
+	{ COUNT(packets_out) },
+	{ COUNT(bytes_in) },
+	{ COUNT(bytes_out) },
+	{ OWN(counts, "handshakes", traffic_row, counts.handshakes) },
+	{ COUNT(handshake_us) },
+};
+RECORD_OF(traffic_row, "the traffic of a DIP");
+
+ROWS(traffic_ask) = {
+	{ NUMBER(traffic_ask, page) },
+	{ LIST(FIELD_ADDRS, traffic_ask, vips), .most = TRAFFIC_ASK_VIPS_MAX, .is_closed = true },
+	{ ADDR_OR_NONE(traffic_ask, below) },
+};
+RECORD_OF(traffic_ask, "a request for traffic");
+
+ROWS(traffic_page) = {
+	{ FLAG(traffic_page, is_known) },
+	{ FLAG(traffic_page, has_more) },
+	{ LIST(FIELD_LIST, traffic_page, rows), .most = TRAFFIC_PAGE_ROWS, .record = &traffic_row_record },
+};
+RECORD_OF(traffic_page, "a page of traffic");
+
+ROWS(traffic_failure) = {
+	{ BLOCK(traffic_key, traffic_failure, key) }, { NUMBER(traffic_failure, cause) },
+	{ NUMBER(traffic_failure, n_failed) },        { NUMBER(traffic_failure, n_served) },
+	{ NUMBER(traffic_failure, age_s) },           { FLAG(traffic_failure, hits_served_client) },
+	{ FLAG(traffic_failure, has_ever_served) },
+};
+RECORD_OF(traffic_failure, "a failure of clients");
+
+ROWS(traffic_failures) = {
+	{ FLAG(traffic_failures, is_known) },
+	{ LIST_AT("items", FIELD_LIST, traffic_failures, n, items), .most = TRAFFIC_FAILURES_MAX,
+	  .record = &traffic_failure_record },
+};
+RECORD_OF(traffic_failures, "a list of failures");
 
 ROWS(status) = {
 	{ TEXT(node_status, name) },
@@ -519,6 +593,8 @@ ROWS(status) = {
 	{ NUMBER(node_status, n_alike) },
 	{ NUMBER(node_status, n_vip_pages) },
 	{ BLOCK(host_census, node_status, census) },
+	{ BLOCK(traffic_failures, node_status, failures) },
+	{ BLOCK(traffic_page, node_status, traffic) },
 };
 RECORD_OF(status, "the status of a node");
 
@@ -555,10 +631,8 @@ ROWS(query) = {
 RECORD_OF(query, "a query");
 
 ROWS(query_totals) = {
-	{ FLAG(query_totals, is_known) },
-	{ NUMBER(query_totals, n_vips) },
-	{ NUMBER(query_totals, n_attached) },
-	{ NUMBER(query_totals, n_stopped) },
+	{ FLAG(query_totals, is_known) },    { NUMBER(query_totals, n_vips) },       { NUMBER(query_totals, n_attached) },
+	{ NUMBER(query_totals, n_stopped) }, { FLAG(query_totals, judges_traffic) },
 };
 RECORD_OF(query_totals, "the totals");
 
@@ -701,6 +775,7 @@ ROWS(nodes_request) = {
 	  .is_closed = true, .record = &node_name_record },
 	{ MESSAGE("vip_page", nodes_request.vip_page) },
 	{ MESSAGE("is_paged", nodes_request.is_paged) },
+	{ .type = FIELD_BLOCK, AS("traffic", message, nodes_request.traffic), .record = &traffic_ask_record },
 	{ .type = FIELD_BLOCK, AS("from", message, nodes_request.from), .record = &node_name_record },
 };
 RECORD_OF(nodes_request, "a nodes request");
@@ -717,6 +792,7 @@ RECORD_OF(state_request, "a state request");
 ROWS(status_request) = { { .type = FIELD_TEXT, AS("interface", message, interface) },
 	                     { ADDR_OR_NONE(message, arrivals_of) },
 	                     { MESSAGE("vip_page", vip_page) },
+	                     { BLOCK(traffic_ask, message, traffic) },
 	                     { MESSAGE("detail", detail), 0, DETAIL_BRIEF, DETAIL_FULL } };
 RECORD_OF(status_request, "a status request");
 
@@ -910,6 +986,31 @@ ROWS(shares_reply) = {
 };
 RECORD_OF(shares_reply, "a list of shares");
 
+ROWS(traffic_finding) = {
+	{ BLOCK(traffic_key, traffic_finding, key) },
+	{ NUMBER(traffic_finding, cause), 0, FINDING_CAUSES - 1, FINDING_OTHER },
+	{ NUMBER(traffic_finding, dip_port) },
+	{ NUMBER(traffic_finding, n_failing_dips) },
+	{ NUMBER(traffic_finding, n_dips) },
+	{ NUMBER(traffic_finding, n_failed) },
+	{ NUMBER(traffic_finding, n_served) },
+	{ NUMBER(traffic_finding, since_ms) },
+};
+RECORD_OF(traffic_finding, "a finding");
+
+ROWS(findings_request) = {
+	{ ADDR_OR_NONE(findings_request, vip) },
+	{ BLOCK(traffic_key, findings_request, after) },
+};
+RECORD_OF(findings_request, "a request for findings");
+
+ROWS(findings_reply) = {
+	{ LIST_AT("items", FIELD_LIST, traffic_findings, n, items), .most = TRAFFIC_FINDINGS_PER_REPLY, .is_closed = true,
+	  .record = &traffic_finding_record },
+	{ FLAG(traffic_findings, has_more) },
+};
+RECORD_OF(findings_reply, "a list of findings");
+
 ROWS(audit_page) = {
 	{ NUMBER(audit_page, since_ms) }, { TEXT(audit_page, who) },      { NUMBER(audit_page, series) },
 	{ NUMBER(audit_page, file) },     { NUMBER(audit_page, offset) }, { OWN(lines, "lines", audit_page, lines) },
@@ -978,5 +1079,7 @@ const struct message_body message_bodies[] = {
 	PART(AUDIT_REPLY, AUDIT_REPLY, audit_page, audit),
 	WHOLE(SHARES_REQUEST, SHARES_REQUEST, shares_request),
 	WHOLE(SHARES_REPLY, SHARES_REPLY, shares_reply),
+	PART(FINDINGS_REQUEST, FINDINGS_REQUEST, findings_request, findings_request),
+	PART(FINDINGS_REPLY, FINDINGS_REPLY, findings_reply, findings),
 	{ 0 },
 };

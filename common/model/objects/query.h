@@ -51,6 +51,7 @@ struct query_totals {
 	uint32_t n_vips;
 	uint32_t n_attached;
 	uint32_t n_stopped;
+	bool judges_traffic; // in every answer of a leader that knows dip_traffic.h
 };
 
 struct query_page {

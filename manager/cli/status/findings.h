@@ -32,7 +32,11 @@ struct status_facts {
 static inline struct query_totals status_facts_totals(const struct status_facts *facts)
 {
 	const struct store *s = facts->state;
-	return facts->totals.is_known ? facts->totals : (struct query_totals){ true, s->vips.n, s->dips.n, s->stopped.n };
+	return facts->totals.is_known
+	           ? facts->totals
+	           : (struct query_totals){
+					 .is_known = true, .n_vips = s->vips.n, .n_attached = s->dips.n, .n_stopped = s->stopped.n
+				 };
 }
 
 enum severity {

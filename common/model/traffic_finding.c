@@ -1,0 +1,61 @@
+#include "common/model/traffic_finding.h"
+
+#include "common/base/sorted.h"
+#include "common/model/vip.h"
+
+// The DIP stands between the two parts of the text.
+static const struct {
+	const char *name;
+	const char *before;
+	const char *after;
+} causes[FINDING_CAUSES] = {
+	[FINDING_OTHER] = { "clients-failing", "connections to ", " fail" },
+	[FINDING_REFUSED] = { "clients-refused", "", " refuses connections: wrong port, or the service is down" },
+	[FINDING_UNANSWERED] = { "clients-unanswered", "",
+	                         " does not answer: the VM is down, or its firewall drops the packets" },
+	[FINDING_NO_RETURN] = { "no-return-path", "the replies of ", " have no way back to the clients" },
+	[FINDING_BLOCKED] = { "port-blocked", "no security group admits connections to ", "" },
+	[FINDING_FLOW_LIMIT] = { "flow-limit", "a limit on flows drops connections to ", "" },
+	[FINDING_VIP_LIMIT] = { "vip-limited", "", "" },
+	[FINDING_DENIED] = { "clients-denied", "a security group or access list denies clients of ", "" },
+};
+
+const char *traffic_finding_name(const struct traffic_finding *f)
+{
+	return causes[f->cause].name;
+}
+
+const char *traffic_finding_format_object(const struct traffic_finding *f, char buf[NAME_BYTES])
+{
+	return protocol_name(f->key.protocol) != NULL ? endpoint_key_format(&f->key.vip, f->key.protocol, f->key.port, buf)
+	                                              : ip_addr_format(&f->key.vip, buf);
+}
+
+const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRAFFIC_FINDING_TEXT_BYTES])
+{
+	const unsigned long long n_failed = f->n_failed;
+	const unsigned long long n = f->n_failed + f->n_served;
+	char dip[IP_ADDR_TEXT_BYTES];
+	char port[24] = "";
+	if (f->dip_port != 0)
+		(void)text_format(port, sizeof port, " port %u", f->dip_port);
+	if (f->cause == FINDING_VIP_LIMIT)
+		(void)text_format(buf, TRAFFIC_FINDING_TEXT_BYTES,
+		                  "its rate limit drops packets of open connections (%llu of %llu recent packets dropped)",
+		                  n_failed, n);
+	else
+		(void)text_format(buf, TRAFFIC_FINDING_TEXT_BYTES, "%s%s%s%s (%llu of %llu failed, at %u of %u DIPs)",
+		                  causes[f->cause].before, ip_addr_format(&f->key.dip, dip), port, causes[f->cause].after,
+		                  n_failed, n, f->n_failing_dips, f->n_dips);
+	return buf;
+}
+
+const struct traffic_finding *traffic_findings_lookup(const struct traffic_findings *list, const struct ip_addr *vip)
+{
+	bool is_found;
+	uint32_t i = sorted_find(vip, list->items, list->n, sizeof *list->items, ip_addr_compare_items, &is_found);
+	for (; i < list->n && ip_addr_equal(&list->items[i].key.vip, vip); i++)
+		if (traffic_finding_is_fault(&list->items[i]))
+			return &list->items[i];
+	return NULL;
+}

@@ -1,0 +1,58 @@
+// The leader's verdict that the clients of an endpoint fail (manager/core/health/traffic_judge.h), and its wording.
+#pragma once
+
+#include "common/model/dip_traffic.h"
+#include "common/model/event.h"
+
+#define TRAFFIC_FINDINGS_PER_REPLY 1024
+
+// The numbers are on the wire.
+enum finding_cause {
+	FINDING_OTHER, // of a newer leader
+	FINDING_REFUSED,
+	FINDING_UNANSWERED,
+	FINDING_NO_RETURN,
+	FINDING_BLOCKED, // no rule admits the port
+	FINDING_FLOW_LIMIT,
+	FINDING_VIP_LIMIT,
+	FINDING_DENIED, // rules admit other clients than these, which is no fault
+	FINDING_CAUSES
+};
+
+struct traffic_finding {
+	struct traffic_key key; // with the DIP that has the most failures. FINDING_VIP_LIMIT has only the VIP
+	uint32_t cause; // enum finding_cause
+	uint32_t dip_port; // 0: the client's destination port
+	uint32_t n_failing_dips;
+	uint32_t n_dips;
+	uint64_t n_failed; // connections at the failing DIPs, or packets at the muxes
+	uint64_t n_served;
+	uint64_t since_ms; // 1970
+};
+
+struct traffic_findings {
+	uint32_t n;
+	struct traffic_finding *items; // ascending by key
+	bool has_more; // in a reply
+};
+
+struct findings_request {
+	struct ip_addr vip; // unspecified: all
+	struct traffic_key after; // the last one of the previous page
+};
+
+static inline bool traffic_finding_is_fault(const struct traffic_finding *f)
+{
+	return f->cause != FINDING_DENIED;
+}
+
+// The word of `status` and of the metrics: "port-blocked".
+const char *traffic_finding_name(const struct traffic_finding *f);
+
+// "203.0.113.10 tcp 80", or the VIP alone. Both return buf.
+const char *traffic_finding_format_object(const struct traffic_finding *f, char buf[NAME_BYTES]);
+#define TRAFFIC_FINDING_TEXT_BYTES 224
+const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRAFFIC_FINDING_TEXT_BYTES]);
+
+// The first fault of a VIP; NULL: it has none.
+const struct traffic_finding *traffic_findings_lookup(const struct traffic_findings *list, const struct ip_addr *vip);
