@@ -108,7 +108,7 @@ def require(truth, what):
 def eventually(condition, what, seconds=30):
     deadline = time.monotonic() + seconds
     while not (result := condition()):
-        require(time.monotonic() < deadline, f"not within {seconds} s: {what}")
+        require(time.monotonic() < deadline, f"timed out after {seconds} s, expected: {what}")
         time.sleep(POLL_S)
     return result
 
@@ -189,20 +189,20 @@ class Story:
                 + ",\n                ".join(dips) + " ] } ] }\n")
 
     def routes(self):
-        heading("3. The muxes announce it by BGP, the router has a next hop for each")
+        heading("3. The muxes announce it by BGP, and the router has a next hop for each")
         eventually(lambda: len(self.next_hops(VIP)) == 2, "two next hops on router1")
         said = self.show("router1", "ip", "route", "show", VIP)
         require("10.0.0.31" in said and "10.0.0.32" in said, "router1 does not have both muxes as next hops")
 
     def spread(self):
         heading(f"4. {REQUESTS} requests from the Internet, spread over VMs on three hosts")
-        say(paint("1", f"client1# curl http://{VIP}/     ({REQUESTS} times, each in a connection of its own)"))
+        say(paint("1", f"client1# curl http://{VIP}/     ({REQUESTS} times, each on a new connection)"))
         # One curl for each request, so that no connection is used twice.
         loop = f"for i in $(seq {REQUESTS}); do curl -sS --max-time 10 http://{VIP}/ || exit 1; done"
         answers = self.run("client1", "sh", "-c", loop, timeout_s=60).split()
         require(len(answers) == REQUESTS, f"{len(answers)} of {REQUESTS} requests were answered")
         counts = {vm: answers.count(vm) for vm in WEIGHTS}
-        require(sum(counts.values()) == REQUESTS, f"others than the DIPs of the VIP answered: {set(answers) - set(WEIGHTS)}")
+        require(sum(counts.values()) == REQUESTS, f"VMs outside the VIP answered: {set(answers) - set(WEIGHTS)}")
         total = sum(WEIGHTS.values())
         say("  VM      weight  share by weight  answered")
         for vm, weight in WEIGHTS.items():
@@ -212,7 +212,7 @@ class Story:
         good(f"  all {REQUESTS} answered; chi-square {distance:.1f} (chance alone stays below {CHI_SQUARE_LIMIT})")
 
     def direct_return(self):
-        heading("5. The answers go straight back: no mux sees them")
+        heading("5. Replies bypass the muxes")
         ports = "{ " + ", ".join(f'"{name}"' for name in self.mux_names()) + " }"
         at_muxes = {"family": "bridge", "hook": "forward"}
         to_muxes = self.watch("fabric", f"oifname {ports} ip daddr {VIP}", **at_muxes)
@@ -221,22 +221,22 @@ class Story:
         at_client = self.watch("client1", f"ip saddr {VIP}")
         checksum = self.run("client1", "sh", "-c", f"curl -sS --max-time 60 http://{VIP}/big | sha256sum").split()[0]
         require(checksum == self.big_checksum(), "the download's checksum is wrong")
-        say("a download of 64 MiB, counted on the wires of both muxes and at the client:")
-        eventually(lambda: to_muxes.packets() == from_muxes.packets() > 0, "what went to the muxes has left them again")
+        say("a download of 64 MiB, counted on the links of both muxes and at the client:")
+        eventually(lambda: to_muxes.packets() == from_muxes.packets() > 0, "the muxes have forwarded all packets")
         in_n, back_n, arrived_n = to_muxes.packets(), sum(w.packets() for w in answers), at_client.packets()
         for way, what, n in (("client -> mux", "requests and acknowledgements", in_n), ("mux -> host", "the same, encapsulated", in_n),
-                             ("host -> mux", "answers", back_n), ("host -> client", "answers", arrived_n)):
+                             ("host -> mux", "replies", back_n), ("host -> client", "replies", arrived_n)):
             say(f"  {way:15s}  {what:30s}  {n:8d} packets")
-        require(back_n == 0, "a mux has seen answers")
+        require(back_n == 0, "replies passed through a mux")
         require(arrived_n > 0, "the client has seen no answers")
-        good("  in, never back; and the checksum of what arrived is right")
+        good("  the muxes carried only inbound packets, and the download's checksum is correct")
 
     def big_checksum(self):
         with open(f"{self.lab.directory}/big", "rb") as file:
             return hashlib.sha256(file.read()).hexdigest()
 
     def four_shapes(self):
-        heading("6. One packet in its four shapes")
+        heading("6. One packet at each hop, and its reply")
         port = 40001
         syn, syn_ack = "tcp[tcpflags] & (tcp-syn|tcp-ack) == tcp-syn", "tcp[tcpflags] & (tcp-syn|tcp-ack) == (tcp-syn|tcp-ack)"
         sniffers = {
@@ -251,7 +251,7 @@ class Story:
             "sent": ("as the client sent it (client1)", "client1", rf"198\.51\.100\.11\.{port} > {VIP}\.80: "),
             "encapsulated": ("between mux and host", "fabric", rf"10\.0\.0\.3[12] > 10\.1\..*198\.51\.100\.11\.{port} > {VIP}\.80: "),
             "delivered": (f"in the VM ({vm})", vm, rf"198\.51\.100\.11\.{port} > 10\.1\.[0-9.]+\.8080: "),
-            "answered": ("its answer, back at the client", "client1", rf"{VIP}\.80 > 198\.51\.100\.11\.{port}: "),
+            "answered": ("the reply, at the client", "client1", rf"{VIP}\.80 > 198\.51\.100\.11\.{port}: "),
         }
         for shape, (where, node, pattern) in expected.items():
             child = next(child for name, child in running[shape] if name == node)
@@ -292,13 +292,13 @@ class Story:
         for vm in WEIGHTS:
             said = self.show(vm, "curl", "-sS", "--max-time", 10, f"http://{CLIENT}:7000/")
             require(said.split()[0] == VIP, f"{vm} is not seen as the VIP")
-        say("(the server says how it sees its peer)")
+        say("(the server prints the client's address and port)")
         self.show("mgr1", "anantactl", "snat", "show", VIP)
         seen_port = said.split()[1]
         self.show("mgr1", "anantactl", "snat", "whohad", f"{VIP}:{seen_port}")
         require(out.packets() == 0, "a mux has seen outbound packets")
         require(back.packets() > 0, "no mux has seen the replies")
-        good("  out directly, no mux sees it; the replies come back through any mux, which knows the lease and no connection")
+        good("  outbound packets bypass the muxes. Any mux can route the replies by their leased port, without connection state")
 
     def mux_dies(self):
         heading("8. A mux is killed in the middle of a download")
@@ -318,14 +318,14 @@ class Story:
             checksum = hashlib.sha256(file.read()).hexdigest()
         os.unlink(path)
         require(checksum == self.big_checksum(), "the download's checksum is wrong")
-        good(f"  the download went on through the other mux and is whole: sha256 {checksum[:16]}...")
+        good(f"  the download finished intact through the other mux: sha256 {checksum[:16]}...")
         say(paint("1", f"# lab start {mux}"))
         self.lab.start(self.lab.node(mux))
         eventually(lambda: len(self.next_hops(VIP)) == 2, f"{mux} announces again")
         say("  and the router has two next hops again")
 
     def dip_drained(self):
-        heading("9. A DIP is drained and a mux killed in the same second: the case that breaks connections elsewhere")
+        heading("9. A DIP is drained and a mux killed in the same second, which defeats flow tables on muxes")
         whole, path, mux = f"{self.lab.directory}/download", f"{self.lab.directory}/answered-by", self.mux_names()[0]
         # Two requests in one connection: the first one tells which VM it is.
         download = self.spawn("client1", "curl", "-sS", "--max-time", 60, "-o", path, f"http://{VIP}/", "-o", whole, f"http://{VIP}/slow/big")
@@ -345,7 +345,7 @@ class Story:
         os.unlink(whole)
         os.unlink(path)
         require(checksum == self.big_checksum(), "the download's checksum is wrong")
-        good(f"  {vm} got none of 60 new connections, and the download went on there to its end: sha256 {checksum[:16]}...")
+        good(f"  {vm} got none of 60 new connections, and finished serving the download: sha256 {checksum[:16]}...")
         self.show("mgr1", "anantactl", "dip", "undrain", self.lab.node(vm).address)
         say(paint("1", f"# lab start {mux}"))
         self.lab.start(self.lab.node(mux))
@@ -356,7 +356,7 @@ class Story:
         return set(self.run("client1", "sh", "-c", f"for i in $(seq {n}); do curl -sS --max-time 10 http://{VIP}/ || exit 1; done", timeout_s=60).split())
 
     def leader_dies(self):
-        heading("10. The leader of the managers is killed, and a VIP added right after")
+        heading("10. The leading manager is killed, and a VIP is added immediately")
         self.show("mgr1", "anantactl", "cluster", "status")
         leader = self.lab.control().leader()
         other = next(node.name for node in self.lab.topo.of_kind("mgr") if node.name != leader)
@@ -367,7 +367,7 @@ class Story:
         accepted = time.monotonic() - began
         eventually(lambda: len(self.next_hops(SECOND_VIP)) == 2, "the second VIP is announced")
         self.show("client1", "curl", "-sS", "--max-time", 10, f"http://{SECOND_VIP}/")
-        say(f"  accepted after {accepted:.1f} s, answering after {time.monotonic() - began:.1f} s; and the first VIP has never noticed:")
+        say(f"  accepted after {accepted:.1f} s, answering after {time.monotonic() - began:.1f} s. The first VIP still works:")
         self.show("client1", "curl", "-sS", "--max-time", 10, f"http://{VIP}/")
         say(paint("1", f"# lab start {leader}"))
         self.lab.start(self.lab.node(leader))
@@ -394,10 +394,10 @@ class Story:
         ping.send_signal(signal.SIGINT)
         summary = next(line for line in ping.communicate(timeout=10)[0].splitlines() if "transmitted" in line)
         require("errors" not in summary, f"the ping got errors: {summary}")
-        good(f"  one VM's, another VM's, then load balanced: {summary}")
+        good(f"  given to one VM, then to another, then load balanced: {summary}")
 
     def vm_moves(self):
-        heading("12. A VM moves to another host, during a download from it and a connection of its own")
+        heading("12. A VM migrates with an inbound and an outbound connection open")
         server = self.spawn("client1", "python3", "-c", PEER_SERVER)
         require(server.stdout.readline() == "ready\n", "the server on client1 does not start")
         path, answerer = f"{self.lab.directory}/download", f"{self.lab.directory}/answered-by"
@@ -420,7 +420,7 @@ class Story:
             require(hashlib.sha256(file.read()).hexdigest() == self.big_checksum(), "the download's checksum is wrong")
         os.unlink(path)
         os.unlink(answerer)
-        good(f"  the download is whole, and the VM's own connection was answered on {away}")
+        good(f"  the download is intact, and the outbound connection got its reply on {away}")
         say(paint("1", f"# lab migrate {vm.name} {home}"))
         migration.Migration(self.lab, self.lab.node(vm.name), self.lab.node(home)).run()
 
@@ -441,14 +441,14 @@ def bring_up(lab):
 
 
 def the_end(command):
-    heading("The lab is still up: play on")
+    heading("The lab is still running. Try these commands")
     for what, line in (
-        ("a shell of an operator", f"{command} shell --name {PREFIX}        (then: anantactl mux list)"),
+        ("an operator's shell", f"{command} shell --name {PREFIX}        (then: anantactl mux list)"),
         ("a client on the Internet", f"{command} exec --name {PREFIX} client1 -- curl http://{VIP}/whoami"),
         ("all nodes and programs", f"{command} status --name {PREFIX}"),
         ("break something", f"{command} kill --name {PREFIX} mux1"),
-        ("take it away", f"{command} down --name {PREFIX}"),
-        ("one of your own", f"{command} up --hosts 4 --vms 4 --routers 2"),
+        ("remove the lab", f"{command} down --name {PREFIX}"),
+        ("start your own lab", f"{command} up --hosts 4 --vms 4 --routers 2"),
     ):
         say(f"  {what:25s}  {line}")
 
@@ -468,7 +468,7 @@ def main():
         bring_up(lab)
         story.tell()
         keep = "--down" not in sys.argv[1:]
-        good(f"\neverything above was real and checked, in {time.monotonic() - began:.0f} s")
+        good(f"\nall steps ran on the real programs and passed their checks, in {time.monotonic() - began:.0f} s")
         if keep:
             the_end(os.path.relpath(os.path.join(lifecycle.HERE, "lab")))
         return 0
@@ -477,7 +477,7 @@ def main():
         return 130
     except (StoryError, lifecycle.LabError, namespaces.NamespaceError, processes.ProcessError, control.Refused, migration.MigrationError,
             subprocess.SubprocessError) as error:
-        print(paint("31", f"\nThe demo stops: {error}"), file=sys.stderr)
+        print(paint("31", f"\nThe demo failed: {error}"), file=sys.stderr)
         return 1
     finally:
         story.close()
