@@ -533,6 +533,35 @@ const struct store_mark *store_lookup_unhealthy(const struct store *s, const str
 	return lookup(s, &key);
 }
 
+static bool rule_admits(const struct group_rule *rule, const struct endpoint *e, const struct endpoint_dip *d)
+{
+	const struct traffic *t = &rule->traffic;
+	if (rule->direction != RULE_IN || (t->peers.is_set && !ip_addr_is_same_family(&t->peers.prefix.addr, &d->dip)))
+		return false;
+	if (e->protocol != TRAFFIC_TCP && e->protocol != TRAFFIC_UDP)
+		return t->protocol != TRAFFIC_TCP && t->protocol != TRAFFIC_UDP && t->protocol != TRAFFIC_ICMP;
+	const uint16_t first = e->last_port != 0 ? e->port : d->port;
+	const uint16_t last = e->last_port != 0 ? e->last_port : d->port;
+	return (t->protocol == TRAFFIC_ANY || t->protocol == e->protocol) &&
+	       (t->first_port == 0 || (t->first_port <= last && first <= t->last_port));
+}
+
+bool store_groups_block(const struct store *s, const struct endpoint *e, const struct endpoint_dip *d)
+{
+	const struct dip_policy *p = store_lookup_policy(s, &d->dip);
+	if (p == NULL || p->n_groups == 0)
+		return false;
+	for (uint32_t i = 0; i < p->n_groups; i++) {
+		const struct security_group *g = store_lookup_group(s, &p->groups[i]);
+		if (g == NULL)
+			return false;
+		for (uint32_t k = 0; k < g->n_rules; k++)
+			if (rule_admits(&g->rules[k], e, d))
+				return false;
+	}
+	return true;
+}
+
 const struct store_mark *store_lookup_closed_port(const struct store *s, const struct ip_addr *dip)
 {
 	if (s->unhealthy.n == 0)

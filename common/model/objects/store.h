@@ -152,6 +152,10 @@ struct endpoint;
 const struct store_mark *store_lookup_unhealthy(const struct store *s, const struct ip_addr *dip,
                                                 const struct ip_addr *vip, const struct endpoint *e);
 
+// Do the DIP's security groups keep all clients from this endpoint? One open port of a range is enough to say no, and so is a group that the
+// store lacks.
+bool store_groups_block(const struct store *s, const struct endpoint *e, const struct endpoint_dip *d);
+
 // Is the port of the DIP's VM closed on its host? NULL: it is not, as far as is known.
 const struct store_mark *store_lookup_closed_port(const struct store *s, const struct ip_addr *dip);
 
