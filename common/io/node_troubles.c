@@ -36,6 +36,19 @@ void node_trouble_end(struct node_troubles *t, const char *what, const char *obj
 	tell(t);
 }
 
+void node_trouble_set_gateway(struct node_troubles *t, const struct ip_addr *gateway, bool is_silent,
+                              const char *effect)
+{
+	char object[NAME_BYTES];
+	char text[IP_ADDR_TEXT_BYTES];
+	(void)text_format(object, sizeof object, "gateway %s", ip_addr_format(gateway, text));
+	if (is_silent)
+		node_trouble_begin(t, "no-gateway", object, "does not answer %s; %s",
+		                   ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations", effect);
+	else
+		node_trouble_end(t, "no-gateway", object);
+}
+
 void node_troubles_fill(const struct node_troubles *t, struct node_status *status)
 {
 	status->troubles = memory_copy(t->list.items, t->list.n * sizeof *t->list.items);

@@ -16,6 +16,10 @@ void node_trouble_begin(struct node_troubles *t, const char *what, const char *o
 	__attribute__((format(printf, 4, 5)));
 void node_trouble_end(struct node_troubles *t, const char *what, const char *object);
 
+// Begins or ends no-gateway. `effect` ends the cause.
+void node_trouble_set_gateway(struct node_troubles *t, const struct ip_addr *gateway, bool is_silent,
+                              const char *effect);
+
 // Into the status's memory; none when memory is short.
 void node_troubles_fill(const struct node_troubles *t, struct node_status *status);
 

@@ -13,16 +13,9 @@ struct gateway_watch {
 
 static void tell(struct gateway_watch *w, const struct ip_addr *gateway, bool is_silent, bool has_other)
 {
-	char object[NAME_BYTES];
-	char text[IP_ADDR_TEXT_BYTES];
-	(void)text_format(object, sizeof object, "gateway %s", ip_addr_format(gateway, text));
-	if (is_silent)
-		node_trouble_begin(w->parts.troubles, "no-gateway", object, "does not answer %s; %s",
-		                   ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations",
-		                   has_other ? "other gateways are used instead"
-		                             : "no other does, and VIPs that need one are withdrawn from this mux");
-	else
-		node_trouble_end(w->parts.troubles, "no-gateway", object);
+	node_trouble_set_gateway(w->parts.troubles, gateway, is_silent,
+	                         has_other ? TROUBLE_OTHER_GATEWAYS
+	                                   : "no other does, and VIPs that need one are withdrawn from this mux");
 }
 
 // The i-th gateway of a family is that bit.

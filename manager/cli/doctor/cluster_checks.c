@@ -14,7 +14,7 @@ static const struct {
 	{ "hosts", SUBJECT_HOSTS, true, "all agents are connected, and take the interfaces of their VMs" },
 	{ "clocks", SUBJECT_CLOCKS, true, "no two differ by 2 s or more" },
 	{ "certificates", SUBJECT_CERTIFICATES, true, "none has to be renewed now" },
-	{ "gateways", SUBJECT_GATEWAYS, true, "they answer muxes" },
+	{ "gateways", SUBJECT_GATEWAYS, true, "they answer muxes and hosts" },
 	{ "bgp", SUBJECT_BGP, true, "no mux reports a BGP or BFD session that is down" },
 	{ "ecmp", SUBJECT_ECMP, true, "routers use all muxes, as far as there is traffic" },
 	{ "paths", SUBJECT_PATHS, true, "packets of full size pass from all muxes to all hosts" },
@@ -36,7 +36,7 @@ static void add_findings(const char *check, enum subject subject, const struct f
 		kind = f->kind;
 		const enum check_word word = kind->severity == SEVERITY_FAIL ? CHECK_FAIL : CHECK_WARN;
 		if (n <= FINDINGS_SHOWN_PER_KIND)
-			report_add(r, check, word, kind->repair, "%s: %s", f->object, f->text);
+			report_add(r, check, word, f->repair, "%s: %s", f->object, f->text);
 		else if (n == FINDINGS_SHOWN_PER_KIND + 1)
 			report_add(r, check, word, NULL, "and more like this: `anantactl status -o json` has all");
 	}

@@ -8,13 +8,15 @@
 
 #define FAIL SEVERITY_FAIL
 #define WARN SEVERITY_WARN
+#define LOOK_THERE "run `anantactl doctor --local` there to see whether the program is stopped or cut off"
 
 // The worst first. The last row is of troubles that a newer program has.
 static const struct finding_kind findings_kinds[] = {
 	{ "no-manager", FAIL, SUBJECT_MANAGERS,
 	  "start ananta-manager; check --managers, and that its port is open from here" },
 	{ "no-leader", FAIL, SUBJECT_MANAGERS,
-	  "start managers until more than half of them run and reach each other's raft addresses" },
+	  "more than half of the managers must run and reach each other's raft addresses: `anantactl doctor --local` on "
+	  "each checks that" },
 	{ "no-answer", FAIL, SUBJECT_MANAGERS, "repeat it; `anantactl cluster status` shows what waits at the leader" },
 	{ "no-mux", FAIL, SUBJECT_MUXES, "start a mux, or end its drain with `anantactl mux undrain`" },
 	{ "endpoint-down", FAIL, SUBJECT_VIPS,
@@ -27,19 +29,18 @@ static const struct finding_kind findings_kinds[] = {
 	{ "isolated", FAIL, SUBJECT_BGP, "repair the BGP sessions of the mux: `birdc show protocols` there says more" },
 	{ "bird-down", FAIL, SUBJECT_BGP, "start BIRD on the mux: `systemctl restart bird`; its log says why it ended" },
 	{ "no-gateway", FAIL, SUBJECT_GATEWAYS,
-	  "make the router answer ARP or Neighbor Discovery, or correct `gateways` in /etc/ananta/mux.json" },
+	  "make the router answer ARP or Neighbor Discovery, or correct `gateways` in the node's configuration" },
 	{ "duplicate-address", FAIL, SUBJECT_ADDRESSES, "take the address away from one of the two machines" },
-	{ "host-gone", FAIL, SUBJECT_HOSTS, "start ananta-agent on the host, or `anantactl host remove` if it is gone" },
 	{ "route-missing", FAIL, SUBJECT_ROUTES, "give the routers a route for the host's DIPs by way of the host" },
 	{ "path-broken", FAIL, SUBJECT_PATHS,
 	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls" },
+	{ "host-gone", FAIL, SUBJECT_HOSTS, LOOK_THERE ". If the machine is retired, run `anantactl host remove`" },
 	{ "large-packets-lost", FAIL, SUBJECT_PATHS,
 	  "raise the MTU of the links between muxes and hosts to at least that of the uplinks" },
-	{ "bird-down", FAIL, SUBJECT_BGP, "start BIRD on the mux; its log says why it ended" },
 	{ "bgp-down", FAIL, SUBJECT_BGP,
 	  "compare address, AS number and password with the router's; TCP port 179 must be open" },
 	{ "bfd-down", FAIL, SUBJECT_BGP, "switch BFD on at the router; UDP port 3784 must be open" },
-	{ "mux-down", FAIL, SUBJECT_MUXES, "start ananta-mux there, or `anantactl mux remove` if it is gone" },
+	{ "mux-down", FAIL, SUBJECT_MUXES, LOOK_THERE },
 	{ "mux-withdrawn", FAIL, SUBJECT_MUXES, "see the mux's log: it does not follow the managers" },
 	{ "disk-full", FAIL, SUBJECT_MANAGERS, "make room on the disk that holds the manager's data_dir" },
 	{ "certificate-expired", FAIL, SUBJECT_CERTIFICATES, "issue a new one with `anantactl pki issue`" },
@@ -56,7 +57,7 @@ static const struct finding_kind findings_kinds[] = {
 	  "attach the DIPs with `anantactl host attach`, or repair what their probes find" },
 	{ "uplink-degraded", WARN, SUBJECT_OTHERS,
 	  "repair the cable, the switch port or the bond before the other link fails: docs/guides/uplinks.md" },
-	{ "host-away", WARN, SUBJECT_HOSTS, "start ananta-agent on the host; see its log" },
+	{ "host-away", WARN, SUBJECT_HOSTS, LOOK_THERE },
 	{ "fail-static", WARN, SUBJECT_HOSTS, "see what cuts the managers off from so many hosts" },
 	{ "manager-down", WARN, SUBJECT_MANAGERS,
 	  "start ananta-manager there, or replace it: docs/guides/cluster-members.md" },
@@ -96,6 +97,7 @@ int findings_add(struct findings *f, const char *what, uint64_t since_ms, const 
 	f->items = items;
 	struct finding *item = &items[f->n++];
 	*item = (struct finding){ .kind = findings_lookup_kind(what), .since_ms = since_ms };
+	item->repair = item->kind->repair;
 	(void)text_format(item->what, sizeof item->what, "%s", what);
 	(void)text_format(item->object, sizeof item->object, "%s", object);
 	(void)text_format(item->command, sizeof item->command, "%s", command);
@@ -104,6 +106,27 @@ int findings_add(struct findings *f, const char *what, uint64_t since_ms, const 
 	(void)text_vformat(item->text, sizeof item->text, format, args);
 	va_end(args);
 	return 0;
+}
+
+int findings_advise(struct findings *f, const char *repair, int code)
+{
+	if (code == 0 && repair != NULL)
+		f->items[f->n - 1].repair = repair;
+	return code;
+}
+
+const char *findings_manager_repair(const struct error *why)
+{
+	if (why->code == ERR_DENIED)
+		return "the manager is running: check the certificates and clocks of both sides, and `anantactl pki list`";
+	if (why->code == ERR_TIMEOUT)
+		return "the manager is silent, and its port is not closed: check the firewalls on both machines and between "
+			   "them, and whether it hangs or has lost power";
+	if (strstr(why->text, "unreachable") != NULL)
+		return "check the manager's address, the routes, gateways and firewalls on the way, and its machine's power";
+	if (strstr(why->text, "connection refused") != NULL)
+		return "the port is closed: start ananta-manager there, unless the address is wrong or a firewall rejects it";
+	return "check the manager's address and port, its log, and the firewalls on the way";
 }
 
 static int compare_findings(const void *a, const void *b)

@@ -23,6 +23,7 @@ struct status_facts {
 	const struct store *state; // NULL: no leader has answered
 	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
+	const struct event_list *events; // fetched only while a mux is down; may be NULL
 	const struct certificate *own; // of the person who asks; NULL: not looked at
 	uint64_t now_ms; // since 1970
 	struct moment managers_asked;
@@ -71,6 +72,7 @@ struct finding_kind {
 
 struct finding {
 	const struct finding_kind *kind;
+	const char *repair; // that of the kind, unless the facts allow a better one
 	char what[32]; // as kind->what, but for troubles that this program does not know
 	char object[80]; // "mux mux1", "vip 203.0.113.10"
 	char text[256];
@@ -94,3 +96,9 @@ const struct finding_kind *findings_lookup_kind(const char *what);
 // For those who look: adds one. A word that has no row counts as a failure.
 NODISCARD int findings_add(struct findings *f, const char *what, uint64_t since_ms, const char *object,
                            const char *command, const char *format, ...) __attribute__((format(printf, 6, 7)));
+
+// Replaces the repair of the finding that was just added. `code` is the result of that findings_add, and is returned. NULL changes nothing.
+NODISCARD int findings_advise(struct findings *f, const char *repair, int code);
+
+// The repair for a manager that was asked in vain. Only a refused TCP connection suggests that it does not run.
+const char *findings_manager_repair(const struct error *why);

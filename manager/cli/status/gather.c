@@ -1,5 +1,7 @@
 #include "manager/cli/status/gather.h"
 
+#include <string.h>
+
 #include "common/io/clock.h"
 #include "common/tls/credentials.h"
 
@@ -29,6 +31,22 @@ static int get_objects(struct cli *cli, struct status_facts *facts, struct error
 	return code;
 }
 
+// They tell how a mux has left, also after a change of leader.
+static const struct event_list *get_events(struct cli *cli)
+{
+	static struct event_list events;
+	struct event_list fresh;
+	struct error err = { 0 };
+	bool is_needed = false;
+	for (uint32_t i = 0; i < cli->nodes.n; i++)
+		is_needed |= strcmp(cli->nodes.items[i].state, "down") == 0;
+	if (!is_needed || client_get_events(cli->client, 0, &fresh, &err) != 0)
+		return NULL;
+	event_list_fini(&events);
+	events = fresh;
+	return &events;
+}
+
 enum status status_gather(struct cli *cli, struct status_facts *ret_facts)
 {
 	static struct cluster_view view;
@@ -52,6 +70,7 @@ enum status status_gather(struct cli *cli, struct status_facts *ret_facts)
 	facts.now_ms = facts.nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	facts.state = is_whole ? &cli->state : NULL;
 	facts.nodes = is_whole ? &cli->nodes : NULL;
+	facts.events = is_whole ? get_events(cli) : NULL;
 	facts.own = credentials_certificate(cli->credentials);
 	*ret_facts = facts;
 	return STATUS_DONE;

@@ -23,15 +23,66 @@ static uint64_t counter_of(const struct node_status *node, const char *name, uin
 	return counter_value(node->counters, node->n_counters, name, otherwise);
 }
 
+static const char refused_repair[] = "it is running, but the managers refuse it: see the check `certificates`";
+static const char busy_repair[] =
+	"it is connected, but slow or stuck: check its log, its load and its link to the managers";
+
+static bool is_refused(const struct node_status *node)
+{
+	return trouble_lookup(node->troubles, node->n_troubles, "refused", "managers") != NULL;
+}
+
 // ---- muxes ----
 
-static int judge_mux(const struct node_status *mux, struct findings *f)
+// The cause of the mux's latest event of this kind since it last connected, or "".
+static const char *last_cause(const struct event_list *events, const char *mux, const char *what)
+{
+	for (uint32_t i = events != NULL ? events->n : 0; i-- > 0;) {
+		const struct cluster_event *e = &events->items[i];
+		if (strcmp(e->object, mux) != 0)
+			continue;
+		if (strcmp(e->what, what) == 0)
+			return e->cause;
+		if (strcmp(e->what, "mux-up") == 0)
+			break;
+	}
+	return "";
+}
+
+// A closed connection does not prove a stop: a mux that no longer hears the leader closes it, too. One that stops withdraws first.
+static int judge_absent_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
+{
+	const struct node_words w = words_of(mux->role, mux->name);
+	const char *end = last_cause(facts->events, mux->name, "mux-down");
+	const char *how = "";
+	const char *repair = NULL;
+	if (is_refused(mux)) {
+		how = ": they refuse it";
+		repair = refused_repair;
+	} else if (strncmp(last_cause(facts->events, mux->name, "mux-state"), "withdrawn", strlen("withdrawn")) == 0) {
+		how = ": it was shut down";
+		repair = "start ananta-mux there, or run `anantactl mux remove` if it is retired";
+	} else if (strstr(end, "silent") != NULL) {
+		how = ": it fell silent without closing its connection";
+		repair =
+			"it may still be running: check its firewall, link and power, and run `anantactl doctor --local` there";
+	} else if (strstr(end, "closed by the peer") != NULL) {
+		how = ": it closed its connection without shutting down";
+		repair = "it may no longer hear the managers: check its firewall, and run `anantactl doctor --local` there";
+	}
+	return findings_advise(
+		f, repair, findings_add(f, "mux-down", 0, w.object, w.command, "it is not connected to the managers%s", how));
+}
+
+static int judge_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
 {
 	const struct node_words w = words_of(mux->role, mux->name);
 	if (strcmp(mux->state, "down") == 0)
-		return findings_add(f, "mux-down", 0, w.object, w.command, "it is not connected to the managers");
+		return judge_absent_mux(facts, mux, f);
 	if (strcmp(mux->state, "unreachable") == 0)
-		return findings_add(f, "mux-down", 0, w.object, w.command, "it is connected, and does not answer");
+		return findings_advise(
+			f, busy_repair,
+			findings_add(f, "mux-down", 0, w.object, w.command, "it is connected, and does not answer"));
 	if (strcmp(mux->state, "fenced") == 0)
 		return findings_add(f, "mux-withdrawn", 0, w.object, w.command,
 		                    "it acknowledged changes too late, and announces no VIP until it has caught up");
@@ -58,8 +109,13 @@ static int judge_muxes_together(const struct status_facts *facts, struct finding
 		n += facts->nodes->items[i].role == ROLE_MUX && is_announcing(&facts->nodes->items[i]);
 	if (n > 0 || status_facts_totals(facts).n_vips == 0)
 		return 0;
-	return findings_add(f, "no-mux", 0, "muxes", "mux list", "none of %u is known to announce VIPs",
-	                    facts->state->muxes.n);
+	const char *repair =
+		facts->state->muxes.n > 0
+			? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
+			: NULL;
+	return findings_advise(f, repair,
+	                       findings_add(f, "no-mux", 0, "muxes", "mux list", "none of %u is known to announce VIPs",
+	                                    facts->state->muxes.n));
 }
 
 // Do routers use all muxes? One that gets next to nothing while the others are busy has no route in them that counts.
@@ -129,12 +185,27 @@ static const struct store_mark *find_gone(const struct store *state, const char 
 	return store_lookup_mark(state, &key);
 }
 
-// A leader that gives totals leaves out hosts that are well.
-static bool is_in_service(const struct status_facts *facts, const char *name)
+static bool lacks_gateway(const struct node_status *host, bool is_ip6)
 {
-	const struct node_status *host = node_list_lookup(facts->nodes, ROLE_AGENT, name);
-	return find_gone(facts->state, name) == NULL &&
-	       (host != NULL ? !node_is_unreachable(host) : facts->totals.is_known);
+	for (uint32_t i = 0; i < host->n_troubles; i++) {
+		const struct trouble *t = &host->troubles[i];
+		if (strcmp(t->what, "no-gateway") == 0 && (strchr(t->object, ':') != NULL) == is_ip6 &&
+		    strstr(t->cause, TROUBLE_OTHER_GATEWAYS) == NULL)
+			return true;
+	}
+	return false;
+}
+
+// Is the path in this state by a fault of the network? A host without an agent or a gateway cannot answer probes.
+static bool is_path_at_fault(const struct status_facts *facts, const struct host_path *path, enum path_state state)
+{
+	if (path->ip4 != state && path->ip6 != state)
+		return false;
+	const struct node_status *host = node_list_lookup(facts->nodes, ROLE_AGENT, path->host);
+	if (host == NULL) // a leader that gives totals leaves out hosts that are well
+		return facts->totals.is_known;
+	return !node_is_unreachable(host) &&
+	       ((path->ip4 == state && !lacks_gateway(host, false)) || (path->ip6 == state && !lacks_gateway(host, true)));
 }
 
 // For each host that has a path in this state, the first mux that says so.
@@ -146,8 +217,7 @@ static int judge_paths(const struct status_facts *facts, enum path_state state, 
 		const struct node_status *mux = &facts->nodes->items[i];
 		for (uint32_t k = 0; code == 0 && k < mux->n_paths; k++) {
 			const struct host_path *path = &mux->paths[k];
-			if ((path->ip4 == state || path->ip6 == state) && json_object_get(seen, path->host) == NULL &&
-			    is_in_service(facts, path->host))
+			if (json_object_get(seen, path->host) == NULL && is_path_at_fault(facts, path, state))
 				code = json_object_set_new(seen, path->host, json_true()) != 0 ? ERR_NO_MEMORY
 				                                                               : judge_path(path, state, mux->name, f);
 		}
@@ -170,22 +240,67 @@ static json_t *find_lost_routes(const struct store *state)
 	return hosts;
 }
 
+static bool answers_a_mux(const struct status_facts *facts, const struct node_status *host)
+{
+	for (uint32_t i = 0; i < facts->nodes->n && facts->nodes->items[i].role == ROLE_MUX; i++) {
+		const struct node_status *mux = &facts->nodes->items[i];
+		for (uint32_t k = 0; k < mux->n_paths; k++) {
+			const struct host_path *p = &mux->paths[k];
+			if ((p->ip4 == PATH_HOST_ONLY || p->ip6 == PATH_HOST_ONLY) && strcmp(p->host, host->name) == 0)
+				return true;
+		}
+	}
+	return host->reach.n_reaching > 0;
+}
+
+struct diagnosis {
+	const char *sign; // of life, as the beginning of a text
+	const char *repair; // NULL: there is no such sign
+};
+
+static struct diagnosis diagnose_host(const struct status_facts *facts, const struct node_status *host)
+{
+	if (store_host_is_revoked(facts->state, host->name))
+		return (struct diagnosis){ "", "it is revoked: issue a new certificate, and run `anantactl pki admit`" };
+	if (!node_is_unreachable(host) && (lacks_gateway(host, false) || lacks_gateway(host, true)))
+		return (struct diagnosis){ "its agent is connected, but no gateway answers it; ",
+			                       "the host is running: see the check `gateways`" };
+	if (!node_is_unreachable(host))
+		return (struct diagnosis){
+			"its agent is connected; ",
+			"the host is running: repair the network between it and the muxes; see the checks `paths` and `dip-routes`"
+		};
+	if (host->version != 0) // the leader names the version of a connected node only
+		return (struct diagnosis){ "its agent is connected, but does not answer; ", busy_repair };
+	if (is_refused(host))
+		return (struct diagnosis){ "the managers refuse its agent; ", refused_repair };
+	if (answers_a_mux(facts, host))
+		return (struct diagnosis){ "its agent answers muxes, but not the managers; ",
+			                       "the host is running: check its firewall, its address and its route to the managers "
+			                       "with `anantactl doctor --local` there" };
+	return (struct diagnosis){ "", NULL };
+}
+
 static int judge_host(const struct status_facts *facts, const json_t *lost_routes, const struct node_status *host,
                       struct findings *f)
 {
 	char reach[HOST_REACH_TEXT_BYTES];
 	const struct node_words w = words_of(host->role, host->name);
 	const struct store_mark *gone = find_gone(facts->state, host->name);
+	if (gone == NULL && !node_is_unreachable(host))
+		return 0;
+	const struct diagnosis d = diagnose_host(facts, host);
+	int code;
 	host_reach_format(facts->state, host, reach);
 	if (gone != NULL)
-		return findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
-		                    "its VMs%s get no new connections: %s",
+		code = findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
+		                    "its VMs%s get no new connections: %s%s",
 		                    json_object_get(lost_routes, host->name) != NULL ? ", and those that it forwards for," : "",
-		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
-	if (node_is_unreachable(host))
-		return findings_add(f, "host-away", 0, w.object, w.command, "its agent does not answer the managers%s%s",
+		                    d.sign, store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
+	else
+		code = findings_add(f, "host-away", 0, w.object, w.command, "its agent does not answer the managers%s%s",
 		                    reach[0] != '\0' ? "; " : "", reach);
-	return 0;
+	return findings_advise(f, d.repair, code);
 }
 
 // What the node knows to be wrong with itself.
@@ -207,7 +322,7 @@ int judge_nodes(const struct status_facts *facts, struct findings *f)
 	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
 		const struct node_status *node = &facts->nodes->items[i];
 		const struct node_words w = words_of(node->role, node->name);
-		code = node->role == ROLE_MUX ? judge_mux(node, f) : judge_host(facts, lost_routes, node, f);
+		code = node->role == ROLE_MUX ? judge_mux(facts, node, f) : judge_host(facts, lost_routes, node, f);
 		if (code == 0)
 			code = judge_troubles(node, &w, f);
 		if (code == 0)

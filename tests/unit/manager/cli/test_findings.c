@@ -174,7 +174,8 @@ START_TEST(vips_are_judged_by_the_dips_that_they_have_left)
 		  "dips-down vip 203.0.113.10 tcp 80: 1 of 2 DIPs gets no new connections: 10.1.1.11 port closed since "
 		  "2023-11-14T22:13:20.000Z: missing" },
 		{ "gone host2 silence=1",
-		  "host-gone host host2: its VMs get no new connections: gone since 2023-11-14T22:13:20.000Z: no mux has said "
+		  "host-gone host host2: its VMs get no new connections: its agent is connected; gone since "
+		  "2023-11-14T22:13:20.000Z: no mux has said "
 		  "whether it reaches it\n"
 		  "dips-down vip 203.0.113.10 tcp 80: 1 of 2 DIPs gets no new connections: 10.1.2.11 host gone since "
 		  "2023-11-14T22:13:20.000Z" },
@@ -262,6 +263,113 @@ START_TEST(muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say)
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		check_cluster("", rows[i].spoil, rows[i].want);
+}
+END_TEST
+
+// What `doctor` prints.
+static const char *examine(const char *commands, struct node_status mux, struct node_status host,
+                           const struct event_list *events)
+{
+	static char text[8192];
+	struct cluster_state state;
+	struct findings f;
+	struct report r;
+	const struct node_list nodes = { 2, (struct node_status[]){ mux, host } };
+	ck_assert_int_eq(cluster_state_init(&state), 0);
+	must_apply(&state, two_hosts);
+	if (commands != NULL)
+		must_apply(&state, commands);
+	play_managers(3, 3, 1);
+	const struct status_facts facts = {
+		.managers = &managers, .state = &state.store, .nodes = &nodes, .events = events
+	};
+	ck_assert_int_eq(findings_make(&facts, &f), 0);
+	report_begin(&r);
+	cluster_checks_run(&facts, &f, &r);
+	FILE *out = fmemopen(text, sizeof text, "w");
+	report_print(&r, false, out);
+	fclose(out);
+	report_end(&r);
+	findings_fini(&f);
+	cluster_state_fini(&state);
+	return text;
+}
+
+START_TEST(a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed)
+{
+	static struct {
+		const char *state;
+		enum path_state ip4, ip6;
+		const char *want;
+		struct trouble trouble;
+		uint32_t n_reaching;
+		uint64_t version;
+		bool is_dead;
+	} rows[] = {
+		{ "ready", PATH_HOST_ONLY, .want = "FAIL  dip-routes" },
+		{ "ready", PATH_REACHED, PATH_HOST_ONLY, .want = "FAIL  dip-routes" },
+		{ "ready", PATH_SILENT, .want = "FAIL  paths" },
+		{ "ready", PATH_SILENT, .want = "ok    paths", .trouble = { "no-gateway", "gateway 10.0.0.9", "", 0 } },
+		{ "ready", PATH_SILENT, .want = "FAIL  paths", .trouble = { "no-gateway", "gateway fe80::9", "", 0 } },
+		{ "ready", PATH_SILENT, .want = "FAIL  paths",
+		  .trouble = { "no-gateway", "gateway 10.0.0.9", TROUBLE_OTHER_GATEWAYS, 0 } },
+		{ "ready", .want = "its agent is connected" },
+		{ "unreachable", .want = "answers muxes, but not the managers", .n_reaching = 2 },
+		{ "unreachable", PATH_HOST_ONLY, .want = "answers muxes, but not the managers" },
+		{ "unreachable", .want = "slow or stuck", .version = 7 },
+		{ "unreachable", .want = "the managers refuse it", .trouble = { "refused", "managers", "expired", 0 } },
+		{ "unreachable", PATH_SILENT, .want = "ok    paths", .is_dead = true },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct node_status mux = mux_in("mux1", "announcing");
+		struct node_status host = host_in("host2", rows[i].state);
+		mux.n_paths = 1;
+		mux.paths = &(struct host_path){ .host = "host2", .ip4 = rows[i].ip4, .ip6 = rows[i].ip6 };
+		host.n_troubles = rows[i].trouble.what[0] != '\0';
+		host.troubles = &rows[i].trouble;
+		host.reach.n_reaching = rows[i].n_reaching;
+		host.version = rows[i].version;
+		const char *text = examine("gone host2 silence=1", mux, host, NULL);
+		ck_assert_msg(strstr(text, rows[i].want) != NULL && strstr(text, "start a") == NULL &&
+		                  (strstr(text, "host remove") != NULL) == rows[i].is_dead,
+		              "row %zu: %s", i, text);
+	}
+}
+END_TEST
+
+START_TEST(only_a_mux_that_was_shut_down_is_to_be_started)
+{
+	struct cluster_event items[] = {
+		event_make("mux-state", "mux1", "withdrawn, before draining"),
+		event_make("mux-down", "mux1", "closed by the peer"),
+		event_make("mux-up", "mux1", "connected"),
+		event_make("mux-down", "mux1", "the peer is silent"),
+		event_make("mux-down", "mux2", "closed by the peer"),
+		event_make("mux-down", "mux1", "closed by the peer"),
+	};
+	static const char *const wants[] = { "stopped or cut off",   "was shut down", "was shut down",
+		                                 "stopped or cut off",   "fell silent",   "fell silent",
+		                                 "without shutting down" };
+	for (uint32_t n = 0; n < sizeof wants / sizeof *wants; n++) {
+		const char *text =
+			examine(NULL, mux_in("mux1", "down"), host_in("host1", "ready"), &(struct event_list){ n, n, items });
+		ck_assert_msg(strstr(text, wants[n]) != NULL, "%u: %s", n, text);
+		ck_assert((strstr(text, "start a") != NULL || strstr(text, "mux remove") != NULL) == (n == 1 || n == 2));
+	}
+}
+END_TEST
+
+START_TEST(only_a_manager_whose_port_is_closed_is_to_be_started)
+{
+	static const struct error rows[] = {
+		{ .code = ERR_UNAVAILABLE, .text = "connection refused" },
+		{ .code = ERR_UNAVAILABLE, .text = "network is unreachable" },
+		{ .code = ERR_UNAVAILABLE, .text = "closed by the peer" },
+		{ .code = ERR_TIMEOUT, .text = "no answer in time" },
+		{ .code = ERR_DENIED, .text = "certificate refused: expired" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		ck_assert((strstr(findings_manager_repair(&rows[i]), "start") != NULL) == (i == 0));
 }
 END_TEST
 
@@ -492,8 +600,9 @@ START_TEST(doctor_does_not_call_well_what_only_a_leader_knows)
 }
 END_TEST
 
-SUITE_MAIN("findings", a_clock_is_wrong_when_no_delay_explains_it,
-           a_large_cluster_without_prefixes_gets_a_hint_and_is_well,
+SUITE_MAIN("findings", a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed,
+           only_a_mux_that_was_shut_down_is_to_be_started, only_a_manager_whose_port_is_closed_is_to_be_started,
+           a_clock_is_wrong_when_no_delay_explains_it, a_large_cluster_without_prefixes_gets_a_hint_and_is_well,
            doctor_has_a_line_for_each_subject_and_the_repair_of_each_finding,
            doctor_does_not_call_well_what_only_a_leader_knows, managers_are_judged_by_what_each_says,
            certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
