@@ -24,6 +24,10 @@ void print_warnings(const json_t *warnings);
 enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
                           json_t *warnings);
 
+// The same for a VIP, group or DIP, with the warnings of blocked_endpoints.h.
+enum status report_reviewed(struct cli *cli, struct object_key changed, const char *name, const char *what,
+                            uint64_t version, json_t *warnings);
+
 void print_versions(const struct cli *cli, const struct vip_version_list *list);
 
 // Of an option that was given.

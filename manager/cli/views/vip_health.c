@@ -4,9 +4,16 @@
 #include "manager/cli/views/vm_address.h"
 #include "manager/core/state/generations.h"
 
+const char *vip_health_away(const struct store *state, const struct ip_addr *vip)
+{
+	if (store_lookup_vip_mark(state, OBJECT_VIP_BLACKHOLE, vip) != NULL)
+		return "withdrawn";
+	return store_lookup_vip_mark(state, OBJECT_VIP_DIVERT, vip) != NULL ? "diverted" : NULL;
+}
+
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip)
 {
-	struct vip_health h = { .n_endpoints = vip->n_endpoints };
+	struct vip_health h = { .n_endpoints = vip->n_endpoints, .away = vip_health_away(state, &vip->vip) };
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint_verdict v = generations_verdict(state, vip, &vip->endpoints[i]);
 		h.n_down += v.is_refusing || v.state != ENDPOINT_SERVED;
@@ -41,7 +48,9 @@ struct vip_health vip_health_among(const struct store *troubled, const struct vi
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES])
 {
 	buf[0] = '\0';
-	if (h->n_endpoints > 0 && h->n_down == h->n_endpoints)
+	if (h->away != NULL && h->n_down == 0)
+		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->away);
+	else if (h->n_endpoints > 0 && h->n_down == h->n_endpoints)
 		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, "down");
 	else if (h->n_down > 0)
 		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);

@@ -9,7 +9,11 @@ struct vip_health {
 	uint32_t n_dips; // in all endpoints: a DIP of two of them counts twice
 	uint32_t n_fit; // for new connections
 	uint32_t n_drained; // by an operator; not fit, and nothing is wrong with them
+	const char *away; // "withdrawn" (black-holed) or "diverted"; NULL: neither
 };
+
+// As the member `away`.
+const char *vip_health_away(const struct store *state, const struct ip_addr *vip);
 
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip);
 
@@ -18,9 +22,9 @@ struct vip_health vip_health_among(const struct store *troubled, const struct vi
 
 static inline bool vip_health_is_whole(const struct vip_health *h)
 {
-	return h->n_down == 0 && h->n_fit + h->n_drained >= h->n_dips;
+	return h->away == NULL && h->n_down == 0 && h->n_fit + h->n_drained >= h->n_dips;
 }
 
-// "2 of 3" DIPs, "down", "1 of 2 endpoints down"; "" without endpoints.
+// "2 of 3" DIPs, "withdrawn", "down", "1 of 2 endpoints down"; "" without endpoints.
 #define VIP_HEALTH_TEXT_BYTES 48
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES]);

@@ -1,0 +1,45 @@
+// Whether a VIP's packets reach the muxes, from the muxes' brief statuses.
+//
+// A VIP is unused only if every mux says so. A mux that is down or of 0.2.0 may have had its packets, so nothing is claimed then.
+// Muxes count from their start, and the managers keep nothing.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+#include "manager/core/state/addr_list.h"
+
+#define LIMITED_LATELY_S 60
+
+// Of one VIP at all muxes.
+struct arrivals_sum {
+	bool is_whole; // every mux that is connected has given its totals
+	uint64_t n_packets;
+	uint64_t n_over_limits;
+	uint64_t pps; // 0 unless it is among the top talkers
+	bool is_limited; // its limits have dropped packets within LIMITED_LATELY_S
+	bool is_over_share; // an overloaded mux is dropping its packets
+};
+
+// Replaces *muxes by their brief statuses, with the arrivals of this VIP. Errors as client_list_nodes; the list is then empty.
+NODISCARD int vip_arrivals_ask(struct client *c, const struct ip_addr *vip, struct node_list *muxes, struct error *err);
+struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct ip_addr *vip);
+
+struct unused_vips {
+	struct addr_list vips; // a set
+	bool may_be_more; // a mux's list was cut
+	uint32_t counted_s; // since the last mux started
+};
+
+// Adds the VIPs that all muxes list, except those that `troubled` shows as away or down, which is the better explanation.
+void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const struct store *troubled);
+
+// Asks the muxes about the VIPs of cli->state. After a failure fewer VIPs are listed.
+struct unused_vips unused_vips_fetch(struct cli *cli, const struct store *troubled);
+
+bool unused_vips_has(const struct unused_vips *u, const struct ip_addr *vip);
+void unused_vips_fini(struct unused_vips *u);
+
+// Two indented lines: since when the muxes count, and what to do.
+void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out);
+
+// For `vip show`: a paragraph if the VIP of cli->state is away or unused.
+void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip);
