@@ -197,6 +197,7 @@ ananta_library(manager_cli SOURCES
   cli/doctor/local_peers.c
   cli/doctor/report.c
   cli/documents/census.c
+  cli/documents/blocked_endpoints.c
   cli/documents/config_diff.c
   cli/documents/config_export.c
   cli/documents/config_fetch.c
@@ -253,6 +254,7 @@ ananta_library(manager_cli SOURCES
   cli/views/session_table.c
   cli/views/snat_show.c
   cli/views/trouble_table.c
+  cli/views/vip_arrivals.c
   cli/views/vip_health.c
   cli/views/vm_address.c
   cli/views/worker_table.c

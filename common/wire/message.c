@@ -12,9 +12,6 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->counters);
 	memory_free(status->dips);
 	memory_free(status->talkers);
-	memory_free(status->unused);
-	status->unused = NULL;
-	status->n_unused = 0;
 	memory_free(status->paths);
 	memory_free(status->troubles);
 	memory_free(status->sessions);
