@@ -10,6 +10,7 @@ ananta_pure_library(manager_core SOURCES
   core/health/host_paths.c
   core/health/host_watch.c
   core/health/refused_peers.c
+  core/health/traffic_judge.c
   core/index/addr_index.c
   core/index/object_index.c
   core/muxes/mux_watch.c
@@ -148,6 +149,7 @@ ananta_library(manager_io SOURCES
   io/services/snat_service.c
   io/services/snat_watch.c
   io/services/state_query.c
+  io/services/traffic_service.c
   io/services/trouble_events.c
   io/services/versions_query.c
   io/services/wait_service.c
@@ -187,6 +189,7 @@ ananta_library(manager_cli SOURCES
   cli/commands/snat_commands.c
   cli/commands/standing_commands.c
   cli/commands/status_commands.c
+  cli/commands/tenant_traffic.c
   cli/commands/top_commands.c
   cli/commands/version_commands.c
   cli/commands/vip_away.c
@@ -221,6 +224,7 @@ ananta_library(manager_cli SOURCES
   cli/metrics/metrics_commands.c
   cli/metrics/metrics_server.c
   cli/metrics/page_server.c
+  cli/metrics/traffic_metrics.c
   cli/shell/ack_wait.c
   cli/shell/client.c
   cli/shell/command.c
@@ -253,9 +257,12 @@ ananta_library(manager_cli SOURCES
   cli/views/path_table.c
   cli/views/session_table.c
   cli/views/snat_show.c
+  cli/views/traffic_fetch.c
+  cli/views/traffic_rates.c
   cli/views/trouble_table.c
   cli/views/vip_arrivals.c
   cli/views/vip_health.c
+  cli/views/vip_traffic.c
   cli/views/vm_address.c
   cli/views/worker_table.c
   DEPENDS io manager_audit manager_config manager_core packet tls PkgConfig::YAML)

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/traffic.h"
+
 int traffic_key_compare_endpoints(const void *a, const void *b)
 {
 	const struct traffic_key *x = a;
@@ -72,11 +74,12 @@ void traffic_counts_add(struct traffic_counts *sum, const struct traffic_counts 
 	sum->handshake_us += c->handshake_us;
 }
 
-uint64_t traffic_counts_failed(const struct traffic_counts *c)
+uint64_t traffic_row_failed(const struct traffic_row *row)
 {
 	uint64_t n = 0;
 	for (uint32_t i = TRAFFIC_COMPLETED + 1; i < TRAFFIC_OUTCOMES; i++)
-		n += c->outcomes[i];
+		if (i != TRAFFIC_UNANSWERED || row->key.protocol == TRAFFIC_TCP)
+			n += row->counts.outcomes[i];
 	return n;
 }
 

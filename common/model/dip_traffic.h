@@ -114,7 +114,7 @@ struct traffic_page traffic_page_select(const struct traffic_ask *ask, struct tr
 
 const char *traffic_outcome_name(enum traffic_outcome outcome);
 void traffic_counts_add(struct traffic_counts *sum, const struct traffic_counts *c);
-uint64_t traffic_counts_failed(const struct traffic_counts *c);
+uint64_t traffic_row_failed(const struct traffic_row *row); // an unanswered flow of UDP is no failure
 
 // The upper bound of the bucket that holds this percentile of the handshakes; 0: there are none.
 uint32_t traffic_counts_percentile_us(const struct traffic_counts *c, uint32_t percent);

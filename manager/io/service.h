@@ -104,6 +104,7 @@ struct server {
 	struct told_muxes *mux_events;
 	struct overload_service *overload;
 	struct trouble_events *troubles;
+	struct traffic_service *traffic;
 	struct restoring *restoring;
 	struct streams *streams;
 	struct question_service *questions;

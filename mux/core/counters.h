@@ -36,6 +36,7 @@ struct vip_counters {
 	struct vip_traffic snat[VIP_SLOTS_MAX];
 	uint64_t icmp_errors_steered[VIP_SLOTS_MAX];
 	struct vip_refused refused[VIP_SLOTS_MAX];
+	uint64_t limited_mid_stream[VIP_SLOTS_MAX]; // of over_limits: packets that seem to belong to an open connection
 };
 
 void mux_counters_add(struct mux_counters *sum, const struct mux_counters *c);

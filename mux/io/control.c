@@ -362,6 +362,7 @@ static int watch_load(struct control *c, struct error *err)
 		                             .slots = &c->updater.tables.slots,
 		                             .tables = (const struct mux_tables *const *)&c->updater.tables.live,
 		                             .tell = tell,
+		                             .link = &c->link,
 		                             .user = c };
 	return telemetry_create(c->loop, &parts, &c->telemetry) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }

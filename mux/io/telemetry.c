@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "mux/core/overload/heavy_sources.h"
+#include "mux/core/overload/limit_watch.h"
 #include "mux/core/overload/talkers.h"
 
 #define LOSSES_US 1000000
@@ -20,6 +21,7 @@ struct telemetry {
 	uint64_t missed_pps;
 	struct talkers talkers;
 	struct heavy_sources sources;
+	struct limit_watch limits;
 };
 
 static struct mono_time now_of_clock(void)
@@ -123,6 +125,17 @@ static void look_at_overload(struct telemetry *t, struct mono_time now)
 	}
 }
 
+static void look_at_limits(struct telemetry *t)
+{
+	const struct vip_policies *p = *t->parts.tables != NULL ? (*t->parts.tables)->vip_policies : NULL;
+	limit_watch_on_second(&t->limits);
+	for (uint32_t slot = 0; p != NULL && p->n_limited > 0 && slot < p->n_slots && slot < t->parts.slots->n_high; slot++)
+		if (p->vips[slot].limits_idx != 0 && t->parts.slots->slots[slot].is_used)
+			limit_watch_note(&t->limits, slot, &t->parts.slots->slots[slot].vip, &t->parts.workers->vips);
+	if (*t->parts.link != NULL)
+		manager_link_report_failures(*t->parts.link, t->limits.failures, t->limits.n_failures);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct telemetry *t = timer->data;
@@ -135,6 +148,7 @@ static void on_timer(uv_timer_t *timer)
 		t->noted = now;
 		heavy_sources_on_second(&t->sources);
 		talkers_note(&t->talkers, &t->parts.workers->vips, t->parts.slots, now);
+		look_at_limits(t);
 	}
 	look_at_overload(t, now);
 }

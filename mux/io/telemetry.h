@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "common/wire/message.h"
+#include "common/io/manager_link.h"
 #include "mux/dpdk/workers.h"
 
 #define TELEMETRY_MS 30
@@ -18,6 +18,7 @@ struct telemetry_parts { // borrowed; they outlive the telemetry
 	const struct vip_slots *slots;
 	const struct mux_tables *const *tables; // the present ones, or NULL
 	void (*tell)(const struct message *m, void *user); // the leader, if there is one
+	struct manager_link *const *link; // or NULL
 	void *user;
 };
 

@@ -116,6 +116,9 @@
 	X(refused_slow, COUNTER, "Connections refused because their handshake took too long.") \
 	X(refused_frame, COUNTER, "Connections closed because of a message that was too long or malformed.") \
 	X(refused_role, COUNTER, "Messages refused because the certificate's role does not allow them.") \
+	X(endpoints_failing, GAUGE, "Endpoints whose clients fail, and VIPs whose limits cut connections.") \
+	X(failure_reports, COUNTER, "Reports of failing clients from agents and muxes.") \
+	X(failures_dropped, COUNTER, "Reported failures that were ignored, because the DIP is not on that host or in that endpoint.") \
 	X(requests_waiting, GAUGE, "Requests that wait because their client is at the limit of its share.") \
 	X(requests_delayed, COUNTER, "Requests that had to wait because their client was at the limit of its share.") \
 	X(commands_denied_early, COUNTER, "Commands denied before they took an entry of the Raft log.") \

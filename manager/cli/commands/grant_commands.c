@@ -9,6 +9,7 @@
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
+#include "manager/cli/commands/tenant_traffic.h"
 #include "manager/cli/shell/table.h"
 #include "manager/core/trust/share.h"
 
@@ -473,6 +474,8 @@ const struct command grant_commands[] = {
 	  "grant set tenant/shop --vip-prefixes 203.0.113.0/28 --prefixes 10.1.0.0/16", set_grant },
 	{ "grant", "delete", "ROLE/NAME", 0, 0, "delete a grant", "grant delete tenant/shop", delete_grant },
 	{ "tenant", "list", NULL, 0, 0, "list the tenants with their usage and quotas", "tenant list", list_tenants },
+	{ "tenant", "traffic", "[NAME]", 0, 0, "show the connections, packets and bytes of each tenant's VIPs",
+	  "tenant traffic shop", tenant_traffic_show },
 	{ "tenant", "set", "NAME", 0, QUOTA_OPTIONS, "set a tenant's quotas. The value \"none\" removes one",
 	  "tenant set shop --max-vips 10 --max-ports 200000", set_tenant },
 	{ 0 },

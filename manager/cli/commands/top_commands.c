@@ -7,8 +7,11 @@
 #include "common/io/clock.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/views/traffic_fetch.h"
+#include "manager/cli/views/traffic_rates.h"
 
-enum { REFRESH_MS = 2000, ROWS_MAX = LOAD_TALKERS_MAX };
+enum { REFRESH_MS = 2000, FIRST_RATES_MS = 1000, ROWS_MAX = LOAD_TALKERS_MAX };
+_Static_assert(ROWS_MAX <= TRAFFIC_ASK_VIPS_MAX, "one request names all VIPs of the table");
 
 struct load_list {
 	uint32_t n;
@@ -91,6 +94,51 @@ static int add_up(const struct node_list *nodes, struct load_list *ret_sums)
 	return 0;
 }
 
+// ---- what the hosts count ----
+
+struct host_counts {
+	bool is_off; // for one mux, or with a leader of 0.2.0
+	struct traffic_reading before;
+	struct traffic_reading after;
+};
+
+static int read_hosts(struct cli *cli, struct traffic_ask ask, struct host_counts *hosts, struct error *err)
+{
+	struct traffic_reader reader = { .ask = ask, .on_row = traffic_reading_add, .user = &hosts->after };
+	traffic_reading_fini(&hosts->before);
+	hosts->before = hosts->after;
+	hosts->after = (struct traffic_reading){ .at_ms = clock_ms(CLOCK_MONOTONIC) };
+	const int code = traffic_fetch_rows(cli->client, &cli->state, &reader, err);
+	traffic_reading_sort(&hosts->after);
+	return code;
+}
+
+// Asks only the hosts of the VIPs in the table.
+static enum status update_host_counts(struct cli *cli, const struct load_list *sums, struct host_counts *hosts)
+{
+	struct error err = { 0 };
+	struct ip_addr vips[ROWS_MAX];
+	const struct traffic_ask ask = { .n_vips = sums->n < ROWS_MAX ? sums->n : ROWS_MAX, .vips = vips };
+	if (ask.n_vips == 0 || hosts->is_off) {
+		traffic_reading_fini(&hosts->after);
+		return STATUS_DONE;
+	}
+	for (uint32_t i = 0; i < ask.n_vips; i++)
+		vips[i] = sums->items[i].vip;
+	const enum status status = cli_query(
+		cli,
+		(struct query){ .kind = OBJECT_VIP, .by = QUERY_KEY, .with = WITH_DIPS, .n_addrs = ask.n_vips, .addrs = vips });
+	if (status != STATUS_DONE)
+		return status;
+	hosts->is_off = !client_totals(cli->client).judges_traffic;
+	int code = read_hosts(cli, ask, hosts, &err);
+	if (code == 0 && hosts->before.n == 0 && hosts->after.n > 0) {
+		clock_sleep(FIRST_RATES_MS);
+		code = read_hosts(cli, ask, hosts, &err);
+	}
+	return code == 0 ? STATUS_DONE : cli_report(&err);
+}
+
 // ---- printing ----
 
 static json_t *make_load(const struct vip_load *load)
@@ -115,14 +163,24 @@ static json_t *make_loads(const struct vip_load *loads, uint32_t n)
 	return list;
 }
 
-static void print_json(const struct node_list *nodes, const struct load_list *sums, bool is_line)
+static json_t *make_sums(const struct vip_load *loads, uint32_t n, const struct host_counts *hosts)
+{
+	json_t *list = make_loads(loads, n);
+	for (uint32_t i = 0; i < n; i++)
+		json_object_set_new(json_array_get(list, i), "hosts",
+		                    traffic_rates_make(&hosts->before, &hosts->after, &loads[i].vip));
+	return list;
+}
+
+static void print_json(const struct node_list *nodes, const struct load_list *sums, const struct host_counts *hosts,
+                       bool is_line)
 {
 	json_t *muxes = json_array();
 	for (uint32_t i = 0; i < nodes->n; i++)
 		json_array_append_new(muxes,
 		                      json_pack("{s:s, s:s, s:o}", "name", nodes->items[i].name, "state", nodes->items[i].state,
 		                                "vips", make_loads(nodes->items[i].talkers, nodes->items[i].n_talkers)));
-	json_t *document = json_pack("{s:o, s:o}", "vips", make_loads(sums->items, sums->n), "muxes", muxes);
+	json_t *document = json_pack("{s:o, s:o}", "vips", make_sums(sums->items, sums->n, hosts), "muxes", muxes);
 	if (!is_line) {
 		cli_print_json(document);
 		return;
@@ -132,9 +190,9 @@ static void print_json(const struct node_list *nodes, const struct load_list *su
 	json_decref(document);
 }
 
-static void print_table(const struct load_list *sums)
+static void print_table(const struct load_list *sums, const struct host_counts *hosts)
 {
-	json_t *vips = make_loads(sums->items, sums->n < ROWS_MAX ? sums->n : ROWS_MAX);
+	json_t *vips = make_sums(sums->items, sums->n < ROWS_MAX ? sums->n : ROWS_MAX, hosts);
 	for (uint32_t i = 0; i < json_array_size(vips); i++) {
 		const struct vip_load *load = &sums->items[i];
 		char text[LOAD_SOURCES_MAX * (IP_ADDR_TEXT_BYTES + 24)] = "";
@@ -149,15 +207,23 @@ static void print_table(const struct load_list *sums)
 	}
 	table_print_rows("VIP <PACKETS/S=pps <KBIT/S=kbps <PACKETS/S-10S=pps_10s <OVER-SHARE=over_share_pps "
 	                 "<OVER-LIMIT=over_limit_pps <DENIED=denied_pps <SHARE=share_pps SOURCES",
-	                 vips);
+	                 json_incref(vips));
+	if (hosts->after.n > 0) {
+		putchar('\n');
+		table_print_rows(
+			"AT-HOSTS=vip <CONNECTIONS/S=hosts.connections_per_s <FAILED/S=hosts.failed_per_s <OPEN=hosts.open "
+			"<BIT/S-IN=hosts.in_bps <BIT/S-OUT=hosts.out_bps",
+			json_incref(vips));
+	}
+	json_decref(vips);
 }
 
 // ---- the command ----
 
-static enum status show_once(struct cli *cli, const char *mux, bool is_live)
+static enum status show_once(struct cli *cli, const char *mux, struct host_counts *hosts, bool is_live)
 {
 	const struct node_list *nodes = &cli->nodes;
-	struct load_list sums;
+	struct load_list sums = { 0 };
 	enum status status =
 		mux[0] != '\0' ? cli_get_nodes(cli, ROLE_MUX, mux, &nodes) : cli_list_nodes(cli, ROLE_MUX, DETAIL_BRIEF);
 	if (status != STATUS_DONE)
@@ -169,14 +235,17 @@ static enum status show_once(struct cli *cli, const char *mux, bool is_live)
 		cli_complain("memory is short");
 		status = STATUS_REFUSED;
 	} else {
+		status = update_host_counts(cli, &sums, hosts);
+	}
+	if (status == STATUS_DONE) {
 		if (is_live && !cli->options->is_json)
 			fputs("\033[H\033[2J", stdout); // the terminal's first line, and nothing below (ECMA-48)
 		if (cli->options->is_json)
-			print_json(nodes, &sums, is_live);
+			print_json(nodes, &sums, hosts, is_live);
 		else
-			print_table(&sums);
-		memory_free(sums.items);
+			print_table(&sums, hosts);
 	}
+	memory_free(sums.items);
 	return status;
 }
 
@@ -188,11 +257,14 @@ static enum status show_top(struct cli *cli, const char *operand)
 		cli_complain("top: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
 	}
-	enum status status = show_once(cli, mux, is_live);
+	struct host_counts hosts = { .is_off = mux[0] != '\0' };
+	enum status status = show_once(cli, mux, &hosts, is_live);
 	while (is_live && status == STATUS_DONE && fflush(stdout) == 0) { // until a signal ends it
 		clock_sleep(REFRESH_MS);
-		status = show_once(cli, mux, is_live);
+		status = show_once(cli, mux, &hosts, is_live);
 	}
+	traffic_reading_fini(&hosts.before);
+	traffic_reading_fini(&hosts.after);
 	return status;
 }
 

@@ -5,8 +5,10 @@
 #include "common/base/text.h"
 #include "manager/cli/commands/vip_status.h"
 #include "manager/cli/metrics/metric_names.h"
+#include "manager/cli/metrics/traffic_metrics.h"
 #include "manager/cli/views/cluster_view.h"
 #include "manager/cli/views/host_nodes.h"
+#include "manager/cli/views/traffic_fetch.h"
 
 // A manager, mux, host or VIP: whose samples they are.
 struct subject {
@@ -141,21 +143,36 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 	}
 }
 
-// What only a leader can say: all of it, or nothing.
+// Fills cli->nodes. The first page of each host's rows comes with its counters, which spares a second round.
+static enum status ask_nodes(struct cli *cli, struct metrics *m)
+{
+	struct error err = { 0 };
+	struct traffic_metrics traffic = traffic_metrics_plan(m, &cli->state);
+	struct traffic_reader reader = { .ask = traffic.ask, .on_row = traffic_metrics_add_row, .user = &traffic };
+	node_list_fini(&cli->nodes);
+	if (traffic_fetch_findings(cli, NULL, &err) != 0 ||
+	    client_list_nodes(cli->client, &(struct nodes_request){ .traffic = traffic.ask }, &cli->nodes, &err) != 0 ||
+	    traffic_fetch_rest(cli->client, &cli->nodes, &reader, &err) != 0)
+		return cli_report(&err);
+	traffic_metrics_finish(&traffic, &cli->failing);
+	return STATUS_DONE;
+}
+
+// What only a leader can say.
 static enum status add_cluster(struct cli *cli, struct metrics *m)
 {
 	const struct leases_request pools = { .port = 1 }; // nobody leases that port
 	const struct store *state = &cli->state;
 	const struct store *troubled;
-	const struct node_list *nodes;
+	const struct node_list *nodes = &cli->nodes;
 	struct leases_reply *leases;
 	enum status status = cli_query_both(cli, query_all(OBJECT_VIP, 0), query_all(OBJECT_GROUP, 0));
 	if (status == STATUS_DONE)
 		status = cli_get_troubled(cli, &troubled);
 	if (status == STATUS_DONE)
-		status = cli_get_nodes(cli, ROLE_NONE, "", &nodes);
-	if (status == STATUS_DONE)
 		status = cli_get_leases(cli, &pools, &leases);
+	if (status == STATUS_DONE)
+		status = ask_nodes(cli, m);
 	if (status != STATUS_DONE)
 		return status;
 	for (uint32_t i = 0; i < nodes->n; i++) {

@@ -8,12 +8,21 @@
 #define METRIC_NAME_BYTES 128
 
 // What a metric is of. All but those of the cluster have a label that names it.
-enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, METRIC_SUBJECTS };
+enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, METRIC_SUBJECTS };
 
-// X(id, subject, name, other label, help): gauges, unless the name ends in _total.
+// X(id, subject, name, other label, help): gauges, unless the name ends in _total. The label "le" marks a histogram.
 // clang-format off
 #define OWN_METRICS(X) \
 	X(CLUSTER_UP, OF_CLUSTER, "up", NULL, "1: a leader has answered. 0: there are only the managers' own metrics.") \
+	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", NULL, "Pairs of endpoint and DIP that have no metrics, because they are beyond the limit.") \
+	X(DIP_CONNECTIONS, OF_DIP, "connections_total", NULL, "Connections or flows begun.") \
+	X(DIP_OUTCOMES, OF_DIP, "outcomes_total", "outcome", "Connections that were completed, refused, unanswered, incomplete, denied or limited.") \
+	X(DIP_SNAT_REFUSED, OF_DIP, "snat_refused_total", NULL, "Outbound connections that found no port in any VIP of the DIP.") \
+	X(DIP_OPEN, OF_DIP, "open_connections", NULL, "Open connections or flows.") \
+	X(DIP_PACKETS, OF_DIP, "packets_total", "direction", "Packets to the VM (in) and from it (out).") \
+	X(DIP_BYTES, OF_DIP, "bytes_total", "direction", "Bytes of those IP packets.") \
+	X(DIP_HANDSHAKE, OF_DIP, "handshake_seconds", "le", "Time from the first SYN to the client's ACK, or to a flow's first answer.") \
+	X(VIP_FAILING, OF_VIP, "failing", "cause", "Endpoints whose clients fail for this cause. Absent while none do.") \
 	X(MANAGER_UP, OF_MANAGER, "up", NULL, "Does the manager answer?") \
 	X(MANAGER_LEADER, OF_MANAGER, "leader", NULL, "Does it lead?") \
 	X(MANAGER_TERM, OF_MANAGER, "term", NULL, "The term of Raft that it is in.") \

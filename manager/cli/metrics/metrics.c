@@ -72,8 +72,8 @@ static void put_labels(FILE *to, const struct metric_label *labels)
 		fputc('}', to);
 }
 
-void metrics_add(struct metrics *m, const char *name, const char *help,
-                 const struct metric_label labels[METRIC_LABELS_MAX], double value)
+void metrics_add_part(struct metrics *m, const char *name, const char *part, const char *help,
+                      const struct metric_label labels[METRIC_LABELS_MAX], double value)
 {
 	struct sample *samples = m->is_short ? NULL : memory_grow(m->samples, m->n, &m->capacity, sizeof *samples);
 	m->is_short = samples == NULL;
@@ -82,8 +82,15 @@ void metrics_add(struct metrics *m, const char *name, const char *help,
 	m->samples = samples;
 	samples[m->n++] = (struct sample){ .at = (size_t)ftello(m->lines), .n_name = strlen(name), .help = help };
 	fputs(name, m->lines);
+	fputs(part, m->lines);
 	put_labels(m->lines, labels);
 	fprintf(m->lines, " %.15g\n", value);
+}
+
+void metrics_add(struct metrics *m, const char *name, const char *help,
+                 const struct metric_label labels[METRIC_LABELS_MAX], double value)
+{
+	metrics_add_part(m, name, "", help, labels, value);
 }
 
 static int compare_names(const struct sample *a, const struct sample *b, const char *text)
@@ -107,8 +114,9 @@ static void write_head(const struct sample *s, const char *name, FILE *to)
 	static const char total[] = "_total";
 	size_t n_total = sizeof total - 1;
 	bool is_counter = s->n_name > n_total && memcmp(name + s->n_name - n_total, total, n_total) == 0;
+	const char *type = name[s->n_name] == '_' ? "histogram" : "gauge"; // a part follows the name
 	fprintf(to, "# HELP %.*s %s\n# TYPE %.*s %s\n", (int)s->n_name, name, s->help, (int)s->n_name, name,
-	        is_counter ? "counter" : "gauge");
+	        is_counter ? "counter" : type);
 }
 
 int metrics_write(struct metrics *m, FILE *to)

@@ -17,11 +17,15 @@ struct metric_label {
 	const char *value; // any text: it is escaped
 };
 
-#define METRIC_LABELS_MAX 2
+#define METRIC_LABELS_MAX 6
 
 // One sample. `help` is of the family, in one line without a backslash; it is borrowed until the end. A label without a name is none.
 void metrics_add(struct metrics *m, const char *name, const char *help,
                  const struct metric_label labels[METRIC_LABELS_MAX], double value);
+
+// One sample of the histogram `name`. `part` is "_bucket", "_sum" or "_count".
+void metrics_add_part(struct metrics *m, const char *name, const char *part, const char *help,
+                      const struct metric_label labels[METRIC_LABELS_MAX], double value);
 
 struct metrics *metrics_create(void); // NULL when memory is short
 

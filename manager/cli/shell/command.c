@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/base/check.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
@@ -218,6 +219,7 @@ enum status cli_get_leases(struct cli *cli, const struct leases_request *which, 
 
 void cli_fini(struct cli *cli)
 {
+	memory_free(cli->failing.items);
 	store_fini(&cli->troubled);
 	store_fini(&cli->state);
 	node_list_fini(&cli->nodes);

@@ -30,6 +30,7 @@ struct cli {
 	struct store troubled;
 	struct node_list nodes;
 	struct leases_reply leases;
+	struct traffic_findings failing;
 };
 
 struct command {

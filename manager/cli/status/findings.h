@@ -24,6 +24,7 @@ struct status_facts {
 	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct event_list *events; // fetched only while a mux is down; may be NULL
+	struct traffic_findings failing; // borrowed
 	const struct certificate *own; // of the person who asks; NULL: not looked at
 	uint64_t now_ms; // since 1970
 	struct moment managers_asked;

@@ -4,6 +4,7 @@
 
 #include "common/io/clock.h"
 #include "common/tls/credentials.h"
+#include "manager/cli/views/traffic_fetch.h"
 
 // One that does not answer within so long is said to be unreachable, so that the others' words are not kept back for longer.
 #define MANAGER_ANSWER_MS 2000
@@ -28,6 +29,9 @@ static int get_objects(struct cli *cli, struct status_facts *facts, struct error
 	facts->totals = client_totals(cli->client);
 	for (int i = 0; code == 0 && i < (facts->totals.is_known ? 2 : 4); i++)
 		code = client_query_more(cli->client, others[i], &cli->state, err);
+	if (code == 0)
+		code = traffic_fetch_findings(cli, NULL, err);
+	facts->failing = cli->failing;
 	return code;
 }
 

@@ -94,12 +94,31 @@ static int judge_marks(const struct paged_array *marks, const char *word, struct
 	return code;
 }
 
+static int judge_traffic(const struct traffic_finding *t, struct findings *f)
+{
+	char name[NAME_BYTES];
+	char text[TRAFFIC_FINDING_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	if (!traffic_finding_is_fault(t))
+		return 0;
+	(void)text_format(object, sizeof object, "vip %s", traffic_finding_format_object(t, name));
+	if (t->cause == FINDING_BLOCKED)
+		(void)text_format(command, sizeof command, "dip show %s", ip_addr_format(&t->key.dip, name));
+	else
+		(void)text_format(command, sizeof command, "vip show %s", ip_addr_format(&t->key.vip, name));
+	return findings_add(f, traffic_finding_name(t), t->since_ms, object, command, "%s",
+	                    traffic_finding_format(t, text));
+}
+
 int judge_vips(const struct status_facts *facts, struct findings *f)
 {
 	const struct store *state = facts->state;
 	int code = judge_marks(&state->blackholed_vips, "withdrawn", f);
 	if (code == 0)
 		code = judge_marks(&state->diverted_vips, "diverted", f);
+	for (uint32_t i = 0; code == 0 && i < facts->failing.n; i++)
+		code = judge_traffic(&facts->failing.items[i], f);
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)

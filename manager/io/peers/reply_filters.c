@@ -49,6 +49,9 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	MOVE_SEEN(&seen, status, counters, has_counter(sight, item));
 	MOVE_SEEN(&seen, status, dips, sight_has_dip(sight, &item->dip));
 	MOVE_SEEN(&seen, status, talkers, sight_has_vip(sight, &item->vip));
+	MOVE_SEEN(&seen.traffic, &status->traffic, rows, sight_has_vip(sight, &item->key.vip));
+	seen.traffic.is_known = status->traffic.is_known;
+	seen.traffic.has_more = status->traffic.has_more;
 	MOVE_SEEN(&seen, status, unused, sight_has_vip(sight, item));
 	seen.arrivals = (struct vip_arrivals){ .is_known = status->arrivals.is_known,
 		                                   .has_more_unused = status->arrivals.has_more_unused,

@@ -23,6 +23,7 @@
 #include "manager/io/services/path_service.h"
 #include "manager/io/services/snat_service.h"
 #include "manager/io/services/state_query.h"
+#include "manager/io/services/traffic_service.h"
 #include "manager/io/services/versions_query.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/shares_query.h"
@@ -221,6 +222,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true,
 		                                .is_query = true, .take = on_sightings_request },
 		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true, .take = on_shares_request },
+		[MESSAGE_FINDINGS_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true,
+		                               .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = on_audit_request },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
@@ -240,6 +243,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_RENEW_ASK] = { TO_ALL },
 		[MESSAGE_SIGHTINGS_REPLY] = { TO_ALL },
 		[MESSAGE_SHARES_REPLY] = { TO_ALL },
+		[MESSAGE_FINDINGS_REPLY] = { TO_ALL },
 		[MESSAGE_AUDIT_REPLY] = { TO_ALL },
 	};
 	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;

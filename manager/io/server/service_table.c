@@ -31,6 +31,7 @@
 #include "manager/io/services/snat_service.h"
 #include "manager/io/services/snat_watch.h"
 #include "manager/io/services/state_query.h"
+#include "manager/io/services/traffic_service.h"
 #include "manager/io/services/trouble_events.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
@@ -64,6 +65,7 @@ const struct service *const services[] = {
 	&path_service_hooks,
 	&overload_service_hooks,
 	&trouble_events_hooks,
+	&traffic_service_hooks,
 	&commands_hooks,
 	&backup_service_hooks,
 	&streams_hooks,

@@ -24,6 +24,7 @@ struct lister {
 	struct server *server;
 	const struct sight *sight;
 	enum status_detail detail;
+	bool wants_traffic; // which no report has
 	uint32_t work;
 	uint32_t n_samples;
 	uint32_t samples[SAMPLES_MAX]; // a ring of items that are well, and may stand for later hosts
@@ -186,7 +187,8 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 {
 	struct nodes_batch *b = l->batch;
 	struct node *node = roster_lookup(l->server->roster, role, info->name);
-	const struct node_status *report = node != NULL && l->detail == DETAIL_BRIEF ? host_reports_lookup(node) : NULL;
+	const struct node_status *report =
+		node != NULL && l->detail == DETAIL_BRIEF && !l->wants_traffic ? host_reports_lookup(node) : NULL;
 	if (report != NULL && sight_is_whole(l->sight) && is_well(&l->sight->state->store, info->name, report) &&
 	    fold(l, report))
 		return 0;
@@ -218,7 +220,9 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 
 int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight *sight, struct nodes_request *request)
 {
-	struct lister l = { .batch = b, .server = s, .sight = sight, .detail = request->detail };
+	struct lister l = {
+		.batch = b, .server = s, .sight = sight, .detail = request->detail, .wants_traffic = request->traffic.page != 0
+	};
 	const struct node_info *info;
 	*b = (struct nodes_batch){ 0 };
 	while ((info = seek(&sight->state->store, request)) != NULL && l.work < BATCH_WORK) {

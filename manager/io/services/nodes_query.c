@@ -8,6 +8,7 @@
 #include "common/io/log.h"
 #include "common/io/status_report.h"
 #include "manager/core/distribution/sight.h"
+#include "manager/core/health/traffic_judge.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
@@ -57,6 +58,7 @@ static void on_timer_closed(uv_handle_t *handle)
 	struct server *s = q->server;
 	drop_batch(q);
 	memory_free(q->request.only);
+	memory_free(q->request.traffic.vips);
 	memory_free(q);
 	server_release(s);
 }
@@ -88,7 +90,7 @@ static size_t status_max_bytes(const struct node_status *s)
 	       s->n_unused * (sizeof(struct ip_addr) + 4) + s->n_talkers * sizeof(struct vip_load) +
 	       s->n_paths * (sizeof(struct host_path) + 16) + s->n_troubles * (sizeof(struct trouble) + 16) +
 	       s->n_sessions * (sizeof(struct bgp_session) + 16) + s->n_groups * (sizeof(struct group_refusals) + 16) +
-	       s->n_refused * (sizeof(struct refusal) + 32);
+	       s->n_refused * (sizeof(struct refusal) + 32) + s->traffic.n_rows * 2 * sizeof(struct traffic_row);
 }
 
 static void filter(struct nodes_query *q)
@@ -160,6 +162,7 @@ static void ask_nodes(struct nodes_query *q)
 			                 .request_id = q->first_status_id + i,
 			                 .detail = q->request.detail,
 			                 .arrivals_of = q->request.arrivals_of,
+			                 .traffic = q->request.traffic,
 			                 .vip_page = q->request.vip_page };
 		(void)text_copy(m.interface, sizeof m.interface, q->request.interface);
 		q->is_awaited[i] = node_send(node, &m) == 0;
@@ -276,6 +279,10 @@ void nodes_query_on_status(struct node *node, uint64_t request_id, struct node_s
 		return;
 	q->is_awaited[i] = false;
 	node_status_trim(status, q->request.detail);
+	status->failures.n = 0;
+	if (node->role != ROLE_AGENT)
+		status->traffic.n_rows = 0;
+	traffic_judge_filter_rows(&node->server->machine.state.store, node->name, &status->traffic);
 	nodes_batch_take(item, node, status);
 	if (--q->n_unanswered == 0)
 		finish_batch(q);

@@ -41,6 +41,7 @@ void state_query_answer(struct peer *p, struct message *request)
 		return;
 	}
 	s->state_queries->n_pages++;
+	a.page.totals.judges_traffic = true;
 	if (a.is_private) {
 		resume_later(p, request, &a.page.next);
 	} else {

@@ -157,6 +157,16 @@ static enum drop_reason refuse(struct mux_worker *w, uint32_t slot, uint32_t len
 	return reason;
 }
 
+// Scans and SYN floods, and the resets that these provoke, do not count as mid-stream (mux/core/overload/limit_watch.h).
+APART static void count_limited(struct mux_worker *w, const struct mux_tables *t, const struct parsed *p, uint32_t slot)
+{
+	const bool is_tcp = p->protocol == IP_PROTO_TCP;
+	if (is_tcp ? (p->tcp_flags & (TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK : p->protocol != IP_PROTO_UDP)
+		return;
+	w->vips->limited_mid_stream[slot] += vip_lookup(t, p->dst, p->dst_port, p->protocol) != NULL ||
+	                                     (is_tcp && vip_lookup(t, p->dst, 0, 0)->rest >= VIP_REST_TO_VM);
+}
+
 enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                           uint32_t len)
 {
@@ -177,8 +187,10 @@ enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux
 		enum drop_reason reason = DROP_NONE;
 		if (policy->limits_idx != 0)
 			reason = ask_limits(&g->dues[slot], &vip_policies->limits[policy->limits_idx], &p, now);
-		if (reason != DROP_NONE)
+		if (reason != DROP_NONE) {
+			count_limited(w, t, &p, slot);
 			return refuse(w, slot, len, reason);
+		}
 	}
 	if (is_overloaded && ask_share(g, vip_policies, slot, now) != DROP_NONE)
 		return refuse(w, slot, len, DROP_OVER_FAIR_SHARE);

@@ -14,7 +14,9 @@
 static void print_row(FILE *out, enum metric_subject subject, const char *name, const char *label, const char *type,
                       const char *help)
 {
-	const char *of = metric_subject_label(subject);
+	const char *of = subject == OF_DIP ? "vip, tenant, endpoint, dip, host" : metric_subject_label(subject);
+	if (label != NULL && strcmp(label, "le") == 0)
+		type = "histogram";
 	fprintf(out, "| `%s` | %s%s%s | %s | %s |\n", name, of != NULL ? of : "", of != NULL && label != NULL ? ", " : "",
 	        label != NULL ? label : "", type, help);
 }
@@ -53,6 +55,8 @@ static void print_page(FILE *out)
 	print_own(out, OF_CLUSTER);
 	fprintf(out, "\n## VIPs\n\n%s", head);
 	print_own(out, OF_VIP);
+	fprintf(out, "\n## DIPs\n\n%s", head);
+	print_own(out, OF_DIP);
 	fprintf(out, "\n## Muxes\n\n%s", head);
 	print_own(out, OF_MUX);
 	print_counters(out, OF_MUX, COUNTERS_OF_MUX);

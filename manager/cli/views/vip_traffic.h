@@ -1,0 +1,16 @@
+// The traffic of a VIP in `vip show`, and the leader's findings as JSON.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+// {"failing":[..], "endpoints":[{"name":..,COUNTS,"dips":[{"dip":..,COUNTS}]}], "snat":[..], "vm":[..], "hosts_missing":N,
+//  "muxes":{"over_limits":N,"denied":N}}; NULL while there is nothing to say. It asks the hosts of the DIPs in cli->state, and takes the
+// muxes' arrivals from cli->nodes.
+NODISCARD enum status vip_traffic_get(struct cli *cli, const struct vip_config *vip, json_t **ret_traffic);
+void vip_traffic_print(const json_t *traffic); // NULL is fine
+
+// [{"what":..,"object":..,"text":..,"since":..}]: the faults, or the others.
+json_t *vip_traffic_make_findings(const struct traffic_findings *list, bool wants_faults);
+
+// Adds "begun", "open", and packets and bytes each way. Returns the object.
+json_t *vip_traffic_put_volume(json_t *object, const struct traffic_counts *c);

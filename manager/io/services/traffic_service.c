@@ -1,0 +1,82 @@
+#include "manager/io/services/traffic_service.h"
+
+#include "manager/core/health/traffic_judge.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
+#include "manager/io/snat_stats.h"
+
+struct traffic_service {
+	struct traffic_judge judge;
+	uint64_t n_reports;
+	uint64_t n_dropped;
+};
+
+static void begin(struct server *s)
+{
+	traffic_judge_recall(&s->traffic->judge, &s->machine.state.events, server_now(), server_clock_ms());
+}
+
+static void end(struct server *s)
+{
+	traffic_judge_fini(&s->traffic->judge);
+}
+
+static void take(struct node *node, const struct traffic_failures *report)
+{
+	struct server *s = node->server;
+	const struct failure_origin from = { .name = node->name, .is_mux = node->role == ROLE_MUX };
+	s->traffic->n_dropped +=
+		traffic_judge_on_report(&s->traffic->judge, &s->machine.state.store, from, report, server_now());
+}
+
+// A node without failures sends no report on a new connection.
+static void on_subscribe(struct node *node)
+{
+	take(node, &(struct traffic_failures){ 0 });
+}
+
+static void on_status(struct node *node, const struct node_status *status)
+{
+	if (!status->failures.is_known)
+		return;
+	node->server->traffic->n_reports++;
+	take(node, &status->failures);
+}
+
+static void tick(struct server *s)
+{
+	struct event_list events = { 0 };
+	if (!server_is_serving(s))
+		return;
+	traffic_judge_step(&s->traffic->judge, &s->machine.state.store, server_now(), server_clock_ms(), &events);
+	for (uint32_t i = 0; i < events.n; i++)
+		event_service_add(s, &events.items[i]);
+	event_list_fini(&events);
+}
+
+void traffic_service_answer(struct peer *p, struct message *request)
+{
+	const struct sight sight = peer_sight(p);
+	struct message reply = { .type = MESSAGE_FINDINGS_REPLY, .request_id = request->request_id };
+	if (traffic_judge_list(&p->server->traffic->judge, &sight, &request->findings_request, &reply.findings) != 0) {
+		server_send_error(p, request->request_id, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
+		return;
+	}
+	(void)server_send(p, &reply);
+	message_fini(&reply);
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "endpoints_failing", s->traffic->judge.n_faults);
+	snat_stats_put(counters, n, "failure_reports", s->traffic->n_reports);
+	snat_stats_put(counters, n, "failures_dropped", s->traffic->n_dropped);
+}
+
+const struct service traffic_service_hooks = {
+	SERVICE_STATE(traffic),  .begin = begin,           .end = end, .fini = end, .tick = tick, .fill = fill,
+	.node_up = on_subscribe, .node_status = on_status,
+};

@@ -1,0 +1,8 @@
+// Runs the leader's judge of traffic (manager/core/health/traffic_judge.h), and answers requests for its findings.
+#pragma once
+
+#include "manager/io/service.h"
+
+void traffic_service_answer(struct peer *p, struct message *request);
+
+extern const struct service traffic_service_hooks;
