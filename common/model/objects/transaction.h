@@ -10,7 +10,7 @@
 
 #include "common/model/objects/object.h"
 
-// The VIP must be at this version; 0: there must be none.
+// The VIP must be at this version; 0: there must be none. With vip_version_settings_id: the settings must not have changed after it.
 struct vip_expect {
 	struct ip_addr vip;
 	uint64_t version;

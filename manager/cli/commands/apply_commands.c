@@ -10,6 +10,7 @@
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/document_dir.h"
 #include "manager/cli/documents/plan.h"
+#include "manager/cli/documents/settings_edit.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/transaction.h"
 
@@ -93,13 +94,21 @@ static const char *name_group(const struct apply *a, const struct change *c, cha
 	return security_group_format(c->is_delete ? store_lookup_group(&a->state, &c->key.addr) : c->group, buf);
 }
 
+static void print_settings(const struct cluster_settings *from, const struct cluster_settings *to)
+{
+	json_t *diff = settings_edit_diff(from, to);
+	puts("settings changed");
+	settings_edit_print(diff);
+	json_decref(diff);
+}
+
 static void print_changes(const struct apply *a, uint64_t version)
 {
 	char text[GROUP_TEXT_BYTES];
 	for (uint32_t i = 0; i < a->diff.changes.n; i++) {
 		const struct change *c = &a->diff.changes.items[i];
 		if (c->key.kind == OBJECT_SETTINGS)
-			puts("settings changed");
+			print_settings(&a->state.settings, &c->settings);
 		else if (c->key.kind == OBJECT_GROUP)
 			printf("group %s %s\n", name_group(a, c, text), kind_of(a, c));
 		else

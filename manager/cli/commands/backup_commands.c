@@ -17,6 +17,9 @@
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/documents/config_diff.h"
+#include "manager/cli/documents/plan.h"
+#include "manager/cli/shell/transaction.h"
 #include "manager/cli/views/cluster_view.h"
 #include "manager/core/state/cluster_state_adopt.h"
 
@@ -98,11 +101,18 @@ struct summary {
 	uint64_t version;
 	uint32_t schema;
 	uint32_t n_vips;
+	struct cluster_info cluster;
+	struct cluster_settings settings;
 };
 
-static int count_vip(struct change *c, void *summary)
+static int summarise(struct change *c, void *user)
 {
-	((struct summary *)summary)->n_vips += c->key.kind == OBJECT_VIP;
+	struct summary *summary = user;
+	summary->n_vips += c->key.kind == OBJECT_VIP;
+	if (c->key.kind == OBJECT_CLUSTER && !c->is_delete)
+		summary->cluster = c->cluster;
+	if (c->key.kind == OBJECT_SETTINGS && !c->is_delete)
+		summary->settings = c->settings;
 	return 0;
 }
 
@@ -111,26 +121,68 @@ static bool decode(const char *path, const uint8_t *bytes, size_t n, struct summ
 	struct error err = { 0 };
 	struct state_snapshot rest;
 	if (snapshot_decode_rest(bytes, n, &rest, &err) == 0) {
-		*ret_summary = (struct summary){ .version = rest.version, .schema = rest.schema };
+		*ret_summary =
+			(struct summary){ .version = rest.version, .schema = rest.schema, .settings = cluster_settings_default() };
 		state_snapshot_fini(&rest);
-		if (snapshot_decode_objects(bytes, n, count_vip, ret_summary, &err) == 0)
+		if (snapshot_decode_objects(bytes, n, summarise, ret_summary, &err) == 0)
 			return true;
 	}
 	cli_complain("%s: %s", path, err.text);
 	return false;
 }
 
-// A new cluster may be at an earlier schema than the backup, and takes nothing of a later one. One that has VIPs refuses the backup as it is.
-static enum status prepare_schema(struct cli *cli, uint32_t schema)
+static bool needs_restore(struct cli *cli)
 {
-	const struct store *state;
+	struct message reply;
+	struct error err = { 0 };
+	if (client_request(cli->client, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply,
+	                   &err) != 0)
+		return false;
+	const bool is_needed = cluster_reply_counter(&reply.cluster, "restore_needed", 0) != 0;
+	message_fini(&reply);
+	return is_needed;
+}
+
+// Automation may have applied them before the first node reconnected. Managers restore only into a cluster without VIPs.
+static enum status delete_early_vips(struct cli *cli)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct config_diff diff = { 0 };
+	struct error err = { 0 };
+	uint64_t version;
+	bool is_unchanged;
+	int code =
+		config_diff_make(&cli->state, &(struct config_set){ 0 }, &(struct config_scope){ .prunes = true }, &diff, &err);
+	if (code == 0)
+		code =
+			transaction_submit(cli->client, &diff.changes, &(struct command_terms){ 0 }, &version, &is_unchanged, &err);
+	for (uint32_t i = 0; code == 0 && i < diff.changes.n; i++)
+		cli_complain("warning: vip %s was applied after the managers lost their data; the restore discards that change",
+		             ip_addr_format(&diff.changes.items[i].key.addr, text));
+	config_diff_fini(&diff);
+	return code == 0 ? STATUS_DONE : cli_report(&err);
+}
+
+// A new cluster may be at an earlier schema than the backup, and takes nothing of a later one. One that is in service refuses the backup as it is.
+static enum status prepare_cluster(struct cli *cli, uint32_t needed)
+{
+	uint32_t schema = needed;
 	bool is_raised;
-	if (schema == SCHEMA_FIRST)
-		return STATUS_DONE;
-	enum status status = cli_get_state(cli, &state);
-	if (status != STATUS_DONE)
+	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
+	if (status != STATUS_DONE || (cli->state.vips.n > 0 && !needs_restore(cli)))
 		return status;
-	return state->vips.n == 0 ? schema_raise(cli, &schema, &is_raised) : STATUS_DONE;
+	if (needed > SCHEMA_FIRST)
+		status = schema_raise(cli, &schema, &is_raised);
+	return status == STATUS_DONE && cli->state.vips.n > 0 && schema >= needed ? delete_early_vips(cli) : status;
+}
+
+static void warn_of_walls(const struct store *before, const struct summary *backup)
+{
+	struct lost_protections lost;
+	const struct cluster_settings after =
+		protections_resolve(&(struct store){ .cluster = backup->cluster }, &backup->settings);
+	protections_compare_settings(before, &before->settings, &after, &lost);
+	plan_print_lost(&lost);
 }
 
 static enum status print_done(const struct cli *cli, const char *what, const char *path, uint64_t version,
@@ -202,13 +254,13 @@ enum status backup_restore(struct cli *cli, const char *operand)
 		cli_complain("%s", err.text);
 	else if (find_snapshot(input_file_name(operand), (uint8_t *)bytes, n, &inside, &n_inside) &&
 	         decode(operand, inside, n_inside, &snapshot)) {
-		status = prepare_schema(cli, snapshot.schema);
-		if (status == STATUS_DONE)
-			status = cli_connect(cli);
+		status = prepare_cluster(cli, snapshot.schema);
 		if (status == STATUS_DONE)
 			status = send_parts(cli, inside, n_inside, &version);
-		if (status == STATUS_DONE)
+		if (status == STATUS_DONE) {
 			print_done(cli, "restored", operand, version, snapshot.n_vips, n_inside);
+			warn_of_walls(&cli->state, &snapshot);
+		}
 	}
 	memory_free(bytes);
 	return status;

@@ -1,11 +1,13 @@
 // anantactl cluster status: asks every manager itself, so that it tells the truth also when there is no leader.
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/tls/credentials.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/views/cluster_view.h"
+#include "manager/cli/views/cluster_notes.h"
 
 static const char *role_of(const struct replica_view *r)
 {
@@ -76,18 +78,13 @@ static void print_passed_over(const struct cluster_reply *best)
 			(unsigned long long)cluster_reply_counter(best, "entry_passed_over_last", 0), (unsigned long long)n);
 }
 
-static void print_open_walls(const struct cluster_reply *best)
+static void print_notes(const struct cluster_view *v)
 {
-	if (cluster_reply_counter(best, "walls_infrastructure_open", 0) != 0)
-		puts("\nVMs can reach managers, muxes, hosts and routers: set walls.infrastructure to \"closed\" with "
-		     "`anantactl settings apply`");
-	if (cluster_reply_counter(best, "ownership_open", 0) != 0)
-		puts("\nany host can attach any DIP, and all hosts share their keys: give hosts their prefixes with `anantactl "
-		     "host "
-		     "set`, then set security.ownership to \"enforced\" with `anantactl settings apply`");
-	if (cluster_reply_counter(best, "walls_dips_open", 0) != 0)
-		puts("\naccess lists do not hold for packets sent to a DIP directly: set walls.dips to \"closed\" with "
-		     "`anantactl settings apply`");
+	const struct cluster_reply *best = cluster_view_best(v);
+	if (cluster_reply_counter(best, "foreign_nodes", 0) != 0)
+		puts("\nsome nodes hold the state of another cluster, and may need a restore: see `anantactl status`");
+	print_passed_over(best);
+	cluster_notes_print(v, "\n", stdout);
 }
 
 static json_t *make_replica_json(const struct replica_view *r)
@@ -111,23 +108,64 @@ static json_t *make_replica_json(const struct replica_view *r)
 	return document;
 }
 
-static void print_text(const struct cluster_view *v, bool wants_digest)
+static json_t *make_rows(const struct cluster_view *v)
+{
+	json_t *rows = json_array();
+	for (uint32_t i = 0; i < v->n; i++) {
+		json_array_append_new(rows, make_replica_json(&v->items[i]));
+		if (v->items[i].info.id == 0)
+			json_object_del(json_array_get(rows, i), "id");
+	}
+	return rows;
+}
+
+static bool has_busy_queue(const struct cluster_reply *reply)
+{
+	for (uint32_t i = 0; i < reply->n_counters; i++) {
+		const struct counter *c = &reply->counters[i];
+		if (strcmp(c->name, "queue_waiting") == 0 && c->value > counter_of_queue(reply, "queue_limit", c->label) / 2)
+			return true;
+	}
+	return false;
+}
+
+static void print_summary(const struct cluster_view *v)
+{
+	const struct cluster_reply *best = cluster_view_best(v);
+	json_t *rows = make_rows(v);
+	uint64_t furthest = 0;
+	for (uint32_t i = 0; i < v->n; i++)
+		if (v->items[i].has_answered && v->items[i].reply.applied_index > furthest)
+			furthest = v->items[i].reply.applied_index;
+	for (uint32_t i = 0; i < v->n; i++) {
+		const struct cluster_reply *r = &v->items[i].reply;
+		if (!v->items[i].has_answered)
+			continue;
+		json_object_set_new(json_array_get(rows, i), "release", json_string(r->program_version));
+		json_object_set_new(json_array_get(rows, i), "behind", json_integer((json_int_t)(furthest - r->applied_index)));
+	}
+	if (best->cluster_id != 0)
+		printf("cluster  %016llx\nversion  %llu\nnodes    %u connected\n\n", (unsigned long long)best->cluster_id,
+		       (unsigned long long)best->version, best->n_subscribers);
+	table_print_rows("<ID API RAFT MEMBER ROLE RELEASE <BEHIND", rows);
+	for (uint32_t i = 0; i < v->n; i++)
+		if (!v->items[i].has_answered)
+			printf("\n%s does not answer: %s\n", v->items[i].info.api, v->items[i].err.text);
+	print_notes(v);
+	if (has_busy_queue(best))
+		print_queues(best);
+}
+
+static void print_details(const struct cluster_view *v, bool wants_digest)
 {
 	const struct cluster_reply *best = cluster_view_best(v);
 	const struct replica_view *leader = cluster_view_leader(v);
-	json_t *replicas = json_array();
-	for (uint32_t i = 0; i < v->n; i++) {
-		json_array_append_new(replicas, make_replica_json(&v->items[i]));
-		if (v->items[i].info.id == 0)
-			json_object_del(json_array_get(replicas, i), "id");
-	}
 	printf("cluster      %016llx\nversion      %llu\nsubscribers  %u\n\n", (unsigned long long)best->cluster_id,
 	       (unsigned long long)best->version, best->n_subscribers);
 	table_print_rows(wants_digest ? "<ID API RAFT MEMBER ROLE <TERM <APPLIED DIGEST"
 	                              : "<ID API RAFT MEMBER ROLE <TERM <APPLIED",
-	                 replicas);
-	print_passed_over(best);
-	print_open_walls(best);
+	                 make_rows(v));
+	print_notes(v);
 	if (leader == NULL || leader->reply.n_counters == 0)
 		return;
 	print_queues(&leader->reply);
@@ -166,8 +204,10 @@ static enum status show_status(struct cli *cli, const char *operand)
 		return status;
 	if (cli->options->is_json)
 		print_json(&view);
+	else if (isatty(STDOUT_FILENO) && !options_has(cli->options, OPTION_VERBOSE | OPTION_DIGEST))
+		print_summary(&view);
 	else
-		print_text(&view, options_has(cli->options, OPTION_DIGEST));
+		print_details(&view, options_has(cli->options, OPTION_DIGEST));
 	if (cluster_view_leader(&view) != NULL)
 		return STATUS_DONE;
 	cli_complain(any_has_answered(&view) ? "the managers have no leader" : "no manager can be reached");
@@ -187,6 +227,31 @@ static enum status finalize(struct cli *cli, const char *operand)
 		cli_print_json(json_pack("{s:i, s:b}", "schema", (int)schema, "raised", (int)is_raised));
 	else
 		printf("the cluster is at schema %u%s\n", schema, is_raised ? " now" : ", as before");
+	return STATUS_DONE;
+}
+
+// ---- reset-nodes ----
+
+static enum status reset_nodes(struct cli *cli, const char *operand)
+{
+	uint64_t version = 0;
+	if (!options_has(cli->options, OPTION_YES)) {
+		cli_complain("cluster reset-nodes: muxes and hosts will stop serving every VIP that these managers do not "
+		             "have; add --yes to confirm");
+		return STATUS_USAGE;
+	}
+	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
+	if (status == STATUS_DONE && credentials_certificate(cli->credentials)->identity.role != IDENTITY_OPERATOR)
+		return cli_report(&(struct error){ .code = ERR_DENIED, .text = "cluster reset-nodes takes the role operator" });
+	if (status == STATUS_DONE)
+		status = cli_send_change(cli, &(struct change){ .key.kind = OBJECT_CLUSTER, .cluster = cli->state.cluster },
+		                         &version);
+	if (status != STATUS_DONE)
+		return status;
+	if (cli->options->is_json)
+		cli_print_json(json_pack("{s:s, s:I}", "result", "reset", "version", (json_int_t)version));
+	else
+		puts("nodes that hold the state of another cluster now drop it, and join this one");
 	return STATUS_DONE;
 }
 
@@ -240,7 +305,9 @@ const struct command cluster_commands[] = {
 	{ "cluster", "rotate-keys", NULL, 0, OPTION_WAIT,
 	  "replace the keys that sign messages between muxes and agents, without interruption",
 	  "cluster rotate-keys --wait", rotate_keys },
-	{ "cluster", "status", NULL, 0, OPTION_DIGEST, "ask each manager for its state", "cluster status", show_status },
+	{ "cluster", "status", NULL, 0, OPTION_DIGEST | OPTION_VERBOSE,
+	  "ask each manager for its state. A terminal gets Raft terms, queues and counters only with --verbose",
+	  "cluster status", show_status },
 	{ "cluster", "add", "ID", OPTION_API | OPTION_RAFT, 0, "add a manager, and wait until it has a vote",
 	  "cluster add 4 --api 10.0.0.14:7400 --raft 10.0.0.14:7401", member_add },
 	{ "cluster", "remove", "ID", 0, 0, "remove a manager, running or not", "cluster remove 2", member_remove },
@@ -250,5 +317,8 @@ const struct command cluster_commands[] = {
 	  backup_write },
 	{ "cluster", "restore", "FILE", 0, 0, "restore a backup into a new cluster", "cluster restore monday.ananta",
 	  backup_restore },
+	{ "cluster", "reset-nodes", NULL, 0, OPTION_YES,
+	  "begin afresh without a backup: make muxes and agents drop the state of another cluster",
+	  "cluster reset-nodes --yes", reset_nodes },
 	{ 0 },
 };

@@ -7,6 +7,7 @@
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/documents/group_json.h"
+#include "manager/cli/documents/plan.h"
 #include "manager/cli/shell/table.h"
 
 static enum status read_id(const char *operand, struct ip_addr *ret_id)
@@ -236,28 +237,38 @@ static enum status show_history(struct cli *cli, const char *operand)
 
 // ---- changes ----
 
-static enum status submit(struct cli *cli, const char *operand, struct change *c, const char *what)
+static enum status submit(struct cli *cli, const char *operand, struct change *c, const char *what,
+                          const struct lost_protections *lost)
 {
 	uint64_t version;
 	bool is_unchanged;
 	const enum status status = cli_submit_change(cli, c, &(struct command_terms){ 0 }, &version, &is_unchanged);
-	return status != STATUS_DONE
-	           ? status
-	           : report_change(cli, "group", operand, is_unchanged ? "unchanged" : what, version, NULL);
+	return status != STATUS_DONE ? status
+	                             : report_change(cli, "group", operand, is_unchanged ? "unchanged" : what, version,
+	                                             lost != NULL ? plan_add_lost(json_array(), lost) : NULL);
 }
 
 static enum status roll_back(struct cli *cli, const char *operand)
 {
 	struct change put;
-	const enum status status = get_version(cli, operand, OPTION_TO, &put);
-	return status != STATUS_DONE ? status : submit(cli, operand, &put, "rolled back");
+	struct lost_protections lost;
+	enum status status = get_version(cli, operand, OPTION_TO, &put);
+	if (status != STATUS_DONE)
+		return status;
+	status = cli_query(cli, query_addr(OBJECT_GROUP, QUERY_KEY, &put.key.addr, 0));
+	if (status != STATUS_DONE) {
+		change_fini(&put);
+		return status;
+	}
+	protections_compare_groups(store_lookup_group(&cli->state, &put.key.addr), put.is_delete ? NULL : put.group, &lost);
+	return submit(cli, operand, &put, "rolled back", &lost);
 }
 
 static enum status delete_group(struct cli *cli, const char *operand)
 {
 	struct change delete = { .key.kind = OBJECT_GROUP, .is_delete = true };
 	const enum status status = read_id(operand, &delete.key.addr);
-	return status != STATUS_DONE ? status : submit(cli, operand, &delete, "deleted");
+	return status != STATUS_DONE ? status : submit(cli, operand, &delete, "deleted", NULL);
 }
 
 const struct command group_commands[] = {

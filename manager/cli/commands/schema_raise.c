@@ -140,25 +140,35 @@ void schema_step_report(const struct schema_step *step)
 }
 
 // The leader is asked first: nearly always the cluster is at the schema, and the other managers need not be waited for.
+enum status schema_submit_if(struct cli *cli, const struct change_list *changes, struct command_terms terms,
+                             struct submission *ret)
+{
+	struct schema_step step;
+	*ret = (struct submission){ 0 };
+	enum status status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	int code = client_submit(cli->client, changes, &terms, &ret->version, &ret->is_unchanged, &ret->err);
+	if (code == ERR_VERSION) {
+		status = schema_step_for(cli, changes, &step);
+		ret->err = step.refusal;
+		if (status != STATUS_DONE || ret->err.code != 0)
+			return status;
+		terms.schema = step.to;
+		code = client_submit(cli->client, changes, &terms, &ret->version, &ret->is_unchanged, &ret->err);
+		if (code == 0)
+			schema_step_report(&step);
+	}
+	ret->err.code = code;
+	return STATUS_DONE;
+}
+
 enum status schema_submit(struct cli *cli, const struct change_list *changes, uint64_t *ret_version,
                           bool *ret_is_unchanged)
 {
-	struct error err = { 0 };
-	struct schema_step step;
-	enum status status = cli_connect(cli);
-	if (status != STATUS_DONE ||
-	    client_submit(cli->client, changes, &(struct command_terms){ 0 }, ret_version, ret_is_unchanged, &err) == 0)
-		return status;
-	if (err.code != ERR_VERSION)
-		return cli_report(&err);
-	status = schema_step_for(cli, changes, &step);
-	if (status != STATUS_DONE)
-		return status;
-	if (step.refusal.code != 0)
-		return cli_report(&step.refusal);
-	if (client_submit(cli->client, changes, &(struct command_terms){ .schema = step.to }, ret_version, ret_is_unchanged,
-	                  &err) != 0)
-		return cli_report(&err);
-	schema_step_report(&step);
-	return STATUS_DONE;
+	struct submission s;
+	const enum status status = schema_submit_if(cli, changes, (struct command_terms){ 0 }, &s);
+	*ret_version = s.version;
+	*ret_is_unchanged = s.is_unchanged;
+	return status == STATUS_DONE && s.err.code != 0 ? cli_report(&s.err) : status;
 }

@@ -26,3 +26,13 @@ void schema_step_report(const struct schema_step *step);
 // Submits changes, with the step that they need. They stay the caller's.
 enum status schema_submit(struct cli *cli, const struct change_list *changes, uint64_t *ret_version,
                           bool *ret_is_unchanged);
+
+struct submission {
+	uint64_t version;
+	bool is_unchanged;
+	struct error err; // code 0, or why the command failed
+};
+
+// The same, bound to terms. With STATUS_DONE the caller reports ret->err.
+enum status schema_submit_if(struct cli *cli, const struct change_list *changes, struct command_terms terms,
+                             struct submission *ret);

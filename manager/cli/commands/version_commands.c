@@ -1,5 +1,6 @@
 #include "manager/cli/commands/version_commands.h"
 
+#include "manager/cli/documents/plan.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
@@ -149,6 +150,18 @@ enum status get_vip_version(struct cli *cli, const struct ip_addr *vip, struct v
 	return status;
 }
 
+// The rollback itself reports why a version cannot be read.
+static void find_lost_protections(struct cli *cli, const struct ip_addr *vip, uint64_t to,
+                                  struct lost_protections *lost)
+{
+	struct vip_version_list list = { 0 };
+	struct error err = { 0 };
+	lost->n = 0;
+	if (client_get_versions(cli->client, vip, to, &list, &err) == 0 && list.n > 0)
+		protections_compare_vips(store_lookup_vip(&cli->state, vip), list.items[0].config, lost);
+	vip_version_list_fini(&list);
+}
+
 enum status roll_vip_back(struct cli *cli, const char *operand)
 {
 	struct ip_addr vip;
@@ -164,10 +177,13 @@ enum status roll_vip_back(struct cli *cli, const char *operand)
 	if (status == STATUS_DONE)
 		status = read_if_version(cli, &expect, &has_expect);
 	if (status == STATUS_DONE)
-		status = cli_connect(cli);
+		status = cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &vip, 0));
 	if (status != STATUS_DONE)
 		return status;
+	struct lost_protections lost;
+	find_lost_protections(cli, &vip, to, &lost);
 	if (client_roll_back(cli->client, &vip, to, has_expect ? &expect : NULL, &version, &is_unchanged, &err) != 0)
 		return cli_report(&err);
-	return report_vip(cli, &vip, is_unchanged ? "unchanged" : "rolled back", version);
+	return report_vip_with(cli, &vip, is_unchanged ? "unchanged" : "rolled back", version,
+	                       plan_add_lost(json_array(), &lost));
 }

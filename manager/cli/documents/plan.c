@@ -373,6 +373,27 @@ static json_t *make_snat(const struct plan_sides *sides)
 
 // ---- the plan ----
 
+json_t *plan_add_lost(json_t *warnings, const struct lost_protections *lost)
+{
+	for (uint32_t i = 0; i < lost->n; i++)
+		json_array_insert_new(warnings, i, json_string(lost->items[i]));
+	return warnings;
+}
+
+static json_t *add_lost_of(json_t *warnings, const struct store *before, const struct store *after,
+                           const struct object_key *key)
+{
+	struct lost_protections lost;
+	if (key->kind == OBJECT_SETTINGS)
+		protections_compare_settings(before, &before->settings, &after->settings, &lost);
+	else if (key->kind == OBJECT_GROUP)
+		protections_compare_groups(store_lookup_group(before, &key->addr), store_lookup_group(after, &key->addr),
+		                           &lost);
+	else
+		protections_compare_vips(store_lookup_vip(before, &key->addr), store_lookup_vip(after, &key->addr), &lost);
+	return plan_add_lost(warnings, &lost);
+}
+
 static json_t *make_vip(const struct plan_sides *sides)
 {
 	const struct vip_config *vip = sides->new != NULL ? sides->new : sides->old;
@@ -438,12 +459,16 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 	bool ok = plan_flows_init(&sides.flows, hosts) == 0 && members != NULL;
 	for (uint32_t i = 0; ok && i < changes->n; i++) {
 		const struct object_key *key = &changes->items[i].key;
-		if (key->kind == OBJECT_SETTINGS)
+		if (key->kind == OBJECT_SETTINGS) {
 			json_object_set_new(plan, "settings", make_settings(before, after));
-		if (key->kind == OBJECT_GROUP)
-			add_group(plan,
-			          group_json_plan(before, after, &key->addr,
-			                          changes->items[i].is_delete ? 0 : members[store_seek(&after->groups, key)]));
+			json_object_set_new(plan, "settings_warnings", add_lost_of(json_array(), before, after, key));
+		}
+		if (key->kind == OBJECT_GROUP) {
+			json_t *group = group_json_plan(before, after, &key->addr,
+			                                changes->items[i].is_delete ? 0 : members[store_seek(&after->groups, key)]);
+			add_lost_of(json_object_get(group, "warnings"), before, after, key);
+			add_group(plan, group);
+		}
 		if (key->kind != OBJECT_VIP)
 			continue;
 		sides.vip = &key->addr;
@@ -452,6 +477,7 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 		json_t *vip = make_vip(&sides);
 		ok = vip != NULL;
 		if (ok) {
+			add_lost_of(json_object_get(vip, "warnings"), before, after, key);
 			count_up(plan, json_string_value(json_object_get(vip, "action")));
 			json_array_append_new(vips, vip);
 		}
@@ -473,6 +499,24 @@ static void add_warnings(json_t *list, const char *of, json_t *warnings)
 	json_decref(warnings);
 }
 
+// These come first, and those of the settings before all, because a long list is cut short.
+static json_t *list_lost(const struct store *before, const struct store *after, const struct change_list *changes)
+{
+	char name[GROUP_TEXT_BYTES];
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_SETTINGS)
+			add_lost_of(list, before, after, &c->key);
+		else if (!c->is_delete)
+			add_warnings(list,
+			             c->key.kind == OBJECT_GROUP ? security_group_format(c->group, name)
+			                                         : ip_addr_format(&c->key.addr, name),
+			             add_lost_of(json_array(), before, after, &c->key));
+	}
+	return list;
+}
+
 json_t *plan_warnings(struct store *before, const struct change_list *changes, uint32_t schema, uint64_t now_ms)
 {
 	struct store after;
@@ -480,7 +524,7 @@ json_t *plan_warnings(struct store *before, const struct change_list *changes, u
 		before->schema = schema;
 	if (plan_apply(before, changes, now_ms, &after, NULL) != 0)
 		return NULL;
-	json_t *list = json_array();
+	json_t *list = list_lost(before, &after, changes);
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct object_key *key = &changes->items[i].key;
 		const struct plan_sides sides = { .before = before,

@@ -10,7 +10,7 @@
 //
 // A plan is a JSON document, which `-o json` prints, and from which the text is made:
 //   { "version": 12, "create": 0, "change": 1, "delete": 0, "unchanged": 2,
-//     "settings": [ FIELD, .. ] (only when they change),
+//     "settings": [ FIELD, .. ] (only when they change), "settings_warnings": [ .., .. ] (likewise),
 //     "groups": [ as group_json.h has them, .. ] (likewise),
 //     "schema": { "from": N, "to": N } (only when the cluster is raised to another one with the changes),
 //     "vips": [ { "vip": .., "tenant": .., "action": "create" | "change" | "delete", "fields": [ FIELD, .. ],
@@ -25,6 +25,7 @@
 #include <jansson.h>
 
 #include "manager/cli/shell/client.h"
+#include "manager/core/state/protections.h"
 
 // *ret_after is what the state would be, for store_fini. Refusals as cluster_state_apply, ERR_NO_MEMORY. The changes stay the
 // caller's.
@@ -38,6 +39,10 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 // The warnings alone, of all VIPs that change, as an array of strings that begin with the VIP: what `apply` says. `schema`: to which the cluster is raised with the
 // changes; 0: to none. NULL when the managers would refuse the changes, which they say themselves, or memory is short.
 json_t *plan_warnings(struct store *before, const struct change_list *changes, uint32_t schema, uint64_t now_ms);
+
+// Puts the sentences before the other warnings of the list, and returns the list.
+json_t *plan_add_lost(json_t *warnings, const struct lost_protections *lost);
+void plan_print_lost(const struct lost_protections *lost); // as warnings, on stderr
 
 // Does the plan change anything?
 bool plan_has_change(const json_t *plan);

@@ -119,6 +119,12 @@ static void print_vip(const json_t *vip)
 	print_lines(vip, "warnings", "warning:");
 }
 
+void plan_print_lost(const struct lost_protections *lost)
+{
+	for (uint32_t i = 0; i < lost->n; i++)
+		fprintf(stderr, "warning: %s\n", lost->items[i]);
+}
+
 void plan_print(const json_t *plan)
 {
 	const json_t *vips = json_object_get(plan, "vips");
@@ -130,6 +136,7 @@ void plan_print(const json_t *plan)
 	if (json_object_get(plan, "settings") != NULL) {
 		puts("settings: change");
 		print_fields(json_object_get(plan, "settings"), "  ");
+		print_lines(plan, "settings_warnings", "warning:");
 	}
 	const json_t *schema = json_object_get(plan, "schema");
 	if (schema != NULL)

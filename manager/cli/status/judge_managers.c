@@ -63,6 +63,23 @@ static int judge_leader(const struct status_facts *facts, uint32_t n_answering, 
 	return 0;
 }
 
+static int judge_foreign_nodes(const struct cluster_reply *leader, struct findings *f)
+{
+	const unsigned long long n = cluster_reply_counter(leader, "foreign_nodes", 0);
+	const char *hold = n == 1 ? "node holds" : "nodes hold";
+	if (n == 0)
+		return 0;
+	if (cluster_reply_counter(leader, "restore_needed", 0) != 0)
+		return findings_add(f, "restore-needed", 0, "managers", "cluster restore --help",
+		                    "%llu %s the state of another cluster: restore a backup, or begin afresh with `anantactl "
+		                    "cluster reset-nodes --yes`",
+		                    n, hold);
+	return findings_add(f, "foreign-nodes", 0, "managers", "events",
+	                    "%llu %s the state of another cluster and cannot join: restore a backup if the managers have "
+	                    "lost their data, or else run `anantactl cluster reset-nodes --yes`",
+	                    n, hold);
+}
+
 int judge_managers(const struct status_facts *facts, struct findings *f)
 {
 	uint32_t n_answering = 0;
@@ -73,6 +90,8 @@ int judge_managers(const struct status_facts *facts, struct findings *f)
 		code = judge_manager(&facts->managers->items[i], f);
 	if (code == 0)
 		code = judge_leader(facts, n_answering, f);
+	if (code == 0)
+		code = judge_foreign_nodes(cluster_view_best(facts->managers), f);
 	if (code == 0 && facts->own != NULL)
 		code = add_certificate(f, certificate_days_left(facts->own, facts->now_ms / 1000),
 		                       facts->now_ms / 1000 >= certificate_warn_s(facts->own), "you", "pki show");

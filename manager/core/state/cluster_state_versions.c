@@ -35,10 +35,24 @@ int cluster_state_check_since(const struct cluster_state *s, const struct comman
 		(unsigned long long)config_version, (unsigned long long)terms->since_version);
 }
 
+static int check_settings_since(const struct cluster_state *s, const struct vip_expect_list *expects, struct error *err)
+{
+	const uint64_t present = vip_versions_present(&s->versions, &vip_version_settings_id, false);
+	for (uint32_t i = 0; i < expects->n; i++)
+		if (ip_addr_equal(&expects->items[i].vip, &vip_version_settings_id) && present > expects->items[i].version)
+			return error_set(
+				err, ERR_CONFLICT,
+				"the settings were changed at version %llu, after version %llu; see `anantactl settings history`",
+				(unsigned long long)present, (unsigned long long)expects->items[i].version);
+	return 0;
+}
+
 int cluster_state_check_terms(const struct cluster_state *s, const struct command_terms *terms,
                               const struct object_key *key, struct error *err)
 {
 	int code = cluster_state_check_since(s, terms, err);
+	if (code == 0 && key->kind == OBJECT_SETTINGS)
+		code = check_settings_since(s, &terms->expects, err);
 	for (uint32_t i = 0; code == 0 && key->kind == OBJECT_VIP && i < terms->expects.n; i++) {
 		const struct vip_expect *e = &terms->expects.items[i];
 		if (!ip_addr_equal(&e->vip, &key->addr))
@@ -79,14 +93,30 @@ static int append_version(struct cluster_state *s, struct change *undo, const ch
 	                : vip_versions_append(&s->versions, &next, before);
 }
 
+static int note_settings(struct cluster_state *s, const char *author, const struct progress *p)
+{
+	uint32_t i = 0;
+	while (i < p->undo.n && p->undo.items[i].key.kind != OBJECT_SETTINGS)
+		i++;
+	if (i == p->undo.n)
+		return 0;
+	s->versions.config_version = s->store.version;
+	const struct cluster_settings before =
+		p->undo.items[i].is_delete ? cluster_settings_default() : p->undo.items[i].settings;
+	if (s->store.schema < SCHEMA_SERVED || cluster_settings_equal(&before, &s->store.settings))
+		return 0;
+	struct vip_version next = { .vip = vip_version_settings_id, .version = s->store.version, .time_ms = p->now_ms };
+	(void)text_copy(next.author, sizeof next.author, author);
+	return vip_versions_append_settings(&s->versions, &next, &before);
+}
+
 int cluster_state_note_versions(struct cluster_state *s, const char *author, struct progress *p)
 {
 	struct old_vips old = { 0 };
 	if (s->store.schema >= SCHEMA_OWNERS && vip_versions_begin_shares(&s->versions) != 0)
 		return ERR_NO_MEMORY;
-	for (uint32_t i = 0; i < p->touched.n; i++)
-		if (p->touched.items[i].key.kind == OBJECT_SETTINGS)
-			s->versions.config_version = s->store.version;
+	if (note_settings(s, author, p) != 0)
+		return ERR_NO_MEMORY;
 	int code = cluster_state_collect_old_vips(&p->undo, &old);
 	for (uint32_t i = 0; code == 0 && i < old.n; i++)
 		if (i == 0 || !ip_addr_equal(&old.items[i]->key.addr, &old.items[i - 1]->key.addr))

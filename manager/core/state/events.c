@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/fields.h"
 #include "common/model/schema.h"
+#include "manager/core/state/protections.h"
 #include "manager/core/trust/share.h"
 
 // An object before and after a command.
@@ -378,6 +379,35 @@ static void append_standing(const struct turn *t)
 		append(t, event_make("certificate-admitted", who, "it may connect again"));
 }
 
+static void append_lost_protections(const struct turn *t)
+{
+	char object[GROUP_TEXT_BYTES] = "cluster";
+	struct lost_protections lost;
+	const struct change *old = t->old;
+	const struct ip_addr *addr = &old->key.addr;
+	if (t->store->schema < SCHEMA_SERVED || (old->is_delete && old->key.kind != OBJECT_SETTINGS))
+		return;
+	lost.n = 0;
+	if (old->key.kind == OBJECT_SETTINGS) {
+		const struct cluster_settings before = old->is_delete ? cluster_settings_default() : old->settings;
+		protections_compare_settings(t->store, &before, &t->store->settings, &lost);
+	} else if (old->key.kind == OBJECT_VIP) {
+		ip_addr_format(addr, object);
+		protections_compare_vips(old->vip, store_lookup_vip(t->store, addr), &lost);
+	} else if (old->key.kind == OBJECT_GROUP) {
+		security_group_format(old->group, object);
+		protections_compare_groups(old->group, store_lookup_group(t->store, addr), &lost);
+	} else if (old->key.kind == OBJECT_DIP_POLICY && store_lookup_address(t->store, addr) != NULL) {
+		ip_addr_format(addr, object);
+		protections_compare_policies(old->policy, store_lookup_policy(t->store, addr), &lost);
+	} else if (old->key.kind == OBJECT_GRANT) {
+		identity_format(&old->grant->who, object);
+		protections_compare_grants(old->grant, store_lookup_grant(t->store, &old->grant->who), &lost);
+	}
+	for (uint32_t i = 0; i < lost.n; i++)
+		append(t, event_make("protection-removed", object, "%s", lost.items[i]));
+}
+
 static void append_turn(const struct turn *t)
 {
 	const char *name = t->old->key.name;
@@ -404,6 +434,7 @@ static void append_turn(const struct turn *t)
 	case OBJECT_BINDING:
 	case OBJECT_HISTORY: break;
 	}
+	append_lost_protections(t);
 }
 
 // ---- each object once ----

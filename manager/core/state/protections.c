@@ -265,12 +265,15 @@ void protections_compare_groups(const struct security_group *before, const struc
                                 struct lost_protections *lost)
 {
 	struct examples e = { 0 };
+	uint32_t at = 0; // rules mostly keep their order, so a search begins after the last match
 	lost->n = 0;
 	for (uint32_t i = 0; before != NULL && after != NULL && i < after->n_rules; i++) {
 		const struct traffic *t = &after->rules[i].traffic;
 		bool is_new = admits_any_source(&after->rules[i]);
-		for (uint32_t k = 0; is_new && k < before->n_rules; k++)
-			is_new = !admits_any_source(&before->rules[k]) || !traffic_covers(&before->rules[k].traffic, t);
+		for (uint32_t k = 0; is_new && k < before->n_rules; k++) {
+			is_new = !admits_any_source(&before->rules[at]) || !traffic_covers(&before->rules[at].traffic, t);
+			at = at + 1 < before->n_rules ? at + 1 : 0;
+		}
 		if (is_new && e.n++ == 0)
 			traffic_format_service(t, e.first);
 	}

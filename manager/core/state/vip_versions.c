@@ -85,6 +85,11 @@ static void remove_trail(struct vip_versions *v, uint32_t i)
 
 // ---- what is past ----
 
+static bool is_counted(const struct version_node *node)
+{
+	return !ip_addr_equal(&node->v.vip, &vip_version_settings_id);
+}
+
 static void list_push(struct version_list *list, enum version_list_kind k, struct version_node *node)
 {
 	node->older[k] = list->newest;
@@ -140,6 +145,8 @@ int vip_versions_begin_shares(struct vip_versions *v)
 
 static void link_past(struct vip_versions *v, struct version_node *node)
 {
+	if (!is_counted(node))
+		return;
 	node->n_bytes = 128 + (node->v.config != NULL ? vip_config_weight(node->v.config) : 0) +
 	                (node->v.group != NULL ? security_group_weight(node->v.group) : 0);
 	v->n_bytes += node->n_bytes;
@@ -149,6 +156,8 @@ static void link_past(struct vip_versions *v, struct version_node *node)
 static void unlink_past(struct vip_versions *v, struct version_node *node)
 {
 	struct version_share *share = node->share;
+	if (!is_counted(node))
+		return;
 	v->n_bytes -= node->n_bytes;
 	list_remove(&v->past, VERSIONS_OF_ALL, node);
 	if (share == NULL)
@@ -199,6 +208,7 @@ static struct version_node *make_node(const struct vip_version *from)
 	node->v = *from;
 	node->v.config = NULL;
 	node->v.group = NULL;
+	node->v.settings = NULL;
 	return node;
 }
 
@@ -214,9 +224,10 @@ static int retire(struct vip_versions *v, struct vip_trail *t, struct vip_versio
 	t->nodes[t->n - 1] = present;
 	present->v.config = before->config;
 	present->v.group = before->group;
+	present->v.settings = before->settings;
 	addr_index_remove(&v->deletions, present->v.time_ms, &t->vip);
 	link_past(v, present);
-	return v->has_shares ? join_share(v, present) : 0;
+	return v->has_shares && is_counted(present) ? join_share(v, present) : 0;
 }
 
 static int note_deletion(struct vip_versions *v, const struct vip_version *present)
@@ -238,7 +249,7 @@ static int begin_trail(struct vip_trail *t)
 // `before`: has the configuration only.
 static int append(struct vip_versions *v, const struct vip_version *next, struct vip_version *before)
 {
-	const bool is_new = before->config == NULL && before->group == NULL;
+	const bool is_new = before->config == NULL && before->group == NULL && before->settings == NULL;
 	struct vip_trail *t = make_trail(v, &next->vip);
 	struct version_node *node = make_node(next);
 	bool ok = t != NULL && node != NULL && (is_new || t->n > 0 || begin_trail(t) == 0);
@@ -269,6 +280,13 @@ int vip_versions_append(struct vip_versions *v, const struct vip_version *next, 
 int vip_versions_append_group(struct vip_versions *v, const struct vip_version *next, struct security_group *before)
 {
 	return append(v, next, &(struct vip_version){ .group = before });
+}
+
+int vip_versions_append_settings(struct vip_versions *v, const struct vip_version *next,
+                                 const struct cluster_settings *before)
+{
+	struct vip_version past = { .settings = memory_copy(before, sizeof *before) };
+	return past.settings != NULL ? append(v, next, &past) : ERR_NO_MEMORY;
 }
 
 void vip_versions_expire(struct vip_versions *v, uint64_t now_ms)
@@ -411,6 +429,7 @@ int vip_versions_restore(struct vip_versions *v, struct vip_version_list *list, 
 		node->v = *from;
 		from->config = NULL;
 		from->group = NULL;
+		from->settings = NULL;
 		t->nodes[t->n++] = node;
 	}
 	for (uint32_t i = 0; i < v->trails.n; i++)

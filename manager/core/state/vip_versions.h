@@ -7,7 +7,7 @@
 //                 VERSIONS_SHARE-th of the room. So a tenant may fill unused room, but displaces no more than that part
 //   deleted VIPs  keep their versions for VERSIONS_DELETED_MS, then all of them go
 //
-// Security groups are kept in the same way, by their ids.
+// Security groups are kept in the same way, by their ids. So are the settings, but they count no bytes, and nothing else displaces them.
 // What a configuration counts in bytes is a formula (vip_config_weight; with shares share_document_bytes),
 // the same in every program and on every machine.
 // Deterministic: the only time is that of the commands. Threads: as the state. Cost: O(log n) a version.
@@ -81,6 +81,9 @@ NODISCARD int vip_versions_begin_shares(struct vip_versions *v);
 NODISCARD int vip_versions_append(struct vip_versions *v, const struct vip_version *next, struct vip_config *before);
 NODISCARD int vip_versions_append_group(struct vip_versions *v, const struct vip_version *next,
                                         struct security_group *before);
+
+NODISCARD int vip_versions_append_settings(struct vip_versions *v, const struct vip_version *next,
+                                           const struct cluster_settings *before); // copies it
 
 // What deleted VIPs were goes when it was kept long enough.
 void vip_versions_expire(struct vip_versions *v, uint64_t now_ms);

@@ -13,6 +13,7 @@
 #include "manager/io/peers/gateways.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
+#include "manager/io/peers/recovery.h"
 #include "manager/io/peers/roster.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/peers/unreadable.h"
@@ -109,11 +110,9 @@ int server_propose(struct server *s, const struct state_command *command, replic
 	return error_prefix(err, "this cannot be stored, since it could not be read back: ");
 }
 
-int commands_propose(struct peer *p, uint64_t request_id, const struct change_list *changes,
-                     const struct snat_op_list *ops, const struct command_terms *terms, command_fn on_done,
-                     struct error *err)
+static int propose(struct peer *p, uint64_t request_id, struct state_command command, command_fn on_done,
+                   struct error *err)
 {
-	struct state_command command = { .changes = *changes, .ops = *ops, .terms = *terms };
 	if (p->n_commands >= SERVER_PEER_COMMANDS_MAX) {
 		p->server->refused.commands++;
 		return error_set(err, ERR_LIMIT, "%u commands of this connection wait, which is the limit; try again later",
@@ -125,7 +124,7 @@ int commands_propose(struct peer *p, uint64_t request_id, const struct change_li
 	*c = (struct command){ .peer = p, .next = p->commands, .request_id = request_id, .on_done = on_done };
 	(void)text_copy(command.author, sizeof command.author, p->author);
 	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
-	describe(changes, c->object);
+	describe(&command.changes, c->object);
 	int code = server_propose(p->server, &command, on_result, c, err);
 	if (code != 0) {
 		p->server->refused.commands += code == ERR_LIMIT;
@@ -137,6 +136,14 @@ int commands_propose(struct peer *p, uint64_t request_id, const struct change_li
 	p->commands = c;
 	p->n_commands++;
 	return 0;
+}
+
+int commands_propose(struct peer *p, uint64_t request_id, const struct change_list *changes,
+                     const struct snat_op_list *ops, const struct command_terms *terms, command_fn on_done,
+                     struct error *err)
+{
+	return propose(p, request_id, (struct state_command){ .changes = *changes, .ops = *ops, .terms = *terms }, on_done,
+	               err);
 }
 
 static void forget_peer(struct peer *p)
@@ -181,6 +188,8 @@ static int check_change(const struct server *s, const struct change *c, struct e
 	if (is_node && c->is_delete && roster_lookup(s->roster, role, c->key.name) != NULL)
 		return error_set(err, ERR_CONFLICT, "%s: \"%s\" is connected and would come back at once; stop it first",
 		                 role == ROLE_MUX ? "mux" : "host", c->key.name);
+	if (recovery_check_change(s, c, err) != 0)
+		return ERR_CONFLICT;
 	return manager_addresses_check(&s->machine.state.store, c, err);
 }
 
@@ -273,10 +282,38 @@ static int check_schema(const struct server *s, const struct change_list *change
 	return 0;
 }
 
+// `cluster reset-nodes` puts the cluster's own identity, which says that all nodes belong to this cluster. Earlier managers refuse that.
+static bool is_reset_of_nodes(const struct peer *p, const struct change_list *changes)
+{
+	return p->certificate.identity.role == IDENTITY_OPERATOR && changes->n == 1 &&
+	       changes->items[0].key.kind == OBJECT_CLUSTER && !changes->items[0].is_delete &&
+	       changes->items[0].cluster.cluster_id == p->server->machine.state.store.cluster.cluster_id;
+}
+
+static void on_nodes_reset(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
+{
+	if (err->code == 0)
+		audit_service_note(p->server, AUDIT_ACCESS, p->author, conn_peer(p->conn), RECOVERY_RESET_EVENT, "cluster", "");
+	commands_answer(p, request_id, err, result);
+}
+
+static void reset_nodes(struct peer *p, uint64_t request_id)
+{
+	struct error err = { 0 };
+	struct cluster_event e =
+		event_make(RECOVERY_RESET_EVENT, "cluster", "%s told nodes to drop the state of another cluster", p->author);
+	if (propose(p, request_id, (struct state_command){ .events = { 1, 1, &e } }, on_nodes_reset, &err) != 0)
+		commands_answer(p, request_id, &err, 0);
+}
+
 void commands_on_request(struct peer *p, uint64_t request_id, const struct change_list *changes,
                          const struct snat_op_list *ops, const struct command_terms *terms)
 {
 	struct error err = { 0 };
+	if (is_reset_of_nodes(p, changes)) {
+		reset_nodes(p, request_id);
+		return;
+	}
 	int code = check_command(changes, ops, terms, &err);
 	if (code == 0)
 		code = rules_check_operators(&p->server->machine.state, changes, terms->schema, &err);

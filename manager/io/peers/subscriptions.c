@@ -12,6 +12,7 @@
 #include "manager/io/peers/object_streams.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/recovery.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/renewal_service.h"
 #include "manager/io/peers/replies.h"
@@ -228,15 +229,6 @@ static void register_node(struct peer *p)
 		on_registered(p, 0, &err, 0);
 }
 
-// Would this cluster, which is new and holds nothing, take away what the node has of another one? A lost cluster is made anew before its
-// backup is restored, and no VIP is to vanish meanwhile.
-static bool would_be_emptied(const struct server *s, const struct subscribe *sub)
-{
-	const struct cluster_state *state = &s->machine.state;
-	return sub->cluster_id != 0 && sub->cluster_id != state->store.cluster.cluster_id && state->store.vips.n == 0 &&
-	       state->versions.trails.n == 0; // of VIPs that were deleted
-}
-
 void subscriptions_on_read_barrier(struct peer *p)
 {
 	if (p->state == PEER_REGISTERING)
@@ -276,15 +268,10 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 		server_close_peer(p, NULL);
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
+	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0) {
+		refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);
-	} else if (would_be_emptied(p->server, &p->subscribe)) {
-		error_set(
-			&err, ERR_CONFLICT,
-			"this cluster is new and holds nothing, and %s \"%s\" keeps what it has of another one until a backup is "
-			"restored, or a VIP applied",
-			role_name(p->subscribe.role), p->subscribe.node.name);
-		refuse(p, &err);
 	} else if (is_registered(p->server, &p->subscribe)) {
 		p->state = PEER_REGISTERING;
 		read_barriers_await_subscription(p);

@@ -5,6 +5,7 @@
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/read_barriers.h"
+#include "manager/io/peers/recovery.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/renewal_service.h"
 #include "manager/io/peers/roster.h"
@@ -71,6 +72,7 @@ const struct service *const services[] = {
 	&streams_hooks,
 	&questions_hooks,
 	&refusals_hooks,
+	&recovery_hooks,
 	&unreadable_hooks,
 	&admission_hooks,
 	&renewal_service_hooks,

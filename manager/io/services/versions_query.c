@@ -43,7 +43,7 @@ static int find_version(const struct sight *sight, const struct ip_addr *vip, ui
 		*ret_version = (struct vip_version){ .vip = *vip, .version = VERSION_UNKNOWN };
 		return 0;
 	}
-	if (v == NULL || !is_seen)
+	if (v == NULL || !is_seen || v->settings != NULL)
 		return error_set(err, ERR_NOT_FOUND,
 		                 "vip: version %llu of %s is not kept; `anantactl vip history %s` lists those that are",
 		                 (unsigned long long)version, text, text);
@@ -68,6 +68,7 @@ static int list_versions(const struct sight *sight, const struct ip_addr *vip, s
 		struct vip_version v = t->nodes[i]->v;
 		v.config = NULL;
 		v.group = NULL;
+		v.settings = NULL;
 		code = sight_has_version(sight, vip, v.version) ? vip_version_list_append(list, &v) : 0;
 	}
 	return code == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "memory is short");
@@ -85,13 +86,33 @@ static int get_version(const struct sight *sight, const struct ip_addr *vip, uin
 	return 0;
 }
 
+// Each version comes with its settings, which are small.
+static int list_settings(const struct sight *sight, struct vip_version_list *list, struct error *err)
+{
+	const struct vip_version first = { .vip = vip_version_settings_id, .version = VERSION_UNKNOWN };
+	const struct vip_trail *t = vip_versions_lookup(&sight->state->versions, &first.vip);
+	const uint32_t n = t != NULL ? t->n : 1;
+	if (!sight_is_whole(sight))
+		return error_set(err, ERR_DENIED, "settings: reading them takes the role operator or viewer");
+	for (uint32_t i = 0; i < n; i++) {
+		struct vip_version v = t != NULL ? t->nodes[i]->v : first;
+		if (i + 1 == n)
+			v.settings = (struct cluster_settings *)&sight->state->store.settings;
+		if (vip_version_own(&v) != 0 || vip_version_list_append(list, &v) != 0)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
+	return 0;
+}
+
 void versions_query_answer(struct peer *p, uint64_t request_id, const struct ip_addr *vip, uint64_t version)
 {
 	const struct sight sight = peer_sight(p);
 	struct message m = { .type = MESSAGE_VERSIONS_REPLY, .request_id = request_id };
 	struct error err = { 0 };
-	int code = version == 0 ? list_versions(&sight, vip, &m.versions, &err)
-	                        : get_version(&sight, vip, version, &m.versions, &err);
+	const bool is_settings = version == 0 && ip_addr_equal(vip, &vip_version_settings_id);
+	int code = is_settings    ? list_settings(&sight, &m.versions, &err)
+	           : version == 0 ? list_versions(&sight, vip, &m.versions, &err)
+	                          : get_version(&sight, vip, version, &m.versions, &err);
 	if (code == 0)
 		code = server_send(p, &m);
 	if (code != 0 && err.code != 0)

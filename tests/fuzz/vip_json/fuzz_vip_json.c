@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "manager/cli/documents/config_diff.h"
+#include "manager/cli/documents/settings_edit.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/documents/vip_json.h"
 #include "tests/fuzz/reached.h"
@@ -55,6 +56,19 @@ static void try_settings(const char *text, size_t n)
 	free(printed);
 }
 
+static void try_assignment(const char *text, size_t n)
+{
+	struct error err = { 0 };
+	const struct cluster_settings defaults = cluster_settings_default();
+	struct cluster_settings settings = defaults;
+	char *assignment = strndup(text, n);
+	if (settings_edit_apply(&settings, assignment, NULL, &err) == 0)
+		CHECK(cluster_settings_validate(&settings, &err) == 0);
+	else
+		CHECK(err.text[0] != '\0' && cluster_settings_equal(&settings, &defaults));
+	free(assignment);
+}
+
 static void try_file(const char *text, size_t n)
 {
 	struct error err = { 0 };
@@ -88,6 +102,7 @@ static void try_file(const char *text, size_t n)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	try_file((const char *)data, n);
+	try_assignment((const char *)data, n);
 	try_vip((const char *)data, n);
 	try_settings((const char *)data, n);
 	return 0;

@@ -142,6 +142,71 @@ START_TEST(what_is_no_whole_backup_or_would_overwrite_something_is_refused)
 }
 END_TEST
 
+#define OTHER_VIP "vip 203.0.113.99 shop web tcp 80 10.1.1.11:8080"
+
+static uint64_t leader_counter(const char *name)
+{
+	struct cluster_reply reply;
+	ck_assert(cluster_ask(&cluster, cluster_leader(&cluster), &reply));
+	return counter_value(reply.counters, reply.n_counters, name, 0);
+}
+
+// The mux's loop does not run between the loss and the VIP, so the VIP comes first.
+static void lose_managers_of(struct test_node *mux)
+{
+	begin(3);
+	uv_loop_init(&loop);
+	cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:8080");
+	test_node_begin(mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.31");
+	RUN_UNTIL(&loop, mux->store.vips.n == 1);
+	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "written");
+	lose_everything();
+	cluster_must(&cluster, OTHER_VIP " ; mux mux1 10.0.0.31");
+	RUN_UNTIL(&loop, leader_counter("restore_needed") == 1);
+}
+
+static void end_with_vip(struct test_node *mux, const char *vip)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const uint64_t version = cluster_must(&cluster, "settings 61");
+	const uint32_t n_snapshots = mux->n_snapshots;
+	RUN_UNTIL(&loop, mux->n_snapshots > n_snapshots && mux->store.version >= version);
+	ck_assert_uint_eq(mux->store.vips.n, 1);
+	ck_assert_str_eq(ip_addr_format(&store_vip(&mux->store, 0)->vip, text), vip);
+	ck_assert_uint_eq(leader_counter("foreign_nodes"), 0);
+	test_node_end(mux);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	ck_assert_int_eq(uv_loop_close(&loop), 0);
+	cluster_end(&cluster);
+}
+
+START_TEST(nodes_keep_their_state_until_the_restore_whatever_is_applied)
+{
+	struct test_node mux;
+	lose_managers_of(&mux);
+	CHECK_RUN("ctl cluster transfer", 0, "");
+	RUN_UNTIL(&loop, leader_counter("restore_needed") == 1);
+	CHECK_RUN("ctl status", 5, "FAIL  managers: 1 node holds the state of another cluster: restore a backup");
+	CHECK_RUN("ctl doctor", 5, "restore a backup");
+	CHECK_RUN("AFFINITY=none; " DOCUMENT "ctl vip apply -f -", 1, "cluster restore FILE");
+	ck_assert_uint_eq(mux.n_snapshots, 1);
+	CHECK_RUN("ctl cluster restore $DIR/backup", 0, "restored", "warning: vip 203.0.113.99");
+	end_with_vip(&mux, "203.0.113.10");
+}
+END_TEST
+
+START_TEST(an_operator_begins_afresh_and_the_next_leader_knows_it)
+{
+	struct test_node mux;
+	lose_managers_of(&mux);
+	CHECK_RUN("ctl cluster reset-nodes", 2, "add --yes");
+	CHECK_RUN("ctl cluster reset-nodes --yes && ctl cluster transfer && ctl events", 0, "nodes-reset");
+	end_with_vip(&mux, "203.0.113.99");
+}
+END_TEST
+
 SUITE_MAIN("cluster_backup", a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written,
            a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any,
-           what_is_no_whole_backup_or_would_overwrite_something_is_refused)
+           what_is_no_whole_backup_or_would_overwrite_something_is_refused,
+           nodes_keep_their_state_until_the_restore_whatever_is_applied,
+           an_operator_begins_afresh_and_the_next_leader_knows_it)

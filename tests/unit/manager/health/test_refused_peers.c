@@ -1,4 +1,5 @@
 // Which refusals become events, and what is remembered of them.
+#include "manager/core/health/foreign_nodes.h"
 #include "manager/core/health/refused_peers.h"
 
 #include <string.h>
@@ -109,7 +110,49 @@ START_TEST(the_cause_of_a_mark_begins_with_the_reason)
 }
 END_TEST
 
+// So many hosts of another cluster try once a second. True: one of them may join.
+static bool try_foreign(struct foreign_nodes *f, uint32_t n_hosts, struct own_nodes own, uint32_t seconds)
+{
+	char name[NAME_BYTES];
+	bool joins = false;
+	for (uint32_t s = 0; s < seconds; s++) {
+		for (uint32_t i = 0; i < n_hosts; i++) {
+			(void)text_format(name, sizeof name, "host%u", i);
+			joins |= foreign_nodes_on_attempt(f, &(struct foreign_attempt){ .name = name }, own);
+		}
+		foreign_nodes_step(f, own);
+	}
+	return joins;
+}
+
+START_TEST(a_stray_node_blocks_nothing_and_joins_a_cluster_in_service)
+{
+	struct foreign_nodes f = { 0 };
+	const struct own_nodes own = { 1, 1, true };
+	const struct own_nodes of_new_leader = { 0, 1, true };
+	ck_assert(!try_foreign(&f, 1, of_new_leader, 1) && !foreign_nodes_need_restore(&f, of_new_leader));
+	ck_assert(!try_foreign(&f, 0, own, FOREIGN_FORGET_S + FOREIGN_SETTLE_S));
+	ck_assert_uint_eq(foreign_nodes_count(&f), 0);
+	ck_assert(!try_foreign(&f, 1, own, FOREIGN_WAIT_S) && !foreign_nodes_need_restore(&f, own));
+	ck_assert(try_foreign(&f, 1, own, 1));
+	foreign_nodes_fini(&f);
+}
+END_TEST
+
+START_TEST(the_nodes_of_a_lost_cluster_wait_however_many_others_join)
+{
+	struct foreign_nodes f = { 0 };
+	const struct own_nodes few = { 1, 50, true };
+	ck_assert(!try_foreign(&f, 0, few, 100)); // they are cut off at first
+	ck_assert(!try_foreign(&f, 2, few, 100) && foreign_nodes_need_restore(&f, few));
+	ck_assert(!try_foreign(&f, 2, (struct own_nodes){ 48, 50, true }, 100));
+	foreign_nodes_fini(&f);
+}
+END_TEST
+
 SUITE_MAIN("refused-peers", the_cause_of_a_mark_begins_with_the_reason,
            who_comes_again_each_second_is_told_of_once_an_hour, many_peers_share_an_event_in_ten_seconds,
            a_reason_that_changes_right_after_an_event_is_told_when_there_may_be_another,
-           the_reason_is_known_for_a_while, the_peer_that_was_refused_longest_ago_makes_room)
+           the_reason_is_known_for_a_while, the_peer_that_was_refused_longest_ago_makes_room,
+           a_stray_node_blocks_nothing_and_joins_a_cluster_in_service,
+           the_nodes_of_a_lost_cluster_wait_however_many_others_join)
