@@ -154,8 +154,9 @@ enum status schema_submit_if(struct cli *cli, const struct change_list *changes,
 		ret->err = step.refusal;
 		if (status != STATUS_DONE || ret->err.code != 0)
 			return status;
-		terms.schema = step.to;
-		code = client_submit(cli->client, changes, &terms, &ret->version, &ret->is_unchanged, &ret->err);
+		struct command_terms raising = terms;
+		raising.schema = step.to;
+		code = client_submit(cli->client, changes, &raising, &ret->version, &ret->is_unchanged, &ret->err);
 		if (code == 0)
 			schema_step_report(&step);
 	}

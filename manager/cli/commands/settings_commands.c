@@ -10,7 +10,7 @@
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/shell/ack_wait.h"
 
-#define ATTEMPTS_MAX 50 // each failed attempt means that another command has succeeded
+#define SETTINGS_ATTEMPTS 50 // each failed attempt means that another command has succeeded
 #define CHANGE_OPTIONS (OPTION_DRY_RUN | OPTION_IF_VERSION | OPTION_WAIT)
 
 // ---- history ----
@@ -247,7 +247,7 @@ static enum status change_settings(struct cli *cli, struct request *r)
 	r->change.key.kind = OBJECT_SETTINGS;
 	if (read_if_version(cli, &r->if_version, &r->has_if_version) != STATUS_DONE)
 		return STATUS_USAGE;
-	for (uint32_t attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
+	for (uint32_t attempt = 1; attempt <= SETTINGS_ATTEMPTS; attempt++) {
 		enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 		if (status == STATUS_DONE && r->is_edit) {
 			r->change.settings = cli->state.settings;
@@ -260,7 +260,7 @@ static enum status change_settings(struct cli *cli, struct request *r)
 		if (attempt > 1 && cli->state.version == tried_version) // the conflict was not with another command
 			break;
 		tried_version = cli->state.version;
-		status = submit(cli, r, attempt == ATTEMPTS_MAX, &s);
+		status = submit(cli, r, attempt == SETTINGS_ATTEMPTS, &s);
 		if (status != STATUS_DONE)
 			return status;
 		if (s.err.code != ERR_CONFLICT || r->has_if_version)

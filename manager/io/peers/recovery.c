@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "manager/core/health/foreign_nodes.h"
-#include "manager/io/peers/roster.h"
 #include "manager/io/snat_stats.h"
 
 struct recovery {
 	struct foreign_nodes nodes;
+	uint32_t n_subscribed;
 	uint64_t seen_seq; // events up to this one were searched for a decision
 	bool is_decided;
 };
@@ -15,7 +15,7 @@ struct recovery {
 static struct own_nodes count_own(const struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	return (struct own_nodes){ s->roster->n, store->muxes.n + store->hosts.n, store->vips.n > 0 };
+	return (struct own_nodes){ s->recovery->n_subscribed, store->muxes.n + store->hosts.n, store->vips.n > 0 };
 }
 
 // Every replica looks twice a second, because the events of many joining hosts soon displace that of the decision.
@@ -68,6 +68,11 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "foreign_nodes", is_decided(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
 	snat_stats_put(counters, n, "restore_needed", needs_restore(s));
+}
+
+void recovery_set_subscribed(struct server *s, uint32_t n_nodes)
+{
+	s->recovery->n_subscribed = n_nodes;
 }
 
 static void on_tick(struct server *s)

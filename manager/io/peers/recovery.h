@@ -13,4 +13,6 @@ NODISCARD int recovery_check_subscription(struct server *s, const struct subscri
 // ERR_CONFLICT: the change applies a VIP while a restore is needed.
 NODISCARD int recovery_check_change(const struct server *s, const struct change *c, struct error *err);
 
+void recovery_set_subscribed(struct server *s, uint32_t n_nodes); // after each change of the roster
+
 extern const struct service recovery_hooks;

@@ -175,6 +175,7 @@ static void accept_subscription(struct peer *p)
 		return;
 	}
 	p->state = PEER_SUBSCRIBED;
+	recovery_set_subscribed(s, s->roster->n);
 	watch_peer(p);
 	bool is_of_us =
 		!fencing_token_is_stale(&p->fencing_token, replica_term(s->replica), s->machine.state.store.version);
@@ -303,6 +304,7 @@ void subscriptions_forget_peer(struct peer *p, const char *why)
 {
 	if (p->node != NULL && roster_remove(p->server->roster, p->node)) {
 		p->state = PEER_CLOSING; // nothing may queue the node again
+		recovery_set_subscribed(p->server, p->server->roster->n);
 		SERVICES_CALL(node_down, p->node, why);
 	}
 }

@@ -168,9 +168,7 @@ static void print_page(FILE *out)
 	print_table(out, "Rules of a security group", "A rule allows the connections that match all of its fields.",
 	            &group_rule_record);
 	print_table(out, "Settings of the cluster",
-	            "`anantactl settings apply -f FILE` makes the settings what a document says, as a whole; `anantactl "
-	            "settings show` "
-	            "prints them.",
+	            "`anantactl settings set KEY=VALUE` changes them, and `anantactl settings show` prints them.",
 	            &settings_record);
 	print_example(out, make_example(&settings_record));
 }
