@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
+#include "manager/cli/documents/plan.h"
 #include "manager/cli/shell/table.h"
 
 // ---- dip set ----
@@ -146,11 +147,13 @@ enum status set_dip(struct cli *cli, const char *operand)
 	const bool has_groups = change.policy != NULL && change.policy->n_groups > 0;
 	if (status == STATUS_DONE)
 		status = schema_submit(cli, &(struct change_list){ 1, 1, &change }, &version, &is_unchanged);
+	struct lost_protections lost;
+	protections_compare_policies(store_lookup_policy(&cli->state, &dip->dip), change.policy, &lost);
 	change_fini(&change);
 	if (status != STATUS_DONE)
 		return status;
 	return report_change(cli, "dip", ip_addr_format(&dip->dip, text), is_unchanged ? "unchanged" : "set", version,
-	                     has_groups ? warn_of_other_dips(&cli->state, dip) : json_array());
+	                     plan_add_lost(has_groups ? warn_of_other_dips(&cli->state, dip) : json_array(), &lost));
 }
 
 // ---- dip show ----

@@ -9,6 +9,7 @@
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
+#include "manager/cli/documents/plan.h"
 #include "manager/cli/commands/tenant_traffic.h"
 #include "manager/cli/shell/table.h"
 #include "manager/core/trust/share.h"
@@ -143,8 +144,18 @@ static json_t *warn_of_open_ownership(const struct store *state, const struct id
 {
 	if (who->role != IDENTITY_AGENT || store_enforces_ownership(state))
 		return NULL;
-	return json_pack("[s]", "prefixes and tenants of hosts have no effect until the setting security.ownership is "
-	                        "\"enforced\"");
+	return json_pack(
+		"[s]",
+		"prefixes and tenants of hosts have no effect until `anantactl settings set security.ownership=enforced`");
+}
+
+static json_t *warn_of_grant(const struct store *state, const struct identity *who, const struct grant *after)
+{
+	struct lost_protections lost;
+	protections_compare_grants(store_lookup_grant(state, who), after, &lost);
+	if (lost.n > 0)
+		return plan_add_lost(json_array(), &lost);
+	return after != NULL ? warn_of_open_ownership(state, who) : NULL;
 }
 
 static enum status get_grant(struct cli *cli, const struct identity *who)
@@ -164,7 +175,7 @@ static enum status set_grant(struct cli *cli, const char *operand)
 	if (status == STATUS_DONE)
 		status = read_grant(cli, &who, &change);
 	if (status == STATUS_DONE)
-		return submit(cli, &change, 1, "grant", operand, "set", warn_of_open_ownership(&cli->state, &who));
+		return submit(cli, &change, 1, "grant", operand, "set", warn_of_grant(&cli->state, &who, change.grant));
 	change_fini(&change);
 	return status;
 }
@@ -176,7 +187,10 @@ static enum status delete_grant(struct cli *cli, const char *operand)
 	if (identity_parse(operand, &who, &err) != 0)
 		return complain("", &err);
 	struct change delete = { .key = object_key_of_identity(OBJECT_GRANT, &who), .is_delete = true };
-	return submit(cli, &delete, 1, "grant", operand, "deleted", NULL);
+	const enum status status = get_grant(cli, &who);
+	if (status != STATUS_DONE)
+		return status;
+	return submit(cli, &delete, 1, "grant", operand, "deleted", warn_of_grant(&cli->state, &who, NULL));
 }
 
 static int compare_grants(const void *a, const void *b)

@@ -9,6 +9,7 @@
 #include "manager/cli/commands/grant_commands.h"
 #include "manager/cli/commands/move_commands.h"
 #include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/documents/plan.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/views/host_nodes.h"
@@ -196,6 +197,32 @@ static enum status ask_host(struct cli *cli, const struct dip_info *dip)
 	return STATUS_REFUSED;
 }
 
+// Warns when the policy replaces a stricter one. The managers merge that of a start with the old one, so the result is read back.
+static enum status send_with_policy(struct cli *cli, struct change changes[2], uint64_t *ret_version)
+{
+	const struct ip_addr dip = changes[0].key.addr;
+	const struct query query = query_addr(OBJECT_DIP, QUERY_KEY, &dip, WITH_POLICY);
+	struct lost_protections lost;
+	struct error err = { 0 };
+	struct store before;
+	struct store after;
+	store_init(&before);
+	const bool is_direct = !options_has(cli->options, OPTION_AGENT_SOCKET);
+	enum status status = is_direct ? cli_connect(cli) : STATUS_DONE;
+	if (status == STATUS_DONE && is_direct && may_ask(cli) && client_query(cli->client, query, &before, &err) != 0)
+		return cli_report(&err);
+	if (status == STATUS_DONE)
+		status = send_dip_change(cli, changes, 2, ret_version);
+	const struct dip_policy *old = store_lookup_policy(&before, &dip);
+	if (status == STATUS_DONE && old != NULL && client_query(cli->client, query, &after, &err) == 0) {
+		protections_compare_policies(old, store_lookup_policy(&after, &dip), &lost);
+		plan_print_lost(&lost);
+		store_fini(&after);
+	}
+	store_fini(&before);
+	return status;
+}
+
 // The policy is in the same command, so that the VM is never there without its groups.
 static enum status put_dip(struct cli *cli, const char *host, const char *vm, enum move_step step)
 {
@@ -221,7 +248,7 @@ static enum status put_dip(struct cli *cli, const char *host, const char *vm, en
 	if (status == STATUS_DONE)
 		status = complete_mac(cli, dip);
 	if (status == STATUS_DONE)
-		status = send_dip_change(cli, changes, has_policy ? 2 : 1, &version);
+		status = has_policy ? send_with_policy(cli, changes, &version) : send_dip_change(cli, changes, 1, &version);
 	change_fini(&changes[1]);
 	const char *what = dip->move.step == MOVE_PREPARE ? "expected on" : "attached on";
 	if (status == STATUS_DONE)

@@ -46,9 +46,9 @@ static void add_findings(const char *check, enum subject subject, const struct f
 static void advise_on_link_local(const struct cluster_settings *s, struct report *r)
 {
 	report_add(r, "link-local", CHECK_OK, NULL, "169.254.0.0/16 is %s",
-	           s->link_local == WALL_CLOSED
-	               ? "closed to VMs"
-	               : "open to VMs; unless they need a metadata service there, set walls.link_local to \"closed\"");
+	           s->link_local == WALL_CLOSED ? "closed to VMs"
+	                                        : "open to VMs; unless they need a metadata service there, run `anantactl "
+	                                          "settings set walls.link_local=closed`");
 }
 
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)

@@ -35,6 +35,7 @@ static const struct option_help {
 	{ OPTION_OBJECT, "", "only events whose object has these words, such as mux1 or \"203.0.113.10 tcp 80\"" },
 	{ OPTION_IF_VERSION, "apply", "refuse if any VIP or setting has changed since this version of the cluster" },
 	{ OPTION_IF_VERSION, "group", "refuse if the configuration has changed since this version of the cluster" },
+	{ OPTION_IF_VERSION, "settings", "refuse if the settings have changed since this version" },
 	{ OPTION_IF_VERSION, "", "refuse unless the VIP is at this version. 0: it must not exist" },
 	{ OPTION_DRY_RUN, "", "print the plan, and change nothing" },
 	{ OPTION_PRUNE, "", "delete the VIPs that are in no file, and such groups if the files have groups" },

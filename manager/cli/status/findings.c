@@ -17,7 +17,12 @@ static const struct finding_kind findings_kinds[] = {
 	{ "no-leader", FAIL, SUBJECT_MANAGERS,
 	  "more than half of the managers must run and reach each other's raft addresses: `anantactl doctor --local` on "
 	  "each checks that" },
-	{ "no-answer", FAIL, SUBJECT_MANAGERS, "repeat it; `anantactl cluster status` shows what waits at the leader" },
+	{ "no-answer", FAIL, SUBJECT_MANAGERS,
+	  "repeat it; `anantactl cluster status --verbose` shows what waits at the leader" },
+	{ "restore-needed", FAIL, SUBJECT_MANAGERS,
+	  "run `anantactl cluster restore FILE`; the nodes serve their old state until then" },
+	{ "foreign-nodes", FAIL, SUBJECT_MANAGERS,
+	  "`anantactl events` names the nodes; if they belong elsewhere, correct `managers` in their configuration" },
 	{ "no-mux", FAIL, SUBJECT_MUXES, "start a mux, or end its drain with `anantactl mux undrain`" },
 	{ "endpoint-down", FAIL, SUBJECT_VIPS,
 	  "attach the DIPs with `anantactl host attach`, or repair what their probes find" },

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "manager/cli/status/summary.h"
+#include "manager/cli/views/cluster_notes.h"
 #include "manager/core/state/addr_list.h"
 
 bool status_view_has_colours(void)
@@ -110,6 +111,7 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 	status_summarise(facts, &s);
 	print_verdict(findings->n, has_colours, out);
 	print_findings(findings, has_colours, out);
+	cluster_notes_print(facts->managers, "note  ", out);
 	fprintf(out, "\nmanagers      %u of %u answer, ", s.n_answering, s.n_members);
 	if (s.leader != 0)
 		fprintf(out, "manager %llu leads\n", (unsigned long long)s.leader);
@@ -123,7 +125,9 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 		fputs("hosts         ", out);
 		print_tally(&s.hosts, " ", out);
 		if (s.hosts.n >= HOSTS_FOR_PREFIXES && facts->state->settings.n_host_prefixes == 0)
-			fputs("              every agent is told of every host; set hosts.prefixes to avoid that\n", out);
+			fputs("              every agent is told of every host; avoid that with `anantactl settings set "
+			      "hosts.prefixes=PREFIX`\n",
+			      out);
 		fprintf(out, "dips          %u attached", s.n_dips);
 		if (s.n_stopped > 0)
 			fprintf(out, ", %u stopped", s.n_stopped);
@@ -181,6 +185,7 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	              is_whole ? muxes : json_null(), "hosts", is_whole ? hosts : json_null(), "vips",
 	              is_whole ? vips : json_null(), "first_certificate", certificate, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
+	json_object_set_new(document, "notes", cluster_notes_make(facts->managers));
 	json_decref(muxes);
 	json_decref(hosts);
 	json_decref(vips);

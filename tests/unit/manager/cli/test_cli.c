@@ -79,7 +79,7 @@ START_TEST(doctor_examines_the_cluster_and_a_managers_machine)
 	char line[256];
 	begin();
 	CHECK_RUN("ctl doctor", 0, "ok    managers       all answer, and one leads\n", "ok    clocks  ",
-	          "set walls.link_local to");
+	          "settings set walls.link_local=closed");
 	apply_shop();
 	CHECK_RUN("ctl doctor", 5,
 	          "FAIL  vips           vip 203.0.113.10 tcp 80: nobody answers new connections: 10.1.1.11 "
