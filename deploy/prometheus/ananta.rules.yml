@@ -34,6 +34,16 @@ groups:
             Nothing can be changed, and VMs get no further ports for outbound connections. Muxes and hosts serve with what they have.
             `anantactl cluster status` says which managers answer.
 
+      - alert: AnantaRestoreNeeded
+        expr: max(ananta_manager_foreign_nodes) > 0
+        for: 15s
+        labels: { severity: page }
+        annotations:
+          summary: Ananta nodes hold the state of another cluster
+          description: >-
+            They keep serving it, but follow no changes. If the managers have lost their data, restore a backup with
+            `anantactl cluster restore FILE`. `anantactl status` says more.
+
       - alert: AnantaVipDown
         expr: max by (vip) (ananta_vip_endpoints_down) > 0
         for: 5s
@@ -210,7 +220,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The leader of the Ananta managers refuses work: {{ $labels.queue }}"
-          description: "`anantactl cluster status` has its queues and what comes into them."
+          description: "`anantactl cluster status --verbose` has its queues and what comes into them."
 
       - alert: AnantaCertificateEnds
         expr: >-

@@ -26,6 +26,7 @@ HEALTHY = {
     'ananta_vip_snat_ports{vip="203.0.113.11"}': "0",  # without SNAT
     'ananta_vip_snat_leased_ports{vip="203.0.113.11"}': "0",
     'ananta_manager_up{manager="1"}': "1",
+    'ananta_manager_foreign_nodes{manager="1"}': "0",
     'ananta_manager_fail_static{manager="1"}': "0",
     'ananta_manager_hosts_silent{manager="1"}': "0",
     'ananta_manager_log_room_bytes{manager="1"}': "8000000",
@@ -49,6 +50,7 @@ FAULTS = [
     ("a VIP is down", {'ananta_vip_endpoints_down{vip="203.0.113.10"}': "1"}, ['AnantaVipDown{vip="203.0.113.10"}']),
     ("a mux is drained", {'ananta_mux_state{instance="a",mux="mux2",state="announcing"}': GONE}, ["AnantaTooFewMuxes"]),
     ("no mux announces", {key: GONE for key in HEALTHY if key.startswith("ananta_mux_state")}, ["AnantaTooFewMuxes"]),
+    ("the managers have lost their data", {'ananta_manager_foreign_nodes{manager="1"}': "5"}, ["AnantaRestoreNeeded"]),
     ("most hosts are away", {'ananta_manager_fail_static{manager="1"}': "1"}, ["AnantaFailStatic"]),
     ("a mux's certificate ends", {'ananta_mux_certificate_left_seconds{mux="mux1"}': "864000"}, ['AnantaCertificateEnds{mux="mux1"}']),
     ("a host's certificate ends", {'ananta_host_certificate_left_seconds{host="host1"}': "86400"},
