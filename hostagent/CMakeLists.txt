@@ -31,6 +31,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/datagrams.c
   core/path/conntrack/flows.c
   core/path/conntrack/idle_resets.c
+  core/path/conntrack/metering.c
   core/path/conntrack/opening.c
   core/path/conntrack/owners.c
   core/path/conntrack/review.c
@@ -92,6 +93,8 @@ ananta_pure_library(agent_core SOURCES
   core/snat/snat_ports.c
   core/snat/snat_reports.c
   core/snat/snat_tables.c
+  core/traffic/evidence.c
+  core/traffic/meters.c
   core/walls/fair_queue.c
   core/walls/range_trie.c
   core/walls/refusal_log.c
@@ -122,6 +125,7 @@ ananta_library(agent_io SOURCES
   io/mac_learner.c
   io/move_control.c
   io/snat_control.c
+  io/traffic_control.c
   io/vm_runs.c
   io/walls_status.c
   DEPENDS agent_core bgp io wire)

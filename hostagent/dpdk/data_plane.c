@@ -253,6 +253,11 @@ uint32_t data_plane_dip_flows(const struct data_plane *dp, struct addr_ref dip)
 	return agent_dip_flows(&dp->loop.agent, dip);
 }
 
+bool data_plane_has_failures(const struct data_plane *dp)
+{
+	return counter_read(&dp->loop.agent.meters->n_failing) > 0;
+}
+
 uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_vip *ret_vips, uint32_t max)
 {
 	return fastpath_read_vips(dp->loop.agent.fastpath, ret_vips, max);
@@ -443,7 +448,7 @@ static void use_link_local(struct neighbor_table *neighbors6, const struct mac *
 	memcpy(neighbors6->my_ip6, addr, sizeof addr);
 }
 
-static void init_agent(struct data_plane *dp, const struct data_plane_config *config)
+static int init_agent(struct data_plane *dp, const struct data_plane_config *config)
 {
 	const struct node_config *node = config->node;
 	struct agent_settings settings = make_settings(dp, config);
@@ -451,6 +456,9 @@ static void init_agent(struct data_plane *dp, const struct data_plane_config *co
 	agent_init(&l->agent, &settings, node->gateways, node->n_gateways);
 	if (node_config_address(node, true) == NULL)
 		use_link_local(&l->agent.neighbors6, &settings.uplink_mac);
+	l->agent.meters = meters_create(TRAFFIC_METERS_MAX, &l->agent.volumes);
+	if (l->agent.meters == NULL)
+		return ERR_NO_MEMORY;
 	agent_use_flows(&l->agent, &config->flows);
 	dp->has_room6 = !config->flows.lacks_room6;
 	l->agent.snat = config->snat;
@@ -464,6 +472,7 @@ static void init_agent(struct data_plane *dp, const struct data_plane_config *co
 	l->pool = dp->eal.pool;
 	l->tended = loop_now();
 	atomic_init(&l->n_flows, config->flows.n_flows);
+	return 0;
 }
 
 static int add_probe_address(struct netlink *nl, uint32_t link_index, const struct ip_addr *address, struct error *err)
@@ -556,7 +565,8 @@ static int start_worker(struct data_plane *dp, const struct data_plane_config *c
 	struct loop *l = &dp->loop;
 	if (dpdk_rcu_init(&l->rcu, 1) != 0)
 		return error_set(err, ERR_NO_MEMORY, "no memory for RCU");
-	init_agent(dp, config);
+	if (init_agent(dp, config) != 0)
+		return error_set(err, ERR_NO_MEMORY, "no memory for the connection counters");
 	l->agent.fragments = agent_fragments_create(FRAGMENT_DATAGRAMS, hash_mix64(config->flows.seed));
 	if (l->agent.fragments == NULL)
 		return error_set(err, ERR_NO_MEMORY, "no memory for %u datagrams in fragments", FRAGMENT_DATAGRAMS);
@@ -635,6 +645,7 @@ void data_plane_stop(struct data_plane *dp)
 	snat_rings_fini(&dp->loop.rings);
 	agent_fragments_destroy(dp->loop.agent.fragments);
 	fastpath_destroy(dp->loop.agent.fastpath);
+	memory_free(dp->loop.agent.meters);
 	vm_ports_fini(&dp->vms);
 	for (uint32_t i = 0; i < dp->n_port_workers; i++)
 		port_worker_destroy(dp->port_workers[i]);

@@ -100,6 +100,9 @@ uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *r
 // How many load-balanced flows a local DIP has.
 uint32_t data_plane_dip_flows(const struct data_plane *dp, struct addr_ref dip);
 
+// Do clients fail at any meter (core/traffic/meters.h)?
+bool data_plane_has_failures(const struct data_plane *dp);
+
 // Up to `max` VIPs to which packets came by Fastpath (fastpath.h); returns how many there are.
 uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_vip *ret_vips, uint32_t max);
 

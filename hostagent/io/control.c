@@ -23,6 +23,7 @@
 #include "hostagent/io/move_control.h"
 #include "hostagent/io/prober.h"
 #include "hostagent/io/snat_control.h"
+#include "hostagent/io/traffic_control.h"
 #include "hostagent/io/walls_status.h"
 
 #define TEND_MS 1000 // between looks for VM interfaces that came or went
@@ -45,6 +46,7 @@ struct control {
 	struct snat_control snat;
 	struct prober *prober;
 	struct ejections ejections;
+	struct traffic_control traffic;
 	struct state_saver *saver;
 	uint64_t n_returned; // leases that were given back when something was saved last
 	uv_loop_t *loop;
@@ -478,6 +480,7 @@ static void on_tend(uv_timer_t *timer)
 	snat_control_tick(&c->snat, c->store.settings.snat_gone_s, uv_now(c->loop));
 	send_orders(c);
 	save_seen(c);
+	traffic_control_tend(&c->traffic);
 	tell_ejections(c);
 	tend_attachments(c);
 	vm_runs_tend(&c->runs);
@@ -865,6 +868,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 		return error_set(err, ERR_NO_MEMORY, "no memory for the agent's control");
 	*c = (struct control){ .config = config, .dir = dir, .dp = dp, .handles = handles, .loop = loop };
 	c->troubles.link = &c->link;
+	c->traffic.dp = dp;
 	store_init(&c->store);
 	c->runs = (struct vm_runs){
 		.loop = loop, .dir = dir, .store = &c->store, .troubles = &c->troubles, .on_store = on_deferred, .user = c
@@ -951,6 +955,7 @@ void control_destroy(struct control *c)
 	prober_destroy(c->prober);
 	c->prober = NULL;
 	ejections_fini(&c->ejections);
+	traffic_control_fini(&c->traffic);
 	capture_node_destroy(c->capture);
 	c->capture = NULL;
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);

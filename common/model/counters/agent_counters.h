@@ -32,6 +32,7 @@
 	X(flows_kept_with_client, COUNTER, "Flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
 	X(services_refusing, COUNTER, "Times that a VM answered several clients of an endpoint without a probe with port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
+	X(flows_unmetered, COUNTER, "Flows missing from the connection counters, because the host has too many pairs of endpoint and DIP.") \
 	X(flows_adopted, COUNTER, "Flows taken up in the middle of a connection.") \
 	X(flows_begun_by_service, COUNTER, "Flows without connections that a service began itself, from the port of its VIP.") \
 	X(flows_tracked, COUNTER, "Flows begun for connections without translation, so that the walls know their replies.") \

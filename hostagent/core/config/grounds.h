@@ -45,6 +45,9 @@ struct ground_map { // open addressing, at most half full
 
 struct agent_config;
 
+// By VIP, DIP, port and protocol; NULL: there is none.
+const struct ground *agent_config_find_ground(const struct agent_config *c, const struct ground *key);
+
 // NULL: there is none. That of a flow without translation is the DIP's.
 const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip);
 const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,

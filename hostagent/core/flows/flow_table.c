@@ -28,6 +28,11 @@ static size_t links_bytes(uint32_t capacity)
 	return ((size_t)capacity + capacity / FLOWS_PER_CLIENT_LIST) * sizeof(struct flow_link);
 }
 
+static size_t metering_bytes(uint32_t capacity)
+{
+	return capacity * (sizeof(uint32_t) + sizeof(uint16_t));
+}
+
 static size_t whole_pages(size_t bytes)
 {
 	return (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
@@ -46,7 +51,7 @@ size_t flow_table_persistent_bytes(uint32_t capacity)
 size_t flow_table_bytes(uint32_t capacity)
 {
 	return flow_table_persistent_bytes(capacity) + (size_t)buckets_of(capacity) * sizeof(struct flow_bucket) +
-	       (size_t)notes_of(capacity) * sizeof(uint32_t) + links_bytes(capacity);
+	       (size_t)notes_of(capacity) * sizeof(uint32_t) + links_bytes(capacity) + metering_bytes(capacity);
 }
 
 // The version is left out, so that one store makes a table of the oldest layout one of this.
@@ -69,6 +74,8 @@ void flow_table_map(struct flow_table *t, void *block, uint32_t capacity, uint64
 	t->notes = (uint32_t *)(void *)(t->buckets + t->n_buckets);
 	t->notes_mask = notes_of(capacity) - 1;
 	t->links = memset(t->notes + notes_of(capacity), 0, links_bytes(capacity));
+	t->handshakes = memset((uint8_t *)t->links + links_bytes(capacity), 0, metering_bytes(capacity));
+	t->meters = (uint16_t *)(t->handshakes + capacity);
 	t->capacity = capacity;
 	t->seed = seed;
 	t->free_head = NO_ENTRY;
@@ -397,6 +404,8 @@ void flow_table_prefetch_removal(const struct flow_table *t, const struct flow_e
 {
 	flow_table_prefetch(t, flow_entry_hash(t, e, FLOW_INBOUND));
 	flow_table_prefetch(t, flow_entry_hash(t, e, FLOW_REPLY));
+	cache_prefetch(&t->handshakes[e - t->entries]);
+	cache_prefetch(&t->meters[e - t->entries]);
 }
 
 void flow_entry_turn(const struct flow_table *t, struct flow_entry *e, enum flow_state state)

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -49,6 +50,8 @@ void agent_use_flows(struct agent *a, const struct flow_table *flows)
 {
 	a->flows = *flows;
 	memset(&a->dip_flows, 0, sizeof a->dip_flows);
+	if (a->meters != NULL)
+		meters_clear(a->meters);
 	for (uint32_t i = 0; i < flows->high_water; i++) {
 		const struct flow_entry *e = &flows->entries[i];
 		if (e->state != FLOW_FREE)
@@ -82,6 +85,7 @@ void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_
 	agent_flows_go_on_ending(a, FLOWS_END_BUDGET);
 	unanswered_go_on(a, UNANSWERED_BUDGET);
 	unanswered_look(a, (uint32_t)budget);
+	metering_tend(a, elapsed_us);
 	counter_add(&a->counters.flows_expired, agent_flows_expire(a, (uint32_t)budget, true));
 }
 

@@ -522,6 +522,8 @@ static void init_agent(struct bench_world *w)
 	else
 		settings.address = test_ip4("10.0.0.21");
 	agent_init(&w->agent, &settings, &gateway, 1);
+	w->agent.meters = meters_create(TRAFFIC_METERS_MAX, &w->agent.volumes);
+	CHECK(w->agent.meters != NULL);
 	nd.mac = TEST_MAC_A;
 	memcpy(nd.target, gateway.bytes, sizeof nd.target);
 	neighbor_table_on_arp(&w->agent.neighbors, &arp, mono_from_us(1000));
@@ -575,6 +577,7 @@ void bench_world_fini(struct bench_world *w)
 {
 	snat_destroy(w->agent.snat);
 	fastpath_destroy(w->agent.fastpath);
+	memory_free(w->agent.meters);
 	memory_free(w->vip_ports);
 	(void)munmap(w->block, w->block_bytes);
 	agent_config_destroy(w->config);

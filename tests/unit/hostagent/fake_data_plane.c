@@ -208,6 +208,11 @@ bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *a
 	return false;
 }
 
+bool data_plane_has_failures(const struct data_plane *dp)
+{
+	return false;
+}
+
 uint32_t data_plane_flow_capacity(const struct data_plane *dp)
 {
 	return FLOW_TABLE_CAPACITY_MIN;

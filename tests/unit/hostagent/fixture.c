@@ -120,6 +120,8 @@ static void init_host(struct agent_fixture *f, const char *host, const char *add
 		                               .mss = 1440 };
 	struct ip_addr gateway = test_addr("10.0.0.1");
 	agent_init(&f->agent, &settings, &gateway, 1);
+	f->agent.meters = meters_create(FIXTURE_METERS, &f->agent.volumes);
+	CHECK(f->agent.meters != NULL);
 	f->block = flow_block_create(n_flows);
 	flow_table_init(&f->agent.flows, f->block, n_flows, TEST_SEED, TEST_OWNER, f->handles, at_s(1000));
 	agent_set_now(&f->agent, at_s(1000));
@@ -212,6 +214,7 @@ void fixture_fini(struct agent_fixture *f)
 	snat_destroy(f->agent.snat);
 	agent_fragments_destroy(f->agent.fragments);
 	fastpath_destroy(f->agent.fastpath);
+	memory_free(f->agent.meters);
 	agent_config_destroy(f->config);
 	store_fini(&f->store);
 	addr_handles_destroy(f->handles);

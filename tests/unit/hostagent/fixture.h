@@ -32,6 +32,7 @@ struct agent_fixture {
 };
 
 #define FIXTURE_DATAGRAMS 64
+#define FIXTURE_METERS 128
 
 // The store of the data centre above.
 void fixture_store(struct store *s);

@@ -10,6 +10,7 @@
 #include "common/base/simd.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/flows/rewrite.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/packet/frame.h"

@@ -40,6 +40,7 @@ static HOT_PATH bool direct_burst6_deliver(struct agent *a, struct agent_packet 
 	p->port = port;
 	p->verdict = AGENT_TO_VM;
 	eth_put(p->frame, &a->config->ports[port].mac, &gateway, true);
+	metering_count_at(a, p->in.candidate, FLOW_INBOUND, view.ip.l3_bytes);
 	counter_add(&a->counters.inbound_packets, 1);
 	counter_add(&a->counters.inbound_bytes, view.ip.l3_bytes);
 	return true;
@@ -68,6 +69,7 @@ static HOT_PATH bool direct_burst6_send(struct agent *a, struct agent_packet *p)
 	tunnel_enter(p, &t, 0);
 	p->verdict = AGENT_TO_UPLINK;
 	eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);
+	metering_count_at(a, p->in.candidate, FLOW_REPLY, view.ip.l3_bytes);
 	counter_add(&a->counters.fastpath_packets, 1);
 	counter_add(&a->counters.fastpath_bytes, view.ip.l3_bytes);
 	return true;

@@ -89,6 +89,7 @@ static HOT_PATH bool inbound_burst_deliver(struct agent *a, struct agent_packet 
 		flow_entry_see(&a->flows, e);
 		deltas = flow_entry_make_deltas4(e);
 	}
+	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
 	burst_rewrite_checksums(ip, deltas.ip, deltas.l4);
 	store32(ip + 16, addr_ref_ip4(e->dip));
 	store16(ip + 22, e->dip_port);

@@ -129,6 +129,7 @@ static HOT_PATH bool inbound_burst6_deliver(struct agent *a, struct agent_packet
 	p->len = ETH_BYTES + total;
 	p->port = port;
 	p->verdict = AGENT_TO_VM;
+	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
 	sums->packets++;
 	sums->bytes += total;
 	return true;
@@ -175,7 +176,9 @@ static HOT_PATH bool outbound_burst6_forward(struct agent *a, struct agent_packe
 	store16(ip + IP6_BYTES, e->vip_port);
 	eth_put(p->frame, gateway, &a->settings.uplink_mac, true);
 	p->verdict = AGENT_TO_UPLINK;
+	const uint32_t total = (uint32_t)be16_to(load16(ip + 4)) + IP6_BYTES;
+	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
 	sums->packets++;
-	sums->bytes += (uint32_t)be16_to(load16(ip + 4)) + IP6_BYTES;
+	sums->bytes += total;
 	return true;
 }

@@ -41,6 +41,10 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 		++*moves_count(a, p->move->dip);
 	if ((d->notes & NOTE_REFUSAL) != 0 && a->refusals != NULL)
 		log_refusal(a, p, d);
+	if ((d->notes & NOTE_REFUSAL) != 0 && d->by == BY_ENDPOINT)
+		metering_on_dropped(a, &d->tuple, p, TRAFFIC_WALLED);
+	if ((d->notes & NOTE_STALE) != 0 && decision_opens(d) && d->opening == OPENS_OTHER_PORT)
+		metering_on_response(a, d->stale, d->rewrite == REWRITE_QUOTED ? TRAFFIC_REFUSED : TRAFFIC_COMPLETED);
 	if ((d->notes & NOTE_STALE) != 0)
 		agent_flow_remove(a, flow_to_change(a, d->stale));
 	for (uint32_t i = 0; i < d->n_in_way; i++)
@@ -62,6 +66,7 @@ static bool is_watched(const struct agent_config *c, const struct flow_entry *fl
 
 static void on_refused(struct agent *a, struct flow_entry *flow)
 {
+	metering_on_response(a, flow, TRAFFIC_REFUSED);
 	unanswered_on_refused(a, flow);
 	if (is_watched(a->config, flow) && refusers_on_refused(&a->refusers, flow, a->now))
 		counter_add(&a->counters.services_refusing, 1);
@@ -133,6 +138,7 @@ void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
 	case OP_SEE: flow_entry_see(&a->flows, flow_to_change(a, d->flow)); break;
 	case OP_REVIVE: revive(a, p, flow_to_change(a, d->flow)); break;
 	case OP_REFUSED: on_refused(a, flow_to_change(a, d->flow)); break;
+	case OP_REJECTED: metering_on_response(a, d->flow, TRAFFIC_REFUSED); break;
 	case OP_IDLE_RESET: on_idle_answer(a, p, flow_to_change(a, d->flow)); break;
 	case OP_OPEN:
 	case OP_TRY_OPEN: open_flow(a, io, d); return;

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/commit/follow.h"
 
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/fastpath/messages.h"
 
@@ -56,6 +57,8 @@ void commit_inbound(struct agent *a, const struct packet *p, struct flow_entry *
 	if (!flow_state_is_steady(flow_entry_state(flow), FLOW_INBOUND, p->ip.tcp_flags)) {
 		if (unanswered_is_doubtful(flow))
 			unanswered_on_asked(a, flow);
+		if (tcp_is_syn(p->ip.tcp_flags))
+			metering_on_syn(a, flow, p);
 		agent_flow_touch(a, flow, FLOW_INBOUND, p->ip.tcp_flags);
 	} else if (has_fastpath) {
 		flow_entry_see(&a->flows, flow);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/packet/decision.h"
 
 // Gives d->tuple a leased port. False: the packet is held or refused instead.
@@ -59,6 +60,8 @@ static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct age
 			? NULL
 			: flow_table_insert_hashed(&a->flows, &d->tuple, d->state, d->hashes[FLOW_INBOUND], d->hashes[FLOW_REPLY]);
 	if (__builtin_expect(flow == NULL, 0)) {
+		if (d->by == BY_ENDPOINT)
+			metering_on_dropped(a, &d->tuple, &io->in, TRAFFIC_LIMITED);
 		if (d->flow_op != OP_TRY_OPEN)
 			decide_drop(d, no_room != DROP_NONE ? no_room : DROP_FLOW_TABLE_FULL);
 		return NULL;
@@ -66,6 +69,7 @@ static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct age
 	if (is_snat)
 		snat_flow_began(a->snat, &d->tuple, &choice);
 	agent_flow_began(a, flow);
+	metering_on_opened(a, flow, d->opening != OPENS_OTHER_PORT ? &io->in : NULL);
 	commit_note_opening(a, d);
 	if (d->keeps_client)
 		client_flows_note(&a->flows, flow);

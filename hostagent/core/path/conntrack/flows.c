@@ -1,10 +1,12 @@
 #include "hostagent/core/path/conntrack/flows.h"
 
 #include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/metering.h"
 
 void agent_flow_adopted(struct agent *a, const struct flow_entry *e)
 {
 	agent_flow_began(a, e);
+	metering_on_adopted(a, e);
 	if (!moves_any(a) || !moves_is_away(a, e->dip)) // it has not passed the walls of this process
 		a->review.serial = 0;
 	a->has_self_calls = a->has_self_calls || self_call_is_flow(a, e);
@@ -23,6 +25,7 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e)
 	dip_flows_take(&a->dip_flows, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
 	if (flow_entry_has_fastpath(e))
 		fastpath_leave(a, e);
+	metering_on_removed(a, e);
 	flow_table_remove(&a->flows, e);
 }
 
@@ -132,6 +135,7 @@ void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction 
 		fastpath_on_moved(a, e, was_over);
 	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
+	metering_on_state(a, e);
 }
 
 void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state state)
@@ -143,6 +147,7 @@ void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state stat
 	flow_entry_turn(&a->flows, e, state);
 	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
+	metering_on_state(a, e);
 }
 
 // Forgets a flow of the DIP in this place: the oldest evictable one, or with `takes_idle` one that is idle. False: there is none.

@@ -32,3 +32,10 @@ void count_notes(struct agent *a, const struct packet *p, const struct decision 
 			counter_add(counter, p->n_packets);
 	}
 }
+
+uint16_t count_find_meter(struct agent *a, const struct packet *p, const struct decision *d)
+{
+	if (d->by == BY_WHOLE)
+		return metering_meter_of_whole(a, d->vip, d->dip);
+	return d->by == BY_FRAGMENT ? metering_meter_of_fragment(a, d->vip, d->dip) : METER_NONE;
+}

@@ -1,9 +1,13 @@
 // The counters of one pass through the stages. A large frame counts as the packets that it stands for.
 #pragma once
 
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/packet/decision.h"
 
 void count_notes(struct agent *a, const struct packet *p, const struct decision *d);
+
+// The meter of a VIP's packet that has no translated flow.
+uint16_t count_find_meter(struct agent *a, const struct packet *p, const struct decision *d);
 
 static HOT_PATH void count_with_bytes(uint64_t *packets, uint64_t *bytes, const struct packet *p)
 {
@@ -27,6 +31,11 @@ static HOT_PATH void count_packet(struct agent *a, const struct packet *p, const
 	case COUNT_INBOUND: count_with_bytes(&c->inbound_packets, &c->inbound_bytes, p); break;
 	case COUNT_OUTBOUND: count_with_bytes(&c->outbound_packets, &c->outbound_bytes, p); break;
 	case COUNT_FASTPATH: count_with_bytes(&c->fastpath_packets, &c->fastpath_bytes, p); break;
+	}
+	if (d->traffic >= COUNT_INBOUND) {
+		const bool has_flow = d->flow != NULL && d->by != BY_WHOLE;
+		metering_count(a, has_flow ? metering_meter_of(a, d->flow) : count_find_meter(a, p, d), packet_direction(p), n,
+		               packet_all_bytes(p));
 	}
 	if (d->by == BY_WHOLE && d->traffic != COUNT_NOTHING)
 		counter_add(p->origin == FROM_VM ? &c->whole_outbound_packets : &c->whole_inbound_packets, n);

@@ -37,6 +37,7 @@ enum flow_op {
 	OP_SEE, // only the flow's idle time restarts
 	OP_REVIVE, // the walls allow the forbidden flow again
 	OP_REFUSED, // the VM has refused a packet of the flow
+	OP_REJECTED, // its firewall has, with another "unreachable" than that of a closed port
 	OP_IDLE_RESET, // the VM has answered the question about an idle flow
 	OP_OPEN, // a flow begins with `tuple` and `state`; without room the packet is dropped
 	OP_TRY_OPEN, // without room the packet goes on

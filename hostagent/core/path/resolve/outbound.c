@@ -59,6 +59,9 @@ COLD_PATH static bool known_error(const struct agent *a, const struct packet *p,
 		if (other_port_refusal(a, p, d))
 			return true;
 		d->flow_op = OP_REFUSED;
+	} else if (packet_icmp(p)->type == (p->ip.is_ip6 ? ICMP6_UNREACHABLE : ICMP_UNREACHABLE) &&
+	           (p->ip.is_ip6 || packet_icmp(p)->code != ICMP_FRAGMENTATION_NEEDED)) {
+		d->flow_op = OP_REJECTED;
 	}
 	return decide_forward(a, p, d, REWRITE_ERROR, COUNT_ERROR);
 }

@@ -18,7 +18,10 @@ static void follow_inbound(const struct agent *a, const struct packet *p, struct
 	const uint16_t port = agent_config_lookup_dip(a->config, d->dip);
 	const bool is_as_is = p->origin == FROM_MUX && p->stored.way == FRAGMENT_AS_IT_IS;
 	d->by = is_as_is ? BY_WHOLE : BY_FRAGMENT;
-	if (port == AGENT_NO_PORT || (is_as_is && whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) == NULL))
+	const struct agent_whole *w =
+		is_as_is && port != AGENT_NO_PORT ? whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) : NULL;
+	d->vip = w != NULL ? w->vip : p->ip.dst;
+	if (port == AGENT_NO_PORT || (is_as_is && w == NULL))
 		decide_drop(d, DROP_NOT_FOR_US);
 	else if (p->origin == FROM_NETWORK)
 		decide_to_vm(d, port, REWRITE_NONE, COUNT_PLAIN_IN);

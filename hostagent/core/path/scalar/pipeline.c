@@ -1,6 +1,7 @@
 #include "hostagent/core/path/scalar/pipeline.h"
 
 #include "hostagent/core/path/commit/commit.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/filter/filter.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -29,6 +30,8 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 		commit(a, io, &d);
 		if (datagram.entry != NULL)
 			datagram_keep(a, p, &d, &datagram);
+		if (datagram.entry != NULL && d.flow != NULL)
+			metering_on_first_fragment(a, d.flow);
 		output(a, io, &d);
 		if (d.action != ACTION_AGAIN)
 			break;

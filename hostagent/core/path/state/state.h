@@ -21,6 +21,7 @@
 #include "hostagent/core/services/client_flows.h"
 #include "hostagent/core/services/refusers.h"
 #include "hostagent/core/snat/snat.h"
+#include "hostagent/core/traffic/meters.h"
 #include "hostagent/core/walls/refusal_log.h"
 #include "hostagent/core/walls/shaper.h"
 
@@ -87,6 +88,8 @@ struct agent {
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moves_count
 	struct probed_routes probed_routes;
 	struct shaper shaper;
+	struct meters *meters; // borrowed; NULL: traffic is not counted by endpoint
+	struct meter_volumes volumes;
 };
 
 // `const` does not reach through the agent's pointers, so the stages that only decide use these (packet/read_only.h).

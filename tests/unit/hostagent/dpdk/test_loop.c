@@ -70,6 +70,7 @@ static void start(void)
 	f.agent.fastpath->stream.is_possible = true;
 	l = memory_aligned(64, sizeof *l);
 	l->agent = f.agent;
+	l->agent.meters->volumes = &l->agent.volumes;
 	l->uplink = ports[0];
 	l->tap = ports[1];
 	l->pool = pool;

@@ -1,0 +1,337 @@
+#include "hostagent/core/path/conntrack/metering.h"
+
+#define ROUND_US 1000000u
+#define TICK_US 32u
+#define TICK_BITS 19u // they wrap after 16 s
+#define RETRANSMIT_US 750000u // no TCP sends its SYN again much sooner than after 1 s (RFC 6298 section 2.1)
+
+#define OPEN_STATES                                                                                             \
+	(1u << FLOW_ESTABLISHED | 1u << FLOW_FIN_IN | 1u << FLOW_FIN_OUT | 1u << FLOW_DISPUTED | 1u << FLOW_ASKED | \
+	 1u << FLOW_UDP | 1u << FLOW_UDP_IN | 1u << FLOW_UDP_DOUBTED | 1u << FLOW_ICMP | FLOW_QUERY_STATES)
+
+enum phase { PHASE_DONE, PHASE_NO_METER_YET, PHASE_ASKED, PHASE_ANSWERED };
+
+// A flow's word in flow_table.handshakes.
+struct __attribute__((may_alias)) handshake {
+	uint32_t phase : 2; // enum phase
+	uint32_t is_open : 1; // it counts among the meter's open ones
+	uint32_t credibility : 2; // enum credibility, should it time out
+	uint32_t isn : 8; // the lowest bits of the client's
+	uint32_t begun : TICK_BITS;
+};
+
+static struct handshake *handshake_of(const struct agent *a, const struct flow_entry *e)
+{
+	return (struct handshake *)&a->flows.handshakes[e - a->flows.entries];
+}
+
+static uint32_t ticks_of(struct mono_time time)
+{
+	return (uint32_t)(time.us / TICK_US) % (1u << TICK_BITS);
+}
+
+static uint32_t age_us(const struct handshake *h, struct mono_time now)
+{
+	return (ticks_of(now) - h->begun) % (1u << TICK_BITS) * TICK_US;
+}
+
+// Operating systems offer at least MSS, window scaling and SACK. Scanners and floods mostly send no option, or only the MSS.
+static bool looks_like_a_client(const struct packet *p)
+{
+	return p->ip.protocol != IP_PROTO_TCP || (packet_tcp(p)->data_offset >> 4) * 4u >= sizeof(struct tcp_header) + 12;
+}
+
+static uint32_t isn_of(const struct packet *p)
+{
+	return p->ip.protocol == IP_PROTO_TCP ? be32_to(packet_tcp(p)->seq) : 0;
+}
+
+static uint64_t hash_client(const struct agent *a, struct addr_ref client, uint16_t meter)
+{
+	return hash_mix64(((uint64_t)meter << 32 | client.value) ^ a->flows.seed);
+}
+
+// ---- Meters of flows ----
+
+static HOT_PATH struct meter_key endpoint_key(const struct agent *a, struct addr_ref vip, be16 port,
+                                              uint8_t ip_protocol, struct addr_ref dip)
+{
+	const uint8_t protocol = ip_protocol_of_endpoint(ip_protocol);
+	if (a->config->ranges.n > 0)
+		port = agent_config_first_port(a->config, vip, port, protocol);
+	return (struct meter_key){ vip, dip, port, protocol, TRAFFIC_OF_ENDPOINT };
+}
+
+static HOT_PATH bool is_open(const struct flow_entry *e)
+{
+	return (OPEN_STATES >> flow_entry_state(e) & 1) != 0;
+}
+
+// NULL: there is no room.
+static HOT_PATH struct meter *join_meter(struct agent *a, const struct flow_entry *e)
+{
+	const struct meter_key key = flow_entry_is_begun_by_vm(e)
+	                                 ? (struct meter_key){ .vip = e->vip, .dip = e->dip, .kind = TRAFFIC_OF_SNAT }
+	                                 : endpoint_key(a, e->vip, e->vip_port, flow_entry_protocol(e), e->dip);
+	const uint16_t number = meters_get(a->meters, a->config, key);
+	if (number == METER_NONE) {
+		counter_add(&a->counters.flows_unmetered, 1);
+		return NULL;
+	}
+	struct meter *meter = &a->meters->items[number];
+	meter->n_flows++;
+	meter->counts.open += is_open(e);
+	a->flows.meters[e - a->flows.entries] = number;
+	*handshake_of(a, e) = (struct handshake){ .is_open = is_open(e) };
+	return meter;
+}
+
+void metering_on_opened(struct agent *a, const struct flow_entry *e, const struct packet *first)
+{
+	struct meter *meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip) ? join_meter(a, e) : NULL;
+	if (meter == NULL || first == NULL)
+		return;
+	if (flow_entry_is_begun_by_vm(e))
+		meter->counts.begun++;
+	if (e->state != FLOW_SYN && e->state != FLOW_UDP_IN)
+		return;
+	meter->counts.begun++;
+	meter->n_pending++;
+	a->meters->n_waiting_flows++;
+	*handshake_of(a, e) =
+		(struct handshake){ .phase = PHASE_ASKED,
+		                    .is_open = e->state == FLOW_UDP_IN,
+		                    .credibility = looks_like_a_client(first) ? CREDIBLE_HARDLY : CREDIBLE_NOT,
+		                    .isn = (uint8_t)isn_of(first),
+		                    .begun = ticks_of(a->now) };
+}
+
+void metering_on_adopted(struct agent *a, const struct flow_entry *e)
+{
+	const bool wants_meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip);
+	a->flows.meters[e - a->flows.entries] = METER_NONE;
+	*handshake_of(a, e) = (struct handshake){ .phase = wants_meter ? PHASE_NO_METER_YET : PHASE_DONE };
+	if (wants_meter)
+		a->meters->n_waiting_flows++;
+}
+
+static uint16_t *datagram_meter(struct meters *m, struct addr_ref vip, struct addr_ref dip)
+{
+	return &m->of_datagrams[config_endpoint_start(vip, 0, 0, dip) % (sizeof m->of_datagrams / sizeof *m->of_datagrams)];
+}
+
+void metering_on_first_fragment(struct agent *a, const struct flow_entry *e)
+{
+	if (metering_meter_of(a, e) != METER_NONE)
+		*datagram_meter(a->meters, e->vip, e->dip) = metering_meter_of(a, e);
+}
+
+uint16_t metering_meter_of_fragment(struct agent *a, struct addr_ref vip, struct addr_ref dip)
+{
+	if (a->meters == NULL)
+		return METER_NONE;
+	const uint16_t number = *datagram_meter(a->meters, vip, dip);
+	const struct meter_key *key = &a->meters->items[number].key;
+	if (addr_ref_equal(key->vip, vip) && addr_ref_equal(key->dip, dip))
+		return number;
+	return whole_map_lookup(&a->config->wholes, dip) != NULL ? metering_meter_of_whole(a, vip, dip) : METER_NONE;
+}
+
+// ---- Outcomes ----
+
+// Silence is normal without connections, and closed ports are in a range.
+static bool is_normal(const struct meter *meter, enum traffic_outcome outcome)
+{
+	if (outcome == TRAFFIC_UNANSWERED)
+		return meter->has_many_ports || meter->key.protocol != IP_PROTO_TCP;
+	return outcome == TRAFFIC_REFUSED && meter->has_many_ports;
+}
+
+// `attempt` comes with the credibility of its packets, to which this adds what is known of its client.
+static void note_failure(struct agent *a, uint16_t number, struct addr_ref client, struct failed_attempt attempt)
+{
+	struct meters *m = a->meters;
+	struct meter *meter = &m->items[number];
+	meter->counts.outcomes[attempt.outcome]++;
+	if (is_normal(meter, attempt.outcome))
+		return;
+	attempt.client_hash = hash_client(a, client, METER_NONE);
+	attempt.is_of_served_client = recent_has(&m->served, hash_client(a, client, number));
+	if (attempt.credibility == CREDIBLE_HARDLY && !attempt.is_of_served_client &&
+	    !recent_note(&m->timed_out, attempt.client_hash))
+		attempt.credibility = CREDIBLE_NOT; // a forged address does not come back
+	if (attempt.credibility == CREDIBLE_LIKELY && attempt.is_of_served_client)
+		attempt.credibility = CREDIBLE_SURELY;
+	evidence_on_failed(&meter->evidence, &attempt, a->now);
+}
+
+static void note_success(struct agent *a, uint16_t number, struct addr_ref client, uint32_t took_us)
+{
+	struct meter *meter = &a->meters->items[number];
+	uint32_t bucket = 0;
+	while (took_us > traffic_bucket_us(bucket))
+		bucket++;
+	meter->counts.outcomes[TRAFFIC_COMPLETED]++;
+	meter->counts.handshakes[bucket]++;
+	meter->counts.handshake_us += took_us;
+	(void)recent_note(&a->meters->served, hash_client(a, client, number));
+	evidence_on_served(&meter->evidence, a->now);
+}
+
+static void stop_waiting(struct agent *a, struct handshake *h)
+{
+	h->phase = PHASE_DONE;
+	a->meters->n_waiting_flows--;
+}
+
+static void conclude(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome,
+                     enum credibility credibility)
+{
+	struct handshake *h = handshake_of(a, e);
+	const uint16_t number = metering_meter_of(a, e);
+	const uint32_t age = age_us(h, a->now);
+	stop_waiting(a, h);
+	a->meters->items[number].n_pending--;
+	if (outcome == TRAFFIC_COMPLETED)
+		note_success(a, number, e->remote, age);
+	else
+		note_failure(a, number, e->remote,
+		             (struct failed_attempt){
+						 .outcome = outcome, .credibility = credibility, .begun = mono_from_us(a->now.us - age) });
+}
+
+static void give_up(struct agent *a, const struct flow_entry *e, enum credibility credibility)
+{
+	conclude(a, e, handshake_of(a, e)->phase == PHASE_ASKED ? TRAFFIC_UNANSWERED : TRAFFIC_INCOMPLETE, credibility);
+}
+
+void metering_on_response(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome)
+{
+	const struct handshake *h = handshake_of(a, e);
+	if (h->phase >= PHASE_ASKED)
+		conclude(a, e, outcome, h->credibility == CREDIBLE_NOT ? CREDIBLE_NOT : CREDIBLE_LIKELY);
+}
+
+// A client's RST is no failure of ours: after a SYN-ACK it even shows that the way back works, as with a half-open scan. Anybody can provoke the
+// VM's RST after a SYN-ACK, by a wrong acknowledgement.
+static void follow_handshake(struct agent *a, const struct flow_entry *e, struct handshake *h)
+{
+	switch (flow_entry_state(e)) {
+	case FLOW_SYN_ACK: h->phase = PHASE_ANSWERED; break;
+	case FLOW_REFUSED:
+		if (h->phase == PHASE_ASKED)
+			metering_on_response(a, e, TRAFFIC_REFUSED);
+		else
+			give_up(a, e, CREDIBLE_NOT);
+		break;
+	case FLOW_RESET:
+	case FLOW_RESET_IN: give_up(a, e, CREDIBLE_NOT); break;
+	case FLOW_ESTABLISHED:
+	case FLOW_FIN_IN:
+	case FLOW_FIN_OUT:
+	case FLOW_UDP: metering_on_response(a, e, TRAFFIC_COMPLETED); break;
+	default: break;
+	}
+}
+
+void metering_on_state(struct agent *a, const struct flow_entry *e)
+{
+	const uint16_t number = metering_meter_of(a, e);
+	if (number == METER_NONE)
+		return;
+	struct handshake *h = handshake_of(a, e);
+	a->meters->items[number].counts.open += (uint64_t)is_open(e) - h->is_open;
+	h->is_open = is_open(e);
+	if (h->phase != PHASE_DONE)
+		follow_handshake(a, e, h);
+}
+
+// A flood that runs through its ports comes back sooner than a retransmission, or with another sequence number.
+void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct packet *p)
+{
+	struct handshake *h = handshake_of(a, e);
+	if (h->phase < PHASE_ASKED || h->credibility != CREDIBLE_HARDLY)
+		return;
+	const bool is_retransmitted = h->isn == (uint8_t)isn_of(p) && age_us(h, a->now) >= RETRANSMIT_US;
+	h->credibility = is_retransmitted ? CREDIBLE_SURELY : CREDIBLE_NOT;
+}
+
+void metering_on_removed(struct agent *a, const struct flow_entry *e)
+{
+	struct handshake *h = handshake_of(a, e);
+	const uint16_t number = metering_meter_of(a, e);
+	if (h->phase == PHASE_NO_METER_YET)
+		stop_waiting(a, h);
+	else if (h->phase != PHASE_DONE)
+		give_up(a, e, CREDIBLE_NOT);
+	if (number == METER_NONE)
+		return;
+	a->meters->items[number].counts.open -= h->is_open;
+	a->meters->items[number].n_flows--;
+	a->flows.meters[e - a->flows.entries] = METER_NONE;
+}
+
+// A SYN's retransmissions count once, and datagrams of one socket once a period.
+void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const struct packet *p,
+                         enum traffic_outcome outcome)
+{
+	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
+	if (a->meters == NULL || (is_tcp && !tcp_is_syn(p->ip.tcp_flags)))
+		return;
+	const uint64_t attempt = hash_mix64(p->hash + (is_tcp ? isn_of(p) : a->flows.now_s / EVIDENCE_PERIOD_S));
+	const uint16_t number = meters_get(a->meters, a->config, endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip));
+	if (number == METER_NONE || recent_note(&a->meters->dropped, attempt))
+		return;
+	// A flood can fill the table, but cannot close a wall.
+	const enum credibility at_best = outcome == TRAFFIC_WALLED ? CREDIBLE_LIKELY : CREDIBLE_HARDLY;
+	a->meters->items[number].counts.begun++;
+	note_failure(a, number, t->remote,
+	             (struct failed_attempt){ .outcome = outcome,
+	                                      .credibility = looks_like_a_client(p) ? at_best : CREDIBLE_NOT,
+	                                      .begun = a->now });
+}
+
+// ---- Time ----
+
+static void tend_flow(struct agent *a, const struct flow_entry *e)
+{
+	struct handshake *h = handshake_of(a, e);
+	if (h->phase != PHASE_NO_METER_YET) {
+		if (age_us(h, a->now) >= TRAFFIC_DEADLINE_MS * 1000)
+			give_up(a, e, h->credibility);
+	} else if (agent_config_lookup_dip(a->config, e->dip) != AGENT_NO_PORT) {
+		stop_waiting(a, h);
+		(void)join_meter(a, e);
+	}
+}
+
+// Each place is due at its own moment of a round. Returns the first one that is not due before this moment.
+static uint32_t due_at(uint32_t n_places, uint32_t round_us)
+{
+	return (uint32_t)((uint64_t)n_places * round_us / ROUND_US);
+}
+
+static void tend_between(struct agent *a, uint32_t from_us, uint32_t to_us)
+{
+	struct meters *m = a->meters;
+	const struct handshake *handshakes = handshake_of(a, a->flows.entries);
+	const uint32_t n_flows = m->n_waiting_flows > 0 ? a->flows.high_water : 0;
+	const uint32_t last = due_at(a->flows.capacity, to_us);
+	for (uint32_t i = due_at(a->flows.capacity, from_us), end = last < n_flows ? last : n_flows; i < end; i++)
+		if (handshakes[i].phase != PHASE_DONE)
+			tend_flow(a, &a->flows.entries[i]);
+	for (uint32_t i = due_at(m->capacity, from_us); i < due_at(m->capacity, to_us) && i < m->high_water; i++)
+		meters_tend(m, (uint16_t)(i + 1), a->config, a->now);
+}
+
+void metering_tend(struct agent *a, uint64_t elapsed_us)
+{
+	if (a->meters == NULL)
+		return;
+	const uint32_t from_us = a->meters->round_us;
+	const uint32_t to_us = from_us + (elapsed_us < ROUND_US ? (uint32_t)elapsed_us : ROUND_US);
+	tend_between(a, from_us, to_us < ROUND_US ? to_us : ROUND_US);
+	if (to_us > ROUND_US)
+		tend_between(a, 0, to_us - ROUND_US);
+	a->meters->round_us = to_us % ROUND_US;
+}

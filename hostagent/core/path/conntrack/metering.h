@@ -1,0 +1,62 @@
+// Follows each translated flow for its meter (traffic/meters.h): its beginning, the outcome of its handshake, its packets and its end.
+//
+//   SYN --> ASKED --SYN-ACK--> ANSWERED --ACK--> completed
+//             |                   +--the client's RST, the deadline, the flow's end--> incomplete
+//             +--the VM's RST or ICMP error--> refused
+//             +--the client's RST, the deadline, the flow's end--> unanswered
+//
+// A flow without connections is completed by its first answer. A flow from another process or host has no outcome here, and gets its meter
+// within a second of its DIP's arrival. An agent without meters counts nothing.
+#pragma once
+
+#include "hostagent/core/path/packet/packet.h"
+#include "hostagent/core/path/state/state.h"
+
+static HOT_PATH void metering_count(struct agent *a, size_t meter, enum flow_direction direction, uint32_t n_packets,
+                                    uint32_t n_bytes)
+{
+	a->volumes.packets[direction][meter] += n_packets;
+	a->volumes.bytes[direction][meter] += n_bytes;
+}
+
+// One packet of the flow in this place of the table.
+static HOT_PATH void metering_count_at(struct agent *a, uint32_t place, enum flow_direction direction, uint32_t n_bytes)
+{
+	metering_count(a, a->flows.meters[place], direction, 1, n_bytes);
+}
+
+static inline uint16_t metering_meter_of(const struct agent *a, const struct flow_entry *e)
+{
+	return a->flows.meters[e - a->flows.entries];
+}
+
+static inline uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct addr_ref dip)
+{
+	const struct meter_key key = { .vip = vip, .dip = dip, .kind = TRAFFIC_OF_WHOLE };
+	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
+}
+
+// Later fragments have no ports. They count with the latest first fragment between their VIP and DIP.
+void metering_on_first_fragment(struct agent *a, const struct flow_entry *e);
+uint16_t metering_meter_of_fragment(struct agent *a, struct addr_ref vip, struct addr_ref dip);
+
+// `first`: the packet with which its connection begins; NULL: it began earlier.
+void metering_on_opened(struct agent *a, const struct flow_entry *e, const struct packet *first);
+void metering_on_adopted(struct agent *a, const struct flow_entry *e);
+void metering_on_removed(struct agent *a, const struct flow_entry *e);
+
+// The flow's state may have changed.
+void metering_on_state(struct agent *a, const struct flow_entry *e);
+
+// The client has sent another SYN.
+void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct packet *p);
+
+// The VM has responded in a way that the flow's state does not show.
+void metering_on_response(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome);
+
+// A packet to an endpoint was dropped instead of opening a flow.
+void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const struct packet *p,
+                         enum traffic_outcome outcome);
+
+// Goes through as many flows and meters as are due after this time. There is a configuration.
+void metering_tend(struct agent *a, uint64_t elapsed_us);

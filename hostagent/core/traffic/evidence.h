@@ -1,0 +1,69 @@
+// Do real clients fail at one DIP of an endpoint? docs/reference/connection-counters.md explains the rules to operators.
+//
+// There are two ways to a verdict. A streak is the failures since the last success, and finds a dead service however little traffic it has.
+// A period's share finds a service that fails for some of many clients. During a flood there is no verdict: the flood may be the cause, and
+// to blame the DIP would pass it on to the others.
+// Pure; time is given.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/model/dip_traffic.h"
+
+#define EVIDENCE_PERIOD_S 5u
+#define EVIDENCE_SHARE_FAILURES 10u // sure ones in a period, and a quarter of its connections
+#define EVIDENCE_FLOOD_ATTEMPTS 100u // doubtful ones in a period,
+#define EVIDENCE_FLOOD_CLIENTS 8u // or so many of their sources
+#define EVIDENCE_FLOOD_S 10u // the VM recovers from a flood within this time
+
+// How likely it is that a failed attempt was a real client's.
+enum credibility {
+	CREDIBLE_NOT, // it looks like a scan or a flood
+	CREDIBLE_HARDLY, // it timed out without a retransmission: an impatient client, or a well-made flood
+	CREDIBLE_LIKELY,
+	CREDIBLE_SURELY, // it was retransmitted, or the DIP has served its client before
+};
+
+struct failed_attempt {
+	enum traffic_outcome outcome;
+	enum credibility credibility;
+	uint64_t client_hash;
+	bool is_of_served_client;
+	struct mono_time begun;
+};
+
+struct failure_tally {
+	uint32_t n[TRAFFIC_OUTCOMES];
+	uint64_t clients; // one bit for each, by its hash
+	bool hits_served_client;
+};
+
+// All 0 at first.
+struct evidence {
+	bool has_served;
+	struct mono_time served_at;
+	struct mono_time failed_at;
+	struct mono_time flood_end;
+	struct failure_tally streak;
+	struct failure_tally last_period;
+	struct evidence_period {
+		struct mono_time end;
+		struct failure_tally sure; // and the successes
+		uint32_t n_credible; // with the successes
+		uint32_t n_doubtful;
+		uint64_t doubtful_clients;
+	} period;
+};
+
+static inline void evidence_on_served(struct evidence *e, struct mono_time now)
+{
+	e->has_served = true;
+	e->served_at = now;
+	e->streak = (struct failure_tally){ 0 };
+	e->period.sure.n[TRAFFIC_COMPLETED]++;
+	e->period.n_credible++;
+}
+
+void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt, struct mono_time now);
+
+// Once a second. `n_pending`: handshakes without an outcome yet. True: clients fail, and all of *ret_failure but its key says how.
+bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct traffic_failure *ret_failure);

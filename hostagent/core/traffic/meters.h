@@ -1,0 +1,113 @@
+// A meter counts the traffic of one local DIP for one endpoint, for SNAT with one VIP, or for a whole VIP.
+//
+// A meter begins with its first packet. It ends when it has no flows and its ground is gone (config/grounds.h), and restarts at 0 when the ground
+// gets another owner. Nothing outlives the process. Each flow keeps its meter's number, so its packets need no lookup.
+// Capacity: fixed. The last quarter is kept for DIPs that have fewer than METERS_FEW. Traffic without a meter goes to METER_NONE, which nobody reads.
+// Threads: the worker; `n_failing` may be read by any.
+#pragma once
+
+#include "hostagent/core/config/config.h"
+#include "hostagent/core/traffic/evidence.h"
+
+#define METER_NONE 0u
+#define METERS_FEW 32u
+#define METERS_CHAINS 8192u
+
+// By direction and meter. They lie apart from the meters, where the burst path reaches them without a pointer. The padding keeps a meter's
+// counters out of one cache set.
+struct meter_volumes {
+	uint64_t packets[2][TRAFFIC_METERS_MAX + 1 + 8];
+	uint64_t bytes[2][TRAFFIC_METERS_MAX + 1 + 8];
+};
+
+struct meter_key {
+	struct addr_ref vip;
+	struct addr_ref dip; // 0: the meter is free
+	be16 port;
+	uint8_t protocol;
+	uint8_t kind; // enum traffic_source
+};
+
+struct meter {
+	struct meter_key key;
+	uint16_t next; // in its chain, or among the free ones
+	bool has_many_ports; // a range, or any protocol: closed ones are normal there
+	bool is_failing;
+	uint32_t n_flows;
+	uint32_t n_pending;
+	struct traffic_counts counts; // without the volumes
+	struct evidence evidence;
+	struct traffic_failure failure; // without its key
+	uint32_t handover; // of its ground
+	be16 dip_port; // that the evidence is about
+};
+
+// Remembers some thousand hashes; a later one replaces an earlier one.
+struct recent_hashes {
+	uint16_t tags[8192];
+};
+
+struct meters {
+	struct meter_volumes *volumes; // borrowed
+	uint32_t capacity;
+	uint32_t n;
+	uint32_t high_water; // the highest number that was ever used
+	uint64_t n_failing;
+	uint16_t first_free;
+	uint16_t chains[METERS_CHAINS];
+	uint16_t n_of_dip[4 * AGENT_PORTS_MAX]; // by the DIP's hash
+	uint16_t of_datagrams[256]; // by VIP and DIP: the meter of the latest first fragment
+	struct recent_hashes served; // meter and client
+	struct recent_hashes timed_out; // client
+	struct recent_hashes dropped; // attempt
+	// Of path/conntrack/metering.h, which goes through flows and meters once a second.
+	uint32_t n_waiting_flows;
+	uint32_t round_us;
+	struct meter items[];
+};
+
+// For at most TRAFFIC_METERS_MAX. NULL: out of memory. Free it with memory_free.
+struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes);
+void meters_clear(struct meters *m);
+
+uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter_key key);
+
+static inline uint32_t meters_chain_of(struct meter_key key)
+{
+	return config_endpoint_start(key.vip, key.port, key.protocol, key.dip) % METERS_CHAINS;
+}
+
+// The meter of this key, which begins if there is none. METER_NONE: there is no room.
+static inline uint16_t meters_get(struct meters *m, const struct agent_config *c, struct meter_key key)
+{
+	for (uint16_t i = m->chains[meters_chain_of(key)]; i != METER_NONE; i = m->items[i].next)
+		if (memcmp(&m->items[i].key, &key, sizeof key) == 0)
+			return i;
+	return meters_add(m, c, key);
+}
+
+// Once a second for each number: judges the meter, restarts it or ends it.
+void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c, struct mono_time now);
+
+// False: no meter has this number, or its DIP is not on this host, or it does not fail.
+bool meters_read(const struct meters *m, uint16_t number, const struct agent_config *c, struct traffic_row *ret_row);
+bool meters_read_failure(const struct meters *m, uint16_t number, const struct agent_config *c,
+                         struct traffic_failure *ret_failure);
+
+static inline uint16_t recent_tag(uint64_t hash)
+{
+	return (uint16_t)(hash >> 32) | 1;
+}
+
+static inline bool recent_has(const struct recent_hashes *r, uint64_t hash)
+{
+	return r->tags[hash % (sizeof r->tags / sizeof *r->tags)] == recent_tag(hash);
+}
+
+// Returns whether it was there before.
+static inline bool recent_note(struct recent_hashes *r, uint64_t hash)
+{
+	const bool was_there = recent_has(r, hash);
+	r->tags[hash % (sizeof r->tags / sizeof *r->tags)] = recent_tag(hash);
+	return was_there;
+}

@@ -1,0 +1,77 @@
+#include "hostagent/io/traffic_control.h"
+
+#include "common/base/memory.h"
+#include "hostagent/core/path/agent.h"
+
+#define METERS_TOGETHER 512u // in one errand, so that packets do not wait for long
+
+struct reading {
+	bool wants_failures;
+	const struct ip_addr *vip;
+	uint32_t last; // the number of the meter that was read last
+	bool is_done;
+	uint32_t n;
+	union {
+		void *items;
+		struct traffic_row *rows;
+		struct traffic_failure *failures;
+	};
+};
+
+static bool read_one(const struct agent *a, uint16_t number, const struct reading *r)
+{
+	if (r->wants_failures)
+		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
+	struct traffic_row *row = &r->rows[r->n];
+	return meters_read(a->meters, number, a->config, row) && (r->vip == NULL || ip_addr_equal(&row->key.vip, r->vip));
+}
+
+static void read_some(struct agent *a, void *arg)
+{
+	struct reading *r = arg;
+	const uint32_t end = a->meters != NULL && a->config != NULL ? a->meters->high_water : 0;
+	for (uint32_t i = 0; i < METERS_TOGETHER && r->last < end; i++)
+		r->n += read_one(a, (uint16_t)++r->last, r);
+	r->is_done = r->last >= end;
+}
+
+static int read_all(struct data_plane *dp, struct reading *r)
+{
+	r->items = memory_array(TRAFFIC_METERS_MAX, r->wants_failures ? sizeof *r->failures : sizeof *r->rows);
+	if (r->items == NULL)
+		return ERR_NO_MEMORY;
+	while (data_plane_run(dp, read_some, r))
+		if (r->is_done)
+			return 0;
+	memory_free(r->items);
+	return ERR_TIMEOUT;
+}
+
+void traffic_control_fini(struct traffic_control *t)
+{
+	memory_free(t->failures);
+	t->failures = NULL;
+	t->n_failures = 0;
+}
+
+void traffic_control_tend(struct traffic_control *t)
+{
+	struct reading r = { .wants_failures = true };
+	if (data_plane_has_failures(t->dp) && read_all(t->dp, &r) != 0)
+		return;
+	memory_free(t->failures);
+	t->failures = r.failures;
+	t->n_failures = r.n;
+}
+
+int traffic_control_read(const struct traffic_control *t, const struct ip_addr *vip, struct traffic_row **ret_rows,
+                         uint32_t *ret_n)
+{
+	struct reading r = { .vip = vip };
+	const int code = read_all(t->dp, &r);
+	if (code == 0) {
+		*ret_rows = r.rows;
+		*ret_n = r.n;
+	}
+	return code;
+}
