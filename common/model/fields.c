@@ -186,6 +186,10 @@ static const struct field endpoint_fields[] = {
 	{ "passive_health", .type = FIELD_NOT, AT(endpoint, ignores_refusals), .example = "false", .since = "0.2.0",
 	  .text = "of one `udp` port without a probe: a DIP that answers three clients with \"port unreachable\" gets no "
 	          "new ones for 30 s" },
+	{ "eject_after", NUMBER(endpoint, eject_after), 3, 100, 0, "connections", "5",
+	  "passive health for one `tcp` port without a probe: a DIP that refuses or ignores this many connections in a row "
+	  "gets no new ones for 30 s",
+	  "0.3.0" },
 	{ "follow_answers", .type = FIELD_NOT, AT(endpoint, answers_from_one_port), .example = "false", .since = "0.2.0",
 	  .text = "of one `udp` port: a server's first answer may come from another port (TFTP); the client gets it from "
 	          "the endpoint's" },

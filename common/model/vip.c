@@ -103,7 +103,8 @@ bool overload_policy_parse(const char *name, enum overload_policy *ret_policy)
 
 bool endpoint_is_watched(const struct endpoint *e)
 {
-	return e->protocol == PROTOCOL_UDP && e->last_port == 0 && e->probe.type == PROBE_NONE && !e->ignores_refusals;
+	return (e->protocol == PROTOCOL_UDP || e->eject_after != 0) && e->last_port == 0 && e->probe.type == PROBE_NONE &&
+	       !e->ignores_refusals;
 }
 
 const char *endpoint_ports_format(const struct endpoint *e, char *buf)
@@ -351,6 +352,11 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 			                 i);
 		if (check_port(e, e->port, err) != 0)
 			return error_prefix(err, "endpoints[%u].port: ", i);
+		if (e->eject_after != 0 && (e->protocol != PROTOCOL_TCP || !endpoint_is_watched(e)))
+			return error_set(
+				err, ERR_INVALID,
+				"endpoints[%u].eject_after: needs a single \"tcp\" port, without a probe or \"passive_health\": false",
+				i);
 		if (validate_endpoint_dips(vip, e, err) != 0 || validate_probe(e, err) != 0 ||
 		    access_rules_validate(e->access, e->n_access, &vip->vip, err) != 0)
 			return error_prefix(err, "endpoints[%u].", i);

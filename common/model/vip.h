@@ -75,6 +75,7 @@ enum affinity {
 struct endpoint {
 	char name[NAME_BYTES];
 	uint8_t protocol; // IP_PROTO_TCP, IP_PROTO_UDP, or IP_PROTO_ANY: all but those and ICMP (common/packet/headers.h)
+	uint8_t eject_after; // passive health of TCP: so many failed connections in a row; 0: off
 	uint16_t
 		port; // on the VIP; 0 of IP_PROTO_ANY. Of a range the first one, by which histories and marks name the endpoint
 	uint16_t last_port; // of a range, whose DIPs get each port as it is; 0: it has one port
@@ -94,7 +95,7 @@ static inline uint16_t endpoint_last_port(const struct endpoint *e)
 	return e->last_port != 0 ? e->last_port : e->port;
 }
 
-// Do agents report a DIP that answers clients with "port unreachable"? So they do of one port of UDP without a probe.
+// Do agents report a DIP that fails its clients? They do for one port without a probe: of UDP by default, of TCP with eject_after.
 bool endpoint_is_watched(const struct endpoint *e);
 
 // "443", "5000-5999" or "all", into ENDPOINT_PORTS_BYTES.

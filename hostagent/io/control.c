@@ -217,11 +217,22 @@ static int send_health(const struct message *m, void *user)
 static void on_refusing(const struct snat_report *report, void *user)
 {
 	struct control *c = user;
-	struct probe_result service = { .protocol = report->protocol, .port = report->first_port };
+	struct probe_result service = { .protocol = report->protocol,
+		                            .port = report->first_port,
+		                            .cause = "udp: port unreachable for several clients" };
 	addr_handles_expand(c->handles, report->dip, service.dip.bytes);
 	addr_handles_expand(c->handles, report->vip, service.vip.bytes);
 	if (ejections_add(&c->ejections, &service, mono_from_us(uv_now(c->loop) * 1000)))
 		tell_ejections(c);
+}
+
+static void tend_traffic(struct control *c)
+{
+	traffic_control_tend(&c->traffic);
+	for (uint32_t i = 0; i < c->traffic.n_failures; i++)
+		(void)ejections_add_failing(&c->ejections, &c->store, &c->traffic.failures[i],
+		                            mono_from_us(uv_now(c->loop) * 1000));
+	tell_ejections(c);
 }
 
 // Without memory for it, flows of a VM that is down are found by their silence.
@@ -480,8 +491,7 @@ static void on_tend(uv_timer_t *timer)
 	snat_control_tick(&c->snat, c->store.settings.snat_gone_s, uv_now(c->loop));
 	send_orders(c);
 	save_seen(c);
-	traffic_control_tend(&c->traffic);
-	tell_ejections(c);
+	tend_traffic(c);
 	tend_attachments(c);
 	vm_runs_tend(&c->runs);
 	if (c->snat.orders.n > 0) { // a VM's packets come after its leases

@@ -188,11 +188,26 @@ void twins_expect_same_packet(const struct twins *t, const struct agent_packet *
 	              fixture_text(a, text[0], sizeof text[0]), fixture_text(b, text[1], sizeof text[1]));
 }
 
+// The burst path may begin meters in another order.
+static void expect_same_traffic(const struct agent_fixture *one, const struct agent_fixture *other)
+{
+	struct traffic_row row;
+	fixture_check_meters(one);
+	for (uint16_t i = 1; i <= one->agent.meters->high_water; i++) {
+		if (!meters_read(one->agent.meters, i, one->config, &row))
+			continue;
+		const struct traffic_counts counts = fixture_traffic(other, &row.key);
+		ck_assert_mem_eq(&row.counts, &counts, sizeof counts);
+	}
+}
+
 void twins_expect_same_state(struct twins *t)
 {
 	struct agent *a = &t->one.agent;
 	struct agent *b = &t->other.agent;
 	ck_assert_int_eq(memcmp(&a->counters, &b->counters, sizeof a->counters), 0);
+	expect_same_traffic(&t->one, &t->other);
+	expect_same_traffic(&t->other, &t->one);
 	ck_assert_uint_eq(a->flows.high_water, b->flows.high_water);
 	ck_assert_int_eq(memcmp(a->flows.entries, b->flows.entries, a->flows.high_water * sizeof *a->flows.entries), 0);
 	twins_unpack(t);

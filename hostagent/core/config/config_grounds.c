@@ -17,7 +17,7 @@ static uint32_t ground_start(const void *slot)
 static const struct map_kind grounds = { sizeof(struct ground), ground_is_used, ground_start };
 
 // `c` may be NULL.
-static inline struct ground *agent_config_find_ground(const struct agent_config *c, const struct ground *key)
+static inline struct ground *find(const struct agent_config *c, const struct ground *key)
 {
 	if (c == NULL)
 		return NULL;
@@ -31,9 +31,14 @@ static inline struct ground *agent_config_find_ground(const struct agent_config 
 	}
 }
 
+const struct ground *agent_config_find_ground(const struct agent_config *c, const struct ground *key)
+{
+	return find(c, key);
+}
+
 const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip)
 {
-	return agent_config_find_ground(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = GROUND_ALL });
+	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = GROUND_ALL });
 }
 
 // The lists of a whole VIP judge each packet without a flow. Flows from before the DIP had the whole VIP must obey them, too.
@@ -55,10 +60,10 @@ const struct ground *agent_config_ground_of_flow(const struct agent_config *c, c
 		key.protocol = ip_protocol_of_endpoint(t->protocol);
 		key.port = agent_config_first_port(c, t->vip, t->vip_port, key.protocol);
 	}
-	const struct ground *g = agent_config_find_ground(c, &key);
+	const struct ground *g = find(c, &key);
 	if (g != NULL)
 		return g;
-	g = agent_config_find_ground(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = GROUND_ALL });
+	g = find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = GROUND_ALL });
 	return g != NULL && !addr_ref_equal(t->vip, t->dip) && is_denied_by_whole(c, t) ? NULL : g;
 }
 
@@ -85,7 +90,7 @@ static void put(struct config_build *b, struct ground g, const struct ground *ol
 		g.handover = old->handover;
 	if (old != NULL)
 		g.vm_handover = has_other_vm ? g.handover : old->vm_handover;
-	struct ground *same = agent_config_find_ground(b->config, &g);
+	struct ground *same = find(b->config, &g);
 	if (same != NULL)
 		*same = g;
 	else if (b->code == 0)
@@ -112,7 +117,7 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 		                .tenant = policy != NULL ? hash_name(b, policy->tenant) : 0,
 		                .vm = (uint32_t)hash_name(b, info->vm),
 		                .interface = (uint32_t)hash_name(b, info->interface) };
-	const struct ground *old = agent_config_find_ground(b->previous, &g);
+	const struct ground *old = find(b->previous, &g);
 	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
 	const bool has_other_vm =
 		old != NULL && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
@@ -131,7 +136,7 @@ void config_set_dip_grounds(struct config_build *b)
 
 static void remove_ground(struct agent_config *c, const struct ground *key)
 {
-	const struct ground *g = agent_config_find_ground(c, key);
+	const struct ground *g = find(c, key);
 	if (g != NULL)
 		map_remove(MAP_OF(&grounds, &c->grounds), (uint32_t)(g - c->grounds.slots));
 }
@@ -147,14 +152,14 @@ static void count_part(struct config_build *b, struct ground g, const struct ip_
 		remove_ground(b->config, &g);
 		remove_ground(b->config, &pair);
 	}
-	if (by < 0 || agent_config_find_ground(b->config, &g) != NULL)
+	if (by < 0 || find(b->config, &g) != NULL)
 		return;
-	const struct ground *old = agent_config_find_ground(b->previous, &g);
+	const struct ground *old = find(b->previous, &g);
 	if (old != NULL) {
 		g.asked_port = is_listed ? g.asked_port : old->asked_port;
 		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
 	}
-	const struct ground *old_pair = agent_config_find_ground(b->previous, &pair);
+	const struct ground *old_pair = find(b->previous, &pair);
 	put(b, g, old_pair, false);
 	put(b, pair, old_pair, false);
 }

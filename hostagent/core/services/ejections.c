@@ -2,6 +2,8 @@
 
 #include "common/base/memory.h"
 
+#define FRESH_S 10u
+
 void ejections_fini(struct ejections *e)
 {
 	memory_free(e->items);
@@ -12,7 +14,8 @@ bool ejections_add(struct ejections *e, const struct probe_result *service, stru
 {
 	for (uint32_t i = 0; i < e->n; i++) {
 		const struct probe_result *r = &e->items[i].result;
-		if (ip_addr_equal(&r->dip, &service->dip) && ip_addr_equal(&r->vip, &service->vip) && r->port == service->port)
+		if (ip_addr_equal(&r->dip, &service->dip) && ip_addr_equal(&r->vip, &service->vip) &&
+		    r->port == service->port && r->protocol == service->protocol)
 			return false;
 	}
 	struct ejection *items = e->n < EJECTIONS_MAX ? memory_grow(e->items, e->n, &e->capacity, sizeof *items) : NULL;
@@ -22,8 +25,26 @@ bool ejections_add(struct ejections *e, const struct probe_result *service, stru
 	struct ejection *x = &items[e->n++];
 	*x = (struct ejection){ .result = *service, .until = mono_add_us(now, EJECTION_US) };
 	x->result.is_passive = true;
-	(void)text_copy(x->result.cause, sizeof x->result.cause, "udp: port unreachable for several clients");
 	return true;
+}
+
+// Only a fresh failure ejects, so that a DIP gets another try when its time is over.
+bool ejections_add_failing(struct ejections *e, const struct store *store, const struct traffic_failure *f,
+                           struct mono_time now)
+{
+	const struct vip_config *vip = store_lookup_vip(store, &f->key.vip);
+	const struct endpoint *endpoint =
+		vip != NULL ? vip_config_lookup_endpoint(vip, f->key.protocol, f->key.port) : NULL;
+	if (endpoint == NULL || endpoint->eject_after == 0 || f->n_failed < endpoint->eject_after || f->n_served > 0 ||
+	    f->age_s > FRESH_S || (f->cause != TRAFFIC_REFUSED && f->cause != TRAFFIC_UNANSWERED))
+		return false;
+	struct probe_result service = {
+		.dip = f->key.dip, .vip = f->key.vip, .protocol = f->key.protocol, .port = f->key.port
+	};
+	(void)text_copy(service.cause, sizeof service.cause,
+	                f->cause == TRAFFIC_REFUSED ? "tcp: it refuses its clients"
+	                                            : "tcp: it does not answer its clients");
+	return ejections_add(e, &service, now);
 }
 
 void ejections_forget(struct ejections *e, bool may_tell)

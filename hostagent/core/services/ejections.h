@@ -1,4 +1,4 @@
-// Passive health, the control thread's part: services that have refused their clients (refusers.h) are unhealthy for EJECTION_US.
+// Passive health, the control thread's part: services that have failed their clients (refusers.h, traffic/evidence.h) are unhealthy for EJECTION_US.
 //
 //   worker --ejections_add--> unhealthy --EJECTION_US--> healthy;  each change --ejections_collect--> HealthReport
 //
@@ -7,7 +7,9 @@
 #pragma once
 
 #include "common/base/mono.h"
+#include "common/model/dip_traffic.h"
 #include "common/model/objects/health.h"
+#include "common/model/objects/store.h"
 
 #define EJECTION_US 30000000u
 #define EJECTIONS_MAX 1024u
@@ -27,8 +29,12 @@ struct ejections {
 
 void ejections_fini(struct ejections *e);
 
-// `service` names DIP and endpoint. False: it is ejected already, or there is no room.
+// `service` names DIP, endpoint and cause. False: it is ejected already, or there is no room.
 bool ejections_add(struct ejections *e, const struct probe_result *service, struct mono_time now);
+
+// The same of a TCP endpoint, if the failure is the VM's and reaches its eject_after.
+bool ejections_add_failing(struct ejections *e, const struct store *store, const struct traffic_failure *f,
+                           struct mono_time now);
 
 // The leader knows of none: it has just got the whole report (may_tell), or is still to get it.
 void ejections_forget(struct ejections *e, bool may_tell);

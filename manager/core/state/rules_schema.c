@@ -66,8 +66,21 @@ static bool names_http_site(const struct change *c)
 	return false;
 }
 
+// Earlier managers would not mark such a DIP. Earlier agents report none, and need not know the field.
+static bool ejects_dips(const struct change *c)
+{
+	for (uint32_t i = 0; c->key.kind == OBJECT_VIP && !c->is_delete && i < c->vip->n_endpoints; i++)
+		if (c->vip->endpoints[i].eject_after != 0)
+			return true;
+	return false;
+}
+
 int rules_check_probes(const struct change *c, uint32_t schema, struct error *err)
 {
+	if (schema < SCHEMA_SERVED && ejects_dips(c))
+		return error_set(
+			err, ERR_INVALID,
+			"eject_after: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
 	if (schema >= SCHEMA_SERVERS || !names_http_site(c))
 		return 0;
 	return error_set(err, ERR_INVALID,
@@ -140,6 +153,9 @@ static bool sets_host_prefixes(const struct change *c)
 uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (ejects_dips(&changes->items[i]))
+			return SCHEMA_SERVED;
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (closes_link_local(&changes->items[i]) || names_http_site(&changes->items[i]))
 			return SCHEMA_SERVERS;

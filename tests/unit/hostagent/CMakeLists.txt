@@ -39,6 +39,7 @@ ananta_test(agent-snat-paths PURE SOURCES path/test_snat_paths.c DEPENDS agent_f
 ananta_test(agent-snat-model PURE SOURCES snat/test_snat_model.c DEPENDS agent_fixture)
 ananta_test(agent-dhcp PURE SOURCES services/test_dhcp.c DEPENDS agent_fixture)
 ananta_test(agent-services PURE SOURCES services/test_services.c DEPENDS agent_fixture)
+ananta_test(agent-metering PURE SOURCES path/test_metering.c DEPENDS agent_fixture)
 ananta_test(agent-kept-clients PURE SOURCES services/test_kept_clients.c DEPENDS agent_fixture)
 ananta_test(agent-chain PURE SOURCES chain/test_chain.c DEPENDS agent_core)
 ananta_test(agent-chained PURE SOURCES path/test_chained.c DEPENDS agent_fixture)

@@ -221,6 +221,36 @@ void fixture_fini(struct agent_fixture *f)
 	free(f->block);
 }
 
+void fixture_check_meters(const struct agent_fixture *f)
+{
+	const struct agent *a = &f->agent;
+	uint32_t n_flows[FIXTURE_METERS + 1] = { 0 };
+	for (uint32_t i = 0; i < a->flows.high_water; i++) {
+		const struct flow_entry *e = &a->flows.entries[i];
+		const struct meter_key *key = &a->meters->items[a->flows.meters[i]].key;
+		CHECK(a->flows.meters[i] == METER_NONE ||
+		      (e->state != FLOW_FREE && addr_ref_equal(key->vip, e->vip) && addr_ref_equal(key->dip, e->dip)));
+		n_flows[a->flows.meters[i]]++;
+	}
+	for (uint32_t i = 1; i <= a->meters->high_water; i++) {
+		const struct meter *m = &a->meters->items[i];
+		uint64_t n_known = m->n_pending;
+		for (uint32_t outcome = 0; outcome < TRAFFIC_OUTCOMES; outcome++)
+			n_known += m->counts.outcomes[outcome];
+		CHECK(m->n_flows == n_flows[i] && m->n_pending <= m->n_flows && m->counts.open <= m->n_flows);
+		CHECK(m->key.kind != TRAFFIC_OF_ENDPOINT || n_known == m->counts.begun);
+	}
+}
+
+struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key)
+{
+	struct traffic_row row;
+	for (uint16_t i = 1; i <= f->agent.meters->high_water; i++)
+		if (meters_read(f->agent.meters, i, f->config, &row) && memcmp(&row.key, key, sizeof *key) == 0)
+			return row.counts;
+	return (struct traffic_counts){ 0 };
+}
+
 void fixture_change(struct agent_fixture *f, struct change c)
 {
 	apply(&f->store, c);

@@ -45,6 +45,12 @@ void fixture_init(struct agent_fixture *f, uint32_t n_flows);
 void fixture_init_host2(struct agent_fixture *f, uint32_t n_flows);
 void fixture_fini(struct agent_fixture *f);
 
+// Aborts unless the meters agree with the flows, and each connection has one outcome or awaits it.
+void fixture_check_meters(const struct agent_fixture *f);
+
+// All 0 without such a meter.
+struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key);
+
 // The same data centre over IPv6, beside that of IPv4.
 void fixture_add_ip6(struct agent_fixture *f);
 
