@@ -32,8 +32,9 @@ static int judge_manager(const struct replica_view *r, struct findings *f)
 	else
 		(void)text_format(object, sizeof object, "manager %s", r->info.api);
 	if (!r->has_answered)
-		return findings_add(f, "manager-down", 0, object, "cluster status", "does not answer at %s: %s", r->info.api,
-		                    r->err.text);
+		return findings_advise(f, findings_manager_repair(&r->err),
+		                       findings_add(f, "manager-down", 0, object, "cluster status", "does not answer at %s: %s",
+		                                    r->info.api, r->err.text));
 	int code = judge_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status");
 	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
 	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
@@ -49,8 +50,9 @@ static int judge_leader(const struct status_facts *facts, uint32_t n_answering, 
 {
 	const struct replica_view *leader = cluster_view_leader(facts->managers);
 	if (n_answering == 0)
-		return findings_add(f, "no-manager", 0, "managers", "cluster status",
-		                    "none can be reached: nothing is known of muxes, hosts and VIPs");
+		return findings_advise(f, findings_manager_repair(&facts->managers->items[0].err),
+		                       findings_add(f, "no-manager", 0, "managers", "cluster status",
+		                                    "none can be reached: nothing is known of muxes, hosts and VIPs"));
 	if (leader == NULL)
 		return findings_add(f, "no-leader", 0, "managers", "cluster status",
 		                    "they have no leader: nothing can be changed, and VMs get no further SNAT ports");
