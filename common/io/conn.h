@@ -135,6 +135,9 @@ struct conn_listener_config {
 NODISCARD int conn_listener_create(uv_loop_t *loop, const struct conn_listener_config *config,
                                    struct conn_listener **ret_listener, struct error *err);
 
+// Could a listener have this TCP address now? ERR_CONFLICT: the port is in use; ERR_IO, ERR_INVALID. It disturbs no listener.
+NODISCARD int conn_listener_check(const char *address, struct error *err);
+
 // Stops accepting; connections stay. NULL is fine. The memory goes with the loop's next turn.
 void conn_listener_destroy(struct conn_listener *l);
 

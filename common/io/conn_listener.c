@@ -234,12 +234,12 @@ static int bind_pipe(struct conn_listener *l)
 	return errno;
 }
 
-static int bind_tcp(struct conn_listener *l, const struct sockaddr_storage *where)
+static int bind_tcp(int fd, const struct sockaddr_storage *where)
 {
 	int on = 1;
 	socklen_t n = where->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
-	if (setsockopt(l->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-	    bind(l->fd, (const struct sockaddr *)where, n) != 0)
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+	    bind(fd, (const struct sockaddr *)where, n) != 0)
 		return errno;
 	return 0;
 }
@@ -250,12 +250,30 @@ static int listen_on(struct conn_listener *l, const struct sockaddr_storage *whe
 	l->fd = socket(l->is_pipe ? AF_UNIX : where->ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (l->fd < 0)
 		return errno;
-	int code = l->is_pipe ? bind_pipe(l) : bind_tcp(l, where);
+	int code = l->is_pipe ? bind_pipe(l) : bind_tcp(l->fd, where);
 	if (code == 0 && listen(l->fd, BACKLOG) != 0)
 		code = errno;
 	if (code != 0)
 		close(l->fd);
 	return code;
+}
+
+static int fail_to_listen(struct error *err, enum error_code code, const char *address, int cause)
+{
+	return error_set(err, code, "cannot listen on %s: %s", address,
+	                 cause == EADDRNOTAVAIL ? "no such address here" : uv_strerror(uv_translate_sys_error(cause)));
+}
+
+int conn_listener_check(const char *address, struct error *err)
+{
+	struct sockaddr_storage where;
+	if (conn_parse_address(address, &where, err) != 0)
+		return ERR_INVALID;
+	const int fd = socket(where.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	const int cause = fd < 0 ? errno : bind_tcp(fd, &where);
+	if (fd >= 0)
+		close(fd);
+	return cause == 0 ? 0 : fail_to_listen(err, cause == EADDRINUSE ? ERR_CONFLICT : ERR_IO, address, cause);
 }
 
 static void on_handle_closed(uv_handle_t *handle)
@@ -300,7 +318,7 @@ int conn_listener_create(uv_loop_t *loop, const struct conn_listener_config *con
 	}
 	int code = listen_on(l, &where);
 	if (code != 0) {
-		error_set(err, ERR_IO, "cannot listen on %s: %s", config->address, uv_strerror(uv_translate_sys_error(code)));
+		(void)fail_to_listen(err, ERR_IO, config->address, code);
 		release(l);
 		return ERR_IO;
 	}

@@ -170,6 +170,8 @@ static int start_raft(struct replica *r, const struct replica_config *config, st
 	int status = raft_start(&r->raft);
 	if (status != 0 && r->start_err.code != 0)
 		return refuse_disk(r, config->data_dir, err);
+	if (status != 0 && r->transport.raft.errmsg[0] != '\0') // the library drops the transport's message
+		return error_set(err, ERR_IO, "%s", r->transport.raft.errmsg);
 	if (status != 0)
 		return replica_set_error("raft cannot start", status, raft_errmsg(&r->raft), err);
 	r->is_started = true;
