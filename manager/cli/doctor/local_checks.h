@@ -20,6 +20,8 @@ struct machine {
 	const char *managers[REPLICAS_MAX]; // ADDRESS:PORT
 	struct credentials *credentials; // once they are checked; NULL: they cannot be used
 	uint32_t timeout_ms; // for an answer
+	bool is_cut_off; // a check has found why this machine may not reach others
+	bool is_running; // the mux or agent
 };
 
 // Which program the file is of follows from its fields. ERR_IO, ERR_INVALID with the field and what is right.

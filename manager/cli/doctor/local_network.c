@@ -1,0 +1,142 @@
+#include "manager/cli/doctor/local_network.h"
+
+#include <errno.h>
+#include <ifaddrs.h>
+#include <linux/rtnetlink.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/io/clock.h"
+#include "common/io/conn.h"
+
+enum { DISCARD_PORT = 9, POLL_MS = 20 };
+
+// anantactl is linked statically and without libmnl, so it cannot use common/io/netlink.h.
+static bool has_neighbor(uint32_t link_index, const struct ip_addr *addr)
+{
+	struct {
+		struct nlmsghdr header;
+		struct ndmsg neighbor;
+		struct rtattr attribute;
+		uint8_t addr[sizeof addr->bytes];
+	} m = { 0 };
+	const size_t n = ip_addr_is_v4(addr) ? 4 : sizeof m.addr;
+	m.header = (struct nlmsghdr){ .nlmsg_len = (uint32_t)(sizeof m - sizeof m.addr + n),
+		                          .nlmsg_type = RTM_GETNEIGH,
+		                          .nlmsg_flags = NLM_F_REQUEST };
+	m.neighbor =
+		(struct ndmsg){ .ndm_family = ip_addr_is_v4(addr) ? AF_INET : AF_INET6, .ndm_ifindex = (int)link_index };
+	m.attribute = (struct rtattr){ .rta_len = (uint16_t)RTA_LENGTH(n), .rta_type = NDA_DST };
+	memcpy(m.addr, addr->bytes + sizeof m.addr - n, n);
+	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	if (fd < 0)
+		return false;
+	const bool is_found = send(fd, &m, m.header.nlmsg_len, 0) > 0 && recv(fd, &m, sizeof m, MSG_DONTWAIT) > 0 &&
+	                      m.header.nlmsg_type == RTM_NEWNEIGH;
+	close(fd);
+	return is_found && (m.neighbor.ndm_state & ~(NUD_INCOMPLETE | NUD_FAILED)) != 0;
+}
+
+static bool is_up_with(const struct ifaddrs *list, const char *interface, const struct ip_addr *addr)
+{
+	for (const struct ifaddrs *a = list; a != NULL; a = a->ifa_next) {
+		const void *raw = a->ifa_addr;
+		struct ip_addr found = { 0 };
+		if (raw == NULL || (a->ifa_flags & IFF_UP) == 0 || strcmp(a->ifa_name, interface) != 0)
+			continue;
+		if (a->ifa_addr->sa_family == AF_INET)
+			found = ip_addr_from_v4(((const struct sockaddr_in *)raw)->sin_addr.s_addr);
+		else if (a->ifa_addr->sa_family == AF_INET6)
+			memcpy(found.bytes, &((const struct sockaddr_in6 *)raw)->sin6_addr, sizeof found.bytes);
+		if (ip_addr_equal(&found, addr))
+			return true;
+	}
+	return false;
+}
+
+void check_addresses(struct machine *m, struct report *r)
+{
+	static const char repair[] = "stop the tool that changes it (docs/guides/other-software.md). A new address in the "
+								 "configuration needs a restart";
+	const uint32_t n_bad = r->n_bad;
+	struct ifaddrs *list;
+	if (!m->is_running || getifaddrs(&list) != 0)
+		return;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const struct ip_prefix *own = node_config_address(&m->node, is_ip6);
+		char text[IP_ADDR_TEXT_BYTES];
+		if (own != NULL && !is_up_with(list, m->node.tap, &own->addr))
+			report_add(r, "address", CHECK_FAIL, repair, "%s lacks the address %s, or is down", m->node.tap,
+			           ip_addr_format(&own->addr, text));
+	}
+	freeifaddrs(list);
+	if (r->n_bad == n_bad)
+		report_add(r, "address", CHECK_OK, NULL, "%s is up, with the node's addresses", m->node.tap);
+	m->is_cut_off |= r->n_bad > n_bad;
+}
+
+// 0, or errno.
+static int send_datagram(const char *tap, const struct ip_addr *to)
+{
+	const struct sockaddr_in to4 = { .sin_family = AF_INET,
+		                             .sin_port = htons(DISCARD_PORT),
+		                             .sin_addr.s_addr = ip_addr_to_v4(to) };
+	struct sockaddr_in6 to6 = { .sin6_family = AF_INET6, .sin6_port = htons(DISCARD_PORT) };
+	const bool is_v4 = ip_addr_is_v4(to);
+	memcpy(&to6.sin6_addr, to->bytes, sizeof to->bytes);
+	const int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return errno;
+	int cause = 0;
+	if (setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, tap, (socklen_t)strlen(tap)) != 0 ||
+	    sendto(fd, "", 0, MSG_DONTROUTE, is_v4 ? (const struct sockaddr *)&to4 : (const struct sockaddr *)&to6,
+	           is_v4 ? sizeof to4 : sizeof to6) < 0)
+		cause = errno;
+	close(fd);
+	return cause;
+}
+
+void check_gateways(struct machine *m, struct report *r)
+{
+	const uint32_t tap = if_nametoindex(m->node.tap);
+	// With routed links the program answers the kernel in the gateways' place.
+	if (m->is_cut_off || m->node.n_links > 0)
+		return;
+	for (uint32_t i = 0; i < m->node.n_gateways; i++) {
+		const struct ip_addr *gateway = &m->node.gateways[i];
+		char text[IP_ADDR_TEXT_BYTES];
+		if (node_config_address(&m->node, !ip_addr_is_v4(gateway)) == NULL)
+			continue;
+		ip_addr_format(gateway, text);
+		const int cause = send_datagram(m->node.tap, gateway);
+		for (uint32_t ms = 0; cause == 0 && ms < m->timeout_ms && !has_neighbor(tap, gateway); ms += POLL_MS)
+			clock_sleep(POLL_MS);
+		if (has_neighbor(tap, gateway)) {
+			report_add(r, "gateways", CHECK_OK, NULL, "the MAC address of %s is known", text);
+		} else if (cause == EPERM) {
+			report_add(r, "gateways", CHECK_OK, NULL, "%s is not checked: this machine's firewall drops the probe",
+			           text);
+		} else {
+			report_add(r, "gateways", CHECK_FAIL,
+			           "correct `gateways` in the configuration, or check the cable, the VLAN and the router",
+			           "%s does not answer %s", text,
+			           ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations");
+			m->is_cut_off |= gateway == node_config_gateway(&m->node, !ip_addr_is_v4(gateway)); // the default route
+		}
+	}
+}
+
+void check_listening(struct machine *m, struct report *r)
+{
+	const struct replica_info *own = manager_config_lookup(&m->manager, m->manager.id);
+	struct error err = { 0 };
+	m->is_cut_off = conn_listener_check(own->api, &err) == ERR_IO || conn_listener_check(own->raft, &err) == ERR_IO;
+	if (m->is_cut_off)
+		report_add(r, "address", CHECK_FAIL, "give this machine the address, or correct `id` or `cluster`", "%s",
+		           err.text);
+	else
+		report_add(r, "address", CHECK_OK, NULL, "%s and %s are on this machine", own->api, own->raft);
+}
