@@ -10,6 +10,12 @@
 
 enum pipe_state { PIPE_CLOSED, PIPE_CONNECTING, PIPE_READY, PIPE_ASKING, PIPE_CLOSING };
 
+struct session_past {
+	bool was_up;
+	uint64_t grace_until_ms; // of a peer that was added to others
+	uint64_t hint_until_ms;
+};
+
 struct session_watch {
 	struct session_watch_parts parts;
 	uv_loop_t *loop;
@@ -25,7 +31,7 @@ struct session_watch {
 	struct bird_sessions answer; // as far as it has come
 	uint32_t n; // as BIRD said last,
 	struct bgp_session sessions[BGP_SESSIONS_MAX];
-	bool was_up[BGP_SESSIONS_MAX];
+	struct session_past past[BGP_SESSIONS_MAX];
 	bool has_answered; // ever
 	bool is_bird_down;
 	bool is_isolated;
@@ -48,17 +54,26 @@ static const char *name_router(const struct bgp_session *s, char *buf)
 	return buf;
 }
 
+// BIRD cycles through its states. An attempt that got as far as OPEN has proved the password right, so it says more than the pause after it.
+static const char *explain(const struct session_watch *w, uint32_t i, char why[EVENT_CAUSE_BYTES])
+{
+	struct bgp_session best = w->sessions[i];
+	if (uv_now(w->loop) < w->past[i].hint_until_ms && strcmp(best.state, "Down") != 0)
+		(void)text_copy(best.state, sizeof best.state, "OpenSent");
+	return bgp_session_explain(&best, why, EVENT_CAUSE_BYTES);
+}
+
 static void tell_session(struct session_watch *w, uint32_t i)
 {
 	const struct bgp_session *s = &w->sessions[i];
 	char object[NAME_BYTES];
 	char why[EVENT_CAUSE_BYTES];
-	const bool is_judged = w->was_up[i] || is_grace_over(w);
+	const bool is_judged = w->past[i].was_up || (is_grace_over(w) && uv_now(w->loop) >= w->past[i].grace_until_ms);
 	name_router(s, object);
 	if (s->is_up)
 		node_trouble_end(w->parts.troubles, "bgp-down", object);
 	else if (is_judged)
-		node_trouble_begin(w->parts.troubles, "bgp-down", object, "%s", bgp_session_explain(s, why, sizeof why));
+		node_trouble_begin(w->parts.troubles, "bgp-down", object, "%s", explain(w, i, why));
 	if (s->bfd != BFD_DOWN)
 		node_trouble_end(w->parts.troubles, "bfd-down", object);
 	else if (is_judged)
@@ -77,7 +92,7 @@ static void judge(struct session_watch *w)
 {
 	bool is_isolated = w->n > 0 || w->is_bird_down;
 	for (uint32_t i = 0; i < w->n; i++)
-		is_isolated = is_isolated && !w->sessions[i].is_up && (w->was_up[i] || is_grace_over(w));
+		is_isolated = is_isolated && !w->sessions[i].is_up && (w->past[i].was_up || is_grace_over(w));
 	if (is_isolated == w->is_isolated)
 		return;
 	w->is_isolated = is_isolated;
@@ -108,10 +123,25 @@ static uint32_t find(const struct bgp_session *sessions, uint32_t n, const struc
 	return i;
 }
 
+// `k` is the session's index in the previous answer, or w->n.
+static struct session_past extend_past(const struct session_watch *w, uint32_t k, const struct bgp_session *s)
+{
+	const uint64_t now_ms = uv_now(w->loop);
+	struct session_past past = { .grace_until_ms = w->n > 0 ? now_ms + SESSION_WATCH_GRACE_MS : 0 };
+	if (k < w->n)
+		past = w->past[k];
+	past.was_up |= s->is_up;
+	if (strncmp(s->state, "Open", 4) == 0)
+		past.hint_until_ms = now_ms + SESSION_WATCH_HINT_MS;
+	else if (s->is_up || strstr(s->error, "refused") != NULL)
+		past.hint_until_ms = 0;
+	return past;
+}
+
 static void use_answer(struct session_watch *w)
 {
 	struct bird_sessions *a = &w->answer;
-	bool was_up[BGP_SESSIONS_MAX];
+	struct session_past past[BGP_SESSIONS_MAX];
 	for (uint32_t i = 0; i < w->n; i++)
 		if (find(a->items, a->n, &w->sessions[i].router) == a->n)
 			forget_session(w, &w->sessions[i]);
@@ -119,11 +149,11 @@ static void use_answer(struct session_watch *w)
 		const uint32_t k = find(w->sessions, w->n, &a->items[i].router);
 		const bool is_same = k < w->n && w->sessions[k].is_up == a->items[i].is_up;
 		a->items[i].since_ms = is_same ? w->sessions[k].since_ms : clock_ms(CLOCK_REALTIME);
-		was_up[i] = a->items[i].is_up || (k < w->n && w->was_up[k]);
+		past[i] = extend_past(w, k, &a->items[i]);
 	}
 	w->n = a->n;
 	memcpy(w->sessions, a->items, sizeof w->sessions);
-	memcpy(w->was_up, was_up, sizeof w->was_up);
+	memcpy(w->past, past, w->n * sizeof *past);
 	w->has_answered = true;
 	w->is_bird_down = false;
 	node_trouble_end(w->parts.troubles, "bird-down", BIRD);

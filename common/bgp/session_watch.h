@@ -15,6 +15,7 @@
 
 #define SESSION_WATCH_MS 1000
 #define SESSION_WATCH_GRACE_MS 5000
+#define SESSION_WATCH_HINT_MS 30000 // an attempt that got as far as OPEN explains a session for so long
 
 struct session_watch;
 

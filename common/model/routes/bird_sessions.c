@@ -111,6 +111,8 @@ const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t s
 	const char *likely = "";
 	if (strcmp(s->state, "Down") == 0)
 		likely = "BIRD has it disabled";
+	else if (strstr(s->error, "Bad peer AS") != NULL)
+		likely = "the two sides disagree on an AS number";
 	else if (is_opening)
 		likely = "the router does not go on: TTL security may be set on one side only";
 	else if (s->bfd == BFD_UP && strstr(s->error, "refused") == NULL)

@@ -6,7 +6,7 @@
 
 #include "common/bgp/session_watch.h"
 
-#define WATCHDOG_MS 20000
+#define WATCHDOG_MS 60000
 #define UP                                                                                                     \
 	"1002-peer_r1 BGP --- up 09:11:36.054 Established\n1006-  BGP state:          Established\n     Neighbor " \
 	"address: 10.9.0.1\n0000 \n1020-bfd1:\n 10.9.0.1 veb Up 09:11:36.013 0.100 0.300\n0000 \n"
@@ -177,5 +177,37 @@ START_TEST(what_was_never_up_has_some_seconds_to_come)
 }
 END_TEST
 
-SUITE_MAIN("session watch", a_session_that_was_up_is_missed_at_once_and_back_when_it_is,
+#define PEER(n, state) \
+	"1002-peer_r" n " BGP --- start 09:11:36.054\n1006-  BGP state: " state "\n  Neighbor address: 10.9.0." n "\n"
+
+START_TEST(the_hint_of_the_furthest_attempt_is_kept_for_a_while)
+{
+	set_up(BGP_WRITTEN);
+	start_bird(PEER("1", "OpenSent") "0000 \n0000 \n");
+	RUN_UNTIL(session_watch_is_isolated(w.watch));
+	const uint32_t n_asked = w.n_asked;
+	w.answer = DOWN;
+	RUN_UNTIL(strstr(find("bgp-down", "router 10.9.0.1")->cause, "TTL security") == NULL);
+	ck_assert_uint_ge(w.n_asked - n_asked, SESSION_WATCH_HINT_MS / SESSION_WATCH_MS - 1);
+	end_bird();
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_peer_that_is_added_has_some_seconds_to_come)
+{
+	set_up(BGP_WRITTEN);
+	start_bird(UP);
+	RUN_UNTIL(w.n_asked == 10);
+	const uint64_t added_ms = uv_now(&w.loop);
+	w.answer = PEER("2", "Connect") UP;
+	RUN_UNTIL(find("bgp-down", "router 10.9.0.2") != NULL);
+	ck_assert_uint_ge(uv_now(&w.loop) - added_ms, SESSION_WATCH_GRACE_MS);
+	end_bird();
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("session watch", the_hint_of_the_furthest_attempt_is_kept_for_a_while,
+           a_peer_that_is_added_has_some_seconds_to_come, a_session_that_was_up_is_missed_at_once_and_back_when_it_is,
            a_bird_that_ends_or_hangs_is_missed, what_was_never_up_has_some_seconds_to_come)
