@@ -98,6 +98,7 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 	cluster_start(&cluster, 0);
 	(void)cluster_leader(&cluster);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux4 10.0.0.34"));
+	CHECK_RUN("ctl status | grep ^note", 0, "the cluster is not finalized");
 	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 9 now");
 	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 9, as before");
 	replace(0, ANANTA_MANAGER);

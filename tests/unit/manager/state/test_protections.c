@@ -73,12 +73,15 @@ START_TEST(an_access_list_opens_exactly_when_it_admits_a_new_source)
 	struct vip_config before = { .vm = { .dip = addr_of("10.1.1.11"), .access = rules[0] } };
 	struct vip_config after = { .vm = { .dip = addr_of("10.1.1.11"), .access = rules[1] } };
 	struct lost_protections lost;
+	unsigned n_opened = 0;
 	for (unsigned i = 0; i < 243 * 243; i++) {
 		const bool opens = (~make_list(i / 243, &before.vm) & make_list(i % 243, &after.vm)) != 0;
 		protections_compare_vips(&before, &after, &lost);
 		if (lost.n != opens)
 			ck_abort_msg("lists %u and %u", i / 243, i % 243);
+		n_opened += opens;
 	}
+	ck_assert_uint_gt(n_opened, 0);
 }
 END_TEST
 
