@@ -201,6 +201,11 @@ enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uin
 	return is_known ? VM_MAC_OTHER : VM_MAC_SEEN;
 }
 
+uint32_t data_plane_failed_gateways(const struct data_plane *dp, bool is_ip6)
+{
+	return atomic_load_explicit(&dp->loop.failed_gateways[is_ip6], memory_order_relaxed);
+}
+
 uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicate *ret_duplicates)
 {
 	return duplicates_read(&dp->loop.agent.duplicates, loop_now(), ret_duplicates);

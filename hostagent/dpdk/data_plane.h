@@ -88,6 +88,9 @@ enum vm_mac {
 // Sets *ret_mac with VM_MAC_SEEN and VM_MAC_OTHER.
 enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uint8_t ret_mac[6]);
 
+// The gateways of a family that do not answer: a bit each, in the order of the configuration.
+uint32_t data_plane_failed_gateways(const struct data_plane *dp, bool is_ip6);
+
 // Addresses of this host and its VMs that other machines have, too: up to DUPLICATES_MAX; returns how many.
 uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicate *ret_duplicates);
 

@@ -576,6 +576,10 @@ static void ask_neighbors(struct loop *l, struct neighbor_table *neighbors, stru
 		if (!loop_write_uplink(l, frame, n))
 			break; // the next probe is due in a second
 	loop_send_uplink(l);
+	uint32_t failed = 0;
+	for (uint32_t i = 0; i < neighbors->n; i++)
+		failed |= (uint32_t)(neighbors->entries[i].state == NEIGHBOR_FAILED) << i;
+	atomic_store_explicit(&l->failed_gateways[neighbors->is_ip6], failed, memory_order_relaxed);
 }
 
 // To VMs, that the gateway is still there.

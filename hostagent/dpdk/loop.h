@@ -47,6 +47,7 @@ struct loop {
 	atomic_bool is_stopping;
 	atomic_bool has_ended; // the worker's last store: what it wrote before may be read and freed
 	_Atomic uint64_t n_flows; // gauge, some ms old
+	_Atomic uint32_t failed_gateways[2]; // by is_ip6, a bit each
 	_Atomic uint64_t n_unsent; // by port workers, as the control thread saw it last
 	struct dpdk_errands errands; // of the control thread
 	atomic_bool has_first_frame[AGENT_PORTS_MAX]; // of a port that stands by; the control thread takes it

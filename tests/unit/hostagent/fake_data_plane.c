@@ -80,6 +80,11 @@ enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uin
 	return dp->mac;
 }
 
+uint32_t data_plane_failed_gateways(const struct data_plane *dp, bool is_ip6)
+{
+	return 0;
+}
+
 uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicate *ret_duplicates)
 {
 	memcpy(ret_duplicates, dp->duplicates, dp->n_duplicates * sizeof *ret_duplicates);
