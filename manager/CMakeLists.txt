@@ -163,6 +163,10 @@ ananta_library(manager_io SOURCES
 ananta_program(ananta-manager SOURCES main.c DEPENDS manager_io)
 
 ananta_library(manager_cli SOURCES
+  cli/bundle/archive.c
+  cli/bundle/bundle.c
+  cli/bundle/child.c
+  cli/bundle/secrets.c
   cli/capture/packet_order.c
   cli/capture/pcapng.c
   cli/commands/apply_commands.c
@@ -197,6 +201,7 @@ ananta_library(manager_cli SOURCES
   cli/commands/vip_status.c
   cli/doctor/cluster_checks.c
   cli/doctor/local_checks.c
+  cli/doctor/local_network.c
   cli/doctor/local_peers.c
   cli/doctor/report.c
   cli/documents/census.c

@@ -112,6 +112,7 @@ ananta_test(manager-cluster VIRTUAL SOURCES cluster/test_cluster.c DEPENDS test_
 ananta_test(manager-cluster-members VIRTUAL SOURCES cluster/test_cluster_members.c DEPENDS test_cluster test_ctl test_played)
 ananta_test(manager-cluster-backup VIRTUAL SOURCES cluster/test_cluster_backup.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-disks VIRTUAL SOURCES cluster/test_cluster_disks.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-report REAL SOURCES cli/test_report.c DEPENDS manager_cli)
 ananta_test(manager-real-disk REAL SOURCES cluster/test_real_disk.c DEPENDS test_cluster)
 ananta_test(manager-cluster-snat VIRTUAL SOURCES cluster/test_cluster_snat.c DEPENDS test_cluster)
 ananta_test(manager-cluster-health VIRTUAL SOURCES cluster/test_cluster_health.c DEPENDS test_cluster)
