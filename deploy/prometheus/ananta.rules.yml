@@ -54,6 +54,14 @@ groups:
             {{ $value }} endpoints of VIP {{ $labels.vip }} have no DIP that is fit for new connections.
             `anantactl vip show {{ $labels.vip }}` says why.
 
+      - alert: AnantaClientsFailing
+        expr: max by (vip, cause) (ananta_vip_failing) > 0
+        for: 15s
+        labels: { severity: page }
+        annotations:
+          summary: "Clients of VIP {{ $labels.vip }} fail: {{ $labels.cause }}"
+          description: "`anantactl vip show {{ $labels.vip }}` has the counts of each DIP, and `anantactl doctor` the repair."
+
       - alert: AnantaTooFewMuxes
         expr: >-
           (count(max by (mux) (ananta_mux_state{state="announcing"})) or vector(0)) < 2
@@ -75,13 +83,18 @@ groups:
             The agents of most hosts are not connected to the managers. If the hosts are down, their DIPs still get new connections.
             `anantactl host list` says which; if they are up, look at the network between hosts and managers.
 
+      # An issuer's certificates are short-lived, but it renews them before they are due.
       - alert: AnantaCertificateEndsNow
         expr: >-
           min by (manager, mux, host) (ananta_manager_certificate_left_seconds or ananta_mux_certificate_left_seconds
           or ananta_host_certificate_left_seconds) < 2 * 86400
+          and max by (manager, mux, host) (ananta_manager_certificate_due or ananta_mux_certificate_due or ananta_host_certificate_due) == 1
         labels: { severity: page }
         annotations:
-          summary: A certificate of {{ $labels.manager }}{{ $labels.mux }}{{ $labels.host }} ends within two days
+          summary: >-
+            The certificate of
+            {{ if $labels.manager }}manager {{ $labels.manager }}{{ else if $labels.mux }}mux {{ $labels.mux }}{{ else }}host {{ $labels.host }}{{ end }}
+            expires within two days
           description: >-
             After that the program cannot connect. Issue a new one with `anantactl pki issue`; it is taken over without a restart.
 
@@ -226,10 +239,14 @@ groups:
         expr: >-
           min by (manager, mux, host) (ananta_manager_certificate_left_seconds or ananta_mux_certificate_left_seconds
           or ananta_host_certificate_left_seconds) < 14 * 86400
+          and max by (manager, mux, host) (ananta_manager_certificate_due or ananta_mux_certificate_due or ananta_host_certificate_due) == 1
         labels: { severity: ticket }
         annotations:
-          summary: A certificate of {{ $labels.manager }}{{ $labels.mux }}{{ $labels.host }} ends in {{ $value | humanizeDuration }}
-          description: Issue a new one with `anantactl pki issue`; it is taken over without a restart.
+          summary: >-
+            The certificate of
+            {{ if $labels.manager }}manager {{ $labels.manager }}{{ else if $labels.mux }}mux {{ $labels.mux }}{{ else }}host {{ $labels.host }}{{ end }}
+            expires within {{ $value | humanizeDuration }}
+          description: Issue a new one with `anantactl pki issue`. With an issuer, `anantactl events` says why the renewal fails.
 
       - alert: AnantaCertificateRefused
         expr: max by (manager) (rate(ananta_manager_refused_certificate_total[5m])) > 0

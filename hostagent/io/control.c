@@ -229,6 +229,7 @@ static void on_refusing(const struct snat_report *report, void *user)
 static void tend_traffic(struct control *c)
 {
 	traffic_control_tend(&c->traffic);
+	manager_link_report_failures(c->link, c->traffic.failures, c->traffic.n_failures);
 	for (uint32_t i = 0; i < c->traffic.n_failures; i++)
 		(void)ejections_add_failing(&c->ejections, &c->store, &c->traffic.failures[i],
 		                            mono_from_us(uv_now(c->loop) * 1000));
@@ -748,6 +749,7 @@ static void on_status_request(struct node_status *status, void *user)
 		fill_counters(c, status);
 		move_control_fill(c->moves, status);
 	}
+	traffic_control_fill(&c->traffic, status);
 	node_troubles_fill(&c->troubles, status);
 	announcer_fill(&c->announcer, status);
 }

@@ -7,7 +7,6 @@
 
 struct reading {
 	bool wants_failures;
-	const struct ip_addr *vip;
 	uint32_t last; // the number of the meter that was read last
 	bool is_done;
 	uint32_t n;
@@ -22,8 +21,7 @@ static bool read_one(const struct agent *a, uint16_t number, const struct readin
 {
 	if (r->wants_failures)
 		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
-	struct traffic_row *row = &r->rows[r->n];
-	return meters_read(a->meters, number, a->config, row) && (r->vip == NULL || ip_addr_equal(&row->key.vip, r->vip));
+	return meters_read(a->meters, number, a->config, &r->rows[r->n]);
 }
 
 static void read_some(struct agent *a, void *arg)
@@ -64,14 +62,9 @@ void traffic_control_tend(struct traffic_control *t)
 	t->n_failures = r.n;
 }
 
-int traffic_control_read(const struct traffic_control *t, const struct ip_addr *vip, struct traffic_row **ret_rows,
-                         uint32_t *ret_n)
+void traffic_control_fill(const struct traffic_control *t, struct node_status *status)
 {
-	struct reading r = { .vip = vip };
-	const int code = read_all(t->dp, &r);
-	if (code == 0) {
-		*ret_rows = r.rows;
-		*ret_n = r.n;
-	}
-	return code;
+	struct reading r = { 0 };
+	if (status->traffic_ask != NULL && read_all(t->dp, &r) == 0)
+		status->traffic = traffic_page_select(status->traffic_ask, r.rows, r.n);
 }

@@ -1,7 +1,7 @@
 // The control thread's view of the worker's meters (core/traffic/meters.h).
 #pragma once
 
-#include "common/model/dip_traffic.h"
+#include "common/wire/message.h"
 #include "hostagent/dpdk/data_plane.h"
 
 struct traffic_control {
@@ -15,6 +15,5 @@ void traffic_control_fini(struct traffic_control *t);
 // About once a second. It does not disturb the worker while nothing fails.
 void traffic_control_tend(struct traffic_control *t);
 
-// The rows of one VIP, or of all with NULL, in no order; the caller frees them. ERR_NO_MEMORY, or ERR_TIMEOUT if the worker does not answer.
-NODISCARD int traffic_control_read(const struct traffic_control *t, const struct ip_addr *vip,
-                                   struct traffic_row **ret_rows, uint32_t *ret_n);
+// Adds the rows that the status is asked for, if any. The page stays unknown if the worker does not answer.
+void traffic_control_fill(const struct traffic_control *t, struct node_status *status);

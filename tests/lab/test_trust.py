@@ -1,8 +1,12 @@
 """What the key of one host is worth, and how it is taken back: with the real programs, while connections go on."""
 
 import pathlib
+import sys
 
 from harness import LabTest, Labs, document, endpoint, eventually
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "monitoring"))
+import promtool  # noqa: E402  (found through the line above)
 
 
 class TrustTest(LabTest):
@@ -51,6 +55,12 @@ class TrustTest(LabTest):
             eventually(lambda chain=chain: chain.read_text(encoding="ascii").count("BEGIN CERTIFICATE") == 2, f"{name} has renewed itself")
         eventually(lambda: {row["days_left"] for row in lab.ask("pki", "list") if row["identity"].startswith(("mux/", "agent/"))} == {1},
                    "the leader lists the new certificates")
+
+        def is_quiet():
+            self.assertEqual(promtool.compare_alerts(lab.anantactl("metrics").stdout, ["AnantaTooFewMuxes"]), "")
+            return True
+
+        eventually(is_quiet, "the only alert is about the lab's single mux")
 
         self.assertEqual(lab.checksum_of(download), lab.big_checksum())
         self.assertEqual(lab.counters("host", "host2").get("drop_path_probe_forged", 0), 0)

@@ -1,11 +1,13 @@
 """Prometheus's promtool, of Debian's package: the tool alone, since the package would start a server with each boot."""
 
+import json
 import os
 import shutil
 import subprocess
 import tempfile
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+RULES = os.path.join(REPOSITORY, "deploy/prometheus/ananta.rules.yml")
 KEPT = os.path.join(REPOSITORY, "build", "tools", "promtool")
 
 
@@ -26,8 +28,8 @@ def fetch():
         if unpacked.returncode != 0:
             raise SystemExit(unpacked.stdout)
         os.makedirs(os.path.dirname(KEPT), exist_ok=True)
-        shutil.copy2(os.path.join(directory, "x", "usr", "bin", "promtool"), f"{KEPT}.new")
-        os.replace(f"{KEPT}.new", KEPT)
+        shutil.copy2(os.path.join(directory, "x", "usr", "bin", "promtool"), f"{KEPT}.{os.getpid()}")
+        os.replace(f"{KEPT}.{os.getpid()}", KEPT)
 
 
 def path():
@@ -41,3 +43,16 @@ def run(*argv):
     """What it says is wrong; "": nothing."""
     done = call(path(), *argv)
     return "" if done.returncode == 0 else done.stdout
+
+
+def compare_alerts(metrics, alerts):
+    """Runs the rules on the output of `anantactl metrics`, held for 20 minutes. Says how the alerts differ from these names; "": they do not."""
+    samples = (line.rpartition(" ") for line in metrics.splitlines() if not line.startswith("#"))
+    firing = {"expr": 'group by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m",
+              "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in alerts]}
+    test = {"interval": "1m", "input_series": [{"series": series, "values": f"{float(value):f}+0x20"} for series, _, value in samples],
+            "promql_expr_test": [firing]}
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".json") as file:
+        json.dump({"rule_files": [RULES], "tests": [test]}, file)
+        file.flush()
+        return run("test", "rules", file.name)

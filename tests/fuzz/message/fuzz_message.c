@@ -12,6 +12,7 @@
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "common/wire/message.h"
+#include "manager/core/health/traffic_judge.h"
 #include "manager/core/query/query_answer.h"
 #include "manager/io/machine.h"
 #include "tests/unit/manager/objects.h"
@@ -189,6 +190,24 @@ static void ask(const struct query *q)
 	}
 }
 
+static void judge_traffic(const struct node_status *status)
+{
+	const struct store *store = &machine_of(&small)->state.store;
+	const struct mono_time now = mono_from_us(1);
+	struct traffic_judge judge = { 0 };
+	struct event_list events = { 0 };
+	struct traffic_page page = status->traffic;
+	traffic_judge_filter_rows(store, "host1", &page);
+	CHECK(traffic_judge_on_report(&judge, store, (struct failure_origin){ "host2", false }, &status->failures, now) ==
+	      status->failures.n);
+	(void)traffic_judge_on_report(&judge, store, (struct failure_origin){ "host1", false }, &status->failures, now);
+	(void)traffic_judge_on_report(&judge, store, (struct failure_origin){ "mux1", true }, &status->failures, now);
+	traffic_judge_step(&judge, store, now, NOW_MS, &events);
+	CHECK(events.n == judge.n_faults);
+	event_list_fini(&events);
+	traffic_judge_fini(&judge);
+}
+
 static void take_message(const struct message *m)
 {
 	if (m->type == MESSAGE_COMMAND_REQUEST && !has_own_objects(&m->changes))
@@ -198,6 +217,8 @@ static void take_message(const struct message *m)
 			false);
 	else if (m->type == MESSAGE_STATE_REQUEST)
 		ask(&m->state_request.query);
+	else if (m->type == MESSAGE_STATUS_REPLY)
+		judge_traffic(&m->status);
 	else if (m->type == MESSAGE_SNAT_ASK)
 		propose(&(struct state_command){ .time_ms = NOW_MS, .ops = m->ops }, false);
 	else if (m->type == MESSAGE_SUBSCRIBE && m->subscribe.role != ROLE_NONE)

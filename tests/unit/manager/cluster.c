@@ -382,6 +382,8 @@ static void on_status_request(struct node_status *status, void *user)
 	status->n_counters = 1;
 	(void)text_copy(status->counters[0].name, sizeof status->counters[0].name, "rx_packets");
 	status->counters[0].value = 42;
+	if (status->traffic_ask != NULL && n->on_traffic != NULL)
+		status->traffic = n->on_traffic(status->traffic_ask, n);
 	for (uint32_t i = 0; i < n->n_counted_vips && i < n->store.vips.n; i++) {
 		char vip[IP_ADDR_TEXT_BYTES];
 		ip_addr_format(&store_vip(&n->store, i)->vip, vip);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "mux/core/overload/limit_watch.h"
 #include "mux/core/path/gate.h"
 #include "tests/unit/mux/fixture.h"
 
@@ -361,10 +362,49 @@ START_TEST(shares_are_by_weight_and_those_of_no_vip_have_the_least)
 }
 END_TEST
 
+// Each second has a burst of n packets, of which the limit admits about one. Returns whether the mux then reports the VIP.
+static bool is_hurt_by(struct limit_watch *watch, uint32_t seconds, uint32_t n, uint16_t port, uint8_t flags)
+{
+	const uint32_t slot = vip_lookup(f->tables, test_ref4(VICTIM), 0, 0)->slot;
+	struct ip_addr vip;
+	ck_assert_int_eq(ip_addr_parse(VICTIM, &vip, NULL), 0);
+	for (; seconds > 0; seconds--) {
+		f->worker.now = mono_add_us(f->worker.now, 1000000);
+		for (uint32_t i = 0; i < n; i++)
+			f->vips.endpoints[slot].packets += ask_tcp(CLIENT, VICTIM, port, i < 100 ? flags : TCP_ACK) == DROP_NONE;
+		limit_watch_on_second(watch);
+		limit_watch_note(watch, slot, &vip, &(struct vip_counts){ 1, { &f->vips } });
+	}
+	return watch->n_failures > 0;
+}
+
+START_TEST(a_limit_is_reported_when_it_cuts_connections_and_not_when_it_sheds_a_flood)
+{
+	begin(0);
+	struct limit_watch *watch = memory_array(1, sizeof *watch);
+	struct vip_config *vip = letters(VICTIM);
+	vip->limits = (struct vip_limits){ .pps = 10, .burst_ms = 100 };
+	fixture_put_vip(f, vip);
+	ck_assert(!is_hurt_by(watch, 5, 105, 80, TCP_SYN)); // with a few packets of clients
+	ck_assert(!is_hurt_by(watch, 5, 100, 80, TCP_RST | TCP_ACK));
+	ck_assert(!is_hurt_by(watch, 5, 100, 81, TCP_ACK));
+	for (int is_idle = 0; is_idle < 2; is_idle++) {
+		ck_assert(!is_hurt_by(watch, LIMIT_WATCH_CLEAN_S, 1, 80, TCP_ACK));
+		ck_assert(!is_hurt_by(watch, 1, 9, 80, TCP_ACK));
+		ck_assert(is_hurt_by(watch, 1, 9, 80, TCP_ACK));
+	}
+	ck_assert(is_hurt_by(watch, TRAFFIC_FAILURE_S - 1, 0, 80, 0));
+	ck_assert(!is_hurt_by(watch, 1, 0, 80, 0));
+	memory_free(watch);
+	end();
+}
+END_TEST
+
 SUITE_MAIN("gate", sources_that_an_endpoint_denies_are_kept_out_and_counted,
            fragments_and_ipv6_are_no_way_around_an_access_list, an_ipv4_packet_uses_up_no_limit_of_a_vip_of_ipv6,
            lists_that_stay_are_shared_by_the_next_tables, a_vip_keeps_its_list_when_another_one_of_its_bin_goes,
            limits_hold_always_with_their_bursts, a_flood_on_one_vip_costs_the_others_nothing,
            a_flood_that_pulses_gets_hardly_more_than_a_steady_one,
            who_is_above_its_share_gets_all_that_the_others_leave, the_default_weight_is_that_of_the_history,
-           shares_are_by_weight_and_those_of_no_vip_have_the_least)
+           shares_are_by_weight_and_those_of_no_vip_have_the_least,
+           a_limit_is_reported_when_it_cuts_connections_and_not_when_it_sheds_a_flood)
