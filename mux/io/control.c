@@ -360,6 +360,7 @@ static int watch_load(struct control *c, struct error *err)
 {
 	struct telemetry_parts parts = { .workers = c->parts.workers,
 		                             .slots = &c->updater.tables.slots,
+		                             .store = &c->updater.store,
 		                             .tables = (const struct mux_tables *const *)&c->updater.tables.live,
 		                             .tell = tell,
 		                             .link = &c->link,

@@ -64,6 +64,15 @@ void telemetry_fill(const struct telemetry *t, struct node_status *s)
 	s->talkers = memory_array(LOAD_TALKERS_MAX, sizeof *s->talkers);
 	if (s->talkers != NULL)
 		s->n_talkers = list_talkers(t, TALKERS_BY_PACKETS, LOAD_TALKERS_MAX, s->talkers);
+	s->unused = s->detail == DETAIL_BRIEF ? memory_array(UNUSED_VIPS_MAX, sizeof *s->unused) : NULL;
+	if (s->unused == NULL)
+		return;
+	const struct vip_counts *vips = &t->parts.workers->vips;
+	const uint32_t n =
+		talkers_list_unused(&t->talkers, vips, t->parts.slots, t->parts.store, &s->arrivals_of, s->unused);
+	s->arrivals = talkers_arrivals(&t->talkers, vips, t->parts.slots, &s->arrivals_of, now_of_clock());
+	s->arrivals.has_more_unused = n > UNUSED_VIPS_MAX;
+	s->n_unused = n - s->arrivals.has_more_unused;
 }
 
 void telemetry_begin_vip(struct telemetry *t, uint32_t slot)

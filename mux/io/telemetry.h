@@ -16,6 +16,7 @@ struct telemetry;
 struct telemetry_parts { // borrowed; they outlive the telemetry
 	struct workers *workers;
 	const struct vip_slots *slots;
+	const struct store *store;
 	const struct mux_tables *const *tables; // the present ones, or NULL
 	void (*tell)(const struct message *m, void *user); // the leader, if there is one
 	struct manager_link *const *link; // or NULL
@@ -28,5 +29,5 @@ void telemetry_destroy(struct telemetry *t); // NULL is fine
 // The slot is another VIP's from now on.
 void telemetry_begin_vip(struct telemetry *t, uint32_t slot);
 
-// Fills the talkers (in memory of the status's owner; none when memory is short).
+// Fills the talkers, and the arrivals of a brief status (in memory of the status's owner; none when memory is short).
 void telemetry_fill(const struct telemetry *t, struct node_status *s);

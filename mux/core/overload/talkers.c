@@ -18,6 +18,8 @@ void talkers_note(struct talkers *t, const struct vip_counts *vips, const struct
 			continue;
 		const struct vip_sums sums = vip_counts_sum(vips, slot);
 		t->items[slot].notes[at % TALKER_NOTES] = note_of(&sums);
+		if (sums.refused.over_limits != t->items[slot].refused[(at + 1) % 2].over_limits)
+			t->items[slot].limited = now;
 		t->items[slot].refused[at % 2] = sums.refused;
 	}
 }
@@ -29,6 +31,9 @@ void talkers_begin_vip(struct talkers *t, const struct vip_counts *vips, uint32_
 	for (uint32_t i = 0; i < TALKER_NOTES; i++)
 		item->notes[i] = note_of(&sums);
 	item->refused[0] = item->refused[1] = sums.refused;
+	item->foreign_packets = note_of(&sums).packets;
+	item->foreign_over_limits = sums.refused.over_limits;
+	item->foreign_denied = sums.refused.denied;
 }
 
 // ---- rates ----
@@ -112,4 +117,44 @@ uint32_t talkers_list(const struct talkers *t, const struct vip_counts *vips, co
 		ret_slots[at] = slot;
 	}
 	return n;
+}
+
+// ---- arrivals ----
+
+uint32_t talkers_list_unused(const struct talkers *t, const struct vip_counts *vips, const struct vip_slots *slots,
+                             const struct store *store, const struct ip_addr *from, struct ip_addr *ret_unused)
+{
+	const struct object_key first = object_key_of_addr(OBJECT_VIP, from);
+	uint32_t n = 0;
+	for (uint32_t i = store_seek(&store->vips, &first); i < store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(store, i);
+		const uint32_t slot = vip_slots_lookup(slots, &vip->vip);
+		if (slot == VIP_SLOT_NONE || vip->vm.is_direct || (vip->n_endpoints == 0 && !vip_config_has_vm(vip)))
+			continue;
+		const struct vip_sums sums = vip_counts_sum(vips, slot);
+		if (note_of(&sums).packets != t->items[slot].foreign_packets)
+			continue;
+		if (n == UNUSED_VIPS_MAX)
+			return n + 1;
+		ret_unused[n++] = vip->vip;
+	}
+	return n;
+}
+
+struct vip_arrivals talkers_arrivals(const struct talkers *t, const struct vip_counts *vips,
+                                     const struct vip_slots *slots, const struct ip_addr *vip, struct mono_time now)
+{
+	struct vip_arrivals a = { .is_known = true, .counted_s = t->n_notes > 0 ? t->n_notes - 1 : 0 };
+	const uint32_t slot = vip_slots_lookup(slots, vip);
+	if (slot == VIP_SLOT_NONE)
+		return a;
+	const struct talker *item = &t->items[slot];
+	const struct vip_sums sums = vip_counts_sum(vips, slot);
+	a.vip = *vip;
+	a.n_packets = note_of(&sums).packets - item->foreign_packets;
+	a.n_over_limits = sums.refused.over_limits - item->foreign_over_limits;
+	a.n_denied = sums.refused.denied - item->foreign_denied;
+	if (a.n_over_limits > 0 && sums.refused.over_limits == item->refused[(t->n_notes + 1) % 2].over_limits)
+		a.limited_ago_s = (uint32_t)(mono_elapsed_us(item->limited, now) / 1000000);
+	return a;
 }

@@ -1,7 +1,7 @@
 // The VIPs with the most packets at this mux: rates over the last second and the last ten, from exact counters.
 //
 // The counters are noted each second; a rate is what came since the newest note that is half a second old, or since the oldest.
-// Memory: 224 bytes for each VIP that has a slot. Threads: the control thread, which reads what the workers count.
+// Memory: 272 bytes for each VIP that has a slot. Threads: the control thread, which reads what the workers count.
 #pragma once
 
 #include "common/base/mono.h"
@@ -20,6 +20,10 @@ struct talker_note {
 struct talker {
 	struct talker_note notes[TALKER_NOTES];
 	struct vip_refused refused[2]; // of the last two
+	uint64_t foreign_packets; // that earlier VIPs of the slot had
+	uint64_t foreign_over_limits;
+	uint64_t foreign_denied;
+	struct mono_time limited; // the last note that found new drops by its limits
 };
 
 struct talkers {
@@ -45,3 +49,12 @@ enum talker_order {
 uint32_t talkers_list(const struct talkers *t, const struct vip_counts *vips, const struct vip_slots *slots,
                       struct mono_time now, enum talker_order order, uint32_t max, struct vip_load *ret_loads,
                       uint32_t *ret_slots);
+
+// Lists up to UNUSED_VIPS_MAX VIPs from `from` on that have had no packet. Returns their number, plus 1 if there are more.
+// It leaves out the VIPs that no client reaches through a mux: those with SNAT only, and direct ones.
+uint32_t talkers_list_unused(const struct talkers *t, const struct vip_counts *vips, const struct vip_slots *slots,
+                             const struct store *store, const struct ip_addr *from, struct ip_addr *ret_unused);
+
+// All but has_more_unused.
+struct vip_arrivals talkers_arrivals(const struct talkers *t, const struct vip_counts *vips,
+                                     const struct vip_slots *slots, const struct ip_addr *vip, struct mono_time now);

@@ -174,7 +174,63 @@ START_TEST(samples_stand_for_all_packets_and_are_bounded)
 }
 END_TEST
 
-SUITE_MAIN("talkers", the_rates_of_a_steady_load_are_exact_at_any_moment,
+static struct ip_addr nth_vip(uint32_t i)
+{
+	return ip_addr_from_v4(be32_from(0xc6120001u + i));
+}
+
+// The first VIP has no endpoint.
+static void begin_with_vips(struct store *store, uint32_t n)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	begin();
+	store_init(store);
+	for (uint32_t i = 0; i < n; i++) {
+		const struct ip_addr vip = nth_vip(i);
+		ip_addr_format(&vip, text);
+		struct change put =
+			test_put_vip(i == 0 ? test_empty_vip(text) : test_vip(text, "shop", (const char *[]){ "10.1.1.11", NULL }));
+		ck_assert_int_eq(store_apply(store, &put), 0);
+	}
+	vip_slots_init(slots);
+	ck_assert_int_eq(vip_slots_update(slots, store, NULL), 0);
+}
+
+START_TEST(vips_without_a_packet_are_listed_up_to_the_limit)
+{
+	static struct ip_addr unused[UNUSED_VIPS_MAX];
+	const struct ip_addr from[] = { nth_vip(0), nth_vip(2), nth_vip(UNUSED_VIPS_MAX + 1) };
+	struct store store;
+	begin_with_vips(&store, UNUSED_VIPS_MAX + 2);
+	const uint32_t slot = vip_slots_of(slots, &store, 1);
+	vips->refused[slot].denied = 1;
+	ck_assert_uint_eq(talkers_list_unused(talkers, &counts, slots, &store, &from[0], unused), UNUSED_VIPS_MAX);
+	ck_assert(ip_addr_equal(&unused[0], &from[1]));
+	ck_assert_uint_eq(talkers_list_unused(talkers, &counts, slots, &store, &from[2], unused), 1);
+	talkers_begin_vip(talkers, &counts, slot);
+	ck_assert_uint_eq(talkers_list_unused(talkers, &counts, slots, &store, &from[0], unused), UNUSED_VIPS_MAX + 1);
+	store_fini(&store);
+	end();
+}
+END_TEST
+
+START_TEST(the_last_drop_by_a_limit_is_remembered)
+{
+	const struct ip_addr vip = nth_vip(1);
+	struct store store;
+	begin_with_vips(&store, 2);
+	vips->refused[vip_slots_lookup(slots, &vip)].over_limits = 7;
+	ck_assert_uint_eq(talkers_arrivals(talkers, &counts, slots, &vip, now).limited_ago_s, 0);
+	run_ms(20000);
+	const struct vip_arrivals a = talkers_arrivals(talkers, &counts, slots, &vip, now);
+	ck_assert(a.n_over_limits == 7 && a.limited_ago_s == 19 && a.counted_s == 20);
+	store_fini(&store);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("talkers", vips_without_a_packet_are_listed_up_to_the_limit, the_last_drop_by_a_limit_is_remembered,
+           the_rates_of_a_steady_load_are_exact_at_any_moment,
            short_rates_forget_what_was_a_second_ago_and_long_ones_after_ten,
            a_new_vip_begins_at_nothing_whoever_had_its_slot, heavy_sources_are_found_in_a_flood_of_others,
            samples_stand_for_all_packets_and_are_bounded)
