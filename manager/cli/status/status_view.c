@@ -6,6 +6,8 @@
 
 #include "manager/cli/status/summary.h"
 #include "manager/cli/views/cluster_notes.h"
+#include "manager/cli/views/vip_arrivals.h"
+#include "manager/cli/views/vip_health.h"
 #include "manager/core/state/addr_list.h"
 
 bool status_view_has_colours(void)
@@ -35,13 +37,35 @@ static json_t *make_foreign_dips(const struct store *state)
 	return list;
 }
 
+static json_t *make_away(const struct store *state)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; state != NULL && i < state->vips.n; i++) {
+		const struct ip_addr *vip = &store_vip(state, i)->vip;
+		const char *away = vip_health_away(state, vip);
+		if (away != NULL)
+			json_array_append_new(list, json_pack("{s:o, s:s}", "vip", cli_json_addr(vip), "what", away));
+	}
+	return list;
+}
+
+static struct unused_vips find_unused(const struct status_facts *facts)
+{
+	struct unused_vips unused = { 0 };
+	if (facts->state != NULL && facts->nodes != NULL)
+		unused_vips_add(&unused, facts->nodes, facts->state);
+	return unused;
+}
+
 // ---- text ----
 
-static void print_verdict(uint32_t n, bool has_colours, FILE *out)
+static void print_verdict(uint32_t n, uint32_t n_away, bool has_colours, FILE *out)
 {
-	const char *colour = n == 0 ? COLOUR_GREEN : COLOUR_RED;
+	const char *colour = n > 0 ? COLOUR_RED : n_away > 0 ? COLOUR_YELLOW : COLOUR_GREEN;
 	fputs(has_colours ? colour : "", out);
-	if (n == 0)
+	if (n == 0 && n_away > 0)
+		fprintf(out, "nothing has failed, but %u VIP%s withdrawn or diverted", n_away, n_away == 1 ? " is" : "s are");
+	else if (n == 0)
 		fputs("all is well", out);
 	else
 		fprintf(out, "%u thing%s wrong", n, n == 1 ? " is" : "s are");
@@ -82,10 +106,46 @@ static void print_tally(const struct tally *t, const char *separator, FILE *out)
 static void print_vips(const struct status_summary *s, FILE *out)
 {
 	if (s->n_vips == 0)
-		fputs("none\n", out);
+		fputs("none", out);
 	else
-		fprintf(out, "%u: %u healthy, %u with fewer DIPs, %u down\n", s->n_vips, s->n_vips_whole,
-		        s->n_vips - s->n_vips_whole - s->n_vips_down, s->n_vips_down);
+		fprintf(out, "%u: %u healthy, %u with fewer DIPs, %u down", s->n_vips, s->n_vips_whole, s->n_vips_reduced,
+		        s->n_vips_down);
+	if (s->n_vips_away > 0)
+		fprintf(out, ", %u withdrawn or diverted", s->n_vips_away);
+	fputc('\n', out);
+}
+
+static void print_away(const struct store *state, FILE *out)
+{
+	json_t *list = make_away(state);
+	const size_t n = json_array_size(list);
+	for (size_t i = 0; i < n && i < FINDINGS_SHOWN_PER_KIND; i++) {
+		const json_t *item = json_array_get(list, i);
+		const char *vip = json_string_value(json_object_get(item, "vip"));
+		const char *what = json_string_value(json_object_get(item, "what"));
+		fprintf(out, "%-14s%s is %s%s; `anantactl vip restore %s` ends that\n", "", vip, what,
+		        strcmp(what, "withdrawn") == 0 ? " (black-holed)" : "", vip);
+	}
+	if (n > FINDINGS_SHOWN_PER_KIND)
+		fprintf(out, "%-14sand %zu more; `-o json` has all\n", "", n - FINDINGS_SHOWN_PER_KIND);
+	json_decref(list);
+}
+
+static void print_unused(const struct status_facts *facts, FILE *out)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct unused_vips u = find_unused(facts);
+	for (uint32_t i = 0; i < u.vips.n && i < FINDINGS_SHOWN_PER_KIND; i++)
+		fprintf(out, "%s%s", i == 0 ? "no packets    no mux has forwarded a packet for " : ", ",
+		        ip_addr_format(&u.vips.items[i], text));
+	if (u.vips.n > FINDINGS_SHOWN_PER_KIND)
+		fprintf(out, " and %s%u more; see `anantactl vip list`", u.may_be_more ? "at least " : "",
+		        u.vips.n - FINDINGS_SHOWN_PER_KIND);
+	if (u.vips.n > 0) {
+		fputc('\n', out);
+		unused_vips_print_advice(&u, 14, out);
+	}
+	unused_vips_fini(&u);
 }
 
 static void print_foreign_dips(const struct store *state, FILE *out)
@@ -109,7 +169,7 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 {
 	struct status_summary s;
 	status_summarise(facts, &s);
-	print_verdict(findings->n, has_colours, out);
+	print_verdict(findings->n, s.n_vips_away, has_colours, out);
 	print_findings(findings, has_colours, out);
 	cluster_notes_print(facts->managers, "note  ", out);
 	fprintf(out, "\nmanagers      %u of %u answer, ", s.n_answering, s.n_members);
@@ -133,6 +193,8 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 			fprintf(out, ", %u stopped", s.n_stopped);
 		fputs("\nvips          ", out);
 		print_vips(&s, out);
+		print_away(facts->state, out);
+		print_unused(facts, out);
 		print_foreign_dips(facts->state, out);
 	}
 	if (s.certificate_days != UINT64_MAX)
@@ -161,6 +223,16 @@ static json_t *make_tally(const struct tally *t)
 	return object;
 }
 
+static json_t *make_unused(const struct status_facts *facts)
+{
+	struct unused_vips u = find_unused(facts);
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < u.vips.n; i++)
+		json_array_append_new(list, cli_json_addr(&u.vips.items[i]));
+	unused_vips_fini(&u);
+	return list;
+}
+
 json_t *status_view_json(const struct status_facts *facts, const struct findings *findings)
 {
 	struct status_summary s;
@@ -174,7 +246,9 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	json_t *hosts =
 		json_pack("{s:i, s:o, s:i}", "known", (int)s.hosts.n, "states", make_tally(&s.hosts), "dips", (int)s.n_dips);
 	json_t *vips = json_pack("{s:i, s:i, s:i, s:i}", "configured", (int)s.n_vips, "healthy", (int)s.n_vips_whole,
-	                         "reduced", (int)(s.n_vips - s.n_vips_whole - s.n_vips_down), "down", (int)s.n_vips_down);
+	                         "reduced", (int)s.n_vips_reduced, "down", (int)s.n_vips_down);
+	if (s.n_vips_away > 0)
+		json_object_set_new(vips, "away", json_integer(s.n_vips_away));
 	json_t *certificate = s.certificate_days == UINT64_MAX
 	                          ? json_null()
 	                          : json_pack("{s:s, s:I}", "of", s.certificate_of, "days", (json_int_t)s.certificate_days);
@@ -186,6 +260,8 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	              is_whole ? vips : json_null(), "first_certificate", certificate, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
 	json_object_set_new(document, "notes", cluster_notes_make(facts->managers));
+	json_object_set_new(document, "vips_away", make_away(facts->state));
+	json_object_set_new(document, "vips_without_packets", make_unused(facts));
 	json_decref(muxes);
 	json_decref(hosts);
 	json_decref(vips);

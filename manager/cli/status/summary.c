@@ -80,7 +80,9 @@ static void summarise_state(const struct store *state, struct query_totals total
 		const struct vip_health h = vip_health_of(state, store_vip(state, i));
 		s->n_vips_whole += vip_health_is_whole(&h);
 		s->n_vips_down += h.n_down > 0;
+		s->n_vips_away += h.n_down == 0 && h.away != NULL;
 	}
+	s->n_vips_reduced = s->n_vips - s->n_vips_whole - s->n_vips_down - s->n_vips_away;
 }
 
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary)
