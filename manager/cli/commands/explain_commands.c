@@ -5,6 +5,7 @@
 #include "common/packet/headers.h"
 #include "common/model/typed_addr.h"
 #include "manager/cli/views/explain_view.h"
+#include "manager/cli/views/vip_arrivals.h"
 
 #define EXAMPLE_PORT 49152 // the first one that clients choose from (RFC 6335 section 6)
 
@@ -113,6 +114,15 @@ static enum status complete(struct explain_trace *t, const char *const *texts)
 	return complete_ports(t, texts);
 }
 
+static enum status trace(struct cli *cli, struct explain_trace *t)
+{
+	if (vip_arrivals_ask(cli->client, t->vip != NULL ? &t->vip->vip : &t->query.dst, &cli->nodes, &t->err) != 0)
+		return cli_report(&t->err);
+	t->muxes = &cli->nodes;
+	explain_trace_run(cli, t);
+	return STATUS_DONE;
+}
+
 static enum status show(struct cli *cli, struct explain_trace *t)
 {
 	if (cli->options->is_json)
@@ -138,7 +148,7 @@ static enum status explain(struct cli *cli, const char *operand)
 	if (status == STATUS_DONE)
 		status = complete(t, texts);
 	if (status == STATUS_DONE)
-		status = explain_trace_run(cli, t);
+		status = trace(cli, t);
 	if (status == STATUS_DONE)
 		status = show(cli, t);
 	memory_free(t);

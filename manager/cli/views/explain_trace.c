@@ -137,17 +137,12 @@ static bool is_known(const struct explain_trace *t)
 	return false;
 }
 
-enum status explain_trace_run(struct cli *cli, struct explain_trace *t)
+void explain_trace_run(struct cli *cli, struct explain_trace *t)
 {
 	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
-	enum status status = cli_list_nodes(cli, ROLE_MUX, DETAIL_BRIEF);
-	t->muxes = &cli->nodes;
-	if (status != STATUS_DONE)
-		return status;
 	(void)text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
 	if (may_be_known)
 		run(cli, t, false);
 	if (!may_be_known || (t->err.code == 0 && !is_known(t)))
 		run(cli, t, t->query.protocol == IP_PROTO_TCP);
-	return STATUS_DONE;
 }

@@ -31,8 +31,8 @@ struct explain_trace {
 	struct error err; // why the next one on the way did not say anything; code 0: all did
 };
 
-// Fills all from `mux` on. The rest is there, but for the state and the muxes. STATUS_DONE also where `err` says that somebody did not answer.
-NODISCARD enum status explain_trace_run(struct cli *cli, struct explain_trace *t);
+// Fills all from `mux` on. The caller fills the rest, and gets the muxes from vip_arrivals_ask.
+void explain_trace_run(struct cli *cli, struct explain_trace *t);
 
 // What became of the packet in the end; NULL: nobody was asked.
 const struct explain_answer *explain_trace_end(const struct explain_trace *t);

@@ -7,6 +7,7 @@
 #include "common/packet/drop.h"
 #include "common/packet/headers.h"
 #include "manager/cli/views/dip_health.h"
+#include "manager/cli/views/vip_arrivals.h"
 
 static const char *const verdict_names[] = {
 	[EXPLAIN_DROPPED] = "dropped",   [EXPLAIN_SENT] = "sent", [EXPLAIN_DELIVERED] = "delivered",
@@ -19,8 +20,7 @@ static const char *verdict_name(uint8_t verdict)
 	return verdict < sizeof verdict_names / sizeof *verdict_names ? verdict_names[verdict] : "";
 }
 
-// The sentence of a reason; of one that this program does not know its name.
-static const char *reason_text(const char *name)
+const char *explain_reason_text(const char *name)
 {
 	for (uint32_t i = 0; i < DROP_REASON_COUNT; i++)
 		if (strcmp(drop_reason_name((enum drop_reason)i), name) == 0)
@@ -42,6 +42,16 @@ static const char *format_protocol(uint8_t protocol, char buf[8])
 static const char *format_place(const struct ip_addr *addr, uint16_t port, char buf[PLACE_BYTES])
 {
 	return port != 0 ? ip_endpoint_format(addr, port, buf) : ip_addr_format(addr, buf);
+}
+
+// Limits that were removed since no longer count.
+static struct arrivals_sum find_arrivals(const struct explain_trace *t)
+{
+	if (t->vip == NULL)
+		return (struct arrivals_sum){ 0 };
+	struct arrivals_sum sum = vip_arrivals_sum(t->muxes, &t->vip->vip);
+	sum.is_limited &= t->vip->limits.burst_ms != 0;
+	return sum;
 }
 
 // ---- for programs ----
@@ -158,6 +168,8 @@ json_t *explain_view_json(const struct explain_trace *t)
 	put_text(o, "reason", end != NULL ? end->reason : "");
 	put_text(o, "error", t->err.code != 0 ? t->err.text : "");
 	json_object_set_new(o, "announced_by", make_announcing(t->muxes));
+	json_object_set_new(o, "over_limits", json_boolean(find_arrivals(t).is_limited));
+	json_object_set_new(o, "over_fair_share", json_boolean(find_arrivals(t).is_over_share));
 	json_object_set_new(o, "mux", make_mux(t));
 	json_object_set_new(o, "hosts", hosts);
 	return o;
@@ -262,10 +274,18 @@ static void say_mux(const struct explain_trace *t)
 	char from[IP_ADDR_TEXT_BYTES];
 	char to[IP_ADDR_TEXT_BYTES];
 	if (a->verdict == EXPLAIN_DROPPED) {
-		say("dropped", "by the mux: %s (drop_%s)", reason_text(a->reason), a->reason);
+		say("dropped", "by the mux: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
 		return;
 	}
-	say("policy", "admitted: no access list, limit or fair share is against it");
+	const struct arrivals_sum arrivals = find_arrivals(t);
+	if (arrivals.is_limited)
+		say("policy", "limited: this packet would pass, but the VIP's limits have dropped others in the last %d s",
+		    LIMITED_LATELY_S);
+	else if (arrivals.is_over_share)
+		say("policy",
+		    "limited: this packet would pass, but an overloaded mux is dropping others above the VIP's fair share");
+	else
+		say("policy", "admitted: no access list, limit or fair share is against it");
 	say_bucket(t);
 	if (a->verdict == EXPLAIN_SENT)
 		say("tunnel", "%s -> %s", ip_addr_format(&a->from, from), ip_addr_format(&a->to, to));
@@ -303,7 +323,7 @@ static void say_vm(const struct explain_trace *t, const struct explain_answer *a
 	if (a->back == EXPLAIN_SENT || a->back == EXPLAIN_DELIVERED)
 		say("back", "answers leave the host as %s, past the muxes", format_place(&a->vip, a->vip_port, place));
 	else
-		say("back", "answers do not leave the host: %s (drop_%s)", reason_text(a->back_reason), a->back_reason);
+		say("back", "answers do not leave the host: %s (drop_%s)", explain_reason_text(a->back_reason), a->back_reason);
 }
 
 static void say_owners(const struct explain_answer *a)
@@ -331,7 +351,7 @@ static void say_hop(const struct explain_trace *t, const struct explain_hop *h)
 	if (a->verdict == EXPLAIN_DELIVERED)
 		say_vm(t, a);
 	else if (a->reason[0] != '\0')
-		say("dropped", "by the agent: %s (drop_%s)", reason_text(a->reason), a->reason);
+		say("dropped", "by the agent: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
 }
 
 static void say_shares(const struct explain_answer *a)
@@ -380,6 +400,13 @@ static void say_walls(const struct explain_trace *t, const struct explain_answer
 		         s->dip_access);
 }
 
+// The sentences of these reasons already say that the VM is told.
+static bool says_told(const char *reason)
+{
+	return strcmp(reason, drop_reason_name(DROP_SNAT_EXHAUSTED)) == 0 ||
+	       strcmp(reason, drop_reason_name(DROP_SNAT_UNSUPPORTED)) == 0;
+}
+
 static void say_outbound(const struct explain_trace *t)
 {
 	const struct explain_hop *h = &t->hops[0];
@@ -392,8 +419,8 @@ static void say_outbound(const struct explain_trace *t)
 	if (is_translated)
 		say_flow(a);
 	if (is_refused)
-		say("refused", "%s (drop_%s)%s", reason_text(a->reason), a->reason,
-		    a->verdict == EXPLAIN_ANSWERED ? "; the VM is told" : "");
+		say("refused", "%s (drop_%s)%s", explain_reason_text(a->reason), a->reason,
+		    a->verdict == EXPLAIN_ANSWERED && !says_told(a->reason) ? "; the VM is told" : "");
 	else if (a->verdict == EXPLAIN_HELD)
 		say("held", "until the managers have leased a port to it");
 	else if (is_translated)
@@ -412,7 +439,8 @@ static void say_outbound(const struct explain_trace *t)
 	if (t->has_mux && t->at_mux.verdict == EXPLAIN_SENT)
 		say("back", "every mux sends answers to %s", ip_addr_format(&t->at_mux.dip, place));
 	else if (t->has_mux)
-		say("back", "answers are dropped by %s: %s (drop_%s)", t->mux, reason_text(t->at_mux.reason), t->at_mux.reason);
+		say("back", "answers are dropped by %s: %s (drop_%s)", t->mux, explain_reason_text(t->at_mux.reason),
+		    t->at_mux.reason);
 	else if (!is_refused && a->verdict != EXPLAIN_HELD)
 		say("back", "answers come to %s without a mux", ip_addr_format(is_translated ? &a->vip : &t->query.src, place));
 }

@@ -5,3 +5,6 @@
 
 void explain_view_print(const struct explain_trace *t);
 json_t *explain_view_json(const struct explain_trace *t);
+
+// The sentence of a drop reason, or its name if this program does not know it.
+const char *explain_reason_text(const char *name);
