@@ -127,6 +127,7 @@ void capture_read_headers(const uint8_t *frame, uint32_t n_bytes, struct capture
 			return;
 		e->is_quoted = is_quoted;
 		read_ports(&at, e);
+		h->l4_offset = at.off;
 		h->n++;
 		if (!go_inside(&at, e, &is_quoted))
 			return;

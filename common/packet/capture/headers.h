@@ -29,6 +29,7 @@ struct capture_ends {
 struct capture_headers {
 	uint32_t n; // 0: there is no IP in it
 	struct capture_ends ends[CAPTURE_DEPTH_MAX];
+	uint32_t l4_offset; // where the last one's payload begins in the frame
 };
 
 void capture_read_headers(const uint8_t *frame, uint32_t n_bytes, struct capture_headers *ret_headers);

@@ -9,7 +9,10 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/sorted.h"
+#include "common/io/status_report.h"
 #include "common/model/schema.h"
+#include "manager/core/state/addr_list.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/node.h"
@@ -225,6 +228,49 @@ static void begin_at(struct server *s, struct node *node, const struct capture_r
 	c->n_active++;
 }
 
+// The hosts of a VIP's DIPs as a set, for memory_free. NULL: there is no such VIP, or no memory.
+static struct node_name *list_hosts_of(const struct store *store, const struct ip_addr *addr, uint32_t *ret_n)
+{
+	const struct vip_config *vip = store_match_vip(store, addr);
+	struct addr_list dips = { 0 };
+	struct node_name *hosts =
+		vip != NULL && addr_list_of_dips(vip, &dips) == 0 ? memory_array(dips.n, sizeof *hosts) : NULL;
+	uint32_t n = 0;
+	for (uint32_t i = 0; hosts != NULL && i < dips.n; i++) {
+		const struct dip_info *dip = store_lookup_dip(store, &dips.items[i]);
+		if (dip != NULL)
+			memcpy(hosts[n++].name, dip->host, NAME_BYTES);
+	}
+	addr_list_fini(&dips);
+	*ret_n = node_names_make_set(hosts, n);
+	return hosts;
+}
+
+// False: the request means no node that is connected.
+static bool begin_at_all(struct server *s, const struct capture_request *request)
+{
+	uint32_t n_hosts = 0;
+	struct node_name *hosts =
+		request->skips_other_hosts ? list_hosts_of(&s->machine.state.store, &request->vip, &n_hosts) : NULL;
+	bool is_known = false;
+	for (uint32_t i = s->roster->n; i > 0; i--) { // sending may close a peer and so take it out
+		if (i > s->roster->n)
+			continue;
+		struct node *node = s->roster->items[i - 1];
+		struct node_name key = { 0 };
+		(void)text_copy(key.name, sizeof key.name, node->name);
+		if (request->node[0] != '\0' && strcmp(request->node, node->name) != 0)
+			continue;
+		if (hosts != NULL && node->role == ROLE_AGENT &&
+		    sorted_lookup(&key, hosts, n_hosts, sizeof key, node_name_compare) == NULL)
+			continue;
+		is_known = true;
+		begin_at(s, node, request);
+	}
+	memory_free(hosts);
+	return is_known;
+}
+
 static void add_text(char *buf, size_t size, const char *what, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -256,7 +302,6 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 	struct server *s = p->server;
 	struct capture_service *c = s->capture;
 	struct error err = { 0 };
-	bool is_known = false;
 	if (p == c->asker && request->step == CAPTURE_END) {
 		end_all(s); // what they still have comes
 		return;
@@ -275,16 +320,7 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 	c->has_begun = false;
 	c->allowance = CAPTURE_BYTES_PER_TICK;
 	c->until = mono_add_us(server_now(), (request->duration_ms + CAPTURE_GRACE_MS) * 1000ull);
-	for (uint32_t i = s->roster->n; i > 0; i--) { // sending may close a peer and so take it out
-		if (i > s->roster->n)
-			continue;
-		struct node *node = s->roster->items[i - 1];
-		if (request->node[0] != '\0' && strcmp(request->node, node->name) != 0)
-			continue;
-		is_known = true;
-		begin_at(s, node, request);
-	}
-	if (!is_known) {
+	if (!begin_at_all(s, request)) {
 		clear(s);
 		error_set(&err, ERR_NOT_FOUND, "%s%s is connected",
 		          request->node[0] != '\0' ? "no mux or host " : "no mux and no host", request->node);

@@ -4,9 +4,28 @@
 
 #include "common/base/check.h"
 #include "common/packet/capture/filter.h"
+#include "manager/cli/check/evidence.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+// As a packet of `anantactl check`, from a stranger and from the client. The frame's last bytes end its comment.
+static void follow(uint8_t *frame, size_t size, const struct capture_ends *e)
+{
+	static const char *const fates[] = { "delivered to ", "forwarded to ", "dropped: ", "answered" };
+	static struct check c = { .n = 2 };
+	struct captured_packet p = { .bytes = frame, .n_bytes = size };
+	const size_t n = size < 80 ? size : 80;
+	(void)text_format(p.comment, sizeof p.comment, "n: %s", fates[size % 4]);
+	memcpy(p.comment + strlen(p.comment), frame + size - n, n);
+	memcpy(c.vip.bytes, e->dst, sizeof e->dst);
+	memcpy(c.local.bytes, e->src, sizeof e->src);
+	c.port = be16_to(e->dst_port);
+	c.protocol = e->protocol;
+	c.connections[0] = (struct check_connection){ 0 };
+	c.connections[1] = (struct check_connection){ .local_port = be16_to(e->src_port) };
+	evidence_add_packet(&c, "n", &p);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -27,6 +46,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		CHECK((found & CAPTURE_VIP) != 0 && (found & CAPTURE_PROTOCOL) != 0);
 		CHECK(!h.ends[i].has_ports || (found & CAPTURE_PORT) != 0);
 	}
+	if (h.n > 0)
+		follow(frame, size, capture_inner(&h));
 	if (capture_tunnel(&h) != NULL)
 		REACHED("a tunnel");
 	if (h.n > 0 && h.ends[h.n - 1].is_quoted)

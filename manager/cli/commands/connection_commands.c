@@ -1,0 +1,99 @@
+// anantactl check: opens connections to a VIP, and says how far they came.
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "common/packet/headers.h"
+#include "manager/cli/check/check_view.h"
+#include "manager/cli/check/follow.h"
+
+#define COUNT_LEAST 20 // by default
+#define COUNT_PER_DIP 8 // then one DIP of equal ones is missed once in 3,000 checks
+#define SECONDS 3
+#define SECONDS_MAX 60
+
+static enum status read_number(const struct cli *cli, option_set option, uint32_t most, uint32_t *value)
+{
+	const char *text = options_get(cli->options, option);
+	uint64_t number = *value;
+	if (text != NULL && !text_parse_u64(text, 1, most, &number)) {
+		cli_complain("check: %s: must be 1 to %u, got \"%.40s\"", option_usage(option), most, text);
+		return STATUS_USAGE;
+	}
+	*value = (uint32_t)number;
+	return STATUS_DONE;
+}
+
+// The protocol and the count stay 0 unless they are given.
+static enum status read_arguments(const struct cli *cli, const char *operand, struct check *c, struct ip_addr *client)
+{
+	const char *protocol = options_get(cli->options, OPTION_PROTOCOL);
+	const char *client_text = options_get(cli->options, OPTION_CLIENT);
+	uint32_t seconds = SECONDS;
+	if (ip_endpoint_parse(operand, &c->vip, &c->port, NULL) != 0 || c->port == 0 || !ip_addr_is_usable(&c->vip)) {
+		cli_complain("check: needs a VIP and a port, like 203.0.113.10:80 or [2001:db8::10]:80, got \"%.60s\"",
+		             operand);
+		return STATUS_USAGE;
+	}
+	c->protocol = protocol != NULL ? protocol_parse(protocol) : 0;
+	if (protocol != NULL && c->protocol != IP_PROTO_TCP && c->protocol != IP_PROTO_UDP) {
+		cli_complain("check: --protocol: must be tcp or udp, got \"%.40s\"", protocol);
+		return STATUS_USAGE;
+	}
+	if (read_number(cli, OPTION_COUNT, CHECK_COUNT_MAX, &c->n) != STATUS_DONE ||
+	    read_number(cli, OPTION_SECONDS, SECONDS_MAX, &seconds) != STATUS_DONE ||
+	    (client_text != NULL && cli_parse_addr("--client", client_text, client) != STATUS_DONE))
+		return STATUS_USAGE;
+	if (client_text != NULL && !ip_addr_is_same_family(client, &c->vip)) {
+		cli_complain("check: --client and the VIP are of different families");
+		return STATUS_USAGE;
+	}
+	c->timeout_ms = seconds * 1000;
+	return STATUS_DONE;
+}
+
+static void choose_defaults(struct check *c)
+{
+	const struct endpoint *tcp = c->config != NULL ? vip_config_match_endpoint(c->config, IP_PROTO_TCP, c->port) : NULL;
+	const struct endpoint *udp = c->config != NULL ? vip_config_match_endpoint(c->config, IP_PROTO_UDP, c->port) : NULL;
+	if (c->protocol == 0)
+		c->protocol = tcp == NULL && udp != NULL ? IP_PROTO_UDP : IP_PROTO_TCP;
+	const struct endpoint *e = c->protocol == IP_PROTO_TCP ? tcp : udp;
+	const uint32_t n = e != NULL ? COUNT_PER_DIP * e->n_dips : 0;
+	if (c->n == 0)
+		c->n = n < COUNT_LEAST ? COUNT_LEAST : n < CHECK_COUNT_MAX ? n : CHECK_COUNT_MAX;
+	if (getrandom(&c->token, sizeof c->token, GRND_NONBLOCK) < 0)
+		c->token = (uint32_t)getpid();
+}
+
+static enum status check_vip(struct cli *cli, const char *operand)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct check c = { 0 };
+	struct check_verdict verdict;
+	struct ip_addr client = { 0 };
+	if (read_arguments(cli, operand, &c, &client) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &c.vip, WITH_DIPS)) != STATUS_DONE)
+		error_set(&c.blind, ERR_UNAVAILABLE, "the managers could not be asked, so this is only what the client saw");
+	c.config = store_match_vip(&cli->state, &c.vip);
+	if (c.config == NULL && c.blind.code == 0) {
+		cli_complain("check: %s is not configured; `anantactl vip list` shows the VIPs that are",
+		             ip_addr_format(&c.vip, text));
+		return STATUS_REFUSED;
+	}
+	choose_defaults(&c);
+	check_follow(cli, &c, &client);
+	check_judge(&c, &verdict);
+	if (cli->options->is_json)
+		cli_print_json(check_view_json(&c, &verdict));
+	else
+		check_view_print(&c, &verdict, stdout);
+	return verdict.n_succeeded == c.n ? STATUS_DONE : STATUS_WRONG;
+}
+
+const struct command connection_commands[] = {
+	{ "check", NULL, "VIP:PORT", 0, OPTION_PROTOCOL | OPTION_COUNT | OPTION_SECONDS | OPTION_CLIENT,
+	  "open connections from this machine and show how far they get; exit code 5 if any fails", "check 203.0.113.10:80",
+	  check_vip },
+	{ 0 },
+};
