@@ -247,8 +247,7 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 		json_pack("{s:i, s:o, s:i}", "known", (int)s.hosts.n, "states", make_tally(&s.hosts), "dips", (int)s.n_dips);
 	json_t *vips = json_pack("{s:i, s:i, s:i, s:i}", "configured", (int)s.n_vips, "healthy", (int)s.n_vips_whole,
 	                         "reduced", (int)s.n_vips_reduced, "down", (int)s.n_vips_down);
-	if (s.n_vips_away > 0)
-		json_object_set_new(vips, "away", json_integer(s.n_vips_away));
+	json_object_set_new(vips, "away", json_integer(s.n_vips_away));
 	json_t *certificate = s.certificate_days == UINT64_MAX
 	                          ? json_null()
 	                          : json_pack("{s:s, s:I}", "of", s.certificate_of, "days", (json_int_t)s.certificate_days);
@@ -260,8 +259,8 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	              is_whole ? vips : json_null(), "first_certificate", certificate, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
 	json_object_set_new(document, "notes", cluster_notes_make(facts->managers));
-	json_object_set_new(document, "vips_away", make_away(facts->state));
-	json_object_set_new(document, "vips_without_packets", make_unused(facts));
+	json_object_set_new(vips, "away_vips", make_away(facts->state));
+	json_object_set_new(vips, "without_packets", make_unused(facts));
 	json_decref(muxes);
 	json_decref(hosts);
 	json_decref(vips);
