@@ -156,6 +156,7 @@ class Topology:
         for n in range(1, sizes.clusters * sizes.managers + 1):
             node = self._add(f"mgr{n}", "mgr", n, f"10.0.0.{10 + n}", f"{FABRIC6}::{10 + n}")
             self._plug(node, "fabric", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
+            node.routes = [("198.51.100.0/24", "10.0.0.1")]  # for `anantactl check` on a client
         for n in range(1, sizes.clusters * sizes.muxes + 1):
             node = self._add(f"mux{n}", "mux", n, f"10.0.0.{30 + n}", f"{FABRIC6}::{30 + n}")
             self._plug(node, "fabric", dpdk=True)
