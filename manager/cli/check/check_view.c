@@ -91,8 +91,12 @@ static void print_path(const struct check *c, const struct check_path *p, FILE *
 	const char *names[CHECK_STAGES] = {
 		[CHECK_MUX] = mux_of(p), [CHECK_HOST] = host_of(p), [CHECK_VM] = format_dip(c, p, dip)
 	};
-	fprintf(out, "%3u %-11s  client", p->n,
-	        c->protocol == IP_PROTO_UDP && k->outcome == CHECK_CONNECTED ? "answered" : outcome_names[k->outcome]);
+	const char *outcome = outcome_names[k->outcome];
+	if (k->outcome == CHECK_CONNECTED && p->cause != NULL)
+		outcome = "throttled";
+	else if (k->outcome == CHECK_CONNECTED && c->protocol == IP_PROTO_UDP)
+		outcome = "answered";
+	fprintf(out, "%3u %-11s  client", p->n, outcome);
 	for (uint32_t stage = CHECK_ROUTER; stage < CHECK_STAGES; stage++) {
 		const bool is_unknown = p->cause != NULL && p->stage == CHECK_STAGES && stage > k->reached;
 		const char *arrow = is_unknown ? "-?-" : stage < p->stage ? "-->" : stage == p->stage ? "--X" : "...";

@@ -4,7 +4,7 @@
 #include "manager/cli/check/check.h"
 
 struct check_cause {
-	const char *word; // "security-group"; docs/guides/checking.md lists them
+	const char *word; // "security-group"
 	const char *text;
 	const char *advice;
 };

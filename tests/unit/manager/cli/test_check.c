@@ -159,7 +159,7 @@ END_TEST
 
 START_TEST(the_most_connections_are_grouped_and_drawn_as_paths)
 {
-	struct vip_config *vip = vip_of("vip " VIP " shop web tcp 80 " DIP ":8080 10.1.2.11:8080");
+	struct vip_config *vip = vip_of(VIP " shop web tcp 80 " DIP ":8080 10.1.2.11:8080");
 	begin("c", CHECK_TIMED_OUT);
 	check.config = vip;
 	check.n = CHECK_COUNT_MAX;
@@ -210,8 +210,7 @@ START_TEST(a_vip_is_unused_only_if_all_muxes_say_so_and_is_not_healthy_when_away
 	ASSERT_LACKS("no packets");
 
 	muxes[1].arrivals.is_known = true;
-	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vips[1]),
-		                  .vip = vip_of("vip " VIP " shop snat " DIP) };
+	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vips[1]), .vip = vip_of(VIP " shop snat " DIP) };
 	struct change mark = { .key = object_key_of_addr(OBJECT_VIP_DIVERT, &vips[1]) };
 	ck_assert(store_apply(&state, &put) == 0 && store_apply(&state, &mark) == 0);
 	print_status(&state, muxes);
