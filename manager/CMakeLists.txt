@@ -169,12 +169,18 @@ ananta_library(manager_cli SOURCES
   cli/bundle/secrets.c
   cli/capture/packet_order.c
   cli/capture/pcapng.c
+  cli/check/check_view.c
+  cli/check/dialer.c
+  cli/check/evidence.c
+  cli/check/follow.c
+  cli/check/verdict.c
   cli/commands/apply_commands.c
   cli/commands/audit_commands.c
   cli/commands/backup_commands.c
   cli/commands/capture_commands.c
   cli/commands/check_commands.c
   cli/commands/cluster_commands.c
+  cli/commands/connection_commands.c
   cli/commands/dip_commands.c
   cli/commands/dip_walls.c
   cli/commands/doctor_commands.c

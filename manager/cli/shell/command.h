@@ -15,7 +15,7 @@ enum status {
 	STATUS_USAGE = 2, // wrong command line or input file
 	STATUS_UNREACHABLE = 3, // no manager, no leader, no answer in time
 	STATUS_CHANGES = 4, // of a plan: it would change something
-	STATUS_WRONG = 5, // of `status` and `doctor`: something is wrong with the cluster
+	STATUS_WRONG = 5, // of `status`, `doctor` and `check`: something is wrong with the cluster
 };
 
 struct cli {
@@ -64,6 +64,7 @@ extern const struct command export_commands[];
 extern const struct command fastpath_commands[];
 extern const struct command metrics_commands[];
 extern const struct command explain_commands[];
+extern const struct command connection_commands[];
 extern const struct command pki_commands[];
 extern const struct command capture_commands[];
 extern const struct command standing_commands[];
