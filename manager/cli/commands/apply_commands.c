@@ -6,6 +6,7 @@
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
+#include "manager/cli/documents/blocked_endpoints.h"
 #include "manager/cli/documents/config_fetch.h"
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/document_dir.h"
@@ -69,6 +70,7 @@ static enum status show_plan(struct apply *a, bool *ret_has_change)
 		json_object_set_new(plan, "schema",
 		                    json_pack("{s:i, s:i}", "from", (int)a->schema.from, "to", (int)a->schema.to));
 	*ret_has_change = plan_has_change(plan);
+	blocked_endpoints_warn_of_set(a->cli->client, &a->set, &a->diff.changes, plan);
 	if (a->cli->options->is_json) {
 		cli_print_json(plan);
 	} else {
@@ -148,6 +150,7 @@ static enum status report(struct apply *a, uint64_t version, const json_t *warni
 	} else {
 		json_object_set_new(document, "warnings", warnings != NULL ? json_deep_copy(warnings) : json_array());
 	}
+	blocked_endpoints_warn_of_set(a->cli->client, &a->set, &a->diff.changes, document);
 	enum status status = ack_wait(a->cli, version, document);
 	if (document != NULL)
 		cli_print_json(document);

@@ -242,10 +242,11 @@ static enum status submit(struct cli *cli, const char *operand, struct change *c
 {
 	uint64_t version;
 	bool is_unchanged;
+	const struct object_key key = c->key;
 	const enum status status = cli_submit_change(cli, c, &(struct command_terms){ 0 }, &version, &is_unchanged);
 	return status != STATUS_DONE ? status
-	                             : report_change(cli, "group", operand, is_unchanged ? "unchanged" : what, version,
-	                                             lost != NULL ? plan_add_lost(json_array(), lost) : NULL);
+	                             : report_reviewed(cli, key, operand, is_unchanged ? "unchanged" : what, version,
+	                                               lost != NULL ? plan_add_lost(json_array(), lost) : NULL);
 }
 
 static enum status roll_back(struct cli *cli, const char *operand)

@@ -1,5 +1,6 @@
 #include "manager/cli/commands/version_commands.h"
 
+#include "manager/cli/documents/blocked_endpoints.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/table.h"
@@ -18,18 +19,20 @@ void print_warnings(const json_t *warnings)
 
 enum status report_vip(struct cli *cli, const struct ip_addr *vip, const char *what, uint64_t version)
 {
-	return report_vip_with(cli, vip, what, version, NULL);
+	char text[IP_ADDR_TEXT_BYTES];
+	return report_change(cli, "vip", ip_addr_format(vip, text), what, version, NULL);
 }
 
 enum status report_vip_with(struct cli *cli, const struct ip_addr *vip, const char *what, uint64_t version,
                             json_t *warnings)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	return report_change(cli, "vip", ip_addr_format(vip, text), what, version, warnings);
+	return report_reviewed(cli, object_key_of_addr(OBJECT_VIP, vip), ip_addr_format(vip, text), what, version,
+	                       warnings);
 }
 
-enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
-                          json_t *warnings)
+static enum status report(struct cli *cli, const struct object_key *reviewed, const char *noun, const char *name,
+                          const char *what, uint64_t version, json_t *warnings)
 {
 	json_t *document = NULL;
 	if (cli->options->is_json)
@@ -41,10 +44,25 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 	else if (warnings != NULL)
 		json_object_set(document, "warnings", warnings);
 	json_decref(warnings);
+	if (reviewed != NULL)
+		blocked_endpoints_warn(cli->client, *reviewed, document);
 	enum status status = ack_wait(cli, version, document);
 	if (document != NULL)
 		cli_print_json(document);
 	return status;
+}
+
+enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
+                          json_t *warnings)
+{
+	return report(cli, NULL, noun, name, what, version, warnings);
+}
+
+enum status report_reviewed(struct cli *cli, struct object_key changed, const char *name, const char *what,
+                            uint64_t version, json_t *warnings)
+{
+	const char *noun = changed.kind == OBJECT_VIP ? "vip" : changed.kind == OBJECT_GROUP ? "group" : "dip";
+	return report(cli, &changed, noun, name, what, version, warnings);
 }
 
 enum status read_number_option(struct cli *cli, option_set bit, uint64_t *ret_number)
