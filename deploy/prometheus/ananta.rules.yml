@@ -227,6 +227,14 @@ groups:
           description: >-
             When those of most managers are, nothing can be changed. Make room; nothing else is to be done. `anantactl cluster status` shows all.
 
+      - alert: AnantaVipAway
+        expr: max by (vip) (ananta_vip_away) > 0
+        for: 30s
+        labels: { severity: ticket }
+        annotations:
+          summary: VIP {{ $labels.vip }} is black-holed or diverted
+          description: "`anantactl vip show {{ $labels.vip }}` says why, and `anantactl vip restore {{ $labels.vip }}` ends it."
+
       - alert: AnantaManagerOverloaded
         expr: max by (queue) (rate(ananta_manager_queue_refused_total[5m])) > 0
         for: 1m

@@ -21,6 +21,7 @@ HEALTHY = {
     'ananta_host_drops_total{host="host1",reason="snat_exhausted"}': "7",
     'ananta_host_drops_total{host="host1",reason="encap_ecn"}': "7",
     'ananta_vip_endpoints_down{vip="203.0.113.10"}': "0",
+    'ananta_vip_away{vip="203.0.113.10",how="withdrawn"}': "0",
     'ananta_vip_snat_ports{vip="203.0.113.10"}': "1000",
     'ananta_vip_snat_leased_ports{vip="203.0.113.10"}': "800",
     'ananta_vip_snat_ports{vip="203.0.113.11"}': "0",  # without SNAT
@@ -50,6 +51,7 @@ FAULTS = [
     ("one server of the metrics is cut off", {'ananta_up{instance="b"}': "0"}, []),
     ("the file is not written", {'node_textfile_mtime_seconds{file="/x/ananta.prom"}': "0"}, ['AnantaMetricsOld{file="/x/ananta.prom"}']),
     ("no leader", {key: "0" if key.startswith("ananta_up") else GONE for key in HEALTHY if not key.startswith("ananta_manager")}, ["AnantaNoLeader"]),
+    ("a VIP is black-holed", {'ananta_vip_away{vip="203.0.113.10",how="withdrawn"}': "1"}, ['AnantaVipAway{vip="203.0.113.10"}']),
     ("a VIP is down", {'ananta_vip_endpoints_down{vip="203.0.113.10"}': "1"}, ['AnantaVipDown{vip="203.0.113.10"}']),
     ("a mux is drained", {'ananta_mux_state{instance="a",mux="mux2",state="announcing"}': GONE}, ["AnantaTooFewMuxes"]),
     ("no mux announces", {key: GONE for key in HEALTHY if key.startswith("ananta_mux_state")}, ["AnantaTooFewMuxes"]),

@@ -14,6 +14,7 @@
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
+#include "manager/cli/views/vip_arrivals.h"
 #include "manager/cli/views/vip_health.h"
 #include "manager/cli/views/vm_address.h"
 
@@ -212,9 +213,9 @@ static json_t *make_health(const struct store *troubled, const struct vip_config
 {
 	char text[VIP_HEALTH_TEXT_BYTES];
 	const struct vip_health h = vip_health_among(troubled, vip);
-	return json_pack("{s:o, s:i, s:i, s:i}", "text",
+	return json_pack("{s:o, s:i, s:i, s:i, s:s*}", "text",
 	                 h.n_endpoints > 0 ? json_string(vip_health_format(&h, text)) : json_null(), "dips", (int)h.n_dips,
-	                 "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down);
+	                 "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away);
 }
 
 // Each is what `vip apply` accepts; it ignores "status".
@@ -254,8 +255,10 @@ static uint32_t count_dips(const struct vip_config *vip)
 	return n;
 }
 
-static void print_vips_text(const struct store *state, const struct store *troubled)
+static void print_vips_text(struct cli *cli, const struct store *troubled)
 {
+	const struct store *state = &cli->state;
+	struct unused_vips unused = unused_vips_fetch(cli, troubled);
 	struct table *t = table_create("VIP TENANT ENDPOINTS <DIPS <SNAT HEALTH");
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
@@ -269,8 +272,12 @@ static void print_vips_text(const struct store *state, const struct store *troub
 		table_add(t, endpoints);
 		table_add_u64(t, count_dips(vip));
 		table_add_u64(t, vip->n_snat_dips);
-		table_add(t, vip_health_format(&h, health));
+		const size_t n = strlen(vip_health_format(&h, health));
+		if (unused_vips_has(&unused, &vip->vip))
+			(void)text_copy(health + n, sizeof health - n, ", no packets yet");
+		table_add(t, health);
 	}
+	unused_vips_fini(&unused);
 	table_print(t, stdout);
 	table_destroy(t);
 }
@@ -287,7 +294,7 @@ static enum status list_vips(struct cli *cli, const char *operand)
 	if (cli->options->is_json)
 		print_vips_json(state, troubled);
 	else
-		print_vips_text(state, troubled);
+		print_vips_text(cli, troubled);
 	return STATUS_DONE;
 }
 
@@ -438,6 +445,7 @@ static enum status show_vip(struct cli *cli, const char *operand)
 		print_vip_json(state, vip);
 	} else {
 		print_vip_text(state, vip);
+		vip_arrivals_print(cli, &addr);
 	}
 	return status;
 }

@@ -8,6 +8,7 @@
 #include "manager/cli/metrics/traffic_metrics.h"
 #include "manager/cli/views/cluster_view.h"
 #include "manager/cli/views/host_nodes.h"
+#include "manager/cli/views/vip_health.h"
 #include "manager/cli/views/traffic_fetch.h"
 
 // A manager, mux, host or VIP: whose samples they are.
@@ -133,6 +134,9 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 		const struct vip_config *found = store_lookup_vip(troubled, &store_vip(state, i)->vip);
 		ip_addr_format(&store_vip(state, i)->vip, vip);
 		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != NULL ? vip_status_count_down(troubled, found) : 0);
+		const char *away = vip_health_away(state, &store_vip(state, i)->vip);
+		if (away != NULL)
+			add_of(m, METRIC_VIP_AWAY, vip, away, 1);
 	}
 	for (uint32_t i = 0; i < leases->n_pools; i++) {
 		const struct snat_pool_status *p = &leases->pools[i];

@@ -41,6 +41,7 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, M
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
 	X(HOST_GROUP_OUT, OF_HOST, "group_refused_out_total", "group", "Packets from members of the security group that none of their groups allowed.") \
 	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without a DIP that is fit for new connections.") \
+	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \
 	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", NULL, "Ports that can be leased to DIPs.") \
 	X(VIP_SNAT_LEASED_PORTS, OF_VIP, "snat_leased_ports", NULL, "Of them, those that are leased.") \
 	X(VIP_SNAT_QUARANTINED_PORTS, OF_VIP, "snat_quarantined_ports", NULL, "Of them, those that rest after a lease.")
