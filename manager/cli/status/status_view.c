@@ -8,6 +8,7 @@
 #include "manager/cli/views/cluster_notes.h"
 #include "manager/cli/views/vip_arrivals.h"
 #include "manager/cli/views/vip_health.h"
+#include "manager/cli/views/vip_traffic.h"
 #include "manager/core/state/addr_list.h"
 
 bool status_view_has_colours(void)
@@ -110,6 +111,8 @@ static void print_vips(const struct status_summary *s, FILE *out)
 	else
 		fprintf(out, "%u: %u healthy, %u with fewer DIPs, %u down", s->n_vips, s->n_vips_whole, s->n_vips_reduced,
 		        s->n_vips_down);
+	if (s->n_vips_failing > 0)
+		fprintf(out, ", %u with failing clients", s->n_vips_failing);
 	if (s->n_vips_away > 0)
 		fprintf(out, ", %u withdrawn or diverted", s->n_vips_away);
 	fputc('\n', out);
@@ -146,6 +149,20 @@ static void print_unused(const struct status_facts *facts, FILE *out)
 		unused_vips_print_advice(&u, 14, out);
 	}
 	unused_vips_fini(&u);
+}
+
+static void print_denied(const struct traffic_findings *list, FILE *out)
+{
+	char object[NAME_BYTES];
+	char text[TRAFFIC_FINDING_TEXT_BYTES];
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < list->n; i++)
+		if (!traffic_finding_is_fault(&list->items[i]) && n++ < FINDINGS_SHOWN_PER_KIND)
+			fprintf(out, "%-14svip %s: %s\n", n == 1 ? "denied" : "",
+			        traffic_finding_format_object(&list->items[i], object),
+			        traffic_finding_format(&list->items[i], text));
+	if (n > FINDINGS_SHOWN_PER_KIND)
+		fprintf(out, "%-14sand %u more; `-o json` has all\n", "", n - FINDINGS_SHOWN_PER_KIND);
 }
 
 static void print_foreign_dips(const struct store *state, FILE *out)
@@ -195,6 +212,7 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 		print_vips(&s, out);
 		print_away(facts->state, out);
 		print_unused(facts, out);
+		print_denied(&facts->failing, out);
 		print_foreign_dips(facts->state, out);
 	}
 	if (s.certificate_days != UINT64_MAX)

@@ -85,13 +85,33 @@ static void summarise_state(const struct store *state, struct query_totals total
 	s->n_vips_reduced = s->n_vips - s->n_vips_whole - s->n_vips_down - s->n_vips_away;
 }
 
+// Takes them out of the healthy and the reduced ones. A VIP that is not in the state is otherwise sound.
+static void summarise_failing(const struct store *state, const struct traffic_findings *failing,
+                              struct status_summary *s)
+{
+	for (uint32_t i = 0; i < failing->n; i++) {
+		const struct traffic_finding *f = &failing->items[i];
+		if (traffic_findings_lookup(failing, &f->key.vip) != f)
+			continue;
+		const struct vip_config *vip = store_lookup_vip(state, &f->key.vip);
+		const struct vip_health h = vip != NULL ? vip_health_of(state, vip) : (struct vip_health){ 0 };
+		uint32_t *n = vip_health_is_whole(&h) ? &s->n_vips_whole : &s->n_vips_reduced;
+		if (h.n_down == 0 && h.away == NULL && *n > 0) {
+			--*n;
+			s->n_vips_failing++;
+		}
+	}
+}
+
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary)
 {
 	struct status_summary s = { .certificate_days = UINT64_MAX };
 	summarise_managers(facts->managers, &s);
 	for (uint32_t i = 0; facts->nodes != NULL && i < facts->nodes->n; i++)
 		summarise_node(&facts->nodes->items[i], &s);
-	if (facts->state != NULL)
+	if (facts->state != NULL) {
 		summarise_state(facts->state, status_facts_totals(facts), &s);
+		summarise_failing(facts->state, &facts->failing, &s);
+	}
 	*ret_summary = s;
 }
