@@ -394,8 +394,8 @@ static inline uint32_t flow_table_prefetch_entry(const struct flow_table *t, uin
 	if (match == 0)
 		return FLOW_NO_CANDIDATE;
 	uint32_t candidate = b->refs[flow_match_slot(match)] >> 2;
-	cache_prefetch(&t->entries[candidate]);
 	cache_prefetch(&t->meters[candidate]);
+	cache_prefetch(&t->entries[candidate]);
 	return candidate;
 }
 

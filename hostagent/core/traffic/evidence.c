@@ -84,6 +84,6 @@ bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now
 	    (!e->has_served || mono_elapsed_us(e->served_at, now) >= patience_s(&e->streak) * SECOND_US))
 		return true;
 	*ret_failure = sum_up(e, &e->last_period, now);
-	return ret_failure->n_served > 0 && ret_failure->n_failed >= EVIDENCE_SHARE_FAILURES &&
+	return ret_failure->age_s < 2 && ret_failure->n_served > 0 && ret_failure->n_failed >= EVIDENCE_SHARE_FAILURES &&
 	       3ull * ret_failure->n_failed >= ret_failure->n_served;
 }

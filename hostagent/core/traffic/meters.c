@@ -15,9 +15,15 @@ struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes)
 	return m;
 }
 
+static void forget_wholes(struct meters *m)
+{
+	memset(m->volumes->whole_of_port, 0, sizeof m->volumes->whole_of_port);
+}
+
 void meters_clear(struct meters *m)
 {
 	*m = (struct meters){ .capacity = m->capacity, .volumes = m->volumes };
+	forget_wholes(m);
 }
 
 static uint16_t *n_of_dip(struct meters *m, struct addr_ref dip)
@@ -84,6 +90,8 @@ static void end(struct meters *m, uint16_t number)
 		link = &m->items[*link].next;
 	*link = meter->next;
 	m->n--;
+	if (meter->key.kind == TRAFFIC_OF_WHOLE)
+		forget_wholes(m);
 	--*n_of_dip(m, meter->key.dip);
 	*meter = (struct meter){ .next = m->first_free };
 	m->first_free = number;

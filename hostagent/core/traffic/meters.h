@@ -18,6 +18,9 @@
 struct meter_volumes {
 	uint64_t packets[2][TRAFFIC_METERS_MAX + 1 + 8];
 	uint64_t bytes[2][TRAFFIC_METERS_MAX + 1 + 8];
+	// Whole VIPs have no flows, so each VM port keeps the VIP and DIP of its latest one, and their meter.
+	uint64_t whole_of_port[AGENT_PORTS_MAX];
+	uint64_t meter_of_port[AGENT_PORTS_MAX];
 };
 
 struct meter_key {

@@ -125,7 +125,6 @@ static HOT_PATH bool outbound_burst_forward(struct agent *a, const struct outbou
 		agent_flow_see(a, e);
 		deltas = flow_entry_deltas(e);
 	}
-	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
 	burst_rewrite_checksums(ip, (uint16_t)~deltas.ip, (uint16_t)~deltas.l4);
 	store32(ip + 12, addr_ref_ip4(e->vip));
 	store16(ip + 20, e->vip_port);
@@ -139,6 +138,7 @@ static HOT_PATH bool outbound_burst_forward(struct agent *a, const struct outbou
 		sums->packets++;
 		sums->bytes += total;
 	}
+	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
 	eth_put(frame, outbound_burst_gateway(r, p->in.hash), &a->settings.uplink_mac, false);
 	p->frame = frame;
 	p->verdict = AGENT_TO_UPLINK;

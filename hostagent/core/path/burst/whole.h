@@ -10,18 +10,9 @@
 struct whole_burst {
 	uint64_t key; // what it was found by; 0: nothing yet
 	const struct agent_whole *whole; // NULL: such packets go the usual way
-	size_t meter;
 	uint64_t n_packets;
 	uint64_t n_bytes;
 };
-
-static HOT_PATH void whole_burst_keep(struct agent *a, struct whole_burst *r, uint64_t key, const struct agent_whole *w)
-{
-	r->key = key;
-	r->whole = w;
-	if (w != NULL)
-		r->meter = metering_meter_of_whole(a, w->vip, w->dip);
-}
 
 static inline bool whole_burst_is_simple(const struct agent *a, const struct agent_whole *w)
 {
@@ -55,8 +46,10 @@ static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r,
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	uint8_t *ip = p->frame + INBOUND_BURST_L3;
 	const uint64_t key = load32(ip + 16) | (uint64_t)load32(p->frame + ETH_BYTES + 16) << 32;
-	if (key != r->key)
-		whole_burst_keep(a, r, key, whole_burst_find_receiver(a, key));
+	if (key != r->key) {
+		r->key = key;
+		r->whole = whole_burst_find_receiver(a, key);
+	}
 	const struct agent_whole *w = r->whole;
 	if (w == NULL || load16(ip + IP4_BYTES) == FASTPATH_PORT || !whole_burst_is_usual(a, ip, ip + 12))
 		return false;
@@ -72,7 +65,7 @@ static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r,
 	p->verdict = AGENT_TO_VM;
 	p->reason = DROP_NONE;
 	p->wait = WAIT_NOTHING;
-	metering_count(a, r->meter, FLOW_INBOUND, 1, total);
+	metering_count_whole(a, w, FLOW_INBOUND, total);
 	r->n_packets++;
 	r->n_bytes += total;
 	return true;
@@ -96,8 +89,10 @@ static HOT_PATH bool whole_burst_send(struct agent *a, const struct outbound_bur
 	if (beyond_min > burst->beyond_max || burst->n_gateways == 0)
 		return false;
 	const uint64_t key = load32(ip + 12) | (uint64_t)p->port << 32;
-	if (key != r->key)
-		whole_burst_keep(a, r, key, whole_burst_find_sender(a, key));
+	if (key != r->key) {
+		r->key = key;
+		r->whole = whole_burst_find_sender(a, key);
+	}
 	const struct agent_whole *w = r->whole;
 	if (w == NULL || (p->frame[0] & 1) != 0 ||
 	    load64(p->frame + MAC_BYTES) != (mac48(&c->ports[p->port].mac) | (uint64_t)be16_from(ETHER_IP4) << 48))
@@ -118,7 +113,7 @@ static HOT_PATH bool whole_burst_send(struct agent *a, const struct outbound_bur
 	p->verdict = AGENT_TO_UPLINK;
 	p->reason = DROP_NONE;
 	p->wait = WAIT_NOTHING;
-	metering_count(a, r->meter, FLOW_REPLY, 1, total);
+	metering_count_whole(a, w, FLOW_REPLY, total);
 	r->n_packets++;
 	r->n_bytes += total;
 	return true;

@@ -56,7 +56,8 @@ static uint64_t hash_client(const struct agent *a, struct addr_ref client, uint1
 static HOT_PATH struct meter_key endpoint_key(const struct agent *a, struct addr_ref vip, be16 port,
                                               uint8_t ip_protocol, struct addr_ref dip)
 {
-	const uint8_t protocol = ip_protocol_of_endpoint(ip_protocol);
+	const uint8_t protocol =
+		__builtin_expect(ip_protocol == IP_PROTO_TCP, 1) ? IP_PROTO_TCP : ip_protocol_of_endpoint(ip_protocol);
 	if (a->config->ranges.n > 0)
 		port = agent_config_first_port(a->config, vip, port, protocol);
 	return (struct meter_key){ vip, dip, port, protocol, TRAFFIC_OF_ENDPOINT };
@@ -82,19 +83,19 @@ static HOT_PATH struct meter *join_meter(struct agent *a, const struct flow_entr
 	meter->n_flows++;
 	meter->counts.open += is_open(e);
 	a->flows.meters[e - a->flows.entries] = number;
-	*handshake_of(a, e) = (struct handshake){ .is_open = is_open(e) };
 	return meter;
 }
 
 void metering_on_opened(struct agent *a, const struct flow_entry *e, const struct packet *first)
 {
 	struct meter *meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip) ? join_meter(a, e) : NULL;
-	if (meter == NULL || first == NULL)
+	if (meter == NULL)
 		return;
-	if (flow_entry_is_begun_by_vm(e))
-		meter->counts.begun++;
-	if (e->state != FLOW_SYN && e->state != FLOW_UDP_IN)
+	if (first == NULL || (e->state != FLOW_SYN && e->state != FLOW_UDP_IN)) {
+		meter->counts.begun += flow_entry_is_begun_by_vm(e);
+		*handshake_of(a, e) = (struct handshake){ .is_open = is_open(e) };
 		return;
+	}
 	meter->counts.begun++;
 	meter->n_pending++;
 	a->meters->n_waiting_flows++;
@@ -113,6 +114,19 @@ void metering_on_adopted(struct agent *a, const struct flow_entry *e)
 	*handshake_of(a, e) = (struct handshake){ .phase = wants_meter ? PHASE_NO_METER_YET : PHASE_DONE };
 	if (wants_meter)
 		a->meters->n_waiting_flows++;
+}
+
+uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct addr_ref dip)
+{
+	const struct meter_key key = { .vip = vip, .dip = dip, .kind = TRAFFIC_OF_WHOLE };
+	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
+}
+
+void metering_keep_whole(struct agent *a, const struct agent_whole *w)
+{
+	const uint16_t number = metering_meter_of_whole(a, w->vip, w->dip);
+	a->volumes.meter_of_port[w->port] = number;
+	a->volumes.whole_of_port[w->port] = number != METER_NONE ? load64(&w->vip) : 0;
 }
 
 static uint16_t *datagram_meter(struct meters *m, struct addr_ref vip, struct addr_ref dip)
@@ -301,7 +315,7 @@ static void tend_flow(struct agent *a, const struct flow_entry *e)
 			give_up(a, e, h->credibility);
 	} else if (agent_config_lookup_dip(a->config, e->dip) != AGENT_NO_PORT) {
 		stop_waiting(a, h);
-		(void)join_meter(a, e);
+		h->is_open = join_meter(a, e) != NULL && is_open(e);
 	}
 }
 

@@ -30,10 +30,18 @@ static inline uint16_t metering_meter_of(const struct agent *a, const struct flo
 	return a->flows.meters[e - a->flows.entries];
 }
 
-static inline uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct addr_ref dip)
+uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct addr_ref dip);
+__attribute__((cold)) void metering_keep_whole(struct agent *a, const struct agent_whole *w);
+
+_Static_assert(offsetof(struct agent_whole, dip) == offsetof(struct agent_whole, vip) + 4, "both are one word");
+
+// One packet of a whole VIP whose VM is here.
+static HOT_PATH void metering_count_whole(struct agent *a, const struct agent_whole *w, enum flow_direction direction,
+                                          uint32_t n_bytes)
 {
-	const struct meter_key key = { .vip = vip, .dip = dip, .kind = TRAFFIC_OF_WHOLE };
-	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
+	if (__builtin_expect(a->volumes.whole_of_port[w->port] != load64(&w->vip), 0))
+		metering_keep_whole(a, w);
+	metering_count(a, a->volumes.meter_of_port[w->port], direction, 1, n_bytes);
 }
 
 // Later fragments have no ports. They count with the latest first fragment between their VIP and DIP.

@@ -15,7 +15,7 @@
 enum fault { SOUND, PORT_CLOSED, FIREWALL_REJECTS, VM_SILENT, NO_WAY_BACK, WRONG_GROUP };
 
 struct sender {
-	uint32_t address; // in 100.64.0.0/10
+	uint32_t address; // a number for it
 	uint32_t every_ms; // 0: it sends nothing
 	uint32_t n_at_once; // 0: one
 	uint32_t patience_ms; // it sends its SYN again each second until then
@@ -53,9 +53,7 @@ static const struct sender client = { .address = 1, .every_ms = 200, .patience_m
 
 static void begin(bool is_ip6, uint32_t n_flows)
 {
-	site = (struct site){
-		.is_ip6 = is_ip6, .vip = VIP, .vip_port = 80, .dip_port = 8080, .fault_percent = 100, .random = test_seed()
-	};
+	site = (struct site){ .is_ip6 = is_ip6, .vip = VIP, .vip_port = 80, .dip_port = 8080, .fault_percent = 100 };
 	fixture_init(&f, n_flows);
 	fixture_add_ip6(&f);
 }
@@ -76,7 +74,7 @@ static const char *client_at(uint32_t address)
 {
 	static char text[16];
 	snprintf(text, sizeof text, "100.%u.%u.%u", 64 + (address >> 16 & 63), address >> 8 & 255, address & 255);
-	return at(text);
+	return at(address == client.address ? "192.0.2.1" : text);
 }
 
 static bool happens(uint32_t percent)
@@ -489,6 +487,7 @@ START_TEST(an_hour_with_loss_and_scans_raises_nothing)
 	begin(false, 2048);
 	put_vip("blue", 0, 8080, 3);
 	site.loss_percent = 1;
+	site.random = hash_mix64(test_seed());
 	ck_assert_uint_lt(run(3600, senders, 6), 3);
 	ck_assert(site.ejections.n == 0 && counts().outcomes[TRAFFIC_COMPLETED] > 22000 &&
 	          counts().outcomes[TRAFFIC_INCOMPLETE] > 10000);
