@@ -69,8 +69,9 @@ static inline uint16_t checksum_delta(const void *old_bytes, const void *new_byt
 // The field after the sum changed by delta. The opposite change is that of ~delta.
 static inline be16 checksum_apply(be16 checksum, uint16_t delta)
 {
-	uint32_t sum = (uint32_t)(uint16_t)~checksum + delta;
-	return (be16) ~((sum & 0xffff) + (sum >> 16));
+	// ~(~checksum + delta) with the carry added back (RFC 1624) is a subtraction with the borrow taken off.
+	const uint32_t difference = (uint32_t)checksum - delta;
+	return (be16)(difference - (difference >> 31));
 }
 
 // The pseudo-header of IPv6 (RFC 8200 section 8.1), not folded. `addrs`: source and destination, 32 bytes, as they lie in the header.
