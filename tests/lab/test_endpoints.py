@@ -192,6 +192,15 @@ class Load(EndpointTest):
         self.assert_spread(self.lab.http(self.vip, 300, sequential=True)["answers"], {VMS[0]: 1, VMS[1]: 1})
         self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
 
+    def test_a_tcp_server_that_has_ended_is_ejected_on_request(self):
+        self.start(VMS[0], "python3", "-c", NAMES, VMS[0], 2222)
+        web = endpoint(VMS[:2], dip_port=2222)
+        self.apply_vip({**web, "eject_after": 5})
+        eventually(lambda: set(self.call(*[80] * 30)) == {f"{VMS[0]} 2222"}, "new clients come to the server that runs")
+        self.assertIn("refuses its clients", self.lab.anantactl("vip", "show", self.vip).stdout)
+        self.apply_vip(web)
+        eventually(lambda: "ConnectionRefusedError" in self.call(*[80] * 30), "both get clients again")
+
     def test_a_udp_server_that_has_ended_gets_no_new_clients_for_a_while(self):
         self.lab.serve(VMS[0], "udp-echo", 5354, VMS[0])
         self.apply_vip(endpoint(VMS[:2], port=53, dip_port=5354, protocol="udp"))

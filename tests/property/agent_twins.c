@@ -192,7 +192,7 @@ void twins_expect_same_packet(const struct twins *t, const struct agent_packet *
 static void expect_same_traffic(const struct agent_fixture *one, const struct agent_fixture *other)
 {
 	struct traffic_row row;
-	fixture_check_meters(one);
+	fixture_check_meters(&one->agent);
 	for (uint16_t i = 1; i <= one->agent.meters->high_water; i++) {
 		if (!meters_read(one->agent.meters, i, one->config, &row))
 			continue;

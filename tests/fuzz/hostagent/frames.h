@@ -75,6 +75,7 @@ static inline void check_verdict(const struct agent *a, const struct agent_packe
 	if (a->flows.n_flows > 0)
 		REACHED("a flow");
 	CHECK(a->flows.n_flows <= a->flows.capacity);
+	fixture_check_meters(a);
 	CHECK(agent_dip_flows(a, test_ref4("10.1.1.11")) + agent_dip_flows(a, test_ref4("10.1.1.12")) <= a->flows.n_flows);
 }
 

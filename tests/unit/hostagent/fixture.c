@@ -221,9 +221,8 @@ void fixture_fini(struct agent_fixture *f)
 	free(f->block);
 }
 
-void fixture_check_meters(const struct agent_fixture *f)
+void fixture_check_meters(const struct agent *a)
 {
-	const struct agent *a = &f->agent;
 	uint32_t n_flows[FIXTURE_METERS + 1] = { 0 };
 	for (uint32_t i = 0; i < a->flows.high_water; i++) {
 		const struct flow_entry *e = &a->flows.entries[i];

@@ -46,7 +46,7 @@ void fixture_init_host2(struct agent_fixture *f, uint32_t n_flows);
 void fixture_fini(struct agent_fixture *f);
 
 // Aborts unless the meters agree with the flows, and each connection has one outcome or awaits it.
-void fixture_check_meters(const struct agent_fixture *f);
+void fixture_check_meters(const struct agent *a);
 
 // All 0 without such a meter.
 struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key);

@@ -60,7 +60,7 @@ static void begin(bool is_ip6, uint32_t n_flows)
 
 static void end(void)
 {
-	fixture_check_meters(&f);
+	fixture_check_meters(&f.agent);
 	ejections_fini(&site.ejections);
 	fixture_fini(&f);
 }
