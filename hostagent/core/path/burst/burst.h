@@ -66,8 +66,8 @@ static inline uint8_t burst_tcp_flags(const uint8_t *l4, uint8_t protocol)
 // Has it data, which its receiver acknowledges?
 static inline bool burst_has_data(const uint8_t *ip, uint32_t total)
 {
-	uint32_t headers = IP4_BYTES + (ip[IP4_BYTES + 12] >> 4) * 4u;
-	return (total > headers) | (ip[9] & 1);
+	// The upper four bits of that byte are four times the length of TCP's header.
+	return ((total - IP4_BYTES) * 4 > (ip[IP4_BYTES + 12] & 0xf0u)) | (ip[9] & 1);
 }
 
 // Stage 1 ends: the packet waits for the flow of that key.

@@ -94,7 +94,7 @@ static HOT_PATH uint8_t *outbound_burst_encapsulate(const struct outbound_burst 
                                                     uint32_t total)
 {
 	const be32 way = addr_ref_ip4(e->way);
-	if (e->waits_ms == 0 && burst_has_data(ip, total))
+	if (burst_has_data(ip, total) && e->waits_ms == 0)
 		e->waits_ms = r->now_ms;
 	encap_write_plain(ip - ENCAP_BYTES, &r->outer, way, ip, total, FASTPATH_MARK);
 	return ip - ENCAP_BYTES - ETH_BYTES;

@@ -5,17 +5,19 @@
 #include "tests/unit/manager/objects.h"
 
 // Returns what the state machine says.
-static int apply_at(uint32_t schema, struct change c, uint32_t *ret_node_schema)
+static int apply_at(uint32_t schema, uint32_t needed, struct change c, uint32_t *ret_node_schema)
 {
 	struct cluster_state state;
 	struct state_command command = { .time_ms = TEST_TIME_MS };
 	struct apply_result result = { 0 };
 	struct error err = { 0 };
 	ck_assert_int_eq(cluster_state_init(&state), 0);
-	must_apply(&state, schema == SCHEMA_SERVERS ? "schema 7 ; cluster 7" : "schema 6 ; cluster 7");
+	char begin[32];
+	(void)text_format(begin, sizeof begin, "schema %u ; cluster 7", schema);
+	must_apply(&state, begin);
 	ck_assert_int_eq(change_list_append(&command.changes, &c), 0);
-	ck_assert_uint_eq(rules_schema_for(&command.changes), SCHEMA_SERVERS);
-	ck_assert((rules_check_operators(&state, &command.changes, 0, &err) == 0) == (schema == SCHEMA_SERVERS));
+	ck_assert_uint_eq(rules_schema_for(&command.changes), needed);
+	ck_assert((rules_check_operators(&state, &command.changes, 0, &err) == 0) == (schema == needed));
 	const int code = cluster_state_apply(&state, &command, &result, &err);
 	*ret_node_schema = cluster_state_node_schema(&state, schema);
 	apply_result_fini(&result);
@@ -42,8 +44,8 @@ static struct change named_probe(void)
 START_TEST(the_name_of_an_http_probe_is_refused_as_long_as_older_managers_would)
 {
 	uint32_t of_nodes;
-	ck_assert_int_eq(apply_at(SCHEMA_SCALE, named_probe(), &of_nodes), ERR_INVALID);
-	ck_assert_int_eq(apply_at(SCHEMA_SERVERS, named_probe(), &of_nodes), 0);
+	ck_assert_int_eq(apply_at(SCHEMA_SCALE, SCHEMA_SERVERS, named_probe(), &of_nodes), ERR_INVALID);
+	ck_assert_int_eq(apply_at(SCHEMA_SERVERS, SCHEMA_SERVERS, named_probe(), &of_nodes), 0);
 	ck_assert_uint_eq(of_nodes, SCHEMA_SERVICES);
 }
 END_TEST
@@ -53,11 +55,25 @@ START_TEST(nodes_must_know_that_link_local_addresses_are_closed)
 	uint32_t of_nodes;
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
 	c.settings.link_local = WALL_CLOSED;
-	ck_assert_int_eq(apply_at(SCHEMA_SCALE, c, &of_nodes), 0); // older replicas keep it as an unknown field
-	ck_assert_int_eq(apply_at(SCHEMA_SERVERS, c, &of_nodes), 0);
+	ck_assert_int_eq(apply_at(SCHEMA_SCALE, SCHEMA_SERVERS, c, &of_nodes),
+	                 0); // older replicas keep it as an unknown field
+	ck_assert_int_eq(apply_at(SCHEMA_SERVERS, SCHEMA_SERVERS, c, &of_nodes), 0);
 	ck_assert_uint_eq(of_nodes, SCHEMA_SERVERS);
 }
 END_TEST
 
-SUITE_MAIN("schema of servers", the_name_of_an_http_probe_is_refused_as_long_as_older_managers_would,
+START_TEST(passive_health_of_tcp_needs_new_managers_and_admits_old_nodes)
+{
+	for (uint32_t schema = SCHEMA_SERVERS; schema <= SCHEMA_SERVED; schema++) {
+		uint32_t of_nodes;
+		struct vip_config *vip = test_vip("203.0.113.10", "shop", (const char *[]){ "10.1.1.11", NULL });
+		vip->endpoints[0].eject_after = 5;
+		ck_assert((apply_at(schema, SCHEMA_SERVED, test_put_vip(vip), &of_nodes) == 0) == (schema == SCHEMA_SERVED));
+		ck_assert_uint_le(of_nodes, SCHEMA_SERVICES);
+	}
+}
+END_TEST
+
+SUITE_MAIN("schema of servers", passive_health_of_tcp_needs_new_managers_and_admits_old_nodes,
+           the_name_of_an_http_probe_is_refused_as_long_as_older_managers_would,
            nodes_must_know_that_link_local_addresses_are_closed)
