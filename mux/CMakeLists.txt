@@ -1,5 +1,6 @@
 ananta_pure_library(mux_core SOURCES
   core/counters.c
+  core/hosts/path_loss.c
   core/hosts/path_probes.c
   core/overload/fair_share.c
   core/overload/heavy_sources.c

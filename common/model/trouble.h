@@ -19,6 +19,10 @@
 #define TROUBLE_OTHER_GATEWAYS "other gateways are used instead" // in the cause of a no-gateway that loses no traffic
 #define TROUBLE_WHAT_BYTES (EVENT_WHAT_BYTES - sizeof TROUBLE_OVER + 1)
 
+// Words that other programs than the node act on.
+#define TROUBLE_PATH_LOSSY "path-lossy" // of a mux; the object is a host's name
+#define TROUBLE_SNAT_EXHAUSTED "snat-exhausted" // of a host; the object is a DIP
+
 struct trouble {
 	char what[TROUBLE_WHAT_BYTES]; // a word of docs/reference/events.md: "no-gateway"
 	char object[NAME_BYTES]; // what of the node it is about: "router 10.0.0.1"; never ""

@@ -127,7 +127,7 @@ groups:
           description: "`anantactl events --object {{ $labels.host }}` says since when and why."
 
       - alert: AnantaMuxTrouble
-        expr: max by (mux, trouble) (ananta_mux_trouble) > 0
+        expr: max by (mux, trouble) (ananta_mux_trouble{trouble!="path-lossy"}) > 0
         for: 15s
         labels: { severity: ticket }
         annotations:
@@ -135,7 +135,7 @@ groups:
           description: "`anantactl mux show {{ $labels.mux }}` has the facts, `anantactl doctor` the repair."
 
       - alert: AnantaHostTrouble
-        expr: max by (host, trouble) (ananta_host_trouble) > 0
+        expr: max by (host, trouble) (ananta_host_trouble{trouble!="snat-exhausted"}) > 0
         for: 15s
         labels: { severity: ticket }
         annotations:
@@ -149,6 +149,13 @@ groups:
         annotations:
           summary: "{{ $value }} hosts are reached by neither managers nor muxes"
           description: "`anantactl host list` says which. Their DIPs get no new connections."
+
+      - alert: AnantaPathLossy
+        expr: max by (mux) (ananta_mux_trouble{trouble="path-lossy"}) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: Ananta mux {{ $labels.mux }} has packet loss to {{ $value }} hosts
+          description: "`anantactl status` says whether a host or the mux is at fault. Check its load, NIC, cable and switch port, or drain it."
 
       - alert: AnantaPathBroken
         expr: max by (mux) (ananta_mux_hosts_small_only + ananta_mux_hosts_host_only) > 0
@@ -194,7 +201,7 @@ groups:
           description: "`anantactl snat show {{ $labels.vip }}` says to whom. Add a VIP to the tenant's DIPs, or lower `max_ports_per_dip`."
 
       - alert: AnantaSnatExhausted
-        expr: max by (host) (rate(ananta_host_drops_total{reason="snat_exhausted"}[5m])) > 0
+        expr: max by (host) (rate(ananta_host_drops_total{reason="snat_exhausted"}[5m]) or ananta_host_trouble{trouble="snat-exhausted"}) > 0
         labels: { severity: ticket }
         annotations:
           summary: VMs on host {{ $labels.host }} cannot open connections for want of ports

@@ -214,6 +214,15 @@ static int send_health(const struct message *m, void *user)
 	return code;
 }
 
+static void on_shortage(const char *dip, const char *cause, void *user)
+{
+	struct control *c = user;
+	if (cause != NULL)
+		node_trouble_begin(&c->troubles, TROUBLE_SNAT_EXHAUSTED, dip, "%s", cause);
+	else
+		node_trouble_end(&c->troubles, TROUBLE_SNAT_EXHAUSTED, dip);
+}
+
 static void on_refusing(const struct snat_report *report, void *user)
 {
 	struct control *c = user;
@@ -909,6 +918,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 	                                                 .handles = handles,
 	                                                 .send = send_to_leader,
 	                                                 .on_refusing = on_refusing,
+	                                                 .on_shortage = on_shortage,
 	                                                 .user = c },
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);

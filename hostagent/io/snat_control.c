@@ -82,6 +82,44 @@ static void log_near_limit(struct snat_control *s, const struct snat_report *r, 
 		         "80 % of max_ports_per_dip are leased; raise it, or list the DIP under another VIP, too");
 }
 
+// ---- Shortages ----
+
+static const char *advise_on_shortage(enum error_code code)
+{
+	if (code == ERR_OK)
+		return "raise snat.max_ports_per_dip, or the host's --outside-ports";
+	if (code == ERR_UNAVAILABLE || code == ERR_TIMEOUT)
+		return "the managers do not answer requests for more";
+	return "the managers lease no more: add a VIP, or raise its limits";
+}
+
+static void note_shortage(struct snat_control *s, const struct snat_report *r, uint64_t now_ms)
+{
+	char remote[IP_ENDPOINT_TEXT_BYTES];
+	char cause[EVENT_CAUSE_BYTES];
+	uint32_t i = 0;
+	while (i < s->n_shortages && !addr_ref_equal(s->shortages[i].dip, r->dip))
+		i++;
+	if (i == SNAT_SHORTAGES_MAX || s->config.on_shortage == NULL)
+		return;
+	struct snat_shortage *shortage = &s->shortages[i];
+	const bool is_told = i < s->n_shortages && shortage->code == r->code;
+	s->n_shortages += i == s->n_shortages;
+	*shortage = (struct snat_shortage){ .dip = r->dip, .code = r->code, .until_ms = now_ms + SNAT_SHORTAGE_MS };
+	(void)text_copy(shortage->name, sizeof shortage->name, text_of_handle(s, r->dip).text);
+	if (is_told)
+		return;
+	(void)text_format(cause, sizeof cause, "SNAT ports exhausted, connections to %s are refused; %s",
+	                  ip_endpoint_format(&r->remote, be16_to(r->remote_port), remote), advise_on_shortage(r->code));
+	s->config.on_shortage(shortage->name, cause, s->config.user);
+}
+
+static void end_shortage(struct snat_control *s, uint32_t i)
+{
+	s->config.on_shortage(s->shortages[i].name, NULL, s->config.user);
+	s->shortages[i] = s->shortages[--s->n_shortages];
+}
+
 // ---- Asking ----
 
 struct ask {
@@ -160,7 +198,10 @@ void snat_control_on_reports(struct snat_control *s, uint64_t now_ms)
 		switch (report.kind) {
 		case SNAT_REPORT_WANTED: ask_request(&a, &report); break;
 		case SNAT_REPORT_RETURNED: on_returned(s, &report, now_ms); break;
-		case SNAT_REPORT_EXHAUSTED: log_exhausted(s, &report, now_ms); break;
+		case SNAT_REPORT_EXHAUSTED:
+			log_exhausted(s, &report, now_ms);
+			note_shortage(s, &report, now_ms);
+			break;
 		case SNAT_REPORT_NEAR_LIMIT: log_near_limit(s, &report, now_ms); break;
 		case SNAT_REPORT_REFUSING: s->config.on_refusing(&report, s->config.user); break;
 		}
@@ -239,6 +280,9 @@ int snat_control_on_vms(struct snat_control *s, const struct agent_config *befor
 		return ERR_NO_MEMORY;
 	while (!addr_ref_is_none(order.dip = agent_config_next_gone(before, next, &cursor)))
 		snat_order_queue_put(&s->orders, &order);
+	for (uint32_t i = s->n_shortages; i-- > 0;)
+		if (agent_config_lookup_snat(next, s->shortages[i].dip) == NULL)
+			end_shortage(s, i);
 	return 0;
 }
 
@@ -352,6 +396,9 @@ static void repeat_returns(struct snat_control *s, uint64_t now_ms)
 void snat_control_tick(struct snat_control *s, uint32_t gone_s, uint64_t now_ms)
 {
 	repeat_returns(s, now_ms);
+	for (uint32_t i = s->n_shortages; i-- > 0;)
+		if (now_ms >= s->shortages[i].until_ms)
+			end_shortage(s, i);
 	if (s->is_up) {
 		s->seen_ms = now_ms;
 		return;

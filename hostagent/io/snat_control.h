@@ -25,6 +25,16 @@
 #define SNAT_RETURN_REPEAT_MS 5000 // a return that has not ended the lease by then is sent again
 #define SNAT_EVENTS_BURST 20 // lines in a row; later SNAT_EVENTS_PER_S, what is beyond is counted in the next line
 #define SNAT_EVENTS_PER_S 2
+#define SNAT_SHORTAGE_MS 30000 // a DIP counts as short of ports for so long after a refusal
+#define SNAT_SHORTAGES_MAX \
+	8 // DIPs that are named at a time; a further one is named at a refusal after a place became free
+
+struct snat_shortage {
+	struct addr_ref dip;
+	char name[IP_ADDR_TEXT_BYTES];
+	enum error_code code; // of the refusal that was told
+	uint64_t until_ms;
+};
 
 struct snat_control_config {
 	const char *host;
@@ -33,6 +43,7 @@ struct snat_control_config {
 	// Sends a message to the leader; may fail while there is none.
 	int (*send)(const struct message *m, void *user);
 	void (*on_refusing)(const struct snat_report *report, void *user); // gets SNAT_REPORT_REFUSING
+	void (*on_shortage)(const char *dip, const char *cause, void *user); // optional; no cause: it is over
 	void *user;
 };
 
@@ -52,6 +63,8 @@ struct snat_control {
 	uint64_t returns_repeated_ms;
 	uint64_t events_until_ms; // up to here the events that were logged have used up their share
 	uint64_t n_suppressed; // since the last line
+	uint32_t n_shortages;
+	struct snat_shortage shortages[SNAT_SHORTAGES_MAX];
 	struct {
 #define X(name, type, help) uint64_t name;
 		SNAT_CONTROL_COUNTERS(X)

@@ -373,6 +373,7 @@ static int watch_hosts(struct control *c, struct error *err)
 	const struct node_config *node = &c->parts.config->node;
 	const bool is_on = c->parts.config->probes_hosts;
 	const struct path_prober_parts parts = { .workers = c->parts.workers,
+		                                     .troubles = &c->troubles,
 		                                     .has_ip4 = is_on && node_config_address(node, false) != NULL,
 		                                     .has_ip6 = is_on && node_config_address(node, true) != NULL,
 		                                     .mtu = node->mtu,

@@ -1,10 +1,13 @@
 #include "mux/io/path_prober.h"
 
+#include <string.h>
+
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "mux/core/path/host_probe.h"
 
 #define PROBES_PER_STEP (PATH_PROBES_URGENT_PER_S / 5)
+#define LOSSY_HOSTS_NAMED 8 // leaves room for the mux's other troubles
 
 _Static_assert(PROBES_PER_STEP <= PATH_NOTES_MAX, "the ring has room for them");
 
@@ -72,7 +75,52 @@ static void report(struct path_prober *p)
 	message_fini(&m);
 }
 
+// Hosts that are named stay so while they are lossy. Further ones take the places that become free.
+static void tell_loss(struct path_prober *p)
+{
+	struct node_troubles *troubles = p->parts.troubles;
+	const struct probed_host *hosts = p->paths.hosts.items;
+	uint32_t n = 0;
+	for (uint32_t i = troubles->list.n; i-- > 0;) {
+		const struct trouble t = troubles->list.items[i];
+		if (strcmp(t.what, TROUBLE_PATH_LOSSY) != 0)
+			continue;
+		const struct probed_host *h = path_probes_lookup(&p->paths, t.object);
+		if (h != NULL && path_probes_lossy_family(h) != PATH_FAMILIES)
+			n++;
+		else
+			node_trouble_end(troubles, t.what, t.object);
+	}
+	for (uint32_t i = 0; i < p->paths.hosts.n && n < LOSSY_HOSTS_NAMED; i++) {
+		const uint32_t family = path_probes_lossy_family(&hosts[i]);
+		if (family == PATH_FAMILIES ||
+		    trouble_lookup(troubles->list.items, troubles->list.n, TROUBLE_PATH_LOSSY, hosts[i].name) != NULL)
+			continue;
+		const struct path_loss *loss = &hosts[i].paths[family].loss;
+		node_trouble_begin(troubles, TROUBLE_PATH_LOSSY, hosts[i].name,
+		                   "%u of %u probes over IPv%d were lost; check the links on the way for errors and overload",
+		                   loss->n_lost, loss->n_sent, family == PATH_IP4 ? 4 : 6);
+		n++;
+	}
+	p->paths.has_loss_changed = troubles->list.n == TROUBLES_MAX; // one may have found no room
+}
+
 // ---- probes ----
+
+// A ring that is full: the worker hangs, and all is lost.
+static void send_probes(struct path_prober *p, const struct path_note *probes, uint32_t n)
+{
+	struct path_notes *ring = &p->parts.workers->path_probes;
+	uint32_t room = PROBES_PER_STEP - n;
+	for (uint32_t i = 0; i < n; i++) {
+		struct path_note copies[PATH_TRAIN_MAX];
+		const uint32_t n_copies = path_probes_train(&p->paths, &probes[i], copies, room);
+		room -= n_copies;
+		for (uint32_t k = 0; k < n_copies; k++)
+			(void)path_notes_put(ring, &copies[k]);
+		(void)path_notes_put(ring, &probes[i]);
+	}
+}
 
 static void on_timer(uv_timer_t *timer)
 {
@@ -83,11 +131,12 @@ static void on_timer(uv_timer_t *timer)
 	while (path_notes_take(&w->path_answers, &notes[0]))
 		path_probes_on_answer(&p->paths, &notes[0], now);
 	const uint32_t n = path_probes_step(&p->paths, now, notes, PROBES_PER_STEP);
-	for (uint32_t i = 0; i < n; i++)
-		(void)path_notes_put(&w->path_probes, &notes[i]); // a ring that is full: the worker hangs, and all is lost
+	send_probes(p, notes, n);
 	if (n > 0 && w->n > 0)
 		dpdk_poller_wake(&w->loops[0]->poller);
 	report(p);
+	if (p->paths.has_loss_changed)
+		tell_loss(p);
 }
 
 // ---- what the managers say ----

@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#include "common/io/node_troubles.h"
 #include "common/wire/message.h"
 #include "mux/core/hosts/path_probes.h"
 #include "mux/dpdk/workers.h"
@@ -16,6 +17,7 @@ struct path_prober;
 
 struct path_prober_parts { // borrowed; they outlive the prober
 	struct workers *workers;
+	struct node_troubles *troubles;
 	bool has_ip4; // whether the mux has an address of each family; neither: nothing is probed
 	bool has_ip6;
 	uint32_t mtu; // of the uplink

@@ -151,6 +151,8 @@ static void fill_path_counters(const struct path_probes *p, struct node_status *
 	put(s, MUX_host_probes_sent, p->counters.sent);
 	put(s, MUX_host_probes_answered, p->counters.answered);
 	put(s, MUX_host_probes_lost, p->counters.lost);
+	put(s, MUX_loss_probes_sent, p->counters.copies_sent);
+	put(s, MUX_loss_probes_lost, p->counters.copies_lost);
 	put(s, MUX_hosts_reached, n_in[PATH_REACHED]);
 	put(s, MUX_hosts_small_only, n_in[PATH_SMALL_ONLY]);
 	put(s, MUX_hosts_host_only, n_in[PATH_HOST_ONLY]);

@@ -70,6 +70,8 @@ FAULTS = [
     ("a host has a trouble", {'ananta_host_trouble{host="host1",trouble="duplicate-address"}': "1"},
      ['AnantaHostTrouble{host="host1",trouble="duplicate-address"}']),
     ("a host is silent", {'ananta_manager_hosts_silent{manager="1"}': "1"}, ["AnantaHostsSilent"]),
+    ("a path is lossy", {'ananta_mux_trouble{mux="mux1",trouble="path-lossy"}': "1"}, ['AnantaPathLossy{mux="mux1"}']),
+    ("a DIP is short of ports", {'ananta_host_trouble{host="host1",trouble="snat-exhausted"}': "1"}, ['AnantaSnatExhausted{host="host1"}']),
     ("large packets are lost", {'ananta_mux_hosts_small_only{mux="mux1"}': "1"}, ['AnantaPathBroken{mux="mux1"}']),
     ("a mux lags", {'ananta_mux_lag{mux="mux1"}': "3"}, ['AnantaMuxLags{mux="mux1"}']),
     ("a mux is overloaded", {'ananta_mux_overloaded{mux="mux1"}': "1"}, ['AnantaMuxOverloaded{mux="mux1"}']),

@@ -59,6 +59,8 @@
 	X(host_probes_sent, COUNTER, "Probes of the paths to hosts sent.") \
 	X(host_probes_answered, COUNTER, "Probes of the paths to hosts answered.") \
 	X(host_probes_lost, COUNTER, "Probes of the paths to hosts that were not answered in time.") \
+	X(loss_probes_sent, COUNTER, "Extra probes that measure the packet loss on working paths to hosts.") \
+	X(loss_probes_lost, COUNTER, "Loss probes that got no answer although their path worked.") \
 	X(hosts_reached, GAUGE, "Hosts that packets of tenants reach, of full size and in all address families.") \
 	X(hosts_small_only, GAUGE, "Hosts that only small packets reach.") \
 	X(hosts_host_only, GAUGE, "Hosts that answer at their own address, but not at those of their DIPs.") \

@@ -8,11 +8,13 @@
 // What a probe is like, from what asks most of the path to what asks least.
 enum kind { KIND_FULL, KIND_SMALL, KIND_HOST, KINDS };
 
-#define COOKIE_KIND_SHIFT 24 // above the number of the path
+#define COOKIE_KIND_SHIFT 24 // above the number of the path; the i-th copy of a train has the kind KINDS + i
 #define PER_STEP             \
 	(PATH_PROBES_PER_S / 2 / \
 	 (1000000u / PATH_PROBES_STEP_US)) // usual probes of those that are often due, and as many others
 #define IDLE_PER_STEP 10
+#define COPIES_PER_HOST 1280u // of one train of each mux
+#define MUXES_PER_FAST_STEP 8 // each so many muxes add a step between fast trains
 #define LATE_US 2000000u // an answer that takes longer says nothing
 
 _Static_assert(LIMIT_HOSTS *PATH_FAMILIES < 1u << COOKIE_KIND_SHIFT, "the number of a path fits into a cookie");
@@ -63,6 +65,11 @@ static struct probed_host *lookup_host(const struct path_probes *p, const char *
 	return keyed_array_lookup(&p->hosts, key);
 }
 
+const struct probed_host *path_probes_lookup(const struct path_probes *p, const char *host)
+{
+	return lookup_host(p, host);
+}
+
 // Of both of its paths.
 static uint32_t *due_of(const struct path_probes *p, const struct probed_host *h)
 {
@@ -98,6 +105,7 @@ static int follow(struct path_probes *p, const struct node_info *node, uint32_t 
 		if (h->paths[i].state != PATH_UNKNOWN)
 			report(p, h);
 		p->n_often -= h->paths[i].is_often;
+		p->has_loss_changed |= h->paths[i].loss.is_lossy;
 		h->paths[i] = (struct path){ .host = addr };
 		due_of(p, h)[i] = is_none(&addr) ? PATH_NEVER : p->step + (*n_new)++ / PER_STEP;
 	}
@@ -113,6 +121,8 @@ static void forget(struct path_probes *p, const struct probed_host *h)
 		p->n_often -= h->paths[i].is_often;
 		due_of(p, h)[i] = due_of(p, last)[i];
 		last->paths[i].awaits = false;
+		last->paths[i].n_copies = 0;
+		p->has_loss_changed |= h->paths[i].loss.is_lossy;
 	}
 	keyed_array_remove(&p->hosts, h->name);
 	if (p->cursor >= p->hosts.n * PATH_FAMILIES)
@@ -123,6 +133,7 @@ int path_probes_update(struct path_probes *p, const struct store *store)
 {
 	uint32_t n_new = 0;
 	int code = 0;
+	p->n_muxes = store->muxes.n;
 	for (uint32_t i = p->hosts.n; i-- > 0;)
 		if (store_lookup_host(store, host_at(p, i)->name) == NULL)
 			forget(p, host_at(p, i));
@@ -136,6 +147,7 @@ int path_probes_change(struct path_probes *p, const struct store *store, const s
 	const struct changed_host *hosts = change->hosts.items;
 	uint32_t n_new = 0;
 	int code = 0;
+	p->n_muxes = store->muxes.n;
 	if (change->is_all)
 		return path_probes_update(p, store);
 	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
@@ -155,7 +167,12 @@ int path_probes_change(struct path_probes *p, const struct store *store, const s
 static void set_state(struct path_probes *p, struct probed_host *h, struct path *x, enum path_state state,
                       bool is_clear)
 {
-	const bool is_often = x->is_used || state > PATH_REACHED;
+	if (state != PATH_REACHED) {
+		p->has_loss_changed |= x->loss.is_lossy;
+		x->loss = (struct path_loss){ 0 };
+		x->n_copies = 0;
+	}
+	const bool is_often = x->is_used || state > PATH_REACHED || x->loss.is_lossy;
 	if (state != x->state || (is_clear && x->is_asked))
 		report(p, h);
 	p->n_often += (uint32_t)is_often - x->is_often;
@@ -220,6 +237,86 @@ static uint32_t steps_to_loss(const struct path_probes *p, const struct path *x,
 	return is_urgent ? 1 : 3;
 }
 
+// ---- trains ----
+
+static uint32_t at_most(uint32_t a, uint32_t b)
+{
+	return a < b ? a : b;
+}
+
+// Takes or frees a fast slot, as the verdict needs it. A path whose time is over waits for one usual turn, in which others may take the slot.
+static bool keep_fast(struct path_probes *p, struct path *x)
+{
+	const bool is_wanted = path_loss_is_open(&x->loss);
+	for (uint8_t i = 0; is_wanted && x->fast_until == 0 && i < PATH_FAST_SLOTS; i++)
+		if (p->fast_until[i] <= p->step) {
+			p->fast_until[i] = x->fast_until = p->step + PATH_FAST_STEPS;
+			x->fast_slot = i;
+		}
+	const bool has_slot = x->fast_until > p->step;
+	if (has_slot && is_wanted)
+		return true;
+	if (has_slot)
+		p->fast_until[x->fast_slot] = 0;
+	x->fast_until = 0;
+	return false;
+}
+
+// After all answers of a step, since copies may overtake each other. Returns the steps to the next probe.
+static uint32_t count_train(struct path_probes *p, struct probed_host *h, struct path *x)
+{
+	const bool was_lossy = x->loss.is_lossy;
+	const uint32_t n_lost = (uint32_t)__builtin_popcount(x->copies_missing);
+	path_loss_add_train(&x->loss, x->n_copies, n_lost);
+	x->n_copies = 0;
+	p->counters.copies_lost += n_lost;
+	p->has_loss_changed |= x->loss.is_lossy != was_lossy;
+	settle(p, h, x, false);
+	const uint32_t n_usual = steps_to_next(p, x);
+	return keep_fast(p, x) ? at_most(p->n_muxes / MUXES_PER_FAST_STEP, n_usual) : n_usual;
+}
+
+// Copies go where the probe goes, and before it: an agent infers lost routes from what it has answered last. They are small unless the
+// path is suspect, and then of full size, since bit errors hit long frames most.
+uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                           uint32_t max)
+{
+	const uint32_t number = probe->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
+	struct path *x = &host_at(p, number / PATH_FAMILIES)->paths[number % PATH_FAMILIES];
+	if (!probe->is_full || x->state != PATH_REACHED || x->is_asked || x->n_lost > 0 || x->n_full_lost > 2)
+		return 0;
+	const uint32_t n_per_s = at_most(p->n_often, PATH_PROBES_PER_S / 2) +
+	                         at_least(IDLE_PER_STEP * (1000000u / PATH_PROBES_STEP_US),
+	                                  p->hosts.n * PATH_FAMILIES / (PATH_PROBES_IDLE_US / 1000000));
+	uint32_t n = x->fast_until > p->step ? PATH_TRAIN_MAX : at_most(PATH_TRAIN_MAX / 2, PATH_COPIES_PER_S / n_per_s);
+	n = at_most(at_most(n, max), COPIES_PER_HOST / at_least(p->n_muxes, 1));
+	for (uint32_t i = 0; i < n; i++) {
+		ret_copies[i] = *probe;
+		ret_copies[i].cookie = number | (KINDS + i) << COOKIE_KIND_SHIFT;
+		ret_copies[i].is_full = x->loss.score > 0;
+	}
+	x->n_copies = (uint8_t)n;
+	x->copies_missing = (uint16_t)((1u << n) - 1);
+	p->counters.copies_sent += n;
+	return n;
+}
+
+// A copy that the mux could not send is not missing either.
+static void take_copy(struct path *x, const struct path_note *answer, uint32_t i)
+{
+	if (i < x->n_copies && answer->stamp_us == x->sent_us &&
+	    (is_none(&answer->addr) || pin_addr_equal(&answer->addr, &x->host)))
+		x->copies_missing &= (uint16_t) ~(1u << i);
+}
+
+uint32_t path_probes_lossy_family(const struct probed_host *h)
+{
+	uint32_t family = 0;
+	while (family < PATH_FAMILIES && !h->paths[family].loss.is_lossy)
+		family++;
+	return family;
+}
+
 // ---- probes ----
 
 static struct path_note probe_of(const struct path *x, uint32_t number)
@@ -234,6 +331,7 @@ static struct path_note probe_of(const struct path *x, uint32_t number)
 static void note_loss(struct path_probes *p, struct probed_host *h, struct path *x)
 {
 	p->counters.lost++;
+	x->n_copies = 0;
 	count_up(&x->n_lost);
 	x->kind = (uint8_t)((x->kind + 1) % KINDS);
 	x->awaits = false;
@@ -253,6 +351,10 @@ uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct pa
 		struct path *x = &h->paths[at % PATH_FAMILIES];
 		if (x->awaits)
 			note_loss(p, h, x);
+		if (x->n_copies > 0)
+			p->due[at] = step + count_train(p, h, x);
+		if (p->due[at] > step)
+			continue;
 		const bool is_urgent = is_open(x);
 		if (n == max || (!is_urgent && !has_room) || !token_bucket_take(is_urgent ? &p->urgent : &p->usual, now)) {
 			if (!is_urgent && has_room)
@@ -273,10 +375,14 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 {
 	const uint32_t number = answer->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
 	const uint32_t kind = answer->cookie >> COOKIE_KIND_SHIFT;
-	if (number >= p->hosts.n * PATH_FAMILIES || kind >= KINDS)
+	if (number >= p->hosts.n * PATH_FAMILIES)
 		return;
 	struct probed_host *h = host_at(p, number / PATH_FAMILIES);
 	struct path *x = &h->paths[number % PATH_FAMILIES];
+	if (kind >= KINDS) {
+		take_copy(x, answer, kind - KINDS);
+		return;
+	}
 	if (is_none(&answer->addr) && answer->stamp_us == x->sent_us) { // not sent: the mux knows no more than that
 		x->awaits = false;
 		x->n_lost = 0;
@@ -304,9 +410,11 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 		x->n_full_lost = 0;
 	if (is_none(&x->next))
 		x->n_dip_lost = 0;
+	if (kind == KIND_SMALL)
+		path_loss_suspect(&x->loss);
 	x->kind = KIND_FULL;
 	settle(p, h, x, true);
-	p->due[number] = step_of(now) + (is_open(x) ? 0 : steps_to_next(p, x));
+	p->due[number] = step_of(now) + (is_open(x) || (x->n_copies > 0 && !x->awaits) ? 0 : steps_to_next(p, x));
 }
 
 void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now)
@@ -323,6 +431,7 @@ void path_probes_ask(struct path_probes *p, const char *host, struct mono_time n
 		if (x->is_asked)
 			continue; // it is being found out
 		x->is_asked = true;
+		x->n_copies = 0;
 		x->awaits = false;
 		x->n_lost = 0;
 		due_of(p, h)[i] = step_of(now);

@@ -15,13 +15,19 @@
 //                               is decided after some 1.1 s at most
 //
 // Where so many paths are used or broken that these would be half of PATH_PROBES_PER_S, the first time is longer: 20,000 take 40 s.
-// Memory: some 250 bytes for each host. Pure: `now` comes in; the caller steps every PATH_PROBES_STEP_US. Threads: the control thread.
+//
+// On a path that works, a train of copies goes before each probe and measures the loss (path_loss.h). While the verdict is in doubt the
+// path gets a fast slot: a longer train in each step, for PATH_FAST_STEPS at most. Trains shrink with the number of paths, and with that
+// of muxes, since an agent answers 5,000 probes a second.
+//
+// Memory: some 300 bytes for each host. Pure: `now` comes in; the caller steps every PATH_PROBES_STEP_US. Threads: the control thread.
 #pragma once
 
 #include "common/base/error.h"
 #include "common/base/token_bucket.h"
 #include "common/model/objects/host_path.h"
 #include "common/model/objects/store.h"
+#include "mux/core/hosts/path_loss.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/tables/tables_change.h"
 
@@ -31,6 +37,10 @@
 #define PATH_PROBES_PER_S 1000u // one half for each of the first two kinds
 #define PATH_PROBES_URGENT_PER_S 5000u
 #define PATH_PROBES_DECISIVE 10 // probes in a row
+#define PATH_TRAIN_MAX 16u // copies
+#define PATH_COPIES_PER_S 2000u // of all paths without a fast slot
+#define PATH_FAST_SLOTS 16
+#define PATH_FAST_STEPS 100
 
 struct path {
 	struct pin_addr host; // its own address; all 0: there is no such path
@@ -38,6 +48,11 @@ struct path {
 	uint64_t sent_us; // stamp of the last probe; 0: there was none
 	uint64_t answered_us; // likewise, that was answered
 	uint32_t load;
+	struct path_loss loss;
+	uint32_t fast_until; // the step in which its fast slot ends
+	uint16_t copies_missing; // of the last probe's train, a bit each
+	uint8_t n_copies; // of that train; 0: there is none, or it was counted
+	uint8_t fast_slot;
 	uint8_t kind; // of the next probe
 	uint8_t n_lost; // in a row, up to PATH_PROBES_DECISIVE as the next two
 	uint8_t n_full_lost; // of full size, in a row, while small ones were answered
@@ -45,7 +60,7 @@ struct path {
 	uint8_t state; // enum path_state
 	bool awaits; // the last probe's answer
 	bool is_used;
-	bool is_often; // probed: it is used, or known to be broken
+	bool is_often; // probed: it is used, or known to be broken or lossy
 	bool is_asked; // the leader waits for an outcome
 };
 
@@ -61,6 +76,8 @@ struct path_probes_counters {
 	uint64_t sent;
 	uint64_t answered;
 	uint64_t lost;
+	uint64_t copies_sent;
+	uint64_t copies_lost; // of trains that count
 };
 
 struct path_probes {
@@ -73,6 +90,9 @@ struct path_probes {
 	uint32_t report_cursor; // the one that was looked at last for that
 	uint32_t step; // the last one
 	uint32_t n_often; // paths that are often probed
+	uint32_t n_muxes; // of the cluster
+	uint32_t fast_until[PATH_FAST_SLOTS]; // each is free from this step on
+	bool has_loss_changed; // some path's verdict; the caller clears it
 	struct token_bucket usual;
 	struct token_bucket urgent;
 	struct path_probes_counters counters;
@@ -89,6 +109,15 @@ NODISCARD int path_probes_change(struct path_probes *p, const struct store *stor
 
 // The probes that are due, up to `max`; returns how many. Stamps are of `now`, which rises from step to step.
 uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max);
+
+// The train of a probe of this step, to be sent just before it: up to `max` copies. Returns how many.
+uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                           uint32_t max);
+
+// The family in which the path to a host is lossy; PATH_FAMILIES: in none.
+uint32_t path_probes_lossy_family(const struct probed_host *h);
+
+const struct probed_host *path_probes_lookup(const struct path_probes *p, const char *host);
 
 // An answer, which is signed by a host. One that answers nothing (late, repeated, of another host) is ignored. One without an address says
 // that the mux itself could not send the probe: the path is unknown then.

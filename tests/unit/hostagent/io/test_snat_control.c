@@ -478,6 +478,35 @@ START_TEST(a_digest_is_told_only_of_leases_that_the_worker_has_or_gets_back)
 }
 END_TEST
 
+static void count_shortages(const char *dip, const char *cause, void *user)
+{
+	*(int *)user += cause != NULL ? 1 : -1;
+}
+
+START_TEST(a_shortage_is_told_once_and_ends_after_the_last_refusal)
+{
+	int n = 0;
+	set_up();
+	w.snat.config.on_shortage = count_shortages;
+	w.snat.config.user = &n;
+	report(SNAT_REPORT_EXHAUSTED, 0, 0, 0);
+	for (uint32_t i = 0; i < SNAT_SHORTAGES_MAX; i++) {
+		const struct snat_report other = { .kind = SNAT_REPORT_EXHAUSTED,
+			                               .dip = addr_ref_of_ip4(be32_from(0x0a020001 + i)) };
+		fake_data_plane_report(&w.dp, &other);
+		reports_at(START_MS);
+	}
+	report(SNAT_REPORT_EXHAUSTED, 0, 0, 0);
+	reports_at(START_MS + 1000);
+	ck_assert_int_eq(n, SNAT_SHORTAGES_MAX);
+	snat_control_tick(&w.snat, 0, START_MS + SNAT_SHORTAGE_MS);
+	ck_assert_int_eq(n, 1);
+	snat_control_tick(&w.snat, 0, START_MS + 1000 + SNAT_SHORTAGE_MS);
+	ck_assert_int_eq(n, 0);
+	tear_down();
+}
+END_TEST
+
 SUITE_MAIN("agent snat control", a_digest_is_told_only_of_leases_that_the_worker_has_or_gets_back,
            leases_reach_the_worker_once_and_then_the_count_of_flows, orders_that_have_no_room_wait_and_keep_their_order,
            what_is_reported_together_is_one_message, a_message_holds_a_bounded_number_of_operations,
@@ -487,4 +516,5 @@ SUITE_MAIN("agent snat control", a_digest_is_told_only_of_leases_that_the_worker
            a_link_that_refuses_a_message_loses_nothing,
            without_a_leader_for_long_no_lease_is_used_until_it_is_confirmed, a_gone_time_of_0_never_comes,
            a_restarted_agent_has_its_leases_at_once, leases_that_were_saved_too_long_ago_are_counted_but_not_used,
-           events_are_limited_and_the_rest_is_counted, an_update_without_memory_is_refused_and_can_come_again)
+           events_are_limited_and_the_rest_is_counted, an_update_without_memory_is_refused_and_can_come_again,
+           a_shortage_is_told_once_and_ends_after_the_last_refusal)

@@ -14,6 +14,7 @@ struct fake_host {
 	bool is_used; // gets tenants' packets all the time
 	uint32_t dip; // the one that it names next
 	uint32_t load;
+	uint32_t loss_per_10000; // on the way to it; 0: as for all
 	uint64_t seen_us; // the last probe that came
 	uint64_t gap_us; // the longest time between two
 	uint32_t n_probes;
@@ -27,6 +28,7 @@ struct world {
 	uint64_t random;
 	uint32_t loss_per_10000; // each way
 	bool has_no_gateway; // the mux
+	bool has_trains;
 	uint32_t n_reports;
 	struct host_path last; // report
 	uint64_t delay_steps; // of answers
@@ -65,10 +67,10 @@ static void end(void)
 	store_fini(&w.store);
 }
 
-static bool is_lost(void)
+static bool is_lost(uint32_t per_10000)
 {
 	w.random = hash_mix64(w.random + 0x9e3779b97f4a7c15ull);
-	return (w.random >> 20) % 10000 < w.loss_per_10000;
+	return (w.random >> 20) % 10000 < (per_10000 != 0 ? per_10000 : w.loss_per_10000);
 }
 
 // DIPs are 10.D.x.y for the host 10.0.x.y, with D from 1 on.
@@ -77,7 +79,7 @@ static void arrive(const struct path_note *probe)
 	const uint8_t *a = probe->addr.bytes + 12;
 	struct fake_host *h = &w.hosts[a[2] * 250u + a[3] - 1];
 	const bool is_to_dip = a[1] != 0;
-	if (h->is_dead || is_lost())
+	if (h->is_dead || is_lost(h->loss_per_10000))
 		return;
 	if (h->seen_us != 0 && w.now.us - h->seen_us > h->gap_us)
 		h->gap_us = w.now.us - h->seen_us;
@@ -85,7 +87,7 @@ static void arrive(const struct path_note *probe)
 	h->n_probes++;
 	h->load += h->is_used;
 	if ((h->drops_full && probe->is_full) || (h->drops_dips && is_to_dip) || (is_to_dip && a[1] != h->dip + 1) ||
-	    is_lost())
+	    is_lost(0))
 		return;
 	struct path_note answer = {
 		.addr = probe->addr, .stamp_us = probe->stamp_us, .cookie = probe->cookie, .load = h->load
@@ -107,7 +109,12 @@ static void step(void)
 		path_probes_on_answer(&w.paths, &w.answers[i], w.now);
 	w.n_answers = 0;
 	const uint32_t n = path_probes_step(&w.paths, w.now, probes, PROBES_MAX);
-	for (uint32_t i = 0; i < n; i++) {
+	for (uint32_t i = 0, room = w.has_trains ? PROBES_MAX - n : 0; i < n; i++) {
+		struct path_note copies[PATH_TRAIN_MAX];
+		const uint32_t n_copies = path_probes_train(&w.paths, &probes[i], copies, room);
+		room -= n_copies;
+		for (uint32_t k = 0; k < n_copies; k++)
+			arrive(&copies[k]);
 		if (w.has_no_gateway)
 			w.answers[w.n_answers++] = (struct path_note){ .stamp_us = probes[i].stamp_us, .cookie = probes[i].cookie };
 		else
@@ -409,10 +416,90 @@ START_TEST(a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others)
 }
 END_TEST
 
+// ---- loss ----
+
+static void begin_with_trains(uint32_t n_hosts)
+{
+	begin(n_hosts);
+	w.has_trains = true;
+	w.loss_per_10000 = 100;
+	for (uint32_t i = 0; i < n_hosts; i++)
+		w.hosts[i].is_used = true;
+	run_ms(10000);
+}
+
+static uint32_t ms_to_verdict(bool is_lossy)
+{
+	uint32_t ms = 0;
+	for (; ms < 600000 && path_probes_lookup(&w.paths, "host00001")->paths[PATH_IP4].loss.is_lossy != is_lossy;
+	     ms += 100)
+		step();
+	return ms;
+}
+
+// One mux alone, over one family. It is late in fewer than one of 10,000 trials, so three late ones have a chance below 10^-8.
+START_TEST(a_fifth_of_the_packets_lost_is_found_within_15_s_and_ends_by_itself)
+{
+	uint32_t n_late = 0;
+	begin_with_trains(100);
+	for (uint32_t i = 0; i < 40; i++) {
+		w.hosts[1].loss_per_10000 = 2000;
+		n_late += ms_to_verdict(true) > 14500;
+		w.hosts[1].loss_per_10000 = 0;
+		ck_assert_uint_lt(ms_to_verdict(false), 120000);
+	}
+	ck_assert_uint_lt(n_late, 3);
+	end();
+}
+END_TEST
+
+// 2 million trains, of which each raises a false alarm with a chance below e^-27.
+START_TEST(an_hour_of_one_percent_loss_on_thousands_of_paths_raises_nothing)
+{
+	begin_with_trains(2000);
+	run_ms(3600000);
+	ck_assert(!w.paths.has_loss_changed);
+	ck_assert_uint_gt(w.paths.counters.copies_lost, w.paths.counters.copies_sent / 60);
+	ck_assert_uint_lt(w.paths.counters.copies_sent, 3600 * (PATH_COPIES_PER_S + 10 * PATH_FAST_SLOTS * PATH_TRAIN_MAX));
+	end();
+}
+END_TEST
+
+START_TEST(outages_and_broken_paths_are_no_loss)
+{
+	begin_with_trains(3);
+	w.hosts[2].drops_full = true;
+	for (uint32_t i = 0; i < 200; i++) {
+		w.hosts[0].dip = i % 7;
+		w.hosts[1].is_dead = i % 2 == 0;
+		run_ms(100 + i % 17 * 100);
+	}
+	ck_assert(!w.paths.has_loss_changed);
+	end();
+}
+END_TEST
+
+START_TEST(all_muxes_together_stay_below_what_an_agent_answers)
+{
+	for (uint32_t n_muxes = 1; n_muxes <= 256; n_muxes += 3) {
+		begin_with_trains(1);
+		w.paths.n_muxes = n_muxes;
+		w.hosts[0].loss_per_10000 = 400; // keeps the verdict in doubt
+		w.hosts[0].n_probes = 0;
+		run_ms(100000);
+		ck_assert_uint_lt(w.hosts[0].n_probes / 100 * PATH_FAMILIES * n_muxes, 5000);
+		end();
+	}
+}
+END_TEST
+
 SUITE_MAIN("path_probes", hosts_that_answer_are_reached, what_breaks_is_told_apart,
            the_leader_hears_of_a_dead_host_in_time, a_rack_that_dies_is_known_as_soon,
            a_host_that_cannot_be_probed_is_reported_as_unknown, a_dip_that_is_gone_is_not_taken_for_a_broken_path,
            to_a_mux_that_cannot_send_paths_are_unknown, loss_for_an_hour_changes_nothing,
            used_paths_are_probed_each_second_and_all_each_minute, when_all_paths_are_used_they_take_turns,
            answers_of_others_and_repeated_ones_are_ignored, what_is_known_stays_when_hosts_come_and_go,
-           a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others)
+           a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others,
+           a_fifth_of_the_packets_lost_is_found_within_15_s_and_ends_by_itself,
+           an_hour_of_one_percent_loss_on_thousands_of_paths_raises_nothing, outages_and_broken_paths_are_no_loss,
+           all_muxes_together_stay_below_what_an_agent_answers)
