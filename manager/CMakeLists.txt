@@ -1,6 +1,7 @@
 ananta_pure_library(manager_core SOURCES
   core/distribution/distribution.c
   core/distribution/distribution_leases.c
+  core/distribution/explain_sight.c
   core/distribution/fanout.c
   core/distribution/host_view.c
   core/distribution/sight.c

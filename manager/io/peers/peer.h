@@ -5,6 +5,7 @@
 
 #include "common/base/token_bucket.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/distribution/explain_sight.h"
 #include "manager/io/service.h"
 
 // A connection. It subscribes at most once:
@@ -42,6 +43,7 @@ struct peer {
 	enum renewal_state renewal;
 	uint64_t renew_after_ms; // it is not asked again before
 	struct certificate renewed; // of RENEWAL_SIGNED
+	struct explain_trail trail; // of a tenant
 	bool has_acked; // an update
 	uint32_t busy_ms; // how much longer it may be silent, since it takes in an update
 	struct account *account; // NULL: it was not let in

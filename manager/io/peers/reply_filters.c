@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/model/schema.h"
+#include "manager/core/trust/rights.h"
 #include "manager/io/peers/peer.h"
 
 struct sight peer_sight(const struct peer *p)
@@ -28,6 +29,14 @@ static bool has_counter(const struct sight *sight, const struct counter *c)
 {
 	struct ip_addr vip;
 	return ip_addr_parse(c->label, &vip, NULL) == 0 && sight_has_vip(sight, &vip);
+}
+
+// The cause names a destination of the VM, which only its owner may know.
+static bool has_trouble(const struct sight *sight, const struct trouble *t)
+{
+	struct ip_addr dip;
+	return strcmp(t->what, TROUBLE_SNAT_EXHAUSTED) == 0 && ip_addr_parse(t->object, &dip, NULL) == 0 &&
+	       rights_has_dip(&sight->state->store, sight->grant, &dip);
 }
 
 bool reply_filters_status(const struct sight *sight, struct node_status *status)
@@ -60,6 +69,7 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 		seen.arrivals = status->arrivals;
 	MOVE_SEEN(&seen, status, groups, sight_has_vip(sight, &item->id));
 	MOVE_SEEN(&seen, status, refused, !is_placer && sight_has_dip(sight, &item->dip));
+	MOVE_SEEN(&seen, status, troubles, !is_placer && has_trouble(sight, item));
 	node_status_fini(status);
 	*status = seen;
 	if (seen.role == ROLE_MUX)

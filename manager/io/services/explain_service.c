@@ -7,7 +7,9 @@
 #include "common/model/schema.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/roster.h"
+#include "manager/io/peers/shares.h"
 
 struct explain_question {
 	struct server *server;
@@ -16,6 +18,8 @@ struct explain_question {
 	struct node *asked; // likewise
 	uint64_t request_id; // of the asker
 	uint64_t asked_id; // with which it was passed on
+	struct account *account; // in which it has a slot
+	struct explain_query query;
 	uv_timer_t timer;
 };
 
@@ -39,6 +43,7 @@ static void end_question(struct explain_question *q)
 		at = &(*at)->next;
 	*at = q->next;
 	q->server->explains->n--;
+	account_release(q->account, SLOT_STATUS);
 	uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
@@ -88,6 +93,7 @@ static struct explain_question *create(struct peer *asker, uint64_t request_id, 
 		                            .next = s->explains->first,
 		                            .asker = asker,
 		                            .asked = asked,
+		                            .account = account_take(asker->account, SLOT_STATUS),
 		                            .request_id = request_id,
 		                            .asked_id = s->next_request_id++ };
 	s->explains->first = q;
@@ -99,15 +105,26 @@ static struct explain_question *create(struct peer *asker, uint64_t request_id, 
 	return q;
 }
 
+// A mux ignores `is_from_vm` and `inner`, so these must not be what admits a tenant's question to one.
+static int admit(const struct peer *p, struct explain_query *query, struct error *err)
+{
+	const struct sight sight = peer_sight(p);
+	const bool is_for_host = query->is_from_vm || query->inner.n_packet > 0;
+	if (!sight_is_whole(&sight) && query->role != (is_for_host ? ROLE_AGENT : ROLE_MUX))
+		return error_set(err, ERR_DENIED, "explain: a tenant's trace begins at a mux, or at the host of its VM");
+	return explain_sight_admit(&sight, &p->trail, query, err);
+}
+
 void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query)
 {
 	struct error err = { 0 };
 	struct node *asked = NULL;
 	struct explain_question *q = NULL;
+	struct explain_query admitted = *query;
 	if (p->server->explains->n >= SERVER_QUERIES_MAX)
 		error_set(&err, ERR_LIMIT, "%u questions about packets wait, which is the limit; try again",
 		          p->server->explains->n);
-	else
+	else if (admit(p, &admitted, &err) == 0)
 		asked = find_node(p->server, query, &err);
 	if (asked != NULL && (q = create(p, request_id, asked)) == NULL)
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
@@ -115,7 +132,8 @@ void explain_service_on_request(struct peer *p, uint64_t request_id, const struc
 		server_send_error(p, request_id, &err);
 		return;
 	}
-	struct message m = { .type = MESSAGE_EXPLAIN_REQUEST, .request_id = q->asked_id, .explain = *query };
+	struct message m = { .type = MESSAGE_EXPLAIN_REQUEST, .request_id = q->asked_id, .explain = admitted };
+	q->query = admitted;
 	if (node_send(asked, &m) != 0)
 		refuse(q, ERR_UNAVAILABLE, "the mux or agent cannot be asked");
 }
@@ -132,8 +150,11 @@ void explain_service_on_reply(struct node *node, const struct message *reply)
 		return;
 	}
 	struct message m = { .type = MESSAGE_EXPLAIN_REPLY, .request_id = q->request_id, .explained = reply->explained };
-	if (q->asker != NULL)
+	if (q->asker != NULL) {
+		const struct sight sight = peer_sight(q->asker);
+		explain_sight_filter(&sight, &q->query, &m.explained, &q->asker->trail);
 		(void)server_send(q->asker, &m);
+	}
 	end_question(q);
 }
 

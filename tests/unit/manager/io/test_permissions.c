@@ -37,7 +37,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_RESTORE_REQUEST, "O" },
 		{ MESSAGE_OVERLOAD, "X" },
 		{ MESSAGE_PATH_REPORT, "X" },
-		{ MESSAGE_EXPLAIN_REQUEST, "MOV" },
+		{ MESSAGE_EXPLAIN_REQUEST, "MOVT" },
 		{ MESSAGE_EXPLAIN_REPLY, "XA" },
 		{ MESSAGE_CAPTURE_REQUEST, "O" },
 		{ MESSAGE_CAPTURE_REPLY, "XA" },

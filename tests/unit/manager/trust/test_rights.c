@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/distribution/explain_sight.h"
 #include "manager/core/distribution/sight.h"
 #include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
@@ -436,6 +437,46 @@ START_TEST(no_command_of_a_host_or_a_tenant_changes_what_is_anothers)
 }
 END_TEST
 
+START_TEST(a_tenant_explains_its_own_packets_only)
+{
+	begin(true);
+	ALLOWED(say(SHOP, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80"));
+	const struct identity who = identity_of(SHOP);
+	const struct sight sight = sight_of(&state, &who);
+	struct explain_trail trail = { 0 };
+	struct explain_query refused[] = {
+		{ .dst = addr_of("203.0.113.40") },
+		{ .src = addr_of("10.1.2.11"), .dst = addr_of("203.0.113.10"), .is_from_vm = true },
+		{ .name = "host1", .dst = addr_of("203.0.113.10"), .inner.n_packet = 40 }
+	};
+	for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+		DENIED(explain_sight_admit(&sight, &trail, &refused[i], &err), "its own VIPs");
+
+	struct explain_query q = { .dst = addr_of("203.0.113.10") };
+	struct explain_answer a = { .verdict = EXPLAIN_SENT, .to = addr_of("10.1.1.11"), .outer = { 60, { 0x45 } } };
+	ALLOWED(explain_sight_admit(&sight, &trail, &q, &err));
+	explain_sight_filter(&sight, &q, &a, &trail);
+	ck_assert_uint_eq(a.outer.packet[0], 0);
+	q = (struct explain_query){ .name = "host2", .inner = a.outer };
+	DENIED(explain_sight_admit(&sight, &trail, &q, &err), "its own VIPs");
+	q = (struct explain_query){ .name = "host1", .inner = a.outer };
+	ALLOWED(explain_sight_admit(&sight, &trail, &q, &err));
+	ck_assert(q.inner.n_packet == 60 && q.inner.packet[0] == 0x45);
+
+	q = (struct explain_query){ .src = addr_of("10.1.1.11"), .dst = addr_of("10.1.2.11"), .is_from_vm = true };
+	ALLOWED(explain_sight_admit(&sight, &trail, &q, &err));
+	struct explain_answer alike[] = { { .verdict = EXPLAIN_DELIVERED },
+		                              { .reason = "group_in", .interface = "if1" },
+		                              { .verdict = EXPLAIN_SENT, .to = addr_of("10.0.0.102") } };
+	for (size_t i = 0; i < sizeof alike / sizeof *alike; i++) {
+		explain_sight_filter(&sight, &q, &alike[i], &trail);
+		ck_assert(alike[i].verdict == EXPLAIN_SENT && alike[i].reason[0] == '\0' &&
+		          ip_addr_equal(&alike[i].to, &q.dst));
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
 SUITE_MAIN("rights", the_hash_of_ipv6_changes_only_while_no_connection_depends_on_it,
            a_host_speaks_for_its_own_vms_only, a_cluster_that_began_before_goes_on_until_ownership_is_switched_on,
            a_node_keeps_its_first_address_until_an_operator_changes_it, a_hosts_quota_holds_whoever_attaches,
@@ -445,4 +486,4 @@ SUITE_MAIN("rights", the_hash_of_ipv6_changes_only_while_no_connection_depends_o
            a_tenant_cannot_take_a_larger_share_of_the_muxes, a_tenant_grows_up_to_its_quotas_and_may_always_shrink,
            a_tenant_sees_its_own_and_a_placer_the_attachments, a_tenant_does_not_see_what_its_address_was_before,
            each_host_gets_its_own_key_and_muxes_learn_whose_the_dips_are,
-           no_command_of_a_host_or_a_tenant_changes_what_is_anothers)
+           no_command_of_a_host_or_a_tenant_changes_what_is_anothers, a_tenant_explains_its_own_packets_only)
