@@ -204,6 +204,7 @@ ananta_library(manager_cli SOURCES
   cli/commands/top_commands.c
   cli/commands/version_commands.c
   cli/commands/vip_away.c
+  cli/commands/vip_choice.c
   cli/commands/vip_commands.c
   cli/commands/vip_status.c
   cli/doctor/cluster_checks.c

@@ -7,6 +7,7 @@
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/documents/blocked_endpoints.h"
+#include "manager/cli/commands/vip_choice.h"
 #include "manager/cli/documents/config_fetch.h"
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/document_dir.h"
@@ -21,6 +22,7 @@ struct apply {
 	struct cli *cli;
 	struct config_set set;
 	struct config_scope scope;
+	struct vip_choice choice;
 	bool is_plan;
 	bool takes_groups_only;
 	uint64_t if_version; // 0: not given
@@ -151,6 +153,7 @@ static enum status report(struct apply *a, uint64_t version, const json_t *warni
 		json_object_set_new(document, "warnings", warnings != NULL ? json_deep_copy(warnings) : json_array());
 	}
 	blocked_endpoints_warn_of_set(a->cli->client, &a->set, &a->diff.changes, document);
+	vip_choice_report(&a->set, document);
 	enum status status = ack_wait(a->cli, version, document);
 	if (document != NULL)
 		cli_print_json(document);
@@ -216,6 +219,10 @@ static int submit(struct apply *a, uint64_t *ret_version, struct error *err)
 	if (a->if_version != 0 && a->if_version < since)
 		since = a->if_version;
 	struct command_terms terms = { .schema = a->schema.to, .since_version = since };
+	if (a->choice.expects.n > 0)
+		terms = (struct command_terms){ .schema = a->schema.to,
+			                            .since_version = a->if_version,
+			                            .expects = a->choice.expects };
 	return transaction_submit(a->cli->client, &a->diff.changes, &terms, ret_version, &is_unchanged, err);
 }
 
@@ -257,14 +264,17 @@ static enum status submit_all(struct apply *a)
 		uint64_t version = 0;
 		schema_ask_for_nodes(a->cli, &a->state);
 		client_work(a->cli->client, find_warnings, a);
-		const bool is_last_resort = attempt == ATTEMPTS_MAX && !a->scope.prunes && !a->set.has_settings;
+		const bool is_last_resort =
+			attempt == ATTEMPTS_MAX && a->choice.expects.n == 0 && !a->scope.prunes && !a->set.has_settings;
 		int code = (is_last_resort ? submit_documents : submit)(a, &version, &err);
 		if (code == 0) {
 			schema_step_report(&a->schema);
 			return report(a, version, a->warnings);
 		}
 		bool may_be_late = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
-		if (attempt == ATTEMPTS_MAX || !may_be_late || !has_changed_meanwhile(a))
+		if (vip_choice_skip(&a->choice, &a->set, &err))
+			attempt--;
+		else if (attempt == ATTEMPTS_MAX || !may_be_late || !has_changed_meanwhile(a))
 			return cli_report(&err);
 		const enum status status = compare(a);
 		if (status != STATUS_DONE)
@@ -328,6 +338,8 @@ static enum status begin(struct apply *a)
 		return STATUS_USAGE;
 	}
 	status = cli_connect(a->cli);
+	if (status == STATUS_DONE)
+		status = vip_choice_begin(&a->choice, a->cli, &a->set);
 	if (status == STATUS_DONE && config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, &err) != 0)
 		status = cli_report(&err);
 	return status != STATUS_DONE ? status : compare(a);
@@ -336,6 +348,7 @@ static enum status begin(struct apply *a)
 static void end(struct apply *a)
 {
 	config_set_fini(&a->set);
+	vip_choice_fini(&a->choice);
 	store_fini(&a->state);
 	config_diff_fini(&a->diff);
 	json_decref(a->warnings);

@@ -52,6 +52,10 @@ enum status check_documents(struct cli *cli, const char *operand)
 	if (json_array_size(faults) == 0 && check_together(&set, &err) != 0)
 		note_fault(&err, faults);
 	warn_of_documents(&set);
+	for (uint32_t i = 0; i < set.n_vips; i++)
+		if (set.vips[i].lacks_address)
+			cli_complain("warning: %s: vip: is missing, so only a tenant can apply it, with an address of its grant",
+			             set.files[set.vips[i].file]);
 	const bool is_right = json_array_size(faults) == 0;
 	for (size_t i = 0; !o->is_json && i < json_array_size(faults); i++)
 		cli_complain("%s", json_string_value(json_array_get(faults, i)));

@@ -84,7 +84,7 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 	const enum status status = read_documents(cli, &set);
 	if (status != STATUS_DONE)
 		return status;
-	const bool is_one = set.n_vips == 1 && !set.has_groups && !set.has_settings;
+	const bool is_one = set.n_vips == 1 && !set.vips[0].lacks_address && !set.has_groups && !set.has_settings;
 	if (!is_one && !options_has(cli->options, OPTION_IF_VERSION))
 		return apply_set(cli, &set);
 	struct vip_config *vip = is_one ? set.vips[--set.n_vips].config : NULL;

@@ -69,7 +69,9 @@ static int add_vip(struct config_set *set, json_t *root, const char *path, struc
 	struct vip_config *config;
 	if (set->n_vips == LIMIT_VIPS)
 		return error_set(err, ERR_LIMIT, "a cluster has at most %d VIPs, and the documents hold more", LIMIT_VIPS);
-	int code = vip_json_read(root, path, &config, err);
+	const bool lacks_address = vip_json_lacks_address(root);
+	int code = lacks_address ? vip_json_read_unplaced(root, path, set->n_vips, &config, err)
+	                         : vip_json_read(root, path, &config, err);
 	if (code != 0)
 		return code;
 	struct config_vip *vips = memory_grow(set->vips, set->n_vips, &set->capacity, sizeof *vips);
@@ -78,7 +80,8 @@ static int add_vip(struct config_set *set, json_t *root, const char *path, struc
 		return no_memory(err);
 	}
 	set->vips = vips;
-	set->vips[set->n_vips++] = (struct config_vip){ .config = config, .file = set->n_files - 1 };
+	set->vips[set->n_vips++] =
+		(struct config_vip){ .config = config, .file = set->n_files - 1, .lacks_address = lacks_address };
 	add_warnings(set, &vip_record, root, path);
 	return 0;
 }

@@ -19,6 +19,7 @@
 struct config_vip {
 	struct vip_config *config; // owned
 	uint32_t file; // index
+	bool lacks_address; // its document has no "vip": the address is a stand-in, until vip_choice.h replaces it
 };
 
 struct config_set {

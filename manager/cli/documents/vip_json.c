@@ -48,6 +48,44 @@ int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, s
 	return 0;
 }
 
+bool vip_json_lacks_address(const json_t *root)
+{
+	const json_t *vip = json_object_get(root, "vip");
+	return (vip == NULL || json_is_null(vip)) && json_object_get(root, "tenant") != NULL &&
+	       !json_is_number(json_object_get(json_object_get(root, "vm"), "prefix_length"));
+}
+
+static bool has_ip6_dip(const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].n_dips > 0)
+			return !ip_addr_is_v4(&vip->endpoints[i].dips[0].dip);
+	if (vip->n_snat_dips > 0)
+		return !ip_addr_is_v4(&vip->snat_dips[0]);
+	return vip_config_has_vm(vip) && !ip_addr_is_v4(&vip->vm.dip);
+}
+
+// Stand-ins count down from the end of the ranges for benchmarks, 198.18.0.0/15 and 2001:2::/48.
+int vip_json_read_unplaced(json_t *root, const char *path, uint32_t n, struct vip_config **ret_vip, struct error *err)
+{
+	struct json_reader r;
+	struct vip_config *draft = memory_array(1, sizeof *draft);
+	if (draft == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const uint16_t number = (uint16_t)~n;
+	json_t *copy = json_copy(root);
+	json_object_set_new(copy, "vip", json_sprintf("198.19.%u.%u", number / 256u, number % 256u));
+	memset(err, 0, sizeof *err);
+	json_reader_init(&r, copy, path, err);
+	fields_json_read(&r, &vip_record, draft);
+	if (err->code == 0 && has_ip6_dip(draft))
+		json_object_set_new(copy, "vip", json_sprintf("2001:2:0:ffff::%x", number));
+	vip_config_destroy(draft);
+	const int code = vip_json_read(copy, path, ret_vip, err);
+	json_decref(copy);
+	return code;
+}
+
 int vip_json_parse(const char *text, size_t n, struct vip_config **ret_vip, struct error *err)
 {
 	json_t *root;

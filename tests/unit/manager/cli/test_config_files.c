@@ -132,7 +132,7 @@ START_TEST(a_document_that_is_wrong_is_refused_with_its_field)
 		{ "d/settings.json", "{\"snat\":{\"log_s\":5}}", NULL },
 		{ "d/settings.json", "{\"settings\":{\"snat\":{\"log_s\":5}}}", NULL },
 		{ "a.json", "{\"snat\":{\"log_s\":5}}", NULL },
-		{ "a.json", "{\"tenant\":\"t\",\"snat\":{}}", "vip: is missing" },
+		{ "a.json", "{\"tenant\":\"t\",\"snat\":{}}", "dips" },
 		{ "a.json", "{}", "must be a VIP's document" },
 		{ "a.json", "7", "line 1" },
 		{ "a.json", "[7]", "[0]" },
