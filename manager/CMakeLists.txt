@@ -43,6 +43,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/cluster_state_change.c
   core/state/cluster_state_drops.c
   core/state/cluster_state_follow.c
+  core/state/cluster_state_hosts.c
   core/state/cluster_state_sizes.c
   core/state/cluster_state_versions.c
   core/state/drains.c
@@ -192,6 +193,7 @@ ananta_library(manager_cli SOURCES
   cli/commands/group_commands.c
   cli/commands/host_commands.c
   cli/commands/move_commands.c
+  cli/commands/host_drain.c
   cli/commands/member_commands.c
   cli/commands/node_commands.c
   cli/commands/pki_commands.c
@@ -249,9 +251,11 @@ ananta_library(manager_cli SOURCES
   cli/shell/table.c
   cli/shell/terminal.c
   cli/shell/transaction.c
+  cli/status/drained_hosts.c
   cli/status/findings.c
   cli/status/gather.c
   cli/status/judge_clocks.c
+  cli/status/judge_loss.c
   cli/status/judge_managers.c
   cli/status/judge_nodes.c
   cli/status/judge_vips.c

@@ -132,6 +132,7 @@ struct host_census {
 	uint32_t n_attached;
 	uint32_t n_with_block; // of ports of the host's outside address
 	uint32_t n_without_block; // although it has one of their family
+	uint32_t drain; // enum host_drain; also in a brief status, which has no counts
 };
 
 struct nodes_request {

@@ -513,10 +513,9 @@ ROWS(vip_arrivals) = {
 RECORD_OF(vip_arrivals, "a mux's arrivals");
 
 ROWS(host_census) = {
-	{ FLAG(host_census, is_known) },
-	{ NUMBER(host_census, n_attached) },
-	{ NUMBER(host_census, n_with_block) },
-	{ NUMBER(host_census, n_without_block) },
+	{ FLAG(host_census, is_known) },       { NUMBER(host_census, n_attached) },
+	{ NUMBER(host_census, n_with_block) }, { NUMBER(host_census, n_without_block) },
+	{ NUMBER(host_census, drain) },
 };
 RECORD_OF(host_census, "a census");
 

@@ -51,6 +51,23 @@ class Explained(LabTest):
         plain = self.explain(dip("vm2-1"), f"{client}:80")["hosts"][0]
         self.assertEqual((plain["verdict"], plain["vip"]), ("sent", None))
 
+    def test_a_tenant_explains_its_own_vips_around_a_drained_host(self):
+        authority = f"{self.lab.directory}/authority"
+        self.lab.anantactl("pki", "issue", "tenant/curious", "--authority", authority)
+        tenant = ("--tls", f"{authority}/tenant-curious")
+        self.addCleanup(self.lab.anantactl, "grant", "delete", "tenant/curious")
+        self.lab.anantactl("grant", "set", "tenant/curious", "--tenants", "test", "--verbs", "read")
+        self.addCleanup(self.lab.anantactl, "host", "undrain", "host1")
+        self.lab.anantactl("host", "drain", "host1")
+        for family, vip, client in ((4, self.vip, self.client), (6, self.vip6, self.client6)):
+            self.apply(endpoint(["vm1-1", "vm2-1"], family=family), vip=vip)
+            said = self.lab.ask(*tenant, "explain", client, vip)
+            self.assertEqual((said["result"], [self.name_of(share["dip"]) for share in said["mux"]["shares"]]), ("delivered", ["vm2-1"]))
+        self.assertEqual(self.lab.ask("status", check=False)["hosts"]["maintenance"], {"host1": "drained"})
+        self.assertNotIn("", self.lab.ask(*tenant, "status", check=False)["programs"])
+        self.lab.anantactl("grant", "set", "tenant/curious", "--tenants", "other")
+        self.assertEqual(self.lab.anantactl(*tenant, "explain", self.client, self.vip, check=False).returncode, 1)
+
     def test_what_cannot_be_explained_is_refused_in_words(self):
         self.apply(endpoint({"vm1-1": 1}), endpoint({"vm1-1": 1}, port=81, name="api"))
         for arguments, code, words in (((self.client, "203.0.113.9"), 1, "is no VIP"), ((self.client, self.vip), 2, "which port"),

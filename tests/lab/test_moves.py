@@ -212,6 +212,8 @@ class Moves(MovesTest):
         self.lab.apply({**document(VIP, endpoint([VM, "vm2-1"])), "snat": {"dips": [dip(VM)]}})
         self.lab.wait_announced(VIP)
         leases = self.lab.ask("snat", "lookup", f"{VIP}:1024", check=False)
+        self.assertEqual(self.lab.ask("host", "drain", "host1", "--wait")["end"], "empty")
+        self.lab.anantactl("host", "undrain", "host1")
         self.assertEqual(self.lab.anantactl("host", "evacuate", "host1", "--wait=1", check=False).returncode, 3)
         self.assertEqual(self.lab.http(VIP, 20)["answers"], {"vm2-1": 20})
         waiting = self.lab.spawn("mgr1", "anantactl", "host", "evacuate", "host1", "--wait")

@@ -61,5 +61,14 @@ class PathsTest(LabTest):
         self.lab.heal("host2")
         self.wait_path("host2", REACHED)
 
+    def test_a_lossy_host_is_a_finding_while_it_lasts(self):
+        def lossy():
+            return [(f["what"], f["object"]) for f in self.lab.ask("status", check=False)["findings"] if f["what"].endswith("-lossy")]
+
+        with self.dropped('oifname "host2" ip protocol 4 numgen random mod 5 0'):
+            eventually(lambda: lossy() == [("host-lossy", "host host2")], "status blames host2")
+        eventually(lambda: not lossy(), "the finding ends")
+        eventually(lambda: {"path-lossy", "path-lossy-over"} <= {e["what"] for e in self.lab.ask("events")}, "both are events")
+
     def host(self, name):
         return next(row for row in self.lab.ask("host", "list") if row["name"] == name)

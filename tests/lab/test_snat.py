@@ -246,6 +246,13 @@ class Exhaustion(SnatTest):
         self.assertEqual(sum(len(of_socket) for of_socket in outcome["seen"]), 8)
         self.assertEqual(outcome["errors"], {"EHOSTUNREACH": 4})
 
+        def shortages():
+            return [f["text"] for f in self.lab.ask("status", check=False)["findings"] if f["what"] == "snat-exhausted" and dip(VM) in f["text"]]
+
+        self.assertIn("max_ports_per_dip", eventually(shortages, "status names the DIP")[0])
+        self.lab.anantactl("vip", "delete", self.vip)
+        eventually(lambda: not shortages(), "the finding ends with the VIP")
+
     def test_snat_show_says_who_and_whereto(self):
         self.use(["vm3-2"], prealloc_ports=16, max_ports_per_dip=16)
         self.wait_ready("vm3-2")

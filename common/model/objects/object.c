@@ -64,6 +64,9 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_FLAG, AT(node_info, knows_search) },
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
 	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },
+	{ .type = FIELD_FLAG, AT(node_info, awaits_agent) },
+	{ NUMBER(node_info, drain), .most = HOST_DRAINED },
+	{ NUMBER(node_info, drained_since_ms) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
 	{ UNKNOWN(node_info) },
@@ -151,6 +154,13 @@ static const struct field cluster_fields[] = { { NUMBER(cluster_info, cluster_id
 	                                           { .type = FIELD_FLAG, AT(cluster_info, began_closed) },
 	                                           { .type = FIELD_FLAG, AT(cluster_info, began_owned) } };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
+
+const char *host_drain_name(uint32_t drain)
+{
+	if (drain == HOST_IN_SERVICE)
+		return NULL;
+	return drain == HOST_EVACUATED ? "evacuated" : "drained";
+}
 
 bool node_info_equal(const struct node_info *a, const struct node_info *b)
 {

@@ -55,6 +55,15 @@ struct cluster_info {
 	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
 };
 
+// From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.
+enum host_drain {
+	HOST_IN_SERVICE,
+	HOST_EVACUATED, // the DIPs that it had were drained; it is in service again when one returns
+	HOST_DRAINED, // all its DIPs are drained, also later ones, until an operator ends it
+};
+
+const char *host_drain_name(uint32_t drain); // NULL: it is in service
+
 struct node_info { // a mux, or a host with its agent
 	char name[NAME_BYTES];
 	struct ip_addr addr; // the outer source of what it encapsulates
@@ -64,6 +73,9 @@ struct node_info { // a mux, or a host with its agent
 	bool knows_search; // of a host: its agent passes on the search for an owner (common/model/history.h)
 	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
 	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
+	bool awaits_agent; // of a host that an operator has added: its agent has not registered yet
+	uint8_t drain; // of a host: enum host_drain; only operators set it
+	uint64_t drained_since_ms; // the managers' own
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it
@@ -162,6 +174,9 @@ struct mark_info {
 	bool is_of_operator; // of OBJECT_DRAIN, from SCHEMA_OWNERS on: no tenant may end it
 	struct unknown_fields unknown;
 };
+
+// The cause of the OBJECT_HOST_GONE with which a host begins that awaits its agent, from SCHEMA_SERVED on.
+#define HOST_AWAITED "its agent has never connected"
 
 #define VIP_MARK_OF_LEADER "overload"
 

@@ -175,6 +175,20 @@ const struct store_mark *store_lookup_vip_mark(const struct store *s, enum objec
 // The mark with exactly this key. NULL: there is none.
 const struct store_mark *store_lookup_mark(const struct store *s, const struct object_key *key);
 
+// Of an OBJECT_HOST_GONE, or NULL.
+static inline bool store_mark_is_awaited(const struct store_mark *gone)
+{
+	return gone != NULL && strcmp(gone->info.cause, HOST_AWAITED) == 0;
+}
+
+// The drain that the DIP has because its host is drained or evacuated; NULL: none.
+static inline const struct store_mark *store_lookup_evacuation(const struct store *s, const struct ip_addr *dip)
+{
+	const struct object_key key = object_key_of_addr(OBJECT_DRAIN, dip);
+	const struct store_mark *drain = store_lookup_mark(s, &key);
+	return drain != NULL && strcmp(drain->info.cause, MOVE_EVACUATION) == 0 ? drain : NULL;
+}
+
 static inline const struct vip_history *store_history(const struct store *s, uint32_t i)
 {
 	return store_at(&s->histories, i);

@@ -233,6 +233,8 @@ static enum status read_address(struct cli *cli, const struct object_key *key, s
 	*ret_change = (struct change){ .key = *key };
 	if (old != NULL)
 		*node = *old;
+	else
+		node->awaits_agent = key->kind == OBJECT_HOST && cli->state.schema >= SCHEMA_SERVED;
 	memcpy(node->name, key->name, sizeof node->name);
 	node->addr6 = (struct ip_addr){ { 0 } };
 	(void)next_word(&text, word, sizeof word);

@@ -7,6 +7,7 @@
 #include "common/tls/credentials.h"
 #include "manager/cli/commands/dip_walls.h"
 #include "manager/cli/commands/grant_commands.h"
+#include "manager/cli/commands/host_drain.h"
 #include "manager/cli/commands/move_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/documents/plan.h"
@@ -400,6 +401,11 @@ const struct command host_commands[] = {
 	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
 	  "delete a VM's address with its tenant and groups, or cancel its move to this host",
 	  "host detach host1 --dip 10.1.1.11", detach },
+	{ "host", "drain", "HOST", 0, OPTION_WAIT,
+	  "send no new connections to a host's VMs, including those that arrive later", "host drain host1 --wait",
+	  drain_host },
+	{ "host", "undrain", "HOST", 0, 0, "end a host's drain or evacuation. DIPs that were drained by hand stay drained",
+	  "host undrain host1", undrain_host },
 	{ "host", "evacuate", "HOST", 0, OPTION_WAIT, "drain a host's VMs until they have moved",
 	  "host evacuate host1 --wait", evacuate_host },
 	{ 0 },

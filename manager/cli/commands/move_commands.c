@@ -4,6 +4,7 @@
 
 #include "manager/cli/commands/dip_walls.h"
 #include "manager/cli/commands/host_commands.h"
+#include "manager/cli/commands/host_drain.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
@@ -267,13 +268,12 @@ static json_t *wait_for_vms(struct cli *cli, const char *host, json_t *left)
 enum status evacuate_host(struct cli *cli, const char *host)
 {
 	const struct store *state = &cli->state;
-	enum status status =
-		cli_query_both(cli, query_name(OBJECT_HOST, QUERY_KEY, host, 0), query_name(OBJECT_DIP, QUERY_HOST, host, 0));
-	if (status == STATUS_DONE)
-		status = check_host(state, host);
+	enum status status = host_drain_fetch(cli, host);
 	for (uint32_t i = 0; status == STATUS_DONE && i < state->dips.n; i++)
 		if (strcmp(store_dip(state, i)->host, host) == 0)
 			status = drain(cli, store_dip(state, i));
+	if (status == STATUS_DONE)
+		status = host_drain_note_evacuation(cli, host);
 	if (status != STATUS_DONE)
 		return status;
 	json_t *left = make_left(state, host);

@@ -99,8 +99,12 @@ static void put_host_facts(json_t *document, const struct store *state, const st
 {
 	json_object_set_new(document, "vms", json_integer(node->census.n_attached));
 	host_reach_put(document, state, node);
-	if (find_info(state, node) != NULL)
-		json_object_set_new(document, "outside", outside_make(&node->census, find_info(state, node)));
+	const struct node_info *info = find_info(state, node);
+	if (info != NULL)
+		json_object_set_new(document, "outside", outside_make(&node->census, info));
+	json_object_update_new(document,
+	                       json_pack("{s:s?, s:o}", "drain", host_drain_name(node->census.drain), "drained_since",
+	                                 cli_json_time(info != NULL ? info->drained_since_ms : 0)));
 }
 
 static json_t *make_node_json(const struct store *state, const struct node_status *node)
@@ -152,7 +156,9 @@ static void add_node(struct table *t, const struct store *state, const struct no
 	char text[NODE_ADDRESSES_BYTES];
 	table_add(t, node->name);
 	table_add(t, format_addresses(find_info(state, node), text));
-	table_add(t, node->state);
+	const char *drain = host_drain_name(node->census.drain);
+	(void)text_format(text, sizeof text, "%s%s%s", node->state, drain != NULL ? "," : "", drain != NULL ? drain : "");
+	table_add(t, text);
 	add_counter(t, node, node->version);
 	if (node->role == ROLE_MUX) {
 		add_counter(t, node, node_find_lag(state, node));
@@ -200,6 +206,9 @@ static void print_node_text(const struct store *state, const struct node_status 
 	const struct store_mark *drain = node->role == ROLE_MUX ? find_drain(state, node->name) : NULL;
 	if (drain != NULL)
 		printf("drained  since %s\n", utc_format(drain->info.since_ms, time));
+	if (info != NULL && info->drain != HOST_IN_SERVICE)
+		printf("drain    %s since %s; `anantactl host undrain %s` ends it\n", host_drain_name(info->drain),
+		       utc_format(info->drained_since_ms, time), info->name);
 	if (node->role == ROLE_AGENT && host_reach_format(state, node, reach)[0] != '\0')
 		printf("reach    %s\n", reach);
 	if (info != NULL)

@@ -28,6 +28,7 @@ static const struct option_help {
 	{ OPTION_AT, "", "the holder at this time. By default, all holders in the log" },
 	{ OPTION_WAIT, "dip drain", "wait until no connection is left" },
 	{ OPTION_WAIT, "mux drain", "wait until no more packets arrive" },
+	{ OPTION_WAIT, "host drain", "wait until no connection is left, or the drain time has passed" },
 	{ OPTION_WAIT, "host evacuate", "wait until no VM is left" },
 	{ OPTION_WAIT, "cluster rotate-keys", "wait until the old keys are invalid" },
 	{ OPTION_WAIT, "", "wait until the affected muxes and agents have the change" },

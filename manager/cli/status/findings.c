@@ -50,6 +50,14 @@ static const struct finding_kind findings_kinds[] = {
 	{ "path-broken", FAIL, SUBJECT_PATHS,
 	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls" },
 	{ "host-gone", FAIL, SUBJECT_HOSTS, LOOK_THERE ". If the machine is retired, run `anantactl host remove`" },
+	{ "mux-lossy", FAIL, SUBJECT_PATHS,
+	  "check the mux's load, NIC, cable and switch port; `anantactl mux drain` takes it out of service" },
+	{ "host-lossy", FAIL, SUBJECT_PATHS,
+	  "check the host's load, NIC, cable and switch port; `anantactl host drain` takes it out of service" },
+	{ "path-lossy", FAIL, SUBJECT_PATHS,
+	  "check the error and drop counters of the links between the mux and the host" },
+	{ "snat-exhausted", FAIL, SUBJECT_VIPS,
+	  "raise snat.max_ports_per_dip, add a VIP, or let the VM reuse connections; see `anantactl snat show`" },
 	{ "large-packets-lost", FAIL, SUBJECT_PATHS,
 	  "raise the MTU of the links between muxes and hosts to at least that of the uplinks" },
 	{ "bgp-down", FAIL, SUBJECT_BGP,
@@ -73,6 +81,8 @@ static const struct finding_kind findings_kinds[] = {
 	{ "uplink-degraded", WARN, SUBJECT_OTHERS,
 	  "repair the cable, the switch port or the bond before the other link fails: docs/guides/uplinks.md" },
 	{ "host-away", WARN, SUBJECT_HOSTS, LOOK_THERE },
+	{ "host-awaited", WARN, SUBJECT_HOSTS,
+	  "start ananta-agent there, with the name and address that `anantactl host show` prints" },
 	{ "fail-static", WARN, SUBJECT_HOSTS, "see what cuts the managers off from so many hosts" },
 	{ "manager-down", WARN, SUBJECT_MANAGERS,
 	  "start ananta-manager there, or replace it: docs/guides/cluster-members.md" },
@@ -162,6 +172,8 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 	int code = judge_managers(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = judge_nodes(facts, &f);
+	if (code == 0 && facts->state != NULL)
+		code = judge_loss(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = judge_vips(facts, &f);
 	if (code == 0 && facts->state != NULL)

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/tls/certificate.h"
 #include "manager/cli/views/cluster_view.h"
 
 // From when a question was sent until all answers were there, by the clock of who asked; ms since 1970.
@@ -39,6 +40,13 @@ static inline struct query_totals status_facts_totals(const struct status_facts 
 	           : (struct query_totals){
 					 .is_known = true, .n_vips = s->vips.n, .n_attached = s->dips.n, .n_stopped = s->stopped.n
 				 };
+}
+
+// A tenant or a placer sees only its part of the traffic, and no settings.
+static inline bool status_facts_are_whole(const struct status_facts *facts)
+{
+	return facts->own == NULL ||
+	       (facts->own->identity.role != IDENTITY_TENANT && facts->own->identity.role != IDENTITY_PLACER);
 }
 
 enum severity {

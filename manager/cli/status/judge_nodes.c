@@ -105,17 +105,18 @@ static bool is_announcing(const struct node_status *mux)
 static int judge_muxes_together(const struct status_facts *facts, struct findings *f)
 {
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < facts->nodes->n; i++)
+	uint32_t n_muxes = 0;
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
+		n_muxes += facts->nodes->items[i].role == ROLE_MUX;
 		n += facts->nodes->items[i].role == ROLE_MUX && is_announcing(&facts->nodes->items[i]);
+	}
 	if (n > 0 || status_facts_totals(facts).n_vips == 0)
 		return 0;
 	const char *repair =
-		facts->state->muxes.n > 0
-			? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
-			: NULL;
-	return findings_advise(f, repair,
-	                       findings_add(f, "no-mux", 0, "muxes", "mux list", "none of %u is known to announce VIPs",
-	                                    facts->state->muxes.n));
+		n_muxes > 0 ? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
+					: NULL;
+	return findings_advise(
+		f, repair, findings_add(f, "no-mux", 0, "muxes", "mux list", "none of %u is known to announce VIPs", n_muxes));
 }
 
 // Do routers use all muxes? One that gets next to nothing while the others are busy has no route in them that counts.
@@ -292,6 +293,9 @@ static int judge_host(const struct status_facts *facts, const json_t *lost_route
 	const struct diagnosis d = diagnose_host(facts, host);
 	int code;
 	host_reach_format(facts->state, host, reach);
+	if (store_mark_is_awaited(gone))
+		return findings_add(f, "host-awaited", gone->info.since_ms, w.object, w.command,
+		                    "%s, so its VMs get no connections", reach);
 	if (gone != NULL)
 		code = findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
 		                    "its VMs%s get no new connections: %s%s",
@@ -309,6 +313,8 @@ static int judge_troubles(const struct node_status *node, const struct node_word
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < node->n_troubles; i++) {
 		const struct trouble *t = &node->troubles[i];
+		if (strcmp(t->what, TROUBLE_PATH_LOSSY) == 0) // judge_loss compares the muxes
+			continue;
 		code = findings_add(f, t->what, t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause);
 	}
 	return code;
@@ -331,5 +337,5 @@ int judge_nodes(const struct status_facts *facts, struct findings *f)
 	json_decref(lost_routes);
 	for (size_t i = 0; code == 0 && i < sizeof faults / sizeof *faults; i++)
 		code = judge_paths(facts, faults[i], f);
-	return code != 0 ? code : judge_ecmp(facts, f);
+	return code != 0 || !status_facts_are_whole(facts) ? code : judge_ecmp(facts, f);
 }

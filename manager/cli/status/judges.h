@@ -9,6 +9,9 @@ NODISCARD int judge_managers(const struct status_facts *facts, struct findings *
 // Muxes, hosts, and the paths between them. Needs a state.
 NODISCARD int judge_nodes(const struct status_facts *facts, struct findings *f);
 
+// Which host, mux or path loses packets, by comparing what the muxes say. Needs a state.
+NODISCARD int judge_loss(const struct status_facts *facts, struct findings *f);
+
 // What VIPs have left of their DIPs. Needs a state.
 NODISCARD int judge_vips(const struct status_facts *facts, struct findings *f);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "manager/cli/status/drained_hosts.h"
 #include "manager/cli/status/summary.h"
 #include "manager/cli/views/cluster_notes.h"
 #include "manager/cli/views/vip_arrivals.h"
@@ -201,10 +202,12 @@ void status_view_print(const struct status_facts *facts, const struct findings *
 			fprintf(out, "bgp           %u of %u sessions up\n", s.n_sessions_up, s.n_sessions);
 		fputs("hosts         ", out);
 		print_tally(&s.hosts, " ", out);
-		if (s.hosts.n >= HOSTS_FOR_PREFIXES && facts->state->settings.n_host_prefixes == 0)
+		if (status_facts_are_whole(facts) && s.hosts.n >= HOSTS_FOR_PREFIXES &&
+		    facts->state->settings.n_host_prefixes == 0)
 			fputs("              every agent is told of every host; avoid that with `anantactl settings set "
 			      "hosts.prefixes=PREFIX`\n",
 			      out);
+		drained_hosts_print(facts->nodes, out);
 		fprintf(out, "dips          %u attached", s.n_dips);
 		if (s.n_stopped > 0)
 			fprintf(out, ", %u stopped", s.n_stopped);
@@ -279,6 +282,7 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	json_object_set_new(document, "notes", cluster_notes_make(facts->managers));
 	json_object_set_new(vips, "away_vips", make_away(facts->state));
 	json_object_set_new(vips, "without_packets", make_unused(facts));
+	json_object_set_new(hosts, "maintenance", drained_hosts_json(facts->nodes));
 	json_decref(muxes);
 	json_decref(hosts);
 	json_decref(vips);

@@ -62,7 +62,8 @@ static void summarise_node(const struct node_status *node, struct status_summary
 	count(is_mux ? &s->muxes : &s->hosts, node->state, n);
 	if (node_is_unreachable(node))
 		return;
-	count(&s->versions, node->program_version, n);
+	if (node->program_version[0] != '\0') // tenants and placers are not told
+		count(&s->versions, node->program_version, n);
 	s->n_sessions += n * node->n_sessions;
 	for (uint32_t i = 0; i < node->n_sessions; i++)
 		s->n_sessions_up += n * node->sessions[i].is_up;

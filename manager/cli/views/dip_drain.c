@@ -65,7 +65,7 @@ static void report_change(const struct cli *cli, const struct drain_target *t, c
 
 // ---- drain ----
 
-static bool serves_endpoint(const struct vip_config *vip, const struct ip_addr *dip)
+bool drain_is_in_endpoint(const struct vip_config *vip, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		if (endpoint_lookup_dip(&vip->endpoints[i], dip) != NULL)
@@ -85,7 +85,7 @@ static enum status check_can_wait(struct cli *cli, const struct drain_target *t)
 		const struct vip_config *vip = store_vip(state, i);
 		char dip[IP_ADDR_TEXT_BYTES];
 		char other[IP_ADDR_TEXT_BYTES];
-		if (ip_addr_equal(&vip->vip, &t->vip) || !serves_endpoint(vip, &t->dip) ||
+		if (ip_addr_equal(&vip->vip, &t->vip) || !drain_is_in_endpoint(vip, &t->dip) ||
 		    store_lookup_drain(state, &t->dip, &vip->vip) != NULL)
 			continue;
 		cli_complain("dip drain: --wait would wait for the connections of %s, too, which goes on giving %s new ones; "
@@ -96,9 +96,13 @@ static enum status check_can_wait(struct cli *cli, const struct drain_target *t)
 	return status;
 }
 
-static const char *const end_names[] = {
-	[DRAIN_EMPTY] = "empty", [DRAIN_PASSED] = "drain-time-passed", [DRAIN_TIMEOUT] = "timeout"
-};
+const char *drain_end_name(enum drain_end end)
+{
+	static const char *const names[] = {
+		[DRAIN_EMPTY] = "empty", [DRAIN_PASSED] = "drain-time-passed", [DRAIN_TIMEOUT] = "timeout"
+	};
+	return names[end];
+}
 
 static enum status report_wait(const struct cli *cli, const struct drain_target *t, uint64_t version,
                                const struct drain_outcome *o)
@@ -109,7 +113,7 @@ static enum status report_wait(const struct cli *cli, const struct drain_target 
 		(void)text_format(left, sizeof left, "%llu", (unsigned long long)o->n_left);
 	if (cli->options->is_json) {
 		json_t *report = make_report(t, "drained", version);
-		json_object_set_new(report, "end", json_string(end_names[o->end]));
+		json_object_set_new(report, "end", json_string(drain_end_name(o->end)));
 		json_object_set_new(report, "left", o->is_known ? json_integer((json_int_t)o->n_left) : json_null());
 		cli_print_json(report);
 	} else if (o->end == DRAIN_PASSED) {

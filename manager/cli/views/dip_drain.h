@@ -7,6 +7,8 @@ struct drain_target {
 	struct ip_addr dip;
 	struct ip_addr vip; // unspecified: all of its VIPs
 	struct object_key key; // of the drain
+	const char *host; // whose drain it is part of: waiting ends when the DIP leaves it; NULL: none
+	uint64_t waited_ms; // for other DIPs of that host
 };
 
 enum status drain_dip(struct cli *cli, const char *operand);
@@ -19,12 +21,16 @@ const char *drain_target_format(const struct drain_target *target, char *buf);
 // What of the target is drained, itself or (of all VIPs) with it: NULL for nothing.
 const struct store_mark *drain_target_lookup(const struct store *state, const struct drain_target *target);
 
+bool drain_is_in_endpoint(const struct vip_config *vip, const struct ip_addr *dip);
+
 // How waiting ended.
 enum drain_end {
 	DRAIN_EMPTY, // no connection is left, and none can come
 	DRAIN_PASSED, // the drain time has
 	DRAIN_TIMEOUT, // --timeout
 };
+
+const char *drain_end_name(enum drain_end end);
 
 struct drain_outcome {
 	enum drain_end end;

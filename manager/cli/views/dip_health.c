@@ -104,6 +104,8 @@ const char *dip_health_format(const struct dip_health *h, bool names_endpoint, c
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "detached: %s", h->why_detached);
 	else if (h->is_detached)
 		(void)text_copy(buf, DIP_HEALTH_TEXT_BYTES, "detached");
+	else if (store_mark_is_awaited(h->gone))
+		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "host %s: %s", h->gone->key.name, HOST_AWAITED);
 	else if (h->gone != NULL && h->is_route_gone)
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "routed to %s, host gone since %s", h->gone->key.name,
 		                  utc_format(h->gone->info.since_ms, time));

@@ -42,8 +42,14 @@ static enum status take_state(struct wait *w, const struct store *state)
 	char text[DRAIN_TEXT_BYTES];
 	const struct store_mark *drain = drain_target_lookup(state, w->target);
 	const struct dip_info *info = store_lookup_dip(state, &w->target->dip);
+	if (w->target->host != NULL && (info == NULL || strcmp(info->host, w->target->host) != 0)) {
+		w->host[0] = '\0';
+		w->has_state = true;
+		return STATUS_DONE;
+	}
 	if (drain == NULL) {
-		cli_complain("dip drain: %s is not drained any more", drain_target_format(w->target, text));
+		cli_complain("%s drain: %s is not drained any more", w->target->host != NULL ? "host" : "dip",
+		             drain_target_format(w->target, text));
 		return STATUS_REFUSED;
 	}
 	w->passes_ms = drain->info.since_ms + find_drain_s(state, w->target) * 1000ull;
@@ -152,6 +158,7 @@ enum status drain_wait(struct cli *cli, const struct drain_target *target, uint6
 	struct wait w = { .cli = cli, .target = target, .version = version };
 	char shown[64] = "";
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, LAST_PAUSE_MS, cli->options->wait_ms);
+	polling.began_ms -= target->waited_ms;
 	enum status status = look_up(&w);
 	while (status == STATUS_DONE) {
 		ask_muxes(&w);

@@ -13,6 +13,8 @@ static const struct store_mark *find_gone(const struct store *state, const struc
 const char *host_reach_word(const struct store *state, const struct node_status *host)
 {
 	const struct store_mark *gone = find_gone(state, host);
+	if (store_mark_is_awaited(gone))
+		return "never-connected";
 	if (gone != NULL && gone->info.family != 0)
 		return gone->info.family == 4 ? "ipv4-unreached" : "ipv6-unreached";
 	if (gone != NULL && gone->info.silence >= HOST_DEAD)
@@ -42,8 +44,8 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 		                  gone->info.silence >= HOST_DEAD ? "; connections over it are given up" : "");
 		return buf;
 	}
-	if (gone == NULL && n_muxes == 0) {
-		buf[0] = '\0';
+	if (gone == NULL ? n_muxes == 0 : store_mark_is_awaited(gone)) {
+		(void)text_copy(buf, HOST_REACH_TEXT_BYTES, gone != NULL ? HOST_AWAITED : "");
 		return buf;
 	}
 	if (n_muxes > 0)

@@ -175,16 +175,26 @@ void host_watch_fini(struct host_watch *w)
 
 // ---- events ----
 
+int host_watch_expect(struct host_watch *w, const struct store *store, const char *host, struct mono_time now)
+{
+	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, host);
+	if (lookup(w, host) != NULL || store_mark_is_awaited(store_lookup_mark(store, &gone)))
+		return 0;
+	struct watched_host *h = insert(w, host, HOST_EXPECTED, now);
+	if (h == NULL)
+		return ERR_NO_MEMORY;
+	set_to_ask(w, h, true);
+	return 0;
+}
+
 int host_watch_begin(struct host_watch *w, const struct store *store, struct mono_time now)
 {
 	host_watch_fini(w);
 	for (uint32_t i = 0; i < store->hosts.n; i++) {
-		struct watched_host *h = insert(w, store_host(store, i)->name, HOST_EXPECTED, now);
-		if (h == NULL) {
+		if (host_watch_expect(w, store, store_host(store, i)->name, now) != 0) {
 			host_watch_fini(w);
 			return ERR_NO_MEMORY;
 		}
-		set_to_ask(w, h, true);
 	}
 	return 0;
 }

@@ -119,6 +119,11 @@ void host_watch_fini(struct host_watch *w);
 // A leadership begins: all hosts of the store are expected. ERR_NO_MEMORY: nobody is watched.
 NODISCARD int host_watch_begin(struct host_watch *w, const struct store *store, struct mono_time now);
 
+// A host is in the store, and may be new. One that is marked as awaited is not watched before its agent comes, so that hosts which are
+// added ahead of time do not count towards fail static. ERR_NO_MEMORY: it is not watched.
+NODISCARD int host_watch_expect(struct host_watch *w, const struct store *store, const char *host,
+                                struct mono_time now);
+
 // An agent has subscribed; its host may be a new one, and is watched from now on. ERR_NO_MEMORY: it is not watched.
 NODISCARD int host_watch_on_connect(struct host_watch *w, const char *host, struct mono_time now);
 

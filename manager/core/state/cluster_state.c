@@ -77,6 +77,8 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 		s->n_of_schema[SCHEMA_OWNERS] += step * security_group_has_numbers(store_lookup_group(&s->store, &key->addr));
 	} else if (key->kind == OBJECT_MUX) {
 		s->n_of_schema[SCHEMA_ATTACHED] += step * has_encap_sources(s, key->name);
+	} else if (key->kind == OBJECT_HOST) {
+		s->n_drained_hosts += step * (cluster_state_host_drain(s, key->name) == HOST_DRAINED);
 	}
 }
 
@@ -161,6 +163,10 @@ void cluster_state_keep_outside(const struct cluster_state *s, struct node_info 
 {
 	const struct node_info *old = store_lookup_host(&s->store, host->name);
 	host->outside = old != NULL ? old->outside : (struct outside){ 0 };
+	if (s->store.schema < SCHEMA_SERVED)
+		return;
+	host->drain = old != NULL ? old->drain : HOST_IN_SERVICE;
+	host->drained_since_ms = old != NULL ? old->drained_since_ms : 0;
 }
 
 int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)

@@ -53,6 +53,7 @@ struct cluster_state {
 	uint64_t last_manager; // the highest number that a manager ever had
 	uint32_t n_of_schema[SCHEMA_SCALE + 1]; // derived: objects that muxes and agents must know this one for
 	uint32_t n_vips6; // derived: VIPs of IPv6
+	uint32_t n_drained_hosts; // derived: HOST_DRAINED
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal
 };
 
@@ -103,7 +104,7 @@ uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schem
 // Applies a change to the store and the indexes, without rules. ERR_NO_MEMORY.
 NODISCARD int cluster_state_replace(struct cluster_state *s, struct change *c);
 
-// Gives what an agent says of its host the outside addresses that an operator has set.
+// Gives what an agent says of its host the outside addresses and the drain that an operator has set.
 void cluster_state_keep_outside(const struct cluster_state *s, struct node_info *host);
 
 // The i-th VIP that holds the DIP, in ascending order from 0; NULL after the last.

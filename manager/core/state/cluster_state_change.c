@@ -96,6 +96,8 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 		code = check_rights(s, c, p, err);
 	if (code == 0 && !is_step)
 		code = rules_check_change(s, c, p->now_ms, err);
+	if (code == 0)
+		code = cluster_state_fit_drain(s, c, p, err);
 	return code != 0 ? code : cluster_state_put(s, c, p, err);
 }
 

@@ -88,8 +88,7 @@ static int drop_of_vip(struct cluster_state *s, const struct vip_config *old, st
 static int drop_evacuation(struct cluster_state *s, const struct ip_addr *dip, struct progress *p)
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DRAIN, dip);
-	const struct store_mark *drain = store_lookup_mark(&s->store, &key);
-	return drain != NULL && strcmp(drain->info.cause, MOVE_EVACUATION) == 0 ? drop(s, &key, p) : 0;
+	return store_lookup_evacuation(&s->store, dip) != NULL ? drop(s, &key, p) : 0;
 }
 
 // Drains that were kept without an endpoint end with the address.

@@ -446,12 +446,16 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 	if (code == 0)
 		code = follow_moves(s, p);
 	if (code == 0)
+		code = cluster_state_follow_hosts(s, p);
+	if (code == 0)
 		code = follow_nodes(s, p);
 	if (code == 0)
 		code = is_empty ? list_expired_vips(s, p->now_ms, &vips) : list_touched_vips(s, &p->touched, &vips);
 	if (code == 0 && p->raises_schema)
 		code = list_vips_of_schema(s, &vips);
 	addr_list_make_set(&vips);
+	if (code == 0)
+		code = cluster_state_drain_members(s, &vips, p);
 	if (code == 0)
 		code = update_histories(s, &vips, p);
 	addr_list_fini(&vips);

@@ -1,6 +1,7 @@
 // What the files of the state machine share. Included by cluster_state*.c only.
 #pragma once
 
+#include "manager/core/state/addr_list.h"
 #include "manager/core/state/cluster_state.h"
 
 // What one command has done so far.
@@ -28,6 +29,18 @@ NODISCARD int cluster_state_touch(struct cluster_state *s, struct change *c, str
 
 // Marks that are of nothing any more vanish. ERR_NO_MEMORY.
 NODISCARD int cluster_state_drop_marks(struct cluster_state *s, struct progress *p);
+
+// HOST_IN_SERVICE also for a host that is not known.
+enum host_drain cluster_state_host_drain(const struct cluster_state *s, const char *host);
+
+// Fits an allowed change of a host or of a drain to the host's drain, just before it is put. ERR_CONFLICT, ERR_NO_MEMORY.
+NODISCARD int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
+
+// Marks new hosts that await their agent, and follows the drains of hosts that begin or end. ERR_NO_MEMORY.
+NODISCARD int cluster_state_follow_hosts(struct cluster_state *s, struct progress *p);
+
+// Drains the DIPs of these VIPs that are on drained hosts, and adds the other VIPs that this concerns to the set. ERR_NO_MEMORY.
+NODISCARD int cluster_state_drain_members(struct cluster_state *s, struct addr_list *vips, struct progress *p);
 
 // Binds the pairs of VIP and DIP that the command wrote, or whose owner it changed, and decides which are disowned. To be done while
 // deleted DIPs still have their policies. ERR_NO_MEMORY.

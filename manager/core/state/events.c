@@ -129,6 +129,10 @@ static void append_node(const struct turn *t, const struct node_info *node, cons
 		append(t, event_make(joined, name, "address %s", format_addresses(node, now)));
 	else if (node == NULL && old != NULL)
 		append(t, event_make(removed, name, "it had address %s", format_addresses(old, before)));
+	else if (node != NULL && node->drain != old->drain && t->store->schema >= SCHEMA_SERVED)
+		append(t, node->drain != HOST_IN_SERVICE
+		              ? event_make("host-drained", name, "an operator has %s it", host_drain_name(node->drain))
+		              : event_make("host-undrained", name, "an operator has put it back in service"));
 	else if (node != NULL && !node_info_equal(node, old))
 		append(t, event_make(joined, name, "address %s, before %s", format_addresses(node, now),
 		                     format_addresses(old, before)));

@@ -142,7 +142,7 @@ enum {
 	DIP_DETACHED = 8,
 	DIP_CLOSED = 16,
 	DIP_LOST = 32, // on a host that is gone, and that no mux reaches either
-	DIP_REVOKED = 64, // its packets would go to a host whose certificate is revoked
+	DIP_REVOKED = 64, // its packets would go to a host whose certificate is revoked, or whose agent has never connected
 	DIP_UNABLE = DIP_DETACHED | DIP_CLOSED | DIP_REVOKED
 };
 
@@ -193,7 +193,7 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
 		if (gone != NULL)
 			w->dips[i] |= gone->info.silence >= HOST_SILENT ? DIP_GONE | DIP_LOST : DIP_GONE;
-		if (gone != NULL && is_revoked(store, dip))
+		if (gone != NULL && (is_revoked(store, dip) || store_mark_is_awaited(gone)))
 			w->dips[i] |= DIP_REVOKED;
 		if (store->schema < SCHEMA_ATTACHED)
 			continue;

@@ -35,7 +35,8 @@ bool marks_may_be_unhealthy(const struct store *store, const struct object_key *
 bool marks_dip_can_answer(const struct store *store, const struct ip_addr *dip)
 {
 	return store->schema < SCHEMA_ATTACHED ||
-	       (store_lookup_dip(store, dip) != NULL && store_lookup_closed_port(store, dip) == NULL);
+	       (store_lookup_dip(store, dip) != NULL && store_lookup_closed_port(store, dip) == NULL &&
+	        !store_mark_is_awaited(store_lookup_gone_host(store, dip)));
 }
 
 uint32_t marks_first_of_dip(const struct store *store, const struct ip_addr *dip)

@@ -23,7 +23,7 @@ const struct endpoint *marks_lookup_endpoint(const struct store *store, const st
 // Could there be an unhealthy mark of this key now: of an endpoint, or of the port of a VM?
 bool marks_may_be_unhealthy(const struct store *store, const struct object_key *key);
 
-// Can the DIP answer, as far as is known: is it attached, with its VM's port open? Before SCHEMA_ATTACHED nobody asks.
+// Can the DIP answer, as far as is known: is it attached on a host that has had an agent, with its VM's port open? Before SCHEMA_ATTACHED nobody asks.
 bool marks_dip_can_answer(const struct store *store, const struct ip_addr *dip);
 
 // The index in store->unhealthy of the first mark of this DIP; the others follow it.

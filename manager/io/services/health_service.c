@@ -256,6 +256,9 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 		health_view_on_change(&s->health->view, &s->machine.state, &c->key);
 		if (c->key.kind == OBJECT_HOST && c->is_delete)
 			host_watch_forget(&s->health->hosts, c->key.name);
+		else if (c->key.kind == OBJECT_HOST &&
+		         host_watch_expect(&s->health->hosts, &s->machine.state.store, c->key.name, server_now()) != 0)
+			log_warn("host-not-watched", "host=%s text=\"out of memory\"", c->key.name);
 	}
 }
 

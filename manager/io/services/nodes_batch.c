@@ -189,8 +189,8 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	struct node *node = roster_lookup(l->server->roster, role, info->name);
 	const struct node_status *report =
 		node != NULL && l->detail == DETAIL_BRIEF && !l->wants_traffic ? host_reports_lookup(node) : NULL;
-	if (report != NULL && sight_is_whole(l->sight) && is_well(&l->sight->state->store, info->name, report) &&
-	    fold(l, report))
+	if (report != NULL && sight_is_whole(l->sight) && info->drain == HOST_IN_SERVICE &&
+	    is_well(&l->sight->state->store, info->name, report) && fold(l, report))
 		return 0;
 	struct node_status *items = memory_grow(b->items, b->n, &b->capacity, sizeof *items);
 	if (items == NULL)
@@ -208,6 +208,7 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 		item->reach = host_watch_sum_paths(&l->server->health->hosts, info->name);
 	if (role == ROLE_AGENT && l->detail != DETAIL_BRIEF)
 		item->census = take_census(l, info);
+	item->census.drain = info->drain;
 	l->work += node != NULL && report == NULL ? work_of_asking(l, node) : ROW_WORK;
 	if (report == NULL)
 		return 0;

@@ -142,6 +142,8 @@ static const struct {
 	{ "ctl __complete dip show 10.99 | grep 10.99.0.1", 0, 0 },
 	{ "ctl host detach host00002 --dip 10.99.0.1", 0, 0 },
 	{ "ctl host evacuate host00004", 0, 0 },
+	{ "ctl host drain host00004", 0, 0 },
+	{ "ctl host undrain host00004", 0, 0 },
 };
 #define N_COMMANDS (sizeof about_one / sizeof *about_one)
 

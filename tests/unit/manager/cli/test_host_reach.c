@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "manager/cli/views/host_reach.h"
+#include "manager/cli/status/judges.h"
 #include "tests/unit/manager/objects.h"
 
 START_TEST(a_host_is_said_to_be_reached_by_whoever_reaches_it)
@@ -65,4 +66,41 @@ START_TEST(a_host_is_said_to_be_reached_by_whoever_reaches_it)
 }
 END_TEST
 
-SUITE_MAIN("host_reach", a_host_is_said_to_be_reached_by_whoever_reaches_it)
+START_TEST(loss_is_blamed_on_the_end_that_the_lossy_paths_share)
+{
+	static const struct {
+		const char *hosts[3]; // that each mux names, a letter each
+		const char *want;
+	} rows[] = {
+		{ { "a", "a", "" }, "host-lossy host a;" },
+		{ { "", "a", "" }, "path-lossy host a;" },
+		{ { "", "abc" }, "mux-lossy mux 1;" },
+		{ { "abc", "c", "c" }, "mux-lossy mux 0;host-lossy host c;" },
+		{ { "ab", "ba" }, "host-lossy host a;host-lossy host b;" },
+		{ { "ab" }, "path-lossy host a;path-lossy host b;" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct trouble troubles[3][3];
+		struct node_status muxes[3];
+		struct node_list nodes = { .items = muxes };
+		struct findings f = { 0 };
+		char text[256] = "";
+		for (uint32_t m = 0; m < 3 && rows[i].hosts[m] != NULL; m++) {
+			muxes[nodes.n++] =
+				(struct node_status){ .role = ROLE_MUX, .name = { (char)('0' + m) }, .troubles = troubles[m] };
+			for (const char *host = rows[i].hosts[m]; *host != '\0'; host++)
+				troubles[m][muxes[m].n_troubles++] =
+					(struct trouble){ .what = TROUBLE_PATH_LOSSY, .object = { *host } };
+		}
+		ck_assert_int_eq(judge_loss(&(struct status_facts){ .nodes = &nodes }, &f), 0);
+		for (uint32_t k = 0; k < f.n; k++)
+			(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s %s;", f.items[k].what,
+			                  f.items[k].object);
+		ck_assert_str_eq(text, rows[i].want);
+		findings_fini(&f);
+	}
+}
+END_TEST
+
+SUITE_MAIN("host_reach", a_host_is_said_to_be_reached_by_whoever_reaches_it,
+           loss_is_blamed_on_the_end_that_the_lossy_paths_share)

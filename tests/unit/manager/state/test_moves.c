@@ -1,6 +1,7 @@
 // The steps of a move in the replicated state: who may take them, what they leave, and whom the managers tell.
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/health/host_watch.h"
 #include "manager/core/state/rules.h"
 #include "tests/unit/manager/authors.h"
 
@@ -269,6 +270,90 @@ START_TEST(a_dip_whose_route_follows_it_does_not_need_its_first_host)
 }
 END_TEST
 
+// ---- hosts out of service ----
+
+static void set_drain(const char *host, enum host_drain drain)
+{
+	struct change c = { .key = object_key_of_name(OBJECT_HOST, host), .node = *store_lookup_host(&state.store, host) };
+	c.node.drain = (uint8_t)drain;
+	ALLOWED(put(OPERATOR, c));
+}
+
+#define THREE_DIPS "vip 203.0.113.10 shop web tcp 80 " DIP ":80 10.1.1.12:80 10.1.2.11:80"
+#define SECOND_VM "dip 10.1.1.12 host1 vm3 if3 02:00:00:00:00:03"
+
+START_TEST(a_drained_host_drains_later_dips_and_leaves_drains_by_hand_alone)
+{
+	for (int is_before = 0; is_before < 2; is_before++) {
+		set_up();
+		ALLOWED(say(OPERATOR, is_before ? "schema 8 ; drain " DIP : "schema 8"));
+		set_drain("host1", HOST_DRAINED);
+		ck_assert(!gets_connections(DIP));
+		ALLOWED(say(HOST1, "host host1 10.0.0.21")); // its agent restarts
+		replace_by_snapshot(&state);
+		ALLOWED(say(OPERATOR, is_before ? SECOND_VM : THREE_DIPS));
+		ALLOWED(say(OPERATOR, is_before ? THREE_DIPS : SECOND_VM " ; drain " DIP));
+		ck_assert(!gets_connections("10.1.1.12"));
+		REFUSED(say(OPERATOR, "-drain 10.1.1.12"), ERR_CONFLICT, "host undrain host1");
+		set_drain("host1", HOST_IN_SERVICE);
+		ck_assert(gets_connections("10.1.1.12") && !gets_connections(DIP) && state.n_drained_hosts == 0);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+START_TEST(the_last_dip_of_an_endpoint_is_drained_once_another_has_left_its_drained_host)
+{
+	set_up();
+	ALLOWED(say(OPERATOR, "schema 8"));
+	set_drain("host1", HOST_DRAINED);
+	set_drain("host2", HOST_DRAINED);
+	ck_assert(!gets_connections(DIP) && gets_connections("10.1.2.11"));
+	ALLOWED(step(OPERATOR, "host3", MOVE_PREPARE, 0));
+	ALLOWED(step(OPERATOR, "host3", MOVE_SWITCH, 0));
+	ck_assert(gets_connections(DIP) && !gets_connections("10.1.2.11"));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(an_evacuation_ends_when_a_vm_serves_there_again)
+{
+	for (int by_hand = 0; by_hand < 2; by_hand++) {
+		set_up();
+		ALLOWED(say(OPERATOR, "schema 8 ; " THREE_DIPS));
+		set_drain("host1", HOST_EVACUATED);
+		ALLOWED(say(OPERATOR, by_hand ? SECOND_VM : "-dip " DIP));
+		ck_assert(store_lookup_host(&state.store, "host1")->drain == HOST_EVACUATED && !gets_connections(DIP));
+		ALLOWED(say(OPERATOR, by_hand ? "-drain " DIP : SECOND_VM));
+		ck_assert(store_lookup_host(&state.store, "host1")->drain == HOST_IN_SERVICE && gets_connections("10.1.1.12"));
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+START_TEST(a_host_that_awaits_its_agent_gets_no_connections_and_does_not_count_as_away)
+{
+	struct host_watch watch;
+	set_up();
+	ALLOWED(say(OPERATOR, "schema 8 ; " THREE_DIPS));
+	ALLOWED(put(OPERATOR,
+	            (struct change){ .key = object_key_of_name(OBJECT_HOST, "new"),
+	                             .node = { .name = "new", .addr = addr_of("10.0.0.29"), .awaits_agent = true } }));
+	ALLOWED(say(OPERATOR, "dip 10.1.1.12 new vm3 if3 02:00:00:00:00:03 ; drain " DIP));
+	ck_assert(!gets_connections("10.1.1.12"));
+	REFUSED(say(OPERATOR, "drain 10.1.2.11"), ERR_CONFLICT, "last DIP");
+	ALLOWED(say(OPERATOR, "-dip 10.1.2.11"));
+	ck_assert(!gets_connections("10.1.1.12") && gets_connections(DIP));
+	host_watch_init(&watch);
+	ck_assert_int_eq(host_watch_begin(&watch, &state.store, mono_from_us(1)), 0);
+	ck_assert_uint_eq(host_watch_n_away(&watch), 3);
+	host_watch_fini(&watch);
+	ALLOWED(say("", "-gone new"));
+	ck_assert(gets_connections("10.1.1.12"));
+	cluster_state_fini(&state);
+}
+END_TEST
+
 SUITE_MAIN("manager moves", a_revoked_host_has_no_role_until_it_is_admitted_and_back,
            earlier_revocations_take_effect_when_the_schema_is_raised,
            a_dip_gets_no_connections_while_muxes_do_not_reach_the_host_of_its_route,
@@ -276,4 +361,8 @@ SUITE_MAIN("manager moves", a_revoked_host_has_no_role_until_it_is_admitted_and_
            a_dip_moves_with_its_leases_and_its_health_and_a_late_detach_does_nothing,
            the_later_switch_wins_in_whatever_order_they_come,
            a_detach_calls_a_move_off_at_the_target_and_completes_it_at_the_source,
-           no_host_takes_a_dip_that_is_not_meant_for_it)
+           no_host_takes_a_dip_that_is_not_meant_for_it,
+           a_drained_host_drains_later_dips_and_leaves_drains_by_hand_alone,
+           the_last_dip_of_an_endpoint_is_drained_once_another_has_left_its_drained_host,
+           an_evacuation_ends_when_a_vm_serves_there_again,
+           a_host_that_awaits_its_agent_gets_no_connections_and_does_not_count_as_away)

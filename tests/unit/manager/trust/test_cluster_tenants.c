@@ -151,8 +151,55 @@ START_TEST(a_cluster_begins_closed_although_all_founders_restart_before_the_firs
 }
 END_TEST
 
+#define UNPLACED(port, dip)                                                                          \
+	"echo '{\"tenant\":\"shop\",\"endpoints\":[{\"name\":\"w\",\"protocol\":\"tcp\",\"port\":" #port \
+	",\"dips\":[{\"dip\":\"" dip "\",\"port\":80}]}]}' | "
+#define APPLY(port) UNPLACED(port, "10.1.1.11") AS("shop") "vip apply -f -"
+
+START_TEST(a_document_without_vip_gets_the_next_free_address_of_the_grant)
+{
+	begin_with_tenants();
+	CHECK_RUN(APPLY(80), 1, "no free IPv4 address");
+	CHECK_RUN("ctl grant set tenant/shop-ci --prefixes 10.1.1.0/24,2001:db8:1::/64 --vip-prefixes "
+	          "10.0.0.101/32,203.0.113.8/30,2001:db8:5::8/126",
+	          0, "");
+	CHECK_RUN(UNPLACED(80, "10.1.1.11") "ctl vip check -", 0, "only a tenant can apply it");
+	CHECK_RUN(UNPLACED(80, "10.1.1.11") "ctl vip apply -f -", 2, "vip: is missing; only a tenant");
+	CHECK_RUN(UNPLACED(80, "10.1.1.11") AS("shop") "apply --prune -f -", 2, "--prune needs it");
+	CHECK_RUN(UNPLACED(80, "2001:db8:1::11") AS("shop") "vip plan -f -", 4, "2001:db8:5::8");
+	CHECK_RUN(UNPLACED(80, "2001:db8:1::11") AS("shop") "vip apply -f -", 0, "vip 2001:db8:5::8 created");
+	cluster_must(&cluster, "vip 203.0.113.8 bank web tcp 80 10.1.2.11:80");
+	CHECK_RUN(APPLY(80) " -o json", 0, "\"vip\": \"203.0.113.9\"", "\"applied\"");
+	CHECK_RUN(APPLY(80), 0, "unchanged: 0 changed", "has vip 203.0.113.9");
+	CHECK_RUN(APPLY(81) " & " APPLY(82) "; wait", 0, "vip 203.0.113.10 created", "vip 203.0.113.11 created");
+	CHECK_RUN(APPLY(83), 1, "no free IPv4 address");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(views_say_why_a_host_is_out_of_service)
+{
+	begin_with_tenants();
+	CHECK_RUN("ctl host set new --address 10.0.0.109 && ctl host list", 0, "never-connected");
+	cluster_must(&cluster, "dip 10.1.9.11 new vm9 if1 02:00:00:00:00:09 ; vip " VIP
+	                       " shop web tcp 80 10.1.1.11:80 10.1.2.11:80 10.1.9.11:80");
+	CHECK_RUN(AS("shop") "vip show " VIP, 0, "host new: its agent has never connected");
+	CHECK_RUN("ctl host drain host1 --wait", 1, "10.1.2.11 of VM vm2 still gets new connections", "stays drained");
+	CHECK_RUN("ctl host evacuate new && ctl host list && ctl host show host1", 0, "unreachable,evacuated",
+	          "drain    drained since");
+	CHECK_RUN("ctl status", 5, "host1 is drained, new is evacuated", "never connected, so its VMs");
+	CHECK_RUN("ctl host drain new --wait=1 -o json", 3, "\"end\": \"timeout\"");
+	CHECK_RUN("ctl host undrain host1 && ctl host undrain host1 && ctl events", 0, "host1 undrained", "host1 unchanged",
+	          "host-drained", "host-undrained");
+	cluster_must(&cluster, "settings 60 fail_static=100");
+	wait_for("ctl events | grep 'host-gone.*host1'"); // added as anantactl of 0.2.0 does it
+	cluster_end(&cluster);
+}
+END_TEST
+
 SUITE_MAIN("cluster tenants", a_watch_of_events_follows_its_grant,
            the_list_of_tenants_shows_their_shares_to_those_who_may_see_them,
            a_vip_that_changes_hands_shows_neither_tenant_the_time_of_the_other,
            groups_of_one_name_have_a_history_for_each_tenant,
-           a_cluster_begins_closed_although_all_founders_restart_before_the_first_election)
+           a_cluster_begins_closed_although_all_founders_restart_before_the_first_election,
+           a_document_without_vip_gets_the_next_free_address_of_the_grant, views_say_why_a_host_is_out_of_service)
