@@ -12,6 +12,7 @@
 #include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "common/io/reload.h"
 #include "hostagent/io/control.h"
 #include "hostagent/io/flow_file.h"
 
@@ -26,12 +27,14 @@ struct program {
 	struct failover_watch *failover_watch;
 	uv_loop_t loop;
 	struct program_signals signals;
+	struct reload reload;
 };
 
 static void on_signal(uv_signal_t *handle, int number)
 {
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
+	reload_stop(&p->reload);
 	program_close_signals(&p->signals);
 	failover_watch_destroy(p->failover_watch);
 	control_destroy(p->control);
@@ -121,9 +124,16 @@ static void raise_descriptor_limit(void)
 	(void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-static int run(struct program *p)
+static int reload_peers(json_t *running, json_t *fresh, void *user, struct error *err)
+{
+	struct program *p = user;
+	return bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
+}
+
+static int run(struct program *p, const char *path)
 {
 	struct error err = { 0 };
+	reload_init(&p->reload, path);
 	p->dir.lock_fd = -1;
 	raise_descriptor_limit();
 	card_numa_place("", &p->config.node, p->config.n_workers);
@@ -133,6 +143,7 @@ static int run(struct program *p)
 	int code = start(p, &err);
 	int status = code == 0 ? EXIT_SUCCESS : program_fail("ananta-agent", code, &err);
 	if (code == 0) {
+		reload_start(&p->reload, &p->loop, &(struct reload_hooks){ .apply = reload_peers, .user = p });
 		log_info("started", "host=%s version=%s", p->config.node.name, ANANTA_VERSION);
 		program_tell_ready();
 	} else {
@@ -145,6 +156,7 @@ static int run(struct program *p)
 	flow_file_close(&p->flows);
 	addr_handles_destroy(p->handles);
 	state_dir_close(&p->dir);
+	reload_fini(&p->reload);
 	if (code == 0)
 		log_info("stopped", "host=%s", p->config.node.name);
 	return status;
@@ -174,7 +186,9 @@ int main(int argc, char **argv)
 		fprintf(stderr, "%sananta-agent: %s\n", log_priority(LOG_ERROR), err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;
 	}
-	if (o.checks_only)
-		return program_check_credentials("ananta-agent", p.config.node.tls_dir, IDENTITY_AGENT, p.config.node.name);
-	return flags[PRINT_BIRD].given != NULL ? EXIT_SUCCESS : run(&p);
+	if (o.checks_only) {
+		status = program_check_credentials("ananta-agent", p.config.node.tls_dir, IDENTITY_AGENT, p.config.node.name);
+		return status == EXIT_SUCCESS && o.reloads ? reload_request("ananta-agent", o.config) : status;
+	}
+	return flags[PRINT_BIRD].given != NULL ? EXIT_SUCCESS : run(&p, o.config);
 }

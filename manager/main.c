@@ -10,8 +10,10 @@
 #include <uv.h>
 
 #include "common/base/memory.h"
+#include "common/io/conn.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "common/io/reload.h"
 #include "common/model/schema.h"
 #include "common/tls/pki.h"
 #include "manager/io/config.h"
@@ -31,6 +33,7 @@ enum {
 struct program {
 	uv_loop_t loop;
 	struct program_signals signals;
+	struct reload reload;
 	uv_timer_t overdue; // runs while the server stops
 	struct server *server; // NULL: not yet
 	bool is_stopping;
@@ -46,6 +49,7 @@ static void on_overdue(uv_timer_t *timer)
 
 static void stop(struct program *p)
 {
+	reload_stop(&p->reload);
 	program_close_signals(&p->signals);
 	uv_timer_init(&p->loop, &p->overdue);
 	p->overdue.data = p;
@@ -96,6 +100,7 @@ static int fail(struct program *p, int code, const struct error *err)
 	program_close_signals(&p->signals);
 	uv_run(&p->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&p->loop);
+	reload_fini(&p->reload);
 	return status;
 }
 
@@ -135,19 +140,21 @@ static int start_server(struct program *p, const struct manager_config *config, 
 	return err->code;
 }
 
-static int run(const struct manager_config *config, bool is_alone)
+static int run(const struct manager_config *config, const char *path, bool is_alone)
 {
 	static struct program p;
 	struct error err = { 0 };
 	// glibc raises these with each large block that is freed, and each thread would then keep the memory of its last snapshot.
 	mallopt(M_MMAP_THRESHOLD, 4 << 20);
 	mallopt(M_TRIM_THRESHOLD, 8 << 20);
+	reload_init(&p.reload, path);
 	uv_loop_init(&p.loop);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	program_watch_signals(&p.signals, &p.loop, on_signal, &p); // one that comes early is kept until the loop runs
 	int code = start_server(&p, config, is_alone, &err);
 	if (code != 0)
 		return fail(&p, code, &err);
+	reload_start(&p.reload, &p.loop, &(struct reload_hooks){ 0 });
 	log_info("started", "replica=%llu api=%s version=%s", (unsigned long long)config->id,
 	         manager_config_lookup(config, config->id)->api, ANANTA_VERSION);
 	program_tell_ready();
@@ -155,6 +162,7 @@ static int run(const struct manager_config *config, bool is_alone)
 	uv_close((uv_handle_t *)&p.overdue, NULL);
 	uv_run(&p.loop, UV_RUN_DEFAULT);
 	uv_loop_close(&p.loop);
+	reload_fini(&p.reload);
 	log_info("stopped", "replica=%llu", (unsigned long long)config->id);
 	return p.is_removed ? EXIT_NOT_A_MEMBER : EXIT_SUCCESS;
 }
@@ -176,6 +184,22 @@ static int check_issuer(const struct manager_config *config, struct error *err)
 	memory_free(chain);
 	pki_pair_fini(&request);
 	return code;
+}
+
+// Only warnings, since the file may be meant for another machine. Without its certificates here, it evidently is.
+static void check_addresses(const struct manager_config *config)
+{
+	const struct replica_info *own = manager_config_lookup(config, config->id);
+	struct error errs[2] = { 0 };
+	if (access(config->tls_dir, F_OK) != 0)
+		return;
+	const int api = conn_listener_check(own->api, &errs[0]);
+	const int raft = conn_listener_check(own->raft, &errs[1]);
+	if (api == ERR_CONFLICT && raft == ERR_CONFLICT) // this manager is running
+		return;
+	for (int i = 0; i < 2; i++)
+		if (errs[i].code != 0)
+			fprintf(stderr, "%sananta-manager: warning: %s\n", log_priority(LOG_WARN), errs[i].text);
 }
 
 int main(int argc, char **argv)
@@ -200,8 +224,11 @@ int main(int argc, char **argv)
 		fprintf(stderr, "%sananta-manager: issuer: %s\n", log_priority(LOG_ERROR), err.text);
 		return EXIT_FAILURE;
 	}
-	if (o.checks_only)
-		return program_check_credentials("ananta-manager", config.tls_dir, IDENTITY_MANAGER, id);
+	if (o.checks_only) {
+		check_addresses(&config);
+		status = program_check_credentials("ananta-manager", config.tls_dir, IDENTITY_MANAGER, id);
+		return status == EXIT_SUCCESS && o.reloads ? reload_request("ananta-manager", o.config) : status;
+	}
 	config.schema_known = SCHEMA_KNOWN;
-	return run(&config, flag.given != NULL);
+	return run(&config, o.config, flag.given != NULL);
 }

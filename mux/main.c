@@ -14,12 +14,14 @@
 #include "common/dpdk/failover_watch.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "common/io/reload.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/io/control.h"
 #include "mux/io/watchdog_process.h"
 
 // From the withdrawal of the routes until the worker stops, so that packets that are on their way are still served.
 #define LINGER_MS 500
+#define ERRAND_TIMEOUT_US 100000
 #define FRAME_BUFFERS 1023 // of an uplink that takes large frames: ready for what comes, in a batch, held as fragments
 
 struct program {
@@ -36,12 +38,14 @@ struct program {
 	struct watchdog_process *watchdog; // NULL: off
 	uv_loop_t uv;
 	struct program_signals signals;
+	struct reload reload;
 	uv_timer_t linger;
 	bool is_stopping;
 };
 
 static void leave(struct program *p)
 {
+	reload_stop(&p->reload);
 	program_close_signals(&p->signals);
 	uv_close((uv_handle_t *)&p->linger, NULL);
 	failover_watch_destroy(p->failover_watch);
@@ -127,6 +131,7 @@ _Static_assert(NODE_GATEWAYS_MAX + BGP_PEERS_MAX <= MUX_PEERS_MAX && NODE_MANAGE
 static void name_peers(const struct mux_config *config, struct mux_worker *w)
 {
 	uint16_t port;
+	w->routers.n = w->managers.n = 0;
 	for (uint32_t i = 0; i < config->node.n_gateways; i++)
 		w->routers.addrs[w->routers.n++] = config->node.gateways[i];
 	for (uint32_t i = 0; i < config->bgp.bgp.n_peers; i++)
@@ -236,9 +241,30 @@ static void configure_heap(void)
 	(void)mallopt(M_TRIM_THRESHOLD, 16 << 20);
 }
 
-static int run(struct program *p)
+static int reload_peers(json_t *running, json_t *fresh, void *user, struct error *err)
+{
+	struct program *p = user;
+	return bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
+}
+
+static void rename_peers(void *user)
+{
+	struct program *p = user;
+	name_peers(&p->config, &p->workers.loops[0]->worker);
+}
+
+// The first worker takes the node's own traffic, and protects that of routers from floods.
+static void on_reloaded(void *user)
+{
+	struct program *p = user;
+	if (!dpdk_errands_run(&p->workers.errands, &p->workers.loops[0]->poller, ERRAND_TIMEOUT_US, rename_peers, p))
+		log_warn("reload-incomplete", "text=\"the worker is busy: reload again to protect new BGP peers from floods\"");
+}
+
+static int run(struct program *p, const char *path)
 {
 	struct error err = { 0 };
+	reload_init(&p->reload, path);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	configure_heap();
 	card_numa_place("", &p->config.node, p->config.n_workers);
@@ -251,6 +277,7 @@ static int run(struct program *p)
 		program_watch_signals(&p->signals, &p->uv, on_signal, p);
 		uv_timer_init(&p->uv, &p->linger);
 		p->linger.data = p;
+		reload_start(&p->reload, &p->uv, &(struct reload_hooks){ reload_peers, on_reloaded, p });
 		log_info("started", "mux=%s version=%s", p->config.node.name, ANANTA_VERSION);
 		program_tell_ready();
 	} else {
@@ -259,6 +286,7 @@ static int run(struct program *p)
 	uv_run(&p->uv, UV_RUN_DEFAULT);
 	uv_loop_close(&p->uv);
 	stop(p);
+	reload_fini(&p->reload);
 	if (code == 0)
 		log_info("stopped", "mux=%s", p->config.node.name);
 	return status;
@@ -294,7 +322,9 @@ int main(int argc, char **argv)
 		fprintf(stderr, "%sananta-mux: %s\n", log_priority(LOG_ERROR), err.text);
 		return o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG;
 	}
-	if (o.checks_only)
-		return program_check_credentials("ananta-mux", p.config.node.tls_dir, IDENTITY_MUX, p.config.node.name);
-	return prints_bird ? EXIT_SUCCESS : run(&p);
+	if (o.checks_only) {
+		status = program_check_credentials("ananta-mux", p.config.node.tls_dir, IDENTITY_MUX, p.config.node.name);
+		return status == EXIT_SUCCESS && o.reloads ? reload_request("ananta-mux", o.config) : status;
+	}
+	return prints_bird ? EXIT_SUCCESS : run(&p, o.config);
 }

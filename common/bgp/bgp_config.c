@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/io/reload.h"
 
 // ---- reading ----
 
@@ -358,4 +359,61 @@ int bgp_config_use(const struct bgp_file_config *c, const struct node_config *no
 	if (code == 0)
 		code = use_written(c, text, err);
 	return code == 0 ? 0 : error_prefix(err, "bgp: ");
+}
+
+// ---- reload ----
+
+static int write_for_bird(const struct bgp_file_config *c, const struct node_config *node,
+                          const struct routes_config *routes, struct error *err)
+{
+	char text[BIRD_CONFIG_BYTES_MAX];
+	bool is_changed;
+	int code = bgp_config_text(c, node, routes, text, err);
+	return code != 0 ? code : bird_write_file(&c->files, text, &is_changed, err);
+}
+
+static int configure_bird(const struct bgp_file_config *c, struct error *err)
+{
+	const int code = bird_configure(&c->files, err);
+	if (code != ERR_UNAVAILABLE)
+		return code;
+	log_warn("bird-not-running", "file=%s text=\"%s\"", c->files.file, err->text); // it reads the file when it starts
+	*err = (struct error){ 0 };
+	return 0;
+}
+
+static void copy_peers(struct bgp_config *to, const struct bgp_config *from)
+{
+	to->n_peers = from->n_peers;
+	memcpy(to->peers, from->peers, sizeof to->peers);
+}
+
+int bgp_config_reload(struct bgp_file_config *c, const struct node_config *node, const struct routes_config *routes,
+                      json_t *running, json_t *fresh, struct error *err)
+{
+	json_t *old_bgp = json_object_get(running, "bgp");
+	const json_t *new_bgp = json_object_get(fresh, "bgp");
+	if (c->mode != BGP_WRITTEN || !reload_field_differs(old_bgp, new_bgp, "peers") ||
+	    reload_field_differs(old_bgp, new_bgp, "as") || reload_field_differs(running, fresh, "address") ||
+	    reload_field_differs(running, fresh, "address6") || reload_field_differs(running, fresh, "uplink"))
+		return 0;
+	struct bgp_file_config wanted = { 0 };
+	struct bgp_file_config next = *c;
+	struct json_reader r;
+	json_reader_init(&r, fresh, "", err);
+	bgp_config_read(&wanted, node, &r);
+	if (err->code != 0)
+		return err->code;
+	copy_peers(&next.bgp, &wanted.bgp);
+	if (write_for_bird(&next, node, routes, err) != 0 || configure_bird(c, err) != 0) {
+		struct error ignored = { 0 };
+		if (write_for_bird(c, node, routes, &ignored) == 0 &&
+		    err->code == ERR_TIMEOUT) // BIRD may have read the new file
+			(void)configure_bird(c, &ignored);
+		return error_prefix(err, "bgp: ");
+	}
+	copy_peers(&c->bgp, &next.bgp);
+	json_object_set(old_bgp, "peers", json_object_get(new_bgp, "peers"));
+	log_info("bird-configured", "file=%s peers=%u", c->files.file, c->bgp.n_peers);
+	return 0;
 }

@@ -47,3 +47,8 @@ NODISCARD int bgp_config_verify(const struct bgp_file_config *c, const struct no
 // file cannot be written. What BIRD says goes to the log.
 NODISCARD int bgp_config_use(const struct bgp_file_config *c, const struct node_config *node,
                              const struct routes_config *routes, struct error *err);
+
+// The `apply` of common/io/reload.h: gives BIRD and `c` the peers of `fresh`, and changes nothing else of `c`. BIRD keeps the sessions of unchanged
+// peers. The peers wait for a restart if the node's addresses, uplink or AS have changed, too. After a failure the old peers stay.
+NODISCARD int bgp_config_reload(struct bgp_file_config *c, const struct node_config *node,
+                                const struct routes_config *routes, json_t *running, json_t *fresh, struct error *err);

@@ -2,7 +2,7 @@
 //
 // The mux either writes the whole configuration (common/model/routes/bird_config.h) into a file that BIRD reads, or works with one that an
 // operator wrote. BIRD is its own program, started by whoever starts programs; it need not run when the mux starts, nor end with it.
-// Threads: the control thread, before its loop runs. Waits for BIRD up to BIRD_PATIENCE_MS.
+// Threads: one at a time, and never that of a running loop. Waits for BIRD up to BIRD_PATIENCE_MS.
 #pragma once
 
 #include <stdbool.h>

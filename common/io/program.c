@@ -21,7 +21,7 @@ enum { RETRY_S = 2 };
 
 static void print_help(const char *name, const char *about, const struct program_flag *flags, uint32_t n_flags)
 {
-	printf("usage: %s --config FILE [--check-config", name);
+	printf("usage: %s --config FILE [--check-config|--reload", name);
 	for (uint32_t i = 0; i < n_flags; i++)
 		if (flags[i].value == NULL)
 			printf("|--%s", flags[i].name);
@@ -31,7 +31,8 @@ static void print_help(const char *name, const char *about, const struct program
 			printf("       %s --%s %s\n", name, flags[i].name, flags[i].value);
 	printf("\n%s\n\n"
 	       "  --config FILE    the configuration (JSON); see %s(8)\n"
-	       "  --check-config   check the configuration and exit: 0 when it is right, 1 when not\n",
+	       "  --check-config   check the configuration and exit: 0 when it is right, 1 when not\n"
+	       "  --reload         check it, and have the running program apply what needs no restart\n",
 	       about, name);
 	for (uint32_t i = 0; i < n_flags; i++)
 		printf("  --%-14s %s\n", flags[i].name, flags[i].help);
@@ -51,6 +52,7 @@ static void fill_table(struct option *table, const struct program_flag *flags, u
 {
 	static const struct option common[] = { { "config", required_argument, NULL, 'c' },
 		                                    { "check-config", no_argument, NULL, 'k' },
+		                                    { "reload", no_argument, NULL, 'r' },
 		                                    { "version", no_argument, NULL, 'v' },
 		                                    { "help", no_argument, NULL, 'h' } };
 	memcpy(table, common, sizeof common);
@@ -64,7 +66,7 @@ static void fill_table(struct option *table, const struct program_flag *flags, u
 bool program_parse_options(int argc, char **argv, const char *name, const char *about, struct program_flag *flags,
                            uint32_t n_flags, struct program_options *ret_options, int *ret_status)
 {
-	struct option table[4 + PROGRAM_FLAGS_MAX + 1];
+	struct option table[5 + PROGRAM_FLAGS_MAX + 1];
 	struct program_options o = { 0 };
 	bool needs_config = true;
 	fill_table(table, flags, n_flags);
@@ -72,6 +74,7 @@ bool program_parse_options(int argc, char **argv, const char *name, const char *
 		switch (c) {
 		case 'c': o.config = optarg; break;
 		case 'k': o.checks_only = true; break;
+		case 'r': o.checks_only = o.reloads = true; break;
 		case 'v':
 			printf("%s %s\n", name, ANANTA_VERSION);
 			*ret_status = EXIT_SUCCESS;

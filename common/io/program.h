@@ -1,4 +1,4 @@
-// What the three daemons share: the command line (--config FILE, --check-config, --version, --help), and how they end.
+// What the three daemons share: the command line (--config FILE, --check-config, --reload, --version, --help), and how they end.
 #pragma once
 
 #include <stdbool.h>
@@ -13,6 +13,7 @@ enum { PROGRAM_EXIT_CONFIG = 2 }; // the command line or the configuration is wr
 struct program_options {
 	const char *config;
 	bool checks_only; // say whether the configuration is right, and end
+	bool reloads; // with checks_only: if it is right, call reload_request
 };
 
 // An option of one program, or of some.

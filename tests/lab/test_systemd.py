@@ -181,6 +181,24 @@ class Systemd(Machines, LabTest):
         self.lab.wait_announced(self.vip)
         self.assert_unit_is_good(machine)
 
+    def test_a_reload_fails_on_a_wrong_file_and_takes_a_new_peer(self):
+        machine = self.boot("mux1")
+        self.start(machine)
+        start_bird(machine)
+        eventually(lambda: "Established" in machine.run("birdc", "show", "protocols", check=False).stdout, "BIRD runs")
+        before = machine.show("MainPID", "ActiveState")
+        configuration = json.loads(pathlib.Path(machine.path("/etc/ananta/mux.json")).read_text(encoding="utf-8"))
+        write(machine, "/etc/ananta/mux.json", "{")
+        self.assertNotEqual(machine.systemctl("reload", "ananta-mux", check=False).returncode, 0)
+        configuration["bgp"]["peers"][0]["name"] = "renamed"
+        write(machine, "/etc/ananta/mux.json", json.dumps({**configuration, "max_pins": 77}))
+        machine.systemctl("reload", "ananta-mux")
+        eventually(lambda: re.search(r"peer_renamed .* Established", machine.run("birdc", "show", "protocols").stdout), "BIRD has the new peer")
+        eventually(lambda: "need a restart: max_pins" in machine.run("journalctl", "--priority=warning..warning").stdout, "the journal warns")
+        self.assertEqual(machine.show("MainPID", "ActiveState"), before)
+        self.assertIn("anantactl", machine.run("dpkg-query", "--show", "--showformat=${Recommends}", "ananta-mux").stdout)
+        self.assert_unit_is_good(machine)
+
     def test_a_manager_with_paths_of_its_own_takes_up_a_key_that_root_has_put_there(self):
         machine = self.boot("mgr1", paths={"data_dir": "/srv/private/raft", "tls": "/etc/ananta/manager-tls"})
         for path, mode in (("/srv/private", 0o700), ("/etc/ananta", 0o700), ("/etc/ananta/manager.json", 0o600)):

@@ -297,9 +297,38 @@ START_TEST(bird_takes_a_configuration_over_that_has_changed_and_only_then)
 }
 END_TEST
 
-SUITE_MAIN("mux BIRD", the_file_is_written_when_it_says_something_else, a_folder_that_does_not_exist_is_named,
-           the_file_becomes_that_of_the_user_whom_the_control_socket_belongs_to, bird_is_asked_to_configure_itself,
-           a_signal_does_not_end_the_wait_for_bird, what_bird_refuses_is_said,
+START_TEST(the_old_peers_stay_when_bird_refuses_a_reload)
+{
+	static struct node_config node = { .tap = "mux0" };
+	struct played_bird b = { .greeting = "0001 ready.\n", .answer = "8002 syntax error\n" };
+	struct error err = { 0 };
+	char *text;
+	set_up();
+	struct bgp_file_config c = { .mode = BGP_WRITTEN, .files = files, .bgp = { .as = 1, .n_peers = 1 } };
+	c.bgp.peers[0] = (struct bgp_peer){ .name = "old", .address = addr("10.0.0.1"), .as = 2 };
+	ck_assert_int_eq(ip_prefix_parse("10.0.0.31/24", &node.address, NULL), 0);
+	json_t *running = json_pack("{s:{s:i}}", "bgp", "as", 1);
+	json_t *fresh = json_pack("{s:{s:i, s:[{s:s, s:s, s:i}]}}", "bgp", "as", 1, "peers", "name", "new", "address",
+	                          "10.0.0.2", "as", 2);
+	start_bird(&b);
+	ck_assert_int_eq(bgp_config_reload(&c, &node, &(struct routes_config){ .table = 100 }, running, fresh, &err),
+	                 ERR_INVALID);
+	ck_assert_str_eq(err.text, "bgp: BIRD refuses it: syntax error");
+	pthread_join(b.thread, NULL);
+	close(b.fd);
+	ck_assert_int_eq(bird_read_file(files.file, &text, NULL), 0);
+	ck_assert(strstr(text, "peer_old") != NULL && strcmp(c.bgp.peers[0].name, "old") == 0 &&
+	          !json_equal(running, fresh));
+	memory_free(text);
+	json_decref(running);
+	json_decref(fresh);
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("mux BIRD", the_old_peers_stay_when_bird_refuses_a_reload, the_file_is_written_when_it_says_something_else,
+           a_folder_that_does_not_exist_is_named, the_file_becomes_that_of_the_user_whom_the_control_socket_belongs_to,
+           bird_is_asked_to_configure_itself, a_signal_does_not_end_the_wait_for_bird, what_bird_refuses_is_said,
            a_bird_that_goes_away_in_between_did_not_answer, a_bird_that_does_not_run_is_no_failure_of_its_own,
            a_bird_that_is_not_installed_is_told_apart, bird_takes_what_the_mux_writes_and_refuses_other_things,
            bird_takes_a_configuration_over_that_has_changed_and_only_then)
