@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "manager/cli/bundle/bundle.h"
 #include "manager/cli/doctor/cluster_checks.h"
 #include "manager/cli/doctor/local_checks.h"
 #include "manager/cli/status/gather.h"
@@ -83,5 +84,8 @@ const struct command doctor_commands[] = {
 	{ "doctor", NULL, "[FILE]", 0, OPTION_LOCAL,
 	  "say what is wrong and how to repair it; with --local, of this machine, by its programs' configuration",
 	  "doctor --local", examine },
+	{ "report", NULL, "[FILE]", 0, OPTION_FILE,
+	  "write a tar archive for a bug report, about the cluster and this machine, without keys or passwords",
+	  "report bug.tar", bundle_write },
 	{ 0 },
 };

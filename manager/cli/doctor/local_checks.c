@@ -1,5 +1,6 @@
 #include "manager/cli/doctor/local_checks.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -9,6 +10,7 @@
 #include "common/io/clock.h"
 #include "common/model/limits.h"
 #include "common/tls/credentials_check.h"
+#include "manager/cli/doctor/local_network.h"
 #include "manager/cli/doctor/local_peers.h"
 
 #define DISK_LEAST_BYTES (64ull << 20)
@@ -23,7 +25,7 @@ static void read_node(struct machine *m, json_t *root, struct error *err)
 	const char *socket = json_string_value(json_object_get(root, "local_socket"));
 	json_reader_init(&r, root, "", err);
 	node_config_read(&m->node, &r); // the program itself reads the rest
-	m->program = routes != NULL ? PROGRAM_MUX : PROGRAM_AGENT;
+	m->program = routes != NULL && socket == NULL ? PROGRAM_MUX : PROGRAM_AGENT; // a host may have routes, too
 	m->tls_dir = m->node.tls_dir;
 	m->n_managers = err->code == 0 ? m->node.n_managers : 0;
 	for (uint32_t i = 0; i < m->n_managers; i++)
@@ -121,9 +123,11 @@ static void check_link(struct machine *m, const char *name, const char *device, 
 
 static void check_uplink(struct machine *m, struct report *r)
 {
+	const uint32_t n_bad = r->n_bad;
 	check_link(m, m->node.uplink_interface, m->node.uplink_device, r);
 	for (uint32_t i = 1; i < m->node.n_links; i++)
 		check_link(m, m->node.links[i].interface, m->node.links[i].device, r);
+	m->is_cut_off |= r->n_bad - n_bad > (m->node.n_links > 0 ? 1 : 0);
 }
 
 static void check_program(struct machine *m, struct report *r)
@@ -131,8 +135,13 @@ static void check_program(struct machine *m, struct report *r)
 	char mtu[64];
 	const char *program = m->program == PROGRAM_MUX ? "ananta-mux" : "ananta-agent";
 	const char *name = m->program == PROGRAM_MUX ? m->routes_interface : m->node.tap;
-	if (read_link(name, "mtu", mtu)[0] != '\0')
+	m->is_running = read_link(name, "mtu", mtu)[0] != '\0';
+	m->is_cut_off |= !m->is_running;
+	if (m->is_running)
 		report_add(r, "program", CHECK_OK, NULL, "%s runs: its interface %s is there", program, name);
+	else if (read_link(m->node.tap, "mtu", mtu)[0] != '\0')
+		report_add(r, "program", CHECK_FAIL, "see its log, and check whether `routes` has changed since it started",
+		           "%s runs, but its interface %s is missing", program, name);
 	else
 		report_add(r, "program", CHECK_FAIL, "start it; its log says why it ended",
 		           "%s does not run: its interface %s is not there", program, name);
@@ -199,8 +208,11 @@ static void check_disk(struct machine *m, struct report *r)
 	struct statvfs disk;
 	const char *dir = m->manager.data_dir;
 	if (statvfs(dir, &disk) != 0) {
-		report_add(r, "disk", CHECK_FAIL, "start ananta-manager, which makes it, or correct `data_dir`",
-		           "%s is not there", dir);
+		if (errno == EACCES)
+			report_add(r, "disk", CHECK_FAIL, "run this command as root", "%s: permission denied", dir);
+		else
+			report_add(r, "disk", CHECK_FAIL, "start ananta-manager, which makes it, or correct `data_dir`",
+			           "%s is not there", dir);
 		return;
 	}
 	const unsigned long long left = (unsigned long long)disk.f_bavail * disk.f_frsize;
@@ -219,6 +231,9 @@ static const struct {
 	{ OF(PROGRAM_MANAGER) | OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_certificate },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_uplink },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_program },
+	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_addresses },
+	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_gateways },
+	{ OF(PROGRAM_MANAGER), check_listening },
 	{ OF(PROGRAM_MANAGER) | OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_managers },
 	{ OF(PROGRAM_MANAGER), check_raft_ports },
 	{ OF(PROGRAM_AGENT), check_agent },

@@ -14,6 +14,8 @@
 
 enum { DISCARD_PORT = 9, POLL_MS = 20 };
 
+#define GATEWAY_REPAIR "correct `gateways` in the configuration, or check the cable, the VLAN and the router"
+
 // anantactl is linked statically and without libmnl, so it cannot use common/io/netlink.h.
 static bool has_neighbor(uint32_t link_index, const struct ip_addr *addr)
 {
@@ -120,11 +122,10 @@ void check_gateways(struct machine *m, struct report *r)
 			report_add(r, "gateways", CHECK_OK, NULL, "%s is not checked: this machine's firewall drops the probe",
 			           text);
 		} else {
-			report_add(r, "gateways", CHECK_FAIL,
-			           "correct `gateways` in the configuration, or check the cable, the VLAN and the router",
-			           "%s does not answer %s", text,
-			           ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations");
-			m->is_cut_off |= gateway == node_config_gateway(&m->node, !ip_addr_is_v4(gateway)); // the default route
+			report_add(
+				r, "gateways", CHECK_FAIL,
+				ip_addr_is_v4(gateway) ? GATEWAY_REPAIR : "let ICMPv6 pass this machine's firewall, " GATEWAY_REPAIR,
+				"%s does not answer %s", text, ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations");
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// The checks of `anantactl doctor --local` on this machine's place in the network. A failure sets `is_cut_off`, so that later checks blame nobody else.
+// The checks of `anantactl doctor --local` on this machine's place in the network. A missing address sets `is_cut_off`, so that later checks blame nobody else.
 #pragma once
 
 #include "manager/cli/doctor/local_checks.h"

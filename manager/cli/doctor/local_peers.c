@@ -13,6 +13,7 @@
 #include "manager/cli/status/findings.h"
 
 #define CLOCK_MOST_MS 2000
+#define CUT_OFF_REPAIR "first repair this machine's network, as the checks above say"
 
 // ---- managers ----
 
@@ -57,8 +58,7 @@ void check_managers(struct machine *m, struct report *r)
 	asked.to_ms = clock_ms(CLOCK_REALTIME);
 	for (uint32_t i = 0; i < m->n_managers; i++) {
 		if (!ok[i]) {
-			report_add(r, "managers", CHECK_FAIL,
-			           "start ananta-manager there; let its TCP port pass through firewalls; see its events and log",
+			report_add(r, "managers", CHECK_FAIL, m->is_cut_off ? CUT_OFF_REPAIR : findings_manager_repair(&errs[i]),
 			           "%s does not answer: %s", m->managers[i], errs[i].text);
 			continue;
 		}
@@ -108,10 +108,12 @@ void check_raft_ports(struct machine *m, struct report *r)
 		if (error == 0)
 			report_add(r, "raft-ports", CHECK_OK, NULL, "%s takes connections", other->raft);
 		else
-			report_add(r, "raft-ports", CHECK_FAIL,
-			           error == ETIMEDOUT ? "let this TCP port pass through firewalls; look at the route"
-			                              : "start ananta-manager there",
-			           "%s: %s", other->raft, strerror(error));
+			report_add(
+				r, "raft-ports", CHECK_FAIL,
+				error == ECONNREFUSED
+					? "start ananta-manager there. If it answers above, check its `raft` address and the firewalls"
+					: "let this TCP port pass through firewalls; look at the route",
+				"%s: %s", other->raft, strerror(error));
 	}
 }
 
@@ -124,7 +126,10 @@ void check_agent(struct machine *m, struct report *r)
 	struct error err = { 0 };
 	uint32_t n_bad = 0;
 	if (client_ask(NULL, m->local_socket, m->timeout_ms, &request, &reply, &err) != 0) {
-		report_add(r, "agent", CHECK_FAIL, "start ananta-agent; this takes root", "%s: %s", m->local_socket, err.text);
+		const char *repair =
+			m->is_running ? "the agent is running: check `local_socket`, and see its log" : "start ananta-agent";
+		report_add(r, "agent", CHECK_FAIL, geteuid() != 0 ? "run this command as root" : repair, "%s: %s",
+		           m->local_socket, err.text);
 		return;
 	}
 	for (uint32_t i = 0; reply.type == MESSAGE_STATUS_REPLY && i < reply.status.n_dips; i++) {

@@ -48,7 +48,8 @@ static const struct finding_kind findings_kinds[] = {
 	{ "duplicate-address", FAIL, SUBJECT_ADDRESSES, "take the address away from one of the two machines" },
 	{ "route-missing", FAIL, SUBJECT_ROUTES, "give the routers a route for the host's DIPs by way of the host" },
 	{ "path-broken", FAIL, SUBJECT_PATHS,
-	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls" },
+	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls. The host also needs a "
+	  "gateway for each of its address families" },
 	{ "host-gone", FAIL, SUBJECT_HOSTS, LOOK_THERE ". If the machine is retired, run `anantactl host remove`" },
 	{ "mux-lossy", FAIL, SUBJECT_PATHS,
 	  "check the mux's load, NIC, cable and switch port; `anantactl mux drain` takes it out of service" },

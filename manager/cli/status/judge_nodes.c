@@ -205,8 +205,8 @@ static bool is_path_at_fault(const struct status_facts *facts, const struct host
 	const struct node_status *host = node_list_lookup(facts->nodes, ROLE_AGENT, path->host);
 	if (host == NULL) // a leader that gives totals leaves out hosts that are well
 		return facts->totals.is_known;
-	return !node_is_unreachable(host) &&
-	       ((path->ip4 == state && !lacks_gateway(host, false)) || (path->ip6 == state && !lacks_gateway(host, true)));
+	return !node_is_unreachable(host) && !(path->ip4 == state && lacks_gateway(host, false)) &&
+	       !(path->ip6 == state && lacks_gateway(host, true));
 }
 
 // For each host that has a path in this state, the first mux that says so.

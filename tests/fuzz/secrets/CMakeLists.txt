@@ -1,0 +1,1 @@
+ananta_fuzz_target(secrets SOURCES fuzz_secrets.c DEPENDS manager_cli)
