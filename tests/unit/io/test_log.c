@@ -1,4 +1,5 @@
-// Lines have priorities for the journal, and only for it.
+// Lines are logfmt. They have priorities for the journal, and only for it.
+#include <regex.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -36,4 +37,46 @@ START_TEST(only_lines_for_the_journal_have_a_priority)
 }
 END_TEST
 
-SUITE_MAIN("log", only_lines_for_the_journal_have_a_priority)
+// The line behind its event.
+static const char *log_values(const char *bare, const char *quoted)
+{
+	static char text[2048];
+	int fds[2];
+	ck_assert_int_eq(pipe(fds), 0);
+	const int before = dup(STDERR_FILENO);
+	dup2(fds[1], STDERR_FILENO);
+	log_info("test", "a=%s b=\"it is %s\" c=%d", bare, quoted, 7);
+	dup2(before, STDERR_FILENO);
+	memset(text, 0, sizeof text);
+	ck_assert_int_gt(read(fds[0], text, sizeof text - 1), 0);
+	close(before);
+	close(fds[0]);
+	close(fds[1]);
+	return strstr(text, "event=test") + strlen("event=test");
+}
+
+START_TEST(a_value_cannot_end_early_or_add_a_key)
+{
+	ck_assert_str_eq(log_values("x", "y"), " a=x b=\"it is y\" c=7\n");
+	ck_assert_str_eq(log_values("", "\" c=\"1"), " a= b=\"it is \\\" c=\\\"1\" c=7\n");
+	ck_assert_str_eq(log_values("x\nc=1", "\x1b\\"), " a=\"x c=1\" b=\"it is \\\\x1b\\\\\" c=7\n");
+	ck_assert_str_eq(log_values("\"x\"", "%s"), " a=\"\\\"x\\\"\" b=\"it is %s\" c=7\n");
+}
+END_TEST
+
+START_TEST(a_line_is_logfmt_wherever_it_is_cut)
+{
+	char bare[1100] = "";
+	regex_t logfmt;
+	ck_assert_int_eq(
+		regcomp(&logfmt, "^( [abc]=([x7]*|\"([a-z01 ]|\xe2\x82\xac|\\\\[\"\\])*\"))+\n$", REG_EXTENDED | REG_NOSUB), 0);
+	for (size_t n = 900; n < sizeof bare; n++) {
+		const char *line = log_values(memset(bare, 'x', n), "\"\\\xe2\x82\xac\"\x01");
+		ck_assert_msg(regexec(&logfmt, line, 0, NULL, 0) == 0, "%s", line);
+	}
+	regfree(&logfmt);
+}
+END_TEST
+
+SUITE_MAIN("log", a_value_cannot_end_early_or_add_a_key, a_line_is_logfmt_wherever_it_is_cut,
+           only_lines_for_the_journal_have_a_priority)
