@@ -360,6 +360,8 @@ void conn_refresh(struct credentials *credentials)
 	else if (is_new)
 		log_info("certificates-loaded", "subject=%s until_s=%llu", credentials_certificate(credentials)->subject,
 		         (unsigned long long)credentials_certificate(credentials)->until_s);
+	if (log_is_enabled(LOG_WARN) && credentials_take_warning(credentials, &err))
+		log_warn("certificate-ignored", "text=\"%s\"", err.text);
 }
 
 bool conn_is_path(const char *address)

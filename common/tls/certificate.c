@@ -1,5 +1,6 @@
 #include "common/tls/certificate.h"
 
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
@@ -123,14 +124,66 @@ void certificate_read(const X509 *x509, struct certificate *ret_certificate)
 	certificate_fingerprint(x509, c->fingerprint);
 }
 
+bool certificate_next(const char **pem, struct certificate *ret_certificate)
+{
+	BIO *bio = BIO_new_mem_buf(*pem, -1);
+	X509 *x509 = bio != NULL ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+	const bool is_read = x509 != NULL;
+	if (is_read) {
+		certificate_read(x509, ret_certificate);
+		*pem += strlen(*pem) - BIO_ctrl_pending(bio);
+	}
+	X509_free(x509);
+	BIO_free(bio);
+	ERR_clear_error();
+	return is_read;
+}
+
+// Counts the lines that contain a word, apart from blank lines and comments. *ret_first is the first of them.
+static size_t find_lines(const char *from, const char *end, const char *word, const char **ret_first)
+{
+	size_t n = 0;
+	for (from += strspn(from, " \t\r\n"); from < end; from += strspn(from, " \t\r\n")) {
+		const char *line_end = memchr(from, '\n', (size_t)(end - from));
+		line_end = line_end != NULL ? line_end : end;
+		if (*from != '#' && memmem(from, (size_t)(line_end - from), word, strlen(word)) != NULL && n++ == 0)
+			*ret_first = from;
+		from = line_end;
+	}
+	return n;
+}
+
+static int fail_at(const char *pem, const char *at, const char *what, struct error *err)
+{
+	size_t line = 1;
+	for (; pem < at; pem++)
+		line += *pem == '\n';
+	return error_set(err, ERR_INVALID, "line %zu: %s", line, what);
+}
+
+// Tools put descriptions before a certificate, and keys or revocation lists behind it.
+int certificate_check_file(const char *pem, size_t n, struct error *err)
+{
+	struct certificate certificate;
+	const char *rest = pem;
+	const char *at = pem;
+	for (const char *next = pem; certificate_next(&next, &certificate); rest = next)
+		if (find_lines(rest, next, "CERTIFICATE--", &at) > 2)
+			return fail_at(pem, at, "an incomplete or indented certificate is ignored; copy it again", err);
+	if (strlen(pem) < n)
+		return fail_at(pem, rest,
+		               "the rest of the file is UTF-16 or binary, and is ignored; append certificates as PEM in UTF-8",
+		               err);
+	if (find_lines(rest, pem + n, "CERTIFICATE--", &at) > 0 ||
+	    (strstr(rest, "-----END ") == NULL && find_lines(rest, pem + n, "", &at) > 0))
+		return fail_at(pem, at, "not a complete PEM certificate, so the rest of the file is ignored; copy it again",
+		               err);
+	return 0;
+}
+
 int certificate_parse(const char *pem, struct certificate *ret_certificate, struct error *err)
 {
-	BIO *bio = BIO_new_mem_buf(pem, -1);
-	X509 *x509 = bio != NULL ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-	BIO_free(bio);
-	if (x509 == NULL)
+	if (!certificate_next(&pem, ret_certificate))
 		return error_set(err, ERR_INVALID, "holds no certificate in PEM (\"-----BEGIN CERTIFICATE-----\")");
-	certificate_read(x509, ret_certificate);
-	X509_free(x509);
 	return 0;
 }

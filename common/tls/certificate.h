@@ -45,6 +45,13 @@ const char *certificate_format_owner(const struct certificate *c, char *buf);
 // The first certificate of a text in PEM. ERR_INVALID.
 NODISCARD int certificate_parse(const char *pem, struct certificate *ret_certificate, struct error *err);
 
+// Reads the first certificate, and moves *pem behind it. False: there is none, or it is damaged.
+bool certificate_next(const char **pem, struct certificate *ret_certificate);
+
+// Finds the first part of a file that OpenSSL ignores though it may be meant as a certificate. `pem` has a terminator behind its n bytes.
+// ERR_INVALID with the line.
+NODISCARD int certificate_check_file(const char *pem, size_t n, struct error *err);
+
 struct x509_st;
 void certificate_read(const struct x509_st *x509, struct certificate *ret_certificate);
 void certificate_fingerprint(const struct x509_st *x509, char *buf); // into FINGERPRINT_BYTES that are zeroed

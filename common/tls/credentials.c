@@ -21,6 +21,7 @@ struct credentials {
 	struct identity expected; // whose they must be; without a role: anybody's
 	char problem[ERROR_TEXT_BYTES]; // of the files; "": none
 	uint32_t generation;
+	uint32_t warned_generation;
 	uint32_t grace_s;
 	uint32_t n_authorities;
 	struct certificate *authorities;
@@ -338,6 +339,14 @@ int credentials_expect(const char *dir, enum identity_role role, const char *nam
 const char *credentials_problem(const struct credentials *c)
 {
 	return c->problem[0] != '\0' ? c->problem : NULL;
+}
+
+bool credentials_take_warning(struct credentials *c, struct error *ret_warning)
+{
+	if (c->dir[0] == '\0' || c->warned_generation == c->generation)
+		return false;
+	c->warned_generation = c->generation;
+	return credentials_find_ignored(c->dir, ret_warning);
 }
 
 bool credentials_are_usable(const struct credentials *c)

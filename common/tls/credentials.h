@@ -47,6 +47,10 @@ NODISCARD int credentials_expect(const char *dir, enum identity_role role, const
 const char *credentials_problem(const struct credentials *c);
 bool credentials_are_usable(const struct credentials *c);
 
+// Does ca.crt or tls.crt have an unreadable part beside a readable certificate? Such files load, so this is a warning.
+bool credentials_find_ignored(const char *dir, struct error *ret_warning);
+bool credentials_take_warning(struct credentials *c, struct error *ret_warning); // the same, once after each load
+
 // The certificates of ca.crt.
 const struct certificate *credentials_authorities(const struct credentials *c, uint32_t *ret_n);
 bool credentials_trust(const struct credentials *c, const char *fingerprint); // is this one among them?

@@ -202,6 +202,9 @@ void credentials_check(const char *dir, const struct identity *owner, uint64_t n
 	}
 	read_authorities(&c);
 	read_certificate(&c);
+	struct error ignored;
+	if (credentials_find_ignored(dir, &ignored))
+		add(&c, true, "%s", ignored.text);
 	read_key(&c);
 	check_key(&c);
 	if (c.certificate != NULL) {

@@ -34,8 +34,8 @@ static int name_file(const char *dir, const char *name, char *path, struct error
 	return error_set(err, ERR_INVALID, "%.80s...: the path is too long", dir);
 }
 
-static int read_text(const char *dir, const char *name, char **ret_text, struct credentials_mark *ret_mark,
-                     struct error *err)
+static int read_text(const char *dir, const char *name, char **ret_text, size_t *ret_n,
+                     struct credentials_mark *ret_mark, struct error *err)
 {
 	char path[PATH_BYTES];
 	struct stat s;
@@ -63,6 +63,7 @@ static int read_text(const char *dir, const char *name, char **ret_text, struct 
 		return error_prefix(err, "%s: ", path);
 	}
 	*ret_text = text;
+	*ret_n = n_text;
 	*ret_mark = mark_of(&s);
 	return 0;
 }
@@ -70,14 +71,33 @@ static int read_text(const char *dir, const char *name, char **ret_text, struct 
 int credentials_read_text(const char *dir, const char *name, char **ret_text, struct error *err)
 {
 	struct credentials_mark mark;
-	return read_text(dir, name, ret_text, &mark, err);
+	size_t n;
+	return read_text(dir, name, ret_text, &n, &mark, err);
+}
+
+bool credentials_find_ignored(const char *dir, struct error *ret_warning)
+{
+	bool is_found = false;
+	for (int i = CREDENTIALS_FILE_AUTHORITIES; !is_found && i <= CREDENTIALS_FILE_CERTIFICATE; i++) {
+		struct credentials_mark mark;
+		struct certificate first;
+		char *text = NULL;
+		size_t n = 0;
+		is_found = read_text(dir, credentials_file_names[i], &text, &n, &mark, NULL) == 0 &&
+		           certificate_check_file(text, n, ret_warning) != 0 && certificate_parse(text, &first, NULL) == 0;
+		if (is_found)
+			(void)error_prefix(ret_warning, "%s/%s: ", dir, credentials_file_names[i]);
+		memory_free(text);
+	}
+	return is_found;
 }
 
 int credentials_read_file(const char *dir, int file, char **ret_text, struct credentials_mark *ret_mark,
                           struct error *err)
 {
 	struct error why = { 0 };
-	const int code = read_text(dir, credentials_file_names[file], ret_text, ret_mark, &why);
+	size_t n;
+	const int code = read_text(dir, credentials_file_names[file], ret_text, &n, ret_mark, &why);
 	if (code == 0)
 		return 0;
 	return error_set(err, (enum error_code)code, "%s%s", why.text,

@@ -47,6 +47,13 @@ static int make_dir(const char *dir, struct error *err)
 	return error_set(err, ERR_IO, "%s: %s", dir, strerror(errno));
 }
 
+static void warn_of_ignored(const char *dir)
+{
+	struct error warning;
+	if (credentials_find_ignored(dir, &warning))
+		cli_complain("warning: %s", warning.text);
+}
+
 // ---- making ----
 
 static int read_validity(const struct cli *cli, uint64_t days, struct pki_validity *ret_validity, struct error *err)
@@ -105,6 +112,7 @@ static enum status init_authority(struct cli *cli, const char *dir)
 static int read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
 {
 	const int code = pki_read_authority(dir, ret_authority, err);
+	warn_of_ignored(dir);
 	if (code != 0 && ret_authority->certificate == NULL)
 		error_prefix(err, "%s is no authority (`anantactl pki init` makes one): ", dir);
 	return code;
@@ -222,7 +230,7 @@ static void add_row(struct table *t, json_t *list, const char *file, const struc
 	                                      "days_left", (json_int_t)days, "subject", c->subject, "issuer", c->issuer));
 }
 
-// An authority's directory has no tls.crt.
+// An authority's directory has no tls.crt. Of that file only the first certificate is listed, without its chain.
 static int show_files(const char *dir, struct table *t, json_t *list, struct error *err)
 {
 	static const char *const names[] = { "tls.crt", "ca.crt" };
@@ -238,11 +246,13 @@ static int show_files(const char *dir, struct table *t, json_t *list, struct err
 		if (code != 0)
 			return code;
 		code = certificate_parse(text, &certificate, err);
+		for (const char *rest = text; (rest == text || i > 0) && certificate_next(&rest, &certificate);)
+			add_row(t, list, names[i], &certificate);
 		memory_free(text);
 		if (code != 0)
 			return error_prefix(err, "%s/%s: ", dir, names[i]);
-		add_row(t, list, names[i], &certificate);
 	}
+	warn_of_ignored(dir);
 	return code;
 }
 

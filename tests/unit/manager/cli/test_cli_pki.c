@@ -3,10 +3,12 @@
 
 #include <stdio.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
+#include "common/tls/credentials_check.h"
 #include "tests/unit/manager/ctl.h"
 
 static char dir[] = "/tmp/test-pki-XXXXXX";
@@ -27,6 +29,39 @@ static mode_t mode_of(const char *name)
 	return s.st_mode & 0777;
 }
 
+// The commands append to a sound ca.crt.
+static void check_second_authority(const char *path)
+{
+	static const char *const rows[][2] = {
+		{ "cat b/ca.crt; echo '# the end'", NULL },
+		{ "echo subject=b; sed 's/$/\\r/' b/ca.crt; cat b/ca.key", NULL },
+		{ "printf '\\357\\273\\277'; cat b/ca.crt", NULL },
+		{ "head -4 b/ca.crt", "not a complete PEM certificate" },
+		{ "sed 3d b/ca.crt", "not a complete PEM certificate" },
+		{ "sed 's/^/  /' b/ca.crt", "not a complete PEM certificate" },
+		{ "sed 1d b/ca.crt; cat b/ca.crt", "an incomplete or indented certificate" },
+		{ "iconv -t UTF-16BE b/ca.crt", "UTF-16" },
+	};
+	CHECK_RUN(in_dir("ctl pki init b --days 77"), 0, "");
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		char command[200];
+		struct credentials *c;
+		struct credentials_faults faults;
+		struct error err = { 0 };
+		const bool is_damaged = rows[i][1] != NULL;
+		(void)text_format(command, sizeof command, "(cat ca/ca.crt; %s) >ca/mux-mux1/ca.crt; ctl pki show ca/mux-mux1",
+		                  rows[i][0]);
+		CHECK_RUN(in_dir(command), 0, " 3650 ", is_damaged ? rows[i][1] : " 77 ");
+		ck_assert_int_eq(credentials_load(path, &c, &err), 0);
+		ck_assert_msg(credentials_take_warning(c, &err) == is_damaged, "%s: %s", rows[i][0], err.text);
+		ck_assert(!credentials_take_warning(c, &err));
+		credentials_check(path, &credentials_certificate(c)->identity, (uint64_t)time(NULL), &faults);
+		ck_assert_uint_eq(faults.n, is_damaged);
+		ck_assert(!is_damaged || (faults.items[0].is_warning && strstr(faults.items[0].text, "ca.crt: line ") != NULL));
+		credentials_unref(c);
+	}
+}
+
 START_TEST(an_authority_issues_what_programs_can_load)
 {
 	char path[128];
@@ -43,6 +78,7 @@ START_TEST(an_authority_issues_what_programs_can_load)
 	credentials_unref(credentials);
 	CHECK_RUN(in_dir("ctl pki show ca/mux-mux1"), 0, "tls.crt  mux/mux1   good", "ca.crt   authority  good", "   3  ");
 	CHECK_RUN(in_dir("ANANTA_TLS=ca ctl pki show -o json"), 0, "\"identity\": \"authority\"", "\"days_left\": 3650");
+	check_second_authority(path);
 
 	// What would do harm, or makes no sense, is refused.
 	CHECK_RUN(in_dir("ctl pki init ca"), 2, "there is an authority already");
@@ -51,7 +87,7 @@ START_TEST(an_authority_issues_what_programs_can_load)
 	CHECK_RUN(in_dir("ctl pki issue mux/m --authority nowhere"), 2, "nowhere/ca.crt: No such file");
 	CHECK_RUN(in_dir("ctl pki issue mux/m --authority ca --days 0"), 2, "--days: must be 1 to 36500");
 	CHECK_RUN(in_dir("ctl pki show nowhere"), 2, "nowhere/ca.crt: No such file");
-	CHECK_RUN(in_dir("rm -r ca"), 0, "");
+	CHECK_RUN(in_dir("rm -r ca b"), 0, "");
 	rmdir(dir);
 }
 END_TEST
