@@ -87,7 +87,7 @@ int unicode_decode_file(char **text, size_t *n, struct error *err)
 	const size_t used = convert_utf16(from, *n, is_big_endian, to);
 	if (used == SIZE_MAX) {
 		memory_free(to);
-		return error_set(err, ERR_INVALID, "is no text in UTF-8 or UTF-16");
+		return error_set(err, ERR_INVALID, "is not UTF-8 or UTF-16 text");
 	}
 	memory_free(*text);
 	*text = to;
@@ -102,13 +102,27 @@ static bool steers_terminals(uint32_t c)
 	return c < ' ' || (c >= 0x7f && c < 0xa0) || (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
 }
 
+// Characters without a width, and spaces that look like the one of ASCII.
+static bool is_invisible(uint32_t c)
+{
+	static const uint32_t ranges[][2] = { { 0xa0, 0xa0 },     { 0xad, 0xad },     { 0x34f, 0x34f },
+		                                  { 0x61c, 0x61c },   { 0x115f, 0x1160 }, { 0x180b, 0x180f },
+		                                  { 0x2000, 0x200f }, { 0x202f, 0x202f }, { 0x205f, 0x206f },
+		                                  { 0x3000, 0x3000 }, { 0x3164, 0x3164 }, { 0xfe00, 0xfe0f },
+		                                  { 0xfeff, 0xfeff }, { 0xffa0, 0xffa0 }, { 0xe0000, 0xe0fff } };
+	for (size_t i = 0; i < sizeof ranges / sizeof *ranges && c >= ranges[i][0]; i++)
+		if (c <= ranges[i][1])
+			return true;
+	return false;
+}
+
 const char *unicode_escape(const char *text, char *buf, size_t size)
 {
 	size_t used = 0;
 	while (*text != '\0') {
 		uint32_t c;
 		const size_t n = read_utf8(text, &c);
-		const bool is_plain = n > 0 && !steers_terminals(c);
+		const bool is_plain = n > 0 && !steers_terminals(c) && !is_invisible(c);
 		const size_t n_shown = is_plain ? n : 4;
 		if (used + n_shown >= size)
 			break;

@@ -9,7 +9,7 @@
 // has a terminator behind its n bytes, before and after; it may be replaced. ERR_INVALID, ERR_NO_MEMORY: it is still the caller's.
 NODISCARD int unicode_decode_file(char **text, size_t *n, struct error *err);
 
-// Copies text with \x1b for each byte of a control character, of a mark that reverses the direction of text, and of what is no UTF-8.
+// Copies text with \x1b for each byte of a control or invisible character, of a mark that reverses the direction of text, and of what is no UTF-8.
 // What does not fit into size >= 1 is cut between characters. Doing it twice changes nothing. Returns buf.
 #define UNICODE_ESCAPED_BYTES(n) (4 * (n) + 1)
 const char *unicode_escape(const char *text, char *buf, size_t size);

@@ -14,7 +14,7 @@ static void read_number(struct json_reader *r, const struct field *f, void *to)
 {
 	uint64_t value = field_number(f, to);
 	const json_t *given = json_object_get(r->object, f->name);
-	bool is_zero = f->zero != NULL && json_is_integer(given) && json_integer_value(given) == 0;
+	bool is_zero = f->zero != NULL && json_is_zero(given);
 	json_reader_u64_or(r, f->name, is_zero ? 0 : f->least, f->most, &value);
 	field_set_number(f, to, value);
 }
@@ -33,12 +33,15 @@ static void read_name(struct json_reader *r, const struct field *f, char *to)
 	read_text(r, f, to, f->size);
 	const bool is_released = f->since != NULL && strcmp(f->since, "0.1.0") == 0;
 	if (to[0] == '\0' && !f->is_required && !is_released && json_reader_has(r, f->name))
-		json_reader_fail(r, f->name, "is empty; leave it out if none is meant");
+		json_reader_fail(r, f->name, "is empty; give a value, or omit the field");
+	if (f->type == FIELD_NAME && json_reader_has(r, f->name) && !text_is_name(to))
+		json_reader_fail(r, f->name,
+		                 "must be 1 to 63 of A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%s\"", to);
 }
 
 static void read_word(struct json_reader *r, const struct field *f, void *to)
 {
-	char text[16] = "";
+	char text[NAME_BYTES] = "";
 	char words[FIELD_WORDS_BYTES];
 	uint64_t number = field_number(f, to);
 	if (f->unit != NULL && json_is_number(json_object_get(r->object, f->name))) {
@@ -88,13 +91,13 @@ static void read_prefix(struct json_reader *r, const struct field *f, struct opt
 		json_reader_fail(r, f->name, "%s", err.text);
 }
 
-// "200-399", or "200" alone. A field without a unit has statuses; one port may be a number, as everywhere else.
+// "200-399", or "200" alone. A field without a unit has statuses; a single value may be a number.
 static void read_range(struct json_reader *r, const struct field *f, uint16_t ends[2])
 {
-	char text[16] = "";
+	char text[NAME_BYTES] = "";
 	uint64_t least = 0;
 	uint64_t most = 0;
-	if (f->unit != NULL && json_is_number(json_object_get(r->object, f->name))) {
+	if (json_is_number(json_object_get(r->object, f->name))) {
 		json_reader_u64_or(r, f->name, f->least, f->most, &least);
 		ends[0] = ends[1] = (uint16_t)least;
 		return;
@@ -109,8 +112,9 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 		*end++ = '\0';
 	if (!text_parse_u64(text, f->least, f->most, &least) ||
 	    !text_parse_u64(end != NULL ? end : text, f->least, f->most, &most) || least > most)
-		json_reader_fail(r, f->name, "must be a %s, or a range of them like \"200-399\", from %u to %u",
-		                 f->unit != NULL ? f->unit : "status", (unsigned)f->least, (unsigned)f->most);
+		json_reader_fail(r, f->name, "must be a %s, or a range of them like \"200-399\", from %u to %u, got \"%s\"",
+		                 f->unit != NULL ? f->unit : "status", (unsigned)f->least, (unsigned)f->most,
+		                 json_string_value(json_object_get(r->object, f->name)));
 	ends[0] = (uint16_t)least;
 	ends[1] = (uint16_t)most;
 }
@@ -125,16 +129,19 @@ static bool takes_any_prefix(const struct field *f)
 static void read_element(struct json_reader *r, const struct field *f, uint32_t i, json_t *element, void *to)
 {
 	char name[32];
+	char got[JSON_DESCRIPTION_BYTES];
 	struct error err = { 0 };
 	bool is_addr = f->type == FIELD_ADDRS;
-	(void)text_format(name, sizeof name, "%s[%u]", f->name, i);
 	const char *text = json_string_value(element);
 	if (text == NULL || strlen(text) != json_string_length(element))
-		json_reader_fail(r, name, "must be a string like \"%s\"", is_addr ? "10.1.1.11" : "198.51.100.0/24");
+		error_set(&err, ERR_INVALID, "must be a string like \"%s\", got %s", is_addr ? "10.1.1.11" : "198.51.100.0/24",
+		          json_describe(element, got));
 	else if ((is_addr               ? typed_addr_parse(text, to, &err)
 	          : takes_any_prefix(f) ? typed_prefix_parse_any(text, to, &err)
-	                                : typed_prefix_parse(text, to, &err)) != 0)
-		json_reader_fail(r, name, "%s", err.text);
+	                                : typed_prefix_parse(text, to, &err)) == 0)
+		return;
+	(void)text_format(name, sizeof name, "%s[%u]", f->name, i);
+	json_reader_fail(r, name, "%s", err.text);
 }
 
 static void read_object(struct json_reader *parent, const struct field *f, uint32_t i, json_t *object, void *to)
@@ -151,14 +158,18 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 {
 	json_t *list = json_reader_array(r, f->name, f->is_required);
 	size_t n = json_array_size(list); // 0 of NULL
+	if (f->type == FIELD_ALLOW &&
+	    json_is_null(json_object_get(r->object, f->name))) // Go writes an empty list like this
+		json_reader_fail(
+			r, f->name,
+			"is null, which may mean all sources or none; to admit all, omit it or allow \"0.0.0.0/0\" (\"::/0\")");
 	if (list == NULL)
 		return;
 	if (n < f->least)
-		json_reader_fail(r, f->name, "must hold at least one %s", f->unit);
+		json_reader_fail(r, f->name, "must hold at least one %s, got an empty list", f->unit);
 	if (n == 0 && f->type == FIELD_ALLOW) // it would be stored as no list
-		json_reader_fail(
-			r, f->name,
-			"is empty; leave it out to let everybody in, or deny \"0.0.0.0/0\" (\"::/0\") to let nobody in");
+		json_reader_fail(r, f->name,
+		                 "is empty; omit it to admit all sources, or deny \"0.0.0.0/0\" (\"::/0\") to admit none");
 	if (n > f->most)
 		json_reader_fail(r, f->name, "at most %llu %s%s, got %zu", (unsigned long long)f->most, f->unit,
 		                 field_plural(f), n);
@@ -260,7 +271,7 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 		const struct field *f = &record->fields[i];
 		const json_t *group = f->group != NULL ? json_object_get(object, f->group) : object;
 		const json_t *list = f->name != NULL ? json_object_get(group, f->name) : NULL;
-		for (size_t k = 0; k < json_array_size(list); k++) {
+		for (size_t k = 0; k < json_array_size(list) && json_array_size(warnings) < FIELDS_WARNINGS_MAX; k++) {
 			const json_t *element = json_array_get(list, k);
 			const char *typed = json_string_value(element);
 			if (!field_lists_objects(f) && !(typed != NULL && takes_any_prefix(f) && typed_prefix_lacks_length(typed)))
@@ -271,11 +282,12 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 				fields_json_warn(f->record, element, inner, warnings);
 				continue;
 			}
-			(void)text_format(
-				text, sizeof text,
-				"%s: \"%s\" looks like a network, but is taken for this one address (/%d); add its length", inner,
-				typed, strchr(typed, ':') != NULL ? 128 : 32);
+			(void)text_format(text, sizeof text,
+			                  "%s: \"%s\" looks like a network, but is read as a single address (/%d); add its length",
+			                  inner, typed, strchr(typed, ':') != NULL ? 128 : 32);
 			json_array_append_new(warnings, json_string_nocheck(text));
+			if (json_array_size(warnings) == FIELDS_WARNINGS_MAX)
+				json_array_append_new(warnings, json_string("further warnings are not shown"));
 		}
 	}
 }

@@ -1,23 +1,22 @@
 #include "common/io/json_reader.h"
 
+#include <ctype.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/input_file.h"
+#include "common/io/json_text.h"
+
+#define DIGITS "0123456789"
+#define EXACT_MAX 9007199254740992.0 // 2^53: a double holds each whole number up to it
 
 int json_read_text(const char *text, size_t n, json_t **ret_root, struct error *err)
 {
-	json_error_t where;
-	json_t *root = json_loadb(text, n, JSON_REJECT_DUPLICATES, &where);
-	if (root == NULL && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (root == NULL)
-		return error_set(err, ERR_INVALID, "line %d, column %d: %s", where.line, where.column, where.text);
-	*ret_root = root;
-	return 0;
+	return json_text_parse(text, n, ret_root, err);
 }
 
 int json_read_file(const char *path, size_t max_bytes, json_t **ret_root, struct error *err)
@@ -32,16 +31,52 @@ int json_read_file(const char *path, size_t max_bytes, json_t **ret_root, struct
 	return code == 0 ? 0 : error_prefix(err, "%s: ", input_file_name(path));
 }
 
+json_t *json_given(const json_t *object, const char *field)
+{
+	json_t *value = json_object_get(object, field);
+	return json_is_null(value) ? NULL : value;
+}
+
+// PowerShell writes a value that is nested more than two levels deep as a string.
+static bool is_flattened(const char *text)
+{
+	return strncmp(text, "@{", 2) == 0 || strncmp(text, "System.", 7) == 0;
+}
+
+const char *json_describe(const json_t *value, char *buf)
+{
+	const char *text = json_string_value(value);
+	switch (value != NULL ? json_typeof(value) : JSON_NULL) {
+	case JSON_OBJECT: return "an object";
+	case JSON_ARRAY: return "a list";
+	case JSON_TRUE: return "true";
+	case JSON_FALSE: return "false";
+	case JSON_NULL: return "null";
+	case JSON_INTEGER:
+		(void)text_format(buf, JSON_DESCRIPTION_BYTES, "the number %lld", (long long)json_integer_value(value));
+		break;
+	case JSON_REAL: (void)text_format(buf, JSON_DESCRIPTION_BYTES, "the number %.15g", json_real_value(value)); break;
+	case JSON_STRING:
+		(void)text_format(buf, JSON_DESCRIPTION_BYTES, "the string \"%.60s%s\"%s", text,
+		                  json_string_length(value) > 60 ? "..." : "",
+		                  is_flattened(text) ? " (in PowerShell, use ConvertTo-Json -Depth 10)" : "");
+		break;
+	}
+	return buf;
+}
+
 void json_reader_init(struct json_reader *r, json_t *object, const char *path, struct error *err)
 {
 	*r = (struct json_reader){ .object = object, .err = err };
 	(void)text_format(r->path, sizeof r->path, "%s", path);
 	if (err->code == 0 && !json_is_object(object)) {
+		char got[JSON_DESCRIPTION_BYTES];
 		size_t n = strlen(path);
 		if (n == 0)
-			error_set(err, ERR_INVALID, "must be a JSON object ({...})");
+			error_set(err, ERR_INVALID, "must be a JSON object ({...}), got %s", json_describe(object, got));
 		else
-			error_set(err, ERR_INVALID, "%.*s: must be an object ({...})", (int)(n - 1), path);
+			error_set(err, ERR_INVALID, "%.*s: must be an object ({...}), got %s", (int)(n - 1), path,
+			          json_describe(object, got));
 	}
 }
 
@@ -57,6 +92,29 @@ void json_reader_fail(struct json_reader *r, const char *field, const char *form
 	error_set(r->err, ERR_INVALID, "%s%s: %s", r->path, field, text);
 }
 
+// Messages end up in logs, so they never quote a password.
+static bool is_secret(const char *field)
+{
+	return strcmp(field, "password") == 0;
+}
+
+static void fail_type(struct json_reader *r, const char *field, const char *wanted, const json_t *value,
+                      const char *hint)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	json_reader_fail(r, field, "must be %s, got %s%s", wanted,
+	                 is_secret(field) && json_is_number(value) ? "a number" : json_describe(value, got), hint);
+}
+
+// Is it the wanted name, apart from case, spaces and characters outside ASCII?
+static bool is_disguised(const char *field, const char *wanted)
+{
+	for (; *field != '\0'; field++)
+		if (isgraph((unsigned char)*field) && tolower((unsigned char)*field) != *wanted++)
+			return false;
+	return *wanted == '\0';
+}
+
 // A field that is there, and may be a typing error of this one; or NULL.
 static const char *find_like(const struct json_reader *r, const char *wanted)
 {
@@ -64,7 +122,7 @@ static const char *find_like(const struct json_reader *r, const char *wanted)
 	json_t *value;
 	json_object_foreach(r->object, field, value)
 	{
-		if (text_is_like(field, wanted))
+		if (text_is_like(field, wanted) || is_disguised(field, wanted))
 			return field;
 	}
 	return NULL;
@@ -77,11 +135,13 @@ static json_t *take(struct json_reader *r, const char *field, bool is_required)
 		return NULL;
 	CHECK(r->n_seen < JSON_FIELDS_MAX);
 	r->seen[r->n_seen++] = field;
-	json_t *value = json_object_get(r->object, field);
+	json_t *value = json_given(r->object, field);
 	if (value == NULL && is_required) {
 		const char *other = find_like(r, field);
-		if (other != NULL)
-			json_reader_fail(r, field, "is missing; there is \"%s\"", other);
+		if (json_object_get(r->object, field) != NULL)
+			json_reader_fail(r, field, "is required, got null");
+		else if (other != NULL)
+			json_reader_fail(r, field, "is missing; found \"%.60s\" instead", other);
 		else
 			json_reader_fail(r, field, "is missing");
 	}
@@ -90,19 +150,22 @@ static json_t *take(struct json_reader *r, const char *field, bool is_required)
 
 bool json_reader_has(struct json_reader *r, const char *field)
 {
-	return r->err->code == 0 && json_object_get(r->object, field) != NULL;
+	return r->err->code == 0 && json_given(r->object, field) != NULL;
 }
 
 static void read_string(struct json_reader *r, const char *field, bool is_required, char *buf, size_t size)
 {
+	char got[JSON_DESCRIPTION_BYTES];
 	json_t *value = take(r, field, is_required);
 	if (value == NULL)
 		return;
 	if (!json_is_string(value))
-		json_reader_fail(r, field, "must be a string");
+		fail_type(r, field, "a string", value,
+		          json_is_number(value) || json_is_boolean(value) ? "; put it in quotes" : "");
 	else if (strlen(json_string_value(value)) != json_string_length(value) ||
 	         !text_copy(buf, size, json_string_value(value)))
-		json_reader_fail(r, field, "must be at most %zu characters", size - 1);
+		json_reader_fail(r, field, "must be at most %zu characters, got %s", size - 1,
+		                 is_secret(field) ? "more" : json_describe(value, got));
 }
 
 void json_reader_string(struct json_reader *r, const char *field, char *buf, size_t size)
@@ -115,18 +178,58 @@ void json_reader_string_or(struct json_reader *r, const char *field, char *buf, 
 	read_string(r, field, false, buf, size);
 }
 
+// YAML's floats arrive as strings, because 1e5 and 1.0 are valid names too. "1.000" is not accepted: it may mean a thousand.
+static bool parse_float(const char *text, double *ret_value)
+{
+	char *end;
+	const size_t n_digits = strspn(text, DIGITS);
+	if (n_digits == 0 || text[strspn(text, DIGITS ".eE+-")] != '\0' ||
+	    (strpbrk(text, "eE") == NULL && strcmp(text + n_digits, ".0") != 0))
+		return false;
+	*ret_value = strtod(text, &end);
+	return *end == '\0';
+}
+
+static bool read_whole(const json_t *value, json_int_t *ret_n)
+{
+	double real = json_real_value(value);
+	*ret_n = json_integer_value(value);
+	if (!json_is_real(value) && !(json_is_string(value) && parse_float(json_string_value(value), &real)))
+		return json_is_integer(value);
+	if (real < -EXACT_MAX || real > EXACT_MAX)
+		return false;
+	*ret_n = (json_int_t)real;
+	return (double)*ret_n == real;
+}
+
+bool json_is_zero(const json_t *value)
+{
+	json_int_t n;
+	return read_whole(value, &n) && n == 0;
+}
+
+static const char *hint_at_number(const char *text)
+{
+	uint64_t n;
+	if (text == NULL || !text_parse_u64(text, 0, INT64_MAX, &n))
+		return "";
+	return text[0] == '0' && text[1] != '\0' ? "; remove the leading zero" : "; remove the quotes";
+}
+
 static void read_u64(struct json_reader *r, const char *field, bool is_required, uint64_t min, uint64_t max,
                      uint64_t *ret_value)
 {
 	json_t *value = take(r, field, is_required);
 	if (value == NULL)
 		return;
-	if (!json_is_integer(value)) {
-		json_reader_fail(r, field, "must be a whole number from %llu to %llu", (unsigned long long)min,
-		                 (unsigned long long)max);
+	json_int_t n;
+	if (!read_whole(value, &n)) {
+		char wanted[80];
+		(void)text_format(wanted, sizeof wanted, "a whole number from %llu to %llu", (unsigned long long)min,
+		                  (unsigned long long)max);
+		fail_type(r, field, wanted, value, hint_at_number(json_string_value(value)));
 		return;
 	}
-	json_int_t n = json_integer_value(value);
 	if (n < 0 || (uint64_t)n < min || (uint64_t)n > max)
 		json_reader_fail(r, field, "must be %llu to %llu, got %lld", (unsigned long long)min, (unsigned long long)max,
 		                 (long long)n);
@@ -150,7 +253,7 @@ void json_reader_bool_or(struct json_reader *r, const char *field, bool *ret_val
 	if (value == NULL)
 		return;
 	if (!json_is_boolean(value))
-		json_reader_fail(r, field, "must be true or false");
+		fail_type(r, field, "true or false", value, "");
 	else
 		*ret_value = json_is_true(value);
 }
@@ -159,7 +262,7 @@ json_t *json_reader_array(struct json_reader *r, const char *field, bool is_requ
 {
 	json_t *value = take(r, field, is_required);
 	if (value != NULL && !json_is_array(value)) {
-		json_reader_fail(r, field, "must be a list ([...])");
+		fail_type(r, field, "a list ([...])", value, "");
 		return NULL;
 	}
 	return value;
@@ -169,10 +272,21 @@ json_t *json_reader_object(struct json_reader *r, const char *field, bool is_req
 {
 	json_t *value = take(r, field, is_required);
 	if (value != NULL && !json_is_object(value)) {
-		json_reader_fail(r, field, "must be an object ({...})");
+		fail_type(r, field, "an object ({...})", value, "");
 		return NULL;
 	}
 	return value;
+}
+
+const char *json_reader_element(struct json_reader *r, const char *field, const json_t *list, size_t index)
+{
+	char name[JSON_PATH_BYTES];
+	const json_t *element = json_array_get(list, index);
+	if (!json_is_string(element)) {
+		(void)text_format(name, sizeof name, "%s[%zu]", field, index);
+		fail_type(r, name, "a string", element, "");
+	}
+	return json_string_value(element);
 }
 
 const char *json_reader_path(const struct json_reader *r, const char *field, int index, char *buf)
@@ -195,13 +309,12 @@ static bool was_seen(const struct json_reader *r, const char *field)
 static void fail_unknown(struct json_reader *r, const char *field)
 {
 	for (uint32_t i = 0; i < r->n_seen; i++) {
-		if (text_is_like(field, r->seen[i])) {
-			error_set(r->err, ERR_INVALID, "%s%s: is not a field that is known here; did you mean \"%s\"?", r->path,
-			          field, r->seen[i]);
+		if (text_is_like(field, r->seen[i]) || is_disguised(field, r->seen[i])) {
+			error_set(r->err, ERR_INVALID, "%s%.60s: unknown field; did you mean \"%s\"?", r->path, field, r->seen[i]);
 			return;
 		}
 	}
-	error_set(r->err, ERR_INVALID, "%s%.60s: is not a field that is known here", r->path, field);
+	error_set(r->err, ERR_INVALID, "%s%.60s: unknown field", r->path, field);
 }
 
 int json_reader_finish(struct json_reader *r)

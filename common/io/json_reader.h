@@ -3,6 +3,8 @@
 //
 // A reader visits one object. The first failure is kept in the error and all later calls do nothing, so that a caller reads
 // all its fields and checks once, in json_reader_finish, which also finds the fields that nobody asked for.
+//
+// A null counts as an absent field. A whole number may be written as a float, like 80.0 or 1e+09.
 #pragma once
 
 #include <jansson.h>
@@ -28,6 +30,15 @@ NODISCARD int json_read_text(const char *text, size_t n, json_t **ret_root, stru
 // Reads a whole file ("-": standard input) of at most max_bytes. ERR_IO, ERR_LIMIT, or as json_read_text.
 NODISCARD int json_read_file(const char *path, size_t max_bytes, json_t **ret_root, struct error *err);
 
+// The value of a field; NULL when it is absent or null.
+json_t *json_given(const json_t *object, const char *field);
+
+bool json_is_zero(const json_t *value); // in any notation
+
+// Describes a value for a message, like `the string "80"` or `a list`. Returns buf or a constant.
+#define JSON_DESCRIPTION_BYTES 160
+const char *json_describe(const json_t *value, char *buf);
+
 // err must be zeroed. Fails at once when `object` is none.
 void json_reader_init(struct json_reader *r, json_t *object, const char *path, struct error *err);
 
@@ -43,6 +54,9 @@ void json_reader_bool_or(struct json_reader *r, const char *field, bool *ret_val
 // NULL when missing, if that is allowed, or on failure. Borrowed.
 json_t *json_reader_array(struct json_reader *r, const char *field, bool is_required);
 json_t *json_reader_object(struct json_reader *r, const char *field, bool is_required);
+
+// The string at an index of the field's list. Any other value is a failure, and gives NULL.
+const char *json_reader_element(struct json_reader *r, const char *field, const json_t *list, size_t index);
 
 // A failure of the caller's own finding about a field; keeps the first one.
 void json_reader_fail(struct json_reader *r, const char *field, const char *format, ...)

@@ -32,13 +32,14 @@ bool json_text_is_bundle_key(const char *key)
 	return json_text_is_bundle_list(key) || strcmp(key, "settings") == 0;
 }
 
-int json_text_locate(const char *text, size_t offset, struct error *err)
+// Counts as jansson does: the column is that of the last character read, and 0 behind a line feed.
+int json_text_locate(const char *text, size_t n_read, struct error *err)
 {
 	size_t line = 1;
-	size_t column = 1;
-	for (size_t i = 0; i < offset; i++) {
+	size_t column = 0;
+	for (size_t i = 0; i < n_read; i++) {
 		line += text[i] == '\n';
-		column = text[i] == '\n' ? 1 : column + ((text[i + 1] & 0xc0) != 0x80);
+		column = text[i] == '\n' ? 0 : column + ((text[i] & 0xc0) != 0x80);
 	}
 	return error_prefix(err, "line %zu, column %zu: ", line, column);
 }
@@ -46,12 +47,11 @@ int json_text_locate(const char *text, size_t offset, struct error *err)
 // Skips white space, and returns the next byte; 0 at the end.
 static char peek(struct cursor *c)
 {
-	for (; c->at < c->n; c->at++) {
-		const char next = c->text[c->at];
-		if (next != ' ' && next != '\n' && next != '\r' && next != '\t')
-			return next;
-	}
-	return '\0';
+	size_t i = c->at;
+	while (i < c->n && (c->text[i] == ' ' || c->text[i] == '\n' || c->text[i] == '\r' || c->text[i] == '\t'))
+		i++;
+	c->at = i;
+	return (char)(i < c->n ? c->text[i] : 0);
 }
 
 static bool consume(struct cursor *c, const char *word)
@@ -66,7 +66,7 @@ static bool consume(struct cursor *c, const char *word)
 static int fail_at(const struct cursor *c, size_t offset, enum error_code code, const char *what)
 {
 	error_set(c->err, code, "%s", what);
-	(void)json_text_locate(c->text, offset < c->n || c->n == 0 ? offset : c->n - 1, c->err);
+	(void)json_text_locate(c->text, offset < c->n ? offset + 1 : c->n, c->err);
 	return code;
 }
 
@@ -217,6 +217,15 @@ static bool is_at_bundle(struct cursor c)
 	return consume(&c, "{") && (consume(&c, "\"vips\"") || consume(&c, "\"groups\"") || consume(&c, "\"settings\""));
 }
 
+// Stray text behind a document usually means a misplaced brace, which explains more than the document's missing fields.
+static int check_next(struct cursor *c)
+{
+	(void)consume(c, BOM); // of a file that `cat` has appended
+	const char next = peek(c);
+	return c->at == c->n || next == '{' || next == '[' ? 0
+	                                                   : fail_expected(c, "another document or the end of the file");
+}
+
 static int split_value(struct cursor *c, const char *name, enum place place)
 {
 	char path[PATH_BYTES];
@@ -232,6 +241,8 @@ static int split_value(struct cursor *c, const char *name, enum place place)
 	} else {
 		code = parse_value(c, &(struct size){ 0 }, &root);
 	}
+	if (code == 0 && place == IN_STREAM)
+		code = check_next(c);
 	if (code == 0)
 		code = root != NULL ? c->take(&(struct document_part){ root, path, place == IN_BUNDLE }, c->user, c->err)
 		                    : no_memory(c);
@@ -243,15 +254,10 @@ int json_text_split(const char *text, size_t n, document_part_fn take, void *use
 {
 	struct cursor c = { .text = text, .n = n, .take = take, .user = user, .err = err };
 	char name[PATH_BYTES] = "";
-	for (size_t i = 1;; i++) {
-		int code = check_start(&c);
-		if (code == 0)
-			code = split_value(&c, name, IN_STREAM);
-		if (code != 0)
-			return code;
-		(void)consume(&c, BOM); // of a file that `cat` has appended
-		if (peek(&c) == '\0' && c.at == n)
-			return 0;
+	int code = check_start(&c);
+	for (size_t i = 1; code == 0 && c.at < n; i++) {
+		code = split_value(&c, name, IN_STREAM);
 		(void)text_format(name, sizeof name, "[%zu]", i);
 	}
+	return code;
 }

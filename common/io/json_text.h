@@ -32,5 +32,5 @@ NODISCARD int json_text_parse(const char *text, size_t n, json_t **ret_root, str
 // Calls `take` for each part of a stream, until the first error.
 NODISCARD int json_text_split(const char *text, size_t n, document_part_fn take, void *user, struct error *err);
 
-// Puts the line and column of a byte before the error's text, and returns its code.
-int json_text_locate(const char *text, size_t offset, struct error *err);
+// Puts the line and column of the last byte read before the error's text, and returns its code.
+int json_text_locate(const char *text, size_t n_read, struct error *err);

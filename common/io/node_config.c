@@ -75,11 +75,11 @@ static void read_gateways(struct node_config *c, struct json_reader *r)
 		return;
 	size_t n = json_array_size(array);
 	if (n == 0 || n > NODE_GATEWAYS_MAX) {
-		json_reader_fail(r, "gateways", "must hold 1 to %d addresses", NODE_GATEWAYS_MAX);
+		json_reader_fail(r, "gateways", "must hold 1 to %d addresses, got %zu", NODE_GATEWAYS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++)
-		read_gateway(c, r, json_string_value(json_array_get(array, i)));
+		read_gateway(c, r, json_reader_element(r, "gateways", array, i));
 }
 
 // DPDK's LACP needs a transmit call every 100 ms, which a sleeping worker does not make.
@@ -207,16 +207,18 @@ static void read_managers(struct node_config *c, struct json_reader *r)
 		return;
 	size_t n = json_array_size(array);
 	if (n == 0 || n > NODE_MANAGERS_MAX) {
-		json_reader_fail(r, "managers", "must hold 1 to %d of ADDRESS:PORT", NODE_MANAGERS_MAX);
+		json_reader_fail(r, "managers", "must hold 1 to %d of ADDRESS:PORT, got %zu", NODE_MANAGERS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
-		const char *text = json_string_value(json_array_get(array, i));
+		const char *text = json_reader_element(r, "managers", array, i);
 		struct ip_addr addr;
 		uint16_t port;
 		struct error err = { 0 };
-		if (text == NULL || !text_copy(c->managers[i], sizeof c->managers[i], text))
-			json_reader_fail(r, "managers", "must hold ADDRESS:PORT as strings");
+		if (text == NULL)
+			return;
+		if (!text_copy(c->managers[i], sizeof c->managers[i], text))
+			json_reader_fail(r, "managers", "must hold ADDRESS:PORT, got \"%.60s...\"", text);
 		else if (ip_endpoint_parse(text, &addr, &port, &err) != 0)
 			json_reader_fail(r, "managers", "%s", err.text);
 		c->manager_list[i] = c->managers[i];
@@ -231,13 +233,16 @@ static void read_eal(struct node_config *c, struct json_reader *r)
 		return;
 	size_t n = json_array_size(array);
 	if (n > NODE_EAL_ARGS_MAX) {
-		json_reader_fail(r, "eal", "at most %d arguments", NODE_EAL_ARGS_MAX);
+		json_reader_fail(r, "eal", "at most %d arguments, got %zu", NODE_EAL_ARGS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
-		const char *text = json_string_value(json_array_get(array, i));
-		if (text == NULL || !text_copy(c->eal_args[i], sizeof c->eal_args[i], text))
-			json_reader_fail(r, "eal", "must hold strings of at most %zu characters", sizeof c->eal_args[i] - 1);
+		const char *text = json_reader_element(r, "eal", array, i);
+		if (text == NULL)
+			return;
+		if (!text_copy(c->eal_args[i], sizeof c->eal_args[i], text))
+			json_reader_fail(r, "eal", "must hold strings of at most %zu characters, got %zu",
+			                 sizeof c->eal_args[i] - 1, strlen(text));
 	}
 	c->n_eal_args = (uint32_t)n;
 }

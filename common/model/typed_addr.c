@@ -17,6 +17,9 @@ static const char *find_cause(const char *text)
 {
 	struct ip_addr addr;
 	uint16_t port;
+	for (const char *at = text; *at != '\0'; at++)
+		if ((unsigned char)*at > '~')
+			return ": it contains an invisible or non-ASCII character";
 	if (strstr(text, "://") != NULL)
 		return ": it is a URL";
 	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)

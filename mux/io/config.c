@@ -37,10 +37,12 @@ static void read_encap_sources(struct node_config *c, struct json_reader *r)
 		json_reader_fail(r, "encap_sources", "must hold at most one prefix of each address family");
 	for (size_t i = 0; i < n && r->err->code == 0; i++) {
 		struct ip_prefix *p = &c->encap_sources[i];
+		char got[JSON_DESCRIPTION_BYTES];
 		const char *text = json_string_value(json_array_get(array, i));
 		const char *problem = NULL;
 		if (text == NULL || strchr(text, '/') == NULL)
-			json_reader_fail(r, "encap_sources", "must hold prefixes as strings, like \"10.0.4.0/28\"");
+			json_reader_fail(r, "encap_sources", "must hold prefixes as strings, like \"10.0.4.0/28\", got %s",
+			                 json_describe(json_array_get(array, i), got));
 		else if (ip_prefix_parse(text, p, &err) != 0)
 			json_reader_fail(r, "encap_sources", "%s", err.text);
 		else if ((problem = problem_of_source(c, p)) != NULL)

@@ -3,9 +3,11 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/io/json_text.h"
 #include "common/model/limits.h"
 #include "manager/core/trust/share.h"
+
+// The count ends after so many bytes without a VIP or group. The largest VIP has less, and the parser refuses other text sooner.
+#define GAP_BYTES (4u << 20)
 
 struct word {
 	const char *text; // without quotes and colon
@@ -52,16 +54,14 @@ void census_add(struct census *c, const char *text, size_t n, bool may_be_foreig
 	struct census sum = *c;
 	struct word key = { "", 0, true }; // the last one
 	bool has_tenant = false;
-	size_t n_words = 0; // since the last VIP or group: the parser refuses an oversized document sooner
-	for (size_t i = 0;
-	     i < n && n_words <= DOCUMENT_VALUES_MAX && sum.n_vips <= LIMIT_VIPS && sum.n_groups <= LIMIT_GROUPS;) {
+	size_t end = n < GAP_BYTES ? n : GAP_BYTES;
+	for (size_t i = 0; i < end && sum.n_vips <= LIMIT_VIPS && sum.n_groups <= LIMIT_GROUPS;) {
 		if (separates[(unsigned char)text[i]]) {
 			i++;
 			continue;
 		}
 		struct word w;
-		i = read_word(text, n, i, &w);
-		n_words++;
+		i = read_word(text, end, i, &w);
 		if (!w.is_key) {
 			sum.n_access += (is(&key, "allow") || is(&key, "deny")) && w.n > 0 && isdigit((unsigned char)w.text[0]);
 			continue;
@@ -75,7 +75,7 @@ void census_add(struct census *c, const char *text, size_t n, bool may_be_foreig
 		sum.n_vips += is(&key, "vip");
 		sum.n_groups += is(&key, "rules");
 		if (is(&key, "vip") || is(&key, "rules"))
-			n_words = 0;
+			end = n < i + GAP_BYTES ? n : i + GAP_BYTES;
 	}
 	if (has_tenant || !may_be_foreign)
 		*c = sum;

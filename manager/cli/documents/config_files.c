@@ -11,16 +11,34 @@
 #include "common/io/fields_json.h"
 #include "common/io/input_file.h"
 #include "common/io/json_reader.h"
-#include "common/model/limits.h"
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/document_dir.h"
 #include "manager/cli/documents/group_json.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/documents/vip_json.h"
+#include "manager/core/trust/share.h"
+
+#define FILE_PARTS_MAX 150000 // each VIP and group in a list of its own
+
+// Aliases make documents of any size from a short text. Without them, share_document_bytes stays below this multiple of the text.
+#define EXPANSION_FACTOR 24
+#define EXPANSION_FREE_MB 32
+
+// A set while it is read.
+struct intake {
+	struct config_set *set;
+	bool is_new_cluster; // as census_check has it
+	bool is_full; // the documents are past a limit together, so no further file is read
+	struct census census; // of the documents in the set
+	json_t *groups_by_tenant; // their numbers
+	uint64_t n_text_bytes;
+	uint64_t n_document_bytes;
+	uint32_t n_parts; // of the current file
+};
 
 static int no_memory(struct error *err)
 {
-	return error_set(err, ERR_NO_MEMORY, "memory is short");
+	return error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
 void config_set_fini(struct config_set *set)
@@ -64,11 +82,22 @@ static void add_warnings(struct config_set *set, const struct record *record, co
 	fields_json_warn(record, root, where, set->warnings);
 }
 
-static int add_vip(struct config_set *set, json_t *root, const char *path, struct error *err)
+static int check_room(struct intake *in, const struct census *census, struct error *err)
 {
+	int code = census_check(census, in->is_new_cluster, err);
+	if (code == 0 && in->n_document_bytes > ((uint64_t)EXPANSION_FREE_MB << 20) + EXPANSION_FACTOR * in->n_text_bytes)
+		code = error_set(err, ERR_LIMIT,
+		                 "aliases expand %llu bytes of YAML to more than %d MiB of documents; write them out, or apply "
+		                 "fewer at a time",
+		                 (unsigned long long)in->n_text_bytes, EXPANSION_FREE_MB);
+	in->is_full = code != 0;
+	return code;
+}
+
+static int add_vip(struct intake *in, json_t *root, const char *path, struct error *err)
+{
+	struct config_set *set = in->set;
 	struct vip_config *config;
-	if (set->n_vips == LIMIT_VIPS)
-		return error_set(err, ERR_LIMIT, "a cluster has at most %d VIPs, and the documents hold more", LIMIT_VIPS);
 	const bool lacks_address = vip_json_lacks_address(root);
 	int code = lacks_address ? vip_json_read_unplaced(root, path, set->n_vips, &config, err)
 	                         : vip_json_read(root, path, &config, err);
@@ -83,11 +112,29 @@ static int add_vip(struct config_set *set, json_t *root, const char *path, struc
 	set->vips[set->n_vips++] =
 		(struct config_vip){ .config = config, .file = set->n_files - 1, .lacks_address = lacks_address };
 	add_warnings(set, &vip_record, root, path);
-	return 0;
+	in->census.n_vips++;
+	in->n_document_bytes += share_document_bytes(config, NULL);
+	in->census.n_access += share_access_entries(config);
+	return check_room(in, &in->census, err);
 }
 
-static int add_group(struct config_set *set, json_t *root, const char *path, struct error *err)
+static int count_group(struct intake *in, const char *tenant, const char *path, struct error *err)
 {
+	const json_int_t n = json_integer_value(json_object_get(in->groups_by_tenant, tenant)) + 1;
+	if (json_object_set_new(in->groups_by_tenant, tenant, json_integer(n)) != 0)
+		return no_memory(err);
+	in->census.n_groups++;
+	if (n <= LIMIT_GROUPS_PER_TENANT)
+		return check_room(in, &in->census, err);
+	in->is_full = true;
+	return error_set(err, ERR_LIMIT,
+	                 "%stenant: a tenant has at most %d security groups, and the documents hold more for \"%s\"", path,
+	                 LIMIT_GROUPS_PER_TENANT, tenant);
+}
+
+static int add_group(struct intake *in, json_t *root, const char *path, struct error *err)
+{
+	struct config_set *set = in->set;
 	char name[GROUP_TEXT_BYTES];
 	struct change put = { .key.kind = OBJECT_GROUP };
 	int code = group_json_read(root, path, &put.group, err);
@@ -95,10 +142,13 @@ static int add_group(struct config_set *set, json_t *root, const char *path, str
 		return code;
 	put.key.addr = put.group->id;
 	set->has_groups = true;
+	in->n_document_bytes += share_document_bytes(NULL, put.group);
 	if (store_lookup_group(&set->groups, &put.key.addr) != NULL)
-		code = error_set(err, ERR_INVALID, "%sgroup: %s has another document already", path,
-		                 security_group_format(put.group, name));
-	else if (store_apply(&set->groups, &put) != 0)
+		code =
+			error_set(err, ERR_INVALID, "%sgroup: %s is defined twice", path, security_group_format(put.group, name));
+	else
+		code = count_group(in, put.group->tenant, path, err);
+	if (code == 0 && store_apply(&set->groups, &put) != 0)
 		code = no_memory(err);
 	change_fini(&put);
 	return code;
@@ -110,18 +160,18 @@ static bool is_group(const json_t *root)
 	       (json_object_get(root, "group") != NULL || json_object_get(root, "rules") != NULL);
 }
 
-static int add_either(struct config_set *set, json_t *root, const char *path, struct error *err)
-{
-	return is_group(root) ? add_group(set, root, path, err) : add_vip(set, root, path, err);
-}
+static int add_part(const struct document_part *part, void *user, struct error *err);
 
-static int add_list(struct config_set *set, json_t *list, const char *name, struct error *err)
+// The readers split most lists themselves, and leave them empty. `name` is the list's key in a bundle, or "".
+static int add_list(struct intake *in, json_t *list, const char *path, const char *name, struct error *err)
 {
-	char path[JSON_PATH_BYTES];
+	char inner[JSON_PATH_BYTES];
+	const bool is_in_bundle = name[0] != '\0';
+	const int n_path = (int)strlen(path) - (!is_in_bundle && path[0] != '\0');
 	int code = 0;
 	for (size_t i = 0; code == 0 && i < json_array_size(list); i++) {
-		(void)text_format(path, sizeof path, "%s[%zu].", name, i);
-		code = add_either(set, json_array_get(list, i), path, err);
+		(void)text_format(inner, sizeof inner, "%.*s%s[%zu].", n_path, path, name, i);
+		code = add_part(&(struct document_part){ json_array_get(list, i), inner, is_in_bundle }, in, err);
 	}
 	return code;
 }
@@ -136,7 +186,8 @@ static int add_settings(struct config_set *set, json_t *root, const char *path, 
 		return are_twins(set->files[set->settings_file], set->files[set->n_files - 1]) &&
 		               cluster_settings_equal(&set->settings, &settings)
 		           ? 0
-		           : error_set(err, ERR_INVALID, "settings: are in another file already");
+		           : error_set(err, ERR_INVALID, "the settings are already defined in %.200s",
+		                       set->files[set->settings_file]);
 	set->has_settings = true;
 	set->settings = settings;
 	set->settings_file = set->n_files - 1;
@@ -144,24 +195,31 @@ static int add_settings(struct config_set *set, json_t *root, const char *path, 
 	return 0;
 }
 
-static int add_bundle(struct config_set *set, json_t *root, struct error *err)
+static int fail_kind(const char *path, const char *got, struct error *err)
 {
+	error_set(err, ERR_INVALID,
+	          "expected a VIP, a group, settings, or an object with \"vips\", \"groups\" or \"settings\", got %s", got);
+	return path[0] != '\0' ? error_prefix(err, "%.*s: ", (int)strlen(path) - 1, path) : ERR_INVALID;
+}
+
+static int add_bundle(struct intake *in, json_t *root, const char *path, struct error *err)
+{
+	struct config_set *set = in->set;
+	char inner[JSON_PATH_BYTES];
 	struct json_reader r;
-	json_reader_init(&r, root, "", err);
+	json_reader_init(&r, root, path, err);
 	json_t *settings = json_reader_object(&r, "settings", false);
 	json_t *vips = json_reader_array(&r, "vips", false);
 	json_t *groups = json_reader_array(&r, "groups", false);
 	set->has_groups = set->has_groups || groups != NULL;
 	int code = json_reader_finish(&r);
 	if (code == 0 && settings == NULL && vips == NULL && groups == NULL)
-		code = error_set(err, ERR_INVALID,
-		                 "must be a VIP's document or a group's, a list of such, or an object with \"vips\", "
-		                 "\"groups\" or \"settings\"");
+		code = fail_kind(path, json_object_size(root) == 0 ? "an empty object" : "only null", err);
 	if (code == 0 && settings != NULL)
-		code = add_settings(set, settings, "settings.", err);
+		code = add_settings(set, settings, json_reader_path(&r, "settings", -1, inner), err);
 	if (code == 0)
-		code = add_list(set, groups, "groups", err);
-	return code != 0 || vips == NULL ? code : add_list(set, vips, "vips", err);
+		code = add_list(in, groups, path, "groups", err);
+	return code != 0 ? code : add_list(in, vips, path, "vips", err);
 }
 
 // Documents by themselves are known by their fields.
@@ -169,6 +227,7 @@ static bool is_settings(json_t *root)
 {
 	const char *key;
 	json_t *value;
+	bool has_value = false; // nulls alone must not reset the settings
 	json_object_foreach(root, key, value)
 	{
 		uint32_t i = 0;
@@ -177,8 +236,9 @@ static bool is_settings(json_t *root)
 			i++;
 		if (i == settings_record.n_fields)
 			return false;
+		has_value = has_value || !json_is_null(value);
 	}
-	return json_object_size(root) > 0 && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
+	return has_value && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
 }
 
 static bool is_bundle(const json_t *root)
@@ -187,21 +247,49 @@ static bool is_bundle(const json_t *root)
 	       json_object_get(root, "groups") != NULL;
 }
 
-static int add_document(json_t *root, void *user, struct error *err)
+static int add_part(const struct document_part *part, void *user, struct error *err)
 {
-	struct config_set *set = user;
-	const char *name = set->files[set->n_files - 1];
+	char got[JSON_DESCRIPTION_BYTES];
+	struct intake *in = user;
+	json_t *root = part->root;
+	const char *path = part->path;
+	const char *name = in->set->files[in->set->n_files - 1];
 	const char *slash = strrchr(name, '/');
 	memset(err, 0, sizeof *err);
+	if (++in->n_parts > FILE_PARTS_MAX)
+		return error_set(err, ERR_LIMIT, "the file has more than %d documents and lists", FILE_PARTS_MAX);
+	if (is_group(root))
+		return add_group(in, root, path, err);
+	if (part->is_in_bundle || json_object_get(root, "vip") != NULL)
+		return add_vip(in, root, path, err);
 	if (json_is_array(root))
-		return add_list(set, root, "", err);
-	if (json_object_get(root, "vip") != NULL || is_group(root))
-		return add_either(set, root, "", err);
-	if (!is_bundle(root) && (strncmp(slash != NULL ? slash + 1 : name, "settings.", 9) == 0 || is_settings(root)))
-		return add_settings(set, root, "", err);
-	const bool lacks_vip =
-		!is_bundle(root) && (json_object_get(root, "tenant") != NULL || json_object_get(root, "endpoints") != NULL);
-	return lacks_vip ? add_vip(set, root, "", err) : add_bundle(set, root, err);
+		return add_list(in, root, path, "", err);
+	if (!json_is_object(root)) {
+		const int code = fail_kind(path, json_describe(root, got), err);
+		return path[0] == '\0' ? error_prefix(err, "line 1, column 1: ") : code;
+	}
+	if (is_bundle(root))
+		return add_bundle(in, root, path, err);
+	if (json_object_get(root, "tenant") != NULL || json_object_get(root, "endpoints") != NULL)
+		return add_vip(in, root, path, err);
+	const char *kind = json_string_value(json_object_get(root, "kind"));
+	if (kind != NULL && json_object_get(root, "apiVersion") != NULL) {
+		(void)text_format(got, sizeof got, "a Kubernetes %.60s (it has apiVersion and kind)", kind);
+		return fail_kind(path, got, err);
+	}
+	if (is_settings(root) || (path[0] == '\0' && strncmp(slash != NULL ? slash + 1 : name, "settings.", 9) == 0))
+		return add_settings(in->set, root, path, err);
+	return add_bundle(in, root, path, err);
+}
+
+static int add_text(struct intake *in, const char *text, size_t n, const char *name, struct error *err)
+{
+	struct census ahead = in->census;
+	census_add(&ahead, text, n, false);
+	in->n_parts = 0;
+	in->n_text_bytes += n;
+	const int code = check_room(in, &ahead, err);
+	return code != 0 ? code : document_split(text, n, name, add_part, in, err);
 }
 
 static int begin_file(struct config_set *set, const char *name, struct error *err)
@@ -249,9 +337,11 @@ static int sort_vips(struct config_set *set, struct error *err)
 int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
+	struct intake in = { .set = &set, .groups_by_tenant = json_object() };
 	int code = begin_file(&set, name, err);
 	if (code == 0)
-		code = document_parse(text, n, name, add_document, &set, err);
+		code = add_text(&in, text, n, name, err);
+	json_decref(in.groups_by_tenant);
 	if (code == 0)
 		code = sort_vips(&set, err);
 	if (code == 0)
@@ -270,11 +360,12 @@ struct reading {
 	config_fault_fn on_fault; // NULL: the first fault ends it
 	void *user;
 	struct error *err;
+	struct intake *intake;
 };
 
 static int go_on(const struct reading *r, int code)
 {
-	if (code == 0 || r->on_fault == NULL)
+	if (code == 0 || r->on_fault == NULL || r->intake->is_full)
 		return code;
 	r->on_fault(r->err, r->user);
 	return 0;
@@ -282,8 +373,15 @@ static int go_on(const struct reading *r, int code)
 
 static int read_file(const struct reading *r, const char *path)
 {
-	const int code = begin_file(r->set, input_file_name(path), r->err);
-	return go_on(r, code != 0 ? code : document_read_file(path, LIMIT_CONFIG_SET_BYTES, add_document, r->set, r->err));
+	char *text = NULL;
+	size_t n = 0;
+	int code = begin_file(r->set, input_file_name(path), r->err);
+	if (code == 0)
+		code = input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, r->err);
+	if (code == 0 && add_text(r->intake, text, n, path, r->err) != 0)
+		code = error_prefix(r->err, "%.200s: ", input_file_name(path));
+	memory_free(text);
+	return go_on(r, code);
 }
 
 // Does the command line name it, too?
@@ -327,22 +425,39 @@ static int read_dir(const struct reading *r, const char *dir)
 	                 first != NULL ? unicode_escape(first, shown, sizeof shown) : "");
 }
 
-static int read_all(const struct reading *r)
+static bool is_directory(const char *path)
 {
-	const char *const *paths = r->paths;
 	struct stat info;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < r->n_paths; i++) {
-		bool is_dir = strcmp(paths[i], "-") != 0 && stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode);
-		code = is_dir ? go_on(r, read_dir(r, paths[i])) : read_file(r, paths[i]);
+	return strcmp(path, "-") != 0 && stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+// Several files may pass a limit together. A single one is counted when it is read.
+static int count_all(const struct reading *r)
+{
+	struct census census = { 0 };
+	for (uint32_t i = 0; i < r->n_paths; i++) {
+		const bool is_counted = r->n_paths > 1 ? strcmp(r->paths[i], "-") != 0 : is_directory(r->paths[i]);
+		if (is_counted && document_dir_count(r->paths[i], &census, r->intake->is_new_cluster, r->err) != 0)
+			return error_prefix(r->err, "%.200s: ", r->paths[i]);
 	}
-	return code != 0 ? code : go_on(r, sort_vips(r->set, r->err));
+	return 0;
+}
+
+static int read_all(struct reading r)
+{
+	struct intake in = { .set = r.set, .is_new_cluster = r.on_fault != NULL, .groups_by_tenant = json_object() };
+	r.intake = &in;
+	int code = count_all(&r);
+	for (uint32_t i = 0; code == 0 && i < r.n_paths; i++)
+		code = is_directory(r.paths[i]) ? go_on(&r, read_dir(&r, r.paths[i])) : read_file(&r, r.paths[i]);
+	json_decref(in.groups_by_tenant);
+	return code != 0 ? code : sort_vips(r.set, r.err);
 }
 
 int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
-	const int code = read_all(&(struct reading){ .set = &set, .paths = paths, .n_paths = n_paths, .err = err });
+	const int code = read_all((struct reading){ .set = &set, .paths = paths, .n_paths = n_paths, .err = err });
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -355,5 +470,6 @@ void config_files_check(const char *const *paths, uint32_t n_paths, struct confi
 {
 	struct error err = { 0 };
 	*ret_set = (struct config_set){ 0 };
-	(void)read_all(&(struct reading){ ret_set, paths, n_paths, on_fault, user, &err });
+	if (read_all((struct reading){ ret_set, paths, n_paths, on_fault, user, &err, NULL }) != 0)
+		on_fault(&err, user);
 }

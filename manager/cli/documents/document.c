@@ -27,25 +27,37 @@ bool document_has_suffix(const char *name)
 static bool is_yaml(const char *text, size_t n, const char *name)
 {
 	size_t i = 0;
-	while (i < n && strchr(" \t\r\n", text[i]) != NULL)
+	while (i < n && (text[i] == ' ' || text[i] == '\t' || text[i] == '\r' || text[i] == '\n'))
 		i++;
 	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == NULL);
 }
 
+int document_split(const char *text, size_t n, const char *name, document_part_fn take, void *user, struct error *err)
+{
+	return is_yaml(text, n, name) ? yaml_tree_parse(text, n, true, take, user, err)
+	                              : json_text_split(text, n, take, user, err);
+}
+
+struct whole {
+	document_fn take;
+	void *user;
+};
+
+static int take_whole(const struct document_part *part, void *user, struct error *err)
+{
+	const struct whole *w = user;
+	return w->take(part->root, w->user, err);
+}
+
 int document_parse(const char *text, size_t n, const char *name, document_fn take, void *user, struct error *err)
 {
+	if (is_yaml(text, n, name))
+		return yaml_tree_parse(text, n, false, take_whole, &(struct whole){ take, user }, err);
 	json_t *root = NULL;
-	const bool reads_yaml = is_yaml(text, n, name);
-	int code = reads_yaml ? yaml_tree_read(text, n, &root, err) : json_read_text(text, n, &root, err);
-	if (code != 0)
-		return code;
-	if (json_is_object(root) || json_is_array(root))
+	int code = json_read_text(text, n, &root, err);
+	if (code == 0)
 		code = take(root, user, err);
-	else
-		code = error_set(err, ERR_INVALID, "line 1, column 1: is neither a JSON object nor a YAML mapping");
 	json_decref(root);
-	if (code == ERR_INVALID && reads_yaml)
-		yaml_tree_locate(text, n, err);
 	return code;
 }
 

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "common/base/error.h"
+#include "common/io/json_text.h"
 
 // Takes what it needs from the tree. Its errors begin with the path of the field.
 typedef int (*document_fn)(json_t *root, void *user, struct error *err);
@@ -18,3 +18,7 @@ NODISCARD int document_parse(const char *text, size_t n, const char *name, docum
 
 // The same of a file (common/io/input_file.h); the sentence begins with its name.
 NODISCARD int document_read_file(const char *path, size_t max_bytes, document_fn take, void *user, struct error *err);
+
+// As document_parse, for a text of many documents: `take` gets one part at a time.
+NODISCARD int document_split(const char *text, size_t n, const char *name, document_part_fn take, void *user,
+                             struct error *err);

@@ -50,6 +50,42 @@ static int is_visible(const struct dirent *entry)
 	return entry->d_name[0] != '.';
 }
 
+// A pipe can be read only once, so it is left to the reader.
+static void count_file(const char *path, unsigned char type, bool may_be_foreign, struct census *census)
+{
+	struct stat info;
+	char *text;
+	size_t n;
+	if ((type != DT_REG && (stat(path, &info) != 0 || !S_ISREG(info.st_mode))) ||
+	    input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, NULL) != 0)
+		return;
+	census_add(census, text, n, may_be_foreign);
+	memory_free(text);
+}
+
+int document_dir_count(const char *path, struct census *census, bool is_new_cluster, struct error *err)
+{
+	char file[PATH_MAX];
+	DIR *dir = opendir(path);
+	if (dir == NULL) {
+		count_file(path, DT_UNKNOWN, false, census);
+		return census_check(census, is_new_cluster, err);
+	}
+	int code = 0;
+	uint32_t n = 0;
+	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != NULL;)
+		if (is_visible(e) && ++n > DOCUMENT_DIR_ENTRIES_MAX)
+			code = error_set(err, ERR_LIMIT, "the directory has more than %d entries", DOCUMENT_DIR_ENTRIES_MAX);
+	rewinddir(dir);
+	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != NULL;) {
+		if (is_visible(e) && document_has_suffix(e->d_name) && text_format(file, sizeof file, "%s/%s", path, e->d_name))
+			count_file(file, e->d_type, document_has_yaml_suffix(e->d_name), census);
+		code = census_check(census, is_new_cluster, err);
+	}
+	closedir(dir);
+	return code;
+}
+
 int document_dir_visit(const char *dir, document_dir_fn visit, const void *user, struct error *err)
 {
 	char path[PATH_MAX];

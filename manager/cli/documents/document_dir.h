@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "common/base/error.h"
+#include "manager/cli/documents/census.h"
 
 // While this file is there, the directory holds files of two exports.
 #define DOCUMENT_DIR_INCOMPLETE "EXPORT-INCOMPLETE"
@@ -15,6 +15,12 @@ struct document_dir_entry {
 	const char *name; // the end of the path
 	bool is_read;
 };
+
+#define DOCUMENT_DIR_ENTRIES_MAX 150000 // a file and a backup for each VIP and group
+
+// Adds a regular file, or the documents of a directory, to the census. It skips anything that it cannot read. ERR_LIMIT: as census_check,
+// or the directory has too many entries.
+NODISCARD int document_dir_count(const char *path, struct census *census, bool is_new_cluster, struct error *err);
 
 // Visits the entries by name, until `visit` fails. ERR_IO, ERR_INVALID, or the code of `visit`.
 typedef int (*document_dir_fn)(const struct document_dir_entry *entry, const void *user, struct error *err);

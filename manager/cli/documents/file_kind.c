@@ -56,7 +56,8 @@ static bool is_top_key(const char *key)
 	return bit_of(top_keys, key) != 0 || text_is_like(key, "tenant") || text_is_like(key, "endpoints");
 }
 
-static void note_key(const char *key, bool is_top, void *user)
+// Returns false once the file is a document for certain.
+static bool note_key(const char *key, bool is_top, void *user)
 {
 	struct signs *s = user;
 	s->telling |= bit_of(telling_keys, key);
@@ -67,6 +68,7 @@ static void note_key(const char *key, bool is_top, void *user)
 	s->is_after_hosts = is_hosts;
 	s->is_play = s->is_play || (is_top && bit_of(play_keys, key) != 0);
 	s->has_expr = s->has_expr || strcmp(key, "expr") == 0;
+	return !s->has_top_key || s->telling == 0;
 }
 
 // An empty file may be a document that was cut off, and Ansible's vault may hide one. Other text is a document that lacks its colons.
@@ -85,7 +87,10 @@ static enum file_kind kind_without_keys(const char *text, size_t n)
 enum file_kind file_kind_of_yaml(const char *text, size_t n)
 {
 	struct signs s = { 0 };
-	if (!yaml_tree_visit_keys(text, n, note_key, &s))
+	const int code = yaml_tree_visit_keys(text, n, note_key, &s);
+	if (code == ERR_LIMIT && (!s.has_top_key || s.has_expr)) // the unread rest may hold documents
+		return FILE_DOUBTFUL;
+	if (code != 0)
 		return FILE_DOCUMENT;
 	if (!s.has_keys)
 		return kind_without_keys(text, n);

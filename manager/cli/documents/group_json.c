@@ -5,6 +5,23 @@
 #include "common/base/memory.h"
 #include "common/io/fields_json.h"
 
+// A null may come from a failed lookup, so it does not open a rule to all addresses.
+static void check_peers(struct json_reader *r)
+{
+	char name[JSON_PATH_BYTES];
+	const json_t *rules = json_object_get(r->object, "rules");
+	for (size_t i = 0; r->err->code == 0 && i < json_array_size(rules); i++) {
+		const json_t *rule = json_array_get(rules, i);
+		const char *key = json_object_get(rule, "prefix") != NULL ? "prefix" : "group";
+		if (!json_is_null(json_object_get(rule, key)) || json_given(rule, "group") != NULL)
+			continue;
+		(void)text_format(name, sizeof name, "rules[%zu].%s", i, key);
+		json_reader_fail(
+			r, name,
+			"is null, so the rule names no peer; to admit all, omit it or use the prefix \"0.0.0.0/0\" (\"::/0\")");
+	}
+}
+
 int group_json_read(json_t *root, const char *path, struct security_group **ret_group, struct error *err)
 {
 	struct json_reader r;
@@ -15,6 +32,7 @@ int group_json_read(json_t *root, const char *path, struct security_group **ret_
 	json_reader_init(&r, root, path, err);
 	(void)json_reader_object(&r, "status", false);
 	fields_json_read(&r, &security_group_record, g);
+	check_peers(&r);
 	int code = json_reader_finish(&r);
 	if (code == 0 && security_group_validate(g, err) != 0)
 		code = error_prefix(err, "%s", path);

@@ -98,7 +98,7 @@ static int explain_bytes(const struct yaml_source *s, struct error *err)
 		                 s->document_mark.column + 1);
 	if (has_at(s->text, s->n, s->at, "%TAG")) {
 		error_set(err, ERR_INVALID, "unsupported directive %%TAG");
-		return json_text_locate(s->text, s->at, err);
+		return json_text_locate(s->text, s->at + 1, err);
 	}
 	size_t i = 0;
 	for (size_t n_given = 0, n_dropped = 0; i + 1 < s->n && n_given < s->parser.problem_offset + n_dropped; i++) {
@@ -107,7 +107,7 @@ static int explain_bytes(const struct yaml_source *s, struct error *err)
 	}
 	error_set(err, ERR_INVALID, "%s, got the byte \\x%02x; save the file as UTF-8 text", s->parser.problem,
 	          (unsigned char)s->text[i]);
-	return json_text_locate(s->text, i, err);
+	return json_text_locate(s->text, i + 1, err);
 }
 
 static int explain_syntax(const struct yaml_source *s, struct error *err)
@@ -173,7 +173,7 @@ int yaml_source_check_breaks(const char *text, size_t n, struct error *err)
 			if (bytes[0] == '\r' && memchr(text + start, '#', i - start) == NULL)
 				continue;
 			error_set(err, ERR_INVALID, "invisible line break %s; remove it, or start a new line", breaks[k].name);
-			return json_text_locate(text, i - last, err);
+			return json_text_locate(text, i + 1, err);
 		}
 	}
 	return 0;

@@ -1,80 +1,51 @@
 #include "manager/cli/documents/yaml_tree.h"
 
 #include <string.h>
-#include <yaml.h>
 
+#include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/json_reader.h"
+#include "manager/cli/documents/yaml_source.h"
 
-// Between brackets libyaml takes no plain value that begins or ends with a colon, as ::/0 and 2001:db8:: do. It gets a noncharacter of Unicode in the
-// place of such a colon, so columns stay as they are.
-#define MASK "\xef\xb7\x90"
-#define MASK_BYTES (sizeof MASK - 1)
-
-struct input {
-	const char *text;
-	size_t n;
-	size_t at;
-};
-
-static bool is_masked(const struct input *in, size_t i)
-{
-	const char *c = in->text + i;
-	if (i == 0 || i + 1 == in->n || c[0] != ':' || c[-1] == '\0' || c[1] == '\0')
-		return false;
-	return (c[1] == ':' && strchr(" \t\n[{,", c[-1]) != NULL) || (c[-1] == ':' && strchr(",]}", c[1]) != NULL);
-}
-
-// libyaml asks for kilobytes at a time.
-static int read_input(void *data, unsigned char *buffer, size_t room, size_t *ret_n)
-{
-	struct input *in = data;
-	unsigned char *end = buffer;
-	for (; in->at < in->n && (size_t)(end - buffer) + MASK_BYTES <= room; in->at++) {
-		if (is_masked(in, in->at))
-			end = mempcpy(end, MASK, MASK_BYTES);
-		else
-			*end++ = (unsigned char)in->text[in->at];
-	}
-	*ret_n = (size_t)(end - buffer);
-	return 1;
-}
-
-static void unmask(char *text)
-{
-	for (const char *from = text; *from != '\0'; from++, text++) {
-		if (strncmp(from, MASK, MASK_BYTES) == 0) {
-			*text = ':';
-			from += MASK_BYTES - 1;
-		} else {
-			*text = *from;
-		}
-	}
-	*text = '\0';
-}
+#define STANDARD_TAG "tag:yaml.org,2002:"
+#define BYTES_PER_VALUE 64 // an alias of a long string counts as several values
+#define PREVIEW_EVENTS 200000
 
 // A list or mapping that has begun and not ended.
 struct level {
 	json_t *container; // owned
 	json_t *key; // owned: of the value that comes next; NULL: a key does
 	json_t *anchor; // owned: its name, or NULL
+	bool is_split; // a list whose elements are handed over, not kept
+	size_t n_elements;
 	uint64_t n_values_before;
-	size_t n_path; // of its own path
+	uint64_t path_hash;
+	// Of a split list, when its current element began:
+	uint64_t n_values_held;
+	uint32_t n_places_held;
+};
+
+// Where a value stands in the text.
+struct place {
+	uint64_t path_hash;
+	uint32_t line;
+	uint32_t column;
 };
 
 struct tree {
+	struct yaml_source source;
 	struct level levels[YAML_DEPTH_MAX + 1]; // the first is the list of the documents
 	uint32_t depth;
 	json_t *anchors; // by name: [value, how many values it holds]
-	uint64_t n_values;
+	uint64_t n_values; // that were not handed over yet
+	uint64_t n_aliased;
+	struct place *places; // of those values
+	uint32_t n_places;
+	uint32_t places_capacity;
 	yaml_mark_t mark; // of the event
+	document_part_fn take;
+	void *user;
 	struct error *err;
-	// While a field is sought:
-	const char *sought;
-	bool counts_documents; // paths begin with "[2]"
-	char path[JSON_PATH_BYTES];
-	size_t n_found; // the length of the longest path that `sought` begins with
-	yaml_mark_t found;
 };
 
 static int fail(const struct tree *t, enum error_code code, const char *what, const char *detail)
@@ -87,24 +58,83 @@ static int no_memory(const struct tree *t)
 	return error_set(t->err, ERR_NO_MEMORY, "out of memory");
 }
 
-// At the start of a value.
-static void follow_path(struct tree *t)
+// ---- from a field's path to its line ----
+
+// As FNV-1a, so that the hash of a path continues that of its parent. Dots do not count.
+static uint64_t hash_char(uint64_t hash, char c)
+{
+	return c == '.' ? hash : (hash ^ (uint8_t)c) * 0x100000001b3;
+}
+
+static uint64_t hash_number(uint64_t hash, size_t n)
+{
+	return hash_char(n < 10 ? hash : hash_number(hash, n / 10), (char)('0' + n % 10));
+}
+
+// The first document has no index in its path, since it may be the only one.
+static bool has_index(const struct tree *t, const struct level *l)
+{
+	return json_is_array(l->container) && (l > t->levels || l->n_elements > 0);
+}
+
+static uint64_t hash_next_path(const struct tree *t)
 {
 	const struct level *l = &t->levels[t->depth];
-	if (t->sought == NULL || (json_is_object(l->container) && l->key == NULL))
-		return;
-	char *end = t->path + l->n_path;
-	const size_t room = sizeof t->path - l->n_path;
-	*end = '\0';
-	if (l->key != NULL)
-		(void)text_format(end, room, "%s%s", l->n_path > 0 ? "." : "", json_string_value(l->key));
-	else if (t->depth > 0 || t->counts_documents)
-		(void)text_format(end, room, "[%zu]", json_array_size(l->container));
-	const size_t n = strlen(t->path);
-	if (n > t->n_found && strncmp(t->sought, t->path, n) == 0 && strchr(":.[", t->sought[n]) != NULL) {
-		t->n_found = n;
-		t->found = t->mark;
+	uint64_t hash = l->path_hash;
+	for (const char *c = json_string_value(l->key); c != NULL && *c != '\0'; c++)
+		hash = hash_char(hash, *c);
+	return has_index(t, l) ? hash_char(hash_number(hash_char(hash, '['), l->n_elements), ']') : hash;
+}
+
+static bool wants_key(const struct tree *t)
+{
+	return json_is_object(t->levels[t->depth].container) && t->levels[t->depth].key == NULL;
+}
+
+static int note_place(struct tree *t)
+{
+	struct place *places = memory_grow(t->places, t->n_places, &t->places_capacity, sizeof *places);
+	if (places == NULL)
+		return no_memory(t);
+	t->places = places;
+	places[t->n_places++] =
+		(struct place){ hash_next_path(t), (uint32_t)t->mark.line + 1, (uint32_t)t->mark.column + 1 };
+	return 0;
+}
+
+// Puts the place of the longest known path that the error begins with before it.
+static int locate(const struct tree *t)
+{
+	const struct place *found = NULL;
+	uint64_t hash = 0;
+	for (const char *c = t->err->text; *c != '\0' && *c != ':'; c++) {
+		hash = hash_char(hash, *c);
+		const bool ends_step = strchr(":.[", c[1]) != NULL;
+		for (uint32_t i = 0; ends_step && i < t->n_places; i++)
+			found = t->places[i].path_hash == hash ? &t->places[i] : found;
 	}
+	return found != NULL ? error_prefix(t->err, "line %u, column %u: ", found->line, found->column) : t->err->code;
+}
+
+// ---- building ----
+
+static int hand_over(struct tree *t, json_t *value)
+{
+	char path[JSON_PATH_BYTES] = "";
+	size_t n = 0;
+	for (const struct level *l = t->levels; l <= &t->levels[t->depth]; l++, n = strlen(path)) {
+		if (l->key != NULL)
+			(void)text_format(path + n, sizeof path - n, "%s%s", n > 0 ? "." : "", json_string_value(l->key));
+		else if (has_index(t, l))
+			(void)text_format(path + n, sizeof path - n, "[%zu]", l->n_elements);
+	}
+	(void)text_copy(path + n, sizeof path - n, n > 0 ? "." : "");
+	if (t->take(&(struct document_part){ value, path, t->depth > 1 }, t->user, t->err) != 0)
+		return locate(t);
+	t->n_values = t->levels[t->depth].n_values_held;
+	t->n_places = t->levels[t->depth].n_places_held;
+	yaml_source_end_document(&t->source, t->mark);
+	return 0;
 }
 
 // "<<: *other", or a list of such: what the mapping does not say itself.
@@ -127,17 +157,24 @@ static int add(struct tree *t, json_t *value)
 	struct level *l = &t->levels[t->depth];
 	if (value == NULL)
 		return no_memory(t);
-	if (json_is_array(l->container))
-		return json_array_append_new(l->container, value) == 0 ? 0 : no_memory(t);
+	if (json_is_array(l->container)) {
+		const int code = l->is_split                                   ? hand_over(t, value)
+		                 : json_array_append(l->container, value) == 0 ? 0
+		                                                               : no_memory(t);
+		json_decref(value);
+		l->n_elements++;
+		return code;
+	}
 	if (l->key != NULL) {
-		const int failed = json_object_set_new(l->container, json_string_value(l->key), value);
+		const int failed = json_object_set_new_nocheck(l->container, json_string_value(l->key), value);
 		json_decref(l->key);
 		l->key = NULL;
 		return failed == 0 ? 0 : no_memory(t);
 	}
 	l->key = value;
 	if (!json_is_string(value))
-		return fail(t, ERR_INVALID, "a key must be text; are quotes missing around a value in braces?", "");
+		return fail(t, ERR_INVALID, "a key must be a string; is this an unrendered template, or are quotes missing?",
+		            "");
 	if (json_object_get(l->container, json_string_value(value)) != NULL)
 		return fail(t, ERR_INVALID, "duplicate key ", json_string_value(value));
 	return 0;
@@ -150,6 +187,12 @@ static int keep(struct tree *t, const char *anchor, json_t *value, uint64_t n_va
 	return json_object_set_new(t->anchors, anchor, json_pack("[O, I]", value, (json_int_t)n_values)) == 0
 	           ? 0
 	           : no_memory(t);
+}
+
+static int keep_scalar(struct tree *t, const yaml_event_t *e, json_t *value)
+{
+	t->n_values += e->data.scalar.length / BYTES_PER_VALUE;
+	return keep(t, (const char *)e->data.scalar.anchor, value, 1 + e->data.scalar.length / BYTES_PER_VALUE);
 }
 
 static bool is_one_of(const char *text, const char *a, const char *b, const char *c)
@@ -170,118 +213,181 @@ static json_t *make_plain(const char *text)
 	return json_string(text);
 }
 
-static int take_scalar(struct tree *t, const yaml_event_t *e)
+// "int" for !!int, and "" for a tag that is not standard.
+static const char *standard_name(const char *tag)
 {
-	const struct level *l = &t->levels[t->depth];
-	char *text = (char *)e->data.scalar.value;
-	const char *tag = (const char *)e->data.scalar.tag;
-	if (tag != NULL && strcmp(tag, YAML_STR_TAG) != 0)
-		return fail(t, ERR_INVALID, "tags are not read: ", tag);
-	if (strlen(text) != e->data.scalar.length)
-		return fail(t, ERR_INVALID, "a text holds \\0", "");
-	unmask(text);
-	const bool is_key = json_is_object(l->container) && l->key == NULL;
-	const bool is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && tag == NULL && !is_key;
-	json_t *value = is_plain ? make_plain(text) : json_string(text);
-	if (t->depth == 0 && json_is_null(value)) // a document of comments only, or a "---" at the end
-		return 0;
-	const int code = keep(t, (const char *)e->data.scalar.anchor, value, 1);
-	const int added = add(t, value);
-	return code != 0 ? code : added;
+	return strncmp(tag, STANDARD_TAG, strlen(STANDARD_TAG)) == 0 ? tag + strlen(STANDARD_TAG) : "";
 }
 
-static int take_alias(struct tree *t, const char *name)
+static int fail_tag(const struct tree *t, const char *tag)
 {
+	const char *name = standard_name(tag);
+	return name[0] != '\0' ? fail(t, ERR_INVALID, "unsupported tag !!", name)
+	                       : fail(t, ERR_INVALID, "unsupported tag ", tag);
+}
+
+// A template leaves a value blank when its variable is misspelt. If these counted as absent, a rule would admit more than was meant.
+static bool needs_value(const char *key)
+{
+	return key != NULL && (strcmp(key, "ports") == 0 || strcmp(key, "protocol") == 0);
+}
+
+static int take_scalar(struct tree *t, const yaml_event_t *e)
+{
+	const char *text = (const char *)e->data.scalar.value;
+	const char *tag = (const char *)e->data.scalar.tag;
+	const char *key = json_string_value(t->levels[t->depth].key);
+	bool is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+	if (tag != NULL) {
+		const char *name = standard_name(tag);
+		is_plain = is_one_of(name, "int", "float", "bool") || strcmp(name, "null") == 0;
+		if (!is_plain && strcmp(name, "str") != 0 && strcmp(name, "merge") != 0)
+			return fail_tag(t, tag);
+	}
+	if (strlen(text) != e->data.scalar.length)
+		return fail(t, ERR_INVALID, "a string contains \\0 after ", text);
+	if (is_plain && tag == NULL && text[0] == '\0' && needs_value(key))
+		return fail(t, ERR_INVALID, "expected a value or null, got nothing for ", key);
+	json_t *value = is_plain && !wants_key(t) ? make_plain(text) : json_string(text);
+	if (t->depth == 0 && json_is_null(value)) // a document of comments only, or a "---" at the end
+		return 0;
+	const int code = keep_scalar(t, e, value);
+	if (code != 0)
+		json_decref(value);
+	return code != 0 ? code : add(t, value);
+}
+
+// Counts the values that an alias stands for. *ret_value is borrowed.
+static int expand(struct tree *t, const yaml_event_t *e, json_t **ret_value)
+{
+	const char *name = (const char *)e->data.alias.anchor;
 	const json_t *kept = json_object_get(t->anchors, name);
 	if (kept == NULL)
 		return fail(t, ERR_INVALID, "there is no anchor &", name);
-	t->n_values += (uint64_t)json_integer_value(json_array_get(kept, 1));
-	return add(t, json_incref(json_array_get(kept, 0)));
+	const uint64_t n = (uint64_t)json_integer_value(json_array_get(kept, 1));
+	t->n_values += n - 1;
+	t->n_aliased += n;
+	*ret_value = json_array_get(kept, 0);
+	return t->n_aliased <= YAML_ALIASED_MAX
+	           ? 0
+	           : fail(t, ERR_LIMIT, "the aliases expand to more than 4 million values", "");
+}
+
+// Is the list that begins here one of documents (struct document_part)? An anchor needs its value whole.
+static bool is_list_of_documents(const struct tree *t)
+{
+	const struct level *l = &t->levels[t->depth];
+	if (t->depth == 0)
+		return l->is_split;
+	if (t->depth > 2 || !l[-1].is_split || l->anchor != NULL || l->key == NULL ||
+	    !json_text_is_bundle_list(json_string_value(l->key)))
+		return false;
+	const char *first = json_object_iter_key(json_object_iter(l->container));
+	return first == NULL || json_text_is_bundle_key(first);
 }
 
 // Takes the container.
-static int begin(struct tree *t, json_t *container, const yaml_char_t *anchor, const yaml_char_t *tag)
+static int push(struct tree *t, json_t *container, const yaml_event_t *e)
 {
+	const bool is_list = e->type == YAML_SEQUENCE_START_EVENT;
+	const char *anchor = (const char *)(is_list ? e->data.sequence_start.anchor : e->data.mapping_start.anchor);
+	const char *tag = (const char *)(is_list ? e->data.sequence_start.tag : e->data.mapping_start.tag);
 	if (t->depth == YAML_DEPTH_MAX) {
 		json_decref(container);
-		return fail(t, ERR_LIMIT, "is nested too deeply", "");
+		return fail(t, ERR_LIMIT, "the document is nested too deeply (more than 32 levels)", "");
 	}
-	struct level *l = &t->levels[++t->depth];
-	*l = (struct level){ container, NULL, json_string((const char *)anchor), t->n_values, strlen(t->path) };
-	if (container == NULL || (anchor != NULL && l->anchor == NULL))
+	const struct level l = { .container = container,
+		                     .anchor = json_string(anchor),
+		                     .is_split = is_list && anchor == NULL && is_list_of_documents(t),
+		                     .n_values_before = t->n_values,
+		                     .path_hash = hash_next_path(t) };
+	t->levels[++t->depth] = l;
+	if (container == NULL || (anchor != NULL && l.anchor == NULL))
 		return no_memory(t);
-	return tag == NULL ? 0 : fail(t, ERR_INVALID, "tags are not read: ", (const char *)tag);
+	return tag == NULL || strcmp(standard_name(tag), is_list ? "seq" : "map") == 0 ? 0 : fail_tag(t, tag);
 }
 
-static int end(struct tree *t)
+// *ret_container is the caller's, also on failure.
+static int pop(struct tree *t, json_t **ret_container)
 {
 	const struct level l = t->levels[t->depth--];
 	int code = json_is_object(l.container) ? merge(t, l.container) : 0;
 	if (code == 0)
 		code = keep(t, json_string_value(l.anchor), l.container, t->n_values - l.n_values_before + 1);
 	json_decref(l.anchor);
-	if (code != 0)
-		json_decref(l.container);
-	return code != 0 ? code : add(t, l.container);
+	*ret_container = l.container;
+	return code;
 }
 
-static int take_event(struct tree *t, const yaml_event_t *e)
+static bool is_start(const yaml_event_t *e)
 {
-	t->mark = e->start_mark;
-	if (e->type == YAML_SEQUENCE_END_EVENT || e->type == YAML_MAPPING_END_EVENT)
-		return end(t);
-	if (e->type != YAML_SCALAR_EVENT && e->type != YAML_ALIAS_EVENT && e->type != YAML_SEQUENCE_START_EVENT &&
-	    e->type != YAML_MAPPING_START_EVENT)
-		return 0;
-	follow_path(t);
-	if (++t->n_values > YAML_VALUES_MAX)
-		return fail(t, ERR_LIMIT, "holds more than 4 million values, with its aliases written out", "");
-	if (e->type == YAML_SCALAR_EVENT)
-		return take_scalar(t, e);
-	if (e->type == YAML_ALIAS_EVENT)
-		return take_alias(t, (const char *)e->data.alias.anchor);
-	if (e->type == YAML_SEQUENCE_START_EVENT)
-		return begin(t, json_array(), e->data.sequence_start.anchor, e->data.sequence_start.tag);
-	return begin(t, json_object(), e->data.mapping_start.anchor, e->data.mapping_start.tag);
+	return e->type == YAML_SEQUENCE_START_EVENT || e->type == YAML_MAPPING_START_EVENT;
 }
 
-static int explain(struct tree *t, const yaml_parser_t *parser, const struct input *in)
+static bool is_end(const yaml_event_t *e)
 {
-	const char *text = in->text;
-	if (parser->error == YAML_MEMORY_ERROR)
-		return no_memory(t);
-	if (parser->error != YAML_READER_ERROR) {
-		t->mark = parser->problem_mark;
-	} else { // it reads ahead, and knows the byte only
-		t->mark = (yaml_mark_t){ 0 };
-		for (size_t i = 0, n_given = 0; i < in->n && n_given < parser->problem_offset; i++) {
-			n_given += is_masked(in, i) ? MASK_BYTES : 1;
-			t->mark.line += text[i] == '\n';
-			t->mark.column = text[i] == '\n' ? 0 : t->mark.column + 1;
-		}
+	return e->type == YAML_SEQUENCE_END_EVENT || e->type == YAML_MAPPING_END_EVENT;
+}
+
+static bool is_value(const yaml_event_t *e)
+{
+	return is_start(e) || e->type == YAML_SCALAR_EVENT || e->type == YAML_ALIAS_EVENT;
+}
+
+static int build_event(struct tree *t, const yaml_event_t *e)
+{
+	struct level *l = &t->levels[t->depth];
+	json_t *value = NULL;
+	if (is_end(e)) {
+		const int code = pop(t, &value);
+		if (code != 0)
+			json_decref(value);
+		return code != 0 ? code : add(t, value);
 	}
-	if (strstr(parser->problem, "mapping values are not allowed") != NULL ||
-	    (strstr(parser->problem, "expected ','") != NULL && memmem(text, in->n, ":: ", 3) != NULL))
-		return fail(t, ERR_INVALID, parser->problem, " (a value that ends with a colon needs quotes)");
-	const bool may_be_tab = strstr(parser->problem, "cannot start any token") != NULL;
-	return fail(t, ERR_INVALID, parser->problem, may_be_tab ? " (YAML is indented by spaces, not tabs)" : "");
+	if (!is_value(e))
+		return 0;
+	l->n_values_held = t->n_values++;
+	l->n_places_held = t->n_places;
+	int code = wants_key(t) ? 0 : note_place(t);
+	if (code == 0 && e->type == YAML_ALIAS_EVENT)
+		code = expand(t, e, &value);
+	if (code != 0)
+		return code;
+	if (t->n_values > DOCUMENT_VALUES_MAX)
+		return fail(t, ERR_LIMIT, DOCUMENT_TOO_MANY_VALUES, t->n_aliased > 0 ? " with its aliases expanded" : "");
+	if (is_start(e))
+		return push(t, e->type == YAML_SEQUENCE_START_EVENT ? json_array() : json_object(), e);
+	return value != NULL ? add(t, json_incref(value)) : take_scalar(t, e);
 }
 
-// *ret_documents is the caller's, also on failure.
-static int parse(struct tree *t, const char *text, size_t n, json_t **ret_documents)
+// Counts as build_event does, with null for each value.
+static int count_event(struct tree *t, const yaml_event_t *e)
 {
-	yaml_parser_t parser;
-	*ret_documents = t->levels[0].container = json_array();
-	if (*ret_documents == NULL || !yaml_parser_initialize(&parser))
-		return no_memory(t);
-	struct input input = { .text = text, .n = n };
-	yaml_parser_set_input(&parser, read_input, &input);
+	json_t *unused;
+	t->n_values += is_value(e);
+	if (is_start(e))
+		return push(t, json_null(), e);
+	if (is_end(e))
+		return pop(t, &unused);
+	if (e->type == YAML_ALIAS_EVENT)
+		return expand(t, e, &unused);
+	return e->type == YAML_SCALAR_EVENT ? keep_scalar(t, e, json_null()) : 0;
+}
+
+static int run(struct tree *t, const char *text, size_t n, int (*on_event)(struct tree *, const yaml_event_t *),
+               size_t max_events)
+{
+	int code = yaml_source_init(&t->source, text, n, t->err);
+	if (code != 0)
+		return code;
 	t->anchors = json_object();
-	int code = 0;
 	for (bool is_over = false; code == 0 && !is_over;) {
 		yaml_event_t e;
-		code = yaml_parser_parse(&parser, &e) ? take_event(t, &e) : explain(t, &parser, &input);
-		is_over = e.type == YAML_STREAM_END_EVENT;
+		code = yaml_source_next(&t->source, &e, t->err);
+		t->mark = e.start_mark;
+		if (code == 0)
+			code = on_event(t, &e);
+		is_over = e.type == YAML_STREAM_END_EVENT || --max_events == 0;
 		yaml_event_delete(&e);
 	}
 	for (; t->depth > 0; t->depth--) {
@@ -290,24 +396,55 @@ static int parse(struct tree *t, const char *text, size_t n, json_t **ret_docume
 		json_decref(t->levels[t->depth].anchor);
 	}
 	json_decref(t->anchors);
-	yaml_parser_delete(&parser);
+	yaml_source_fini(&t->source);
 	return code;
+}
+
+// A small file can spread its aliases over many valid documents. Counting them first saves reading millions of values before the refusal.
+static int preview_aliases(const char *text, size_t n, struct error *err)
+{
+	struct error found = { 0 };
+	struct tree t = { .err = &found };
+	if (memchr(text, '*', n) != NULL && memchr(text, '&', n) != NULL)
+		(void)run(&t, text, n, count_event, PREVIEW_EVENTS);
+	return t.n_aliased > YAML_ALIASED_MAX ? error_set(err, ERR_LIMIT, "%s", found.text) : 0;
+}
+
+int yaml_tree_parse(const char *text, size_t n, bool splits, document_part_fn take, void *user, struct error *err)
+{
+	json_t *documents = json_array();
+	struct tree t = {
+		.levels[0] = { .container = documents, .is_split = splits }, .take = take, .user = user, .err = err
+	};
+	int code = documents != NULL ? yaml_source_check_breaks(text, n, err) : no_memory(&t);
+	if (code == 0)
+		code = preview_aliases(text, n, err);
+	if (code == 0)
+		code = run(&t, text, n, build_event, SIZE_MAX);
+	if (code == 0 && t.levels[0].n_elements == 0)
+		code = error_set(err, ERR_INVALID, "is empty, or has only comments or null");
+	json_t *root = json_array_size(documents) == 1 ? json_array_get(documents, 0) : documents;
+	if (code == 0 && !splits && take(&(struct document_part){ root, "", false }, user, err) != 0)
+		code = locate(&t);
+	json_decref(documents);
+	memory_free(t.places);
+	return code;
+}
+
+static int take_root(const struct document_part *part, void *user, struct error *err)
+{
+	*(json_t **)user = json_incref(part->root);
+	return 0;
 }
 
 int yaml_tree_read(const char *text, size_t n, json_t **ret_root, struct error *err)
 {
-	struct tree t = { .err = err };
-	json_t *documents;
-	int code = parse(&t, text, n, &documents);
-	if (code == 0 && json_array_size(documents) == 0)
-		code = error_set(err, ERR_INVALID, "is empty");
-	if (code == 0)
-		*ret_root = json_incref(json_array_size(documents) == 1 ? json_array_get(documents, 0) : documents);
-	json_decref(documents);
-	return code;
+	return yaml_tree_parse(text, n, false, take_root, (void *)ret_root, err);
 }
 
-bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *user)
+// ---- keys ----
+
+int yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *user)
 {
 	struct {
 		bool is_mapping;
@@ -315,45 +452,34 @@ bool yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *u
 		uint32_t n_mappings; // this one and those around it
 	} levels[YAML_DEPTH_MAX + 1] = { 0 };
 	uint32_t depth = 0;
-	yaml_parser_t parser;
-	yaml_event_t e;
-	bool is_over = false;
-	bool has_hidden_key = false;
-	if (!yaml_parser_initialize(&parser))
-		return false;
-	struct input input = { .text = text, .n = n };
-	yaml_parser_set_input(&parser, read_input, &input);
-	while (!is_over && depth < YAML_DEPTH_MAX && yaml_parser_parse(&parser, &e)) {
+	struct yaml_source source;
+	int code = yaml_source_init(&source, text, n, NULL);
+	if (code != 0)
+		return code;
+	size_t n_values = 0;
+	for (bool is_over = false; code == 0 && !is_over;) {
+		yaml_event_t e;
+		code = yaml_source_next(&source, &e, NULL);
 		const bool is_mapping = e.type == YAML_MAPPING_START_EVENT;
-		const bool begins = is_mapping || e.type == YAML_SEQUENCE_START_EVENT;
-		if (e.type == YAML_SCALAR_EVENT && levels[depth].wants_key)
-			visit((const char *)e.data.scalar.value, levels[depth].n_mappings == 1, user);
-		has_hidden_key = has_hidden_key || (e.type == YAML_ALIAS_EVENT && levels[depth].wants_key);
-		if (begins || e.type == YAML_SCALAR_EVENT || e.type == YAML_ALIAS_EVENT)
-			levels[depth].wants_key = levels[depth].is_mapping && !levels[depth].wants_key;
-		if (begins) {
+		const bool is_key = is_value(&e) && levels[depth].wants_key;
+		is_over = e.type == YAML_STREAM_END_EVENT;
+		if (e.type == YAML_SCALAR_EVENT && is_key)
+			is_over = !visit((const char *)e.data.scalar.value, levels[depth].n_mappings == 1, user);
+		if (is_value(&e))
+			levels[depth].wants_key = levels[depth].is_mapping && !is_key;
+		if (is_start(&e)) {
 			levels[depth + 1].is_mapping = levels[depth + 1].wants_key = is_mapping;
 			levels[depth + 1].n_mappings = levels[depth].n_mappings + is_mapping;
 			depth++;
 		}
-		depth -= e.type == YAML_MAPPING_END_EVENT || e.type == YAML_SEQUENCE_END_EVENT;
-		is_over = e.type == YAML_STREAM_END_EVENT;
+		depth -= is_end(&e);
+		n_values += is_value(&e);
+		if (depth == YAML_DEPTH_MAX || (e.type == YAML_ALIAS_EVENT && is_key))
+			code = ERR_INVALID;
+		else if (n_values > DOCUMENT_VALUES_MAX)
+			code = ERR_LIMIT;
 		yaml_event_delete(&e);
 	}
-	yaml_parser_delete(&parser);
-	return is_over && !has_hidden_key;
-}
-
-void yaml_tree_locate(const char *text, size_t n, struct error *err)
-{
-	struct tree t = { .sought = err->text };
-	json_t *documents;
-	if (parse(&t, text, n, &documents) == 0 && json_array_size(documents) > 1) {
-		json_decref(documents);
-		t = (struct tree){ .sought = err->text, .counts_documents = true };
-		(void)parse(&t, text, n, &documents);
-	}
-	json_decref(documents);
-	if (t.n_found > 0)
-		(void)error_prefix(err, "line %zu, column %zu: ", t.found.line + 1, t.found.column + 1);
+	yaml_source_fini(&source);
+	return code;
 }

@@ -1,4 +1,4 @@
-// Any bytes as a file of `anantactl apply`, in any encoding, JSON or YAML; and as an address and a time that somebody typed.
+// Any bytes as a file of `anantactl apply`, in any encoding, JSON or YAML; as a ca.crt; and as an address and a time that somebody typed.
 #include <string.h>
 
 #include "common/base/check.h"
@@ -6,6 +6,7 @@
 #include "common/base/unicode.h"
 #include "common/io/utc.h"
 #include "common/model/typed_addr.h"
+#include "common/tls/certificate.h"
 #include "manager/cli/documents/config_files.h"
 #include "manager/cli/documents/file_kind.h"
 
@@ -25,6 +26,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		CHECK(ip_addr_equal(&addr, &prefix.addr));
 	if (utc_parse_past(text, 1800000000000, &ms, NULL) == 0)
 		CHECK(ms <= 1800000000000 + UTC_AHEAD_MAX_MS);
+	CHECK(certificate_check_file(text, size, &err) == 0 || strncmp(err.text, "line ", 5) == 0);
+	err = (struct error){ 0 };
 	CHECK(file_kind_of_other("input", text, size) != FILE_DOCUMENT);
 	CHECK(file_kind_of_other("README", text, size) != FILE_DOCUMENT);
 	const bool is_text = unicode_decode_file(&text, &size, &err) == 0;

@@ -65,20 +65,28 @@ START_TEST(each_wrong_field_is_named_with_its_path)
 		{ "{\"name\":\"web\",\"port\":80}", "" },
 		{ "{\"name\":\"web\",\"port\":80,\"list\":[]}", "" },
 		{ "{\"port\":80}", "endpoints[1].name: is missing" },
-		{ "{\"name\":1,\"port\":80}", "endpoints[1].name: must be a string" },
-		{ "{\"name\":\"12345678\",\"port\":80}", "endpoints[1].name: must be at most 7 characters" },
+		{ "{\"name\":1,\"port\":80}", "endpoints[1].name: must be a string, got the number 1; put it in quotes" },
+		{ "{\"name\":\"12345678\",\"port\":80}",
+		  "endpoints[1].name: must be at most 7 characters, got the string \"12345678\"" },
 		{ "{\"name\":\"a\\u0000b\",\"port\":80}", "line 1" },
 		{ "{\"name\":\"web\",\"port\":0}", "endpoints[1].port: must be 1 to 65535, got 0" },
 		{ "{\"name\":\"web\",\"port\":-1}", "endpoints[1].port: must be 1 to 65535, got -1" },
 		{ "{\"name\":\"web\",\"port\":65536}", "endpoints[1].port: must be 1 to 65535, got 65536" },
-		{ "{\"name\":\"web\",\"port\":80.5}", "endpoints[1].port: must be a whole number from 1 to 65535" },
-		{ "{\"name\":\"web\",\"port\":\"80\"}", "endpoints[1].port: must be a whole number from 1 to 65535" },
-		{ "{\"name\":\"web\",\"port\":80,\"list\":{}}", "endpoints[1].list: must be a list ([...])" },
-		{ "{\"name\":\"web\",\"port\":80,\"prot\":1}", "endpoints[1].prot: is not a field that is known here" },
-		{ "{\"name\":\"web\",\"port\":80,\"lists\":1}",
-		  "endpoints[1].lists: is not a field that is known here; did you mean \"list\"?" },
-		{ "{\"name\":\"web\",\"ports\":80}", "endpoints[1].port: is missing; there is \"ports\"" },
-		{ "[]", "endpoints[1]: must be an object ({...})" },
+		{ "{\"name\":\"web\",\"port\":80.5}",
+		  "endpoints[1].port: must be a whole number from 1 to 65535, got the number 80.5" },
+		{ "{\"name\":\"web\",\"port\":\"80\"}",
+		  "endpoints[1].port: must be a whole number from 1 to 65535, got the string \"80\"; remove the quotes" },
+		{ "{\"name\":\"web\",\"port\":80,\"list\":{}}", "endpoints[1].list: must be a list ([...]), got an object" },
+		{ "{\"name\":\"web\",\"port\":80,\"prot\":1}", "endpoints[1].prot: unknown field" },
+		{ "{\"name\":\"web\",\"port\":80,\"lists\":1}", "endpoints[1].lists: unknown field; did you mean \"list\"?" },
+		{ "{\"name\":\"web\",\"ports\":80}", "endpoints[1].port: is missing; found \"ports\" instead" },
+		{ "[]", "endpoints[1]: must be an object ({...}), got a list" },
+		{ "{\"name\":\"web\",\"port\":8e1,\"list\":null}", "" },
+		{ "{\"name\":\"web\",\"port\":null}", "endpoints[1].port: is required, got null" },
+		{ "{\"name\":\"web\",\"port\":1e300}",
+		  "endpoints[1].port: must be a whole number from 1 to 65535, got the number 1e+300" },
+		{ "{\"name\":\"web\",\"port\":80,\"other\":null}", "endpoints[1].other: unknown field" },
+		{ "{\"\\u00a0name\":\"web\"}", "endpoints[1].name: is missing; found \"\\xc2\\xa0name\" instead" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		if (strncmp(rows[i].want, "line", 4) == 0) {
@@ -88,6 +96,21 @@ START_TEST(each_wrong_field_is_named_with_its_path)
 			continue;
 		}
 		ck_assert_str_eq(read_sample(rows[i].text), rows[i].want);
+	}
+}
+END_TEST
+
+START_TEST(a_wrong_password_is_not_quoted)
+{
+	json_t *roots[] = { json_pack("{s:i}", "password", 4711), json_pack("{s:s}", "password", "4711") };
+	for (size_t i = 0; i < 2; i++) {
+		struct error err = { 0 };
+		struct json_reader r;
+		char password[4];
+		json_reader_init(&r, roots[i], "", &err);
+		json_reader_string(&r, "password", password, sizeof password);
+		ck_assert(json_reader_finish(&r) != 0 && strstr(err.text, "4711") == NULL);
+		json_decref(roots[i]);
 	}
 }
 END_TEST
@@ -120,7 +143,7 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 		{ "{" GOOD_NODE "}", "" },
 		{ "{" GOOD_NODE ",\"mtu\":1500,\"eal\":[\"--no-huge\"]}", "" },
 		{ "{" GOOD_NODE ",\"mtu\":100}", "mtu: must be 576 to 9000, got 100" },
-		{ "{" GOOD_NODE ",\"mtuu\":1500}", "mtuu: is not a field" },
+		{ "{" GOOD_NODE ",\"mtuu\":1500}", "mtuu: unknown field" },
 		{ "{}", "name: is missing" },
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31\"}", "address: must be an address with its prefix length" },
 		{ "{" GOOD_NODE ",\"address6\":\"2001:db8::31/64\"}", "" },
@@ -148,4 +171,5 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 END_TEST
 
 SUITE_MAIN("json-reader", syntax_errors_say_line_and_column, a_file_is_read_only_up_to_its_limit,
-           each_wrong_field_is_named_with_its_path, a_node_configuration_is_checked_field_by_field)
+           each_wrong_field_is_named_with_its_path, a_wrong_password_is_not_quoted,
+           a_node_configuration_is_checked_field_by_field)

@@ -48,7 +48,7 @@ START_TEST(a_users_text_stays_text)
 	begin();
 	RUN("printf '%s' '{\"vip\": \"203.0.113.10\", \"tenant\": \"a\", \"x\\u001b[2K\\r\\napplied\": 1}' | ctl vip apply "
 	    "-f -",
-	    2, "x\\x1b[2K\\x0d\\x0aapplied: is not a field");
+	    2, "x\\x1b[2K\\x0d\\x0aapplied: unknown field");
 	RUN("ctl vip apply -f \"$(printf 'a\\nb')\"", 2, "a\\x0ab: No such file");
 	RUN("ctl vip show \"$(printf '\\033[2J')\"", 2, "\\x1b[2J");
 	RUN("ctl export \"$(printf 'caf\\351')\" -o json", 0, "\"directory\": \"caf\\\\xe9\"");
@@ -131,7 +131,7 @@ START_TEST(a_document_may_lie_beside_the_yaml_that_it_was_made_from)
 	    "' | tee d/a.json >d/a.yaml; echo '{\"keys\": {\"rotate_s\": 600}}' | tee d/settings.json "
 	    ">d/settings.yml; ctl vip check d",
 	    0, "no fault in 4 files: 1 VIPs, 0 groups, the settings");
-	RUN("sed -i s/600/700/ d/settings.yml; ctl vip check d", 2, "settings: are in another file already");
+	RUN("sed -i s/600/700/ d/settings.yml; ctl vip check d", 2, "the settings are already defined in d/settings.json");
 	RUN("rm d/settings.*; sed -i s/shop/bank/ d/a.yaml; ctl vip check d", 2, "is in d/a.json already");
 	RUN("rm d/a.yaml; cp d/a.json d/b.yaml; ctl vip check d", 2, "is in d/a.json already");
 	cluster_end(&cluster);

@@ -156,7 +156,7 @@ START_TEST(many_vips_are_applied_as_one_and_pruned_only_when_asked)
 	          "(version 8)");
 	CHECK_RUN(SH "mkdir e; ctl apply -f e", 2, "e: holds no file *.json");
 	CHECK_RUN(SH "echo '{\"vips\":[{\"vip\":\"1.2.3.4\"}]}' | ctl apply -f -", 2, "standard input: vips[0].tenant");
-	CHECK_RUN(SH "echo '{\"vops\":[]}' | ctl apply -f -", 2, "standard input: vops: is not a field");
+	CHECK_RUN(SH "echo '{\"vops\":[]}' | ctl apply -f -", 2, "standard input: vops: unknown field");
 	cluster_end(&cluster);
 }
 END_TEST

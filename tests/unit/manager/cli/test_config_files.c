@@ -6,6 +6,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/io/json_text.h"
+#include "common/model/limits.h"
+#include "manager/cli/documents/census.h"
 #include "manager/cli/documents/config_diff.h"
 #include "tests/support/vip_builder.h"
 
@@ -133,7 +136,7 @@ START_TEST(a_document_that_is_wrong_is_refused_with_its_field)
 		{ "d/settings.json", "{\"settings\":{\"snat\":{\"log_s\":5}}}", NULL },
 		{ "a.json", "{\"snat\":{\"log_s\":5}}", NULL },
 		{ "a.json", "{\"tenant\":\"t\",\"snat\":{}}", "dips" },
-		{ "a.json", "{}", "must be a VIP's document" },
+		{ "a.json", "{}", "got an empty object" },
 		{ "a.json", "7", "line 1" },
 		{ "a.json", "[7]", "[0]" },
 		{ "a.json", "[" V("1") "," V("300") "]", "[1].vip: " },
@@ -179,5 +182,186 @@ START_TEST(a_vip_that_is_in_two_files_is_refused_with_both_names)
 }
 END_TEST
 
-SUITE_MAIN("config_files", what_is_exported_reads_back_to_the_same, a_document_that_is_wrong_is_refused_with_its_field,
+// The export after applying the text must contain the words.
+static void check_read(const char *text, const char *words)
+{
+	struct config_set set;
+	struct config_diff d;
+	struct store s;
+	struct error err = { 0 };
+	ck_assert_msg(config_set_parse(text, strlen(text), "-", &set, &err) == 0, "%.200s: %s", text, err.text);
+	store_init(&s);
+	ck_assert_int_eq(config_diff_make(&s, &set, &(struct config_scope){ 0 }, &d, NULL), 0);
+	for (uint32_t i = 0; i < d.changes.n; i++)
+		ck_assert_int_eq(store_apply(&s, &d.changes.items[i]), 0);
+	json_t *all = config_set_make(&s, NULL);
+	char *printed = json_dumps(all, JSON_COMPACT);
+	ck_assert_msg(strstr(printed, words) != NULL, "%.200s: %.900s", text, printed);
+	free(printed);
+	json_decref(all);
+	config_diff_fini(&d);
+	config_set_fini(&set);
+	store_fini(&s);
+}
+
+static void check_refused(const char *text, const char *words)
+{
+	struct config_set set;
+	struct error err = { 0 };
+	ck_assert_msg(config_set_parse(text, strlen(text), "-", &set, &err) != 0 && strstr(err.text, words) != NULL,
+	              "%.200s: %s", text, err.text);
+}
+
+START_TEST(the_output_of_tools_is_read)
+{
+	static const char *const rows[][2] = {
+		{ "vip: 192.0.2.1\ntenant: t\nsnat: {dips: [10.0.0.1]}\nlimits: {bps: 2.5e+07, pps: 300.0}",
+		  "\"pps\":300,\"bps\":25000000" },
+		{ "group: 1e5\ntenant: 1.0\nrules: []", "\"group\":\"1e5\",\"tenant\":\"1.0\"" },
+		{ "keys: {rotate_s: 0.0}", "\"rotate_s\":0" },
+		{ "vip: 192.0.2.1\ntenant: t\nendpoints:\n- &e {name: a, protocol: tcp, port: 1, dips: []}\n- !!map {!!merge "
+		  "<<: *e, name: !!str 7, port: !!int \"2\"}",
+		  "\"name\":\"7\",\"protocol\":\"tcp\",\"port\":2" },
+		{ "vip: 192.0.2.1\ntenant: t\nendpoints:\n- &e {name: a, protocol: tcp, port: 1, dips: []}\n- {<<: *e, name: "
+		  "b, port: 2, probe: {type: http, expect: 204}}",
+		  "\"204-204\"" },
+		{ "vip: 192.0.2.1\ntenant: t\nsnat: {dips: [10.0.0.1]}\n\"vm\": null\ndrain_s: ~\nlimits:\nendpoints:\n",
+		  "\"drain_s\":3600" },
+		{ "---\n# Source: a\n---\nvips: []\ngroups:\n- {\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}\n---\n- "
+		  "{\"group\": \"b\", \"tenant\": \"t\", \"rules\": []}\n---\nkeys: {rotate_s: 77}",
+		  "\"rotate_s\":77" },
+		{ "groups: &all\n- {\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}", "\"group\":\"a\"" },
+		{ "group: a\ntenant: t\nrules: []\n\357\273\277---\ngroup: b\ntenant: t\nrules: []\n", "\"group\":\"b\"" },
+		{ "# a\342\200\250\r\ngroup: a\ntenant: t\nrules: []\n", "\"group\":\"a\"" },
+		{ "{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}\n\357\273\277[{\"group\": \"b\", \"tenant\": \"t\", "
+		  "\"rules\": []}]{\"settings\": null, \"groups\": [{\"group\": \"c\", \"tenant\": \"t\", \"rules\": []}]}",
+		  "\"group\":\"c\"" },
+		{ "[{\"groups\": [{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}]}, [{\"group\": \"b\", \"tenant\": "
+		  "\"t\", \"rules\": []}]]",
+		  "\"group\":\"b\"" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		check_read(rows[i][0], rows[i][1]);
+}
+END_TEST
+
+START_TEST(ambiguous_input_is_refused_with_its_value_and_place)
+{
+	static const char *const rows[][2] = {
+		{ "vip: 192.0.2.1\ntenant: t\n# a\342\200\251weight: 3", "line 3, column 4: invisible line break U+2029" },
+		{ "vip: 192.0.2.1\ntenant: t\n# a\302\205weight: 3", "U+0085" },
+		{ "vip: 192.0.2.1\ntenant: t\n# a\rweight: 3", "U+000D" },
+		{ "vip: 192.0.2.1\342\201\240", "\\xe2\\x81\\xa0" },
+		{ "group: a\302\255\ntenant: t\nrules: []\n", "got \"a\\xc2\\xad\"" },
+		{ "vip: 192.0.2.1\ntenant: t\nsnat: {dips: [10.0.0.1]}\nweight: 1.000", "got the string \"1.000\"" },
+		{ "vip: 192.0.2.1\ntenant: t\nsnat: {dips: [10.0.0.1]}\nweight: 1.55e+01", "got the string \"1.55e+01\"" },
+		{ "vip: 192.0.2.1\ntenant: t\nvm: {dip: 10.0.0.1, allow: null}", "vm.allow: is null" },
+		{ "rules:\n- ports:\n", "got nothing for ports" },
+		{ "group: a\ntenant: t\nrules:\n- {direction: in, prefix: null, group: b}\n- {direction: in, group: null}",
+		  "rules[1].group: is null" },
+		{ "{\"vips\": null}", "got only null" },
+		{ "snat:", "snat: unknown field" },
+		{ "group: a\ntenant: t\nrules: []\n---\napiVersion: v1\nkind: Service", "got a Kubernetes Service" },
+		{ "group: a\ntenant: t\nrules: []\n---\ngroups:\n- {\"group\": \"b\", \"tenant\": \"t\", \"rules\": []}\n- "
+		  "group: 7",
+		  "line 7, column 10: [1].groups[1].group: " },
+		{ "{\"vips\": [\"@{vip=192.0.2.1}\"]}", "-Depth" },
+		{ "%TAG ! a\n---\n", "line 1, column 1: unsupported directive" },
+		{ "{\"vips\": [],\n\"vips\": []}", "line 2, column 6: duplicate" },
+		{ "{\"groups\": [{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}", "got the end of the file" },
+		{ "[{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []},\n]", "line 2, column 1: " },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		check_refused(rows[i][0], rows[i][1]);
+}
+END_TEST
+
+// Each "@" in the middle part becomes the number of the repetition. The text holds until the next call.
+static const char *repeat(const char *head, const char *middle, unsigned n, const char *tail)
+{
+	static char text[DOCUMENT_BYTES_MAX + 4096];
+	char *end = stpcpy(text, head);
+	for (unsigned i = 0; i < n; i++) {
+		for (const char *c = middle; *c != '\0'; c++) {
+			*end = *c;
+			end += *c == '@' ? snprintf(end, 16, "%u", i) : 1;
+		}
+	}
+	memcpy(end, tail, strlen(tail) + 1);
+	return text;
+}
+
+// Most of these documents are wrong too, so the message shows that the limit was found before they were read.
+START_TEST(input_past_a_limit_is_refused_before_it_is_read)
+{
+	check_refused(repeat("[", "{\"vip\":1},", LIMIT_VIPS, "1]"), "[0].vip: ");
+	check_refused(repeat("[", "{\"vip\":1},", LIMIT_VIPS + 1, "1]"), "at most 50000 VIPs");
+	check_refused(repeat("", "- rules: []\n", LIMIT_GROUPS, ""), "[0].group: ");
+	check_refused(repeat("", "- rules: []\n", LIMIT_GROUPS + 1, ""), "at most 20000 security groups");
+	check_read(repeat("", "- {group: g@, tenant: t, rules: []}\n", LIMIT_GROUPS_PER_TENANT, ""), "g1023");
+	check_refused(repeat("", "- {group: g@, tenant: t, rules: []}\n", LIMIT_GROUPS_PER_TENANT + 1, ""),
+	              "[1024].tenant: a tenant has at most 1024");
+	check_refused(repeat("- &g {group: g, tenant: t, rules: []}\n", "- {<<: *g, tenant: t@}\n", LIMIT_GROUPS, ""),
+	              "at most 20000 security groups");
+	check_refused(repeat("{\"a\":[", "null,", DOCUMENT_VALUES_MAX - 3, "1]}"), "a: unknown field");
+	check_refused(repeat("{\"a\":[", "null,", DOCUMENT_VALUES_MAX - 2, "1]}"), DOCUMENT_TOO_MANY_VALUES);
+	check_refused(repeat("{\"a\" [", "null,", DOCUMENT_VALUES_MAX, "1]}"), "':' expected");
+	check_refused(repeat("{\"a\":\"", "xxxxxxxx", DOCUMENT_BYTES_MAX / 8, "\"}"), DOCUMENT_TOO_MANY_BYTES);
+	check_refused(repeat("#", "xxxxxxxx", DOCUMENT_BYTES_MAX / 8, ""), DOCUMENT_TOO_MANY_BYTES);
+	check_refused(repeat("", "[]", 150001, ""), "more than 150000 documents");
+	char *anchor = strdup(repeat("- a: &a ", "x", 64000, "\n  b:\n"));
+	check_refused(repeat(anchor, "  - *a\n", 400, ""), DOCUMENT_TOO_MANY_VALUES);
+	check_refused(repeat(anchor, "- *a\n", 4000, ""), "4 million values");
+	free(anchor);
+	anchor = strdup(repeat("- &v {vip: 192.0.2.1, tenant: t, endpoints: [",
+	                       "{name: e@, protocol: tcp, port: 1@, dips: []},", 20, "]}\n"));
+	check_refused(repeat(anchor, "- *v\n", 2400, ""), "more than 32 MiB of documents");
+	free(anchor);
+}
+END_TEST
+
+START_TEST(the_limits_of_a_document_do_not_add_up_over_a_file)
+{
+	char *first = strdup(repeat("groups:\n- &g {group: g, tenant: t, rules: [], status: {a: [", "1,", 1000, "]}}\n"));
+	check_read(repeat(first, "- {<<: *g, group: g@}\n", 500, ""), "g499");
+	free(first);
+	char *group =
+		strdup(repeat("{\"group\":\"g@\",\"tenant\":\"t\",\"rules\":[],\"status\":{\"a\":[", "null,", 1000, "1]}},"));
+	check_read(repeat("{\"groups\":[", group, 500, V("1") "]}"), "g499");
+	free(group);
+}
+END_TEST
+
+START_TEST(the_census_counts_only_keys_of_documents)
+{
+	static const char text[] = "vip: a # vip: b\nsend: \"\\\" vip: c\"\n{\"rules\" :[], deny: [10.0.0.1, "
+							   "'2001:db8::']}\nport: 1\nstatus: {vip: d}";
+	struct census c = { 0 };
+	census_add(&c, text, strlen(text), true); // it has no tenant
+	census_add(&c, text, strlen(text), false);
+	ck_assert(c.n_vips == 1 && c.n_groups == 1 && c.n_access == 2);
+}
+END_TEST
+
+START_TEST(the_files_of_a_directory_are_counted_together)
+{
+	char path[96];
+	struct config_set set;
+	struct error err = { 0 };
+	make_dir();
+	for (int i = 0; i < 2; i++) {
+		(void)text_format(path, sizeof path, "%s/%d.json", dir, i);
+		FILE *file = fopen(path, "w");
+		ck_assert(file != NULL && fputs(repeat("", "{\"rules\":1}", LIMIT_GROUPS / 2 + 1, ""), file) >= 0 &&
+		          fclose(file) == 0);
+	}
+	ck_assert_int_eq(config_files_read((const char *[]){ dir }, 1, &set, &err), ERR_LIMIT);
+	remove_dir();
+}
+END_TEST
+
+SUITE_MAIN("config_files", the_output_of_tools_is_read, ambiguous_input_is_refused_with_its_value_and_place,
+           input_past_a_limit_is_refused_before_it_is_read, the_limits_of_a_document_do_not_add_up_over_a_file,
+           the_census_counts_only_keys_of_documents, the_files_of_a_directory_are_counted_together,
+           what_is_exported_reads_back_to_the_same, a_document_that_is_wrong_is_refused_with_its_field,
            a_vip_that_is_in_two_files_is_refused_with_both_names)

@@ -73,7 +73,7 @@ START_TEST(faults_have_line_and_column)
 	check_refused("{ vip: 2001:db8:: }", "needs quotes");
 	check_refused("a: *b", "line 1, column 4: there is no anchor &b");
 	check_refused("a: &b [*b]", "there is no anchor &b");
-	check_refused("a: !vault x", "tags are not read: !vault");
+	check_refused("a: !vault x", "unsupported tag !vault");
 	check_refused("a: {{ port }}", "are quotes missing");
 	check_refused("a: {<<: 1}", "takes mappings only");
 	check_refused("[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[", "is nested too deeply");
@@ -83,6 +83,11 @@ START_TEST(faults_have_line_and_column)
 	check_refused(laughs, "more than 4 million values");
 }
 END_TEST
+
+static int refuse(const struct document_part *part, void *text, struct error *err)
+{
+	return error_set(err, ERR_INVALID, "%s", (const char *)text);
+}
 
 START_TEST(a_fields_fault_is_found_in_the_text)
 {
@@ -94,8 +99,8 @@ START_TEST(a_fields_fault_is_found_in_the_text)
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct error err;
-		error_set(&err, ERR_INVALID, "%s", rows[i][1]);
-		yaml_tree_locate(rows[i][0], strlen(rows[i][0]), &err);
+		ck_assert_int_eq(yaml_tree_parse(rows[i][0], strlen(rows[i][0]), false, refuse, (void *)rows[i][1], &err),
+		                 ERR_INVALID);
 		ck_assert_str_eq(err.text, rows[i][2]);
 	}
 }

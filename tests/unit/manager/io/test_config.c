@@ -91,9 +91,9 @@ START_TEST(what_is_wrong_is_named)
 		{ "{" HEAD "," THREE ",\"defaults\":\"0.1\"}", "defaults: must be \"0.1.0\" or \"0.2.0\", got \"0.1\"" },
 		{ "{" HEAD "," THREE ",\"defaults\":\"\"}", "defaults: " },
 		{ "{" HEAD "," THREE ",\"defaults\":0.1}", "defaults: must be a string" },
-		{ "{" HEAD "," THREE ",\"plaintext\":true}", "plaintext: is not a field" },
+		{ "{" HEAD "," THREE ",\"plaintext\":true}", "plaintext: unknown field" },
 		{ "{" HEAD ",\"cluster\":[{\"id\":1,\"api\":\"10.0.0.1:1\",\"raft\":\"10.0.0.1:2\",\"x\":1}]}",
-		  "cluster[0].x: is not a field" },
+		  "cluster[0].x: unknown field" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct manager_config c;
