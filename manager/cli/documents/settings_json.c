@@ -42,6 +42,10 @@ static int take_settings(json_t *root, void *user, struct error *err)
 {
 	const struct reading *r = user;
 	json_t *inner = json_object_get(root, "settings");
+	if (json_given(root, "vips") == NULL && json_given(root, "groups") == NULL && inner != NULL) {
+		json_object_del(root, "vips");
+		json_object_del(root, "groups");
+	}
 	if (json_object_get(root, "vips") != NULL || json_object_get(root, "vip") != NULL ||
 	    json_object_get(root, "groups") != NULL)
 		return error_set(err, ERR_INVALID,

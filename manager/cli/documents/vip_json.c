@@ -12,7 +12,7 @@ static json_t *split_prefix(json_t *root)
 	const json_t *vm = json_object_get(root, "vm");
 	struct ip_prefix prefix;
 	char addr[IP_ADDR_TEXT_BYTES];
-	if (text == NULL || !json_is_object(vm) || json_object_get(vm, "prefix_length") != NULL ||
+	if (text == NULL || !json_is_object(vm) || json_given(vm, "prefix_length") != NULL ||
 	    ip_prefix_parse(text, &prefix, NULL) != 0 || ip_addr_is_v4(&prefix.addr) || prefix.bits == 128)
 		return json_incref(root);
 	json_t *copy = json_deep_copy(root);
@@ -38,7 +38,7 @@ int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, s
 	memset(err, 0, sizeof *err);
 	struct vip_config *vip = memory_array(1, sizeof *vip);
 	if (vip == NULL)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = read_document(root, path, vip, err);
 	if (code != 0) {
 		vip_config_destroy(vip);
