@@ -152,8 +152,9 @@ enum status set_dip(struct cli *cli, const char *operand)
 	change_fini(&change);
 	if (status != STATUS_DONE)
 		return status;
-	return report_change(cli, "dip", ip_addr_format(&dip->dip, text), is_unchanged ? "unchanged" : "set", version,
-	                     plan_add_lost(has_groups ? warn_of_other_dips(&cli->state, dip) : json_array(), &lost));
+	return report_reviewed(cli, object_key_of_addr(OBJECT_DIP, &dip->dip), ip_addr_format(&dip->dip, text),
+	                       is_unchanged ? "unchanged" : "set", version,
+	                       plan_add_lost(has_groups ? warn_of_other_dips(&cli->state, dip) : json_array(), &lost));
 }
 
 // ---- dip show ----

@@ -134,7 +134,43 @@ START_TEST(a_rule_names_a_protocol_by_number)
 }
 END_TEST
 
-SUITE_MAIN("cli groups", a_group_is_planned_applied_rolled_back_and_deleted,
+#define IN(protocol, ports) "{`direction`:`in`,`protocol`:`" protocol "`,`ports`:" ports "}"
+#define WEB(port)                                                                                                      \
+	JSON("{`vip`:`203.0.113.10`,`tenant`:`shop`,`endpoints`:[{`name`:`web`,`protocol`:`tcp`,`port`:80,`dips`:[{`dip`:" \
+	     "`10.1.1.11`,`port`:" port "}]}]}")
+#define BLOCKED "warning: 203.0.113.10: endpoint web: no security group rule admits tcp 8080 on DIP 10.1.1.11"
+
+static void check_no_warning(const char *command, int code)
+{
+	ck_assert_msg(ctl_run(command) == code && strstr(ctl_output, "admits") == NULL, "%s: %s", command, ctl_output);
+}
+
+START_TEST(every_change_warns_when_no_rule_admits_an_endpoint)
+{
+	begin();
+	CHECK_RUN(GROUP("web", IN("tcp", "80")) "ctl apply -f -", 0, "(version 2)");
+	(void)cluster_must(&cluster, "host host1 10.0.0.21");
+	check_no_warning(ATTACH "10.1.1.11 --tenant shop && " WEB("8080") "ctl vip apply -f -", 0);
+	CHECK_RUN("ctl dip set 10.1.1.11 --groups web", 0, BLOCKED,
+	          "names the VIP's port 80, but must name the DIP's port 8080");
+	CHECK_RUN(WEB("8080") "ctl vip plan -f -", 0, BLOCKED);
+	CHECK_RUN(WEB("8080") "ctl vip apply -f - -o json", 0, "\"blocked_endpoints\"", "\"rule_names_vip_port\": true");
+	CHECK_RUN(WEB("8080") "ctl apply -f -", 0, BLOCKED);
+	check_no_warning(WEB("80") "ctl vip plan -f -", 4);
+	check_no_warning(GROUP("web", "") "ctl apply --prune --dry-run -f -", 4);
+	check_no_warning(GROUP("web", "{`direction`:`in`}") "ctl group plan -f -", 4);
+	check_no_warning(GROUP("web", IN("tcp", "`8000-8080`")) "ctl group apply -f -", 0);
+	CHECK_RUN(GROUP("web", IN("udp", "8080")) "ctl group plan -f - -o json", 4, BLOCKED,
+	          "\"rule_names_vip_port\": false");
+	CHECK_RUN(GROUP("web", "{`direction`:`out`},{`direction`:`in`,`prefix`:`::/0`}") "ctl group apply -f -", 0,
+	          BLOCKED);
+	CHECK_RUN("ctl group rollback shop/web --to 2", 0, BLOCKED);
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cli groups", every_change_warns_when_no_rule_admits_an_endpoint,
+           a_group_is_planned_applied_rolled_back_and_deleted,
            an_export_has_the_groups_and_documents_without_any_prune_none, a_wrong_rule_is_refused_with_its_field,
            a_dip_is_a_member_from_its_attachment_to_its_detachment, a_new_cluster_is_closed_and_says_when_it_is_open,
            a_rule_names_a_protocol_by_number)
