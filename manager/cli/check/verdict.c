@@ -97,6 +97,11 @@ static const struct check_cause no_way_back = {
 	"the VM answered and the host sent the reply, but it did not arrive",
 	"Replies leave the host with the VIP as their source. Check the routers' source filters (uRPF, ACLs).",
 };
+static const struct check_cause refused = {
+	"refused",
+	"the connections were refused, most likely by a VM on whose port nothing listens",
+	"Check the DIPs' ports with `anantactl vip show VIP`. A firewall on the way can also refuse connections.",
+};
 static const struct check_cause unknown = {
 	"unknown",
 	"the connections failed, and could not be followed through the cluster",
@@ -150,6 +155,8 @@ static struct check_path judge_unseen(const struct check *c, const struct check_
 		return fail(CHECK_STAGES, &not_seen);
 	if (has_drop)
 		return fail(k->drop_stage, cause_of_drop(k->drop));
+	if (k->outcome == CHECK_REFUSED)
+		return fail(CHECK_STAGES, &refused);
 	return c->has_limit_drops && k->outcome == CHECK_TIMED_OUT ? fail(CHECK_MUX, &limit) : fail(CHECK_STAGES, &unknown);
 }
 

@@ -139,12 +139,12 @@ START_TEST(without_a_capture_flows_and_counters_name_the_cause)
 		{ "", CHECK_TIMED_OUT, "syn", "", "vm-silent" },
 		{ "", CHECK_TIMED_OUT, "syn_ack", "", "no-way-back" },
 		{ "", CHECK_TIMED_OUT, "", "group_in", "security-group" },
-		{ "", CHECK_REFUSED, "", "group_in", "unknown" },
+		{ "", CHECK_REFUSED, "", "group_in", "refused" },
 		{ "", CHECK_TIMED_OUT, "closed", "", "unknown" },
 		{ "l", CHECK_TIMED_OUT, "", "", "limit" },
 		{ "0u", CHECK_TIMED_OUT, "", "group_in", "route-not-accepted" },
 		{ "0", CHECK_TIMED_OUT, "", "", "route-lost" },
-		{ "0", CHECK_REFUSED, "", "", "unknown" },
+		{ "0", CHECK_REFUSED, "", "", "refused" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct explain_answer host = { .verdict = rows[i].drop[0] != '\0' ? EXPLAIN_DROPPED : EXPLAIN_DELIVERED };
