@@ -273,6 +273,8 @@ static void relay(struct conn *c, struct message *m, void *user)
 		CHECK(client_request(client, m, MESSAGE_NODES_REPLY, &reply, &err) == 0);
 		for (uint32_t i = 0; i < reply.nodes.n; i++)
 			reply.nodes.items[i].census = (struct host_census){ 0 };
+	} else if (m->type == MESSAGE_EVENTS_REQUEST) {
+		CHECK(client_request(client, m, MESSAGE_EVENTS_REPLY, &reply, &err) == 0);
 	} else {
 		if (m->type == MESSAGE_LEASES_REQUEST)
 			m->leases_request.takes_runs = false;
