@@ -3,6 +3,7 @@
 #define ROUND_US 1000000u
 #define TICK_US 32u
 #define TICK_BITS 19u // they wrap after 16 s
+#define TICK_MASK ((1u << TICK_BITS) - 1)
 #define RETRANSMIT_US 750000u // no TCP sends its SYN again much sooner than after 1 s (RFC 6298 section 2.1)
 
 #define OPEN_STATES                                                                                             \
@@ -27,12 +28,12 @@ static struct handshake *handshake_of(const struct agent *a, const struct flow_e
 
 static uint32_t ticks_of(struct mono_time time)
 {
-	return (uint32_t)(time.us / TICK_US) % (1u << TICK_BITS);
+	return (uint32_t)(time.us / TICK_US);
 }
 
 static uint32_t age_us(const struct handshake *h, struct mono_time now)
 {
-	return (ticks_of(now) - h->begun) % (1u << TICK_BITS) * TICK_US;
+	return ((ticks_of(now) - h->begun) & TICK_MASK) * TICK_US;
 }
 
 // Operating systems offer at least MSS, window scaling and SACK. Scanners and floods mostly send no option, or only the MSS.
@@ -104,7 +105,7 @@ void metering_on_opened(struct agent *a, const struct flow_entry *e, const struc
 		                    .is_open = e->state == FLOW_UDP_IN,
 		                    .credibility = looks_like_a_client(first) ? CREDIBLE_HARDLY : CREDIBLE_NOT,
 		                    .isn = (uint8_t)isn_of(first),
-		                    .begun = ticks_of(a->now) };
+		                    .begun = ticks_of(a->now) & TICK_MASK };
 }
 
 void metering_on_adopted(struct agent *a, const struct flow_entry *e)
@@ -230,7 +231,7 @@ void metering_on_response(struct agent *a, const struct flow_entry *e, enum traf
 // VM's RST after a SYN-ACK, by a wrong acknowledgement.
 static void follow_handshake(struct agent *a, const struct flow_entry *e, struct handshake *h)
 {
-	switch (flow_entry_state(e)) {
+	switch (flow_entry_served_state(e)) {
 	case FLOW_SYN_ACK: h->phase = PHASE_ANSWERED; break;
 	case FLOW_REFUSED:
 		if (h->phase == PHASE_ASKED)
