@@ -13,7 +13,7 @@ static const struct option_help {
 	{ OPTION_FILE, "apply", "a document or a directory of documents. May be repeated" },
 	{ OPTION_FILE, "report", "a program's configuration, instead of those in /etc/ananta. May be repeated" },
 	{ OPTION_FILE, "", "the input file, or \"-\" for standard input" },
-	{ OPTION_VERBOSE, "", "also print internal counters and identifiers" },
+	{ OPTION_VERBOSE, "", "also print counters and internal identifiers" },
 	{ OPTION_COUNT, "", "the number of connections, at most 100. By default 8 for each DIP, and at least 20" },
 	{ OPTION_YES, "", "confirm a step that cannot be undone" },
 	{ OPTION_NAME, "", "the VM's name" },

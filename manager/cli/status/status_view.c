@@ -268,6 +268,7 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 		json_pack("{s:i, s:o, s:i}", "known", (int)s.hosts.n, "states", make_tally(&s.hosts), "dips", (int)s.n_dips);
 	json_t *vips = json_pack("{s:i, s:i, s:i, s:i}", "configured", (int)s.n_vips, "healthy", (int)s.n_vips_whole,
 	                         "reduced", (int)s.n_vips_reduced, "down", (int)s.n_vips_down);
+	json_object_set_new(vips, "failing", json_integer(s.n_vips_failing));
 	json_object_set_new(vips, "away", json_integer(s.n_vips_away));
 	json_t *certificate = s.certificate_days == UINT64_MAX
 	                          ? json_null()
@@ -281,6 +282,7 @@ json_t *status_view_json(const struct status_facts *facts, const struct findings
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
 	json_object_set_new(document, "notes", cluster_notes_make(facts->managers));
 	json_object_set_new(vips, "away_vips", make_away(facts->state));
+	json_object_set_new(vips, "clients_denied", vip_traffic_make_findings(&facts->failing, false));
 	json_object_set_new(vips, "without_packets", make_unused(facts));
 	json_object_set_new(hosts, "maintenance", drained_hosts_json(facts->nodes));
 	json_decref(muxes);
