@@ -14,8 +14,10 @@
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
+#include "manager/cli/views/traffic_fetch.h"
 #include "manager/cli/views/vip_arrivals.h"
 #include "manager/cli/views/vip_health.h"
+#include "manager/cli/views/vip_traffic.h"
 #include "manager/cli/views/vm_address.h"
 
 // What `vip plan` would warn of. When only the state cannot be read, the managers decide without it.
@@ -209,22 +211,34 @@ static enum status take_vip(struct cli *cli, const char *operand)
 	return submit_vip(cli, &delete, "deleted", &version);
 }
 
-static json_t *make_health(const struct store *troubled, const struct vip_config *vip)
+static const char *format_health(const struct vip_health *h, const struct traffic_finding *failing,
+                                 char buf[VIP_HEALTH_TEXT_BYTES])
+{
+	if (failing == NULL || h->n_down > 0 || h->away != NULL)
+		return vip_health_format(h, buf);
+	(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "clients fail (%s)", traffic_finding_name(failing));
+	return buf;
+}
+
+static json_t *make_health(const struct cli *cli, const struct store *troubled, const struct vip_config *vip)
 {
 	char text[VIP_HEALTH_TEXT_BYTES];
 	const struct vip_health h = vip_health_among(troubled, vip);
-	return json_pack("{s:o, s:i, s:i, s:i, s:s*}", "text",
-	                 h.n_endpoints > 0 ? json_string(vip_health_format(&h, text)) : json_null(), "dips", (int)h.n_dips,
-	                 "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away);
+	const struct traffic_finding *failing = traffic_findings_lookup(&cli->failing, &vip->vip);
+	return json_pack("{s:o, s:i, s:i, s:i, s:s*, s:s*}", "text",
+	                 h.n_endpoints > 0 ? json_string(format_health(&h, failing, text)) : json_null(), "dips",
+	                 (int)h.n_dips, "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away,
+	                 "failing", failing != NULL ? traffic_finding_name(failing) : NULL);
 }
 
 // Each is what `vip apply` accepts; it ignores "status".
-static void print_vips_json(const struct store *state, const struct store *troubled)
+static void print_vips_json(const struct cli *cli, const struct store *troubled)
 {
+	const struct store *state = &cli->state;
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		json_t *document = vip_json_make(vip);
-		json_object_set_new(document, "status", json_pack("{s:o}", "health", make_health(troubled, vip)));
+		json_object_set_new(document, "status", json_pack("{s:o}", "health", make_health(cli, troubled, vip)));
 		cli_print_item(document, i, 0);
 	}
 	cli_end_items(state->vips.n, 0);
@@ -272,7 +286,7 @@ static void print_vips_text(struct cli *cli, const struct store *troubled)
 		table_add(t, endpoints);
 		table_add_u64(t, count_dips(vip));
 		table_add_u64(t, vip->n_snat_dips);
-		const size_t n = strlen(vip_health_format(&h, health));
+		const size_t n = strlen(format_health(&h, traffic_findings_lookup(&cli->failing, &vip->vip), health));
 		if (unused_vips_has(&unused, &vip->vip))
 			(void)text_copy(health + n, sizeof health - n, ", no packets yet");
 		table_add(t, health);
@@ -284,15 +298,17 @@ static void print_vips_text(struct cli *cli, const struct store *troubled)
 
 static enum status list_vips(struct cli *cli, const char *operand)
 {
-	const struct store *state = &cli->state;
+	struct error err = { 0 };
 	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
 	const struct store *troubled;
 	if (status == STATUS_DONE)
 		status = cli_get_troubled(cli, &troubled);
 	if (status != STATUS_DONE)
 		return status;
+	if (traffic_fetch_findings(cli, NULL, &err) != 0)
+		return cli_report(&err);
 	if (cli->options->is_json)
-		print_vips_json(state, troubled);
+		print_vips_json(cli, troubled);
 	else
 		print_vips_text(cli, troubled);
 	return STATUS_DONE;
@@ -396,13 +412,17 @@ static void print_vip_text(const struct store *state, const struct vip_config *v
 }
 
 // What `vip apply` accepts; it ignores "status".
-static void print_vip_json(const struct store *state, const struct vip_config *vip)
+static void print_vip_json(const struct store *state, const struct vip_config *vip, json_t *traffic)
 {
 	json_t *document = vip_json_make(vip);
 	json_t *status = vip_status_make(state, vip);
 	if (vip_config_has_vm(vip)) {
 		status = status != NULL ? status : json_object();
 		json_object_set_new(status, "vm", vm_address_make_status(state, vip));
+	}
+	if (traffic != NULL) {
+		status = status != NULL ? status : json_object();
+		json_object_set(status, "traffic", traffic);
 	}
 	if (status != NULL)
 		json_object_set_new(document, "status", status);
@@ -440,13 +460,20 @@ static enum status show_vip(struct cli *cli, const char *operand)
 	const struct vip_config *vip = store_lookup_vip(state, &addr);
 	if (vip == NULL) {
 		cli_complain("vip: %s is not configured; `anantactl vip list` shows those that are", operand);
-		status = STATUS_REFUSED;
-	} else if (cli->options->is_json) {
-		print_vip_json(state, vip);
+		return STATUS_REFUSED;
+	}
+	// Scripts compare the JSON, so it has counters only on request.
+	json_t *traffic = NULL;
+	if (!cli->options->is_json || options_has(cli->options, OPTION_VERBOSE))
+		status = vip_traffic_get(cli, vip, &traffic);
+	if (cli->options->is_json) {
+		print_vip_json(state, vip, traffic);
 	} else {
 		print_vip_text(state, vip);
+		vip_traffic_print(traffic);
 		vip_arrivals_print(cli, &addr);
 	}
+	json_decref(traffic);
 	return status;
 }
 
@@ -463,8 +490,9 @@ const struct command vip_commands[] = {
 	{ "vip", "take", "VIP", 0, OPTION_IF_VERSION | OPTION_WAIT,
 	  "take a whole VIP from its VM, and delete it unless it has endpoints", "vip take 203.0.113.50", take_vip },
 	{ "vip", "list", NULL, 0, 0, "list the VIPs", "vip list", list_vips },
-	{ "vip", "show", "VIP", 0, OPTION_VERSION, "show a VIP. With -o json, print a document for `vip apply`",
-	  "vip show 203.0.113.10 -o json", show_vip },
+	{ "vip", "show", "VIP", 0, OPTION_VERSION | OPTION_VERBOSE,
+	  "show a VIP and its traffic. With -o json, print a document for `vip apply`", "vip show 203.0.113.10 -o json",
+	  show_vip },
 	{ "vip", "history", "VIP", 0, 0, "list the stored versions of a VIP, newest first", "vip history 203.0.113.10",
 	  show_vip_history },
 	{ "vip", "rollback", "VIP", OPTION_TO, OPTION_IF_VERSION | OPTION_WAIT,

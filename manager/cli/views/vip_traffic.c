@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/traffic_fetch.h"
+#include "manager/cli/views/vip_arrivals.h"
 
 #define VOLUME_TITLES "<PACKETS-IN <PACKETS-OUT <BYTES-IN <BYTES-OUT"
 
@@ -156,6 +157,8 @@ enum status vip_traffic_get(struct cli *cli, const struct vip_config *vip, json_
 		                             .on_row = keep_row,
 		                             .user = &rows };
 	int code = traffic_fetch_findings(cli, &addr, &err);
+	if (code == 0 && client_totals(cli->client).judges_traffic)
+		code = vip_arrivals_ask(cli->client, &addr, &cli->nodes, &err);
 	if (code == 0)
 		code = traffic_fetch_rows(cli->client, &cli->state, &reader, &err);
 	if (code == 0 && rows.is_short)

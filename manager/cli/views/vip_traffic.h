@@ -3,9 +3,8 @@
 
 #include "manager/cli/shell/command.h"
 
-// {"failing":[..], "endpoints":[{"name":..,COUNTS,"dips":[{"dip":..,COUNTS}]}], "snat":[..], "vm":[..], "hosts_missing":N,
-//  "muxes":{"over_limits":N,"denied":N}}; NULL while there is nothing to say. It asks the hosts of the DIPs in cli->state, and takes the
-// muxes' arrivals from cli->nodes.
+// `status.traffic` of docs/reference/json-output.md; NULL while there is nothing to say. It asks the muxes, and the hosts of the DIPs in
+// cli->state.
 NODISCARD enum status vip_traffic_get(struct cli *cli, const struct vip_config *vip, json_t **ret_traffic);
 void vip_traffic_print(const json_t *traffic); // NULL is fine
 

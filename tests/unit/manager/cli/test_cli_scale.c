@@ -17,6 +17,7 @@
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
+#include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
 
 #define VIP "198.18.0.1"
@@ -45,10 +46,48 @@ static bool has_file(const char *name)
 	return text_format(path, sizeof path, "%s/%s", cluster.dir, name) && access(path, F_OK) == 0;
 }
 
+// Each host claims one connection at every DIP of its VIPs, also at those of other hosts. Unknown rows push them to the last pages.
+static struct traffic_page count_traffic(const struct traffic_ask *ask, const struct test_node *node)
+{
+	static struct traffic_row rows[TRAFFIC_METERS_MAX];
+	uint32_t n = 0;
+	if (!has_file("traffic"))
+		return (struct traffic_page){ .is_known = true };
+	for (uint32_t i = 0; i < node->store.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&node->store, i);
+		const struct endpoint *e = vip->endpoints;
+		for (uint32_t k = 0; k < e->n_dips; k++)
+			rows[n++] = (struct traffic_row){
+				{ vip->vip, e->dips[k].dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT },
+				{ .begun = 1, .outcomes = { 1 }, .bytes_out = 1ull << 40, .handshakes = { 0, 1 }, .handshake_us = 300 }
+			};
+	}
+	while (n < TRAFFIC_METERS_MAX && strcmp(node->name, "host00000") == 0 && has_file("full"))
+		rows[n++] = (struct traffic_row){ 0 };
+	struct traffic_page page = traffic_page_select(ask, rows, n);
+	page.rows = memory_copy(rows, page.n_rows * sizeof *rows);
+	return page;
+}
+
+static void report_failures(struct test_node *node)
+{
+	struct traffic_failure failures[5] = { 0 };
+	const struct ip_addr vip = addr_of(VIP);
+	const struct endpoint *e = has_file("failing") ? store_lookup_vip(&node->store, &vip)->endpoints : NULL;
+	uint32_t n = 0;
+	for (; e != NULL && n < e->n_dips; n++)
+		failures[n] = (struct traffic_failure){ { vip, e->dips[n].dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT },
+			                                    .cause = TRAFFIC_REFUSED,
+			                                    .n_failed = 3,
+			                                    .age_s = 30 };
+	manager_link_report_failures(node->link, failures, n);
+}
+
 // The test gives its orders by files.
 static void obey(uv_timer_t *timer)
 {
 	struct test_node *node = timer->data;
+	report_failures(node);
 	if (has_file("trouble"))
 		node_trouble_begin(&node->troubles, "duplicate-address", "uplink", "another machine has it");
 	else
@@ -70,6 +109,7 @@ static void play_hosts(const struct cloud *cloud)
 		infos[i] = cloud_put_host(cloud, i).node;
 		test_node_begin(&nodes[i], &loop, &cluster, ROLE_AGENT, infos[i].name, ip_addr_format(&infos[i].addr, addr));
 		nodes[i].ignores_leases = true;
+		nodes[i].on_traffic = count_traffic;
 		RUN_UNTIL(&loop, nodes[i].n_ups > 0);
 	}
 	uv_timer_init(&loop, &timer);
@@ -125,7 +165,9 @@ static const struct {
 	uint32_t n_asked;
 } about_one[] = {
 	{ "ctl status", 5, 0 }, // the mux is down
-	{ "ctl vip show " VIP, 0, 0 },
+	{ "ctl vip show " VIP " -o json", 0, 0 },
+	{ "ctl vip show " VIP, 0, 5 },
+	{ "ctl tenant traffic tenant00000", 0, 5 },
 	{ "ctl snat show " VIP, 0, 5 },
 	{ "ctl snat list --dip " DIP " >/dev/null", 0, 0 },
 	{ "ctl dip show " DIP, 0, 1 },
@@ -188,6 +230,7 @@ START_TEST(commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster)
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE); // as anantactl 0.2.0 asks
 	CHECK_RUN("ctl status", 5, "110 ready", "220 attached", "44: 44 healthy");
 	CHECK_RUN("ctl metrics | grep -c '^ananta_host_up.* 1$'", 0, "110\n");
+	CHECK_RUN("touch $DIR/traffic; ctl tenant traffic -o json | grep -c '\"begun\": 5,'", 0, "44\n");
 	end();
 }
 END_TEST
@@ -352,9 +395,50 @@ START_TEST(a_list_by_name_goes_on_behind_its_first_page)
 }
 END_TEST
 
+// ---- traffic ----
+
+START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
+{
+	char path[96];
+	begin(SMALL);
+	(void)text_format(path, sizeof path, "%s/tenant", cluster.dir);
+	test_pki_write(path, "tenant/tenant00002");
+	CHECK_RUN("touch $DIR/traffic $DIR/full; ctl tenant traffic | tr -s ' '; rm $DIR/full", 0,
+	          "tenant00000 5 0 0 0 0 0 5497558138880\n");
+	ck_assert_uint_eq(counter("nodes_asked"), SMALL + TRAFFIC_PAGES_MAX - 1);
+	ck_assert_uint_eq(counter("failure_reports"), 0);
+	CHECK_RUN("ctl grant set tenant/tenant00002 && touch $DIR/failing", 0, "");
+	WAIT_UNTIL(ctl_run("ctl events | grep clients-failing") == 0);
+	CHECK_RUN("ctl status", 5, "FAIL  vip " VIP " tcp", "(3 of 3 failed, at 1 of 5 DIPs)",
+	          "4: 3 healthy, 0 with fewer DIPs, 0 down, 1 with failing clients");
+	CHECK_RUN("ctl doctor", 5, "correct the DIP's port");
+	CHECK_RUN("ctl vip list | grep 'clients fail'", 0, VIP " ");
+	CHECK_RUN("ctl vip show " VIP " | tr -s ' '", 0, " all 5 5 0 0 0 0 0 0\n", " 5497558138880 500 500\n",
+	          "wrong port");
+	CHECK_RUN("ctl vip show " VIP " -o json --verbose | ctl vip apply -f -", 0, "unchanged");
+	CHECK_RUN("ctl metrics | grep '^# TYPE ananta_dip\\|\"" DIP "\"\\|failing{vip'", 0,
+	          "ananta_dip_handshake_seconds histogram\n", "le=\"0.00025\"} 0\n", "le=\"0.001\"} 1\n",
+	          "le=\"+Inf\"} 1\n", "} 0.0003\n", "ananta_vip_failing{vip=\"" VIP "\",cause=\"clients-refused\"} 1\n");
+	CHECK_RUN("export ANANTA_TLS=$DIR/tenant; ctl status; ctl events; ctl tenant traffic | tr -s ' '; ctl metrics | "
+	          "grep dip_conn",
+	          0, "tenant00002 5 ", "tenant=\"tenant00002\"");
+	ck_assert_msg(strstr(ctl_output, VIP) == NULL && strstr(ctl_output, "tenant00000") == NULL, "%s", ctl_output);
+
+	cluster_kill(&cluster, 0, SIGKILL);
+	cluster_start(&cluster, 0);
+	cluster_leader(&cluster);
+	WAIT_UNTIL(counter("endpoints_failing") == 1);
+	CHECK_RUN("rm $DIR/failing", 0, "");
+	WAIT_UNTIL(ctl_run("ctl events | grep clients-failing-over") == 0);
+	CHECK_RUN("ctl events | grep -c clients-failing", 0, "2\n");
+	end();
+}
+END_TEST
+
 SUITE_MAIN("cli scale", a_list_by_name_goes_on_behind_its_first_page,
            a_tenants_search_goes_on_over_several_turns_and_frees_its_slots,
            commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster,
            status_follows_what_hosts_report_and_asks_those_that_fall_silent,
            a_host_reports_changes_steps_of_its_clock_and_little_else,
-           commands_print_the_same_with_a_leader_that_sends_everything)
+           commands_print_the_same_with_a_leader_that_sends_everything,
+           counts_and_findings_reach_the_views_and_no_other_tenant)
