@@ -195,6 +195,13 @@ static void drop_old_failures(struct watched *w, struct mono_time now)
 	w->n = n;
 }
 
+static bool is_limited(const struct traffic_judge *j, const struct ip_addr *vip)
+{
+	const struct traffic_key key = { .vip = *vip, .kind = TRAFFIC_OF_WHOLE };
+	const struct watched *limits = paged_array_lookup(&j->endpoints, &key, compare_watched);
+	return limits != NULL && has_fault(limits);
+}
+
 // Returns the work that it took.
 static uint32_t judge(struct traffic_judge *j, const struct store *store, struct watched *w, struct mono_time now)
 {
@@ -209,7 +216,9 @@ static uint32_t judge(struct traffic_judge *j, const struct store *store, struct
 	drop_old_failures(w, now);
 	for (uint32_t i = 0; i < w->n; i++) {
 		struct known_failure *k = &w->failures[i];
-		const struct assessment a = vip != NULL && is_of_limits ? assess_limits(&vip->limits) : assess_dip(store, e, k);
+		struct assessment a = vip != NULL && is_of_limits ? assess_limits(&vip->limits) : assess_dip(store, e, k);
+		if (a.cause == FINDING_NO_RETURN && is_limited(j, &key.vip)) // the limit has dropped the clients' ACKs
+			a = (struct assessment){ .setting = 1 };
 		if (is_current(k, &a, now) && a.counts)
 			add_to_tally(a.cause == FINDING_DENIED ? &denials : &faults, &k->said, &a);
 	}

@@ -428,8 +428,9 @@ START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
 	cluster_start(&cluster, 0);
 	cluster_leader(&cluster);
 	WAIT_UNTIL(counter("endpoints_failing") == 1);
+	const uint64_t n_events = counter("events");
 	CHECK_RUN("rm $DIR/failing", 0, "");
-	WAIT_UNTIL(ctl_run("ctl events | grep clients-failing-over") == 0);
+	WAIT_UNTIL(counter("events") > n_events && ctl_run("ctl events | grep clients-failing-over") == 0);
 	CHECK_RUN("ctl events | grep -c clients-failing", 0, "2\n");
 	end();
 }

@@ -178,6 +178,9 @@ START_TEST(a_repair_ends_a_finding_without_further_traffic)
 	                                                      .cause = TRAFFIC_LIMITED,
 	                                                      .n_failed = 9 }),
 	                 "vip-limited");
+	ck_assert_uint_eq(report("host1", 0), 0);
+	pass(1);
+	ck_assert_str_eq(verdict_on(failure(0, TRAFFIC_INCOMPLETE, 3)), "vip-limited");
 	vip->limits.pps = 1000;
 	ck_assert_str_eq(verdict(), "");
 	pass(TRAFFIC_JUDGE_CALM_S);
