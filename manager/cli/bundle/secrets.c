@@ -55,8 +55,8 @@ static struct span secret_behind(const char *at)
 {
 	if (at[0] == '?' && isalnum((unsigned char)at[1]))
 		return (struct span){ at + 1, at + strcspn(at, " \"\\\n") };
-	if (begins_with(at, "near '")) {
-		const char *begin = at + strlen("near '");
+	if (begins_with(at, "near '") || begins_with(at, "got '")) {
+		const char *begin = strchr(at, '\'') + 1;
 		const char *line_end = strchrnul(begin, '\n');
 		const char *end = memrchr(begin, '\'', (size_t)(line_end - begin));
 		return (struct span){ begin, end != NULL ? end : line_end };

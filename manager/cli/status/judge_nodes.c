@@ -294,9 +294,9 @@ static int judge_host(const struct status_facts *facts, const json_t *lost_route
 	int code;
 	host_reach_format(facts->state, host, reach);
 	if (store_mark_is_awaited(gone))
-		return findings_add(f, "host-awaited", gone->info.since_ms, w.object, w.command,
+		code = findings_add(f, "host-awaited", gone->info.since_ms, w.object, w.command,
 		                    "%s, so its VMs get no connections", reach);
-	if (gone != NULL)
+	else if (gone != NULL)
 		code = findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
 		                    "its VMs%s get no new connections: %s%s",
 		                    json_object_get(lost_routes, host->name) != NULL ? ", and those that it forwards for," : "",

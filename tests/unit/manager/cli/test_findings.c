@@ -302,8 +302,8 @@ START_TEST(a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed)
 		enum path_state ip4, ip6;
 		const char *want;
 		struct trouble trouble;
-		uint32_t n_reaching;
 		uint64_t version;
+		uint32_t n_reaching;
 		bool is_dead;
 	} rows[] = {
 		{ "ready", PATH_HOST_ONLY, .want = "FAIL  dip-routes" },

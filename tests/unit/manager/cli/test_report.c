@@ -32,6 +32,7 @@ START_TEST(secrets_are_recognised_by_their_form)
 		{ "net_memif0,secret=abc,id=1 --vfio-vf-token=12", "net_memif0,secret=" X ",id=1 --vfio-vf-token=" X },
 		{ "\"send\": \"AUTH a\", \"path\": \"/up?key=a&b=c\"", "\"send\": \"" X "\", \"path\": \"/up?" X "\"" },
 		{ "invalid token near '\"it's'\nnext", "invalid token near '" X "'\nnext" },
+		{ "expected ':', got '\"abc'", "expected ':', got '" X "'" },
 		{ "a -----BEGIN EC PRIVATE KEY-----\nAAAA\n-----END EC PRIVATE KEY-----\nb", "a " X "\nb" },
 		{ "a -----BEGIN PRIVATE KEY-----\nAAAA\n", "a " X },
 		{ "\"the passwords may differ\", \"and password?\", \"tenant\": \"secret\", \"a\": \"b\"", NULL },
