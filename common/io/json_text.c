@@ -1,5 +1,6 @@
 #include "common/io/json_text.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -84,6 +85,18 @@ static int fail_expected(const struct cursor *c, const char *wanted)
 	return fail_at(c, c->at, ERR_INVALID, what);
 }
 
+static int fail_syntax(const struct cursor *c, size_t offset, const char *problem)
+{
+	char what[ERROR_TEXT_BYTES];
+	size_t i = offset;
+	while (i > 0 && isspace((unsigned char)c->text[i - 1]))
+		i--;
+	const bool has_comma =
+		i > 0 && c->text[i - 1] == ',' && offset < c->n && (c->text[offset] == ']' || c->text[offset] == '}');
+	(void)text_format(what, sizeof what, "%s%s", problem, has_comma ? "; remove the comma before it" : "");
+	return fail_at(c, offset, ERR_INVALID, what);
+}
+
 static int no_memory(const struct cursor *c)
 {
 	return error_set(c->err, ERR_NO_MEMORY, "out of memory");
@@ -128,7 +141,7 @@ static int parse_value(struct cursor *c, struct size *size, json_t **ret_value)
 	if (value == NULL && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
 		return no_memory(c);
 	if (value == NULL && (fits || n_read < SAMPLE_BYTES / 2))
-		return fail_at(c, c->at + n_read - (n_read > 0), ERR_INVALID, where.text);
+		return fail_syntax(c, c->at + n_read - (n_read > 0), where.text);
 	if (!fits) {
 		json_decref(value);
 		return fail_at(c, c->at, ERR_LIMIT,

@@ -10,6 +10,7 @@
 #define MASK_BYTES (sizeof MASK - 1)
 #define BOM "\xef\xbb\xbf"
 #define BOM_BYTES (sizeof BOM - 1)
+#define EVENT_BYTES_MAX (4u << 20)
 #define EXCERPT_BYTES 60
 
 static bool is_masked(const struct yaml_source *in, size_t i)
@@ -66,7 +67,7 @@ static int read_input(void *data, unsigned char *buffer, size_t room, size_t *re
 	}
 	s->at = i;
 	*ret_n = (size_t)(end - buffer);
-	return !has_directive && i - s->document_at <= DOCUMENT_BYTES_MAX;
+	return !has_directive && i - s->event_at <= EVENT_BYTES_MAX && i - s->document_at <= DOCUMENT_BYTES_MAX;
 }
 
 int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct error *err)
@@ -93,6 +94,8 @@ void yaml_source_end_document(struct yaml_source *s, yaml_mark_t mark)
 // libyaml decodes ahead of its parser, and knows only the offset in the bytes that it got.
 static int explain_bytes(const struct yaml_source *s, struct error *err)
 {
+	if (s->at - s->event_at > EVENT_BYTES_MAX)
+		return error_set(err, ERR_LIMIT, "line %zu: a value or comment is longer than 4 MiB", s->parser.mark.line + 1);
 	if (s->at - s->document_at > DOCUMENT_BYTES_MAX)
 		return error_set(err, ERR_LIMIT, "line %zu, column %zu: " DOCUMENT_TOO_MANY_BYTES, s->document_mark.line + 1,
 		                 s->document_mark.column + 1);
@@ -136,6 +139,7 @@ static int explain_syntax(const struct yaml_source *s, struct error *err)
 
 int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, struct error *err)
 {
+	s->event_at = s->at;
 	if (!yaml_parser_parse(&s->parser, ret_event)) {
 		if (s->parser.error == YAML_MEMORY_ERROR)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");

@@ -12,6 +12,7 @@ struct yaml_source { // must not move between init and fini
 	const char *text;
 	size_t n;
 	size_t at; // libyaml has the bytes before it
+	size_t event_at; // `at` before the current event
 	size_t document_at;
 	yaml_mark_t document_mark;
 };

@@ -355,6 +355,8 @@ static int build_event(struct tree *t, const yaml_event_t *e)
 		return code;
 	if (t->n_values > DOCUMENT_VALUES_MAX)
 		return fail(t, ERR_LIMIT, DOCUMENT_TOO_MANY_VALUES, t->n_aliased > 0 ? " with its aliases expanded" : "");
+	if (json_array_size(l->container) + json_object_size(l->container) >= YAML_ENTRIES_MAX)
+		return fail(t, ERR_LIMIT, "a list or mapping has more than 32,768 entries", "");
 	if (is_start(e))
 		return push(t, e->type == YAML_SEQUENCE_START_EVENT ? json_array() : json_object(), e);
 	return value != NULL ? add(t, json_incref(value)) : take_scalar(t, e);

@@ -12,6 +12,7 @@
 #include "common/io/json_text.h"
 
 #define YAML_DEPTH_MAX 32
+#define YAML_ENTRIES_MAX 32768 // of a list or mapping within a document: twice the longest valid one
 #define YAML_ALIASED_MAX 4000000 // values that the aliases of a file stand for
 
 // Calls `take` for each part of the stream; without `splits`, once for all of it, where several documents are a list. ERR_INVALID and

@@ -269,7 +269,8 @@ START_TEST(ambiguous_input_is_refused_with_its_value_and_place)
 		{ "%TAG ! a\n---\n", "line 1, column 1: unsupported directive" },
 		{ "{\"vips\": [],\n\"vips\": []}", "line 2, column 6: duplicate" },
 		{ "{\"groups\": [{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}", "got the end of the file" },
-		{ "[{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []},\n]", "line 2, column 1: " },
+		{ "[{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []},\n]",
+		  "line 2, column 1: unexpected token near ']'; remove the comma" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		check_refused(rows[i][0], rows[i][1]);
@@ -307,7 +308,12 @@ START_TEST(input_past_a_limit_is_refused_before_it_is_read)
 	check_refused(repeat("{\"a\":[", "null,", DOCUMENT_VALUES_MAX - 2, "1]}"), DOCUMENT_TOO_MANY_VALUES);
 	check_refused(repeat("{\"a\" [", "null,", DOCUMENT_VALUES_MAX, "1]}"), "':' expected");
 	check_refused(repeat("{\"a\":\"", "xxxxxxxx", DOCUMENT_BYTES_MAX / 8, "\"}"), DOCUMENT_TOO_MANY_BYTES);
-	check_refused(repeat("#", "xxxxxxxx", DOCUMENT_BYTES_MAX / 8, ""), DOCUMENT_TOO_MANY_BYTES);
+	check_refused(repeat("#", "xxxxxxxx", 600000, ""), "longer than 4 MiB");
+	char *line = strdup(repeat("- 1 #", "x", 1018, "\n"));
+	check_refused(repeat("a:\n", line, DOCUMENT_BYTES_MAX / 1024, ""), DOCUMENT_TOO_MANY_BYTES);
+	free(line);
+	check_refused(repeat("a:\n", "- 1\n", 32768, ""), "a: unknown field");
+	check_refused(repeat("a:\n", "- 1\n", 32769, ""), "more than 32,768 entries");
 	check_refused(repeat("", "[]", 150001, ""), "more than 150000 documents");
 	char *anchor = strdup(repeat("- a: &a ", "x", 64000, "\n  b:\n"));
 	check_refused(repeat(anchor, "  - *a\n", 400, ""), DOCUMENT_TOO_MANY_VALUES);
