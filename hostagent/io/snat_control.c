@@ -280,9 +280,6 @@ int snat_control_on_vms(struct snat_control *s, const struct agent_config *befor
 		return ERR_NO_MEMORY;
 	while (!addr_ref_is_none(order.dip = agent_config_next_gone(before, next, &cursor)))
 		snat_order_queue_put(&s->orders, &order);
-	for (uint32_t i = s->n_shortages; i-- > 0;)
-		if (agent_config_lookup_snat(next, s->shortages[i].dip) == NULL)
-			end_shortage(s, i);
 	return 0;
 }
 
@@ -312,6 +309,9 @@ int snat_control_on_blocks(struct snat_control *s, const struct agent_config *be
 	for (uint32_t i = 0; i < next->n_snats; i++)
 		if (next->snats[i].block_port != 0)
 			put_block(s, SNAT_ORDER_LEASE, next, &next->snats[i], before);
+	for (uint32_t i = s->n_shortages; i-- > 0;)
+		if (agent_config_lookup_snat(next, s->shortages[i].dip) == NULL)
+			end_shortage(s, i);
 	return 0;
 }
 

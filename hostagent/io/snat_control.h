@@ -123,6 +123,6 @@ enum {
 void snat_control_read_counters(const struct snat_control *s, struct counter ret_values[SNAT_CONTROL_N_COUNTERS]);
 
 // The blocks of the host's outside address follow from the configuration, and are given to the worker like leases. `before` may be NULL.
-// ERR_NO_MEMORY.
+// The shortage of a DIP that has no SNAT any more ends. ERR_NO_MEMORY.
 NODISCARD int snat_control_on_blocks(struct snat_control *s, const struct agent_config *before,
                                      const struct agent_config *next);
