@@ -172,7 +172,7 @@ int main(int argc, char **argv)
 	static struct program_flag flags[N_FLAGS] = { [PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG };
 	if (!program_parse_options(
 			argc, argv, "ananta-agent",
-			"The host agent of Ananta: stands between a host's uplink and its VMs, and does the NAT for them.", flags,
+			"Ananta's host agent: connects VMs to the uplink, and translates and filters their traffic.", flags,
 			N_FLAGS, &o, &status))
 		return status;
 	if (flags[PROBE].given != NULL)

@@ -209,7 +209,7 @@ int main(int argc, char **argv)
 	static struct manager_config config;
 	int status;
 	static struct program_flag flag = { .name = "alone",
-		                                .help = "the other managers are lost for ever: go on as the only one" };
+		                                .help = "continue as the only manager, if the others are permanently lost" };
 	if (!program_parse_options(argc, argv, "ananta-manager",
 	                           "The control plane of Ananta: one of the 3 or 5 replicas that hold the configuration.",
 	                           &flag, 1, &o, &status))

@@ -307,8 +307,8 @@ int main(int argc, char **argv)
 		return watchdog_process_main();
 	if (!program_parse_options(
 			argc, argv, "ananta-mux",
-			"The data plane of Ananta for traffic to VIPs: picks a DIP by hash, encapsulates, announces.", flags,
-			N_FLAGS, &o, &status))
+			"Ananta's load balancer: announces VIPs by BGP, and tunnels their packets to the backends.", flags, N_FLAGS,
+			&o, &status))
 		return status;
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-mux", MUX_WORKERS_MAX);

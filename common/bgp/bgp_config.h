@@ -32,9 +32,9 @@ NODISCARD int bgp_config_text(const struct bgp_file_config *c, const struct node
                               const struct routes_config *routes, char *buf, struct error *err);
 
 // The same on standard output, for --print-bird. ERR_INVALID: it is not BGP_WRITTEN.
-#define BGP_PRINT_FLAG                                                                          \
-	{                                                                                           \
-		.name = "print-bird", .help = "print BIRD's configuration, as \"bgp\" has it, and exit" \
+#define BGP_PRINT_FLAG                                                                  \
+	{                                                                                   \
+		.name = "print-bird", .help = "print the generated BIRD configuration and exit" \
 	}
 NODISCARD int bgp_config_print(const struct bgp_file_config *c, const struct node_config *node,
                                const struct routes_config *routes, struct error *err);

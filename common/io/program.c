@@ -31,7 +31,7 @@ static void print_help(const char *name, const char *about, const struct program
 			printf("       %s --%s %s\n", name, flags[i].name, flags[i].value);
 	printf("\n%s\n\n"
 	       "  --config FILE    the configuration (JSON); see %s(8)\n"
-	       "  --check-config   check the configuration and exit: 0 when it is right, 1 when not\n"
+	       "  --check-config   check the configuration and the certificate, and exit with 0 if both are valid, or 1\n"
 	       "  --reload         check it, and have the running program apply what needs no restart\n",
 	       about, name);
 	for (uint32_t i = 0; i < n_flags; i++)

@@ -5,10 +5,10 @@
 #include "common/io/node_config.h"
 #include "common/io/program.h"
 
-#define CARD_PROBE_FLAG                                                                       \
-	{                                                                                         \
-		.name = "probe", .value = "INTERFACE|PCI",                                            \
-		.help = "say how a card would be driven as the uplink, and what is missing for that", \
+#define CARD_PROBE_FLAG                                                           \
+	{                                                                             \
+		.name = "probe", .value = "INTERFACE|PCI",                                \
+		.help = "check a NIC for use as the uplink, and print its configuration", \
 	}
 
 // `n_workers_max`: of the program. Returns its exit status: 0 when the card can be driven as the machine is.

@@ -7,107 +7,107 @@
 #define AGENT_PATH_COUNTERS(X) \
 	X(rx_packets, COUNTER, "Frames received from the uplink.") \
 	X(tx_packets, COUNTER, "Frames sent to the uplink.") \
-	X(rx_missed, COUNTER, "Frames lost at the uplink because nobody fetched them in time.") \
-	X(uplink_resets, COUNTER, "Resets of the uplink that its card asked for.") \
-	X(uplink_refused, COUNTER, "Frames at the uplink that the kernel or card refused to send, or that came with offloads that nobody can undo.") \
+	X(rx_missed, COUNTER, "Frames lost at the uplink because the agent did not read them in time.") \
+	X(uplink_resets, COUNTER, "Uplink resets that the NIC requested.") \
+	X(uplink_refused, COUNTER, "Frames that the kernel or NIC refused to send, or that arrived at the uplink with unsupported offloads.") \
 	X(inbound_packets, COUNTER, "Packets to VIPs, rewritten and delivered to a VM.") \
 	X(inbound_bytes, COUNTER, "Bytes of the packets to VIPs that were delivered to a VM, without the outer header.") \
-	X(outbound_packets, COUNTER, "Packets of VMs, rewritten to a VIP; those sent by Fastpath are not counted here.") \
-	X(outbound_bytes, COUNTER, "Bytes of the packets of VMs that were rewritten to a VIP.") \
-	X(inbound_plain_packets, COUNTER, "Packets from the uplink to a DIP itself, delivered as they came.") \
+	X(outbound_packets, COUNTER, "Packets from VMs that were translated to a VIP, excluding Fastpath.") \
+	X(outbound_bytes, COUNTER, "Bytes from VMs that were translated to a VIP.") \
+	X(inbound_plain_packets, COUNTER, "Packets from the uplink to a DIP, delivered without translation.") \
 	X(whole_inbound_packets, COUNTER, "Packets delivered to a VM that has the whole VIP.") \
-	X(whole_outbound_packets, COUNTER, "Packets that left with a VIP which their VM has as a whole.") \
-	X(outside_inbound_packets, COUNTER, "Packets that came to the host's outside address.") \
-	X(move_forwarded_packets, COUNTER, "Packets for a DIP that has moved, sent on to its host.") \
-	X(move_received_packets, COUNTER, "Packets that a host which the DIP has left sent on to this one.") \
-	X(outbound_plain_packets, COUNTER, "Packets of VMs that left with their DIP as the source.") \
+	X(whole_outbound_packets, COUNTER, "Packets sent from a VM's whole VIP.") \
+	X(outside_inbound_packets, COUNTER, "Packets received at the host's outside address.") \
+	X(move_forwarded_packets, COUNTER, "Packets forwarded to the new host of a moved DIP.") \
+	X(move_received_packets, COUNTER, "Packets that a moved DIP's previous host forwarded to this one.") \
+	X(outbound_plain_packets, COUNTER, "Packets that VMs sent without translation.") \
 	X(local_packets, COUNTER, "Packets from one VM of the host to another.") \
-	X(arp_replies, COUNTER, "ARP requests answered, of VMs and for DIPs.") \
-	X(nd_replies, COUNTER, "Neighbor and Router Solicitations answered, of VMs and for DIPs.") \
-	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 requests of VMs answered.") \
-	X(flows_to_self, COUNTER, "Flows of a VM through its own VIP to itself.") \
-	X(flows_followed, COUNTER, "UDP flows that went to another port of their VM, because it answered from there or had closed that port again.") \
-	X(gateway_echoes, COUNTER, "Echo requests of VMs to their gateway that the agent answered.") \
+	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \
+	X(nd_replies, COUNTER, "Replies to Neighbor and Router Solicitations, sent to VMs or on behalf of DIPs.") \
+	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 replies sent to VMs.") \
+	X(flows_to_self, COUNTER, "Flows from a VM to itself through its own VIP.") \
+	X(flows_followed, COUNTER, "UDP flows that moved to another port of their VM, because it answered from that port or closed it.") \
+	X(gateway_echoes, COUNTER, "Pings from VMs to their gateway that the agent answered.") \
 	X(egress_delayed, COUNTER, "Packets that waited for the egress limit of their DIP.") \
 	X(flows_kept_with_client, COUNTER, "Flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
-	X(services_refusing, COUNTER, "Times that a VM answered several clients of an endpoint without a probe with port unreachable.") \
+	X(services_refusing, COUNTER, "Times that passive health checking saw a VM answer several clients with ICMP port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
 	X(flows_unmetered, COUNTER, "Flows missing from the connection counters, because the host has too many pairs of endpoint and DIP.") \
-	X(flows_adopted, COUNTER, "Flows taken up in the middle of a connection.") \
-	X(flows_begun_by_service, COUNTER, "Flows without connections that a service began itself, from the port of its VIP.") \
-	X(flows_tracked, COUNTER, "Flows begun for connections without translation, so that the walls know their replies.") \
+	X(flows_adopted, COUNTER, "Flows picked up mid-stream.") \
+	X(flows_begun_by_service, COUNTER, "Connectionless flows that a server started from its endpoint's port.") \
+	X(flows_tracked, COUNTER, "Flows created for untranslated connections, so that the walls recognise their replies.") \
 	X(flows_forbidden, COUNTER, "Flows ended because a change of security groups, access lists or walls forbade them.") \
 	X(flows_disowned, COUNTER, "Flows ended because their VIP, endpoint or DIP was removed or passed to another owner.") \
 	X(wall_keepalives, COUNTER, "Refused TCP segments replaced by a keep-alive, to pick up a connection that is older than the walls.") \
-	X(flows_expired, COUNTER, "Flows forgotten after their idle time.") \
-	X(idle_resets, COUNTER, "Connections reset at both ends because they had been silent for too long.") \
-	X(flows_replaced, COUNTER, "Flows replaced by a new connection of the same client port.") \
-	X(client_ports_changed, COUNTER, "Connections whose VM sees another client port, as it has one with the real port already.") \
-	X(flows_gave_way_loose, COUNTER, "Half-open, unanswered or closed flows forgotten early to make room.") \
-	X(flows_gave_way_idle, COUNTER, "Idle flows forgotten early to make room.") \
+	X(flows_expired, COUNTER, "Flows that reached their idle timeout.") \
+	X(idle_resets, COUNTER, "Connections reset at both ends after their idle timeout.") \
+	X(flows_replaced, COUNTER, "Flows replaced by a new connection from the same client port.") \
+	X(client_ports_changed, COUNTER, "Connections whose client port was remapped to avoid a conflict at the VM.") \
+	X(flows_gave_way_loose, COUNTER, "Half-open, unanswered or closed flows evicted to make room.") \
+	X(flows_gave_way_idle, COUNTER, "Idle flows evicted to make room.") \
 	X(flows_left_lost, COUNTER, "UDP flows that went to another VM because theirs was unhealthy, refused them, or was drained and never answered.") \
 	X(flows_left_silent, COUNTER, "UDP flows that went to another VM because theirs no longer answered.") \
 	X(flows_restored, COUNTER, "Flows taken over from the previous process.") \
 	X(mss_clamped, COUNTER, "TCP handshakes whose maximum segment size was lowered.") \
-	X(snat_flows, COUNTER, "Connections of VMs that began with a leased port of a VIP.") \
-	X(snat_lookups_ended, COUNTER, "Look-ups of VMs by UDP whose port was free again after seconds.") \
-	X(snat_held, COUNTER, "Packets of VMs that waited for ports to be leased.") \
-	X(snat_answered, COUNTER, "Packets of VMs refused with a RST or an ICMP error because no port was free.") \
-	X(packets_cut, COUNTER, "Packets cut into fragments because the VM's interface or the uplink takes no longer ones.") \
-	X(mtu_told, COUNTER, "Senders told by an ICMP error which MTU their packet has to fit.") \
+	X(snat_flows, COUNTER, "Outbound connections opened with a leased port.") \
+	X(snat_lookups_ended, COUNTER, "UDP look-ups whose SNAT port was released early.") \
+	X(snat_held, COUNTER, "Outbound packets that waited for a lease.") \
+	X(snat_answered, COUNTER, "Outbound packets refused with a RST or an ICMP error because no port was free.") \
+	X(packets_cut, COUNTER, "Packets fragmented to fit the MTU of the VM's interface or the uplink.") \
+	X(mtu_told, COUNTER, "ICMP errors sent to report the MTU.") \
 	X(icmp_errors, COUNTER, "ICMP errors translated together with the packet inside them.") \
-	X(fragments, COUNTER, "Fragments sent where the first fragment of their datagram went.") \
-	X(fragments_held, COUNTER, "Fragments that came before the first one of their datagram and waited for it.") \
-	X(chain_forwarded, COUNTER, "Packets of unknown connections sent on to an earlier owner of their bucket.") \
+	X(fragments, COUNTER, "Fragments forwarded along the path of their first fragment.") \
+	X(fragments_held, COUNTER, "Fragments that waited for their first fragment.") \
+	X(chain_forwarded, COUNTER, "Packets of unknown connections forwarded to an earlier owner of their bucket.") \
 	X(chain_searches, COUNTER, "Searches begun among the earlier owners that a bucket does not list.") \
 	X(chain_searches_limited, COUNTER, "Searches that ended early at the rate limit of the chain.") \
-	X(chain_delivered, COUNTER, "Packets delivered that came by way of another host.") \
-	X(chain_adopted, COUNTER, "Packets of connections that no host knew, taken up here.") \
-	X(handshakes_split, COUNTER, "Packets sent on because they acknowledge another VM's answer to the client's SYN.") \
+	X(chain_delivered, COUNTER, "Packets delivered after a detour through another host.") \
+	X(chain_adopted, COUNTER, "Packets whose connection no host knew, and that were picked up here.") \
+	X(handshakes_split, COUNTER, "Packets forwarded because they acknowledge another VM's SYN-ACK.") \
 	X(pins_sent, COUNTER, "Connections reported to the muxes as pins.") \
-	X(mux_probes_answered, COUNTER, "Probes of muxes, which look whether the path to the host works, answered.") \
-	X(fastpath_packets, COUNTER, "Packets of VMs sent directly to the other VM's host.") \
+	X(mux_probes_answered, COUNTER, "Path probes from muxes that the agent answered.") \
+	X(fastpath_packets, COUNTER, "Packets sent directly to the other VM's host.") \
 	X(fastpath_bytes, COUNTER, "Bytes of the packets sent directly to the other VM's host, without the outer header.") \
 	X(fastpath_offers, COUNTER, "Connections offered to the other VM's host for Fastpath.") \
 	X(fastpath_agreed, COUNTER, "Connections that changed to Fastpath.") \
 	X(fastpath_fallbacks, COUNTER, "Connections that went back from Fastpath to the muxes.") \
-	X(fastpath_held, COUNTER, "Packets held back for some 5 ms so that their connection could change to Fastpath.") \
-	X(fastpath_messages, COUNTER, "Messages of Fastpath sent in packets of their own.") \
-	X(fastpath_limited, COUNTER, "Offers and messages of Fastpath left out because there were too many.")
+	X(fastpath_held, COUNTER, "Packets held for about 5 ms so that their connection could switch to Fastpath.") \
+	X(fastpath_messages, COUNTER, "Fastpath messages sent as separate packets.") \
+	X(fastpath_limited, COUNTER, "Fastpath offers and messages suppressed by the rate limit.")
 
 #define AGENT_PATH_GAUGES(X) \
 	X(flows, GAUGE, "Flows in the flow table.") \
-	X(flow_capacity, GAUGE, "Flows that the flow table has room for.") \
+	X(flow_capacity, GAUGE, "Capacity of the flow table.") \
 	X(fastpath_flows, GAUGE, "Connections that use Fastpath.")
 
 // Of moves, in the control thread (hostagent/core/path/moves/moves.h).
 #define MOVE_COUNTERS(X) \
-	X(moves_claimed, COUNTER, "DIPs claimed because their VM's first frame came here.") \
+	X(moves_claimed, COUNTER, "DIPs claimed at their VM's first frame on this host.") \
 	X(moves_unanswered, COUNTER, "Claims that the other host did not answer in 50 ms: the last new flows may be missing.") \
-	X(move_flows_sent, COUNTER, "Flows, and changes of flows, sent to the host that expects their VM.") \
-	X(move_flows_taken, COUNTER, "Flows, and changes of flows, taken from the host that a VM comes from.") \
+	X(move_flows_sent, COUNTER, "Flows and flow updates sent to a migrating VM's new host.") \
+	X(move_flows_taken, COUNTER, "Flows and flow updates accepted from a migrating VM's previous host.") \
 	X(move_flows_refused, COUNTER, "Flows of an arriving VM for which there was no room.") \
 	X(move_flows_denied, COUNTER, "Flows of an arriving VM that the configuration does not allow.") \
-	X(move_messages_refused, COUNTER, "Messages of other agents that were malformed, or about no move known here.")
+	X(move_messages_refused, COUNTER, "Messages from other agents that were malformed, or concerned an unknown move.")
 
 // Of SNAT, in the control thread (hostagent/io/snat_control.h).
 #define SNAT_CONTROL_COUNTERS(X) \
-	X(snat_requests, COUNTER, "Requests for ports sent to the managers, repetitions included.") \
+	X(snat_requests, COUNTER, "Port requests sent to the managers, including retries.") \
 	X(snat_requests_refused, COUNTER, "Requests for ports that the managers refused.") \
-	X(snat_leases_granted, COUNTER, "Leases of ports received.") \
-	X(snat_leases_ended, COUNTER, "Leases of ports that ended.") \
-	X(snat_leases_returned, COUNTER, "Leases of ports given back because they were idle.") \
+	X(snat_leases_granted, COUNTER, "Port leases received.") \
+	X(snat_leases_ended, COUNTER, "Port leases that ended.") \
+	X(snat_leases_returned, COUNTER, "Idle port leases returned.") \
 	X(snat_gone, COUNTER, "Times that the leases were suspended because no leader had been reached for too long.") \
-	X(snat_events_suppressed, COUNTER, "Log lines about SNAT left out because there were too many.")
+	X(snat_events_suppressed, COUNTER, "SNAT log lines suppressed by the rate limit.")
 
 // Of health probes (hostagent/io/prober.h).
 #define PROBER_COUNTERS(X) \
-	X(probes_begun, COUNTER, "Health probes that began.") \
+	X(probes_begun, COUNTER, "Health probes started.") \
 	X(probes_succeeded, COUNTER, "Health probes that succeeded.") \
 	X(probes_failed, COUNTER, "Health probes that failed.") \
-	X(probes_not_made, COUNTER, "Health probes that the host could not make; they say nothing about the VM.") \
+	X(probes_not_made, COUNTER, "Health probes that the host could not send. They do not affect the VM's health.") \
 	X(health_reports_sent, COUNTER, "Reports of probe results sent to the leader.") \
-	X(health_events_suppressed, COUNTER, "Log lines about changes of health left out because there were too many.")
+	X(health_events_suppressed, COUNTER, "Log lines about health changes suppressed by the rate limit.")
 
 #define PROBER_GAUGES(X) \
 	X(probes_waiting, GAUGE, "Health probes that are due and wait because too many are under way.") \
@@ -120,11 +120,11 @@
 	X(drops, COUNTER, "Packets dropped, by reason.") \
 	X(kernel_repairs, COUNTER, "Times that the program restored its routes, addresses, links or filters after another program changed them.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
-	X(hosts_known, GAUGE, "Hosts that the agent holds: itself, those of its moves, and those outside hosts.prefixes.") \
+	X(hosts_known, GAUGE, "Hosts that the agent knows: its own, its peers in moves, and those outside hosts.prefixes.") \
 	X(changes_deferred, GAUGE, "Starts and stops of VMs, and their policies, that wait for a leader to accept them.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
-	X(clock_us, GAUGE, "Time of the program's clock, since 1970.") \
-	X(certificate_due, GAUGE, "1 when the program's certificate is to be renewed: two weeks of it are left, or a third if that is less.") \
+	X(clock_us, GAUGE, "The program's clock, as Unix time.") \
+	X(certificate_due, GAUGE, "1 when the program's certificate expires within two weeks, or within a third of its validity if that is shorter.") \
 	X(interface_rx_packets, COUNTER, "Frames received from the VM's interface.") \
 	X(interface_tx_packets, COUNTER, "Frames sent to the VM's interface.") \
 	X(direct_packets, COUNTER, "Packets to the VIP received directly from other hosts by Fastpath.") \

@@ -5,18 +5,18 @@
 // clang-format off
 // Of the SNAT service (manager/io/snat_stats.h); their names begin with "snat_".
 #define MANAGER_SNAT_COUNTERS(X) \
-	X(requests, COUNTER, "Requests for ports received from agents, repetitions included.") \
+	X(requests, COUNTER, "Port requests received from agents, including retries.") \
 	X(granted, COUNTER, "Requests for ports that were granted.") \
 	X(granted_ports, COUNTER, "Ports leased on request.") \
-	X(repeated, COUNTER, "Requests for ports that had been carried out before.") \
-	X(refused_at_limit, COUNTER, "Requests for ports refused because the DIP held as many as it may.") \
+	X(repeated, COUNTER, "Duplicates of port requests that were already served.") \
+	X(refused_at_limit, COUNTER, "Requests for ports refused because the DIP was at its limit.") \
 	X(refused_pool_empty, COUNTER, "Requests for ports refused because the VIPs had none left.") \
-	X(refused_too_many_runs, COUNTER, "Requests for ports refused because the cluster held its limit of runs of leases.") \
+	X(refused_too_many_runs, COUNTER, "Requests for ports refused because the cluster was at its limit of lease runs.") \
 	X(refused_not_configured, COUNTER, "Requests for ports refused because no VIP lists the DIP for SNAT.") \
 	X(refused_queue_full, COUNTER, "Requests for ports refused because too many were waiting.") \
 	X(refused_foreign, COUNTER, "Requests for ports refused because the DIP was not attached on the agent's host.") \
-	X(failed, COUNTER, "Requests for ports that were lost with the leadership or that Raft did not take.") \
-	X(returned, COUNTER, "Leases given back by agents.") \
+	X(failed, COUNTER, "Requests for ports that were lost in a change of leader, or that Raft rejected.") \
+	X(returned, COUNTER, "Leases returned by agents.") \
 	X(revoked, COUNTER, "DIPs that lost their leases because their host was gone for too long.") \
 	X(batches, COUNTER, "Raft entries with operations on leases.") \
 	X(batch_ops, COUNTER, "Operations on leases in Raft entries.") \
@@ -29,10 +29,10 @@
 	X(snat_commit_p99_us, GAUGE, "Time from a request for ports until it was committed, 99th percentile of the last 10 to 20 s.") \
 	X(snat_answer_p50_us, GAUGE, "Time from a request for ports until its answer, median of the last 10 to 20 s.") \
 	X(snat_answer_p99_us, GAUGE, "Time from a request for ports until its answer, 99th percentile of the last 10 to 20 s.") \
-	X(snat_waiting, GAUGE, "Requests for ports that wait.") \
+	X(snat_waiting, GAUGE, "Queued requests for ports.") \
 	X(muxes_fenced, GAUGE, "Muxes that are fenced.") \
 	X(lease_version, GAUGE, "Version of the leases.") \
-	X(lease_runs, GAUGE, "Runs of leases that are held. The limit is 2,000,000.") \
+	X(lease_runs, GAUGE, "Lease runs in the cluster. The limit is 2,000,000.") \
 	X(lease_floor, GAUGE, "Version of the leases that every live mux has acknowledged.") \
 	X(dips_unhealthy, GAUGE, "Endpoints' DIPs that are marked as unhealthy.") \
 	X(used_vips, GAUGE, "VIPs that count towards the cluster's limit.") \
@@ -45,71 +45,71 @@
 	X(ports_closed, GAUGE, "DIPs whose VM's port is closed on its host.") \
 	X(hosts_gone, GAUGE, "Hosts that are marked as gone.") \
 	X(hosts_silent, GAUGE, "Hosts that are marked as gone and that no mux is known to reach.") \
-	X(hosts_dead, GAUGE, "Hosts of these whose connections are given up.") \
+	X(hosts_dead, GAUGE, "Silent hosts whose connections have been given up.") \
 	X(agent_updates, COUNTER, "Updates sent to agents, snapshots included.") \
 	X(agent_snapshots, COUNTER, "Snapshots sent to agents.") \
-	X(agent_bookmarks, COUNTER, "Pings that told an agent a new version which does not concern its host.") \
+	X(agent_bookmarks, COUNTER, "Pings that announced a new version to an agent that it does not affect.") \
 	X(agents_behind, GAUGE, "Connected agents whose update is queued or not acknowledged.") \
-	X(path_asks, COUNTER, "Questions to muxes which hosts they reach.") \
-	X(path_reports, COUNTER, "Reports of muxes which hosts they reach.") \
+	X(path_asks, COUNTER, "Queries to muxes about the reachability of hosts.") \
+	X(path_reports, COUNTER, "Reports from muxes about the reachability of hosts.") \
 	X(hosts_away, GAUGE, "Hosts whose agent is not connected.") \
 	X(fail_static, GAUGE, "1 while no host is marked as gone because too many are not connected.") \
 	X(health_reports, COUNTER, "Reports of probe results received from agents.") \
 	X(health_results_dropped, COUNTER, "Probe results that were not kept because there were too many.") \
 	X(marks_proposed, COUNTER, "Marks of unhealthy DIPs and gone hosts that were set or removed.") \
-	X(marks_failed, COUNTER, "Commands with marks of unhealthy DIPs and gone hosts that failed and were made anew.") \
+	X(marks_failed, COUNTER, "Commands with health marks that failed and were retried.") \
 	X(events, COUNTER, "Events of the cluster.") \
-	X(events_dropped, COUNTER, "Events that came faster than they could be kept.") \
+	X(events_dropped, COUNTER, "Events dropped because their queue was full.") \
 	X(config_version, GAUGE, "Version of the state at which a VIP or the settings last changed.") \
 	X(versions_bytes, GAUGE, "Memory taken by earlier versions of VIPs.") \
-	X(query_pages, COUNTER, "Pages of queries that were made.") \
-	X(query_objects, COUNTER, "Objects that were sent in pages of queries.") \
+	X(query_pages, COUNTER, "Pages of query results produced.") \
+	X(query_objects, COUNTER, "Objects sent in pages of query results.") \
 	X(queries_whole, COUNTER, "Requests for all objects at once, such as those of anantactl 0.2.0.") \
-	X(nodes_asked, COUNTER, "Requests for the status of a mux or host that were sent for clients.") \
-	X(status_reports, COUNTER, "Brief statuses that hosts sent unasked.") \
-	X(transactions_staged, GAUGE, "Transactions of which parts have arrived and the commit has not.") \
+	X(nodes_asked, COUNTER, "Status requests sent to muxes and hosts on behalf of clients.") \
+	X(status_reports, COUNTER, "Unsolicited status reports from hosts.") \
+	X(transactions_staged, GAUGE, "Transactions that are being uploaded, or wait for their commit.") \
 	X(waits, GAUGE, "Clients that wait for muxes and agents to acknowledge a version.") \
 	X(nodes_cut_off, COUNTER, "Connections closed because a mux or agent sent too much.") \
 	X(key_signing, GAUGE, "Number of the key with which muxes and agents sign.") \
-	X(key_steps_left, GAUGE, "Steps until all keys that were asked for are in use.") \
-	X(leadership_proofs, COUNTER, "Times that the manager proved by a commit that it leads.") \
-	X(leadership_doubts, COUNTER, "Times that the manager said nothing until it had proved that it leads.") \
+	X(key_steps_left, GAUGE, "Steps left in the requested key rotation.") \
+	X(leadership_proofs, COUNTER, "Read barriers: commits that confirmed the manager's leadership.") \
+	X(leadership_doubts, COUNTER, "Times that the manager held back all messages until it had confirmed its leadership.") \
 	X(refused_as_stale, COUNTER, "Messages that muxes and agents refused because they had heard of a newer leader.") \
-	X(log_room_bytes, GAUGE, "Room on the disk that the Raft log has allotted ahead; less than 2 MiB: the disk is full.") \
-	X(raft_snapshots, COUNTER, "Snapshots of its state that the manager has begun.") \
+	X(log_room_bytes, GAUGE, "Disk space preallocated for the Raft log. Below 2 MiB, the disk counts as full.") \
+	X(raft_snapshots, COUNTER, "Raft snapshots started.") \
 	X(raft_snapshots_received, COUNTER, "Snapshots that the manager got from the leader, because it was too far behind.") \
 	X(longest_turn_us, GAUGE, "The longest iteration of the manager's event loop since its start, in CPU time. Raft waits that long.") \
 	X(streams, COUNTER, "Answers that hold the whole state: snapshots for muxes, queries of all objects, backups and digests.") \
 	X(streams_active, GAUGE, "Answers with the whole state that are being made or sent.") \
 	X(streams_waiting, GAUGE, "Answers with the whole state that wait for others to end.") \
-	X(streams_stalled, COUNTER, "Connections that were closed because they read nothing of such an answer for 60 s.") \
+	X(streams_stalled, COUNTER, "Connections closed because they stopped reading the whole state for 60 s.") \
 	X(walls_infrastructure_open, GAUGE, "1 while VMs may begin connections to managers, muxes, hosts and gateways.") \
 	X(ownership_open, GAUGE, "1 while a host may attach any DIP, and all hosts share their keys.") \
-	X(refused_revoked, COUNTER, "Connections that were refused or ended because their certificate is revoked, their node was removed, or their authority was taken out of ca.crt.") \
-	X(refused_replicas, COUNTER, "Connections at the Raft port that were refused or ended because they are not of a present manager.") \
-	X(authority_days, GAUGE, "Days that are left of the certificate authority that must be replaced first, the issuer included.") \
-	X(authority_due, GAUGE, "1 while a certificate authority ends soon.") \
+	X(refused_revoked, COUNTER, "Connections refused or closed because their certificate was revoked, or their node or CA was removed.") \
+	X(refused_replicas, COUNTER, "Connections at the Raft port refused or closed because the peer is not a current manager.") \
+	X(authority_days, GAUGE, "Days until the first CA expires, including the issuer.") \
+	X(authority_due, GAUGE, "1 while a CA is about to expire.") \
 	X(certificates_issued, COUNTER, "Certificates that this manager has signed with its issuer.") \
-	X(certificates_not_renewed, COUNTER, "Renewals of certificates that have failed.") \
-	X(audit_records, COUNTER, "Records that were written to the audit record.") \
-	X(audit_lost, COUNTER, "Records that could not be written to the audit record.") \
-	X(audit_not_exported, COUNTER, "Records that could not be appended to the file that the configuration names.") \
-	X(walls_dips_open, GAUGE, "1 while the access lists of endpoints do not hold for packets that are sent to a DIP directly.") \
+	X(certificates_not_renewed, COUNTER, "Failed certificate renewals.") \
+	X(audit_records, COUNTER, "Audit records written.") \
+	X(audit_lost, COUNTER, "Audit records that could not be written.") \
+	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
+	X(walls_dips_open, GAUGE, "1 while access lists do not apply to packets sent directly to a DIP.") \
 	X(schema, GAUGE, "Schema of the state, which says what managers may write.") \
 	X(schema_known, GAUGE, "Newest schema that the manager knows.") \
-	X(schema_known_by_nodes, GAUGE, "Newest schema that all muxes and agents know which are connected to the leader.") \
+	X(schema_known_by_nodes, GAUGE, "Newest schema that all connected muxes and agents support.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
-	X(clock_us, GAUGE, "Time of the program's clock, since 1970.") \
-	X(certificate_due, GAUGE, "1 when the program's certificate is to be renewed: two weeks of it are left, or a third if that is less.") \
+	X(clock_us, GAUGE, "The program's clock, as Unix time.") \
+	X(certificate_due, GAUGE, "1 when the program's certificate expires within two weeks, or within a third of its validity if that is shorter.") \
 	X(foreign_nodes, GAUGE, "Muxes and agents that the leader refuses because they hold the state of another cluster.") \
 	X(restore_needed, GAUGE, "1 when most nodes hold the state of another cluster, because the managers have lost their data.") \
 	X(refused_full, COUNTER, "Connections refused because there were too many.") \
-	X(connections_waited, COUNTER, "Connections that waited for over 100 ms for their turn to be secured.") \
-	X(connections_turned_away, COUNTER, "Connections that sought the leader at another manager.") \
-	X(connections_left, COUNTER, "Connections that went away while they waited for their turn.") \
+	X(connections_waited, COUNTER, "Connections that waited over 100 ms for their TLS handshake.") \
+	X(connections_turned_away, COUNTER, "Connections turned away because this manager is not the leader.") \
+	X(connections_left, COUNTER, "Connections that the client closed while they waited for their handshake.") \
 	X(handshakes, COUNTER, "TLS handshakes begun with muxes, agents and operators.") \
 	X(handshakes_limited, COUNTER, "Connections that had to wait because too many handshakes from their address had failed or were unfinished.") \
-	X(accept_pauses, COUNTER, "Times that no connection was accepted for 100 ms, for want of memory or file descriptors.") \
+	X(accept_pauses, COUNTER, "Times that the manager stopped accepting connections for 100 ms, because it ran out of memory or file descriptors.") \
 	X(refused_readers, COUNTER, "Connections of operators, viewers and managers refused because there were too many.") \
 	X(refused_certificate, COUNTER, "Connections refused because of a certificate.") \
 	X(refused_no_tls, COUNTER, "Connections refused because they did not speak TLS 1.3 or ended during the handshake.") \
@@ -126,9 +126,9 @@
 	X(unreadable_commands, COUNTER, "Commands refused because they could not have been read back from the Raft log.") \
 	X(unreadable_updates, COUNTER, "Updates that a mux or agent refused because it could not read them.") \
 	X(unreadable_snapshots, COUNTER, "Snapshots and backups refused because they could not have been read back.") \
-	X(entries_passed_over, GAUGE, "Entries of the Raft log passed over because they could not be read, as far as the events reach back.") \
-	X(entry_passed_over_last, GAUGE, "Index of the last entry of the Raft log that was passed over.") \
-	X(queue_waiting, GAUGE, "What waits in the queue.") \
-	X(queue_limit, GAUGE, "What may wait in the queue.") \
-	X(queue_refused, COUNTER, "What was refused because the queue was full.")
+	X(entries_passed_over, GAUGE, "Unreadable Raft entries that were skipped, according to the retained events.") \
+	X(entry_passed_over_last, GAUGE, "Index of the last Raft entry that was skipped.") \
+	X(queue_waiting, GAUGE, "Items in the queue.") \
+	X(queue_limit, GAUGE, "Capacity of the queue.") \
+	X(queue_refused, COUNTER, "Items refused because the queue was full.")
 // clang-format on

@@ -10,8 +10,9 @@ const struct field_word rule_directions[] = { { "in", RULE_IN }, { "out", RULE_O
 static const struct field rule_fields[] = {
 	{ "direction", .type = FIELD_WORD, AT(group_rule, direction), .words = rule_directions, .is_required = true,
 	  .is_shown = true, .example = "\"in\"", .since = "0.2.0",
-	  .text = "`in`: connections that a member accepts; `out`: those that it begins" },
-	TRAFFIC_ROWS(group_rule, traffic, "addresses at the other end; without `prefix` and `group`, all of both families",
+	  .text = "`in`: connections to a member. `out`: connections from a member" },
+	TRAFFIC_ROWS(group_rule, traffic,
+	             "the remote addresses. A rule without `prefix` or `group` matches all addresses of both families",
 	             false),
 	{ "group", .type = FIELD_TEXT, AT(group_rule, group), .example = "\"web\"", .since = "0.2.0",
 	  .text = "instead of `prefix`: the other end is a member of this group of the same tenant" },
@@ -34,7 +35,7 @@ static const struct field group_fields[] = {
 	  .since = "0.2.0", .text = "only DIPs of this tenant can be members" },
 	{ "rules", LIST(FIELD_LIST, security_group, rules), 0, LIMIT_RULES_PER_DIP, .unit = "rule",
 	  .record = &group_rule_record, .is_required = true, .is_shown = true, .since = "0.2.0",
-	  .text = "what is allowed; `[]` allows nothing" },
+	  .text = "the allowed connections. `[]` allows none" },
 	{ UNKNOWN(security_group) },
 };
 const struct record security_group_record = { "a security group", RECORD(group_fields) };

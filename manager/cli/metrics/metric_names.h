@@ -13,7 +13,7 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, M
 // X(id, subject, name, other label, help): gauges, unless the name ends in _total. The label "le" marks a histogram.
 // clang-format off
 #define OWN_METRICS(X) \
-	X(CLUSTER_UP, OF_CLUSTER, "up", NULL, "1: a leader has answered. 0: there are only the managers' own metrics.") \
+	X(CLUSTER_UP, OF_CLUSTER, "up", NULL, "1 if a leader answered. Otherwise only the managers' own metrics are present.") \
 	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", NULL, "Pairs of endpoint and DIP that have no metrics, because they are beyond the limit.") \
 	X(DIP_CONNECTIONS, OF_DIP, "connections_total", NULL, "Connections or flows begun.") \
 	X(DIP_OUTCOMES, OF_DIP, "outcomes_total", "outcome", "Connections that were completed, refused, unanswered, incomplete, denied or limited.") \
@@ -23,28 +23,28 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, M
 	X(DIP_BYTES, OF_DIP, "bytes_total", "direction", "Bytes of those IP packets.") \
 	X(DIP_HANDSHAKE, OF_DIP, "handshake_seconds", "le", "Time from the first SYN to the client's ACK, or to a flow's first answer.") \
 	X(VIP_FAILING, OF_VIP, "failing", "cause", "Endpoints whose clients fail for this cause. Absent while none do.") \
-	X(MANAGER_UP, OF_MANAGER, "up", NULL, "Does the manager answer?") \
-	X(MANAGER_LEADER, OF_MANAGER, "leader", NULL, "Does it lead?") \
-	X(MANAGER_TERM, OF_MANAGER, "term", NULL, "The term of Raft that it is in.") \
-	X(MANAGER_APPLIED_INDEX, OF_MANAGER, "applied_index", NULL, "The last entry of Raft's log that it has applied.") \
-	X(MANAGER_VERSION, OF_MANAGER, "version", NULL, "The version of the state that it has.") \
-	X(MUX_UP, OF_MUX, "up", NULL, "Does it answer the leader?") \
-	X(MUX_STATE, OF_MUX, "state", "state", "1 for the state that it is in.") \
-	X(MUX_LAG, OF_MUX, "lag", NULL, "How many versions of the configuration it is behind.") \
-	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "How many troubles of this kind it has; docs/reference/events.md has the words.") \
-	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "Does the router have a BGP session with the mux?") \
-	X(MUX_BFD_UP, OF_MUX, "bfd_up", "router", "Do BFD packets go both ways between the router and the mux?") \
-	X(HOST_UP, OF_HOST, "up", NULL, "Does it answer the leader?") \
-	X(HOST_STATE, OF_HOST, "state", "state", "1 for the state that it is in.") \
-	X(HOST_LAG, OF_HOST, "lag", NULL, "How many versions of the configuration it is behind.") \
-	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "How many troubles of this kind it has; docs/reference/events.md has the words.") \
+	X(MANAGER_UP, OF_MANAGER, "up", NULL, "1 if the manager answers.") \
+	X(MANAGER_LEADER, OF_MANAGER, "leader", NULL, "1 if the manager is the leader.") \
+	X(MANAGER_TERM, OF_MANAGER, "term", NULL, "The manager's Raft term.") \
+	X(MANAGER_APPLIED_INDEX, OF_MANAGER, "applied_index", NULL, "Index of the last Raft entry that the manager applied.") \
+	X(MANAGER_VERSION, OF_MANAGER, "version", NULL, "Version of the manager's state.") \
+	X(MUX_UP, OF_MUX, "up", NULL, "1 if the node answers the leader.") \
+	X(MUX_STATE, OF_MUX, "state", "state", "1 for the node's current state.") \
+	X(MUX_LAG, OF_MUX, "lag", NULL, "Configuration versions by which the node is behind.") \
+	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
+	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "1 if the BGP session with the router is established.") \
+	X(MUX_BFD_UP, OF_MUX, "bfd_up", "router", "1 if the BFD session with the router is up.") \
+	X(HOST_UP, OF_HOST, "up", NULL, "1 if the node answers the leader.") \
+	X(HOST_STATE, OF_HOST, "state", "state", "1 for the node's current state.") \
+	X(HOST_LAG, OF_HOST, "lag", NULL, "Configuration versions by which the node is behind.") \
+	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
 	X(HOST_GROUP_OUT, OF_HOST, "group_refused_out_total", "group", "Packets from members of the security group that none of their groups allowed.") \
-	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without a DIP that is fit for new connections.") \
+	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without an eligible DIP.") \
 	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \
 	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", NULL, "Ports that can be leased to DIPs.") \
-	X(VIP_SNAT_LEASED_PORTS, OF_VIP, "snat_leased_ports", NULL, "Of them, those that are leased.") \
-	X(VIP_SNAT_QUARANTINED_PORTS, OF_VIP, "snat_quarantined_ports", NULL, "Of them, those that rest after a lease.")
+	X(VIP_SNAT_LEASED_PORTS, OF_VIP, "snat_leased_ports", NULL, "Ports that are leased to DIPs.") \
+	X(VIP_SNAT_QUARANTINED_PORTS, OF_VIP, "snat_quarantined_ports", NULL, "Ports in quarantine after a lease.")
 // clang-format on
 
 enum own_metric {

@@ -377,7 +377,7 @@ START_TEST(prometheus_is_told_that_no_manager_answers)
 	const char *address = getenv("ANANTA_MANAGERS");
 	char want[256];
 	(void)text_format(want, sizeof want,
-	                  "# HELP ananta_manager_up Does the manager answer?\n# TYPE ananta_manager_up gauge\n"
+	                  "# HELP ananta_manager_up 1 if the manager answers.\n# TYPE ananta_manager_up gauge\n"
 	                  "ananta_manager_up{manager=\"%s\"} 0\n",
 	                  address);
 	played_stop();

@@ -149,12 +149,11 @@ static void print_example(FILE *out, json_t *document)
 static void print_page(FILE *out)
 {
 	fputs("# The VIP document\n\n"
-	      "`anantactl vip apply -f FILE` makes a VIP what a JSON document says, as a whole: a field that is left out "
-	      "has its default. "
+	      "`anantactl vip apply -f FILE` replaces a VIP's whole configuration, so omitted fields return to their "
+	      "defaults. "
 	      "`anantactl vip show VIP -o json` prints the document of a VIP, with a `status` that `vip apply` ignores. "
 	      "Unknown fields are "
-	      "refused. Smaller documents are in `deploy/examples`; this one has every field that goes "
-	      "with the others:\n",
+	      "refused. Smaller documents are in `deploy/examples`. This one has all fields that can be combined:\n",
 	      out);
 	print_example(out, make_example(&vip_record));
 	print_table(out, "VIP", "A VIP has `endpoints`, `snat`, or both.", &vip_record);
@@ -163,7 +162,7 @@ static void print_page(FILE *out)
 	            &endpoint_record);
 	print_table(out, "DIPs of an endpoint", "Each DIP gets new connections by its weight.", &endpoint_dip_record);
 	print_table(out, "Security groups",
-	            "`anantactl group apply -f FILE` takes these documents; [walls.md](../guides/walls.md) explains them.",
+	            "`anantactl group apply -f FILE` takes these documents, and [Walls](../guides/walls.md) explains them.",
 	            &security_group_record);
 	print_table(out, "Rules of a security group", "A rule allows the connections that match all of its fields.",
 	            &group_rule_record);

@@ -44,14 +44,14 @@ static void print_counters(FILE *out, enum metric_subject subject, enum counter_
 static void print_page(FILE *out)
 {
 	static const char head[] = "| metric | labels | type | meaning |\n| --- | --- | --- | --- |\n";
-	fprintf(out,
-	        "# Metrics\n\n"
-	        "What `anantactl metrics` says, by a file or over HTTP ([monitoring.md](../guides/monitoring.md)). "
-	        "Times are in seconds. Most of what a manager counts it counts "
-	        "only while it leads: take the sum or the maximum of all. A label with several values in one metric makes "
-	        "a sample for each.\n\n"
-	        "## Cluster\n\n%s",
-	        head);
+	fprintf(
+		out,
+		"# Metrics\n\n"
+		"`anantactl metrics` exports these metrics to a file or over HTTP ([monitoring.md](../guides/monitoring.md)). "
+		"Times are in seconds. Most counters of a manager advance only while it leads, so take the sum or the maximum "
+	    "over all managers. Each value of a label has its own sample.\n\n"
+		"## Cluster\n\n%s",
+		head);
 	print_own(out, OF_CLUSTER);
 	fprintf(out, "\n## VIPs\n\n%s", head);
 	print_own(out, OF_VIP);
