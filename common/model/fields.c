@@ -184,7 +184,7 @@ static const struct field endpoint_fields[] = {
 	{ "eject_after", NUMBER(endpoint, eject_after), 3, 100, 0, "connections", "5",
 	  "passive health for one `tcp` port without a probe: a DIP that refuses or ignores this many connections in a row "
 	  "gets no new ones for 30 s",
-	  "0.3.0" },
+	  "0.3.0", .is_alternative = true },
 	{ "follow_answers", .type = FIELD_NOT, AT(endpoint, answers_from_one_port), .example = "false", .since = "0.2.0",
 	  .text = "for a single `udp` port: a server may send its first reply from another port (TFTP), and the client "
 	          "still sees the endpoint's port" },
@@ -237,7 +237,8 @@ static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refu
 
 static const struct field vip_fields[] = {
 	{ "vip", .type = FIELD_ADDR, AT(vip_config, vip), .is_required = true, .example = "\"203.0.113.10\"",
-	  .since = "0.1.0", .text = "the address that muxes announce" },
+	  .since = "0.1.0",
+	  .text = "the address that muxes announce. A tenant that leaves it out gets the next free one of its grant" },
 	{ "tenant", .type = FIELD_NAME, AT(vip_config, tenant), .is_required = true, .example = "\"shop\"",
 	  .since = "0.1.0", .text = "the VIP's owner. Another tenant's document cannot replace it" },
 	{ "drain_s", NUMBER(vip_config, drain_s), 1, LIMIT_DRAIN_S, DRAIN_DEFAULT_S, "s", "600",
