@@ -22,7 +22,7 @@
 
 // Aliases make documents of any size from a short text. Without them, share_document_bytes stays below this multiple of the text.
 #define EXPANSION_FACTOR 24
-#define EXPANSION_FREE_MB 32
+#define EXPANSION_FREE_MB 128 // as large as a transaction
 
 // A set while it is read.
 struct intake {

@@ -2,11 +2,13 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fts.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
@@ -16,7 +18,7 @@
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/file_kind.h"
 
-enum { TREE_ENTRIES_MAX = 10000, TREE_LEVELS_MAX = 16 };
+enum { TREE_ENTRIES_MAX = 10000, TREE_LEVELS_MAX = 16, SMALL_FILE_BYTES = 16384 };
 
 // A file that cannot be read counts as a document, so that its reader says why.
 static enum file_kind kind_of_yaml(const char *path, const char *name)
@@ -51,16 +53,31 @@ static int is_visible(const struct dirent *entry)
 }
 
 // A pipe can be read only once, so it is left to the reader.
-static void count_file(const char *path, unsigned char type, bool may_be_foreign, struct census *census)
+static void count_file(const char *path, bool may_be_foreign, struct census *census)
 {
 	struct stat info;
 	char *text;
 	size_t n;
-	if ((type != DT_REG && (stat(path, &info) != 0 || !S_ISREG(info.st_mode))) ||
+	if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
 	    input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, NULL) != 0)
 		return;
 	census_add(census, text, n, may_be_foreign);
 	memory_free(text);
+}
+
+// System calls take most of the time in a large directory, and this needs only three. False: it is not a small file in UTF-8.
+static bool count_small_file(DIR *dir, const struct dirent *e, struct census *census)
+{
+	char text[SMALL_FILE_BYTES];
+	const int fd = e->d_type == DT_REG ? openat(dirfd(dir), e->d_name, O_RDONLY | O_CLOEXEC) : -1;
+	if (fd < 0)
+		return false;
+	const ssize_t n = read(fd, text, sizeof text);
+	close(fd);
+	if (n <= 0 || n == SMALL_FILE_BYTES || (unsigned char)text[0] > '~' || memchr(text, '\0', (size_t)n) != NULL)
+		return false;
+	census_add(census, text, (size_t)n, document_has_yaml_suffix(e->d_name));
+	return true;
 }
 
 int document_dir_count(const char *path, struct census *census, bool is_new_cluster, struct error *err)
@@ -68,7 +85,7 @@ int document_dir_count(const char *path, struct census *census, bool is_new_clus
 	char file[PATH_MAX];
 	DIR *dir = opendir(path);
 	if (dir == NULL) {
-		count_file(path, DT_UNKNOWN, false, census);
+		count_file(path, false, census);
 		return census_check(census, is_new_cluster, err);
 	}
 	int code = 0;
@@ -78,8 +95,9 @@ int document_dir_count(const char *path, struct census *census, bool is_new_clus
 			code = error_set(err, ERR_LIMIT, "the directory has more than %d entries", DOCUMENT_DIR_ENTRIES_MAX);
 	rewinddir(dir);
 	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != NULL;) {
-		if (is_visible(e) && document_has_suffix(e->d_name) && text_format(file, sizeof file, "%s/%s", path, e->d_name))
-			count_file(file, e->d_type, document_has_yaml_suffix(e->d_name), census);
+		if (is_visible(e) && document_has_suffix(e->d_name) && !count_small_file(dir, e, census) &&
+		    text_format(file, sizeof file, "%s/%s", path, e->d_name))
+			count_file(file, document_has_yaml_suffix(e->d_name), census);
 		code = census_check(census, is_new_cluster, err);
 	}
 	closedir(dir);

@@ -12,6 +12,8 @@
 #define BOM_BYTES (sizeof BOM - 1)
 #define EVENT_BYTES_MAX (4u << 20)
 #define EXCERPT_BYTES 60
+#define DIRECTIVES_MAX 16
+#define DIRECTIVE_BYTES 256
 
 static bool is_masked(const struct yaml_source *in, size_t i)
 {
@@ -44,20 +46,34 @@ static bool begins_line(const struct yaml_source *s, size_t i, const char *word)
 	return (i == 0 || s->text[i - 1] == '\n' || s->text[i - 1] == '\r') && has_at(s->text, s->n, i, word);
 }
 
-// libyaml asks for kilobytes at a time. It takes quadratic time for %TAG directives, which no document needs.
+// libyaml compares each %TAG directive with all before it, and copies its prefix into each tag. Returns false past a limit.
+static bool count_directive(struct yaml_source *s, size_t i)
+{
+	const unsigned char before = i > 0 ? (unsigned char)s->text[i - 1] : '\n';
+	const bool may_begin_line = before == '\n' || before == '\r' || before > '~'; // a byte order mark, or U+2028
+	if (!may_begin_line || !has_at(s->text, s->n, i, "%TAG"))
+		return true;
+	size_t n = 0;
+	while (n <= DIRECTIVE_BYTES && i + n < s->n && s->text[i + n] != '\n' && s->text[i + n] != '\r')
+		n++;
+	s->n_directives += n <= DIRECTIVE_BYTES ? 1 : DIRECTIVES_MAX + 1;
+	return s->n_directives <= DIRECTIVES_MAX;
+}
+
+// libyaml asks for kilobytes at a time.
 static int read_input(void *data, unsigned char *buffer, size_t room, size_t *ret_n)
 {
 	struct yaml_source *s = data;
 	unsigned char *end = buffer;
 	size_t i = s->at;
-	bool has_directive = false;
-	while (!has_directive && i < s->n && (size_t)(end - buffer) + MASK_BYTES <= room) {
+	while (i < s->n && (size_t)(end - buffer) + MASK_BYTES <= room) {
 		const char c = s->text[i];
-		if (c == '%' && begins_line(s, i, "%TAG")) {
-			has_directive = true;
-		} else if (c == BOM[0] && begins_line(s, i, BOM)) {
+		if (c == '%' && !count_directive(s, i))
+			break;
+		if (s->n_directives > 0 && begins_line(s, i, "---"))
+			s->n_directives = 0;
+		if (c == BOM[0] && begins_line(s, i, BOM)) {
 			i += BOM_BYTES;
-			has_directive = has_at(s->text, s->n, i, "%TAG");
 		} else if (c == ':' && is_masked(s, i)) {
 			end = mempcpy(end, MASK, MASK_BYTES);
 			i++;
@@ -67,7 +83,8 @@ static int read_input(void *data, unsigned char *buffer, size_t room, size_t *re
 	}
 	s->at = i;
 	*ret_n = (size_t)(end - buffer);
-	return !has_directive && i - s->event_at <= EVENT_BYTES_MAX && i - s->document_at <= DOCUMENT_BYTES_MAX;
+	return s->n_directives <= DIRECTIVES_MAX && i - s->event_at <= EVENT_BYTES_MAX &&
+	       i - s->document_at <= DOCUMENT_BYTES_MAX;
 }
 
 int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct error *err)
@@ -99,8 +116,9 @@ static int explain_bytes(const struct yaml_source *s, struct error *err)
 	if (s->at - s->document_at > DOCUMENT_BYTES_MAX)
 		return error_set(err, ERR_LIMIT, "line %zu, column %zu: " DOCUMENT_TOO_MANY_BYTES, s->document_mark.line + 1,
 		                 s->document_mark.column + 1);
-	if (has_at(s->text, s->n, s->at, "%TAG")) {
-		error_set(err, ERR_INVALID, "unsupported directive %%TAG");
+	if (s->n_directives > DIRECTIVES_MAX) {
+		error_set(err, ERR_LIMIT, "a document has at most %d %%TAG directives of %d bytes each", DIRECTIVES_MAX,
+		          DIRECTIVE_BYTES);
 		return json_text_locate(s->text, s->at + 1, err);
 	}
 	size_t i = 0;

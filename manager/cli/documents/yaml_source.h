@@ -15,6 +15,7 @@ struct yaml_source { // must not move between init and fini
 	size_t event_at; // `at` before the current event
 	size_t document_at;
 	yaml_mark_t document_mark;
+	unsigned n_directives; // %TAG, since the last "---"
 };
 
 NODISCARD int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct error *err);

@@ -19,6 +19,7 @@ struct level {
 	bool is_split; // a list whose elements are handed over, not kept
 	size_t n_elements;
 	uint64_t n_values_before;
+	uint64_t n_pools; // keys "dips" within it, with aliases expanded
 	uint64_t path_hash;
 	// Of a split list, when its current element began:
 	uint64_t n_values_held;
@@ -36,9 +37,10 @@ struct tree {
 	struct yaml_source source;
 	struct level levels[YAML_DEPTH_MAX + 1]; // the first is the list of the documents
 	uint32_t depth;
-	json_t *anchors; // by name: [value, how many values it holds]
+	json_t *anchors; // by name: [value, how many values it holds, how many pools]
 	uint64_t n_values; // that were not handed over yet
 	uint64_t n_aliased;
+	uint64_t n_aliased_pools;
 	struct place *places; // of those values
 	uint32_t n_places;
 	uint32_t places_capacity;
@@ -180,11 +182,12 @@ static int add(struct tree *t, json_t *value)
 	return 0;
 }
 
-static int keep(struct tree *t, const char *anchor, json_t *value, uint64_t n_values)
+static int keep(struct tree *t, const char *anchor, json_t *value, uint64_t n_values, uint64_t n_pools)
 {
 	if (anchor == NULL || value == NULL)
 		return 0;
-	return json_object_set_new(t->anchors, anchor, json_pack("[O, I]", value, (json_int_t)n_values)) == 0
+	return json_object_set_new(t->anchors, anchor,
+	                           json_pack("[O, I, I]", value, (json_int_t)n_values, (json_int_t)n_pools)) == 0
 	           ? 0
 	           : no_memory(t);
 }
@@ -192,7 +195,8 @@ static int keep(struct tree *t, const char *anchor, json_t *value, uint64_t n_va
 static int keep_scalar(struct tree *t, const yaml_event_t *e, json_t *value)
 {
 	t->n_values += e->data.scalar.length / BYTES_PER_VALUE;
-	return keep(t, (const char *)e->data.scalar.anchor, value, 1 + e->data.scalar.length / BYTES_PER_VALUE);
+	t->levels[t->depth].n_pools += strcmp((const char *)e->data.scalar.value, "dips") == 0;
+	return keep(t, (const char *)e->data.scalar.anchor, value, 1 + e->data.scalar.length / BYTES_PER_VALUE, 0);
 }
 
 static bool is_one_of(const char *text, const char *a, const char *b, const char *c)
@@ -238,7 +242,9 @@ static int take_scalar(struct tree *t, const yaml_event_t *e)
 	const char *tag = (const char *)e->data.scalar.tag;
 	const char *key = json_string_value(t->levels[t->depth].key);
 	bool is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-	if (tag != NULL) {
+	if (tag != NULL && strcmp(tag, "!") == 0) { // libyaml's emitter marks a quoted number or flag like this
+		is_plain = text[0] != '\0';
+	} else if (tag != NULL) {
 		const char *name = standard_name(tag);
 		is_plain = is_one_of(name, "int", "float", "bool") || strcmp(name, "null") == 0;
 		if (!is_plain && strcmp(name, "str") != 0 && strcmp(name, "merge") != 0)
@@ -265,9 +271,14 @@ static int expand(struct tree *t, const yaml_event_t *e, json_t **ret_value)
 	if (kept == NULL)
 		return fail(t, ERR_INVALID, "there is no anchor &", name);
 	const uint64_t n = (uint64_t)json_integer_value(json_array_get(kept, 1));
+	const uint64_t n_pools = (uint64_t)json_integer_value(json_array_get(kept, 2));
+	t->levels[t->depth].n_pools += n_pools;
+	t->n_aliased_pools += n_pools;
 	t->n_values += n - 1;
 	t->n_aliased += n;
 	*ret_value = json_array_get(kept, 0);
+	if (t->n_aliased_pools > YAML_ALIASED_POOLS_MAX)
+		return fail(t, ERR_LIMIT, "the aliases expand to more than 160,000 endpoints and SNAT blocks", "");
 	return t->n_aliased <= YAML_ALIASED_MAX
 	           ? 0
 	           : fail(t, ERR_LIMIT, "the aliases expand to more than 4 million values", "");
@@ -313,7 +324,8 @@ static int pop(struct tree *t, json_t **ret_container)
 	const struct level l = t->levels[t->depth--];
 	int code = json_is_object(l.container) ? merge(t, l.container) : 0;
 	if (code == 0)
-		code = keep(t, json_string_value(l.anchor), l.container, t->n_values - l.n_values_before + 1);
+		code = keep(t, json_string_value(l.anchor), l.container, t->n_values - l.n_values_before + 1, l.n_pools);
+	t->levels[t->depth].n_pools += l.n_pools;
 	json_decref(l.anchor);
 	*ret_container = l.container;
 	return code;
@@ -409,7 +421,8 @@ static int preview_aliases(const char *text, size_t n, struct error *err)
 	struct tree t = { .err = &found };
 	if (memchr(text, '*', n) != NULL && memchr(text, '&', n) != NULL)
 		(void)run(&t, text, n, count_event, PREVIEW_EVENTS);
-	return t.n_aliased > YAML_ALIASED_MAX ? error_set(err, ERR_LIMIT, "%s", found.text) : 0;
+	const bool is_past = t.n_aliased > YAML_ALIASED_MAX || t.n_aliased_pools > YAML_ALIASED_POOLS_MAX;
+	return is_past ? error_set(err, ERR_LIMIT, "%s", found.text) : 0;
 }
 
 int yaml_tree_parse(const char *text, size_t n, bool splits, document_part_fn take, void *user, struct error *err)

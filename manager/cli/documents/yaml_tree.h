@@ -2,7 +2,7 @@
 //
 // Plain scalars are read as YAML 1.2 does: true, false, null and decimal numbers. All else is text, also "no" and "010". Aliases and merge
 // keys work, and so do the standard tags. Repeated keys and other tags are refused.
-// Limits: YAML_DEPTH_MAX, those of a document (common/io/json_text.h) with its aliases expanded, and YAML_ALIASED_MAX. Keys count as
+// Limits: YAML_DEPTH_MAX, those of a document (common/io/json_text.h) with its aliases expanded, and YAML_ALIASED_*. Keys count as
 // values. Fuzz target: tests/fuzz/document.
 #pragma once
 
@@ -14,6 +14,7 @@
 #define YAML_DEPTH_MAX 32
 #define YAML_ENTRIES_MAX 32768 // of a list or mapping within a document: twice the longest valid one
 #define YAML_ALIASED_MAX 4000000 // values that the aliases of a file stand for
+#define YAML_ALIASED_POOLS_MAX 160000 // lists "dips" among them: an endpoint takes far more memory than its few values
 
 // Calls `take` for each part of the stream; without `splits`, once for all of it, where several documents are a list. ERR_INVALID and
 // ERR_LIMIT say line and column, and so do errors of `take` that begin with the path of a field. ERR_NO_MEMORY.

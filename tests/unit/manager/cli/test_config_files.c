@@ -218,6 +218,8 @@ START_TEST(the_output_of_tools_is_read)
 		{ "vip: 192.0.2.1\ntenant: t\nsnat: {dips: [10.0.0.1]}\nlimits: {bps: 2.5e+07, pps: 300.0}",
 		  "\"pps\":300,\"bps\":25000000" },
 		{ "group: 1e5\ntenant: 1.0\nrules: []", "\"group\":\"1e5\",\"tenant\":\"1.0\"" },
+		{ "%TAG !y! tag:yaml.org,2002:\n---\nkeys: {rotate_s: !y!int 77}", "\"rotate_s\":77" },
+		{ "\"keys\":\n  \"rotate_s\": ! \"77\"", "\"rotate_s\":77" },
 		{ "keys: {rotate_s: 0.0}", "\"rotate_s\":0" },
 		{ "vip: 192.0.2.1\ntenant: t\nendpoints:\n- &e {name: a, protocol: tcp, port: 1, dips: []}\n- !!map {!!merge "
 		  "<<: *e, name: !!str 7, port: !!int \"2\"}",
@@ -266,7 +268,7 @@ START_TEST(ambiguous_input_is_refused_with_its_value_and_place)
 		  "group: 7",
 		  "line 7, column 10: [1].groups[1].group: " },
 		{ "{\"vips\": [\"@{vip=192.0.2.1}\"]}", "-Depth" },
-		{ "%TAG ! a\n---\n", "line 1, column 1: unsupported directive" },
+		{ "%TAG ! a\n---\ngroup: !b c", "line 3, column 8: unsupported tag ab" },
 		{ "{\"vips\": [],\n\"vips\": []}", "line 2, column 6: duplicate" },
 		{ "{\"groups\": [{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}", "got the end of the file" },
 		{ "[{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []},\n]",
@@ -321,8 +323,34 @@ START_TEST(input_past_a_limit_is_refused_before_it_is_read)
 	free(anchor);
 	anchor = strdup(repeat("- &v {vip: 192.0.2.1, tenant: t, endpoints: [",
 	                       "{name: e@, protocol: tcp, port: 1@, dips: []},", 20, "]}\n"));
-	check_refused(repeat(anchor, "- *v\n", 2400, ""), "more than 32 MiB of documents");
+	check_refused(repeat(anchor, "- [1, *v]\n", 8000, ""), "got the number 1");
+	check_refused(repeat(anchor, "- [1, *v]\n", 8001, ""), "more than 160,000 endpoints");
 	free(anchor);
+	check_read(repeat("", "%TAG !t@! a\n", 16, "---\nvips: []\n...\n%TAG ! a\n---\nvips: []"), "vips");
+	check_refused(repeat("", "%TAG !t@! a\n", 17, "---\nvips: []"), "line 17, column 1: a document has at most 16");
+	check_read(repeat("%TAG ! ", "a", 249, "\n---\nvips: []"), "vips");
+	check_refused(repeat("%TAG ! ", "a", 250, "\n---\nvips: []"), "of 256 bytes each");
+}
+END_TEST
+
+// One such file expands to 69 MiB.
+START_TEST(thousands_of_vips_may_share_an_anchor_up_to_the_size_of_a_transaction)
+{
+	char path[96];
+	struct config_set set;
+	struct error err = { 0 };
+	const char *const paths[] = { path, path };
+	char *first = strdup(repeat("- &v {vip: 192.0.2.1, tenant: t, endpoints: [",
+	                            "{name: e@, protocol: tcp, port: 1@, dips: []},", 20, "]}\n"));
+	make_dir();
+	(void)text_format(path, sizeof path, "%s/a.yaml", dir);
+	FILE *file = fopen(path, "w");
+	ck_assert(file != NULL && fputs(repeat(first, "- {<<: *v, vip: '2001:db8::@'}\n", 5000, ""), file) >= 0 &&
+	          fclose(file) == 0);
+	free(first);
+	ck_assert_int_eq(config_files_read(paths, 2, &set, &err), ERR_LIMIT);
+	ck_assert_msg(strstr(err.text, "more than 128 MiB of documents") != NULL, "%s", err.text);
+	remove_dir();
 }
 END_TEST
 
@@ -355,10 +383,10 @@ START_TEST(the_files_of_a_directory_are_counted_together)
 	struct config_set set;
 	struct error err = { 0 };
 	make_dir();
-	for (int i = 0; i < 2; i++) {
+	for (int i = 0; i < 2; i++) { // a large file and a small one
 		(void)text_format(path, sizeof path, "%s/%d.json", dir, i);
 		FILE *file = fopen(path, "w");
-		ck_assert(file != NULL && fputs(repeat("", "{\"rules\":1}", LIMIT_GROUPS / 2 + 1, ""), file) >= 0 &&
+		ck_assert(file != NULL && fputs(repeat("", "{\"rules\":1}", i == 0 ? LIMIT_GROUPS : 1, ""), file) >= 0 &&
 		          fclose(file) == 0);
 	}
 	ck_assert_int_eq(config_files_read((const char *[]){ dir }, 1, &set, &err), ERR_LIMIT);
@@ -368,6 +396,7 @@ END_TEST
 
 SUITE_MAIN("config_files", the_output_of_tools_is_read, ambiguous_input_is_refused_with_its_value_and_place,
            input_past_a_limit_is_refused_before_it_is_read, the_limits_of_a_document_do_not_add_up_over_a_file,
+           thousands_of_vips_may_share_an_anchor_up_to_the_size_of_a_transaction,
            the_census_counts_only_keys_of_documents, the_files_of_a_directory_are_counted_together,
            what_is_exported_reads_back_to_the_same, a_document_that_is_wrong_is_refused_with_its_field,
            a_vip_that_is_in_two_files_is_refused_with_both_names)
