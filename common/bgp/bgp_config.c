@@ -36,6 +36,8 @@ static void read_peer(struct bgp_peer *p, struct json_reader *r)
 	json_reader_string_or(r, "password", p->password, sizeof p->password);
 	if (json_reader_has(r, "password") && p->password[0] == '\0')
 		json_reader_fail(r, "password", "must not be empty: leave it out for none");
+	if (json_is_null(json_object_get(r->object, "password"))) // as a failed lookup of a secret gives
+		json_reader_fail(r, "password", "is null; omit it for a session without a password");
 	json_reader_u64_or(r, "multihop", 1, 255, &multihop);
 	p->ttl_security = multihop == 0;
 	json_reader_bool_or(r, "ttl_security", &p->ttl_security);
@@ -199,6 +201,8 @@ static void read_prefixes(struct route_prefixes *p, struct json_reader *r)
 	struct error err = { 0 };
 	json_t *array = json_reader_array(r, "prefixes", false);
 	size_t n = json_array_size(array);
+	if (json_is_null(json_object_get(r->object, "prefixes")))
+		json_reader_fail(r, "prefixes", "is null; give a list, or omit it");
 	if (n > ROUTE_PREFIXES_MAX) {
 		json_reader_fail(r, "prefixes", "must hold at most %d prefixes", ROUTE_PREFIXES_MAX);
 		return;

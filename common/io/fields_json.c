@@ -1,5 +1,6 @@
 #include "common/io/fields_json.h"
 
+#include <netinet/in.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -263,6 +264,39 @@ void fields_json_read(struct json_reader *r, const struct record *record, void *
 
 // ---- warnings ----
 
+static void add_warning(json_t *warnings, const char *text)
+{
+	if (json_array_size(warnings) < FIELDS_WARNINGS_MAX)
+		json_array_append_new(warnings, json_string_nocheck(text));
+	if (json_array_size(warnings) == FIELDS_WARNINGS_MAX)
+		json_array_append_new(warnings, json_string("further warnings are not shown"));
+}
+
+static bool has_ports(const json_t *protocol)
+{
+	const char *text = json_string_value(protocol);
+	const struct field_word *word = text != NULL ? field_word_parse(protocol_words, text) : NULL;
+	uint64_t n = word != NULL ? word->value : (uint64_t)json_number_value(protocol);
+	if (text != NULL && word == NULL && !text_parse_u64(text, 0, UINT8_MAX, &n))
+		return false;
+	return n == IPPROTO_TCP || n == IPPROTO_UDP;
+}
+
+// Terraform writes null for an unset attribute, but so does a template for a misspelt variable. NULL: the null admits nothing more.
+static const char *effect_of_null(const struct field *f, const json_t *object)
+{
+	if (f->type == FIELD_DENY)
+		return "no source is denied; if that is intended, omit it or write []";
+	if (f->group != NULL && strcmp(f->group, "walls") == 0 &&
+	    (f->type == FIELD_WORD || strcmp(f->name, "prefixes") == 0))
+		return "the default applies, which may leave a wall open; if that is intended, omit it";
+	if (strcmp(f->name, "protocol") == 0)
+		return "all protocols are allowed; if that is intended, omit it or write \"any\"";
+	if (strcmp(f->name, "ports") == 0 && !f->is_alternative && has_ports(json_object_get(object, "protocol")))
+		return "all ports are allowed; if that is intended, omit it or write \"1-65535\"";
+	return NULL;
+}
+
 void fields_json_warn(const struct record *record, const json_t *object, const char *path, json_t *warnings)
 {
 	char inner[ERROR_TEXT_BYTES];
@@ -270,9 +304,18 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
 		const json_t *group = f->group != NULL ? json_object_get(object, f->group) : object;
-		const json_t *list = f->name != NULL ? json_object_get(group, f->name) : NULL;
-		for (size_t k = 0; k < json_array_size(list) && json_array_size(warnings) < FIELDS_WARNINGS_MAX; k++) {
-			const json_t *element = json_array_get(list, k);
+		const json_t *value = f->name != NULL ? json_object_get(group, f->name) : NULL;
+		if (json_is_null(value) && effect_of_null(f, object) != NULL) {
+			(void)text_format(text, sizeof text, "%s%s%s%s: is null, so %s", path, f->group != NULL ? f->group : "",
+			                  f->group != NULL ? "." : "", f->name, effect_of_null(f, object));
+			add_warning(warnings, text);
+		}
+		if (f->type == FIELD_BLOCK && json_is_object(value)) {
+			(void)text_format(inner, sizeof inner, "%s%s.", path, f->name);
+			fields_json_warn(f->record, value, inner, warnings);
+		}
+		for (size_t k = 0; k < json_array_size(value) && json_array_size(warnings) < FIELDS_WARNINGS_MAX; k++) {
+			const json_t *element = json_array_get(value, k);
 			const char *typed = json_string_value(element);
 			if (!field_lists_objects(f) && !(typed != NULL && takes_any_prefix(f) && typed_prefix_lacks_length(typed)))
 				continue;
@@ -285,9 +328,7 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 			(void)text_format(text, sizeof text,
 			                  "%s: \"%s\" looks like a network, but is read as a single address (/%d); add its length",
 			                  inner, typed, strchr(typed, ':') != NULL ? 128 : 32);
-			json_array_append_new(warnings, json_string_nocheck(text));
-			if (json_array_size(warnings) == FIELDS_WARNINGS_MAX)
-				json_array_append_new(warnings, json_string("further warnings are not shown"));
+			add_warning(warnings, text);
 		}
 	}
 }

@@ -10,7 +10,7 @@
 void fields_json_read(struct json_reader *r, const struct record *record, void *to);
 
 // Of an object that fields_json_read has taken: appends a sentence to the list `warnings` for each address that looks like a network but was
-// read as one address. The sentences begin with `path`, and are UTF-8 if that is.
+// read as one address, and for each null in the place of a restriction. The sentences begin with `path`, and are UTF-8 if that is.
 #define FIELDS_WARNINGS_MAX 1000
 void fields_json_warn(const struct record *record, const json_t *object, const char *path, json_t *warnings);
 

@@ -128,14 +128,25 @@ static const char *find_like(const struct json_reader *r, const char *wanted)
 	return NULL;
 }
 
+static bool was_seen(const struct json_reader *r, const char *field)
+{
+	for (uint32_t i = 0; i < r->n_seen; i++)
+		if (strcmp(r->seen[i], field) == 0)
+			return true;
+	return false;
+}
+
 // Notes that the field is known; NULL when it is absent or something failed before.
 static json_t *take(struct json_reader *r, const char *field, bool is_required)
 {
 	if (r->err->code != 0)
 		return NULL;
-	CHECK(r->n_seen < JSON_FIELDS_MAX);
-	r->seen[r->n_seen++] = field;
-	json_t *value = json_given(r->object, field);
+	json_t *value = json_object_get(r->object, field);
+	if (!json_is_null(value) || !was_seen(r, field)) {
+		CHECK(r->n_seen < JSON_FIELDS_MAX);
+		r->seen[r->n_seen++] = field;
+	}
+	value = json_is_null(value) ? NULL : value;
 	if (value == NULL && is_required) {
 		const char *other = find_like(r, field);
 		if (json_object_get(r->object, field) != NULL)
@@ -150,7 +161,10 @@ static json_t *take(struct json_reader *r, const char *field, bool is_required)
 
 bool json_reader_has(struct json_reader *r, const char *field)
 {
-	return r->err->code == 0 && json_given(r->object, field) != NULL;
+	const json_t *value = json_object_get(r->object, field);
+	if (json_is_null(value)) // the caller may not ask for it again, and it is not an unknown field
+		value = take(r, field, false);
+	return r->err->code == 0 && value != NULL;
 }
 
 static void read_string(struct json_reader *r, const char *field, bool is_required, char *buf, size_t size)
@@ -296,14 +310,6 @@ const char *json_reader_path(const struct json_reader *r, const char *field, int
 	else
 		(void)text_format(buf, JSON_PATH_BYTES, "%s%s[%d].", r->path, field, index);
 	return buf;
-}
-
-static bool was_seen(const struct json_reader *r, const char *field)
-{
-	for (uint32_t i = 0; i < r->n_seen; i++)
-		if (strcmp(r->seen[i], field) == 0)
-			return true;
-	return false;
 }
 
 static void fail_unknown(struct json_reader *r, const char *field)

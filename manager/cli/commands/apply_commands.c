@@ -320,10 +320,15 @@ enum status read_documents(const struct cli *cli, struct config_set *ret_set)
 	if (config_files_read(o->files, o->n_files, ret_set, &err) != 0)
 		return complain(&err);
 	warn_of_documents(ret_set);
-	if (!ret_set->is_incomplete || !options_has(o, OPTION_PRUNE))
+	if (!options_has(o, OPTION_PRUNE))
+		return STATUS_DONE;
+	if (ret_set->is_incomplete)
+		cli_complain("--prune would delete what an interrupted export did not write; export again");
+	else if (ret_set->has_null_vips && ret_set->n_vips == 0)
+		cli_complain("\"vips\" is null, so --prune would delete every VIP; if that is intended, write \"vips\": []");
+	else
 		return STATUS_DONE;
 	config_set_fini(ret_set);
-	cli_complain("--prune would delete what an interrupted export did not write; export again");
 	return STATUS_USAGE;
 }
 

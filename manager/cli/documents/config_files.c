@@ -142,6 +142,7 @@ static int add_group(struct intake *in, json_t *root, const char *path, struct e
 		return code;
 	put.key.addr = put.group->id;
 	set->has_groups = true;
+	add_warnings(set, &security_group_record, root, path);
 	in->n_document_bytes += share_document_bytes(NULL, put.group);
 	if (store_lookup_group(&set->groups, &put.key.addr) != NULL)
 		code =
@@ -212,6 +213,7 @@ static int add_bundle(struct intake *in, json_t *root, const char *path, struct 
 	json_t *vips = json_reader_array(&r, "vips", false);
 	json_t *groups = json_reader_array(&r, "groups", false);
 	set->has_groups = set->has_groups || groups != NULL;
+	set->has_null_vips = set->has_null_vips || json_is_null(json_object_get(root, "vips"));
 	int code = json_reader_finish(&r);
 	if (code == 0 && settings == NULL && vips == NULL && groups == NULL)
 		code = fail_kind(path, json_object_size(root) == 0 ? "an empty object" : "only null", err);

@@ -26,6 +26,7 @@ struct config_set {
 	uint32_t n_vips;
 	uint32_t capacity;
 	struct config_vip *vips; // ascending by VIP, once all files are read
+	bool has_null_vips; // a file has "vips": null
 	bool has_groups; // a file speaks of groups, if only by an empty list
 	struct store groups; // holds nothing else
 	bool has_settings;

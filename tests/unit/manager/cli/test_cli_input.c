@@ -81,6 +81,30 @@ START_TEST(what_is_empty_or_lacks_its_length_is_not_taken_for_something_else)
 }
 END_TEST
 
+START_TEST(a_null_opens_and_deletes_nothing_in_silence)
+{
+	begin();
+	RUN("echo '- {group: g, tenant: a, rules: [{direction: in, protocol: icmp, ports: null}, "
+	    "{direction: in, protocol: tcp, ports: null}, {direction: out, protocol: ~}]}' | ctl group apply -f -",
+	    0, "rules[1].ports: is null, so all ports", "rules[2].protocol: is null, so all protocols");
+	ck_assert_ptr_null(strstr(ctl_output, "rules[0].ports"));
+	RUN("echo '" WEB("\"deny\": null, \"ports\": null, ") "' | ctl vip apply -f -", 0, "endpoints[0].deny: is null");
+	ck_assert_ptr_null(strstr(ctl_output, "ports: is null"));
+	RUN("echo '- {vip: 2001:db8:f::/64, tenant: a, vm: {dip: fd00::1, as_is: true, prefix_length: ~, deny: ~}}' | "
+	    "ctl vip check -",
+	    0, "vm.deny: is null");
+	RUN("echo 'walls: {link_local: closed, open: [{prefix: 10.0.0.53, protocol: 17, ports: ~}]}' | "
+	    "ctl settings apply -f -",
+	    0, "walls.open[0].ports: is null");
+	RUN("printf 'vips:\\ngroups:\\nsettings: {walls: null}' >s.yml; ctl settings apply -f s.yml", 0,
+	    "warning: walls.link_local");
+	RUN("echo 'walls: {link_local: ~}' | ctl apply -f -", 0, "walls.link_local: is null");
+	RUN("echo 'settings:' | ctl settings apply -f -", 2, "got null");
+	RUN("ctl apply -f s.yml --prune", 2, "\"vips\" is null, so --prune would delete every VIP");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(prune_deletes_nothing_for_a_file_that_was_not_read)
 {
 	begin();
@@ -317,7 +341,8 @@ END_TEST
 
 SUITE_MAIN("cli input", every_reader_takes_the_encodings_of_editors, a_users_text_stays_text,
            what_is_empty_or_lacks_its_length_is_not_taken_for_something_else,
-           prune_deletes_nothing_for_a_file_that_was_not_read, files_that_cannot_be_documents_are_named_and_passed_over,
+           a_null_opens_and_deletes_nothing_in_silence, prune_deletes_nothing_for_a_file_that_was_not_read,
+           files_that_cannot_be_documents_are_named_and_passed_over,
            a_document_may_lie_beside_the_yaml_that_it_was_made_from, an_export_is_written_whole_or_not_at_all,
            a_dash_is_standard_output_or_input, lost_output_leaves_a_change_its_exit_code,
            a_file_means_the_same_to_every_command, check_names_the_faults_of_all_files_without_a_cluster,

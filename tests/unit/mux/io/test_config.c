@@ -173,6 +173,14 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 		  "routes.prefixes: 203.0.113.1/24 has bits behind its length" },
 		{ "\"routes\": { \"interface\": \"vip0\", \"prefixes\": [\"203.0.113.1\"] }",
 		  "routes.prefixes: must hold prefixes as strings, like \"203.0.113.0/24\"" },
+		{ ROUTES ", \"bgp\": { \"router_id\": null, \"divert_community\": null, \"operator_file\": null, "
+		         "\"as\": 1, \"peers\": [" PEER "], \"zzz\": null }",
+		  "bgp.zzz: unknown field" },
+		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [{ \"name\": \"r1\", \"address\": \"10.0.0.1\", \"as\": 1, "
+		         "\"password\": null }] }",
+		  "bgp.peers[0].password: is null; omit it for a session without a password" },
+		{ "\"routes\": { \"interface\": \"vip0\", \"prefixes\": null }",
+		  "routes.prefixes: is null; give a list, or omit it" },
 		{ ROUTES ", \"bgp\": { }", "bgp.as: is missing" },
 		{ ROUTES ", \"bgp\": { \"as\": 1 }", "bgp.peers: is missing" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [] }", "bgp.peers: must hold 1 to 16 routers" },
