@@ -14,7 +14,7 @@ static void read_path(struct json_reader *r, const char *field, const char *othe
 	(void)text_copy(buf, BIRD_PATH_BYTES, otherwise);
 	json_reader_string_or(r, field, buf, BIRD_PATH_BYTES);
 	if (buf[0] != '/')
-		json_reader_fail(r, field, "must be an absolute path");
+		json_reader_fail(r, field, "must be an absolute path, got \"%.60s\"", buf);
 }
 
 static void read_address(struct json_reader *r, const char *field, struct ip_addr *ret_addr)
@@ -52,7 +52,7 @@ static void read_peers(struct bgp_config *c, struct json_reader *r)
 	if (array == NULL)
 		return;
 	if (n == 0 || n > BGP_PEERS_MAX) {
-		json_reader_fail(r, "peers", "must hold 1 to %d routers", BGP_PEERS_MAX);
+		json_reader_fail(r, "peers", "must hold 1 to %d routers, got %zu", BGP_PEERS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -111,7 +111,8 @@ static void read_divert_community(struct bgp_config *c, struct json_reader *r)
 		*colon = '\0';
 	if (colon == NULL || !text_parse_u64(text, 1, UINT16_MAX, &as) ||
 	    !text_parse_u64(colon + 1, 0, UINT16_MAX, &value)) {
-		json_reader_fail(r, "divert_community", "must be a BGP community like \"65001:666\"");
+		json_reader_fail(r, "divert_community", "must be a BGP community like \"65001:666\", got \"%s%s%s\"", text,
+		                 colon != NULL ? ":" : "", colon != NULL ? colon + 1 : "");
 		return;
 	}
 	c->divert_community[0] = (uint16_t)as;
@@ -192,25 +193,27 @@ void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, 
 	else
 		read_written(c, node, &bgp);
 	if (!text_is_name(node->tap)) // it stands in BIRD's configuration
-		json_reader_fail(r, "tap", "must be of A-Z a-z 0-9 . _ - where \"bgp\" is given");
+		json_reader_fail(r, "tap", "must consist of A-Z a-z 0-9 . _ - when \"bgp\" is set, got \"%s\"", node->tap);
 	(void)!json_reader_finish(&bgp);
 }
 
 static void read_prefixes(struct route_prefixes *p, struct json_reader *r)
 {
 	struct error err = { 0 };
+	char got[JSON_DESCRIPTION_BYTES];
 	json_t *array = json_reader_array(r, "prefixes", false);
 	size_t n = json_array_size(array);
 	if (json_is_null(json_object_get(r->object, "prefixes")))
 		json_reader_fail(r, "prefixes", "is null; give a list, or omit it");
 	if (n > ROUTE_PREFIXES_MAX) {
-		json_reader_fail(r, "prefixes", "must hold at most %d prefixes", ROUTE_PREFIXES_MAX);
+		json_reader_fail(r, "prefixes", "must hold at most %d prefixes, got %zu", ROUTE_PREFIXES_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
 		const char *text = json_string_value(json_array_get(array, i));
 		if (text == NULL || strchr(text, '/') == NULL)
-			json_reader_fail(r, "prefixes", "must hold prefixes as strings, like \"203.0.113.0/24\"");
+			json_reader_fail(r, "prefixes", "must hold prefixes as strings, like \"203.0.113.0/24\", got %s",
+			                 json_describe(json_array_get(array, i), got));
 		else if (ip_prefix_parse(text, &p->items[i], &err) != 0)
 			json_reader_fail(r, "prefixes", "%s", err.text);
 	}
@@ -234,7 +237,8 @@ void routes_config_read(struct routes_config *c, const struct node_config *node,
 	node_config_check_made(node, &routes, "interface", c->interface);
 	json_reader_u64_or(&routes, "table", 1, UINT32_MAX, &table);
 	if (table >= 253 && table <= 255)
-		json_reader_fail(&routes, "table", "must not be one of the kernel's own tables (253 to 255)");
+		json_reader_fail(&routes, "table", "must not be one of the kernel's own tables (253 to 255), got %u",
+		                 (unsigned)table);
 	c->table = (uint32_t)table;
 	read_prefixes(&c->prefixes, &routes);
 	(void)!json_reader_finish(&routes);

@@ -52,7 +52,7 @@ int ip_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *err)
 		*ret_addr = v6;
 		return 0;
 	}
-	return error_set(err, ERR_INVALID, "\"%.60s\" is no IP address", text);
+	return error_set(err, ERR_INVALID, "\"%.60s\" is not an IP address", text);
 }
 
 int ip_prefix_parse(const char *text, struct ip_prefix *ret_prefix, struct error *err)
@@ -61,7 +61,7 @@ int ip_prefix_parse(const char *text, struct ip_prefix *ret_prefix, struct error
 	const char *slash = strchr(text, '/');
 	size_t n = slash != NULL ? (size_t)(slash - text) : strlen(text);
 	if (n >= sizeof addr_text)
-		return error_set(err, ERR_INVALID, "\"%.60s\" is no IP address with a prefix length", text);
+		return error_set(err, ERR_INVALID, "\"%.60s\" is not an IP address with a prefix length", text);
 	memcpy(addr_text, text, n);
 	addr_text[n] = '\0';
 	struct ip_prefix p;
@@ -159,15 +159,15 @@ int mac_parse(const char *text, uint8_t ret_mac[6], struct error *err)
 	const char *p = text;
 	for (int i = 0; i < 6; i++, p += 2) {
 		if (i > 0 && *p++ != ':')
-			return error_set(err, ERR_INVALID, "\"%.40s\" is no MAC address (aa:bb:cc:dd:ee:ff)", text);
+			return error_set(err, ERR_INVALID, "\"%.40s\" is not a MAC address (aa:bb:cc:dd:ee:ff)", text);
 		int high = hex_digit(p[0]);
 		int low = high < 0 ? -1 : hex_digit(p[1]);
 		if (low < 0)
-			return error_set(err, ERR_INVALID, "\"%.40s\" is no MAC address (aa:bb:cc:dd:ee:ff)", text);
+			return error_set(err, ERR_INVALID, "\"%.40s\" is not a MAC address (aa:bb:cc:dd:ee:ff)", text);
 		mac[i] = (uint8_t)(high * 16 + low);
 	}
 	if (*p != '\0')
-		return error_set(err, ERR_INVALID, "\"%.40s\" is no MAC address (aa:bb:cc:dd:ee:ff)", text);
+		return error_set(err, ERR_INVALID, "\"%.40s\" is not a MAC address (aa:bb:cc:dd:ee:ff)", text);
 	memcpy(ret_mac, mac, 6);
 	return 0;
 }

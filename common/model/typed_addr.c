@@ -42,7 +42,8 @@ int typed_prefix_parse_any(const char *text, struct ip_prefix *ret_prefix, struc
 	if (ip_prefix_parse(has_brackets ? bare : text, ret_prefix, err) == 0)
 		return 0;
 	const char *cause = find_cause(text);
-	return cause[0] != '\0' ? error_set(err, ERR_INVALID, "\"%.60s\" is no IP address%s", text, cause) : ERR_INVALID;
+	return cause[0] != '\0' ? error_set(err, ERR_INVALID, "\"%.60s\" is not an IP address%s", text, cause)
+	                        : ERR_INVALID;
 }
 
 int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *err)
@@ -51,7 +52,7 @@ int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *e
 	if (typed_prefix_parse_any(text, &p, err) != 0)
 		return ERR_INVALID;
 	if (p.bits != (ip_addr_is_v4(&p.addr) ? 32 : 128))
-		return error_set(err, ERR_INVALID, "\"%.60s\" is no IP address: it is a prefix; leave out \"/%u\"", text,
+		return error_set(err, ERR_INVALID, "\"%.60s\" is not an IP address: it is a prefix; leave out \"/%u\"", text,
 		                 p.bits);
 	*ret_addr = p.addr;
 	return 0;

@@ -197,9 +197,10 @@ static int validate_endpoint_dips(const struct vip_config *vip, struct endpoint 
 		if (check_dip(vip, &d->dip, err) != 0)
 			return error_prefix(err, "dips[%u].dip: ", i);
 		if (e->last_port != 0 && d->port != 0)
-			return error_set(
-				err, ERR_INVALID,
-				"dips[%u].port: must be left out with \"ports\": the DIP gets the port that the client asked for", i);
+			return error_set(err, ERR_INVALID,
+			                 "dips[%u].port: must be left out with \"ports\", got %u; the DIP gets the port that the "
+			                 "client asked for",
+			                 i, d->port);
 		if (e->last_port == 0 && check_port(e, d->port, err) != 0)
 			return error_prefix(err, "dips[%u].port: ", i);
 	}
@@ -256,11 +257,13 @@ static int validate_http(const struct probe *p, struct error *err)
 	size_t n = strlen(p->path);
 	for (size_t i = 0; i < n; i++)
 		if (p->path[i] <= ' ' || p->path[i] > '~')
-			return error_set(err, ERR_INVALID, "probe.path: character %zu is none of a URL's", i + 1);
+			return error_set(err, ERR_INVALID, "probe.path: character %zu is not allowed in a URL, got \"%s\"", i + 1,
+			                 p->path);
 	if (p->path[0] != '/')
-		return error_set(err, ERR_INVALID, "probe.path: must begin with \"/\"");
+		return error_set(err, ERR_INVALID, "probe.path: must begin with \"/\", got \"%s\"", p->path);
 	if (p->expect_min < 100 || p->expect_max > 599 || p->expect_min > p->expect_max)
-		return error_set(err, ERR_INVALID, "probe.expect: must be like \"200-399\", between 100 and 599");
+		return error_set(err, ERR_INVALID, "probe.expect: must be like \"200-399\", between 100 and 599, got %u-%u",
+		                 p->expect_min, p->expect_max);
 	return 0;
 }
 
@@ -268,10 +271,13 @@ static int validate_probe_data(const struct probe *p, const char *field, const c
 {
 	uint8_t bytes[PROBE_SEND_BYTES];
 	if (text[0] != '\0' && p->type != PROBE_UDP)
-		return error_set(err, ERR_INVALID, "probe.%s: belongs to probes of type \"udp\"", field);
+		return error_set(err, ERR_INVALID, "probe.%s: belongs to probes of type \"udp\", got type \"%s\"", field,
+		                 probe_type_name(p->type));
 	if (probe_data_decode(text, bytes) < 0)
-		return error_set(err, ERR_INVALID,
-		                 "probe.%s: must be printable ASCII, with the escapes \\xNN, \\r, \\n, \\t and \\\\", field);
+		return error_set(
+			err, ERR_INVALID,
+			"probe.%s: must be printable ASCII, with the escapes \\xNN, \\r, \\n, \\t and \\\\, got \"%.60s\"", field,
+			text);
 	return 0;
 }
 
@@ -281,17 +287,22 @@ static int validate_probe_names(const struct probe *p, struct error *err)
 	const bool has_name =
 		p->type == PROBE_DNS || p->type == PROBE_TLS || p->type == PROBE_HTTP || p->type == PROBE_HTTPS || is_grpc;
 	if (p->name[0] != '\0' && !has_name)
-		return error_set(
-			err, ERR_INVALID,
-			"probe.name: belongs to probes of type \"dns\", \"tls\", \"http\", \"https\", \"grpc\" or \"grpcs\"");
+		return error_set(err, ERR_INVALID,
+		                 "probe.name: belongs to probes of type \"dns\", \"tls\", \"http\", \"https\", \"grpc\" or "
+		                 "\"grpcs\", got type \"%s\"",
+		                 probe_type_name(p->type));
 	if (p->name[0] != '\0' && !text_is_host_name(p->name))
 		return error_set(err, ERR_INVALID,
-		                 "probe.name: must be labels of 1 to 63 of A-Z a-z 0-9 _ -, with dots between them");
+		                 "probe.name: must be labels of 1 to 63 of A-Z a-z 0-9 _ -, with dots between them, got \"%s\"",
+		                 p->name);
 	if (p->service[0] != '\0' && !is_grpc)
-		return error_set(err, ERR_INVALID, "probe.service: belongs to probes of type \"grpc\" or \"grpcs\"");
+		return error_set(err, ERR_INVALID,
+		                 "probe.service: belongs to probes of type \"grpc\" or \"grpcs\", got type \"%s\"",
+		                 probe_type_name(p->type));
 	for (const char *c = p->service; *c != '\0'; c++)
 		if (*c <= ' ' || *c > '~')
-			return error_set(err, ERR_INVALID, "probe.service: must be printable ASCII without spaces");
+			return error_set(err, ERR_INVALID, "probe.service: must be printable ASCII without spaces, got \"%s\"",
+			                 p->service);
 	return 0;
 }
 
@@ -348,8 +359,9 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
 		if (e->last_port != 0 && (e->protocol == PROTOCOL_ANY || e->last_port < e->port))
-			return error_set(err, ERR_INVALID, "endpoints[%u].ports: must be an ascending range of \"tcp\" or \"udp\"",
-			                 i);
+			return error_set(err, ERR_INVALID,
+			                 "endpoints[%u].ports: must be an ascending range of \"tcp\" or \"udp\", got %s %u-%u", i,
+			                 protocol_name(e->protocol), e->port, e->last_port);
 		if (check_port(e, e->port, err) != 0)
 			return error_prefix(err, "endpoints[%u].port: ", i);
 		if (e->eject_after != 0 && (e->protocol != PROTOCOL_TCP || !endpoint_is_watched(e)))
@@ -398,13 +410,15 @@ static const char *field_of_muxes(const struct vip_config *vip)
 static int validate_vm_prefix(const struct vip_config *vip, struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
+	char dip[IP_ADDR_TEXT_BYTES];
 	const struct ip_prefix prefix = vip_config_prefix(vip);
 	if (ip_addr_is_v4(&vip->vip) || !vip->vm.as_is)
 		return error_set(err, ERR_INVALID, "vm.prefix_length: needs an IPv6 VIP and \"as_is\": true");
 	if (!ip_prefix_is_clean(&prefix))
 		return error_set(err, ERR_INVALID, "vip: %s has bits behind its length", ip_prefix_format(&prefix, text));
 	if (ip_prefix_contains(&prefix, &vip->vm.dip))
-		return error_set(err, ERR_INVALID, "vm.dip: must be outside of %s", ip_prefix_format(&prefix, text));
+		return error_set(err, ERR_INVALID, "vm.dip: must be outside of %s, got %s", ip_prefix_format(&prefix, text),
+		                 ip_addr_format(&vip->vm.dip, dip));
 	if (vip->n_endpoints > 0)
 		return error_set(err, ERR_INVALID, "endpoints: a prefix cannot have any; use a VIP of one address for them");
 	return 0;

@@ -386,7 +386,7 @@ START_TEST(events_are_chosen_by_object_and_vip)
 	ck_assert_ptr_null(strstr(ctl_output, "mux1"));
 	CHECK_RUN("ctl events --object 'manager 2'", 0, "leader-elected");
 	CHECK_RUN("ctl events --object 10.1.1.11 --vip 203.0.113.10 -o json", 0, "[]\n");
-	CHECK_RUN("ctl events --vip x", 2, "--vip: \"x\" is no IP address");
+	CHECK_RUN("ctl events --vip x", 2, "--vip: \"x\" is not an IP address");
 	played_end();
 }
 END_TEST

@@ -224,7 +224,7 @@ START_TEST(check_names_the_faults_of_all_files_without_a_cluster)
 	RUN("mkdir d; echo '" SHOP "' >d/a.json", 0, "");
 	RUN("printf 'vip: 203.0.113.11\\ntenant: a\\nsnat:\\n  dips: [db.example]' "
 	    ">d/b.yaml; echo { >d/c.json; ctl vip check d",
-	    2, "d/b.yaml: line 4, column 10: snat.dips[0]: \"db.example\" is no IP address: names are not looked up",
+	    2, "d/b.yaml: line 4, column 10: snat.dips[0]: \"db.example\" is not an IP address: names are not looked up",
 	    "d/c.json: line 2");
 	RUN("ctl vip check d -o json", 2, "\"right\": false", "\"d/c.json: line");
 	RUN("ctl vip check d/a.json d/a.json", 2, "is in d/a.json already");

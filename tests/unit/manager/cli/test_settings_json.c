@@ -25,7 +25,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		{ SNAT("\"frob\":1"), "snat.frob: unknown field" },
 		{ SNAT("\"never\":\"10.0.0.0/8\""), "snat.never: must be a list" },
 		{ SNAT("\"never\":[7]"), "snat.never[0]: must be a string" },
-		{ SNAT("\"never\":[\"10.0.0.0/8\",\"x/8\"]"), "snat.never[1]: \"x\" is no IP address" },
+		{ SNAT("\"never\":[\"10.0.0.0/8\",\"x/8\"]"), "snat.never[1]: \"x\" is not an IP address" },
 		{ SNAT("\"never\":[\"10.0.0.0/33\"]"), "snat.never[0]: \"10.0.0.0/33\": the prefix length must be 0 to 32" },
 		{ SNAT("\"never\":[\"10.0.0.1/8\"]"), "snat.never[0]: 10.0.0.1/8 has bits beyond its length" },
 		{ SNAT("\"never\":[\"10.0.0.0/8\",\"10.0.0.0/8\"]"), "snat.never: 10.0.0.0/8 is listed twice" },
