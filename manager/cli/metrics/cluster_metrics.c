@@ -187,6 +187,30 @@ static enum status add_cluster(struct cli *cli, struct metrics *m)
 	return STATUS_DONE;
 }
 
+static void add_row_of_tenant(const struct traffic_row *row, const char *host, void *user)
+{
+	struct traffic_metrics *traffic = user;
+	if (store_lookup_vip(traffic->state, &row->key.vip) != NULL)
+		traffic_metrics_add_row(row, host, traffic);
+}
+
+// Only the traffic of its DIPs, which have the limit on pairs to themselves. It asks only their hosts.
+static enum status add_tenant(struct cli *cli, struct metrics *m, const char *tenant)
+{
+	struct error err = { 0 };
+	const enum status status = cli_query(cli, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS));
+	if (status != STATUS_DONE)
+		return status;
+	struct traffic_metrics traffic = traffic_metrics_plan(m, &cli->state);
+	struct traffic_reader reader = {
+		.ask = traffic.ask, .wants_snat_refusals = true, .on_row = add_row_of_tenant, .user = &traffic
+	};
+	if (traffic_fetch_rows(cli->client, &cli->state, &reader, &err) != 0)
+		return cli_report(&err);
+	traffic_metrics_finish(&traffic, &(struct traffic_findings){ 0 });
+	return STATUS_DONE;
+}
+
 static enum status add_all(struct cli *cli, struct metrics *m, bool *ret_has_no_leader)
 {
 	static struct cluster_view view;
@@ -204,6 +228,9 @@ static enum status add_all(struct cli *cli, struct metrics *m, bool *ret_has_no_
 enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader)
 {
 	*ret_has_no_leader = false;
+	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	if (tenant != NULL) // without `ananta_up`, which would hide the absence of the cluster's exporter
+		return add_tenant(cli, m, tenant);
 	enum status status = add_all(cli, m, ret_has_no_leader);
 	add(m, METRIC_CLUSTER_UP, NULL, status == STATUS_DONE);
 	return status;

@@ -72,7 +72,7 @@ static enum status show_metrics(struct cli *cli, const char *operand)
 }
 
 const struct command metrics_commands[] = {
-	{ "metrics", NULL, "[FILE]", 0, OPTION_LISTEN,
+	{ "metrics", NULL, "[FILE]", 0, OPTION_LISTEN | OPTION_TENANT,
 	  "print all metrics in Prometheus's text format, or atomically replace FILE with them",
 	  "metrics /var/lib/prometheus/node-exporter/ananta.prom", show_metrics },
 	{ 0 },
