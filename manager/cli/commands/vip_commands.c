@@ -232,15 +232,21 @@ static json_t *make_health(const struct cli *cli, const struct store *troubled, 
 }
 
 // Each is what `vip apply` accepts; it ignores "status".
-static void print_vips_json(const struct cli *cli, const struct store *troubled)
+static void print_vips_json(struct cli *cli, const struct store *troubled)
 {
+	const bool is_verbose = options_has(cli->options, OPTION_VERBOSE);
+	struct unused_vips unused = is_verbose ? unused_vips_fetch(cli, troubled) : (struct unused_vips){ 0 };
 	const struct store *state = &cli->state;
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		json_t *document = vip_json_make(vip);
-		json_object_set_new(document, "status", json_pack("{s:o}", "health", make_health(cli, troubled, vip)));
+		json_t *health = make_health(cli, troubled, vip);
+		if (is_verbose)
+			json_object_set_new(health, "no_packets", json_boolean(unused_vips_has(&unused, &vip->vip)));
+		json_object_set_new(document, "status", json_pack("{s:o}", "health", health));
 		cli_print_item(document, i, 0);
 	}
+	unused_vips_fini(&unused);
 	cli_end_items(state->vips.n, 0);
 	putchar('\n');
 }
@@ -467,6 +473,8 @@ static enum status show_vip(struct cli *cli, const char *operand)
 	if (!cli->options->is_json || options_has(cli->options, OPTION_VERBOSE))
 		status = vip_traffic_get(cli, vip, &traffic);
 	if (cli->options->is_json) {
+		if (traffic != NULL)
+			vip_arrivals_put(cli, &addr, traffic);
 		print_vip_json(state, vip, traffic);
 	} else {
 		print_vip_text(state, vip);
@@ -489,10 +497,11 @@ const struct command vip_commands[] = {
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
 	{ "vip", "take", "VIP", 0, OPTION_IF_VERSION | OPTION_WAIT,
 	  "take a whole VIP from its VM, and delete it unless it has endpoints", "vip take 203.0.113.50", take_vip },
-	{ "vip", "list", NULL, 0, 0, "list the VIPs", "vip list", list_vips },
+	{ "vip", "list", NULL, 0, OPTION_VERBOSE,
+	  "list the VIPs. With -o json, --verbose marks those that have had no packet", "vip list", list_vips },
 	{ "vip", "show", "VIP", 0, OPTION_VERSION | OPTION_VERBOSE,
-	  "show a VIP and its traffic. With -o json, print a document for `vip apply`", "vip show 203.0.113.10 -o json",
-	  show_vip },
+	  "show a VIP and its traffic. With -o json, print a document for `vip apply`; --verbose adds the traffic",
+	  "vip show 203.0.113.10 -o json", show_vip },
 	{ "vip", "history", "VIP", 0, 0, "list the stored versions of a VIP, newest first", "vip history 203.0.113.10",
 	  show_vip_history },
 	{ "vip", "rollback", "VIP", OPTION_TO, OPTION_IF_VERSION | OPTION_WAIT,

@@ -146,3 +146,10 @@ void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip)
 	}
 	unused_vips_fini(&u);
 }
+
+void vip_arrivals_put(struct cli *cli, const struct ip_addr *vip, json_t *traffic)
+{
+	struct unused_vips u = unused_vips_fetch(cli, &cli->state);
+	json_object_set_new(traffic, "no_packets", json_boolean(unused_vips_has(&u, vip)));
+	unused_vips_fini(&u);
+}

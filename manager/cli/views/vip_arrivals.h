@@ -43,3 +43,6 @@ void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out
 
 // For `vip show`: a paragraph if the VIP of cli->state is away or unused.
 void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip);
+
+// The same for its JSON: adds "no_packets".
+void vip_arrivals_put(struct cli *cli, const struct ip_addr *vip, json_t *traffic);

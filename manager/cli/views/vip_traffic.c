@@ -136,7 +136,8 @@ static json_t *make_traffic(const struct cli *cli, const struct vip_config *vip,
 		n_over_limits += cli->nodes.items[i].arrivals.n_over_limits;
 		n_denied += cli->nodes.items[i].arrivals.n_denied;
 	}
-	if (!rows->has_traffic && n_over_limits + n_denied + cli->failing.n == 0)
+	const bool is_idle = !rows->has_traffic && n_over_limits + n_denied + cli->failing.n == 0;
+	if (cli->options->is_json ? !client_totals(cli->client).judges_traffic : is_idle)
 		return NULL;
 	if (rows->n > 0)
 		qsort(rows->items, rows->n, sizeof *rows->items, traffic_key_compare);

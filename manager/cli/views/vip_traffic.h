@@ -3,8 +3,8 @@
 
 #include "manager/cli/shell/command.h"
 
-// `status.traffic` of docs/reference/json-output.md; NULL while there is nothing to say. It asks the muxes, and the hosts of the DIPs in
-// cli->state.
+// `status.traffic` of docs/reference/json-output.md; NULL with a leader of 0.2.0, and for text while there is nothing to say.
+// It asks the muxes, and the hosts of the DIPs in cli->state.
 NODISCARD enum status vip_traffic_get(struct cli *cli, const struct vip_config *vip, json_t **ret_traffic);
 void vip_traffic_print(const json_t *traffic); // NULL is fine
 
