@@ -13,6 +13,7 @@ ananta_pure_library(mux_core SOURCES
   core/path/explain/mux_explain.c
   core/path/fragment_path.c
   core/path/gate.c
+  core/path/limit_signs.c
   core/path/history_burst.c
   core/path/host_probe.c
   core/path/ip6_burst.c

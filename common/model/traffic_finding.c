@@ -15,7 +15,7 @@ static const struct {
 	                         " does not answer: the VM is down, or its firewall drops the packets" },
 	[FINDING_NO_RETURN] = { "no-return-path", "the replies of ", " have no way back to the clients" },
 	[FINDING_BLOCKED] = { "port-blocked", "no security group admits connections to ", "" },
-	[FINDING_FLOW_LIMIT] = { "flow-limit", "a limit on flows drops connections to ", "" },
+	[FINDING_FLOW_LIMIT] = { "dip-limited", "a flow limit or egress limit drops connections to ", "" },
 	[FINDING_VIP_LIMIT] = { "vip-limited", "", "" },
 	[FINDING_DENIED] = { "clients-denied", "a security group or access list denies clients of ", "" },
 };
@@ -41,8 +41,8 @@ const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRA
 		(void)text_format(port, sizeof port, " port %u", f->dip_port);
 	if (f->cause == FINDING_VIP_LIMIT)
 		(void)text_format(buf, TRAFFIC_FINDING_TEXT_BYTES,
-		                  "its rate limit drops packets of open connections (%llu of %llu recent packets dropped)",
-		                  n_failed, n);
+		                  "its rate limit drops its clients' packets (%llu of %llu recent packets dropped)", n_failed,
+		                  n);
 	else
 		(void)text_format(buf, TRAFFIC_FINDING_TEXT_BYTES, "%s%s%s%s (%llu of %llu failed, at %u of %u DIPs)",
 		                  causes[f->cause].before, ip_addr_format(&f->key.dip, dip), port, causes[f->cause].after,

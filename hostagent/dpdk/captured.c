@@ -37,7 +37,11 @@ static struct capture_outcome outcome_of(const struct agent_packet *p, const str
 {
 	struct capture_outcome o = { .verdict = CAPTURE_HELD, .reason = p->reason, .port = p->port };
 	switch (p->verdict) {
-	case AGENT_DROP: o.verdict = CAPTURE_DROPPED; break;
+	case AGENT_DROP:
+		o.verdict = CAPTURE_DROPPED;
+		if (p->reason == DROP_OVER_DIP_PPS || p->reason == DROP_OVER_DIP_BPS)
+			put_frame(&o, p, m); // it is translated already, so a filter on its VIP finds it
+		break;
 	case AGENT_TO_UPLINK:
 		o.verdict = p->reason != DROP_NONE ? CAPTURE_ANSWERED : CAPTURE_SENT;
 		put_frame(&o, p, m);

@@ -10,6 +10,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/io/clock.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/dpdk/loop_send.h"
 
 #define TEND_US 10000 // next hops and flow expiry, while packets come
@@ -143,6 +144,7 @@ static void delay_packet(struct loop *l, const struct agent_packet *p, struct rt
 	const uint32_t n_bytes = m->pkt_len - ETH_BYTES;
 	const enum drop_reason reason = shaper_refusal(&l->agent.shaper, frame.lane);
 	if (reason != DROP_NONE) {
+		metering_on_egress_dropped(&l->agent, shaper_port_of(frame.lane));
 		drop(l, m, reason);
 		return;
 	}

@@ -30,13 +30,21 @@ struct vip_refused {
 	uint64_t bytes;
 };
 
+// Signs that a VIP's limits hit real clients (mux/core/path/limit_signs.h).
+struct vip_limit_signs {
+	uint64_t mid_stream; // dropped packets of open connections
+	uint64_t syns; // all that the limits have judged
+	uint64_t syns_retried; // retransmissions of dropped SYNs
+	uint64_t syns_in_a_row; // dropped SYNs from the same client as the previous one
+};
+
 // Of all VIPs, by slot. What an endpoint's packet touches lies close together.
 struct vip_counters {
 	struct vip_traffic endpoints[VIP_SLOTS_MAX];
 	struct vip_traffic snat[VIP_SLOTS_MAX];
 	uint64_t icmp_errors_steered[VIP_SLOTS_MAX];
 	struct vip_refused refused[VIP_SLOTS_MAX];
-	uint64_t limited_mid_stream[VIP_SLOTS_MAX]; // of over_limits: packets that seem to belong to an open connection
+	struct vip_limit_signs limit_signs[VIP_SLOTS_MAX];
 };
 
 void mux_counters_add(struct mux_counters *sum, const struct mux_counters *c);

@@ -137,7 +137,7 @@ static void look_at_overload(struct telemetry *t, struct mono_time now)
 static void look_at_limits(struct telemetry *t)
 {
 	const struct vip_policies *p = *t->parts.tables != NULL ? (*t->parts.tables)->vip_policies : NULL;
-	limit_watch_on_second(&t->limits);
+	limit_watch_on_second(&t->limits, &t->parts.workers->vips);
 	for (uint32_t slot = 0; p != NULL && p->n_limited > 0 && slot < p->n_slots && slot < t->parts.slots->n_high; slot++)
 		if (p->vips[slot].limits_idx != 0 && t->parts.slots->slots[slot].is_used)
 			limit_watch_note(&t->limits, slot, &t->parts.slots->slots[slot].vip, &t->parts.workers->vips);

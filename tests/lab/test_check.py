@@ -67,12 +67,22 @@ class Checked(LabTest):
         self.assertEqual(causes(self.check(self.vip, *BOTH_DIPS)), want)
         self.assertLessEqual(want, causes(json.loads(viewer.communicate()[0])))
 
+    def test_an_egress_limit_is_named(self):
+        self.lab.anantactl("dip", "set", dip("vm3-2"), "--egress-pps", 1, "--wait")
+        self.addCleanup(self.lab.anantactl, "dip", "set", dip("vm3-2"), "--egress-pps", 0, "--wait")
+        self.publish(self.vip, endpoint(["vm3-2"]))
+        self.lab.wait_announced(self.vip)
+        self.assertIn((f"{dip('vm3-2')}:8080", "egress-limit"), causes(self.check(self.vip, "--count", 40, "--seconds", 2)))
+
     def test_a_vip_outside_the_prefix_list_has_had_no_packet(self):
         vip = "192.0.2.77"
         self.publish(vip, endpoint(["vm1-1"]))
         self.assertEqual(causes(self.check(vip, *SILENT)), {(None, "route-not-accepted")})
         for words in (("status",), ("vip", "list"), ("vip", "show", vip)):
             eventually(lambda: "no packets" in self.lab.anantactl(*words, check=False).stdout, f"all muxes answer {words}")
+        eventually(lambda: self.lab.ask("vip", "show", vip, "--verbose")["status"]["traffic"]["no_packets"], "the JSON of vip show says so")
+        eventually(lambda: vip in (row["vip"] for row in self.lab.ask("vip", "list", "--verbose") if row["status"]["health"]["no_packets"]),
+                   "the JSON of vip list says so")
 
     def test_a_limit_a_lost_route_and_a_black_hole(self):
         self.publish(self.vip, endpoint(["vm1-1"]), limits={"pps": 1})

@@ -63,6 +63,7 @@ struct meters {
 	struct recent_hashes served; // meter and client
 	struct recent_hashes timed_out; // client
 	struct recent_hashes dropped; // attempt
+	struct mono_time egress_dropped_at[AGENT_PORTS_MAX];
 	// Of path/conntrack/metering.h, which goes through flows and meters once a second.
 	uint32_t n_waiting_flows;
 	uint32_t round_us;

@@ -62,6 +62,11 @@ static const struct check_cause limit = {
 	"the VIP's limits drop packets",
 	"Raise `limits` in the VIP's document. `anantactl top` shows its rates.",
 };
+static const struct check_cause egress_limit = {
+	"egress-limit",
+	"the DIP's egress limit drops the VM's replies",
+	"Raise it with `anantactl dip set DIP --egress-pps N` or `--egress-bps N`.",
+};
 static const struct check_cause security_group = {
 	"security-group",
 	"no rule of the DIP's security groups admits the connection",
@@ -125,9 +130,10 @@ static const struct check_cause *cause_of_drop(const char *name)
 		enum drop_reason reason;
 		const struct check_cause *cause;
 	} rows[] = {
-		{ DROP_OVER_VIP_PPS, &limit },      { DROP_OVER_VIP_BPS, &limit },
-		{ DROP_OVER_VIP_SYN, &limit },      { DROP_ACCESS_DENIED, &access_list },
-		{ DROP_GROUP_IN, &security_group }, { DROP_ENDPOINT_REFUSING, &endpoint_down },
+		{ DROP_OVER_VIP_PPS, &limit },        { DROP_OVER_VIP_BPS, &limit },
+		{ DROP_OVER_VIP_SYN, &limit },        { DROP_ACCESS_DENIED, &access_list },
+		{ DROP_GROUP_IN, &security_group },   { DROP_ENDPOINT_REFUSING, &endpoint_down },
+		{ DROP_OVER_DIP_PPS, &egress_limit }, { DROP_OVER_DIP_BPS, &egress_limit },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		if (strcmp(name, drop_reason_name(rows[i].reason)) == 0)

@@ -136,9 +136,10 @@ static struct assessment assess_dip(const struct store *store, const struct endp
 
 static struct assessment assess_limits(const struct vip_limits *l)
 {
-	return (struct assessment){ .counts = l->pps != 0 || l->bps != 0,
+	const uint64_t rates = hash_mix64(hash_mix64(hash_mix64(l->pps) + l->bps) + l->syn_per_s);
+	return (struct assessment){ .counts = l->pps != 0 || l->bps != 0 || l->syn_per_s != 0,
 		                        .cause = FINDING_VIP_LIMIT,
-		                        .setting = hash_mix64(hash_mix64(hash_mix64(l->pps) + l->bps) + l->burst_ms) | 1 };
+		                        .setting = hash_mix64(rates + l->burst_ms) | 1 };
 }
 
 // Did the latest failure happen under the present configuration? That of a blocked port would happen again.

@@ -95,17 +95,37 @@ static bool is_denied(const struct mux_tables *t, const uint8_t *frame, const st
 
 // A packet that one limit refuses takes nothing from the others that were asked before: they are a little stricter then, on a VIP
 // that is above its limits anyway.
-static enum drop_reason ask_limits(struct vip_dues *due, const struct policy_limits *l, const struct parsed *p,
-                                   uint64_t now)
+static inline enum drop_reason ask_rates(struct vip_dues *due, const struct policy_limits *l, const struct parsed *p,
+                                         uint64_t now)
 {
-	const bool is_new = (p->tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_SYN;
-	if (is_new && l->syn != 0 && !allowance_take_shared(&due->syn, l->syn, now, l->burst))
-		return DROP_OVER_VIP_SYN;
 	if (l->packet != 0 && !allowance_take_shared(&due->packet, l->packet, now, l->burst))
 		return DROP_OVER_VIP_PPS;
 	if (l->bits != 0 && !allowance_take_shared(&due->bits, allowance_bytes(l->bits, p->l3_bytes), now, l->burst))
 		return DROP_OVER_VIP_BPS;
 	return DROP_NONE;
+}
+
+APART static enum drop_reason ask_limits_of_syn(struct gate *g, struct mux_worker *w, const struct policy_limits *l,
+                                                const struct limited_packet *syn)
+{
+	struct vip_dues *due = &g->dues[syn->slot];
+	const uint64_t now = allowance_time(w->now.us);
+	const bool is_over = l->syn != 0 && !allowance_take_shared(&due->syn, l->syn, now, l->burst);
+	const enum drop_reason reason = is_over ? DROP_OVER_VIP_SYN : ask_rates(due, l, syn->parsed, now);
+	limit_signs_on_syn(&g->signs, w, syn, reason != DROP_NONE);
+	return reason;
+}
+
+static inline enum drop_reason ask_limits(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                          const uint8_t *frame, const struct parsed *p, uint32_t slot)
+{
+	const struct policy_limits *l = &t->vip_policies->limits[t->vip_policies->vips[slot].limits_idx];
+	if ((p->tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_SYN)
+		return ask_limits_of_syn(g, w, l, &(struct limited_packet){ t, frame, p, slot });
+	const enum drop_reason reason = ask_rates(&g->dues[slot], l, p, allowance_time(w->now.us));
+	if (reason != DROP_NONE)
+		limit_signs_on_dropped(&g->signs, w, &(struct limited_packet){ t, frame, p, slot });
+	return reason;
 }
 
 // The first packet of a window.
@@ -157,16 +177,6 @@ static enum drop_reason refuse(struct mux_worker *w, uint32_t slot, uint32_t len
 	return reason;
 }
 
-// Scans and SYN floods, and the resets that these provoke, do not count as mid-stream (mux/core/overload/limit_watch.h).
-APART static void count_limited(struct mux_worker *w, const struct mux_tables *t, const struct parsed *p, uint32_t slot)
-{
-	const bool is_tcp = p->protocol == IP_PROTO_TCP;
-	if (is_tcp ? (p->tcp_flags & (TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK : p->protocol != IP_PROTO_UDP)
-		return;
-	w->vips->limited_mid_stream[slot] += vip_lookup(t, p->dst, p->dst_port, p->protocol) != NULL ||
-	                                     (is_tcp && vip_lookup(t, p->dst, 0, 0)->rest >= VIP_REST_TO_VM);
-}
-
 enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                           uint32_t len)
 {
@@ -182,15 +192,10 @@ enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux
 		if (slot == VIP_SLOTS_MAX && (is_overloaded || vip_policies->n_limited > 0))
 			slot = slot_of(t, p.dst);
 	}
-	if (slot < VIP_SLOTS_MAX) {
-		const struct vip_policy *policy = &vip_policies->vips[slot];
-		enum drop_reason reason = DROP_NONE;
-		if (policy->limits_idx != 0)
-			reason = ask_limits(&g->dues[slot], &vip_policies->limits[policy->limits_idx], &p, now);
-		if (reason != DROP_NONE) {
-			count_limited(w, t, &p, slot);
+	if (slot < VIP_SLOTS_MAX && vip_policies->vips[slot].limits_idx != 0) {
+		const enum drop_reason reason = ask_limits(g, w, t, frame, &p, slot);
+		if (reason != DROP_NONE)
 			return refuse(w, slot, len, reason);
-		}
 	}
 	if (is_overloaded && ask_share(g, vip_policies, slot, now) != DROP_NONE)
 		return refuse(w, slot, len, DROP_OVER_FAIR_SHARE);

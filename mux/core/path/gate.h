@@ -8,13 +8,14 @@
 // asked for it (fair_share.h). Each gets a rate and not a probability: who stays below its share loses nothing, even when others
 // change what they do, and of who is above, every packet has the same chance. What is for no VIP is one of them, of weight 1.
 // The node's own traffic never comes here (own_first.h).
-// Memory: 1.8 MB for VIP_SLOTS_MAX, of which only what VIPs use is ever touched.
+// Memory: 2.2 MB for VIP_SLOTS_MAX, of which only what VIPs use is ever touched.
 // Several workers have a gate each. A VIP's limits hold for all of them together; a fair share is one of what a worker can do.
 // Threads: a gate belongs to one worker, but for the dues of limits. The control thread reads single words.
 #pragma once
 
 #include "mux/core/overload/fair_share.h"
 #include "mux/core/overload/overload.h"
+#include "mux/core/path/limit_signs.h"
 #include "mux/core/path/pipeline.h"
 
 #define GATE_METERS (VIP_SLOTS_MAX + 1) // the last one: of what is for no VIP
@@ -41,6 +42,7 @@ struct gate {
 	struct vip_meter meters[GATE_METERS];
 	struct vip_dues *dues; // by slot: of this gate, or of the one that it shares limits with
 	struct vip_dues own_dues[VIP_SLOTS_MAX];
+	struct limit_signs signs;
 };
 
 // `g` is zeroed. max_pps 0: no limit.

@@ -215,9 +215,28 @@ static void conclude(struct agent *a, const struct flow_entry *e, enum traffic_o
 						 .outcome = outcome, .credibility = credibility, .begun = mono_from_us(a->now.us - age) });
 }
 
+void metering_on_egress_dropped(struct agent *a, uint16_t port)
+{
+	if (a->meters != NULL)
+		a->meters->egress_dropped_at[port] = a->now;
+}
+
+// A SYN-ACK has probably not left the host if the VM's egress limit has dropped packets since the SYN.
+static enum traffic_outcome outcome_of_unfinished(const struct agent *a, const struct flow_entry *e,
+                                                  enum credibility credibility)
+{
+	const struct handshake *h = handshake_of(a, e);
+	if (h->phase == PHASE_ASKED)
+		return TRAFFIC_UNANSWERED;
+	const uint32_t port = credibility != CREDIBLE_NOT ? agent_config_lookup_dip(a->config, e->dip) : AGENT_NO_PORT;
+	const uint64_t dropped_us = port != AGENT_NO_PORT ? a->meters->egress_dropped_at[port].us : 0;
+	return dropped_us != 0 && dropped_us + age_us(h, a->now) + TICK_US > a->now.us ? TRAFFIC_LIMITED
+	                                                                               : TRAFFIC_INCOMPLETE;
+}
+
 static void give_up(struct agent *a, const struct flow_entry *e, enum credibility credibility)
 {
-	conclude(a, e, handshake_of(a, e)->phase == PHASE_ASKED ? TRAFFIC_UNANSWERED : TRAFFIC_INCOMPLETE, credibility);
+	conclude(a, e, outcome_of_unfinished(a, e, credibility), credibility);
 }
 
 void metering_on_response(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome)

@@ -68,3 +68,6 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 
 // Goes through as many flows and meters as are due after this time. There is a configuration.
 void metering_tend(struct agent *a, uint64_t elapsed_us);
+
+// The egress limit has dropped a packet of this VM port.
+void metering_on_egress_dropped(struct agent *a, uint16_t port);

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/output/egress.h"
 
+#include "hostagent/core/path/conntrack/metering.h"
 // What a VM sends from a VIP on its interface counts for that VIP's DIP.
 static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint32_t len, struct sender *sender)
 {
@@ -51,5 +52,6 @@ void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, con
 		p->verdict = AGENT_DROP;
 		p->reason = reason;
 		counter_add(&a->counters.drops[reason], n_packets);
+		metering_on_egress_dropped(a, senders[i].port);
 	}
 }

@@ -441,6 +441,30 @@ START_TEST(a_full_share_of_flows_is_named)
 }
 END_TEST
 
+START_TEST(an_egress_limit_is_blamed_only_while_it_drops)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		begin(is_ip6, 64);
+		struct change limit = test_put_policy(at(DIP), "blue", "");
+		limit.policy->egress_pps = 1;
+		fixture_change(&f, limit);
+		pass_ms(1000);
+		for (struct attempt a = one; a.port < one.port + 5; a.port++) {
+			ck_assert(send_in(&a, TCP_SYN, 0));
+			const struct test_tuple t = way_out(&a);
+			struct test_frame reply = test_tcp(&t, TCP_SYN | TCP_ACK, NULL, 0);
+			ck_assert_int_eq(fixture_outbound(&f, 0, &reply).verdict == AGENT_DROP, a.port != one.port);
+		}
+		run(6, &client, 0);
+		ck_assert(failure().cause == TRAFFIC_LIMITED && counts().outcomes[TRAFFIC_INCOMPLETE] == 0);
+		ck_assert(!connect_once(&(struct attempt){ .by = &client, .address = 1, .port = 6000, .meets = NO_WAY_BACK }));
+		run(6, &client, 0);
+		ck_assert_uint_eq(counts().outcomes[TRAFFIC_INCOMPLETE], 1);
+		end();
+	}
+}
+END_TEST
+
 START_TEST(a_high_share_of_failures_is_named_and_a_low_one_is_not)
 {
 	const struct sender busy = { .address = 1, .every_ms = 100, .n_at_once = 10, .patience_ms = 3000 };
@@ -574,7 +598,8 @@ SUITE_MAIN("agent metering", a_connection_counts_its_handshake_its_packets_and_i
            a_restarted_agent_finds_the_open_connections, a_new_owner_starts_at_zero_and_a_deleted_vip_leaves_no_meter,
            one_dip_cannot_take_all_meters_and_a_full_table_drops_nothing,
            each_fault_is_named_within_12_seconds_and_ends_with_its_repair, a_full_share_of_flows_is_named,
-           a_high_share_of_failures_is_named_and_a_low_one_is_not, a_failure_ends_without_traffic_or_with_another_port,
-           an_hour_with_loss_and_scans_raises_nothing, no_flood_indicts_a_dip_though_it_may_silence_the_vm,
-           slow_scans_of_an_idle_service_raise_nothing, a_range_has_one_meter_and_its_closed_ports_are_no_failure,
+           an_egress_limit_is_blamed_only_while_it_drops, a_high_share_of_failures_is_named_and_a_low_one_is_not,
+           a_failure_ends_without_traffic_or_with_another_port, an_hour_with_loss_and_scans_raises_nothing,
+           no_flood_indicts_a_dip_though_it_may_silence_the_vm, slow_scans_of_an_idle_service_raise_nothing,
+           a_range_has_one_meter_and_its_closed_ports_are_no_failure,
            only_the_vms_own_failures_eject_it_and_only_on_request)

@@ -73,10 +73,10 @@ static void travel(uint32_t i, enum check_stage last, enum drop_reason reason)
 		is_tcp ? test_tcp_options(&in, TCP_SYN, mss, sizeof mss, NULL, 0) : test_udp(&in, datagram, sizeof datagram);
 	if (last >= CHECK_HOST) // nodes report in any order
 		capture("host1", test_ipip(&(struct test_tuple){ .src = "10.0.0.31", .dst = DIP }, &first), CAPTURE_DELIVERED,
-		        reason);
+		        last == CHECK_BACK ? DROP_NONE : reason);
 	if (last == CHECK_BACK)
 		capture("host1", is_tcp ? test_tcp(&out, TCP_SYN | TCP_ACK, NULL, 0) : test_udp(&out, NULL, 4), CAPTURE_SENT,
-		        DROP_NONE);
+		        reason);
 	if (last >= CHECK_MUX)
 		capture("mux1", first, CAPTURE_SENT, last == CHECK_MUX ? reason : DROP_NONE);
 }
@@ -101,6 +101,7 @@ START_TEST(captured_packets_name_the_cause_behind_nat_and_among_other_clients)
 		{ "cU", CHECK_REFUSED, CHECK_VM, DROP_NONE, "port-closed" },
 		{ "c", CHECK_TIMED_OUT, CHECK_HOST, DROP_GROUP_IN, "security-group" },
 		{ "c", CHECK_TIMED_OUT, CHECK_HOST, DROP_VM_NOT_READY, "dropped" },
+		{ "c", CHECK_TIMED_OUT, CHECK_BACK, DROP_OVER_DIP_PPS, "egress-limit" },
 		{ "c", CHECK_TIMED_OUT, CHECK_BACK, DROP_NONE, "no-way-back" },
 		{ "cU", CHECK_TIMED_OUT, CHECK_BACK, DROP_NONE, "no-way-back" },
 		{ "c", CHECK_TIMED_OUT, CHECK_VM, DROP_NONE, "vm-silent" },

@@ -134,7 +134,7 @@ START_TEST(a_finding_takes_three_failures_at_one_dip_or_at_a_fair_part_of_them)
 		{ 1000, 1, 3, true, TRAFFIC_REFUSED, "clients-refused" },
 		{ 4, 2, 1, false, TRAFFIC_INCOMPLETE, "" },
 		{ 4, 3, 1, true, TRAFFIC_INCOMPLETE, "no-return-path" },
-		{ 12, 3, 1, true, TRAFFIC_LIMITED, "flow-limit" },
+		{ 12, 3, 1, true, TRAFFIC_LIMITED, "dip-limited" },
 		{ 13, 3, 1, true, TRAFFIC_LIMITED, "" },
 		{ 1000, 7, 1, false, TRAFFIC_UNANSWERED, "" },
 		{ 1000, 8, 1, false, TRAFFIC_UNANSWERED, "clients-unanswered" },
@@ -173,7 +173,7 @@ START_TEST(a_repair_ends_a_finding_without_further_traffic)
 	put(test_put_group("shop", "web", "in tcp 8081 from 192.0.2.0/24"));
 	ck_assert_str_eq(verdict(), "");
 
-	vip->limits.pps = 10;
+	vip->limits.syn_per_s = 10;
 	ck_assert_str_eq(verdict_on((struct traffic_failure){ .key = { .vip = vip->vip, .kind = TRAFFIC_OF_WHOLE },
 	                                                      .cause = TRAFFIC_LIMITED,
 	                                                      .n_failed = 9 }),
@@ -181,7 +181,7 @@ START_TEST(a_repair_ends_a_finding_without_further_traffic)
 	ck_assert_uint_eq(report("host1", 0), 0);
 	pass(1);
 	ck_assert_str_eq(verdict_on(failure(0, TRAFFIC_INCOMPLETE, 3)), "vip-limited");
-	vip->limits.pps = 1000;
+	vip->limits.syn_per_s = 1000;
 	ck_assert_str_eq(verdict(), "");
 	pass(TRAFFIC_JUDGE_CALM_S);
 	ck_assert_uint_eq(judge.endpoints.n + judge.n_faults, 0);

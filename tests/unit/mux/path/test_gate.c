@@ -362,41 +362,136 @@ START_TEST(shares_are_by_weight_and_those_of_no_vip_have_the_least)
 }
 END_TEST
 
-// Each second has a burst of n packets, of which the limit admits about one. Returns whether the mux then reports the VIP.
-static bool is_hurt_by(struct limit_watch *watch, uint32_t seconds, uint32_t n, uint16_t port, uint8_t flags)
+struct senders {
+	uint32_t n; // packets in each second's burst, of which a limit of 10 a second admits two
+	uint8_t flags;
+	bool has_options;
+	bool has_many_sources;
+	bool keeps_ports; // from second to second
+	bool misses_endpoint;
+};
+
+static struct {
+	struct limit_watch *watch;
+	bool is_ip6;
+	const char *vip;
+	uint16_t n_sent;
+} limited;
+
+static void begin_limited(bool is_ip6, struct vip_limits limits)
 {
-	const uint32_t slot = vip_lookup(f->tables, test_ref4(VICTIM), 0, 0)->slot;
-	struct ip_addr vip;
-	ck_assert_int_eq(ip_addr_parse(VICTIM, &vip, NULL), 0);
-	for (; seconds > 0; seconds--) {
-		f->worker.now = mono_add_us(f->worker.now, 1000000);
-		for (uint32_t i = 0; i < n; i++)
-			f->vips.endpoints[slot].packets += ask_tcp(CLIENT, VICTIM, port, i < 100 ? flags : TCP_ACK) == DROP_NONE;
-		limit_watch_on_second(watch);
-		limit_watch_note(watch, slot, &vip, &(struct vip_counts){ 1, { &f->vips } });
-	}
-	return watch->n_failures > 0;
+	begin(0);
+	limited.watch = memory_array(1, sizeof *limited.watch);
+	limited.is_ip6 = is_ip6;
+	limited.vip = is_ip6 ? "2001:db8:5::10" : VICTIM;
+	limited.n_sent = 0;
+	struct vip_config *vip = letters(limited.vip);
+	vip->limits = limits;
+	vip->limits.burst_ms = 100;
+	fixture_put_vip(f, vip);
 }
+
+static void end_limited(void)
+{
+	memory_free(limited.watch);
+	end();
+}
+
+// The only VIP has the first slot.
+static void send_burst(struct senders s)
+{
+	static const uint8_t options[12] = { 2, 4, 5, 0, 1, 3, 3, 8, 1, 1, 4, 2 };
+	for (uint32_t i = 0; i < s.n; i++) {
+		char src[IP_ADDR_TEXT_BYTES];
+		(void)text_format(src, sizeof src, "%s%u", limited.is_ip6 ? "2001:db8:c::" : "198.51.100.",
+		                  s.has_many_sources ? 1 + i : 1);
+		const struct test_tuple t = { .src = src,
+			                          .dst = limited.vip,
+			                          .src_port = (uint16_t)(s.keeps_ports ? 1000 + i : 2000u + limited.n_sent++),
+			                          .dst_port = s.misses_endpoint ? 81 : 80 };
+		const struct test_frame frame = test_tcp_options(&t, s.flags, options, s.has_options ? 12 : 0, NULL, 0);
+		f->vips.endpoints[0].packets += ask(&frame) == DROP_NONE;
+	}
+}
+
+// Returns whether the mux then reports the VIP.
+static bool is_hurt_by(uint32_t seconds, struct senders s)
+{
+	const struct vip_counts counts = { 1, { &f->vips } };
+	struct ip_addr vip;
+	ck_assert_int_eq(ip_addr_parse(limited.vip, &vip, NULL), 0);
+	for (; seconds > 0; seconds--) {
+		send_burst(s);
+		f->worker.now = mono_add_us(f->worker.now, 1000000);
+		limit_watch_on_second(limited.watch, &counts);
+		limit_watch_note(limited.watch, 0, &vip, &counts);
+	}
+	return limited.watch->n_failures > 0;
+}
+
+static const struct senders nobody;
+
+START_TEST(a_limit_on_syns_is_reported_for_clients_and_not_for_floods)
+{
+	static const struct {
+		struct senders senders;
+		uint32_t seconds;
+		bool is_hurt;
+	} cases[] = {
+		{ { 10, TCP_SYN, .has_options = true }, 1, true },
+		{ { 4, TCP_SYN, .has_options = true }, 1, false },
+		{ { LIMIT_WATCH_FLOOD_SYNS, TCP_SYN, .has_options = true }, 3, true },
+		{ { LIMIT_WATCH_FLOOD_SYNS + 1, TCP_SYN, .has_options = true }, 3, false },
+		{ { 200, TCP_SYN, .has_options = true, .has_many_sources = true, .keeps_ports = true }, 2, true },
+		{ { 50, TCP_SYN, .has_options = true, .has_many_sources = true }, 3, false },
+		{ { 50, TCP_SYN, .keeps_ports = true }, 3, false },
+		{ { 50, TCP_SYN, .has_options = true, .keeps_ports = true, .misses_endpoint = true }, 3, false },
+	};
+	for (uint32_t i = 0; i < 4 * (sizeof cases / sizeof *cases); i++) {
+		begin_limited(i & 1, i & 2 ? (struct vip_limits){ .pps = 10 } : (struct vip_limits){ .syn_per_s = 10 });
+		(void)is_hurt_by(cases[i / 4].seconds, cases[i / 4].senders);
+		ck_assert_msg(is_hurt_by(1, nobody) == cases[i / 4].is_hurt, "case %u", i);
+		end_limited();
+	}
+}
+END_TEST
+
+START_TEST(neither_a_former_limit_nor_the_edges_of_a_flood_are_reported)
+{
+	const struct senders edge = { 90, TCP_SYN, .has_options = true };
+	begin_limited(false, (struct vip_limits){ .syn_per_s = 10 });
+	ck_assert(!is_hurt_by(1, nobody));
+	send_burst(edge);
+	limit_watch_on_second(limited.watch, &(struct vip_counts){ 1, { &f->vips } });
+	ck_assert(!is_hurt_by(2, nobody));
+	ck_assert(!is_hurt_by(1, edge));
+	ck_assert(!is_hurt_by(3, (struct senders){ 150, TCP_SYN, .has_options = true }));
+	ck_assert(!is_hurt_by(1, edge) && !is_hurt_by(2, nobody));
+	end_limited();
+}
+END_TEST
 
 START_TEST(a_limit_is_reported_when_it_cuts_connections_and_not_when_it_sheds_a_flood)
 {
-	begin(0);
-	struct limit_watch *watch = memory_array(1, sizeof *watch);
-	struct vip_config *vip = letters(VICTIM);
-	vip->limits = (struct vip_limits){ .pps = 10, .burst_ms = 100 };
-	fixture_put_vip(f, vip);
-	ck_assert(!is_hurt_by(watch, 5, 105, 80, TCP_SYN)); // with a few packets of clients
-	ck_assert(!is_hurt_by(watch, 5, 100, 80, TCP_RST | TCP_ACK));
-	ck_assert(!is_hurt_by(watch, 5, 100, 81, TCP_ACK));
-	for (int is_idle = 0; is_idle < 2; is_idle++) {
-		ck_assert(!is_hurt_by(watch, LIMIT_WATCH_CLEAN_S, 1, 80, TCP_ACK));
-		ck_assert(!is_hurt_by(watch, 1, 9, 80, TCP_ACK));
-		ck_assert(is_hurt_by(watch, 1, 9, 80, TCP_ACK));
+	const struct senders with_timestamps = { 9, TCP_ACK, .has_options = true };
+	const struct senders first_syn = { 1, TCP_SYN, .has_options = true, .keeps_ports = true };
+	begin_limited(false, (struct vip_limits){ .pps = 10 });
+	for (int i = 0; i < 5; i++) {
+		send_burst((struct senders){ 100, .flags = TCP_SYN });
+		ck_assert(!is_hurt_by(1, with_timestamps));
 	}
-	ck_assert(is_hurt_by(watch, TRAFFIC_FAILURE_S - 1, 0, 80, 0));
-	ck_assert(!is_hurt_by(watch, 1, 0, 80, 0));
-	memory_free(watch);
-	end();
+	ck_assert(!is_hurt_by(5, (struct senders){ 100, TCP_RST | TCP_ACK, .has_options = true }));
+	ck_assert(!is_hurt_by(5, (struct senders){ 100, TCP_ACK, .has_options = true, .misses_endpoint = true }));
+	ck_assert(!is_hurt_by(5, (struct senders){ 100, TCP_ACK, .keeps_ports = true }));
+	ck_assert(!is_hurt_by(LIMIT_WATCH_CLEAN_S, first_syn));
+	ck_assert(!is_hurt_by(1, with_timestamps));
+	ck_assert(is_hurt_by(1, with_timestamps));
+	ck_assert(!is_hurt_by(LIMIT_WATCH_CLEAN_S, first_syn));
+	for (int i = 0; i < 9; i++)
+		send_burst((struct senders){ 1, TCP_ACK, .keeps_ports = true });
+	ck_assert(is_hurt_by(TRAFFIC_FAILURE_S, nobody));
+	ck_assert(!is_hurt_by(1, nobody));
+	end_limited();
 }
 END_TEST
 
@@ -407,4 +502,6 @@ SUITE_MAIN("gate", sources_that_an_endpoint_denies_are_kept_out_and_counted,
            a_flood_that_pulses_gets_hardly_more_than_a_steady_one,
            who_is_above_its_share_gets_all_that_the_others_leave, the_default_weight_is_that_of_the_history,
            shares_are_by_weight_and_those_of_no_vip_have_the_least,
+           a_limit_on_syns_is_reported_for_clients_and_not_for_floods,
+           neither_a_former_limit_nor_the_edges_of_a_flood_are_reported,
            a_limit_is_reported_when_it_cuts_connections_and_not_when_it_sheds_a_flood)
