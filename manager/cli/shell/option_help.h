@@ -45,6 +45,7 @@ static const struct option_help {
 	{ OPTION_TENANT, "apply", "apply and prune only this tenant's objects" },
 	{ OPTION_TENANT, "export", "only this tenant's objects" },
 	{ OPTION_TENANT, "group", "only this tenant's groups" },
+	{ OPTION_TENANT, "metrics", "only the traffic of this tenant's DIPs" },
 	{ OPTION_TENANT, "", "the DIP's tenant" },
 	{ OPTION_VERSION, "", "show this earlier version" },
 	{ OPTION_TO, "", "the version to restore" },
