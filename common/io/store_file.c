@@ -124,6 +124,28 @@ bool store_file_exists(const struct state_dir *dir)
 	return file_is_accessible(state_dir_path(dir, "config", path), F_OK);
 }
 
+static int take_cluster_id(struct change *c, void *cluster_id)
+{
+	if (c->key.kind != OBJECT_CLUSTER || c->is_delete)
+		return 0;
+	*(uint64_t *)cluster_id = c->cluster.cluster_id;
+	return ERR_LIMIT; // stops the decoding; a store puts this object first
+}
+
+uint64_t store_file_cluster_id(const struct state_dir *dir)
+{
+	char path[STATE_PATH_BYTES];
+	struct error err = { 0 };
+	uint8_t *bytes = NULL;
+	size_t n = 0;
+	if (read_file(state_dir_path(dir, "config", path), &bytes, &n, &err) != 0)
+		return 0;
+	uint64_t cluster_id = 0;
+	const int code = snapshot_decode_objects(bytes, n, take_cluster_id, &cluster_id, &err);
+	memory_free(bytes);
+	return code != 0 ? cluster_id : 0;
+}
+
 int store_file_load(const struct state_dir *dir, struct store *store, struct snat_image *ret_leases, struct error *err)
 {
 	char path[STATE_PATH_BYTES];

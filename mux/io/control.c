@@ -219,6 +219,15 @@ static void on_alone(uv_timer_t *timer)
 	}
 }
 
+// The saved state is loaded only if no leader takes the mux. Managers that have lost their data must know of it before that, or they
+// would replace it with their empty one.
+static void name_saved_cluster(struct control *c)
+{
+	long_work_begin();
+	manager_link_learn(c->link, &(struct store){ .cluster.cluster_id = store_file_cluster_id(c->parts.dir) });
+	long_work_end();
+}
+
 static void on_slots(void *user)
 {
 	struct control *c = user;
@@ -547,6 +556,8 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 		control_destroy(c);
 		return code;
 	}
+	if (parts->dir != NULL)
+		name_saved_cluster(c);
 	uv_timer_start(&c->alone, on_alone, CONTROL_ALONE_MS, ALONE_AGAIN_MS);
 	*ret_control = c;
 	return 0;

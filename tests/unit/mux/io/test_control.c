@@ -966,6 +966,20 @@ START_TEST(a_mux_that_starts_without_managers_serves_as_it_did)
 }
 END_TEST
 
+START_TEST(the_first_subscription_names_the_cluster_of_the_saved_state)
+{
+	set_up_with_dir();
+	ck_assert_uint_eq(w.subscribe.cluster_id, 0);
+	send_snapshot();
+	start_again();
+	start_manager();
+	RUN_UNTIL(w.n_subscribed == 2);
+	ck_assert_uint_ne(w.subscribe.cluster_id, 0);
+	ck_assert_uint_eq(w.subscribe.have_version, 0);
+	tear_down_with_dir();
+}
+END_TEST
+
 // They are in the saved state only: the one that is configured does not exist any more.
 START_TEST(a_mux_that_starts_without_managers_finds_those_that_came_since_it_was_configured)
 {
@@ -1308,4 +1322,5 @@ SUITE_MAIN("mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_n
            routes_of_a_slice_that_failed_are_tried_again, a_snapshot_that_breaks_off_leaves_nothing_behind,
            an_update_outlasts_its_connection, a_mux_that_ends_during_an_update_saves_it,
            paths_are_reported_however_late_the_first_update_comes,
-           of_a_dip_only_address_host_and_via_are_kept_and_saved)
+           of_a_dip_only_address_host_and_via_are_kept_and_saved,
+           the_first_subscription_names_the_cluster_of_the_saved_state)
