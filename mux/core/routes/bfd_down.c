@@ -71,13 +71,16 @@ static bool is_up(const struct bfd_control *c)
 	       (c->state_flags & BFD_AUTHENTICATED) == 0;
 }
 
-// That of the router, or a free one; NULL when there are more routers than notes.
+// That of the router, or else the least recently used one: reloads replace routers, and BIRD sends the former ones nothing.
 static struct bfd_note *note_of(struct bfd_book *book, const uint8_t *router)
 {
-	for (uint32_t i = 0; i < BFD_ROUTERS_MAX; i++)
-		if (book->notes[i].n_bytes == 0 || memcmp(book->notes[i].router, router, sizeof book->notes[i].router) == 0)
-			return &book->notes[i];
-	return NULL;
+	struct bfd_note *oldest = book->notes;
+	for (struct bfd_note *n = book->notes; n < book->notes + BFD_ROUTERS_MAX; n++) {
+		if (memcmp(n->router, router, sizeof n->router) == 0)
+			return n;
+		oldest = n->serial < oldest->serial ? n : oldest;
+	}
+	return oldest;
 }
 
 static void turn_page(struct bfd_note *n)
@@ -88,9 +91,10 @@ static void turn_page(struct bfd_note *n)
 void bfd_book_note(struct bfd_book *book, const uint8_t *frame, uint32_t len)
 {
 	const struct bfd_place p = find_bfd(frame, len);
-	struct bfd_note *n = p.udp_off != 0 ? note_of(book, p.router) : NULL;
-	if (n == NULL)
+	if (p.udp_off == 0)
 		return;
+	struct bfd_note *n = note_of(book, p.router);
+	n->serial = ++book->serial;
 	turn_page(n);
 	memcpy(n->router, p.router, sizeof n->router);
 	n->is_up = is_up(control_of(frame, &p));

@@ -23,11 +23,13 @@ struct bfd_note {
 	uint32_t n_bytes; // of the frame; 0: the note is free
 	uint8_t router[16]; // IPv4 as IPv4-mapped
 	bool is_up;
+	uint64_t serial; // of the book, when it was written last
 	uint8_t frame[BFD_FRAME6_BYTES];
 };
 
 struct bfd_book {
 	struct bfd_note notes[BFD_ROUTERS_MAX];
+	uint64_t serial; // counts the packets noted
 };
 
 struct bfd_frame {

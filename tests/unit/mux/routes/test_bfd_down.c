@@ -105,7 +105,7 @@ START_TEST(sessions_that_are_not_up_get_none)
 }
 END_TEST
 
-START_TEST(each_router_has_its_own_and_further_ones_have_none)
+START_TEST(each_router_has_its_own_and_new_ones_replace_the_silent)
 {
 	begin();
 	char router[32];
@@ -113,8 +113,13 @@ START_TEST(each_router_has_its_own_and_further_ones_have_none)
 		for (int i = 1; i <= BFD_ROUTERS_MAX + 3; i++) {
 			snprintf(router, sizeof router, "10.0.0.%d", i);
 			note(bfd(router, i % 2 == 0 ? 3784 : 4784, 3, 0));
+			note(bfd("10.0.0.2", 3784, 3, 0));
 		}
 	ck_assert_uint_eq(count(), BFD_ROUTERS_MAX);
+	uint32_t n_found = 0;
+	for (uint32_t i = 0; i < BFD_ROUTERS_MAX; i++)
+		n_found += ((const struct ip4_header *)(down_frames[i].bytes + ETH_BYTES))->dst == test_ip4(router);
+	ck_assert_uint_eq(n_found, 1);
 	note(bfd("10.0.0.2", 3784, 0, 0));
 	ck_assert_uint_eq(count(), BFD_ROUTERS_MAX - 1);
 	for (uint32_t i = 0; i < BFD_ROUTERS_MAX - 1; i++)
@@ -151,5 +156,5 @@ START_TEST(a_note_that_was_just_being_written_is_left_out)
 END_TEST
 
 SUITE_MAIN("mux BFD Down", a_session_that_is_up_gets_its_last_packet_with_state_down, over_ipv6_it_has_a_checksum,
-           sessions_that_are_not_up_get_none, each_router_has_its_own_and_further_ones_have_none,
+           sessions_that_are_not_up_get_none, each_router_has_its_own_and_new_ones_replace_the_silent,
            what_is_no_bfd_is_not_noted, a_note_that_was_just_being_written_is_left_out)
