@@ -1,7 +1,9 @@
 // The archive of `anantactl report`: a tar file (POSIX ustar) with one directory. Every text passes secrets.h on its way in.
+// A name that ends in .gz or .tgz gets the gzip format (RFC 1952), but with stored blocks, which need no library.
 #pragma once
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -15,6 +17,9 @@ struct archive {
 	json_t *files; // [{"name":..,"bytes":N}]
 	json_t *missing; // [{"name":..,"reason":..}], also of files that are incomplete
 	size_t n_bytes;
+	bool is_gzip;
+	uint32_t crc; // of the tar file inside
+	uint32_t n_tar_bytes;
 	int write_errno; // the first
 };
 

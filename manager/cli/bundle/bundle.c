@@ -84,7 +84,7 @@ static int collect(struct bundle *b, const struct part *part, json_t **ret_docum
 		argv[n] = part->words[n];
 	(void)text_format(timeout, sizeof timeout, "--timeout=%u", (b->options->timeout_ms + 999) / 1000);
 	argv[n] = is_own ? timeout : NULL;
-	if (!b->options->is_json)
+	if (!b->options->is_json && isatty(STDERR_FILENO))
 		fprintf(stderr, "collecting %s\n", part->name);
 	const uint64_t left_ms = b->deadline_ms - now_ms;
 	if (child_run(argv, PART_BYTES, left_ms < PART_MS ? (uint32_t)left_ms : PART_MS, &out, &err) != 0)
@@ -294,7 +294,6 @@ enum status bundle_write(struct cli *cli, const char *path)
 	const time_t now = time(NULL);
 	(void)strftime(dated, sizeof dated, "ananta-report-%Y%m%dT%H%M%SZ.tar", gmtime_r(&now, &(struct tm){ 0 }));
 	path = path != NULL ? path : dated;
-	const char *extension = strrchr(path, '.');
 	if (b.options->n_files > CONFIGS_MAX)
 		error_set(&err, ERR_INVALID, "-f can name at most %d files", CONFIGS_MAX);
 	if (strcmp(path, "-") == 0)
@@ -303,8 +302,6 @@ enum status bundle_write(struct cli *cli, const char *path)
 		cli_complain("report: %s", err.text);
 		return STATUS_USAGE;
 	}
-	if (extension != NULL && strstr(extension, "gz") != NULL)
-		cli_complain("warning: the archive is a plain tar file, whatever its name says");
 	(void)text_copy(unfinished, sizeof unfinished, path);
 	handle_interrupts(on_interrupt);
 	if (b.options->managers != NULL)

@@ -102,5 +102,24 @@ START_TEST(the_archive_is_private_and_bounded_and_replaces_nothing)
 }
 END_TEST
 
-SUITE_MAIN("report", secrets_are_recognised_by_their_form, secrets_of_the_configuration_are_removed_wherever_they_stand,
-           a_command_is_bounded_in_size_and_time, the_archive_is_private_and_bounded_and_replaces_nothing)
+START_TEST(an_archive_with_a_gzip_name_is_read_by_gzip)
+{
+	static char text[150001];
+	char dir[] = "/tmp/report.XXXXXX";
+	struct archive a;
+	for (size_t i = 0; i + 1 < sizeof text; i++)
+		text[i] = "word\n"[i % 5];
+	ck_assert(mkdtemp(dir) != NULL && chdir(dir) == 0);
+	ck_assert_int_eq(archive_open(&a, "a.tgz", NULL), 0);
+	archive_add(&a, "empty", "");
+	archive_add(&a, "long", text);
+	ck_assert_int_eq(archive_close(&a, NULL), 0);
+	archive_fini(&a);
+	ck_assert_int_eq(system("gzip -t a.tgz && test $(tar xzOf a.tgz ananta-report/long | grep -cx word) = 30000"), 0);
+	ck_assert(unlink("a.tgz") == 0 && chdir("/") == 0 && rmdir(dir) == 0);
+}
+END_TEST
+
+SUITE_MAIN("report", an_archive_with_a_gzip_name_is_read_by_gzip, secrets_are_recognised_by_their_form,
+           secrets_of_the_configuration_are_removed_wherever_they_stand, a_command_is_bounded_in_size_and_time,
+           the_archive_is_private_and_bounded_and_replaces_nothing)
