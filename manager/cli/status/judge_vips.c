@@ -5,12 +5,14 @@
 #include "manager/core/state/generations.h"
 
 // "10.1.1.11 detached", "10.1.1.11 unhealthy since ...: tcp 8080: connection refused": the first DIP of the endpoint that gets nothing.
-static void describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e, char *buf,
-                          size_t size)
+// Returns its repair, or NULL for the usual one.
+static const char *describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
+                                 char *buf, size_t size)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char health[DIP_HEALTH_TEXT_BYTES];
 	uint32_t n = 0;
+	const char *repair = NULL;
 	buf[0] = '\0';
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
@@ -18,12 +20,17 @@ static void describe_dips(const struct store *state, const struct vip_config *vi
 		const char *word = dip_health_word(&h);
 		if (word == NULL || h.is_detached + (h.gone != NULL) + (h.closed != NULL) + (h.unhealthy != NULL) == 0)
 			continue;
+		if (n == 0 && h.gone != NULL)
+			repair = "the fault is with the DIP's host: see the check `hosts`";
+		else if (n == 0 && h.closed != NULL)
+			repair = "start the VM, or attach it with the right interface";
 		if (n++ == 0)
 			(void)text_format(buf, size, ": %s %s", ip_addr_format(dip, addr), dip_health_format(&h, false, health));
 	}
 	size_t used = strlen(buf);
 	if (n > 1)
 		(void)text_format(buf + used, size - used, ", and %u more", n - 1);
+	return repair;
 }
 
 static const char *describe_new_connections(const struct endpoint_verdict *v)
@@ -51,12 +58,15 @@ static int judge_endpoint(const struct store *state, const struct vip_config *vi
 	(void)text_format(command, sizeof command, "vip show %s", addr);
 	if (e->n_dips == 0)
 		return findings_add(f, "endpoint-down", 0, object, command, "it has no DIPs: new connections are refused");
-	describe_dips(state, vip, e, dips, sizeof dips);
+	const char *repair = describe_dips(state, vip, e, dips, sizeof dips);
 	if (is_down)
-		return findings_add(f, "endpoint-down", 0, object, command, "%s%s", describe_new_connections(&v), dips);
-	return findings_add(f, "dips-down", 0, object, command, "%u of %u DIPs get%s no new connections%s",
-	                    v.n_dips - v.n_fit - v.n_drained, v.n_dips, v.n_dips - v.n_fit - v.n_drained == 1 ? "s" : "",
-	                    dips);
+		return findings_advise(
+			f, repair,
+			findings_add(f, "endpoint-down", 0, object, command, "%s%s", describe_new_connections(&v), dips));
+	const int code = findings_add(f, "dips-down", 0, object, command, "%u of %u DIPs get%s no new connections%s",
+	                              v.n_dips - v.n_fit - v.n_drained, v.n_dips,
+	                              v.n_dips - v.n_fit - v.n_drained == 1 ? "s" : "", dips);
+	return findings_advise(f, repair, code);
 }
 
 static int judge_vm(const struct store *state, const struct vip_config *vip, struct findings *f)

@@ -149,8 +149,11 @@ static void check_cluster(const char *commands, void (*spoil)(struct node_status
 	const struct status_facts facts = { .managers = &managers, .state = &state.store, .nodes = &nodes };
 	ck_assert_int_eq(findings_make(&facts, &f), 0);
 	ck_assert_str_eq(list(&f), want);
-	for (uint32_t i = 0; i < f.n; i++)
+	for (uint32_t i = 0; i < f.n; i++) {
 		ck_assert(f.items[i].kind->repair[0] != '\0' && f.items[i].command[0] != '\0');
+		if (strcmp(f.items[i].what, "dips-down") == 0 && strstr(f.items[i].text, "host gone") != NULL)
+			ck_assert_ptr_null(strstr(f.items[i].repair, "attach"));
+	}
 	findings_fini(&f);
 	cluster_state_fini(&state);
 }
