@@ -3,6 +3,7 @@
 
 #include "common/io/fields_json.h"
 #include "common/model/schema.h"
+#include "common/tls/credentials.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/documents/plan.h"
@@ -208,6 +209,10 @@ static enum status show_plan(struct cli *cli, struct request *r)
 	const struct change_list changes = { 1, 1, &r->change };
 	struct schema_step step;
 	struct store after;
+	const enum identity_role role = credentials_certificate(cli->credentials)->identity.role;
+	if (role == IDENTITY_TENANT || role == IDENTITY_PLACER) // they do not see the real settings
+		return cli_report(
+			&(struct error){ .code = ERR_DENIED, .text = "settings: --dry-run takes the role operator or viewer" });
 	enum status status = schema_step_for(cli, &changes, &step);
 	if (status == STATUS_DONE && r->change.settings.ip6_hash != cli->state.settings.ip6_hash)
 		status = cli_query_more(cli, query_all(OBJECT_VIP, 0)); // an IPv6 VIP forbids it
