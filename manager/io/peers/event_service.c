@@ -7,6 +7,8 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/model/schema.h"
+#include "manager/core/state/protections.h"
 #include "manager/io/peers/commands.h"
 
 #define EVENTS_SPACING_US 100000
@@ -24,6 +26,7 @@ struct event_service {
 	struct mono_time next; // no command with events before
 	uint32_t n_unsaid; // dropped, which no event says yet
 	uint64_t n_dropped; // a counter
+	struct cluster_settings settings; // before the next command
 	uv_timer_t wake;
 };
 
@@ -42,6 +45,21 @@ void event_service_add(struct server *s, const struct cluster_event *e)
 	if (events->queue.n >= SERVER_EVENTS_MAX || event_list_append(&events->queue, e) != 0)
 		drop(s, 1);
 	s->has_updates = true;
+}
+
+// From SCHEMA_SERVED on the state machine raises these. But operators close and reopen walls right after an upgrade, before they finalize.
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	const struct store *store = &s->machine.state.store;
+	struct lost_protections lost;
+	if (store->schema >= SCHEMA_SERVED || s->is_other || cluster_settings_equal(&s->events->settings, &store->settings))
+		return;
+	protections_compare_settings(store, &s->events->settings, &store->settings, &lost);
+	s->events->settings = store->settings;
+	for (uint32_t i = 0; i < lost.n; i++) {
+		const struct cluster_event e = event_make("protection-removed", "cluster", "%s", lost.items[i]);
+		event_service_add(s, &e);
+	}
 }
 
 // ---- commands ----
@@ -145,6 +163,7 @@ static void begin(struct server *s)
 {
 	char object[NAME_BYTES];
 	s->events->is_proposed = false;
+	s->events->settings = s->machine.state.store.settings;
 	s->events->next = server_now();
 	(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)s->config.id);
 	struct cluster_event e =
@@ -172,5 +191,6 @@ uint64_t event_service_n_dropped(const struct server *s)
 }
 
 const struct service event_service_hooks = {
-	SERVICE_STATE(events), .start = start, .fini = fini, .begin = begin, .end = end, .step = step,
+	SERVICE_STATE(events), .start = start,        .fini = fini, .begin = begin, .end = end,
+	.step = step,          .applied = on_applied,
 };
