@@ -131,6 +131,7 @@ static bool decode(const char *path, const uint8_t *bytes, size_t n, struct summ
 	return false;
 }
 
+// After a query, which has found the leader: a follower would answer too, and does not know.
 static bool needs_restore(struct cli *cli)
 {
 	struct message reply;
@@ -141,6 +142,40 @@ static bool needs_restore(struct cli *cli)
 	const bool is_needed = cluster_reply_counter(&reply.cluster, "restore_needed", 0) != 0;
 	message_fini(&reply);
 	return is_needed;
+}
+
+static int adopt_object(struct change *c, void *adoption)
+{
+	return adoption_take(adoption, c);
+}
+
+// Restores the backup into an empty state in memory, as the managers would.
+static int rehearse(const uint8_t *bytes, size_t n, struct error *err)
+{
+	struct state_snapshot rest;
+	struct adoption a;
+	if (snapshot_decode_rest(bytes, n, &rest, err) != 0)
+		return err->code;
+	if (adoption_init(&a, rest.schema, SCHEMA_KNOWN) != 0 ||
+	    snapshot_decode_objects(bytes, n, adopt_object, &a, NULL) != 0 || adoption_complete(&a, &rest) != 0)
+		error_set(err, ERR_NO_MEMORY, "out of memory");
+	else if (!a.has_cluster || a.problem.code != 0)
+		error_set(err, ERR_INVALID, "the backup cannot be used: %s",
+		          a.has_cluster ? a.problem.text : "it holds no cluster");
+	adoption_fini(&a);
+	state_snapshot_fini(&rest);
+	return err->code;
+}
+
+// Stray nodes can make a cluster in service look as if it needed a restore, so its VIPs go only on request.
+static int check_discarding(const struct cli *cli, const uint8_t *bytes, size_t n, struct error *err)
+{
+	if (options_has(cli->options, OPTION_YES))
+		return rehearse(bytes, n, err);
+	return error_set(err, ERR_CONFLICT,
+	                 "the cluster holds %u VIP%s, which the restore would delete; check `anantactl vip list`, and add "
+	                 "--yes to confirm",
+	                 cli->state.vips.n, cli->state.vips.n == 1 ? "" : "s");
 }
 
 // Automation may have applied them before the first node reconnected. Managers restore only into a cluster without VIPs.
@@ -157,20 +192,23 @@ static enum status delete_early_vips(struct cli *cli)
 		code =
 			transaction_submit(cli->client, &diff.changes, &(struct command_terms){ 0 }, &version, &is_unchanged, &err);
 	for (uint32_t i = 0; code == 0 && i < diff.changes.n; i++)
-		cli_complain("warning: vip %s was applied after the managers lost their data; the restore discards that change",
+		cli_complain("warning: vip %s is deleted; if the restore fails, `anantactl vip rollback` brings it back",
 		             ip_addr_format(&diff.changes.items[i].key.addr, text));
 	config_diff_fini(&diff);
 	return code == 0 ? STATUS_DONE : cli_report(&err);
 }
 
 // A new cluster may be at an earlier schema than the backup, and takes nothing of a later one. One that is in service refuses the backup as it is.
-static enum status prepare_cluster(struct cli *cli, uint32_t needed)
+static enum status prepare_cluster(struct cli *cli, uint32_t needed, const uint8_t *bytes, size_t n)
 {
+	struct error err = { 0 };
 	uint32_t schema = needed;
 	bool is_raised;
 	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
 	if (status != STATUS_DONE || (cli->state.vips.n > 0 && !needs_restore(cli)))
 		return status;
+	if (cli->state.vips.n > 0 && check_discarding(cli, bytes, n, &err) != 0)
+		return cli_report(&err);
 	if (needed > SCHEMA_FIRST)
 		status = schema_raise(cli, &schema, &is_raised);
 	return status == STATUS_DONE && cli->state.vips.n > 0 && schema >= needed ? delete_early_vips(cli) : status;
@@ -207,7 +245,12 @@ enum status backup_write(struct cli *cli, const char *operand)
 		cli_complain("a backup is not for a terminal; name a FILE, or redirect standard output");
 		return STATUS_USAGE;
 	}
-	enum status status = cli_connect(cli);
+	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
+	if (status == STATUS_DONE && !options_has(cli->options, OPTION_YES) && needs_restore(cli)) {
+		cli_complain("cluster backup: the managers have lost their state, so this could replace the backup that you "
+		             "need; see `anantactl status`, or add --yes");
+		return STATUS_REFUSED;
+	}
 	if (status == STATUS_DONE && client_get_backup(cli->client, &bytes, &n, &err) != 0)
 		status = cli_report(&err);
 	if (status != STATUS_DONE)
@@ -254,7 +297,7 @@ enum status backup_restore(struct cli *cli, const char *operand)
 		cli_complain("%s", err.text);
 	else if (find_snapshot(input_file_name(operand), (uint8_t *)bytes, n, &inside, &n_inside) &&
 	         decode(operand, inside, n_inside, &snapshot)) {
-		status = prepare_cluster(cli, snapshot.schema);
+		status = prepare_cluster(cli, snapshot.schema, inside, n_inside);
 		if (status == STATUS_DONE)
 			status = send_parts(cli, inside, n_inside, &version);
 		if (status == STATUS_DONE) {

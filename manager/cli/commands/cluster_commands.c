@@ -243,6 +243,10 @@ static enum status reset_nodes(struct cli *cli, const char *operand)
 	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE && credentials_certificate(cli->credentials)->identity.role != IDENTITY_OPERATOR)
 		return cli_report(&(struct error){ .code = ERR_DENIED, .text = "cluster reset-nodes takes the role operator" });
+	if (status == STATUS_DONE && !client_totals(cli->client).judges_traffic) { // of the same release
+		cli_complain("cluster reset-nodes: the leader is too old for it; nodes join it as soon as it has a VIP");
+		return STATUS_REFUSED;
+	}
 	if (status == STATUS_DONE)
 		status = cli_send_change(cli, &(struct change){ .key.kind = OBJECT_CLUSTER, .cluster = cli->state.cluster },
 		                         &version);
@@ -313,10 +317,10 @@ const struct command cluster_commands[] = {
 	{ "cluster", "remove", "ID", 0, 0, "remove a manager, running or not", "cluster remove 2", member_remove },
 	{ "cluster", "transfer", "[ID]", 0, 0, "transfer leadership to another manager", "cluster transfer 3",
 	  member_transfer },
-	{ "cluster", "backup", "FILE", 0, 0, "write the managers' whole state to a file", "cluster backup monday.ananta",
-	  backup_write },
-	{ "cluster", "restore", "FILE", 0, 0, "restore a backup into a new cluster", "cluster restore monday.ananta",
-	  backup_restore },
+	{ "cluster", "backup", "FILE", 0, OPTION_YES, "write the managers' whole state to a file",
+	  "cluster backup monday.ananta", backup_write },
+	{ "cluster", "restore", "FILE", 0, OPTION_YES, "restore a backup into a new cluster",
+	  "cluster restore monday.ananta", backup_restore },
 	{ "cluster", "reset-nodes", NULL, 0, OPTION_YES,
 	  "begin afresh without a backup: make muxes and agents drop the state of another cluster",
 	  "cluster reset-nodes --yes", reset_nodes },

@@ -5,11 +5,19 @@
 #include "manager/core/health/foreign_nodes.h"
 #include "manager/io/snat_stats.h"
 
+#define FORMER_CLUSTERS_MAX 8
+
+enum decision { DECISION_NONE, DECISION_RESTORE, DECISION_RESET };
+
 struct recovery {
 	struct foreign_nodes nodes;
 	uint32_t n_subscribed;
 	uint64_t seen_seq; // events up to this one were searched for a decision
-	bool is_decided;
+	enum decision decision; // the latest
+	bool knows_former; // this process has seen the state before a restore
+	uint64_t cluster_id;
+	uint32_t n_former;
+	uint64_t former_ids[FORMER_CLUSTERS_MAX]; // a ring
 };
 
 static struct own_nodes count_own(const struct server *s)
@@ -19,22 +27,44 @@ static struct own_nodes count_own(const struct server *s)
 }
 
 // Every replica looks twice a second, because the events of many joining hosts soon displace that of the decision.
-static bool is_decided(const struct server *s)
+static void observe(const struct server *s)
 {
 	struct recovery *r = s->recovery;
-	const struct event_ring *events = &s->machine.state.events;
-	if (s->is_other) // a backup or snapshot has replaced the events
+	const struct cluster_state *state = &s->machine.state;
+	if (r->cluster_id != state->store.cluster.cluster_id) { // the events were replaced, too
+		r->former_ids[r->n_former++ % FORMER_CLUSTERS_MAX] = r->cluster_id;
+		r->cluster_id = state->store.cluster.cluster_id;
+		r->decision = DECISION_NONE;
 		r->seen_seq = 0;
-	for (const struct cluster_event *e; !r->is_decided && (e = event_ring_after(events, r->seen_seq)) != NULL;) {
-		r->seen_seq = e->seq;
-		r->is_decided = strcmp(e->what, RECOVERY_RESET_EVENT) == 0 || strcmp(e->what, "cluster-restored") == 0;
 	}
-	return r->is_decided;
+	for (const struct cluster_event *e; (e = event_ring_after(&state->events, r->seen_seq)) != NULL;) {
+		r->seen_seq = e->seq;
+		if (strcmp(e->what, RECOVERY_RESET_EVENT) == 0)
+			r->decision = DECISION_RESET;
+		else if (strcmp(e->what, "cluster-restored") == 0)
+			r->decision = DECISION_RESTORE;
+	}
+	r->knows_former |= r->cluster_id != 0 && r->decision != DECISION_RESTORE;
+}
+
+static bool admits_all(const struct server *s)
+{
+	const struct recovery *r = s->recovery;
+	observe(s);
+	return r->decision == DECISION_RESET || (r->decision == DECISION_RESTORE && !r->knows_former);
+}
+
+static bool admits(const struct server *s, uint64_t cluster_id)
+{
+	bool is_admitted = admits_all(s) || cluster_id == 0 || cluster_id == s->recovery->cluster_id;
+	for (uint32_t i = 0; i < FORMER_CLUSTERS_MAX; i++)
+		is_admitted |= s->recovery->former_ids[i] == cluster_id;
+	return is_admitted;
 }
 
 static bool needs_restore(const struct server *s)
 {
-	return foreign_nodes_need_restore(&s->recovery->nodes, count_own(s)) && !is_decided(s);
+	return foreign_nodes_need_restore(&s->recovery->nodes, count_own(s)) && !admits_all(s);
 }
 
 int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err)
@@ -44,8 +74,7 @@ int recovery_check_subscription(struct server *s, const struct subscribe *sub, s
 	const char *name = sub->node.name;
 	const struct foreign_attempt attempt = { name, is_mux,
 		                                     (is_mux ? store_lookup_mux : store_lookup_host)(store, name) != NULL };
-	const bool is_foreign = sub->cluster_id != 0 && sub->cluster_id != store->cluster.cluster_id;
-	if (is_foreign && !is_decided(s) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
+	if (!admits(s, sub->cluster_id) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
 		return error_set(
 			err, ERR_CONFLICT,
 			"%s \"%s\" keeps the state of another cluster until `anantactl cluster restore` or `cluster reset-nodes`",
@@ -66,7 +95,7 @@ int recovery_check_change(const struct server *s, const struct change *c, struct
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	snat_stats_put(counters, n, "foreign_nodes", is_decided(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
+	snat_stats_put(counters, n, "foreign_nodes", admits_all(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
 	snat_stats_put(counters, n, "restore_needed", needs_restore(s));
 }
 
@@ -77,7 +106,7 @@ void recovery_set_subscribed(struct server *s, uint32_t n_nodes)
 
 static void on_tick(struct server *s)
 {
-	(void)is_decided(s);
+	observe(s);
 }
 
 static void on_second(struct server *s)

@@ -1,6 +1,8 @@
 // Keeps the state of muxes and agents safe after the managers have lost theirs (manager/core/health/foreign_nodes.h).
 //
 // The operator decides by `cluster restore` or `cluster reset-nodes`. The event of either tells later leaders of the decision, at any schema.
+// A restore admits only the nodes of the clusters that it has replaced, so the wrong backup costs no node its state. A manager that has
+// started since does not know those clusters, and admits all nodes.
 #pragma once
 
 #include "manager/io/service.h"

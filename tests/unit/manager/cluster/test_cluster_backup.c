@@ -5,7 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/hash.h"
+#include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/log.h"
+#include "common/wire/changes.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 
@@ -180,6 +184,23 @@ static void end_with_vip(struct test_node *mux, const char *vip)
 	cluster_end(&cluster);
 }
 
+// An intact file of an empty cluster; with 0, of none.
+static void write_backup(const char *name, uint64_t cluster_id)
+{
+	struct change c = { .key.kind = OBJECT_CLUSTER, .cluster.cluster_id = cluster_id };
+	const struct state_snapshot snapshot = { .version = 1, .schema = 1, .objects = { cluster_id != 0, 1, &c } };
+	char path[256];
+	uint8_t *bytes;
+	size_t n;
+	ck_assert_int_eq(snapshot_encode(&snapshot, &bytes, &n), 0);
+	ck_assert(text_format(path, sizeof path, "%s/%s", cluster.dir, name));
+	FILE *file = fopen(path, "w");
+	ck_assert_ptr_nonnull(file);
+	fprintf(file, "ananta-backup 1 version=1 bytes=%zu hash=%016llx\n", n, (unsigned long long)hash_bytes(bytes, n, 0));
+	ck_assert(fwrite(bytes, 1, n, file) == n && fclose(file) == 0);
+	memory_free(bytes);
+}
+
 START_TEST(nodes_keep_their_state_until_the_restore_whatever_is_applied)
 {
 	struct test_node mux;
@@ -190,7 +211,16 @@ START_TEST(nodes_keep_their_state_until_the_restore_whatever_is_applied)
 	CHECK_RUN("ctl doctor", 5, "restore a backup");
 	CHECK_RUN("AFFINITY=none; " DOCUMENT "ctl vip apply -f -", 1, "cluster restore FILE");
 	ck_assert_uint_eq(mux.n_snapshots, 1);
-	CHECK_RUN("ctl cluster restore $DIR/backup", 0, "restored", "warning: vip 203.0.113.99");
+	CHECK_RUN("ctl cluster backup $DIR/backup", 1, "could replace the backup that you need");
+	CHECK_RUN("ctl cluster restore $DIR/backup", 1, "holds 1 VIP,", "--yes");
+	write_backup("unusable", 0);
+	CHECK_RUN("ctl cluster restore $DIR/unusable --yes", 1, "cannot be used");
+	CHECK_RUN("ctl cluster backup $DIR/early --yes", 0, ", 1 VIPs");
+	write_backup("wrong", 42);
+	CHECK_RUN("ctl cluster restore $DIR/wrong --yes", 0, "restored", "warning: vip 203.0.113.99");
+	RUN_UNTIL(&loop, leader_counter("restore_needed") == 1 || mux.n_snapshots > 1);
+	ck_assert_uint_eq(mux.n_snapshots, 1);
+	CHECK_RUN("ctl cluster restore $DIR/backup", 0, "restored");
 	end_with_vip(&mux, "203.0.113.10");
 }
 END_TEST
@@ -205,8 +235,39 @@ START_TEST(an_operator_begins_afresh_and_the_next_leader_knows_it)
 }
 END_TEST
 
+START_TEST(a_node_that_joined_the_empty_cluster_follows_the_restore)
+{
+	struct test_node mux;
+	begin(1);
+	cluster_must(&cluster, OTHER_VIP);
+	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "written");
+	lose_everything();
+	uv_loop_init(&loop);
+	test_node_begin(&mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.31");
+	RUN_UNTIL(&loop, mux.n_snapshots == 1);
+	CHECK_RUN("ctl cluster restore $DIR/backup", 0, "restored");
+	end_with_vip(&mux, "203.0.113.99");
+}
+END_TEST
+
+START_TEST(an_opened_wall_is_an_event_before_the_cluster_is_finalized)
+{
+	begin_with(1, ANANTA_MANAGER_FIRST);
+	replace_founder();
+	CHECK_RUN("ctl settings set walls.dips=closed && ctl settings reset && ctl status", 0, "not finalized");
+	for (uint32_t ms = 0; ctl_run("ctl events | grep 'protection-removed.*walls.dips opens'") != 0;
+	     ms += CLUSTER_POLL_MS) {
+		ck_assert_uint_lt(ms, CLUSTER_WAIT_MS);
+		clock_sleep(CLUSTER_POLL_MS);
+	}
+	cluster_end(&cluster);
+}
+END_TEST
+
 SUITE_MAIN("cluster_backup", a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written,
            a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any,
            what_is_no_whole_backup_or_would_overwrite_something_is_refused,
            nodes_keep_their_state_until_the_restore_whatever_is_applied,
+           a_node_that_joined_the_empty_cluster_follows_the_restore,
+           an_opened_wall_is_an_event_before_the_cluster_is_finalized,
            an_operator_begins_afresh_and_the_next_leader_knows_it)
