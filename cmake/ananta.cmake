@@ -51,6 +51,7 @@ find_package(Threads REQUIRED)
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
+pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET libssl>=3.0 libcrypto>=3.0)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
@@ -83,6 +84,7 @@ endfunction()
 ananta_offer_archives(CHECK check_pic subunit m)
 ananta_offer_archives(UV "uv_a|uv") # Debian 12, and later
 ananta_offer_archives(JANSSON jansson)
+ananta_offer_archives(ZLIB z)
 ananta_offer_archives(YAML yaml)
 ananta_offer_archives(MNL) # there is none, and nothing that stands alone needs it
 ananta_offer_archives(OPENSSL ${OPENSSL_STATIC_LIBRARIES}) # that of Debian 13 compresses

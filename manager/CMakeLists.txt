@@ -282,7 +282,7 @@ ananta_library(manager_cli SOURCES
   cli/views/vip_traffic.c
   cli/views/vm_address.c
   cli/views/worker_table.c
-  DEPENDS io manager_audit manager_config manager_core packet tls PkgConfig::YAML)
+  DEPENDS io manager_audit manager_config manager_core packet tls PkgConfig::YAML PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 # One file, which runs on any machine, and starts in half of the time: scripts call it by the hundred.

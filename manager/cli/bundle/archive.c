@@ -1,6 +1,5 @@
 #include "manager/cli/bundle/archive.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -21,38 +20,12 @@ struct tar_header {
 _Static_assert(sizeof(struct tar_header) == BLOCK_BYTES, "a header is a block");
 
 static const char zeros[2 * BLOCK_BYTES];
-static const uint8_t gzip_header[10] = { 0x1f, 0x8b, 8, [9] = 3 }; // deflate, Unix
-
-static void write_bytes(struct archive *a, const void *bytes, size_t n)
-{
-	if (fwrite(bytes, 1, n, a->file) != n && a->write_errno == 0)
-		a->write_errno = errno;
-	a->n_bytes += n;
-}
-
-// RFC 1951 section 3.2.4. An empty block is the last.
-static void write_stored_block(struct archive *a, const uint8_t *bytes, uint16_t n)
-{
-	const uint16_t lengths[] = { htole16(n), htole16((uint16_t)~n) };
-	uint32_t crc = ~a->crc;
-	write_bytes(a, &(uint8_t){ n == 0 }, 1);
-	write_bytes(a, lengths, sizeof lengths);
-	write_bytes(a, bytes, n);
-	for (uint32_t i = 0; i < n; i++) {
-		crc ^= bytes[i];
-		for (int bit = 0; bit < 8; bit++)
-			crc = crc >> 1 ^ (crc & 1) * 0xedb88320;
-	}
-	a->crc = ~crc;
-	a->n_tar_bytes += n;
-}
 
 static void put(struct archive *a, const void *bytes, size_t n)
 {
-	if (!a->is_gzip)
-		write_bytes(a, bytes, n);
-	for (size_t at = 0; a->is_gzip && at < n; at += UINT16_MAX)
-		write_stored_block(a, (const uint8_t *)bytes + at, (uint16_t)(n - at < UINT16_MAX ? n - at : UINT16_MAX));
+	if (gzfwrite(bytes, 1, n, a->file) != n && a->write_errno == 0)
+		a->write_errno = errno;
+	a->n_bytes += n;
 }
 
 int archive_open(struct archive *a, const char *path, struct error *err)
@@ -62,16 +35,14 @@ int archive_open(struct archive *a, const char *path, struct error *err)
 		return error_set(err, ERR_CONFLICT, "%s already exists; choose another name", path);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-	FILE *file = fdopen(fd, "w");
+	const char *extension = strrchr(path, '.');
+	const bool is_gzip = extension != NULL && (strcmp(extension, ".gz") == 0 || strcmp(extension, ".tgz") == 0);
+	gzFile file = gzdopen(fd, is_gzip ? "w" : "wT");
 	if (file == NULL) {
 		close(fd);
 		return error_set(err, ERR_IO, "out of memory");
 	}
 	*a = (struct archive){ .file = file, .secrets = json_object(), .files = json_array(), .missing = json_array() };
-	const char *extension = strrchr(path, '.');
-	a->is_gzip = extension != NULL && (strcmp(extension, ".gz") == 0 || strcmp(extension, ".tgz") == 0);
-	if (a->is_gzip)
-		write_bytes(a, gzip_header, sizeof gzip_header);
 	return 0;
 }
 
@@ -144,12 +115,10 @@ int archive_close(struct archive *a, struct error *err)
 	free(text);
 	json_decref(contents);
 	put(a, zeros, sizeof zeros);
-	if (a->is_gzip) {
-		const uint32_t trailer[] = { htole32(a->crc), htole32(a->n_tar_bytes) };
-		write_stored_block(a, (const uint8_t *)zeros, 0);
-		write_bytes(a, trailer, sizeof trailer);
-	}
-	if (fclose(a->file) != 0 && a->write_errno == 0)
+	if (gzflush(a->file, Z_FINISH) != Z_OK && a->write_errno == 0)
+		a->write_errno = errno;
+	a->n_bytes = (size_t)gzoffset(a->file);
+	if (gzclose(a->file) != Z_OK && a->write_errno == 0)
 		a->write_errno = errno;
 	return a->write_errno == 0 ? 0 : error_set(err, ERR_IO, "cannot write the archive: %s", strerror(a->write_errno));
 }

@@ -1,25 +1,23 @@
 // The archive of `anantactl report`: a tar file (POSIX ustar) with one directory. Every text passes secrets.h on its way in.
-// A name that ends in .gz or .tgz gets the gzip format (RFC 1952), but with stored blocks, which need no library.
+// A name that ends in .gz or .tgz is compressed.
 #pragma once
 
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <zlib.h>
 
 #include "common/base/error.h"
 
 #define ARCHIVE_BYTES_MAX (64u << 20)
 
 struct archive {
-	FILE *file;
+	gzFile file;
 	json_t *secrets; // to be learnt before the first text
 	json_t *files; // [{"name":..,"bytes":N}]
 	json_t *missing; // [{"name":..,"reason":..}], also of files that are incomplete
-	size_t n_bytes;
-	bool is_gzip;
-	uint32_t crc; // of the tar file inside
-	uint32_t n_tar_bytes;
+	size_t n_bytes; // before compression; after archive_close, of the file
 	int write_errno; // the first
 };
 

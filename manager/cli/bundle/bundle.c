@@ -292,7 +292,7 @@ enum status bundle_write(struct cli *cli, const char *path)
 	struct error err = { 0 };
 	char dated[64];
 	const time_t now = time(NULL);
-	(void)strftime(dated, sizeof dated, "ananta-report-%Y%m%dT%H%M%SZ.tar", gmtime_r(&now, &(struct tm){ 0 }));
+	(void)strftime(dated, sizeof dated, "ananta-report-%Y%m%dT%H%M%SZ.tar.gz", gmtime_r(&now, &(struct tm){ 0 }));
 	path = path != NULL ? path : dated;
 	if (b.options->n_files > CONFIGS_MAX)
 		error_set(&err, ERR_INVALID, "-f can name at most %d files", CONFIGS_MAX);
