@@ -565,7 +565,7 @@ static const char *find_socket_trouble(const struct vhost_port *p)
 	if (stat(p->path, &file) != 0)
 		return errno == ENOENT ? PORT_NO_SOCKET : "the agent may not look at the socket";
 	if (!S_ISSOCK(file.st_mode))
-		return "what lies at that path is no socket";
+		return "that path is not a socket";
 	if (faccessat(AT_FDCWD, p->path, W_OK, AT_EACCESS) !=
 	    0) // access() ignores the capabilities of a user other than root
 		return "the agent has no right to write to the socket";

@@ -63,7 +63,7 @@ static void read_gateway(struct node_config *c, struct json_reader *r, const cha
 	} else {
 		const char *problem = ip_addr_problem(gateway);
 		if (problem != NULL && !ip_addr_is_link_local6(gateway)) // a router's usual address (RFC 4861 section 6.1.2)
-			json_reader_fail(r, "gateways", "%s is no router's address: %s", text, problem);
+			json_reader_fail(r, "gateways", "%s is not a router's address: %s", text, problem);
 	}
 	c->n_gateways++;
 }

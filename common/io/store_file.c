@@ -82,7 +82,7 @@ static int read_file(const char *path, uint8_t **ret_bytes, size_t *ret_n, struc
 	int code = 0;
 	uint8_t *bytes = NULL;
 	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > STORE_FILE_BYTES_MAX)
-		code = error_set(err, ERR_MALFORMED, "%s is no configuration of ours", path);
+		code = error_set(err, ERR_MALFORMED, "%s is not a saved configuration", path);
 	else if ((bytes = memory_array((size_t)st.st_size + 1, 1)) == NULL)
 		code = error_set(err, ERR_NO_MEMORY, "no memory to read %s", path);
 	else if (read(fd, bytes, (size_t)st.st_size) != st.st_size)

@@ -115,7 +115,8 @@ int utc_parse(const char *text, uint64_t *ret_ms, struct error *err)
 	if (!is_date || !parse_zone(at, &zone_s) || ms < zone_s * 1000ll)
 		return error_set(
 			err, ERR_INVALID,
-			"\"%.60s\" is no time in UTC like 2026-11-24T10:00:00Z, nor seconds since 1970, nor a span like 2h", text);
+			"\"%.60s\" is not a time in UTC like 2026-11-24T10:00:00Z, nor seconds since 1970, nor a span like 2h",
+			text);
 	*ret_ms = (uint64_t)(ms - zone_s * 1000ll);
 	return 0;
 }

@@ -7,7 +7,7 @@
 static const char *problem_v4(uint8_t first)
 {
 	if (first == 0)
-		return "0.0.0.0/8 is no machine's (RFC 1122)";
+		return "0.0.0.0/8 belongs to no machine (RFC 1122)";
 	if (first == 127)
 		return "it is a loopback address";
 	if (first >= 240)

@@ -265,7 +265,7 @@ int pki_sign_request(const struct pki_pair *authority, const struct identity *id
 	                     strcmp(curve, SN_X9_62_prime256v1) == 0 && X509_REQ_verify(parsed, s.key) == 1;
 	ERR_clear_error();
 	const int code = is_good ? sign(authority, &s, ret_chain, err)
-	                         : error_set(err, ERR_INVALID, "the request is no signing request for a key of P-256");
+	                         : error_set(err, ERR_INVALID, "the request is not a signing request for a P-256 key");
 	X509_REQ_free(parsed);
 	BIO_free(in);
 	return code;

@@ -85,7 +85,7 @@ static int open_existing(const char *path, size_t *ret_bytes, struct error *err)
 		                 strerror(errno));
 	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_uid != geteuid() || (st.st_mode & 077) != 0) {
 		close(fd);
-		return error_set(err, ERR_MALFORMED, "it is no regular file of our own that nobody else may touch");
+		return error_set(err, ERR_MALFORMED, "it is not a regular file that only this user can access");
 	}
 	*ret_bytes = (size_t)st.st_size;
 	return fd;

@@ -83,7 +83,7 @@ static void hear_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
 			text_format(text, sizeof text, "status %u, not %u-%u", status, s->what.expect_min, s->what.expect_max);
 		decide(s, text);
 		break;
-	case HTTP_STATUS_NONE: decide(s, "the answer is no HTTP"); break;
+	case HTTP_STATUS_NONE: decide(s, "the answer is not HTTP"); break;
 	case HTTP_STATUS_MORE: break;
 	}
 }

@@ -70,7 +70,7 @@ class Explained(LabTest):
 
     def test_what_cannot_be_explained_is_refused_in_words(self):
         self.apply(endpoint({"vm1-1": 1}), endpoint({"vm1-1": 1}, port=81, name="api"))
-        for arguments, code, words in (((self.client, "203.0.113.9"), 1, "is no VIP"), ((self.client, self.vip), 2, "which port"),
+        for arguments, code, words in (((self.client, "203.0.113.9"), 1, "is not a VIP"), ((self.client, self.vip), 2, "which port"),
                                        (("2001:db8::7", f"{self.vip}:80"), 2, "different families"), (("nobody", self.vip), 2, "CLIENT")):
             done = self.lab.anantactl("explain", *arguments, check=False)
             self.assertEqual((done.returncode, done.stdout), (code, ""), done.stderr)

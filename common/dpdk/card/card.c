@@ -156,7 +156,7 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 		return;
 	}
 	if (!link->is_ethernet) {
-		say(r, CARD_MISSING, "%s is no Ethernet interface", link->name);
+		say(r, CARD_MISSING, "%s is not an Ethernet interface", link->name);
 		return;
 	}
 	r->has_uplink = true;
@@ -239,7 +239,7 @@ static void check_pci(struct card_report *r, const struct card_facts *f, const s
 		return;
 	}
 	if (!pci->is_network) {
-		say(r, CARD_MISSING, "PCI device %s is no network card", pci->address);
+		say(r, CARD_MISSING, "PCI device %s is not a NIC", pci->address);
 		return;
 	}
 	if (pci->dpdk_driver[0] == '\0') {

@@ -68,7 +68,7 @@ bool vhost_setup_on_message(struct vhost_setup *s, const void *message)
 		s->failure = has_spare_fds() ? ring_memory_resize(&s->memory, m.ring_idx, m.n_descs) : NO_FDS;
 		s->is_refused = s->failure != NULL;
 		if (!s->is_refused)
-			s->failure = (m.n_descs & (m.n_descs - 1)) == 0 ? NO_HEAP : "the size of a ring is no power of two";
+			s->failure = (m.n_descs & (m.n_descs - 1)) == 0 ? NO_HEAP : "the size of a ring is not a power of two";
 		break;
 	case POSTCOPY_LISTEN:
 	case POSTCOPY_END: atomic_store(&s->is_postcopy, m.request == POSTCOPY_LISTEN); break;

@@ -9,7 +9,7 @@
 static int header_validate(const struct flow_table_header *h, uint32_t capacity, uint64_t owner, struct error *err)
 {
 	if (h->magic != FLOW_TABLE_MAGIC)
-		return error_set(err, ERR_MALFORMED, "it is no flow table");
+		return error_set(err, ERR_MALFORMED, "it is not a flow table");
 	if (h->layout_version < FLOW_TABLE_LAYOUT_OLDEST || h->layout_version > FLOW_TABLE_LAYOUT_VERSION)
 		return error_set(err, ERR_VERSION, "flow table layout %" PRIu32 ", this program has %u", h->layout_version,
 		                 FLOW_TABLE_LAYOUT_VERSION);

@@ -125,7 +125,7 @@ static void read_config(json_t *secrets, struct config_file *c)
 	if (json_object_get(c->root, "uplink") == NULL && json_object_get(c->root, "cluster") == NULL) {
 		json_decref(c->root);
 		c->root = NULL;
-		error_set(&c->err, ERR_INVALID, "%s is no valid configuration, so its secrets cannot be removed safely",
+		error_set(&c->err, ERR_INVALID, "%s is not a valid configuration, so its secrets cannot be removed safely",
 		          c->path);
 		return;
 	}

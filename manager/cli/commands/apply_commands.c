@@ -300,7 +300,7 @@ static enum status read_terms(struct apply *a)
 static void warn_of_ignored(const char *path)
 {
 	cli_complain("warning: %s is ignored: %s", path,
-	             document_has_suffix(path) ? "it is no document of a VIP, a group or the settings"
+	             document_has_suffix(path) ? "it is not a document of a VIP, a group or the settings"
 	                                       : "of a directory only *.json, *.yaml and *.yml are read");
 }
 

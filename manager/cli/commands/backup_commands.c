@@ -82,7 +82,7 @@ static bool find_snapshot(const char *path, const uint8_t *bytes, size_t n, cons
 		memcpy(line, bytes, (size_t)(end - bytes));
 	if (sscanf(line, "ananta-backup 1 version=%" SCNu64 " bytes=%zu hash=%" SCNx64, &version, &n_snapshot, &hash) !=
 	    3) {
-		cli_complain("%s: is no backup of `anantactl cluster backup`", path);
+		cli_complain("%s: is not a backup of `anantactl cluster backup`", path);
 		return false;
 	}
 	size_t n_head = (size_t)(end - bytes) + 1;

@@ -103,7 +103,7 @@ static enum status complete(struct explain_trace *t, const char *const *texts)
 	t->is_outbound = store_lookup_dip(t->state, &t->query.src) != NULL;
 	t->vip = store_match_vip(t->state, &t->query.dst);
 	if (t->vip == NULL && !t->is_outbound) {
-		cli_complain("explain: %s is no VIP, and %s is no VM's address: such packets do not come here", texts[1],
+		cli_complain("explain: %s is not a VIP, and %s is not a VM's address: such packets do not come here", texts[1],
 		             texts[0]);
 		return STATUS_REFUSED;
 	}

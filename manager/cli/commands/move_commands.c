@@ -26,7 +26,7 @@ enum status move_read_interface(const char *command, const struct options *o, st
 		cli_complain("--interface: \"%.80s\" is not 1 to %zu of A-Z a-z 0-9 . _ -", name, size - 1);
 	else
 		cli_complain(
-			"--vhost-user: \"%.80s\" is no absolute path of up to %zu of A-Z a-z 0-9 . _ - /, without //, . and ..",
+			"--vhost-user: \"%.80s\" is not an absolute path of up to %zu of A-Z a-z 0-9 . _ - /, without //, . and ..",
 			path, size - 1);
 	return STATUS_USAGE;
 }

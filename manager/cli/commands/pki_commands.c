@@ -114,7 +114,7 @@ static int read_authority(const char *dir, struct pki_pair *ret_authority, struc
 	const int code = pki_read_authority(dir, ret_authority, err);
 	warn_of_ignored(dir);
 	if (code != 0 && ret_authority->certificate == NULL)
-		error_prefix(err, "%s is no authority (`anantactl pki init` makes one): ", dir);
+		error_prefix(err, "%s is not a CA (`anantactl pki init` makes one): ", dir);
 	return code;
 }
 

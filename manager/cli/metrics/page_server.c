@@ -191,7 +191,7 @@ static void take_request(struct visitor *v)
 		return;
 	}
 	if (outcome == HTTP_BAD) {
-		refuse(v, "400 Bad Request", "this is no HTTP/1 request; TLS is not spoken here");
+		refuse(v, "400 Bad Request", "this is not an HTTP/1 request; TLS is not spoken here");
 		return;
 	}
 	v->wants_head = r.is_head;

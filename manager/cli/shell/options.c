@@ -166,10 +166,9 @@ static int find_long(struct options *o, const char *word, size_t n, struct error
 		return shortened;
 	}
 	if (like != NO_OPTION && n_shortened == 0)
-		error_set(err, ERR_INVALID, "%.60s: is no such option; did you mean %s?", word,
-		          option_name(usage_at(like), name));
+		error_set(err, ERR_INVALID, "%.60s: unknown option; did you mean %s?", word, option_name(usage_at(like), name));
 	else
-		error_set(err, ERR_INVALID, "%.60s: is no such option", word);
+		error_set(err, ERR_INVALID, "%.60s: unknown option", word);
 	return NO_OPTION;
 }
 
@@ -262,7 +261,7 @@ static int take_short(struct options *o, struct line *l, const char *word, struc
 		return take_option(o, l, word, (int)bit_index(OPTION_FILE), value, err);
 	if (word[1] == 'o' || word[1] == 'h')
 		return take_option(o, l, word, word[1] == 'o' ? OUTPUT : HELP, value, err);
-	return error_set(err, ERR_INVALID, "-%c: is no option that is known here", word[1]);
+	return error_set(err, ERR_INVALID, "-%c: unknown option", word[1]);
 }
 
 static int take_long(struct options *o, struct line *l, const char *word, struct error *err)

@@ -86,7 +86,7 @@ static int check_manager(const struct identity *who, const struct message *m, co
 	(void)text_parse_u64(who->name, 1, UINT64_MAX, &id);
 	if (message_rules_of(m->type)->roles == TO_ALL || store->managers.n == 0 || store_lookup_manager(store, id) != NULL)
 		return 0;
-	return error_set(err, ERR_DENIED, "manager %s is no member of the cluster", who->name);
+	return error_set(err, ERR_DENIED, "manager %s is not a member of the cluster", who->name);
 }
 
 int permissions_check(const struct identity *who, const struct message *m, const struct store *store, struct error *err)

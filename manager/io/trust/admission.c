@@ -93,7 +93,7 @@ static int check_replica(struct server *s, uint64_t id, bool is_open, struct err
 		return error_set(err, ERR_DENIED, "manager %llu was removed from the cluster", (unsigned long long)id);
 	if (is_open || manager_config_lookup(&s->config, id) != NULL || members_service_is_vouched_for(s, id))
 		return 0;
-	return error_set(err, ERR_DENIED, "manager %llu is no member of the cluster", (unsigned long long)id);
+	return error_set(err, ERR_DENIED, "manager %llu is not a member of the cluster", (unsigned long long)id);
 }
 
 bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user)

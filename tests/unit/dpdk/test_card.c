@@ -103,7 +103,7 @@ START_TEST(what_keeps_an_interface_from_being_an_uplink_is_named)
 	assert_says(&f, &MUX, CARD_MISSING, "there is no interface eth1");
 	f = interface_facts();
 	f.link.is_ethernet = false;
-	assert_says(&f, &MUX, CARD_MISSING, "no Ethernet interface");
+	assert_says(&f, &MUX, CARD_MISSING, "not an Ethernet interface");
 	f = interface_facts();
 	strcpy(f.link.master, "br0");
 	assert_says(&f, &MUX, CARD_MISSING, "`ip link set eth1 nomaster`");
@@ -224,7 +224,7 @@ START_TEST(what_a_card_lacks_is_named_with_its_remedy)
 	assert_says(&f, &MUX, CARD_MISSING, "no PCI device 0000:3b:00.0");
 	f = pci_facts();
 	f.pci.is_network = false;
-	assert_says(&f, &MUX, CARD_MISSING, "no network card");
+	assert_says(&f, &MUX, CARD_MISSING, "not a NIC");
 	f = pci_facts();
 	strcpy(f.pci.dpdk_driver, "");
 	strcpy(f.pci.interface, "eth1");

@@ -570,7 +570,7 @@ START_TEST(what_is_wrong_with_the_socket_is_said)
 	open_port();
 	check_trouble("the VM does not run");
 	ck_assert_int_eq(mkdir(path, 0700), 0);
-	check_trouble("is no socket");
+	check_trouble("is not a socket");
 	ck_assert_int_eq(rmdir(path), 0);
 	const int fd = bind_socket();
 	check_trouble("nobody listens");

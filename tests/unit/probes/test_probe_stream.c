@@ -200,7 +200,7 @@ START_TEST(interim_responses_are_skipped_wherever_the_bytes_are_cut)
 	static const char *const rows[][2] = {
 		{ "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n", "" },
 		{ "HTTP/1.1 100\n\nHTTP/1.1 102\r\n\r\nHTTP/1.1 503 \r\n", "status 503, not 200-299" },
-		{ "HTTP/1.1 103 \r\nHTTP/1.1 200 OK\r\n\r\nhello", "the answer is no HTTP" },
+		{ "HTTP/1.1 103 \r\nHTTP/1.1 200 OK\r\n\r\nhello", "the answer is not HTTP" },
 		{ "HTTP/1.1 101 \r\n\r\nHTTP/1.1 200 OK\r\n", "status 101, not 200-299" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -136,7 +136,7 @@ START_TEST(files_that_cannot_be_documents_are_named_and_passed_over)
 	RUN("(echo '# Our VIPs'; echo 'They look like this:'; cat d/a.json) >d/README.md; echo '- hosts: all' "
 	    ">d/deploy.yml; "
 	    "echo '- command: anantactl apply -f .' >d/roles/lb/main.yml; ln -s .. d/roles/lb/up; ctl apply -f d --prune",
-	    0, "d/README.md is ignored", "d/deploy.yml is ignored: it is no document", "d/roles is ignored",
+	    0, "d/README.md is ignored", "d/deploy.yml is ignored: it is not a document", "d/roles is ignored",
 	    "vip 203.0.113.11 deleted");
 	RUN("ctl vip check d", 0, "d/deploy.yml is ignored", "no fault in 1 files");
 	RUN("ctl apply -f d/deploy.yml", 2, "d/deploy.yml: ");

@@ -137,7 +137,7 @@ START_TEST(what_is_no_whole_backup_or_would_overwrite_something_is_refused)
 	CHECK_RUN("ctl cluster restore $DIR/backup", 1,
 	          "the cluster holds 1 VIPs; a backup is restored into a new cluster");
 	CHECK_RUN("ctl cluster restore $DIR/nothing", 2, "No such file");
-	CHECK_RUN("ctl cluster restore /etc/hostname", 2, "is no backup of `anantactl cluster backup`");
+	CHECK_RUN("ctl cluster restore /etc/hostname", 2, "is not a backup of `anantactl cluster backup`");
 	CHECK_RUN("head -c 300 $DIR/backup > $DIR/cut; ctl cluster restore $DIR/cut", 2, "is damaged");
 	CHECK_RUN("sed 's/shop/ship/' $DIR/backup > $DIR/changed; ctl cluster restore $DIR/changed", 2, "is damaged");
 	CHECK_RUN("ctl cluster backup /nowhere/backup", 2, "/nowhere/backup: No such file");

@@ -146,7 +146,7 @@ START_TEST(every_refusal_says_why)
 	CHECK_ANSWER("GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 404 ", "there is only /metrics here");
 	CHECK_ANSWER("PUT /metrics HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 405 Method Not Allowed\r\nAllow: GET, HEAD\r\n",
 	             "only GET and HEAD are allowed");
-	CHECK_ANSWER("\x16\x03\x01", "HTTP/1.1 400 ", "this is no HTTP/1 request; TLS is not spoken here");
+	CHECK_ANSWER("\x16\x03\x01", "HTTP/1.1 400 ", "this is not an HTTP/1 request; TLS is not spoken here");
 	CHECK_ANSWER(long_one, "HTTP/1.1 431 ", "the request is too long");
 	ck_assert_uint_eq(n_wanted, 0);
 	end();

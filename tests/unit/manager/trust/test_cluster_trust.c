@@ -204,9 +204,9 @@ START_TEST(the_raft_port_is_for_present_managers_also_of_one_that_was_away_when_
 		RUN_UNTIL(&loop, v.closed_ns != 0);
 		ck_assert_uint_eq(counter_of(i, "refused_replicas"), 1);
 	}
-	CHECK_RUN("ctl audit --who manager/99", 0, "manager 99 is no member of the cluster");
+	CHECK_RUN("ctl audit --who manager/99", 0, "manager 99 is not a member of the cluster");
 	test_pki_write(path_of("stranger"), "manager/99");
-	CHECK_RUN(AS("stranger") "vip list", 1, "manager 99 is no member");
+	CHECK_RUN(AS("stranger") "vip list", 1, "manager 99 is not a member");
 
 	const uint32_t away = (cluster_leader(&cluster) + 1) % 3;
 	cluster_kill(&cluster, away, SIGKILL);
