@@ -26,13 +26,18 @@ static struct own_nodes count_own(const struct server *s)
 	return (struct own_nodes){ s->recovery->n_subscribed, store->muxes.n + store->hosts.n, store->vips.n > 0 };
 }
 
+static void note_former(struct recovery *r, uint64_t cluster_id)
+{
+	r->former_ids[r->n_former++ % FORMER_CLUSTERS_MAX] = cluster_id;
+}
+
 // Every replica looks twice a second, because the events of many joining hosts soon displace that of the decision.
 static void observe(const struct server *s)
 {
 	struct recovery *r = s->recovery;
 	const struct cluster_state *state = &s->machine.state;
 	if (r->cluster_id != state->store.cluster.cluster_id) { // the events were replaced, too
-		r->former_ids[r->n_former++ % FORMER_CLUSTERS_MAX] = r->cluster_id;
+		note_former(r, r->cluster_id);
 		r->cluster_id = state->store.cluster.cluster_id;
 		r->decision = DECISION_NONE;
 		r->seen_seq = 0;
@@ -67,13 +72,23 @@ static bool needs_restore(const struct server *s)
 	return foreign_nodes_need_restore(&s->recovery->nodes, count_own(s)) && !admits_all(s);
 }
 
+// Has the node served this cluster before? An operator can add a host, but only a mux registers a mux. The wrong backup may have the same names.
+static bool is_returning(const struct server *s, const struct node_info *known)
+{
+	const struct store *store = &s->machine.state.store;
+	return known != NULL && !known->awaits_agent && store->muxes.n > 0 && store->vips.n > 0 &&
+	       s->recovery->decision == DECISION_NONE;
+}
+
 int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err)
 {
 	const struct store *store = &s->machine.state.store;
 	const bool is_mux = sub->role == ROLE_MUX;
 	const char *name = sub->node.name;
-	const struct foreign_attempt attempt = { name, is_mux,
-		                                     (is_mux ? store_lookup_mux : store_lookup_host)(store, name) != NULL };
+	const struct node_info *known = (is_mux ? store_lookup_mux : store_lookup_host)(store, name);
+	const struct foreign_attempt attempt = { name, is_mux, known != NULL };
+	if (!admits(s, sub->cluster_id) && is_returning(s, known))
+		note_former(s->recovery, sub->cluster_id);
 	if (!admits(s, sub->cluster_id) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
 		return error_set(
 			err, ERR_CONFLICT,

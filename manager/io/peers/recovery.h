@@ -3,6 +3,7 @@
 // The operator decides by `cluster restore` or `cluster reset-nodes`. The event of either tells later leaders of the decision, at any schema.
 // A restore admits only the nodes of the clusters that it has replaced, so the wrong backup costs no node its state. A manager that has
 // started since does not know those clusters, and admits all nodes.
+// Managers whose data directories were put back need no decision: their own nodes return, with those that joined the same interim cluster.
 #pragma once
 
 #include "manager/io/service.h"

@@ -165,7 +165,7 @@ static void lose_managers_of(struct test_node *mux)
 	RUN_UNTIL(&loop, mux->store.vips.n == 1);
 	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "written");
 	lose_everything();
-	cluster_must(&cluster, OTHER_VIP " ; mux mux1 10.0.0.31");
+	cluster_must(&cluster, OTHER_VIP);
 	RUN_UNTIL(&loop, leader_counter("restore_needed") == 1);
 }
 
@@ -235,6 +235,15 @@ START_TEST(an_operator_begins_afresh_and_the_next_leader_knows_it)
 }
 END_TEST
 
+START_TEST(a_node_returns_at_once_to_a_cluster_that_knows_it)
+{
+	struct test_node mux;
+	lose_managers_of(&mux);
+	cluster_must(&cluster, "mux mux1 10.0.0.31");
+	end_with_vip(&mux, "203.0.113.99");
+}
+END_TEST
+
 START_TEST(a_node_that_joined_the_empty_cluster_follows_the_restore)
 {
 	struct test_node mux;
@@ -268,6 +277,6 @@ SUITE_MAIN("cluster_backup", a_new_cluster_goes_on_where_the_backup_of_the_lost_
            a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any,
            what_is_no_whole_backup_or_would_overwrite_something_is_refused,
            nodes_keep_their_state_until_the_restore_whatever_is_applied,
-           a_node_that_joined_the_empty_cluster_follows_the_restore,
+           a_node_that_joined_the_empty_cluster_follows_the_restore, a_node_returns_at_once_to_a_cluster_that_knows_it,
            an_opened_wall_is_an_event_before_the_cluster_is_finalized,
            an_operator_begins_afresh_and_the_next_leader_knows_it)

@@ -49,7 +49,7 @@ static void print_page(FILE *out)
 		"# Metrics\n\n"
 		"`anantactl metrics` exports these metrics to a file or over HTTP ([monitoring.md](../guides/monitoring.md)). "
 		"Times are in seconds. Most counters of a manager advance only while it leads, so take the sum or the maximum "
-	    "over all managers. Each value of a label has its own sample.\n\n"
+		"over all managers. Each value of a label has its own sample.\n\n"
 		"## Cluster\n\n%s",
 		head);
 	print_own(out, OF_CLUSTER);
