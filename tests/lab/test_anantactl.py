@@ -95,13 +95,14 @@ def parse_metrics(text):
             assert " " in meaning and "newer than this anantactl" not in meaning, f"says nothing: {line}"
         elif line.startswith("# TYPE "):
             _, _, family, kind = line.split(" ")
-            assert family == helped and kind == ("counter" if family.endswith("_total") else "gauge"), line
-            types[family] = kind
+            assert family == helped and kind in (("counter",) if family.endswith("_total") else ("gauge", "histogram")), line
+            series = {f"{family}_{part}": "counter" for part in ("bucket", "sum", "count")} if kind == "histogram" else {family: kind}
+            types.update({family: kind, **series})
         else:
             name, inside, value = SAMPLE.fullmatch(line).groups()
             labels = LABEL.findall(inside or "")
             assert ",".join(f'{label}="{text}"' for label, text in labels) == (inside or ""), line
-            assert name == family and (name, *labels) not in values, line
+            assert name in series and (name, *labels) not in values, line
             values[(name, *labels)] = float(value)
     return types, values
 
@@ -219,6 +220,7 @@ class Output(LabTest):
                 self.assertTrue(first[key] <= shown[kind][counter] <= last[key], f"{first[key]}, {shown[kind][counter]}, {last[key]}")
         sent = sum(first[("ananta_mux_vip_packets_total", ("mux", mux), ("vip", self.vip))] for mux in ("mux1", "mux2"))
         self.assertGreater(sent, 30)
+        self.assertGreaterEqual(sum(n for key, n in first.items() if key[0] == "ananta_dip_handshake_seconds_count" and ("vip", self.vip) in key), 30)
         self.assertEqual(first[("ananta_vip_endpoints_down", ("vip", self.vip))], 0)
         self.assertEqual([key for key in last if types[key[0]] == "counter" and last[key] < first.get(key, 0)], [])
 

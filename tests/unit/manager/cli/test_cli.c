@@ -265,7 +265,7 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		{ "ctl vip apply -f", "-f: needs a value" },
 		{ "ctl vip list --dip 1.2.3.4", "vip list: --dip ADDRESS does not belong here" },
 		{ "ctl vip list --frob", "--frob: unknown option" },
-		{ "ctl vip list -x", "-x: is no option" },
+		{ "ctl vip list -x", "-x: unknown option" },
 		{ "ctl vip list -o xml", "-o: must be \"text\" or \"json\", got \"xml\"" },
 		{ "ctl vip list --timeout 0", "--timeout: must be 1 to 3600 seconds, got \"0\"" },
 		{ "ctl vip list --managers mgr1", "managers: \"mgr1\" is not of the form ADDRESS:PORT" },

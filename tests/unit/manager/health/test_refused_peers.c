@@ -150,8 +150,19 @@ START_TEST(the_nodes_of_a_lost_cluster_wait_however_many_others_join)
 }
 END_TEST
 
-SUITE_MAIN("refused-peers", the_cause_of_a_mark_begins_with_the_reason,
-           who_comes_again_each_second_is_told_of_once_an_hour, many_peers_share_an_event_in_ten_seconds,
+START_TEST(a_host_that_a_pipeline_has_added_again_does_not_hide_the_loss)
+{
+	struct foreign_nodes f = { 0 };
+	const struct own_nodes own = { .n_registered = 1, .has_vips = true };
+	ck_assert(!foreign_nodes_on_attempt(&f, &(struct foreign_attempt){ .name = "host1", .is_registered = true }, own));
+	ck_assert(foreign_nodes_need_restore(&f, own));
+	foreign_nodes_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("refused-peers", a_host_that_a_pipeline_has_added_again_does_not_hide_the_loss,
+           the_cause_of_a_mark_begins_with_the_reason, who_comes_again_each_second_is_told_of_once_an_hour,
+           many_peers_share_an_event_in_ten_seconds,
            a_reason_that_changes_right_after_an_event_is_told_when_there_may_be_another,
            the_reason_is_known_for_a_while, the_peer_that_was_refused_longest_ago_makes_room,
            a_stray_node_blocks_nothing_and_joins_a_cluster_in_service,
