@@ -193,7 +193,7 @@ static void expect_same_traffic(const struct agent_fixture *one, const struct ag
 {
 	struct traffic_row row;
 	fixture_check_meters(&one->agent);
-	for (uint16_t i = 1; i <= one->agent.meters->high_water; i++) {
+	for (uint16_t i = 1; i <= FIXTURE_METERS; i++) {
 		if (!meters_read(one->agent.meters, i, one->config, &row))
 			continue;
 		const struct traffic_counts counts = fixture_traffic(other, &row.key);

@@ -254,7 +254,7 @@ START_TEST(a_connection_counts_its_handshake_its_packets_and_its_end)
 			                                   .handshakes[7] = 1,
 			                                   .handshake_us = 32000 };
 		const struct traffic_counts got = counts();
-		ck_assert_mem_eq(&got, &wanted, sizeof got);
+		ck_assert_int_eq(memcmp(&got, &wanted, sizeof got), 0);
 		send_out(&one, TCP_FIN | TCP_ACK, 0);
 		ck_assert_uint_eq(counts().open, 1);
 		ck_assert(send_in(&one, TCP_FIN | TCP_ACK, 0));
