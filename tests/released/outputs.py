@@ -153,6 +153,5 @@ def metrics_of(lab):
     found = set()
     for name, labels in (match.groups() for match in map(SAMPLE.fullmatch, text.splitlines()) if match):
         pairs = re.findall(r'([a-z_]+)="([^"]*)"', labels or "")
-        kind = types.get(name) or types[name.rpartition("_")[0]]  # a histogram has parts
-        found.add(f"{kind} {name}{{{','.join(f'{label}={value}' if label in ('reason', 'queue') else label for label, value in pairs)}}}")
+        found.add(f"{types[name]} {name}{{{','.join(f'{label}={value}' if label in ('reason', 'queue') else label for label, value in pairs)}}}")
     return found

@@ -244,8 +244,8 @@ void fixture_check_meters(const struct agent *a)
 struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key)
 {
 	struct traffic_row row;
-	for (uint16_t i = 1; i <= FIXTURE_METERS; i++)
-		if (meters_read(f->agent.meters, i, f->config, &row) && memcmp(&row.key, key, sizeof *key) == 0)
+	for (uint32_t i = 1; i <= f->agent.meters->high_water; i++)
+		if (meters_read(f->agent.meters, (uint16_t)i, f->config, &row) && memcmp(&row.key, key, sizeof *key) == 0)
 			return row.counts;
 	return (struct traffic_counts){ 0 };
 }

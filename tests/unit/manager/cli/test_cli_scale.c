@@ -417,7 +417,7 @@ START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
 	          "wrong port");
 	CHECK_RUN("ctl vip show " VIP " -o json --verbose | ctl vip apply -f -", 0, "unchanged");
 	CHECK_RUN("ctl metrics | grep '^# TYPE ananta_dip\\|\"" DIP "\"\\|failing{vip'", 0,
-	          "ananta_dip_handshake_seconds histogram\n", "le=\"0.00025\"} 0\n", "le=\"0.001\"} 1\n",
+	          "ananta_dip_handshake_seconds_bucket untyped\n", "le=\"0.00025\"} 0\n", "le=\"0.001\"} 1\n",
 	          "le=\"+Inf\"} 1\n", "} 0.0003\n", "ananta_vip_failing{vip=\"" VIP "\",cause=\"clients-refused\"} 1\n");
 	CHECK_RUN("ctl metrics --tenant tenant00002 | grep 'dip_conn\\|omitted\\|_up'", 0, "tenant=\"tenant00002\"",
 	          "ananta_dips_omitted 0\n");
