@@ -187,6 +187,7 @@ static int check_issuer(const struct manager_config *config, struct error *err)
 }
 
 // Only warnings, since the file may be meant for another machine. Without its certificates here, it evidently is.
+// They go to standard output, because scripts take any text on standard error for a fault of the file.
 static void check_addresses(const struct manager_config *config)
 {
 	const struct replica_info *own = manager_config_lookup(config, config->id);
@@ -199,7 +200,7 @@ static void check_addresses(const struct manager_config *config)
 		return;
 	for (int i = 0; i < 2; i++)
 		if (errs[i].code != 0)
-			fprintf(stderr, "%sananta-manager: warning: %s\n", log_priority(LOG_WARN), errs[i].text);
+			printf("%sananta-manager: warning: %s\n", log_priority(LOG_WARN), errs[i].text);
 }
 
 int main(int argc, char **argv)
