@@ -35,7 +35,7 @@ class DoctorTest(LabTest):
 
     def program(self, node, path, *options):
         done = self.lab.exec(node, f"ananta-{PROGRAMS[node]}", "--config", path, *options, check=False)
-        return f"{done.returncode} {done.stderr}"
+        return f"{done.returncode} {done.stdout}{done.stderr}"
 
     def local(self, node, **fields):
         """Through `env`, which gets the node's own /sys."""
