@@ -30,7 +30,8 @@
 #define SCHEMA_SCALE 6 // higher limits, leases as runs, and histories that any number of changes fit into
 #define SCHEMA_SERVERS 7 // walls.link_local, and site names in http probes
 #define SCHEMA_SERVED 8 // the history of settings, and health as clients experience it
+#define SCHEMA_SITES 9 // tokens, pools, servers that are their own DIP, and VIPs on a segment
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 8
+#define SCHEMA_KNOWN 9
 #endif
