@@ -1,16 +1,17 @@
-"""A node of a lab as a machine of its own, on which a real systemd starts what the packages install, as docs/guides/installing.md has it."""
+"""Machines on which a real systemd starts what the packages install. bare_machines.py puts several on one segment."""
 
 import atexit
 import functools
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import tempfile
 
-from harness import TOOLS
+from harness import REPOSITORY, TOOLS
 
-BUILD = os.path.dirname(os.environ["ANANTA_BIN"])
+BUILD = os.path.dirname(os.environ.get("ANANTA_BIN", f"{REPOSITORY}/build/release/bin"))
 SERVICES = {"mgr": ("ananta-manager", "manager"), "mux": ("ananta-mux", "mux"), "host": ("ananta-agent", "agent")}
 PATHS = {  # of the installed examples
     "manager": {"data_dir": "/var/lib/ananta/manager"},
@@ -18,19 +19,71 @@ PATHS = {  # of the installed examples
     "agent": {"state_dir": "/run/ananta/agent", "local_socket": "/run/ananta/agent.sock"},
 }
 BIRD = {"file": "/etc/bird/ananta.conf", "control": "/run/bird/bird.ctl"}
-ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive", "SYSTEMD_PAGER": "", "SYSTEMD_COLORS": "0"}
+ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive", "SYSTEMD_PAGER": "", "SYSTEMD_COLORS": "0"}
+
+
+def run(argv, check=True, stdin="", timeout_s=120):
+    done = subprocess.run(argv, env=ENVIRONMENT, input=stdin, capture_output=True, text=True, timeout=timeout_s, check=False)
+    if check and done.returncode != 0:
+        raise AssertionError(f"{' '.join(argv)}: exit code {done.returncode}: {done.stderr}{done.stdout}")
+    return done
 
 
 @functools.cache
 def package_of(build, name):
+    """Packs in a hurry: without compression, and without the dependencies on libraries, which this machine has."""
     directory = tempfile.mkdtemp(prefix="ananta-package-")
     atexit.register(shutil.rmtree, directory)
-    subprocess.run(["cpack", "--config", f"{build}/CPackConfig.cmake", "-B", directory, "-D", f"CPACK_COMPONENTS_ALL={name}"],
+    subprocess.run(["cpack", "--config", f"{build}/CPackConfig.cmake", "-B", directory, "-D", f"CPACK_COMPONENTS_ALL={name}",
+                    "-D", "CPACK_DEBIAN_PACKAGE_SHLIBDEPS=OFF", "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"],
                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
     return next(f"{directory}/{made}" for made in os.listdir(directory) if made.endswith(".deb"))
 
 
-class Machine:
+class System:
+    """A systemd with files of its own, in a network namespace."""
+
+    booted = None
+    pid = ""
+
+    def boot(self, *arguments):
+        """Takes the arguments of tools/boot_machine."""
+        self.booted = subprocess.Popen(["setpriv", "--pdeathsig", "TERM", f"{TOOLS}/boot_machine", *arguments], start_new_session=True,
+                                       stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.pid = self.booted.stdout.readline().strip()
+        if not self.pid:
+            raise AssertionError(f"systemd does not start: {self.booted.stderr.read()}")
+
+    def halt(self):
+        """Kills all its processes at once."""
+        if self.booted:
+            self.booted.terminate()
+            self.booted.communicate()
+        self.booted, self.pid = None, ""
+
+    def path(self, path):
+        """Of a file there, as this machine sees it."""
+        assert self.pid, "the machine is off"
+        return f"/proc/{self.pid}/root{path}"
+
+    def write(self, path, text):
+        file = pathlib.Path(self.path(path))
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text, encoding="utf-8")
+
+    def command(self, *argv):
+        """The command line that runs argv there."""
+        assert self.pid, "the machine is off"
+        return ["nsenter", "--all", f"--target={self.pid}", *argv]
+
+    def run(self, *argv, check=True, stdin="", timeout_s=120):
+        return run(self.command(*argv), check, stdin, timeout_s)
+
+    def systemctl(self, *arguments, **more):
+        return self.run("systemctl", *arguments, **more)
+
+
+class Machine(System):
     """Takes the place of a node's programs, which must have ended; the managers' data and the certificate are the node's.
 
     `paths` replaces those of the example; `shared` are directories of this machine that appear there, too."""
@@ -44,32 +97,15 @@ class Machine:
         shared = [f"{directory}:{directory}" for directory in shared]
         if self.name == "manager":
             shared.append(f"{lab.directory}/{node}/data:{self.paths['data_dir']}")
-        self.boot = subprocess.Popen([f"{TOOLS}/boot_machine", self.directory, f"{lab.prefix}-{node}", *shared],
-                                     stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        self.pid = self.boot.stdout.readline().strip()
-        if not self.pid:
-            said = self.boot.stderr.read()
+        try:
+            self.boot(self.directory, f"{lab.prefix}-{node}", *shared)
+        except AssertionError:
             self.close()
-            raise AssertionError(f"systemd does not start: {said}")
+            raise
 
     def close(self):
-        self.boot.terminate()
-        self.boot.communicate()
+        self.halt()
         shutil.rmtree(self.directory)
-
-    def path(self, path):
-        """Of a file there, as this machine sees it."""
-        return f"/proc/{self.pid}/root{path}"
-
-    def run(self, *argv, check=True):
-        done = subprocess.run(["nsenter", "--all", f"--target={self.pid}", *argv], env=ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=60, check=False)
-        if check and done.returncode != 0:
-            raise AssertionError(f"{' '.join(argv)}: exit code {done.returncode}: {done.stderr}{done.stdout}")
-        return done
-
-    def systemctl(self, *arguments, **more):
-        return self.run("systemctl", *arguments, **more)
 
     def state(self):
         """Of the unit: "active", "activating", ..."""

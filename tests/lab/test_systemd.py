@@ -43,14 +43,8 @@ for line in sys.stdin:
 """
 
 
-def write(machine, path, text):
-    file = pathlib.Path(machine.path(path))
-    file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(text, encoding="utf-8")
-
-
 def start_bird(machine):
-    write(machine, "/etc/bird/bird.conf", 'log syslog all;\ninclude "/etc/bird/ananta.conf";\n')
+    machine.write("/etc/bird/bird.conf", 'log syslog all;\ninclude "/etc/bird/ananta.conf";\n')
     machine.systemctl("restart", "bird")
 
 
@@ -83,18 +77,18 @@ class Machines(unittest.TestCase):
     def assert_writes_only(self, machine, *directories):
         """Runs a script in the service's sandbox, as a part of its reload. Other programs have secrets on that machine."""
         other = "mux" if machine.name == "manager" else "manager"
-        write(machine, f"/etc/ananta/{other}.json",
-              json.dumps({"tls": "/etc/ananta/other", "issuer": {"dir": "/srv/signer"}, "audit": {"file": "/srv/record"}}))
+        machine.write(f"/etc/ananta/{other}.json",
+                      json.dumps({"tls": "/etc/ananta/other", "issuer": {"dir": "/srv/signer"}, "audit": {"file": "/srv/record"}}))
         secrets = ["/etc/ananta/other/tls.key", "/srv/signer/ca.key", "/srv/record", "/etc/ananta/viewer/tls.key",
                    f"/etc/ananta/{'mux' if machine.name == 'agent' else 'agent'}.json"]
         for secret in secrets:
-            write(machine, secret, "secret")
+            machine.write(secret, "secret")
             os.chmod(machine.path(secret), 0o600)
-        write(machine, "/usr/local/secrets", " ".join(secrets))
-        write(machine, "/usr/local/probe", SANDBOX_PROBE)
+        machine.write("/usr/local/secrets", " ".join(secrets))
+        machine.write("/usr/local/probe", SANDBOX_PROBE)
         tls = machine.paths.get("tls", "/etc/ananta/tls")
-        write(machine, f"/etc/systemd/system/{machine.service}.service.d/probe.conf",
-              f"[Service]\nExecReload=/bin/sh /usr/local/probe {tls} {' '.join(directories)}\n")
+        machine.write(f"/etc/systemd/system/{machine.service}.service.d/probe.conf",
+                      f"[Service]\nExecReload=/bin/sh /usr/local/probe {tls} {' '.join(directories)}\n")
         machine.systemctl("daemon-reload")
         machine.systemctl("reload", machine.service)
         eventually(lambda: "probe: done" in machine.journal(), "the journal has it")
@@ -172,7 +166,7 @@ class Systemd(Machines, LabTest):
         # BFD may come up after BGP. The router's timeout is below a second once the mux has sent "Up" (RFC 5880 section 6.8.3), which the watchdog needs.
         sessions = ("birdc", "-r", "-s", f"{self.lab.directory}/router1/bird.ctl", "show", "bfd", "sessions")
         eventually(lambda: re.search(r"^10\.0\.0\.31 .* Up .* 0\.\d+$", self.lab.exec("router1", *sessions).stdout, re.MULTILINE), "BFD is up")
-        write(machine, "/etc/ananta/mux.json", json.dumps(configuration))
+        machine.write("/etc/ananta/mux.json", json.dumps(configuration))
         machine.run("kill", "-STOP", machine.show("MainPID")["MainPID"])
         eventually(lambda: "event=watchdog-kills" in machine.journal(), "the watchdog ends it")
         told = eventually(lambda: re.findall(r"routers_told=\d+ of=\d+", machine.journal()), "the watchdog tells the routers")
@@ -188,10 +182,10 @@ class Systemd(Machines, LabTest):
         eventually(lambda: "Established" in machine.run("birdc", "show", "protocols", check=False).stdout, "BIRD runs")
         before = machine.show("MainPID", "ActiveState")
         configuration = json.loads(pathlib.Path(machine.path("/etc/ananta/mux.json")).read_text(encoding="utf-8"))
-        write(machine, "/etc/ananta/mux.json", "{")
+        machine.write("/etc/ananta/mux.json", "{")
         self.assertNotEqual(machine.systemctl("reload", "ananta-mux", check=False).returncode, 0)
         configuration["bgp"]["peers"][0]["name"] = "renamed"
-        write(machine, "/etc/ananta/mux.json", json.dumps({**configuration, "max_pins": 77}))
+        machine.write("/etc/ananta/mux.json", json.dumps({**configuration, "max_pins": 77}))
         machine.systemctl("reload", "ananta-mux")
         eventually(lambda: re.search(r"peer_renamed .* Established", machine.run("birdc", "show", "protocols").stdout), "BIRD has the new peer")
         eventually(lambda: "need a restart: max_pins" in machine.run("journalctl", "--priority=warning..warning").stdout, "the journal warns")
@@ -223,7 +217,7 @@ class Systemd(Machines, LabTest):
         machine = self.boot("host1", paths={"state_dir": "/run/ananta/agent/state"})
         self.start(machine)
         machine.systemctl("stop", "ananta-agent")
-        write(machine, "/srv/roots/state/file", "")
+        machine.write("/srv/roots/state/file", "")
         machine.run("runuser", "--user", "ananta-agent", "--", "sh", "-ec",
                     "ln -s /srv/roots/state/file /etc/ananta/tls/more.key; mv /run/ananta/agent /run/ananta/away; ln -s /srv/roots /run/ananta/agent")
         self.assertIn("/run/ananta/agent is a link", machine.run("/usr/lib/ananta/ananta-agent-setup", "prepare").stderr)
@@ -263,12 +257,12 @@ class OwnLabs(Machines):
 
         self.lab.lab("kill", "host1", "TERM", "--program", "bird")
         host = self.boot("host1", routes={"interface": "routes0", "table": 120}, workers=2, proxy_arp=True)
-        write(host, "/etc/ananta/manager.json", '{"data_dir": "/srv/later", "issuer": {"dir": "/etc/ananta"}}')
-        write(host, "/etc/ananta/ca.key", "secret")
+        host.write("/etc/ananta/manager.json", '{"data_dir": "/srv/later", "issuer": {"dir": "/etc/ananta"}}')
+        host.write("/etc/ananta/ca.key", "secret")
 
         printed = self.lab.exec("mux1", f"{BUILD}/bin/ananta-mux", "--config", f"{self.lab.directory}/mux1/mux.json", "--print-bird").stdout
         mux = self.boot("mux1", bgp={"operator_file": "/etc/bird/ananta.conf"}, uplink={"interface": "eth0", "driver": "auto"})
-        write(mux, "/etc/bird/ananta.conf", printed)
+        mux.write("/etc/bird/ananta.conf", printed)
         for machine in (manager, host, mux):
             self.start(machine)
         self.assert_unit_is_good(manager)
@@ -281,7 +275,7 @@ class OwnLabs(Machines):
         self.assertEqual(self.lab.http(VIP, 10)["errors"], [])
         eventually(lambda: VIP in manager.run("cat", "/srv/audit/record").stdout and VIP in manager.journal(), "the audit record is exported")
 
-        write(host, "/srv/later/log", "secret")
+        host.write("/srv/later/log", "secret")
         inside = ["nsenter", "--mount", "--target", host.show("MainPID")["MainPID"]]
         self.assertEqual(host.run(*inside, "sh", "-c", "cat /srv/later/log /etc/ananta/ca.key; echo no more").stdout, "no more\n")
 
