@@ -263,7 +263,8 @@ int bgp_config_text(const struct bgp_file_config *c, const struct node_config *n
 {
 	const struct ip_prefix *address = node_config_address(node, false);
 	const struct ip_prefix *address6 = node_config_address(node, true);
-	struct bird_place at = { .tap = node->tap, .table = routes->table };
+	struct bird_place at = { .tap = node->uplink_is_shared ? node->uplink_interface : node->tap,
+		                     .table = routes->table };
 	if (address != NULL)
 		at.address = address->addr;
 	if (address6 != NULL)

@@ -1,9 +1,13 @@
 #include "common/io/node_config.h"
 
+#include <net/if.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "common/model/shared_names.h"
 #include "common/packet/headers.h"
 #include "common/packet/mtu.h"
 #include "common/packet/vlan.h"
@@ -177,6 +181,31 @@ static void read_links(struct node_config *c, struct json_reader *r)
 	memcpy(c->uplink_device, c->links[0].device, sizeof c->uplink_device);
 }
 
+static void check_shared(struct node_config *c, struct json_reader *r)
+{
+	if (c->n_links > 0 || c->uplink_interface[0] == '\0')
+		json_reader_fail(r, "shared", "needs one \"interface\": the one that has the machine's address");
+	if (c->uplink_vlan != 0)
+		json_reader_fail(r, "vlan", "does not go with \"shared\": name the VLAN's own interface as \"interface\"");
+	if (json_reader_has(r, "driver") && strcmp(c->uplink_driver, "af_xdp") == 0)
+		json_reader_fail(r, "driver", "must be \"auto\" or \"af_packet\" on a shared uplink");
+	strcpy(c->uplink_driver, "af_packet");
+	c->uplink_is_auto = false;
+}
+
+// Returns Ethernet's MTU for a missing interface, so that the file can be checked on another machine.
+static uint32_t mtu_of_interface(const char interface[IFNAMSIZ])
+{
+	struct ifreq request = { .ifr_mtu = 1500 };
+	const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	memcpy(request.ifr_name, interface, IFNAMSIZ);
+	if (fd >= 0) {
+		(void)ioctl(fd, SIOCGIFMTU, &request);
+		close(fd);
+	}
+	return (uint32_t)request.ifr_mtu < MTU_MAX ? (uint32_t)request.ifr_mtu : MTU_MAX;
+}
+
 static void read_uplink(struct node_config *c, struct json_reader *r)
 {
 	json_t *object = json_reader_object(r, "uplink", true);
@@ -197,6 +226,9 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	c->uplink_is_auto = is_auto && c->uplink_interface[0] != '\0';
 	if (!is_auto && strcmp(c->uplink_driver, "af_xdp") != 0 && strcmp(c->uplink_driver, "af_packet") != 0)
 		json_reader_fail(&uplink, "driver", "must be \"auto\", \"af_xdp\" or \"af_packet\"");
+	json_reader_bool_or(&uplink, "shared", &c->uplink_is_shared);
+	if (c->uplink_is_shared)
+		check_shared(c, &uplink);
 	(void)!json_reader_finish(&uplink);
 }
 
@@ -258,27 +290,41 @@ void node_config_check_made(const struct node_config *c, struct json_reader *r, 
 		                 is_uplink ? "uplink" : "tap");
 }
 
+static void read_tap(struct node_config *c, struct json_reader *r)
+{
+	json_reader_string(r, "tap", c->tap, sizeof c->tap);
+	if (c->tap[0] == '\0')
+		json_reader_fail(r, "tap", "must name the interface to make for the node's own traffic");
+	node_config_check_made(c, r, "tap", c->tap);
+}
+
+void node_config_default_tap(struct node_config *c, enum node_role role)
+{
+	if (c->tap[0] == '\0')
+		(void)text_copy(c->tap, sizeof c->tap, role == ROLE_MUX ? SHARED_MUX_TAP : SHARED_AGENT_TAP);
+}
+
 void node_config_read(struct node_config *c, struct json_reader *r)
 {
 	memset(c, 0, sizeof *c);
 	strcpy(c->uplink_driver, "af_xdp");
-	uint64_t mtu = NODE_MTU_DEFAULT;
 	json_reader_string(r, "name", c->name, sizeof c->name);
 	if (!text_is_name(c->name))
 		json_reader_fail(r, "name", "must be 1 to 63 of A-Z a-z 0-9 . _ -");
 	read_addresses(c, r);
 	read_uplink(c, r);
-	json_reader_string(r, "tap", c->tap, sizeof c->tap);
-	if (c->tap[0] == '\0')
-		json_reader_fail(r, "tap", "must name the interface to make for the node's own traffic");
-	node_config_check_made(c, r, "tap", c->tap);
-	if (c->n_links == 0)
+	if (!c->uplink_is_shared || json_reader_has(r, "tap"))
+		read_tap(c, r);
+	if (c->n_links == 0 && (!c->uplink_is_shared || json_reader_has(r, "gateways")))
 		read_gateways(c, r);
 	else if (json_reader_has(r, "gateways"))
 		json_reader_fail(r, "gateways", "leave this out: each of the uplink's \"links\" has its own");
+	if (c->uplink_is_shared)
+		c->n_gateways = 0;
 	read_managers(c, r);
 	strcpy(c->tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(r, "tls", c->tls_dir, sizeof c->tls_dir);
+	uint64_t mtu = c->uplink_is_shared ? mtu_of_interface(c->uplink_interface) : NODE_MTU_DEFAULT;
 	json_reader_u64_or(r, "mtu", 576, MTU_MAX, &mtu);
 	c->mtu = (uint32_t)mtu;
 	if (mtu < IP6_MTU_MIN && (node_config_address(c, true) != NULL || node_config_gateway(c, true) != NULL))

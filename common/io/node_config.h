@@ -10,6 +10,8 @@
 //
 // With two routed links, "uplink" has "links" instead, each with an interface or device, addresses and "gateways". The node's own address is then in no
 // link's subnet, and is announced by BGP (docs/guides/uplinks.md).
+//
+// With "shared": true beside "interface", the program runs beside the machine's own network (common/sharing/shared_uplink.h).
 #pragma once
 
 #include "common/base/error.h"
@@ -46,6 +48,7 @@ struct node_config {
 	char uplink_interface[16]; // "" when a device is given
 	char uplink_driver[16]; // "af_xdp" or "af_packet"; or "auto", until card_choose_driver replaces it
 	bool uplink_is_auto; // the file says "auto" for an interface
+	bool uplink_is_shared; // the machine keeps the interface and its addresses. Its routes apply, so n_gateways is 0
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
 	uint32_t n_links; // 0, or NODE_LINKS: then the uplink above is the first link, and `gateways` has those of both
@@ -67,6 +70,9 @@ struct node_config {
 
 // Defaults, then reads the shared fields with r; the caller reads its own and calls json_reader_finish.
 void node_config_read(struct node_config *c, struct json_reader *r);
+
+// Names the tap of a shared uplink, unless the file has done so.
+void node_config_default_tap(struct node_config *c, enum node_role role);
 
 // The node's address of a family, or NULL; the first gateway of a family, or NULL.
 const struct ip_prefix *node_config_address(const struct node_config *c, bool is_ip6);

@@ -32,6 +32,13 @@ bool neighbor_table_insert6(struct neighbor_table *t, const uint8_t *ip6)
 	return true;
 }
 
+void neighbor_table_fix(struct neighbor_table *t, const struct mac *mac)
+{
+	t->entries[0] = (struct neighbor){ .mac = *mac, .state = NEIGHBOR_REACHABLE, .has_mac = true };
+	t->n = 1;
+	t->is_fixed = true;
+}
+
 // ---- signs of life ----
 
 uint32_t neighbor_table_answering(const struct neighbor_table *t)
@@ -106,7 +113,7 @@ static void confirm(struct neighbor *n, struct mono_time now)
 
 void neighbor_table_on_arp(struct neighbor_table *t, const struct arp_info *arp, struct mono_time now)
 {
-	for (uint32_t i = 0; i < t->n; i++) {
+	for (uint32_t i = 0; !t->is_fixed && i < t->n; i++) {
 		struct neighbor *n = &t->entries[i];
 		if (n->ip != arp->sender_ip)
 			continue;
@@ -149,7 +156,7 @@ void neighbor_table_on_nd(struct neighbor_table *t, const struct nd_info *nd, st
 {
 	bool is_advertisement = nd->type == ICMP6_NEIGHBOR_ADVERTISEMENT;
 	const uint8_t *who = is_advertisement ? nd->target : nd->src;
-	for (uint32_t i = 0; i < t->n; i++) {
+	for (uint32_t i = 0; !t->is_fixed && i < t->n; i++) {
 		struct neighbor *n = &t->entries[i];
 		if (memcmp(n->ip6, who, sizeof n->ip6) != 0)
 			continue;
@@ -186,7 +193,7 @@ static uint32_t write_request(const struct neighbor_table *t, const struct neigh
 
 uint32_t neighbor_table_step(struct neighbor_table *t, struct mono_time now, uint8_t *frame)
 {
-	for (uint32_t i = 0; i < t->n; i++) {
+	for (uint32_t i = 0; !t->is_fixed && i < t->n; i++) {
 		struct neighbor *n = &t->entries[i];
 		const bool is_quiet = watch_is_due(t, n, now);
 		const bool is_due = probe_is_due(n, now);

@@ -52,6 +52,7 @@ struct neighbor_table {
 	struct mac my_mac;
 	bool is_ip6;
 	bool is_watched;
+	bool is_fixed;
 	be32 my_ip;
 	uint8_t my_ip6[16];
 	uint32_t n;
@@ -66,6 +67,9 @@ void neighbor_table_init6(struct neighbor_table *t, const struct mac *my_mac, co
 // Adds a next hop to keep resolved. False when the table is full.
 bool neighbor_table_insert(struct neighbor_table *t, be32 ip);
 bool neighbor_table_insert6(struct neighbor_table *t, const uint8_t *ip6);
+
+// Makes `mac` the only next hop, for good. The table then sends no requests and learns nothing.
+void neighbor_table_fix(struct neighbor_table *t, const struct mac *mac);
 
 // An ARP packet was seen, request or reply: a sender that is ours to know confirms its MAC.
 void neighbor_table_on_arp(struct neighbor_table *t, const struct arp_info *arp, struct mono_time now);

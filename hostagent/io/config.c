@@ -103,6 +103,7 @@ int agent_file_config_read(const char *path, struct agent_file_config *ret_confi
 		return code;
 	json_reader_init(&r, root, "", err);
 	node_config_read(&ret_config->node, &r);
+	node_config_default_tap(&ret_config->node, ROLE_AGENT);
 	read_own(ret_config, &r);
 	code = json_reader_finish(&r);
 	json_decref(root);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/shared_names.h"
 #include "mux/core/pins/pins.h"
 #include "mux/core/routes/watchdog.h"
 
@@ -76,10 +77,15 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 		return code;
 	json_reader_init(&r, root, "", err);
 	node_config_read(&ret_config->node, &r);
+	node_config_default_tap(&ret_config->node, ROLE_MUX);
 	read_encap_sources(&ret_config->node, &r);
-	routes_config_read(&ret_config->routes, &ret_config->node, &r);
+	ret_config->routes = (struct routes_config){ .interface = SHARED_MUX_TUN, .table = SHARED_MUX_TABLE };
+	if (!ret_config->node.uplink_is_shared || json_reader_has(&r, "routes"))
+		routes_config_read(&ret_config->routes, &ret_config->node, &r);
 	bgp_config_read(&ret_config->bgp, &ret_config->node, &r);
 	json_reader_u64_or(&r, "workers", 1, MUX_WORKERS_MAX, &n_workers);
+	if (ret_config->node.uplink_is_shared && n_workers > 1)
+		json_reader_fail(&r, "workers", "must be 1 on a shared uplink: more workers need an interface of their own");
 	json_reader_u64_or(&r, "max_pins", 0, MAX_PINS_LIMIT, &max_pins);
 	json_reader_u64_or(&r, "drain_on_stop_ms", 0, 600000, &drain_on_stop_ms);
 	json_reader_u64_or(&r, "max_pps", 0, MAX_PPS_LIMIT, &ret_config->max_pps);
