@@ -17,9 +17,10 @@ static inline bool settings_have_host_address(const struct cluster_settings *s, 
 }
 
 // Do `hosts.prefixes` say all that an agent needs of another host, apart from moves? A revoked host is an exception to them.
+// So is a shared one, since a prefix does not vouch for an address that a VIP lists as a DIP.
 static inline bool settings_cover_host(const struct cluster_settings *s, const struct node_info *host)
 {
-	return !host->is_revoked && settings_have_host_address(s, &host->addr) &&
+	return !host->is_revoked && !host->is_shared && settings_have_host_address(s, &host->addr) &&
 	       (ip_addr_is_unspecified(&host->addr6) || settings_have_host_address(s, &host->addr6));
 }
 

@@ -1,0 +1,28 @@
+// A machine whose agent shares its uplink is a backend itself: each address of its host is also a DIP.
+//
+// The managers derive these DIPs from the host, from SCHEMA_SITES on. They bear the host's name in place of a VM's, and have no MAC.
+#pragma once
+
+#include <string.h>
+
+#include "common/model/objects/store.h"
+#include "common/model/shared_names.h"
+
+static inline bool dip_info_is_machine(const struct dip_info *dip)
+{
+	return dip != NULL && strcmp(dip->interface, SHARED_MACHINE_PORT) == 0;
+}
+
+static inline bool node_info_shares(const struct node_info *node, const struct ip_addr *addr)
+{
+	return node != NULL && node->is_shared && !ip_addr_is_unspecified(addr) &&
+	       (ip_addr_equal(addr, &node->addr) || ip_addr_equal(addr, &node->addr6));
+}
+
+// The host that has this DIP as its own address, or NULL.
+static inline const struct node_info *store_lookup_machine(const struct store *s, const struct ip_addr *addr)
+{
+	const struct dip_info *dip = store_lookup_dip(s, addr);
+	const struct node_info *host = dip_info_is_machine(dip) ? store_lookup_host(s, dip->host) : NULL;
+	return node_info_shares(host, addr) ? host : NULL;
+}
