@@ -360,6 +360,7 @@ struct node_info node_config_info(const struct node_config *c)
 	struct node_info node = { .addr = c->address.addr,
 		                      .addr6 = c->address6.addr,
 		                      .routes_follow = c->routes_follow,
+		                      .is_shared = c->uplink_is_shared,
 		                      .n_encap_sources = c->n_encap_sources };
 	memcpy(node.encap_sources, c->encap_sources, sizeof node.encap_sources);
 	memcpy(node.name, c->name, sizeof node.name);

@@ -65,6 +65,7 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
 	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },
 	{ .type = FIELD_FLAG, AT(node_info, awaits_agent) },
+	{ .type = FIELD_FLAG, AT(node_info, is_shared) },
 	{ NUMBER(node_info, drain), .most = HOST_DRAINED },
 	{ NUMBER(node_info, drained_since_ms) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },

@@ -74,6 +74,7 @@ struct node_info { // a mux, or a host with its agent
 	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
 	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
 	bool awaits_agent; // of a host that an operator has added: its agent has not registered yet
+	bool is_shared; // its addresses are the machine's own (machine.h)
 	uint8_t drain; // of a host: enum host_drain; only operators set it
 	uint64_t drained_since_ms; // the managers' own
 	uint32_t n_encap_sources;
