@@ -6,6 +6,7 @@
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/io/manager_link.h"
+#include "common/model/objects/machine.h"
 
 bool status_report_is_due(const struct status_report *last, uint64_t now_ms, uint64_t clock_ms)
 {
@@ -104,6 +105,8 @@ uint32_t node_names_make_set(struct node_name *keys, uint32_t n)
 
 void host_census_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip)
 {
+	if (dip_info_is_machine(dip))
+		return;
 	census->n_attached++;
 	if (host != NULL && outside_addr_for(&host->outside, &dip->dip) != NULL)
 		++*(dip->outside_slot != 0 ? &census->n_with_block : &census->n_without_block);

@@ -110,6 +110,7 @@ struct agent_config *data_plane_set_config(struct data_plane *dp, struct agent_c
 {
 	struct agent_config *old = dp->config;
 	make_room6(dp, config);
+	agent_config_set_machine_mac(config, &dp->loop.agent.settings.uplink_mac);
 	if (vm_ports_mark_unwanted(&dp->vms, config))
 		close_marked(dp);
 	vm_ports_set_wanted(&dp->vms, config);

@@ -629,7 +629,7 @@ static void ask_macs(struct loop *l, struct mono_time now)
 	l->macs_asked = now;
 	for (uint32_t i = 0; i < config->n_dips; i++) {
 		const struct agent_dip *dip = &config->dips[i];
-		if (dip->port == AGENT_NO_PORT || !l->agent.port_is_open[dip->port])
+		if (dip->port == AGENT_NO_PORT || dip->port == config->machine_port || !l->agent.port_is_open[dip->port])
 			continue;
 		const uint32_t n = vm_macs_write_question(macs, dip, &config->ports[dip->port].mac, frame);
 		n_asked[dip->port] += n > 0 && loop_write_vm(l, dip->port, frame, n);

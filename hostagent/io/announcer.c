@@ -57,7 +57,7 @@ static uint32_t list_routes(const struct data_plane *dp, const struct agent_conf
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < c->n_dips; i++)
-		if (is_forwarded(dp, c->dips[i].port))
+		if (is_forwarded(dp, c->dips[i].port) && c->dips[i].port != c->machine_port)
 			routes[n++] = (struct routed_vip){ .vip = c->dips[i].dip };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++) {
 		const struct addr_pair_slot *via = &c->local_vias.slots[i];

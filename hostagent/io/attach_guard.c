@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/log.h"
+#include "common/model/objects/machine.h"
 
 #define COMMAND_MS 8000
 #define UNDONE "attachment-undone"
@@ -100,6 +101,8 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		if (c->key.kind != OBJECT_DIP || c->is_delete || strcmp(c->dip.host, g->host) != 0)
+			continue;
+		if (dip_info_is_machine(&c->dip)) // it takes no interface from the host
 			continue;
 		const struct dip_info *before = store_lookup_dip(store, &c->key.addr);
 		const bool was_here = before != NULL && strcmp(before->host, g->host) == 0;

@@ -52,14 +52,17 @@ static int open_socket(const struct probe_what *what, int type, const char *devi
 	int fd = socket(ip_addr_is_v4(&what->dip) ? AF_INET : AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return give_up(fd, "open a socket", err);
-	if (device[0] != '\0' && (setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, device, (socklen_t)strlen(device)) != 0 ||
-	                          !set_option(fd, SOL_SOCKET, SO_DONTROUTE, 1)))
+	if (!what->is_machine && device[0] != '\0' &&
+	    (setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, device, (socklen_t)strlen(device)) != 0 ||
+	     !set_option(fd, SOL_SOCKET, SO_DONTROUTE, 1)))
 		return give_up(fd, "bind to the tap", err);
 	return fd;
 }
 
 static bool bind_source(int fd, const struct probe_what *what, const struct ip_addr *source, uint16_t port)
 {
+	if (what->is_machine) // the kernel chooses, as it does for the machine's other clients
+		return true;
 	const struct ip_addr any = ip_addr_is_v4(&what->dip) ? ip_addr_from_v4(0) : (struct ip_addr){ { 0 } };
 	union probe_address from;
 	socklen_t n = probe_address_fill(&from, ip_addr_is_unspecified(source) ? &any : source, port);

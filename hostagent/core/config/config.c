@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/model/objects/machine.h"
 #include "hostagent/core/config/config_build.h"
 #include "hostagent/core/walls/wall_peers.h"
 
@@ -99,6 +100,22 @@ static enum dip_problem assign_port(struct agent_config *c, const struct dip_inf
 		memcpy(&port->mac, info->mac, MAC_BYTES);
 	*ret_port = slot;
 	return DIP_OK;
+}
+
+// The machine gets its port before new VMs can take the last one.
+static void add_machine_port(struct config_build *b)
+{
+	struct agent_config *c = b->config;
+	c->machine_port = AGENT_NO_PORT;
+	for (uint32_t i = 0; i < c->own.n; i++)
+		if (dip_info_is_machine(config_own_dip(b, i)))
+			(void)assign_port(c, config_own_dip(b, i), &c->machine_port);
+}
+
+void agent_config_set_machine_mac(struct agent_config *c, const struct mac *mac)
+{
+	if (c->machine_port != AGENT_NO_PORT)
+		c->ports[c->machine_port].mac = *mac;
 }
 
 static void add_local_dips(struct config_build *b)
@@ -248,6 +265,7 @@ static void fill(struct config_build *b)
 	}
 	if (b->previous != NULL)
 		keep_ports(b);
+	add_machine_port(b);
 	add_local_dips(b);
 	add_moves(b);
 	add_muxes(b);

@@ -234,6 +234,7 @@ struct own_dips {
 struct agent_config {
 	uint64_t version; // of the store it was built from
 	uint16_t n_ports; // size of ports[], used or not
+	uint16_t machine_port; // of a shared host's own addresses (common/model/objects/machine.h), or AGENT_NO_PORT
 	uint32_t n_dips;
 	const struct addr_handles *handles; // of the process
 	struct agent_vm_port *ports;
@@ -307,6 +308,9 @@ bool agent_config_concerns_vms(const struct agent_config *c, const struct store 
 
 void agent_config_destroy(struct agent_config *c); // NULL is fine
 
+// The store does not know the machine's MAC. Call this before a worker reads the snapshot.
+void agent_config_set_machine_mac(struct agent_config *c, const struct mac *mac);
+
 // The next DIP whose flows end: a VM had it in `before`, and another one has it in `now`, or none, or its move is over here; *cursor is 0 at first. 0: there are no more.
 struct addr_ref agent_config_next_gone(const struct agent_config *before, const struct agent_config *now,
                                        uint32_t *cursor);
@@ -360,6 +364,12 @@ static inline uint16_t agent_config_lookup_dip(const struct agent_config *c, str
 {
 	const struct addr_slot *slot = addr_map_lookup(&c->local_dips, dip);
 	return slot == NULL ? AGENT_NO_PORT : slot->value;
+}
+
+// Is the DIP an address of this host itself?
+static inline bool agent_config_is_machine(const struct agent_config *c, struct addr_ref dip)
+{
+	return c->machine_port != AGENT_NO_PORT && agent_config_lookup_dip(c, dip) == c->machine_port;
 }
 
 static inline bool agent_prefixes_hold(const struct agent_prefixes *p, be32 addr)

@@ -53,7 +53,7 @@ static bool keeps_flows(const struct agent_config *before, const struct agent_di
 {
 	const struct agent_dip *dip = find_dip(now, &old->dip);
 	if (dip != NULL)
-		return dip->port == AGENT_NO_PORT ||
+		return dip->port == AGENT_NO_PORT || (dip->port == now->machine_port && old->port == before->machine_port) ||
 		       memcmp(&now->ports[dip->port].mac, &before->ports[old->port].mac, sizeof(struct mac)) == 0;
 	const struct agent_move *m = agent_config_lookup_move(now, ref);
 	return m != NULL && m->keeps_flows && !m->is_incoming;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/machine.h"
 #include "hostagent/core/config/config_build.h"
 
 // There is room for as many as there are DIPs here.
@@ -19,7 +20,8 @@ static struct agent_snat *snat_of(struct config_build *b, const struct ip_addr *
 
 bool config_snat_is_served(const struct config_build *b, const struct ip_addr *vip, const struct ip_addr *dip)
 {
-	return ip_addr_is_v4(vip) == ip_addr_is_v4(dip) && agent_config_dip_is_local(b->store, b->host, dip);
+	return ip_addr_is_v4(vip) == ip_addr_is_v4(dip) && agent_config_dip_is_local(b->store, b->host, dip) &&
+	       !dip_info_is_machine(store_lookup_dip(b->store, dip));
 }
 
 static void add_snat_vip(struct config_build *b, const struct vip_config *vip, struct agent_snat *snat)

@@ -123,6 +123,8 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 		take_away(&c->wholes, w.dip, w.vip);
 		return;
 	}
+	if (agent_config_is_machine(c, w.dip)) // the VIP is older than the host
+		return;
 	w.key = w.vip;
 	w.port = agent_config_lookup_dip(c, w.dip);
 	w.delta = checksum_delta(&w.vip, &w.dip, sizeof w.vip);

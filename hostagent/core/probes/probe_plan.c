@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/machine.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/probes/probes.h"
 
@@ -43,8 +44,10 @@ static uint32_t list_wishes(const struct store *store, const char *host, struct 
 			for (uint32_t d = 0; e->probe.type != PROBE_NONE && d < e->n_dips; d++) {
 				if (!agent_config_dip_is_local(store, host, &e->dips[d].dip))
 					continue;
-				if (wishes != NULL)
+				if (wishes != NULL) {
 					wishes[n] = make_wish(vip, e, &e->dips[d]);
+					wishes[n].what.is_machine = dip_info_is_machine(store_lookup_dip(store, &e->dips[d].dip));
+				}
 				n++;
 			}
 		}

@@ -24,6 +24,8 @@ int probe_what_compare(const struct probe_what *a, const struct probe_what *b)
 	int order = ip_addr_compare(&a->dip, &b->dip);
 	if (order != 0)
 		return order;
+	if (a->is_machine != b->is_machine)
+		return a->is_machine ? 1 : -1;
 	if (a->type != b->type)
 		return a->type < b->type ? -1 : 1;
 	if (a->port != b->port)

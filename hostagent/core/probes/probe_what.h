@@ -9,6 +9,7 @@
 // The members are those of struct probe; those of other types are empty.
 struct probe_what {
 	struct ip_addr dip;
+	bool is_machine; // the DIP is this host's own address, so the probe stays in the kernel
 	enum probe_type type;
 	uint16_t port;
 	uint16_t expect_min;

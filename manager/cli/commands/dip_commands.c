@@ -1,6 +1,7 @@
 // anantactl dip ...: the DIPs, where they are, and which of them are drained.
 #include <string.h>
 
+#include "common/model/objects/machine.h"
 #include "manager/cli/commands/dip_walls.h"
 #include "manager/cli/commands/move_commands.h"
 #include "manager/cli/shell/command.h"
@@ -84,13 +85,14 @@ static json_t *make_dip_json(const struct store *state, const struct dip_view *v
 	const struct dip_health health = view->health;
 	json_t *via = dip_info_has_via(dip) ? cli_json_addr(&dip->via) : json_null();
 	json_t *flows = view->status != NULL ? json_integer((json_int_t)view->status->flows) : json_null();
-	return json_pack("{s:o, s:s, s:s, s:s, s:s?, s:o, s:s, s:o, s:o, s:o, s:s?, s:o, s:o, s:o*}", "dip",
+	return json_pack("{s:o, s:s, s:s, s:s, s:s?, s:o, s:s, s:o, s:o, s:o, s:s?, s:o, s:o, s:o*, s:o*}", "dip",
 	                 cli_json_addr(&dip->dip), "host", dip->host, "vm", dip->vm, "interface", dip->interface, "mac",
 	                 dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via", via, "state", view->state,
 	                 "flows", flows, "vips", view->vips, "drains", make_drains_json(state, &dip->dip), "health",
 	                 dip_health_word(&health), "unhealthy", dip_health_make_unhealthy(state, &dip->dip), "host_gone",
 	                 dip_health_make_mark(health.is_route_gone ? NULL : health.gone), "route_gone",
-	                 health.is_route_gone ? dip_health_make_mark(health.gone) : NULL);
+	                 health.is_route_gone ? dip_health_make_mark(health.gone) : NULL, "server",
+	                 dip_info_is_machine(dip) ? json_true() : NULL);
 }
 
 // What the attachment has for DHCP, if anything.

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/machine.h"
 #include "common/packet/headers.h"
 #include "common/model/typed_addr.h"
 #include "manager/cli/views/explain_view.h"
@@ -100,7 +101,8 @@ static enum status get_ends(struct cli *cli, struct explain_trace *t)
 // From a VM, or to a VIP.
 static enum status complete(struct explain_trace *t, const char *const *texts)
 {
-	t->is_outbound = store_lookup_dip(t->state, &t->query.src) != NULL;
+	const struct dip_info *sender = store_lookup_dip(t->state, &t->query.src);
+	t->is_outbound = sender != NULL && !dip_info_is_machine(sender); // a server is a client like any other
 	t->vip = store_match_vip(t->state, &t->query.dst);
 	if (t->vip == NULL && !t->is_outbound) {
 		cli_complain("explain: %s is not a VIP, and %s is not a VM's address: such packets do not come here", texts[1],

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/clock.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/views/dip_drain.h"
@@ -65,8 +66,8 @@ static enum status list_serving(struct cli *cli, const char *host, json_t *dips)
 		const struct vip_config *vip = find_sender(&cli->state, &dip.dip);
 		if (vip == NULL)
 			continue;
-		cli_complain("warning: %s of VM %s still gets new connections of VIP %s: %s", ip_addr_format(&dip.dip, text[0]),
-		             dip.vm, ip_addr_format(&vip->vip, text[1]),
+		cli_complain("warning: %s of %s %s still gets new connections of VIP %s: %s", ip_addr_format(&dip.dip, text[0]),
+		             dip_info_is_machine(&dip) ? "server" : "VM", dip.vm, ip_addr_format(&vip->vip, text[1]),
 		             ip_addr_equal(&vip->vm.dip, &dip.dip) ? "it has the whole VIP"
 		                                                   : "it is the last DIP of an endpoint");
 		json_array_append_new(dips, cli_json_addr(&dip.dip));

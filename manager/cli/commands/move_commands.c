@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/machine.h"
 #include "manager/cli/commands/dip_walls.h"
 #include "manager/cli/commands/host_commands.h"
 #include "manager/cli/commands/host_drain.h"
@@ -229,7 +230,7 @@ static json_t *make_left(const struct store *state, const char *host)
 	json_t *left = json_pack("{s:s, s:[], s:[]}", "host", host, "vms", "forwards_for");
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
-		if (strcmp(dip->host, host) == 0)
+		if (strcmp(dip->host, host) == 0 && !dip_info_is_machine(dip))
 			add_name(json_object_get(left, "vms"), dip->vm);
 		else if (strcmp(dip->move.first_host, host) == 0)
 			add_name(json_object_get(left, "forwards_for"), dip->vm);

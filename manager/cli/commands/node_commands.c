@@ -115,6 +115,8 @@ static json_t *make_node_json(const struct store *state, const struct node_statu
 		bool has_both = !ip_addr_is_unspecified(&info->addr6);
 		json_object_set_new(document, "address", cli_json_addr(&info->addr));
 		json_object_set_new(document, "address6", has_both ? cli_json_addr(&info->addr6) : json_null());
+		if (info->is_shared)
+			json_object_set_new(document, "shared", json_true());
 	}
 	json_object_set_new(document, "state", json_string(node->state));
 	json_object_set_new(document, "version", json_integer((json_int_t)node->version));
@@ -203,6 +205,9 @@ static void print_node_text(const struct store *state, const struct node_status 
 	const struct node_info *info = find_info(state, node);
 	printf("name     %s\naddress  %s\nstate    %s\n", node->name, info != NULL ? format_addresses(info, text) : "-",
 	       node->state);
+	if (info != NULL && info->is_shared)
+		printf("uplink   shared with the machine%s\n",
+		       node->role == ROLE_AGENT ? ", whose own addresses are DIPs" : "");
 	const struct store_mark *drain = node->role == ROLE_MUX ? find_drain(state, node->name) : NULL;
 	if (drain != NULL)
 		printf("drained  since %s\n", utc_format(drain->info.since_ms, time));

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/defaults.h"
+#include "common/model/objects/machine.h"
 #include "common/packet/drop.h"
 #include "common/packet/headers.h"
 #include "manager/cli/views/dip_health.h"
@@ -318,8 +319,11 @@ static void say_vm(const struct explain_trace *t, const struct explain_answer *a
 	const struct dip_info *dip = store_lookup_dip(t->state, &a->dip);
 	if (a->shown_port != 0)
 		(void)text_format(port, sizeof port, "; the VM sees client port %u", a->shown_port);
-	say("VM", "%s gets it at %s, interface %s%s", dip != NULL ? dip->vm : "it",
-	    format_place(&a->dip, a->dip_port, place), a->interface, port);
+	if (dip_info_is_machine(dip))
+		say("server", "%s itself gets it at %s%s", dip->host, format_place(&a->dip, a->dip_port, place), port);
+	else
+		say("VM", "%s gets it at %s, interface %s%s", dip != NULL ? dip->vm : "it",
+		    format_place(&a->dip, a->dip_port, place), a->interface, port);
 	if (a->back == EXPLAIN_SENT || a->back == EXPLAIN_DELIVERED)
 		say("back", "answers leave the host as %s, past the muxes", format_place(&a->vip, a->vip_port, place));
 	else

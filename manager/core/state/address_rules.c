@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/machine.h"
 #include "manager/core/index/owned_array.h"
 
 static int refuse_inside(const struct cluster_state *s, const struct ip_prefix *prefix, const char *what,
@@ -130,7 +131,7 @@ int address_rules_check_outside(struct outside *o, struct error *err)
 uint16_t address_rules_free_slot(const struct cluster_state *s, const struct dip_info *dip)
 {
 	const struct node_info *host = store_lookup_host(&s->store, dip->host);
-	if (host == NULL || outside_addr_for(&host->outside, &dip->dip) == NULL)
+	if (host == NULL || outside_addr_for(&host->outside, &dip->dip) == NULL || node_info_shares(host, &dip->dip))
 		return 0;
 	bool is_taken[OUTSIDE_SLOTS_MAX + 1] = { false };
 	uint32_t i = 0;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/machine.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -245,6 +246,8 @@ static bool is_granted_away(const struct cluster_state *s, const struct pair *pa
 	(void)text_copy(writer.name, sizeof writer.name, mark->cause);
 	if (writer.name[0] == '\0')
 		return false;
+	if (store_lookup_machine(&s->store, &pair->dip) != NULL) // no prefix grants it
+		return true;
 	const struct grant *g = store_lookup_grant(&s->store, &writer);
 	if (grant_has_dip(g, &pair->dip) && grant_has_tenant(g, pair->vip->tenant))
 		return false;

@@ -1,6 +1,7 @@
 // One change of a command: the author's rights first, then the rules.
 #include <string.h>
 
+#include "manager/core/machines/machine_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
@@ -83,6 +84,30 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 	return code != 0 ? code : cluster_state_put(s, c, p, err);
 }
 
+// A shared host takes its own DIPs along.
+static int put_host(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	struct change dips[MACHINE_CHANGES_MAX];
+	const uint32_t n = machine_rules_derive(&s->store, c, dips);
+	int code = cluster_state_put(s, c, p, err);
+	for (uint32_t i = 0; code == 0 && i < n; i++) {
+		code = dips[i].is_delete ? 0 : rules_check_room(&s->store, OBJECT_DIP, err);
+		if (code == 0)
+			code = cluster_state_put(s, &dips[i], p, err);
+	}
+	return code;
+}
+
+// An author without the right to the change must not learn whose address it is.
+static int check_machines(const struct cluster_state *s, const struct change *c, const struct progress *p,
+                          struct error *err)
+{
+	struct error conflict = { 0 };
+	if (machine_rules_check(&s->store, c, &conflict) == 0)
+		return 0;
+	return check_rights(s, c, p, err) != 0 ? ERR_DENIED : error_set(err, ERR_CONFLICT, "%s", conflict.text);
+}
+
 static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const bool is_agent = p->author.role == IDENTITY_AGENT;
@@ -98,6 +123,8 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 		code = rules_check_change(s, c, p->now_ms, err);
 	if (code == 0)
 		code = cluster_state_fit_drain(s, c, p, err);
+	if (code == 0 && c->key.kind == OBJECT_HOST)
+		return put_host(s, c, p, err);
 	return code != 0 ? code : cluster_state_put(s, c, p, err);
 }
 
@@ -105,6 +132,8 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
                               struct error *err)
 {
 	struct change *c = &changes->items[i];
+	if (check_machines(s, c, p, err) != 0)
+		return err->code;
 	if (s->store.schema < SCHEMA_OWNERS || c->key.kind != OBJECT_DIP || c->is_delete)
 		return take_other(s, c, p, err);
 	if (p->author.role == IDENTITY_PLACER && check_placer(s, c, p, err) != 0)

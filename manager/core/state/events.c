@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/core/state/protections.h"
 #include "manager/core/trust/share.h"
@@ -190,7 +191,11 @@ static void append_dip(const struct turn *t)
 	if (dip != NULL && old != NULL &&
 	    (dip_info_equal(old, dip) || append_run(t, text, old, dip) || append_move(t, text, old, dip)))
 		return;
-	if (dip == NULL && old != NULL)
+	if (t->store->schema >= SCHEMA_SITES && dip == NULL && dip_info_is_machine(old))
+		append(t, event_make("dip-detached", text, "it was the own address of host %s", old->host));
+	else if (t->store->schema >= SCHEMA_SITES && dip_info_is_machine(dip))
+		append(t, event_make("dip-attached", text, "the own address of host %s", dip->host));
+	else if (dip == NULL && old != NULL)
 		append(t, event_make("dip-detached", text, "it was VM %s on host %s", old->vm, old->host));
 	else if (dip != NULL && old == NULL)
 		append(t, event_make("dip-attached", text, "VM %s on host %s, interface %s%s", dip->vm, dip->host,

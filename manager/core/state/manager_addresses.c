@@ -1,5 +1,7 @@
 #include "manager/core/state/manager_addresses.h"
 
+#include "common/model/objects/machine.h"
+
 static bool has_addr(const char *endpoint, const struct ip_addr *addr)
 {
 	struct ip_addr of_endpoint;
@@ -28,7 +30,7 @@ static int check_is_free(const struct store *store, const char *endpoint, const 
 	if (ip_endpoint_parse(endpoint, &addr, &port, NULL) != 0) // the rules of the state say so
 		return 0;
 	bool is_vip = store_lookup_vip(store, &addr) != NULL;
-	if (!is_vip && store_lookup_address(store, &addr) == NULL)
+	if (!is_vip && (store_lookup_address(store, &addr) == NULL || store_lookup_machine(store, &addr) != NULL))
 		return 0;
 	return error_set(err, ERR_CONFLICT, "%s: %s is a %s; choose another address", field, ip_addr_format(&addr, text),
 	                 is_vip ? "VIP" : "DIP");

@@ -4,6 +4,7 @@
 
 #include "common/model/limits.h"
 #include "common/model/schema.h"
+#include "manager/core/machines/machine_rules.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/drains.h"
 #include "manager/core/state/group_rules.h"
@@ -21,8 +22,7 @@ static int check_count(uint32_t n, bool is_new, uint32_t limit, const char *what
 	return 0;
 }
 
-// Is there room for a new VIP or DIP?
-static int check_room(const struct store *store, enum object_kind kind, struct error *err)
+int rules_check_room(const struct store *store, enum object_kind kind, struct error *err)
 {
 	const bool is_vip = kind == OBJECT_VIP;
 	const char *what = is_vip ? "VIPs" : "DIPs";
@@ -55,15 +55,19 @@ static const struct node_info *find_node_with_addr(const struct object_index *no
 	return NULL;
 }
 
-// An address that a VIP, DIP, mux or host wants must not be another mux's or host's.
-static int check_no_node_has(const struct cluster_state *s, const struct ip_addr *addr, const struct object_key *except,
+// An address that a VIP, DIP, mux or host wants must not be another mux's or host's. `node`: the change of that mux or host, or NULL.
+static int check_no_node_has(const struct cluster_state *s, const struct ip_addr *addr, const struct change *node,
                              const char *field, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const char *mux_name = except != NULL && except->kind == OBJECT_MUX ? except->name : NULL;
-	const char *host_name = except != NULL && except->kind == OBJECT_HOST ? except->name : NULL;
+	const char *mux_name = node != NULL && node->key.kind == OBJECT_MUX ? node->key.name : NULL;
+	const char *host_name = node != NULL && node->key.kind == OBJECT_HOST ? node->key.name : NULL;
 	const struct node_info *mux = find_node_with_addr(&s->index.muxes, addr, mux_name);
 	const struct node_info *host = find_node_with_addr(&s->index.hosts, addr, host_name);
+	if (node != NULL && machine_rules_may_share(&s->store, node, mux, addr))
+		mux = NULL;
+	if (node != NULL && machine_rules_may_share(&s->store, node, host, addr))
+		host = NULL;
 	if (mux == NULL && host == NULL)
 		return 0;
 	if (s->hides_names)
@@ -77,7 +81,7 @@ static int check_not_attached(const struct cluster_state *s, const struct ip_add
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_info *dip = store_lookup_address(&s->store, addr);
-	if (dip == NULL)
+	if (dip == NULL || store_lookup_machine(&s->store, addr) != NULL) // check_no_node_has judges a host's address
 		return 0;
 	if (s->hides_names)
 		return refuse_in_use(addr, field, err);
@@ -270,7 +274,7 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 	if (old != NULL && strcmp(old->tenant, vip->tenant) != 0)
 		return error_set(err, ERR_CONFLICT, "tenant: %s belongs to tenant \"%s\", not to \"%s\"; delete it there first",
 		                 ip_addr_format(&vip->vip, text), old->tenant, vip->tenant);
-	code = old == NULL ? check_room(&s->store, OBJECT_VIP, err) : 0;
+	code = old == NULL ? rules_check_room(&s->store, OBJECT_VIP, err) : 0;
 	if (code == 0 && old == NULL)
 		code = check_vip_is_no_dip(s, &vip->vip, err);
 	if (code == 0 && old == NULL)
@@ -304,7 +308,7 @@ static int check_node_addr(const struct cluster_state *s, const struct change *c
 	if (problem != NULL)
 		return error_set(err, ERR_INVALID, "%s: %s is not an address that a machine can have: %s", field,
 		                 ip_addr_format(addr, text), problem);
-	int code = check_no_node_has(s, addr, &c->key, field, err);
+	int code = check_no_node_has(s, addr, c, field, err);
 	if (code == 0)
 		code = check_no_vip(s, addr, field, err);
 	if (code == 0)
@@ -380,10 +384,10 @@ static int check_host(const struct cluster_state *s, struct change *c, struct er
 	if (store_lookup_host(&s->store, c->key.name) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known", c->key.name);
 	uint32_t i = 0;
-	const struct dip_info *dip = cluster_state_next_attached(s, c->key.name, &i);
-	if (dip != NULL)
-		return error_set(err, ERR_CONFLICT, "host: \"%s\" has DIP %s attached; detach its DIPs first", c->key.name,
-		                 ip_addr_format(&dip->dip, text));
+	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, c->key.name, &i)) != NULL;)
+		if (store_lookup_machine(&s->store, &dip->dip) == NULL)
+			return error_set(err, ERR_CONFLICT, "host: \"%s\" has DIP %s attached; detach its DIPs first", c->key.name,
+			                 ip_addr_format(&dip->dip, text));
 	return 0;
 }
 
@@ -502,7 +506,8 @@ static int check_quota_of_host(const struct cluster_state *s, const struct dip_i
 	for (const struct dip_info *other; (other = cluster_state_next_address(s, host, &i)) != NULL;) {
 		const bool is_expected =
 			s->store.schema >= SCHEMA_OWNERS && other->move.is_incoming && strcmp(other->move.other_host, host) == 0;
-		n += (is_expected || strcmp(other->host, host) == 0) && !ip_addr_equal(&other->dip, &dip->dip);
+		n += (is_expected || strcmp(other->host, host) == 0) && !ip_addr_equal(&other->dip, &dip->dip) &&
+		     store_lookup_machine(&s->store, &other->dip) == NULL;
 	}
 	if (n < g->max_dips)
 		return 0;
@@ -547,7 +552,7 @@ int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, 
 	if (old != NULL && !is_here && s->store.schema < SCHEMA_OWNERS)
 		return rules_refuse_attached(old, err);
 	dip->outside_slot = is_here && !old->is_stopped ? old->outside_slot : address_rules_free_slot(s, dip);
-	code = old == NULL ? check_room(&s->store, OBJECT_DIP, err) : 0;
+	code = old == NULL ? rules_check_room(&s->store, OBJECT_DIP, err) : 0;
 	if (code == 0 && !is_here)
 		code = check_quota_of_host(s, dip, err);
 	if (code == 0)

@@ -60,3 +60,6 @@ NODISCARD int rules_check_probes(const struct change *c, uint32_t schema, struct
 // asked of each command that comes from outside, before it is proposed: in the replicated log nobody knows any more who asked.
 NODISCARD int rules_check_operators(const struct cluster_state *s, const struct change_list *changes, uint32_t schema,
                                     struct error *err);
+
+// Is there room for a new VIP or DIP? ERR_LIMIT.
+NODISCARD int rules_check_room(const struct store *store, enum object_kind kind, struct error *err);

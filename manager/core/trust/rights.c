@@ -4,6 +4,7 @@
 
 #include "common/base/sorted.h"
 #include "common/model/defaults.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 
 struct author {
@@ -16,7 +17,9 @@ struct author {
 bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip)
 {
 	const struct dip_policy *p = store_lookup_policy(s, dip);
-	return p != NULL && p->tenant[0] != '\0' ? grant_has_tenant(g, p->tenant) : grant_has_dip(g, dip);
+	if (p != NULL && p->tenant[0] != '\0')
+		return grant_has_tenant(g, p->tenant);
+	return grant_has_dip(g, dip) && store_lookup_machine(s, dip) == NULL;
 }
 
 bool rights_is_confined(const struct store *s, const struct identity *who)
@@ -358,6 +361,10 @@ int rights_check_change(const struct store *s, const struct identity *who, const
 		return 0;
 	struct author a = { .store = s, .who = who, .grant = store_lookup_grant(s, who) };
 	identity_format(who, a.text);
+	// Only an operator gives a machine to a tenant.
+	if (c->key.kind == OBJECT_DIP_POLICY && who->role != IDENTITY_TENANT &&
+	    store_lookup_machine(s, &c->key.addr) != NULL)
+		return deny_addr(&a, "dip", &c->key.addr, err);
 	switch (who->role) {
 	case IDENTITY_AGENT: return check_agent(&a, c, err);
 	case IDENTITY_MUX: return c->key.kind == OBJECT_MUX ? check_own_node(&a, c, err) : deny_kind(&a, c, err);

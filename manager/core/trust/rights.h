@@ -17,7 +17,8 @@
 NODISCARD int rights_check_change(const struct store *s, const struct identity *who, const struct change *c,
                                   struct error *err);
 
-// A DIP belongs to the tenant that its policy names. Without one, it belongs to the grants whose prefixes contain it.
+// A DIP belongs to the tenant that its policy names. Without one, it belongs to the grants whose prefixes contain it, unless it is a host's own
+// address.
 bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip);
 
 // May this host take a DIP that another host has, or had last? ERR_DENIED.

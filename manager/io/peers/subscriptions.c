@@ -250,6 +250,16 @@ static void leave_out_unknown(struct peer *p)
 	node->n_encap_sources = 0;
 }
 
+// Earlier managers would not derive the machine's DIPs.
+static int check_shared(const struct peer *p, struct error *err)
+{
+	if (!p->subscribe.node.is_shared || p->server->machine.state.store.schema >= SCHEMA_SITES)
+		return 0;
+	return error_set(
+		err, ERR_VERSION,
+		"uplink.shared: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+}
+
 void subscriptions_on_request(struct peer *p, const struct message *m)
 {
 	struct error err = { 0 };
@@ -269,7 +279,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 		server_close_peer(p, NULL);
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
-	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0) {
+	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0 || check_shared(p, &err) != 0) {
 		refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);

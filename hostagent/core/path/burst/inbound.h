@@ -13,11 +13,13 @@ struct inbound_burst {
 	__m256i mask; // where these bits are set
 	uint32_t beyond_max; // by which a frame may be longer than the least one: every VM takes what is inside
 	uint32_t beyond6_max; // the same of IPv6
+	struct addr_ref host; // its IPv4 address, unless that is a DIP
 };
 
 static inline struct inbound_burst inbound_burst_of(const struct agent *a)
 {
 	uint64_t type_and_version = (uint64_t)be16_from(ETHER_IP4) << 32 | 0x45ull << 48;
+	const struct addr_ref host = addr_ref_of_ip4(a->settings.address);
 	return (struct inbound_burst){
 		.want = _mm256_set_epi64x(0, (long long)IP_PROTO_IPIP << 56, (long long)type_and_version,
 		                          (long long)mac48(&a->settings.uplink_mac)),
@@ -25,6 +27,7 @@ static inline struct inbound_burst inbound_burst_of(const struct agent *a)
 		.mask = _mm256_set_epi64x(0, (long long)0xff00ff3f00000000ull, 0xffffffll << 32, (long long)MAC48),
 		.beyond_max = burst_beyond_max(a->least_vm_mtu, BURST_PACKET_BYTES_MIN),
 		.beyond6_max = burst6_beyond_max(a->least_vm_mtu),
+		.host = agent_config_is_machine(a->config, host) ? ADDR_REF_NONE : host,
 	};
 }
 
@@ -45,7 +48,7 @@ static HOT_PATH uint32_t inbound_burst_read(const struct agent *a, const struct 
 	if (__builtin_expect(total == 0 || be16_to(load16(d + ETH_BYTES + 2)) != total + ENCAP_BYTES, 0))
 		return 0;
 	struct addr_ref dip = addr_ref_of_ip4(load32(d + ETH_BYTES + 16));
-	if (__builtin_expect(addr_ref_equal(dip, addr_ref_of_ip4(a->settings.address)) || addr_ref_is_ip6(dip), 0))
+	if (__builtin_expect(addr_ref_equal(dip, r->host) || addr_ref_is_ip6(dip), 0))
 		return 0;
 	if (__builtin_expect(!agent_config_is_encap_source(a->config, load32(d + ETH_BYTES + 12)), 0))
 		return 0;

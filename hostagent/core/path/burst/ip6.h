@@ -76,6 +76,11 @@ static HOT_PATH void burst6_parse(struct packet *p, uint32_t l3_off)
 
 // ---- From the uplink ----
 
+static HOT_PATH bool burst6_is_machine(const struct agent *a, const uint8_t *addr)
+{
+	return agent_config_is_machine(a->config, agent_lookup_handle(a, addr));
+}
+
 // Stage 1, of a frame with the type of IPv6 to the uplink's MAC address. There is a configuration.
 static HOT_PATH bool inbound_burst6_enter(struct agent *a, struct agent_packet *p, uint32_t beyond_max)
 {
@@ -91,7 +96,8 @@ static HOT_PATH bool inbound_burst6_enter(struct agent *a, struct agent_packet *
 	uint32_t total = burst6_packet_bytes(ip, beyond_min);
 	if (__builtin_expect(total == 0 || be16_to(load16(outer + 4)) != total, 0))
 		return false;
-	if (__builtin_expect(ip6_addr_equal(outer + 24, a->settings.address6) || ip6_is_link_local(outer + 24), 0))
+	if (__builtin_expect(ip6_addr_equal(outer + 24, a->settings.address6) || ip6_is_link_local(outer + 24), 0) &&
+	    !burst6_is_machine(a, outer + 24))
 		return false;
 	struct addr_ref source = agent_lookup_handle(a, outer + 8);
 	if (__builtin_expect(!agent_config_is_encap_source6(a->config, outer + 8, source), 0))

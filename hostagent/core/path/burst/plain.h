@@ -128,7 +128,7 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 	if (n_services > 0 || (a->has_self_calls && !packet_is_to_cluster(a, &view)))
 		return true;
 	return agent_config_is_served(c, view.ip.src, view.ip.src_port, view.ip.protocol) &&
-	       (c->n_moves > 0 || !packet_is_to_cluster(a, &view));
+	       (c->n_moves > 0 || p->port == c->machine_port || !packet_is_to_cluster(a, &view));
 }
 
 APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
@@ -155,7 +155,7 @@ FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const stru
 // Is it for a VM of this host that takes it without a question? One with walls has a steady flow of it.
 FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet view, uint16_t port, bool is_ip6)
 {
-	if (!a->port_is_open[port] || view.ip.l3_bytes > a->least_vm_mtu)
+	if (!a->port_is_open[port] || view.ip.l3_bytes > a->least_vm_mtu || port == a->config->machine_port)
 		return false;
 	if (!a->config->has_walls[port])
 		return true;

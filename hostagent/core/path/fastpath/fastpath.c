@@ -138,7 +138,7 @@ static bool remote_is_peer(const struct agent *a, const struct flow_entry *flow)
 static bool is_allowed(const struct agent *a, const struct flow_entry *flow)
 {
 	return a->config->keys.signing.id != 0 && agent_config_has_fastpath(a->config, flow->vip) &&
-	       remote_is_peer(a, flow);
+	       remote_is_peer(a, flow) && !agent_config_is_machine(a->config, flow->dip);
 }
 
 // Is the other VM on this host?

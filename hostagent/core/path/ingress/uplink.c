@@ -123,12 +123,23 @@ static bool is_nd(const struct packet *p)
 	return p->ip.is_ip6 && p->status == DROP_NONE && nd_is_nd(p->frame, &p->ip);
 }
 
-static void to_host(const struct agent *a, struct packet *p)
+static void tunnel_to_host(const struct agent *a, struct agent_packet *io)
 {
+	struct packet *p = &io->in;
+	const struct addr_ref host = p->ip.is_ip6 ? agent_lookup_handle(a, packet_dst(p)) : p->ip.dst;
+	if (agent_config_is_machine(a->config, host) && is_for_dip(a, p, host))
+		leave_tunnel(a, io);
+	else
+		p->kind = parse_inner(p) && mux_probe_is_one(p) ? PACKET_MUX_PROBE : PACKET_HOST;
+}
+
+static void to_host(const struct agent *a, struct agent_packet *io)
+{
+	struct packet *p = &io->in;
 	if (p->status != DROP_NONE || !ip_protocol_is_tunnel(p->ip.protocol) || a->config == NULL)
 		p->kind = is_nd(p) ? PACKET_ND : PACKET_HOST;
 	else if (!moves_any(a) || !has_moved_here(a, p))
-		p->kind = parse_inner(p) && mux_probe_is_one(p) ? PACKET_MUX_PROBE : PACKET_HOST;
+		tunnel_to_host(a, io);
 }
 
 static void to_group(struct packet *p)
@@ -167,7 +178,7 @@ static void to_unicast(const struct agent *a, struct agent_packet *io)
 {
 	struct packet *p = &io->in;
 	if (packet_is_to_host(a, p))
-		to_host(a, p);
+		to_host(a, io);
 	else if (a->config == NULL)
 		classify_invalid(p, DROP_NO_CONFIG);
 	else if (is_nd(p)) // it is of the segment, and no VM's

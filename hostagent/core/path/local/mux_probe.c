@@ -32,8 +32,9 @@ static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, stru
 		const struct addr_ref addr = ip_addr_is_v4(&dip->dip) ? addr_ref_of_ip4(ip_addr_to_v4(&dip->dip))
 		                                                      : agent_lookup_handle(a, dip->dip.bytes);
 		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_way_to(c, addr);
-		if (dip->port == AGENT_NO_PORT || !a->port_is_open[dip->port] || addr_ref_is_none(way) ||
-		    addr_ref_is_handle(way) != is_ip6 || (!is_full && moves_is_routed_elsewhere(a, addr)))
+		if (dip->port == AGENT_NO_PORT || dip->port == c->machine_port || !a->port_is_open[dip->port] ||
+		    addr_ref_is_none(way) || addr_ref_is_handle(way) != is_ip6 ||
+		    (!is_full && moves_is_routed_elsewhere(a, addr)))
 			continue;
 		*ret_dip = addr;
 		return is_ip6 ? pin_addr_from_ip6(agent_addr6(a, way)) : pin_addr_from_ip4(addr_ref_ip4(way));
@@ -72,7 +73,8 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	}
 	const bool is_full = p->ip.l3_bytes > path_probe_packet_bytes(is_ip6);
 	struct addr_ref *named = &a->probed_routes.named[mux_idx][is_ip6];
-	if (!is_full && addr_ref_is_none(p->dip) && moves_is_routed_elsewhere(a, *named))
+	const bool is_to_host = addr_ref_is_none(p->dip) || p->port == a->config->machine_port;
+	if (!is_full && is_to_host && moves_is_routed_elsewhere(a, *named))
 		probed_routes_note(&a->probed_routes, *named)->n_lost++;
 	if (moves_is_routed_elsewhere(a, p->dip) && is_direct(p, &probe.sender))
 		probed_routes_note(&a->probed_routes, p->dip)->is_direct = true;

@@ -241,12 +241,13 @@ static inline void decide_tunnel(struct decision *d, struct addr_ref way, const 
 }
 
 // A VM's packet goes to its destination: by a gateway, or to a VM of this host, whose walls get a pass of their own.
+// The machine's port carries only what its endpoints serve, so other packets reach the machine through the uplink.
 static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *p, struct decision *d,
                                     enum rewrite rewrite, enum traffic_class traffic)
 {
 	decide_to_vm(d, addr_ref_is_none(p->peer) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, p->peer), rewrite,
 	             traffic);
-	if (d->port == AGENT_NO_PORT)
+	if (d->port == AGENT_NO_PORT || d->port == a->config->machine_port)
 		d->action = ACTION_TO_UPLINK;
 	else if (a->config->has_walls[d->port])
 		decide_again(d, FROM_NEIGHBOR, p->peer);

@@ -130,7 +130,8 @@ bool adoption_resolve(const struct agent *a, const struct packet *p, struct deci
 	struct agent_endpoint room;
 	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return decide_drop(d, DROP_MOVE_PENDING);
-	if (packet_is_to_cluster(a, p) || whole_of_sender(a, p) != NULL)
+	const bool is_reply = p->port == a->config->machine_port; // its kernel sends nothing else here
+	if ((packet_is_to_cluster(a, p) && !is_reply) || whole_of_sender(a, p) != NULL)
 		return false;
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
 	const struct agent_endpoint *e = is_tcp ? find_owner(a, p, &room) : find_speaker(a, p);
@@ -145,6 +146,8 @@ bool adoption_resolve(const struct agent *a, const struct packet *p, struct deci
 		return false;
 	d->by = BY_ADOPTION;
 	d->walls = has_walls ? WALLS_IN | WALLS_OUT : 0; // nothing shows that the remote began it
+	if (is_reply)
+		d->walls &= WALLS_IN;
 	d->keeps_client = has_affinity(a->config, &d->tuple);
 	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
 }

@@ -178,7 +178,7 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 	d->tuple.dip_port = target->dip_port;
 	d->walls = a->config->has_walls[port] ? WALLS_IN : 0;
 	decide_to_vm(d, port, REWRITE_FLOW, COUNT_INBOUND);
-	if (self_call_is_one(a, p, d->dip) && target->endpoint->protocol != IP_PROTO_ANY)
+	if (self_call_is_one(a, p, d->dip) && target->endpoint->protocol != IP_PROTO_ANY && port != a->config->machine_port)
 		return self_call_begin(a, p, d);
 	if ((p->ip.tcp_flags & TCP_RST) != 0)
 		return true;

@@ -1,0 +1,83 @@
+#include "manager/core/machines/machine_rules.h"
+
+#include "common/model/schema.h"
+
+bool machine_rules_may_share(const struct store *s, const struct change *c, const struct node_info *other,
+                             const struct ip_addr *addr)
+{
+	return s->schema >= SCHEMA_SITES && node_info_shares(&c->node, addr) && node_info_shares(other, addr) &&
+	       strcmp(c->node.name, other->name) == 0;
+}
+
+static int check_dip(const struct store *s, const struct change *c, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct node_info *host = store_lookup_machine(s, &c->key.addr);
+	if (host != NULL)
+		return error_set(
+			err, ERR_CONFLICT,
+			"dip: %s is the own address of host \"%s\" and stays with it; use `anantactl host drain` or `host remove`",
+			ip_addr_format(&c->key.addr, text), host->name);
+	if (!c->is_delete && strncmp(c->dip.interface, SHARED_MACHINE_PORT, strlen(SHARED_MACHINE_PORT)) == 0)
+		return error_set(err, ERR_CONFLICT, "interface: \"%s\" is reserved for the host's own addresses",
+		                 c->dip.interface);
+	return 0;
+}
+
+static int check_is_vm(const struct store *s, const struct ip_addr *dip, const char *field, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (!dip_info_is_machine(store_lookup_dip(s, dip))) // a plan has the DIP without its host
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "%s: %s is a server's own address, and its outgoing connections do not pass the agent; list it in "
+	                 "endpoints only",
+	                 field, ip_addr_format(dip, text));
+}
+
+static int check_vip(const struct store *s, const struct vip_config *vip, struct error *err)
+{
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		if (check_is_vm(s, &vip->snat_dips[i], "snat.dips", err) != 0)
+			return ERR_CONFLICT;
+	return vip_config_has_vm(vip) ? check_is_vm(s, &vip->vm.dip, "vm.dip", err) : 0;
+}
+
+int machine_rules_check(const struct store *s, const struct change *c, struct error *err)
+{
+	if (s->schema < SCHEMA_SITES)
+		return 0;
+	if (c->key.kind == OBJECT_DIP)
+		return check_dip(s, c, err);
+	return c->key.kind == OBJECT_VIP && !c->is_delete ? check_vip(s, c->vip, err) : 0;
+}
+
+static struct change attachment_of(const struct node_info *host, const struct ip_addr *addr)
+{
+	struct change put = { .key = object_key_of_addr(OBJECT_DIP, addr),
+		                  .dip = { .dip = *addr, .interface = SHARED_MACHINE_PORT } };
+	memcpy(put.dip.host, host->name, sizeof put.dip.host);
+	memcpy(put.dip.vm, host->name, sizeof put.dip.vm);
+	return put;
+}
+
+uint32_t machine_rules_derive(const struct store *s, const struct change *c,
+                              struct change ret_dips[MACHINE_CHANGES_MAX])
+{
+	if (s->schema < SCHEMA_SITES)
+		return 0;
+	const struct node_info *old = store_lookup_host(s, c->key.name);
+	const struct node_info *next = c->is_delete ? NULL : &c->node;
+	uint32_t n = 0;
+	for (uint32_t i = 0; old != NULL && i < 2; i++) {
+		const struct ip_addr *addr = i == 0 ? &old->addr : &old->addr6;
+		if (store_lookup_machine(s, addr) == old && !node_info_shares(next, addr))
+			ret_dips[n++] = (struct change){ .key = object_key_of_addr(OBJECT_DIP, addr), .is_delete = true };
+	}
+	for (uint32_t i = 0; next != NULL && i < 2; i++) {
+		const struct ip_addr *addr = i == 0 ? &next->addr : &next->addr6;
+		if (node_info_shares(next, addr) && store_lookup_address(s, addr) == NULL)
+			ret_dips[n++] = attachment_of(next, addr);
+	}
+	return n;
+}

@@ -1,0 +1,20 @@
+// The rules for machines that are their own DIPs (common/model/objects/machine.h).
+//
+// One address may belong to a shared host, to that host's DIP, and to a shared mux of the same name. The DIPs follow the host in the same
+// command, and nobody changes them directly. So a host gains no address beyond those that it was allowed to register.
+#pragma once
+
+#include "common/model/objects/machine.h"
+
+#define MACHINE_CHANGES_MAX 4 // two addresses go, and two come
+
+// May the mux or host of this change have an address of `other`?
+bool machine_rules_may_share(const struct store *s, const struct change *c, const struct node_info *other,
+                             const struct ip_addr *addr);
+
+// Refuses to attach, detach, stop or move a machine's DIP, to attach a VM to its port, and to give it SNAT or a whole VIP. ERR_CONFLICT.
+NODISCARD int machine_rules_check(const struct store *s, const struct change *c, struct error *err);
+
+// The changes of DIPs that follow from a change of a host, which the store does not have yet. Deletions come first. Returns their number.
+uint32_t machine_rules_derive(const struct store *s, const struct change *c,
+                              struct change ret_dips[MACHINE_CHANGES_MAX]);
