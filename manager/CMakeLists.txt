@@ -14,6 +14,7 @@ ananta_pure_library(manager_core SOURCES
   core/health/traffic_judge.c
   core/index/addr_index.c
   core/index/object_index.c
+  core/machines/machine_rules.c
   core/muxes/mux_watch.c
   core/muxes/overload_ladder.c
   core/query/query_answer.c
