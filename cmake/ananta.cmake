@@ -90,6 +90,16 @@ ananta_offer_archives(MNL) # there is none, and nothing that stands alone needs 
 ananta_offer_archives(OPENSSL ${OPENSSL_STATIC_LIBRARIES}) # that of Debian 13 compresses
 ananta_offer_archives(PROTOBUF_C protobuf-c)
 
+# Debian 12 has libraft 0.22 only in its backports. The manager contains it there, so that its package installs from the default sources.
+cmake_host_system_information(RESULT codename QUERY DISTRIB_VERSION_CODENAME)
+string(COMPARE EQUAL "${codename}" bookworm is_bookworm)
+option(ANANTA_STATIC_RAFT "Link libraft statically" ${is_bookworm})
+if(ANANTA_STATIC_RAFT AND NOT ANANTA_SANITIZE) # LeakSanitizer knows the library by its file
+  find_library(ANANTA_raft_ARCHIVE libraft.a HINTS ${RAFT_LIBRARY_DIRS} REQUIRED)
+  find_library(ANANTA_LZ4 NAMES lz4 liblz4.so.1 REQUIRED)
+  set_target_properties(PkgConfig::RAFT PROPERTIES INTERFACE_LINK_LIBRARIES "${ANANTA_raft_ARCHIVE};${ANANTA_LZ4};PkgConfig::UV")
+endif()
+
 # libdpdk's flags end in -march=corei7, which would undo ours; the rest is needed.
 set(dpdk_cflags ${DPDK_CFLAGS})
 list(FILTER dpdk_cflags EXCLUDE REGEX "^-march=")

@@ -14,15 +14,18 @@ import guests
 import lifecycle
 import migration
 import namespaces
+import places
 import processes
+import story
 import timers
 import topology
 
 DESCRIPTION = "A small data centre in network namespaces: managers, muxes, hosts with VMs, routers and clients."
-EPILOG = """\
+EPILOG = f"""\
 Nodes are called router1.., mgr1.., mux1.., host1.., vm1-1 (host 1, VM 1).., client1.., and fabric (the wires).
 Emulated machines are VMs, too: with two VMs on each host the first guest is vm1-3.
-Programs come from ANANTA_BIN, or build/release/bin, or build/debug/bin. docs/internals/lab.md says more.
+Programs come from ANANTA_BIN, or {', or '.join(places.BINARIES)}.
+The manual's page internals/lab.md says more.
 """
 
 
@@ -30,8 +33,8 @@ def parser():
     which = "which lab (default: ANANTA_LAB, else 'lab')"
     common = argparse.ArgumentParser(add_help=False)
     common.add_argument("--name", metavar="PREFIX", default=argparse.SUPPRESS, help=which)
-    root = argparse.ArgumentParser(prog="lab", description=DESCRIPTION, epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
-    root.add_argument("--name", metavar="PREFIX", default=os.environ.get("ANANTA_LAB") or "lab", help=which)
+    root = argparse.ArgumentParser(prog=places.NAME, description=DESCRIPTION, epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
+    root.add_argument("--name", metavar="PREFIX", help=which)
     commands = root.add_subparsers(dest="command", metavar="COMMAND", required=True)
 
     def add(name, text, function, node=False, program=False):
@@ -42,6 +45,9 @@ def parser():
         if program:
             command.add_argument("--program", metavar="NAME", help="another one than the node's main program (a mux also has 'bird')")
         return command
+
+    demo = add("demo", "make the lab 'demo' anew, publish a service in it, and break parts of it", lambda lab, args: story.run(lab, not args.down))
+    demo.add_argument("--down", action="store_true", help="remove the lab at the end")
 
     up = add("up", "make a lab and wait until it works", cmd_up)
     defaults = topology.Sizes()
@@ -212,6 +218,8 @@ def _interrupted(number, _):
 
 def main(argv):
     args = parser().parse_args(argv)
+    if args.name is None:
+        args.name = "demo" if args.command == "demo" else os.environ.get("ANANTA_LAB") or "lab"
     # As exceptions, so that an interrupted `up` takes away what it has made.
     signal.signal(signal.SIGTERM, _interrupted)
     signal.signal(signal.SIGHUP, _interrupted)
@@ -220,10 +228,10 @@ def main(argv):
         return args.function(lifecycle.Lab(args.name), args) or 0
     except (lifecycle.LabError, topology.TopologyError, namespaces.NamespaceError, processes.ProcessError, control.Refused, guests.GuestError,
             guest_image.ImageError, migration.MigrationError) as error:
-        print(f"lab: {error}", file=sys.stderr)
+        print(f"{places.NAME}: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
-        print("lab: interrupted", file=sys.stderr)
+        print(f"{places.NAME}: interrupted", file=sys.stderr)
         return 130
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

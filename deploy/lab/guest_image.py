@@ -15,8 +15,9 @@ import subprocess
 import tempfile
 from dataclasses import dataclass, field
 
+from places import GET_GUEST_TOOLS, HERE
+
 CACHE = "/var/cache/ananta-lab/guests"
-HERE = os.path.dirname(os.path.realpath(__file__))
 CLOUD_KERNEL = "linux-image-cloud-amd64"  # small, with virtio cards only
 FULL_KERNEL = "linux-image-amd64"  # with drivers for all cards
 
@@ -171,7 +172,7 @@ def _members(wish):
     for program in ("busybox", "dash", *wish.programs):
         path = shutil.which(program, path="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
         if path is None:
-            raise ImageError(f"a guest needs {program}: run deploy/install-deps --guests")
+            raise ImageError(f"a guest needs {program}: {GET_GUEST_TOOLS}")
         members["/bin/sh" if program == "dash" else f"/bin/{program}"] = path  # busybox's own shell takes its applets before any program
     for source in list(members.values()):
         members.update({path: path for path in _libraries(source)})

@@ -25,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 import guest_image
+import places
 import namespaces
 import processes
 
@@ -109,7 +110,7 @@ class Guest:
     def start(self):
         """Returns at once; wait_until_up() waits."""
         if shutil.which(QEMU) is None:
-            raise GuestError(f"{self.name} needs {QEMU}: run deploy/install-deps --guests")
+            raise GuestError(f"{self.name} needs {QEMU}: {places.GET_GUEST_TOOLS}")
         os.makedirs(self.directory, exist_ok=True)
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.process.log)  # an earlier boot's

@@ -1,9 +1,4 @@
-#!/usr/bin/env python3
-"""The demo's story, told with the real data centre. Every claim that it prints it has checked: when one does not hold, it says so, takes
-the lab away and exits with 1. Called by deploy/demo, which installs and builds first.
-
-  story.py [--down]     --down: take the lab away at the end, too
-"""
+"""The story of `lab demo`. It checks every claim that it prints. When one does not hold, it says so and removes the lab."""
 
 import contextlib
 import hashlib
@@ -15,18 +10,15 @@ import subprocess
 import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.realpath(__file__)))
+import control
+import lifecycle
+import migration
+import namespaces
+import places
+import processes
+import topology
+from watch import Watch
 
-import control  # noqa: E402  (found through the line above)
-import lifecycle  # noqa: E402
-import migration  # noqa: E402
-import namespaces  # noqa: E402
-import processes  # noqa: E402
-import topology  # noqa: E402
-from watch import Watch  # noqa: E402
-
-PREFIX = "demo"
 VIP = "203.0.113.10"
 SECOND_VIP = "203.0.113.20"
 WHOLE_VIP = "203.0.113.50"
@@ -135,6 +127,9 @@ class Story:
         said = self.run(node, *argv, stdin=stdin)
         print("".join(f"  {line}\n" for line in said.splitlines()), end="", flush=True)
         return said
+
+    def show_lab(self, arguments):
+        say(paint("1", f"# {places.command()} --name {self.lab.prefix} {arguments}"))
 
     def spawn(self, node, *argv):
         command = namespaces.inside(self.lab.node(node).namespace, *map(str, argv))
@@ -308,7 +303,7 @@ class Story:
         eventually(lambda: os.path.exists(path) and os.path.getsize(path) > 16 << 20, "a quarter of the download has arrived")
         mux = max(carried, key=lambda name: carried[name].packets())
         say(f"{os.path.getsize(path) >> 20} of 64 MiB have arrived; the client's packets go through {mux}:")
-        say(paint("1", f"# lab kill {mux}"))
+        self.show_lab(f"kill {mux}")
         self.lab.kill(self.lab.node(mux), signal.SIGKILL)
         eventually(lambda: len(self.next_hops(VIP)) == 1, "the dead mux's route is withdrawn")
         self.show("router1", "ip", "route", "show", VIP)
@@ -319,7 +314,7 @@ class Story:
         os.unlink(path)
         require(checksum == self.big_checksum(), "the download's checksum is wrong")
         good(f"  the download finished intact through the other mux: sha256 {checksum[:16]}...")
-        say(paint("1", f"# lab start {mux}"))
+        self.show_lab(f"start {mux}")
         self.lab.start(self.lab.node(mux))
         eventually(lambda: len(self.next_hops(VIP)) == 2, f"{mux} announces again")
         say("  and the router has two next hops again")
@@ -334,7 +329,7 @@ class Story:
             vm = file.read().strip()
         say(f"{os.path.getsize(whole) >> 20} of 64 MiB have arrived, from {vm}:")
         self.show("mgr1", "anantactl", "dip", "drain", self.lab.node(vm).address)
-        say(paint("1", f"# lab kill {mux}"))
+        self.show_lab(f"kill {mux}")
         self.lab.kill(self.lab.node(mux), signal.SIGKILL)
         eventually(lambda: vm not in self.answers(60), f"{vm} gets no new connections")
         self.show("mgr1", "anantactl", "dip", "list")
@@ -347,7 +342,7 @@ class Story:
         require(checksum == self.big_checksum(), "the download's checksum is wrong")
         good(f"  {vm} got none of 60 new connections, and finished serving the download: sha256 {checksum[:16]}...")
         self.show("mgr1", "anantactl", "dip", "undrain", self.lab.node(vm).address)
-        say(paint("1", f"# lab start {mux}"))
+        self.show_lab(f"start {mux}")
         self.lab.start(self.lab.node(mux))
         eventually(lambda: len(self.next_hops(VIP)) == 2, f"{mux} announces again")
 
@@ -360,7 +355,7 @@ class Story:
         self.show("mgr1", "anantactl", "cluster", "status")
         leader = self.lab.control().leader()
         other = next(node.name for node in self.lab.topo.of_kind("mgr") if node.name != leader)
-        say(paint("1", f"# lab kill {leader}"))
+        self.show_lab(f"kill {leader}")
         self.lab.kill(self.lab.node(leader), signal.SIGKILL)
         began = time.monotonic()
         self.show(other, "anantactl", "vip", "apply", "-f", "-", stdin=self.document(SECOND_VIP, {"vm1-2": 1, "vm2-2": 1, "vm3-2": 1}))
@@ -369,7 +364,7 @@ class Story:
         self.show("client1", "curl", "-sS", "--max-time", 10, f"http://{SECOND_VIP}/")
         say(f"  accepted after {accepted:.1f} s, answering after {time.monotonic() - began:.1f} s. The first VIP still works:")
         self.show("client1", "curl", "-sS", "--max-time", 10, f"http://{VIP}/")
-        say(paint("1", f"# lab start {leader}"))
+        self.show_lab(f"start {leader}")
         self.lab.start(self.lab.node(leader))
         eventually(lambda: sorted(row["role"] for row in self.roles(other)) == ["follower", "follower", "leader"], f"{leader} follows")
         self.show(other, "anantactl", "cluster", "status")
@@ -408,7 +403,7 @@ class Story:
         own = self.spawn(vm.name, "python3", "-c", SLOW_REQUEST)
         require(own.stdout.readline() == "open\n", f"{vm.name} cannot connect")
         home, away = f"host{vm.host_number}", f"host{vm.host_number % 3 + 1}"
-        say(paint("1", f"# lab migrate {vm.name} {away}"))
+        self.show_lab(f"migrate {vm.name} {away}")
         migration.Migration(self.lab, vm, self.lab.node(away)).run()
         say(f"  {os.path.getsize(path) >> 20} of 64 MiB have arrived")
         self.show("mgr1", "anantactl", "dip", "list")
@@ -421,7 +416,7 @@ class Story:
         os.unlink(path)
         os.unlink(answerer)
         good(f"  the download is intact, and the outbound connection got its reply on {away}")
-        say(paint("1", f"# lab migrate {vm.name} {home}"))
+        self.show_lab(f"migrate {vm.name} {home}")
         migration.Migration(self.lab, self.lab.node(vm.name), self.lab.node(home)).run()
 
     def roles(self, node):
@@ -434,43 +429,40 @@ class Story:
 def bring_up(lab):
     heading("1. A data centre in network namespaces")
     if lab.down():
-        say(f"(the lab '{PREFIX}' of an earlier run was taken down)")
+        say(f"(the lab '{lab.prefix}' of an earlier run was taken down)")
     say(PICTURE)
     began = time.monotonic()
     lab.up(topology.Sizes(), lifecycle.Options(), 60, lambda text: say(f"  {time.monotonic() - began:5.1f} s  {text}"))
 
 
-def the_end(command):
+def the_end(lab):
+    command = places.command()
     heading("The lab is still running. Try these commands")
     for what, line in (
-        ("an operator's shell", f"{command} shell --name {PREFIX}        (then: anantactl mux list)"),
-        ("a client on the Internet", f"{command} exec --name {PREFIX} client1 -- curl http://{VIP}/whoami"),
-        ("all nodes and programs", f"{command} status --name {PREFIX}"),
-        ("break something", f"{command} kill --name {PREFIX} mux1"),
-        ("remove the lab", f"{command} down --name {PREFIX}"),
+        ("an operator's shell", f"{command} shell --name {lab.prefix}        (then: anantactl mux list)"),
+        ("a client on the Internet", f"{command} exec --name {lab.prefix} client1 -- curl http://{VIP}/whoami"),
+        ("all nodes and programs", f"{command} status --name {lab.prefix}"),
+        ("break something", f"{command} kill --name {lab.prefix} mux1"),
+        ("remove the lab", f"{command} down --name {lab.prefix}"),
         ("start your own lab", f"{command} up --hosts 4 --vms 4 --routers 2"),
     ):
         say(f"  {what:25s}  {line}")
 
 
-def interrupted(number, _):
-    raise SystemExit(128 + number)
-
-
-def main():
-    signal.signal(signal.SIGTERM, interrupted)
-    signal.signal(signal.SIGHUP, interrupted)
-    lab = lifecycle.Lab(PREFIX)
+def run(lab, keeps_lab):
+    """Returns the exit code."""
+    if os.geteuid() != 0:
+        raise lifecycle.LabError("network namespaces need root")
     story = Story(lab)
     keep = False
     began = time.monotonic()
     try:
         bring_up(lab)
         story.tell()
-        keep = "--down" not in sys.argv[1:]
+        keep = keeps_lab
         good(f"\nall steps ran on the real programs and passed their checks, in {time.monotonic() - began:.0f} s")
         if keep:
-            the_end(os.path.relpath(os.path.join(lifecycle.HERE, "lab")))
+            the_end(lab)
         return 0
     except KeyboardInterrupt:
         say("\ninterrupted")
@@ -484,7 +476,3 @@ def main():
         if not keep:
             lifecycle.uninterrupted()
             lab.down()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -29,6 +29,17 @@ def run(argv, check=True, stdin="", timeout_s=120):
     return done
 
 
+def kernel_state(namespace):
+    """The lines that describe a namespace's interfaces, addresses, routes, rules, filters and settings."""
+    script = """
+        ip -brief link | sed 's/@if[0-9]* */ /'; ip -brief address | sed 's/@if[0-9]* */ /'; ip link | grep xdp
+        for family in -4 -6; do ip $family rule; ip $family route show table all; ip $family neighbour show proxy; done
+        for link in $(ls /sys/class/net); do tc filter show dev $link ingress; tc filter show dev $link egress; done
+        nft list ruleset; ethtool --show-features eth0; grep -r . /proc/sys/net/ipv[46]/conf; true
+    """
+    return sorted(run(["ip", "netns", "exec", namespace, "sh", "-c", script]).stdout.splitlines())
+
+
 @functools.cache
 def package_of(build, name):
     """Packs in a hurry: without compression, and without the dependencies on libraries, which this machine has."""

@@ -12,7 +12,7 @@ import unittest.mock
 
 from classes import long_tier
 from harness import REPOSITORY, Labs, LabTest, dip, document, endpoint, eventually
-from machine import BUILD, Machine
+from machine import BUILD, Machine, kernel_state
 from test_hardening import EXPOSURE_MAX
 from test_previous_release import build as build_release
 
@@ -309,8 +309,31 @@ class OwnLabs(Machines):
             self.assertNotIn("cap_sys_admin", machine.show("CapabilityBoundingSet")["CapabilityBoundingSet"])
         self.assertIn("ananta_tunnel", self.lab.exec("mux1", "tc", "filter", "show", "dev", "eth0", "egress").stdout)
 
+    def test_removing_leaves_no_filter_and_purging_keeps_what_the_operator_has_made(self):
+        for driver, stop in (("af_xdp", "KILL"), ("af_packet", "TERM")):
+            self.lab = Labs.make("y", managers=1, muxes=1, hosts=1, vms=2).up("--driver", driver)
+            self.addCleanup(self.lab.down)
+            for machine in (self.boot("host1"), self.boot("mux1", drain_on_stop_ms=100)):
+                def traces(machine=machine):
+                    return [line for line in kernel_state(f"{self.lab.prefix}-{machine.node}") if re.search(r"^filter|xdp|^(host|mux)0|ananta", line)]
+
+                machine.write(f"/run/systemd/system/{machine.service}.service.d/stop.conf", f"[Service]\nKillSignal={stop}\n")
+                self.start(machine)
+                eventually(traces, "it has set up its interfaces")
+                self.assertNotIn("may stay", machine.run("dpkg", "--remove", machine.service).stderr)
+                self.assertEqual(traces(), [], f"{machine.service} with {driver}")
+                self.assertRegex(machine.run("dpkg", "--purge", machine.service).stdout, "your data stays.* /etc/ananta")
+                machine.run("ls", "/etc/ananta/tls/tls.key", f"/etc/ananta/{machine.name}.json")
+            self.doCleanups()
+
     def test_a_connection_outlives_the_upgrade_of_packages_that_ran_as_root_and_the_way_back(self):
-        binaries = build_release("0.1.0")
+        self.upgrade_and_go_back("0.1.0", user="root")
+
+    def test_a_connection_outlives_the_upgrade_of_the_packages_of_0_2_0_and_the_way_back(self):
+        self.upgrade_and_go_back("0.2.0")
+
+    def upgrade_and_go_back(self, version, user=None):
+        binaries = build_release(version)
         self.lab = Labs.make("z", managers=1, muxes=1, hosts=1, vms=1)
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=binaries):
             self.lab.up()
@@ -322,7 +345,7 @@ class OwnLabs(Machines):
         manager, mux, host = self.boot("mgr1", before), self.boot("mux1", before, drain_on_stop_ms=100), self.boot("host1", before)
         for machine in (manager, mux, host):
             self.start(machine)
-            self.assertEqual(user_of(machine), "root")
+            self.assertEqual(user_of(machine), user or machine.service)
         eventually(lambda: os.path.exists(mux.path("/etc/bird/ananta.conf")), "the mux has written BIRD's file")
         start_bird(mux)
         eventually(self.is_served, "the VM is attached again")
@@ -341,7 +364,7 @@ class OwnLabs(Machines):
                     directory = machine.paths.get("data_dir") or machine.paths["state_dir"]
                     self.assertEqual(machine.run("find", directory, "/etc/ananta/tls", "!", "-user", machine.service).stdout, "")
                 else:
-                    self.assertEqual(user_of(machine), "root")
+                    self.assertEqual(user_of(machine), user or machine.service)
         self.assertEqual(len(re.findall(r"event=flows-restored flows=[1-9]", host.journal())), 2, host.journal())
 
     def is_served(self):

@@ -12,7 +12,7 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "mu
 STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci"]
-LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "distributions"]
+LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "packages", "distributions"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY + SHARP,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -40,6 +40,7 @@ COMMANDS = {
     "format": (".ci/check-format", CALCULATES, []),
     "lint": (".ci/check-lint", CALCULATES, []),
     "lint-all": (".ci/check-lint --all", CALCULATES, []),
+    "packages": ("tests/distributions --packages", ALONE, PROGRAMS),
     "distributions": ("tests/distributions", ALONE, []),
     "released": ("tests/released/check", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
