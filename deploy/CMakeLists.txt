@@ -8,6 +8,7 @@ set(CPACK_STRIP_FILES TRUE)
 set(CPACK_DEB_COMPONENT_INSTALL TRUE)
 set(CPACK_COMPONENTS_GROUPING IGNORE)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION TRUE)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS TRUE)
 
@@ -56,7 +57,7 @@ ananta_program_package(anantactl ananta-metrics "Command line of the Ananta load
 ananta_service(ananta-manager manager.json)
 ananta_service(ananta-mux mux.json)
 ananta_service(ananta-agent agent.json)
-set(CPACK_DEBIAN_ANANTACTL_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst)
+set(CPACK_DEBIAN_ANANTACTL_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
 install(PROGRAMS libvirt/hook DESTINATION /etc/libvirt/hooks/qemu.d RENAME ananta COMPONENT ananta-libvirt)
 ananta_package(ananta-libvirt "Hook that attaches libvirt's VMs to the Ananta load balancer, and follows their migrations")
 set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_DEPENDS "anantactl (>= ${PROJECT_VERSION}), python3")
@@ -73,6 +74,20 @@ install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_I
               endforeach()"
         COMPONENT anantactl)
 
+if(ANANTA_STATIC_RAFT)
+  configure_file(debian/libraft.copyright.in libraft.copyright @ONLY)
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libraft.copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/ananta-manager COMPONENT ananta-manager)
+endif()
+
+# lab/places.py relies on these paths.
+ananta_package(ananta-lab "Lab and demo of the Ananta load balancer: a data centre in network namespaces")
+install(DIRECTORY lab DESTINATION share/ananta COMPONENT ananta-lab PATTERN __pycache__ EXCLUDE REGEX "/lab/lab$" EXCLUDE)
+install(PROGRAMS lab/lab DESTINATION share/ananta/lab COMPONENT ananta-lab)
+file(CREATE_LINK ../share/ananta/lab/lab ${CMAKE_CURRENT_BINARY_DIR}/ananta-lab SYMBOLIC)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/ananta-lab DESTINATION bin COMPONENT ananta-lab)
+install(FILES ${PROJECT_SOURCE_DIR}/docs/man/ananta-lab.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT ananta-lab)
+set(CPACK_DEBIAN_ANANTA-LAB_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/lab/prerm ${CMAKE_CURRENT_SOURCE_DIR}/debian/lab/postrm)
+
 # Libraries that are linked are found by themselves; DPDK loads its drivers while it runs.
 set(dpdk_drivers "librte-meta-net, librte-meta-mempool")
 set(setup_tools "jq, passwd")
@@ -81,10 +96,13 @@ set(CPACK_DEBIAN_ANANTA-MANAGER_PACKAGE_DEPENDS "${setup_tools}")
 set(CPACK_DEBIAN_ANANTA-MUX_PACKAGE_DEPENDS "${setup_tools}, ${dpdk_drivers}")
 set(CPACK_DEBIAN_ANANTA-AGENT_PACKAGE_DEPENDS "${setup_tools}, ${dpdk_drivers}")
 set(CPACK_DEBIAN_ANANTA-MANAGER_PACKAGE_RECOMMENDS anantactl)
-set(CPACK_DEBIAN_ANANTA-MUX_PACKAGE_RECOMMENDS "anantactl, bird2")
+set(CPACK_DEBIAN_ANANTA-MUX_PACKAGE_RECOMMENDS "anantactl, bird2 | ananta") # a site of anantactl init starts without BGP
 set(CPACK_DEBIAN_ANANTA-AGENT_PACKAGE_RECOMMENDS anantactl)
 set(programs ananta-agent ananta-manager ananta-mux anantactl)
 list(TRANSFORM programs APPEND " (>= ${PROJECT_VERSION})")
 list(JOIN programs ", " programs)
 set(CPACK_DEBIAN_ANANTA_PACKAGE_DEPENDS "${programs}, systemd")
+set(CPACK_DEBIAN_ANANTA_PACKAGE_SUGGESTS bird2)
+set(CPACK_DEBIAN_ANANTA-LAB_PACKAGE_DEPENDS "${programs}, bird2, curl, ethtool, iproute2, iputils-ping, nftables, nginx-light, procps, python3, tcpdump")
+set(CPACK_DEBIAN_ANANTA-LAB_PACKAGE_SUGGESTS "busybox-static, qemu-system-x86")
 include(CPack)

@@ -16,13 +16,12 @@ import configs
 import control
 import guests
 import namespaces
+import places
 import processes
 import timers
 import topology
 
 STATE_ROOT = "/run/ananta-lab"
-HERE = os.path.dirname(os.path.realpath(__file__))
-REPOSITORY = os.path.dirname(os.path.dirname(HERE))
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 GUEST_SCRIPT = """\
 cp /dev/vda /big
@@ -53,15 +52,14 @@ class Options:
 
 
 def find_binaries():
-    """The directory with ananta-manager and its kin: ANANTA_BIN, or the repository's release or debug build."""
+    """The directory with ananta-manager and its kin: ANANTA_BIN, or the one that belongs to this copy of the lab."""
     chosen = os.environ.get("ANANTA_BIN")
-    candidates = [chosen] if chosen else [f"{REPOSITORY}/build/{preset}/bin" for preset in ("release", "debug")]
+    candidates = [chosen] if chosen else places.BINARIES
     needed = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl")
     for directory in candidates:
         if all(os.access(os.path.join(directory, name), os.X_OK) for name in needed):
             return os.path.realpath(directory)
-    raise LabError(f"no {', '.join(needed)} in {' or '.join(candidates)}: build them (cmake --preset release && ninja -C build/release) "
-                   "or set ANANTA_BIN")
+    raise LabError(f"no {', '.join(needed)} in {' or '.join(candidates)}: {places.GET_BINARIES} or set ANANTA_BIN")
 
 
 def all_prefixes():
@@ -98,9 +96,9 @@ class Lab:
     def require(self):
         if self.topo is None:
             if self.exists():
-                raise LabError(f"the lab '{self.prefix}' is only half there: take it down with 'lab down --name {self.prefix}'")
+                raise LabError(f"the lab '{self.prefix}' is only half there: take it down with '{places.NAME} down --name {self.prefix}'")
             others = f"; there is {', '.join(all_prefixes())} (--name, before the node, or ANANTA_LAB)" if all_prefixes() else ""
-            raise LabError(f"there is no lab '{self.prefix}': 'lab up --name {self.prefix}' makes it{others}")
+            raise LabError(f"there is no lab '{self.prefix}': '{places.NAME} up --name {self.prefix}' makes it{others}")
 
     def node(self, name):
         self.require()
@@ -140,7 +138,7 @@ class Lab:
     def environment(self, cluster=1):
         """For people and tests inside: anantactl and lab work without further settings. Shared nodes get the first cluster's."""
         cluster = cluster or 1
-        path = [self.settings["binaries"], HERE, os.environ.get("PATH", DEFAULT_PATH)]
+        path = [self.settings["binaries"], places.HERE, os.environ.get("PATH", DEFAULT_PATH)]
         return {**os.environ, "PATH": ":".join(part for part in path if part), "ANANTA_LAB": self.prefix,
                 "ANANTA_MANAGERS": ",".join(self.topo.of_cluster(cluster).manager_endpoints), "ANANTA_TLS": self.certificate_directory(OPERATOR, cluster)}
 
@@ -464,7 +462,7 @@ class Lab:
 
     def _require_cable(self, node):
         if node.kind == "guest":
-            raise LabError(f"{node.name} is an emulated machine: 'lab kill {node.name} STOP' silences it, CONT lets it go on")
+            raise LabError(f"{node.name} is an emulated machine: '{places.NAME} kill {node.name} STOP' silences it, CONT lets it go on")
         if not node.interfaces:
             raise LabError(f"{node.name} is the wire itself: partition one of its nodes")
 
