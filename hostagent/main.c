@@ -13,12 +13,15 @@
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/io/reload.h"
+#include "common/sharing/clean_up.h"
 #include "hostagent/io/control.h"
 #include "hostagent/io/flow_file.h"
+#include "hostagent/io/sharing/steered.h"
 
 struct program {
 	struct agent_file_config config;
 	struct state_dir dir;
+	struct shared_uplink *shared;
 	struct addr_handles *handles;
 	struct flow_file flows;
 	struct snat *snat;
@@ -82,6 +85,7 @@ static int start_data_plane(struct program *p, const struct flow_table *flows, s
 		.is_restored = p->flows.is_restored,
 		.snat = p->snat,
 	};
+	steered_restore_flows(p->shared, &c->node, flows);
 	card_choose_driver(&p->config.node, 1);
 	return data_plane_start(&config, &p->dp, err);
 }
@@ -100,9 +104,11 @@ static int start(struct program *p, struct error *err)
 	if (code == 0)
 		code = create_snat(p, err);
 	if (code == 0)
+		code = shared_uplink_create(&p->config.node, ROLE_AGENT, p->config.max_dip_flows, &p->shared, err);
+	if (code == 0)
 		code = start_data_plane(p, &flows, err);
 	if (code == 0)
-		code = control_create(&p->loop, &p->config, &p->dir, p->dp, p->handles, &p->control, err);
+		code = control_create(&p->loop, &p->config, &p->dir, p->dp, p->shared, p->handles, &p->control, err);
 	if (code != 0)
 		return code;
 	struct failover_watch_parts uplink = data_plane_uplink(p->dp);
@@ -154,6 +160,7 @@ static int run(struct program *p, const char *path)
 	data_plane_stop(p->dp);
 	snat_destroy(p->snat);
 	flow_file_close(&p->flows);
+	shared_uplink_destroy(p->shared);
 	addr_handles_destroy(p->handles);
 	state_dir_close(&p->dir);
 	reload_fini(&p->reload);
@@ -168,13 +175,17 @@ int main(int argc, char **argv)
 	struct program_options o;
 	struct error err = { 0 };
 	int status;
-	enum { PRINT_BIRD, PROBE, N_FLAGS };
-	static struct program_flag flags[N_FLAGS] = { [PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG };
+	enum { PRINT_BIRD, PROBE, CLEAN_UP, N_FLAGS };
+	static struct program_flag flags[N_FLAGS] = {
+		[PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG, [CLEAN_UP] = CLEAN_UP_FLAG
+	};
 	if (!program_parse_options(
 			argc, argv, "ananta-agent",
 			"Ananta's host agent: connects VMs to the uplink, and translates and filters their traffic.", flags,
 			N_FLAGS, &o, &status))
 		return status;
+	if (flags[CLEAN_UP].given != NULL)
+		return clean_up("ananta-agent", ROLE_AGENT);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-agent", 1);
 	int code = agent_file_config_read(o.config, &p.config, &err);

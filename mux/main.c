@@ -15,6 +15,7 @@
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/io/reload.h"
+#include "common/sharing/clean_up.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/io/control.h"
 #include "mux/io/watchdog_process.h"
@@ -27,6 +28,7 @@
 struct program {
 	struct mux_config config;
 	struct state_dir dir;
+	struct shared_uplink *shared;
 	struct dpdk_eal eal;
 	struct node_ports ports;
 	struct netlink *netlink;
@@ -170,7 +172,10 @@ static int start_workers(struct program *p, struct error *err)
 	}
 	for (uint32_t i = 0; i < node->n_gateways; i++)
 		workers_add_gateway(&p->workers, &node->gateways[i]);
-	workers_watch_gateways(&p->workers);
+	if (node->uplink_is_shared)
+		shared_uplink_route(&p->workers.loops[0]->worker.neighbors, &p->workers.loops[0]->worker.neighbors6);
+	else
+		workers_watch_gateways(&p->workers);
 	return workers_start(&p->workers, p->eal.workers, err);
 }
 
@@ -193,6 +198,8 @@ static int start(struct program *p, struct error *err)
 	if (code == 0)
 		code = bgp_config_use(&c->bgp, &c->node, &c->routes, err);
 	if (code == 0)
+		code = shared_uplink_create(&p->config.node, ROLE_MUX, 0, &p->shared, err);
+	if (code == 0)
 		code = start_dpdk(p, err);
 	if (code == 0)
 		code = netlink_open(&p->netlink, err);
@@ -207,7 +214,9 @@ static int start(struct program *p, struct error *err)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		code = start_workers(p, err);
-	struct control_parts parts = { .config = c, .handles = p->handles, .routes = &p->routes, .workers = &p->workers };
+	struct control_parts parts = {
+		.config = c, .handles = p->handles, .routes = &p->routes, .workers = &p->workers, .shared = p->shared
+	};
 	if (p->dir.lock_fd >= 0)
 		parts.dir = &p->dir;
 	if (code == 0)
@@ -228,6 +237,7 @@ static void stop(struct program *p)
 	workers_fini(&p->workers);
 	node_ports_close(&p->ports);
 	dpdk_eal_stop(&p->eal);
+	shared_uplink_destroy(p->shared);
 	addr_handles_destroy(p->handles);
 	state_dir_close(&p->dir);
 }
@@ -295,10 +305,11 @@ static int run(struct program *p, const char *path)
 int main(int argc, char **argv)
 {
 	static struct program p;
-	enum { PRINT_BIRD, PROBE, N_FLAGS };
+	enum { PRINT_BIRD, PROBE, CLEAN_UP, N_FLAGS };
 	static struct program_flag flags[N_FLAGS] = {
 		[PRINT_BIRD] = BGP_PRINT_FLAG,
 		[PROBE] = CARD_PROBE_FLAG,
+		[CLEAN_UP] = CLEAN_UP_FLAG,
 	};
 	struct program_options o;
 	struct error err = { 0 };
@@ -310,6 +321,8 @@ int main(int argc, char **argv)
 			"Ananta's load balancer: announces VIPs by BGP, and tunnels their packets to the backends.", flags, N_FLAGS,
 			&o, &status))
 		return status;
+	if (flags[CLEAN_UP].given != NULL)
+		return clean_up("ananta-mux", ROLE_MUX);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-mux", MUX_WORKERS_MAX);
 	const bool prints_bird = flags[PRINT_BIRD].given != NULL;

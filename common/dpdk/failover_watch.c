@@ -156,7 +156,7 @@ static int watch_uplink(struct failover_watch *w, struct error *err)
 	struct node_ports *p = w->parts.ports;
 	const struct uplink_watch_parts port = { .port = &p->uplink, .frames = p->uplink_frames, .rcu = w->parts.rcu };
 	bond_read(w->parts.node->uplink_interface, &w->bond);
-	if (w->bond.relation == BOND_BELOW) {
+	if (w->bond.relation == BOND_BELOW && !w->parts.node->uplink_is_shared) { // the machine looks after its own bond
 		if (netlink_open(&w->netlink, err) != 0)
 			return err->code;
 		w->packet_fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);

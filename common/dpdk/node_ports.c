@@ -46,8 +46,8 @@ static int add_default_route(struct netlink *nl, const struct node_config *node,
 static int add_addresses_and_routes(struct netlink *nl, const struct node_config *node, struct error *err)
 {
 	struct netlink_link link;
-	dpdk_port_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
-	dpdk_port_write_sysctl("ipv6", node->tap, "accept_ra", "0");
+	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
+	netlink_write_sysctl("ipv6", node->tap, "accept_ra", "0");
 	int code = netlink_get_link(nl, node->tap, &link, err);
 	// Linux announces an IPv4 address before it can be bound, and BIRD tries the socket of a BFD session once. It waits for the link.
 	if (code == 0)
@@ -63,13 +63,26 @@ static int add_addresses_and_routes(struct netlink *nl, const struct node_config
 	return code != 0 ? code : add_default_route(nl, node, link.index, true, err);
 }
 
+// The machine keeps its addresses, so this tap gets none, not even a link-local one.
+static int leave_bare(struct netlink *nl, const struct node_config *node, struct error *err)
+{
+	struct netlink_link link;
+	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "1");
+	netlink_write_sysctl("ipv6", node->tap, "addr_gen_mode", "1");
+	netlink_write_sysctl("ipv6", node->tap, "accept_ra", "0");
+	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
+	netlink_write_sysctl("ipv4", node->tap, "arp_ignore", "1");
+	const int code = netlink_get_link(nl, node->tap, &link, err);
+	return code != 0 ? code : netlink_set_arp(nl, link.index, true, err); // which claims it for kernel_watch.h
+}
+
 static int set_up_tap(const struct node_config *node, struct error *err)
 {
 	struct netlink *nl;
 	int code = netlink_open(&nl, err);
 	if (code != 0)
 		return code;
-	code = add_addresses_and_routes(nl, node, err);
+	code = node->uplink_is_shared ? leave_bare(nl, node, err) : add_addresses_and_routes(nl, node, err);
 	netlink_close(nl);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", node->tap);
 }
@@ -215,6 +228,8 @@ static int open_uplink(struct node_ports *p, const struct node_config *node, uin
 	const int code = dpdk_port_config_of_uplink(node, n_queues, eal->pool, &config, err);
 	if (code != 0)
 		return code;
+	if (node->shared_port != NULL)
+		config.interface = node->shared_port;
 	config.sends_other_pools = eal->frame_pool != NULL;
 	return node->n_links > 0 ? open_links(p, node, &config, eal, err)
 	                         : open_link(p, place_of_uplink(p), &config, eal, err);
@@ -229,6 +244,8 @@ int node_ports_open(struct node_ports *p, const struct node_config *node, uint16
 		node_ports_close(p);
 		return error_prefix(err, "uplink: ");
 	}
+	if (node->shared_port != NULL)
+		memcpy(p->uplink.mac.bytes, node->shared_mac, sizeof node->shared_mac);
 	struct dpdk_port_config tap = { .driver = DPDK_TAP,
 		                            .interface = node->tap,
 		                            .mac = &p->uplink.mac,

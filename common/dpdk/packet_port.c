@@ -515,7 +515,7 @@ static int open_socket(int link_index, uint16_t vlan)
 // Nothing of the VM reaches the kernel before it has been told so.
 static int prepare_link(struct netlink *nl, const char *interface, const struct netlink_link *link, struct error *err)
 {
-	dpdk_port_write_sysctl("ipv6", interface, "disable_ipv6", "1");
+	netlink_write_sysctl("ipv6", interface, "disable_ipv6", "1");
 	int code = netlink_drop_received(nl, link->index, true, err);
 	if (code == 0) // what filters by address has not joined the VM's groups
 		code = netlink_set_all_multicast(nl, link->index, err);

@@ -60,27 +60,15 @@ int dpdk_port_config_of_uplink(const struct node_config *node, uint16_t n_queues
 
 // ---- the kernel's side of the interface
 
-void dpdk_port_write_sysctl(const char *family, const char *interface, const char *name, const char *value)
-{
-	char path[128];
-	snprintf(path, sizeof path, "/proc/sys/net/%s/conf/%s/%s", family, interface, name);
-	FILE *f = fopen(path, "we");
-	if (f == NULL)
-		return; // no such family in this kernel, or not ours to set: the port works without
-	if (fputs(value, f) < 0)
-		log_warn("sysctl-refused", "path=%s value=%s", path, value);
-	fclose(f);
-}
-
 // With AF_PACKET the kernel sees each packet too, and would answer ARP and TCP for the address on the tap a second time.
 static int silence_kernel(struct netlink *nl, const struct dpdk_port_config *config, uint32_t link_index,
                           struct error *err)
 {
-	dpdk_port_write_sysctl("ipv6", config->interface, "disable_ipv6", "1");
+	netlink_write_sysctl("ipv6", config->interface, "disable_ipv6", "1");
 	if (config->driver != DPDK_AF_PACKET)
 		return 0;
 	ethtool_stop_merging(config->interface);
-	dpdk_port_write_sysctl("ipv4", config->interface, "rp_filter", "1");
+	netlink_write_sysctl("ipv4", config->interface, "rp_filter", "1");
 	return netlink_set_arp(nl, link_index, false, err);
 }
 

@@ -32,6 +32,7 @@ struct kernel_watch {
 	struct netlink *notices;
 	uint32_t tap_index;
 	bool routes_need_check;
+	bool uplink_needs_check;
 	uint64_t n_repairs;
 	struct repair_pace pace;
 	struct pass pass;
@@ -109,6 +110,14 @@ static void check_routes(struct kernel_watch *w)
 	note(&w->pass, place, w->parts.routes->n_changes != n_changes ? REPAIRED_ROUTES : 0, &err);
 }
 
+static void check_shared_uplink(struct kernel_watch *w)
+{
+	struct error err = { 0 };
+	uint32_t repaired = 0;
+	w->uplink_needs_check = w->parts.restore_uplink(w->parts.shared_uplink, &repaired, &err) != 0;
+	note(&w->pass, "the shared uplink", repaired, &err);
+}
+
 // True: the pass is complete.
 static bool check_slice(struct kernel_watch *w)
 {
@@ -121,6 +130,8 @@ static bool check_slice(struct kernel_watch *w)
 			return false;
 		check_link(w, claim);
 	}
+	if (w->uplink_needs_check)
+		check_shared_uplink(w);
 	if (w->routes_need_check)
 		check_routes(w);
 	return true;
@@ -204,6 +215,11 @@ static void on_notice(const struct netlink_notice *n, void *user)
 		mark_link(w, kernel_claims_lookup(n->link_index));
 	if (n->kind == NOTICE_LINK_DOWN || (n->kind == NOTICE_ROUTE_GONE && n->table == NETLINK_TABLE_MAIN))
 		mark_link(w, kernel_claims_lookup(w->tap_index)); // another's route may have stood in the place of ours
+	if (w->parts.shared_uplink != NULL &&
+	    (n->table == 0 || (n->kind == NOTICE_ROUTE_GONE && n->table == NETLINK_TABLE_MAIN))) {
+		w->uplink_needs_check = true;
+		schedule(w);
+	}
 	if (w->parts.routes != NULL && (n->kind == NOTICE_OVERFLOW || follow_routes(w->parts.routes, n))) {
 		w->routes_need_check = true;
 		schedule(w);
@@ -270,6 +286,7 @@ int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
 	uv_idle_init(loop, &w->slices);
 	w->poll.data = w->due.data = w->trouble_end.data = w->slices.data = w;
 	w->n_open_handles = 4;
+	w->uplink_needs_check = parts->shared_uplink != NULL;
 	uv_poll_start(&w->poll, UV_READABLE, on_readable);
 	schedule(w);
 	*ret_watch = w;

@@ -15,6 +15,8 @@ struct kernel_watch_parts { // borrowed
 	struct watched_routes *routes; // NULL: the node announces nothing
 	int (*restore_routes)(void *user, struct error *err);
 	void *user;
+	void *shared_uplink; // NULL: the uplink is not shared
+	int (*restore_uplink)(void *shared_uplink, uint32_t *repaired, struct error *err); // as kernel_repair_link
 };
 
 struct kernel_watch;

@@ -9,8 +9,10 @@
 #include <linux/if_tun.h>
 #include <linux/pkt_cls.h>
 #include <linux/rtnetlink.h>
+#include <linux/veth.h>
 #include <net/if.h>
 #include <net/if_arp.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -19,6 +21,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/kernel_claims.h"
+#include "common/io/log.h"
 #include "common/io/long_work.h"
 
 enum {
@@ -305,6 +308,48 @@ int netlink_put_xdp(struct netlink *nl, uint32_t link_index, int program_fd, boo
 	return cause == 0 ? 0 : fail(err, "attaching the XDP program", cause);
 }
 
+int netlink_add_veth(struct netlink *nl, const char *name, const char *peer, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct nlmsghdr *nlh = begin_link_change(nl, buf, 0, 0, 0);
+	nlh->nlmsg_flags |= NLM_F_CREATE | NLM_F_EXCL;
+	mnl_attr_put_strz(nlh, IFLA_IFNAME, name);
+	struct nlattr *info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
+	mnl_attr_put_strz(nlh, IFLA_INFO_KIND, "veth");
+	struct nlattr *data = mnl_attr_nest_start(nlh, IFLA_INFO_DATA);
+	struct nlattr *other = mnl_attr_nest_start(nlh, VETH_INFO_PEER);
+	(void)mnl_nlmsg_put_extra_header(nlh, sizeof(struct ifinfomsg));
+	mnl_attr_put_strz(nlh, IFLA_IFNAME, peer);
+	mnl_attr_nest_end(nlh, other);
+	mnl_attr_nest_end(nlh, data);
+	mnl_attr_nest_end(nlh, info);
+	const int cause = transact(nl, nlh, NULL, NULL);
+	if (cause == EEXIST)
+		return error_set(err, ERR_CONFLICT, "another interface is called %s or %s", name, peer);
+	return cause == 0 ? 0 : fail(err, "making a veth pair", cause);
+}
+
+int netlink_remove_link(struct netlink *nl, uint32_t link_index, struct error *err)
+{
+	char buf[REQUEST_BYTES];
+	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, 0, 0);
+	nlh->nlmsg_type = RTM_DELLINK;
+	const int cause = transact(nl, nlh, NULL, NULL);
+	return cause == 0 || cause == ENODEV ? 0 : fail(err, "deleting an interface", cause);
+}
+
+void netlink_write_sysctl(const char *family, const char *interface, const char *name, const char *value)
+{
+	char path[128];
+	snprintf(path, sizeof path, "/proc/sys/net/%s/conf/%s/%s", family, interface, name);
+	FILE *f = fopen(path, "we");
+	if (f == NULL)
+		return; // no such family in this kernel, or not ours to set: the port works without
+	if (fputs(value, f) < 0)
+		log_warn("sysctl-refused", "path=%s value=%s", path, value);
+	fclose(f);
+}
+
 // ---- what the kernel makes of received packets
 
 #define FILTER_PRIORITY 1u // before all other filters
@@ -322,16 +367,34 @@ static struct nlmsghdr *begin_tc(struct netlink *nl, void *buf, uint16_t type, u
 	return nlh;
 }
 
-// The filter needs it, whoever has made it.
-static void add_clsact(struct netlink *nl, uint32_t link_index)
+static void change_clsact(struct netlink *nl, uint32_t link_index, uint16_t type, uint16_t flags)
 {
 	char buf[REQUEST_BYTES];
-	struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, link_index);
+	struct nlmsghdr *nlh = begin_tc(nl, buf, type, flags, link_index);
 	struct tcmsg *tc = mnl_nlmsg_get_payload(nlh);
 	tc->tcm_parent = TC_H_CLSACT;
 	tc->tcm_handle = TC_H_MAKE(TC_H_CLSACT, 0);
 	mnl_attr_put_strz(nlh, TCA_KIND, "clsact");
 	(void)transact(nl, nlh, NULL, NULL);
+}
+
+static int on_any(const struct nlmsghdr *nlh, void *data)
+{
+	*(bool *)data = true;
+	return MNL_CB_OK;
+}
+
+void netlink_remove_empty_clsact(struct netlink *nl, uint32_t link_index)
+{
+	char buf[REQUEST_BYTES];
+	for (uint32_t direction = TC_H_MIN_INGRESS; direction <= TC_H_MIN_EGRESS; direction++) {
+		bool has_filter = false;
+		struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_GETTFILTER, NLM_F_DUMP, link_index);
+		((struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_parent = TC_H_MAKE(TC_H_CLSACT, direction);
+		if (transact(nl, nlh, on_any, &has_filter) != 0 || has_filter)
+			return;
+	}
+	change_clsact(nl, link_index, RTM_DELQDISC, 0);
 }
 
 // A filter of BPF, classic or by a program's descriptor, in one direction.
@@ -388,7 +451,7 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 {
 	char buf[REQUEST_BYTES];
 	if (is_wanted)
-		add_clsact(nl, link_index);
+		change_clsact(nl, link_index, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL); // it may exist
 	struct nlmsghdr *nlh =
 		begin_tc(nl, buf, is_wanted ? RTM_NEWTFILTER : RTM_DELTFILTER, is_wanted ? NLM_F_CREATE : 0, link_index);
 	name_filter(nlh, f->direction);

@@ -68,6 +68,16 @@ NODISCARD int netlink_list_routes(struct netlink *nl, uint32_t table, uint8_t pr
 NODISCARD int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32_t *ret_link_index,
                                  struct error *err);
 
+// Both ends are down. ERR_CONFLICT: a name is taken.
+NODISCARD int netlink_add_veth(struct netlink *nl, const char *name, const char *peer, struct error *err);
+NODISCARD int netlink_remove_link(struct netlink *nl, uint32_t link_index, struct error *err);
+
+// Removes the qdisc `clsact` if it has no filters.
+void netlink_remove_empty_clsact(struct netlink *nl, uint32_t link_index);
+
+// Sets net.<family>.conf.<interface>.<name>, where the kernel has it.
+void netlink_write_sysctl(const char *family, const char *interface, const char *name, const char *value);
+
 // ---- Checking and restoring; none of this is recorded ----
 
 NODISCARD int netlink_get_link_at(struct netlink *nl, uint32_t link_index, struct netlink_link *ret_link,

@@ -49,6 +49,9 @@ struct node_config {
 	char uplink_driver[16]; // "af_xdp" or "af_packet"; or "auto", until card_choose_driver replaces it
 	bool uplink_is_auto; // the file says "auto" for an interface
 	bool uplink_is_shared; // the machine keeps the interface and its addresses. Its routes apply, so n_gateways is 0
+	const char
+		*shared_port; // the veth that stands for a shared uplink, once shared_uplink_create has made it; else NULL
+	uint8_t shared_mac[6]; // of the machine's interface, likewise
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
 	uint32_t n_links; // 0, or NODE_LINKS: then the uplink above is the first link, and `gateways` has those of both

@@ -86,7 +86,7 @@ bool program_parse_options(int argc, char **argv, const char *name, const char *
 		case '?': *ret_status = usage_error(name); return false;
 		default:
 			flags[c - FLAG_CODE].given = optarg != NULL ? optarg : "";
-			needs_config &= flags[c - FLAG_CODE].value == NULL;
+			needs_config &= flags[c - FLAG_CODE].value == NULL && !flags[c - FLAG_CODE].needs_no_config;
 		}
 	}
 	if ((o.config != NULL || !needs_config) && optind == argc) {

@@ -21,6 +21,7 @@ struct program_flag {
 	const char *name; // "print-bird"
 	const char *help;
 	const char *value; // what it takes, as --help names it ("FILE"); then the program needs no --config. NULL: nothing
+	bool needs_no_config; // although it takes no value
 	const char *given; // is set to the value, or to "" where there is none; NULL: it was not given
 };
 

@@ -89,7 +89,7 @@ http {{
 def router_bird(topo, node, timers):
     text = BIRD_COMMON.format(address=node.address, interface="eth0", bfd_ms=timers.bfd_ms, multiplier=timers.bfd_multiplier)
     text += ROUTER_BIRD.format(vip_prefix=topology.VIP_PREFIX, vip6_prefix=topology.VIP6_PREFIX, vm_prefixes=topology.VM_PREFIXES6, vms6=topology.VMS6)
-    for peer in (peer for peer in topo.nodes.values() if peer.kind == "mux" or peer.has_bird):
+    for peer in (peer for peer in topo.nodes.values() if peer.kind in ("mux", "server") or peer.has_bird):
         peer_as, takes = (topology.HOST_AS, "of_hosts") if peer.has_bird else (topology.MUX_AS, "only_vips")
         text += BGP_PEER.format(peer=peer.name, address=node.address, own_as=topology.ROUTER_AS, peer_address=peer.address,
                                 peer_as=peer_as, password=topology.BGP_PASSWORD, takes=takes, hold_s=timers.hold_s, keepalive_s=timers.keepalive_s)
@@ -158,6 +158,22 @@ def agent(topo, node, driver, tls, directory, timers):
         "mss": topo.sizes.mtu_of("vm") - 60,
         "proxy_arp": False,
         **({"bgp": bgp(topo, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
+    }, indent=2) + "\n"
+
+
+def shared(topo, node, role, tls, directory, timers):
+    """The file of a server's "mux" or "agent"."""
+    own = {"mux": {"bgp": bgp(topo, topology.MUX_AS, directory, timers), **timers.mux},
+           "agent": {"local_socket": f"{directory}/agent.sock", "max_flows": 65536, "max_vms": 4}}
+    return json.dumps({
+        "name": node.name,
+        "address": f"{node.address}/24",
+        "address6": f"{node.address6}/64",
+        "uplink": {"interface": "eth0", "shared": True},
+        "managers": topo.manager_endpoints,
+        "tls": tls,
+        "state_dir": f"{directory}/{role}-state",
+        **own[role],
     }, indent=2) + "\n"
 
 

@@ -183,7 +183,7 @@ class Lab:
         if not 1 <= options.big_mib <= 4096:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
-        binaries = find_binaries() if sizes.muxes or sizes.host_bgp or not options.bare else ""  # a mux prints its BIRD's configuration
+        binaries = find_binaries() if sizes.muxes or sizes.servers or sizes.host_bgp or not options.bare else ""  # a mux prints its BIRD's configuration
         if os.geteuid() != 0:
             raise LabError("network namespaces need root")
         if self.exists():
@@ -232,6 +232,8 @@ class Lab:
 
         authority = self._authority(cluster)
         identities = {node.name: node.identity for node in self.topo.of_cluster(cluster).nodes.values() if node.identity}
+        for node in self.topo.of_cluster(cluster).of_kind("server"):
+            identities.update({f"{role}/{node.name}": f"{role}/{node.name}" for role in ("mux", "agent")})
         pki(" ".join(identities), "init", authority)
         for name, identity in {**identities, "operators": OPERATOR, "viewers": "viewer/lab"}.items():
             pki(name, "issue", identity, "--authority", authority)
@@ -247,10 +249,13 @@ class Lab:
             "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers)},
             "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
+            "server": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib),
+                               **{f"{role}.json": configs.shared(own, node, role, self.certificate_directory(f"{role}/{node.name}"), directory, self.timers)
+                                  for role in ("mux", "agent")}},
         }.get(node.kind, dict)()
         for name, text in files.items():
             self._write(f"{directory}/{name}", text)
-        if node.kind == "mux" or node.has_bird:
+        if node.kind in ("mux", "server") or node.has_bird:
             self._write_bird(node, directory)
 
     def _manager_config(self, node, with_timers):
@@ -289,7 +294,7 @@ class Lab:
 
     def _fit_driver(self, node):
         """In a lab with the driver "auto": a release that does not know it gets AF_XDP, and an uplink that takes no large frames gets none."""
-        if self.settings["driver"] != "auto":
+        if self.settings["driver"] != "auto" or node.kind == "server":
             return
         command = self._command(node, node.programs[0])
         try:
@@ -387,13 +392,15 @@ class Lab:
         say(f"{len(vms)} VMs attached")
 
     def _not_subscribed(self, operator):
-        states = {row["name"]: row["state"] for kind in ("mux", "host") for row in operator.ask(kind, "list")}
-        return _listed({node.name: states.get(node.name, "unknown") for kind in ("mux", "host") for node in operator.topo.of_kind(kind)},
+        states = {(kind, row["name"]): row["state"] for kind in ("mux", "host") for row in operator.ask(kind, "list")}
+        return _listed({node.name if node.kind == kind else f"{kind} {node.name}": states.get((kind, node.name), "unknown")
+                        for kind in ("mux", "host") for node in operator.topo.of_kind(kind) + operator.topo.of_kind("server")},
                        lambda state: state in ("announcing", "isolated", "no-config", "ready"))
 
     def _not_attached(self, operator):
         states = {row["dip"]: row["state"] for row in operator.ask("dip", "list")}
-        return _listed({f"{vm.name} {dip}": states.get(dip, "unknown") for vm in operator.topo.vms for dip in (vm.address, vm.address6)},
+        return _listed({f"{vm.name} {dip}": states.get(dip, "unknown") for vm in operator.topo.vms + operator.topo.of_kind("server")
+                        for dip in (vm.address, vm.address6)},
                        lambda state: state == "attached")
 
     def _without_bgp(self, operator):
@@ -426,7 +433,7 @@ class Lab:
 
     def _suspicious_logs(self):
         """The log's end of the first node of each kind: a lab that hangs rarely does so in one node only."""
-        first = {node.kind: node for node in reversed(self.topo.nodes.values()) if node.kind in ("mgr", "mux", "host", "router")}
+        first = {node.kind: node for node in reversed(self.topo.nodes.values()) if node.kind in ("mgr", "mux", "host", "router", "server")}
         return "".join(_tail(node, self.process(node)) for node in first.values())
 
     # --- while it runs

@@ -34,6 +34,7 @@ SYSCTLS = {
     "router": {"net/ipv4/conf/all/forwarding": 1, "net/ipv4/conf/default/forwarding": 1,
                "net/ipv6/conf/all/forwarding": 1, "net/ipv6/conf/default/forwarding": 1},
     "client": {"net/ipv4/fib_multipath_use_neigh": 1},
+    "server": {"net/ipv4/conf/all/rp_filter": 1},
     "mux": {"net/ipv4/conf/all/rp_filter": 1, "net/ipv4/conf/all/arp_ignore": 1},
     # Its kernel would forward VMs' packets, as on a machine with containers, and must not see them.
     "host": {"net/ipv4/conf/all/rp_filter": 1, "net/ipv4/conf/all/arp_ignore": 1,

@@ -22,9 +22,9 @@ INTERNET6 = "2001:db8:c"
 VMS6 = "2001:db8:1"  # and the number of the host
 VM_GATEWAY6 = "fe80::1"
 
-KINDS = ("router", "mgr", "mux", "host", "vm", "client")
+KINDS = ("router", "mgr", "mux", "host", "vm", "client", "server")
 PREFIX_PATTERN = re.compile(r"[a-z][a-z0-9]{0,7}")
-NODE_PATTERN = re.compile(r"fabric|(?:router|mgr|mux|host|client)[0-9]+|vm[0-9]+-[0-9]+")
+NODE_PATTERN = re.compile(r"fabric|(?:router|mgr|mux|host|client|server)[0-9]+|vm[0-9]+-[0-9]+")
 
 
 class TopologyError(ValueError):
@@ -45,6 +45,7 @@ class Sizes:
     host_bgp: bool = False  # hosts announce the addresses of their VMs
     clusters: int = 1  # they share the routers and the clients
     mtu: int = 0  # of all links; 0: FABRIC_MTU and INTERNET_MTU
+    servers: int = 0  # machines of the first cluster, whose mux and agent share the uplink with their nginx
 
     def mtu_of(self, network):
         """Of "fabric", "internet" or "vm"."""
@@ -54,7 +55,7 @@ class Sizes:
         n = max(self.clusters, 1)
         for name, least, most in (
             ("clusters", 1, 4), ("managers", 1, min(9, 19 // n)), ("muxes", 0, 60 // n), ("hosts", 0, 99 // n), ("vms", 0, 100),
-            ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0), ("mtu", INTERNET_MTU if self.mtu else 0, 9000),
+            ("servers", 0, 30), ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0), ("mtu", INTERNET_MTU if self.mtu else 0, 9000),
         ):
             value = getattr(self, name)
             if not least <= value <= most:
@@ -100,6 +101,7 @@ class Node:
         """What runs here, the main program first."""
         return {
             "mgr": ["ananta-manager"], "mux": ["ananta-mux", "bird"], "host": ["ananta-agent"], "router": ["bird"], "vm": ["nginx"], "guest": ["qemu"],
+            "server": ["ananta-mux", "ananta-agent", "bird", "nginx"],
         }.get(self.kind, []) + ["bird"] * self.has_bird
 
     @property
@@ -169,6 +171,8 @@ class Topology:
                 self._add_vm(h, n, "vm")
         for g in range(sizes.guests):
             self._add_vm(1 + g % self.n_hosts, 1 + sizes.vms + g // self.n_hosts, "guest")
+        for n in range(1, sizes.servers + 1):
+            self._add_server(n)
         for n in range(1, sizes.clients + 1):
             node = self._add(f"client{n}", "client", n, f"198.51.100.{10 + n}", f"{INTERNET6}::{10 + n}")
             self._plug(node, "internet", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
@@ -229,6 +233,12 @@ class Topology:
         self._plug(node, "internet", name="eth1", port=f"router{n}-inet", cidr=f"198.51.100.{n}/24", cidr6=f"{INTERNET6}::{n}/64")
         node.routes = [(f"10.1.{h}.0/24", f"10.0.0.{100 + h}") for h in range(1, self.n_hosts + 1)]
         node.routes += [(f"{VMS6}:{h}::/64", f"{FABRIC6}::{100 + h}") for h in range(1, self.n_hosts + 1)]
+
+    def _add_server(self, n: int) -> None:
+        node = self._add(f"server{n}", "server", n, f"10.0.0.{200 + n}", f"{FABRIC6}::{200 + n}")
+        node.cluster = 1
+        self._plug(node, "fabric", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
+        node.default_via, node.default_via6 = ["10.0.0.1"], [f"{FABRIC6}::1"]
 
     def _add_vm(self, h, n, kind):
         node = self._add(f"vm{h}-{n}", kind, n, f"10.1.{h}.{10 + n}", f"{VMS6}:{h}::{10 + n}")

@@ -22,6 +22,7 @@
 #include "hostagent/io/mac_learner.h"
 #include "hostagent/io/move_control.h"
 #include "hostagent/io/prober.h"
+#include "hostagent/io/sharing/steered.h"
 #include "hostagent/io/snat_control.h"
 #include "hostagent/io/traffic_control.h"
 #include "hostagent/io/walls_status.h"
@@ -40,6 +41,7 @@ struct control {
 	const struct agent_file_config *config;
 	const struct state_dir *dir;
 	struct data_plane *dp;
+	struct shared_uplink *shared; // NULL: the uplink is the agent's own
 	struct addr_handles *handles;
 	struct store store;
 	struct agent_config *spare; // as the worker's (config.h); NULL: the next change makes one
@@ -111,6 +113,8 @@ static int use_store(struct control *c, const struct config_change *change)
 	walls_add_gateways(config->walls, c->config->node.gateways, c->config->node.n_gateways);
 	if (has_vms || change->has_probes)
 		code = prober_configure(c->prober, &c->store);
+	if (code == 0)
+		code = steered_follow(c->shared, &c->store, config, change, has_vms);
 	if (code == 0 && has_vms)
 		code = snat_control_on_vms(&c->snat, data_plane_get_config(c->dp), config);
 	if (code == 0)
@@ -894,17 +898,20 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .routes =
 		                                          c->announcer.netlink != NULL ? &c->announcer.routes.watched : NULL,
 		                                      .restore_routes = restore_routes,
+		                                      .shared_uplink = c->shared,
+		                                      .restore_uplink = shared_uplink_restore,
 		                                      .user = c };
 	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
 }
 
 int control_create(uv_loop_t *loop, const struct agent_file_config *config, const struct state_dir *dir,
-                   struct data_plane *dp, struct addr_handles *handles, struct control **ret_control, struct error *err)
+                   struct data_plane *dp, struct shared_uplink *shared, struct addr_handles *handles,
+                   struct control **ret_control, struct error *err)
 {
 	struct control *c = memory_array(1, sizeof *c);
 	if (c == NULL)
 		return error_set(err, ERR_NO_MEMORY, "no memory for the agent's control");
-	*c = (struct control){ .config = config, .dir = dir, .dp = dp, .handles = handles, .loop = loop };
+	*c = (struct control){ .config = config, .dir = dir, .dp = dp, .shared = shared, .handles = handles, .loop = loop };
 	c->troubles.link = &c->link;
 	c->traffic.dp = dp;
 	store_init(&c->store);

@@ -20,12 +20,13 @@
 #include "common/io/state_dir.h"
 
 struct control;
+struct shared_uplink;
 
 // Loads the last configuration, begins to subscribe, listens on the local socket. Borrows all of its arguments; from now on its
 // thread gives the handles of addresses.
 NODISCARD int control_create(uv_loop_t *loop, const struct agent_file_config *config, const struct state_dir *dir,
-                             struct data_plane *dp, struct addr_handles *handles, struct control **ret_control,
-                             struct error *err);
+                             struct data_plane *dp, struct shared_uplink *shared, struct addr_handles *handles,
+                             struct control **ret_control, struct error *err);
 
 // Closes everything; the memory goes with the loop's next turns. The data plane stays as it is.
 void control_destroy(struct control *c);

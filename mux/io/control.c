@@ -238,6 +238,13 @@ static void on_slots(void *user)
 	}
 }
 
+static void steer(const struct control *c, const struct tables_change *change)
+{
+	for (uint32_t i = 0; i < change->n_vips; i++)
+		shared_uplink_follow_vip(c->parts.shared, &c->updater.store, &change->vips[i]);
+	shared_uplink_commit(c->parts.shared, &c->updater.store, change->is_all);
+}
+
 static void on_published(const struct tables_change *change, void *user)
 {
 	struct control *c = user;
@@ -246,6 +253,7 @@ static void on_published(const struct tables_change *change, void *user)
 		c->announcement.is_fenced = last_state_is_fenced(c->last_state);
 		manager_link_learn(c->link, &c->updater.store);
 	}
+	steer(c, change);
 	path_prober_on_hosts(c->prober, &c->updater.store, change);
 	source_switch_on_config(c->source_switch);
 	apply_drain_mark(c);
@@ -471,6 +479,8 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .troubles = &c->troubles,
 		                                      .routes = &c->parts.routes->watched,
 		                                      .restore_routes = restore_routes,
+		                                      .shared_uplink = c->parts.shared,
+		                                      .restore_uplink = shared_uplink_restore,
 		                                      .user = c };
 	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
 }

@@ -14,6 +14,7 @@
 #include "common/bgp/routes.h"
 #include "mux/dpdk/workers.h"
 #include "common/io/state_dir.h"
+#include "common/sharing/shared_uplink.h"
 #include "mux/io/config.h"
 
 #define CONTROL_ALONE_MS 3000
@@ -25,6 +26,7 @@ struct control_parts { // borrowed; they outlive the control
 	struct addr_handles *handles; // of the workers' settings, too; NULL: IPv4 only
 	struct routes *routes;
 	struct workers *workers;
+	struct shared_uplink *shared; // NULL: the uplink is the mux's own
 	const struct state_dir *dir; // NULL: nothing is remembered
 };
 
