@@ -124,10 +124,11 @@ ananta_library(agent_io SOURCES
   io/local_socket.c
   io/mac_learner.c
   io/move_control.c
+  io/sharing/steered.c
   io/snat_control.c
   io/traffic_control.c
   io/vm_runs.c
   io/walls_status.c
-  DEPENDS agent_core bgp io wire)
+  DEPENDS agent_core bgp sharing io wire)
 include(probes.cmake)
 ananta_program(ananta-agent SOURCES main.c DEPENDS agent_io agent_dpdk)

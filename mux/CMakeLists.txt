@@ -73,6 +73,6 @@ ananta_library(mux_io SOURCES
   io/updater.c
   io/vip_announcer.c
   io/watchdog_process.c
-  DEPENDS mux_core mux_dpdk bgp io)
+  DEPENDS mux_core mux_dpdk bgp sharing io)
 
 ananta_program(ananta-mux SOURCES main.c DEPENDS mux_io)

@@ -56,6 +56,7 @@ def parser():
         up.add_argument(f"--{name}", type=int, default=value, metavar="N", help=f"number of {name}{of} (default {value})")
     up.add_argument("--clusters", type=int, default=1, metavar="N",
                     help="number of independent clusters behind the same routers, each with so many managers, muxes and hosts (default 1)")
+    up.add_argument("--servers", type=int, default=0, metavar="N", help="number of machines whose mux and agent share the uplink with nginx (default 0)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
     up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="of the uplinks (default %(default)s)")

@@ -13,6 +13,7 @@
 #include "common/io/log.h"
 #include "common/io/netlink.h"
 #include "common/io/pages.h"
+#include "common/sharing/shared_uplink.h"
 #include "hostagent/core/path/local/own_frames.h"
 #include "hostagent/dpdk/explain.h"
 #include "hostagent/dpdk/loop.h"
@@ -460,6 +461,8 @@ static int init_agent(struct data_plane *dp, const struct data_plane_config *con
 	struct agent_settings settings = make_settings(dp, config);
 	struct loop *l = &dp->loop;
 	agent_init(&l->agent, &settings, node->gateways, node->n_gateways);
+	if (node->uplink_is_shared)
+		shared_uplink_route(&l->agent.neighbors, &l->agent.neighbors6);
 	if (node_config_address(node, true) == NULL)
 		use_link_local(&l->agent.neighbors6, &settings.uplink_mac);
 	l->agent.meters = meters_create(TRAFFIC_METERS_MAX, &l->agent.volumes);
