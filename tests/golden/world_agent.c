@@ -127,6 +127,8 @@ static bool set(void *world, const char *words)
 		struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
 		c.settings.dhcp_is_off = true;
 		fixture_change(f, c);
+	} else if (strcmp(words, "shared") == 0) {
+		fixture_share(f);
 	} else if (strcmp(words, "via") == 0) {
 		fixture_add_vias(f);
 	} else if (sscanf(words, "pass %u", &seconds) == 1) {
@@ -154,6 +156,8 @@ static bool port(const char *name, bool is_out, struct notation_port *ret_port)
 		return vm_port(&FIXTURE_VM1_MAC, is_out, ret_port);
 	if (strcmp(name, "vm1") == 0)
 		return vm_port(&FIXTURE_VM2_MAC, is_out, ret_port);
+	if (strcmp(name, "vm2") == 0) // the machine itself
+		return vm_port(&TEST_MAC_B, is_out, ret_port);
 	if (strcmp(name, "uplink") == 0 && is_out)
 		*ret_port = (struct notation_port){ .from = TEST_MAC_B, .to = TEST_MAC_A };
 	else if (strcmp(name, "uplink") == 0 || (is_out && strcmp(name, "tap") == 0))

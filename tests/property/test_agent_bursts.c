@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/shared_names.h"
 #include "tests/property/agent_twins.h"
 #include "tests/support/suite.h"
 
-enum { N_WORLDS = 20, N_WALLED_WORLDS = 5, N_BURSTS = 400 };
+enum { N_WORLDS = 20, N_WALLED_WORLDS = 5, N_SHARED_WORLDS = 8, N_BURSTS = 400 };
 
 // One of the bytes that both paths look at becomes another, or the frame is cut or gets a trailer.
 static void spoil(struct twins *t, struct test_frame *f)
@@ -55,6 +56,21 @@ static void put_up_walls(struct agent_fixture *f)
 	fixture_change(f, test_put_policy(fixture_ip6("10.1.1.11"), "shop", "web"));
 }
 
+// The VM behind this port becomes the host itself.
+static void make_machine(struct agent_fixture *f, unsigned port)
+{
+	const char *dip = port == 0 ? "10.1.1.11" : "10.1.1.12";
+	struct change of4 = test_put_dip(dip, "host1", SHARED_MACHINE_PORT);
+	struct change of6 = test_put_dip(fixture_ip6(dip), "host1", SHARED_MACHINE_PORT);
+	memcpy(of6.dip.mac, of4.dip.mac, sizeof of6.dip.mac);
+	f->agent.settings.address = test_ip4(dip);
+	memcpy(f->agent.settings.address6, of6.dip.dip.bytes, IP6_ADDR_BYTES);
+	ck_assert_int_eq(store_apply(&f->store, &of4), 0);
+	fixture_change(f, of6);
+	ck_assert_uint_eq(f->config->machine_port, port);
+	agent_config_set_machine_mac(f->config, port == 0 ? &FIXTURE_VM1_MAC : &FIXTURE_VM2_MAC);
+}
+
 START_TEST(the_burst_path_does_what_the_scalar_stages_do)
 {
 	unsigned first = test_seed();
@@ -62,11 +78,15 @@ START_TEST(the_burst_path_does_what_the_scalar_stages_do)
 	struct twins *t = calloc(1, sizeof *t);
 	ck_assert_ptr_nonnull(t);
 	t->payload_bytes_max = 200;
-	for (unsigned world = 0; world < N_WORLDS + N_WALLED_WORLDS; world++) {
+	for (unsigned world = 0; world < N_WORLDS + N_WALLED_WORLDS + N_SHARED_WORLDS; world++) {
 		twins_begin(t, first + world);
-		if (world >= N_WORLDS) {
+		if (world >= N_WORLDS && world < N_WORLDS + N_WALLED_WORLDS + N_SHARED_WORLDS / 2) {
 			put_up_walls(&t->one);
 			put_up_walls(&t->other);
+		}
+		if (world >= N_WORLDS + N_WALLED_WORLDS) {
+			make_machine(&t->one, world % 2);
+			make_machine(&t->other, world % 2);
 		}
 		for (int i = 0; i < N_BURSTS; i++) {
 			twins_pass_time(t);

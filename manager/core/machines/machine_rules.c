@@ -81,3 +81,20 @@ uint32_t machine_rules_derive(const struct store *s, const struct change *c,
 	}
 	return n;
 }
+
+int machine_rules_check_listed(const struct store *s, const struct identity *agent, const struct ip_addr *dip,
+                               struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (!store_enforces_ownership(s) || grant_has_dip(store_lookup_grant(s, agent), dip))
+		return 0;
+	for (uint32_t i = 0; i < s->grants.n; i++) {
+		const struct grant *g = store_at(&s->grants, i);
+		if (g->who.role == IDENTITY_AGENT && grant_has_dip(g, dip))
+			return error_set(err, ERR_DENIED,
+			                 "address: %s is a VIP's DIP in the prefixes of another host; `anantactl host set %s "
+			                 "--prefixes` allows it",
+			                 ip_addr_format(dip, text), agent->name);
+	}
+	return 0;
+}

@@ -18,3 +18,8 @@ NODISCARD int machine_rules_check(const struct store *s, const struct change *c,
 // The changes of DIPs that follow from a change of a host, which the store does not have yet. Deletions come first. Returns their number.
 uint32_t machine_rules_derive(const struct store *s, const struct change *c,
                               struct change ret_dips[MACHINE_CHANGES_MAX]);
+
+// May this agent bring a DIP that VIPs list already? Where ownership is enforced, not if only other hosts' prefixes contain it.
+// It reads all grants. ERR_DENIED.
+NODISCARD int machine_rules_check_listed(const struct store *s, const struct identity *agent, const struct ip_addr *dip,
+                                         struct error *err);

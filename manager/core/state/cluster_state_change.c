@@ -84,6 +84,16 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 	return code != 0 ? code : cluster_state_put(s, c, p, err);
 }
 
+static int check_new_machine(const struct cluster_state *s, const struct ip_addr *dip, const struct progress *p,
+                             struct error *err)
+{
+	uint32_t i = 0;
+	if (p->author.role == IDENTITY_AGENT && cluster_state_next_holder(s, dip, &i) != NULL &&
+	    machine_rules_check_listed(&s->store, &p->author, dip, err) != 0)
+		return ERR_DENIED;
+	return rules_check_room(&s->store, OBJECT_DIP, err);
+}
+
 // A shared host takes its own DIPs along.
 static int put_host(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
@@ -91,7 +101,7 @@ static int put_host(struct cluster_state *s, struct change *c, struct progress *
 	const uint32_t n = machine_rules_derive(&s->store, c, dips);
 	int code = cluster_state_put(s, c, p, err);
 	for (uint32_t i = 0; code == 0 && i < n; i++) {
-		code = dips[i].is_delete ? 0 : rules_check_room(&s->store, OBJECT_DIP, err);
+		code = dips[i].is_delete ? 0 : check_new_machine(s, &dips[i].key.addr, p, err);
 		if (code == 0)
 			code = cluster_state_put(s, &dips[i], p, err);
 	}

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/model/shared_names.h"
 #include "tests/unit/hostagent/flow_block.h"
 
 const struct mac FIXTURE_GATEWAY_MAC = AGENT_GATEWAY_MAC;
@@ -101,6 +102,7 @@ static void use_config(struct agent_fixture *f)
 	while (f->config != NULL && !addr_ref_is_none(gone.dip = agent_config_next_gone(f->config, config, &cursor)))
 		agent_snat_order(&f->agent, &gone);
 	agent_config_destroy(f->config);
+	agent_config_set_machine_mac(config, &f->agent.settings.uplink_mac);
 	f->config = config;
 	const struct ip_addr gateway = test_addr("10.0.0.1");
 	walls_add_gateways(config->walls, &gateway, 1);
@@ -184,6 +186,20 @@ void fixture_add_ip6(struct agent_fixture *f)
 	apply(&f->store, dip6("10.1.2.11", "host2", "vm1"));
 	fixture_change(f, test_put_vip(fixture_vip(fixture_ip6)));
 	add_gateway6(&f->agent, f->address);
+}
+
+void fixture_share(struct agent_fixture *f)
+{
+	fixture_add_ip6(f);
+	apply(&f->store, node_of_both(OBJECT_MUX, f->host, f->address));
+	for (int i = 0; i < 2; i++) {
+		const twin of = i == 0 ? itself : fixture_ip6;
+		struct change dip = test_put_dip(of(f->address), f->host, SHARED_MACHINE_PORT);
+		memset(dip.dip.mac, 0, sizeof dip.dip.mac);
+		apply(&f->store, dip);
+		fixture_change(f, test_put_vip(fixture_service(of("203.0.113.70"), of(f->address))));
+	}
+	f->agent.port_is_open[f->config->machine_port] = true;
 }
 
 void fixture_add_vias(struct agent_fixture *f)

@@ -58,6 +58,9 @@ void fixture_add_ip6(struct agent_fixture *f);
 // other way round.
 void fixture_add_vias(struct agent_fixture *f);
 
+// The host is also a mux, and serves 203.0.113.70 (as fixture_service) at its own address behind port 2. Both families.
+void fixture_share(struct agent_fixture *f);
+
 // The IPv6 twin of an IPv4 address of the fixture, until the eighth call after this one.
 const char *fixture_ip6(const char *ip4);
 
