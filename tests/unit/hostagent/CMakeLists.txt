@@ -4,6 +4,7 @@ ananta_test(agent-rewrite PURE SOURCES flows/test_rewrite.c DEPENDS agent_core t
 ananta_test(agent-config PURE SOURCES config/test_config.c DEPENDS agent_fixture)
 ananta_test(agent-config-change PURE SOURCES config/test_config_change.c DEPENDS agent_fixture)
 ananta_test(agent-host-prefixes PURE SOURCES config/test_host_prefixes.c DEPENDS agent_fixture)
+ananta_test(agent-machine PURE SOURCES config/test_machine.c DEPENDS agent_fixture)
 ananta_test(agent-port-guard PURE SOURCES config/test_port_guard.c DEPENDS agent_core test_vips)
 ananta_test(agent-duplicates PURE SOURCES path/test_duplicates.c DEPENDS agent_fixture)
 ananta_test(agent-cut-off PURE SOURCES config/test_cut_off.c DEPENDS agent_core test_vips)
