@@ -42,6 +42,8 @@ struct vip_arrivals {
 	uint64_t n_denied; // by access lists
 	uint64_t n_over_limits;
 	uint32_t limited_ago_s; // since the last of those
+	bool is_on_segment;
+	bool is_held; // this mux answers ARP or ND for it
 };
 
 // Sent as soon as overload is noticed, repeatedly while it lasts, and once when it is over.

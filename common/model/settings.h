@@ -52,6 +52,7 @@ struct cluster_settings {
 	uint64_t egress_pps; // 0: no limit
 	uint64_t egress_bps;
 	bool dhcp_is_off;
+	bool announces_on_segment; // VIPs whose documents do not say how
 	uint8_t ownership; // enum ownership_setting
 	uint8_t ip6_hash; // enum hash6_setting
 	uint32_t n_host_prefixes;

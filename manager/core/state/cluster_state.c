@@ -491,6 +491,8 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
+	if (schema >= SCHEMA_SITES && (s->n_of_schema[SCHEMA_SITES] > 0 || s->store.settings.announces_on_segment))
+		return SCHEMA_SITES;
 	if (schema >= SCHEMA_SERVERS && s->store.settings.link_local == WALL_CLOSED)
 		return SCHEMA_SERVERS;
 	if (s->n_of_schema[SCHEMA_SCALE] > 0 || rules_size_needs_scale(s->store.vips.n, store_n_addresses(&s->store)))

@@ -57,6 +57,14 @@ static bool closes_link_local(const struct change *c)
 	return c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.link_local == WALL_CLOSED;
 }
 
+// Earlier muxes would announce a route instead.
+static bool uses_segment(const struct change *c)
+{
+	return !c->is_delete &&
+	       (c->key.kind == OBJECT_VIP ? c->vip->announce == ANNOUNCE_SEGMENT
+	                                  : c->key.kind == OBJECT_SETTINGS && c->settings.announces_on_segment);
+}
+
 // Earlier managers refuse it. Agents send the name from SCHEMA_SERVICES on.
 static bool names_http_site(const struct change *c)
 {
@@ -95,6 +103,8 @@ uint32_t rules_node_schema_for(const struct change_list *changes)
 		const struct change *c = &changes->items[i];
 		if (c->key.kind == OBJECT_VIP && !c->is_delete && vip_config_schema(c->vip) > schema)
 			schema = vip_config_schema(c->vip);
+		if (uses_segment(c))
+			return SCHEMA_SITES;
 		if (closes_link_local(c))
 			schema = SCHEMA_SERVERS;
 		if (has_protocol_number(c) && schema < SCHEMA_OWNERS)
@@ -153,6 +163,8 @@ static bool sets_host_prefixes(const struct change *c)
 uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
+	if (of_nodes >= SCHEMA_SITES)
+		return of_nodes;
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (ejects_dips(&changes->items[i]))
 			return SCHEMA_SERVED;
@@ -212,6 +224,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 		if (next < SCHEMA_SCALE && sets_host_prefixes(c))
 			return error_set(err, ERR_VERSION,
 			                 "hosts.prefixes: all managers must know them; upgrade them, and then run `anantactl "
+			                 "cluster finalize`");
+		if (next < SCHEMA_SITES && uses_segment(c))
+			return error_set(err, ERR_VERSION,
+			                 "announce: all programs must know \"segment\"; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
 		if (next < SCHEMA_SERVERS && closes_link_local(c))
 			return error_set(

@@ -1,0 +1,63 @@
+// How the network learns where a VIP is, and what a mux reports about that.
+#pragma once
+
+#include "common/model/ip_addr.h"
+
+enum announce { ANNOUNCE_DEFAULT, ANNOUNCE_BGP, ANNOUNCE_SEGMENT };
+
+// Who passes a mux's routes on.
+enum routing {
+	ROUTING_UNKNOWN, // the mux is down or of 0.2.0, or the reader may not know
+	ROUTING_NONE, // its configuration has neither "routes" nor "bgp"
+	ROUTING_OTHER, // it has "routes" and sees no BIRD: there may be static routes, or another daemon
+	ROUTING_BGP,
+};
+
+#define ANNOUNCE_HELD_MAX 256
+#define ANNOUNCE_UNHEARD_MAX 16
+#define ANNOUNCE_RUNS_MAX 256
+
+// All VIPs from `first` to `last`.
+struct vip_run {
+	struct ip_addr first;
+	struct ip_addr last;
+	bool is_on_segment;
+};
+
+struct announce_status {
+	uint8_t routing; // enum routing
+	struct optional_prefix subnet; // the mux's address with its prefix length
+	struct optional_prefix subnet6;
+	uint32_t segment_vips; // that it could hold
+	uint32_t held_vips;
+	uint32_t n_held;
+	struct ip_addr *held; // the first of them; not in a brief status
+	uint32_t n_unheard;
+	struct ip_addr *unheard; // muxes of its subnets with which it has exchanged no hello for some seconds
+	uint32_t n_unannounced;
+	struct vip_run *unannounced; // VIPs that it has no means to announce, ascending; only in a brief status
+};
+
+// Do the neighbors of a machine with this address ask for `addr` by ARP or ND? They never do for the first and last address of an IPv4 subnet.
+static inline bool announce_is_on_link(const struct optional_prefix *subnet, const struct ip_addr *addr)
+{
+	if (!subnet->is_set || !ip_prefix_contains(&subnet->prefix, addr))
+		return false;
+	if (!ip_addr_is_v4(addr) || subnet->prefix.bits > 30)
+		return true;
+	const uint32_t mask = UINT32_MAX >> subnet->prefix.bits;
+	const uint32_t host = be32_to(ip_addr_to_v4(addr)) & mask;
+	return host != 0 && host != mask;
+}
+
+// False only if the mux certainly has no means. Routes that Ananta does not know of can serve any address outside the mux's subnets.
+static inline bool announce_is_possible(const struct announce_status *mux, const struct ip_addr *vip,
+                                        bool is_on_segment)
+{
+	const bool is_on_link = announce_is_on_link(ip_addr_is_v4(vip) ? &mux->subnet : &mux->subnet6, vip);
+	if (mux->routing == ROUTING_UNKNOWN)
+		return true;
+	if (is_on_segment)
+		return is_on_link;
+	return mux->routing == ROUTING_BGP || (mux->routing == ROUTING_OTHER && !is_on_link);
+}
