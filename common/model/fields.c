@@ -233,6 +233,9 @@ const struct field_word overload_policy_words[] = {
 	{ "police", OVERLOAD_POLICE }, { "divert", OVERLOAD_DIVERT }, { "blackhole", OVERLOAD_BLACKHOLE }, { NULL, 0 }
 };
 static const struct field_word when_all_down[] = { { "send", false }, { "refuse", true }, { NULL, 0 } };
+static const struct field_word announce_words[] = {
+	{ "default", ANNOUNCE_DEFAULT }, { "bgp", ANNOUNCE_BGP }, { "segment", ANNOUNCE_SEGMENT }, { NULL, 0 }
+};
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
 
 static const struct field vip_fields[] = {
@@ -241,6 +244,9 @@ static const struct field vip_fields[] = {
 	  .text = "the address that muxes announce. A tenant that leaves it out gets the next free one of its grant" },
 	{ "tenant", .type = FIELD_NAME, AT(vip_config, tenant), .is_required = true, .example = "\"shop\"",
 	  .since = "0.1.0", .text = "the VIP's owner. Another tenant's document cannot replace it" },
+	{ "announce", .type = FIELD_WORD, AT(vip_config, announce), .words = announce_words, .example = "\"segment\"",
+	  .since = "0.3.0", .otherwise = "`default`: the setting `vips.announce`",
+	  .text = "`bgp`: muxes announce a route. `segment`: one mux [answers ARP or ND](../guides/segment.md)" },
 	{ "drain_s", NUMBER(vip_config, drain_s), 1, LIMIT_DRAIN_S, DRAIN_DEFAULT_S, "s", "600",
 	  "how long established connections survive after their DIP is removed or drained", "0.1.0" },
 	{ "when_all_down", .type = FIELD_WORD, AT(vip_config, refuses_when_down), .words = when_all_down, .is_shown = true,
@@ -302,6 +308,7 @@ static const struct field_word hashes6[] = {
 static const struct field_word ownerships[] = {
 	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
 };
+static const struct field_word default_announce_words[] = { { "bgp", false }, { "segment", true }, { NULL, 0 } };
 static const char wall_default[] = "`default`: closed, but open in a cluster that began with 0.1.0";
 
 static const struct field open_service_fields[] = {
@@ -378,6 +385,9 @@ static const struct field settings_fields[] = {
 	  .record = &prefix_record, .group = "hosts", .example = "[\"10.0.0.0/24\"]", .since = "0.3.0",
 	  .text = "networks that contain only hosts, muxes and routers. Agents need no list of the hosts in them",
 	  .otherwise = "none" },
+	{ "announce", .type = FIELD_WORD, AT(cluster_settings, announces_on_segment), .words = default_announce_words,
+	  .group = "vips", .example = "\"segment\"", .since = "0.3.0",
+	  .text = "how muxes announce the VIPs, new or existing, whose documents have no `announce`" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

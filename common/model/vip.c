@@ -480,6 +480,9 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0 && !has_vm)
 		return error_set(err, ERR_INVALID,
 		                 "endpoints: must hold at least one endpoint, unless snat.dips does or there is a \"vm\"");
+	if (vip->announce == ANNOUNCE_SEGMENT && (vip->vm.is_direct || vip->vm.prefix_bits != 0))
+		return error_set(err, ERR_INVALID, "announce: must be \"bgp\" for a VIP with %s",
+		                 vip->vm.is_direct ? "vm.direct" : "a whole prefix");
 	code = validate_endpoints(vip, err);
 	if (code == 0 && has_vm)
 		code = validate_vm(vip, err);
@@ -525,6 +528,8 @@ const char *endpoint_service_field(const struct endpoint *e)
 uint32_t vip_config_schema(const struct vip_config *vip)
 {
 	uint32_t schema = SCHEMA_FIRST;
+	if (vip->announce == ANNOUNCE_SEGMENT)
+		return SCHEMA_SITES;
 	if (vip_config_has_vm(vip))
 		return SCHEMA_ADDRESSES;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {

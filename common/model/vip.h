@@ -10,6 +10,7 @@
 #include "common/base/error.h"
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
+#include "common/model/routes/announce.h"
 #include "common/model/vip_policy.h"
 
 struct endpoint_dip {
@@ -156,6 +157,7 @@ struct vip_config {
 	bool
 		refuses_when_down; // no DIP of an endpoint is fit for new connections: refuse them, instead of sending to those that are there
 	bool refuses_other_ports; // what comes for no endpoint and no lease is refused, instead of dropped in silence
+	uint8_t announce; // enum announce; store_is_on_segment says what holds
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre
 	uint32_t idle_tcp_s; // after which an agent forgets an established connection; 0: as flow_state.h says
 	uint32_t idle_udp_s; // likewise a flow of UDP, or of another protocol without connections

@@ -163,6 +163,7 @@ struct node_status {
 	struct vip_load *talkers; // of a mux: up to LOAD_TALKERS_MAX VIPs, those with the most packets first
 	struct ip_addr arrivals_of; // that was asked for; not sent
 	struct vip_arrivals arrivals; // of a mux, with DETAIL_BRIEF
+	struct announce_status announce; // of a mux
 	uint32_t n_unused;
 	struct ip_addr *unused; // likewise: VIPs for clients that have had no packet, ascending from arrivals_of
 	struct path_sum reach; // of a host: what muxes say of it; from the leader

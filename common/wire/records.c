@@ -509,8 +509,24 @@ ROWS(vip_arrivals) = {
 	{ NUMBER(vip_arrivals, counted_s) },     { ADDR_OR_NONE(vip_arrivals, vip) },
 	{ NUMBER(vip_arrivals, n_packets) },     { NUMBER(vip_arrivals, n_over_limits) },
 	{ NUMBER(vip_arrivals, limited_ago_s) }, { NUMBER(vip_arrivals, n_denied) },
+	{ FLAG(vip_arrivals, is_on_segment) },   { FLAG(vip_arrivals, is_held) },
 };
 RECORD_OF(vip_arrivals, "a mux's arrivals");
+
+ROWS(vip_run) = { { ADDR(vip_run, first) }, { ADDR(vip_run, last) }, { FLAG(vip_run, is_on_segment) } };
+RECORD_OF(vip_run, "a run of VIPs");
+
+ROWS(announce_status) = {
+	{ NUMBER(announce_status, routing), 0, ROUTING_BGP, ROUTING_UNKNOWN },
+	{ .type = FIELD_PREFIX, AT(announce_status, subnet), .record = &prefix_record },
+	{ .type = FIELD_PREFIX, AT(announce_status, subnet6), .record = &prefix_record },
+	{ NUMBER(announce_status, segment_vips) },
+	{ NUMBER(announce_status, held_vips) },
+	{ LIST(FIELD_ADDRS, announce_status, held), .most = ANNOUNCE_HELD_MAX },
+	{ LIST(FIELD_ADDRS, announce_status, unheard), .most = ANNOUNCE_UNHEARD_MAX },
+	{ LIST(FIELD_LIST, announce_status, unannounced), .most = ANNOUNCE_RUNS_MAX, .record = &vip_run_record },
+};
+RECORD_OF(announce_status, "a mux's announcements");
 
 ROWS(host_census) = {
 	{ FLAG(host_census, is_known) },       { NUMBER(host_census, n_attached) },
@@ -579,6 +595,7 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, dips), .record = &dip_status_record },
 	{ LIST(FIELD_LIST, node_status, talkers), .most = LOAD_TALKERS_MAX, .record = &vip_load_record },
 	{ BLOCK(vip_arrivals, node_status, arrivals) },
+	{ BLOCK(announce_status, node_status, announce) },
 	{ LIST(FIELD_ADDRS, node_status, unused), .most = UNUSED_VIPS_MAX },
 	{ BLOCK(path_sum, node_status, reach) },
 	{ LIST(FIELD_LIST, node_status, paths), .most = PATHS_SHOWN_MAX, .record = &host_path_record },

@@ -67,6 +67,15 @@
 	X(hosts_silent, GAUGE, "Hosts that answer no probe in at least one address family.") \
 	X(hosts_unknown, GAUGE, "Hosts without a probe result, or whose agent does not support path probes.") \
 	X(drops, COUNTER, "Packets dropped, by reason.") \
+	X(segment_vips, GAUGE, "Segment VIPs in the mux's subnets that it could hold.") \
+	X(segment_vips_held, GAUGE, "Segment VIPs for which the mux answers ARP or ND.") \
+	X(segment_peers, GAUGE, "Other muxes with which the mux exchanges hellos, counted once for each address family.") \
+	X(segment_peers_lost, COUNTER, "Times that another mux's hellos stopped.") \
+	X(segment_hellos_sent, COUNTER, "Hellos sent to other muxes.") \
+	X(segment_hellos_received, COUNTER, "Hellos received, including refused ones.") \
+	X(segment_hellos_refused, COUNTER, "Hellos that were malformed, wrongly signed, or not from a mux of the subnet.") \
+	X(segment_answers, COUNTER, "ARP requests and neighbor solicitations answered for VIPs.") \
+	X(segment_announcements, COUNTER, "Gratuitous ARP requests and unsolicited neighbor advertisements sent for VIPs.") \
 	X(kernel_repairs, COUNTER, "Times that the program restored its routes, addresses, links or filters after another program changed them.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
