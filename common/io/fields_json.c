@@ -192,6 +192,32 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 	}
 }
 
+static void read_labels(struct json_reader *r, const struct field *f, void *to)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	json_t *object = json_reader_object(r, f->name, false);
+	const size_t n = json_object_size(object);
+	if (n > f->most)
+		json_reader_fail(r, f->name, "at most %llu labels, got %zu", (unsigned long long)f->most, n);
+	if (n == 0 || r->err->code != 0)
+		return;
+	struct label *label = (struct label *)field_extend(f, to, (uint32_t)n);
+	if (label == NULL) {
+		error_set(r->err, ERR_NO_MEMORY, "out of memory");
+		return;
+	}
+	for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at), label++) {
+		json_t *value = json_object_iter_value(at);
+		const char *text = json_string_value(value);
+		if (!text_copy(label->key, sizeof label->key, json_object_iter_key(at)))
+			json_reader_fail(r, f->name, "a key has at most %d characters", LABEL_KEY_BYTES - 1);
+		else if (text == NULL || strlen(text) != json_string_length(value) ||
+		         !text_copy(label->value, sizeof label->value, text))
+			json_reader_fail(r, f->name, "\"%s\" must be a string of at most %d characters, got %s", label->key,
+			                 LABEL_VALUE_BYTES - 1, json_describe(value, got));
+	}
+}
+
 static void read_field(struct json_reader *r, const struct field *f, void *object)
 {
 	char *to = (char *)object + f->offset;
@@ -210,7 +236,7 @@ static void read_field(struct json_reader *r, const struct field *f, void *objec
 	case FIELD_ADDRS:
 	case FIELD_ALLOW:
 	case FIELD_DENY:
-	case FIELD_ARRAY: read_list(r, f, object); break;
+	case FIELD_ARRAY: (f->record == &label_record ? read_labels : read_list)(r, f, object); break;
 	case FIELD_BYTES:
 	case FIELD_OWN:
 	case FIELD_UNKNOWN: break; // are in no document
@@ -364,6 +390,16 @@ static json_t *make_list(const struct field *f, const void *from)
 	return NULL;
 }
 
+static json_t *make_labels(const struct field *f, const void *from)
+{
+	uint32_t n;
+	const struct label *labels = (const struct label *)field_items(f, from, &n);
+	json_t *object = n > 0 ? json_object() : NULL;
+	for (uint32_t i = 0; i < n; i++)
+		json_object_set_new(object, labels[i].key, json_string(labels[i].value));
+	return object;
+}
+
 static json_t *make_number(const struct field *f, uint64_t value)
 {
 	bool says_nothing = value == 0 && f->least > 0 && f->zero == NULL;
@@ -413,7 +449,7 @@ json_t *field_json_make(const struct field *f, const void *from)
 	case FIELD_ADDRS:
 	case FIELD_ALLOW:
 	case FIELD_DENY:
-	case FIELD_ARRAY: return make_list(f, from);
+	case FIELD_ARRAY: return (f->record == &label_record ? make_labels : make_list)(f, from);
 	}
 	return NULL;
 }

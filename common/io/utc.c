@@ -121,19 +121,25 @@ int utc_parse(const char *text, uint64_t *ret_ms, struct error *err)
 	return 0;
 }
 
-int utc_parse_past(const char *text, uint64_t now_ms, uint64_t *ret_ms, struct error *err)
+bool utc_parse_seconds(const char *text, uint64_t max_s, uint64_t *ret_s)
 {
 	static const char units[] = "smhd";
-	static const uint64_t unit_ms[] = { 1000, 60000, 3600000, 86400000 };
+	static const uint64_t unit_s[] = { 1, 60, 3600, 86400, 1 }; // the last one is for no unit
 	char number[16];
-	uint64_t n;
-	const char *digits = text + (text[0] == '-');
-	const size_t n_digits = strspn(digits, "0123456789");
-	const char *unit =
-		digits[n_digits] != '\0' && digits[n_digits + 1] == '\0' ? strchr(units, digits[n_digits]) : NULL;
-	if (unit != NULL && text_format(number, sizeof number, "%.*s", (int)n_digits, digits) &&
-	    text_parse_u64(number, 0, UINT32_MAX, &n)) {
-		*ret_ms = n * unit_ms[unit - units] < now_ms ? now_ms - n * unit_ms[unit - units] : 0;
+	const size_t n_digits = strspn(text, "0123456789");
+	const char *unit = strlen(text) <= n_digits + 1 ? strchr(units, text[n_digits]) : NULL;
+	if (unit == NULL || !text_format(number, sizeof number, "%.*s", (int)n_digits, text) ||
+	    !text_parse_u64(number, 0, max_s / unit_s[unit - units], ret_s))
+		return false;
+	*ret_s *= unit_s[unit - units];
+	return true;
+}
+
+int utc_parse_past(const char *text, uint64_t now_ms, uint64_t *ret_ms, struct error *err)
+{
+	uint64_t ago_s;
+	if (strpbrk(text, "smhd") != NULL && utc_parse_seconds(text + (text[0] == '-'), UINT32_MAX * 86400ULL, &ago_s)) {
+		*ret_ms = ago_s * 1000 < now_ms ? now_ms - ago_s * 1000 : 0;
 		return 0;
 	}
 	char understood[UTC_TEXT_BYTES];

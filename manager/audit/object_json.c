@@ -39,6 +39,26 @@ json_t *object_json_of_quota(const struct quota *q)
 	return document;
 }
 
+json_t *object_json_of_pool(const struct pool *pool)
+{
+	char text[ADDR_RANGE_TEXT_BYTES];
+	json_t *ranges = json_array();
+	json_t *tenants = json_array();
+	for (uint32_t i = 0; i < pool->n_ranges; i++)
+		json_array_append_new(ranges, json_string(addr_range_format(&pool->ranges[i], text)));
+	for (uint32_t i = 0; i < pool->n_tenants; i++)
+		json_array_append_new(tenants, json_string(pool->tenants[i].name));
+	return json_pack("{s:s, s:o, s:o, s:I}", "pool", pool->name, "addresses", ranges, "tenants", tenants, "rest_s",
+	                 (json_int_t)pool->rest_s);
+}
+
+static json_t *make_rest(const struct pool_rest *rest)
+{
+	char time[UTC_TEXT_BYTES];
+	return json_pack("{s:s, s:s, s:s, s:s}", "pool", rest->pool, "tenant", rest->tenant, "name", rest->name, "until",
+	                 utc_format(rest->until_ms, time));
+}
+
 static json_t *make_addr(const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -95,6 +115,8 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_GROUP: return make_group(c->group);
 	case OBJECT_DIP: return make_dip(&c->dip);
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
+	case OBJECT_POOL: return object_json_of_pool(c->pool);
+	case OBJECT_REST: return make_rest(&c->rest);
 	case OBJECT_GRANT: return object_json_of_grant(c->grant);
 	case OBJECT_QUOTA: return object_json_of_quota(&c->quota);
 	case OBJECT_STANDING: return make_standing(&c->standing);
@@ -121,6 +143,10 @@ json_t *object_json_make(const struct change *c)
 const char *object_format_name(const struct change *c, char *buf)
 {
 	char addr[IP_ADDR_TEXT_BYTES] = "";
+	if (change_is_unplaced(c)) {
+		(void)text_format(buf, OBJECT_NAME_BYTES, "%s", c->vip->name);
+		return buf;
+	}
 	if (!c->is_delete && c->key.kind == OBJECT_GROUP)
 		return security_group_format(c->group, buf);
 	if (!c->is_delete && (c->key.kind == OBJECT_GRANT || c->key.kind == OBJECT_STANDING))

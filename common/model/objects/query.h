@@ -17,6 +17,9 @@ enum query_selector {
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
 	QUERY_OUTSIDE, // the host that has addrs[0] as its outside address, or as its own
 	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound)
+	QUERY_NAMED, // the VIPs or rests that have a vip_name_id among `addrs`. That is a hash, so the reader compares the names
+	QUERY_OWNER, // the VIPs of the owner `name`
+	QUERY_POOL, // the VIPs that name the pool `name`, or its rests
 };
 
 // An object's marks always come with it. An OBJECT_HOST_GONE comes with its host, and with one DIP that has lost its route by it.

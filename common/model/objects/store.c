@@ -73,6 +73,8 @@ static const struct kind kinds[] = {
 	{ OBJECT_GRANT, offsetof(struct store, grants) },
 	{ OBJECT_STANDING, offsetof(struct store, standings) },
 	{ OBJECT_QUOTA, offsetof(struct store, quotas) },
+	{ OBJECT_POOL, offsetof(struct store, pools) },
+	{ OBJECT_REST, offsetof(struct store, rests) },
 };
 enum { N_KINDS = sizeof kinds / sizeof *kinds };
 
@@ -485,6 +487,18 @@ const struct security_group *store_lookup_group(const struct store *s, const str
 const struct dip_policy *store_lookup_policy(const struct store *s, const struct ip_addr *dip)
 {
 	struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
+	return lookup(s, &key);
+}
+
+const struct pool *store_lookup_pool(const struct store *s, const char *name)
+{
+	struct object_key key = object_key_of_name(OBJECT_POOL, name);
+	return lookup(s, &key);
+}
+
+const struct pool_rest *store_lookup_rest(const struct store *s, const struct ip_addr *addr)
+{
+	struct object_key key = object_key_of_addr(OBJECT_REST, addr);
 	return lookup(s, &key);
 }
 

@@ -34,6 +34,7 @@ struct command_terms {
 	uint64_t since_version; // no VIP and no setting was changed after this version; 0: whatever was
 	struct vip_expect_list expects;
 	struct stage_ref stage;
+	bool takes_over; // VIPs may change their owner or name, and an operator may take resting addresses
 };
 
 // A transaction that waits for its commit.

@@ -11,6 +11,7 @@
 #include "manager/cli/documents/config_fetch.h"
 #include "manager/cli/documents/document.h"
 #include "manager/cli/documents/document_dir.h"
+#include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/documents/settings_edit.h"
 #include "manager/cli/shell/ack_wait.h"
@@ -24,6 +25,7 @@ struct apply {
 	struct config_scope scope;
 	struct vip_choice choice;
 	bool is_plan;
+	bool takes_over;
 	bool takes_groups_only;
 	uint64_t if_version; // 0: not given
 	struct store state; // as much as the documents concern
@@ -53,12 +55,15 @@ static json_t *make_plan(struct apply *a, const struct store *after)
 
 static enum status show_plan(struct apply *a, bool *ret_has_change)
 {
-	struct store after;
+	struct store after = { 0 };
 	struct error err = a->schema.refusal;
 	uint64_t now_ms = (uint64_t)time(NULL) * 1000;
 	if (a->schema.to != 0)
 		a->state.schema = a->schema.to;
-	if (err.code != 0 || plan_apply(&a->state, &a->diff.changes, now_ms, &after, &err) != 0) {
+	const struct state_command command = { .time_ms = now_ms, .terms.takes_over = a->takes_over };
+	if (err.code != 0 || plan_apply_as(&a->state, &a->diff.changes, command, &after, &err) != 0 ||
+	    named_vips_check_room(&a->state, &a->diff.changes, now_ms, &err) != 0) {
+		store_fini(&after);
 		(void)error_prefix(&err, "this would be refused: ");
 		return cli_report(&err);
 	}
@@ -115,11 +120,27 @@ static void print_changes(const struct apply *a, uint64_t version)
 			print_settings(&a->state.settings, &c->settings);
 		else if (c->key.kind == OBJECT_GROUP)
 			printf("group %s %s\n", name_group(a, c, text), kind_of(a, c));
+		else if (!c->is_delete && c->vip->name[0] != '\0')
+			printf("vip %s %s (%s)\n", ip_addr_format(&c->key.addr, text), kind_of(a, c), c->vip->name);
 		else
 			printf("vip %s %s\n", ip_addr_format(&c->key.addr, text), kind_of(a, c));
 	}
 	printf("%s: %u changed, %u unchanged (version %llu)\n", a->diff.changes.n > 0 ? "applied" : "unchanged",
 	       a->diff.changes.n, a->diff.n_unchanged, (unsigned long long)version);
+}
+
+static void add_names(const struct config_set *set, json_t *result)
+{
+	json_t *names = json_array();
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		const struct vip_config *vip = set->vips[i].config;
+		if (vip->name[0] != '\0')
+			json_array_append_new(names, json_pack("{s:s, s:s, s:o?}", "name", vip->name, "tenant", vip->tenant, "vip",
+			                                       vip_is_unplaced(vip) ? NULL : cli_json_addr(&vip->vip)));
+	}
+	if (json_array_size(names) > 0)
+		json_object_set(result, "names", names);
+	json_decref(names);
 }
 
 static json_t *make_result(const struct apply *a, uint64_t version)
@@ -128,6 +149,7 @@ static json_t *make_result(const struct apply *a, uint64_t version)
 	                             a->diff.changes.n > 0 ? "applied" : "unchanged", "version", (json_int_t)version,
 	                             "created", "changed", "deleted", "unchanged", (int)a->diff.n_unchanged, "settings", 0);
 	char name[GROUP_TEXT_BYTES];
+	add_names(&a->set, document);
 	if (a->set.has_groups)
 		json_object_set_new(document, "groups", json_object());
 	for (uint32_t i = 0; i < a->diff.changes.n; i++) {
@@ -143,8 +165,17 @@ static json_t *make_result(const struct apply *a, uint64_t version)
 	return document;
 }
 
+enum status report_unknown_address(struct error *err)
+{
+	error_prefix(err, "the change is made, but its addresses could not be read back: ");
+	return cli_report(err);
+}
+
 static enum status report(struct apply *a, uint64_t version, const json_t *warnings)
 {
+	struct error err = { 0 };
+	if (named_vips_resolve(a->cli->client, &a->set, &a->diff.changes, &err) != 0)
+		return report_unknown_address(&err);
 	json_t *document = a->cli->options->is_json ? make_result(a, version) : NULL;
 	if (document == NULL) {
 		print_changes(a, version);
@@ -181,6 +212,12 @@ static int check_deletions(const struct apply *a, struct error *err)
 	return 0;
 }
 
+static int fetch_documents(struct apply *a, struct error *err)
+{
+	const int code = named_vips_resolve(a->cli->client, &a->set, NULL, err);
+	return code != 0 ? code : config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, err);
+}
+
 static int make_diff(struct apply *a, struct error *err)
 {
 	config_diff_fini(&a->diff);
@@ -205,6 +242,8 @@ static enum status compare(struct apply *a)
 	if (code == 0)
 		code = fetch_context(a, &err);
 	if (code == 0)
+		code = config_fetch_pools(a->cli->client, &a->diff.changes, &a->state, &err);
+	if (code == 0)
 		code = check_deletions(a, &err);
 	if (code != 0)
 		return code == ERR_INVALID ? complain(&err) : cli_report(&err);
@@ -223,6 +262,7 @@ static int submit(struct apply *a, uint64_t *ret_version, struct error *err)
 		terms = (struct command_terms){ .schema = a->schema.to,
 			                            .since_version = a->if_version,
 			                            .expects = a->choice.expects };
+	terms.takes_over = a->takes_over;
 	return transaction_submit(a->cli->client, &a->diff.changes, &terms, ret_version, &is_unchanged, err);
 }
 
@@ -235,7 +275,8 @@ static int submit_documents(struct apply *a, uint64_t *ret_version, struct error
 	store_init(&empty);
 	int code = config_diff_make(&empty, &a->set, &a->scope, &all, err);
 	if (code == 0)
-		code = transaction_submit(a->cli->client, &all.changes, &(struct command_terms){ .schema = a->schema.to },
+		code = transaction_submit(a->cli->client, &all.changes,
+		                          &(struct command_terms){ .schema = a->schema.to, .takes_over = a->takes_over },
 		                          ret_version, &is_unchanged, err);
 	config_diff_fini(&all);
 	return code;
@@ -246,8 +287,7 @@ static bool has_changed_meanwhile(struct apply *a)
 {
 	const uint64_t version = a->state.version;
 	struct error err = { 0 };
-	return a->if_version == 0 && config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, &err) == 0 &&
-	       a->state.version != version;
+	return a->if_version == 0 && fetch_documents(a, &err) == 0 && a->state.version != version;
 }
 
 static void find_warnings(void *user)
@@ -282,16 +322,36 @@ static enum status submit_all(struct apply *a)
 	}
 }
 
+enum status read_scope(const struct cli *cli, struct config_scope *scope)
+{
+	const struct options *o = cli->options;
+	const char *owner = options_get(o, OPTION_OWNER);
+	struct error err = { 0 };
+	*scope = (struct config_scope){ .tenant = options_get(o, OPTION_TENANT),
+		                            .prunes = options_has(o, OPTION_PRUNE),
+		                            .owner = owner };
+	if (scope->tenant != NULL && !text_is_name(scope->tenant))
+		cli_complain("--tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+	else if (owner != NULL && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES))
+		cli_complain("--owner: " LABEL_WORD_RULE " (at most 63)");
+	else if (options_has(o, OPTION_SELECTOR) &&
+	         selector_parse(options_get(o, OPTION_SELECTOR), &scope->selector, &err) != 0)
+		cli_complain("--selector: %s", err.text);
+	else
+		return STATUS_DONE;
+	return STATUS_USAGE;
+}
+
 static enum status read_terms(struct apply *a)
 {
 	const struct options *o = a->cli->options;
 	struct error err = { 0 };
-	a->scope.tenant = options_get(o, OPTION_TENANT);
-	a->scope.prunes = options_has(o, OPTION_PRUNE);
-	if (a->scope.tenant != NULL && !text_is_name(a->scope.tenant)) {
-		cli_complain("--tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+	if (read_scope(a->cli, &a->scope) != STATUS_DONE)
 		return STATUS_USAGE;
-	}
+	a->takes_over = options_has(o, OPTION_TAKE_OVER);
+	for (uint32_t i = 0; a->scope.owner != NULL && i < a->set.n_vips; i++)
+		if (a->set.vips[i].config->owner[0] == '\0')
+			(void)text_copy(a->set.vips[i].config->owner, NAME_BYTES, a->scope.owner);
 	if (options_has(o, OPTION_IF_VERSION) && options_get_u64(o, OPTION_IF_VERSION, &a->if_version, &err) != 0)
 		return complain(&err);
 	return STATUS_DONE;
@@ -345,7 +405,7 @@ static enum status begin(struct apply *a)
 	status = cli_connect(a->cli);
 	if (status == STATUS_DONE)
 		status = vip_choice_begin(&a->choice, a->cli, &a->set);
-	if (status == STATUS_DONE && config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, &err) != 0)
+	if (status == STATUS_DONE && fetch_documents(a, &err) != 0)
 		status = cli_report(&err);
 	return status != STATUS_DONE ? status : compare(a);
 }
@@ -439,7 +499,9 @@ static enum status export_all(struct cli *cli, const char *operand)
 }
 
 const struct command apply_commands[] = {
-	{ "apply", NULL, NULL, OPTION_FILE, OPTION_PRUNE | OPTION_TENANT | OPTION_IF_VERSION | OPTION_DRY_RUN | OPTION_WAIT,
+	{ "apply", NULL, NULL, OPTION_FILE,
+	  OPTION_PRUNE | OPTION_TENANT | OPTION_OWNER | OPTION_SELECTOR | OPTION_TAKE_OVER | OPTION_IF_VERSION |
+	      OPTION_DRY_RUN | OPTION_WAIT,
 	  "apply VIPs, groups and settings from documents, in one atomic change", "apply -f vips/ --prune --dry-run",
 	  apply_all },
 	{ 0 },

@@ -1,13 +1,17 @@
 // What `anantactl vip` and `group` have of documents.
 #pragma once
 
-#include "manager/cli/documents/config_files.h"
+#include "manager/cli/documents/config_diff.h"
 #include "manager/cli/shell/command.h"
 
 enum status plan_vip(struct cli *cli, const char *operand);
 enum status apply_groups(struct cli *cli, const char *operand);
 enum status plan_groups(struct cli *cli, const char *operand);
 enum status check_documents(struct cli *cli, const char *operand);
+
+NODISCARD enum status read_scope(const struct cli *cli,
+                                 struct config_scope *scope); // --tenant, --owner, --selector and --prune
+enum status report_unknown_address(struct error *err); // the look-up after a command has failed
 
 // What -f names. On failure there is nothing to finish.
 NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);

@@ -6,6 +6,23 @@
 #include "manager/cli/documents/config_diff.h"
 #include "manager/cli/documents/plan.h"
 
+// Only the real cluster has them.
+static void leave_out_pools(struct change_list *changes)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		struct change c = changes->items[i];
+		if (change_is_unplaced(&c)) {
+			change_fini(&c);
+			continue;
+		}
+		if (c.key.kind == OBJECT_VIP)
+			c.vip->pool[0] = '\0';
+		changes->items[n++] = c;
+	}
+	changes->n = n;
+}
+
 // The managers' own rules, on a cluster that has nothing else. Groups may name others that only the real one has.
 static int check_together(struct config_set *set, struct error *err)
 {
@@ -17,6 +34,7 @@ static int check_together(struct config_set *set, struct error *err)
 	store_fini(&set->groups);
 	store_init(&set->groups);
 	int code = config_diff_make(&empty, set, &(struct config_scope){ 0 }, &diff, err);
+	leave_out_pools(&diff.changes);
 	if (code == 0 && diff.changes.n > 0) {
 		code = plan_apply(&empty, &diff.changes, (uint64_t)time(NULL) * 1000, &after, err);
 		if (code == 0)

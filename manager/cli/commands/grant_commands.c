@@ -66,18 +66,18 @@ static int read_prefixes(const char *option, const char *text, struct ip_prefix 
 	return 0;
 }
 
-static int read_tenants(const char *text, struct grant *g, struct error *err)
+int read_tenant_list(const char *text, struct grant_tenant **list, uint32_t *n, struct error *err)
 {
 	char word[2 * NAME_BYTES];
 	if (text == NULL)
 		return 0;
-	memory_free(g->tenants);
-	g->n_tenants = 0;
-	g->tenants = memory_array(strlen(text), sizeof *g->tenants);
-	if (g->tenants == NULL)
+	memory_free(*list);
+	*n = 0;
+	*list = memory_array(strlen(text), sizeof **list);
+	if (*list == NULL)
 		return error_set(err, ERR_NO_MEMORY, "tenants: out of memory");
 	while (next_word(&text, word, sizeof word))
-		if (!text_copy(g->tenants[g->n_tenants++].name, NAME_BYTES, word))
+		if (!text_copy((*list)[(*n)++].name, NAME_BYTES, word))
 			return error_set(err, ERR_INVALID, "tenants: a name has at most %d characters", NAME_BYTES - 1);
 	return 0;
 }
@@ -134,7 +134,8 @@ static enum status read_grant(struct cli *cli, const struct identity *who, struc
 	const char *tenants = is_new_tenant && !options_has(o, OPTION_TENANTS) ? who->name : options_get(o, OPTION_TENANTS);
 	if (read_prefixes("prefixes", options_get(o, OPTION_PREFIXES), &g->dips, &g->n_dips, &err) != 0 ||
 	    read_prefixes("vip-prefixes", options_get(o, OPTION_VIP_PREFIXES), &g->vips, &g->n_vips, &err) != 0 ||
-	    read_tenants(tenants, g, &err) != 0 || read_verbs(options_get(o, OPTION_VERBS), g, &err) != 0 ||
+	    read_tenant_list(tenants, &g->tenants, &g->n_tenants, &err) != 0 ||
+	    read_verbs(options_get(o, OPTION_VERBS), g, &err) != 0 ||
 	    read_limit(o, OPTION_MAX_DIPS, &g->max_dips, &err) != 0 || grant_validate(g, &err) != 0)
 		return complain(strncmp(err.text, "role", strlen("role")) == 0 ? "" : "--", &err);
 	return STATUS_DONE;

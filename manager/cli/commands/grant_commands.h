@@ -7,3 +7,6 @@
 
 enum status set_host(struct cli *cli, const char *operand);
 enum status set_mux(struct cli *cli, const char *operand);
+
+// Replaces the list by that of --tenants. A text that is NULL leaves it.
+NODISCARD int read_tenant_list(const char *text, struct grant_tenant **list, uint32_t *n, struct error *err);

@@ -90,7 +90,8 @@ enum status vip_choice_begin(struct vip_choice *c, struct cli *cli, struct confi
 	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
 	if (who->role != IDENTITY_TENANT || options_has(cli->options, OPTION_PRUNE)) {
 		cli_complain("%s: vip: is missing; %s", set->files[set->vips[first].file],
-		             who->role != IDENTITY_TENANT ? "only a tenant's certificate has a grant to take an address from"
+		             who->role != IDENTITY_TENANT ? "only a tenant's certificate has a grant to take an address from; "
+		                                            "give a \"name\" to get one from a pool"
 		                                          : "--prune needs it, or an edited document would lose its address");
 		return STATUS_USAGE;
 	}

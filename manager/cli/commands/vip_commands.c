@@ -2,12 +2,14 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/commands/vip_away.h"
 #include "manager/cli/commands/vip_status.h"
+#include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/documents/vip_json.h"
 #include "manager/cli/shell/command.h"
@@ -20,23 +22,50 @@
 #include "manager/cli/views/vip_traffic.h"
 #include "manager/cli/views/vm_address.h"
 
-// What `vip plan` would warn of. When only the state cannot be read, the managers decide without it.
-static enum status find_warnings(struct cli *cli, struct change *change, uint32_t schema, json_t **ret_warnings)
+// What `vip plan` would warn of. `is_made`: the managers have just created it. When only the state
+// cannot be read, the managers decide without it.
+static int find_warnings(struct cli *cli, struct vip_config vip, uint32_t schema, bool is_made, json_t **ret_warnings,
+                         struct error *err)
 {
-	const struct change_list changes = { .n = 1, .capacity = 1, .items = change };
+	struct change put = { .key = object_key_of(OBJECT_VIP, &vip), .vip = &vip };
 	struct store state;
-	struct error err = { 0 };
-	enum status status = cli_connect(cli);
+	vip.pool[0] = '\0'; // the context has no pools
+	const int code = client_get_vip_context(cli->client, &vip, &state, err);
+	if (code != 0)
+		return code == ERR_UNAVAILABLE && !is_made ? code : 0;
+	schema_ask_for_nodes(cli, &state);
+	if (!is_made || store_apply(&state, &(struct change){ .key = put.key, .is_delete = true }) == 0)
+		*ret_warnings = plan_warnings(&state, &(struct change_list){ 1, 1, &put }, schema, (uint64_t)time(NULL) * 1000);
+	store_fini(&state);
+	return 0;
+}
+
+// Gives the key of a put the address that its name has, and finds its warnings. A new name has neither before the command.
+static int review(struct cli *cli, struct change *put, uint32_t schema, bool is_made, json_t **ret_warnings,
+                  struct error *err)
+{
+	struct vip_config placed = *put->vip;
+	const int code = named_vips_find(cli->client, put->vip, &placed.vip, err);
+	put->key.addr = placed.vip;
+	if (code == 0 && is_made && vip_is_unplaced(&placed))
+		return error_set(err, ERR_NOT_FOUND, "somebody has deleted \"%s\" again", placed.name);
+	if (code != 0 || vip_is_unplaced(&placed) || *ret_warnings != NULL)
+		return code;
+	return find_warnings(cli, placed, schema, is_made, ret_warnings, err);
+}
+
+static enum status send_vip(struct cli *cli, struct change *change, const struct command_terms *terms,
+                            struct submission *s, json_t **ret_warnings)
+{
+	const enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
-	int code = client_get_vip_context(cli->client, change->vip, &state, &err);
-	if (code == ERR_UNAVAILABLE)
-		return cli_report(&err);
-	if (code == 0) {
-		schema_ask_for_nodes(cli, &state);
-		*ret_warnings = plan_warnings(&state, &changes, schema, (uint64_t)time(NULL) * 1000);
-		store_fini(&state);
-	}
+	if ((!change->is_delete && review(cli, change, terms->schema, false, ret_warnings, &s->err) != 0) ||
+	    client_submit(cli->client, &(struct change_list){ 1, 1, change }, terms, &s->version, &s->is_unchanged,
+	                  &s->err) != 0)
+		return cli_report(&s->err);
+	if (change_is_unplaced(change) && review(cli, change, 0, true, ret_warnings, &s->err) != 0)
+		return report_unknown_address(&s->err);
 	return STATUS_DONE;
 }
 
@@ -46,9 +75,8 @@ static enum status submit_vip(struct cli *cli, struct change *change, const char
 	struct ip_addr vip = change->key.addr;
 	struct vip_expect expect = { .vip = vip };
 	struct command_terms terms = { .expects = { .capacity = 1, .items = &expect } };
-	bool is_unchanged = false;
+	struct submission s = { 0 };
 	bool is_given;
-	uint64_t version;
 	struct schema_step step = { 0 };
 	enum status status = read_if_version(cli, &expect.version, &is_given);
 	if (status == STATUS_DONE)
@@ -62,19 +90,16 @@ static enum status submit_vip(struct cli *cli, struct change *change, const char
 	terms.expects.n = is_given || based_on != NULL;
 	terms.schema = step.to;
 	json_t *warnings = NULL;
-	if (!change->is_delete)
-		status = find_warnings(cli, change, step.to, &warnings);
-	if (status != STATUS_DONE) {
-		change_fini(change);
-		return status;
-	}
-	status = cli_submit_change(cli, change, &terms, &version, &is_unchanged);
+	terms.takes_over = options_has(cli->options, OPTION_TAKE_OVER);
+	status = send_vip(cli, change, &terms, &s, &warnings);
+	vip = change->key.addr;
+	change_fini(change);
 	if (status != STATUS_DONE) {
 		json_decref(warnings);
 		return status;
 	}
 	schema_step_report(&step);
-	return report_vip_with(cli, &vip, is_unchanged ? "unchanged" : what, version, warnings);
+	return report_vip_with(cli, &vip, s.is_unchanged ? "unchanged" : what, s.version, warnings);
 }
 
 // It takes whatever `vip plan` does.
@@ -279,7 +304,11 @@ static void print_vips_text(struct cli *cli, const struct store *troubled)
 {
 	const struct store *state = &cli->state;
 	struct unused_vips unused = unused_vips_fetch(cli, troubled);
-	struct table *t = table_create("VIP TENANT ENDPOINTS <DIPS <SNAT HEALTH");
+	bool has_names = false;
+	for (uint32_t i = 0; i < state->vips.n; i++)
+		has_names |= store_vip(state, i)->name[0] != '\0';
+	struct table *t = table_create(has_names ? "VIP TENANT NAME ENDPOINTS <DIPS <SNAT HEALTH"
+	                                         : "VIP TENANT ENDPOINTS <DIPS <SNAT HEALTH");
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		char text[IP_ADDR_TEXT_BYTES];
@@ -289,6 +318,8 @@ static void print_vips_text(struct cli *cli, const struct store *troubled)
 		format_endpoints(vip, endpoints, sizeof endpoints);
 		table_add(t, ip_addr_format(&vip->vip, text));
 		table_add(t, vip->tenant);
+		if (has_names)
+			table_add(t, vip->name);
 		table_add(t, endpoints);
 		table_add_u64(t, count_dips(vip));
 		table_add_u64(t, vip->n_snat_dips);
@@ -302,10 +333,27 @@ static void print_vips_text(struct cli *cli, const struct store *troubled)
 	table_destroy(t);
 }
 
+// Into cli->state.
+static enum status get_listed(struct cli *cli)
+{
+	struct config_scope scope;
+	enum status status = read_scope(cli, &scope);
+	if (status == STATUS_DONE)
+		status = cli_query(cli, scope.owner != NULL ? query_name(OBJECT_VIP, QUERY_OWNER, scope.owner, 0)
+		                                            : query_all(OBJECT_VIP, 0));
+	for (uint32_t i = cli->state.vips.n; status == STATUS_DONE && i-- > 0;) {
+		const struct vip_config *vip = store_vip(&cli->state, i);
+		if (!config_scope_has(&scope, vip))
+			CHECK(store_apply(&cli->state,
+			                  &(struct change){ .key = object_key_of(OBJECT_VIP, vip), .is_delete = true }) == 0);
+	}
+	return status;
+}
+
 static enum status list_vips(struct cli *cli, const char *operand)
 {
 	struct error err = { 0 };
-	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
+	enum status status = get_listed(cli);
 	const struct store *troubled;
 	if (status == STATUS_DONE)
 		status = cli_get_troubled(cli, &troubled);
@@ -393,10 +441,21 @@ static void print_snat(const struct store *state, const struct vip_config *vip)
 	table_destroy(t);
 }
 
+static void print_naming(const struct vip_config *vip)
+{
+	const char *const lines[][2] = { { "name", vip->name }, { "pool", vip->pool }, { "owner", vip->owner } };
+	for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+		if (lines[i][1][0] != '\0')
+			printf("%-8s %s\n", lines[i][0], lines[i][1]);
+	for (uint32_t i = 0; i < vip->n_labels; i++)
+		printf("label    %s=%s\n", vip->labels[i].key, vip->labels[i].value);
+}
+
 static void print_vip_text(const struct store *state, const struct vip_config *vip)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", ip_addr_format(&vip->vip, text), vip->tenant, vip->drain_s);
+	print_naming(vip);
 	if (vip->refuses_when_down)
 		puts("down     new connections are refused when all DIPs of an endpoint are unhealthy");
 	vip_away_print(state, &vip->vip);
@@ -488,16 +547,16 @@ static enum status show_vip(struct cli *cli, const char *operand)
 const struct command vip_commands[] = {
 	{ "vip", "check", "FILE...", 0, OPTION_FILE, "validate documents, or directories of them, without a cluster",
 	  "vip check vips/", check_documents },
-	{ "vip", "plan", NULL, OPTION_FILE, 0, "preview `vip apply`, and exit with 4 if it would change anything",
-	  "vip plan -f shop.json", plan_vip },
-	{ "vip", "apply", NULL, OPTION_FILE, OPTION_IF_VERSION | OPTION_WAIT | OPTION_DRY_RUN,
+	{ "vip", "plan", NULL, OPTION_FILE, OPTION_TAKE_OVER,
+	  "preview `vip apply`, and exit with 4 if it would change anything", "vip plan -f shop.json", plan_vip },
+	{ "vip", "apply", NULL, OPTION_FILE, OPTION_TAKE_OVER | OPTION_IF_VERSION | OPTION_WAIT | OPTION_DRY_RUN,
 	  "create or replace a VIP from a JSON or YAML document", "vip apply -f shop.json --wait", apply_vip },
 	{ "vip", "give", "VIP DIP", 0, OPTION_AS_IS | OPTION_DIRECT | OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "assign a whole VIP to one VM (a floating IP), replacing its endpoints and SNAT",
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
 	{ "vip", "take", "VIP", 0, OPTION_IF_VERSION | OPTION_WAIT,
 	  "take a whole VIP from its VM, and delete it unless it has endpoints", "vip take 203.0.113.50", take_vip },
-	{ "vip", "list", NULL, 0, OPTION_VERBOSE,
+	{ "vip", "list", NULL, 0, OPTION_OWNER | OPTION_SELECTOR | OPTION_VERBOSE,
 	  "list the VIPs. With -o json, --verbose marks those that have had no packet", "vip list", list_vips },
 	{ "vip", "show", "VIP", 0, OPTION_VERSION | OPTION_VERBOSE,
 	  "show a VIP and its traffic. With -o json, print a document for `vip apply`; --verbose adds the traffic",

@@ -186,6 +186,8 @@ void blocked_endpoints_warn_of_set(struct client *c, const struct config_set *se
 	r.is_failed = !begin(&r);
 	for (uint32_t i = 0; !r.is_failed && i < set->n_vips; i++) {
 		const struct vip_config *vip = set->vips[i].config;
+		if (vip_is_unplaced(vip))
+			continue;
 		add(&r, &r.vips, &vip->vip);
 		assume(&r, (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip_config_clone(vip) });
 	}

@@ -8,14 +8,31 @@ void config_diff_fini(struct config_diff *d)
 	*d = (struct config_diff){ 0 };
 }
 
-static int check_tenant(const struct config_set *set, uint32_t i, const char *tenant, struct error *err)
+static bool fits(const char *wanted, const char *value)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	return wanted == NULL || strcmp(wanted, value) == 0;
+}
+
+bool config_scope_has(const struct config_scope *scope, const struct vip_config *vip)
+{
+	return fits(scope->tenant, vip->tenant) && fits(scope->owner, vip->owner) &&
+	       selector_matches(&scope->selector, vip->labels, vip->n_labels);
+}
+
+static int check_scope(const struct config_set *set, uint32_t i, const struct config_scope *scope, struct error *err)
+{
+	char text[VIP_NAME_BYTES];
 	const struct vip_config *vip = set->vips[i].config;
-	if (tenant == NULL || strcmp(vip->tenant, tenant) == 0)
+	if (config_scope_has(scope, vip))
 		return 0;
-	return error_set(err, ERR_INVALID, "%.200s: vip %s is of tenant \"%s\", not of \"%.63s\"",
-	                 set->files[set->vips[i].file], ip_addr_format(&vip->vip, text), vip->tenant, tenant);
+	if (!fits(scope->tenant, vip->tenant))
+		error_set(err, ERR_INVALID, "is of tenant \"%s\", not of \"%.63s\"", vip->tenant, scope->tenant);
+	else if (!fits(scope->owner, vip->owner))
+		error_set(err, ERR_INVALID, "has the owner \"%s\", not \"%.63s\"", vip->owner, scope->owner);
+	else
+		error_set(err, ERR_INVALID, "does not match --selector");
+	error_prefix(err, "%.200s: vip %s ", set->files[set->vips[i].file], vip_title(vip, text));
+	return ERR_INVALID;
 }
 
 static int append_deletes(const struct store *state, const struct config_set *set, const struct config_scope *scope,
@@ -24,7 +41,7 @@ static int append_deletes(const struct store *state, const struct config_set *se
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
-		bool is_ours = scope->tenant == NULL || strcmp(vip->tenant, scope->tenant) == 0;
+		bool is_ours = config_scope_has(scope, vip) && (scope->owner != NULL || vip->owner[0] == '\0');
 		if (!is_ours || config_set_lookup(set, &vip->vip) != NULL)
 			continue;
 		struct change delete = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .is_delete = true };
@@ -53,7 +70,8 @@ static int append_groups(const struct store *state, const struct config_set *set
                          struct config_diff *d)
 {
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && scope->prunes && set->has_groups && i < state->groups.n; i++) {
+	const bool prunes = scope->prunes && scope->owner == NULL && scope->selector.n == 0;
+	for (uint32_t i = 0; code == 0 && prunes && set->has_groups && i < state->groups.n; i++) {
 		const struct security_group *g = store_group(state, i);
 		struct change delete = { .key = object_key_of_addr(OBJECT_GROUP, &g->id), .is_delete = true };
 		if (is_in_scope(g, scope) && store_lookup_group(&set->groups, &g->id) == NULL)
@@ -85,7 +103,7 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	struct config_diff d = { 0 };
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
-		code = check_tenant(set, i, scope->tenant, err);
+		code = check_scope(set, i, scope, err);
 	for (uint32_t i = 0; code == 0 && i < set->groups.groups.n; i++) {
 		const struct security_group *g = store_group(&set->groups, i);
 		if (!is_in_scope(g, scope))
@@ -96,8 +114,11 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 		return code;
 	if (scope->prunes)
 		code = append_deletes(state, set, scope, &d.changes);
-	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
-		code = append_put(state, set->vips[i].config, &d);
+	// Pools choose last, so that they take no address that a document names.
+	for (int unplaced = 0; unplaced < 2; unplaced++)
+		for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
+			if (vip_is_unplaced(set->vips[i].config) == unplaced)
+				code = append_put(state, set->vips[i].config, &d);
 	if (code == 0)
 		code = append_groups(state, set, scope, &d);
 	if (code == 0)

@@ -51,7 +51,9 @@ static void ask_keys(struct fetch *f, enum object_kind kind, uint32_t with)
 // Those of the keys, and those that --prune may delete.
 static void ask_documents(struct fetch *f, enum object_kind kind, const struct config_scope *scope)
 {
-	if (scope->prunes && scope->tenant == NULL) {
+	if (scope->prunes && kind == OBJECT_VIP && scope->owner != NULL) {
+		ask(f, query_name(kind, QUERY_OWNER, scope->owner, WITH_HISTORY));
+	} else if (scope->prunes && scope->tenant == NULL) {
 		f->keys.n = 0;
 		ask(f, query_all(kind, WITH_HISTORY));
 	} else if (scope->prunes) {
@@ -102,6 +104,31 @@ int config_fetch_effects(struct client *c, const struct change_list *changes, st
 		}
 	}
 	ask_keys(&f, OBJECT_GROUP, 0);
+	return f.code;
+}
+
+int config_fetch_pools(struct client *c, const struct change_list *changes, struct store *state, struct error *err)
+{
+	struct fetch f = { .client = c, .state = state, .err = err };
+	for (uint32_t i = 0; state->schema >= SCHEMA_SITES && i < changes->n; i++) {
+		const struct change *change = &changes->items[i];
+		if (change->key.kind != OBJECT_VIP || change->is_delete)
+			continue;
+		const struct ip_addr id = vip_name_id(change->vip->tenant, change->vip->name);
+		if (change->vip->name[0] != '\0')
+			add_key(&f, &id);
+		if (store_lookup_vip(state, &change->key.addr) == NULL)
+			add_key(&f, &change->key.addr);
+	}
+	// No id is an address, so each selector finds only what is meant for it.
+	struct query named = { .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = f.keys.n, .addrs = f.keys.items };
+	if (f.keys.n > 0) {
+		ask(&f, query_all(OBJECT_POOL, 0));
+		ask(&f, named);
+		named.kind = OBJECT_REST;
+		ask(&f, named);
+	}
+	ask_keys(&f, OBJECT_REST, 0);
 	return f.code;
 }
 

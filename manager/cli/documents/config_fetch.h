@@ -23,3 +23,7 @@ NODISCARD int config_fetch_conflicts(struct client *c, const struct change_list 
 // Does a plan need the whole state instead of the last two steps? It does for many changes, for a VIP's prefix, for another hash of IPv6, and
 // when the changes would pass a limit of the cluster.
 bool config_fetch_needs_all(struct client *c, const struct change_list *changes, const struct store *state);
+
+// Adds the pools, and the VIPs and rests that have the names or addresses of the changes.
+NODISCARD int config_fetch_pools(struct client *c, const struct change_list *changes, struct store *state,
+                                 struct error *err);

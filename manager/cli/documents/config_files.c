@@ -99,7 +99,7 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 	struct config_set *set = in->set;
 	struct vip_config *config;
 	const bool lacks_address = vip_json_lacks_address(root);
-	int code = lacks_address ? vip_json_read_unplaced(root, path, set->n_vips, &config, err)
+	int code = lacks_address ? vip_json_read_stand_in(root, path, set->n_vips, &config, err)
 	                         : vip_json_read(root, path, &config, err);
 	if (code != 0)
 		return code;
@@ -109,8 +109,9 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 		return no_memory(err);
 	}
 	set->vips = vips;
-	set->vips[set->n_vips++] =
-		(struct config_vip){ .config = config, .file = set->n_files - 1, .lacks_address = lacks_address };
+	set->vips[set->n_vips++] = (struct config_vip){
+		.config = config, .file = set->n_files - 1, .lacks_address = lacks_address, .asks_pool = vip_is_unplaced(config)
+	};
 	add_warnings(set, &vip_record, root, path);
 	in->census.n_vips++;
 	in->n_document_bytes += share_document_bytes(config, NULL);
@@ -304,30 +305,44 @@ static int begin_file(struct config_set *set, const char *name, struct error *er
 	return files[set->n_files] != NULL ? (set->n_files++, 0) : no_memory(err);
 }
 
-static int compare_vips(const void *a, const void *b)
+static int compare_places(const struct vip_config *a, const struct vip_config *b)
+{
+	const int order = ip_addr_compare(&a->vip, &b->vip);
+	return order != 0 || !vip_is_unplaced(a) ? order : vip_name_compare(a, b);
+}
+
+static int compare_vips(const void *a, const void *b, void *is_by_name)
 {
 	const struct config_vip *x = a;
 	const struct config_vip *y = b;
-	int order = ip_addr_compare(&x->config->vip, &y->config->vip);
+	int order = (*(bool *)is_by_name ? vip_name_compare : compare_places)(x->config, y->config);
 	return order != 0 ? order : (x->file > y->file) - (x->file < y->file);
 }
 
-static int sort_vips(struct config_set *set, struct error *err)
+static int sort_unique(struct config_set *set, bool is_by_name, struct error *err)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	char text[VIP_NAME_BYTES];
 	if (set->n_vips > 1)
-		qsort(set->vips, set->n_vips, sizeof *set->vips, compare_vips);
+		qsort_r(set->vips, set->n_vips, sizeof *set->vips, compare_vips, &is_by_name);
 	for (uint32_t i = 1; i < set->n_vips; i++) {
 		const struct config_vip *a = &set->vips[i - 1];
 		const struct config_vip *b = &set->vips[i];
-		if (ip_addr_equal(&a->config->vip, &b->config->vip) &&
-		    !(are_twins(set->files[a->file], set->files[b->file]) && vip_config_equal(a->config, b->config)))
+		const bool is_same = is_by_name ? a->config->name[0] != '\0' && vip_name_compare(a->config, b->config) == 0
+		                                : compare_places(a->config, b->config) == 0;
+		if (is_same && !(are_twins(set->files[a->file], set->files[b->file]) && vip_config_equal(a->config, b->config)))
 			return error_set(err, ERR_INVALID, "%.150s: vip %s is in %.150s already", set->files[b->file],
-			                 ip_addr_format(&b->config->vip, text), set->files[a->file]);
+			                 is_by_name ? b->config->name : vip_title(b->config, text), set->files[a->file]);
 	}
+	return 0;
+}
+
+int config_set_sort(struct config_set *set, struct error *err)
+{
+	if (sort_unique(set, true, err) != 0 || sort_unique(set, false, err) != 0)
+		return ERR_INVALID;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < set->n_vips; i++) {
-		if (n > 0 && ip_addr_equal(&set->vips[n - 1].config->vip, &set->vips[i].config->vip))
+		if (n > 0 && compare_places(set->vips[n - 1].config, set->vips[i].config) == 0)
 			vip_config_destroy(set->vips[i].config);
 		else
 			set->vips[n++] = set->vips[i];
@@ -345,7 +360,7 @@ int config_set_parse(const char *text, size_t n, const char *name, struct config
 		code = add_text(&in, text, n, name, err);
 	json_decref(in.groups_by_tenant);
 	if (code == 0)
-		code = sort_vips(&set, err);
+		code = config_set_sort(&set, err);
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -453,7 +468,7 @@ static int read_all(struct reading r)
 	for (uint32_t i = 0; code == 0 && i < r.n_paths; i++)
 		code = is_directory(r.paths[i]) ? go_on(&r, read_dir(&r, r.paths[i])) : read_file(&r, r.paths[i]);
 	json_decref(in.groups_by_tenant);
-	return code != 0 ? code : sort_vips(r.set, r.err);
+	return code != 0 ? code : config_set_sort(r.set, r.err);
 }
 
 int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set, struct error *err)

@@ -20,6 +20,7 @@ struct config_vip {
 	struct vip_config *config; // owned
 	uint32_t file; // index
 	bool lacks_address; // its document has no "vip": the address is a stand-in, until vip_choice.h replaces it
+	bool asks_pool; // its document has a name in place of "vip": it is unplaced, until named_vips.h finds its address
 };
 
 struct config_set {
@@ -55,6 +56,9 @@ void config_files_check(const char *const *paths, uint32_t n_paths, struct confi
 NODISCARD int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set,
                                struct error *err);
 void config_set_fini(struct config_set *set);
+
+// Restores the order after addresses have changed. ERR_INVALID: two documents have one address or one name.
+NODISCARD int config_set_sort(struct config_set *set, struct error *err);
 
 const struct vip_config *config_set_lookup(const struct config_set *set, const struct ip_addr *vip);
 

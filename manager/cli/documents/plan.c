@@ -46,9 +46,8 @@ static int copy_objects(const struct store *from, struct cluster_state *to)
 }
 
 static int apply_to(struct cluster_state *s, const struct store *before, const struct change_list *changes,
-                    uint64_t now_ms, struct error *err)
+                    struct state_command command, struct error *err)
 {
-	struct state_command command = { .time_ms = now_ms };
 	struct apply_result result;
 	int code = copy_objects(before, s);
 	if (code == 0)
@@ -59,12 +58,20 @@ static int apply_to(struct cluster_state *s, const struct store *before, const s
 		code = cluster_state_apply(s, &command, &result, err);
 	if (code == 0)
 		apply_result_fini(&result);
+	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
+		changes->items[i].key = command.changes.items[i].key;
 	state_command_fini(&command);
 	return code;
 }
 
 int plan_apply(const struct store *before, const struct change_list *changes, uint64_t now_ms, struct store *ret_after,
                struct error *err)
+{
+	return plan_apply_as(before, changes, (struct state_command){ .time_ms = now_ms }, ret_after, err);
+}
+
+int plan_apply_as(const struct store *before, const struct change_list *changes, struct state_command command,
+                  struct store *ret_after, struct error *err)
 {
 	struct cluster_state *s = memory_array(1, sizeof *s);
 	if (s == NULL || cluster_state_init(s) != 0) {
@@ -75,7 +82,7 @@ int plan_apply(const struct store *before, const struct change_list *changes, ui
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
 		code = manager_addresses_check(before, &changes->items[i], err);
 	if (code == 0)
-		code = apply_to(s, before, changes, now_ms, err);
+		code = apply_to(s, before, changes, command, err);
 	if (code == 0) {
 		*ret_after = s->store;
 		store_init(&s->store);
@@ -98,13 +105,13 @@ static void add_differences(json_t *fields, const char *prefix, json_t *from, js
 {
 	const char *key;
 	json_t *value;
-	char name[64];
+	char name[2 * LABEL_KEY_BYTES];
 	json_object_foreach(to, key, value)
 	{
 		json_t *old = json_object_get(from, key);
 		(void)text_format(name, sizeof name, "%s%s", prefix, key);
 		if (json_is_object(value) && (old == NULL || json_is_object(old))) {
-			char deeper[72];
+			char deeper[sizeof name + 1];
 			(void)text_format(deeper, sizeof deeper, "%s.", name);
 			add_differences(fields, deeper, old, value);
 		} else if (!json_equal(old, value)) {
@@ -404,6 +411,8 @@ static json_t *make_vip(const struct plan_sides *sides)
 	json_t *document = json_pack("{s:o, s:s, s:s, s:o, s:o, s:o}", "vip", cli_json_addr(sides->vip), "tenant",
 	                             vip->tenant, "action", action, "fields", make_fields(sides->old, sides->new),
 	                             "endpoints", endpoints, "snat", make_snat(sides));
+	if (vip->name[0] != '\0')
+		json_object_set_new(document, "name", json_string(vip->name));
 	json_object_set_new(document, "warnings", plan_make_warnings(sides));
 	return document;
 }
@@ -477,6 +486,8 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 		json_t *vip = make_vip(&sides);
 		ok = vip != NULL;
 		if (ok) {
+			if (change_is_unplaced(&changes->items[i]))
+				json_object_update_new(vip, json_pack("{s:n, s:s}", "vip", "pool", changes->items[i].vip->pool));
 			add_lost_of(json_object_get(vip, "warnings"), before, after, key);
 			count_up(plan, json_string_value(json_object_get(vip, "action")));
 			json_array_append_new(vips, vip);
@@ -522,7 +533,8 @@ json_t *plan_warnings(struct store *before, const struct change_list *changes, u
 	struct store after;
 	if (schema != 0)
 		before->schema = schema;
-	if (plan_apply(before, changes, now_ms, &after, NULL) != 0)
+	if (plan_apply_as(before, changes, (struct state_command){ .time_ms = now_ms, .terms.takes_over = true }, &after,
+	                  NULL) != 0)
 		return NULL;
 	json_t *list = list_lost(before, &after, changes);
 	for (uint32_t i = 0; i < changes->n; i++) {
@@ -539,7 +551,10 @@ json_t *plan_warnings(struct store *before, const struct change_list *changes, u
 		if (key->kind != OBJECT_VIP ||
 		    (sides.old != NULL && sides.new != NULL &&vip_config_equal(sides.old, sides.new)))
 			continue;
-		add_warnings(list, ip_addr_format(sides.vip, name), plan_make_warnings(&sides));
+		add_warnings(list,
+		             change_is_unplaced(&changes->items[i]) ? changes->items[i].vip->name
+		                                                    : ip_addr_format(sides.vip, name),
+		             plan_make_warnings(&sides));
 	}
 	store_fini(&after);
 	return list;

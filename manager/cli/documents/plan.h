@@ -28,9 +28,13 @@
 #include "manager/core/state/protections.h"
 
 // *ret_after is what the state would be, for store_fini. Refusals as cluster_state_apply, ERR_NO_MEMORY. The changes stay the
-// caller's.
+// caller's. The key of an unplaced VIP becomes its address in *ret_after, which need not be the one that the managers choose.
 NODISCARD int plan_apply(const struct store *before, const struct change_list *changes, uint64_t now_ms,
                          struct store *ret_after, struct error *err);
+
+// The same with the time and terms of a command that has no changes of its own.
+NODISCARD int plan_apply_as(const struct store *before, const struct change_list *changes, struct state_command command,
+                            struct store *ret_after, struct error *err);
 
 // `hosts`: what agents say; NULL: they were not asked. NULL when memory is short.
 json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,

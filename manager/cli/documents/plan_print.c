@@ -110,7 +110,11 @@ static void print_group(const json_t *group)
 static void print_vip(const json_t *vip)
 {
 	const json_t *list = json_object_get(vip, "endpoints");
-	printf("vip %s of tenant %s: %s\n", text_of(vip, "vip"), text_of(vip, "tenant"), text_of(vip, "action"));
+	if (json_is_null(json_object_get(vip, "vip")))
+		printf("vip %s of tenant %s: create, with an address of pool %s\n", text_of(vip, "name"),
+		       text_of(vip, "tenant"), text_of(vip, "pool"));
+	else
+		printf("vip %s of tenant %s: %s\n", text_of(vip, "vip"), text_of(vip, "tenant"), text_of(vip, "action"));
 	print_fields(json_object_get(vip, "fields"), "  ");
 	for (size_t i = 0; i < json_array_size(list); i++)
 		print_endpoint(json_array_get(list, i));

@@ -17,11 +17,11 @@ NODISCARD int vip_json_parse(const char *text, size_t n, struct vip_config **ret
 // The same from a value that is read already; `path` is put before fields: "" or "vips[3].".
 NODISCARD int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, struct error *err);
 
-// Does the document leave its address to be chosen? One with a prefix cannot.
+// Does the document leave its address to be chosen from a grant, and not from a pool? One with a prefix cannot.
 bool vip_json_lacks_address(const json_t *root);
 
 // Reads such a document. Until its address is chosen it has the n-th stand-in of its DIPs' family, so that all checks can run.
-NODISCARD int vip_json_read_unplaced(json_t *root, const char *path, uint32_t n, struct vip_config **ret_vip,
+NODISCARD int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct vip_config **ret_vip,
                                      struct error *err);
 
 // The document, for json_decref; NULL when memory is short.

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/model/schema.h"
 #include "manager/cli/commands/vip_status.h"
 #include "manager/cli/metrics/metric_names.h"
 #include "manager/cli/metrics/traffic_metrics.h"
@@ -162,6 +163,20 @@ static enum status ask_nodes(struct cli *cli, struct metrics *m)
 	return STATUS_DONE;
 }
 
+static void add_pool(struct metrics *m, const struct pool *pool)
+{
+	for (int i = 0; i < 2; i++) {
+		const struct pool_usage *u = &pool->usage[i];
+		const char *family = i == 0 ? "ipv4" : "ipv6";
+		if (u->n_addrs == 0)
+			continue;
+		add_of(m, METRIC_POOL_SIZE, pool->name, family, (double)u->n_addrs);
+		add_of(m, METRIC_POOL_USED, pool->name, family, (double)u->n_used);
+		add_of(m, METRIC_POOL_RESTING, pool->name, family, (double)u->n_resting);
+		add_of(m, METRIC_POOL_FREE, pool->name, family, (double)u->n_free);
+	}
+}
+
 // What only a leader can say.
 static enum status add_cluster(struct cli *cli, struct metrics *m)
 {
@@ -171,6 +186,8 @@ static enum status add_cluster(struct cli *cli, struct metrics *m)
 	const struct node_list *nodes = &cli->nodes;
 	struct leases_reply *leases;
 	enum status status = cli_query_both(cli, query_all(OBJECT_VIP, 0), query_all(OBJECT_GROUP, 0));
+	if (status == STATUS_DONE && state->schema >= SCHEMA_SITES)
+		status = cli_query_more(cli, query_all(OBJECT_POOL, 0));
 	if (status == STATUS_DONE)
 		status = cli_get_troubled(cli, &troubled);
 	if (status == STATUS_DONE)
@@ -184,6 +201,8 @@ static enum status add_cluster(struct cli *cli, struct metrics *m)
 		node_status_fini(&cli->nodes.items[i]); // its counters take more memory than their text
 	}
 	add_vips(m, state, troubled, leases);
+	for (uint32_t i = 0; i < state->pools.n; i++)
+		add_pool(m, store_at(&state->pools, i));
 	return STATUS_DONE;
 }
 

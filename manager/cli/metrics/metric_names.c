@@ -15,9 +15,10 @@ static const struct {
 	const char *prefix;
 	const char *label;
 } subjects[METRIC_SUBJECTS] = {
-	[OF_CLUSTER] = { "ananta_", NULL },  [OF_MANAGER] = { "ananta_manager_", "manager" },
-	[OF_MUX] = { "ananta_mux_", "mux" }, [OF_HOST] = { "ananta_host_", "host" },
-	[OF_VIP] = { "ananta_vip_", "vip" }, [OF_DIP] = { "ananta_dip_", "dip" },
+	[OF_CLUSTER] = { "ananta_", NULL },     [OF_MANAGER] = { "ananta_manager_", "manager" },
+	[OF_MUX] = { "ananta_mux_", "mux" },    [OF_HOST] = { "ananta_host_", "host" },
+	[OF_VIP] = { "ananta_vip_", "vip" },    [OF_DIP] = { "ananta_dip_", "dip" },
+	[OF_POOL] = { "ananta_pool_", "pool" },
 };
 
 const char *metric_subject_label(enum metric_subject subject)

@@ -8,7 +8,7 @@
 #define METRIC_NAME_BYTES 128
 
 // What a metric is of. All but those of the cluster have a label that names it.
-enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, METRIC_SUBJECTS };
+enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, OF_POOL, METRIC_SUBJECTS };
 
 // X(id, subject, name, other label, help): gauges, unless the name ends in _total. The label "le" marks a histogram.
 // clang-format off
@@ -40,6 +40,10 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, M
 	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
 	X(HOST_GROUP_OUT, OF_HOST, "group_refused_out_total", "group", "Packets from members of the security group that none of their groups allowed.") \
+	X(POOL_SIZE, OF_POOL, "addresses", "family", "Addresses of the pool, counted up to 2^53.") \
+	X(POOL_USED, OF_POOL, "used_addresses", "family", "Addresses that VIPs have.") \
+	X(POOL_RESTING, OF_POOL, "resting_addresses", "family", "Freed addresses that only their last name can get.") \
+	X(POOL_FREE, OF_POOL, "free_addresses", "family", "Addresses that a new name can get.") \
 	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without an eligible DIP.") \
 	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \
 	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", NULL, "Ports that can be leased to DIPs.") \

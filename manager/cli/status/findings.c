@@ -97,6 +97,7 @@ static const struct finding_kind findings_kinds[] = {
 	  "tell the machine's network tools to leave it alone: docs/guides/other-software.md" },
 	{ "mux-overloaded", WARN, SUBJECT_MUXES, "see whose packets they are, give the mux more workers, or add muxes" },
 	{ "vip-away", WARN, SUBJECT_VIPS, "when the flood is over: `anantactl vip restore`" },
+	{ "pool-full", WARN, SUBJECT_VIPS, "add addresses with `anantactl pool set`, or delete VIPs" },
 	{ "mux-unused", WARN, SUBJECT_ECMP, "let the routers spread over all routes of a VIP (ECMP, BGP multipath)" },
 	{ "clock-differs", WARN, SUBJECT_CLOCKS, "run chrony or systemd-timesyncd on all machines" },
 	{ "certificate-ends", WARN, SUBJECT_CERTIFICATES, "issue a new one with `anantactl pki issue`" },

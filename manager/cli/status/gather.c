@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/clock.h"
+#include "common/model/schema.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/views/traffic_fetch.h"
 
@@ -29,6 +30,8 @@ static int get_objects(struct cli *cli, struct status_facts *facts, struct error
 	facts->totals = client_totals(cli->client);
 	for (int i = 0; code == 0 && i < (facts->totals.is_known ? 2 : 4); i++)
 		code = client_query_more(cli->client, others[i], &cli->state, err);
+	if (code == 0 && cli->state.schema >= SCHEMA_SITES)
+		code = client_query_more(cli->client, query_all(OBJECT_POOL, 0), &cli->state, err);
 	if (code == 0)
 		code = traffic_fetch_findings(cli, NULL, err);
 	facts->failing = cli->failing;

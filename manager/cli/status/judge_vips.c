@@ -121,6 +121,23 @@ static int judge_traffic(const struct traffic_finding *t, struct findings *f)
 	                    traffic_finding_format(t, text));
 }
 
+// A single address that is in use is no shortage: the pool was made for one VIP.
+static int judge_pool(const struct pool *pool, struct findings *f)
+{
+	char object[80];
+	char command[96];
+	int code = 0;
+	(void)text_format(object, sizeof object, "pool %s", pool->name);
+	(void)text_format(command, sizeof command, "pool show %s", pool->name);
+	for (int i = 0; code == 0 && i < 2; i++) {
+		const struct pool_usage *u = &pool->usage[i];
+		if (u->n_addrs > 1 && u->n_free == 0)
+			code = findings_add(f, "pool-full", 0, object, command, "no IPv%d address is free: %llu used, %llu resting",
+			                    i == 0 ? 4 : 6, (unsigned long long)u->n_used, (unsigned long long)u->n_resting);
+	}
+	return code;
+}
+
 int judge_vips(const struct status_facts *facts, struct findings *f)
 {
 	const struct store *state = facts->state;
@@ -129,6 +146,8 @@ int judge_vips(const struct status_facts *facts, struct findings *f)
 		code = judge_marks(&state->diverted_vips, "diverted", f);
 	for (uint32_t i = 0; code == 0 && i < facts->failing.n; i++)
 		code = judge_traffic(&facts->failing.items[i], f);
+	for (uint32_t i = 0; code == 0 && i < state->pools.n; i++)
+		code = judge_pool(store_at(&state->pools, i), f);
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)

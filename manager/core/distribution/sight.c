@@ -125,6 +125,28 @@ static bool has_dip_behind(const struct sight *s, const char *host)
 	return false;
 }
 
+static bool has_pool(const struct sight *s, const struct pool *pool)
+{
+	for (uint32_t i = 0; pool != NULL && s->role == IDENTITY_TENANT && s->grant != NULL && i < s->grant->n_tenants; i++)
+		if (pool_lists_tenant(pool, s->grant->tenants[i].name))
+			return true;
+	return false;
+}
+
+static bool has_rest(const struct sight *s, const struct pool_rest *rest)
+{
+	return rest != NULL && has_tenant(s, rest->tenant);
+}
+
+static void hide_other_tenants(const struct sight *s, struct pool *pool)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < pool->n_tenants; i++)
+		if (strcmp(pool->tenants[i].name, GRANT_ALL_TENANTS) == 0 || has_tenant(s, pool->tenants[i].name))
+			memmove(&pool->tenants[n++], &pool->tenants[i], sizeof *pool->tenants);
+	pool->n_tenants = n;
+}
+
 // `owner`: the tenant of a policy.
 static bool has_object(const struct sight *s, const struct object_key *key, const char *owner)
 {
@@ -143,6 +165,8 @@ static bool has_object(const struct sight *s, const struct object_key *key, cons
 	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, key);
 	case OBJECT_HOST: return is_placer;
 	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, key->name) || has_dip_behind(s, key->name);
+	case OBJECT_POOL: return has_pool(s, store_lookup_pool(&s->state->store, key->name));
+	case OBJECT_REST: return has_rest(s, store_lookup_rest(&s->state->store, &key->addr));
 	case OBJECT_GRANT: return s->grant != NULL && ip_addr_equal(&key->addr, &s->grant->id);
 	case OBJECT_QUOTA: return has_tenant(s, key->name);
 	case OBJECT_SETTINGS:
@@ -182,6 +206,8 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 			hide_key(&c->keys.signing);
 			hide_key(&c->keys.other);
 		}
+		if (c->key.kind == OBJECT_POOL)
+			hide_other_tenants(s, c->pool);
 		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s))
 			c->cluster.hash_seed = 0;
 		if (c->key.kind == OBJECT_BINDING && !sight_is_whole(s))

@@ -32,6 +32,14 @@ void object_index_remove(struct object_index *x, const struct ip_addr *addr, con
 	owned_array_remove(&x->entries, &(struct entry){ *addr, object }, compare);
 }
 
+int object_index_link(struct object_index *x, const struct ip_addr *addr, const void *object, int sign)
+{
+	if (sign > 0)
+		return object_index_insert(x, addr, object);
+	object_index_remove(x, addr, object);
+	return 0;
+}
+
 struct object_walk object_index_at(const struct object_index *x, const struct ip_addr *addr)
 {
 	return (struct object_walk){ x, owned_array_seek(&x->entries, addr, ip_addr_compare_pointed), *addr };

@@ -24,6 +24,9 @@ void object_index_fini(struct object_index *x);
 NODISCARD int object_index_insert(struct object_index *x, const struct ip_addr *addr, const void *object);
 void object_index_remove(struct object_index *x, const struct ip_addr *addr, const void *object);
 
+// Inserts (sign 1) or removes (sign -1).
+NODISCARD int object_index_link(struct object_index *x, const struct ip_addr *addr, const void *object, int sign);
+
 // One of the objects that have the address; NULL: none.
 const void *object_index_lookup(const struct object_index *x, const struct ip_addr *addr);
 

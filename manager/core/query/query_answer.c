@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "manager/core/pools/pool_search.h"
 #include "manager/core/query/query_keys.h"
 #include "manager/core/state/vip_doubts.h"
 #include "manager/core/trust/share.h"
@@ -164,6 +165,8 @@ static void add_found(struct selection *s, const struct object_key *key)
 		add_gone_host(s, key);
 	} else {
 		add(s, *key);
+		if (key->kind == OBJECT_POOL) // the leader adds its usage
+			s->work += 2 * POOL_FREE_COUNTED;
 		if (key->kind == OBJECT_MUX)
 			add(s, object_key_of_name(OBJECT_MUX_DRAIN, key->name));
 	}

@@ -12,7 +12,9 @@ static const struct {
 	uint32_t selectors; // beside QUERY_ALL and QUERY_KEY
 } kinds[] = {
 	{ OBJECT_CLUSTER, 0 },
-	{ OBJECT_VIP, BY(PREFIX) | BY(TENANT) | BY(DIP) | BY(TROUBLE) },
+	{ OBJECT_VIP, BY(PREFIX) | BY(TENANT) | BY(DIP) | BY(TROUBLE) | BY(NAMED) | BY(OWNER) | BY(POOL) },
+	{ OBJECT_POOL, 0 },
+	{ OBJECT_REST, BY(NAMED) | BY(POOL) },
 	{ OBJECT_DIP, BY(PREFIX) | BY(TENANT) | BY(HOST) | BY(VM) | BY(GROUP) },
 	{ OBJECT_GROUP, BY(TENANT) },
 	{ OBJECT_HOST, BY(PREFIX) | BY(OUTSIDE) },
@@ -30,7 +32,7 @@ static int check_query(const struct query *q, struct error *err)
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
 		if (kinds[i].kind == q->kind)
 			selectors = kinds[i].selectors | BY(ALL) | BY(KEY);
-	if (q->by > QUERY_TROUBLE || (selectors >> q->by & 1) == 0)
+	if (q->by > QUERY_POOL || (selectors >> q->by & 1) == 0)
 		return error_set(err, ERR_INVALID, "query: objects of kind %u have no selector %u", q->kind, q->by);
 	if ((q->by == QUERY_DIP || q->by == QUERY_GROUP || q->by == QUERY_OUTSIDE) && q->n_addrs != 1)
 		return error_set(err, ERR_INVALID, "query: selector %u needs one address, got %u", q->by, q->n_addrs);
@@ -130,6 +132,29 @@ static int list_keys(struct query_keys *k)
 	return 0;
 }
 
+// VIPs and rests both begin with their address.
+static int list_named(struct query_keys *k)
+{
+	const struct pool_index *x = &k->sight->state->index.pools;
+	const struct query *q = k->query;
+	struct addr_list ids = { 0 };
+	int code = 0;
+	k->has_list = true;
+	for (uint32_t i = 0; code == 0 && i < q->n_addrs; i++)
+		code = addr_list_append(&ids, &q->addrs[i]);
+	addr_list_make_set(&ids);
+	for (uint32_t i = 0; i < ids.n; i++) {
+		struct object_walk walk =
+			object_index_at(q->kind == OBJECT_VIP ? &x->named_vips : &x->named_rests, &ids.items[i]);
+		for (const struct ip_addr *addr; code == 0 && (addr = object_walk_next(&walk)) != NULL;)
+			if (sight_has_key(k->sight, &(struct object_key){ .kind = q->kind, .addr = *addr }))
+				code = addr_list_append(&k->list, addr);
+	}
+	addr_list_fini(&ids);
+	addr_list_make_set(&k->list);
+	return code;
+}
+
 static void choose_index(struct query_keys *k)
 {
 	const struct cluster_state *s = k->sight->state;
@@ -141,6 +166,8 @@ static void choose_index(struct query_keys *k)
 	case QUERY_DIP: k->index = &s->index.holders; break;
 	case QUERY_HOST: k->index = &s->index.attached; break;
 	case QUERY_VM: k->index = &s->index.vms; break;
+	case QUERY_OWNER: k->index = &s->index.owned; break;
+	case QUERY_POOL: k->index = q->kind == OBJECT_VIP ? &s->index.pooled : &s->index.rested; break;
 	case QUERY_GROUP: k->index = &s->index.members; break;
 	case QUERY_TROUBLE:
 		k->index = &s->doubted;
@@ -149,6 +176,7 @@ static void choose_index(struct query_keys *k)
 	case QUERY_ALL:
 	case QUERY_KEY:
 	case QUERY_PREFIX:
+	case QUERY_NAMED:
 	case QUERY_OUTSIDE: break;
 	}
 }
@@ -176,7 +204,7 @@ int query_keys_init(struct query_keys *k, const struct sight *sight, const struc
 	choose_index(k);
 	if (q->by == QUERY_ALL || q->by == QUERY_PREFIX || q->by == QUERY_TROUBLE)
 		k->has_list = query_keys_list_own(sight, q->kind, &k->list);
-	if (q->by != QUERY_KEY || list_keys(k) == 0)
+	if (q->by == QUERY_NAMED ? list_named(k) == 0 : q->by != QUERY_KEY || list_keys(k) == 0)
 		return 0;
 	query_keys_fini(k);
 	return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -269,7 +297,11 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	const struct dip_info *dip = object;
 	const struct security_group *group = object;
 	switch ((enum query_selector)q->by) {
+	case QUERY_NAMED:
 	case QUERY_ALL: break;
+	case QUERY_OWNER: return strcmp(vip->owner, q->name) == 0;
+	case QUERY_POOL:
+		return strcmp(key->kind == OBJECT_VIP ? vip->pool : ((const struct pool_rest *)object)->pool, q->name) == 0;
 	case QUERY_KEY: return has_addr_key(key->kind) || strcmp(key->name, q->name) == 0;
 	case QUERY_PREFIX:
 		return has_addr_key(key->kind) ? find_mismatch(&key->addr, q->name) == 0

@@ -31,6 +31,10 @@ static int check_object(struct change *c, struct error *err)
 {
 	if (c->is_delete)
 		return error_set(err, ERR_INVALID, "it holds an object that is none");
+	if (c->key.kind == OBJECT_POOL)
+		return pool_validate(c->pool, err);
+	if (c->key.kind == OBJECT_VIP && vip_is_unplaced(c->vip))
+		return error_set(err, ERR_INVALID, "it holds a VIP without an address");
 	if (c->key.kind == OBJECT_VIP)
 		return vip_config_validate(c->vip, err);
 	if (c->key.kind == OBJECT_SETTINGS)

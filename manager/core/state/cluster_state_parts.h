@@ -21,6 +21,13 @@ struct progress {
 NODISCARD int cluster_state_take_change(struct cluster_state *s, struct change_list *changes, uint32_t i,
                                         struct progress *p, struct error *err);
 
+NODISCARD int cluster_state_check_rights(const struct cluster_state *s, const struct change *c,
+                                         const struct progress *p, struct error *err);
+
+// Checks all rules for a change that the rights allow. Gives an unplaced VIP its address, and begins or ends the rests that follow.
+NODISCARD int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, struct progress *p,
+                                             struct error *err);
+
 // Applies a change that rights and rules allow, and notes how to take it back.
 NODISCARD int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
 

@@ -20,6 +20,8 @@ static uint64_t weigh(const struct change_list *changes, uint32_t schema)
 		n += 512 + (c->key.kind == OBJECT_VIP && !c->is_delete ? vip_config_weight(c->vip) : 0);
 		if (c->key.kind == OBJECT_VIP && !c->is_delete && schema >= SCHEMA_SCALE)
 			n += SHARE_ENTRY_BYTES * (uint64_t)share_access_entries(c->vip);
+		if (c->key.kind == OBJECT_POOL && !c->is_delete)
+			n += NAME_BYTES * (uint64_t)(c->pool->n_tenants + c->pool->n_ranges);
 		if (c->key.kind == OBJECT_GRANT && !c->is_delete)
 			n += NAME_BYTES * (uint64_t)(c->grant->n_tenants + c->grant->n_vips + c->grant->n_dips);
 		if (object_is_of_tenant(c->key.kind) && !c->is_delete)

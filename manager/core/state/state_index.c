@@ -81,6 +81,21 @@ static void list_tenant_of_vip(const void *object, struct keys *keys)
 	add_name(keys, tenant_of_document(OBJECT_VIP, object));
 }
 
+static void list_owner_of_vip(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct vip_config *)object)->owner);
+}
+
+static void list_pool_of_vip(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct vip_config *)object)->pool);
+}
+
+static void list_pool_of_rest(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct pool_rest *)object)->pool);
+}
+
 static void list_tenant_of_group(const void *object, struct keys *keys)
 {
 	add_name(keys, tenant_of_document(OBJECT_GROUP, object));
@@ -105,6 +120,9 @@ static const struct set_kind {
 } set_kinds[] = {
 	{ OBJECT_VIP, offsetof(struct state_index, holders), list_dips_of_vip },
 	{ OBJECT_VIP, offsetof(struct state_index, vips), list_tenant_of_vip },
+	{ OBJECT_VIP, offsetof(struct state_index, owned), list_owner_of_vip },
+	{ OBJECT_VIP, offsetof(struct state_index, pooled), list_pool_of_vip },
+	{ OBJECT_REST, offsetof(struct state_index, rested), list_pool_of_rest },
 	{ OBJECT_HISTORY, offsetof(struct state_index, in_history), list_dips_of_history },
 	{ OBJECT_DIP, offsetof(struct state_index, attached), list_hosts_of_dip },
 	{ OBJECT_DIP, offsetof(struct state_index, vms), list_vm_of_dip },
@@ -212,19 +230,11 @@ const struct tenant_usage *state_index_usage(const struct state_index *x, const 
 
 // ---- objects of the store: each is taken out before it is replaced (sign -1), and its successor is put in (sign 1) ----
 
-static int link_addr(struct object_index *index, const struct ip_addr *addr, const void *object, int sign)
-{
-	if (sign > 0)
-		return object_index_insert(index, addr, object);
-	object_index_remove(index, addr, object);
-	return 0;
-}
-
 static int link_node(struct object_index *index, const struct node_info *node, int sign)
 {
 	const struct ip_addr addrs[] = { node->addr, node->addr6, node->outside.addrs[0], node->outside.addrs[1] };
 	for (size_t i = 0; i < sizeof addrs / sizeof *addrs; i++)
-		if (!ip_addr_is_unspecified(&addrs[i]) && link_addr(index, &addrs[i], node, sign) != 0)
+		if (!ip_addr_is_unspecified(&addrs[i]) && object_index_link(index, &addrs[i], node, sign) != 0)
 			return ERR_NO_MEMORY;
 	return 0;
 }
@@ -233,7 +243,7 @@ static int link_grant(struct state_index *x, const struct grant *g, int sign)
 {
 	for (uint32_t i = 0; g->who.role == IDENTITY_TENANT && i < g->n_dips; i++) {
 		const struct ip_addr first = object_index_first_of(&g->dips[i]);
-		if (link_addr(&x->tenant_grants, &first, g, sign) != 0)
+		if (object_index_link(&x->tenant_grants, &first, g, sign) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -245,7 +255,7 @@ static int link_binding(struct state_index *x, const struct store_mark *mark, in
 	x->n_disowned += (uint32_t)sign * mark->info.is_disowned;
 	if (mark->info.cause[0] == '\0' || ip_addr_parse(mark->key.name, &dip, NULL) != 0)
 		return 0;
-	return link_addr(&x->tenant_bindings, &dip, mark, sign);
+	return object_index_link(&x->tenant_bindings, &dip, mark, sign);
 }
 
 static int link_expiry(struct state_index *x, const struct store *store, const struct ip_addr *addr, int sign)
@@ -266,10 +276,12 @@ static int link_object(struct state_index *x, const struct store *store, const s
 {
 	if (object == NULL)
 		return 0;
+	if (pool_index_link(&x->pools, key->kind, object, sign) != 0)
+		return ERR_NO_MEMORY;
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_HISTORY)
 		return link_expiry(x, store, &key->addr, sign);
 	if (key->kind == OBJECT_DIP && dip_info_has_via(object))
-		return link_addr(&x->vias, &((const struct dip_info *)object)->via, object, sign);
+		return object_index_link(&x->vias, &((const struct dip_info *)object)->via, object, sign);
 	if (key->kind == OBJECT_MUX || key->kind == OBJECT_HOST)
 		return link_node(key->kind == OBJECT_MUX ? &x->muxes : &x->hosts, object, sign);
 	if (key->kind == OBJECT_GRANT)
@@ -299,6 +311,7 @@ void state_index_fini(struct state_index *x)
 	for (int i = 0; i < N_SET_KINDS; i++)
 		addr_index_fini(sets_of(x, &set_kinds[i]));
 	addr_index_fini(&x->expiries);
+	pool_index_fini(&x->pools);
 	object_index_fini(&x->vias);
 	object_index_fini(&x->muxes);
 	object_index_fini(&x->hosts);

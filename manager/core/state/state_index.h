@@ -7,6 +7,7 @@
 #include "common/model/objects/store.h"
 #include "manager/core/index/object_index.h"
 #include "manager/core/index/addr_index.h"
+#include "manager/core/pools/pool_search.h"
 #include "manager/core/state/name_table.h"
 
 // Sums over VIPs and security groups.
@@ -27,6 +28,10 @@ struct state_index {
 	struct addr_index groups;
 	struct addr_index policies;
 	struct addr_index members; // of a group's id: its DIPs
+	struct addr_index owned; // of an owner's name: its VIPs
+	struct addr_index pooled; // of a pool's name: the VIPs that name it
+	struct addr_index rested; // likewise: its rests
+	struct pool_index pools;
 	struct addr_index expiries; // of a generations_expire_ms: the VIPs whose history changes then
 	struct object_index vias; // struct dip_info
 	struct object_index muxes; // struct node_info, by each of its addresses
@@ -38,6 +43,11 @@ struct state_index {
 	uint32_t n_disowned; // bindings
 	uint32_t n_closed_ports;
 };
+
+static inline struct pool_facts state_index_pool_facts(const struct state_index *x, const struct store *store)
+{
+	return (struct pool_facts){ store, &x->pools, &x->hosts, &x->muxes, &x->vias, &x->holders };
+}
 
 void state_index_fini(struct state_index *x);
 

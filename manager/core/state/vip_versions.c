@@ -39,7 +39,7 @@ void vip_versions_fini(struct vip_versions *v)
 
 uint32_t vip_config_weight(const struct vip_config *vip)
 {
-	uint32_t n = 256 + 16 * vip->n_snat_dips;
+	uint32_t n = 256 + 16 * vip->n_snat_dips + (uint32_t)sizeof(struct label) * vip->n_labels;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += 256 + 24 * vip->endpoints[i].n_dips;
 	return n;

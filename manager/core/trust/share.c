@@ -45,6 +45,7 @@ uint32_t share_document_bytes(const struct vip_config *vip, const struct securit
 		return n;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += ENDPOINT_WITH_PROBE + SHARE_ENTRY_BYTES * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
+	n += (uint32_t)sizeof(struct label) * vip->n_labels;
 	return n + VIP + SHARE_ENTRY_BYTES * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
 }
 

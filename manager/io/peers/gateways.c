@@ -10,11 +10,28 @@ static bool is_new(const struct store *store, const struct change *c)
 	                         (c->key.kind == OBJECT_DIP && store_lookup_dip(store, &c->key.addr) == NULL));
 }
 
+// The state machine knows no gateways, so it could not skip them when it allocates.
+static int check_pool(const struct roster *roster, const struct pool *pool, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; i < roster->n; i++) {
+		const struct node *node = roster->items[i];
+		for (uint32_t k = 0; k < node->subscribe->n_gateways; k++)
+			if (pool_has_addr(pool, &node->subscribe->gateways[k].addr))
+				return error_set(err, ERR_CONFLICT, "addresses: %s is a gateway of %s \"%s\"; leave it out of the pool",
+				                 ip_addr_format(&node->subscribe->gateways[k].addr, text),
+				                 node->role == ROLE_MUX ? "mux" : "host", node->name);
+	}
+	return 0;
+}
+
 int gateways_check(const struct server *s, const struct change_list *changes, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_POOL && !c->is_delete && check_pool(s->roster, c->pool, err) != 0)
+			return ERR_CONFLICT;
 		if (!is_new(&s->machine.state.store, c))
 			continue;
 		const struct node *node = roster_find_gateway(s->roster, &c->key.addr);

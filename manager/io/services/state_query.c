@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "manager/core/pools/pool_search.h"
 #include "manager/core/query/query_answer.h"
+#include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/replies.h"
@@ -26,6 +28,16 @@ static void resume_later(struct peer *p, struct message *request, const struct q
 	questions_add(p->server, h);
 }
 
+static void add_pool_usage(struct server *s, struct change_list *objects)
+{
+	const struct pool_facts facts = state_index_pool_facts(&s->machine.state.index, &s->machine.state.store);
+	for (uint32_t i = 0; i < objects->n; i++) {
+		struct change *c = &objects->items[i];
+		for (int family = 0; c->key.kind == OBJECT_POOL && family < 2; family++)
+			c->pool->usage[family] = pool_usage_of(&facts, c->pool, family == 0, server_state_ms(s));
+	}
+}
+
 void state_query_answer(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
@@ -42,6 +54,7 @@ void state_query_answer(struct peer *p, struct message *request)
 	}
 	s->state_queries->n_pages++;
 	a.page.totals.judges_traffic = true;
+	add_pool_usage(s, &a.objects);
 	if (a.is_private) {
 		resume_later(p, request, &a.page.next);
 	} else {

@@ -151,6 +151,16 @@ static int check_dips(const struct cluster_state *state, const struct vip_config
 	return code == 0 && vip_config_has_vm(then) ? check_dip(state, now, &then->vm.dip, version, err) : code;
 }
 
+// A rollback is no way to rename a VIP, or to take it from its owner.
+static void keep_identity(struct vip_config *then, const struct vip_config *now)
+{
+	if (then == NULL || now == NULL)
+		return;
+	memcpy(then->name, now->name, sizeof then->name);
+	memcpy(then->pool, now->pool, sizeof then->pool);
+	memcpy(then->owner, now->owner, sizeof then->owner);
+}
+
 // What makes the VIP what it was at the version; for change_fini on success.
 static int make_change(const struct sight *sight, const struct ip_addr *vip, uint64_t version,
                        struct change *ret_change, struct error *err)
@@ -166,6 +176,7 @@ static int make_change(const struct sight *sight, const struct ip_addr *vip, uin
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	security_group_destroy(v.group); // anantactl rolls those back itself
 	c.vip = v.config;
+	keep_identity(c.vip, store_lookup_vip(&state->store, vip));
 	c.is_delete = c.vip == NULL;
 	if (c.is_delete && store_lookup_vip(&state->store, vip) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s was deleted at version %llu, and is not configured now",

@@ -77,6 +77,8 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 	case OBJECT_HOST_GONE:
 	case OBJECT_GROUP:
 	case OBJECT_DIP_POLICY:
+	case OBJECT_POOL:
+	case OBJECT_REST:
 	case OBJECT_GRANT:
 	case OBJECT_STANDING:
 	case OBJECT_QUOTA:

@@ -44,8 +44,8 @@ static void print_type(FILE *out, const struct field *f)
 	case FIELD_ALLOW:
 	case FIELD_DENY:
 	case FIELD_ARRAY:
-		fprintf(out, "list | %s%llu %s%s", f->least == 0 ? "up to " : "1 to ", (unsigned long long)f->most, f->unit,
-		        field_plural(f));
+		fprintf(out, "%s | %s%llu %s%s", f->record == &label_record ? "object" : "list",
+		        f->least == 0 ? "up to " : "1 to ", (unsigned long long)f->most, f->unit, field_plural(f));
 		break;
 	case FIELD_BYTES:
 	case FIELD_OWN:
@@ -55,7 +55,7 @@ static void print_type(FILE *out, const struct field *f)
 
 static void print_default(FILE *out, const struct field *f)
 {
-	if (f->is_required)
+	if (f->is_required && f->otherwise == NULL)
 		fputs("required", out);
 	else if (f->otherwise != NULL)
 		fputs(f->otherwise, out);
@@ -112,7 +112,7 @@ static json_t *make_example(const struct record *record)
 		json_t *value = NULL;
 		if (f->is_alternative)
 			continue;
-		if (field_lists_objects(f))
+		if (field_lists_objects(f) && f->record != &label_record)
 			value = json_pack("[o]", make_example(f->record));
 		else if (f->type == FIELD_BLOCK)
 			value = make_example(f->record);

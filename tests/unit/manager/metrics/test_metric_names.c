@@ -57,6 +57,8 @@ static void print_page(FILE *out)
 	print_own(out, OF_VIP);
 	fprintf(out, "\n## DIPs\n\n%s", head);
 	print_own(out, OF_DIP);
+	fprintf(out, "\n## Pools\n\n%s", head);
+	print_own(out, OF_POOL);
 	fprintf(out, "\n## Muxes\n\n%s", head);
 	print_own(out, OF_MUX);
 	print_counters(out, OF_MUX, COUNTERS_OF_MUX);

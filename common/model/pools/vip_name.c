@@ -1,0 +1,54 @@
+#include "common/model/pools/vip_name.h"
+
+#include "common/base/hash.h"
+
+struct ip_addr vip_name_id(const char *tenant, const char *name)
+{
+	struct ip_addr id = { { 0xff } };
+	store64(id.bytes + 8, hash_bytes(name, strlen(name), hash_bytes(tenant, strlen(tenant), 0)));
+	return id;
+}
+
+int vip_name_compare(const struct vip_config *a, const struct vip_config *b)
+{
+	int order = strcmp(a->tenant, b->tenant);
+	if (order == 0)
+		order = strcmp(a->name, b->name);
+	return order != 0 ? order : (int)ip_addr_is_v4(&b->vip) - (int)ip_addr_is_v4(&a->vip);
+}
+
+void vip_unplace(struct vip_config *vip, bool is_v4)
+{
+	vip->vip = is_v4 ? ip_addr_from_v4(0) : (struct ip_addr){ { 0 } };
+}
+
+const char *vip_title(const struct vip_config *vip, char buf[VIP_NAME_BYTES])
+{
+	return vip_is_unplaced(vip) ? memcpy(buf, vip->name, VIP_NAME_BYTES) : ip_addr_format(&vip->vip, buf);
+}
+
+bool vip_has_naming(const struct vip_config *vip)
+{
+	return vip->name[0] != '\0' || vip->pool[0] != '\0' || vip->owner[0] != '\0' || vip->n_labels > 0;
+}
+
+static int refuse_successor(const struct ip_addr *addr, const char *field, const char *old, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	ip_addr_format(addr, text);
+	if (old[0] == '\0')
+		return error_set(err, ERR_CONFLICT, "%s: VIP %s exists, and has no %s; apply with --take-over to replace it",
+		                 field, text, field);
+	return error_set(err, ERR_CONFLICT,
+	                 "%s: VIP %s has the %s \"%s\"; keep that, or apply with --take-over to replace it", field, text,
+	                 field, old);
+}
+
+int vip_check_successor(const struct vip_config *old, const struct vip_config *vip, struct error *err)
+{
+	if (strcmp(old->owner, vip->owner) != 0)
+		return refuse_successor(&old->vip, "owner", old->owner, err);
+	if (old->name[0] != '\0' && strcmp(old->name, vip->name) != 0)
+		return refuse_successor(&old->vip, "name", old->name, err);
+	return 0;
+}

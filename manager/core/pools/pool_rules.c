@@ -1,0 +1,256 @@
+#include "manager/core/pools/pool_rules.h"
+
+#include "manager/core/index/owned_array.h"
+
+// ---- pools ----
+
+// `next` is NULL for a deletion.
+static int check_vips_stay(const struct store *store, const struct pool *old, const struct pool *next,
+                           struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; i < old->n_ranges; i++) {
+		const struct addr_range *r = &old->ranges[i];
+		for (uint32_t k = owned_array_seek(&store->vips, &r->first, ip_addr_compare_pointed); k < store->vips.n; k++) {
+			const struct vip_config *vip = store_vip(store, k);
+			if (ip_addr_compare(&vip->vip, &r->last) > 0)
+				break;
+			if (vip->pool[0] != '\0' && !pool_has_addr(next, &vip->vip))
+				return error_set(err, ERR_CONFLICT,
+				                 "pool: \"%s\" has given %s to VIP \"%s\" of tenant \"%s\"; delete that VIP first",
+				                 old->name, ip_addr_format(&vip->vip, text), vip->name, vip->tenant);
+		}
+	}
+	return 0;
+}
+
+static int refuse_unknown(const char *name, struct error *err)
+{
+	return error_set(err, ERR_NOT_FOUND, "pool: there is no pool \"%s\"; see `anantactl pool list` and `pool create`",
+	                 name);
+}
+
+// A put that changes nothing keeps the revision, so that it can be repeated.
+static int settle_revision(const struct pool *old, struct pool *pool, struct error *err)
+{
+	const uint64_t wanted = pool->revision;
+	pool->revision = old != NULL ? old->revision : 0;
+	if (old != NULL && fields_equal(&pool_record, old, pool))
+		return 0;
+	if (++pool->revision == wanted || wanted == 0)
+		return 0;
+	return error_set(err, ERR_CONFLICT, "pool: somebody else has just changed \"%s\"; look at it, and try again",
+	                 pool->name);
+}
+
+int pool_rules_check_change(const struct store *store, const struct pool_index *index, struct change *c,
+                            struct error *err)
+{
+	char text[ADDR_RANGE_TEXT_BYTES];
+	if (c->key.kind == OBJECT_REST)
+		return error_set(err, ERR_INVALID, "rest: is made by the managers themselves");
+	const struct pool *old = store_lookup_pool(store, c->key.name);
+	if (c->is_delete)
+		return old != NULL ? check_vips_stay(store, old, NULL, err) : refuse_unknown(c->key.name, err);
+	const int code = pool_validate(c->pool, err);
+	if (code != 0)
+		return code;
+	if (settle_revision(old, c->pool, err) != 0)
+		return ERR_CONFLICT;
+	if (old == NULL && store->pools.n >= LIMIT_POOLS)
+		return error_set(err, ERR_LIMIT, "the cluster holds %d pools already, which is the limit", LIMIT_POOLS);
+	for (uint32_t i = 0; i < c->pool->n_ranges; i++) {
+		const struct pool *other = pool_index_find(index, &c->pool->ranges[i], old);
+		if (other != NULL)
+			return error_set(err, ERR_CONFLICT, "addresses: %s overlaps pool \"%s\"",
+			                 addr_range_format(&c->pool->ranges[i], text), other->name);
+	}
+	return old != NULL ? check_vips_stay(store, old, c->pool, err) : 0;
+}
+
+// ---- choosing an address ----
+
+static unsigned long long whole_seconds(uint64_t ms)
+{
+	return (ms + 999) / 1000;
+}
+
+// Until the next of these rests ends; 0: none goes on.
+static uint64_t wait_ms_of(const struct pool_request *r, const struct rest_span *span)
+{
+	return rest_span_n_resting(span) > 0 ? rest_span_at(span, span->first_resting)->until_ms - r->now_ms : 0;
+}
+
+int pool_rules_refuse_full(const struct pool *pool, bool is_v4, uint64_t wait_ms, struct error *err)
+{
+	if (wait_ms > 0)
+		return error_set(err, ERR_LIMIT,
+		                 "pool: \"%s\" has no free IPv%d address; a resting one is free in %llu s (`anantactl pool set "
+		                 "%s --rest` shortens that)",
+		                 pool->name, is_v4 ? 4 : 6, whole_seconds(wait_ms), pool->name);
+	return error_set(
+		err, ERR_LIMIT,
+		"pool: \"%s\" has no free IPv%d address; delete a VIP first, or add addresses with `anantactl pool set`",
+		pool->name, is_v4 ? 4 : 6);
+}
+
+// A tenant's certificate does not learn which other pools there are.
+static int check_admitted(const struct pool_request *r, const struct pool *pool, const struct vip_config *vip,
+                          struct error *err)
+{
+	if (pool != NULL && (pool_lists_tenant(pool, vip->tenant) || (pool->n_tenants == 0 && !r->is_of_tenant)))
+		return 0;
+	if (pool == NULL && !r->is_of_tenant)
+		return refuse_unknown(vip->pool, err);
+	return error_set(
+		err, ERR_DENIED,
+		"pool: tenant \"%s\" may not use a pool \"%s\"; an operator allows it with `anantactl pool set --tenants`",
+		vip->tenant, vip->pool);
+}
+
+static bool is_own_rest(const struct pool_rest *rest, const struct vip_config *vip)
+{
+	return strcmp(rest->tenant, vip->tenant) == 0 && strcmp(rest->name, vip->name) == 0;
+}
+
+static bool is_later(const struct pool_rest *a, const struct pool_rest *b)
+{
+	return a->version != b->version ? a->version > b->version : ip_addr_compare(&a->addr, &b->addr) > 0;
+}
+
+static bool find_earlier_addr(const struct pool_search *q, const struct vip_config *vip, struct ip_addr *ret_addr)
+{
+	const struct ip_addr id = vip_name_id(vip->tenant, vip->name);
+	const struct pool_rest *last = NULL;
+	struct object_walk walk = object_index_at(&q->state->index->named_rests, &id);
+	for (const struct pool_rest *rest; (rest = object_walk_next(&walk)) != NULL;)
+		if (is_own_rest(rest, vip) && strcmp(rest->pool, vip->pool) == 0 && ip_addr_is_v4(&rest->addr) == q->is_v4 &&
+		    (last == NULL || is_later(rest, last)))
+			last = rest;
+	if (last == NULL || pool_search_is_taken(q, &last->addr))
+		return false;
+	*ret_addr = last->addr;
+	return true;
+}
+
+// A refusal takes back the rests that its command began, so waiting for those would be in vain.
+static uint64_t useful_wait_ms(const struct pool_request *r, struct rest_span span)
+{
+	return rest_span_n_resting(&span) > 0 &&
+	               rest_span_at(&span, span.first_resting)->version != r->state->store->version
+	           ? wait_ms_of(r, &span)
+	           : 0;
+}
+
+int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struct error *err)
+{
+	const struct vip_config *present = pool_index_lookup_vip(r->state->index, vip);
+	const struct pool *pool = store_lookup_pool(r->state->store, vip->pool);
+	if (present != NULL) {
+		vip->vip = present->vip;
+		return 0;
+	}
+	const int code = check_admitted(r, pool, vip, err);
+	if (code != 0 || pool == NULL)
+		return code;
+	struct pool_search q;
+	struct ip_addr addr;
+	pool_search_init(&q, r->state, pool, ip_addr_is_v4(&vip->vip), r->now_ms);
+	bool is_found = find_earlier_addr(&q, vip, &addr) || pool_search_next(&q, &addr);
+	while (is_found && vip_config_has_dip(vip, &addr))
+		is_found = pool_search_next(&q, &addr);
+	if (!is_found)
+		return pool_rules_refuse_full(pool, q.is_v4, useful_wait_ms(r, q.rests), err);
+	vip->vip = addr;
+	return 0;
+}
+
+// ---- VIPs ----
+
+static struct rest_span rests_of(const struct pool_request *r, enum rest_group group, const struct pool *pool,
+                                 const struct vip_config *vip)
+{
+	return pool_index_rests(
+		r->state->index, (struct rest_filter){ group, pool->name, ip_addr_is_v4(&vip->vip), vip->tenant }, r->now_ms);
+}
+
+static int refuse_hoarding(const struct pool_request *r, const struct rest_span *own, const char *why,
+                           struct error *err)
+{
+	char advice[NAME_BYTES] = "delete its VIPs in a command of their own";
+	if (useful_wait_ms(r, *own) > 0)
+		(void)text_format(advice, sizeof advice, "the next rest ends in %llu s", whole_seconds(wait_ms_of(r, own)));
+	return error_set(err, ERR_LIMIT, "pool: the resting addresses of tenant \"%s\" (%u) %s; %s",
+	                 rest_span_at(own, own->first)->tenant, rest_span_n_resting(own), why, advice);
+}
+
+// May the tenant hold one more address?
+static int check_share(const struct pool_request *r, const struct pool *pool, const struct vip_config *vip,
+                       struct error *err)
+{
+	const struct quota *quota = store_lookup_quota(r->state->store, vip->tenant);
+	const uint64_t max_vips = quota != NULL ? quota->most[QUOTA_VIPS] : 0;
+	const struct rest_span all = rests_of(r, RESTS_OF_TENANT, pool, vip);
+	const struct rest_span here = rests_of(r, RESTS_OF_TENANT_IN_POOL, pool, vip);
+	if (max_vips > 0 && rest_span_n_resting(&all) > 0 && r->n_vips + rest_span_n_resting(&all) >= max_vips)
+		return refuse_hoarding(r, &all, "count against its quota of VIPs", err);
+	if (!r->is_of_tenant)
+		return 0;
+	if (rest_span_n_resting(&all) >= LIMIT_RESTS_PER_TENANT)
+		return refuse_hoarding(r, &all, "are at the limit", err);
+	const bool is_shared = pool->n_tenants > 1 || pool_lists_tenant(pool, GRANT_ALL_TENANTS);
+	if (is_shared && rest_span_n_resting(&here) > 0 &&
+	    rest_span_n_resting(&here) >= pool_usage_of(r->state, pool, ip_addr_is_v4(&vip->vip), r->now_ms).n_free)
+		return refuse_hoarding(r, &here, "leave too few for other tenants", err);
+	return 0;
+}
+
+// For a VIP that covers addresses which it did not have, whether it names a pool or not.
+static int check_claim(const struct pool_request *r, const struct vip_config *vip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct ip_prefix prefix = vip_config_prefix(vip);
+	const struct addr_range range = addr_range_of_prefix(&prefix);
+	const struct pool *pool = pool_index_find(r->state->index, &range, NULL);
+	if (pool == NULL)
+		return 0;
+	if (r->is_of_tenant && (vip->vm.prefix_bits != 0 || !pool_lists_tenant(pool, vip->tenant)))
+		return error_set(err, ERR_DENIED, "vip: %s is reserved for a pool; choose another address",
+		                 ip_addr_format(&vip->vip, text));
+	const struct pool_rest *rest = store_lookup_rest(r->state->store, &vip->vip);
+	if (rest == NULL || rest->until_ms <= r->now_ms)
+		return check_share(r, pool, vip, err);
+	if (is_own_rest(rest, vip) || (r->takes_over && !r->is_of_tenant))
+		return 0;
+	return error_set(err, ERR_CONFLICT, "vip: %s is resting for another %llu s; choose another address%s",
+	                 ip_addr_format(&vip->vip, text), whole_seconds(rest->until_ms - r->now_ms),
+	                 r->is_of_tenant ? "" : ", or apply with --take-over");
+}
+
+int pool_rules_check_membership(const struct pool_request *r, const struct vip_config *vip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct vip_config *old = store_lookup_vip(r->state->store, &vip->vip);
+	if (vip->pool[0] == '\0' || (old != NULL && strcmp(old->pool, vip->pool) == 0))
+		return 0;
+	const struct pool *pool = store_lookup_pool(r->state->store, vip->pool);
+	const int code = check_admitted(r, pool, vip, err);
+	if (code != 0 || pool_has_addr(pool, &vip->vip))
+		return code;
+	return error_set(err, ERR_CONFLICT, "pool: %s is not in pool \"%s\"%s", ip_addr_format(&vip->vip, text), vip->pool,
+	                 old != NULL ? "; a VIP keeps its address, so delete it to move it there" : "");
+}
+
+int pool_rules_check_vip(const struct pool_request *r, const struct vip_config *vip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct vip_config *old = store_lookup_vip(r->state->store, &vip->vip);
+	const struct vip_config *namesake = pool_index_lookup_vip(r->state->index, vip);
+	if (namesake != NULL && namesake != old)
+		return error_set(err, ERR_CONFLICT,
+		                 "name: \"%s\" has the address %s; delete that VIP first, or choose another name", vip->name,
+		                 ip_addr_format(&namesake->vip, text));
+	if (old != NULL && !r->takes_over && vip_check_successor(old, vip, err) != 0)
+		return ERR_CONFLICT;
+	return old == NULL || vip_config_prefix(vip).bits < vip_config_prefix(old).bits ? check_claim(r, vip, err) : 0;
+}

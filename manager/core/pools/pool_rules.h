@@ -1,0 +1,36 @@
+// What pools, names and owners demand of a command, from SCHEMA_SITES on. These functions only decide, and
+// manager/core/state/cluster_state_pools.c acts.
+//
+//   pool    overlaps no other one, and keeps the addresses of the VIPs that name it
+//   name    stands for one VIP of each family in its tenant. It gets its last address again while nobody else has taken that
+//   owner   and name change only in a command that takes over
+//   tenant  uses the pools that list it. Its certificate gets no resting address but by the same name. Its resting addresses count
+//           against its quota of VIPs, and in a shared pool its certificate waits while they are as many as the free ones
+#pragma once
+
+#include "manager/core/pools/pool_search.h"
+
+struct pool_request {
+	const struct pool_facts *state;
+	uint64_t now_ms;
+	uint64_t n_vips; // of the VIP's tenant
+	bool is_of_tenant; // the author is a tenant's certificate
+	bool takes_over;
+};
+
+// Checks a change of a pool or of a rest, and sorts the pool's lists.
+NODISCARD int pool_rules_check_change(const struct store *store, const struct pool_index *index, struct change *c,
+                                      struct error *err);
+
+// Gives an unplaced VIP, which must be valid, its address. ERR_NOT_FOUND, ERR_DENIED, ERR_LIMIT.
+NODISCARD int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struct error *err);
+
+// May the VIP name its pool with this address? This stands in for the prefixes of a grant, so it comes before all other rules.
+NODISCARD int pool_rules_check_membership(const struct pool_request *r, const struct vip_config *vip,
+                                          struct error *err);
+
+// May this VIP, which has an address and has passed all other rules, be put?
+NODISCARD int pool_rules_check_vip(const struct pool_request *r, const struct vip_config *vip, struct error *err);
+
+// ERR_LIMIT, with what the user can do. `wait_ms`: until the next rest ends; 0: nothing rests.
+int pool_rules_refuse_full(const struct pool *pool, bool is_v4, uint64_t wait_ms, struct error *err);

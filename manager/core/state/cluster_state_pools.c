@@ -1,0 +1,111 @@
+// Changes of VIPs and pools from SCHEMA_SITES on: allocation, and the rests that follow. Rests change like any object, so a refusal takes them back.
+#include "manager/core/pools/pool_rules.h"
+#include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/rules.h"
+
+static int put_rest(struct cluster_state *s, const struct pool_rest *rest, struct progress *p, struct error *err)
+{
+	return cluster_state_put(s, &(struct change){ .key = object_key_of(OBJECT_REST, rest), .rest = *rest }, p, err);
+}
+
+// NULL is fine.
+static int drop_rest(struct cluster_state *s, const struct pool_rest *rest, struct progress *p, struct error *err)
+{
+	if (rest == NULL)
+		return 0;
+	return cluster_state_put(s, &(struct change){ .key = object_key_of(OBJECT_REST, rest), .is_delete = true }, p, err);
+}
+
+static int begin_rest(struct cluster_state *s, const struct vip_config *vip, struct progress *p, struct error *err)
+{
+	const struct pool *pool = pool_index_find(&s->index.pools, &(struct addr_range){ vip->vip, vip->vip }, NULL);
+	if (pool == NULL)
+		return 0;
+	struct pool_rest rest = { .addr = vip->vip,
+		                      .until_ms = p->now_ms + pool->rest_s * 1000ULL,
+		                      .version = s->store.version };
+	memcpy(rest.pool, pool->name, sizeof rest.pool);
+	memcpy(rest.tenant, vip->tenant, sizeof rest.tenant);
+	memcpy(rest.name, vip->name, sizeof rest.name);
+	const struct paged_array *all = &s->index.pools.rests[RESTS_OF_CLUSTER];
+	const int code = all->n >= LIMIT_RESTS ? drop_rest(s, store_at(all, 0), p, err) : 0;
+	return code != 0 ? code : put_rest(s, &rest, p, err);
+}
+
+// A term about the unplaced address holds for the address that the VIP has got.
+static int check_expected(const struct cluster_state *s, const struct ip_addr *unplaced, const struct change *c,
+                          const struct progress *p, struct error *err)
+{
+	const struct vip_config *old = store_lookup_vip(&s->store, &c->key.addr);
+	if (p->terms->expects.n != 1 || !ip_addr_equal(&p->terms->expects.items[0].vip, unplaced) ||
+	    (old != NULL && vip_config_equal(old, c->vip)))
+		return 0;
+	struct vip_expect expect = { c->key.addr, p->terms->expects.items[0].version };
+	return cluster_state_check_terms(s, &(struct command_terms){ .expects = { 1, 1, &expect } }, &c->key, err);
+}
+
+static int place(const struct cluster_state *s, const struct pool_request *r, struct change *c,
+                 const struct progress *p, struct error *err)
+{
+	const struct ip_addr unplaced = c->vip->vip;
+	int code = vip_config_validate(c->vip, err);
+	if (code == 0)
+		code = pool_rules_place(r, c->vip, err);
+	c->key.addr = c->vip->vip;
+	if (code == 0)
+		code = cluster_state_check_rights(s, c, p, err);
+	return code != 0 ? code : check_expected(s, &unplaced, c, p, err);
+}
+
+static int prepare_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	const struct pool_facts facts = state_index_pool_facts(&s->index, &s->store);
+	const struct pool_request r = { .state = &facts,
+		                            .now_ms = p->now_ms,
+		                            .n_vips = state_index_usage(&s->index, c->vip->tenant)->counts.n[QUOTA_VIPS],
+		                            .is_of_tenant = p->author.role == IDENTITY_TENANT,
+		                            .takes_over = p->terms->takes_over };
+	int code = vip_is_unplaced(c->vip) ? place(s, &r, c, p, err) : 0;
+	if (code == 0)
+		code = pool_rules_check_membership(&r, c->vip, err);
+	if (code == 0)
+		code = rules_check_change(s, c, p->now_ms, err);
+	if (code == 0)
+		code = pool_rules_check_vip(&r, c->vip, err);
+	return code != 0 ? code : drop_rest(s, store_lookup_rest(&s->store, &c->key.addr), p, err);
+}
+
+// Rests end with their addresses, and last no longer than the pool says now. `next` is NULL for a deletion.
+static int fit_rests(struct cluster_state *s, const struct addr_range *old, const struct pool *next, struct progress *p,
+                     struct error *err)
+{
+	const struct object_key first = object_key_of_addr(OBJECT_REST, &old->first);
+	int code = 0;
+	for (uint32_t i = store_seek(&s->store.rests, &first); code == 0 && i < s->store.rests.n;) {
+		struct pool_rest rest = *(const struct pool_rest *)store_at(&s->store.rests, i);
+		if (ip_addr_compare(&rest.addr, &old->last) > 0)
+			break;
+		if (next == NULL || !pool_has_addr(next, &rest.addr)) {
+			code = drop_rest(s, &rest, p, err);
+			continue;
+		}
+		const uint64_t latest_ms = p->now_ms + next->rest_s * 1000ULL;
+		rest.until_ms = rest.until_ms < latest_ms ? rest.until_ms : latest_ms;
+		code = put_rest(s, &rest, p, err);
+		i++;
+	}
+	return code;
+}
+
+int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	if (c->key.kind == OBJECT_VIP && !c->is_delete && s->store.schema >= SCHEMA_SITES)
+		return prepare_put(s, c, p, err);
+	int code = rules_check_change(s, c, p->now_ms, err);
+	if (code == 0 && c->key.kind == OBJECT_VIP && c->is_delete)
+		return begin_rest(s, store_lookup_vip(&s->store, &c->key.addr), p, err);
+	const struct pool *old = c->key.kind == OBJECT_POOL ? store_lookup_pool(&s->store, c->key.name) : NULL;
+	for (uint32_t i = 0; code == 0 && old != NULL && i < old->n_ranges; i++)
+		code = fit_rests(s, &old->ranges[i], c->is_delete ? NULL : c->pool, p, err);
+	return code;
+}
