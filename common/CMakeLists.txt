@@ -57,6 +57,10 @@ ananta_pure_library(model SOURCES
   model/traffic.c
   model/traffic_finding.c
   model/trouble.c
+  model/pools/addr_range.c
+  model/labels/labels.c
+  model/pools/pool.c
+  model/pools/vip_name.c
   model/trust/grant.c
   model/trust/quota.c
   model/trust/standing.c

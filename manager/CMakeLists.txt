@@ -17,6 +17,9 @@ ananta_pure_library(manager_core SOURCES
   core/machines/machine_rules.c
   core/muxes/mux_watch.c
   core/muxes/overload_ladder.c
+  core/pools/pool_index.c
+  core/pools/pool_rules.c
+  core/pools/pool_search.c
   core/query/query_answer.c
   core/query/query_keys.c
   core/snat/snat_changes.c
@@ -45,6 +48,7 @@ ananta_pure_library(manager_core SOURCES
   core/state/cluster_state_drops.c
   core/state/cluster_state_follow.c
   core/state/cluster_state_hosts.c
+  core/state/cluster_state_pools.c
   core/state/cluster_state_sizes.c
   core/state/cluster_state_versions.c
   core/state/drains.c
@@ -225,6 +229,7 @@ ananta_library(manager_cli SOURCES
   cli/documents/document_dir.c
   cli/documents/file_kind.c
   cli/documents/group_json.c
+  cli/documents/named_vips.c
   cli/documents/plan.c
   cli/documents/plan_effects.c
   cli/documents/plan_print.c
@@ -241,6 +246,7 @@ ananta_library(manager_cli SOURCES
   cli/metrics/metrics_server.c
   cli/metrics/page_server.c
   cli/metrics/traffic_metrics.c
+  cli/pools/pool_commands.c
   cli/shell/ack_wait.c
   cli/shell/client.c
   cli/shell/command.c
@@ -252,6 +258,7 @@ ananta_library(manager_cli SOURCES
   cli/shell/table.c
   cli/shell/terminal.c
   cli/shell/transaction.c
+  cli/shell/vip_operands.c
   cli/status/drained_hosts.c
   cli/status/findings.c
   cli/status/gather.c

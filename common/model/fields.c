@@ -238,15 +238,36 @@ static const struct field_word announce_words[] = {
 };
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
 
+static const struct field label_fields[] = {
+	{ .type = FIELD_TEXT, AT(label, key) },
+	{ .type = FIELD_TEXT, AT(label, value) },
+};
+const struct record label_record = { "a label", RECORD(label_fields) };
+
+static const struct field_word families[] = { { "auto", 0 }, { "ipv4", 4 }, { "ipv6", 6 }, { NULL, 0 } };
+
 static const struct field vip_fields[] = {
 	{ "vip", .type = FIELD_ADDR, AT(vip_config, vip), .is_required = true, .example = "\"203.0.113.10\"",
-	  .since = "0.1.0",
-	  .text = "the address that muxes announce. A tenant that leaves it out gets the next free one of its grant" },
+	  .since = "0.1.0", .otherwise = "an address of `pool`",
+	  .text = "the address that muxes announce. Without it and `name`, a tenant gets the next free one of its grant" },
 	{ "tenant", .type = FIELD_NAME, AT(vip_config, tenant), .is_required = true, .example = "\"shop\"",
-	  .since = "0.1.0", .text = "the VIP's owner. Another tenant's document cannot replace it" },
+	  .since = "0.1.0", .text = "the tenant that it belongs to. Another tenant's document cannot replace it" },
 	{ "announce", .type = FIELD_WORD, AT(vip_config, announce), .words = announce_words, .example = "\"segment\"",
 	  .since = "0.3.0", .otherwise = "`default`: the setting `vips.announce`",
 	  .text = "`bgp`: muxes announce a route. `segment`: one mux [answers ARP or ND](../guides/segment.md)" },
+	{ "name", .type = FIELD_TEXT, AT(vip_config, name), .example = "\"prod/shop/web\"", .since = "0.3.0",
+	  .text = "A-Z a-z 0-9 . _ - / with at least one letter. A tenant has one VIP of each family under a name" },
+	{ "pool", .type = FIELD_TEXT, AT(vip_config, pool), .is_alternative = true, .example = "\"public\"",
+	  .since = "0.3.0", .otherwise = "`default`, if there is `name` but no `vip`",
+	  .text = "the [pool](../guides/pools.md) that gives the address. It needs `name`" },
+	{ "family", .type = FIELD_WORD, AS(NULL, vip_config, family), .words = families, .is_alternative = true,
+	  .example = "\"ipv6\"", .since = "0.3.0",
+	  .text = "the family of the address from the pool. `auto` follows the DIPs, and needs one" },
+	{ "owner", .type = FIELD_TEXT, AT(vip_config, owner), .example = "\"terraform\"", .since = "0.3.0",
+	  .text = "the tool or team that manages the VIP. Another owner's document replaces it only with `--take-over`" },
+	{ "labels", LIST(FIELD_LIST, vip_config, labels), 0, LIMIT_LABELS, .unit = "label", .record = &label_record,
+	  .example = "{\"env\": \"prod\"}", .since = "0.3.0",
+	  .text = "for `--selector`: keys of up to 127 and values of up to 63 of A-Z a-z 0-9 . _ - /" },
 	{ "drain_s", NUMBER(vip_config, drain_s), 1, LIMIT_DRAIN_S, DRAIN_DEFAULT_S, "s", "600",
 	  "how long established connections survive after their DIP is removed or drained", "0.1.0" },
 	{ "when_all_down", .type = FIELD_WORD, AT(vip_config, refuses_when_down), .words = when_all_down, .is_shown = true,

@@ -93,6 +93,7 @@ extern const struct record vip_vm_record;
 extern const struct record snat_policy_record;
 extern const struct record settings_record; // struct cluster_settings
 extern const struct record prefix_record;
+extern const struct record label_record; // documents write a list of these as one object: { "KEY": "VALUE" }
 extern const struct record node_record; // struct node_info and so on, which no documents have
 extern const struct record dip_record;
 extern const struct record manager_record;

@@ -441,6 +441,34 @@ static int validate_vm(struct vip_config *vip, struct error *err)
 	return vip->vm.prefix_bits != 0 ? validate_vm_prefix(vip, err) : 0;
 }
 
+bool vip_name_is_valid(const char *text)
+{
+	return strlen(text) < VIP_NAME_BYTES && label_is_word(text) && text[strspn(text, "0123456789._-/")] != '\0';
+}
+
+bool vip_is_unplaced(const struct vip_config *vip)
+{
+	return vip->pool[0] != '\0' &&
+	       (ip_addr_is_v4(&vip->vip) ? ip_addr_to_v4(&vip->vip) == 0 : ip_addr_is_unspecified(&vip->vip));
+}
+
+static int validate_naming(struct vip_config *vip, struct error *err)
+{
+	const bool has_pool = vip->pool[0] != '\0';
+	if (vip->name[0] != '\0' && !vip_name_is_valid(vip->name))
+		return error_set(err, ERR_INVALID, "name: " LABEL_WORD_RULE " with at least one letter, got \"%s\"", vip->name);
+	if (vip->owner[0] != '\0' && !label_is_word(vip->owner))
+		return error_set(err, ERR_INVALID, "owner: " LABEL_WORD_RULE ", got \"%s\"", vip->owner);
+	if (has_pool && !text_is_name(vip->pool))
+		return error_set(err, ERR_INVALID, "pool: must be the name of a pool, got \"%s\"", vip->pool);
+	if (has_pool && vip->name[0] == '\0')
+		return error_set(err, ERR_INVALID, "name: is missing; a VIP keeps its address in a pool by its name");
+	if (has_pool && vip->vm.prefix_bits != 0)
+		return error_set(err, ERR_INVALID,
+		                 "vm.prefix_length: a pool gives single addresses; set \"vip\", and omit \"pool\"");
+	return labels_validate(vip->labels, vip->n_labels, err);
+}
+
 // What is not set becomes its default, and what has no meaning 0.
 static void settle(struct vip_config *vip)
 {
@@ -470,9 +498,11 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 	int code = vip_limits_validate(&vip->limits, err);
 	if (code == 0)
 		code = fields_check(&vip_record, vip, err);
+	if (code == 0)
+		code = validate_naming(vip, err);
 	if (code != 0)
 		return code;
-	const char *problem = ip_addr_problem(&vip->vip);
+	const char *problem = vip_is_unplaced(vip) ? NULL : ip_addr_problem(&vip->vip);
 	if (problem != NULL)
 		return error_set(err, ERR_INVALID, "vip: %s is not an address that a service can have: %s",
 		                 ip_addr_format(&vip->vip, text), problem);

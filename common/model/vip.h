@@ -11,6 +11,7 @@
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
 #include "common/model/routes/announce.h"
+#include "common/model/labels/labels.h"
 #include "common/model/vip_policy.h"
 
 struct endpoint_dip {
@@ -145,6 +146,11 @@ enum overload_policy {
 // "police", "divert" or "blackhole"; false for another name.
 bool overload_policy_parse(const char *name, enum overload_policy *ret_policy);
 
+#define VIP_NAME_BYTES 192 // CLUSTER/NAMESPACE/SERVICE, with 63 characters each
+
+// A word (label_is_word) that has a letter, so that no address or prefix is a name.
+bool vip_name_is_valid(const char *text);
+
 struct vip_config {
 	struct ip_addr vip;
 	char tenant[NAME_BYTES];
@@ -168,12 +174,22 @@ struct vip_config {
 	struct vip_limits limits;
 	enum overload_policy on_overload;
 	uint32_t drain_s; // how long earlier owners of buckets are remembered, and drained DIPs keep their connections
+	// Only managers use these (pools/vip_name.h). Each may be empty.
+	char name[VIP_NAME_BYTES];
+	char pool[NAME_BYTES];
+	char owner[NAME_BYTES];
+	uint32_t n_labels;
+	struct label *labels;
+	uint8_t family; // 4 or 6 while a document that has the field is read; else 0
 };
 
 static inline bool vip_config_has_vm(const struct vip_config *vip)
 {
 	return !ip_addr_is_unspecified(&vip->vm.dip);
 }
+
+// Does it wait for an address of its pool? It then has 0.0.0.0 or ::, by its family. Only commands hold such VIPs.
+bool vip_is_unplaced(const struct vip_config *vip);
 
 // The addresses that it stands for: one, unless its VM has a prefix.
 struct ip_prefix vip_config_prefix(const struct vip_config *vip);

@@ -322,6 +322,7 @@ ROWS(command) = {
 	{ GROWING("expects", state_command, terms.expects), .record = &expect_record },
 	{ .type = FIELD_BLOCK, AS("stage", state_command, terms.stage), .record = &stage_record },
 	{ .type = FIELD_NUMBER, AS("schema", state_command, terms.schema) },
+	{ .type = FIELD_FLAG, AS("takes_over", state_command, terms.takes_over) },
 	{ BLOCK(state_part, state_command, restore) },
 	{ TEXT(state_command, from) },
 };
@@ -680,6 +681,7 @@ ROWS(command_request) = {
 	{ GROWING("expects", message, terms.expects), .record = &expect_record },
 	{ .type = FIELD_BLOCK, AS("stage", message, terms.stage), .record = &stage_record },
 	{ MESSAGE("schema", terms.schema) },
+	{ .type = FIELD_FLAG, AS("takes_over", message, terms.takes_over) },
 };
 RECORD_OF(command_request, "a command request");
 
@@ -726,17 +728,17 @@ ROWS(wait_reply) = {
 };
 RECORD_OF(wait_reply, "a wait reply");
 
-ROWS(pool) = {
+ROWS(snat_pool) = {
 	{ ADDR(snat_pool_status, vip) },
 	{ NUMBER(snat_pool_status, n_ports) },
 	{ NUMBER(snat_pool_status, n_held) },
 	{ NUMBER(snat_pool_status, n_quarantined) },
 };
-RECORD_OF(pool, "a pool of ports");
+RECORD_OF(snat_pool, "a pool of ports");
 
 ROWS(leases_reply) = {
 	{ OWN(leases, "leases", leases_reply, leases), .is_required = true },
-	{ LIST(FIELD_LIST, leases_reply, pools), .most = LIMIT_VIPS, .is_closed = true, .record = &pool_record },
+	{ LIST(FIELD_LIST, leases_reply, pools), .most = LIMIT_VIPS, .is_closed = true, .record = &snat_pool_record },
 	{ NUMBER(leases_reply, log_since_ms) },
 	{ FLAG(leases_reply, more) },
 };

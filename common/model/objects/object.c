@@ -225,6 +225,8 @@ const struct object_type *object_type_of(enum object_kind kind)
 		[OBJECT_VIP_DIVERT] = { "vip-divert", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_VIP_BLACKHOLE] = { "vip-blackhole", VALUE(mark_info, mark), NO_PARTS },
 		[OBJECT_MANAGER] = { "manager", VALUE(manager_info, manager), NO_PARTS },
+		[OBJECT_POOL] = { "pool", 0, &pool_record, NAME_OF(pool, name), sizeof(struct pool) },
+		[OBJECT_REST] = { "rest", VALUE(pool_rest, pool_rest), ADDR_OF(pool_rest, addr) },
 		[OBJECT_GROUP] = { "group", 0, &security_group_record, ADDR_OF(security_group, id),
 		                   sizeof(struct security_group) },
 		[OBJECT_DIP_POLICY] = { "dip-policy", 0, &dip_policy_record, ADDR_OF(dip_policy, dip),

@@ -15,6 +15,7 @@
 #include "common/model/ip_addr.h"
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/outside.h"
+#include "common/model/pools/pool.h"
 #include "common/model/settings.h"
 #include "common/model/trust/grant.h"
 #include "common/model/trust/quota.h"
@@ -39,6 +40,8 @@ enum object_kind {
 	OBJECT_VIP_DIVERT = 50, // key: the VIP's address, and whose mark it is: VIP_MARK_OF_LEADER, or "" for an operator's
 	OBJECT_VIP_BLACKHOLE, // likewise
 	OBJECT_MANAGER = 40, // key: its number, as text
+	OBJECT_POOL = 42, // key: name
+	OBJECT_REST, // key: the address
 	OBJECT_KEYS = 20, // at most one
 	OBJECT_GROUP = 30, // key: its id
 	OBJECT_DIP_POLICY, // key: the DIP's address
@@ -204,10 +207,16 @@ static inline bool object_is_of_tenant(enum object_kind kind)
 	return kind == OBJECT_GROUP || kind == OBJECT_DIP_POLICY;
 }
 
+// Only queries return these, because clients of 0.2.0 cannot read them.
+static inline bool object_is_of_pools(enum object_kind kind)
+{
+	return kind == OBJECT_POOL || kind == OBJECT_REST;
+}
+
 // These say who may do what. They stay with the managers, and operators get them on request.
 static inline bool object_is_of_trust(enum object_kind kind)
 {
-	return kind == OBJECT_GRANT || kind == OBJECT_STANDING || kind == OBJECT_QUOTA;
+	return kind == OBJECT_GRANT || kind == OBJECT_STANDING || kind == OBJECT_QUOTA || object_is_of_pools(kind);
 }
 
 struct object_key {
@@ -232,11 +241,18 @@ struct change {
 		struct security_group *group; // owned
 		struct dip_policy *policy; // owned
 		struct grant *grant; // owned
+		struct pool *pool; // owned
+		struct pool_rest rest;
 		struct standing standing;
 		struct quota quota;
 		void *owned; // any of those that are
 	};
 };
+
+static inline bool change_is_unplaced(const struct change *c)
+{
+	return c->key.kind == OBJECT_VIP && !c->is_delete && vip_is_unplaced(c->vip);
+}
 
 // Whichever object it is.
 static inline void *change_object(const struct change *c)

@@ -50,6 +50,8 @@ struct store {
 	struct paged_array grants; // struct grant *
 	struct paged_array standings; // struct standing *
 	struct paged_array quotas; // struct quota *
+	struct paged_array pools; // struct pool *
+	struct paged_array rests; // struct pool_rest *
 	// Set while the store is empty: it keeps only the first DIP_BRIEF_BYTES of each DIP, and readers must not look beyond them.
 	// Changes that it gives out have 0 in the rest.
 	bool has_brief_dips;
@@ -115,6 +117,8 @@ const struct vip_history *store_lookup_history(const struct store *s, const stru
 const struct manager_info *store_lookup_manager(const struct store *s, uint64_t id);
 const struct security_group *store_lookup_group(const struct store *s, const struct ip_addr *id);
 const struct dip_policy *store_lookup_policy(const struct store *s, const struct ip_addr *dip);
+const struct pool *store_lookup_pool(const struct store *s, const char *name);
+const struct pool_rest *store_lookup_rest(const struct store *s, const struct ip_addr *addr);
 const struct grant *store_lookup_grant(const struct store *s, const struct identity *who);
 const struct standing *store_lookup_standing(const struct store *s, const struct identity *who);
 const struct quota *store_lookup_quota(const struct store *s, const char *tenant);

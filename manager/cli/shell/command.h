@@ -49,6 +49,7 @@ struct command {
 extern const struct command status_commands[];
 extern const struct command doctor_commands[];
 extern const struct command vip_commands[];
+extern const struct command pool_commands[];
 extern const struct command mux_commands[];
 extern const struct command host_commands[];
 extern const struct command dip_commands[];

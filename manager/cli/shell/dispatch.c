@@ -5,6 +5,7 @@
 #include "common/base/text.h"
 #include "manager/cli/shell/help.h"
 #include "manager/cli/shell/terminal.h"
+#include "manager/cli/shell/vip_operands.h"
 
 static enum status show_version(struct cli *cli, const char *operand)
 {
@@ -20,26 +21,22 @@ static const struct command version_commands[] = {
 	{ 0 },
 };
 
-const struct command *const dispatch_table[] = { status_commands,     doctor_commands,
-	                                             vip_commands,        snat_commands,
-	                                             mux_commands,        host_commands,
-	                                             dip_commands,        vm_commands,
-	                                             group_commands,      cluster_commands,
-	                                             settings_commands,   event_commands,
-	                                             top_commands,        apply_commands,
-	                                             export_commands,     pki_commands,
-	                                             standing_commands,   grant_commands,
-	                                             audit_commands,      fastpath_commands,
-	                                             metrics_commands,    capture_commands,
-	                                             connection_commands, explain_commands,
-	                                             version_commands,    NULL };
+const struct command *const dispatch_table[] = { status_commands,  doctor_commands,  vip_commands,
+	                                             pool_commands,    snat_commands,    mux_commands,
+	                                             host_commands,    dip_commands,     vm_commands,
+	                                             group_commands,   cluster_commands, settings_commands,
+	                                             event_commands,   top_commands,     apply_commands,
+	                                             export_commands,  pki_commands,     standing_commands,
+	                                             grant_commands,   audit_commands,   fastpath_commands,
+	                                             metrics_commands, capture_commands, connection_commands,
+	                                             explain_commands, version_commands, NULL };
 
 // ---- finding ----
 
 // Alone, each is its noun's `list`.
 static const char *const plurals[][2] = { { "vips", "vip" },     { "muxes", "mux" },    { "hosts", "host" },
 	                                      { "dips", "dip" },     { "groups", "group" }, { "tenants", "tenant" },
-	                                      { "grants", "grant" }, { NULL, NULL } };
+	                                      { "grants", "grant" }, { "pools", "pool" },   { NULL, NULL } };
 
 // The first that the noun has is meant.
 static const char *const synonyms[][2] = { { "ls", "list" },    { "get", "show" },      { "describe", "show" },
@@ -186,8 +183,12 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		             o->operands[n_wanted], name);
 		return STATUS_USAGE;
 	}
-	struct cli cli = { .options = o };
-	status = c->run(&cli, o->operands[n_words]);
+	struct options resolved = *o;
+	struct vip_operands room;
+	struct cli cli = { .options = &resolved };
+	status = vip_operands_resolve(c, n_words, &resolved, &room);
+	if (status == STATUS_DONE)
+		status = c->run(&cli, resolved.operands[n_words]);
 	cli_fini(&cli);
 	return status;
 }

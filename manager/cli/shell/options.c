@@ -72,7 +72,11 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--all",
 	                                             "--verbose",
 	                                             "--count N",
-	                                             "--yes" };
+	                                             "--yes",
+	                                             "--rest DURATION",
+	                                             "--owner NAME",
+	                                             "--selector LABELS",
+	                                             "--take-over" };
 
 static unsigned bit_index(option_set bit)
 {

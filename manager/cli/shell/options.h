@@ -78,8 +78,12 @@ typedef unsigned __int128 option_set;
 #define OPTION_VERBOSE OPTION_BIT(63)
 #define OPTION_COUNT OPTION_BIT(64)
 #define OPTION_YES OPTION_BIT(65)
+#define OPTION_REST OPTION_BIT(66)
+#define OPTION_OWNER OPTION_BIT(67)
+#define OPTION_SELECTOR OPTION_BIT(68)
+#define OPTION_TAKE_OVER OPTION_BIT(69)
 
-#define OPTION_BITS 66 // at most 127
+#define OPTION_BITS 70 // at most 127
 #define FILES_MAX 256 // that -f may name
 
 struct options {

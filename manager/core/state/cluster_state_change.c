@@ -8,8 +8,8 @@
 #include "manager/core/state/run_rules.h"
 #include "manager/core/trust/rights.h"
 
-static int check_rights(const struct cluster_state *s, const struct change *c, const struct progress *p,
-                        struct error *err)
+int cluster_state_check_rights(const struct cluster_state *s, const struct change *c, const struct progress *p,
+                               struct error *err)
 {
 	return p->author.role == IDENTITY_NONE ? 0 : rights_check_change(&s->store, &p->author, c, err);
 }
@@ -39,13 +39,13 @@ static int check_placer(const struct cluster_state *s, const struct change *c, c
 	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
 	const char *interface = c->dip.interface;
 	uint32_t i = 0;
-	if (check_rights(s, c, p, err) != 0)
+	if (cluster_state_check_rights(s, c, p, err) != 0)
 		return ERR_DENIED;
 	if (interface[0] == '\0' || (old != NULL && strcmp(dip_info_interface_on(old, c->dip.host), interface) == 0))
 		return 0;
 	for (const struct dip_info *other; (other = cluster_state_next_address(s, c->dip.host, &i)) != NULL;) {
 		const struct change detach = { .key = object_key_of_addr(OBJECT_DIP, &other->dip), .is_delete = true };
-		if (shares_card(other, &c->dip) && check_rights(s, &detach, p, err) != 0)
+		if (shares_card(other, &c->dip) && cluster_state_check_rights(s, &detach, p, err) != 0)
 			return error_set(err, ERR_DENIED, "%s: \"%s\" of host \"%s\" is not granted to placer/%s",
 			                 other->is_stopped ? "name" : "interface", other->is_stopped ? c->dip.vm : interface,
 			                 c->dip.host, p->author.name);
@@ -55,7 +55,7 @@ static int check_placer(const struct cluster_state *s, const struct change *c, c
 
 static int take_stop(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
-	if (check_rights(s, c, p, err) != 0)
+	if (cluster_state_check_rights(s, c, p, err) != 0)
 		return ERR_DENIED;
 	return run_rules_resolve_stop(s, &c->dip) ? cluster_state_put(s, c, p, err) : 0;
 }
@@ -74,7 +74,7 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
                            struct error *err)
 {
 	const bool is_start = c->dip.move.step == MOVE_START;
-	int code = check_rights(s, c, p, err);
+	int code = cluster_state_check_rights(s, c, p, err);
 	if (code == 0 && is_start && run_rules_declare(&s->store, &c->dip, policy) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0 && is_start)
@@ -115,7 +115,8 @@ static int check_machines(const struct cluster_state *s, const struct change *c,
 	struct error conflict = { 0 };
 	if (machine_rules_check(&s->store, c, &conflict) == 0)
 		return 0;
-	return check_rights(s, c, p, err) != 0 ? ERR_DENIED : error_set(err, ERR_CONFLICT, "%s", conflict.text);
+	return cluster_state_check_rights(s, c, p, err) != 0 ? ERR_DENIED
+	                                                     : error_set(err, ERR_CONFLICT, "%s", conflict.text);
 }
 
 static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
@@ -128,9 +129,9 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 	bool is_step;
 	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
 	if (code == 0 && !(is_step && is_agent))
-		code = check_rights(s, c, p, err);
+		code = cluster_state_check_rights(s, c, p, err);
 	if (code == 0 && !is_step)
-		code = rules_check_change(s, c, p->now_ms, err);
+		code = cluster_state_check_with_pools(s, c, p, err);
 	if (code == 0)
 		code = cluster_state_fit_drain(s, c, p, err);
 	if (code == 0 && c->key.kind == OBJECT_HOST)
@@ -149,7 +150,7 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 	if (p->author.role == IDENTITY_PLACER && check_placer(s, c, p, err) != 0)
 		return ERR_DENIED;
 	if (p->author.role == IDENTITY_TENANT)
-		return check_rights(s, c, p, err);
+		return cluster_state_check_rights(s, c, p, err);
 	if (c->dip.move.step == MOVE_STOP)
 		return take_stop(s, c, p, err);
 	if (c->dip.move.step == MOVE_PREPARE && stop_stale(s, &c->dip, p, err) != 0)

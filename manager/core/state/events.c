@@ -437,7 +437,9 @@ static void append_turn(const struct turn *t)
 	case OBJECT_GROUP: append_group(t); break;
 	case OBJECT_DIP_POLICY: append_policy(t); break;
 	case OBJECT_STANDING: append_standing(t); break;
-	case OBJECT_GRANT: // the audit record has these two
+	case OBJECT_POOL:
+	case OBJECT_REST:
+	case OBJECT_GRANT: // the audit record has these
 	case OBJECT_QUOTA:
 	case OBJECT_CLUSTER:
 	case OBJECT_BINDING:

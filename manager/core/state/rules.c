@@ -5,6 +5,7 @@
 #include "common/model/limits.h"
 #include "common/model/schema.h"
 #include "manager/core/machines/machine_rules.h"
+#include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/drains.h"
 #include "manager/core/state/group_rules.h"
@@ -293,6 +294,8 @@ static int check_vip(const struct cluster_state *s, struct change *c, struct err
 	char text[IP_ADDR_TEXT_BYTES];
 	if (rules_check_probes(c, s->store.schema, err) != 0)
 		return ERR_INVALID;
+	if (!c->is_delete && vip_is_unplaced(c->vip)) // an earlier leader has proposed it, and refuses it here, too
+		return error_set(err, ERR_INVALID, "pool: needs `anantactl cluster finalize`");
 	if (!c->is_delete)
 		return check_vip_put(s, c->vip, err);
 	if (store_lookup_vip(&s->store, &c->key.addr) == NULL)
@@ -639,6 +642,8 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_DIP_POLICY: return group_rules_check(s, c, err);
 	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
 	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: is made by the managers themselves");
+	case OBJECT_POOL:
+	case OBJECT_REST: return pool_rules_check_change(&s->store, &s->index.pools, c, err);
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:

@@ -19,6 +19,7 @@
 //   manager   a number higher than all that were ever used, so that a machine which was removed is never taken for another; addresses
 //             that no other manager has; never changed; the last one is not removed
 //   groups    and policies of DIPs: manager/core/state/group_rules.h
+//   pools     and the names and owners of VIPs: manager/core/pools/pool_rules.h
 //   grants    and standings and quotas: manager/core/trust/trust_rules.h. A host has no more DIPs than its grant says
 //   history   and bindings are the managers' own
 //

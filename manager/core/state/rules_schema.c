@@ -148,6 +148,11 @@ bool rules_changes_need_scale(const struct cluster_state *s, const struct change
 	return rules_size_needs_scale(n_vips, n_dips);
 }
 
+static bool needs_pools(const struct change *c)
+{
+	return object_is_of_pools(c->key.kind) || (c->key.kind == OBJECT_VIP && !c->is_delete && vip_has_naming(c->vip));
+}
+
 static bool needs_trust(const struct change *c)
 {
 	return object_is_of_trust(c->key.kind) || sets_ownership(c) ||
@@ -165,6 +170,9 @@ uint32_t rules_schema_for(const struct change_list *changes)
 	const uint32_t of_nodes = rules_node_schema_for(changes);
 	if (of_nodes >= SCHEMA_SITES)
 		return of_nodes;
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (needs_pools(&changes->items[i]))
+			return SCHEMA_SITES;
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (ejects_dips(&changes->items[i]))
 			return SCHEMA_SERVED;
@@ -221,6 +229,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION,
 			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
+		if (next < SCHEMA_SITES && needs_pools(c))
+			return error_set(err, ERR_VERSION,
+			                 "pools, and names, owners and labels of VIPs: all managers must know them; upgrade them, "
+			                 "and then run `anantactl cluster finalize`");
 		if (next < SCHEMA_SCALE && sets_host_prefixes(c))
 			return error_set(err, ERR_VERSION,
 			                 "hosts.prefixes: all managers must know them; upgrade them, and then run `anantactl "

@@ -276,7 +276,11 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 	int code = check_verb(a, vip != NULL ? GRANT_APPLY : GRANT_DELETE, err);
 	if (code != 0)
 		return code;
-	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !grant_has_vip(a->grant, &c->key.addr))
+	// A pool stands in for the grant's prefixes (manager/core/pools/pool_rules.h). An unplaced VIP comes here again with its address.
+	const bool is_pooled = vip != NULL && vip->pool[0] != '\0' && a->store->schema >= SCHEMA_SITES;
+	if (is_pooled && vip_is_unplaced(vip))
+		return check_tenant(a, vip->tenant, err);
+	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !is_pooled && !grant_has_vip(a->grant, &c->key.addr))
 		return deny_addr(a, "vip", &c->key.addr, err);
 	if (!has_same_share(old, vip))
 		return error_set(
