@@ -40,7 +40,7 @@ def main():
     host, _, port = args.target.rpartition(":")
     names, sent_again = [], []
     for _ in range(args.ports):
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+        with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.settimeout(2)
             if args.without_df:
                 client.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, 0)
