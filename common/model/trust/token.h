@@ -1,0 +1,80 @@
+// Tokens, and the joins that they admit. Both are objects of the state that stay with the managers.
+// manager/core/joining/join_rules.h has their rules.
+#pragma once
+
+#include "common/model/trust/standing.h"
+
+#define LIMIT_TOKENS 1000
+#define LIMIT_TOKEN_USES 10000
+#define LIMIT_TOKEN_DAYS 365
+#define TOKEN_TTL_MAX_S (LIMIT_TOKEN_DAYS * 86400u)
+
+// Hex digits, and a terminator.
+#define TOKEN_ID_BYTES 9
+#define TOKEN_SECRET_BYTES 33
+#define TOKEN_PIN_BYTES 33
+
+enum join_role { JOIN_MANAGER, JOIN_MUX, JOIN_AGENT };
+enum { JOIN_ROLES = 3, JOIN_ALL_ROLES = (1 << JOIN_ROLES) - 1, JOIN_ROLES_TEXT_BYTES = 32 };
+
+// A set of roles has one bit for each.
+static inline bool join_roles_have(uint32_t roles, enum join_role role)
+{
+	return (roles >> role & 1) != 0;
+}
+
+// "manager,mux,agent". ERR_INVALID.
+NODISCARD int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err);
+const char *join_roles_format(uint32_t roles, char *buf);
+const char *join_role_name(enum join_role role);
+
+struct token {
+	char id[TOKEN_ID_BYTES];
+	char hash[FINGERPRINT_BYTES]; // SHA-256 of the secret
+	uint32_t roles;
+	uint32_t max_uses;
+	uint32_t ttl_s;
+	bool is_revoked;
+	// The managers set the rest:
+	char pin[TOKEN_PIN_BYTES]; // the first half of the authority's fingerprint
+	char creator[NAME_BYTES]; // an operator
+	uint32_t n_uses;
+	uint64_t created_ms;
+	uint64_t expires_ms; // a revocation brings it forward
+	struct unknown_fields unknown;
+};
+
+// "active", "used", "expired" or "revoked".
+const char *token_state_name(const struct token *t, uint64_t now_ms);
+
+// Does the text fill a buffer of this size with small hex digits?
+bool token_is_hex(const char *text, size_t size);
+
+// What a machine says about itself.
+struct join_machine {
+	struct ip_addr addr; // as in struct node_info
+	struct ip_addr addr6;
+	char name[NAME_BYTES];
+	char api[IP_ENDPOINT_TEXT_BYTES]; // for the role manager: ADDRESS:PORT, at one of its addresses
+	char raft[IP_ENDPOINT_TEXT_BYTES];
+};
+
+// In a command it asks for a join. In the state it records a machine's last join, so that the machine can repeat it.
+struct join {
+	struct join_machine machine;
+	char token[TOKEN_ID_BYTES];
+	uint32_t roles; // in a command, 0 asks for those of the token
+	bool insists; // it becomes a manager even if there are three
+	bool is_member; // it has shown the certificate of a role that it has already
+	char keys[JOIN_ROLES][FINGERPRINT_BYTES]; // SHA-256 of its public keys
+	char certificates[JOIN_ROLES][FINGERPRINT_BYTES]; // that the leader has signed for mux and agent
+	uint64_t manager_id;
+	uint64_t joined_ms;
+	struct unknown_fields unknown;
+};
+
+struct identity join_identity(const struct join *j, enum join_role role);
+
+extern const struct record token_record;
+extern const struct record join_machine_record;
+extern const struct record join_record;

@@ -1,0 +1,31 @@
+// A token as people pass it on: ananta1-ID-PIN-SECRET-CHECKSUM, in hex. Only the ID may appear in logs and errors.
+//
+// Threads: any.
+#pragma once
+
+#include "common/model/trust/token.h"
+
+#define TOKEN_TEXT_PREFIX "ananta1-"
+#define TOKEN_TEXT_BYTES 90
+
+struct token_text {
+	char id[TOKEN_ID_BYTES];
+	char pin[TOKEN_PIN_BYTES];
+	char secret[TOKEN_SECRET_BYTES];
+};
+
+// Draws an ID and a secret. ERR_IO.
+NODISCARD int token_text_draw(struct token_text *ret_token, struct error *err);
+
+// Into TOKEN_TEXT_BYTES. Returns buf.
+const char *token_text_format(const struct token_text *t, char *buf);
+
+// Ignores white space around the token. ERR_INVALID says whether it is cut or mistyped, and does not quote it.
+NODISCARD int token_text_parse(const char *text, struct token_text *ret_token, struct error *err);
+
+// Is this the fingerprint of the authority that the pin names?
+bool token_pin_matches(const char *pin, const char *fingerprint);
+
+// Into FINGERPRINT_BYTES.
+void token_secret_hash(const char *secret, char *buf);
+bool token_secret_matches(const char *secret, const struct token *t); // in constant time
