@@ -23,10 +23,11 @@ struct capture_port {
 	char name[NAME_BYTES];
 };
 
-struct capture_source { // a mux or host
+struct capture_source { // a mux or host, or both if they have one name
 	char name[NAME_BYTES];
 	uint64_t n_packets;
 	uint64_t n_lost;
+	uint64_t n_lost_by_ended;
 	char ended[CAPTURE_TEXT_BYTES];
 };
 
@@ -153,9 +154,12 @@ static bool on_reply(struct capture_reply *r, void *user)
 		error_set(&v->err, ERR_NO_MEMORY, "memory is short");
 		return false;
 	}
-	source->n_lost = r->n_lost > source->n_lost ? r->n_lost : source->n_lost;
-	if (r->ended[0] != '\0')
+	const uint64_t n_lost = source->n_lost_by_ended + r->n_lost;
+	source->n_lost = n_lost > source->n_lost ? n_lost : source->n_lost;
+	if (r->ended[0] != '\0') {
 		memcpy(source->ended, r->ended, sizeof source->ended);
+		source->n_lost_by_ended = n_lost;
+	}
 	return on_tick(v);
 }
 
