@@ -72,6 +72,7 @@ static int leave_bare(struct netlink *nl, const struct node_config *node, struct
 	netlink_write_sysctl("ipv6", node->tap, "accept_ra", "0");
 	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
 	netlink_write_sysctl("ipv4", node->tap, "arp_ignore", "1");
+	netlink_write_sysctl("ipv4", node->tap, "rp_filter", "2"); // VMs answer probes here, but their route is the uplink
 	const int code = netlink_get_link(nl, node->tap, &link, err);
 	return code != 0 ? code : netlink_set_arp(nl, link.index, true, err); // which claims it for kernel_watch.h
 }

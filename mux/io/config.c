@@ -79,7 +79,7 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	node_config_read(&ret_config->node, &r);
 	node_config_default_tap(&ret_config->node, ROLE_MUX);
 	read_encap_sources(&ret_config->node, &r);
-	ret_config->routes = (struct routes_config){ .interface = SHARED_MUX_TUN, .table = SHARED_MUX_TABLE };
+	ret_config->routes = (struct routes_config){ .table = SHARED_MUX_TABLE, .interface = SHARED_MUX_TUN };
 	if (!ret_config->node.uplink_is_shared || json_reader_has(&r, "routes"))
 		routes_config_read(&ret_config->routes, &ret_config->node, &r);
 	bgp_config_read(&ret_config->bgp, &ret_config->node, &r);

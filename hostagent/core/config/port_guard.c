@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/model/shared_names.h"
 
 static bool is_same(const char *a, const char *b)
 {
@@ -14,6 +15,16 @@ static bool is_uplink(const struct host_interfaces *host, const char *name)
 	return is_same(name, host->uplink) || (host->second_link != NULL && is_same(name, host->second_link));
 }
 
+static bool is_of_sharing(const char *name)
+{
+	static const char *const names[] = { SHARED_MUX_PORT, SHARED_MUX_PORT SHARED_PEER_SUFFIX, SHARED_AGENT_PORT,
+		                                 SHARED_AGENT_PORT SHARED_PEER_SUFFIX, SHARED_MACHINE_PORT SHARED_PEER_SUFFIX };
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (is_same(name, names[i]))
+			return true;
+	return false;
+}
+
 const char *port_guard_judge(const struct host_interfaces *host, const struct port_facts *f, char *buf)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
@@ -23,6 +34,8 @@ const char *port_guard_judge(const struct host_interfaces *host, const struct po
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's own uplink", f->interface);
 	else if (is_same(f->interface, host->tap))
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's own tap", f->interface);
+	else if (is_of_sharing(f->interface))
+		(void)text_format(buf, CAUSE_BYTES, "%s is part of a shared uplink", f->interface);
 	else if (f->is_loopback)
 		(void)text_format(buf, CAUSE_BYTES, "%s is the host's loopback", f->interface);
 	else if (is_uplink(host, f->master))

@@ -9,9 +9,11 @@
 #include "common/base/text.h"
 #include "common/io/clock.h"
 #include "common/model/limits.h"
+#include "common/model/shared_names.h"
 #include "common/tls/credentials_check.h"
 #include "manager/cli/doctor/local_network.h"
 #include "manager/cli/doctor/local_peers.h"
+#include "manager/cli/doctor/local_sharing.h"
 
 #define DISK_LEAST_BYTES (64ull << 20)
 
@@ -25,7 +27,11 @@ static void read_node(struct machine *m, json_t *root, struct error *err)
 	const char *socket = json_string_value(json_object_get(root, "local_socket"));
 	json_reader_init(&r, root, "", err);
 	node_config_read(&m->node, &r); // the program itself reads the rest
-	m->program = routes != NULL && socket == NULL ? PROGRAM_MUX : PROGRAM_AGENT; // a host may have routes, too
+	if (routes == NULL && m->node.uplink_is_shared)
+		interface = SHARED_MUX_TUN;
+	const bool is_mux = (routes != NULL || m->node.uplink_is_shared) && socket == NULL; // a host may have routes, too
+	m->program = is_mux ? PROGRAM_MUX : PROGRAM_AGENT;
+	node_config_default_tap(&m->node, is_mux ? ROLE_MUX : ROLE_AGENT);
 	m->tls_dir = m->node.tls_dir;
 	m->n_managers = err->code == 0 ? m->node.n_managers : 0;
 	for (uint32_t i = 0; i < m->n_managers; i++)
@@ -194,6 +200,8 @@ static void check_offloads(struct machine *m, struct report *r)
 	struct utsname kernel;
 	unsigned major = 0;
 	unsigned minor = 0;
+	if (m->node.uplink_is_shared) // its containers are behind the machine's port, for which the kernel segments
+		return;
 	if (uname(&kernel) != 0 || sscanf(kernel.release, "%u.%u", &major, &minor) != 2 || major > 6 ||
 	    (major == 6 && minor >= 2))
 		report_add(r, "offloads", CHECK_OK, NULL, "VMs and containers may keep those of their interfaces");
@@ -233,6 +241,7 @@ static const struct {
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_program },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_addresses },
 	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_gateways },
+	{ OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_sharing },
 	{ OF(PROGRAM_MANAGER), check_listening },
 	{ OF(PROGRAM_MANAGER) | OF(PROGRAM_MUX) | OF(PROGRAM_AGENT), check_managers },
 	{ OF(PROGRAM_MANAGER), check_raft_ports },

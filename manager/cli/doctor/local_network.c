@@ -64,19 +64,20 @@ void check_addresses(struct machine *m, struct report *r)
 	static const char repair[] = "stop the tool that changes it (docs/guides/other-software.md). A new address in the "
 								 "configuration needs a restart";
 	const uint32_t n_bad = r->n_bad;
+	const char *interface = m->node.uplink_is_shared ? m->node.uplink_interface : m->node.tap;
 	struct ifaddrs *list;
 	if (!m->is_running || getifaddrs(&list) != 0)
 		return;
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const struct ip_prefix *own = node_config_address(&m->node, is_ip6);
 		char text[IP_ADDR_TEXT_BYTES];
-		if (own != NULL && !is_up_with(list, m->node.tap, &own->addr))
-			report_add(r, "address", CHECK_FAIL, repair, "%s lacks the address %s, or is down", m->node.tap,
+		if (own != NULL && !is_up_with(list, interface, &own->addr))
+			report_add(r, "address", CHECK_FAIL, repair, "%s lacks the address %s, or is down", interface,
 			           ip_addr_format(&own->addr, text));
 	}
 	freeifaddrs(list);
 	if (r->n_bad == n_bad)
-		report_add(r, "address", CHECK_OK, NULL, "%s is up, with the node's addresses", m->node.tap);
+		report_add(r, "address", CHECK_OK, NULL, "%s is up, with the node's addresses", interface);
 	m->is_cut_off |= r->n_bad > n_bad;
 }
 

@@ -23,6 +23,7 @@ START_TEST(interfaces_of_the_host_itself_are_refused_with_the_cause)
 		{ { FACTS("eth0.100", "eth0.100", "") }, NULL, NULL }, // the kernel's own VLAN interface
 		{ { FACTS("eth1", "eth1", "eth0") }, NULL, "eth1 belongs to eth0, the host's own uplink" },
 		{ { FACTS("host0", "host0", "") }, NULL, "host0 is the host's own tap" },
+		{ { FACTS("ananta-mux", "ananta-mux", "") }, NULL, "ananta-mux is part of a shared uplink" },
 		{ { FACTS("lo", "lo", ""), .is_loopback = true }, "192.0.2.1", "lo is the host's loopback" },
 		{ { FACTS("br0", "br0", ""), .is_bridge = true }, NULL, "br0 is a bridge: attach the VM's own interface" },
 		{ { FACTS("eth1", "eth1", "") }, "192.0.2.7", "eth1 has an address of the host, 192.0.2.7" },
