@@ -218,6 +218,7 @@ ananta_library(manager_cli SOURCES
   cli/doctor/local_checks.c
   cli/doctor/local_network.c
   cli/doctor/local_peers.c
+  cli/doctor/local_sharing.c
   cli/doctor/report.c
   cli/documents/census.c
   cli/documents/blocked_endpoints.c
