@@ -139,6 +139,10 @@ json_t *vip_json_make(const struct vip_config *vip)
 {
 	json_t *document = json_object();
 	fields_json_put(document, &vip_record, vip);
+	if (vip_is_unplaced(vip)) {
+		json_object_del(document, "vip");
+		json_object_set_new(document, "family", json_sprintf("ipv%d", family_of(&vip->vip)));
+	}
 	if (vip->snat.prealloc_grows) // what nobody set stays so when the document is applied again
 		json_object_del(json_object_get(document, "snat"), "prealloc_ports");
 	return document;

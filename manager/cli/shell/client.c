@@ -369,7 +369,7 @@ static int get_pages(struct client *c, const struct query *query, struct error *
 		                 .state_request = {
 							 .wants_owners = true, .wants_trust = object_is_of_trust(query->kind), .query = *query } };
 	struct query *rest = &m.state_request.query;
-	if (c->has_everything && (c->has_trust || !m.state_request.wants_trust))
+	if (c->has_everything && (c->has_trust || object_is_of_pools(query->kind) || !m.state_request.wants_trust))
 		return 0;
 	for (;;) {
 		const int code = request(c, &m, MESSAGE_UPDATE, err);
