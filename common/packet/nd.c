@@ -207,6 +207,16 @@ void nd_write_solicitation(uint8_t *frame, const struct mac *sender_mac, const u
 	write_frame(frame, &e, &m, sizeof m);
 }
 
+void nd_write_probe(uint8_t *frame, const struct mac *sender_mac, const uint8_t *target)
+{
+	struct nd_message m = { .type = ICMP6_NEIGHBOR_SOLICITATION };
+	struct ends e = { .src_mac = *sender_mac };
+	memcpy(m.target, target, ADDR_BYTES);
+	nd_solicited_node(target, e.dst);
+	e.dst_mac = nd_group_mac(e.dst);
+	write_frame(frame, &e, &m, sizeof m);
+}
+
 void nd_write_advertisement(uint8_t *frame, const struct mac *my_mac, const struct nd_info *solicitation,
                             const struct mac *to, enum nd_role role, bool is_proxy)
 {

@@ -47,6 +47,10 @@ struct mac nd_group_mac(const uint8_t *group);
 void nd_write_solicitation(uint8_t *frame, const struct mac *sender_mac, const uint8_t *sender, const uint8_t *target,
                            const struct mac *dst);
 
+// Writes ND_PROBE_BYTES: the solicitation of duplicate address detection (RFC 4862 section 5.4.2).
+#define ND_PROBE_BYTES (ETH_BYTES + IP6_BYTES + 24)
+void nd_write_probe(uint8_t *frame, const struct mac *sender_mac, const uint8_t *target);
+
 enum nd_role { ND_HOST, ND_ROUTER };
 
 // Writes ND_ADVERTISEMENT_BYTES, the answer to a valid solicitation that came from the MAC `to`: "its target is at my_mac". To

@@ -6,6 +6,7 @@
 #include <rte_random.h>
 #include <rte_ring.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
@@ -361,6 +362,37 @@ static void send_probes(struct loop *l, const struct mux_tables *tables)
 	}
 }
 
+// False: there is no buffer.
+static bool add_own(struct loop *l, const uint8_t *frame, uint32_t n_bytes)
+{
+	struct rte_mbuf *m = rte_pktmbuf_alloc(l->all->pool);
+	if (m == NULL)
+		return false;
+	memcpy(rte_pktmbuf_append(m, (uint16_t)n_bytes), frame, n_bytes);
+	l->own[l->n_own++] = m;
+	return true;
+}
+
+// Signals what the last turn has received: the worker never sleeps after such a turn. The tap's frames, such as BFD's, have gone first.
+static uint32_t turn_segment(struct loop *l)
+{
+	struct segment_port *port = atomic_load_explicit(&l->all->segment, memory_order_acquire);
+	if (__builtin_expect(port == NULL, 1))
+		return 0;
+	l->worker.segment_in = &port->in;
+	const uint64_t one = 1;
+	const uint32_t n_written = atomic_load_explicit(&port->in.n_written, memory_order_relaxed);
+	if (n_written != port->n_signalled)
+		(void)!write(port->wake_fd, &one, sizeof one);
+	port->n_signalled = n_written;
+	struct segment_frame frame;
+	uint32_t n = 0;
+	for (; l->n_own < LOOP_BURST && segment_ring_take(&port->out, &frame); n++)
+		(void)add_own(l, frame.data, frame.len); // the segment bears a loss
+	send_own(l);
+	return n;
+}
+
 static void tell_gateways(struct loop *l)
 {
 	const struct neighbor_table *t[2] = { &l->worker.neighbors, &l->worker.neighbors6 };
@@ -390,13 +422,9 @@ static void tend(struct loop *l, struct mono_time now)
 	read_wall_clock(l, now);
 	side_frames_expire(&l->worker);
 	send_side_frames(l);
-	while (l->idx == 0 && l->n_own < LOOP_BURST && (n_bytes = next_request(l, now, frame)) > 0) {
-		struct rte_mbuf *m = rte_pktmbuf_alloc(l->all->pool);
-		if (m == NULL)
+	while (l->idx == 0 && l->n_own < LOOP_BURST && (n_bytes = next_request(l, now, frame)) > 0)
+		if (!add_own(l, frame, n_bytes))
 			break; // the next probe is due in a second
-		memcpy(rte_pktmbuf_append(m, (uint16_t)n_bytes), frame, n_bytes);
-		l->own[l->n_own++] = m;
-	}
 	flush_uplink(l);
 	send_own(l);
 	if (l->idx == 0)
@@ -414,9 +442,11 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	l->worker.now_real_us = l->real_us_at_tended + mono_elapsed_us(l->tended, now);
 	uint32_t n = 0;
 	if (l->idx == 0) {
+		l->worker.segment_in = NULL; // the port may be gone, and an errand may copy the worker
 		dpdk_errands_take(&l->all->errands);
 		send_probes(l, tables);
 		n = turn_tap(l);
+		n += turn_segment(l);
 	} else {
 		read_updates(l);
 	}

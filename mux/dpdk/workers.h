@@ -23,10 +23,19 @@
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
 #include "mux/core/routes/bfd_down.h"
+#include "mux/core/segment/segment_ring.h"
 #include "mux/core/tables/next_hops.h"
 #include "mux/dpdk/loop.h"
 
 #define HANDOVER_MAX 1024 // a power of two
+
+// The control thread's access to the uplink, through the first worker.
+struct segment_port {
+	struct segment_ring in;
+	struct segment_ring out;
+	int wake_fd; // an eventfd, which the worker signals when it has added to `in`
+	uint32_t n_signalled; // the worker's
+};
 
 struct workers {
 	uint32_t n;
@@ -50,6 +59,7 @@ struct workers {
 	_Atomic(struct capture_tap *const *) captures; // a tap for each worker while a capture is on, else NULL
 	struct path_notes path_answers; // and what came of them: one without an address could not be sent
 	struct dpdk_errands errands; // of the control thread to the first worker
+	_Atomic(struct segment_port *) segment; // NULL: there are no segment VIPs
 };
 
 // Of the gateways of IPv4 and IPv6, in the order in which they were added: a bit each.
@@ -98,6 +108,13 @@ const struct mux_tables *workers_publish(struct workers *w, const struct mux_tab
 
 // Gives each worker a tap for a capture; NULL: there is none any more. Returns when no worker uses the ones before.
 void workers_set_captures(struct workers *w, struct capture_tap *const *taps);
+
+// Connects the first worker to the port. For NULL, it returns when the worker has let go of it.
+static inline void workers_set_segment(struct workers *w, struct segment_port *port)
+{
+	if (atomic_exchange_explicit(&w->segment, port, memory_order_acq_rel) != NULL && port == NULL)
+		dpdk_rcu_synchronize(&w->rcu);
+}
 
 // Asks the port, which may be slow, and tells the workers of its losses. DPDK's AF_PACKET driver counts none.
 struct port_io_counters workers_read_uplink(struct workers *w);

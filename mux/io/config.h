@@ -15,6 +15,7 @@ struct mux_config {
 	struct node_config node;
 	struct routes_config routes;
 	struct bgp_file_config bgp;
+	enum routing routing;
 	char state_dir[STATE_DIR_BYTES]; // "": nothing is remembered
 	uint32_t n_workers;
 	uint32_t drain_on_stop_ms; // how long a stop waits at most until no packet comes any more; 0: not at all

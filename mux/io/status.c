@@ -7,7 +7,7 @@
 #include "common/model/counters/counter_info.h"
 
 #define WORKER_COUNTERS 6 // of each, where there are several
-#define BASE_COUNTERS_MAX (96 + DROP_REASON_COUNT + WORKER_COUNTERS * MUX_WORKERS_MAX)
+#define BASE_COUNTERS_MAX (112 + DROP_REASON_COUNT + WORKER_COUNTERS * MUX_WORKERS_MAX)
 #define STATUS_VIPS_BYTES (MESSAGE_MAX_BYTES - 128 * 1024) // the room in a message beside the mux's own
 #define VIP_COUNTERS 8 // of one VIP, at most
 
@@ -160,6 +160,18 @@ static void fill_path_counters(const struct path_probes *p, struct node_status *
 	put(s, MUX_hosts_unknown, n_in[PATH_UNKNOWN]);
 }
 
+static void fill_segment_counters(const struct segment *ip4, const struct segment *ip6, struct node_status *s)
+{
+	put(s, MUX_segment_vips, ip4->claims.n + ip6->claims.n);
+	put(s, MUX_segment_vips_held, claims_count_held(&ip4->claims) + claims_count_held(&ip6->claims));
+	put(s, MUX_segment_peers, election_count_alive(&ip4->election) + election_count_alive(&ip6->election));
+	put(s, MUX_segment_peers_lost, ip4->election.n_lost + ip6->election.n_lost);
+	put(s, MUX_segment_hellos_sent, ip4->counters.hellos_sent + ip6->counters.hellos_sent);
+	put(s, MUX_segment_hellos_refused, ip4->counters.hellos_refused + ip6->counters.hellos_refused);
+	put(s, MUX_segment_answers, ip4->counters.answers + ip6->counters.answers);
+	put(s, MUX_segment_announcements, ip4->counters.announcements + ip6->counters.announcements);
+}
+
 static void fill_mux_counters(const struct status_facts *f, struct node_status *s)
 {
 	const struct mux_counters counters = workers_counters(f->workers);
@@ -184,6 +196,7 @@ static void fill_mux_counters(const struct status_facts *f, struct node_status *
 	put(s, MUX_encap_sources, workers_encap_sources(f->workers));
 	put(s, MUX_vips_guarded, f->tables != NULL ? f->tables->vip_policies->n_with_policy : 0);
 	fill_path_counters(f->paths, s);
+	fill_segment_counters(&f->segments[0], &f->segments[1], s);
 	for (int i = DROP_NONE + 1; i < DROP_REASON_COUNT; i++)
 		put_of(s, MUX_drops, drop_reason_name((enum drop_reason)i), counters.drops[i]);
 }

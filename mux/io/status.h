@@ -9,6 +9,7 @@
 #include "common/bgp/routes.h"
 #include "mux/core/hosts/path_probes.h"
 #include "mux/core/routes/announcement.h"
+#include "mux/core/segment/segment.h"
 #include "mux/dpdk/workers.h"
 
 #define STATUS_FIRST_VIPS 4000
@@ -27,6 +28,9 @@ struct status_facts { // all borrowed
 	uint64_t longest_turn_us;
 	uint64_t kernel_repairs;
 	const struct path_probes *paths;
+	const struct segment *segments; // of IPv4 and IPv6
+	enum routing routing; // by the configuration
+	struct mono_time now;
 };
 
 // Packets for VIPs that have come, whatever became of them.

@@ -28,17 +28,30 @@ static enum vip_way way_of(const struct store *store, const struct ip_addr *vip)
 	return store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) != NULL ? VIP_DIVERTED : VIP_ROUTED;
 }
 
-static struct slot_route wanted_route(const struct vip_announcer_parts *p, uint32_t slot)
+// The slot's VIP if this mux can forward its packets, else NULL.
+static const struct vip_config *served_vip(const struct vip_announcer_parts *p, uint32_t slot)
 {
 	const struct vip_slot *owner = &p->tables->slots.slots[slot];
-	const bool may_have = owner->is_used && mux_state_has_routes(announcement_state(p->announcement));
-	const struct vip_config *vip = may_have ? store_lookup_vip(p->store, &owner->vip) : NULL;
+	const struct vip_config *vip =
+		owner->is_used && p->tables->live != NULL ? store_lookup_vip(p->store, &owner->vip) : NULL;
 	if (vip == NULL || vip->vm.is_direct || mux_tables_lookup_vip(p->tables->live, &vip->vip) == NULL ||
 	    !gateway_watch_serves(p->gateways, p->store, vip))
+		return NULL;
+	return vip;
+}
+
+// Tells the segment, and returns the route. A segment VIP has one only to carry the community of a diversion or a black hole.
+static struct slot_route decide(const struct vip_announcer_parts *p, uint32_t slot)
+{
+	const struct vip_config *vip = served_vip(p, slot);
+	const enum vip_way way = vip != NULL ? way_of(p->store, &vip->vip) : VIP_ROUTED;
+	const bool is_on_segment = vip != NULL && store_is_on_segment(p->store, vip);
+	segment_speaker_set_vip(p->speaker, slot, is_on_segment && way != VIP_BLACKHOLED ? &vip->vip : NULL);
+	if (vip == NULL || !mux_state_has_routes(announcement_state(p->announcement)) ||
+	    (is_on_segment && way == VIP_ROUTED))
 		return (struct slot_route){ 0 };
-	return (
-		struct slot_route){ .vip = { .vip = vip->vip, .way = way_of(p->store, &vip->vip), .bits = vip->vm.prefix_bits },
-		                    .is_announced = true };
+	return (struct slot_route){ .vip = { .vip = vip->vip, .way = way, .bits = vip->vm.prefix_bits },
+		                        .is_announced = true };
 }
 
 static bool is_same(const struct routed_vip *a, const struct routed_vip *b)
@@ -54,7 +67,7 @@ static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *
 	for (uint32_t i = 0; i < VIP_ANNOUNCER_SLICE && a->marked.n > 0; i++) {
 		const uint32_t slot = a->marked.items[--a->marked.n];
 		const struct slot_route old = a->routes[slot];
-		const struct slot_route wanted = a->routes[slot] = wanted_route(&a->parts, slot);
+		const struct slot_route wanted = a->routes[slot] = decide(&a->parts, slot);
 		if (!a->renews && is_same(&old.vip, &wanted.vip))
 			continue;
 		if (old.is_announced)
@@ -125,10 +138,12 @@ static void run(struct vip_announcer *a)
 	if (a->sets_all && a->marked.n == 0)
 		code = set_all(a, protocol, &err);
 	long_work_end();
-	if (a->marked.n > 0)
+	if (a->marked.n > 0) {
 		uv_idle_start(&a->slices, on_slice);
-	else
+	} else {
 		a->renews = false;
+		segment_speaker_commit(a->parts.speaker);
+	}
 	if (code == 0)
 		return;
 	a->sets_all = true;
@@ -170,6 +185,8 @@ void vip_announcer_on_change(struct vip_announcer *a, const struct tables_change
 	}
 	if (a->marked.n > 0)
 		run(a);
+	else
+		segment_speaker_commit(a->parts.speaker); // keys or muxes may have changed
 }
 
 bool vip_announcer_is_busy(const struct vip_announcer *a)

@@ -1,4 +1,4 @@
-// Keeps the kernel's routes in step with the VIPs. It remembers what it has announced for each slot (mux/core/tables/vip_slots.h), and
+// Keeps the kernel's routes and the segment in step with the VIPs. It remembers what it has announced for each slot (mux/core/tables/vip_slots.h), and
 // looks only at slots that were marked, VIP_ANNOUNCER_SLICE of them in a turn of the loop.
 //
 // After a failure it no longer knows what the kernel has. It then sets all routes at once, each VIP_ANNOUNCER_RETRY_MS until that succeeds.
@@ -11,6 +11,7 @@
 #include "mux/core/routes/announcement.h"
 #include "mux/core/tables/tables_pair.h"
 #include "mux/io/gateway_watch.h"
+#include "mux/io/segment/segment_speaker.h"
 
 #define VIP_ANNOUNCER_SLICE 64
 #define VIP_ANNOUNCER_RETRY_MS 1000
@@ -19,6 +20,7 @@ struct vip_announcer;
 
 struct vip_announcer_parts { // borrowed; they outlive the announcer
 	struct routes *routes;
+	struct segment_speaker *speaker;
 	const struct announcement *announcement;
 	const struct gateway_watch *gateways;
 	const struct store *store;

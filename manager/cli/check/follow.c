@@ -150,7 +150,9 @@ static void note_routes(const struct cli *cli, struct check *c)
 	c->is_unannounced = cli->nodes.n > 0 && !c->config->vm.is_direct;
 	for (uint32_t i = 0; i < cli->nodes.n; i++) {
 		const char *state = cli->nodes.items[i].state;
-		c->is_unannounced &= strcmp(state, "announcing") != 0 && strcmp(state, "unreachable") != 0;
+		const struct vip_arrivals *a = &cli->nodes.items[i].arrivals;
+		c->is_unannounced &=
+			(a->is_on_segment ? !a->is_held : strcmp(state, "announcing") != 0) && strcmp(state, "unreachable") != 0;
 	}
 }
 

@@ -139,6 +139,8 @@ static int judge_ecmp(const struct status_facts *facts, struct findings *f)
 		const struct node_status *mux = &facts->nodes->items[i];
 		if (mux->role != ROLE_MUX || strcmp(mux->state, "announcing") != 0)
 			continue;
+		if (mux->announce.segment_vips > 0)
+			return 0; // each of them has one mux
 		sum += sum_talkers(mux);
 		n++;
 	}

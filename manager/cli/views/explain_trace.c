@@ -12,10 +12,13 @@ const struct explain_answer *explain_trace_end(const struct explain_trace *t)
 	return t->has_mux ? &t->at_mux : NULL;
 }
 
-// One that announces the VIPs, or else any that answers.
+// The VIP's holder, or one that announces the VIPs, or else any that answers.
 static const char *choose_mux(const struct node_list *muxes)
 {
 	const char *best = "";
+	for (uint32_t i = 0; i < muxes->n; i++)
+		if (muxes->items[i].arrivals.is_held)
+			return muxes->items[i].name;
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const struct node_status *mux = &muxes->items[i];
 		if (strcmp(mux->state, "announcing") == 0)

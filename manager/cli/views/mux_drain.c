@@ -55,7 +55,8 @@ static uint64_t find_counter(const struct node_status *node, const char *name)
 // What came from the network and was not the node's own.
 static void take_packets(struct mux_wait *w, const struct node_status *node)
 {
-	uint64_t packets = find_counter(node, "rx_packets") - find_counter(node, "to_tap_packets");
+	uint64_t packets = find_counter(node, "rx_packets") - find_counter(node, "to_tap_packets") -
+	                   find_counter(node, "segment_hellos_received");
 	uint64_t now = clock_ms(CLOCK_MONOTONIC);
 	w->is_rate_known = w->has_packets && packets >= w->packets && now > w->asked_ms;
 	if (w->is_rate_known)

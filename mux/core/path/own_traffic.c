@@ -6,15 +6,46 @@
 #include "mux/core/path/host_probe.h"
 #include "mux/core/path/pin_intake.h"
 #include "mux/core/path/verdict.h"
+#include "mux/core/segment/hello.h"
+#include "mux/core/segment/segment_ring.h"
 
 enum { BGP_PORT = 179, BFD_ONE_HOP_PORT = 3784, BFD_MANY_HOPS_PORT = 4784 };
 
+static bool is_within_limit(struct mux_worker *w, enum own_class class, const struct ip_addr *source)
+{
+	return token_shares_take(&w->own_limits[class], hash_bytes(source, sizeof *source, w->mac48), w->now);
+}
+
 static void pass_as(struct mux_worker *w, struct mux_frame *f, enum own_class class, const struct ip_addr *source)
 {
-	if (token_shares_take(&w->own_limits[class], hash_bytes(source, sizeof *source, w->mac48), w->now))
-		mux_pass_to_tap(w, f);
-	else
+	if (!is_within_limit(w, class, source)) {
 		mux_drop(w, f, DROP_OWN_LIMITED);
+		return;
+	}
+	if (class == OWN_LINK && w->segment_in != NULL)
+		(void)segment_ring_put(w->segment_in, f->data, f->len); // if it is full, the neighbor asks again
+	mux_pass_to_tap(w, f);
+}
+
+static struct ip_addr source_of(const struct mux_frame *f, const struct parsed *p)
+{
+	struct ip_addr source = ip_addr_from_v4(((const struct ip4_header *)(f->data + p->l3_off))->src);
+	if (p->is_ip6)
+		memcpy(source.bytes, parsed_src6(f->data, p), sizeof source.bytes);
+	return source;
+}
+
+void own_traffic_take_for_segment(struct mux_worker *w, struct mux_frame *f, const struct parsed *p,
+                                  enum own_class class)
+{
+	const struct ip_addr source = source_of(f, p);
+	if (!is_within_limit(w, class, &source) || !segment_ring_put(w->segment_in, f->data, f->len)) {
+		mux_drop(w, f, DROP_OWN_LIMITED);
+		return;
+	}
+	w->counters.segment_hellos_received += class == OWN_HELLO;
+	f->verdict = MUX_CONSUMED;
+	f->reason = DROP_NONE;
 }
 
 static bool is_among(const struct own_peers *peers, const struct ip_addr *addr)
@@ -36,9 +67,7 @@ static void pass(struct mux_worker *w, struct mux_frame *f, const struct parsed 
 {
 	const struct ip4_header *ip4 = (const struct ip4_header *)(f->data + p->l3_off);
 	const struct ip6_header *ip6 = (const struct ip6_header *)(f->data + p->l3_off);
-	struct ip_addr source = ip_addr_from_v4(ip4->src);
-	if (p->is_ip6)
-		memcpy(source.bytes, ip6->src, sizeof source.bytes);
+	const struct ip_addr source = source_of(f, p);
 	if (is_nd)
 		pass_as(w, f, OWN_LINK, &source);
 	else if (is_routing(p) && (p->is_ip6 ? ip6->hop_limit : ip4->ttl) == UINT8_MAX)
@@ -107,6 +136,8 @@ void own_traffic_take_ip(struct mux_worker *w, const struct mux_tables *t, struc
 	else if (!is_fragment && p->protocol == IP_PROTO_UDP &&
 	         (p->dst_port == be16_from(PIN_PORT) || path_probe_has_port(p)))
 		take_message(w, t, f, p);
+	else if (w->segment_in != NULL && !is_fragment && hello_has_port(p))
+		own_traffic_take_for_segment(w, f, p, OWN_HELLO);
 	else
 		pass(w, f, p, is_nd);
 }

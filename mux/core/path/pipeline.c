@@ -1,6 +1,7 @@
 #include "mux/core/path/pipeline.h"
 
 #include "common/base/simd.h"
+#include "common/packet/nd.h"
 #include "common/packet/signed/fastpath.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/encapsulate.h"
@@ -32,6 +33,7 @@ void mux_worker_init(struct mux_worker *w, const struct mux_settings *settings, 
 	for (int i = 0; i < OWN_CLASSES; i++)
 		token_shares_init(&w->own_limits[i], MUX_OWN_RATE_PER_S, MUX_OWN_SAVED, now);
 	token_shares_init(&w->own_limits[OWN_MANAGER], MUX_MANAGER_RATE_PER_S, MUX_MANAGER_RATE_PER_S / 10, now);
+	token_shares_init(&w->own_limits[OWN_HELLO], MUX_HELLO_RATE_PER_S, MUX_HELLO_RATE_PER_S / 20, now);
 }
 
 // ---- one frame, from top to bottom ----
@@ -126,6 +128,8 @@ APART static void take_ip6(struct mux_worker *w, const struct mux_tables *t, str
 	if (own_traffic_is_own6(&w->settings, parsed_dst6(f->data, &p))) {
 		p.src = family_find_handle(w->settings.handles, parsed_src6(f->data, &p));
 		own_traffic_take_ip(w, t, f, &p, is_fragment);
+	} else if (w->segment_in != NULL && !is_fragment && nd_is_nd(f->data, &p)) {
+		own_traffic_take_for_segment(w, f, &p, OWN_LINK); // a neighbor checks that the VIP is still here
 	} else {
 		p.dst = vip_of_destination6(t, p.dst, parsed_dst6(f->data, &p));
 		take_vip_packet_or_fragment(w, t, f, &p, is_fragment);

@@ -36,6 +36,7 @@
 #define MUX_OWN_RATE_PER_S 5000 // packets of each class for the node's kernel, and as many
 #define MUX_OWN_SAVED 500 // in a burst
 #define MUX_MANAGER_RATE_PER_S 50000 // from managers, whose snapshots are large; a tenth of it in a burst
+#define MUX_HELLO_RATE_PER_S 20000 // enough for LIMIT_MUXES in both families; a twentieth of it in a burst
 #define MUX_PEERS_MAX 32
 
 // Who sends to the node itself. Each class has a limit of its own, so a flood in one takes nothing from the others.
@@ -44,6 +45,7 @@ enum own_class {
 	OWN_ROUTER, // other BGP and BFD from a router of the configuration
 	OWN_LINK, // ARP and Neighbor Discovery
 	OWN_MANAGER,
+	OWN_HELLO, // of other muxes, for the control thread
 	OWN_OTHER,
 	OWN_CLASSES
 };
@@ -101,6 +103,7 @@ struct mux_settings {
 struct side_frames;
 struct pin_ring;
 struct path_notes;
+struct segment_ring;
 
 struct mux_worker {
 	struct mux_settings settings;
@@ -124,6 +127,7 @@ struct mux_worker {
 	struct own_peers routers; // gateways and BGP peers
 	struct own_peers managers;
 	struct token_shares own_limits[OWN_CLASSES]; // by source
+	struct segment_ring *segment_in; // the caller's: to the control thread; NULL: there are no segment VIPs
 };
 
 void mux_worker_init(struct mux_worker *w, const struct mux_settings *settings, struct vip_counters *vips,

@@ -75,6 +75,12 @@ static int make_room(struct vip_policies *g, uint32_t slot, uint32_t n_lists)
 
 // ---- VIP by VIP ----
 
+// Neighbors keep sending to the MAC that they have learned, so the black hole of a segment VIP is a list that denies everybody.
+static bool is_closed(const struct store *store, const struct vip_config *vip)
+{
+	return store_is_on_segment(store, vip) && store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) != NULL;
+}
+
 static uint32_t count_lists(const struct vip_config *vip)
 {
 	uint32_t n = vip->vm.n_access > 0;
@@ -106,7 +112,10 @@ static void count_with_policy(struct vip_policies *g, struct addr_ref handle, in
 int vip_policies_put_vip(struct vip_policies *g, const struct store *store, const struct vip_config *vip,
                          struct addr_ref handle, uint32_t slot, const struct vip_policies *before)
 {
-	const uint32_t n_lists = count_lists(vip);
+	const bool denies_all = is_closed(store, vip);
+	const struct access_rule all = { .prefix.addr =
+		                                 ip_addr_is_v4(&vip->vip) ? ip_addr_from_v4(0) : (struct ip_addr){ { 0 } } };
+	const uint32_t n_lists = denies_all ? vip->n_endpoints + vip_config_has_vm(vip) : count_lists(vip);
 	const bool is_limited = vip_limits_are_set(&vip->limits);
 	int code = make_room(g, slot, n_lists);
 	if (code != 0)
@@ -118,10 +127,15 @@ int vip_policies_put_vip(struct vip_policies *g, const struct store *store, cons
 	g->n_limited += is_limited;
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
-		if (e->n_access > 0)
-			code = add_list(g, e->access, e->n_access, vip_key(handle, be16_from(e->port), e->protocol), slot, before);
+		const uint64_t key = vip_key(handle, be16_from(e->port), e->protocol);
+		if (denies_all)
+			code = add_list(g, &all, 1, key, slot, before);
+		else if (e->n_access > 0)
+			code = add_list(g, e->access, e->n_access, key, slot, before);
 	}
-	if (code == 0 && vip->vm.n_access > 0)
+	if (code == 0 && denies_all && vip_config_has_vm(vip))
+		code = add_list(g, &all, 1, vip_own_key(handle), slot, before);
+	else if (code == 0 && vip->vm.n_access > 0)
 		code = add_list(g, vip->vm.access, vip->vm.n_access, vip_own_key(handle), slot, before);
 	if (is_limited || n_lists > 0)
 		count_with_policy(g, handle, 1);

@@ -62,7 +62,9 @@ static struct message send_status(uint32_t vip_page)
 {
 	static const struct routes routes;
 	static const struct snat_maps maps;
+	static struct segment segments[2];
 	struct status_facts facts = { .workers = &workers,
+		                          .segments = segments,
 		                          .routes = &routes,
 		                          .store = &store,
 		                          .snat = &maps,

@@ -1,0 +1,76 @@
+// The VIPs of one subnet that this mux could hold, and when it probes and announces each of them.
+//
+//   new --probe--> on trial --CLAIM_TRIAL_US--> ours: its holder announces it three times, and then probes and announces it once a minute
+//                      | a foreign machine answers      ^
+//                      '--> yielded: probed each second-' three probes get no answer
+//
+// Probes follow RFC 5227 and RFC 4862. A VIP on trial is answered for, so that its first client does not wait. A foreign machine that appears later is
+// only reported: it must not take a service down. Frames are paced, and the first announcement after a takeover goes before all others.
+// Pure; one owner. Memory: 72 bytes a slot (mux/core/tables/vip_slots.h).
+#pragma once
+
+#include "common/base/token_bucket.h"
+#include "mux/core/segment/election.h"
+#include "mux/core/tables/vip_slots.h"
+
+#define CLAIM_TRIAL_US 200000 // muxes also find each other in this time
+#define CLAIM_REFRESH_US 60000000
+#define CLAIM_REPROBE_US 1000000
+#define CLAIM_UNANSWERED_MAX 3
+#define CLAIM_FRAMES_PER_S 2000
+#define CLAIM_BURST 256
+#define CLAIM_PAUSE_US 20000 // between walks over the slots, unless a hold changes
+
+struct claim {
+	struct ip_addr vip;
+	uint64_t hash;
+	uint64_t edition; // of the election, in which it came; 0: the slot is free
+	struct mono_time trial_ends;
+	struct mono_time probe_at;
+	struct mono_time announce_at;
+	struct mac foreign;
+	bool has_foreign;
+	bool is_conflict; // the foreign machine has answered a later probe, so it is worth a report
+	uint8_t n_unanswered; // probes since it was heard
+	bool is_yielded;
+	bool is_urgent;
+	uint8_t hold; // enum hold
+	uint8_t n_announced; // of the present series
+};
+
+struct claims {
+	uint32_t n;
+	uint32_t n_high; // no slot from here on was ever used
+	uint32_t cursor;
+	uint64_t digest;
+	struct mono_time due;
+	struct token_bucket pace;
+	struct claim items[VIP_SLOTS_MAX];
+};
+
+struct claim_action {
+	struct ip_addr vip;
+	bool is_probe; // else an announcement
+};
+
+// `c` is all 0.
+void claims_init(struct claims *c, struct mono_time now);
+
+// `vip` NULL frees the slot. True: that was a change.
+bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, uint64_t edition);
+
+// Carries out what has changed in the election.
+void claims_follow(struct claims *c, struct election *e, struct mono_time now);
+
+// A machine that is not known as a mux uses the VIP.
+void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now);
+
+// Fills in the actions that are due, and returns their number.
+uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max);
+
+uint32_t claims_count_held(const struct claims *c);
+
+static inline bool claim_is_held(const struct claim *claim)
+{
+	return claim->hold != HOLD_NONE && !claim->is_yielded;
+}

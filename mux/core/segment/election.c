@@ -1,0 +1,227 @@
+#include "mux/core/segment/election.h"
+
+#include "common/base/hash.h"
+
+uint64_t election_hash(const struct ip_addr *addr)
+{
+	return hash_bytes(addr, sizeof *addr, HELLO_PORT);
+}
+
+void election_init(struct election *e, const struct ip_addr *addr, uint64_t random)
+{
+	memset(e, 0, sizeof *e);
+	e->addr = *addr;
+	e->hash = election_hash(addr);
+	e->stamp_base = (random >> 2) + ELECTION_ECHO_US + 1; // stamps never wrap, and an echo of 0 is always too old
+}
+
+// ---- the vote ----
+
+// We step down only for a peer that knows of our lower level, so that it has taken over already.
+static bool outranks(const struct election *e, const struct election_peer *p, uint64_t vip_hash)
+{
+	const uint32_t level = p->last.seen_level > e->level ? p->last.seen_level : e->level;
+	if (p->last.level != level)
+		return p->last.level > level;
+	return hash_mix64(vip_hash ^ p->hash) > hash_mix64(vip_hash ^ e->hash);
+}
+
+static bool is_ahead(const struct election *e, const struct election_peer *p)
+{
+	return p->edition == 0 && p->last.version > e->version;
+}
+
+enum hold election_hold(const struct election *e, uint64_t vip_hash, uint64_t edition)
+{
+	enum hold hold = e->level == HELLO_OUT ? HOLD_NONE : HOLD_FULL;
+	for (const struct election_peer *p = e->peers; hold != HOLD_NONE && p < e->peers + e->n_peers; p++) {
+		if (!p->is_alive || !outranks(e, p, vip_hash))
+			continue;
+		if (edition <= p->edition)
+			hold = HOLD_NONE;
+		else if (p->is_ahead)
+			hold = HOLD_QUIET;
+	}
+	return hold;
+}
+
+static void recount(struct election *e, uint64_t from_edition)
+{
+	if (from_edition < e->recount_from)
+		e->recount_from = from_edition;
+}
+
+// Whatever the ranks say, a peer may have held any VIP, since its view can differ from ours.
+static void doubt_all(struct election *e)
+{
+	recount(e, 0);
+	e->doubts_caches = true;
+}
+
+// ---- peers ----
+
+struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		if (ip_addr_equal(&e->peers[i].addr, addr))
+			return &e->peers[i];
+	return NULL;
+}
+
+bool election_knows_mac(const struct election *e, const struct mac *mac)
+{
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		if (e->peers[i].has_mac && memcmp(&e->peers[i].mac, mac, sizeof *mac) == 0)
+			return true;
+	return false;
+}
+
+uint32_t election_count_alive(const struct election *e)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		n += e->peers[i].is_alive;
+	return n;
+}
+
+void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_t n, struct mono_time now)
+{
+	for (uint32_t i = e->n_peers; i-- > 0;) {
+		uint32_t k = 0;
+		while (k < n && !ip_addr_equal(&addrs[k], &e->peers[i].addr))
+			k++;
+		if (k < n)
+			continue;
+		e->peers[i] = e->peers[--e->n_peers];
+		doubt_all(e);
+	}
+	for (uint32_t k = 0; k < n; k++)
+		if (election_lookup(e, &addrs[k]) == NULL)
+			e->peers[e->n_peers++] = (struct election_peer){
+				.addr = addrs[k], .hash = election_hash(&addrs[k]), .heard = now, .proved = now
+			};
+}
+
+// 0: none of our recent sets has this digest.
+static uint64_t find_edition(const struct election *e, uint64_t digest)
+{
+	for (uint64_t edition = e->edition; edition > 0 && e->edition - edition < ELECTION_EDITIONS; edition--)
+		if (e->digests[edition % ELECTION_EDITIONS] == digest)
+			return edition;
+	return 0;
+}
+
+static void set_edition(struct election *e, struct election_peer *p, uint64_t edition)
+{
+	if (edition != p->edition)
+		recount(e, (edition < p->edition ? edition : p->edition) + 1);
+	e->doubts_caches |= edition < p->edition;
+	if (p->edition == 0 && edition != 0)
+		p->n_returns++;
+	p->edition = edition;
+}
+
+static void compare_digests(struct election *e, struct election_peer *p, struct mono_time now)
+{
+	const uint64_t edition = find_edition(e, p->last.digest);
+	if (edition != 0)
+		p->agreed = now;
+	if (edition != 0 || mono_elapsed_us(p->agreed, now) >= ELECTION_GRACE_US)
+		set_edition(e, p, edition);
+	if (p->is_ahead != is_ahead(e, p))
+		recount(e, 0);
+	p->is_ahead = is_ahead(e, p);
+}
+
+// The echo comes first in the order, because a peer's stamps begin anew when it restarts.
+static bool is_fresh(const struct election *e, const struct election_peer *p, const struct hello *h,
+                     struct mono_time now)
+{
+	if (e->stamp_base + now.us - h->echo > ELECTION_ECHO_US)
+		return false;
+	return h->echo != p->last.echo ? h->echo > p->last.echo : h->stamp > p->last.stamp;
+}
+
+void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now)
+{
+	const bool counts = is_fresh(e, p, h, now);
+	if (p->is_alive && !counts)
+		return;
+	if (mono_elapsed_us(p->heard, now) >= ELECTION_SILENT_US)
+		p->greet_at = now;
+	p->echo = h->stamp;
+	p->mac = h->mac;
+	p->has_mac = true;
+	p->heard = now;
+	if (!counts)
+		return;
+	if (!p->is_alive || h->level != p->last.level || h->n_returns != p->last.n_returns)
+		doubt_all(e);
+	if (h->seen_level != p->last.seen_level)
+		recount(e, 0);
+	p->is_alive = true;
+	p->proved = now;
+	p->last = *h;
+	compare_digests(e, p, now);
+}
+
+void election_expire(struct election *e, struct mono_time now)
+{
+	for (struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
+		if (!p->is_alive || mono_elapsed_us(p->proved, now) < ELECTION_DEAD_US)
+			continue;
+		p->is_alive = false;
+		p->edition = 0;
+		e->n_lost++;
+		doubt_all(e);
+	}
+}
+
+// ---- this mux ----
+
+void election_set_level(struct election *e, enum hello_level level)
+{
+	if (level == e->level)
+		return;
+	e->level = level;
+	recount(e, 0);
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		e->peers[i].greet_at = mono_from_us(0);
+}
+
+void election_set_digest(struct election *e, uint64_t digest, struct mono_time now)
+{
+	e->digests[++e->edition % ELECTION_EDITIONS] = digest;
+	recount(e, e->edition);
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		if (e->peers[i].is_alive)
+			compare_digests(e, &e->peers[i], now);
+}
+
+struct hello election_greet(const struct election *e, struct election_peer *p, struct mono_time now)
+{
+	const uint64_t period_us =
+		mono_elapsed_us(p->heard, now) < ELECTION_SILENT_US ? ELECTION_HELLO_US : ELECTION_SEEK_US;
+	p->greet_at = mono_add_us(now, period_us - now.us % period_us); // all peers in one step
+	return (struct hello){ .from = e->addr,
+		                   .to = p->addr,
+		                   .level = (uint8_t)e->level,
+		                   .seen_level = p->is_alive ? p->last.level : HELLO_OUT,
+		                   .n_returns = p->n_returns,
+		                   .stamp = e->stamp_base + now.us,
+		                   .echo = p->echo,
+		                   .digest = e->digests[e->edition % ELECTION_EDITIONS],
+		                   .version = e->version };
+}
+
+struct mono_time election_due(const struct election *e)
+{
+	struct mono_time due = { UINT64_MAX };
+	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
+		if (mono_is_before(p->greet_at, due))
+			due = p->greet_at;
+		if (p->is_alive && p->proved.us + ELECTION_DEAD_US < due.us)
+			due = mono_add_us(p->proved, ELECTION_DEAD_US);
+	}
+	return due;
+}

@@ -1,0 +1,96 @@
+// Decides which VIPs of one subnet this mux holds, from the hellos of the other muxes (docs/internals/segment.md).
+//
+// A mux holds a VIP unless it has proof that a mux of higher rank is alive and has that VIP, too. Every doubt therefore adds a holder.
+//
+//   rank     the level, then a hash of the VIP and the mux's address (rendezvous hashing)
+//   alive    its hellos keep coming and echo a recent stamp of ours, which no replay does
+//   has it   its digest is that of one of our recent sets of VIPs, and the VIP was in that set
+//
+// Pure; one owner.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/model/limits.h"
+#include "mux/core/segment/hello.h"
+
+#define ELECTION_HELLO_US 40000
+#define ELECTION_DEAD_US 140000 // two hellos may be lost, and a takeover still comes before TCP's first retransmission
+#define ELECTION_ECHO_US 500000 // the oldest echo that counts
+#define ELECTION_SILENT_US 5000000 // after this long, a silent peer is greeted only once in ELECTION_SEEK_US
+#define ELECTION_SEEK_US 400000
+#define ELECTION_GRACE_US 1000000 // an unknown digest is taken for an update that is still on its way to us
+#define ELECTION_EDITIONS 64
+
+enum hold {
+	HOLD_NONE,
+	HOLD_QUIET, // it answers, but does not announce: a mux with a newer configuration probably holds the VIP
+	HOLD_FULL,
+};
+
+struct election_peer {
+	struct ip_addr addr;
+	uint64_t hash;
+	struct mac mac;
+	bool has_mac;
+	bool is_alive;
+	bool is_ahead; // it has a newer configuration, with VIPs that we cannot tell
+	uint8_t n_returns;
+	struct hello last; // that counted
+	uint64_t echo; // its stamp, to be sent back
+	uint64_t edition; // it has all VIPs that we have had since this edition or longer; 0: we know of none
+	struct mono_time heard; // any signed hello
+	struct mono_time proved; // the last one that counted
+	struct mono_time agreed; // the last one with a known digest
+	struct mono_time greet_at;
+	struct mono_time resolve_at; // when the segment may ask for its MAC again
+};
+
+struct election {
+	struct ip_addr addr;
+	uint64_t hash;
+	uint64_t stamp_base;
+	enum hello_level level;
+	uint64_t version;
+	uint64_t edition; // numbers our sets of VIPs, from 1
+	uint64_t digests[ELECTION_EDITIONS];
+	uint64_t n_lost;
+	// The owner acts on these two, and clears them.
+	uint64_t
+		recount_from; // election_hold may have changed for VIPs of this edition or a later one; UINT64_MAX: for none
+	bool
+		doubts_caches; // neighbors may have learned another mux's MAC for these VIPs, even if we have held them all along
+	uint32_t n_peers;
+	struct election_peer peers[LIMIT_MUXES];
+};
+
+// `random` must differ from one process to the next.
+void election_init(struct election *e, const struct ip_addr *addr, uint64_t random);
+
+// Sets the other muxes of the subnet: at most LIMIT_MUXES.
+void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_t n, struct mono_time now);
+struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr); // NULL: it is no peer
+bool election_knows_mac(const struct election *e, const struct mac *mac);
+uint32_t election_count_alive(const struct election *e);
+
+void election_set_level(struct election *e, enum hello_level level);
+
+// Begins the next edition. The digest is the sum of election_hash over the VIPs.
+void election_set_digest(struct election *e, uint64_t digest, struct mono_time now);
+
+// Takes a hello with a valid signature.
+void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now);
+
+// Gives up on peers whose time is over.
+void election_expire(struct election *e, struct mono_time now);
+
+// Makes the hello that is due at p->greet_at, without the MAC, and schedules the next one.
+struct hello election_greet(const struct election *e, struct election_peer *p, struct mono_time now);
+
+// When the next hello or expiry is due.
+struct mono_time election_due(const struct election *e);
+
+// Muxes of all versions must agree on this hash and on the rank.
+uint64_t election_hash(const struct ip_addr *addr);
+
+// `edition` is the first one that had the VIP.
+enum hold election_hold(const struct election *e, uint64_t vip_hash, uint64_t edition);

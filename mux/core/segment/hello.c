@@ -1,0 +1,127 @@
+#include "mux/core/segment/hello.h"
+
+#include <stddef.h>
+
+#include "common/base/siphash.h"
+#include "common/packet/checksum.h"
+#include "common/packet/encap.h"
+
+#define HELLO_MAGIC 0x414e484cu // "ANHL"
+#define HELLO_FORMAT 1
+#define NETWORK_CONTROL 0xc0 // DSCP CS6 (RFC 4594 section 3.2)
+
+struct hello_wire { // numbers are in network byte order
+	be32 magic;
+	uint8_t format;
+	uint8_t level;
+	be16 key_id;
+	uint64_t cluster_id;
+	uint64_t stamp;
+	uint64_t echo;
+	uint64_t digest;
+	uint64_t version;
+	struct ip_addr from;
+	struct ip_addr to;
+	struct mac mac;
+	uint8_t seen_level;
+	uint8_t n_returns;
+	uint64_t tag;
+} PACKED;
+
+_Static_assert(sizeof(struct hello_wire) == HELLO_BYTES, "a hello on the wire");
+
+enum { DATAGRAM_BYTES = sizeof(struct udp_header) + HELLO_BYTES };
+
+static uint64_t tag_of(const struct hello_wire *w, const struct cluster_key *key)
+{
+	const struct cluster_key own =
+		cluster_key_for_host(key, cluster_keys_host_id("/hello")); // no host can have this name
+	return __builtin_bswap64(siphash24(cluster_key_own_bytes(&own), w, offsetof(struct hello_wire, tag)));
+}
+
+// Both write the Ethernet and IP headers, and return the sum of UDP's pseudo-header.
+static uint32_t write_ip4(const struct hello *h, const struct mac *next_hop, uint8_t *frame)
+{
+	struct ip4_header ip = { .version_ihl = 0x45,
+		                     .tos = NETWORK_CONTROL,
+		                     .total_length = be16_from(IP4_BYTES + DATAGRAM_BYTES),
+		                     .ttl = 1,
+		                     .protocol = IP_PROTO_UDP,
+		                     .src = ip_addr_to_v4(&h->from),
+		                     .dst = ip_addr_to_v4(&h->to) };
+	ip.checksum = (be16)~checksum_fold(checksum_add(&ip, sizeof ip, 0));
+	eth_write_ip4(frame, next_hop, &h->mac);
+	memcpy(frame + ETH_BYTES, &ip, sizeof ip);
+	return checksum_add(frame + ETH_BYTES + offsetof(struct ip4_header, src), 8,
+	                    (uint32_t)be16_from(IP_PROTO_UDP) + be16_from(DATAGRAM_BYTES));
+}
+
+static uint32_t write_ip6(const struct hello *h, const struct mac *next_hop, uint8_t *frame)
+{
+	struct ip6_header ip = { .version_class_label = be32_from(6u << 28 | NETWORK_CONTROL << 20),
+		                     .payload_length = be16_from(DATAGRAM_BYTES),
+		                     .next_header = IP_PROTO_UDP,
+		                     .hop_limit = 1 };
+	memcpy(ip.src, h->from.bytes, sizeof ip.src);
+	memcpy(ip.dst, h->to.bytes, sizeof ip.dst);
+	eth_write_ip6(frame, next_hop, &h->mac);
+	memcpy(frame + ETH_BYTES, &ip, sizeof ip);
+	return checksum_pseudo_ip6(frame + ETH_BYTES + offsetof(struct ip6_header, src), DATAGRAM_BYTES, IP_PROTO_UDP);
+}
+
+uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct cluster_key *key,
+                      const struct mac *next_hop, uint8_t *frame)
+{
+	struct udp_header udp = { .src_port = be16_from(HELLO_PORT),
+		                      .dst_port = be16_from(HELLO_PORT),
+		                      .length = be16_from(DATAGRAM_BYTES) };
+	struct hello_wire w = { .magic = be32_from(HELLO_MAGIC),
+		                    .format = HELLO_FORMAT,
+		                    .level = h->level,
+		                    .key_id = be16_from(key->id),
+		                    .cluster_id = __builtin_bswap64(cluster_id),
+		                    .stamp = __builtin_bswap64(h->stamp),
+		                    .echo = __builtin_bswap64(h->echo),
+		                    .digest = __builtin_bswap64(h->digest),
+		                    .version = __builtin_bswap64(h->version),
+		                    .from = h->from,
+		                    .to = h->to,
+		                    .mac = h->mac,
+		                    .seen_level = h->seen_level,
+		                    .n_returns = h->n_returns };
+	w.tag = tag_of(&w, key);
+	const bool is_ip4 = ip_addr_is_v4(&h->from);
+	const uint32_t l4_off = ETH_BYTES + (is_ip4 ? IP4_BYTES : IP6_BYTES);
+	const uint32_t pseudo = is_ip4 ? write_ip4(h, next_hop, frame) : write_ip6(h, next_hop, frame);
+	const be16 checksum = (be16)~checksum_fold(checksum_add(&w, sizeof w, checksum_add(&udp, sizeof udp, pseudo)));
+	udp.checksum = checksum != 0 ? checksum : 0xffff; // RFC 768
+	memcpy(frame + l4_off, &udp, sizeof udp);
+	memcpy(frame + l4_off + sizeof udp, &w, sizeof w);
+	return l4_off + DATAGRAM_BYTES;
+}
+
+bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster_id, const struct cluster_keys *keys,
+                  struct hello *ret_hello)
+{
+	struct hello_wire w;
+	if (p->l3_off + p->l3_bytes < p->l4_off + DATAGRAM_BYTES)
+		return false;
+	memcpy(&w, frame + p->l4_off + sizeof(struct udp_header), sizeof w);
+	const struct cluster_key *key = cluster_keys_lookup(keys, be16_to(w.key_id));
+	if (w.magic != be32_from(HELLO_MAGIC) || w.format != HELLO_FORMAT ||
+	    w.cluster_id != __builtin_bswap64(cluster_id) || w.level > HELLO_SERVING || w.seen_level > HELLO_SERVING)
+		return false;
+	if (key == NULL || w.tag != tag_of(&w, key))
+		return false;
+	*ret_hello = (struct hello){ .from = w.from,
+		                         .to = w.to,
+		                         .mac = w.mac,
+		                         .level = w.level,
+		                         .seen_level = w.seen_level,
+		                         .n_returns = w.n_returns,
+		                         .stamp = __builtin_bswap64(w.stamp),
+		                         .echo = __builtin_bswap64(w.echo),
+		                         .digest = __builtin_bswap64(w.digest),
+		                         .version = __builtin_bswap64(w.version) };
+	return true;
+}

@@ -1,0 +1,41 @@
+// The datagram by which two muxes of a subnet tell each other that they are alive (docs/internals/segment.md).
+//
+// It is signed with a key that is derived from the cluster's. Where ownership is enforced, agents cannot derive it.
+// Pure. Fuzz target: tests/fuzz/fuzz_segment.c.
+#pragma once
+
+#include "common/model/cluster_keys.h"
+#include "common/model/ip_addr.h"
+#include "common/packet/parse.h"
+
+#define HELLO_PORT 7405
+#define HELLO_BYTES 96
+
+// How much a mux wants to hold VIPs. A higher level wins whatever the hashes are.
+enum hello_level { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };
+
+struct hello {
+	struct ip_addr from;
+	struct ip_addr to;
+	struct mac mac; // the sender's
+	uint8_t level; // enum hello_level
+	uint8_t seen_level; // the receiver's, as the sender knows it
+	uint8_t n_returns; // counts the times that the sender has given VIPs back to the receiver
+	uint64_t stamp; // the sender's clock, in microseconds from a random start
+	uint64_t echo; // the last stamp that the sender has had from the receiver
+	uint64_t digest; // of the VIPs that the sender could hold
+	uint64_t version; // of its configuration
+};
+
+static inline bool hello_has_port(const struct parsed *p)
+{
+	return p->protocol == IP_PROTO_UDP && p->dst_port == be16_from(HELLO_PORT);
+}
+
+// Writes a whole frame, and returns its length.
+uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct cluster_key *key,
+                      const struct mac *next_hop, uint8_t *frame);
+
+// False: it is malformed, of another cluster, or not signed with a valid key.
+bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster_id, const struct cluster_keys *keys,
+                  struct hello *ret_hello);

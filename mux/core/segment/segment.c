@@ -1,0 +1,260 @@
+#include "mux/core/segment/segment.h"
+
+#include "common/base/hash.h"
+#include "common/packet/arp.h"
+#include "common/packet/martian.h"
+#include "common/packet/nd.h"
+
+#define FLOW_LABEL_MASK 0xfffffu
+#define SHORTEST_FRAME_BYTES 60
+#define RESOLVE_US 1000000 // between requests for the MAC of a peer that is not alive
+
+_Static_assert(ETH_BYTES + IP6_BYTES + sizeof(struct udp_header) + HELLO_BYTES <= SEGMENT_FRAME_BYTES, "a hello fits");
+
+void segment_init(struct segment *s, const struct segment_config *config, struct mono_time now)
+{
+	s->config = *config;
+	election_init(&s->election, &config->subnet.prefix.addr, config->random);
+	claims_init(&s->claims, now);
+}
+
+static bool is_ip4(const struct segment *s)
+{
+	return ip_addr_is_v4(&s->election.addr);
+}
+
+// ---- configuration ----
+
+void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip)
+{
+	const bool is_here = vip != NULL && announce_is_on_link(&s->config.subnet, vip);
+	s->has_new_vips |= claims_set(&s->claims, slot, is_here ? vip : NULL, s->election.edition + 1);
+}
+
+void segment_commit(struct segment *s, const struct store *store, struct mono_time now)
+{
+	struct ip_addr peers[LIMIT_MUXES];
+	uint32_t n = 0;
+	for (uint32_t i = 0; s->claims.n > 0 && i < store->muxes.n && n < LIMIT_MUXES; i++) {
+		const struct node_info *mux = store_mux(store, i);
+		const struct ip_addr *addr = ip_addr_is_v4(&mux->addr) == is_ip4(s) ? &mux->addr : &mux->addr6;
+		if (!mux->is_revoked && announce_is_on_link(&s->config.subnet, addr) && !ip_addr_equal(addr, &s->election.addr))
+			peers[n++] = *addr;
+	}
+	s->cluster_id = store->cluster.cluster_id;
+	s->keys = store->keys;
+	s->election.version = store->version;
+	election_set_peers(&s->election, peers, n, now);
+	if (s->has_new_vips)
+		election_set_digest(&s->election, s->claims.digest, now);
+	s->has_new_vips = false;
+}
+
+// The slots may be ahead of the claims during an update.
+static uint32_t slot_of(const struct segment *s, const struct ip_addr *vip)
+{
+	const uint32_t slot = vip_slots_lookup(s->config.slots, vip);
+	return slot != VIP_SLOT_NONE && ip_addr_equal(&s->claims.items[slot].vip, vip) ? slot : VIP_SLOT_NONE;
+}
+
+bool segment_holds(const struct segment *s, const struct ip_addr *vip)
+{
+	const uint32_t slot = slot_of(s, vip);
+	return slot != VIP_SLOT_NONE && claim_is_held(&s->claims.items[slot]);
+}
+
+// ---- the mark ----
+
+// Muxes mark their ARP and ND where neighbors do not look: in the padding, and in the flow label. A mux that has had no hello from another one would
+// otherwise take it for a foreign machine, and yield. The mark is no secret, since a forger only hides its own conflict.
+static uint32_t mark_of(const struct segment *s, const struct mac *mac)
+{
+	return (uint32_t)(hash_bytes(mac, sizeof *mac, s->cluster_id) & FLOW_LABEL_MASK) | 1;
+}
+
+static bool send_marked(struct segment *s, const uint8_t *frame, uint32_t len)
+{
+	uint8_t marked[ND_FRAME_BYTES_MAX] = { 0 };
+	uint8_t *at = marked + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES);
+	memcpy(marked, frame, len);
+	store32(at, load32(at) | be32_from(mark_of(s, &s->config.mac)));
+	return segment_ring_put(s->config.out, marked, len > SHORTEST_FRAME_BYTES ? len : SHORTEST_FRAME_BYTES);
+}
+
+struct sender {
+	struct mac mac;
+	bool is_mux;
+};
+
+static struct sender sender_of(const struct segment *s, const uint8_t *frame, uint32_t len, const struct mac *mac)
+{
+	const uint32_t word =
+		len >= SHORTEST_FRAME_BYTES ? be32_to(load32(frame + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES))) : 0;
+	const bool is_known = memcmp(mac, &s->config.mac, sizeof *mac) == 0 || election_knows_mac(&s->election, mac);
+	return (struct sender){ .mac = *mac, .is_mux = is_known || (word & FLOW_LABEL_MASK) == mark_of(s, mac) };
+}
+
+// ---- receiving ----
+
+// Is a probe for a VIP that we hold to be answered?
+static bool defends(const struct segment *s, const struct ip_addr *vip, const struct sender *from, struct mono_time now)
+{
+	return !from->is_mux && !mono_is_before(now, s->claims.items[slot_of(s, vip)].trial_ends);
+}
+
+// A neighbor says that it has this address.
+static void note_owner(struct segment *s, const struct ip_addr *addr, const struct sender *from, struct mono_time now)
+{
+	const uint32_t slot = slot_of(s, addr);
+	if (slot != VIP_SLOT_NONE && !from->is_mux)
+		claims_on_foreign(&s->claims, slot, &from->mac, now);
+	struct election_peer *peer = election_lookup(&s->election, addr);
+	if (peer == NULL || peer->is_alive)
+		return;
+	if (!peer->has_mac)
+		peer->greet_at = now;
+	peer->mac = from->mac;
+	peer->has_mac = true;
+}
+
+static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)
+{
+	struct arp_info arp;
+	uint8_t reply[ARP_FRAME_BYTES];
+	if (arp_parse(frame, len, &arp) != DROP_NONE)
+		return;
+	const struct ip_addr sender = ip_addr_from_v4(arp.sender_ip);
+	const struct ip_addr target = ip_addr_from_v4(arp.target_ip);
+	const struct sender from = sender_of(s, frame, len, &arp.sender_mac);
+	note_owner(s, &sender, &from, now);
+	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || !segment_holds(s, &target) ||
+	    (arp.sender_ip == 0 && !defends(s, &target, &from, now)))
+		return;
+	memcpy(reply, frame, sizeof reply);
+	arp_write_reply(reply, &s->config.mac);
+	s->counters.answers += send_marked(s, reply, sizeof reply);
+}
+
+static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *p, struct mono_time now)
+{
+	struct nd_info nd;
+	struct ip_addr target;
+	uint8_t reply[ND_ADVERTISEMENT_BYTES];
+	if (nd_parse(frame, p, &nd) != DROP_NONE)
+		return;
+	const struct mac *mac = nd.has_mac ? &nd.mac : &((const struct eth_header *)frame)->src;
+	const struct sender from = sender_of(s, frame, ETH_BYTES + p->l3_bytes, mac);
+	memcpy(target.bytes, nd.target, sizeof target.bytes);
+	if (nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT)
+		note_owner(s, &target, &from, now);
+	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || !segment_holds(s, &target) ||
+	    (ip6_is_unspecified(nd.src) && !defends(s, &target, &from, now)))
+		return;
+	nd_write_advertisement(reply, &s->config.mac, &nd, mac, ND_HOST, false);
+	s->counters.answers += send_marked(s, reply, sizeof reply);
+}
+
+static void on_hello(struct segment *s, const uint8_t *frame, const struct parsed *p, struct mono_time now)
+{
+	struct hello h;
+	const bool is_valid =
+		hello_decode(frame, p, s->cluster_id, &s->keys, &h) && ip_addr_equal(&h.to, &s->election.addr);
+	struct election_peer *peer = is_valid ? election_lookup(&s->election, &h.from) : NULL;
+	if (peer == NULL) {
+		s->counters.hellos_refused++;
+		return;
+	}
+	election_on_hello(&s->election, peer, &h, now);
+}
+
+void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)
+{
+	struct parsed p = { 0 };
+	if (s->claims.n == 0 || len < ETH_BYTES)
+		return;
+	const uint16_t type = be16_to(frame_ether_type(frame));
+	if (type == ETHER_ARP && is_ip4(s))
+		on_arp(s, frame, len, now);
+	if (type != (is_ip4(s) ? ETHER_IP4 : ETHER_IP6) ||
+	    (is_ip4(s) ? parse_ip4(frame, len, ETH_BYTES, &p) : parse_ip6(frame, len, ETH_BYTES, &p)) != DROP_NONE)
+		return;
+	if (nd_is_nd(frame, &p))
+		on_nd(s, frame, &p, now);
+	else if (hello_has_port(&p))
+		on_hello(s, frame, &p, now);
+}
+
+// ---- sending ----
+
+// Asks who has the target. Without a sender, that is a probe.
+static void ask(struct segment *s, const struct ip_addr *sender, const struct ip_addr *target)
+{
+	uint8_t frame[ND_FRAME_BYTES_MAX];
+	uint32_t len = ARP_FRAME_BYTES;
+	if (is_ip4(s)) {
+		arp_write_request(frame, &s->config.mac, sender != NULL ? ip_addr_to_v4(sender) : 0, ip_addr_to_v4(target),
+		                  NULL);
+	} else if (sender != NULL) {
+		nd_write_solicitation(frame, &s->config.mac, sender->bytes, target->bytes, NULL);
+		len = ND_SOLICITATION_BYTES;
+	} else {
+		nd_write_probe(frame, &s->config.mac, target->bytes);
+		len = ND_PROBE_BYTES;
+	}
+	(void)send_marked(s, frame, len);
+}
+
+// RFC 5227 section 2.3, RFC 4861 section 7.2.6
+static void announce(struct segment *s, const struct ip_addr *vip)
+{
+	uint8_t frame[ND_ADVERTISEMENT_BYTES];
+	struct nd_info of_nobody = { 0 };
+	s->counters.announcements++;
+	if (is_ip4(s)) {
+		ask(s, vip, vip);
+		return;
+	}
+	memcpy(of_nobody.target, vip->bytes, sizeof of_nobody.target);
+	nd_write_advertisement(frame, &s->config.mac, &of_nobody, &s->config.mac, ND_HOST, false);
+	(void)send_marked(s, frame, sizeof frame);
+}
+
+static void greet(struct segment *s, struct election_peer *peer, struct mono_time now)
+{
+	uint8_t frame[SEGMENT_FRAME_BYTES];
+	const struct mac *next_hop = s->config.next_hop;
+	struct hello h = election_greet(&s->election, peer, now);
+	h.mac = s->config.mac;
+	if (next_hop == NULL && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
+		peer->resolve_at = mono_add_us(now, RESOLVE_US);
+		ask(s, &s->election.addr, &peer->addr);
+	}
+	if (s->keys.signing.id == 0 || (next_hop == NULL && !peer->has_mac))
+		return;
+	const uint32_t len =
+		hello_encode(&h, s->cluster_id, &s->keys.signing, next_hop != NULL ? next_hop : &peer->mac, frame);
+	s->counters.hellos_sent += segment_ring_put(s->config.out, frame, len);
+}
+
+struct mono_time segment_step(struct segment *s, struct mono_time now)
+{
+	struct claim_action actions[CLAIM_BURST];
+	struct election *e = &s->election;
+	if (s->claims.n == 0)
+		return mono_from_us(UINT64_MAX);
+	election_expire(e, now);
+	claims_follow(&s->claims, e, now);
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		if (!mono_is_before(now, e->peers[i].greet_at))
+			greet(s, &e->peers[i], now);
+	const uint32_t room = segment_ring_room(s->config.out);
+	const uint32_t n = claims_step(&s->claims, now, actions, room < CLAIM_BURST ? room : CLAIM_BURST);
+	for (uint32_t i = 0; i < n; i++) {
+		if (actions[i].is_probe)
+			ask(s, NULL, &actions[i].vip);
+		else
+			announce(s, &actions[i].vip);
+	}
+	const struct mono_time due = election_due(e);
+	return mono_is_before(due, s->claims.due) ? due : s->claims.due;
+}

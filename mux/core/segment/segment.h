@@ -1,0 +1,51 @@
+// Announces VIPs on the uplink's subnet of one address family: frames and time come in, frames go out (docs/internals/segment.md).
+//
+// election.h says which VIPs this mux holds, and claims.h when it announces them. A segment without VIPs sends nothing.
+// Pure; one owner. Memory: 3.6 MB, of which only the slots in use are touched.
+#pragma once
+
+#include "mux/core/segment/claims.h"
+#include "mux/core/segment/segment_ring.h"
+
+struct segment_config {
+	struct optional_prefix subnet; // with the mux's own address; not set: it has none of this family
+	struct mac mac;
+	const struct mac *next_hop; // takes all hellos; NULL: the segment resolves its peers itself
+	uint64_t random;
+	const struct vip_slots *slots;
+	struct segment_ring *out;
+};
+
+struct segment_counters {
+	uint64_t hellos_sent;
+	uint64_t hellos_refused;
+	uint64_t answers;
+	uint64_t announcements;
+};
+
+struct segment {
+	struct segment_config config;
+	uint64_t cluster_id;
+	struct cluster_keys keys;
+	bool has_new_vips; // since the last commit
+	struct segment_counters counters;
+	struct election election;
+	struct claims claims;
+};
+
+// `s` is all 0. It borrows what the configuration points to.
+void segment_init(struct segment *s, const struct segment_config *config, struct mono_time now);
+
+// Says which VIP the mux could hold in this slot. NULL, or a VIP outside the subnet, stands for none.
+void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip);
+
+// Ends a series of segment_set_vip, and takes the keys and the other muxes from the store.
+void segment_commit(struct segment *s, const struct store *store, struct mono_time now);
+
+// Takes any frame.
+void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now);
+
+// Call it after the functions above and election_set_level, and at the time that it returns.
+struct mono_time segment_step(struct segment *s, struct mono_time now);
+
+bool segment_holds(const struct segment *s, const struct ip_addr *vip);

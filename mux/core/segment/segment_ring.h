@@ -1,0 +1,53 @@
+// Carries ARP, ND and hellos between the first worker, which has the uplink, and the control thread, which runs the segment.
+//
+// Hellos so pass both threads, and stop when either hangs. Threads: each ring has one writer and one reader.
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+#define SEGMENT_FRAME_BYTES 188
+#define SEGMENT_RING_FRAMES 2048 // a power of two
+
+struct segment_frame {
+	uint32_t len;
+	uint8_t data[SEGMENT_FRAME_BYTES];
+};
+
+struct segment_ring {
+	_Atomic uint32_t n_written;
+	struct segment_frame items[SEGMENT_RING_FRAMES];
+	_Atomic uint32_t n_read;
+};
+
+static inline uint32_t segment_ring_room(const struct segment_ring *r)
+{
+	return SEGMENT_RING_FRAMES - (atomic_load_explicit(&r->n_written, memory_order_relaxed) -
+	                              atomic_load_explicit(&r->n_read, memory_order_acquire));
+}
+
+// Cuts a frame that is too long, so that its parser refuses it unless the rest was padding. False: there is no room.
+static inline bool segment_ring_put(struct segment_ring *r, const uint8_t *data, uint32_t len)
+{
+	const uint32_t n = atomic_load_explicit(&r->n_written, memory_order_relaxed);
+	struct segment_frame *frame = &r->items[n % SEGMENT_RING_FRAMES];
+	if (segment_ring_room(r) == 0)
+		return false;
+	frame->len = len < SEGMENT_FRAME_BYTES ? len : SEGMENT_FRAME_BYTES;
+	memcpy(frame->data, data, frame->len);
+	atomic_store_explicit(&r->n_written, n + 1, memory_order_release);
+	return true;
+}
+
+// False: it is empty.
+static inline bool segment_ring_take(struct segment_ring *r, struct segment_frame *ret_frame)
+{
+	const uint32_t n = atomic_load_explicit(&r->n_read, memory_order_relaxed);
+	if (n == atomic_load_explicit(&r->n_written, memory_order_acquire))
+		return false;
+	*ret_frame = r->items[n % SEGMENT_RING_FRAMES];
+	atomic_store_explicit(&r->n_read, n + 1, memory_order_release);
+	return true;
+}

@@ -1,0 +1,97 @@
+#include "mux/io/segment/announce_report.h"
+
+#include <ifaddrs.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+
+static void add_segment(struct announce_status *a, const struct segment *s, struct mono_time now)
+{
+	a->segment_vips += s->claims.n;
+	for (const struct claim *c = s->claims.items; c < s->claims.items + s->claims.n_high; c++) {
+		a->held_vips += claim_is_held(c);
+		if (claim_is_held(c) && a->held != NULL && a->n_held < ANNOUNCE_HELD_MAX)
+			a->held[a->n_held++] = c->vip;
+	}
+	for (const struct election_peer *p = s->election.peers; p < s->election.peers + s->election.n_peers; p++)
+		if (mono_elapsed_us(p->proved, now) >= ELECTION_SILENT_US && a->unheard != NULL &&
+		    a->n_unheard < ANNOUNCE_UNHEARD_MAX)
+			a->unheard[a->n_unheard++] = p->addr;
+}
+
+static bool has_address(const struct ifaddrs *list, const struct ip_addr *addr)
+{
+	const bool is_ip4 = ip_addr_is_v4(addr);
+	for (; list != NULL; list = list->ifa_next) {
+		const void *own = list->ifa_addr;
+		if (own == NULL || list->ifa_addr->sa_family != (is_ip4 ? AF_INET : AF_INET6))
+			continue;
+		if (is_ip4 ? ((const struct sockaddr_in *)own)->sin_addr.s_addr == ip_addr_to_v4(addr)
+		           : memcmp(&((const struct sockaddr_in6 *)own)->sin6_addr, addr, sizeof *addr) == 0)
+			return true;
+	}
+	return false;
+}
+
+// Does the operator bring a BGP VIP here in another way? Packets show a static route, and a local address shows a program such as keepalived. Without
+// "routes", packets from the subnet show nothing: neighbors remember the MAC of a VIP that was on the segment.
+static bool is_brought(const struct announce_status *a, const struct status_facts *f, const struct ip_addr *vip,
+                       struct ifaddrs **addresses)
+{
+	const uint32_t slot = vip_slots_lookup(f->slots, vip);
+	if (slot == VIP_SLOT_NONE)
+		return true; // its update is under way
+	const struct vip_sums sums = vip_counts_sum(&f->workers->vips, slot);
+	const bool is_on_link = announce_is_possible(a, vip, true);
+	if (memcmp(&sums, &f->bases[slot], sizeof sums) != 0 && (a->routing != ROUTING_NONE || !is_on_link))
+		return true;
+	return is_on_link && (*addresses != NULL || getifaddrs(addresses) == 0) && has_address(*addresses, vip);
+}
+
+// The first VIPs get a run each, so that `status` can name them. Later ones are merged: a mux lists all VIPs of other segments.
+static void list_unannounced(struct announce_status *a, const struct status_facts *f)
+{
+	struct ifaddrs *addresses = NULL;
+	struct vip_run *run = NULL;
+	a->unannounced = memory_array(ANNOUNCE_RUNS_MAX, sizeof *a->unannounced);
+	for (uint32_t i = 0; a->unannounced != NULL && i < f->store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(f->store, i);
+		const bool is_on_segment = store_is_on_segment(f->store, vip);
+		if (vip->vm.is_direct || announce_is_possible(a, &vip->vip, is_on_segment) ||
+		    (!is_on_segment && is_brought(a, f, &vip->vip, &addresses))) {
+			run = NULL;
+		} else if (run != NULL && run->is_on_segment == is_on_segment && a->n_unannounced > ANNOUNCE_RUNS_MAX / 2) {
+			run->last = vip->vip;
+		} else if (a->n_unannounced < ANNOUNCE_RUNS_MAX) {
+			run = &a->unannounced[a->n_unannounced++];
+			*run = (struct vip_run){ .first = vip->vip, .last = vip->vip, .is_on_segment = is_on_segment };
+		} else {
+			break;
+		}
+	}
+	if (addresses != NULL)
+		freeifaddrs(addresses);
+}
+
+void announce_report_fill(struct node_status *status, const struct status_facts *f)
+{
+	struct announce_status *a = &status->announce;
+	const struct vip_config *asked = store_lookup_vip(f->store, &status->arrivals.vip);
+	a->routing = (uint8_t)(status->n_sessions > 0 ? ROUTING_BGP : f->routing);
+	a->subnet = f->segments[0].config.subnet;
+	a->subnet6 = f->segments[1].config.subnet;
+	a->unheard = memory_array(ANNOUNCE_UNHEARD_MAX, sizeof *a->unheard);
+	if (status->detail == DETAIL_BRIEF)
+		list_unannounced(a, f);
+	else
+		a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);
+	for (int i = 0; i < 2; i++)
+		add_segment(a, &f->segments[i], f->now);
+	if (a->held != NULL)
+		qsort(a->held, a->n_held, sizeof *a->held, ip_addr_compare_items);
+	if (asked == NULL)
+		return;
+	status->arrivals.is_on_segment = store_is_on_segment(f->store, asked);
+	status->arrivals.is_held = segment_holds(&f->segments[!ip_addr_is_v4(&asked->vip)], &asked->vip);
+}

@@ -1,0 +1,30 @@
+// Has the kernel join the solicited-node groups of IPv6 VIPs, so that switches with MLD snooping deliver their solicitations.
+//
+// The kernel sends the reports and answers queries. It searches its groups linearly, which is why their number is bounded.
+// Threads: the control thread.
+#pragma once
+
+#include "common/model/ip_addr.h"
+#include "mux/core/tables/vip_slots.h"
+
+#define NODE_GROUPS_MAX 4096
+#define NODE_GROUPS_PER_SOCKET 128 // they fit into the smallest default of net.core.optmem_max
+
+struct node_groups {
+	uint32_t link_index;
+	uint32_t n_high; // no place from here on was ever used
+	struct {
+		struct ip_addr addr;
+		uint32_t n_users;
+	} groups[NODE_GROUPS_MAX];
+	int fds[NODE_GROUPS_MAX / NODE_GROUPS_PER_SOCKET];
+	uint16_t places[VIP_SLOTS_MAX]; // of each slot's group, plus 1; 0: it has joined none
+};
+
+// `g` is all 0.
+void node_groups_init(struct node_groups *g, const char *interface);
+void node_groups_fini(struct node_groups *g);
+
+// Does nothing for a slot that has joined. False: there are too many groups, or the kernel refuses.
+bool node_groups_join(struct node_groups *g, uint32_t slot, const struct ip_addr *vip);
+void node_groups_leave(struct node_groups *g, uint32_t slot);

@@ -1,0 +1,239 @@
+#include "mux/io/segment/segment_speaker.h"
+
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/io/long_work.h"
+#include "common/sharing/shared_uplink.h"
+#include "mux/io/segment/node_groups.h"
+
+#define REVIEW_MS 1000
+#define TROUBLE_CONFLICT "vip-conflict"
+#define TROUBLE_MLD "mld-failed"
+
+struct segment_speaker {
+	struct segment_speaker_parts parts;
+	uv_poll_t arrivals;
+	uv_timer_t step;
+	uv_timer_t review;
+	uint32_t n_open_handles;
+	struct segment_port port;
+	struct node_groups groups;
+	struct segment segments[2];
+};
+
+static struct mono_time now_of_clock(void)
+{
+	return mono_from_us(uv_hrtime() / 1000);
+}
+
+static bool has_vips(const struct segment_speaker *s)
+{
+	return s->segments[0].claims.n + s->segments[1].claims.n > 0;
+}
+
+// ---- frames ----
+
+static void on_step(uv_timer_t *timer);
+
+// Frames come first: after a pause of this thread, the peers' hellos are waiting in the ring.
+static void step(struct segment_speaker *s)
+{
+	struct segment_frame frame;
+	const struct mono_time now = now_of_clock();
+	for (uint32_t n = 0; n < SEGMENT_RING_FRAMES && segment_ring_take(&s->port.in, &frame); n++)
+		for (int i = 0; i < 2; i++)
+			segment_on_frame(&s->segments[i], frame.data, frame.len, now);
+	if (!has_vips(s))
+		return;
+	uint64_t wait_us = CLAIM_REFRESH_US;
+	for (int i = 0; i < 2; i++) {
+		const uint64_t us = mono_elapsed_us(now, segment_step(&s->segments[i], now));
+		wait_us = us < wait_us ? us : wait_us;
+	}
+	if (segment_ring_room(&s->port.out) < SEGMENT_RING_FRAMES)
+		dpdk_poller_wake(&s->parts.workers->loops[0]->poller);
+	uv_timer_start(&s->step, on_step, wait_us / 1000 + 1, 0);
+}
+
+static void on_step(uv_timer_t *timer)
+{
+	step(timer->data);
+}
+
+static void on_arrivals(uv_poll_t *poll, int status, int events)
+{
+	struct segment_speaker *s = poll->data;
+	eventfd_t n;
+	(void)eventfd_read(s->port.wake_fd, &n);
+	step(s);
+}
+
+// ---- troubles ----
+
+static void review_conflicts(struct segment_speaker *s)
+{
+	char objects[SEGMENT_CONFLICTS_SHOWN][NAME_BYTES];
+	char text[IP_ADDR_TEXT_BYTES];
+	struct node_troubles *troubles = s->parts.troubles;
+	uint32_t n = 0;
+	for (int i = 0; i < 2; i++) {
+		const struct claims *claims = &s->segments[i].claims;
+		for (const struct claim *c = claims->items; c < claims->items + claims->n_high && n < SEGMENT_CONFLICTS_SHOWN;
+		     c++) {
+			if (!c->is_conflict)
+				continue;
+			(void)text_format(objects[n], NAME_BYTES, "vip %s", ip_addr_format(&c->vip, text));
+			node_trouble_begin(
+				troubles, TROUBLE_CONFLICT, objects[n++], "the machine at %s %s", mac_format(c->foreign.bytes, text),
+				c->is_yielded ? "had this address first, so the mux does not answer for it" : "answers for it, too");
+		}
+	}
+	for (uint32_t i = troubles->list.n; i-- > 0;) {
+		const struct trouble t = troubles->list.items[i];
+		bool is_over = strcmp(t.what, TROUBLE_CONFLICT) == 0;
+		for (uint32_t k = 0; is_over && k < n; k++)
+			is_over = strcmp(t.object, objects[k]) != 0;
+		if (is_over)
+			node_trouble_end(troubles, t.what, t.object);
+	}
+}
+
+// Retries the groups that are missing.
+static void review_groups(struct segment_speaker *s)
+{
+	const struct claims *claims = &s->segments[1].claims;
+	bool has_all = true;
+	long_work_begin(); // a join waits for the kernel's routing lock
+	for (uint32_t slot = 0; has_all && slot < claims->n_high; slot++)
+		has_all = claims->items[slot].edition == 0 || node_groups_join(&s->groups, slot, &claims->items[slot].vip);
+	long_work_end();
+	if (has_all)
+		node_trouble_end(s->parts.troubles, TROUBLE_MLD, "uplink");
+	else
+		node_trouble_begin(s->parts.troubles, TROUBLE_MLD, "uplink",
+		                   "the IPv6 VIPs need more than %d multicast groups, or the kernel refuses one",
+		                   NODE_GROUPS_MAX);
+}
+
+static void on_review(uv_timer_t *timer)
+{
+	struct segment_speaker *s = timer->data;
+	review_conflicts(s);
+	review_groups(s);
+	if (!has_vips(s))
+		uv_timer_stop(timer);
+}
+
+// ---- configuration ----
+
+void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const struct ip_addr *vip)
+{
+	const struct claim *claim6 = &s->segments[1].claims.items[slot];
+	const struct ip_addr before = claim6->vip;
+	for (int i = 0; i < 2; i++)
+		segment_set_vip(&s->segments[i], slot, vip);
+	if (ip_addr_equal(&before, &claim6->vip))
+		return;
+	node_groups_leave(&s->groups, slot);
+	if (claim6->edition != 0)
+		(void)node_groups_join(&s->groups, slot, &claim6->vip); // review_groups reports a failure
+}
+
+void segment_speaker_commit(struct segment_speaker *s)
+{
+	for (int i = 0; i < 2; i++)
+		segment_commit(&s->segments[i], s->parts.store, now_of_clock());
+	workers_set_segment(s->parts.workers, has_vips(s) ? &s->port : NULL);
+	if (has_vips(s) && !uv_is_active((uv_handle_t *)&s->review))
+		uv_timer_start(&s->review, on_review, REVIEW_MS, REVIEW_MS);
+	step(s);
+}
+
+void segment_speaker_set_state(struct segment_speaker *s, enum mux_state state)
+{
+	const enum hello_level level = state == MUX_DRAINING         ? HELLO_DRAINING
+	                               : mux_state_has_routes(state) ? HELLO_SERVING
+	                                                             : HELLO_OUT;
+	for (int i = 0; i < 2; i++)
+		election_set_level(&s->segments[i].election, level);
+	step(s);
+}
+
+bool segment_speaker_attracts(const struct segment_speaker *s)
+{
+	return has_vips(s) && s->segments[0].election.level != HELLO_OUT;
+}
+
+const struct segment *segment_speaker_segments(const struct segment_speaker *s)
+{
+	return s->segments;
+}
+
+// ---- life ----
+
+static void init_segment(struct segment_speaker *s, bool is_ip6, uint64_t random)
+{
+	static const struct mac kernel = { { SHARED_NEXT_HOP } };
+	const struct node_config *node = s->parts.node;
+	const struct ip_prefix *address = node_config_address(node, is_ip6);
+	struct segment_config config = { .mac = s->parts.workers->loops[0]->worker.settings.mac,
+		                             .next_hop = node->uplink_is_shared ? &kernel : NULL,
+		                             .random = random,
+		                             .slots = s->parts.slots,
+		                             .out = &s->port.out };
+	if (address != NULL && node->n_links == 0) // routed links have no segment
+		config.subnet = (struct optional_prefix){ .prefix = *address, .is_set = true };
+	segment_init(&s->segments[is_ip6], &config, now_of_clock());
+}
+
+int segment_speaker_create(uv_loop_t *loop, const struct segment_speaker_parts *parts,
+                           struct segment_speaker **ret_speaker, struct error *err)
+{
+	uint64_t random = 0;
+	struct segment_speaker *s = memory_array(1, sizeof *s);
+	if (s == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	s->parts = *parts;
+	s->port.wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	int code = s->port.wake_fd < 0 ? -errno : uv_random(NULL, NULL, &random, sizeof random, 0, NULL);
+	if (code == 0)
+		code = uv_poll_init(loop, &s->arrivals, s->port.wake_fd);
+	if (code != 0) {
+		if (s->port.wake_fd >= 0)
+			close(s->port.wake_fd);
+		memory_free(s);
+		return error_set(err, ERR_IO, "segment: %s", uv_strerror(code));
+	}
+	init_segment(s, false, random);
+	init_segment(s, true, random);
+	node_groups_init(&s->groups, parts->node->uplink_is_shared ? parts->node->uplink_interface : parts->node->tap);
+	uv_timer_init(loop, &s->step);
+	uv_timer_init(loop, &s->review);
+	s->arrivals.data = s->step.data = s->review.data = s;
+	s->n_open_handles = 3;
+	uv_poll_start(&s->arrivals, UV_READABLE, on_arrivals);
+	*ret_speaker = s;
+	return 0;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	struct segment_speaker *s = handle->data;
+	if (--s->n_open_handles > 0)
+		return;
+	close(s->port.wake_fd);
+	node_groups_fini(&s->groups);
+	memory_free(s);
+}
+
+void segment_speaker_destroy(struct segment_speaker *s)
+{
+	if (s == NULL)
+		return;
+	workers_set_segment(s->parts.workers, NULL);
+	uv_close((uv_handle_t *)&s->arrivals, on_closed);
+	uv_close((uv_handle_t *)&s->step, on_closed);
+	uv_close((uv_handle_t *)&s->review, on_closed);
+}

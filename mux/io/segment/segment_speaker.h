@@ -1,0 +1,44 @@
+// Runs the segments of both families (mux/core/segment/segment.h): their timer, their frames from and to the first worker, and their troubles.
+//
+//   vip-conflict   a machine that is no mux answers for a VIP
+//   mld-failed     the kernel has not joined the solicited-node group of a VIP
+//
+// Without segment VIPs no timer runs, and the worker passes nothing on. Threads: the control thread.
+#pragma once
+
+#include <uv.h>
+
+#include "common/io/node_config.h"
+#include "common/io/node_troubles.h"
+#include "mux/core/routes/announcement.h"
+#include "mux/core/segment/segment.h"
+#include "mux/dpdk/workers.h"
+
+#define SEGMENT_CONFLICTS_SHOWN 8 // other troubles need room, too
+
+struct segment_speaker;
+
+struct segment_speaker_parts { // borrowed; they outlive the speaker
+	const struct node_config *node;
+	struct workers *workers;
+	struct node_troubles *troubles;
+	const struct store *store;
+	const struct vip_slots *slots;
+};
+
+// ERR_NO_MEMORY, ERR_IO.
+NODISCARD int segment_speaker_create(uv_loop_t *loop, const struct segment_speaker_parts *parts,
+                                     struct segment_speaker **ret_speaker, struct error *err);
+void segment_speaker_destroy(struct segment_speaker *s); // NULL is fine
+
+// As segment_set_vip and segment_commit.
+void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const struct ip_addr *vip);
+void segment_speaker_commit(struct segment_speaker *s);
+
+void segment_speaker_set_state(struct segment_speaker *s, enum mux_state state);
+
+// Could neighbors be sending packets for a segment VIP here?
+bool segment_speaker_attracts(const struct segment_speaker *s);
+
+// Those of IPv4 and IPv6, in this order.
+const struct segment *segment_speaker_segments(const struct segment_speaker *s);

@@ -1,0 +1,51 @@
+// Muxes on a simulated switch, with one neighbor that remembers where each VIP was last announced. Time moves in steps of 1 ms.
+#pragma once
+
+#include "mux/core/segment/segment.h"
+
+#define LAN_MUXES 4
+
+struct lan_mux {
+	bool is_up;
+	struct store store; // with the keys and the muxes
+	struct segment *segment;
+	struct segment_ring out;
+	struct mono_time due;
+	uint64_t n_sent;
+};
+
+struct lan {
+	bool is_ip6;
+	unsigned seed;
+	struct mono_time now;
+	uint32_t n_muxes;
+	uint32_t n_vips;
+	struct vip_slots slots; // VIP i has slot i
+	struct lan_mux muxes[LAN_MUXES];
+	uint8_t loss_percent[LAN_MUXES][LAN_MUXES]; // from, to
+	struct segment_frame hellos[LAN_MUXES][LAN_MUXES]; // the last ones, likewise
+	int8_t cache[VIP_SLOTS_MAX]; // the neighbor's: a mux, or -1
+	uint32_t n_answers; // to the neighbor
+	bool has_squatter; // a foreign machine answers probes for VIP 0
+};
+
+// All muxes have just started.
+struct lan *lan_create(bool is_ip6, uint32_t n_muxes, uint32_t n_vips, unsigned seed);
+void lan_destroy(struct lan *l);
+
+// As a new process, with all VIPs.
+void lan_start(struct lan *l, uint32_t mux);
+void lan_set_level(struct lan *l, uint32_t mux, enum hello_level level);
+void lan_set_vip(struct lan *l, uint32_t mux, uint32_t vip, bool is_there);
+void lan_commit(struct lan *l, uint32_t mux);
+void lan_deliver(struct lan *l, uint32_t mux, const struct segment_frame *frame);
+void lan_run(struct lan *l, uint32_t ms);
+
+// The neighbor asks for a VIP, or probes it. Returns the number of answers.
+uint32_t lan_ask(struct lan *l, uint32_t vip, bool is_probe);
+
+// A bit for each running mux that holds the VIP.
+uint32_t lan_holders(const struct lan *l, uint32_t vip);
+
+// Has each VIP one holder, and does the neighbor know it?
+bool lan_is_settled(const struct lan *l);

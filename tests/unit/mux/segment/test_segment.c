@@ -1,0 +1,255 @@
+// Muxes that share the VIPs of a segment.
+#include "tests/support/suite.h"
+
+#include "tests/support/vip_builder.h"
+#include "tests/unit/mux/segment/lan.h"
+
+enum { N_VIPS = 60, TAKEOVER_MS = 145 };
+
+static struct lan *settled(bool is_ip6, uint32_t n_muxes)
+{
+	struct lan *l = lan_create(is_ip6, n_muxes, N_VIPS, 1);
+	lan_run(l, 2000);
+	ck_assert(lan_is_settled(l));
+	return l;
+}
+
+static uint32_t count_held(const struct lan *l, uint32_t mux)
+{
+	return claims_count_held(&l->muxes[mux].segment->claims);
+}
+
+static uint64_t count_announcements(const struct lan *l)
+{
+	uint64_t n = 0;
+	for (uint32_t m = 0; m < l->n_muxes; m++)
+		n += l->muxes[m].segment->counters.announcements;
+	return n;
+}
+
+START_TEST(vips_spread_and_their_holder_answers_defends_and_announces_them)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = settled(is_ip6, 3);
+		for (uint32_t m = 0; m < 3; m++)
+			ck_assert_uint_ge(count_held(l, m), N_VIPS / 6);
+		ck_assert_uint_eq(count_announcements(l), 3 * N_VIPS);
+		for (uint32_t i = 0; i < N_VIPS; i++)
+			ck_assert(lan_ask(l, i, false) == 1 && lan_ask(l, i, true) == 1);
+		lan_run(l, 120000);
+		ck_assert_uint_eq(count_announcements(l), 5 * N_VIPS);
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(only_the_vips_of_a_dead_mux_move_although_its_hellos_are_replayed)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = settled(is_ip6, 3);
+		const struct segment_frame older = l->hellos[0][1];
+		int8_t before[N_VIPS];
+		lan_run(l, 40);
+		memcpy(before, l->cache, sizeof before);
+		l->muxes[0].is_up = false;
+		for (uint32_t ms = 0; ms < 1000; ms++) {
+			lan_deliver(l, 1, ms % 2 == 0 ? &older : &l->hellos[0][1]);
+			lan_run(l, 1);
+			ck_assert(ms < TAKEOVER_MS || lan_is_settled(l));
+		}
+		for (uint32_t i = 0; i < N_VIPS; i++)
+			ck_assert(before[i] == 0 || l->cache[i] == before[i]);
+		lan_start(l, 1); // it has forgotten what it has seen
+		lan_deliver(l, 1, &older);
+		ck_assert_uint_eq(election_count_alive(&l->muxes[1].segment->election), 0);
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(a_draining_mux_answers_until_another_one_does)
+{
+	struct lan *l = settled(false, 2);
+	const uint32_t n = count_held(l, 0);
+	lan_set_level(l, 0, HELLO_DRAINING);
+	ck_assert_uint_eq(count_held(l, 0), n);
+	lan_run(l, 45);
+	ck_assert(lan_is_settled(l) && count_held(l, 0) == 0);
+	lan_set_level(l, 1, HELLO_OUT);
+	lan_run(l, 45);
+	ck_assert(lan_is_settled(l) && count_held(l, 0) == N_VIPS);
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(a_holder_wins_its_neighbors_back_after_a_suspicion_that_it_never_noticed)
+{
+	struct lan *l = settled(false, 2);
+	l->loss_percent[0][1] = 100;
+	lan_run(l, 200);
+	ck_assert_uint_eq(count_held(l, 1), N_VIPS);
+	l->loss_percent[0][1] = 0;
+	lan_run(l, 200);
+	ck_assert_uint_eq(l->muxes[0].segment->election.n_lost, 0);
+	ck_assert(lan_is_settled(l));
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(a_holder_announces_again_when_a_mux_dies_that_held_its_vips_in_doubt)
+{
+	struct lan *l = settled(false, 2);
+	l->loss_percent[0][1] = 100;
+	lan_run(l, 200);
+	l->muxes[1].is_up = false;
+	lan_run(l, TAKEOVER_MS);
+	ck_assert(lan_is_settled(l));
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(an_update_that_reaches_the_muxes_one_by_one_disturbs_no_other_vip)
+{
+	struct lan *l = settled(false, 3);
+	const uint64_t n = count_announcements(l);
+	for (uint32_t m = 0; m < 6; m++) {
+		lan_set_vip(l, m % 3, m < 3 ? 7 : 8, false);
+		lan_run(l, 100);
+	}
+	lan_run(l, 2000);
+	ck_assert_uint_eq(count_announcements(l), n);
+	for (uint32_t m = 0; m < 3; m++) {
+		lan_set_vip(l, m, 7, true);
+		ck_assert_uint_ne(lan_holders(l, 7), 0);
+		lan_run(l, 20);
+	}
+	lan_run(l, 2000);
+	ck_assert_uint_eq(count_announcements(l), n + 3);
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(a_mux_with_an_old_configuration_answers_for_all_and_draws_only_its_share)
+{
+	struct lan *l = settled(false, 2);
+	int8_t before[N_VIPS];
+	memcpy(before, l->cache, sizeof before);
+	l->muxes[0].store.version++;
+	lan_set_vip(l, 0, 0, false);
+	lan_run(l, 3000);
+	ck_assert_uint_eq(count_held(l, 1), N_VIPS);
+	ck_assert_mem_eq(l->cache, before, sizeof before);
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(muxes_one_step_of_the_keys_apart_agree_and_others_hold_everything)
+{
+	struct lan *l = settled(true, 2);
+	for (uint32_t i = 0; i < 12; i++) {
+		const uint32_t m = i < 8 ? i % 2 : 0;
+		struct cluster_keys *keys = &l->muxes[m].store.keys;
+		*keys = cluster_keys_step(keys, &(struct cluster_key){ .node = { true, { (uint8_t)(i / 2) } } });
+		lan_commit(l, m);
+		lan_run(l, 700);
+		ck_assert(i >= 8 ||
+		          l->muxes[0].segment->counters.hellos_refused + l->muxes[1].segment->counters.hellos_refused == 0);
+	}
+	ck_assert(count_held(l, 0) == N_VIPS && count_held(l, 1) == N_VIPS);
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(a_hello_that_is_changed_or_meant_for_another_mux_is_refused)
+{
+	struct lan *l = settled(false, 3);
+	for (uint32_t i = 1; i <= HELLO_BYTES; i++) {
+		struct segment_frame f = l->hellos[0][1];
+		f.data[f.len - i] ^= 1;
+		lan_deliver(l, 1, &f);
+	}
+	lan_deliver(l, 1, &l->hellos[0][2]);
+	ck_assert_uint_eq(l->muxes[1].segment->counters.hellos_refused, HELLO_BYTES + 1);
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(an_address_in_use_is_left_alone_but_a_latecomer_takes_no_vip_away)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = lan_create(is_ip6, 1, 2, 1);
+		const struct claim *claim = &l->muxes[0].segment->claims.items[0];
+		l->has_squatter = true;
+		lan_run(l, 10000);
+		ck_assert(claim->is_conflict && l->cache[0] == -1 && lan_ask(l, 0, false) == 0 && l->cache[1] == 0);
+		l->has_squatter = false;
+		lan_run(l, 4100);
+		ck_assert(!claim->is_conflict && lan_is_settled(l));
+		l->has_squatter = true;
+		lan_run(l, 62000);
+		ck_assert(claim->is_conflict && lan_ask(l, 0, false) == 1);
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(a_mux_that_starts_takes_no_unknown_mux_for_a_foreign_machine)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = settled(is_ip6, 2);
+		for (uint32_t m = 0; m < 2; m++) {
+			struct change forget = test_delete(OBJECT_MUX, m == 0 ? "b" : "a");
+			ck_assert_int_eq(store_apply(&l->muxes[m].store, &forget), 0);
+		}
+		lan_commit(l, 0);
+		lan_start(l, 1);
+		lan_run(l, 300);
+		ck_assert_uint_eq(count_held(l, 1), N_VIPS);
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(a_mux_without_vips_in_its_subnet_sends_nothing)
+{
+	static const char *const outside[] = { "10.1.0.5", "10.0.0.0", "10.0.255.255", "2001:db8::5" };
+	struct lan *l = lan_create(false, 2, 0, 1);
+	for (uint32_t i = 0; i < 4; i++) {
+		const struct ip_addr vip = test_addr(outside[i]);
+		segment_set_vip(l->muxes[0].segment, i, &vip);
+	}
+	lan_commit(l, 0);
+	lan_run(l, 2000);
+	ck_assert_uint_eq(l->muxes[0].n_sent, 0);
+	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(the_most_vips_are_announced_at_a_pace_and_those_that_moved_come_first)
+{
+	struct lan *l = lan_create(false, 2, LIMIT_VIPS, 1);
+	lan_run(l, 55000);
+	ck_assert(lan_is_settled(l));
+	const uint32_t ms = count_held(l, 0) * 1000 / CLAIM_FRAMES_PER_S;
+	l->muxes[0].is_up = false;
+	lan_run(l, ms - 200);
+	ck_assert(count_held(l, 1) == LIMIT_VIPS && !lan_is_settled(l));
+	lan_run(l, 400);
+	ck_assert(lan_is_settled(l));
+	lan_destroy(l);
+}
+END_TEST
+
+SUITE_MAIN("segment", a_mux_that_starts_takes_no_unknown_mux_for_a_foreign_machine,
+           vips_spread_and_their_holder_answers_defends_and_announces_them,
+           only_the_vips_of_a_dead_mux_move_although_its_hellos_are_replayed,
+           a_draining_mux_answers_until_another_one_does,
+           a_holder_wins_its_neighbors_back_after_a_suspicion_that_it_never_noticed,
+           a_holder_announces_again_when_a_mux_dies_that_held_its_vips_in_doubt,
+           an_update_that_reaches_the_muxes_one_by_one_disturbs_no_other_vip,
+           a_mux_with_an_old_configuration_answers_for_all_and_draws_only_its_share,
+           muxes_one_step_of_the_keys_apart_agree_and_others_hold_everything,
+           a_hello_that_is_changed_or_meant_for_another_mux_is_refused,
+           an_address_in_use_is_left_alone_but_a_latecomer_takes_no_vip_away,
+           a_mux_without_vips_in_its_subnet_sends_nothing,
+           the_most_vips_are_announced_at_a_pace_and_those_that_moved_come_first)
