@@ -236,6 +236,7 @@ ananta_library(manager_cli SOURCES
   cli/documents/plan_print.c
   cli/documents/settings_edit.c
   cli/documents/settings_json.c
+  cli/documents/unannounced.c
   cli/documents/vip_json.c
   cli/documents/yaml_source.c
   cli/documents/yaml_tree.c
@@ -263,6 +264,7 @@ ananta_library(manager_cli SOURCES
   cli/status/drained_hosts.c
   cli/status/findings.c
   cli/status/gather.c
+  cli/status/judge_announcing.c
   cli/status/judge_clocks.c
   cli/status/judge_loss.c
   cli/status/judge_managers.c
@@ -281,6 +283,7 @@ ananta_library(manager_cli SOURCES
   cli/views/host_reach.c
   cli/views/mux_drain.c
   cli/views/path_table.c
+  cli/views/segment_view.c
   cli/views/session_table.c
   cli/views/snat_show.c
   cli/views/traffic_fetch.c

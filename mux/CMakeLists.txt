@@ -33,6 +33,10 @@ ananta_pure_library(mux_core SOURCES
   core/routes/announcement.c
   core/routes/bfd_down.c
   core/routes/watchdog.c
+  core/segment/claims.c
+  core/segment/election.c
+  core/segment/hello.c
+  core/segment/segment.c
   core/tables/dip_users.c
   core/tables/endpoint_table.c
   core/tables/handle_sweep.c
@@ -67,6 +71,9 @@ ananta_library(mux_io SOURCES
   io/gateway_watch.c
   io/last_state.c
   io/path_prober.c
+  io/segment/announce_report.c
+  io/segment/node_groups.c
+  io/segment/segment_speaker.c
   io/source_switch.c
   io/status.c
   io/telemetry.c

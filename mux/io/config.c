@@ -80,9 +80,12 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	node_config_default_tap(&ret_config->node, ROLE_MUX);
 	read_encap_sources(&ret_config->node, &r);
 	ret_config->routes = (struct routes_config){ .table = SHARED_MUX_TABLE, .interface = SHARED_MUX_TUN };
-	if (!ret_config->node.uplink_is_shared || json_reader_has(&r, "routes"))
+	ret_config->routing = json_reader_has(&r, "routes") ? ROUTING_OTHER : ROUTING_NONE;
+	if (ret_config->routing != ROUTING_NONE || (json_reader_has(&r, "bgp") && !ret_config->node.uplink_is_shared))
 		routes_config_read(&ret_config->routes, &ret_config->node, &r);
 	bgp_config_read(&ret_config->bgp, &ret_config->node, &r);
+	if (ret_config->bgp.mode != BGP_UNMANAGED)
+		ret_config->routing = ROUTING_BGP;
 	json_reader_u64_or(&r, "workers", 1, MUX_WORKERS_MAX, &n_workers);
 	if (ret_config->node.uplink_is_shared && n_workers > 1)
 		json_reader_fail(&r, "workers", "must be 1 on a shared uplink: more workers need an interface of their own");

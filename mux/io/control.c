@@ -16,6 +16,7 @@
 #include "mux/io/path_prober.h"
 #include "common/bgp/session_watch.h"
 #include "common/io/long_work.h"
+#include "mux/io/segment/announce_report.h"
 #include "mux/io/source_switch.h"
 #include "mux/io/status.h"
 #include "mux/io/telemetry.h"
@@ -29,6 +30,7 @@ struct control {
 	struct manager_link *link;
 	struct updater updater;
 	struct vip_announcer *announcer;
+	struct segment_speaker *speaker;
 	struct vip_sums bases[VIP_SLOTS_MAX]; // what a slot had counted before it was this VIP's
 	struct last_state *last_state; // NULL: nothing is remembered
 	struct telemetry *telemetry;
@@ -78,12 +80,17 @@ static void fill_status(struct node_status *s, void *user)
 		                          .slots = &c->updater.tables.slots,
 		                          .bases = c->bases,
 		                          .saved_version = last_state_saved_version(c->last_state),
+		                          .segments = segment_speaker_segments(c->speaker),
+		                          .routing = c->parts.config->routing,
+		                          .now = now_of_clock(),
 		                          .paths = path_prober_paths(c->prober) };
 	status_fill(s, &facts);
 	if (s->vip_page <= 1)
 		telemetry_fill(c->telemetry, s);
 	node_troubles_fill(&c->troubles, s);
 	session_watch_fill(c->sessions, s);
+	if (s->vip_page <= 1)
+		announce_report_fill(s, &facts);
 }
 
 // Unasked, and without counters.
@@ -105,6 +112,7 @@ static void tell_state(struct control *c)
 	log_info("state", "from=%s to=%s announced=%u", mux_state_name(c->told_state), mux_state_name(state),
 	         c->parts.routes->counts.n_announced);
 	c->told_state = state;
+	segment_speaker_set_state(c->speaker, state);
 	tell_leader(c);
 }
 
@@ -257,7 +265,7 @@ static void on_published(const struct tables_change *change, void *user)
 	path_prober_on_hosts(c->prober, &c->updater.store, change);
 	source_switch_on_config(c->source_switch);
 	apply_drain_mark(c);
-	if (c->updater.staged.is_snapshot || announcement_state(&c->announcement) != state)
+	if (change->is_all || announcement_state(&c->announcement) != state)
 		announce(c);
 	else
 		vip_announcer_on_change(c->announcer, change);
@@ -457,9 +465,20 @@ static int take_captures(struct control *c, struct error *err)
 	return capture_node_create(c->loop, &parts, &c->capture) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
+static int join_segment(struct control *c, struct error *err)
+{
+	const struct segment_speaker_parts parts = { .node = &c->parts.config->node,
+		                                         .workers = c->parts.workers,
+		                                         .troubles = &c->troubles,
+		                                         .store = &c->updater.store,
+		                                         .slots = &c->updater.tables.slots };
+	return segment_speaker_create(c->loop, &parts, &c->speaker, err);
+}
+
 static int announce_vips(struct control *c, struct error *err)
 {
 	const struct vip_announcer_parts parts = { .routes = c->parts.routes,
+		                                       .speaker = c->speaker,
 		                                       .announcement = &c->announcement,
 		                                       .gateways = c->gateways,
 		                                       .store = &c->updater.store,
@@ -552,6 +571,8 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 	if (code == 0)
 		code = watch_sessions(c, err);
 	if (code == 0)
+		code = join_segment(c, err);
+	if (code == 0)
 		code = announce_vips(c, err);
 	if (code == 0)
 		code = watch_kernel(c, err);
@@ -576,7 +597,7 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 void control_drain(struct control *c, uint32_t timeout_ms, control_drained_fn on_drained, void *user)
 {
 	announcement_stop(&c->announcement, vip_packets(c), now_of_clock());
-	bool waits = timeout_ms > 0 && c->parts.routes->counts.n_announced > 0;
+	bool waits = timeout_ms > 0 && (c->parts.routes->counts.n_announced > 0 || segment_speaker_attracts(c->speaker));
 	if (!waits)
 		c->announcement.is_quiet = true;
 	announce(c);
@@ -621,6 +642,7 @@ void control_destroy(struct control *c)
 	long_work_end();
 	kernel_watch_destroy(c->kernel);
 	vip_announcer_destroy(c->announcer);
+	segment_speaker_destroy(c->speaker);
 	telemetry_destroy(c->telemetry);
 	path_prober_destroy(c->prober);
 	source_switch_destroy(c->source_switch);

@@ -35,6 +35,7 @@
 	X(refused_tcp, COUNTER, "Connection attempts answered with a RST for endpoints that refuse.") \
 	X(refused_no_endpoint, COUNTER, "Packets to a port or protocol without an endpoint that were answered with a RST or an ICMP error.") \
 	X(refused_udp, COUNTER, "Datagrams answered with ICMP port unreachable for endpoints that refuse.") \
+	X(segment_hellos_received, COUNTER, "Hellos received, including refused ones.") \
 	X(to_tap_packets, COUNTER, "Packets to the mux itself, passed to its kernel.") \
 	X(from_tap_packets, COUNTER, "Packets from the mux's kernel, sent to the uplink.") \
 	X(handed_over_packets, COUNTER, "Frames passed to another worker.")
@@ -72,7 +73,6 @@
 	X(segment_peers, GAUGE, "Other muxes with which the mux exchanges hellos, counted once for each address family.") \
 	X(segment_peers_lost, COUNTER, "Times that another mux's hellos stopped.") \
 	X(segment_hellos_sent, COUNTER, "Hellos sent to other muxes.") \
-	X(segment_hellos_received, COUNTER, "Hellos received, including refused ones.") \
 	X(segment_hellos_refused, COUNTER, "Hellos that were malformed, wrongly signed, or not from a mux of the subnet.") \
 	X(segment_answers, COUNTER, "ARP requests and neighbor solicitations answered for VIPs.") \
 	X(segment_announcements, COUNTER, "Gratuitous ARP requests and unsolicited neighbor advertisements sent for VIPs.") \

@@ -14,6 +14,7 @@
 #include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/documents/settings_edit.h"
+#include "manager/cli/documents/unannounced.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/transaction.h"
 
@@ -50,6 +51,7 @@ static json_t *make_plan(struct apply *a, const struct store *after)
 	schema_ask_for_nodes(a->cli, &a->state);
 	json_t *plan = plan_make(&a->state, after, &a->diff.changes, a->diff.n_unchanged, has_hosts ? &hosts : NULL);
 	node_list_fini(&hosts);
+	unannounced_warn_in_plan(a->cli->client, &a->state, &a->diff.changes, plan);
 	return plan;
 }
 
@@ -309,6 +311,7 @@ static enum status submit_all(struct apply *a)
 		int code = (is_last_resort ? submit_documents : submit)(a, &version, &err);
 		if (code == 0) {
 			schema_step_report(&a->schema);
+			unannounced_warn(a->cli->client, &a->state, &a->diff.changes, a->warnings);
 			return report(a, version, a->warnings);
 		}
 		bool may_be_late = code == ERR_CONFLICT || code == ERR_NOT_FOUND;

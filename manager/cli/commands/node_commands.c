@@ -10,6 +10,7 @@
 #include "manager/cli/views/host_reach.h"
 #include "manager/cli/views/mux_drain.h"
 #include "manager/cli/views/path_table.h"
+#include "manager/cli/views/segment_view.h"
 #include "manager/cli/views/session_table.h"
 #include "manager/cli/views/trouble_table.h"
 #include "manager/cli/views/vm_address.h"
@@ -93,6 +94,7 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 	json_object_set_new(document, "drained_since", drain != NULL ? cli_json_time(drain->info.since_ms) : json_null());
 	json_object_set_new(document, "hosts_not_reached", path_table_json(node));
 	json_object_set_new(document, "bgp", session_table_json(node));
+	segment_view_put_mux(document, node);
 }
 
 static void put_host_facts(json_t *document, const struct store *state, const struct node_status *node)
@@ -224,6 +226,7 @@ static void print_node_text(const struct store *state, const struct node_status 
 	if (node->role == ROLE_MUX) {
 		printf("lag      %llu\n", (unsigned long long)node_find_lag(state, node));
 		print_encap_sources(info, node);
+		segment_view_print_mux(node);
 	}
 	printf("program  %s\n\n", node->program_version);
 	trouble_table_print(node);

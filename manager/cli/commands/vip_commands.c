@@ -11,12 +11,14 @@
 #include "manager/cli/commands/vip_status.h"
 #include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
+#include "manager/cli/documents/unannounced.h"
 #include "manager/cli/documents/vip_json.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
 #include "manager/cli/views/traffic_fetch.h"
+#include "manager/cli/views/segment_view.h"
 #include "manager/cli/views/vip_arrivals.h"
 #include "manager/cli/views/vip_health.h"
 #include "manager/cli/views/vip_traffic.h"
@@ -36,6 +38,7 @@ static int find_warnings(struct cli *cli, struct vip_config vip, uint32_t schema
 	schema_ask_for_nodes(cli, &state);
 	if (!is_made || store_apply(&state, &(struct change){ .key = put.key, .is_delete = true }) == 0)
 		*ret_warnings = plan_warnings(&state, &(struct change_list){ 1, 1, &put }, schema, (uint64_t)time(NULL) * 1000);
+	unannounced_warn(cli->client, &state, &(struct change_list){ 1, 1, &put }, *ret_warnings);
 	store_fini(&state);
 	return 0;
 }
@@ -451,13 +454,18 @@ static void print_naming(const struct vip_config *vip)
 		printf("label    %s=%s\n", vip->labels[i].key, vip->labels[i].value);
 }
 
-static void print_vip_text(const struct store *state, const struct vip_config *vip)
+// `muxes` is empty unless they were asked who holds a segment VIP.
+static void print_vip_text(const struct store *state, const struct vip_config *vip, const struct node_list *muxes)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	char text[SEGMENT_VIEW_TEXT_BYTES];
 	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", ip_addr_format(&vip->vip, text), vip->tenant, vip->drain_s);
 	print_naming(vip);
 	if (vip->refuses_when_down)
 		puts("down     new connections are refused when all DIPs of an endpoint are unhealthy");
+	if (muxes->n > 0)
+		printf("announce segment: %s\n", segment_view_format(muxes, &vip->vip, text));
+	else if (vip->announce != ANNOUNCE_DEFAULT)
+		printf("announce %s\n", vip->announce == ANNOUNCE_BGP ? "bgp" : "segment");
 	vip_away_print(state, &vip->vip);
 	if (vip->avoids_fastpath)
 		puts("fastpath off");
@@ -477,13 +485,18 @@ static void print_vip_text(const struct store *state, const struct vip_config *v
 }
 
 // What `vip apply` accepts; it ignores "status".
-static void print_vip_json(const struct store *state, const struct vip_config *vip, json_t *traffic)
+static void print_vip_json(const struct store *state, const struct vip_config *vip, const struct node_list *muxes,
+                           json_t *traffic)
 {
 	json_t *document = vip_json_make(vip);
 	json_t *status = vip_status_make(state, vip);
 	if (vip_config_has_vm(vip)) {
 		status = status != NULL ? status : json_object();
 		json_object_set_new(status, "vm", vm_address_make_status(state, vip));
+	}
+	if (muxes->n > 0) {
+		status = status != NULL ? status : json_object();
+		json_object_set_new(status, "held_by", segment_view_holders(muxes));
 	}
 	if (traffic != NULL) {
 		status = status != NULL ? status : json_object();
@@ -506,7 +519,7 @@ static enum status show_version(struct cli *cli, const struct ip_addr *addr)
 	if (cli->options->is_json)
 		cli_print_json(vip_json_make(vip));
 	else
-		print_vip_text(&nothing, vip);
+		print_vip_text(&nothing, vip, &(struct node_list){ 0 });
 	vip_config_destroy(vip);
 	return STATUS_DONE;
 }
@@ -527,6 +540,10 @@ static enum status show_vip(struct cli *cli, const char *operand)
 		cli_complain("vip: %s is not configured; `anantactl vip list` shows those that are", operand);
 		return STATUS_REFUSED;
 	}
+	struct node_list muxes = { 0 };
+	struct error err = { 0 };
+	if (store_is_on_segment(state, vip) && vip_arrivals_ask(cli->client, &addr, &muxes, &err) != 0)
+		return cli_report(&err);
 	// Scripts compare the JSON, so it has counters only on request.
 	json_t *traffic = NULL;
 	if (!cli->options->is_json || options_has(cli->options, OPTION_VERBOSE))
@@ -534,12 +551,13 @@ static enum status show_vip(struct cli *cli, const char *operand)
 	if (cli->options->is_json) {
 		if (traffic != NULL)
 			vip_arrivals_put(cli, &addr, traffic);
-		print_vip_json(state, vip, traffic);
+		print_vip_json(state, vip, &muxes, traffic);
 	} else {
-		print_vip_text(state, vip);
+		print_vip_text(state, vip, &muxes);
 		vip_traffic_print(traffic);
 		vip_arrivals_print(cli, &addr);
 	}
+	node_list_fini(&muxes);
 	json_decref(traffic);
 	return status;
 }

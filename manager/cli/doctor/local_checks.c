@@ -27,9 +27,9 @@ static void read_node(struct machine *m, json_t *root, struct error *err)
 	const char *socket = json_string_value(json_object_get(root, "local_socket"));
 	json_reader_init(&r, root, "", err);
 	node_config_read(&m->node, &r); // the program itself reads the rest
-	if (routes == NULL && m->node.uplink_is_shared)
+	if (routes == NULL)
 		interface = SHARED_MUX_TUN;
-	const bool is_mux = (routes != NULL || m->node.uplink_is_shared) && socket == NULL; // a host may have routes, too
+	const bool is_mux = socket == NULL; // an agent must have one
 	m->program = is_mux ? PROGRAM_MUX : PROGRAM_AGENT;
 	node_config_default_tap(&m->node, is_mux ? ROLE_MUX : ROLE_AGENT);
 	m->tls_dir = m->node.tls_dir;

@@ -24,6 +24,11 @@ static const struct finding_kind findings_kinds[] = {
 	{ "foreign-nodes", FAIL, SUBJECT_MANAGERS,
 	  "`anantactl events` names the nodes; if they belong elsewhere, correct `managers` in their configuration" },
 	{ "no-mux", FAIL, SUBJECT_MUXES, "start a mux, or end its drain with `anantactl mux undrain`" },
+	{ "vip-unannounced", FAIL, SUBJECT_VIPS,
+	  "use \"announce\": \"segment\" inside the muxes' subnet, and BGP outside it: docs/guides/segment.md" },
+	{ "vip-conflict", FAIL, SUBJECT_ADDRESSES,
+	  "give the VIP or that machine another address. A server with the VIP on lo needs arp_ignore=1 and "
+	  "arp_announce=2" },
 	{ "endpoint-down", FAIL, SUBJECT_VIPS,
 	  "attach the DIPs with `anantactl host attach`, or repair what their probes find" },
 	{ "vm-down", FAIL, SUBJECT_VIPS,
@@ -98,6 +103,9 @@ static const struct finding_kind findings_kinds[] = {
 	{ "mux-overloaded", WARN, SUBJECT_MUXES, "see whose packets they are, give the mux more workers, or add muxes" },
 	{ "vip-away", WARN, SUBJECT_VIPS, "when the flood is over: `anantactl vip restore`" },
 	{ "pool-full", WARN, SUBJECT_VIPS, "add addresses with `anantactl pool set`, or delete VIPs" },
+	{ "segment-parted", WARN, SUBJECT_MUXES,
+	  "let UDP port 7405 pass between the muxes, and check the switch for port isolation" },
+	{ "mld-failed", WARN, SUBJECT_MUXES, "switch MLD snooping off on the segment, or announce some IPv6 VIPs by BGP" },
 	{ "mux-unused", WARN, SUBJECT_ECMP, "let the routers spread over all routes of a VIP (ECMP, BGP multipath)" },
 	{ "clock-differs", WARN, SUBJECT_CLOCKS, "run chrony or systemd-timesyncd on all machines" },
 	{ "certificate-ends", WARN, SUBJECT_CERTIFICATES, "issue a new one with `anantactl pki issue`" },
@@ -178,6 +186,8 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		code = judge_nodes(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = judge_loss(facts, &f);
+	if (code == 0 && facts->state != NULL)
+		code = judge_announcing(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = judge_vips(facts, &f);
 	if (code == 0 && facts->state != NULL)

@@ -8,6 +8,7 @@
 #include "common/packet/drop.h"
 #include "common/packet/headers.h"
 #include "manager/cli/views/dip_health.h"
+#include "manager/cli/views/segment_view.h"
 #include "manager/cli/views/vip_arrivals.h"
 
 static const char *const verdict_names[] = {
@@ -168,7 +169,8 @@ json_t *explain_view_json(const struct explain_trace *t)
 	put_text(o, "result", t->err.code == 0 && end != NULL ? verdict_name(end->verdict) : "");
 	put_text(o, "reason", end != NULL ? end->reason : "");
 	put_text(o, "error", t->err.code != 0 ? t->err.text : "");
-	json_object_set_new(o, "announced_by", make_announcing(t->muxes));
+	json_object_set_new(o, "announced_by",
+	                    segment_view_applies(t->muxes) ? segment_view_holders(t->muxes) : make_announcing(t->muxes));
 	json_object_set_new(o, "over_limits", json_boolean(find_arrivals(t).is_limited));
 	json_object_set_new(o, "over_fair_share", json_boolean(find_arrivals(t).is_over_share));
 	json_object_set_new(o, "mux", make_mux(t));
@@ -209,7 +211,7 @@ static void format_announcing(const struct node_list *muxes, char *buf, size_t s
 
 static void say_route(const struct explain_trace *t)
 {
-	char muxes[4 * NAME_BYTES];
+	char muxes[SEGMENT_VIEW_TEXT_BYTES];
 	char vip[IP_ADDR_TEXT_BYTES];
 	uint32_t n;
 	ip_addr_format(&t->query.dst, vip);
@@ -223,6 +225,8 @@ static void say_route(const struct explain_trace *t)
 		say("route", "%s is black-holed: no mux announces it", vip);
 	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != NULL)
 		say("route", "%s is diverted: routers send its packets to be scrubbed first", vip);
+	else if (segment_view_applies(t->muxes))
+		say("route", "%s", segment_view_format(t->muxes, &t->vip->vip, muxes));
 	else if (n == 0)
 		say("route", "no mux announces %s: its packets do not come here", vip);
 	else if (n == 1)

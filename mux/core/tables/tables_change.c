@@ -51,8 +51,9 @@ static int note_vip(struct tables_change *c, const struct ip_addr *vip)
 
 static bool has_other_route(const struct vip_config *old, const struct change *change)
 {
-	return old == NULL || (!change->is_delete && (old->vm.is_direct != change->vip->vm.is_direct ||
-	                                              old->vm.prefix_bits != change->vip->vm.prefix_bits));
+	return old == NULL || (!change->is_delete &&
+	                       (old->announce != change->vip->announce || old->vm.is_direct != change->vip->vm.is_direct ||
+	                        old->vm.prefix_bits != change->vip->vm.prefix_bits));
 }
 
 int tables_change_note(struct tables_change *c, const struct store *store, const struct change *change)
@@ -68,8 +69,11 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 	case OBJECT_MUX_DRAIN: c->announces = true; break;
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE: c->announces = true; return note_vip(c, &change->key.addr);
+	case OBJECT_SETTINGS: // the others are always taken over
+		c->is_all |=
+			store->settings.announces_on_segment != (!change->is_delete && change->settings.announces_on_segment);
+		break;
 	case OBJECT_KEYS: // always taken over
-	case OBJECT_SETTINGS: // likewise
 	case OBJECT_MUX:
 	case OBJECT_DRAIN:
 	case OBJECT_BINDING:
