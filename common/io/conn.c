@@ -400,7 +400,8 @@ int conn_connect(uv_loop_t *loop, const struct conn_config *config, struct conn 
 	if (!is_pipe && conn_add_tls(c, config->credentials, false) == 0)
 		tls_session_introduce(c->tls, &(struct hello){ .seeks_leader = config->seeks_leader,
 		                                               .is_patient = config->is_patient,
-		                                               .is_urgent = config->is_urgent });
+		                                               .is_urgent = config->is_urgent,
+		                                               .is_newcomer = credentials_are_pinned(config->credentials) });
 	if (c->tls != NULL && config->is_to_agent)
 		tls_session_expect_agent(c->tls);
 	(void)text_format(c->peer, sizeof c->peer, "%s", config->address);

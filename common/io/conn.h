@@ -117,10 +117,20 @@ void conn_refresh(struct credentials *credentials);
 
 struct conn_listener;
 
+// Clients that ask to join (common/tls/hello.h) are the one exception to certificates on both sides, and have a handler of their own. Their
+// handshakes count against their address like failed ones, and they are closed after CONN_NEWCOMER_BYTES.
+#define CONN_NEWCOMER_BYTES 8192
+struct conn_newcomers {
+	bool (*are_welcome)(void *user); // if not, they need a certificate like all others
+	void (*on_accept)(struct conn *c, void *user);
+	struct conn_handler handler;
+};
+
 struct conn_listener_config {
 	const char *address; // as conn_connect, and so are the next two
 	struct credentials *credentials;
 	const struct conn_handler *handler;
+	const struct conn_newcomers *newcomers; // may be NULL
 	uint32_t n_threads; // that do the arithmetic of handshakes, up to 4; 0: the loop does
 	uint32_t max_conns; // more are closed at once, and counted; those go first that have not shown yet who they are
 	bool (*leads)(void *user); // whether connections that seek a leader are let in; NULL: they are

@@ -91,11 +91,14 @@ void conn_listener_release(struct conn *c)
 void conn_listener_admit(struct conn *c)
 {
 	struct conn_listener *l = c->listener;
-	conn_turns_on_secured(c);
-	c->handler = l->config.handler;
+	if (c->is_newcomer) // it has proven nothing
+		conn_turns_remove(c);
+	else
+		conn_turns_on_secured(c);
+	c->handler = c->is_newcomer ? &l->config.newcomers->handler : l->config.handler;
 	conn_open(c);
 	(void)conn_send(c, &(struct message){ .type = MESSAGE_PING }); // the first word, for which the client waits
-	l->config.on_accept(c, l->config.user);
+	(c->is_newcomer ? l->config.newcomers->on_accept : l->config.on_accept)(c, l->config.user);
 }
 
 // ---- accepting ----

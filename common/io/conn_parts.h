@@ -48,6 +48,8 @@ struct conn {
 	bool is_patient; // waits for as long as it is told to,
 	bool awaits_leader; // and until it is known who leads
 	bool is_charged; // its handshake counts against its address
+	bool is_newcomer; // and was welcome
+	size_t newcomer_bytes; // that it has sent since its first word
 	uint8_t rank; // enum conn_rank
 	struct ip_addr addr; // of the peer, if it was accepted
 	uint64_t accepted_ms;

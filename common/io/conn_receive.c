@@ -53,12 +53,22 @@ static void deliver(struct conn *c, const uint8_t *bytes, size_t n)
 	message_fini(&m);
 }
 
+static bool refuse_excess(struct conn *c, size_t n)
+{
+	if (!c->is_newcomer || n <= CONN_NEWCOMER_BYTES)
+		return false;
+	conn_fail(c, ERR_MALFORMED, "it sends more than a request to join");
+	return true;
+}
+
 // Room for the frame that begins the buffer; without one, the buffer shrinks to what idle connections need.
 static bool fit_buffer(struct conn *c)
 {
 	size_t want = CONN_RX_BYTES;
 	if (c->rx_n >= CONN_HEADER_BYTES) {
 		size_t n = frame_bytes(c->rx);
+		if (refuse_excess(c, n))
+			return false;
 		if (n > MESSAGE_MAX_BYTES) {
 			conn_fail(c, ERR_MALFORMED, "a frame of more than 1 MiB");
 			return false;
@@ -157,6 +167,10 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		return;
 	}
 	if (c->state != CONN_OPEN && c->state != CONN_SECURING && c->state != CONN_WAITING)
+		return;
+	if (c->is_newcomer)
+		c->newcomer_bytes += (size_t)n;
+	if (refuse_excess(c, c->newcomer_bytes))
 		return;
 	c->last_rx_ms = uv_now(stream->loop);
 	if (c->state == CONN_OPEN) // a handshake has its time as a whole, however often a few bytes of it come

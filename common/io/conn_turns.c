@@ -114,6 +114,8 @@ void conn_turns_add(struct conn_listener *l, struct conn *c)
 
 static enum conn_rank rank_of(const struct hello *hello)
 {
+	if (hello->is_newcomer)
+		return CONN_USUAL;
 	if (hello->is_patient)
 		return hello->is_urgent ? CONN_URGENT : CONN_PATIENT;
 	return hello->seeks_leader || hello->is_urgent ? CONN_FIRST : CONN_USUAL;
@@ -278,6 +280,10 @@ static void begin(struct conn_listener *l, struct conn *c)
 		conn_fail(c, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
+	c->is_newcomer = l->config.newcomers != NULL && hello_read(hello, n).is_newcomer &&
+	                 l->config.newcomers->are_welcome(l->config.user);
+	if (c->is_newcomer)
+		tls_session_welcome_newcomer(c->tls);
 	if (!leads(l))
 		tls_session_turn_seekers_away(c->tls);
 	conn_handshake(c, hello, n);

@@ -385,6 +385,7 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 		if (changes->items[i].key.kind == OBJECT_STANDING)
 			note_standing(l, &changes->items[i]);
 	}
+	manager_list_save(&l->managers);
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (changes->items[i].key.kind == OBJECT_CLUSTER && !changes->items[i].is_delete)
 			l->config.subscribe.cluster_id = changes->items[i].cluster.cluster_id;
@@ -869,6 +870,8 @@ int manager_link_create(uv_loop_t *loop, const struct manager_link_config *confi
 		memory_free(l);
 		return code;
 	}
+	if (config->managers_dir != NULL)
+		manager_list_load(&l->managers, config->managers_dir);
 	uv_timer_init(loop, &l->retry);
 	uv_timer_init(loop, &l->deadlines);
 	uv_timer_init(loop, &l->review);

@@ -47,6 +47,7 @@ struct manager_link_handler {
 struct manager_link_config {
 	const char *const *managers; // ADDRESS:PORT, copied
 	uint32_t n_managers;
+	const char *managers_dir; // for manager_list_load; may be NULL
 	struct credentials *credentials; // a reference is taken
 	bool subscribes;
 	bool status_varies; // of an agent: its brief status is checked for changes twice a second (status_report.h)

@@ -2,6 +2,11 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
+#include "common/io/log.h"
+
+#define SAVED_FILE "managers"
+
 int manager_list_init(struct manager_list *l, uint32_t n, const char *const *addresses, struct error *err)
 {
 	struct ip_addr addr;
@@ -15,6 +20,43 @@ int manager_list_init(struct manager_list *l, uint32_t n, const char *const *add
 			return ERR_INVALID;
 	l->n_configured = n;
 	return 0;
+}
+
+static void add_configured(struct manager_list *l, const char *api)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	for (uint32_t i = 0; i < l->n_configured; i++)
+		if (strcmp(l->configured[i], api) == 0)
+			return;
+	if (l->n_configured < sizeof l->configured / sizeof *l->configured &&
+	    ip_endpoint_parse(api, &addr, &port, NULL) == 0)
+		l->n_configured += text_copy(l->configured[l->n_configured], sizeof *l->configured, api);
+}
+
+void manager_list_load(struct manager_list *l, const char *dir)
+{
+	struct error err = { 0 };
+	char *text;
+	if (!text_copy(l->dir, sizeof l->dir, dir) || credentials_read_text(dir, SAVED_FILE, &text, &err) != 0)
+		return;
+	(void)text_copy(l->saved, sizeof l->saved, text);
+	for (char *rest = text; rest != NULL;)
+		add_configured(l, strsep(&rest, "\n"));
+	memory_free(text);
+}
+
+void manager_list_save(struct manager_list *l)
+{
+	if (l->dir[0] == '\0' || l->n_known == 0)
+		return;
+	struct error err = { 0 };
+	char text[sizeof l->saved] = "";
+	for (uint32_t i = 0; i < l->n_known; i++)
+		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s\n", l->known[i].api);
+	if (strcmp(text, l->saved) != 0 && credentials_write_text(l->dir, SAVED_FILE, text, false, &err) != 0)
+		log_warn("managers-not-saved", "text=\"%s\"", err.text);
+	memcpy(l->saved, text, sizeof text);
 }
 
 static void forget(struct manager_list *l, uint64_t id)

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/model/objects/store.h"
+#include "common/tls/credentials.h"
 #include "common/wire/message.h"
 
 struct known_manager {
@@ -15,14 +16,21 @@ struct known_manager {
 
 struct manager_list {
 	uint32_t n_configured;
-	char configured[REPLICAS_MAX][ENDPOINT_TEXT_BYTES];
+	char configured[2 * REPLICAS_MAX][ENDPOINT_TEXT_BYTES]; // and those of manager_list_load
 	uint32_t n_known;
 	struct known_manager known[REPLICAS_MAX]; // from the state
 	uint32_t next;
+	char dir[CREDENTIALS_DIR_BYTES]; // "": the list is not saved
+	char saved[REPLICAS_MAX * ENDPOINT_TEXT_BYTES + 1];
 };
 
 // ERR_INVALID: none, too many, or one that is no address with a port.
 NODISCARD int manager_list_init(struct manager_list *l, uint32_t n, const char *const *addresses, struct error *err);
+
+// An agent's state does not outlive a reboot, and the manager that it once joined may be gone by then. The file "managers" in `dir` therefore
+// keeps the addresses, one a line. Lines that cannot be read are skipped.
+void manager_list_load(struct manager_list *l, const char *dir);
+void manager_list_save(struct manager_list *l); // if they have changed
 
 // A change of the state: a manager was put, or deleted; others are ignored.
 void manager_list_on_change(struct manager_list *l, const struct change *c);

@@ -98,17 +98,30 @@ static void read_identity(const X509 *x509, struct identity *ret_identity)
 		memset(ret_identity, 0, sizeof *ret_identity);
 }
 
-void certificate_fingerprint(const X509 *x509, char *buf)
+static void format_digest(const unsigned char *digest, size_t n, char *buf)
 {
 	static const char digits[] = "0123456789abcdef";
-	unsigned char digest[EVP_MAX_MD_SIZE];
-	unsigned n = 0;
-	if (X509_digest(x509, EVP_sha256(), digest, &n) != 1)
-		return;
 	for (size_t i = 0; i < n; i++) {
 		buf[2 * i] = digits[digest[i] >> 4];
 		buf[2 * i + 1] = digits[digest[i] & 15];
 	}
+}
+
+void certificate_fingerprint(const X509 *x509, char *buf)
+{
+	unsigned char digest[EVP_MAX_MD_SIZE];
+	unsigned n = 0;
+	if (X509_digest(x509, EVP_sha256(), digest, &n) == 1)
+		format_digest(digest, n, buf);
+}
+
+void fingerprint_bytes(const void *bytes, size_t n, char *buf)
+{
+	unsigned char digest[EVP_MAX_MD_SIZE];
+	unsigned n_digest = 0;
+	memset(buf, 0, FINGERPRINT_BYTES);
+	if (EVP_Digest(bytes, n, digest, &n_digest, EVP_sha256(), NULL) == 1)
+		format_digest(digest, n_digest, buf);
 }
 
 void certificate_read(const X509 *x509, struct certificate *ret_certificate)

@@ -55,3 +55,6 @@ NODISCARD int certificate_check_file(const char *pem, size_t n, struct error *er
 struct x509_st;
 void certificate_read(const struct x509_st *x509, struct certificate *ret_certificate);
 void certificate_fingerprint(const struct x509_st *x509, char *buf); // into FINGERPRINT_BYTES that are zeroed
+
+// SHA-256 in hex, into FINGERPRINT_BYTES; "" if OpenSSL fails.
+void fingerprint_bytes(const void *bytes, size_t n, char *buf);

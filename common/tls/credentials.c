@@ -10,6 +10,7 @@
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials_files.h"
 #include "common/tls/session_bio.h"
+#include "common/tls/token_text.h"
 
 struct credentials {
 	uint32_t n_refs;
@@ -23,6 +24,7 @@ struct credentials {
 	uint32_t generation;
 	uint32_t warned_generation;
 	uint32_t grace_s;
+	char pin[TOKEN_PIN_BYTES]; // of a newcomer; otherwise ""
 	uint32_t n_authorities;
 	struct certificate *authorities;
 };
@@ -55,6 +57,25 @@ static int verify(int is_good, X509_STORE_CTX *chain)
 	X509_STORE_CTX_set_error(
 		chain, X509_V_ERR_CERT_REJECTED); // of which OpenSSL tells the peer that it is about its certificate
 	return 0;
+}
+
+// A newcomer has no ca.crt. The server sends its authority along, and the pinned one becomes the only anchor of the usual verification.
+static int verify_pinned(X509_STORE_CTX *chain, void *pin)
+{
+	const STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(chain);
+	STACK_OF(X509) *anchors = sk_X509_new_null();
+	if (anchors == NULL)
+		return 0;
+	for (int i = 0; i < sk_X509_num(sent); i++) {
+		char fingerprint[FINGERPRINT_BYTES] = "";
+		certificate_fingerprint(sk_X509_value(sent, i), fingerprint);
+		if (token_pin_matches(pin, fingerprint))
+			(void)sk_X509_push(anchors, sk_X509_value(sent, i));
+	}
+	X509_STORE_CTX_set0_trusted_stack(chain, anchors);
+	const int is_good = X509_verify_cert(chain) == 1;
+	sk_X509_free(anchors);
+	return is_good;
 }
 
 static int add_authorities(SSL_CTX *context, const char *pem, struct error *err)
@@ -104,13 +125,12 @@ static int use_key(SSL_CTX *context, const char *pem, struct error *err)
 	                 credentials_file_names[CREDENTIALS_FILE_KEY]);
 }
 
-static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_context, struct certificate *ret_certificate,
-                          struct error *err)
+static SSL_CTX *create_empty_context(void)
 {
 	algorithms_begin();
 	SSL_CTX *context = SSL_CTX_new(TLS_method());
 	if (context == NULL)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
+		return NULL;
 	SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, verify);
 	// The peer has the authority's certificate, and needs none that is not in tls.crt.
@@ -119,6 +139,15 @@ static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_conte
 	SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_num_tickets(context, 0);
 	SSL_CTX_set_alpn_select_cb(context, session_on_protocols, NULL);
+	return context;
+}
+
+static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_context, struct certificate *ret_certificate,
+                          struct error *err)
+{
+	SSL_CTX *context = create_empty_context();
+	if (context == NULL)
+		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	int code = add_authorities(context, pem->authorities, err);
 	if (code == 0)
 		code = use_certificate(context, pem->certificate, err);
@@ -223,6 +252,31 @@ int credentials_load(const char *dir, struct credentials **ret_credentials, stru
 	adopt(c, context);
 	*ret_credentials = c;
 	return 0;
+}
+
+int credentials_create_pinned(const char *pin, const char *dir, struct credentials **ret_credentials, struct error *err)
+{
+	if (!token_is_hex(pin, TOKEN_PIN_BYTES))
+		return error_set(err, ERR_INVALID, "the token pins no authority");
+	struct credentials *c = allocate(err);
+	if (c == NULL)
+		return ERR_NO_MEMORY;
+	SSL_CTX *context = dir == NULL ? create_empty_context() : NULL;
+	const int code = dir != NULL ? read_context(dir, c->marks, &context, &c->certificate, err) : 0;
+	if (context == NULL) {
+		credentials_unref(c);
+		return code != 0 ? code : error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
+	memcpy(c->pin, pin, sizeof c->pin);
+	SSL_CTX_set_cert_verify_callback(context, verify_pinned, c->pin);
+	adopt(c, context);
+	*ret_credentials = c;
+	return 0;
+}
+
+bool credentials_are_pinned(const struct credentials *c)
+{
+	return c->pin[0] != '\0';
 }
 
 struct credentials *credentials_ref(struct credentials *c)
@@ -366,6 +420,33 @@ bool credentials_trust(const struct credentials *c, const char *fingerprint)
 		if (strcmp(c->authorities[i].fingerprint, fingerprint) == 0)
 			return true;
 	return false;
+}
+
+int credentials_write_authorities(const struct credentials *c, char **ret_text, struct error *err)
+{
+	STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->context));
+	BIO *out = BIO_new(BIO_s_mem());
+	bool is_written = all != NULL && out != NULL;
+	for (int i = 0; is_written && i < sk_X509_num(all); i++)
+		is_written = PEM_write_bio_X509(out, sk_X509_value(all, i)) == 1;
+	*ret_text = is_written ? memory_array(BIO_ctrl_pending(out) + 1, 1) : NULL;
+	if (*ret_text != NULL)
+		(void)BIO_read(out, *ret_text, (int)BIO_ctrl_pending(out));
+	BIO_free(out);
+	sk_X509_pop_free(all, X509_free);
+	return *ret_text != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
+bool credentials_find_root(const struct credentials *c, char *buf)
+{
+	STACK_OF(X509) *chain = NULL;
+	SSL *ssl = SSL_new(c->context);
+	if (ssl != NULL && SSL_build_cert_chain(ssl, SSL_BUILD_CHAIN_FLAG_UNTRUSTED) == 1 &&
+	    SSL_get0_chain_certs(ssl, &chain) == 1 && sk_X509_num(chain) > 0)
+		certificate_fingerprint(sk_X509_value(chain, sk_X509_num(chain) - 1), buf);
+	SSL_free(ssl);
+	ERR_clear_error();
+	return buf[0] != '\0';
 }
 
 uint32_t credentials_generation(const struct credentials *c)

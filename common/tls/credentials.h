@@ -25,6 +25,12 @@ struct credentials_pem {
 NODISCARD int credentials_load(const char *dir, struct credentials **ret_credentials, struct error *err);
 NODISCARD int credentials_create(const struct credentials_pem *pem, struct credentials **ret_credentials,
                                  struct error *err);
+
+// For a newcomer, which trusts only the authority that its token pins. It shows the certificate in `dir`, or none if that is NULL.
+NODISCARD int credentials_create_pinned(const char *pin, const char *dir, struct credentials **ret_credentials,
+                                        struct error *err);
+bool credentials_are_pinned(const struct credentials *c);
+
 struct credentials *credentials_ref(struct credentials *c);
 void credentials_unref(struct credentials *c); // the last one frees it; NULL is fine
 
@@ -54,6 +60,12 @@ bool credentials_take_warning(struct credentials *c, struct error *ret_warning);
 // The certificates of ca.crt.
 const struct certificate *credentials_authorities(const struct credentials *c, uint32_t *ret_n);
 bool credentials_trust(const struct credentials *c, const char *fingerprint); // is this one among them?
+
+// Those certificates in PEM, without whatever else the file holds; for memory_free. ERR_NO_MEMORY.
+NODISCARD int credentials_write_authorities(const struct credentials *c, char **ret_text, struct error *err);
+
+// Writes the fingerprint of the one that vouches for the own certificate, into FINGERPRINT_BYTES that are zeroed. False: none does.
+bool credentials_find_root(const struct credentials *c, char *buf);
 
 // Counts how often the files were read again.
 uint32_t credentials_generation(const struct credentials *c);

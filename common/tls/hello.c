@@ -14,6 +14,7 @@ struct name {
 static const struct name leader_name = { 14, "\15ananta/leader" };
 static const struct name patient_name = { 13, "\14ananta/agent" };
 static const struct name urgent_name = { 14, "\15ananta/urgent" };
+static const struct name newcomer_name = { 12, "\13" HELLO_NEWCOMER_NAME };
 
 const uint8_t hello_wait[HELLO_WAIT_BYTES] = { 20, 3, 3, 0, 1, 1 };
 
@@ -34,7 +35,8 @@ struct hello hello_read(const uint8_t *bytes, size_t n)
 	return (struct hello){ .is_whole = is_whole(bytes, n),
 		                   .seeks_leader = has_name(bytes, n, &leader_name),
 		                   .is_patient = has_name(bytes, n, &patient_name),
-		                   .is_urgent = has_name(bytes, n, &urgent_name) };
+		                   .is_urgent = has_name(bytes, n, &urgent_name),
+		                   .is_newcomer = has_name(bytes, n, &newcomer_name) };
 }
 
 static size_t append_name(uint8_t *names, size_t n, const struct name *name)
@@ -52,6 +54,8 @@ size_t hello_write_names(const struct hello *hello, uint8_t *ret_names)
 		n = append_name(ret_names, n, &patient_name);
 	if (hello->is_urgent)
 		n = append_name(ret_names, n, &urgent_name);
+	if (hello->is_newcomer)
+		n = append_name(ret_names, n, &newcomer_name);
 	return n;
 }
 

@@ -4,7 +4,7 @@
 // A server that is busy tells a patient client that its turn will come, by a record which may come at any time of a TLS 1.3 handshake and
 // means nothing (change_cipher_spec, RFC 8446 section 5).
 //
-// Who says it has proven nothing: it decides in which order handshakes begin, and no more.
+// Who says it has proven nothing: it decides in which order handshakes begin, and who serves the connection.
 #pragma once
 
 #include <stdbool.h>
@@ -16,12 +16,14 @@ struct hello {
 	bool seeks_leader; // it has use for a leader only
 	bool is_patient; // an agent: it lets others go first, and understands that it must wait
 	bool is_urgent; // an operator or mux; or an agent for which VMs wait: it goes before others of its kind
+	bool is_newcomer; // it wants to join with a token, and may have no certificate
 };
 
 struct hello hello_read(const uint8_t *bytes, size_t n);
 
 // The names as ALPN has them, into HELLO_NAMES_BYTES; how many bytes.
-#define HELLO_NAMES_BYTES 48
+#define HELLO_NAMES_BYTES 64
+#define HELLO_NEWCOMER_NAME "ananta/join"
 size_t hello_write_names(const struct hello *hello, uint8_t *ret_names);
 
 #define HELLO_WAIT_BYTES 6

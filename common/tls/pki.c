@@ -252,21 +252,47 @@ int pki_make_request(struct pki_pair *ret_request, struct error *err)
 	return code;
 }
 
-// Only P-256, whose signatures cost what is known.
-int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
-                     const struct pki_validity *validity, char **ret_chain, struct error *err)
+// Only P-256, whose signatures cost what is known. NULL: ERR_INVALID.
+static X509_REQ *read_request(const char *request, struct error *err)
 {
 	char curve[32] = "";
 	BIO *in = BIO_new_mem_buf(request, -1);
 	X509_REQ *parsed = in != NULL ? PEM_read_bio_X509_REQ(in, NULL, NULL, (void *)"") : NULL;
-	const struct subject s = { identity->name, identity, parsed != NULL ? X509_REQ_get0_pubkey(parsed) : NULL,
-		                       *validity, authority->certificate };
-	const bool is_good = s.key != NULL && EVP_PKEY_get_group_name(s.key, curve, sizeof curve, NULL) == 1 &&
-	                     strcmp(curve, SN_X9_62_prime256v1) == 0 && X509_REQ_verify(parsed, s.key) == 1;
+	EVP_PKEY *key = parsed != NULL ? X509_REQ_get0_pubkey(parsed) : NULL;
+	const bool is_good = key != NULL && EVP_PKEY_get_group_name(key, curve, sizeof curve, NULL) == 1 &&
+	                     strcmp(curve, SN_X9_62_prime256v1) == 0 && X509_REQ_verify(parsed, key) == 1;
 	ERR_clear_error();
-	const int code = is_good ? sign(authority, &s, ret_chain, err)
-	                         : error_set(err, ERR_INVALID, "the request is not a signing request for a P-256 key");
-	X509_REQ_free(parsed);
 	BIO_free(in);
+	if (is_good)
+		return parsed;
+	X509_REQ_free(parsed);
+	error_set(err, ERR_INVALID, "the request is not a signing request for a P-256 key");
+	return NULL;
+}
+
+int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
+                     const struct pki_validity *validity, char **ret_chain, struct error *err)
+{
+	X509_REQ *parsed = read_request(request, err);
+	if (parsed == NULL)
+		return ERR_INVALID;
+	const struct subject s = { identity->name, identity, X509_REQ_get0_pubkey(parsed), *validity,
+		                       authority->certificate };
+	const int code = sign(authority, &s, ret_chain, err);
+	X509_REQ_free(parsed);
 	return code;
+}
+
+int pki_fingerprint_request(const char *request, char *buf, struct error *err)
+{
+	const unsigned char *key = NULL;
+	int n = 0;
+	X509_REQ *parsed = read_request(request, err);
+	if (parsed == NULL)
+		return ERR_INVALID;
+	buf[0] = '\0';
+	if (X509_PUBKEY_get0_param(NULL, &key, &n, NULL, X509_REQ_get_X509_PUBKEY(parsed)) == 1)
+		fingerprint_bytes(key, (size_t)n, buf);
+	X509_REQ_free(parsed);
+	return buf[0] != '\0' ? 0 : fail("the request cannot be read", err);
 }

@@ -46,3 +46,6 @@ NODISCARD int pki_make_request(struct pki_pair *ret_request, struct error *err);
 // As pki_issue, for the key of a request, of which nothing else is taken. The authority's certificates follow the new one; for memory_free.
 NODISCARD int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
                                const struct pki_validity *validity, char **ret_chain, struct error *err);
+
+// Verifies a request, and writes the SHA-256 of its public key into FINGERPRINT_BYTES. ERR_INVALID, ERR_IO.
+NODISCARD int pki_fingerprint_request(const char *request, char *buf, struct error *err);

@@ -23,6 +23,7 @@ struct tls_session {
 	size_t out_capacity;
 	bool is_ready;
 	bool turns_seekers_away;
+	bool welcomes_newcomer;
 	enum identity_role server_role;
 	struct certificate peer;
 	char root[FINGERPRINT_BYTES]; // of the peer's chain
@@ -151,10 +152,30 @@ void tls_session_turn_seekers_away(struct tls_session *s)
 	s->turns_seekers_away = true;
 }
 
+// It runs inside the handshake, so a worker does the arithmetic.
+static int complete_chain(SSL *ssl, void *unused)
+{
+	(void)SSL_build_cert_chain(ssl, SSL_BUILD_CHAIN_FLAG_UNTRUSTED);
+	ERR_clear_error();
+	return 1;
+}
+
+void tls_session_welcome_newcomer(struct tls_session *s)
+{
+	s->welcomes_newcomer = true;
+	SSL_set_verify(s->ssl, SSL_VERIFY_PEER, SSL_get_verify_callback(s->ssl));
+	SSL_set_cert_cb(s->ssl, complete_chain, NULL);
+}
+
 int session_on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_n, const unsigned char *offered,
                          unsigned n_offered, void *unused)
 {
 	const struct tls_session *s = SSL_get_app_data(ssl);
+	if (s->welcomes_newcomer) {
+		*ret_chosen = (const unsigned char *)HELLO_NEWCOMER_NAME;
+		*ret_n = sizeof HELLO_NEWCOMER_NAME - 1;
+		return SSL_TLSEXT_ERR_OK;
+	}
 	bool seeks_leader = hello_read(offered, n_offered).seeks_leader;
 	return seeks_leader && s->turns_seekers_away ? SSL_TLSEXT_ERR_ALERT_FATAL : SSL_TLSEXT_ERR_NOACK;
 }
@@ -245,6 +266,21 @@ static bool is_about_certificate(int alert)
 	       alert == TLS13_AD_CERTIFICATE_REQUIRED;
 }
 
+static bool is_unwelcome(const struct tls_session *s)
+{
+	const unsigned char *name;
+	unsigned n;
+	SSL_get0_alpn_selected(s->ssl, &name, &n);
+	return credentials_are_pinned(s->credentials) && n == 0;
+}
+
+static int refuse_unwelcome(struct error *err)
+{
+	return error_set(err, ERR_NOT_FOUND,
+	                 "this is not the API port of a manager that has tokens; check the address, or make a new token "
+	                 "with `anantactl token create`");
+}
+
 static int explain(struct tls_session *s, int result, struct error *err)
 {
 	int kind = SSL_get_error(s->ssl, result);
@@ -260,7 +296,12 @@ static int explain(struct tls_session *s, int result, struct error *err)
 	ERR_clear_error();
 	if (kind == SSL_ERROR_ZERO_RETURN)
 		return error_set(err, ERR_UNAVAILABLE, "closed by the peer");
-	if (alert >= 0 && is_about_certificate(alert)) {
+	if (verdict != X509_V_OK && is_unwelcome(s))
+		return refuse_unwelcome(err);
+	if (verdict == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN && credentials_are_pinned(s->credentials))
+		return error_set(err, ERR_DENIED,
+		                 "the token pins another authority, so it is for another site; its secret was not sent");
+	if (alert >= 0 && is_about_certificate(alert) && SSL_get_certificate(s->ssl) != NULL) {
 		describe_alert(s, alert, why, sizeof why);
 		return error_set(err, ERR_DENIED, "the peer refuses the certificate of this side: %s", why);
 	}
@@ -289,10 +330,14 @@ int tls_session_receive(struct tls_session *s, const uint8_t *bytes, size_t n, s
 	int result = SSL_do_handshake(s->ssl);
 	if (result != 1)
 		return wants_more(s, result) ? 0 : explain(s, result, err);
+	if (is_unwelcome(s))
+		return refuse_unwelcome(err);
+	s->is_ready = true;
+	if (SSL_get0_peer_certificate(s->ssl) == NULL)
+		return 0;
 	const STACK_OF(X509) *chain = SSL_get0_verified_chain(s->ssl);
 	certificate_fingerprint(sk_X509_value(chain, sk_X509_num(chain) - 1), s->root);
 	certificate_read(SSL_get0_peer_certificate(s->ssl), &s->peer);
-	s->is_ready = true;
 	return 0;
 }
 

@@ -33,6 +33,10 @@ void tls_session_expect_agent(struct tls_session *s);
 // certificate is shown or looked at, which is most of a handshake's cost. Before the first receive.
 void tls_session_turn_seekers_away(struct tls_session *s);
 
+// A server lets this client in without a certificate, and sends it the authority's along. Before the first receive.
+// A client with pinned credentials gets ERR_NOT_FOUND from a server that does not.
+void tls_session_welcome_newcomer(struct tls_session *s);
+
 // Takes bytes from the peer, and goes on with the handshake. They are borrowed until everything in them was read.
 NODISCARD int tls_session_receive(struct tls_session *s, const uint8_t *bytes, size_t n, struct error *err);
 
@@ -47,7 +51,7 @@ NODISCARD int tls_session_write(struct tls_session *s, const uint8_t *bytes, siz
 // What is for the peer now: memory for memory_free, or NULL for nothing.
 uint8_t *tls_session_take_output(struct tls_session *s, size_t *ret_n);
 
-// The peer's certificate, once it is ready.
+// The peer's certificate, once it is ready. All 0 of a newcomer that has shown none.
 const struct certificate *tls_session_peer(const struct tls_session *s);
 
 // Is the authority that vouched for it still among those of the credentials?

@@ -8,6 +8,13 @@
 
 extern const struct record command_record; // struct state_command
 extern const struct record snapshot_record; // struct state_snapshot, but for its format
+extern const struct record join_request_record;
+extern const struct record join_reply_record;
+extern const struct record leave_request_record;
+
+// For a `char *` that owns a text of any length.
+extern const struct pb_codec lines_codec;
+void release_lines(void *member);
 
 // How the body of each type of message stands in the envelope. A type of 0 ends the list.
 struct message_body {

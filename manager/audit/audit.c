@@ -77,6 +77,8 @@ static void put_change(json_t *line, const struct change *before, const struct c
 {
 	char name[OBJECT_NAME_BYTES];
 	const char *verb = before->is_delete ? "created" : "changed";
+	if (after->key.kind == OBJECT_TOKEN && !before->is_delete && !after->is_delete)
+		verb = after->token->is_revoked ? "revoked" : "used";
 	json_object_set_new(
 		line, "what",
 		json_sprintf("%s-%s", object_type_of(after->key.kind)->name, after->is_delete ? "deleted" : verb));

@@ -113,6 +113,7 @@ struct server {
 	struct unreadables *unreadable;
 	struct admission *admission;
 	struct renewal_service *renewal;
+	struct join_service *joins;
 	struct audit_service *audit;
 	struct sightings *sightings;
 	struct shares *shares;

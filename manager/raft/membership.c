@@ -34,7 +34,7 @@ void membership_want(struct membership *m, uint32_t n, const struct replica_memb
 	m->n_wanted = 0;
 	for (uint32_t i = 0; i < n && i < REPLICA_MEMBERS_MAX; i++) {
 		struct wanted_member *w = &m->wanted[m->n_wanted];
-		*w = (struct wanted_member){ .id = members[i].id };
+		*w = (struct wanted_member){ .id = members[i].id, .stands_by = members[i].stands_by };
 		m->n_wanted += text_copy(w->address, sizeof w->address, members[i].address);
 	}
 }
@@ -96,10 +96,10 @@ static int add_missing(struct membership *m)
 	return RAFT_NOTFOUND;
 }
 
-static int promote(struct membership *m, uint64_t id)
+static int assign(struct membership *m, uint64_t id, int role)
 {
 	m->changed_id = id;
-	int status = raft_assign(m->raft, &m->change, id, RAFT_VOTER, on_changed);
+	int status = raft_assign(m->raft, &m->change, id, role, on_changed);
 	if (status != 0 && m->raft->legacy.change == &m->change)
 		m->raft->legacy.change = NULL; // the library (0.22.1) keeps the request although it has refused it
 	return status;
@@ -111,7 +111,8 @@ static int carry_out(struct membership *m, enum membership_step step, uint64_t i
 	switch (step) {
 	case MEMBERSHIP_REMOVE: m->changed_id = id; return raft_remove(m->raft, &m->change, id, on_changed);
 	case MEMBERSHIP_ADD: return add_missing(m);
-	case MEMBERSHIP_PROMOTE: return promote(m, id);
+	case MEMBERSHIP_PROMOTE: return assign(m, id, RAFT_VOTER);
+	case MEMBERSHIP_STAND_BY: return assign(m, id, RAFT_STANDBY);
 	case MEMBERSHIP_HAND_OVER: return hand_over(m, id);
 	case MEMBERSHIP_DONE:
 	case MEMBERSHIP_WAIT: break;
@@ -121,7 +122,7 @@ static int carry_out(struct membership *m, enum membership_step step, uint64_t i
 
 static const char *step_name(enum membership_step step)
 {
-	static const char *const names[] = { "done", "wait", "remove", "add", "promote", "hand-over" };
+	static const char *const names[] = { "done", "wait", "remove", "add", "promote", "hand-over", "stand-by" };
 	return names[step];
 }
 
@@ -136,7 +137,9 @@ static uint32_t list_members(struct membership *m, uint64_t now_ms, struct membe
 			                             .votes = c->servers[i].role == RAFT_VOTER,
 			                             .is_alive = has_acknowledged(m, c->servers[i].id),
 			                             .is_stuck = w != NULL && w->stuck_until_ms > now_ms,
-			                             .is_wanted = w != NULL };
+			                             .is_wanted = w != NULL,
+			                             .stands_by = w != NULL && w->stands_by,
+			                             .gets_log = c->servers[i].role == RAFT_STANDBY };
 		n_found += w != NULL;
 	}
 	*ret_n_missing = c->n < REPLICA_MEMBERS_MAX ? m->n_wanted - n_found : 0;
@@ -149,13 +152,15 @@ static bool is_settled(struct membership *m)
 	if (m->n_wanted == 0)
 		return true;
 	for (unsigned i = 0; i < c->n; i++)
-		if (c->servers[i].role != RAFT_VOTER || find_wanted(m, c->servers[i].id) == NULL)
+		if ((c->servers[i].role != RAFT_VOTER && (c->servers[i].role != RAFT_STANDBY || c->n != 2)) ||
+		    find_wanted(m, c->servers[i].id) == NULL)
 			return false;
 	return c->n == m->n_wanted;
 }
 
-static int probe(struct membership *m)
+static int probe(struct membership *m, bool is_confirming)
 {
+	m->is_confirming = is_confirming;
 	m->probe.data = m;
 	return raft_barrier(m->raft, &m->probe, on_probed);
 }
@@ -170,13 +175,17 @@ static int take_step(struct membership *m, uint64_t now_ms)
 	if (to != 0)
 		return hand_over(m, to);
 	if (m->probe_index == 0 || now_ms - m->probed_ms > PROBE_FRESH_MS)
-		return probe(m);
+		return probe(m, false);
 	uint32_t n = list_members(m, now_ms, have, &n_missing);
 	enum membership_step step = membership_plan(have, n, n_missing, m->raft->id, &id);
 	if (step == MEMBERSHIP_DONE || step == MEMBERSHIP_WAIT) {
 		m->is_busy = false;
 		return 0;
 	}
+	// The library promotes a standby that has the whole log without asking it, although it may have died since the last probe.
+	if (step == MEMBERSHIP_PROMOTE && find_server(m->raft, id)->role == RAFT_STANDBY && !m->is_confirming)
+		return probe(m, true);
+	m->is_confirming = false;
 	int status = carry_out(m, step, id);
 	if (step != MEMBERSHIP_HAND_OVER)
 		log_info("members", "step=%s replica=%llu", step_name(step), (unsigned long long)m->changed_id);

@@ -16,6 +16,7 @@
 struct wanted_member {
 	uint64_t id;
 	char address[MEMBERSHIP_ADDRESS_BYTES];
+	bool stands_by;
 	uint64_t stuck_until_ms; // it did not catch up
 };
 
@@ -30,6 +31,7 @@ struct membership {
 	uint64_t changed_id;
 	raft_index probe_index; // who has this entry is alive
 	uint64_t probed_ms;
+	bool is_confirming; // that entry is the last check before a standby gets its vote
 	uint64_t retry_ms; // nothing before
 	uint64_t hand_over_to; // an operator asks for it; 0: nobody does
 };

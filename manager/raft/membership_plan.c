@@ -25,10 +25,23 @@ static const struct member *find_leaver(const struct member *have, uint32_t n, u
 	return NULL;
 }
 
+static bool has_step(const struct member *have, uint32_t n, const struct member *joiner)
+{
+	uint32_t n_voters = 0;
+	uint32_t n_ready = 0;
+	if (!joiner->stands_by || !joiner->gets_log)
+		return true;
+	for (uint32_t i = 0; i < n; i++) {
+		n_voters += have[i].is_wanted && have[i].votes;
+		n_ready += have[i].is_wanted && !have[i].votes && have[i].is_alive;
+	}
+	return joiner->is_alive && (n_voters != 1 || n_ready >= 2);
+}
+
 static const struct member *find_joiner(const struct member *have, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
-		if (have[i].is_wanted && !have[i].votes && !have[i].is_stuck)
+		if (have[i].is_wanted && !have[i].votes && !have[i].is_stuck && has_step(have, n, &have[i]))
 			return &have[i];
 	return NULL;
 }
@@ -66,7 +79,7 @@ enum membership_step membership_plan(const struct member *have, uint32_t n_have,
 		return MEMBERSHIP_ADD;
 	if (m == NULL) {
 		m = find_joiner(have, n_have);
-		step = MEMBERSHIP_PROMOTE;
+		step = m != NULL && m->stands_by && !m->gets_log ? MEMBERSHIP_STAND_BY : MEMBERSHIP_PROMOTE;
 	}
 	if (m == NULL) {
 		m = find_leaver(have, n_have, self, true);

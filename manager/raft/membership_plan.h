@@ -4,6 +4,9 @@
 //   take out those that do not answer; take in new ones, first without a vote; give them one when they have caught up; take out
 //   those that still answer; at last the leader itself, by handing over
 //
+// Two voters stop when either fails. A member that stands by therefore gets the log at once, but becomes a second voter only when a
+// third has caught up, too, or when the first leaves.
+//
 // Pure; nothing in it is of the library.
 #pragma once
 
@@ -16,6 +19,8 @@ struct member {
 	bool is_alive; // has acknowledged an entry just now
 	bool is_stuck; // did not catch up lately: others go first
 	bool is_wanted;
+	bool stands_by;
+	bool gets_log; // although it has no vote
 };
 
 enum membership_step {
@@ -25,6 +30,7 @@ enum membership_step {
 	MEMBERSHIP_ADD,
 	MEMBERSHIP_PROMOTE,
 	MEMBERSHIP_HAND_OVER,
+	MEMBERSHIP_STAND_BY,
 };
 
 // `have` are Raft's members, n_missing of those that are wanted are not among them, `self` leads. *ret_id is whom the step is about

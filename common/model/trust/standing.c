@@ -34,8 +34,7 @@ int standing_check(const struct standing *s, uint64_t from_s, const char *finger
 	identity_format(&s->who, who);
 	if (s->state == STANDING_REMOVED)
 		return error_set(err, ERR_DENIED,
-		                 "%s was removed from the cluster; `anantactl pki admit %s` lets it in" DEFAULTS_HINT, who,
-		                 who);
+		                 "%s " STANDING_REMOVED_TEXT "; `anantactl pki admit %s` lets it in" DEFAULTS_HINT, who, who);
 	if (s->state == STANDING_REVOKED || standing_covers(s, from_s, fingerprint))
 		return error_set(err, ERR_DENIED,
 		                 "the certificate of %s is revoked; `anantactl pki admit %s -f FILE` lets a new one in", who,

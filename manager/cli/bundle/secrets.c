@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/tls/token_text.h"
+
 struct span {
 	const char *begin; // NULL: none
 	const char *end;
@@ -53,6 +55,9 @@ static struct span named_secret(const char *at)
 // The secret that the text at `at` introduces.
 static struct span secret_behind(const char *at)
 {
+	if (begins_with(at, TOKEN_TEXT_PREFIX) &&
+	    strspn(at + strlen(TOKEN_TEXT_PREFIX), "0123456789abcdef-") > TOKEN_PIN_BYTES)
+		return (struct span){ at, at + strcspn(at, " \"'\\\n") };
 	if (at[0] == '?' && isalnum((unsigned char)at[1]))
 		return (struct span){ at + 1, at + strcspn(at, " \"\\\n") };
 	if (begins_with(at, "near '") || begins_with(at, "got '")) {

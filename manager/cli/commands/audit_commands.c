@@ -232,7 +232,10 @@ static int read_wanted(const struct options *o, struct audit_page *wanted, struc
 	if (who == NULL)
 		return 0;
 	(void)text_format(identity, sizeof identity, "%s%s", who, strchr(who, '/') != NULL ? "" : "/1");
-	if (identity_parse(identity, &parsed, NULL) != 0 || !text_copy(wanted->who, sizeof wanted->who, who))
+	const bool is_machine =
+		strncmp(identity, "token/", 6) == 0 || strncmp(identity, "reset/", 6) == 0; // that joins or leaves
+	if ((!is_machine && identity_parse(identity, &parsed, NULL) != 0) ||
+	    !text_copy(wanted->who, sizeof wanted->who, who))
 		return error_set(err, ERR_INVALID,
 		                 "--who: must be a role like tenant, or an identity like operator/alice; got \"%.80s\"", who);
 	return 0;

@@ -21,7 +21,7 @@ static const char *role_of(const struct replica_view *r)
 // What the leader says of it.
 static const char *member_of(const struct replica_view *r)
 {
-	static const char *const names[] = { "yes", "joining", "leaving" };
+	static const char *const names[] = { "yes", "joining", "leaving", "standby" };
 	return r->is_member ? names[r->info.state] : "no";
 }
 

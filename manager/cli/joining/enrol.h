@@ -9,7 +9,7 @@ struct enrolment {
 	const char *manager; // ADDRESS:PORT of any manager
 	struct token_text token;
 	struct join_machine machine;
-	uint32_t roles; // 0: those of the token
+	uint32_t roles; // 0: those of the token. A member's preview then yields those that it lacks, perhaps none
 	bool insists; // the user has named the roles, so it becomes a manager even if there are three
 	// From pki_make_request, for each role. A join with the same keys can be repeated, and costs no further use. A preview needs them only
 	// to recognize such a repetition.

@@ -122,7 +122,8 @@ static int propose(struct peer *p, uint64_t request_id, struct state_command com
 	if (c == NULL)
 		return error_set(err, ERR_NO_MEMORY, "memory is short");
 	*c = (struct command){ .peer = p, .next = p->commands, .request_id = request_id, .on_done = on_done };
-	(void)text_copy(command.author, sizeof command.author, p->author);
+	if (command.author[0] == '\0')
+		(void)text_copy(command.author, sizeof command.author, p->author);
 	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
 	describe(&command.changes, c->object);
 	int code = server_propose(p->server, &command, on_result, c, err);
@@ -144,6 +145,11 @@ int commands_propose(struct peer *p, uint64_t request_id, const struct change_li
 {
 	return propose(p, request_id, (struct state_command){ .changes = *changes, .ops = *ops, .terms = *terms }, on_done,
 	               err);
+}
+
+int commands_propose_as(struct peer *p, uint64_t request_id, const struct state_command *command, struct error *err)
+{
+	return propose(p, request_id, *command, commands_answer, err);
 }
 
 static void forget_peer(struct peer *p)

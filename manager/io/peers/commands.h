@@ -8,6 +8,9 @@ typedef void (*command_fn)(struct peer *p, uint64_t request_id, const struct err
 NODISCARD int commands_propose(struct peer *p, uint64_t request_id, const struct change_list *changes,
                                const struct snat_op_list *ops, const struct command_terms *terms, command_fn on_done,
                                struct error *err);
+// For a command that the leader has written for the peer. It keeps its own author, so the peer's rights do not apply.
+NODISCARD int commands_propose_as(struct peer *p, uint64_t request_id, const struct state_command *command,
+                                  struct error *err);
 void commands_on_request(struct peer *p, uint64_t request_id, const struct change_list *changes,
                          const struct snat_op_list *ops, const struct command_terms *terms);
 void commands_answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result); // a command_fn

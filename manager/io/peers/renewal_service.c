@@ -39,14 +39,15 @@ static void note_failure(struct server *s, const char *whose, const char *why)
 	event_service_add(s, &e);
 }
 
-static void note_issued(struct server *s, const char *whose, const char *from, const struct certificate *c)
+void renewal_service_note_issued(struct server *s, const char *author, const char *from, const struct certificate *c)
 {
+	char whose[IDENTITY_TEXT_BYTES];
 	char until[CERTIFICATE_TIME_BYTES];
 	char text[ERROR_TEXT_BYTES];
 	(void)text_format(text, sizeof text, "until %s, fingerprint %s", certificate_format_time(c->until_s, until),
 	                  c->fingerprint);
 	s->renewal->n_issued++;
-	audit_service_note(s, AUDIT_RECORD, whose, from, "certificate-issued", whose, text);
+	audit_service_note(s, AUDIT_RECORD, author, from, "certificate-issued", identity_format(&c->identity, whose), text);
 }
 
 static void renew_own(struct server *s)
@@ -61,7 +62,7 @@ static void renew_own(struct server *s)
 	if (code != 0)
 		note_failure(s, who, err.text);
 	else if (is_renewed)
-		note_issued(s, who, "", credentials_certificate(s->credentials));
+		renewal_service_note_issued(s, who, "", credentials_certificate(s->credentials));
 	if (code != 0 || is_renewed)
 		s->renewal->own_after_ms = retry_ms(s);
 }
@@ -132,7 +133,7 @@ void renewal_service_on_request(struct peer *p, const char *request)
 		renewal_service_on_failure(p, err.text);
 	} else {
 		p->renewal = RENEWAL_SIGNED;
-		note_issued(s, p->author, conn_peer(p->conn), &p->renewed);
+		renewal_service_note_issued(s, p->author, conn_peer(p->conn), &p->renewed);
 		(void)server_send(p, &m);
 	}
 	message_fini(&m);

@@ -8,4 +8,7 @@ void renewal_service_on_request(struct peer *p, const char *request);
 void renewal_service_on_installed(struct peer *p);
 void renewal_service_on_failure(struct peer *p, const char *why);
 
+// Counts and audits a certificate that this manager has signed.
+void renewal_service_note_issued(struct server *s, const char *author, const char *from, const struct certificate *c);
+
 extern const struct service renewal_service_hooks;

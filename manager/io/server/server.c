@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "manager/io/joining/join_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -261,6 +262,7 @@ static int listen_on_api(struct server *s, struct error *err)
 		.max_conns = s->max_conns,
 		.handler = &peer_handler,
 		.on_accept = peer_on_accept,
+		.newcomers = &join_service_newcomers,
 		.leads = leads,
 		.leader_heard_ms = leader_heard_ms,
 		.on_refused = refusals_on_connection,

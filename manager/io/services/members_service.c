@@ -34,8 +34,9 @@ static void follow(struct server *s)
 	struct replica_member members[REPLICA_MEMBERS_MAX];
 	uint32_t n = 0;
 	for (; n < store->managers.n && n < REPLICA_MEMBERS_MAX; n++)
-		members[n] =
-			(struct replica_member){ .id = store_manager(store, n)->id, .address = store_manager(store, n)->raft };
+		members[n] = (struct replica_member){ .id = store_manager(store, n)->id,
+			                                  .address = store_manager(store, n)->raft,
+			                                  .stands_by = store_manager(store, n)->stands_by };
 	replica_want_members(s->replica, n, members);
 }
 
@@ -132,6 +133,16 @@ static void fill(const struct server *s, uint64_t id, const char *raft, struct r
 	(void)text_copy(ret_info->raft, sizeof ret_info->raft, raft);
 }
 
+static enum member_state state_of(const struct store *store, const struct replica_server *server)
+{
+	const struct manager_info *m = store_lookup_manager(store, server->id);
+	if (m == NULL && store->managers.n > 0)
+		return MEMBER_LEAVES;
+	if (server->votes)
+		return MEMBER_VOTES;
+	return m != NULL && m->stands_by && store->managers.n == 2 ? MEMBER_STANDS_BY : MEMBER_JOINS;
+}
+
 uint32_t members_service_list(const struct server *s, struct replica_info *ret_infos)
 {
 	const struct store *store = &s->machine.state.store;
@@ -139,9 +150,8 @@ uint32_t members_service_list(const struct server *s, struct replica_info *ret_i
 	uint32_t n_servers = replica_get_servers(s->replica, servers);
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < n_servers && n < REPLICAS_MAX; i++) {
-		bool leaves = store->managers.n > 0 && store_lookup_manager(store, servers[i].id) == NULL;
 		fill(s, servers[i].id, servers[i].address, &ret_infos[n]);
-		ret_infos[n++].state = leaves ? MEMBER_LEAVES : servers[i].votes ? MEMBER_VOTES : MEMBER_JOINS;
+		ret_infos[n++].state = state_of(store, &servers[i]);
 	}
 	for (uint32_t i = 0; i < store->managers.n && n < REPLICAS_MAX; i++) {
 		const struct manager_info *m = store_manager(store, i);

@@ -8,6 +8,7 @@
 enum { MEMBERS_MAX = 9 };
 
 // "1 2- 3? 4x": 2 does not answer, 3 has no vote yet, 4 is not wanted; 5!: did not catch up lately. Each word may have several.
+// 6s stands by, and 6sl gets the log already.
 static uint32_t parse(const char *text, struct member *members)
 {
 	char copy[64];
@@ -19,7 +20,9 @@ static uint32_t parse(const char *text, struct member *members)
 			                            .votes = strchr(word, '?') == NULL,
 			                            .is_alive = strchr(word, '-') == NULL,
 			                            .is_stuck = strchr(word, '!') != NULL,
-			                            .is_wanted = strchr(word, 'x') == NULL };
+			                            .is_wanted = strchr(word, 'x') == NULL,
+			                            .stands_by = strchr(word, 's') != NULL,
+			                            .gets_log = strchr(word, 'l') != NULL };
 	return n;
 }
 
@@ -49,6 +52,13 @@ START_TEST(each_step_leaves_a_majority_that_answers)
 		{ "by handing over", "1x 3", 0, MEMBERSHIP_HAND_OVER, 3 },
 		{ "to one that answers", "1x 2- 3 4", 0, MEMBERSHIP_HAND_OVER, 3 },
 		{ "or not yet", "1x 2-", 0, MEMBERSHIP_WAIT, 0 },
+		{ "a standby gets the log", "1 2?s-", 0, MEMBERSHIP_STAND_BY, 2 },
+		{ "but no second vote", "1 2?sl", 0, MEMBERSHIP_WAIT, 0 },
+		{ "nor while the third is behind", "1 2?sl 3?sl-", 0, MEMBERSHIP_WAIT, 0 },
+		{ "both have caught up", "1 2?sl 3?sl", 0, MEMBERSHIP_PROMOTE, 2 },
+		{ "the third follows", "1 2s 3?sl", 0, MEMBERSHIP_PROMOTE, 3 },
+		{ "unless it has died", "1 2s 3?sl-", 0, MEMBERSHIP_WAIT, 0 },
+		{ "a standby succeeds a leader that leaves", "1x 2?sl", 0, MEMBERSHIP_PROMOTE, 2 },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct member members[MEMBERS_MAX];

@@ -1,0 +1,108 @@
+#include "common/model/trust/token.h"
+
+#include <string.h>
+
+#include "common/model/field_rows.h"
+
+static const struct field token_fields[] = {
+	{ .type = FIELD_TEXT, AT(token, id) },
+	{ .type = FIELD_TEXT, AT(token, hash) },
+	{ NUMBER(token, roles) },
+	{ NUMBER(token, max_uses) },
+	{ NUMBER(token, ttl_s) },
+	{ .type = FIELD_FLAG, AT(token, is_revoked) },
+	{ .type = FIELD_TEXT, AT(token, pin) },
+	{ .type = FIELD_TEXT, AT(token, creator) },
+	{ NUMBER(token, n_uses) },
+	{ NUMBER(token, created_ms) },
+	{ NUMBER(token, expires_ms) },
+	{ UNKNOWN(token) },
+};
+const struct record token_record = { "a token", RECORD(token_fields) };
+
+static const struct field machine_fields[] = {
+	{ .type = FIELD_TEXT, AT(join_machine, name) },
+	{ .type = FIELD_ADDR, AS("address", join_machine, addr) },
+	{ .type = FIELD_ADDR, AS("address6", join_machine, addr6) },
+	{ .type = FIELD_TEXT, AT(join_machine, api) },
+	{ .type = FIELD_TEXT, AT(join_machine, raft) },
+};
+const struct record join_machine_record = { "a machine", RECORD(machine_fields) };
+
+static const struct field join_fields[] = {
+	{ .type = FIELD_BLOCK, AT(join, machine), .record = &join_machine_record },
+	{ .type = FIELD_TEXT, AT(join, token) },
+	{ NUMBER(join, roles) },
+	{ .type = FIELD_FLAG, AT(join, insists) },
+	{ .type = FIELD_FLAG, AT(join, is_member) },
+	{ .type = FIELD_TEXT, AS("manager_key", join, keys[JOIN_MANAGER]) },
+	{ .type = FIELD_TEXT, AS("mux_key", join, keys[JOIN_MUX]) },
+	{ .type = FIELD_TEXT, AS("agent_key", join, keys[JOIN_AGENT]) },
+	{ .type = FIELD_TEXT, AS("mux_certificate", join, certificates[JOIN_MUX]) },
+	{ .type = FIELD_TEXT, AS("agent_certificate", join, certificates[JOIN_AGENT]) },
+	{ NUMBER(join, manager_id) },
+	{ NUMBER(join, joined_ms) },
+	{ UNKNOWN(join) },
+};
+const struct record join_record = { "a join", RECORD(join_fields) };
+
+static const enum identity_role identity_roles[JOIN_ROLES] = { IDENTITY_MANAGER, IDENTITY_MUX, IDENTITY_AGENT };
+
+const char *join_role_name(enum join_role role)
+{
+	return identity_role_name(identity_roles[role]);
+}
+
+int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err)
+{
+	uint32_t roles = 0;
+	const char *word = text;
+	do {
+		const size_t n = strcspn(word, ",");
+		unsigned role = 0;
+		while (role < JOIN_ROLES && (strlen(join_role_name(role)) != n || memcmp(join_role_name(role), word, n) != 0))
+			role++;
+		if (role == JOIN_ROLES)
+			return error_set(err, ERR_INVALID, "must be manager, mux or agent, or several with commas, got \"%.40s\"",
+			                 text);
+		roles |= 1u << role;
+		word += n;
+	} while (*word++ == ',');
+	*ret_roles = roles;
+	return 0;
+}
+
+const char *join_roles_format(uint32_t roles, char *buf)
+{
+	buf[0] = '\0';
+	for (unsigned role = 0; role < JOIN_ROLES; role++) {
+		const size_t n = strlen(buf);
+		if (join_roles_have(roles, role))
+			(void)text_format(buf + n, JOIN_ROLES_TEXT_BYTES - n, "%s%s", n > 0 ? "," : "", join_role_name(role));
+	}
+	return buf;
+}
+
+const char *token_state_name(const struct token *t, uint64_t now_ms)
+{
+	if (t->is_revoked)
+		return "revoked";
+	if (t->n_uses >= t->max_uses)
+		return "used";
+	return now_ms >= t->expires_ms ? "expired" : "active";
+}
+
+bool token_is_hex(const char *text, size_t size)
+{
+	return strspn(text, "0123456789abcdef") == size - 1 && text[size - 1] == '\0';
+}
+
+struct identity join_identity(const struct join *j, enum join_role role)
+{
+	struct identity who = { .role = identity_roles[role] };
+	if (role == JOIN_MANAGER)
+		(void)text_format(who.name, sizeof who.name, "%llu", (unsigned long long)j->manager_id);
+	else
+		(void)text_copy(who.name, sizeof who.name, j->machine.name);
+	return who;
+}

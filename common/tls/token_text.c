@@ -1,0 +1,93 @@
+#include "common/tls/token_text.h"
+
+#include <openssl/crypto.h>
+#include <openssl/rand.h>
+#include <string.h>
+
+#include "common/tls/certificate.h"
+
+#define SPACE " \t\r\n"
+
+// Each part's terminator stands for the hyphen behind it.
+enum {
+	ID_AT = sizeof TOKEN_TEXT_PREFIX - 1,
+	PIN_AT = ID_AT + TOKEN_ID_BYTES,
+	SECRET_AT = PIN_AT + TOKEN_PIN_BYTES,
+	CHECKSUM_AT = SECRET_AT + TOKEN_SECRET_BYTES,
+	LENGTH = TOKEN_TEXT_BYTES - 1,
+};
+
+static bool draw_hex(char *buf, size_t size)
+{
+	uint8_t bytes[TOKEN_SECRET_BYTES / 2];
+	if (RAND_bytes(bytes, sizeof bytes) != 1)
+		return false;
+	for (size_t i = 0; i < size / 2; i++)
+		(void)text_format(buf + 2 * i, 3, "%02x", bytes[i]);
+	return true;
+}
+
+int token_text_draw(struct token_text *ret_token, struct error *err)
+{
+	struct token_text t = { 0 };
+	if (!draw_hex(t.id, sizeof t.id) || !draw_hex(t.secret, sizeof t.secret))
+		return error_set(err, ERR_IO, "OpenSSL gives no random numbers");
+	*ret_token = t;
+	return 0;
+}
+
+const char *token_text_format(const struct token_text *t, char *buf)
+{
+	char hash[FINGERPRINT_BYTES];
+	(void)text_format(buf, TOKEN_TEXT_BYTES, TOKEN_TEXT_PREFIX "%s-%s-%s-", t->id, t->pin, t->secret);
+	const size_t n = strlen(buf);
+	fingerprint_bytes(buf, n, hash);
+	(void)text_format(buf + n, TOKEN_TEXT_BYTES - n, "%.*s", LENGTH - CHECKSUM_AT, hash);
+	return buf;
+}
+
+static bool take_part(const char *text, char *part, size_t size)
+{
+	memcpy(part, text, size - 1);
+	return token_is_hex(part, size);
+}
+
+int token_text_parse(const char *text, struct token_text *ret_token, struct error *err)
+{
+	struct token_text t = { 0 };
+	char again[TOKEN_TEXT_BYTES];
+	text += strspn(text, SPACE);
+	size_t n = strlen(text);
+	while (n > 0 && strchr(SPACE, text[n - 1]) != NULL)
+		n--;
+	if (strncmp(text, TOKEN_TEXT_PREFIX, ID_AT) != 0)
+		return error_set(err, ERR_INVALID,
+		                 "the token is mistyped or cut: it must begin with " TOKEN_TEXT_PREFIX
+		                 "; `anantactl token create` prints one");
+	if (n != LENGTH)
+		return error_set(err, ERR_INVALID, "the token is %s: it has %zu characters instead of %d; copy it again",
+		                 n < LENGTH ? "cut" : "too long", n, LENGTH);
+	if (!take_part(text + ID_AT, t.id, sizeof t.id) || !take_part(text + PIN_AT, t.pin, sizeof t.pin) ||
+	    !take_part(text + SECRET_AT, t.secret, sizeof t.secret) ||
+	    strncmp(token_text_format(&t, again), text, LENGTH) != 0)
+		return error_set(err, ERR_INVALID, "the token is mistyped: its checksum does not match; copy it again");
+	*ret_token = t;
+	return 0;
+}
+
+bool token_pin_matches(const char *pin, const char *fingerprint)
+{
+	return token_is_hex(pin, TOKEN_PIN_BYTES) && strncmp(pin, fingerprint, TOKEN_PIN_BYTES - 1) == 0;
+}
+
+void token_secret_hash(const char *secret, char *buf)
+{
+	fingerprint_bytes(secret, strlen(secret), buf);
+}
+
+bool token_secret_matches(const char *secret, const struct token *t)
+{
+	char hash[FINGERPRINT_BYTES];
+	token_secret_hash(secret, hash);
+	return CRYPTO_memcmp(hash, t->hash, sizeof hash) == 0;
+}

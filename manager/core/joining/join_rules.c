@@ -1,0 +1,290 @@
+#include "manager/core/joining/join_rules.h"
+
+#include <string.h>
+
+#include "manager/core/joining/token_rules.h"
+#include "manager/core/machines/machine_rules.h"
+
+#define MANAGER_ROLE (1u << JOIN_MANAGER)
+
+static const enum object_kind kinds[JOIN_ROLES] = { OBJECT_MANAGER, OBJECT_MUX, OBJECT_HOST };
+
+static const void *lookup(const struct store *s, enum object_kind kind, const char *name)
+{
+	const struct object_key key = object_key_of_name(kind, name);
+	return store_lookup(s, &key);
+}
+
+static const struct standing *lookup_standing(const struct store *s, const struct join *j, enum join_role role)
+{
+	const struct identity who = join_identity(j, role);
+	return store_lookup_standing(s, &who);
+}
+
+static bool has_endpoint(const struct join_machine *m, const char *endpoint)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	return ip_endpoint_parse(endpoint, &addr, &port, NULL) == 0 && !ip_addr_is_unspecified(&addr) &&
+	       (ip_addr_equal(&addr, &m->addr) || ip_addr_equal(&addr, &m->addr6));
+}
+
+bool join_rules_is_member(const struct store *s, const struct join_machine *m, const struct identity *who)
+{
+	if (who->role == IDENTITY_MANAGER) {
+		const struct manager_info *manager = lookup(s, OBJECT_MANAGER, who->name);
+		return manager != NULL && has_endpoint(m, manager->api);
+	}
+	if ((who->role != IDENTITY_MUX && who->role != IDENTITY_AGENT) || strcmp(who->name, m->name) != 0)
+		return false;
+	const struct node_info *node = lookup(s, who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, who->name);
+	return node != NULL && ip_addr_equal(&node->addr, &m->addr) && ip_addr_equal(&node->addr6, &m->addr6);
+}
+
+// The roles without which the join fails.
+static uint32_t needed_roles(const struct join *j)
+{
+	return j->insists || j->roles == MANAGER_ROLE ? j->roles : j->roles & ~MANAGER_ROLE;
+}
+
+uint32_t join_rules_missing_roles(const struct store *s, const struct join *j)
+{
+	uint32_t roles = s->managers.n >= JOIN_MANAGERS_WANTED ? needed_roles(j) : j->roles;
+	for (uint32_t i = 0; i < s->managers.n; i++)
+		if (has_endpoint(&j->machine, store_manager(s, i)->api))
+			roles = j->keys[JOIN_MANAGER][0] != '\0' ? j->roles : j->roles & ~MANAGER_ROLE;
+	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++)
+		if (j->keys[role][0] == '\0' && lookup(s, kinds[role], j->machine.name) != NULL)
+			roles &= ~(1u << role);
+	return roles;
+}
+
+const struct join *join_rules_find_earlier(const struct store *s, const struct join *j)
+{
+	const struct join *old = lookup(s, OBJECT_JOIN, j->machine.name);
+	if (old == NULL || !fields_equal(&join_machine_record, &old->machine, &j->machine) ||
+	    (needed_roles(j) & ~old->roles) != 0)
+		return NULL;
+	for (unsigned role = 0; role < JOIN_ROLES; role++) {
+		const struct standing *standing = lookup_standing(s, old, role);
+		const bool was_revoked =
+			standing != NULL && (standing->state == STANDING_REVOKED || standing->revoked_ms > old->joined_ms);
+		if (join_roles_have(j->roles & old->roles, role) &&
+		    (was_revoked || strcmp(old->keys[role], j->keys[role]) != 0))
+			return NULL;
+	}
+	return old;
+}
+
+// ---- a new machine ----
+
+static int check_name(const struct store *s, const struct join *j, struct error *err)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	const char *name = j->machine.name;
+	if (!text_is_name(name))
+		return error_set(err, ERR_INVALID, "name: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
+		const char *noun = object_type_of(kinds[role])->name;
+		const struct standing *standing = lookup_standing(s, j, role);
+		if (standing != NULL && standing->state == STANDING_REVOKED)
+			return error_set(err, ERR_DENIED,
+			                 "name: %s is revoked; choose another name, or allow it with `anantactl pki admit`",
+			                 identity_format(&standing->who, who));
+		if (lookup(s, kinds[role], name) != NULL && (!j->is_member || join_roles_have(j->roles, role)))
+			return error_set(err, ERR_CONFLICT,
+			                 "name: the cluster has a %s \"%s\" already; choose another name, or run `anantactl %s "
+			                 "remove %s` if that machine is gone",
+			                 noun, name, noun, name);
+	}
+	const struct join *old = lookup(s, OBJECT_JOIN, name);
+	if (old == NULL || j->is_member)
+		return 0;
+	const unsigned long long id = old->manager_id;
+	return error_set(err, ERR_CONFLICT,
+	                 "name: \"%s\" is manager %llu; choose another name, or run `anantactl cluster remove %llu` if "
+	                 "that machine is gone",
+	                 name, id, id);
+}
+
+static int check_addr(const struct join_facts *f, const struct join *j, const struct ip_addr *addr, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct identity agent = join_identity(j, JOIN_AGENT);
+	if (ip_addr_is_unspecified(addr))
+		return 0;
+	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
+		const char *noun = object_type_of(kinds[role])->name;
+		const struct node_info *node = object_index_lookup(role == JOIN_MUX ? f->muxes : f->hosts, addr);
+		if (node != NULL && strcmp(node->name, j->machine.name) != 0)
+			return error_set(err, ERR_CONFLICT,
+			                 "address: %s belongs to %s \"%s\"; run `anantactl %s remove %s` if that machine is gone",
+			                 ip_addr_format(addr, text), noun, node->name, noun, node->name);
+	}
+	return join_roles_have(j->roles, JOIN_AGENT) ? machine_rules_check_listed(f->store, &agent, addr, err) : 0;
+}
+
+static int check_managers(const struct store *s, const struct join *j, struct error *err)
+{
+	const struct join_machine *m = &j->machine;
+	const bool is_manager = join_roles_have(j->roles, JOIN_MANAGER);
+	if (is_manager && (!has_endpoint(m, m->api) || !has_endpoint(m, m->raft)))
+		return error_set(err, ERR_INVALID, "api, raft: must be ports at the machine's own addresses");
+	for (uint32_t i = 0; (is_manager || !j->is_member) && i < s->managers.n; i++) {
+		const struct manager_info *other = store_manager(s, i);
+		const unsigned long long id = other->id;
+		if (has_endpoint(m, other->api) || has_endpoint(m, other->raft))
+			return error_set(
+				err, ERR_CONFLICT,
+				"address: manager %llu is at %s; run `anantactl cluster remove %llu` if that machine is gone", id,
+				other->api, id);
+	}
+	return 0;
+}
+
+static int check_machine(const struct join_facts *f, const struct join *j, struct error *err)
+{
+	int code = check_name(f->store, j, err);
+	if (code == 0)
+		code = check_addr(f, j, &j->machine.addr, err);
+	if (code == 0)
+		code = check_addr(f, j, &j->machine.addr6, err);
+	return code != 0 ? code : check_managers(f->store, j, err);
+}
+
+// ---- changes ----
+
+static int append_copy(struct change_list *changes, enum object_kind kind, const void *object)
+{
+	const struct object_type *type = object_type_of(kind);
+	struct change put = { .key = object_key_of(kind, object),
+		                  .owned = fields_clone(type->record, object, type->owned_size) };
+	return put.owned != NULL ? change_list_append(changes, &put) : ERR_NO_MEMORY;
+}
+
+int join_append(struct change_list *changes, const struct join *j)
+{
+	return append_copy(changes, OBJECT_JOIN, j);
+}
+
+// A name that returns must not bring the certificates of its former machine back to life.
+static int append_admissions(const struct store *s, const struct join *j, struct change_list *changes)
+{
+	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
+		const struct standing *old = lookup_standing(s, j, role);
+		if (old == NULL || !join_roles_have(j->roles, role))
+			continue;
+		struct change put = { .key = object_key_of(OBJECT_STANDING, old), .standing = *old };
+		put.standing.state = STANDING_ADMITTED;
+		put.standing.revoked_ms = j->joined_ms;
+		memcpy(put.standing.admitted, j->certificates[role], sizeof put.standing.admitted);
+		if (change_list_append(changes, &put) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+static int append_role(const struct join *j, enum join_role role, struct change_list *changes)
+{
+	const struct join_machine *m = &j->machine;
+	struct change put = { 0 };
+	if (role == JOIN_MANAGER) {
+		put.manager = (struct manager_info){ .id = j->manager_id, .stands_by = true };
+		(void)text_copy(put.manager.api, sizeof put.manager.api, m->api);
+		(void)text_copy(put.manager.raft, sizeof put.manager.raft, m->raft);
+	} else {
+		put.node = (struct node_info){
+			.addr = m->addr, .addr6 = m->addr6, .is_shared = true, .awaits_agent = role == JOIN_AGENT
+		};
+		(void)text_copy(put.node.name, sizeof put.node.name, m->name);
+	}
+	put.key = object_key_of(kinds[role], change_object(&put));
+	return change_list_append(changes, &put);
+}
+
+static int expand_first(const struct join_facts *f, struct token token, struct join *j, struct change_list *changes,
+                        struct error *err)
+{
+	if (token.n_uses >= token.max_uses)
+		return error_set(
+			err, ERR_DENIED,
+			"token %s is used up; `anantactl token create` makes a new one, and --uses one for several machines",
+			token.id);
+	if (f->store->managers.n >= JOIN_MANAGERS_WANTED)
+		j->roles = needed_roles(j);
+	int code = check_machine(f, j, err);
+	if (code != 0)
+		return code;
+	j->manager_id = join_roles_have(j->roles, JOIN_MANAGER) ? f->last_manager + 1 : 0;
+	j->joined_ms = f->now_ms;
+	token.n_uses++;
+	code = append_copy(changes, OBJECT_TOKEN, &token);
+	for (unsigned role = 0; code == 0 && role < JOIN_ROLES; role++)
+		if (join_roles_have(j->roles, role))
+			code = append_role(j, role, changes);
+	return code;
+}
+
+static int check_token(const struct join_facts *f, const struct token *t, const struct join *j, struct error *err)
+{
+	char allowed[JOIN_ROLES_TEXT_BYTES];
+	char refused[JOIN_ROLES_TEXT_BYTES];
+	if (token_rules_check_valid(f->store, t, f->now_ms, err) != 0)
+		return ERR_DENIED;
+	if ((j->roles & ~t->roles) == 0)
+		return 0;
+	return error_set(err, ERR_DENIED, "token %s allows %s, but not %s", t->id, join_roles_format(t->roles, allowed),
+	                 join_roles_format(j->roles & ~t->roles, refused));
+}
+
+int join_rules_expand(const struct join_facts *f, struct change_list *changes, uint32_t *ret_roles, struct error *err)
+{
+	struct join j = *changes->items[0].join;
+	const struct token *token = token_lookup(f->store, j.token);
+	if (token == NULL)
+		return error_set(err, ERR_DENIED, "token %s no longer exists", j.token);
+	if (check_token(f, token, &j, err) != 0)
+		return ERR_DENIED;
+	j.roles = j.roles != 0 ? j.roles : token->roles;
+	const struct join *earlier = join_rules_find_earlier(f->store, &j);
+	if (earlier != NULL) {
+		j.roles &= earlier->roles;
+		j.joined_ms = earlier->joined_ms;
+	}
+	int code = earlier == NULL ? expand_first(f, *token, &j, changes, err) : 0;
+	if (code == 0)
+		code = append_admissions(f->store, &j, changes);
+	if (code != 0)
+		return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
+	*changes->items[0].join = earlier != NULL ? *earlier : j;
+	*ret_roles = j.roles;
+	return 0;
+}
+
+// ---- removals ----
+
+static const struct join *find_of_manager(const struct store *s, const char *id)
+{
+	const struct manager_info *m = lookup(s, OBJECT_MANAGER, id);
+	for (uint32_t i = 0; m != NULL && i < s->joins.n; i++) {
+		const struct join *j = store_at(&s->joins, i);
+		if (j->manager_id == m->id)
+			return j;
+	}
+	return NULL;
+}
+
+bool join_rules_find_ended(const struct store *s, const struct change *c, struct change *ret_delete)
+{
+	for (unsigned role = 0; c->is_delete && role < JOIN_ROLES; role++) {
+		if (c->key.kind != kinds[role])
+			continue;
+		const struct join *j =
+			role == JOIN_MANAGER ? find_of_manager(s, c->key.name) : lookup(s, OBJECT_JOIN, c->key.name);
+		if (j == NULL || !join_roles_have(j->roles, role))
+			return false;
+		*ret_delete = (struct change){ .key = object_key_of(OBJECT_JOIN, j), .is_delete = true };
+		return true;
+	}
+	return false;
+}

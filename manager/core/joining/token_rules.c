@@ -1,0 +1,79 @@
+#include "manager/core/joining/token_rules.h"
+
+#include <string.h>
+
+const struct token *token_lookup(const struct store *s, const char *id)
+{
+	const struct object_key key = object_key_of_name(OBJECT_TOKEN, id);
+	return store_lookup(s, &key);
+}
+
+static int complete_new(const struct store *s, struct token *t, uint64_t now_ms, struct error *err)
+{
+	if (!token_is_hex(t->id, sizeof t->id) || !token_is_hex(t->hash, sizeof t->hash))
+		return error_set(err, ERR_INVALID, "token: its ID and its hash must be hex digits");
+	if (t->roles == 0 || t->roles > JOIN_ALL_ROLES)
+		return error_set(err, ERR_INVALID, "roles: must be some of manager, mux and agent");
+	if (t->max_uses == 0 || t->max_uses > LIMIT_TOKEN_USES)
+		return error_set(err, ERR_INVALID, "uses: must be 1 to %d, got %u", LIMIT_TOKEN_USES, t->max_uses);
+	if (t->ttl_s == 0 || t->ttl_s > TOKEN_TTL_MAX_S)
+		return error_set(err, ERR_INVALID, "ttl: must be 1s to %dd, got %us", LIMIT_TOKEN_DAYS, t->ttl_s);
+	if (s->tokens.n >= LIMIT_TOKENS)
+		return error_set(err, ERR_LIMIT,
+		                 "the cluster holds %d tokens already, which is the limit; `anantactl token revoke` makes room",
+		                 LIMIT_TOKENS);
+	t->n_uses = 0;
+	t->created_ms = now_ms;
+	t->expires_ms = now_ms + t->ttl_s * 1000ull;
+	return 0;
+}
+
+int token_rules_check(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
+{
+	const struct token *old = token_lookup(s, c->key.name);
+	if (old == NULL && (c->is_delete || c->token->is_revoked))
+		return error_set(err, ERR_NOT_FOUND, "there is no token %s; see `anantactl token list`", c->key.name);
+	if (c->is_delete)
+		return 0;
+	struct token *t = c->token;
+	if (old == NULL)
+		return complete_new(s, t, now_ms, err);
+	const bool revokes = t->is_revoked;
+	if (!revokes && strcmp(t->hash, old->hash) != 0)
+		return error_set(err, ERR_CONFLICT, "another token has the ID %s; try again", old->id);
+	*t = *old;
+	t->is_revoked = old->is_revoked || revokes;
+	if (revokes && t->expires_ms > now_ms)
+		t->expires_ms = now_ms;
+	return 0;
+}
+
+bool token_is_revoked(const struct store *s, const struct token *t)
+{
+	struct identity creator = { .role = IDENTITY_OPERATOR };
+	memcpy(creator.name, t->creator, sizeof creator.name);
+	const struct standing *standing = store_lookup_standing(s, &creator);
+	return t->is_revoked || (standing != NULL && standing->revoked_ms >= t->created_ms);
+}
+
+int token_rules_check_valid(const struct store *s, const struct token *t, uint64_t now_ms, struct error *err)
+{
+	const bool is_revoked = token_is_revoked(s, t);
+	if (!is_revoked && now_ms < t->expires_ms)
+		return 0;
+	return error_set(err, ERR_DENIED, "token %s %s; `anantactl token create` makes a new one", t->id,
+	                 is_revoked ? "is revoked" : "has expired");
+}
+
+int token_rules_list_spent(const struct store *s, uint64_t now_ms, struct change_list *changes)
+{
+	const uint64_t kept_ms = s->tokens.n > LIMIT_TOKENS / 2 ? 0 : TOKEN_KEPT_MS;
+	for (uint32_t i = 0; i < s->tokens.n; i++) {
+		const struct token *t = store_at(&s->tokens, i);
+		if (now_ms >= t->expires_ms + kept_ms &&
+		    change_list_append(changes, &(struct change){ .key = object_key_of(OBJECT_TOKEN, t), .is_delete = true }) !=
+		        0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}

@@ -1,0 +1,199 @@
+#include "manager/io/joining/application.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/tls/pki.h"
+#include "common/tls/token_text.h"
+#include "manager/core/joining/join_rules.h"
+#include "manager/core/joining/token_rules.h"
+#include "manager/core/state/manager_addresses.h"
+#include "manager/core/state/rules.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/renewal_service.h"
+#include "manager/io/peers/roster.h"
+
+static int check_issuer(const struct server *s, struct error *err)
+{
+	const unsigned long long id = s->config.id;
+	struct certificate c;
+	struct error why = { 0 };
+	if (s->config.issuer.dir[0] == '\0')
+		return error_set(err, ERR_CONFLICT,
+		                 "manager %llu has no issuer, so it cannot admit machines; run `anantactl pki delegate`, and "
+		                 "name the result as \"issuer\" in each manager's configuration",
+		                 id);
+	if (issuer_read_certificate(&s->config.issuer, &c, &why) != 0 || c.until_s <= server_clock_ms() / 1000)
+		return error_set(err, ERR_CONFLICT, "manager %llu cannot use its issuer: %s", id,
+		                 why.code != 0 ? why.text : "it has expired");
+	return 0;
+}
+
+int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err)
+{
+	for (uint32_t i = 0; p->certificate.identity.role == IDENTITY_OPERATOR && i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		char root[FINGERPRINT_BYTES] = "";
+		if (c->key.kind != OBJECT_TOKEN || c->is_delete || c->token->is_revoked)
+			continue;
+		if (check_issuer(p->server, err) != 0)
+			return ERR_CONFLICT;
+		if (!credentials_find_root(p->server->credentials, root))
+			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
+		(void)text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
+		memcpy(c->token->creator, p->certificate.identity.name, sizeof c->token->creator);
+	}
+	return 0;
+}
+
+// A wrong secret and an unknown ID get the same answer.
+static int check_secret(const struct store *store, struct application *a, struct error *err)
+{
+	const struct join_request *r = &a->request.join_request;
+	const struct token *token = token_lookup(store, r->token);
+	if (token == NULL || !token_secret_matches(r->secret, token))
+		return error_set(
+			err, ERR_DENIED,
+			"the cluster does not know this token, which may have expired; `anantactl token create` makes a new one");
+	a->join =
+		(struct join){ .machine = r->machine, .roles = r->roles != 0 ? r->roles : token->roles, .insists = r->insists };
+	memcpy(a->join.token, token->id, sizeof token->id);
+	(void)text_format(a->author, sizeof a->author, "token/%s", token->id);
+	return 0;
+}
+
+static int take_proofs(const struct store *store, struct application *a, const struct certificate *shown,
+                       struct error *err)
+{
+	char *const *requests = a->request.join_request.requests;
+	for (unsigned role = 0; role < JOIN_ROLES; role++)
+		if (requests[role] != NULL && pki_fingerprint_request(requests[role], a->join.keys[role], err) != 0)
+			return error_prefix(err, "%s: ", join_role_name(role));
+	a->join.is_member =
+		join_rules_is_member(store, &a->join.machine, &shown->identity) && shown->until_s > server_clock_ms() / 1000 &&
+		standing_check(store_lookup_standing(store, &shown->identity), shown->from_s, shown->fingerprint, NULL) == 0;
+	return 0;
+}
+
+static int check_gateway(const struct server *s, const struct ip_addr *addr, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (ip_addr_is_unspecified(addr) || roster_find_gateway(s->roster, addr) == NULL)
+		return 0;
+	return error_set(err, ERR_CONFLICT, "address: %s is the gateway of other nodes", ip_addr_format(addr, text));
+}
+
+// Finds out what the state machine would decide now.
+static int rehearse(struct server *s, struct application *a, struct error *err)
+{
+	const struct cluster_state *state = &s->machine.state;
+	const uint64_t now_ms = server_state_ms(s);
+	struct join_reply *reply = &a->reply.join_reply;
+	struct change_list changes = { 0 };
+	if (join_append(&changes, &a->join) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	int code = rules_expand_join(state, &changes, now_ms, &reply->roles, err);
+	for (uint32_t i = 0; code == 0 && i < changes.n; i++)
+		code = manager_addresses_check(&state->store, &changes.items[i], err);
+	if (code == 0)
+		code = check_gateway(s, &a->join.machine.addr, err);
+	if (code == 0)
+		code = check_gateway(s, &a->join.machine.addr6, err);
+	a->join.roles = reply->roles;
+	a->join.manager_id = reply->manager_id =
+		join_roles_have(reply->roles, JOIN_MANAGER) ? changes.items[0].join->manager_id : 0;
+	change_list_fini(&changes);
+	return code;
+}
+
+static int sign(const struct server *s, struct application *a, enum join_role role, struct error *err)
+{
+	const char *request = a->request.join_request.requests[role];
+	const struct identity who = join_identity(&a->join, role);
+	char **chain = &a->reply.join_reply.chains[role];
+	struct certificate c;
+	struct error why = { 0 };
+	if (request == NULL)
+		return error_set(err, ERR_INVALID, "%s: the signing request is missing", join_role_name(role));
+	if (issuer_sign(&s->config.issuer, &who, request, server_clock_ms() / 1000, 0, chain, &why) != 0 ||
+	    certificate_parse(*chain, &c, &why) != 0)
+		return error_set(err, ERR_CONFLICT, "manager %llu cannot use its issuer: %s", (unsigned long long)s->config.id,
+		                 why.text);
+	memcpy(a->join.certificates[role], c.fingerprint, sizeof c.fingerprint);
+	return 0;
+}
+
+static int list_managers(const struct store *store, struct join_reply *reply, struct error *err)
+{
+	reply->managers = memory_array(store->managers.n, sizeof *reply->managers);
+	if (reply->managers == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (; reply->n_managers < store->managers.n; reply->n_managers++)
+		reply->managers[reply->n_managers] = *store_manager(store, reply->n_managers);
+	return 0;
+}
+
+int application_prepare(struct server *s, struct application *a, const struct certificate *shown, struct error *err)
+{
+	const struct store *store = &s->machine.state.store;
+	struct join_reply *reply = &a->reply.join_reply;
+	a->reply = (struct message){ .type = MESSAGE_JOIN_REPLY, .request_id = a->request.request_id, .join_reply = { 0 } };
+	if (check_secret(store, a, err) != 0 || check_issuer(s, err) != 0 || take_proofs(store, a, shown, err) != 0)
+		return err->code;
+	if (a->join.is_member && a->request.join_request.is_preview && a->request.join_request.roles == 0)
+		a->join.roles = join_rules_missing_roles(store, &a->join);
+	if (a->join.roles != 0 && rehearse(s, a, err) != 0)
+		return err->code;
+	if (a->request.join_request.is_preview)
+		return list_managers(store, reply, err);
+	// The command names the certificates, and a broken issuer must cost no use.
+	for (unsigned role = 0; role < JOIN_ROLES; role++)
+		if (join_roles_have(a->join.roles, role) && sign(s, a, role, err) != 0)
+			return err->code;
+	return credentials_write_authorities(s->credentials, &reply->authorities, err);
+}
+
+// With the issuer, the new manager can renew certificates and admit machines when all earlier ones are gone.
+static int equip_manager(struct server *s, struct application *a, struct error *err)
+{
+	struct join_reply *reply = &a->reply.join_reply;
+	struct pki_pair issuer;
+	const int code = pki_read_authority(s->config.issuer.dir, &issuer, err);
+	reply->issuer_certificate = issuer.certificate;
+	reply->issuer_key = issuer.key;
+	reply->issuer_life_s = s->config.issuer.life_s;
+	reply->issuer_grace_s = s->config.issuer.grace_s;
+	return code != 0 ? code : sign(s, a, JOIN_MANAGER, err);
+}
+
+int application_finish(struct server *s, struct application *a, struct error *err)
+{
+	const struct store *store = &s->machine.state.store;
+	const struct join *done = join_rules_find_earlier(store, &a->join);
+	struct join_reply *reply = &a->reply.join_reply;
+	if (done == NULL)
+		return error_set(err, ERR_CONFLICT, "the machine was removed while it joined");
+	// Another join may have taken the number that this certificate has, or the last place.
+	memory_free(reply->chains[JOIN_MANAGER]);
+	reply->chains[JOIN_MANAGER] = NULL;
+	reply->roles &= done->roles;
+	a->join.manager_id = reply->manager_id = join_roles_have(reply->roles, JOIN_MANAGER) ? done->manager_id : 0;
+	if (list_managers(store, reply, err) != 0 || (reply->manager_id != 0 && equip_manager(s, a, err) != 0))
+		return err->code = ERR_IO; // the machine must keep its keys
+	for (unsigned role = 0; role < JOIN_ROLES; role++) {
+		struct certificate c;
+		if (reply->chains[role] != NULL && certificate_parse(reply->chains[role], &c, NULL) == 0)
+			renewal_service_note_issued(s, a->author, a->from, &c);
+	}
+	return 0;
+}
+
+void application_fini(struct application *a)
+{
+	pki_pair_fini(&(struct pki_pair){ .key = a->reply.join_reply.issuer_key });
+	a->reply.join_reply.issuer_key = NULL;
+	message_fini(&a->request);
+	message_fini(&a->reply);
+	explicit_bzero(a, sizeof *a);
+}

@@ -1,0 +1,24 @@
+// The leader's work on one request to join, before and after its command. Certificates leave only after the command is applied.
+#pragma once
+
+#include "manager/io/service.h"
+
+struct application {
+	struct message request; // owned, as is the reply
+	struct message reply;
+	struct join join; // to be proposed
+	char author[AUTHOR_BYTES]; // "token/ID"
+	char from[IP_ENDPOINT_TEXT_BYTES];
+};
+
+// Checks the request against the present state. That completes the reply to a preview. `shown` has no identity if the client showed none.
+NODISCARD int application_prepare(struct server *s, struct application *a, const struct certificate *shown,
+                                  struct error *err);
+
+// Completes the reply once the join is applied.
+NODISCARD int application_finish(struct server *s, struct application *a, struct error *err);
+
+void application_fini(struct application *a);
+
+// Gives new tokens their pin and creator. ERR_CONFLICT: this manager could not serve them.
+NODISCARD int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err);

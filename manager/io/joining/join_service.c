@@ -1,0 +1,207 @@
+#include "manager/io/joining/join_service.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "manager/core/joining/join_rules.h"
+#include "manager/core/joining/token_rules.h"
+#include "manager/io/joining/application.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/snat_stats.h"
+
+// It is free when it has neither a connection nor an application.
+struct newcomer {
+	struct server *server;
+	struct conn *conn;
+	struct application *application; // while its command waits
+	uint64_t since_ms;
+};
+
+struct join_service {
+	struct newcomer newcomers[JOIN_NEWCOMERS_MAX];
+	bool is_sweeping;
+	uint64_t n_admitted; // counters
+	uint64_t n_refused;
+	uint64_t n_dropped;
+};
+
+static void hang_up(struct newcomer *n)
+{
+	if (n->conn == NULL)
+		return;
+	conn_set_user(n->conn, NULL);
+	conn_close(n->conn);
+	n->conn = NULL;
+}
+
+static void drop(struct newcomer *n)
+{
+	n->server->joins->n_dropped += n->conn != NULL;
+	hang_up(n);
+}
+
+// ---- requests ----
+
+static void note_refusal(struct server *s, const struct application *a, const struct error *err)
+{
+	char object[2 * NAME_BYTES];
+	const char *name = a->request.join_request.machine.name;
+	(void)text_format(object, sizeof object, "join %s", text_is_name(name) ? name : "?");
+	s->joins->n_refused++;
+	if (audit_service_refusal(s, a->author, a->from, object, err))
+		log_warn("join-refused", "peer=%s who=%s text=\"%s\"", a->from, a->author, err->text);
+}
+
+static void conclude(struct newcomer *n, const struct error *err)
+{
+	struct application *a = n->application;
+	struct message refusal = { .type = MESSAGE_ERROR, .request_id = a->request.request_id, .error = *err };
+	if (err->code == ERR_NOT_LEADER) {
+		refusal.type = MESSAGE_REDIRECT;
+		(void)text_copy(refusal.leader, sizeof refusal.leader, n->conn != NULL ? server_leader_api(n->server) : "");
+	} else if (err->code != 0 && err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE) {
+		note_refusal(n->server, a, err);
+	}
+	if (n->conn != NULL)
+		(void)conn_send(n->conn, err->code == 0 ? &a->reply : &refusal);
+	hang_up(n);
+	application_fini(a);
+	memory_free(a);
+	n->application = NULL;
+}
+
+static void on_result(const struct error *result, uint64_t version, void *user)
+{
+	struct newcomer *n = user;
+	struct error err = *result;
+	if (err.code == 0 && n->conn != NULL && application_finish(n->server, n->application, &err) == 0)
+		n->server->joins->n_admitted++;
+	conclude(n, &err);
+}
+
+static int propose(struct newcomer *n, struct error *err)
+{
+	struct application *a = n->application;
+	struct change put = { .key = object_key_of(OBJECT_JOIN, &a->join), .join = &a->join };
+	struct state_command command = { .changes = { 1, 1, &put } };
+	memcpy(command.author, a->author, sizeof command.author);
+	memcpy(command.from, a->from, sizeof command.from);
+	return server_propose(n->server, &command, on_result, n, err);
+}
+
+static void on_message(struct conn *c, struct message *m, void *user)
+{
+	struct newcomer *n = user;
+	struct error err = { 0 };
+	if (n == NULL)
+		return;
+	const bool is_expected = m->type == MESSAGE_JOIN_REQUEST && n->application == NULL;
+	struct application *a = is_expected ? memory_array(1, sizeof *a) : NULL;
+	if (a == NULL) {
+		drop(n);
+		return;
+	}
+	n->application = a;
+	a->request = *m;
+	memset(m, 0, sizeof *m);
+	(void)text_copy(a->author, sizeof a->author, "token/unknown");
+	(void)text_copy(a->from, sizeof a->from, conn_peer(c));
+	if (!server_is_serving(n->server))
+		err.code = ERR_NOT_LEADER;
+	if (err.code != 0 || application_prepare(n->server, a, conn_certificate(c), &err) != 0 ||
+	    a->request.join_request.is_preview || propose(n, &err) != 0)
+		conclude(n, &err);
+}
+
+// ---- connections ----
+
+static void on_close(struct conn *c, const struct error *reason, void *user)
+{
+	struct newcomer *n = user;
+	if (n != NULL)
+		n->conn = NULL;
+}
+
+static bool are_welcome(void *user)
+{
+	return ((const struct server *)user)->machine.state.store.tokens.n > 0;
+}
+
+static struct newcomer *find_place(struct join_service *service)
+{
+	struct newcomer *oldest = NULL;
+	for (struct newcomer *n = service->newcomers; n < service->newcomers + JOIN_NEWCOMERS_MAX; n++) {
+		if (n->application == NULL && n->conn == NULL)
+			return n;
+		if (n->application == NULL && (oldest == NULL || n->since_ms < oldest->since_ms))
+			oldest = n;
+	}
+	if (oldest != NULL)
+		drop(oldest);
+	return oldest;
+}
+
+static void on_accept(struct conn *c, void *user)
+{
+	struct server *s = user;
+	const struct newcomer fresh = { .server = s, .conn = c, .since_ms = uv_now(s->loop) };
+	struct newcomer *n = find_place(s->joins);
+	conn_set_user(c, n);
+	if (n != NULL) {
+		*n = fresh;
+	} else {
+		s->joins->n_dropped++;
+		conn_close(c);
+	}
+}
+
+const struct conn_newcomers join_service_newcomers = {
+	.are_welcome = are_welcome,
+	.on_accept = on_accept,
+	.handler = { .on_message = on_message, .on_close = on_close },
+};
+
+// ---- hooks ----
+
+static void tick(struct server *s)
+{
+	for (struct newcomer *n = s->joins->newcomers; n < s->joins->newcomers + JOIN_NEWCOMERS_MAX; n++)
+		if (n->conn != NULL && uv_now(s->loop) - n->since_ms >= JOIN_NEWCOMER_MS)
+			drop(n);
+}
+
+static void stop(struct server *s)
+{
+	for (uint32_t i = 0; i < JOIN_NEWCOMERS_MAX; i++)
+		hang_up(&s->joins->newcomers[i]);
+}
+
+static void on_swept(const struct error *err, uint64_t version, void *user)
+{
+	((struct join_service *)user)->is_sweeping = false;
+}
+
+static void sweep(struct server *s)
+{
+	struct state_command command = { 0 };
+	struct error err = { 0 };
+	if (!s->joins->is_sweeping &&
+	    token_rules_list_spent(&s->machine.state.store, server_state_ms(s), &command.changes) == 0 &&
+	    command.changes.n > 0)
+		s->joins->is_sweeping = server_propose(s, &command, on_swept, s->joins, &err) == 0;
+	change_list_fini(&command.changes);
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "tokens", s->machine.state.store.tokens.n);
+	snat_stats_put(counters, n, "joins_admitted", s->joins->n_admitted);
+	snat_stats_put(counters, n, "joins_refused", s->joins->n_refused);
+	snat_stats_put(counters, n, "joins_dropped", s->joins->n_dropped);
+}
+
+const struct service join_service_hooks = {
+	SERVICE_STATE(joins), .tick = tick, .second = sweep, .stop = stop, .fill = fill,
+};

@@ -1,0 +1,39 @@
+#include "manager/io/joining/leaving.h"
+
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/roster.h"
+
+static int make_change(const struct server *s, bool only_drains, struct change *c, struct error *err)
+{
+	const struct node_info *node = store_lookup(&s->machine.state.store, &c->key);
+	const char *noun = object_type_of(c->key.kind)->name;
+	const bool is_mux = c->key.kind == OBJECT_MUX;
+	if (node == NULL)
+		return error_set(err, ERR_NOT_FOUND, "no %s \"%s\" is known", noun, c->key.name);
+	if (!node->is_shared)
+		return error_set(err, ERR_DENIED, "only an operator may drain or remove %s \"%s\"", noun, node->name);
+	if (!only_drains && roster_lookup(s->roster, is_mux ? ROLE_MUX : ROLE_AGENT, node->name) != NULL)
+		return error_set(err, ERR_CONFLICT, "%s \"%s\" is connected; stop it first", noun, node->name);
+	c->is_delete = !only_drains;
+	if (only_drains && is_mux) {
+		c->key.kind = OBJECT_MUX_DRAIN;
+		c->mark = (struct mark_info){ 0 };
+	} else if (only_drains) {
+		c->node = *node;
+		c->node.drain = HOST_DRAINED;
+	}
+	return 0;
+}
+
+void leaving_on_request(struct peer *p, struct message *m)
+{
+	const struct identity *who = &p->certificate.identity;
+	struct change c = { .key = object_key_of_name(who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, who->name) };
+	struct state_command command = { .changes = { 1, 1, &c } };
+	struct error err = { 0 };
+	(void)text_format(command.author, sizeof command.author, "reset/%s", who->name);
+	if (make_change(p->server, m->only_drains, &c, &err) != 0 ||
+	    commands_propose_as(p, m->request_id, &command, &err) != 0)
+		commands_refuse(p, m->request_id, &command.changes, &err);
+}

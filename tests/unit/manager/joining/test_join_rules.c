@@ -1,0 +1,261 @@
+// Tokens and joins in the state machine, and the text of a token.
+#include "common/model/objects/machine.h"
+#include "common/tls/token_text.h"
+#include "manager/core/joining/join_rules.h"
+#include "manager/core/joining/token_rules.h"
+#include "manager/core/state/cluster_state_adopt.h"
+#include "manager/core/state/rules.h"
+#include "tests/unit/manager/authors.h"
+
+#define OPERATOR "operator/alice"
+#define ID "00000001"
+
+enum { MANAGER = 1, MUX = 2, AGENT = 4, ALL = 7, TTL_S = 100000 };
+
+static int put_token(const char *author, uint32_t id, struct token t)
+{
+	(void)text_format(t.id, sizeof t.id, "%08x", id);
+	(void)text_copy(t.creator, sizeof t.creator, "alice");
+	token_secret_hash("secret", t.hash);
+	return put(author, (struct change){ .key = object_key_of(OBJECT_TOKEN, &t),
+	                                    .token = fields_clone(&token_record, &t, sizeof t) });
+}
+
+static int create(uint32_t id, uint32_t roles, uint32_t uses)
+{
+	return put_token(OPERATOR, id, (struct token){ .roles = roles, .max_uses = uses, .ttl_s = TTL_S });
+}
+
+static void begin(uint32_t roles, uint32_t uses)
+{
+	cluster_state_fini(&state);
+	now_ms = TEST_TIME_MS;
+	ck_assert_int_eq(cluster_state_init(&state), 0);
+	must_apply(&state, "schema 9 ; cluster 7 ; manager 1 10.0.0.1:7400 10.0.0.1:7401");
+	state.store.cluster.began_owned = true;
+	ALLOWED(create(1, roles, uses));
+}
+
+// Machine "sNAME" at 10.0.0.ADDRESS.
+static struct join machine(uint32_t name, uint32_t address, uint32_t key, uint32_t roles)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct join j = { .token = ID, .roles = roles };
+	(void)text_format(text, sizeof text, "10.0.0.%u", address);
+	j.machine.addr = addr_of(text);
+	(void)text_format(j.machine.name, sizeof j.machine.name, "s%u", name);
+	(void)text_format(j.machine.api, sizeof j.machine.api, "%s:7400", text);
+	(void)text_format(j.machine.raft, sizeof j.machine.raft, "%s:7401", text);
+	for (int role = 0; role < JOIN_ROLES; role++) {
+		(void)text_format(j.keys[role], FINGERPRINT_BYTES, "key%u", key);
+		(void)text_format(j.certificates[role], FINGERPRINT_BYTES, "certificate%u", key);
+	}
+	return j;
+}
+
+static int join_as(const char *author, struct join j)
+{
+	struct state_command command = { 0 };
+	ck_assert_int_eq(join_append(&command.changes, &j), 0);
+	return apply(author, &command);
+}
+
+static int join(struct join j)
+{
+	return join_as("token/" ID, j);
+}
+
+static uint32_t n_uses(void)
+{
+	return token_lookup(&state.store, ID)->n_uses;
+}
+
+static void set_standing(const char *text, enum standing_state to)
+{
+	const struct identity who = identity_of(text);
+	const struct standing s = { .id = identity_id(&who), .who = who, .state = to };
+	ALLOWED(put("operator/bob", (struct change){ .key = object_key_of(OBJECT_STANDING, &s), .standing = s }));
+}
+
+START_TEST(managers_grow_to_three_unless_a_machine_insists)
+{
+	begin(ALL, 9);
+	for (uint32_t i = 2; i <= 4; i++)
+		ALLOWED(join(machine(i, i, i, 0)));
+	ALLOWED(join(machine(4, 4, 4, 0)));
+	ck_assert(state.store.managers.n == 3 && state.store.muxes.n == 3 && state.store.hosts.n == 3 && n_uses() == 3);
+	struct join fifth = machine(5, 5, 5, ALL);
+	fifth.insists = true;
+	ALLOWED(join(fifth));
+	ck_assert_str_eq(store_lookup_manager(&state.store, 4)->api, "10.0.0.5:7400");
+	ck_assert_str_eq(store_lookup_machine(&state.store, &fifth.machine.addr)->name, "s5");
+	ALLOWED(join(machine(6, 6, 6, MANAGER)));
+	ck_assert_uint_eq(state.store.managers.n, 5);
+	REFUSED(join(machine(6, 7, 7, AGENT)), ERR_CONFLICT, "is manager 5");
+	ALLOWED(say(OPERATOR, "-manager 5"));
+	ALLOWED(join(machine(6, 6, 6, MANAGER)));
+	ck_assert_ptr_nonnull(store_lookup_manager(&state.store, 6));
+}
+END_TEST
+
+START_TEST(a_token_is_limited_to_its_roles_uses_and_time)
+{
+	begin(MUX | AGENT, 1);
+	DENIED(join(machine(2, 2, 2, ALL)), "allows mux,agent, but not manager");
+	ALLOWED(join(machine(2, 2, 2, 0)));
+	ALLOWED(create(1, ALL, 9)); // a repeated creation changes nothing
+	DENIED(join(machine(3, 3, 3, 0)), "is used up");
+	now_ms = token_lookup(&state.store, ID)->expires_ms - 2000;
+	ALLOWED(join(machine(2, 2, 2, 0)));
+	DENIED(join(machine(2, 2, 2, 0)), "has expired");
+
+	struct join again = machine(2, 2, 2, 0);
+	again.token[7] = '2';
+	ALLOWED(create(2, ALL, 1));
+	ALLOWED(join(again));
+	ck_assert(token_lookup(&state.store, again.token)->n_uses == 0 && state.store.managers.n == 1);
+	ALLOWED(put_token(OPERATOR, 2, (struct token){ .is_revoked = true }));
+	DENIED(join(again), "is revoked");
+}
+END_TEST
+
+START_TEST(a_token_falls_with_its_creator_and_is_not_restored)
+{
+	struct state_snapshot backup;
+	begin(ALL, 1);
+	ck_assert_int_eq(cluster_state_get_snapshot(&state, &backup), 0);
+	set_standing(OPERATOR, STANDING_REVOKED);
+	set_standing(OPERATOR, STANDING_ADMITTED);
+	DENIED(join(machine(2, 2, 2, 0)), "is revoked");
+	ALLOWED(cluster_state_adopt(&state, &backup, now_ms, &err));
+	DENIED(join(machine(2, 2, 2, 0)), "no longer exists");
+	state_snapshot_fini(&backup);
+}
+END_TEST
+
+START_TEST(a_token_yields_nothing_that_another_machine_has)
+{
+	begin(ALL, 9);
+	ALLOWED(join(machine(2, 2, 2, AGENT)));
+	ALLOWED(say(OPERATOR, "vip 10.0.0.80 shop web tcp 80 10.0.0.2:80"));
+	for (uint32_t roles = 1; roles <= ALL; roles++) {
+		REFUSED(join(machine(2, 2, 3, roles)), ERR_CONFLICT, "host remove s2");
+		REFUSED(join(machine(2, 3, 2, roles)), ERR_CONFLICT, "has a host \"s2\"");
+		REFUSED(join(machine(3, 2, 3, roles)), ERR_CONFLICT, "belongs to host \"s2\"");
+		REFUSED(join(machine(3, 1, 3, roles)), ERR_CONFLICT, "manager 1 is at");
+	}
+	REFUSED(join(machine(3, 80, 3, ALL)), ERR_CONFLICT, "is a VIP");
+	REFUSED(join_as(OPERATOR, machine(3, 3, 3, ALL)), ERR_INVALID, "by the managers themselves");
+	DENIED(put_token("agent/s2", 2, (struct token){ .roles = ALL, .max_uses = 1, .ttl_s = 1 }), "role operator");
+	ck_assert(n_uses() == 1 && state.store.managers.n == 1 && state.store.joins.n == 1);
+}
+END_TEST
+
+START_TEST(a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not)
+{
+	const struct identity who = identity_of("agent/s2");
+	const uint64_t from_s = TEST_TIME_MS / 1000;
+	begin(AGENT, 9);
+	ALLOWED(join(machine(2, 2, 2, 0)));
+	ALLOWED(say(OPERATOR, "-host s2"));
+	ALLOWED(join(machine(2, 2, 3, 0)));
+	ALLOWED(join(machine(2, 2, 3, 0)));
+	ALLOWED(standing_check(store_lookup_standing(&state.store, &who), from_s, "certificate3", &err));
+	DENIED(standing_check(store_lookup_standing(&state.store, &who), from_s, "certificate2", &err), "revoked");
+	set_standing("agent/s2", STANDING_REVOKED);
+	DENIED(join(machine(2, 2, 3, 0)), "agent/s2 is revoked");
+	set_standing("agent/s2", STANDING_ADMITTED);
+	REFUSED(join(machine(2, 2, 3, 0)), ERR_CONFLICT, "has a host");
+}
+END_TEST
+
+static void sweep(void)
+{
+	struct state_command command = { 0 };
+	ck_assert_int_eq(token_rules_list_spent(&state.store, now_ms, &command.changes), 0);
+	ALLOWED(apply("", &command));
+}
+
+START_TEST(tokens_are_bounded_and_cleaned_away)
+{
+	begin(ALL, LIMIT_TOKEN_USES);
+	REFUSED(create(2, ALL, LIMIT_TOKEN_USES + 1), ERR_INVALID, "uses");
+	REFUSED(create(2, 8, 1), ERR_INVALID, "roles");
+	now_ms += TTL_S * 1000ull;
+	sweep();
+	ck_assert_uint_eq(state.store.tokens.n, 1);
+	now_ms += TOKEN_KEPT_MS;
+	sweep();
+	ck_assert_uint_eq(state.store.tokens.n, 0);
+	for (uint32_t i = 1; i <= LIMIT_TOKENS; i++)
+		ALLOWED(create(i, ALL, 1));
+	REFUSED(create(0, ALL, 1), ERR_LIMIT, "1000 tokens");
+	ALLOWED(put_token(OPERATOR, 7, (struct token){ .is_revoked = true }));
+	sweep();
+	ALLOWED(create(0, ALL, 1));
+	ck_assert_uint_eq(state.store.tokens.n, LIMIT_TOKENS);
+
+	struct change delete = { .key = object_key_of_name(OBJECT_TOKEN, ID), .is_delete = true };
+	state.store.schema = 8;
+	REFUSED(rules_check_operators(&state, &(struct change_list){ 1, 1, &delete }, 0, &err), ERR_VERSION, "finalize");
+}
+END_TEST
+
+// Each of a step's four bits chooses something: the name, the address, the key, and whether the name leaves.
+static void compare_with_model(uint32_t steps)
+{
+	enum { USES = 2, LENGTH = 3 };
+	uint32_t holder[2] = { 0 }; // of each name: 1 + the step that joined
+	uint32_t used = 0;
+	begin(AGENT, USES);
+	for (int i = 0; i < LENGTH; i++) {
+		const uint32_t step = steps >> 4 * i & 15;
+		const uint32_t name = step & 1;
+		const bool is_taken = holder[name] != 0 || (holder[!name] != 0 && ((holder[!name] - 1) & 2) == (step & 2));
+		if (step >= 8) {
+			(void)say(OPERATOR, name == 0 ? "-host s0" : "-host s1");
+			holder[name] = 0;
+		} else if (!is_taken && used < USES) {
+			holder[name] = 1 + step;
+			used++;
+		}
+		if (step < 8)
+			ck_assert_msg((join(machine(name, 2 + (step & 2), step & 4, 0)) == 0) == (holder[name] == 1 + step), "%x",
+			              steps);
+		ck_assert_msg(n_uses() == used && state.store.joins.n == state.store.hosts.n, "%x", steps);
+	}
+}
+
+START_TEST(uses_are_exact_in_every_order_of_joins_and_removals)
+{
+	for (uint32_t steps = 0; steps < 0x1000; steps++)
+		if ((steps & 15) < 2 && (steps >> 4 & 15) < 10 && steps >> 8 < 10) // the others are the same again
+			compare_with_model(steps);
+}
+END_TEST
+
+START_TEST(each_cut_and_each_typing_error_is_named)
+{
+	const struct token_text t = { ID, "0123456789abcdef0123456789abcdef", "fedcba9876543210fedcba9876543210" };
+	struct token_text read;
+	char text[TOKEN_TEXT_BYTES];
+	char padded[TOKEN_TEXT_BYTES + 4];
+	(void)text_format(padded, sizeof padded, " %s\r\n", token_text_format(&t, text));
+	ALLOWED(token_text_parse(padded, &read, &err));
+	ck_assert_mem_eq(&read, &t, sizeof t);
+	for (size_t i = 0; i < TOKEN_TEXT_BYTES - 1; i++) {
+		token_text_format(&t, text);
+		text[i] = text[i] == '0' ? '1' : '0';
+		REFUSED(token_text_parse(text, &read, &err), ERR_INVALID, "mistyped");
+		ck_assert_ptr_null(strstr(err.text, "fedcba"));
+		text[i] = '\0';
+		REFUSED(token_text_parse(text, &read, &err), ERR_INVALID, "cut");
+	}
+}
+END_TEST
+
+SUITE_MAIN("join_rules", managers_grow_to_three_unless_a_machine_insists, a_token_is_limited_to_its_roles_uses_and_time,
+           a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,
+           a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not,
+           tokens_are_bounded_and_cleaned_away, uses_are_exact_in_every_order_of_joins_and_removals,
+           each_cut_and_each_typing_error_is_named)
