@@ -64,6 +64,7 @@ ananta_pure_library(model SOURCES
   model/trust/grant.c
   model/trust/quota.c
   model/trust/standing.c
+  model/trust/token.c
   model/typed_addr.c
   model/vip.c
   model/vip_policy.c

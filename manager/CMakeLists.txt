@@ -14,6 +14,8 @@ ananta_pure_library(manager_core SOURCES
   core/health/traffic_judge.c
   core/index/addr_index.c
   core/index/object_index.c
+  core/joining/join_rules.c
+  core/joining/token_rules.c
   core/machines/machine_rules.c
   core/muxes/mux_watch.c
   core/muxes/overload_ladder.c
@@ -104,6 +106,9 @@ ananta_library(manager_audit SOURCES audit/audit.c audit/audit_export.c audit/au
 
 ananta_library(manager_io SOURCES
   io/formation.c
+  io/joining/application.c
+  io/joining/join_service.c
+  io/joining/leaving.c
   io/machine.c
   io/manager_poll.c
   io/peers/agent_queue.c
@@ -240,6 +245,8 @@ ananta_library(manager_cli SOURCES
   cli/documents/vip_json.c
   cli/documents/yaml_source.c
   cli/documents/yaml_tree.c
+  cli/joining/enrol.c
+  cli/joining/token_commands.c
   cli/metrics/cluster_metrics.c
   cli/metrics/http_request.c
   cli/metrics/metric_names.c

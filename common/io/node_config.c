@@ -374,6 +374,7 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	struct manager_link_config config = {
 		.managers = c->manager_list,
 		.n_managers = c->n_managers,
+		.managers_dir = c->uplink_is_shared ? c->tls_dir : NULL,
 		.subscribes = true,
 		.status_varies = true,
 		.subscribe = { .role = role, .node = node_config_info(c), .program_version = ANANTA_VERSION },

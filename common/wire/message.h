@@ -20,6 +20,7 @@
 #include "common/model/load.h"
 #include "common/model/fencing_token.h"
 #include "common/wire/capture.h"
+#include "common/wire/join.h"
 #include "common/model/traffic_finding.h"
 #include "common/model/trouble.h"
 #include "common/model/trust/sighting.h"
@@ -81,6 +82,9 @@ enum message_type {
 	MESSAGE_SHARES_REPLY,
 	MESSAGE_FINDINGS_REQUEST, // where clients fail; only to a leader that has said query_totals.judges_traffic
 	MESSAGE_FINDINGS_REPLY,
+	MESSAGE_JOIN_REQUEST, // only from a newcomer (conn.h)
+	MESSAGE_JOIN_REPLY,
+	MESSAGE_LEAVE_REQUEST, // a shared node drains or removes itself; answered by a COMMAND_REPLY
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -263,6 +267,7 @@ enum member_state {
 	MEMBER_VOTES,
 	MEMBER_JOINS, // is being brought up to date
 	MEMBER_LEAVES, // is removed as soon as the others can do without it
+	MEMBER_STANDS_BY, // gets its vote together with a third manager
 };
 
 // How far a replica has come that began without data.
@@ -437,6 +442,9 @@ struct message {
 			bool more; // there are others behind these
 		} sightings;
 		struct audit_page audit;
+		struct join_request join_request;
+		struct join_reply join_reply;
+		bool only_drains; // LEAVE_REQUEST
 		struct findings_request findings_request;
 		struct traffic_findings findings;
 		struct {

@@ -160,9 +160,9 @@ static int take_lines(const struct field *f, const ProtobufCMessage *pb, const P
 	*(char **)member = text;
 	return text != NULL || data->len == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
-static const struct pb_codec lines_codec = { put_lines, take_lines };
+const struct pb_codec lines_codec = { put_lines, take_lines };
 
-static void release_lines(void *member)
+void release_lines(void *member)
 {
 	memory_free(*(char **)member);
 	*(char **)member = NULL;
@@ -689,7 +689,7 @@ ROWS(replica) = {
 	{ NUMBER(replica_info, id) },
 	{ TEXT(replica_info, api) },
 	{ TEXT(replica_info, raft) },
-	{ NUMBER(replica_info, state), 0, MEMBER_LEAVES, MEMBER_JOINS },
+	{ NUMBER(replica_info, state), 0, MEMBER_STANDS_BY, MEMBER_JOINS },
 };
 RECORD_OF(replica, "a replica");
 
@@ -1099,5 +1099,8 @@ const struct message_body message_bodies[] = {
 	WHOLE(SHARES_REPLY, SHARES_REPLY, shares_reply),
 	PART(FINDINGS_REQUEST, FINDINGS_REQUEST, findings_request, findings_request),
 	PART(FINDINGS_REPLY, FINDINGS_REPLY, findings_reply, findings),
+	PART(JOIN_REQUEST, JOIN_REQUEST, join_request, join_request),
+	PART(JOIN_REPLY, JOIN_REPLY, join_reply, join_reply),
+	WHOLE(LEAVE_REQUEST, LEAVE_REQUEST, leave_request),
 	{ 0 },
 };

@@ -105,6 +105,30 @@ static json_t *make_standing(const struct standing *s)
 	                 s->admitted[0] != '\0' ? s->admitted : NULL);
 }
 
+static json_t *make_roles(uint32_t roles)
+{
+	json_t *list = json_array();
+	for (unsigned role = 0; role < JOIN_ROLES; role++)
+		if (join_roles_have(roles, role))
+			json_array_append_new(list, json_string(join_role_name(role)));
+	return list;
+}
+
+json_t *object_json_of_token(const struct token *t)
+{
+	char time[UTC_TEXT_BYTES];
+	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+}", "id", t->id, "roles", make_roles(t->roles), "used",
+	                 (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires", utc_format(t->expires_ms, time),
+	                 "revoked", t->is_revoked, "creator", "operator/", t->creator);
+}
+
+static json_t *make_join(const struct join *j)
+{
+	return json_pack("{s:s, s:o, s:o*, s:o*, s:o*}", "token_id", j->token, "roles", make_roles(j->roles), "address",
+	                 make_addr(&j->machine.addr), "address6", make_addr(&j->machine.addr6), "manager",
+	                 j->manager_id != 0 ? json_integer((json_int_t)j->manager_id) : NULL);
+}
+
 json_t *object_json_make(const struct change *c)
 {
 	if (c->is_delete)
@@ -117,6 +141,8 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_POOL: return object_json_of_pool(c->pool);
 	case OBJECT_REST: return make_rest(&c->rest);
+	case OBJECT_TOKEN: return object_json_of_token(c->token);
+	case OBJECT_JOIN: return make_join(c->join);
 	case OBJECT_GRANT: return object_json_of_grant(c->grant);
 	case OBJECT_QUOTA: return object_json_of_quota(&c->quota);
 	case OBJECT_STANDING: return make_standing(&c->standing);

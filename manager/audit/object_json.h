@@ -10,6 +10,7 @@ json_t *object_json_make(const struct change *c);
 
 json_t *object_json_of_grant(const struct grant *g);
 json_t *object_json_of_quota(const struct quota *q);
+json_t *object_json_of_token(const struct token *t); // without its hash
 json_t *object_json_of_pool(const struct pool *pool);
 
 // What people call the object: "203.0.113.10", "shop/db", "agent/host1". Into OBJECT_NAME_BYTES; returns buf.

@@ -89,6 +89,10 @@
 	X(refused_replicas, COUNTER, "Connections at the Raft port refused or closed because the peer is not a current manager.") \
 	X(authority_days, GAUGE, "Days until the first CA expires, including the issuer.") \
 	X(authority_due, GAUGE, "1 while a CA is about to expire.") \
+	X(tokens, GAUGE, "Tokens in the state, including spent ones that are not deleted yet.") \
+	X(joins_admitted, COUNTER, "Joins that this manager has answered with certificates.") \
+	X(joins_refused, COUNTER, "Joins that this manager has refused.") \
+	X(joins_dropped, COUNTER, "Connections for joining that were closed without an answer: too slow, too many, or with another request.") \
 	X(certificates_issued, COUNTER, "Certificates that this manager has signed with its issuer.") \
 	X(certificates_not_renewed, COUNTER, "Failed certificate renewals.") \
 	X(audit_records, COUNTER, "Audit records written.") \

@@ -111,6 +111,7 @@ static const struct field manager_fields[] = {
 	{ NUMBER(manager_info, id) },
 	{ .type = FIELD_TEXT, AT(manager_info, api) },
 	{ .type = FIELD_TEXT, AT(manager_info, raft) },
+	{ .type = FIELD_FLAG, AT(manager_info, stands_by) },
 	{ UNKNOWN(manager_info) },
 };
 const struct record manager_record = { "a manager", RECORD(manager_fields) };
@@ -227,6 +228,8 @@ const struct object_type *object_type_of(enum object_kind kind)
 		[OBJECT_MANAGER] = { "manager", VALUE(manager_info, manager), NO_PARTS },
 		[OBJECT_POOL] = { "pool", 0, &pool_record, NAME_OF(pool, name), sizeof(struct pool) },
 		[OBJECT_REST] = { "rest", VALUE(pool_rest, pool_rest), ADDR_OF(pool_rest, addr) },
+		[OBJECT_TOKEN] = { "token", 0, &token_record, NAME_OF(token, id), sizeof(struct token) },
+		[OBJECT_JOIN] = { "join", 0, &join_record, NAME_OF(join, machine.name), sizeof(struct join) },
 		[OBJECT_GROUP] = { "group", 0, &security_group_record, ADDR_OF(security_group, id),
 		                   sizeof(struct security_group) },
 		[OBJECT_DIP_POLICY] = { "dip-policy", 0, &dip_policy_record, ADDR_OF(dip_policy, dip),

@@ -20,6 +20,7 @@
 #include "common/model/trust/grant.h"
 #include "common/model/trust/quota.h"
 #include "common/model/trust/standing.h"
+#include "common/model/trust/token.h"
 #include "common/model/unknown.h"
 #include "common/model/vip.h"
 #include "common/model/walls/dip_policy.h"
@@ -42,6 +43,8 @@ enum object_kind {
 	OBJECT_MANAGER = 40, // key: its number, as text
 	OBJECT_POOL = 42, // key: name
 	OBJECT_REST, // key: the address
+	OBJECT_TOKEN = 45, // key: its ID
+	OBJECT_JOIN, // key: name of the machine
 	OBJECT_KEYS = 20, // at most one
 	OBJECT_GROUP = 30, // key: its id
 	OBJECT_DIP_POLICY, // key: the DIP's address
@@ -142,6 +145,7 @@ struct
 	uint64_t id; // never used again by another one
 	char api[MANAGER_ADDRESS_BYTES]; // ADDRESS:PORT
 	char raft[MANAGER_ADDRESS_BYTES];
+	bool stands_by; // it has joined with a token, and does not become the second of two voters
 	struct unknown_fields unknown;
 };
 
@@ -213,10 +217,17 @@ static inline bool object_is_of_pools(enum object_kind kind)
 	return kind == OBJECT_POOL || kind == OBJECT_REST;
 }
 
+// Likewise.
+static inline bool object_is_of_tokens(enum object_kind kind)
+{
+	return kind == OBJECT_TOKEN || kind == OBJECT_JOIN;
+}
+
 // These say who may do what. They stay with the managers, and operators get them on request.
 static inline bool object_is_of_trust(enum object_kind kind)
 {
-	return kind == OBJECT_GRANT || kind == OBJECT_STANDING || kind == OBJECT_QUOTA || object_is_of_pools(kind);
+	return kind == OBJECT_GRANT || kind == OBJECT_STANDING || kind == OBJECT_QUOTA || object_is_of_pools(kind) ||
+	       object_is_of_tokens(kind);
 }
 
 struct object_key {
@@ -242,6 +253,8 @@ struct change {
 		struct dip_policy *policy; // owned
 		struct grant *grant; // owned
 		struct pool *pool; // owned
+		struct token *token; // owned
+		struct join *join; // owned
 		struct pool_rest rest;
 		struct standing standing;
 		struct quota quota;

@@ -75,6 +75,8 @@ static const struct kind kinds[] = {
 	{ OBJECT_QUOTA, offsetof(struct store, quotas) },
 	{ OBJECT_POOL, offsetof(struct store, pools) },
 	{ OBJECT_REST, offsetof(struct store, rests) },
+	{ OBJECT_TOKEN, offsetof(struct store, tokens) },
+	{ OBJECT_JOIN, offsetof(struct store, joins) },
 };
 enum { N_KINDS = sizeof kinds / sizeof *kinds };
 

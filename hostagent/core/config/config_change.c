@@ -120,6 +120,8 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_HOST_GONE:
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
+	case OBJECT_TOKEN:
+	case OBJECT_JOIN:
 	case OBJECT_POOL:
 	case OBJECT_REST:
 	case OBJECT_GRANT:

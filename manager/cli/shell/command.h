@@ -67,6 +67,7 @@ extern const struct command metrics_commands[];
 extern const struct command explain_commands[];
 extern const struct command connection_commands[];
 extern const struct command pki_commands[];
+extern const struct command token_commands[];
 extern const struct command capture_commands[];
 extern const struct command standing_commands[];
 extern const struct command grant_commands[];

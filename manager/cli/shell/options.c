@@ -76,7 +76,10 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--rest DURATION",
 	                                             "--owner NAME",
 	                                             "--selector LABELS",
-	                                             "--take-over" };
+	                                             "--take-over",
+	                                             "--roles ROLES",
+	                                             "--ttl DURATION",
+	                                             "--uses N" };
 
 static unsigned bit_index(option_set bit)
 {

@@ -82,8 +82,11 @@ typedef unsigned __int128 option_set;
 #define OPTION_OWNER OPTION_BIT(67)
 #define OPTION_SELECTOR OPTION_BIT(68)
 #define OPTION_TAKE_OVER OPTION_BIT(69)
+#define OPTION_ROLES OPTION_BIT(70)
+#define OPTION_TTL OPTION_BIT(71)
+#define OPTION_USES OPTION_BIT(72)
 
-#define OPTION_BITS 70 // at most 127
+#define OPTION_BITS 73 // at most 127
 #define FILES_MAX 256 // that -f may name
 
 struct options {

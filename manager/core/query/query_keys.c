@@ -24,6 +24,7 @@ static const struct {
 	{ OBJECT_GRANT, 0 },
 	{ OBJECT_STANDING, 0 },
 	{ OBJECT_QUOTA, 0 },
+	{ OBJECT_TOKEN, 0 },
 };
 
 static int check_query(const struct query *q, struct error *err)

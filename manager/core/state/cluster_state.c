@@ -133,6 +133,8 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 		return mark != NULL && mark->info.silence == c->mark.silence && mark->info.family == c->mark.family;
 	case OBJECT_GROUP: return security_group_equal(store_lookup_group(&s->store, &c->key.addr), c->group);
 	case OBJECT_DIP_POLICY: return is_same(&dip_policy_record, store_lookup_policy(&s->store, &c->key.addr), c->policy);
+	case OBJECT_TOKEN:
+	case OBJECT_JOIN:
 	case OBJECT_POOL:
 	case OBJECT_REST: return store_holds(&s->store, c);
 	case OBJECT_GRANT: return is_same(&grant_record, store_lookup_grant(&s->store, &c->grant->who), c->grant);

@@ -47,6 +47,8 @@ int adoption_take(struct adoption *a, struct change *object)
 	a->has_cluster = a->has_cluster || (object->key.kind == OBJECT_CLUSTER && !object->is_delete);
 	if (!is_usable(a) || check_object(object, &a->problem) != 0 || object->key.kind == OBJECT_MANAGER)
 		return 0;
+	if (object_is_of_tokens(object->key.kind)) // it may have been used or revoked since the backup
+		return 0;
 	return cluster_state_restore_object(&a->state, object);
 }
 

@@ -1,6 +1,7 @@
 // One change of a command: the author's rights first, then the rules.
 #include <string.h>
 
+#include "manager/core/joining/join_rules.h"
 #include "manager/core/machines/machine_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/move_rules.h"
@@ -134,14 +135,30 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 		code = cluster_state_check_with_pools(s, c, p, err);
 	if (code == 0)
 		code = cluster_state_fit_drain(s, c, p, err);
+	struct change ended;
+	if (code == 0 && join_rules_find_ended(&s->store, c, &ended))
+		code = cluster_state_put(s, &ended, p, err);
 	if (code == 0 && c->key.kind == OBJECT_HOST)
 		return put_host(s, c, p, err);
 	return code != 0 ? code : cluster_state_put(s, c, p, err);
 }
 
+// The first change appends the others. Only the leader itself proposes a join.
+static int take_of_join(struct cluster_state *s, struct change_list *changes, uint32_t i, struct progress *p,
+                        struct error *err)
+{
+	uint32_t roles;
+	if (i == 0 && rules_expand_join(s, changes, p->now_ms, &roles, err) != 0)
+		return err->code;
+	struct change *c = &changes->items[i];
+	return object_is_of_trust(c->key.kind) ? cluster_state_put(s, c, p, err) : take_other(s, c, p, err);
+}
+
 int cluster_state_take_change(struct cluster_state *s, struct change_list *changes, uint32_t i, struct progress *p,
                               struct error *err)
 {
+	if (p->author.role == IDENTITY_NONE && changes_are_join(changes))
+		return take_of_join(s, changes, i, p, err);
 	struct change *c = &changes->items[i];
 	if (check_machines(s, c, p, err) != 0)
 		return err->code;

@@ -4,6 +4,8 @@
 
 #include "common/model/limits.h"
 #include "common/model/schema.h"
+#include "manager/core/joining/join_rules.h"
+#include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/address_rules.h"
@@ -642,6 +644,8 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_DIP_POLICY: return group_rules_check(s, c, err);
 	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
 	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: is made by the managers themselves");
+	case OBJECT_JOIN: return error_set(err, ERR_INVALID, "join: is made by the managers themselves");
+	case OBJECT_TOKEN: return token_rules_check(&s->store, c, now_ms, err);
 	case OBJECT_POOL:
 	case OBJECT_REST: return pool_rules_check_change(&s->store, &s->index.pools, c, err);
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);
@@ -656,4 +660,15 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_SETTINGS: return check_settings(s, c, err);
 	}
 	return error_set(err, ERR_INVALID, "a change of an object that is not known here");
+}
+
+int rules_expand_join(const struct cluster_state *s, struct change_list *changes, uint64_t now_ms, uint32_t *ret_roles,
+                      struct error *err)
+{
+	const struct join_facts facts = { &s->store, &s->index.muxes, &s->index.hosts, s->last_manager, now_ms };
+	int code = join_rules_expand(&facts, changes, ret_roles, err);
+	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
+		if (!object_is_of_trust(changes->items[i].key.kind))
+			code = rules_check_change(s, &changes->items[i], now_ms, err);
+	return code;
 }

@@ -64,3 +64,7 @@ NODISCARD int rules_check_operators(const struct cluster_state *s, const struct 
 
 // Is there room for a new VIP or DIP? ERR_LIMIT.
 NODISCARD int rules_check_room(const struct store *store, enum object_kind kind, struct error *err);
+
+// Runs join_rules_expand (manager/core/joining/join_rules.h), and checks the nodes and the manager that it adds.
+NODISCARD int rules_expand_join(const struct cluster_state *s, struct change_list *changes, uint64_t now_ms,
+                                uint32_t *ret_roles, struct error *err);

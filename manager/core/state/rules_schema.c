@@ -171,7 +171,7 @@ uint32_t rules_schema_for(const struct change_list *changes)
 	if (of_nodes >= SCHEMA_SITES)
 		return of_nodes;
 	for (uint32_t i = 0; i < changes->n; i++)
-		if (needs_pools(&changes->items[i]))
+		if (needs_pools(&changes->items[i]) || object_is_of_tokens(changes->items[i].key.kind))
 			return SCHEMA_SITES;
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (ejects_dips(&changes->items[i]))
@@ -229,6 +229,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION,
 			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
+		if (next < SCHEMA_SITES && object_is_of_tokens(kind))
+			return error_set(
+				err, ERR_VERSION,
+				"tokens: all managers must know them; upgrade them, and then run `anantactl cluster finalize`");
 		if (next < SCHEMA_SITES && needs_pools(c))
 			return error_set(err, ERR_VERSION,
 			                 "pools, and names, owners and labels of VIPs: all managers must know them; upgrade them, "

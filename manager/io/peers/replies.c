@@ -88,11 +88,11 @@ static void hide_owners(struct change_list *objects)
 	objects->n = n;
 }
 
-static void hide_pools(struct change_list *objects)
+static void hide_newer_kinds(struct change_list *objects)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < objects->n; i++) {
-		if (object_is_of_pools(objects->items[i].key.kind))
+		if (object_is_of_pools(objects->items[i].key.kind) || object_is_of_tokens(objects->items[i].key.kind))
 			change_fini(&objects->items[i]);
 		else
 			memmove(&objects->items[n++], &objects->items[i], sizeof *objects->items);
@@ -105,7 +105,7 @@ void replies_filter_objects(const struct peer *p, bool wants_trust, bool wants_o
 	const struct sight sight = peer_sight(p);
 	sight_filter_objects(&sight, wants_trust, objects);
 	if (wants_trust)
-		hide_pools(objects);
+		hide_newer_kinds(objects);
 	if (!wants_owners)
 		hide_owners(objects);
 }

@@ -1,4 +1,6 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
+#include "manager/io/joining/application.h"
+#include "manager/io/joining/leaving.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
@@ -47,7 +49,11 @@ static void on_status_reply(struct node *node, struct message *m)
 
 static void on_command_request(struct peer *p, struct message *m)
 {
-	commands_on_request(p, m->request_id, &m->changes, &m->ops, &m->terms);
+	struct error err = { 0 };
+	if (application_stamp_tokens(p, &m->changes, &err) != 0)
+		commands_refuse(p, m->request_id, &m->changes, &err);
+	else
+		commands_on_request(p, m->request_id, &m->changes, &m->ops, &m->terms);
 }
 
 static void on_leases_request(struct peer *p, struct message *m)
@@ -225,6 +231,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_FINDINGS_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true,
 		                               .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = on_audit_request },
+		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },
