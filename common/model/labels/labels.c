@@ -20,7 +20,7 @@ bool label_is_word(const char *text)
 
 static int compare_labels(const void *a, const void *b)
 {
-	return strcmp(((const struct label *)a)->key, ((const struct label *)b)->key);
+	return strcmp(a, b); // a label begins with its key
 }
 
 int labels_validate(struct label *labels, uint32_t n, struct error *err)
@@ -33,7 +33,7 @@ int labels_validate(struct label *labels, uint32_t n, struct error *err)
 			return error_set(err, ERR_INVALID, "labels: a key " LABEL_WORD_RULE ", got \"%s\"", l->key);
 		if (l->value[0] != '\0' && !label_is_word(l->value))
 			return error_set(err, ERR_INVALID, "labels.%s: " LABEL_WORD_RULE ", got \"%s\"", l->key, l->value);
-		if (i > 0 && compare_labels(l - 1, l) == 0)
+		if (i > 0 && strcmp(labels[i - 1].key, l->key) == 0)
 			return error_set(err, ERR_INVALID, "labels.%s: is given twice", l->key);
 	}
 	return 0;

@@ -63,11 +63,14 @@ static enum status resolve(const struct options *o, const char *what, const char
 	struct lookup l = { 0 };
 	if (*text == NULL || !parse(*text, &l))
 		return STATUS_DONE;
+	char prefix[ERROR_TEXT_BYTES];
+	(void)text_format(prefix, sizeof prefix, "%s: \"%s\" is not an IP address; while looking it up as a name: ", what,
+	                  l.name);
+	cli_prefix_complaints(prefix);
 	const enum status status = search(o, &l);
-	if (status != STATUS_DONE) {
-		cli_complain("%s: \"%s\" is not an IP address, and could not be looked up as a name", what, l.name);
+	cli_prefix_complaints("");
+	if (status != STATUS_DONE)
 		return status;
-	}
 	if (l.n_matches == 0)
 		cli_complain("%s: \"%s\" is not an IP address, and no VIP has that name; see `anantactl vip list`", what,
 		             *text);
