@@ -21,6 +21,13 @@ const char *cli_shown(const char *text)
 	return unicode_escape(text, buf, sizeof buf);
 }
 
+static const char *complaint_prefix = "";
+
+void cli_prefix_complaints(const char *prefix)
+{
+	complaint_prefix = prefix;
+}
+
 void cli_complain(const char *format, ...)
 {
 	char text[2 * ERROR_TEXT_BYTES];
@@ -28,7 +35,7 @@ void cli_complain(const char *format, ...)
 	va_start(args, format);
 	text_vformat(text, sizeof text, format, args);
 	va_end(args);
-	fprintf(stderr, "anantactl: %s\n", cli_shown(text));
+	fprintf(stderr, "anantactl: %s%s\n", complaint_prefix, cli_shown(text));
 }
 
 enum status cli_report(const struct error *err)

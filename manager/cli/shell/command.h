@@ -81,6 +81,7 @@ const char *command_name(const struct command *c, char *buf);
 
 // "anantactl: ..." on stderr.
 void cli_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void cli_prefix_complaints(const char *prefix); // borrowed until the next call; "" ends it
 
 // Complains about what a request came to; the status that goes with it.
 enum status cli_report(const struct error *err);
