@@ -72,6 +72,7 @@ struct explain_answer {
 	bool is_direct; // the flow uses Fastpath
 	uint32_t silent_s; // for so long no packet of the flow came
 	char interface[NAME_BYTES]; // of the VM
+	bool as_is; // the VM gets the packet with the VIP as its destination
 	uint16_t shown_port; // that the VM sees in the place of the client's; 0: the client's own
 	struct ip_addr vip; // which the VM's packets leave with; unspecified: with the DIP
 	uint16_t vip_port;

@@ -62,6 +62,7 @@ struct vip_history *vip_history_clone(const struct vip_history *h)
 	copy->keepers = memory_copy(h->keepers, h->n_keepers * sizeof *copy->keepers);
 	copy->n_keepers = h->n_keepers;
 	copy->weight = h->weight;
+	copy->is_withdrawn = h->is_withdrawn;
 	int code = copy->endpoints == NULL || copy->gone == NULL || copy->silent == NULL || copy->keepers == NULL
 	               ? ERR_NO_MEMORY
 	               : 0;
@@ -120,7 +121,7 @@ static bool addrs_equal(const struct ip_addr *a, uint32_t n_a, const struct ip_a
 
 bool vip_history_equal(const struct vip_history *a, const struct vip_history *b)
 {
-	if (!ip_addr_equal(&a->vip, &b->vip) || a->n_endpoints != b->n_endpoints)
+	if (!ip_addr_equal(&a->vip, &b->vip) || a->n_endpoints != b->n_endpoints || a->is_withdrawn != b->is_withdrawn)
 		return false;
 	for (uint32_t i = 0; i < a->n_endpoints; i++)
 		if (!endpoint_equal(&a->endpoints[i], &b->endpoints[i]))

@@ -75,7 +75,13 @@ struct vip_history {
 	uint32_t n_keepers;
 	struct ip_addr *keepers; // DIPs at which client affinity keeps clients with an open connection; sorted
 	uint32_t weight; // of the VIP in an overloaded mux, unless it has its own; 0: vip_longest_list
+	bool is_withdrawn; // its DIPs are all down, and it has ALL_DOWN_WITHDRAW
 };
+
+static inline bool vip_history_is_withdrawn(const struct vip_history *h)
+{
+	return h != NULL && h->is_withdrawn;
+}
 
 // NULL is fine.
 void vip_history_destroy(struct vip_history *h);

@@ -171,6 +171,7 @@ Ananta__VipHistory *pb_from_history(struct arena *a, const struct vip_history *h
 	ananta__vip_history__init(pb);
 	pb->vip = pb_from_addr(&h->vip);
 	pb->weight = h->weight;
+	pb->is_withdrawn = h->is_withdrawn;
 	pb->n_endpoints = h->n_endpoints;
 	pb->endpoints = arena_array(a, h->n_endpoints, sizeof *pb->endpoints);
 	Ananta__EndpointHistory *endpoints = arena_array(a, h->n_endpoints, sizeof *endpoints);
@@ -344,6 +345,7 @@ static int read_history(struct reading *r, struct vip_history *h)
 	if (code == 0)
 		code = read_bits(r, &r->pb->keepers, &h->keepers, &h->n_keepers);
 	h->weight = r->pb->weight;
+	h->is_withdrawn = r->pb->is_withdrawn;
 	return code != 0 ? code : read_bits(r, &r->pb->silent, &h->silent, &h->n_silent);
 }
 

@@ -6,8 +6,13 @@
 
 Ananta__VipConfig *pb_from_vip(struct arena *a, const struct vip_config *vip)
 {
-	void *pb = pb_from_fields(a, &vip_record, vip, &ananta__vip_config__descriptor);
-	return pb != NULL && pb_restore_unknown(a, vip, pb) == 0 ? pb : NULL;
+	Ananta__VipConfig *pb = (void *)pb_from_fields(a, &vip_record, vip, &ananta__vip_config__descriptor);
+	if (pb == NULL)
+		return NULL;
+	// Older programs keep a field that they do not know, but would read a third value as "refuse".
+	pb->refuses_when_down = vip->when_all_down == ALL_DOWN_REFUSE;
+	pb->withdraws_when_down = vip->when_all_down == ALL_DOWN_WITHDRAW;
+	return pb_restore_unknown(a, vip, pb) == 0 ? pb : NULL;
 }
 
 // Into one order again, which messages do not have. Whether they are of the VIP's family is vip_config_validate's.
@@ -22,6 +27,8 @@ static int sort_access(struct endpoint *e, struct error *err)
 static int fill_vip(const Ananta__VipConfig *pb, struct vip_config *vip, struct error *err)
 {
 	int code = pb_to_fields(&pb->base, &vip_record, vip, err);
+	if (pb->refuses_when_down || pb->withdraws_when_down)
+		vip->when_all_down = pb->refuses_when_down ? ALL_DOWN_REFUSE : ALL_DOWN_WITHDRAW;
 	if (code == 0 && vip_limits_validate(&vip->limits, err) != 0)
 		code = error_set(err, ERR_MALFORMED, "limits that cannot be");
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)

@@ -250,6 +250,16 @@ static int put_history(struct cluster_state *s, const struct ip_addr *vip, struc
 	return cluster_state_touch(s, &c, p);
 }
 
+static int append_withdrawal(struct progress *p, const struct vip_config *vip, bool is_withdrawn)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const char *why_back = vip->when_all_down == ALL_DOWN_WITHDRAW ? "a DIP is back" : "when_all_down has changed";
+	ip_addr_format(&vip->vip, text);
+	const struct cluster_event e = is_withdrawn ? event_make("vip-withdrawn", text, "all its DIPs are down")
+	                                            : event_make("vip-withdrawn-over", text, "%s", why_back);
+	return event_list_append(&p->events, &e);
+}
+
 static int update_history(struct cluster_state *s, const struct ip_addr *addr, const struct generations_before *before,
                           struct progress *p)
 {
@@ -261,9 +271,14 @@ static int update_history(struct cluster_state *s, const struct ip_addr *addr, c
 	else if (generations_next(&s->store, vip, before, p->now_ms, &next, verdicts) != 0 ||
 	         presence_complete(&s->store, vip, verdicts, &next) != 0)
 		return ERR_NO_MEMORY;
+	const bool was_withdrawn = vip_history_is_withdrawn(store_lookup_history(&s->store, addr));
+	const bool is_withdrawn = vip_history_is_withdrawn(next);
 	if (put_history(s, addr, next, p) != 0 || cluster_state_unbind(s, addr) != 0)
 		return ERR_NO_MEMORY;
-	return vip == NULL ? 0 : update_states(s, vip, verdicts, p);
+	if (vip == NULL)
+		return 0;
+	const int code = update_states(s, vip, verdicts, p);
+	return code != 0 || is_withdrawn == was_withdrawn ? code : append_withdrawal(p, vip, is_withdrawn);
 }
 
 static int update_histories(struct cluster_state *s, const struct addr_list *vips, struct progress *p)

@@ -231,9 +231,11 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 		.n_closed = count_dips(w, e->n_dips, DIP_CLOSED, 0),
 	};
 	// Without a probe only the next clients can show that a DIP serves again.
-	const uint8_t down = DIP_UNABLE | DIP_LOST | DIP_DRAINED | (e->probe.type != PROBE_NONE ? DIP_UNHEALTHY : 0);
-	w->verdict.is_refusing = e->n_dips == 0 || (vip->refuses_when_down && step->state != ENDPOINT_SERVED &&
-	                                            count_dips(w, e->n_dips, 0, down) == 0);
+	const uint8_t down = DIP_UNABLE | DIP_LOST | (e->probe.type != PROBE_NONE ? DIP_UNHEALTHY : 0);
+	w->verdict.may_answer = count_dips(w, e->n_dips, 0, down | step->against) > 0;
+	w->verdict.is_refusing =
+		e->n_dips == 0 || (vip->when_all_down == ALL_DOWN_REFUSE && step->state != ENDPOINT_SERVED &&
+	                       count_dips(w, e->n_dips, 0, down | DIP_DRAINED) == 0);
 	w->verdict.is_refusing |= step->state == ENDPOINT_ABSENT && count_dips(w, e->n_dips, DIP_REVOKED, 0) > 0;
 }
 
@@ -243,6 +245,16 @@ struct endpoint_verdict generations_verdict(const struct store *store, const str
 	struct verdict_work w;
 	judge(store, vip, e, &w);
 	return w.verdict;
+}
+
+bool generations_is_withdrawn(const struct store *store, const struct vip_config *vip)
+{
+	if (vip->when_all_down != ALL_DOWN_WITHDRAW || store->schema < SCHEMA_SITES)
+		return false;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (generations_verdict(store, vip, &vip->endpoints[i]).may_answer)
+			return false;
+	return true;
 }
 
 // Leaves those against whom none of this is said, and who are in the generation, unless that is NULL. If that is nobody: all.
@@ -497,6 +509,7 @@ int generations_next(const struct store *store, const struct vip_config *vip, co
 	if (h == NULL)
 		return ERR_NO_MEMORY;
 	h->vip = vip->vip;
+	h->is_withdrawn = generations_is_withdrawn(store, vip);
 	int code = next_endpoints(store, vip, before, now_ms, h, ret_verdicts);
 	if (code == 0) {
 		leave_out_plain(vip, h);
@@ -506,7 +519,7 @@ int generations_next(const struct store *store, const struct vip_config *vip, co
 		leave_out_plain(vip, h);
 		code = find_gone(store, h);
 	}
-	if (code != 0 || h->n_endpoints == 0) {
+	if (code != 0 || (h->n_endpoints == 0 && !h->is_withdrawn)) {
 		vip_history_destroy(h);
 		h = NULL;
 	}

@@ -9,6 +9,8 @@
 //   absent          none is attached with its port open: the present generation stands; without one, all
 //   refusing        when all that are attached and not drained are unhealthy, or on a host that nobody reaches, or when none is
 //                   attached, and the VIP wants it, new connections are refused
+//   withdrawn       when no DIP that gets new connections could answer them, in any endpoint, and the VIP wants it, muxes do not
+//                   announce the VIP. They still forward its packets by the rules above
 //   no DIPs         an endpoint without any refuses new connections; the present generation stands as it is
 //   before          SCHEMA_ATTACHED every DIP counts as attached with its port open, and muxes as reaching every host
 //   by client       as the endpoint's affinity says, from SCHEMA_AFFINITY on: before, managers keep the field and nobody follows it
@@ -45,6 +47,7 @@ struct generations_before {
 struct endpoint_verdict {
 	enum endpoint_state state;
 	bool is_refusing;
+	bool may_answer; // at least one of the DIPs that get new connections
 	uint16_t n_dips;
 	uint16_t n_fit; // for new connections: nothing is said against them
 	uint16_t n_drained;
@@ -57,6 +60,9 @@ struct endpoint_verdict {
 // It follows from the store alone.
 struct endpoint_verdict generations_verdict(const struct store *store, const struct vip_config *vip,
                                             const struct endpoint *e);
+
+// Likewise. Muxes learn it from the history.
+bool generations_is_withdrawn(const struct store *store, const struct vip_config *vip);
 
 // What the VIP's history is to be at this time, as the caller's; NULL: none. The store is that after the command. ERR_NO_MEMORY.
 // ret_verdicts: as many as the VIP has endpoints.

@@ -56,7 +56,7 @@ static void finish_vip(struct vip_config *vip)
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].port == 80)
 			vip->endpoints[i].probe = probe;
-	vip->refuses_when_down = refuses_when_down;
+	vip->when_all_down = refuses_when_down ? ALL_DOWN_REFUSE : ALL_DOWN_SEND;
 	ck_assert_int_eq(vip_config_validate(vip, &(struct error){ 0 }), 0);
 }
 

@@ -145,7 +145,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		{ SNAT("\"idle_s\":0"), "snat.idle_s: must be 1 to 86400, got 0" },
 		{ SNAT("\"idle_s\":-1"), "snat.idle_s: must be 1 to 86400, got -1" },
 		{ "{" HEAD ",\"when_all_down\":\"drop\",\"endpoints\":[" WEB "]}",
-		  "when_all_down: must be \"send\" or \"refuse\", got \"drop\"" },
+		  "when_all_down: must be \"send\", \"refuse\" or \"withdraw\", got \"drop\"" },
 		{ ENDPOINT("\"name\":\"web\",\"protocol\":\"tcp\",\"port\":80,\"probe\":7,\"dips\":[" DIP "]"),
 		  "endpoints[0].probe: must be an object" },
 		{ RANGES(RANGE("\"ports\":\"all\",\"eject_after\":5")), "endpoints[0].eject_after: needs a single" },
@@ -312,7 +312,7 @@ START_TEST(what_happens_when_all_are_down_is_read)
 		struct error err;
 		snprintf(text, sizeof text, "{" HEAD ",\"when_all_down\":\"%s\",\"endpoints\":[" WEB "]}", words[i]);
 		ck_assert_msg(parse(text, &vip, &err) == 0, "%s", err.text);
-		ck_assert_int_eq(vip->refuses_when_down, i == 1);
+		ck_assert_int_eq(vip->when_all_down, i == 1 ? ALL_DOWN_REFUSE : ALL_DOWN_SEND);
 		vip_config_destroy(vip);
 	}
 }

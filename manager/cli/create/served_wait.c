@@ -1,0 +1,112 @@
+#include "manager/cli/create/served_wait.h"
+
+#include <string.h>
+
+#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/polling.h"
+#include "manager/cli/views/dip_health.h"
+#include "manager/cli/views/vip_arrivals.h"
+#include "manager/cli/views/vip_health.h"
+
+#define FIRST_PAUSE_MS 50
+#define LONGEST_PAUSE_MS 400
+#define QUIET_MS 1500 // a longer wait says what it is for
+
+static bool is_announced(const struct node_list *muxes, const struct ip_addr *vip)
+{
+	for (uint32_t i = 0; i < muxes->n; i++) {
+		const struct node_status *mux = &muxes->items[i];
+		if (mux->arrivals.is_on_segment
+		        ? mux->arrivals.is_held
+		        : strcmp(mux->state, "announcing") == 0 && announce_is_possible(&mux->announce, vip, false))
+			return true;
+	}
+	return false;
+}
+
+// Reads the VIP into cli->state, and says what is still missing, or "".
+static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, char missing[ERROR_TEXT_BYTES],
+                struct error *err)
+{
+	struct wait_reply acks = { 0 };
+	store_fini(&cli->state);
+	if (client_wait(cli->client, version, LONGEST_PAUSE_MS, &acks, err) != 0 ||
+	    vip_arrivals_ask(cli->client, vip, &cli->nodes, err) != 0 ||
+	    client_query(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_DIPS), &cli->state, err) != 0)
+		return err->code;
+	if (store_lookup_vip(&cli->state, vip) == NULL)
+		return error_set(err, ERR_NOT_FOUND, "somebody has deleted it again");
+	missing[0] = '\0';
+	if (!acks.is_done)
+		(void)text_format(missing, ERROR_TEXT_BYTES, "%u of %u nodes have not acknowledged it", acks.n_late,
+		                  acks.n_late + acks.n_acked);
+	else if (vip_health_away(&cli->state, vip) == NULL && !is_announced(&cli->nodes, vip))
+		(void)text_copy(missing, ERROR_TEXT_BYTES, "no mux announces it");
+	return 0;
+}
+
+static void warn_of_servers(const struct store *state, const struct vip_config *vip, json_t *warnings)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char text[DIP_HEALTH_TEXT_BYTES];
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		for (uint32_t i = 0; i < e->n_dips; i++) {
+			const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
+			if (h.unhealthy != NULL || h.gone != NULL || h.closed != NULL)
+				json_array_append_new(warnings, json_sprintf("%s: %s", ip_addr_format(&e->dips[i].dip, addr),
+				                                             dip_health_format(&h, false, text)));
+		}
+	}
+}
+
+static void report(const struct store *state, const struct vip_config *vip, json_t *document)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char text[VIP_HEALTH_TEXT_BYTES];
+	const struct vip_health h = vip_health_of(state, vip);
+	const bool is_served = h.away == NULL && h.n_down == 0;
+	if (document != NULL) {
+		warn_of_servers(state, vip, json_object_get(document, "warnings"));
+		json_object_set_new(document, "served", json_boolean(is_served));
+		return;
+	}
+	json_t *warnings = json_array();
+	warn_of_servers(state, vip, warnings);
+	print_warnings(warnings);
+	json_decref(warnings);
+	ip_addr_format(&vip->vip, addr);
+	if (is_served)
+		printf("%s is served at %s\n", vip->name, addr);
+	else
+		printf("%s is not served yet (%s); its address is %s\n", vip->name, vip_health_format(&h, text), addr);
+}
+
+enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t version, json_t *document)
+{
+	const uint32_t limit_ms = cli->options->wait_ms != 0 ? cli->options->wait_ms : WAIT_DEFAULT_S * 1000;
+	struct polling polling = polling_begin(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, limit_ms);
+	struct error err = { 0 };
+	char missing[ERROR_TEXT_BYTES] = "";
+	bool has_told = document != NULL;
+	if (document != NULL)
+		json_object_set_new(document, "served", json_false());
+	// The first pause lets the agents report their first probes, which usually take a round trip.
+	(void)polling_pause(&polling);
+	do {
+		if (look(cli, vip, version, missing, &err) != 0) {
+			(void)error_prefix(&err, "the VIP is created, but may not be served: ");
+			return cli_report(&err);
+		}
+		if (missing[0] == '\0') {
+			report(&cli->state, store_lookup_vip(&cli->state, vip), document);
+			return STATUS_DONE;
+		}
+		if (!has_told && clock_ms(CLOCK_MONOTONIC) - polling.began_ms >= QUIET_MS) {
+			fprintf(stderr, "waiting for up to %u s: %s yet\n", limit_ms / 1000, missing);
+			has_told = true;
+		}
+	} while (polling_pause(&polling));
+	cli_complain("the VIP is created, but %s after %u s; `anantactl status` shows why", missing, limit_ms / 1000);
+	return STATUS_UNREACHABLE;
+}

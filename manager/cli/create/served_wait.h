@@ -1,0 +1,9 @@
+// Waits until a new VIP is served: the connected muxes and agents have it, and a mux announces it.
+//
+// Servers that are down get a warning and no wait, because they may be started later.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+// Prints the outcome, or adds "served" and "warnings" to `document` unless that is NULL. STATUS_UNREACHABLE: the time ran out.
+NODISCARD enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t version, json_t *document);

@@ -1,0 +1,240 @@
+#include "manager/cli/create/vip_create.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/model/pools/pool.h"
+#include "common/tls/credentials.h"
+#include "manager/cli/commands/apply_commands.h"
+#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/commands/vip_commands.h"
+#include "manager/cli/create/served_wait.h"
+#include "manager/cli/create/vip_line.h"
+#include "manager/cli/documents/blocked_endpoints.h"
+#include "manager/cli/documents/vip_json.h"
+
+#define TENANT_DEFAULT "default"
+#define HOW_TO_ADD "see `anantactl dip list`. Add a server with `anantactl join`, or a VM with `anantactl host attach`"
+
+// ---- completing the document ----
+
+static int fetch(struct cli *cli, const char *name, const struct vip_line *line, struct error *err)
+{
+	struct ip_addr addrs[LIMIT_DIPS_PER_ENDPOINT];
+	struct query by_addr = { .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_POLICY, .addrs = addrs };
+	const struct ip_addr id = vip_name_id("", name);
+	int code = client_query(cli->client, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0), &cli->state, err);
+	if (code == 0 && client_has_everything(cli->client))
+		return error_set(err, ERR_VERSION,
+		                 "the leader does not know names of VIPs; upgrade all managers, or use `anantactl vip apply`");
+	for (const struct line_server *s = line->servers; code == 0 && s < line->servers + line->n_servers; s++) {
+		if (s->name[0] == '\0')
+			addrs[by_addr.n_addrs++] = s->addr;
+		else
+			code = client_query_more(cli->client, query_name(OBJECT_DIP, QUERY_VM, s->name, WITH_POLICY), &cli->state,
+			                         err);
+	}
+	if (code == 0 && by_addr.n_addrs > 0)
+		code = client_query_more(cli->client, by_addr, &cli->state, err);
+	if (code == 0 && !ip_addr_is_unspecified(&line->vip))
+		code = client_query_more(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, &line->vip, 0), &cli->state, err);
+	return code != 0 ? code : client_query_more(cli->client, query_all(OBJECT_POOL, 0), &cli->state, err);
+}
+
+static int choose_pool(const struct store *state, const char *name, const struct pool **ret_pool, struct error *err)
+{
+	*ret_pool = store_lookup_pool(state, name != NULL ? name : POOL_DEFAULT);
+	if (name == NULL && state->pools.n == 1)
+		*ret_pool = store_at(&state->pools, 0);
+	if (*ret_pool != NULL)
+		return 0;
+	if (name != NULL)
+		return error_set(err, ERR_NOT_FOUND, "--pool: there is no pool \"%.63s\"; see `anantactl pool list`", name);
+	if (state->pools.n > 0)
+		return error_set(err, ERR_NOT_FOUND,
+		                 "none of the %u pools is called \"default\"; choose one of `anantactl pool list` with --pool",
+		                 state->pools.n);
+	return error_set(err, ERR_NOT_FOUND,
+	                 "there is no pool to take an address from; give an unused address with --address, or run "
+	                 "`anantactl pool create default FIRST-LAST`");
+}
+
+// Counts the DIPs of a family that bear the name. A server's own DIP bears that of its host.
+static uint32_t find_named(const struct store *state, const char *name, bool is_v4, struct ip_addr *ret_addr)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < state->dips.n; i++) {
+		const struct dip_info *dip = store_dip(state, i);
+		if (strcmp(dip->vm, name) == 0 && ip_addr_is_v4(&dip->dip) == is_v4 && n++ == 0)
+			*ret_addr = dip->dip;
+	}
+	return n;
+}
+
+// Any address on the command line decides. Otherwise IPv4 is preferred.
+static bool wants_v4(const struct store *state, const struct vip_line *line, const struct pool *pool)
+{
+	struct ip_addr addr;
+	bool has_ip6_only = false;
+	if (pool == NULL)
+		return ip_addr_is_v4(&line->vip);
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		if (s->name[0] == '\0')
+			return ip_addr_is_v4(&s->addr);
+		has_ip6_only |= find_named(state, s->name, true, &addr) == 0 && find_named(state, s->name, false, &addr) > 0;
+	}
+	return pool->usage[0].n_addrs > 0 && !(has_ip6_only && pool->usage[1].n_addrs > 0);
+}
+
+static int resolve_server(const struct store *state, struct line_server *s, bool is_v4, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (s->name[0] == '\0' && store_lookup_address(state, &s->addr) == NULL)
+		return error_set(err, ERR_NOT_FOUND, "no server or VM has the address %s; " HOW_TO_ADD,
+		                 ip_addr_format(&s->addr, text));
+	const uint32_t n = s->name[0] != '\0' ? find_named(state, s->name, is_v4, &s->addr) : 1;
+	if (n == 1)
+		return 0;
+	if (n > 1)
+		return error_set(err, ERR_CONFLICT, "%u DIPs have the name \"%s\"; give the address instead, such as %s", n,
+		                 s->name, ip_addr_format(&s->addr, text));
+	if (find_named(state, s->name, !is_v4, &s->addr) > 0)
+		return error_set(err, ERR_NOT_FOUND, "\"%s\" has no IPv%d address; a VIP and its servers need the same family",
+		                 s->name, is_v4 ? 4 : 6);
+	return error_set(err, ERR_NOT_FOUND, "no server or running VM is called \"%s\"; " HOW_TO_ADD, s->name);
+}
+
+// A VIP can use only its own tenant's DIPs, and those without a tenant.
+static int choose_tenant(struct cli *cli, const struct vip_line *line, const char **ret_tenant, struct error *err)
+{
+	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
+	for (uint32_t i = 0; i < line->n_servers; i++) {
+		*ret_tenant = store_owner(&cli->state, &line->servers[i].addr);
+		if (**ret_tenant != '\0')
+			return 0;
+	}
+	*ret_tenant = TENANT_DEFAULT;
+	if (who->role != IDENTITY_TENANT)
+		return 0;
+	const struct ip_addr id = identity_id(who);
+	const int code = client_query_more(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &cli->state, err);
+	const struct grant *g = store_lookup_grant(&cli->state, who);
+	*ret_tenant = g != NULL && g->n_tenants == 1 && !grant_has_tenant(g, who->name) ? g->tenants[0].name : who->name;
+	return code;
+}
+
+static int complete(struct cli *cli, struct vip_line *line, struct error *err)
+{
+	const struct pool *pool = NULL;
+	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	if (!options_has(cli->options, OPTION_ADDRESS) &&
+	    choose_pool(&cli->state, options_get(cli->options, OPTION_POOL), &pool, err) != 0)
+		return err->code;
+	if (pool != NULL)
+		json_object_set_new(line->document, "pool", json_string(pool->name));
+	const bool is_v4 = wants_v4(&cli->state, line, pool);
+	for (uint32_t i = 0; i < line->n_servers; i++)
+		if (resolve_server(&cli->state, &line->servers[i], is_v4, err) != 0)
+			return error_prefix(err, "--to: ");
+	if (tenant == NULL && choose_tenant(cli, line, &tenant, err) != 0)
+		return err->code;
+	json_object_set_new(line->document, "tenant", json_string(tenant));
+	vip_line_add_dips(line);
+	return 0;
+}
+
+// ---- applying it ----
+
+// The managers refuse a replacement, too, but they can speak only of versions.
+static int check_new(const struct store *state, const struct vip_config *vip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *old = store_vip(state, i);
+		const bool is_namesake = vip_name_compare(old, vip) == 0;
+		struct vip_config placed = *vip;
+		if (vip_is_unplaced(vip))
+			placed.vip = old->vip;
+		ip_addr_format(&old->vip, text);
+		if (is_namesake && !vip_config_equal(old, &placed))
+			return error_set(err, ERR_CONFLICT,
+			                 "\"%.60s\" exists with another configuration; edit the output of `anantactl vip show %s "
+			                 "-o json` and give it to `vip apply`, or `vip delete` it first",
+			                 vip->name, text);
+		if (!is_namesake && ip_addr_equal(&old->vip, &vip->vip))
+			return error_set(err, ERR_CONFLICT, "--address: another VIP has it; see `anantactl vip show %s`", text);
+	}
+	return 0;
+}
+
+static enum status submit(struct cli *cli, const char *name, struct vip_config *vip)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct submitted_vip s;
+	struct change put = { .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
+	enum status status = vip_submit(cli, &put, &(uint64_t){ 0 }, &s);
+	if (status != STATUS_DONE)
+		return status;
+	const char *result = s.is_unchanged ? "unchanged" : "created";
+	json_t *document = NULL;
+	ip_addr_format(&s.vip, text);
+	if (cli->options->is_json) {
+		document = json_pack("{s:s, s:s, s:s, s:I, s:o}", "vip", text, "name", name, "result", result, "version",
+		                     (json_int_t)s.version, "warnings", s.warnings != NULL ? s.warnings : json_array());
+	} else {
+		printf("vip %s %s (version %llu)\n", text, result, (unsigned long long)s.version);
+		(void)fflush(stdout);
+		print_warnings(s.warnings);
+		json_decref(s.warnings);
+	}
+	blocked_endpoints_warn(cli->client, object_key_of_addr(OBJECT_VIP, &s.vip), document);
+	status = served_wait(cli, &s.vip, s.version, document);
+	if (document != NULL)
+		cli_print_json(document);
+	return status;
+}
+
+static enum status plan(struct cli *cli, const json_t *document)
+{
+	struct config_set set;
+	struct error err = { 0 };
+	char *text = json_dumps(document, JSON_COMPACT);
+	const int code = text != NULL ? config_set_parse(text, strlen(text), "vip create", &set, &err)
+	                              : error_set(&err, ERR_NO_MEMORY, "out of memory");
+	free(text);
+	return code == 0 ? plan_set(cli, &set) : cli_report(&err);
+}
+
+static enum status complain(const struct error *err)
+{
+	cli_complain("vip create: %s", err->text);
+	return STATUS_USAGE;
+}
+
+static enum status create(struct cli *cli, const char *name, struct vip_line *line)
+{
+	struct error err = { 0 };
+	struct vip_config *vip;
+	const enum status status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	if (fetch(cli, name, line, &err) != 0 || complete(cli, line, &err) != 0)
+		return cli_report(&err);
+	if (vip_json_read(line->document, "", &vip, &err) != 0)
+		return complain(&err);
+	const int code = check_new(&cli->state, vip, &err);
+	if (code == 0 && !options_has(cli->options, OPTION_DRY_RUN))
+		return submit(cli, name, vip);
+	vip_config_destroy(vip);
+	return code == 0 ? plan(cli, line->document) : cli_report(&err);
+}
+
+enum status vip_create(struct cli *cli, const char *name)
+{
+	struct vip_line line;
+	struct error err = { 0 };
+	const enum status status =
+		vip_line_parse(&line, name, cli->options, &err) == 0 ? create(cli, name, &line) : complain(&err);
+	vip_line_fini(&line);
+	return status;
+}

@@ -1,0 +1,232 @@
+#include "manager/cli/create/vip_line.h"
+
+#include <string.h>
+
+#include "common/model/fields.h"
+#include "common/model/typed_addr.h"
+
+#define ITEM_BYTES (LABEL_KEY_BYTES + LABEL_VALUE_BYTES)
+#define EJECT_AFTER 3
+
+struct parser {
+	struct vip_line *line;
+	const struct options *options;
+	bool has_range;
+	struct error *err;
+};
+
+// Ends the text at the separator, and returns the rest. NULL: there is none.
+static char *cut_at(char *text, char separator)
+{
+	char *at = strchr(text, separator);
+	if (at != NULL)
+		*at++ = '\0';
+	return at;
+}
+
+static int parse_port(const char *text, uint16_t *ret_port, struct error *err)
+{
+	uint64_t port;
+	if (!text_parse_u64(text, 1, UINT16_MAX, &port))
+		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s\"", text);
+	*ret_port = (uint16_t)port;
+	return 0;
+}
+
+static int set_text(json_t *object, const char *key, const char *text, struct error *err)
+{
+	if (json_object_set_new(object, key, json_string(text)) != 0)
+		return error_set(err, ERR_INVALID, "is not valid UTF-8");
+	return 0;
+}
+
+static json_t *endpoints_of(const struct vip_line *line)
+{
+	return json_object_get(line->document, "endpoints");
+}
+
+// Probes go to the DIP, where a server that listens on the VIP may not answer. Its clients' connections show its health instead.
+static void set_default_check(json_t *endpoint, bool as_is)
+{
+	if (as_is)
+		json_object_set_new(endpoint, "eject_after", json_integer(EJECT_AFTER));
+	else
+		json_object_set_new(endpoint, "probe", json_pack("{s:s}", "type", "tcp"));
+}
+
+// PORT[-PORT][/PROTOCOL]
+static int take_endpoint(struct parser *p, char *item)
+{
+	char ports[ENDPOINT_PORTS_BYTES];
+	struct endpoint e = { 0 };
+	const char *protocol = cut_at(item, '/');
+	const char *last = cut_at(item, '-');
+	const bool is_tcp = protocol == NULL || strcmp(protocol, "tcp") == 0;
+	if (parse_port(item, &e.port, p->err) != 0 || (last != NULL && parse_port(last, &e.last_port, p->err) != 0))
+		return ERR_INVALID;
+	if (!is_tcp && strcmp(protocol, "udp") != 0)
+		return error_set(p->err, ERR_INVALID, "the protocol must be tcp or udp, got \"%.40s\"", protocol);
+	if (last != NULL && e.last_port <= e.port)
+		return error_set(p->err, ERR_INVALID, "a range must ascend, got %u-%u", e.port, e.last_port);
+	if (json_array_size(endpoints_of(p->line)) == LIMIT_ENDPOINTS_PER_VIP)
+		return error_set(p->err, ERR_LIMIT, "at most %d ports", LIMIT_ENDPOINTS_PER_VIP);
+	protocol = is_tcp ? "tcp" : "udp";
+	endpoint_ports_format(&e, ports);
+	json_t *endpoint =
+		json_pack("{s:o, s:s, s:o, s:b}", "name", json_sprintf("%s-%s", protocol, ports), "protocol", protocol,
+	              last != NULL ? "ports" : "port", last != NULL ? json_string(ports) : json_integer(e.port), "as_is",
+	              options_has(p->options, OPTION_AS_IS));
+	if (is_tcp && last == NULL && !options_has(p->options, OPTION_PROBE))
+		set_default_check(endpoint, options_has(p->options, OPTION_AS_IS));
+	json_array_append_new(endpoints_of(p->line), endpoint);
+	p->has_range |= last != NULL;
+	return 0;
+}
+
+// Without brackets, 2001:db8::1:80 could be an address with or without a port.
+static int take_server(struct parser *p, char *item)
+{
+	if (p->line->n_servers == LIMIT_DIPS_PER_ENDPOINT)
+		return error_set(p->err, ERR_LIMIT, "at most %d servers", LIMIT_DIPS_PER_ENDPOINT);
+	struct line_server *s = &p->line->servers[p->line->n_servers++];
+	char *tail = item[0] == '[' ? strchr(item, ']') : item;
+	if (tail == NULL || strchr(tail, ':') != strrchr(tail, ':'))
+		return error_set(p->err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", item);
+	const char *port = cut_at(tail, ':');
+	if (port != NULL && parse_port(port, &s->port, p->err) != 0)
+		return ERR_INVALID;
+	if (port != NULL && p->has_range)
+		return error_set(p->err, ERR_INVALID,
+		                 "with a range, a server gets the port that the client asked for; omit :%u", s->port);
+	if (item[0] == '[' || (strchr(item, '.') != NULL && item[strspn(item, "0123456789.")] == '\0'))
+		return typed_addr_parse(item, &s->addr, p->err);
+	if (!text_is_name(item) || !text_copy(s->name, sizeof s->name, item))
+		return error_set(p->err, ERR_INVALID, "\"%.70s\" is neither an address nor a name", item);
+	return 0;
+}
+
+static int take_label(struct parser *p, char *item)
+{
+	json_t *labels = json_object_get(p->line->document, "labels");
+	const char *value = cut_at(item, '=');
+	if (value == NULL)
+		return error_set(p->err, ERR_INVALID, "a label is KEY=VALUE, got \"%.60s\"", item);
+	if (json_object_get(labels, item) != NULL)
+		return error_set(p->err, ERR_INVALID, "\"%.60s\" is given twice", item);
+	return set_text(labels, item, value, p->err);
+}
+
+static int name_option(struct parser *p, option_set bit)
+{
+	char name[OPTION_NAME_BYTES];
+	return error_prefix(p->err, "%s: ", option_name(option_usage(bit), name));
+}
+
+static int take_items(struct parser *p, const char *text, int (*take)(struct parser *p, char *item))
+{
+	char item[ITEM_BYTES];
+	for (;;) {
+		text += strspn(text, " ");
+		const size_t n = strcspn(text, ",");
+		if (n == 0 || n >= sizeof item)
+			return error_set(p->err, ERR_INVALID, "an item of the list is %s", n == 0 ? "empty" : "too long");
+		memcpy(item, text, n);
+		item[n] = '\0';
+		const int code = take(p, item);
+		if (code != 0 || text[n] == '\0')
+			return code;
+		text += n + 1;
+	}
+}
+
+static int take_list(struct parser *p, option_set bit, int (*take)(struct parser *p, char *item))
+{
+	int code = 0;
+	if ((p->options->repeated & bit) != 0)
+		code = error_set(p->err, ERR_INVALID, "is given twice; write one list, with commas");
+	else if (options_has(p->options, bit))
+		code = take_items(p, options_get(p->options, bit), take);
+	return code != 0 ? name_option(p, bit) : 0;
+}
+
+// TYPE[:PORT][/PATH]. "http:/healthz" is accepted, too.
+static int take_probe(struct parser *p, const char *text)
+{
+	char type[32];
+	char words[FIELD_WORDS_BYTES];
+	uint16_t port = 0;
+	const char *path = text + strcspn(text, "/");
+	const bool fits = text_format(type, sizeof type, "%.*s", (int)(path - text), text);
+	const char *number = cut_at(type, ':');
+	if (!fits || field_word_parse(probe_type_words, type) == NULL)
+		return error_set(p->err, ERR_INVALID, "must be \"none\", %s, got \"%.40s\"",
+		                 field_words_format(probe_type_words, words), text);
+	if (number != NULL && number[0] != '\0' && parse_port(number, &port, p->err) != 0)
+		return ERR_INVALID;
+	json_t *probe = json_pack("{s:s, s:o*}", "type", type, "port", port != 0 ? json_integer(port) : NULL);
+	const int code = path[0] != '\0' ? set_text(probe, "path", path, p->err) : 0;
+	for (size_t i = 0; i < json_array_size(endpoints_of(p->line)); i++)
+		json_object_set(json_array_get(endpoints_of(p->line), i), "probe", probe);
+	json_decref(probe);
+	return code;
+}
+
+// The reader of the document checks their values.
+static int take_fields(struct parser *p)
+{
+	static const struct {
+		option_set bit;
+		const char *field;
+	} rows[] = {
+		{ OPTION_ADDRESS, "vip" },
+		{ OPTION_POOL, "pool" },
+		{ OPTION_TENANT, "tenant" },
+		{ OPTION_ANNOUNCE, "announce" },
+		{ OPTION_WHEN_ALL_DOWN, "when_all_down" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const char *text = options_get(p->options, rows[i].bit);
+		if (text != NULL && set_text(p->line->document, rows[i].field, text, p->err) != 0)
+			return name_option(p, rows[i].bit);
+	}
+	return 0;
+}
+
+int vip_line_parse(struct vip_line *line, const char *name, const struct options *o, struct error *err)
+{
+	struct parser p = { .line = line, .options = o, .err = err };
+	const char *probe = options_get(o, OPTION_PROBE);
+	memset(line, 0, sizeof *line);
+	if (!vip_name_is_valid(name))
+		return error_set(
+			err, ERR_INVALID,
+			"NAME: " LABEL_WORD_RULE " with at least one letter, got \"%.60s\"; --address sets the address", name);
+	line->document = json_pack("{s:s, s:[], s:{}}", "name", name, "endpoints", "labels");
+	if (take_list(&p, OPTION_PORT, take_endpoint) != 0 || take_list(&p, OPTION_TO, take_server) != 0 ||
+	    take_list(&p, OPTION_LABELS, take_label) != 0)
+		return err->code;
+	if (probe != NULL && strcmp(probe, "none") != 0 && take_probe(&p, probe) != 0)
+		return name_option(&p, OPTION_PROBE);
+	if (options_has(o, OPTION_ADDRESS) && typed_addr_parse(options_get(o, OPTION_ADDRESS), &line->vip, err) != 0)
+		return name_option(&p, OPTION_ADDRESS);
+	return take_fields(&p);
+}
+
+void vip_line_fini(struct vip_line *line)
+{
+	json_decref(line->document);
+}
+
+void vip_line_add_dips(struct vip_line *line)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (size_t i = 0; i < json_array_size(endpoints_of(line)); i++) {
+		json_t *endpoint = json_array_get(endpoints_of(line), i);
+		json_t *dips = json_array();
+		for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+			json_t *port = s->port != 0 ? json_integer(s->port) : json_incref(json_object_get(endpoint, "port"));
+			json_array_append_new(dips, json_pack("{s:s, s:o*}", "dip", ip_addr_format(&s->addr, text), "port", port));
+		}
+		json_object_set_new(endpoint, "dips", dips);
+	}
+}
