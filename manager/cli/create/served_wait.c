@@ -11,6 +11,7 @@
 
 #define FIRST_PAUSE_MS 50
 #define LONGEST_PAUSE_MS 400
+#define FIRST_PROBES_MS 650 // agents spread their first probes over 500 ms
 #define QUIET_MS 1500 // a longer wait says what it is for
 
 static bool is_announced(const struct node_list *muxes, const struct ip_addr *vip)
@@ -82,7 +83,8 @@ static void report(const struct store *state, const struct vip_config *vip, json
 		printf("%s is not served yet (%s); its address is %s\n", vip->name, vip_health_format(&h, text), addr);
 }
 
-enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t version, json_t *document)
+enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t version, bool awaits_probes,
+                        json_t *document)
 {
 	const uint32_t limit_ms = cli->options->wait_ms != 0 ? cli->options->wait_ms : WAIT_DEFAULT_S * 1000;
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, limit_ms);
@@ -91,8 +93,8 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 	bool has_told = document != NULL;
 	if (document != NULL)
 		json_object_set_new(document, "served", json_false());
-	// The first pause lets the agents report their first probes, which usually take a round trip.
-	(void)polling_pause(&polling);
+	if (awaits_probes)
+		clock_sleep(FIRST_PROBES_MS);
 	do {
 		if (look(cli, vip, version, missing, &err) != 0) {
 			(void)error_prefix(&err, "the VIP is created, but may not be served: ");

@@ -172,6 +172,9 @@ static enum status submit(struct cli *cli, const char *name, struct vip_config *
 	char text[IP_ADDR_TEXT_BYTES];
 	struct submitted_vip s;
 	struct change put = { .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
+	bool has_probe = false;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		has_probe |= vip->endpoints[i].probe.type != PROBE_NONE;
 	enum status status = vip_submit(cli, &put, &(uint64_t){ 0 }, &s);
 	if (status != STATUS_DONE)
 		return status;
@@ -188,7 +191,7 @@ static enum status submit(struct cli *cli, const char *name, struct vip_config *
 		json_decref(s.warnings);
 	}
 	blocked_endpoints_warn(cli->client, object_key_of_addr(OBJECT_VIP, &s.vip), document);
-	status = served_wait(cli, &s.vip, s.version, document);
+	status = served_wait(cli, &s.vip, s.version, has_probe && !s.is_unchanged, document);
 	if (document != NULL)
 		cli_print_json(document);
 	return status;
