@@ -219,6 +219,9 @@ ananta_library(manager_cli SOURCES
   cli/commands/vip_choice.c
   cli/commands/vip_commands.c
   cli/commands/vip_status.c
+  cli/create/served_wait.c
+  cli/create/vip_create.c
+  cli/create/vip_line.c
   cli/doctor/cluster_checks.c
   cli/doctor/local_checks.c
   cli/doctor/local_network.c

@@ -135,13 +135,13 @@ static const struct field prefix_fields[] = {
 const struct record prefix_record = { "a prefix", RECORD(prefix_fields) };
 
 static const char no_port[] = "of protocol `any`";
-static const char any_has_no_port[] = "required, unless the endpoint has `ports` or the protocol `any`";
 
 static const struct field endpoint_dip_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(endpoint_dip, dip), .is_required = true, .example = "\"10.1.1.11\"",
 	  .since = "0.1.0", .text = "the VM's address, of the VIP's family" },
 	{ "port", NUMBER(endpoint_dip, port), 1, UINT16_MAX, 0, NULL, "8080", "the VM's port", "0.1.0",
-	  .zero = "with `ports`, or of protocol `any`", .otherwise = any_has_no_port },
+	  .zero = "with `ports`, or of protocol `any`",
+	  .otherwise = "required, unless the endpoint has `ports`, `as_is` or the protocol `any`" },
 	{ "weight", NUMBER(endpoint_dip, weight), 1, LIMIT_WEIGHT, 1, NULL, "2",
 	  "share of new connections, relative to the other DIPs", "0.1.0" },
 };
@@ -164,7 +164,7 @@ static const struct field endpoint_fields[] = {
 	{ "protocol", .type = FIELD_WORD, AT(endpoint, protocol), .words = protocol_words, .is_required = true,
 	  .example = "\"tcp\"", .since = "0.1.0", .text = "`any`: all protocols but TCP, UDP, ICMP and IP-in-IP" },
 	{ "port", NUMBER(endpoint, port), 1, UINT16_MAX, 0, NULL, "443", "the VIP's port", "0.1.0", .zero = no_port,
-	  .otherwise = any_has_no_port, .is_replaced = has_range },
+	  .otherwise = "required, unless the endpoint has `ports` or the protocol `any`", .is_replaced = has_range },
 	{ "ports", .type = FIELD_RANGE, AS(NULL, endpoint, port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"",
 	  "instead of `port`: a range of the VIP's ports, or `all`. The DIPs get the port that the client asked for",
 	  "0.2.0", .words = all_ports, .is_alternative = true },
@@ -172,6 +172,8 @@ static const struct field endpoint_fields[] = {
 	{ "dips", LIST(FIELD_LIST, endpoint, dips), 0, LIMIT_DIPS_PER_ENDPOINT, .unit = "DIP",
 	  .record = &endpoint_dip_record, .is_required = true,
 	  .text = "the VMs that serve it. With none (since 0.2.0) new connections are refused", .since = "0.1.0" },
+	{ "as_is", .type = FIELD_FLAG, AT(endpoint, as_is), .example = "true", .since = "0.3.0", .is_alternative = true,
+	  .text = "disables translation: the DIPs get packets for the VIP and its port, and answer from them" },
 	{ "affinity", .type = FIELD_WORD, AT(endpoint, affinity), .words = affinities, .example = "\"client\"",
 	  .since = "0.2.0",
 	  .text = "`client`: all connections from one address go to one DIP, across all endpoints of the VIP that have "
@@ -232,7 +234,9 @@ const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 const struct field_word overload_policy_words[] = {
 	{ "police", OVERLOAD_POLICE }, { "divert", OVERLOAD_DIVERT }, { "blackhole", OVERLOAD_BLACKHOLE }, { NULL, 0 }
 };
-static const struct field_word when_all_down[] = { { "send", false }, { "refuse", true }, { NULL, 0 } };
+static const struct field_word when_all_down[] = {
+	{ "send", ALL_DOWN_SEND }, { "refuse", ALL_DOWN_REFUSE }, { "withdraw", ALL_DOWN_WITHDRAW }, { NULL, 0 }
+};
 static const struct field_word announce_words[] = {
 	{ "default", ANNOUNCE_DEFAULT }, { "bgp", ANNOUNCE_BGP }, { "segment", ANNOUNCE_SEGMENT }, { NULL, 0 }
 };
@@ -270,9 +274,10 @@ static const struct field vip_fields[] = {
 	  .text = "for `--selector`: keys of up to 127 and values of up to 63 of A-Z a-z 0-9 . _ - /" },
 	{ "drain_s", NUMBER(vip_config, drain_s), 1, LIMIT_DRAIN_S, DRAIN_DEFAULT_S, "s", "600",
 	  "how long established connections survive after their DIP is removed or drained", "0.1.0" },
-	{ "when_all_down", .type = FIELD_WORD, AT(vip_config, refuses_when_down), .words = when_all_down, .is_shown = true,
-	  .example = "\"refuse\"", .since = "0.1.0",
-	  .text = "if an endpoint has no eligible DIP: `send` new connections to the remaining DIPs, or `refuse` them" },
+	{ "when_all_down", .type = FIELD_WORD, AS(NULL, vip_config, when_all_down), .words = when_all_down,
+	  .is_shown = true, .example = "\"refuse\"", .since = "0.1.0",
+	  .text = "if an endpoint has no eligible DIP: `send` new connections to the remaining DIPs, or `refuse` them. "
+	          "`withdraw` (since 0.3.0) sends them, but stops announcing the VIP while all its endpoints are down" },
 	{ "when_no_endpoint", .type = FIELD_WORD, AT(vip_config, refuses_other_ports), .words = when_no_endpoint,
 	  .example = "\"refuse\"", .since = "0.2.0",
 	  .text = "if a port or protocol has no endpoint: `drop` new connections silently, or `refuse` them" },

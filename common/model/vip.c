@@ -203,6 +203,10 @@ static int validate_endpoint_dips(const struct vip_config *vip, struct endpoint 
 			                 i, d->port);
 		if (e->last_port == 0 && check_port(e, d->port, err) != 0)
 			return error_prefix(err, "dips[%u].port: ", i);
+		if (e->as_is && e->last_port == 0 && d->port != e->port)
+			return error_set(err, ERR_INVALID,
+			                 "dips[%u].port: must be %u or left out, because \"as_is\" translates nothing; got %u", i,
+			                 e->port, d->port);
 	}
 	if (e->n_dips > 0)
 		qsort(e->dips, e->n_dips, sizeof *e->dips, compare_endpoint_dips);
@@ -479,9 +483,13 @@ static void settle(struct vip_config *vip)
 	else if (vip->snat.range_size == 0)
 		vip->snat = snat_policy_default();
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		struct probe *p = &vip->endpoints[i].probe;
-		if (vip->endpoints[i].last_port == vip->endpoints[i].port)
-			vip->endpoints[i].last_port = 0;
+		struct endpoint *e = &vip->endpoints[i];
+		struct probe *p = &e->probe;
+		if (e->last_port == e->port)
+			e->last_port = 0;
+		for (uint32_t k = 0; e->as_is && e->last_port == 0 && k < e->n_dips; k++)
+			if (e->dips[k].port == 0)
+				e->dips[k].port = e->port;
 		if (p->type == PROBE_NONE)
 			*p = (struct probe){ 0 };
 		if (p->type == PROBE_HTTP || p->type == PROBE_HTTPS)
@@ -513,6 +521,11 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 	if (vip->announce == ANNOUNCE_SEGMENT && (vip->vm.is_direct || vip->vm.prefix_bits != 0))
 		return error_set(err, ERR_INVALID, "announce: must be \"bgp\" for a VIP with %s",
 		                 vip->vm.is_direct ? "vm.direct" : "a whole prefix");
+	if (vip->when_all_down == ALL_DOWN_WITHDRAW && (has_vm || vip->n_snat_dips > 0))
+		return error_set(
+			err, ERR_INVALID,
+			"when_all_down: \"withdraw\" would cut the outbound connections of \"%s\"; use another VIP for those",
+			has_vm ? "vm" : "snat");
 	code = validate_endpoints(vip, err);
 	if (code == 0 && has_vm)
 		code = validate_vm(vip, err);
@@ -555,10 +568,18 @@ const char *endpoint_service_field(const struct endpoint *e)
 	return e->probe.type == PROBE_HTTP && e->probe.name[0] != '\0' ? "probe.name" : NULL;
 }
 
+const char *vip_config_sites_field(const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].as_is)
+			return "as_is";
+	return vip->when_all_down == ALL_DOWN_WITHDRAW ? "when_all_down" : NULL;
+}
+
 uint32_t vip_config_schema(const struct vip_config *vip)
 {
 	uint32_t schema = SCHEMA_FIRST;
-	if (vip->announce == ANNOUNCE_SEGMENT)
+	if (vip->announce == ANNOUNCE_SEGMENT || vip_config_sites_field(vip) != NULL)
 		return SCHEMA_SITES;
 	if (vip_config_has_vm(vip))
 		return SCHEMA_ADDRESSES;

@@ -83,6 +83,7 @@ struct endpoint {
 	uint16_t last_port; // of a range, whose DIPs get each port as it is; 0: it has one port
 	bool ignores_refusals; // see endpoint_is_watched
 	bool answers_from_one_port; // what its DIPs send from other ports is never taken for an answer
+	bool as_is; // its DIPs get the packets with the VIP as their destination, and answer from it
 	uint32_t slow_start_s; // in which a DIP that joins others comes to its full weight; 0: at once
 	enum affinity affinity; // as operators want it; what holds, the generations say (history.h)
 	struct probe probe;
@@ -136,6 +137,13 @@ struct vip_vm {
 
 #define DRAIN_DEFAULT_S 3600
 
+// What happens when no DIP is fit for new connections (manager/core/state/generations.h).
+enum all_down {
+	ALL_DOWN_SEND, // they go to the DIPs that are left
+	ALL_DOWN_REFUSE,
+	ALL_DOWN_WITHDRAW, // like ALL_DOWN_SEND, but muxes do not announce the VIP while all its endpoints are down
+};
+
 // What managers do with a VIP that keeps muxes overloaded (manager/core/muxes/overload_ladder.h).
 enum overload_policy {
 	OVERLOAD_POLICE, // nothing: muxes give it its fair share
@@ -160,8 +168,7 @@ struct vip_config {
 	struct ip_addr *snat_dips;
 	struct snat_policy snat; // all 0 when there are no SNAT DIPs
 	struct vip_vm vm;
-	bool
-		refuses_when_down; // no DIP of an endpoint is fit for new connections: refuse them, instead of sending to those that are there
+	uint8_t when_all_down; // enum all_down
 	bool refuses_other_ports; // what comes for no endpoint and no lease is refused, instead of dropped in silence
 	uint8_t announce; // enum announce; store_is_on_segment says what holds
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre
@@ -216,6 +223,9 @@ uint32_t vip_config_prealloc_ports(const struct vip_config *vip);
 
 // The schema that the cluster must be at for all of it to be followed, and that muxes and agents must know (schema.h).
 uint32_t vip_config_schema(const struct vip_config *vip);
+
+// "as_is" or "when_all_down", if its value needs SCHEMA_SITES; else NULL.
+const char *vip_config_sites_field(const struct vip_config *vip);
 
 // A field of the endpoint that needs SCHEMA_SERVICES; NULL: none.
 const char *endpoint_service_field(const struct endpoint *e);

@@ -893,6 +893,7 @@ ROWS(explain_answer) = {
 	{ NUMBER(explain_answer, silent_s) },
 	{ TEXT(explain_answer, interface) },
 	{ NUMBER(explain_answer, shown_port) },
+	{ FLAG(explain_answer, as_is) },
 	{ ADDR_OR_NONE(explain_answer, vip) },
 	{ NUMBER(explain_answer, vip_port) },
 	{ NUMBER(explain_answer, back) },

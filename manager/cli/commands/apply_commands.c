@@ -441,6 +441,11 @@ enum status apply_set(struct cli *cli, const struct config_set *set)
 	return run_set(cli, set, false, false);
 }
 
+enum status plan_set(struct cli *cli, const struct config_set *set)
+{
+	return run_set(cli, set, true, false);
+}
+
 static enum status run(struct cli *cli, bool is_plan, bool takes_groups_only)
 {
 	struct config_set set;

@@ -16,4 +16,5 @@ enum status report_unknown_address(struct error *err); // the look-up after a co
 // What -f names. On failure there is nothing to finish.
 NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);
 enum status apply_set(struct cli *cli, const struct config_set *set); // as `anantactl apply`; takes the set
+enum status plan_set(struct cli *cli, const struct config_set *set); // likewise, with --dry-run
 void warn_of_documents(const struct config_set *set); // names ignored files and doubtful values

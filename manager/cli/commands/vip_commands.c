@@ -8,7 +8,9 @@
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/commands/vip_away.h"
+#include "manager/cli/commands/vip_commands.h"
 #include "manager/cli/commands/vip_status.h"
+#include "manager/cli/create/vip_create.h"
 #include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/documents/unannounced.h"
@@ -72,8 +74,8 @@ static enum status send_vip(struct cli *cli, struct change *change, const struct
 	return STATUS_DONE;
 }
 
-// `based_on`: the version that the change was made from; NULL: none.
-static enum status submit_vip(struct cli *cli, struct change *change, const char *what, const uint64_t *based_on)
+enum status vip_submit(struct cli *cli, struct change *change, const uint64_t *based_on,
+                       struct submitted_vip *ret_submitted)
 {
 	struct ip_addr vip = change->key.addr;
 	struct vip_expect expect = { .vip = vip };
@@ -102,7 +104,17 @@ static enum status submit_vip(struct cli *cli, struct change *change, const char
 		return status;
 	}
 	schema_step_report(&step);
-	return report_vip_with(cli, &vip, s.is_unchanged ? "unchanged" : what, s.version, warnings);
+	*ret_submitted = (struct submitted_vip){ vip, s.version, s.is_unchanged, warnings };
+	return STATUS_DONE;
+}
+
+static enum status submit_vip(struct cli *cli, struct change *change, const char *what, const uint64_t *based_on)
+{
+	struct submitted_vip s;
+	const enum status status = vip_submit(cli, change, based_on, &s);
+	if (status != STATUS_DONE)
+		return status;
+	return report_vip_with(cli, &s.vip, s.is_unchanged ? "unchanged" : what, s.version, s.warnings);
 }
 
 // It takes whatever `vip plan` does.
@@ -460,8 +472,13 @@ static void print_vip_text(const struct store *state, const struct vip_config *v
 	char text[SEGMENT_VIEW_TEXT_BYTES];
 	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", ip_addr_format(&vip->vip, text), vip->tenant, vip->drain_s);
 	print_naming(vip);
-	if (vip->refuses_when_down)
+	if (vip->when_all_down == ALL_DOWN_REFUSE)
 		puts("down     new connections are refused when all DIPs of an endpoint are unhealthy");
+	if (vip->when_all_down == ALL_DOWN_WITHDRAW)
+		puts("down     muxes withdraw the VIP when the DIPs of all endpoints are down");
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].as_is)
+			printf("as_is    endpoint %s delivers with the VIP as the destination\n", vip->endpoints[i].name);
 	if (muxes->n > 0)
 		printf("announce segment: %s\n", segment_view_format(muxes, &vip->vip, text));
 	else if (vip->announce != ANNOUNCE_DEFAULT)
@@ -563,6 +580,11 @@ static enum status show_vip(struct cli *cli, const char *operand)
 }
 
 const struct command vip_commands[] = {
+	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
+	  OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS | OPTION_LABELS | OPTION_PROBE |
+	      OPTION_WHEN_ALL_DOWN | OPTION_WAIT | OPTION_DRY_RUN,
+	  "create a VIP without a document, wait until it is served, and print its address",
+	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
 	{ "vip", "check", "FILE...", 0, OPTION_FILE, "validate documents, or directories of them, without a cluster",
 	  "vip check vips/", check_documents },
 	{ "vip", "plan", NULL, OPTION_FILE, OPTION_TAKE_OVER,

@@ -146,7 +146,7 @@ static enum status check_options(const struct command *c, const struct options *
 	command_name(c, name);
 	for (option_set bit = 1; bit < OPTION_BIT(OPTION_BITS); bit <<= 1) {
 		if ((c->required & bit) != 0 && (o->given & bit) == 0) {
-			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, option_usage(bit), name);
+			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, help_option_usage(c, bit), name);
 			return STATUS_USAGE;
 		}
 		if ((o->given & bit) != 0 && ((c->required | c->optional) & bit) == 0) {
@@ -216,7 +216,7 @@ enum status dispatch_run(const struct options *options)
 	const char *verb = options->operands[1];
 	int n_words = 0;
 	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
-	if (options->wants_version && c != NULL && ((c->required | c->optional) & (OPTION_VERSION | OPTION_TO)) != 0) {
+	if (options->wants_version && c != NULL && ((c->optional & OPTION_VERSION) != 0 || c->required == OPTION_TO)) {
 		cli_complain("%s", (c->optional & OPTION_VERSION) != 0
 		                       ? "--version: needs a value here"
 		                       : "--version does not belong here; --to N says the version");

@@ -14,12 +14,27 @@
 static const char exit_codes[] = "0 success; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader or no "
 								 "answer in time; 4 a plan would change something; 5 status or doctor found a problem";
 
-static void add_options(char *buf, option_set bits, const char *format)
+static const char *find_text(const struct option_help *rows, const struct command *c, option_set bit,
+                             const char *otherwise)
+{
+	char name[COMMAND_NAME_BYTES];
+	for (const struct option_help *h = rows; h->bit != 0; h++)
+		if (h->bit == bit && strncmp(command_name(c, name), h->commands, strlen(h->commands)) == 0)
+			return h->text;
+	return otherwise;
+}
+
+const char *help_option_usage(const struct command *c, option_set bit)
+{
+	return find_text(option_usages, c, bit, option_usage(bit));
+}
+
+static void add_options(char *buf, const struct command *c, option_set bits, const char *format)
 {
 	for (option_set bit = 1; bit < OPTION_BIT(OPTION_BITS); bit <<= 1) {
 		size_t used = strlen(buf);
 		if ((bits & bit) != 0)
-			(void)text_format(buf + used, USAGE_BYTES - used, format, option_usage(bit));
+			(void)text_format(buf + used, USAGE_BYTES - used, format, help_option_usage(c, bit));
 	}
 }
 
@@ -29,24 +44,15 @@ static const char *format_usage(const struct command *c, char buf[USAGE_BYTES])
 	char name[COMMAND_NAME_BYTES];
 	(void)text_format(buf, USAGE_BYTES, "%s%s%s", command_name(c, name), c->operand != NULL ? " " : "",
 	                  c->operand != NULL ? c->operand : "");
-	add_options(buf, c->required, " %s");
-	add_options(buf, c->optional, " [%s]");
+	add_options(buf, c, c->required, " %s");
+	add_options(buf, c, c->optional, " [%s]");
 	return buf;
-}
-
-static const char *option_text(const struct command *c, option_set bit)
-{
-	char name[COMMAND_NAME_BYTES];
-	for (const struct option_help *h = option_helps; h->bit != 0; h++)
-		if (h->bit == bit && strncmp(command_name(c, name), h->commands, strlen(h->commands)) == 0)
-			return h->text;
-	return "";
 }
 
 static void print_own_options(const struct command *c, void (*print)(const char *usage, const char *text))
 {
 	for (option_set left = c->required | c->optional; left != 0; left &= left - 1)
-		print(option_usage(left & -left), option_text(c, left & -left));
+		print(help_option_usage(c, left & -left), find_text(option_helps, c, left & -left, ""));
 }
 
 // The text begins in the column behind the term's, on a line of its own where the term is longer.

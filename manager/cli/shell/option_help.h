@@ -4,11 +4,21 @@
 
 #include "manager/cli/shell/options.h"
 
-static const struct option_help {
+struct option_help {
 	option_set bit;
 	const char *commands;
 	const char *text;
-} option_helps[] = {
+};
+
+// Options whose value has another form in some commands.
+static const struct option_help option_usages[] = {
+	{ OPTION_TO, "vip create", "--to SERVER[:PORT],..." },
+	{ OPTION_PORT, "vip create", "--port PORT[/udp],..." },
+	{ OPTION_ADDRESS, "vip create", "--address ADDRESS" },
+	{ 0 },
+};
+
+static const struct option_help option_helps[] = {
 	{ OPTION_FILE, "pki admit", "the new certificate of a revoked identity" },
 	{ OPTION_FILE, "apply", "a document or a directory of documents. May be repeated" },
 	{ OPTION_FILE, "report", "a program's configuration, instead of those in /etc/ananta. May be repeated" },
@@ -28,6 +38,21 @@ static const struct option_help {
 	{ OPTION_SELECTOR, "",
 	  "only VIPs whose labels match all of KEY=VALUE, KEY!=VALUE, KEY and !KEY, with commas between them" },
 	{ OPTION_TAKE_OVER, "", "replace VIPs of another owner or name. An operator may also take a resting address" },
+	{ OPTION_TO, "vip create",
+	  "the backends: addresses (IPv6 in brackets), or names of servers or VMs. PORT defaults to the VIP's" },
+	{ OPTION_PORT, "vip create", "the VIP's ports, such as 80, 53/udp or 5000-5999. Each becomes an endpoint" },
+	{ OPTION_POOL, "vip create", "the pool that gives the address (default: \"default\", or the only pool)" },
+	{ OPTION_ADDRESS, "vip create", "use this address instead of the pool's next one" },
+	{ OPTION_TENANT, "vip create",
+	  "the VIP's tenant (default: that of the backends or the certificate, else \"default\")" },
+	{ OPTION_WAIT, "vip create", "limit the wait, which is 30 s by default" },
+	{ OPTION_AS_IS, "vip create", "do not translate: the backends accept packets for the VIP itself" },
+	{ OPTION_ANNOUNCE, "vip create", "bgp or segment (default: the setting vips.announce)" },
+	{ OPTION_LABELS, "", "labels for --selector" },
+	{ OPTION_PROBE, "",
+	  "the health check, such as tcp, http/healthz, http:10256/healthz, dns or none. A single TCP port gets tcp by "
+	  "default, or passive health with --as-is" },
+	{ OPTION_WHEN_ALL_DOWN, "", "send (the default), refuse or withdraw" },
 	{ OPTION_NAME, "", "the VM's name" },
 	{ OPTION_DIP, "capture", "only packets of this DIP" },
 	{ OPTION_DIP, "snat", "the leases of this DIP" },

@@ -79,7 +79,12 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--take-over",
 	                                             "--roles ROLES",
 	                                             "--ttl DURATION",
-	                                             "--uses N" };
+	                                             "--uses N",
+	                                             "--pool NAME",
+	                                             "--announce HOW",
+	                                             "--labels KEY=VALUE,...",
+	                                             "--probe TYPE[:PORT][/PATH]",
+	                                             "--when-all-down WHAT" };
 
 static unsigned bit_index(option_set bit)
 {
@@ -200,6 +205,7 @@ static int parse_output(struct options *o, const char *value, struct error *err)
 
 static int give(struct options *o, option_set bit, const char *value, struct error *err)
 {
+	o->repeated |= o->given & bit;
 	o->given |= bit;
 	o->values[bit_index(bit)] = value;
 	if (bit == OPTION_FILE && o->n_files == FILES_MAX)

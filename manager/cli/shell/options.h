@@ -85,8 +85,13 @@ typedef unsigned __int128 option_set;
 #define OPTION_ROLES OPTION_BIT(70)
 #define OPTION_TTL OPTION_BIT(71)
 #define OPTION_USES OPTION_BIT(72)
+#define OPTION_POOL OPTION_BIT(73)
+#define OPTION_ANNOUNCE OPTION_BIT(74)
+#define OPTION_LABELS OPTION_BIT(75)
+#define OPTION_PROBE OPTION_BIT(76)
+#define OPTION_WHEN_ALL_DOWN OPTION_BIT(77)
 
-#define OPTION_BITS 73 // at most 127
+#define OPTION_BITS 78 // at most 127
 #define FILES_MAX 256 // that -f may name
 
 struct options {
@@ -98,6 +103,7 @@ struct options {
 	uint32_t timeout_ms; // of one request
 	uint32_t wait_ms; // with --wait, what it or --timeout says; 0: as long as it takes
 	option_set given;
+	option_set repeated; // given more than once
 	const char *values[OPTION_BITS]; // of bit 1 << i; the last one that was given
 	uint32_t n_files;
 	const char *files[FILES_MAX]; // all that -f named

@@ -105,7 +105,7 @@ uint32_t rules_node_schema_for(const struct change_list *changes)
 			schema = vip_config_schema(c->vip);
 		if (uses_segment(c))
 			return SCHEMA_SITES;
-		if (closes_link_local(c))
+		if (closes_link_local(c) && schema < SCHEMA_SERVERS)
 			schema = SCHEMA_SERVERS;
 		if (has_protocol_number(c) && schema < SCHEMA_OWNERS)
 			schema = SCHEMA_OWNERS;
@@ -194,6 +194,11 @@ uint32_t rules_schema_for(const struct change_list *changes)
 // Muxes and agents that do not know a field would send connections elsewhere than others.
 static int check_schema(uint32_t schema, const struct vip_config *vip, struct error *err)
 {
+	if (schema < SCHEMA_SITES && vip_config_sites_field(vip) != NULL)
+		return error_set(
+			err, ERR_VERSION,
+			"%s: all programs must know this value; upgrade them, and then run `anantactl cluster finalize`",
+			vip_config_sites_field(vip));
 	for (uint32_t i = 0; schema < SCHEMA_AFFINITY && i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].affinity != AFFINITY_NONE)
 			return error_set(err, ERR_VERSION,

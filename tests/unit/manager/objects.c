@@ -155,7 +155,9 @@ static struct vip_config *parse_vip(struct words *w)
 	if (take_option(w, "drain_s", &value))
 		vip->drain_s = (uint32_t)value;
 	if (take_option(w, "refuse", &value))
-		vip->refuses_when_down = value != 0;
+		vip->when_all_down = value != 0 ? ALL_DOWN_REFUSE : ALL_DOWN_SEND;
+	if (take_option(w, "withdraw", &value) && value != 0)
+		vip->when_all_down = ALL_DOWN_WITHDRAW;
 	while (strcmp(peek(w), ";") != 0) {
 		const char *name = next(w);
 		if (strcmp(name, ",") == 0)
