@@ -17,7 +17,7 @@ const struct replica_info *manager_config_lookup(const struct manager_config *c,
 	return NULL;
 }
 
-static void read_endpoint(struct json_reader *r, const char *field, bool must_be_v4, char *buf, size_t size)
+static void read_endpoint(struct json_reader *r, const char *field, char *buf, size_t size)
 {
 	struct ip_addr addr;
 	uint16_t port;
@@ -29,8 +29,6 @@ static void read_endpoint(struct json_reader *r, const char *field, bool must_be
 		json_reader_fail(r, field, "%s", err.text);
 	else if (ip_addr_is_unspecified(&addr) || (ip_addr_is_v4(&addr) && ip_addr_to_v4(&addr) == 0))
 		json_reader_fail(r, field, "must be an address at which others reach the manager, not \"any\"");
-	else if (must_be_v4 && !ip_addr_is_v4(&addr))
-		json_reader_fail(r, field, "must be an IPv4 address with a port");
 }
 
 static bool shares_address(const struct replica_info *a, const struct replica_info *b)
@@ -58,8 +56,8 @@ static void read_replica(json_t *object, const char *path, struct manager_config
 	struct replica_info replica = { 0 };
 	json_reader_init(&r, object, path, err);
 	json_reader_u64(&r, "id", 1, INT64_MAX, &replica.id);
-	read_endpoint(&r, "api", false, replica.api, sizeof replica.api);
-	read_endpoint(&r, "raft", true, replica.raft, sizeof replica.raft);
+	read_endpoint(&r, "api", replica.api, sizeof replica.api);
+	read_endpoint(&r, "raft", replica.raft, sizeof replica.raft);
 	if (err->code == 0)
 		check_distinct(&r, c, &replica);
 	if (json_reader_finish(&r) == 0)

@@ -11,26 +11,9 @@
 
 #include "common/io/clock.h"
 #include "manager/cli/check/evidence.h"
+#include "manager/cli/shell/socket_addr.h"
 
 #define RESEND_US 1000000 // a datagram, like the first SYN
-
-union socket_addr {
-	struct sockaddr any;
-	struct sockaddr_in v4;
-	struct sockaddr_in6 v6;
-};
-
-static union socket_addr socket_addr_of(const struct ip_addr *addr, uint16_t port)
-{
-	union socket_addr a = { .v6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) } };
-	if (ip_addr_is_v4(addr))
-		a.v4 = (struct sockaddr_in){ .sin_family = AF_INET,
-			                         .sin_port = htons(port),
-			                         .sin_addr.s_addr = ip_addr_to_v4(addr) };
-	else
-		memcpy(&a.v6.sin6_addr, addr->bytes, sizeof addr->bytes);
-	return a;
-}
 
 static void settle(struct dialer *d, uint32_t i, enum check_outcome outcome, int error)
 {

@@ -11,6 +11,7 @@
 #include "common/model/ip_addr.h"
 #include "manager/cli/shell/client.h"
 #include "manager/cli/status/findings.h"
+#include "manager/cli/shell/socket_addr.h"
 
 #define CLOCK_MOST_MS 2000
 #define CUT_OFF_REPAIR "first repair this machine's network, as the checks above say"
@@ -77,16 +78,14 @@ void check_managers(struct machine *m, struct report *r)
 // 0, or errno: ETIMEDOUT when nobody answers.
 static int try_connect(const struct ip_addr *addr, uint16_t port, uint32_t timeout_ms)
 {
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) }; // Raft speaks IPv4
+	const union socket_addr to = socket_addr_of(addr, port);
 	int error = 0;
 	socklen_t size = sizeof error;
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return errno;
-	const be32 v4 = ip_addr_to_v4(addr);
-	memcpy(&to.sin_addr, &v4, sizeof v4);
 	struct pollfd p = { .fd = fd, .events = POLLOUT };
-	if (connect(fd, (const struct sockaddr *)&to, sizeof to) != 0 && errno != EINPROGRESS)
+	if (connect(fd, &to.any, sizeof to) != 0 && errno != EINPROGRESS)
 		error = errno;
 	if (error == 0 && poll(&p, 1, (int)timeout_ms) <= 0)
 		error = ETIMEDOUT;

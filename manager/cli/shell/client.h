@@ -19,6 +19,9 @@ struct client_config {
 NODISCARD int client_create(const struct client_config *config, struct client **ret_client, struct error *err);
 void client_destroy(struct client *c);
 
+// Is it connected to the leader, with its last request answered in full?
+bool client_is_idle(const struct client *c);
+
 // Runs long work on another thread and waits for it, so that the leader gets its pings meanwhile. The work must not use the client.
 void client_work(struct client *c, void (*work)(void *user), void *user);
 

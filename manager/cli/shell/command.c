@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/base/check.h"
@@ -61,6 +62,27 @@ enum status cli_report(const struct error *err)
 	return STATUS_UNREACHABLE;
 }
 
+// NULL: neither the option nor the variable has a value.
+static const char *given(const char *option, const char *variable)
+{
+	const char *value = option != NULL ? option : getenv(variable);
+	return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+static enum status find_context(struct cli *cli)
+{
+	struct error err = { 0 };
+	if (context_find(&cli->context, &err) == 0 && cli->context.dir[0] == '\0')
+		error_set(&err, ERR_INVALID,
+		          "no managers are given; use --managers ADDRESS:PORT,... or set ANANTA_MANAGERS. "
+		          "`anantactl init` makes a new site");
+	if (err.code == 0 &&
+	    (given(cli->options->tls_dir, "ANANTA_TLS") != NULL || context_check_access(&cli->context, &err) == 0))
+		return STATUS_DONE;
+	cli_complain("%s", err.text);
+	return STATUS_USAGE;
+}
+
 static enum status load_credentials(struct cli *cli)
 {
 	struct error err = { 0 };
@@ -75,15 +97,13 @@ static enum status load_credentials(struct cli *cli)
 
 enum status cli_read_managers(struct cli *cli)
 {
-	const char *list = cli->options->managers != NULL ? cli->options->managers : getenv("ANANTA_MANAGERS");
-	if (list == NULL || list[0] == '\0') {
-		cli_complain("no managers are given; use --managers ADDRESS:PORT,... or set ANANTA_MANAGERS");
-		return STATUS_USAGE;
-	}
 	if (cli->n_managers > 0) // some commands ask for the list twice
 		return load_credentials(cli);
 	struct error err = { 0 };
-	if (manager_names_read(list, &cli->names, &err) != 0) {
+	const char *list = given(cli->options->managers, "ANANTA_MANAGERS");
+	if (list == NULL && find_context(cli) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (manager_names_read(list != NULL ? list : cli->context.managers, &cli->names, &err) != 0) {
 		cli_complain("managers: %s", err.text);
 		return err.code == ERR_INVALID ? STATUS_USAGE : STATUS_UNREACHABLE;
 	}
@@ -96,8 +116,14 @@ enum status cli_read_managers(struct cli *cli)
 
 const char *cli_credentials_dir(const struct cli *cli)
 {
-	const char *dir = cli->options->tls_dir != NULL ? cli->options->tls_dir : getenv("ANANTA_TLS");
-	return dir != NULL && dir[0] != '\0' ? dir : CREDENTIALS_DIR;
+	static struct context context;
+	struct error err = { 0 };
+	const char *dir = given(cli->options->tls_dir, "ANANTA_TLS");
+	if (dir != NULL)
+		return dir;
+	if (given(cli->options->managers, "ANANTA_MANAGERS") != NULL && access(CREDENTIALS_DIR, F_OK) == 0)
+		return CREDENTIALS_DIR;
+	return context_find(&context, &err) == 0 && context.tls[0] != '\0' ? context.tls : CREDENTIALS_DIR;
 }
 
 enum status cli_connect(struct cli *cli)
@@ -231,6 +257,8 @@ void cli_fini(struct cli *cli)
 	store_fini(&cli->state);
 	node_list_fini(&cli->nodes);
 	client_leases_fini(&cli->leases);
+	if (cli->client != NULL && cli->context.dir[0] != '\0')
+		context_refresh(&cli->context, cli->client);
 	client_destroy(cli->client);
 	credentials_unref(cli->credentials);
 	*cli = (struct cli){ .options = cli->options };

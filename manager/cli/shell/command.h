@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "manager/cli/shell/client.h"
+#include "manager/cli/shell/context.h"
 #include "manager/cli/shell/manager_names.h"
 #include "manager/cli/shell/options.h"
 
@@ -25,6 +26,7 @@ struct cli {
 	uint32_t n_managers;
 	const char *managers[REPLICAS_MAX];
 	struct manager_names names; // what they point into
+	struct context context; // if the managers came from one
 	// What the managers have answered:
 	struct store state;
 	struct store troubled;
@@ -47,6 +49,8 @@ struct command {
 
 // The commands of each file, ended by one without noun.
 extern const struct command status_commands[];
+extern const struct command site_commands[];
+extern const struct command context_commands[];
 extern const struct command doctor_commands[];
 extern const struct command vip_commands[];
 extern const struct command pool_commands[];
@@ -89,11 +93,12 @@ enum status cli_report(const struct error *err);
 // What a user wrote, like the name of a file, as it may be printed or put into JSON (unicode_escape). It holds until the next call.
 const char *cli_shown(const char *text);
 
-// Reads the managers' addresses (--managers or ANANTA_MANAGERS), and the certificate to show them; and the same, with a client for them in cli->client.
+// Reads the managers' addresses (--managers, ANANTA_MANAGERS or the context), and the certificate to show them; and the same, with a client for them in cli->client.
 NODISCARD enum status cli_read_managers(struct cli *cli);
 NODISCARD enum status cli_connect(struct cli *cli);
 
-// Where the certificates of whoever runs anantactl are: --tls, ANANTA_TLS, or /etc/ananta/tls.
+// Where the certificates of whoever runs anantactl are: --tls, ANANTA_TLS, the context's, or /etc/ananta/tls. The last comes
+// before the context's if it exists and the managers are given, as in scripts that know nothing of contexts.
 const char *cli_credentials_dir(const struct cli *cli);
 
 // Sends a change to the leader. The change is finished.

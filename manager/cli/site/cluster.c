@@ -1,0 +1,67 @@
+#include "manager/cli/site/cluster.h"
+
+#include "manager/cli/site/system.h"
+#include "manager/io/config.h"
+
+enum { ANSWER_MS = 2000, REQUEST_MS = 10000 };
+
+static int prepare(const char *tls_dir, struct cli *cli, struct error *err)
+{
+	static struct options options;
+	struct context c;
+	options.timeout_ms = ANSWER_MS;
+	cli->options = &options;
+	if (context_read(SITE_DIR, &c, err) != 0 || manager_names_read(c.managers, &cli->names, err) != 0)
+		return err->code;
+	for (; cli->n_managers < cli->names.n; cli->n_managers++)
+		cli->managers[cli->n_managers] = cli->names.items[cli->n_managers];
+	return credentials_load(tls_dir, &cli->credentials, err);
+}
+
+int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err)
+{
+	if (prepare(tls_dir, cli, err) != 0)
+		return err->code;
+	struct client_config config = { .n_managers = cli->n_managers,
+		                            .credentials = cli->credentials,
+		                            .timeout_ms = REQUEST_MS };
+	memcpy(config.managers, cli->managers, sizeof config.managers);
+	return client_create(&config, &cli->client, err);
+}
+
+int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view, struct error *err)
+{
+	static struct cluster_view view;
+	struct cli cli = { 0 };
+	int code = prepare(tls_dir, &cli, err);
+	if (code == 0 && cluster_view_ask(&cli, &view) != STATUS_DONE)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	cli_fini(&cli);
+	*ret_view = &view;
+	return code;
+}
+
+int site_cluster_run(const char *const *words, struct error *err)
+{
+	enum { FIRST = 7, MOST = 8 };
+	static const char tls_dir[] = SITE_OPERATOR_DIR;
+	struct context c;
+	const char *argv[FIRST + MOST + 1] = { "/proc/self/exe", "--managers", c.managers, "--tls",
+		                                   tls_dir,          "--timeout",  "30" };
+	for (int i = 0; i < MOST && words[i] != NULL; i++)
+		argv[FIRST + i] = words[i];
+	return context_read(SITE_DIR, &c, err) != 0 ? err->code : system_run(argv, err);
+}
+
+uint64_t site_cluster_own_id(void)
+{
+	struct manager_config config;
+	struct error err = { 0 };
+	return manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &err) == 0 ? config.id : 0;
+}
+
+int site_cluster_ask_agent(struct message *ret_reply, struct error *err)
+{
+	return client_ask(NULL, SITE_AGENT_SOCKET, ANSWER_MS, &(struct message){ .type = MESSAGE_STATUS_REQUEST },
+	                  ret_reply, err);
+}

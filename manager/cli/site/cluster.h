@@ -1,0 +1,20 @@
+// This machine's way to its own cluster. It uses the machine's files, whatever options, variables and the user's context say.
+#pragma once
+
+#include "manager/cli/site/plan.h"
+#include "manager/cli/views/cluster_view.h"
+
+// Fills a zeroed *cli, which is for cli_fini also on failure.
+NODISCARD int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err);
+
+// The view holds until the next call.
+NODISCARD int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view, struct error *err);
+
+// Runs anantactl with up to 8 words, as this machine's operator.
+NODISCARD int site_cluster_run(const char *const *words, struct error *err);
+
+// 0: this machine has no manager.
+uint64_t site_cluster_own_id(void);
+
+// *ret_reply is for message_fini on success.
+NODISCARD int site_cluster_ask_agent(struct message *ret_reply, struct error *err);

@@ -1,0 +1,27 @@
+// The authority, the issuer and the certificates that a manager's machine makes without asking anybody.
+//
+// In each directory the certificate is written last, so a directory that has one is complete.
+#pragma once
+
+#include "common/tls/credentials.h"
+#include "common/tls/pki.h"
+
+// Nothing renews the authority, the issuer or root's certificate, which lies beside the issuer's key anyway.
+enum { KEYS_LASTING_DAYS = 3650, KEYS_PROGRAM_DAYS = 7 };
+
+NODISCARD int keys_create_authority(struct error *err);
+NODISCARD int keys_create_issuer(struct error *err);
+
+struct issued_keys {
+	char *authorities;
+	struct pki_pair pair;
+};
+
+// A new key, signed by the issuer. *ret_keys is for keys_fini, also on failure.
+NODISCARD int keys_issue(const struct identity *who, uint64_t days, struct issued_keys *ret_keys, struct error *err);
+void keys_fini(struct issued_keys *keys);
+NODISCARD int keys_issue_into(const char *dir, const struct identity *who, uint64_t days, struct error *err);
+
+NODISCARD int keys_write(const char *dir, const struct credentials_pem *pem, struct error *err);
+NODISCARD int keys_write_authority(const char *dir, const struct pki_pair *pair, struct error *err);
+bool keys_read_certificate(const char *dir, const char *name, struct certificate *ret_certificate);

@@ -1,0 +1,32 @@
+// Takes this machine into a cluster with a token, and out of it again.
+#pragma once
+
+#include "manager/cli/joining/enrol.h"
+#include "manager/cli/site/plan.h"
+
+struct invitation {
+	char manager[ENDPOINT_TEXT_BYTES];
+	struct token_text token;
+	bool is_ip6; // the manager's address
+	bool insists; // --roles was given
+	uint32_t timeout_ms;
+};
+
+// Does this machine trust only other authorities than the one that the token pins?
+bool membership_is_elsewhere(const struct site_facts *f, const struct invitation *i);
+
+// Asks whether the managers would take the machine, and in which roles. *roles: those that are wanted, or 0 for the token's.
+NODISCARD int membership_preview(const struct site *s, const struct site_facts *f, const struct invitation *i,
+                                 unsigned *roles, struct error *err);
+
+// Gets and writes the certificates of s->pending, the context, and a manager's issuer and configuration. Removes from s->roles what
+// the managers do not grant. The keys stay on disk for a repetition, until membership_forget_requests. Errors as enrol_join.
+NODISCARD int membership_enrol(struct site *s, const struct site_facts *f, const struct invitation *i,
+                               struct error *err);
+void membership_forget_requests(unsigned roles);
+
+// Drains the host, and waits so long for its connections to end. A drain that falls short only leaves a warning.
+void membership_drain(uint32_t limit_ms, struct error *warning);
+
+// A mux or an agent must have stopped, and a manager should still run.
+NODISCARD int membership_leave(enum join_role role, struct error *err);

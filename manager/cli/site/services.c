@@ -1,0 +1,132 @@
+#include "manager/cli/site/services.h"
+
+#include <limits.h>
+
+#include "common/base/memory.h"
+#include "manager/cli/shell/polling.h"
+#include "manager/cli/site/cluster.h"
+#include "manager/cli/site/system.h"
+
+// `enable` also reloads systemd, whose generator then fits the sandbox to the configuration.
+int services_enable(unsigned roles, struct error *err)
+{
+	const char *argv[3 + JOIN_ROLES + 1] = { "systemctl", "enable", "--quiet" };
+	size_t n = 3;
+	SITE_EACH_ROLE (role, roles)
+		if (system_is_used(site_roles[role].config))
+			argv[n++] = site_roles[role].program;
+	return system_run(argv, err);
+}
+
+int services_start(enum join_role role, struct error *err)
+{
+	return system_run(WORDS("systemctl", "start", "--no-block", site_roles[role].program), err);
+}
+
+int services_stop(enum join_role role, struct error *err)
+{
+	const int code =
+		system_run(WORDS("systemctl", "disable", "--quiet", "--no-reload", "--now", site_roles[role].program), err);
+	memory_free(system_ask(WORDS("systemctl", "reset-failed", site_roles[role].program)));
+	return code;
+}
+
+// ---- does it serve? Each check leaves the reason why not in *why ----
+
+static int check_manager(struct error *why)
+{
+	const struct cluster_view *view;
+	const uint64_t id = site_cluster_own_id();
+	if (site_cluster_view(SITE_OPERATOR_DIR, &view, why) != 0)
+		return why->code;
+	for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
+		if (m->info.id == id && m->has_answered && m->is_member &&
+		    (m->info.state == MEMBER_VOTES || m->info.state == MEMBER_STANDS_BY) && m->reply.leader_id != 0 &&
+		    m->reply.cluster_id != 0)
+			return 0;
+	return error_set(why, ERR_UNAVAILABLE,
+	                 "it is no member of a cluster with a leader; TCP %d and %d must be open between the managers",
+	                 SITE_API_PORT, SITE_RAFT_PORT);
+}
+
+// A machine without an operator cannot ask for the mux's state, but it sees the configuration that the mux has saved.
+static int check_mux(const struct site *s, struct error *why)
+{
+	char saved[PATH_MAX];
+	struct cli cli = { 0 };
+	struct node_list *muxes = &cli.nodes;
+	(void)text_format(saved, sizeof saved, "%s/config", site_roles[JOIN_MUX].state_dir);
+	if (!system_is_used(SITE_OPERATOR_DIR))
+		return system_is_used(saved) ? 0 : error_set(why, ERR_UNAVAILABLE, "it has no configuration from the managers");
+	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, why) == 0 &&
+	    client_get_nodes(cli.client, ROLE_MUX, s->name, muxes, why) == 0) {
+		const char *state = muxes->n > 0 ? muxes->items[0].state : "unknown";
+		if (strcmp(state, "announcing") != 0 && strcmp(state, "draining") != 0 && strcmp(state, "drained") != 0)
+			error_set(why, ERR_UNAVAILABLE, "its state is %s", state);
+	}
+	cli_fini(&cli);
+	return why->code;
+}
+
+static int check_agent(const struct site *s, struct error *why)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct message reply;
+	if (site_cluster_ask_agent(&reply, why) != 0)
+		return why->code;
+	for (const struct optional_prefix *own = s->addresses; own < s->addresses + 2; own++) {
+		const char *state = "not known to the managers";
+		for (uint32_t i = 0; i < reply.status.n_dips; i++)
+			if (ip_addr_equal(&reply.status.dips[i].dip, &own->prefix.addr))
+				state = reply.status.dips[i].state;
+		if (own->is_set && strcmp(state, "attached") != 0)
+			error_set(why, ERR_UNAVAILABLE, "the DIP %s is %s", ip_addr_format(&own->prefix.addr, text), state);
+	}
+	message_fini(&reply);
+	return why->code;
+}
+
+static int check_role(const struct site *s, enum join_role role, struct error *why)
+{
+	*why = (struct error){ 0 };
+	if (!system_says(WORDS("systemctl", "is-active", site_roles[role].program), "active"))
+		return error_set(why, ERR_UNAVAILABLE, "its unit does not start");
+	if (system_says(WORDS("systemctl", "show", "--property=StatusText", site_roles[role].program), "=refused"))
+		return error_set(why, ERR_DENIED, "the managers refuse it");
+	return role == JOIN_MANAGER ? check_manager(why) : role == JOIN_MUX ? check_mux(s, why) : check_agent(s, why);
+}
+
+static uint64_t count_restarts(const char *unit)
+{
+	uint64_t n = 0;
+	char *text = system_ask(WORDS("systemctl", "show", "--value", "--property=NRestarts", unit));
+	char *rest = text;
+	if (text != NULL)
+		(void)text_parse_u64(strsep(&rest, "\n"), 0, UINT32_MAX, &n);
+	memory_free(text);
+	return n;
+}
+
+static int explain(enum join_role role, const struct error *why, struct error *err)
+{
+	const char *unit = site_roles[role].program;
+	char *line = system_ask(WORDS("journalctl", "--quiet", "--identifier", unit, "--since=-2min", "--priority=warning",
+	                              "--lines=1", "--output=cat"));
+	const int n = line != NULL ? (int)strcspn(line, "\n") : 0;
+	error_set(err, ERR_TIMEOUT, "%s. See `journalctl -u %s`%s%.*s", why->text, unit, n > 0 ? ", which says: " : "", n,
+	          n > 0 ? line : "");
+	memory_free(line);
+	return ERR_TIMEOUT;
+}
+
+// A unit that has failed twice is not waited for any longer.
+int services_wait(const struct site *s, enum join_role role, uint32_t limit_ms, struct error *err)
+{
+	struct error why;
+	struct polling polling = polling_begin(100, 250, limit_ms);
+	const uint64_t n_before = count_restarts(site_roles[role].program);
+	while (check_role(s, role, &why) != 0)
+		if (count_restarts(site_roles[role].program) >= n_before + 2 || !polling_pause(&polling))
+			return explain(role, &why, err);
+	return 0;
+}

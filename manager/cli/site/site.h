@@ -1,0 +1,65 @@
+// What `init` or `join` has made of this machine, and where it keeps its files.
+//
+// The record, /etc/ananta/site.json, is written before anything else and removed after everything else. It claims the paths of its
+// roles, so a run that was killed can be resumed or undone, and files without a record are somebody else's.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/model/trust/token.h"
+
+#define SITE_DIR "/etc/ananta"
+#define SITE_RECORD "site.json"
+#define SITE_AUTHORITY_DIR SITE_DIR "/authority"
+#define SITE_ISSUER_DIR SITE_DIR "/issuer"
+#define SITE_OPERATOR_DIR SITE_DIR "/operator-tls"
+#define SITE_LOG_DIR "/var/log/ananta"
+#define SITE_AUDIT_FILE SITE_LOG_DIR "/audit.jsonl"
+#define SITE_AGENT_SOCKET "/run/ananta/agent.sock"
+#define SITE_BACKUPS_DIR "/var/backups"
+
+enum { SITE_API_PORT = 7400, SITE_RAFT_PORT = 7401, SITE_INTERFACE_BYTES = 16, SITE_POOL_BYTES = 512 };
+
+#define SITE_EACH_ROLE(role, roles)                        \
+	for (unsigned role = 0; (role) < JOIN_ROLES; (role)++) \
+		if (join_roles_have(roles, role))
+
+// The paths that the record claims whatever its roles are. NULL ends the list.
+extern const char *const site_common_paths[];
+
+extern const struct site_role_info {
+	const char *name;
+	const char *program; // also its unit and its package
+	const char *config;
+	const char *tls_dir;
+	const char *state_dir;
+	enum identity_role identity;
+} site_roles[JOIN_ROLES];
+
+enum site_stage {
+	SITE_ABSENT, // there is no record
+	SITE_BEGUN,
+	SITE_MEMBER, // `init` has made its settings, or the managers have accepted `join`
+	SITE_LEAVING, // `reset` has begun
+	SITE_LEFT, // only files remain
+};
+
+struct site {
+	enum site_stage stage;
+	bool is_founder; // made by `init`
+	unsigned roles; // a bit for each join_role
+	unsigned pending; // the roles whose enrolment has begun, and not ended
+	char token[TOKEN_ID_BYTES]; // of the last enrolment
+	char name[NAME_BYTES];
+	char interface[SITE_INTERFACE_BYTES];
+	struct optional_prefix addresses[2]; // IPv4 and IPv6
+	char pool[SITE_POOL_BYTES]; // the last --pool that took effect
+};
+
+// The address of the preferred family, or else the other one.
+const struct ip_prefix *site_address(const struct site *s, bool prefers_ip6);
+
+// The name, roles, interface and addresses; and the whole record.
+json_t *site_summary(const struct site *s);
+json_t *site_json(const struct site *s);
+NODISCARD int site_from_json(json_t *document, struct site *ret_site, struct error *err);

@@ -1,0 +1,270 @@
+// anantactl init, join and reset: gather the facts, plan, show the plan, and carry it out.
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "manager/cli/shell/command.h"
+#include "manager/cli/site/facts.h"
+#include "manager/cli/site/request.h"
+#include "manager/cli/site/steps.h"
+
+#define LOCK_PATH "/run/ananta-site.lock"
+
+enum { SERVE_MS = 60000, DRAIN_MS = 30000 };
+
+static const char *const verbs[] = { "init", "join", "reset" };
+
+// The lock lasts as long as the process.
+static int lock(struct error *err)
+{
+	const int fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return error_set(err, ERR_IO, LOCK_PATH ": %s", strerror(errno));
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+		return 0;
+	close(fd);
+	return error_set(err, ERR_CONFLICT, "another `anantactl init`, `join` or `reset` is running on this machine");
+}
+
+static enum status status_of(const struct error *err)
+{
+	return err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT ? STATUS_UNREACHABLE : STATUS_REFUSED;
+}
+
+// ---- showing ----
+
+static void print_plan(const struct site_plan *p, FILE *out)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	char roles[JOIN_ROLES_TEXT_BYTES];
+	if (p->site.stage == SITE_ABSENT)
+		return;
+	fprintf(out, "machine    %s\nroles      %s\ninterface  %s", p->site.name, join_roles_format(p->site.roles, roles),
+	        cli_shown(p->site.interface));
+	for (int i = 0; i < 2; i++)
+		if (p->site.addresses[i].is_set)
+			fprintf(out, ", %s", ip_prefix_format(&p->site.addresses[i].prefix, text));
+	fputs(site_plan_has_changes(p) ? "\n\nThis will:\n" : "\n\nNothing needs to change.\n", out);
+	for (uint32_t i = 0; i < p->n_steps; i++)
+		if (p->steps[i].kind != STEP_WAIT)
+			fprintf(out, "  %s\n", p->steps[i].text);
+	fputc('\n', out);
+	(void)fflush(out);
+}
+
+static void add_warning(json_t *report, const char *text)
+{
+	cli_complain("warning: %s", text);
+	json_array_append_new(json_object_get(report, "warnings"), json_string(cli_shown(text)));
+}
+
+static json_t *begin_report(const struct site_plan *p)
+{
+	json_t *report = p->site.stage != SITE_ABSENT ? site_summary(&p->site) : json_object();
+	json_t *changes = json_array();
+	for (uint32_t i = 0; i < p->n_steps; i++)
+		if (p->steps[i].kind != STEP_WAIT)
+			json_array_append_new(changes, json_string(p->steps[i].text));
+	json_object_update_new(report,
+	                       json_pack("{s:o, s:[], s:[], s:n}", "changes", changes, "warnings", "next", "backup"));
+	for (uint32_t i = 0; i < p->n_warnings; i++)
+		add_warning(report, p->warnings[i]);
+	return report;
+}
+
+static void list_next(const struct site *s, json_t *next)
+{
+	char server[IP_ENDPOINT_TEXT_BYTES] = "SERVER:8080";
+	if (join_roles_have(s->roles, JOIN_AGENT))
+		ip_endpoint_format(&site_address(s, strchr(s->pool, ':') != NULL && strchr(s->pool, '.') == NULL)->addr, 8080,
+		                   server);
+	if (s->is_founder)
+		json_array_append_new(next, json_sprintf("anantactl vip create web --port 80 --to %s%s", server,
+		                                         s->pool[0] != '\0' ? "" : " --address UNUSED-ADDRESS"));
+	json_array_append_new(next, json_string(s->is_founder ? "anantactl token create" : "anantactl status"));
+}
+
+static void print_end(const struct site_run *run, const json_t *next)
+{
+	if (run->facts->site.stage == SITE_ABSENT && run->request->verb == SITE_RESET)
+		puts("This machine is not part of a site.");
+	else if (run->request->verb == SITE_RESET)
+		printf("\n%s is reset. `anantactl init` or `join` sets it up again.\n", run->site.name);
+	else
+		printf("\n%s is ready. Next%s:\n", run->site.name,
+		       run->site.is_founder                             ? ", create a VIP or add a machine"
+		       : join_roles_have(run->site.roles, JOIN_MANAGER) ? ""
+		                                                        : ", on a manager");
+	for (size_t i = 0; i < json_array_size(next); i++)
+		printf("  %s\n", json_string_value(json_array_get(next, i)));
+}
+
+static void warn_if_context_is_hidden(json_t *report)
+{
+	struct context c;
+	struct error err = { 0 };
+	if (getenv("ANANTA_MANAGERS") != NULL || getenv("ANANTA_TLS") != NULL)
+		add_warning(report, "ANANTA_MANAGERS and ANANTA_TLS come before this machine's context; unset them to use it");
+	else if (context_find(&c, &err) != 0 || strcmp(c.dir, SITE_DIR) != 0)
+		add_warning(report, "your own context comes before this machine's; see `anantactl context show`");
+}
+
+// ---- running ----
+
+static enum status confirm(const struct options *o, enum site_verb verb, const struct site_plan *p)
+{
+	char answer[16] = "n";
+	const bool can_ask = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+	if (options_has(o, OPTION_YES) || !site_plan_has_changes(p) || (!can_ask && verb != SITE_RESET))
+		return STATUS_DONE;
+	if (!can_ask) {
+		cli_complain("reset: this cannot be undone; confirm it with --yes");
+		return STATUS_USAGE;
+	}
+	if (o->is_json || !isatty(STDOUT_FILENO))
+		print_plan(p, stderr);
+	fprintf(stderr, "Continue? %s ", verb == SITE_RESET ? "[y/N]" : "[Y/n]");
+	clearerr(stdin);
+	if (fgets(answer, sizeof answer, stdin) != NULL &&
+	    (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0 ||
+	     (answer[0] == '\n' && verb != SITE_RESET)))
+		return STATUS_DONE;
+	cli_complain("%s: nothing was changed", verbs[verb]);
+	return STATUS_REFUSED;
+}
+
+static enum status run_steps(struct site_run *run, const struct site_plan *p, FILE *progress, json_t *report)
+{
+	const enum site_verb verb = run->request->verb;
+	umask(022);
+	signal(SIGHUP, SIG_IGN);
+	for (uint32_t i = 0; i < p->n_steps; i++) {
+		struct error err = { 0 };
+		if ((p->steps[i].roles & ~run->site.roles) != 0)
+			continue; // another machine has become the third manager meanwhile
+		fprintf(progress, "[%u/%u] %s\n", i + 1, p->n_steps, p->steps[i].text);
+		(void)fflush(progress);
+		const int code = steps_run(run, &p->steps[i], &err);
+		if (run->warning.code != 0)
+			add_warning(report, run->warning.text);
+		if (code == 0)
+			continue;
+		cli_complain("%s: %s", verbs[verb], err.text);
+		json_object_set_new(report, "error", json_string(cli_shown(err.text)));
+		if (run->site.stage == SITE_ABSENT)
+			cli_complain("nothing was changed");
+		else
+			cli_complain("run the same command again to continue%s",
+			             verb != SITE_RESET ? ", or `anantactl reset` to undo it" : "");
+		return status_of(&err);
+	}
+	if (verb != SITE_RESET) {
+		warn_if_context_is_hidden(report);
+		list_next(&run->site, json_object_get(report, "next"));
+	}
+	return STATUS_DONE;
+}
+
+static enum status carry_out(const struct options *o, struct site_run *run, const struct site_plan *p)
+{
+	const bool is_dry = options_has(o, OPTION_DRY_RUN);
+	const bool has_changes = site_plan_has_changes(p);
+	if (!o->is_json)
+		print_plan(p, stdout);
+	json_t *report = begin_report(p);
+	enum status status = !is_dry ? confirm(o, run->request->verb, p) : has_changes ? STATUS_CHANGES : STATUS_DONE;
+	const char *result = has_changes ? "planned" : "unchanged";
+	if (!is_dry && status == STATUS_DONE) {
+		status = run_steps(run, p, o->is_json ? stderr : stdout, report);
+		result = status != STATUS_DONE ? "failed" : has_changes ? "done" : result;
+	}
+	json_object_set_new(report, "result", json_string(result));
+	if (run->backup_dir[0] != '\0')
+		json_object_set_new(report, "backup", json_string(run->backup_dir));
+	if (o->is_json)
+		cli_print_json(json_incref(report));
+	else if (status == STATUS_DONE && (!is_dry || p->n_steps == 0))
+		print_end(run, json_object_get(report, "next"));
+	if (!o->is_json && run->backup_dir[0] != '\0')
+		printf("The backup is in %s. It holds private keys.\n", run->backup_dir);
+	json_decref(report);
+	return status;
+}
+
+// Root plans under the lock, so that the facts still hold when the steps run.
+static int make_plan(const struct options *o, struct site_request *r, const struct invitation *i,
+                     struct site_facts *facts, struct site_plan *plan, struct error *err)
+{
+	struct site site;
+	const bool locks = geteuid() == 0 && !options_has(o, OPTION_DRY_RUN);
+	if ((locks && lock(err) != 0) || facts_gather(r, facts, err) != 0)
+		return err->code;
+	if (r->verb == SITE_JOIN) {
+		facts->is_other_cluster = membership_is_elsewhere(facts, i);
+		if (site_plan_identify(r, facts, &site, err) != 0 || membership_preview(&site, facts, i, &r->roles, err) != 0)
+			return err->code;
+	}
+	return site_plan_make(r, facts, plan, err);
+}
+
+static enum status run_verb(const struct options *o, enum site_verb verb, const char *manager)
+{
+	struct error err = { 0 };
+	struct site_request request = { .verb = verb };
+	struct invitation invitation = { 0 };
+	struct site_facts facts = { 0 };
+	struct site_plan plan = { 0 };
+	struct site_run run = { .request = &request,
+		                    .facts = &facts,
+		                    .invitation = verb == SITE_JOIN ? &invitation : NULL,
+		                    .wait_ms = o->wait_ms != 0      ? o->wait_ms
+		                               : verb == SITE_RESET ? DRAIN_MS
+		                                                    : SERVE_MS };
+	enum status status;
+	if (request_read(o, &request, &err) != 0 ||
+	    (verb == SITE_JOIN && request_read_invitation(o, manager, &request, &invitation, &err) != 0) ||
+	    make_plan(o, &request, &invitation, &facts, &plan, &err) != 0) {
+		cli_complain("%s: %s", verbs[verb], err.text);
+		status = err.code == ERR_INVALID ? STATUS_USAGE : status_of(&err);
+	} else {
+		run.site = plan.site;
+		status = carry_out(o, &run, &plan);
+	}
+	facts_fini(&facts);
+	return status;
+}
+
+static enum status init(struct cli *cli, const char *operand)
+{
+	return run_verb(cli->options, SITE_INIT, NULL);
+}
+
+static enum status join(struct cli *cli, const char *manager)
+{
+	return run_verb(cli->options, SITE_JOIN, manager);
+}
+
+static enum status reset(struct cli *cli, const char *operand)
+{
+	return run_verb(cli->options, SITE_RESET, NULL);
+}
+
+#define PLAN_OPTIONS (OPTION_DRY_RUN | OPTION_YES)
+#define MACHINE_OPTIONS (OPTION_NAME | OPTION_INTERFACE | OPTION_ADDRESS | OPTION_ROLES)
+
+const struct command site_commands[] = {
+	{ "init", NULL, NULL, 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_POOL,
+	  "make this machine a new site: certificate authority, manager, mux and agent", "init --pool 192.0.2.240/28",
+	  init },
+	{ "join", NULL, "MANAGER", 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_TOKEN | OPTION_TOKEN_FILE,
+	  "add this machine to a site, with a token from `token create`", "join 192.0.2.11:7400 --token-file token.txt",
+	  join },
+	{ "reset", NULL, NULL, 0, PLAN_OPTIONS, "take this machine out of its site, and undo `init` or `join`",
+	  "reset --yes", reset },
+	{ 0 },
+};

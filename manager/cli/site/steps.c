@@ -1,0 +1,249 @@
+#include "manager/cli/site/steps.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "manager/cli/site/cluster.h"
+#include "manager/cli/site/configs.h"
+#include "manager/cli/site/keys.h"
+#include "manager/cli/site/services.h"
+#include "manager/cli/site/system.h"
+
+enum { DAY_S = 86400, GRACE_DAYS = 366 }; // a machine may be off for so long, and still renew its certificates
+
+static int save(struct site_run *run, enum site_stage stage, struct error *err)
+{
+	run->site.stage = stage;
+	return context_write_json(SITE_DIR, SITE_RECORD, site_json(&run->site), err);
+}
+
+// ---- init and join ----
+
+// A sandbox hides only what exists when it starts, so the directories of roles that may come later are made now.
+static int claim(struct site_run *run, struct error *err)
+{
+	if (system_make_dir(SITE_DIR, 0755, err) != 0 || save(run, run->site.stage, err) != 0)
+		return err->code;
+	for (const char *const *dir = WORDS(SITE_AUTHORITY_DIR, SITE_ISSUER_DIR, SITE_OPERATOR_DIR, SITE_LOG_DIR);
+	     *dir != NULL; dir++)
+		if (system_make_dir(*dir, 0700, err) != 0)
+			return err->code;
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
+		if (system_make_dir(site_roles[role].tls_dir, 0700, err) != 0 ||
+		    (role != JOIN_AGENT && system_make_dir(site_roles[role].state_dir, 0700, err) != 0))
+			return err->code;
+	return 0;
+}
+
+static int issue(const struct site_run *run, enum join_role role, struct error *err)
+{
+	struct identity who = { .role = site_roles[role].identity };
+	(void)text_copy(who.name, sizeof who.name, role == JOIN_MANAGER ? "1" : run->site.name);
+	if (keys_issue_into(site_roles[role].tls_dir, &who, KEYS_PROGRAM_DAYS, err) != 0)
+		return err->code;
+	return run->facts->roles[role].is_started ? system_run(WORDS("systemctl", "reload", site_roles[role].program), err)
+	                                          : 0;
+}
+
+// The machine's context, or else one that names its own manager.
+static struct context find_context(const struct site_run *run)
+{
+	struct context c;
+	struct error damage = { 0 };
+	const struct manager_info own = configs_replica(&run->site, 0, false);
+	if (context_read(SITE_DIR, &c, &damage) != 0 || c.dir[0] == '\0') {
+		c = (struct context){ .dir = SITE_DIR };
+		context_add_manager(&c, run->invitation != NULL ? run->invitation->manager : own.api);
+	}
+	return c;
+}
+
+static int write_config(const struct site_run *run, enum join_role role, struct error *err)
+{
+	static const struct issuer issuer = { .life_s = KEYS_PROGRAM_DAYS * DAY_S, .grace_s = GRACE_DAYS * DAY_S };
+	const struct manager_info founder = configs_replica(&run->site, 1, false);
+	const struct context c = find_context(run);
+	json_t *config = role == JOIN_MANAGER
+	                     ? configs_manager(1, &founder, 1, &issuer)
+	                     : configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
+	return context_write_json(SITE_DIR, basename(site_roles[role].config), config, err);
+}
+
+static int make_operator(const struct site_run *run, struct error *err)
+{
+	struct identity who = { .role = IDENTITY_OPERATOR };
+	struct context c = find_context(run);
+	(void)text_format(who.name, sizeof who.name, "root.%s", run->site.name);
+	(void)text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
+	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &who, KEYS_LASTING_DAYS, err) != 0)
+		return err->code;
+	return context_write(&c, err);
+}
+
+// All units are enabled at once, because each call reloads systemd.
+static int start(struct site_run *run, enum join_role role, struct error *err)
+{
+	if (!run->are_units_enabled && services_enable(run->site.roles, err) != 0)
+		return err->code;
+	run->are_units_enabled = true;
+	return services_start(role, err);
+}
+
+// All other protections are on in any new cluster.
+static int make_settings(struct site_run *run, struct error *err)
+{
+	const int code =
+		site_cluster_run(WORDS("settings", "set", "walls.link_local=closed", "vips.announce=segment"), err);
+	return code != 0 ? code : save(run, SITE_MEMBER, err);
+}
+
+static int make_pool(struct site_run *run, struct error *err)
+{
+	struct error missing = { 0 };
+	const char *verb = site_cluster_run(WORDS("pool", "show", POOL_DEFAULT), &missing) == 0 ? "set" : "create";
+	if (site_cluster_run(WORDS("pool", verb, POOL_DEFAULT, run->request->pool), err) != 0)
+		return err->code;
+	(void)text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
+	return save(run, run->site.stage, err);
+}
+
+// ---- reset ----
+
+static int make_backup_dir(struct site_run *run, struct error *err)
+{
+	char day[CERTIFICATE_TIME_BYTES];
+	char dir[sizeof run->backup_dir];
+	if (run->backup_dir[0] != '\0')
+		return 0;
+	(void)text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX",
+	                  certificate_format_day((uint64_t)time(NULL), day));
+	if (system_make_dir(SITE_BACKUPS_DIR, 0755, err) != 0)
+		return err->code;
+	if (mkdtemp(dir) == NULL)
+		return error_set(err, ERR_IO, SITE_BACKUPS_DIR ": %s", strerror(errno));
+	memcpy(run->backup_dir, dir, sizeof dir);
+	return 0;
+}
+
+// The managers may refuse a backup. That is only a warning, because the data itself is copied, too.
+static int back_up(struct site_run *run, struct error *err)
+{
+	char file[PATH_MAX];
+	if (make_backup_dir(run, err) != 0)
+		return err->code;
+	(void)text_format(file, sizeof file, "%s/cluster.ananta", run->backup_dir);
+	if (site_cluster_run(WORDS("cluster", "backup", file), &run->warning) != 0)
+		error_prefix(&run->warning, "the backup will hold only the manager's files: ");
+	return 0;
+}
+
+static int keep(struct site_run *run, const char *const *paths, struct error *err)
+{
+	int code = make_backup_dir(run, err);
+	for (; code == 0 && *paths != NULL; paths++)
+		if (system_is_used(*paths))
+			code = system_run(WORDS("cp", "--archive", "--parents", "--sparse=always", *paths, run->backup_dir), err);
+	return code != 0 ? code : system_run(WORDS("sync", "--file-system", run->backup_dir), err);
+}
+
+// The copy's record does not say that the machine is leaving, so `init` or `join` can start from it.
+static int keep_data(struct site_run *run, struct error *err)
+{
+	char dir[PATH_MAX];
+	struct site kept = run->site;
+	kept.stage = run->facts->site.stage == SITE_BEGUN ? SITE_BEGUN : SITE_MEMBER;
+	if (keep(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_AUDIT_FILE), err) != 0)
+		return err->code;
+	(void)text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
+	return context_write_json(dir, SITE_RECORD, site_json(&kept), err);
+}
+
+static int remove_all(const char *const *paths, struct error *err)
+{
+	for (; *paths != NULL; paths++)
+		if (system_remove(*paths, err) != 0)
+			return err->code;
+	return 0;
+}
+
+static int remove_files(struct site_run *run, struct error *err)
+{
+	if (save(run, SITE_LEFT, err) != 0 || remove_all(site_common_paths, err) != 0)
+		return err->code;
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
+		const struct site_role_info *info = &site_roles[role];
+		if (join_roles_have(run->site.roles, role) && remove_all(WORDS(info->config, info->tls_dir, info->state_dir,
+		                                                               role == JOIN_AGENT ? SITE_AGENT_SOCKET : NULL),
+		                                                         err) != 0)
+			return err->code;
+		(void)rmdir(info->tls_dir);
+		(void)rmdir(info->state_dir);
+	}
+	for (const char *const *dir = WORDS(SITE_LOG_DIR, "/var/lib/ananta", "/run/ananta"); *dir != NULL; dir++)
+		(void)rmdir(*dir);
+	if (system_run(WORDS("systemctl", "daemon-reload"), err) != 0)
+		return err->code;
+	run->site.stage = SITE_ABSENT;
+	return system_remove(SITE_DIR "/" SITE_RECORD, err);
+}
+
+// A first `join` that has certainly failed leaves nothing behind. After any other, the keys must stay for the next attempt.
+static int enrol(struct site_run *run, unsigned roles, struct error *err)
+{
+	const int code = membership_enrol(&run->site, run->facts, run->invitation, err);
+	if (code == 0) {
+		run->site.pending = 0;
+		if (save(run, SITE_MEMBER, err) != 0)
+			return err->code;
+		membership_forget_requests(roles);
+		return 0;
+	}
+	if (run->facts->site.stage == SITE_ABSENT && code != ERR_TIMEOUT && code != ERR_IO)
+		(void)!remove_files(run, &run->warning);
+	return code;
+}
+
+static int leave(struct site_run *run, enum join_role role, struct error *err)
+{
+	if (role == JOIN_MANAGER)
+		return membership_leave(role, err);
+	if (membership_leave(role, &run->warning) != 0)
+		error_prefix(&run->warning, "run `anantactl %s remove %s` on a manager: ", role == JOIN_MUX ? "mux" : "host",
+		             run->site.name);
+	return 0;
+}
+
+int steps_run(struct site_run *run, const struct site_step *step, struct error *err)
+{
+	const enum join_role role = step->roles != 0 ? (enum join_role)__builtin_ctz(step->roles) : JOIN_MANAGER;
+	run->warning = (struct error){ 0 };
+	if (run->request->verb == SITE_RESET && step->kind != STEP_BACKUP && run->site.stage < SITE_LEAVING &&
+	    save(run, SITE_LEAVING, err) != 0)
+		return err->code;
+	switch (step->kind) {
+	case STEP_CLAIM: return claim(run, err);
+	case STEP_AUTHORITY: return keys_create_authority(err);
+	case STEP_ISSUER: return keys_create_issuer(err);
+	case STEP_CERTIFICATE: return issue(run, role, err);
+	case STEP_ENROL: return enrol(run, step->roles, err);
+	case STEP_CONFIG: return write_config(run, role, err);
+	case STEP_CONTEXT: return make_operator(run, err);
+	case STEP_START: return start(run, role, err);
+	case STEP_WAIT: return services_wait(&run->site, role, run->wait_ms, err);
+	case STEP_SETTINGS: return make_settings(run, err);
+	case STEP_POOL: return make_pool(run, err);
+	case STEP_BACKUP: return back_up(run, err);
+	case STEP_DRAIN: membership_drain(run->wait_ms, &run->warning); return 0;
+	case STEP_STOP: return services_stop(role, err);
+	case STEP_CLEAN_UP:
+		return system_run(WORDS(site_roles[role].program, "--config", site_roles[role].config, "--clean-up"), err);
+	case STEP_LEAVE: return leave(run, role, err);
+	case STEP_KEEP_DATA: return keep_data(run, err);
+	case STEP_KEEP_AUTHORITY: return keep(run, WORDS(SITE_AUTHORITY_DIR), err);
+	case STEP_REMOVE: return remove_files(run, err);
+	}
+	return 0;
+}

@@ -1,0 +1,316 @@
+#include "manager/cli/site/plan.h"
+#include "tests/support/suite.h"
+
+static struct machine_address addresses[8];
+static struct site_request request;
+static struct site_facts facts;
+static struct site_plan plan;
+
+static struct ip_addr addr(const char *text)
+{
+	struct ip_addr a;
+	ck_assert_int_eq(ip_addr_parse(text, &a, NULL), 0);
+	return a;
+}
+
+static struct machine_address *give(const char *interface, const char *prefix)
+{
+	struct machine_address *a = &addresses[facts.network.n_addresses++];
+	*a = (struct machine_address){ .is_up = true, .is_ethernet = true };
+	ck_assert(text_copy(a->interface, sizeof a->interface, interface) &&
+	          ip_prefix_parse(prefix, &a->prefix, NULL) == 0);
+	return a;
+}
+
+static void begin(enum site_verb verb)
+{
+	request = (struct site_request){ .verb = verb, .manager = addr("192.0.2.10") };
+	facts = (struct site_facts){ .is_root = true,
+		                         .has_systemd = true,
+		                         .has_jq = true,
+		                         .host_name = "one",
+		                         .memory_mb = 400,
+		                         .free_disk_mb = 150,
+		                         .network = { .addresses = addresses, .routes[0] = { "eth0", addr("192.0.2.1"), 0 } } };
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
+		facts.roles[role].is_installed = true;
+	give("eth0", "192.0.2.11/24");
+	if (verb == SITE_JOIN)
+		facts.source = addr("192.0.2.11");
+}
+
+static void ask_for_pool(const char *first, const char *last)
+{
+	request.pool = first;
+	request.n_ranges = 1;
+	request.ranges[0] = (struct addr_range){ addr(first), addr(last) };
+}
+
+static void must_plan(void)
+{
+	struct error err = { 0 };
+	ck_assert_msg(site_plan_make(&request, &facts, &plan, &err) == 0, "%s", err.text);
+}
+
+static void must_refuse(const char *words)
+{
+	struct error err = { 0 };
+	ck_assert_msg(site_plan_make(&request, &facts, &plan, &err) != 0 && strstr(err.text, words) != NULL,
+	              "wanted \"%s\", got \"%s\"", words, err.text);
+	ck_assert_uint_eq(plan.n_steps, 0);
+}
+
+static void must_choose(const char *wanted)
+{
+	char got[160];
+	char text[2][IP_ADDR_TEXT_BYTES] = { "-", "-" };
+	must_plan();
+	for (int i = 0; i < 2; i++)
+		if (plan.site.addresses[i].is_set)
+			ip_addr_format(&plan.site.addresses[i].prefix.addr, text[i]);
+	(void)text_format(got, sizeof got, "%s %s %s", plan.site.interface, text[0], text[1]);
+	ck_assert_str_eq(got, wanted);
+}
+
+// From 1 on; 0: the plan has no such step.
+static uint32_t position(enum step_kind kind, unsigned roles)
+{
+	for (uint32_t i = 0; i < plan.n_steps; i++)
+		if (plan.steps[i].kind == kind && (plan.steps[i].roles & roles) == roles)
+			return i + 1;
+	return 0;
+}
+
+// The facts as they are after a step of `init` or `join`.
+static void take(const struct site_step *step)
+{
+	const enum step_kind kind = step->kind;
+	if (kind == STEP_CLAIM)
+		facts.site = plan.site;
+	ck_assert_msg(facts.site.stage != SITE_ABSENT, "\"%s\" comes before the record", step->text);
+	if (kind == STEP_SETTINGS || kind == STEP_ENROL)
+		facts.site.stage = SITE_MEMBER;
+	if (kind == STEP_ENROL)
+		facts.site.pending = 0;
+	if (kind == STEP_POOL)
+		(void)text_copy(facts.site.pool, sizeof facts.site.pool, request.pool);
+	facts.has_authority |= kind == STEP_AUTHORITY;
+	facts.has_issuer |= kind == STEP_ISSUER;
+	facts.has_context |= kind == STEP_CONTEXT;
+	facts.has_operator = facts.has_context;
+	SITE_EACH_ROLE (role, step->roles) {
+		struct role_facts *f = &facts.roles[role];
+		f->has_certificate |= kind == STEP_CERTIFICATE || kind == STEP_ENROL;
+		f->has_config |= kind == STEP_CONFIG || (kind == STEP_ENROL && role == JOIN_MANAGER);
+		f->is_started |= kind == STEP_START;
+		f->used_path = "its own";
+		ck_assert(!f->is_started || (f->has_config && f->has_certificate));
+	}
+}
+
+// Returns the number of changes among the first n steps, without the record.
+static uint32_t run(uint32_t n)
+{
+	uint32_t n_changes = 0;
+	must_plan();
+	for (uint32_t i = 0; i < n && i < plan.n_steps; i++) {
+		take(&plan.steps[i]);
+		n_changes += plan.steps[i].kind != STEP_WAIT && plan.steps[i].kind != STEP_CLAIM;
+	}
+	return n_changes;
+}
+
+static void begin_reset(struct cluster_facts cluster)
+{
+	begin(SITE_INIT);
+	run(SITE_STEPS_MAX);
+	request.verb = SITE_RESET;
+	facts.cluster = cluster;
+}
+
+START_TEST(options_come_before_the_manager_the_pool_and_the_default_route)
+{
+	begin(SITE_INIT);
+	give("eth1", "10.0.1.5/24");
+	give("eth2", "10.0.2.5/24");
+	must_choose("eth0 192.0.2.11 -");
+	ask_for_pool("10.0.1.200", "10.0.1.210");
+	must_choose("eth1 10.0.1.5 -");
+	request = (struct site_request){ .verb = SITE_JOIN };
+	must_refuse("no route to the manager");
+	facts.source = addr("10.0.2.5");
+	must_choose("eth2 10.0.2.5 -");
+	request.addresses[0] = addr("10.0.1.5");
+	must_choose("eth1 10.0.1.5 -");
+	request.interface = "eth0";
+	must_refuse("eth0 does not have 10.0.1.5");
+	request = (struct site_request){ .interface = "eth9" };
+	must_refuse("no interface \"eth9\"");
+}
+END_TEST
+
+START_TEST(without_a_default_route_only_a_single_interface_is_taken)
+{
+	begin(SITE_INIT);
+	facts.network.routes[0].interface[0] = '\0';
+	give("docker0", "172.17.0.1/16");
+	give("wg0", "10.9.0.1/24")->is_ethernet = false;
+	give("eth1", "10.0.1.5/24")->is_up = false;
+	must_choose("eth0 192.0.2.11 -");
+	give("eth2", "10.0.2.5/24");
+	must_refuse("both eth0 and eth2");
+	request.interface = "eth1";
+	must_refuse("eth1 is down");
+	request.interface = "wg0";
+	must_refuse("not an Ethernet interface");
+	request.roles = 1 << JOIN_MANAGER;
+	must_choose("wg0 10.9.0.1 -");
+}
+END_TEST
+
+START_TEST(a_temporary_address_is_never_chosen_and_a_leased_one_is_warned_of)
+{
+	begin(SITE_JOIN);
+	give("eth0", "2001:db8::aaaa/64")->is_fleeting = true;
+	facts.source = addr("2001:db8::aaaa");
+	must_choose("eth0 192.0.2.11 -");
+	give("eth0", "2001:db8::bbbb/64")->is_leased = true;
+	must_choose("eth0 192.0.2.11 2001:db8::bbbb");
+	ck_assert_ptr_nonnull(strstr(plan.warnings[0], "2001:db8::bbbb comes from DHCP"));
+	give("eth0", "2001:db8::f/128");
+	give("eth0", "2001:db8::11/64");
+	must_choose("eth0 192.0.2.11 2001:db8::11");
+	ck_assert_uint_eq(plan.n_warnings, 0);
+	request.addresses[1] = addr("2001:db8::11");
+	must_choose("eth0 - 2001:db8::11");
+	request.addresses[1] = facts.source;
+	must_refuse("is temporary");
+}
+END_TEST
+
+START_TEST(the_host_name_is_made_valid)
+{
+	begin(SITE_INIT);
+	(void)text_copy(facts.host_name, sizeof facts.host_name, "-Al's box.lan");
+	must_plan();
+	ck_assert_str_eq(plan.site.name, "Al-s-box.lan");
+	memset(facts.host_name, 'x', 64);
+	must_plan();
+	ck_assert_uint_eq(strlen(plan.site.name), 63);
+	(void)text_copy(facts.host_name, sizeof facts.host_name, "localhost");
+	must_refuse("give --name");
+	request.name = "a b";
+	must_refuse("--name: must be");
+}
+END_TEST
+
+#define REFUSES(change, words) (begin(SITE_INIT), must_plan(), (change), must_refuse(words))
+
+START_TEST(a_machine_that_is_unfit_gets_no_step)
+{
+	REFUSES(facts.is_root = false, "sudo");
+	REFUSES(facts.has_systemd = false, "systemd");
+	REFUSES(facts.has_jq = false, "jq");
+	REFUSES(facts.memory_mb--, "399 MB of memory");
+	REFUSES(facts.free_disk_mb--, "149 MB free");
+	REFUSES(facts.roles[JOIN_MUX].is_installed = false, "ananta-mux");
+	REFUSES(facts.roles[JOIN_MANAGER].taken_port = 7401, "port 7401");
+	REFUSES(facts.roles[JOIN_AGENT].used_path = "/a", "/a was not made by");
+	REFUSES(facts.used_path = "/b", "/b was not made by");
+	REFUSES(request.roles = 1 << JOIN_MUX, "must be a manager");
+	REFUSES(ask_for_pool("192.0.2.11", "192.0.2.20"), "this machine's address");
+	REFUSES(ask_for_pool("192.0.2.0", "192.0.2.1"), "the gateway");
+	REFUSES(ask_for_pool("192.0.2.250", "192.0.2.255"), "broadcast");
+	REFUSES(ask_for_pool("2001:db8::1", "2001:db8::2"), "needs an IPv6 address");
+}
+END_TEST
+
+START_TEST(a_member_keeps_its_cluster_name_and_address)
+{
+	REFUSES((run(SITE_STEPS_MAX), request.name = "two"), "is already one");
+	REFUSES((run(SITE_STEPS_MAX), request.verb = SITE_JOIN), "run `join` on another one");
+	REFUSES((run(SITE_STEPS_MAX), facts.site.is_founder = false), "`anantactl join` has been run");
+	REFUSES((run(SITE_STEPS_MAX), facts.is_other_cluster = true), "another cluster");
+	REFUSES((run(SITE_STEPS_MAX), facts.network.n_addresses = 0), "no longer has");
+	REFUSES((run(SITE_STEPS_MAX), facts.site.stage = SITE_LEAVING), "unfinished");
+	REFUSES((run(SITE_STEPS_MAX), facts.has_authority = facts.has_issuer = false), "are gone");
+}
+END_TEST
+
+static uint32_t count_changes(enum site_verb verb, unsigned roles, uint32_t killed_at)
+{
+	begin(verb);
+	request.roles = roles;
+	if (verb == SITE_INIT)
+		ask_for_pool("192.0.2.240", "192.0.2.250");
+	uint32_t n = run(killed_at);
+	n += run(SITE_STEPS_MAX);
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
+		ck_assert(facts.roles[role].is_started == join_roles_have(roles, role));
+	must_plan();
+	ck_assert(!site_plan_has_changes(&plan));
+	return n;
+}
+
+START_TEST(wherever_a_run_is_killed_the_next_does_exactly_the_rest)
+{
+	for (unsigned roles = 1; roles <= JOIN_ALL_ROLES; roles++) {
+		for (uint32_t at = 1; at < SITE_STEPS_MAX; at++) {
+			ck_assert_uint_eq(count_changes(SITE_JOIN, roles, at), count_changes(SITE_JOIN, roles, 0));
+			ck_assert_uint_eq(count_changes(SITE_INIT, roles | 1, at), count_changes(SITE_INIT, roles | 1, 0));
+		}
+	}
+}
+END_TEST
+
+START_TEST(a_role_is_added_alone_and_never_over_one_made_by_hand)
+{
+	begin(SITE_JOIN);
+	request.roles = 1 << JOIN_AGENT;
+	run(SITE_STEPS_MAX);
+	request.roles = 1 << JOIN_MUX;
+	run(1);
+	facts.roles[JOIN_MUX].has_certificate = true; // it was killed before the enrolment had ended
+	ck_assert_uint_eq(run(SITE_STEPS_MAX), 3);
+	ck_assert_uint_eq(position(STEP_ENROL, 1 << JOIN_AGENT), 0);
+	request.roles = JOIN_ALL_ROLES;
+	facts.roles[JOIN_MANAGER] = (struct role_facts){ .is_installed = true, .has_config = true, .used_path = "/m" };
+	must_refuse("/m was not made by");
+	request.verb = SITE_RESET;
+	must_plan();
+	ck_assert_uint_eq(position(STEP_STOP, 1 << JOIN_MANAGER) + position(STEP_REMOVE, 1 << JOIN_MANAGER), 0);
+}
+END_TEST
+
+START_TEST(reset_never_costs_the_majority_or_the_only_copy_of_the_data)
+{
+	begin_reset((struct cluster_facts){ true, true, 2, 1 });
+	must_refuse("lose its majority");
+	begin_reset((struct cluster_facts){ true, true, 3, 2 });
+	must_plan();
+	ck_assert_uint_eq(position(STEP_DRAIN, 0), 1);
+	ck_assert_uint_eq(position(STEP_LEAVE, 1 << JOIN_MANAGER) + 1, position(STEP_STOP, 1 << JOIN_MANAGER));
+	ck_assert_uint_eq(position(STEP_KEEP_AUTHORITY, 0), plan.n_steps - 1);
+	for (unsigned has_leader = 0; has_leader < 2; has_leader++) {
+		begin_reset((struct cluster_facts){ has_leader, true, has_leader ? 0 : 2, 0 });
+		must_plan();
+		ck_assert_uint_eq(position(STEP_BACKUP, 0), has_leader);
+		ck_assert_uint_eq(position(STEP_KEEP_DATA, 0), plan.n_steps - 1);
+		ck_assert_uint_eq(position(STEP_LEAVE, 0), 0);
+		ck_assert_uint_eq(plan.n_warnings, 1);
+	}
+	facts.site.stage = SITE_LEFT;
+	must_plan();
+	ck_assert_uint_eq(position(STEP_REMOVE, 0), 1);
+	facts.site = (struct site){ 0 };
+	must_refuse("undoes only those");
+}
+END_TEST
+
+SUITE_MAIN("site-plan", options_come_before_the_manager_the_pool_and_the_default_route,
+           without_a_default_route_only_a_single_interface_is_taken,
+           a_temporary_address_is_never_chosen_and_a_leased_one_is_warned_of, the_host_name_is_made_valid,
+           a_machine_that_is_unfit_gets_no_step, a_member_keeps_its_cluster_name_and_address,
+           wherever_a_run_is_killed_the_next_does_exactly_the_rest,
+           a_role_is_added_alone_and_never_over_one_made_by_hand,
+           reset_never_costs_the_majority_or_the_only_copy_of_the_data)
