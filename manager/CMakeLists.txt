@@ -263,6 +263,7 @@ ananta_library(manager_cli SOURCES
   cli/shell/client.c
   cli/shell/command.c
   cli/shell/completion.c
+  cli/shell/context.c
   cli/shell/dispatch.c
   cli/shell/help.c
   cli/shell/manager_names.c
@@ -271,6 +272,21 @@ ananta_library(manager_cli SOURCES
   cli/shell/terminal.c
   cli/shell/transaction.c
   cli/shell/vip_operands.c
+  cli/site/choice.c
+  cli/site/cluster.c
+  cli/site/configs.c
+  cli/site/context_commands.c
+  cli/site/facts.c
+  cli/site/keys.c
+  cli/site/membership.c
+  cli/site/network.c
+  cli/site/plan.c
+  cli/site/request.c
+  cli/site/services.c
+  cli/site/site.c
+  cli/site/site_commands.c
+  cli/site/steps.c
+  cli/site/system.c
   cli/status/drained_hosts.c
   cli/status/findings.c
   cli/status/gather.c

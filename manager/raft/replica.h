@@ -33,7 +33,7 @@ struct replica;
 
 struct replica_member {
 	uint64_t id; // not 0
-	const char *address; // of its Raft port: IPv4 address or host name, colon, port
+	const char *address; // of its Raft port: ADDRESS:PORT
 	bool stands_by; // see membership_plan.h
 };
 

@@ -1,4 +1,4 @@
-"""The packages' units, under a real systemd, in the place of a lab's programs: docs/guides/installing.md."""
+"""The packages' units, under a real systemd, in the place of a lab's programs: docs/guides/installing-by-hand.md."""
 
 import json
 import os

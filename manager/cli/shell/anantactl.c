@@ -1,10 +1,22 @@
 // anantactl: the operator's command line.
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/io/log.h"
 #include "manager/cli/shell/completion.h"
 #include "manager/cli/shell/dispatch.h"
+
+// The program is built for x86-64-v3, and many VMs are set up with less. This runs before any instruction that they lack.
+__attribute__((constructor, target("arch=x86-64"))) static void check_cpu(void)
+{
+	__builtin_cpu_init();
+	if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi2") && __builtin_cpu_supports("fma"))
+		return;
+	fputs("anantactl: Ananta needs an x86-64-v3 CPU (AVX2, BMI2, FMA). In a VM, set the CPU type to \"host\"\n",
+	      stderr);
+	_exit(STATUS_USAGE);
+}
 
 int main(int argc, char **argv)
 {

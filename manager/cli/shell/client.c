@@ -66,6 +66,11 @@ void client_destroy(struct client *c)
 	memory_free(c);
 }
 
+bool client_is_idle(const struct client *c)
+{
+	return c->is_done && c->err.code == 0 && c->capture == NULL && manager_link_is_up(c->link);
+}
+
 void client_allow_delay(struct client *c, uint32_t extra_ms)
 {
 	c->extra_ms = extra_ms;

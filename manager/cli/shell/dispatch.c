@@ -22,13 +22,11 @@ static const struct command version_commands[] = {
 };
 
 const struct command *const dispatch_table[] = {
-	status_commands,     doctor_commands,   vip_commands,      pool_commands,
-	snat_commands,       mux_commands,      host_commands,     dip_commands,
-	vm_commands,         group_commands,    cluster_commands,  settings_commands,
-	event_commands,      top_commands,      apply_commands,    export_commands,
-	token_commands,      pki_commands,      standing_commands, grant_commands,
-	audit_commands,      fastpath_commands, metrics_commands,  capture_commands,
-	connection_commands, explain_commands,  version_commands,  NULL
+	status_commands,  doctor_commands,   site_commands,       context_commands, vip_commands,     pool_commands,
+	snat_commands,    mux_commands,      host_commands,       dip_commands,     vm_commands,      group_commands,
+	cluster_commands, settings_commands, event_commands,      top_commands,     apply_commands,   export_commands,
+	token_commands,   pki_commands,      standing_commands,   grant_commands,   audit_commands,   fastpath_commands,
+	metrics_commands, capture_commands,  connection_commands, explain_commands, version_commands, NULL
 };
 
 // ---- finding ----
@@ -198,7 +196,7 @@ static bool only_prints(const struct command *c, const struct options *o)
 {
 	static const char *const verbs[] = { "list", "show", "history", "whohad", "lookup", "status", "plan", "check" };
 	if (c->verb == NULL)
-		return strcmp(c->noun, "apply") != 0 || options_has(o, OPTION_DRY_RUN);
+		return (c->optional & OPTION_DRY_RUN) == 0 || options_has(o, OPTION_DRY_RUN);
 	for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
 		if (strcmp(c->verb, verbs[i]) == 0)
 			return true;

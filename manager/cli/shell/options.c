@@ -84,7 +84,9 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--announce HOW",
 	                                             "--labels KEY=VALUE,...",
 	                                             "--probe TYPE[:PORT][/PATH]",
-	                                             "--when-all-down WHAT" };
+	                                             "--when-all-down WHAT",
+	                                             "--token TOKEN",
+	                                             "--token-file FILE" };
 
 static unsigned bit_index(option_set bit)
 {
@@ -124,9 +126,10 @@ enum {
 }; // behind the indexes of the bits
 
 const struct global_option global_options[] = {
-	{ "--managers A:P,B:P,...", "the managers' addresses or names, with ports (default: ANANTA_MANAGERS). One is "
-	                            "enough, but all find the leader soonest" },
-	{ "--tls DIR", "the directory of your certificate, key and CA (default: ANANTA_TLS, then /etc/ananta/tls)" },
+	{ "--managers A:P,B:P,...", "the managers' addresses or names, with ports (default: ANANTA_MANAGERS, then the "
+	                            "context). One is enough, but all find the leader soonest" },
+	{ "--tls DIR",
+	  "the directory of your certificate, key and CA (default: ANANTA_TLS, the context, /etc/ananta/tls)" },
 	{ "-o text|json", "the output format (default: text)" },
 	{ "--timeout SECONDS",
 	  "the time limit for finding the leader and getting an answer (default: 5). With --wait, it limits the wait" },

@@ -622,7 +622,7 @@ static int check_manager(const struct cluster_state *s, const struct change *c, 
 		return error_prefix(err, "manager.api: ");
 	if (ip_endpoint_parse(c->manager.raft, &addr, &port, err) != 0)
 		return error_prefix(err, "manager.raft: ");
-	if (!ip_addr_is_v4(&addr))
+	if (!ip_addr_is_v4(&addr) && s->store.schema < SCHEMA_SITES)
 		return error_set(err, ERR_INVALID, "manager.raft: must be an IPv4 address with a port");
 	if (strcmp(c->manager.api, c->manager.raft) == 0)
 		return error_set(err, ERR_INVALID,

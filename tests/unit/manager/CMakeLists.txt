@@ -92,6 +92,8 @@ target_compile_definitions(test-manager-metric-names PRIVATE METRICS_PAGE="${PRO
 ananta_test(manager-http-request PURE SOURCES metrics/test_http_request.c DEPENDS manager_cli)
 ananta_test(manager-page-server VIRTUAL SOURCES metrics/test_page_server.c DEPENDS test_ports manager_cli)
 ananta_test(manager-pcapng PURE SOURCES cli/test_pcapng.c DEPENDS manager_cli)
+ananta_test(manager-site-plan PURE SOURCES site/test_site_plan.c DEPENDS manager_cli)
+ananta_test(manager-context VIRTUAL SOURCES site/test_context.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-yaml PURE SOURCES cli/test_yaml.c DEPENDS manager_cli test_vips)
 ananta_test(manager-utc PURE SOURCES cli/test_utc.c DEPENDS manager_cli)
 ananta_test(manager-machine-faults PURE SOURCES io/test_machine_faults.c DEPENDS test_objects manager_io)
