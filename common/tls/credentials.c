@@ -326,7 +326,7 @@ static int read_again(struct credentials *c, struct error *err)
 		0
 	}; // of files that are not there: all 0, so that this is said once
 	SSL_CTX *context = NULL;
-	struct certificate certificate;
+	struct certificate certificate = { 0 };
 	int code = read_context(c->dir, marks, &context, &certificate, err);
 	memcpy(c->marks, marks, sizeof marks);
 	if (code == 0 && c->expected.role != IDENTITY_NONE)
@@ -465,7 +465,7 @@ void credentials_allow_grace(struct credentials *c, uint32_t grace_s)
 static int check_renewed(const struct credentials *c, const struct credentials_pem *pem, struct error *err)
 {
 	SSL_CTX *context = NULL;
-	struct certificate certificate;
+	struct certificate certificate = { 0 };
 	int code = create_context(pem, &context, &certificate, err);
 	if (code == 0)
 		code = check_identity("the new", &certificate.identity, &c->certificate.identity, err);

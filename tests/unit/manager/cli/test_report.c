@@ -29,6 +29,8 @@ START_TEST(secrets_are_recognised_by_their_form)
 		{ "bfd on; password \"a b\";", "bfd on; password \"" X "\";" },
 		{ "text=\"password \\\"a b\\\";\"", "text=\"password \\\"" X "\\\";\"" },
 		{ "password \"open\nnext", "password \"" X "\nnext" },
+		{ "ananta1-a: join --token ananta1-00000001-0123456789abcdef0123456789abcdef-fedcba98 -o json",
+		  "ananta1-a: join --token " X " -o json" },
 		{ "net_memif0,secret=abc,id=1 --vfio-vf-token=12", "net_memif0,secret=" X ",id=1 --vfio-vf-token=" X },
 		{ "\"send\": \"AUTH a\", \"path\": \"/up?key=a&b=c\"", "\"send\": \"" X "\", \"path\": \"/up?" X "\"" },
 		{ "invalid token near '\"it's'\nnext", "invalid token near '" X "'\nnext" },

@@ -23,6 +23,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_ACK, "XA" },
 		{ MESSAGE_STATUS_REPLY, "XA" },
 		{ MESSAGE_STALE, "XA" },
+		{ MESSAGE_LEAVE_REQUEST, "XA" },
 		{ MESSAGE_SNAT_ASK, "A" },
 		{ MESSAGE_HEALTH, "A" },
 		{ MESSAGE_STATE_REQUEST, "MOVPT" },

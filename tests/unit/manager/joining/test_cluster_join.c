@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/io/clock.h"
+#include "common/tls/session.h"
 #include "manager/cli/joining/enrol.h"
 #include "manager/io/joining/join_service.h"
 #include "tests/support/suite.h"
@@ -219,6 +220,39 @@ START_TEST(the_secret_goes_only_to_a_pinned_manager_that_has_tokens)
 	REFUSED(join(e), ERR_DENIED, "does not know this token");
 	ck_assert_uint_eq(counter("joins_refused"), 1);
 	end();
+}
+END_TEST
+
+static int shake_hands_with(const char *identity)
+{
+	struct credentials *own = test_credentials(identity);
+	struct credentials *pinned;
+	char pin[FINGERPRINT_BYTES] = "";
+	ck_assert(credentials_find_root(own, pin));
+	pin[TOKEN_PIN_BYTES - 1] = '\0';
+	ALLOWED(credentials_create_pinned(pin, NULL, &pinned, &err));
+	struct tls_session *sides[] = { tls_session_create(pinned, false), tls_session_create(own, true) };
+	tls_session_introduce(sides[0], &(struct hello){ .is_newcomer = true });
+	tls_session_welcome_newcomer(sides[1]);
+	int code = 0;
+	for (int turn = 0; code == 0 && turn < 3; turn++) {
+		size_t n;
+		uint8_t *bytes = tls_session_take_output(sides[1 - turn % 2], &n);
+		code = tls_session_receive(sides[turn % 2], bytes, n, &err);
+		memory_free(bytes);
+	}
+	ck_assert(tls_session_is_ready(sides[0]) == (code == 0));
+	tls_session_destroy(sides[0]);
+	tls_session_destroy(sides[1]);
+	credentials_unref(pinned);
+	credentials_unref(own);
+	return code;
+}
+
+START_TEST(of_the_pinned_authority_only_managers_are_believed)
+{
+	ALLOWED(shake_hands_with("manager/1"));
+	REFUSED(shake_hands_with("agent/s1"), ERR_DENIED, "agent/s1");
 }
 END_TEST
 
@@ -483,7 +517,8 @@ START_TEST(a_site_that_was_off_for_weeks_renews_its_certificates)
 }
 END_TEST
 
-SUITE_MAIN("cluster_join", a_token_is_used_revoked_and_audited_and_its_secret_is_nowhere,
+SUITE_MAIN("cluster_join", of_the_pinned_authority_only_managers_are_believed,
+           a_token_is_used_revoked_and_audited_and_its_secret_is_nowhere,
            the_secret_goes_only_to_a_pinned_manager_that_has_tokens, a_newcomer_can_do_nothing_else_and_is_bounded,
            uses_are_exact_and_joins_go_on_when_the_first_manager_is_lost,
            the_second_manager_votes_only_together_with_the_third,
