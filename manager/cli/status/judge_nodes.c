@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/model/objects/machine.h"
 #include "manager/cli/status/judges.h"
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/host_reach.h"
@@ -229,8 +230,8 @@ static int judge_paths(const struct status_facts *facts, enum path_state state, 
 	return code;
 }
 
-// The hosts that are gone, and take the route of another host's DIP with them: the keys of an object.
-static json_t *find_lost_routes(const struct store *state)
+// By the name of a host: who suffers when it is gone, unless that is just its VMs.
+static json_t *find_affected(const struct store *state)
 {
 	json_t *hosts = json_object();
 	for (uint32_t i = 0; i < state->dips.n; i++) {
@@ -238,7 +239,9 @@ static json_t *find_lost_routes(const struct store *state)
 		const struct store_mark *gone =
 			dip->move.first_host[0] != '\0' ? store_lookup_gone_host(state, &dip->dip) : NULL;
 		if (gone != NULL && strcmp(dip->move.first_host, gone->key.name) == 0)
-			json_object_set_new(hosts, gone->key.name, json_true());
+			json_object_set_new(hosts, gone->key.name, json_string("its VMs, and those that it forwards for,"));
+		else if (dip_info_is_machine(dip) && json_object_get(hosts, dip->host) == NULL)
+			json_object_set_new(hosts, dip->host, json_string("its DIPs"));
 	}
 	return hosts;
 }
@@ -284,7 +287,7 @@ static struct diagnosis diagnose_host(const struct status_facts *facts, const st
 	return (struct diagnosis){ "", NULL };
 }
 
-static int judge_host(const struct status_facts *facts, const json_t *lost_routes, const struct node_status *host,
+static int judge_host(const struct status_facts *facts, const json_t *affected, const struct node_status *host,
                       struct findings *f)
 {
 	char reach[HOST_REACH_TEXT_BYTES];
@@ -293,16 +296,16 @@ static int judge_host(const struct status_facts *facts, const json_t *lost_route
 	if (gone == NULL && !node_is_unreachable(host))
 		return 0;
 	const struct diagnosis d = diagnose_host(facts, host);
+	const char *who = json_string_value(json_object_get(affected, host->name));
 	int code;
 	host_reach_format(facts->state, host, reach);
 	if (store_mark_is_awaited(gone))
 		code = findings_add(f, "host-awaited", gone->info.since_ms, w.object, w.command,
 		                    "%s, so its VMs get no connections", reach);
 	else if (gone != NULL)
-		code = findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command,
-		                    "its VMs%s get no new connections: %s%s",
-		                    json_object_get(lost_routes, host->name) != NULL ? ", and those that it forwards for," : "",
-		                    d.sign, store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
+		code = findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command, "%s get no new connections: %s%s",
+		                    who != NULL ? who : "its VMs", d.sign,
+		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
 	else
 		code = findings_add(f, "host-away", 0, w.object, w.command, "its agent does not answer the managers%s%s",
 		                    reach[0] != '\0' ? "; " : "", reach);
@@ -325,18 +328,18 @@ static int judge_troubles(const struct node_status *node, const struct node_word
 int judge_nodes(const struct status_facts *facts, struct findings *f)
 {
 	static const enum path_state faults[] = { PATH_SILENT, PATH_HOST_ONLY, PATH_SMALL_ONLY };
-	json_t *lost_routes = find_lost_routes(facts->state);
+	json_t *affected = find_affected(facts->state);
 	int code = judge_muxes_together(facts, f);
 	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
 		const struct node_status *node = &facts->nodes->items[i];
 		const struct node_words w = words_of(node->role, node->name);
-		code = node->role == ROLE_MUX ? judge_mux(facts, node, f) : judge_host(facts, lost_routes, node, f);
+		code = node->role == ROLE_MUX ? judge_mux(facts, node, f) : judge_host(facts, affected, node, f);
 		if (code == 0)
 			code = judge_troubles(node, &w, f);
 		if (code == 0)
 			code = judge_certificate(f, node->counters, node->n_counters, w.object, w.command);
 	}
-	json_decref(lost_routes);
+	json_decref(affected);
 	for (size_t i = 0; code == 0 && i < sizeof faults / sizeof *faults; i++)
 		code = judge_paths(facts, faults[i], f);
 	return code != 0 || !status_facts_are_whole(facts) ? code : judge_ecmp(facts, f);
