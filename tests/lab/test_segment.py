@@ -2,6 +2,8 @@
 
 import json
 import pathlib
+import re
+import signal
 import unittest
 
 from classes import long_tier
@@ -65,6 +67,19 @@ class SegmentCase(unittest.TestCase):
         done = self.fetch(*vips, **more)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def ping_during(self, mux, action):
+        """Pings a VIP of the mux until the others have taken over. Returns the number of lost pings, and the longest pause in ms."""
+        vip = eventually(lambda: [vip for vip, holder in self.cached().items() if holder == mux], f"{mux} holds a VIP")[0]
+        ping = self.lab.spawn("client1", "ping", "-nD", "-i", "0.005", vip)
+        text = ping.stdout.readline() + ping.stdout.readline()
+        action()
+        self.wait_router_follows(MUXES - {mux})
+        self.assert_served(*VIPS)
+        ping.send_signal(signal.SIGINT)
+        replies = [(float(at), int(n)) for at, n in re.findall(r"\[([0-9.]+)\] \d+ bytes .* icmp_seq=(\d+)", text + ping.stdout.read())]
+        numbers = {n for _, n in replies}
+        return max(numbers) - len(numbers), round(1000 * max(b[0] - a[0] for a, b in zip(replies, replies[1:])))
+
     def apply(self, vip, **more):
         self.addCleanup(self.lab.anantactl, "vip", "delete", vip)
         return self.lab.apply(vip_document(vip, **more))
@@ -92,16 +107,16 @@ class SegmentTest(SegmentCase):
         self.wait_router_follows(MUXES)
         self.assert_served(*VIPS)
 
-    def test_a_drained_mux_hands_its_vips_over(self):
+    def test_a_drained_mux_hands_its_vips_over_without_loss(self):
         self.addCleanup(self.lab.anantactl, "mux", "undrain", "server1")
-        self.lab.anantactl("mux", "drain", "server1", "--wait")
-        self.wait_router_follows(MUXES - {"server1"})
-        self.assert_served(*VIPS)
+        lost, _ = self.ping_during("server1", lambda: self.lab.anantactl("mux", "drain", "server1", "--wait"))
+        self.assertEqual(lost, 0)
 
     def test_a_vip_that_nobody_announces_is_a_warning_and_a_failure(self):
         for vip, way, words in (("203.0.113.9", "segment", "subnet of any running mux"), ("10.0.0.250", "bgp", '"announce": "segment"'),
                                 ("203.0.113.10", "bgp", "static routes")):
-            self.assertIn(words, self.lab.anantactl("vip", "plan", "-f", "-", stdin=json.dumps(vip_document(vip, announce=way))).stdout)
+            plan = self.lab.anantactl("vip", "plan", "-f", "-", stdin=json.dumps(vip_document(vip, announce=way)), check=False)
+            self.assertIn(words, plan.stdout)
             self.assertIn(words, self.apply(vip, announce=way).stderr)
             self.wait_finding("vip-unannounced", words)
         self.lab.exec("router1", "ip", "route", "add", "203.0.113.10", "via", "10.0.0.31")
@@ -130,18 +145,32 @@ class SegmentFaultsTest(SegmentCase):
         eventually(lambda: not self.findings(), "the conflicts end")
         self.assert_served(*taken)
 
+    def test_a_vip_without_a_healthy_dip_is_withdrawn_if_it_asks_for_that(self):
+        vip = "10.0.0.252"
+        self.apply(vip, when_all_down="withdraw")
+        self.assert_served(vip)
+        failing = {**endpoint(["vm1-1"]), "probe": {"type": "tcp", "port": 9, "interval_ms": 100}}
+        self.lab.apply(vip_document(vip, when_all_down="withdraw", endpoints=[failing]))
+        eventually(lambda: vip not in dict(self.held()), "no mux holds it")
+
     def test_the_setting_moves_existing_vips(self):
         self.addCleanup(self.lab.apply_settings, vips={"announce": "segment"})
         self.lab.apply_settings()
         self.assertEqual(self.held(), [])
         self.wait_finding("vip-unannounced", VIPS[0])
 
-    def test_a_hung_mux_and_one_that_stops_hand_over(self):
-        for signal in "STOP", "TERM":
-            self.lab.kill("mux2", signal)
-            self.wait_router_follows(MUXES - {"mux2"})
-            self.assert_served(*VIPS)
-            self.lab.restart("mux2")
+    def test_a_mux_that_dies_hangs_or_stops_hands_over(self):
+        self.lab.configure("mux2", watchdog_ms=0)
+        eventually(lambda: not self.findings(), "mux2 is back")
+        self.wait_router_follows(MUXES)
+        for name in "KILL", "STOP", "TERM":
+            lost, pause_ms = self.ping_during("mux2", lambda: self.lab.kill("mux2", name))
+            print(f"SIG{name}: {lost} pings lost, longest pause {pause_ms} ms")
+            self.assertTrue(name != "TERM" or lost == 0, lost)
+            if name == "STOP":
+                self.lab.kill("mux2", "CONT")
+            else:
+                self.lab.start("mux2")
             self.wait_router_follows(MUXES)
 
     def test_the_firewall_of_a_shared_machine_does_not_part_the_muxes(self):

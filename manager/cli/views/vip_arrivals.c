@@ -62,6 +62,7 @@ void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const
 		if (!a->is_known)
 			return;
 		is_cut |= a->has_more_unused;
+		u->has_routes |= muxes[n_muxes].announce.routing != ROUTING_NONE;
 		if (n_muxes == 0 || a->counted_s < u->counted_s)
 			u->counted_s = a->counted_s;
 	}
@@ -126,9 +127,8 @@ void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out
 	        s < 120    ? "s"
 	        : s < 7200 ? "min"
 	                   : "h");
-	fprintf(out,
-	        "%*sif clients have tried, a router's prefix list may reject the route; run `anantactl check VIP:PORT`\n",
-	        indent, "");
+	fprintf(out, "%*sif clients have tried, %s; run `anantactl check VIP:PORT`\n", indent, "",
+	        u->has_routes ? "a router's prefix list may reject the route" : "a switch may filter ARP or ND");
 }
 
 void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip)

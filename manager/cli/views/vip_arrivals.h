@@ -26,6 +26,7 @@ struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct
 struct unused_vips {
 	struct addr_list vips; // a set
 	bool may_be_more; // a mux's list was cut
+	bool has_routes; // a mux may be announcing routes
 	uint32_t counted_s; // since the last mux started
 };
 

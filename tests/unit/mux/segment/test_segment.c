@@ -240,7 +240,31 @@ START_TEST(the_most_vips_are_announced_at_a_pace_and_those_that_moved_come_first
 }
 END_TEST
 
-SUITE_MAIN("segment", a_mux_that_starts_takes_no_unknown_mux_for_a_foreign_machine,
+START_TEST(the_most_muxes_agree_on_one_holder)
+{
+	static struct election e;
+	struct ip_addr peers[LIMIT_MUXES];
+	uint32_t n_holders[N_VIPS] = { 0 };
+	const struct mono_time now = { 0 };
+	for (uint32_t m = 0; m < LIMIT_MUXES; m++) {
+		for (uint32_t k = 0; k < LIMIT_MUXES; k++)
+			peers[k] = ip_addr_from_v4(be32_from(0x0a000001 + (m + k) % LIMIT_MUXES));
+		election_init(&e, &peers[0], m);
+		election_set_peers(&e, peers + 1, LIMIT_MUXES - 1, now);
+		election_set_digest(&e, 7, now);
+		election_set_level(&e, HELLO_SERVING);
+		for (uint32_t k = 0; k < e.n_peers; k++)
+			election_on_hello(&e, &e.peers[k],
+			                  &(struct hello){ .level = HELLO_SERVING, .echo = e.stamp_base, .digest = 7 }, now);
+		for (uint32_t i = 0; i < N_VIPS; i++)
+			n_holders[i] += election_hold(&e, i, 1) == HOLD_FULL;
+	}
+	for (uint32_t i = 0; i < N_VIPS; i++)
+		ck_assert_uint_eq(n_holders[i], 1);
+}
+END_TEST
+
+SUITE_MAIN("segment", the_most_muxes_agree_on_one_holder, a_mux_that_starts_takes_no_unknown_mux_for_a_foreign_machine,
            vips_spread_and_their_holder_answers_defends_and_announces_them,
            only_the_vips_of_a_dead_mux_move_although_its_hellos_are_replayed,
            a_draining_mux_answers_until_another_one_does,
