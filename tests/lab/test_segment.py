@@ -182,7 +182,7 @@ class SegmentFaultsTest(SegmentCase):
 
     def test_muxes_that_the_switch_parts_all_serve_and_status_says_so(self):
         self.addCleanup(self.lab.exec, "fabric", "nft", "delete table bridge part")
-        self.lab.exec("fabric", "nft", "-f", "-", stdin="table bridge part {\nchain all { type filter hook forward priority 0; udp dport 7405 drop; }\n}\n")
+        self.lab.exec("fabric", "nft", "-f", "-", stdin="table bridge part {\nchain c { type filter hook forward priority 0; udp dport 7405 drop; }\n}\n")
         self.wait_finding("segment-parted", "mux mux1")
         self.assertEqual(len(self.held()), len(VIPS) * len(MUXES))
         self.assert_served(*VIPS)

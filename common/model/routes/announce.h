@@ -1,9 +1,7 @@
-// How the network learns where a VIP is, and what a mux reports about that.
+// What a mux reports about its means to announce VIPs.
 #pragma once
 
 #include "common/model/ip_addr.h"
-
-enum announce { ANNOUNCE_DEFAULT, ANNOUNCE_BGP, ANNOUNCE_SEGMENT };
 
 // Who passes a mux's routes on.
 enum routing {

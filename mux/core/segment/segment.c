@@ -1,6 +1,7 @@
 #include "mux/core/segment/segment.h"
 
 #include "common/base/hash.h"
+#include "common/model/routes/announce.h"
 #include "common/packet/arp.h"
 #include "common/packet/martian.h"
 #include "common/packet/nd.h"

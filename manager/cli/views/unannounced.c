@@ -1,4 +1,4 @@
-#include "manager/cli/documents/unannounced.h"
+#include "manager/cli/views/unannounced.h"
 
 #include "manager/cli/shell/command.h"
 #include "manager/cli/views/host_nodes.h"

@@ -1,4 +1,4 @@
-#include "mux/io/segment/announce_report.h"
+#include "mux/io/announce_report.h"
 
 #include <ifaddrs.h>
 #include <netinet/in.h>
