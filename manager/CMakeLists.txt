@@ -244,7 +244,6 @@ ananta_library(manager_cli SOURCES
   cli/documents/plan_print.c
   cli/documents/settings_edit.c
   cli/documents/settings_json.c
-  cli/documents/unannounced.c
   cli/documents/vip_json.c
   cli/documents/yaml_source.c
   cli/documents/yaml_tree.c
@@ -315,6 +314,7 @@ ananta_library(manager_cli SOURCES
   cli/views/traffic_fetch.c
   cli/views/traffic_rates.c
   cli/views/trouble_table.c
+  cli/views/unannounced.c
   cli/views/vip_arrivals.c
   cli/views/vip_health.c
   cli/views/vip_traffic.c

@@ -65,13 +65,13 @@ ananta_library(mux_dpdk SOURCES
   dpdk/workers.c
   DEPENDS mux_core dpdk_io)
 ananta_library(mux_io SOURCES
+  io/announce_report.c
   io/config.c
   io/control.c
   io/explainer.c
   io/gateway_watch.c
   io/last_state.c
   io/path_prober.c
-  io/segment/announce_report.c
   io/segment/node_groups.c
   io/segment/segment_speaker.c
   io/source_switch.c

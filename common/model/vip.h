@@ -10,7 +10,6 @@
 #include "common/base/error.h"
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
-#include "common/model/routes/announce.h"
 #include "common/model/labels/labels.h"
 #include "common/model/vip_policy.h"
 
@@ -134,6 +133,9 @@ struct vip_vm {
 	uint32_t n_access;
 	struct access_rule *access; // as of an endpoint, but for each packet
 };
+
+// How the network learns where a VIP is.
+enum announce { ANNOUNCE_DEFAULT, ANNOUNCE_BGP, ANNOUNCE_SEGMENT };
 
 #define DRAIN_DEFAULT_S 3600
 

@@ -18,6 +18,7 @@
 #include "common/model/objects/query.h"
 #include "common/model/bgp_session.h"
 #include "common/model/load.h"
+#include "common/model/routes/announce.h"
 #include "common/model/fencing_token.h"
 #include "common/wire/capture.h"
 #include "common/wire/join.h"

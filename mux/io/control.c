@@ -16,7 +16,7 @@
 #include "mux/io/path_prober.h"
 #include "common/bgp/session_watch.h"
 #include "common/io/long_work.h"
-#include "mux/io/segment/announce_report.h"
+#include "mux/io/announce_report.h"
 #include "mux/io/source_switch.h"
 #include "mux/io/status.h"
 #include "mux/io/telemetry.h"

@@ -14,7 +14,7 @@
 #include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/documents/settings_edit.h"
-#include "manager/cli/documents/unannounced.h"
+#include "manager/cli/views/unannounced.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/transaction.h"
 

@@ -13,7 +13,7 @@
 #include "manager/cli/create/vip_create.h"
 #include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
-#include "manager/cli/documents/unannounced.h"
+#include "manager/cli/views/unannounced.h"
 #include "manager/cli/documents/vip_json.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
