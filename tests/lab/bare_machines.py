@@ -95,14 +95,16 @@ class Server(System, Node):
         self.switch, self.directory = segment.switch, f"{segment.directory}/{self.name}"
 
     def power_on(self):
+        self.switch.run("bridge", "fdb", "delete", self.mac, "dev", "segment", "self", check=False)
         self.create("net.ipv4.conf.all.rp_filter=1")
         self.plug_into(self.switch)
         self.boot("--keep", "--name", self.name, "--root", ROOT or "/", self.directory, self.namespace)
         pathlib.Path(self.directory, "pid").write_text(self.pid, encoding="ascii")
 
     def power_off(self):
-        """The cable goes first, so that nobody hears a FIN or a reset."""
+        """The cable goes first, so that nobody hears a FIN or a reset. The switch then swallows its frames, and floods none to the others."""
         self.switch.ip(f"link set {self.name} nomaster")
+        self.switch.run("bridge", "fdb", "add", self.mac, "dev", "segment", "self", "permanent")
         self.halt()
         os.unlink(f"{self.directory}/pid")
         self.switch.ip(f"link delete {self.name}")
