@@ -185,7 +185,7 @@ int main(int argc, char **argv)
 			N_FLAGS, &o, &status))
 		return status;
 	if (flags[CLEAN_UP].given != NULL)
-		return clean_up("ananta-agent", ROLE_AGENT);
+		return clean_up("ananta-agent", ROLE_AGENT, o.config);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-agent", 1);
 	int code = agent_file_config_read(o.config, &p.config, &err);

@@ -322,7 +322,7 @@ int main(int argc, char **argv)
 			&o, &status))
 		return status;
 	if (flags[CLEAN_UP].given != NULL)
-		return clean_up("ananta-mux", ROLE_MUX);
+		return clean_up("ananta-mux", ROLE_MUX, o.config);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-mux", MUX_WORKERS_MAX);
 	const bool prints_bird = flags[PRINT_BIRD].given != NULL;

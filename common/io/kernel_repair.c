@@ -62,8 +62,7 @@ void kernel_repair_keep_xdp(const char *interface)
 	netlink_close(nl);
 }
 
-// libxdp attaches a new dispatcher, which still runs our program, whenever another one joins or leaves.
-static bool is_dispatcher(uint32_t id)
+bool kernel_program_has_name(uint32_t id, const char *name)
 {
 	struct bpf_prog_info info;
 	union bpf_attr attr;
@@ -77,7 +76,13 @@ static bool is_dispatcher(uint32_t id)
 	attr.info.info = (uintptr_t)&info;
 	(void)syscall(SYS_bpf, BPF_OBJ_GET_INFO_BY_FD, &attr, sizeof attr);
 	close(fd);
-	return strcmp(info.name, "xdp_dispatcher") == 0;
+	return strcmp(info.name, name) == 0;
+}
+
+// libxdp attaches a new dispatcher, which still runs our program, whenever another one joins or leaves.
+static bool is_dispatcher(uint32_t id)
+{
+	return kernel_program_has_name(id, "xdp_dispatcher");
 }
 
 static void repair_filters(struct repair *r)

@@ -20,3 +20,6 @@ void kernel_repair_keep_xdp(const char *interface);
 
 // Adds to *repaired what it has restored. ERR_NOT_FOUND: the interface is gone or renamed. ERR_IO: the first failure; the rest was done.
 NODISCARD int kernel_repair_link(struct netlink *nl, struct link_claim *claim, uint32_t *repaired, struct error *err);
+
+// Of a BPF program. False without CAP_SYS_ADMIN.
+bool kernel_program_has_name(uint32_t id, const char *name);

@@ -319,8 +319,6 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 		read_gateways(c, r);
 	else if (json_reader_has(r, "gateways"))
 		json_reader_fail(r, "gateways", "leave this out: each of the uplink's \"links\" has its own");
-	if (c->uplink_is_shared)
-		c->n_gateways = 0;
 	read_managers(c, r);
 	strcpy(c->tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(r, "tls", c->tls_dir, sizeof c->tls_dir);

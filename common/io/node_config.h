@@ -48,7 +48,8 @@ struct node_config {
 	char uplink_interface[16]; // "" when a device is given
 	char uplink_driver[16]; // "af_xdp" or "af_packet"; or "auto", until card_choose_driver replaces it
 	bool uplink_is_auto; // the file says "auto" for an interface
-	bool uplink_is_shared; // the machine keeps the interface and its addresses. Its routes apply, so n_gateways is 0
+	bool
+		uplink_is_shared; // the machine keeps the interface and its addresses. Its routes apply, and `gateways` are only protected
 	const char
 		*shared_port; // the veth that stands for a shared uplink, once shared_uplink_create has made it; else NULL
 	uint8_t shared_mac[6]; // of the machine's interface, likewise

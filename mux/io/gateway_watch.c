@@ -57,7 +57,7 @@ int gateway_watch_create(uv_loop_t *loop, const struct gateway_watch_parts *part
 	w->parts = *parts;
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
-	if (parts->node->n_gateways > 0) {
+	if (parts->node->n_gateways > 0 && !parts->node->uplink_is_shared) {
 		look(w);
 		uv_timer_start(&w->timer, on_timer, 0, GATEWAY_WATCH_MS);
 	}

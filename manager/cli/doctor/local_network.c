@@ -106,7 +106,7 @@ void check_gateways(struct machine *m, struct report *r)
 {
 	const uint32_t tap = if_nametoindex(m->node.tap);
 	// With routed links the program answers the kernel in the gateways' place.
-	if (m->is_cut_off || m->node.n_links > 0)
+	if (m->is_cut_off || m->node.n_links > 0 || m->node.uplink_is_shared)
 		return;
 	for (uint32_t i = 0; i < m->node.n_gateways; i++) {
 		const struct ip_addr *gateway = &m->node.gateways[i];
