@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import subprocess
 import unittest
 
@@ -30,7 +31,7 @@ done
 
 
 def files(server):
-    paths = ("/etc/ananta", "/var/lib/ananta", "/var/log/ananta", "/run/ananta", "/etc/systemd/system")
+    paths = ("/etc/ananta", "/var/lib/ananta", "/var/log/ananta", "/run/ananta", "/etc/logrotate.d", "/etc/systemd/system")
     return sorted(server.run("find", *paths, check=False).stdout.split())
 
 
@@ -40,13 +41,13 @@ def pids(server):
 
 def invitation(server, *options):
     """The words of the printed join command."""
-    return next(line for line in server.anantactl("token", "create", *options).stdout.splitlines() if "anantactl join" in line).split()[1:]
+    return shlex.split(next(line for line in server.anantactl("token", "create", *options).stdout.splitlines() if "anantactl join" in line))[1:]
 
 
 def members(server):
-    """The muxes, the hosts, and the number of managers, which the context learns from the first two commands."""
+    """The muxes, the hosts, and the number of managers."""
     muxes, hosts = ([node["name"] for node in server.ask(noun, "list")] for noun in ("mux", "host"))
-    return muxes, hosts, len(server.ask("context", "show")["managers"])
+    return muxes, hosts, len(server.ask("cluster", "status")["replicas"])
 
 
 @long_tier
@@ -122,7 +123,7 @@ class SiteCommands(unittest.TestCase):
         server.systemctl("revert", "ananta-mux")
         server.anantactl("init")
         server.anantactl("vip", "create", "web", "--port", "80", "--to", "192.0.2.11:8080")
-        self.assertIn("operator/root.server1", server.run("cat", "/var/log/ananta/audit.jsonl").stdout)
+        eventually(lambda: "operator/root.server1" in server.run("cat", "/var/log/ananta/audit.jsonl").stdout, "the audit file names root")
 
         backup = server.ask("reset", "--yes")["backup"]
         server.run("test", "-s", f"{backup}/cluster.ananta")
@@ -151,6 +152,7 @@ class SiteCommands(unittest.TestCase):
             seen = server.run("find", f"/proc/{agent}/root/etc/ananta", f"/proc/{agent}/root/var/lib/ananta", "-name", "*.key", "-o", "-name", "metadata*")
             self.assertEqual(seen.stdout.split(), [f"/proc/{agent}/root/etc/ananta/agent-tls/tls.key"])
 
+        eventually(lambda: len(first.ask("context", "show")["managers"]) == 2, "the context follows the nodes")
         first.systemctl("stop", "ananta-manager")
         self.assertIn("cannot be asked", first.ask("reset", "--yes")["warnings"][0])
         first.anantactl("init", "--roles", "manager")

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/io/json_reader.h"
+#include "common/io/manager_list.h"
 
 enum { FILE_BYTES_MAX = 1 << 16 };
 
@@ -54,6 +55,47 @@ json_t *context_managers_json(const struct context *c)
 	return list;
 }
 
+// Names were put there by the operator, who then keeps the list.
+static bool has_only_addresses(const struct context *c)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	bool is_so = true;
+	json_t *list = context_managers_json(c);
+	for (size_t i = 0; i < json_array_size(list); i++)
+		is_so &= ip_endpoint_parse(json_string_value(json_array_get(list, i)), &addr, &port, NULL) == 0;
+	json_decref(list);
+	return is_so;
+}
+
+static uint64_t changed_ns(const char *dir, const char *name)
+{
+	char path[PATH_MAX];
+	struct stat info;
+	if (!text_format(path, sizeof path, "%s/%s", dir, name) || lstat(path, &info) != 0 || !S_ISREG(info.st_mode))
+		return 0;
+	return (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
+}
+
+// The machine's mux and agent hear of each change of the managers, also while nobody runs anantactl. The newest list counts.
+static void learn_from_nodes(struct context *c)
+{
+	static const char *const dirs[] = { CONTEXT_MACHINE_DIR "/mux-tls", CONTEXT_MACHINE_DIR "/agent-tls" };
+	uint64_t newest_ns = changed_ns(c->dir, CONTEXT_FILE);
+	for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+		struct manager_list list = { 0 };
+		const uint64_t saved_ns = changed_ns(dirs[i], MANAGER_LIST_FILE);
+		if (saved_ns > newest_ns)
+			manager_list_load(&list, dirs[i]);
+		if (list.n_configured == 0 || list.n_configured > REPLICAS_MAX)
+			continue;
+		newest_ns = saved_ns;
+		c->managers[0] = '\0';
+		for (uint32_t k = 0; k < list.n_configured; k++)
+			context_add_manager(c, list.configured[k]);
+	}
+}
+
 int context_read(const char *dir, struct context *ret_context, struct error *err)
 {
 	char path[PATH_MAX];
@@ -74,6 +116,8 @@ int context_read(const char *dir, struct context *ret_context, struct error *err
 	if (code != 0)
 		return error_prefix(err, "%s: ", path);
 	(void)text_copy(c.dir, sizeof c.dir, dir);
+	if (strcmp(dir, CONTEXT_MACHINE_DIR) == 0 && has_only_addresses(&c))
+		learn_from_nodes(&c);
 	*ret_context = c;
 	return 0;
 }
@@ -123,19 +167,6 @@ int context_check_access(const struct context *c, struct error *err)
 		                 "`sudo anantactl context create $USER | anantactl context import -f -`",
 		                 c->tls);
 	return 0;
-}
-
-// Names were put there by the operator, who then keeps the list.
-static bool has_only_addresses(const struct context *c)
-{
-	struct ip_addr addr;
-	uint16_t port;
-	bool is_so = true;
-	json_t *list = context_managers_json(c);
-	for (size_t i = 0; i < json_array_size(list); i++)
-		is_so &= ip_endpoint_parse(json_string_value(json_array_get(list, i)), &addr, &port, NULL) == 0;
-	json_decref(list);
-	return is_so;
 }
 
 void context_refresh(const struct context *c, struct client *client)

@@ -134,6 +134,7 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	f->used_path = find_used(site_common_paths);
 	f->has_authority = system_is_used(SITE_AUTHORITY_DIR "/ca.crt");
 	f->has_issuer = system_is_used(SITE_ISSUER_DIR "/ca.crt");
+	f->has_rotation = system_is_used(SITE_ROTATION_FILE);
 	f->has_operator = system_is_used(SITE_OPERATOR_DIR "/tls.crt");
 	f->has_context = context_read(SITE_DIR, &context, &damage) == 0 && context.tls[0] != '\0';
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)

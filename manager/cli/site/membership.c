@@ -195,11 +195,22 @@ void membership_drain(uint32_t limit_ms, struct error *warning)
 		error_set(warning, ERR_TIMEOUT, "%u connections are left after %u s, and end now", n_left, limit_ms / 1000);
 }
 
+// A context that names only this manager would lead nowhere once it has left.
+static int learn_others(struct error *err)
+{
+	struct cli cli = { 0 };
+	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, err) == 0 &&
+	    client_query(cli.client, query_all(OBJECT_MANAGER, 0), &cli.state, err) == 0)
+		(void)!context_read(SITE_DIR, &cli.context, err);
+	cli_fini(&cli); // refreshes the context
+	return err->code;
+}
+
 int membership_leave(enum join_role role, struct error *err)
 {
 	char id[24];
 	if (role != JOIN_MANAGER)
 		return ask_as(role, enrol_leave, err);
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)site_cluster_own_id());
-	return site_cluster_run(WORDS("cluster", "remove", id), err);
+	return learn_others(err) != 0 ? err->code : site_cluster_run(WORDS("cluster", "remove", id), err);
 }

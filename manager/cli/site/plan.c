@@ -211,6 +211,8 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		plan_founder_files(f, roles, p);
 	else
 		plan_joiner_files(f, roles, p);
+	if ((roles & MANAGER) != 0 && !f->has_rotation)
+		add(p, STEP_ROTATION, MANAGER, "have the audit file rotated, in " SITE_ROTATION_FILE);
 	if ((roles & MANAGER) != 0 && (!f->has_context || !f->has_operator))
 		add(p, STEP_CONTEXT, MANAGER, "make root an operator, in " SITE_OPERATOR_DIR " and " SITE_DIR "/context.json");
 	plan_services(f, roles & MANAGER, p);

@@ -56,6 +56,7 @@ struct site_facts {
 	const char *used_path; // one that belongs to no role, and is not empty
 	bool has_authority;
 	bool has_issuer;
+	bool has_rotation;
 	bool has_context;
 	bool has_operator;
 	bool is_other_cluster; // the token pins an authority that this machine's certificates do not have
@@ -70,6 +71,7 @@ enum step_kind {
 	STEP_CERTIFICATE,
 	STEP_ENROL,
 	STEP_CONFIG,
+	STEP_ROTATION,
 	STEP_CONTEXT,
 	STEP_START,
 	STEP_WAIT, // the only one that changes nothing

@@ -10,11 +10,16 @@
 const struct site_role_info site_roles[JOIN_ROLES] = {
 	ROLE("manager", "/var/lib/ananta/manager", IDENTITY_MANAGER),
 	ROLE("mux", "/var/lib/ananta/mux", IDENTITY_MUX),
-	ROLE("agent", "/run/ananta/agent", IDENTITY_AGENT),
+	ROLE("agent", SITE_AGENT_DIR "/agent", IDENTITY_AGENT),
 };
 
-const char *const site_common_paths[] = { SITE_DIR "/context.json", SITE_OPERATOR_DIR, SITE_ISSUER_DIR,
-	                                      SITE_AUTHORITY_DIR,       SITE_AUDIT_FILE,   NULL };
+const char *const site_common_paths[] = { SITE_DIR "/context.json",
+	                                      SITE_OPERATOR_DIR,
+	                                      SITE_ISSUER_DIR,
+	                                      SITE_AUTHORITY_DIR,
+	                                      SITE_LOG_DIR,
+	                                      SITE_ROTATION_FILE,
+	                                      NULL };
 
 static const char *const stage_names[] = { "absent", "begun", "member", "leaving", "left" };
 static const char *const address_fields[] = { "address", "address6" };

@@ -15,7 +15,10 @@
 #define SITE_OPERATOR_DIR SITE_DIR "/operator-tls"
 #define SITE_LOG_DIR "/var/log/ananta"
 #define SITE_AUDIT_FILE SITE_LOG_DIR "/audit.jsonl"
-#define SITE_AGENT_SOCKET "/run/ananta/agent.sock"
+#define SITE_ROTATION_DIR "/etc/logrotate.d"
+#define SITE_ROTATION_FILE SITE_ROTATION_DIR "/ananta-site"
+#define SITE_AGENT_DIR "/run/ananta"
+#define SITE_AGENT_SOCKET SITE_AGENT_DIR "/agent.sock"
 #define SITE_BACKUPS_DIR "/var/backups"
 
 enum { SITE_API_PORT = 7400, SITE_RAFT_PORT = 7401, SITE_INTERFACE_BYTES = 16, SITE_POOL_BYTES = 512 };

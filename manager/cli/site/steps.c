@@ -72,6 +72,15 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 	return context_write_json(SITE_DIR, basename(site_roles[role].config), config, err);
 }
 
+static int write_rotation(struct error *err)
+{
+	static const char rule[] =
+		SITE_AUDIT_FILE " {\n  su ananta-manager ananta-manager\n  weekly\n  maxsize 64M\n  rotate 13\n"
+						"  compress\n  delaycompress\n  missingok\n  nocreate\n}\n";
+	const int code = system_make_dir(SITE_ROTATION_DIR, 0755, err);
+	return code != 0 ? code : credentials_write_text(SITE_ROTATION_DIR, basename(SITE_ROTATION_FILE), rule, false, err);
+}
+
 static int make_operator(const struct site_run *run, struct error *err)
 {
 	struct identity who = { .role = IDENTITY_OPERATOR };
@@ -155,7 +164,7 @@ static int keep_data(struct site_run *run, struct error *err)
 	char dir[PATH_MAX];
 	struct site kept = run->site;
 	kept.stage = run->facts->site.stage == SITE_BEGUN ? SITE_BEGUN : SITE_MEMBER;
-	if (keep(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_AUDIT_FILE), err) != 0)
+	if (keep(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_LOG_DIR), err) != 0)
 		return err->code;
 	(void)text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
 	return context_write_json(dir, SITE_RECORD, site_json(&kept), err);
@@ -175,15 +184,14 @@ static int remove_files(struct site_run *run, struct error *err)
 		return err->code;
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
 		const struct site_role_info *info = &site_roles[role];
-		if (join_roles_have(run->site.roles, role) && remove_all(WORDS(info->config, info->tls_dir, info->state_dir,
-		                                                               role == JOIN_AGENT ? SITE_AGENT_SOCKET : NULL),
-		                                                         err) != 0)
+		if (join_roles_have(run->site.roles, role) &&
+		    remove_all(WORDS(info->config, info->tls_dir, info->state_dir, role == JOIN_AGENT ? SITE_AGENT_DIR : NULL),
+		               err) != 0)
 			return err->code;
 		(void)rmdir(info->tls_dir);
 		(void)rmdir(info->state_dir);
 	}
-	for (const char *const *dir = WORDS(SITE_LOG_DIR, "/var/lib/ananta", "/run/ananta"); *dir != NULL; dir++)
-		(void)rmdir(*dir);
+	(void)rmdir("/var/lib/ananta");
 	if (system_run(WORDS("systemctl", "daemon-reload"), err) != 0)
 		return err->code;
 	run->site.stage = SITE_ABSENT;
@@ -230,6 +238,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_CERTIFICATE: return issue(run, role, err);
 	case STEP_ENROL: return enrol(run, step->roles, err);
 	case STEP_CONFIG: return write_config(run, role, err);
+	case STEP_ROTATION: return write_rotation(err);
 	case STEP_CONTEXT: return make_operator(run, err);
 	case STEP_START: return start(run, role, err);
 	case STEP_WAIT: return services_wait(&run->site, role, run->wait_ms, err);

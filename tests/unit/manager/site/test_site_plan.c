@@ -96,6 +96,7 @@ static void take(const struct site_step *step)
 		(void)text_copy(facts.site.pool, sizeof facts.site.pool, request.pool);
 	facts.has_authority |= kind == STEP_AUTHORITY;
 	facts.has_issuer |= kind == STEP_ISSUER;
+	facts.has_rotation |= kind == STEP_ROTATION;
 	facts.has_context |= kind == STEP_CONTEXT;
 	facts.has_operator = facts.has_context;
 	SITE_EACH_ROLE (role, step->roles) {
