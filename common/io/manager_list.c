@@ -5,8 +5,6 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 
-#define SAVED_FILE "managers"
-
 int manager_list_init(struct manager_list *l, uint32_t n, const char *const *addresses, struct error *err)
 {
 	struct ip_addr addr;
@@ -38,7 +36,7 @@ void manager_list_load(struct manager_list *l, const char *dir)
 {
 	struct error err = { 0 };
 	char *text;
-	if (!text_copy(l->dir, sizeof l->dir, dir) || credentials_read_text(dir, SAVED_FILE, &text, &err) != 0)
+	if (!text_copy(l->dir, sizeof l->dir, dir) || credentials_read_text(dir, MANAGER_LIST_FILE, &text, &err) != 0)
 		return;
 	(void)text_copy(l->saved, sizeof l->saved, text);
 	for (char *rest = text; rest != NULL;)
@@ -54,7 +52,7 @@ void manager_list_save(struct manager_list *l)
 	char text[sizeof l->saved] = "";
 	for (uint32_t i = 0; i < l->n_known; i++)
 		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s\n", l->known[i].api);
-	if (strcmp(text, l->saved) != 0 && credentials_write_text(l->dir, SAVED_FILE, text, false, &err) != 0)
+	if (strcmp(text, l->saved) != 0 && credentials_write_text(l->dir, MANAGER_LIST_FILE, text, false, &err) != 0)
 		log_warn("managers-not-saved", "text=\"%s\"", err.text);
 	memcpy(l->saved, text, sizeof text);
 }

@@ -9,6 +9,8 @@
 #include "common/tls/credentials.h"
 #include "common/wire/message.h"
 
+#define MANAGER_LIST_FILE "managers"
+
 struct known_manager {
 	uint64_t id;
 	char api[ENDPOINT_TEXT_BYTES];

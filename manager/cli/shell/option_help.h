@@ -12,6 +12,9 @@ struct option_help {
 
 // Options whose value has another form in some commands.
 static const struct option_help option_usages[] = {
+	{ OPTION_POOL, "init", "--pool ADDRESSES" },
+	{ OPTION_NAME, "init", "--name NAME" },
+	{ OPTION_NAME, "join", "--name NAME" },
 	{ OPTION_TO, "vip create", "--to SERVER[:PORT],..." },
 	{ OPTION_PORT, "vip create", "--port PORT[/udp],..." },
 	{ OPTION_ADDRESS, "vip create", "--address ADDRESS" },
