@@ -1,5 +1,5 @@
 // All features of the agent at once, in random combinations, on so few addresses and ports that they meet: plain traffic, endpoints, SNAT, whole
-// VIPs, calls to the own VIP, chains, walls, small MTUs, errors and fragments. Of two agents, one gets bursts. The other is asked to explain each
+// VIPs, as_is endpoints, calls to the own VIP, chains, walls, small MTUs, errors and fragments. Of two agents, one gets bursts. The other is asked to explain each
 // packet, and then gets it on the scalar path. All three must agree.
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "tests/property/agent_twins.h"
 #include "tests/support/suite.h"
 
-enum { WHOLE = 1, GROUPS = 2, HISTORY = 4, SMALL_MTU = 8, NO_SNAT = 16, N_WORLDS = 32 };
+enum { WHOLE = 1, GROUPS = 2, HISTORY = 4, SMALL_MTU = 8, NO_SNAT = 16, AS_IS = 32, N_WORLDS = 64 };
 enum { N_BURSTS = 300, BURST = 6, N_KEPT = 16, UPLINK = 2 };
 
 #define ANY_OF(t, list) (list)[twins_pick(t, sizeof(list) / sizeof *(list))]
@@ -39,6 +39,12 @@ static void add_features(struct agent_fixture *f, unsigned features, bool is_ip6
 	for (int i = 0; (features & WHOLE) != 0 && i < 2; i++) {
 		struct vip_config *v = test_empty_vip(of(is_ip6, vips[4 + i]));
 		v->vm = (struct vip_vm){ .dip = test_addr(of(is_ip6, dips[i])), .as_is = i == 1 };
+		fixture_change(f, test_put_valid_vip(v));
+	}
+	for (int i = 0; (features & AS_IS) != 0 && i < 2; i++) {
+		struct vip_config *v = fixture_as_is(of(is_ip6, vips[i == 0 ? 0 : 5]));
+		if (i == 1 && (features & WHOLE) != 0)
+			v->vm = (struct vip_vm){ .dip = test_addr(of(is_ip6, dips[1])), .as_is = true };
 		fixture_change(f, test_put_valid_vip(v));
 	}
 	for (int i = 0; (features & GROUPS) != 0 && i < 2; i++)
@@ -236,14 +242,9 @@ START_TEST(burst_path_scalar_path_and_explain_agree_with_all_features_at_once)
 	}
 	agent_explainer_destroy(explainer);
 	free(t);
-	const uint64_t reached[] = { sums.local_packets,
-		                         sums.outbound_plain_packets,
-		                         sums.whole_inbound_packets,
-		                         sums.flows_tracked,
-		                         sums.flows_to_self,
-		                         sums.snat_flows,
-		                         sums.chain_forwarded,
-		                         sums.mtu_told,
+	const uint64_t reached[] = { sums.local_packets, sums.outbound_plain_packets, sums.whole_inbound_packets,
+		                         sums.flows_tracked, sums.flows_to_self,          sums.flows_as_is,
+		                         sums.snat_flows,    sums.chain_forwarded,        sums.mtu_told,
 		                         sums.fragments };
 	for (size_t i = 0; i < sizeof reached / sizeof *reached; i++)
 		ck_assert_msg(reached[i] > 0, "feature %zu was never reached", i);

@@ -41,6 +41,14 @@ const struct ground *agent_config_ground_of_dip(const struct agent_config *c, st
 	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = GROUND_ALL });
 }
 
+struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip)
+{
+	for (uint32_t i = c->dips_of_port[port][addr_ref_is_ip6(vip)]; i != 0; i = c->dips[i - 1].next_of_port)
+		if (find(c, &(struct ground){ .vip = vip, .dip = c->dips[i - 1].ref, .protocol = GROUND_PAIR }) != NULL)
+			return c->dips[i - 1].ref;
+	return ADDR_REF_NONE;
+}
+
 // The lists of a whole VIP judge each packet without a flow. Flows from before the DIP had the whole VIP must obey them, too.
 static bool is_denied_by_whole(const struct agent_config *c, const struct flow_tuple *t)
 {
@@ -157,6 +165,7 @@ static void count_part(struct config_build *b, struct ground g, const struct ip_
 	const struct ground *old = find(b->previous, &g);
 	if (old != NULL) {
 		g.asked_port = is_listed ? g.asked_port : old->asked_port;
+		g.as_is = is_listed ? g.as_is : old->as_is;
 		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
 	}
 	const struct ground *old_pair = find(b->previous, &pair);
@@ -170,6 +179,7 @@ static void count_endpoint(struct config_build *b, struct ground g, const struct
 	const bool follows_answers = e->protocol == IP_PROTO_UDP && e->last_port == 0 && !e->answers_from_one_port;
 	g.port = be16_from(e->port);
 	g.protocol = e->protocol;
+	g.as_is = e->as_is;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		g.asked_port = follows_answers ? be16_from(e->dips[i].port) : 0;
 		count_part(b, g, &e->dips[i].dip, true, by);

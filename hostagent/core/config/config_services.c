@@ -73,7 +73,7 @@ uint32_t agent_config_count_users(const struct agent_config *c, struct addr_ref 
 	if (single != NULL)
 		*ret_endpoint = *single;
 	for (uint32_t i = 0; i < n; i++) {
-		if (ranges[i].last_port == 0 || !agent_service_has_in_range(&ranges[i], dip_port))
+		if (ranges[i].last_port == 0 || ranges[i].endpoint.as_is || !agent_service_has_in_range(&ranges[i], dip_port))
 			continue;
 		*ret_endpoint = ranges[i].endpoint;
 		ret_endpoint->vip_port = ret_endpoint->dip_port = dip_port;

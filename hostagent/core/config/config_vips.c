@@ -52,10 +52,11 @@ static void count_endpoint(struct config_build *b, const struct agent_service *s
 	struct agent_endpoint named = service->endpoint;
 	const struct agent_endpoint *e = &named;
 	struct endpoint_map *m = &b->config->by_vip;
-	if (service->last_port == 0)
-		count_user(b, e, by);
-	else
+	if (service->last_port != 0)
 		named.dip_port = named.vip_port;
+	else if (!e->as_is)
+		count_user(b, e, by);
+	b->config->n_as_is += e->as_is ? (uint32_t)by : 0;
 	config_count_service(b, service, by);
 	if (by > 0) {
 		config_note(b, map_insert(MAP_OF(&endpoints, m), e));
@@ -91,6 +92,7 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 			.protocol = endpoint->protocol,
 		};
 		e.n_users = 1;
+		e.as_is = endpoint->as_is;
 		e.keeps_clients = endpoint->affinity == AFFINITY_CLIENT;
 		if (access == NULL)
 			access = access_of(b, endpoint, by);

@@ -31,6 +31,7 @@ struct ground {
 		struct {
 			be16 asked_port; // of an endpoint that follows answers from other ports: the DIP's port; else 0
 			be16 earlier_port; // what that was before its last change
+			bool as_is; // of the endpoint, when it last listed the DIP
 		};
 	};
 };
@@ -52,6 +53,9 @@ const struct ground *agent_config_find_ground(const struct agent_config *c, cons
 const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip);
 const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,
                                                  bool is_begun_by_vm);
+
+// A DIP behind the VM port that has a part in the VIP; 0: there is none.
+struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip);
 
 // May the DIP have this flow? It may be one that is only expected here. The walls judge its flows when it has arrived.
 static inline bool agent_config_allows_flow(const struct agent_config *c, const struct flow_tuple *t,

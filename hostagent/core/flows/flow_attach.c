@@ -37,7 +37,7 @@ static bool is_whole_ip6(const struct flow_table *t, const struct flow_entry *e)
 static bool has_valid_check(const struct flow_table *t, const struct flow_entry *e)
 {
 	if (flow_entry_is_packed(e))
-		return flow_entry_has_fastpath(e) && !flow_entry_is_ip6(e) && !flow_entry_has_shown_port(e) &&
+		return flow_entry_has_fastpath(e) && !flow_entry_is_ip6(e) && !flow_entry_is_escaped(e) &&
 		       flow_state_is_steady(e->state & FLOW_STATE_MASK, FLOW_INBOUND, 0);
 	return e->check == flow_entry_check(t, e);
 }
@@ -104,7 +104,8 @@ static int entries_index(struct flow_table *t, struct error *err)
 		if (!flow_table_index_both(t, i, flow_entry_hash(t, e, FLOW_INBOUND), flow_entry_hash(t, e, FLOW_REPLY)))
 			return error_set(err, ERR_MALFORMED, "the flows of the table do not fit its index");
 		t->n_flows++;
-		t->n_shown_ports += flow_entry_has_shown_port(e);
+		t->n_escaped += flow_entry_is_escaped(e);
+		t->n_as_is += flow_entry_is_as_is(e);
 	}
 	return 0;
 }
@@ -181,7 +182,7 @@ uint64_t *flow_table_config_version(const struct flow_table *t)
 void flow_table_leave(struct flow_table *t)
 {
 	struct flow_table_header *h = header_of(t);
-	if (t->n_shown_ports > 0)
+	if (t->n_escaped > 0)
 		return;
 	for (uint32_t i = 0; i < t->high_water; i++) {
 		const struct flow_entry *e = &t->entries[i];

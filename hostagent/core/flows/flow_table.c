@@ -141,9 +141,10 @@ struct flow_key flow_entry_key(const struct flow_table *t, const struct flow_ent
 struct flow_key flow_tuple_key(const struct flow_tuple *t, enum flow_direction direction)
 {
 	be16 port_at_vm = __builtin_expect(t->shown_port != 0, 0) ? t->shown_port : t->remote_port;
-	struct flow_key key = direction == FLOW_INBOUND
-	                          ? flow_key_make(t->remote, t->vip, t->remote_port, t->vip_port, t->protocol, direction)
-	                          : flow_key_make(t->dip, t->remote, t->dip_port, port_at_vm, t->protocol, direction);
+	struct flow_key key =
+		direction == FLOW_INBOUND
+			? flow_key_make(t->remote, t->vip, t->remote_port, t->vip_port, t->protocol, direction)
+			: flow_key_make(t->as_is ? t->vip : t->dip, t->remote, t->dip_port, port_at_vm, t->protocol, direction);
 	key.remote6 = t->remote6;
 	return key;
 }
@@ -152,10 +153,10 @@ struct flow_key flow_tuple_key(const struct flow_tuple *t, enum flow_direction d
 uint64_t flow_entry_hash(const struct flow_table *t, const struct flow_entry *e, enum flow_direction direction)
 {
 	uint8_t protocol = flow_entry_protocol(e);
-	struct flow_key key =
-		direction == FLOW_INBOUND
-			? flow_key_make(e->remote, e->vip, e->remote_port, e->vip_port, protocol, direction)
-			: flow_key_make(e->dip, e->remote, e->dip_port, flow_entry_port_at_vm(e), protocol, direction);
+	struct flow_key key = direction == FLOW_INBOUND
+	                          ? flow_key_make(e->remote, e->vip, e->remote_port, e->vip_port, protocol, direction)
+	                          : flow_key_make(flow_entry_addr_at_vm(e), e->remote, e->dip_port,
+	                                          flow_entry_port_at_vm(e), protocol, direction);
 	return flow_table_hash(t, &key);
 }
 
@@ -181,10 +182,15 @@ static uint32_t check_of_addrs(const struct flow_table *t, const struct flow_ent
 
 uint32_t flow_entry_check(const struct flow_table *t, const struct flow_entry *e)
 {
-	if (__builtin_expect(!flow_entry_has_shown_port(e), 1))
+	if (!flow_entry_is_escaped(e))
 		return check_of_addrs(t, e);
 	struct flow_entry shown = { .shown_port = e->shown_port };
 	shown.short_check = (uint16_t)(check_of_addrs(t, e) + e->shown_port);
+	if (flow_entry_is_as_is(e)) { // its keys lack the DIP
+		const uint64_t dip = flow_entry_is_ip6(e) ? 0 : e->dip.value;
+		shown.as_is_check ^= (uint8_t)hash_mix64(dip << 8 | e->as_is_protocol);
+		shown.as_is_protocol = e->as_is_protocol;
+	}
 	return shown.check;
 }
 
@@ -260,40 +266,40 @@ static void index_take(struct flow_table *t, uint64_t hash, uint32_t ref)
 }
 
 // The key does not lie in the entry as in a packet.
-static bool has_shown_key(const struct flow_table *t, const struct flow_entry *e, const struct flow_key *k)
+static bool has_escaped_key(const struct flow_table *t, const struct flow_entry *e, const struct flow_key *k)
 {
-	if (!flow_entry_has_shown_port(e))
+	if (!flow_entry_is_escaped(e))
 		return false;
 	struct flow_key own = flow_entry_key(t, e, (enum flow_direction)k->direction);
 	return own.addrs == k->addrs && own.ports == k->ports && own.protocol == k->protocol &&
 	       (k->remote6 == NULL || ip6_addr_equal(own.remote6, k->remote6));
 }
 
-static struct flow_entry *find_shown(const struct flow_table *t, const struct flow_bucket *b, const struct flow_key *k,
-                                     uint16_t signature)
+static struct flow_entry *find_escaped(const struct flow_table *t, const struct flow_bucket *b,
+                                       const struct flow_key *k, uint16_t signature)
 {
 	for (uint32_t match = flow_bucket_match(b, signature); match != 0; match = flow_match_next(match)) {
 		uint32_t ref = b->refs[flow_match_slot(match)];
-		if ((ref & 1) == k->direction && has_shown_key(t, &t->entries[ref >> 2], k))
+		if ((ref & 1) == k->direction && has_escaped_key(t, &t->entries[ref >> 2], k))
 			return &t->entries[ref >> 2];
 	}
 	return NULL;
 }
 
-static struct flow_entry *lookup_shown(const struct flow_table *t, const struct flow_key *k, uint64_t hash)
+static struct flow_entry *lookup_escaped(const struct flow_table *t, const struct flow_key *k, uint64_t hash)
 {
 	const struct flow_bucket *b = flow_table_bucket(t, hash);
 	uint16_t signature = flow_signature(hash);
-	struct flow_entry *e = find_shown(t, b, k, signature);
+	struct flow_entry *e = find_escaped(t, b, k, signature);
 	if (e != NULL || b->n_elsewhere == 0)
 		return e;
-	return find_shown(t, &t->buckets[flow_table_alternative(t, (uint32_t)(b - t->buckets), signature)], k, signature);
+	return find_escaped(t, &t->buckets[flow_table_alternative(t, (uint32_t)(b - t->buckets), signature)], k, signature);
 }
 
 struct flow_entry *flow_table_lookup(const struct flow_table *t, const struct flow_key *k, uint64_t hash)
 {
 	struct flow_entry *e = flow_table_lookup_usual(t, k, hash);
-	return e == NULL && t->n_shown_ports != 0 ? lookup_shown(t, k, hash) : e;
+	return e == NULL && t->n_escaped != 0 ? lookup_escaped(t, k, hash) : e;
 }
 
 static uint32_t ref_of(uint32_t entry_idx, enum flow_direction direction)
@@ -340,14 +346,15 @@ __attribute__((noinline, cold)) static void put_addrs6(const struct flow_table *
 	e->check = check_of_ip6(t, e);
 }
 
-__attribute__((noinline, cold)) static void put_shown_port(struct flow_table *t, struct flow_entry *e, be16 shown_port)
+__attribute__((noinline, cold)) static void put_escape(struct flow_table *t, struct flow_entry *e,
+                                                       const struct flow_tuple *tuple)
 {
-	CHECK(e->protocol == IP_PROTO_TCP || e->protocol == IP_PROTO_UDP);
-	e->protocol = e->protocol == IP_PROTO_TCP ? FLOW_TCP_SHOWN_PORT : FLOW_UDP_SHOWN_PORT;
-	e->shown_port = shown_port;
+	CHECK(tuple->as_is ? tuple->shown_port == 0 : e->protocol == IP_PROTO_TCP || e->protocol == IP_PROTO_UDP);
+	flow_entry_escape(e, tuple);
 	e->check = flow_entry_check(t, e);
 	flow_entry_set_deltas(t, e);
-	t->n_shown_ports++;
+	t->n_escaped++;
+	t->n_as_is += tuple->as_is;
 }
 
 struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct flow_tuple *tuple, uint32_t state,
@@ -375,8 +382,8 @@ struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct f
 	if (__builtin_expect(tuple->remote6 != NULL, 0))
 		put_addrs6(t, e, tuple->remote6);
 	flow_entry_put_deltas(e, flow_entry_make_vip_deltas(t, e));
-	if (__builtin_expect(tuple->shown_port != 0, 0))
-		put_shown_port(t, e, tuple->shown_port);
+	if (__builtin_expect(tuple->shown_port != 0 || tuple->as_is, 0))
+		put_escape(t, e, tuple);
 	if (entry_idx >= t->high_water)
 		t->high_water = entry_idx + 1;
 	t->n_flows++;
@@ -397,7 +404,10 @@ void flow_table_remove(struct flow_table *t, struct flow_entry *e)
 	e->next_free = t->free_head;
 	t->free_head = entry_idx;
 	t->n_flows--;
-	t->n_shown_ports -= flow_entry_has_shown_port(e);
+	if (flow_entry_is_escaped(e)) {
+		t->n_escaped--;
+		t->n_as_is -= flow_entry_is_as_is(e);
+	}
 }
 
 void flow_table_prefetch_removal(const struct flow_table *t, const struct flow_entry *e)

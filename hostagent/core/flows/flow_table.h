@@ -71,6 +71,7 @@ struct flow_tuple {
 	be16 vip_port;
 	be16 dip_port;
 	uint8_t protocol;
+	bool as_is; // the VM sees VIP:port and answers from it. dip_port equals vip_port, and there is no shown port
 	be16 shown_port; // what the VM sees in the place of remote_port; 0: remote_port itself
 	const uint8_t *remote6; // of IPv6: the remote's 16 bytes; else NULL
 };
@@ -78,7 +79,9 @@ struct flow_tuple {
 // A VM that serves two VIPs on one port cannot tell the connections apart that a client has to both from one port of its own. So it is
 // shown another client port for the second one: the flow's shown port. In the place of its protocol the entry has one of these, which no
 // flow can have (ip_protocol_is_tunnel). The burst path compares entries with packets as they lie, and so takes it for another flow:
-// its packets go the scalar path, and those of all other flows pay nothing.
+// its packets go the scalar path, and those of all other flows pay nothing. Such an entry is *escaped*.
+//
+// An as_is flow is escaped, too, since its reply key has the VIP in place of the DIP. Its shown port is 0, and as_is_protocol has its protocol.
 enum { FLOW_TCP_SHOWN_PORT = IP_PROTO_IPIP, FLOW_UDP_SHOWN_PORT = IP_PROTO_IP6 };
 
 // The addresses of a flow of IPv6.
@@ -109,6 +112,10 @@ struct flow_entry {
 		struct {
 			uint16_t short_check; // the same of a flow with a shown port,
 			be16 shown_port; // and that
+		};
+		struct {
+			uint8_t as_is_check; // these two replace short_check
+			uint8_t as_is_protocol;
 		};
 		struct addr_ref way; // while it is packed: as in struct fastpath_flow, like the next two
 	};
@@ -171,7 +178,8 @@ struct flow_table {
 	uint32_t n_buckets;
 	uint32_t capacity;
 	uint32_t n_flows;
-	uint32_t n_shown_ports; // flows that have one
+	uint32_t n_escaped; // flows with a shown port, and as_is ones
+	uint32_t n_as_is;
 	uint32_t free_head;
 	uint32_t high_water; // no entry from here on was ever used: expiry need not look
 	uint32_t cursor; // where expiry goes on
@@ -206,7 +214,7 @@ void flow_table_init(struct flow_table *t, void *block, uint32_t capacity, uint6
 NODISCARD int flow_table_attach(struct flow_table *t, void *block, size_t n_bytes, uint32_t capacity, uint64_t owner,
                                 struct addr_handles *handles, struct mono_time now, struct error *err);
 
-// The process ends as it should: its block becomes one that an agent of the version before can attach, too, unless a flow has a shown port
+// The process ends as it should: its block becomes one that an agent of the version before can attach, too, unless a flow is escaped
 // or is one of the walls', which that one does not know. The table is of no use any more.
 void flow_table_leave(struct flow_table *t);
 
@@ -261,16 +269,42 @@ static inline bool flow_table_is_full(const struct flow_table *t)
 	return t->free_head == UINT32_MAX;
 }
 
+static inline bool flow_entry_is_escaped(const struct flow_entry *e)
+{
+	return __builtin_expect(ip_protocol_is_tunnel(e->protocol), 0);
+}
+
+static inline bool flow_entry_is_as_is(const struct flow_entry *e)
+{
+	return flow_entry_is_escaped(e) && e->shown_port == 0;
+}
+
+// Gives an entry the protocol and the shown port of a tuple that needs an escape. The caller sets its check afterwards.
+static inline void flow_entry_escape(struct flow_entry *e, const struct flow_tuple *t)
+{
+	e->protocol = t->protocol == IP_PROTO_TCP ? FLOW_TCP_SHOWN_PORT : FLOW_UDP_SHOWN_PORT;
+	e->shown_port = t->shown_port;
+	e->as_is_protocol = t->protocol;
+}
+
+// The VM's own address in the flow's packets.
+static inline struct addr_ref flow_entry_addr_at_vm(const struct flow_entry *e)
+{
+	return flow_entry_is_as_is(e) ? e->vip : e->dip;
+}
+
 // Does the VM see another port of the remote than its own?
 static inline bool flow_entry_has_shown_port(const struct flow_entry *e)
 {
-	return ip_protocol_is_tunnel(e->protocol);
+	return flow_entry_is_escaped(e) && e->shown_port != 0;
 }
 
 static inline uint8_t flow_entry_protocol(const struct flow_entry *e)
 {
-	if (__builtin_expect(!flow_entry_has_shown_port(e), 1))
+	if (!flow_entry_is_escaped(e))
 		return e->protocol;
+	if (flow_entry_is_as_is(e))
+		return e->as_is_protocol;
 	return e->protocol == FLOW_TCP_SHOWN_PORT ? IP_PROTO_TCP : IP_PROTO_UDP;
 }
 
@@ -324,7 +358,8 @@ static inline struct flow_tuple flow_entry_tuple(const struct flow_table *t, con
 		.vip_port = e->vip_port,
 		.dip_port = e->dip_port,
 		.protocol = flow_entry_protocol(e),
-		.shown_port = flow_entry_has_shown_port(e) ? e->shown_port : 0,
+		.as_is = flow_entry_is_as_is(e),
+		.shown_port = flow_entry_is_escaped(e) ? e->shown_port : 0,
 		.remote6 = flow_entry_is_ip6(e) ? flow_table_addrs(t, e)->remote : NULL,
 	};
 }
@@ -415,7 +450,7 @@ static inline bool ip6_addr_equal(const uint8_t *a, const uint8_t *b)
 	return ((load64(a) ^ load64(b)) | (load64(a + 8) ^ load64(b + 8))) == 0;
 }
 
-// Never of an entry with a shown port.
+// Never of an escaped entry.
 static inline bool flow_entry_has_key(const struct flow_table *t, const struct flow_entry *e, const struct flow_key *k)
 {
 	const uint8_t *addrs = (const uint8_t *)(k->direction == FLOW_INBOUND ? &e->remote : &e->dip);
@@ -446,7 +481,7 @@ static inline uint32_t flow_table_alternative(const struct flow_table *t, uint32
 // The flow, or NULL.
 struct flow_entry *flow_table_lookup(const struct flow_table *t, const struct flow_key *k, uint64_t hash);
 
-// The same but for flows with a shown port, for where nearly all are without: the key stays in registers.
+// The same without escaped flows, which are rare: the key stays in registers.
 static inline struct flow_entry *flow_table_lookup_usual(const struct flow_table *t, const struct flow_key *k,
                                                          uint64_t hash)
 {
@@ -459,7 +494,7 @@ static inline struct flow_entry *flow_table_lookup_usual(const struct flow_table
 	return flow_bucket_find(t, &t->buckets[alternative], k, signature);
 }
 
-// Stage 3: the flow, or NULL, when stage 2 gave this candidate (which may have gone since); likewise without those with a shown port.
+// Stage 3: the flow, or NULL, when stage 2 gave this candidate (which may have gone since); likewise without escaped ones.
 static inline struct flow_entry *flow_table_lookup_staged(const struct flow_table *t, const struct flow_key *k,
                                                           uint64_t hash, uint32_t candidate)
 {

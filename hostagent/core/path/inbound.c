@@ -1,5 +1,6 @@
 // A burst from the uplink, in three rounds: read each frame, prefetch its flow, and deliver it.
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/burst/as_is.h"
 #include "hostagent/core/path/burst/direct6.h"
 #include "hostagent/core/path/burst/plain.h"
 #include "hostagent/core/path/burst/whole.h"
@@ -76,10 +77,18 @@ APART static void prefetch_all(const struct agent *a, struct agent_packet *packe
 
 // ---- Round 3 ----
 
+APART static bool deliver_as_is(struct agent *a, struct agent_packet *p)
+{
+	return p->wait == WAIT_BURST ? as_is_burst_deliver(a, p, false)
+	                             : p->wait == WAIT_BURST6 && as_is_burst_deliver(a, p, true);
+}
+
 APART static void deliver_rest(struct agent *a, struct agent_packet *p)
 {
 	if (p->wait == WAIT_PLAIN6 ? plain_burst_deliver(a, p, true)
 	                           : p->wait == WAIT_BURST6 && direct_burst6_deliver(a, p))
+		return;
+	if (a->flows.n_as_is != 0 && deliver_as_is(a, p))
 		return;
 	if (p->wait == WAIT_BURST || p->wait == WAIT_BURST6)
 		leave_burst_path(a, p);

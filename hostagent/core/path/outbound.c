@@ -1,5 +1,6 @@
 // A burst from VMs, in three rounds: read each frame, prefetch its flow, and send it on its way.
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/burst/as_is.h"
 #include "hostagent/core/path/burst/direct6.h"
 #include "hostagent/core/path/burst/plain.h"
 #include "hostagent/core/path/burst/whole.h"
@@ -33,6 +34,12 @@ FOR_EACH_FAMILY void leave_burst_path(const struct agent *a, struct agent_packet
 
 // ---- Round 2: the flow is on its way, or, when it will be a new one of SNAT, what says which ports are in use ----
 
+APART static void prefetch_as_is(const struct agent *a, struct agent_packet *p)
+{
+	p->in.candidate = p->in.ip.is_ip6 ? flow_table_prefetch_entry6(&a->flows, p->in.hash)
+	                                  : flow_table_prefetch_entry(&a->flows, p->in.hash);
+}
+
 // These three say whether the packet will begin a connection.
 APART static bool prefetch_destination(const struct agent *a, struct agent_packet *p)
 {
@@ -64,7 +71,11 @@ static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
 {
 	if (__builtin_expect(p->wait == WAIT_BURST, 1))
 		return prefetch_flow(a, p, false);
-	return p->wait == WAIT_BURST6 ? prefetch_flow(a, p, true) : p->wait == WAIT_SCALAR && prefetch_destination(a, p);
+	if (p->wait == WAIT_BURST6)
+		return prefetch_flow(a, p, true);
+	if (p->wait == WAIT_AS_IS)
+		prefetch_as_is(a, p);
+	return p->wait == WAIT_SCALAR && prefetch_destination(a, p);
 }
 
 static HOT_PATH void prefetch_port(const struct agent *a, const struct agent_packet *p)
@@ -110,6 +121,14 @@ APART static void forward_rest6(struct agent *a, struct agent_packet *p)
 	pipeline_run(a, p);
 }
 
+APART static void forward_as_is(struct agent *a, struct agent_packet *p)
+{
+	if (p->in.ip.is_ip6 ? as_is_burst_send(a, p, true) : as_is_burst_send(a, p, false))
+		return;
+	enter_scalar(a, p);
+	pipeline_run(a, p);
+}
+
 static HOT_PATH void forward_all(struct agent *a, const struct outbound_burst *burst, struct agent_packet *packets,
                                  uint32_t n)
 {
@@ -123,6 +142,8 @@ static HOT_PATH void forward_all(struct agent *a, const struct outbound_burst *b
 			p = forward_rest4(a, p, end);
 		else if (p->wait == WAIT_SCALAR)
 			pipeline_run(a, p);
+		else if (p->wait == WAIT_AS_IS)
+			forward_as_is(a, p);
 		else if (p->wait != WAIT_NOTHING)
 			forward_rest6(a, p);
 	}
@@ -134,11 +155,17 @@ static HOT_PATH void forward_all(struct agent *a, const struct outbound_burst *b
 
 // ---- Round 1, and the burst ----
 
-static inline bool is_ip6_of_vm(const struct agent *a, const struct agent_packet *p)
+static inline bool is_of_vm(const struct agent *a, const struct agent_packet *p, uint16_t ether_type)
 {
 	const struct eth_header *eth = (const struct eth_header *)p->frame;
-	return p->len - ETH_BYTES <= UINT16_MAX && eth->ether_type == be16_from(ETHER_IP6) && !mac_is_group(&eth->dst) &&
+	return p->len - ETH_BYTES <= UINT16_MAX && eth->ether_type == be16_from(ether_type) && !mac_is_group(&eth->dst) &&
 	       mac_equal(&eth->src, &a->config->ports[p->port].mac);
+}
+
+APART static bool enter_as_is(struct agent *a, struct agent_packet *p)
+{
+	return is_of_vm(a, p, ETHER_IP4) ? as_is_burst_enter(a, p, false)
+	                                 : is_of_vm(a, p, ETHER_IP6) && as_is_burst_enter(a, p, true);
 }
 
 static HOT_PATH void forward_burst_as(struct agent *a, struct agent_packet *packets, uint32_t n, bool has_wholes)
@@ -151,9 +178,10 @@ static HOT_PATH void forward_burst_as(struct agent *a, struct agent_packet *pack
 			continue;
 		if (__builtin_expect(outbound_burst_enter(a, &burst, p), 1))
 			continue;
-		if (is_ip6_of_vm(a, p) && outbound_burst6_enter(a, p, burst.beyond6_max))
+		if (is_of_vm(a, p, ETHER_IP6) && outbound_burst6_enter(a, p, burst.beyond6_max))
 			continue;
-		enter_scalar(a, p);
+		if (a->flows.n_as_is == 0 || !enter_as_is(a, p))
+			enter_scalar(a, p);
 	}
 	if (has_wholes) {
 		counter_add(&a->counters.outbound_packets, wholes.n_packets);

@@ -48,6 +48,7 @@ struct check {
 	struct check_connection connections[CHECK_COUNT_MAX];
 	// All 0 without the managers:
 	const struct vip_config *config;
+	bool is_withdrawn; // by "when_all_down"
 	bool is_blackholed; // at all muxes
 	bool is_diverted;
 	bool is_unannounced; // muxes have answered, and none announces VIPs

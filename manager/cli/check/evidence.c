@@ -109,6 +109,8 @@ void evidence_add_packet(struct check *c, const char *node, const struct capture
 		}
 		if (is_request && is_end(e->src, e->src_port, &k->seen_addr, k->seen_port)) {
 			add_request(k, is_at_host ? CHECK_HOST : CHECK_MUX, node, fate);
+			if (ip_addr_equal(&k->dip, &c->vip) && capture_tunnel(&h) != NULL) // it was delivered as it is
+				memcpy(k->dip.bytes, capture_tunnel(&h)->dst, sizeof k->dip.bytes);
 		} else if (is_end(e->dst, e->dst_port, &k->seen_addr, k->seen_port)) {
 			const char *dropped = after(fate, ": dropped: ");
 			reach(k, CHECK_BACK);

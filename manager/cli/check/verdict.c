@@ -11,6 +11,11 @@ static const struct check_cause not_sent = {
 	"this machine cannot send to the VIP",
 	"Check its routes and its firewall.",
 };
+static const struct check_cause withdrawn = {
+	"vip-withdrawn",
+	"all DIPs of the VIP are down, so no mux announces it",
+	"`anantactl vip show VIP` says what is wrong with each.",
+};
 static const struct check_cause blackholed = {
 	"blackholed",
 	"the VIP is black-holed, so no mux announces it",
@@ -151,6 +156,8 @@ static struct check_path judge_unseen(const struct check *c, const struct check_
 		(c->is_captured && (!c->may_miss_nat || is_any_seen)) || (c->has_no_arrivals && would_be_counted);
 	if (c->is_blackholed)
 		return fail(CHECK_ROUTER, &blackholed);
+	if (c->is_withdrawn)
+		return fail(CHECK_ROUTER, &withdrawn);
 	if (c->is_unannounced && (is_absent || !has_drop))
 		return fail(CHECK_ROUTER, &not_announced);
 	if (is_absent && c->is_diverted)

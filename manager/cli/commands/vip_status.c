@@ -194,6 +194,8 @@ json_t *vip_status_make(const struct store *state, const struct vip_config *vip)
 	const char *name;
 	json_t *list;
 	json_object_foreach(status, name, list) is_empty &= json_array_size(list) == 0;
+	if (generations_is_withdrawn(state, vip))
+		json_object_set_new(status, "withdrawn", json_true());
 	if (!is_empty)
 		return status;
 	json_decref(status);
@@ -334,4 +336,6 @@ void vip_status_print_down(const struct store *state, const struct vip_config *v
 		                                                 : "sending to the same as before");
 		is_first = false;
 	}
+	if (generations_is_withdrawn(state, vip))
+		puts("\nthe VIP is withdrawn: no mux announces it until a DIP is back");
 }

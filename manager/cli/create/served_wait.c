@@ -26,8 +26,8 @@ static bool is_announced(const struct node_list *muxes, const struct ip_addr *vi
 	return false;
 }
 
-// Reads the VIP into cli->state, and says what is still missing, or "".
-static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, char missing[ERROR_TEXT_BYTES],
+// Reads the VIP into cli->state, and says what is still missing, or NULL.
+static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, const char **ret_missing,
                 struct error *err)
 {
 	struct wait_reply acks = { 0 };
@@ -36,14 +36,14 @@ static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, ch
 	    vip_arrivals_ask(cli->client, vip, &cli->nodes, err) != 0 ||
 	    client_query(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_DIPS), &cli->state, err) != 0)
 		return err->code;
-	if (store_lookup_vip(&cli->state, vip) == NULL)
+	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
+	if (config == NULL)
 		return error_set(err, ERR_NOT_FOUND, "somebody has deleted it again");
-	missing[0] = '\0';
-	if (!acks.is_done)
-		(void)text_format(missing, ERROR_TEXT_BYTES, "%u of %u nodes have not acknowledged it", acks.n_late,
-		                  acks.n_late + acks.n_acked);
-	else if (vip_health_away(&cli->state, vip) == NULL && !is_announced(&cli->nodes, vip))
-		(void)text_copy(missing, ERROR_TEXT_BYTES, "no mux announces it");
+	const struct vip_health h = vip_health_of(&cli->state, config);
+	if (h.away == NULL && !h.is_withdrawn && !is_announced(&cli->nodes, vip))
+		*ret_missing = "no mux announces it";
+	else
+		*ret_missing = acks.is_done ? NULL : "not all muxes and agents have it";
 	return 0;
 }
 
@@ -89,18 +89,18 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 	const uint32_t limit_ms = cli->options->wait_ms != 0 ? cli->options->wait_ms : WAIT_DEFAULT_S * 1000;
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, limit_ms);
 	struct error err = { 0 };
-	char missing[ERROR_TEXT_BYTES] = "";
+	const char *missing = NULL;
 	bool has_told = document != NULL;
 	if (document != NULL)
 		json_object_set_new(document, "served", json_false());
 	if (awaits_probes)
 		clock_sleep(FIRST_PROBES_MS);
 	do {
-		if (look(cli, vip, version, missing, &err) != 0) {
+		if (look(cli, vip, version, &missing, &err) != 0) {
 			(void)error_prefix(&err, "the VIP is created, but may not be served: ");
 			return cli_report(&err);
 		}
-		if (missing[0] == '\0') {
+		if (missing == NULL) {
 			report(&cli->state, store_lookup_vip(&cli->state, vip), document);
 			return STATUS_DONE;
 		}

@@ -145,26 +145,33 @@ static int complete(struct cli *cli, struct vip_line *line, struct error *err)
 
 // ---- applying it ----
 
-// The managers refuse a replacement, too, but they can speak only of versions.
-static int check_new(const struct store *state, const struct vip_config *vip, struct error *err)
+static const struct vip_config *find_namesake(const struct store *state, const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < state->vips.n; i++)
+		if (vip_name_compare(store_vip(state, i), vip) == 0)
+			return store_vip(state, i);
+	return NULL;
+}
+
+// The managers refuse these, too, but they can speak only of versions.
+static int check_conflicts(const struct cli *cli, struct vip_config vip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	for (uint32_t i = 0; i < state->vips.n; i++) {
-		const struct vip_config *old = store_vip(state, i);
-		const bool is_namesake = vip_name_compare(old, vip) == 0;
-		struct vip_config placed = *vip;
-		if (vip_is_unplaced(vip))
-			placed.vip = old->vip;
-		ip_addr_format(&old->vip, text);
-		if (is_namesake && !vip_config_equal(old, &placed))
-			return error_set(err, ERR_CONFLICT,
-			                 "\"%.60s\" exists with another configuration; edit the output of `anantactl vip show %s "
-			                 "-o json` and give it to `vip apply`, or `vip delete` it first",
-			                 vip->name, text);
-		if (!is_namesake && ip_addr_equal(&old->vip, &vip->vip))
-			return error_set(err, ERR_CONFLICT, "--address: another VIP has it; see `anantactl vip show %s`", text);
-	}
-	return 0;
+	const struct vip_config *old = find_namesake(&cli->state, &vip);
+	const struct vip_config *holder = store_lookup_vip(&cli->state, &vip.vip);
+	if (holder != NULL && holder != old)
+		return error_set(err, ERR_CONFLICT, "--address: another VIP has it; see `anantactl vip show %s`",
+		                 ip_addr_format(&vip.vip, text));
+	if (old == NULL || options_has(cli->options, OPTION_REPLACE))
+		return 0;
+	if (vip_is_unplaced(&vip))
+		vip.vip = old->vip;
+	if (vip_config_equal(old, &vip))
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "\"%.60s\" exists with another configuration, at %s; add --replace to overwrite it, and --dry-run "
+	                 "to see the difference first",
+	                 vip.name, ip_addr_format(&old->vip, text));
 }
 
 static enum status submit(struct cli *cli, const char *name, struct vip_config *vip)
@@ -175,10 +182,11 @@ static enum status submit(struct cli *cli, const char *name, struct vip_config *
 	bool has_probe = false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		has_probe |= vip->endpoints[i].probe.type != PROBE_NONE;
-	enum status status = vip_submit(cli, &put, &(uint64_t){ 0 }, &s);
+	const bool replaces = options_has(cli->options, OPTION_REPLACE) && find_namesake(&cli->state, vip) != NULL;
+	enum status status = vip_submit(cli, &put, replaces ? NULL : &(uint64_t){ 0 }, &s);
 	if (status != STATUS_DONE)
 		return status;
-	const char *result = s.is_unchanged ? "unchanged" : "created";
+	const char *result = s.is_unchanged ? "unchanged" : replaces ? "replaced" : "created";
 	json_t *document = NULL;
 	ip_addr_format(&s.vip, text);
 	if (cli->options->is_json) {
@@ -225,7 +233,7 @@ static enum status create(struct cli *cli, const char *name, struct vip_line *li
 		return cli_report(&err);
 	if (vip_json_read(line->document, "", &vip, &err) != 0)
 		return complain(&err);
-	const int code = check_new(&cli->state, vip, &err);
+	const int code = check_conflicts(cli, *vip, &err);
 	if (code == 0 && !options_has(cli->options, OPTION_DRY_RUN))
 		return submit(cli, name, vip);
 	vip_config_destroy(vip);

@@ -179,7 +179,7 @@ static void warn_of_snat(const struct plan_sides *s, json_t *list)
 // Does a connection that the VM had as a whole stay with it? Its bucket might be another DIP's, or its port another one.
 static bool keeps_connections(const struct endpoint *e, const struct vip_vm *vm)
 {
-	return !vm->as_is && e->n_dips == 1 && ip_addr_equal(&e->dips[0].dip, &vm->dip) &&
+	return vm->as_is == e->as_is && e->n_dips == 1 && ip_addr_equal(&e->dips[0].dip, &vm->dip) &&
 	       (e->dips[0].port == 0 || e->dips[0].port == e->port);
 }
 

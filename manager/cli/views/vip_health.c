@@ -14,9 +14,10 @@ const char *vip_health_away(const struct store *state, const struct ip_addr *vip
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip)
 {
 	struct vip_health h = { .n_endpoints = vip->n_endpoints, .away = vip_health_away(state, &vip->vip) };
+	h.is_withdrawn = generations_is_withdrawn(state, vip);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint_verdict v = generations_verdict(state, vip, &vip->endpoints[i]);
-		h.n_down += v.is_refusing || v.state != ENDPOINT_SERVED;
+		h.n_down += h.is_withdrawn || v.is_refusing || v.state != ENDPOINT_SERVED;
 		h.n_dips += v.n_dips;
 		h.n_fit += v.n_fit;
 		h.n_drained += v.n_drained;
@@ -51,7 +52,7 @@ const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TE
 	if (h->away != NULL && h->n_down == 0)
 		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->away);
 	else if (h->n_endpoints > 0 && h->n_down == h->n_endpoints)
-		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, "down");
+		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->is_withdrawn ? "down, withdrawn" : "down");
 	else if (h->n_down > 0)
 		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);
 	else if (h->n_endpoints > 0)

@@ -9,6 +9,7 @@ struct vip_health {
 	uint32_t n_dips; // in all endpoints: a DIP of two of them counts twice
 	uint32_t n_fit; // for new connections
 	uint32_t n_drained; // by an operator; not fit, and nothing is wrong with them
+	bool is_withdrawn; // by "when_all_down". All endpoints count as down then
 	const char *away; // "withdrawn" (black-holed) or "diverted"; NULL: neither
 };
 

@@ -48,6 +48,7 @@ static void print_help(void)
 	       "  --rules N       each VM has ten security groups with N rules each way  (0)\n"
 	       "  --plain         with inbound, reply, new: connections to the DIPs themselves\n"
 	       "  --unserved      with inbound, reply: the same at a port of no endpoint, without flows\n"
+	       "  --as-is         with inbound, reply: the endpoints keep the VIP\n"
 	       "  --family F      4 or 6: of all addresses                               (4)\n"
 	       "  --expiry        time passes, flows expire, and what that takes is measured, too: with --path new and "
 	       "snat-new\n"
@@ -92,14 +93,23 @@ static bool read_is_ip6(void)
 struct bench_options bench_options_read(int argc, char **argv)
 {
 	static const struct option table[] = {
-		{ "path", required_argument, NULL, 'p' },   { "flows", required_argument, NULL, 'f' },
-		{ "vms", required_argument, NULL, 'v' },    { "rules", required_argument, NULL, 'r' },
-		{ "plain", no_argument, NULL, 'd' },        { "unserved", no_argument, NULL, 'u' },
-		{ "family", required_argument, NULL, '6' }, { "expiry", no_argument, NULL, 'e' },
-		{ "small-pages", no_argument, NULL, 's' },  { "burst", required_argument, NULL, 'b' },
-		{ "bursts", required_argument, NULL, 'n' }, { "json", no_argument, NULL, 'j' },
-		{ "instructions", no_argument, NULL, 'i' }, { "frame", required_argument, NULL, 'l' },
-		{ "help", no_argument, NULL, 'h' },         { 0 },
+		{ "path", required_argument, NULL, 'p' },
+		{ "flows", required_argument, NULL, 'f' },
+		{ "vms", required_argument, NULL, 'v' },
+		{ "rules", required_argument, NULL, 'r' },
+		{ "plain", no_argument, NULL, 'd' },
+		{ "unserved", no_argument, NULL, 'u' },
+		{ "as-is", no_argument, NULL, 'A' },
+		{ "family", required_argument, NULL, '6' },
+		{ "expiry", no_argument, NULL, 'e' },
+		{ "small-pages", no_argument, NULL, 's' },
+		{ "burst", required_argument, NULL, 'b' },
+		{ "bursts", required_argument, NULL, 'n' },
+		{ "json", no_argument, NULL, 'j' },
+		{ "instructions", no_argument, NULL, 'i' },
+		{ "frame", required_argument, NULL, 'l' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
 	};
 	struct bench_options o = {
 		.path = BENCH_INBOUND, .n_flows = 1u << 20, .n_vms = 16, .burst = AGENT_BURST, .n_rounds = 20000, .huge = true
@@ -111,6 +121,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'v': o.n_vms = read_number("vms", 1, 250); break;
 		case 'r': o.n_rules = read_number("rules", 10, 2048); break;
 		case 'd': o.is_plain = true; break;
+		case 'A': o.as_is = true; break;
 		case 'u': o.is_plain = o.is_unserved = true; break;
 		case '6': o.is_ip6 = read_is_ip6(); break;
 		case 'e': o.has_expiry = true; break;

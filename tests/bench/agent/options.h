@@ -34,6 +34,7 @@ struct bench_options {
 	bool huge; // the flow table's entries on huge pages, too (its index always is)
 	bool is_ip6;
 	bool is_plain; // clients speak to the DIPs themselves
+	bool as_is;
 	bool is_unserved; // at a port that no endpoint uses
 	bool has_expiry;
 	bool is_json;

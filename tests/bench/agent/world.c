@@ -93,9 +93,10 @@ static void put_vm(struct bench_world *w, uint32_t vm)
 		                            .prealloc_ports = BENCH_SNAT_PORTS,
 		                            .max_ports_per_dip = BENCH_SNAT_PORTS,
 		                            .idle_s = 120 };
-	v->endpoints[0] = (struct endpoint){ .name = "web", .protocol = IP_PROTO_TCP, .port = 80, .n_dips = 1 };
+	v->endpoints[0] =
+		(struct endpoint){ .name = "web", .protocol = IP_PROTO_TCP, .port = 80, .as_is = w->as_is, .n_dips = 1 };
 	v->endpoints[0].dips = memory_array(1, sizeof *v->endpoints[0].dips);
-	v->endpoints[0].dips[0] = (struct endpoint_dip){ .dip = dip, .port = 8080, .weight = 1 };
+	v->endpoints[0].dips[0] = (struct endpoint_dip){ .dip = dip, .port = w->as_is ? 80 : 8080, .weight = 1 };
 	put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
 }
 
@@ -251,7 +252,8 @@ static uint32_t write_reply(const struct bench_world *w, uint8_t *frame, const s
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	struct mac mac = { { 2, 0, 0, 0, 0, (uint8_t)f->vm } };
 	write_eth(w, frame, &gateway, &mac);
-	write_tcp(w, frame + ETH_BYTES, dip_of(f->vm), f->client, be16_from(w->vm_port), f->client_port, TCP_ACK);
+	write_tcp(w, frame + ETH_BYTES, w->as_is ? vip_of(f->vm) : dip_of(f->vm), f->client, be16_from(w->vm_port),
+	          f->client_port, TCP_ACK);
 	return ETH_BYTES + packet_bytes(w);
 }
 
@@ -548,7 +550,8 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o)
 	w->n_vms = o->n_vms;
 	w->n_rules = o->n_rules;
 	w->is_plain = o->is_plain;
-	w->vm_port = o->is_unserved ? 9090 : 8080;
+	w->vm_port = o->is_unserved ? 9090 : o->as_is ? 80 : 8080;
+	w->as_is = o->as_is;
 	w->random = 88172645463325252ULL;
 	w->frames = aligned_alloc(4096, BENCH_FRAMES * BENCH_FRAME_BYTES);
 	CHECK(w->frames != NULL);

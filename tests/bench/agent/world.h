@@ -27,6 +27,7 @@ struct bench_world {
 	uint32_t next_new; // number of the flow that comes next
 	uint32_t n_rules;
 	bool is_plain;
+	bool as_is;
 	uint16_t vm_port;
 	bool is_whole; // VMs have their VIPs
 	bool is_snat;

@@ -43,6 +43,8 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct decision 
 	}
 	if (d->tuple.shown_port != 0)
 		counter_add(&c->client_ports_changed, 1);
+	if (d->tuple.as_is)
+		counter_add(&c->flows_as_is, 1);
 }
 
 // NULL: there is no room or no port, and the decision says what becomes of the packet.

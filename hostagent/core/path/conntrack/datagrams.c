@@ -65,6 +65,9 @@ bool datagram_take(struct agent *a, struct packet *p, struct decision *d, struct
 	const enum drop_reason reason = fragment_parse(p->frame, &p->ip, &f);
 	if (reason != DROP_NONE)
 		return decide_drop(d, reason);
+	// Several VMs have this source, and each numbers its own datagrams.
+	if (direction == FLOW_REPLY && packet_is_from_vip(p))
+		*(p->ip.is_ip6 ? &f.id : &f.src) ^= (uint32_t)hash_mix64(p->dip.value ^ a->fragments->seed);
 	const struct fragment_step step = fragments_take(&a->fragments->tables[direction], &f, a->now);
 	switch (step.verdict) {
 	case FRAGMENT_FIRST:
@@ -104,6 +107,8 @@ void datagram_keep(const struct agent *a, const struct packet *p, struct decisio
 		return;
 	if (d->action == ACTION_TUNNEL) {
 		*stored = (struct fragment_decision){ FRAGMENT_SENT_ON, d->next, d->mark };
+	} else if (p->origin != FROM_VM && d->flow != NULL && flow_entry_is_as_is(d->flow)) {
+		*stored = (struct fragment_decision){ .way = FRAGMENT_OF_AS_IS_FLOW, .addr = d->dip };
 	} else if (p->origin != FROM_VM) {
 		stored->way = d->by == BY_WHOLE && d->rewrite == REWRITE_NONE ? FRAGMENT_AS_IT_IS : FRAGMENT_TRANSLATED;
 		stored->addr = d->dip;

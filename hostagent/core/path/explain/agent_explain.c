@@ -117,6 +117,7 @@ static void note_tuple(const struct agent *a, struct flow_tuple tuple, struct ex
 {
 	r->dip = addr_of(a, tuple.dip);
 	r->dip_port = be16_to(tuple.dip_port);
+	r->as_is = tuple.as_is;
 	r->shown_port = be16_to(tuple.shown_port);
 	r->vip = addr_of(a, tuple.vip);
 	r->vip_port = be16_to(tuple.vip_port);

@@ -11,9 +11,8 @@ static bool has_own_source(const struct agent *a, struct packet *p)
 	if (addr_ref_is_handle(p->ip.src) == p->ip.is_ip6 && agent_config_lookup_dip(a->config, p->ip.src) == p->port)
 		return true;
 	p->as_is = whole_on_interface(a, p->port, packet_src(p), p->ip.is_ip6);
-	if (p->as_is != NULL)
-		p->dip = p->as_is->dip;
-	return p->as_is != NULL;
+	p->dip = p->as_is != NULL ? p->as_is->dip : as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6);
+	return !addr_ref_is_none(p->dip);
 }
 
 // Only hosts and muxes speak through tunnels inside the data centre. A VM's tunnel leaves with a whole VIP.
@@ -38,12 +37,12 @@ static enum drop_reason check_addresses(const struct agent *a, struct packet *p)
 {
 	if (!has_own_source(a, p))
 		return DROP_SPOOFED_SOURCE;
-	if ((p->ip.is_ip6 || p->as_is != NULL) && packet_is_to_martian(p))
+	if ((p->ip.is_ip6 || packet_is_from_vip(p)) && packet_is_to_martian(p))
 		return DROP_BAD_DESTINATION;
 	if (ip_protocol_is_tunnel(p->ip.protocol) && !may_tunnel(a, p))
 		return DROP_VM_ENCAP;
-	return (p->as_is != NULL || p->status != DROP_NONE) && packet_is_to_prober(a, p) ? DROP_PROBE_NOT_ANSWER
-	                                                                                 : DROP_NONE;
+	return (packet_is_from_vip(p) || p->status != DROP_NONE) && packet_is_to_prober(a, p) ? DROP_PROBE_NOT_ANSWER
+	                                                                                      : DROP_NONE;
 }
 
 static bool is_too_big(const struct agent *a, const struct packet *p)
@@ -67,7 +66,7 @@ static void to_unicast(const struct agent *a, struct packet *p)
 		p->kind = PACKET_TOO_BIG;
 	} else {
 		classify_packet(a, p);
-		if (p->as_is == NULL)
+		if (!packet_is_from_vip(p))
 			classify_service(a, p);
 	}
 }

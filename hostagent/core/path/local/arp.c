@@ -34,6 +34,12 @@ static bool has_address(const struct agent *a, uint16_t port, be32 addr)
 	return agent_port_has_addr(a, port, (const uint8_t *)&addr, false);
 }
 
+// By default Linux asks in the name of the waiting packet's source, even if that is a VIP on its loopback interface.
+static bool may_be_sender(const struct agent *a, uint16_t port, be32 addr)
+{
+	return has_address(a, port, addr) || !addr_ref_is_none(as_is_sender(a, port, (const uint8_t *)&addr, false));
+}
+
 // The VM's whole world is behind the gateway: whatever it asks for, the answer is the gateway's MAC. Not for its own
 // address, so that its duplicate address detection (RFC 5227) finds no duplicate.
 static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)
@@ -42,7 +48,7 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 	const bool is_own = arp->sender_ip == arp->target_ip || has_address(a, io->port, arp->target_ip);
 	if (!mac_equal(&arp->sender_mac, &a->config->ports[io->port].mac)) {
 		decide_drop(d, DROP_SPOOFED_MAC);
-	} else if (!is_probe && !has_address(a, io->port, arp->sender_ip)) {
+	} else if (!is_probe && !may_be_sender(a, io->port, arp->sender_ip)) {
 		decide_drop(d, DROP_SPOOFED_SOURCE);
 	} else if (arp->operation != ARP_REQUEST || is_own) {
 		decide_drop(d, DROP_NOT_FOR_US);

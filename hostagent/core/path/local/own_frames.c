@@ -65,8 +65,9 @@ static void write_question(const struct agent *a, const struct flow_entry *e, ui
 		                      .flags = TCP_ACK,
 		                      .window = 0xffff };
 	bool is_ip6 = flow_entry_is_ip6(e);
-	uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, addrs->remote, addrs->dip, &tcp)
-	                    : tcp_write_segment(frame + ETH_BYTES, addr_ref_ip4(e->remote), addr_ref_ip4(e->dip), &tcp);
+	const struct addr_ref to = flow_entry_addr_at_vm(e);
+	uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, addrs->remote, agent_addr6(a, to), &tcp)
+	                    : tcp_write_segment(frame + ETH_BYTES, addr_ref_ip4(e->remote), addr_ref_ip4(to), &tcp);
 	begin_frame(io, d, frame + ETH_BYTES, n, is_ip6);
 	uint16_t port = agent_config_lookup_dip(a->config, e->dip);
 	if (port == AGENT_NO_PORT)

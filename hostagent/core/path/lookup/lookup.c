@@ -18,7 +18,7 @@ static bool is_tracked(const struct agent *a, const struct packet *p)
 		return p->origin == FROM_NETWORK && walls_are_concerned(a, p, p->port);
 	const uint16_t to = agent_config_lookup_dip(a->config, p->peer);
 	return walls_are_concerned(a, p, p->port) || (to != AGENT_NO_PORT && a->config->has_walls[to]) ||
-	       (p->as_is == NULL && may_have_flow(a, p));
+	       (p->as_is == NULL && (packet_is_from_vip(p) || may_have_flow(a, p)));
 }
 
 // All of the TCP header must be there, as in a whole packet (parse.h): a way that cuts it does not exist (RFC 791 section 3.2).

@@ -45,6 +45,7 @@ static struct flow_record record_of(const struct flow_table *t, const struct flo
 		                     .remote_port = tuple.remote_port,
 		                     .shown_port = tuple.shown_port,
 		                     .protocol = tuple.protocol,
+		                     .as_is = tuple.as_is,
 		                     .state = state_to_send(e),
 		                     .idle_s = flow_entry_idle_s(t, e),
 		                     .vm_isn = isn_of(e) };
@@ -200,6 +201,7 @@ static bool take(struct agent *a, struct addr_ref dip, const struct flow_record 
 		.vip_port = r->vip_port,
 		.dip_port = r->dip_port,
 		.protocol = r->protocol,
+		.as_is = r->as_is,
 		.shown_port = r->shown_port,
 		.remote6 = is_ip6 ? r->remote.bytes : NULL,
 	};

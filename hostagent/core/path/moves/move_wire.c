@@ -6,6 +6,7 @@
 
 enum { DIP_AT = 1, NUMBER_AT = 17 };
 enum { VIP_AT = 16, PORTS_AT = 32, PROTOCOL_AT = 40, STATE_AT = 41, IDLE_AT = 42, ISN_AT = 46 };
+enum { STATE_AS_IS = 0x40 };
 
 static void write_record(const struct flow_record *r, uint8_t *to)
 {
@@ -14,7 +15,7 @@ static void write_record(const struct flow_record *r, uint8_t *to)
 	memcpy(to + VIP_AT, r->vip.bytes, sizeof r->vip.bytes);
 	memcpy(to + PORTS_AT, ports, sizeof ports);
 	to[PROTOCOL_AT] = r->protocol;
-	to[STATE_AT] = r->state;
+	to[STATE_AT] = r->as_is ? r->state | STATE_AS_IS : r->state;
 	store32(to + IDLE_AT, be32_from(r->idle_s));
 	store32(to + ISN_AT, be32_from(r->vm_isn));
 }
@@ -44,7 +45,8 @@ static bool read_record(const uint8_t *from, const struct ip_addr *dip, struct f
 		                       .remote_port = load16(from + PORTS_AT + 4),
 		                       .shown_port = load16(from + PORTS_AT + 6),
 		                       .protocol = from[PROTOCOL_AT],
-		                       .state = from[STATE_AT],
+		                       .state = from[STATE_AT] & (uint8_t)~STATE_AS_IS,
+		                       .as_is = (from[STATE_AT] & STATE_AS_IS) != 0,
 		                       .idle_s = be32_to(load32(from + IDLE_AT)),
 		                       .vm_isn = be32_to(load32(from + ISN_AT)) };
 	memcpy(r->remote.bytes, from, sizeof r->remote.bytes);
@@ -56,6 +58,9 @@ static bool read_record(const uint8_t *from, const struct ip_addr *dip, struct f
 	const struct ip_addr nobody = ip_addr_is_v4(dip) ? ip_addr_from_v4(0) : (struct ip_addr){ 0 };
 	const bool is_self_call =
 		may_show && r->shown_port == 0 && ip_addr_equal(&r->remote, &nobody) && !ip_addr_equal(&r->vip, dip);
+	if (r->as_is && ((r->state & FLOW_IS_SNAT) != 0 || r->shown_port != 0 || r->dip_port != r->vip_port ||
+	                 is_self_call || ip_addr_equal(&r->vip, dip)))
+		return false;
 	return state != FLOW_FREE && state < FLOW_STATE_COUNT && flow_state_fits(r->protocol, state) &&
 	       !ip_protocol_is_tunnel(r->protocol) && (r->shown_port == 0 || may_show) &&
 	       (is_self_call || fits_dip(&r->remote, dip)) && fits_dip(&r->vip, dip);

@@ -4,6 +4,7 @@
 //   remote (16) | VIP (16) | DIP's, VIP's, remote's and shown port (2 each) | protocol (1) | state (1) | idle seconds (4) | VM's ISN (4)
 //
 // Numbers are in network order, and IPv4 addresses are mapped. States are those of flow_state.h, whose numbers never change.
+// The state of an as_is flow has the bit 0x40.
 #pragma once
 
 #include "common/base/bytes.h"
@@ -32,6 +33,7 @@ struct flow_record {
 	be16 shown_port;
 	uint8_t protocol;
 	uint8_t state; // with FLOW_IS_SNAT
+	bool as_is;
 	uint32_t idle_s;
 	uint32_t vm_isn;
 	struct addr_ref vip_ref; // of the taker's process; not on the wire

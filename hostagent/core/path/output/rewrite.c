@@ -13,16 +13,17 @@
 
 struct flow_entry rewrite_entry_of(const struct flow_tuple *t, uint8_t state)
 {
-	const uint8_t shown = t->protocol == IP_PROTO_TCP ? FLOW_TCP_SHOWN_PORT : FLOW_UDP_SHOWN_PORT;
-	return (struct flow_entry){ .dip = t->dip,
-		                        .remote = t->remote,
-		                        .vip = t->vip,
-		                        .dip_port = t->dip_port,
-		                        .remote_port = t->remote_port,
-		                        .vip_port = t->vip_port,
-		                        .protocol = t->shown_port != 0 ? shown : t->protocol,
-		                        .state = state,
-		                        .shown_port = t->shown_port };
+	struct flow_entry e = { .dip = t->dip,
+		                    .remote = t->remote,
+		                    .vip = t->vip,
+		                    .dip_port = t->dip_port,
+		                    .remote_port = t->remote_port,
+		                    .vip_port = t->vip_port,
+		                    .protocol = t->protocol,
+		                    .state = state };
+	if (t->shown_port != 0 || t->as_is)
+		flow_entry_escape(&e, t);
+	return e;
 }
 
 // By a table of one flow, so that the bytes are those that a real flow gives.

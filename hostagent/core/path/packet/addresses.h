@@ -149,6 +149,22 @@ static inline bool agent_port_has_addr(const struct agent *a, uint16_t port, con
 	return agent_config_lookup_dip(a->config, dip) == port || whole_on_interface(a, port, addr, is_ip6) != NULL;
 }
 
+// ---- Endpoints that keep the VIP ----
+
+// Their flows outlast a change of the endpoint.
+static inline bool as_is_any(const struct agent *a)
+{
+	return __builtin_expect((a->config->n_as_is | a->flows.n_as_is) != 0, 0);
+}
+
+// The DIP for which the VM behind the port may have this VIP on an interface; 0: none. That permits ARP and ND. Other packets need a flow.
+static inline struct addr_ref as_is_sender(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
+{
+	if (!as_is_any(a))
+		return ADDR_REF_NONE;
+	return agent_config_member_at(a->config, port, is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr)));
+}
+
 // ---- SNAT and endpoints ----
 
 // How the sender is SNATed towards this destination; NULL: the packet leaves as it is, or with a whole VIP.

@@ -31,6 +31,7 @@ enum agent_wait {
 	WAIT_BURST6, // the same of IPv6
 	WAIT_PLAIN, // without translation (burst/plain.h)
 	WAIT_PLAIN6,
+	WAIT_AS_IS, // from a VM, with a VIP as its source (burst/as_is.h)
 	WAIT_SCALAR, // ingress has read it
 };
 

@@ -97,7 +97,7 @@ static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, str
                                                       uint32_t candidate)
 {
 	const struct flow_entry *flow = flow_table_lookup_staged(&a->flows, &key, hash, candidate);
-	return __builtin_expect(flow == NULL && a->flows.n_shown_ports != 0, 0) ? flow_of_key(a, key) : flow;
+	return __builtin_expect(flow == NULL && a->flows.n_escaped != 0, 0) ? flow_of_key(a, key) : flow;
 }
 
 // Only the holder of a mutable agent may change a flow.

@@ -46,6 +46,7 @@ enum fragment_way {
 	FRAGMENT_AS_IT_IS, // outbound: no flow's; inbound: to a VM that has the VIP on its interface
 	FRAGMENT_TRANSLATED, // inbound: to the DIP `addr`; outbound: from the VIP `addr`, with the Identification `id`
 	FRAGMENT_SENT_ON, // inbound: to the owner `addr`, with the hop mark `id`
+	FRAGMENT_OF_AS_IS_FLOW, // inbound: unchanged, to the VM of the DIP `addr`
 };
 
 struct fragment_decision {
@@ -65,7 +66,7 @@ struct packet {
 	uint16_t segment_bytes; // their payload; 0: an ordinary frame
 	uint16_t trailer_bytes; // in the tunnel behind the packet: the names of a chain
 	uint32_t notes; // enum decision_note: the decision begins with these
-	const struct agent_whole *as_is; // a VM sends from this VIP on its interface; else NULL
+	const struct agent_whole *as_is; // a VM sends from this whole VIP on its interface; else NULL
 	struct parsed ip; // of the packet inside, where a tunnel ends here
 	uint64_t hash; // of its flow's key
 	uint32_t candidate; // of the flow table's second stage
@@ -86,6 +87,12 @@ _Static_assert(DROP_REASON_COUNT <= UINT8_MAX, "a reason fits a byte");
 static inline enum flow_direction packet_direction(const struct packet *p)
 {
 	return p->origin == FROM_VM ? FLOW_REPLY : FLOW_INBOUND;
+}
+
+// Of a VM's packet: is its source a whole VIP or that of an as_is endpoint, and not its DIP?
+static inline bool packet_is_from_vip(const struct packet *p)
+{
+	return __builtin_expect(!addr_ref_equal(p->ip.src, p->dip), 0);
 }
 
 static inline bool packet_has_outer(const struct packet *p)

@@ -9,3 +9,6 @@ static HOT_PATH bool adoption_is_possible(const struct agent *a, const struct pa
 }
 
 bool adoption_resolve(const struct agent *a, const struct packet *p, struct decision *d);
+
+// Any packet from a VIP. It must fit an as_is endpoint that lists the DIP.
+bool adoption_resolve_as_is(const struct agent *a, const struct packet *p, struct decision *d);

@@ -314,16 +314,28 @@ COLD_PATH static const struct endpoint_owners *present_owners(const struct agent
 	return owners;
 }
 
+static bool was_as_is(const struct agent *a, const struct packet *p, struct addr_ref dip)
+{
+	struct flow_tuple tuple = packet_tuple(p, FLOW_INBOUND);
+	tuple.dip = dip;
+	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, false);
+	return g != NULL && g->as_is;
+}
+
 // A removed DIP has no endpoint here, but still gets the new flows of clients that affinity keeps with it.
 COLD_PATH static void find_kept_target(const struct agent *a, const struct packet *p, const struct decision *d,
                                        const struct endpoint_owners *owners, struct packet_target *target)
 {
 	static const struct agent_endpoint removed = { .protocol = IP_PROTO_ANY, .keeps_clients = true };
+	static const struct agent_endpoint removed_as_is = { .protocol = IP_PROTO_ANY,
+		                                                 .as_is = true,
+		                                                 .keeps_clients = true };
 	const struct chain_flow f = flow_of_packet(p);
 	be16 dip_port;
 	if (owners->history.is_by_client && f.kind != CHAIN_TCP &&
 	    affinity_keeps_client(a, d, &f, owners, d->dip, &dip_port))
-		*target = target_at(a, p, d->dip, &removed, dip_port);
+		*target = was_as_is(a, p, d->dip) ? target_at(a, p, d->dip, &removed_as_is, p->ip.dst_port)
+		                                  : target_at(a, p, d->dip, &removed, dip_port);
 }
 
 bool chain_resolve(const struct agent *a, const struct packet *p, struct decision *d, struct packet_target *ret_target)

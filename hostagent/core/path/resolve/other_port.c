@@ -33,7 +33,7 @@ static const struct flow_entry *find_asker(const struct agent *a, const struct p
 	if (e->dip_port == p->ip.src_port) { // back at the endpoint's port
 		const struct flow_entry *flow = flow_of_tuple(a, &asked, FLOW_INBOUND);
 		return flow != NULL && flow_entry_is_balanced(flow) && addr_ref_equal(flow->dip, e->dip) &&
-		               !flow_entry_has_shown_port(flow)
+		               !flow_entry_is_escaped(flow)
 		           ? flow
 		           : NULL;
 	}
@@ -66,11 +66,11 @@ bool other_port_follow(const struct agent *a, const struct packet *p, struct dec
 bool other_port_refusal(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct flow_entry *flow = d->flow;
-	if (flow_entry_protocol(flow) != IP_PROTO_UDP || !flow_entry_is_balanced(flow))
+	if (flow_entry_protocol(flow) != IP_PROTO_UDP || !flow_entry_is_balanced(flow) || flow_entry_is_as_is(flow))
 		return false;
 	const struct agent_endpoint *e =
 		agent_config_find_endpoint(a->config, flow->vip, flow->vip_port, IP_PROTO_UDP, flow->dip);
-	if (e == NULL || e->dip_port == flow->dip_port)
+	if (e == NULL || e->as_is || e->dip_port == flow->dip_port)
 		return false;
 	if (!move(a, p, d, e->dip_port, e->keeps_clients))
 		return decide_drop(d, DROP_ANSWER_PORT_CLOSED);

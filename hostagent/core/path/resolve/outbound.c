@@ -46,10 +46,16 @@ static bool is_refusal(const uint8_t *frame, const struct parsed *ip)
 	       (icmp->type == ICMP6_PARAMETER_PROBLEM && icmp->code == ICMP6_UNKNOWN_NEXT_HEADER);
 }
 
+// The keys of errors and of as_is replies do not name their sender.
+static bool is_own_flow(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
+{
+	return flow != NULL && agent_config_lookup_dip(a->config, flow->dip) == p->port;
+}
+
 // From the VM, about a packet that it received: to that packet's sender.
 COLD_PATH static bool known_error(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (d->flow == NULL || addr_ref_equal(d->flow->vip, d->flow->dip)) {
+	if (!is_own_flow(a, p, d->flow) || addr_ref_equal(d->flow->vip, d->flow->dip)) {
 		d->flow = NULL;
 		d->hash = packet_hash(a, p);
 		return false;
@@ -137,9 +143,21 @@ static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p
 	return adoption_is_possible(a, p) && adoption_resolve(a, p, d);
 }
 
+// Unless the VM has the whole VIP, it may send from it only within an as_is flow.
+APART static bool from_vip(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (is_own_flow(a, p, d->flow) && flow_entry_is_as_is(d->flow)) {
+		d->dip = d->flow->dip;
+		if (p->kind == PACKET_FLOW ? known_flow(a, p, d) : known_error(a, p, d))
+			return true;
+	}
+	d->flow = NULL;
+	return whole_send_as_is(a, p, d) || adoption_resolve_as_is(a, p, d) || decide_drop(d, DROP_SPOOFED_SOURCE);
+}
+
 void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (p->as_is != NULL && whole_send_as_is(a, p, d))
+	if (packet_is_from_vip(p) && from_vip(a, p, d))
 		return;
 	if (p->kind == PACKET_FLOW ? of_connection(a, p, d) : p->kind == PACKET_ERROR && known_error(a, p, d))
 		return;

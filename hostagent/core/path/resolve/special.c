@@ -26,7 +26,7 @@ static void follow_inbound(const struct agent *a, const struct packet *p, struct
 	else if (p->origin == FROM_NETWORK)
 		decide_to_vm(d, port, REWRITE_NONE, COUNT_PLAIN_IN);
 	else
-		decide_to_vm(d, port, is_as_is ? REWRITE_NONE : REWRITE_ADDRESS, COUNT_INBOUND);
+		decide_to_vm(d, port, p->stored.way == FRAGMENT_TRANSLATED ? REWRITE_ADDRESS : REWRITE_NONE, COUNT_INBOUND);
 }
 
 static void follow_outbound(const struct agent *a, const struct packet *p, struct decision *d)

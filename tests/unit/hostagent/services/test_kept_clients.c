@@ -15,6 +15,7 @@ enum { CONTROL = 21, CONTROL_AT_VM = 2121, DATA = 50000, MEDIA = 5060 };
 static const char *const dips[] = { "10.1.1.11", "10.1.1.12", "10.1.2.11" };
 static struct agent_fixture hosts[2];
 static bool is_ip6;
+static bool is_data_as_is;
 static char present;
 static struct parsed got; // by the VM
 
@@ -34,6 +35,7 @@ static void add_endpoint(struct vip_config *vip, uint16_t port, const char *list
 	struct endpoint *e = test_add_endpoint(vip, port == MEDIA ? IP_PROTO_UDP : IP_PROTO_TCP, port,
 	                                       port == DATA ? DATA + 99 : 0, of(dips[0]), at_vm);
 	e->affinity = AFFINITY_CLIENT;
+	e->as_is = port == DATA && is_data_as_is;
 	e->dips = memory_resize(e->dips, 3, sizeof *e->dips);
 	for (e->n_dips = 0; *listed != '\0'; listed++)
 		e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = dip_of(*listed), .port = at_vm, .weight = 1 };
@@ -169,6 +171,23 @@ static void change_owners(void)
 START_TEST(a_client_stays_wherever_its_vm_is_among_the_owners)
 {
 	run(change_owners);
+}
+END_TEST
+
+static void remove_from_as_is(void)
+{
+	is_data_as_is = false;
+	configure("C", "AC", "AC");
+	ck_assert_int_eq(client_sends(CLIENT, 2000, DATA, TCP_SYN), 'A');
+	ck_assert_uint_eq(hosts[0].agent.flows.n_as_is, 1);
+	is_data_as_is = true;
+}
+
+START_TEST(a_removed_dip_gets_the_vip_as_it_did_when_it_was_listed)
+{
+	is_data_as_is = true;
+	run(remove_from_as_is);
+	is_data_as_is = false;
 }
 END_TEST
 
@@ -309,6 +328,7 @@ END_TEST
 
 SUITE_MAIN("kept clients", a_search_finds_flows_and_clients_at_merged_owners,
            a_client_stays_wherever_its_vm_is_among_the_owners, a_removed_dip_keeps_clients_where_its_port_is_known,
+           a_removed_dip_gets_the_vip_as_it_did_when_it_was_listed,
            a_client_moves_without_a_keeper_or_an_open_connection,
            a_client_at_two_vms_keeps_its_flows_and_begins_new_ones_at_the_latest,
            a_silent_connection_is_found_among_many_and_after_a_restart,

@@ -1,0 +1,105 @@
+// The burst path (burst.h) of steady as_is flows, of both families. It takes the packets that the usual one leaves, since their entries are
+// escaped (flows/flow_table.h), and rewrites nothing. Flows with Fastpath take the scalar path. False: the packet leaves the path, as it came.
+#pragma once
+
+#include "hostagent/core/path/burst/plain.h"
+
+// The candidate, if it is the packet's flow, as_is and steady; else NULL. Over IPv6, stage 1 has left the VIP's handle in p->in.ip.
+FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const struct agent_packet *p,
+                                                    const uint8_t *ip, enum flow_direction direction, bool is_ip6)
+{
+	struct flow_entry *e = &a->flows.entries[p->in.candidate];
+	const uint8_t *l4 = ip + (is_ip6 ? IP6_BYTES : IP4_BYTES);
+	const uint8_t protocol = ip[is_ip6 ? 6 : 9];
+	uint64_t addrs = is_ip6 ? load64(&p->in.ip.src) : load64(ip + 12);
+	uint32_t ports = load32(l4);
+	if (direction == FLOW_REPLY) { // its key is the inbound one, reversed
+		addrs = addrs << 32 | addrs >> 32;
+		ports = ports << 16 | ports >> 16;
+	}
+	if (!flow_entry_is_as_is(e) || e->as_is_protocol != protocol || load64(&e->remote) != addrs ||
+	    load32(&e->remote_port) != ports)
+		return NULL;
+	if (is_ip6 && !ip6_addr_equal(flow_table_addrs(&a->flows, e)->remote, ip + (direction == FLOW_INBOUND ? 8 : 24)))
+		return NULL;
+	return flow_entry_is_steady(e, direction, burst_tcp_flags(l4, protocol)) ? e : NULL;
+}
+
+FOR_EACH_FAMILY uint32_t as_is_burst_bytes(const uint8_t *ip, bool is_ip6)
+{
+	return is_ip6 ? (uint32_t)be16_to(load16(ip + 4)) + IP6_BYTES : be16_to(load16(ip + 2));
+}
+
+// ---- From the uplink: stage 3 ----
+
+FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p, bool is_ip6)
+{
+	const uint8_t *outer = p->frame + ETH_BYTES;
+	uint8_t *ip = p->frame + ETH_BYTES + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
+	struct flow_entry *e = as_is_burst_flow(a, p, ip, FLOW_INBOUND, is_ip6);
+	if (e == NULL || chain_is_detour(load16(outer + (is_ip6 ? 2 : 4))))
+		return false;
+	const bool is_to_dip =
+		is_ip6 ? ip6_addr_equal(flow_table_addrs(&a->flows, e)->dip, outer + 24) : e->dip.value == load32(outer + 16);
+	const uint16_t port = agent_config_lookup_dip(a->config, e->dip);
+	if (!is_to_dip || port == AGENT_NO_PORT || !a->port_is_open[port])
+		return false;
+	const uint32_t total = as_is_burst_bytes(ip, is_ip6);
+	agent_flow_see(a, e);
+	p->frame = ip - ETH_BYTES;
+	plain_burst_give(a, p, total, port, is_ip6);
+	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
+	counter_add(&a->counters.inbound_packets, 1);
+	counter_add(&a->counters.inbound_bytes, total);
+	return true;
+}
+
+// ---- From a VM ----
+
+// Stage 1, of a frame of this family from the VM's MAC address, to no group.
+FOR_EACH_FAMILY bool as_is_burst_enter(struct agent *a, struct agent_packet *p, bool is_ip6)
+{
+	const uint8_t *ip = p->frame + ETH_BYTES;
+	if (is_ip6) {
+		const uint32_t beyond_min = burst6_beyond_min(p, ETH_BYTES);
+		if (beyond_min > burst6_beyond_max(a->uplink_mtu) || burst6_packet_bytes(ip, beyond_min) == 0)
+			return false;
+		p->in.ip.src = agent_lookup_handle(a, ip + 8);
+		p->in.ip.dst = flow_table_addr_hash(&a->flows, ip + 24);
+		p->in.peer = agent_lookup_handle(a, ip + 24);
+		burst6_wait(a, p, ip, FLOW_REPLY);
+	} else {
+		const uint32_t beyond_min = p->len - (ETH_BYTES + BURST_PACKET_BYTES_MIN);
+		if (beyond_min > burst_beyond_max(a->uplink_mtu, BURST_PACKET_BYTES_MIN) ||
+		    burst_packet_bytes(ip, beyond_min) == 0)
+			return false;
+		p->in.peer = addr_ref_of_ip4(load32(ip + 16));
+		burst_wait(a, p, ip, FLOW_REPLY);
+	}
+	p->in.ip.is_ip6 = is_ip6;
+	p->wait = WAIT_AS_IS;
+	return true;
+}
+
+// Stage 3. Only the flow's own VM may send, and only while it has a part in the VIP.
+FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, struct agent_packet *p, bool is_ip6)
+{
+	const uint8_t *ip = p->frame + ETH_BYTES;
+	struct flow_entry *e = p->in.candidate == FLOW_NO_CANDIDATE ? NULL : as_is_burst_flow(a, p, ip, FLOW_REPLY, is_ip6);
+	if (e == NULL || flow_entry_is_ip6(e) != is_ip6)
+		return false;
+	if (!addr_ref_equal(agent_config_member_at(a->config, p->port, e->vip), e->dip))
+		return false;
+	const struct mac *gateway =
+		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->in.hash >> 32));
+	if (gateway == NULL || agent_config_lookup_dip(a->config, p->in.peer) != AGENT_NO_PORT)
+		return false;
+	const uint32_t total = as_is_burst_bytes(ip, is_ip6);
+	agent_flow_see(a, e);
+	eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);
+	p->verdict = AGENT_TO_UPLINK;
+	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
+	counter_add(&a->counters.outbound_packets, 1);
+	counter_add(&a->counters.outbound_bytes, total);
+	return true;
+}

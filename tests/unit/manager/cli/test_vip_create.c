@@ -1,0 +1,86 @@
+// `anantactl vip create` against a real manager. There is no mux, so each wait runs out; tests/lab/test_as_is.py has muxes.
+#include "tests/support/suite.h"
+#include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
+
+#define CREATE(words, ...) CHECK_RUN("ctl vip create --wait=1 " words, __VA_ARGS__)
+#define PLAN(words, ...) CREATE("web --dry-run " words, __VA_ARGS__)
+
+static struct cluster cluster;
+
+static void begin(void)
+{
+	cluster_begin(&cluster, 1);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	(void)cluster_leader(&cluster);
+	cluster_must(&cluster,
+	             "host host1 10.0.0.101 2001:db8::101 ; dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; "
+	             "dip 2001:db8:1::11 host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02 ; "
+	             "dip 10.1.1.13 host1 twin if3 02:00:00:00:00:03 ; dip 10.1.1.14 host1 twin if4 02:00:00:00:00:04");
+}
+
+START_TEST(wrong_options_are_named)
+{
+	begin();
+	CREATE("192.0.2.1 --port 80 --to vm1", 2, "--address sets the address");
+	PLAN("--port 80", 2, "--to SERVER[:PORT],... is missing");
+	PLAN("--port 65536 --to vm1", 2, "--port: a port must be 1 to 65535");
+	PLAN("--port 80/sctp --to vm1", 2, "tcp or udp");
+	PLAN("--port 90-80 --to vm1", 2, "must ascend");
+	PLAN("--port 80-90 --to vm1:80", 2, "omit :80");
+	PLAN("--port 80 --to vm1,", 2, "--to: an item of the list is empty");
+	PLAN("--port 80 --to vm1 --to vm2", 2, "--to: is given twice");
+	PLAN("--port 80 --to 2001:db8:1::11:80", 2, "[ADDRESS]:PORT");
+	PLAN("--port 80 --to 10.1.1.256", 2, "--to: ");
+	PLAN("--port 80 --to vm1 --probe ping", 2, "--probe: must be \"none\", \"tcp\"");
+	PLAN("--port 80 --to vm1 --labels a=1,a=2", 2, "--labels: \"a\" is given twice");
+	PLAN("--port 80 --to vm1:8080 --as-is --address 192.0.2.1", 2, "must be 80 or left out");
+	PLAN("--port 80 --to $(seq -s, -f '[2001:db8::%g]' 4096) --address 2001:db8:f::1", 1, "no server or VM");
+	PLAN("--port 80 --to $(seq -s, -f '[2001:db8::%g]' 4097)", 2, "at most 4096 servers");
+	CHECK_RUN(
+		"echo '- {vip: 192.0.2.1, tenant: a, when_all_down: withdraw, snat: {dips: [10.1.1.11]}}' | ctl vip check -", 2,
+		"would cut the outbound connections");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(the_cluster_supplies_pool_family_servers_and_tenant)
+{
+	begin();
+	PLAN("--port 80 --to vm1", 1, "--address", "pool create default");
+	CHECK_RUN("ctl pool create six 2001:db8:f::/64", 0, "created");
+	PLAN("--port 80 --to vm1", 4, "tenant default", "pool six", "2001:db8:1::11 port 80");
+	PLAN("--port 80 --to vm2", 1, "has no IPv6 address");
+	CHECK_RUN("ctl pool create four 192.0.2.1", 0, "created");
+	PLAN("--port 80 --to vm1", 1, "with --pool");
+	PLAN("--port 80 --to vm1 --pool five", 1, "no pool \"five\"");
+	CHECK_RUN("ctl pool create default 192.0.2.2 2001:db8:e::/64 && ctl dip set 10.1.1.12 --tenant shop", 0, "created");
+	PLAN("--port 53/udp --to vm1:5353,vm2", 4, "tenant shop", "udp 53", "10.1.1.11 port 5353", "10.1.1.12 port 53 ");
+	PLAN("--port 80 --to vm9", 1, "is called \"vm9\"", "anantactl join");
+	PLAN("--port 80 --to twin", 1, "2 DIPs have the name");
+	CHECK_RUN("ctl vip list -o json", 0, "[]");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_vip_is_created_once_and_replaced_only_on_request)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 192.0.2.1-192.0.2.9", 0, "created");
+#define LINE "--port 80,5000-5999/udp --to vm1 --as-is --probe http:40976/healthz --labels env=prod"
+	CREATE("web " LINE, 3, "vip 192.0.2.1 created", "no mux announces it");
+	CREATE("web -o json " LINE, 3, "\"result\": \"unchanged\"", "\"served\": false");
+	PLAN(LINE, 0, "1 unchanged");
+	CREATE("web --port 80 --to vm1", 1, "exists with another configuration");
+	CREATE("api --port 80 --to vm1 --address 192.0.2.1", 1, "another VIP has it");
+	CHECK_RUN("ctl vip show web", 0, "env=prod", "as_is    endpoint udp-5000-5999", "http 40976 /healthz");
+	CHECK_RUN("ctl vip show web -o json | sed 's/\"send\"/\"withdraw\"/; /as_is/s/true/false/' | ctl vip plan -f -", 4,
+	          "when_all_down", "as_is");
+	CREATE("api --port 80 --to vm1 --address 192.0.2.1 --replace", 1, "another VIP has it");
+	CREATE("web --port 80 --to vm1,vm2 --replace", 3, "vip 192.0.2.1 replaced");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("vip create", wrong_options_are_named, the_cluster_supplies_pool_family_servers_and_tenant,
+           a_vip_is_created_once_and_replaced_only_on_request)
