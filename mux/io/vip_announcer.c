@@ -45,6 +45,8 @@ static struct slot_route decide(const struct vip_announcer_parts *p, uint32_t sl
 {
 	const struct vip_config *vip = served_vip(p, slot);
 	const enum vip_way way = vip != NULL ? way_of(p->store, &vip->vip) : VIP_ROUTED;
+	if (vip != NULL && way != VIP_BLACKHOLED && vip_history_is_withdrawn(store_lookup_history(p->store, &vip->vip)))
+		vip = NULL; // only a black hole's route stays
 	const bool is_on_segment = vip != NULL && store_is_on_segment(p->store, vip);
 	segment_speaker_set_vip(p->speaker, slot, is_on_segment && way != VIP_BLACKHOLED ? &vip->vip : NULL);
 	if (vip == NULL || !mux_state_has_routes(announcement_state(p->announcement)) ||

@@ -123,6 +123,8 @@ static bool set(void *world, const char *words)
 	} else if (strcmp(words, "whole") == 0) {
 		put_whole(f, "203.0.113.50", false);
 		put_whole(f, "203.0.113.51", true);
+	} else if (strncmp(words, "as_is ", 6) == 0) {
+		fixture_change(f, test_put_valid_vip(fixture_as_is(words + 6)));
 	} else if (strcmp(words, "dhcp off") == 0) {
 		struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
 		c.settings.dhcp_is_off = true;

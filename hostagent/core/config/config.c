@@ -142,7 +142,11 @@ static void add_local_dips(struct config_build *b)
 		uint16_t *first = &c->dhcp_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
 		if (*first == 0 || info->rank < store_lookup_dip(store, &c->dips[*first - 1].dip)->rank)
 			*first = (uint16_t)c->n_dips;
-		config_map_insert(b, &c->local_dips, config_handle(b, &info->dip), dip->port);
+		uint32_t *list = &c->dips_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
+		dip->ref = config_handle(b, &info->dip);
+		dip->next_of_port = *list;
+		*list = c->n_dips;
+		config_map_insert(b, &c->local_dips, dip->ref, dip->port);
 		config_add_pair(b, &c->local_vias, config_handle(b, &info->via), config_handle(b, &info->dip));
 	}
 }

@@ -53,6 +53,8 @@ struct agent_dip {
 	struct ip_addr dip;
 	uint16_t port; // AGENT_NO_PORT when there is a problem
 	enum dip_problem problem;
+	struct addr_ref ref; // these two only if it has a port
+	uint32_t next_of_port; // like agent_config.dips_of_port
 };
 
 // A DIP whose move (common/model/objects/dip_move.h) this host has a part in.
@@ -87,7 +89,8 @@ struct agent_endpoint {
 	union {
 		struct {
 			uint32_t protocol : 8;
-			uint32_t : 23;
+			uint32_t : 22;
+			uint32_t as_is : 1; // it does not use the DIP's port, so the table by DIP:port lacks it
 			uint32_t
 				keeps_clients : 1; // it has client affinity (services/client_flows.h); not in the table by DIP:port
 		};
@@ -285,6 +288,8 @@ struct agent_config {
 	bool dhcp_is_off;
 	struct agent_dhcp *dhcp; // as `dips`
 	uint16_t dhcp_of_port[AGENT_PORTS_MAX][2]; // of its lowest DIP of IPv4, and of IPv6: the index + 1; 0: it has none
+	uint32_t dips_of_port[AGENT_PORTS_MAX][2]; // begins a list of its DIPs of a family: the index + 1; 0: the end
+	uint32_t n_as_is; // entries of by_vip
 	struct own_dips own;
 	struct agent_prefixes hosts; // they stand for hosts that the store need not have
 };

@@ -9,6 +9,7 @@
 #include "manager/cli/check/evidence.h"
 #include "manager/cli/views/explain_trace.h"
 #include "manager/cli/views/vip_arrivals.h"
+#include "manager/core/state/generations.h"
 
 #define BUSY_PPS 500 // above it, only this client's packets are captured
 #define PACKETS_MAX 50000 // of each node
@@ -146,6 +147,7 @@ static void note_routes(const struct cli *cli, struct check *c)
 {
 	const struct store_mark *blackhole = store_lookup_vip_mark(&cli->state, OBJECT_VIP_BLACKHOLE, &c->config->vip);
 	c->is_blackholed = blackhole != NULL && blackhole->info.mux[0] == '\0';
+	c->is_withdrawn = generations_is_withdrawn(&cli->state, c->config);
 	c->is_diverted = store_lookup_vip_mark(&cli->state, OBJECT_VIP_DIVERT, &c->config->vip) != NULL;
 	c->is_unannounced = cli->nodes.n > 0 && !c->config->vm.is_direct;
 	for (uint32_t i = 0; i < cli->nodes.n; i++) {

@@ -265,10 +265,11 @@ static json_t *make_health(const struct cli *cli, const struct store *troubled, 
 	char text[VIP_HEALTH_TEXT_BYTES];
 	const struct vip_health h = vip_health_among(troubled, vip);
 	const struct traffic_finding *failing = traffic_findings_lookup(&cli->failing, &vip->vip);
-	return json_pack("{s:o, s:i, s:i, s:i, s:s*, s:s*}", "text",
+	return json_pack("{s:o, s:i, s:i, s:i, s:s*, s:s*, s:o*}", "text",
 	                 h.n_endpoints > 0 ? json_string(format_health(&h, failing, text)) : json_null(), "dips",
 	                 (int)h.n_dips, "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away,
-	                 "failing", failing != NULL ? traffic_finding_name(failing) : NULL);
+	                 "failing", failing != NULL ? traffic_finding_name(failing) : NULL, "withdrawn",
+	                 h.is_withdrawn ? json_true() : NULL);
 }
 
 // Each is what `vip apply` accepts; it ignores "status".
@@ -582,7 +583,7 @@ static enum status show_vip(struct cli *cli, const char *operand)
 const struct command vip_commands[] = {
 	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
 	  OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS | OPTION_LABELS | OPTION_PROBE |
-	      OPTION_WHEN_ALL_DOWN | OPTION_WAIT | OPTION_DRY_RUN,
+	      OPTION_WHEN_ALL_DOWN | OPTION_REPLACE | OPTION_WAIT | OPTION_DRY_RUN,
 	  "create a VIP without a document, wait until it is served, and print its address",
 	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
 	{ "vip", "check", "FILE...", 0, OPTION_FILE, "validate documents, or directories of them, without a cluster",

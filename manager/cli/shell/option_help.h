@@ -66,6 +66,7 @@ static const struct option_help option_helps[] = {
 	{ OPTION_WAIT, "vip create", "limit the wait, which is 30 s by default" },
 	{ OPTION_AS_IS, "vip create", "do not translate: the backends accept packets for the VIP itself" },
 	{ OPTION_ANNOUNCE, "vip create", "bgp or segment (default: the setting vips.announce)" },
+	{ OPTION_REPLACE, "", "replace the whole configuration of a VIP that has this name. It keeps its address" },
 	{ OPTION_LABELS, "", "labels for --selector" },
 	{ OPTION_PROBE, "",
 	  "the health check, such as tcp, http/healthz, http:10256/healthz, dns or none. A single TCP port gets tcp by "

@@ -86,7 +86,8 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--probe TYPE[:PORT][/PATH]",
 	                                             "--when-all-down WHAT",
 	                                             "--token TOKEN",
-	                                             "--token-file FILE" };
+	                                             "--token-file FILE",
+	                                             "--replace" };
 
 static unsigned bit_index(option_set bit)
 {

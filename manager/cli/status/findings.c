@@ -31,6 +31,7 @@ static const struct finding_kind findings_kinds[] = {
 	  "arp_announce=2" },
 	{ "endpoint-down", FAIL, SUBJECT_VIPS,
 	  "attach the DIPs with `anantactl host attach`, or repair what their probes find" },
+	{ "vip-withdrawn", FAIL, SUBJECT_VIPS, "repair or add a DIP, and the muxes announce the VIP again" },
 	{ "vm-down", FAIL, SUBJECT_VIPS,
 	  "start or attach the VM, or give the VIP to another one with `anantactl vip give`" },
 	{ "clients-refused", FAIL, SUBJECT_VIPS,

@@ -84,6 +84,16 @@ static int judge_vm(const struct store *state, const struct vip_config *vip, str
 	                    ip_addr_format(&vip->vm.dip, addr), trouble);
 }
 
+static int add_withdrawn(const struct vip_config *vip, struct findings *f)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
+	(void)text_format(command, sizeof command, "vip show %s", addr);
+	return findings_add(f, "vip-withdrawn", 0, object, command, "all its DIPs are down, so no mux announces it");
+}
+
 // What an operator has taken away is no fault; what managers did because of a flood is.
 static int judge_marks(const struct paged_array *marks, const char *word, struct findings *f)
 {
@@ -152,6 +162,8 @@ int judge_vips(const struct status_facts *facts, struct findings *f)
 		const struct vip_config *vip = store_vip(state, i);
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)
 			code = judge_endpoint(state, vip, &vip->endpoints[k], f);
+		if (code == 0 && generations_is_withdrawn(state, vip))
+			code = add_withdrawn(vip, f);
 		if (code == 0 && vip_config_has_vm(vip))
 			code = judge_vm(state, vip, f);
 	}

@@ -90,6 +90,11 @@ static json_t *make_shares(const struct explain_answer *a)
 	return shares;
 }
 
+static bool is_withdrawn(const struct explain_trace *t)
+{
+	return t->vip != NULL && vip_history_is_withdrawn(store_lookup_history(t->state, &t->vip->vip));
+}
+
 static json_t *make_mux(const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
@@ -128,6 +133,7 @@ static json_t *make_host(const struct explain_hop *h)
 	json_object_set_new(host, "begins", json_boolean(a->begins));
 	json_object_set_new(host, "direct", json_boolean(a->is_direct));
 	json_object_set_new(host, "whole", json_boolean(a->is_whole));
+	json_object_set_new(host, "as_is", json_boolean(a->as_is));
 	put_addr(host, "dip", &a->dip);
 	put_number(host, "dip_port", a->dip_port);
 	put_text(host, "interface", a->interface);
@@ -171,6 +177,9 @@ json_t *explain_view_json(const struct explain_trace *t)
 	put_text(o, "error", t->err.code != 0 ? t->err.text : "");
 	json_object_set_new(o, "announced_by",
 	                    segment_view_applies(t->muxes) ? segment_view_holders(t->muxes) : make_announcing(t->muxes));
+	json_object_set_new(o, "withdrawn", json_boolean(is_withdrawn(t)));
+	if (is_withdrawn(t))
+		json_array_clear(json_object_get(o, "announced_by"));
 	json_object_set_new(o, "over_limits", json_boolean(find_arrivals(t).is_limited));
 	json_object_set_new(o, "over_fair_share", json_boolean(find_arrivals(t).is_over_share));
 	json_object_set_new(o, "mux", make_mux(t));
@@ -223,6 +232,8 @@ static void say_route(const struct explain_trace *t)
 		say("route", "%s is withdrawn at %s, which it floods; the other muxes announce it", vip, blackhole->info.mux);
 	else if (blackhole != NULL)
 		say("route", "%s is black-holed: no mux announces it", vip);
+	else if (is_withdrawn(t))
+		say("route", "%s is withdrawn, since all its DIPs are down; muxes still forward what reaches them", vip);
 	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != NULL)
 		say("route", "%s is diverted: routers send its packets to be scrubbed first", vip);
 	else if (segment_view_applies(t->muxes))
@@ -323,11 +334,11 @@ static void say_vm(const struct explain_trace *t, const struct explain_answer *a
 	const struct dip_info *dip = store_lookup_dip(t->state, &a->dip);
 	if (a->shown_port != 0)
 		(void)text_format(port, sizeof port, "; the VM sees client port %u", a->shown_port);
+	format_place(a->as_is ? &a->vip : &a->dip, a->dip_port, place);
 	if (dip_info_is_machine(dip))
-		say("server", "%s itself gets it at %s%s", dip->host, format_place(&a->dip, a->dip_port, place), port);
+		say("server", "%s itself gets it at %s%s", dip->host, place, port);
 	else
-		say("VM", "%s gets it at %s, interface %s%s", dip != NULL ? dip->vm : "it",
-		    format_place(&a->dip, a->dip_port, place), a->interface, port);
+		say("VM", "%s gets it at %s, interface %s%s", dip != NULL ? dip->vm : "it", place, a->interface, port);
 	if (a->back == EXPLAIN_SENT || a->back == EXPLAIN_DELIVERED)
 		say("back", "answers leave the host as %s, past the muxes", format_place(&a->vip, a->vip_port, place));
 	else

@@ -62,7 +62,10 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 	case OBJECT_VIP:
 		c->announces = c->announces || has_other_route(store_lookup_vip(store, &change->key.addr), change);
 		return note_vip(c, &change->key.addr);
-	case OBJECT_HISTORY: return note_vip(c, &change->key.addr);
+	case OBJECT_HISTORY:
+		c->announces |= vip_history_is_withdrawn(store_lookup_history(store, &change->key.addr)) !=
+		                (!change->is_delete && change->history->is_withdrawn);
+		return note_vip(c, &change->key.addr);
 	case OBJECT_CLUSTER: c->is_all = true; break;
 	case OBJECT_HOST: return note_host(c, store, change);
 	case OBJECT_DIP: return note_dip(c, change);

@@ -67,5 +67,6 @@ ananta_test(agent-vm-edge PURE SOURCES path/test_vm_edge.c DEPENDS agent_fixture
 ananta_test(agent-shaper PURE SOURCES walls/test_shaper.c DEPENDS agent_core)
 ananta_test(agent-mux-probe PURE SOURCES path/test_mux_probe.c DEPENDS agent_fixture mux_core)
 ananta_test(agent-walled PURE SOURCES path/test_walled.c DEPENDS agent_fixture)
+ananta_test(agent-as-is PURE SOURCES services/test_as_is.c DEPENDS agent_fixture)
 ananta_test(agent-whole PURE SOURCES path/test_whole.c DEPENDS agent_fixture)
 ananta_test(agent-moves PURE SOURCES moves/test_moves.c DEPENDS agent_fixture)

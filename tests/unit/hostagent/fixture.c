@@ -562,3 +562,20 @@ void fixture_add_access(struct agent_fixture *f, const char *vip, uint16_t port,
 			test_add_access(&v->endpoints[i], prefix, allows);
 	fixture_change(f, test_put_vip(v));
 }
+
+struct vip_config *fixture_as_is(const char *addr)
+{
+	struct vip_config *vip = test_empty_vip(addr);
+	const bool is_v4 = ip_addr_is_v4(&vip->vip);
+	const char *dip = is_v4 ? "10.1.1.11" : fixture_ip6("10.1.1.11");
+	struct endpoint *web = test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, dip, 80);
+	web->dips = memory_resize(web->dips, ++web->n_dips, sizeof *web->dips);
+	web->dips[1] = (struct endpoint_dip){ test_addr(is_v4 ? "10.1.1.12" : fixture_ip6("10.1.1.12")), 80, 1 };
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 53, 0, dip, 53);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 5000, 5999, dip, 0);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 5000, 5999, dip, 0);
+	(void)test_add_endpoint(vip, IP_PROTO_ANY, 0, 0, dip, 0);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		vip->endpoints[i].as_is = true;
+	return vip;
+}

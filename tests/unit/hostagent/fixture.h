@@ -40,6 +40,9 @@ void fixture_store(struct store *s);
 // A VIP of either family with tcp 80 -> DIP:8080 and udp 53 -> DIP:5353, to be put.
 struct vip_config *fixture_service(const char *vip, const char *dip);
 
+// A VIP of either family whose endpoints are as_is: tcp 80 at both local VMs, and udp 53, tcp and udp 5000-5999 and "any" at the first.
+struct vip_config *fixture_as_is(const char *vip);
+
 void fixture_init(struct agent_fixture *f, uint32_t n_flows);
 // The same as host2 of this data centre, whose VM port 0 is 10.1.2.11.
 void fixture_init_host2(struct agent_fixture *f, uint32_t n_flows);

@@ -7,7 +7,7 @@
 //   vip 203.0.113.10 shop snat size=16 first=2048 prealloc=0 max=64 idle=60 grows=1 10.1.1.11   (what is not named is the default)
 //   vip 203.0.113.10 shop drain_s=60 web tcp 80 10.1.1.11:8080
 //   drain 10.1.1.11 | drain 10.1.1.11 203.0.113.10        (of all its VIPs, of one)
-//   vip 203.0.113.10 shop refuse=1 web tcp 80 probe=8080 10.1.1.11:80   (refuses when all are down; a TCP probe of this port)
+//   vip 203.0.113.10 shop refuse=1 web tcp 80 probe=8080 10.1.1.11:80   (refuses when all are down, or withdraw=1; a TCP probe of this port)
 //   vip 203.0.113.10 shop web tcp 80 affinity=1 slow=60 10.1.1.11:80        (by client; slow_start_s)
 //   unhealthy 10.1.1.11 203.0.113.10 tcp 80 cause=refused | gone host1 cause=silent | muxdrain mux1   (marks; + in a cause is a space)
 //   unhealthy 10.1.1.11 cause=missing       (the port of its VM is closed)

@@ -64,7 +64,7 @@ void fastpath_pack(const struct agent *a, struct flow_entry *flow)
 	const struct fastpath_flow *d = fastpath_flow_of(a, flow);
 	// Of a packed flow nobody asks any more whether its VM's packets change the state.
 	bool is_steady = flow_state_is_steady(flow->state & FLOW_STATE_MASK, FLOW_REPLY, 0);
-	if (is_steady && !d->is_other && !flow_entry_has_shown_port(flow) && d->vip != 0 &&
+	if (is_steady && !d->is_other && !flow_entry_is_escaped(flow) && d->vip != 0 &&
 	    d->config == (uint32_t)a->config->version)
 		flow_entry_pack(flow, d->way, (uint16_t)d->config, (uint16_t)d->waits_ms);
 }

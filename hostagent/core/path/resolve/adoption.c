@@ -12,9 +12,10 @@ static struct flow_tuple tuple_of_endpoint(const struct packet *p, const struct 
 		.vip = e->vip,
 		.dip = e->dip,
 		.remote_port = p->ip.dst_port,
-		.vip_port = e->dip_port != 0 ? e->vip_port : p->ip.src_port,
+		.vip_port = e->dip_port != 0 && !e->as_is ? e->vip_port : p->ip.src_port,
 		.dip_port = p->ip.src_port,
 		.protocol = p->ip.protocol,
+		.as_is = e->as_is,
 		.remote6 = packet_remote6(p->frame, &p->ip, FLOW_REPLY),
 	};
 }
@@ -78,10 +79,12 @@ static void find_speaker_at(const struct agent *a, const struct packet *p, be16 
 {
 	uint32_t n;
 	const struct agent_service *services =
-		agent_config_find_services(a->config, p->ip.src, port, ip_protocol_of_endpoint(p->ip.protocol), &n);
+		agent_config_find_services(a->config, p->dip, port, ip_protocol_of_endpoint(p->ip.protocol), &n);
 	for (uint32_t i = 0; i < n; i++) {
 		const struct agent_endpoint *e = &services[i].endpoint;
 		if (services[i].last_port != 0 && !agent_service_has_in_range(&services[i], p->ip.src_port))
+			continue;
+		if (!addr_ref_equal(p->ip.src, e->as_is ? e->vip : e->dip))
 			continue;
 		uint32_t rank = rank_of(a, p, &services[i]);
 		if (rank < best->rank || (rank == best->rank && best->endpoint != NULL && !is_lower(a, e, best->endpoint)))
@@ -97,7 +100,7 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 	if (packet_is_to_martian(p)) // to a group, say
 		return NULL;
 	find_speaker_at(a, p, p->ip.src_port, &best);
-	if (a->config->ranges.n > 0 && !packet_is_to_inside(a, p))
+	if (a->config->ranges.n > 0 && (packet_is_from_vip(p) || !packet_is_to_inside(a, p)))
 		find_speaker_at(a, p, 0, &best);
 	return best.endpoint;
 }
@@ -125,18 +128,15 @@ static bool has_affinity(const struct agent_config *c, const struct flow_tuple *
 	return e != NULL && e->keeps_clients;
 }
 
-bool adoption_resolve(const struct agent *a, const struct packet *p, struct decision *d)
+// A shared machine's kernel sends nothing but replies to the agent.
+static bool is_reply(const struct agent *a, const struct packet *p)
 {
-	struct agent_endpoint room;
-	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
-		return decide_drop(d, DROP_MOVE_PENDING);
-	const bool is_reply = p->port == a->config->machine_port; // its kernel sends nothing else here
-	if ((packet_is_to_cluster(a, p) && !is_reply) || whole_of_sender(a, p) != NULL)
-		return false;
+	return p->port == a->config->machine_port;
+}
+
+static bool adopt(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_endpoint *e)
+{
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
-	const struct agent_endpoint *e = is_tcp ? find_owner(a, p, &room) : find_speaker(a, p);
-	if (e == NULL)
-		return false;
 	const bool has_walls = walls_are_concerned(a, p, p->port);
 	d->tuple = tuple_of_endpoint(p, e);
 	if (has_walls && !is_tcp && walls_judge_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
@@ -146,8 +146,36 @@ bool adoption_resolve(const struct agent *a, const struct packet *p, struct deci
 		return false;
 	d->by = BY_ADOPTION;
 	d->walls = has_walls ? WALLS_IN | WALLS_OUT : 0; // nothing shows that the remote began it
-	if (is_reply)
+	if (is_reply(a, p))
 		d->walls &= WALLS_IN;
 	d->keeps_client = has_affinity(a->config, &d->tuple);
 	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
+}
+
+bool adoption_resolve(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	struct agent_endpoint room;
+	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
+		return decide_drop(d, DROP_MOVE_PENDING);
+	if ((packet_is_to_cluster(a, p) && !is_reply(a, p)) || whole_of_sender(a, p) != NULL)
+		return false;
+	const struct agent_endpoint *e = p->ip.protocol == IP_PROTO_TCP ? find_owner(a, p, &room) : find_speaker(a, p);
+	return e != NULL && adopt(a, p, d, e);
+}
+
+// The packet names its endpoint, so it cannot be one of a plain connection, whoever the peer is.
+bool adoption_resolve_as_is(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (p->kind != PACKET_FLOW || tcp_is_syn(p->ip.tcp_flags))
+		return false;
+	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
+		return decide_drop(d, DROP_MOVE_PENDING);
+	const struct agent_endpoint *e =
+		p->ip.protocol == IP_PROTO_TCP
+			? agent_config_lookup_endpoint(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, p->dip)
+			: find_speaker(a, p);
+	if (e == NULL || !e->as_is)
+		return false;
+	const struct flow_tuple tuple = tuple_of_endpoint(p, e);
+	return !is_known_inbound(a, &tuple) && adopt(a, p, d, e);
 }

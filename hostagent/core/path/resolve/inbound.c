@@ -104,7 +104,7 @@ APART static bool known_flow(const struct agent *a, const struct packet *p, stru
 	if (flow_entry_is_half_open(flow) ? split_handshake(a, p, d)
 	                                  : chain_has_ended(a, flow) && chain_resolve_ended(a, p, d))
 		return true;
-	if ((p->ip.tcp_flags & TCP_RST) != 0 && flow_entry_is_guess(flow))
+	if ((p->ip.tcp_flags & TCP_RST) != 0 && flow_entry_is_guess(flow) && !flow_entry_is_as_is(flow))
 		return withdraw_guess(a, p, d);
 	return deliver(d, port, OP_FOLLOW);
 }
@@ -119,7 +119,7 @@ COLD_PATH static bool known_error(const struct agent *a, const struct packet *p,
 		return false;
 	d->by = BY_FLOW;
 	d->dip = d->flow->dip;
-	return decide_to_vm(d, port, REWRITE_ERROR, COUNT_ERROR);
+	return decide_to_vm(d, port, flow_entry_is_as_is(d->flow) ? REWRITE_NONE : REWRITE_ERROR, COUNT_ERROR);
 }
 
 // ---- A new flow ----
@@ -150,9 +150,10 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
                                const struct packet_target *target, bool has_copy)
 {
 	const enum flow_state state = flow_state_first(p->ip.protocol, FLOW_INBOUND, p->ip.tcp_flags);
+	if (__builtin_expect(d->tuple.as_is, 0))
+		return opening_plan(a, d, CLAIM_UNUSED, state, opening_of_state(state));
 	const struct flow_key reply = packet_reply_key(p, d->dip, target->dip_port);
-	if (has_copy || a->flows.n_shown_ports != 0 ||
-	    flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
+	if (has_copy || a->flows.n_escaped != 0 || flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
 		return opening_plan(a, d, CLAIM_SHOWN_PORT, state, opening_of_state(state));
 	d->hashes[FLOW_INBOUND] = p->hash;
 	d->hashes[FLOW_REPLY] = target->reply_hash;
@@ -180,6 +181,7 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 	decide_to_vm(d, port, REWRITE_FLOW, COUNT_INBOUND);
 	if (self_call_is_one(a, p, d->dip) && target->endpoint->protocol != IP_PROTO_ANY && port != a->config->machine_port)
 		return self_call_begin(a, p, d);
+	d->tuple.as_is = target->endpoint->as_is;
 	if ((p->ip.tcp_flags & TCP_RST) != 0)
 		return true;
 	if (packet_is_from_prober(a, p)) // the VM's answers to probes would be taken for those of this flow

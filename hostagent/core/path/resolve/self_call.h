@@ -6,6 +6,7 @@
 //   DIP:8080 --> VIP:s    becomes    VIP:80 --> DIP:s, and does not leave the host
 //
 // The flow has the unspecified address for its remote: no packet finds it but here. Fragments and ICMP errors of it are not translated.
+// That holds for an as_is endpoint, too: a VM that has the VIP on an interface never sends such a call.
 // A shared machine that calls itself gets an ordinary flow, since the filters in its kernel replace the client's address.
 #pragma once
 
