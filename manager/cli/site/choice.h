@@ -1,7 +1,7 @@
 // Chooses the name, the interface and the addresses with which a machine takes part in a site. Pure.
 #pragma once
 
-#include "manager/cli/site/plan.h"
+#include "manager/cli/site/inputs.h"
 
 // For a machine that has no certificate yet. ERR_INVALID names the option that settles the matter.
 NODISCARD int choice_make(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err);

@@ -1,7 +1,7 @@
 // This machine's way to its own cluster. It uses the machine's files, whatever options, variables and the user's context say.
 #pragma once
 
-#include "manager/cli/site/plan.h"
+#include "manager/cli/site/site.h"
 #include "manager/cli/views/cluster_view.h"
 
 // Fills a zeroed *cli, which is for cli_fini also on failure.

@@ -1,7 +1,7 @@
 // Finds out what the planner needs to know about this machine, and changes nothing.
 #pragma once
 
-#include "manager/cli/site/plan.h"
+#include "manager/cli/site/inputs.h"
 
 // *f is for facts_fini, also on failure.
 NODISCARD int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err);

@@ -1,0 +1,61 @@
+// The planner's inputs: what the operator asks for, and what the machine is like.
+#pragma once
+
+#include "common/model/pools/pool.h"
+#include "manager/cli/site/network.h"
+
+enum site_verb { SITE_INIT, SITE_JOIN, SITE_RESET };
+
+// What is 0 or NULL was not given.
+struct site_request {
+	enum site_verb verb;
+	unsigned roles;
+	const char *name;
+	const char *interface;
+	struct ip_addr addresses[2]; // IPv4 and IPv6
+	const char *pool;
+	uint32_t n_ranges;
+	struct addr_range ranges[LIMIT_POOL_RANGES]; // of the pool
+	struct ip_addr manager; // of `join`
+	const char *token_id;
+};
+
+struct role_facts {
+	bool is_installed;
+	bool has_certificate;
+	bool is_expired;
+	bool has_config;
+	bool is_started; // its unit is enabled and active
+	const char *used_path; // one of its paths that is not empty
+	uint16_t taken_port;
+};
+
+// For `reset`.
+struct cluster_facts {
+	bool has_leader;
+	bool is_member; // this machine's manager
+	uint32_t n_others; // managers
+	uint32_t n_others_up;
+};
+
+struct site_facts {
+	struct site site; // the record
+	bool is_root;
+	bool has_systemd;
+	bool has_jq;
+	char host_name[256];
+	uint64_t memory_mb;
+	uint64_t free_disk_mb;
+	const char *firewall; // one that drops incoming packets by default
+	struct machine_network network;
+	struct ip_addr source; // towards the request's manager; unspecified: there is no route
+	const char *used_path; // one that belongs to no role, and is not empty
+	bool has_authority;
+	bool has_issuer;
+	bool has_rotation;
+	bool has_context;
+	bool has_operator;
+	bool is_other_cluster; // the token pins an authority that this machine's certificates do not have
+	struct role_facts roles[JOIN_ROLES];
+	struct cluster_facts cluster;
+};
