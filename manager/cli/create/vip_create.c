@@ -1,5 +1,4 @@
-#include "manager/cli/create/vip_create.h"
-
+// anantactl vip create: completes the document of vip_line.h from the cluster's state, and submits it as `vip apply` does.
 #include <stdlib.h>
 #include <string.h>
 
@@ -240,7 +239,7 @@ static enum status create(struct cli *cli, const char *name, struct vip_line *li
 	return code == 0 ? plan(cli, line->document) : cli_report(&err);
 }
 
-enum status vip_create(struct cli *cli, const char *name)
+static enum status vip_create(struct cli *cli, const char *name)
 {
 	struct vip_line line;
 	struct error err = { 0 };
@@ -249,3 +248,12 @@ enum status vip_create(struct cli *cli, const char *name)
 	vip_line_fini(&line);
 	return status;
 }
+
+const struct command vip_create_commands[] = {
+	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
+	  OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS | OPTION_LABELS | OPTION_PROBE |
+	      OPTION_WHEN_ALL_DOWN | OPTION_REPLACE | OPTION_WAIT | OPTION_DRY_RUN,
+	  "create a VIP without a document, wait until it is served, and print its address",
+	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
+	{ 0 },
+};
