@@ -10,7 +10,6 @@
 #include "manager/cli/commands/vip_away.h"
 #include "manager/cli/commands/vip_commands.h"
 #include "manager/cli/commands/vip_status.h"
-#include "manager/cli/create/vip_create.h"
 #include "manager/cli/documents/named_vips.h"
 #include "manager/cli/documents/plan.h"
 #include "manager/cli/views/unannounced.h"
@@ -581,11 +580,6 @@ static enum status show_vip(struct cli *cli, const char *operand)
 }
 
 const struct command vip_commands[] = {
-	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
-	  OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS | OPTION_LABELS | OPTION_PROBE |
-	      OPTION_WHEN_ALL_DOWN | OPTION_REPLACE | OPTION_WAIT | OPTION_DRY_RUN,
-	  "create a VIP without a document, wait until it is served, and print its address",
-	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
 	{ "vip", "check", "FILE...", 0, OPTION_FILE, "validate documents, or directories of them, without a cluster",
 	  "vip check vips/", check_documents },
 	{ "vip", "plan", NULL, OPTION_FILE, OPTION_TAKE_OVER,

@@ -52,6 +52,7 @@ extern const struct command status_commands[];
 extern const struct command site_commands[];
 extern const struct command context_commands[];
 extern const struct command doctor_commands[];
+extern const struct command vip_create_commands[];
 extern const struct command vip_commands[];
 extern const struct command pool_commands[];
 extern const struct command mux_commands[];
