@@ -113,6 +113,7 @@ static void read_issuer(struct json_reader *r, struct manager_config *c)
 		json_reader_fail(r, "dir", "must be an absolute path");
 	c->issuer.life_s = read_u32_or(r, "life_s", 4, 366 * DAY_S, 7 * DAY_S);
 	c->issuer.grace_s = read_u32_or(r, "grace_s", 0, 366 * DAY_S, 45 * DAY_S);
+	json_reader_bool_or(r, "share", &c->shares_issuer);
 }
 
 static void read_audit(struct json_reader *r, struct manager_config *c)

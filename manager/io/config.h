@@ -3,7 +3,7 @@
 //   { "id": 1, "data_dir": "/var/lib/ananta/manager",
 //     "cluster": [ { "id": 1, "api": "10.0.0.11:7400", "raft": "10.0.0.11:7401" }, ... ],
 //     "heartbeat_ms": 50, "election_ms": 500, "tls": "/etc/ananta/tls", "defaults": "0.1.0",
-//     "issuer": { "dir": "/etc/ananta/issuer", "life_s": 604800, "grace_s": 3888000 },
+//     "issuer": { "dir": "/etc/ananta/issuer", "life_s": 604800, "grace_s": 3888000, "share": false },
 //     "audit": { "max_mb": 256, "max_days": 90, "file": "/var/log/ananta/audit.jsonl", "syslog": false } }
 //
 // `cluster` is what a new cluster begins with, the same on every replica; who joins later lists itself and some of the others. `tls` is the directory of its certificate. The fields behind `cluster` may be left out.
@@ -28,6 +28,7 @@ struct manager_config {
 	uint32_t schema_known; // by the program (common/model/schema.h); not from the file
 	char tls_dir[CREDENTIALS_DIR_BYTES];
 	struct issuer issuer;
+	bool shares_issuer; // with managers that join by a token
 	struct audit_config audit;
 };
 

@@ -134,7 +134,7 @@ static void on_leader(struct formation *f, const struct cluster_reply *leader)
 		if (leader->replicas[i].id != f->config->id)
 			continue;
 		is_known = true;
-		if (leader->replicas[i].state != MEMBER_JOINS && leader->replicas[i].state != MEMBER_STANDS_BY) {
+		if (leader->replicas[i].state != MEMBER_JOINS) {
 			error_set(
 				&f->err, ERR_CONFLICT,
 				"data_dir: is empty, but manager %llu is a member of cluster %016llx, and must not vote without what "

@@ -74,6 +74,7 @@ struct replica_machine {
 struct replica_server {
 	uint64_t id;
 	bool votes; // else it is being brought up to date
+	bool may_be_empty; // this replica leads, and has had no acknowledgement from it
 	char address[64];
 };
 

@@ -20,7 +20,6 @@ static int read_limits(const struct options *o, struct token *t, struct error *e
 	const char *uses = options_get(o, OPTION_USES);
 	uint64_t ttl_s = DEFAULT_TTL_S;
 	uint64_t max_uses = DEFAULT_USES;
-	t->roles = JOIN_ALL_ROLES;
 	if (options_has(o, OPTION_ROLES) && join_roles_parse(options_get(o, OPTION_ROLES), &t->roles, err) != 0)
 		return error_prefix(err, "--roles: ");
 	if (ttl != NULL && (!utc_parse_seconds(ttl, TOKEN_TTL_MAX_S, &ttl_s) || ttl_s == 0))

@@ -1,5 +1,6 @@
 #include "manager/cli/shell/vip_operands.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #define MATCHES_SHOWN 4
@@ -53,8 +54,11 @@ static enum status search(const struct options *o, struct lookup *l)
 		const struct pool_rest *rest = store_at(&cli.state.rests, i);
 		consider(l, rest->tenant, rest->name, &rest->addr);
 	}
+	// A command line that 0.2.0 could run keeps its exit code, and so does what may be a mistyped address.
+	const bool is_surely_name =
+		l->tenant[0] != '\0' || (cli.context.dir[0] != '\0' && !isdigit((unsigned char)l->name[0]));
 	cli_fini(&cli);
-	return status;
+	return status == STATUS_DONE || is_surely_name ? status : STATUS_USAGE;
 }
 
 // An unknown name is STATUS_USAGE, as any word that is no address has always been.

@@ -17,7 +17,7 @@ json_t *configs_manager(uint64_t id, const struct manager_info *cluster, uint32_
 	for (const struct manager_info *r = cluster; r < cluster + n; r++)
 		json_array_append_new(list,
 		                      json_pack("{s:I, s:s, s:s}", "id", (json_int_t)r->id, "api", r->api, "raft", r->raft));
-	json_t *renewal = json_pack("{s:s}", "dir", SITE_ISSUER_DIR);
+	json_t *renewal = json_pack("{s:s, s:b}", "dir", SITE_ISSUER_DIR, "share", true);
 	json_object_set_new(renewal, "life_s", json_integer(issuer->life_s));
 	json_object_set_new(renewal, "grace_s", json_integer(issuer->grace_s));
 	return json_pack("{s:I, s:s, s:o, s:s, s:o, s:{s:s}}", "id", (json_int_t)id, "data_dir", info->state_dir, "cluster",

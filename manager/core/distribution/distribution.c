@@ -98,10 +98,23 @@ static void leave_out_disowned(const struct store *store, struct vip_config *vip
 	}
 }
 
+// Nodes have no use for these, and Fastpath brings a VIP to the hosts of other tenants.
+static void leave_out_naming(struct vip_config *vip)
+{
+	memset(vip->name, 0, sizeof vip->name);
+	memset(vip->pool, 0, sizeof vip->pool);
+	memset(vip->owner, 0, sizeof vip->owner);
+	memory_free(vip->labels);
+	vip->labels = NULL;
+	vip->n_labels = 0;
+}
+
 void distribution_personalise(const struct distribution *d, const struct store *store, struct change *c)
 {
 	if (c->key.kind == OBJECT_KEYS && !c->is_delete)
 		c->keys = keys_for(d, c->keys);
+	if (c->key.kind == OBJECT_VIP && !c->is_delete)
+		leave_out_naming(c->vip);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete && d->audience == AUDIENCE_AGENT)
 		leave_out_disowned(store, c->vip);
 }

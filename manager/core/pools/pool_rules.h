@@ -25,7 +25,7 @@ NODISCARD int pool_rules_check_change(const struct store *store, const struct po
 // Gives an unplaced VIP, which must be valid, its address. ERR_NOT_FOUND, ERR_DENIED, ERR_LIMIT.
 NODISCARD int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struct error *err);
 
-// May the VIP name its pool with this address? This stands in for the prefixes of a grant, so it comes before all other rules.
+// May the VIP name its pool with this address?
 NODISCARD int pool_rules_check_membership(const struct pool_request *r, const struct vip_config *vip,
                                           struct error *err);
 

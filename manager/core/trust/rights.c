@@ -269,6 +269,14 @@ static int check_vm(const struct author *a, const struct vip_config *old, const 
 	return check_dip_of_vip(a, old, &vip->vm.dip, old != NULL && ip_addr_equal(&old->vm.dip, &vip->vm.dip), err);
 }
 
+// A pool stands in for the grant's prefixes. Outside both, a free address gets the same refusal as another tenant's.
+static bool may_create(const struct author *a, const struct ip_addr *addr, const struct vip_config *vip)
+{
+	const struct pool *pool = vip != NULL ? store_lookup_pool(a->store, vip->pool) : NULL;
+	return grant_has_vip(a->grant, addr) || (pool != NULL && grant_has_tenant(a->grant, vip->tenant) &&
+	                                         pool_lists_tenant(pool, vip->tenant) && pool_has_addr(pool, addr));
+}
+
 static int check_vip(const struct author *a, const struct change *c, struct error *err)
 {
 	const struct vip_config *old = store_lookup_vip(a->store, &c->key.addr);
@@ -276,11 +284,10 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 	int code = check_verb(a, vip != NULL ? GRANT_APPLY : GRANT_DELETE, err);
 	if (code != 0)
 		return code;
-	// A pool stands in for the grant's prefixes (manager/core/pools/pool_rules.h). An unplaced VIP comes here again with its address.
-	const bool is_pooled = vip != NULL && vip->pool[0] != '\0' && a->store->schema >= SCHEMA_SITES;
-	if (is_pooled && vip_is_unplaced(vip))
+	// An unplaced VIP comes here again with its address.
+	if (vip != NULL && vip_is_unplaced(vip) && a->store->schema >= SCHEMA_SITES)
 		return check_tenant(a, vip->tenant, err);
-	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !is_pooled && !grant_has_vip(a->grant, &c->key.addr))
+	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !may_create(a, &c->key.addr, vip))
 		return deny_addr(a, "vip", &c->key.addr, err);
 	if (!has_same_share(old, vip))
 		return error_set(

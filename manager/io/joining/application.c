@@ -30,6 +30,22 @@ static int check_issuer(const struct server *s, struct error *err)
 	return 0;
 }
 
+// The issuer's key can assume any identity, so only whoever writes a manager's configuration can let it leave the machine.
+static uint32_t offered_roles(const struct server *s)
+{
+	return s->config.shares_issuer ? JOIN_ALL_ROLES : JOIN_ALL_ROLES & ~(1u << JOIN_MANAGER);
+}
+
+static int check_offered(const struct server *s, uint32_t roles, struct error *err)
+{
+	if (!join_roles_have(roles & ~offered_roles(s), JOIN_MANAGER))
+		return 0;
+	return error_set(err, ERR_DENIED,
+	                 "a joining manager needs the issuer's key, which manager %llu does not share; use --roles "
+	                 "mux,agent, or set issuer.share in each manager's configuration",
+	                 (unsigned long long)s->config.id);
+}
+
 int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err)
 {
 	for (uint32_t i = 0; p->certificate.identity.role == IDENTITY_OPERATOR && i < changes->n; i++) {
@@ -37,8 +53,10 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 		char root[FINGERPRINT_BYTES] = "";
 		if (c->key.kind != OBJECT_TOKEN || c->is_delete || c->token->is_revoked)
 			continue;
-		if (check_issuer(p->server, err) != 0)
-			return ERR_CONFLICT;
+		if (check_issuer(p->server, err) != 0 || check_offered(p->server, c->token->roles, err) != 0)
+			return err->code;
+		if (c->token->roles == 0)
+			c->token->roles = offered_roles(p->server);
 		if (!credentials_find_root(p->server->credentials, root))
 			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
 		(void)text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
@@ -143,7 +161,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		return err->code;
 	if (a->join.is_member && a->request.join_request.is_preview && a->request.join_request.roles == 0)
 		a->join.roles = join_rules_missing_roles(store, &a->join);
-	if (a->join.roles != 0 && rehearse(s, a, err) != 0)
+	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
 		return err->code;
 	if (a->request.join_request.is_preview)
 		return list_managers(store, reply, err);

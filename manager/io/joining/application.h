@@ -20,5 +20,6 @@ NODISCARD int application_finish(struct server *s, struct application *a, struct
 
 void application_fini(struct application *a);
 
-// Gives new tokens their pin and creator. ERR_CONFLICT: this manager could not serve them.
+// Gives new tokens their pin and creator, and all possible roles if they name none.
+// ERR_CONFLICT, ERR_DENIED: this manager could not serve them.
 NODISCARD int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err);

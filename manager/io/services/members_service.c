@@ -133,14 +133,17 @@ static void fill(const struct server *s, uint64_t id, const char *raft, struct r
 	(void)text_copy(ret_info->raft, sizeof ret_info->raft, raft);
 }
 
-static enum member_state state_of(const struct store *store, const struct replica_server *server)
+static enum member_state state_of(const struct cluster_state *state, const struct replica_server *server)
 {
+	const struct store *store = &state->store;
 	const struct manager_info *m = store_lookup_manager(store, server->id);
 	if (m == NULL && store->managers.n > 0)
 		return MEMBER_LEAVES;
 	if (server->votes)
 		return MEMBER_VOTES;
-	return m != NULL && m->stands_by && store->managers.n == 2 ? MEMBER_STANDS_BY : MEMBER_JOINS;
+	// Only one that joins may start without data: the leader never repeats entries that a standby has acknowledged.
+	const bool awaits_later = store->managers.n == 2 || server->id < state->last_manager;
+	return m != NULL && m->stands_by && awaits_later && !server->may_be_empty ? MEMBER_STANDS_BY : MEMBER_JOINS;
 }
 
 uint32_t members_service_list(const struct server *s, struct replica_info *ret_infos)
@@ -151,7 +154,7 @@ uint32_t members_service_list(const struct server *s, struct replica_info *ret_i
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < n_servers && n < REPLICAS_MAX; i++) {
 		fill(s, servers[i].id, servers[i].address, &ret_infos[n]);
-		ret_infos[n++].state = state_of(store, &servers[i]);
+		ret_infos[n++].state = state_of(&s->machine.state, &servers[i]);
 	}
 	for (uint32_t i = 0; i < store->managers.n && n < REPLICAS_MAX; i++) {
 		const struct manager_info *m = store_manager(store, i);

@@ -51,6 +51,13 @@ static void write_credentials(const char *dir, enum join_role role)
 	ALLOWED(credentials_write_text(dir, "tls.key", keys.key, true, &err));
 }
 
+static void restart_first(void)
+{
+	cluster_kill(&cluster, 0, SIGKILL);
+	cluster_start(&cluster, 0);
+	(void)cluster_leader(&cluster);
+}
+
 // A site of one manager, made by hand.
 static void begin(void)
 {
@@ -63,10 +70,8 @@ static void begin(void)
 	(void)cluster_leader(&cluster);
 	CHECK_RUN("ctl token create", 1, "manager 1 has no issuer", "pki delegate");
 	CHECK_RUN("ctl pki delegate --authority $DIR/ca1", 0, "");
-	CHECK_RUN("sed -i 's|^{|{ \"issuer\": {\"dir\": \"'$DIR'/ca1/issuer\"},|' $DIR/m1.json", 0, "");
-	cluster_kill(&cluster, 0, SIGKILL);
-	cluster_start(&cluster, 0);
-	(void)cluster_leader(&cluster);
+	CHECK_RUN("sed -i 's|^{|{ \"issuer\": {\"dir\": \"'$DIR'/ca1/issuer\", \"share\": true},|' $DIR/m1.json", 0, "");
+	restart_first();
 }
 
 static void end(void)
@@ -131,10 +136,11 @@ static void join_manager(uint32_t id)
 	write_credentials(dir_of("tls", id), JOIN_MANAGER);
 	write_authority(dir_of("issuer", id), reply.issuer_certificate, reply.issuer_key);
 	FILE *file = fopen(cluster.managers[id - 1].config, "w");
-	fprintf(file,
-	        "{\"id\": %u, \"data_dir\": \"%s/%u\", \"tls\": \"%s/tls%u\", \"issuer\": {\"dir\": \"%s\"}, "
-	        "\"heartbeat_ms\": 40, \"election_ms\": 400, \"cluster\": [",
-	        id, cluster.dir, id, cluster.dir, id, dir_of("issuer", id));
+	fprintf(
+		file,
+		"{\"id\": %u, \"data_dir\": \"%s/%u\", \"tls\": \"%s/tls%u\", \"issuer\": {\"dir\": \"%s\", \"share\": true}, "
+		"\"heartbeat_ms\": 40, \"election_ms\": 400, \"cluster\": [",
+		id, cluster.dir, id, cluster.dir, id, dir_of("issuer", id));
 	for (uint32_t i = 0; i < reply.n_managers; i++)
 		fprintf(file, "%s{\"id\": %u, \"api\": \"%s\", \"raft\": \"%s\"}", i > 0 ? "," : "",
 		        (unsigned)reply.managers[i].id, reply.managers[i].api, reply.managers[i].raft);
@@ -153,6 +159,12 @@ static uint32_t n_voters(uint32_t i)
 	for (uint32_t k = 0; k < r.n_replicas; k++)
 		n += r.replicas[k].state == MEMBER_VOTES;
 	return n;
+}
+
+static bool has_standby(void)
+{
+	static struct cluster_reply r;
+	return cluster_ask(&cluster, 0, &r) && r.n_replicas == 2 && r.replicas[1].state == MEMBER_STANDS_BY;
 }
 
 static uint64_t counter(const char *name)
@@ -219,6 +231,24 @@ START_TEST(the_secret_goes_only_to_a_pinned_manager_that_has_tokens)
 	memset(e.token.secret, '0', sizeof e.token.secret - 1);
 	REFUSED(join(e), ERR_DENIED, "does not know this token");
 	ck_assert_uint_eq(counter("joins_refused"), 1);
+	end();
+}
+END_TEST
+
+START_TEST(the_issuer_stays_unless_the_configuration_shares_it)
+{
+	begin();
+	create_token("--uses 2");
+	join_manager(2);
+	CHECK_RUN("sed -i 's|, \"share\": true||' $DIR/m1.json", 0, "");
+	restart_first();
+	REFUSED(join(machine(2, MANAGER)), ERR_DENIED, "issuer.share");
+	REFUSED(join(machine(3, MANAGER)), ERR_DENIED, "issuer.share");
+	ALLOWED(join(machine(3, AGENT)));
+	CHECK_RUN("ctl token create --roles manager,agent", 1, "issuer.share");
+	create_token("");
+	ALLOWED(join(machine(4, 0)));
+	ck_assert(reply.roles == (MUX | AGENT) && reply.issuer_key == NULL);
 	end();
 }
 END_TEST
@@ -361,6 +391,7 @@ START_TEST(the_second_manager_votes_only_together_with_the_third)
 	join_manager(2); // the first attempt has died
 	cluster_start(&cluster, 1);
 	cluster_wait_version(&cluster, 1, cluster_must(&cluster, "mux a 10.0.1.1"));
+	UNTIL(has_standby());
 	CHECK_RUN("ctl cluster status", 0, "standby");
 	join_manager(3);
 	cluster_wait_version(&cluster, 1, cluster_must(&cluster, "mux b 10.0.1.2"));
@@ -449,6 +480,26 @@ START_TEST(the_standby_can_go_on_alone)
 }
 END_TEST
 
+START_TEST(a_standby_that_has_lost_its_data_says_so_and_stops)
+{
+	begin();
+	create_token("--uses 2");
+	join_manager(2);
+	cluster_start(&cluster, 1);
+	UNTIL(has_standby());
+	cluster_kill(&cluster, 1, SIGKILL);
+	CHECK_RUN("rm -r $DIR/2", 0, "");
+	cluster_start(&cluster, 1);
+	ck_assert_int_eq(WEXITSTATUS(cluster_wait_exit(&cluster, 1)), 2);
+	CHECK_RUN("grep -rh 'is empty' $DIR", 0, "cluster remove 2");
+	join_manager(3);
+	cluster_start(&cluster, 1);
+	ck_assert_int_eq(WEXITSTATUS(cluster_wait_exit(&cluster, 1)), 2);
+	CHECK_RUN("ctl cluster remove 2", 0, "removed");
+	end();
+}
+END_TEST
+
 static int as_node(const char *dir, int (*request)(struct client *c, struct error *err))
 {
 	struct client_config config = { .n_managers = 1,
@@ -523,4 +574,5 @@ SUITE_MAIN("cluster_join", of_the_pinned_authority_only_managers_are_believed,
            uses_are_exact_and_joins_go_on_when_the_first_manager_is_lost,
            the_second_manager_votes_only_together_with_the_third,
            the_standby_takes_over_and_a_node_without_state_finds_it, the_standby_can_go_on_alone,
+           the_issuer_stays_unless_the_configuration_shares_it, a_standby_that_has_lost_its_data_says_so_and_stops,
            a_machine_adds_a_role_leaves_and_joins_again, a_site_that_was_off_for_weeks_renews_its_certificates)

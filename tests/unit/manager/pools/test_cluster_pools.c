@@ -1,6 +1,7 @@
 // Real managers and anantactl: pools, names, owners and labels as users meet them.
 #include <signal.h>
 
+#include "common/model/pools/vip_name.h"
 #include "tests/support/suite.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
@@ -144,6 +145,73 @@ START_TEST(concurrent_clients_a_new_leader_and_a_backup_agree_on_addresses)
 }
 END_TEST
 
+// Two clients ask for each name, and the pool has no address to spare. The leader dies at the fourth answer.
+START_TEST(a_leader_that_dies_among_commands_loses_and_doubles_no_address)
+{
+	char pid[16];
+	begin(3);
+	RUN("ctl pool create tight 198.51.100.1-198.51.100.12", 0, "created");
+	const uint32_t leader = cluster_leader(&cluster);
+	(void)text_format(pid, sizeof pid, "%d", (int)cluster.managers[leader].pid);
+	setenv("LEADER", pid, 1);
+	RUN("ask() { for n in 1 2 3; do out=$(put $1$n 'pool: tight') && echo $1$n $out; done; }; "
+	    "for c in a b c d a b c d; do ask $c & done | tee during | "
+	    "(for n in 1 2 3 4; do read line; done; kill -9 $LEADER; cat) && "
+	    "for c in d c b a; do ask $c; done > after",
+	    0, "");
+	(void)cluster_wait_exit(&cluster, leader);
+	RUN("for f in 1 3 1,3; do cut -d' ' -f$f during after | sort -u | wc -l; done | xargs", 0, "12 12 12\n");
+	RUN("ctl pool list | tr -s ' '", 0, "tight 12 12 0 0 ");
+	cluster_end(&cluster);
+}
+END_TEST
+
+static void expect_no_naming(const struct test_node *n, uint32_t n_vips)
+{
+	RUN_UNTIL(n->loop, n->store.vips.n == n_vips);
+	for (uint32_t i = 0; i < n_vips; i++)
+		ck_assert(!vip_has_naming(store_vip(&n->store, i)));
+}
+
+START_TEST(nodes_get_no_names_owners_or_labels)
+{
+	static struct test_node mux, agent;
+	uv_loop_t loop;
+	begin(1);
+	RUN("put a 'owner: k8s\\nlabels: {env: prod}'", 0, "applied");
+	uv_loop_init(&loop);
+	test_node_begin(&mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.21");
+	test_node_begin(&agent, &loop, &cluster, ROLE_AGENT, "host1", "10.0.0.101");
+	expect_no_naming(&mux, 1);
+	expect_no_naming(&agent, 1);
+	RUN("put b 'labels: {env: dev}' && ctl vip show a", 0, "env=prod", "k8s");
+	expect_no_naming(&mux, 2);
+	expect_no_naming(&agent, 2);
+	test_node_end(&mux);
+	test_node_end(&agent);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	ck_assert_int_eq(uv_loop_close(&loop), 0);
+	cluster_end(&cluster);
+}
+END_TEST
+
+#define IN_CONTEXT "unset ANANTA_MANAGERS; export XDG_CONFIG_HOME=$DIR; "
+
+START_TEST(a_word_that_is_no_address_keeps_its_exit_code_without_managers)
+{
+	begin(1);
+	RUN("ctl vip show 192.0.2.1O", 2, "is not an IP address");
+	cluster_kill(&cluster, 0, SIGKILL);
+	RUN("for w in web 192.0.2.1O 192.0.2.256 fd00:1 fd00::g web@shop; do ctl vip show $w 2>/dev/null; echo $?; done | "
+	    "xargs",
+	    0, "2 2 2 2 2 3\n");
+	RUN("mkdir ananta && printf '{\"managers\": [\"%s\"]}' ${ANANTA_MANAGERS%,} > ananta/context.json", 0, "");
+	RUN(IN_CONTEXT "ctl vip show web", 3, "while looking it up");
+	RUN(IN_CONTEXT "ctl vip show 192.0.2.1O", 2, "is not an IP address");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(a_transaction_in_parts_allocates_all_or_nothing)
 {
 	begin(1);
@@ -159,4 +227,6 @@ END_TEST
 SUITE_MAIN("cluster pools", a_name_gets_an_address_and_keeps_it, commands_take_names_and_say_what_is_wrong,
            each_owner_prunes_and_replaces_only_its_own, a_tenant_sees_and_uses_only_its_pools,
            concurrent_clients_a_new_leader_and_a_backup_agree_on_addresses,
+           a_leader_that_dies_among_commands_loses_and_doubles_no_address, nodes_get_no_names_owners_or_labels,
+           a_word_that_is_no_address_keeps_its_exit_code_without_managers,
            a_transaction_in_parts_allocates_all_or_nothing)

@@ -92,7 +92,10 @@ START_TEST(a_tenant_gets_no_resting_or_foreign_address_by_naming_it)
 	ACCEPTED(OPERATOR, deletion(addr_of("192.0.2.1")));
 	REJECTED(SHOP, named("shop", 1, "192.0.2.1"), "resting for another 60 s");
 	REJECTED(SHOP, without_pool(named("shop", 1, "192.0.2.1")), "resting");
-	REJECTED(SHOP, named("shop", 1, "198.51.100.2"), "is not in pool");
+	REJECTED(SHOP, named("shop", 1, "192.0.2.9"), "is not in pool");
+	REJECTED(SHOP, named("shop", 1, "198.51.100.2"), "198.51.100.2 is not granted");
+	ACCEPTED(OPERATOR, without_pool(named("bank", 3, "198.51.100.2")));
+	REJECTED(SHOP, named("shop", 1, "198.51.100.2"), "198.51.100.2 is not granted");
 	REJECTED(SHOP, pool_of("q", "198.51.100.2", "shop", 0), "role operator");
 	struct change heavy = named("shop", 1, ANY4);
 	heavy.vip->weight = 9;
