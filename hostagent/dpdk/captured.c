@@ -1,22 +1,40 @@
 #include "hostagent/dpdk/captured.h"
 
 #include "common/io/clock.h"
+#include "hostagent/core/path/output/egress.h"
 
 _Static_assert(CAPTURE_BURST >= AGENT_BURST, "a note for each");
 
-void captured_begin(struct captured *c, const struct agent_packet *packets, const struct rte_mbuf *const *mbufs,
-                    uint16_t n, uint16_t port)
+// A packet that a VM sends from a VIP has its DIP in no header.
+static bool is_sent_by(const struct agent *a, const struct agent_packet *p, const uint8_t dip[IP6_ADDR_BYTES])
+{
+	struct sender sender;
+	uint8_t addr[IP6_ADDR_BYTES];
+	if (a->config == NULL || p->port >= a->config->n_ports)
+		return false;
+	egress_note_senders(a, p, 1, &sender);
+	if (addr_ref_is_none(sender.dip) || agent_config_lookup_dip(a->config, sender.dip) != p->port)
+		return false;
+	addr_handles_expand(a->config->handles, sender.dip, addr);
+	return memcmp(addr, dip, sizeof addr) == 0;
+}
+
+void captured_begin(struct captured *c, const struct agent *a, const struct agent_packet *packets,
+                    const struct rte_mbuf *const *mbufs, uint16_t n, uint16_t port)
 {
 	struct capture_tap *t = c->tap;
 	if (c->cutting != 0)
 		return; // they were noted as a whole
+	const bool is_from_vms = port != CAPTURED_UPLINK && port != CAPTURED_TAP;
 	t->time_us = clock_us(CLOCK_REALTIME);
 	for (uint16_t i = 0; i < n; i++) {
 		const struct rte_mbuf *m = mbufs[i];
-		c->from[i] = port == CAPTURED_UPLINK || port == CAPTURED_TAP ? port : packets[i].port;
+		c->from[i] = is_from_vms ? packets[i].port : port;
 		const uint32_t n_wanted = capture_tap_looks_at(t);
 		const uint32_t n_bytes = m->pkt_len < n_wanted ? m->pkt_len : n_wanted;
 		capture_note(t, i, rte_pktmbuf_read(m, 0, n_bytes, capture_tap_copy(t, i)), n_bytes, m->pkt_len);
+		if (is_from_vms && (t->filter.conditions & CAPTURE_DIP) != 0 && is_sent_by(a, &packets[i], t->filter.dip))
+			t->notes[i].found |= CAPTURE_DIP;
 	}
 }
 

@@ -23,8 +23,8 @@ struct captured {
 };
 
 // Before the core has them. `port`: CAPTURED_UPLINK, CAPTURED_TAP, or one of a VM, which the packets say themselves.
-void captured_begin(struct captured *c, const struct agent_packet *packets, const struct rte_mbuf *const *mbufs,
-                    uint16_t n, uint16_t port);
+void captured_begin(struct captured *c, const struct agent *a, const struct agent_packet *packets,
+                    const struct rte_mbuf *const *mbufs, uint16_t n, uint16_t port);
 void captured_end(struct captured *c, const struct agent_packet *packets, const struct rte_mbuf *const *mbufs,
                   uint16_t n);
 

@@ -255,7 +255,7 @@ static void submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t
 		packet_begin(&packets[i], mbufs[i], is_inbound ? 0 : port);
 	const bool is_captured = l->capture.tap != NULL;
 	if (__builtin_expect(is_captured, 0))
-		captured_begin(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n, port);
+		captured_begin(&l->capture, &l->agent, packets, (const struct rte_mbuf *const *)mbufs, n, port);
 	if (is_inbound)
 		agent_inbound(&l->agent, packets, n);
 	else
@@ -384,7 +384,7 @@ static uint16_t turn_tap(struct loop *l)
 	for (uint16_t i = 0; i < n; i++)
 		packet_begin(&packets[i], mbufs[i], 0);
 	if (l->capture.tap != NULL)
-		captured_begin(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n, CAPTURED_TAP);
+		captured_begin(&l->capture, &l->agent, packets, (const struct rte_mbuf *const *)mbufs, n, CAPTURED_TAP);
 	agent_from_host(&l->agent, packets, n);
 	if (l->capture.tap != NULL)
 		captured_end(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n);
@@ -408,7 +408,7 @@ static void submit_held(struct loop *l, const struct held_frame *frames, uint16_
 		mbufs[i] = frames[i].frame;
 	}
 	if (l->capture.tap != NULL)
-		captured_begin(&l->capture, packets, mbufs, n, 0);
+		captured_begin(&l->capture, &l->agent, packets, mbufs, n, 0);
 	agent_outbound(&l->agent, packets, n);
 	if (l->capture.tap != NULL)
 		captured_end(&l->capture, packets, mbufs, n);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/io/netlink.h"
 #include "hostagent/core/probes/probe_ports.h"
 
 socklen_t probe_address_fill(union probe_address *a, const struct ip_addr *addr, uint16_t port)
@@ -30,6 +31,15 @@ struct ip_addr probe_address_ip(const union probe_address *a)
 		return ip_addr_from_v4(a->v4.sin_addr.s_addr);
 	memcpy(addr.bytes, &a->v6.sin6_addr, sizeof addr.bytes);
 	return addr;
+}
+
+int probe_choose_destination(const struct probe_what *what, struct ip_addr *ret_addr, struct error *err)
+{
+	struct netlink *nl = NULL;
+	const int code = ip_addr_is_unspecified(&what->vip) ? 0 : netlink_open(&nl, err);
+	*ret_addr = nl != NULL && netlink_is_local(nl, &what->vip) ? what->vip : what->dip;
+	netlink_close(nl);
+	return code;
 }
 
 static bool set_option(int fd, int level, int name, int value)

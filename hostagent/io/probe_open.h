@@ -24,3 +24,6 @@ int probe_open_tcp(const struct probe_what *what, const struct ip_addr *source, 
 // It is bound to a free one of core/probes/probe_ports.h, beginning at `random`.
 int probe_open_udp(const struct probe_what *what, const struct ip_addr *source, const char *device, uint32_t random,
                    struct error *err);
+
+// The VIP while this machine has it on an interface, and else the DIP: a mux could pass the probe to any backend. ERR_IO, ERR_NO_MEMORY.
+NODISCARD int probe_choose_destination(const struct probe_what *what, struct ip_addr *ret_addr, struct error *err);

@@ -167,7 +167,7 @@ static void read_datagram(struct probe_socket *s)
 		return;
 	}
 	const struct ip_addr sender = probe_address_ip(&from);
-	if (ip_addr_equal(&sender, &s->what.dip))
+	if (ip_addr_equal(&sender, &s->to))
 		(void)datagram_probe_judge(&s->datagram, &s->what, bytes, (size_t)n, objection);
 	else
 		text_format(objection, sizeof objection, "the answer comes from another address");
@@ -255,7 +255,7 @@ static const struct ip_addr *source_of(const struct probe_socket *s)
 static int begin_tcp(struct probe_socket *s, int *ret_cause, struct error *err)
 {
 	union probe_address to;
-	socklen_t n_to = probe_address_fill(&to, &s->what.dip, s->what.port);
+	socklen_t n_to = probe_address_fill(&to, &s->to, s->what.port);
 	s->stream = probe_stream_create(&s->what, s->config->tls);
 	if (s->stream == NULL)
 		return error_set(err, ERR_IO, "out of memory");
@@ -269,7 +269,7 @@ static int begin_tcp(struct probe_socket *s, int *ret_cause, struct error *err)
 static int begin_udp(struct probe_socket *s, int *ret_cause, struct error *err)
 {
 	union probe_address to;
-	socklen_t n_to = probe_address_fill(&to, &s->what.dip, s->what.port);
+	socklen_t n_to = probe_address_fill(&to, &s->to, s->what.port);
 	uint64_t random;
 	if (getrandom(&random, sizeof random, GRND_NONBLOCK) != sizeof random)
 		random = uv_hrtime();
@@ -301,6 +301,8 @@ int probe_socket_begin(struct probe_socket *s, const struct probe_socket_config 
 {
 	int cause = 0;
 	*s = (struct probe_socket){ .config = config, .fd = -1, .what = *what, .timeout_ms = timeout_ms };
+	if (probe_choose_destination(what, &s->to, err) != 0)
+		return ERR_IO;
 	int code = probe_type_is_udp(what->type) ? begin_udp(s, &cause, err) : begin_tcp(s, &cause, err);
 	if (code == 0 && cause != 0 && !is_of_the_vm(cause))
 		code = error_set(err, ERR_IO, "cannot reach the DIP: %s", strerror(cause));

@@ -42,6 +42,7 @@ struct probe_socket {
 	bool was_extended;
 	int fd;
 	struct probe_what what;
+	struct ip_addr to; // its DIP or its VIP
 	uint32_t timeout_ms;
 	uint64_t deadline_ns; // uv_hrtime
 	uv_poll_t poll;

@@ -7,7 +7,7 @@ import unittest
 
 import test_survival
 from classes import in_ci
-from harness import TOOLS, Labs, eventually, in_url, lifecycle
+from harness import TOOLS, Labs, dip, dip6, eventually, in_url, lifecycle
 
 BACKENDS = ["vm1-1", "vm1-2", "server1"]
 # kube-proxy has such rules for a Service's address, which is on no interface.
@@ -98,11 +98,25 @@ class AsIs(unittest.TestCase):
         self.assert_proxied("server1", ["client1"])
         self.assertIn("--> 10.0.0.201:80 --> back", self.lab.anantactl("check", f"{self.vips[0]}:80", node="client1").stdout)
 
+    def test_a_capture_of_a_dip_has_its_replies_and_not_those_of_its_neighbor(self):
+        lab, path = self.lab, f"{self.lab.directory}/as-is.pcapng"
+        for node, vip in itertools.product(BACKENDS[:2], self.vips):
+            lab.exec(node, "ip", "address", "add", vip, "dev", "lo")
+        self.create(BACKENDS[:2])
+        self.change(lambda endpoint: endpoint.pop("eject_after", None))
+        for vip, address in zip(self.vips, (dip("vm1-1"), dip6("vm1-1"))):
+            child = lab.spawn("mgr1", "sh", "-c", f"exec anantactl capture --dip {address} --protocol tcp --seconds 60 {path} 2>&1")
+            self.assertIn("capturing at", child.stdout.readline())
+            lab.exec("client1", "curl", "-sg", *[f"http://{in_url(vip)}/"] * 40, check=False)
+            child.send_signal(signal.SIGINT)
+            words = child.communicate(timeout=30)[0]
+            senders = lab.exec("mgr1", "tshark", "-nr", path, "-Y", "tcp.srcport == 80", "-T", "fields", "-e", "eth.src").stdout
+            self.assertEqual(set(senders.split()), {lab.mac("vm1-1")}, words)
+
     def test_a_server_holds_a_segment_vip_that_is_also_on_its_loopback_and_refusals_eject_a_vm(self):
         lab, vip = self.lab, "10.0.0.240"
         for node in ("server1", "vm1-1"):
             lab.exec(node, "ip", "address", "add", vip, "dev", "lo")
-        lab.exec("server1", "sysctl", "-qw", "net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")
         lab.serve("server1", "tcp-echo", 9501)
         self.addCleanup(lab.anantactl, "vip", "delete", vip)
         made = lab.ask("vip", "create", "near", "--address", vip, "--announce", "segment", "--port", 9501, "--to", "server1,vm1-1", "--as-is")

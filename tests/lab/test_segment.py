@@ -187,8 +187,28 @@ class SegmentFaultsTest(SegmentCase):
         self.assertEqual(len(self.held()), len(VIPS) * len(MUXES))
         self.assert_served(*VIPS)
 
+    def test_a_mux_with_two_workers_holds_vips_and_answers_for_them(self):
+        self.lab.configure("mux1", workers=2, uplink={"interface": "eth0", "driver": "af_packet"})
+        eventually(lambda: self.lab.counters("mux", "mux1").get("segment_peers") == 4, "it finds both muxes in both families")
+        for mux in MUXES - {"mux1"}:
+            self.addCleanup(self.lab.anantactl, "mux", "undrain", mux)
+            self.lab.anantactl("mux", "drain", mux, "--wait")
+        self.wait_router_follows({"mux1"})
+        self.lab.exec("router1", "ip", "neigh", "flush", "all")
+        self.assert_served(*VIPS)
+        for vip in VIPS:
+            self.assert_answers_unicast(vip)
+
+    def test_a_shared_mux_that_cannot_receive_loses_its_vips(self):
+        self.addCleanup(self.lab.exec, "fabric", "nft", "delete table bridge deaf")
+        self.lab.exec("fabric", "nft", "-f", "-", stdin="table bridge deaf {\nchain c { type filter hook forward priority 0; oifname server1 drop; }\n}\n")
+        self.wait_router_follows(MUXES - {"server1"})
+        self.assert_served(*VIPS)
+
     def test_a_unicast_solicitation_is_answered(self):
-        vip = VIPS[-1]
+        self.assert_answers_unicast(VIPS[-1])
+
+    def assert_answers_unicast(self, vip):
         entry, = json.loads(self.lab.exec("router1", "ip", "-j", "neigh", "show", vip).stdout)
         self.lab.exec("router1", "ip", "neigh", "change", vip, "dev", entry["dev"], "lladdr", entry["lladdr"], "nud", "probe")
         eventually(lambda: "REACHABLE" in self.lab.exec("router1", "ip", "neigh", "show", vip).stdout, "the holder answers")

@@ -24,13 +24,23 @@ struct plan {
 
 // ---- Wishes ----
 
-static struct wish make_wish(const struct vip_config *vip, const struct endpoint *e, const struct endpoint_dip *d)
+static bool is_at_service_port(const struct endpoint *e, uint16_t port)
 {
-	return (struct wish){
+	return port == e->port || (port > e->port && port <= e->last_port);
+}
+
+static struct wish make_wish(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
+                             const struct endpoint_dip *d)
+{
+	struct wish w = {
 		.what = probe_what_of(&e->probe, d),
 		.endpoint = { .dip = d->dip, .vip = vip->vip, .protocol = e->protocol, .port = e->port },
 		.probe = &e->probe,
 	};
+	w.what.is_machine = dip_info_is_machine(store_lookup_dip(store, &d->dip));
+	if (w.what.is_machine && e->as_is && is_at_service_port(e, w.what.port))
+		w.what.vip = vip->vip;
+	return w;
 }
 
 // Counts them, and writes them where wishes is not NULL.
@@ -44,10 +54,8 @@ static uint32_t list_wishes(const struct store *store, const char *host, struct 
 			for (uint32_t d = 0; e->probe.type != PROBE_NONE && d < e->n_dips; d++) {
 				if (!agent_config_dip_is_local(store, host, &e->dips[d].dip))
 					continue;
-				if (wishes != NULL) {
-					wishes[n] = make_wish(vip, e, &e->dips[d]);
-					wishes[n].what.is_machine = dip_info_is_machine(store_lookup_dip(store, &e->dips[d].dip));
-				}
+				if (wishes != NULL)
+					wishes[n] = make_wish(store, vip, e, &e->dips[d]);
 				n++;
 			}
 		}

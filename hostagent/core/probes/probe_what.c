@@ -39,6 +39,7 @@ int probe_what_compare(const struct probe_what *a, const struct probe_what *b)
 		                             { a->expect_data, b->expect_data },
 		                             { a->name, b->name },
 		                             { a->service, b->service } };
+	order = ip_addr_compare(&a->vip, &b->vip);
 	for (size_t i = 0; order == 0 && i < sizeof texts / sizeof *texts; i++)
 		order = strcmp(texts[i][0], texts[i][1]);
 	return order;

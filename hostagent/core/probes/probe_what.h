@@ -10,6 +10,7 @@
 struct probe_what {
 	struct ip_addr dip;
 	bool is_machine; // the DIP is this host's own address, so the probe stays in the kernel
+	struct ip_addr vip; // of an as_is endpoint: the probe goes there while the machine has that address; else all 0
 	enum probe_type type;
 	uint16_t port;
 	uint16_t expect_min;

@@ -24,6 +24,8 @@ void probes_fini(struct probes *p)
 static uint64_t hash_what(const struct probes *p, const struct probe_what *what)
 {
 	uint64_t h = hash_bytes(&what->dip, sizeof what->dip, p->seed);
+	if (!ip_addr_is_unspecified(&what->vip))
+		h = hash_bytes(&what->vip, sizeof what->vip, h);
 	const char *const texts[] = { what->send, what->expect_data, what->name, what->service };
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
 		if (texts[i][0] != '\0')

@@ -45,7 +45,7 @@ static json_t *endpoints_of(const struct vip_line *line)
 	return json_object_get(line->document, "endpoints");
 }
 
-// Probes go to the DIP, where a server that listens on the VIP may not answer. Its clients' connections show its health instead.
+// Probes of a VM or of kube-proxy go to the DIP, where an as_is service may not answer. Its clients' connections show its health instead.
 static void set_default_check(json_t *endpoint, bool as_is)
 {
 	if (as_is)

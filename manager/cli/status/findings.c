@@ -27,8 +27,7 @@ static const struct finding_kind findings_kinds[] = {
 	{ "vip-unannounced", FAIL, SUBJECT_VIPS,
 	  "use \"announce\": \"segment\" inside the muxes' subnet, and BGP outside it: docs/guides/segment.md" },
 	{ "vip-conflict", FAIL, SUBJECT_ADDRESSES,
-	  "give the VIP or that machine another address. A server with the VIP on lo needs arp_ignore=1 and "
-	  "arp_announce=2" },
+	  "give the VIP or that machine another address. Only the servers of an as_is endpoint may have its VIP on lo" },
 	{ "endpoint-down", FAIL, SUBJECT_VIPS,
 	  "attach the DIPs with `anantactl host attach`, or repair what their probes find" },
 	{ "vip-withdrawn", FAIL, SUBJECT_VIPS, "repair or add a DIP, and the muxes announce the VIP again" },

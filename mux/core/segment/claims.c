@@ -53,8 +53,10 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 		if (claim->edition == 0 || claim->edition < e->recount_from)
 			continue;
 		const enum hold hold = election_hold(e, claim->hash, claim->edition);
-		if (hold != claim->hold)
+		if (hold != claim->hold) {
 			claim->is_urgent = hold == HOLD_FULL;
+			claim->owes_assertion = false;
+		}
 		if (hold != claim->hold || e->doubts_caches)
 			begin_series(claim);
 		claim->hold = (uint8_t)hold;
@@ -74,6 +76,12 @@ uint32_t claims_count_held(const struct claims *c)
 
 // ---- foreign machines ----
 
+// A single answer may come from an as_is server whose agent has learned of the VIP a moment after us.
+static uint32_t reprobe_us(const struct claim *claim)
+{
+	return claim->is_conflict ? CLAIM_REPROBE_US : CLAIM_TRIAL_US;
+}
+
 void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now)
 {
 	struct claim *claim = &c->items[slot];
@@ -82,7 +90,7 @@ void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, s
 	claim->foreign = *mac;
 	claim->n_unanswered = 0;
 	claim->is_yielded |= mono_is_before(now, claim->trial_ends);
-	claim->probe_at = earlier(claim->probe_at, mono_add_us(now, CLAIM_REPROBE_US));
+	claim->probe_at = earlier(claim->probe_at, mono_add_us(now, reprobe_us(claim)));
 	c->due = earlier(c->due, claim->probe_at);
 }
 
@@ -92,10 +100,32 @@ static void end_conflict(struct claim *claim)
 	begin_series(claim);
 }
 
+// ---- other muxes ----
+
+void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool is_rival, struct mono_time now)
+{
+	struct claim *claim = &c->items[slot];
+	if (frame == CLAIM_ASSERTION && claim->is_yielded) {
+		claim->is_yielded = false;
+		begin_series(claim);
+		c->due = now;
+	}
+	if (frame == CLAIM_PROBE || claim->is_yielded || mono_is_before(now, claim->trial_ends))
+		return;
+	claim->is_established |= frame != CLAIM_YIELDED_PROBE;
+	if (frame == CLAIM_ANNOUNCEMENT ? is_rival && claim->hold == HOLD_FULL
+	                                : frame == CLAIM_YIELDED_PROBE && claim->is_established) {
+		claim->owes_assertion = true;
+		c->due = earlier(c->due, mono_add_us(now, CLAIM_PAUSE_US));
+	}
+}
+
 // ---- the schedule ----
 
 static struct mono_time announcement_due(const struct claim *claim)
 {
+	if (claim->owes_assertion)
+		return mono_from_us(0);
 	return claim->hold == HOLD_FULL && !claim->is_yielded ? later(claim->announce_at, claim->trial_ends) : never;
 }
 
@@ -107,11 +137,16 @@ static struct mono_time probe_due(const struct claim *claim)
 
 static struct claim_action announce(struct claim *claim, struct mono_time now)
 {
+	if (claim->owes_assertion) {
+		claim->owes_assertion = false;
+		return (struct claim_action){ claim->vip, CLAIM_ASSERTION };
+	}
+	claim->is_established = true;
 	claim->announce_at = mono_add_us(now, pauses_us[claim->n_announced]);
 	if (claim->n_announced < LAST_PAUSE)
 		claim->n_announced++;
 	claim->is_urgent = false;
-	return (struct claim_action){ .vip = claim->vip };
+	return (struct claim_action){ claim->vip, CLAIM_ANNOUNCEMENT };
 }
 
 static struct claim_action probe(struct claim *claim, struct mono_time now)
@@ -119,8 +154,8 @@ static struct claim_action probe(struct claim *claim, struct mono_time now)
 	if (claim->has_foreign && ++claim->n_unanswered > CLAIM_UNANSWERED_MAX)
 		end_conflict(claim);
 	claim->trial_ends = earlier(claim->trial_ends, mono_add_us(now, CLAIM_TRIAL_US));
-	claim->probe_at = mono_add_us(now, claim->has_foreign ? CLAIM_REPROBE_US : CLAIM_REFRESH_US);
-	return (struct claim_action){ .vip = claim->vip, .is_probe = true };
+	claim->probe_at = mono_add_us(now, claim->has_foreign ? reprobe_us(claim) : CLAIM_REFRESH_US);
+	return (struct claim_action){ claim->vip, claim->is_yielded ? CLAIM_YIELDED_PROBE : CLAIM_PROBE };
 }
 
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max)

@@ -6,6 +6,9 @@
 //
 // Probes follow RFC 5227 and RFC 4862. A VIP on trial is answered for, so that its first client does not wait. A foreign machine that appears later is
 // only reported: it must not take a service down. Frames are paced, and the first announcement after a takeover goes before all others.
+//
+// A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the neighbors back from a mux
+// that cannot receive. It also tells a mux that has yielded after its restart that the VIP was ours first.
 // Pure; one owner. Memory: 72 bytes a slot (mux/core/tables/vip_slots.h).
 #pragma once
 
@@ -32,8 +35,10 @@ struct claim {
 	bool has_foreign;
 	bool is_conflict; // the foreign machine has answered a later probe, so it is worth a report
 	uint8_t n_unanswered; // probes since it was heard
-	bool is_yielded;
-	bool is_urgent;
+	bool is_yielded : 1;
+	bool is_urgent : 1;
+	bool is_established : 1; // a mux has announced it
+	bool owes_assertion : 1;
 	uint8_t hold; // enum hold
 	uint8_t n_announced; // of the present series
 };
@@ -48,9 +53,11 @@ struct claims {
 	struct claim items[VIP_SLOTS_MAX];
 };
 
+enum claim_frame { CLAIM_ANNOUNCEMENT, CLAIM_ASSERTION, CLAIM_PROBE, CLAIM_YIELDED_PROBE };
+
 struct claim_action {
 	struct ip_addr vip;
-	bool is_probe; // else an announcement
+	enum claim_frame frame;
 };
 
 // `c` is all 0.
@@ -64,6 +71,9 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now);
 
 // A machine that is not known as a mux uses the VIP.
 void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now);
+
+// Another mux has sent this frame. `is_rival`: it may not hear us, and we want to keep our VIPs.
+void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool is_rival, struct mono_time now);
 
 // Fills in the actions that are due, and returns their number.
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max);

@@ -76,6 +76,14 @@ bool election_knows_mac(const struct election *e, const struct mac *mac)
 	return false;
 }
 
+bool election_is_heard_by(const struct election *e, const struct mac *mac, struct mono_time now)
+{
+	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++)
+		if (p->is_alive && memcmp(&p->mac, mac, sizeof *mac) == 0)
+			return e->stamp_base + now.us - p->last.echo < ELECTION_DEAD_US;
+	return false;
+}
+
 uint32_t election_count_alive(const struct election *e)
 {
 	uint32_t n = 0;

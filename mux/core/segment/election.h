@@ -70,6 +70,7 @@ void election_init(struct election *e, const struct ip_addr *addr, uint64_t rand
 void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_t n, struct mono_time now);
 struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr); // NULL: it is no peer
 bool election_knows_mac(const struct election *e, const struct mac *mac);
+bool election_is_heard_by(const struct election *e, const struct mac *mac, struct mono_time now);
 uint32_t election_count_alive(const struct election *e);
 
 void election_set_level(struct election *e, enum hello_level level);

@@ -7,6 +7,8 @@
 #include "common/packet/nd.h"
 
 #define FLOW_LABEL_MASK 0xfffffu
+#define MARK_FRAME_MASK 3u // these bits of a mark hold an enum claim_frame
+#define UNREMARKABLE CLAIM_PROBE // marks answers and other frames that no mux acts on
 #define SHORTEST_FRAME_BYTES 60
 #define RESOLVE_US 1000000 // between requests for the MAC of a peer that is not alive
 
@@ -67,24 +69,26 @@ bool segment_holds(const struct segment *s, const struct ip_addr *vip)
 // ---- the mark ----
 
 // Muxes mark their ARP and ND where neighbors do not look: in the padding, and in the flow label. A mux that has had no hello from another one would
-// otherwise take it for a foreign machine, and yield. The mark is no secret, since a forger only hides its own conflict.
+// otherwise take it for a foreign machine, and yield. The mark is no secret, since a forger can take any address by ARP anyway.
 static uint32_t mark_of(const struct segment *s, const struct mac *mac)
 {
-	return (uint32_t)(hash_bytes(mac, sizeof *mac, s->cluster_id) & FLOW_LABEL_MASK) | 1;
+	return (uint32_t)(hash_bytes(mac, sizeof *mac, s->cluster_id) & FLOW_LABEL_MASK & ~MARK_FRAME_MASK) |
+	       (MARK_FRAME_MASK + 1);
 }
 
-static bool send_marked(struct segment *s, const uint8_t *frame, uint32_t len)
+static bool send_marked(struct segment *s, const uint8_t *frame, uint32_t len, enum claim_frame kind)
 {
 	uint8_t marked[ND_FRAME_BYTES_MAX] = { 0 };
 	uint8_t *at = marked + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES);
 	memcpy(marked, frame, len);
-	store32(at, load32(at) | be32_from(mark_of(s, &s->config.mac)));
+	store32(at, load32(at) | be32_from(mark_of(s, &s->config.mac) | kind));
 	return segment_ring_put(s->config.out, marked, len > SHORTEST_FRAME_BYTES ? len : SHORTEST_FRAME_BYTES);
 }
 
 struct sender {
 	struct mac mac;
 	bool is_mux;
+	enum claim_frame frame;
 };
 
 static struct sender sender_of(const struct segment *s, const uint8_t *frame, uint32_t len, const struct mac *mac)
@@ -92,7 +96,8 @@ static struct sender sender_of(const struct segment *s, const uint8_t *frame, ui
 	const uint32_t word =
 		len >= SHORTEST_FRAME_BYTES ? be32_to(load32(frame + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES))) : 0;
 	const bool is_known = memcmp(mac, &s->config.mac, sizeof *mac) == 0 || election_knows_mac(&s->election, mac);
-	return (struct sender){ .mac = *mac, .is_mux = is_known || (word & FLOW_LABEL_MASK) == mark_of(s, mac) };
+	const bool is_marked = (word & FLOW_LABEL_MASK & ~MARK_FRAME_MASK) == mark_of(s, mac);
+	return (struct sender){ *mac, is_known || is_marked, is_marked ? word & MARK_FRAME_MASK : UNREMARKABLE };
 }
 
 // ---- receiving ----
@@ -118,6 +123,15 @@ static void note_owner(struct segment *s, const struct ip_addr *addr, const stru
 	peer->has_mac = true;
 }
 
+static void note_mux(struct segment *s, const struct ip_addr *vip, const struct sender *from, struct mono_time now)
+{
+	const struct election *e = &s->election;
+	const uint32_t slot = from->frame == UNREMARKABLE ? VIP_SLOT_NONE : slot_of(s, vip);
+	if (slot != VIP_SLOT_NONE && e->level != HELLO_OUT && memcmp(&from->mac, &s->config.mac, sizeof from->mac) != 0)
+		claims_on_mux(&s->claims, slot, from->frame,
+		              e->level == HELLO_SERVING && !election_is_heard_by(e, &from->mac, now), now);
+}
+
 static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)
 {
 	struct arp_info arp;
@@ -128,12 +142,13 @@ static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct
 	const struct ip_addr target = ip_addr_from_v4(arp.target_ip);
 	const struct sender from = sender_of(s, frame, len, &arp.sender_mac);
 	note_owner(s, &sender, &from, now);
+	note_mux(s, &target, &from, now);
 	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || !segment_holds(s, &target) ||
 	    (arp.sender_ip == 0 && !defends(s, &target, &from, now)))
 		return;
 	memcpy(reply, frame, sizeof reply);
 	arp_write_reply(reply, &s->config.mac);
-	s->counters.answers += send_marked(s, reply, sizeof reply);
+	s->counters.answers += send_marked(s, reply, sizeof reply, UNREMARKABLE);
 }
 
 static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *p, struct mono_time now)
@@ -146,13 +161,14 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 	const struct mac *mac = nd.has_mac ? &nd.mac : &((const struct eth_header *)frame)->src;
 	const struct sender from = sender_of(s, frame, ETH_BYTES + p->l3_bytes, mac);
 	memcpy(target.bytes, nd.target, sizeof target.bytes);
+	note_mux(s, &target, &from, now);
 	if (nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT)
 		note_owner(s, &target, &from, now);
 	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || !segment_holds(s, &target) ||
 	    (ip6_is_unspecified(nd.src) && !defends(s, &target, &from, now)))
 		return;
 	nd_write_advertisement(reply, &s->config.mac, &nd, mac, ND_HOST, false);
-	s->counters.answers += send_marked(s, reply, sizeof reply);
+	s->counters.answers += send_marked(s, reply, sizeof reply, UNREMARKABLE);
 }
 
 static void on_hello(struct segment *s, const uint8_t *frame, const struct parsed *p, struct mono_time now)
@@ -188,7 +204,7 @@ void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, str
 // ---- sending ----
 
 // Asks who has the target. Without a sender, that is a probe.
-static void ask(struct segment *s, const struct ip_addr *sender, const struct ip_addr *target)
+static void ask(struct segment *s, const struct ip_addr *sender, const struct ip_addr *target, enum claim_frame kind)
 {
 	uint8_t frame[ND_FRAME_BYTES_MAX];
 	uint32_t len = ARP_FRAME_BYTES;
@@ -202,22 +218,22 @@ static void ask(struct segment *s, const struct ip_addr *sender, const struct ip
 		nd_write_probe(frame, &s->config.mac, target->bytes);
 		len = ND_PROBE_BYTES;
 	}
-	(void)send_marked(s, frame, len);
+	(void)send_marked(s, frame, len, kind);
 }
 
 // RFC 5227 section 2.3, RFC 4861 section 7.2.6
-static void announce(struct segment *s, const struct ip_addr *vip)
+static void announce(struct segment *s, const struct ip_addr *vip, enum claim_frame kind)
 {
 	uint8_t frame[ND_ADVERTISEMENT_BYTES];
 	struct nd_info of_nobody = { 0 };
 	s->counters.announcements++;
 	if (is_ip4(s)) {
-		ask(s, vip, vip);
+		ask(s, vip, vip, kind);
 		return;
 	}
 	memcpy(of_nobody.target, vip->bytes, sizeof of_nobody.target);
 	nd_write_advertisement(frame, &s->config.mac, &of_nobody, &s->config.mac, ND_HOST, false);
-	(void)send_marked(s, frame, sizeof frame);
+	(void)send_marked(s, frame, sizeof frame, kind);
 }
 
 static void greet(struct segment *s, struct election_peer *peer, struct mono_time now)
@@ -228,7 +244,7 @@ static void greet(struct segment *s, struct election_peer *peer, struct mono_tim
 	h.mac = s->config.mac;
 	if (next_hop == NULL && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
 		peer->resolve_at = mono_add_us(now, RESOLVE_US);
-		ask(s, &s->election.addr, &peer->addr);
+		ask(s, &s->election.addr, &peer->addr, UNREMARKABLE);
 	}
 	if (s->keys.signing.id == 0 || (next_hop == NULL && !peer->has_mac))
 		return;
@@ -251,10 +267,10 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 	const uint32_t room = segment_ring_room(s->config.out);
 	const uint32_t n = claims_step(&s->claims, now, actions, room < CLAIM_BURST ? room : CLAIM_BURST);
 	for (uint32_t i = 0; i < n; i++) {
-		if (actions[i].is_probe)
-			ask(s, NULL, &actions[i].vip);
+		if (actions[i].frame == CLAIM_PROBE || actions[i].frame == CLAIM_YIELDED_PROBE)
+			ask(s, NULL, &actions[i].vip, actions[i].frame);
 		else
-			announce(s, &actions[i].vip);
+			announce(s, &actions[i].vip, actions[i].frame);
 	}
 	const struct mono_time due = election_due(e);
 	return mono_is_before(due, s->claims.due) ? due : s->claims.due;

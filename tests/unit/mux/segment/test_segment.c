@@ -210,6 +210,70 @@ START_TEST(a_mux_that_starts_takes_no_unknown_mux_for_a_foreign_machine)
 }
 END_TEST
 
+START_TEST(a_latecomer_takes_no_vip_away_while_the_muxes_restart_in_turn)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = settled(is_ip6, 2);
+		l->has_squatter = true;
+		for (uint32_t i = 0; i < 4; i++) {
+			lan_start(l, i % 2);
+			lan_run(l, 300);
+			ck_assert_uint_eq(lan_ask(l, 0, false), 1);
+			lan_run(l, 2000);
+			ck_assert(lan_is_settled(l));
+		}
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(all_muxes_leave_an_address_in_use_alone_but_a_single_answer_delays_them_briefly)
+{
+	for (int stays = 0; stays < 2; stays++) {
+		struct lan *l = lan_create(false, 3, 1, 1);
+		l->has_squatter = true;
+		lan_run(l, 50);
+		l->has_squatter = stays;
+		lan_run(l, stays ? 5000 : 850);
+		ck_assert(stays ? l->cache[0] == -1 && lan_holders(l, 0) == 0 : lan_is_settled(l));
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(a_mux_that_cannot_receive_keeps_no_neighbor)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = settled(is_ip6, 3);
+		uint32_t lost_ms = 0;
+		l->loss_percent[1][0] = l->loss_percent[2][0] = 100;
+		lan_run(l, 700);
+		for (uint32_t ms = 0; ms < 70000; ms++) {
+			if (ms == 5000)
+				lan_start(l, 0); // it cannot resolve its peers, so even its hellos end
+			lan_run(l, 1);
+			lost_ms = memchr(l->cache, 0, N_VIPS) != NULL ? lost_ms + 1 : 0;
+			if (lost_ms > 45)
+				ck_abort_msg("at %u ms", ms);
+		}
+		lan_destroy(l);
+	}
+}
+END_TEST
+
+START_TEST(muxes_that_refuse_each_others_hellos_do_not_answer_each_other_for_ever)
+{
+	struct lan *l = settled(false, 2);
+	l->muxes[0].store.keys = cluster_keys_begin((struct cluster_key[]){ { .bytes = "third" }, { .bytes = "fourth" } });
+	lan_commit(l, 0);
+	lan_run(l, 3000);
+	const uint64_t n = count_announcements(l);
+	lan_run(l, 60000);
+	ck_assert_uint_eq(count_announcements(l), n + 4 * N_VIPS);
+	lan_destroy(l);
+}
+END_TEST
+
 START_TEST(a_mux_without_vips_in_its_subnet_sends_nothing)
 {
 	static const char *const outside[] = { "10.1.0.5", "10.0.0.0", "10.0.255.255", "2001:db8::5" };
@@ -275,5 +339,9 @@ SUITE_MAIN("segment", the_most_muxes_agree_on_one_holder, a_mux_that_starts_take
            muxes_one_step_of_the_keys_apart_agree_and_others_hold_everything,
            a_hello_that_is_changed_or_meant_for_another_mux_is_refused,
            an_address_in_use_is_left_alone_but_a_latecomer_takes_no_vip_away,
+           a_latecomer_takes_no_vip_away_while_the_muxes_restart_in_turn,
+           all_muxes_leave_an_address_in_use_alone_but_a_single_answer_delays_them_briefly,
+           a_mux_that_cannot_receive_keeps_no_neighbor,
+           muxes_that_refuse_each_others_hellos_do_not_answer_each_other_for_ever,
            a_mux_without_vips_in_its_subnet_sends_nothing,
            the_most_vips_are_announced_at_a_pace_and_those_that_moved_come_first)
