@@ -63,6 +63,7 @@ class Advice(DoctorTest):
         self.lab.configure("host2", "agent", gateways=["10.0.0.99"])
         text = self.doctor("FAIL  gateways +host host2: gateway 10.0.0.99")
         self.assertNotRegex(text, FOR_THE_DEAD)
+        self.assertEqual(self.local("host2").count("10.0.0.99"), 1)
 
     def test_a_manager_names_the_address_on_which_it_cannot_listen(self):
         self.assertNotIn("listen", self.program("mgr1", self.path("mgr1"), "--check-config"))

@@ -96,6 +96,17 @@ class SiteCommands(unittest.TestCase):
         self.fails(server, ["reset", "--yes"], 1, "mux.json was not made by")
         self.assertEqual(files(server), sorted([*before, "/etc/ananta/mux.json"]))
 
+    def test_the_usual_mistakes_with_a_vip_get_their_cause(self):
+        server = self.first
+        server.anantactl("init", "--pool", POOL)
+        create = ["vip", "create", "--port", "80", "--to", "server1:8081"]
+        self.fails(server, [*create, "closed"], 0, "not only on 127.0.0.1")
+        self.assertIn("not only on 127.0.0.1", server.anantactl("doctor", check=False).stdout)
+        self.assertRegex(server.anantactl("check", "closed:80", check=False).stdout, "--> segment -->.*\nFAIL  the server refuses")
+        self.fails(server, [*create, "used", "--address", self.segment.client.address], 3, f"{self.segment.client.mac} had this address first")
+        self.fails(server, [*create, "far", "--address", "203.0.113.9"], 3, "no mux can announce 203.0.113.9")
+        self.assertIn("bpf", server.run("sh", "-c", "cd /tmp; anantactl report r.tar; tar xOf r.tar --wildcards '*/ingress.txt'").stdout)
+
     def test_commands_that_are_killed_at_each_step_finish_and_leave_nothing(self):
         first, second = self.first, self.segment.add_server()
         before = [(files(server), kernel_state(server.namespace)) for server in (first, second)]
@@ -138,7 +149,7 @@ class SiteCommands(unittest.TestCase):
         join = invitation(first, "--roles", "mux,agent", "--uses", "1")
         self.fails(second, [*join, "--name", "server1"], 1, "server1")
         self.fails(second, [*join, "--roles", "manager"], 1, "manager")
-        self.fails(second, ["join", self.segment.client.address, *join[2:]], 3, self.segment.client.address)
+        self.fails(second, ["join", self.segment.client.address, *join[2:]], 3, f"firewall opens the port: {self.segment.client.address}")
         self.assertEqual(files(second), before)
         second.anantactl("join", "server1", "--token-file", "-", stdin=f"{join[3]}\n")
         self.fails(second, ["status"], 2, "Run the command on a manager (192.0.2.11:7400)")

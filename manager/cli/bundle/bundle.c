@@ -47,6 +47,7 @@ static const struct part leader_parts[] = {
 	{ "cluster/settings.json", { SELF, "settings", "show", "-o", "json" } },
 	{ "cluster/muxes.json", { SELF, "mux", "list", "-o", "json" } },
 	{ "cluster/hosts.txt", { SELF, "host", "list" } },
+	{ "cluster/pools.txt", { SELF, "pool", "list" } },
 	{ "cluster/vips.txt", { SELF, "vip", "list" } },
 	{ "cluster/configuration.json", { SELF, "export" } },
 	{ "cluster/dips.txt", { SELF, "dip", "list" } },
@@ -180,6 +181,10 @@ static void collect_program(struct bundle *b, const struct config_file *c, uint3
 	const char *uplink = json_string_value(json_object_get(json_object_get(c->root, "uplink"), "interface"));
 	if (uplink != NULL)
 		collect_in(b, dir, (struct part){ "driver.txt", { "ethtool", "--driver", uplink } });
+	if (uplink != NULL && json_is_true(json_object_get(json_object_get(c->root, "uplink"), "shared"))) {
+		collect_in(b, dir, (struct part){ "ingress.txt", { "tc", "filter", "show", "dev", uplink, "ingress" } });
+		collect_in(b, dir, (struct part){ "egress.txt", { "tc", "filter", "show", "dev", uplink, "egress" } });
+	}
 	if (json_object_get(c->root, "bgp") == NULL)
 		return;
 	const char *control = bgp_path(c->root, "control", "/run/bird/bird.ctl");

@@ -32,6 +32,7 @@ struct check_connection {
 	char mux[NAME_BYTES];
 	char host[NAME_BYTES];
 	struct ip_addr dip;
+	bool is_server; // the DIP is a machine's own address. If it is not known: one of the VIP's DIPs is
 	char drop[EXPLAIN_WORD_BYTES]; // why a node dropped or refused a packet of it; "": none did
 	enum check_stage drop_stage;
 	bool is_predicted; // the node says that it drops such packets, but none was captured
@@ -48,6 +49,7 @@ struct check {
 	struct check_connection connections[CHECK_COUNT_MAX];
 	// All 0 without the managers:
 	const struct vip_config *config;
+	bool is_on_segment;
 	bool is_withdrawn; // by "when_all_down"
 	bool is_blackholed; // at all muxes
 	bool is_diverted;

@@ -88,9 +88,12 @@ static void print_path(const struct check *c, const struct check_path *p, FILE *
 {
 	char dip[IP_ENDPOINT_TEXT_BYTES];
 	const struct check_connection *k = p->first;
-	const char *names[CHECK_STAGES] = {
-		[CHECK_MUX] = mux_of(p), [CHECK_HOST] = host_of(p), [CHECK_VM] = format_dip(c, p, dip)
-	};
+	const char *names[CHECK_STAGES] = { [CHECK_ROUTER] = c->is_on_segment ? "segment" : NULL,
+		                                [CHECK_MUX] = mux_of(p),
+		                                [CHECK_HOST] = host_of(p),
+		                                [CHECK_VM] = format_dip(c, p, dip) };
+	if (names[CHECK_VM] == NULL)
+		names[CHECK_VM] = k->is_server ? "server" : "VM";
 	const char *outcome = outcome_names[k->outcome];
 	if (k->outcome == CHECK_CONNECTED && p->cause != NULL)
 		outcome = "throttled";
@@ -101,10 +104,7 @@ static void print_path(const struct check *c, const struct check_path *p, FILE *
 		const bool is_unknown = p->cause != NULL && p->stage == CHECK_STAGES && stage > k->reached;
 		const char *arrow = is_unknown ? "-?-" : stage < p->stage ? "-->" : stage == p->stage ? "--X" : "...";
 		if (stage != CHECK_MUX || c->config == NULL || !c->config->vm.is_direct)
-			fprintf(out, " %s %s", arrow,
-			        names[stage] != NULL ? names[stage]
-			        : stage == CHECK_VM  ? "VM"
-			                             : stage_names[stage]);
+			fprintf(out, " %s %s", arrow, names[stage] != NULL ? names[stage] : stage_names[stage]);
 	}
 	if (k->outcome == CHECK_CONNECTED)
 		fprintf(out, "  (within %.1f ms)", (double)p->slowest_us / 1000);

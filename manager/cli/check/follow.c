@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
+#include "common/model/objects/machine.h"
 #include "manager/cli/check/dialer.h"
 #include "manager/cli/check/evidence.h"
 #include "manager/cli/views/explain_trace.h"
@@ -147,6 +148,7 @@ static void note_routes(const struct cli *cli, struct check *c)
 {
 	const struct store_mark *blackhole = store_lookup_vip_mark(&cli->state, OBJECT_VIP_BLACKHOLE, &c->config->vip);
 	c->is_blackholed = blackhole != NULL && blackhole->info.mux[0] == '\0';
+	c->is_on_segment = store_is_on_segment(&cli->state, c->config);
 	c->is_withdrawn = generations_is_withdrawn(&cli->state, c->config);
 	c->is_diverted = store_lookup_vip_mark(&cli->state, OBJECT_VIP_DIVERT, &c->config->vip) != NULL;
 	c->is_unannounced = cli->nodes.n > 0 && !c->config->vm.is_direct;
@@ -173,6 +175,17 @@ static void replace_vias(const struct store *state, struct check *c)
 	}
 }
 
+static void note_servers(const struct store *state, struct check *c)
+{
+	bool has_servers = false;
+	for (uint32_t i = 0; i < state->dips.n; i++)
+		has_servers |= dip_info_is_machine(store_dip(state, i));
+	for (struct check_connection *k = c->connections; k < c->connections + c->n; k++) {
+		const struct dip_info *dip = store_lookup_dip(state, &k->dip);
+		k->is_server = dip != NULL ? dip_info_is_machine(dip) : has_servers;
+	}
+}
+
 void check_follow(struct cli *cli, struct check *c, const struct ip_addr *client)
 {
 	struct dialer dialer;
@@ -195,4 +208,5 @@ void check_follow(struct cli *cli, struct check *c, const struct ip_addr *client
 	if (cli->nodes.n > 0)
 		explain_all(cli, c, ip_addr_is_unspecified(client) ? &c->local : client);
 	replace_vias(&cli->state, c);
+	note_servers(&cli->state, c);
 }

@@ -69,7 +69,7 @@ static const struct check_cause limit = {
 };
 static const struct check_cause egress_limit = {
 	"egress-limit",
-	"the DIP's egress limit drops the VM's replies",
+	"the DIP's egress limit drops its replies",
 	"Raise it with `anantactl dip set DIP --egress-pps N` or `--egress-bps N`.",
 };
 static const struct check_cause security_group = {
@@ -99,17 +99,18 @@ static const struct check_cause vm_silent = {
 };
 static const struct check_cause udp_unanswered = {
 	"udp-unanswered",
-	"the datagrams were delivered to the VM, which neither answered nor refused them",
+	"the datagrams were delivered to the DIP, which neither answered nor refused them",
 	"The way in works. Many UDP services ignore unknown requests, so test the way back with a real client.",
 };
 static const struct check_cause no_way_back = {
 	"no-way-back",
-	"the VM answered and the host sent the reply, but it did not arrive",
-	"Replies leave the host with the VIP as their source. Check the routers' source filters (uRPF, ACLs).",
+	"the DIP answered and the host sent the reply, but it did not arrive",
+	"Replies leave the host with the VIP as their source. Check the network's source filters (uRPF, ACLs, port "
+	"security).",
 };
 static const struct check_cause refused = {
 	"refused",
-	"the connections were refused, most likely by a VM on whose port nothing listens",
+	"the connections were refused, most likely by a DIP on whose port nothing listens",
 	"Check the DIPs' ports with `anantactl vip show VIP`. A firewall on the way can also refuse connections.",
 };
 static const struct check_cause unknown = {
@@ -117,6 +118,36 @@ static const struct check_cause unknown = {
 	"the connections failed, and could not be followed through the cluster",
 	"Following them needs a complete capture; the note below says what prevented it.",
 };
+
+// The same causes, in the words of another kind of site.
+#define SEGMENT_ADVICE \
+	"Check that the switches let the muxes answer ARP and ND for the VIP, and that this machine reaches its subnet."
+
+static const struct check_cause on_segment[] = {
+	{ "not-announced", "no mux answers ARP or ND for the VIP",
+	  "Another machine may have the address, or it is outside the muxes' subnet. `anantactl status` says why." },
+	{ "route-not-accepted", "no packet reached a mux, and the muxes have never counted one for this VIP",
+	  SEGMENT_ADVICE },
+	{ "route-lost", "no packet reached the cluster", SEGMENT_ADVICE },
+	{ 0 },
+};
+static const struct check_cause at_server[] = {
+	{ "port-closed", "the server refuses the connection",
+	  "Run `ss -lntu` there: the service must listen on that port, and not only on 127.0.0.1. A firewall can also "
+	  "refuse." },
+	{ "vm-silent", "the packets were delivered to the server, which did not answer",
+	  "Open that port in the server's firewall, on all interfaces. `anantactl doctor --local` there checks its "
+	  "routes." },
+	{ 0 },
+};
+
+static const struct check_cause *reword(const struct check_cause *cause, const struct check_cause *others)
+{
+	for (; cause != NULL && others->word != NULL; others++)
+		if (strcmp(others->word, cause->word) == 0)
+			return others;
+	return cause;
+}
 
 static struct check_path fail(enum check_stage stage, const struct check_cause *cause)
 {
@@ -223,6 +254,10 @@ void check_judge(const struct check *c, struct check_verdict *ret_verdict)
 		const struct check_connection *k = &c->connections[i];
 		struct check_path *next = &v->paths[v->n_paths];
 		*next = judge_connection(c, k, is_any_seen);
+		if (c->is_on_segment)
+			next->cause = reword(next->cause, on_segment);
+		if (k->is_server)
+			next->cause = reword(next->cause, at_server);
 		next->first = k;
 		next->has_one_mux = true;
 		struct check_path *p = v->paths;

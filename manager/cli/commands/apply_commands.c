@@ -247,6 +247,8 @@ static enum status compare(struct apply *a)
 		code = config_fetch_pools(a->cli->client, &a->diff.changes, &a->state, &err);
 	if (code == 0)
 		code = check_deletions(a, &err);
+	if (code == 0 && a->set.has_settings)
+		code = unannounced_check_settings(a->cli->client, &a->state.settings, &a->set.settings, &err);
 	if (code != 0)
 		return code == ERR_INVALID ? complain(&err) : cli_report(&err);
 	return schema_step_for(a->cli, &a->diff.changes, &a->schema);

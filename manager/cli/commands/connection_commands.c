@@ -30,7 +30,7 @@ static enum status read_arguments(const struct cli *cli, const char *operand, st
 	const char *client_text = options_get(cli->options, OPTION_CLIENT);
 	uint32_t seconds = SECONDS;
 	if (ip_endpoint_parse(operand, &c->vip, &c->port, NULL) != 0 || c->port == 0 || !ip_addr_is_usable(&c->vip)) {
-		cli_complain("check: needs a VIP and a port, like 203.0.113.10:80 or [2001:db8::10]:80, got \"%.60s\"",
+		cli_complain("check: needs a VIP and a port, like web:80, 203.0.113.10:80 or [2001:db8::10]:80, got \"%.60s\"",
 		             operand);
 		return STATUS_USAGE;
 	}

@@ -10,6 +10,7 @@
 #include "manager/cli/documents/settings_edit.h"
 #include "manager/cli/documents/settings_json.h"
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/views/unannounced.h"
 
 #define SETTINGS_ATTEMPTS 50 // each failed attempt means that another command has succeeded
 #define CHANGE_OPTIONS (OPTION_DRY_RUN | OPTION_IF_VERSION | OPTION_WAIT)
@@ -260,6 +261,9 @@ static enum status change_settings(struct cli *cli, struct request *r)
 		}
 		if (status != STATUS_DONE)
 			return status;
+		if (!r->is_edit &&
+		    unannounced_check_settings(cli->client, &cli->state.settings, &r->change.settings, &s.err) != 0)
+			break;
 		if (options_has(cli->options, OPTION_DRY_RUN))
 			return show_plan(cli, r);
 		if (attempt > 1 && cli->state.version == tried_version) // the conflict was not with another command

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/machine.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
@@ -24,6 +25,26 @@ static bool is_announced(const struct node_list *muxes, const struct ip_addr *vi
 			return true;
 	}
 	return false;
+}
+
+// Finds the causes that waiting does not remove.
+static int check_prospects(const struct cli *cli, const struct ip_addr *vip, struct error *err)
+{
+	const struct node_list *muxes = &cli->nodes;
+	const bool is_on_segment = store_is_on_segment(&cli->state, store_lookup_vip(&cli->state, vip));
+	char addr[IP_ADDR_TEXT_BYTES];
+	char object[NAME_BYTES];
+	bool is_possible = muxes->n == 0;
+	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(vip, addr));
+	for (uint32_t i = 0; i < muxes->n; i++) {
+		const struct node_status *mux = &muxes->items[i];
+		is_possible |= announce_is_possible(&mux->announce, vip, is_on_segment);
+		for (uint32_t k = 0; k < mux->n_troubles; k++)
+			if (strcmp(mux->troubles[k].what, "vip-conflict") == 0 && strcmp(mux->troubles[k].object, object) == 0)
+				return error_set(err, ERR_UNAVAILABLE, "%s. Delete the VIP, and create it with another --address",
+				                 mux->troubles[k].cause);
+	}
+	return is_possible ? 0 : error_set(err, ERR_UNAVAILABLE, "no mux can announce %s", addr);
 }
 
 // Reads the VIP into cli->state, and says what is still missing, or NULL.
@@ -51,14 +72,18 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char text[DIP_HEALTH_TEXT_BYTES];
+	bool needs_advice = false;
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		for (uint32_t i = 0; i < e->n_dips; i++) {
 			const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
 			if (h.unhealthy != NULL || h.gone != NULL || h.closed != NULL)
 				json_array_append_new(warnings, json_sprintf("%s: %s", ip_addr_format(&e->dips[i].dip, addr),
 				                                             dip_health_format(&h, false, text)));
+			needs_advice |= h.unhealthy != NULL && dip_info_is_machine(store_lookup_dip(state, &e->dips[i].dip));
 		}
 	}
+	if (needs_advice)
+		json_array_append_new(warnings, json_string(DIP_HEALTH_SERVER_REPAIR));
 }
 
 static void report(const struct store *state, const struct vip_config *vip, json_t *document)
@@ -103,6 +128,10 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 		if (missing == NULL) {
 			report(&cli->state, store_lookup_vip(&cli->state, vip), document);
 			return STATUS_DONE;
+		}
+		if (check_prospects(cli, vip, &err) != 0) {
+			cli_complain("the VIP is created, but %s", err.text);
+			return STATUS_UNREACHABLE;
 		}
 		if (!has_told && clock_ms(CLOCK_MONOTONIC) - polling.began_ms >= QUIET_MS) {
 			fprintf(stderr, "waiting for up to %u s: %s yet\n", limit_ms / 1000, missing);

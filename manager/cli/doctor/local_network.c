@@ -123,6 +123,7 @@ void check_gateways(struct machine *m, struct report *r)
 			report_add(r, "gateways", CHECK_OK, NULL, "%s is not checked: this machine's firewall drops the probe",
 			           text);
 		} else {
+			m->has_silent_gateway = true;
 			report_add(
 				r, "gateways", CHECK_FAIL,
 				ip_addr_is_v4(gateway) ? GATEWAY_REPAIR : "let ICMPv6 pass this machine's firewall, " GATEWAY_REPAIR,

@@ -142,9 +142,11 @@ void check_agent(struct machine *m, struct report *r)
 	}
 	for (uint32_t i = 0; reply.type == MESSAGE_STATUS_REPLY && i < reply.status.n_troubles; i++) {
 		const struct trouble *t = &reply.status.troubles[i];
+		if (m->has_silent_gateway && strcmp(t->what, "no-gateway") == 0)
+			continue;
 		report_add(r, t->what, CHECK_FAIL, findings_lookup_kind(t->what)->repair, "%s: %s", t->object, t->cause);
 	}
 	if (n_bad == 0)
-		report_add(r, "vm-ports", CHECK_OK, NULL, "all VMs that are attached here have one");
+		report_add(r, "vm-ports", CHECK_OK, NULL, "all DIPs of this host have their interface");
 	message_fini(&reply);
 }

@@ -73,6 +73,8 @@ static int ask_leader(const struct enrolment *e, struct credentials *credentials
 			polling.limit_ms = e->timeout_ms;
 		may_have_joined = may_have_joined || (!is_preview && is_unanswered(code));
 	} while ((is_unanswered(code) || code == ERR_NOT_LEADER || code == ERR_NOT_FOUND) && polling_pause(&polling));
+	if (is_preview && is_unanswered(code))
+		(void)error_prefix(err, "no manager answers; check the address, and that its firewall opens the port: ");
 	if (code == 0)
 		*err = (struct error){ 0 };
 	else if (may_have_joined)

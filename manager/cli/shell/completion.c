@@ -55,6 +55,24 @@ static void offer_objects(const char *typed, const struct store *state, const ch
 		offer(typed, store_host(state, i)->name);
 }
 
+// The managers search only by address, so this reads the first objects of the kind.
+static void ask_for_names(const char *typed, struct cli *cli, enum object_kind kind)
+{
+	struct query query = query_all(kind, 0);
+	query.limit = OFFERS_MAX;
+	if (cli_query(cli, query) != STATUS_DONE)
+		return;
+	const struct paged_array *objects = store_objects(&cli->state, kind);
+	for (uint32_t i = 0; i < objects->n; i++) {
+		const char *name =
+			kind == OBJECT_VIP ? store_vip(&cli->state, i)->name : ((const struct pool *)store_at(objects, i))->name;
+		if (name[0] != '\0')
+			offer(typed, name);
+	}
+	if (typed[0] != '\0' && objects->n == OFFERS_MAX)
+		puts(typed);
+}
+
 static void ask_for_objects(const char *typed, struct options *o, const char *noun)
 {
 	static const enum object_kind kinds[] = { OBJECT_VIP, OBJECT_DIP, OBJECT_MUX, OBJECT_HOST };
@@ -70,7 +88,11 @@ static void ask_for_objects(const char *typed, struct options *o, const char *no
 		if (typed[0] != '\0' && !client_has_everything(cli.client) &&
 		    store_objects(&cli.state, kinds[i])->n + cli.state.stopped.n == OFFERS_MAX)
 			puts(typed);
+		if (kinds[i] == OBJECT_VIP && (typed[0] == '\0' || vip_name_is_valid(typed)))
+			ask_for_names(typed, &cli, OBJECT_VIP);
 	}
+	if (strcmp(noun, "pool") == 0)
+		ask_for_names(typed, &cli, OBJECT_POOL);
 	cli_fini(&cli);
 }
 

@@ -141,7 +141,9 @@ static int check_pool(const struct site_request *r, const struct machine_network
 			missed = &own->prefix;
 	}
 	if (missed != NULL)
-		warn(p, "the pool is not within the subnet of %s, so routers and clients need a route to it",
+		warn(p,
+		     "the pool is not within the subnet of %s, so no mux can answer for its VIPs. Choose addresses of that "
+		     "subnet, or add routing: docs/guides/segment.md",
 		     ip_prefix_format(missed, text));
 	return 0;
 }

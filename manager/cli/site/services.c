@@ -44,9 +44,10 @@ static int check_manager(struct error *why)
 		    (m->info.state == MEMBER_VOTES || m->info.state == MEMBER_STANDS_BY) && m->reply.leader_id != 0 &&
 		    m->reply.cluster_id != 0)
 			return 0;
-	return error_set(why, ERR_UNAVAILABLE,
-	                 "it is no member of a cluster with a leader; TCP %d and %d must be open between the managers",
-	                 SITE_API_PORT, SITE_RAFT_PORT);
+	return error_set(
+		why, ERR_UNAVAILABLE,
+		"this manager is not yet in a cluster with a leader; TCP %d and %d must be open between the managers",
+		SITE_API_PORT, SITE_RAFT_PORT);
 }
 
 // A machine without an operator cannot ask for the mux's state, but it sees the configuration that the mux has saved.

@@ -301,7 +301,7 @@ static int judge_host(const struct status_facts *facts, const json_t *affected, 
 	host_reach_format(facts->state, host, reach);
 	if (store_mark_is_awaited(gone))
 		code = findings_add(f, "host-awaited", gone->info.since_ms, w.object, w.command,
-		                    "%s, so its VMs get no connections", reach);
+		                    "%s, so its DIPs get no connections", reach);
 	else if (gone != NULL)
 		code = findings_add(f, "host-gone", gone->info.since_ms, w.object, w.command, "%s get no new connections: %s%s",
 		                    who != NULL ? who : "its VMs", d.sign,

@@ -1,3 +1,4 @@
+#include "common/model/objects/machine.h"
 #include "manager/cli/status/judges.h"
 #include "manager/cli/views/dip_health.h"
 #include "manager/cli/views/vip_health.h"
@@ -24,6 +25,11 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 			repair = "the fault is with the DIP's host: see the check `hosts`";
 		else if (n == 0 && h.closed != NULL)
 			repair = "start the VM, or attach it with the right interface";
+		else if (n == 0 && h.is_detached)
+			repair = "take the DIP out of the VIP, or add its server with `anantactl join`, or its VM with `anantactl "
+					 "host attach`";
+		else if (n == 0 && dip_info_is_machine(store_lookup_dip(state, dip)))
+			repair = DIP_HEALTH_SERVER_REPAIR;
 		if (n++ == 0)
 			(void)text_format(buf, size, ": %s %s", ip_addr_format(dip, addr), dip_health_format(&h, false, health));
 	}

@@ -35,6 +35,9 @@ const char *dip_health_word(const struct dip_health *health);
 
 // "healthy", "detached", "host gone since TIME", "port closed since TIME: interface missing", "unhealthy since TIME: tcp 8080: connection refused", behind which stands which endpoint, and how
 // many more there are, when `names_endpoint`. "" without probes.
+#define DIP_HEALTH_SERVER_REPAIR \
+	"check the service with `ss -lntu` on the server: it must listen on that port, and not only on 127.0.0.1"
+
 #define DIP_HEALTH_TEXT_BYTES 288
 const char *dip_health_format(const struct dip_health *health, bool names_endpoint, char *buf);
 

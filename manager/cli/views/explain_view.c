@@ -333,7 +333,8 @@ static void say_vm(const struct explain_trace *t, const struct explain_answer *a
 	char port[48] = "";
 	const struct dip_info *dip = store_lookup_dip(t->state, &a->dip);
 	if (a->shown_port != 0)
-		(void)text_format(port, sizeof port, "; the VM sees client port %u", a->shown_port);
+		(void)text_format(port, sizeof port, "; the %s sees client port %u", dip_info_is_machine(dip) ? "server" : "VM",
+		                  a->shown_port);
 	format_place(a->as_is ? &a->vip : &a->dip, a->dip_port, place);
 	if (dip_info_is_machine(dip))
 		say("server", "%s itself gets it at %s%s", dip->host, place, port);

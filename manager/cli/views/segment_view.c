@@ -72,14 +72,19 @@ void segment_view_put_mux(json_t *document, const struct node_status *mux)
 const char *segment_view_explain(const struct node_list *nodes, const struct ip_addr *vip, bool is_on_segment)
 {
 	bool is_on_link = false;
+	bool has_routes = false;
 	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
 		const struct announce_status *a = &nodes->items[i].announce;
 		is_on_link |= a->routing != ROUTING_UNKNOWN && announce_is_possible(a, vip, true);
+		has_routes |= a->routing == ROUTING_OTHER;
 	}
 	if (is_on_segment)
 		return is_on_link ? "no mux of its subnet is in service; undrain or repair one"
-		                  : "it is no host address in the subnet of any running mux; choose one that is, or use "
+		                  : "it is not a host address in the subnet of any running mux; choose one that is, or use "
 		                    "\"announce\": \"bgp\"";
+	if (is_on_link && has_routes)
+		return "it lies in a mux's subnet; apply it with \"announce\": \"segment\". If you route it yourself, its "
+			   "first packet ends this";
 	return is_on_link ? "no mux has BGP, and it lies in a mux's subnet; apply it with \"announce\": \"segment\""
 	                  : "no mux has BGP; add \"bgp\" and \"routes\" to mux.json, or only \"routes\" for static routes";
 }

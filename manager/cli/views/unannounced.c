@@ -107,3 +107,27 @@ void unannounced_warn(struct client *c, const struct store *before, const struct
 			warnings, json_sprintf("%s: %s", json_object_iter_key(at), json_string_value(json_object_iter_value(at))));
 	json_decref(problems);
 }
+
+int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
+                               const struct cluster_settings *after, struct error *err)
+{
+	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
+	struct node_list muxes = { 0 };
+	uint32_t n_known = 0;
+	uint32_t n_unable = 0;
+	if (!before->announces_on_segment || after->announces_on_segment)
+		return 0;
+	if (client_list_nodes(c, &which, &muxes, err) != 0)
+		return err->code;
+	for (uint32_t i = 0; i < muxes.n; i++) {
+		n_known += muxes.items[i].announce.routing != ROUTING_UNKNOWN;
+		n_unable += muxes.items[i].announce.routing == ROUTING_NONE;
+	}
+	node_list_fini(&muxes);
+	if (n_known == 0 || n_unable < n_known)
+		return 0;
+	return error_set(
+		err, ERR_CONFLICT,
+		"vips.announce would return to bgp, which no mux has, so VIPs would stop answering. Apply settings with "
+		"\"vips\": {\"announce\": \"segment\"}, or first run `anantactl settings set vips.announce=bgp`");
+}

@@ -89,11 +89,11 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 		const struct standing *standing = lookup_standing(s, j, role);
 		if (standing != NULL && standing->state == STANDING_REVOKED)
 			return error_set(err, ERR_DENIED,
-			                 "name: %s is revoked; choose another name, or allow it with `anantactl pki admit`",
+			                 "name: %s is revoked; choose another --name, or allow it with `anantactl pki admit`",
 			                 identity_format(&standing->who, who));
 		if (lookup(s, kinds[role], name) != NULL && (!j->is_member || join_roles_have(j->roles, role)))
 			return error_set(err, ERR_CONFLICT,
-			                 "name: the cluster has a %s \"%s\" already; choose another name, or run `anantactl %s "
+			                 "name: the cluster has a %s \"%s\" already; choose another --name, or run `anantactl %s "
 			                 "remove %s` if that machine is gone",
 			                 noun, name, noun, name);
 	}
@@ -102,7 +102,7 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 		return 0;
 	const unsigned long long id = old->manager_id;
 	return error_set(err, ERR_CONFLICT,
-	                 "name: \"%s\" is manager %llu; choose another name, or run `anantactl cluster remove %llu` if "
+	                 "name: \"%s\" is manager %llu; choose another --name, or run `anantactl cluster remove %llu` if "
 	                 "that machine is gone",
 	                 name, id, id);
 }

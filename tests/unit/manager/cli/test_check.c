@@ -181,6 +181,32 @@ START_TEST(the_most_connections_are_grouped_and_drawn_as_paths)
 }
 END_TEST
 
+START_TEST(servers_and_segments_get_their_own_advice_for_the_same_causes)
+{
+	static const struct {
+		enum check_outcome outcome;
+		enum check_stage last;
+		const char *cause, *advice;
+	} rows[] = {
+		{ CHECK_REFUSED, CHECK_BACK, "port-closed", "not only on 127.0.0.1" },
+		{ CHECK_TIMED_OUT, CHECK_VM, "vm-silent", "the server's firewall" },
+		{ CHECK_TIMED_OUT, CHECK_CLIENT, "route-lost", "answer ARP" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		begin("c", rows[i].outcome);
+		check.is_on_segment = check.connections[0].is_server = true;
+		travel(0, rows[i].last, DROP_NONE);
+		ck_assert_str_eq(judge(), rows[i].cause);
+		FILE *out = fmemopen(page, sizeof page, "w");
+		check_view_print(&check, &verdict, out);
+		fclose(out);
+		ASSERT_HAS(rows[i].advice);
+		ASSERT_LACKS("VM");
+		ASSERT_LACKS("router");
+	}
+}
+END_TEST
+
 // ---- status ----
 
 static void print_status(const struct store *state, struct node_status muxes[2])
@@ -266,5 +292,6 @@ END_TEST
 
 SUITE_MAIN("check", captured_packets_name_the_cause_behind_nat_and_among_other_clients,
            without_a_capture_flows_and_counters_name_the_cause, the_most_connections_are_grouped_and_drawn_as_paths,
+           servers_and_segments_get_their_own_advice_for_the_same_causes,
            a_vip_is_unused_only_if_all_muxes_say_so_and_is_not_healthy_when_away,
            explain_names_recent_drops_by_a_limit_and_says_once_that_a_vm_is_told)

@@ -83,7 +83,7 @@ START_TEST(doctor_examines_the_cluster_and_a_managers_machine)
 	apply_shop();
 	CHECK_RUN("ctl doctor", 5,
 	          "FAIL  vips           vip 203.0.113.10 tcp 80: nobody answers new connections: 10.1.1.11 "
-	          "detached. Repair: attach the DIPs");
+	          "detached. Repair: take the DIP out of the VIP, or add its server");
 	CHECK_RUN("ctl doctor -o json", 5, "\"check\": \"vips\",\n    \"result\": \"fail\"");
 	(void)text_format(line, sizeof line, "ANANTA_MANAGERS= ctl doctor --local %s", cluster.managers[0].config);
 	CHECK_RUN(line, 0, "ok    certificate    it ends in 1 day\n",

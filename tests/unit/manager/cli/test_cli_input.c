@@ -279,7 +279,7 @@ START_TEST(common_words_are_aliases_or_get_the_right_suggestion)
 	RUN("ctl vip rm 203.0.113.10", 0, "deleted");
 	RUN("ctl host rm host9", 1, "no host");
 	RUN("ctl list vips", 2, "did you mean `anantactl vip list`?");
-	RUN("ctl vip drain 203.0.113.10", 2, "vip has: check, plan, apply");
+	RUN("ctl vip drain 203.0.113.10", 2, "vip has: create, check, plan, apply");
 	RUN("for i in 1 2 3; do ctl pki revoke viewer/v$i || exit; done >/dev/null; ctl events --since 1h --tail 2 | wc "
 	    "-l; ctl events --tail 1",
 	    0, "\n3\n", "viewer/v3");
@@ -330,6 +330,10 @@ START_TEST(bash_completes_words_options_and_the_clusters_objects)
 	RUN(COMPLETE("-o json vip r"), 0, "<rollback restore>");
 	RUN(COMPLETE("vip show 203"), 0, "<203.0.113.10>");
 	RUN(COMPLETE("vip show 2001:d"), 0, "<db8::10>");
+	RUN("ctl pool create default 192.0.2.240/28 && ctl vip apply -f " EXAMPLES "/web.yaml", 0,
+	    "vip 192.0.2.240 applied");
+	RUN(COMPLETE("vip show w"), 0, "<web>");
+	RUN(COMPLETE("vip create shop --pool "), 0, "<default>");
 	RUN(COMPLETE("mux drain "), 0, "<mux1>");
 	RUN(COMPLETE("host attach "), 0, "<host1>");
 	RUN(COMPLETE("host detach host1 --dip "), 0, "<10.1.1.11>");
