@@ -155,7 +155,11 @@ class SegmentFaultsTest(SegmentCase):
 
     def test_the_setting_moves_existing_vips(self):
         self.addCleanup(self.lab.apply_settings, vips={"announce": "segment"})
-        self.lab.apply_settings()
+        for command in (("settings", "reset"), ("settings", "apply", "-f", "-"), ("apply", "-f", "-")):
+            done = self.lab.anantactl(*command, stdin='{"settings": {}}', check=False)
+            self.assertIn("VIPs would stop answering", done.stderr)
+            self.assertEqual(done.returncode, 1)
+        self.lab.anantactl("settings", "set", "vips.announce=bgp", "--wait")
         self.assertEqual(self.held(), [])
         self.wait_finding("vip-unannounced", VIPS[0])
 
