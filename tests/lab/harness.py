@@ -477,7 +477,7 @@ class Labs:
 
     @classmethod
     def make(cls, letter, **sizes):
-        """A lab beside the shared one, not up yet. The letter tells it from others."""
+        """A lab beside the shared one, not up yet. One letter or digit tells it from others."""
         lab = Lab(PREFIX + letter, **sizes)
         cls.others.append(lab)
         return lab

@@ -29,7 +29,7 @@ class AsIs(unittest.TestCase):
 
     @classmethod
     def bring_up(cls):
-        cls.lab = Labs.make("is", managers=1, muxes=0, hosts=1, vms=2, servers=1, mtu=1500).up()
+        cls.lab = Labs.make("c", managers=1, muxes=0, hosts=1, vms=2, servers=1, mtu=1500).up()
         cls.lab.anantactl("settings", "set", "health.host_gone_ms=10000", "health.host_dead_s=0")
 
     def setUp(self):

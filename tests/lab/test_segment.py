@@ -19,11 +19,11 @@ def vip_document(vip, **more):
 
 
 class SegmentCase(unittest.TestCase):
+    lab = None  # the first test brings it up
+
     @classmethod
-    def setUpClass(cls):
-        cls.lab = Labs.make("q", managers=1, muxes=2, hosts=1, vms=1, servers=1)
-        cls.addClassCleanup(cls.lab.down)
-        cls.lab.up()
+    def bring_up(cls):
+        cls.lab = Labs.make("q", managers=1, muxes=2, hosts=1, vms=1, servers=1).up()
         for mux in MUXES:
             path = pathlib.Path(cls.lab.directory, mux, "mux.json")
             config = json.loads(path.read_text(encoding="utf-8"))
@@ -35,6 +35,8 @@ class SegmentCase(unittest.TestCase):
             cls.lab.apply(vip_document(vip))
 
     def setUp(self):
+        if self.lab is None:
+            SegmentCase.bring_up()
         self.addCleanup(self.lab.reap)
         eventually(lambda: self.assertEqual(self.findings(), []) is None, "all is well")
         eventually(lambda: self.assertEqual(sorted(vip for vip, _ in self.held()), sorted(VIPS)) is None, "each VIP has one holder")
