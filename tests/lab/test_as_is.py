@@ -58,14 +58,14 @@ class AsIs(unittest.TestCase):
         for node, vip in itertools.product(BACKENDS, self.vips):
             lab.exec(node, "ip", "address", "add", vip, "dev", "lo")
             lab.exec(node, "ip", "neigh", "flush", "dev", "eth0")
-            servers.append(lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", 80, node, "--address", vip))
+            servers.append(lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", 80, node, "--address", vip, *test_survival.Load.PATIENT))
         self.assertEqual({server.stdout.readline() for server in servers}, {"ready\n"})
         self.create(BACKENDS)
         for vip, client in zip(self.vips, ("198.51.100.7", "2001:db8:c::7")):
             said = lab.anantactl("explain", client, f"{in_url(vip)}:80").stdout
             self.assertIn(f"gets it at {in_url(vip)}:80", said)
             self.assertIn("answers leave the host", said)
-        loads = [test_survival.Load(lab, vip, 60, 10, port=80) for vip in self.vips]
+        loads = [test_survival.Load(lab, vip, 60, 10, *test_survival.Load.PATIENT, "--await-udp", port=80) for vip in self.vips]
         self.assertEqual([set(load.tcp) for load in loads], [set(BACKENDS)] * 2)
         self.change(lambda endpoint: endpoint["dips"].pop())
         eventually(lambda: lab.counters("mux", "server1")["pins_taken"], "the chain finds the connections of the removed DIP")

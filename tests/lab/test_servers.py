@@ -170,11 +170,12 @@ class Servers(unittest.TestCase):
         self.assertEqual(self.get("server2", address("server1"), port=8080), "server1")
 
     def load(self, servers):
-        children = [self.lab.spawn(server, "python3", f"{TOOLS}/long_lived.py", "serve", self.port, server, "--address", address(server, family))
-                    for server in SERVERS for family in self.vips]
+        children = [self.lab.spawn(server, "python3", f"{TOOLS}/long_lived.py", "serve", self.port, server, "--address", address(server, family),
+                                   *test_survival.Load.PATIENT) for server in SERVERS for family in self.vips]
         self.assertEqual({child.stdout.readline() for child in children}, {"ready\n"})
         self.publish(servers, self.port, ("tcp", "udp"))
-        return [test_survival.Load(self.lab, vip, 60, 10, node=node, port=80) for vip in self.vips.values() for node in ("client1", "server1")]
+        return [test_survival.Load(self.lab, vip, 60, 10, *test_survival.Load.PATIENT, "--await-udp", node=node, port=80)
+                for vip in self.vips.values() for node in ("client1", "server1")]
 
     def assert_unbroken(self, loads):
         for outcome in [load.end() for load in loads]:

@@ -22,6 +22,8 @@ UDP_FLOWS = 50
 class Load:
     """Connections of tools/long_lived.py that run beside the test."""
 
+    PATIENT = ("--patience", 50)  # for both ends, where the pause is an agent's start and so depends on the machine
+
     def __init__(self, lab, host, connections, udp_flows=0, *more, node="client1", port=PORT):
         self.child = lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "run", f"{host}:{port}", "--connections", connections,
                                "--udp-flows", udp_flows, *more)

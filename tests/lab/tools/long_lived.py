@@ -4,7 +4,7 @@
   long_lived.py serve PORT NAME [--address ADDRESS]
       In a VM: TCP and UDP. Prints "ready" once it listens; on SIGTERM: {"name": NAME, "accepted": N, "finished": N, "broken": {WHY: N},
       "wrong_bytes": N, "received": BYTES}
-  long_lived.py run HOST:PORT [--connections N] [--udp-flows N] [--every S] [--patience S] [--seconds S] [--reset]
+  long_lived.py run HOST:PORT [--connections N] [--udp-flows N] [--every S] [--patience S] [--seconds S] [--reset] [--await-udp]
       In a client: opens all, prints "open" and what each VM has of them ({"tcp": {NAME: N}, "udp": {NAME: N}}), and goes on until SIGTERM or for
       --seconds. Then each connection is ended in good order, and both sides say how much came. --reset: they end by RST instead, which agents
       forget sooner; "finished" are then those that were well until then.
@@ -364,6 +364,12 @@ class Client:
             await asyncio.sleep(TICK_S)
             silent = {peer: n for peer, n in silent.items() if peer.incoming.n == n and not peer.end.done()}
 
+    async def wait_for_answers(self):
+        """Until each UDP flow gets another answer, or counts as stalled."""
+        began_s = time.monotonic()
+        while any(time.monotonic() - self.args.patience <= flow.last_s < began_s for flow in self.flows):
+            await asyncio.sleep(TICK_S)
+
     async def run(self):
         over = asyncio.Event()
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, over.set)
@@ -379,6 +385,8 @@ class Client:
         except TimeoutError:
             pass
         await self.wait_for_blocks()
+        if self.args.await_udp:
+            await self.wait_for_answers()
         for peer in self.peers:
             peer.reset() if self.args.reset else peer.finish()
         if self.peers:
@@ -421,6 +429,7 @@ def main():
     run.add_argument("--udp-flows", type=int, default=0)
     run.add_argument("--seconds", type=float)
     run.add_argument("--reset", action="store_true")
+    run.add_argument("--await-udp", action="store_true")
     for of_kind in (serve, run):
         of_kind.add_argument("--every", type=float, default=0.5)
         of_kind.add_argument("--patience", type=float, default=15)
