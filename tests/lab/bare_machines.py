@@ -18,6 +18,7 @@ tests/distributions makes such a system.
 """
 
 import argparse
+import atexit
 import contextlib
 import json
 import os
@@ -139,6 +140,7 @@ class Segment(contextlib.ExitStack):
         self.remote = Node(self.prefix, "remote", 11, ("198.51.100.", "2001:db8:1::"))
 
     def __enter__(self):
+        atexit.register(self.close)  # unittest skips its cleanups after Ctrl-C
         try:
             self.directory = self.enter_context(tempfile.TemporaryDirectory(prefix="ananta-machines-"))
             run(["mount", "-t", "tmpfs", "-o", "mode=700", "tmpfs", self.directory])  # an overlay cannot write to every file system

@@ -90,6 +90,8 @@ def main():
         for number in signals:  # a second Ctrl-C does not keep labs standing
             signal.signal(number, signal.SIG_IGN)
         harness.Labs.close()
+        if not harness.Labs.keep:
+            harness.Labs.remove_leftovers()  # a lab that was interrupted while it came up
 
 
 if __name__ == "__main__":
