@@ -188,7 +188,7 @@ START_TEST(views_say_why_a_host_is_out_of_service)
 	CHECK_RUN("ctl host drain host1 --wait", 1, "10.1.2.11 of VM vm2 still gets new connections", "stays drained");
 	CHECK_RUN("ctl host evacuate new && ctl host list && ctl host show host1", 0, "unreachable,evacuated",
 	          "drain    drained since");
-	CHECK_RUN("ctl status", 5, "host1 is drained, new is evacuated", "never connected, so its VMs");
+	CHECK_RUN("ctl status", 5, "host1 is drained, new is evacuated", "never connected, so its DIPs");
 	CHECK_RUN("ctl host drain new --wait=1 -o json", 3, "\"end\": \"timeout\"");
 	CHECK_RUN("ctl host undrain host1 && ctl host undrain host1 && ctl events", 0, "host1 undrained", "host1 unchanged",
 	          "host-drained", "host-undrained");
