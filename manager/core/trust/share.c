@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/model/pools/vip_name.h"
+
 // The slots of all roles but operators and managers add up to less than the leader's queues hold (manager/io/server/queues.c). The commands of
 // tenants, at 1 MiB each, fill at most half of the bytes that may wait for Raft.
 const struct share_limits *share_limits_of(enum identity_role role)
@@ -39,13 +41,15 @@ uint32_t share_access_entries(const struct vip_config *vip)
 
 uint32_t share_document_bytes(const struct vip_config *vip, const struct security_group *group)
 {
-	enum { VIP = 512, ENDPOINT_WITH_PROBE = 704 };
+	enum { VIP = 512, ENDPOINT_WITH_PROBE = 704, NAMING = 320, LABEL = 192 };
 	uint32_t n = group != NULL ? security_group_weight(group) : 0;
 	if (vip == NULL)
 		return n;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += ENDPOINT_WITH_PROBE + SHARE_ENTRY_BYTES * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
-	n += (uint32_t)sizeof(struct label) * vip->n_labels;
+	// A VIP without these fields must count as it does in old logs. SHARE_VIP_BYTES covers their unused room.
+	if (vip_has_naming(vip))
+		n += NAMING + LABEL * vip->n_labels;
 	return n + VIP + SHARE_ENTRY_BYTES * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
 }
 

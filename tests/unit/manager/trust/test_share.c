@@ -54,14 +54,21 @@ START_TEST(every_part_of_a_document_counts_with_at_least_its_memory)
 		size_t n_bytes;
 	} rows[] = {
 		{ { .n_unknown = 9000 }, 9000 },
+		{ { .n_labels = LIMIT_LABELS }, LIMIT_LABELS * sizeof(struct label) },
 		{ { .n_snat_dips = 900 }, 900 * sizeof(struct ip_addr) },
 		{ { .vm.n_access = 900 }, 900 * sizeof(struct access_rule) },
 		{ { .n_endpoints = 9, .endpoints = (struct endpoint[9]){ { .port = 80 } } }, 9 * sizeof(struct endpoint) },
 		{ { .n_endpoints = 1, .endpoints = &(struct endpoint){ .n_dips = 900 } }, 900 * sizeof(struct endpoint_dip) },
 		{ { .n_endpoints = 1, .endpoints = &(struct endpoint){ .n_access = 900 } }, 900 * sizeof(struct access_rule) },
 	};
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		ck_assert_uint_ge(share_document_bytes(&rows[i].vip, NULL), sizeof rows[i].vip + rows[i].n_bytes);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct vip_config vip = rows[i].vip;
+		const size_t n_bytes = sizeof vip + rows[i].n_bytes;
+		ck_assert_uint_ge(share_quota_bytes(&vip, NULL), n_bytes);
+		ck_assert_uint_ge(share_document_bytes(&vip, NULL), n_bytes - sizeof vip.name);
+		vip.name[0] = 'a';
+		ck_assert_uint_ge(share_document_bytes(&vip, NULL), n_bytes);
+	}
 	ck_assert_uint_ge(share_document_bytes(NULL, &(struct security_group){ .n_rules = 900 }),
 	                  900 * sizeof(struct group_rule));
 }
