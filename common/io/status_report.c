@@ -105,9 +105,10 @@ uint32_t node_names_make_set(struct node_name *keys, uint32_t n)
 
 void host_census_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip)
 {
+	const bool has_block = dip->outside_slot != 0;
 	if (dip_info_is_machine(dip))
 		return;
 	census->n_attached++;
 	if (host != NULL && outside_addr_for(&host->outside, &dip->dip) != NULL)
-		++*(dip->outside_slot != 0 ? &census->n_with_block : &census->n_without_block);
+		++*(has_block ? &census->n_with_block : &census->n_without_block);
 }
