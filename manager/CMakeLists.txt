@@ -327,3 +327,5 @@ ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 if(CMAKE_BUILD_TYPE MATCHES "^Rel")
   ananta_link_alone(anantactl)
 endif()
+
+add_subdirectory(kubernetes)

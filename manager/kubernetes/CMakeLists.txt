@@ -1,0 +1,6 @@
+# Each folder is one library. docs/internals/kubernetes.md shows how they depend on each other.
+file(GLOB lists CONFIGURE_DEPENDS core/*/CMakeLists.txt */CMakeLists.txt)
+foreach(list IN LISTS lists)
+  get_filename_component(dir ${list} DIRECTORY)
+  add_subdirectory(${dir})
+endforeach()
