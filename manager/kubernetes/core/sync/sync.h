@@ -1,0 +1,107 @@
+// The controller's decisions. The caller passes in what Kubernetes and the managers say, and takes actions (actions.h) when it has room for them.
+//
+//   Services, slices, Nodes --.                    .--> requests to the managers, one at a time
+//   VIPs, usable DIPs --------+--> dirty groups ---+--> checks that VIPs are served, one at a time
+//   outcomes, leadership -----'                    '--> writes to Services, any number at a time
+//
+// A group is a VIP name with its Services and its VIP of each family. An action is computed when it is taken, so none waits and grows stale.
+// There are no actions unless this controller leads and all lists are complete. All state comes from the lists: a restart loses only the backoff.
+//
+// Cost: a Service or slice costs its group and O(log n). A Node or DIP that really changes costs all groups, in steps.
+// Threads: one owner. After ERR_NO_MEMORY the view is incomplete, so no further action comes and the program must end.
+#pragma once
+
+#include "common/base/mono.h"
+#include "manager/kubernetes/core/sync/actions.h"
+
+struct kube_mapping_config;
+struct kube_node;
+struct kube_slice;
+struct kube_sync;
+
+struct kube_sync_config {
+	const struct kube_mapping_config *mapping; // must outlive the kube_sync
+	bool is_rebuilt; // the cluster was rebuilt, so the owner's VIPs are ours whatever UID they carry
+	uint64_t relist_us; // between lists of the managers' objects
+};
+
+NODISCARD int kube_sync_create(const struct kube_sync_config *config, struct kube_sync **ret_sync);
+void kube_sync_destroy(struct kube_sync *s);
+
+// ---- facts ----
+
+enum kube_source {
+	KUBE_SOURCE_SERVICES, // of all types, because one that changes its type keeps our finalizer
+	KUBE_SOURCE_SLICES,
+	KUBE_SOURCE_NODES,
+	KUBE_SOURCE_MANAGERS, // the owner's VIPs and the usable DIPs, as one list
+	KUBE_SOURCES,
+};
+
+// The end of a list removes what was not put since its beginning. A list of Kubernetes stops all actions until one ends. A periodic list of the
+// managers does not, and may overlap requests. Beginning again aborts the list before.
+void kube_sync_list_begin(struct kube_sync *s, enum kube_source source);
+void kube_sync_list_end(struct kube_sync *s, enum kube_source source, struct mono_time now);
+void kube_sync_list_abort(struct kube_sync *s, enum kube_source source, struct mono_time now);
+
+// An item of a list or a watch event. These take ownership.
+void kube_sync_on_service(struct kube_sync *s, struct kube_service *service, bool is_deleted);
+void kube_sync_on_slice(struct kube_sync *s, struct kube_slice *slice, bool is_deleted);
+void kube_sync_on_node(struct kube_sync *s, struct kube_node *node, bool is_deleted);
+
+// An item of the managers' list, from a page of this version. Takes ownership.
+void kube_sync_on_vip(struct kube_sync *s, struct vip_config *vip, uint64_t version);
+
+// All DIPs that the tenant may use, in any order. Call it before the managers' list ends, and whenever they may have changed.
+void kube_sync_on_dips(struct kube_sync *s, const struct ip_addr *dips, uint32_t n);
+
+// Both void the managers' list, including one under way. Actions under way still need their outcomes.
+void kube_sync_on_leadership(struct kube_sync *s, bool is_leader);
+void kube_sync_on_managers_lost(struct kube_sync *s);
+
+// ---- actions ----
+
+// Does a bounded amount of work. Call it after facts and outcomes and at kube_sync_due, and then take actions. ERR_NO_MEMORY.
+NODISCARD int kube_sync_step(struct kube_sync *s, struct mono_time now);
+
+// Ask after taking actions. The time may have passed; UINT64_MAX: never.
+struct mono_time kube_sync_due(const struct kube_sync *s);
+
+// Should the caller begin a list of KUBE_SOURCE_MANAGERS?
+bool kube_sync_wants_list(const struct kube_sync *s);
+
+// NULL: there is none now. Each action needs exactly one outcome, and is valid until then.
+const struct kube_request *kube_sync_next_request(struct kube_sync *s);
+struct kube_check *kube_sync_next_check(struct kube_sync *s);
+const struct kube_write *kube_sync_next_write(struct kube_sync *s);
+
+// `err` is NULL on success. ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT and ERR_DENIED mean that the managers refused the command.
+// After any other code it may or may not take effect. `found` holds all pages of a lookup, and loses its VIPs; it is NULL for a command.
+void kube_sync_on_answer(struct kube_sync *s, const struct error *err, uint64_t version, struct change_list *found,
+                         struct mono_time now);
+void kube_sync_on_checked(struct kube_sync *s, struct mono_time now);
+void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, bool is_done, struct mono_time now);
+
+// ---- observation ----
+
+struct kube_sync_stats {
+	bool is_active; // it leads, and all lists are complete
+	bool is_in_sync; // it is active, and only retries of refused changes remain
+	uint32_t n_services; // ours
+	uint32_t n_ready; // of these, with a true condition
+	uint32_t n_vips;
+	uint32_t n_foreign_vips; // with another cluster's UID or another owner
+	uint32_t n_pending; // groups with work to do
+	uint32_t n_refused; // groups whose last change the managers refused
+	uint64_t reconciles;
+	uint64_t vips_applied;
+	uint64_t vips_deleted;
+	uint64_t refusals;
+	uint64_t drifts; // VIPs that a periodic list found changed or missing
+};
+
+// O(groups).
+struct kube_sync_stats kube_sync_stats(const struct kube_sync *s);
+
+// O(1).
+bool kube_sync_is_in_sync(const struct kube_sync *s);
