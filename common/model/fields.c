@@ -47,6 +47,9 @@ static const struct field snat_policy_fields[] = {
 	  "ports that each DIP gets in advance, and keeps while idle: at most `max_ports_per_dip`", "0.1.0",
 	  .otherwise = "160 to 1024, by the number of DIPs" },
 	{ .type = FIELD_FLAG, AT(snat_policy, prealloc_grows) },
+	{ "as_is", .type = FIELD_FLAG, AT(snat_policy, as_is), .example = "true", .since = "0.3.0", .is_alternative = true,
+	  .text = "translates only the port, and only of connections that a DIP opens from the VIP itself. Servers may "
+	          "be listed" },
 };
 
 // Nobody set prealloc_ports: there is as much of the default as the other fields leave room for, and more while there is plenty.

@@ -478,10 +478,13 @@ static void settle(struct vip_config *vip)
 {
 	if (vip->drain_s == 0)
 		vip->drain_s = DRAIN_DEFAULT_S;
-	if (vip->n_snat_dips == 0)
+	if (vip->n_snat_dips == 0) {
 		vip->snat = (struct snat_policy){ 0 };
-	else if (vip->snat.range_size == 0)
+	} else if (vip->snat.range_size == 0) {
+		const bool as_is = vip->snat.as_is;
 		vip->snat = snat_policy_default();
+		vip->snat.as_is = as_is;
+	}
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint *e = &vip->endpoints[i];
 		struct probe *p = &e->probe;
@@ -579,6 +582,8 @@ const char *vip_config_sites_field(const struct vip_config *vip)
 uint32_t vip_config_schema(const struct vip_config *vip)
 {
 	uint32_t schema = SCHEMA_FIRST;
+	if (vip->snat.as_is)
+		return SCHEMA_CLUSTERS;
 	if (vip->announce == ANNOUNCE_SEGMENT || vip_config_sites_field(vip) != NULL)
 		return SCHEMA_SITES;
 	if (vip_config_has_vm(vip))

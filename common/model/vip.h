@@ -112,6 +112,7 @@ struct snat_policy {
 	uint32_t max_ports_per_dip;
 	uint32_t idle_s; // after which an agent returns a range without flows
 	bool prealloc_grows; // prealloc_ports is the least, and more where there is plenty: nobody set it
+	bool as_is; // only what the DIPs send from the VIP itself gets a leased port; their other traffic is not translated
 };
 
 // Of a policy that grows: all DIPs of the list together get no more than this part of the VIP's ports ahead of need, and

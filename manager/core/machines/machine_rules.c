@@ -31,13 +31,13 @@ static int check_is_vm(const struct store *s, const struct ip_addr *dip, const c
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "%s: %s is a server's own address, and its outgoing connections do not pass the agent; list it in "
-	                 "endpoints only",
+	                 "endpoints only, or under snat with \"as_is\"",
 	                 field, ip_addr_format(dip, text));
 }
 
 static int check_vip(const struct store *s, const struct vip_config *vip, struct error *err)
 {
-	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+	for (uint32_t i = 0; !vip->snat.as_is && i < vip->n_snat_dips; i++)
 		if (check_is_vm(s, &vip->snat_dips[i], "snat.dips", err) != 0)
 			return ERR_CONFLICT;
 	return vip_config_has_vm(vip) ? check_is_vm(s, &vip->vm.dip, "vm.dip", err) : 0;

@@ -103,8 +103,8 @@ uint32_t rules_node_schema_for(const struct change_list *changes)
 		const struct change *c = &changes->items[i];
 		if (c->key.kind == OBJECT_VIP && !c->is_delete && vip_config_schema(c->vip) > schema)
 			schema = vip_config_schema(c->vip);
-		if (uses_segment(c))
-			return SCHEMA_SITES;
+		if (uses_segment(c) && schema < SCHEMA_SITES)
+			schema = SCHEMA_SITES;
 		if (closes_link_local(c) && schema < SCHEMA_SERVERS)
 			schema = SCHEMA_SERVERS;
 		if (has_protocol_number(c) && schema < SCHEMA_OWNERS)
@@ -194,6 +194,10 @@ uint32_t rules_schema_for(const struct change_list *changes)
 // Muxes and agents that do not know a field would send connections elsewhere than others.
 static int check_schema(uint32_t schema, const struct vip_config *vip, struct error *err)
 {
+	if (schema < SCHEMA_CLUSTERS && vip->snat.as_is)
+		return error_set(
+			err, ERR_VERSION,
+			"snat.as_is: all programs must know it; upgrade them, and then run `anantactl cluster finalize`");
 	if (schema < SCHEMA_SITES && vip_config_sites_field(vip) != NULL)
 		return error_set(
 			err, ERR_VERSION,
