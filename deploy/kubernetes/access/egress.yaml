@@ -10,7 +10,11 @@ metadata:
   name: ananta-egress
 rules:
   - apiGroups: [""]
-    resources: [services]
+    resources: [services, nodes]
+    verbs: [list, watch]
+  # It asks only for the pods of its own node, to verify the addresses in EndpointSlices. RBAC cannot express that limit.
+  - apiGroups: [""]
+    resources: [pods]
     verbs: [list, watch]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
