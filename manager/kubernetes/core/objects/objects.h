@@ -1,0 +1,147 @@
+// The parts of Services, EndpointSlices and Nodes that Ananta needs. manager/kubernetes/decode makes them from JSON.
+//
+// Each object owns its lists and strings, which come from common/base/memory.h. A zero member is the API's default.
+#pragma once
+
+#include "common/model/vip.h"
+#include "manager/kubernetes/core/objects/problem.h"
+
+#define KUBE_CLASS "ananta.io/load-balancer"
+#define KUBE_FINALIZER "ananta.io/load-balancer"
+#define KUBE_CONDITION "ananta.io/Ready"
+
+#define KUBE_NAME_BYTES 254 // a DNS subdomain. The names of namespaces, Services and ports fit into NAME_BYTES
+#define KUBE_SHARE_BYTES 63
+
+enum kube_family { KUBE_IPV4, KUBE_IPV6 };
+#define KUBE_FAMILIES 2
+
+static inline enum kube_family kube_family_of(const struct ip_addr *a)
+{
+	return ip_addr_is_v4(a) ? KUBE_IPV4 : KUBE_IPV6;
+}
+
+// The first member of each object.
+struct kube_meta {
+	char namespace[NAME_BYTES]; // "" for a Node
+	char name[KUBE_NAME_BYTES];
+	char uid[NAME_BYTES];
+	char version[NAME_BYTES]; // resourceVersion
+};
+
+struct kube_port {
+	char name[NAME_BYTES]; // may be ""
+	uint8_t protocol; // IP_PROTO_TCP, IP_PROTO_UDP, or 0 for any other
+	uint16_t port;
+	uint16_t node_port; // 0: none
+};
+
+// The annotations ananta.io/* of a Service.
+enum kube_option {
+	KUBE_OPTION_POOL,
+	KUBE_OPTION_ADDRESSES,
+	KUBE_OPTION_SHARE,
+	KUBE_OPTION_IP_MODE, // 1: Proxy
+	KUBE_OPTION_EGRESS, // 1: true
+	KUBE_OPTION_MAX_PPS,
+	KUBE_OPTION_MAX_BPS,
+	KUBE_OPTION_MAX_SYN,
+	KUBE_OPTION_SLOW_START, // this and the next three are in seconds
+	KUBE_OPTION_DRAIN,
+	KUBE_OPTION_IDLE_TCP,
+	KUBE_OPTION_IDLE_UDP,
+	KUBE_OPTION_ANNOUNCE, // enum announce
+	KUBE_OPTION_MAX_NODES,
+	KUBE_OPTIONS,
+};
+
+// The annotation's key.
+const char *kube_option_name(enum kube_option option);
+
+struct kube_options {
+	char pool[NAME_BYTES];
+	struct ip_addr addresses[KUBE_FAMILIES]; // also from spec.loadBalancerIP; all 0: any
+	char share[KUBE_SHARE_BYTES];
+	uint64_t values[KUBE_OPTIONS]; // of the other options; 0: not set
+	bool is_unclear[KUBE_OPTIONS]; // the value is bad or the key misspelt, so the setting in force stays
+};
+
+struct kube_ingress {
+	struct ip_addr addr; // all 0: the entry has no address
+	bool is_proxy;
+};
+
+struct kube_condition {
+	bool is_present;
+	bool is_true;
+	char reason[NAME_BYTES];
+	char since[NAME_BYTES]; // lastTransitionTime
+	char *message; // NULL unless is_present
+};
+
+struct kube_service {
+	struct kube_meta meta;
+	uint64_t created_ms;
+	bool is_deleting;
+	bool has_finalizer; // KUBE_FINALIZER
+	bool is_unreadable; // the spec cannot be trusted, so the Service's VIPs must stay as they are
+	bool is_load_balancer;
+	char *class; // NULL: none
+	uint32_t n_families; // 1 or 2
+	enum kube_family families[KUBE_FAMILIES]; // the primary one first
+	bool prefers_dual_stack; // one of the two families is enough
+	bool is_local; // externalTrafficPolicy
+	bool has_affinity;
+	uint16_t health_port; // healthCheckNodePort
+	uint32_t n_ports;
+	struct kube_port *ports;
+	bool is_restricted; // only `ranges` may connect, even if there are none
+	uint32_t n_ranges;
+	struct ip_prefix *ranges; // sorted, distinct, and without host bits
+	struct kube_options options;
+	struct kube_problems *problems; // those that decoding found; NULL: none
+	uint32_t n_ingress;
+	struct kube_ingress *ingress;
+	struct kube_condition condition; // KUBE_CONDITION
+};
+
+// One pod.
+struct kube_endpoint {
+	struct ip_addr addr;
+	char *node; // NULL: unknown
+	bool is_ready;
+	bool is_serving;
+	bool is_terminating;
+};
+
+struct kube_slice {
+	struct kube_meta meta;
+	char service[NAME_BYTES]; // "": it belongs to none
+	enum kube_family family;
+	uint32_t n_ports;
+	struct kube_port *ports;
+	uint32_t n_endpoints; // 0 in a slice of host names
+	struct kube_endpoint *endpoints;
+};
+
+struct kube_node {
+	struct kube_meta meta;
+	bool is_ready;
+	bool is_excluded; // by its label, by an autoscaler's taint, or because it is being deleted
+	uint32_t n_addresses;
+	struct ip_addr *addresses; // its possible DIPs, best first: ananta.io/addresses, InternalIP, ExternalIP
+	uint32_t n_pod_cidrs;
+	struct ip_prefix pod_cidrs[KUBE_FAMILIES];
+};
+
+// NULL is fine.
+void kube_service_destroy(struct kube_service *s);
+void kube_slice_destroy(struct kube_slice *s);
+void kube_node_destroy(struct kube_node *n);
+
+// These compare two versions of one object, and ignore `meta`. A node's heartbeat leaves it equal.
+bool kube_slice_equal(const struct kube_slice *a, const struct kube_slice *b);
+bool kube_node_equal(const struct kube_node *a, const struct kube_node *b);
+
+// Should this controller serve it? A Service that is being deleted is not wanted. An unreadable one is wanted if it has our finalizer.
+bool kube_service_is_wanted(const struct kube_service *s, const char *class, bool is_default_class);
