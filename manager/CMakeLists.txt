@@ -174,6 +174,8 @@ ananta_library(manager_io SOURCES
 
 ananta_program(ananta-manager SOURCES main.c DEPENDS manager_io)
 
+ananta_library(manager_yaml SOURCES cli/documents/yaml_source.c cli/documents/yaml_tree.c DEPENDS io PkgConfig::YAML)
+
 ananta_library(manager_cli SOURCES
   cli/bundle/archive.c
   cli/bundle/bundle.c
@@ -245,8 +247,6 @@ ananta_library(manager_cli SOURCES
   cli/documents/settings_edit.c
   cli/documents/settings_json.c
   cli/documents/vip_json.c
-  cli/documents/yaml_source.c
-  cli/documents/yaml_tree.c
   cli/joining/enrol.c
   cli/joining/token_commands.c
   cli/metrics/cluster_metrics.c
@@ -320,7 +320,7 @@ ananta_library(manager_cli SOURCES
   cli/views/vip_traffic.c
   cli/views/vm_address.c
   cli/views/worker_table.c
-  DEPENDS io manager_audit manager_config manager_core packet tls PkgConfig::YAML PkgConfig::ZLIB)
+  DEPENDS io manager_audit manager_config manager_core manager_yaml packet tls PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 # One file, which runs on any machine, and starts in half of the time: scripts call it by the hundred.
