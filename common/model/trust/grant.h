@@ -19,7 +19,8 @@ enum grant_verb {
 	GRANT_DELETE = 4, // VIPs
 	GRANT_DRAIN = 8, // DIPs
 	GRANT_GROUPS = 16, // security groups, and which DIPs are members
-	GRANT_ALL_VERBS = 31,
+	GRANT_ALL_VERBS = 31, // of a new grant
+	GRANT_LIMITS = 32, // of VIPs, including those that an operator has set; it counts from SCHEMA_CLUSTERS on
 };
 
 struct grant_tenant {

@@ -7,7 +7,7 @@
 #include "common/base/text.h"
 #include "manager/cli/metrics/http_request.h"
 
-enum { SEND_MS = 15000, LEAVE_MS = 1000, RETRY_MS = 100, BACKLOG = 64, TEXT_BYTES = 512 };
+enum { SEND_MS = 15000, LEAVE_MS = 1000, RETRY_MS = 100, BACKLOG = 64, TEXT_BYTES = 1024 };
 
 struct page {
 	uint32_t n_users;
@@ -125,9 +125,9 @@ static void send_answer(struct visitor *v, const char *status, const char *type,
 		close_visitor(v);
 }
 
-static void refuse(struct visitor *v, const char *status, const char *text)
+static void send_text(struct visitor *v, const char *status, const char *text)
 {
-	(void)text_format(v->text, sizeof v->text, "%s\n", text);
+	(void)text_format(v->text, sizeof v->text, "%.*s\n", ERROR_TEXT_BYTES, text);
 	send_answer(v, status, "text/plain; charset=utf-8", 0);
 }
 
@@ -135,7 +135,7 @@ static void send_page(struct visitor *v)
 {
 	v->page = v->server->page;
 	if (v->page == NULL) {
-		refuse(v, "503 Service Unavailable", "out of memory");
+		send_text(v, "503 Service Unavailable", "out of memory");
 		return;
 	}
 	v->page->n_users++;
@@ -179,6 +179,20 @@ static void want_page(struct visitor *v)
 	s->config.on_wanted(s, s->config.user);
 }
 
+static const struct page_check *find_check(const struct page_server *s, const struct http_request *r)
+{
+	for (uint32_t i = 0; i < s->config.n_checks; i++)
+		if (http_request_is_for(r, s->config.checks[i].path))
+			return &s->config.checks[i];
+	return NULL;
+}
+
+static void send_check(struct visitor *v, const struct page_check *check)
+{
+	const char *problem = check->find_problem(v->server->config.user);
+	send_text(v, problem == NULL ? "200 OK" : "503 Service Unavailable", problem == NULL ? "ok" : problem);
+}
+
 static void take_request(struct visitor *v)
 {
 	struct http_request r;
@@ -187,19 +201,22 @@ static void take_request(struct visitor *v)
 	if (outcome == HTTP_MORE && v->n_head < sizeof v->head)
 		return;
 	if (outcome == HTTP_MORE) {
-		refuse(v, "431 Request Header Fields Too Large", "the request is too long");
+		send_text(v, "431 Request Header Fields Too Large", "the request is too long");
 		return;
 	}
 	if (outcome == HTTP_BAD) {
-		refuse(v, "400 Bad Request", "this is not an HTTP/1 request; TLS is not spoken here");
+		send_text(v, "400 Bad Request", "this is not an HTTP/1 request; TLS is not spoken here");
 		return;
 	}
 	v->wants_head = r.is_head;
 	(void)text_format(text, sizeof text, "there is only %s here", v->server->config.path);
-	if (!http_request_is_for(&r, v->server->config.path))
-		refuse(v, "404 Not Found", text);
+	const struct page_check *check = find_check(v->server, &r);
+	if (check == NULL && !http_request_is_for(&r, v->server->config.path))
+		send_text(v, "404 Not Found", text);
 	else if (!r.is_get && !r.is_head)
-		refuse(v, "405 Method Not Allowed\r\nAllow: GET, HEAD", "only GET and HEAD are allowed");
+		send_text(v, "405 Method Not Allowed\r\nAllow: GET, HEAD", "only GET and HEAD are allowed");
+	else if (check != NULL)
+		send_check(v, check);
 	else
 		want_page(v);
 }

@@ -1,6 +1,7 @@
 // Serves one page over HTTP/1.1: made when somebody asks for it, and shared by all who ask for a time after that.
 //
 //   GET, HEAD of the path   200 with the page; whoever asks while it is being made waits for it. 503: it could not be made
+//   GET, HEAD of a check    200, or 503 with what is wrong
 //   other paths             404 that names the path
 //   other methods           405
 //   anything else           400
@@ -19,6 +20,11 @@ enum { PAGE_VISITORS_MAX = 32 };
 
 struct page_server;
 
+struct page_check {
+	const char *path; // "/readyz"
+	const char *(*find_problem)(void *user); // returns NULL if all is well
+};
+
 struct page_server_config {
 	struct ip_addr addr;
 	uint16_t port;
@@ -27,6 +33,8 @@ struct page_server_config {
 	uint32_t shared_ms; // for so long the page is as good as new
 	uint32_t read_ms; // that a request may take to come
 	void (*on_wanted)(struct page_server *s, void *user); // make a page and publish it; comes once until then
+	const struct page_check *checks; // borrowed
+	uint32_t n_checks;
 	void *user;
 };
 

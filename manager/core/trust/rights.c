@@ -245,13 +245,13 @@ static bool sheds_mark(const struct store *s, const struct vip_config *old, cons
 }
 
 // These fields decide what a VIP gets of the muxes that all tenants share. NULL is a VIP without them.
-static bool has_same_share(const struct vip_config *a, const struct vip_config *b)
+static bool has_same_share(const struct vip_config *a, const struct vip_config *b, bool ignores_limits)
 {
 	static const struct vip_config plain;
 	a = a != NULL ? a : &plain;
 	b = b != NULL ? b : &plain;
 	return a->weight == b->weight && a->on_overload == b->on_overload &&
-	       fields_equal(&vip_limits_record, &a->limits, &b->limits);
+	       (ignores_limits || fields_equal(&vip_limits_record, &a->limits, &b->limits));
 }
 
 // A prefix must be granted as a whole. What passes no mux escapes limits and fair shares, so only operators say "direct".
@@ -289,10 +289,12 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 		return check_tenant(a, vip->tenant, err);
 	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !may_create(a, &c->key.addr, vip))
 		return deny_addr(a, "vip", &c->key.addr, err);
-	if (!has_same_share(old, vip))
+	const bool may_limit = a->store->schema >= SCHEMA_CLUSTERS && (a->grant->verbs & GRANT_LIMITS) != 0;
+	if (!has_same_share(old, vip, may_limit))
 		return error_set(
 			err, ERR_DENIED,
-			"weight, limits, on_overload: only an operator may change them, or delete a VIP that has them");
+			"weight, limits, on_overload: only an operator may change them, or delete a VIP that has them%s",
+			has_same_share(old, vip, true) ? "; a grant with the verb \"limits\" allows limits" : "");
 	if (sheds_mark(a->store, old, vip))
 		return error_set(err, ERR_DENIED,
 		                 "vip: it is withdrawn or diverted, so only an operator may delete it or change its prefix");

@@ -65,8 +65,11 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	seen.arrivals = (struct vip_arrivals){ .is_known = status->arrivals.is_known,
 		                                   .has_more_unused = status->arrivals.has_more_unused,
 		                                   .counted_s = status->arrivals.counted_s };
-	if (sight_has_vip(sight, &status->arrivals.vip))
+	if (sight_has_vip(sight, &status->arrivals.vip)) {
 		seen.arrivals = status->arrivals;
+		MOVE_SEEN(&seen.announce, &status->announce, unannounced,
+		          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
+	}
 	MOVE_SEEN(&seen, status, groups, sight_has_vip(sight, &item->id));
 	MOVE_SEEN(&seen, status, refused, !is_placer && sight_has_dip(sight, &item->dip));
 	MOVE_SEEN(&seen, status, troubles, !is_placer && has_trouble(sight, item));
