@@ -365,8 +365,8 @@ class Lab:
         terms = {row.get("term") for row in replicas}  # one: every replica has heard from this leader
         self.term = max(term or 0 for term in terms)
         nodes = self.status()
-        return (all(muxes.get(n, "down") != "down" for n in nodes if n.startswith("mux"))
-                and all(hosts.get(n) == "ready" for n in nodes if n.startswith("host"))
+        return (all(muxes.get(n, "down") != "down" for n in nodes if n.startswith(("mux", "server")))
+                and all(hosts.get(n) == "ready" for n in nodes if n.startswith(("host", "server")))
                 and all(dips.get(address(n)) == "attached" for n in nodes if n.startswith("vm") for address in (dip, dip6))
                 and roles == ["follower"] * (len(roles) - 1) + ["leader"] and len(terms) == 1)
 

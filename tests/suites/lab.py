@@ -7,6 +7,7 @@ filter that names the job's files repeats that. Tests that run alone are one job
 import fcntl
 import itertools
 import json
+import math
 import os
 import queue
 import subprocess
@@ -18,6 +19,7 @@ from suites.processes import REPOSITORY, RUNNING
 from suites.schedule import ALONE, LAB, WIDTHS, Job
 
 LAB_TESTS = os.path.join(REPOSITORY, "tests", "lab")
+KUBERNETES_TESTS = os.path.join(REPOSITORY, "tests", "kubernetes")
 WORKER = os.path.join(REPOSITORY, "tests", "suites", "lab_worker.py")
 PROGRAMS = ["ananta-manager", "ananta-mux", "ananta-agent", "anantactl"]
 BYTES_A_LAB = 16000  # of test files. A lab takes as long to make as some tests to run, and a long file takes long.
@@ -25,8 +27,9 @@ BYTES_A_LAB = 16000  # of test files. A lab takes as long to make as some tests 
 
 def name_of(test, profile):
     """The sentence that its method's name is. The profile is named where it is not that of the test's class."""
-    where = "lab" if profile in ("steady", "sharp") else f"lab ({profile})"
-    return f"{where} {type(test).__module__}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
+    package, _, module = type(test).__module__.rpartition(".")
+    where = package or ("lab" if profile in ("steady", "sharp") else f"lab ({profile})")
+    return f"{where} {module}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
 
 
 def flatten(suite):
@@ -43,8 +46,7 @@ class LabSuite:
     def __init__(self, report, directory, keep=False):
         os.environ["ANANTA_BIN"] = directory
         sys.path.insert(0, LAB_TESTS)
-        import classes  # found only now: they lie with their tests
-        import harness
+        import harness  # found only now: it lies with its tests
 
         self.report = report
         self.keep = keep
@@ -57,13 +59,16 @@ class LabSuite:
         except BlockingIOError:
             raise SystemExit("another tests/run of this clone is running lab tests") from None
         harness.Labs.remove_leftovers()
+
+    def choose(self, test_class, profile, directory=LAB_TESTS):
+        import classes
+
         loader = unittest.TestLoader()
-        self.tests = [(test, classes.class_of(test)) for test in flatten(loader.discover(LAB_TESTS))]
+        is_package = os.path.exists(f"{directory}/__init__.py")
+        tests = flatten(loader.discover(directory, top_level_dir=os.path.dirname(directory) if is_package else directory))
         if loader.errors:
             raise SystemExit("\n".join(loader.errors))
-
-    def choose(self, test_class, profile):
-        return [test for test, of in self.tests if of == test_class and self.report.wants(name_of(test, profile))]
+        return [test for test in tests if classes.class_of(test) == test_class and self.report.wants(name_of(test, profile))]
 
     def side_by_side(self, tests, profile):
         groups = []  # [bytes, files, tests]
@@ -77,6 +82,10 @@ class LabSuite:
 
     def alone(self, tests, profile):
         return [self._job(f"lab tests alone ({profile})", tests, profile, ALONE, 0)] if tests else []
+
+    def together(self, name, tests, kind):
+        """One job for tests that share a costly lab. It is long, so it comes first in its lane."""
+        return [self._job(name, tests, "steady", kind, math.inf)]
 
     def _job(self, name, tests, profile, kind, expected_s):
         def carry_out():

@@ -14,8 +14,8 @@ import time
 import unittest
 
 sys.dont_write_bytecode = True
-LAB_TESTS = os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(__file__))), "lab")
-sys.path.insert(0, LAB_TESTS)
+TESTS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
+sys.path[:0] = [os.path.join(TESTS, "lab"), TESTS]
 
 import harness  # noqa: E402  (found through the line above)
 from profiles import PROFILES  # noqa: E402
@@ -27,6 +27,7 @@ class Result(unittest.TestResult):
     def __init__(self):
         super().__init__()
         self.texts = []
+        self.last_words = []  # of the test's own programs, at its first failure
         self.reason = None
 
     def addFailure(self, test, err):
@@ -45,6 +46,7 @@ class Result(unittest.TestResult):
         self.reason = reason
 
     def _text(self, test, err):
+        self.last_words = self.last_words or getattr(test, "last_words", list)()
         text = self._exc_info_to_string(err, test).strip()
         if isinstance(err[1], subprocess.CalledProcessError):
             text += f"\nstderr: {(err[1].stderr or '').strip()}"
@@ -60,9 +62,9 @@ def run(test, ids):
         test(result)
     seconds = time.monotonic() - began
     if result.texts:
-        files = "|".join(dict.fromkeys(name.partition(".")[0] for name in ids))
+        files = "|".join(dict.fromkeys(name.split(".")[-3] for name in ids))
         order = f"test {ids.index(test.id()) + 1} of its lab; the FILTER '({files}):' runs the same tests in the same order"
-        return "FAIL", seconds, "\n".join([*result.texts, printed.getvalue() + order]) + harness.Labs.last_words()
+        return "FAIL", seconds, "\n".join([*result.texts, printed.getvalue() + order, *result.last_words]) + harness.Labs.last_words()
     if result.reason is not None:
         return "skip", seconds, result.reason
     return "ok", seconds, printed.getvalue()

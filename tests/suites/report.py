@@ -57,9 +57,11 @@ class Report:
         """How long a test took the last time."""
         return self.before.get(name, otherwise)
 
-    def add(self, outcome, name, seconds=None, text=""):
-        """`outcome`: "ok", "FAIL" or "skip"; then the text says why. A strict report takes only those skips that tests/skips.txt lists."""
-        if not self.wants(name) and outcome != "FAIL":
+    def add(self, outcome, name, seconds=None, text="", is_wanted=False):
+        """`outcome`: "ok", "FAIL" or "skip"; then the text says why. A strict report takes only those skips that tests/skips.txt lists.
+
+        `is_wanted`: the line stands for tests that the filter has chosen."""
+        if not (is_wanted or self.wants(name)) and outcome != "FAIL":
             return
         if outcome == "skip" and self.is_strict and not any(pattern.search(name) for pattern in self.allowed):
             outcome, text = "FAIL", f"skipped, and tests/skips.txt does not list it: {text}"

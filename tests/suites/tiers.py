@@ -2,8 +2,8 @@
 
 import os
 
-from suites import fuzz, sim, unit
-from suites.lab import PROGRAMS, LabSuite
+from suites import fuzz, kubernetes_programs, sim, unit
+from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
 
@@ -11,8 +11,9 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "mu
                  "bench", "growth"]
 STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
-CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci"]
-LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "packages", "distributions"]
+CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci", "kubernetes"]
+LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "packages", "distributions",
+        "kubernetes-long"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY + SHARP,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -58,6 +59,8 @@ LABS = {
     "slow-disks": ("steady", "slow-disks"),
     "machines": ("long", "sharp"),
 }
+# Suites of tests/kubernetes: the class of their tests, and their lane.
+KUBERNETES = {"kubernetes": ("steady", LAB), "kubernetes-long": ("long", ALONE)}
 # Suites of test programs: the preset (None: that of --preset), and the labels of the programs.
 UNITS = {
     "pure": (None, ["PURE"]),
@@ -111,7 +114,7 @@ class Plan:
 
     def add_labs(self):
         wanted = [LABS[suite] for suite in LABS if suite in self.suites]
-        if not wanted:
+        if not wanted and not self.suites & set(KUBERNETES):
             return
         if os.geteuid() != 0:
             self.report.add("skip", "lab", text="network namespaces need root")
@@ -120,9 +123,16 @@ class Plan:
         chosen = [(labs.choose(test_class, profile), profile) for test_class, profile in wanted]
         if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults"]):
             return
+        self.add_kubernetes(labs)
         for version in sorted({test.version for tests, _ in chosen for test in tests if hasattr(test, "version")}):
             self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
         self.schedule.add(job for tests, profile in chosen for job in (labs.alone if profile == "sharp" else labs.side_by_side)(tests, profile))
+
+    def add_kubernetes(self, labs):
+        for suite, (test_class, lane) in KUBERNETES.items():
+            tests = labs.choose(test_class, "steady", KUBERNETES_TESTS) if suite in self.suites else []
+            if tests and kubernetes_programs.provide(self.schedule, suite):
+                self.schedule.add(labs.together(suite, tests, lane))
 
     def add_fuzzers(self):
         for suite, preset in FUZZERS.items():
