@@ -13,6 +13,8 @@ struct join_request {
 	bool insists;
 	bool is_preview; // nothing changes, and the reply has no certificates
 	char *requests[JOIN_ROLES]; // signing requests
+	char *
+		tenant_request; // for JOIN_AS_TENANT. On a tenant's ordinary connection it asks for a renewal, and stands alone
 };
 
 struct join_reply {
@@ -22,6 +24,8 @@ struct join_reply {
 	struct manager_info *managers; // a preview does not add the machine itself
 	char *authorities; // ca.crt
 	char *chains[JOIN_ROLES]; // tls.crt
+	char *tenant_chain;
+	char tenant[NAME_BYTES]; // the token's
 	// For a manager:
 	char *issuer_certificate;
 	char *issuer_key;

@@ -7,6 +7,7 @@
 #define LIMIT_TOKENS 1000
 #define LIMIT_TOKEN_USES 10000
 #define LIMIT_TOKEN_DAYS 365
+#define LIMIT_TOKEN_TENANT 40 // characters, which leaves room for the names of its machines
 #define TOKEN_TTL_MAX_S (LIMIT_TOKEN_DAYS * 86400u)
 
 // Hex digits, and a terminator.
@@ -16,6 +17,9 @@
 
 enum join_role { JOIN_MANAGER, JOIN_MUX, JOIN_AGENT };
 enum { JOIN_ROLES = 3, JOIN_ALL_ROLES = (1 << JOIN_ROLES) - 1, JOIN_ROLES_TEXT_BYTES = 32 };
+
+// In place of a machine's roles: the token gives the certificate tenant/NAME.
+enum { JOIN_AS_TENANT = 1 << JOIN_ROLES };
 
 // A set of roles has one bit for each.
 static inline bool join_roles_have(uint32_t roles, enum join_role role)
@@ -35,6 +39,7 @@ struct token {
 	uint32_t max_uses;
 	uint32_t ttl_s;
 	bool is_revoked;
+	char tenant[NAME_BYTES]; // owns what joins, from SCHEMA_CLUSTERS on; "": nobody
 	// The managers set the rest:
 	char pin[TOKEN_PIN_BYTES]; // the first half of the authority's fingerprint
 	char creator[NAME_BYTES]; // an operator
@@ -49,6 +54,13 @@ const char *token_state_name(const struct token *t, uint64_t now_ms);
 
 // Does the text fill a buffer of this size with small hex digits?
 bool token_is_hex(const char *text, size_t size);
+
+// Can a token have this tenant? A dot would make the names of its machines ambiguous. ERR_INVALID.
+NODISCARD int token_check_tenant(const char *tenant, struct error *err);
+
+// A tenant's machine is called TENANT.NAME. A name that is too long is cut, and ends with a hash. Into NAME_BYTES.
+void join_name_format(const char *tenant, const char *name, char *buf);
+bool join_name_is_of(const char *tenant, const char *name);
 
 // What a machine says about itself.
 struct join_machine {
@@ -66,6 +78,8 @@ struct join {
 	uint32_t roles; // in a command, 0 asks for those of the token
 	bool insists; // it becomes a manager even if there are three
 	bool is_member; // it has shown the certificate of a role that it has already
+	bool is_at_address; // its request came from one of its addresses; only set with a tenant
+	char tenant[NAME_BYTES]; // the token's
 	char keys[JOIN_ROLES][FINGERPRINT_BYTES]; // SHA-256 of its public keys
 	char certificates[JOIN_ROLES][FINGERPRINT_BYTES]; // that the leader has signed for mux and agent
 	uint64_t manager_id;

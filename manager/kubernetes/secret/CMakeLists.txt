@@ -1,0 +1,1 @@
+ananta_library(kube_secret SOURCES secret.c DEPENDS io tls)

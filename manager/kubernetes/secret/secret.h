@@ -1,0 +1,33 @@
+// The Secret that `anantactl kubernetes add` prints, as a pod sees it: a directory with one file for each key.
+#pragma once
+
+#include "common/tls/token_text.h"
+#include "common/wire/message.h"
+
+#define KUBE_SECRET_NAME "ananta-join"
+#define KUBE_SECRET_NAMESPACE "ananta-system"
+#define KUBE_SECRET_CONTROLLER_TOKEN "controller-token"
+#define KUBE_SECRET_AGENT_TOKEN "agent-token"
+#define KUBE_MANAGERS_TEXT_BYTES (REPLICAS_MAX * ENDPOINT_TEXT_BYTES)
+
+struct kube_managers {
+	uint32_t n;
+	char items[REPLICAS_MAX][ENDPOINT_TEXT_BYTES]; // ADDRESS:PORT
+};
+
+struct kube_secret {
+	struct kube_managers managers;
+	char cluster[NAME_BYTES]; // also the tenant
+	char pool[NAME_BYTES]; // "": none
+};
+
+// ERR_INVALID names the key and what is wrong with it. Tokens are read apart, because a member needs none.
+NODISCARD int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct error *err);
+NODISCARD int kube_secret_read_token(const char *dir, const char *key, struct token_text *ret_token, struct error *err);
+
+// Both append, and skip duplicates and whatever exceeds the capacity. Commas or white space separate the addresses. ERR_INVALID.
+NODISCARD int kube_managers_parse(const char *text, struct kube_managers *managers, struct error *err);
+void kube_managers_add(struct kube_managers *managers, const char *address);
+
+// Into KUBE_MANAGERS_TEXT_BYTES. Returns buf.
+const char *kube_managers_format(const struct kube_managers *managers, char *buf);
