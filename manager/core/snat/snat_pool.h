@@ -85,6 +85,7 @@ struct snat_pool {
 	struct snat_freed_list parked; // freed and excluded; ascending by range
 	// For the owner of the pool:
 	uint32_t max_ranges; // of one holder
+	bool as_is; // it serves only requests that name its VIP
 	bool is_retired; // the VIP leases nothing any more
 	uint64_t retired_ms; // then: when its last lease ended; 0: none is known
 };

@@ -495,6 +495,8 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
+	if (schema >= SCHEMA_CLUSTERS && s->n_of_schema[SCHEMA_CLUSTERS] > 0)
+		return SCHEMA_CLUSTERS;
 	if (schema >= SCHEMA_SITES && (s->n_of_schema[SCHEMA_SITES] > 0 || s->store.settings.announces_on_segment))
 		return SCHEMA_SITES;
 	if (schema >= SCHEMA_SERVERS && s->store.settings.link_local == WALL_CLOSED)

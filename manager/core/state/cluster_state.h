@@ -51,7 +51,7 @@ struct cluster_state {
 	struct vip_versions versions;
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
-	uint32_t n_of_schema[SCHEMA_SITES + 1]; // derived: objects that muxes and agents must know this one for
+	uint32_t n_of_schema[SCHEMA_CLUSTERS + 1]; // derived: objects that muxes and agents must know this one for
 	uint32_t n_vips6; // derived: VIPs of IPv6
 	uint32_t n_drained_hosts; // derived: HOST_DRAINED
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal
