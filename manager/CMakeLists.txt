@@ -15,6 +15,7 @@ ananta_pure_library(manager_core SOURCES
   core/index/addr_index.c
   core/index/object_index.c
   core/joining/join_rules.c
+  core/joining/tenant_rules.c
   core/joining/token_rules.c
   core/machines/machine_rules.c
   core/muxes/mux_watch.c
@@ -109,6 +110,7 @@ ananta_library(manager_io SOURCES
   io/joining/application.c
   io/joining/join_service.c
   io/joining/leaving.c
+  io/joining/tenant_renewal.c
   io/machine.c
   io/manager_poll.c
   io/peers/agent_queue.c
@@ -174,6 +176,7 @@ ananta_library(manager_io SOURCES
 
 ananta_program(ananta-manager SOURCES main.c DEPENDS manager_io)
 
+ananta_library(metrics_page SOURCES cli/metrics/http_request.c cli/metrics/metrics.c cli/metrics/page_server.c DEPENDS io)
 ananta_library(manager_yaml SOURCES cli/documents/yaml_source.c cli/documents/yaml_tree.c DEPENDS io PkgConfig::YAML)
 
 ananta_library(manager_cli SOURCES
@@ -249,13 +252,12 @@ ananta_library(manager_cli SOURCES
   cli/documents/vip_json.c
   cli/joining/enrol.c
   cli/joining/token_commands.c
+  cli/kubernetes/cluster_add.c
+  cli/kubernetes/cluster_commands.c
+  cli/kubernetes/node.c
   cli/metrics/cluster_metrics.c
-  cli/metrics/http_request.c
   cli/metrics/metric_names.c
-  cli/metrics/metrics.c
-  cli/metrics/metrics_commands.c
   cli/metrics/metrics_server.c
-  cli/metrics/page_server.c
   cli/metrics/traffic_metrics.c
   cli/pools/pool_commands.c
   cli/shell/ack_wait.c
@@ -320,7 +322,7 @@ ananta_library(manager_cli SOURCES
   cli/views/vip_traffic.c
   cli/views/vm_address.c
   cli/views/worker_table.c
-  DEPENDS io manager_audit manager_config manager_core manager_yaml packet tls PkgConfig::ZLIB)
+  DEPENDS io kube_secret manager_audit manager_config manager_core manager_yaml metrics_page packet tls PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 # One file, which runs on any machine, and starts in half of the time: scripts call it by the hundred.
