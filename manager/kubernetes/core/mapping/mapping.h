@@ -10,6 +10,7 @@
 #define KUBE_MAX_NODES_DEFAULT 16
 #define KUBE_PROXY_HEALTH_PORT 10256
 #define KUBE_UID_LABEL "ananta.io/cluster-uid"
+#define KUBE_REASON_SINGLE_STACK "SingleStack" // the only problem that leaves a Service with all that it needs
 
 struct kube_mapping_config {
 	char tenant[NAME_BYTES];
@@ -60,3 +61,4 @@ const char *kube_vip_name(const char *cluster, const struct kube_service *s, cha
 
 // Returns 0 or ERR_NO_MEMORY. Everything else is a problem in an outcome.
 NODISCARD int kube_map(const struct kube_group *group, struct kube_mapped ret_mapped[KUBE_FAMILIES]);
+void kube_mapped_fini(struct kube_mapped mapped[KUBE_FAMILIES]);

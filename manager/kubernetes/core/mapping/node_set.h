@@ -12,6 +12,7 @@ struct kube_backend {
 
 struct kube_candidate {
 	struct ip_addr dip;
+	uint16_t weight;
 	bool is_ready;
 };
 

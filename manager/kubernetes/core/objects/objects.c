@@ -91,11 +91,16 @@ bool kube_node_equal(const struct kube_node *a, const struct kube_node *b)
 	return true;
 }
 
+bool kube_service_has_family(const struct kube_service *s, enum kube_family family)
+{
+	return s->n_families == KUBE_FAMILIES || (s->n_families == 1 && s->families[0] == family);
+}
+
 bool kube_service_is_wanted(const struct kube_service *s, const char *class, bool is_default_class)
 {
 	if (s->is_deleting)
 		return false;
-	if (s->is_unreadable && s->has_finalizer)
+	if (s->is_unreadable && (s->has_finalizer || s->condition.is_present))
 		return true;
 	return s->is_load_balancer && (s->class != NULL ? strcmp(s->class, class) == 0 : is_default_class);
 }

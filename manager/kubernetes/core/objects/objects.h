@@ -21,6 +21,11 @@ static inline enum kube_family kube_family_of(const struct ip_addr *a)
 	return ip_addr_is_v4(a) ? KUBE_IPV4 : KUBE_IPV6;
 }
 
+static inline const char *kube_family_name(enum kube_family family)
+{
+	return family == KUBE_IPV4 ? "IPv4" : "IPv6";
+}
+
 // The first member of each object.
 struct kube_meta {
 	char namespace[NAME_BYTES]; // "" for a Node
@@ -143,5 +148,7 @@ void kube_node_destroy(struct kube_node *n);
 bool kube_slice_equal(const struct kube_slice *a, const struct kube_slice *b);
 bool kube_node_equal(const struct kube_node *a, const struct kube_node *b);
 
-// Should this controller serve it? A Service that is being deleted is not wanted. An unreadable one is wanted if it has our finalizer.
+bool kube_service_has_family(const struct kube_service *s, enum kube_family family);
+
+// Should this controller serve it? A Service that is being deleted is not wanted. An unreadable one is wanted if its finalizer or condition is ours.
 bool kube_service_is_wanted(const struct kube_service *s, const char *class, bool is_default_class);

@@ -1,0 +1,25 @@
+#include "manager/kubernetes/core/mapping/draft.h"
+
+void kube_draft_report(const struct kube_draft *d, const char *reason, const char *text)
+{
+	for (uint32_t i = 0; i < d->n_members; i++)
+		kube_problems_add(&d->members[i]->outcome.problems, reason, "%s", text);
+}
+
+void kube_draft_report_clash(struct kube_member *loser, const struct kube_member *winner, enum kube_option option)
+{
+	kube_problems_add(&loser->outcome.problems, "SharingConflict",
+	                  "%s has no effect, because the older Service %s decides it for the shared address",
+	                  option == KUBE_OPTION_ADDRESSES ? "the requested address" : kube_option_name(option),
+	                  winner->service->meta.name);
+}
+
+uint64_t kube_draft_value(const struct kube_service *s, enum kube_option option, uint64_t in_force)
+{
+	return s->options.is_unclear[option] ? in_force : s->options.values[option];
+}
+
+const struct endpoint *kube_draft_present(const struct kube_draft *d, const struct kube_port *port)
+{
+	return d->present != NULL ? vip_config_lookup_endpoint(d->present, port->protocol, port->port) : NULL;
+}

@@ -1,0 +1,67 @@
+// The VIP of one family while kube_map builds it. Private to this folder.
+#pragma once
+
+#include "common/model/limits.h"
+#include "manager/kubernetes/core/mapping/mapping.h"
+
+// A port that a Service has won. It becomes the endpoint of the same index.
+struct kube_claim {
+	struct kube_member *member;
+	const struct kube_port *port;
+};
+
+struct kube_draft {
+	const struct kube_group *group;
+	enum kube_family family;
+	const struct vip_config *present;
+	struct kube_member **members; // those that take part, oldest first
+	uint32_t n_members;
+	struct kube_claim claims[LIMIT_ENDPOINTS_PER_VIP]; // by member
+	uint32_t n_claims;
+	struct vip_config *vip;
+};
+
+// Gives all members the problem.
+void kube_draft_report(const struct kube_draft *d, const char *reason, const char *text);
+
+// Tells `loser` that the value of `winner` holds.
+void kube_draft_report_clash(struct kube_member *loser, const struct kube_member *winner, enum kube_option option);
+
+// The Service's value, or `in_force` if that is unclear.
+uint64_t kube_draft_value(const struct kube_service *s, enum kube_option option, uint64_t in_force);
+
+// The present endpoint of this port, or NULL.
+const struct endpoint *kube_draft_present(const struct kube_draft *d, const struct kube_port *port);
+
+// ---- address.c ----
+
+struct kube_place {
+	struct ip_addr addr; // all 0: any of the pool
+	const char *pool; // "": none
+};
+
+bool kube_address_is_unclear(const struct kube_service *s);
+
+// Returns false if the present VIP stays where it is.
+bool kube_address_choose(const struct kube_draft *d, struct kube_place *ret_place);
+bool kube_address_pool_lacks_family(const struct kube_draft *d, const char *pool);
+
+// ---- options.c ----
+
+NODISCARD int kube_options_add(const struct kube_draft *d);
+
+// ---- ports.c ----
+
+// Whether the Service asks for ipMode Proxy and can have it.
+bool kube_ports_want_proxy(struct kube_member *m);
+
+// Fills the claims, and drops the members that get none.
+void kube_ports_claim(struct kube_draft *d);
+
+// Makes the endpoints, without DIPs.
+NODISCARD int kube_ports_add(struct kube_draft *d);
+
+// ---- backends.c ----
+
+// Fills the SNAT list and the endpoints' DIPs.
+NODISCARD int kube_backends_add(struct kube_draft *d);

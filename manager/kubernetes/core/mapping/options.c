@@ -1,0 +1,107 @@
+// Sets the fields of the whole VIP.
+#include <inttypes.h>
+
+#include "common/base/memory.h"
+#include "common/packet/headers.h"
+#include "manager/kubernetes/core/mapping/draft.h"
+
+#define LABELS_MAX 4 // the cluster's UID and three limits
+#define IDLE_TCP_S 86400 // kube-proxy's default for the node's own connection tracking
+
+// The oldest Service that sets the option decides.
+static uint64_t agree_on(const struct kube_draft *d, enum kube_option option, uint64_t in_force, uint64_t by_default)
+{
+	const struct kube_member *winner = NULL;
+	uint64_t agreed = by_default;
+	for (uint32_t i = 0; i < d->n_members; i++) {
+		const uint64_t value = kube_draft_value(d->members[i]->service, option, in_force);
+		if (value != 0 && winner == NULL) {
+			winner = d->members[i];
+			agreed = value;
+		} else if (value != 0 && value != agreed) {
+			kube_draft_report_clash(d->members[i], winner, option);
+		}
+	}
+	return agreed;
+}
+
+// A connection whose bucket has moved lives for drain_s. A long history costs new TCP connections nothing, but each new UDP flow searches it.
+static uint32_t default_drain_s(const struct kube_draft *d)
+{
+	for (uint32_t i = 0; i < d->n_claims; i++)
+		if (d->claims[i].port->protocol == IP_PROTO_TCP)
+			return LIMIT_DRAIN_S;
+	return DRAIN_DEFAULT_S;
+}
+
+// This label records a limit that an annotation has set.
+static struct label limit_label(enum kube_option option, uint64_t limit)
+{
+	struct label l = { 0 };
+	(void)text_copy(l.key, sizeof l.key, kube_option_name(option));
+	(void)text_format(l.value, sizeof l.value, "%" PRIu64, limit);
+	return l;
+}
+
+static bool has_label(const struct vip_config *vip, struct label l)
+{
+	for (uint32_t i = 0; i < vip->n_labels; i++)
+		if (strcmp(vip->labels[i].key, l.key) == 0)
+			return strcmp(vip->labels[i].value, l.value) == 0;
+	return false;
+}
+
+// A limit without its label comes from an operator, and stays.
+static uint64_t agree_on_limit(const struct kube_draft *d, const struct vip_config *now, enum kube_option option,
+                               uint64_t in_force)
+{
+	char text[KUBE_PROBLEM_BYTES];
+	const uint64_t wanted = agree_on(d, option, in_force, 0);
+	if (in_force == 0 || has_label(now, limit_label(option, in_force))) {
+		if (wanted != 0)
+			d->vip->labels[d->vip->n_labels++] = limit_label(option, wanted);
+		return wanted;
+	}
+	if (wanted != 0 && wanted != in_force) {
+		(void)text_format(text, sizeof text, "%s has no effect, because an operator has set this limit to %" PRIu64,
+		                  kube_option_name(option), in_force);
+		kube_draft_report(d, "Overridden", text);
+	}
+	return in_force;
+}
+
+static int set_naming(const struct kube_group *g, struct vip_config *vip)
+{
+	(void)text_copy(vip->name, sizeof vip->name, g->name);
+	(void)text_copy(vip->tenant, sizeof vip->tenant, g->config->tenant);
+	(void)text_copy(vip->owner, sizeof vip->owner, g->config->owner);
+	vip->labels = memory_array(LABELS_MAX, sizeof *vip->labels);
+	if (vip->labels == NULL)
+		return ERR_NO_MEMORY;
+	struct label *uid = &vip->labels[vip->n_labels++];
+	(void)text_copy(uid->key, sizeof uid->key, KUBE_UID_LABEL);
+	(void)text_copy(uid->value, sizeof uid->value, g->config->cluster_uid);
+	return 0;
+}
+
+int kube_options_add(const struct kube_draft *d)
+{
+	static const struct vip_config none;
+	const struct vip_config *now = d->present != NULL ? d->present : &none;
+	struct vip_config *vip = d->vip;
+	if (set_naming(d->group, vip) != 0)
+		return ERR_NO_MEMORY;
+	vip->when_all_down = ALL_DOWN_SEND;
+	vip->limits.pps = agree_on_limit(d, now, KUBE_OPTION_MAX_PPS, now->limits.pps);
+	vip->limits.bps = agree_on_limit(d, now, KUBE_OPTION_MAX_BPS, now->limits.bps);
+	vip->limits.syn_per_s = agree_on_limit(d, now, KUBE_OPTION_MAX_SYN, now->limits.syn_per_s);
+	vip->drain_s = (uint32_t)agree_on(d, KUBE_OPTION_DRAIN, now->drain_s, default_drain_s(d));
+	vip->idle_tcp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_TCP, now->idle_tcp_s, IDLE_TCP_S);
+	vip->idle_udp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_UDP, now->idle_udp_s, 0);
+	vip->announce = (uint8_t)agree_on(d, KUBE_OPTION_ANNOUNCE, now->announce, ANNOUNCE_DEFAULT);
+	// Only operators set these.
+	vip->limits.burst_ms = now->limits.burst_ms;
+	vip->weight = now->weight;
+	vip->on_overload = now->on_overload;
+	return 0;
+}

@@ -1,0 +1,186 @@
+#include "manager/kubernetes/decode/annotations.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+#include "common/io/utc.h"
+#include "common/model/limits.h"
+#include "manager/kubernetes/decode/reader.h"
+
+#define OUR_DOMAIN "ananta.io"
+#define WORDS_MAX 3
+
+// An option has words or a range, except for the three that choose the address.
+static const struct form {
+	const char *expected;
+	const char *words[WORDS_MAX]; // by value
+	uint64_t min;
+	uint64_t max;
+	bool is_duration;
+	const char *metallb; // its name there
+} forms[KUBE_OPTIONS] = {
+	[KUBE_OPTION_POOL] = { .expected = "the name of a pool", .metallb = "address-pool" },
+	[KUBE_OPTION_ADDRESSES] = { .expected = "at most one unicast address for each of the Service's ipFamilies",
+	                            .metallb = "loadBalancerIPs" },
+	[KUBE_OPTION_SHARE] = { .expected = "1 to 62 of A-Z a-z 0-9 . _ -, beginning with a letter or digit",
+	                        .metallb = "allow-shared-ip" },
+	[KUBE_OPTION_IP_MODE] = { .expected = "VIP or Proxy", .words = { "VIP", "Proxy" } },
+	[KUBE_OPTION_EGRESS] = { .expected = "true or false", .words = { "false", "true" } },
+	[KUBE_OPTION_MAX_PPS] = { .min = 1, .max = LIMIT_VIP_PPS },
+	[KUBE_OPTION_MAX_BPS] = { .min = LIMIT_VIP_BPS_MIN, .max = LIMIT_VIP_BPS },
+	[KUBE_OPTION_MAX_SYN] = { .min = 1, .max = LIMIT_VIP_PPS },
+	[KUBE_OPTION_SLOW_START] = { .min = 0, .max = 86400, .is_duration = true },
+	[KUBE_OPTION_DRAIN] = { .min = 1, .max = LIMIT_DRAIN_S, .is_duration = true },
+	[KUBE_OPTION_IDLE_TCP] = { .min = LIMIT_IDLE_MIN_S, .max = LIMIT_IDLE_S, .is_duration = true },
+	[KUBE_OPTION_IDLE_UDP] = { .min = LIMIT_IDLE_MIN_S, .max = LIMIT_IDLE_S, .is_duration = true },
+	[KUBE_OPTION_ANNOUNCE] = { .expected = "default, bgp or segment", .words = { "default", "bgp", "segment" } },
+	[KUBE_OPTION_MAX_NODES] = { .min = 1, .max = LIMIT_DIPS_PER_ENDPOINT },
+};
+
+// A whole number with one of Kubernetes' decimal suffixes, or none.
+static bool parse_quantity(const char *text, uint64_t max, uint64_t *ret_value)
+{
+	static const char suffixes[] = "kMGT";
+	static const uint64_t factors[] = { 1000, 1000000, 1000000000, 1000000000000, 1 };
+	char digits[NAME_BYTES];
+	const size_t n = strspn(text, "0123456789");
+	const char *suffix = strlen(text) <= n + 1 ? strchr(suffixes, text[n]) : NULL;
+	if (suffix == NULL || !text_format(digits, sizeof digits, "%.*s", (int)n, text) ||
+	    !text_parse_u64(digits, 0, max / factors[suffix - suffixes], ret_value))
+		return false;
+	*ret_value *= factors[suffix - suffixes];
+	return true;
+}
+
+static bool parse_value(const struct form *form, const char *text, uint64_t *ret_value)
+{
+	for (size_t i = 0; i < WORDS_MAX && form->words[i] != NULL; i++)
+		if (strcasecmp(text, form->words[i]) == 0) {
+			*ret_value = i;
+			return true;
+		}
+	uint64_t value;
+	if (form->max == 0 || !(form->is_duration ? utc_parse_seconds : parse_quantity)(text, form->max, &value) ||
+	    value < form->min)
+		return false;
+	*ret_value = value;
+	return true;
+}
+
+static bool request_address(struct kube_service *s, const char *text)
+{
+	struct ip_addr addr;
+	if (ip_addr_parse(text, &addr, NULL) != 0 || !ip_addr_is_usable(&addr) ||
+	    !kube_service_has_family(s, kube_family_of(&addr)))
+		return false;
+	struct ip_addr *requested = &s->options.addresses[kube_family_of(&addr)];
+	if (ip_addr_is_unspecified(requested))
+		*requested = addr;
+	return ip_addr_equal(requested, &addr);
+}
+
+static bool parse_option(struct kube_service *s, enum kube_option option, const char *text)
+{
+	char item[NAME_BYTES];
+	struct kube_options *o = &s->options;
+	if (option == KUBE_OPTION_POOL)
+		return text_is_name(text) && text_copy(o->pool, sizeof o->pool, text);
+	if (option == KUBE_OPTION_SHARE)
+		return text_is_name(text) && text_copy(o->share, sizeof o->share, text);
+	if (option != KUBE_OPTION_ADDRESSES)
+		return parse_value(&forms[option], text, &o->values[option]);
+	while (kube_list_next(&text, item))
+		if (!request_address(s, item))
+			return false;
+	return true;
+}
+
+static void report_value(enum kube_option option, const char *text, struct kube_problems *problems)
+{
+	const struct form *form = &forms[option];
+	char range[KUBE_PROBLEM_BYTES];
+	(void)text_format(range, sizeof range, "%" PRIu64 " to %" PRIu64 "%s", form->min, form->max,
+	                  form->is_duration ? " seconds (like 90s, 5m, 2h or 1d)" : " (like 500, 20k, 3M or 1G)");
+	kube_problems_add(problems, "InvalidAnnotation", "%s must be %s, but is \"%.100s\"", kube_option_name(option),
+	                  form->expected != NULL ? form->expected : range, text);
+}
+
+static const char *short_name(enum kube_option option)
+{
+	return kube_option_name(option) + sizeof OUR_DOMAIN;
+}
+
+// Returns the option that a key in our domain or MetalLB's names, or KUBE_OPTIONS.
+static enum kube_option find_option(const char *name)
+{
+	enum kube_option o = 0;
+	while (o < KUBE_OPTIONS && strcasecmp(name, short_name(o)) != 0 &&
+	       (forms[o].metallb == NULL || strcmp(name, forms[o].metallb) != 0))
+		o++;
+	return o;
+}
+
+// Swapped letters count as two mistakes, which text_is_like does not allow in a short name.
+static bool resembles(const char *a, const char *b)
+{
+	return text_is_like(a, b) || (a[strspn(a, b)] == '\0' && b[strspn(b, a)] == '\0');
+}
+
+// Marks each missing option that this key may stand for. Returns the first, or NULL.
+static const char *mark_meant(const json_t *annotations, const char *name, struct kube_options *options)
+{
+	const enum kube_option exact = find_option(name);
+	const char *first = NULL;
+	for (enum kube_option o = 0; o < KUBE_OPTIONS; o++) {
+		const bool is_meant = exact != KUBE_OPTIONS ? o == exact : resembles(name, short_name(o));
+		if (!is_meant || json_object_get(annotations, kube_option_name(o)) != NULL)
+			continue;
+		options->is_unclear[o] = true;
+		first = first != NULL ? first : kube_option_name(o);
+	}
+	return first;
+}
+
+static void check_key(const json_t *annotations, const char *key, struct kube_options *options,
+                      struct kube_problems *problems)
+{
+	char domain[NAME_BYTES];
+	const char *slash = strchr(key, '/');
+	if (slash == NULL || !text_format(domain, sizeof domain, "%.*s", (int)(slash - key), key))
+		return;
+	const enum kube_option option = find_option(slash + 1);
+	const bool is_known = option != KUBE_OPTIONS;
+	const bool is_ours = strcmp(domain, OUR_DOMAIN) == 0;
+	const bool is_metallb = strcmp(domain, "metallb.io") == 0 || strcmp(domain, "metallb.universe.tf") == 0;
+	if (is_known && strcmp(key, kube_option_name(option)) == 0)
+		return;
+	if (!is_ours && !(is_known && (is_metallb || text_is_like(domain, OUR_DOMAIN))))
+		return;
+	const char *meant = mark_meant(annotations, slash + 1, options);
+	if (meant != NULL && is_metallb)
+		kube_problems_add(problems, "UnknownAnnotation", "%s is MetalLB's annotation; set %s instead", key, meant);
+	else if (meant != NULL)
+		kube_problems_add(problems, "UnknownAnnotation", "the annotation %s is unknown; you may mean %s", key, meant);
+	else if (is_ours)
+		kube_problems_add(problems, "UnknownAnnotation", "the annotation %s is unknown, and has no effect", key);
+}
+
+void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, struct kube_service *s,
+                             struct kube_problems *problems)
+{
+	for (enum kube_option o = 0; o < KUBE_OPTIONS; o++) {
+		const char *text = json_string_value(json_object_get(annotations, kube_option_name(o)));
+		s->options.is_unclear[o] = text != NULL && !parse_option(s, o, text);
+		if (s->options.is_unclear[o])
+			report_value(o, text, problems);
+	}
+	if (load_balancer_ip[0] != '\0' && !request_address(s, load_balancer_ip)) {
+		s->options.is_unclear[KUBE_OPTION_ADDRESSES] = true;
+		kube_problems_add(problems, "InvalidAddress",
+		                  "spec.loadBalancerIP must be a unicast address of the Service's ipFamilies that does not "
+		                  "contradict ananta.io/addresses, but is \"%.100s\"",
+		                  load_balancer_ip);
+	}
+	for (void *i = json_object_iter(annotations); i != NULL; i = json_object_iter_next(annotations, i))
+		check_key(annotations, json_object_iter_key(i), &s->options, problems);
+}
