@@ -41,3 +41,6 @@ NODISCARD int kube_access_parse(const char *text, const char *dir, const char *c
                                 struct error *err);
 NODISCARD int kube_access_of_pod(const char *host, const char *port, const char *dir, struct kube_access *ret_access,
                                  struct error *err);
+
+// Removes the white space around a credential, and checks its form. ERR_INVALID never quotes it.
+NODISCARD int kube_credential_tidy(enum kube_credential_kind kind, char *text, struct error *err);

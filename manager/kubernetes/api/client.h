@@ -1,7 +1,7 @@
 // Requests to the Kubernetes API server, by libcurl on a libuv loop.
 //
 // The client speaks HTTP/1.1, so each running request has a connection of its own, and a dead connection stalls only that request. After a
-// timeout it reuses no older connection. It reads the credentials' files again every minute, and after a 401 or a failed handshake.
+// broken request it reuses no older connection. It reads the credentials' files again every minute, and after a 401 or a failed handshake.
 // It does not repeat requests. At most KUBE_RUNNING_MAX ordinary requests run at once. The others wait in order, and all of them wait while
 // a Retry-After lasts. The caller bounds their number.
 // Threads: the loop's. Callbacks come from the loop, never from within a call. `on_reply` may start and cancel requests.
@@ -42,7 +42,7 @@ struct kube_request {
 	uint32_t timeout_ms; // counts from when the request runs. 0: KUBE_TIMEOUT_MS
 	uint32_t silence_s; // if not 0, the request also fails when nothing arrives for about this long
 	bool is_urgent; // it runs at once, and does not count as an ordinary request
-	// Optional: takes the body of a 2xx answer as it arrives. An error ends the request. It may start requests and cancel other ones.
+	// Optional: takes the body of a 2xx answer as it arrives, at first perhaps 0 bytes. An error ends the request, which it must not cancel.
 	int (*on_bytes)(const char *bytes, size_t n, void *user, struct error *err);
 	void (*on_reply)(const struct kube_reply *reply, void *user); // optional; called once
 	void *user;
@@ -73,3 +73,6 @@ void kube_call_cancel(struct kube_call *call);
 uv_loop_t *kube_client_loop(const struct kube_client *client);
 const struct kube_access *kube_client_access(const struct kube_client *client);
 const struct kube_client_counters *kube_client_counters(const struct kube_client *client);
+
+// A random number for jitter.
+uint64_t kube_client_dice(struct kube_client *client);

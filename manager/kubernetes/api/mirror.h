@@ -4,6 +4,7 @@
 //
 // The items between on_begin and on_end are the whole collection at one version. After on_abort they are only a part of it, so nothing
 // may be concluded from an object's absence. The mirror holds one object at a time. Objects are borrowed, and have a metadata.name.
+// Their lists "managedFields" and "images" are empty.
 // A callback that returns an error (for lack of memory) makes the mirror list again. Callbacks must not destroy or restart the mirror.
 // The mirror logs its failures. Its decisions are in core/watch/follower.h.
 #pragma once
