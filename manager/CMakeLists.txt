@@ -257,6 +257,7 @@ ananta_library(manager_cli SOURCES
   cli/kubernetes/node.c
   cli/metrics/cluster_metrics.c
   cli/metrics/metric_names.c
+  cli/metrics/metrics_commands.c
   cli/metrics/metrics_server.c
   cli/metrics/traffic_metrics.c
   cli/pools/pool_commands.c
