@@ -68,17 +68,24 @@ class Site:
             lab.anantactl("pool", "delete", row["pool"])
         cls.cluster = cluster
 
+    @classmethod
+    def drop(cls):
+        cluster, cls.cluster = cls.cluster, None
+        cluster.down()
+        cluster.lab.down()
+
 
 class KubernetesTest(unittest.TestCase):
     """A test with its own Kubernetes namespace and client addresses, and an empty pool "public"."""
 
     numbers = itertools.count(20)
+    spoils_site = False  # True: the next test gets a new lab
     cluster = None
 
     def setUp(self):
         self.programs = []
         self.cluster = Site.get()
-        self.addCleanup(Site.recover)
+        self.addCleanup(Site.drop if self.spoils_site else Site.recover)
         self.lab, self.api = self.cluster.lab, self.cluster.api
         number = next(self.numbers)
         self.namespace = self.api.namespace = f"test{number}"
