@@ -12,15 +12,15 @@
 #pragma once
 
 #include "common/base/mono.h"
+#include "manager/kubernetes/core/mapping/mapping.h"
 #include "manager/kubernetes/core/sync/actions.h"
 
-struct kube_mapping_config;
-struct kube_node;
-struct kube_slice;
 struct kube_sync;
 
 struct kube_sync_config {
-	const struct kube_mapping_config *mapping; // must outlive the kube_sync
+	const struct kube_mapping_config *mapping; // this and the class must outlive the kube_sync
+	const char *class;
+	bool is_default_class;
 	bool is_rebuilt; // the cluster was rebuilt, so the owner's VIPs are ours whatever UID they carry
 	uint64_t relist_us; // between lists of the managers' objects
 };
@@ -55,6 +55,9 @@ void kube_sync_on_vip(struct kube_sync *s, struct vip_config *vip, uint64_t vers
 // All DIPs that the tenant may use, in any order. Call it before the managers' list ends, and whenever they may have changed.
 void kube_sync_on_dips(struct kube_sync *s, const struct ip_addr *dips, uint32_t n);
 
+// Likewise the pools that the tenant may use. Takes the list, which may hold other objects too, and leaves it empty.
+void kube_sync_on_pools(struct kube_sync *s, struct change_list *pools);
+
 // Both void the managers' list, including one under way. Actions under way still need their outcomes.
 void kube_sync_on_leadership(struct kube_sync *s, bool is_leader);
 void kube_sync_on_managers_lost(struct kube_sync *s);
@@ -69,6 +72,9 @@ struct mono_time kube_sync_due(const struct kube_sync *s);
 
 // Should the caller begin a list of KUBE_SOURCE_MANAGERS?
 bool kube_sync_wants_list(const struct kube_sync *s);
+
+// Has some Node no usable DIP? The caller should then ask for the DIPs more often.
+bool kube_sync_lacks_dips(const struct kube_sync *s);
 
 // NULL: there is none now. Each action needs exactly one outcome, and is valid until then.
 const struct kube_request *kube_sync_next_request(struct kube_sync *s);
@@ -86,7 +92,7 @@ void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, b
 
 struct kube_sync_stats {
 	bool is_active; // it leads, and all lists are complete
-	bool is_in_sync; // it is active, and only retries of refused changes remain
+	bool is_in_sync; // it is active, and nothing is to do but wait for the retry of a refused change or failed check
 	uint32_t n_services; // ours
 	uint32_t n_ready; // of these, with a true condition
 	uint32_t n_vips;
