@@ -62,3 +62,6 @@ const char *kube_vip_name(const char *cluster, const struct kube_service *s, cha
 // Returns 0 or ERR_NO_MEMORY. Everything else is a problem in an outcome.
 NODISCARD int kube_map(const struct kube_group *group, struct kube_mapped ret_mapped[KUBE_FAMILIES]);
 void kube_mapped_fini(struct kube_mapped mapped[KUBE_FAMILIES]);
+
+// What to put while the managers refuse `wanted`: the present VIP, whose existing ports and egress follow the pods. NULL when memory is short.
+struct vip_config *kube_vip_fallback(const struct vip_config *present, const struct vip_config *wanted);
