@@ -1,0 +1,188 @@
+#include "common/base/memory.h"
+#include "tests/unit/kubernetes/mapping/scene.h"
+
+START_TEST(annotations_take_units_up_to_their_limits)
+{
+	static const struct {
+		enum kube_option option;
+		const char *text;
+		uint64_t want; // 0: it is refused
+	} cases[] = {
+		{ KUBE_OPTION_MAX_PPS, "20k", 20000 },
+		{ KUBE_OPTION_MAX_PPS, "1G", 1000000000 },
+		{ KUBE_OPTION_MAX_PPS, "1000000001", 0 },
+		{ KUBE_OPTION_MAX_PPS, "5m", 0 },
+		{ KUBE_OPTION_MAX_PPS, "", 0 },
+		{ KUBE_OPTION_MAX_BPS, "10T", 10000000000000 },
+		{ KUBE_OPTION_MAX_BPS, "12k", 12000 },
+		{ KUBE_OPTION_MAX_BPS, "11999", 0 },
+		{ KUBE_OPTION_MAX_BPS, "18446745T", 0 },
+		{ KUBE_OPTION_MAX_SYN, "1G", 1000000000 },
+		{ KUBE_OPTION_SLOW_START, "1d", 86400 },
+		{ KUBE_OPTION_SLOW_START, "25h", 0 },
+		{ KUBE_OPTION_DRAIN, "30d", 2592000 },
+		{ KUBE_OPTION_DRAIN, "-1", 0 },
+		{ KUBE_OPTION_IDLE_UDP, "10", 10 },
+		{ KUBE_OPTION_IDLE_TCP, "9s", 0 },
+		{ KUBE_OPTION_EGRESS, "True", 1 },
+		{ KUBE_OPTION_EGRESS, "2", 0 },
+		{ KUBE_OPTION_ANNOUNCE, "segment", ANNOUNCE_SEGMENT },
+		{ KUBE_OPTION_ANNOUNCE, "bgp", ANNOUNCE_BGP },
+		{ KUBE_OPTION_MAX_NODES, "4096", 4096 },
+		{ KUBE_OPTION_MAX_NODES, "0", 0 },
+	};
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		char annotation[128];
+		(void)text_format(annotation, sizeof annotation, "'%s':'%s'", kube_option_name(cases[i].option), cases[i].text);
+		scene_begin(1);
+		ck_assert_uint_eq(scene_service(0, annotation, "")->options.values[cases[i].option], cases[i].want);
+		ck_assert_msg(scene_map() != NULL, "%s", annotation);
+		ck_assert_str_eq(scene_reasons(0), cases[i].want != 0 ? "" : "InvalidAnnotation");
+	}
+}
+END_TEST
+
+START_TEST(a_wrong_key_gets_advice)
+{
+	static const char *const cases[][2] = {
+		{ "'ananta.io/adresses':''", "you may mean ananta.io/addresses" },
+		{ "'ananta.io/shaer':''", "you may mean ananta.io/share" },
+		{ "'anata.io/pool':''", "you may mean ananta.io/pool" },
+		{ "'ananta.io/Egress':''", "you may mean ananta.io/egress" },
+		{ "'ananta.io/colour':''", "has no effect" },
+		{ "'metallb.io/loadBalancerIPs':''", "set ananta.io/addresses instead" },
+		{ "'metallb.universe.tf/allow-shared-ip':''", "set ananta.io/share instead" },
+		{ "'ananta.io/drain':'\\u00e9\\n'", "but is \"???\"" },
+		{ "'metallb.io/address-pool':'a','ananta.io/pool':'a'", NULL },
+		{ "'metallb.io/ip-allocated-from-pool':'a','example.com/pool':'a','pool':'a'", NULL },
+	};
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const struct kube_problems *p = scene_service(0, cases[i][0], "")->problems;
+		ck_assert_msg(cases[i][1] == NULL ? p == NULL : p != NULL && strstr(p->items[0].text, cases[i][1]) != NULL,
+		              "%s", cases[i][0]);
+	}
+}
+END_TEST
+
+START_TEST(class_type_and_deletion_decide_what_is_wanted)
+{
+	ck_assert(!kube_service_is_wanted(scene_service(0, "", ""), "a", false));
+	ck_assert(kube_service_is_wanted(scene.services[0], "a", true));
+	ck_assert(!kube_service_is_wanted(scene_service(0, "", "'type':'NodePort'"), "a", true));
+	ck_assert(!kube_service_is_wanted(scene_service(0, "", "'loadBalancerClass':'b'"), "a", true));
+	ck_assert(kube_service_is_wanted(scene.services[0], "b", false));
+	scene.services[0]->is_deleting = true;
+	ck_assert(!kube_service_is_wanted(scene.services[0], "b", false));
+}
+END_TEST
+
+START_TEST(an_unreadable_service_keeps_its_vips)
+{
+	static const char *const specs[] = { "'type':7",
+		                                 "'type':null",
+		                                 "'ports':{}",
+		                                 "'ports':[{'port':65616}]",
+		                                 "'ipFamilies':['IPv8']",
+		                                 "'loadBalancerClass':[]",
+		                                 "'loadBalancerSourceRanges':'10.0.0.0/8'" };
+	scene_begin(2);
+	scene_service(0, "", DUAL);
+	struct vip_config *before = vip_config_clone(scene_map());
+	for (size_t i = 0; i < sizeof specs / sizeof *specs; i++) {
+		ck_assert(kube_service_is_wanted(scene_service(0, "", specs[i]), KUBE_CLASS, false));
+		ck_assert(vip_config_equal(scene_map(), before) && scene.mapped[KUBE_IPV6].vip != NULL);
+		ck_assert_str_eq(scene_reasons(0), "Unreadable");
+	}
+	vip_config_destroy(before);
+}
+END_TEST
+
+static struct kube_node *node_with(const char *patch)
+{
+	struct kube_node *node;
+	json_t *changes = scene_json("{%s}", patch);
+	json_t *json =
+		scene_json("{'metadata':{'name':'a'},'status':{'conditions':[{'type':'Ready','status':'True'}],'addresses':["
+	               "{'type':'ExternalIP','address':'10.0.0.1'},{'type':'InternalIP','address':'10.0.0.2'}]}}");
+	json_object_update_recursive(json, changes);
+	ck_assert_int_eq(kube_node_decode(json, &node, NULL), 0);
+	json_decref(json);
+	json_decref(changes);
+	return node;
+}
+
+START_TEST(heartbeats_and_cordons_leave_a_node_equal)
+{
+	static const struct {
+		const char *patch;
+		bool is_equal;
+		bool is_excluded;
+	} cases[] = {
+		{ "'metadata':{'resourceVersion':'9'}", true, false },
+		{ "'spec':{'unschedulable':true,'taints':[{'key':'node.kubernetes.io/unschedulable'}]}", true, false },
+		{ "'status':{'conditions':[{'type':'Ready','status':'Unknown'}]}", false, false },
+		{ "'spec':{'podCIDRs':['10.244.0.0/24']}", false, false },
+		{ "'status':{'addresses':null}", false, false },
+		{ "'spec':{'taints':[{'key':'ToBeDeletedByClusterAutoscaler'}]}", false, true },
+		{ "'metadata':{'labels':{'node.kubernetes.io/exclude-from-external-load-balancers':''}}", false, true },
+		{ "'metadata':{'labels':{'node.kubernetes.io/exclude-from-external-load-balancers':'false'}}", true, false },
+	};
+	struct kube_node *plain = node_with("");
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		struct kube_node *n = node_with(cases[i].patch);
+		ck_assert_msg(kube_node_equal(plain, n) == cases[i].is_equal && n->is_excluded == cases[i].is_excluded, "%s",
+		              cases[i].patch);
+		kube_node_destroy(n);
+	}
+	kube_node_destroy(plain);
+}
+END_TEST
+
+START_TEST(a_node_counts_once_with_its_best_known_address)
+{
+	struct kube_node *n = node_with("'metadata':{'annotations':{'ananta.io/addresses':'nonsense, 10.0.0.3 '}}");
+	const struct kube_node *twins[] = { n, n };
+	const struct ip_addr dips[] = { n->addresses[2], n->addresses[1], n->addresses[0] };
+	for (uint32_t n_dips = 1; n_dips <= 3; n_dips++) {
+		struct kube_node_set *set = kube_node_set_create(twins, 2, dips, n_dips);
+		ck_assert_uint_eq(set->candidates[KUBE_IPV4].n, 1);
+		ck_assert_uint_eq(scene_node_of(&set->candidates[KUBE_IPV4].items[0].dip), n_dips);
+		kube_node_set_destroy(set);
+	}
+	kube_node_destroy(n);
+}
+END_TEST
+
+START_TEST(slices_differ_by_any_change_of_a_pod)
+{
+	static const char *const pods[] = { "", "1@1", "2@1", "1@2", "1@1u", "1@1t", "1@1g" };
+	for (size_t i = 0; i < sizeof pods / sizeof *pods; i++)
+		for (size_t k = 0; k < sizeof pods / sizeof *pods; k++)
+			ck_assert(kube_slice_equal(scene_slice(0, pods[i]), scene_slice(1, pods[k])) == (i == k));
+}
+END_TEST
+
+START_TEST(a_service_is_decoded_whole_or_not_at_all)
+{
+	json_t *json = scene_json("{'metadata':{'namespace':'a','name':'b','annotations':{'ananta.io/x':''}},"
+	                          "'spec':{'type':'LoadBalancer','loadBalancerClass':'c','ports':[{'port':1}]},"
+	                          "'status':{'loadBalancer':{'ingress':[{'hostname':'h'},{'ip':'::2','ipMode':'Proxy'}]},"
+	                          "'conditions':[{'type':'x'},{'type':'ananta.io/Ready','status':'True','message':'m'}]}}");
+	struct kube_service *s = NULL;
+	for (uint32_t n = 0; s == NULL; n++) {
+		memory_fail_after(n);
+		const int code = kube_service_decode(json, &s, NULL);
+		ck_assert_int_eq(code, s != NULL ? 0 : ERR_NO_MEMORY);
+	}
+	ck_assert_ptr_null(memory_array(1, 1));
+	ck_assert(s->n_ingress == 2 && s->ingress[1].is_proxy && s->condition.is_true && !s->is_unreadable);
+	ck_assert_str_eq(s->condition.message, "m");
+	kube_service_destroy(s);
+	json_decref(json);
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-decode", annotations_take_units_up_to_their_limits, a_wrong_key_gets_advice,
+           class_type_and_deletion_decide_what_is_wanted, an_unreadable_service_keeps_its_vips,
+           heartbeats_and_cordons_leave_a_node_equal, a_node_counts_once_with_its_best_known_address,
+           slices_differ_by_any_change_of_a_pod, a_service_is_decoded_whole_or_not_at_all)
