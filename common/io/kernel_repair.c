@@ -1,6 +1,5 @@
 #include "common/io/kernel_repair.h"
 
-#include <fcntl.h>
 #include <linux/bpf.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
@@ -102,17 +101,6 @@ static void repair_filters(struct repair *r)
 
 // ---- addresses ----
 
-static void enable_ip6(const char *interface)
-{
-	char path[64];
-	(void)text_format(path, sizeof path, "/proc/sys/net/ipv6/conf/%s/disable_ipv6", interface);
-	const int fd = open(path, O_WRONLY | O_CLOEXEC);
-	if (fd < 0)
-		return; // adding the address will say what is wrong
-	(void)!write(fd, "0", 1);
-	close(fd);
-}
-
 static bool is_among(const struct ip_prefix *addr, const struct ip_prefix *list, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
@@ -155,7 +143,7 @@ static void repair_addresses(struct repair *r, const struct ip_prefix *wanted, u
 	for (uint32_t i = 0; i < n_wanted; i++) {
 		if (ip_addr_is_v4(&wanted[i].addr) || (!restarts && is_among(&wanted[i], present, n)))
 			continue;
-		enable_ip6(r->link.name);
+		netlink_write_sysctl("ipv6", r->link.name, "disable_ipv6", "0");
 		note(r, REPAIRED_ADDRESSES, netlink_add_addr(r->nl, index, &wanted[i], r->err));
 	}
 }

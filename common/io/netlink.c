@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libmnl/libmnl.h>
+#include <limits.h>
 #include <linux/filter.h>
 #include <linux/if_ether.h>
 #include <linux/if_tun.h>
@@ -13,6 +14,7 @@
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -340,8 +342,9 @@ int netlink_remove_link(struct netlink *nl, uint32_t link_index, struct error *e
 
 void netlink_write_sysctl(const char *family, const char *interface, const char *name, const char *value)
 {
-	char path[128];
-	snprintf(path, sizeof path, "/proc/sys/net/%s/conf/%s/%s", family, interface, name);
+	char path[PATH_MAX];
+	const char *root = getenv("ANANTA_SYSCTL_NET");
+	snprintf(path, sizeof path, "%s/%s/conf/%s/%s", root != NULL ? root : "/proc/sys/net", family, interface, name);
 	FILE *f = fopen(path, "we");
 	if (f == NULL)
 		return; // no such family in this kernel, or not ours to set: the port works without

@@ -75,7 +75,8 @@ NODISCARD int netlink_remove_link(struct netlink *nl, uint32_t link_index, struc
 // Removes the qdisc `clsact` if it has no filters.
 void netlink_remove_empty_clsact(struct netlink *nl, uint32_t link_index);
 
-// Sets net.<family>.conf.<interface>.<name>, where the kernel has it.
+// Sets net.<family>.conf.<interface>.<name>, where the kernel has it. A container's /proc/sys is read-only, so the
+// environment variable ANANTA_SYSCTL_NET can name another mount of /proc/sys/net.
 void netlink_write_sysctl(const char *family, const char *interface, const char *name, const char *value);
 
 // ---- Checking and restoring; none of this is recorded ----

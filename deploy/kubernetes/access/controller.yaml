@@ -4,6 +4,14 @@ metadata:
   name: ananta-controller
   namespace: ananta-system
 ---
+# The replicas keep their certificate here. It exists beforehand, so that they need no right to create Secrets.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: ananta-identity
+  namespace: ananta-system
+type: Opaque
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -45,6 +53,10 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [ananta-identity]
+    verbs: [get, update]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

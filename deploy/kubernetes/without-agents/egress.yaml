@@ -1,0 +1,51 @@
+# Translates the connections of pods whose Service has the annotation ananta.io/egress.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: ananta-egress
+  namespace: ananta-system
+spec:
+  updateStrategy:
+    rollingUpdate: { maxUnavailable: 10% } # the rules stay while a pod restarts
+  selector:
+    matchLabels: { app.kubernetes.io/name: ananta-egress }
+  template:
+    metadata:
+      labels: { app.kubernetes.io/name: ananta-egress }
+    spec:
+      nodeSelector: { kubernetes.io/os: linux, kubernetes.io/arch: amd64 }
+      dnsPolicy: Default
+      enableServiceLinks: false
+      serviceAccountName: ananta-egress
+      priorityClassName: system-node-critical
+      hostNetwork: true
+      tolerations:
+        - operator: Exists
+      securityContext:
+        runAsUser: 0 # Kubernetes gives capabilities only to root
+        runAsGroup: 0
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: egress
+          image: ananta
+          # Add --class and --default-class if you change class and default_class in kubernetes.json.
+          command: [ananta-kubernetes, egress, --node, $(NODE_NAME), --listen, "127.0.0.1:7481"]
+          terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            - name: NODE_NAME
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+          readinessProbe:
+            httpGet: { host: 127.0.0.1, port: 7481, path: /readyz }
+            periodSeconds: 2
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: { host: 127.0.0.1, port: 7481, path: /healthz }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: { cpu: 10m, memory: 32Mi }
+            limits: { memory: 256Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL], add: [NET_ADMIN] }
