@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/model/objects/store.h"
+#include "manager/core/index/addr_index.h"
 #include "manager/core/index/object_index.h"
 
 #define JOIN_MANAGERS_WANTED 3
@@ -16,6 +17,8 @@ struct join_facts {
 	const struct object_index *hosts;
 	uint64_t last_manager;
 	uint64_t now_ms;
+	const struct addr_index *holders; // VIPs by DIP
+	const struct addr_index *attached; // DIPs by host
 };
 
 static inline bool changes_are_join(const struct change_list *changes)

@@ -665,10 +665,12 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 int rules_expand_join(const struct cluster_state *s, struct change_list *changes, uint64_t now_ms, uint32_t *ret_roles,
                       struct error *err)
 {
-	const struct join_facts facts = { &s->store, &s->index.muxes, &s->index.hosts, s->last_manager, now_ms };
+	const struct join_facts facts = { &s->store, &s->index.muxes,   &s->index.hosts,   s->last_manager,
+		                              now_ms,    &s->index.holders, &s->index.attached };
 	int code = join_rules_expand(&facts, changes, ret_roles, err);
-	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
-		if (!object_is_of_trust(changes->items[i].key.kind))
+	// A policy, and whatever follows a deletion, can only be checked once the earlier changes are applied.
+	for (uint32_t i = 0; code == 0 && i < changes->n && !changes->items[i].is_delete; i++)
+		if (!object_is_of_trust(changes->items[i].key.kind) && !object_is_of_tenant(changes->items[i].key.kind))
 			code = rules_check_change(s, &changes->items[i], now_ms, err);
 	return code;
 }

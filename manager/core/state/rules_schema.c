@@ -165,9 +165,19 @@ static bool sets_host_prefixes(const struct change *c)
 	return c->key.kind == OBJECT_SETTINGS && !c->is_delete && c->settings.n_host_prefixes > 0;
 }
 
+static bool needs_clusters(const struct change *c)
+{
+	return !c->is_delete &&
+	       (c->key.kind == OBJECT_TOKEN ? c->token->tenant[0] != '\0'
+	                                    : c->key.kind == OBJECT_GRANT && c->grant->verbs > GRANT_ALL_VERBS);
+}
+
 uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (needs_clusters(&changes->items[i]))
+			return SCHEMA_CLUSTERS;
 	if (of_nodes >= SCHEMA_SITES)
 		return of_nodes;
 	for (uint32_t i = 0; i < changes->n; i++)
@@ -238,6 +248,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION,
 			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
+		if (next < SCHEMA_CLUSTERS && needs_clusters(c))
+			return error_set(err, ERR_VERSION,
+			                 "tokens of tenants, and the verbs limits and renew: all managers must know them; upgrade "
+			                 "them, and then run `anantactl cluster finalize`");
 		if (next < SCHEMA_SITES && object_is_of_tokens(kind))
 			return error_set(
 				err, ERR_VERSION,
