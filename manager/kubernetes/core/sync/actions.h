@@ -6,7 +6,7 @@
 struct kube_service;
 
 // A command if it has changes, else a lookup. The caller never repeats a command by itself.
-struct kube_request {
+struct kube_sync_request {
 	struct change_list changes; // they fit into one message
 	bool takes_over;
 	uint32_t n_names;
@@ -14,7 +14,6 @@ struct kube_request {
 };
 
 #define KUBE_CHECK_VIPS 1024
-#define KUBE_WHY_BYTES 160
 
 // Do muxes and agents serve these VIPs? The answer must not depend on pods or probes, because kube-proxy may wait for the status.
 struct kube_check {
@@ -22,9 +21,10 @@ struct kube_check {
 	uint32_t n_vips;
 	struct kube_checked_vip {
 		struct ip_addr vip;
+		uint8_t announce; // of its document
 		bool is_served; // the caller sets it
+		const char *why; // it is not; a constant for the condition, or NULL
 	} vips[KUBE_CHECK_VIPS];
-	char why[KUBE_WHY_BYTES]; // the caller may say why the others are not served. Users read it in the condition
 };
 
 #define KUBE_WRITE_MESSAGE_BYTES 1024

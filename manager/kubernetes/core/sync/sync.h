@@ -73,15 +73,15 @@ struct mono_time kube_sync_due(const struct kube_sync *s);
 // Should the caller begin a list of KUBE_SOURCE_MANAGERS?
 bool kube_sync_wants_list(const struct kube_sync *s);
 
-// Has some Node no usable DIP? The caller should then ask for the DIPs more often.
-bool kube_sync_lacks_dips(const struct kube_sync *s);
+// The Nodes that are not excluded, and have addresses of a family but no usable DIP of it. The caller then asks for the DIPs more often.
+uint32_t kube_sync_n_unknown_nodes(const struct kube_sync *s);
 
 // NULL: there is none now. Each action needs exactly one outcome, and is valid until then.
-const struct kube_request *kube_sync_next_request(struct kube_sync *s);
+const struct kube_sync_request *kube_sync_next_request(struct kube_sync *s);
 struct kube_check *kube_sync_next_check(struct kube_sync *s);
 const struct kube_write *kube_sync_next_write(struct kube_sync *s);
 
-// `err` is NULL on success. ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT and ERR_DENIED mean that the managers refused the command.
+// `err` is NULL on success. ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT, ERR_DENIED and ERR_VERSION mean that the managers refused the command.
 // After any other code it may or may not take effect. `found` holds all pages of a lookup, and loses its VIPs; it is NULL for a command.
 void kube_sync_on_answer(struct kube_sync *s, const struct error *err, uint64_t version, struct change_list *found,
                          struct mono_time now);
@@ -97,7 +97,7 @@ struct kube_sync_stats {
 	uint32_t n_ready; // of these, with a true condition
 	uint32_t n_vips;
 	uint32_t n_foreign_vips; // with another cluster's UID or another owner
-	uint32_t n_pending; // groups with work to do
+	uint32_t n_pending; // changes, checks and writes that wait
 	uint32_t n_refused; // groups whose last change the managers refused
 	uint64_t reconciles;
 	uint64_t vips_applied;

@@ -1,0 +1,38 @@
+// Who has a right to an address.
+//
+//   holder     the group whose VIP has it
+//   claimant   a Service that has it in its status
+//   published  a member of the holder claims it, or is about to. Until then another claimant may take it
+//   guest      a claimant that has left the holder by changing its share key. The holder serves it until its status changes
+#pragma once
+
+#include "manager/kubernetes/core/sync/parts.h"
+
+// Each returns NULL if there is none.
+const struct ip_addr *sync_status_addr(const struct kube_service *service, enum kube_family f);
+struct sync_group *sync_holder(const struct kube_sync *s, const struct ip_addr *addr); // NULL is fine
+struct sync_entry *sync_next_claimant(struct object_walk *walk);
+
+bool sync_service_has_family(const struct kube_service *service, enum kube_family f);
+bool sync_service_claims(const struct kube_service *service, const struct ip_addr *addr);
+
+// Does the VIP belong to another owner or cluster?
+bool sync_is_foreign(const struct kube_sync *s, const struct sync_group *g, enum kube_family f);
+
+bool sync_is_published(const struct sync_group *g, enum kube_family f);
+
+// Can the Service have been a member of the group?
+bool sync_is_related(const struct kube_sync *s, const struct sync_group *g, const struct kube_service *service);
+
+bool sync_is_guest(const struct kube_sync *s, const struct sync_group *g, const struct sync_entry *e,
+                   enum kube_family f);
+
+struct sync_claimants {
+	bool has_wanted; // one of ours that still needs the address
+	bool has_guest;
+	bool has_rival; // neither a member nor a guest
+	bool has_stranger; // a rival that another controller serves
+};
+
+struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct sync_group *g,
+                                        const struct ip_addr *addr);

@@ -1,0 +1,98 @@
+// When Services are written: one write for each at a time, and the next only after the watch has brought news or a pause has ended.
+#include "manager/kubernetes/core/sync/status.h"
+
+struct sync_write {
+	struct kube_write write;
+	struct sync_entry *entry;
+	struct sync_link link;
+};
+
+static void queue_if_wrong(struct kube_sync *s, struct sync_entry *e, const struct sync_plan *plan)
+{
+	struct kube_write w;
+	if (e->is_being_written || !sync_status_make(s, e, plan, &w))
+		return;
+	if (!sync_status_differs(&w)) {
+		e->n_writes = 0;
+		sync_timer_stop(&s->pauses, &e->pause);
+	} else if (!sync_timer_is_running(&e->pause)) {
+		sync_queue_append(&s->unwritten, &e->unwritten);
+	}
+}
+
+void sync_writes_queue(struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan)
+{
+	for (struct sync_link *l = g->members.first; l != NULL; l = l->next)
+		queue_if_wrong(s, sync_member(l), plan);
+	// A former guest keeps its finalizer until this group has settled.
+	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
+		struct object_walk walk = object_index_at(&s->claims, &g->slots[f].last_addr);
+		for (struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;)
+			if (!e->is_wanted && e->group != NULL && e->group != g && sync_group_is_settled(e->group))
+				queue_if_wrong(s, e, NULL);
+	}
+}
+
+// A group that is busy queues its members again when it settles.
+static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)
+{
+	struct sync_plan plan;
+	if (!sync_group_is_settled(e->group) || !sync_plan_init(&plan, s, e->group))
+		return false;
+	const bool is_known =
+		plan.changes[KUBE_IPV4].vip == NULL && plan.changes[KUBE_IPV6].vip == NULL && sync_status_make(s, e, &plan, w);
+	sync_plan_fini(&plan);
+	if (!is_known)
+		sync_group_wake(s, e->group, true);
+	return is_known && sync_status_differs(w);
+}
+
+const struct kube_write *kube_sync_next_write(struct kube_sync *s)
+{
+	while (sync_may_act(s) && s->unwritten.first != NULL) {
+		struct sync_entry *e = SYNC_OWNER(s->unwritten.first, struct sync_entry, unwritten);
+		struct sync_write made = { .entry = e };
+		sync_queue_remove(&e->unwritten);
+		if (!make_write(s, e, &made.write))
+			continue;
+		struct sync_write *w = memory_copy(&made, sizeof made);
+		if (!sync_has_memory(s, w != NULL))
+			break;
+		sync_queue_append(&s->writes, &w->link);
+		e->is_being_written = true;
+		e->has_news = false;
+		e->n_writes++;
+		for (uint32_t i = 0; i < w->write.n_addrs; i++)
+			e->offered[kube_family_of(&w->write.addrs[i])] = w->write.addrs[i];
+		return &w->write;
+	}
+	return NULL;
+}
+
+void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, bool is_done, struct mono_time now)
+{
+	struct sync_write *w = (struct sync_write *)(uintptr_t)write;
+	struct sync_entry *e = w->entry;
+	sync_queue_remove(&w->link);
+	memory_free(w);
+	s->now = now;
+	e->is_being_written = false;
+	if (e->group != NULL && (!e->has_news || e->n_writes >= SYNC_PROMPT_WRITES)) {
+		// Until the watch brings a successful write back, another could only conflict.
+		const uint64_t pause_us =
+			is_done && !e->has_news ? SYNC_BACKOFF_LONG_US : sync_backoff_us(e->n_writes, SYNC_BACKOFF_LONG_US);
+		sync_has_memory(s, sync_timer_start(&s->pauses, &e->pause, mono_add_us(now, pause_us)) == 0);
+	}
+	if (e->has_news)
+		sync_group_wake(s, e->group, true);
+	sync_entry_drop_if_unused(s, e);
+}
+
+void sync_writes_fini(struct kube_sync *s)
+{
+	for (struct sync_link *l = s->writes.first, *next; l != NULL; l = next) {
+		next = l->next;
+		memory_free(SYNC_OWNER(l, struct sync_write, link));
+	}
+	paged_array_fini(&s->pauses.running);
+}
