@@ -20,6 +20,11 @@ bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, 
 	       (c->until_s < now_s + issuer->life_s / 2 || c->until_s > now_s + issuer->life_s + PKI_SKEW_S);
 }
 
+bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s)
+{
+	return now_s >= c->from_s + (c->until_s - c->from_s) / 3;
+}
+
 int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,
                 uint64_t not_before_s, char **ret_chain, struct error *err)
 {

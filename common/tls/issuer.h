@@ -19,6 +19,9 @@ NODISCARD int issuer_read_certificate(const struct issuer *issuer, struct certif
 // A certificate is renewed in the second half of a life, and when it would outlast a new one.
 bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s);
 
+// A tenant's is renewed after a third of its own life, because it has no grace.
+bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s);
+
 // A certificate of `who` for the key of the request, with its chain; for memory_free. It is dated back for slow clocks, but not before
 // `not_before_s`. ERR_IO, ERR_INVALID.
 NODISCARD int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,

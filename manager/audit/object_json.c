@@ -107,7 +107,7 @@ static json_t *make_standing(const struct standing *s)
 
 static json_t *make_roles(uint32_t roles)
 {
-	json_t *list = json_array();
+	json_t *list = roles == JOIN_AS_TENANT ? json_pack("[s]", "tenant") : json_array();
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
 		if (join_roles_have(roles, role))
 			json_array_append_new(list, json_string(join_role_name(role)));
@@ -117,16 +117,18 @@ static json_t *make_roles(uint32_t roles)
 json_t *object_json_of_token(const struct token *t)
 {
 	char time[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+}", "id", t->id, "roles", make_roles(t->roles), "used",
+	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*}", "id", t->id, "roles", make_roles(t->roles), "used",
 	                 (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires", utc_format(t->expires_ms, time),
-	                 "revoked", t->is_revoked, "creator", "operator/", t->creator);
+	                 "revoked", t->is_revoked, "creator", "operator/", t->creator, "tenant",
+	                 t->tenant[0] != '\0' ? t->tenant : NULL);
 }
 
 static json_t *make_join(const struct join *j)
 {
-	return json_pack("{s:s, s:o, s:o*, s:o*, s:o*}", "token_id", j->token, "roles", make_roles(j->roles), "address",
-	                 make_addr(&j->machine.addr), "address6", make_addr(&j->machine.addr6), "manager",
-	                 j->manager_id != 0 ? json_integer((json_int_t)j->manager_id) : NULL);
+	return json_pack("{s:s, s:o, s:o*, s:o*, s:o*, s:s*}", "token_id", j->token, "roles", make_roles(j->roles),
+	                 "address", make_addr(&j->machine.addr), "address6", make_addr(&j->machine.addr6), "manager",
+	                 j->manager_id != 0 ? json_integer((json_int_t)j->manager_id) : NULL, "tenant",
+	                 j->tenant[0] != '\0' ? j->tenant : NULL);
 }
 
 json_t *object_json_make(const struct change *c)

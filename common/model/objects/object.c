@@ -319,6 +319,14 @@ int change_list_append(struct change_list *list, struct change *c)
 	return 0;
 }
 
+int change_list_append_copy(struct change_list *list, enum object_kind kind, const void *object)
+{
+	const struct object_type *type = object_type_of(kind);
+	struct change put = { .key = object_key_of(kind, object),
+		                  .owned = fields_clone(type->record, object, type->owned_size) };
+	return put.owned != NULL ? change_list_append(list, &put) : ERR_NO_MEMORY;
+}
+
 int change_list_append_all(struct change_list *list, struct change_list *from)
 {
 	if (from->n > 0) {

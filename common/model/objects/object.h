@@ -319,6 +319,9 @@ void change_list_fini(struct change_list *list);
 // Takes ownership of what *c owns, also on failure. ERR_NO_MEMORY.
 NODISCARD int change_list_append(struct change_list *list, struct change *c);
 
+// Appends a change with a copy of an object whose kind has an owned_size. ERR_NO_MEMORY.
+NODISCARD int change_list_append_copy(struct change_list *list, enum object_kind kind, const void *object);
+
 // Moves all changes of `from` behind those of `list`; `from` is empty then. ERR_NO_MEMORY: nothing has happened.
 NODISCARD int change_list_append_all(struct change_list *list, struct change_list *from);
 

@@ -21,6 +21,7 @@ enum grant_verb {
 	GRANT_GROUPS = 16, // security groups, and which DIPs are members
 	GRANT_ALL_VERBS = 31, // of a new grant
 	GRANT_LIMITS = 32, // of VIPs, including those that an operator has set; it counts from SCHEMA_CLUSTERS on
+	GRANT_RENEW = 64, // its own certificate
 };
 
 struct grant_tenant {

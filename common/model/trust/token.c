@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/siphash.h"
 #include "common/model/field_rows.h"
 
 static const struct field token_fields[] = {
@@ -16,6 +17,7 @@ static const struct field token_fields[] = {
 	{ NUMBER(token, n_uses) },
 	{ NUMBER(token, created_ms) },
 	{ NUMBER(token, expires_ms) },
+	{ .type = FIELD_TEXT, AT(token, tenant) },
 	{ UNKNOWN(token) },
 };
 const struct record token_record = { "a token", RECORD(token_fields) };
@@ -42,6 +44,8 @@ static const struct field join_fields[] = {
 	{ .type = FIELD_TEXT, AS("agent_certificate", join, certificates[JOIN_AGENT]) },
 	{ NUMBER(join, manager_id) },
 	{ NUMBER(join, joined_ms) },
+	{ .type = FIELD_TEXT, AT(join, tenant) },
+	{ .type = FIELD_FLAG, AT(join, is_at_address) },
 	{ UNKNOWN(join) },
 };
 const struct record join_record = { "a join", RECORD(join_fields) };
@@ -74,7 +78,7 @@ int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err)
 
 const char *join_roles_format(uint32_t roles, char *buf)
 {
-	buf[0] = '\0';
+	(void)text_copy(buf, JOIN_ROLES_TEXT_BYTES, (roles & JOIN_AS_TENANT) != 0 ? "tenant" : "");
 	for (unsigned role = 0; role < JOIN_ROLES; role++) {
 		const size_t n = strlen(buf);
 		if (join_roles_have(roles, role))
@@ -95,6 +99,29 @@ const char *token_state_name(const struct token *t, uint64_t now_ms)
 bool token_is_hex(const char *text, size_t size)
 {
 	return strspn(text, "0123456789abcdef") == size - 1 && text[size - 1] == '\0';
+}
+
+int token_check_tenant(const char *tenant, struct error *err)
+{
+	if (text_is_name(tenant) && strlen(tenant) <= LIMIT_TOKEN_TENANT && strchr(tenant, '.') == NULL)
+		return 0;
+	return error_set(err, ERR_INVALID, "must be 1 to %d of A-Z a-z 0-9 _ -, and begin with a letter or digit",
+	                 LIMIT_TOKEN_TENANT);
+}
+
+void join_name_format(const char *tenant, const char *name, char *buf)
+{
+	enum { HASH_BYTES = sizeof "-0123456789" };
+	static const uint8_t key[SIPHASH_KEY_BYTES];
+	if (!text_format(buf, NAME_BYTES, "%s.%s", tenant, name))
+		(void)text_format(buf + NAME_BYTES - HASH_BYTES, HASH_BYTES, "-%010llx",
+		                  (unsigned long long)(siphash24(key, name, strlen(name)) >> 24));
+}
+
+bool join_name_is_of(const char *tenant, const char *name)
+{
+	const size_t n = strlen(tenant);
+	return strncmp(name, tenant, n) == 0 && name[n] == '.' && name[n + 1] != '\0';
 }
 
 struct identity join_identity(const struct join *j, enum join_role role)

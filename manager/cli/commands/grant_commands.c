@@ -50,7 +50,7 @@ static bool next_word(const char **at, char *word, size_t size)
 	return n > 0;
 }
 
-static int read_prefixes(const char *option, const char *text, struct ip_prefix **list, uint32_t *n, struct error *err)
+int read_prefix_list(const char *option, const char *text, struct ip_prefix **list, uint32_t *n, struct error *err)
 {
 	char word[2 * IP_PREFIX_TEXT_BYTES];
 	if (text == NULL)
@@ -132,8 +132,8 @@ static enum status read_grant(struct cli *cli, const struct identity *who, struc
 	}
 	g->verbs = is_new_tenant ? GRANT_ALL_VERBS : g->verbs;
 	const char *tenants = is_new_tenant && !options_has(o, OPTION_TENANTS) ? who->name : options_get(o, OPTION_TENANTS);
-	if (read_prefixes("prefixes", options_get(o, OPTION_PREFIXES), &g->dips, &g->n_dips, &err) != 0 ||
-	    read_prefixes("vip-prefixes", options_get(o, OPTION_VIP_PREFIXES), &g->vips, &g->n_vips, &err) != 0 ||
+	if (read_prefix_list("prefixes", options_get(o, OPTION_PREFIXES), &g->dips, &g->n_dips, &err) != 0 ||
+	    read_prefix_list("vip-prefixes", options_get(o, OPTION_VIP_PREFIXES), &g->vips, &g->n_vips, &err) != 0 ||
 	    read_tenant_list(tenants, &g->tenants, &g->n_tenants, &err) != 0 ||
 	    read_verbs(options_get(o, OPTION_VERBS), g, &err) != 0 ||
 	    read_limit(o, OPTION_MAX_DIPS, &g->max_dips, &err) != 0 || grant_validate(g, &err) != 0)

@@ -1,4 +1,6 @@
 // anantactl token ... The secret is drawn here, and the managers get only its hash.
+#include "manager/cli/joining/token_commands.h"
+
 #include <string.h>
 
 #include "common/io/clock.h"
@@ -14,14 +16,28 @@
 
 enum { DEFAULT_TTL_S = 3600, DEFAULT_USES = 1 };
 
-static int read_limits(const struct options *o, struct token *t, struct error *err)
+static int read_roles(const struct options *o, struct token *t, struct error *err)
+{
+	const char *roles = options_get(o, OPTION_ROLES);
+	const char *tenant = options_get(o, OPTION_TENANT);
+	if (tenant != NULL && token_check_tenant(tenant, err) != 0)
+		return error_prefix(err, "--tenant: ");
+	(void)text_copy(t->tenant, sizeof t->tenant, tenant != NULL ? tenant : "");
+	if (roles == NULL)
+		t->roles = tenant != NULL ? 1u << JOIN_AGENT : 0;
+	else if (strcmp(roles, "tenant") == 0)
+		t->roles = JOIN_AS_TENANT;
+	else if (join_roles_parse(roles, &t->roles, err) != 0)
+		return error_prefix(err, "--roles: ");
+	return t->roles != 0 && token_rules_check_roles(t, err) != 0 ? error_prefix(err, "--") : 0;
+}
+
+int token_read_limits(const struct options *o, struct token *t, struct error *err)
 {
 	const char *ttl = options_get(o, OPTION_TTL);
 	const char *uses = options_get(o, OPTION_USES);
-	uint64_t ttl_s = DEFAULT_TTL_S;
-	uint64_t max_uses = DEFAULT_USES;
-	if (options_has(o, OPTION_ROLES) && join_roles_parse(options_get(o, OPTION_ROLES), &t->roles, err) != 0)
-		return error_prefix(err, "--roles: ");
+	uint64_t ttl_s = t->ttl_s;
+	uint64_t max_uses = t->max_uses;
 	if (ttl != NULL && (!utc_parse_seconds(ttl, TOKEN_TTL_MAX_S, &ttl_s) || ttl_s == 0))
 		return error_set(err, ERR_INVALID, "--ttl: must be like 90s, 15m, 1h or 7d, from 1s to %dd, got \"%.40s\"",
 		                 LIMIT_TOKEN_DAYS, ttl);
@@ -38,8 +54,32 @@ static enum status submit(struct cli *cli, struct token *t, uint64_t *ret_versio
 	return schema_submit(cli, &(struct change_list){ 1, 1, &put }, ret_version, ret_is_unchanged);
 }
 
-// Into ENDPOINT_TEXT_BYTES. The leader is known to run, and its own word gives the address at which other machines reach it.
-static enum status find_leader(struct cli *cli, char *api)
+int token_draw(struct token *t, struct token_text *ret_text, struct error *err)
+{
+	if (token_text_draw(ret_text, err) != 0)
+		return err->code;
+	memcpy(t->id, ret_text->id, sizeof t->id);
+	token_secret_hash(ret_text->secret, t->hash);
+	return 0;
+}
+
+enum status token_complete(struct cli *cli, struct token *t, struct token_text *text)
+{
+	const enum status status = cli_query_more(cli, query_name(OBJECT_TOKEN, QUERY_KEY, t->id, 0));
+	if (status != STATUS_DONE)
+		return status;
+	const struct token *stored = token_lookup(&cli->state, t->id);
+	if (stored == NULL) {
+		cli_complain("token %s has expired already; give a longer --ttl", t->id);
+		return STATUS_REFUSED;
+	}
+	*t = *stored;
+	memcpy(text->pin, stored->pin, sizeof text->pin);
+	return STATUS_DONE;
+}
+
+// The leader is known to run, and its own word gives the address at which other machines reach it.
+enum status token_find_leader(struct cli *cli, bool has_tenant, char *api)
 {
 	struct message reply;
 	struct error err = { 0 };
@@ -49,8 +89,9 @@ static enum status find_leader(struct cli *cli, char *api)
 	if (client_request(cli->client, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply,
 	                   &err) != 0)
 		return cli_report(&err);
-	if (counter_value(reply.cluster.counters, reply.cluster.n_counters, SCHEMA_COUNTER, 0) < SCHEMA_SITES) {
-		cli_complain("the leader knows no tokens; upgrade all managers first");
+	if (counter_value(reply.cluster.counters, reply.cluster.n_counters, SCHEMA_COUNTER, 0) <
+	    (has_tenant ? SCHEMA_CLUSTERS : SCHEMA_SITES)) {
+		cli_complain("the leader knows no tokens%s; upgrade all managers first", has_tenant ? " of tenants" : "");
 		return STATUS_REFUSED;
 	}
 	const struct manager_info *leader = store_lookup_manager(&cli->state, reply.cluster.id);
@@ -67,14 +108,23 @@ static void print_invitation(const struct cli *cli, const struct token *t, const
 	(void)text_format(command, sizeof command, "anantactl join %s%s%s --token %s", quote, manager, quote, text);
 	if (cli->options->is_json) {
 		json_t *document = object_json_of_token(t);
-		json_object_update_new(document,
-		                       json_pack("{s:s, s:s, s:s}", "token", text, "manager", manager, "command", command));
+		json_object_update_new(document, json_pack("{s:s, s:s, s:s*}", "token", text, "manager", manager, "command",
+		                                           t->roles != JOIN_AS_TENANT ? command : NULL));
 		cli_print_json(document);
 		return;
 	}
-	fprintf(stderr, "Token %s admits %u machine%s as %s until %s. Keep it secret, and run this there as root:\n", t->id,
-	        t->max_uses, t->max_uses == 1 ? "" : "s", join_roles_format(t->roles, roles),
-	        certificate_format_time(t->expires_ms / 1000, until));
+	certificate_format_time(t->expires_ms / 1000, until);
+	if (t->roles == JOIN_AS_TENANT) {
+		fprintf(stderr,
+		        "Token %s gives %u certificate%s of tenant/%s until %s. Keep it secret, and use it as a "
+		        "controller-token:\n",
+		        t->id, t->max_uses, t->max_uses == 1 ? "" : "s", t->tenant, until);
+		puts(text);
+		return;
+	}
+	fprintf(stderr, "Token %s admits %u machine%s as %s%s%s until %s. Keep it secret, and run this there as root:\n",
+	        t->id, t->max_uses, t->max_uses == 1 ? "" : "s", join_roles_format(t->roles, roles),
+	        t->tenant[0] != '\0' ? " of tenant " : "", t->tenant, until);
 	puts(command);
 }
 
@@ -82,35 +132,26 @@ static enum status create_token(struct cli *cli, const char *operand)
 {
 	char manager[ENDPOINT_TEXT_BYTES] = "";
 	char buf[TOKEN_TEXT_BYTES];
-	struct token token = { 0 };
+	struct token token = { .ttl_s = DEFAULT_TTL_S, .max_uses = DEFAULT_USES };
 	struct token_text text;
 	struct error err = { 0 };
 	uint64_t version;
 	bool is_unchanged;
-	if (read_limits(cli->options, &token, &err) != 0) {
+	if (read_roles(cli->options, &token, &err) != 0 || token_read_limits(cli->options, &token, &err) != 0) {
 		cli_complain("%s", err.text);
 		return STATUS_USAGE;
 	}
-	enum status status = find_leader(cli, manager);
+	enum status status = token_find_leader(cli, token.tenant[0] != '\0', manager);
 	if (status != STATUS_DONE)
 		return status;
-	if (token_text_draw(&text, &err) != 0)
+	if (token_draw(&token, &text, &err) != 0)
 		return cli_report(&err);
-	memcpy(token.id, text.id, sizeof token.id);
-	token_secret_hash(text.secret, token.hash);
 	status = submit(cli, &token, &version, &is_unchanged);
 	if (status == STATUS_DONE)
-		status = cli_query(cli, query_name(OBJECT_TOKEN, QUERY_KEY, token.id, 0));
-	if (status != STATUS_DONE)
-		return status;
-	const struct token *stored = token_lookup(&cli->state, token.id);
-	if (stored == NULL) {
-		cli_complain("token %s has expired already; give a longer --ttl", token.id);
-		return STATUS_REFUSED;
-	}
-	memcpy(text.pin, stored->pin, sizeof text.pin);
-	print_invitation(cli, stored, token_text_format(&text, buf), manager);
-	return STATUS_DONE;
+		status = token_complete(cli, &token, &text);
+	if (status == STATUS_DONE)
+		print_invitation(cli, &token, token_text_format(&text, buf), manager);
+	return status;
 }
 
 static enum status list_tokens(struct cli *cli, const char *operand)
@@ -126,7 +167,7 @@ static enum status list_tokens(struct cli *cli, const char *operand)
 		json_object_set_new(row, "state", json_string(token_state_name(&t, clock_ms(CLOCK_REALTIME))));
 		json_array_append_new(rows, row);
 	}
-	cli_print_rows(cli, "ID STATE ROLES <USED <USES EXPIRES CREATOR", rows);
+	cli_print_rows(cli, "ID STATE ROLES <USED <USES EXPIRES CREATOR TENANT", rows);
 	return STATUS_DONE;
 }
 
@@ -151,7 +192,7 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 }
 
 const struct command token_commands[] = {
-	{ "token", "create", NULL, 0, OPTION_ROLES | OPTION_TTL | OPTION_USES,
+	{ "token", "create", NULL, 0, OPTION_ROLES | OPTION_TENANT | OPTION_TTL | OPTION_USES,
 	  "print the command with which another machine joins this site", "token create --roles agent --uses 10",
 	  create_token },
 	{ "token", "list", NULL, 0, 0, "list the tokens, without their secrets", "token list", list_tokens },

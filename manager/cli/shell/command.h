@@ -73,6 +73,8 @@ extern const struct command explain_commands[];
 extern const struct command connection_commands[];
 extern const struct command pki_commands[];
 extern const struct command token_commands[];
+extern const struct command kubernetes_commands[];
+extern const struct command kubernetes_node_commands[];
 extern const struct command capture_commands[];
 extern const struct command standing_commands[];
 extern const struct command grant_commands[];

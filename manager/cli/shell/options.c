@@ -87,7 +87,8 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--when-all-down WHAT",
 	                                             "--token TOKEN",
 	                                             "--token-file FILE",
-	                                             "--replace" };
+	                                             "--replace",
+	                                             "--nodes machines|vms" };
 
 static unsigned bit_index(option_set bit)
 {

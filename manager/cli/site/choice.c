@@ -139,14 +139,31 @@ int choice_make(const struct site_request *r, const struct site_facts *f, struct
 		                 "machine's address",
 		                 interface);
 	(void)text_copy(s->interface, sizeof s->interface, interface);
-	return choose_name(r->name, f->host_name, s->name, err);
+	char name[NAME_BYTES];
+	if (choose_name(r->name, f->host_name, name, err) != 0)
+		return ERR_INVALID;
+	if (r->tenant[0] != '\0' && !join_name_is_of(r->tenant, name))
+		join_name_format(r->tenant, name, s->name);
+	else
+		(void)text_copy(s->name, sizeof s->name, name);
+	return 0;
+}
+
+// A tenant's token has put the tenant before the name that was given.
+static bool is_called(const struct site *s, const char *given)
+{
+	char tenant[NAME_BYTES];
+	char name[NAME_BYTES];
+	(void)text_format(tenant, sizeof tenant, "%.*s", (int)strcspn(s->name, "."), s->name);
+	join_name_format(tenant, given, name);
+	return strcmp(given, s->name) == 0 || strcmp(name, s->name) == 0;
 }
 
 int choice_confirm(const struct site_request *r, const struct site_facts *f, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct site *s = &f->site;
-	bool differs = (r->name != NULL && strcmp(r->name, s->name) != 0) ||
+	bool differs = (r->name != NULL && !is_called(s, r->name)) ||
 	               (r->interface != NULL && strcmp(r->interface, s->interface) != 0);
 	for (int i = 0; i < 2; i++) {
 		const struct ip_addr *own = &s->addresses[i].prefix.addr;

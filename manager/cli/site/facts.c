@@ -84,12 +84,17 @@ static const char *find_firewall(void)
 	return drops ? "nftables" : NULL;
 }
 
+uint64_t facts_memory_mb(void)
+{
+	return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) >> 20;
+}
+
 static int gather_machine(const struct site_request *r, struct site_facts *f, struct error *err)
 {
 	struct statvfs disk;
 	(void)gethostname(f->host_name, sizeof f->host_name - 1);
 	f->has_jq = system_says(WORDS("jq", "--version"), "");
-	f->memory_mb = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) >> 20;
+	f->memory_mb = facts_memory_mb();
 	const bool has_disk = statvfs(site_roles[JOIN_MANAGER].state_dir, &disk) == 0 ||
 	                      statvfs("/var/lib/ananta", &disk) == 0 || statvfs("/var/lib", &disk) == 0;
 	f->free_disk_mb = has_disk ? disk.f_bavail * disk.f_frsize >> 20 : UINT32_MAX;

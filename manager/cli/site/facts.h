@@ -6,3 +6,5 @@
 // *f is for facts_fini, also on failure.
 NODISCARD int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err);
 void facts_fini(struct site_facts *f);
+
+uint64_t facts_memory_mb(void);

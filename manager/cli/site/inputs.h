@@ -18,6 +18,7 @@ struct site_request {
 	struct addr_range ranges[LIMIT_POOL_RANGES]; // of the pool
 	struct ip_addr manager; // of `join`
 	const char *token_id;
+	char tenant[NAME_BYTES]; // of the token, as the managers say
 };
 
 struct role_facts {

@@ -39,19 +39,25 @@ bool membership_is_elsewhere(const struct site_facts *f, const struct invitation
 	return !is_trusted;
 }
 
+struct join_machine membership_machine(const struct site *s)
+{
+	struct join_machine m = { .addr = site_address(s, false)->addr };
+	if (s->addresses[0].is_set)
+		m.addr6 = s->addresses[1].prefix.addr;
+	(void)text_copy(m.name, sizeof m.name, s->name);
+	return m;
+}
+
 static struct enrolment describe(const struct site *s, const struct site_facts *f, const struct invitation *i,
                                  const struct pki_pair *requests)
 {
 	const struct manager_info own = configs_replica(s, 0, i->is_ip6);
 	struct enrolment e = { .manager = i->manager,
 		                   .token = i->token,
-		                   .machine.addr = site_address(s, false)->addr,
+		                   .machine = membership_machine(s),
 		                   .insists = i->insists,
 		                   .member_tls_dir = find_member_dir(f),
 		                   .timeout_ms = i->timeout_ms };
-	if (s->addresses[0].is_set)
-		e.machine.addr6 = s->addresses[1].prefix.addr;
-	(void)text_copy(e.machine.name, sizeof e.machine.name, s->name);
 	(void)text_copy(e.machine.api, sizeof e.machine.api, own.api);
 	(void)text_copy(e.machine.raft, sizeof e.machine.raft, own.raft);
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
@@ -59,53 +65,56 @@ static struct enrolment describe(const struct site *s, const struct site_facts *
 	return e;
 }
 
-static void read_requests(unsigned roles, struct pki_pair *requests)
+static void read_request(const char *dir, struct pki_pair *request)
 {
 	struct error err = { 0 };
-	SITE_EACH_ROLE (role, roles)
-		if (credentials_read_text(site_roles[role].tls_dir, KEY_FILE, &requests[role].key, &err) != 0 ||
-		    credentials_read_text(site_roles[role].tls_dir, REQUEST_FILE, &requests[role].certificate, &err) != 0)
-			pki_pair_fini(&requests[role]);
+	if (credentials_read_text(dir, KEY_FILE, &request->key, &err) != 0 ||
+	    credentials_read_text(dir, REQUEST_FILE, &request->certificate, &err) != 0)
+		pki_pair_fini(request);
 }
 
-static int complete_requests(unsigned roles, struct pki_pair *requests, struct error *err)
+int membership_keep_request(const char *dir, struct pki_pair *request, struct error *err)
 {
-	SITE_EACH_ROLE (role, roles) {
-		const char *dir = site_roles[role].tls_dir;
-		struct pki_pair *r = &requests[role];
-		if (r->key == NULL &&
-		    (pki_make_request(r, err) != 0 || credentials_write_text(dir, KEY_FILE, r->key, true, err) != 0 ||
-		     credentials_write_text(dir, REQUEST_FILE, r->certificate, false, err) != 0))
-			return err->code;
-	}
+	read_request(dir, request);
+	if (request->key == NULL &&
+	    (pki_make_request(request, err) != 0 || credentials_write_text(dir, KEY_FILE, request->key, true, err) != 0 ||
+	     credentials_write_text(dir, REQUEST_FILE, request->certificate, false, err) != 0))
+		return err->code;
 	return 0;
+}
+
+void membership_forget_request(const char *dir)
+{
+	char path[PATH_MAX];
+	for (int i = 0; i < 2; i++)
+		if (text_format(path, sizeof path, "%s/%s", dir, i == 0 ? REQUEST_FILE : KEY_FILE))
+			(void)unlink(path);
 }
 
 void membership_forget_requests(unsigned roles)
 {
-	char path[PATH_MAX];
 	SITE_EACH_ROLE (role, roles)
-		for (int i = 0; i < 2; i++)
-			if (text_format(path, sizeof path, "%s/%s", site_roles[role].tls_dir, i == 0 ? REQUEST_FILE : KEY_FILE))
-				(void)unlink(path);
+		membership_forget_request(site_roles[role].tls_dir);
 }
 
-int membership_preview(const struct site *s, const struct site_facts *f, const struct invitation *i, unsigned *roles,
-                       struct error *err)
+int membership_preview(const struct site *s, const struct site_facts *f, const struct invitation *i,
+                       struct site_request *r, struct error *err)
 {
 	struct pki_pair requests[JOIN_ROLES] = { 0 };
 	struct join_reply reply;
 	const unsigned certified = site_certified_roles(f);
-	if (*roles == 0 && strcmp(f->site.token, i->token.id) == 0)
-		*roles = certified | f->site.pending;
-	if (*roles != 0 && (*roles & ~certified) == 0)
+	if (r->roles == 0 && strcmp(f->site.token, i->token.id) == 0)
+		r->roles = certified | f->site.pending;
+	if (r->roles != 0 && (r->roles & ~certified) == 0)
 		return 0; // the token may have been used up or have expired since
-	read_requests(f->site.pending, requests);
+	SITE_EACH_ROLE (role, f->site.pending)
+		read_request(site_roles[role].tls_dir, &requests[role]);
 	struct enrolment e = describe(s, f, i, requests);
-	e.roles = *roles & ~certified;
+	e.roles = r->roles & ~certified;
 	const int code = enrol_preview(&e, &reply, err);
 	if (code == 0) {
-		*roles = certified | reply.roles;
+		r->roles = certified | reply.roles;
+		memcpy(r->tenant, reply.tenant, sizeof r->tenant);
 		enrol_reply_fini(&reply);
 	}
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
@@ -144,8 +153,9 @@ int membership_enrol(struct site *s, const struct site_facts *f, const struct in
 {
 	struct pki_pair requests[JOIN_ROLES] = { 0 };
 	struct join_reply reply;
-	read_requests(s->pending, requests);
-	int code = complete_requests(s->pending, requests, err);
+	int code = 0;
+	SITE_EACH_ROLE (role, s->pending)
+		code = code != 0 ? code : membership_keep_request(site_roles[role].tls_dir, &requests[role], err);
 	struct enrolment e = describe(s, f, i, requests);
 	e.roles = s->pending;
 	if (code == 0)

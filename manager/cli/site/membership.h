@@ -1,6 +1,7 @@
 // Takes this machine into a cluster with a token, and out of it again.
 #pragma once
 
+#include "common/tls/pki.h"
 #include "manager/cli/joining/enrol.h"
 #include "manager/cli/site/plan.h"
 
@@ -12,18 +13,25 @@ struct invitation {
 	uint32_t timeout_ms;
 };
 
+// Its name and addresses, as the managers take them.
+struct join_machine membership_machine(const struct site *s);
+
 // Does this machine trust only other authorities than the one that the token pins?
 bool membership_is_elsewhere(const struct site_facts *f, const struct invitation *i);
 
-// Asks whether the managers would take the machine, and in which roles. *roles: those that are wanted, or 0 for the token's.
+// Asks whether the managers would take the machine, and in which roles. Sets the request's roles and tenant.
 NODISCARD int membership_preview(const struct site *s, const struct site_facts *f, const struct invitation *i,
-                                 unsigned *roles, struct error *err);
+                                 struct site_request *r, struct error *err);
 
 // Gets and writes the certificates of s->pending, the context, and a manager's issuer and configuration. Removes from s->roles what
 // the managers do not grant. The keys stay on disk for a repetition, until membership_forget_requests. Errors as enrol_join.
 NODISCARD int membership_enrol(struct site *s, const struct site_facts *f, const struct invitation *i,
                                struct error *err);
 void membership_forget_requests(unsigned roles);
+
+// The signing request and key that wait in a directory. They are made and written if there are none. *request is for pki_pair_fini.
+NODISCARD int membership_keep_request(const char *dir, struct pki_pair *request, struct error *err);
+void membership_forget_request(const char *dir);
 
 // Drains the host, and waits so long for its connections to end. A drain that falls short only leaves a warning.
 void membership_drain(uint32_t limit_ms, struct error *warning);

@@ -206,7 +206,7 @@ static int make_plan(const struct options *o, struct site_request *r, const stru
 		return err->code;
 	if (r->verb == SITE_JOIN) {
 		facts->is_other_cluster = membership_is_elsewhere(facts, i);
-		if (site_plan_identify(r, facts, &site, err) != 0 || membership_preview(&site, facts, i, &r->roles, err) != 0)
+		if (site_plan_identify(r, facts, &site, err) != 0 || membership_preview(&site, facts, i, r, err) != 0)
 			return err->code;
 	}
 	return site_plan_make(r, facts, plan, err);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
 
@@ -63,7 +64,7 @@ const struct join *join_rules_find_earlier(const struct store *s, const struct j
 {
 	const struct join *old = lookup(s, OBJECT_JOIN, j->machine.name);
 	if (old == NULL || !fields_equal(&join_machine_record, &old->machine, &j->machine) ||
-	    (needed_roles(j) & ~old->roles) != 0)
+	    (needed_roles(j) & ~old->roles) != 0 || strcmp(old->tenant, j->tenant) != 0)
 		return NULL;
 	for (unsigned role = 0; role < JOIN_ROLES; role++) {
 		const struct standing *standing = lookup_standing(s, old, role);
@@ -154,27 +155,22 @@ static int check_machine(const struct join_facts *f, const struct join *j, struc
 
 // ---- changes ----
 
-static int append_copy(struct change_list *changes, enum object_kind kind, const void *object)
-{
-	const struct object_type *type = object_type_of(kind);
-	struct change put = { .key = object_key_of(kind, object),
-		                  .owned = fields_clone(type->record, object, type->owned_size) };
-	return put.owned != NULL ? change_list_append(changes, &put) : ERR_NO_MEMORY;
-}
-
 int join_append(struct change_list *changes, const struct join *j)
 {
-	return append_copy(changes, OBJECT_JOIN, j);
+	return change_list_append_copy(changes, OBJECT_JOIN, j);
 }
 
 // A name that returns must not bring the certificates of its former machine back to life.
-static int append_admissions(const struct store *s, const struct join *j, struct change_list *changes)
+static int append_admissions(const struct store *s, const struct join *j, bool is_first, struct change_list *changes)
 {
 	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
 		const struct standing *old = lookup_standing(s, j, role);
-		if (old == NULL || !join_roles_have(j->roles, role))
+		const bool replaces = is_first && lookup(s, kinds[role], j->machine.name) != NULL;
+		if ((old == NULL && !replaces) || !join_roles_have(j->roles, role))
 			continue;
-		struct change put = { .key = object_key_of(OBJECT_STANDING, old), .standing = *old };
+		const struct identity who = join_identity(j, role);
+		struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who) };
+		put.standing = old != NULL ? *old : (struct standing){ .id = put.key.addr, .who = who };
 		put.standing.state = STANDING_ADMITTED;
 		put.standing.revoked_ms = j->joined_ms;
 		memcpy(put.standing.admitted, j->certificates[role], sizeof put.standing.admitted);
@@ -202,23 +198,46 @@ static int append_role(const struct join *j, enum join_role role, struct change_
 	return change_list_append(changes, &put);
 }
 
-static int expand_first(const struct join_facts *f, struct token token, struct join *j, struct change_list *changes,
-                        struct error *err)
+static int append_use(struct token token, struct change_list *changes, struct error *err)
 {
 	if (token.n_uses >= token.max_uses)
 		return error_set(
 			err, ERR_DENIED,
 			"token %s is used up; `anantactl token create` makes a new one, and --uses one for several machines",
 			token.id);
+	token.n_uses++;
+	return change_list_append_copy(changes, OBJECT_TOKEN, &token);
+}
+
+// The token's use takes the place of the join, because there is no machine to record.
+static int expand_certificate(const struct store *s, const struct token *token, struct change_list *changes,
+                              struct error *err)
+{
+	int code = tenant_rules_check_certificate(s, token->tenant, err);
+	if (code == 0)
+		code = append_use(*token, changes, err);
+	if (code != 0)
+		return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
+	change_fini(&changes->items[0]);
+	changes->items[0] = changes->items[--changes->n];
+	return 0;
+}
+
+static int expand_first(const struct join_facts *f, const struct token *token, struct join *j,
+                        struct change_list *changes, struct error *err)
+{
 	if (f->store->managers.n >= JOIN_MANAGERS_WANTED)
 		j->roles = needed_roles(j);
-	int code = check_machine(f, j, err);
-	if (code != 0)
-		return code;
 	j->manager_id = join_roles_have(j->roles, JOIN_MANAGER) ? f->last_manager + 1 : 0;
 	j->joined_ms = f->now_ms;
-	token.n_uses++;
-	code = append_copy(changes, OBJECT_TOKEN, &token);
+	int code = append_use(*token, changes, err);
+	if (code != 0)
+		return code;
+	if (j->tenant[0] != '\0') {
+		code = tenant_rules_add_machine(f, j, changes, err);
+		return code != 0 ? code : check_managers(f->store, j, err);
+	}
+	code = check_machine(f, j, err);
 	for (unsigned role = 0; code == 0 && role < JOIN_ROLES; role++)
 		if (join_roles_have(j->roles, role))
 			code = append_role(j, role, changes);
@@ -246,14 +265,18 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 	if (check_token(f, token, &j, err) != 0)
 		return ERR_DENIED;
 	j.roles = j.roles != 0 ? j.roles : token->roles;
+	*ret_roles = j.roles;
+	if (j.roles == JOIN_AS_TENANT)
+		return expand_certificate(f->store, token, changes, err);
+	memcpy(j.tenant, token->tenant, sizeof j.tenant);
 	const struct join *earlier = join_rules_find_earlier(f->store, &j);
 	if (earlier != NULL) {
 		j.roles &= earlier->roles;
 		j.joined_ms = earlier->joined_ms;
 	}
-	int code = earlier == NULL ? expand_first(f, *token, &j, changes, err) : 0;
+	int code = earlier == NULL ? expand_first(f, token, &j, changes, err) : 0;
 	if (code == 0)
-		code = append_admissions(f->store, &j, changes);
+		code = append_admissions(f->store, &j, earlier == NULL, changes);
 	if (code != 0)
 		return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
 	*changes->items[0].join = earlier != NULL ? *earlier : j;

@@ -1,1 +1,215 @@
-#include "common/base/error.h"
+#include "manager/core/joining/tenant_rules.h"
+
+#include "common/model/objects/machine.h"
+#include "manager/core/joining/token_rules.h"
+
+enum { RIVALS = 3 }; // one by the name, and one by each address
+
+int tenant_rules_check_certificate(const struct store *s, const char *tenant, struct error *err)
+{
+	const struct identity who = token_tenant_identity(tenant);
+	const struct standing *standing = store_lookup_standing(s, &who);
+	if (standing != NULL && standing->state != STANDING_ADMITTED)
+		return error_set(err, ERR_DENIED,
+		                 "tenant/%s is revoked; `anantactl pki admit` or `kubernetes add` allows it again", tenant);
+	if (store_lookup_grant(s, &who) == NULL)
+		return error_set(err, ERR_DENIED,
+		                 "tenant/%s has no grant; `anantactl grant set` or `kubernetes add` gives it one", tenant);
+	return 0;
+}
+
+bool tenant_rules_owns_host(const struct store *s, const char *tenant, const struct node_info *host)
+{
+	return host->is_shared && join_name_is_of(tenant, host->name) && strcmp(store_owner(s, &host->addr), tenant) == 0 &&
+	       (ip_addr_is_unspecified(&host->addr6) || strcmp(store_owner(s, &host->addr6), tenant) == 0);
+}
+
+// ---- the name and the addresses. Refusals name nothing of other tenants ----
+
+static int check_name(const struct store *s, const struct join *j, struct error *err)
+{
+	const char *name = j->machine.name;
+	const struct identity agent = join_identity(j, JOIN_AGENT);
+	const struct standing *standing = store_lookup_standing(s, &agent);
+	if (!text_is_name(name) || !join_name_is_of(j->tenant, name))
+		return error_set(err, ERR_INVALID, "name: must begin with \"%s.\", and consist of A-Z a-z 0-9 . _ -",
+		                 j->tenant);
+	if (standing != NULL && standing->state == STANDING_REVOKED)
+		return error_set(err, ERR_DENIED, "name: agent/%s is revoked; `anantactl pki admit` allows it again", name);
+	if (store_lookup_grant(s, &agent) != NULL)
+		return error_set(
+			err, ERR_DENIED,
+			"name: agent/%s has a grant, which a tenant's token cannot take over; `anantactl grant delete` removes it",
+			name);
+	const struct object_key key = object_key_of_name(OBJECT_JOIN, name);
+	const struct join *old = store_lookup(s, &key);
+	if (store_lookup_mux(s, name) != NULL || (old != NULL && strcmp(old->tenant, j->tenant) != 0))
+		return error_set(err, ERR_CONFLICT, "name: \"%s\" belongs to a machine that an operator has added", name);
+	return 0;
+}
+
+static bool has_prefixes_for(const struct grant *g, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; g != NULL && i < g->n_dips; i++)
+		if (ip_addr_is_same_family(&g->dips[i].addr, addr))
+			return true;
+	return false;
+}
+
+static bool is_listed_by_others(const struct join_facts *f, const char *tenant, const struct ip_addr *addr)
+{
+	uint32_t i = 0;
+	for (const struct ip_addr *at; (at = addr_index_at(f->holders, addr_index_key_of_addr(addr), i++)) != NULL;) {
+		const struct vip_config *vip = store_lookup_vip(f->store, at);
+		if (strcmp(vip->tenant, tenant) != 0 && vip_config_has_dip(vip, addr))
+			return true;
+	}
+	return false;
+}
+
+// NULL: nobody else has a claim. Tenants that are granted the same prefix share it.
+static const char *find_claim(const struct join_facts *f, const char *tenant, const struct ip_addr *addr,
+                              bool is_granted)
+{
+	const struct store *s = f->store;
+	if (store_lookup_machine(s, addr) != NULL)
+		return NULL; // check_rival decides
+	if (store_lookup_address(s, addr) != NULL)
+		return "is a VM's, and a VM needs no agent";
+	if (object_index_lookup(f->muxes, addr) != NULL)
+		return "is a mux's";
+	for (uint32_t i = 0; i < s->pools.n; i++)
+		if (pool_has_addr(store_at(&s->pools, i), addr))
+			return "is in a pool of VIPs";
+	for (uint32_t i = 0; i < s->grants.n; i++) {
+		const struct grant *g = store_at(&s->grants, i);
+		if ((grant_has_dip(g, addr) || grant_has_vip(g, addr)) && (!is_granted || g->who.role == IDENTITY_AGENT))
+			return "is in the prefixes of another grant";
+	}
+	return is_listed_by_others(f, tenant, addr) ? "is listed in another tenant's VIP" : NULL;
+}
+
+static int check_addr(const struct join_facts *f, const struct join *j, const struct ip_addr *addr, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct identity who = token_tenant_identity(j->tenant);
+	const struct grant *g = store_lookup_grant(f->store, &who);
+	const bool is_granted = grant_has_dip(g, addr);
+	ip_addr_format(addr, text);
+	if (!is_granted && (has_prefixes_for(g, addr) || !j->is_at_address))
+		return error_set(
+			err, ERR_DENIED,
+			"address: %s is not in the tenant's prefixes%s; `anantactl grant set tenant/%s --prefixes` allows it", text,
+			has_prefixes_for(g, addr) ? "" : ", and the request came from another address", j->tenant);
+	const char *claim = find_claim(f, j->tenant, addr, is_granted);
+	return claim != NULL ? error_set(err, ERR_CONFLICT, "address: %s %s", text, claim) : 0;
+}
+
+// ---- hosts in the way ----
+
+static bool has_vms(const struct join_facts *f, const char *host)
+{
+	uint32_t i = 0;
+	for (const struct ip_addr *at; (at = addr_index_at(f->attached, addr_index_key_of_name(host), i++)) != NULL;) {
+		const struct dip_info *dip = store_lookup_address(f->store, at);
+		if (dip_info_involves(dip, host) && !dip_info_is_machine(dip))
+			return true;
+	}
+	return false;
+}
+
+// `what`: the name or address that the host has.
+static int check_rival(const struct join_facts *f, const struct join *j, const struct node_info *host, const char *what,
+                       struct error *err)
+{
+	const struct object_key key = object_key_of_name(OBJECT_JOIN, host->name);
+	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, host->name);
+	const struct join *old = store_lookup(f->store, &key);
+	if (old == NULL || strcmp(old->tenant, j->tenant) != 0 || !tenant_rules_owns_host(f->store, j->tenant, host))
+		return error_set(err, ERR_CONFLICT,
+		                 "%s belongs to a host that tenant \"%s\" has not added, or no longer owns; if that machine is "
+		                 "gone, an operator runs `anantactl host remove`",
+		                 what, j->tenant);
+	if (host->is_revoked || has_vms(f, host->name) ||
+	    (host->drain != HOST_IN_SERVICE && strcmp(host->name, j->machine.name) != 0))
+		return error_set(err, ERR_CONFLICT,
+		                 "%s belongs to host \"%s\", which is revoked, is drained or has VMs; an operator runs "
+		                 "`anantactl host remove %s`",
+		                 what, host->name, host->name);
+	if (store_lookup_mark(f->store, &gone) == NULL)
+		return error_set(err, ERR_CONFLICT,
+		                 "%s belongs to host \"%s\", " TENANT_RULES_ALIVE_TEXT
+		                 "; try again a few seconds after it has stopped",
+		                 what, host->name);
+	if (f->store->standings.n + RIVALS > LIMIT_STANDINGS)
+		return error_set(err, ERR_LIMIT,
+		                 "%s belongs to host \"%s\", and there is no room to shut out its certificates; `anantactl pki "
+		                 "forget` makes some",
+		                 what, host->name);
+	return 0;
+}
+
+// A host of the same name is overwritten instead.
+static int remove_rivals(const struct join_facts *f, const struct join *j, struct change_list *changes,
+                         struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct node_info *namesake = store_lookup_host(f->store, j->machine.name);
+	const struct node_info *removed = NULL;
+	int code = namesake != NULL ? check_rival(f, j, namesake, "the name", err) : 0;
+	for (int i = 0; code == 0 && i < 2; i++) {
+		const struct ip_addr *addr = i == 0 ? &j->machine.addr : &j->machine.addr6;
+		const struct node_info *host = ip_addr_is_unspecified(addr) ? NULL : object_index_lookup(f->hosts, addr);
+		if (host == NULL || host == namesake || host == removed)
+			continue;
+		removed = host;
+		code = check_rival(f, j, host, ip_addr_format(addr, text), err);
+		if (code == 0)
+			code = change_list_append(changes,
+			                          &(struct change){ .key = object_key_of(OBJECT_HOST, host), .is_delete = true });
+	}
+	return code;
+}
+
+// ---- changes. What an operator has set for the host or its DIPs stays ----
+
+static int append_host(const struct store *s, const struct join_machine *m, struct change_list *changes)
+{
+	const struct node_info *old = store_lookup_host(s, m->name);
+	struct change put = { .key = object_key_of_name(OBJECT_HOST, m->name),
+		                  .node = { .is_shared = true, .awaits_agent = true } };
+	if (old != NULL)
+		put.node = *old;
+	put.node.addr = m->addr;
+	put.node.addr6 = m->addr6;
+	memcpy(put.node.name, put.key.name, sizeof put.node.name);
+	return change_list_append(changes, &put);
+}
+
+static int append_policy(const struct store *s, const char *tenant, const struct ip_addr *addr,
+                         struct change_list *changes)
+{
+	struct dip_policy policy = { .dip = *addr };
+	if (ip_addr_is_unspecified(addr) || strcmp(store_owner(s, addr), tenant) == 0)
+		return 0;
+	(void)text_copy(policy.tenant, sizeof policy.tenant, tenant);
+	return change_list_append_copy(changes, OBJECT_DIP_POLICY, &policy);
+}
+
+int tenant_rules_add_machine(const struct join_facts *f, const struct join *j, struct change_list *changes,
+                             struct error *err)
+{
+	const struct join_machine *m = &j->machine;
+	int code = check_name(f->store, j, err);
+	if (code == 0)
+		code = check_addr(f, j, &m->addr, err);
+	if (code == 0 && !ip_addr_is_unspecified(&m->addr6))
+		code = check_addr(f, j, &m->addr6, err);
+	if (code == 0)
+		code = remove_rivals(f, j, changes, err);
+	if (code == 0)
+		code = append_host(f->store, m, changes);
+	if (code == 0)
+		code = append_policy(f->store, j->tenant, &m->addr, changes);
+	return code != 0 ? code : append_policy(f->store, j->tenant, &m->addr6, changes);
+}

@@ -2,18 +2,53 @@
 
 #include <string.h>
 
+#include "common/model/schema.h"
+
 const struct token *token_lookup(const struct store *s, const char *id)
 {
 	const struct object_key key = object_key_of_name(OBJECT_TOKEN, id);
 	return store_lookup(s, &key);
 }
 
+struct identity token_tenant_identity(const char *tenant)
+{
+	struct identity who = { .role = IDENTITY_TENANT };
+	(void)text_copy(who.name, sizeof who.name, tenant);
+	return who;
+}
+
+int token_rules_check_roles(const struct token *t, struct error *err)
+{
+	if (t->tenant[0] == '\0')
+		return t->roles != 0 && t->roles <= JOIN_ALL_ROLES
+		           ? 0
+		           : error_set(err, ERR_INVALID,
+		                       "roles: must be some of manager, mux and agent, unless the token has a tenant");
+	if (t->roles != 1u << JOIN_AGENT && t->roles != JOIN_AS_TENANT)
+		return error_set(err, ERR_INVALID, "roles: a tenant's token has either the role agent or the role tenant");
+	return token_check_tenant(t->tenant, err) != 0 ? error_prefix(err, "tenant: ") : 0;
+}
+
+static int check_ownership(const struct store *s, const struct token *t, struct error *err)
+{
+	if (t->tenant[0] == '\0' || t->roles == JOIN_AS_TENANT || store_enforces_ownership(s))
+		return 0;
+	return error_set(
+		err, ERR_DENIED,
+		"a tenant's agent could attach any address; run `anantactl settings set security.ownership=enforced` first");
+}
+
 static int complete_new(const struct store *s, struct token *t, uint64_t now_ms, struct error *err)
 {
 	if (!token_is_hex(t->id, sizeof t->id) || !token_is_hex(t->hash, sizeof t->hash))
 		return error_set(err, ERR_INVALID, "token: its ID and its hash must be hex digits");
-	if (t->roles == 0 || t->roles > JOIN_ALL_ROLES)
-		return error_set(err, ERR_INVALID, "roles: must be some of manager, mux and agent");
+	if (t->tenant[0] != '\0' && s->schema < SCHEMA_CLUSTERS)
+		return error_set(err, ERR_VERSION,
+		                 "tenant: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+	if (token_rules_check_roles(t, err) != 0)
+		return ERR_INVALID;
+	if (check_ownership(s, t, err) != 0)
+		return ERR_DENIED;
 	if (t->max_uses == 0 || t->max_uses > LIMIT_TOKEN_USES)
 		return error_set(err, ERR_INVALID, "uses: must be 1 to %d, got %u", LIMIT_TOKEN_USES, t->max_uses);
 	if (t->ttl_s == 0 || t->ttl_s > TOKEN_TTL_MAX_S)
@@ -48,21 +83,26 @@ int token_rules_check(const struct store *s, struct change *c, uint64_t now_ms, 
 	return 0;
 }
 
+static bool falls_with(const struct store *s, const struct token *t, struct identity who)
+{
+	const struct standing *standing = store_lookup_standing(s, &who);
+	return standing != NULL && standing->revoked_ms >= t->created_ms;
+}
+
 bool token_is_revoked(const struct store *s, const struct token *t)
 {
 	struct identity creator = { .role = IDENTITY_OPERATOR };
 	memcpy(creator.name, t->creator, sizeof creator.name);
-	const struct standing *standing = store_lookup_standing(s, &creator);
-	return t->is_revoked || (standing != NULL && standing->revoked_ms >= t->created_ms);
+	return t->is_revoked || falls_with(s, t, creator) || falls_with(s, t, token_tenant_identity(t->tenant));
 }
 
 int token_rules_check_valid(const struct store *s, const struct token *t, uint64_t now_ms, struct error *err)
 {
 	const bool is_revoked = token_is_revoked(s, t);
 	if (!is_revoked && now_ms < t->expires_ms)
-		return 0;
-	return error_set(err, ERR_DENIED, "token %s %s; `anantactl token create` makes a new one", t->id,
-	                 is_revoked ? "is revoked" : "has expired");
+		return check_ownership(s, t, err);
+	return error_set(err, ERR_DENIED, "token %s %s; `anantactl token create`%s makes a new one", t->id,
+	                 is_revoked ? "is revoked" : "has expired", t->tenant[0] != '\0' ? " or `kubernetes add`" : "");
 }
 
 int token_rules_list_spent(const struct store *s, uint64_t now_ms, struct change_list *changes)

@@ -65,6 +65,20 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 	return 0;
 }
 
+// A machine learns the tenant from its preview, so only there may its name lack it.
+static void take_tenant(struct application *a, const char *tenant)
+{
+	const struct join_request *r = &a->request.join_request;
+	struct ip_addr from;
+	uint16_t port;
+	memcpy(a->join.tenant, tenant, NAME_BYTES);
+	memcpy(a->reply.join_reply.tenant, tenant, NAME_BYTES);
+	a->join.is_at_address = ip_endpoint_parse(a->from, &from, &port, NULL) == 0 &&
+	                        (ip_addr_equal(&from, &r->machine.addr) || ip_addr_equal(&from, &r->machine.addr6));
+	if (r->is_preview && !join_name_is_of(tenant, r->machine.name))
+		join_name_format(tenant, r->machine.name, a->join.machine.name);
+}
+
 // A wrong secret and an unknown ID get the same answer.
 static int check_secret(const struct store *store, struct application *a, struct error *err)
 {
@@ -78,6 +92,12 @@ static int check_secret(const struct store *store, struct application *a, struct
 		(struct join){ .machine = r->machine, .roles = r->roles != 0 ? r->roles : token->roles, .insists = r->insists };
 	memcpy(a->join.token, token->id, sizeof token->id);
 	(void)text_format(a->author, sizeof a->author, "token/%s", token->id);
+	if (token->roles == JOIN_AS_TENANT && r->tenant_request == NULL)
+		return error_set(err, ERR_DENIED, "token %s gives a tenant's certificate, and admits no machine", token->id);
+	if (token->roles == JOIN_AS_TENANT && strcmp(r->machine.name, token->tenant) != 0)
+		return error_set(err, ERR_DENIED, "token %s is for the cluster \"%s\"", token->id, token->tenant);
+	if (token->tenant[0] != '\0')
+		take_tenant(a, token->tenant);
 	return 0;
 }
 
@@ -142,7 +162,21 @@ static int sign(const struct server *s, struct application *a, enum join_role ro
 	return 0;
 }
 
-static int list_managers(const struct store *store, struct join_reply *reply, struct error *err)
+// The certificate must begin after the identity's last revocation.
+int application_sign_tenant(const struct server *s, const char *tenant, const char *request, char **ret_chain,
+                            struct error *err)
+{
+	const struct identity who = token_tenant_identity(tenant);
+	const struct standing *standing = store_lookup_standing(&s->machine.state.store, &who);
+	const uint64_t first_s = standing != NULL ? standing->revoked_ms / 1000 + 1 : 0;
+	const uint64_t now_s = server_clock_ms() / 1000;
+	if (now_s < first_s)
+		return error_set(err, ERR_UNAVAILABLE, "tenant/%s was revoked a moment ago; try again", tenant);
+	const int code = check_issuer(s, err);
+	return code != 0 ? code : issuer_sign(&s->config.issuer, &who, request, now_s, first_s, ret_chain, err);
+}
+
+int application_list_managers(const struct store *store, struct join_reply *reply, struct error *err)
 {
 	reply->managers = memory_array(store->managers.n, sizeof *reply->managers);
 	if (reply->managers == NULL)
@@ -164,11 +198,15 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
 		return err->code;
 	if (a->request.join_request.is_preview)
-		return list_managers(store, reply, err);
+		return application_list_managers(store, reply, err);
 	// The command names the certificates, and a broken issuer must cost no use.
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
 		if (join_roles_have(a->join.roles, role) && sign(s, a, role, err) != 0)
 			return err->code;
+	if (a->join.roles == JOIN_AS_TENANT &&
+	    application_sign_tenant(s, a->join.tenant, a->request.join_request.tenant_request, &reply->tenant_chain, err) !=
+	        0)
+		return err->code;
 	return credentials_write_authorities(s->credentials, &reply->authorities, err);
 }
 
@@ -185,11 +223,22 @@ static int equip_manager(struct server *s, struct application *a, struct error *
 	return code != 0 ? code : sign(s, a, JOIN_MANAGER, err);
 }
 
+static void note_issued(struct server *s, const struct application *a, const char *chain)
+{
+	struct certificate c;
+	if (chain != NULL && certificate_parse(chain, &c, NULL) == 0)
+		renewal_service_note_issued(s, a->author, a->from, &c);
+}
+
 int application_finish(struct server *s, struct application *a, struct error *err)
 {
 	const struct store *store = &s->machine.state.store;
 	const struct join *done = join_rules_find_earlier(store, &a->join);
 	struct join_reply *reply = &a->reply.join_reply;
+	if (reply->roles == JOIN_AS_TENANT) {
+		note_issued(s, a, reply->tenant_chain);
+		return application_list_managers(store, reply, err);
+	}
 	if (done == NULL)
 		return error_set(err, ERR_CONFLICT, "the machine was removed while it joined");
 	// Another join may have taken the number that this certificate has, or the last place.
@@ -197,13 +246,10 @@ int application_finish(struct server *s, struct application *a, struct error *er
 	reply->chains[JOIN_MANAGER] = NULL;
 	reply->roles &= done->roles;
 	a->join.manager_id = reply->manager_id = join_roles_have(reply->roles, JOIN_MANAGER) ? done->manager_id : 0;
-	if (list_managers(store, reply, err) != 0 || (reply->manager_id != 0 && equip_manager(s, a, err) != 0))
+	if (application_list_managers(store, reply, err) != 0 || (reply->manager_id != 0 && equip_manager(s, a, err) != 0))
 		return err->code = ERR_IO; // the machine must keep its keys
-	for (unsigned role = 0; role < JOIN_ROLES; role++) {
-		struct certificate c;
-		if (reply->chains[role] != NULL && certificate_parse(reply->chains[role], &c, NULL) == 0)
-			renewal_service_note_issued(s, a->author, a->from, &c);
-	}
+	for (unsigned role = 0; role < JOIN_ROLES; role++)
+		note_issued(s, a, reply->chains[role]);
 	return 0;
 }
 

@@ -20,6 +20,11 @@ NODISCARD int application_finish(struct server *s, struct application *a, struct
 
 void application_fini(struct application *a);
 
+// The parts of a reply that a renewal has, too. The chain is for memory_free.
+NODISCARD int application_list_managers(const struct store *store, struct join_reply *reply, struct error *err);
+NODISCARD int application_sign_tenant(const struct server *s, const char *tenant, const char *request, char **ret_chain,
+                                      struct error *err);
+
 // Gives new tokens their pin and creator, and all possible roles if they name none.
 // ERR_CONFLICT, ERR_DENIED: this manager could not serve them.
 NODISCARD int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err);

@@ -1,1 +1,40 @@
-#include "common/base/error.h"
+#include "manager/io/joining/tenant_renewal.h"
+
+#include "manager/io/joining/application.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/renewal_service.h"
+
+static int renew(struct peer *p, const char *request, char **ret_chain, struct error *err)
+{
+	struct certificate c;
+	const struct identity *who = &p->certificate.identity;
+	const struct grant *g = store_lookup_grant(&p->server->machine.state.store, who);
+	const uint64_t now_s = server_clock_ms() / 1000;
+	if (now_s >= p->certificate.until_s)
+		return error_set(err, ERR_DENIED, "the certificate of %s has expired", p->author);
+	if (request == NULL || !issuer_finds_tenant_due(&p->certificate, now_s))
+		return 0;
+	if (g == NULL || (g->verbs & GRANT_RENEW) == 0)
+		return error_set(err, ERR_CONFLICT,
+		                 "the grant of %s lacks the verb \"renew\", so its certificate must be replaced by hand",
+		                 p->author);
+	if (application_sign_tenant(p->server, who->name, request, ret_chain, err) != 0 ||
+	    certificate_parse(*ret_chain, &c, err) != 0)
+		return err->code;
+	renewal_service_note_issued(p->server, p->author, conn_peer(p->conn), &c);
+	return 0;
+}
+
+void tenant_renewal_on_request(struct peer *p, struct message *m)
+{
+	struct message reply = { .type = MESSAGE_JOIN_REPLY, .request_id = m->request_id, .join_reply = { 0 } };
+	struct error err = { 0 };
+	if (application_list_managers(&p->server->machine.state.store, &reply.join_reply, &err) != 0 ||
+	    credentials_write_authorities(p->server->credentials, &reply.join_reply.authorities, &err) != 0 ||
+	    renew(p, m->join_request.tenant_request, &reply.join_reply.tenant_chain, &err) != 0)
+		server_send_error(p, m->request_id, &err);
+	else
+		(void)server_send(p, &reply);
+	message_fini(&reply);
+}

@@ -1,6 +1,7 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
+#include "manager/io/joining/tenant_renewal.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
@@ -232,6 +233,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                               .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = on_audit_request },
 		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
+		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT), .needs_leader = true, .is_query = true,
+		                           .take = tenant_renewal_on_request },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },

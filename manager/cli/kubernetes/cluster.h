@@ -1,0 +1,20 @@
+// The managers have no object for a Kubernetes cluster. It is a tenant whose grant has the verb "renew", with its tokens, hosts and VIPs.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+static inline bool grant_is_of_cluster(const struct grant *g)
+{
+	return g != NULL && g->who.role == IDENTITY_TENANT && (g->verbs & GRANT_RENEW) != 0;
+}
+
+// Fetches all managers, grants, pools, tokens and standings into cli->state.
+NODISCARD enum status kube_cluster_query(struct cli *cli);
+
+// Is it the cluster's, and can it still be used?
+bool kube_cluster_has_token(const struct store *s, const char *name, const struct token *t);
+
+// Appends changes. ERR_NO_MEMORY.
+NODISCARD int kube_cluster_revoke_tokens(const struct store *s, const char *name, struct change_list *changes);
+
+enum status kube_cluster_add(struct cli *cli, const char *name);
