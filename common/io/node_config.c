@@ -232,15 +232,15 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	(void)!json_reader_finish(&uplink);
 }
 
-static void read_managers(struct node_config *c, struct json_reader *r)
+uint32_t node_config_read_managers(struct json_reader *r, char managers[NODE_MANAGERS_MAX][ENDPOINT_TEXT_BYTES])
 {
 	json_t *array = json_reader_array(r, "managers", true);
 	if (array == NULL)
-		return;
+		return 0;
 	size_t n = json_array_size(array);
 	if (n == 0 || n > NODE_MANAGERS_MAX) {
 		json_reader_fail(r, "managers", "must hold 1 to %d of ADDRESS:PORT, got %zu", NODE_MANAGERS_MAX, n);
-		return;
+		return 0;
 	}
 	for (size_t i = 0; i < n; i++) {
 		const char *text = json_reader_element(r, "managers", array, i);
@@ -248,14 +248,13 @@ static void read_managers(struct node_config *c, struct json_reader *r)
 		uint16_t port;
 		struct error err = { 0 };
 		if (text == NULL)
-			return;
-		if (!text_copy(c->managers[i], sizeof c->managers[i], text))
+			return 0;
+		if (!text_copy(managers[i], sizeof managers[i], text))
 			json_reader_fail(r, "managers", "must hold ADDRESS:PORT, got \"%.60s...\"", text);
 		else if (ip_endpoint_parse(text, &addr, &port, &err) != 0)
 			json_reader_fail(r, "managers", "%s", err.text);
-		c->manager_list[i] = c->managers[i];
 	}
-	c->n_managers = (uint32_t)n;
+	return (uint32_t)n;
 }
 
 static void read_eal(struct node_config *c, struct json_reader *r)
@@ -319,7 +318,9 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 		read_gateways(c, r);
 	else if (json_reader_has(r, "gateways"))
 		json_reader_fail(r, "gateways", "leave this out: each of the uplink's \"links\" has its own");
-	read_managers(c, r);
+	c->n_managers = node_config_read_managers(r, c->managers);
+	for (uint32_t i = 0; i < c->n_managers; i++)
+		c->manager_list[i] = c->managers[i];
 	strcpy(c->tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(r, "tls", c->tls_dir, sizeof c->tls_dir);
 	uint64_t mtu = c->uplink_is_shared ? mtu_of_interface(c->uplink_interface) : NODE_MTU_DEFAULT;

@@ -75,6 +75,9 @@ struct node_config {
 // Defaults, then reads the shared fields with r; the caller reads its own and calls json_reader_finish.
 void node_config_read(struct node_config *c, struct json_reader *r);
 
+// Reads only the field "managers", and returns their number.
+uint32_t node_config_read_managers(struct json_reader *r, char managers[NODE_MANAGERS_MAX][ENDPOINT_TEXT_BYTES]);
+
 // Names the tap of a shared uplink, unless the file has done so.
 void node_config_default_tap(struct node_config *c, enum node_role role);
 

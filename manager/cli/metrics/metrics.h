@@ -18,6 +18,7 @@ struct metric_label {
 };
 
 #define METRIC_LABELS_MAX 6
+#define METRICS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
 // One sample. `help` is of the family, in one line without a backslash; it is borrowed until the end. A label without a name is none.
 void metrics_add(struct metrics *m, const char *name, const char *help,

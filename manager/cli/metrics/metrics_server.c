@@ -79,7 +79,7 @@ enum status metrics_server_run(struct cli *cli, const char *address)
 	static struct metrics_server server;
 	struct metrics_server *s = &server;
 	struct page_server_config config = { .path = "/metrics",
-		                                 .type = "text/plain; version=0.0.4; charset=utf-8",
+		                                 .type = METRICS_CONTENT_TYPE,
 		                                 .shared_ms = METRICS_SHARED_MS,
 		                                 .read_ms = READ_MS,
 		                                 .on_wanted = on_wanted,

@@ -27,12 +27,22 @@ static void on_wanted(struct page_server *s, void *user)
 	n_wanted++;
 }
 
+static const char *problem;
+
+static const char *find_problem(void *user)
+{
+	return problem;
+}
+
 static void begin_with(uint32_t shared_ms, uint32_t read_ms)
 {
+	static const struct page_check check = { "/readyz", find_problem };
 	struct error err = { 0 };
 	struct page_server_config config = {
 		.path = "/metrics", .type = "text/plain", .shared_ms = shared_ms, .read_ms = read_ms, .on_wanted = on_wanted
 	};
+	config.checks = &check;
+	config.n_checks = 1;
 	find_free_ports(&config.port, 1);
 	ck_assert_int_eq(ip_addr_parse("127.0.0.1", &config.addr, &err), 0);
 	ck_assert_int_eq(uv_ip4_addr("127.0.0.1", config.port, &where), 0);
@@ -235,7 +245,20 @@ START_TEST(who_has_closed_its_end_still_gets_the_answer)
 }
 END_TEST
 
-SUITE_MAIN("pages over HTTP", one_page_serves_all_who_ask_at_the_same_time_and_soon_after, an_old_page_is_made_anew,
+START_TEST(a_check_answers_at_once_with_its_problem)
+{
+	begin();
+	CHECK_ANSWER("GET /readyz HTTP/1.0\r\n\r\n", " 200 ", "ok");
+	problem = "not yet";
+	CHECK_ANSWER("GET /readyz HTTP/1.0\r\n\r\n", " 503 ", "not yet");
+	CHECK_ANSWER("PUT /readyz HTTP/1.0\r\n\r\n", " 405 ", "allowed");
+	ck_assert_uint_eq(n_wanted, 0);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("pages over HTTP", a_check_answers_at_once_with_its_problem,
+           one_page_serves_all_who_ask_at_the_same_time_and_soon_after, an_old_page_is_made_anew,
            every_refusal_says_why, a_head_is_the_answer_without_the_page, a_page_that_could_not_be_made_is_tried_again,
            who_says_nothing_makes_room, who_says_nothing_is_not_waited_for, visitors_may_leave_at_any_time,
            who_has_closed_its_end_still_gets_the_answer)

@@ -1,0 +1,124 @@
+#include "manager/kubernetes/controller/served_check.h"
+
+#include <string.h>
+
+#define ACKS_MS 1000
+#define CLAIM_US 500000 // muxes probe a new address for 200 ms before one answers for it
+#define CLAIM_POLL_US 30000
+
+static const char no_managers[] = "the managers do not answer";
+static const char no_mux[] = "no mux announces it; `anantactl status` shows why";
+static const char no_bgp[] = "no mux can announce it by BGP; `anantactl status` shows why";
+static const char no_subnet[] = "it lies in no mux's subnet, so none can announce it on a segment";
+static const char no_holder[] = "no mux answers ARP or ND for it; another machine may have the address";
+
+static bool is_unannounced(const struct announce_status *a, const struct ip_addr *vip)
+{
+	for (uint32_t i = 0; i < a->n_unannounced; i++)
+		if (ip_addr_compare(&a->unannounced[i].first, vip) <= 0 && ip_addr_compare(vip, &a->unannounced[i].last) <= 0)
+			return true;
+	return false;
+}
+
+void served_check_on_mux(struct served_check *c, const struct node_status *mux)
+{
+	struct kube_checked_vip *asked = &c->check->vips[c->asked_idx];
+	const bool is_announcing = strcmp(mux->state, "announcing") == 0;
+	c->has_mux |= mux->arrivals.is_known && mux->version >= c->check->version;
+	if (mux->version < c->check->version || !ip_addr_equal(&mux->arrivals.vip, &asked->vip))
+		return;
+	if (mux->arrivals.is_on_segment) {
+		asked->is_served |= mux->arrivals.is_held;
+		c->is_unclaimed |= is_announcing && !is_unannounced(&mux->announce, &asked->vip);
+		if (is_announcing)
+			asked->why = c->is_unclaimed ? no_holder : no_subnet;
+		return;
+	}
+	for (struct kube_checked_vip *v = asked; v < c->check->vips + c->check->n_vips; v++) {
+		if (v->announce != asked->announce)
+			continue;
+		v->is_served |= is_announcing && !is_unannounced(&mux->announce, &v->vip);
+		if (is_announcing || v->why == NULL)
+			v->why = is_announcing ? no_bgp : no_mux;
+	}
+}
+
+static void finish(struct served_check *c, const char *why)
+{
+	struct kube_context *x = c->context;
+	for (uint32_t i = 0; i < c->check->n_vips; i++)
+		if (c->check->vips[i].why == NULL)
+			c->check->vips[i].why = why;
+	*c = (struct served_check){ .context = x };
+	kube_sync_on_checked(x->sync, kube_context_now(x));
+}
+
+static void choose_next(struct served_check *c)
+{
+	const struct kube_checked_vip *vips = c->check->vips;
+	c->resume = kube_context_now(c->context);
+	if (!vips[c->asked_idx].is_served && c->is_unclaimed && mono_elapsed_us(c->acked, c->resume) < CLAIM_US) {
+		c->resume = mono_add_us(c->resume, CLAIM_POLL_US);
+		return;
+	}
+	do
+		c->asked_idx++;
+	while (c->asked_idx < c->check->n_vips && vips[c->asked_idx].why != NULL);
+	if (c->asked_idx == c->check->n_vips || !c->has_mux)
+		finish(c, no_mux);
+}
+
+static void on_muxes(struct message *reply, const struct error *err, void *user)
+{
+	struct served_check *c = user;
+	c->context->wake(c->context);
+	if (kube_reply_failure(reply, err, MESSAGE_NODES_REPLY) != NULL) {
+		finish(c, no_managers);
+		return;
+	}
+	for (uint32_t i = 0; i < reply->nodes.n; i++)
+		served_check_on_mux(c, &reply->nodes.items[i]);
+	if (!reply->nodes.more)
+		choose_next(c);
+}
+
+static void ask_muxes(struct served_check *c)
+{
+	const struct message m = { .type = MESSAGE_NODES_REQUEST,
+		                       .nodes_request = { .role = ROLE_MUX,
+		                                          .detail = DETAIL_BRIEF,
+		                                          .vip_page = 1,
+		                                          .arrivals_of = c->check->vips[c->asked_idx].vip } };
+	c->resume.us = 0;
+	c->is_unclaimed = c->has_mux = false;
+	kube_context_ask(c->context, &m, on_muxes, c);
+}
+
+// A node that is still late may be dead or another tenant's, so it holds up no Service.
+static void on_acks(struct message *reply, const struct error *err, void *user)
+{
+	struct served_check *c = user;
+	c->context->wake(c->context);
+	if (kube_reply_failure(reply, err, MESSAGE_WAIT_REPLY) != NULL)
+		finish(c, no_managers);
+	else
+		c->acked = c->resume = kube_context_now(c->context);
+}
+
+static void begin(struct served_check *c)
+{
+	c->check = kube_sync_next_check(c->context->sync);
+	if (c->check == NULL)
+		return;
+	const struct message m = { .type = MESSAGE_WAIT_REQUEST, .wait_request = { c->check->version, ACKS_MS } };
+	kube_context_ask(c->context, &m, on_acks, c);
+}
+
+struct mono_time served_check_step(struct served_check *c)
+{
+	if (c->check == NULL)
+		begin(c);
+	else if (c->resume.us != 0 && !mono_is_before(kube_context_now(c->context), c->resume))
+		ask_muxes(c);
+	return c->resume.us != 0 ? c->resume : mono_from_us(UINT64_MAX);
+}

@@ -1,0 +1,30 @@
+// Any bytes as the controller's configuration: it is refused with a sentence, or its names are safe in URLs and VIPs.
+#include <string.h>
+
+#include "common/base/check.h"
+#include "common/io/json_reader.h"
+#include "manager/kubernetes/controller/config.h"
+#include "tests/fuzz/reached.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct kube_config c;
+	struct error err = { 0 };
+	json_t *root;
+	if (json_read_text((const char *)data, size, &root, &err) != 0)
+		return 0;
+	const int code = kube_config_read(root, &c, &err);
+	json_decref(root);
+	if (code != 0) {
+		CHECK(err.text[0] != '\0');
+		return 0;
+	}
+	CHECK(text_is_name(c.namespace) && text_is_name(c.lease) && c.mapping.max_nodes > 0);
+	if (c.join_dir[0] == '\0') {
+		REACHED("a configuration with managers");
+		CHECK(c.managers.n > 0 && text_is_name(c.mapping.tenant) && label_is_word(c.mapping.owner));
+	}
+	return 0;
+}
