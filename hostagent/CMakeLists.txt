@@ -92,6 +92,7 @@ ananta_pure_library(agent_core SOURCES
   core/snat/snat_moment.c
   core/snat/snat_ports.c
   core/snat/snat_reports.c
+  core/snat/snat_slots.c
   core/snat/snat_tables.c
   core/traffic/evidence.c
   core/traffic/meters.c

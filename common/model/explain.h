@@ -33,6 +33,7 @@ struct explain_query {
 	char name[NAME_BYTES]; // ""; any mux
 	struct ip_addr src;
 	struct ip_addr dst;
+	struct ip_addr source; // with is_from_vm: the VIP that it sends from; unspecified: `src`
 	uint16_t src_port;
 	uint16_t dst_port;
 	uint8_t protocol;

@@ -45,7 +45,7 @@ static const struct field snat_policy_fields[] = {
 	  "the idle time after which an agent returns a range", "0.1.0" },
 	{ "prealloc_ports", NUMBER(snat_policy, prealloc_ports), 0, 65536, 160, "ports", "320",
 	  "ports that each DIP gets in advance, and keeps while idle: at most `max_ports_per_dip`", "0.1.0",
-	  .otherwise = "160 to 1024, by the number of DIPs" },
+	  .otherwise = "160 to 1024, by the number of DIPs; with `as_is` at most 160" },
 	{ .type = FIELD_FLAG, AT(snat_policy, prealloc_grows) },
 	{ "as_is", .type = FIELD_FLAG, AT(snat_policy, as_is), .example = "true", .since = "0.3.0", .is_alternative = true,
 	  .text = "translates only the port, and only of connections that a DIP opens from the VIP itself. Servers may "

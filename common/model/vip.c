@@ -548,6 +548,8 @@ uint32_t vip_config_prealloc_ports(const struct vip_config *vip)
 	if (!p->prealloc_grows || vip->n_snat_dips == 0)
 		return p->prealloc_ports;
 	uint32_t n_ports = (65536u - p->first_port) / SNAT_PREALLOC_SHARE / vip->n_snat_dips;
+	if (p->as_is) // a DIP may be in hundreds of these lists, and no other VIP helps when this one is full
+		return n_ports < p->prealloc_ports ? n_ports : p->prealloc_ports;
 	if (n_ports > SNAT_PREALLOC_PORTS_MAX)
 		n_ports = SNAT_PREALLOC_PORTS_MAX;
 	if (n_ports > p->max_ports_per_dip / 2)

@@ -33,4 +33,4 @@ uint32_t plumbing_find_filter(struct filter_place at);
 NODISCARD int plumbing_put_filter(struct filter_place at, int program_fd, struct error *err);
 
 // Removes our filters of both directions, and leaves those of others. ERR_IO.
-NODISCARD int plumbing_remove_filters(struct netlink *nl, uint32_t link_index, uint32_t priority, struct error *err);
+NODISCARD int plumbing_remove_filters(struct netlink *nl, uint32_t link_index, bool is_mux, struct error *err);

@@ -861,6 +861,7 @@ ROWS(explain_query) = {
 	{ NUMBER(explain_query, protocol) },
 	{ FLAG(explain_query, is_first) },
 	{ FLAG(explain_query, is_from_vm) },
+	{ ADDR_OR_NONE(explain_query, source) },
 	{ FLAG(explain_query, wants_shares) },
 	PACKET(explain_query, inner),
 };

@@ -686,13 +686,17 @@ static void fill_dip_snat(struct dip_snat *d, const struct snat_dip_status *s, u
 			                                       .n_ports = s->busiest[i].n_ports };
 }
 
-// After fill_dips: they are in the order of their addresses.
+// After fill_dips: they are in the order of their addresses. A question about one VIP with snat.as_is gets the use of that VIP alone.
 static void fill_snat(const struct control *c, struct node_status *status)
 {
+	const struct traffic_ask *ask = status->traffic_ask;
+	const struct vip_config *vip = ask != NULL && ask->n_vips == 1 ? store_lookup_vip(&c->store, ask->vips) : NULL;
+	const struct addr_ref source =
+		vip != NULL && vip->snat.as_is ? addr_handles_give(c->handles, vip->vip.bytes) : ADDR_REF_NONE;
 	for (uint32_t slot = 0; slot < data_plane_snat_slots(c->dp); slot++) {
 		struct snat_dip_status s;
 		uint32_t n_held;
-		if (!data_plane_read_snat(c->dp, (uint16_t)slot, &s, &n_held))
+		if (!data_plane_read_snat(c->dp, (uint16_t)slot, &s, &n_held) || !addr_ref_equal(s.source, source))
 			continue;
 		struct dip_status key = { 0 };
 		addr_handles_expand(c->handles, s.dip, key.dip.bytes);

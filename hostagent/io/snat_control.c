@@ -31,6 +31,19 @@ static struct addr_text text_of_handle(const struct snat_control *s, struct addr
 	return text_of(&a);
 }
 
+struct sender_text {
+	char text[2 * IP_ADDR_TEXT_BYTES + 16];
+};
+
+static struct sender_text sender_of(const struct snat_control *s, const struct snat_report *r)
+{
+	struct sender_text t;
+	const bool has_vip = !addr_ref_is_none(r->vip);
+	(void)text_format(t.text, sizeof t.text, "%s%s%s", text_of_handle(s, r->dip).text, has_vip ? " vip=" : "",
+	                  has_vip ? text_of_handle(s, r->vip).text : "");
+	return t;
+}
+
 // May one more be logged? GCRA: each takes its share of time, and SNAT_EVENTS_BURST shares may be used ahead.
 static bool event_is_due(struct snat_control *s, uint64_t now_ms)
 {
@@ -69,7 +82,7 @@ static void log_exhausted(struct snat_control *s, const struct snat_report *r, u
 		return;
 	const char *protocol = protocol_name(r->protocol);
 	log_warn("snat-exhausted", "dip=%s destination=%s port=%u protocol=%s code=%s suppressed=%" PRIu64 " text=\"%s\"",
-	         text_of_handle(s, r->dip).text, text_of(&r->remote).text, be16_to(r->remote_port),
+	         sender_of(s, r).text, text_of(&r->remote).text, be16_to(r->remote_port),
 	         protocol != NULL ? protocol : "icmp", error_code_name(r->code), take_suppressed(s),
 	         why_exhausted(r->code));
 }
@@ -78,7 +91,7 @@ static void log_near_limit(struct snat_control *s, const struct snat_report *r, 
 {
 	if (event_is_due(s, now_ms))
 		log_warn("snat-near-limit", "dip=%s leased_ports=%u max_ports=%u suppressed=%" PRIu64 " text=\"%s\"",
-		         text_of_handle(s, r->dip).text, r->n_ports, r->n_wanted, take_suppressed(s),
+		         sender_of(s, r).text, r->n_ports, r->n_wanted, take_suppressed(s),
 		         "80 % of max_ports_per_dip are leased; raise it, or list the DIP under another VIP, too");
 }
 
@@ -105,7 +118,9 @@ static void note_shortage(struct snat_control *s, const struct snat_report *r, u
 	struct snat_shortage *shortage = &s->shortages[i];
 	const bool is_told = i < s->n_shortages && shortage->code == r->code;
 	s->n_shortages += i == s->n_shortages;
-	*shortage = (struct snat_shortage){ .dip = r->dip, .code = r->code, .until_ms = now_ms + SNAT_SHORTAGE_MS };
+	*shortage = (struct snat_shortage){
+		.dip = r->dip, .source = r->vip, .code = r->code, .until_ms = now_ms + SNAT_SHORTAGE_MS
+	};
 	(void)text_copy(shortage->name, sizeof shortage->name, text_of_handle(s, r->dip).text);
 	if (is_told)
 		return;
@@ -153,6 +168,8 @@ static void ask_request(struct ask *a, const struct snat_report *report)
 	struct snat_op op = {
 		.kind = SNAT_REQUEST, .dip = addr_of(a->s, report->dip), .seq = report->seq, .n_ports = report->n_wanted
 	};
+	if (!addr_ref_is_none(report->vip))
+		op.vip = addr_of(a->s, report->vip);
 	ask_add(a, &op);
 	a->s->counters.snat_requests += a->s->is_up;
 }
@@ -310,7 +327,8 @@ int snat_control_on_blocks(struct snat_control *s, const struct agent_config *be
 		if (next->snats[i].block_port != 0)
 			put_block(s, SNAT_ORDER_LEASE, next, &next->snats[i], before);
 	for (uint32_t i = s->n_shortages; i-- > 0;)
-		if (agent_config_lookup_snat(next, s->shortages[i].dip) == NULL)
+		if (agent_config_lookup_snat(next, s->shortages[i].dip) == NULL &&
+		    agent_config_lookup_source(next, s->shortages[i].dip, s->shortages[i].source) == NULL)
 			end_shortage(s, i);
 	return 0;
 }

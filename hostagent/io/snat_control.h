@@ -31,6 +31,7 @@
 
 struct snat_shortage {
 	struct addr_ref dip;
+	struct addr_ref source; // of the last refusal (core/snat/snat.h), or 0
 	char name[IP_ADDR_TEXT_BYTES];
 	enum error_code code; // of the refusal that was told
 	uint64_t until_ms;

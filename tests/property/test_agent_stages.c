@@ -1,5 +1,5 @@
 // All features of the agent at once, in random combinations, on so few addresses and ports that they meet: plain traffic, endpoints, SNAT, whole
-// VIPs, as_is endpoints, calls to the own VIP, chains, walls, small MTUs, errors and fragments. Of two agents, one gets bursts. The other is asked to explain each
+// VIPs, as_is endpoints and SNAT, calls to the own VIP, chains, walls, small MTUs, errors and fragments. Of two agents, one gets bursts. The other is asked to explain each
 // packet, and then gets it on the scalar path. All three must agree.
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +45,8 @@ static void add_features(struct agent_fixture *f, unsigned features, bool is_ip6
 		struct vip_config *v = fixture_as_is(of(is_ip6, vips[i == 0 ? 0 : 5]));
 		if (i == 1 && (features & WHOLE) != 0)
 			v->vm = (struct vip_vm){ .dip = test_addr(of(is_ip6, dips[1])), .as_is = true };
-		fixture_change(f, test_put_valid_vip(v));
+		fixture_change(f, test_put_valid_vip(i == 0 ? fixture_snat_as_is(v) : v));
+		fixture_lease(f, of(is_ip6, vips[0]), of(is_ip6, dips[i]), i == 0 ? 2048 : 40000, 8, 50);
 	}
 	for (int i = 0; (features & GROUPS) != 0 && i < 2; i++)
 		fixture_change(f, test_put_policy(of(is_ip6, dips[i]), "shop", "web"));
@@ -106,6 +107,7 @@ static struct test_frame new_frame(struct twins *t, uint16_t side)
 	t->is_ip6 = twins_pick(t, 2) == 0;
 	const bool is_to_vip = twins_pick(t, side == UPLINK ? 2 : 5) == 0;
 	const char *own = side == 1 && twins_pick(t, 3) == 0 ? vips[5] : dips[side % 2];
+	own = twins_pick(t, 5) == 0 ? vips[0] : own;
 	const char *other = side == UPLINK ? ANY_OF(t, dips) : ANY_OF(t, remotes);
 	struct test_tuple tuple = { .src = of(t->is_ip6, side == UPLINK ? ANY_OF(t, remotes) : own) };
 	tuple.dst = of(t->is_ip6, is_to_vip ? ANY_OF(t, vips) : other);

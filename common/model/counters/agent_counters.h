@@ -25,7 +25,7 @@
 	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \
 	X(nd_replies, COUNTER, "Replies to Neighbor and Router Solicitations, sent to VMs or on behalf of DIPs.") \
 	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 replies sent to VMs.") \
-	X(flows_as_is, COUNTER, "Flows created or picked up for as_is endpoints.") \
+	X(flows_as_is, COUNTER, "Flows created or picked up for endpoints and SNAT with as_is.") \
 	X(flows_to_self, COUNTER, "Flows from a VM to itself through its own VIP.") \
 	X(flows_followed, COUNTER, "UDP flows that moved to another port of their VM, because it answered from that port or closed it.") \
 	X(gateway_echoes, COUNTER, "Pings from VMs to their gateway that the agent answered.") \

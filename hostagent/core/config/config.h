@@ -157,6 +157,18 @@ struct agent_snat {
 	uint16_t block_port; // it is in no list, and has max_ports of the host's outside address from this one on; else 0
 };
 
+// A local DIP in the list of a VIP with snat.as_is. Only what it sends from that VIP is translated.
+struct agent_source {
+	struct agent_snat share; // of this VIP alone, which is not in snat_vips
+	struct agent_snat_vip vip;
+};
+
+struct source_map { // by DIP and VIP
+	uint32_t mask;
+	uint32_t n;
+	struct agent_source *slots;
+};
+
 // The host's outside address of one family.
 struct agent_outside {
 	struct addr_ref addr; // 0: it has none
@@ -289,7 +301,8 @@ struct agent_config {
 	struct agent_dhcp *dhcp; // as `dips`
 	uint16_t dhcp_of_port[AGENT_PORTS_MAX][2]; // of its lowest DIP of IPv4, and of IPv6: the index + 1; 0: it has none
 	uint32_t dips_of_port[AGENT_PORTS_MAX][2]; // begins a list of its DIPs of a family: the index + 1; 0: the end
-	uint32_t n_as_is; // entries of by_vip
+	uint32_t n_as_is; // such entries of by_vip, and all of as_is_sources
+	struct source_map as_is_sources;
 	struct own_dips own;
 	struct agent_prefixes hosts; // they stand for hosts that the store need not have
 };
@@ -435,6 +448,11 @@ static inline const struct agent_snat *agent_config_lookup_snat(const struct age
 	const struct addr_slot *slot = addr_map_lookup(&c->snat_dips, dip);
 	return slot == NULL ? NULL : &c->snats[slot->value];
 }
+
+// NULL: the VIP has no snat.as_is, or does not list this DIP. The second takes any DIP behind the VM port.
+const struct agent_source *agent_config_lookup_source(const struct agent_config *c, struct addr_ref dip,
+                                                      struct addr_ref vip);
+const struct agent_source *agent_config_source_at(const struct agent_config *c, uint16_t port, struct addr_ref vip);
 
 // Is it a destination that VMs reach with their own address: an address of the data centre, or inside a no_snat prefix?
 bool agent_config_is_inside(const struct agent_config *c, be32 addr);

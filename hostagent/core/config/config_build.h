@@ -50,6 +50,8 @@ void config_fini_services(struct agent_config *c);
 
 void config_set_snats(struct config_build *b); // config_snat.c: of the VIPs in snat_sources
 bool config_snat_is_served(const struct config_build *b, const struct ip_addr *vip, const struct ip_addr *dip);
+void config_count_sources(struct config_build *b, const struct vip_config *vip, int by); // of a VIP with snat.as_is
+int config_init_sources(struct agent_config *c); // ERR_NO_MEMORY
 void config_add_settings(struct config_build *b);
 void config_count_fastpath(struct config_build *b, const struct vip_config *vip, int by);
 

@@ -41,6 +41,11 @@ const struct ground *agent_config_ground_of_dip(const struct agent_config *c, st
 	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = GROUND_ALL });
 }
 
+const struct ground *agent_config_ground_of_snat(const struct agent_config *c, struct addr_ref dip, struct addr_ref vip)
+{
+	return find(c, &(struct ground){ .vip = vip, .dip = dip, .protocol = GROUND_SNAT });
+}
+
 struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip)
 {
 	for (uint32_t i = c->dips_of_port[port][addr_ref_is_ip6(vip)]; i != 0; i = c->dips[i - 1].next_of_port)
@@ -200,6 +205,7 @@ void config_count_grounds(struct config_build *b, const struct vip_config *vip, 
 	if (vip_config_has_vm(vip))
 		count_part(b, g, &vip->vm.dip, true, by);
 	g.protocol = GROUND_SNAT;
+	g.as_is = vip->snat.as_is;
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
 		count_part(b, g, &vip->snat_dips[i], true, by);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)

@@ -115,6 +115,66 @@ void config_set_snats(struct config_build *b)
 	add_outside(b, first);
 }
 
+// ---- snat.as_is ----
+
+static bool source_is_used(const void *slot)
+{
+	return !addr_ref_is_none(((const struct agent_source *)slot)->share.dip);
+}
+
+static uint32_t source_start(const void *slot)
+{
+	const struct agent_source *s = slot;
+	return config_endpoint_start(s->vip.vip, 0, 0, s->share.dip);
+}
+
+static const struct map_kind sources = { sizeof(struct agent_source), source_is_used, source_start };
+
+const struct agent_source *agent_config_lookup_source(const struct agent_config *c, struct addr_ref dip,
+                                                      struct addr_ref vip)
+{
+	const struct source_map *m = &c->as_is_sources;
+	for (uint32_t i = config_endpoint_start(vip, 0, 0, dip) & m->mask; source_is_used(&m->slots[i]);
+	     i = (i + 1) & m->mask)
+		if (addr_ref_equal(m->slots[i].share.dip, dip) && addr_ref_equal(m->slots[i].vip.vip, vip))
+			return &m->slots[i];
+	return NULL;
+}
+
+const struct agent_source *agent_config_source_at(const struct agent_config *c, uint16_t port, struct addr_ref vip)
+{
+	const struct agent_source *s = NULL;
+	for (uint32_t i = c->dips_of_port[port][addr_ref_is_ip6(vip)]; s == NULL && i != 0; i = c->dips[i - 1].next_of_port)
+		s = agent_config_lookup_source(c, c->dips[i - 1].ref, vip);
+	return s;
+}
+
+void config_count_sources(struct config_build *b, const struct vip_config *vip, int by)
+{
+	struct source_map *m = &b->config->as_is_sources;
+	struct agent_source s = { .share = { .max_ports = vip->snat.max_ports_per_dip, .idle_s = vip->snat.idle_s },
+		                      .vip = { config_handle(b, &vip->vip), vip->snat } };
+	s.share.prealloc_ports = s.vip.policy.prealloc_ports = vip_config_prealloc_ports(vip);
+	for (uint32_t i = 0; b->code == 0 && i < vip->n_snat_dips; i++) {
+		if (!agent_config_dip_is_local(b->store, b->host, &vip->snat_dips[i]))
+			continue;
+		s.share.dip = config_handle(b, &vip->snat_dips[i]);
+		b->config->n_as_is += (uint32_t)by;
+		if (by > 0)
+			config_note(b, map_insert(MAP_OF(&sources, m), &s));
+		else
+			map_remove(MAP_OF(&sources, m),
+			           (uint32_t)(agent_config_lookup_source(b->config, s.share.dip, s.vip.vip) - m->slots));
+	}
+}
+
+int config_init_sources(struct agent_config *c)
+{
+	return map_init(MAP_OF(&sources, &c->as_is_sources));
+}
+
+// ---- Prefixes ----
+
 static struct agent_prefix6 prefix6_of(const struct ip_prefix *p)
 {
 	uint8_t mask[IP6_ADDR_BYTES] = { 0 };

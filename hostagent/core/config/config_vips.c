@@ -201,7 +201,10 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 		count_dips(b, &vip->vip, &vip->endpoints[i], by);
 		config_count_range(b, &vip->vip, &vip->endpoints[i], by);
 	}
-	count_snat(b, vip, by);
+	if (vip->snat.as_is)
+		config_count_sources(b, vip, by);
+	else
+		count_snat(b, vip, by);
 	count_idle(b, vip, by);
 	config_count_fastpath(b, vip, by);
 	config_count_whole(b, vip, by);
@@ -223,6 +226,8 @@ int config_init_vips(struct agent_config *c)
 	int code = map_init(MAP_OF(&endpoints, &c->by_vip));
 	if (code == 0)
 		code = config_init_wholes(c);
+	if (code == 0)
+		code = config_init_sources(c);
 	return code != 0 ? code : map_init(MAP_OF(&services, &c->by_dip));
 }
 
@@ -233,5 +238,6 @@ void config_fini_vips(struct agent_config *c)
 	memory_free(c->by_vip.slots);
 	memory_free(c->by_dip.slots);
 	memory_free(c->snat_sources);
+	memory_free(c->as_is_sources.slots);
 	memory_free(c->idles.list);
 }

@@ -31,7 +31,7 @@ struct ground {
 		struct {
 			be16 asked_port; // of an endpoint that follows answers from other ports: the DIP's port; else 0
 			be16 earlier_port; // what that was before its last change
-			bool as_is; // of the endpoint, when it last listed the DIP
+			bool as_is; // of the endpoint or `snat`, when it last listed the DIP
 		};
 	};
 };
@@ -51,6 +51,8 @@ const struct ground *agent_config_find_ground(const struct agent_config *c, cons
 
 // NULL: there is none. That of a flow without translation is the DIP's.
 const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip);
+const struct ground *agent_config_ground_of_snat(const struct agent_config *c, struct addr_ref dip,
+                                                 struct addr_ref vip);
 const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,
                                                  bool is_begun_by_vm);
 

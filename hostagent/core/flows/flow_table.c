@@ -132,6 +132,11 @@ void flow_table_init(struct flow_table *t, void *block, uint32_t capacity, uint6
 
 // ---- Index ----
 
+static struct addr_ref sender_as_is(struct addr_ref vip, struct addr_ref dip, bool keeps_port)
+{
+	return keeps_port ? vip : flow_sender_tag(vip, dip);
+}
+
 struct flow_key flow_entry_key(const struct flow_table *t, const struct flow_entry *e, enum flow_direction direction)
 {
 	struct flow_tuple tuple = flow_entry_tuple(t, e);
@@ -141,10 +146,11 @@ struct flow_key flow_entry_key(const struct flow_table *t, const struct flow_ent
 struct flow_key flow_tuple_key(const struct flow_tuple *t, enum flow_direction direction)
 {
 	be16 port_at_vm = __builtin_expect(t->shown_port != 0, 0) ? t->shown_port : t->remote_port;
-	struct flow_key key =
-		direction == FLOW_INBOUND
-			? flow_key_make(t->remote, t->vip, t->remote_port, t->vip_port, t->protocol, direction)
-			: flow_key_make(t->as_is ? t->vip : t->dip, t->remote, t->dip_port, port_at_vm, t->protocol, direction);
+	const struct addr_ref sender =
+		__builtin_expect(t->as_is, 0) ? sender_as_is(t->vip, t->dip, t->dip_port == t->vip_port) : t->dip;
+	struct flow_key key = direction == FLOW_INBOUND
+	                          ? flow_key_make(t->remote, t->vip, t->remote_port, t->vip_port, t->protocol, direction)
+	                          : flow_key_make(sender, t->remote, t->dip_port, port_at_vm, t->protocol, direction);
 	key.remote6 = t->remote6;
 	return key;
 }
@@ -153,10 +159,12 @@ struct flow_key flow_tuple_key(const struct flow_tuple *t, enum flow_direction d
 uint64_t flow_entry_hash(const struct flow_table *t, const struct flow_entry *e, enum flow_direction direction)
 {
 	uint8_t protocol = flow_entry_protocol(e);
-	struct flow_key key = direction == FLOW_INBOUND
-	                          ? flow_key_make(e->remote, e->vip, e->remote_port, e->vip_port, protocol, direction)
-	                          : flow_key_make(flow_entry_addr_at_vm(e), e->remote, e->dip_port,
-	                                          flow_entry_port_at_vm(e), protocol, direction);
+	const struct addr_ref sender =
+		flow_entry_is_as_is(e) ? sender_as_is(e->vip, e->dip, e->dip_port == e->vip_port) : e->dip;
+	struct flow_key key =
+		direction == FLOW_INBOUND
+			? flow_key_make(e->remote, e->vip, e->remote_port, e->vip_port, protocol, direction)
+			: flow_key_make(sender, e->remote, e->dip_port, flow_entry_port_at_vm(e), protocol, direction);
 	return flow_table_hash(t, &key);
 }
 

@@ -71,7 +71,8 @@ struct flow_tuple {
 	be16 vip_port;
 	be16 dip_port;
 	uint8_t protocol;
-	bool as_is; // the VM sees VIP:port and answers from it. dip_port equals vip_port, and there is no shown port
+	bool
+		as_is; // the VM sees VIP:dip_port and sends from it. Only SNAT has another vip_port, and there is no shown port
 	be16 shown_port; // what the VM sees in the place of remote_port; 0: remote_port itself
 	const uint8_t *remote6; // of IPv6: the remote's 16 bytes; else NULL
 };
@@ -312,6 +313,13 @@ static inline uint8_t flow_entry_protocol(const struct flow_entry *e)
 static inline be16 flow_entry_port_at_vm(const struct flow_entry *e)
 {
 	return __builtin_expect(flow_entry_has_shown_port(e), 0) ? e->shown_port : e->remote_port;
+}
+
+// Several VMs may open connections from one port of a VIP to one remote. So where an as_is flow changes the port, its reply key has this in place
+// of the VIP. It looks like a hash (addr_ref.h), which no VM may send from. It is not unique: compare the VIP and DIP of the flow that it finds.
+static inline struct addr_ref flow_sender_tag(struct addr_ref vip, struct addr_ref dip)
+{
+	return (struct addr_ref){ (uint32_t)hash_mix64((uint64_t)vip.value << 32 | dip.value) | 0xf0 };
 }
 
 // The key, in that direction, of a flow.

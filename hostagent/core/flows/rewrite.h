@@ -169,6 +169,18 @@ static HOT_PATH void rewrite_l4(uint8_t *l4, const struct flow_entry *e, uint16_
 		rewrite_l4_other(l4, e, delta, port_off, port);
 }
 
+// An as_is flow keeps its addresses. One of SNAT changes the VM's port.
+static HOT_PATH void rewrite_as_is(uint8_t *l4, const struct flow_entry *e, enum flow_direction direction)
+{
+	if (__builtin_expect(e->dip_port == e->vip_port, 1))
+		return;
+	const bool is_reply = direction == FLOW_REPLY;
+	const be16 from = is_reply ? e->dip_port : e->vip_port;
+	const be16 to = is_reply ? e->vip_port : e->dip_port;
+	const struct flow_entry unescaped = { .protocol = e->as_is_protocol };
+	rewrite_l4(l4, &unescaped, checksum_fold((uint32_t)(uint16_t)~from + to), is_reply ? L4_SRC_PORT : L4_DST_PORT, to);
+}
+
 // VIP:port -> DIP:port
 static HOT_PATH void rewrite_inbound(uint8_t *frame, const struct parsed *p, const struct flow_entry *e,
                                      struct flow_deltas d)

@@ -147,7 +147,7 @@ void agent_snat_order(struct agent *a, const struct snat_order *order)
 	else if (order->kind == SNAT_ORDER_HEALTH)
 		unanswered_on_health(a, order);
 	else
-		snat_order(a->snat, order, &a->flows);
+		snat_order(a->snat, a->config, order, &a->flows);
 	// A lease ends later than its ground, and flows may have begun on it meanwhile.
 	const struct flow_tuple leased = { .vip = order->vip, .dip = order->dip };
 	if (order->kind == SNAT_ORDER_END && a->config != NULL && !agent_config_allows_flow(a->config, &leased, true))

@@ -34,10 +34,17 @@ FOR_EACH_FAMILY void leave_burst_path(const struct agent *a, struct agent_packet
 
 // ---- Round 2: the flow is on its way, or, when it will be a new one of SNAT, what says which ports are in use ----
 
+APART static void prefetch_leased(const struct agent *a, struct agent_packet *p)
+{
+	p->in.candidate = as_is_burst_find_leased(a, p);
+}
+
 APART static void prefetch_as_is(const struct agent *a, struct agent_packet *p)
 {
 	p->in.candidate = p->in.ip.is_ip6 ? flow_table_prefetch_entry6(&a->flows, p->in.hash)
 	                                  : flow_table_prefetch_entry(&a->flows, p->in.hash);
+	if (p->in.candidate == FLOW_NO_CANDIDATE)
+		prefetch_leased(a, p);
 }
 
 // These three say whether the packet will begin a connection.

@@ -10,9 +10,11 @@
 
 struct snat_limits snat_limits_default(uint32_t max_flows)
 {
-	return (struct snat_limits){
-		.n_dips = 1024, .n_blocks = 65536, .n_destinations = max_flows / 2, .n_mappings = max_flows / 4
-	};
+	return (struct snat_limits){ .n_dips = 1024,
+		                         .n_sources = 2048,
+		                         .n_blocks = 65536,
+		                         .n_destinations = max_flows / 2,
+		                         .n_mappings = max_flows / 4 };
 }
 
 static uint32_t power_above(uint32_t n)
@@ -40,24 +42,26 @@ static struct index_queue carve_queue(uint8_t *base, size_t *at, uint32_t n)
 static size_t lay_out(struct snat *s, const struct snat_limits *limits, uint8_t *base)
 {
 	size_t at = 0;
-	uint32_t n_pages = limits->n_blocks / LIST_PAGE_BLOCKS + limits->n_dips + 1;
+	const uint32_t n_slots = limits->n_dips + limits->n_sources;
+	uint32_t n_pages = limits->n_blocks / LIST_PAGE_BLOCKS + n_slots + 1;
 	carve(base, &at, sizeof *s);
 	s->limits = *limits;
-	s->dip_mask = power_above(2 * limits->n_dips) - 1;
+	s->dip_mask = power_above(2 * n_slots) - 1;
 	s->block_mask = power_above(2 * limits->n_blocks) - 1;
 	s->destination_mask = power_above(2 * limits->n_destinations) - 1;
 	s->mapping_mask = power_above(2 * limits->n_mappings) - 1;
-	s->dips = carve(base, &at, limits->n_dips * sizeof *s->dips);
+	s->dips = carve(base, &at, n_slots * sizeof *s->dips);
 	s->dip_heads = carve(base, &at, (s->dip_mask + 1) * sizeof *s->dip_heads);
+	s->source_heads = carve(base, &at, (s->dip_mask + 1) * sizeof *s->source_heads);
 	s->blocks = carve(base, &at, (size_t)limits->n_blocks * sizeof *s->blocks);
 	s->block_heads = carve(base, &at, ((size_t)s->block_mask + 1) * sizeof *s->block_heads);
 	s->pages = carve(base, &at, n_pages * sizeof *s->pages);
 	s->free_pages = carve(base, &at, n_pages * sizeof *s->free_pages);
 	s->destinations = carve(base, &at, ((size_t)s->destination_mask + 1) * sizeof *s->destinations);
 	s->mappings = carve(base, &at, ((size_t)s->mapping_mask + 1) * sizeof *s->mappings);
-	s->due = carve_queue(base, &at, limits->n_dips);
-	s->ready = carve_queue(base, &at, limits->n_dips);
-	s->later = carve_queue(base, &at, limits->n_dips);
+	s->due = carve_queue(base, &at, n_slots);
+	s->ready = carve_queue(base, &at, n_slots);
+	s->later = carve_queue(base, &at, n_slots);
 	s->returned = carve_queue(base, &at, 2 * limits->n_blocks);
 	s->n_free_pages = n_pages;
 	return at;
@@ -68,7 +72,7 @@ int snat_create(const struct snat_limits *limits, uint64_t seed, uint64_t first_
 {
 	CHECK(limits->n_dips > 0 && limits->n_dips < SNAT_NO_SLOT && limits->n_blocks > 0 && limits->n_blocks <= 1u << 21);
 	CHECK(limits->n_destinations <= 1u << 30 && limits->n_mappings <= 1u << 30);
-	CHECK(limits->n_blocks / LIST_PAGE_BLOCKS + limits->n_dips < UINT16_MAX);
+	CHECK(limits->n_blocks / LIST_PAGE_BLOCKS + limits->n_dips + limits->n_sources < UINT16_MAX);
 	struct snat measure = { 0 };
 	size_t bytes = lay_out(&measure, limits, NULL);
 	struct snat *s = memory_aligned(64, bytes);
@@ -82,6 +86,7 @@ int snat_create(const struct snat_limits *limits, uint64_t seed, uint64_t first_
 	s->free_block = NO_BLOCK;
 	s->n_free_blocks = limits->n_blocks;
 	memset(s->dip_heads, 0xff, (s->dip_mask + 1) * sizeof *s->dip_heads);
+	memset(s->source_heads, 0xff, (s->dip_mask + 1) * sizeof *s->source_heads);
 	memset(s->block_heads, 0xff, ((size_t)s->block_mask + 1) * sizeof *s->block_heads);
 	for (uint32_t i = 0; i < s->n_free_pages; i++)
 		s->free_pages[i] = (uint16_t)i;
@@ -128,8 +133,7 @@ static bool is_held(const struct snat_block *b)
 
 bool snat_holds_port(const struct snat *s, struct addr_ref vip, be16 vip_port, struct addr_ref dip)
 {
-	const uint16_t slot = snat_dip_lookup(s, dip);
-	const uint32_t block = slot == SNAT_NO_SLOT ? NO_BLOCK : snat_block_lookup(s, vip, be16_to(vip_port), slot);
+	const uint32_t block = snat_block_of_dip(s, vip, be16_to(vip_port), dip);
 	return block != NO_BLOCK && is_held(&s->blocks[block]);
 }
 
@@ -163,12 +167,10 @@ static uint32_t clear_range(struct snat *s, const struct snat_order *o, uint16_t
 {
 	uint32_t n_missing = 0;
 	for (uint32_t port = o->first_port; port < (uint32_t)o->first_port + o->n_ports; port += SNAT_UNIT_PORTS) {
-		uint32_t block = snat_block_lookup(s, o->vip, port, slot);
-		if (block != NO_BLOCK && is_held(&s->blocks[block])) {
+		uint32_t block = snat_block_of_dip(s, o->vip, port, o->dip);
+		if (block != NO_BLOCK && is_held(&s->blocks[block]))
 			end_lease(s, s->blocks[block].head);
-			block = snat_block_lookup(s, o->vip, port, slot);
-		}
-		n_missing += block == NO_BLOCK;
+		n_missing += snat_block_lookup(s, o->vip, port, slot) == NO_BLOCK;
 	}
 	return n_missing;
 }
@@ -200,18 +202,25 @@ static void make_lease(struct snat *s, const struct snat_order *o, uint16_t slot
 	s->blocks[head].idle_since_s = now_s(s);
 }
 
-static void on_lease(struct snat *s, const struct snat_order *o)
+// Which slot a lease belongs in. Leases outlast their list, and the DIP's ordinary connections must not get what may have been a source's.
+static struct addr_ref source_of_lease(const struct agent_config *config, struct addr_ref dip, struct addr_ref vip)
+{
+	if (config == NULL)
+		return ADDR_REF_NONE;
+	const struct ground *g = agent_config_ground_of_snat(config, dip, vip);
+	return (g != NULL ? g->as_is : agent_config_lookup_snat(config, dip) != NULL) ? vip : ADDR_REF_NONE;
+}
+
+static void on_lease(struct snat *s, const struct agent_config *config, const struct snat_order *o)
 {
 	if (!lease_range_is_valid(o->first_port, o->n_ports))
 		return;
-	uint16_t slot = snat_dip_lookup(s, o->dip);
-	if (slot == SNAT_NO_SLOT)
-		slot = snat_dip_add(s, o->dip);
+	uint16_t slot = snat_slot_ensure(s, o->dip, source_of_lease(config, o->dip, o->vip));
 	if (slot == SNAT_NO_SLOT) {
 		give_back(s, o);
 		return;
 	}
-	uint32_t known = snat_block_lookup(s, o->vip, o->first_port, slot);
+	uint32_t known = snat_block_of_dip(s, o->vip, o->first_port, o->dip);
 	if (known != NO_BLOCK && is_held(&s->blocks[known]) && s->blocks[known].head == known &&
 	    s->blocks[known].epoch == o->epoch && s->blocks[known].n_blocks * SNAT_UNIT_PORTS == o->n_ports)
 		return;
@@ -226,8 +235,7 @@ static void on_lease(struct snat *s, const struct snat_order *o)
 
 static void on_end(struct snat *s, const struct snat_order *o)
 {
-	uint16_t slot = snat_dip_lookup(s, o->dip);
-	uint32_t block = slot == SNAT_NO_SLOT ? NO_BLOCK : snat_block_lookup(s, o->vip, o->first_port, slot);
+	uint32_t block = snat_block_of_dip(s, o->vip, o->first_port, o->dip);
 	if (block != NO_BLOCK && is_held(&s->blocks[block]) && s->blocks[block].head == block &&
 	    s->blocks[block].epoch == o->epoch)
 		end_lease(s, block);
@@ -236,10 +244,12 @@ static void on_end(struct snat *s, const struct snat_order *o)
 static void on_answered(struct snat *s, const struct snat_order *o)
 {
 	uint16_t slot = snat_dip_lookup(s, o->dip);
-	if (slot == SNAT_NO_SLOT || !s->dips[slot].is_asking || s->dips[slot].seq != o->seq)
+	while (slot != SNAT_NO_SLOT && !(s->dips[slot].is_asking && s->dips[slot].seq == o->seq))
+		slot = s->dips[slot].sibling;
+	if (slot == SNAT_NO_SLOT)
 		return;
 	struct snat_dip *d = &s->dips[slot];
-	d->is_asking = false;
+	snat_stop_asking(s, slot);
 	d->refusal = o->code;
 	d->refused_until = o->code == 0 ? mono_from_us(0) : mono_add_us(s->now, SNAT_REFUSAL_US);
 	snat_make_ready(s, slot);
@@ -272,10 +282,11 @@ static void on_rebuild(struct snat *s, struct flow_table *flows)
 			snat_make_ready(s, (uint16_t)i);
 }
 
-void snat_order(struct snat *s, const struct snat_order *order, struct flow_table *flows)
+void snat_order(struct snat *s, const struct agent_config *config, const struct snat_order *order,
+                struct flow_table *flows)
 {
 	switch (order->kind) {
-	case SNAT_ORDER_LEASE: on_lease(s, order); break;
+	case SNAT_ORDER_LEASE: on_lease(s, config, order); break;
 	case SNAT_ORDER_END: on_end(s, order); break;
 	case SNAT_ORDER_ANSWERED: on_answered(s, order); break;
 	case SNAT_ORDER_LINK: on_link(s, order->is_up); break;
@@ -332,14 +343,55 @@ static void watch_limit(struct snat *s, uint16_t slot)
 	snat_report_due(s, slot, SNAT_REPORT_NEAR_LIMIT);
 }
 
+// The VIP has gained or lost as_is, or its leases came first. Their flows run out in this slot, as those of an ended lease do.
+static void move_leases(struct snat *s, uint16_t slot, struct addr_ref vip, const struct agent_config *config)
+{
+	const struct snat_dip *d = &s->dips[slot];
+	for (uint32_t position = d->n_blocks; position-- > 0;) {
+		const struct snat_block *b = position < d->n_blocks ? &s->blocks[snat_list_at(s, d, position)] : NULL;
+		if (b == NULL || !addr_ref_equal(b->vip, vip))
+			continue;
+		const struct snat_block *head = &s->blocks[b->head];
+		const struct snat_order lease = { .vip = vip,
+			                              .dip = d->dip,
+			                              .first_port = head->first_port,
+			                              .n_ports = (uint16_t)(head->n_blocks * SNAT_UNIT_PORTS),
+			                              .epoch = head->epoch };
+		end_lease(s, b->head);
+		on_lease(s, config, &lease);
+	}
+}
+
+static void sort_leases(struct snat *s, uint16_t slot, const struct agent_config *config)
+{
+	const struct snat_dip *d = &s->dips[slot];
+	for (uint32_t i = 0; config != NULL && i < SNAT_VIPS_PER_DIP; i++) {
+		const struct ground *g =
+			d->vips[i].n_ports > 0 ? agent_config_ground_of_snat(config, d->dip, d->vips[i].vip) : NULL;
+		if (g != NULL && g->as_is == addr_ref_is_none(d->source))
+			move_leases(s, slot, g->vip, config);
+	}
+}
+
+static const struct agent_snat *policy_of_slot(const struct agent_config *config, const struct snat_dip *d)
+{
+	if (config == NULL)
+		return NULL;
+	if (addr_ref_is_none(d->source))
+		return agent_config_lookup_snat(config, d->dip);
+	const struct agent_source *source = agent_config_lookup_source(config, d->dip, d->source);
+	return source != NULL ? &source->share : NULL;
+}
+
 static void tend_dip(struct snat *s, uint16_t slot, const struct agent_config *config)
 {
 	struct snat_dip *d = &s->dips[slot];
-	const struct agent_snat *policy = config == NULL ? NULL : agent_config_lookup_snat(config, d->dip);
+	const struct agent_snat *policy = policy_of_slot(config, d);
+	sort_leases(s, slot, config);
 	if (policy != NULL) {
 		d->max_ports = policy->max_ports;
 	} else {
-		d->is_asking = false;
+		snat_stop_asking(s, slot);
 		snat_make_ready(s, slot); // nothing is to be waited for any more
 	}
 	if (d->is_asking && mono_elapsed_us(d->reported, s->now) >= SNAT_REPEAT_US) {
@@ -353,8 +405,8 @@ static void tend_dip(struct snat *s, uint16_t slot, const struct agent_config *c
 	shrink_window(s, d, policy);
 	if (policy == NULL || policy->block_port == 0)
 		watch_limit(s, slot);
-	if (policy == NULL && d->n_all_blocks == 0 && d->n_flows == 0 && !d->has_held)
-		snat_dip_remove(s, slot);
+	if (policy == NULL && d->n_all_blocks == 0 && d->n_flows == 0 && !d->has_held && d->n_sources == 0)
+		snat_slot_remove(s, slot);
 }
 
 static void queue_return(struct snat *s, uint32_t head)
@@ -381,7 +433,8 @@ static const struct snat_policy *policy_of(const struct agent_config *config, st
 	for (uint32_t i = 0; snat != NULL && i < snat->n_vips; i++)
 		if (addr_ref_equal(config->snat_vips[snat->first_vip + i].vip, vip))
 			return &config->snat_vips[snat->first_vip + i].policy;
-	return NULL;
+	const struct agent_source *source = config == NULL ? NULL : agent_config_lookup_source(config, dip, vip);
+	return source != NULL ? &source->vip.policy : NULL;
 }
 
 static uint32_t leased_of_vip(const struct snat_dip *d, struct addr_ref vip)
@@ -465,7 +518,7 @@ void snat_tend(struct snat *s, const struct agent_config *config, struct mono_ti
 
 uint32_t snat_slots(const struct snat *s)
 {
-	return s->limits.n_dips;
+	return s->limits.n_dips + s->limits.n_sources;
 }
 
 // False: the worker was just changing it.
@@ -499,10 +552,11 @@ static void insert_busy(struct snat_dip_status *st, const struct snat_busy *busy
 bool snat_read_dip(const struct snat *s, uint16_t slot, struct snat_dip_status *ret_status)
 {
 	const struct snat_dip *d = &s->dips[slot];
-	if (slot >= s->limits.n_dips || !__atomic_load_n(&d->is_used, __ATOMIC_ACQUIRE))
+	if (slot >= snat_slots(s) || !__atomic_load_n(&d->is_used, __ATOMIC_ACQUIRE))
 		return false;
 	*ret_status = (struct snat_dip_status){
 		.dip = { __atomic_load_n(&d->dip.value, __ATOMIC_RELAXED) },
+		.source = { __atomic_load_n(&d->source.value, __ATOMIC_RELAXED) },
 		.leased_ports = __atomic_load_n(&d->n_blocks, __ATOMIC_RELAXED) * SNAT_UNIT_PORTS,
 		.used_ports = __atomic_load_n(&d->used_ports, __ATOMIC_RELAXED),
 		.flows = __atomic_load_n(&d->n_flows, __ATOMIC_RELAXED),

@@ -6,6 +6,9 @@
 // A lease is divided into blocks of SNAT_UNIT_PORTS ports. A DIP has its blocks in the order in which they came, and uses the
 // first `window` of them, which grows with need and shrinks again, so that what is not needed falls idle and goes back.
 //
+// The leases of a VIP with snat.as_is serve only what the DIP sends from that VIP, which is then one of its *sources*. Each source has a slot
+// of its own, beside the common slot for the DIP's other VIPs. All that is said here of a DIP holds for each slot, but they share one request.
+//
 //   TCP        a port serves many destinations at once, each only once: whether it is free towards one says the flow table
 //              (the 5-tuple), how many are in use towards it says the destination's entry. RFC 5382 REQ-1 wants an
 //              endpoint-independent mapping here, too, and does not get it: it would take a port for each socket, and ports
@@ -48,6 +51,7 @@
 #define SNAT_REFUSAL_US 1000000u // a DIP that was refused does not ask again before
 #define SNAT_PROBES 64 // ports that are tried for one packet
 #define SNAT_VIPS_PER_DIP 16 // of which a DIP can have leases; leases of more are given back
+#define SNAT_SOURCES_PER_DIP 256 // the same of VIPs with as_is
 #define SNAT_BUSIEST_DESTINATIONS 5 // that status names, of each DIP
 #define SNAT_NO_SLOT UINT16_MAX
 
@@ -96,7 +100,7 @@ enum snat_report_kind {
 
 struct snat_report {
 	enum snat_report_kind kind;
-	struct addr_ref vip;
+	struct addr_ref vip; // of a request, a shortage or a limit: the source, or 0
 	struct addr_ref dip;
 	struct ip_addr remote;
 	be16 remote_port;
@@ -112,13 +116,14 @@ struct snat_report {
 struct snat;
 
 struct snat_limits {
-	uint32_t n_dips; // up to 65,534
+	uint32_t n_dips;
+	uint32_t n_sources; // of all DIPs; with n_dips up to 65,534
 	uint32_t n_blocks; // of SNAT_UNIT_PORTS ports
 	uint32_t n_destinations;
 	uint32_t n_mappings;
 };
 
-// For a flow table of max_flows: 1024 DIPs, 65,536 blocks (8 VIPs leased as a whole to this host), half as many destinations
+// For a flow table of max_flows: 1024 DIPs, 2048 sources, 65,536 blocks (8 VIPs leased as a whole to this host), half as many destinations
 // as flows, a quarter as many mappings.
 struct snat_limits snat_limits_default(uint32_t max_flows);
 
@@ -139,6 +144,7 @@ struct snat_busy_destination {
 
 struct snat_dip_status {
 	struct addr_ref dip;
+	struct addr_ref source; // 0: the common slot
 	uint32_t leased_ports; // those that are going back not counted
 	uint32_t used_ports; // that have a flow
 	uint32_t flows;

@@ -167,7 +167,7 @@ void snat_flow_ended(struct snat *s, const struct flow_tuple *e)
 {
 	if (!s->is_rebuilt)
 		return; // nothing was counted yet
-	uint16_t slot = snat_dip_lookup(s, e->dip);
+	uint16_t slot = snat_slot_lookup(s, e);
 	if (slot == SNAT_NO_SLOT)
 		return;
 	uint32_t port = be16_to(e->vip_port);
@@ -221,7 +221,7 @@ static uint32_t any_cursor(const struct snat *s, const struct flow_tuple *e)
 
 static void settle_flow(struct snat *s, const struct flow_tuple *e)
 {
-	uint16_t slot = snat_dip_lookup(s, e->dip);
+	uint16_t slot = snat_slot_lookup(s, e);
 	uint32_t block = slot == SNAT_NO_SLOT ? NO_BLOCK : snat_block_lookup(s, e->vip, be16_to(e->vip_port), slot);
 	if (block == NO_BLOCK || !is_unsettled(&s->blocks[block]))
 		return;
@@ -254,7 +254,8 @@ COLD_PATH static void settle(struct snat *s, const struct flow_table *flows)
 		return;
 	for (uint32_t i = 0; i < flows->high_water; i++) {
 		const struct flow_entry *e = &flows->entries[i];
-		if (!flow_entry_is_snat(e) || e->protocol != IP_PROTO_TCP || !sieve_has(&sieve, be16_to(e->vip_port)))
+		if (!flow_entry_is_snat(e) || flow_entry_protocol(e) != IP_PROTO_TCP ||
+		    !sieve_has(&sieve, be16_to(e->vip_port)))
 			continue;
 		struct flow_tuple tuple = flow_entry_tuple(flows, e);
 		settle_flow(s, &tuple);
@@ -301,9 +302,7 @@ static void forget_counts(struct snat *s)
 // The block of a flow that was begun by a process before; one whose lease has ended meanwhile is made.
 static uint32_t block_of_flow(struct snat *s, const struct flow_tuple *e, uint16_t *ret_slot)
 {
-	uint16_t slot = snat_dip_lookup(s, e->dip);
-	if (slot == SNAT_NO_SLOT)
-		slot = snat_dip_add(s, e->dip);
+	uint16_t slot = snat_slot_ensure(s, e->dip, snat_source_of(e));
 	if (slot == SNAT_NO_SLOT)
 		return NO_BLOCK;
 	*ret_slot = slot;
@@ -337,7 +336,7 @@ bool snat_flow_taken(struct snat *s, const struct flow_tuple *tuple)
 	if (!s->is_rebuilt)
 		return true;
 	const bool is_counted = count_restored(s, tuple);
-	const uint16_t slot = snat_dip_lookup(s, tuple->dip);
+	const uint16_t slot = snat_slot_lookup(s, tuple);
 	if (slot != SNAT_NO_SLOT)
 		rest_pace(&s->dips[slot]);
 	return is_counted;

@@ -8,7 +8,10 @@ struct snat_moment {
 	struct snat whole; // by value: its tables are the same
 	struct snat_dip dip;
 	uint16_t slot; // SNAT_NO_SLOT: there was no room for the DIP
+	uint16_t common; // the DIP's common slot, which has its `answers`
 	bool was_added; // it had no slot before
+	bool was_source_added;
+	struct token_bucket answers;
 	struct addr_ref remote; // of the packet
 	be16 remote_port;
 	uint32_t cursor; // of this destination

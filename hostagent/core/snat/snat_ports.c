@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/base/compiler.h"
 #include "hostagent/core/snat/snat_state.h"
 
 // ---- The way through the window ----
@@ -66,6 +67,12 @@ static bool walk_saw_all(const struct walk *w, const struct snat_dip *d)
 
 enum search { FOUND, NOTHING_FREE, SEARCH_GOES_ON };
 
+APART static bool is_free_of_all_flows(const struct flow_table *flows, const struct flow_tuple *tuple, uint64_t hash)
+{
+	const struct flow_key key = flow_tuple_key(tuple, FLOW_INBOUND);
+	return flow_table_lookup(flows, &key, hash) == NULL;
+}
+
 // Makes the tuple one with that port, and says whether its inbound key is nobody's.
 static bool is_free_towards(const struct flow_table *flows, const struct snat_block *b, uint32_t offset,
                             struct flow_tuple *tuple, struct snat_choice *choice)
@@ -74,6 +81,8 @@ static bool is_free_towards(const struct flow_table *flows, const struct snat_bl
 	tuple->vip_port = be16_from((uint16_t)(b->first_port + offset));
 	struct flow_key key = flow_tuple_key(tuple, FLOW_INBOUND);
 	choice->inbound_hash = flow_table_hash(flows, &key);
+	if (__builtin_expect(flows->n_as_is != 0, 0))
+		return is_free_of_all_flows(flows, tuple, choice->inbound_hash);
 	return flow_table_lookup_usual(flows, &key, choice->inbound_hash) == NULL;
 }
 
@@ -225,9 +234,9 @@ enum snat_outcome snat_choose(struct snat *s, const struct flow_table *flows, co
 {
 	snat_settle(s, flows);
 	memset(ret_choice, 0, sizeof *ret_choice);
-	ret_choice->slot = snat_dip_lookup(s, tuple->dip);
+	ret_choice->slot = snat_slot_lookup(s, tuple);
 	if (ret_choice->slot == SNAT_NO_SLOT)
-		ret_choice->slot = snat_dip_add(s, tuple->dip);
+		ret_choice->slot = snat_slot_ensure(s, tuple->dip, snat_source_of(tuple));
 	if (ret_choice->slot == SNAT_NO_SLOT)
 		return SNAT_REFUSED;
 	s->dips[ret_choice->slot].max_ports = policy->max_ports;
@@ -273,8 +282,7 @@ void snat_prefetch_port(const struct snat *s, const struct flow_table *flows, co
 
 bool snat_has_port(const struct snat *s, struct addr_ref vip, be16 vip_port, struct addr_ref dip)
 {
-	uint16_t slot = snat_dip_lookup(s, dip);
-	return slot != SNAT_NO_SLOT && snat_block_lookup(s, vip, be16_to(vip_port), slot) != NO_BLOCK;
+	return snat_block_of_dip(s, vip, be16_to(vip_port), dip) != NO_BLOCK;
 }
 
 bool snat_take_answer(struct snat *s, struct addr_ref dip)

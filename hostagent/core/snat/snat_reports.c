@@ -44,6 +44,27 @@ void snat_ask(struct snat *s, uint16_t slot)
 	snat_report_due(s, slot, SNAT_REPORT_WANTED);
 }
 
+// The managers take one request of a DIP at a time, in the order of their numbers.
+static uint16_t first_asking(const struct snat *s, const struct snat_dip *d)
+{
+	uint16_t first = SNAT_NO_SLOT;
+	for (uint16_t i = d->common; i != SNAT_NO_SLOT; i = s->dips[i].sibling)
+		if (s->dips[i].is_asking && (first == SNAT_NO_SLOT || s->dips[i].seq < s->dips[first].seq))
+			first = i;
+	return first;
+}
+
+void snat_stop_asking(struct snat *s, uint16_t slot)
+{
+	struct snat_dip *d = &s->dips[slot];
+	if (!d->is_asking)
+		return;
+	d->is_asking = false;
+	const uint16_t next = first_asking(s, d);
+	if (next != SNAT_NO_SLOT)
+		snat_report_due(s, next, SNAT_REPORT_WANTED);
+}
+
 static bool next_lost_return(struct snat *s, struct snat_report *r)
 {
 	if (s->n_lost_returns == 0)
@@ -93,7 +114,7 @@ static uint32_t wanted_ports(const struct snat *s, const struct snat_dip *d)
 
 static void fill_report(const struct snat_dip *d, enum snat_report_kind kind, struct snat_report *r)
 {
-	*r = (struct snat_report){ .kind = kind, .dip = d->dip, .n_ports = snat_leased_ports(d) };
+	*r = (struct snat_report){ .kind = kind, .vip = d->source, .dip = d->dip, .n_ports = snat_leased_ports(d) };
 	if (kind == SNAT_REPORT_WANTED) {
 		r->n_wanted = d->n_wanted;
 		r->seq = d->seq;
@@ -111,10 +132,12 @@ static void fill_report(const struct snat_dip *d, enum snat_report_kind kind, st
 static bool has_request(struct snat *s, uint16_t slot)
 {
 	struct snat_dip *d = &s->dips[slot];
-	if (d->is_asking && d->n_wanted == 0)
+	if (first_asking(s, d) != slot)
+		return false;
+	if (d->n_wanted == 0)
 		d->n_wanted = wanted_ports(s, d);
 	if (d->n_wanted == 0)
-		d->is_asking = false;
+		snat_stop_asking(s, slot);
 	return d->is_asking;
 }
 

@@ -87,6 +87,11 @@ struct snat_dip {
 	struct addr_ref dip;
 	bool is_used;
 	uint16_t next; // in its hash chain
+	struct addr_ref source; // 0: this is the DIP's common slot, which outlives its others
+	uint16_t common;
+	uint16_t sibling; // the DIP's next slot, in a list that begins with the common one
+	uint32_t n_sources; // these two in the common slot, for the whole DIP
+	uint32_t n_listed_blocks;
 	// Leases.
 	uint32_t n_blocks; // in the list
 	uint32_t n_all_blocks; // also those that are not for new flows
@@ -153,8 +158,10 @@ struct snat {
 	// DIPs, by address.
 	struct snat_dip *dips;
 	uint16_t *dip_heads;
+	uint16_t *source_heads;
 	uint32_t dip_mask;
-	uint32_t n_dips; // slots in use
+	uint32_t n_dips; // common slots in use
+	uint32_t n_sources; // other slots in use
 	uint32_t n_dips_seen; // no slot from here on was ever used
 	uint32_t dip_cursor;
 	// Blocks, by (VIP, first port), of all DIPs.
@@ -237,7 +244,8 @@ bool snat_take_answer(struct snat *s, struct addr_ref dip);
 
 // ---- Leases, time (snat.c), reports (snat_reports.c) ----
 
-void snat_order(struct snat *s, const struct snat_order *order, struct flow_table *flows);
+void snat_order(struct snat *s, const struct agent_config *config, const struct snat_order *order,
+                struct flow_table *flows);
 bool snat_next_report(struct snat *s, struct snat_report *ret_report);
 bool snat_next_ready(struct snat *s, uint16_t *ret_slot);
 void snat_tend(struct snat *s, const struct agent_config *config, struct mono_time now, uint64_t elapsed_us);
@@ -245,24 +253,39 @@ void snat_tend(struct snat *s, const struct agent_config *config, struct mono_ti
 // A request is due, unless there is one, or the DIP may have no more. For how many ports is decided when it is reported, by
 // all that came until then (snat_demand.h).
 void snat_ask(struct snat *s, uint16_t slot);
+void snat_stop_asking(struct snat *s, uint16_t slot);
 uint32_t snat_leased_ports(const struct snat_dip *d);
 struct snat_need snat_need_of(const struct snat *s, const struct snat_dip *d);
 void snat_make_ready(struct snat *s, uint16_t slot);
 void snat_lease_unused(struct snat *s, uint32_t head); // its last flow is over
 void snat_report_due(struct snat *s, uint16_t slot, enum snat_report_kind kind);
 
+// ---- Slots (snat_slots.c); SNAT_NO_SLOT: there is none, or no room ----
+
+uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip); // the common one
+uint16_t snat_source_lookup(const struct snat *s, struct addr_ref dip, struct addr_ref vip);
+uint16_t snat_slot_ensure(struct snat *s, struct addr_ref dip, struct addr_ref source); // source 0: the common one
+void snat_slot_remove(struct snat *s, uint16_t slot);
+
+static inline struct addr_ref snat_source_of(const struct flow_tuple *t)
+{
+	return t->as_is ? t->vip : ADDR_REF_NONE;
+}
+
+static inline uint16_t snat_slot_lookup(const struct snat *s, const struct flow_tuple *t)
+{
+	return __builtin_expect(t->as_is, 0) ? snat_source_lookup(s, t->dip, t->vip) : snat_dip_lookup(s, t->dip);
+}
+
 // ---- Tables (snat_tables.c) ----
 
 bool index_queue_push(struct index_queue *q, uint32_t item);
 bool index_queue_pop(struct index_queue *q, uint32_t *ret_item);
 
-// The DIP's slot, or SNAT_NO_SLOT; snat_dip_add makes one when there is room.
-uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip);
-uint16_t snat_dip_add(struct snat *s, struct addr_ref dip);
-void snat_dip_remove(struct snat *s, uint16_t slot);
-
 // The block of that port that belongs to the slot; NO_BLOCK when there is none.
 uint32_t snat_block_lookup(const struct snat *s, struct addr_ref vip, uint32_t port, uint16_t slot);
+// The same in any slot of the DIP. A block that it holds goes before one that has ended.
+uint32_t snat_block_of_dip(const struct snat *s, struct addr_ref vip, uint32_t port, struct addr_ref dip);
 // A new one, in state BLOCK_ENDED, a lease of its own, in no list. NO_BLOCK when there is no room.
 uint32_t snat_block_add(struct snat *s, struct addr_ref vip, uint32_t first_port, uint16_t slot);
 void snat_block_remove(struct snat *s, uint32_t block);

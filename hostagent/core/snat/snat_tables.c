@@ -1,5 +1,3 @@
-#include <string.h>
-
 #include "common/base/check.h"
 #include "hostagent/core/snat/snat_state.h"
 
@@ -22,67 +20,6 @@ bool index_queue_pop(struct index_queue *q, uint32_t *ret_item)
 	return true;
 }
 
-// ---- DIPs ----
-
-static uint16_t *dip_head(const struct snat *s, struct addr_ref dip)
-{
-	return &s->dip_heads[(uint32_t)(hash_mix64(dip.value) >> 20) & s->dip_mask];
-}
-
-uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip)
-{
-	uint16_t slot = *dip_head(s, dip);
-	while (slot != SNAT_NO_SLOT && !addr_ref_equal(s->dips[slot].dip, dip))
-		slot = s->dips[slot].next;
-	return slot;
-}
-
-static uint16_t unused_slot(struct snat *s)
-{
-	if (s->n_dips == s->limits.n_dips)
-		return SNAT_NO_SLOT; // without a search: this may be asked for every packet of a DIP
-	for (uint32_t i = 0; i < s->n_dips_seen; i++)
-		if (!s->dips[i].is_used)
-			return (uint16_t)i;
-	return (uint16_t)s->n_dips_seen++;
-}
-
-uint16_t snat_dip_add(struct snat *s, struct addr_ref dip)
-{
-	uint16_t slot = unused_slot(s);
-	if (slot == SNAT_NO_SLOT)
-		return slot;
-	struct snat_dip *d = &s->dips[slot];
-	bool is_due = d->is_due; // it is in the queue, whoever had the slot
-	bool is_ready = d->is_ready;
-	memset(d, 0, sizeof *d);
-	d->is_due = is_due;
-	d->is_ready = is_ready;
-	d->dip = dip;
-	d->period = s->now;
-	d->max_ports = UINT32_MAX;
-	d->cursor[MAPPED_UDP] = (uint32_t)hash_mix64(s->seed ^ dip.value);
-	d->cursor[MAPPED_ICMP] = (uint32_t)(hash_mix64(s->seed ^ dip.value) >> 32);
-	token_bucket_init(&d->answers, 10, 10, s->now);
-	d->next = *dip_head(s, dip);
-	*dip_head(s, dip) = slot;
-	s->n_dips++;
-	__atomic_store_n(&d->is_used, true, __ATOMIC_RELEASE);
-	return slot;
-}
-
-void snat_dip_remove(struct snat *s, uint16_t slot)
-{
-	struct snat_dip *d = &s->dips[slot];
-	CHECK(d->is_used && d->n_all_blocks == 0 && d->n_flows == 0);
-	uint16_t *link = dip_head(s, d->dip);
-	while (*link != slot)
-		link = &s->dips[*link].next;
-	*link = d->next;
-	s->n_dips--;
-	__atomic_store_n(&d->is_used, false, __ATOMIC_RELAXED);
-}
-
 // ---- Blocks ----
 
 static uint32_t *block_head(const struct snat *s, struct addr_ref vip, uint32_t port)
@@ -102,6 +39,18 @@ uint32_t snat_block_lookup(const struct snat *s, struct addr_ref vip, uint32_t p
 	while (i != NO_BLOCK && !(is_same_port(&s->blocks[i], vip, port) && s->blocks[i].slot == slot))
 		i = s->blocks[i].next;
 	return i;
+}
+
+uint32_t snat_block_of_dip(const struct snat *s, struct addr_ref vip, uint32_t port, struct addr_ref dip)
+{
+	uint32_t found = NO_BLOCK;
+	for (uint32_t i = *block_head(s, vip, port); i != NO_BLOCK; i = s->blocks[i].next) {
+		const struct snat_block *b = &s->blocks[i];
+		if (is_same_port(b, vip, port) && addr_ref_equal(s->dips[b->slot].dip, dip) &&
+		    (found == NO_BLOCK || b->state != BLOCK_ENDED))
+			found = i;
+	}
+	return found;
 }
 
 // Marks the blocks of one port range: is there more than one?
@@ -197,7 +146,8 @@ bool snat_list_has_room(const struct snat *s, uint16_t slot, struct addr_ref vip
 	struct snat_dip *d = &s->dips[slot];
 	uint32_t n_pages = (d->n_blocks + LIST_PAGE_BLOCKS - 1) / LIST_PAGE_BLOCKS;
 	uint32_t n_then = (d->n_blocks + n_blocks + LIST_PAGE_BLOCKS - 1) / LIST_PAGE_BLOCKS;
-	return n_then <= LIST_PAGES && n_then - n_pages <= s->n_free_pages && ports_of_vip(d, vip) != NULL;
+	return s->dips[d->common].n_listed_blocks + n_blocks <= LIST_PAGES * LIST_PAGE_BLOCKS &&
+	       n_then - n_pages <= s->n_free_pages && ports_of_vip(d, vip) != NULL;
 }
 
 // What the block's flows count for comes with it into the list's numbers, and out of them; destinations follow with
@@ -236,6 +186,7 @@ void snat_list_append(struct snat *s, uint32_t block)
 	s->pages[d->pages[page]][d->n_blocks % LIST_PAGE_BLOCKS] = block;
 	b->position = d->n_blocks;
 	stat_add32(&d->n_blocks, 1);
+	s->dips[d->common].n_listed_blocks++;
 	*n_ports += SNAT_UNIT_PORTS;
 	count_in_list(s, d, b);
 }
@@ -251,6 +202,7 @@ void snat_list_remove(struct snat *s, uint32_t block)
 	s->blocks[last].position = b->position;
 	b->position = NO_BLOCK;
 	stat_sub32(&d->n_blocks, 1);
+	s->dips[d->common].n_listed_blocks--;
 	if (d->n_blocks % LIST_PAGE_BLOCKS == 0)
 		s->free_pages[s->n_free_pages++] = d->pages[d->n_blocks / LIST_PAGE_BLOCKS];
 	if (d->window > d->n_blocks)

@@ -102,7 +102,13 @@ static enum status get_ends(struct cli *cli, struct explain_trace *t)
 static enum status complete(struct explain_trace *t, const char *const *texts)
 {
 	const struct dip_info *sender = store_lookup_dip(t->state, &t->query.src);
-	t->is_outbound = sender != NULL && !dip_info_is_machine(sender); // a server is a client like any other
+	const bool is_from_vip = !ip_addr_is_unspecified(&t->query.source);
+	if (is_from_vip && (sender == NULL || !ip_addr_is_same_family(&t->query.source, &t->query.src))) {
+		cli_complain("--address: needs an attached DIP of the same family as the sender, got %s", texts[0]);
+		return STATUS_REFUSED;
+	}
+	// With its own address, a server is a client like any other.
+	t->is_outbound = is_from_vip || (sender != NULL && !dip_info_is_machine(sender));
 	t->vip = store_match_vip(t->state, &t->query.dst);
 	if (t->vip == NULL && !t->is_outbound) {
 		cli_complain("explain: %s is not a VIP, and %s is not a VM's address: such packets do not come here", texts[1],
@@ -145,6 +151,8 @@ static enum status explain(struct cli *cli, const char *operand)
 		status = parse_place("VIP", texts[1], &t->query.dst, &t->query.dst_port);
 	if (status == STATUS_DONE)
 		status = parse_protocol(cli, &t->query.protocol);
+	if (status == STATUS_DONE && options_has(cli->options, OPTION_ADDRESS))
+		status = cli_parse_addr("--address", options_get(cli->options, OPTION_ADDRESS), &t->query.source);
 	if (status == STATUS_DONE)
 		status = get_ends(cli, t);
 	if (status == STATUS_DONE)
@@ -158,7 +166,7 @@ static enum status explain(struct cli *cli, const char *operand)
 }
 
 const struct command explain_commands[] = {
-	{ "explain", NULL, "CLIENT[:PORT] VIP[:PORT]", 0, OPTION_PROTOCOL,
+	{ "explain", NULL, "CLIENT[:PORT] VIP[:PORT]", 0, OPTION_PROTOCOL | OPTION_ADDRESS,
 	  "trace a packet step by step. For a VM's packet, give DIP[:PORT] DESTINATION:PORT",
 	  "explain 198.51.100.7:40000 203.0.113.10:80", explain },
 	{ 0 },

@@ -445,6 +445,8 @@ static void print_snat(const struct store *state, const struct vip_config *vip)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct snat_policy *p = &vip->snat;
+	if (p->as_is)
+		printf("as_is    snat translates only the connections that its DIPs open from the VIP\n");
 	printf("snat     range_size %u, first_port %u, prealloc_ports %u, max_ports_per_dip %u, idle_s %u\n\n",
 	       p->range_size, p->first_port, vip_config_prealloc_ports(vip), p->max_ports_per_dip, p->idle_s);
 	struct table *t = table_create("SNAT-DIP HOST VM");

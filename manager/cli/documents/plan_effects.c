@@ -160,6 +160,20 @@ static uint32_t count_gone(const struct vip_config *old, const struct vip_config
 	return n;
 }
 
+static void warn_of_snat_as_is(const struct vip_config *old, const struct vip_config *new, json_t *list)
+{
+	if (old->snat.as_is != new->snat.as_is)
+		warn(list, "snat: new connections from the DIPs' own addresses %s with this VIP",
+		     new->snat.as_is ? "no longer leave" : "now leave");
+	for (uint32_t i = 0; new->snat.as_is &&i < new->n_endpoints; i++) {
+		const struct endpoint *e = &new->endpoints[i];
+		const struct endpoint *before = vip_config_match_endpoint(old, e->protocol, e->port);
+		if (endpoint_last_port(e) >= old->snat.first_port &&
+		    (before == NULL || endpoint_last_port(before) < endpoint_last_port(e)))
+			warn(list, "snat: a lease on a port of endpoint \"%s\" ends, and its connections break", e->name);
+	}
+}
+
 static void warn_of_snat(const struct plan_sides *s, json_t *list)
 {
 	const struct vip_config *v = s->new;
@@ -168,6 +182,8 @@ static void warn_of_snat(const struct plan_sides *s, json_t *list)
 		warn(list, "snat: %u DIPs go: their leases end, and connections of them break", n_gone);
 	if (v == NULL || v->n_snat_dips == 0)
 		return;
+	if (s->old != NULL && s->old->n_snat_dips > 0)
+		warn_of_snat_as_is(s->old, v, list);
 	uint32_t prealloc_ports = vip_config_prealloc_ports(v);
 	uint64_t n_wanted = (uint64_t)v->n_snat_dips * prealloc_ports;
 	uint32_t n_ports = 65536u - v->snat.first_port;

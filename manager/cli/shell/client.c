@@ -544,6 +544,12 @@ int client_get_nodes(struct client *c, enum node_role role, const char *name, st
 
 int client_get_hosts_of(struct client *c, const struct store *state, struct node_list *ret_nodes, struct error *err)
 {
+	return client_ask_hosts_of(c, state, (struct traffic_ask){ 0 }, ret_nodes, err);
+}
+
+int client_ask_hosts_of(struct client *c, const struct store *state, struct traffic_ask traffic,
+                        struct node_list *ret_nodes, struct error *err)
+{
 	const uint32_t n = store_n_addresses(state);
 	struct node_name *hosts = memory_array(n, sizeof *hosts);
 	if (hosts == NULL)
@@ -552,9 +558,11 @@ int client_get_hosts_of(struct client *c, const struct store *state, struct node
 		hosts[i].role = ROLE_AGENT;
 		memcpy(hosts[i].name, store_address(state, i)->host, NAME_BYTES);
 	}
-	struct nodes_request which = {
-		.role = ROLE_AGENT, .detail = DETAIL_NONZERO, .n_only = node_names_make_set(hosts, n), .only = hosts
-	};
+	struct nodes_request which = { .role = ROLE_AGENT,
+		                           .detail = DETAIL_NONZERO,
+		                           .n_only = node_names_make_set(hosts, n),
+		                           .only = hosts,
+		                           .traffic = traffic };
 	if (which.n_only > HOSTS_NAMED_MAX)
 		which.n_only = 0;
 	*ret_nodes = (struct node_list){ 0 };

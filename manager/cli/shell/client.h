@@ -99,6 +99,8 @@ NODISCARD int client_list_nodes(struct client *c, const struct nodes_request *wh
                                 struct error *err);
 
 // At least the hosts of the store's DIPs, with DETAIL_NONZERO.
+NODISCARD int client_ask_hosts_of(struct client *c, const struct store *state, struct traffic_ask traffic,
+                                  struct node_list *ret_nodes, struct error *err);
 NODISCARD int client_get_hosts_of(struct client *c, const struct store *state, struct node_list *ret_nodes,
                                   struct error *err);
 

@@ -433,7 +433,10 @@ static void say_outbound(const struct explain_trace *t)
 	const struct explain_answer *a = &h->answer;
 	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
 	char place[PLACE_BYTES];
-	say("VM", "%s, interface %s of %s", dip->vm, a->interface, h->host);
+	if (dip_info_is_machine(dip))
+		say("server", "%s itself sends it", h->host);
+	else
+		say("VM", "%s, interface %s of %s", dip->vm, a->interface, h->host);
 	const bool is_refused = a->verdict == EXPLAIN_DROPPED || a->verdict == EXPLAIN_ANSWERED;
 	const bool is_translated = !ip_addr_is_unspecified(&a->vip) && !ip_addr_equal(&a->vip, &t->query.src);
 	if (is_translated)

@@ -15,7 +15,7 @@ struct dip_row {
 	const struct ip_addr *dip;
 	const struct dip_info *info; // NULL: attached nowhere
 	uint32_t leased_ports; // of this VIP
-	const struct dip_snat *snat; // what its agent says, of all VIPs of the DIP together; NULL: it says nothing
+	const struct dip_snat *snat; // its agent's figures, or NULL. They cover all its VIPs without as_is, or one with
 };
 
 struct busy_row {
@@ -145,7 +145,10 @@ static void print_pool(const struct snat_view *v)
 	char text[IP_ADDR_TEXT_BYTES];
 	printf("vip          %s\nports        %u\nleased       %u (%u %%)\nquarantined  %u\nfree         %u\n",
 	       ip_addr_format(&v->vip->vip, text), p->n_ports, p->n_held, percent, p->n_quarantined, count_free(p));
-	if (count_free(p) == 0)
+	if (v->vip->snat.as_is && (percent >= WARN_PERCENT || count_free(p) == 0))
+		printf("note         ports are running out, and with as_is no other VIP helps: lower max_ports_per_dip or "
+		       "idle_s\n");
+	else if (count_free(p) == 0)
 		printf(
 			"note         no port is free: DIPs that need more get them from another VIP of theirs, or are refused\n");
 	else if (percent >= WARN_PERCENT)
@@ -264,8 +267,13 @@ static enum status show_vip(struct cli *cli, const struct store *state, const st
 {
 	struct leases_reply *leases;
 	enum status status = cli_get_leases(cli, &(struct leases_request){ .vip = vip->vip, .takes_runs = true }, &leases);
-	if (status == STATUS_DONE)
-		status = cli_get_hosts_of_dips(cli);
+	struct error err = { 0 };
+	struct ip_addr addr = vip->vip;
+	const struct traffic_ask of_vip = { .page = 1, .n_vips = 1, .vips = &addr };
+	if (status == STATUS_DONE &&
+	    client_ask_hosts_of(cli->client, state, vip->snat.as_is ? of_vip : (struct traffic_ask){ 0 }, &cli->nodes,
+	                        &err) != 0)
+		status = cli_report(&err);
 	return status != STATUS_DONE ? status : print_view(cli, state, vip, leases, &cli->nodes);
 }
 

@@ -228,7 +228,8 @@ const struct ip_addr *snat_state_next_vip(const struct snat_state *s, const stru
 	const struct snat_now now = { .ms = s->clock_ms, .quarantine_ms = settings->snat_quarantine_s * 1000ULL };
 	const struct snat_pool *pool;
 	for (uint32_t at = 0; (pool = snat_state_next_pool(s, dip, &at)) != NULL;)
-		if (snat_pool_lookup_holder(pool, dip)->n_ranges < pool->max_ranges && snat_pool_has_room(pool, now))
+		if (!pool->as_is && snat_pool_lookup_holder(pool, dip)->n_ranges < pool->max_ranges &&
+		    snat_pool_has_room(pool, now))
 			return &pool->vip;
 	return snat_dips_next_vip(&s->dips, dip, &(uint32_t){ 0 });
 }

@@ -23,24 +23,34 @@ static uint32_t max_u32(uint32_t a, uint32_t b)
 	return a > b ? a : b;
 }
 
+// The pools that serve a request: that of the VIP with as_is which it names, or else all of the DIP's without.
+static const struct snat_pool *next_pool(const struct snat_state *s, const struct snat_op *op, uint32_t *at)
+{
+	const struct snat_pool *pool;
+	while ((pool = snat_state_next_pool(s, &op->dip, at)) != NULL)
+		if (pool->as_is ? ip_addr_equal(&op->vip, &pool->vip) : ip_addr_is_unspecified(&op->vip))
+			break;
+	return pool;
+}
+
 // What one request may get: as much as the DIP holds already, or its share of what its pools have left; at least 1.
-static uint32_t most_of(const struct snat_state *s, const struct ip_addr *dip)
+static uint32_t most_of(const struct snat_state *s, const struct snat_op *op)
 {
 	const struct snat_pool *pool;
 	uint32_t n_held = 0;
 	uint32_t n_left = 0;
-	for (uint32_t at = 0; (pool = snat_state_next_pool(s, dip, &at)) != NULL;) {
-		n_held += snat_pool_lookup_holder(pool, dip)->n_ranges * pool->range_size;
+	for (uint32_t at = 0; (pool = next_pool(s, op, &at)) != NULL;) {
+		n_held += snat_pool_lookup_holder(pool, &op->dip)->n_ranges * pool->range_size;
 		n_left += (pool->n_unused + pool->n_freed) * pool->range_size;
 	}
 	return max_u32(max_u32(n_held, n_left / SNAT_DEMAND_SHARE), 1);
 }
 
 // Grants from one VIP until `wanted` ports are granted in all, as far as its ranges and the DIP's limit there go.
-static void grant_from(struct snat_state *s, const struct ip_addr *vip, struct snat_now now, uint32_t wanted,
+static void grant_from(struct snat_state *s, struct ip_addr vip, struct snat_now now, uint32_t wanted,
                        struct snat_outcome *out)
 {
-	struct snat_pool *pool = snat_state_own_pool(s, vip);
+	struct snat_pool *pool = snat_state_own_pool(s, &vip);
 	struct snat_holder *holder = pool != NULL ? snat_pool_lookup_holder(pool, &out->dip) : NULL;
 	if (holder == NULL || holder->n_ranges >= pool->max_ranges)
 		return;
@@ -50,7 +60,7 @@ static void grant_from(struct snat_state *s, const struct ip_addr *vip, struct s
 	const uint32_t n =
 		is_full ? 0 : snat_state_grant(s, pool, holder, n_missing < n_allowed ? n_missing : n_allowed, now);
 	if (out->n_ports == 0 && n > 0) {
-		out->vip = *vip;
+		out->vip = vip;
 		out->result = SNAT_DONE;
 	} else if (out->n_ports == 0) {
 		out->result = is_full ? SNAT_TOO_MANY_RUNS : SNAT_POOL_EMPTY; // it would be within the limit
@@ -60,7 +70,7 @@ static void grant_from(struct snat_state *s, const struct ip_addr *vip, struct s
 
 static void request(struct snat_state *s, const struct snat_op *op, const struct store *store, struct snat_outcome *out)
 {
-	const struct snat_pool *first = snat_state_next_pool(s, &op->dip, &(uint32_t){ 0 });
+	const struct snat_pool *first = next_pool(s, op, &(uint32_t){ 0 });
 	if (first == NULL) {
 		out->result = SNAT_NOT_CONFIGURED;
 		return;
@@ -72,13 +82,14 @@ static void request(struct snat_state *s, const struct snat_op *op, const struct
 		out->n_ports = op->seq == last.seq ? last.n_ports : 0; // what older ones got is not known any more
 		return;
 	}
-	uint32_t predicted = predict(&last, op->n_ports, s->clock_ms, first->range_size);
-	uint32_t most = most_of(s, &op->dip);
+	// The DIP's last request says nothing about the demand for one VIP.
+	uint32_t predicted = first->as_is ? op->n_ports : predict(&last, op->n_ports, s->clock_ms, first->range_size);
+	uint32_t most = most_of(s, op);
 	uint32_t wanted = max_u32(predicted < most ? predicted : most, 1);
-	const struct ip_addr *vip;
+	const struct snat_pool *pool;
 	out->result = SNAT_AT_LIMIT;
-	for (uint32_t at = 0; out->n_ports < wanted && (vip = snat_dips_next_vip(&s->dips, &op->dip, &at)) != NULL;)
-		grant_from(s, vip, snat_now_of(s, store), wanted, out);
+	for (uint32_t at = 0; out->n_ports < wanted && (pool = next_pool(s, op, &at)) != NULL;)
+		grant_from(s, pool->vip, snat_now_of(s, store), wanted, out);
 	if (out->result == SNAT_DONE)
 		snat_state_put_demand(
 			s,
@@ -134,8 +145,11 @@ struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op 
 		.vip = op->vip,
 		.seq = op->seq,
 	};
+	struct snat_op asked = *op;
+	if (store->schema < SCHEMA_CLUSTERS) // earlier managers ignore the VIP of a request
+		asked.vip = (struct ip_addr){ 0 };
 	switch (op->kind) {
-	case SNAT_REQUEST: request(s, op, store, &out); break;
+	case SNAT_REQUEST: request(s, &asked, store, &out); break;
 	case SNAT_RETURN: give_back(s, op, store, &out); break;
 	case SNAT_REVOKE:
 		if (ip_addr_is_unspecified(&op->vip))

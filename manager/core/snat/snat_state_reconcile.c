@@ -46,6 +46,19 @@ static void remove_strangers(struct snat_state *s, const struct store *store, co
 	}
 }
 
+// With as_is, a new endpoint takes its ports from their holders: such lists are written by programs, which cannot revoke leases.
+static void clear_endpoints(struct snat_state *s, const struct store *store, const struct vip_config *vip,
+                            const struct snat_pool *pool)
+{
+	struct lease lease;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		for (uint32_t port = e->port; port <= endpoint_last_port(e); port = (port | (pool->range_size - 1u)) + 1)
+			if (snat_pool_lookup(pool, port, &lease))
+				snat_state_end_lease(s, &lease, store);
+	}
+}
+
 static bool is_new_holder(const struct store *store, const struct vip_config *vip, const struct snat_pool *pool,
                           const struct ip_addr *dip)
 {
@@ -55,6 +68,7 @@ static bool is_new_holder(const struct store *store, const struct vip_config *vi
 int snat_state_put_claims(struct snat_state *s, const struct store *store, const struct vip_config *vip,
                           struct snat_pool *pool)
 {
+	pool->as_is = vip->snat.as_is;
 	pool->max_ranges = vip->snat.max_ports_per_dip / vip->snat.range_size;
 	for (uint32_t i = 0; i < vip->n_snat_dips; i++) {
 		const struct ip_addr *dip = &vip->snat_dips[i];
@@ -163,6 +177,8 @@ int snat_state_reconcile(struct snat_state *s, const struct store *store, const 
 		vip = NULL;
 	if (pool != NULL)
 		remove_strangers(s, store, vip, pool);
+	if (pool != NULL && vip != NULL && vip->snat.as_is)
+		clear_endpoints(s, store, vip, pool);
 	if (s->is_broken)
 		return ERR_NO_MEMORY;
 	if (vip == NULL && pool == NULL)

@@ -113,7 +113,7 @@ static void add_member(const struct vip_refresh *r, const struct ip_addr *addr, 
 		struct topic *host = topics_ref(&a->topics, topic_id_of_name(TOPIC_HOST, name));
 		if (is_owned)
 			topics_follow(&a->topics, host, t, &t->causes);
-		if (is_held && (r->vip->n_snat_dips > 0 || vip_config_has_vm(r->vip)))
+		if (is_held && ((r->vip->n_snat_dips > 0 && !r->vip->snat.as_is) || vip_config_has_vm(r->vip)))
 			topics_follow(&a->topics, host, audiences_addresses(a, addr), &t->causes);
 		if (is_held && is_owned && vip_config_is_fastpath_vm(r->vip))
 			topics_follow(&a->topics, host, a->single[TOPIC_FASTPATH_VMS], &t->causes);

@@ -250,7 +250,7 @@ static int check_leases_stay(const struct cluster_state *s, const struct vip_con
 	if (pool == NULL || pool->n_held == 0 || vip->n_snat_dips == 0)
 		return 0;
 	int code = check_ranges_stay(vip, pool, err);
-	return code != 0 ? code : check_endpoints_are_not_leased(vip, pool, err);
+	return code != 0 || vip->snat.as_is ? code : check_endpoints_are_not_leased(vip, pool, err);
 }
 
 // Managers of version 0.1.0 refuse endpoints without DIPs.

@@ -67,6 +67,9 @@ static void on_request(struct node *node, const struct snat_op *op)
 		return;
 	}
 	const struct vip_config *vip = cluster_state_snat_vip(state, &op->dip);
+	const struct snat_pool *named = snat_state_lookup_pool(&state->snat, &op->vip);
+	if (named != NULL && snat_pool_lookup_holder(named, &op->dip) != NULL)
+		vip = store_lookup_vip(&state->store, &op->vip);
 	if (vip == NULL) {
 		s->snat->stats.refused_not_configured++;
 		error_set(&err, ERR_NOT_FOUND, "%s is in no `snat` list; put it into that of a VIP", text);

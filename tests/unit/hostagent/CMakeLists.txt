@@ -33,6 +33,7 @@ ananta_test(agent-many-ports TIMED SOURCES dpdk/test_many_ports.c ../dpdk/netns.
 ananta_test(agent-port-worker REAL SOURCES dpdk/test_port_worker.c ../dpdk/ring_port.c DEPENDS agent_fixture agent_dpdk rte_net_ring)
 ananta_test(agent-loop REAL SOURCES dpdk/test_loop.c ../dpdk/ring_port.c DEPENDS agent_fixture agent_dpdk rte_net_ring)
 ananta_test(agent-snat PURE SOURCES snat/test_snat.c DEPENDS agent_fixture)
+ananta_test(agent-snat-as-is PURE SOURCES snat/test_snat_as_is.c DEPENDS agent_fixture)
 ananta_test(agent-snat-demand PURE SOURCES snat/test_snat_demand.c DEPENDS agent_core)
 ananta_test(agent-look-ups PURE SOURCES snat/test_look_ups.c DEPENDS agent_fixture)
 ananta_test(agent-unanswered PURE SOURCES path/test_unanswered.c DEPENDS agent_fixture)

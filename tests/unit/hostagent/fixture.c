@@ -384,6 +384,19 @@ static struct vip_config *snat_vip(const char *addr, const char *tenant, const s
 	return v;
 }
 
+struct vip_config *fixture_snat_as_is(struct vip_config *v)
+{
+	static const char *const dips[] = { "10.1.1.11", "10.1.1.12" };
+	memory_free(v->snat_dips);
+	v->snat_dips = memory_array(2, sizeof *v->snat_dips);
+	v->n_snat_dips = 2;
+	for (int i = 0; i < 2; i++)
+		v->snat_dips[i] = test_addr(ip_addr_is_v4(&v->vip) ? dips[i] : fixture_ip6(dips[i]));
+	v->snat = snat_policy_default();
+	v->snat.as_is = true;
+	return v;
+}
+
 static struct mono_time fixture_now(const struct agent_fixture *f)
 {
 	return f->agent.now;
@@ -391,7 +404,9 @@ static struct mono_time fixture_now(const struct agent_fixture *f)
 
 void fixture_add_snat(struct agent_fixture *f, const struct snat_policy *policy)
 {
-	static const struct snat_limits limits = { .n_dips = 8, .n_blocks = 64, .n_destinations = 512, .n_mappings = 512 };
+	static const struct snat_limits limits = {
+		.n_dips = 8, .n_sources = 8, .n_blocks = 64, .n_destinations = 512, .n_mappings = 512
+	};
 	fixture_change(f, test_put_vip(snat_vip("203.0.113.20", "out", policy, "10.1.1.11", "10.1.1.12")));
 	fixture_change(f, test_put_vip(snat_vip("203.0.113.21", "out", policy, "10.1.1.11", NULL)));
 	CHECK(snat_create(&limits, TEST_SEED, 100, fixture_now(f), &f->agent.snat, NULL) == 0);

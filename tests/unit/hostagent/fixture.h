@@ -43,6 +43,9 @@ struct vip_config *fixture_service(const char *vip, const char *dip);
 // A VIP of either family whose endpoints are as_is: tcp 80 at both local VMs, and udp 53, tcp and udp 5000-5999 and "any" at the first.
 struct vip_config *fixture_as_is(const char *vip);
 
+// Lists both local VMs under `snat` with as_is, and returns the VIP.
+struct vip_config *fixture_snat_as_is(struct vip_config *v);
+
 void fixture_init(struct agent_fixture *f, uint32_t n_flows);
 // The same as host2 of this data centre, whose VM port 0 is 10.1.2.11.
 void fixture_init_host2(struct agent_fixture *f, uint32_t n_flows);

@@ -101,6 +101,8 @@ static bool take_policy(struct words *w, struct snat_policy *policy)
 		p.idle_s = (uint32_t)value;
 	else if (take_option(w, "grows", &value))
 		p.prealloc_grows = value != 0;
+	else if (take_option(w, "as_is", &value))
+		p.as_is = value != 0;
 	else
 		return false;
 	*policy = p;

@@ -1,5 +1,5 @@
 // The burst path (burst.h) of steady as_is flows, of both families. It takes the packets that the usual one leaves, since their entries are
-// escaped (flows/flow_table.h), and rewrites nothing. Flows with Fastpath take the scalar path. False: the packet leaves the path, as it came.
+// escaped (flows/flow_table.h), and rewrites only a port of SNAT. Flows with Fastpath take the scalar path. False: the packet leaves the path, as it came.
 #pragma once
 
 #include "hostagent/core/path/burst/plain.h"
@@ -12,13 +12,10 @@ FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const
 	const uint8_t *l4 = ip + (is_ip6 ? IP6_BYTES : IP4_BYTES);
 	const uint8_t protocol = ip[is_ip6 ? 6 : 9];
 	uint64_t addrs = is_ip6 ? load64(&p->in.ip.src) : load64(ip + 12);
-	uint32_t ports = load32(l4);
-	if (direction == FLOW_REPLY) { // its key is the inbound one, reversed
+	const uint32_t ports = load32(direction == FLOW_REPLY ? &e->dip_port : &e->remote_port);
+	if (direction == FLOW_REPLY) // its addresses are the inbound ones, reversed
 		addrs = addrs << 32 | addrs >> 32;
-		ports = ports << 16 | ports >> 16;
-	}
-	if (!flow_entry_is_as_is(e) || e->as_is_protocol != protocol || load64(&e->remote) != addrs ||
-	    load32(&e->remote_port) != ports)
+	if (!flow_entry_is_as_is(e) || e->as_is_protocol != protocol || load64(&e->remote) != addrs || load32(l4) != ports)
 		return NULL;
 	if (is_ip6 && !ip6_addr_equal(flow_table_addrs(&a->flows, e)->remote, ip + (direction == FLOW_INBOUND ? 8 : 24)))
 		return NULL;
@@ -46,6 +43,7 @@ FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p
 		return false;
 	const uint32_t total = as_is_burst_bytes(ip, is_ip6);
 	agent_flow_see(a, e);
+	rewrite_as_is(ip + (is_ip6 ? IP6_BYTES : IP4_BYTES), e, FLOW_INBOUND);
 	p->frame = ip - ETH_BYTES;
 	plain_burst_give(a, p, total, port, is_ip6);
 	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
@@ -81,6 +79,21 @@ FOR_EACH_FAMILY bool as_is_burst_enter(struct agent *a, struct agent_packet *p, 
 	return true;
 }
 
+// Stage 2, without a candidate: the packet may belong to a flow of SNAT, whose key has its sender.
+static inline uint32_t as_is_burst_find_leased(const struct agent *a, const struct agent_packet *p)
+{
+	const bool is_ip6 = p->in.ip.is_ip6;
+	const uint8_t *ip = p->frame + ETH_BYTES;
+	const uint8_t *l4 = ip + (is_ip6 ? IP6_BYTES : IP4_BYTES);
+	if (flow_table_bucket(&a->flows, p->in.hash)->n_elsewhere != 0) // an endpoint's flow may be there, and goes first
+		return FLOW_NO_CANDIDATE;
+	const struct addr_ref vip = is_ip6 ? p->in.ip.src : addr_ref_of_ip4(load32(ip + 12));
+	const struct flow_key key =
+		flow_key_make(flow_sender_tag(vip, agent_config_member_at(a->config, p->port, vip)),
+	                  is_ip6 ? p->in.ip.dst : p->in.peer, load16(l4), load16(l4 + 2), ip[is_ip6 ? 6 : 9], FLOW_REPLY);
+	return flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
+}
+
 // Stage 3. Only the flow's own VM may send, and only while it has a part in the VIP.
 FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
@@ -96,6 +109,7 @@ FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, struct agent_packet *p, b
 		return false;
 	const uint32_t total = as_is_burst_bytes(ip, is_ip6);
 	agent_flow_see(a, e);
+	rewrite_as_is(p->frame + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES), e, FLOW_REPLY);
 	eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);
 	p->verdict = AGENT_TO_UPLINK;
 	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);

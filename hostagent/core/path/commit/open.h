@@ -13,6 +13,10 @@ static HOT_PATH bool commit_choose_port(const struct agent *a, struct snat *snat
 		snat_choose(snat, &a->flows, a->config, d->policy, &d->tuple, io->held_too_long, ret_choice);
 	if (outcome == SNAT_CHOSEN) {
 		d->hashes[FLOW_INBOUND] = ret_choice->inbound_hash;
+		if (__builtin_expect(d->tuple.as_is, 0)) { // its reply key depends on the port
+			const struct flow_key reply = flow_tuple_key(&d->tuple, FLOW_REPLY);
+			d->hashes[FLOW_REPLY] = flow_table_hash(&a->flows, &reply);
+		}
 		return true;
 	}
 	d->flow_op = OP_NONE;

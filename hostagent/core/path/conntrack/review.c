@@ -59,7 +59,8 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
-	if (has_its_vm && a->config->walls != NULL && !moves_is_away(a, e->dip)) {
+	const bool is_begun_by_server = tuple.as_is && flow_entry_is_snat(e) && agent_config_is_machine(a->config, e->dip);
+	if (has_its_vm && a->config->walls != NULL && !is_begun_by_server && !moves_is_away(a, e->dip)) {
 		const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 		if (end_if_forbidden(a, e, &admitted))
 			return true;

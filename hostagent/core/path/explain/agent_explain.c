@@ -38,7 +38,8 @@ void agent_explainer_destroy(struct agent_explainer *x)
 
 static uint32_t write_packet(uint8_t *ip, const struct explain_query *q)
 {
-	const struct sample_packet sample = { .src = q->src.bytes,
+	const bool is_from_vip = q->is_from_vm && !ip_addr_is_unspecified(&q->source);
+	const struct sample_packet sample = { .src = is_from_vip ? q->source.bytes : q->src.bytes,
 		                                  .dst = q->dst.bytes,
 		                                  .src_port = q->src_port,
 		                                  .dst_port = q->dst_port,
@@ -157,6 +158,8 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 {
 	struct flow_tuple tuple = packet_tuple(p, packet_direction(p));
 	const struct flow_entry *flow = lookup_flow(a, p);
+	if (p->origin == FROM_VM && packet_is_from_vip(p) && d->by != BY_WHOLE) // only the resolver finds this VM's flow
+		flow = (d->notes & NOTE_STALE) != 0 ? d->stale : d->flow;
 	if (flow != NULL)
 		note_flow(a, flow, r);
 	if (p->origin == FROM_MUX)
@@ -189,7 +192,9 @@ static void decide(struct agent_explainer *x, const struct agent *a, const struc
 	filter(a, p, d);
 	if (d->by != BY_SNAT || a->snat == NULL)
 		return;
-	const struct flow_tuple tuple = packet_tuple(p, FLOW_REPLY);
+	struct flow_tuple tuple = packet_tuple(p, FLOW_REPLY);
+	tuple.dip = d->dip;
+	tuple.as_is = packet_is_from_vip(p);
 	snat_moment_keep(&x->snat, a->snat, &a->flows, &tuple);
 	// Only the choice of a port gives a DIP its slot, and a DIP without one gets no ICMP errors.
 	commit_peek_snat(a, x->snat.was_added && !decision_opens(d) ? NULL : a->snat, io, d);

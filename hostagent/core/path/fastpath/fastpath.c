@@ -184,7 +184,7 @@ void fastpath_watch(struct agent *a, struct flow_entry *flow)
 
 void fastpath_on_begun(struct agent *a, const struct packet *p, struct flow_entry *flow)
 {
-	if (flow->protocol == IP_PROTO_TCP && flow->remote_port != FASTPATH_PORT && is_allowed(a, flow))
+	if (p->ip.protocol == IP_PROTO_TCP && flow->remote_port != FASTPATH_PORT && is_allowed(a, flow))
 		(void)begin(a, flow, FASTPATH_SYN, be32_to(packet_tcp(p)->seq));
 }
 

@@ -92,8 +92,8 @@ static bool is_port_of_other(const struct agent *a, const struct flow_tuple *t)
 {
 	if (snat_holds_port(a->snat, t->vip, t->vip_port, t->dip))
 		return false;
-	for (uint32_t i = 0; i < a->config->n_snats; i++)
-		if (snat_holds_port(a->snat, t->vip, t->vip_port, a->config->snats[i].dip))
+	for (uint32_t i = 0; i < a->config->n_dips; i++)
+		if (snat_holds_port(a->snat, t->vip, t->vip_port, a->config->dips[i].ref))
 			return true;
 	return false;
 }

@@ -58,8 +58,7 @@ static bool read_record(const uint8_t *from, const struct ip_addr *dip, struct f
 	const struct ip_addr nobody = ip_addr_is_v4(dip) ? ip_addr_from_v4(0) : (struct ip_addr){ 0 };
 	const bool is_self_call =
 		may_show && r->shown_port == 0 && ip_addr_equal(&r->remote, &nobody) && !ip_addr_equal(&r->vip, dip);
-	if (r->as_is && ((r->state & FLOW_IS_SNAT) != 0 || r->shown_port != 0 || r->dip_port != r->vip_port ||
-	                 is_self_call || ip_addr_equal(&r->vip, dip)))
+	if (r->as_is && (r->shown_port != 0 || is_self_call || ip_addr_equal(&r->vip, dip)))
 		return false;
 	return state != FLOW_FREE && state < FLOW_STATE_COUNT && flow_state_fits(r->protocol, state) &&
 	       !ip_protocol_is_tunnel(r->protocol) && (r->shown_port == 0 || may_show) &&

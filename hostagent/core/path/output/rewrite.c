@@ -55,10 +55,11 @@ static void translate_flow(const struct agent *a, struct agent_packet *io, const
 static void translate_error_in(const struct agent *a, uint8_t *frame, const struct packet *p,
                                const struct flow_entry *flow)
 {
+	const struct addr_ref to = flow_entry_addr_at_vm(flow);
 	if (p->ip.is_ip6)
-		icmp6_rewrite_error_dst(frame, &p->ip, &p->error, flow_table_addrs(&a->flows, flow)->dip, flow->dip_port);
+		icmp6_rewrite_error_dst(frame, &p->ip, &p->error, agent_addr6(a, to), flow->dip_port);
 	else
-		icmp_rewrite_error_dst(frame, &p->ip, &p->error, addr_ref_ip4(flow->dip), flow->dip_port);
+		icmp_rewrite_error_dst(frame, &p->ip, &p->error, addr_ref_ip4(to), flow->dip_port);
 	if (flow_entry_has_shown_port(flow))
 		icmp_rewrite_error_dst_far_port(frame, &p->ip, &p->error, flow->shown_port);
 }

@@ -9,8 +9,10 @@
 static HOT_PATH void rewrite_by_flow(const struct flow_table *t, struct agent_packet *io, const struct flow_entry *e)
 {
 	const struct parsed *ip = &io->in.ip;
-	if (flow_entry_is_as_is(e))
+	if (flow_entry_is_as_is(e)) {
+		rewrite_as_is(io->frame + ip->l4_off, e, packet_direction(&io->in));
 		return;
+	}
 	const struct flow_deltas deltas =
 		flow_entry_is_packed(e) ? flow_entry_make_deltas4(e) : flow_entry_any_deltas(t, e);
 	if (io->in.origin == FROM_VM)

@@ -149,7 +149,7 @@ static inline bool agent_port_has_addr(const struct agent *a, uint16_t port, con
 	return agent_config_lookup_dip(a->config, dip) == port || whole_on_interface(a, port, addr, is_ip6) != NULL;
 }
 
-// ---- Endpoints that keep the VIP ----
+// ---- Endpoints and SNAT that keep the VIP ----
 
 // Their flows outlast a change of the endpoint.
 static inline bool as_is_any(const struct agent *a)
@@ -180,7 +180,9 @@ static inline bool packet_read_echo(const struct agent *a, struct packet *p)
 	const struct icmp_header *icmp = packet_icmp(p);
 	if (p->origin == FROM_MUX && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO_REPLY : ICMP_ECHO_REPLY))
 		p->ip.dst_port = icmp->id;
-	else if (p->origin == FROM_VM && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO : ICMP_ECHO) && packet_snat(a, p) != NULL)
+	else if (p->origin == FROM_VM && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO : ICMP_ECHO) &&
+	         (packet_is_from_vip(p) ? agent_config_source_at(a->config, p->port, p->ip.src) != NULL
+	                                : packet_snat(a, p) != NULL))
 		p->ip.src_port = icmp->id;
 	else
 		return false;

@@ -46,7 +46,7 @@ enum flow_op {
 
 enum rewrite {
 	REWRITE_NONE,
-	REWRITE_FLOW, // VIP:port to DIP:port or back, by `flow`, or by `tuple` if that is NULL. An as_is flow changes nothing
+	REWRITE_FLOW, // VIP:port to DIP:port or back, by `flow`, or by `tuple` if that is NULL. An as_is flow keeps the VIP
 	REWRITE_ERROR, // the same of an ICMP error about `flow`
 	REWRITE_ADDRESS, // the address alone, to `dip` or to `vip`
 	REWRITE_SELF_CALL, // both addresses, by `tuple`

@@ -89,7 +89,7 @@ static inline enum flow_direction packet_direction(const struct packet *p)
 	return p->origin == FROM_VM ? FLOW_REPLY : FLOW_INBOUND;
 }
 
-// Of a VM's packet: is its source a whole VIP or that of an as_is endpoint, and not its DIP?
+// Of a VM's packet: is its source a whole VIP or one with as_is, and not its DIP?
 static inline bool packet_is_from_vip(const struct packet *p)
 {
 	return __builtin_expect(!addr_ref_equal(p->ip.src, p->dip), 0);

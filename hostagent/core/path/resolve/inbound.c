@@ -119,7 +119,7 @@ COLD_PATH static bool known_error(const struct agent *a, const struct packet *p,
 		return false;
 	d->by = BY_FLOW;
 	d->dip = d->flow->dip;
-	return decide_to_vm(d, port, flow_entry_is_as_is(d->flow) ? REWRITE_NONE : REWRITE_ERROR, COUNT_ERROR);
+	return decide_to_vm(d, port, REWRITE_ERROR, COUNT_ERROR);
 }
 
 // ---- A new flow ----

@@ -52,9 +52,34 @@ static bool is_own_flow(const struct agent *a, const struct packet *p, const str
 	return flow != NULL && agent_config_lookup_dip(a->config, flow->dip) == p->port;
 }
 
+static const struct flow_entry *tagged_flow(const struct agent *a, struct flow_key key, struct addr_ref vip,
+                                            struct addr_ref dip)
+{
+	key.addrs = key.addrs >> 32 << 32 | flow_sender_tag(vip, dip).value;
+	return flow_of_key(a, key);
+}
+
+// The as_is flow of SNAT that the packet belongs to, or that its error is about; or NULL.
+static const struct flow_entry *leased_flow(const struct agent *a, const struct packet *p)
+{
+	const bool is_error = p->kind == PACKET_ERROR;
+	const struct flow_key key =
+		is_error ? error_key(p->frame, &p->error, FLOW_REPLY) : packet_key(p->frame, &p->ip, FLOW_REPLY);
+	const struct addr_ref vip = is_error ? p->error.dst : p->ip.src;
+	const struct agent_config *c = a->config;
+	for (uint32_t i = c->dips_of_port[p->port][p->ip.is_ip6]; i != 0; i = c->dips[i - 1].next_of_port) {
+		const struct flow_entry *flow = tagged_flow(a, key, vip, c->dips[i - 1].ref);
+		if (is_own_flow(a, p, flow) && addr_ref_equal(flow->vip, vip))
+			return flow;
+	}
+	return NULL;
+}
+
 // From the VM, about a packet that it received: to that packet's sender.
 COLD_PATH static bool known_error(const struct agent *a, const struct packet *p, struct decision *d)
 {
+	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0)
+		d->flow = leased_flow(a, p);
 	if (!is_own_flow(a, p, d->flow) || addr_ref_equal(d->flow->vip, d->flow->dip)) {
 		d->flow = NULL;
 		d->hash = packet_hash(a, p);
@@ -107,25 +132,62 @@ COLD_PATH static bool lease_other(const struct agent *a, const struct packet *p,
 	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
 }
 
+static bool drop_keyless(const struct packet *p, struct decision *d)
+{
+	const bool is_error = p->status == DROP_NONE && icmp_kind_of(p->frame, &p->ip) == ICMP_KIND_ERROR;
+	return decide_drop(d, is_error ? DROP_ICMP_UNKNOWN : DROP_SNAT_UNSUPPORTED);
+}
+
+static HOT_PATH bool may_begin(const struct packet *p)
+{
+	return p->ip.protocol != IP_PROTO_TCP || tcp_is_syn(p->ip.tcp_flags);
+}
+
+static bool refuse_unknown(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	return moves_await_flows(a, p->dip, MOVE_WAIT_LATE) ? decide_drop(d, DROP_MOVE_PENDING)
+	                                                    : decide_refusal(p, d, DROP_SNAT_NO_FLOW);
+}
+
 static HOT_PATH bool source_nat(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	d->policy = packet_snat(a, p);
 	if (d->policy == NULL)
 		return false;
 	d->by = BY_SNAT;
-	if (p->kind != PACKET_FLOW) {
-		const bool is_error = p->status == DROP_NONE && icmp_kind_of(p->frame, &p->ip) == ICMP_KIND_ERROR;
-		return decide_drop(d, is_error ? DROP_ICMP_UNKNOWN : DROP_SNAT_UNSUPPORTED);
-	}
+	if (p->kind != PACKET_FLOW)
+		return drop_keyless(p, d);
 	if (packet_is_to_martian(p))
 		return decide_drop(d, DROP_BAD_DESTINATION);
 	d->tuple = packet_tuple(p, FLOW_REPLY);
 	if (!packet_has_ports(&p->ip) && !packet_is_icmp(&p->ip))
 		return lease_other(a, p, d);
-	if (p->ip.protocol != IP_PROTO_TCP || tcp_is_syn(p->ip.tcp_flags))
-		return lease_port(a, p, d);
-	return moves_await_flows(a, p->dip, MOVE_WAIT_LATE) ? decide_drop(d, DROP_MOVE_PENDING)
-	                                                    : decide_refusal(p, d, DROP_SNAT_NO_FLOW);
+	return may_begin(p) ? lease_port(a, p, d) : refuse_unknown(a, p, d);
+}
+
+// Replies to a VIP always pass a mux, so destinations inside the data centre need a leased port, too.
+static bool source_nat_as_is(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct agent_source *source = agent_config_source_at(a->config, p->port, p->ip.src);
+	if (source == NULL)
+		return false;
+	d->by = BY_SNAT;
+	d->policy = &source->share;
+	if (p->kind != PACKET_FLOW)
+		return drop_keyless(p, d);
+	d->tuple = packet_tuple(p, FLOW_REPLY);
+	d->tuple.dip = d->dip = source->share.dip;
+	d->tuple.as_is = true;
+	if (!packet_has_ports(&p->ip) && !packet_is_icmp(&p->ip))
+		return decide_refusal(p, d, DROP_SNAT_UNSUPPORTED);
+	if (!may_begin(p)) // from an endpoint's port it gets no RST, since the client may yet restore the flow
+		return !agent_config_allows_flow(a->config, &d->tuple, false) && refuse_unknown(a, p, d);
+	if (decision_spares(d, tagged_flow(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->ip.src, d->dip)) != NULL)
+		return decide_drop(d, DROP_FLOW_CONFLICT);
+	lease_port(a, p, d);
+	if (p->port == a->config->machine_port) // no wall judges what a server begins
+		d->walls = 0;
+	return true;
 }
 
 // ---- The order ----
@@ -146,13 +208,16 @@ static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p
 // Unless the VM has the whole VIP, it may send from it only within an as_is flow.
 APART static bool from_vip(const struct agent *a, const struct packet *p, struct decision *d)
 {
+	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0 && p->kind <= PACKET_ERROR)
+		d->flow = leased_flow(a, p);
 	if (is_own_flow(a, p, d->flow) && flow_entry_is_as_is(d->flow)) {
 		d->dip = d->flow->dip;
 		if (p->kind == PACKET_FLOW ? known_flow(a, p, d) : known_error(a, p, d))
 			return true;
 	}
 	d->flow = NULL;
-	return whole_send_as_is(a, p, d) || adoption_resolve_as_is(a, p, d) || decide_drop(d, DROP_SPOOFED_SOURCE);
+	return whole_send_as_is(a, p, d) || adoption_resolve_as_is(a, p, d) || source_nat_as_is(a, p, d) ||
+	       decide_drop(d, DROP_SPOOFED_SOURCE);
 }
 
 void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d)

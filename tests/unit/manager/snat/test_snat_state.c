@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/schema.h"
+#include "manager/core/state/rules.h"
 #include "tests/unit/manager/objects.h"
 
 #define T TEST_TIME_MS
@@ -181,6 +183,73 @@ START_TEST(a_dip_that_is_in_no_list_or_not_attached_is_not_configured)
 	struct ip_addr dip = addr_of("10.1.1.12");
 	ck_assert_ptr_null(cluster_state_snat_vip(&state, &dip));
 	ck_assert_uint_eq(state.snat.version, 0);
+	end();
+}
+END_TEST
+
+static void must_ask_vip(const char *vip, uint64_t seq, enum snat_result result, uint32_t n_ports)
+{
+	const struct snat_op op = {
+		.kind = SNAT_REQUEST, .dip = addr_of("10.1.1.11"), .vip = addr_of(vip), .seq = seq, .n_ports = 64
+	};
+	snat_state_begin(&state.snat, T);
+	out = snat_state_apply(&state.snat, &op, &state.store);
+	(void)snat_state_end(&state.snat, &state.store);
+	ck_assert_msg(out.result == result && out.n_ports == n_ports && is_addr(&out.vip, vip), "%s: result %d, %u ports",
+	              vip, (int)out.result, out.n_ports);
+}
+
+START_TEST(a_vip_with_as_is_serves_only_requests_that_name_it)
+{
+	begin();
+	must_apply(&state, "schema 10");
+	must_apply(&state, "vip 203.0.113.10 shop snat as_is=1 prealloc=0 max=16 10.1.1.11 ; "
+	                   "vip 203.0.113.12 shop snat as_is=1 prealloc=0 10.1.1.11");
+	must_do(T, "request 10.1.1.11 1 64", SNAT_NOT_CONFIGURED, 0);
+	must_apply(&state, "vip 203.0.113.11 shop snat prealloc=0 max=24 10.1.1.11");
+	must_ask_vip("203.0.113.10", 2, SNAT_DONE, 16);
+	must_ask_vip("203.0.113.10", 2, SNAT_REPEATED, 16);
+	must_ask_vip("203.0.113.10", 3, SNAT_AT_LIMIT, 0);
+	must_ask_vip("203.0.113.11", 4, SNAT_NOT_CONFIGURED, 0);
+	must_do(T, "request 10.1.1.11 5 64", SNAT_DONE, 24);
+	must_ask_vip("203.0.113.12", 6, SNAT_DONE, 64);
+	end();
+}
+END_TEST
+
+START_TEST(with_as_is_a_new_endpoint_ends_the_lease_on_its_port)
+{
+	char text[128];
+	struct lease lease;
+	begin();
+	must_apply(&state, "schema 10");
+	must_apply(&state, "vip 203.0.113.10 shop snat as_is=1 grows=1 10.1.1.11");
+	const struct lease run = first_lease_of("10.1.1.11");
+	snprintf(text, sizeof text, "vip 203.0.113.10 shop web tcp %u 10.1.1.12:80 , snat as_is=1 grows=1 10.1.1.11",
+	         run.first_port + 11);
+	must_apply(&state, text);
+	for (uint16_t i = 0; i < 3; i++)
+		ck_assert(snat_state_lookup(&state.snat, &run.vip, (uint16_t)(run.first_port + 8 * i), &lease) == (i != 1));
+	ck_assert_uint_eq(ports_of("10.1.1.11"), 160);
+	end();
+}
+END_TEST
+
+START_TEST(as_is_waits_for_all_programs_and_then_keeps_older_ones_out)
+{
+	static const char vip[] = "vip 203.0.113.10 shop snat as_is=1 10.1.1.11";
+	struct error err = { 0 };
+	struct change_list changes = changes_of(vip);
+	begin();
+	ck_assert_uint_eq(rules_node_schema_for(&changes), SCHEMA_CLUSTERS);
+	ck_assert_int_eq(rules_check_operators(&state, &changes, SCHEMA_SITES, &err), ERR_VERSION);
+	ck_assert_int_eq(rules_check_operators(&state, &changes, SCHEMA_CLUSTERS, &err), 0);
+	must_apply(&state, "schema 10");
+	must_apply(&state, vip);
+	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_CLUSTERS), SCHEMA_CLUSTERS);
+	must_apply(&state, "-vip 203.0.113.10");
+	ck_assert_uint_lt(cluster_state_node_schema(&state, SCHEMA_CLUSTERS), SCHEMA_CLUSTERS);
+	change_list_fini(&changes);
 	end();
 }
 END_TEST
@@ -691,4 +760,6 @@ SUITE_MAIN("snat_state", what_a_dip_gets_ahead_of_need_stays_one_record_through_
            leases_end_with_the_attachment_the_listing_or_the_vip, a_vip_that_comes_back_finds_its_ports_quarantined,
            no_range_with_the_port_of_an_endpoint_is_leased, a_refused_command_changes_no_lease_and_no_clock,
            one_command_makes_one_lease_version_and_an_outcome_for_each_operation, the_log_says_who_held_a_port_and_when,
-           short_memory_is_reported_and_never_crashes, a_snapshot_that_finds_no_memory_changes_nothing)
+           short_memory_is_reported_and_never_crashes, a_snapshot_that_finds_no_memory_changes_nothing,
+           a_vip_with_as_is_serves_only_requests_that_name_it, with_as_is_a_new_endpoint_ends_the_lease_on_its_port,
+           as_is_waits_for_all_programs_and_then_keeps_older_ones_out)
