@@ -177,12 +177,12 @@ ananta_library(manager_io SOURCES
 ananta_program(ananta-manager SOURCES main.c DEPENDS manager_io)
 
 ananta_library(metrics_page SOURCES cli/metrics/http_request.c cli/metrics/metrics.c cli/metrics/page_server.c DEPENDS io)
+ananta_library(manager_child SOURCES cli/bundle/child.c DEPENDS io)
 ananta_library(manager_yaml SOURCES cli/documents/yaml_source.c cli/documents/yaml_tree.c DEPENDS io PkgConfig::YAML)
 
 ananta_library(manager_cli SOURCES
   cli/bundle/archive.c
   cli/bundle/bundle.c
-  cli/bundle/child.c
   cli/bundle/secrets.c
   cli/capture/packet_order.c
   cli/capture/pcapng.c
@@ -323,7 +323,7 @@ ananta_library(manager_cli SOURCES
   cli/views/vip_traffic.c
   cli/views/vm_address.c
   cli/views/worker_table.c
-  DEPENDS io kube_secret manager_audit manager_config manager_core manager_yaml metrics_page packet tls PkgConfig::ZLIB)
+  DEPENDS io kube_secret manager_audit manager_child manager_config manager_core manager_yaml metrics_page packet tls PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 # One file, which runs on any machine, and starts in half of the time: scripts call it by the hundred.
