@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "common/base/base64.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "manager/cli/documents/yaml_tree.h"
@@ -70,30 +71,6 @@ static void enter(struct reader *r, const char *kind, const char *name)
 	(void)text_format(r->place, sizeof r->place, "%s \"%.128s\": ", kind, name);
 }
 
-// RFC 4648, section 4, in place. It skips white space and padding.
-static bool decode_base64(char *text)
-{
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	char *to = text;
-	uint32_t bits = 0;
-	uint32_t n_bits = 0;
-	for (const char *c = text; *c != '\0'; c++) {
-		if (strchr(" \t\r\n=", *c) != NULL)
-			continue;
-		const char *digit = strchr(digits, *c);
-		if (digit == NULL)
-			return false;
-		bits = bits << 6 | (uint32_t)(digit - digits);
-		n_bits += 6;
-		if (n_bits >= 8) {
-			n_bits -= 8;
-			*to++ = (char)(bits >> n_bits);
-		}
-	}
-	*to = '\0';
-	return true;
-}
-
 // Returns whether the entry has the credential. Inline PEM overrides a file, but a token's file overrides an inline token.
 static bool read_credential(struct reader *r, enum kube_credential_kind kind, const char *file_key,
                             const char *inline_key)
@@ -112,7 +89,7 @@ static bool read_credential(struct reader *r, enum kube_credential_kind kind, co
 	c->text = copy(r, text);
 	if (c->text == NULL)
 		return false;
-	if (kind != KUBE_TOKEN && !decode_base64(c->text))
+	if (kind != KUBE_TOKEN && !base64_decode(c->text))
 		fail(r, inline_key, "is not in base64");
 	if (strcmp(text, "DATA+OMITTED") == 0 || strcmp(text, "REDACTED") == 0)
 		fail(r, inline_key, "is only a placeholder; use `kubectl config view --raw`");

@@ -1,0 +1,129 @@
+#include "manager/kubernetes/egress/options.h"
+
+#include <getopt.h>
+#include <stdlib.h>
+
+#include "common/io/program.h"
+#include "common/model/settings.h"
+#include "manager/kubernetes/decode/reader.h"
+
+static const char help[] =
+	"usage: " EGRESS_PROGRAM " --node NAME [OPTIONS]\n"
+	"       " EGRESS_PROGRAM " --clean-up\n\n"
+	"Lets this node's pods leave with the address of their Service, if it has the annotation ananta.io/egress.\n"
+	"Its nftables rules stay when it stops.\n\n"
+	"  --node NAME            this node's name in Kubernetes\n"
+	"  --kubeconfig FILE      default: the pod's service account\n"
+	"  --context NAME         default: the kubeconfig's current context\n"
+	"  --class NAME           the controller's loadBalancerClass; default: " KUBE_CLASS "\n"
+	"  --default-class        the controller also serves Services without a class\n"
+	"  --never PREFIX,...     destinations that are not translated, besides nodes, their podCIDRs and Services;\n"
+	"                         default: the private ranges of both families\n"
+	"  --exempt PREFIX,...    adds to that list\n"
+	"  --listen ADDRESS:PORT  serve /metrics, /healthz and /readyz\n"
+	"  --clean-up             remove the rules, and exit\n"
+	"  --help                 print this text\n";
+
+static const struct option table[] = {
+	{ "node", required_argument, NULL, 'n' },
+	{ "kubeconfig", required_argument, NULL, 'k' },
+	{ "context", required_argument, NULL, 'x' },
+	{ "class", required_argument, NULL, 'c' },
+	{ "default-class", no_argument, NULL, 'd' },
+	{ "never", required_argument, NULL, 'N' },
+	{ "exempt", required_argument, NULL, 'e' },
+	{ "listen", required_argument, NULL, 'l' },
+	{ "clean-up", no_argument, NULL, 'u' },
+	{ "help", no_argument, NULL, 'h' },
+	{ 0 },
+};
+
+static int add_prefix(struct egress_options *o, const struct ip_prefix *prefix, struct error *err)
+{
+	if (o->config.n_exempt == EGRESS_EXEMPT_MAX)
+		return error_set(err, ERR_LIMIT, "at most %u prefixes can be exempt, including the default ones",
+		                 EGRESS_EXEMPT_MAX);
+	o->exempt[o->config.n_exempt++] = *prefix;
+	return 0;
+}
+
+static int add_prefixes(struct egress_options *o, const char *list, struct error *err)
+{
+	char item[NAME_BYTES];
+	int code = 0;
+	while (code == 0 && kube_list_next(&list, item)) {
+		struct ip_prefix prefix;
+		code = ip_prefix_parse(item, &prefix, err);
+		if (code == 0)
+			code = ip_prefix_is_clean(&prefix) ? add_prefix(o, &prefix, err)
+			                                   : error_set(err, ERR_INVALID, "%s has bits beyond its length", item);
+	}
+	return code;
+}
+
+// Those of the setting snat.never, and IPv6's unique local addresses, which most pod networks use.
+static int add_default_prefixes(struct egress_options *o, struct error *err)
+{
+	const struct cluster_settings settings = cluster_settings_default();
+	int code = add_prefixes(o, "fc00::/7", err);
+	for (uint32_t i = 0; code == 0 && i < settings.n_no_snat; i++)
+		code = add_prefix(o, &settings.no_snat[i], err);
+	return code;
+}
+
+static int set_node(struct egress_options *o, const char *name, struct error *err)
+{
+	const size_t n = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+	if (n == 0 || n >= KUBE_NAME_BYTES || name[n] != '\0')
+		return error_set(err, ERR_INVALID, "must be 1 to %u of a-z 0-9 . -, got \"%s\"", KUBE_NAME_BYTES - 1, name);
+	o->config.node = name;
+	return 0;
+}
+
+static int take(struct egress_options *o, int option, const char *value, struct error *err)
+{
+	switch (option) {
+	case 'n': return set_node(o, value, err);
+	case 'k': o->kubeconfig = value; return 0;
+	case 'x': o->context = value; return 0;
+	case 'c': o->config.class = value; return 0;
+	case 'd': o->config.is_default_class = true; return 0;
+	case 'l': return kube_listen_parse(value, &o->listen, err);
+	case 'u': o->cleans_up = true; return 0;
+	default: o->has_never |= option == 'N'; return add_prefixes(o, value, err);
+	}
+}
+
+// `problem` is NULL if getopt has named it.
+static bool refuse(const char *problem, int *ret_status)
+{
+	if (problem != NULL)
+		fprintf(stderr, EGRESS_PROGRAM ": %s\n", problem);
+	fputs("try `" EGRESS_PROGRAM " --help`\n", stderr);
+	*ret_status = PROGRAM_EXIT_CONFIG;
+	return false;
+}
+
+bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *ret_status)
+{
+	struct error err;
+	*o = (struct egress_options){ .config = { .class = KUBE_CLASS, .exempt = o->exempt } };
+	for (int option, row = 0; (option = getopt_long(argc, argv, "", table, &row)) != -1;) {
+		if (option == '?')
+			return refuse(NULL, ret_status);
+		if (option == 'h') {
+			fputs(help, stdout);
+			*ret_status = EXIT_SUCCESS;
+			return false;
+		}
+		if (take(o, option, optarg, &err) != 0) {
+			(void)error_prefix(&err, "--%s: ", table[row].name);
+			return refuse(err.text, ret_status);
+		}
+	}
+	if (optind < argc)
+		return refuse("too many arguments", ret_status);
+	if (o->config.node == NULL && !o->cleans_up)
+		return refuse("--node NAME is missing", ret_status);
+	return o->has_never || add_default_prefixes(o, &err) == 0 || refuse(err.text, ret_status);
+}

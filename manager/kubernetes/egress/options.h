@@ -1,0 +1,21 @@
+// The command line of `ananta-kubernetes egress`.
+#pragma once
+
+#include "manager/kubernetes/core/egress/facts.h"
+#include "manager/kubernetes/monitor/monitor.h"
+
+#define EGRESS_PROGRAM "ananta-kubernetes egress"
+#define EGRESS_EXEMPT_MAX 256
+
+struct egress_options { // must not move: `config` points into it
+	struct egress_config config;
+	struct ip_prefix exempt[EGRESS_EXEMPT_MAX];
+	bool has_never;
+	const char *kubeconfig;
+	const char *context;
+	struct kube_listen listen;
+	bool cleans_up;
+};
+
+// True to go on. Otherwise it has printed the help or an error, and the program ends with *ret_status.
+bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *ret_status);
