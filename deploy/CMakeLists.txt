@@ -74,6 +74,11 @@ install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_I
               endforeach()"
         COMPONENT anantactl)
 
+ananta_program_package(ananta-kubernetes ananta-kubernetes "Kubernetes controller of the Ananta load balancer, for Services of type LoadBalancer")
+ananta_service(ananta-kubernetes kubernetes.json)
+install(DIRECTORY kubernetes DESTINATION share/ananta COMPONENT ananta-kubernetes PATTERN uninstall EXCLUDE)
+install(PROGRAMS kubernetes/uninstall DESTINATION share/ananta/kubernetes COMPONENT ananta-kubernetes)
+
 if(ANANTA_STATIC_RAFT)
   configure_file(debian/libraft.copyright.in libraft.copyright @ONLY)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libraft.copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/ananta-manager COMPONENT ananta-manager)
@@ -98,6 +103,8 @@ set(CPACK_DEBIAN_ANANTA-AGENT_PACKAGE_DEPENDS "${setup_tools}, ${dpdk_drivers}")
 set(CPACK_DEBIAN_ANANTA-MANAGER_PACKAGE_RECOMMENDS anantactl)
 set(CPACK_DEBIAN_ANANTA-MUX_PACKAGE_RECOMMENDS "anantactl, bird2 | ananta") # a site of anantactl init starts without BGP
 set(CPACK_DEBIAN_ANANTA-AGENT_PACKAGE_RECOMMENDS anantactl)
+set(CPACK_DEBIAN_ANANTA-KUBERNETES_PACKAGE_DEPENDS "${setup_tools}")
+set(CPACK_DEBIAN_ANANTA-KUBERNETES_PACKAGE_RECOMMENDS "anantactl, nftables")
 set(programs ananta-agent ananta-manager ananta-mux anantactl)
 list(TRANSFORM programs APPEND " (>= ${PROJECT_VERSION})")
 list(JOIN programs ", " programs)
