@@ -8,7 +8,7 @@
 static const struct field request_fields[] = {
 	{ .type = FIELD_TEXT, AT(join_request, token) },
 	{ .type = FIELD_TEXT, AT(join_request, secret) },
-	{ .type = FIELD_BLOCK, AT(join_request, machine), .record = &join_machine_record },
+	{ .type = FIELD_BLOCK, AT(join_request, machine), .record = &join_machine_record, .is_required = true },
 	{ NUMBER(join_request, roles), .most = JOIN_AS_TENANT, .is_closed = true },
 	{ .type = FIELD_FLAG, AT(join_request, insists) },
 	{ .type = FIELD_FLAG, AT(join_request, is_preview) },

@@ -32,7 +32,7 @@ static const struct field machine_fields[] = {
 const struct record join_machine_record = { "a machine", RECORD(machine_fields) };
 
 static const struct field join_fields[] = {
-	{ .type = FIELD_BLOCK, AT(join, machine), .record = &join_machine_record },
+	{ .type = FIELD_BLOCK, AT(join, machine), .record = &join_machine_record, .is_required = true },
 	{ .type = FIELD_TEXT, AT(join, token) },
 	{ NUMBER(join, roles) },
 	{ .type = FIELD_FLAG, AT(join, insists) },

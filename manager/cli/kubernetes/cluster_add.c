@@ -22,6 +22,7 @@ struct addition {
 	const struct pool *pool;
 	bool has_vms;
 	bool readmits;
+	bool widens_grant;
 	uint32_t n_earlier; // tokens that can still be used
 	uint32_t n_tokens;
 	struct token tokens[TOKENS];
@@ -155,6 +156,7 @@ static int plan_grant(const struct store *s, struct addition *a, struct error *e
 			err, ERR_CONFLICT,
 			"the grant of tenant/%s covers other tenants; choose another name, or change it with `anantactl grant set`",
 			a->name);
+	a->widens_grant = old != NULL && !grant_is_of_cluster(old);
 	if (!grant_is_of_cluster(old))
 		g.verbs |= CLUSTER_VERBS;
 	if (a->asked.dips != NULL) {
@@ -255,6 +257,9 @@ static void explain(const struct cli *cli, const struct addition *a)
 	if (a->pool->n_tenants == 0)
 		fprintf(stderr, "From now on, that pool serves only the tenants that `anantactl pool show %s` lists.\n",
 		        a->pool->name);
+	if (a->widens_grant)
+		fprintf(stderr, "tenant/%s had a grant already. Its existing certificates get the cluster's verbs, too.\n",
+		        a->name);
 	if (a->readmits)
 		fprintf(stderr,
 		        "tenant/%s was revoked, and is admitted again. Its earlier certificates and tokens stay refused.\n",

@@ -250,8 +250,13 @@ static void on_answer_to_token(const struct join_reply *reply, const struct erro
 		take_answer(id, reply);
 		return;
 	}
-	error_set(&err, failure->code, "the token in " KUBE_SECRET_NAME " fails: %s. It is needed because: %s",
-	          failure->text, id->reason.text);
+	if (failure->code == ERR_TIMEOUT)
+		error_set(&err, ERR_TIMEOUT,
+		          "%s. Firewalls must let the controller through, and so must walls.open if it runs in a VM",
+		          failure->text);
+	else
+		error_set(&err, failure->code, "the token in " KUBE_SECRET_NAME " fails: %s. It is needed because: %s",
+		          failure->text, id->reason.text);
 	end_round(id, &err);
 }
 

@@ -34,14 +34,26 @@ static const struct cluster_state *site(void)
 	struct change token = { .key = object_key_of(OBJECT_TOKEN, &t),
 		                    .token = fields_clone(&token_record, &t, sizeof t) };
 	struct change host = { .key = object_key_of_name(OBJECT_HOST, "s1"), .node = { .name = "s1", .is_shared = true } };
-	CHECK(ip_addr_parse("10.0.0.1", &host.node.addr, NULL) == 0 && cluster_state_restore_begin(&s, SCHEMA_SITES) == 0);
+	CHECK(ip_addr_parse("10.0.0.1", &host.node.addr, NULL) == 0 &&
+	      cluster_state_restore_begin(&s, SCHEMA_CLUSTERS) == 0);
 	CHECK(cluster_state_restore_object(&s, &token) == 0 && cluster_state_restore_object(&s, &host) == 0);
+	const struct token of_tenant = {
+		.id = "2", .roles = 1u << JOIN_AGENT, .tenant = "a", .max_uses = 1, .expires_ms = 2
+	};
+	token = (struct change){ .key = object_key_of(OBJECT_TOKEN, &of_tenant),
+		                     .token = fields_clone(&token_record, &of_tenant, sizeof t) };
+	CHECK(cluster_state_restore_object(&s, &token) == 0);
+	s.store.cluster.began_owned = true;
 	return &s;
 }
 
-static void try_request(const struct join_request *r)
+static void try_request(const struct join_request *r, bool has_tenant)
 {
-	const struct join j = { .machine = r->machine, .token = "1", .roles = r->roles, .insists = r->insists };
+	const struct join j = { .machine = r->machine,
+		                    .token = { has_tenant ? '2' : '1' },
+		                    .is_at_address = true,
+		                    .roles = r->roles,
+		                    .insists = r->insists };
 	const struct node_info *host = store_host(&site()->store, 0);
 	struct change_list changes = { 0 };
 	struct error err = { 0 };
@@ -49,6 +61,10 @@ static void try_request(const struct join_request *r)
 	CHECK(join_append(&changes, &j) == 0);
 	if (rules_expand_join(site(), &changes, 1, &roles, &err) == 0) {
 		REACHED("a join");
+		if (has_tenant) {
+			REACHED("a tenant's join");
+			CHECK(roles == 1u << JOIN_AGENT && strncmp(j.machine.name, "a.", 2) == 0);
+		}
 		CHECK(roles != 0 && !join_roles_have(roles, JOIN_MUX) && text_is_name(j.machine.name) &&
 		      strcmp(j.machine.name, host->name) != 0);
 		CHECK(!ip_addr_equal(&j.machine.addr, &host->addr) && !ip_addr_equal(&j.machine.addr6, &host->addr));
@@ -66,8 +82,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memory_free(text);
 	if (message_decode(data, size, &m, &err) != 0)
 		return 0;
-	if (m.type == MESSAGE_JOIN_REQUEST)
-		try_request(&m.join_request);
+	for (int i = 0; m.type == MESSAGE_JOIN_REQUEST && i < 2; i++)
+		try_request(&m.join_request, i == 1);
 	message_fini(&m);
 	return 0;
 }

@@ -1,0 +1,1 @@
+ananta_fuzz_target(kube_identity SOURCES fuzz_kube_identity.c DEPENDS kube_identity)

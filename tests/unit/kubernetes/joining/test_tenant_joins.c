@@ -1,0 +1,323 @@
+// Tokens of tenants in the state machine.
+#include "common/model/objects/machine.h"
+#include "common/tls/token_text.h"
+#include "manager/core/joining/tenant_rules.h"
+#include "manager/core/joining/token_rules.h"
+#include "manager/core/state/rules.h"
+#include "tests/unit/manager/trust/grants.h"
+
+#define OPERATOR "operator/alice"
+#define MAC " 02:00:00:00:00:01"
+
+enum { AGENT = 1 << JOIN_AGENT };
+enum { OF_A = 1, OF_B, OF_OPERATOR, FOR_CERTIFICATE, LATER }; // tokens
+
+static int create(uint32_t id, const char *tenant, uint32_t roles, uint32_t uses)
+{
+	struct token t = { .roles = roles, .max_uses = uses, .ttl_s = TOKEN_TTL_MAX_S, .creator = "alice" };
+	struct state_command command = { 0 };
+	(void)text_format(t.id, sizeof t.id, "%08x", id);
+	(void)text_copy(t.tenant, sizeof t.tenant, tenant);
+	token_secret_hash("secret", t.hash);
+	ALLOWED(change_list_append_copy(&command.changes, OBJECT_TOKEN, &t));
+	return apply(OPERATOR, &command);
+}
+
+static void begin_at(const char *schema)
+{
+	cluster_state_fini(&state);
+	now_ms = TEST_TIME_MS;
+	ALLOWED(cluster_state_init(&state));
+	must_apply(&state, schema);
+	must_apply(&state, "cluster 7 ; manager 1 10.0.0.100:7400 10.0.0.100:7401");
+	state.store.cluster.began_owned = true;
+}
+
+static void begin(void)
+{
+	begin_at("schema 10");
+	ALLOWED(create(OF_A, "a", AGENT, LIMIT_TOKEN_USES));
+	ALLOWED(create(OF_B, "b", AGENT, LIMIT_TOKEN_USES));
+	ALLOWED(create(OF_OPERATOR, "", AGENT, 9));
+	ALLOWED(put(OPERATOR, grant_of("tenant/a", "a", NULL, "203.0.113.0/28", GRANT_ALL_VERBS)));
+}
+
+// At 10.0.0.V4 and, unless V6 is 0, at 2001:db8::V6. It has a new key.
+static struct join machine(uint32_t token, const char *name, uint32_t v4, uint32_t v6)
+{
+	struct join j = { .is_at_address = true,
+		              .machine = { addr_of("10.0.0.0"), addr_of(v6 != 0 ? "2001:db8::" : "::") } };
+	j.machine.addr.bytes[15] = (uint8_t)v4;
+	j.machine.addr6.bytes[15] = (uint8_t)v6;
+	(void)text_format(j.token, sizeof j.token, "%08x", token);
+	(void)text_copy(j.machine.name, sizeof j.machine.name, name);
+	(void)text_format(j.keys[JOIN_AGENT], FINGERPRINT_BYTES, "%llu", (unsigned long long)now_ms);
+	memcpy(j.certificates, j.keys, sizeof j.keys);
+	return j;
+}
+
+static int join(struct join j)
+{
+	struct state_command command = { 0 };
+	ALLOWED(join_append(&command.changes, &j));
+	return apply("token/x", &command);
+}
+
+static bool is_let_in(const struct join *j)
+{
+	const struct identity who = join_identity(j, JOIN_AGENT);
+	return standing_check(store_lookup_standing(&state.store, &who), TEST_TIME_MS / 1000, j->certificates[JOIN_AGENT],
+	                      NULL) == 0;
+}
+
+static void set_standing(const char *text, enum standing_state to)
+{
+	const struct identity who = identity_of(text);
+	const struct standing s = { .id = identity_id(&who), .who = who, .state = to };
+	ALLOWED(put(OPERATOR, (struct change){ .key = object_key_of(OBJECT_STANDING, &s), .standing = s }));
+}
+
+START_TEST(a_tenants_token_needs_its_schema_one_role_and_enforced_ownership)
+{
+	begin_at("schema 9");
+	REFUSED(create(OF_A, "a", AGENT, 1), ERR_VERSION, "cluster finalize");
+	begin();
+	for (uint32_t roles = 0; roles < 32; roles++)
+		ck_assert_int_eq(create(100 + roles, "a", roles, 1) == 0, roles == AGENT || roles == JOIN_AS_TENANT);
+	REFUSED(create(LATER, "", JOIN_AS_TENANT, 1), ERR_INVALID, "unless the token has a tenant");
+	REFUSED(create(LATER, "a.b", AGENT, 1), ERR_INVALID, "tenant: must be");
+	REFUSED(create(LATER, "01234567890123456789012345678901234567890", AGENT, 1), ERR_INVALID, "1 to 40");
+	ALLOWED(create(LATER, "0123456789012345678901234567890123456789", AGENT, 1));
+	state.store.cluster.began_owned = false;
+	DENIED(join(machine(OF_A, "a.n", 1, 0)), "security.ownership=enforced");
+}
+END_TEST
+
+START_TEST(long_names_stay_apart)
+{
+	char node[254] = "";
+	char names[2][NAME_BYTES];
+	for (size_t n = 1; n < sizeof node; n++) {
+		for (int i = 0; i < 2; i++) {
+			node[n - 1] = "x."[i];
+			join_name_format("prod", node, names[i]);
+			ck_assert(text_is_name(names[i]) && join_name_is_of("prod", names[i]) && !join_name_is_of("pro", names[i]));
+			ck_assert_int_eq(strcmp(names[i] + 5, node) == 0, n <= 58);
+		}
+		ck_assert_str_ne(names[0], names[1]);
+	}
+}
+END_TEST
+
+START_TEST(a_machine_takes_nothing_that_somebody_else_has)
+{
+	begin();
+	ALLOWED(say(OPERATOR, "host h 10.0.0.20 ; mux a.mux 10.0.0.21 ; dip 10.0.0.22 h vm if1" MAC
+	                      " ; vip 10.0.0.23 b web tcp 80 10.0.0.24:80"));
+	ALLOWED(put(OPERATOR, grant_of("tenant/b", "b", "10.0.0.32/30", NULL, GRANT_ALL_VERBS)));
+	ALLOWED(put(OPERATOR, grant_of("agent/a.granted", "b", NULL, NULL, 0)));
+	ALLOWED(join(machine(OF_OPERATOR, "a.operators", 25, 0)));
+	ALLOWED(join(machine(OF_B, "b.n", 32, 32)));
+	static const struct {
+		const char *name;
+		uint32_t v4;
+		uint32_t v6;
+		const char *refusal;
+	} rows[] = { { "b.n", 1, 0, "must begin with \"a.\"" },
+		         { "a.mux", 1, 0, "an operator has added" },
+		         { "a.operators", 1, 0, "an operator has added" },
+		         { "a.granted", 1, 0, "has a grant" },
+		         { "a.n", 20, 0, "has not added" },
+		         { "a.n", 21, 0, "is a mux's" },
+		         { "a.n", 22, 0, "is a VM's" },
+		         { "a.n", 23, 0, "is a VIP" },
+		         { "a.n", 24, 0, "another tenant's VIP" },
+		         { "a.n", 25, 0, "has not added" },
+		         { "a.n", 32, 0, "has not added" },
+		         { "a.n", 1, 32, "has not added" },
+		         { "a.n", 33, 0, "another grant" },
+		         { "a.n", 100, 0, "manager 1" } };
+	const uint64_t version = state.store.version;
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		ck_assert_msg(join(machine(OF_A, rows[i].name, rows[i].v4, rows[i].v6)) != 0 &&
+		                  strstr(err.text, rows[i].refusal) != NULL && strstr(err.text, "b.n") == NULL,
+		              "%zu: %s", i, err.text);
+	ck_assert_uint_eq(state.store.version, version);
+	ALLOWED(join(machine(OF_A, "a.n", 1, 1)));
+	ALLOWED(say("tenant/a", "vip 203.0.113.1 a web tcp 80 10.0.0.1:80"));
+	DENIED(say("tenant/a", "vip 203.0.113.1 a web tcp 80 10.0.0.32:80"), "not granted");
+}
+END_TEST
+
+START_TEST(an_address_is_proven_or_granted)
+{
+	begin();
+	struct join elsewhere = machine(OF_A, "a.n", 1, 0);
+	elsewhere.is_at_address = false;
+	DENIED(join(elsewhere), "came from another address");
+	ALLOWED(put(OPERATOR, grant_of("tenant/a", "a", "10.0.0.0/30", NULL, GRANT_ALL_VERBS)));
+	ALLOWED(put(OPERATOR, grant_of("tenant/b", "b", "10.0.0.0/30", NULL, GRANT_ALL_VERBS)));
+	ALLOWED(join(elsewhere));
+	DENIED(join(machine(OF_A, "a.m", 4, 0)), "not in the tenant's prefixes");
+}
+END_TEST
+
+START_TEST(a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator)
+{
+	begin();
+	ALLOWED(join(machine(OF_A, "a.old", 1, 0)));
+	ALLOWED(say("tenant/a", "vip 203.0.113.1 a web tcp 80 10.0.0.1:80"));
+	const struct join next = machine(OF_A, "a.n", 1, 0);
+	const struct ip_addr vip = addr_of("203.0.113.1");
+	ALLOWED(join(next));
+	ALLOWED(join(next));
+	ck_assert_uint_eq(token_lookup(&state.store, next.token)->n_uses, 2);
+	ck_assert_str_eq(store_lookup_member(&state.store, &vip, &next.machine.addr)->host, "a.n");
+
+	struct change drain = { .key = object_key_of_name(OBJECT_HOST, "a.n"),
+		                    .node = *store_lookup_host(&state.store, "a.n") };
+	drain.node.drain = HOST_DRAINED;
+	ALLOWED(put(OPERATOR, drain));
+	REFUSED(join(machine(OF_A, "a.other", 1, 0)), ERR_CONFLICT, "is drained");
+	ALLOWED(join(machine(OF_A, "a.n", 1, 0)));
+	ck_assert_int_eq(store_lookup_host(&state.store, "a.n")->drain, HOST_DRAINED);
+	ALLOWED(say(OPERATOR, "dip 10.1.0.1 a.n vm if1" MAC));
+	REFUSED(join(machine(OF_A, "a.n", 1, 0)), ERR_CONFLICT, "has VMs");
+
+	ALLOWED(join(machine(OF_A, "a.stolen", 2, 0)));
+	set_standing("agent/a.stolen", STANDING_REVOKED);
+	DENIED(join(machine(OF_A, "a.stolen", 3, 0)), "is revoked");
+	REFUSED(join(machine(OF_A, "a.renamed", 2, 0)), ERR_CONFLICT, "is revoked");
+}
+END_TEST
+
+START_TEST(a_certificate_costs_a_use_and_tokens_fall_with_their_tenant)
+{
+	begin();
+	ALLOWED(create(FOR_CERTIFICATE, "a", JOIN_AS_TENANT, 1));
+	struct join greedy = machine(FOR_CERTIFICATE, "a.n", 1, 0);
+	greedy.roles = AGENT;
+	DENIED(join(greedy), "allows tenant, but not agent");
+	greedy = machine(OF_A, "a", 1, 0);
+	greedy.roles = JOIN_AS_TENANT;
+	DENIED(join(greedy), "allows agent, but not tenant");
+	ALLOWED(join((struct join){ .token = "00000004", .machine.name = "a" }));
+	ck_assert_uint_eq(state.store.joins.n + state.store.hosts.n, 0);
+	DENIED(join(machine(FOR_CERTIFICATE, "a", 1, 0)), "used up");
+	set_standing("tenant/a", STANDING_REVOKED);
+	ALLOWED(create(LATER, "a", JOIN_AS_TENANT, 1));
+	DENIED(join(machine(LATER, "a", 1, 0)), "tenant/a is revoked");
+	set_standing("tenant/a", STANDING_ADMITTED);
+	ALLOWED(join(machine(LATER, "a", 1, 0)));
+	DENIED(join(machine(OF_A, "a.n", 1, 0)), "is revoked");
+	ALLOWED(join(machine(OF_B, "b.n", 1, 0)));
+}
+END_TEST
+
+static int put_vip(uint32_t pps, uint32_t weight)
+{
+	struct state_command command = command_of(0, "vip 203.0.113.1 a web tcp 80 10.0.0.1:80");
+	command.changes.items[0].vip->limits.pps = pps;
+	command.changes.items[0].vip->weight = weight;
+	return apply("tenant/a", &command);
+}
+
+START_TEST(the_verb_limits_allows_limits_but_no_weight)
+{
+	begin();
+	ALLOWED(join(machine(OF_A, "a.n", 1, 0)));
+	DENIED(put_vip(1000, 0), "the verb \"limits\"");
+	ALLOWED(put(OPERATOR, grant_of("tenant/a", "a", NULL, "203.0.113.0/28", GRANT_ALL_VERBS | GRANT_LIMITS)));
+	ALLOWED(put_vip(1000, 0));
+	DENIED(put_vip(1000, 7), "only an operator");
+	ALLOWED(say("tenant/a", "-vip 203.0.113.1"));
+}
+END_TEST
+
+// ---- against a model ----
+
+enum { NAMES = 6 };
+static const char *const names[NAMES] = { "a.0", "b.0", "a.1", "b.1", "a.2", "b.2" };
+
+static struct model_host {
+	enum { ABSENT, GONE, ALIVE } life;
+	struct join join;
+} hosts[NAMES];
+
+static bool is_rival(const struct model_host *h, const struct join_machine *m)
+{
+	const struct join_machine *own = &h->join.machine;
+	return h->life != ABSENT && (strcmp(own->name, m->name) == 0 || ip_addr_equal(&own->addr, &m->addr) ||
+	                             (!ip_addr_is_unspecified(&m->addr6) && ip_addr_equal(&own->addr6, &m->addr6)));
+}
+
+// Returns how many hosts it has replaced.
+static uint32_t join_in_model(uint32_t who, struct join j)
+{
+	bool is_allowed = true;
+	uint32_t n_replaced = 0;
+	for (uint32_t i = 0; i < NAMES; i++)
+		is_allowed &= !is_rival(&hosts[i], &j.machine) || (hosts[i].life == GONE && i % 2 == who % 2);
+	ck_assert_msg((join(j) == 0) == is_allowed, "%s: %s", names[who], err.text);
+	for (uint32_t i = 0; is_allowed && i < NAMES; i++)
+		if (is_rival(&hosts[i], &j.machine)) {
+			ck_assert(!is_let_in(&hosts[i].join));
+			hosts[i].life = ABSENT;
+			n_replaced++;
+		}
+	if (is_allowed)
+		hosts[who] = (struct model_host){ GONE, j };
+	return n_replaced;
+}
+
+static void compare_with_model(void)
+{
+	uint32_t n_hosts = 0;
+	uint32_t n_dips = 0;
+	for (uint32_t i = 0; i < NAMES; i++) {
+		if (hosts[i].life == ABSENT)
+			continue;
+		const struct node_info *host = store_lookup_machine(&state.store, &hosts[i].join.machine.addr);
+		ck_assert(host != NULL && strcmp(host->name, names[i]) == 0 && is_let_in(&hosts[i].join) &&
+		          tenant_rules_owns_host(&state.store, i % 2 == 0 ? "a" : "b", host));
+		n_hosts++;
+		n_dips += 1 + !ip_addr_is_unspecified(&hosts[i].join.machine.addr6);
+	}
+	ck_assert(state.store.hosts.n == n_hosts && state.store.joins.n == n_hosts && state.store.dips.n == n_dips &&
+	          state.store.policies.n == n_dips);
+}
+
+START_TEST(only_a_tenants_own_gone_hosts_are_replaced_in_any_order)
+{
+	char command[32];
+	uint32_t n_replacing[4] = { 0 };
+	unsigned seed = 1;
+	begin();
+	for (uint32_t step = 0; step < 4000; step++) {
+		const uint32_t r = (uint32_t)rand_r(&seed);
+		const uint32_t who = r % NAMES;
+		const uint32_t what = (r >> 8) % 12;
+		if (what <= ALIVE && hosts[who].life != ABSENT) {
+			(void)text_format(command, sizeof command, "%s %s",
+			                  what == ABSENT ? "-host"
+			                  : what == GONE ? "gone"
+			                                 : "-gone",
+			                  names[who]);
+			ALLOWED(say("", command));
+			hosts[who].life = what;
+		} else {
+			n_replacing[join_in_model(who, machine(OF_A + who % 2, names[who], 1 + (r >> 14) % 5, (r >> 20) % 5))]++;
+		}
+		if (step % 500 == 0)
+			replace_by_snapshot(&state);
+		compare_with_model();
+	}
+	ck_assert(n_replacing[1] > 0 && n_replacing[2] > 0 && n_replacing[3] > 0);
+}
+END_TEST
+
+SUITE_MAIN("tenant_joins", a_tenants_token_needs_its_schema_one_role_and_enforced_ownership, long_names_stay_apart,
+           a_machine_takes_nothing_that_somebody_else_has, an_address_is_proven_or_granted,
+           a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator,
+           a_certificate_costs_a_use_and_tokens_fall_with_their_tenant, the_verb_limits_allows_limits_but_no_weight,
+           only_a_tenants_own_gone_hosts_are_replaced_in_any_order)
