@@ -79,6 +79,7 @@ class KubernetesTest(unittest.TestCase):
     """A test with its own Kubernetes namespace and client addresses, and an empty pool "public"."""
 
     numbers = itertools.count(20)
+    min_sync_s = 0.1  # between two writes of kube-proxy's rules. Tests of races and times take its default, 1
     spoils_site = False  # True: the next test gets a new lab
     cluster = None
 
@@ -133,14 +134,15 @@ class KubernetesTest(unittest.TestCase):
     # --- objects
 
     def add_nodes(self, *names, proxy="nftables", of=None, **metadata):
-        """`proxy` is the mode of kube-proxy, or None for nodes without one."""
-        nodes = [Node(of or self.cluster, name, **metadata) for name in names]
+        """`proxy` is the mode of kube-proxy, or None for nodes without one. A node becomes ready once its kube-proxy works."""
+        nodes = [Node(of or self.cluster, name, is_ready=not proxy, **metadata) for name in names]
         if proxy:
             for node in nodes:
                 self.addCleanup(node.forget_rules)
-                node.proxy = self.start_program(f"kube-proxy-{node.name}", node, *node.proxy_command(proxy), env=THRIFTY)
+                node.proxy = self.start_program(f"kube-proxy-{node.name}", node, *node.proxy_command(proxy, self.min_sync_s), env=THRIFTY)
             for node in nodes:
                 node.wait_for_proxy()
+                node.set_ready(True)
         return nodes
 
     def add_node(self, name, **more):
@@ -184,6 +186,10 @@ class KubernetesTest(unittest.TestCase):
 
     def vip(self, address):
         return self.lab.ask("vip", "show", address)
+
+    def wait_for_health(self, nodes, wanted, has_ipv6=True):
+        dips = {dip for node in nodes for dip in (node.address, node.address6) if has_ipv6 or ":" not in dip}
+        eventually(lambda: {row["health"] for row in self.lab.ask("dip", "list") if row["dip"] in dips} == {wanted}, f"{sorted(dips)} are {wanted}")
 
     # --- traffic
 

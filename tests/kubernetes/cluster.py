@@ -42,7 +42,7 @@ class Cluster:
         self.kubectl("apply", "--server-side", "--validate=false", "-k", f"{REPOSITORY}/deploy/kubernetes/access")
         self.controller_token = self.token(ACCOUNT)
         self.lab.anantactl("pki", "issue", f"tenant/{self.name}", "--authority", f"{self.lab.directory}/authority")
-        self.lab.anantactl("grant", "set", f"tenant/{self.name}")
+        self.lab.anantactl("grant", "set", f"tenant/{self.name}", "--verbs", "read,apply,delete,drain,limits")
         return self
 
     def down(self):

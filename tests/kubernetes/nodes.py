@@ -6,6 +6,7 @@ Servers route their pods' packets straight to each other. An agent forwards only
 import functools
 import itertools
 import os
+import re
 import subprocess
 import sys
 
@@ -75,7 +76,7 @@ class Server:
 class Node:
     """A server or VM of the lab as a Kubernetes Node."""
 
-    def __init__(self, cluster, name, labels=None, annotations=None):
+    def __init__(self, cluster, name, is_ready=True, labels=None, annotations=None):
         machine = lifecycle.Lab(cluster.lab.prefix).node(name)
         self.cluster, self.name, self.number = cluster, name, number_of(name)
         self.address, self.address6 = machine.address, machine.address6
@@ -87,14 +88,22 @@ class Node:
             "metadata": {"name": name, "labels": labels, "annotations": annotations},
             "spec": {"podCIDRs": [f"10.244.{self.number}.0/24", f"fd00:244:{self.number}::/64"]},
             "status": {"addresses": [{"type": "InternalIP", "address": address} for address in (self.address, self.address6)],
-                       "conditions": [{"type": "Ready", "status": "True"}]}})
+                       "conditions": [{"type": "Ready", "status": str(is_ready)}]}})
 
-    def proxy_command(self, mode):
+    def set_ready(self, is_ready):
+        self.cluster.api.patch("nodes", f"{self.name}/status", {"status": {"conditions": [{"type": "Ready", "status": str(is_ready)}]}})
+
+    def proxy_command(self, mode, min_sync_s=1):
         return ["kube-proxy", f"--kubeconfig={self.cluster.kubeconfig}", f"--proxy-mode={mode}", f"--hostname-override={self.name}",
-                f"--cluster-cidr={PODS},{PODS6}", *CONFINED]
+                f"--cluster-cidr={PODS},{PODS6}", f"--iptables-min-sync-period={min_sync_s}s", *CONFINED]
+
+    def last_syncs(self):
+        """When kube-proxy last wrote the rules of each family, in seconds since 1970."""
+        metrics = http_get(self.network, "127.0.0.1:10249", "/metrics")[1]
+        return [float(value) for value in re.findall(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds\S* ([1-9]\S*)", metrics, re.MULTILINE)]
 
     def wait_for_proxy(self):
-        self.proxy.wait_until(lambda: http_get(self.network, "127.0.0.1:10256", "/healthz")[0] == 200, "is healthy")
+        self.proxy.wait_until(lambda: len(self.last_syncs()) == 2, "has written its rules")
 
     def forget_rules(self):
         """Removes what kube-proxy has left, in either mode."""

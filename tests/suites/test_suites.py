@@ -20,7 +20,7 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from suites import fuzz, tiers, unit  # noqa: E402
+from suites import fuzz, kubernetes_programs, tiers, unit  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Job, Lane  # noqa: E402
@@ -194,6 +194,37 @@ class LintPasses(unittest.TestCase):
         pathlib.Path("a.h").write_bytes(b"new")
         self.cache.note_pass("a.c", self.flags, ["a.h"], began)
         self.assertFalse(self.cache.has_passed("a.c", self.flags))
+
+
+class KubernetesPrograms(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(unittest.mock.patch.dict(os.environ, PATH=str(self.directory), XDG_CACHE_HOME=str(self.directory)))
+        self.said = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        self.schedule = unittest.mock.Mock(report=Report("rollout", is_strict=True))
+
+    def provide(self, *in_path):
+        for name in in_path:
+            (self.directory / name).touch(0o755)
+        return kubernetes_programs.provide(self.schedule, "kubernetes")
+
+    def test_without_them_and_micromamba_even_a_strict_run_skips_and_says_why(self):
+        self.assertFalse(self.provide("etcd"))
+        self.assertEqual(outcomes(self.schedule.report), (0, 0, 1))
+        self.assertRegex(self.said.getvalue(), "no kube-apiserver.*no micromamba")
+
+    def test_those_in_the_path_need_no_installation(self):
+        self.assertTrue(self.provide("micromamba", *kubernetes_programs.PROGRAMS))
+        self.schedule.make.assert_not_called()
+
+    def test_the_cache_keeps_only_a_complete_installation(self):
+        def install(_, argv):
+            argv[argv.index("-p") + 1].mkdir()
+            return self.schedule.make.call_count > 1
+
+        self.schedule.make.side_effect = install
+        self.assertEqual([self.provide("micromamba") for _ in range(3)], [False, True, True])
+        self.assertEqual(self.schedule.make.call_count, 2)
 
 
 class Tiers(unittest.TestCase):
