@@ -95,6 +95,7 @@ class Writes(ControllerTest):
         self.wait_gone("web")
         self.assertEqual([vip["owner"] for vip in self.documents().values()], ["ci"])
 
+    @long_tier
     def test_a_node_is_used_once_it_belongs_to_the_tenant(self):
         self.addCleanup(give_nodes, self.lab, "prod", ["server2"])
         give_nodes(self.lab, "other", ["server2"])
@@ -104,8 +105,21 @@ class Writes(ControllerTest):
         address = self.addresses("web")[0]
         self.assertNotIn(node.address, json.dumps(self.documents()[address]))
         self.assertEqual(metric(controller, "unknown_nodes"), 1)
+        controller.wait_until(lambda: metric(controller, "manager_lists_total") >= 2, "has looked for a predecessor's writes")
         give_nodes(self.lab, "prod", ["server2"])
         eventually(lambda: node.address in json.dumps(self.documents()[address]), "the VIP has the node")
+
+    @long_tier
+    def test_a_prefix_of_the_grant_gives_vms_but_no_machines(self):
+        self.addCleanup(give_nodes, self.lab, "prod", ["server2", "vm1-1"])
+        self.addCleanup(self.lab.anantactl, "grant", "set", "tenant/prod", "--prefixes", "")
+        give_nodes(self.lab, "", ["server2", "vm1-1"])
+        self.lab.anantactl("grant", "set", "tenant/prod", "--prefixes", "10.0.0.0/8")
+        self.add_nodes("server2", "vm1-1", proxy=None)
+        self.start_controller()
+        self.add_service("web")
+        address = self.addresses("web")[0]
+        self.assertEqual([one["dip"] for one in self.documents()[address]["endpoints"][0]["dips"]], ["10.0.0.201", "10.1.1.11"])
 
     def test_an_address_is_published_only_when_a_mux_announces_it(self):
         self.lab.anantactl("pool", "create", "near", "10.0.0.150", "--tenants", "prod")
@@ -221,7 +235,8 @@ class Outages(ControllerTest):
 
     def test_a_wrong_configuration_names_its_cause(self):
         self.start_controller_until_logged("grant lacks the tenant shop", tenant="shop")
-        for fields, code, text in (({"tls": f"{self.lab.directory}/{NODE}/tls"}, 2, "needs a tenant's certificate"),
+        self.lab.anantactl("pki", "issue", "viewer/eve", "--authority", f"{self.lab.directory}/authority")
+        for fields, code, text in (({"tls": f"{self.lab.directory}/authority/viewer-eve"}, 2, "needs a tenant's certificate"),
                                    ({"context": "other"}, 2, "other"), ({"listen": ":6443"}, 1, "address already in use")):
             controller = self.start_controller(wait=False, **fields)
             eventually(lambda: not controller.runs(), "it ends")

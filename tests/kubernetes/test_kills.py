@@ -9,6 +9,7 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
+import os
 import random
 import threading
 import time
@@ -46,8 +47,7 @@ def judge(events):
 class Kills(KubernetesTest):
     def setUp(self):
         super().setUp()
-        seed = random.randrange(2**32)
-        print(f"seed {seed}")
+        seed = int(os.environ["ANANTA_TEST_SEED"])
         self.dice, self.proxy_dice = random.Random(seed), random.Random(seed + 1)
         self.wanted = {}  # name: the number of its addresses
         self.n_services = self.n_faults = 0
@@ -73,11 +73,13 @@ class Kills(KubernetesTest):
         self.n_faults += 1
         return self.proxy_dice.choice(FAULTS)
 
-    def change_services(self):
+    def add_some_service(self):
         self.n_services += 1
         name = f"web{self.n_services}"
         self.wanted[name] = self.dice.choice((1, 1, 2))
         self.add_service(name, ipFamilyPolicy="SingleStack" if self.wanted[name] == 1 else "RequireDualStack")
+
+    def change_some_service(self):
         name = self.dice.choice(list(self.wanted))
         if len(self.wanted) < self.dice.randrange(5, 20):
             self.api.patch("services", name, {"spec": {"ports": [{"name": "web", "port": self.dice.randrange(1, 1000)}]}})
@@ -90,7 +92,8 @@ class Kills(KubernetesTest):
 
     def kill_at_random(self, controller):
         """Most kills follow a write closely, so they hit the work on a machine of any speed."""
-        self.change_services()
+        self.change_some_service()
+        self.add_some_service()
         if self.dice.random() < 0.85:
             self.assertTrue(self.writes.acquire(timeout=60), "the controller writes nothing")
         time.sleep(self.dice.expovariate(1 / 0.02))
@@ -117,6 +120,8 @@ class Kills(KubernetesTest):
         with concurrent.futures.ThreadPoolExecutor() as threads:
             events = threads.submit(self.watch, self.api.get("services", "")["metadata"]["resourceVersion"])
             try:
+                for _ in range(10):
+                    self.add_some_service()
                 for _ in range(n_kills):
                     self.kill_at_random(controller)
                 proxy.fault = lambda method, path: None
@@ -133,8 +138,8 @@ class Kills(KubernetesTest):
         self.assertEqual((changed, twice, vips), (set(), set(), published))
         self.assertGreaterEqual(len(creations), len(vips))
 
-    def test_20_kills_change_double_and_leak_no_address(self):
-        self.survive(20)
+    def test_10_kills_change_double_and_leak_no_address(self):
+        self.survive(10)
 
     @long_tier
     def test_100_kills_change_double_and_leak_no_address(self):

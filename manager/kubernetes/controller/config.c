@@ -53,6 +53,8 @@ static void read_site(struct json_reader *r, struct kube_config *c)
 				json_reader_fail(r, from_secret[i], "comes from the Secret that \"join\" names; remove one of the two");
 		return;
 	}
+	if (!json_reader_has(r, "managers"))
+		json_reader_fail(r, "managers", "is missing; give either this or \"join\"");
 	c->managers.n = node_config_read_managers(r, c->managers.items);
 	(void)read_text(r, "tls", c->tls_dir, sizeof c->tls_dir);
 	json_reader_string(r, "cluster", c->mapping.cluster, sizeof c->mapping.cluster); // it is required

@@ -9,6 +9,7 @@
 #include "common/io/reload.h"
 #include "manager/kubernetes/api/access.h"
 #include "manager/kubernetes/controller/controller.h"
+#include "manager/kubernetes/egress/egress.h"
 
 #define NAME "ananta-kubernetes"
 
@@ -119,6 +120,8 @@ int main(int argc, char **argv)
 	struct kube_config config = { 0 };
 	struct error err = { 0 };
 	int status;
+	if (argc > 1 && strcmp(argv[1], "egress") == 0)
+		return kube_egress_main(argc - 1, argv + 1);
 	if (!program_parse_options(argc, argv, NAME,
 	                           "Gives Kubernetes Services of type LoadBalancer their VIPs.\n"
 	                           "`" NAME " egress --help` describes the part that runs on every node.",

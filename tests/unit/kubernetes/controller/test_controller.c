@@ -61,7 +61,7 @@ START_TEST(a_bad_field_is_named)
 		{ "'managers': ['10.0.0.11:7400']", "cluster: " },
 		{ "'managers': ['mgr1'], 'cluster': 'prod'", "managers: " },
 		{ "'join': '/j', 'pool': 'public'", "pool: comes from the Secret" },
-		{ "'jion': '/j'", "jion" },
+		{ "'jion': '/j'", "either this or \"join\"" },
 		{ SITE ", 'tenant': 'a/b'", "tenant: must be" },
 		{ SITE ", 'class': ''", "class: must not be empty" },
 		{ SITE ", 'context': 'c'", "context: needs \"kubeconfig\"" },
