@@ -4,6 +4,7 @@ import json
 import pathlib
 import re
 import signal
+import time
 
 from classes import long_tier
 from harness import REPOSITORY, eventually
@@ -135,7 +136,9 @@ class Writes(ControllerTest):
     def test_a_frozen_node_holds_up_no_service(self):
         self.start_controller()
         self.lab.kill("server3", "STOP")
+        began = time.monotonic()
         self.served("web")
+        print(f"ready after {time.monotonic() - began:.1f} s")
 
     @long_tier
     def test_a_service_waits_while_all_muxes_are_down(self):

@@ -45,7 +45,7 @@ def run(*argv):
     return "" if done.returncode == 0 else done.stdout
 
 
-def compare_alerts(metrics, alerts):
+def compare_alerts(metrics, alerts, rules=RULES):
     """Runs the rules on the output of `anantactl metrics`, held for 20 minutes. Says how the alerts differ from these names; "": they do not."""
     samples = (line.rpartition(" ") for line in metrics.splitlines() if not line.startswith("#"))
     firing = {"expr": 'group by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m",
@@ -53,6 +53,6 @@ def compare_alerts(metrics, alerts):
     test = {"interval": "1m", "input_series": [{"series": series, "values": f"{float(value):f}+0x20"} for series, _, value in samples],
             "promql_expr_test": [firing]}
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".json") as file:
-        json.dump({"rule_files": [RULES], "tests": [test]}, file)
+        json.dump({"rule_files": [rules], "tests": [test]}, file)
         file.flush()
         return run("test", "rules", file.name)

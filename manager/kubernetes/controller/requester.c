@@ -4,7 +4,7 @@
 
 #include "common/io/log.h"
 
-#define ATTEMPTS_MAX 3
+#define GUARDED_ATTEMPTS 3
 
 static void read_guarded(struct requester *r);
 
@@ -72,7 +72,7 @@ static void on_looked_up(const struct error *err, void *user)
 
 static bool is_conditional(const struct requester *r)
 {
-	return r->n_guarded > 0 && r->n_attempts < ATTEMPTS_MAX;
+	return r->n_guarded > 0 && r->n_attempts < GUARDED_ATTEMPTS;
 }
 
 static void on_commanded(struct message *reply, const struct error *err, void *user)

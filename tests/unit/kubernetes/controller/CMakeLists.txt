@@ -1,1 +1,1 @@
-ananta_test(kube-controller PURE SOURCES test_controller.c DEPENDS kube_controller)
+ananta_test(kubernetes-controller PURE SOURCES test_controller.c DEPENDS kube_controller)
