@@ -133,7 +133,7 @@ class Kills(KubernetesTest):
         creations = self.count_creations()
         changed |= {name for (name, _), n in creations.items() if n > 1}
         vips = {(vip["vip"], vip["name"]) for vip in self.vips()}
-        print(f"{n_kills} kills, {self.n_faults} API faults, {self.n_services} Services, {len(creations)} VIPs created and {len(creations) - len(vips)} deleted: "
+        print(f"{n_kills} kills, {self.n_faults} API faults, {self.n_services} Services, {len(creations)} VIPs created, {len(creations) - len(vips)} deleted: "
               f"{len(changed)} addresses changed, {len(twice)} given twice, {len(vips - published)} leaked")
         self.assertEqual((changed, twice, vips), (set(), set(), published))
         self.assertGreaterEqual(len(creations), len(vips))
