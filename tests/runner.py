@@ -28,6 +28,8 @@ A SUITE is one of these, or a group of them. Without one, all runs.
   unit           {" ".join(tiers.GROUPS["unit"])}
   lab            {" ".join(tiers.GROUPS["lab"])}
 
+kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
+
 FILTER is a regular expression that the line of a test must match. docs/internals/testing.md says more.
 """
 
@@ -70,7 +72,8 @@ def interrupted(*_):
 def main():
     args = parse(sys.argv[1:])
     report = Report(args.filter, args.strict)
-    installed = subprocess.run([f"{REPOSITORY}/deploy/install-deps", "--guests" if args.suites & tiers.NEED_GUESTS else "--tests"], check=False)
+    needs = ["--guests" if args.suites & tiers.NEED_GUESTS else "--tests", *(["--kubelet"] if "kubernetes-long" in args.suites else [])]
+    installed = subprocess.run([f"{REPOSITORY}/deploy/install-deps", *needs], check=False)
     if installed.returncode != 0:
         return installed.returncode
     os.environ.update(ANANTA_TEST_SEED=str(args.seed), OPENSSL_CONF="/dev/null")  # the machine's own may choose other algorithms

@@ -101,7 +101,8 @@ class KubernetesTest(unittest.TestCase):
         """The runner shows these lines after a failure. It asks before the test's programs end."""
         if self.cluster is None:
             return []
-        programs = sorted(self.programs, key=lambda program: program.name.startswith("kube-")) + [program for program in self.cluster.programs if not program.runs()]
+        programs = sorted(self.programs, key=lambda program: program.name.startswith("kube-"))
+        programs += [program for program in self.cluster.programs if not program.runs()]
         return [*(line for program in programs for line in program.last_words(2 if program.name.startswith("kube-") and program.runs() else 20)),
                 *(line for line in self.lab.last_words() if " (running): " not in line)]
 
