@@ -111,7 +111,7 @@ static int use_store(struct control *c, const struct config_change *change)
 		return code;
 	}
 	walls_add_gateways(config->walls, c->config->node.gateways, c->config->node.n_gateways);
-	if (has_vms || change->has_probes)
+	if (has_vms || probes_are_concerned(&c->store, c->config->node.name, change))
 		code = prober_configure(c->prober, &c->store);
 	if (code == 0)
 		code = steered_follow(c->shared, &c->store, config, change, has_vms);

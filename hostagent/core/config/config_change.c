@@ -5,14 +5,6 @@
 
 #include "common/base/memory.h"
 
-static bool has_probes(const struct vip_config *vip)
-{
-	for (uint32_t i = 0; vip != NULL && i < vip->n_endpoints; i++)
-		if (vip->endpoints[i].probe.type != PROBE_NONE)
-			return true;
-	return false;
-}
-
 // A whole VIP without lists opens a DIP that another one closes.
 static bool shapes_walls(const struct store *store, const struct vip_config *vip)
 {
@@ -36,14 +28,11 @@ static int note_vip(struct config_change *c, const struct store *store, const st
 	if (change->is_delete ? (change->key.kind == OBJECT_VIP ? config == NULL : history == NULL)
 	                      : change->key.kind == OBJECT_VIP && config != NULL && vip_config_equal(config, change->vip))
 		return 0;
-	if (change->key.kind == OBJECT_VIP && !change->is_delete)
-		c->has_probes = c->has_probes || has_probes(change->vip);
 	if (change->key.kind == OBJECT_VIP)
 		c->has_walls =
 			c->has_walls || shapes_walls(store, config) || (!change->is_delete && shapes_walls(store, change->vip));
 	if (is_listed(c, addr))
 		return 0;
-	c->has_probes = c->has_probes || has_probes(config);
 	struct changed_vip *v = &c->vips[c->n_vips++];
 	*v = (struct changed_vip){ .addr = *addr };
 	if (config != NULL && (v->config = vip_config_clone(config)) == NULL)

@@ -24,7 +24,6 @@ struct changed_dip {
 struct config_change {
 	bool is_all; // what follows does not say everything
 	bool has_keys;
-	bool has_probes; // of the endpoints that changed
 	bool has_walls; // groups or access lists changed
 	bool has_standings; // of managers: they are saved, and in no snapshot
 	uint32_t n_vips;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/fields.h"
 #include "common/model/objects/machine.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/probes/probes.h"
@@ -43,24 +44,42 @@ static struct wish make_wish(const struct store *store, const struct vip_config 
 	return w;
 }
 
-// Counts them, and writes them where wishes is not NULL.
-static uint32_t list_wishes(const struct store *store, const char *host, struct wish *wishes)
+struct wish_walk {
+	const struct store *store;
+	const char *host;
+	const struct vip_config *vip; // NULL has no wishes
+	uint32_t endpoint;
+	uint32_t dip;
+};
+
+static bool next_wish(struct wish_walk *w, struct wish *ret_wish)
 {
-	uint32_t n = 0;
-	for (uint32_t v = 0; v < store->vips.n; v++) {
-		const struct vip_config *vip = store_vip(store, v);
-		for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-			const struct endpoint *e = &vip->endpoints[i];
-			for (uint32_t d = 0; e->probe.type != PROBE_NONE && d < e->n_dips; d++) {
-				if (!agent_config_dip_is_local(store, host, &e->dips[d].dip))
-					continue;
-				if (wishes != NULL)
-					wishes[n] = make_wish(store, vip, e, &e->dips[d]);
-				n++;
-			}
+	for (; w->vip != NULL && w->endpoint < w->vip->n_endpoints; w->endpoint++, w->dip = 0) {
+		const struct endpoint *e = &w->vip->endpoints[w->endpoint];
+		while (e->probe.type != PROBE_NONE && w->dip < e->n_dips) {
+			const struct endpoint_dip *d = &e->dips[w->dip++];
+			if (!agent_config_dip_is_local(w->store, w->host, &d->dip))
+				continue;
+			*ret_wish = make_wish(w->store, w->vip, e, d);
+			return true;
 		}
 	}
-	return n;
+	return false;
+}
+
+static int list_wishes(const struct store *store, const char *host, struct plan *plan)
+{
+	uint32_t capacity = 0;
+	struct wish wish;
+	for (uint32_t v = 0; v < store->vips.n; v++)
+		for (struct wish_walk w = { .store = store, .host = host, .vip = store_vip(store, v) }; next_wish(&w, &wish);) {
+			struct wish *wishes = memory_grow(plan->wishes, plan->n, &capacity, sizeof wish);
+			if (wishes == NULL)
+				return ERR_NO_MEMORY;
+			plan->wishes = wishes;
+			wishes[plan->n++] = wish;
+		}
+	return 0;
 }
 
 static int compare_wishes(const void *a, const void *b)
@@ -161,13 +180,11 @@ static void keep_endpoint(const struct probes *p, struct probe_endpoint *e)
 
 static int allocate(struct plan *plan)
 {
-	plan->wishes = memory_array(plan->n, sizeof *plan->wishes);
 	plan->targets = memory_array(plan->n, sizeof *plan->targets);
 	plan->endpoints = memory_array(plan->n, sizeof *plan->endpoints);
 	plan->entries = memory_array(plan->n, sizeof *plan->entries);
-	if (plan->wishes != NULL && plan->targets != NULL && plan->endpoints != NULL && plan->entries != NULL)
+	if (plan->targets != NULL && plan->endpoints != NULL && plan->entries != NULL)
 		return 0;
-	memory_free(plan->wishes);
 	memory_free(plan->targets);
 	memory_free(plan->endpoints);
 	memory_free(plan->entries);
@@ -192,13 +209,33 @@ static void take_over(struct probes *p, const struct plan *plan)
 		p->n_awaited += p->targets[i].is_awaited;
 }
 
+bool probes_are_concerned(const struct store *store, const char *host, const struct config_change *change)
+{
+	struct wish was;
+	struct wish is;
+	for (uint32_t i = 0; i < change->n_vips; i++) {
+		struct wish_walk before = { .store = store, .host = host, .vip = change->vips[i].config };
+		struct wish_walk now = { .store = store, .host = host, .vip = store_lookup_vip(store, &change->vips[i].addr) };
+		while (next_wish(&before, &was))
+			if (!next_wish(&now, &is) || compare_wishes(&was, &is) != 0 ||
+			    compare_endpoints(&was.endpoint, &is.endpoint) != 0 ||
+			    !fields_equal(&probe_record, was.probe, is.probe))
+				return true;
+		if (next_wish(&now, &is))
+			return true;
+	}
+	return change->is_all;
+}
+
 int probes_configure(struct probes *p, const struct store *store, const char *host, struct mono_time now)
 {
-	struct plan plan = { .n = list_wishes(store, host, NULL) };
-	if (allocate(&plan) != 0)
+	struct plan plan = { 0 };
+	if (list_wishes(store, host, &plan) != 0 || allocate(&plan) != 0) {
+		memory_free(plan.wishes);
 		return ERR_NO_MEMORY;
-	list_wishes(store, host, plan.wishes);
-	qsort(plan.wishes, plan.n, sizeof *plan.wishes, compare_wishes);
+	}
+	if (plan.n > 0)
+		qsort(plan.wishes, plan.n, sizeof *plan.wishes, compare_wishes);
 	make_targets(&plan);
 	limit_handshakes(&plan);
 	qsort(plan.endpoints, plan.n, sizeof *plan.endpoints, compare_endpoints);

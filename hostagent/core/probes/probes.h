@@ -21,6 +21,7 @@
 #include "common/base/due_queue.h"
 #include "common/model/objects/health.h"
 #include "common/model/objects/store.h"
+#include "hostagent/core/config/config_change.h"
 #include "hostagent/core/probes/probe_health.h"
 #include "hostagent/core/probes/probe_what.h"
 #include "hostagent/core/snat/snat.h"
@@ -73,6 +74,9 @@ void probes_fini(struct probes *p);
 
 // Takes over the probes of all endpoints that have a DIP attached to `host`. ERR_NO_MEMORY: nothing was changed.
 NODISCARD int probes_configure(struct probes *p, const struct store *store, const char *host, struct mono_time now);
+
+// Do the VIPs of this change ask for other probes here than before? `store` has the change already. It costs only those VIPs.
+bool probes_are_concerned(const struct store *store, const char *host, const struct config_change *change);
 
 // Whether the interface of the DIP's VM is open; `cause` says why not. How many targets became unhealthy by it.
 uint32_t probes_set_port(struct probes *p, const struct ip_addr *dip, bool is_open, const char *cause,

@@ -538,6 +538,56 @@ START_TEST(one_dip_cannot_keep_the_host_busy_with_handshakes)
 }
 END_TEST
 
+START_TEST(thousands_of_vips_share_one_probe_and_each_is_reported)
+{
+	char vip[IP_ADDR_TEXT_BYTES];
+	struct mono_time due;
+	uint32_t n_reported = 0;
+	set_up();
+	for (uint32_t i = 0; i < 5000; i++) {
+		(void)text_format(vip, sizeof vip, "198.18.%u.%u", i / 250, i % 250 + 1);
+		struct vip_config *v = probe_vip(vip, 1);
+		probe_vip_add(v, 8080, DIP1, &every_second);
+		v->endpoints[0].as_is = i % 2 == 0;
+		probe_store_put_vip(&store, v);
+	}
+	configure();
+	open_port(DIP1);
+	probes_on_link(&probes, true);
+	const struct probe_target *t = begin();
+	ck_assert(!probes_due(&probes, &due) && result(t, PROBE_FAILED));
+	for (struct health_report r; probes_next_report(&probes, 2048, &r); health_report_fini(&r))
+		n_reported += r.n;
+	ck_assert_uint_eq(n_reported, 5000);
+	tear_down();
+}
+END_TEST
+
+START_TEST(only_changes_of_local_probes_need_a_new_plan)
+{
+	enum { NOTHING, WEIGHT, INTERVAL, DIP_PORT, VIP_PORT, OTHER_HOST, NO_PROBE, N_CASES };
+	set_up();
+	put_two(&every_second);
+	struct changed_vip v = { .addr = test_addr("203.0.113.1") };
+	const struct config_change change = { .n_vips = 1, .vips = &v };
+	ck_assert(probes_are_concerned(&store, "host1", &change) && !probes_are_concerned(&store, "host2", &change));
+	for (int i = NOTHING; i < N_CASES; i++) {
+		v.config = vip_config_clone(store_vip(&store, 0));
+		struct endpoint *e = &v.config->endpoints[1];
+		e->dips[0].weight += i == WEIGHT;
+		e->probe.interval_ms += i == INTERVAL;
+		e->dips[0].port += i == DIP_PORT;
+		e->port += i == VIP_PORT;
+		e->dips[0].dip = test_addr(i == OTHER_HOST ? "10.1.2.11" : DIP2);
+		e->probe.type = i == NO_PROBE ? PROBE_NONE : PROBE_TCP;
+		ck_assert_int_eq(probes_are_concerned(&store, "host1", &change), i > WEIGHT);
+		ck_assert_int_eq(probes_are_concerned(&store, "host2", &change), i == OTHER_HOST);
+		vip_config_destroy(v.config);
+	}
+	tear_down();
+}
+END_TEST
+
 SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on,
            endpoints_that_ask_the_same_of_a_dip_share_one_probe,
            nothing_is_probed_until_its_interface_is_known_to_be_there, the_first_result_decides_and_later_ones_in_a_row,
@@ -547,4 +597,5 @@ SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_
            what_comes_later_does_not_delay_the_whole_report,
            a_probe_that_could_not_be_made_is_not_waited_for_and_says_nothing,
            probes_that_wait_for_their_turn_are_counted, without_memory_everything_stays_as_it_is, a_status_line_is_read,
-           probes_that_differ_in_any_text_are_not_shared, one_dip_cannot_keep_the_host_busy_with_handshakes)
+           probes_that_differ_in_any_text_are_not_shared, one_dip_cannot_keep_the_host_busy_with_handshakes,
+           thousands_of_vips_share_one_probe_and_each_is_reported, only_changes_of_local_probes_need_a_new_plan)
