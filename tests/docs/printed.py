@@ -82,6 +82,21 @@ def drop_reasons(source):
 TABLES = {"request rates": request_rates, "concurrent requests": concurrent_requests, "drop reasons": drop_reasons}
 
 
+# The names that a template must mention: (folder of the source, pattern).
+MENTIONS = {"kubernetes.md": [
+    ("manager/kubernetes/core/objects/", r'= "ananta\.io/([\w-]+)"'),
+    ("manager/kubernetes/", r'(?:(?:kube_problems_add|kube_draft_report|report_missing_family)\([^,]+,|#define \w*REASON_\w+)\s+"(\w+)"'),
+    ("manager/kubernetes/controller/config.c", r'\b(?:json_reader|read)_\w+\(&?\w+, "(\w+)"'),
+]}
+
+
+def check_mentions(repository, page, text):
+    for folder, pattern in MENTIONS.get(page, []):
+        names = {name for path, code in repository.files.items() if path.startswith(folder) for name in re.findall(pattern, code)}
+        if missing := sorted(name for name in names if not re.search(rf"[`.]{name}[`.]", text)):
+            raise ValueError(f"it does not mention {', '.join(missing)}")
+
+
 def pages(repository):
     """(path, text) of each page. Raises ValueError if the source does not give a value."""
     source = Source(repository)
@@ -89,6 +104,7 @@ def pages(repository):
         if name := re.fullmatch(r"tests/docs/(.*\.md)\.in", path):
             try:
                 text = re.sub(r"{{(.*?)}}(?!})", lambda placeholder: source.text_of(placeholder[1]), template)
+                check_mentions(repository, name[1], text)
             except ValueError as error:
                 raise ValueError(f"{path}: {error}") from None
             yield f"docs/reference/{name[1]}", f"<!-- Edit {path}, and run tests/docs/check --print. -->\n\n{text}"

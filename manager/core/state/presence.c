@@ -48,6 +48,7 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 {
 	const struct vip_history *before = store_lookup_history(store, &vip->vip);
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
+	const bool trusts_removed = e->probe.type == PROBE_NONE || store->schema < SCHEMA_CLUSTERS;
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
 	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
 	struct ip_addr *dips = NULL;
@@ -57,7 +58,7 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 		key.addr = dips[i];
 		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
 		const bool is_fit = is_listed ? store_lookup_mark(store, &key) == NULL
-		                              : before != NULL && vip_history_is_keeper(before, &key.addr);
+		                              : trusts_removed && before != NULL && vip_history_is_keeper(before, &key.addr);
 		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &key.addr);
 		code = addr_list_append(is_fit && may_be_asked ? fit : unfit, &key.addr);
 	}

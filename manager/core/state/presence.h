@@ -3,7 +3,8 @@
 //   weight    the most DIPs of one list that are attached for this VIP with their port open. Drains and health do not lower it: an
 //             overload may be what fails the probes. A VIP may have a history for its weight alone
 //   keepers   DIPs of endpoints by client against which nothing is said but a drain. Nobody probes a DIP that an endpoint no longer lists,
-//             so it stays a keeper only if it was one
+//             so it stays a keeper only if it was one. From SCHEMA_CLUSTERS on, the endpoint must also have no probe: a silent connection
+//             would otherwise tie its client to a server whose failure nobody sees
 //
 // Pure and deterministic. Cost: the VIP's `snat` list, and the members of its generations by client.
 #pragma once

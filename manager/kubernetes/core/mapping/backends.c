@@ -126,9 +126,9 @@ static int add_egress(struct kube_draft *d)
 {
 	struct vip_config *vip = d->vip;
 	struct census census = { 0 };
-	const bool is_in_force = d->present != NULL && d->present->n_snat_dips > 0;
+	// In doubt the nodes are listed. They may still translate, and the list does nothing if they do not.
 	for (uint32_t i = 0; i < d->n_members; i++)
-		if (kube_draft_value(d->members[i]->service, KUBE_OPTION_EGRESS, is_in_force) != 0)
+		if (kube_draft_value(d->members[i]->service, KUBE_OPTION_EGRESS, 1) != 0)
 			count_pods(d, d->members[i], NULL, PODS_ALL, &census);
 	struct kube_candidates nodes = weigh_nodes(&census);
 	if (nodes.items == NULL)

@@ -6,7 +6,7 @@
 #include "manager/kubernetes/core/mapping/draft.h"
 
 #define LABELS_MAX 4 // the cluster's UID and three limits
-#define IDLE_TCP_S 86400 // kube-proxy's default for the node's own connection tracking
+#define KUBE_IDLE_TCP_S 86400 // kube-proxy's default for the node's own connection tracking
 
 // The oldest Service that sets the option decides.
 static uint64_t agree_on(const struct kube_draft *d, enum kube_option option, uint64_t in_force, uint64_t by_default)
@@ -96,7 +96,7 @@ int kube_options_add(const struct kube_draft *d)
 	vip->limits.bps = agree_on_limit(d, now, KUBE_OPTION_MAX_BPS, now->limits.bps);
 	vip->limits.syn_per_s = agree_on_limit(d, now, KUBE_OPTION_MAX_SYN, now->limits.syn_per_s);
 	vip->drain_s = (uint32_t)agree_on(d, KUBE_OPTION_DRAIN, now->drain_s, default_drain_s(d));
-	vip->idle_tcp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_TCP, now->idle_tcp_s, IDLE_TCP_S);
+	vip->idle_tcp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_TCP, now->idle_tcp_s, KUBE_IDLE_TCP_S);
 	vip->idle_udp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_UDP, now->idle_udp_s, 0);
 	vip->announce = (uint8_t)agree_on(d, KUBE_OPTION_ANNOUNCE, now->announce, ANNOUNCE_DEFAULT);
 	// Only operators set these.

@@ -55,9 +55,8 @@ static bool claim_for(struct kube_draft *d, struct kube_member *m)
 			d->claims[d->n_claims++] = (struct kube_claim){ m, p };
 	}
 	// With ipMode VIP, kube-proxy would make rules for the lost port too, and could give this Service the winner's traffic.
-	if (has_lost && has_node_ports(m->service))
-		m->outcome.is_proxy = true;
-	else if (has_lost)
+	m->outcome.is_proxy |= has_lost;
+	if (has_lost && !has_node_ports(m->service))
 		d->n_claims = n_before;
 	return d->n_claims > n_before;
 }

@@ -28,16 +28,16 @@ static void take(struct subset *s, const struct kube_candidate *node)
 
 static bool keep_present(struct subset *s)
 {
-	if (s->present == NULL || s->present->n_dips != s->size)
+	if (s->present == NULL || s->present->n_dips > s->size)
 		return false;
-	for (uint32_t i = 0; i < s->size; i++) {
+	for (uint32_t i = 0; i < s->present->n_dips; i++) {
 		const struct kube_candidate *node =
 			sorted_lookup(&s->present->dips[i].dip, s->from->items, s->from->n, sizeof *node, ip_addr_compare_items);
 		if (node == NULL)
 			return false;
 		take(s, node);
 	}
-	return true;
+	return s->chosen->n_dips == s->size || (s->n_ready > 0 && s->n_ready == s->from->n_ready);
 }
 
 static int compare_best_first(const void *a, const void *b)
@@ -54,15 +54,17 @@ static int take_best(struct subset *s, bool drops_unready)
 	struct ranked *all = memory_array(s->from->n, sizeof *all);
 	if (all == NULL)
 		return ERR_NO_MEMORY;
+	uint32_t n = 0;
 	for (uint32_t i = 0; i < s->from->n; i++) {
 		const struct kube_candidate *node = &s->from->items[i];
 		const bool is_present = s->present != NULL && endpoint_lookup_dip(s->present, &node->dip) != NULL;
 		const uint64_t tier = drops_unready ? 2u * node->is_ready + is_present : 2u * is_present + node->is_ready;
-		all[i] = (struct ranked){ tier << 62 | hash_bytes(&node->dip, sizeof node->dip, s->seed) >> 2, node };
+		if (is_present || node->is_ready || s->from->n_ready == 0)
+			all[n++] = (struct ranked){ tier << 62 | hash_bytes(&node->dip, sizeof node->dip, s->seed) >> 2, node };
 	}
-	qsort(all, s->from->n, sizeof *all, compare_best_first);
+	qsort(all, n, sizeof *all, compare_best_first);
 	s->chosen->n_dips = s->n_ready = 0;
-	for (uint32_t i = 0; i < s->size; i++)
+	for (uint32_t i = 0; i < s->size && i < n; i++)
 		take(s, all[i].node);
 	memory_free(all);
 	return 0;

@@ -4,6 +4,8 @@
 // Services evenly. Probes deal with a few dead nodes. Ready nodes replace the unready ones only when the subset has no ready node, or when most of
 // it is unready while most of the cluster is not. After an outage of all nodes, Services thus do not all move to the first ones that return.
 //
+// An unready node enters only if no node is ready. It may have no kube-proxy yet, and would get connections until its first probe.
+//
 // Cost: limit * log n if the present nodes will do, else n log n.
 #pragma once
 

@@ -141,7 +141,10 @@ START_TEST(random_changes_leave_a_subset_full_alive_and_sticky)
 		const uint64_t now = nodes_of(vip->endpoints);
 		const struct tally all = tally_of(UINT64_MAX);
 		ck_assert_uint_eq(nodes_of(&vip->endpoints[vip->n_endpoints - 1]), now);
-		ck_assert_uint_eq(vip->endpoints->n_dips, all.n_usable < SIZE ? all.n_usable : SIZE);
+		const uint32_t n_eligible =
+			all.n_ready == 0 ? all.n_usable : tally_of(before).n_usable + tally_of(~before).n_ready;
+		ck_assert_uint_eq(vip->endpoints->n_dips, n_eligible < SIZE ? n_eligible : SIZE);
+		ck_assert(all.n_ready == 0 || tally_of(now & ~before).n_ready == tally_of(now & ~before).n_usable);
 		ck_assert_uint_eq(tally_of(now).n_usable, vip->endpoints->n_dips);
 		ck_assert(all.n_ready == 0 || tally_of(now).n_ready > 0);
 		ck_assert_uint_eq(tally_of(before & ~now).n_ready, 0);

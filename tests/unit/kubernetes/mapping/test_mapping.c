@@ -187,7 +187,7 @@ START_TEST(the_older_service_wins_a_shared_address)
 	ck_assert_str_eq(scene_reasons(1), "SharingConflict SharingConflict SharingConflict");
 	ck_assert(scene.outcomes[1].is_proxy && !scene.outcomes[0].is_proxy);
 	scene_service(1, "", "'ports':[{'port':81},{'port':80}]");
-	ck_assert(scene_map()->n_endpoints == 1 && !scene.outcomes[1].has_family[KUBE_IPV4]);
+	ck_assert(scene_map()->n_endpoints == 1 && !scene.outcomes[1].has_family[KUBE_IPV4] && scene.outcomes[1].is_proxy);
 }
 END_TEST
 

@@ -92,5 +92,18 @@ START_TEST(drained_and_removed_dips_keep_clients_unless_they_have_failed)
 }
 END_TEST
 
-SUITE_MAIN("presence", absent_dips_do_not_count_in_any_list,
+START_TEST(a_dip_that_is_no_longer_probed_keeps_no_clients)
+{
+	run((const struct step[]){
+		{ BY_CLIENT "10.1.1.1:80 10.1.1.2:80 10.1.1.3:80", 3, "" },
+		{ "schema 10", 3, "123" },
+		{ "drain 10.1.1.2", 3, "123" },
+		{ BY_CLIENT "10.1.1.2:80 10.1.1.3:80", 2, "23" },
+		{ VIP "web tcp 80 affinity=1 10.1.1.3:80", 1, "23" },
+		{ NULL },
+	});
+}
+END_TEST
+
+SUITE_MAIN("presence", a_dip_that_is_no_longer_probed_keeps_no_clients, absent_dips_do_not_count_in_any_list,
            drained_and_removed_dips_keep_clients_unless_they_have_failed)
