@@ -89,7 +89,8 @@ class Controllers(JoiningTest):
     def test_the_printed_command_lets_a_controller_in_a_vm_reach_the_managers(self):
         words = self.add_cluster("--nodes", "vms")
         config = self.directory / "vm.json"
-        config.write_text(json.dumps({"join": str(self.mounted), "kubeconfig": self.cluster.write_kubeconfig("vm", token=self.cluster.controller_token)}), encoding="utf-8")
+        kubeconfig = self.cluster.write_kubeconfig("vm", token=self.cluster.controller_token)
+        config.write_text(json.dumps({"join": str(self.mounted), "kubeconfig": kubeconfig}), encoding="utf-8")
         controller = self.start_program("controller", "vm1-1", "ananta-kubernetes", "--config", config)
         self.wait_log(controller, "walls.open")
         self.lab.exec(NODE, *shlex.split(words.splitlines()[-1]))

@@ -125,7 +125,8 @@ static int check_rival(const struct join_facts *f, const struct join *j, const s
 	const struct object_key key = object_key_of_name(OBJECT_JOIN, host->name);
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, host->name);
 	const struct join *old = store_lookup(f->store, &key);
-	if (old == NULL || strcmp(old->tenant, j->tenant) != 0 || !tenant_rules_owns_host(f->store, j->tenant, host))
+	const bool is_of_other_token = old != NULL && strcmp(old->tenant, j->tenant) != 0; // a restored backup has no joins
+	if (is_of_other_token || !tenant_rules_owns_host(f->store, j->tenant, host))
 		return error_set(err, ERR_CONFLICT,
 		                 "%s belongs to a host that tenant \"%s\" has not added, or no longer owns; if that machine is "
 		                 "gone, an operator runs `anantactl host remove`",

@@ -89,14 +89,14 @@ static int use_token(const char *key, const char *name)
 	return inquire(pinned, r);
 }
 
-// With a certificate that lasts 100 hours.
-static int renew_after(uint64_t hours)
+// With a certificate that lasts 100 minutes.
+static int renew_after(uint64_t minutes)
 {
 	struct pki_pair pair;
 	struct credentials *credentials;
-	const uint64_t from_s = (uint64_t)time(NULL) - hours * 3600;
+	const uint64_t from_s = (uint64_t)time(NULL) - minutes * 60;
 	ALLOWED(pki_issue(test_authority(), &(struct identity){ IDENTITY_TENANT, "prod" },
-	                  &(struct pki_validity){ from_s, from_s + 360000 }, &pair, &err));
+	                  &(struct pki_validity){ from_s, from_s + 6000 }, &pair, &err));
 	ALLOWED(credentials_create(&(struct credentials_pem){ test_authority()->certificate, pair.certificate, pair.key },
 	                           &credentials, &err));
 	pki_pair_fini(&pair);
@@ -123,7 +123,7 @@ START_TEST(a_certificate_comes_by_the_token_and_is_renewed_when_due_and_granted)
 	ALLOWED(kube_managers_parse(kube_record_text(record, KUBE_RECORD_MANAGERS), &managers, &err));
 	ck_assert_uint_eq(managers.n, 3);
 
-	ALLOWED(renew_after(32));
+	ALLOWED(renew_after(25));
 	REFUSED(use_record("prod"), "has no certificate");
 	ALLOWED(renew_after(34));
 	ALLOWED(use_record("prod"));

@@ -3,7 +3,7 @@
 #include "common/tls/token_text.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
-#include "manager/core/state/rules.h"
+#include "manager/core/state/cluster_state_adopt.h"
 #include "tests/unit/manager/trust/grants.h"
 
 #define OPERATOR "operator/alice"
@@ -191,6 +191,22 @@ START_TEST(a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator)
 }
 END_TEST
 
+START_TEST(hosts_keep_their_tenant_in_a_restored_backup)
+{
+	struct state_snapshot backup;
+	begin();
+	ALLOWED(join(machine(OF_A, "a.n", 1, 0)));
+	ALLOWED(cluster_state_get_snapshot(&state, &backup));
+	ALLOWED(cluster_state_adopt(&state, &backup, now_ms, &err));
+	state_snapshot_fini(&backup);
+	ALLOWED(say("", "gone a.n"));
+	ALLOWED(create(OF_A, "a", AGENT, 1));
+	ALLOWED(create(OF_B, "b", AGENT, 1));
+	REFUSED(join(machine(OF_B, "b.n", 1, 0)), ERR_CONFLICT, "has not added");
+	ALLOWED(join(machine(OF_A, "a.n", 1, 0)));
+}
+END_TEST
+
 START_TEST(a_certificate_costs_a_use_and_tokens_fall_with_their_tenant)
 {
 	begin();
@@ -317,7 +333,7 @@ START_TEST(only_a_tenants_own_gone_hosts_are_replaced_in_any_order)
 END_TEST
 
 SUITE_MAIN("tenant_joins", a_tenants_token_needs_its_schema_one_role_and_enforced_ownership, long_names_stay_apart,
-           a_machine_takes_nothing_that_somebody_else_has, an_address_is_proven_or_granted,
-           a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator,
+           hosts_keep_their_tenant_in_a_restored_backup, a_machine_takes_nothing_that_somebody_else_has,
+           an_address_is_proven_or_granted, a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator,
            a_certificate_costs_a_use_and_tokens_fall_with_their_tenant, the_verb_limits_allows_limits_but_no_weight,
            only_a_tenants_own_gone_hosts_are_replaced_in_any_order)

@@ -308,10 +308,25 @@ START_TEST(reset_never_costs_the_majority_or_the_only_copy_of_the_data)
 }
 END_TEST
 
+START_TEST(a_tenants_token_puts_the_tenant_before_the_name)
+{
+	begin(SITE_JOIN);
+	request.roles = 1u << JOIN_AGENT;
+	request.name = "node1";
+	(void)text_copy(request.tenant, sizeof request.tenant, "prod");
+	ck_assert_uint_gt(run(SITE_STEPS_MAX), 0);
+	ck_assert_str_eq(facts.site.name, "prod.node1");
+	request.tenant[0] = '\0'; // a member does not ask the managers
+	ck_assert_uint_eq(run(SITE_STEPS_MAX), 0);
+	request.name = "node2";
+	must_refuse("is already prod.node1");
+}
+END_TEST
+
 SUITE_MAIN("site-plan", options_come_before_the_manager_the_pool_and_the_default_route,
            without_a_default_route_only_a_single_interface_is_taken,
            a_temporary_address_is_never_chosen_and_a_leased_one_is_warned_of, the_host_name_is_made_valid,
-           a_machine_that_is_unfit_gets_no_step, a_member_keeps_its_cluster_name_and_address,
-           wherever_a_run_is_killed_the_next_does_exactly_the_rest,
+           a_tenants_token_puts_the_tenant_before_the_name, a_machine_that_is_unfit_gets_no_step,
+           a_member_keeps_its_cluster_name_and_address, wherever_a_run_is_killed_the_next_does_exactly_the_rest,
            a_role_is_added_alone_and_never_over_one_made_by_hand,
            reset_never_costs_the_majority_or_the_only_copy_of_the_data)
