@@ -5,21 +5,9 @@
 // The join stays in the state until one of its roles is removed, so there are no more joins than nodes and managers.
 #pragma once
 
-#include "common/model/objects/store.h"
-#include "manager/core/index/addr_index.h"
-#include "manager/core/index/object_index.h"
+#include "manager/core/joining/join_facts.h"
 
 #define JOIN_MANAGERS_WANTED 3
-
-struct join_facts {
-	const struct store *store;
-	const struct object_index *muxes; // by address
-	const struct object_index *hosts;
-	uint64_t last_manager;
-	uint64_t now_ms;
-	const struct addr_index *holders; // VIPs by DIP
-	const struct addr_index *attached; // DIPs by host
-};
 
 static inline bool changes_are_join(const struct change_list *changes)
 {

@@ -4,7 +4,7 @@
 // nobody else has a claim to them. It replaces hosts that have its name or an address if they are the same tenant's, and gone.
 #pragma once
 
-#include "manager/core/joining/join_rules.h"
+#include "manager/core/joining/join_facts.h"
 
 #define TENANT_RULES_ALIVE_TEXT "whose agent still answers" // a machine waits while it gets this refusal
 

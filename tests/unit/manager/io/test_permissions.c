@@ -45,7 +45,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_RENEW_REQUEST, "XA" },
 		{ MESSAGE_SIGHTINGS_REQUEST, "OV" },
 		{ MESSAGE_SHARES_REQUEST, "MOVPT" },
-		{ MESSAGE_JOIN_REQUEST, "" },
+		{ MESSAGE_JOIN_REQUEST, "T" },
 		{ MESSAGE_FINDINGS_REQUEST, "MOVPT" },
 		{ MESSAGE_AUDIT_REQUEST, "OV" },
 	};
