@@ -51,7 +51,7 @@ class Rollout(Survival):
         self.addCleanup(self.lab.exec, "router1", "ip", "route", "delete", ECMP, check=False)
         self.ways["ECMP to the nodes"] = ECMP
 
-    def steps(self, controller, old, third_name):
+    def steps(self, controller, old, third_name, policy):
         """Yields when a step has taken effect."""
         vip, first, second = self.ways["Ananta"], old[0].node, old[1].node
         third = self.add_node(third_name)
@@ -66,7 +66,9 @@ class Rollout(Survival):
         self.add_pod("new2", second)
         old[1].terminate()
         controller.start()
-        self.api.patch("nodes", first.name, {"metadata": {"labels": {EXCLUDED: ""}}, "spec": {"unschedulable": True}})
+        self.api.patch("nodes", first.name, {"spec": {"unschedulable": True}})
+        if policy == "Cluster":  # a node without pods would stay in use
+            self.api.patch("nodes", first.name, {"metadata": {"labels": {EXCLUDED: ""}}})
         old[0].terminate()
         self.route_ecmp(third, second)
         self.wait_for_weights(vip, [second, third])
@@ -89,7 +91,7 @@ class Rollout(Survival):
         new = {way: Arrivals(self.network("client1"), address) for way, address in self.ways.items()}
         with contextlib.ExitStack() as running:
             load = [running.enter_context(Repeating(*what)) for way in self.ways for what in ((held[way].talk, 0.3), (new[way].add, 0.02))]
-            for _ in self.steps(controller, old, names[2]):
+            for _ in self.steps(controller, old, names[2], policy):
                 for part in load:
                     part.wait_for_call()
         for way in self.ways:
@@ -136,12 +138,15 @@ class Restarts(Survival):
                 one.receive(sent[one])
         self.assertEqual([one.broken for one in held], [{}] * len(vips))
 
-    @long_tier
-    def test_a_udp_client_that_keeps_its_port_follows_the_pod_to_another_node(self):
+
+@long_tier
+class UdpClients(Survival):
+    def follow(self, **fields):
+        """A client keeps its port while its pod is replaced on another node."""
         self.start_controller()
         first, second = self.add_nodes("server1", "server2")
         old = self.add_pod("old", first)
-        self.add_service("web", externalTrafficPolicy="Local", ports=[{"protocol": "UDP", "port": 80, "targetPort": POD_PORT}])
+        self.add_service("web", ports=[{"protocol": "UDP", "port": 80, "targetPort": POD_PORT}], **fields)
         vip, = self.addresses("web")
         self.wait_answers(vip, {"old"}, udp=True)
         client = self.enterContext(connect(self.network("client1"), vip, udp=True)[0])
@@ -159,6 +164,15 @@ class Restarts(Survival):
 
         eventually(is_answered, "the new pod answers")
         print(f"the new pod answered after {time.monotonic() - began:.1f} s")
+
+    def test_a_udp_client_reaches_the_new_pod_with_the_policy_cluster(self):
+        self.follow()
+
+    def test_a_udp_client_reaches_the_new_pod_with_the_policy_local(self):
+        self.follow(externalTrafficPolicy="Local")
+
+    def test_a_udp_client_reaches_the_new_pod_with_a_short_drain(self):
+        self.follow(externalTrafficPolicy="Local", annotations={"ananta.io/drain": "3s"})
 
 
 class Churn(Survival):

@@ -1,6 +1,7 @@
 """Traffic reaches the pods through Ananta and the real kube-proxy, on both kinds of node. All links have an MTU of 1500, and rp_filter is strict."""
 
 import collections
+import contextlib
 import itertools
 import json
 import time
@@ -123,34 +124,36 @@ class Paths(KubernetesTest):
 class FirstAnswer(KubernetesTest):
     """kube-proxy learns of a Service and of its pods in two steps, and waits its minSyncPeriod between them."""
 
-    def measure(self, name, **fields):
-        def seconds_until_answer(address):
-            deadline = began + traffic.PATIENCE_S
-            while True:  # eventually() polls too rarely for a measurement
-                try:
-                    self.ask(address, timeout_s=0.05)
-                    return time.monotonic() - began
-                except AssertionError:
-                    if time.monotonic() > deadline:
-                        raise
-                    time.sleep(0.01)
-
+    def apply(self, name, **fields):
+        """Returns the time at which kubectl began."""
+        eventually(lambda: all(time.time() > max(node.last_syncs()) + 1.2 * self.min_sync_s for node in self.nodes), "kube-proxy is idle")
         began = time.monotonic()
         self.cluster.kubectl("apply", "-f", "-", stdin=json.dumps(self.service_manifest(name, **fields)))
-        applied = time.monotonic() - began
-        vip, = self.addresses(name)
-        published = time.monotonic() - began
-        print(f"{name}: kubectl ends after {applied:.2f} s, the status comes after {published:.2f} s, the answer after {seconds_until_answer(vip):.2f} s")
+        print(f"{name}: kubectl ends after {time.monotonic() - began:.2f} s", end=", ")
+        return began
+
+    def print_first_answer(self, began, address, port):
+        while time.monotonic() < began + traffic.PATIENCE_S:  # eventually() polls too rarely for a measurement
+            with contextlib.suppress(AssertionError):
+                self.ask(address, port, timeout_s=0.05)
+                print(f"a pod answers after {time.monotonic() - began:.2f} s")
+                return
+            time.sleep(0.01)
+        self.fail(f"{address} does not answer")
 
     def measure_all(self, min_sync_s):
         self.min_sync_s = min_sync_s
         self.start_controller()
-        nodes = self.add_nodes("server1", "vm1-1")
-        for node in nodes:
+        self.nodes = self.add_nodes("server1", "vm1-1")
+        for node in self.nodes:
             self.add_pod(node.name, node)
         for name, fields in {"cluster": {}, "local": {"externalTrafficPolicy": "Local"}, "as-is": DELIVERIES["as-is"]}.items():
-            eventually(lambda: all(time.time() > max(node.last_syncs()) + 1.2 * min_sync_s for node in nodes), "kube-proxy is idle")
-            self.measure(name, **fields)
+            began = self.apply(name, **fields)
+            vip, = self.addresses(name)
+            print(f"the status comes after {time.monotonic() - began:.2f} s", end=", ")
+            self.print_first_answer(began, vip, 80)
+        began = self.apply("node-port-without-ananta", type="NodePort", loadBalancerClass=None)
+        self.print_first_answer(began, self.nodes[0].address, self.api.get("services", "node-port-without-ananta")["spec"]["ports"][0]["nodePort"])
 
     def test_a_service_answers_after_kubectl_apply_with_a_min_sync_period_of_100_ms(self):
         self.measure_all(0.1)

@@ -99,10 +99,10 @@ class Tests:
         for path in glob.glob(f"{root}/tests/**/CMakeLists.txt", recursive=True):
             with open(path, encoding="utf-8") as file:
                 self.programs |= {f"test-{name}" for name in re.findall(r"(?:ananta|program)_test\(([\w-]+)", file.read())}
-        for path in glob.glob(f"{root}/tests/lab/test_*.py"):
-            module = os.path.basename(path).removesuffix(".py")
+        for path in glob.glob(f"{root}/tests/lab/test_*.py") + glob.glob(f"{root}/tests/kubernetes/test_*.py"):
+            suite, module = path.removesuffix(".py").split("/")[-2:]
             with open(path, encoding="utf-8") as file:
-                self.labs += [f"lab {module}: " + name.replace("_", " ") for name in re.findall(r"def test_(\w+)\(", file.read())]
+                self.labs += [f"{suite} {module}: " + name.replace("_", " ") for name in re.findall(r"def test_(\w+)\(", file.read())]
 
     def check(self, defect):
         for program in defect.programs:

@@ -6,7 +6,7 @@ import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-from suites.lab import LabSuite  # noqa: E402  (found only now)
+from suites.lab import KUBERNETES_TESTS, LAB_TESTS, LabSuite  # noqa: E402  (found only now)
 from suites.processes import RUNNING  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.tiers import LABS  # noqa: E402
@@ -22,9 +22,10 @@ def main():
     report = Report(pattern, is_strict=True)
     os.environ.setdefault("ANANTA_TEST_SEED", "1")
     labs = LabSuite(report, directory)
+    folder = KUBERNETES_TESTS if pattern.startswith("kubernetes ") else LAB_TESTS
     try:
         for test_class, profile in (LABS["lab-steady"], LABS["lab-sharp"]):
-            for job in labs.alone(labs.choose(test_class, profile), profile):
+            for job in labs.alone(labs.choose(test_class, profile, folder), profile):
                 job.run()
     except KeyboardInterrupt:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)

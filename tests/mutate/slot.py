@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 
-PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl")  # what the lab runs
+PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-kubernetes")  # what the lab runs
 LAB_TIMEOUT_S = 900
 ONE_LAB = threading.Lock()  # its tests measure times
 # A unit program has its own network, processes, /tmp and /run: the same one runs in other copies at the same time, and nothing outlives it.
@@ -103,7 +103,7 @@ class Slot:
         """Changes when the test, or a program that it may run, does."""
         digest = hashlib.sha1(test.encode())
         names = sorted(name for name in os.listdir(f"{self.directory}/bin") if name == test or not name.startswith("test-"))
-        folders = [] if test.startswith("test-") else [f"{self.tree}/tests/lab", f"{self.tree}/deploy/lab"]
+        folders = [] if test.startswith("test-") else [f"{self.tree}/tests/lab", f"{self.tree}/tests/kubernetes", f"{self.tree}/deploy/lab"]
         paths = [f"{self.directory}/bin/{name}" for name in names]
         for folder in folders:
             paths += sorted(os.path.join(at, name) for at, _, names in os.walk(folder) for name in names)
