@@ -52,7 +52,7 @@ static void enter(struct reader *r, const char *kind, const char *name)
 {
 	char key[16];
 	char problem[256];
-	uint32_t n_found = 0;
+	uint32_t n_named = 0;
 	(void)text_format(key, sizeof key, "%ss", kind);
 	const json_t *list = json_object_get(r->root, key);
 	r->entry = NULL;
@@ -61,12 +61,12 @@ static void enter(struct reader *r, const char *kind, const char *name)
 		const char *other = json_string_value(json_object_get(json_array_get(list, i), "name"));
 		if (other != NULL && strcmp(other, name) == 0) {
 			r->entry = json_object_get(json_array_get(list, i), kind);
-			n_found++;
+			n_named++;
 		}
 	}
-	(void)text_format(problem, sizeof problem, "%s %s is named \"%s\"", n_found == 0 ? "no" : "more than one", kind,
+	(void)text_format(problem, sizeof problem, "%s %s is named \"%s\"", n_named == 0 ? "no" : "more than one", kind,
 	                  name);
-	if (n_found != 1)
+	if (n_named != 1)
 		fail(r, key, problem);
 	(void)text_format(r->place, sizeof r->place, "%s \"%.128s\": ", kind, name);
 }

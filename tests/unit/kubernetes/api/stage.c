@@ -124,10 +124,11 @@ struct visitor *stage_expect(const char *part)
 
 void stage_write(struct visitor *v, const char *text)
 {
-	uv_buf_t buf = uv_buf_init(strdup(text), strlen(text));
+	const uv_buf_t buf = { .base = strdup(text), .len = strlen(text) };
 	replace(buf.base, '\'', '"');
-	ck_assert_int_eq(uv_try_write((uv_stream_t *)&v->tcp, &buf, 1), buf.len);
+	const int n = uv_try_write((uv_stream_t *)&v->tcp, &buf, 1);
 	free(buf.base);
+	ck_assert_int_eq(n, buf.len);
 }
 
 void stage_hang_up(struct visitor *v)

@@ -28,7 +28,7 @@ static int parse(const char *cluster, const char *user, const char *context)
 START_TEST(a_context_selects_its_cluster_and_user)
 {
 	const char *cluster = "server: '[2001:db8::1]:6443/k8s/', tls-server-name: api, proxy-url: 'socks5://p:1080', "
-	                      "certificate-authority: pki/ca";
+						  "certificate-authority: pki/ca";
 	const char *user =
 		"token: old, tokenFile: /run/token, client-certificate: c, client-key: k, exec: null, client-key-data: " PEM;
 	ck_assert_msg(parse(cluster, user, NULL) == 0, "%s", err.text);
