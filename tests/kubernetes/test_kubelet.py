@@ -10,7 +10,7 @@ import time
 from classes import long_tier
 from harness import REPOSITORY, eventually, lifecycle
 from kubernetes import traffic
-from kubernetes.case import KubernetesTest
+from kubernetes.case import WALLS, KubernetesTest
 from kubernetes.cluster import NODE, SYSTEM
 from kubernetes.kubelet import PAUSE, Kubelet, missing_programs
 from kubernetes.nodes import POD_PORT
@@ -22,7 +22,8 @@ CLUSTER = "edge"  # the harness has taken the guide's name
 N_CONNECTIONS = 100
 WEB = {"metadata": {"name": "web"}, "spec": {"replicas": 2, "selector": {"matchLabels": {"app": "web"}}, "template": {
     "metadata": {"labels": {"app": "web"}},
-    "spec": {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
+    "spec": {"dnsPolicy": "Default",
+             "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
                  {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}}]}},
              "volumes": [{"name": "usr", "hostPath": {"path": "/usr"}}],
              "containers": [{"name": "web", "image": PAUSE, "stdin": True, "volumeMounts": [{"name": "usr", "mountPath": "/usr", "readOnly": True}],
@@ -50,7 +51,7 @@ class Kubelets(KubernetesTest):
 
     def setUp(self):
         if missing_programs():
-            self.skipTest(f"the machine lacks {', '.join(missing_programs())}: run deploy/install-deps --guests")
+            self.skipTest(f"the machine lacks {', '.join(missing_programs())}: run deploy/install-deps --kubelet")
         super().setUp()
         self.scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/tmp")))
         self.kubeconfig = shutil.copy(self.cluster.kubeconfig, self.scratch)
@@ -136,6 +137,8 @@ class Kubelets(KubernetesTest):
             return True
 
         pauses, old = [], {pod["metadata"]["uid"] for pod in self.api.list("pods", namespace=SYSTEM)}
+        # The managers take each node out during its pause. The guide advises the longer host_dead_s.
+        self.lab.apply_settings(walls=WALLS, health={"host_gone_ms": 1000, "host_dead_s": 120})
         self.shell(f"kubectl -n {SYSTEM} rollout restart daemonset,deployment")
         eventually(lambda: talk() and is_done(), "all pods are new and ready", deadline_s=300)
         talk()
@@ -164,9 +167,12 @@ class Kubelets(KubernetesTest):
         sockets = [self.enterContext(one) for one, _ in connections]
         self.assertEqual({(answer.pod, answer.client) for _, answer in connections}, {("client1", address), *((name, self.client) for name in PLUGINS)})
         self.assert_no_container_failed()
+        identity = self.api.get("secrets", "ananta-identity", namespace=SYSTEM)["data"]
+        self.shell("kubectl apply -k deploy/kubernetes")
         pause_s = self.roll_out(sockets)
         print(f"a rollout of all of Ananta's pods: 0 of {len(sockets)} connections broke; the longest pause was {pause_s:.1f} s")
         self.assertEqual(self.addresses("web"), [address])
+        self.assertEqual(self.api.get("secrets", "ananta-identity", namespace=SYSTEM)["data"], identity)
         self.wait_answers(address, PLUGINS)
         self.assert_no_container_failed()
         self.uninstall()

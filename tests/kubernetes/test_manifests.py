@@ -2,7 +2,7 @@
 
 import json
 
-from harness import REPOSITORY
+from harness import REPOSITORY, eventually
 from kubernetes.case import KubernetesTest
 from kubernetes.client import ApiError, Client
 from kubernetes.cluster import NODE, SYSTEM
@@ -73,3 +73,12 @@ class Manifests(KubernetesTest):
                    "--kubeconfig", self.cluster.kubeconfig, check=False)
         self.assertEqual((done.returncode, done.stdout, done.stderr.splitlines()[1:]), (1, "", [f"  {self.namespace}/web"]))
         self.assertEqual(self.api.get("namespaces", SYSTEM)["status"]["phase"], "Active")
+
+    def test_a_service_of_another_load_balancer_keeps_its_address_as_the_guide_says(self):
+        address = "203.0.113.77"
+        self.add_pod("a", self.add_node("server1", proxy=None), runs=False)
+        self.add_service("web", {"ananta.io/addresses": address}, loadBalancerClass=None)
+        self.api.patch("services", "web/status", {"status": {"loadBalancer": {"ingress": [{"ip": address}]}}})
+        self.start_controller(default_class=True)
+        eventually(lambda: self.condition("web")["status"] == "True", "the Service is ready")
+        self.assertEqual((self.addresses("web"), [row["vip"] for row in self.vips()]), ([address], [address]))

@@ -95,7 +95,8 @@ class Package(KubernetesTest):
         machine.boot(directory, f"{self.lab.prefix}-{NODE}")
         shutil.copy(package_of(BUILD, "ananta-kubernetes"), machine.path("/tmp/package.deb"))
         machine.run("dpkg", "--install", "/tmp/package.deb")
-        self.assertEqual([machine.systemctl(verb, "ananta-kubernetes", check=False).stdout for verb in ("is-active", "is-enabled")], ["inactive\n", "disabled\n"])
+        states = [machine.systemctl(verb, "ananta-kubernetes", check=False).stdout for verb in ("is-active", "is-enabled")]
+        self.assertEqual(states, ["inactive\n", "disabled\n"])
         self.assertIn("--context", machine.run("/usr/share/ananta/kubernetes/uninstall", "--help").stdout)
 
         self.configure(machine)
