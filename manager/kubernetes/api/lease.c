@@ -214,6 +214,12 @@ void kube_lease_destroy(struct kube_lease *lease)
 	uv_close((uv_handle_t *)&lease->timer, on_closed);
 }
 
+void kube_lease_yield(struct kube_lease *lease)
+{
+	kube_election_yield(&lease->election, read_clock());
+	schedule(lease);
+}
+
 void kube_lease_release(struct kube_lease *lease, void (*on_released)(void *user))
 {
 	if (lease->election.is_resigning)

@@ -34,6 +34,9 @@ void kube_lease_destroy(struct kube_lease *lease);
 // Reads the clock. Ask before each write: a process that was stopped may have lost the lease before `on_change` can say so.
 bool kube_lease_is_leader(const struct kube_lease *lease);
 
+// Stops leading at once, and `on_change` follows from the loop. This process leads again if no other takes the Lease within three retry periods.
+void kube_lease_yield(struct kube_lease *lease);
+
 // Stops leading at once, without `on_change`, and frees the Lease for the others. The loop calls `on_released` with the configuration's
 // `user` within 2 s, also if this process did not lead or the server does not answer. That callback may destroy the lease and the client.
 void kube_lease_release(struct kube_lease *lease, void (*on_released)(void *user));

@@ -1,5 +1,6 @@
 #include "manager/kubernetes/api/transfer.h"
 
+#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,8 @@
 
 #include <curl/curl.h>
 
-#include "manager/kubernetes/api/client.h"
+#include "manager/kubernetes/api/access.h"
+#include "manager/kubernetes/api/request.h"
 #include "manager/kubernetes/core/watch/splitter.h"
 
 struct kube_transfer { // starts zeroed, and must not move

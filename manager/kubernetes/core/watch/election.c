@@ -32,7 +32,7 @@ enum kube_move kube_election_move(struct kube_election *e, struct mono_time now)
 	if (!e->is_record_fresh || mono_is_before(now, e->free_at))
 		e->move = KUBE_MOVE_READ;
 	else
-		e->move = e->is_resigning ? KUBE_MOVE_RELEASE : KUBE_MOVE_CLAIM;
+		e->move = e->is_resigning || mono_is_before(now, e->yields_until) ? KUBE_MOVE_RELEASE : KUBE_MOVE_CLAIM;
 	e->may_hold |= e->move == KUBE_MOVE_CLAIM;
 	e->moved_at = now;
 	return e->move;
@@ -57,8 +57,10 @@ void kube_election_on_record(struct kube_election *e, const struct kube_lease_re
 	e->may_hold = record->holder == KUBE_HOLDER_SELF;
 	if (!e->may_hold)
 		e->leads_until = now;
-	else if (e->move == KUBE_MOVE_CLAIM)
+	else if (e->move == KUBE_MOVE_CLAIM && !mono_is_before(e->moved_at, e->yields_until))
 		e->leads_until = after_ms(e->moved_at, e->renew_deadline_ms);
+	if (!e->may_hold && mono_is_before(e->free_at, e->yields_until))
+		e->free_at = e->yields_until;
 
 	const struct mono_time next_read = after_ms(now, e->retry_ms / 2);
 	if (e->is_resigning)
@@ -78,6 +80,14 @@ void kube_election_on_failure(struct kube_election *e, uint32_t retry_after_ms, 
 	const uint32_t wait_ms = retry_after_ms < least_ms ? least_ms : retry_after_ms < most_ms ? retry_after_ms : most_ms;
 	e->is_record_fresh = false;
 	e->due = after_ms(now, e->is_resigning ? RESIGNING_RETRY_MS : wait_ms + dice % (least_ms + 1));
+}
+
+void kube_election_yield(struct kube_election *e, struct mono_time now)
+{
+	if (!kube_election_is_leader(e, now))
+		return;
+	e->yields_until = after_ms(now, 3ULL * e->retry_ms);
+	e->leads_until = e->due = now;
 }
 
 void kube_election_resign(struct kube_election *e, struct mono_time now)

@@ -31,6 +31,7 @@ struct kube_election {
 	struct kube_lease_record record;
 	struct mono_time free_at; // from then on, this process may replace the record
 	struct mono_time leads_until;
+	struct mono_time yields_until;
 	struct mono_time due; // of the next move
 	struct mono_time moved_at;
 	enum kube_move move;
@@ -47,6 +48,9 @@ NODISCARD int kube_election_init(struct kube_election *e, uint32_t duration_ms, 
 enum kube_move kube_election_move(struct kube_election *e, struct mono_time now);
 void kube_election_on_record(struct kube_election *e, const struct kube_lease_record *record, struct mono_time now);
 void kube_election_on_failure(struct kube_election *e, uint32_t retry_after_ms, struct mono_time now, uint64_t dice);
+
+// Frees the Lease, and leaves it to the others for three retry periods.
+void kube_election_yield(struct kube_election *e, struct mono_time now);
 
 // Afterwards, make moves only while `may_hold` is true.
 void kube_election_resign(struct kube_election *e, struct mono_time now);

@@ -270,7 +270,25 @@ START_TEST(a_release_gives_up_after_two_seconds)
 }
 END_TEST
 
-SUITE_MAIN("kubernetes-client", each_answer_becomes_a_code_and_a_sentence, a_timeout_discards_the_idle_connections_too,
+START_TEST(a_leader_that_yields_leads_again_if_nobody_takes_over)
+{
+	struct kube_lease *lease = lead();
+	struct visitor *v = stage_expect("PUT ");
+	const uint64_t start_ms = stage_now_ms();
+	kube_lease_yield(lease);
+	answer_lease(v, 2, kube_lease_identity(lease));
+	ck_assert(!kube_lease_is_leader(lease));
+	answer_lease(stage_expect("'holderIdentity':''"), 3, "");
+	while ((v = stage_expect("/lock "))->request[0] == 'G')
+		answer_lease(v, 3, "");
+	ck_assert_uint_eq((stage_now_ms() - start_ms) / 100, 60);
+	answer_lease(v, 4, kube_lease_identity(lease));
+	end(lease, "+-+");
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-client", a_leader_that_yields_leads_again_if_nobody_takes_over,
+           each_answer_becomes_a_code_and_a_sentence, a_timeout_discards_the_idle_connections_too,
            the_token_is_read_again_each_minute_and_after_401, renewals_pass_a_full_and_throttled_queue,
            a_leader_survives_one_dead_connection_but_not_a_dead_server,
            a_process_that_was_stopped_does_not_lead_by_an_old_answer,

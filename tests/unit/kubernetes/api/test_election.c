@@ -58,6 +58,8 @@ static void step(int i)
 	struct process *p = &world.processes[i];
 	if (has_mishap(1000))
 		kube_election_resign(&p->e, clock_of(i));
+	if (has_mishap(300))
+		kube_election_yield(&p->e, clock_of(i));
 	if (has_mishap(1000) || (p->e.is_resigning && !p->e.may_hold))
 		start(i);
 	if (p->state == SENT) {
