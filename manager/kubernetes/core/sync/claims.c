@@ -88,3 +88,19 @@ struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct 
 	}
 	return c;
 }
+
+bool sync_may_reclaim(const struct kube_sync *s, const struct sync_group *g, enum kube_family f)
+{
+	const struct vip_config *vip = g->slots[f].vip;
+	return vip == NULL || (!sync_is_published(g, f) && !sync_claimants_of(s, g, &vip->vip).has_guest);
+}
+
+bool sync_is_contested(const struct kube_sync *s, const struct sync_group *g, enum kube_family f)
+{
+	struct object_walk walk = object_index_at(&s->claims, &g->slots[f].vip->vip);
+	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;)
+		if (e->group != g &&
+		    (!sync_is_guest(s, g, e, f) || (!sync_is_published(g, f) && sync_may_reclaim(s, e->group, f))))
+			return true;
+	return false;
+}

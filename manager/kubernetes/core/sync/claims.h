@@ -36,3 +36,9 @@ struct sync_claimants {
 
 struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct sync_group *g,
                                         const struct ip_addr *addr);
+
+// May the group give up its VIP, if it has one, for an address that a member claims? Not while members or guests use that VIP.
+bool sync_may_reclaim(const struct kube_sync *s, const struct sync_group *g, enum kube_family f);
+
+// Must the address of the group's VIP stay out of further statuses, because a rival has it or a guest may take it along?
+bool sync_is_contested(const struct kube_sync *s, const struct sync_group *g, enum kube_family f);

@@ -26,6 +26,14 @@ struct sync_group *sync_group_insert(struct kube_sync *s, const char *name)
 	return g;
 }
 
+bool sync_group_is_wanted(const struct sync_group *g)
+{
+	for (struct sync_link *l = g->members.first; l != NULL; l = l->next)
+		if (sync_member(l)->is_wanted)
+			return true;
+	return false;
+}
+
 void sync_slot_forget_refusal(struct sync_slot *slot, enum sync_attempt attempt)
 {
 	if (slot->refusals[attempt] != NULL)

@@ -74,6 +74,13 @@ static void wake_entry(struct kube_sync *s, const struct sync_entry *e)
 
 // ---- Services ----
 
+static bool has_our_class(const struct kube_sync *s, const struct kube_service *service)
+{
+	struct kube_service alive = *service;
+	alive.is_deleting = false;
+	return kube_service_is_wanted(&alive, s->config.class, s->config.is_default_class);
+}
+
 static struct sync_group *choose_group(struct kube_sync *s, const struct sync_entry *e)
 {
 	char name[VIP_NAME_BYTES];
@@ -90,11 +97,11 @@ static struct sync_group *choose_group(struct kube_sync *s, const struct sync_en
 			return holder;
 	}
 	kube_vip_name(s->config.mapping->cluster, service, name);
-	if (e->is_wanted || !service->is_load_balancer || service->is_deleting)
+	if (!service->is_load_balancer || has_our_class(s, service))
 		return sync_group_insert(s, name);
 	// A controller of another class uses the same finalizer. Only a VIP without other Services shows that this one is ours.
 	struct sync_group *g = sync_group_lookup(s, name);
-	return g != NULL && g->members.n == 0 && sync_group_has_vip(g) ? g : NULL;
+	return g != NULL && !sync_group_is_wanted(g) && sync_group_has_vip(g) ? g : NULL;
 }
 
 static void join(struct kube_sync *s, struct sync_entry *e, struct sync_group *g)
@@ -105,9 +112,10 @@ static void join(struct kube_sync *s, struct sync_entry *e, struct sync_group *g
 	sync_queue_remove(&e->unwritten);
 	sync_timer_stop(&s->pauses, &e->pause);
 	e->n_writes = 0;
-	// A standby never reconciles, and would collect the names of all Services that ever existed.
+	// A controller without the managers' list never reconciles, and would collect the names of all Services that ever existed.
 	const struct sync_group *old = e->group;
-	if (!s->is_leader && old != NULL && old->members.n == 0 && !sync_group_has_vip(old) && s->stages[STAGE_SENT].n == 0)
+	if (!s->sources[KUBE_SOURCE_MANAGERS].is_complete && old != NULL && old->members.n == 0 &&
+	    !sync_group_has_vip(old) && s->stages[STAGE_SENT].n == 0)
 		sync_group_remove(s, e->group);
 	e->group = g;
 	if (g == NULL)

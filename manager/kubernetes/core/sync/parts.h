@@ -148,6 +148,7 @@ struct kube_sync {
 	struct sync_queue unchecked;
 	struct kube_check check; // under way if it has VIPs
 
+	struct kube_problems outage; // at most one
 	struct sync_queue unwritten;
 	struct sync_queue writes;
 	struct sync_timers pauses;
@@ -201,6 +202,7 @@ void sync_entry_drop_if_unused(struct kube_sync *s, struct sync_entry *e);
 
 struct sync_group *sync_group_lookup(const struct kube_sync *s, const char *name);
 struct sync_group *sync_group_insert(struct kube_sync *s, const char *name); // or finds it
+bool sync_group_is_wanted(const struct sync_group *g); // by any member
 void sync_group_remove(struct kube_sync *s, struct sync_group *g);
 void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent); // NULL is fine
 void sync_group_doubt(struct kube_sync *s, struct sync_group *g); // likewise

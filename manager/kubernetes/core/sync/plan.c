@@ -126,7 +126,7 @@ static const struct pool *find_pool(const struct kube_sync *s, const struct ip_a
 // document that the managers have just accepted, before the status changes.
 static void plan_keep(const struct planner *p, const struct vip_config *wanted)
 {
-	const struct ip_addr *addr = sync_is_published(p->group, p->family) ? NULL : find_claim(p);
+	const struct ip_addr *addr = find_claim(p);
 	if (addr == NULL)
 		return;
 	struct sync_group *donor = sync_holder(p->sync, addr);
@@ -193,8 +193,7 @@ static void plan_family(const struct planner *p, const struct kube_mapped *m)
 	const struct vip_config *present = p->slot->vip;
 	const struct sync_claimants claimants =
 		present != NULL ? sync_claimants_of(p->sync, p->group, &present->vip) : (struct sync_claimants){ 0 };
-	// Keeping would delete the present VIP, which its guests still need.
-	if (m->vip != NULL && !claimants.has_guest)
+	if (m->vip != NULL && sync_may_reclaim(p->sync, p->group, p->family))
 		plan_keep(p, m->vip);
 	if (present == NULL) {
 		if (m->vip != NULL)

@@ -165,6 +165,14 @@ static void on_found(struct kube_sync *s, struct change_list *found)
 	}
 }
 
+// A deletion may have made room in a quota or a pool.
+static void hasten_retry(struct kube_sync *s)
+{
+	struct sync_timer *t = sync_timers_take(&s->retries, mono_from_us(UINT64_MAX - 1));
+	if (t != NULL)
+		sync_group_retry(s, SYNC_OWNER(t, struct sync_group, retry));
+}
+
 static void on_applied(struct kube_sync *s)
 {
 	for (struct sync_item *item = s->sent.items; item < s->sent.items + s->sent.n_items; item++) {
@@ -174,6 +182,7 @@ static void on_applied(struct kube_sync *s)
 		g->is_fresh = false;
 		if (item->attempt == ATTEMPT_DELETE) {
 			s->counters.vips_deleted++;
+			hasten_retry(s);
 			sync_group_set_vip(s, g, f, NULL);
 			continue;
 		}

@@ -139,8 +139,7 @@ static enum verdict judge_vip(struct kube_sync *s, const struct sync_entry *e, e
 	const struct ip_addr *addr = &slot->vip->vip;
 	const char *reason = e->service->condition.reason;
 	if (!sync_service_claims(e->service, addr)) {
-		const struct sync_claimants claimants = sync_claimants_of(s, e->group, addr);
-		if (claimants.has_rival || (claimants.has_guest && !sync_is_published(e->group, f))) {
+		if (sync_is_contested(s, e->group, f)) {
 			add_in_use(problems, addr);
 			return VERDICT_WITHHELD;
 		}
@@ -220,10 +219,8 @@ static bool make_wanted(struct kube_sync *s, const struct sync_entry *e, const s
 // Does the VIP only wait for an unrelated claimant?
 static bool is_abandoned(const struct kube_sync *s, const struct sync_group *g, enum kube_family f)
 {
-	for (struct sync_link *l = g->members.first; l != NULL; l = l->next)
-		if (sync_member(l)->is_wanted)
-			return false;
-	return !sync_is_foreign(s, g, f) && !sync_claimants_of(s, g, &g->slots[f].vip->vip).has_guest;
+	return !sync_group_is_wanted(g) && !sync_is_foreign(s, g, f) &&
+	       !sync_claimants_of(s, g, &g->slots[f].vip->vip).has_guest;
 }
 
 static bool make_released(const struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)

@@ -61,6 +61,7 @@ void kube_sync_list_end(struct kube_sync *s, enum kube_source source, struct mon
 		return;
 	if (source == KUBE_SOURCE_MANAGERS) {
 		sync_groups_sweep(s);
+		s->outage.n = 0;
 		s->n_unanswered = 0;
 		s->list_due = mono_add_us(now, s->config.relist_us);
 		if (mono_is_before(now, s->late_until) && mono_is_before(s->late_until, s->list_due))
@@ -133,8 +134,10 @@ void kube_sync_on_managers_lost(struct kube_sync *s)
 
 void kube_sync_on_leadership(struct kube_sync *s, bool is_leader)
 {
-	if (s->is_leader != is_leader)
-		kube_sync_on_managers_lost(s);
+	if (s->is_leader == is_leader)
+		return;
+	kube_sync_on_managers_lost(s);
+	s->outage.n = 0;
 	s->is_leader = is_leader;
 }
 

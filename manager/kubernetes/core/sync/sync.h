@@ -5,7 +5,8 @@
 //   outcomes, leadership -----'                    '--> writes to Services, any number at a time
 //
 // A group is a VIP name with its Services and its VIP of each family. An action is computed when it is taken, so none waits and grows stale.
-// There are no actions unless this controller leads and all lists are complete. All state comes from the lists: a restart loses only the backoff.
+// Except for the news of an outage, there are no actions unless this controller leads and all lists are complete.
+// All state comes from the lists: a restart loses only the backoff.
 //
 // Cost: a Service or slice costs its group and O(log n). A Node or DIP that really changes costs all groups, in steps.
 // Threads: one owner. After ERR_NO_MEMORY the view is incomplete, so no further action comes and the program must end.
@@ -61,6 +62,10 @@ void kube_sync_on_pools(struct kube_sync *s, struct change_list *pools);
 // Both void the managers' list, including one under way. Actions under way still need their outcomes.
 void kube_sync_on_leadership(struct kube_sync *s, bool is_leader);
 void kube_sync_on_managers_lost(struct kube_sync *s);
+
+// The managers cannot be used; `reason` is a constant. This voids their list, and tells the Services that have no address; all others stay as
+// they are. Repeat it about once a second for new Services: it costs O(Services). The end of the managers' next list ends the outage.
+void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *text);
 
 // ---- actions ----
 

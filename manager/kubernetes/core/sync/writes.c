@@ -33,10 +33,46 @@ void sync_writes_queue(struct kube_sync *s, struct sync_group *g, const struct s
 	}
 }
 
+// It adds no finalizer, so that the Service can be deleted during the outage.
+static bool make_outage_write(const struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)
+{
+	if (!e->is_wanted || e->service->n_ingress > 0)
+		return false;
+	*w = (struct kube_write){ .service = e->service,
+		                      .has_finalizer = e->service->has_finalizer,
+		                      .has_condition = true,
+		                      .event = KUBE_WRITE_WARNING };
+	(void)text_copy(w->reason, sizeof w->reason, s->outage.items[0].reason);
+	(void)text_copy(w->message, sizeof w->message, s->outage.items[0].text);
+	return sync_status_differs(w);
+}
+
+void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *text)
+{
+	struct kube_write w;
+	if (!s->is_leader || s->is_broken)
+		return;
+	if (s->sources[KUBE_SOURCE_MANAGERS].is_complete)
+		kube_sync_on_managers_lost(s);
+	s->outage.n = 0;
+	kube_problems_add(&s->outage, reason, "%s", text);
+	for (uint32_t i = 0; i < s->entries.n; i++) {
+		struct sync_entry *e = paged_array_at(&s->entries, i);
+		if (e->is_being_written || sync_timer_is_running(&e->pause))
+			continue;
+		if (make_outage_write(s, e, &w))
+			sync_queue_append(&s->unwritten, &e->unwritten);
+		else
+			e->n_writes = 0;
+	}
+}
+
 // A group that is busy queues its members again when it settles.
 static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)
 {
 	struct sync_plan plan;
+	if (s->outage.n > 0)
+		return make_outage_write(s, e, w);
 	if (!sync_group_is_settled(e->group) || !sync_plan_init(&plan, s, e->group))
 		return false;
 	const bool is_known =
@@ -49,7 +85,8 @@ static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct k
 
 const struct kube_write *kube_sync_next_write(struct kube_sync *s)
 {
-	while (sync_may_act(s) && s->unwritten.first != NULL) {
+	const bool tells_outage = s->outage.n > 0 && s->sources[KUBE_SOURCE_SERVICES].is_complete && !s->is_broken;
+	while ((sync_may_act(s) || tells_outage) && s->unwritten.first != NULL) {
 		struct sync_entry *e = SYNC_OWNER(s->unwritten.first, struct sync_entry, unwritten);
 		struct sync_write made = { .entry = e };
 		sync_queue_remove(&e->unwritten);
