@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/model/limits.h"
-#include "manager/kubernetes/core/mapping/mapping.h"
+#include "manager/kubernetes/core/mapping/group.h"
 
 // A port that a Service has won. It becomes the endpoint of the same index.
 struct kube_claim {

@@ -58,7 +58,7 @@ static int take_best(struct subset *s, bool drops_unready)
 	for (uint32_t i = 0; i < s->from->n; i++) {
 		const struct kube_candidate *node = &s->from->items[i];
 		const bool is_present = s->present != NULL && endpoint_lookup_dip(s->present, &node->dip) != NULL;
-		const uint64_t tier = drops_unready ? 2u * node->is_ready + is_present : 2u * is_present + node->is_ready;
+		const uint64_t tier = drops_unready ? 2ull * node->is_ready + is_present : 2ull * is_present + node->is_ready;
 		if (is_present || node->is_ready || s->from->n_ready == 0)
 			all[n++] = (struct ranked){ tier << 62 | hash_bytes(&node->dip, sizeof node->dip, s->seed) >> 2, node };
 	}

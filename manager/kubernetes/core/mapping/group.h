@@ -1,0 +1,45 @@
+// The input of the mapping: the Services of one address, and their surroundings.
+#pragma once
+
+#include "common/model/pools/pool.h"
+#include "manager/kubernetes/core/mapping/node_set.h"
+
+#define KUBE_MAX_NODES_DEFAULT 16
+#define KUBE_PROXY_HEALTH_PORT 10256
+#define KUBE_UID_LABEL "ananta.io/cluster-uid"
+#define KUBE_REASON_SINGLE_STACK "SingleStack" // the only problem that leaves a Service with all that it needs
+
+struct kube_mapping_config {
+	char tenant[NAME_BYTES];
+	char cluster[NAME_BYTES];
+	char owner[NAME_BYTES];
+	char cluster_uid[LABEL_VALUE_BYTES];
+	char pool[NAME_BYTES]; // "": the pool "default"
+	uint32_t max_nodes; // at least 1
+	uint16_t proxy_health_port; // for the policy Cluster; 0: probe TCP node ports instead
+};
+
+// What a Service gets.
+struct kube_outcome {
+	bool has_family[KUBE_FAMILIES]; // that VIP's address belongs into its status. With neither, `problems` says why
+	bool is_proxy; // ipMode
+	struct kube_problems problems;
+};
+
+struct kube_member {
+	const struct kube_service *service;
+	const struct kube_slice *const *slices; // of both families
+	uint32_t n_slices;
+	struct kube_outcome outcome; // kube_map writes it
+};
+
+struct kube_group {
+	const struct kube_mapping_config *config;
+	const struct kube_node_set *nodes;
+	const struct pool *const *pools; // those that the tenant may use
+	uint32_t n_pools; // 0: they are unknown
+	const char *name; // of the VIPs
+	const struct vip_config *present[KUBE_FAMILIES]; // NULL: none. It may have another name
+	struct kube_member *members; // the wanted Services
+	uint32_t n_members;
+};
