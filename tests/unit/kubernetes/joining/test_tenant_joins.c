@@ -1,6 +1,7 @@
 // Tokens of tenants in the state machine.
 #include "common/model/objects/machine.h"
 #include "common/tls/token_text.h"
+#include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/state/cluster_state_adopt.h"
