@@ -4,12 +4,14 @@ import json
 import socket
 import subprocess
 
+from classes import in_ci
 from harness import document, eventually, in_url
 
 import test_sharing
 from test_sharing import CLIENT, ONE, TWO
 
 
+@in_ci
 class SendingFromTheVip(test_sharing.SharingTest):
     def list_dips(self, dips, *endpoints, mux=TWO, **more):
         """Without preallocation, so that the first connection asks for ports."""
@@ -27,7 +29,7 @@ class SendingFromTheVip(test_sharing.SharingTest):
             self.put({**document(vip, {"name": "web", "protocol": "tcp", "port": self.port, "dips": [{"dip": dip, "port": self.port}]}), **more})
 
     def run_in(self, node, *argv):
-        subprocess.run(["ip", "netns", "exec", f"{self.lab.prefix}-{node}", *argv], check=True, stdout=subprocess.DEVNULL)
+        return subprocess.check_output(["ip", "netns", "exec", f"{self.lab.prefix}-{node}", *argv], text=True)
 
     def translate(self, node, match):
         self.run_in(node, "nft", f"""table inet egress {{ chain a {{ type nat hook postrouting priority 100
@@ -87,6 +89,8 @@ class SendingFromTheVip(test_sharing.SharingTest):
         self.list_dips(ONE, kept[0][1].getpeername()[1])
         self.sh(f"for a in {' '.join(CLIENT)}; do ip route add $(ip -o route get $a | grep -o '^[^ ]*\\| dev [^ ]*') mtu lock 1300; done", "router1")
         self.connect_all(guest)
+        for address in CLIENT:
+            self.assertIn("mtu 1300", self.run_in(guest, "ip", "route", "get", address))
 
     def test_a_vm_leaves_with_the_vip_and_its_host_only_when_listed(self):
         guest, dips = self.add_guest(("10.1.9.", "2001:db8:1:9::"))
@@ -94,6 +98,12 @@ class SendingFromTheVip(test_sharing.SharingTest):
             self.sh(f"ip route add {dip} via {own}", "router1")
             self.lab.anantactl("host", "attach", "server1", "--name", guest, "--dip", dip, "--interface", "guest", "--mac", "02:00:00:00:00:09")
         self.list_dips(dips)
+        self.assertIn("as_is    snat translates only", self.lab.anantactl("vip", "show", self.vips[0]).stdout)
+        for as_is, warning in ((False, "own addresses now leave with this VIP"), (True, 'a lease on a port of endpoint "new" ends')):
+            added = {"name": "new", "protocol": "udp", "port": 5000, "dips": [{"dip": dips[0], "port": 5000}]}
+            changed = {**document(self.vips[0], added), "snat": {"as_is": as_is, "dips": [dips[0]]}}
+            plan = self.lab.anantactl("vip", "plan", "-f", "-", stdin=json.dumps(changed), check=False)
+            self.assertIn(warning, plan.stdout, plan.stderr)
         self.listen("client1")
         for address in CLIENT:
             self.connect(address, self.port, guest, dips)

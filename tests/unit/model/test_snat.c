@@ -40,17 +40,17 @@ START_TEST(each_broken_rule_of_a_policy_is_refused_with_the_field)
 		struct snat_policy policy;
 		const char *want;
 	} rows[] = {
-		{ { 12, 1200, 0, 1200, 60, false }, "snat.range_size: must be a power of two from 8 to 1024, got 12" },
-		{ { 4, 1024, 0, 1024, 60, false }, "snat.range_size: " },
-		{ { 2048, 2048, 0, 2048, 60, false }, "snat.range_size: " },
-		{ { 8, 1000, 0, 1024, 60, false }, "snat.first_port: must be 1024 to 65528, got 1000" },
-		{ { 16, 1032, 0, 1024, 60, false }, "snat.first_port: " },
-		{ { 16, 1024, 0, 8, 60, false }, "snat.max_ports_per_dip: must be 16 (range_size) to 65536, got 8" },
-		{ { 8, 1024, 0, 65537, 60, false }, "snat.max_ports_per_dip: " },
-		{ { 8, 1024, 160, 80, 60, false }, "snat.prealloc_ports: must be at most 80" },
-		{ { 8, 65528, 16, 64, 60, false }, "snat.prealloc_ports: must be at most 8" },
-		{ { 8, 1024, 0, 64, 0, false }, "snat.idle_s: must be 1 to 86400, got 0" },
-		{ { 8, 1024, 0, 64, 86401, false }, "snat.idle_s: " },
+		{ { 12, 1200, 0, 1200, 60, false, false }, "snat.range_size: must be a power of two from 8 to 1024, got 12" },
+		{ { 4, 1024, 0, 1024, 60, false, false }, "snat.range_size: " },
+		{ { 2048, 2048, 0, 2048, 60, false, false }, "snat.range_size: " },
+		{ { 8, 1000, 0, 1024, 60, false, false }, "snat.first_port: must be 1024 to 65528, got 1000" },
+		{ { 16, 1032, 0, 1024, 60, false, false }, "snat.first_port: " },
+		{ { 16, 1024, 0, 8, 60, false, false }, "snat.max_ports_per_dip: must be 16 (range_size) to 65536, got 8" },
+		{ { 8, 1024, 0, 65537, 60, false, false }, "snat.max_ports_per_dip: " },
+		{ { 8, 1024, 160, 80, 60, false, false }, "snat.prealloc_ports: must be at most 80" },
+		{ { 8, 65528, 16, 64, 60, false, false }, "snat.prealloc_ports: must be at most 8" },
+		{ { 8, 1024, 0, 64, 0, false, false }, "snat.idle_s: must be 1 to 86400, got 0" },
+		{ { 8, 1024, 0, 64, 86401, false, false }, "snat.idle_s: " },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct error err = { 0 };

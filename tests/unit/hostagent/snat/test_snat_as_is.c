@@ -22,8 +22,8 @@ static struct test_frame frame;
 static int family;
 
 struct connection {
-	uint16_t vm;
 	const char *from;
+	uint16_t vm;
 	uint8_t protocol;
 	uint16_t port;
 	uint16_t leased;
@@ -109,7 +109,7 @@ static enum agent_wait pass(const struct connection *c, typeof(packet) make, boo
 
 static struct connection connect_from(uint16_t vm, const char *from, uint8_t protocol, uint16_t port)
 {
-	struct connection c = { vm, from, protocol, port, 0 };
+	struct connection c = { from, vm, protocol, port, 0 };
 	struct parsed ip;
 	const struct agent_packet p = send_out(c, TCP_SYN);
 	ck_assert(p.verdict == AGENT_TO_UPLINK && test_parse(p.frame, p.len, &ip) == DROP_NONE);
@@ -127,7 +127,7 @@ static void expect_carried(const struct connection *c)
 
 static struct agent_packet syn(uint16_t vm, const char *from, uint16_t port)
 {
-	return send_out((struct connection){ vm, from, IP_PROTO_TCP, port, 0 }, TCP_SYN);
+	return send_out((struct connection){ from, vm, IP_PROTO_TCP, port, 0 }, TCP_SYN);
 }
 
 static struct addr_ref ref(const char *ip4)
@@ -236,7 +236,7 @@ START_TEST(only_listed_dips_send_from_the_vip_and_their_other_traffic_is_plain)
 		ck_assert_int_eq(send_out(c, TCP_ACK).reason, DROP_SPOOFED_SOURCE);
 		ck_assert_int_eq(syn(1, A, PORT).reason, DROP_SPOOFED_SOURCE);
 		ck_assert_int_eq(syn(0, "203.0.113.21", PORT).reason, DROP_SPOOFED_SOURCE);
-		pass(&(struct connection){ 1, dips[1], IP_PROTO_TCP, PORT, PORT }, packet, true, TCP_SYN);
+		pass(&(struct connection){ dips[1], 1, IP_PROTO_TCP, PORT, PORT }, packet, true, TCP_SYN);
 	}
 }
 END_TEST
@@ -245,11 +245,11 @@ START_TEST(unknown_connections_are_refused_unless_they_may_be_an_endpoints)
 {
 	IN_BOTH_FAMILIES
 	{
-		const struct agent_packet p = send_out((struct connection){ 1, A, IP_PROTO_TCP, PORT, 0 }, TCP_ACK);
+		const struct agent_packet p = send_out((struct connection){ A, 1, IP_PROTO_TCP, PORT, 0 }, TCP_ACK);
 		ck_assert(p.verdict == AGENT_TO_VM && p.reason == DROP_SNAT_NO_FLOW);
-		ck_assert_int_eq(send_out((struct connection){ 1, A, IP_PROTO_SCTP, 0, 0 }, 0).reason, DROP_SNAT_UNSUPPORTED);
-		pass(&(struct connection){ 0, A, IP_PROTO_TCP, 80, 80 }, packet, true, TCP_ACK);
-		ck_assert_int_eq(send_out((struct connection){ 1, A, IP_PROTO_TCP, 80, 0 }, TCP_ACK).verdict, AGENT_DROP);
+		ck_assert_int_eq(send_out((struct connection){ A, 1, IP_PROTO_SCTP, 0, 0 }, 0).reason, DROP_SNAT_UNSUPPORTED);
+		pass(&(struct connection){ A, 0, IP_PROTO_TCP, 80, 80 }, packet, true, TCP_ACK);
+		ck_assert_int_eq(send_out((struct connection){ A, 1, IP_PROTO_TCP, 80, 0 }, TCP_ACK).verdict, AGENT_DROP);
 		ck_assert_uint_ge(connect_from(1, A, IP_PROTO_TCP, 80).leased, LEASED);
 	}
 }

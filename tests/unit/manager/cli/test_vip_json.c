@@ -251,14 +251,14 @@ START_TEST(of_a_snat_policy_each_field_stands_for_itself)
 		const char *text;
 		struct snat_policy want;
 	} rows[] = {
-		{ SNAT("\"range_size\":64"), { 64, 1024, 160, 16384, 120, true } },
-		{ SNAT("\"first_port\":40000"), { 8, 40000, 160, 16384, 120, true } },
-		{ SNAT("\"prealloc_ports\":0"), { 8, 1024, 0, 16384, 120, false } },
-		{ SNAT("\"max_ports_per_dip\":65536"), { 8, 1024, 160, 65536, 120, true } },
-		{ SNAT("\"idle_s\":86400"), { 8, 1024, 160, 16384, 86400, true } },
+		{ SNAT("\"range_size\":64"), { 64, 1024, 160, 16384, 120, true, false } },
+		{ SNAT("\"first_port\":40000"), { 8, 40000, 160, 16384, 120, true, false } },
+		{ SNAT("\"prealloc_ports\":0"), { 8, 1024, 0, 16384, 120, false, false } },
+		{ SNAT("\"max_ports_per_dip\":65536"), { 8, 1024, 160, 65536, 120, true, false } },
+		{ SNAT("\"idle_s\":86400"), { 8, 1024, 160, 16384, 86400, true, false } },
 		// Nobody wrote prealloc_ports, so it makes room.
-		{ SNAT("\"max_ports_per_dip\":64"), { 8, 1024, 64, 64, 120, true } },
-		{ SNAT("\"first_port\":65528"), { 8, 65528, 8, 16384, 120, true } },
+		{ SNAT("\"max_ports_per_dip\":64"), { 8, 1024, 64, 64, 120, true, false } },
+		{ SNAT("\"first_port\":65528"), { 8, 65528, 8, 16384, 120, true, false } },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct vip_config *vip;
