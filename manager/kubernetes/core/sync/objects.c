@@ -145,10 +145,12 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 	link_claims(s, e, -1);
 	if (e->service != NULL && strcmp(e->service->meta.uid, meta->uid) != 0)
 		join(s, e, NULL);
+	// A list may repeat the version that a write is still about to replace.
+	if (e->service == NULL || strcmp(e->service->meta.version, meta->version) != 0)
+		memset(e->offered, 0, sizeof e->offered);
 	e->service = service;
 	e->is_wanted = service != NULL && kube_service_is_wanted(service, s->config.class, s->config.is_default_class);
 	e->has_news = true;
-	memset(e->offered, 0, sizeof e->offered);
 	if (e->n_writes < SYNC_PROMPT_WRITES)
 		sync_timer_stop(&s->pauses, &e->pause);
 	join(s, e, choose_group(s, e));

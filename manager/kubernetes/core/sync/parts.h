@@ -104,7 +104,7 @@ struct sync_sent {
 	struct kube_sync_request request;
 	enum sync_stage stage;
 	struct ip_addr names[SYNC_BATCH_VIPS];
-	uint32_t n_bytes;
+	size_t n_bytes;
 	uint32_t n_items;
 	struct sync_item {
 		struct sync_group *group;

@@ -1,9 +1,8 @@
 // Commands and lookups. The managers refuse a command as a whole, so a refusal halves the batch, and counts only against a VIP that went alone.
 #include "common/model/pools/vip_name.h"
-#include "manager/core/trust/share.h"
 #include "manager/kubernetes/core/sync/plan.h"
 
-#define BATCH_BYTES (256u << 10) // by share_document_bytes. A larger document goes alone
+#define BATCH_BYTES (256u << 10) // in memory, so that a command stays below 1 MiB. A larger document goes alone
 #define UPDATES_IN_A_ROW 2
 #define LATE_COMMAND_US 10000000 // after which a list looks for what an unanswered command did
 
@@ -73,13 +72,21 @@ static void append_change(struct kube_sync *s, const struct ip_addr *addr, const
 	sync_has_memory(s, (vip == NULL || c.vip != NULL) && change_list_append(&s->sent.request.changes, &c) == 0);
 }
 
+static size_t size_of(const struct vip_config *vip)
+{
+	size_t n = sizeof *vip + vip->n_labels * sizeof *vip->labels + vip->n_snat_dips * sizeof *vip->snat_dips;
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		n += sizeof *e + e->n_dips * sizeof *e->dips + e->n_access * sizeof *e->access;
+	return n;
+}
+
 // Adds the change if it fits. Returns whether more may follow.
 static bool add_change(struct kube_sync *s, struct sync_group *g, struct sync_change *c)
 {
 	struct sync_sent *sent = &s->sent;
 	const struct sync_slot *slot = &g->slots[kube_family_of(&c->vip->vip)];
 	const bool goes_alone = c->donor != NULL || slot->refusals[c->attempt] != NULL;
-	sent->n_bytes += share_document_bytes(c->vip, NULL);
+	sent->n_bytes += size_of(c->vip);
 	if (sent->n_items > 0 && (goes_alone || sent->n_bytes > BATCH_BYTES))
 		return false;
 	if (slot->vip != NULL && !is_update(slot, c->attempt))

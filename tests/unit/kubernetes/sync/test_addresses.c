@@ -166,6 +166,25 @@ START_TEST(services_that_swap_their_share_keys_do_not_wait_for_each_other)
 }
 END_TEST
 
+START_TEST(an_address_that_an_unanswered_write_may_have_published_stays)
+{
+	world_begin(POD_NODES);
+	struct service *first = api_draft(0);
+	share(first, "a");
+	struct service *v = world_add(1);
+	world.fate_of_writes = FATE_LOST;
+	share(v, "a");
+	world.has_no_mux = true;
+	share(api_draft(2), "a"); // the check is repeated and fails, so the next writes keep the old address
+	world_run(1);
+	world_relist(KUBE_SOURCE_SERVICES);
+	api_delete(first);
+	world_run(0);
+	ck_assert_ptr_nonnull(managers_vip(FIRST));
+	world_end();
+}
+END_TEST
+
 START_TEST(a_mistyped_share_key_moves_nothing)
 {
 	world_begin(POD_NODES);
@@ -255,7 +274,8 @@ SUITE_MAIN("kubernetes-sync-addresses", an_inherited_address_stays_if_a_pool_has
            a_lone_service_keeps_its_address_with_any_share_key,
            the_old_address_works_until_the_status_has_the_shared_one,
            a_service_that_cannot_leave_a_shared_address_is_served_there,
-           services_that_swap_their_share_keys_do_not_wait_for_each_other, a_mistyped_share_key_moves_nothing,
+           services_that_swap_their_share_keys_do_not_wait_for_each_other,
+           an_address_that_an_unanswered_write_may_have_published_stays, a_mistyped_share_key_moves_nothing,
            a_refused_move_leaves_a_vip_that_follows_its_pods,
            a_request_takes_no_address_from_another_service_and_a_countdown_is_no_news,
            the_address_of_another_load_balancer_is_given_back, one_family_is_enough_only_if_two_are_merely_preferred)
