@@ -49,6 +49,42 @@ static bool is_brought(const struct announce_status *a, const struct status_fact
 	return is_on_link && (*addresses != NULL || getifaddrs(addresses) == 0) && has_address(*addresses, vip);
 }
 
+static bool has_means(const struct announce_status *a, const struct status_facts *f, const struct vip_config *vip,
+                      struct ifaddrs **addresses)
+{
+	const bool is_on_segment = store_is_on_segment(f->store, vip);
+	return vip->vm.is_direct || announce_is_possible(a, &vip->vip, is_on_segment) ||
+	       (!is_on_segment && is_brought(a, f, &vip->vip, addresses));
+}
+
+static bool holds(const struct status_facts *f, const struct ip_addr *vip)
+{
+	return segment_holds(&f->segments[!ip_addr_is_v4(vip)], vip);
+}
+
+static void list_page(struct node_status *status, const struct status_facts *f, const struct vip_config *first)
+{
+	_Static_assert(ANNOUNCE_HELD_MAX <= ANNOUNCE_RUNS_MAX, "each VIP of a page may need a run");
+	struct announce_status *a = &status->announce;
+	struct ifaddrs *addresses = NULL;
+	a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);
+	a->unannounced = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->unannounced);
+	uint32_t n_left = a->held != NULL && a->unannounced != NULL ? ANNOUNCE_HELD_MAX : 0;
+	for (uint32_t i = 0; n_left > 0 && i < f->store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(f->store, i);
+		if (ip_addr_compare(&vip->vip, &first->vip) < 0 || strcmp(vip->tenant, first->tenant) != 0)
+			continue;
+		n_left--;
+		const bool is_on_segment = store_is_on_segment(f->store, vip);
+		if (!has_means(a, f, vip, &addresses))
+			a->unannounced[a->n_unannounced++] = (struct vip_run){ vip->vip, vip->vip, is_on_segment };
+		else if (is_on_segment ? holds(f, &vip->vip) : strcmp(status->state, "announcing") == 0)
+			a->held[a->n_held++] = vip->vip;
+	}
+	if (addresses != NULL)
+		freeifaddrs(addresses);
+}
+
 // The first VIPs get a run each, so that `status` can name them. Later ones are merged: a mux lists all VIPs of other segments.
 static void list_unannounced(struct announce_status *a, const struct status_facts *f)
 {
@@ -58,8 +94,7 @@ static void list_unannounced(struct announce_status *a, const struct status_fact
 	for (uint32_t i = 0; a->unannounced != NULL && i < f->store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(f->store, i);
 		const bool is_on_segment = store_is_on_segment(f->store, vip);
-		if (vip->vm.is_direct || announce_is_possible(a, &vip->vip, is_on_segment) ||
-		    (!is_on_segment && is_brought(a, f, &vip->vip, &addresses))) {
+		if (has_means(a, f, vip, &addresses)) {
 			run = NULL;
 		} else if (run != NULL && run->is_on_segment == is_on_segment && a->n_unannounced > ANNOUNCE_RUNS_MAX / 2) {
 			run->last = vip->vip;
@@ -82,16 +117,18 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 	a->subnet = f->segments[0].config.subnet;
 	a->subnet6 = f->segments[1].config.subnet;
 	a->unheard = memory_array(ANNOUNCE_UNHEARD_MAX, sizeof *a->unheard);
-	if (status->detail == DETAIL_BRIEF)
-		list_unannounced(a, f);
-	else
+	if (status->detail != DETAIL_BRIEF)
 		a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);
 	for (int i = 0; i < 2; i++)
 		add_segment(a, &f->segments[i], f->now);
 	if (a->held != NULL)
 		qsort(a->held, a->n_held, sizeof *a->held, ip_addr_compare_items);
+	else if (asked != NULL)
+		list_page(status, f, asked);
+	else
+		list_unannounced(a, f);
 	if (asked == NULL)
 		return;
 	status->arrivals.is_on_segment = store_is_on_segment(f->store, asked);
-	status->arrivals.is_held = segment_holds(&f->segments[!ip_addr_is_v4(&asked->vip)], &asked->vip);
+	status->arrivals.is_held = holds(f, &asked->vip);
 }

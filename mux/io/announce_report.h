@@ -5,4 +5,6 @@
 #include "mux/io/status.h"
 
 // Fills status->announce, and completes status->arrivals. Call it after the BGP sessions were filled in. Lists stay empty when memory is short.
+// In a brief status about one VIP, the lists cover only the next ANNOUNCE_HELD_MAX VIPs of its tenant, from that one on. Each run is then one VIP, and
+// `held` has those that the mux announces now, also by BGP.
 void announce_report_fill(struct node_status *status, const struct status_facts *f);

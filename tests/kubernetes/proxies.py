@@ -62,6 +62,7 @@ class ApiProxy(Proxy):
     lose    it breaks after the server has carried the request out
     cut     it breaks in the middle of the answer
     stall   the answer begins, but no data follows
+    hang    likewise, and it never ends
     """
 
     def __init__(self, test):
@@ -93,6 +94,9 @@ class ApiHandler(http.server.BaseHTTPRequestHandler):
 
     def answer(self, status, pieces, fault=None):
         self.wfile.write(b"HTTP/1.1 %d -\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n" % status)
+        if fault == "hang":
+            self.rfile.read()
+            return
         for piece in pieces:
             chunk = b"%x\r\n%s\r\n" % (len(piece), piece)
             if fault == "cut":

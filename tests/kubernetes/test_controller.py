@@ -79,22 +79,25 @@ class Writes(ControllerTest):
         self.lab.anantactl("vip", "delete", deleted)
         eventually(lambda: self.documents() == before, "both are restored")
 
-    def test_a_deletion_that_arrives_late_spares_the_next_owner(self):
+    def test_a_deletion_that_arrives_late_spares_the_next_owner_on_a_busy_site(self):
         proxy = ManagerProxy(self)
         controller = self.start_controller(managers=[proxy.endpoint])
-        address = self.served("web")
-        wait_metric(controller, "in_sync")
-        document, n_commands = self.documents()[address], metric(controller, "commands_total")
+        for name, overtaken_attempt in (("first", 1), ("second", 2), ("never", None)):
+            address = self.served(name)
+            wait_metric(controller, "in_sync")
+            document, n_commands, seen = self.documents()[address], metric(controller, "commands_total"), {0}
 
-        def overtake():
-            if metric(controller, "commands_total") > n_commands:
-                proxy.before_send = lambda: None
-                self.overwrite(document, owner="ci", name="other")
+            def disturb():
+                attempt = metric(controller, "commands_total") - n_commands
+                if attempt not in seen:
+                    seen.add(attempt)
+                    self.overwrite(document, owner="ci", name=f"{name}{attempt:.0f}", vip=address if attempt == overtaken_attempt else "203.0.113.99")
 
-        proxy.before_send = overtake
-        self.api.delete("services", "web")
-        self.wait_gone("web")
-        self.assertEqual([vip["owner"] for vip in self.documents().values()], ["ci"])
+            proxy.before_send = disturb
+            self.api.delete("services", name)
+            self.wait_gone(name)
+            proxy.before_send = lambda: None
+            self.assertEqual(self.documents().get(address, {}).get("owner"), "ci" if overtaken_attempt else None)
 
     @long_tier
     def test_a_node_is_used_once_it_belongs_to_the_tenant(self):

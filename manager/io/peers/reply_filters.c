@@ -67,6 +67,7 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 		                                   .counted_s = status->arrivals.counted_s };
 	if (sight_has_vip(sight, &status->arrivals.vip)) {
 		seen.arrivals = status->arrivals;
+		MOVE_SEEN(&seen.announce, &status->announce, held, sight_has_vip(sight, item));
 		MOVE_SEEN(&seen.announce, &status->announce, unannounced,
 		          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
 	}

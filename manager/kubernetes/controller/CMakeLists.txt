@@ -3,6 +3,7 @@ ananta_library(kube_controller SOURCES
   context.c
   controller.c
   inventory.c
+  outage.c
   paged_query.c
   report.c
   requester.c

@@ -14,6 +14,7 @@ struct kube_counters {
 	uint64_t commands;
 	uint64_t manager_lists;
 	uint64_t manager_failures;
+	uint64_t mux_queries;
 	uint64_t writes;
 	uint64_t write_conflicts;
 	uint64_t write_failures;
@@ -29,7 +30,6 @@ struct kube_context {
 	struct kube_lease *lease;
 	struct manager_link *link; // NULL unless this replica leads and has a certificate
 	struct kube_counters counters;
-	bool has_node_news; // a Node may have an address that the inventory has not seen
 	bool doubts_dips; // the managers have denied a change, perhaps because of a DIP
 	struct error fatal; // if it has a code, the program ends
 	void (*wake)(struct kube_context *x);

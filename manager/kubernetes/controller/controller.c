@@ -2,6 +2,7 @@
 
 #include "common/io/log.h"
 #include "common/io/program.h"
+#include "manager/kubernetes/controller/outage.h"
 #include "manager/kubernetes/controller/report.h"
 #include "manager/kubernetes/controller/requester.h"
 #include "manager/kubernetes/controller/served_check.h"
@@ -14,6 +15,7 @@ struct controller {
 	struct kube_context context; // first, so that `wake` finds the controller
 	struct kube_view view;
 	struct inventory inventory;
+	struct outage outage;
 	struct requester requester;
 	struct served_check check;
 	struct service_writer writer;
@@ -60,6 +62,16 @@ static void log_progress(struct controller *c)
 	c->n_lists = x->counters.manager_lists;
 }
 
+static struct mono_time use_managers(struct controller *c)
+{
+	if (c->inventory.is_up)
+		c->outage = (struct outage){ .context = &c->context };
+	const struct mono_time outage = outage_step(&c->outage, &c->inventory.failure);
+	const struct mono_time poll = inventory_step(&c->inventory);
+	requester_step(&c->requester);
+	return earlier(earlier(outage, poll), served_check_step(&c->check));
+}
+
 static struct mono_time act(struct controller *c)
 {
 	struct kube_context *x = &c->context;
@@ -67,14 +79,13 @@ static struct mono_time act(struct controller *c)
 		error_set(&x->fatal, ERR_NO_MEMORY, "out of memory");
 		return mono_from_us(0);
 	}
-	if (x->link == NULL || !kube_lease_is_leader(x->lease))
+	if (!kube_lease_is_leader(x->lease))
 		return mono_from_us(UINT64_MAX);
-	const struct mono_time poll = inventory_step(&c->inventory);
-	requester_step(&c->requester);
-	const struct mono_time check = served_check_step(&c->check);
+	const struct mono_time due =
+		x->link != NULL ? use_managers(c) : outage_step(&c->outage, &kube_identity_status(c->identity)->problem);
 	service_writer_step(&c->writer);
 	log_progress(c);
-	return earlier(earlier(poll, check), kube_sync_due(x->sync));
+	return earlier(due, kube_sync_due(x->sync));
 }
 
 static void on_later(uv_timer_t *timer)
@@ -135,6 +146,8 @@ static void replace_link(struct controller *c)
 	struct manager_link *old = x->link;
 	x->link = NULL;
 	manager_link_destroy(old);
+	c->inventory.failure.code = 0;
+	c->outage.yields_at.us = 0;
 	forget_managers(c);
 	if (!c->is_leader || c->credentials == NULL)
 		return;
@@ -157,6 +170,7 @@ static void on_identity(struct credentials *credentials, const struct kube_manag
 	c->credentials = credentials_ref(credentials);
 	c->managers = *managers;
 	credentials_unref(old);
+	c->outage.cause.code = 0;
 	replace_link(c);
 }
 
@@ -257,6 +271,7 @@ int controller_create(uv_loop_t *loop, const struct kube_config *config,
 	if (c == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	c->context = (struct kube_context){ .loop = loop, .config = *config, .wake = wake };
+	c->outage.context = &c->context;
 	c->inventory.context = c->requester.context = c->check.context = c->writer.context = &c->context;
 	c->on_end = on_end;
 	c->user = user;

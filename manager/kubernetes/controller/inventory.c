@@ -80,6 +80,7 @@ static void publish(struct inventory *v)
 	if (v->is_whole)
 		kube_sync_list_end(x->sync, KUBE_SOURCE_MANAGERS, kube_context_now(x));
 	x->counters.manager_lists += v->is_whole;
+	v->failure.code = 0;
 	if (!v->is_up)
 		log_info("managers-answer", "version=%llu", (unsigned long long)v->version);
 }
@@ -92,6 +93,8 @@ static void give_up(struct inventory *v, const struct error *err)
 	if (x->link == NULL) // this replica has closed it
 		return;
 	x->counters.manager_failures++;
+	if (err->code != ERR_LIMIT) // they are only busy
+		v->failure = *err;
 	if (kube_context_may_log(x, &v->log_debt_ms))
 		log_warn("managers-not-read", "code=%s text=\"%s\"", error_code_name(err->code), err->text);
 }
@@ -123,7 +126,8 @@ static int plan_round(struct inventory *v, struct error *err)
 	v->version = v->query.version;
 	v->reads_dips =
 		v->is_whole || (v->dips_version != v->version && (x->doubts_dips || kube_sync_n_unknown_nodes(x->sync) > 0));
-	x->doubts_dips = x->has_node_news = false;
+	x->doubts_dips = false;
+	v->n_unknown_nodes = kube_sync_n_unknown_nodes(x->sync);
 	return 0;
 }
 
@@ -152,7 +156,7 @@ struct mono_time inventory_step(struct inventory *v)
 	if (v->stage != INVENTORY_IDLE)
 		return mono_from_us(UINT64_MAX);
 	const struct mono_time now = kube_context_now(x);
-	const bool is_hurried = v->is_up && (x->has_node_news || x->doubts_dips);
+	const bool is_hurried = v->is_up && (kube_sync_n_unknown_nodes(x->sync) > v->n_unknown_nodes || x->doubts_dips);
 	const struct mono_time due = mono_add_us(v->ended, is_hurried ? HURRIED_POLL_US : POLL_US);
 	const bool is_extra = v->relist.us != 0 && !mono_is_before(now, v->relist);
 	v->is_whole = is_extra || kube_sync_wants_list(x->sync);

@@ -25,6 +25,8 @@ struct inventory {
 	bool is_whole; // the present round
 	bool reads_dips;
 	bool is_up; // the last round succeeded
+	struct error failure; // why the managers are unusable; code 0: they are not known to be
+	uint32_t n_unknown_nodes; // when the last round began
 	uint64_t version; // at the round's beginning
 	uint64_t pools_version; // of what kube_sync has
 	uint64_t dips_version;

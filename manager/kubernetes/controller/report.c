@@ -37,6 +37,7 @@ static void add_requests(struct metrics *page, const struct kube_report *r)
 		{ "commands_total", own->commands, "Commands sent to the managers." },
 		{ "manager_lists_total", own->manager_lists, "Complete lists of the cluster's VIPs." },
 		{ "manager_failures_total", own->manager_failures, "Failed lists and polls of the managers." },
+		{ "mux_queries_total", own->mux_queries, "Times that the muxes were asked which VIPs they announce." },
 		{ "service_writes_total", own->writes, "Changes written to Services." },
 		{ "service_conflicts_total", own->write_conflicts, "Writes that found their Service changed or gone." },
 		{ "service_failures_total", own->write_failures, "Writes that failed for another reason." },

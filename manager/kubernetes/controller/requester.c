@@ -4,9 +4,7 @@
 
 #include "common/io/log.h"
 
-#define GUARDED_ATTEMPTS 3
-
-static void read_guarded(struct requester *r);
+static void read_version(struct requester *r);
 
 // The managers use ERR_LIMIT both for full queues and for documents that they refuse.
 static bool is_busy(const struct error *err)
@@ -41,6 +39,7 @@ static void finish(struct requester *r, const struct error *err, uint64_t versio
 	                    kube_context_now(x));
 	change_list_fini(&r->found);
 	memory_free(r->guarded);
+	memory_free(r->expects.items);
 	*r = (struct requester){ .context = x, .log_debt_ms = r->log_debt_ms };
 	x->wake(x);
 }
@@ -70,19 +69,14 @@ static void on_looked_up(const struct error *err, void *user)
 
 // ---- commands ----
 
-static bool is_conditional(const struct requester *r)
-{
-	return r->n_guarded > 0 && r->n_attempts < GUARDED_ATTEMPTS;
-}
-
 static void on_commanded(struct message *reply, const struct error *err, void *user)
 {
 	struct requester *r = user;
 	err = kube_reply_failure(reply, err, MESSAGE_COMMAND_REPLY);
 	if (err == NULL && !reply->is_unchanged)
 		log_changes(&r->request->changes, reply->version);
-	if (err != NULL && err->code == ERR_CONFLICT && is_conditional(r))
-		read_guarded(r);
+	if (err != NULL && err->code == ERR_CONFLICT && r->expects.n < r->n_guarded)
+		read_version(r);
 	else
 		finish(r, err, err == NULL ? reply->version : 0);
 }
@@ -90,11 +84,36 @@ static void on_commanded(struct message *reply, const struct error *err, void *u
 static void send_command(struct requester *r)
 {
 	struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = r->request->changes };
-	r->n_attempts++;
 	r->context->counters.commands++;
 	m.terms.takes_over = r->request->takes_over;
-	m.terms.since_version = is_conditional(r) ? r->query.version : 0;
+	m.terms.expects = r->expects;
+	m.terms.since_version = r->expects.n < r->n_guarded ? r->query.version : 0;
 	kube_context_ask(r->context, &m, on_commanded, r);
+}
+
+static void on_versions(struct message *reply, const struct error *err, void *user)
+{
+	static const struct error changed = { ERR_CONFLICT, "somebody else has just changed the VIP" };
+	struct requester *r = user;
+	err = kube_reply_failure(reply, err, MESSAGE_VERSIONS_REPLY);
+	const struct vip_version *last =
+		err == NULL && reply->versions.n > 0 ? &reply->versions.items[reply->versions.n - 1] : NULL;
+	if (last == NULL || last->version > r->query.version) {
+		finish(r, err != NULL ? err : &changed, 0);
+		return;
+	}
+	r->expects.items[r->expects.n] =
+		(struct vip_expect){ r->guarded[r->expects.n], last->is_delete ? 0 : last->version };
+	if (++r->expects.n < r->n_guarded)
+		read_version(r);
+	else
+		send_command(r);
+}
+
+static void read_version(struct requester *r)
+{
+	const struct message m = { .type = MESSAGE_VERSIONS_REQUEST, .versions_request.vip = r->guarded[r->expects.n] };
+	kube_context_ask(r->context, &m, on_versions, r);
 }
 
 static void on_guarded_read(const struct error *err, void *user)
@@ -116,16 +135,12 @@ static void on_guarded_read(const struct error *err, void *user)
 		finish(r, err, 0);
 }
 
-static void read_guarded(struct requester *r)
-{
-	look_up(r, (struct query){ .by = QUERY_KEY, .n_addrs = r->n_guarded, .addrs = r->guarded }, on_guarded_read);
-}
-
 static void begin_command(struct requester *r)
 {
 	const struct change_list *changes = &r->request->changes;
 	r->guarded = memory_array(changes->n, sizeof *r->guarded);
-	if (r->guarded == NULL) {
+	r->expects.items = memory_array(changes->n, sizeof *r->expects.items);
+	if (r->guarded == NULL || r->expects.items == NULL) {
 		finish(r, &(struct error){ ERR_NO_MEMORY, "out of memory" }, 0);
 		return;
 	}
@@ -133,7 +148,7 @@ static void begin_command(struct requester *r)
 		if (c->is_delete || (r->request->takes_over && !change_is_unplaced(c)))
 			r->guarded[r->n_guarded++] = c->key.addr;
 	if (r->n_guarded > 0)
-		read_guarded(r);
+		look_up(r, (struct query){ .by = QUERY_KEY, .n_addrs = r->n_guarded, .addrs = r->guarded }, on_guarded_read);
 	else
 		send_command(r);
 }

@@ -1,5 +1,6 @@
 #include "manager/kubernetes/controller/served_check.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define ACKS_MS 1000
@@ -12,34 +13,27 @@ static const char no_bgp[] = "no mux can announce it by BGP; `anantactl status` 
 static const char no_subnet[] = "it lies in no mux's subnet, so none can announce it on a segment";
 static const char no_holder[] = "no mux answers ARP or ND for it; another machine may have the address";
 
-static bool is_unannounced(const struct announce_status *a, const struct ip_addr *vip)
+// A run and a checked VIP both begin with their address.
+static const void *find(const struct ip_addr *vip, const void *items, uint32_t n, size_t size)
 {
-	for (uint32_t i = 0; i < a->n_unannounced; i++)
-		if (ip_addr_compare(&a->unannounced[i].first, vip) <= 0 && ip_addr_compare(vip, &a->unannounced[i].last) <= 0)
-			return true;
-	return false;
+	return n > 0 ? bsearch(vip, items, n, size, ip_addr_compare_items) : NULL;
 }
 
 void served_check_on_mux(struct served_check *c, const struct node_status *mux)
 {
-	struct kube_checked_vip *asked = &c->check->vips[c->asked_idx];
+	const struct announce_status *a = &mux->announce;
 	const bool is_announcing = strcmp(mux->state, "announcing") == 0;
-	c->has_mux |= mux->arrivals.is_known && mux->version >= c->check->version;
-	if (mux->version < c->check->version || !ip_addr_equal(&mux->arrivals.vip, &asked->vip))
+	if (mux->version < c->check->version)
 		return;
-	if (mux->arrivals.is_on_segment) {
-		asked->is_served |= mux->arrivals.is_held;
-		c->is_unclaimed |= is_announcing && !is_unannounced(&mux->announce, &asked->vip);
-		if (is_announcing)
-			asked->why = c->is_unclaimed ? no_holder : no_subnet;
-		return;
-	}
-	for (struct kube_checked_vip *v = asked; v < c->check->vips + c->check->n_vips; v++) {
-		if (v->announce != asked->announce)
-			continue;
-		v->is_served |= is_announcing && !is_unannounced(&mux->announce, &v->vip);
-		if (is_announcing || v->why == NULL)
-			v->why = is_announcing ? no_bgp : no_mux;
+	for (uint32_t i = c->asked_idx; i < c->check->n_vips; i++) {
+		struct kube_checked_vip *v = &c->check->vips[i];
+		const struct vip_run *run = find(&v->vip, a->unannounced, a->n_unannounced, sizeof *run);
+		v->is_served |= find(&v->vip, a->held, a->n_held, sizeof *a->held) != NULL;
+		c->is_possible[i] |= is_announcing && run == NULL;
+		if (is_announcing && run != NULL && v->why == NULL)
+			v->why = run->is_on_segment ? no_subnet : no_bgp;
+		else if (is_announcing && run == NULL && i == c->asked_idx && mux->arrivals.is_on_segment)
+			v->why = no_holder;
 	}
 }
 
@@ -53,18 +47,22 @@ static void finish(struct served_check *c, const char *why)
 	kube_sync_on_checked(x->sync, kube_context_now(x));
 }
 
+static bool is_open(const struct served_check *c)
+{
+	return !c->check->vips[c->asked_idx].is_served && c->is_possible[c->asked_idx];
+}
+
 static void choose_next(struct served_check *c)
 {
-	const struct kube_checked_vip *vips = c->check->vips;
 	c->resume = kube_context_now(c->context);
-	if (!vips[c->asked_idx].is_served && c->is_unclaimed && mono_elapsed_us(c->acked, c->resume) < CLAIM_US) {
+	if (is_open(c) && mono_elapsed_us(c->acked, c->resume) < CLAIM_US) {
 		c->resume = mono_add_us(c->resume, CLAIM_POLL_US);
 		return;
 	}
 	do
 		c->asked_idx++;
-	while (c->asked_idx < c->check->n_vips && vips[c->asked_idx].why != NULL);
-	if (c->asked_idx == c->check->n_vips || !c->has_mux)
+	while (c->asked_idx < c->check->n_vips && !is_open(c));
+	if (c->asked_idx == c->check->n_vips)
 		finish(c, no_mux);
 }
 
@@ -90,7 +88,8 @@ static void ask_muxes(struct served_check *c)
 		                                          .vip_page = 1,
 		                                          .arrivals_of = c->check->vips[c->asked_idx].vip } };
 	c->resume.us = 0;
-	c->is_unclaimed = c->has_mux = false;
+	memset(c->is_possible, 0, sizeof c->is_possible);
+	c->context->counters.mux_queries++;
 	kube_context_ask(c->context, &m, on_muxes, c);
 }
 
@@ -110,6 +109,7 @@ static void begin(struct served_check *c)
 	c->check = kube_sync_next_check(c->context->sync);
 	if (c->check == NULL)
 		return;
+	qsort(c->check->vips, c->check->n_vips, sizeof *c->check->vips, ip_addr_compare_items);
 	const struct message m = { .type = MESSAGE_WAIT_REQUEST, .wait_request = { c->check->version, ACKS_MS } };
 	kube_context_ask(c->context, &m, on_acks, c);
 }

@@ -1,15 +1,14 @@
 // Finds out whether VIPs work. It waits up to a second for all connected muxes and agents to have them, and then asks the muxes whether
-// one announces them. One answer settles all VIPs that use BGP, while each VIP on a segment needs its own.
+// one announces them. An answer covers the tenant's next ANNOUNCE_HELD_MAX VIPs, from the asked one on.
 #pragma once
 
 #include "manager/kubernetes/controller/context.h"
 
 struct served_check {
 	struct kube_context *context;
-	struct kube_check *check; // NULL: none is running
+	struct kube_check *check; // NULL: none is running. Its VIPs are sorted by address
 	uint32_t asked_idx;
-	bool has_mux; // one has answered, and is up to date
-	bool is_unclaimed; // a mux could hold the asked VIP on its segment, but does not yet
+	bool is_possible[KUBE_CHECK_VIPS]; // in the present answer, a mux that announces has not ruled the VIP out
 	struct mono_time acked;
 	struct mono_time resume; // when to ask again; 0: a request is running
 };
@@ -17,5 +16,5 @@ struct served_check {
 // Returns when it wants the next step; UINT64_MAX: it wakes the controller itself.
 struct mono_time served_check_step(struct served_check *c);
 
-// Takes one mux's answer about the asked VIP, and marks the VIPs that it settles.
+// Takes one mux's answer. A VIP is served only if a mux names it as announced.
 void served_check_on_mux(struct served_check *c, const struct node_status *mux);

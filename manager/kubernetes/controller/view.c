@@ -44,7 +44,6 @@ static int on_event(json_t *object, bool is_deleted, void *user)
 	if (code != 0 && kube_context_may_log(x, &c->view->log_debt_ms))
 		log_error("object-unreadable", "kind=%s name=%s text=\"%s\"", c->kind,
 		          json_string_value(json_object_get(json_object_get(object, "metadata"), "name")), err.text);
-	x->has_node_news |= c->source == KUBE_SOURCE_NODES;
 	x->wake(x);
 	return code;
 }

@@ -115,41 +115,38 @@ END_TEST
 
 // ---- muxes ----
 
-// One letter for each of four VIPs: y is served, n is not, and ? needs an answer of its own. The last has another `announce`.
+// One letter for each of four VIPs: y is served, n is not, and ? needs an answer of its own.
 static const char *judge(const struct node_status *first, const struct node_status *second)
 {
 	static char verdicts[5];
 	static struct kube_check check;
 	struct served_check c = { .check = &check };
-	check = (struct kube_check){ .version = 5, .n_vips = 4, .vips[3].announce = ANNOUNCE_SEGMENT };
+	check = (struct kube_check){ .version = 5, .n_vips = 4 };
 	for (uint8_t i = 0; i < 4; i++)
 		check.vips[i].vip = addr_of(i);
 	served_check_on_mux(&c, first);
 	served_check_on_mux(&c, second);
 	for (int i = 0; i < 4; i++)
-		verdicts[i] = "?ny"[check.vips[i].is_served ? 2 : check.vips[i].why != NULL];
+		verdicts[i] = "?ny"[check.vips[i].is_served ? 2 : !c.is_possible[i]];
 	return verdicts;
 }
 
 START_TEST(one_mux_that_is_up_to_date_and_announces_is_enough)
 {
 	const struct node_status down = { .state = "down" };
-	const struct node_status well = { .state = "announcing", .version = 5, .arrivals.vip = addr_of(0) };
-	const struct node_status drained = { .state = "drained", .version = 5, .arrivals.vip = addr_of(0) };
-	struct node_status mux = well;
-	ck_assert_str_eq(judge(&well, &drained), "yyy?");
-	ck_assert_str_eq(judge(&down, &drained), "nnn?");
+	struct ip_addr held[] = { addr_of(0), addr_of(2) };
+	struct vip_run runs[] = { { addr_of(1), addr_of(1), false }, { addr_of(2), addr_of(2), true } };
+	const struct node_status drained = { .state = "drained", .version = 5 };
+	const struct node_status unable = { .state = "announcing",
+		                                .version = 6,
+		                                .announce = { .n_unannounced = 2, .unannounced = runs } };
+	struct node_status mux = { .state = "announcing", .version = 5, .announce = { .n_held = 2, .held = held } };
+	ck_assert_str_eq(judge(&down, &drained), "nnnn");
+	ck_assert_str_eq(judge(&unable, &drained), "?nn?");
+	ck_assert_str_eq(judge(&mux, &unable), "y?y?");
+	ck_assert_str_eq(judge(&unable, &mux), "y?y?");
 	mux.version = 4;
-	ck_assert_str_eq(judge(&mux, &drained), "nnn?");
-	mux.version = 6;
-	mux.announce = (struct announce_status){ .n_unannounced = 1,
-		                                     .unannounced = &(struct vip_run){ addr_of(1), addr_of(1), false } };
-	ck_assert_str_eq(judge(&mux, &down), "yny?");
-	ck_assert_str_eq(judge(&well, &mux), "yyy?");
-	mux.arrivals.is_on_segment = true;
-	ck_assert_str_eq(judge(&mux, &down), "n???");
-	mux.arrivals.is_held = true;
-	ck_assert_str_eq(judge(&mux, &down), "y???");
+	ck_assert_str_eq(judge(&mux, &drained), "nnnn");
 }
 END_TEST
 
