@@ -137,12 +137,31 @@ class Kubelets(KubernetesTest):
             return True
 
         pauses, old = [], {pod["metadata"]["uid"] for pod in self.api.list("pods", namespace=SYSTEM)}
-        # The managers take each node out during its pause. The guide advises the longer host_dead_s.
-        self.lab.apply_settings(walls=WALLS, health={"host_gone_ms": 1000, "host_dead_s": 120})
+        # The managers take each node out during its pause.
+        self.lab.apply_settings(walls=WALLS, health={"host_gone_ms": 1000})
         self.shell(f"kubectl -n {SYSTEM} rollout restart daemonset,deployment")
         eventually(lambda: talk() and is_done(), "all pods are new and ready", deadline_s=300)
         talk()
         return max(pauses)
+
+    def pause_beyond_host_dead_s(self, sockets):
+        """Keeps the agent off server3, as a slow image pull does, until a host that stopped later is dead."""
+        def reach(host):
+            return self.lab.ask("host", "show", host)["reach"]
+
+        def select_node(name):
+            self.api.patch("daemonsets", "ananta-agent", {"spec": {"template": {"spec": {"nodeSelector": {"kubernetes.io/hostname": name}}},
+                                                                   "updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}}, namespace=SYSTEM)
+
+        select_node("server2")
+        eventually(lambda: reach(f"{CLUSTER}.server3") == "silent", "the agent has stopped", deadline_s=60)
+        self.lab.kill("host2", "TERM")
+        eventually(lambda: reach("host2") == "dead", "host_dead_s has passed", deadline_s=60)
+        self.assertEqual(reach(f"{CLUSTER}.server3"), "silent")
+        for one in sockets:
+            one.sendall(b"x")
+        select_node(None)
+        self.assertEqual({one.recv(1) for one in sockets}, {b"x"})
 
     def assert_no_container_failed(self):
         for pod in self.api.list("pods", namespace=SYSTEM):
@@ -170,6 +189,7 @@ class Kubelets(KubernetesTest):
         identity = self.api.get("secrets", "ananta-identity", namespace=SYSTEM)["data"]
         self.shell("kubectl apply -k deploy/kubernetes")
         pause_s = self.roll_out(sockets)
+        self.pause_beyond_host_dead_s(sockets)
         print(f"a rollout of all of Ananta's pods: 0 of {len(sockets)} connections broke; the longest pause was {pause_s:.1f} s")
         self.assertEqual(self.addresses("web"), [address])
         self.assertEqual(self.api.get("secrets", "ananta-identity", namespace=SYSTEM)["data"], identity)

@@ -1,4 +1,5 @@
 # Translates the connections of pods whose Service has the annotation ananta.io/egress.
+# It also refuses UDP for Services with the policy Local that have no pod on the node, so that their clients move on.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

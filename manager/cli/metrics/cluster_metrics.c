@@ -11,6 +11,7 @@
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/vip_health.h"
 #include "manager/cli/views/traffic_fetch.h"
+#include "manager/core/joining/dormant.h"
 
 // A manager, mux, host or VIP: whose samples they are.
 struct subject {
@@ -115,6 +116,10 @@ static void add_node(struct metrics *m, const struct store *state, const struct 
 {
 	bool is_mux = node->role == ROLE_MUX;
 	const struct subject s = { is_mux ? OF_MUX : OF_HOST, node->name };
+	if (!is_mux && host_is_dormant(state, node->name)) {
+		add_of(m, METRIC_HOST_STATE, node->name, "dormant", 1);
+		return;
+	}
 	add(m, is_mux ? METRIC_MUX_UP : METRIC_HOST_UP, node->name, !node_is_unreachable(node));
 	add_of(m, is_mux ? METRIC_MUX_STATE : METRIC_HOST_STATE, node->name, node->state, 1);
 	if (node_is_unreachable(node))
@@ -190,6 +195,8 @@ static enum status add_cluster(struct cli *cli, struct metrics *m)
 	enum status status = cli_query_both(cli, query_all(OBJECT_VIP, 0), query_all(OBJECT_GROUP, 0));
 	if (status == STATUS_DONE && state->schema >= SCHEMA_SITES)
 		status = cli_query_more(cli, query_all(OBJECT_POOL, 0));
+	if (status == STATUS_DONE && state->schema >= SCHEMA_CLUSTERS)
+		status = cli_query_more(cli, query_all(OBJECT_HOST_GONE, 0));
 	if (status == STATUS_DONE)
 		status = cli_get_troubled(cli, &troubled);
 	if (status == STATUS_DONE)

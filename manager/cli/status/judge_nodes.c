@@ -4,6 +4,7 @@
 #include "manager/cli/status/judges.h"
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/host_reach.h"
+#include "manager/core/joining/dormant.h"
 
 struct node_words {
 	char object[80];
@@ -293,7 +294,7 @@ static int judge_host(const struct status_facts *facts, const json_t *affected, 
 	char reach[HOST_REACH_TEXT_BYTES];
 	const struct node_words w = words_of(host->role, host->name);
 	const struct store_mark *gone = find_gone(facts->state, host->name);
-	if (gone == NULL && !node_is_unreachable(host))
+	if (gone != NULL ? mark_is_dormant(&gone->info) : !node_is_unreachable(host))
 		return 0;
 	const struct diagnosis d = diagnose_host(facts, host);
 	const char *who = json_string_value(json_object_get(affected, host->name));

@@ -5,6 +5,7 @@
 #include "common/io/manager_link.h"
 #include "manager/cli/views/host_nodes.h"
 #include "manager/cli/views/vip_health.h"
+#include "manager/core/joining/dormant.h"
 
 static void count(struct tally *t, const char *word, uint32_t n)
 {
@@ -55,11 +56,12 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 	}
 }
 
-static void summarise_node(const struct node_status *node, struct status_summary *s)
+static void summarise_node(const struct store *state, const struct node_status *node, struct status_summary *s)
 {
 	const bool is_mux = node->role == ROLE_MUX;
 	const uint32_t n = 1 + node->n_alike;
-	count(is_mux ? &s->muxes : &s->hosts, node->state, n);
+	const bool is_dormant = !is_mux && state != NULL && host_is_dormant(state, node->name);
+	count(is_mux ? &s->muxes : &s->hosts, is_dormant ? "dormant" : node->state, n);
 	if (node_is_unreachable(node))
 		return;
 	if (node->program_version[0] != '\0') // tenants and placers are not told
@@ -109,7 +111,7 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 	struct status_summary s = { .certificate_days = UINT64_MAX };
 	summarise_managers(facts->managers, &s);
 	for (uint32_t i = 0; facts->nodes != NULL && i < facts->nodes->n; i++)
-		summarise_node(&facts->nodes->items[i], &s);
+		summarise_node(facts->state, &facts->nodes->items[i], &s);
 	if (facts->state != NULL) {
 		summarise_state(facts->state, status_facts_totals(facts), &s);
 		summarise_failing(facts->state, &facts->failing, &s);

@@ -3,6 +3,7 @@
 #include "manager/cli/shell/command.h"
 #include "common/io/utc.h"
 #include "manager/cli/views/dip_health.h"
+#include "manager/core/joining/dormant.h"
 
 static const struct store_mark *find_gone(const struct store *state, const struct node_status *host)
 {
@@ -15,6 +16,8 @@ const char *host_reach_word(const struct store *state, const struct node_status 
 	const struct store_mark *gone = find_gone(state, host);
 	if (store_mark_is_awaited(gone))
 		return "never-connected";
+	if (host_is_dormant(state, host->name))
+		return "dormant";
 	if (gone != NULL && gone->info.family != 0)
 		return gone->info.family == 4 ? "ipv4-unreached" : "ipv6-unreached";
 	if (gone != NULL && gone->info.silence >= HOST_DEAD)

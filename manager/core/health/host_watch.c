@@ -4,6 +4,9 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
+#include "manager/core/joining/dormant.h"
+#include "manager/core/joining/tenant_rules.h"
+#include "manager/core/state/cluster_state.h"
 
 #define EXPECT_US (HOST_WATCH_EXPECT_MS * 1000ULL)
 #define PING_US (HOST_WATCH_PING_MS * 1000ULL)
@@ -12,6 +15,7 @@
 #define RECHECK_US 50000 // of deferred marks
 #define AGAIN_US 1000000 // what was proposed and is not in the state is proposed again
 #define LOOK_US 10000000 // what was in the state, and should be, may not be any more
+#define STOPPED_TEXT "agent stopped"
 
 // ---- hosts ----
 
@@ -100,6 +104,12 @@ static void set_marked(struct host_watch *w, struct watched_host *h, bool is_mar
 	h->is_marked = is_marked;
 }
 
+static void set_dormant(struct host_watch *w, struct watched_host *h, bool is_dormant)
+{
+	w->n_dormant += (uint32_t)is_dormant - (uint32_t)h->is_dormant;
+	h->is_dormant = is_dormant;
+}
+
 static void set_to_ask(struct host_watch *w, struct watched_host *h, bool is_to_ask)
 {
 	struct watched_hosts *list = &w->to_ask;
@@ -133,6 +143,7 @@ static void note_unreached(struct host_watch *w, struct watched_host *h, struct 
 static void free_host(struct host_watch *w, struct watched_host *h)
 {
 	w->n_unreached -= h->unreached != 0;
+	set_dormant(w, h, false);
 	set_marked(w, h, false);
 	set_to_ask(w, h, false);
 	host_paths_clear(&h->paths);
@@ -178,11 +189,14 @@ void host_watch_fini(struct host_watch *w)
 int host_watch_expect(struct host_watch *w, const struct store *store, const char *host, struct mono_time now)
 {
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, host);
-	if (lookup(w, host) != NULL || store_mark_is_awaited(store_lookup_mark(store, &gone)))
+	const struct store_mark *mark = store_lookup_mark(store, &gone);
+	if (lookup(w, host) != NULL || store_mark_is_awaited(mark))
 		return 0;
 	struct watched_host *h = insert(w, host, HOST_EXPECTED, now);
 	if (h == NULL)
 		return ERR_NO_MEMORY;
+	h->has_ended = mark != NULL && strncmp(mark->info.cause, STOPPED_TEXT, strlen(STOPPED_TEXT)) == 0;
+	set_dormant(w, h, host_is_dormant(store, host));
 	set_to_ask(w, h, true);
 	return 0;
 }
@@ -218,6 +232,7 @@ int host_watch_on_connect(struct host_watch *w, const char *host, struct mono_ti
 		begin_paths(w, h);
 	h->heard = h->reached = now;
 	h->has_ended = false;
+	set_dormant(w, h, false);
 	move_host(w, h, HOST_CONNECTED, now);
 	note_unreached(w, h, now);
 	return 0;
@@ -405,7 +420,7 @@ static struct watched_host *first_due(const struct host_watch *w, enum host_watc
 
 static bool are_too_many(const struct host_watch *w, const struct cluster_settings *settings, uint32_t n)
 {
-	return n * 100ULL > (uint64_t)settings->fail_static_percent * w->n;
+	return n * 100ULL > (uint64_t)settings->fail_static_percent * (w->n - w->n_dormant);
 }
 
 // Connected hosts that had said nothing for a ping's time then, and still have not.
@@ -454,6 +469,24 @@ int host_watch_take_ask(struct host_watch *w, const struct cluster_settings *set
 	return 0;
 }
 
+bool host_watch_review(struct host_watch *w, const struct cluster_state *state, struct mono_time now)
+{
+	const struct join_facts facts = { .store = &state->store,
+		                              .holders = &state->index.holders,
+		                              .attached = &state->index.attached };
+	const uint32_t n_before = w->n_dormant;
+	if (mono_is_before(now, w->next_review))
+		return false;
+	w->next_review = mono_add_us(now, LOOK_US);
+	for (uint32_t i = 0; i < w->n; i++) {
+		struct watched_host *h = w->items[i];
+		const bool is_lost = h->state != HOST_CONNECTED && h->paths.sum.n_reaching == 0;
+		const bool is_late = h->is_dormant || mono_elapsed_us(h->reached, now) >= HOST_WATCH_PATIENCE_S * 1000000ULL;
+		set_dormant(w, h, is_lost && is_late && tenant_rules_is_unused(&facts, h->name));
+	}
+	return w->n_dormant != n_before;
+}
+
 // ---- steps ----
 
 struct step {
@@ -484,10 +517,18 @@ bool host_watch_needs_words(const struct host_watch *w, const struct store *stor
 	return false;
 }
 
-// When its connections are given up, if nobody reaches it until then.
-static struct mono_time dead_time(const struct watched_host *h, const struct cluster_settings *settings)
+static bool awaits_pod(const struct watched_host *h, const struct store *store)
 {
-	return mono_add_us(h->reached, settings->host_dead_s * 1000000ULL);
+	return h->has_ended && tenant_rules_lookup_host(store, h->name) != NULL;
+}
+
+// When its connections are given up, if nobody reaches it until then.
+static struct mono_time dead_time(const struct watched_host *h, const struct store *store)
+{
+	uint32_t dead_s = store->settings.host_dead_s;
+	if (dead_s < HOST_WATCH_PATIENCE_S && awaits_pod(h, store))
+		dead_s = HOST_WATCH_PATIENCE_S;
+	return mono_add_us(h->reached, dead_s * 1000000ULL);
 }
 
 // The machine of an agent that ended is there, and the agent may be started anew: its flows wait for it that long.
@@ -517,7 +558,7 @@ static enum host_silence silence_of(const struct watched_host *h, const struct s
 	if (settings->host_dead_s == 0)
 		return HOST_SILENT;
 	bool was_dead = mark != NULL && mark->info.silence >= HOST_DEAD; // an earlier leader has counted
-	return was_dead || !mono_is_before(s->now, dead_time(h, settings)) ? HOST_DEAD : HOST_SILENT;
+	return was_dead || !mono_is_before(s->now, dead_time(h, s->store)) ? HOST_DEAD : HOST_SILENT;
 }
 
 // Of whose DIPs the mark of a host is.
@@ -527,15 +568,16 @@ static uint32_t family_of(const struct watched_host *h)
 	return families[h->unreached];
 }
 
-static void format_cause(const struct watched_host *h, enum host_silence silence, struct mono_time now, char *buf)
+static void format_cause(const struct watched_host *h, enum host_silence silence, const struct step *s, char *buf)
 {
 	static const char *const over[] = { "", " over IPv4", " over IPv6", "" };
 	const struct path_sum *paths = &h->paths.sum;
 	char link[64] = "agent is connected";
 	const char *muxes = "";
 	if (h->state != HOST_CONNECTED)
-		(void)text_format(link, sizeof link, "agent not connected for %.1f s",
-		                  (double)mono_elapsed_us(h->heard, now) / 1000000);
+		(void)text_format(link, sizeof link, "%s for %.1f s",
+		                  awaits_pod(h, s->store) ? STOPPED_TEXT : "agent not connected",
+		                  (double)mono_elapsed_us(h->heard, s->now) / 1000000);
 	if (h->unreached != 0 || (paths->n_reaching == 0 && paths->n_failing > 0))
 		muxes = "; no mux reaches it";
 	else if (paths->n_reaching > 0)
@@ -548,7 +590,10 @@ static int append_put(const struct watched_host *h, enum host_silence silence, c
 {
 	struct change c = { .key = object_key_of_name(OBJECT_HOST_GONE, h->name),
 		                .mark = { .silence = silence, .family = family_of(h) } };
-	format_cause(h, silence, s->now, c.mark.cause);
+	if (h->is_dormant)
+		(void)text_copy(c.mark.cause, sizeof c.mark.cause, HOST_DORMANT);
+	else
+		format_cause(h, silence, s, c.mark.cause);
 	return change_list_append(s->changes, &c);
 }
 
@@ -567,7 +612,7 @@ static void settle(struct host_watch *w, struct watched_host *h, enum host_silen
 	const struct cluster_settings *settings = &s->store->settings;
 	struct mono_time next = mono_add_us(s->now, LOOK_US);
 	if (silence == HOST_SILENT && settings->host_dead_s > 0) {
-		struct mono_time dead = dead_time(h, settings);
+		struct mono_time dead = dead_time(h, s->store);
 		if (mono_is_before(s->now, dead) && mono_is_before(dead, next))
 			next = dead;
 	}
@@ -590,7 +635,7 @@ static int begin_fail_static(struct host_watch *w, const struct cluster_settings
 {
 	struct cluster_event e = event_make(
 		"fail-static", "hosts", "%u of %u hosts are not connected, more than %u %%: no more of them are taken for gone",
-		host_watch_n_away(w), w->n, settings->fail_static_percent);
+		host_watch_n_away(w), w->n - w->n_dormant, settings->fail_static_percent);
 	if (event_list_append(events, &e) != 0)
 		return ERR_NO_MEMORY;
 	w->is_fail_static = true;
@@ -601,8 +646,8 @@ static int begin_fail_static(struct host_watch *w, const struct cluster_settings
 static int end_fail_static(struct host_watch *w, const struct cluster_settings *settings, struct mono_time now,
                            struct event_list *events)
 {
-	struct cluster_event e =
-		event_make("fail-static-over", "hosts", "%u of %u hosts are not connected", host_watch_n_away(w), w->n);
+	struct cluster_event e = event_make("fail-static-over", "hosts", "%u of %u hosts are not connected",
+	                                    host_watch_n_away(w), w->n - w->n_dormant);
 	if (event_list_append(events, &e) != 0)
 		return ERR_NO_MEMORY;
 	w->is_fail_static = false;
@@ -619,7 +664,8 @@ static int look_at(struct host_watch *w, struct watched_host *h, const struct st
 	const struct cluster_settings *settings = &s->store->settings;
 	const struct store_mark *mark = mark_of(s->store, h);
 	enum host_silence silence = silence_of(h, mark, s);
-	if (mark != NULL && silence == mark->info.silence && mark->info.family == 0) {
+	if (mark != NULL && silence == mark->info.silence && mark->info.family == 0 &&
+	    mark_is_dormant(&mark->info) == h->is_dormant) {
 		settle(w, h, silence, s);
 		return 0;
 	}
@@ -646,7 +692,7 @@ static int look_at_unreached(struct host_watch *w, struct watched_host *h, const
 {
 	const struct cluster_settings *settings = &s->store->settings;
 	const struct store_mark *mark = mark_of(s->store, h);
-	bool is_dead = settings->host_dead_s > 0 && !mono_is_before(s->now, dead_time(h, settings));
+	bool is_dead = settings->host_dead_s > 0 && !mono_is_before(s->now, dead_time(h, s->store));
 	struct mono_time due = mono_add_us(h->reached, settings->host_gone_ms * 1000ULL);
 	if (mono_is_before(s->now, due)) {
 		*look = mono_is_before(due, *look) ? due : *look;

@@ -39,6 +39,9 @@
 // host_gone_ms - HOST_WATCH_PING_MS of each other are therefore seen together: 1.5 s by default. Their last words are up to a
 // ping apart when they fail at the same moment, which leaves 1 s between failures.
 //
+// A tenant's agent runs in a pod, whose replacement may wait for an image. If such an agent has closed its connection, its host is not dead
+// before HOST_WATCH_PATIENCE_S. After that time an unused one becomes dormant (dormant.h). A new leader reads both from the mark's cause.
+//
 // host_gone_ms of 0: nobody is ever marked; settings count at once, also for those that are away already.
 // Nothing needs to be told of the fate of a command: what was proposed and is not in the state is proposed again after a second.
 //
@@ -60,6 +63,9 @@
 #define HOST_WATCH_RESTART_MS \
 	3000 // beyond host_gone_ms: an agent that ended may take so long to come back to its flows
 #define HOST_WATCH_DEFER_MS 3000 // at most: by then the connection of a dead host has ended
+#define HOST_WATCH_PATIENCE_S 300
+
+struct cluster_state;
 
 enum host_watch_state {
 	HOST_EXPECTED,
@@ -81,6 +87,7 @@ struct watched_host {
 	struct mono_time reached; // not connected: when its agent, or a mux that reached it, was last heard of
 	struct host_paths paths; // what muxes say of it
 	bool has_ended; // not connected: its agent ended, and did not fall silent
+	bool is_dormant;
 	bool is_to_ask; // muxes are to be asked about it
 	struct watched_host *previous_to_ask;
 	struct watched_host *next_to_ask;
@@ -106,6 +113,8 @@ struct host_watch {
 	uint32_t n_broken[LIMIT_MUXES]; // connected hosts that get no packets of this mux, or no large ones
 	struct watched_hosts to_ask; // the longest there first
 	uint32_t n_unreached;
+	uint32_t n_dormant;
+	struct mono_time next_review; // of who is dormant
 	uint32_t n_marked;
 	struct mono_time look; // at these two kinds
 	bool has_silent; // within a step: count_silent has counted
@@ -162,12 +171,15 @@ struct path_sum host_watch_sum_paths(const struct host_watch *w, const char *hos
 NODISCARD int host_watch_step(struct host_watch *w, const struct store *store, struct mono_time now, uint32_t max,
                               struct change_list *changes, struct event_list *events);
 
+// Decides which hosts are dormant. Call it regularly: it passes over all hosts once in 10 s. True: a step is due.
+bool host_watch_review(struct host_watch *w, const struct cluster_state *state, struct mono_time now);
+
 // Until when will nothing happen without an event? May be past: at once. False: for ever.
 bool host_watch_next_time(const struct host_watch *w, const struct cluster_settings *settings,
                           struct mono_time *ret_when);
 
-// Of all hosts that are watched.
+// Of all hosts that are watched and not dormant.
 static inline uint32_t host_watch_n_away(const struct host_watch *w)
 {
-	return w->n - w->by_state[HOST_CONNECTED].n;
+	return w->n - w->n_dormant - w->by_state[HOST_CONNECTED].n;
 }

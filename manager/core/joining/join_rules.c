@@ -165,10 +165,11 @@ static int append_admissions(const struct store *s, const struct join *j, bool i
 {
 	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
 		const struct standing *old = lookup_standing(s, j, role);
-		const bool replaces = is_first && lookup(s, kinds[role], j->machine.name) != NULL;
+		const struct identity who = join_identity(j, role);
+		const bool replaces = is_first && (lookup(s, kinds[role], j->machine.name) != NULL ||
+		                                   tenant_rules_lookup_standing(s, &who) != NULL);
 		if ((old == NULL && !replaces) || !join_roles_have(j->roles, role))
 			continue;
-		const struct identity who = join_identity(j, role);
 		struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who) };
 		put.standing = old != NULL ? *old : (struct standing){ .id = put.key.addr, .who = who };
 		put.standing.state = STANDING_ADMITTED;

@@ -1,9 +1,12 @@
 #include "manager/core/joining/tenant_rules.h"
 
 #include "common/model/objects/machine.h"
+#include "common/model/schema.h"
+#include "manager/core/joining/dormant.h"
 #include "manager/core/joining/token_rules.h"
 
 enum { RIVALS = 3 }; // one by the name, and one by each address
+enum { FOLDED_AT_ONCE = 16, HOUR_MS = 3600000 };
 
 int tenant_rules_check_certificate(const struct store *s, const char *tenant, struct error *err)
 {
@@ -22,6 +25,30 @@ bool tenant_rules_owns_host(const struct store *s, const char *tenant, const str
 {
 	return host->is_shared && join_name_is_of(tenant, host->name) && strcmp(store_owner(s, &host->addr), tenant) == 0 &&
 	       (ip_addr_is_unspecified(&host->addr6) || strcmp(store_owner(s, &host->addr6), tenant) == 0);
+}
+
+const struct node_info *tenant_rules_lookup_host(const struct store *s, const char *name)
+{
+	const struct node_info *host = s->schema >= SCHEMA_CLUSTERS ? store_lookup_host(s, name) : NULL;
+	return host != NULL && tenant_rules_owns_host(s, store_owner(s, &host->addr), host) ? host : NULL;
+}
+
+// "agent/prod." for "prod.node1"
+static struct identity identity_of_former_hosts(const char *host)
+{
+	struct identity all = { .role = IDENTITY_AGENT };
+	(void)text_format(all.name, sizeof all.name, "%.*s", (int)strcspn(host, ".") + 1, host);
+	return all;
+}
+
+const struct standing *tenant_rules_lookup_standing(const struct store *s, const struct identity *who)
+{
+	const struct standing *own = store_lookup_standing(s, who);
+	if (own != NULL || who->role != IDENTITY_AGENT || s->schema < SCHEMA_CLUSTERS ||
+	    store_lookup_host(s, who->name) != NULL)
+		return own;
+	const struct identity all = identity_of_former_hosts(who->name);
+	return store_lookup_standing(s, &all);
 }
 
 // ---- the name and the addresses. Refusals name nothing of other tenants ----
@@ -172,6 +199,68 @@ static int remove_rivals(const struct join_facts *f, const struct join *j, struc
 	return code;
 }
 
+// ---- former hosts ----
+
+static bool is_listed(const struct join_facts *f, const struct ip_addr *addr)
+{
+	uint32_t i = 0;
+	for (const struct ip_addr *at; (at = addr_index_at(f->holders, addr_index_key_of_addr(addr), i++)) != NULL;)
+		if (vip_config_has_dip(store_lookup_vip(f->store, at), addr))
+			return true;
+	return false;
+}
+
+bool tenant_rules_is_unused(const struct join_facts *f, const char *name)
+{
+	const struct node_info *host = tenant_rules_lookup_host(f->store, name);
+	return host != NULL && !host->is_revoked && !is_listed(f, &host->addr) && !is_listed(f, &host->addr6) &&
+	       !has_vms(f, name);
+}
+
+static bool may_remove(const struct join_facts *f, const struct join *j, const char *name)
+{
+	struct error refusal = { 0 };
+	return tenant_rules_is_unused(f, name) && check_rival(f, j, store_lookup_host(f->store, name), "", &refusal) == 0;
+}
+
+static int remove_oldest_dormant(const struct join_facts *f, const struct join *j, struct change_list *changes)
+{
+	const struct store_mark *oldest = NULL;
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < f->store->gone_hosts.n; i++) {
+		const struct store_mark *m = store_mark_at(&f->store->gone_hosts, i);
+		if (m->info.since_ms + HOUR_MS > f->now_ms || !mark_is_dormant(&m->info) ||
+		    !join_name_is_of(j->tenant, m->key.name))
+			continue;
+		n++;
+		if ((oldest == NULL || m->info.since_ms < oldest->info.since_ms) && may_remove(f, j, m->key.name))
+			oldest = m;
+	}
+	if (n <= TENANT_RULES_DORMANT_KEPT || oldest == NULL)
+		return 0;
+	return change_list_append(
+		changes, &(struct change){ .key = object_key_of_name(OBJECT_HOST, oldest->key.name), .is_delete = true });
+}
+
+static int fold_standings(const struct store *s, const struct join *j, struct change_list *changes)
+{
+	const uint32_t n_before = changes->n;
+	for (uint32_t i = 0; i < s->standings.n && changes->n - n_before < FOLDED_AT_ONCE; i++) {
+		const struct standing *old = store_at(&s->standings, i);
+		if (old->state != STANDING_REMOVED || old->who.role != IDENTITY_AGENT ||
+		    !join_name_is_of(j->tenant, old->who.name) || strcmp(old->who.name, j->machine.name) == 0 ||
+		    store_lookup_host(s, old->who.name) != NULL)
+			continue;
+		if (change_list_append(changes,
+		                       &(struct change){ .key = object_key_of(OBJECT_STANDING, old), .is_delete = true }) != 0)
+			return ERR_NO_MEMORY;
+	}
+	const struct identity all = identity_of_former_hosts(j->machine.name);
+	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &all),
+		                  .standing = { .id = identity_id(&all), .who = all, .state = STANDING_REMOVED } };
+	return changes->n > n_before ? change_list_append(changes, &put) : 0;
+}
+
 // ---- changes. What an operator has set for the host or its DIPs stays ----
 
 static int append_host(const struct store *s, const struct join_machine *m, struct change_list *changes)
@@ -201,6 +290,7 @@ int tenant_rules_add_machine(const struct join_facts *f, const struct join *j, s
                              struct error *err)
 {
 	const struct join_machine *m = &j->machine;
+	const uint32_t n_before = changes->n;
 	int code = check_name(f->store, j, err);
 	if (code == 0)
 		code = check_addr(f, j, &m->addr, err);
@@ -208,6 +298,10 @@ int tenant_rules_add_machine(const struct join_facts *f, const struct join *j, s
 		code = check_addr(f, j, &m->addr6, err);
 	if (code == 0)
 		code = remove_rivals(f, j, changes, err);
+	if (code == 0 && changes->n == n_before && store_lookup_host(f->store, m->name) == NULL) // it replaces nobody
+		code = remove_oldest_dormant(f, j, changes);
+	if (code == 0 && f->store->standings.n >= TENANT_RULES_MANY_STANDINGS)
+		code = fold_standings(f->store, j, changes);
 	if (code == 0)
 		code = append_host(f->store, m, changes);
 	if (code == 0)

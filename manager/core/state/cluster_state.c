@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
+#include "manager/core/joining/dormant.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -130,7 +131,8 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 	case OBJECT_VIP_BLACKHOLE: return store_lookup_mark(&s->store, &c->key) != NULL;
 	case OBJECT_HOST_GONE:
 		mark = store_lookup_mark(&s->store, &c->key);
-		return mark != NULL && mark->info.silence == c->mark.silence && mark->info.family == c->mark.family;
+		return mark != NULL && mark->info.silence == c->mark.silence && mark->info.family == c->mark.family &&
+		       mark_is_dormant(&mark->info) == mark_is_dormant(&c->mark);
 	case OBJECT_GROUP: return security_group_equal(store_lookup_group(&s->store, &c->key.addr), c->group);
 	case OBJECT_DIP_POLICY: return is_same(&dip_policy_record, store_lookup_policy(&s->store, &c->key.addr), c->policy);
 	case OBJECT_TOKEN:

@@ -14,6 +14,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "manager/core/joining/dormant.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/node.h"
@@ -201,6 +202,11 @@ static void step(struct server *s)
 	schedule(s, now);
 }
 
+static void tick(struct server *s)
+{
+	s->has_updates |= host_watch_review(&s->health->hosts, &s->machine.state, server_now());
+}
+
 // ---- agents ----
 
 void health_service_on_report(struct node *node, const struct health_report *report)
@@ -267,7 +273,7 @@ static uint32_t count_gone(const struct server *s, enum host_silence silence)
 	const struct paged_array *gone = &s->machine.state.store.gone_hosts;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < gone->n; i++)
-		n += store_mark_at(gone, i)->info.silence >= silence;
+		n += store_mark_at(gone, i)->info.silence >= silence && !mark_is_dormant(&store_mark_at(gone, i)->info);
 	return n;
 }
 
@@ -326,16 +332,11 @@ static void health_service_end(struct server *s)
 }
 
 const struct service health_service_hooks = {
-	SERVICE_STATE(health),
-	.init = init,
-	.start = start,
-	.fini = fini,
-	.begin = begin,
-	.end = health_service_end,
-	.step = step,
-	.applied = on_applied,
-	.node_up = on_subscribe,
-	.node_ack = on_ack,
-	.node_down = on_unsubscribe,
+	SERVICE_STATE(health), .init = init,
+	.start = start,        .fini = fini,
+	.begin = begin,        .end = health_service_end,
+	.step = step,          .tick = tick,
+	.applied = on_applied, .node_up = on_subscribe,
+	.node_ack = on_ack,    .node_down = on_unsubscribe,
 	.fill = fill,
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/io/log.h"
+#include "manager/core/joining/tenant_rules.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -25,7 +26,8 @@ struct admission {
 
 static int check_standing(const struct server *s, const struct certificate *c, struct error *err)
 {
-	return standing_check(store_lookup_standing(&s->machine.state.store, &c->identity), c->from_s, c->fingerprint, err);
+	return standing_check(tenant_rules_lookup_standing(&s->machine.state.store, &c->identity), c->from_s,
+	                      c->fingerprint, err);
 }
 
 static int check_open(const struct server *s, const struct conn *c, struct error *err)

@@ -193,6 +193,8 @@ static void add_samples(struct metrics *page, void *user)
 		{ "egress_in_sync", is_in_sync, "1 if the node's rules reflect the current state of the cluster." },
 		{ "egress_addresses", e->table.plan.n_rules, "Pod addresses that are translated." },
 		{ "egress_contested_addresses", e->n_contested, "Pod addresses that several Services want to translate." },
+		{ "egress_closed_ports", e->table.plan.n_closed,
+		  "UDP ports that are refused because no local pod serves them." },
 		{ "egress_writes_total", e->n_writes, "Replacements of the nftables table." },
 		{ "egress_repairs_total", e->n_repairs, "Replacements because something else had changed the table." },
 		{ "egress_failures_total", e->n_failures, "Failed attempts to update the table." },

@@ -38,11 +38,42 @@ static void print_family(FILE *to, const struct egress_plan *plan, enum kube_fam
 	fputs(n > 0 ? "}\n" : "", to);
 }
 
+// `family`: of the Services' addresses, or KUBE_FAMILIES for node ports.
+static void print_closed(FILE *to, const struct egress_plan *plan, unsigned family)
+{
+	static const char *const keys[] = { "ip daddr . udp dport", "ip6 daddr . udp dport", "udp dport" };
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t n = 0;
+	for (const struct egress_closed_port *c = plan->closed; c < plan->closed + plan->n_closed; c++) {
+		if ((ip_addr_is_unspecified(&c->addr) ? KUBE_FAMILIES : kube_family_of(&c->addr)) != family)
+			continue;
+		if (n++ == 0)
+			fprintf(to, "ct state new ct status & dnat == 0 %s {\n", keys[family]);
+		if (family != KUBE_FAMILIES)
+			fprintf(to, "%s . ", ip_addr_format(&c->addr, text));
+		fprintf(to, "%u,\n", c->port);
+	}
+	fputs(n > 0 ? "} reject\n" : "", to);
+}
+
+// These chains come after kube-proxy's translation and before its filters. So even an outdated rule refuses nothing that it sends to a pod.
+static void print_refusals(FILE *to, const struct egress_plan *plan)
+{
+	fputs("table inet " EGRESS_TABLE " {\nchain input {\ntype filter hook input priority -120\n", to);
+	print_closed(to, plan, KUBE_FAMILIES);
+	fputs("}\nchain forward {\ntype filter hook forward priority -120\n", to);
+	print_closed(to, plan, KUBE_IPV4);
+	print_closed(to, plan, KUBE_IPV6);
+	fputs("}\n}\n", to);
+}
+
 // Network plugins and kube-proxy masquerade at priority 100, and the first translation wins. A connection whose destination was
 // translated goes to a Service.
 static void print_script(FILE *to, const struct egress_plan *plan)
 {
 	fprintf(to, "add table inet %s\ndelete table inet %s\n", EGRESS_TABLE, EGRESS_TABLE);
+	if (plan->n_closed > 0)
+		print_refusals(to, plan);
 	if (plan->n_rules == 0)
 		return;
 	fputs("table inet " EGRESS_TABLE " {\n"
@@ -152,5 +183,5 @@ bool egress_table_is_intact(const struct egress_table *t)
 {
 	uint64_t hash = 0;
 	return t->is_written && netfilter_hash_table(&hash, NULL) == 0 && hash == t->hash &&
-	       (hash != 0) == (t->plan.n_rules > 0);
+	       (hash != 0) == (t->plan.n_rules + t->plan.n_closed > 0);
 }

@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/packet/headers.h"
 
 struct key {
 	const char *namespace;
@@ -45,7 +46,9 @@ void egress_facts_remove(struct egress_facts *f, enum egress_kind kind, const st
 static bool is_equal(const struct egress_fact *a, const struct egress_fact *b)
 {
 	return strcmp(a->service, b->service) == 0 && a->created_ms == b->created_ms && a->has_egress == b->has_egress &&
-	       a->n_prefixes == b->n_prefixes && memcmp(a->prefixes, b->prefixes, a->n_prefixes * sizeof *a->prefixes) == 0;
+	       a->is_serving == b->is_serving && a->n_ports == b->n_ports &&
+	       memcmp(a->ports, b->ports, a->n_ports * sizeof *a->ports) == 0 && a->n_prefixes == b->n_prefixes &&
+	       memcmp(a->prefixes, b->prefixes, a->n_prefixes * sizeof *a->prefixes) == 0;
 }
 
 // Takes the fact. One without addresses has no effect, and is not kept.
@@ -79,9 +82,15 @@ static int put(struct egress_facts *f, enum egress_kind kind, const struct kube_
 	return 0;
 }
 
-static struct egress_fact *create_fact(uint32_t max_prefixes)
+static struct egress_fact *create_fact(uint32_t max_prefixes, uint32_t max_ports)
 {
-	return memory_array(1, sizeof(struct egress_fact) + max_prefixes * sizeof(struct ip_prefix));
+	const size_t head_bytes = sizeof(struct egress_fact) + max_prefixes * sizeof(struct ip_prefix);
+	const size_t first_port = head_bytes / sizeof(struct egress_port) + 1;
+	void *memory = memory_array(first_port + max_ports, sizeof(struct egress_port));
+	struct egress_fact *fact = memory;
+	if (fact != NULL)
+		fact->ports = (struct egress_port *)memory + first_port;
+	return fact;
 }
 
 static void add_addr(struct egress_fact *fact, const struct ip_addr *addr)
@@ -92,7 +101,7 @@ static void add_addr(struct egress_fact *fact, const struct ip_addr *addr)
 
 int egress_facts_put_service(struct egress_facts *f, const struct kube_service *service, bool is_in_force)
 {
-	struct egress_fact *fact = create_fact(service->n_ingress);
+	struct egress_fact *fact = create_fact(service->n_ingress, service->n_ports);
 	if (fact == NULL)
 		return ERR_NO_MEMORY;
 	const struct egress_fact *old =
@@ -100,7 +109,11 @@ int egress_facts_put_service(struct egress_facts *f, const struct kube_service *
 	bool asks = service->options.values[KUBE_OPTION_EGRESS] != 0;
 	if (service->is_unreadable || service->options.is_unclear[KUBE_OPTION_EGRESS])
 		asks = old != NULL && old->created_ms == service->created_ms ? old->has_egress : is_in_force;
-	fact->has_egress = asks && kube_service_is_wanted(service, f->config.class, f->config.is_default_class);
+	const bool is_ours = kube_service_is_wanted(service, f->config.class, f->config.is_default_class);
+	fact->has_egress = asks && is_ours;
+	for (uint32_t i = 0; is_ours && service->is_local && !service->is_unreadable && i < service->n_ports; i++)
+		if (service->ports[i].protocol == IP_PROTO_UDP)
+			fact->ports[fact->n_ports++] = (struct egress_port){ service->ports[i].port, service->ports[i].node_port };
 	fact->created_ms = service->created_ms;
 	for (uint32_t i = 0; i < service->n_ingress; i++)
 		add_addr(fact, &service->ingress[i].addr);
@@ -110,19 +123,21 @@ int egress_facts_put_service(struct egress_facts *f, const struct kube_service *
 // Pods that are not ready or are terminating count too: they still open connections.
 int egress_facts_put_slice(struct egress_facts *f, const struct kube_slice *slice)
 {
-	struct egress_fact *fact = create_fact(slice->n_endpoints);
+	struct egress_fact *fact = create_fact(slice->n_endpoints, 0);
 	if (fact == NULL)
 		return ERR_NO_MEMORY;
 	memcpy(fact->service, slice->service, sizeof fact->service);
 	for (uint32_t i = 0; i < slice->n_endpoints; i++)
-		if (slice->endpoints[i].node != NULL && strcmp(slice->endpoints[i].node, f->config.node) == 0)
+		if (slice->endpoints[i].node != NULL && strcmp(slice->endpoints[i].node, f->config.node) == 0) {
 			add_addr(fact, &slice->endpoints[i].addr);
+			fact->is_serving |= slice->endpoints[i].is_ready || slice->endpoints[i].is_serving;
+		}
 	return put(f, EGRESS_SLICES, &slice->meta, fact);
 }
 
 int egress_facts_put_node(struct egress_facts *f, const struct kube_node *node)
 {
-	struct egress_fact *fact = create_fact(node->n_addresses + node->n_pod_cidrs);
+	struct egress_fact *fact = create_fact(node->n_addresses + node->n_pod_cidrs, 0);
 	if (fact == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < node->n_addresses; i++)
@@ -134,7 +149,7 @@ int egress_facts_put_node(struct egress_facts *f, const struct kube_node *node)
 
 int egress_facts_put_pod(struct egress_facts *f, const struct egress_pod *pod)
 {
-	struct egress_fact *fact = create_fact(pod->n_addrs);
+	struct egress_fact *fact = create_fact(pod->n_addrs, 0);
 	if (fact == NULL)
 		return ERR_NO_MEMORY;
 	fact->created_ms = pod->created_ms;

@@ -1,4 +1,4 @@
-// What one node must know of the cluster to translate its pods' connections.
+// What one node must know of the cluster to translate its pods' connections, and to close its unserved UDP ports.
 //
 // It keeps the Services that have an address, all Nodes, this node's pods, and the slices that name this node: about 500 bytes each.
 // A change that leaves these facts as they are costs a binary search, and does not set `has_changed`.
@@ -23,13 +23,21 @@ struct egress_pod {
 	struct ip_addr addrs[KUBE_FAMILIES];
 };
 
+struct egress_port {
+	uint16_t port;
+	uint16_t node_port; // 0: none
+};
+
 struct egress_fact {
 	char namespace[NAME_BYTES];
 	char name[KUBE_NAME_BYTES];
 	char service[NAME_BYTES]; // of a slice
 	uint64_t created_ms; // of a Service or pod
 	bool has_egress; // of a Service
+	bool is_serving; // of a slice: a pod on this node serves, even if it is terminating
 	bool is_listed; // it was put since the last list began
+	uint32_t n_ports;
+	struct egress_port *ports; // the UDP ports of a Service of ours with the policy Local; in the fact's own memory
 	uint32_t n_prefixes;
 	struct ip_prefix prefixes[]; // single addresses, except for a Node's pod networks
 };

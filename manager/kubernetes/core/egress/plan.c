@@ -133,10 +133,44 @@ static bool plan_exempt(const struct egress_facts *f, struct egress_plan *plan)
 	return true;
 }
 
+static bool is_served_here(const struct egress_facts *f, const struct egress_fact *service)
+{
+	for (uint32_t i = 0; i < f->lists[EGRESS_SLICES].n; i++) {
+		const struct egress_fact *slice = f->lists[EGRESS_SLICES].items[i];
+		if (slice->is_serving && strcmp(slice->service, service->name) == 0 &&
+		    strcmp(slice->namespace, service->namespace) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void close_ports(const struct egress_fact *service, struct egress_plan *plan)
+{
+	for (const struct egress_port *p = service->ports; p < service->ports + service->n_ports; p++) {
+		if (p->node_port != 0)
+			plan->closed[plan->n_closed++] = (struct egress_closed_port){ .port = p->node_port };
+		for (uint32_t i = 0; p->node_port == 0 && i < service->n_prefixes; i++)
+			plan->closed[plan->n_closed++] = (struct egress_closed_port){ service->prefixes[i].addr, p->port };
+	}
+}
+
+static bool plan_closed(const struct egress_facts *f, struct egress_plan *plan)
+{
+	const struct egress_fact_list *services = &f->lists[EGRESS_SERVICES];
+	size_t most = 0;
+	for (uint32_t i = 0; i < services->n; i++)
+		most += (size_t)services->items[i]->n_ports * services->items[i]->n_prefixes;
+	plan->closed = memory_array(most, sizeof *plan->closed);
+	for (uint32_t i = 0; plan->closed != NULL && i < services->n; i++)
+		if (services->items[i]->n_ports > 0 && !is_served_here(f, services->items[i]))
+			close_ports(services->items[i], plan);
+	return plan->closed != NULL;
+}
+
 int egress_plan_make(const struct egress_facts *f, struct egress_plan *ret_plan)
 {
 	struct egress_plan plan = { 0 };
-	if (!plan_rules(f, &plan) || (plan.n_rules > 0 && !plan_exempt(f, &plan))) {
+	if (!plan_rules(f, &plan) || !plan_closed(f, &plan) || (plan.n_rules > 0 && !plan_exempt(f, &plan))) {
 		egress_plan_fini(&plan);
 		return ERR_NO_MEMORY;
 	}
@@ -148,12 +182,14 @@ void egress_plan_fini(struct egress_plan *plan)
 {
 	memory_free(plan->rules);
 	memory_free(plan->exempt);
+	memory_free(plan->closed);
 	*plan = (struct egress_plan){ 0 };
 }
 
 bool egress_plan_equal(const struct egress_plan *a, const struct egress_plan *b)
 {
-	return a->n_rules == b->n_rules && a->n_exempt == b->n_exempt &&
+	return a->n_rules == b->n_rules && a->n_exempt == b->n_exempt && a->n_closed == b->n_closed &&
+	       (a->n_closed == 0 || memcmp(a->closed, b->closed, a->n_closed * sizeof *a->closed) == 0) &&
 	       (a->n_rules == 0 || memcmp(a->rules, b->rules, a->n_rules * sizeof *a->rules) == 0) &&
 	       (a->n_exempt == 0 || memcmp(a->exempt, b->exempt, a->n_exempt * sizeof *a->exempt) == 0);
 }

@@ -3,6 +3,9 @@
 // An address in a slice counts only if a pod of the Service's namespace has it on this node, because any user can write a slice. Of two
 // pods that claim an address, the newer one has it. A pod in several Services takes the oldest one that has an address of its family.
 // The plan does not depend on the order in which the facts arrived.
+//
+// It also closes the UDP ports of Services with the policy Local that no pod serves here. kube-proxy drops their packets silently, and the
+// agent needs 30 s to tell that from a quiet pod. After a "port unreachable" it passes the client to another node at once.
 #pragma once
 
 #include "manager/kubernetes/core/egress/facts.h"
@@ -12,6 +15,11 @@ struct egress_rule {
 	struct ip_addr source;
 };
 
+struct egress_closed_port {
+	struct ip_addr addr; // the Service's; all 0: it is a node port
+	uint32_t port;
+};
+
 struct egress_plan { // starts zeroed
 	struct egress_rule *rules; // by pod
 	uint32_t n_rules;
@@ -19,6 +27,8 @@ struct egress_plan { // starts zeroed
 	// has none, so a node without such pods does no work when they change.
 	struct ip_prefix *exempt;
 	uint32_t n_exempt;
+	struct egress_closed_port *closed;
+	uint32_t n_closed;
 	uint32_t n_contested; // pod addresses to which a younger Service would give another source
 };
 

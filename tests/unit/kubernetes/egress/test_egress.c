@@ -1,4 +1,5 @@
 #include "common/base/memory.h"
+#include "common/packet/headers.h"
 #include "manager/kubernetes/core/egress/plan.h"
 #include "tests/support/suite.h"
 
@@ -207,5 +208,41 @@ START_TEST(the_facts_are_complete_when_every_list_has_ended)
 }
 END_TEST
 
-SUITE_MAIN("kubernetes-egress", the_plan_follows_a_naive_model, an_unclear_annotation_keeps_what_is_in_force,
-           the_cluster_is_exempt_and_the_node_is_never_translated, the_facts_are_complete_when_every_list_has_ended)
+START_TEST(udp_ports_are_closed_while_no_pod_serves_them_here)
+{
+	struct kube_ingress ingress[] = { { .addr = addr(FIRST_VIP) }, { .addr = addr(FIRST_VIP + 1) } };
+	struct kube_port ports[] = { { "a", IP_PROTO_TCP, 80, 30080 },
+		                         { "b", IP_PROTO_UDP, 53, 30053 },
+		                         { "c", IP_PROTO_UDP, 514, 0 } };
+	const struct egress_closed_port closed[] = { { .port = 30053 },
+		                                         { ingress[0].addr, 514 },
+		                                         { ingress[1].addr, 514 } };
+	struct kube_service service = {
+		.meta = meta_of(0), .is_load_balancer = true, .n_ingress = 2, .ingress = ingress, .n_ports = 3, .ports = ports
+	};
+	struct kube_endpoint pod = { .addr = addr(2), .node = "here", .is_serving = true, .is_terminating = true };
+	struct kube_slice slice = { .meta = meta_of(1), .service = "0", .n_endpoints = 1, .endpoints = &pod };
+	ck_assert_int_eq(egress_facts_put_slice(&facts, &slice), 0); // of another namespace
+	slice.meta = meta_of(0);
+	for (int i = 0; i < 500; i++) {
+		const bool is_ours = roll(4) != 0;
+		const bool is_here = roll(4) != 0;
+		service.class = is_ours ? KUBE_CLASS : "other";
+		service.is_local = roll(4) != 0;
+		pod.node = is_here ? "here" : "there";
+		pod.is_serving = roll(2) != 0;
+		ck_assert(egress_facts_put_service(&facts, &service, false) == 0 &&
+		          egress_facts_put_slice(&facts, &slice) == 0);
+		if (facts.has_changed)
+			make_plan();
+		facts.has_changed = false;
+		ck_assert_uint_eq(plan.n_closed, is_ours && service.is_local && !(is_here && pod.is_serving) ? 3 : 0);
+		ck_assert(memcmp(plan.closed, closed, plan.n_closed * sizeof *closed) == 0);
+		ck_assert(egress_plan_equal(&plan, &(struct egress_plan){ 0 }) == (plan.n_closed == 0));
+	}
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-egress", udp_ports_are_closed_while_no_pod_serves_them_here, the_plan_follows_a_naive_model,
+           an_unclear_annotation_keeps_what_is_in_force, the_cluster_is_exempt_and_the_node_is_never_translated,
+           the_facts_are_complete_when_every_list_has_ended)

@@ -1,6 +1,8 @@
 // Tokens of tenants in the state machine.
 #include "common/model/objects/machine.h"
 #include "common/tls/token_text.h"
+#include "manager/core/joining/dormant.h"
+#include "manager/core/health/host_watch.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -67,8 +69,8 @@ static int join(struct join j)
 static bool is_let_in(const struct join *j)
 {
 	const struct identity who = join_identity(j, JOIN_AGENT);
-	return standing_check(store_lookup_standing(&state.store, &who), TEST_TIME_MS / 1000, j->certificates[JOIN_AGENT],
-	                      NULL) == 0;
+	return standing_check(tenant_rules_lookup_standing(&state.store, &who), TEST_TIME_MS / 1000,
+	                      j->certificates[JOIN_AGENT], NULL) == 0;
 }
 
 static void set_standing(const char *text, enum standing_state to)
@@ -251,6 +253,153 @@ START_TEST(the_verb_limits_allows_limits_but_no_weight)
 }
 END_TEST
 
+// ---- nodes that stop, leave and return ----
+
+static struct host_watch watch;
+
+static struct mono_time now(void)
+{
+	return mono_from_us(now_ms * 1000);
+}
+
+// Plays the leader, and a mux that reaches only connected hosts.
+static void pass(uint32_t seconds)
+{
+	struct event_list events = { 0 };
+	for (const uint64_t end_ms = now_ms + seconds * 1000ULL; now_ms < end_ms; now_ms += 500) {
+		struct state_command command = { 0 };
+		for (uint32_t i = 0; i < watch.n; i++) {
+			struct host_path path = { .ip4 = watch.items[i]->state == HOST_CONNECTED ? PATH_REACHED : PATH_SILENT };
+			const struct path_list paths = { .n = 1, .items = &path };
+			(void)text_copy(path.host, sizeof path.host, watch.items[i]->name);
+			host_watch_on_word(&watch, path.host, now());
+			ALLOWED(host_watch_on_paths(&watch, &(struct mux_paths){ .mux = "m", .hosts = &paths }, now(), &events));
+		}
+		(void)host_watch_review(&watch, &state, now());
+		ALLOWED(host_watch_step(&watch, &state.store, now(), 100, &command.changes, &events));
+		if (command.changes.n > 0)
+			ALLOWED(apply("", &command));
+	}
+	event_list_fini(&events);
+}
+
+static void connect_agent(const char *name)
+{
+	ALLOWED(host_watch_on_connect(&watch, name, now()));
+	ALLOWED(put("", (struct change){ .key = object_key_of_name(OBJECT_HOST_GONE, name), .is_delete = true }));
+}
+
+static void add_node(uint32_t token, const char *name, uint32_t number)
+{
+	ALLOWED(join(machine(token, name, number, number)));
+	connect_agent(name);
+}
+
+static int silence_of(const char *name)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, name);
+	const struct store_mark *gone = store_lookup_mark(&state.store, &key);
+	return gone != NULL ? (int)gone->info.silence : -1;
+}
+
+START_TEST(a_stopped_agent_of_a_tenant_gets_minutes_from_each_leader)
+{
+	begin();
+	state.store.settings.fail_static_percent = 100;
+	add_node(OF_A, "a.stopped", 1);
+	add_node(OF_A, "a.crashed", 2);
+	add_node(OF_OPERATOR, "server", 3);
+	host_watch_on_disconnect(&watch, "a.stopped", now(), true);
+	host_watch_on_disconnect(&watch, "a.crashed", now(), false);
+	host_watch_on_disconnect(&watch, "server", now(), true);
+	pass(20);
+	ck_assert(silence_of("a.crashed") == HOST_DEAD && silence_of("server") == HOST_DEAD);
+	ALLOWED(host_watch_begin(&watch, &state.store, now()));
+	pass(HOST_WATCH_PATIENCE_S - 1);
+	ck_assert_int_eq(silence_of("a.stopped"), HOST_SILENT);
+	pass(2);
+	ck_assert_int_eq(silence_of("a.stopped"), HOST_DEAD);
+	pass(30);
+	ck_assert(host_is_dormant(&state.store, "a.crashed") && !host_is_dormant(&state.store, "server"));
+	host_watch_fini(&watch);
+}
+END_TEST
+
+START_TEST(failures_are_detected_after_most_nodes_were_scaled_down)
+{
+	static const char *const nodes[] = { "a.1", "a.2", "a.3", "a.4", "a.5", "a.6", "a.7", "a.8" };
+	begin();
+	for (uint32_t i = 0; i < 8; i++)
+		add_node(OF_A, nodes[i], i + 1);
+	ALLOWED(say("tenant/a", "vip 203.0.113.1 a web tcp 80 10.0.0.4:80"));
+	for (uint32_t i = 3; i < 8; i++)
+		host_watch_on_disconnect(&watch, nodes[i], now(), false);
+	pass(HOST_WATCH_PATIENCE_S - 1);
+	ck_assert(watch.is_fail_static);
+	pass(30);
+	ck_assert_int_eq(silence_of("a.4"), HOST_DEAD);
+	for (uint32_t i = 0; i < 8; i++)
+		ck_assert_int_eq(host_is_dormant(&state.store, nodes[i]), i > 3);
+
+	ALLOWED(host_watch_begin(&watch, &state.store, now()));
+	connect_agent("a.1");
+	pass(20);
+	ck_assert(watch.is_fail_static); // three of the four that count are away
+	connect_agent("a.8");
+	connect_agent("a.2");
+	pass(20);
+	ck_assert(silence_of("a.3") == HOST_DEAD && silence_of("a.8") == -1);
+	ALLOWED(say("tenant/a", "vip 203.0.113.1 a web tcp 80 10.0.0.5:80"));
+	pass(30);
+	ck_assert(!host_is_dormant(&state.store, "a.5"));
+	host_watch_forget(&watch, "a.6");
+	ck_assert_uint_eq(watch.n_dormant, 1);
+	host_watch_fini(&watch);
+}
+END_TEST
+
+static struct join join_and_vanish(uint32_t number)
+{
+	struct join j = machine(OF_A, "", number % 200 + 1, 0);
+	j.machine.addr.bytes[14] = (uint8_t)(number / 200 + 1);
+	(void)text_format(j.machine.name, sizeof j.machine.name, "a.%u", number);
+	ALLOWED(join(j));
+	ALLOWED(put("", (struct change){ .key = object_key_of_name(OBJECT_HOST_GONE, j.machine.name),
+	                                 .mark = { .silence = HOST_DEAD, .cause = HOST_DORMANT } }));
+	now_ms += 3600000;
+	return j;
+}
+
+START_TEST(an_autoscaler_fills_no_table_and_revives_no_certificate)
+{
+	static struct join joins[2 * TENANT_RULES_DORMANT_KEPT];
+	begin();
+	for (uint32_t i = 0; i < TENANT_RULES_MANY_STANDINGS - 5; i++) {
+		struct standing s = { .who.role = IDENTITY_AGENT, .state = STANDING_REMOVED };
+		(void)text_format(s.who.name, sizeof s.who.name, "other.%u", i);
+		s.id = identity_id(&s.who);
+		ALLOWED(
+			store_apply(&state.store, &(struct change){ .key = object_key_of(OBJECT_STANDING, &s), .standing = s }));
+	}
+	set_standing("agent/a.stolen", STANDING_REVOKED);
+	joins[0] = join_and_vanish(0);
+	ALLOWED(say("tenant/a", "vip 203.0.113.1 a web tcp 80 10.0.1.1:80"));
+	for (uint32_t i = 1; i < 2 * TENANT_RULES_DORMANT_KEPT; i++)
+		joins[i] = join_and_vanish(i);
+	ck_assert_uint_eq(state.store.hosts.n, TENANT_RULES_DORMANT_KEPT + 1);
+	uint32_t n_removed = 0;
+	for (uint32_t i = 0; i < state.store.standings.n; i++)
+		n_removed += ((const struct standing *)store_at(&state.store.standings, i))->state == STANDING_REMOVED;
+	ck_assert_uint_eq(n_removed, TENANT_RULES_MANY_STANDINGS - 5 + 2); // agent/a. and the latest
+	replace_by_snapshot(&state);
+	for (uint32_t i = 0; i < 2 * TENANT_RULES_DORMANT_KEPT; i++)
+		ck_assert_int_eq(is_let_in(&joins[i]), i == 0 || i >= TENANT_RULES_DORMANT_KEPT);
+	const struct join repaired = join_and_vanish(1);
+	ck_assert(is_let_in(&repaired) && !is_let_in(&joins[1]));
+	DENIED(join(machine(OF_A, "a.stolen", 1, 0)), "is revoked");
+}
+END_TEST
+
 // ---- against a model ----
 
 enum { NAMES = 6 };
@@ -333,7 +482,10 @@ START_TEST(only_a_tenants_own_gone_hosts_are_replaced_in_any_order)
 }
 END_TEST
 
-SUITE_MAIN("tenant_joins", a_tenants_token_needs_its_schema_one_role_and_enforced_ownership, long_names_stay_apart,
+SUITE_MAIN("tenant_joins", a_stopped_agent_of_a_tenant_gets_minutes_from_each_leader,
+           failures_are_detected_after_most_nodes_were_scaled_down,
+           an_autoscaler_fills_no_table_and_revives_no_certificate,
+           a_tenants_token_needs_its_schema_one_role_and_enforced_ownership, long_names_stay_apart,
            hosts_keep_their_tenant_in_a_restored_backup, a_machine_takes_nothing_that_somebody_else_has,
            an_address_is_proven_or_granted, a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator,
            a_certificate_costs_a_use_and_tokens_fall_with_their_tenant, the_verb_limits_allows_limits_but_no_weight,
