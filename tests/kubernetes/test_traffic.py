@@ -109,7 +109,7 @@ class Paths(KubernetesTest):
         self.wait_answers(even, {"a", "b", "c"})
         counts = collections.Counter(self.ask(even).pod for _ in range(600))
         self.assertLess(chi_square(counts, dict.fromkeys("abc", 1)), CHI_SQUARE_LIMIT[2], counts)
-        self.assertEqual(len({self.ask(sticky).pod for _ in range(30)}), 1)
+        self.assertEqual(len({self.ask(sticky)[:2] for _ in range(30)}), 1)  # the pod sees the address of the first node
         self.lab.move_client(10)
         self.ask(even)
         for vip in closed:

@@ -13,7 +13,7 @@ STEADY = ["real", "released", "lab-steady"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci", "kubernetes"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "packages", "distributions",
-        "kubernetes-long"]
+        "kubernetes-long", "pod-change"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY + SHARP,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -48,6 +48,7 @@ COMMANDS = {
     "ownership": ("tests/property/ownership/run", ALONE, ["test-property-ownership"]),
     "cards": ("tests/cards/check", ALONE, PROGRAMS),
     "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
+    "pod-change": ("tests/bench/check-pod-change", CALCULATES, ["test-kubernetes-sync-size"]),
     "growth": ("tests/bench/check-growth", CALCULATES, ["config-bench"]),
 }
 # Suites of lab tests: the class of their tests (tests/lab/classes.py), and the profile of their labs (tests/lab/profiles.py).
