@@ -1,6 +1,7 @@
 """Pods leave with their Service's address."""
 
 import ipaddress
+import socket
 
 from harness import eventually
 from kubernetes import traffic
@@ -33,6 +34,7 @@ class EgressTest(KubernetesTest):
         server, vm = self.add_nodes("server1", "vm1-1")
         self.start_controller()
         self.serve("client1")
+        self.serve("client1", 80)
         self.serve("server2")
         programs = [Egress(self, node, "--never", "10.0.0.202") for node in (server, vm)]
         pods = {app: [self.add_pod(f"{app}-{node.name}", node, app=app) for node in (server, vm)] for app in ("web", "mail")}
@@ -48,6 +50,7 @@ class EgressTest(KubernetesTest):
                     self.wait_seen(pod, peer, vip)
                     self.assertEqual(self.seen(pod, peer, udp=True), vip)
                     pod.exec("ping", "-c1", "-W20", peer)
+                    traffic.echo(pod.network, peer, 1 << 20)
         self.wait_answers(self.addresses("web", 2)[0], {pod.name for pod in pods["web"]})
 
         pod = pods["web"][0]
@@ -65,6 +68,35 @@ class EgressTest(KubernetesTest):
             with flow:
                 flow.send(b"again")
                 self.assertIn(expected, flow.recv(256).decode())
+
+    def begin_connection(self, pod, peer):
+        with self.inside(pod):
+            client = self.enterContext(socket.socket(socket.AF_INET6 if ":" in peer else socket.AF_INET))
+        client.setblocking(False)
+        self.assertRaises(BlockingIOError, client.connect, (peer, POD_PORT))
+        client.settimeout(2 * traffic.PATIENCE_S)
+        eventually(lambda: run(pod.node.network, "conntrack", "-L", "-d", peer, "-p", "tcp", "--sport", client.getsockname()[1]).stdout,
+                   "the node has seen the SYN")
+        return client
+
+    def test_a_connection_that_began_before_the_rule_reaches_a_peer_that_admits_only_the_service(self):
+        nodes = self.add_nodes("server1", "vm1-1", proxy=None)
+        self.start_controller()
+        self.serve("client1")
+        pods = [self.add_pod(node.name, node) for node in nodes]
+        self.add_service("web", ipFamilyPolicy="RequireDualStack")
+        vips = self.addresses("web", 2)
+        for program in [Egress(self, node) for node in nodes]:
+            program.wait_for(addresses=0)
+        established = self.enterContext(traffic.connect(pods[0].network, self.client, POD_PORT)[0])
+        self.addCleanup(run, self.network("client1"), "nft", "delete table inet partner")
+        run(self.network("client1"), "nft", f"table inet partner {{ chain input {{ type filter hook input priority 0; ip saddr {vips[0]} accept; "
+                                            f"ip6 saddr {vips[1]} accept; tcp flags == syn drop; }}; }}")
+        waiting = [self.begin_connection(pod, peer) for pod in pods for peer in (self.client, self.client6)]
+        self.api.patch("services", "web", {"metadata": {"annotations": EGRESS}})
+        self.assertEqual([client.recv(256).decode().split()[1] for client in waiting], vips * 2)
+        established.send(b"again")
+        self.assertEqual(established.recv(256), b"again")
 
     def test_the_rules_outlast_the_program_and_come_back_after_a_flush(self):
         node = self.add_node("server1", proxy=None)

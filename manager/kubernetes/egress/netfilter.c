@@ -108,27 +108,58 @@ static const struct nlattr *find_nested(const struct nlattr *nest, uint16_t type
 	return nest != NULL ? find_between(mnl_attr_get_payload(nest), (const char *)nest + nest->nla_len, type) : NULL;
 }
 
-static struct ip_addr destination_of(const struct nlattr *tuple)
+static struct ip_addr addr_of(const struct nlattr *tuple, bool is_source)
 {
-	const struct nlattr *v4 = find_nested(find_nested(tuple, CTA_TUPLE_IP), CTA_IP_V4_DST);
-	const struct nlattr *v6 = find_nested(find_nested(tuple, CTA_TUPLE_IP), CTA_IP_V6_DST);
+	const struct nlattr *v4 = find_nested(find_nested(tuple, CTA_TUPLE_IP), is_source ? CTA_IP_V4_SRC : CTA_IP_V4_DST);
+	const struct nlattr *v6 = find_nested(find_nested(tuple, CTA_TUPLE_IP), is_source ? CTA_IP_V6_SRC : CTA_IP_V6_DST);
 	struct ip_addr addr = ip_addr_from_v4(v4 != NULL ? mnl_attr_get_u32(v4) : 0);
 	if (v6 != NULL)
 		memcpy(addr.bytes, mnl_attr_get_payload(v6), sizeof addr.bytes);
 	return addr;
 }
 
+static bool has_rule(const struct egress_plan *plan, const struct egress_rule *rule)
+{
+	for (uint32_t i = 0; i < plan->n_rules; i++)
+		if (ip_addr_equal(&plan->rules[i].pod, &rule->pod) && ip_addr_equal(&plan->rules[i].source, &rule->source))
+			return true;
+	return false;
+}
+
+// Would the plan give this flow another source than the one that it has?
+static bool misses_rule(const struct egress_plan *plan, const struct nlattr *original, const struct ip_addr *source)
+{
+	const struct ip_addr pod = addr_of(original, true);
+	const struct ip_addr peer = addr_of(original, false);
+	bool misses = false;
+	for (uint32_t i = 0; !misses && i < plan->n_rules; i++)
+		misses = ip_addr_equal(&plan->rules[i].pod, &pod) && !ip_addr_equal(&plan->rules[i].source, source);
+	for (uint32_t i = 0; misses && i < plan->n_exempt; i++)
+		misses = !ip_prefix_contains(&plan->exempt[i], &peer);
+	return misses;
+}
+
+static bool is_stuck(const struct purge *p, const struct nlmsghdr *flow, const struct ip_addr *source)
+{
+	const struct nlattr *original = find(flow, CTA_TUPLE_ORIG);
+	const struct nlattr *status = find(flow, CTA_STATUS);
+	const struct nlattr *protocol = find_nested(find_nested(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
+	if (status == NULL || protocol == NULL)
+		return false;
+	const uint32_t bits = ntohl(mnl_attr_get_u32(status));
+	if ((bits & IPS_SEEN_REPLY) != 0 && mnl_attr_get_u8(protocol) == IPPROTO_TCP)
+		return false;
+	if ((bits & IPS_SRC_NAT) != 0 && egress_plan_has_source(p->old, source) && !egress_plan_has_source(p->plan, source))
+		return true;
+	return (bits & (IPS_SEEN_REPLY | IPS_DST_NAT)) == 0 && misses_rule(p->plan, original, source);
+}
+
 static void purge_flow(const struct nlmsghdr *flow, void *user)
 {
 	struct purge *p = user;
 	const struct nlattr *reply = find(flow, CTA_TUPLE_REPLY);
-	const struct nlattr *status = find(flow, CTA_STATUS);
-	const struct nlattr *protocol = find_nested(find_nested(reply, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
-	if (status == NULL || protocol == NULL || (ntohl(mnl_attr_get_u32(status)) & IPS_SRC_NAT) == 0 ||
-	    mnl_attr_get_u8(protocol) == IPPROTO_TCP)
-		return;
-	const struct ip_addr source = destination_of(reply);
-	if (!egress_plan_has_source(p->old, &source) || egress_plan_has_source(p->plan, &source))
+	const struct ip_addr source = addr_of(reply, false);
+	if (reply == NULL || !is_stuck(p, flow, &source))
 		return;
 	union request r;
 	struct nlmsghdr *h =
@@ -143,10 +174,18 @@ int netfilter_forget_flows(const struct egress_plan *old, const struct egress_pl
 {
 	union request r;
 	struct purge p = { .old = old, .plan = plan };
-	bool is_needed = false;
+	bool loses_source = false;
+	bool gains_rule = false;
 	for (uint32_t i = 0; i < old->n_rules; i++)
-		is_needed |= !egress_plan_has_source(plan, &old->rules[i].source);
-	if (is_needed)
-		(void)ask(begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, AF_UNSPEC, NLM_F_DUMP), purge_flow, &p, &p.error);
+		loses_source |= !egress_plan_has_source(plan, &old->rules[i].source);
+	for (uint32_t i = 0; i < plan->n_rules; i++)
+		gains_rule |= !has_rule(old, &plan->rules[i]);
+	struct nlmsghdr *dump = begin(&r, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, AF_UNSPEC, NLM_F_DUMP);
+	if (!loses_source) { // the kernel then sends only unanswered flows
+		mnl_attr_put_u32(dump, CTA_STATUS, 0);
+		mnl_attr_put_u32(dump, CTA_STATUS_MASK, htonl(IPS_SEEN_REPLY));
+	}
+	if (loses_source || gains_rule)
+		(void)ask(dump, purge_flow, &p, &p.error);
 	return p.error.code == ERR_OK ? 0 : error_set(err, p.error.code, "%s", p.error.text);
 }
