@@ -64,6 +64,11 @@ static int read_options(const struct options *o, struct addition *a, struct erro
 	struct token *t = &a->tokens[CONTROLLER];
 	if (token_check_tenant(a->name, err) != 0)
 		return error_prefix(err, "NAME: ");
+	if (strcmp(a->name, OPERATORS_TENANT) == 0)
+		return error_set(
+			err, ERR_INVALID,
+			"NAME: the tenant \"" OPERATORS_TENANT
+			"\" has the VIPs that operators create, and the cluster could change them; choose another name");
 	if (nodes != NULL && strcmp(nodes, "machines") != 0 && strcmp(nodes, "vms") != 0)
 		return error_set(err, ERR_INVALID, "--nodes: must be machines or vms, got \"%.40s\"", nodes);
 	a->has_vms = nodes != NULL && strcmp(nodes, "vms") == 0;
@@ -249,6 +254,28 @@ static void explain_walls(const struct store *s)
 	}
 }
 
+static const struct ip_prefix *find_overlap(const struct grant *a, const struct grant *b)
+{
+	for (uint32_t i = 0; i < a->n_dips; i++)
+		for (uint32_t k = 0; k < b->n_dips; k++)
+			if (ip_prefix_contains(&a->dips[i], &b->dips[k].addr) || ip_prefix_contains(&b->dips[k], &a->dips[i].addr))
+				return &a->dips[i];
+	return NULL;
+}
+
+static void explain_overlaps(const struct store *s, const struct addition *a)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	for (uint32_t i = 0; i < s->grants.n; i++) {
+		const struct grant *g = store_at(&s->grants, i);
+		const struct ip_prefix *shared = find_overlap(&a->asked, g);
+		if (shared != NULL && g->who.role == IDENTITY_TENANT && !grant_has_tenant(g, a->name))
+			cli_complain("warning: %s overlaps the prefixes of tenant/%s, so both may use the VMs there that have no "
+			             "tenant; `anantactl dip set DIP --tenant` keeps them apart",
+			             ip_prefix_format(shared, text), g->who.name);
+	}
+}
+
 static void explain(const struct cli *cli, const struct addition *a)
 {
 	char until[CERTIFICATE_TIME_BYTES];
@@ -272,6 +299,7 @@ static void explain(const struct cli *cli, const struct addition *a)
 		fprintf(stderr, "Earlier tokens %s: %u\n",
 		        options_has(cli->options, OPTION_REPLACE) ? "revoked" : "that stay valid, unless you add --replace",
 		        a->n_earlier);
+	explain_overlaps(&cli->state, a);
 	if (!a->has_vms)
 		return;
 	fprintf(stderr,

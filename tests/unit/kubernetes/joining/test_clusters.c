@@ -159,7 +159,9 @@ START_TEST(clusters_are_added_listed_pruned_and_removed_apart)
 	ALLOWED(join(KUBE_SECRET_AGENT_TOKEN, "test.node1", "10.0.0.9", false));
 	CHECK_RUN("(ctl kubernetes add prod" MOUNT, 0, "");
 	REFUSED(join(KUBE_SECRET_AGENT_TOKEN, "prod.node1", "10.0.0.1", false), "came from another address");
-	CHECK_RUN("ctl kubernetes add prod --prefixes 10.0.0.0/24,203.0.113.0/24", 0, "unless you add --replace: 2");
+	CHECK_RUN("ctl kubernetes add prod --prefixes 10.0.0.0/24,203.0.113.0/24", 0, "unless you add --replace: 2",
+	          "10.0.0.0/24 overlaps the prefixes of tenant/test");
+	CHECK_RUN("ctl kubernetes add default", 2, "choose another name");
 	REFUSED(join(KUBE_SECRET_AGENT_TOKEN, "prod.node1", "203.0.113.5", false), "is in a pool");
 	REFUSED(join(KUBE_SECRET_CONTROLLER_TOKEN, "prod.node1", "10.0.0.1", false), "admits no machine");
 	ALLOWED(join(KUBE_SECRET_AGENT_TOKEN, "node1", "10.0.0.1", true));
