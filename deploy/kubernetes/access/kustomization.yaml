@@ -1,4 +1,4 @@
-# The namespace and the service accounts. A controller outside the cluster needs no more.
+# The namespace and the service accounts.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [namespace.yaml, controller.yaml, egress.yaml]
