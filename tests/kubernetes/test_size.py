@@ -103,6 +103,7 @@ class Size(KubernetesTest):
 
     def change_pods(self, controller):
         """Returns the microseconds of CPU that a change costs the controller and the manager. Each change is applied before the next."""
+        eventually(lambda: read(controller, "manager_lists_total") >= 2, "the new leader has repeated its list, which is no cost of a change")
         pids = controller.pid, self.manager_pid()
         n_applied = read(controller, "vips_applied_total")
         before = list(map(cpu_s, pids))
