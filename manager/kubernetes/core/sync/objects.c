@@ -81,6 +81,21 @@ static bool has_our_class(const struct kube_sync *s, const struct kube_service *
 	return kube_service_is_wanted(&alive, s->config.class, s->config.is_default_class);
 }
 
+// A Service that one of our VIPs serves stays ours, so that a mistyped or forgotten class in the configuration deletes nothing.
+static bool is_wanted(const struct kube_sync *s, const struct kube_service *service)
+{
+	if (service == NULL || service->is_deleting)
+		return false;
+	if (has_our_class(s, service))
+		return true;
+	for (enum kube_family f = 0; service->is_load_balancer && service->has_finalizer && f < KUBE_FAMILIES; f++) {
+		const struct sync_group *holder = sync_holder(s, sync_status_addr(service, f));
+		if (holder != NULL && sync_is_related(s, holder, service))
+			return true;
+	}
+	return false;
+}
+
 static struct sync_group *choose_group(struct kube_sync *s, const struct sync_entry *e)
 {
 	char name[VIP_NAME_BYTES];
@@ -97,7 +112,7 @@ static struct sync_group *choose_group(struct kube_sync *s, const struct sync_en
 			return holder;
 	}
 	kube_vip_name(s->config.mapping->cluster, service, name);
-	if (!service->is_load_balancer || has_our_class(s, service))
+	if (e->is_wanted || !service->is_load_balancer || has_our_class(s, service))
 		return sync_group_insert(s, name);
 	// A controller of another class uses the same finalizer. Only a VIP without other Services shows that this one is ours.
 	struct sync_group *g = sync_group_lookup(s, name);
@@ -149,7 +164,7 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 	if (e->service == NULL || strcmp(e->service->meta.version, meta->version) != 0)
 		memset(e->offered, 0, sizeof e->offered);
 	e->service = service;
-	e->is_wanted = service != NULL && kube_service_is_wanted(service, s->config.class, s->config.is_default_class);
+	e->is_wanted = is_wanted(s, service);
 	e->has_news = true;
 	if (e->n_writes < SYNC_PROMPT_WRITES)
 		sync_timer_stop(&s->pauses, &e->pause);
@@ -163,6 +178,7 @@ void sync_objects_regroup(struct kube_sync *s)
 {
 	for (uint32_t i = 0; i < s->entries.n; i++) {
 		struct sync_entry *e = paged_array_at(&s->entries, i);
+		e->is_wanted = is_wanted(s, e->service);
 		join(s, e, choose_group(s, e));
 	}
 }

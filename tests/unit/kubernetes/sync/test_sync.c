@@ -106,6 +106,32 @@ START_TEST(what_left_while_the_controller_was_down_is_pruned)
 }
 END_TEST
 
+START_TEST(a_mistyped_class_takes_no_service_down)
+{
+	world_begin(POD_NODES);
+	struct service *v = world_add(0);
+	const struct ip_addr addr = v->ingress[0].addr;
+	world.config.class = "ananta.io/load-balanser";
+	world.counts = (struct world_counts){ 0 };
+	world_restart();
+	world_run(2 * RELIST_S);
+	ck_assert(world.counts.changes == 0 && world.counts.writes == 0);
+
+	v->pods[1] = 2;
+	api_save_pods(v);
+	world_save(v);
+	ck_assert(v->object.n_ingress == 1 && ip_addr_equal(&v->ingress[0].addr, &addr));
+	assert_leads_to_pods(v);
+	ck_assert_str_eq(address(world_add(1)), "");
+
+	api_delete(v);
+	world_run(0);
+	ASSERT_VIPS(0);
+	ck_assert(!v->exists);
+	world_end();
+}
+END_TEST
+
 START_TEST(the_finalizer_of_a_controller_of_another_class_stays)
 {
 	world_begin(POD_NODES);
@@ -392,8 +418,8 @@ END_TEST
 SUITE_MAIN("kubernetes-sync", a_service_costs_one_command_one_write_and_one_event,
            the_address_waits_for_a_mux_but_not_for_pods,
            nothing_happens_while_a_list_is_partial_or_another_replica_leads,
-           what_left_while_the_controller_was_down_is_pruned, the_finalizer_of_a_controller_of_another_class_stays,
-           the_vips_of_another_cluster_stay_unless_it_was_rebuilt,
+           what_left_while_the_controller_was_down_is_pruned, a_mistyped_class_takes_no_service_down,
+           the_finalizer_of_a_controller_of_another_class_stays, the_vips_of_another_cluster_stay_unless_it_was_rebuilt,
            a_vip_that_was_taken_over_since_the_last_list_is_not_deleted,
            a_refused_deletion_keeps_the_finalizer_and_says_why, a_refused_document_blocks_no_other_and_backs_off,
            a_vip_whose_change_is_refused_follows_its_pods, a_command_without_an_answer_leaks_nothing,
