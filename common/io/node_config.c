@@ -45,7 +45,7 @@ static void read_addresses(struct node_config *c, struct json_reader *r)
 		json_reader_fail(r, "address6", "\"address\" is IPv6 already; give the IPv4 one there, or leave this out");
 }
 
-#define NO_INTERFACE_NAME "\"%s\" cannot be the name of an interface"
+#define NO_INTERFACE_NAME "\"%s\" is not a valid interface name"
 
 // As Linux has it. '%' makes it choose a number, and ',' and '=' end an argument of DPDK.
 static bool is_interface_name(const char *name)

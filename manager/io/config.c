@@ -45,7 +45,7 @@ static void check_distinct(struct json_reader *r, const struct manager_config *c
 		if (c->replicas[i].id == replica->id)
 			json_reader_fail(r, "id", "%llu is that of another replica too", (unsigned long long)replica->id);
 		if (shares_address(&c->replicas[i], replica))
-			json_reader_fail(r, "api", "an address of this replica is that of replica %llu too",
+			json_reader_fail(r, "api", "this replica shares an address with replica %llu",
 			                 (unsigned long long)c->replicas[i].id);
 	}
 }

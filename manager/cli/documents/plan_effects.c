@@ -127,7 +127,7 @@ static void warn_of_endpoints(const struct plan_sides *s, json_t *list)
 		if (s->new != NULL && vip_config_lookup_endpoint(s->new, e->protocol, e->port) != NULL)
 			continue;
 		if (s->new == NULL || !vip_config_has_vm(s->new) || endpoint_lookup_dip(e, &s->new->vm.dip) == NULL)
-			warn(list, "endpoint %s: goes, and its last DIP with it: connections of it break", e->name);
+			warn(list, "endpoint %s: is removed with its last DIP: its connections break", e->name);
 		else
 			warn(list, "endpoint %s: goes; its connections to %s go on%s", e->name,
 			     ip_addr_format(&s->new->vm.dip, text), e->n_dips > 1 ? ", and those to its other DIPs break" : "");
@@ -179,7 +179,7 @@ static void warn_of_snat(const struct plan_sides *s, json_t *list)
 	const struct vip_config *v = s->new;
 	uint32_t n_gone = count_gone(s->old, v);
 	if (n_gone > 0)
-		warn(list, "snat: %u DIPs go: their leases end, and connections of them break", n_gone);
+		warn(list, "snat: %u DIPs are removed: their leases end, and their connections break", n_gone);
 	if (v == NULL || v->n_snat_dips == 0)
 		return;
 	if (s->old != NULL && s->old->n_snat_dips > 0)

@@ -144,7 +144,7 @@ void plan_print(const json_t *plan)
 	}
 	const json_t *schema = json_object_get(plan, "schema");
 	if (schema != NULL)
-		printf("schema: %lld -> %lld: the cluster will take no programs of earlier versions any more\n",
+		printf("schema: %lld -> %lld: the cluster will refuse programs of earlier versions\n",
 		       number_of(schema, "from"), number_of(schema, "to"));
 	printf("plan: %lld to create, %lld to change, %lld to delete, %lld unchanged (version %lld)\n",
 	       number_of(plan, "create"), number_of(plan, "change"), number_of(plan, "delete"),

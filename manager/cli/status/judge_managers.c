@@ -38,9 +38,8 @@ static int judge_manager(const struct replica_view *r, struct findings *f)
 	int code = judge_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status");
 	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
 	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
-		code =
-			findings_add(f, "authority-ends", 0, object, "pki list", "a certificate authority of it ends in %llu day%s",
-		                 (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
+		code = findings_add(f, "authority-ends", 0, object, "pki list", "one of its CAs expires in %llu day%s",
+		                    (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
 	if (code == 0 && cluster_reply_counter(&r->reply, "log_room_bytes", UINT64_MAX) < LOG_ROOM_LEAST_BYTES)
 		code = findings_add(f, "disk-full", 0, object, "cluster status", "the disk with its log is full");
 	return code;
@@ -52,16 +51,17 @@ static int judge_leader(const struct status_facts *facts, uint32_t n_answering, 
 	if (n_answering == 0)
 		return findings_advise(f, findings_manager_repair(&facts->managers->items[0].err),
 		                       findings_add(f, "no-manager", 0, "managers", "cluster status",
-		                                    "none can be reached: nothing is known of muxes, hosts and VIPs"));
+		                                    "none can be reached: the state of muxes, hosts and VIPs is unknown"));
 	if (leader == NULL)
 		return findings_add(f, "no-leader", 0, "managers", "cluster status",
 		                    "they have no leader: nothing can be changed, and VMs get no further SNAT ports");
 	if (facts->state == NULL)
 		return findings_add(f, "no-answer", 0, "managers", "cluster status",
-		                    "the leader does not say how muxes, hosts and VIPs are");
+		                    "the leader does not report the state of muxes, hosts and VIPs");
 	if (cluster_reply_counter(&leader->reply, "fail_static", 0) != 0)
-		return findings_add(f, "fail-static", 0, "hosts", "host list",
-		                    "so many are not connected that none is taken for gone, and their VMs get new connections");
+		return findings_add(
+			f, "fail-static", 0, "hosts", "host list",
+			"so many are disconnected that none is marked as gone, and their VMs still get new connections");
 	return 0;
 }
 

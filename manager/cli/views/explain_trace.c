@@ -81,7 +81,7 @@ static void follow_tunnel(struct cli *cli, struct explain_trace *t)
 			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
 		if (dip == NULL) {
-			error_set(&t->err, ERR_NOT_FOUND, "%s is attached to no host: what is sent there is lost",
+			error_set(&t->err, ERR_NOT_FOUND, "%s is attached to no host: packets to it are lost",
 			          ip_addr_format(&last->to, text));
 			return;
 		}

@@ -227,7 +227,7 @@ static void say_route(const struct explain_trace *t)
 	format_announcing(t->muxes, muxes, sizeof muxes, &n);
 	const struct store_mark *blackhole = store_lookup_vip_mark(t->state, OBJECT_VIP_BLACKHOLE, &t->vip->vip);
 	if (t->vip->vm.is_direct)
-		say("route", "the VM's host announces %s; muxes only send on what reaches them by a shorter prefix", vip);
+		say("route", "the VM's host announces %s; muxes only forward packets that arrive by a shorter prefix", vip);
 	else if (blackhole != NULL && blackhole->info.mux[0] != '\0')
 		say("route", "%s is withdrawn at %s, which it floods; the other muxes announce it", vip, blackhole->info.mux);
 	else if (blackhole != NULL)
@@ -301,14 +301,14 @@ static void say_mux(const struct explain_trace *t)
 		say("policy",
 		    "limited: this packet would pass, but an overloaded mux is dropping others above the VIP's fair share");
 	else
-		say("policy", "admitted: no access list, limit or fair share is against it");
+		say("policy", "admitted: no access list, limit or fair share blocks it");
 	say_bucket(t);
 	if (a->verdict == EXPLAIN_SENT)
 		say("tunnel", "%s -> %s", ip_addr_format(&a->from, from), ip_addr_format(&a->to, to));
 	else if (a->reason[0] != '\0' && !a->has_endpoint)
 		say("answered", "by the mux, which refuses the connection: the VIP has no endpoint for it (when_no_endpoint)");
 	else if (a->reason[0] != '\0')
-		say("answered", "by the mux, which refuses the connection: no DIP of the endpoint is fit for new ones");
+		say("answered", "by the mux, which refuses the connection: the endpoint has no eligible DIP");
 	else
 		say("answered", "by the mux itself");
 }
@@ -364,7 +364,7 @@ static void say_hop(const struct explain_trace *t, const struct explain_hop *h)
 	say("host", "%s", h->host);
 	say_owners(a);
 	if (a->verdict == EXPLAIN_SENT) {
-		say("flow", "is not known here; it may be that of an earlier owner: on to %s", ip_addr_format(&a->to, to));
+		say("flow", "is not known here; an earlier owner may have it: passed to %s", ip_addr_format(&a->to, to));
 		return;
 	}
 	say_flow(a);
@@ -457,8 +457,7 @@ static void say_outbound(const struct explain_trace *t)
 		t->vip == NULL ? NULL : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
 	if (!is_refused && a->verdict != EXPLAIN_HELD && !is_translated && e != NULL &&
 	    endpoint_lookup_dip(e, &t->query.src) != NULL)
-		say("itself", "the VM serves %s, too: where it gets its own connection, it sees the VIP as the client",
-		    e->name);
+		say("itself", "the VM serves %s, too: if it gets its own connection, it sees the VIP as the client", e->name);
 	if (t->has_mux && t->at_mux.verdict == EXPLAIN_SENT)
 		say("back", "every mux sends answers to %s", ip_addr_format(&t->at_mux.dip, place));
 	else if (t->has_mux)
@@ -484,7 +483,7 @@ void explain_view_print(const struct explain_trace *t)
 	if (!t->has_mux)
 		return;
 	if (t->at_mux.n_dips > 0) {
-		say("ports", "the client's port decides who gets a connection; one from port %u is the example",
+		say("ports", "the client's port decides which DIP gets a connection; this example uses port %u",
 		    t->query.src_port);
 		say_shares(&t->at_mux);
 	}

@@ -71,8 +71,8 @@ START_TEST(managers_are_judged_by_what_each_says)
 		{ 3, 2, 2, true, "manager-down manager 3: does not answer at 10.0.0.13:7400: no answer in time" },
 		{ 3, 3, 0, false,
 		  "no-leader managers: they have no leader: nothing can be changed, and VMs get no further SNAT ports" },
-		{ 3, 0, 0, false, "no-manager managers: none can be reached: nothing is known of muxes, hosts and VIPs" },
-		{ 3, 3, 1, false, "no-answer managers: the leader does not say how muxes, hosts and VIPs are" },
+		{ 3, 0, 0, false, "no-manager managers: none can be reached: the state of muxes, hosts and VIPs is unknown" },
+		{ 3, 3, 1, false, "no-answer managers: the leader does not report the state of muxes, hosts and VIPs" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct store state;

@@ -82,7 +82,7 @@ START_TEST(what_is_wrong_is_named)
 		  "cluster[0].raft: is the same as" },
 		{ "{" HEAD ",\"cluster\":[" R(1, 1, 2) "," R(1, 3, 4) "]}", "cluster[1].id: 1 is that of another replica too" },
 		{ "{" HEAD ",\"cluster\":[{\"id\":1,\"api\":\"10.0.0.12:5\",\"raft\":\"10.0.0.11:2\"}," R(2, 5, 6) "]}",
-		  "cluster[1].api: an address of this replica is that of replica 1 too" },
+		  "cluster[1].api: this replica shares an address with replica 1" },
 		{ "{\"id\":4,\"data_dir\":\"/d\"," THREE "}", "id: 4 is not among the replicas" },
 		{ "{" HEAD "," THREE ",\"heartbeat_ms\":100,\"election_ms\":400}",
 		  "election_ms: must be at least 5 times heartbeat_ms, got 400" },

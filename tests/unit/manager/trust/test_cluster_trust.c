@@ -381,7 +381,7 @@ START_TEST(followers_authorities_and_operators_are_warned_of)
 	until_prints("ctl events | grep certificate-ends", identity);
 	until_prints("ctl events | grep certificate-ends", "operator/bob");
 	until_prints("ctl events | grep certificate-ends", "the old one");
-	CHECK_RUN("ctl status", 5, "a certificate authority of it ends in 1 day");
+	CHECK_RUN("ctl status", 5, "one of its CAs expires in 1 day");
 	pki_pair_fini(&old);
 	end();
 }
