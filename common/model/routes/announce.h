@@ -29,7 +29,7 @@ struct announce_status {
 	uint32_t segment_vips; // that it could hold
 	uint32_t held_vips;
 	uint32_t n_held;
-	struct ip_addr *held; // the first of them; not in a brief status
+	struct ip_addr *held; // some of them, as mux/io/announce_report.h says
 	uint32_t n_unheard;
 	struct ip_addr *unheard; // muxes of its subnets with which it has exchanged no hello for some seconds
 	uint32_t n_unannounced;
