@@ -146,7 +146,7 @@ START_TEST(many_vips_are_applied_as_one_and_pruned_only_when_asked)
 	          "\"version\": 5", "\"changed\": [\n    \"203.0.113.10\"\n  ]", "\"deleted\": []");
 	CHECK_RUN(SH "T=bank vip 20 1 | ctl apply -f -", 0, "(version 6)");
 	CHECK_RUN(SH "ctl apply -f v --prune --tenant shop --dry-run", 4, "vip 203.0.113.11 of tenant shop: delete",
-	          "warning: endpoint web: goes", "1 to delete");
+	          "warning: endpoint web: is removed", "1 to delete");
 	CHECK_RUN(SH "ctl apply -f v --prune --tenant shop", 0, "vip 203.0.113.11 deleted\n", "(version 7)");
 	CHECK_RUN("ctl vip list", 0, "203.0.113.10  shop", "203.0.113.20  bank");
 	CHECK_RUN(SH "ctl apply -f v --tenant bank", 2,
