@@ -282,11 +282,6 @@ uv_loop_t *kube_client_loop(const struct kube_client *client)
 	return client->timer.loop;
 }
 
-const struct kube_access *kube_client_access(const struct kube_client *client)
-{
-	return &client->access;
-}
-
 const struct kube_client_counters *kube_client_counters(const struct kube_client *client)
 {
 	return &client->counters;

@@ -41,7 +41,6 @@ struct kube_call *kube_client_send(struct kube_client *client, const struct kube
 void kube_call_cancel(struct kube_call *call);
 
 uv_loop_t *kube_client_loop(const struct kube_client *client);
-const struct kube_access *kube_client_access(const struct kube_client *client);
 const struct kube_client_counters *kube_client_counters(const struct kube_client *client);
 
 // A random number for jitter.

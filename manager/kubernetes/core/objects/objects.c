@@ -55,28 +55,6 @@ void kube_node_destroy(struct kube_node *n)
 	memory_free(n);
 }
 
-static bool endpoint_equal(const struct kube_endpoint *a, const struct kube_endpoint *b)
-{
-	return ip_addr_equal(&a->addr, &b->addr) && a->is_ready == b->is_ready && a->is_serving == b->is_serving &&
-	       a->is_terminating == b->is_terminating &&
-	       (a->node != NULL && b->node != NULL ? strcmp(a->node, b->node) == 0 : a->node == b->node);
-}
-
-bool kube_slice_equal(const struct kube_slice *a, const struct kube_slice *b)
-{
-	if (strcmp(a->service, b->service) != 0 || a->family != b->family || a->n_ports != b->n_ports ||
-	    a->n_endpoints != b->n_endpoints)
-		return false;
-	for (uint32_t i = 0; i < a->n_ports; i++)
-		if (strcmp(a->ports[i].name, b->ports[i].name) != 0 || a->ports[i].protocol != b->ports[i].protocol ||
-		    a->ports[i].port != b->ports[i].port)
-			return false;
-	for (uint32_t i = 0; i < a->n_endpoints; i++)
-		if (!endpoint_equal(&a->endpoints[i], &b->endpoints[i]))
-			return false;
-	return true;
-}
-
 bool kube_node_equal(const struct kube_node *a, const struct kube_node *b)
 {
 	if (a->is_ready != b->is_ready || a->is_excluded != b->is_excluded || a->n_addresses != b->n_addresses ||

@@ -144,8 +144,7 @@ void kube_service_destroy(struct kube_service *s);
 void kube_slice_destroy(struct kube_slice *s);
 void kube_node_destroy(struct kube_node *n);
 
-// These compare two versions of one object, and ignore `meta`. A node's heartbeat leaves it equal.
-bool kube_slice_equal(const struct kube_slice *a, const struct kube_slice *b);
+// Compares two versions of a node, and ignores `meta`. A heartbeat leaves it equal.
 bool kube_node_equal(const struct kube_node *a, const struct kube_node *b);
 
 bool kube_service_has_family(const struct kube_service *s, enum kube_family family);

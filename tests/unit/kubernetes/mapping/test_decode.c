@@ -153,15 +153,6 @@ START_TEST(a_node_counts_once_with_its_best_known_address)
 }
 END_TEST
 
-START_TEST(slices_differ_by_any_change_of_a_pod)
-{
-	static const char *const pods[] = { "", "1@1", "2@1", "1@2", "1@1u", "1@1t", "1@1g" };
-	for (size_t i = 0; i < sizeof pods / sizeof *pods; i++)
-		for (size_t k = 0; k < sizeof pods / sizeof *pods; k++)
-			ck_assert(kube_slice_equal(scene_slice(0, pods[i]), scene_slice(1, pods[k])) == (i == k));
-}
-END_TEST
-
 START_TEST(a_service_is_decoded_whole_or_not_at_all)
 {
 	json_t *json = scene_json("{'metadata':{'namespace':'a','name':'b','annotations':{'ananta.io/x':''}},"
@@ -185,4 +176,4 @@ END_TEST
 SUITE_MAIN("kubernetes-decode", annotations_take_units_up_to_their_limits, a_wrong_key_gets_advice,
            class_type_and_deletion_decide_what_is_wanted, an_unreadable_service_keeps_its_vips,
            heartbeats_and_cordons_leave_a_node_equal, a_node_counts_once_with_its_best_known_address,
-           slices_differ_by_any_change_of_a_pod, a_service_is_decoded_whole_or_not_at_all)
+           a_service_is_decoded_whole_or_not_at_all)
