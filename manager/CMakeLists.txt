@@ -176,154 +176,23 @@ ananta_library(manager_io SOURCES
 
 ananta_program(ananta-manager SOURCES main.c DEPENDS manager_io)
 
-ananta_library(metrics_page SOURCES cli/metrics/http_request.c cli/metrics/metrics.c cli/metrics/page_server.c DEPENDS io)
 ananta_library(manager_child SOURCES cli/bundle/child.c DEPENDS io)
-ananta_library(manager_yaml SOURCES cli/documents/yaml_source.c cli/documents/yaml_tree.c DEPENDS io PkgConfig::YAML)
+ananta_library(manager_yaml SOURCES documents/yaml_source.c documents/yaml_tree.c DEPENDS io PkgConfig::YAML)
+ananta_library(metrics_text SOURCES api/metrics/metrics.c DEPENDS io)
 
-ananta_library(manager_cli SOURCES
-  cli/bundle/archive.c
-  cli/bundle/bundle.c
-  cli/bundle/secrets.c
-  cli/capture/packet_order.c
-  cli/capture/pcapng.c
-  cli/check/check_view.c
-  cli/check/dialer.c
-  cli/check/evidence.c
-  cli/check/follow.c
-  cli/check/verdict.c
-  cli/commands/apply_commands.c
-  cli/commands/audit_commands.c
-  cli/commands/backup_commands.c
-  cli/commands/capture_commands.c
-  cli/commands/check_commands.c
-  cli/commands/cluster_commands.c
-  cli/commands/connection_commands.c
-  cli/commands/dip_commands.c
-  cli/commands/dip_walls.c
-  cli/commands/doctor_commands.c
-  cli/commands/event_commands.c
-  cli/commands/explain_commands.c
-  cli/commands/fastpath_commands.c
-  cli/commands/grant_commands.c
-  cli/commands/group_commands.c
-  cli/commands/host_commands.c
-  cli/commands/move_commands.c
-  cli/commands/host_drain.c
-  cli/commands/member_commands.c
-  cli/commands/node_commands.c
-  cli/commands/pki_commands.c
-  cli/commands/schema_raise.c
-  cli/commands/settings_commands.c
-  cli/commands/snat_commands.c
-  cli/commands/standing_commands.c
-  cli/commands/status_commands.c
-  cli/commands/tenant_traffic.c
-  cli/commands/top_commands.c
-  cli/commands/version_commands.c
-  cli/commands/vip_away.c
-  cli/commands/vip_choice.c
-  cli/commands/vip_commands.c
-  cli/commands/vip_status.c
-  cli/create/served_wait.c
-  cli/create/vip_create.c
-  cli/create/vip_line.c
-  cli/doctor/cluster_checks.c
-  cli/doctor/local_checks.c
-  cli/doctor/local_network.c
-  cli/doctor/local_peers.c
-  cli/doctor/local_sharing.c
-  cli/doctor/report.c
-  cli/documents/census.c
-  cli/documents/blocked_endpoints.c
-  cli/documents/config_diff.c
-  cli/documents/config_export.c
-  cli/documents/config_fetch.c
-  cli/documents/config_files.c
-  cli/documents/document.c
-  cli/documents/document_dir.c
-  cli/documents/file_kind.c
-  cli/documents/group_json.c
-  cli/documents/named_vips.c
-  cli/documents/plan.c
-  cli/documents/plan_effects.c
-  cli/documents/plan_print.c
-  cli/documents/settings_edit.c
-  cli/documents/settings_json.c
-  cli/documents/vip_json.c
-  cli/joining/enrol.c
-  cli/joining/token_commands.c
-  cli/kubernetes/cluster_add.c
-  cli/kubernetes/cluster_commands.c
-  cli/kubernetes/node.c
-  cli/metrics/cluster_metrics.c
-  cli/metrics/metric_names.c
-  cli/metrics/metrics_commands.c
-  cli/metrics/metrics_server.c
-  cli/metrics/traffic_metrics.c
-  cli/pools/pool_commands.c
-  cli/shell/ack_wait.c
-  cli/shell/client.c
-  cli/shell/command.c
-  cli/shell/completion.c
-  cli/shell/context.c
-  cli/shell/dispatch.c
-  cli/shell/help.c
-  cli/shell/manager_names.c
-  cli/shell/options.c
-  cli/shell/table.c
-  cli/shell/terminal.c
-  cli/shell/transaction.c
-  cli/shell/vip_operands.c
-  cli/site/choice.c
-  cli/site/cluster.c
-  cli/site/configs.c
-  cli/site/context_commands.c
-  cli/site/facts.c
-  cli/site/keys.c
-  cli/site/membership.c
-  cli/site/network.c
-  cli/site/plan.c
-  cli/site/request.c
-  cli/site/services.c
-  cli/site/site.c
-  cli/site/site_commands.c
-  cli/site/steps.c
-  cli/site/system.c
-  cli/status/drained_hosts.c
-  cli/status/findings.c
-  cli/status/gather.c
-  cli/status/judge_announcing.c
-  cli/status/judge_clocks.c
-  cli/status/judge_loss.c
-  cli/status/judge_managers.c
-  cli/status/judge_nodes.c
-  cli/status/judge_vips.c
-  cli/status/status_view.c
-  cli/status/summary.c
-  cli/views/cluster_notes.c
-  cli/views/cluster_view.c
-  cli/views/dip_drain.c
-  cli/views/dip_health.c
-  cli/views/drain_wait.c
-  cli/views/explain_trace.c
-  cli/views/explain_view.c
-  cli/views/fastpath_show.c
-  cli/views/host_reach.c
-  cli/views/mux_drain.c
-  cli/views/path_table.c
-  cli/views/segment_view.c
-  cli/views/session_table.c
-  cli/views/snat_show.c
-  cli/views/traffic_fetch.c
-  cli/views/traffic_rates.c
-  cli/views/trouble_table.c
-  cli/views/unannounced.c
-  cli/views/vip_arrivals.c
-  cli/views/vip_health.c
-  cli/views/vip_traffic.c
-  cli/views/vm_address.c
-  cli/views/worker_table.c
-  DEPENDS io kube_secret manager_audit manager_child manager_config manager_core manager_yaml metrics_page packet tls PkgConfig::ZLIB)
+# A library of all sources below a folder, but for those that match EXCEPT.
+function(folder_library folder)
+  cmake_parse_arguments(ARG "" EXCEPT DEPENDS ${ARGN})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${folder}/*.c)
+  list(FILTER sources EXCLUDE REGEX "/(${ARG_EXCEPT})\\.c$")
+  ananta_library(manager_${folder} SOURCES ${sources} DEPENDS ${ARG_DEPENDS})
+endfunction()
+
+add_subdirectory(http)
+folder_library(client DEPENDS io)
+folder_library(documents EXCEPT "yaml_source|yaml_tree" DEPENDS manager_client manager_core manager_yaml)
+folder_library(api EXCEPT metrics DEPENDS manager_audit manager_documents metrics_text packet tls manager_cli)
+folder_library(cli EXCEPT "anantactl|child|http_request|page_server" DEPENDS kube_secret manager_api manager_child manager_config metrics_page PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 # One file, which runs on any machine, and starts in half of the time: scripts call it by the hundred.
@@ -331,4 +200,5 @@ if(CMAKE_BUILD_TYPE MATCHES "^Rel")
   ananta_link_alone(anantactl)
 endif()
 
+add_subdirectory(gateway)
 add_subdirectory(kubernetes)

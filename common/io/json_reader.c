@@ -159,6 +159,11 @@ static json_t *take(struct json_reader *r, const char *field, bool is_required)
 	return value;
 }
 
+json_t *json_reader_value(struct json_reader *r, const char *field, bool is_required)
+{
+	return take(r, field, is_required);
+}
+
 bool json_reader_has(struct json_reader *r, const char *field)
 {
 	const json_t *value = json_object_get(r->object, field);

@@ -52,6 +52,7 @@ void json_reader_u64_or(struct json_reader *r, const char *field, uint64_t min, 
 void json_reader_bool_or(struct json_reader *r, const char *field, bool *ret_value);
 
 // NULL when missing, if that is allowed, or on failure. Borrowed.
+json_t *json_reader_value(struct json_reader *r, const char *field, bool is_required); // of any type
 json_t *json_reader_array(struct json_reader *r, const char *field, bool is_required);
 json_t *json_reader_object(struct json_reader *r, const char *field, bool is_required);
 

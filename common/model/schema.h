@@ -32,7 +32,8 @@
 #define SCHEMA_SERVED 8 // the history of settings, and health as clients experience it
 #define SCHEMA_SITES 9 // tokens, pools, servers that are their own DIP, and VIPs on a segment
 #define SCHEMA_CLUSTERS 10 // tokens of tenants, and SNAT for DIPs that choose their VIP
+#define SCHEMA_CALLERS 11 // access tokens and gateways
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 10
+#define SCHEMA_KNOWN 11
 #endif

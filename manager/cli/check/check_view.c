@@ -167,8 +167,8 @@ json_t *check_view_json(const struct check *c, const struct check_verdict *v)
 	for (uint32_t i = 0; i < v->n_paths; i++)
 		json_array_append_new(paths, make_path(c, &v->paths[i]));
 	return json_pack("{s:b, s:o, s:o, s:i, s:s, s:i, s:i, s:b, s:o, s:o}", "well", (int)(v->n_succeeded == c->n),
-	                 "client", ip_addr_is_unspecified(&c->local) ? json_null() : cli_json_addr(&c->local), "vip",
-	                 cli_json_addr(&c->vip), "port", (int)c->port, "protocol", protocol_name(c->protocol),
+	                 "client", ip_addr_is_unspecified(&c->local) ? json_null() : json_from_addr(&c->local), "vip",
+	                 json_from_addr(&c->vip), "port", (int)c->port, "protocol", protocol_name(c->protocol),
 	                 "connections", (int)c->n, "succeeded", (int)v->n_succeeded, "captured", (int)c->is_captured,
 	                 "paths", paths, "notes", make_notes(c, v));
 }

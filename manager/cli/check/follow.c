@@ -8,8 +8,8 @@
 #include "common/model/objects/machine.h"
 #include "manager/cli/check/dialer.h"
 #include "manager/cli/check/evidence.h"
-#include "manager/cli/views/explain_trace.h"
-#include "manager/cli/views/vip_arrivals.h"
+#include "manager/api/explain/explain_trace.h"
+#include "manager/api/facts/vip_arrivals.h"
 #include "manager/core/state/generations.h"
 
 #define BUSY_PPS 500 // above it, only this client's packets are captured

@@ -6,17 +6,17 @@
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/documents/blocked_endpoints.h"
+#include "manager/api/plan/blocked_endpoints.h"
 #include "manager/cli/commands/vip_choice.h"
-#include "manager/cli/documents/config_fetch.h"
-#include "manager/cli/documents/document.h"
-#include "manager/cli/documents/document_dir.h"
-#include "manager/cli/documents/named_vips.h"
-#include "manager/cli/documents/plan.h"
-#include "manager/cli/documents/settings_edit.h"
-#include "manager/cli/views/unannounced.h"
+#include "manager/documents/config_fetch.h"
+#include "manager/documents/document.h"
+#include "manager/documents/document_dir.h"
+#include "manager/documents/named_vips.h"
+#include "manager/api/plan/plan.h"
+#include "manager/documents/settings_edit.h"
+#include "manager/api/plan/unannounced.h"
 #include "manager/cli/shell/ack_wait.h"
-#include "manager/cli/shell/transaction.h"
+#include "manager/client/transaction.h"
 
 #define ATTEMPTS_MAX 5 // when others change the configuration at the same time
 
@@ -138,7 +138,7 @@ static void add_names(const struct config_set *set, json_t *result)
 		const struct vip_config *vip = set->vips[i].config;
 		if (vip->name[0] != '\0')
 			json_array_append_new(names, json_pack("{s:s, s:s, s:o?}", "name", vip->name, "tenant", vip->tenant, "vip",
-			                                       vip_is_unplaced(vip) ? NULL : cli_json_addr(&vip->vip)));
+			                                       vip_is_unplaced(vip) ? NULL : json_from_addr(&vip->vip)));
 	}
 	if (json_array_size(names) > 0)
 		json_object_set(result, "names", names);
@@ -162,7 +162,7 @@ static json_t *make_result(const struct apply *a, uint64_t version)
 			json_object_set_new(json_object_get(document, "groups"), name_group(a, c, name),
 			                    json_string(kind_of(a, c)));
 		else
-			json_array_append_new(json_object_get(document, kind_of(a, c)), cli_json_addr(&c->key.addr));
+			json_array_append_new(json_object_get(document, kind_of(a, c)), json_from_addr(&c->key.addr));
 	}
 	return document;
 }

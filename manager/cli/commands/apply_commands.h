@@ -1,7 +1,7 @@
 // What `anantactl vip` and `group` have of documents.
 #pragma once
 
-#include "manager/cli/documents/config_diff.h"
+#include "manager/documents/config_diff.h"
 #include "manager/cli/shell/command.h"
 
 enum status plan_vip(struct cli *cli, const char *operand);

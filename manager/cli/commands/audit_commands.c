@@ -7,7 +7,7 @@
 #include "common/io/utc.h"
 #include "manager/audit/line_sort.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/views/cluster_view.h"
+#include "manager/cli/shell/command.h"
 
 #define DEFAULT_SINCE "24h"
 #define DETAIL_BYTES 200
@@ -171,7 +171,7 @@ static enum status collect(struct cli *cli, const struct audit_page *wanted, str
 	uint32_t n_answers = 0;
 	enum status status = cli_read_managers(cli);
 	if (status == STATUS_DONE)
-		status = cluster_view_ask(cli, &view);
+		status = cli_ask_managers(cli, &view);
 	for (uint32_t i = 0; status == STATUS_DONE && i < view.n; i++) {
 		struct error err = view.items[i].err;
 		const struct replica_info *manager = &view.items[i].info;

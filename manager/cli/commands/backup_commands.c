@@ -17,10 +17,10 @@
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/documents/config_diff.h"
-#include "manager/cli/documents/plan.h"
-#include "manager/cli/shell/transaction.h"
-#include "manager/cli/views/cluster_view.h"
+#include "manager/documents/config_diff.h"
+#include "manager/api/plan/plan.h"
+#include "manager/client/transaction.h"
+#include "manager/cli/commands/cluster_commands.h"
 #include "manager/core/state/cluster_state_adopt.h"
 
 enum { LINE_BYTES = 128, PART_BYTES = 512 * 1024, FILE_MAX_BYTES = ADOPTION_MAX_BYTES };

@@ -3,8 +3,8 @@
 
 #include "common/model/schema.h"
 #include "manager/cli/commands/apply_commands.h"
-#include "manager/cli/documents/config_diff.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/documents/config_diff.h"
+#include "manager/api/plan/plan.h"
 
 // Only the real cluster has them.
 static void leave_out_pools(struct change_list *changes)

@@ -8,6 +8,7 @@
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/cluster_notes.h"
+#include "manager/cli/commands/cluster_commands.h"
 
 static const char *role_of(const struct replica_view *r)
 {
@@ -97,7 +98,7 @@ static json_t *make_replica_json(const struct replica_view *r)
 		json_object_set_new(document, "applied", json_integer((json_int_t)r->reply.applied_index));
 		json_object_set_new(document, "version", json_integer((json_int_t)r->reply.version));
 		json_object_set_new(document, "program_version", json_string(r->reply.program_version));
-		json_object_set_new(document, "counters", cli_json_counters(r->reply.counters, r->reply.n_counters));
+		json_object_set_new(document, "counters", json_from_counters(r->reply.counters, r->reply.n_counters));
 		if (r->reply.digest != 0) {
 			(void)text_format(digest, sizeof digest, "%016llx", (unsigned long long)r->reply.digest);
 			json_object_set_new(document, "digest", json_string(digest));
@@ -199,7 +200,7 @@ static enum status show_status(struct cli *cli, const char *operand)
 	static struct cluster_view view;
 	enum status status = cli_read_managers(cli);
 	if (status == STATUS_DONE)
-		status = cluster_view_ask(cli, &view);
+		status = cli_ask_managers(cli, &view);
 	if (status != STATUS_DONE)
 		return status;
 	if (cli->options->is_json)

@@ -7,7 +7,7 @@
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/dip_drain.h"
-#include "manager/cli/views/dip_health.h"
+#include "manager/api/facts/dip_health.h"
 #include "manager/core/index/addr_index.h"
 #include "manager/core/state/addr_list.h"
 
@@ -58,7 +58,7 @@ static struct dip_view make_view(const struct store *state, const struct addr_in
 	for (uint32_t i = 0; (addr = addr_index_at(holders, addr_index_key_of_addr(&dip->dip), i)) != NULL; i++) {
 		const struct vip_config *vip = store_lookup_vip(state, addr);
 		if (vip_config_has_dip(vip, &dip->dip) && !store_is_disowned(state, addr, &dip->dip))
-			json_array_append_new(view.vips, cli_json_addr(addr));
+			json_array_append_new(view.vips, json_from_addr(addr));
 		is_probed = is_probed || dip_health_is_probed(state, vip, &dip->dip);
 	}
 	view.health = dip_health_of_all(state, &dip->dip, is_probed);
@@ -73,7 +73,7 @@ static json_t *make_drains_json(const struct store *state, const struct ip_addr 
 	const struct store_mark *d;
 	for (uint32_t i = 0; (d = dip_health_mark(state, OBJECT_DRAIN, dip, i)) != NULL; i++)
 		json_array_append_new(list, json_pack("{s:s?, s:o}", "vip", d->key.name[0] != '\0' ? d->key.name : NULL,
-		                                      "since", cli_json_time(d->info.since_ms)));
+		                                      "since", json_from_time(d->info.since_ms)));
 	return list;
 }
 
@@ -83,10 +83,10 @@ static json_t *make_dip_json(const struct store *state, const struct dip_view *v
 	char mac[MAC_TEXT_BYTES];
 	const struct dip_info *dip = view->info;
 	const struct dip_health health = view->health;
-	json_t *via = dip_info_has_via(dip) ? cli_json_addr(&dip->via) : json_null();
+	json_t *via = dip_info_has_via(dip) ? json_from_addr(&dip->via) : json_null();
 	json_t *flows = view->status != NULL ? json_integer((json_int_t)view->status->flows) : json_null();
 	return json_pack("{s:o, s:s, s:s, s:s, s:s?, s:o, s:s, s:o, s:o, s:o, s:s?, s:o, s:o, s:o*, s:o*}", "dip",
-	                 cli_json_addr(&dip->dip), "host", dip->host, "vm", dip->vm, "interface", dip->interface, "mac",
+	                 json_from_addr(&dip->dip), "host", dip->host, "vm", dip->vm, "interface", dip->interface, "mac",
 	                 dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via", via, "state", view->state,
 	                 "flows", flows, "vips", view->vips, "drains", make_drains_json(state, &dip->dip), "health",
 	                 dip_health_word(&health), "unhealthy", dip_health_make_unhealthy(state, &dip->dip), "host_gone",
@@ -103,7 +103,7 @@ static void put_dhcp(json_t *row, const struct dip_info *dip)
 	if (!ip_addr_is_unspecified(&dip->dns[0]))
 		json_object_set_new(
 			row, "dns",
-			json_pack("[o, o*]", cli_json_addr(&dip->dns[0]), has_two ? cli_json_addr(&dip->dns[1]) : NULL));
+			json_pack("[o, o*]", json_from_addr(&dip->dns[0]), has_two ? json_from_addr(&dip->dns[1]) : NULL));
 	if (!ip_addr_is_unspecified(&dip->gateway))
 		json_object_set_new(row, "gateway",
 		                    json_sprintf("%s/%u", ip_addr_format(&dip->gateway, text), dip->subnet_bits));

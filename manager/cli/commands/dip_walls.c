@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/api/plan/plan.h"
 #include "manager/cli/shell/table.h"
 
 // ---- dip set ----
@@ -190,7 +190,7 @@ static json_t *make_refusals(const struct node_list *hosts, const struct ip_addr
 		traffic_format_service(&(struct traffic){ .protocol = r->protocol }, protocol);
 		json_array_append_new(
 			rows, json_pack("{s:I, s:s, s:o, s:s, s:o, s:I, s:s}", "age_s", (json_int_t)(r->age_ms / 1000), "direction",
-		                    rule_directions[r->direction].text, "remote", cli_json_addr(&r->remote), "protocol",
+		                    rule_directions[r->direction].text, "remote", json_from_addr(&r->remote), "protocol",
 		                    protocol, "port", r->port != 0 ? json_integer(r->port) : json_null(), "packets",
 		                    (json_int_t)r->n_packets, "reason", r->reason));
 	}
@@ -224,7 +224,7 @@ enum status show_dip(struct cli *cli, const char *operand)
 		return cli_report(&err);
 	const struct dip_policy *p = store_lookup_policy(&cli->state, &dip->dip);
 	json_t *refusals = dip->is_stopped ? json_array() : make_refusals(&cli->nodes, &dip->dip);
-	json_t *document = json_pack("{s:o, s:s, s:s}", "dip", cli_json_addr(&dip->dip), "vm", dip->vm, "host", dip->host);
+	json_t *document = json_pack("{s:o, s:s, s:s}", "dip", json_from_addr(&dip->dip), "vm", dip->vm, "host", dip->host);
 	if (dip->is_stopped)
 		json_object_set_new(document, "state", json_string("stopped"));
 	dip_walls_put(document, &cli->state, &dip->dip);

@@ -5,8 +5,8 @@
 #include "manager/cli/bundle/bundle.h"
 #include "manager/cli/doctor/cluster_checks.h"
 #include "manager/cli/doctor/local_checks.h"
-#include "manager/cli/status/gather.h"
-#include "manager/cli/status/status_view.h"
+#include "manager/api/status/gather.h"
+#include "manager/cli/views/status_view.h"
 
 #define ANSWER_MS 2000 // that other machines have
 

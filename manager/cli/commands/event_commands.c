@@ -55,7 +55,7 @@ static void keep_last(struct event_view *v, const struct event_list *events)
 
 static json_t *make_event(const struct cluster_event *e)
 {
-	return json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time", cli_json_time(e->time_ms), "what",
+	return json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time", json_from_time(e->time_ms), "what",
 	                 e->what, "object", e->object, "cause", e->cause);
 }
 

@@ -6,7 +6,7 @@
 #include "common/packet/headers.h"
 #include "common/model/typed_addr.h"
 #include "manager/cli/views/explain_view.h"
-#include "manager/cli/views/vip_arrivals.h"
+#include "manager/api/facts/vip_arrivals.h"
 
 #define EXAMPLE_PORT 49152 // the first one that clients choose from (RFC 6335 section 6)
 

@@ -9,7 +9,7 @@
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/api/plan/plan.h"
 #include "manager/cli/commands/tenant_traffic.h"
 #include "manager/cli/shell/table.h"
 #include "manager/core/trust/share.h"

@@ -6,8 +6,8 @@
 #include "common/base/sorted.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/documents/group_json.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/documents/group_json.h"
+#include "manager/api/plan/plan.h"
 #include "manager/cli/shell/table.h"
 
 static enum status read_id(const char *operand, struct ip_addr *ret_id)
@@ -131,8 +131,8 @@ static void print_group(const struct cli *cli, const struct group_view *v)
 		const struct dip_policy *p = store_policy(&cli->state, i);
 		const struct dip_info *dip = store_lookup_address(&cli->state, &p->dip);
 		if (dip != NULL && dip_policy_has_group(p, &v->group->id))
-			json_array_append_new(
-				members, json_pack("{s:o, s:s, s:s}", "dip", cli_json_addr(&p->dip), "vm", dip->vm, "host", dip->host));
+			json_array_append_new(members, json_pack("{s:o, s:s, s:s}", "dip", json_from_addr(&p->dip), "vm", dip->vm,
+			                                         "host", dip->host));
 	}
 	if (cli->options->is_json) {
 		json_t *document = group_json_make(v->group);

@@ -10,10 +10,10 @@
 #include "manager/cli/commands/host_drain.h"
 #include "manager/cli/commands/move_commands.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/api/plan/plan.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/command.h"
-#include "manager/cli/views/host_nodes.h"
+#include "manager/api/facts/host_nodes.h"
 
 // ---- attach and detach ----
 
@@ -357,7 +357,7 @@ static json_t *find_vips(const struct store *state, const struct ip_addr *dip)
 	json_t *vips = json_array();
 	for (uint32_t i = 0; i < state->vips.n; i++)
 		if (vip_config_has_dip(store_vip(state, i), dip) && !store_is_disowned(state, &store_vip(state, i)->vip, dip))
-			json_array_append_new(vips, cli_json_addr(&store_vip(state, i)->vip));
+			json_array_append_new(vips, json_from_addr(&store_vip(state, i)->vip));
 	return vips;
 }
 

@@ -70,7 +70,7 @@ static enum status list_serving(struct cli *cli, const char *host, json_t *dips)
 		             dip_info_is_machine(&dip) ? "server" : "VM", dip.vm, ip_addr_format(&vip->vip, text[1]),
 		             ip_addr_equal(&vip->vm.dip, &dip.dip) ? "it has the whole VIP"
 		                                                   : "it is the last DIP of an endpoint");
-		json_array_append_new(dips, cli_json_addr(&dip.dip));
+		json_array_append_new(dips, json_from_addr(&dip.dip));
 	}
 	return STATUS_DONE;
 }

@@ -5,7 +5,7 @@
 
 #include "common/base/text.h"
 #include "manager/cli/shell/polling.h"
-#include "manager/cli/views/cluster_view.h"
+#include "manager/cli/commands/cluster_commands.h"
 
 enum { PAUSE_MS = 100 };
 
@@ -55,7 +55,7 @@ static bool wait_until(struct cli *cli, condition_fn is_so, uint64_t id, uint64_
 	static struct cluster_view view;
 	struct polling polling = polling_begin(PAUSE_MS, PAUSE_MS, cli->options->timeout_ms);
 	for (;;) {
-		if (cluster_view_ask(cli, &view) != STATUS_DONE)
+		if (cli_ask_managers(cli, &view) != STATUS_DONE)
 			return false;
 		const struct replica_view *leader = cluster_view_leader(&view);
 		*ret_leader = leader != NULL ? leader->reply.id : 0;

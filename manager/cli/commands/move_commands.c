@@ -9,7 +9,7 @@
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
-#include "manager/cli/views/host_nodes.h"
+#include "manager/api/facts/host_nodes.h"
 
 enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000, READY_MS = 10000 };
 
@@ -153,7 +153,7 @@ static int list_steps(const struct store *state, const struct dip_info *from, co
 			                      change_of_step(dip, from->host, MOVE_LEAVE) };
 		const size_t n = strcmp(from->host, to->host) != 0 ? 3 : 1;
 		memcpy(steps[0].dip.interface, to->interface, sizeof to->interface);
-		json_array_append_new(dips, cli_json_addr(&dip->dip));
+		json_array_append_new(dips, json_from_addr(&dip->dip));
 		for (size_t k = 0; k < n; k++)
 			if (change_list_append(changes, &steps[k]) != 0)
 				return ERR_NO_MEMORY;

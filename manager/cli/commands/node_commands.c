@@ -6,14 +6,14 @@
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 #include "common/io/status_report.h"
-#include "manager/cli/views/host_nodes.h"
-#include "manager/cli/views/host_reach.h"
+#include "manager/api/facts/host_nodes.h"
+#include "manager/api/facts/host_reach.h"
 #include "manager/cli/views/mux_drain.h"
 #include "manager/cli/views/path_table.h"
-#include "manager/cli/views/segment_view.h"
+#include "manager/api/facts/segment_view.h"
 #include "manager/cli/views/session_table.h"
 #include "manager/cli/views/trouble_table.h"
-#include "manager/cli/views/vm_address.h"
+#include "manager/api/facts/vm_address.h"
 #include "manager/cli/views/worker_table.h"
 
 bool node_is_unreachable(const struct node_status *node)
@@ -91,7 +91,7 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 	const struct store_mark *drain = find_drain(state, node->name);
 	json_object_set_new(document, "lag",
 	                    node_is_unreachable(node) ? json_null() : json_integer((json_int_t)node_find_lag(state, node)));
-	json_object_set_new(document, "drained_since", drain != NULL ? cli_json_time(drain->info.since_ms) : json_null());
+	json_object_set_new(document, "drained_since", drain != NULL ? json_from_time(drain->info.since_ms) : json_null());
 	json_object_set_new(document, "hosts_not_reached", path_table_json(node));
 	json_object_set_new(document, "bgp", session_table_json(node));
 	segment_view_put_mux(document, node);
@@ -106,7 +106,7 @@ static void put_host_facts(json_t *document, const struct store *state, const st
 		json_object_set_new(document, "outside", outside_make(&node->census, info));
 	json_object_update_new(document,
 	                       json_pack("{s:s?, s:o}", "drain", host_drain_name(node->census.drain), "drained_since",
-	                                 cli_json_time(info != NULL ? info->drained_since_ms : 0)));
+	                                 json_from_time(info != NULL ? info->drained_since_ms : 0)));
 }
 
 static json_t *make_node_json(const struct store *state, const struct node_status *node)
@@ -115,8 +115,8 @@ static json_t *make_node_json(const struct store *state, const struct node_statu
 	json_t *document = json_pack("{s:s}", "name", node->name);
 	if (info != NULL) {
 		bool has_both = !ip_addr_is_unspecified(&info->addr6);
-		json_object_set_new(document, "address", cli_json_addr(&info->addr));
-		json_object_set_new(document, "address6", has_both ? cli_json_addr(&info->addr6) : json_null());
+		json_object_set_new(document, "address", json_from_addr(&info->addr));
+		json_object_set_new(document, "address6", has_both ? json_from_addr(&info->addr6) : json_null());
 		if (info->is_shared)
 			json_object_set_new(document, "shared", json_true());
 	}
@@ -128,7 +128,7 @@ static json_t *make_node_json(const struct store *state, const struct node_statu
 		put_host_facts(document, state, node);
 	json_object_set_new(document, "troubles", trouble_table_json(node));
 	json_object_set_new(document, "program_version", json_string(node->program_version));
-	json_object_set_new(document, "counters", cli_json_counters(node->counters, node->n_counters));
+	json_object_set_new(document, "counters", json_from_counters(node->counters, node->n_counters));
 	return document;
 }
 

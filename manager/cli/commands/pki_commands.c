@@ -70,7 +70,7 @@ static void say_made(const struct cli *cli, const char *what, const char *dir, u
 	char time[UTC_TEXT_BYTES];
 	if (cli->options->is_json)
 		cli_print_json(
-			json_pack("{s:s, s:s, s:o}", "made", what, "dir", cli_shown(dir), "until", cli_json_time(until_s * 1000)));
+			json_pack("{s:s, s:s, s:o}", "made", what, "dir", cli_shown(dir), "until", json_from_time(until_s * 1000)));
 	else
 		printf("%s made in %s, good until %.10s\n", what, cli_shown(dir), utc_format(until_s * 1000, time));
 }
@@ -226,7 +226,7 @@ static void add_row(struct table *t, json_t *list, const char *file, const struc
 	table_add(t, c->issuer);
 	json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:o, s:o, s:I, s:s, s:s}", "file", file, "identity", who,
 	                                      "state", certificate_state_name(c, now_s()), "from",
-	                                      cli_json_time(c->from_s * 1000), "until", cli_json_time(c->until_s * 1000),
+	                                      json_from_time(c->from_s * 1000), "until", json_from_time(c->until_s * 1000),
 	                                      "days_left", (json_int_t)days, "subject", c->subject, "issuer", c->issuer));
 }
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "common/model/schema.h"
-#include "manager/cli/views/cluster_view.h"
+#include "manager/client/cluster_view.h"
 #include "manager/core/state/rules.h"
 
 static uint32_t schema_known(const struct cluster_reply *reply)
@@ -36,7 +36,7 @@ static const struct cluster_reply *find_oldest(const struct cluster_view *v)
 static enum status ask(struct cli *cli, struct cluster_view *view)
 {
 	enum status status = cli_read_managers(cli);
-	return status != STATUS_DONE ? status : cluster_view_ask(cli, view);
+	return status != STATUS_DONE ? status : cli_ask_managers(cli, view);
 }
 
 static enum status submit_schema(struct cli *cli, uint32_t schema)

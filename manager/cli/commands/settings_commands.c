@@ -6,11 +6,11 @@
 #include "common/tls/credentials.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/commands/version_commands.h"
-#include "manager/cli/documents/plan.h"
-#include "manager/cli/documents/settings_edit.h"
-#include "manager/cli/documents/settings_json.h"
+#include "manager/api/plan/plan.h"
+#include "manager/documents/settings_edit.h"
+#include "manager/documents/settings_json.h"
 #include "manager/cli/shell/ack_wait.h"
-#include "manager/cli/views/unannounced.h"
+#include "manager/api/plan/unannounced.h"
 
 #define SETTINGS_ATTEMPTS 50 // each failed attempt means that another command has succeeded
 #define CHANGE_OPTIONS (OPTION_DRY_RUN | OPTION_IF_VERSION | OPTION_WAIT)
@@ -80,7 +80,7 @@ static enum status show_history(struct cli *cli, const char *operand)
 			const struct vip_version *v = &list.items[i];
 			json_t *diff = settings_edit_diff(list.items[i > 0 ? i - 1 : 0].settings, v->settings);
 			json_array_append_new(rows, json_pack("{s:I, s:o, s:s, s:b, s:o}", "version", (json_int_t)v->version,
-			                                      "time", cli_json_time(v->time_ms), "author", v->author, "present",
+			                                      "time", json_from_time(v->time_ms), "author", v->author, "present",
 			                                      (int)(i + 1 == list.n), "changes",
 			                                      cli->options->is_json ? diff : join_keys(diff)));
 		}

@@ -7,7 +7,7 @@
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 #include "manager/cli/views/snat_show.h"
-#include "manager/cli/views/vm_address.h"
+#include "manager/api/facts/vm_address.h"
 #include "manager/core/state/addr_list.h"
 
 #define PORTS_TEXT_BYTES 16
@@ -27,11 +27,11 @@ static const char *format_ports(const struct lease *lease, char buf[PORTS_TEXT_B
 static json_t *make_lease(const struct store *state, const struct lease *lease)
 {
 	const struct dip_info *info = store_lookup_address(state, &lease->dip);
-	return json_pack("{s:o, s:i, s:i, s:o, s:s?, s:s?, s:o, s:o, s:I}", "vip", cli_json_addr(&lease->vip), "first_port",
-	                 (int)lease->first_port, "last_port", (int)last_port(lease), "dip", cli_json_addr(&lease->dip),
-	                 "host", info != NULL ? info->host : NULL, "vm", info != NULL ? info->vm : NULL, "since",
-	                 cli_json_time(lease->granted_ms), "until", cli_json_time(lease->ended_ms), "epoch",
-	                 (json_int_t)lease->epoch);
+	return json_pack("{s:o, s:i, s:i, s:o, s:s?, s:s?, s:o, s:o, s:I}", "vip", json_from_addr(&lease->vip),
+	                 "first_port", (int)lease->first_port, "last_port", (int)last_port(lease), "dip",
+	                 json_from_addr(&lease->dip), "host", info != NULL ? info->host : NULL, "vm",
+	                 info != NULL ? info->vm : NULL, "since", json_from_time(lease->granted_ms), "until",
+	                 json_from_time(lease->ended_ms), "epoch", (json_int_t)lease->epoch);
 }
 
 static json_t *make_leases(const struct store *state, const struct lease_list *list)
@@ -235,8 +235,8 @@ static void print_holders(const struct store *state, const struct lease_filter *
 
 static json_t *make_holders(const struct store *state, const struct lease_filter *f, const struct leases_reply *leases)
 {
-	return json_pack("{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", cli_json_addr(&f->vip), "port", (int)f->port, "at",
-	                 cli_json_time(f->at_ms), "log_since", cli_json_time(leases->log_since_ms), "before_log",
+	return json_pack("{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", json_from_addr(&f->vip), "port", (int)f->port, "at",
+	                 json_from_time(f->at_ms), "log_since", json_from_time(leases->log_since_ms), "before_log",
 	                 is_before_log(f, leases), "leases", make_leases(state, &leases->leases));
 }
 

@@ -136,9 +136,9 @@ static json_t *make_row(const struct store *state, const struct sighting *s)
 		identity_format(&s->who, who);
 	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:I, s:o, s:s}", "identity", who, "state",
 	                 is_refused ? "revoked" : certificate_state_name(&c, now_s), "until",
-	                 cli_json_time(s->until_s * 1000), "days_left", (json_int_t)certificate_days_left(&c, now_s),
-	                 "from", ip_addr_is_unspecified(&s->address) ? json_null() : cli_json_addr(&s->address),
-	                 "connections", (json_int_t)s->n_connections, "seen", cli_json_time(s->seen_ms), "fingerprint",
+	                 json_from_time(s->until_s * 1000), "days_left", (json_int_t)certificate_days_left(&c, now_s),
+	                 "from", ip_addr_is_unspecified(&s->address) ? json_null() : json_from_addr(&s->address),
+	                 "connections", (json_int_t)s->n_connections, "seen", json_from_time(s->seen_ms), "fingerprint",
 	                 s->fingerprint);
 }
 
@@ -191,7 +191,7 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 			if (s->state != STANDING_ADMITTED)
 				json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "identity", identity_format(&s->who, who),
 				                                      "state", standing_state_name(s->state), "revoked",
-				                                      cli_json_time(s->revoked_ms)));
+				                                      json_from_time(s->revoked_ms)));
 		}
 		cli_print_rows(cli, "IDENTITY STATE UNTIL <DAYS=days_left FROM <CONNECTIONS", rows);
 	}

@@ -6,8 +6,8 @@
 
 #include "common/io/clock.h"
 #include "manager/cli/shell/command.h"
-#include "manager/cli/status/gather.h"
-#include "manager/cli/status/status_view.h"
+#include "manager/api/status/gather.h"
+#include "manager/cli/views/status_view.h"
 
 #define REFRESH_MS 2000
 

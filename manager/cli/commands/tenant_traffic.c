@@ -1,7 +1,7 @@
 #include "manager/cli/commands/tenant_traffic.h"
 
-#include "manager/cli/views/traffic_fetch.h"
-#include "manager/cli/views/vip_traffic.h"
+#include "manager/client/traffic_fetch.h"
+#include "manager/api/facts/vip_traffic.h"
 #include "manager/core/state/name_table.h"
 
 struct tenant_sum {
@@ -59,7 +59,9 @@ enum status tenant_traffic_show(struct cli *cli, const char *tenant)
 		code = traffic_fetch_rows(cli->client, tenant != NULL ? &cli->state : NULL, &reader, &err);
 	if (code == 0) {
 		print_sums(cli, &sums.tenants);
-		traffic_fetch_warn(&reader);
+		if (reader.n_silent > 0)
+			cli_complain("warning: the counts of %u host%s are missing", reader.n_silent,
+			             reader.n_silent == 1 ? "" : "s");
 	}
 	name_table_fini(&sums.tenants);
 	return code == 0 ? STATUS_DONE : cli_report(&err);

@@ -7,8 +7,8 @@
 #include "common/io/clock.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/views/traffic_fetch.h"
-#include "manager/cli/views/traffic_rates.h"
+#include "manager/client/traffic_fetch.h"
+#include "manager/api/facts/traffic_rates.h"
 
 enum { REFRESH_MS = 2000, FIRST_RATES_MS = 1000, ROWS_MAX = LOAD_TALKERS_MAX };
 _Static_assert(ROWS_MAX <= TRAFFIC_ASK_VIPS_MAX, "one request names all VIPs of the table");
@@ -145,10 +145,10 @@ static json_t *make_load(const struct vip_load *load)
 {
 	json_t *sources = json_array();
 	for (uint32_t i = 0; i < load->n_sources; i++)
-		json_array_append_new(sources, json_pack("{s:o, s:I}", "address", cli_json_addr(&load->sources[i].addr), "pps",
+		json_array_append_new(sources, json_pack("{s:o, s:I}", "address", json_from_addr(&load->sources[i].addr), "pps",
 		                                         (json_int_t)load->sources[i].pps));
 	return json_pack(
-		"{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "vip", cli_json_addr(&load->vip), "pps",
+		"{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "vip", json_from_addr(&load->vip), "pps",
 		(json_int_t)load->offered_pps, "bps", (json_int_t)load->offered_bps, "pps_10s", (json_int_t)load->long_pps,
 		"bps_10s", (json_int_t)load->long_bps, "over_share_pps", (json_int_t)load->over_share_pps, "over_limit_pps",
 		(json_int_t)load->over_limit_pps, "denied_pps", (json_int_t)load->denied_pps, "share_pps",

@@ -1,7 +1,7 @@
 #include "manager/cli/commands/version_commands.h"
 
-#include "manager/cli/documents/blocked_endpoints.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/api/plan/blocked_endpoints.h"
+#include "manager/api/plan/plan.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
@@ -99,7 +99,7 @@ static json_t *make_versions(const struct vip_version_list *list)
 	for (uint32_t i = list->n; i > 0; i--) {
 		const struct vip_version *v = &list->items[i - 1];
 		json_array_append_new(array, json_pack("{s:I, s:o, s:s, s:b, s:b}", "version", (json_int_t)v->version, "time",
-		                                       cli_json_time(v->time_ms), "author", v->author, "deleted",
+		                                       json_from_time(v->time_ms), "author", v->author, "deleted",
 		                                       (int)v->is_delete, "present", (int)(i == list->n && !v->is_delete)));
 	}
 	return array;

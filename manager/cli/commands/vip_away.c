@@ -49,7 +49,7 @@ json_t *vip_away_make(const struct store *state, const struct ip_addr *vip)
 	for (const struct store_mark *m; (m = next_mark(state, vip, &i)) != NULL;)
 		json_array_append_new(list,
 		                      json_pack("{s:s, s:o, s:o, s:s, s:s*}", "what", word_of(m), "since",
-		                                cli_json_time(m->info.since_ms), "until", cli_json_time(m->info.until_ms),
+		                                json_from_time(m->info.since_ms), "until", json_from_time(m->info.until_ms),
 		                                "cause", cause_of(m), "only_at", m->info.mux[0] != '\0' ? m->info.mux : NULL));
 	return list;
 }

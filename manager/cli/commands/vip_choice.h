@@ -5,7 +5,7 @@
 // and when the managers refuse one, the next is tried.
 #pragma once
 
-#include "manager/cli/documents/config_files.h"
+#include "manager/documents/config_files.h"
 #include "manager/cli/shell/command.h"
 
 #define VIP_CHOICE_TRIES_MAX 1024 // refused addresses

@@ -9,21 +9,21 @@
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/commands/vip_away.h"
 #include "manager/cli/commands/vip_commands.h"
-#include "manager/cli/commands/vip_status.h"
-#include "manager/cli/documents/named_vips.h"
-#include "manager/cli/documents/plan.h"
-#include "manager/cli/views/unannounced.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/api/facts/vip_status.h"
+#include "manager/documents/named_vips.h"
+#include "manager/api/plan/plan.h"
+#include "manager/api/plan/unannounced.h"
+#include "manager/documents/vip_json.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
-#include "manager/cli/views/dip_health.h"
-#include "manager/cli/views/traffic_fetch.h"
-#include "manager/cli/views/segment_view.h"
-#include "manager/cli/views/vip_arrivals.h"
-#include "manager/cli/views/vip_health.h"
-#include "manager/cli/views/vip_traffic.h"
-#include "manager/cli/views/vm_address.h"
+#include "manager/api/facts/dip_health.h"
+#include "manager/client/traffic_fetch.h"
+#include "manager/api/facts/segment_view.h"
+#include "manager/api/facts/vip_arrivals.h"
+#include "manager/api/facts/vip_health.h"
+#include "manager/api/facts/vip_traffic.h"
+#include "manager/api/facts/vm_address.h"
 
 // What `vip plan` would warn of. `is_made`: the managers have just created it. When only the state
 // cannot be read, the managers decide without it.
@@ -374,7 +374,7 @@ static enum status list_vips(struct cli *cli, const char *operand)
 		status = cli_get_troubled(cli, &troubled);
 	if (status != STATUS_DONE)
 		return status;
-	if (traffic_fetch_findings(cli, NULL, &err) != 0)
+	if (traffic_fetch_findings(cli->client, NULL, &cli->failing, &err) != 0)
 		return cli_report(&err);
 	if (cli->options->is_json)
 		print_vips_json(cli, troubled);

@@ -6,9 +6,9 @@
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
-#include "manager/cli/views/dip_health.h"
-#include "manager/cli/views/vip_arrivals.h"
-#include "manager/cli/views/vip_health.h"
+#include "manager/api/facts/dip_health.h"
+#include "manager/api/facts/vip_arrivals.h"
+#include "manager/api/facts/vip_health.h"
 
 #define FIRST_PAUSE_MS 50
 #define LONGEST_PAUSE_MS 400

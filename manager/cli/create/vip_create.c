@@ -9,8 +9,8 @@
 #include "manager/cli/commands/vip_commands.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
-#include "manager/cli/documents/blocked_endpoints.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/api/plan/blocked_endpoints.h"
+#include "manager/documents/vip_json.h"
 
 #define TENANT_DEFAULT "default"
 #define HOW_TO_ADD "see `anantactl dip list`. Add a server with `anantactl join`, or a VM with `anantactl host attach`"

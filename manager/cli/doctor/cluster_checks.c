@@ -1,6 +1,7 @@
 #include "manager/cli/doctor/cluster_checks.h"
 
-#include "manager/cli/status/status_view.h"
+#include "manager/cli/views/status_view.h"
+#include "manager/cli/shell/command.h"
 
 // In the order in which an operator would look: who is not connected cannot say what else is wrong.
 static const struct {

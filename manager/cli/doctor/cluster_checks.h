@@ -2,6 +2,6 @@
 #pragma once
 
 #include "manager/cli/doctor/report.h"
-#include "manager/cli/status/findings.h"
+#include "manager/api/status/findings.h"
 
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r);

@@ -9,8 +9,8 @@
 
 #include "common/io/clock.h"
 #include "common/model/ip_addr.h"
-#include "manager/cli/shell/client.h"
-#include "manager/cli/status/findings.h"
+#include "manager/client/client.h"
+#include "manager/api/status/findings.h"
 #include "manager/cli/shell/socket_addr.h"
 
 #define CLOCK_MOST_MS 2000

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "manager/cli/status/status_view.h"
+#include "manager/cli/views/status_view.h"
 
 static const struct {
 	const char *word; // of JSON

@@ -3,7 +3,7 @@
 
 #include "common/tls/token_text.h"
 #include "common/wire/join.h"
-#include "manager/cli/shell/client.h"
+#include "manager/client/client.h"
 
 struct enrolment {
 	const char *manager; // ADDRESS:PORT of any manager

@@ -4,7 +4,7 @@
 #include "common/io/utc.h"
 #include "manager/cli/commands/version_commands.h"
 #include "manager/cli/kubernetes/cluster.h"
-#include "manager/cli/shell/transaction.h"
+#include "manager/client/transaction.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
 

@@ -5,7 +5,7 @@
 
 #include "common/base/text.h"
 #include "common/io/new_file.h"
-#include "manager/cli/metrics/cluster_metrics.h"
+#include "manager/api/metrics/cluster_metrics.h"
 #include "manager/cli/metrics/metrics_server.h"
 
 // Whoever reads the file sees the old one or the new one, whole.

@@ -5,7 +5,7 @@
 
 #include "common/base/error.h"
 #include "common/io/program.h"
-#include "manager/cli/metrics/cluster_metrics.h"
+#include "manager/api/metrics/cluster_metrics.h"
 #include "manager/cli/metrics/page_server.h"
 
 // Managers that are gone take two of them, and Prometheus waits for 10 s.

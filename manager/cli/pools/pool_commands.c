@@ -126,7 +126,7 @@ static json_t *make_pool(const struct pool *pool)
 			json_array_append_new(usage, json_pack("{s:s, s:I, s:I, s:I, s:I, s:o}", "family", i == 0 ? "ipv4" : "ipv6",
 			                                       "size", (json_int_t)u->n_addrs, "used", (json_int_t)u->n_used,
 			                                       "resting", (json_int_t)u->n_resting, "free", (json_int_t)u->n_free,
-			                                       "next_free", cli_json_time(u->next_free_ms)));
+			                                       "next_free", json_from_time(u->next_free_ms)));
 	}
 	json_object_set_new(document, "usage", usage);
 	return document;
@@ -172,8 +172,8 @@ static enum status list_pools(struct cli *cli, const char *operand)
 // `until_ms` is 0 for a VIP.
 static json_t *make_holder(const struct ip_addr *addr, const char *tenant, const char *name, uint64_t until_ms)
 {
-	return json_pack("{s:o, s:s, s:s, s:s, s:o}", "address", cli_json_addr(addr), "tenant", tenant, "name", name,
-	                 "state", until_ms == 0 ? "used" : "resting", "until", cli_json_time(until_ms));
+	return json_pack("{s:o, s:s, s:s, s:s, s:o}", "address", json_from_addr(addr), "tenant", tenant, "name", name,
+	                 "state", until_ms == 0 ? "used" : "resting", "until", json_from_time(until_ms));
 }
 
 // The leader's clock decides which rests are over.

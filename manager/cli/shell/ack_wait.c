@@ -1,70 +1,51 @@
 #include "manager/cli/shell/ack_wait.h"
 
-#include <string.h>
+#include <inttypes.h>
 
-static const char *role_name(enum node_role role)
-{
-	return role == ROLE_MUX ? "mux" : "host";
-}
+#include "manager/api/base/acks.h"
 
-static void print_nodes(const struct wait_reply *r, bool is_connected, const char *what)
+static size_t print_nodes(const json_t *nodes, const char *what)
 {
-	for (uint32_t i = 0; i < r->n_laggards; i++) {
-		const struct laggard *l = &r->laggards[i];
-		if (l->is_connected != is_connected)
-			continue;
-		if (is_connected)
-			printf("%s: %s %s, at version %llu\n", what, role_name(l->role), l->name, (unsigned long long)l->version);
-		else
-			printf("%s: %s %s\n", what, role_name(l->role), l->name);
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+		printf("%s: %s %s", what, json_get_text(node, "role"), json_get_text(node, "name"));
+		if (json_given(node, "version") != NULL)
+			printf(", at version %" PRIu64, json_get_number(node, "version"));
+		putchar('\n');
 	}
+	return json_array_size(nodes);
 }
 
-static void print_text(const struct wait_reply *r)
+static enum status report(const json_t *wait, uint64_t version, bool is_text)
 {
-	printf("acknowledged by %u, behind %u, not connected %u\n", r->n_acked, r->n_late, r->n_away);
-	print_nodes(r, true, "behind");
-	print_nodes(r, false, "not connected");
-	if (r->n_laggards < r->n_late + r->n_away)
-		printf("... and %u more\n", r->n_late + r->n_away - r->n_laggards);
-}
-
-static json_t *make_json(const struct wait_reply *r)
-{
-	json_t *behind = json_array();
-	json_t *away = json_array();
-	for (uint32_t i = 0; i < r->n_laggards; i++) {
-		const struct laggard *l = &r->laggards[i];
-		json_t *node = json_pack("{s:s, s:s}", "role", role_name(l->role), "name", l->name);
-		if (l->is_connected)
-			json_object_set_new(node, "version", json_integer((json_int_t)l->version));
-		json_array_append_new(l->is_connected ? behind : away, node);
+	const uint64_t n_acked = json_get_number(wait, "acknowledged");
+	const uint64_t n_late = json_get_number(wait, "n_behind");
+	const uint64_t n_away = json_get_number(wait, "n_not_connected");
+	if (is_text) {
+		printf("acknowledged by %" PRIu64 ", behind %" PRIu64 ", not connected %" PRIu64 "\n", n_acked, n_late, n_away);
+		size_t n_named = print_nodes(json_object_get(wait, "behind"), "behind");
+		n_named += print_nodes(json_object_get(wait, "not_connected"), "not connected");
+		if (n_named < n_late + n_away)
+			printf("... and %" PRIu64 " more\n", n_late + n_away - n_named);
 	}
-	return json_pack("{s:b, s:i, s:i, s:i, s:o, s:o}", "done", (int)r->is_done, "acknowledged", (int)r->n_acked,
-	                 "n_behind", (int)r->n_late, "n_not_connected", (int)r->n_away, "behind", behind, "not_connected",
-	                 away);
+	if (json_get_flag(wait, "done"))
+		return STATUS_DONE;
+	cli_complain("version %" PRIu64 " is not acknowledged by %" PRIu64 " of %" PRIu64 " that are connected", version,
+	             n_late, n_late + n_acked);
+	return STATUS_UNREACHABLE;
 }
 
 enum status ack_wait(struct cli *cli, uint64_t version, json_t *document)
 {
-	struct wait_reply *r = &(struct wait_reply){ 0 };
 	struct error err = { 0 };
 	const struct options *o = cli->options;
 	if (!options_has(o, OPTION_WAIT))
 		return STATUS_DONE;
-	uint32_t timeout_ms = o->wait_ms != 0 ? o->wait_ms : WAIT_DEFAULT_S * 1000;
-	if (client_wait(cli->client, version, timeout_ms, r, &err) != 0) {
-		(void)error_prefix(
-			&err, "the change is made (version %llu), but who has it is not known: ", (unsigned long long)version);
-		(void)cli_report(&err);
-		return STATUS_UNREACHABLE;
-	}
-	if (document != NULL)
-		json_object_set_new(document, "wait", make_json(r));
-	else
-		print_text(r);
-	if (!r->is_done)
-		cli_complain("version %llu is not acknowledged by %u of %u that are connected", (unsigned long long)version,
-		             r->n_late, r->n_late + r->n_acked);
-	return r->is_done ? STATUS_DONE : STATUS_UNREACHABLE;
+	json_t *result = document != NULL ? json_incref(document) : json_object();
+	const int code =
+		acks_wait(cli->client, version, o->wait_ms != 0 ? o->wait_ms : WAIT_DEFAULT_S * 1000, result, &err);
+	const enum status status =
+		code != 0 ? cli_report(&err) : report(json_object_get(result, "wait"), version, document == NULL);
+	json_decref(result);
+	return status;
 }

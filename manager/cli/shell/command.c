@@ -14,7 +14,6 @@
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/shell/table.h"
-#include "common/io/utc.h"
 
 const char *cli_shown(const char *text)
 {
@@ -126,6 +125,27 @@ const char *cli_credentials_dir(const struct cli *cli)
 	return context_find(&context, &err) == 0 && context.tls[0] != '\0' ? context.tls : CREDENTIALS_DIR;
 }
 
+struct client_config cli_managers(const struct cli *cli)
+{
+	struct client_config config = { .n_managers = cli->n_managers,
+		                            .credentials = cli->credentials,
+		                            .timeout_ms = cli->options->timeout_ms };
+	memcpy(config.managers, cli->managers, sizeof config.managers);
+	return config;
+}
+
+#define DIGEST_TIMEOUT_MS 60000 // unless --timeout is given: a large state takes seconds
+
+enum status cli_ask_managers(const struct cli *cli, struct cluster_view *ret_view)
+{
+	struct error err = { 0 };
+	struct client_config config = cli_managers(cli);
+	const bool wants_digest = options_has(cli->options, OPTION_DIGEST);
+	if (wants_digest && cli->options->wait_ms == 0)
+		config.timeout_ms = DIGEST_TIMEOUT_MS;
+	return cluster_view_ask(&config, wants_digest, ret_view, &err) == 0 ? STATUS_DONE : cli_report(&err);
+}
+
 enum status cli_connect(struct cli *cli)
 {
 	struct error err = { 0 };
@@ -134,10 +154,7 @@ enum status cli_connect(struct cli *cli)
 	enum status status = cli_read_managers(cli);
 	if (status != STATUS_DONE)
 		return status;
-	struct client_config config = { .n_managers = cli->n_managers,
-		                            .credentials = cli->credentials,
-		                            .timeout_ms = cli->options->timeout_ms };
-	memcpy(config.managers, cli->managers, sizeof config.managers);
+	const struct client_config config = cli_managers(cli);
 	return client_create(&config, &cli->client, &err) == 0 ? STATUS_DONE : cli_report(&err);
 }
 
@@ -309,33 +326,12 @@ void cli_end_items(uint32_t n, int depth)
 		printf("\n%*s]", 2 * depth, "");
 }
 
-json_t *cli_json_counters(const struct counter *counters, uint32_t n)
-{
-	char text[COUNTER_TEXT_BYTES];
-	json_t *object = json_object();
-	for (uint32_t i = 0; i < n; i++)
-		json_object_set_new(object, counter_format(&counters[i], text), json_integer((json_int_t)counters[i].value));
-	return object;
-}
-
 void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows)
 {
 	if (cli->options->is_json)
 		cli_print_json(rows);
 	else
 		table_print_rows(titles, rows);
-}
-
-json_t *cli_json_addr(const struct ip_addr *addr)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	return json_string(ip_addr_format(addr, text));
-}
-
-json_t *cli_json_time(uint64_t ms)
-{
-	char text[UTC_TEXT_BYTES];
-	return ms == 0 ? json_null() : json_string(utc_format(ms, text));
 }
 
 const char *command_name(const struct command *c, char *buf)

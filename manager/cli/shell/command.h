@@ -4,9 +4,10 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "manager/cli/shell/client.h"
+#include "manager/client/cluster_view.h"
+#include "manager/documents/json_values.h"
 #include "manager/cli/shell/context.h"
-#include "manager/cli/shell/manager_names.h"
+#include "manager/client/manager_names.h"
 #include "manager/cli/shell/options.h"
 
 // Exit codes.
@@ -100,6 +101,10 @@ const char *cli_shown(const char *text);
 NODISCARD enum status cli_read_managers(struct cli *cli);
 NODISCARD enum status cli_connect(struct cli *cli);
 
+// Both follow cli_read_managers.
+struct client_config cli_managers(const struct cli *cli);
+enum status cli_ask_managers(const struct cli *cli, struct cluster_view *ret_view);
+
 // Where the certificates of whoever runs anantactl are: --tls, ANANTA_TLS, the context's, or /etc/ananta/tls. The last comes
 // before the context's if it exists and the managers are given, as in scripts that know nothing of contexts.
 const char *cli_credentials_dir(const struct cli *cli);
@@ -144,7 +149,3 @@ void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows); //
 // A long list as cli_print_json has it, without all of it in memory: each item, which is freed, and then the end. `depth` is at most 3.
 void cli_print_item(json_t *item, uint32_t index, int depth);
 void cli_end_items(uint32_t n, int depth);
-
-json_t *cli_json_addr(const struct ip_addr *addr);
-json_t *cli_json_counters(const struct counter *counters, uint32_t n); // {"rx_packets": 7, ..}
-json_t *cli_json_time(uint64_t ms); // null for 0

@@ -8,7 +8,7 @@
 #include <jansson.h>
 
 #include "common/tls/credentials.h"
-#include "manager/cli/shell/client.h"
+#include "manager/client/client.h"
 
 #define CONTEXT_MACHINE_DIR "/etc/ananta"
 #define CONTEXT_FILE "context.json"

@@ -34,7 +34,7 @@ int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view,
 	static struct cluster_view view;
 	struct cli cli = { 0 };
 	int code = prepare(tls_dir, &cli, err);
-	if (code == 0 && cluster_view_ask(&cli, &view) != STATUS_DONE)
+	if (code == 0 && cli_ask_managers(&cli, &view) != STATUS_DONE)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	cli_fini(&cli);
 	*ret_view = &view;

@@ -2,7 +2,8 @@
 #pragma once
 
 #include "manager/cli/site/site.h"
-#include "manager/cli/views/cluster_view.h"
+#include "manager/client/cluster_view.h"
+#include "manager/cli/shell/command.h"
 
 // Fills a zeroed *cli, which is for cli_fini also on failure.
 NODISCARD int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err);

@@ -3,7 +3,7 @@
 #include "common/base/memory.h"
 #include "common/io/input_file.h"
 #include "common/model/fields.h"
-#include "manager/cli/shell/manager_names.h"
+#include "manager/client/manager_names.h"
 
 enum { TOKEN_FILE_BYTES = 4096, ENROL_MS = 10000 };
 

@@ -1,7 +1,8 @@
 // Conditions that are no faults, but that an operator should know of: open walls, and an upgrade that is not finalized.
 #pragma once
 
-#include "manager/cli/views/cluster_view.h"
+#include "manager/client/cluster_view.h"
+#include "manager/cli/shell/command.h"
 
 // [{"what": "walls-dips-open", "text": ..}, ..]
 json_t *cluster_notes_make(const struct cluster_view *v);

@@ -47,7 +47,7 @@ static enum status read_target(const struct cli *cli, const char *operand, struc
 // "vip" is null for all. Takes the reference to what is added to it.
 static json_t *make_report(const struct drain_target *t, const char *result, uint64_t version)
 {
-	return json_pack("{s:o, s:s?, s:s, s:I}", "dip", cli_json_addr(&t->dip), "vip",
+	return json_pack("{s:o, s:s?, s:s, s:I}", "dip", json_from_addr(&t->dip), "vip",
 	                 t->key.name[0] != '\0' ? t->key.name : NULL, "result", result, "version", (json_int_t)version);
 }
 

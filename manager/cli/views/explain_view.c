@@ -7,9 +7,9 @@
 #include "common/model/objects/machine.h"
 #include "common/packet/drop.h"
 #include "common/packet/headers.h"
-#include "manager/cli/views/dip_health.h"
-#include "manager/cli/views/segment_view.h"
-#include "manager/cli/views/vip_arrivals.h"
+#include "manager/api/facts/dip_health.h"
+#include "manager/api/facts/segment_view.h"
+#include "manager/api/facts/vip_arrivals.h"
 
 static const char *const verdict_names[] = {
 	[EXPLAIN_DROPPED] = "dropped",   [EXPLAIN_SENT] = "sent", [EXPLAIN_DELIVERED] = "delivered",
@@ -60,7 +60,7 @@ static struct arrivals_sum find_arrivals(const struct explain_trace *t)
 
 static void put_addr(json_t *o, const char *key, const struct ip_addr *addr)
 {
-	json_object_set_new(o, key, ip_addr_is_unspecified(addr) ? json_null() : cli_json_addr(addr));
+	json_object_set_new(o, key, ip_addr_is_unspecified(addr) ? json_null() : json_from_addr(addr));
 }
 
 static void put_text(json_t *o, const char *key, const char *text)
@@ -77,7 +77,7 @@ static json_t *make_dips(const struct explain_answer *a)
 {
 	json_t *dips = json_array();
 	for (uint32_t i = 0; i < a->n_dips; i++)
-		json_array_append_new(dips, cli_json_addr(&a->dips[i].dip));
+		json_array_append_new(dips, json_from_addr(&a->dips[i].dip));
 	return dips;
 }
 
@@ -85,7 +85,7 @@ static json_t *make_shares(const struct explain_answer *a)
 {
 	json_t *shares = json_array();
 	for (uint32_t i = 0; i < a->n_dips; i++)
-		json_array_append_new(shares, json_pack("{s:o, s:I}", "dip", cli_json_addr(&a->dips[i].dip), "buckets",
+		json_array_append_new(shares, json_pack("{s:o, s:I}", "dip", json_from_addr(&a->dips[i].dip), "buckets",
 		                                        (json_int_t)a->dips[i].n_buckets));
 	return shares;
 }

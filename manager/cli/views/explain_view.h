@@ -1,7 +1,7 @@
 // A packet's way (explain_trace.h) for people and for programs.
 #pragma once
 
-#include "manager/cli/views/explain_trace.h"
+#include "manager/api/explain/explain_trace.h"
 
 void explain_view_print(const struct explain_trace *t);
 json_t *explain_view_json(const struct explain_trace *t);

@@ -7,7 +7,7 @@
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/base/text.h"
-#include "manager/cli/documents/settings_json.h"
+#include "manager/documents/settings_json.h"
 #include "manager/cli/shell/table.h"
 
 struct pair_traffic {
@@ -124,7 +124,7 @@ static void print_prefixes(const struct cluster_settings *s)
 
 static json_t *make_vip(const struct store *state, uint32_t i, const struct vip_view *v)
 {
-	return json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:f, s:f}", "vip", cli_json_addr(&store_vip(state, i)->vip),
+	return json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:f, s:f}", "vip", json_from_addr(&store_vip(state, i)->vip),
 	                 "fastpath", switch_of(state, store_vip(state, i)), "direct_packets", (json_int_t)v->direct.packets,
 	                 "mux_packets", (json_int_t)v->by_mux.packets, "direct_bytes", (json_int_t)v->direct.bytes,
 	                 "mux_bytes", (json_int_t)v->by_mux.bytes, "percent_of_packets",

@@ -20,8 +20,8 @@ json_t *session_table_json(const struct node_status *mux)
 	for (uint32_t i = 0; i < mux->n_sessions; i++) {
 		const struct bgp_session *s = &mux->sessions[i];
 		json_array_append_new(list,
-		                      json_pack("{s:o, s:s, s:b, s:o, s:s, s:s}", "router", cli_json_addr(&s->router), "state",
-		                                s->state, "up", (int)s->is_up, "since", cli_json_time(s->since_ms), "bfd",
+		                      json_pack("{s:o, s:s, s:b, s:o, s:s, s:s}", "router", json_from_addr(&s->router), "state",
+		                                s->state, "up", (int)s->is_up, "since", json_from_time(s->since_ms), "bfd",
 		                                name_bfd(s->bfd), "last_error", s->error));
 	}
 	return list;

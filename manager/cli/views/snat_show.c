@@ -181,7 +181,7 @@ static json_t *make_busiest(const struct dip_snat *s)
 	for (uint32_t i = 0; i < s->n_busiest; i++) {
 		const struct snat_destination *d = &s->busiest[i];
 		char number[8];
-		json_array_append_new(list, json_pack("{s:o, s:i, s:s, s:I}", "address", cli_json_addr(&d->addr), "port",
+		json_array_append_new(list, json_pack("{s:o, s:i, s:s, s:I}", "address", json_from_addr(&d->addr), "port",
 		                                      (int)d->port, "protocol", name_of_protocol(d->protocol, number), "ports",
 		                                      (json_int_t)d->n_ports));
 	}
@@ -197,7 +197,7 @@ static json_t *make_use(const struct dip_snat *s)
 
 static json_t *make_row(const struct snat_view *v, const struct dip_row *row)
 {
-	return json_pack("{s:o, s:s?, s:s?, s:I, s:I, s:o}", "dip", cli_json_addr(row->dip), "host",
+	return json_pack("{s:o, s:s?, s:s?, s:I, s:I, s:o}", "dip", json_from_addr(row->dip), "host",
 	                 row->info != NULL ? row->info->host : NULL, "vm", row->info != NULL ? row->info->vm : NULL,
 	                 "leased", (json_int_t)row->leased_ports, "limit", (json_int_t)v->vip->snat.max_ports_per_dip,
 	                 "agent", row->snat != NULL ? make_use(row->snat) : json_null());
@@ -227,7 +227,7 @@ static void print_view_text(const struct snat_view *v)
 static json_t *make_view(const struct snat_view *v)
 {
 	const struct snat_pool_status *p = &v->pool;
-	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:o}", "vip", cli_json_addr(&v->vip->vip), "ports",
+	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:o}", "vip", json_from_addr(&v->vip->vip), "ports",
 	                 (json_int_t)p->n_ports, "leased", (json_int_t)p->n_held, "quarantined",
 	                 (json_int_t)p->n_quarantined, "free", (json_int_t)count_free(p), "leased_percent",
 	                 (json_int_t)percent_of(p->n_held, p->n_ports), "dips", make_dips(v));

@@ -10,7 +10,7 @@ json_t *trouble_table_json(const struct node_status *node)
 	for (uint32_t i = 0; i < node->n_troubles; i++) {
 		const struct trouble *t = &node->troubles[i];
 		json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:o}", "what", t->what, "object", t->object, "cause",
-		                                      t->cause, "since", cli_json_time(t->since_ms)));
+		                                      t->cause, "since", json_from_time(t->since_ms)));
 	}
 	return list;
 }

@@ -6,7 +6,7 @@
 #include "common/base/base64.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "manager/cli/documents/yaml_tree.h"
+#include "manager/documents/yaml_tree.h"
 #include "manager/kubernetes/api/access.h"
 
 // The first error stays, and later steps do no harm.

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "common/model/ip_addr.h"
-#include "manager/cli/metrics/metrics.h"
+#include "manager/api/metrics/metrics.h"
 #include "manager/kubernetes/api/mirror.h"
 
 struct kube_listen {

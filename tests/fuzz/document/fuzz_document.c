@@ -7,8 +7,8 @@
 #include "common/io/utc.h"
 #include "common/model/typed_addr.h"
 #include "common/tls/certificate.h"
-#include "manager/cli/documents/config_files.h"
-#include "manager/cli/documents/file_kind.h"
+#include "manager/documents/config_files.h"
+#include "manager/documents/file_kind.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "manager/cli/documents/config_diff.h"
-#include "manager/cli/documents/settings_edit.h"
-#include "manager/cli/documents/settings_json.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/documents/config_diff.h"
+#include "manager/documents/settings_edit.h"
+#include "manager/documents/settings_json.h"
+#include "manager/documents/vip_json.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "manager/cli/create/vip_line.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/documents/vip_json.h"
 #include "tests/fuzz/reached.h"
 
 enum { WORDS_MAX = 32 };

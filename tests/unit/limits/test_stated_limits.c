@@ -7,8 +7,8 @@
 
 #include "common/io/utc.h"
 #include "hostagent/io/config.h"
-#include "manager/cli/documents/settings_json.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/documents/settings_json.h"
+#include "manager/documents/vip_json.h"
 #include "manager/io/config.h"
 #include "mux/io/config.h"
 #include "tests/support/suite.h"

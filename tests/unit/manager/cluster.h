@@ -8,7 +8,7 @@
 
 #include "common/io/manager_link.h"
 #include "common/io/node_troubles.h"
-#include "manager/cli/shell/client.h"
+#include "manager/client/client.h"
 
 #define CLUSTER_MAX 6
 #define CLUSTER_WAIT_MS 20000

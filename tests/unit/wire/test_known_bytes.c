@@ -9,8 +9,8 @@
 #include "common/base/memory.h"
 #include "common/wire/changes.h"
 #include "common/wire/message.h"
-#include "manager/cli/documents/settings_json.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/documents/settings_json.h"
+#include "manager/documents/vip_json.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/wire/known_bytes.h"
 

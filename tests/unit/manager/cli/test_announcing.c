@@ -2,7 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "common/model/schema.h"
-#include "manager/cli/status/judges.h"
+#include "manager/api/status/judges.h"
 #include "manager/core/state/rules.h"
 #include "tests/support/vip_builder.h"
 

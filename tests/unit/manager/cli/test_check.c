@@ -7,9 +7,9 @@
 #include "common/io/capture/packet_text.h"
 #include "manager/cli/check/check_view.h"
 #include "manager/cli/check/evidence.h"
-#include "manager/cli/status/status_view.h"
+#include "manager/cli/views/status_view.h"
 #include "manager/cli/views/explain_view.h"
-#include "manager/cli/views/vip_arrivals.h"
+#include "manager/api/facts/vip_arrivals.h"
 #include "tests/support/packet_builder.h"
 #include "tests/unit/manager/objects.h"
 

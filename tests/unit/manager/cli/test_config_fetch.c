@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/io/clock.h"
-#include "manager/cli/documents/config_fetch.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/documents/config_fetch.h"
+#include "manager/api/plan/plan.h"
 #include "tests/support/cloud.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"

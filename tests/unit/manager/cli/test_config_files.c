@@ -8,8 +8,8 @@
 
 #include "common/io/json_text.h"
 #include "common/model/limits.h"
-#include "manager/cli/documents/census.h"
-#include "manager/cli/documents/config_diff.h"
+#include "manager/documents/census.h"
+#include "manager/documents/config_diff.h"
 #include "tests/support/vip_builder.h"
 
 static char dir[64];

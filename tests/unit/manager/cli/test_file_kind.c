@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "manager/cli/documents/file_kind.h"
+#include "manager/documents/file_kind.h"
 
 #define SHOP "{\"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"snat\": {\"dips\": [\"10.1.1.11\"]}}\n"
 #define SHOP_YAML "# the shop\nvip: 203.0.113.10\ntenant: shop\nsnat:\n  dips: [10.1.1.11]\n"

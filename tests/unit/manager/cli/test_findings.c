@@ -5,9 +5,9 @@
 
 #include "common/tls/certificate.h"
 #include "manager/cli/doctor/cluster_checks.h"
-#include "manager/cli/status/findings.h"
-#include "manager/cli/status/status_view.h"
-#include "manager/cli/status/summary.h"
+#include "manager/api/status/findings.h"
+#include "manager/cli/views/status_view.h"
+#include "manager/api/status/summary.h"
 #include "tests/unit/manager/objects.h"
 
 static struct cluster_view managers;

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "manager/cli/views/host_reach.h"
-#include "manager/cli/status/judges.h"
+#include "manager/api/facts/host_reach.h"
+#include "manager/api/status/judges.h"
 #include "tests/unit/manager/objects.h"
 
 START_TEST(a_host_is_said_to_be_reached_by_whoever_reaches_it)

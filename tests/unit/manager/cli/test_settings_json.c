@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "manager/cli/documents/settings_json.h"
+#include "manager/documents/settings_json.h"
 
 #define SNAT(fields) "{\"snat\":{" fields "}}"
 

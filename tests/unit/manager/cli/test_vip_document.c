@@ -12,8 +12,8 @@
 #include "common/model/limits.h"
 #include "common/wire/changes.h"
 #include "common/io/fields_json.h"
-#include "manager/cli/documents/settings_json.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/documents/settings_json.h"
+#include "manager/documents/vip_json.h"
 
 // ---- the page ----
 

@@ -6,8 +6,8 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
-#include "manager/cli/documents/config_files.h"
-#include "manager/cli/documents/vip_json.h"
+#include "manager/documents/config_files.h"
+#include "manager/documents/vip_json.h"
 
 #define DIP "{\"dip\":\"10.1.1.11\",\"port\":80}"
 #define WEB "{\"name\":\"web\",\"protocol\":\"tcp\",\"port\":80,\"dips\":[" DIP "]}"

@@ -5,8 +5,8 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
-#include "manager/cli/documents/vip_json.h"
-#include "manager/cli/documents/yaml_tree.h"
+#include "manager/documents/vip_json.h"
+#include "manager/documents/yaml_tree.h"
 #include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
 

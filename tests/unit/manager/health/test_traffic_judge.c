@@ -5,8 +5,8 @@
 
 #include "common/base/memory.h"
 #include "common/io/status_report.h"
-#include "manager/cli/metrics/traffic_metrics.h"
-#include "manager/cli/views/traffic_rates.h"
+#include "manager/api/metrics/traffic_metrics.h"
+#include "manager/api/facts/traffic_rates.h"
 #include "manager/core/health/traffic_judge.h"
 #include "tests/support/vip_builder.h"
 #include "tests/support/wall_builder.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "manager/cli/metrics/metric_names.h"
+#include "manager/api/metrics/metric_names.h"
 
 static void print_row(FILE *out, enum metric_subject subject, const char *name, const char *label, const char *type,
                       const char *help)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "manager/cli/metrics/metrics.h"
+#include "manager/api/metrics/metrics.h"
 
 static char *text;
 static size_t n_text;

@@ -1,5 +1,5 @@
 // Protections that changes remove, and the history of the settings.
-#include "manager/cli/documents/settings_edit.h"
+#include "manager/documents/settings_edit.h"
 #include "manager/core/state/protections.h"
 #include "tests/support/suite.h"
 #include "tests/unit/manager/objects.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/model/schema.h"
-#include "manager/cli/documents/plan.h"
+#include "manager/api/plan/plan.h"
 #include "manager/core/state/vip_context.h"
 #include "tests/unit/manager/objects.h"
 

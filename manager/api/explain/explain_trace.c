@@ -1,0 +1,151 @@
+#include "manager/api/explain/explain_trace.h"
+
+#include <string.h>
+
+#include "common/model/limits.h"
+#include "common/packet/headers.h"
+
+const struct explain_answer *explain_trace_end(const struct explain_trace *t)
+{
+	if (t->n_hops > 0)
+		return &t->hops[t->n_hops - 1].answer;
+	return t->has_mux ? &t->at_mux : NULL;
+}
+
+// The VIP's holder, or one that announces the VIPs, or else any that answers.
+static const char *choose_mux(const struct node_list *muxes)
+{
+	const char *best = "";
+	for (uint32_t i = 0; i < muxes->n; i++)
+		if (muxes->items[i].arrivals.is_held)
+			return muxes->items[i].name;
+	for (uint32_t i = 0; i < muxes->n; i++) {
+		const struct node_status *mux = &muxes->items[i];
+		if (strcmp(mux->state, "announcing") == 0)
+			return mux->name;
+		if (strcmp(mux->state, "unreachable") != 0 && strcmp(mux->state, "down") != 0)
+			best = mux->name;
+	}
+	return best;
+}
+
+static int ask_mux(struct cli *cli, struct explain_trace *t, const struct explain_query *query)
+{
+	struct explain_query q = *query;
+	q.role = ROLE_MUX;
+	(void)text_copy(q.name, sizeof q.name, t->mux);
+	t->has_mux = client_explain(cli->client, &q, &t->at_mux, &t->err) == 0;
+	return t->err.code;
+}
+
+// The DIP whose packets are sent to this address: itself, or its via.
+static const struct dip_info *find_dip(const struct store *state, const struct ip_addr *to)
+{
+	const struct dip_info *dip = store_lookup_dip(state, to);
+	for (uint32_t i = 0; dip == NULL && i < state->dips.n; i++)
+		if (ip_addr_equal(&store_dip(state, i)->via, to))
+			dip = store_dip(state, i);
+	return dip;
+}
+
+static int fetch(struct cli *cli, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
+{
+	const struct object_key key = object_key_of_addr(kind, addr);
+	if (ip_addr_is_unspecified(addr) || store_lookup(&cli->state, &key) != NULL)
+		return 0;
+	return client_query_more(cli->client, query_addr(kind, QUERY_KEY, addr, 0), &cli->state, &t->err);
+}
+
+static int ask_host(struct cli *cli, struct explain_trace *t, const char *host, const struct explain_query *query)
+{
+	struct explain_hop *hop = &t->hops[t->n_hops];
+	struct explain_query q = *query;
+	q.role = ROLE_AGENT;
+	(void)text_copy(q.name, sizeof q.name, host);
+	if (client_explain(cli->client, &q, &hop->answer, &t->err) != 0)
+		return t->err.code;
+	(void)text_copy(hop->host, sizeof hop->host, host);
+	t->n_hops++;
+	return fetch(cli, t, OBJECT_DIP, &hop->answer.dip);
+}
+
+// A packet in a tunnel: from a mux, or from an agent that knows who may have the connection.
+static void follow_tunnel(struct cli *cli, struct explain_trace *t)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	t->n_hops = 0;
+	uint32_t n_asked = 0;
+	for (const struct explain_answer *last = &t->at_mux;
+	     last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP; last = explain_trace_end(t)) {
+		if (fetch(cli, t, OBJECT_DIP, &last->to) != 0)
+			return;
+		const struct dip_info *dip = find_dip(t->state, &last->to);
+		if (dip == NULL) {
+			error_set(&t->err, ERR_NOT_FOUND, "%s is attached to no host: packets to it are lost",
+			          ip_addr_format(&last->to, text));
+			return;
+		}
+		const struct explain_query query = { .inner = last->outer };
+		t->n_hops -= t->n_hops == EXPLAIN_HOPS_MAX; // of a long search, the last place shows where it ends
+		if (ask_host(cli, t, dip->host, &query) != 0)
+			return;
+	}
+}
+
+static void run_inbound(struct cli *cli, struct explain_trace *t)
+{
+	if (ask_mux(cli, t, &t->query) == 0)
+		follow_tunnel(cli, t);
+}
+
+// The answer of the other end, which comes to the VIP's port, or to the DIP itself.
+static void ask_about_answer(struct cli *cli, struct explain_trace *t)
+{
+	const struct explain_answer *a = &t->hops[0].answer;
+	const struct explain_query answer = { .src = t->query.dst,
+		                                  .dst = a->vip,
+		                                  .src_port = t->query.dst_port,
+		                                  .dst_port = a->vip_port,
+		                                  .protocol = t->query.protocol };
+	const struct vip_config *vip = store_lookup_vip(t->state, &a->vip);
+	if (a->verdict == EXPLAIN_SENT && vip != NULL && !vip->vm.is_direct)
+		(void)ask_mux(cli, t, &answer);
+}
+
+static void run_outbound(struct cli *cli, struct explain_trace *t)
+{
+	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
+	struct explain_query query = t->query;
+	query.is_from_vm = true;
+	t->n_hops = 0;
+	if (ask_host(cli, t, dip->host, &query) == 0 && fetch(cli, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
+		ask_about_answer(cli, t);
+}
+
+static void run(struct cli *cli, struct explain_trace *t, bool is_first)
+{
+	t->query.is_first = is_first;
+	t->err = (struct error){ 0 };
+	if (t->is_outbound)
+		run_outbound(cli, t);
+	else
+		run_inbound(cli, t);
+}
+
+static bool is_known(const struct explain_trace *t)
+{
+	for (uint32_t i = 0; i < t->n_hops; i++)
+		if (t->hops[i].answer.flow[0] != '\0' && !t->hops[i].answer.begins)
+			return true;
+	return false;
+}
+
+void explain_trace_run(struct cli *cli, struct explain_trace *t)
+{
+	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
+	(void)text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
+	if (may_be_known)
+		run(cli, t, false);
+	if (!may_be_known || (t->err.code == 0 && !is_known(t)))
+		run(cli, t, t->query.protocol == IP_PROTO_TCP);
+}

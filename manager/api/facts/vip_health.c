@@ -1,0 +1,61 @@
+#include "manager/api/facts/vip_health.h"
+
+#include "common/base/text.h"
+#include "manager/api/facts/vm_address.h"
+#include "manager/core/state/generations.h"
+
+const char *vip_health_away(const struct store *state, const struct ip_addr *vip)
+{
+	if (store_lookup_vip_mark(state, OBJECT_VIP_BLACKHOLE, vip) != NULL)
+		return "withdrawn";
+	return store_lookup_vip_mark(state, OBJECT_VIP_DIVERT, vip) != NULL ? "diverted" : NULL;
+}
+
+struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip)
+{
+	struct vip_health h = { .n_endpoints = vip->n_endpoints, .away = vip_health_away(state, &vip->vip) };
+	h.is_withdrawn = generations_is_withdrawn(state, vip);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		struct endpoint_verdict v = generations_verdict(state, vip, &vip->endpoints[i]);
+		h.n_down += h.is_withdrawn || v.is_refusing || v.state != ENDPOINT_SERVED;
+		h.n_dips += v.n_dips;
+		h.n_fit += v.n_fit;
+		h.n_drained += v.n_drained;
+	}
+	if (vip_config_has_vm(vip)) { // as one more endpoint, of one DIP
+		char trouble[DIP_HEALTH_TEXT_BYTES];
+		const bool is_down = vm_address_trouble(state, vip, trouble) != NULL;
+		h.n_endpoints++;
+		h.n_dips++;
+		h.n_down += is_down;
+		h.n_fit += !is_down;
+	}
+	return h;
+}
+
+struct vip_health vip_health_among(const struct store *troubled, const struct vip_config *vip)
+{
+	const struct vip_config *found = store_lookup_vip(troubled, &vip->vip);
+	if (found != NULL)
+		return vip_health_of(troubled, found);
+	uint32_t n_dips = vip_config_has_vm(vip);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		n_dips += vip->endpoints[i].n_dips;
+	return (struct vip_health){ .n_endpoints = vip->n_endpoints + vip_config_has_vm(vip),
+		                        .n_dips = n_dips,
+		                        .n_fit = n_dips };
+}
+
+const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES])
+{
+	buf[0] = '\0';
+	if (h->away != NULL && h->n_down == 0)
+		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->away);
+	else if (h->n_endpoints > 0 && h->n_down == h->n_endpoints)
+		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->is_withdrawn ? "down, withdrawn" : "down");
+	else if (h->n_down > 0)
+		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);
+	else if (h->n_endpoints > 0)
+		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u", h->n_fit, h->n_dips);
+	return buf;
+}

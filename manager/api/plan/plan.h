@@ -1,0 +1,54 @@
+// What a change of the configuration would do, before it is made: computed here, from the leader's state and by the managers' own
+// state machine, of which a copy makes the change.
+//
+//   refusals      are those of the managers, but for leases of SNAT ranges, which the state does not show here
+//   buckets       of an endpoint that have another owner afterwards, by the tables of muxes and agents (bucket_moves.h)
+//   connections   from the agents' counts of flows per DIP, which are of all VIPs and endpoints of the DIP together: `leaving` is the sum over
+//                 the DIPs that get no new connections of the endpoint any more, an upper bound; `moved`, over those that stay, each one's
+//                 count times the share of its buckets that it loses, an estimate. Null where an agent does not answer. All
+//                 of them go on, for drain_s at least (docs/internals/connection-survival.md), unless the endpoint goes
+//
+// A plan is a JSON document, which `-o json` prints, and from which the text is made:
+//   { "version": 12, "create": 0, "change": 1, "delete": 0, "unchanged": 2,
+//     "settings": [ FIELD, .. ] (only when they change), "settings_warnings": [ .., .. ] (likewise),
+//     "groups": [ as group_json.h has them, .. ] (likewise),
+//     "schema": { "from": N, "to": N } (only when the cluster is raised to another one with the changes),
+//     "vips": [ { "vip": .., "tenant": .., "action": "create" | "change" | "delete", "fields": [ FIELD, .. ],
+//                 "endpoints": [ { "name": .., "protocol": .., "port": N, "action": "add" | "change" | "remove" | "none", "fields": [ FIELD, .. ],
+//                                  "dips": [ { "dip": .., "action": "add" | "change" | "remove", "fields": [ FIELD, .. ] }, .. ],
+//                                  "buckets": N, "buckets_moved": N, "moved_percent": N.N,
+//                                  "connections": { "leaving": N, "moved": N } | null }, .. ],
+//                 "snat": { "add": [ DIP, .. ], "remove": [ DIP, .. ] }, "warnings": [ .., .. ] }, .. ] }
+//   FIELD: { "field": .., "from": .., "to": .. }, with null where there is nothing
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/client/client.h"
+#include "manager/core/state/protections.h"
+
+// *ret_after is what the state would be, for store_fini. Refusals as cluster_state_apply, ERR_NO_MEMORY. The changes stay the
+// caller's. The key of an unplaced VIP becomes its address in *ret_after, which need not be the one that the managers choose.
+NODISCARD int plan_apply(const struct store *before, const struct change_list *changes, uint64_t now_ms,
+                         struct store *ret_after, struct error *err);
+
+// The same with the time and terms of a command that has no changes of its own.
+NODISCARD int plan_apply_as(const struct store *before, const struct change_list *changes, struct state_command command,
+                            struct store *ret_after, struct error *err);
+
+// `hosts`: what agents say; NULL: they were not asked. NULL when memory is short.
+json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,
+                  uint32_t n_unchanged, const struct node_list *hosts);
+
+// The warnings alone, of all VIPs that change, as an array of strings that begin with the VIP: what `apply` says. `schema`: to which the cluster is raised with the
+// changes; 0: to none. NULL when the managers would refuse the changes, which they say themselves, or memory is short.
+json_t *plan_warnings(struct store *before, const struct change_list *changes, uint32_t schema, uint64_t now_ms);
+
+// Puts the sentences before the other warnings of the list, and returns the list.
+json_t *plan_add_lost(json_t *warnings, const struct lost_protections *lost);
+void plan_print_lost(const struct lost_protections *lost); // as warnings, on stderr
+
+// Does the plan change anything?
+bool plan_has_change(const json_t *plan);
+
+void plan_print(const json_t *plan);

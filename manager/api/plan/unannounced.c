@@ -1,0 +1,134 @@
+#include "manager/api/plan/unannounced.h"
+
+#include "manager/client/client.h"
+#include "manager/documents/json_values.h"
+#include "manager/api/facts/host_nodes.h"
+#include "manager/api/facts/segment_view.h"
+
+struct review {
+	struct client *client;
+	const struct store *before;
+	struct store after; // only its settings
+	bool has_asked;
+	struct node_list muxes;
+	bool has_objects;
+	struct store objects; // of the muxes
+};
+
+// Could it be anything but a routed VIP on a site that has routing? A mux's subnet is taken to be at most a /16 or a /64.
+static bool is_doubtful(struct review *r, const struct vip_config *vip)
+{
+	struct error err = { 0 };
+	const struct ip_prefix near = { .addr = vip->vip, .bits = ip_addr_is_v4(&vip->vip) ? 16 : 64 };
+	if (vip->announce != ANNOUNCE_DEFAULT || r->after.settings.announces_on_segment)
+		return true;
+	if (!r->has_objects && client_query(r->client, query_all(OBJECT_MUX, 0), &r->objects, &err) != 0)
+		store_init(&r->objects);
+	r->has_objects = true;
+	for (uint32_t i = 0; i < r->objects.muxes.n; i++) {
+		const struct node_info *mux = store_mux(&r->objects, i);
+		if (mux->is_shared || ip_prefix_contains(&near, &mux->addr) || ip_prefix_contains(&near, &mux->addr6))
+			return true;
+	}
+	return false;
+}
+
+// NULL: a mux can announce it, or that is not known.
+static const char *find_problem(struct review *r, const struct vip_config *vip)
+{
+	struct error err = { 0 };
+	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
+	const bool is_on_segment = store_is_on_segment(&r->after, vip);
+	uint32_t n_unable = 0;
+	if (!r->has_asked && client_list_nodes(r->client, &which, &r->muxes, &err) != 0)
+		r->muxes = (struct node_list){ 0 };
+	r->has_asked = true;
+	for (uint32_t i = 0; i < r->muxes.n; i++) {
+		if (is_on_segment && node_is_unreachable(&r->muxes.items[i]))
+			continue;
+		if (announce_is_possible(&r->muxes.items[i].announce, &vip->vip, is_on_segment))
+			return NULL;
+		n_unable++;
+	}
+	return n_unable > 0 ? segment_view_explain(&r->muxes, &vip->vip, is_on_segment) : NULL;
+}
+
+static bool takes_new_way(const struct review *r, const struct change *c)
+{
+	if (c->key.kind != OBJECT_VIP || c->is_delete || c->vip->vm.is_direct || ip_addr_is_unspecified(&c->vip->vip))
+		return false;
+	const struct vip_config *old = store_lookup_vip(r->before, &c->vip->vip);
+	return old == NULL || store_is_on_segment(r->before, old) != store_is_on_segment(&r->after, c->vip);
+}
+
+// { VIP: sentence, .. }
+static json_t *find_problems(struct client *c, const struct store *before, const struct change_list *changes,
+                             bool is_thorough)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	json_t *problems = json_object();
+	struct review r = { .client = c, .before = before, .after.settings = before->settings };
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (changes->items[i].key.kind == OBJECT_SETTINGS && !changes->items[i].is_delete)
+			r.after.settings = changes->items[i].settings;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *change = &changes->items[i];
+		if (!takes_new_way(&r, change) || !(is_thorough || is_doubtful(&r, change->vip)))
+			continue;
+		const char *problem = find_problem(&r, change->vip);
+		if (problem != NULL)
+			json_object_set_new(problems, ip_addr_format(&change->vip->vip, addr),
+			                    json_sprintf("nobody announces it: %s", problem));
+	}
+	node_list_fini(&r.muxes);
+	if (r.has_objects)
+		store_fini(&r.objects);
+	return problems;
+}
+
+void unannounced_warn_in_plan(struct client *c, const struct store *before, const struct change_list *changes,
+                              json_t *plan)
+{
+	json_t *problems = find_problems(c, before, changes, true);
+	const json_t *vips = json_object_get(plan, "vips");
+	for (size_t i = 0; i < json_array_size(vips); i++) {
+		const json_t *vip = json_array_get(vips, i);
+		json_t *problem = json_object_get(problems, json_string_value(json_object_get(vip, "vip")));
+		if (problem != NULL)
+			json_array_append(json_object_get(vip, "warnings"), problem);
+	}
+	json_decref(problems);
+}
+
+void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes, json_t *warnings)
+{
+	json_t *problems = warnings != NULL ? find_problems(c, before, changes, false) : NULL;
+	for (void *at = json_object_iter(problems); at != NULL; at = json_object_iter_next(problems, at))
+		json_array_append_new(
+			warnings, json_sprintf("%s: %s", json_object_iter_key(at), json_string_value(json_object_iter_value(at))));
+	json_decref(problems);
+}
+
+int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
+                               const struct cluster_settings *after, struct error *err)
+{
+	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
+	struct node_list muxes = { 0 };
+	uint32_t n_known = 0;
+	uint32_t n_unable = 0;
+	if (!before->announces_on_segment || after->announces_on_segment)
+		return 0;
+	if (client_list_nodes(c, &which, &muxes, err) != 0)
+		return err->code;
+	for (uint32_t i = 0; i < muxes.n; i++) {
+		n_known += muxes.items[i].announce.routing != ROUTING_UNKNOWN;
+		n_unable += muxes.items[i].announce.routing == ROUTING_NONE;
+	}
+	node_list_fini(&muxes);
+	if (n_known == 0 || n_unable < n_known)
+		return 0;
+	return error_set(
+		err, ERR_CONFLICT,
+		"vips.announce would return to bgp, which no mux has, so VIPs would stop answering. Apply settings with "
+		"\"vips\": {\"announce\": \"segment\"}, or first run `anantactl settings set vips.announce=bgp`");
+}

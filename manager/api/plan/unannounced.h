@@ -1,0 +1,20 @@
+// Warns of VIPs that no mux could announce, when a change creates them or changes how they are announced.
+//
+// Only the muxes know their subnets and whether they have BGP. It is only advice: without their answers there is no warning.
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/client/client.h"
+
+// Adds to the warnings of the plan's VIPs (plan.h).
+void unannounced_warn_in_plan(struct client *c, const struct store *before, const struct change_list *changes,
+                              json_t *plan);
+
+// Adds to a list of plan_warnings. An ordinary VIP of a BGP site does not make it wait for the muxes. It ends the client's last query.
+void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes,
+                      json_t *warnings);
+
+// For commands that replace all settings, where an omitted vips.announce means BGP. ERR_CONFLICT: the muxes have only the segment.
+NODISCARD int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
+                                         const struct cluster_settings *after, struct error *err);

@@ -1,0 +1,113 @@
+// What is wrong with a cluster: a list made of what its managers, muxes and agents say. `anantactl status` prints it, `anantactl doctor` adds
+// the repairs.
+//
+// findings_kinds[] in findings.c has a row for every kind, the worst first. What muxes and agents find out themselves comes as their
+// troubles, by the same words. What an operator has done on purpose (a drain, a withdrawn VIP) is no finding.
+// Pure. Cost: O(log n) for each node, path and DIP of the facts.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/tls/certificate.h"
+#include "manager/client/cluster_view.h"
+
+// From when a question was sent until all answers were there, by the clock of who asked; ms since 1970.
+struct moment {
+	uint64_t from_ms;
+	uint64_t to_ms;
+};
+
+// What there is to judge. Without a leader the managers' own words are all.
+struct status_facts {
+	const struct cluster_view *managers;
+	const struct store *state; // NULL: no leader has answered
+	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
+	const struct node_list *nodes; // muxes and hosts; NULL likewise
+	const struct event_list *events; // fetched only while a mux is down; may be NULL
+	struct traffic_findings failing; // borrowed
+	const struct certificate *own; // of the person who asks; NULL: not looked at
+	uint64_t now_ms; // since 1970
+	struct moment managers_asked;
+	struct moment nodes_asked;
+};
+
+static inline struct query_totals status_facts_totals(const struct status_facts *facts)
+{
+	const struct store *s = facts->state;
+	return facts->totals.is_known
+	           ? facts->totals
+	           : (struct query_totals){
+					 .is_known = true, .n_vips = s->vips.n, .n_attached = s->dips.n, .n_stopped = s->stopped.n
+				 };
+}
+
+// A tenant or a placer sees only its part of the traffic, and no settings.
+static inline bool status_facts_are_whole(const struct status_facts *facts)
+{
+	return facts->own == NULL ||
+	       (facts->own->identity.role != IDENTITY_TENANT && facts->own->identity.role != IDENTITY_PLACER);
+}
+
+enum severity {
+	SEVERITY_WARN, // it works, with less in reserve than there should be, or not for long
+	SEVERITY_FAIL, // packets, connections or changes are lost
+};
+
+// Which line of `anantactl doctor` a finding belongs to.
+enum subject {
+	SUBJECT_MANAGERS,
+	SUBJECT_MUXES,
+	SUBJECT_GATEWAYS,
+	SUBJECT_BGP,
+	SUBJECT_ECMP,
+	SUBJECT_HOSTS,
+	SUBJECT_PATHS,
+	SUBJECT_ROUTES,
+	SUBJECT_ADDRESSES,
+	SUBJECT_VIPS,
+	SUBJECT_CERTIFICATES,
+	SUBJECT_CLOCKS,
+	SUBJECT_OTHERS,
+	SUBJECTS, // so many
+};
+
+struct finding_kind {
+	const char *what; // "no-gateway"
+	enum severity severity;
+	enum subject subject;
+	const char *repair; // what to do about it
+};
+
+struct finding {
+	const struct finding_kind *kind;
+	const char *repair; // that of the kind, unless the facts allow a better one
+	char what[32]; // as kind->what, but for troubles that this program does not know
+	char object[80]; // "mux mux1", "vip 203.0.113.10"
+	char text[256];
+	char command[96]; // what tells more, without "anantactl"
+	uint64_t since_ms; // 0: not known
+};
+
+struct findings {
+	uint32_t n;
+	uint32_t capacity;
+	struct finding *items; // the worst first, those of a kind together
+};
+
+// ERR_NO_MEMORY; else for findings_fini.
+NODISCARD int findings_make(const struct status_facts *facts, struct findings *ret_findings);
+void findings_fini(struct findings *f);
+
+// By its word; one that has no row is of SUBJECT_OTHERS.
+const struct finding_kind *findings_lookup_kind(const char *what);
+
+// For those who look: adds one. A word that has no row counts as a failure.
+NODISCARD int findings_add(struct findings *f, const char *what, uint64_t since_ms, const char *object,
+                           const char *command, const char *format, ...) __attribute__((format(printf, 6, 7)));
+
+// Replaces the repair of the finding that was just added. `code` is the result of that findings_add, and is returned. NULL changes nothing.
+NODISCARD int findings_advise(struct findings *f, const char *repair, int code);
+
+// The repair for a manager that was asked in vain. Only a refused TCP connection suggests that it does not run.
+const char *findings_manager_repair(const struct error *why);

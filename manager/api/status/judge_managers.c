@@ -1,0 +1,101 @@
+#include "common/io/manager_link.h"
+#include "common/tls/certificate.h"
+#include "manager/api/status/judges.h"
+
+#define LOG_ROOM_LEAST_BYTES (2ull << 20) // docs/guides/cluster-members.md, when disks fill
+
+#define CERTIFICATE_WARN_DAYS 14 // of a program that says no more than the days
+
+static int add_certificate(struct findings *f, uint64_t days_left, bool is_due, const char *object, const char *command)
+{
+	if (days_left == 0)
+		return findings_add(f, "certificate-expired", 0, object, command, "its certificate has expired");
+	if (is_due)
+		return findings_add(f, "certificate-ends", 0, object, command, "its certificate ends in %llu day%s",
+		                    (unsigned long long)days_left, days_left == 1 ? "" : "s");
+	return 0;
+}
+
+int judge_certificate(struct findings *f, const struct counter *counters, uint32_t n_counters, const char *object,
+                      const char *command)
+{
+	uint64_t days = counter_value(counters, n_counters, LINK_CERTIFICATE_COUNTER, UINT64_MAX);
+	bool is_due = counter_value(counters, n_counters, LINK_CERTIFICATE_DUE_COUNTER, days <= CERTIFICATE_WARN_DAYS) != 0;
+	return add_certificate(f, days, is_due, object, command);
+}
+
+static int judge_manager(const struct replica_view *r, struct findings *f)
+{
+	char object[80];
+	if (r->info.id != 0)
+		(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)r->info.id);
+	else
+		(void)text_format(object, sizeof object, "manager %s", r->info.api);
+	if (!r->has_answered)
+		return findings_advise(f, findings_manager_repair(&r->err),
+		                       findings_add(f, "manager-down", 0, object, "cluster status", "does not answer at %s: %s",
+		                                    r->info.api, r->err.text));
+	int code = judge_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status");
+	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
+	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
+		code = findings_add(f, "authority-ends", 0, object, "pki list", "one of its CAs expires in %llu day%s",
+		                    (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
+	if (code == 0 && cluster_reply_counter(&r->reply, "log_room_bytes", UINT64_MAX) < LOG_ROOM_LEAST_BYTES)
+		code = findings_add(f, "disk-full", 0, object, "cluster status", "the disk with its log is full");
+	return code;
+}
+
+static int judge_leader(const struct status_facts *facts, uint32_t n_answering, struct findings *f)
+{
+	const struct replica_view *leader = cluster_view_leader(facts->managers);
+	if (n_answering == 0)
+		return findings_advise(f, findings_manager_repair(&facts->managers->items[0].err),
+		                       findings_add(f, "no-manager", 0, "managers", "cluster status",
+		                                    "none can be reached: the state of muxes, hosts and VIPs is unknown"));
+	if (leader == NULL)
+		return findings_add(f, "no-leader", 0, "managers", "cluster status",
+		                    "they have no leader: nothing can be changed, and VMs get no further SNAT ports");
+	if (facts->state == NULL)
+		return findings_add(f, "no-answer", 0, "managers", "cluster status",
+		                    "the leader does not report the state of muxes, hosts and VIPs");
+	if (cluster_reply_counter(&leader->reply, "fail_static", 0) != 0)
+		return findings_add(
+			f, "fail-static", 0, "hosts", "host list",
+			"so many are disconnected that none is marked as gone, and their VMs still get new connections");
+	return 0;
+}
+
+static int judge_foreign_nodes(const struct cluster_reply *leader, struct findings *f)
+{
+	const unsigned long long n = cluster_reply_counter(leader, "foreign_nodes", 0);
+	const char *hold = n == 1 ? "node holds" : "nodes hold";
+	if (n == 0)
+		return 0;
+	if (cluster_reply_counter(leader, "restore_needed", 0) != 0)
+		return findings_add(f, "restore-needed", 0, "managers", "cluster restore --help",
+		                    "%llu %s the state of another cluster: restore a backup, or begin afresh with `anantactl "
+		                    "cluster reset-nodes --yes`",
+		                    n, hold);
+	return findings_add(f, "foreign-nodes", 0, "managers", "events",
+	                    "%llu %s the state of another cluster and cannot join: restore a backup if the managers have "
+	                    "lost their data, or else run `anantactl cluster reset-nodes --yes`",
+	                    n, hold);
+}
+
+int judge_managers(const struct status_facts *facts, struct findings *f)
+{
+	uint32_t n_answering = 0;
+	int code = 0;
+	for (uint32_t i = 0; i < facts->managers->n; i++)
+		n_answering += facts->managers->items[i].has_answered;
+	for (uint32_t i = 0; code == 0 && n_answering > 0 && i < facts->managers->n; i++)
+		code = judge_manager(&facts->managers->items[i], f);
+	if (code == 0)
+		code = judge_leader(facts, n_answering, f);
+	if (code == 0)
+		code = judge_foreign_nodes(cluster_view_best(facts->managers), f);
+	if (code == 0 && facts->own != NULL)
+		code = add_certificate(f, certificate_days_left(facts->own, facts->now_ms / 1000),
+		                       facts->now_ms / 1000 >= certificate_warn_s(facts->own), "you", "pki show");
+	return code;
+}

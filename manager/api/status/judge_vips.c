@@ -1,0 +1,177 @@
+#include "common/model/objects/machine.h"
+#include "manager/api/status/judges.h"
+#include "manager/api/facts/dip_health.h"
+#include "manager/api/facts/vip_health.h"
+#include "manager/api/facts/vm_address.h"
+#include "manager/core/state/generations.h"
+
+// "10.1.1.11 detached", "10.1.1.11 unhealthy since ...: tcp 8080: connection refused": the first DIP of the endpoint that gets nothing.
+// Returns its repair, or NULL for the usual one.
+static const char *describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
+                                 char *buf, size_t size)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char health[DIP_HEALTH_TEXT_BYTES];
+	uint32_t n = 0;
+	const char *repair = NULL;
+	buf[0] = '\0';
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct ip_addr *dip = &e->dips[i].dip;
+		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, dip);
+		const char *word = dip_health_word(&h);
+		if (word == NULL || h.is_detached + (h.gone != NULL) + (h.closed != NULL) + (h.unhealthy != NULL) == 0)
+			continue;
+		if (n == 0 && h.gone != NULL)
+			repair = "the fault is with the DIP's host: see the check `hosts`";
+		else if (n == 0 && h.closed != NULL)
+			repair = "start the VM, or attach it with the right interface";
+		else if (n == 0 && h.is_detached)
+			repair = "take the DIP out of the VIP, or add its server with `anantactl join`, or its VM with `anantactl "
+					 "host attach`";
+		else if (n == 0 && dip_info_is_machine(store_lookup_dip(state, dip)))
+			repair = DIP_HEALTH_SERVER_REPAIR;
+		if (n++ == 0)
+			(void)text_format(buf, size, ": %s %s", ip_addr_format(dip, addr), dip_health_format(&h, false, health));
+	}
+	size_t used = strlen(buf);
+	if (n > 1)
+		(void)text_format(buf + used, size - used, ", and %u more", n - 1);
+	return repair;
+}
+
+static const char *describe_new_connections(const struct endpoint_verdict *v)
+{
+	if (v->is_refusing)
+		return "new connections are refused";
+	if (v->state == ENDPOINT_ALL_DOWN)
+		return "new connections are sent to all of them";
+	return v->state == ENDPOINT_ABSENT ? "nobody answers new connections" : "new connections go where they went before";
+}
+
+static int judge_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
+                          struct findings *f)
+{
+	char object[80];
+	char command[96];
+	char addr[IP_ADDR_TEXT_BYTES];
+	char dips[176];
+	const struct endpoint_verdict v = generations_verdict(state, vip, e);
+	const bool is_down = v.is_refusing || v.state != ENDPOINT_SERVED;
+	if (!is_down && v.n_fit + v.n_drained >= v.n_dips)
+		return 0;
+	ip_addr_format(&vip->vip, addr);
+	(void)text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
+	(void)text_format(command, sizeof command, "vip show %s", addr);
+	if (e->n_dips == 0)
+		return findings_add(f, "endpoint-down", 0, object, command, "it has no DIPs: new connections are refused");
+	const char *repair = describe_dips(state, vip, e, dips, sizeof dips);
+	if (is_down)
+		return findings_advise(
+			f, repair,
+			findings_add(f, "endpoint-down", 0, object, command, "%s%s", describe_new_connections(&v), dips));
+	const int code = findings_add(f, "dips-down", 0, object, command, "%u of %u DIPs get%s no new connections%s",
+	                              v.n_dips - v.n_fit - v.n_drained, v.n_dips,
+	                              v.n_dips - v.n_fit - v.n_drained == 1 ? "s" : "", dips);
+	return findings_advise(f, repair, code);
+}
+
+static int judge_vm(const struct store *state, const struct vip_config *vip, struct findings *f)
+{
+	char buf[DIP_HEALTH_TEXT_BYTES];
+	char addr[IP_ADDR_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	const char *trouble = vm_address_trouble(state, vip, buf);
+	if (trouble == NULL)
+		return 0;
+	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
+	(void)text_format(command, sizeof command, "vip show %s", addr);
+	return findings_add(f, "vm-down", 0, object, command, "its VM gets no packets: %s %s",
+	                    ip_addr_format(&vip->vm.dip, addr), trouble);
+}
+
+static int add_withdrawn(const struct vip_config *vip, struct findings *f)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
+	(void)text_format(command, sizeof command, "vip show %s", addr);
+	return findings_add(f, "vip-withdrawn", 0, object, command, "all its DIPs are down, so no mux announces it");
+}
+
+// What an operator has taken away is no fault; what managers did because of a flood is.
+static int judge_marks(const struct paged_array *marks, const char *word, struct findings *f)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < marks->n; i++) {
+		const struct store_mark *m = store_mark_at(marks, i);
+		char addr[IP_ADDR_TEXT_BYTES];
+		char object[80];
+		char command[96];
+		if (m->key.name[0] == '\0')
+			continue;
+		ip_addr_format(&m->key.addr, addr);
+		(void)text_format(object, sizeof object, "vip %s", addr);
+		(void)text_format(command, sizeof command, "vip show %s", addr);
+		code = findings_add(f, "vip-away", m->info.since_ms, object, command, "the managers have it %s: %s", word,
+		                    m->info.cause);
+	}
+	return code;
+}
+
+static int judge_traffic(const struct traffic_finding *t, struct findings *f)
+{
+	char name[NAME_BYTES];
+	char text[TRAFFIC_FINDING_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	if (!traffic_finding_is_fault(t))
+		return 0;
+	(void)text_format(object, sizeof object, "vip %s", traffic_finding_format_object(t, name));
+	if (t->cause == FINDING_BLOCKED)
+		(void)text_format(command, sizeof command, "dip show %s", ip_addr_format(&t->key.dip, name));
+	else
+		(void)text_format(command, sizeof command, "vip show %s", ip_addr_format(&t->key.vip, name));
+	return findings_add(f, traffic_finding_name(t), t->since_ms, object, command, "%s",
+	                    traffic_finding_format(t, text));
+}
+
+// A single address that is in use is no shortage: the pool was made for one VIP.
+static int judge_pool(const struct pool *pool, struct findings *f)
+{
+	char object[80];
+	char command[96];
+	int code = 0;
+	(void)text_format(object, sizeof object, "pool %s", pool->name);
+	(void)text_format(command, sizeof command, "pool show %s", pool->name);
+	for (int i = 0; code == 0 && i < 2; i++) {
+		const struct pool_usage *u = &pool->usage[i];
+		if (u->n_addrs > 1 && u->n_free == 0)
+			code = findings_add(f, "pool-full", 0, object, command, "no IPv%d address is free: %llu used, %llu resting",
+			                    i == 0 ? 4 : 6, (unsigned long long)u->n_used, (unsigned long long)u->n_resting);
+	}
+	return code;
+}
+
+int judge_vips(const struct status_facts *facts, struct findings *f)
+{
+	const struct store *state = facts->state;
+	int code = judge_marks(&state->blackholed_vips, "withdrawn", f);
+	if (code == 0)
+		code = judge_marks(&state->diverted_vips, "diverted", f);
+	for (uint32_t i = 0; code == 0 && i < facts->failing.n; i++)
+		code = judge_traffic(&facts->failing.items[i], f);
+	for (uint32_t i = 0; code == 0 && i < state->pools.n; i++)
+		code = judge_pool(store_at(&state->pools, i), f);
+	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)
+			code = judge_endpoint(state, vip, &vip->endpoints[k], f);
+		if (code == 0 && generations_is_withdrawn(state, vip))
+			code = add_withdrawn(vip, f);
+		if (code == 0 && vip_config_has_vm(vip))
+			code = judge_vm(state, vip, f);
+	}
+	return code;
+}

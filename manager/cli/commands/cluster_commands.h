@@ -1,0 +1,13 @@
+// The verbs of `anantactl cluster` that have files of their own.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+// The commands that change who is a member.
+enum status member_add(struct cli *cli, const char *operand);
+enum status member_remove(struct cli *cli, const char *operand);
+enum status member_transfer(struct cli *cli, const char *operand);
+
+// Those that move the whole state.
+enum status backup_write(struct cli *cli, const char *operand);
+enum status backup_restore(struct cli *cli, const char *operand);

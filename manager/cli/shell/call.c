@@ -1,0 +1,59 @@
+#include "manager/cli/shell/call.h"
+
+#include "common/base/check.h"
+#include "manager/api/table/operations.h"
+
+enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_call *ret_call, json_t **ret_result)
+{
+	const struct operation *op = operation_lookup(name);
+	CHECK(op != NULL);
+	*ret_call = (struct api_call){ 0 };
+	*ret_result = NULL;
+	// A wrong argument is reported even where no managers are given.
+	ret_call->is_bad_request = operation_check(op, args, &ret_call->err) != 0;
+	const enum status status = ret_call->is_bad_request ? STATUS_DONE : cli_connect(cli);
+	if (status == STATUS_DONE && !ret_call->is_bad_request) {
+		const struct client_config managers = cli_managers(cli);
+		ret_call->client = cli->client;
+		ret_call->managers = &managers;
+		ret_call->err.code = (enum error_code)operation_run(op, ret_call, args, ret_result);
+		ret_call->managers = NULL;
+	}
+	json_decref(args);
+	return status;
+}
+
+enum status cli_report_call(const struct api_call *call)
+{
+	const enum status status = cli_report(&call->err);
+	return call->is_bad_request ? STATUS_USAGE : status;
+}
+
+enum status cli_call(struct cli *cli, const char *name, json_t *args, json_t **ret_result)
+{
+	struct api_call call;
+	const enum status status = cli_try(cli, name, args, &call, ret_result);
+	return status != STATUS_DONE || call.err.code == 0 ? status : cli_report_call(&call);
+}
+
+enum status cli_show(struct cli *cli, const char *name, json_t *args, void (*print)(const json_t *result))
+{
+	json_t *result = NULL;
+	const enum status status = cli_call(cli, name, args, &result);
+	if (status != STATUS_DONE)
+		return status;
+	const bool is_page = operation_argument(operation_lookup(name), "cursor") != NULL;
+	json_t *shown = is_page ? json_object_get(result, "items") : result;
+	if (cli->options->is_json)
+		cli_print_json(json_incref(shown));
+	else
+		print(shown);
+	json_decref(result);
+	return STATUS_DONE;
+}
+
+json_t *cli_word(const char *text)
+{
+	json_t *word = text != NULL ? json_string(text) : json_null();
+	return word != NULL ? word : json_string(cli_shown(text));
+}

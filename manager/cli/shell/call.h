@@ -1,0 +1,21 @@
+// Runs operations (manager/api) for commands.
+#pragma once
+
+#include "manager/api/base/operation.h"
+#include "manager/cli/shell/command.h"
+
+// Takes the arguments. It complains about a failure. The result is the caller's.
+NODISCARD enum status cli_call(struct cli *cli, const char *name, json_t *args, json_t **ret_result);
+
+// The same, but the operation's failure is left in ret_call->err, with STATUS_DONE and no result.
+NODISCARD enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_call *ret_call,
+                              json_t **ret_result);
+
+// Complains about such a failure, and returns its exit code.
+enum status cli_report_call(const struct api_call *call);
+
+// cli_call, and then the result as JSON or through `print`. A page gives its items.
+enum status cli_show(struct cli *cli, const char *name, json_t *args, void (*print)(const json_t *result));
+
+// A word of the command line as an argument; NULL gives null, which counts as absent. Bytes that are not UTF-8 are escaped.
+json_t *cli_word(const char *text);

@@ -1,0 +1,141 @@
+#include "manager/client/cluster_view.h"
+
+#include <string.h>
+
+#include "common/base/text.h"
+
+static struct replica_view *find_by_api(struct cluster_view *v, const char *api)
+{
+	for (uint32_t i = 0; i < v->n; i++)
+		if (strcmp(v->items[i].info.api, api) == 0)
+			return &v->items[i];
+	return NULL;
+}
+
+static struct replica_view *find_by_id(struct cluster_view *v, uint64_t id)
+{
+	for (uint32_t i = 0; i < v->n; i++)
+		if (v->items[i].info.id == id)
+			return &v->items[i];
+	return NULL;
+}
+
+static void add_api(struct cluster_view *v, const char *api)
+{
+	if (find_by_api(v, api) == NULL && v->n < 2 * REPLICAS_MAX)
+		(void)text_copy(v->items[v->n++].info.api, ENDPOINT_TEXT_BYTES, api);
+}
+
+// Asks those from `first` on, all at once.
+static int ask_from(const struct client_config *config, bool wants_digest, struct cluster_view *v, uint32_t first)
+{
+	struct message request = { .type = MESSAGE_CLUSTER_REQUEST, .wants_digest = wants_digest };
+	const char *addresses[2 * REPLICAS_MAX];
+	struct message replies[2 * REPLICAS_MAX];
+	bool ok[2 * REPLICAS_MAX];
+	struct error errs[2 * REPLICAS_MAX];
+	for (uint32_t i = first; i < v->n; i++)
+		addresses[i] = v->items[i].info.api;
+	int code = client_ask_all(config->credentials, v->n - first, addresses + first, config->timeout_ms, &request,
+	                          replies + first, ok + first, errs + first);
+	for (uint32_t i = first; code == 0 && i < v->n; i++) {
+		v->items[i].has_answered = ok[i] && replies[i].type == MESSAGE_CLUSTER_REPLY;
+		v->items[i].err = errs[i];
+		if (v->items[i].has_answered)
+			v->items[i].reply = replies[i].cluster;
+		if (ok[i])
+			message_fini(&replies[i]);
+	}
+	return code;
+}
+
+// What the answers say of the members: their numbers and addresses, also of those that did not answer.
+static void learn_members(struct cluster_view *v)
+{
+	for (uint32_t i = 0; i < v->n; i++) {
+		const struct cluster_reply *reply = &v->items[i].reply;
+		for (uint32_t k = 0; v->items[i].has_answered && k < reply->n_replicas; k++) {
+			if (reply->replicas[k].api[0] == '\0')
+				continue; // it is leaving, and nobody knows where it answers
+			add_api(v, reply->replicas[k].api);
+			struct replica_view *member = find_by_api(v, reply->replicas[k].api);
+			if (member != NULL)
+				member->info = reply->replicas[k];
+		}
+	}
+}
+
+// Two addresses of one manager are one line; and in the order of their numbers.
+static void sort_members(struct cluster_view *v)
+{
+	for (uint32_t i = 1; i < v->n; i++) {
+		struct replica_view item = v->items[i];
+		uint32_t k = i;
+		for (; k > 0 && v->items[k - 1].info.id > item.info.id; k--)
+			v->items[k] = v->items[k - 1];
+		v->items[k] = item;
+	}
+}
+
+const struct replica_view *cluster_view_leader(const struct cluster_view *v)
+{
+	const struct replica_view *leader = NULL;
+	for (uint32_t i = 0; i < v->n; i++) {
+		const struct replica_view *r = &v->items[i];
+		if (r->has_answered && r->reply.is_leader && (leader == NULL || r->reply.term > leader->reply.term))
+			leader = r;
+	}
+	return leader;
+}
+
+// The leader's word on who is a member counts; without one, that of all who have a part in a cluster.
+static void judge_members(struct cluster_view *v)
+{
+	const struct replica_view *leader = cluster_view_leader(v);
+	for (uint32_t i = 0; i < v->n; i++) {
+		const struct cluster_reply *reply = &v->items[i].reply;
+		if (!v->items[i].has_answered || reply->stage != STAGE_MEMBER || (leader != NULL && leader != &v->items[i]))
+			continue;
+		for (uint32_t k = 0; k < reply->n_replicas; k++) {
+			struct replica_view *member = find_by_id(v, reply->replicas[k].id);
+			if (member == NULL)
+				continue;
+			member->is_member = true;
+			member->info.state = reply->replicas[k].state;
+		}
+	}
+}
+
+int cluster_view_ask(const struct client_config *config, bool wants_digest, struct cluster_view *v, struct error *err)
+{
+	memset(v, 0, sizeof *v);
+	for (uint32_t i = 0; i < config->n_managers; i++)
+		add_api(v, config->managers[i]);
+	uint32_t n_given = v->n;
+	int code = ask_from(config, wants_digest, v, 0);
+	learn_members(v);
+	if (code == 0 && v->n > n_given)
+		code = ask_from(config, wants_digest, v, n_given);
+	for (uint32_t i = 0; i < v->n; i++) // who was asked at an address that no manager names is still itself
+		if (v->items[i].has_answered && v->items[i].info.id == 0 && find_by_id(v, v->items[i].reply.id) == NULL)
+			v->items[i].info.id = v->items[i].reply.id;
+	judge_members(v);
+	sort_members(v);
+	return code == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
+const struct cluster_reply *cluster_view_best(const struct cluster_view *v)
+{
+	static const struct cluster_reply nothing;
+	const struct replica_view *leader = cluster_view_leader(v);
+	const struct cluster_reply *best = leader != NULL ? &leader->reply : &nothing;
+	for (uint32_t i = 0; leader == NULL && i < v->n; i++)
+		if (v->items[i].has_answered && v->items[i].reply.version >= best->version)
+			best = &v->items[i].reply;
+	return best;
+}
+
+uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *text, uint64_t otherwise)
+{
+	return counter_value(reply->counters, reply->n_counters, text, otherwise);
+}

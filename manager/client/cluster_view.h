@@ -1,0 +1,31 @@
+// The managers, each asked itself: who there is, who leads, who is a member.
+#pragma once
+
+#include "manager/client/client.h"
+
+// One manager, as far as it is known.
+struct replica_view {
+	struct replica_info info; // id 0 and no raft address: only its api address was given
+	bool is_member; // as the leader says or, without one, whoever answers
+	bool has_answered;
+	struct cluster_reply reply;
+	struct error err; // why not
+};
+
+struct cluster_view {
+	uint32_t n;
+	struct replica_view items[2 * REPLICAS_MAX]; // those given, and those learned
+};
+
+// Asks the given managers, and those that they name. ERR_NO_MEMORY.
+NODISCARD int cluster_view_ask(const struct client_config *config, bool wants_digest, struct cluster_view *v,
+                               struct error *err);
+
+// NULL: none leads.
+const struct replica_view *cluster_view_leader(const struct cluster_view *v);
+
+// Who knows best what the cluster's version is: the leader, or whoever has come furthest.
+const struct cluster_reply *cluster_view_best(const struct cluster_view *v);
+
+// The value of a counter, by its text; `otherwise`: it is not among them.
+uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *text, uint64_t otherwise);

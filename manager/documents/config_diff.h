@@ -1,0 +1,25 @@
+// What documents ask for that the cluster does not have yet.
+#pragma once
+
+#include "manager/documents/config_files.h"
+
+struct config_scope {
+	const char *tenant; // NULL: all
+	bool prunes; // VIPs (of the tenant) that are in no document are deleted; groups, too, if a document speaks of any
+	// With either of these, no group is deleted.
+	const char *owner; // NULL: documents may have any, and only VIPs without one are deleted
+	struct selector selector;
+};
+
+struct config_diff {
+	struct change_list changes; // of VIPs: deletions, puts, unplaced ones; then of groups and of settings
+	uint32_t n_unchanged;
+};
+
+// Is the VIP of the tenant, the owner and the selector, as far as they are given?
+bool config_scope_has(const struct config_scope *scope, const struct vip_config *vip);
+
+// Deletions come first, so that what they leave may be taken. ERR_INVALID: a document is outside the scope; ERR_NO_MEMORY.
+NODISCARD int config_diff_make(const struct store *state, const struct config_set *set,
+                               const struct config_scope *scope, struct config_diff *ret_diff, struct error *err);
+void config_diff_fini(struct config_diff *d);

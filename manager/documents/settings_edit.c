@@ -1,0 +1,176 @@
+#include "manager/documents/settings_edit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/io/fields_json.h"
+#include "manager/documents/settings_json.h"
+
+#define KEY_BYTES 64
+
+static const char *format_key(const struct field *f, char buf[KEY_BYTES])
+{
+	(void)text_format(buf, KEY_BYTES, "%s.%s", f->group, f->name);
+	return buf;
+}
+
+// 0: the key does not resemble the field's.
+static int rate_likeness(const struct field *f, const char *key)
+{
+	char own[KEY_BYTES];
+	const char *dot = strchr(key, '.');
+	const char *name = dot != NULL ? dot + 1 : key;
+	format_key(f, own);
+	return 2 * text_is_like(key, own) + text_is_like(name, f->name) + (strcmp(name, f->name) == 0) +
+	       (dot != NULL && strncasecmp(key, own, strlen(key)) == 0);
+}
+
+static const struct field *find_field(const char *key, struct error *err)
+{
+	char own[KEY_BYTES];
+	const struct field *best = NULL;
+	for (uint32_t i = 0; i < settings_record.n_fields; i++) {
+		const struct field *f = &settings_record.fields[i];
+		if (f->name == NULL)
+			continue;
+		if (strcmp(format_key(f, own), key) == 0)
+			return f;
+		if (rate_likeness(f, key) > (best != NULL ? rate_likeness(best, key) : 0))
+			best = f;
+	}
+	if (best != NULL)
+		error_set(err, ERR_INVALID, "%s: unknown setting; did you mean %s?", key, format_key(best, own));
+	else
+		error_set(err, ERR_INVALID, "%s: unknown setting; `anantactl settings show` lists them", key);
+	return NULL;
+}
+
+// The value as a document would have it. NULL: it is malformed.
+static json_t *parse_value(const struct field *f, const char *text)
+{
+	json_t *value = json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
+	if (value != NULL && !json_is_null(value))
+		return f->type != FIELD_ARRAY || json_is_array(value) ? value : json_pack("[o]", value);
+	if (f->type != FIELD_ARRAY)
+		return json_string(text);
+	if (field_lists_objects(f) && text[0] != '\0')
+		return NULL;
+	static const char separators[] = "[], "; // a shell removes the quotes of a JSON list
+	json_t *list = json_array();
+	for (const char *at = text; *(at += strspn(at, separators)) != '\0'; at += strcspn(at, separators))
+		if (json_array_append_new(list, json_stringn(at, strcspn(at, separators))) != 0) {
+			json_decref(list);
+			return NULL;
+		}
+	return list;
+}
+
+// The default settings with this one value, which is freed.
+static int read_value(const struct field *f, json_t *value, json_t *warnings, struct cluster_settings *ret_settings,
+                      struct error *err)
+{
+	if (value == NULL)
+		return error_set(err, ERR_INVALID, "%s.%s: must be %s", f->group, f->name,
+		                 field_lists_objects(f)
+		                     ? "JSON in quotes, like '{\"prefix\":\"10.0.0.53/32\",\"protocol\":\"udp\",\"ports\":53}'"
+		                     : "valid UTF-8");
+	json_t *document = json_pack("{s:{s:o}}", f->group, f->name, value);
+	const int code = settings_json_read(document, "", ret_settings, err);
+	if (code == 0)
+		fields_json_warn(&settings_record, document, "", warnings);
+	json_decref(document);
+	return code;
+}
+
+static bool has_element(const json_t *list, const json_t *element)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (json_equal(json_array_get(list, i), element))
+			return true;
+	return false;
+}
+
+// Compares the elements as they are printed, so their spelling does not matter.
+static json_t *merge_lists(const struct field *f, const struct cluster_settings *s,
+                           const struct cluster_settings *given, bool adds)
+{
+	json_t *old = field_json_make(f, s);
+	json_t *named = field_json_make(f, given);
+	json_t *list = json_array();
+	for (size_t i = 0; i < json_array_size(old); i++)
+		if (adds || !has_element(named, json_array_get(old, i)))
+			json_array_append(list, json_array_get(old, i));
+	for (size_t i = 0; adds && i < json_array_size(named); i++)
+		if (!has_element(list, json_array_get(named, i)))
+			json_array_append(list, json_array_get(named, i));
+	json_decref(old);
+	json_decref(named);
+	return list;
+}
+
+static void copy_field(const struct field *f, const struct cluster_settings *from, struct cluster_settings *to)
+{
+	const bool is_list = f->type == FIELD_ARRAY;
+	memcpy((char *)to + f->offset, (const char *)from + f->offset, f->size * (is_list ? f->most : 1));
+	if (is_list)
+		memcpy((char *)to + f->count, (const char *)from + f->count, sizeof(uint32_t));
+}
+
+int settings_edit_apply(struct cluster_settings *s, const char *assignment, json_t *warnings, struct error *err)
+{
+	char key[KEY_BYTES];
+	struct cluster_settings given = cluster_settings_default();
+	const char *equals = strchr(assignment, '=');
+	if (equals == NULL || equals == assignment)
+		return error_set(err, ERR_INVALID, "expected KEY=VALUE, like walls.dips=closed, got \"%.80s\"", assignment);
+	const bool merges = equals[-1] == '+' || equals[-1] == '-';
+	(void)text_format(key, sizeof key, "%.*s", (int)(equals - assignment) - merges, assignment);
+	const struct field *f = find_field(key, err);
+	if (f == NULL)
+		return ERR_INVALID;
+	if (merges && f->type != FIELD_ARRAY)
+		return error_set(err, ERR_INVALID, "%s: is not a list; use %s=VALUE", key, key);
+	if (equals[1] == '\0' && f->type != FIELD_ARRAY)
+		return error_set(err, ERR_INVALID, "%s: the value is missing; %s=default resets it", key, key);
+	int code =
+		strcmp(equals + 1, "default") == 0 ? 0 : read_value(f, parse_value(f, equals + 1), warnings, &given, err);
+	if (code == 0 && merges)
+		code = read_value(f, merge_lists(f, s, &given, equals[-1] == '+'), warnings, &given, err);
+	if (code == 0)
+		copy_field(f, &given, s);
+	return code;
+}
+
+json_t *settings_edit_diff(const struct cluster_settings *from, const struct cluster_settings *to)
+{
+	char key[KEY_BYTES];
+	json_t *diff = json_array();
+	for (uint32_t i = 0; i < settings_record.n_fields; i++) {
+		const struct field *f = &settings_record.fields[i];
+		if (f->name == NULL)
+			continue;
+		json_t *row = json_pack("{s:s, s:o?, s:o?}", "field", format_key(f, key), "from", field_json_make(f, from),
+		                        "to", field_json_make(f, to));
+		if (!json_equal(json_object_get(row, "from"), json_object_get(row, "to")))
+			json_array_append(diff, row);
+		json_decref(row);
+	}
+	return diff;
+}
+
+static void print_value(const json_t *value, const char *end)
+{
+	char *text = json_is_null(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+	printf("%s%s", json_is_string(value) ? json_string_value(value) : text != NULL ? text : "default", end);
+	free(text);
+}
+
+void settings_edit_print(const json_t *diff)
+{
+	for (size_t i = 0; i < json_array_size(diff); i++) {
+		const json_t *row = json_array_get(diff, i);
+		printf("  %s: ", json_string_value(json_object_get(row, "field")));
+		print_value(json_object_get(row, "from"), " -> ");
+		print_value(json_object_get(row, "to"), "\n");
+	}
+}
