@@ -110,6 +110,8 @@ struct operation {
 	bool has_etag;
 	// The result depends only on the arguments and on what the caller may see, so callers who accept a stale answer may share one.
 	bool is_shared;
+	bool is_stream; // the gateway also serves it as text/event-stream
+	bool needs_no_token; // its arguments prove the caller
 	// The arguments fit the row. Returns 0 or the code of call->err.
 	int (*run)(struct api_call *call, json_t *args, json_t **ret_result);
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "manager/api/table/openapi.h"
 #include "manager/cli/shell/help.h"
 #include "manager/cli/shell/terminal.h"
 #include "manager/cli/shell/vip_operands.h"
@@ -144,6 +145,16 @@ static enum status complain_unknown(const char *noun, const char *verb)
 
 // ---- running ----
 
+static enum status show_openapi(void)
+{
+	struct error err = { 0 };
+	json_t *description = NULL;
+	if (openapi_make(&description, &err) != 0)
+		return cli_report(&err);
+	cli_print_json(description);
+	return STATUS_DONE;
+}
+
 static enum status show_help(const char *noun, const char *verb)
 {
 	char verbs[ERROR_TEXT_BYTES];
@@ -157,6 +168,8 @@ static enum status show_help(const char *noun, const char *verb)
 		help_print_manual(dispatch_table);
 	else if (strcmp(noun, "markdown") == 0)
 		help_print_markdown(dispatch_table);
+	else if (strcmp(noun, "openapi") == 0)
+		return show_openapi();
 	else if (verb == NULL && list_verbs(noun, verbs, sizeof verbs))
 		help_print_noun(dispatch_table, noun);
 	else

@@ -9,7 +9,8 @@
 
 #define USAGE_BYTES 512
 #define HELP_USAGE "help [NOUN [VERB]]"
-#define HELP_SUMMARY "print help. `help man` and `help markdown` print the whole reference"
+#define HELP_SUMMARY \
+	"print help. `help man` and `help markdown` print the whole reference, and `help openapi` describes the HTTP API"
 
 static const char exit_codes[] = "0 success; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader or no "
 								 "answer in time; 4 a plan would change something; 5 status or doctor found a problem";

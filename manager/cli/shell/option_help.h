@@ -20,6 +20,8 @@ static const struct option_help option_usages[] = {
 	{ OPTION_TO, "vip create", "--to SERVER[:PORT],..." },
 	{ OPTION_PORT, "vip create", "--port PORT[/udp],..." },
 	{ OPTION_ADDRESS, "vip create", "--address ADDRESS" },
+	{ OPTION_ROLE, "", "operator, viewer, placer or tenant" },
+	{ OPTION_URL, "", "the gateway's address for your browser (default: that of a connected gateway)" },
 	{ 0 },
 };
 

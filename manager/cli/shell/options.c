@@ -88,7 +88,9 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--token TOKEN",
 	                                             "--token-file FILE",
 	                                             "--replace",
-	                                             "--nodes machines|vms" };
+	                                             "--nodes machines|vms",
+	                                             "--role ROLE",
+	                                             "--url URL" };
 
 static unsigned bit_index(option_set bit)
 {
