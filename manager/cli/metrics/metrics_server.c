@@ -6,7 +6,7 @@
 #include "common/base/error.h"
 #include "common/io/program.h"
 #include "manager/api/metrics/cluster_metrics.h"
-#include "manager/cli/metrics/page_server.h"
+#include "manager/http/page_server.h"
 
 // Managers that are gone take two of them, and Prometheus waits for 10 s.
 enum { REQUEST_MS = 3000, READ_MS = 5000 };

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/text.h"
-#include "manager/cli/metrics/page_server.h"
+#include "manager/http/page_server.h"
 
 #define READ_MS 5000
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "manager/cli/metrics/http_request.h"
+#include "manager/http/http_request.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "manager/cli/metrics/http_request.h"
+#include "manager/http/http_request.h"
 
 #define HOST "Host: x\r\n"
 

@@ -9,8 +9,8 @@
 
 #include "common/base/text.h"
 #include "common/io/clock.h"
-#include "manager/cli/metrics/http_request.h"
-#include "manager/cli/metrics/page_server.h"
+#include "manager/http/http_request.h"
+#include "manager/http/page_server.h"
 #include "tests/unit/manager/ports.h"
 
 #define GET "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"

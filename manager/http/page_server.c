@@ -1,11 +1,11 @@
-#include "manager/cli/metrics/page_server.h"
+#include "manager/http/page_server.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "manager/cli/metrics/http_request.h"
+#include "manager/http/http_request.h"
 
 enum { SEND_MS = 15000, LEAVE_MS = 1000, RETRY_MS = 100, BACKLOG = 64, TEXT_BYTES = 1024 };
 

@@ -1,4 +1,4 @@
-#include "manager/cli/metrics/http_request.h"
+#include "manager/http/http_request.h"
 
 #include <string.h>
 #include <strings.h>
