@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "manager/cli/commands/grant_commands.h"
-#include "manager/cli/shell/command.h"
+#include "manager/cli/commands/host_commands.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 #include "common/io/status_report.h"
@@ -15,11 +15,6 @@
 #include "manager/cli/views/trouble_table.h"
 #include "manager/api/facts/vm_address.h"
 #include "manager/cli/views/worker_table.h"
-
-bool node_is_unreachable(const struct node_status *node)
-{
-	return strcmp(node->state, "unreachable") == 0 || strcmp(node->state, "down") == 0;
-}
 
 static uint64_t find_counter(const struct node_status *node, const char *name)
 {
@@ -52,11 +47,6 @@ static void complete_census(const struct store *state, struct node_list *nodes)
 		if (host != NULL && !host->census.is_known)
 			host_census_add(&host->census, store_lookup_host(state, dip->host), dip);
 	}
-}
-
-uint64_t node_find_lag(const struct store *state, const struct node_status *node)
-{
-	return state->version > node->version ? state->version - node->version : 0;
 }
 
 static const struct store_mark *find_drain(const struct store *state, const char *mux)

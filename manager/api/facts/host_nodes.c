@@ -1,0 +1,30 @@
+#include "manager/api/facts/host_nodes.h"
+
+#include <string.h>
+
+bool node_is_unreachable(const struct node_status *node)
+{
+	return strcmp(node->state, "unreachable") == 0 || strcmp(node->state, "down") == 0;
+}
+
+uint64_t node_find_lag(const struct store *state, const struct node_status *node)
+{
+	return state->version > node->version ? state->version - node->version : 0;
+}
+
+uint64_t node_sum_counter(const struct node_status *node, const char *name)
+{
+	uint64_t sum = 0;
+	for (uint32_t i = 0; i < node->n_counters; i++)
+		if (strcmp(node->counters[i].name, name) == 0)
+			sum += node->counters[i].value;
+	return sum;
+}
+
+const struct dip_status *node_lookup_dip(const struct node_status *host, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; host != NULL && i < host->n_dips; i++)
+		if (ip_addr_equal(&host->dips[i].dip, dip))
+			return &host->dips[i];
+	return NULL;
+}
