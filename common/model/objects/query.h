@@ -16,7 +16,7 @@ enum query_selector {
 	QUERY_VM, // the attached DIPs of VMs called `name`
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
 	QUERY_OUTSIDE, // the host that has addrs[0] as its outside address, or as its own
-	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound)
+	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound), among `addrs` if there are any
 	QUERY_NAMED, // the VIPs or rests that have a vip_name_id among `addrs`. That is a hash, so the reader compares the names
 	QUERY_OWNER, // the VIPs of the owner `name`
 	QUERY_POOL, // the VIPs that name the pool `name`, or its rests
@@ -37,6 +37,22 @@ struct query_cursor {
 	char name[NAME_BYTES];
 };
 
+#define QUERY_SELECTOR_BYTES 512
+
+// Narrows what the selector finds. An empty member lets everything pass.
+struct query_filter {
+	char
+		text[VIP_NAME_BYTES]; // a part of the object's name or address, in any case (manager/core/query/query_filter.h)
+	// Of VIPs:
+	char tenant[NAME_BYTES];
+	char owner[NAME_BYTES];
+	char pool[NAME_BYTES];
+	char labels[QUERY_SELECTOR_BYTES]; // for selector_parse
+	bool is_impaired; // vip_is_impaired
+	// Of DIPs:
+	bool has_block; // of its host's outside address
+};
+
 struct query {
 	uint32_t
 		kind; // enum object_kind. The cluster, its settings and its keys come with each page, and alone for OBJECT_CLUSTER
@@ -47,6 +63,8 @@ struct query {
 	struct ip_addr *addrs; // a message owns them; elsewhere they are borrowed
 	char name[NAME_BYTES];
 	struct query_cursor from;
+	struct query_filter filter;
+	uint32_t max_pages; // the client stops after so many, as it does at the limit; 0: any number. It is not sent
 };
 
 struct query_totals {
@@ -63,6 +81,7 @@ struct query_page {
 	struct query_cursor next;
 	uint32_t n_found; // objects of the kind
 	struct query_totals totals; // of the cluster; only for QUERY_TROUBLE
+	uint64_t found_version; // of the page's last VIP or group, as a command expects it (struct vip_expect)
 };
 
 static inline struct query query_all(enum object_kind kind, uint32_t with)

@@ -117,18 +117,23 @@ void unused_vips_fini(struct unused_vips *u)
 	addr_list_fini(&u->vips);
 }
 
+json_t *unused_vips_make_advice(const struct unused_vips *u)
+{
+	const uint32_t unit_s = u->counted_s < 120 ? 1 : u->counted_s < 7200 ? 60 : 3600;
+	const char *unit = unit_s == 1 ? "s" : unit_s == 60 ? "min" : "h";
+	const char *cause = u->has_routes ? "a router's prefix list may reject the route" : "a switch may filter ARP or ND";
+	return json_pack(
+		"[o, o]",
+		json_sprintf("muxes count from their start, and the last one started %u %s ago", u->counted_s / unit_s, unit),
+		json_sprintf("if clients have tried, %s; run `anantactl check VIP:PORT`", cause));
+}
+
 void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out)
 {
-	const uint32_t s = u->counted_s;
-	fprintf(out, "%*smuxes count from their start, and the last one started %u %s ago\n", indent, "",
-	        s < 120    ? s
-	        : s < 7200 ? s / 60
-	                   : s / 3600,
-	        s < 120    ? "s"
-	        : s < 7200 ? "min"
-	                   : "h");
-	fprintf(out, "%*sif clients have tried, %s; run `anantactl check VIP:PORT`\n", indent, "",
-	        u->has_routes ? "a router's prefix list may reject the route" : "a switch may filter ARP or ND");
+	json_t *advice = unused_vips_make_advice(u);
+	for (size_t i = 0; i < json_array_size(advice); i++)
+		fprintf(out, "%*s%s\n", indent, "", json_string_value(json_array_get(advice, i)));
+	json_decref(advice);
 }
 
 void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip)
