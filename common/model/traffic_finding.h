@@ -30,15 +30,33 @@ struct traffic_finding {
 	uint64_t since_ms; // 1970
 };
 
+#define CENSUS_EXAMPLES 10 // of each grade
+#define CENSUS_WORST_MAX (3 * CENSUS_EXAMPLES)
+
+// The reader's VIPs by their grades (manager/core/query/vip_census.h). A VIP counts once, under the first grade that fits.
+struct vip_census {
+	bool is_known; // false: the leader is still grading, so ask again
+	uint32_t n_vips;
+	uint32_t n_down;
+	uint32_t n_away;
+	uint32_t n_failing;
+	uint32_t n_reduced;
+	uint32_t n_unlisted; // faulty VIPs that are not in `worst`, and faults that are not among the reply's findings
+	uint32_t n_worst;
+	struct ip_addr *worst;
+};
+
 struct traffic_findings {
 	uint32_t n;
 	struct traffic_finding *items; // ascending by key
 	bool has_more; // in a reply
+	struct vip_census census; // in a reply, if it was asked for
 };
 
 struct findings_request {
 	struct ip_addr vip; // unspecified: all
 	struct traffic_key after; // the last one of the previous page
+	bool wants_census; // and only the first CENSUS_EXAMPLES faults
 };
 
 static inline bool traffic_finding_is_fault(const struct traffic_finding *f)
