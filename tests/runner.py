@@ -27,6 +27,8 @@ A SUITE is one of these, or a group of them. Without one, all runs.
   long           with a new seed: {" ".join(tiers.LONG)}
   unit           {" ".join(tiers.GROUPS["unit"])}
   lab            {" ".join(tiers.GROUPS["lab"])}
+  api            {" ".join(tiers.GROUPS["api"])}
+  console        {" ".join(tiers.GROUPS["console"])}
 
 kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
 
@@ -73,6 +75,8 @@ def main():
     args = parse(sys.argv[1:])
     report = Report(args.filter, args.strict)
     needs = ["--guests" if args.suites & tiers.NEED_GUESTS else "--tests", *(["--kubelet"] if "kubernetes-long" in args.suites else [])]
+    if args.suites & tiers.NEED_BROWSER:
+        needs.append("--browser")
     installed = subprocess.run([f"{REPOSITORY}/deploy/install-deps", *needs], check=False)
     if installed.returncode != 0:
         return installed.returncode

@@ -12,6 +12,7 @@ import control
 import guest_image
 import guests
 import lifecycle
+import loopback
 import migration
 import namespaces
 import places
@@ -22,7 +23,7 @@ import topology
 
 DESCRIPTION = "A small data centre in network namespaces: managers, muxes, hosts with VMs, routers and clients."
 EPILOG = f"""\
-Nodes are called router1.., mgr1.., mux1.., host1.., vm1-1 (host 1, VM 1).., client1.., and fabric (the wires).
+Nodes are called router1.., mgr1.., mux1.., host1.., vm1-1 (host 1, VM 1).., client1.., gateway1, and fabric (the wires).
 Emulated machines are VMs, too: with two VMs on each host the first guest is vm1-3.
 Programs come from ANANTA_BIN, or {', or '.join(places.BINARIES)}.
 The manual's page internals/lab.md says more.
@@ -62,6 +63,9 @@ def parser():
     up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="of the uplinks (default %(default)s)")
     up.add_argument("--mtu", type=int, default=0, metavar="N", help="of all links, up to 9000 (default: 1600 in the fabric, 1500 for clients and VMs)")
     up.add_argument("--bare", action="store_true", help="wires, BIRD and nginx only: no manager, mux or agent")
+    up.add_argument("--no-gateway", dest="gateway", action="store_false", help="no HTTP API and no console")
+    up.add_argument("--gateway-port", type=int, default=0, metavar="N",
+                    help=f"of the API and the console on {loopback.ADDRESS} (default: the first free one from {loopback.PORTS[0]})")
     up.add_argument("--preload", metavar="FILE", default="", help="a library that managers are run with (LD_PRELOAD), to try faults")
     up.add_argument("--defaults", choices=("0.1.0", "0.2.0"), default="", help="begin with the defaults of that release (0.1.0: no walls)")
     up.add_argument("--timers", choices=timers.BY_NAME, default="production",
@@ -74,6 +78,9 @@ def parser():
     add("down", "take a lab away, also what a crash left of one", cmd_down)
     for name, text, function in (("status", "show nodes and their programs", cmd_status), ("list", "show the labs that exist", cmd_list)):
         add(name, text, function).add_argument("-o", dest="output", choices=("text", "json"), default="text")
+    console = add("console", "print a link that signs in to the lab's web console once", cmd_console)
+    console.add_argument("--role", metavar="ROLE", help="operator (default), viewer, placer or tenant")
+    console.add_argument("--tenant", metavar="NAME", help="see the lab as this tenant")
     execute = add("exec", "run a command inside a node", cmd_exec, node=True)
     execute.add_argument("argv", nargs=argparse.REMAINDER, metavar="-- COMMAND ...")
     shell = add("shell", "an interactive shell inside a node (default mgr1), with anantactl at hand", cmd_shell)
@@ -101,6 +108,13 @@ def cmd_up(lab, args):
     lab.up(sizes, lifecycle.Options(**{name: getattr(args, name) for name in vars(lifecycle.Options())}), args.timeout, say)
     if not args.quiet:
         print(f"lab '{lab.prefix}' is up after {time.monotonic() - began:.1f} s")
+        if lab.topo.sizes.gateway:
+            print(f"sign in to its console: {lab.sign_in_link()}")
+            print(f"the link works once; '{places.command()} console --name {lab.prefix}' prints another")
+
+
+def cmd_console(lab: lifecycle.Lab, args: argparse.Namespace) -> None:
+    print(lab.sign_in_link(*(["--role", args.role] if args.role else []), *(["--tenant", args.tenant] if args.tenant else [])))
 
 
 def cmd_down(lab, _):

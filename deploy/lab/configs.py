@@ -177,5 +177,10 @@ def shared(topo, node, role, tls, directory, timers):
     }, indent=2) + "\n"
 
 
+def gateway(topo: topology.Topology, tls: str, url: str, console: str) -> str:
+    """It speaks plain HTTP: it listens only on loopback, and no browser knows the lab's authority."""
+    return json.dumps({"managers": topo.manager_endpoints, "tls": tls, "plain": True, "url": url, "console": console}, indent=2) + "\n"
+
+
 def nginx(node, directory, big_file, big_mib):
     return NGINX.format(name=node.name, directory=directory, big_file=big_file, slow_kib=big_mib * 1024 // SLOW_DOWNLOAD_S)

@@ -1,5 +1,6 @@
 """A lab as a whole: brought up, looked at, taken down. Its state lies in one directory, and `down` needs not even that."""
 
+import contextlib
 import dataclasses
 import errno
 import fcntl
@@ -8,6 +9,7 @@ import os
 import random
 import shutil
 import signal
+import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 import configs
 import control
 import guests
+import loopback
 import namespaces
 import places
 import processes
@@ -49,6 +52,7 @@ class Options:
     tmpfs: bool = False
     defaults: str = ""
     big_mib: int = 64
+    gateway_port: int = 0  # 0: the first free one
 
 
 def find_binaries():
@@ -118,9 +122,9 @@ class Lab:
 
     def guest(self, node):
         """The emulated machine that a node is. It serves what the VMs that are namespaces do."""
-        socket = self.card_socket(node)
+        card = self.card_socket(node)
         return guests.Guest(
-            node.name, self.node_directory(node), node.namespace, f"vhost-user:{socket}" if socket else f"tap:{node.interface.peer}", node.interface.mac,
+            node.name, self.node_directory(node), node.namespace, f"vhost-user:{card}" if card else f"tap:{node.interface.peer}", node.interface.mac,
             [node.interface.cidr, node.interface.cidr6], [*node.default_via, *(via.split()[0] for via in node.default_via6)], node.interface.mtu,
             port=7000 + [guest.name for guest in self.topo.of_kind("guest")].index(node.name) + 1,
             monitor=f"{self.node_directory(node)}/monitor{node.host_number}.sock", disk=f"{self.directory}/big",
@@ -132,8 +136,8 @@ class Lab:
 
     def port_options(self, vm):
         """How `anantactl host attach` is told of its card."""
-        socket = self.card_socket(vm)
-        return ["--vhost-user", socket] if socket else ["--interface", vm.interface.peer]
+        card = self.card_socket(vm)
+        return ["--vhost-user", card] if card else ["--interface", vm.interface.peer]
 
     def environment(self, cluster=1):
         """For people and tests inside: anantactl and lab work without further settings. Shared nodes get the first cluster's."""
@@ -171,19 +175,34 @@ class Lab:
     def big_mib(self):
         return self.settings.get("big_mib", Options.big_mib)
 
+    @property
+    def gateway_url(self) -> str:
+        """Where this machine reaches the API and the console."""
+        self.require()
+        if not self.topo.sizes.gateway:
+            raise LabError(f"the lab '{self.prefix}' has no gateway: it was made with --no-gateway or --bare, or its programs lack ananta-gateway")
+        return f"http://{loopback.ADDRESS}:{self.settings['gateway_port']}"
+
+    def sign_in_link(self, *options: str) -> str:
+        return self.control().sign_in_link(self.gateway_url, *options)
+
     def is_partitioned(self, node):
         return os.path.exists(f"{self.node_directory(node)}/partitioned")
 
     # --- up
 
     def up(self, sizes, options, timeout_s, say):
-        topo = topology.Topology(self.prefix, sizes)
+        sizes.check()
+        if not 0 <= options.gateway_port <= 65535:
+            raise LabError(f"--gateway-port must be 1 to 65535, not {options.gateway_port}")
         if options.preload and not os.path.isfile(options.preload):
             raise LabError(f"--preload {options.preload}: there is no such file")
         if not 1 <= options.big_mib <= 4096:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
         binaries = find_binaries() if sizes.muxes or sizes.servers or sizes.host_bgp or not options.bare else ""  # a mux prints its BIRD's configuration
+        if options.bare or not os.access(f"{binaries}/ananta-gateway", os.X_OK):  # releases up to 0.2.0 have none
+            sizes = dataclasses.replace(sizes, gateway=False)
         if os.geteuid() != 0:
             raise LabError("network namespaces need root")
         if self.exists():
@@ -192,8 +211,9 @@ class Lab:
         lock = self._lock()
         try:
             self.settings = {**dataclasses.asdict(options), "sizes": sizes.as_dict(), "binaries": binaries, "preload": preload}
-            self.topo = topo
-            self._write(f"{self.directory}/lab.json", json.dumps(self.settings) + "\n")
+            self.topo = topology.Topology(self.prefix, sizes)
+            with self._listen() if sizes.gateway else contextlib.nullcontext():  # holds the port until other labs can read that it is taken
+                self._write(f"{self.directory}/lab.json", json.dumps(self.settings) + "\n")
             self._bring_up(timeout_s, say)
         except BaseException:
             uninterrupted()
@@ -219,6 +239,24 @@ class Lab:
             self._write_big_file()
         say("programs started")
         self._wait_until_ready(time.monotonic() + timeout_s, say)
+
+    def _listen(self) -> socket.socket:
+        """Opens the gateway's socket. The first call chooses the port, unless the user has."""
+        own = self.settings["gateway_port"]
+        for port in [own] if own else loopback.PORTS:
+            if not own and self._is_port_of_a_lab(port) or (listener := loopback.listen(port)) is None:
+                continue
+            if own or not self._is_port_of_a_lab(port):  # another lab may have chosen it meanwhile
+                self.settings["gateway_port"] = port
+                return listener
+            listener.close()
+        ports = f"port {own} is" if own else f"ports {loopback.PORTS[0]} to {loopback.PORTS[-1]} are"
+        raise LabError(f"the gateway cannot listen on {loopback.ADDRESS}: {ports} in use ('{places.NAME} up --gateway-port N' chooses another)")
+
+    @staticmethod
+    def _is_port_of_a_lab(port: int) -> bool:
+        """A lab keeps its port while its gateway does not run."""
+        return any(Lab(prefix).settings.get("gateway_port") == port for prefix in all_prefixes())
 
     def _is_wanted(self, program):
         return not (self.settings["bare"] and program.startswith("ananta-"))
@@ -247,6 +285,7 @@ class Lab:
             "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate(own) else self.timers)},
             "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers)},
             "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers)},
+            "gateway": lambda: {"gateway.json": configs.gateway(own, tls, self.gateway_url, places.CONSOLE)},
             "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
             "server": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib),
@@ -329,6 +368,7 @@ class Lab:
             "ananta-manager": [f"{binaries}/ananta-manager", "--config", f"{directory}/manager.json"],
             "ananta-mux": [f"{binaries}/ananta-mux", "--config", f"{directory}/mux.json"],
             "ananta-agent": [f"{binaries}/ananta-agent", "--config", f"{directory}/agent.json"],
+            "ananta-gateway": [f"{binaries}/ananta-gateway", "--config", f"{directory}/gateway.json"],
             "bird": ["bird", "-f", "-c", f"{directory}/bird.conf", "-s", f"{directory}/bird.ctl", "-P", f"{directory}/bird.own-pid"],
             "nginx": ["nginx", "-p", directory, "-c", f"{directory}/nginx.conf", "-e", "stderr"],
         }[program]
@@ -346,6 +386,9 @@ class Lab:
             self._fit_driver(node)
         if node.kind == "guest":
             self.guest(node).start()
+        elif node.kind == "gateway":
+            with self._listen() as listener:
+                process.start(node.namespace, loopback.activated(self._command(node, process.program)), self._program_environment(node), listener)
         else:
             process.start(node.namespace, self._command(node, process.program), self._program_environment(node))
         return process.pid()
@@ -366,6 +409,9 @@ class Lab:
                 self._wait_for_cluster(self.control(cluster), deadline, say)
             self._wait(deadline, "BGP sessions are established", lambda: self._without_bgp(self.control()))
             say("BGP established")
+        if topo.sizes.gateway:
+            self._wait(deadline, "the gateway is ready", lambda: loopback.why_not_ready(self.settings["gateway_port"]))
+            say(f"API and console at {self.gateway_url}")
         for node in topo.of_kind("guest"):
             self._wait(deadline, f"{node.name} has booted", lambda guest=self.guest(node): "" if guest.is_up() else "not yet")
         self._wait(deadline, "BIRD and nginx run", lambda: "")
@@ -433,7 +479,7 @@ class Lab:
 
     def _suspicious_logs(self):
         """The log's end of the first node of each kind: a lab that hangs rarely does so in one node only."""
-        first = {node.kind: node for node in reversed(self.topo.nodes.values()) if node.kind in ("mgr", "mux", "host", "router", "server")}
+        first = {node.kind: node for node in reversed(self.topo.nodes.values()) if node.kind in ("mgr", "mux", "host", "router", "server", "gateway")}
         return "".join(_tail(node, self.process(node)) for node in first.values())
 
     # --- while it runs

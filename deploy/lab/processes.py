@@ -28,11 +28,11 @@ class Process:
         self.log = os.path.join(directory, program + ".log")
         self.directory = directory
 
-    def start(self, namespace, argv, environment):
+    def start(self, namespace, argv, environment, stdin=subprocess.DEVNULL):
         """Returns as soon as the program runs; whether it is ready is for others to find out."""
         with open(self.log, "ab") as log:
             child = subprocess.Popen(
-                namespaces.inside(namespace, *argv), stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.directory,
+                namespaces.inside(namespace, *argv), stdin=stdin, stdout=log, stderr=log, cwd=self.directory,
                 env=environment, start_new_session=True)
         # Written after the fact: a crash in between is what kill_all_in() is for.
         with open(self.record + ".new", "w", encoding="ascii") as record:

@@ -432,7 +432,9 @@ def bring_up(lab):
         say(f"(the lab '{lab.prefix}' of an earlier run was taken down)")
     say(PICTURE)
     began = time.monotonic()
-    lab.up(topology.Sizes(), lifecycle.Options(), 60, lambda text: say(f"  {time.monotonic() - began:5.1f} s  {text}"))
+    lab.up(topology.Sizes(gateway=True), lifecycle.Options(), 60, lambda text: say(f"  {time.monotonic() - began:5.1f} s  {text}"))
+    if lab.topo.sizes.gateway:
+        say(f"\nFollow the next steps in your browser: {paint('1', lab.sign_in_link())}")
 
 
 def the_end(lab):
@@ -447,6 +449,9 @@ def the_end(lab):
         ("start your own lab", f"{command} up --hosts 4 --vms 4 --routers 2"),
     ):
         say(f"  {what:25s}  {line}")
+    if lab.topo.sizes.gateway:
+        say(f"\nOpen the web console: {paint('1', lab.sign_in_link())}")
+        say(f"The link works once. '{command} console --name {lab.prefix}' prints another.")
 
 
 def run(lab, keeps_lab):

@@ -22,9 +22,9 @@ INTERNET6 = "2001:db8:c"
 VMS6 = "2001:db8:1"  # and the number of the host
 VM_GATEWAY6 = "fe80::1"
 
-KINDS = ("router", "mgr", "mux", "host", "vm", "client", "server")
+KINDS = ("router", "mgr", "mux", "host", "vm", "client", "server", "gateway")
 PREFIX_PATTERN = re.compile(r"[a-z][a-z0-9]{0,7}")
-NODE_PATTERN = re.compile(r"fabric|(?:router|mgr|mux|host|client|server)[0-9]+|vm[0-9]+-[0-9]+")
+NODE_PATTERN = re.compile(r"fabric|(?:router|mgr|mux|host|client|server|gateway)[0-9]+|vm[0-9]+-[0-9]+")
 
 
 class TopologyError(ValueError):
@@ -46,6 +46,7 @@ class Sizes:
     clusters: int = 1  # they share the routers and the clients
     mtu: int = 0  # of all links; 0: FABRIC_MTU and INTERNET_MTU
     servers: int = 0  # machines of the first cluster, whose mux and agent share the uplink with their nginx
+    gateway: bool = False  # the first cluster has an HTTP gateway
 
     def mtu_of(self, network):
         """Of "fabric", "internet" or "vm"."""
@@ -101,13 +102,13 @@ class Node:
         """What runs here, the main program first."""
         return {
             "mgr": ["ananta-manager"], "mux": ["ananta-mux", "bird"], "host": ["ananta-agent"], "router": ["bird"], "vm": ["nginx"], "guest": ["qemu"],
-            "server": ["ananta-mux", "ananta-agent", "bird", "nginx"],
+            "server": ["ananta-mux", "ananta-agent", "bird", "nginx"], "gateway": ["ananta-gateway"],
         }.get(self.kind, []) + ["bird"] * self.has_bird
 
     @property
     def identity(self):
         """Whose certificate its program shows; "" where it has none."""
-        return {"mgr": f"manager/{self.number}", "mux": f"mux/{self.name}", "host": f"agent/{self.name}"}.get(self.kind, "")
+        return {"mgr": f"manager/{self.number}", "mux": f"mux/{self.name}", "host": f"agent/{self.name}", "gateway": f"gateway/{self.name}"}.get(self.kind, "")
 
     @property
     def interface(self):
@@ -173,6 +174,10 @@ class Topology:
             self._add_vm(1 + g % self.n_hosts, 1 + sizes.vms + g // self.n_hosts, "guest")
         for n in range(1, sizes.servers + 1):
             self._add_server(n)
+        if sizes.gateway:
+            node = self._add("gateway1", "gateway", 1, "10.0.0.10", f"{FABRIC6}::10")
+            node.cluster = 1
+            self._plug(node, "fabric", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
         for n in range(1, sizes.clients + 1):
             node = self._add(f"client{n}", "client", n, f"198.51.100.{10 + n}", f"{INTERNET6}::{10 + n}")
             self._plug(node, "internet", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")

@@ -11,6 +11,7 @@ def _declaring(test_class):
 sharp = _declaring("sharp")  # tests a failure detector or a bound on time: runs alone, with the timers of production
 in_ci = _declaring("ci")  # steady, but too costly for every tests/run
 long_tier = _declaring("long")  # runs on demand
+closing = _declaring("closing")  # judges all tests of its folder: runs after them, and only without a filter
 
 
 def elects(test):

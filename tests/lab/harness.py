@@ -84,8 +84,9 @@ class Lab:
 
     profile = PROFILES["production"]  # of all labs of this process
 
-    def __init__(self, prefix, **sizes):
+    def __init__(self, prefix, has_gateway=False, **sizes):
         self.prefix = prefix
+        self.has_gateway = has_gateway
         self.sizes = sizes
         self.children = []
         self.directory = f"{STATE_ROOT}/{prefix}"
@@ -103,7 +104,7 @@ class Lab:
 
     def up(self, *more):
         """With AF_XDP, unless `more` names a driver: it is the programs' default, and "auto" never chooses it in a lab."""
-        more = ("--driver", "af_xdp", *more)
+        more = ("--driver", "af_xdp", *([] if self.has_gateway else ["--no-gateway"]), *more)
         done = self.lab("up", "--quiet", *self.profile.options(), *more, *itertools.chain(*((f"--{name}", n) for name, n in self.sizes.items())), check=False)
         if done.returncode != 0:
             raise AssertionError(f"lab up: {done.stderr.strip()}")
@@ -169,6 +170,13 @@ class Lab:
 
     def log_tail(self, node, lines):
         return self.log(node).splitlines()[-lines:]
+
+    @property
+    def gateway_url(self):
+        return lifecycle.Lab(self.prefix).gateway_url
+
+    def sign_in_link(self, *options):
+        return lifecycle.Lab(self.prefix).sign_in_link(*options)
 
     def move_client(self, number):
         """Gives client1 the addresses that end in this number, in place of those that it has; returns both."""
@@ -430,14 +438,14 @@ class Labs:
     n_failed_ups = 0
 
     @classmethod
-    def get_shared(cls):
+    def get_shared(cls, has_gateway=False):
         """The shared lab, whole, as recover() has left it; the first test, and the next one after a lab that did not recover, get a new one."""
         if cls.shared is not None:
             return cls.shared
         if cls.n_failed_ups >= 2:
             raise AssertionError("the shared lab has failed to come up twice")
         cls.n_failed_ups += 1
-        cls.shared = Lab(PREFIX).up()
+        cls.shared = Lab(PREFIX, has_gateway).up()
         eventually(cls.shared.is_well, "the new lab is whole")
         cls.term = cls.shared.term
         cls.n_failed_ups = 0
@@ -497,10 +505,11 @@ class Labs:
 class LabTest(unittest.TestCase):
     """A test in the shared lab, with VIPs and client addresses of its own."""
 
+    has_gateway = False  # the same for all tests of a process
     last_byte = itertools.cycle(range(10, 250))
 
     def setUp(self):
-        self.lab = Labs.get_shared()
+        self.lab = Labs.get_shared(self.has_gateway)
         self.addCleanup(Labs.recover, self)  # comes last
         last_byte = next(self.last_byte)
         self.vip = f"203.0.113.{last_byte}"

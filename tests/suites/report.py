@@ -40,6 +40,7 @@ class Report:
 
     def __init__(self, pattern="", is_strict=False):
         self.pattern = re.compile(pattern)
+        self.is_filtered = bool(pattern)
         self.is_strict = is_strict
         self.allowed = read_skips()
         self.passed = self.failed = self.skipped = 0

@@ -8,12 +8,12 @@ from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
 
 DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus",
-                 "bench", "growth"]
-STEADY = ["real", "released", "lab-steady"]
+                 "bench", "growth", "openapi"]
+STEADY = ["real", "released", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
-CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci", "kubernetes"]
+CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci", "kubernetes", "console-lint", "console-lab"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "tsan", "lint-all", "cards", "packages", "distributions",
-        "kubernetes-long", "pod-change"]
+        "kubernetes-long", "pod-change", "api-long", "console-long"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY + SHARP,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -23,9 +23,12 @@ GROUPS = {
     "sharp": SHARP,
     "unit": ["pure", "virtual", "real", "timed"],
     "lab": ["lab-steady", "lab-sharp"],
+    "api": ["openapi", "api-lab"],
+    "console": ["console-lint", "console-lab"],
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
 NEED_GUESTS = {"lab-ci", "machines", "cards"}
+NEED_BROWSER = {"console-lab", "console-long"}
 
 # Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
 COMMANDS = {
@@ -50,6 +53,8 @@ COMMANDS = {
     "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
     "pod-change": ("tests/bench/check-pod-change", CALCULATES, ["test-kubernetes-sync-size"]),
     "growth": ("tests/bench/check-growth", CALCULATES, ["config-bench"]),
+    "openapi": ("tests/api/check-description", CALCULATES, ["anantactl"]),
+    "console-lint": (".ci/check-console", CALCULATES, ["anantactl"]),
 }
 # Suites of lab tests: the class of their tests (tests/lab/classes.py), and the profile of their labs (tests/lab/profiles.py).
 LABS = {
@@ -62,6 +67,13 @@ LABS = {
 }
 # Suites of tests/kubernetes: the class of their tests, and their lane.
 KUBERNETES = {"kubernetes": ("steady", LAB), "kubernetes-long": ("long", ALONE)}
+# Suites whose tests share one lab with a gateway: their folder in tests, the class of their tests, and their lane.
+GATEWAY_LABS = {
+    "api-lab": ("api", "steady", LAB),
+    "api-long": ("api", "long", ALONE),
+    "console-lab": ("console", "steady", LAB),
+    "console-long": ("console", "long", ALONE),
+}
 # Suites of test programs: the preset (None: that of --preset), and the labels of the programs.
 UNITS = {
     "pure": (None, ["PURE"]),
@@ -115,7 +127,7 @@ class Plan:
 
     def add_labs(self):
         wanted = [LABS[suite] for suite in LABS if suite in self.suites]
-        if not wanted and not self.suites & set(KUBERNETES):
+        if not wanted and not self.suites & {*KUBERNETES, *GATEWAY_LABS}:
             return
         if os.geteuid() != 0:
             self.report.add("skip", "lab", text="network namespaces need root")
@@ -124,10 +136,20 @@ class Plan:
         chosen = [(labs.choose(test_class, profile), profile) for test_class, profile in wanted]
         if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults"]):
             return
+        self.add_gateway_labs(labs)
         self.add_kubernetes(labs)
         for version in sorted({test.version for tests, _ in chosen for test in tests if hasattr(test, "version")}):
             self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
         self.schedule.add(job for tests, profile in chosen for job in (labs.alone if profile == "sharp" else labs.side_by_side)(tests, profile))
+
+    def add_gateway_labs(self, labs):
+        for suite, (folder, test_class, lane) in GATEWAY_LABS.items():
+            directory = f"{REPOSITORY}/tests/{folder}"
+            tests = labs.choose(test_class, "steady", directory) if suite in self.suites else []
+            if tests and test_class == "steady" and not self.report.is_filtered:
+                tests += labs.choose("closing", "steady", directory)
+            if tests and (suite not in NEED_BROWSER or self.schedule.make("npm packages", [f"{REPOSITORY}/tests/install-npm"])):
+                self.schedule.add(labs.together(suite, tests, lane))
 
     def add_kubernetes(self, labs):
         for suite, (test_class, lane) in KUBERNETES.items():

@@ -1,0 +1,1 @@
+"""Tests of the HTTP API, against the gateway of a lab. case.py is where to begin."""
