@@ -66,7 +66,7 @@ void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint
 		r->places[i].n_of_tenant += r->places[i].tenant == tenant;
 }
 
-const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq)
+static uint32_t count_up_to(const struct event_ring *r, uint64_t seq)
 {
 	uint32_t low = 0;
 	for (uint32_t high = r->n; low < high;) {
@@ -76,7 +76,18 @@ const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_
 		else
 			high = middle;
 	}
-	return low < r->n ? at(r, low) : NULL;
+	return low;
+}
+
+const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq)
+{
+	const uint32_t i = count_up_to(r, seq);
+	return i < r->n ? at(r, i) : NULL;
+}
+
+uint64_t event_ring_count_lost(const struct event_ring *r, uint64_t seq)
+{
+	return seq < r->last_seq ? r->last_seq - seq - (r->n - count_up_to(r, seq)) : 0;
 }
 
 int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list)

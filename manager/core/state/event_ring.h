@@ -28,6 +28,9 @@ void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint
 // When it has another seq than the one asked for + 1, those between are forgotten. Valid until the next command.
 const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq);
 
+// How many events after this seq are no longer kept.
+uint64_t event_ring_count_lost(const struct event_ring *r, uint64_t seq);
+
 // The events as a snapshot holds them, oldest first (ERR_NO_MEMORY); and an empty ring filled with them, as they are.
 NODISCARD int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list);
 void event_ring_restore(struct event_ring *r, const struct event_list *list);

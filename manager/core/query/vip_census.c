@@ -1,0 +1,1 @@
+#include "manager/core/query/vip_census.h"
