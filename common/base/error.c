@@ -49,6 +49,7 @@ const char *error_code_name(enum error_code code)
 	case ERR_UNAVAILABLE: return "unavailable";
 	case ERR_VERSION: return "version";
 	case ERR_DENIED: return "denied";
+	case ERR_UNAUTHENTICATED: return "unauthenticated";
 	}
 	return "unknown";
 }

@@ -21,6 +21,7 @@ enum error_code {
 	ERR_UNAVAILABLE = -11, // nobody to ask (no leader, no manager reachable)
 	ERR_VERSION = -12, // written by another version, or for another cluster
 	ERR_DENIED = -13, // the certificate of one side is refused, or does not allow this
+	ERR_UNAUTHENTICATED = -14, // the caller's access token is unknown, revoked or expired
 };
 
 #define ERROR_TEXT_BYTES 512

@@ -48,6 +48,7 @@ enum status cli_report(const struct error *err)
 	case ERR_CONFLICT:
 	case ERR_LIMIT:
 	case ERR_DENIED:
+	case ERR_UNAUTHENTICATED:
 	case ERR_VERSION: return STATUS_REFUSED;
 	case ERR_OK:
 	case ERR_NO_MEMORY:
