@@ -77,3 +77,8 @@ void shares_query_answer(struct peer *p, uint64_t request_id, uint32_t skip)
 	message_fini(&m);
 	name_table_fini(&rows);
 }
+
+void shares_query_on_request(struct peer *p, struct message *request)
+{
+	shares_query_answer(p, request->request_id, request->skip);
+}

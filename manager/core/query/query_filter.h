@@ -1,0 +1,28 @@
+// Holds objects against the filter of a query. Clients use it too, because leaders up to 0.2.0 send all objects.
+//
+// The text is looked for in these, in any case:
+//   VIP        address, NAME@TENANT
+//   DIP        address, the VM's name
+//   host, mux  name, addresses
+//   group      TENANT/NAME
+//   others     the name in their key
+#pragma once
+
+#include "common/model/objects/query.h"
+
+struct query_matcher {
+	const struct query_filter *filter;
+	struct selector selector;
+	bool may_be_address; // the text
+};
+
+// Borrows the filter. ERR_INVALID: its labels are no selector.
+NODISCARD int query_matcher_init(struct query_matcher *m, const struct query_filter *filter, struct error *err);
+
+// It ignores is_impaired, which depends on other objects.
+bool query_matcher_passes(const struct query_matcher *m, enum object_kind kind, const void *object);
+
+// Takes what a user typed, without the spaces around it. Text that no name can contain finds nothing.
+void query_filter_set_text(char *member, size_t size, const char *text);
+
+bool query_text_is_in(const char *text, const char *name);
