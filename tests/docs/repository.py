@@ -5,7 +5,7 @@ import os
 import re
 import subprocess
 
-PRINTED_BY_PROGRAMS = ("docs/reference/vip-document.md", "docs/reference/metrics.md", "docs/reference/commands.md")  # unit tests compare these
+PRINTED_BY_PROGRAMS = tuple(f"docs/reference/{name}.md" for name in ("vip-document", "metrics", "commands", "api"))  # unit tests compare these
 CONFIGURATION = "docs/reference/configuration.md"
 PRINTED = (*PRINTED_BY_PROGRAMS, CONFIGURATION, "docs/reference/limits.md", "docs/reference/drop-reasons.md", "docs/reference/kubernetes.md")
 MOVED = "This page has moved"  # begins a page that only keeps a released path alive
