@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 
-PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-kubernetes")  # what the lab runs
+PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-kubernetes", "ananta-gateway")  # what the lab runs
 LAB_TIMEOUT_S = 900
 ONE_LAB = threading.Lock()  # its tests measure times
 # A unit program has its own network, processes, /tmp and /run: the same one runs in other copies at the same time, and nothing outlives it.
