@@ -245,7 +245,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	struct local_socket *s = user;
 	if (s == NULL)
 		return;
-	if (m->type == MESSAGE_COMMAND_REQUEST) {
+	if (m->type == MESSAGE_COMMAND_REQUEST && !m->terms.is_dry_run) {
 		on_command(s, c, m);
 	} else if (m->type == MESSAGE_STATUS_REQUEST) {
 		struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = m->request_id };

@@ -8,3 +8,6 @@
 // stage is empty. Without changes it only finds out whether that is so. Errors as client_submit.
 NODISCARD int transaction_submit(struct client *c, const struct change_list *changes, const struct command_terms *whole,
                                  uint64_t *ret_version, bool *ret_is_unchanged, struct error *err);
+
+// Of a dry run in parts the leader checks only what it can without running the changes.
+bool transaction_needs_parts(const struct change_list *changes, const struct command_terms *terms);

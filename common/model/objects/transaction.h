@@ -11,6 +11,7 @@
 #include "common/model/objects/object.h"
 
 // The VIP must be at this version; 0: there must be none. With vip_version_settings_id: the settings must not have changed after it.
+// From SCHEMA_CALLERS on it may also name a group, or an object that the command does not change.
 struct vip_expect {
 	struct ip_addr vip;
 	uint64_t version;
@@ -35,6 +36,7 @@ struct command_terms {
 	struct vip_expect_list expects;
 	struct stage_ref stage;
 	bool takes_over; // VIPs may change their owner or name, and an operator may take resting addresses
+	bool is_dry_run; // only in a request: the leader answers as it would, and changes nothing
 };
 
 // A transaction that waits for its commit.

@@ -4,11 +4,10 @@
 
 #include "common/base/sorted.h"
 #include "common/packet/headers.h"
-#include "manager/cli/shell/command.h"
 #include "manager/core/state/addr_list.h"
+#include "manager/documents/json_values.h"
 
 #define SINGLE_QUERIES_MAX 128 // for more groups or DIPs than this, a whole list is cheaper
-#define SHOWN_MAX 20
 
 // The objects that a command concerns. After the first failure nothing more is asked.
 struct review {
@@ -154,12 +153,7 @@ static void finish(struct review *r, json_t *document)
 		for (uint32_t k = 0; k < vip->n_endpoints; k++)
 			judge_endpoint(r, vip, &vip->endpoints[k], list);
 	}
-	const size_t n = json_array_size(list);
-	for (size_t i = 0; i < n && i < SHOWN_MAX; i++)
-		fprintf(stderr, "warning: %s\n", json_string_value(json_object_get(json_array_get(list, i), "text")));
-	if (n > SHOWN_MAX)
-		fprintf(stderr, "warning: %zu more like this; `-o json` has all\n", n - SHOWN_MAX);
-	if (n > 0 && document != NULL)
+	if (json_array_size(list) > 0)
 		json_object_set(document, "blocked_endpoints", list);
 	json_decref(list);
 	store_fini(&r->state);
@@ -168,7 +162,7 @@ static void finish(struct review *r, json_t *document)
 	addr_list_fini(&r->dips);
 }
 
-void blocked_endpoints_warn(struct client *c, struct object_key changed, json_t *document)
+void blocked_endpoints_add(struct client *c, struct object_key changed, json_t *document)
 {
 	struct review r = { .client = c };
 	r.is_failed = !begin(&r);
@@ -179,8 +173,8 @@ void blocked_endpoints_warn(struct client *c, struct object_key changed, json_t 
 	finish(&r, document);
 }
 
-void blocked_endpoints_warn_of_set(struct client *c, const struct config_set *set, const struct change_list *changes,
-                                   json_t *document)
+void blocked_endpoints_add_of_set(struct client *c, const struct config_set *set, const struct change_list *changes,
+                                  json_t *document)
 {
 	struct review r = { .client = c };
 	r.is_failed = !begin(&r);

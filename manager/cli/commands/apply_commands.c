@@ -79,7 +79,7 @@ static enum status show_plan(struct apply *a, bool *ret_has_change)
 		json_object_set_new(plan, "schema",
 		                    json_pack("{s:i, s:i}", "from", (int)a->schema.from, "to", (int)a->schema.to));
 	*ret_has_change = plan_has_change(plan);
-	blocked_endpoints_warn_of_set(a->cli->client, &a->set, &a->diff.changes, plan);
+	blocked_endpoints_add_of_set(a->cli->client, &a->set, &a->diff.changes, plan);
 	if (a->cli->options->is_json) {
 		cli_print_json(plan);
 	} else {
@@ -185,7 +185,7 @@ static enum status report(struct apply *a, uint64_t version, const json_t *warni
 	} else {
 		json_object_set_new(document, "warnings", warnings != NULL ? json_deep_copy(warnings) : json_array());
 	}
-	blocked_endpoints_warn_of_set(a->cli->client, &a->set, &a->diff.changes, document);
+	blocked_endpoints_add_of_set(a->cli->client, &a->set, &a->diff.changes, document);
 	vip_choice_report(&a->set, document);
 	enum status status = ack_wait(a->cli, version, document);
 	if (document != NULL)

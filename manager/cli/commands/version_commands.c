@@ -6,17 +6,6 @@
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
 
-enum { WARNINGS_SHOWN = 20 };
-
-void print_warnings(const json_t *warnings)
-{
-	const size_t n = json_array_size(warnings);
-	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
-		fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
-	if (n > WARNINGS_SHOWN)
-		fprintf(stderr, "warning: %zu more; the plan, or `-o json`, has them all\n", n - WARNINGS_SHOWN);
-}
-
 enum status report_vip(struct cli *cli, const struct ip_addr *vip, const char *what, uint64_t version)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -34,22 +23,11 @@ enum status report_vip_with(struct cli *cli, const struct ip_addr *vip, const ch
 static enum status report(struct cli *cli, const struct object_key *reviewed, const char *noun, const char *name,
                           const char *what, uint64_t version, json_t *warnings)
 {
-	json_t *document = NULL;
-	if (cli->options->is_json)
-		document = json_pack("{s:s, s:s, s:I}", noun, name, "result", what, "version", (json_int_t)version);
-	else
-		printf("%s %s %s (version %llu)\n", noun, name, what, (unsigned long long)version);
-	if (document == NULL)
-		print_warnings(warnings);
-	else if (warnings != NULL)
-		json_object_set(document, "warnings", warnings);
-	json_decref(warnings);
+	json_t *result = json_pack("{s:s, s:s, s:I, s:o*}", noun, name, "result", what, "version", (json_int_t)version,
+	                           "warnings", warnings);
 	if (reviewed != NULL)
-		blocked_endpoints_warn(cli->client, *reviewed, document);
-	enum status status = ack_wait(cli, version, document);
-	if (document != NULL)
-		cli_print_json(document);
-	return status;
+		blocked_endpoints_add(cli->client, *reviewed, result);
+	return change_report(cli, noun, result);
 }
 
 enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,

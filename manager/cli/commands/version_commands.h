@@ -1,7 +1,7 @@
 // anantactl vip history|rollback, and vip show --version.
 #pragma once
 
-#include "manager/cli/shell/command.h"
+#include "manager/cli/changes/change_report.h"
 
 enum status show_vip_history(struct cli *cli, const char *operand);
 enum status roll_vip_back(struct cli *cli, const char *operand);
@@ -18,7 +18,6 @@ NODISCARD enum status report_vip(struct cli *cli, const struct ip_addr *vip, con
 // The same with the warnings of plan.h, which it frees: on stderr, or in the document. NULL: none are known.
 NODISCARD enum status report_vip_with(struct cli *cli, const struct ip_addr *vip, const char *what, uint64_t version,
                                       json_t *warnings);
-void print_warnings(const json_t *warnings);
 
 // "group shop/db deleted (version 7)", and waits where --wait says so. Frees the warnings, which may be NULL.
 enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,

@@ -197,7 +197,7 @@ static enum status submit(struct cli *cli, const char *name, struct vip_config *
 		print_warnings(s.warnings);
 		json_decref(s.warnings);
 	}
-	blocked_endpoints_warn(cli->client, object_key_of_addr(OBJECT_VIP, &s.vip), document);
+	blocked_endpoints_add(cli->client, object_key_of_addr(OBJECT_VIP, &s.vip), document);
 	status = served_wait(cli, &s.vip, s.version, has_probe && !s.is_unchanged, document);
 	if (document != NULL)
 		cli_print_json(document);

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/sorted.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/trust/rights.h"
 
 // ---- terms ----
 
@@ -47,20 +49,74 @@ static int check_settings_since(const struct cluster_state *s, const struct vip_
 	return 0;
 }
 
+static int check_expect(const struct cluster_state *s, enum object_kind kind, bool is_hidden,
+                        const struct vip_expect *e, struct error *err)
+{
+	char name[GROUP_TEXT_BYTES];
+	const struct object_key key = object_key_of_addr(kind, &e->vip);
+	const void *object = is_hidden ? NULL : store_lookup(&s->store, &key);
+	const uint64_t present = is_hidden ? 0 : vip_versions_present(&s->versions, &e->vip, object != NULL);
+	if (present == e->version)
+		return 0;
+	if (kind == OBJECT_VIP)
+		return refuse_version(s, &e->vip, present, e->version, err);
+	if (object == NULL)
+		return error_set(err, ERR_CONFLICT, "group: is absent, and not at version %llu",
+		                 (unsigned long long)e->version);
+	return error_set(err, ERR_CONFLICT, "group: %s is at version %llu, not at %llu",
+	                 security_group_format(object, name), (unsigned long long)present, (unsigned long long)e->version);
+}
+
 int cluster_state_check_terms(const struct cluster_state *s, const struct command_terms *terms,
                               const struct object_key *key, struct error *err)
 {
+	const bool has_version =
+		key->kind == OBJECT_VIP || (key->kind == OBJECT_GROUP && s->store.schema >= SCHEMA_CALLERS);
 	int code = cluster_state_check_since(s, terms, err);
 	if (code == 0 && key->kind == OBJECT_SETTINGS)
 		code = check_settings_since(s, &terms->expects, err);
-	for (uint32_t i = 0; code == 0 && key->kind == OBJECT_VIP && i < terms->expects.n; i++) {
-		const struct vip_expect *e = &terms->expects.items[i];
-		if (!ip_addr_equal(&e->vip, &key->addr))
-			continue;
-		uint64_t present = vip_versions_present(&s->versions, &e->vip, store_lookup_vip(&s->store, &e->vip) != NULL);
-		if (present != e->version)
-			code = refuse_version(s, &e->vip, present, e->version, err);
+	for (uint32_t i = 0; code == 0 && has_version && i < terms->expects.n; i++)
+		if (ip_addr_equal(&terms->expects.items[i].vip, &key->addr))
+			code = check_expect(s, key->kind, false, &terms->expects.items[i], err);
+	return code;
+}
+
+// Another tenant's object counts as absent, so that terms reveal nothing about it.
+static int check_other(const struct cluster_state *s, const struct identity *author, struct vip_expect *e,
+                       struct error *err)
+{
+	const bool is_confined = rights_is_confined(&s->store, author);
+	if (ip_addr_equal(&e->vip, &vip_version_settings_id))
+		return is_confined ? error_set(err, ERR_DENIED, "settings: reading them takes the role operator or viewer")
+		                   : check_settings_since(s, &(struct vip_expect_list){ 1, 1, e }, err);
+	const struct vip_config *vip = store_lookup_vip(&s->store, &e->vip);
+	const struct security_group *group = store_lookup_group(&s->store, &e->vip);
+	const struct grant *grant = store_lookup_grant(&s->store, author);
+	const char *tenant = vip != NULL ? vip->tenant : group != NULL ? group->tenant : "";
+	const bool is_hidden = is_confined && (grant == NULL || !grant_has_tenant(grant, tenant));
+	return check_expect(s, vip != NULL || ip_addr_is_usable(&e->vip) ? OBJECT_VIP : OBJECT_GROUP, is_hidden, e, err);
+}
+
+int cluster_state_check_untouched(const struct cluster_state *s, const struct command_terms *terms,
+                                  const struct identity *author, const struct touched_list *touched, struct error *err)
+{
+	struct addr_list changed = { 0 };
+	int code = 0;
+	if (s->store.schema < SCHEMA_CALLERS || touched->n == 0 || terms->expects.n == 0)
+		return 0;
+	for (uint32_t i = 0; code == 0 && i < touched->n; i++) {
+		const struct object_key *key = &touched->items[i].key;
+		if ((key->kind == OBJECT_VIP || key->kind == OBJECT_GROUP) && addr_list_append(&changed, &key->addr) != 0)
+			code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
+	addr_list_make_set(&changed);
+	for (uint32_t i = 0; code == 0 && i < terms->expects.n; i++) {
+		struct vip_expect *e = &terms->expects.items[i];
+		if (!vip_is_unplaced(&(struct vip_config){ .vip = e->vip }) &&
+		    sorted_lookup(&e->vip, changed.items, changed.n, sizeof e->vip, ip_addr_compare_items) == NULL)
+			code = check_other(s, author, e, err);
+	}
+	addr_list_fini(&changed);
 	return code;
 }
 

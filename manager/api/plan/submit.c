@@ -1,0 +1,61 @@
+#include "manager/api/plan/submit.h"
+
+#include <string.h>
+
+#include "manager/client/transaction.h"
+
+// The wire has no code for it. Managers of all versions use these words (cluster_state_versions.c), which no name can contain.
+bool submission_is_outdated(const struct error *err)
+{
+	return err->code == ERR_CONFLICT &&
+	       (strstr(err->text, " is at version ") != NULL || strstr(err->text, ", and not at version ") != NULL ||
+	        strstr(err->text, " changed at version ") != NULL);
+}
+
+static int send_once(struct api_call *call, struct submission *s)
+{
+	struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = s->changes, .ops = s->ops, .terms = s->terms };
+	struct message reply;
+	call->err = (struct error){ 0 };
+	if (s->schema.to != 0)
+		m.terms.schema = s->schema.to;
+	if (s->ops.n == 0)
+		return transaction_submit(call->client, &s->changes, &m.terms, &s->version, &s->is_unchanged, &call->err);
+	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	s->version = reply.version;
+	s->is_unchanged = reply.is_unchanged;
+	return 0;
+}
+
+static int send_raising(struct api_call *call, struct submission *s)
+{
+	struct error err = { 0 };
+	if (schema_step_find(call->managers, &s->changes, &s->schema, &err) != 0)
+		call->err = err;
+	else if (s->schema.refusal.code != 0)
+		call->err = s->schema.refusal;
+	else if (s->schema.to != 0)
+		return send_once(call, s);
+	return call->err.code;
+}
+
+// The leader is asked first: the cluster nearly always has the schema, so the other managers need not answer.
+int api_submit(struct api_call *call, const json_t *args, struct submission *s)
+{
+	s->terms.is_dry_run = s->terms.is_dry_run || json_get_flag(args, "dry_run");
+	int code = send_once(call, s);
+	if (code == ERR_VERSION && s->schema.from == 0)
+		code = send_raising(call, s);
+	call->is_outdated = json_given(args, "if_version") != NULL && submission_is_outdated(&call->err);
+	return code;
+}
+
+json_t *submission_result(const struct submission *s, const char *what, json_t *result)
+{
+	json_object_update_new(result,
+	                       json_pack("{s:s, s:I, s:o*, s:o*}", "result", s->is_unchanged ? "unchanged" : what,
+	                                 "version", (json_int_t)s->version, "dry_run",
+	                                 s->terms.is_dry_run ? json_true() : NULL, "schema", schema_step_make(&s->schema)));
+	return result;
+}

@@ -1,0 +1,30 @@
+// How operations send changes to the managers.
+//
+// A dry run takes the way of the command, with the caller's rights, until the leader would propose it. The leader then runs it
+// against its state and takes it back.
+#pragma once
+
+#include "manager/api/base/operation.h"
+#include "manager/api/plan/schema_step.h"
+
+struct submission {
+	// Borrowed:
+	struct change_list changes;
+	struct snat_op_list ops;
+	struct command_terms terms;
+	// After a success:
+	uint64_t version; // of a dry run: the present one
+	bool is_unchanged;
+	struct schema_step schema;
+};
+
+// Follows the argument "dry_run"; `args` may be NULL. Raises the schema if the leader needs that for the changes. Sets
+// call->is_outdated if the terms fail and the argument "if_version" is given.
+NODISCARD int api_submit(struct api_call *call, const json_t *args, struct submission *s);
+
+// Adds the fields of the shape Change to `result`, and returns it: "result" (`what`, or "unchanged"), "version", and where they apply
+// "dry_run" and "schema".
+json_t *submission_result(const struct submission *s, const char *what, json_t *result);
+
+// Did the managers refuse a command because a version of its terms does not hold?
+bool submission_is_outdated(const struct error *err);

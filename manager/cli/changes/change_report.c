@@ -1,0 +1,88 @@
+#include "manager/cli/changes/change_report.h"
+
+#include <inttypes.h>
+
+#include "manager/cli/shell/ack_wait.h"
+
+enum { WARNINGS_SHOWN = 20 };
+
+void print_warnings(const json_t *warnings)
+{
+	const size_t n = json_array_size(warnings);
+	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
+		fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+	if (n > WARNINGS_SHOWN)
+		fprintf(stderr, "warning: %zu more; the plan, or `-o json`, has them all\n", n - WARNINGS_SHOWN);
+}
+
+void print_blocked_endpoints(const json_t *result)
+{
+	const json_t *list = json_object_get(result, "blocked_endpoints");
+	const size_t n = json_array_size(list);
+	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
+		fprintf(stderr, "warning: %s\n", json_get_text(json_array_get(list, i), "text"));
+	if (n > WARNINGS_SHOWN)
+		fprintf(stderr, "warning: %zu more like this; `-o json` has all\n", n - WARNINGS_SHOWN);
+}
+
+void print_schema_raised(uint32_t schema)
+{
+	if (schema != 0)
+		fprintf(
+			stderr,
+			"the cluster is at schema %u now, as `anantactl cluster finalize` does it: it takes no programs of earlier "
+			"versions any more\n",
+			schema);
+}
+
+void change_report_notes(const struct cli *cli, json_t *result)
+{
+	print_schema_raised((uint32_t)json_get_number(json_object_get(result, "schema"), "to"));
+	json_object_del(result, "schema");
+	if (!cli->options->is_json)
+		print_warnings(json_object_get(result, "warnings"));
+	print_blocked_endpoints(result);
+}
+
+enum status change_report_end(struct cli *cli, json_t *result)
+{
+	change_report_notes(cli, result);
+	const enum status status = ack_wait(cli, json_get_number(result, "version"), cli->options->is_json ? result : NULL);
+	if (cli->options->is_json)
+		cli_print_json(result);
+	else
+		json_decref(result);
+	return status;
+}
+
+enum status change_report(struct cli *cli, const char *noun, json_t *result)
+{
+	if (!cli->options->is_json)
+		printf("%s %s %s (version %" PRIu64 ")\n", noun, json_get_text(result, noun), json_get_text(result, "result"),
+		       json_get_number(result, "version"));
+	return change_report_end(cli, result);
+}
+
+enum status cli_put_number(const struct cli *cli, option_set option, const char *name, json_t *args)
+{
+	struct error err = { 0 };
+	uint64_t number = 0;
+	if (!options_has(cli->options, option))
+		return STATUS_DONE;
+	if (options_get_u64(cli->options, option, &number, &err) != 0) {
+		json_decref(args);
+		cli_complain("%s", err.text);
+		return STATUS_USAGE;
+	}
+	json_object_set_new(args, name, json_integer(number < INT64_MAX ? (json_int_t)number : INT64_MAX));
+	return STATUS_DONE;
+}
+
+enum status cli_change(struct cli *cli, const char *operation, json_t *args, const char *noun)
+{
+	json_t *result = NULL;
+	enum status status = cli_put_number(cli, OPTION_IF_VERSION, "if_version", args);
+	if (status == STATUS_DONE)
+		status = cli_call(cli, operation, args, &result);
+	return status != STATUS_DONE ? status : change_report(cli, noun, result);
+}

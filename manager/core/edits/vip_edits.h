@@ -1,0 +1,14 @@
+// What give, take, policy and rollback make of a VIP. The leader decides by these rules, and plans predict by them. Pure.
+//
+//   give      a VIP that has a VM keeps everything else. Any other loses its endpoints and its SNAT. A new one needs a tenant
+//   take      deletes the VIP unless it has endpoints, because a VIP without a use is invalid
+//   rollback  keeps name, pool and owner, so it cannot rename a VIP or take it from its owner
+#pragma once
+
+#include "common/model/objects/object.h"
+#include "common/model/objects/vip_edit.h"
+
+// `now` is NULL if the VIP does not exist. `then` is what a rollback restores, or NULL for a deletion. On success the caller finishes
+// the change. ERR_INVALID, ERR_NOT_FOUND, ERR_NO_MEMORY.
+NODISCARD int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
+                                const struct vip_config *then, struct change *ret_change, struct error *err);
