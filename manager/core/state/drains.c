@@ -60,13 +60,12 @@ static int check_vip_name(const struct cluster_state *s, const struct object_key
 	return 0;
 }
 
-// Does the endpoint have a DIP, other than this one, that gets new connections?
-static bool has_other(const struct cluster_state *s, const struct ip_addr *vip, const struct endpoint *e,
+bool drains_has_other(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
                       const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		if (!ip_addr_equal(&e->dips[i].dip, dip) && store_lookup_drain(&s->store, &e->dips[i].dip, vip) == NULL &&
-		    marks_dip_can_answer(&s->store, &e->dips[i].dip) && !store_is_disowned(&s->store, vip, &e->dips[i].dip))
+		if (!ip_addr_equal(&e->dips[i].dip, dip) && store_lookup_drain(store, &e->dips[i].dip, vip) == NULL &&
+		    marks_dip_can_answer(store, &e->dips[i].dip) && !store_is_disowned(store, vip, &e->dips[i].dip))
 			return true;
 	return false;
 }
@@ -79,7 +78,7 @@ static int check_others_are_left(const struct cluster_state *s, const struct obj
 	for (const struct vip_config *vip; (vip = next_vip(s, key, &k)) != NULL;)
 		for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 			const struct endpoint *e = &vip->endpoints[i];
-			if (endpoint_lookup_dip(e, &key->addr) == NULL || has_other(s, &vip->vip, e, &key->addr) ||
+			if (endpoint_lookup_dip(e, &key->addr) == NULL || drains_has_other(&s->store, &vip->vip, e, &key->addr) ||
 			    store_is_disowned(&s->store, &vip->vip, &key->addr))
 				continue;
 			if (s->hides_names && key->name[0] == '\0' && strcmp(vip->tenant, store_owner(&s->store, &key->addr)) != 0)

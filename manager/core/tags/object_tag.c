@@ -1,0 +1,144 @@
+#include "manager/core/tags/object_tag.h"
+
+#include <string.h>
+
+#include "common/base/hash.h"
+#include "common/model/schema.h"
+
+#define TAG_BITS 53
+
+static void add_number(uint64_t *hash, uint64_t number)
+{
+	*hash = hash_mix64(*hash + 1) ^ number;
+}
+
+static void add_text(uint64_t *hash, const char *text)
+{
+	*hash = hash_bytes(text, strlen(text), *hash);
+}
+
+static void add_addrs(uint64_t *hash, const struct ip_addr *addrs, uint32_t n)
+{
+	*hash = hash_bytes(addrs, n * sizeof *addrs, *hash);
+}
+
+static void add_prefixes(uint64_t *hash, const struct ip_prefix *prefixes, uint32_t n)
+{
+	add_number(hash, n);
+	for (uint32_t i = 0; i < n; i++) {
+		add_addrs(hash, &prefixes[i].addr, 1);
+		add_number(hash, prefixes[i].bits);
+	}
+}
+
+static void add_node(uint64_t *hash, const struct node_info *node)
+{
+	const uint64_t numbers[] = { node->answers_probes, node->knows_search, node->routes_follow, node->is_revoked,
+		                         node->awaits_agent,   node->is_shared,    node->drain,         node->outside.n_ports };
+	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+		add_number(hash, numbers[i]);
+	add_addrs(hash, &node->addr, 1);
+	add_addrs(hash, &node->addr6, 1);
+	add_addrs(hash, node->outside.addrs, 2);
+	add_prefixes(hash, node->encap_sources, node->n_encap_sources);
+}
+
+static void add_grant(uint64_t *hash, const struct grant *g)
+{
+	add_number(hash, g->max_dips);
+	add_prefixes(hash, g->dips, g->n_dips);
+	for (uint32_t i = 0; i < g->n_tenants; i++)
+		add_text(hash, g->tenants[i].name);
+}
+
+static void add_dip(uint64_t *hash, const struct dip_info *dip)
+{
+	const char *const texts[] = { dip->host, dip->vm, dip->interface, dip->move.other_host, dip->move.other_interface };
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+		add_text(hash, texts[i]);
+	*hash = hash_bytes(dip->mac, sizeof dip->mac, *hash);
+	add_addrs(hash, &dip->via, 1);
+	add_addrs(hash, dip->dns, 2);
+	add_addrs(hash, &dip->gateway, 1);
+	add_number(hash, dip->subnet_bits);
+	add_number(hash, dip->move.number);
+}
+
+static void add_policy(uint64_t *hash, const struct dip_policy *p)
+{
+	add_text(hash, p->tenant);
+	add_addrs(hash, p->groups, p->n_groups);
+	add_number(hash, p->egress_pps);
+	add_number(hash, p->egress_bps);
+}
+
+struct identity object_tag_identity(const struct object_key *node)
+{
+	struct identity who = { .role = node->kind == OBJECT_MUX ? IDENTITY_MUX : IDENTITY_AGENT };
+	memcpy(who.name, node->name, sizeof who.name);
+	return who;
+}
+
+// An object and its companion have the same id. Unspecified: the kind has no tags.
+static struct ip_addr id_of(const struct object_key *key)
+{
+	if (key->kind == OBJECT_DIP || key->kind == OBJECT_DIP_POLICY || key->kind == OBJECT_GRANT)
+		return key->addr;
+	const struct identity who = object_tag_identity(key);
+	return key->kind == OBJECT_MUX || key->kind == OBJECT_HOST ? identity_id(&who) : (struct ip_addr){ 0 };
+}
+
+struct vip_expect object_tag_of(const struct store *s, const struct object_key *key)
+{
+	const bool is_dip = key->kind == OBJECT_DIP;
+	const struct ip_addr id = id_of(key);
+	const struct object_key companion_key = object_key_of_addr(is_dip ? OBJECT_DIP_POLICY : OBJECT_GRANT, &id);
+	const void *object = store_lookup(s, key);
+	const void *companion = store_lookup(s, &companion_key);
+	uint64_t hash = 0;
+	if (object == NULL && companion == NULL)
+		return (struct vip_expect){ id, 0 };
+	if (object != NULL && is_dip)
+		add_dip(&hash, object);
+	else if (object != NULL)
+		add_node(&hash, object);
+	if (companion != NULL && is_dip)
+		add_policy(&hash, companion);
+	else if (companion != NULL)
+		add_grant(&hash, companion);
+	return (struct vip_expect){ id, hash_mix64(hash) >> (64 - TAG_BITS) | 1 };
+}
+
+int object_tag_refuse(const struct object_key *key, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (key->kind == OBJECT_DIP)
+		return error_set(err, ERR_CONFLICT, "DIP %s " OBJECT_TAG_CHANGED, ip_addr_format(&key->addr, text));
+	return error_set(err, ERR_CONFLICT, "%s %s " OBJECT_TAG_CHANGED, key->kind == OBJECT_MUX ? "mux" : "host",
+	                 key->name);
+}
+
+static bool has_id(const struct object_key *key, const struct ip_addr *id)
+{
+	const struct ip_addr own = id_of(key);
+	return !ip_addr_is_unspecified(&own) && ip_addr_equal(&own, id);
+}
+
+int object_tag_check(const struct store *s, const struct command_terms *terms, const struct change_list *undo,
+                     const struct change *c, struct error *err)
+{
+	const struct vip_expect *expect = terms->expects.items;
+	if (s->schema < SCHEMA_CALLERS || terms->expects.n != 1 || !has_id(&c->key, &expect->vip))
+		return 0;
+	for (uint32_t i = undo->n; i-- > 0;)
+		if (has_id(&undo->items[i].key, &expect->vip)) // the command itself has changed the tag
+			return 0;
+	struct object_key key = c->key;
+	if (key.kind == OBJECT_GRANT) {
+		const struct grant *g = c->is_delete ? store_lookup(s, &key) : c->grant;
+		key = object_key_of_name(OBJECT_HOST, g != NULL ? g->who.name : "");
+	} else if (key.kind == OBJECT_DIP_POLICY) {
+		key.kind = OBJECT_DIP;
+	}
+	return object_tag_of(s, &key).version == expect->version ? 0 : object_tag_refuse(&key, err);
+}
