@@ -6,7 +6,7 @@ The lab forgets VIPs, settings and drains after each test. A test deletes its ow
 import functools
 
 from api.client import Caller, Gateway
-from harness import LabTest
+from harness import LabTest, topology
 
 
 @functools.cache
@@ -17,6 +17,9 @@ def gateway_of(lab):
 @functools.cache
 def caller_of(lab, role, tenant=""):
     name = f"api-{role}-{tenant}".removesuffix("-")
+    if tenant:
+        lab.anantactl("grant", "set", f"tenant/{tenant}", "--tenants", tenant, "--vip-prefixes", f"{topology.VIP_PREFIX},{topology.VIP6_PREFIX}",
+                      "--prefixes", f"10.1.0.0/16,{topology.VMS6}::/48")
     made = lab.ask("access", "create", name, "--role", role, *(["--tenant", tenant] if tenant else []))
     return Caller(gateway_of(lab), made["token"], name)
 

@@ -1,7 +1,6 @@
 """Holds answers against the OpenAPI description, and remembers which operations have succeeded."""
 
 import datetime
-import ipaddress
 import json
 import re
 
@@ -15,11 +14,6 @@ FORMATS = jsonschema.FormatChecker(["ipv4", "ipv6"])
 @FORMATS.checks("date-time", ValueError)
 def is_time(value):
     return not isinstance(value, str) or datetime.datetime.fromisoformat(value).tzinfo is not None
-
-
-@FORMATS.checks("ip", ValueError)
-def is_address(value):
-    return not isinstance(value, str) or ipaddress.ip_address(value) is not None
 
 
 def is_json(media_type):
@@ -44,21 +38,11 @@ class Description:
                 node = node[key]
         return node
 
-    def merged(self, schema):
-        """An object that allOf puts together, as one."""
-        parts = [self.merged(self.resolved(part)) for part in schema.get("allOf", [])]
-        if not parts:
-            return schema
-        parts.append({key: value for key, value in schema.items() if key != "allOf"})
-        return {**{key: value for part in parts for key, value in part.items()},
-                "properties": {name: field for part in parts for name, field in part.get("properties", {}).items()},
-                "required": [name for part in parts for name in part.get("required", [])]}
-
     def closed(self, schema):
         """The schema, but its objects refuse undeclared fields. The description allows them, so that clients survive new ones."""
         if not isinstance(schema, dict):
             return schema
-        schema = dict(self.merged(schema))
+        schema = dict(schema)
         if "properties" in schema:
             schema["properties"] = {name: self.closed(field) for name, field in schema["properties"].items()}
             schema.setdefault("additionalProperties", False)
