@@ -4,15 +4,15 @@
 
 #include "common/base/hash.h"
 
-static const char *const role_names[IDENTITY_ROLES] = { "none",     "manager", "mux",    "agent",
-	                                                    "operator", "viewer",  "placer", "tenant" };
+static const char *const role_names[IDENTITY_ROLES] = { "none",   "manager", "mux",    "agent",  "operator",
+	                                                    "viewer", "placer",  "tenant", "gateway" };
 
 const char *identity_role_name(enum identity_role role)
 {
 	return role_names[role];
 }
 
-static enum identity_role parse_role(const char *text, size_t n)
+enum identity_role identity_role_parse(const char *text, size_t n)
 {
 	for (int role = IDENTITY_MANAGER; role < IDENTITY_ROLES; role++)
 		if (strlen(role_names[role]) == n && memcmp(role_names[role], text, n) == 0)
@@ -25,12 +25,13 @@ int identity_parse(const char *text, struct identity *ret_identity, struct error
 	const char *slash = strchr(text, '/');
 	struct identity identity = { 0 };
 	if (slash != NULL)
-		identity.role = parse_role(text, (size_t)(slash - text));
+		identity.role = identity_role_parse(text, (size_t)(slash - text));
 	if (identity.role == IDENTITY_NONE)
-		return error_set(err, ERR_INVALID,
-		                 "must be ROLE/NAME with a role of manager, mux, agent, operator, viewer, placer or tenant, "
-		                 "like mux/mux1; got \"%.80s\"",
-		                 text);
+		return error_set(
+			err, ERR_INVALID,
+			"must be ROLE/NAME with a role of manager, mux, agent, gateway, operator, viewer, placer or tenant, "
+			"like mux/mux1; got \"%.80s\"",
+			text);
 	uint64_t id;
 	if (!text_is_name(slash + 1) || !text_copy(identity.name, sizeof identity.name, slash + 1))
 		return error_set(err, ERR_INVALID, "\"%.80s\": a name is 1 to %d of A-Z a-z 0-9 . _ -", slash + 1,

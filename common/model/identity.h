@@ -24,9 +24,16 @@ enum identity_role {
 	IDENTITY_VIEWER, // may read everything
 	IDENTITY_PLACER, // may attach and detach VMs
 	IDENTITY_TENANT, // may read and change what its grant says (trust/grant.h)
+	IDENTITY_GATEWAY, // has no rights of its own, and passes on the tokens of its callers (trust/access.h)
 };
 
-#define IDENTITY_ROLES 8
+#define IDENTITY_ROLES 9
+
+// The roles of people and their programs.
+static inline bool identity_is_client(enum identity_role role)
+{
+	return role >= IDENTITY_OPERATOR && role <= IDENTITY_TENANT;
+}
 
 struct identity {
 	enum identity_role role;
@@ -43,6 +50,7 @@ bool identity_parse_uri(const char *bytes, size_t n, struct identity *ret_identi
 const char *identity_format(const struct identity *identity, char *buf);
 
 const char *identity_role_name(enum identity_role role);
+enum identity_role identity_role_parse(const char *text, size_t n); // IDENTITY_NONE: it is no role
 
 bool identity_equal(const struct identity *a, const struct identity *b);
 

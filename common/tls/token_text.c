@@ -19,7 +19,7 @@ enum {
 
 static bool draw_hex(char *buf, size_t size)
 {
-	uint8_t bytes[TOKEN_SECRET_BYTES / 2];
+	uint8_t bytes[ACCESS_SECRET_BYTES / 2];
 	if (RAND_bytes(bytes, sizeof bytes) != 1)
 		return false;
 	for (size_t i = 0; i < size / 2; i++)
@@ -90,4 +90,28 @@ bool token_secret_matches(const char *secret, const struct token *t)
 	char hash[FINGERPRINT_BYTES];
 	token_secret_hash(secret, hash);
 	return CRYPTO_memcmp(hash, t->hash, sizeof hash) == 0;
+}
+
+int access_secret_draw(char *ret_secret, struct error *err)
+{
+	const size_t n = strlen(ACCESS_SECRET_PREFIX);
+	(void)text_copy(ret_secret, ACCESS_SECRET_BYTES, ACCESS_SECRET_PREFIX);
+	return draw_hex(ret_secret + n, ACCESS_SECRET_BYTES - n)
+	           ? 0
+	           : error_set(err, ERR_IO, "OpenSSL gives no random numbers");
+}
+
+const char *access_secret_id(const char *secret, char *buf)
+{
+	char hash[FINGERPRINT_BYTES];
+	token_secret_hash(secret, hash);
+	(void)text_format(buf, ACCESS_ID_BYTES, "%.*s", ACCESS_ID_BYTES - 1, hash);
+	return buf;
+}
+
+bool access_secret_matches(const char *secret, const struct access_token *t)
+{
+	char presented[FINGERPRINT_BYTES];
+	token_secret_hash(secret, presented);
+	return CRYPTO_memcmp(presented, t->hash, sizeof presented) == 0;
 }

@@ -3,6 +3,7 @@
 // Threads: any.
 #pragma once
 
+#include "common/model/trust/access.h"
 #include "common/model/trust/token.h"
 
 #define TOKEN_TEXT_PREFIX "ananta1-"
@@ -29,3 +30,9 @@ bool token_pin_matches(const char *pin, const char *fingerprint);
 // Into FINGERPRINT_BYTES.
 void token_secret_hash(const char *secret, char *buf);
 bool token_secret_matches(const char *secret, const struct token *t); // in constant time
+
+// ---- access tokens, whose text is their secret ----
+
+NODISCARD int access_secret_draw(char *ret_secret, struct error *err); // into ACCESS_SECRET_BYTES; ERR_IO
+const char *access_secret_id(const char *secret, char *buf); // into ACCESS_ID_BYTES; returns buf
+bool access_secret_matches(const char *secret, const struct access_token *t); // in constant time

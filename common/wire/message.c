@@ -51,13 +51,15 @@ void message_fini(struct message *m)
 // ---- encoding ----
 
 // All bodies stand in the same place, so that `ping` is each of them.
+// A dry run has a body of its own: an older leader would ignore a flag, and carry the command out.
 static bool encode_body(struct arena *a, const struct message *m, Ananta__Envelope *pb)
 {
 	const struct message_body *b = body_of(m->type);
 	CHECK(b != NULL);
+	const bool is_dry_run = m->type == MESSAGE_COMMAND_REQUEST && m->terms.is_dry_run;
 	const ProtobufCFieldDescriptor *d = protobuf_c_message_descriptor_get_field(pb->base.descriptor, b->number);
 	void *body = pb_from_fields(a, b->record, (const char *)m + b->offset, d->descriptor);
-	pb->body_case = (Ananta__Envelope__BodyCase)b->number;
+	pb->body_case = is_dry_run ? ANANTA__ENVELOPE__BODY_DRY_RUN_REQUEST : (Ananta__Envelope__BodyCase)b->number;
 	pb->ping = body;
 	return body != NULL;
 }
@@ -71,6 +73,11 @@ static int encode_envelope(struct arena *a, const struct message *m, uint8_t **r
 	pb.schema = m->schema;
 	pb.heard_term = m->fencing_token.term;
 	pb.heard_version = m->fencing_token.version;
+	if (m->bearer.secret[0] != '\0') {
+		pb.bearer = (Ananta__Bearer *)pb_from_fields(a, &bearer_record, &m->bearer, &ananta__bearer__descriptor);
+		if (pb.bearer == NULL)
+			return ERR_NO_MEMORY;
+	}
 	if (!encode_body(a, m, &pb))
 		return ERR_NO_MEMORY;
 	size_t n = ananta__envelope__get_packed_size(&pb);
@@ -111,13 +118,17 @@ static int check_body(const struct message *m, struct error *err)
 
 static int decode_body(const Ananta__Envelope *pb, struct message *m, struct error *err)
 {
+	const bool is_dry_run = pb->body_case == ANANTA__ENVELOPE__BODY_DRY_RUN_REQUEST;
+	const uint32_t number = is_dry_run ? ANANTA__ENVELOPE__BODY_COMMAND_REQUEST : pb->body_case;
 	const struct message_body *b = message_bodies;
-	while (b->type != 0 && b->number != (uint32_t)pb->body_case)
+	while (b->type != 0 && b->number != number)
 		b++;
 	if (b->type == 0)
 		return error_set(err, ERR_MALFORMED, "a message of a kind that this version does not know");
 	m->type = (enum message_type)b->type;
 	int code = pb_to_fields(&pb->ping->base, b->record, (char *)m + b->offset, err);
+	if (is_dry_run)
+		m->terms.is_dry_run = true;
 	return code != 0 ? code : check_body(m, err);
 }
 
@@ -134,6 +145,8 @@ int message_decode(const uint8_t *bytes, size_t n, struct message *ret_message, 
 	m->schema = pb->schema != 0 ? pb->schema : SCHEMA_FIRST;
 	m->fencing_token = (struct fencing_token){ .term = pb->heard_term, .version = pb->heard_version };
 	int code = decode_body(pb, m, err);
+	if (code == 0 && pb->bearer != NULL)
+		code = pb_to_fields(&pb->bearer->base, &bearer_record, &m->bearer, err);
 	ananta__envelope__free_unpacked(pb, NULL);
 	if (code != 0)
 		message_fini(m);

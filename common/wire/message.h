@@ -16,10 +16,12 @@
 #include "common/model/objects/health.h"
 #include "common/model/objects/host_path.h"
 #include "common/model/objects/query.h"
+#include "common/model/objects/vip_edit.h"
 #include "common/model/bgp_session.h"
 #include "common/model/load.h"
 #include "common/model/routes/announce.h"
 #include "common/model/fencing_token.h"
+#include "common/wire/access.h"
 #include "common/wire/capture.h"
 #include "common/wire/join.h"
 #include "common/model/traffic_finding.h"
@@ -85,7 +87,10 @@ enum message_type {
 	MESSAGE_FINDINGS_REPLY,
 	MESSAGE_JOIN_REQUEST, // only from a newcomer (conn.h)
 	MESSAGE_JOIN_REPLY,
+	MESSAGE_VIP_EDIT_REQUEST, // answered by a COMMAND_REPLY; needs SCHEMA_CALLERS
 	MESSAGE_LEAVE_REQUEST, // a shared node drains or removes itself; answered by a COMMAND_REPLY
+	MESSAGE_ACCESS_REQUEST, // access.h
+	MESSAGE_ACCESS_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -152,6 +157,11 @@ struct nodes_request {
 	struct ip_addr arrivals_of; // as of STATUS_REQUEST
 	uint32_t vip_page; // as of STATUS_REQUEST
 	struct traffic_ask traffic;
+	// Leaders before SCHEMA_CALLERS ignore the following; 0 or "" lets all pass.
+	uint32_t limit; // of a page
+	char prefix[NAME_BYTES];
+	char text[NAME_BYTES]; // a part of the name
+	char state[NAME_BYTES]; // see manager/io/services/nodes_batch.h
 };
 
 struct node_status {
@@ -254,6 +264,8 @@ struct leases_request {
 	// Managers before SCHEMA_SCALE ignore the following.
 	struct ip_addr dip; // unspecified: of all DIPs
 	bool takes_runs; // else each range is a record
+	struct ip_addr from_vip; // unspecified: the first
+	uint32_t enough; // the list may end at a VIP once it has so many records after from_vip; 0: never
 };
 
 struct leases_reply {
@@ -322,6 +334,8 @@ struct wait_reply {
 	struct laggard laggards[LAGGARDS_MAX];
 };
 
+#define AUDIT_KEY_BYTES 57 // manager/audit/audit_key.h
+
 // A request names what it wants and where to begin: at first all 0, then where the last reply has ended.
 struct audit_page {
 	uint64_t since_ms;
@@ -331,9 +345,19 @@ struct audit_page {
 	uint64_t offset;
 	char *lines; // of a reply: JSON, one record a line; NULL: none
 	bool more;
+	// The range of keys that is wanted; "": it is open. Managers before SCHEMA_CALLERS ignore it.
+	char first[AUDIT_KEY_BYTES];
+	char last[AUDIT_KEY_BYTES];
 };
 
 #define SHARES_PER_REPLY 4096
+
+struct shares_request {
+	uint32_t skip;
+	char from[NAME_BYTES]; // the first tenant
+	char text[NAME_BYTES]; // a part of their names
+	uint32_t limit; // 0: SHARES_PER_REPLY
+};
 
 struct tenant_share {
 	char tenant[NAME_BYTES];
@@ -353,6 +377,7 @@ struct message {
 	uint64_t state_version; // of that leader
 	uint32_t schema; // SUBSCRIBE: that the program knows; of a leader: that the state is at
 	struct fencing_token fencing_token; // from muxes and agents; a leader repeats the term (fencing_token.h)
+	struct bearer bearer; // from gateways
 	union {
 		struct error error;
 		char leader[ENDPOINT_TEXT_BYTES]; // REDIRECT: ADDRESS:PORT, "" when none is known
@@ -406,7 +431,11 @@ struct message {
 		struct leases_reply leases;
 		struct health_report health;
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept
-		struct event_list events; // EVENTS_REPLY
+		struct {
+			struct event_list events; // EVENTS_REPLY
+			uint64_t last_seq; // of the newest event; 0 from a leader up to 0.2.0
+			uint64_t n_lost; // events after after_seq that are no longer kept
+		};
 		struct {
 			struct ip_addr vip;
 			uint64_t version; // 0: all, without their configurations
@@ -423,6 +452,7 @@ struct message {
 			bool has_expect;
 			uint64_t expect; // the version that the VIP must be at; 0: deleted
 		} rollback;
+		struct vip_edit vip_edit;
 		struct overload_report overload; // OVERLOAD
 		struct {
 			struct path_list paths; // PATH_ASK, PATH_REPORT
@@ -436,7 +466,8 @@ struct message {
 		struct capture_request capture_request;
 		struct capture_reply capture;
 		char *pem; // RENEW_REQUEST, RENEW_REPLY; NULL: none
-		uint32_t skip; // SIGHTINGS_REQUEST, SHARES_REQUEST
+		uint32_t skip; // SIGHTINGS_REQUEST
+		struct shares_request shares_request;
 		struct {
 			uint32_t n;
 			struct sighting *items;
@@ -445,6 +476,8 @@ struct message {
 		struct audit_page audit;
 		struct join_request join_request;
 		struct join_reply join_reply;
+		struct access_request access_request;
+		struct access_reply access_reply;
 		bool only_drains; // LEAVE_REQUEST
 		struct findings_request findings_request;
 		struct traffic_findings findings;

@@ -246,7 +246,7 @@ static int take_error(const struct field *f, const ProtobufCMessage *pb, const P
 	struct error *e = member;
 	const int32_t code = *(int32_t *)pb_slot(pb, d);
 	const ProtobufCFieldDescriptor *text = protobuf_c_message_descriptor_get_field_by_name(pb->descriptor, "text");
-	e->code = code < 0 && code >= ERR_DENIED ? (enum error_code)code : ERR_INVALID;
+	e->code = code < 0 && code >= ERR_UNAUTHENTICATED ? (enum error_code)code : ERR_INVALID;
 	if (code == 0 && !f->is_required)
 		e->code = ERR_OK;
 	unicode_escape(*(char **)pb_slot(pb, text), e->text, sizeof e->text);
@@ -325,6 +325,7 @@ ROWS(command) = {
 	{ .type = FIELD_FLAG, AS("takes_over", state_command, terms.takes_over) },
 	{ BLOCK(state_part, state_command, restore) },
 	{ TEXT(state_command, from) },
+	{ BLOCK(caller, state_command, caller) },
 };
 const struct record command_record = { "a command", RECORD(command_fields) };
 
@@ -644,6 +645,13 @@ ROWS(query) = {
 	{ LIST(FIELD_ADDRS, query, addrs), .most = QUERY_ADDRS_MAX, .is_closed = true },
 	{ TEXT(query, name) },
 	{ BLOCK(query_cursor, query, from), .is_required = true },
+	{ .type = FIELD_TEXT, AS("text", query, filter.text) },
+	{ .type = FIELD_TEXT, AS("tenant", query, filter.tenant) },
+	{ .type = FIELD_TEXT, AS("owner", query, filter.owner) },
+	{ .type = FIELD_TEXT, AS("pool", query, filter.pool) },
+	{ .type = FIELD_TEXT, AS("labels", query, filter.labels) },
+	{ .type = FIELD_FLAG, AS("is_impaired", query, filter.is_impaired) },
+	{ .type = FIELD_FLAG, AS("has_block", query, filter.has_block) },
 };
 RECORD_OF(query, "a query");
 
@@ -659,6 +667,7 @@ ROWS(query_page) = {
 	{ BLOCK(query_cursor, query_page, next), .is_required = true },
 	{ NUMBER(query_page, n_found) },
 	{ BLOCK(query_totals, query_page, totals) },
+	{ NUMBER(query_page, found_version) },
 };
 RECORD_OF(query_page, "a page");
 
@@ -766,6 +775,8 @@ ROWS(leases_request) = {
 	{ MESSAGE("at_ms", leases_request.at_ms) },
 	{ .type = FIELD_ADDR, AS("dip", message, leases_request.dip) },
 	{ .type = FIELD_FLAG, AS("takes_runs", message, leases_request.takes_runs) },
+	{ .type = FIELD_ADDR, AS("from_vip", message, leases_request.from_vip) },
+	{ MESSAGE("enough", leases_request.enough) },
 };
 RECORD_OF(leases_request, "a leases request");
 
@@ -783,6 +794,16 @@ ROWS(rollback) = {
 };
 RECORD_OF(rollback, "a rollback");
 
+ROWS(vip_edit) = {
+	{ ADDR(vip_edit, vip) },           { NUMBER(vip_edit, kind) },
+	{ FLAG(vip_edit, is_dry_run) },    { FLAG(vip_edit, has_expect) },
+	{ NUMBER(vip_edit, expect) },      { NUMBER(vip_edit, to_version) },
+	{ NUMBER(vip_edit, on_overload) }, { .type = FIELD_ADDR, AS("dip", vip_edit, dip) },
+	{ TEXT(vip_edit, tenant) },        { NUMBER(vip_edit, prefix_bits) },
+	{ FLAG(vip_edit, as_is) },         { FLAG(vip_edit, is_direct) },
+};
+RECORD_OF(vip_edit, "an edit of a VIP");
+
 ROWS(nodes_request) = {
 	{ MESSAGE("role", nodes_request.role), 0, ROLE_AGENT, ROLE_NONE },
 	{ .type = FIELD_TEXT, AS("name", message, nodes_request.name) },
@@ -795,6 +816,10 @@ ROWS(nodes_request) = {
 	{ MESSAGE("is_paged", nodes_request.is_paged) },
 	{ .type = FIELD_BLOCK, AS("traffic", message, nodes_request.traffic), .record = &traffic_ask_record },
 	{ .type = FIELD_BLOCK, AS("from", message, nodes_request.from), .record = &node_name_record },
+	{ MESSAGE("limit", nodes_request.limit) },
+	{ .type = FIELD_TEXT, AS("prefix", message, nodes_request.prefix) },
+	{ .type = FIELD_TEXT, AS("text", message, nodes_request.text) },
+	{ .type = FIELD_TEXT, AS("state", message, nodes_request.state) },
 };
 RECORD_OF(nodes_request, "a nodes request");
 
@@ -833,7 +858,11 @@ ROWS(transfer) = { { MESSAGE("to", transfer_to) } };
 RECORD_OF(transfer, "a transfer");
 ROWS(events_request) = { { MESSAGE("after_seq", after_seq) } };
 RECORD_OF(events_request, "an events request");
-ROWS(events_reply) = { { GROWING("events", message, events), .record = &event_record } };
+ROWS(events_reply) = {
+	{ GROWING("events", message, events), .record = &event_record },
+	{ MESSAGE("last_seq", last_seq) },
+	{ MESSAGE("n_lost", n_lost) },
+};
 RECORD_OF(events_reply, "an events reply");
 ROWS(snat_ask) = { { GROWING("ops", message, ops), .record = &snat_op_record } };
 RECORD_OF(snat_ask, "a snat ask");
@@ -997,7 +1026,12 @@ ROWS(tenant_share) = {
 	{ NUMBER(tenant_share, document_bytes) },
 };
 RECORD_OF(tenant_share, "a tenant's share");
-ROWS(shares_request) = { { MESSAGE("skip", skip) } };
+ROWS(shares_request) = {
+	{ MESSAGE("skip", shares_request.skip) },
+	{ .type = FIELD_TEXT, AS("from", message, shares_request.from) },
+	{ .type = FIELD_TEXT, AS("text", message, shares_request.text) },
+	{ MESSAGE("limit", shares_request.limit) },
+};
 RECORD_OF(shares_request, "a request for shares");
 ROWS(shares_reply) = {
 	{ LIST_AT("shares", FIELD_LIST, message, shares.n, shares.items), .most = SHARES_PER_REPLY, .is_closed = true,
@@ -1021,20 +1055,34 @@ RECORD_OF(traffic_finding, "a finding");
 ROWS(findings_request) = {
 	{ ADDR_OR_NONE(findings_request, vip) },
 	{ BLOCK(traffic_key, findings_request, after) },
+	{ FLAG(findings_request, wants_census) },
 };
 RECORD_OF(findings_request, "a request for findings");
+
+ROWS(vip_census) = {
+	{ FLAG(vip_census, is_known) },
+	{ NUMBER(vip_census, n_vips) },
+	{ NUMBER(vip_census, n_down) },
+	{ NUMBER(vip_census, n_away) },
+	{ NUMBER(vip_census, n_failing) },
+	{ NUMBER(vip_census, n_reduced) },
+	{ NUMBER(vip_census, n_unlisted) },
+	{ LIST(FIELD_ADDRS, vip_census, worst), .most = CENSUS_WORST_MAX, .is_closed = true },
+};
+RECORD_OF(vip_census, "a census");
 
 ROWS(findings_reply) = {
 	{ LIST_AT("items", FIELD_LIST, traffic_findings, n, items), .most = TRAFFIC_FINDINGS_PER_REPLY, .is_closed = true,
 	  .record = &traffic_finding_record },
 	{ FLAG(traffic_findings, has_more) },
+	{ BLOCK(vip_census, traffic_findings, census) },
 };
 RECORD_OF(findings_reply, "a list of findings");
 
 ROWS(audit_page) = {
 	{ NUMBER(audit_page, since_ms) }, { TEXT(audit_page, who) },      { NUMBER(audit_page, series) },
 	{ NUMBER(audit_page, file) },     { NUMBER(audit_page, offset) }, { OWN(lines, "lines", audit_page, lines) },
-	{ FLAG(audit_page, more) },
+	{ FLAG(audit_page, more) },       { TEXT(audit_page, first) },    { TEXT(audit_page, last) },
 };
 RECORD_OF(audit_page, "a page of the audit record");
 
@@ -1059,6 +1107,7 @@ const struct message_body message_bodies[] = {
 	WHOLE(STATUS_REQUEST, STATUS_REQUEST, status_request),
 	PART(STATUS_REPLY, STATUS_REPLY, status, status),
 	WHOLE(COMMAND_REQUEST, COMMAND_REQUEST, command_request),
+	PART(VIP_EDIT_REQUEST, VIP_EDIT_REQUEST, vip_edit, vip_edit),
 	WHOLE(COMMAND_REPLY, COMMAND_REPLY, command_reply),
 	WHOLE(STATE_REQUEST, STATE_REQUEST, state_request),
 	WHOLE(NODES_REQUEST, NODES_REQUEST, nodes_request),
@@ -1104,5 +1153,7 @@ const struct message_body message_bodies[] = {
 	PART(JOIN_REQUEST, JOIN_REQUEST, join_request, join_request),
 	PART(JOIN_REPLY, JOIN_REPLY, join_reply, join_reply),
 	WHOLE(LEAVE_REQUEST, LEAVE_REQUEST, leave_request),
+	PART(ACCESS_REQUEST, ACCESS_REQUEST, access_request, access_request),
+	PART(ACCESS_REPLY, ACCESS_REPLY, access_reply, access_reply),
 	{ 0 },
 };

@@ -11,6 +11,9 @@ extern const struct record snapshot_record; // struct state_snapshot, but for it
 extern const struct record join_request_record;
 extern const struct record join_reply_record;
 extern const struct record leave_request_record;
+extern const struct record bearer_record;
+extern const struct record access_request_record;
+extern const struct record access_reply_record;
 
 // For a `char *` that owns a text of any length.
 extern const struct pb_codec lines_codec;

@@ -39,6 +39,7 @@ struct job {
 	char who[AUTHOR_BYTES];
 	char from[IP_ENDPOINT_TEXT_BYTES];
 	char share[AUDIT_SHARE_BYTES];
+	struct caller caller;
 	uint64_t entry; // 0: it is not of the log
 	uint64_t version;
 	struct change_list before;
@@ -106,6 +107,8 @@ static char *make_line(const struct job *j, uint32_t item)
 		json_object_set_new(line, "object", make_text(note->object));
 		json_object_set_new(line, "text", make_text(note->text));
 	}
+	if (j->caller.gateway[0] != '\0')
+		json_object_set_new(line, "caller", object_json_of_caller(&j->caller));
 	char *text = json_dumps(line, JSON_COMPACT | JSON_PRESERVE_ORDER);
 	json_decref(line);
 	return text;
@@ -219,6 +222,8 @@ static struct job *create_writing(struct audit *a, const struct audit_author *au
 	}
 	j->time_ms = author->time_ms;
 	j->n_notes = n_notes;
+	if (author->caller != NULL)
+		j->caller = *author->caller;
 	(void)text_format(j->who, sizeof j->who, "%s", author->who);
 	(void)text_format(j->from, sizeof j->from, "%s", author->from);
 	(void)text_format(j->share, sizeof j->share, "%s", author->share != NULL ? author->share : "");

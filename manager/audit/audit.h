@@ -30,6 +30,7 @@ struct audit_author {
 	const char *who; // "operator/alice"; "": not known
 	const char *from; // ADDRESS:PORT
 	const char *share; // that the record counts against, fit for a file's name; NULL: the main series
+	const struct caller *caller; // may be NULL
 };
 
 // The files are in `data_dir`/audit, which is not touched before the first record or question. ERR_NO_MEMORY.

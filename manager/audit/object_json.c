@@ -123,6 +123,27 @@ json_t *object_json_of_token(const struct token *t)
 	                 t->tenant[0] != '\0' ? t->tenant : NULL);
 }
 
+json_t *object_json_of_access(const struct access_token *t)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	char creator[IDENTITY_TEXT_BYTES];
+	char created[UTC_TEXT_BYTES];
+	char expires[UTC_TEXT_BYTES];
+	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s}", "id", t->id, "name", t->name, "kind",
+	                 access_kind_name(t->kind), "who", identity_format(&t->who, who), "role",
+	                 identity_role_name(t->who.role), "tenant", t->who.role == IDENTITY_TENANT ? t->who.name : NULL,
+	                 "creator", identity_format(&t->creator, creator), "parent",
+	                 t->parent[0] != '\0' ? t->parent : NULL, "created", utc_format(t->created_ms, created), "expires",
+	                 utc_format(t->expires_ms, expires));
+}
+
+json_t *object_json_of_caller(const struct caller *c)
+{
+	const bool has_token = c->token[0] != '\0';
+	return json_pack("{s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : NULL, "name", has_token ? c->name : NULL,
+	                 "gateway", c->gateway, "address", make_addr(&c->client));
+}
+
 static json_t *make_join(const struct join *j)
 {
 	return json_pack("{s:s, s:o, s:o*, s:o*, s:o*, s:s*}", "token_id", j->token, "roles", make_roles(j->roles),
@@ -143,6 +164,8 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_POOL: return object_json_of_pool(c->pool);
 	case OBJECT_REST: return make_rest(&c->rest);
+	case OBJECT_ACCESS: return object_json_of_access(c->access);
+	case OBJECT_GATEWAY: return json_pack("{s:s}", "url", c->gateway->url);
 	case OBJECT_TOKEN: return object_json_of_token(c->token);
 	case OBJECT_JOIN: return make_join(c->join);
 	case OBJECT_GRANT: return object_json_of_grant(c->grant);

@@ -10,6 +10,8 @@ json_t *object_json_make(const struct change *c);
 
 json_t *object_json_of_grant(const struct grant *g);
 json_t *object_json_of_quota(const struct quota *q);
+json_t *object_json_of_access(const struct access_token *t);
+json_t *object_json_of_caller(const struct caller *c);
 json_t *object_json_of_token(const struct token *t); // without its hash
 json_t *object_json_of_pool(const struct pool *pool);
 

@@ -16,7 +16,7 @@
 struct client {
 	uv_loop_t loop;
 	struct manager_link *link;
-	uint32_t timeout_ms;
+	struct client_config config;
 	uint32_t extra_ms;
 	bool has_everything; // the leader answered the last query with all objects
 	bool has_trust; // and with those of object_is_of_trust
@@ -51,7 +51,7 @@ int client_create(const struct client_config *config, struct client **ret_client
 		memory_free(c);
 		return code;
 	}
-	c->timeout_ms = config->timeout_ms;
+	c->config = *config;
 	*ret_client = c;
 	return 0;
 }
@@ -64,6 +64,39 @@ void client_destroy(struct client *c)
 	uv_run(&c->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&c->loop);
 	memory_free(c);
+}
+
+int client_act_for(struct client *c, const char *token, const struct ip_addr *from, struct error *err)
+{
+	struct bearer *bearer = &c->config.bearer;
+	*bearer = (struct bearer){ .client = from != NULL ? *from : (struct ip_addr){ { 0 } } };
+	if (c->extra_ms != 0)
+		client_allow_delay(c, 0);
+	if (token == NULL)
+		return 0;
+	const bool is_secret = access_is_secret(token);
+	(void)text_copy(bearer->secret, sizeof bearer->secret, is_secret ? token : "malformed");
+	if (is_secret)
+		return 0;
+	return error_set(err, ERR_UNAUTHENTICATED,
+	                 "the token is mistyped or cut: it must begin with " ACCESS_SECRET_PREFIX
+	                 " and have %zu characters; `anantactl access create` prints one",
+	                 ACCESS_SECRET_BYTES - 1);
+}
+
+const struct client_config *client_config_of(const struct client *c)
+{
+	return &c->config;
+}
+
+void client_keep_alive(struct client *c)
+{
+	uv_run(&c->loop, UV_RUN_NOWAIT);
+}
+
+bool client_is_up(const struct client *c)
+{
+	return manager_link_is_up(c->link);
 }
 
 bool client_is_idle(const struct client *c)
@@ -223,7 +256,9 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	memset(&c->err, 0, sizeof c->err);
 	uv_update_time(&c->loop); // it does not run between requests
 	c->answer = (struct message){ .type = answer };
-	int code = manager_link_request(c->link, m, timeout_ms, on_reply, c);
+	struct message sent = *m;
+	sent.bearer = c->config.bearer;
+	int code = manager_link_request(c->link, &sent, timeout_ms, on_reply, c);
 	if (code != 0)
 		return error_set(err, (enum error_code)code, "the request cannot be sent (%s)",
 		                 error_code_name((enum error_code)code));
@@ -238,7 +273,7 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 
 static int request(struct client *c, const struct message *m, enum message_type answer, struct error *err)
 {
-	return request_for(c, m, answer, c->timeout_ms + c->extra_ms, err);
+	return request_for(c, m, answer, c->config.timeout_ms + c->extra_ms, err);
 }
 
 int client_request(struct client *c, const struct message *m, enum message_type answer, struct message *ret_reply,
@@ -285,7 +320,7 @@ int client_restore(struct client *c, const struct state_part *part, uint64_t *re
 {
 	struct message m = { .type = MESSAGE_RESTORE_REQUEST, .state_part = *part };
 	const uint32_t decoding_ms = part->is_last ? part->part * 1000 : 0; // the managers then read all parts
-	const int code = request_for(c, &m, MESSAGE_COMMAND_REPLY, c->timeout_ms + decoding_ms, err);
+	const int code = request_for(c, &m, MESSAGE_COMMAND_REPLY, c->config.timeout_ms + decoding_ms, err);
 	if (code == 0)
 		*ret_version = c->answer.version;
 	return code;
@@ -385,7 +420,8 @@ static int get_pages(struct client *c, const struct query *query, struct error *
 		c->has_everything = !page->is_selected;
 		c->has_trust = m.state_request.wants_trust;
 		c->last_page = *page;
-		if (!page->has_next || (rest->limit != 0 && page->n_found >= rest->limit))
+		if (!page->has_next || (rest->limit != 0 && page->n_found >= rest->limit) ||
+		    (rest->max_pages != 0 && --rest->max_pages == 0))
 			return 0;
 		if (ip_addr_equal(&page->next.addr, &rest->from.addr) && strcmp(page->next.name, rest->from.name) == 0)
 			return error_set(err, ERR_MALFORMED, "the manager's list does not advance to its next page");
@@ -431,6 +467,11 @@ bool client_has_everything(const struct client *c)
 struct query_totals client_totals(const struct client *c)
 {
 	return c->last_page.totals;
+}
+
+const struct query_page *client_last_page(const struct client *c)
+{
+	return &c->last_page;
 }
 
 const struct query_cursor *client_next_cursor(const struct client *c)
@@ -746,6 +787,8 @@ static void on_message(struct conn *conn, struct message *m, void *user)
 		return;
 	if (m->type == MESSAGE_ERROR) {
 		q->err = m->error;
+	} else if (m->type == MESSAGE_REDIRECT && q->request->bearer.secret[0] != '\0') {
+		error_set(&q->err, ERR_UNAVAILABLE, "it cannot verify the token, because it lags or knows no leader");
 	} else {
 		*q->reply = *m;
 		memset(m, 0, sizeof *m); // its content is the reply's now

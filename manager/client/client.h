@@ -14,10 +14,22 @@ struct client_config {
 	const char *managers[REPLICAS_MAX]; // ADDRESS:PORT
 	struct credentials *credentials; // borrowed
 	uint32_t timeout_ms; // for each request
+	struct bearer bearer; // see client_act_for
 };
 
 NODISCARD int client_create(const struct client_config *config, struct client **ret_client, struct error *err);
 void client_destroy(struct client *c);
+
+// For a gateway: further requests are those of the caller with this token, or the gateway's own for NULL. It sends nothing. `from` may be NULL.
+// ERR_UNAUTHENTICATED: the text is no token. Requests fail with that code when the managers refuse the token.
+NODISCARD int client_act_for(struct client *c, const char *token, const struct ip_addr *from, struct error *err);
+
+// Its configuration with the present caller, to ask each manager itself. The addresses are still borrowed.
+const struct client_config *client_config_of(const struct client *c);
+
+// Exchanges pings and reconnects, without waiting. An idle client needs it at least once a second.
+void client_keep_alive(struct client *c);
+bool client_is_up(const struct client *c); // connected to a manager
 
 // Is it connected to the leader, with its last request answered in full?
 bool client_is_idle(const struct client *c);
@@ -82,6 +94,7 @@ NODISCARD int client_query_more(struct client *c, struct query query, struct sto
 // Of the last query.
 bool client_has_everything(const struct client *c);
 struct query_totals client_totals(const struct client *c);
+const struct query_page *client_last_page(const struct client *c);
 const struct query_cursor *client_next_cursor(const struct client *c); // NULL unless its limit cut it short
 
 // Sorted by role and name.

@@ -29,7 +29,9 @@ static void add_api(struct cluster_view *v, const char *api)
 // Asks those from `first` on, all at once.
 static int ask_from(const struct client_config *config, bool wants_digest, struct cluster_view *v, uint32_t first)
 {
-	struct message request = { .type = MESSAGE_CLUSTER_REQUEST, .wants_digest = wants_digest };
+	struct message request = { .type = MESSAGE_CLUSTER_REQUEST,
+		                       .bearer = config->bearer,
+		                       .wants_digest = wants_digest };
 	const char *addresses[2 * REPLICAS_MAX];
 	struct message replies[2 * REPLICAS_MAX];
 	bool ok[2 * REPLICAS_MAX];
@@ -106,6 +108,18 @@ static void judge_members(struct cluster_view *v)
 	}
 }
 
+// A caller learns nothing, not even the addresses, unless a manager has accepted the token and the leader has not refused it.
+static int check_bearer(const struct cluster_view *v, struct error *err)
+{
+	bool is_accepted = false;
+	for (const struct replica_view *r = v->items; r < v->items + v->n; r++) {
+		if (r->err.code == ERR_UNAUTHENTICATED || r->err.code == ERR_LIMIT)
+			return error_set(err, r->err.code, "%s", r->err.text);
+		is_accepted = is_accepted || r->has_answered;
+	}
+	return is_accepted ? 0 : error_set(err, ERR_UNAVAILABLE, "no manager answers that can verify the token");
+}
+
 int cluster_view_ask(const struct client_config *config, bool wants_digest, struct cluster_view *v, struct error *err)
 {
 	memset(v, 0, sizeof *v);
@@ -121,7 +135,9 @@ int cluster_view_ask(const struct client_config *config, bool wants_digest, stru
 			v->items[i].info.id = v->items[i].reply.id;
 	judge_members(v);
 	sort_members(v);
-	return code == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (code != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return config->bearer.secret[0] != '\0' ? check_bearer(v, err) : 0;
 }
 
 const struct cluster_reply *cluster_view_best(const struct cluster_view *v)

@@ -81,6 +81,8 @@ struct server {
 	struct queue_refusals refused;
 	uint64_t n_cut_off; // connections of nodes that sent more than they may
 	uint64_t n_denied; // messages that a certificate does not allow
+	uint64_t n_authenticated; // requests with a valid access token
+	uint64_t n_unauthenticated;
 	// The state of each service, which the service defines.
 	struct roster *roster;
 	struct read_barriers *read_barriers;
@@ -114,6 +116,7 @@ struct server {
 	struct admission *admission;
 	struct renewal_service *renewal;
 	struct join_service *joins;
+	struct access_service *access;
 	struct audit_service *audit;
 	struct sightings *sightings;
 	struct shares *shares;
@@ -128,7 +131,8 @@ struct service {
 	void (*start)(struct server *s);
 	void (*tick)(struct server *s); // twice a second
 	void (*accept_peer)(struct peer *p); // may close it
-	void (*forget_peer)(struct peer *p); // just before it is freed
+	void (*forget_peer)(struct peer *p); // drops what waits for it: it has closed, or its caller changes
+	void (*release_peer)(struct peer *p); // just before it is freed
 	void (*fill)(const struct server *s, struct counter *counters, uint32_t *n);
 	void (*stop)(struct server *s);
 	void (*fini)(struct server *s);

@@ -89,6 +89,10 @@
 	X(refused_replicas, COUNTER, "Connections at the Raft port refused or closed because the peer is not a current manager.") \
 	X(authority_days, GAUGE, "Days until the first CA expires, including the issuer.") \
 	X(authority_due, GAUGE, "1 while a CA is about to expire.") \
+	X(access_tokens, GAUGE, "Access tokens, sessions and sign-in codes in the state.") \
+	X(access_admitted, COUNTER, "Requests from gateways with a valid access token.") \
+	X(access_refused, COUNTER, "Requests from gateways with an unknown, revoked or expired access token.") \
+	X(access_throttled, COUNTER, "Requests from gateways that were refused because their caller had used up its share.") \
 	X(tokens, GAUGE, "Tokens in the state, including spent ones that are not deleted yet.") \
 	X(joins_admitted, COUNTER, "Joins that this manager has answered with certificates.") \
 	X(joins_refused, COUNTER, "Joins that this manager has refused.") \

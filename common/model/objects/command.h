@@ -26,6 +26,7 @@ struct state_command {
 	struct command_terms terms;
 	char author[AUTHOR_BYTES]; // who asked for the changes; "": the managers themselves, or not known
 	char from[IP_ENDPOINT_TEXT_BYTES]; // where the author was connected from, for the audit record
+	struct caller caller; // if it has a token, the command needs that to be valid
 	struct state_part restore; // with the last one the state becomes what the parts hold
 };
 

@@ -17,6 +17,7 @@
 #include "common/model/objects/outside.h"
 #include "common/model/pools/pool.h"
 #include "common/model/settings.h"
+#include "common/model/trust/access.h"
 #include "common/model/trust/grant.h"
 #include "common/model/trust/quota.h"
 #include "common/model/trust/standing.h"
@@ -45,6 +46,8 @@ enum object_kind {
 	OBJECT_REST, // key: the address
 	OBJECT_TOKEN = 45, // key: its ID
 	OBJECT_JOIN, // key: name of the machine
+	OBJECT_ACCESS, // key: the ID of the access token
+	OBJECT_GATEWAY, // key: name
 	OBJECT_KEYS = 20, // at most one
 	OBJECT_GROUP = 30, // key: its id
 	OBJECT_DIP_POLICY, // key: the DIP's address
@@ -223,11 +226,17 @@ static inline bool object_is_of_tokens(enum object_kind kind)
 	return kind == OBJECT_TOKEN || kind == OBJECT_JOIN;
 }
 
+// Only an ACCESS_REQUEST returns these.
+static inline bool object_is_of_access(enum object_kind kind)
+{
+	return kind == OBJECT_ACCESS || kind == OBJECT_GATEWAY;
+}
+
 // These say who may do what. They stay with the managers, and operators get them on request.
 static inline bool object_is_of_trust(enum object_kind kind)
 {
 	return kind == OBJECT_GRANT || kind == OBJECT_STANDING || kind == OBJECT_QUOTA || object_is_of_pools(kind) ||
-	       object_is_of_tokens(kind);
+	       object_is_of_tokens(kind) || object_is_of_access(kind);
 }
 
 struct object_key {
@@ -255,6 +264,8 @@ struct change {
 		struct pool *pool; // owned
 		struct token *token; // owned
 		struct join *join; // owned
+		struct access_token *access; // owned
+		struct http_gateway *gateway; // owned
 		struct pool_rest rest;
 		struct standing standing;
 		struct quota quota;
@@ -265,6 +276,14 @@ struct change {
 static inline bool change_is_unplaced(const struct change *c)
 {
 	return c->key.kind == OBJECT_VIP && !c->is_delete && vip_is_unplaced(c->vip);
+}
+
+// Programs before SCHEMA_CALLERS cannot read it.
+static inline bool change_needs_callers(const struct change *c)
+{
+	if (c->is_delete || (c->key.kind != OBJECT_GRANT && c->key.kind != OBJECT_STANDING))
+		return object_is_of_access(c->key.kind);
+	return (c->key.kind == OBJECT_GRANT ? c->grant->who : c->standing.who).role == IDENTITY_GATEWAY;
 }
 
 // Whichever object it is.

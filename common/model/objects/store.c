@@ -77,6 +77,8 @@ static const struct kind kinds[] = {
 	{ OBJECT_REST, offsetof(struct store, rests) },
 	{ OBJECT_TOKEN, offsetof(struct store, tokens) },
 	{ OBJECT_JOIN, offsetof(struct store, joins) },
+	{ OBJECT_ACCESS, offsetof(struct store, access) },
+	{ OBJECT_GATEWAY, offsetof(struct store, gateways) },
 };
 enum { N_KINDS = sizeof kinds / sizeof *kinds };
 

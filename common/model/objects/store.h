@@ -54,6 +54,8 @@ struct store {
 	struct paged_array rests; // struct pool_rest *
 	struct paged_array tokens; // struct token *
 	struct paged_array joins; // struct join *
+	struct paged_array access; // struct access_token *
+	struct paged_array gateways; // struct http_gateway *
 	// Set while the store is empty: it keeps only the first DIP_BRIEF_BYTES of each DIP, and readers must not look beyond them.
 	// Changes that it gives out have 0 in the rest.
 	bool has_brief_dips;

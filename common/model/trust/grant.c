@@ -11,11 +11,12 @@ const struct field_word grant_verbs[] = { { "read", GRANT_READ },     { "apply",
 	                                      { "renew", GRANT_RENEW },   { NULL, 0 } };
 
 static const struct field tenant_fields[] = { { .type = FIELD_TEXT, AT(grant_tenant, name) } };
-static const struct record tenant_record = { "a tenant", RECORD(tenant_fields) };
+const struct record grant_tenant_record = { "a tenant", RECORD(tenant_fields) };
 
 static const struct field grant_fields[] = {
 	IDENTITY_ROWS(grant),
-	{ LIST(FIELD_LIST, grant, tenants), .most = LIMIT_GRANT_TENANTS, .is_closed = true, .record = &tenant_record },
+	{ LIST(FIELD_LIST, grant, tenants), .most = LIMIT_GRANT_TENANTS, .is_closed = true,
+	  .record = &grant_tenant_record },
 	{ LIST(FIELD_LIST, grant, vips), .most = LIMIT_GRANT_PREFIXES, .is_closed = true, .record = &prefix_record },
 	{ LIST(FIELD_LIST, grant, dips), .most = LIMIT_GRANT_PREFIXES, .is_closed = true, .record = &prefix_record },
 	{ NUMBER(grant, verbs) },

@@ -43,6 +43,7 @@ struct grant {
 };
 
 extern const struct record grant_record;
+extern const struct record grant_tenant_record;
 extern const struct field_word grant_verbs[];
 
 // ERR_INVALID or ERR_LIMIT; the sentence begins with the field.

@@ -109,6 +109,8 @@ static int note(struct config_change *c, const struct store *store, const struct
 	case OBJECT_HOST_GONE:
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:

@@ -295,6 +295,8 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE: // the present generation says it
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:

@@ -174,6 +174,8 @@ static bool has_object(const struct sight *s, const struct object_key *key, cons
 	case OBJECT_MUX:
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_MANAGER:
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_STANDING: break;

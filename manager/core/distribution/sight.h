@@ -17,7 +17,7 @@ struct sight sight_of(const struct cluster_state *state, const struct identity *
 
 static inline bool sight_is_whole(const struct sight *s)
 {
-	return s->role != IDENTITY_PLACER && s->role != IDENTITY_TENANT;
+	return s->role != IDENTITY_PLACER && s->role != IDENTITY_TENANT && s->role != IDENTITY_GATEWAY;
 }
 
 bool sight_has_key(const struct sight *s, const struct object_key *key);

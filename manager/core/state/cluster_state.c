@@ -4,12 +4,14 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
+#include "manager/core/access/access_rules.h"
 #include "manager/core/joining/dormant.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/vip_doubts.h"
+#include "manager/core/tags/object_tag.h"
 #include "manager/core/trust/rights.h"
 
 int cluster_state_init(struct cluster_state *s)
@@ -135,6 +137,8 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 		       mark_is_dormant(&mark->info) == mark_is_dormant(&c->mark);
 	case OBJECT_GROUP: return security_group_equal(store_lookup_group(&s->store, &c->key.addr), c->group);
 	case OBJECT_DIP_POLICY: return is_same(&dip_policy_record, store_lookup_policy(&s->store, &c->key.addr), c->policy);
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:
@@ -179,6 +183,8 @@ int cluster_state_put(struct cluster_state *s, struct change *c, struct progress
 {
 	if (is_noop(s, c))
 		return 0;
+	if (object_tag_check(&s->store, p->terms, &p->undo, c, err) != 0)
+		return ERR_CONFLICT;
 	const int code = cluster_state_check_terms(s, p->terms, &c->key, err);
 	if (code != 0)
 		return code;
@@ -206,6 +212,8 @@ static void log_touched(struct cluster_state *s, const struct touched_list *touc
 {
 	for (uint32_t i = 0; i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
+		if (object_is_of_access(key->kind)) // one revocation may end thousands, and no subscriber gets them
+			continue;
 		if (object_is_mark(key->kind) ? object_is_for_muxes(key->kind) : !object_is_of_tenant(key->kind))
 			change_log_append(&s->log, s->store.version, key, touched->items[i].is_audience_only);
 	}
@@ -259,6 +267,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
 		if (p->touched.items[i].key.kind == OBJECT_VIP)
 			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
+	if (code == 0)
+		code = cluster_state_check_untouched(s, p->terms, &p->author, &p->touched, err);
 	if (code == 0)
 		code = cluster_state_check_sizes(s, p, err);
 	if (code == 0)
@@ -394,6 +404,41 @@ static int take_author(const struct cluster_state *s, const char *author, struct
 	return standing == NULL || standing->state == STANDING_ADMITTED ? 0 : standing_check(standing, 0, "", err);
 }
 
+// Everything that may refuse a command's changes. After a success the store holds them.
+static int decide(struct cluster_state *s, struct state_command *command, struct progress *p, struct error *err)
+{
+	if (command->changes.n == 0 && cluster_state_check_since(s, &command->terms, err) != 0)
+		return ERR_CONFLICT;
+	raise_schema(s, &command->terms, p);
+	s->hides_names = rights_is_confined(&s->store, &p->author);
+	const int code = apply_changes(s, &command->changes, p, err);
+	s->hides_names = false;
+	return code;
+}
+
+static void progress_fini(struct progress *p)
+{
+	change_list_fini(&p->undo);
+	touched_list_fini(&p->touched);
+	event_list_fini(&p->events);
+}
+
+int cluster_state_try(struct cluster_state *s, struct state_command *command, bool *ret_is_changed, struct error *err)
+{
+	const uint32_t schema = s->store.schema;
+	struct progress p = { .now_ms = snat_state_clock(&s->snat, command->time_ms), .terms = &command->terms };
+	const bool is_staged = command->terms.stage.id != 0;
+	int code = take_author(s, command->author, &p, err);
+	if (code == 0)
+		code = is_staged ? cluster_state_check_since(s, &command->terms, err) : decide(s, command, &p, err);
+	if (code == 0 && roll_back(s, &p.undo) != 0)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	s->store.schema = schema;
+	*ret_is_changed = is_staged || p.touched.n > 0 || command->ops.n > 0;
+	progress_fini(&p);
+	return code;
+}
+
 int cluster_state_apply(struct cluster_state *s, struct state_command *command, struct apply_result *ret_result,
                         struct error *err)
 {
@@ -404,16 +449,12 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	staging_expire(&s->staged, p.now_ms);
 	vip_versions_expire(&s->versions, p.now_ms);
 	int code = take_author(s, command->author, &p, err);
+	if (code == 0 && command->caller.token[0] != '\0')
+		code = access_check_caller(&s->store, &command->caller, &p.author, p.now_ms, err);
 	if (code == 0)
 		code = take_stage(s, command, &p, err);
-	if (code == 0 && command->changes.n == 0)
-		code = cluster_state_check_since(s, &command->terms, err);
-	if (code == 0) {
-		raise_schema(s, &command->terms, &p);
-		s->hides_names = rights_is_confined(&s->store, &p.author);
-		code = apply_changes(s, &command->changes, &p, err);
-		s->hides_names = false;
-	}
+	if (code == 0)
+		code = decide(s, command, &p, err);
 	if (code != 0)
 		s->store.schema = schema;
 	if (code == 0 && apply_rest(s, command, &p, &result) != 0)
@@ -423,9 +464,7 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	else
 		apply_result_fini(&result);
 	audiences_end(&s->audiences);
-	change_list_fini(&p.undo);
-	touched_list_fini(&p.touched);
-	event_list_fini(&p.events);
+	progress_fini(&p);
 	return code;
 }
 

@@ -49,6 +49,8 @@ int adoption_take(struct adoption *a, struct change *object)
 		return 0;
 	if (object_is_of_tokens(object->key.kind)) // it may have been used or revoked since the backup
 		return 0;
+	if (object->key.kind == OBJECT_ACCESS) // likewise
+		return 0;
 	return cluster_state_restore_object(&a->state, object);
 }
 

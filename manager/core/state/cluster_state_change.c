@@ -1,6 +1,7 @@
 // One change of a command: the author's rights first, then the rules.
 #include <string.h>
 
+#include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/machines/machine_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -120,6 +121,18 @@ static int check_machines(const struct cluster_state *s, const struct change *c,
 	                                                     : error_set(err, ERR_CONFLICT, "%s", conflict.text);
 }
 
+static int end_access(struct cluster_state *s, const struct change *c, struct progress *p, struct error *err)
+{
+	struct change_list ended = { 0 };
+	int code = access_rules_list_ended(&s->store, c, p->now_ms, &ended);
+	if (code != 0)
+		error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = 0; code == 0 && i < ended.n; i++)
+		code = cluster_state_put(s, &ended.items[i], p, err);
+	change_list_fini(&ended);
+	return code;
+}
+
 static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const bool is_agent = p->author.role == IDENTITY_AGENT;
@@ -135,6 +148,8 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 		code = cluster_state_check_with_pools(s, c, p, err);
 	if (code == 0)
 		code = cluster_state_fit_drain(s, c, p, err);
+	if (code == 0)
+		code = end_access(s, c, p, err);
 	struct change ended;
 	if (code == 0 && join_rules_find_ended(&s->store, c, &ended))
 		code = cluster_state_put(s, &ended, p, err);

@@ -437,6 +437,8 @@ static void append_turn(const struct turn *t)
 	case OBJECT_GROUP: append_group(t); break;
 	case OBJECT_DIP_POLICY: append_policy(t); break;
 	case OBJECT_STANDING: append_standing(t); break;
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:

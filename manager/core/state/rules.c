@@ -4,6 +4,7 @@
 
 #include "common/model/limits.h"
 #include "common/model/schema.h"
+#include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
@@ -645,6 +646,8 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
 	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: is made by the managers themselves");
 	case OBJECT_JOIN: return error_set(err, ERR_INVALID, "join: is made by the managers themselves");
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY: return access_rules_check(&s->store, c, err);
 	case OBJECT_TOKEN: return token_rules_check(&s->store, c, now_ms, err);
 	case OBJECT_POOL:
 	case OBJECT_REST: return pool_rules_check_change(&s->store, &s->index.pools, c, err);

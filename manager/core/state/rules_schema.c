@@ -176,6 +176,9 @@ uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
 	for (uint32_t i = 0; i < changes->n; i++)
+		if (change_needs_callers(&changes->items[i]))
+			return SCHEMA_CALLERS;
+	for (uint32_t i = 0; i < changes->n; i++)
 		if (needs_clusters(&changes->items[i]))
 			return SCHEMA_CLUSTERS;
 	if (of_nodes >= SCHEMA_SITES)
@@ -248,6 +251,10 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION,
 			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
+		if (kind == OBJECT_ACCESS)
+			return error_set(err, ERR_INVALID, "access: the managers write tokens themselves; ask for one");
+		if (next < SCHEMA_CALLERS && change_needs_callers(c))
+			return error_set(err, ERR_VERSION, ACCESS_NEEDS_SCHEMA);
 		if (next < SCHEMA_CLUSTERS && needs_clusters(c))
 			return error_set(err, ERR_VERSION,
 			                 "tokens of tenants, and the verbs limits and renew: all managers must know them; upgrade "

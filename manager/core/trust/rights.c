@@ -6,6 +6,7 @@
 #include "common/model/defaults.h"
 #include "common/model/objects/machine.h"
 #include "common/model/schema.h"
+#include "manager/core/access/access_rules.h"
 
 struct author {
 	const struct store *store;
@@ -372,6 +373,8 @@ int rights_check_change(const struct store *s, const struct identity *who, const
 {
 	if (who->role == IDENTITY_OPERATOR)
 		return 0;
+	if (c->key.kind == OBJECT_ACCESS)
+		return access_rules_check_right(s, who, c, err);
 	struct author a = { .store = s, .who = who, .grant = store_lookup_grant(s, who) };
 	identity_format(who, a.text);
 	// Only an operator gives a machine to a tenant.
@@ -383,6 +386,7 @@ int rights_check_change(const struct store *s, const struct identity *who, const
 	case IDENTITY_MUX: return c->key.kind == OBJECT_MUX ? check_own_node(&a, c, err) : deny_kind(&a, c, err);
 	case IDENTITY_PLACER: return check_placer(&a, c, err);
 	case IDENTITY_TENANT: return check_of_tenant(&a, c, err);
+	case IDENTITY_GATEWAY:
 	case IDENTITY_NONE:
 	case IDENTITY_MANAGER:
 	case IDENTITY_OPERATOR:

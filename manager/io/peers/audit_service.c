@@ -59,12 +59,11 @@ void audit_service_note(struct server *s, enum audit_series_kind series, const c
                         const char *what, const char *object, const char *text)
 {
 	char share[AUDIT_SHARE_BYTES];
-	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share) };
+	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share), NULL };
 	audit_add(s->audit->record, series, &author, what, object, text);
 }
 
-bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
-                           const struct error *err)
+static bool may_note_refusal(struct server *s, const char *who)
 {
 	struct account *a = shares_lookup(s, who);
 	const bool is_client = a != NULL && a->role != IDENTITY_MUX && a->role != IDENTITY_AGENT;
@@ -72,14 +71,32 @@ bool audit_service_refusal(struct server *s, const char *who, const char *from, 
 		++*(is_client ? &a->n_left_out : &s->audit->n_left_out);
 		return false;
 	}
+	return true;
+}
+
+bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
+                           const struct error *err)
+{
+	if (!may_note_refusal(s, who))
+		return false;
 	audit_service_note(s, AUDIT_ACCESS, who, from, "refused", object, err->text);
 	return true;
+}
+
+void audit_service_peer_refusal(const struct peer *p, const char *object, const struct error *err)
+{
+	char share[AUDIT_SHARE_BYTES];
+	struct server *s = p->server;
+	const struct audit_author author = { server_clock_ms(), p->author, conn_peer(p->conn),
+		                                 share_of(s, p->author, share), &p->caller };
+	if (may_note_refusal(s, p->author))
+		audit_add(s->audit->record, AUDIT_ACCESS, &author, "refused", object, err->text);
 }
 
 static void note_left_out(struct server *s, const char *share, uint64_t *n_left_out)
 {
 	char text[64];
-	const struct audit_author author = { server_clock_ms(), "", "", share };
+	const struct audit_author author = { server_clock_ms(), "", "", share, NULL };
 	(void)text_format(text, sizeof text, "%llu further refusals", (unsigned long long)*n_left_out);
 	audit_add(s->audit->record, AUDIT_ACCESS, &author, "refusals-left-out", share != NULL ? share : "", text);
 	*n_left_out = 0;
@@ -130,7 +147,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 	const struct store *store = &s->machine.state.store;
 	char share[AUDIT_SHARE_BYTES];
 	const struct audit_author author = { command->time_ms, command->author, command->from,
-		                                 share_of(s, command->author, share) };
+		                                 share_of(s, command->author, share), &command->caller };
 	struct event_list notes = { 0 };
 	if (command->ops.n > 0)
 		add_revocations(&command->ops, &notes);

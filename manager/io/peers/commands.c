@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/wire/changes.h"
 #include "manager/audit/object_json.h"
@@ -44,7 +45,7 @@ static void audit_refusal(struct peer *p, const char *object, const struct error
 	if (err->code == 0 || err->code == ERR_NOT_LEADER || err->code == ERR_TIMEOUT || err->code == ERR_UNAVAILABLE)
 		return;
 	p->server->n_denied += err->code == ERR_DENIED;
-	(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), object, err);
+	audit_service_peer_refusal(p, object, err);
 }
 
 static void unlink_command(struct command *c)
@@ -125,6 +126,7 @@ static int propose(struct peer *p, uint64_t request_id, struct state_command com
 	if (command.author[0] == '\0')
 		(void)text_copy(command.author, sizeof command.author, p->author);
 	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
+	command.caller = p->caller;
 	describe(&command.changes, c->object);
 	int code = server_propose(p->server, &command, on_result, c, err);
 	if (code != 0) {
@@ -203,7 +205,7 @@ static int check_change(const struct server *s, const struct change *c, struct e
 static int check_not_own_revocation(const struct peer *p, const struct change *c, struct error *err)
 {
 	if (c->key.kind != OBJECT_STANDING || c->is_delete || c->standing.state != STANDING_REVOKED ||
-	    !identity_equal(&c->standing.who, &p->certificate.identity))
+	    !identity_equal(&c->standing.who, &p->who))
 		return 0;
 	return error_set(err, ERR_CONFLICT, "%s is who you are; revoke it with the certificate of another operator",
 	                 p->author);
@@ -291,8 +293,8 @@ static int check_schema(const struct server *s, const struct change_list *change
 // `cluster reset-nodes` puts the cluster's own identity, which says that all nodes belong to this cluster. Earlier managers refuse that.
 static bool is_reset_of_nodes(const struct peer *p, const struct change_list *changes)
 {
-	return p->certificate.identity.role == IDENTITY_OPERATOR && changes->n == 1 &&
-	       changes->items[0].key.kind == OBJECT_CLUSTER && !changes->items[0].is_delete &&
+	return p->who.role == IDENTITY_OPERATOR && changes->n == 1 && changes->items[0].key.kind == OBJECT_CLUSTER &&
+	       !changes->items[0].is_delete &&
 	       changes->items[0].cluster.cluster_id == p->server->machine.state.store.cluster.cluster_id;
 }
 
@@ -312,11 +314,35 @@ static void reset_nodes(struct peer *p, uint64_t request_id)
 		commands_answer(p, request_id, &err, 0);
 }
 
+// Answers unless it fails. The command goes through its bytes, as an entry of the log does.
+static int run_dry(struct peer *p, uint64_t request_id, struct state_command command, struct error *err)
+{
+	struct cluster_state *state = &p->server->machine.state;
+	struct state_command copy;
+	bool is_changed = false;
+	uint8_t *bytes;
+	size_t n;
+	command.time_ms = server_state_ms(p->server);
+	(void)text_copy(command.author, sizeof command.author, p->author);
+	if (command_encode(&command, &bytes, &n) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	int code = command_decode(bytes, n, &copy, err);
+	memory_free(bytes);
+	if (code != 0)
+		return code;
+	code = cluster_state_try(state, &copy, &is_changed, err);
+	CHECK(code != ERR_NO_MEMORY); // the state may differ from that of the other replicas now
+	state_command_fini(&copy);
+	if (code == 0)
+		commands_answer(p, request_id, err, machine_result(state->store.version, is_changed));
+	return code;
+}
+
 void commands_on_request(struct peer *p, uint64_t request_id, const struct change_list *changes,
                          const struct snat_op_list *ops, const struct command_terms *terms)
 {
 	struct error err = { 0 };
-	if (is_reset_of_nodes(p, changes)) {
+	if (is_reset_of_nodes(p, changes) && !terms->is_dry_run) {
 		reset_nodes(p, request_id);
 		return;
 	}
@@ -333,9 +359,14 @@ void commands_on_request(struct peer *p, uint64_t request_id, const struct chang
 		code = check_not_own_revocation(p, &changes->items[i], &err);
 	for (uint32_t i = 0; code == 0 && i < ops->n; i++)
 		code = check_op(p->server, &ops->items[i], &err);
-	if (code == 0)
+	if (code == 0 && terms->is_dry_run)
+		code =
+			run_dry(p, request_id, (struct state_command){ .changes = *changes, .ops = *ops, .terms = *terms }, &err);
+	else if (code == 0)
 		code = commands_propose(p, request_id, changes, ops, terms, commands_answer, &err);
-	if (code != 0)
+	if (code != 0 && code != ERR_DENIED && terms->is_dry_run) // only a lack of rights is audited
+		commands_answer(p, request_id, &err, 0);
+	else if (code != 0)
 		commands_refuse(p, request_id, changes, &err);
 }
 

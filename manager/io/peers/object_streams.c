@@ -189,7 +189,7 @@ void object_streams_add_reader(struct peer *p, const struct message *request)
 		                                     .needs_leader = true };
 	const struct reader_stream r = {
 		.stream = { .type = &type,
-		            .lane = p->certificate.identity.role == IDENTITY_OPERATOR ? LANE_OPERATORS : LANE_OTHERS,
+		            .lane = p->who.role == IDENTITY_OPERATOR ? LANE_OPERATORS : LANE_OTHERS,
 		            .peer = p,
 		            .request_id = request->request_id },
 		.wants_trust = request->state_request.wants_trust,

@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "manager/io/peers/callers.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/seekers.h"
 #include "manager/io/peers/shares.h"
@@ -68,14 +69,14 @@ void server_close_peer(struct peer *p, const struct error *why)
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct peer *p = user;
-	if (p != NULL && p->state != PEER_CLOSING)
+	if (p != NULL && p->state != PEER_CLOSING && callers_admit(p, m))
 		shares_on_message(p, m);
 }
 
 static bool is_reader(const struct conn *c)
 {
 	enum identity_role role = conn_certificate(c)->identity.role;
-	return role != IDENTITY_MUX && role != IDENTITY_AGENT;
+	return role != IDENTITY_MUX && role != IDENTITY_AGENT && role != IDENTITY_GATEWAY;
 }
 
 static void on_close(struct conn *c, const struct error *reason, void *user)
@@ -93,6 +94,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	seekers_forget_peer(p);
 	subscriptions_forget_peer(p, reason->text);
 	SERVICES_CALL(forget_peer, p);
+	SERVICES_CALL(release_peer, p);
 	if (p->previous != NULL)
 		p->previous->next = p->next;
 	else
@@ -137,6 +139,7 @@ void peer_on_accept(struct conn *c, void *user)
 	s->peers = p;
 	s->n_open++;
 	p->certificate = *conn_certificate(c);
+	p->who = p->certificate.identity;
 	identity_format(&p->certificate.identity, p->author);
 	conn_set_user(c, p);
 	SERVICES_CALL(accept_peer, p);

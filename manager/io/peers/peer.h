@@ -36,7 +36,9 @@ struct peer {
 	uint32_t n_commands;
 	uint32_t n_questions; // that wait
 	struct token_bucket reports; // that it may send unasked
-	char author[AUTHOR_BYTES]; // who is at the other end, for the versions of what it changes
+	struct identity who; // whose rights count: the certificate's identity, or that of a gateway's caller (callers.h)
+	struct caller caller;
+	char author[AUTHOR_BYTES]; // `who` as text, for the versions of what it changes
 	struct certificate certificate; // that it has shown, or has got since
 	bool has_expired; // when it was shown: it is let in to be renewed only
 	bool is_sighted; // it counts in `sightings`
@@ -46,7 +48,8 @@ struct peer {
 	struct explain_trail trail; // of a tenant
 	bool has_acked; // an update
 	uint32_t busy_ms; // how much longer it may be silent, since it takes in an update
-	struct account *account; // NULL: it was not let in
+	struct account *account; // of `who`; NULL: it was not let in
+	struct account *gateway_account; // has a gateway's SLOT_CONNECTION; NULL: `account` has it
 	STAILQ_HEAD(, delayed_request) delayed;
 	size_t delayed_bytes;
 	TAILQ_ENTRY(peer) turn; // while it has delayed requests

@@ -5,18 +5,19 @@
 #include "common/model/schema.h"
 #include "manager/io/peers/requests.h"
 
-static int refuse(const struct identity *who, unsigned allowed, struct error *err)
+static int refuse(const struct identity *who, bool has_token, unsigned allowed, struct error *err)
 {
 	char text[IDENTITY_TEXT_BYTES];
 	char roles[96] = "";
 	for (int role = IDENTITY_MANAGER; role < IDENTITY_ROLES; role++)
-		if ((allowed & TO(role)) != 0) {
+		if ((allowed & TO(role)) != 0 && (!has_token || identity_is_client((enum identity_role)role))) {
 			size_t used = strlen(roles);
 			(void)text_format(roles + used, sizeof roles - used, "%s%s", used > 0 ? ", " : "",
 			                  identity_role_name((enum identity_role)role));
 		}
-	return error_set(err, ERR_DENIED, "the certificate of %s does not allow this; it takes the role %s",
-	                 identity_format(who, text), roles[0] != '\0' ? roles : "of nobody");
+	return error_set(err, ERR_DENIED, "the %s of %s does not allow this; it takes the role %s",
+	                 has_token ? "token" : "certificate", identity_format(who, text),
+	                 roles[0] != '\0' ? roles : "of nobody");
 }
 
 static int check_subscribe(const struct identity *who, const struct subscribe *s, struct error *err)
@@ -89,11 +90,50 @@ static int check_manager(const struct identity *who, const struct message *m, co
 	return error_set(err, ERR_DENIED, "manager %s is not a member of the cluster", who->name);
 }
 
+// These would give a token's holder secrets, or a way into the cluster that outlasts the token.
+static bool needs_certificate(const struct object_key *key)
+{
+	if (key->kind == OBJECT_GRANT)
+		return identity_id_role(&key->addr) != IDENTITY_AGENT;
+	return key->kind == OBJECT_CLUSTER || key->kind == OBJECT_KEYS || key->kind == OBJECT_MANAGER ||
+	       key->kind == OBJECT_STANDING || object_is_of_tokens(key->kind) || object_is_of_access(key->kind);
+}
+
+static bool is_for_tokens(const struct message *m)
+{
+	switch ((int)m->type) {
+	case MESSAGE_COMMAND_REQUEST:
+		for (uint32_t i = 0; i < m->changes.n; i++)
+			if (needs_certificate(&m->changes.items[i].key))
+				return false;
+		return true;
+	case MESSAGE_STATE_REQUEST: return !object_is_of_tokens(m->state_request.query.kind);
+	case MESSAGE_ACCESS_REQUEST:
+	case MESSAGE_AUDIT_REQUEST:
+	case MESSAGE_CLUSTER_REQUEST:
+	case MESSAGE_EVENTS_REQUEST:
+	case MESSAGE_EXPLAIN_REQUEST:
+	case MESSAGE_FINDINGS_REQUEST:
+	case MESSAGE_LEASES_REQUEST:
+	case MESSAGE_NODES_REQUEST:
+	case MESSAGE_ROLLBACK_REQUEST:
+	case MESSAGE_SHARES_REQUEST:
+	case MESSAGE_SIGHTINGS_REQUEST:
+	case MESSAGE_VERSIONS_REQUEST:
+	case MESSAGE_VIP_EDIT_REQUEST:
+	case MESSAGE_WAIT_REQUEST: return true;
+	default: return false;
+	}
+}
+
 int permissions_check(const struct identity *who, const struct message *m, const struct store *store, struct error *err)
 {
+	const bool has_token = m->bearer.secret[0] != '\0';
 	unsigned allowed = message_rules_of(m->type)->roles;
 	if ((allowed & TO(who->role)) == 0)
-		return refuse(who, allowed, err);
+		return refuse(who, has_token, allowed, err);
+	if (has_token && !is_for_tokens(m))
+		return error_set(err, ERR_DENIED, "no access token allows this; it takes anantactl with a certificate");
 	if (m->type == MESSAGE_SUBSCRIBE)
 		return check_subscribe(who, &m->subscribe, err);
 	if (m->type == MESSAGE_COMMAND_REQUEST && who->role == IDENTITY_AGENT)

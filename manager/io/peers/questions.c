@@ -26,6 +26,8 @@ struct question_service {
 
 bool questions_is_one(const struct message *m)
 {
+	if (m->type == MESSAGE_ACCESS_REQUEST && m->access_request.step == ACCESS_SHOW)
+		return false;
 	return message_rules_of(m->type)->is_query || (m->type == MESSAGE_CLUSTER_REQUEST && m->wants_digest);
 }
 

@@ -92,7 +92,8 @@ static void hide_newer_kinds(struct change_list *objects)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < objects->n; i++) {
-		if (object_is_of_pools(objects->items[i].key.kind) || object_is_of_tokens(objects->items[i].key.kind))
+		if (object_is_of_pools(objects->items[i].key.kind) || object_is_of_tokens(objects->items[i].key.kind) ||
+		    change_needs_callers(&objects->items[i]))
 			change_fini(&objects->items[i]);
 		else
 			memmove(&objects->items[n++], &objects->items[i], sizeof *objects->items);
@@ -131,6 +132,8 @@ void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq
 {
 	const struct event_ring *ring = &p->server->machine.state.events;
 	struct message m = { .type = MESSAGE_EVENTS_REPLY, .request_id = request_id };
+	m.last_seq = ring->last_seq;
+	m.n_lost = event_ring_count_lost(ring, after_seq);
 	int code = 0;
 	const struct sight sight = peer_sight(p);
 	const struct cluster_event *e = event_ring_after(ring, after_seq);

@@ -10,7 +10,7 @@
 
 struct sight peer_sight(const struct peer *p)
 {
-	return sight_of(&p->server->machine.state, &p->certificate.identity);
+	return sight_of(&p->server->machine.state, &p->who);
 }
 
 // Moves the elements of an array for which `is_seen` holds, an expression of `item`, from one status to the other.

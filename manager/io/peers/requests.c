@@ -2,6 +2,7 @@
 
 #include "common/io/log.h"
 #include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/callers.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/permissions.h"
@@ -17,7 +18,7 @@ static void refuse_denied(struct peer *p, const struct message *m, const struct 
 	if (m->type == MESSAGE_SUBSCRIBE)
 		refusals_on_subscription(p, err);
 	else
-		(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), message_type_name(m->type), err);
+		audit_service_peer_refusal(p, message_type_name(m->type), err);
 	server_send_error(p, m->request_id, err);
 	if (m->request_id == 0) // who subscribes, or reports, as somebody else
 		server_close_peer(p, NULL);
@@ -50,6 +51,8 @@ void server_take_message(struct peer *p, struct message *m)
 	const struct message_rules *rules = message_rules_of(m->type);
 	if (rules->is_report && !may_report(p))
 		return;
+	if (!callers_confirm(p, m))
+		return;
 	const bool is_node = p->state == PEER_SUBSCRIBED;
 	const bool is_from_other = rules->from != ROLE_NONE && (!is_node || p->node->role != rules->from);
 	if (is_from_other || (rules->take == NULL && rules->take_of_node == NULL))
@@ -64,8 +67,9 @@ void server_route_message(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
 	if (p->has_expired && !message_rules_of(m->type)->is_for_expired)
-		error_set(&err, ERR_DENIED, "the certificate of %s has expired", p->author);
-	if (err.code != 0 || permissions_check(&p->certificate.identity, m, &p->server->machine.state.store, &err) != 0)
+		error_set(&err, ERR_DENIED, "the certificate of %s has expired",
+		          identity_format(&p->certificate.identity, (char[IDENTITY_TEXT_BYTES]){ 0 }));
+	if (err.code != 0 || permissions_check(&p->who, m, &p->server->machine.state.store, &err) != 0)
 		refuse_denied(p, m, &err);
 	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
 		seekers_add(p, m);

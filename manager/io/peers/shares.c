@@ -3,6 +3,9 @@
 // A request beyond its account's rate or slots is delayed, never refused. Accounts take turns, and so do the connections of one account; the
 // requests of one connection keep their order. They wait as bytes, because a decoded message is far larger. Full: a connection with
 // DELAYED_BYTES_MAX is not read. What muxes and agents report and acknowledge does not wait, and has its own limit (server.c).
+//
+// The callers of gateways are the exception. A delayed request holds one of the gateway's workers, so only CALLERS_DELAYED_MAX of an account
+// wait for its rate, and further ones are refused.
 #include "manager/io/peers/shares.h"
 
 #include <string.h>
@@ -20,6 +23,7 @@
 #define DELAYED_BYTES_MAX (256u << 10)
 #define UNREAD_BYTES_MAX (256u << 10) // of answers; with more, a client's requests wait
 #define WORK_COST_MAX_US 2000000 // of one request: a manager that stood still must not lock a client out
+#define CALLERS_DELAYED_MAX 4
 #define IDLE_US (3600 * 1000000ull)
 
 struct delayed_request {
@@ -42,7 +46,7 @@ static struct role_accounts *role_of(const struct account *a)
 static struct account *open_account(const struct peer *p)
 {
 	struct server *s = p->server;
-	const struct identity owner = share_owner(&s->machine.state.store, &p->certificate.identity);
+	const struct identity owner = share_owner(&s->machine.state.store, &p->who);
 	struct account *a = name_table_insert(&s->shares->roles[owner.role].accounts, owner.name, sizeof *a);
 	if (a == NULL || a->server != NULL)
 		return a;
@@ -107,8 +111,9 @@ static int refuse_connection(const struct account *a, struct error *err)
 	const uint32_t n = a->n_slots[SLOT_CONNECTION];
 	const bool is_own = n >= share_limits_of(a->role)->slots[SLOT_CONNECTION];
 	const char *owner = a->role == IDENTITY_TENANT ? "this tenant" : "this identity";
+	const char *all = a->role == IDENTITY_TENANT ? "tenants" : "gateways";
 	return error_set(err, ERR_LIMIT, "%u connections of %s are open, which is the limit; try again later",
-	                 is_own ? n : role_of(a)->n_slots[SLOT_CONNECTION], is_own ? owner : "tenants");
+	                 is_own ? n : role_of(a)->n_slots[SLOT_CONNECTION], is_own ? owner : all);
 }
 
 int shares_on_accept(struct peer *p, struct error *err)
@@ -119,6 +124,10 @@ int shares_on_accept(struct peer *p, struct error *err)
 	if (!has_slot(a, SLOT_CONNECTION))
 		return refuse_connection(a, err);
 	p->account = account_take(a, SLOT_CONNECTION);
+	if (a->role == IDENTITY_GATEWAY) {
+		p->gateway_account = a;
+		a->n_callers++;
+	}
 	STAILQ_INIT(&p->delayed);
 	return 0;
 }
@@ -130,7 +139,8 @@ static void prune(struct server *s)
 	for (struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++) {
 		for (uint32_t i = r->accounts.n; i-- > 0;) {
 			struct account *a = r->accounts.items[i];
-			if (memcmp(a->n_slots, none, sizeof none) == 0 && mono_elapsed_us(a->tat, now) >= IDLE_US)
+			if (a->n_callers == 0 && memcmp(a->n_slots, none, sizeof none) == 0 &&
+			    mono_elapsed_us(a->tat, now) >= IDLE_US)
 				name_table_remove(&r->accounts, a);
 		}
 	}
@@ -158,18 +168,38 @@ static void leave_turns(struct peer *p)
 	}
 }
 
+static void move_to(struct peer *p, struct account *a)
+{
+	if (!STAILQ_EMPTY(&p->delayed))
+		leave_turns(p);
+	if (p->gateway_account != NULL) {
+		p->account->n_callers--;
+		a->n_callers++;
+	} else {
+		account_release(p->account, SLOT_CONNECTION);
+		account_take(a, SLOT_CONNECTION);
+	}
+	p->account = a;
+	if (!STAILQ_EMPTY(&p->delayed))
+		join_turns(p);
+}
+
 // A grant may have changed since the peer connected.
 static void follow_grant(struct peer *p)
 {
 	struct account *a = p->account->role == IDENTITY_TENANT ? open_account(p) : NULL;
-	if (a == NULL || a == p->account)
-		return;
-	if (!STAILQ_EMPTY(&p->delayed))
-		leave_turns(p);
-	account_release(p->account, SLOT_CONNECTION);
-	p->account = account_take(a, SLOT_CONNECTION);
-	if (!STAILQ_EMPTY(&p->delayed))
-		join_turns(p);
+	if (a != NULL && a != p->account)
+		move_to(p, a);
+}
+
+int shares_on_caller(struct peer *p)
+{
+	struct account *a = open_account(p);
+	if (a == NULL)
+		return ERR_NO_MEMORY;
+	move_to(p, a);
+	conn_resume(p->conn); // the delayed requests have been dropped
+	return 0;
 }
 
 static void delay(struct peer *p, const struct message *m, uint64_t after)
@@ -212,8 +242,16 @@ static void forget_peer(struct peer *p)
 {
 	while (!STAILQ_EMPTY(&p->delayed))
 		drop_first(p);
-	if (p->account != NULL)
+}
+
+static void release_peer(struct peer *p)
+{
+	if (p->gateway_account != NULL) {
+		p->account->n_callers--;
+		account_release(p->gateway_account, SLOT_CONNECTION);
+	} else if (p->account != NULL) {
 		account_release(p->account, SLOT_CONNECTION);
+	}
 }
 
 // ---- requests ----
@@ -246,7 +284,7 @@ static bool may_run(const struct peer *p, enum share_slot slot)
 static bool lacks_rights(struct peer *p, const struct message *m, struct error *err)
 {
 	struct server *s = p->server;
-	const struct identity *who = &p->certificate.identity;
+	const struct identity *who = &p->who;
 	return m->type == MESSAGE_COMMAND_REQUEST && !p->has_expired && server_is_serving(s) && read_barriers_are_sure(s) &&
 	       permissions_check(who, m, &s->machine.state.store, err) == 0 &&
 	       precheck_rights(&s->machine.state, who, &m->changes, err) != 0;
@@ -261,7 +299,8 @@ static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *aft
 	const struct mono_time began = server_now();
 	struct error err = { 0 };
 	const bool is_denied = lacks_rights(p, m, &err);
-	const bool is_checked_later = m->type == MESSAGE_ROLLBACK_REQUEST && a->role == IDENTITY_TENANT;
+	const bool is_checked_later =
+		(m->type == MESSAGE_ROLLBACK_REQUEST || m->type == MESSAGE_VIP_EDIT_REQUEST) && a->role == IDENTITY_TENANT;
 	if ((is_denied || is_checked_later) && *after == 0 && shares->n_finished < shares->n_proposed) {
 		*after = shares->n_proposed;
 		return false;
@@ -279,6 +318,24 @@ static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *aft
 	return true;
 }
 
+// True: it has been refused. A wait is spared, because it follows a change that has been made.
+static bool throttle(struct peer *p, const struct message *m)
+{
+	if (p->gateway_account == NULL || m->type == MESSAGE_WAIT_REQUEST ||
+	    share_delay_us(p->account->tat, server_now()) == 0)
+		return false;
+	uint32_t n = 0;
+	for (const struct peer *other = TAILQ_FIRST(&p->account->peers); other != NULL; other = TAILQ_NEXT(other, turn))
+		n += other->gateway_account != NULL;
+	if (n < CALLERS_DELAYED_MAX)
+		return false;
+	struct error err = { 0 };
+	error_set(&err, ERR_LIMIT, "%s has used up its share of the managers; try again later", p->author);
+	p->server->shares->n_throttled++;
+	server_send_error(p, m->request_id, &err);
+	return true;
+}
+
 void shares_on_message(struct peer *p, struct message *m)
 {
 	if (!is_request(p, m)) {
@@ -289,6 +346,8 @@ void shares_on_message(struct peer *p, struct message *m)
 	size_t n_bytes;
 	(void)conn_message_bytes(p->conn, &n_bytes);
 	follow_grant(p);
+	if (throttle(p, m))
+		return;
 	if (role_of(p->account)->n_waiting > 0 || share_delay_us(p->account->tat, server_now()) > 0 ||
 	    !may_run(p, shares_slot_of(m)) || !run(p, m, n_bytes, &after))
 		delay(p, m, after);
@@ -388,5 +447,6 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 }
 
 const struct service shares_hooks = {
-	SERVICE_STATE(shares), .start = start, .fini = fini, .tick = prune, .forget_peer = forget_peer, .fill = fill,
+	SERVICE_STATE(shares),        .start = start, .fini = fini, .tick = prune, .forget_peer = forget_peer,
+	.release_peer = release_peer, .fill = fill,
 };

@@ -14,6 +14,7 @@ struct account {
 	struct server *server;
 	struct mono_time tat;
 	uint32_t n_slots[SHARE_SLOTS];
+	uint32_t n_callers; // connections of gateways that act for it
 	TAILQ_HEAD(, peer) peers; // that have delayed requests, in the order of their turns
 	TAILQ_ENTRY(account) turn; // while it has such peers
 	struct token_bucket refusals; // that may be written into the audit record
@@ -39,9 +40,11 @@ struct shares {
 	uint32_t n_waiting; // requests
 	uint64_t n_delayed; // counters
 	uint64_t n_denied_early;
+	uint64_t n_throttled;
 };
 
 NODISCARD int shares_on_accept(struct peer *p, struct error *err); // ERR_LIMIT, ERR_NO_MEMORY
+NODISCARD int shares_on_caller(struct peer *p); // a gateway's `who` has changed; ERR_NO_MEMORY
 void shares_on_message(struct peer *p, struct message *m); // routes it, now or when its turn comes
 void shares_step(struct server *s); // once in each turn of the loop
 struct account *shares_lookup(struct server *s, const char *who); // of "tenant/shop"; NULL: it has none

@@ -1,4 +1,5 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
+#include "manager/io/access/access_service.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
 #include "manager/io/joining/tenant_renewal.h"
@@ -105,7 +106,17 @@ static void on_versions_request(struct peer *p, struct message *m)
 
 static void on_rollback_request(struct peer *p, struct message *m)
 {
-	versions_query_roll_back(p, m->request_id, m);
+	const struct vip_edit edit = { .vip = m->rollback.vip,
+		                           .kind = VIP_EDIT_ROLLBACK,
+		                           .to_version = m->rollback.to_version,
+		                           .has_expect = m->rollback.has_expect,
+		                           .expect = m->rollback.expect };
+	versions_query_edit(p, m->request_id, &edit);
+}
+
+static void on_vip_edit_request(struct peer *p, struct message *m)
+{
+	versions_query_edit(p, m->request_id, &m->vip_edit);
 }
 
 static void on_wait_request(struct peer *p, struct message *m)
@@ -151,11 +162,6 @@ static void on_renew_reply(struct peer *p, struct message *m)
 static void on_sightings_request(struct peer *p, struct message *m)
 {
 	sightings_send(p, m->request_id, m->skip);
-}
-
-static void on_shares_request(struct peer *p, struct message *m)
-{
-	shares_query_answer(p, m->request_id, m->skip);
 }
 
 static void on_audit_request(struct peer *p, struct message *m)
@@ -217,6 +223,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                              .needs_leader = true, .take = on_command_request }, // see check_agent_command
 		[MESSAGE_ROLLBACK_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true,
 		                               .is_query = true, .take = on_rollback_request },
+		[MESSAGE_VIP_EDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true,
+		                               .is_query = true, .take = on_vip_edit_request },
 		[MESSAGE_TRANSFER_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = on_transfer_request },
 		[MESSAGE_BACKUP_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .is_query = true,
 		                             .take = on_backup_request }, // it holds keys
@@ -228,13 +236,16 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_RENEW_REPLY] = { TO_NODES, .is_report = true, .is_for_expired = true, .take = on_renew_reply },
 		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true,
 		                                .is_query = true, .take = on_sightings_request },
-		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true, .take = on_shares_request },
+		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true,
+		                             .take = shares_query_on_request },
 		[MESSAGE_FINDINGS_REQUEST] = { TO_CLIENTS, .needs_leader = true, .is_query = true,
 		                               .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = on_audit_request },
 		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
-		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT), .needs_leader = true, .is_query = true,
-		                           .take = tenant_renewal_on_request },
+		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT) | TO(IDENTITY_GATEWAY), .needs_leader = true,
+		                           .is_for_expired = true, .is_query = true, .take = tenant_renewal_on_request },
+		[MESSAGE_ACCESS_REQUEST] = { TO_CLIENTS & ~TO(IDENTITY_MANAGER), .needs_leader = true, .is_query = true,
+		                             .take = access_service_on_request },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },
@@ -255,6 +266,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_SHARES_REPLY] = { TO_ALL },
 		[MESSAGE_FINDINGS_REPLY] = { TO_ALL },
 		[MESSAGE_AUDIT_REPLY] = { TO_ALL },
+		[MESSAGE_ACCESS_REPLY] = { TO_ALL },
 	};
 	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;
 }

@@ -1,4 +1,5 @@
 // The services of a manager.
+#include "manager/io/access/access_service.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/peers/agent_queue.h"
 #include "manager/io/peers/audit_service.h"
@@ -78,6 +79,7 @@ const struct service *const services[] = {
 	&admission_hooks,
 	&renewal_service_hooks,
 	&join_service_hooks,
+	&access_service_hooks,
 	&audit_service_hooks,
 	&sightings_hooks,
 	&shares_hooks,

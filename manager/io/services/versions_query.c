@@ -1,8 +1,9 @@
-// Versions of VIPs: what operators ask of them, and the way back to one.
+// Versions of VIPs: what operators ask of them, and edits, which include the way back to one.
 #include "manager/io/services/versions_query.h"
 
 #include "common/base/memory.h"
 #include "manager/core/distribution/sight.h"
+#include "manager/core/edits/vip_edits.h"
 #include "manager/core/state/precheck.h"
 #include "manager/core/trust/share.h"
 #include "manager/io/peers/commands.h"
@@ -122,7 +123,7 @@ void versions_query_answer(struct peer *p, uint64_t request_id, const struct ip_
 	message_fini(&m);
 }
 
-// ---- the way back ----
+// ---- edits ----
 
 static int check_dip(const struct cluster_state *state, const struct vip_config *now, const struct ip_addr *dip,
                      uint64_t version, struct error *err)
@@ -151,65 +152,48 @@ static int check_dips(const struct cluster_state *state, const struct vip_config
 	return code == 0 && vip_config_has_vm(then) ? check_dip(state, now, &then->vm.dip, version, err) : code;
 }
 
-// A rollback is no way to rename a VIP, or to take it from its owner.
-static void keep_identity(struct vip_config *then, const struct vip_config *now)
-{
-	if (then == NULL || now == NULL)
-		return;
-	memcpy(then->name, now->name, sizeof then->name);
-	memcpy(then->pool, now->pool, sizeof then->pool);
-	memcpy(then->owner, now->owner, sizeof then->owner);
-}
-
-// What makes the VIP what it was at the version; for change_fini on success.
-static int make_change(const struct sight *sight, const struct ip_addr *vip, uint64_t version,
-                       struct change *ret_change, struct error *err)
+// A VIP that the caller may not see counts as absent. On success the caller finishes the change.
+static int make_change(const struct sight *sight, const struct vip_edit *edit, struct change *ret_change,
+                       struct error *err)
 {
 	const struct cluster_state *state = sight->state;
-	char text[IP_ADDR_TEXT_BYTES];
-	struct vip_version v;
-	struct change c = { .key = object_key_of_addr(OBJECT_VIP, vip) };
-	int code = find_version(sight, vip, version, &v, err);
-	if (code != 0)
-		return code;
-	if (copy_config(state, &v) != 0)
-		return error_set(err, ERR_NO_MEMORY, "memory is short");
-	security_group_destroy(v.group); // anantactl rolls those back itself
-	c.vip = v.config;
-	keep_identity(c.vip, store_lookup_vip(&state->store, vip));
-	c.is_delete = c.vip == NULL;
-	if (c.is_delete && store_lookup_vip(&state->store, vip) == NULL)
-		return error_set(err, ERR_NOT_FOUND, "vip: %s was deleted at version %llu, and is not configured now",
-		                 ip_addr_format(vip, text), (unsigned long long)version);
-	code = c.is_delete ? 0 : check_dips(state, c.vip, version, err);
+	const struct vip_config *now =
+		sight_has_vip(sight, &edit->vip) ? store_lookup_vip(&state->store, &edit->vip) : NULL;
+	if (edit->kind != VIP_EDIT_ROLLBACK)
+		return vip_edits_resolve(edit, now, NULL, ret_change, err);
+	struct vip_version_list then = { 0 };
+	int code = get_version(sight, &edit->vip, edit->to_version, &then, err);
+	const struct vip_config *config = then.n > 0 ? then.items[0].config : NULL;
+	if (config != NULL)
+		code = check_dips(state, config, edit->to_version, err);
 	if (code == 0)
-		*ret_change = c;
-	else
-		change_fini(&c);
+		code = vip_edits_resolve(edit, now, config, ret_change, err);
+	vip_version_list_fini(&then);
 	return code;
 }
 
-void versions_query_roll_back(struct peer *p, uint64_t request_id, const struct message *m)
+void versions_query_edit(struct peer *p, uint64_t request_id, const struct vip_edit *edit)
 {
 	const struct cluster_state *state = &p->server->machine.state;
-	const struct ip_addr *vip = &m->rollback.vip;
+	const struct ip_addr *vip = &edit->vip;
 	struct change change;
 	struct error err = { 0 };
 	// Even when nobody asked: what was looked at here must be what the command changes.
 	struct vip_expect expect = { *vip, vip_versions_present(&state->versions, vip,
 		                                                    store_lookup_vip(&state->store, vip) != NULL) };
-	if (m->rollback.has_expect)
-		expect.version = m->rollback.expect;
+	if (edit->has_expect)
+		expect.version = edit->expect;
 	const struct sight sight = peer_sight(p);
-	if (make_change(&sight, vip, m->rollback.to_version, &change, &err) != 0) {
+	if (make_change(&sight, edit, &change, &err) != 0) {
 		server_send_error(p, request_id, &err);
 		return;
 	}
-	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect } };
+	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect },
+		                           .is_dry_run = edit->is_dry_run };
 	struct change_list changes = { .n = 1, .capacity = 1, .items = &change };
 	account_charge_bytes(p->account, share_document_bytes(change.vip, NULL));
 	// The commands that were in flight when this request came have finished (peers/shares.c).
-	if (precheck_rights(state, &p->certificate.identity, &changes, &err) == 0) {
+	if (precheck_rights(state, &p->who, &changes, &err) == 0) {
 		commands_on_request(p, request_id, &changes, &(struct snat_op_list){ 0 }, &terms);
 	} else {
 		p->server->shares->n_denied_early++;

@@ -111,7 +111,7 @@ static void answer(struct wait_request *w, const struct wait_reply *r)
 {
 	struct message m = { .type = MESSAGE_WAIT_REPLY, .request_id = w->request_id };
 	m.wait = *r;
-	if (w->peer->certificate.identity.role == IDENTITY_TENANT) // it sees no hosts but its own
+	if (w->peer->who.role == IDENTITY_TENANT) // it sees no hosts but its own
 		m.wait.n_laggards = 0;
 	(void)server_send(w->peer, &m);
 }

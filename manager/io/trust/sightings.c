@@ -87,7 +87,7 @@ void sightings_on_accept(struct peer *p)
 	}
 }
 
-static void forget_peer(struct peer *p)
+static void release_peer(struct peer *p)
 {
 	struct reader_sighting *r = p->is_sighted ? find_reader(p->server->sightings, &p->certificate) : NULL;
 	if (r == NULL)
@@ -174,5 +174,5 @@ void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip)
 const struct service sightings_hooks = {
 	SERVICE_STATE(sightings),
 	.fini = fini,
-	.forget_peer = forget_peer,
+	.release_peer = release_peer,
 };

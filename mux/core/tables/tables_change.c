@@ -84,6 +84,8 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 	case OBJECT_HOST_GONE:
 	case OBJECT_GROUP:
 	case OBJECT_DIP_POLICY:
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:

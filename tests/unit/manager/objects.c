@@ -420,6 +420,8 @@ static void parse_put(struct words *w, enum object_kind kind, struct change *c)
 		c->key = object_key_of_manager(c->manager.id);
 		break;
 	case OBJECT_GROUP:
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:

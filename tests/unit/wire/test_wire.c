@@ -178,6 +178,8 @@ static void assert_changes_equal(const struct change_list *a, const struct chang
 		case OBJECT_GROUP: ck_assert(security_group_equal(x->group, y->group)); break;
 		case OBJECT_DIP_POLICY: ck_assert(fields_equal(&dip_policy_record, x->policy, y->policy)); break;
 		case OBJECT_POOL: ck_assert(fields_equal(&pool_record, x->pool, y->pool)); break;
+		case OBJECT_ACCESS: ck_assert(fields_equal(&access_token_record, x->access, y->access)); break;
+		case OBJECT_GATEWAY: ck_assert(fields_equal(&http_gateway_record, x->gateway, y->gateway)); break;
 		case OBJECT_TOKEN: ck_assert(fields_equal(&token_record, x->token, y->token)); break;
 		case OBJECT_JOIN: ck_assert(fields_equal(&join_record, x->join, y->join)); break;
 		case OBJECT_REST: ck_assert(fields_equal(&pool_rest_record, &x->rest, &y->rest)); break;

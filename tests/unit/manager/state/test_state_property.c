@@ -188,6 +188,8 @@ static bool model_op(struct model *m, const struct op *op)
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
 	case OBJECT_GROUP:
+	case OBJECT_ACCESS:
+	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:
 	case OBJECT_JOIN:
 	case OBJECT_POOL:

@@ -1,0 +1,73 @@
+// Access tokens, with which callers of the HTTP API act, and the URLs of the gateways. Both are objects of the state that stay with the
+// managers. manager/core/access/access_rules.h has their rules.
+#pragma once
+
+#include "common/model/trust/standing.h"
+
+#define LIMIT_ACCESS_TOKENS 10000 // including sessions and codes
+#define LIMIT_ACCESS_TOKENS_OF_OTHERS 8000 // that others than operators have created
+#define LIMIT_ACCESS_TOKENS_OF_ONE 256 // that one such identity has created
+#define LIMIT_ACCESS_DEPTH 8 // of a chain of tokens, each created with the one before
+#define LIMIT_ACCESS_DAYS 365
+#define LIMIT_GATEWAYS 64
+
+#define ACCESS_TTL_MAX_S (LIMIT_ACCESS_DAYS * 86400u)
+#define ACCESS_DEFAULT_DAYS 30
+#define ACCESS_SESSION_HOURS 12
+#define ACCESS_CODE_MINUTES 10
+
+#define ACCESS_ID_BYTES 17 // hex digits, and a terminator
+#define ACCESS_SECRET_PREFIX "ananta_"
+#define ACCESS_SECRET_BYTES (sizeof ACCESS_SECRET_PREFIX + 48)
+#define GATEWAY_URL_BYTES 256
+
+#define ACCESS_NEEDS_SCHEMA \
+	"access tokens and gateways: all managers must know them; upgrade them, and then run `anantactl cluster finalize`"
+
+enum access_kind {
+	ACCESS_TOKEN,
+	ACCESS_SESSION, // of a browser
+	ACCESS_CODE, // can only be exchanged for a session
+};
+
+struct access_token {
+	char id[ACCESS_ID_BYTES]; // the start of the hash
+	char hash[FINGERPRINT_BYTES]; // SHA-256 of the secret; "" in replies
+	uint32_t kind; // enum access_kind
+	char name[NAME_BYTES];
+	struct identity who; // whose rights and share it has
+	struct identity creator;
+	char parent[ACCESS_ID_BYTES]; // the creator's token; "": the creator showed a certificate
+	uint64_t created_ms;
+	uint64_t expires_ms;
+	uint64_t session_ends_ms; // of a code
+	struct unknown_fields unknown;
+};
+
+// How the author of a request has reached the managers. All 0: with a certificate.
+struct caller {
+	char token[ACCESS_ID_BYTES];
+	char name[NAME_BYTES]; // of the token
+	char gateway[NAME_BYTES];
+	struct ip_addr client; // as the gateway reports it; may be unspecified
+};
+
+// A gateway cannot set its own URL, because a thief of its key could then collect the links that sign in.
+struct http_gateway {
+	char name[NAME_BYTES];
+	char url[GATEWAY_URL_BYTES];
+	bool is_connected; // only in replies
+	struct unknown_fields unknown;
+};
+
+extern const struct record access_token_record;
+extern const struct record caller_record;
+extern const struct record http_gateway_record;
+
+const char *access_kind_name(uint32_t kind);
+
+// Does the text have the form of a secret?
+bool access_is_secret(const char *text);
+
+// Accepts http[s]://HOST[:PORT][/PATH], and drops slashes at the end. Into GATEWAY_URL_BYTES. ERR_INVALID.
+NODISCARD int gateway_url_parse(const char *text, char *ret_url, struct error *err);

@@ -1,0 +1,233 @@
+// anantactl access ..., gateway ... and console.
+#include <string.h>
+
+#include "common/io/utc.h"
+#include "common/model/schema.h"
+#include "common/tls/certificate.h"
+#include "common/tls/token_text.h"
+#include "manager/cli/changes/change_report.h"
+#include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/shell/call.h"
+
+// An earlier manager would report the requests as unreadable.
+static enum status check_manager(struct cli *cli)
+{
+	struct message reply;
+	struct error err = { 0 };
+	const enum status status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	if (client_request(cli->client, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply,
+	                   &err) != 0)
+		return cli_report(&err);
+	if (cluster_reply_counter(&reply.cluster, SCHEMA_COUNTER, 0) >= SCHEMA_CALLERS)
+		return STATUS_DONE;
+	cli_complain(ACCESS_NEEDS_SCHEMA);
+	return STATUS_REFUSED;
+}
+
+static enum status call(struct cli *cli, const char *name, json_t *args, json_t **ret_result)
+{
+	const enum status status = check_manager(cli);
+	if (status == STATUS_DONE)
+		return cli_call(cli, name, args, ret_result);
+	json_decref(args);
+	return status;
+}
+
+static enum status list(struct cli *cli, const char *name, json_t *args, const char *titles)
+{
+	json_t *page = NULL;
+	const enum status status = call(cli, name, args, &page);
+	if (status == STATUS_DONE)
+		cli_print_rows(cli, titles, json_incref(json_object_get(page, "items")));
+	json_decref(page);
+	return status;
+}
+
+static json_t *make_args(const struct options *o, const char *name)
+{
+	return json_pack("{s:o, s:o, s:o, s:o*}", "name", cli_word(name), "role", cli_word(options_get(o, OPTION_ROLE)),
+	                 "tenant", cli_word(options_get(o, OPTION_TENANT)), "ttl",
+	                 options_has(o, OPTION_TTL) ? cli_word(options_get(o, OPTION_TTL)) : NULL);
+}
+
+// Into CERTIFICATE_TIME_BYTES.
+static const char *format_expiry(const json_t *token, char *buf)
+{
+	const char *text = json_get_text(token, "expires");
+	uint64_t ms;
+	return utc_parse(text, &ms, NULL) == 0 ? certificate_format_time(ms / 1000, buf) : text;
+}
+
+// ---- tokens ----
+
+static enum status create_token(struct cli *cli, const char *name)
+{
+	char until[CERTIFICATE_TIME_BYTES];
+	json_t *made = NULL;
+	const enum status status = call(cli, "access.create", make_args(cli->options, name), &made);
+	if (status != STATUS_DONE)
+		return status;
+	if (cli->options->is_json) {
+		cli_print_json(made);
+		return STATUS_DONE;
+	}
+	fprintf(stderr, "Token %s acts as %s until %s. Keep it secret; it is shown only once.\n", json_get_text(made, "id"),
+	        json_get_text(made, "who"), format_expiry(made, until));
+	puts(json_get_text(made, "token"));
+	json_decref(made);
+	return STATUS_DONE;
+}
+
+static enum status list_tokens(struct cli *cli, const char *name)
+{
+	return list(cli, "access.list", make_args(cli->options, name), "ID NAME KIND WHO EXPIRES CREATOR PARENT");
+}
+
+// Sessions have the name of their token, and do not count. The text may be a mistyped secret, so no error quotes it.
+static enum status find_by_name(struct cli *cli, const char *name, char ret_id[ACCESS_ID_BYTES])
+{
+	json_t *page = NULL;
+	uint32_t n = 0;
+	const enum status status = call(cli, "access.list", json_pack("{s:o}", "name", cli_word(name)), &page);
+	const json_t *items = json_object_get(page, "items");
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		const json_t *t = json_array_get(items, i);
+		if (strcmp(json_get_text(t, "kind"), access_kind_name(ACCESS_TOKEN)) == 0)
+			n += text_copy(ret_id, ACCESS_ID_BYTES, json_get_text(t, "id"));
+	}
+	json_decref(page);
+	if (status != STATUS_DONE || n == 1)
+		return status;
+	cli_complain("%s this name; give an ID from `anantactl access list`",
+	             n == 0 ? "no token has" : "several tokens have");
+	return STATUS_REFUSED;
+}
+
+static enum status revoke_token(struct cli *cli, const char *operand)
+{
+	char id[ACCESS_ID_BYTES] = "";
+	json_t *result = NULL;
+	enum status status = STATUS_DONE;
+	if (access_is_secret(operand))
+		access_secret_id(operand, id);
+	else if (token_is_hex(operand, sizeof id))
+		memcpy(id, operand, sizeof id);
+	else
+		status = find_by_name(cli, operand, id);
+	if (status == STATUS_DONE)
+		status = call(cli, "access.revoke", json_pack("{s:s}", "id", id), &result);
+	if (status == STATUS_DONE && cli->options->is_json)
+		cli_print_json(json_incref(result));
+	else if (status == STATUS_DONE)
+		printf("token %s revoked (version %llu)\n", id, (unsigned long long)json_get_number(result, "version"));
+	json_decref(result);
+	return status;
+}
+
+// ---- gateways ----
+
+static enum status read_url(const struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
+{
+	struct error err = { 0 };
+	if (gateway_url_parse(options_get(cli->options, OPTION_URL), ret_url, &err) == 0)
+		return STATUS_DONE;
+	cli_complain("--url: %s", err.text);
+	return STATUS_USAGE;
+}
+
+// Without --url it removes the gateway.
+static enum status change_gateway(struct cli *cli, const char *name)
+{
+	struct http_gateway g = { 0 };
+	uint64_t version = 0;
+	bool is_unchanged = false;
+	if (!text_is_name(name) || !text_copy(g.name, sizeof g.name, name)) {
+		cli_complain("NAME: must be the name in the gateway's certificate, like gw1 for gateway/gw1");
+		return STATUS_USAGE;
+	}
+	struct change c = { .key = object_key_of(OBJECT_GATEWAY, &g),
+		                .is_delete = !options_has(cli->options, OPTION_URL),
+		                .gateway = &g };
+	enum status status = c.is_delete ? STATUS_DONE : read_url(cli, g.url);
+	if (status == STATUS_DONE)
+		status = check_manager(cli);
+	if (status == STATUS_DONE)
+		status = schema_submit(cli, &(struct change_list){ 1, 1, &c }, &version, &is_unchanged);
+	const char *done = c.is_delete ? "removed" : "set";
+	return status != STATUS_DONE
+	           ? status
+	           : report_change(cli, "gateway", name, is_unchanged ? "unchanged" : done, version, NULL);
+}
+
+static enum status list_gateways(struct cli *cli, const char *operand)
+{
+	return list(cli, "gateway.list", json_object(), "NAME URL STATE");
+}
+
+// ---- the console ----
+
+static enum status find_url(struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
+{
+	json_t *page = NULL;
+	const enum status status = call(cli, "gateway.list", json_object(), &page);
+	if (status != STATUS_DONE)
+		return status;
+	const json_t *items = json_object_get(page, "items");
+	const size_t n = json_array_size(items);
+	size_t i = 0;
+	while (i < n && strcmp(json_get_text(json_array_get(items, i), "state"), "connected") != 0)
+		i++;
+	if (n == 0)
+		cli_complain(
+			"the cluster knows no gateway's URL; give --url, or store it with `anantactl gateway set NAME --url URL`");
+	else if (i == n)
+		cli_complain("warning: no gateway is connected to the leader; see `anantactl gateway list`");
+	(void)text_copy(ret_url, GATEWAY_URL_BYTES, json_get_text(json_array_get(items, i < n ? i : 0), "url"));
+	json_decref(page);
+	return n > 0 ? STATUS_DONE : STATUS_REFUSED;
+}
+
+// A browser sends the fragment to no server, so the code stays out of the logs of proxies.
+static enum status print_link(struct cli *cli, const char *operand)
+{
+	char url[GATEWAY_URL_BYTES];
+	char until[CERTIFICATE_TIME_BYTES];
+	json_t *made = NULL;
+	enum status status = options_has(cli->options, OPTION_URL) ? read_url(cli, url) : find_url(cli, url);
+	if (status == STATUS_DONE)
+		status = call(cli, "code.create", make_args(cli->options, NULL), &made);
+	if (status != STATUS_DONE)
+		return status;
+	json_object_update_new(made,
+	                       json_pack("{s:s, s:s++}", "url", url, "link", url, "/#code=", json_get_text(made, "code")));
+	if (cli->options->is_json) {
+		cli_print_json(made);
+		return STATUS_DONE;
+	}
+	fprintf(stderr, "This link signs in as %s. It works once, until %s:\n", json_get_text(made, "who"),
+	        format_expiry(made, until));
+	puts(json_get_text(made, "link"));
+	json_decref(made);
+	return STATUS_DONE;
+}
+
+const struct command access_commands[] = {
+	{ "console", NULL, NULL, 0, OPTION_ROLE | OPTION_TENANT | OPTION_TTL | OPTION_URL,
+	  "print a link that signs in to the web console once", "console --role viewer", print_link },
+	{ "access", "create", "NAME", 0, OPTION_ROLE | OPTION_TENANT | OPTION_TTL, "print a new token for the HTTP API",
+	  "access create ansible --role operator --ttl 90d", create_token },
+	{ "access", "list", "[NAME]", 0, OPTION_ROLE | OPTION_TENANT,
+	  "list the tokens and sessions of the HTTP API, without their secrets", "access list", list_tokens },
+	{ "access", "revoke", "TOKEN", 0, 0,
+	  "end a token and all that were created with it. TOKEN is its ID, its name or its secret", "access revoke ansible",
+	  revoke_token },
+	{ "gateway", "set", "NAME", OPTION_URL, 0, "store the URL at which browsers reach a gateway",
+	  "gateway set gw1 --url https://lb.example.org:8443", change_gateway },
+	{ "gateway", "list", NULL, 0, 0, "list the gateways and their URLs", "gateway list", list_gateways },
+	{ "gateway", "remove", "NAME", 0, 0, "forget a gateway's URL; `pki revoke` also shuts it out", "gateway remove gw1",
+	  change_gateway },
+	{ 0 },
+};

@@ -1,0 +1,97 @@
+#include "manager/core/access/access_draft.h"
+
+#include <string.h>
+
+#include "manager/core/access/access_rules.h"
+
+#define SESSION_S (ACCESS_SESSION_HOURS * 3600u)
+
+static uint64_t end_after(uint64_t now_ms, uint32_t ttl_s, uint64_t latest_ms)
+{
+	const uint64_t end_ms = now_ms + ttl_s * 1000ull;
+	return end_ms < latest_ms ? end_ms : latest_ms;
+}
+
+// Only an operator's choice of a name makes a new identity, since an identity has its own grant and share.
+static int choose_identity(const struct identity *creator, const struct access_wish *wish, struct access_token *t,
+                           struct error *err)
+{
+	const bool has_tenant = wish->tenant[0] != '\0';
+	const bool is_operator = creator->role == IDENTITY_OPERATOR;
+	t->who = *creator;
+	if (wish->role != IDENTITY_NONE || has_tenant)
+		t->who.role = wish->role != IDENTITY_NONE ? wish->role : IDENTITY_TENANT;
+	if (!identity_is_client(t->who.role))
+		return error_set(err, ERR_INVALID, "role: must be operator, viewer, placer or tenant");
+	if (has_tenant && t->who.role != IDENTITY_TENANT)
+		return error_set(err, ERR_INVALID, "tenant: only the role tenant has one, not %s",
+		                 identity_role_name(t->who.role));
+	if (!has_tenant && t->who.role == IDENTITY_TENANT && is_operator)
+		return error_set(err, ERR_INVALID, "tenant: is required for the role tenant");
+	if (has_tenant && !text_is_name(wish->tenant))
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+	if (has_tenant || is_operator)
+		(void)text_copy(t->who.name, sizeof t->who.name, has_tenant ? wish->tenant : t->name);
+	return 0;
+}
+
+static int draft_token(const struct access_creator *creator, const struct access_wish *wish, struct access_token *t,
+                       struct error *err)
+{
+	const uint32_t default_s = wish->kind == ACCESS_CODE ? SESSION_S : ACCESS_DEFAULT_DAYS * 86400u;
+	if (wish->ttl_s > ACCESS_TTL_MAX_S)
+		return error_set(err, ERR_INVALID, "ttl: must be at most %dd", LIMIT_ACCESS_DAYS);
+	(void)text_copy(t->name, sizeof t->name, wish->name[0] != '\0' ? wish->name : creator->who.name);
+	t->expires_ms = end_after(t->created_ms, wish->ttl_s != 0 ? wish->ttl_s : default_s, creator->until_ms);
+	if (wish->kind == ACCESS_CODE) {
+		t->session_ends_ms = t->expires_ms;
+		t->expires_ms = end_after(t->created_ms, ACCESS_CODE_MINUTES * 60u, t->session_ends_ms);
+	}
+	return choose_identity(&creator->who, wish, t, err);
+}
+
+static int draft_session(const struct access_token *from, struct access_token *t, struct error *err)
+{
+	if (from == NULL)
+		return error_set(err, ERR_INVALID, "a session begins with a code or a token");
+	memcpy(t->name, from->name, sizeof t->name);
+	t->who = from->who;
+	t->expires_ms = end_after(t->created_ms, SESSION_S, from->expires_ms);
+	return 0;
+}
+
+// The session takes the code's place. A second command with the same code finds its caller gone.
+static int exchange_code(const struct access_token *code, struct access_token *t, struct change_list *changes)
+{
+	t->creator = code->creator;
+	memcpy(t->parent, code->parent, sizeof t->parent);
+	t->expires_ms = code->session_ends_ms;
+	return change_list_append(changes,
+	                          &(struct change){ .key = object_key_of(OBJECT_ACCESS, code), .is_delete = true });
+}
+
+static int check(const struct store *s, struct access_token *t, struct error *err)
+{
+	const struct change put = { .key = object_key_of(OBJECT_ACCESS, t), .access = t };
+	const int code = access_rules_check_right(s, &t->creator, &put, err);
+	return code != 0 ? code : access_rules_check(s, &put, err);
+}
+
+int access_draft(const struct store *s, const struct access_creator *creator, const struct access_wish *wish,
+                 uint64_t now_ms, struct change_list *changes, struct error *err)
+{
+	const struct access_token *from = creator->token;
+	const bool has_code = from != NULL && from->kind == ACCESS_CODE;
+	struct access_token t = { .kind = wish->kind, .creator = creator->who, .created_ms = now_ms };
+	if (has_code && wish->kind != ACCESS_SESSION)
+		return access_refuse(err);
+	(void)text_copy(t.hash, sizeof t.hash, wish->hash);
+	memcpy(t.id, t.hash, sizeof t.id - 1);
+	(void)text_copy(t.parent, sizeof t.parent, from != NULL ? from->id : "");
+	int code = wish->kind == ACCESS_SESSION ? draft_session(from, &t, err) : draft_token(creator, wish, &t, err);
+	if (code == 0)
+		code = has_code ? exchange_code(from, &t, changes) : check(s, &t, err);
+	if (code == 0)
+		code = change_list_append_copy(changes, OBJECT_ACCESS, &t);
+	return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
+}

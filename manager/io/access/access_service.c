@@ -1,0 +1,201 @@
+#include "manager/io/access/access_service.h"
+
+#include <string.h>
+
+#include "common/base/hash.h"
+#include "common/base/memory.h"
+#include "common/tls/token_text.h"
+#include "manager/core/access/access_draft.h"
+#include "manager/core/access/access_rules.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/shares.h"
+#include "manager/io/snat_stats.h"
+#include "manager/io/trust/sightings.h"
+
+#define WRITE_COST_US 10000 // a viewer's share is sized for reads
+
+struct access_service {
+	bool is_sweeping;
+};
+
+static const struct store *store_of(const struct peer *p)
+{
+	return &p->server->machine.state.store;
+}
+
+// ---- answers ----
+
+static uint64_t hash_prefixes(const struct ip_prefix *list, uint32_t n, uint64_t hash)
+{
+	for (uint32_t i = 0; i < n; i++)
+		hash = hash_bytes(&list[i].addr, sizeof list[i].addr, hash + list[i].bits);
+	return hash;
+}
+
+static void describe_rights(const struct peer *p, struct access_reply *reply)
+{
+	const struct grant *g = store_lookup_grant(store_of(p), &p->who);
+	if (g == NULL) {
+		(void)text_copy(reply->sight, sizeof reply->sight, identity_role_name(p->who.role));
+		return;
+	}
+	uint64_t hash = hash_prefixes(g->dips, g->n_dips, hash_prefixes(g->vips, g->n_vips, g->n_vips));
+	for (uint32_t i = 0; i < g->n_tenants; i++)
+		hash = hash_bytes(g->tenants[i].name, strlen(g->tenants[i].name), hash);
+	(void)text_format(reply->sight, sizeof reply->sight, "%s/%016llx", p->author, (unsigned long long)hash);
+	reply->n_tenants = g->n_tenants;
+	reply->tenants = g->tenants;
+	reply->verbs = g->verbs;
+}
+
+// The tokens are copies, and lose their hashes here.
+static void send_reply(struct peer *p, uint64_t request_id, struct access_reply reply)
+{
+	for (uint32_t i = 0; i < reply.n_tokens; i++)
+		memset(reply.tokens[i].hash, 0, sizeof reply.tokens[i].hash);
+	describe_rights(p, &reply);
+	(void)server_send(
+		p, &(struct message){ .type = MESSAGE_ACCESS_REPLY, .request_id = request_id, .access_reply = reply });
+}
+
+static void send_token(struct peer *p, uint64_t request_id, const struct access_token *t)
+{
+	struct access_token copy = t != NULL ? *t : (struct access_token){ 0 };
+	send_reply(p, request_id, (struct access_reply){ .n_tokens = t != NULL, .tokens = &copy });
+}
+
+static bool is_wanted(const struct access_request *r, const struct access_token *t)
+{
+	return (r->name[0] == '\0' || strcmp(r->name, t->name) == 0) &&
+	       (r->role == IDENTITY_NONE || r->role == t->who.role) &&
+	       (r->tenant[0] == '\0' || (t->who.role == IDENTITY_TENANT && strcmp(r->tenant, t->who.name) == 0));
+}
+
+static int send_list(struct peer *p, uint64_t request_id, const struct access_request *r, struct error *err)
+{
+	const struct paged_array *all = &store_of(p)->access;
+	const struct object_key from = object_key_of_name(OBJECT_ACCESS, r->id);
+	const uint32_t limit = r->limit != 0 && r->limit < ACCESS_PER_REPLY ? r->limit : ACCESS_PER_REPLY;
+	const uint64_t now_ms = server_state_ms(p->server);
+	struct access_reply reply = { .tokens = memory_array(limit, sizeof *reply.tokens) };
+	if (reply.tokens == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = store_seek(all, &from); i < all->n && reply.next[0] == '\0'; i++) {
+		const struct access_token *t = store_at(all, i);
+		if (now_ms >= t->expires_ms || !access_may_see(&p->who, t) || !is_wanted(r, t))
+			continue;
+		if (reply.n_tokens < limit)
+			reply.tokens[reply.n_tokens++] = *t;
+		else
+			memcpy(reply.next, t->id, sizeof reply.next);
+	}
+	send_reply(p, request_id, reply);
+	memory_free(reply.tokens);
+	return 0;
+}
+
+static void send_gateways(struct peer *p, uint64_t request_id)
+{
+	const struct paged_array *all = &store_of(p)->gateways;
+	struct http_gateway gateways[LIMIT_GATEWAYS];
+	uint32_t n = 0;
+	for (; n < all->n && n < LIMIT_GATEWAYS; n++) {
+		struct identity who = { .role = IDENTITY_GATEWAY };
+		gateways[n] = *(const struct http_gateway *)store_at(all, n);
+		memcpy(who.name, gateways[n].name, sizeof who.name);
+		gateways[n].is_connected = sightings_count(p->server, &who) > 0;
+	}
+	send_reply(p, request_id, (struct access_reply){ .n_gateways = n, .gateways = gateways });
+}
+
+// ---- changes ----
+
+// NULL: it has shown a certificate. callers_confirm has just checked the expiry.
+static const struct access_token *token_of(const struct peer *p)
+{
+	return access_lookup(store_of(p), p->caller.token, 0);
+}
+
+static int draft_creation(struct peer *p, const struct access_request *r, struct change_list *changes,
+                          struct error *err)
+{
+	char hash[FINGERPRINT_BYTES];
+	const struct access_token *own = token_of(p);
+	const struct access_creator creator = { p->who, own,
+		                                    own != NULL ? own->expires_ms : p->certificate.until_s * 1000 };
+	const struct access_wish wish = { hash,      r->step == ACCESS_SIGN_IN ? ACCESS_SESSION : (enum access_kind)r->kind,
+		                              r->name,   r->role,
+		                              r->tenant, r->ttl_s };
+	if (!access_is_secret(r->secret))
+		return error_set(err, ERR_INVALID, "the secret of the new token is malformed");
+	token_secret_hash(r->secret, hash);
+	return access_draft(store_of(p), &creator, &wish, server_state_ms(p->server), changes, err);
+}
+
+static int draft_revocation(struct peer *p, const char *id, struct change_list *changes, struct error *err)
+{
+	struct change c = { .key = object_key_of_name(OBJECT_ACCESS, id), .is_delete = true };
+	if (access_rules_check_right(store_of(p), &p->who, &c, err) != 0)
+		return err->code;
+	return change_list_append(changes, &c) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
+static int change_token(struct peer *p, uint64_t request_id, const struct access_request *r, struct error *err)
+{
+	struct state_command command = { 0 };
+	struct change_list *changes = &command.changes;
+	int code = r->step == ACCESS_REVOKE ? draft_revocation(p, r->id, changes, err) : draft_creation(p, r, changes, err);
+	if (code != 0) {
+		audit_service_peer_refusal(p, object_type_of(OBJECT_ACCESS)->name, err);
+	} else if (r->is_dry_run) {
+		const struct change *last = &changes->items[changes->n - 1];
+		send_token(p, request_id, last->is_delete ? NULL : last->access);
+	} else {
+		share_charge(&p->account->tat, server_now(), p->who.role != IDENTITY_OPERATOR ? WRITE_COST_US : 0);
+		code = commands_propose(p, request_id, changes, &command.ops, &command.terms, commands_answer, err);
+	}
+	change_list_fini(changes);
+	return code;
+}
+
+void access_service_on_request(struct peer *p, struct message *m)
+{
+	const struct access_request *r = &m->access_request;
+	struct error err = { 0 };
+	if (r->step == ACCESS_SHOW)
+		send_token(p, m->request_id, token_of(p));
+	else if (r->step == ACCESS_GATEWAYS)
+		send_gateways(p, m->request_id);
+	else if ((r->step == ACCESS_LIST ? send_list : change_token)(p, m->request_id, r, &err) != 0)
+		commands_answer(p, m->request_id, &err, 0);
+}
+
+// ---- hooks ----
+
+static void on_swept(const struct error *err, uint64_t version, void *user)
+{
+	((struct access_service *)user)->is_sweeping = false;
+}
+
+static void sweep(struct server *s)
+{
+	struct state_command command = { 0 };
+	struct error err = { 0 };
+	if (!s->access->is_sweeping &&
+	    access_rules_list_expired(&s->machine.state.store, server_state_ms(s), &command.changes) == 0 &&
+	    command.changes.n > 0)
+		s->access->is_sweeping = server_propose(s, &command, on_swept, s->access, &err) == 0;
+	change_list_fini(&command.changes);
+}
+
+static void fill(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	snat_stats_put(counters, n, "access_tokens", s->machine.state.store.access.n);
+	snat_stats_put(counters, n, "access_admitted", s->n_authenticated);
+	snat_stats_put(counters, n, "access_refused", s->n_unauthenticated);
+	snat_stats_put(counters, n, "access_throttled", s->shares->n_throttled);
+}
+
+const struct service access_service_hooks = { SERVICE_STATE(access), .second = sweep, .fill = fill };

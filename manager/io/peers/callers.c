@@ -1,0 +1,92 @@
+#include "manager/io/peers/callers.h"
+
+#include <string.h>
+
+#include "common/tls/token_text.h"
+#include "manager/core/access/access_rules.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/shares.h"
+
+// NULL: the message has no token that is valid for it.
+static const struct access_token *find_token(struct server *s, const struct message *m)
+{
+	char id[ACCESS_ID_BYTES];
+	const struct access_token *t =
+		access_lookup(&s->machine.state.store, access_secret_id(m->bearer.secret, id), server_state_ms(s));
+	if (t == NULL || !access_secret_matches(m->bearer.secret, t))
+		return NULL;
+	const bool signs_in = m->type == MESSAGE_ACCESS_REQUEST && m->access_request.step == ACCESS_SIGN_IN;
+	return t->kind != ACCESS_CODE || signs_in ? t : NULL;
+}
+
+// Only the leader can say that a token does not exist, because a follower may lag.
+static void refuse(struct peer *p, const struct message *m)
+{
+	struct error err = { 0 };
+	if (!server_is_serving(p->server)) {
+		server_send_redirect(p, m->request_id);
+		return;
+	}
+	access_refuse(&err);
+	p->server->n_unauthenticated++;
+	audit_service_peer_refusal(p, message_type_name(m->type), &err);
+	server_send_error(p, m->request_id, &err);
+}
+
+// `t` NULL: the gateway itself. ERR_NO_MEMORY.
+static int switch_caller(struct peer *p, const struct access_token *t)
+{
+	const struct identity *who = t != NULL ? &t->who : &p->certificate.identity;
+	const char *id = t != NULL ? t->id : "";
+	if (strcmp(p->caller.token, id) == 0 && identity_equal(&p->who, who))
+		return 0;
+	SERVICES_CALL(forget_peer, p);
+	p->trail = (struct explain_trail){ 0 };
+	p->who = *who;
+	identity_format(who, p->author);
+	(void)text_copy(p->caller.token, sizeof p->caller.token, id);
+	(void)text_copy(p->caller.name, sizeof p->caller.name, t != NULL ? t->name : "");
+	return shares_on_caller(p);
+}
+
+bool callers_admit(struct peer *p, const struct message *m)
+{
+	struct server *s = p->server;
+	struct error err = { 0 };
+	const bool has_bearer = m->bearer.secret[0] != '\0';
+	if (p->certificate.identity.role != IDENTITY_GATEWAY) {
+		if (!has_bearer)
+			return true;
+		error_set(&err, ERR_DENIED, "%s may not pass on access tokens; that takes the role gateway", p->author);
+		server_close_peer(p, &err);
+		return false;
+	}
+	if (m->type == MESSAGE_PING)
+		return false;
+	// A manager that is cut off from the leader does not hear of revocations. It only describes itself.
+	const bool may_judge =
+		m->type == MESSAGE_CLUSTER_REQUEST || server_is_serving(s) || server_leader_api(s)[0] != '\0';
+	const struct access_token *t = has_bearer && may_judge ? find_token(s, m) : NULL;
+	if (switch_caller(p, t) != 0) {
+		server_close_peer(p, NULL);
+		return false;
+	}
+	memcpy(p->caller.gateway, p->certificate.identity.name, sizeof p->caller.gateway);
+	p->caller.client = m->bearer.client;
+	s->n_authenticated += t != NULL;
+	if (t != NULL || !has_bearer)
+		return true;
+	refuse(p, m);
+	return false;
+}
+
+bool callers_confirm(struct peer *p, const struct message *m)
+{
+	if (p->caller.token[0] == '\0' || access_check_caller(&p->server->machine.state.store, &p->caller, &p->who,
+	                                                      server_state_ms(p->server), NULL) == 0)
+		return true;
+	refuse(p, m);
+	return false;
+}
