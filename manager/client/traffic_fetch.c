@@ -5,16 +5,18 @@
 #include "common/base/memory.h"
 #include "common/io/status_report.h"
 
+#define FINDINGS_TOGETHER QUERY_ADDRS_MAX // one query can name their VIPs
 #define HOSTS_TOGETHER 100 // that one request names
 
-int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct traffic_findings *all, struct error *err)
+// With `last`, it stops behind that VIP or at FINDINGS_TOGETHER.
+static int fetch_findings(struct client *c, struct findings_request which, const struct ip_addr *last,
+                          struct traffic_findings *all, struct error *err)
 {
-	struct message m = { .type = MESSAGE_FINDINGS_REQUEST };
+	struct message m = { .type = MESSAGE_FINDINGS_REQUEST, .findings_request = which };
 	struct message reply;
-	if (vip != NULL)
-		m.findings_request.vip = *vip;
+	all->has_more = false;
 	all->n = 0;
-	for (bool has_more = client_totals(c).judges_traffic; has_more; message_fini(&reply)) {
+	for (bool has_more = client_totals(c).judges_traffic; has_more && !all->has_more; message_fini(&reply)) {
 		const int code = client_request(c, &m, MESSAGE_FINDINGS_REPLY, &reply, err);
 		if (code != 0 || reply.findings.n == 0)
 			return code;
@@ -27,9 +29,29 @@ int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct t
 		all->items = items;
 		all->n += reply.findings.n;
 		m.findings_request.after = items[all->n - 1].key;
-		has_more = reply.findings.has_more;
+		has_more = reply.findings.has_more && (last == NULL || ip_addr_compare(&items[all->n - 1].key.vip, last) <= 0);
+		all->has_more = has_more && last != NULL && all->n >= FINDINGS_TOGETHER;
 	}
 	return 0;
+}
+
+int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct traffic_findings *all, struct error *err)
+{
+	struct findings_request which = { 0 };
+	if (vip != NULL)
+		which.vip = *vip;
+	return fetch_findings(c, which, NULL, all, err);
+}
+
+int traffic_fetch_findings_in(struct client *c, const struct addr_range *vips, struct traffic_findings *all,
+                              struct error *err)
+{
+	struct findings_request which = { .after.vip = vips->first };
+	// A finding about limits has only the VIP as its key, so the list begins at the address before.
+	for (size_t i = sizeof vips->first; !ip_addr_is_unspecified(&vips->first) && i-- > 0;)
+		if (which.after.vip.bytes[i]-- != 0)
+			break;
+	return fetch_findings(c, which, &vips->last, all, err);
 }
 
 struct host_cursor {

@@ -8,6 +8,10 @@
 NODISCARD int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct traffic_findings *all,
                                      struct error *err);
 
+// At least those of these VIPs. After some thousands it stops and sets all->has_more; the last VIP may then lack some.
+NODISCARD int traffic_fetch_findings_in(struct client *c, const struct addr_range *vips, struct traffic_findings *all,
+                                        struct error *err);
+
 // Rows are not kept, since a cluster may have millions.
 struct traffic_reader {
 	struct traffic_ask ask; // its page is ignored

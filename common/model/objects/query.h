@@ -5,13 +5,14 @@
 #include "common/model/objects/object.h"
 
 #define QUERY_ADDRS_MAX 4096 // of one request
+#define QUERY_DIPS_MAX 128 // of a QUERY_DIP
 
 enum query_selector {
 	QUERY_ALL,
 	QUERY_KEY, // `addrs` or `name`. An address also finds the VIP whose prefix has it, and the DIP whose via it is
 	QUERY_PREFIX, // the key, as text, begins with `name`
 	QUERY_TENANT, // the VIPs, groups or DIPs of the tenant `name`
-	QUERY_DIP, // the VIPs that hold addrs[0]
+	QUERY_DIP, // the VIPs that hold any of `addrs`
 	QUERY_HOST, // the DIPs that involve the host `name` (dip_info_involves)
 	QUERY_VM, // the attached DIPs of VMs called `name`
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
@@ -20,6 +21,7 @@ enum query_selector {
 	QUERY_NAMED, // the VIPs or rests that have a vip_name_id among `addrs`. That is a hash, so the reader compares the names
 	QUERY_OWNER, // the VIPs of the owner `name`
 	QUERY_POOL, // the VIPs that name the pool `name`, or its rests
+	QUERY_MOVING, // the DIPs in which several hosts have a part
 };
 
 // An object's marks always come with it. An OBJECT_HOST_GONE comes with its host, and with one DIP that has lost its route by it.
@@ -48,7 +50,7 @@ struct query_filter {
 	char owner[NAME_BYTES];
 	char pool[NAME_BYTES];
 	char labels[QUERY_SELECTOR_BYTES]; // for selector_parse
-	bool is_impaired; // vip_is_impaired
+	bool is_impaired; // its grade is not GRADE_WHOLE
 	// Of DIPs:
 	bool has_block; // of its host's outside address
 };

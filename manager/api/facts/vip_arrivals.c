@@ -66,6 +66,7 @@ void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const
 		if (n_muxes == 0 || a->counted_s < u->counted_s)
 			u->counted_s = a->counted_s;
 	}
+	u->is_known = n_muxes > 0;
 	u->may_be_more = is_cut;
 	for (uint32_t i = 0; n_muxes > 0 && i < muxes[0].n_unused; i++) {
 		const struct ip_addr *vip = &muxes[0].unused[i];
@@ -90,14 +91,13 @@ static bool is_covered(const struct node_list *muxes, const struct ip_addr *vip)
 	return true;
 }
 
-struct unused_vips unused_vips_fetch(struct cli *cli, const struct store *troubled)
+struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled)
 {
-	const struct store *state = &cli->state;
-	struct unused_vips u = { .may_be_more = !client_has_everything(cli->client) }; // a leader of 0.2.0 cannot tell
+	struct unused_vips u = { .may_be_more = !client_has_everything(c) }; // a leader of 0.2.0 cannot tell
 	struct node_list muxes = { 0 };
 	struct error err = { 0 };
 	for (uint32_t i = 0, n_pages = 0; u.may_be_more && i < state->vips.n && n_pages < PAGES_MAX; n_pages++) {
-		if (vip_arrivals_ask(cli->client, &store_vip(state, i++)->vip, &muxes, &err) != 0)
+		if (vip_arrivals_ask(c, &store_vip(state, i++)->vip, &muxes, &err) != 0)
 			break;
 		unused_vips_add(&u, &muxes, troubled);
 		while (i < state->vips.n && is_covered(&muxes, &store_vip(state, i)->vip))
@@ -134,27 +134,4 @@ void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out
 	for (size_t i = 0; i < json_array_size(advice); i++)
 		fprintf(out, "%*s%s\n", indent, "", json_string_value(json_array_get(advice, i)));
 	json_decref(advice);
-}
-
-void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	const char *away = vip_health_away(&cli->state, vip);
-	if (away != NULL) {
-		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, ip_addr_format(vip, text));
-		return;
-	}
-	struct unused_vips u = unused_vips_fetch(cli, &cli->state);
-	if (unused_vips_has(&u, vip)) {
-		puts("\nno packets yet: no mux has forwarded one for this VIP");
-		unused_vips_print_advice(&u, 2, stdout);
-	}
-	unused_vips_fini(&u);
-}
-
-void vip_arrivals_put(struct cli *cli, const struct ip_addr *vip, json_t *traffic)
-{
-	struct unused_vips u = unused_vips_fetch(cli, &cli->state);
-	json_object_set_new(traffic, "no_packets", json_boolean(unused_vips_has(&u, vip)));
-	unused_vips_fini(&u);
 }

@@ -4,7 +4,9 @@
 // Muxes count from their start, and the managers keep nothing.
 #pragma once
 
-#include "manager/cli/shell/command.h"
+#include <jansson.h>
+
+#include "manager/client/client.h"
 #include "manager/core/state/addr_list.h"
 
 #define LIMITED_LATELY_S 60
@@ -25,6 +27,7 @@ struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct
 
 struct unused_vips {
 	struct addr_list vips; // a set
+	bool is_known; // all muxes have answered
 	bool may_be_more; // a mux's list was cut
 	bool has_routes; // a mux may be announcing routes
 	uint32_t counted_s; // since the last mux started
@@ -33,8 +36,8 @@ struct unused_vips {
 // Adds the VIPs that all muxes list, except those that `troubled` shows as away or down, which is the better explanation.
 void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const struct store *troubled);
 
-// Asks the muxes about the VIPs of cli->state. After a failure fewer VIPs are listed.
-struct unused_vips unused_vips_fetch(struct cli *cli, const struct store *troubled);
+// Asks the muxes about the VIPs of `state`. After a failure fewer VIPs are listed.
+struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled);
 
 bool unused_vips_has(const struct unused_vips *u, const struct ip_addr *vip);
 void unused_vips_fini(struct unused_vips *u);
@@ -44,9 +47,3 @@ json_t *unused_vips_make_advice(const struct unused_vips *u);
 
 // Two indented lines: since when the muxes count, and what to do.
 void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out);
-
-// For `vip show`: a paragraph if the VIP of cli->state is away or unused.
-void vip_arrivals_print(struct cli *cli, const struct ip_addr *vip);
-
-// The same for its JSON: adds "no_packets".
-void vip_arrivals_put(struct cli *cli, const struct ip_addr *vip, json_t *traffic);

@@ -94,6 +94,6 @@ int vip_find(struct api_call *call, const char *text, uint32_t with, struct foun
 	const struct vip_config *vip = store_lookup_vip(&call->state, &r.addr);
 	if (vip == NULL)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s is not configured", text);
-	*ret_found = (struct found_vip){ vip, 0 };
+	*ret_found = (struct found_vip){ vip, client_last_page(call->client)->found_version };
 	return 0;
 }

@@ -18,7 +18,7 @@ const char *vip_health_away(const struct store *state, const struct ip_addr *vip
 
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip);
 
-// The same by the store of cli_get_troubled: a VIP that is not in it is sound.
+// The same by the answer to a QUERY_TROUBLE: a VIP that is not in it is sound.
 struct vip_health vip_health_among(const struct store *troubled, const struct vip_config *vip);
 
 static inline bool vip_health_is_whole(const struct vip_health *h)

@@ -3,21 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "manager/cli/commands/vip_away.h"
-#include "manager/cli/shell/command.h"
-#include "manager/cli/shell/table.h"
 #include "common/base/memory.h"
-#include "common/io/utc.h"
 #include "manager/api/facts/dip_health.h"
 #include "manager/core/state/generations.h"
+#include "manager/documents/json_values.h"
 
 // An endpoint goes on remembering its oldest generation until drain_s after the next one began. 0: it has only one.
 static uint64_t find_oldest_goes_ms(const struct vip_config *vip, const struct endpoint_history *h)
 {
 	return h->n_generations < 2 ? 0 : h->generations[1].since_ms + vip->drain_s * 1000ull;
 }
-
-// ---- JSON ----
 
 static json_t *make_generation(const struct generation *g)
 {
@@ -183,12 +178,31 @@ static json_t *make_down(const struct store *state, const struct vip_config *vip
 	return list;
 }
 
+static void append_away(json_t *list, const struct store *state, enum object_kind kind, const struct ip_addr *vip)
+{
+	const struct store_mark *m;
+	for (uint32_t i = 0; (m = dip_health_mark(state, kind, vip, i)) != NULL; i++)
+		json_array_append_new(
+			list, json_pack("{s:s, s:o, s:o, s:s, s:s*}", "what", kind == OBJECT_VIP_DIVERT ? "diverted" : "withdrawn",
+		                    "since", json_from_time(m->info.since_ms), "until", json_from_time(m->info.until_ms),
+		                    "cause", m->info.cause[0] != '\0' ? m->info.cause : "an operator asked for it", "only_at",
+		                    m->info.mux[0] != '\0' ? m->info.mux : NULL));
+}
+
+json_t *vip_status_make_away(const struct store *state, const struct ip_addr *vip)
+{
+	json_t *list = json_array();
+	append_away(list, state, OBJECT_VIP_DIVERT, vip);
+	append_away(list, state, OBJECT_VIP_BLACKHOLE, vip);
+	return list;
+}
+
 json_t *vip_status_make(const struct store *state, const struct vip_config *vip)
 {
 	json_t *status = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "drained", make_drained(state, vip),
 	                           "unhealthy", make_unhealthy(state, vip), "detached", make_unable(state, vip, true),
 	                           "ports_closed", make_unable(state, vip, false), "hosts_gone",
-	                           make_hosts_gone(state, vip), "away", vip_away_make(state, &vip->vip), "down",
+	                           make_hosts_gone(state, vip), "away", vip_status_make_away(state, &vip->vip), "down",
 	                           make_down(state, vip), "endpoints", make_endpoints(state, vip));
 	bool is_empty = true;
 	const char *name;
@@ -202,7 +216,7 @@ json_t *vip_status_make(const struct store *state, const struct vip_config *vip)
 	return NULL;
 }
 
-// ---- text ----
+// ---- summaries ----
 
 // DIPs that are no member of the present generation, but of an earlier one.
 static uint32_t count_earlier(const struct endpoint_history *h)
@@ -223,54 +237,13 @@ static uint32_t count_by_client(const struct endpoint_history *h)
 	return n;
 }
 
-static void add_time(struct table *t, uint64_t ms)
+static json_t *sum_generations(const struct vip_config *vip, const struct endpoint_history *h)
 {
-	char text[UTC_TEXT_BYTES];
-	table_add(t, ms != 0 ? utc_format(ms, text) : "");
-}
-
-static uint32_t add_rows(struct table *t, const struct vip_config *vip, const struct vip_history *history,
-                         bool has_by_client)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		const struct endpoint *e = &vip->endpoints[i];
-		const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
-		if (h == NULL)
-			continue;
-		n++;
-		table_add(t, e->name);
-		table_add_u64(t, h->n_generations);
-		if (has_by_client)
-			table_add_u64(t, count_by_client(h));
-		add_time(t, endpoint_history_present(h)->since_ms);
-		table_add_u64(t, endpoint_history_present(h)->n_members);
-		table_add_u64(t, count_earlier(h));
-		add_time(t, find_oldest_goes_ms(vip, h));
-	}
-	return n;
-}
-
-void vip_status_print_generations(const struct store *state, const struct vip_config *vip)
-{
-	const struct vip_history *history = store_lookup_history(state, &vip->vip);
-	bool has_by_client = false;
-	for (uint32_t i = 0; history != NULL && i < history->n_endpoints; i++)
-		has_by_client = has_by_client || count_by_client(&history->endpoints[i]) > 0;
-	struct table *t = table_create(has_by_client ? "ENDPOINT <GENERATIONS <BY-CLIENT SINCE <DIPS <EARLIER OLDEST-GOES"
-	                                             : "ENDPOINT <GENERATIONS SINCE <DIPS <EARLIER OLDEST-GOES");
-	if (add_rows(t, vip, history, has_by_client) > 0) {
-		putchar('\n');
-		table_print(t, stdout);
-	}
-	table_destroy(t);
-	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		const struct endpoint *e = &vip->endpoints[i];
-		const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
-		if (h != NULL && h->n_merged > 0)
-			printf("%s: older generations are merged; agents search %u DIPs for their connections\n", e->name,
-			       h->n_merged);
-	}
+	const struct generation *present = endpoint_history_present(h);
+	return json_pack("{s:i, s:i, s:o, s:i, s:i, s:i, s:o}", "count", (int)h->n_generations, "by_client",
+	                 (int)count_by_client(h), "since", json_from_time(present->since_ms), "dips",
+	                 (int)present->n_members, "earlier", (int)count_earlier(h), "merged", (int)h->n_merged,
+	                 "oldest_goes", json_from_time(find_oldest_goes_ms(vip, h)));
 }
 
 // "http 8080 /health": the type, its port when it is not the DIP's own, and the path, service or name.
@@ -285,28 +258,31 @@ static const char *format_probe(const struct probe *p, char buf[PROBE_PATH_BYTES
 	return buf;
 }
 
-void vip_status_print_probes(const struct vip_config *vip)
+static json_t *make_probe(const struct probe *p)
 {
 	char text[PROBE_PATH_BYTES + 16];
-	uint32_t n = 0;
-	struct table *t = table_create("ENDPOINT PROBE <INTERVAL-MS <TIMEOUT-MS <UP <DOWN");
-	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		const struct probe *p = &vip->endpoints[i].probe;
-		if (p->type == PROBE_NONE)
-			continue;
-		n++;
-		table_add(t, vip->endpoints[i].name);
-		table_add(t, format_probe(p, text));
-		table_add_u64(t, p->interval_ms);
-		table_add_u64(t, p->timeout_ms);
-		table_add_u64(t, p->up);
-		table_add_u64(t, p->down);
-	}
-	if (n > 0) {
-		putchar('\n');
-		table_print(t, stdout);
-	}
-	table_destroy(t);
+	return json_pack("{s:s, s:i, s:i, s:i, s:i}", "text", format_probe(p, text), "interval_ms", (int)p->interval_ms,
+	                 "timeout_ms", (int)p->timeout_ms, "up", p->up, "down", p->down);
+}
+
+static json_t *make_verdict(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
+{
+	struct endpoint_verdict v;
+	const char *down = find_down(state, vip, e, &v);
+	return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "fit", v.n_fit, "drained", v.n_drained, "unhealthy",
+	                 v.n_unhealthy, "host_gone", v.n_gone, "detached", v.n_detached, "port_closed", v.n_closed,
+	                 "new_connections", down);
+}
+
+json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
+{
+	char ports[ENDPOINT_PORTS_BYTES];
+	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(state, &vip->vip), e->protocol, e->port);
+	return json_pack("{s:s, s:s, s:i, s:s, s:i, s:o*, s:o*, s:o*, s:[]}", "name", e->name, "protocol",
+	                 protocol_name(e->protocol), "port", e->port, "ports", endpoint_ports_format(e, ports), "n_dips",
+	                 (int)e->n_dips, "probe", e->probe.type != PROBE_NONE ? make_probe(&e->probe) : NULL, "verdict",
+	                 state->has_cluster ? make_verdict(state, vip, e) : NULL, "generations",
+	                 h != NULL ? sum_generations(vip, h) : NULL, "dips");
 }
 
 uint32_t vip_status_count_down(const struct store *state, const struct vip_config *vip)
@@ -316,26 +292,4 @@ uint32_t vip_status_count_down(const struct store *state, const struct vip_confi
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += find_down(state, vip, &vip->endpoints[i], &v) != NULL;
 	return n;
-}
-
-void vip_status_print_down(const struct store *state, const struct vip_config *vip)
-{
-	bool is_first = true;
-	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		const struct endpoint *e = &vip->endpoints[i];
-		struct endpoint_verdict v;
-		if (find_down(state, vip, e, &v) == NULL)
-			continue;
-		printf("%sendpoint %s: all down (%u of %u unhealthy, %u on hosts that are gone, %u drained",
-		       is_first ? "\n" : "", e->name, v.n_unhealthy, v.n_dips, v.n_gone, v.n_drained);
-		if (v.n_detached + v.n_closed > 0)
-			printf(", %u detached, %u with their port closed", v.n_detached, v.n_closed);
-		printf("): %s\n", v.is_refusing                  ? "refusing new connections"
-		                  : v.state == ENDPOINT_ALL_DOWN ? "sending to all"
-		                  : v.state == ENDPOINT_ABSENT   ? "nobody answers new connections"
-		                                                 : "sending to the same as before");
-		is_first = false;
-	}
-	if (generations_is_withdrawn(state, vip))
-		puts("\nthe VIP is withdrawn: no mux announces it until a DIP is back");
 }

@@ -12,9 +12,9 @@
 // the oldest generation first; for json_decref. NULL when there is nothing of any.
 json_t *vip_status_make(const struct store *state, const struct vip_config *vip);
 
-// For people; each prints nothing when there is nothing: the endpoints that have more than one generation, the probes, the endpoints
-// all of whose DIPs are down with what becomes of new connections.
-void vip_status_print_generations(const struct store *state, const struct vip_config *vip);
-void vip_status_print_probes(const struct vip_config *vip);
-uint32_t vip_status_count_down(const struct store *state, const struct vip_config *vip); // such endpoints
-void vip_status_print_down(const struct store *state, const struct vip_config *vip);
+// The shapes [VipAway], and VipEndpoint with an empty list of DIPs.
+json_t *vip_status_make_away(const struct store *state, const struct ip_addr *vip);
+json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e);
+
+// The endpoints whose DIPs are all down.
+uint32_t vip_status_count_down(const struct store *state, const struct vip_config *vip);

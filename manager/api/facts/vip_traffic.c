@@ -3,17 +3,14 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "manager/cli/shell/table.h"
+#include "common/io/clock.h"
 #include "manager/client/traffic_fetch.h"
-#include "manager/api/facts/vip_arrivals.h"
-
-#define VOLUME_TITLES "<PACKETS-IN <PACKETS-OUT <BYTES-IN <BYTES-OUT"
 
 struct row_list {
 	uint32_t n;
 	uint32_t capacity;
 	struct traffic_row *items;
-	bool has_traffic;
+	struct traffic_choice choice;
 	bool is_short; // of memory
 };
 
@@ -26,11 +23,18 @@ static void keep_row(const struct traffic_row *row, const char *host, void *user
 		return;
 	list->items = items;
 	items[list->n++] = *row;
-	list->has_traffic |= (row->counts.begun | row->counts.open | row->counts.packets_in | row->counts.packets_out |
-	                      traffic_row_failed(row)) != 0;
 }
 
-// ---- JSON ----
+static bool take_place(struct traffic_choice *c, const struct traffic_row *row)
+{
+	if (row->key.kind == TRAFFIC_OF_WHOLE ||
+	    sorted_lookup(row, c->keys, c->n_keys, sizeof *c->keys, traffic_key_compare) != NULL)
+		return true;
+	if (c->n_others == 0)
+		return false;
+	c->n_others--;
+	return true;
+}
 
 static void put(json_t *object, const char *name, uint64_t value)
 {
@@ -69,7 +73,7 @@ static json_t *make_dip(const struct traffic_row *row)
 	return json_pack("{s:o}", "dip", json_from_addr(&row->key.dip));
 }
 
-static json_t *make_endpoints(const struct vip_config *vip, const struct row_list *rows)
+static json_t *make_endpoints(const struct vip_config *vip, struct row_list *rows)
 {
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
@@ -82,7 +86,8 @@ static json_t *make_endpoints(const struct vip_config *vip, const struct row_lis
 			sorted_find(&key, rows->items, rows->n, sizeof *rows->items, traffic_key_compare_endpoints, &is_found);
 		for (; k < rows->n && traffic_key_compare_endpoints(&key, &rows->items[k]) == 0; k++) {
 			traffic_counts_add(&sum, &rows->items[k].counts);
-			json_array_append_new(dips, put_counts(make_dip(&rows->items[k]), &rows->items[k].counts));
+			if (take_place(&rows->choice, &rows->items[k]))
+				json_array_append_new(dips, put_counts(make_dip(&rows->items[k]), &rows->items[k].counts));
 		}
 		json_t *item =
 			json_pack("{s:s, s:s, s:i}", "name", e->name, "protocol", protocol_name(e->protocol), "port", (int)e->port);
@@ -92,12 +97,12 @@ static json_t *make_endpoints(const struct vip_config *vip, const struct row_lis
 	return list;
 }
 
-static json_t *make_others(const struct row_list *rows, enum traffic_source kind)
+static json_t *make_others(struct row_list *rows, enum traffic_source kind)
 {
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < rows->n; i++) {
 		const struct traffic_row *row = &rows->items[i];
-		if (row->key.kind != kind)
+		if (row->key.kind != kind || !take_place(&rows->choice, row))
 			continue;
 		json_t *item = vip_traffic_put_volume(make_dip(row), &row->counts);
 		if (kind == TRAFFIC_OF_SNAT) {
@@ -127,103 +132,54 @@ json_t *vip_traffic_make_findings(const struct traffic_findings *list, bool want
 	return items;
 }
 
-static json_t *make_traffic(const struct cli *cli, const struct vip_config *vip, struct row_list *rows,
+static json_t *make_traffic(const struct api_call *call, const struct vip_config *vip, struct row_list *rows,
                             uint32_t n_silent)
 {
 	uint64_t n_over_limits = 0;
 	uint64_t n_denied = 0;
-	for (uint32_t i = 0; i < cli->nodes.n; i++) {
-		n_over_limits += cli->nodes.items[i].arrivals.n_over_limits;
-		n_denied += cli->nodes.items[i].arrivals.n_denied;
+	for (uint32_t i = 0; i < call->nodes.n; i++) {
+		n_over_limits += call->nodes.items[i].arrivals.n_over_limits;
+		n_denied += call->nodes.items[i].arrivals.n_denied;
 	}
-	const bool is_idle = !rows->has_traffic && n_over_limits + n_denied + cli->failing.n == 0;
-	if (cli->options->is_json ? !client_totals(cli->client).judges_traffic : is_idle)
-		return NULL;
 	if (rows->n > 0)
 		qsort(rows->items, rows->n, sizeof *rows->items, traffic_key_compare);
+	json_t *endpoints = make_endpoints(vip, rows);
 	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:i, s:{s:I, s:I}}", "failing",
-	                 vip_traffic_make_findings(&cli->failing, true), "notes",
-	                 vip_traffic_make_findings(&cli->failing, false), "endpoints", make_endpoints(vip, rows), "snat",
+	                 vip_traffic_make_findings(&call->failing, true), "notes",
+	                 vip_traffic_make_findings(&call->failing, false), "endpoints", endpoints, "snat",
 	                 make_others(rows, TRAFFIC_OF_SNAT), "vm", make_others(rows, TRAFFIC_OF_WHOLE), "hosts_missing",
 	                 (int)n_silent, "muxes", "over_limits", (json_int_t)n_over_limits, "denied", (json_int_t)n_denied);
 }
 
-enum status vip_traffic_get(struct cli *cli, const struct vip_config *vip, json_t **ret_traffic)
+static json_t *make_totals(const struct row_list *rows)
 {
-	struct error err = { 0 };
+	struct traffic_counts inbound = { 0 };
+	struct traffic_counts snat = { 0 };
+	uint64_t n_failed = 0;
+	for (uint32_t i = 0; i < rows->n; i++) {
+		traffic_counts_add(rows->items[i].key.kind == TRAFFIC_OF_SNAT ? &snat : &inbound, &rows->items[i].counts);
+		n_failed += traffic_row_failed(&rows->items[i]);
+	}
+	return json_pack("{s:o, s:o, s:I}", "inbound", put_counts(json_object(), &inbound), "snat",
+	                 vip_traffic_put_volume(json_object(), &snat), "failed", (json_int_t)n_failed);
+}
+
+int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct traffic_choice choice, json_t *status)
+{
 	struct ip_addr addr = vip->vip;
-	struct row_list rows = { 0 };
+	struct row_list rows = { .choice = choice };
 	struct traffic_reader reader = { .ask = { .n_vips = 1, .vips = &addr },
 		                             .wants_snat_refusals = vip->n_snat_dips > 0,
 		                             .on_row = keep_row,
 		                             .user = &rows };
-	int code = traffic_fetch_findings(cli->client, &addr, &cli->failing, &err);
-	if (code == 0 && client_totals(cli->client).judges_traffic)
-		code = vip_arrivals_ask(cli->client, &addr, &cli->nodes, &err);
-	if (code == 0)
-		code = traffic_fetch_rows(cli->client, &cli->state, &reader, &err);
+	put(status, "sampled_ms", clock_ms(CLOCK_REALTIME));
+	int code = traffic_fetch_rows(call->client, &call->state, &reader, &call->err);
 	if (code == 0 && rows.is_short)
-		code = error_set(&err, ERR_NO_MEMORY, "out of memory");
-	if (code == 0)
-		*ret_traffic = make_traffic(cli, vip, &rows, reader.n_silent);
-	memory_free(rows.items);
-	return code == 0 ? STATUS_DONE : cli_report(&err);
-}
-
-// ---- text ----
-
-static void print_table(const char *titles, json_t *rows)
-{
-	if (json_array_size(rows) == 0)
-		return;
-	putchar('\n');
-	table_print_rows(titles, json_incref(rows));
-}
-
-static void add_row(json_t *rows, json_t *counts, const char *name, json_t *value)
-{
-	json_t *row = json_copy(counts);
-	json_object_set_new(row, name, value);
-	json_array_append_new(rows, row);
-}
-
-static void print_endpoints(const json_t *endpoints)
-{
-	json_t *rows = json_array();
-	for (size_t i = 0; i < json_array_size(endpoints); i++) {
-		json_t *e = json_array_get(endpoints, i);
-		const json_t *dips = json_object_get(e, "dips");
-		if (json_array_size(dips) > 1)
-			add_row(rows, e, "dip", json_string("all"));
-		for (size_t k = 0; k < json_array_size(dips); k++)
-			add_row(rows, json_array_get(dips, k), "name", json_incref(json_object_get(e, "name")));
+		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (code == 0) {
+		json_object_set_new(status, "traffic", make_traffic(call, vip, &rows, reader.n_silent));
+		json_object_set_new(status, "totals", make_totals(&rows));
 	}
-	print_table("CONNECTIONS=name DIP <BEGUN <COMPLETED <REFUSED <UNANSWERED <INCOMPLETE <DENIED <LIMITED <OPEN", rows);
-	print_table("TRAFFIC=name DIP " VOLUME_TITLES " <HANDSHAKE-P50-US <P99-US=handshake_p99_us", rows);
-	json_decref(rows);
-}
-
-static void print_findings(const char *title, const json_t *list)
-{
-	for (size_t i = 0; i < json_array_size(list); i++)
-		printf("%s%-9s%s: %s\n", i == 0 ? "\n" : "", title,
-		       json_string_value(json_object_get(json_array_get(list, i), "object")),
-		       json_string_value(json_object_get(json_array_get(list, i), "text")));
-}
-
-void vip_traffic_print(const json_t *traffic)
-{
-	const json_t *muxes = json_object_get(traffic, "muxes");
-	const long long n_over_limits = json_integer_value(json_object_get(muxes, "over_limits"));
-	const long long n_denied = json_integer_value(json_object_get(muxes, "denied"));
-	const long long n_missing = json_integer_value(json_object_get(traffic, "hosts_missing"));
-	print_endpoints(json_object_get(traffic, "endpoints"));
-	print_table("OUTBOUND=dip <BEGUN <REFUSED <OPEN " VOLUME_TITLES, json_object_get(traffic, "snat"));
-	print_table("VM=dip " VOLUME_TITLES, json_object_get(traffic, "vm"));
-	if (n_missing > 0)
-		printf("the counts of %lld host%s are missing\n", n_missing, n_missing == 1 ? "" : "s");
-	if (n_over_limits != 0 || n_denied != 0)
-		printf("\ndropped  at the muxes: %lld packets by its limits, %lld by access lists\n", n_over_limits, n_denied);
-	print_findings("failing", json_object_get(traffic, "failing"));
-	print_findings("note", json_object_get(traffic, "notes"));
+	memory_free(rows.items);
+	return code;
 }

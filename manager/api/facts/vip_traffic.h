@@ -1,12 +1,19 @@
 // The traffic of a VIP in `vip show`, and the leader's findings as JSON.
 #pragma once
 
-#include "manager/cli/shell/command.h"
+#include "manager/api/base/operation.h"
 
-// `status.traffic` of docs/reference/json-output.md; NULL with a leader of 0.2.0, and for text while there is nothing to say.
-// It asks the muxes, and the hosts of the DIPs in cli->state.
-NODISCARD enum status vip_traffic_get(struct cli *cli, const struct vip_config *vip, json_t **ret_traffic);
-void vip_traffic_print(const json_t *traffic); // NULL is fine
+// The rows that are listed one by one. Sums cover all.
+struct traffic_choice {
+	uint32_t n_keys;
+	struct traffic_key *keys; // ascending
+	uint32_t n_others; // further rows, such as those of DIPs that have left the VIP
+};
+
+// Asks the hosts of the DIPs in call->state, and adds "traffic", "totals" and "sampled_ms" of the shape VipStatus. call->nodes has the
+// muxes (vip_arrivals_ask), and call->failing the VIP's findings.
+NODISCARD int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct traffic_choice choice,
+                              json_t *status);
 
 // [{"what":..,"object":..,"text":..,"since":..}]: the faults, or the others.
 json_t *vip_traffic_make_findings(const struct traffic_findings *list, bool wants_faults);

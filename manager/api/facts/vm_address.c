@@ -11,31 +11,12 @@ const char *vm_address_trouble(const struct store *state, const struct vip_confi
 	return dip_health_word(&h) != NULL ? dip_health_format(&h, false, buf) : NULL;
 }
 
-void vm_address_print(const struct store *state, const struct vip_config *vip)
-{
-	char text[IP_PREFIX_TEXT_BYTES];
-	char buf[DIP_HEALTH_TEXT_BYTES];
-	const struct dip_info *dip = store_lookup_dip(state, &vip->vm.dip);
-	const struct ip_prefix prefix = vip_config_prefix(vip);
-	const char *trouble = state->has_cluster ? vm_address_trouble(state, vip, buf) : NULL;
-	printf("vm       %s", ip_addr_format(&vip->vm.dip, text));
-	if (dip != NULL)
-		printf(" (%s on %s)", dip->vm, dip->host);
-	printf(", %s%s\n", vip->vm.as_is ? "as it is" : "translated", vip->vm.is_direct ? ", announced by its host" : "");
-	if (vip->vm.prefix_bits != 0)
-		printf("prefix   %s\n", ip_prefix_format(&prefix, text));
-	if (vip->vm.n_access > 0)
-		printf("access   %u prefixes in \"allow\" and \"deny\"\n", vip->vm.n_access);
-	if (trouble != NULL)
-		printf("down     %s\n", trouble);
-}
-
 json_t *vm_address_make_status(const struct store *state, const struct vip_config *vip)
 {
 	char buf[DIP_HEALTH_TEXT_BYTES];
 	const struct dip_info *dip = store_lookup_dip(state, &vip->vm.dip);
 	return json_pack("{s:s?, s:s?, s:s?}", "host", dip != NULL ? dip->host : NULL, "name", dip != NULL ? dip->vm : NULL,
-	                 "trouble", vm_address_trouble(state, vip, buf));
+	                 "trouble", state->has_cluster ? vm_address_trouble(state, vip, buf) : NULL);
 }
 
 void outside_print(const struct host_census *census, const struct node_info *host)

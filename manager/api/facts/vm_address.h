@@ -12,7 +12,6 @@
 const char *vm_address_trouble(const struct store *state, const struct vip_config *vip, char *buf);
 
 // For `vip show`.
-void vm_address_print(const struct store *state, const struct vip_config *vip);
 json_t *vm_address_make_status(const struct store *state, const struct vip_config *vip);
 
 // For `host show`; the first prints nothing, and the second is null, of a host without an outside address.

@@ -1,5 +1,31 @@
-#include "manager/api/base/operation.h"
+#include "manager/api/search/search.h"
 
-static const struct operation operations[] = { { 0 } };
+static const struct operation operations[] = {
+	{ .name = "search",
+	  .method = "GET",
+	  .path = "/v1/search",
+	  .summary = "Find objects by name or address",
+	  .text = "Exact matches come first. A whole address, also with a port or in a URL, finds its object and the VIPs "
+	          "that use it as a DIP. "
+	          "The search for a part of a name stops after about 60,000 objects of a kind.",
+	  .arguments = ARGUMENTS(
+		  ARG("q", ARG_TEXT, IN_QUERY, "A name or an address, or a part of one, in any case.", .is_required = true),
+		  ARG("per_kind", ARG_NUMBER, IN_QUERY, "The largest number of matches of each kind. The default is 8.",
+	          .least = 1, .most = 100)),
+	  .result = "{items: [SearchMatch], complete: boolean (false: there may be further matches)}",
+	  .is_shared = true,
+	  .run = search_run },
+	{ 0 },
+};
 
-const struct api_area search_area = { .title = "Search", .operations = operations };
+static const struct shape shapes[] = {
+	{ "SearchMatch",
+	  "{kind: 'vip'|'dip'|'vm'|'host'|'mux'|'group'|'tenant', id: string (as in its path; of a VM, its DIP), title: "
+	  "string, detail: string, path: string (of the API), exact: boolean}",
+	  "An object that a search has found." },
+	{ 0 },
+};
+
+const struct api_area search_area = {
+	.title = "Search", .text = "One look-up across all kinds of objects.", .operations = operations, .shapes = shapes
+};

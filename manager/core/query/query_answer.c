@@ -172,6 +172,18 @@ static void add_found(struct selection *s, const struct object_key *key)
 	}
 }
 
+// The tests that cost as much as the VIP is large.
+static bool has_wanted_health(struct cluster_state *state, const struct query *q, struct selection *s,
+                              const struct ip_addr *vip)
+{
+	if (q->by != QUERY_TROUBLE && !q->filter.is_impaired)
+		return true;
+	s->work += 2 * work_of_vip(s->store, vip);
+	if (q->by == QUERY_TROUBLE && vip_doubts_settle(state, vip))
+		return false;
+	return !q->filter.is_impaired || !vip_is_sound(s->store, store_lookup_vip(s->store, vip));
+}
+
 static void select_page(struct cluster_state *state, struct query_keys *keys, struct selection *s,
                         struct query_answer *a)
 {
@@ -182,12 +194,14 @@ static void select_page(struct cluster_state *state, struct query_keys *keys, st
 	struct object_key next = keys->from;
 	for (bool is_selected; !a->page.has_next && query_keys_next(keys, &key, &is_selected);) {
 		s->work += sees_all && q->by != QUERY_PREFIX ? 1 : 4;
+		if (q->by == QUERY_DIP)
+			s->work += q->n_addrs / 4;
 		if (key.kind == OBJECT_HOST_GONE)
 			s->work += 4 * addr_index_count(&state->index.attached, addr_index_key_of_name(key.name));
-		if (is_selected && q->by == QUERY_TROUBLE) {
-			s->work += 2 * work_of_vip(s->store, &key.addr);
-			is_selected = !vip_doubts_settle(state, &key.addr);
-		}
+		if (is_selected && key.kind == OBJECT_VIP)
+			is_selected = has_wanted_health(state, q, s, &key.addr);
+		if (is_selected && (key.kind == OBJECT_VIP || key.kind == OBJECT_GROUP))
+			a->page.found_version = vip_versions_present(&state->versions, &key.addr, true);
 		if (is_selected)
 			add_found(s, &key);
 		else if (is_named_dip) // it can be drained although no VM has it

@@ -15,7 +15,7 @@ static const struct {
 	{ OBJECT_VIP, BY(PREFIX) | BY(TENANT) | BY(DIP) | BY(TROUBLE) | BY(NAMED) | BY(OWNER) | BY(POOL) },
 	{ OBJECT_POOL, 0 },
 	{ OBJECT_REST, BY(NAMED) | BY(POOL) },
-	{ OBJECT_DIP, BY(PREFIX) | BY(TENANT) | BY(HOST) | BY(VM) | BY(GROUP) },
+	{ OBJECT_DIP, BY(PREFIX) | BY(TENANT) | BY(HOST) | BY(VM) | BY(MOVING) | BY(GROUP) },
 	{ OBJECT_GROUP, BY(TENANT) },
 	{ OBJECT_HOST, BY(PREFIX) | BY(OUTSIDE) },
 	{ OBJECT_HOST_GONE, 0 },
@@ -33,9 +33,12 @@ static int check_query(const struct query *q, struct error *err)
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
 		if (kinds[i].kind == q->kind)
 			selectors = kinds[i].selectors | BY(ALL) | BY(KEY);
-	if (q->by > QUERY_POOL || (selectors >> q->by & 1) == 0)
+	if (q->by > QUERY_MOVING || (selectors >> q->by & 1) == 0)
 		return error_set(err, ERR_INVALID, "query: objects of kind %u have no selector %u", q->kind, q->by);
-	if ((q->by == QUERY_DIP || q->by == QUERY_GROUP || q->by == QUERY_OUTSIDE) && q->n_addrs != 1)
+	if (q->by == QUERY_DIP && (q->n_addrs == 0 || q->n_addrs > QUERY_DIPS_MAX))
+		return error_set(err, ERR_INVALID, "query: selector %u needs 1 to %d addresses, got %u", q->by, QUERY_DIPS_MAX,
+		                 q->n_addrs);
+	if ((q->by == QUERY_GROUP || q->by == QUERY_OUTSIDE) && q->n_addrs != 1)
 		return error_set(err, ERR_INVALID, "query: selector %u needs one address, got %u", q->by, q->n_addrs);
 	return 0;
 }
@@ -156,15 +159,40 @@ static int list_named(struct query_keys *k)
 	return code;
 }
 
+static const struct ip_addr *seek_index(const struct query_keys *k, uint64_t key)
+{
+	return addr_index_at(k->index, key, addr_index_rank(k->index, key, &k->from.addr));
+}
+
+// Merges the holders of all DIPs of the query.
+static const struct ip_addr *seek_holders(struct query_keys *k)
+{
+	const struct ip_addr *least = NULL;
+	for (uint32_t i = 0; i < k->query->n_addrs; i++) {
+		if (k->holders[i] != NULL && ip_addr_compare(k->holders[i], &k->from.addr) < 0)
+			k->holders[i] = seek_index(k, addr_index_key_of_addr(&k->query->addrs[i]));
+		if (k->holders[i] != NULL && (least == NULL || ip_addr_compare(k->holders[i], least) < 0))
+			least = k->holders[i];
+	}
+	return least;
+}
+
 static void choose_index(struct query_keys *k)
 {
 	const struct cluster_state *s = k->sight->state;
 	const struct query *q = k->query;
-	k->index_key =
-		q->by == QUERY_DIP || q->by == QUERY_GROUP ? addr_index_key_of_addr(q->addrs) : addr_index_key_of_name(q->name);
+	k->index_key = q->by == QUERY_GROUP ? addr_index_key_of_addr(q->addrs) : addr_index_key_of_name(q->name);
 	switch ((enum query_selector)q->by) {
 	case QUERY_TENANT: k->index = index_of_tenants(s, q->kind); break;
-	case QUERY_DIP: k->index = &s->index.holders; break;
+	case QUERY_DIP:
+		k->index = &s->index.holders;
+		for (uint32_t i = 0; i < q->n_addrs; i++)
+			k->holders[i] = seek_index(k, addr_index_key_of_addr(&q->addrs[i]));
+		break;
+	case QUERY_MOVING:
+		k->index = &s->index.moving;
+		k->index_key = addr_index_key_of_name(STATE_INDEX_MOVING);
+		break;
 	case QUERY_HOST: k->index = &s->index.attached; break;
 	case QUERY_VM: k->index = &s->index.vms; break;
 	case QUERY_OWNER: k->index = &s->index.owned; break;
@@ -182,9 +210,20 @@ static void choose_index(struct query_keys *k)
 	}
 }
 
-// Spares a search that can find nothing.
-static bool has_none(const struct sight *sight, enum object_kind kind)
+static bool has_outside_address(const struct store *store)
 {
+	for (uint32_t i = 0; i < store->hosts.n; i++)
+		if (store_host(store, i)->outside.n_ports != 0)
+			return true;
+	return false;
+}
+
+// Spares a search that can find nothing.
+static bool has_none(const struct sight *sight, const struct query *q)
+{
+	const enum object_kind kind = q->kind;
+	if (kind == OBJECT_DIP && q->filter.has_block) // only its host says where a block is
+		return sight->role == IDENTITY_TENANT || !has_outside_address(&sight->state->store);
 	return kind == OBJECT_CLUSTER || (sight->role == IDENTITY_TENANT && kind == OBJECT_HOST) ||
 	       (sight->role == IDENTITY_PLACER && (kind == OBJECT_VIP || kind == OBJECT_GROUP));
 }
@@ -193,7 +232,9 @@ int query_keys_init(struct query_keys *k, const struct sight *sight, const struc
 {
 	if (check_query(q, err) != 0)
 		return ERR_INVALID;
-	*k = (struct query_keys){ .sight = sight, .query = q, .is_over = has_none(sight, q->kind) };
+	*k = (struct query_keys){ .sight = sight, .query = q, .is_over = has_none(sight, q) };
+	if (query_matcher_init(&k->matcher, &q->filter, err) != 0)
+		return error_prefix(err, "selector: ");
 	if (!has_addr_key(q->kind)) {
 		const struct node_info *host =
 			q->by == QUERY_OUTSIDE ? object_index_lookup(&sight->state->index.hosts, q->addrs) : NULL;
@@ -203,9 +244,10 @@ int query_keys_init(struct query_keys *k, const struct sight *sight, const struc
 	}
 	k->from = object_key_of_addr(q->kind, &q->from.addr);
 	choose_index(k);
-	if (q->by == QUERY_ALL || q->by == QUERY_PREFIX || q->by == QUERY_TROUBLE)
+	const bool has_keys = q->by == QUERY_KEY || (q->by == QUERY_TROUBLE && q->n_addrs > 0);
+	if (q->by == QUERY_ALL || q->by == QUERY_PREFIX || (q->by == QUERY_TROUBLE && !has_keys))
 		k->has_list = query_keys_list_own(sight, q->kind, &k->list);
-	if (q->by == QUERY_NAMED ? list_named(k) == 0 : q->by != QUERY_KEY || list_keys(k) == 0)
+	if (q->by == QUERY_NAMED ? list_named(k) == 0 : !has_keys || list_keys(k) == 0)
 		return 0;
 	query_keys_fini(k);
 	return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -237,7 +279,7 @@ static bool seek_store(const struct store *store, const struct object_key *from,
 	return true;
 }
 
-static bool seek(const struct query_keys *k, struct object_key *ret_key)
+static bool seek(struct query_keys *k, struct object_key *ret_key)
 {
 	const struct ip_addr *addr;
 	if (k->has_list) {
@@ -246,7 +288,7 @@ static bool seek(const struct query_keys *k, struct object_key *ret_key)
 			sorted_find(&k->from.addr, k->list.items, k->list.n, sizeof *addr, ip_addr_compare_items, &is_found);
 		addr = i < k->list.n ? &k->list.items[i] : NULL;
 	} else if (k->index != NULL) {
-		addr = addr_index_at(k->index, k->index_key, addr_index_rank(k->index, k->index_key, &k->from.addr));
+		addr = k->query->by == QUERY_DIP ? seek_holders(k) : seek_index(k, k->index_key);
 	} else {
 		return seek_store(&k->sight->state->store, &k->from, ret_key);
 	}
@@ -290,6 +332,15 @@ static bool is_meant_by_policy(const struct query_keys *k, const struct ip_addr 
 	return false;
 }
 
+static bool is_holder(const struct query_keys *k, const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < k->query->n_addrs; i++)
+		if (k->holders[i] != NULL && ip_addr_equal(k->holders[i], &vip->vip) &&
+		    vip_config_has_dip(vip, &k->query->addrs[i]))
+			return true;
+	return false;
+}
+
 // The keys of indexes are hashes, so their members are checked, too.
 static bool is_meant(const struct query_keys *k, const struct object_key *key, const void *object)
 {
@@ -299,6 +350,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	const struct security_group *group = object;
 	switch ((enum query_selector)q->by) {
 	case QUERY_NAMED:
+	case QUERY_MOVING:
 	case QUERY_ALL: break;
 	case QUERY_OWNER: return strcmp(vip->owner, q->name) == 0;
 	case QUERY_POOL:
@@ -311,7 +363,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 		if (key->kind == OBJECT_DIP)
 			return is_meant_by_policy(k, &key->addr);
 		return strcmp(key->kind == OBJECT_VIP ? vip->tenant : group->tenant, q->name) == 0;
-	case QUERY_DIP: return vip_config_has_dip(vip, q->addrs);
+	case QUERY_DIP: return is_holder(k, vip);
 	case QUERY_HOST: return dip_info_involves(dip, q->name);
 	case QUERY_VM: return !dip->is_stopped && strcmp(dip->vm, q->name) == 0;
 	case QUERY_GROUP: return is_meant_by_policy(k, &key->addr);
@@ -346,12 +398,14 @@ bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret
 		return false;
 	const void *object = store_lookup(&k->sight->state->store, ret_key);
 	const bool is_match = object != NULL && is_meant(k, ret_key, object);
-	*ret_is_selected = is_match && sight_has_key(k->sight, ret_key);
+	*ret_is_selected =
+		is_match && query_matcher_passes(&k->matcher, ret_key->kind, object) && sight_has_key(k->sight, ret_key);
 	k->from = *ret_key;
 	if (has_addr_key(ret_key->kind)) {
 		const size_t n_bytes =
 			k->query->by == QUERY_PREFIX && !is_match ? find_mismatch(&ret_key->addr, k->query->name) : 0;
-		k->is_over = !skip_addrs(&k->from.addr, n_bytes != 0 ? n_bytes : sizeof k->from.addr);
+		k->is_over = !skip_addrs(&k->from.addr, n_bytes != 0 ? n_bytes : sizeof k->from.addr) ||
+		             (k->has_list && ip_addr_equal(&ret_key->addr, &k->list.items[k->list.n - 1]));
 	} else {
 		k->is_over = !is_match; // the names that a selector means are adjacent
 		query_keys_skip_name(k->from.name);

@@ -5,6 +5,7 @@
 
 #include "common/model/objects/query.h"
 #include "manager/core/distribution/sight.h"
+#include "manager/core/query/query_filter.h"
 #include "manager/core/state/addr_list.h"
 
 #define QUERY_OWN_MAX 4096
@@ -12,10 +13,12 @@
 struct query_keys {
 	const struct sight *sight;
 	const struct query *query;
+	struct query_matcher matcher;
 	bool has_list;
 	struct addr_list list;
 	const struct addr_index *index; // NULL: none
 	uint64_t index_key;
+	const struct ip_addr *holders[QUERY_DIPS_MAX]; // of a QUERY_DIP: the next VIP of each DIP; NULL: none
 	struct object_key from; // the next key is not below this one
 	bool is_over;
 };
@@ -25,7 +28,7 @@ NODISCARD int query_keys_init(struct query_keys *k, const struct sight *sight, c
                               struct error *err);
 void query_keys_fini(struct query_keys *k);
 
-// False after the last one. *ret_is_selected: the object exists, the selector means it, and the reader may see it. QUERY_TROUBLE selects
+// False after the last one. *ret_is_selected: the object exists, selector and filter mean it, and the reader may see it. QUERY_TROUBLE selects
 // the VIPs that are in doubt (vip_doubts.h).
 bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret_is_selected);
 

@@ -23,6 +23,7 @@ struct leases_query {
 	uint64_t request_id;
 	struct leases_request request;
 	struct ip_addr next_vip; // unspecified: the first
+	uint32_t n_listed; // records that count for request.enough
 	bool is_in_log; // all VIPs are done
 	uint64_t next_logged; // counted as snat_log.n_forgotten is
 };
@@ -85,17 +86,23 @@ static const struct ip_addr *next_vip(const struct snat_state *snat, const struc
 static int list_held(struct leases_query *q, struct leases_reply *reply)
 {
 	struct server *s = q->peer->server;
+	const struct sight sight = peer_sight(q->peer);
 	const struct ip_addr *vip;
 	for (uint32_t at = 0, n = 0; (vip = next_vip(&s->machine.state.snat, q, &at)) != NULL;) {
 		if (!ip_addr_is_unspecified(&q->next_vip) && ip_addr_compare(vip, &q->next_vip) < 0)
 			continue;
+		if (q->request.enough != 0 && q->n_listed >= q->request.enough)
+			break;
 		if (n++ == SLICE_VIPS || reply->leases.n >= SLICE_LEASES) {
 			q->next_vip = *vip;
 			reply->more = true;
 			return 0;
 		}
-		if (list_vip(s, &q->request, vip, reply) != 0)
+		const uint32_t n_before = reply->leases.n;
+		if (sight_has_vip(&sight, vip) && list_vip(s, &q->request, vip, reply) != 0)
 			return ERR_NO_MEMORY;
+		if (!ip_addr_equal(vip, &q->request.from_vip))
+			q->n_listed += reply->leases.n - n_before;
 	}
 	q->is_in_log = true;
 	return 0;
@@ -180,7 +187,9 @@ static void on_timer(uv_timer_t *timer)
 void leases_query_answer(struct peer *p, uint64_t request_id, const struct leases_request *request)
 {
 	struct leases_queries *all = p->server->leases_queries;
-	struct leases_query query = { .peer = p, .request_id = request_id, .request = *request };
+	struct leases_query query = {
+		.peer = p, .request_id = request_id, .request = *request, .next_vip = request->from_vip
+	};
 	uint32_t n_own = 0;
 	for (const struct leases_query *q = TAILQ_FIRST(&all->waiting); q != NULL; q = TAILQ_NEXT(q, link))
 		n_own += q->peer == p;

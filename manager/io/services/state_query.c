@@ -48,7 +48,7 @@ void state_query_answer(struct peer *p, struct message *request)
 		replies_send_state(p, request);
 		return;
 	}
-	if (query_answer(&s->machine.state, &p->certificate.identity, &request->state_request.query, &a, &err) != 0) {
+	if (query_answer(&s->machine.state, &p->who, &request->state_request.query, &a, &err) != 0) {
 		server_send_error(p, request->request_id, &err);
 		return;
 	}

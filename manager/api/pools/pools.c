@@ -1,0 +1,250 @@
+#include "manager/api/pools/pools.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "manager/api/base/page.h"
+#include "manager/api/plan/submit.h"
+#include "manager/audit/object_json.h"
+#include "manager/core/query/query_filter.h"
+
+// Into call->state. NULL: there is none, or call->err is set.
+static const struct pool *get_pool(struct api_call *call, const json_t *args, bool must_exist)
+{
+	const char *name = json_get_text(args, "name");
+	if (!text_is_name(name))
+		(void)api_refuse(call, "name: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+	if (call->err.code != 0 || api_query(call, query_name(OBJECT_POOL, QUERY_KEY, name, 0)) != 0)
+		return NULL;
+	const struct pool *pool = store_lookup_pool(&call->state, name);
+	if (client_has_everything(call->client))
+		error_set(&call->err, ERR_VERSION, "pool: the leader knows no pools; upgrade all managers first");
+	else if (pool == NULL && must_exist)
+		error_set(&call->err, ERR_NOT_FOUND, "pool: there is no pool \"%s\"; see `anantactl pool list`", name);
+	return pool;
+}
+
+// ---- reading ----
+
+static json_t *make_pool(const struct pool *pool)
+{
+	json_t *document = object_json_of_pool(pool);
+	json_t *usage = json_array();
+	for (int i = 0; i < 2; i++) {
+		const struct pool_usage *u = &pool->usage[i];
+		if (u->n_addrs > 0)
+			json_array_append_new(usage, json_pack("{s:s, s:I, s:I, s:I, s:I, s:o}", "family", i == 0 ? "ipv4" : "ipv6",
+			                                       "size", (json_int_t)u->n_addrs, "used", (json_int_t)u->n_used,
+			                                       "resting", (json_int_t)u->n_resting, "free", (json_int_t)u->n_free,
+			                                       "next_free", json_from_time(u->next_free_ms)));
+	}
+	json_object_set_new(document, "usage", usage);
+	return document;
+}
+
+int pools_list(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char next[NAME_BYTES];
+	struct query query = query_all(OBJECT_POOL, 0);
+	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
+	if (page_query(call, args, query, next) != 0)
+		return call->err.code;
+	json_t *pools = json_array();
+	for (uint32_t i = 0; i < call->state.pools.n; i++)
+		json_array_append_new(pools, make_pool(store_at(&call->state.pools, i)));
+	*ret_result = page_make(pools, next);
+	return 0;
+}
+
+int pools_show(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct pool *pool = get_pool(call, args, true);
+	if (pool == NULL)
+		return call->err.code;
+	call->has_etag = true;
+	call->etag = pool->revision;
+	*ret_result = make_pool(pool);
+	return 0;
+}
+
+// `until_ms` is 0 for a VIP.
+static json_t *make_holder(const struct ip_addr *addr, const char *tenant, const char *name, uint64_t until_ms)
+{
+	return json_pack("{s:o, s:s, s:s, s:s, s:o}", "address", json_from_addr(addr), "tenant", tenant, "name", name,
+	                 "state", until_ms == 0 ? "used" : "resting", "until", json_from_time(until_ms));
+}
+
+// The leader's clock decides which rests are over.
+static json_t *make_holders(const struct store *state, const struct pool_usage usage[2])
+{
+	json_t *rows = json_array();
+	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		json_array_append_new(rows, make_holder(&vip->vip, vip->tenant, vip->name, 0));
+	}
+	for (uint32_t i = 0; i < state->rests.n; i++) {
+		const struct pool_rest *rest = store_at(&state->rests, i);
+		const struct pool_usage *u = &usage[!ip_addr_is_v4(&rest->addr)];
+		if (u->n_resting > 0 && rest->until_ms >= u->next_free_ms)
+			json_array_append_new(rows, make_holder(&rest->addr, rest->tenant, rest->name, rest->until_ms));
+	}
+	return rows;
+}
+
+int pools_list_holders(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char next[NAME_BYTES];
+	const enum object_kind kind = strcmp(json_get_text(args, "state"), "resting") == 0 ? OBJECT_REST : OBJECT_VIP;
+	const struct pool *pool = get_pool(call, args, true);
+	if (pool == NULL)
+		return call->err.code;
+	const struct pool_usage usage[2] = { pool->usage[0], pool->usage[1] }; // the next query frees the pool
+	if (page_query(call, args, query_name(kind, QUERY_POOL, pool->name, 0), next) != 0)
+		return call->err.code;
+	*ret_result = page_make(make_holders(&call->state, usage), next);
+	return 0;
+}
+
+// ---- the document ----
+
+static void read_addresses(struct json_reader *r, struct pool *pool)
+{
+	const json_t *list = json_reader_array(r, "addresses", false);
+	if (list != NULL)
+		pool->n_ranges = 0;
+	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
+		const char *text = json_reader_element(r, "addresses", list, i);
+		if (text != NULL && pool_parse_ranges(pool, text, r->err) != 0)
+			error_prefix(r->err, "addresses[%zu]: ", i);
+	}
+}
+
+static void read_tenants(struct json_reader *r, struct pool *pool)
+{
+	const json_t *list = json_reader_array(r, "tenants", false);
+	if (list == NULL)
+		return;
+	memory_free(pool->tenants);
+	pool->n_tenants = 0;
+	pool->tenants = memory_array(LIMIT_POOL_TENANTS + 1, sizeof *pool->tenants); // pool_validate refuses the last one
+	if (pool->tenants == NULL) {
+		error_set(r->err, ERR_NO_MEMORY, "out of memory");
+		return;
+	}
+	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list) && i <= LIMIT_POOL_TENANTS; i++) {
+		const char *text = json_reader_element(r, "tenants", list, i);
+		if (text != NULL && !text_copy(pool->tenants[pool->n_tenants++].name, NAME_BYTES, text))
+			json_reader_fail(r, "tenants", "a name has at most %d characters", NAME_BYTES - 1);
+	}
+}
+
+int pools_read_document(json_t *document, struct pool *pool, struct error *err)
+{
+	struct json_reader r;
+	struct ip_addr addr;
+	char name[NAME_BYTES];
+	uint64_t rest_s = pool->rest_s;
+	if (ip_addr_parse(pool->name, &addr, NULL) == 0)
+		return error_set(err, ERR_INVALID, "name: must not be an address, got %s", pool->name);
+	memcpy(name, pool->name, sizeof name);
+	json_reader_init(&r, document, "", err);
+	json_reader_string_or(&r, "pool", name, sizeof name);
+	if (strcmp(name, pool->name) != 0)
+		json_reader_fail(&r, "pool", "must be \"%s\", as in the path", pool->name);
+	(void)json_reader_value(&r, "usage", false);
+	read_addresses(&r, pool);
+	read_tenants(&r, pool);
+	json_reader_u64_or(&r, "rest_s", 0, LIMIT_POOL_REST_S, &rest_s);
+	pool->rest_s = (uint32_t)rest_s;
+	return json_reader_finish(&r) != 0 ? (int)err->code : pool_validate(pool, err);
+}
+
+// ---- changes ----
+
+static int check_revision(struct api_call *call, const json_t *args, const struct pool *old)
+{
+	const uint64_t wanted = json_get_number(args, "if_version");
+	const char *name = json_get_text(args, "name");
+	if (json_given(args, "if_version") == NULL || wanted == (old != NULL ? old->revision : 0))
+		return 0;
+	call->is_outdated = true;
+	if (old == NULL)
+		return error_set(&call->err, ERR_CONFLICT, "pool: there is no pool \"%s\"", name);
+	return error_set(&call->err, ERR_CONFLICT, "pool: \"%s\" is at revision %" PRIu64 ", not %" PRIu64, name,
+	                 old->revision, wanted);
+}
+
+static int submit(struct api_call *call, const json_t *args, struct change *change, const char *what,
+                  json_t **ret_result)
+{
+	struct submission s = { .changes = { 1, 1, change } };
+	if (api_submit(call, args, &s) != 0) {
+		// The wire has no code for a revision that has passed (pool_rules.c).
+		call->is_outdated =
+			json_given(args, "if_version") != NULL && strstr(call->err.text, " has just changed ") != NULL;
+		return call->err.code;
+	}
+	*ret_result = submission_result(&s, what, json_pack("{s:s}", "pool", change->key.name));
+	return 0;
+}
+
+static bool is_same(const struct pool *old, const struct pool *pool)
+{
+	struct pool plain = *old;
+	plain.revision = pool->revision;
+	memset(plain.usage, 0, sizeof plain.usage);
+	return fields_equal(&pool_record, &plain, pool);
+}
+
+// The change is bound to the revision that it was made from, so that it never undoes another one. A repeated one succeeds.
+static int send_pool(struct api_call *call, const json_t *args, const struct pool *old, struct change *put,
+                     json_t **ret_result)
+{
+	const bool is_unchanged = old != NULL && is_same(old, put->pool);
+	put->pool->revision = old != NULL ? old->revision + 1 : 1;
+	if ((!is_unchanged && check_revision(call, args, old) != 0) ||
+	    submit(call, args, put, old == NULL ? "created" : "changed", ret_result) != 0)
+		return call->err.code;
+	call->has_etag = !json_get_flag(args, "dry_run");
+	call->etag = put->pool->revision - is_unchanged;
+	call->is_created = old == NULL && call->has_etag;
+	return 0;
+}
+
+static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, json_t **ret_result)
+{
+	const struct pool *old = get_pool(call, args, keeps_fields);
+	if (call->err.code != 0)
+		return call->err.code;
+	struct pool fresh = { .rest_s = POOL_REST_DEFAULT_S };
+	(void)text_copy(fresh.name, sizeof fresh.name, json_get_text(args, "name"));
+	struct change put = { .key = object_key_of_name(OBJECT_POOL, fresh.name),
+		                  .pool = fields_clone(&pool_record, keeps_fields ? old : &fresh, sizeof fresh) };
+	if (put.pool == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	const int code = pools_read_document(json_object_get(args, "document"), put.pool, &call->err) != 0
+	                     ? api_bad_request(call)
+	                     : send_pool(call, args, old, &put, ret_result);
+	change_fini(&put);
+	return code;
+}
+
+int pools_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return change_pool(call, args, false, ret_result);
+}
+
+int pools_set(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return change_pool(call, args, true, ret_result);
+}
+
+int pools_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct pool *old = get_pool(call, args, true);
+	if (old == NULL || check_revision(call, args, old) != 0)
+		return call->err.code;
+	return submit(call, args, &(struct change){ .key = object_key_of_name(OBJECT_POOL, old->name), .is_delete = true },
+	              "deleted", ret_result);
+}

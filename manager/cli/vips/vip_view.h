@@ -1,0 +1,7 @@
+// The text of `vip show`.
+#pragma once
+
+#include <jansson.h>
+
+// Takes a VipStatus with its document and all its DIPs.
+void vip_view_print(const json_t *status);
