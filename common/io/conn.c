@@ -436,6 +436,12 @@ bool conn_is_trusted(const struct conn *c)
 	return c->tls == NULL || tls_session_is_trusted(c->tls);
 }
 
+int conn_server_names(const struct conn *c, char *buf, struct error *err)
+{
+	buf[0] = '\0';
+	return c->tls != NULL ? tls_session_peer_names(c->tls, buf, err) : 0;
+}
+
 const struct certificate *conn_certificate(const struct conn *c)
 {
 	return c->tls != NULL ? tls_session_peer(c->tls) : NULL;

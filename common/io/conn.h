@@ -108,6 +108,7 @@ const char *conn_peer(const struct conn *c);
 
 // The peer's certificate, once the connection is open; NULL over a Unix socket.
 const struct certificate *conn_certificate(const struct conn *c);
+NODISCARD int conn_server_names(const struct conn *c, char *buf, struct error *err); // in it, as server_names_read
 
 // Is the authority of that certificate still in ca.crt, as it was read last?
 bool conn_is_trusted(const struct conn *c);

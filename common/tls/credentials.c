@@ -34,7 +34,8 @@ struct credentials {
 static bool has_grace(const SSL *ssl, const struct certificate *peer)
 {
 	const struct credentials *c = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
-	const bool is_node = peer->identity.role == IDENTITY_MUX || peer->identity.role == IDENTITY_AGENT;
+	const bool is_node = peer->identity.role == IDENTITY_MUX || peer->identity.role == IDENTITY_AGENT ||
+	                     peer->identity.role == IDENTITY_GATEWAY;
 	return SSL_is_server(ssl) && is_node && (uint64_t)time(NULL) < peer->until_s + c->grace_s;
 }
 

@@ -70,7 +70,7 @@ bool credentials_find_root(const struct credentials *c, char *buf);
 // Counts how often the files were read again.
 uint32_t credentials_generation(const struct credentials *c);
 
-// As a server, lets muxes and agents through the handshake whose certificates have ended up to so long ago. The caller must do nothing
+// As a server, lets muxes, agents and gateways through the handshake whose certificates have ended up to so long ago. The caller must do nothing
 // for them but renew it. Before the first connection.
 void credentials_allow_grace(struct credentials *c, uint32_t grace_s);
 

@@ -28,12 +28,18 @@ bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s)
 int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,
                 uint64_t not_before_s, char **ret_chain, struct error *err)
 {
+	return issuer_sign_server(issuer, who, NULL, request, now_s, not_before_s, ret_chain, err);
+}
+
+int issuer_sign_server(const struct issuer *issuer, const struct identity *who, const char *names, const char *request,
+                       uint64_t now_s, uint64_t not_before_s, char **ret_chain, struct error *err)
+{
 	struct pki_pair authority = { 0 };
 	const uint64_t from_s = now_s - (issuer->life_s / 10 < PKI_SKEW_S ? issuer->life_s / 10 : PKI_SKEW_S);
 	const struct pki_validity validity = { from_s > not_before_s ? from_s : not_before_s, now_s + issuer->life_s };
 	int code = pki_read_authority(issuer->dir, &authority, err);
 	if (code == 0)
-		code = pki_sign_request(&authority, who, request, &validity, ret_chain, err);
+		code = pki_sign_server_request(&authority, who, names, request, &validity, ret_chain, err);
 	pki_pair_fini(&authority);
 	return code;
 }

@@ -9,7 +9,7 @@
 struct issuer {
 	char dir[CREDENTIALS_DIR_BYTES]; // "": there is none
 	uint32_t life_s; // of what it signs
-	uint32_t grace_s; // for so long after its end, the certificate of a mux or agent can still be renewed
+	uint32_t grace_s; // for so long after its end, the certificate of a mux, agent or gateway can still be renewed
 };
 
 // ERR_IO, ERR_INVALID.
@@ -26,6 +26,11 @@ bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s);
 // `not_before_s`. ERR_IO, ERR_INVALID.
 NODISCARD int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,
                           uint64_t not_before_s, char **ret_chain, struct error *err);
+
+// The same, with names as for pki_sign_server_request.
+NODISCARD int issuer_sign_server(const struct issuer *issuer, const struct identity *who, const char *names,
+                                 const char *request, uint64_t now_s, uint64_t not_before_s, char **ret_chain,
+                                 struct error *err);
 
 // A manager has the issuer itself, and needs no leader. Does nothing unless the certificate is due.
 NODISCARD int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s,

@@ -9,6 +9,7 @@
 
 #include "common/base/memory.h"
 #include "common/tls/credentials.h"
+#include "common/tls/server_names.h"
 
 #define SERIAL_BYTES 16 // at least 64 random bits, at most 20 bytes (RFC 5280 section 4.1.2.2)
 
@@ -145,24 +146,25 @@ static int read_signer(const struct pki_pair *authority, struct signer *ret_sign
 	return 0;
 }
 
-// Only managers are connected to, so only they may show their certificate as a server.
+// Only managers and gateways are connected to, so only they may show their certificate as a server.
 static const char *usage_of(enum identity_role role)
 {
-	return role == IDENTITY_MANAGER ? "serverAuth,clientAuth" : "clientAuth";
+	return role == IDENTITY_MANAGER || role == IDENTITY_GATEWAY ? "serverAuth,clientAuth" : "clientAuth";
 }
 
 // Without an identity it is an intermediate authority.
-static bool add_purpose(X509 *x, X509 *issuer, const struct identity *identity)
+static bool add_purpose(X509 *x, X509 *issuer, const struct identity *identity, const char *spelled)
 {
-	char uri[IDENTITY_TEXT_BYTES + 16] = "URI:" IDENTITY_SCHEME;
+	char who[IDENTITY_TEXT_BYTES];
+	char names[sizeof "URI:" IDENTITY_SCHEME + sizeof who + SERVER_NAMES_SPELLED_BYTES];
 	if (identity == NULL)
 		return add_extension(x, issuer, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
 		       add_extension(x, issuer, NID_key_usage, "critical,keyCertSign,cRLSign");
-	identity_format(identity, uri + strlen(uri));
+	(void)text_format(names, sizeof names, "URI:" IDENTITY_SCHEME "%s%s", identity_format(identity, who), spelled);
 	return add_extension(x, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
 	       add_extension(x, issuer, NID_key_usage, "critical,digitalSignature") &&
 	       add_extension(x, issuer, NID_ext_key_usage, usage_of(identity->role)) &&
-	       add_extension(x, issuer, NID_subject_alt_name, uri);
+	       add_extension(x, issuer, NID_subject_alt_name, names);
 }
 
 struct subject {
@@ -171,12 +173,16 @@ struct subject {
 	EVP_PKEY *key; // NULL: it could not be made
 	struct pki_validity validity;
 	const char *chain; // that follows its certificate
+	const char *server_names; // may be NULL
 };
 
 static int sign_as(const struct signer *signer, const struct subject *s, char **ret_text, struct error *err)
 {
 	struct pki_validity held = s->validity;
 	struct certificate own;
+	char spelled[SERVER_NAMES_SPELLED_BYTES] = "";
+	if (s->server_names != NULL && s->server_names[0] != '\0' && server_names_spell(s->server_names, spelled, err) != 0)
+		return ERR_INVALID;
 	certificate_read(signer->certificate, &own);
 	held.until_s = own.until_s < held.until_s ? own.until_s : held.until_s;
 	if (s->identity == NULL && X509_get_pathlen(signer->certificate) == 0)
@@ -185,7 +191,7 @@ static int sign_as(const struct signer *signer, const struct subject *s, char **
 			"this authority may sign no other authority; make a new one with `anantactl pki init`, and add "
 			"its ca.crt to the ca.crt of every machine");
 	X509 *x = s->key != NULL ? create_certificate(s->name, &held, s->key, signer->certificate) : NULL;
-	bool ok = x != NULL && add_purpose(x, signer->certificate, s->identity) &&
+	bool ok = x != NULL && add_purpose(x, signer->certificate, s->identity, spelled) &&
 	          add_extension(x, signer->certificate, NID_subject_key_identifier, "hash") &&
 	          add_extension(x, signer->certificate, NID_authority_key_identifier, "keyid") &&
 	          X509_sign(x, signer->key, EVP_sha256()) > 0;
@@ -205,10 +211,11 @@ static int sign(const struct pki_pair *authority, const struct subject *s, char 
 	return code;
 }
 
-static int sign_new_key(const struct pki_pair *authority, const char *name, const struct identity *identity,
-                        const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err)
+static int sign_new_key(const struct pki_pair *authority, struct subject s, struct pki_pair *ret_pair,
+                        struct error *err)
 {
-	const struct subject s = { name, identity, EVP_EC_gen("P-256"), *validity, "" };
+	s.key = EVP_EC_gen("P-256");
+	s.chain = "";
 	char *certificate = NULL;
 	int code = sign(authority, &s, &certificate, err);
 	if (code == 0)
@@ -220,13 +227,22 @@ static int sign_new_key(const struct pki_pair *authority, const char *name, cons
 int pki_issue(const struct pki_pair *authority, const struct identity *identity, const struct pki_validity *validity,
               struct pki_pair *ret_pair, struct error *err)
 {
-	return sign_new_key(authority, identity->name, identity, validity, ret_pair, err);
+	return pki_issue_server(authority, identity, NULL, validity, ret_pair, err);
+}
+
+int pki_issue_server(const struct pki_pair *authority, const struct identity *identity, const char *names,
+                     const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err)
+{
+	const struct subject s = {
+		.name = identity->name, .identity = identity, .validity = *validity, .server_names = names
+	};
+	return sign_new_key(authority, s, ret_pair, err);
 }
 
 int pki_create_intermediate(const struct pki_pair *authority, const char *name, const struct pki_validity *validity,
                             struct pki_pair *ret_pair, struct error *err)
 {
-	return sign_new_key(authority, name, NULL, validity, ret_pair, err);
+	return sign_new_key(authority, (struct subject){ .name = name, .validity = *validity }, ret_pair, err);
 }
 
 int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
@@ -273,11 +289,18 @@ static X509_REQ *read_request(const char *request, struct error *err)
 int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
                      const struct pki_validity *validity, char **ret_chain, struct error *err)
 {
+	return pki_sign_server_request(authority, identity, NULL, request, validity, ret_chain, err);
+}
+
+int pki_sign_server_request(const struct pki_pair *authority, const struct identity *identity, const char *names,
+                            const char *request, const struct pki_validity *validity, char **ret_chain,
+                            struct error *err)
+{
 	X509_REQ *parsed = read_request(request, err);
 	if (parsed == NULL)
 		return ERR_INVALID;
-	const struct subject s = { identity->name, identity, X509_REQ_get0_pubkey(parsed), *validity,
-		                       authority->certificate };
+	const struct subject s = { identity->name,         identity, X509_REQ_get0_pubkey(parsed), *validity,
+		                       authority->certificate, names };
 	const int code = sign(authority, &s, ret_chain, err);
 	X509_REQ_free(parsed);
 	return code;

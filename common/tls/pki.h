@@ -32,6 +32,10 @@ NODISCARD int pki_create_authority(const char *name, const struct pki_validity *
 NODISCARD int pki_issue(const struct pki_pair *authority, const struct identity *identity,
                         const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err);
 
+// The same, with names as for pki_sign_server_request.
+NODISCARD int pki_issue_server(const struct pki_pair *authority, const struct identity *identity, const char *names,
+                               const struct pki_validity *validity, struct pki_pair *ret_pair, struct error *err);
+
 // An authority that the first one vouches for, and that can sign certificates but no further authorities.
 NODISCARD int pki_create_intermediate(const struct pki_pair *authority, const char *name,
                                       const struct pki_validity *validity, struct pki_pair *ret_pair,
@@ -46,6 +50,11 @@ NODISCARD int pki_make_request(struct pki_pair *ret_request, struct error *err);
 // As pki_issue, for the key of a request, of which nothing else is taken. The authority's certificates follow the new one; for memory_free.
 NODISCARD int pki_sign_request(const struct pki_pair *authority, const struct identity *identity, const char *request,
                                const struct pki_validity *validity, char **ret_chain, struct error *err);
+
+// The same, for a certificate that browsers accept under these names (server_names.h). NULL or "": none.
+NODISCARD int pki_sign_server_request(const struct pki_pair *authority, const struct identity *identity,
+                                      const char *names, const char *request, const struct pki_validity *validity,
+                                      char **ret_chain, struct error *err);
 
 // Verifies a request, and writes the SHA-256 of its public key into FINGERPRINT_BYTES. ERR_INVALID, ERR_IO.
 NODISCARD int pki_fingerprint_request(const char *request, char *buf, struct error *err);

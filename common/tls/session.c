@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "common/tls/server_names.h"
 #include "common/tls/session_bio.h"
 
 #define RECORD_BYTES 16384
@@ -376,6 +377,11 @@ uint8_t *tls_session_take_output(struct tls_session *s, size_t *ret_n)
 const struct certificate *tls_session_peer(const struct tls_session *s)
 {
 	return &s->peer;
+}
+
+int tls_session_peer_names(const struct tls_session *s, char *buf, struct error *err)
+{
+	return server_names_read(SSL_get0_peer_certificate(s->ssl), buf, err);
 }
 
 bool tls_session_is_trusted(const struct tls_session *s)

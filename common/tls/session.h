@@ -54,5 +54,8 @@ uint8_t *tls_session_take_output(struct tls_session *s, size_t *ret_n);
 // The peer's certificate, once it is ready. All 0 of a newcomer that has shown none.
 const struct certificate *tls_session_peer(const struct tls_session *s);
 
+// As server_names_read, of a peer that has shown a certificate.
+NODISCARD int tls_session_peer_names(const struct tls_session *s, char *buf, struct error *err);
+
 // Is the authority that vouched for it still among those of the credentials?
 bool tls_session_is_trusted(const struct tls_session *s);

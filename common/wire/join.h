@@ -12,7 +12,7 @@ struct join_request {
 	uint32_t roles; // as in struct join
 	bool insists;
 	bool is_preview; // nothing changes, and the reply has no certificates
-	char *requests[JOIN_ROLES]; // signing requests
+	char *requests[JOIN_ROLES]; // signing requests. A gateway's asks for a renewal as a tenant's does
 	char *
 		tenant_request; // for JOIN_AS_TENANT. On a tenant's ordinary connection it asks for a renewal, and stands alone
 };

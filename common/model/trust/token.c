@@ -28,6 +28,7 @@ static const struct field machine_fields[] = {
 	{ .type = FIELD_ADDR, AS("address6", join_machine, addr6) },
 	{ .type = FIELD_TEXT, AT(join_machine, api) },
 	{ .type = FIELD_TEXT, AT(join_machine, raft) },
+	{ NUMBER(join_machine, gateway_port) },
 };
 const struct record join_machine_record = { "a machine", RECORD(machine_fields) };
 
@@ -46,11 +47,14 @@ static const struct field join_fields[] = {
 	{ NUMBER(join, joined_ms) },
 	{ .type = FIELD_TEXT, AT(join, tenant) },
 	{ .type = FIELD_FLAG, AT(join, is_at_address) },
+	{ .type = FIELD_TEXT, AS("gateway_key", join, keys[JOIN_GATEWAY]) },
+	{ .type = FIELD_TEXT, AS("gateway_certificate", join, certificates[JOIN_GATEWAY]) },
 	{ UNKNOWN(join) },
 };
 const struct record join_record = { "a join", RECORD(join_fields) };
 
-static const enum identity_role identity_roles[JOIN_ROLES] = { IDENTITY_MANAGER, IDENTITY_MUX, IDENTITY_AGENT };
+static const enum identity_role identity_roles[JOIN_ROLES] = { IDENTITY_MANAGER, IDENTITY_MUX,
+	                                                           IDENTITY_AGENT, [JOIN_GATEWAY] = IDENTITY_GATEWAY };
 
 const char *join_role_name(enum join_role role)
 {
@@ -66,9 +70,9 @@ int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err)
 		unsigned role = 0;
 		while (role < JOIN_ROLES && (strlen(join_role_name(role)) != n || memcmp(join_role_name(role), word, n) != 0))
 			role++;
-		if (role == JOIN_ROLES)
-			return error_set(err, ERR_INVALID, "must be manager, mux or agent, or several with commas, got \"%.40s\"",
-			                 text);
+		if (!join_roles_have(JOIN_ALL_ROLES, role))
+			return error_set(err, ERR_INVALID,
+			                 "must be manager, mux, agent or gateway, or several with commas, got \"%.40s\"", text);
 		roles |= 1u << role;
 		word += n;
 	} while (*word++ == ',');
@@ -122,6 +126,25 @@ bool join_name_is_of(const char *tenant, const char *name)
 {
 	const size_t n = strlen(tenant);
 	return strncmp(name, tenant, n) == 0 && name[n] == '.' && name[n + 1] != '\0';
+}
+
+const char *join_gateway_url(const struct join_machine *m, char *buf)
+{
+	char endpoint[IP_ENDPOINT_TEXT_BYTES];
+	(void)text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "https://%s",
+	                  ip_endpoint_format(&m->addr, (uint16_t)m->gateway_port, endpoint));
+	if (m->gateway_port == 443) // browsers omit it from their origin
+		*strrchr(buf, ':') = '\0';
+	return buf;
+}
+
+const char *join_gateway_names(const struct join_machine *m, char *buf)
+{
+	char text[2][IP_ADDR_TEXT_BYTES];
+	const bool has_both = !ip_addr_is_unspecified(&m->addr6);
+	(void)text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "%s%s%s", ip_addr_format(&m->addr, text[0]), has_both ? "," : "",
+	                  has_both ? ip_addr_format(&m->addr6, text[1]) : "");
+	return buf;
 }
 
 struct identity join_identity(const struct join *j, enum join_role role)

@@ -15,16 +15,20 @@
 #define TOKEN_SECRET_BYTES 33
 #define TOKEN_PIN_BYTES 33
 
-enum join_role { JOIN_MANAGER, JOIN_MUX, JOIN_AGENT };
-enum { JOIN_ROLES = 3, JOIN_ALL_ROLES = (1 << JOIN_ROLES) - 1, JOIN_ROLES_TEXT_BYTES = 32 };
+// Stored tokens fix these numbers, and JOIN_AS_TENANT has the bit between.
+enum join_role { JOIN_MANAGER, JOIN_MUX, JOIN_AGENT, JOIN_GATEWAY = 4 };
+enum { JOIN_ROLES = JOIN_GATEWAY + 1, JOIN_ROLES_TEXT_BYTES = 40 };
 
-// In place of a machine's roles: the token gives the certificate tenant/NAME.
-enum { JOIN_AS_TENANT = 1 << JOIN_ROLES };
+enum {
+	JOIN_USUAL_ROLES = 1 << JOIN_MANAGER | 1 << JOIN_MUX | 1 << JOIN_AGENT, // of a token that names none
+	JOIN_ALL_ROLES = JOIN_USUAL_ROLES | 1 << JOIN_GATEWAY,
+	JOIN_AS_TENANT = 1 << 3, // in place of a machine's roles: the token gives the certificate tenant/NAME
+};
 
 // A set of roles has one bit for each.
 static inline bool join_roles_have(uint32_t roles, enum join_role role)
 {
-	return (roles >> role & 1) != 0;
+	return ((roles & JOIN_ALL_ROLES) >> role & 1) != 0;
 }
 
 // "manager,mux,agent". ERR_INVALID.
@@ -69,7 +73,13 @@ struct join_machine {
 	char name[NAME_BYTES];
 	char api[IP_ENDPOINT_TEXT_BYTES]; // for the role manager: ADDRESS:PORT, at one of its addresses
 	char raft[IP_ENDPOINT_TEXT_BYTES];
+	uint32_t gateway_port; // for the role gateway
 };
+
+// The URL of the machine's gateway, and the addresses in its certificate, with a comma. Both into JOIN_GATEWAY_TEXT_BYTES.
+#define JOIN_GATEWAY_TEXT_BYTES (2 * IP_ADDR_TEXT_BYTES)
+const char *join_gateway_url(const struct join_machine *m, char *buf);
+const char *join_gateway_names(const struct join_machine *m, char *buf);
 
 // In a command it asks for a join. In the state it records a machine's last join, so that the machine can repeat it.
 struct join {
@@ -81,7 +91,7 @@ struct join {
 	bool is_at_address; // its request came from one of its addresses; only set with a tenant
 	char tenant[NAME_BYTES]; // the token's
 	char keys[JOIN_ROLES][FINGERPRINT_BYTES]; // SHA-256 of its public keys
-	char certificates[JOIN_ROLES][FINGERPRINT_BYTES]; // that the leader has signed for mux and agent
+	char certificates[JOIN_ROLES][FINGERPRINT_BYTES]; // that the leader has signed for all but a manager
 	uint64_t manager_id;
 	uint64_t joined_ms;
 	struct unknown_fields unknown;

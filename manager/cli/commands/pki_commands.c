@@ -10,6 +10,7 @@
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
+#include "common/tls/server_names.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
 #include "common/io/utc.h"
@@ -169,7 +170,7 @@ static int write_credentials(const char *dir, const struct pki_pair *authority, 
 	return code == 0 ? credentials_write_text(dir, "tls.crt", pair->certificate, false, err) : code;
 }
 
-static int issue_into(const char *authority_dir, const char *dir, const struct identity *identity,
+static int issue_into(const char *authority_dir, const char *dir, const struct identity *identity, const char *names,
                       const struct pki_validity *validity, uint64_t *ret_until_s, struct error *err)
 {
 	struct pki_pair authority = { 0 };
@@ -177,7 +178,7 @@ static int issue_into(const char *authority_dir, const char *dir, const struct i
 	struct certificate certificate;
 	int code = read_authority(authority_dir, &authority, err);
 	if (code == 0)
-		code = pki_issue(&authority, identity, validity, &pair, err);
+		code = pki_issue_server(&authority, identity, names, validity, &pair, err);
 	if (code == 0)
 		code = write_credentials(dir, &authority, &pair, err);
 	if (code == 0)
@@ -189,6 +190,16 @@ static int issue_into(const char *authority_dir, const char *dir, const struct i
 	return code;
 }
 
+static int check_names(const struct identity *identity, const char *names, struct error *err)
+{
+	char spelled[SERVER_NAMES_SPELLED_BYTES];
+	if (names == NULL)
+		return 0;
+	if (identity->role != IDENTITY_GATEWAY)
+		return error_set(err, ERR_INVALID, "--address: only a gateway's certificate names addresses");
+	return server_names_spell(names, spelled, err) != 0 ? error_prefix(err, "--address: ") : 0;
+}
+
 static enum status issue_certificate(struct cli *cli, const char *who)
 {
 	struct error err = { 0 };
@@ -198,12 +209,17 @@ static enum status issue_certificate(struct cli *cli, const char *who)
 	char name[IDENTITY_TEXT_BYTES];
 	uint64_t until_s = 0;
 	const char *authority_dir = options_get(cli->options, OPTION_AUTHORITY);
-	if (identity_parse(who, &identity, &err) != 0 || read_validity(cli, CERTIFICATE_DAYS, &validity, &err) != 0)
+	const char *names = options_get(cli->options, OPTION_ADDRESS);
+	if (identity_parse(who, &identity, &err) != 0 || check_names(&identity, names, &err) != 0 ||
+	    read_validity(cli, CERTIFICATE_DAYS, &validity, &err) != 0)
 		return complain(&err);
 	(void)text_format(name, sizeof name, "%s-%s", identity_role_name(identity.role), identity.name);
 	if (join(authority_dir, name, dir, &err) != 0 ||
-	    issue_into(authority_dir, dir, &identity, &validity, &until_s, &err) != 0)
+	    issue_into(authority_dir, dir, &identity, names, &validity, &until_s, &err) != 0)
 		return complain(&err);
+	if (identity.role == IDENTITY_GATEWAY && names == NULL)
+		cli_complain(
+			"warning: without --address, browsers refuse this certificate; it serves only towards the managers");
 	say_made(cli, who, dir, until_s);
 	return STATUS_DONE;
 }
@@ -275,8 +291,8 @@ static enum status show_certificates(struct cli *cli, const char *dir)
 const struct command pki_commands[] = {
 	{ "pki", "init", "DIR", 0, OPTION_DAYS, "create a certificate authority (CA) in a directory",
 	  "pki init ./authority", init_authority },
-	{ "pki", "issue", "ROLE/NAME", OPTION_AUTHORITY, OPTION_DAYS,
-	  "issue a certificate. ROLE is manager (named by its number), mux, agent, operator, viewer, placer or tenant",
+	{ "pki", "issue", "ROLE/NAME", OPTION_AUTHORITY, OPTION_DAYS | OPTION_ADDRESS,
+	  "issue a certificate. ROLE is manager (by its number), mux, agent, gateway, operator, viewer, placer or tenant",
 	  "pki issue mux/mux1 --authority ./authority", issue_certificate },
 	{ "pki", "delegate", NULL, OPTION_AUTHORITY, OPTION_DAYS,
 	  "create an intermediate CA with which managers renew the nodes' certificates",

@@ -244,7 +244,7 @@ static int join_node(const struct options *o, struct node *n, const char *secret
 		return n->credentials != NULL ? keep_certificate(err) : err->code;
 	if (identify(o, secret.cluster, &site, err) != 0)
 		return err->code;
-	const struct join_machine machine = membership_machine(&site);
+	const struct join_machine machine = site_machine(&site);
 	const bool is_member = has_joined(n, &machine);
 	n->managers = secret.managers;
 	add_saved_managers(n);

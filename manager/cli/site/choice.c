@@ -149,6 +149,13 @@ int choice_make(const struct site_request *r, const struct site_facts *f, struct
 	return 0;
 }
 
+uint16_t choice_gateway_port(const struct site_request *r, const struct site_facts *f)
+{
+	if (r->gateway_port != 0)
+		return r->gateway_port;
+	return f->site.gateway_port != 0 ? (uint16_t)f->site.gateway_port : SITE_GATEWAY_PORT;
+}
+
 // A tenant's token has put the tenant before the name that was given.
 static bool is_called(const struct site *s, const char *given)
 {

@@ -9,6 +9,9 @@ NODISCARD int choice_make(const struct site_request *r, const struct site_facts 
 // For any other. ERR_CONFLICT: the request or the network contradicts the record.
 NODISCARD int choice_confirm(const struct site_request *r, const struct site_facts *f, struct error *err);
 
+// The port that is asked for, or else the record's, or else the usual one.
+uint16_t choice_gateway_port(const struct site_request *r, const struct site_facts *f);
+
 // `interface`: NULL for any.
 const struct machine_address *choice_find_address(const struct machine_network *n, const char *interface,
                                                   const struct ip_addr *addr);

@@ -12,3 +12,4 @@ json_t *configs_manager(uint64_t id, const struct manager_info *cluster, uint32_
 
 // Takes over `managers`, a list of addresses.
 json_t *configs_node(const struct site *s, enum join_role role, json_t *managers, uint64_t memory_mb);
+json_t *configs_gateway(const struct site *s, json_t *managers);

@@ -67,7 +67,7 @@ static enum status create_context(struct cli *cli, const char *name)
 		cli_complain("context create: run it as root, on a manager that `anantactl init` or `join` has made");
 		return STATUS_USAGE;
 	}
-	if (keys_issue(&who, days, &keys, &err) == 0)
+	if (keys_issue(&who, NULL, days, &keys, &err) == 0)
 		cli_print_json(json_pack("{s:o, s:s, s:s, s:s}", "managers", context_managers_json(&c), "ca.crt",
 		                         keys.authorities, "tls.crt", keys.pair.certificate, "tls.key", keys.pair.key));
 	keys_fini(&keys);

@@ -9,13 +9,14 @@
 #include "common/packet/signed/path_probe.h"
 #include "common/packet/signed/pin.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/site/choice.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/system.h"
 
 #define RECORD_PATH SITE_DIR "/" SITE_RECORD
 
-enum { RECORD_BYTES_MAX = 1 << 16, MOVES_PORT = 7404, ELECTION_MS = 3000 };
+enum { RECORD_BYTES_MAX = 1 << 16, ELECTION_MS = 3000 };
 
 static int read_record(struct site *s, struct error *err)
 {
@@ -46,7 +47,7 @@ static uint16_t find_taken_port(enum join_role role)
 		          { JOIN_MANAGER, SITE_RAFT_PORT, false },
 		          { JOIN_MUX, PIN_PORT, true },
 		          { JOIN_MUX, PATH_PORT, true },
-		          { JOIN_AGENT, MOVES_PORT, false } };
+		          { JOIN_AGENT, SITE_MOVES_PORT, false } };
 	for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
 		if (needs[i].role == role && network_is_port_taken(needs[i].port, needs[i].is_udp))
 			return needs[i].port;
@@ -99,6 +100,9 @@ static int gather_machine(const struct site_request *r, struct site_facts *f, st
 	                      statvfs("/var/lib/ananta", &disk) == 0 || statvfs("/var/lib", &disk) == 0;
 	f->free_disk_mb = has_disk ? disk.f_bavail * disk.f_frsize >> 20 : UINT32_MAX;
 	f->firewall = find_firewall();
+	const uint16_t port = choice_gateway_port(r, f);
+	if (!f->roles[JOIN_GATEWAY].has_config && network_is_port_taken(port, false))
+		f->roles[JOIN_GATEWAY].taken_port = port;
 	if (r->verb == SITE_JOIN)
 		(void)network_find_source(&r->manager, &f->source);
 	return network_read(&f->network, err);
@@ -107,9 +111,10 @@ static int gather_machine(const struct site_request *r, struct site_facts *f, st
 // The mux leaves before the agent, so the agent's certificate is good for longer.
 static void gather_cluster(struct site_facts *f)
 {
-	const char *tls_dir = f->has_operator
-	                          ? SITE_OPERATOR_DIR
-	                          : site_roles[f->roles[JOIN_AGENT].has_certificate ? JOIN_AGENT : JOIN_MUX].tls_dir;
+	const enum join_role asker = f->roles[JOIN_AGENT].has_certificate ? JOIN_AGENT
+	                             : f->roles[JOIN_MUX].has_certificate ? JOIN_MUX
+	                                                                  : JOIN_GATEWAY;
+	const char *tls_dir = f->has_operator ? SITE_OPERATOR_DIR : site_roles[asker].tls_dir;
 	const uint64_t own_id = join_roles_have(f->site.roles, JOIN_MANAGER) ? site_cluster_own_id() : 0;
 	const struct cluster_view *view;
 	struct error err = { 0 };

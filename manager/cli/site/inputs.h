@@ -13,6 +13,7 @@ struct site_request {
 	const char *name;
 	const char *interface;
 	struct ip_addr addresses[2]; // IPv4 and IPv6
+	uint16_t gateway_port;
 	const char *pool;
 	uint32_t n_ranges;
 	struct addr_range ranges[LIMIT_POOL_RANGES]; // of the pool

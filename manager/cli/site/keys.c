@@ -80,7 +80,8 @@ static int read_authorities(char **ret_text, struct error *err)
 	return credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", ret_text, err);
 }
 
-int keys_issue(const struct identity *who, uint64_t days, struct issued_keys *ret_keys, struct error *err)
+int keys_issue(const struct identity *who, const char *names, uint64_t days, struct issued_keys *ret_keys,
+               struct error *err)
 {
 	const struct pki_validity validity = valid_for(days);
 	struct pki_pair issuer;
@@ -90,7 +91,7 @@ int keys_issue(const struct identity *who, uint64_t days, struct issued_keys *re
 	if (code == 0)
 		code = pki_make_request(&ret_keys->pair, err);
 	if (code == 0)
-		code = pki_sign_request(&issuer, who, ret_keys->pair.certificate, &validity, &chain, err);
+		code = pki_sign_server_request(&issuer, who, names, ret_keys->pair.certificate, &validity, &chain, err);
 	memory_free(ret_keys->pair.certificate);
 	ret_keys->pair.certificate = chain;
 	pki_pair_fini(&issuer);
@@ -103,10 +104,10 @@ void keys_fini(struct issued_keys *keys)
 	pki_pair_fini(&keys->pair);
 }
 
-int keys_issue_into(const char *dir, const struct identity *who, uint64_t days, struct error *err)
+int keys_issue_into(const char *dir, const struct identity *who, const char *names, uint64_t days, struct error *err)
 {
 	struct issued_keys keys;
-	int code = keys_issue(who, days, &keys, err);
+	int code = keys_issue(who, names, days, &keys, err);
 	if (code == 0)
 		code =
 			keys_write(dir, &(struct credentials_pem){ keys.authorities, keys.pair.certificate, keys.pair.key }, err);

@@ -17,10 +17,12 @@ struct issued_keys {
 	struct pki_pair pair;
 };
 
-// A new key, signed by the issuer. *ret_keys is for keys_fini, also on failure.
-NODISCARD int keys_issue(const struct identity *who, uint64_t days, struct issued_keys *ret_keys, struct error *err);
+// A new key, signed by the issuer. *ret_keys is for keys_fini, also on failure. `names`: as for pki_sign_server_request.
+NODISCARD int keys_issue(const struct identity *who, const char *names, uint64_t days, struct issued_keys *ret_keys,
+                         struct error *err);
 void keys_fini(struct issued_keys *keys);
-NODISCARD int keys_issue_into(const char *dir, const struct identity *who, uint64_t days, struct error *err);
+NODISCARD int keys_issue_into(const char *dir, const struct identity *who, const char *names, uint64_t days,
+                              struct error *err);
 
 NODISCARD int keys_write(const char *dir, const struct credentials_pem *pem, struct error *err);
 NODISCARD int keys_write_authority(const char *dir, const struct pki_pair *pair, struct error *err);

@@ -20,7 +20,8 @@ static const char *find_member_dir(const struct site_facts *f)
 {
 	const char *dir = NULL;
 	SITE_EACH_ROLE (role, site_certified_roles(f))
-		dir = site_roles[role].tls_dir;
+		if (dir == NULL || role != JOIN_GATEWAY)
+			dir = site_roles[role].tls_dir;
 	return dir;
 }
 
@@ -39,22 +40,13 @@ bool membership_is_elsewhere(const struct site_facts *f, const struct invitation
 	return !is_trusted;
 }
 
-struct join_machine membership_machine(const struct site *s)
-{
-	struct join_machine m = { .addr = site_address(s, false)->addr };
-	if (s->addresses[0].is_set)
-		m.addr6 = s->addresses[1].prefix.addr;
-	(void)text_copy(m.name, sizeof m.name, s->name);
-	return m;
-}
-
 static struct enrolment describe(const struct site *s, const struct site_facts *f, const struct invitation *i,
                                  const struct pki_pair *requests)
 {
 	const struct manager_info own = configs_replica(s, 0, i->is_ip6);
 	struct enrolment e = { .manager = i->manager,
 		                   .token = i->token,
-		                   .machine = membership_machine(s),
+		                   .machine = site_machine(s),
 		                   .insists = i->insists,
 		                   .member_tls_dir = find_member_dir(f),
 		                   .timeout_ms = i->timeout_ms };
@@ -223,4 +215,16 @@ int membership_leave(enum join_role role, struct error *err)
 		return ask_as(role, enrol_leave, err);
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)site_cluster_own_id());
 	return learn_others(err) != 0 ? err->code : site_cluster_run(WORDS("cluster", "remove", id), err);
+}
+
+int membership_unlist_gateway(const char *name, struct error *err)
+{
+	struct cli cli = { 0 };
+	struct change removal = { .key = object_key_of_name(OBJECT_GATEWAY, name), .is_delete = true };
+	uint64_t version;
+	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, err) == 0 &&
+	    client_command(cli.client, &(struct change_list){ 1, 1, &removal }, &version, err) == ERR_NOT_FOUND)
+		*err = (struct error){ 0 };
+	cli_fini(&cli);
+	return err->code;
 }

@@ -13,9 +13,6 @@ struct invitation {
 	uint32_t timeout_ms;
 };
 
-// Its name and addresses, as the managers take them.
-struct join_machine membership_machine(const struct site *s);
-
 // Does this machine trust only other authorities than the one that the token pins?
 bool membership_is_elsewhere(const struct site_facts *f, const struct invitation *i);
 
@@ -38,3 +35,6 @@ void membership_drain(uint32_t limit_ms, struct error *warning);
 
 // A mux or an agent must have stopped, and a manager should still run.
 NODISCARD int membership_leave(enum join_role role, struct error *err);
+
+// Needs this machine's operator. A gateway that is not listed is fine.
+NODISCARD int membership_unlist_gateway(const char *name, struct error *err);

@@ -3,7 +3,7 @@
 #include "common/base/check.h"
 #include "manager/cli/site/choice.h"
 
-enum { MANAGER = 1 << JOIN_MANAGER, NODES = JOIN_ALL_ROLES & ~MANAGER };
+enum { MANAGER = 1 << JOIN_MANAGER, NODES = 1 << JOIN_MUX | 1 << JOIN_AGENT, GATEWAY = 1 << JOIN_GATEWAY };
 enum { LEAST_MEMORY_MB = 400, LEAST_DISK_MB = 150 };
 
 __attribute__((format(printf, 4, 5))) static void add(struct site_plan *p, enum step_kind kind, unsigned roles,
@@ -89,9 +89,9 @@ static int check_machine(const struct site_facts *f, const struct site *s, unsig
 			                 "%s or its unit is not installed; install the package ananta, or choose other --roles",
 			                 site_roles[role].program);
 		if (!facts->has_config && facts->taken_port != 0)
-			return error_set(err, ERR_CONFLICT,
-			                 "the %s needs port %u, which another program uses; `ss -lntup` names it",
-			                 site_roles[role].name, facts->taken_port);
+			return error_set(
+				err, ERR_CONFLICT, "the %s needs port %u, which another program uses; `ss -lntup` names it%s",
+				site_roles[role].name, facts->taken_port, role == JOIN_GATEWAY ? ", and --port chooses another" : "");
 	}
 	if (!f->has_jq)
 		return error_set(err, ERR_NOT_FOUND, "jq is not installed, and the units need it");
@@ -161,6 +161,8 @@ static void warn_of_network(const struct site_facts *f, unsigned roles, struct s
 	if (f->firewall != NULL && (roles & MANAGER) != 0)
 		warn(p, "%s drops incoming connections by default: open TCP %d and %d for the other machines", f->firewall,
 		     SITE_API_PORT, SITE_RAFT_PORT);
+	if (f->firewall != NULL && (roles & GATEWAY) != 0)
+		warn(p, "%s also hides the console: open TCP %u for your browser", f->firewall, p->site.gateway_port);
 	if (f->firewall != NULL && join_roles_have(roles, JOIN_AGENT))
 		warn(p, "%s also filters the connections of VIPs: open your servers' ports on all interfaces", f->firewall);
 }
@@ -190,7 +192,7 @@ static void plan_joiner_files(const struct site_facts *f, unsigned roles, struct
 	if (missing != 0)
 		add(p, STEP_ENROL, missing, "create keys, and use the token to get certificates for: %s",
 		    join_roles_format(missing, names));
-	SITE_EACH_ROLE (role, roles & NODES)
+	SITE_EACH_ROLE (role, roles & (NODES | GATEWAY))
 		if (!f->roles[role].has_config)
 			add(p, STEP_CONFIG, 1u << role, "write %s", site_roles[role].config);
 }
@@ -207,6 +209,7 @@ static void plan_services(const struct site_facts *f, unsigned roles, struct sit
 static void plan_setup_steps(const struct site_request *r, const struct site_facts *f, unsigned roles,
                              struct site_plan *p)
 {
+	char url[JOIN_GATEWAY_TEXT_BYTES];
 	if (f->site.stage != SITE_MEMBER || (roles & ~site_certified_roles(f)) != 0)
 		add(p, STEP_CLAIM, 0, "record this machine's roles in " SITE_DIR "/" SITE_RECORD);
 	if (r->verb == SITE_INIT)
@@ -223,12 +226,18 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 	if (r->pool != NULL && strcmp(r->pool, f->site.pool) != 0)
 		add(p, STEP_POOL, 0, "set the pool \"default\" to %s", r->pool);
 	plan_services(f, roles & NODES, p);
+	// The gateway comes last, so the site forwards even if it fails. A join lists it by itself.
+	if (r->verb == SITE_INIT && (roles & GATEWAY) != 0 && !f->site.is_gateway_listed)
+		add(p, STEP_LIST_GATEWAY, GATEWAY, "tell the managers that the console is at %s",
+		    site_gateway_url(&p->site, url));
+	plan_services(f, roles & GATEWAY, p);
 }
 
 int site_plan_identify(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	*s = f->site;
+	s->gateway_port = choice_gateway_port(r, f);
 	if (check_system(f, err) != 0 || check_record(r, f, err) != 0)
 		return err->code;
 	if (r->verb == SITE_JOIN && ip_addr_is_unspecified(&f->source))
@@ -236,15 +245,48 @@ int site_plan_identify(const struct site_request *r, const struct site_facts *f,
 		                 ip_addr_format(&r->manager, text));
 	if (site_certified_roles(f) != 0)
 		return choice_confirm(r, f, err);
-	*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT };
+	*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT, .gateway_port = s->gateway_port };
 	return choice_make(r, f, s, err);
+}
+
+// A new site does without the gateway rather than fail, unless the operator has asked for one.
+static unsigned choose_roles(const struct site_request *r, const struct site_facts *f, struct site_plan *p)
+{
+	const struct role_facts *gateway = &f->roles[JOIN_GATEWAY];
+	if (r->roles != 0 || f->site.stage != SITE_ABSENT)
+		return r->roles != 0 ? r->roles : f->site.roles;
+	if (r->verb != SITE_INIT)
+		return JOIN_USUAL_ROLES;
+	if (r->gateway_port != 0 || (gateway->is_installed && gateway->taken_port == 0))
+		return JOIN_ALL_ROLES;
+	if (!gateway->is_installed)
+		warn(p, "the site gets no console and no HTTP API, because ananta-gateway is not installed. Install that "
+		        "package, and run `anantactl init --roles gateway`");
+	else
+		warn(p,
+		     "the site gets no console and no HTTP API, because another program uses port %u. Add them with `anantactl "
+		     "init --roles gateway --port PORT`",
+		     gateway->taken_port);
+	return JOIN_USUAL_ROLES;
+}
+
+static int check_port(const struct site_request *r, const struct site_facts *f, unsigned roles, struct error *err)
+{
+	if (r->gateway_port == 0)
+		return 0;
+	if ((roles & GATEWAY) == 0)
+		return error_set(err, ERR_INVALID, "--port: only a gateway takes it; add gateway to --roles");
+	if ((site_certified_roles(f) & GATEWAY) == 0 || r->gateway_port == f->site.gateway_port)
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "the gateway was set up with port %u; to change that, edit %s and run `anantactl gateway set`",
+	                 f->site.gateway_port, site_roles[JOIN_GATEWAY].config);
 }
 
 static int plan_setup(const struct site_request *r, const struct site_facts *f, struct site_plan *p, struct error *err)
 {
 	const unsigned certified = site_certified_roles(f);
-	const unsigned usual = f->site.stage == SITE_ABSENT ? JOIN_ALL_ROLES : f->site.roles;
-	const unsigned roles = certified | (r->roles != 0 ? r->roles : usual);
+	const unsigned roles = certified | choose_roles(r, f, p);
 	if (site_plan_identify(r, f, &p->site, err) != 0)
 		return err->code;
 	if (r->verb == SITE_INIT && (roles & MANAGER) == 0)
@@ -257,7 +299,8 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 		p->site.pending = roles & ~certified;
 		(void)text_copy(p->site.token, sizeof p->site.token, r->token_id != NULL ? r->token_id : "");
 	}
-	if (check_machine(f, &p->site, roles, err) != 0 || check_pool(r, &f->network, p, err) != 0)
+	if (check_port(r, f, roles, err) != 0 || check_machine(f, &p->site, roles, err) != 0 ||
+	    check_pool(r, &f->network, p, err) != 0)
 		return err->code;
 	warn_of_network(f, roles, p);
 	plan_setup_steps(r, f, roles, p);
@@ -280,6 +323,18 @@ static void plan_node_exits(const struct site_facts *f, bool tells_cluster, stru
 	}
 }
 
+// A gateway's own key may change nothing, so only an operator can take it off the managers' list.
+static void plan_gateway_exit(const struct site_facts *f, bool tells_cluster, struct site_plan *p)
+{
+	const struct role_facts *gateway = &f->roles[JOIN_GATEWAY];
+	if (gateway->is_installed && gateway->has_config)
+		add(p, STEP_STOP, GATEWAY, "stop and disable ananta-gateway.service");
+	if (tells_cluster && f->has_operator)
+		add(p, STEP_LEAVE, GATEWAY, "remove the gateway from the cluster");
+	else if (gateway->has_certificate && (tells_cluster || !f->cluster.has_leader))
+		warn(p, "the cluster still lists this gateway; run `anantactl gateway remove %s` on a manager", f->site.name);
+}
+
 static int plan_exit(const struct site_facts *f, struct site_plan *p, struct error *err)
 {
 	const struct cluster_facts *c = &f->cluster;
@@ -300,6 +355,8 @@ static int plan_exit(const struct site_facts *f, struct site_plan *p, struct err
 		     "`host remove` and `cluster remove`",
 		     f->site.name);
 	plan_node_exits(f, lives_on, p);
+	if ((f->site.roles & GATEWAY) != 0)
+		plan_gateway_exit(f, lives_on, p);
 	if (lives_on && c->is_member)
 		add(p, STEP_LEAVE, MANAGER, "remove the manager from the cluster");
 	if (has_manager && f->roles[JOIN_MANAGER].is_installed)

@@ -6,7 +6,7 @@
 
 #include "manager/cli/site/inputs.h"
 
-enum { SITE_STEPS_MAX = 24, SITE_WARNINGS_MAX = 8 };
+enum { SITE_STEPS_MAX = 32, SITE_WARNINGS_MAX = 8 };
 
 enum step_kind {
 	STEP_CLAIM,
@@ -21,6 +21,7 @@ enum step_kind {
 	STEP_WAIT, // the only one that changes nothing
 	STEP_SETTINGS,
 	STEP_POOL,
+	STEP_LIST_GATEWAY,
 	STEP_BACKUP,
 	STEP_DRAIN,
 	STEP_STOP,

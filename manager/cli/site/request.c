@@ -38,6 +38,17 @@ static int read_pool(struct site_request *r, struct error *err)
 	return is_valid ? 0 : err->code;
 }
 
+static int read_port(const char *text, struct site_request *r, struct error *err)
+{
+	uint64_t port;
+	if (!text_parse_u64(text, 1, UINT16_MAX, &port))
+		return error_set(err, ERR_INVALID, "must be 1 to %d, got \"%.40s\"", UINT16_MAX, text);
+	if (port >= SITE_API_PORT && port <= SITE_MOVES_PORT)
+		return error_set(err, ERR_INVALID, "Ananta's other programs use %d to %d", SITE_API_PORT, SITE_MOVES_PORT);
+	r->gateway_port = (uint16_t)port;
+	return 0;
+}
+
 int request_read(const struct options *o, struct site_request *r, struct error *err)
 {
 	r->name = options_get(o, OPTION_NAME);
@@ -49,6 +60,8 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--roles: ");
 	if (options_has(o, OPTION_ADDRESS) && read_addresses(options_get(o, OPTION_ADDRESS), r, err) != 0)
 		return error_prefix(err, "--address: ");
+	if (options_has(o, OPTION_PORT) && read_port(options_get(o, OPTION_PORT), r, err) != 0)
+		return error_prefix(err, "--port: ");
 	return r->pool != NULL && read_pool(r, err) != 0 ? error_prefix(err, "--pool: ") : 0;
 }
 

@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "common/base/memory.h"
+#include "common/io/manager_list.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/system.h"
@@ -87,6 +88,14 @@ static int check_agent(const struct site *s, struct error *why)
 	return why->code;
 }
 
+// Its unit is active once it listens, and it saves the list of managers once the leader has accepted it.
+static int check_gateway(struct error *why)
+{
+	char saved[PATH_MAX];
+	(void)text_format(saved, sizeof saved, "%s/" MANAGER_LIST_FILE, site_roles[JOIN_GATEWAY].tls_dir);
+	return system_is_used(saved) ? 0 : error_set(why, ERR_UNAVAILABLE, "it has no answer from the managers");
+}
+
 static int check_role(const struct site *s, enum join_role role, struct error *why)
 {
 	*why = (struct error){ 0 };
@@ -94,6 +103,8 @@ static int check_role(const struct site *s, enum join_role role, struct error *w
 		return error_set(why, ERR_UNAVAILABLE, "its unit does not start");
 	if (system_says(WORDS("systemctl", "show", "--property=StatusText", site_roles[role].program), "=refused"))
 		return error_set(why, ERR_DENIED, "the managers refuse it");
+	if (role == JOIN_GATEWAY)
+		return check_gateway(why);
 	return role == JOIN_MANAGER ? check_manager(why) : role == JOIN_MUX ? check_mux(s, why) : check_agent(s, why);
 }
 

@@ -11,6 +11,7 @@ const struct site_role_info site_roles[JOIN_ROLES] = {
 	ROLE("manager", "/var/lib/ananta/manager", IDENTITY_MANAGER),
 	ROLE("mux", "/var/lib/ananta/mux", IDENTITY_MUX),
 	ROLE("agent", SITE_AGENT_DIR "/agent", IDENTITY_AGENT),
+	[JOIN_GATEWAY] = ROLE("gateway", NULL, IDENTITY_GATEWAY),
 };
 
 const char *const site_common_paths[] = { SITE_DIR "/context.json",
@@ -27,6 +28,21 @@ static const char *const address_fields[] = { "address", "address6" };
 const struct ip_prefix *site_address(const struct site *s, bool prefers_ip6)
 {
 	return &s->addresses[s->addresses[prefers_ip6].is_set ? prefers_ip6 : !prefers_ip6].prefix;
+}
+
+struct join_machine site_machine(const struct site *s)
+{
+	struct join_machine m = { .addr = site_address(s, false)->addr, .gateway_port = s->gateway_port };
+	if (s->addresses[0].is_set)
+		m.addr6 = s->addresses[1].prefix.addr;
+	(void)text_copy(m.name, sizeof m.name, s->name);
+	return m;
+}
+
+const char *site_gateway_url(const struct site *s, char *buf)
+{
+	const struct join_machine m = site_machine(s);
+	return join_gateway_url(&m, buf);
 }
 
 static json_t *roles_json(unsigned roles)
@@ -56,6 +72,9 @@ json_t *site_json(const struct site *s)
 	                                           s->is_founder, "pending", roles_json(s->pending), "token_id",
 	                                           s->token[0] != '\0' ? s->token : NULL, "pool",
 	                                           s->pool[0] != '\0' ? s->pool : NULL));
+	if (join_roles_have(s->roles, JOIN_GATEWAY))
+		json_object_update_new(document, json_pack("{s:i, s:b}", "gateway_port", (int)s->gateway_port, "gateway_listed",
+		                                           s->is_gateway_listed));
 	return document;
 }
 
@@ -67,7 +86,7 @@ static unsigned read_roles(struct json_reader *r, const char *field)
 		const char *name = json_reader_element(r, field, list, i);
 		uint32_t one = 0;
 		if (name != NULL && join_roles_parse(name, &one, NULL) != 0)
-			json_reader_fail(r, field, "each must be manager, mux or agent");
+			json_reader_fail(r, field, "each must be manager, mux, agent or gateway");
 		roles |= one;
 	}
 	return roles;
@@ -102,6 +121,12 @@ int site_from_json(json_t *document, struct site *ret_site, struct error *err)
 	s.roles = read_roles(&r, "roles");
 	s.pending = read_roles(&r, "pending");
 	read_addresses(&r, &s);
+	if (join_roles_have(s.roles, JOIN_GATEWAY)) {
+		uint64_t port = SITE_GATEWAY_PORT;
+		json_reader_u64_or(&r, "gateway_port", 1, UINT16_MAX, &port);
+		json_reader_bool_or(&r, "gateway_listed", &s.is_gateway_listed);
+		s.gateway_port = (uint32_t)port;
+	}
 	while (s.stage != SITE_ABSENT && strcmp(stage, stage_names[s.stage]) != 0)
 		s.stage--;
 	if (s.stage == SITE_ABSENT)

@@ -21,7 +21,14 @@
 #define SITE_AGENT_SOCKET SITE_AGENT_DIR "/agent.sock"
 #define SITE_BACKUPS_DIR "/var/backups"
 
-enum { SITE_API_PORT = 7400, SITE_RAFT_PORT = 7401, SITE_INTERFACE_BYTES = 16, SITE_POOL_BYTES = 512 };
+enum {
+	SITE_API_PORT = 7400,
+	SITE_RAFT_PORT = 7401,
+	SITE_MOVES_PORT = 7404,
+	SITE_GATEWAY_PORT = 8443,
+	SITE_INTERFACE_BYTES = 16,
+	SITE_POOL_BYTES = 512
+};
 
 #define SITE_EACH_ROLE(role, roles)                        \
 	for (unsigned role = 0; (role) < JOIN_ROLES; (role)++) \
@@ -35,7 +42,7 @@ extern const struct site_role_info {
 	const char *program; // also its unit and its package
 	const char *config;
 	const char *tls_dir;
-	const char *state_dir;
+	const char *state_dir; // NULL: it has no state
 	enum identity_role identity;
 } site_roles[JOIN_ROLES];
 
@@ -57,10 +64,18 @@ struct site {
 	char interface[SITE_INTERFACE_BYTES];
 	struct optional_prefix addresses[2]; // IPv4 and IPv6
 	char pool[SITE_POOL_BYTES]; // the last --pool that took effect
+	uint32_t gateway_port; // means nothing without that role
+	bool is_gateway_listed; // `init` has told the managers its URL
 };
 
 // The address of the preferred family, or else the other one.
 const struct ip_prefix *site_address(const struct site *s, bool prefers_ip6);
+
+// Its name and addresses, as the managers take them.
+struct join_machine site_machine(const struct site *s);
+
+// Into JOIN_GATEWAY_TEXT_BYTES.
+const char *site_gateway_url(const struct site *s, char *buf);
 
 // The name, roles, interface and addresses; and the whole record.
 json_t *site_summary(const struct site *s);

@@ -89,6 +89,16 @@ static void list_next(const struct site *s, json_t *next)
 	json_array_append_new(next, json_string(s->is_founder ? "anantactl token create" : "anantactl status"));
 }
 
+static void print_console(const struct site *s)
+{
+	char url[JOIN_GATEWAY_TEXT_BYTES];
+	printf("\nThe console and the HTTP API are at %s\n"
+	       "Browsers and `curl --cacert` trust it with a copy of %s/ca.crt. For a link that signs in, run%s:\n"
+	       "  anantactl console\n",
+	       site_gateway_url(s, url), site_roles[JOIN_GATEWAY].tls_dir,
+	       join_roles_have(s->roles, JOIN_MANAGER) ? "" : " on a manager");
+}
+
 static void print_end(const struct site_run *run, const json_t *next)
 {
 	if (run->facts->site.stage == SITE_ABSENT && run->request->verb == SITE_RESET)
@@ -102,6 +112,8 @@ static void print_end(const struct site_run *run, const json_t *next)
 		                                                        : ", on a manager");
 	for (size_t i = 0; i < json_array_size(next); i++)
 		printf("  %s\n", json_string_value(json_array_get(next, i)));
+	if (run->request->verb != SITE_RESET && join_roles_have(run->site.roles, JOIN_GATEWAY))
+		print_console(&run->site);
 }
 
 static void warn_if_context_is_hidden(json_t *report)
@@ -166,6 +178,9 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 	if (verb != SITE_RESET) {
 		warn_if_context_is_hidden(report);
 		list_next(&run->site, json_object_get(report, "next"));
+		char url[JOIN_GATEWAY_TEXT_BYTES];
+		if (join_roles_have(run->site.roles, JOIN_GATEWAY))
+			json_object_set_new(report, "console", json_string(site_gateway_url(&run->site, url)));
 	}
 	return STATUS_DONE;
 }
@@ -255,12 +270,12 @@ static enum status reset(struct cli *cli, const char *operand)
 }
 
 #define PLAN_OPTIONS (OPTION_DRY_RUN | OPTION_YES)
-#define MACHINE_OPTIONS (OPTION_NAME | OPTION_INTERFACE | OPTION_ADDRESS | OPTION_ROLES)
+#define MACHINE_OPTIONS (OPTION_NAME | OPTION_INTERFACE | OPTION_ADDRESS | OPTION_ROLES | OPTION_PORT)
 
 const struct command site_commands[] = {
 	{ "init", NULL, NULL, 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_POOL,
-	  "make this machine a new site: certificate authority, manager, mux and agent", "init --pool 192.0.2.240/28",
-	  init },
+	  "make this machine a new site: certificate authority, manager, mux, agent and gateway",
+	  "init --pool 192.0.2.240/28", init },
 	{ "join", NULL, "MANAGER", 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_TOKEN | OPTION_TOKEN_FILE,
 	  "add this machine to a site, with a token from `token create`", "join 192.0.2.11:7400 --token-file token.txt",
 	  join },

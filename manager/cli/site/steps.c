@@ -33,7 +33,7 @@ static int claim(struct site_run *run, struct error *err)
 			return err->code;
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
 		if (system_make_dir(site_roles[role].tls_dir, 0700, err) != 0 ||
-		    (role != JOIN_AGENT && system_make_dir(site_roles[role].state_dir, 0700, err) != 0))
+		    ((role == JOIN_MANAGER || role == JOIN_MUX) && system_make_dir(site_roles[role].state_dir, 0700, err) != 0))
 			return err->code;
 	return 0;
 }
@@ -41,8 +41,11 @@ static int claim(struct site_run *run, struct error *err)
 static int issue(const struct site_run *run, enum join_role role, struct error *err)
 {
 	struct identity who = { .role = site_roles[role].identity };
+	const struct join_machine machine = site_machine(&run->site);
+	char names[JOIN_GATEWAY_TEXT_BYTES];
 	(void)text_copy(who.name, sizeof who.name, role == JOIN_MANAGER ? "1" : run->site.name);
-	if (keys_issue_into(site_roles[role].tls_dir, &who, KEYS_PROGRAM_DAYS, err) != 0)
+	if (keys_issue_into(site_roles[role].tls_dir, &who,
+	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : NULL, KEYS_PROGRAM_DAYS, err) != 0)
 		return err->code;
 	return run->facts->roles[role].is_started ? system_run(WORDS("systemctl", "reload", site_roles[role].program), err)
 	                                          : 0;
@@ -66,8 +69,9 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 	static const struct issuer issuer = { .life_s = KEYS_PROGRAM_DAYS * DAY_S, .grace_s = GRACE_DAYS * DAY_S };
 	const struct manager_info founder = configs_replica(&run->site, 1, false);
 	const struct context c = find_context(run);
-	json_t *config = role == JOIN_MANAGER
-	                     ? configs_manager(1, &founder, 1, &issuer)
+	json_t *config = role == JOIN_MANAGER ? configs_manager(1, &founder, 1, &issuer)
+	                 : role == JOIN_GATEWAY
+	                     ? configs_gateway(&run->site, context_managers_json(&c))
 	                     : configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
 	return context_write_json(SITE_DIR, basename(site_roles[role].config), config, err);
 }
@@ -87,7 +91,7 @@ static int make_operator(const struct site_run *run, struct error *err)
 	struct context c = find_context(run);
 	(void)text_format(who.name, sizeof who.name, "root.%s", run->site.name);
 	(void)text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
-	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &who, KEYS_LASTING_DAYS, err) != 0)
+	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &who, NULL, KEYS_LASTING_DAYS, err) != 0)
 		return err->code;
 	return context_write(&c, err);
 }
@@ -116,6 +120,15 @@ static int make_pool(struct site_run *run, struct error *err)
 	if (site_cluster_run(WORDS("pool", verb, POOL_DEFAULT, run->request->pool), err) != 0)
 		return err->code;
 	(void)text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
+	return save(run, run->site.stage, err);
+}
+
+static int list_gateway(struct site_run *run, struct error *err)
+{
+	char url[JOIN_GATEWAY_TEXT_BYTES];
+	if (site_cluster_run(WORDS("gateway", "set", run->site.name, "--url", site_gateway_url(&run->site, url)), err) != 0)
+		return err->code;
+	run->site.is_gateway_listed = true;
 	return save(run, run->site.stage, err);
 }
 
@@ -189,7 +202,8 @@ static int remove_files(struct site_run *run, struct error *err)
 		               err) != 0)
 			return err->code;
 		(void)rmdir(info->tls_dir);
-		(void)rmdir(info->state_dir);
+		if (info->state_dir != NULL)
+			(void)rmdir(info->state_dir);
 	}
 	(void)rmdir("/var/lib/ananta");
 	if (system_run(WORDS("systemctl", "daemon-reload"), err) != 0)
@@ -218,8 +232,11 @@ static int leave(struct site_run *run, enum join_role role, struct error *err)
 {
 	if (role == JOIN_MANAGER)
 		return membership_leave(role, err);
-	if (membership_leave(role, &run->warning) != 0)
-		error_prefix(&run->warning, "run `anantactl %s remove %s` on a manager: ", role == JOIN_MUX ? "mux" : "host",
+	const int code = role == JOIN_GATEWAY ? membership_unlist_gateway(run->site.name, &run->warning)
+	                                      : membership_leave(role, &run->warning);
+	if (code != 0)
+		error_prefix(&run->warning,
+		             "run `anantactl %s remove %s` on a manager: ", role == JOIN_AGENT ? "host" : site_roles[role].name,
 		             run->site.name);
 	return 0;
 }
@@ -244,6 +261,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_WAIT: return services_wait(&run->site, role, run->wait_ms, err);
 	case STEP_SETTINGS: return make_settings(run, err);
 	case STEP_POOL: return make_pool(run, err);
+	case STEP_LIST_GATEWAY: return list_gateway(run, err);
 	case STEP_BACKUP: return back_up(run, err);
 	case STEP_DRAIN: membership_drain(run->wait_ms, &run->warning); return 0;
 	case STEP_STOP: return services_stop(role, err);

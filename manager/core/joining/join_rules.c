@@ -8,7 +8,12 @@
 
 #define MANAGER_ROLE (1u << JOIN_MANAGER)
 
-static const enum object_kind kinds[JOIN_ROLES] = { OBJECT_MANAGER, OBJECT_MUX, OBJECT_HOST };
+static const enum object_kind kinds[JOIN_ROLES] = { OBJECT_MANAGER, OBJECT_MUX,
+	                                                OBJECT_HOST, [JOIN_GATEWAY] = OBJECT_GATEWAY };
+
+// The roles that bear the machine's name.
+static const enum join_role named_roles[] = { JOIN_MUX, JOIN_AGENT, JOIN_GATEWAY };
+enum { N_NAMED_ROLES = sizeof named_roles / sizeof *named_roles };
 
 static const void *lookup(const struct store *s, enum object_kind kind, const char *name)
 {
@@ -36,6 +41,11 @@ bool join_rules_is_member(const struct store *s, const struct join_machine *m, c
 		const struct manager_info *manager = lookup(s, OBJECT_MANAGER, who->name);
 		return manager != NULL && has_endpoint(m, manager->api);
 	}
+	if (who->role == IDENTITY_GATEWAY && strcmp(who->name, m->name) == 0) {
+		const struct join *old = lookup(s, OBJECT_JOIN, who->name); // only that has its addresses
+		return old != NULL && lookup(s, OBJECT_GATEWAY, who->name) != NULL &&
+		       ip_addr_equal(&old->machine.addr, &m->addr) && ip_addr_equal(&old->machine.addr6, &m->addr6);
+	}
 	if ((who->role != IDENTITY_MUX && who->role != IDENTITY_AGENT) || strcmp(who->name, m->name) != 0)
 		return false;
 	const struct node_info *node = lookup(s, who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, who->name);
@@ -54,9 +64,9 @@ uint32_t join_rules_missing_roles(const struct store *s, const struct join *j)
 	for (uint32_t i = 0; i < s->managers.n; i++)
 		if (has_endpoint(&j->machine, store_manager(s, i)->api))
 			roles = j->keys[JOIN_MANAGER][0] != '\0' ? j->roles : j->roles & ~MANAGER_ROLE;
-	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++)
-		if (j->keys[role][0] == '\0' && lookup(s, kinds[role], j->machine.name) != NULL)
-			roles &= ~(1u << role);
+	for (const enum join_role *role = named_roles; role < named_roles + N_NAMED_ROLES; role++)
+		if (j->keys[*role][0] == '\0' && lookup(s, kinds[*role], j->machine.name) != NULL)
+			roles &= ~(1u << *role);
 	return roles;
 }
 
@@ -85,7 +95,8 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 	const char *name = j->machine.name;
 	if (!text_is_name(name))
 		return error_set(err, ERR_INVALID, "name: must be 1 to 63 of A-Z a-z 0-9 . _ -");
-	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
+	for (uint32_t i = 0; i < N_NAMED_ROLES; i++) {
+		const enum join_role role = named_roles[i];
 		const char *noun = object_type_of(kinds[role])->name;
 		const struct standing *standing = lookup_standing(s, j, role);
 		if (standing != NULL && standing->state == STANDING_REVOKED)
@@ -114,7 +125,7 @@ static int check_addr(const struct join_facts *f, const struct join *j, const st
 	const struct identity agent = join_identity(j, JOIN_AGENT);
 	if (ip_addr_is_unspecified(addr))
 		return 0;
-	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
+	for (unsigned role = JOIN_MUX; role <= JOIN_AGENT; role++) {
 		const char *noun = object_type_of(kinds[role])->name;
 		const struct node_info *node = object_index_lookup(role == JOIN_MUX ? f->muxes : f->hosts, addr);
 		if (node != NULL && strcmp(node->name, j->machine.name) != 0)
@@ -145,6 +156,10 @@ static int check_managers(const struct store *s, const struct join *j, struct er
 
 static int check_machine(const struct join_facts *f, const struct join *j, struct error *err)
 {
+	const struct join_machine *m = &j->machine;
+	if (join_roles_have(j->roles, JOIN_GATEWAY) &&
+	    (!ip_addr_is_usable(&m->addr) || m->gateway_port == 0 || m->gateway_port > UINT16_MAX))
+		return error_set(err, ERR_INVALID, "address: a gateway needs a usable address and a port");
 	int code = check_name(f->store, j, err);
 	if (code == 0)
 		code = check_addr(f, j, &j->machine.addr, err);
@@ -163,7 +178,8 @@ int join_append(struct change_list *changes, const struct join *j)
 // A name that returns must not bring the certificates of its former machine back to life.
 static int append_admissions(const struct store *s, const struct join *j, bool is_first, struct change_list *changes)
 {
-	for (unsigned role = JOIN_MUX; role < JOIN_ROLES; role++) {
+	for (uint32_t i = 0; i < N_NAMED_ROLES; i++) {
+		const enum join_role role = named_roles[i];
 		const struct standing *old = lookup_standing(s, j, role);
 		const struct identity who = join_identity(j, role);
 		const bool replaces = is_first && (lookup(s, kinds[role], j->machine.name) != NULL ||
@@ -185,6 +201,13 @@ static int append_role(const struct join *j, enum join_role role, struct change_
 {
 	const struct join_machine *m = &j->machine;
 	struct change put = { 0 };
+	if (role == JOIN_GATEWAY) {
+		char url[JOIN_GATEWAY_TEXT_BYTES];
+		struct http_gateway g = { 0 };
+		(void)text_copy(g.name, sizeof g.name, m->name);
+		(void)text_copy(g.url, sizeof g.url, join_gateway_url(m, url));
+		return change_list_append_copy(changes, OBJECT_GATEWAY, &g);
+	}
 	if (role == JOIN_MANAGER) {
 		put.manager = (struct manager_info){ .id = j->manager_id, .stands_by = true };
 		(void)text_copy(put.manager.api, sizeof put.manager.api, m->api);
@@ -301,7 +324,7 @@ static const struct join *find_of_manager(const struct store *s, const char *id)
 bool join_rules_find_ended(const struct store *s, const struct change *c, struct change *ret_delete)
 {
 	for (unsigned role = 0; c->is_delete && role < JOIN_ROLES; role++) {
-		if (c->key.kind != kinds[role])
+		if (!join_roles_have(JOIN_ALL_ROLES, role) || c->key.kind != kinds[role])
 			continue;
 		const struct join *j =
 			role == JOIN_MANAGER ? find_of_manager(s, c->key.name) : lookup(s, OBJECT_JOIN, c->key.name);

@@ -20,10 +20,10 @@ struct identity token_tenant_identity(const char *tenant)
 int token_rules_check_roles(const struct token *t, struct error *err)
 {
 	if (t->tenant[0] == '\0')
-		return t->roles != 0 && t->roles <= JOIN_ALL_ROLES
+		return t->roles != 0 && (t->roles | JOIN_ALL_ROLES) == JOIN_ALL_ROLES
 		           ? 0
 		           : error_set(err, ERR_INVALID,
-		                       "roles: must be some of manager, mux and agent, unless the token has a tenant");
+		                       "roles: must be some of manager, mux, agent and gateway, unless the token has a tenant");
 	if (t->roles != 1u << JOIN_AGENT && t->roles != JOIN_AS_TENANT)
 		return error_set(err, ERR_INVALID, "roles: a tenant's token has either the role agent or the role tenant");
 	return token_check_tenant(t->tenant, err) != 0 ? error_prefix(err, "tenant: ") : 0;
@@ -45,6 +45,10 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 	if (t->tenant[0] != '\0' && s->schema < SCHEMA_CLUSTERS)
 		return error_set(err, ERR_VERSION,
 		                 "tenant: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+	if (join_roles_have(t->roles, JOIN_GATEWAY) && s->schema < SCHEMA_CALLERS)
+		return error_set(
+			err, ERR_VERSION,
+			"roles: all managers must know gateways; upgrade them, and then run `anantactl cluster finalize`");
 	if (token_rules_check_roles(t, err) != 0)
 		return ERR_INVALID;
 	if (check_ownership(s, t, err) != 0)

@@ -673,7 +673,8 @@ int rules_expand_join(const struct cluster_state *s, struct change_list *changes
 	int code = join_rules_expand(&facts, changes, ret_roles, err);
 	// A policy, and whatever follows a deletion, can only be checked once the earlier changes are applied.
 	for (uint32_t i = 0; code == 0 && i < changes->n && !changes->items[i].is_delete; i++)
-		if (!object_is_of_trust(changes->items[i].key.kind) && !object_is_of_tenant(changes->items[i].key.kind))
+		if (changes->items[i].key.kind == OBJECT_GATEWAY ||
+		    (!object_is_of_trust(changes->items[i].key.kind) && !object_is_of_tenant(changes->items[i].key.kind)))
 			code = rules_check_change(s, &changes->items[i], now_ms, err);
 	return code;
 }

@@ -172,11 +172,17 @@ static bool needs_clusters(const struct change *c)
 	                                    : c->key.kind == OBJECT_GRANT && c->grant->verbs > GRANT_ALL_VERBS);
 }
 
+static bool needs_callers(const struct change *c)
+{
+	return change_needs_callers(c) ||
+	       (c->key.kind == OBJECT_TOKEN && !c->is_delete && join_roles_have(c->token->roles, JOIN_GATEWAY));
+}
+
 uint32_t rules_schema_for(const struct change_list *changes)
 {
 	const uint32_t of_nodes = rules_node_schema_for(changes);
 	for (uint32_t i = 0; i < changes->n; i++)
-		if (change_needs_callers(&changes->items[i]))
+		if (needs_callers(&changes->items[i]))
 			return SCHEMA_CALLERS;
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (needs_clusters(&changes->items[i]))
@@ -253,7 +259,7 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			                 "cluster finalize`");
 		if (kind == OBJECT_ACCESS)
 			return error_set(err, ERR_INVALID, "access: the managers write tokens themselves; ask for one");
-		if (next < SCHEMA_CALLERS && change_needs_callers(c))
+		if (next < SCHEMA_CALLERS && needs_callers(c))
 			return error_set(err, ERR_VERSION, ACCESS_NEEDS_SCHEMA);
 		if (next < SCHEMA_CLUSTERS && needs_clusters(c))
 			return error_set(err, ERR_VERSION,

@@ -33,7 +33,7 @@ static int check_issuer(const struct server *s, struct error *err)
 // The issuer's key can assume any identity, so only whoever writes a manager's configuration can let it leave the machine.
 static uint32_t offered_roles(const struct server *s)
 {
-	return s->config.shares_issuer ? JOIN_ALL_ROLES : JOIN_ALL_ROLES & ~(1u << JOIN_MANAGER);
+	return s->config.shares_issuer ? JOIN_USUAL_ROLES : JOIN_USUAL_ROLES & ~(1u << JOIN_MANAGER);
 }
 
 static int check_offered(const struct server *s, uint32_t roles, struct error *err)
@@ -90,6 +90,8 @@ static int check_secret(const struct store *store, struct application *a, struct
 			"the cluster does not know this token, which may have expired; `anantactl token create` makes a new one");
 	a->join =
 		(struct join){ .machine = r->machine, .roles = r->roles != 0 ? r->roles : token->roles, .insists = r->insists };
+	if (!join_roles_have(a->join.roles, JOIN_GATEWAY))
+		a->join.machine.gateway_port = 0; // older managers would not store it
 	memcpy(a->join.token, token->id, sizeof token->id);
 	(void)text_format(a->author, sizeof a->author, "token/%s", token->id);
 	if (token->roles == JOIN_AS_TENANT && r->tenant_request == NULL)
@@ -150,11 +152,14 @@ static int sign(const struct server *s, struct application *a, enum join_role ro
 	const char *request = a->request.join_request.requests[role];
 	const struct identity who = join_identity(&a->join, role);
 	char **chain = &a->reply.join_reply.chains[role];
+	char names[JOIN_GATEWAY_TEXT_BYTES] = "";
 	struct certificate c;
 	struct error why = { 0 };
 	if (request == NULL)
 		return error_set(err, ERR_INVALID, "%s: the signing request is missing", join_role_name(role));
-	if (issuer_sign(&s->config.issuer, &who, request, server_clock_ms() / 1000, 0, chain, &why) != 0 ||
+	if (role == JOIN_GATEWAY)
+		join_gateway_names(&a->join.machine, names);
+	if (issuer_sign_server(&s->config.issuer, &who, names, request, server_clock_ms() / 1000, 0, chain, &why) != 0 ||
 	    certificate_parse(*chain, &c, &why) != 0)
 		return error_set(err, ERR_CONFLICT, "manager %llu cannot use its issuer: %s", (unsigned long long)s->config.id,
 		                 why.text);

@@ -5,7 +5,7 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/renewal_service.h"
 
-static int renew(struct peer *p, const char *request, char **ret_chain, struct error *err)
+static int renew_tenant(struct peer *p, const char *request, char **ret_chain, struct error *err)
 {
 	struct certificate c;
 	const struct identity *who = &p->certificate.identity;
@@ -26,13 +26,20 @@ static int renew(struct peer *p, const char *request, char **ret_chain, struct e
 	return 0;
 }
 
+static int renew(struct peer *p, const struct join_request *request, struct join_reply *reply, struct error *err)
+{
+	if (p->certificate.identity.role != IDENTITY_GATEWAY)
+		return renew_tenant(p, request->tenant_request, &reply->tenant_chain, err);
+	return renewal_service_sign_gateway(p, request->requests[JOIN_GATEWAY], &reply->chains[JOIN_GATEWAY], err);
+}
+
 void tenant_renewal_on_request(struct peer *p, struct message *m)
 {
 	struct message reply = { .type = MESSAGE_JOIN_REPLY, .request_id = m->request_id, .join_reply = { 0 } };
 	struct error err = { 0 };
 	if (application_list_managers(&p->server->machine.state.store, &reply.join_reply, &err) != 0 ||
 	    credentials_write_authorities(p->server->credentials, &reply.join_reply.authorities, &err) != 0 ||
-	    renew(p, m->join_request.tenant_request, &reply.join_reply.tenant_chain, &err) != 0)
+	    renew(p, &m->join_request, &reply.join_reply, &err) != 0)
 		server_send_error(p, m->request_id, &err);
 	else
 		(void)server_send(p, &reply);

@@ -1,5 +1,5 @@
-// Answers a JOIN_REQUEST on a tenant's ordinary connection: the managers, the authorities, and a new certificate if the present one is
-// due and the grant has the verb "renew".
+// Answers a JOIN_REQUEST on a tenant's or gateway's ordinary connection: the managers, the authorities, and a new certificate if the present one is
+// due. A tenant's grant must have the verb "renew".
 #pragma once
 
 #include "manager/io/service.h"

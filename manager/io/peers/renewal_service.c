@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/model/schema.h"
+#include "common/tls/server_names.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
@@ -20,6 +21,7 @@
 
 struct renewal_service {
 	uint64_t own_after_ms; // its own certificate is not renewed before
+	uint64_t gateway_event_after_ms;
 	uint64_t n_issued; // counters
 	uint64_t n_failed;
 };
@@ -137,6 +139,30 @@ void renewal_service_on_request(struct peer *p, const char *request)
 		(void)server_send(p, &m);
 	}
 	message_fini(&m);
+}
+
+// A failure is also the leader's event, but only once in a while: a gateway asks each minute.
+int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret_chain, struct error *err)
+{
+	struct server *s = p->server;
+	const uint64_t now_s = server_clock_ms() / 1000;
+	char names[SERVER_NAMES_BYTES];
+	if (request == NULL || p->renewal == RENEWAL_SIGNED ||
+	    !issuer_finds_due(&s->config.issuer, &p->certificate, now_s) || now_s < first_good_s(p))
+		return 0;
+	if (conn_server_names(p->conn, names, err) != 0 ||
+	    issuer_sign_server(&s->config.issuer, &p->certificate.identity, names, request, now_s, first_good_s(p),
+	                       ret_chain, err) != 0 ||
+	    certificate_parse(*ret_chain, &p->renewed, err) != 0) {
+		if (server_clock_ms() >= s->renewal->gateway_event_after_ms) {
+			s->renewal->gateway_event_after_ms = retry_ms(s);
+			note_failure(s, p->author, err->text);
+		}
+		return err->code;
+	}
+	p->renewal = RENEWAL_SIGNED;
+	renewal_service_note_issued(s, p->author, conn_peer(p->conn), &p->renewed);
+	return 0;
 }
 
 void renewal_service_on_installed(struct peer *p)

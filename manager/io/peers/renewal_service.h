@@ -12,3 +12,6 @@ void renewal_service_on_failure(struct peer *p, const char *why);
 void renewal_service_note_issued(struct server *s, const char *author, const char *from, const struct certificate *c);
 
 extern const struct service renewal_service_hooks;
+
+// A gateway asks by itself. If its certificate is due, *ret_chain is the next one, with the same addresses and names; for memory_free.
+NODISCARD int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret_chain, struct error *err);

@@ -1,4 +1,4 @@
-// Any bytes as a node's signing request, and as a file of the audit record. What is signed is for the identity of the connection, whatever
+// Any bytes as a node's signing request, as a server's names, and as a file of the audit record. What is signed is for the identity of the connection, whatever
 // the request says; what is read from the file are whole lines of it.
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/tls/server_names.h"
 #include "manager/audit/audit_series.h"
 #include "tests/fuzz/reached.h"
 #include "tests/support/test_pki.h"
@@ -23,6 +24,21 @@ static void try_request(const char *text)
 	REACHED("a request that is signed");
 	CHECK(certificate_parse(chain, &c, NULL) == 0 && identity_equal(&c.identity, &who) && !c.is_authority);
 	memory_free(chain);
+}
+
+// No name may add an identity.
+static void try_names(const char *names)
+{
+	const struct identity who = { IDENTITY_GATEWAY, "one" };
+	char spelled[SERVER_NAMES_SPELLED_BYTES];
+	struct certificate c;
+	struct pki_pair pair;
+	if (server_names_spell(names, spelled, NULL) != 0)
+		return;
+	REACHED("names of a server");
+	CHECK(pki_issue_server(test_authority(), &who, names, &(struct pki_validity){ 1, 2 }, &pair, NULL) == 0);
+	CHECK(certificate_parse(pair.certificate, &c, NULL) == 0 && identity_equal(&c.identity, &who));
+	pki_pair_fini(&pair);
 }
 
 static void try_file(const char *text, size_t size)
@@ -55,6 +71,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memcpy(text, data, size);
 	if (text[0] == '-')
 		try_request(text);
+	else if (text[0] == '=')
+		try_names(text + 1);
 	else
 		try_file(text, size);
 	memory_free(text);

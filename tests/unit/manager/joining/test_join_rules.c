@@ -10,7 +10,7 @@
 #define OPERATOR "operator/alice"
 #define ID "00000001"
 
-enum { MANAGER = 1, MUX = 2, AGENT = 4, ALL = 7, TTL_S = 100000 };
+enum { MANAGER = 1, MUX = 2, AGENT = 4, ALL = 7, GATEWAY = 16, TTL_S = 100000 };
 
 static int put_token(const char *author, uint32_t id, struct token t)
 {
@@ -95,6 +95,49 @@ START_TEST(managers_grow_to_three_unless_a_machine_insists)
 	ALLOWED(say(OPERATOR, "-manager 5"));
 	ALLOWED(join(machine(6, 6, 6, MANAGER)));
 	ck_assert_ptr_nonnull(store_lookup_manager(&state.store, 6));
+}
+END_TEST
+
+static struct join gateway(uint32_t name, uint32_t address, uint32_t port)
+{
+	struct join j = machine(name, address, address, GATEWAY);
+	j.machine.gateway_port = port;
+	(void)text_copy(j.token, sizeof j.token, "00000002");
+	return j;
+}
+
+static const char *url_of(const char *name)
+{
+	const struct object_key key = object_key_of_name(OBJECT_GATEWAY, name);
+	const struct http_gateway *g = store_lookup(&state.store, &key);
+	return g != NULL ? g->url : "";
+}
+
+START_TEST(a_gateway_is_listed_at_its_address_and_nobody_takes_its_name)
+{
+	begin(ALL, 9);
+	REFUSED(create(2, GATEWAY, 9), ERR_VERSION, "must know gateways");
+	must_apply(&state, "schema 11");
+	REFUSED(create(2, AGENT | JOIN_AS_TENANT, 9), ERR_INVALID, "roles: ");
+	ALLOWED(create(2, GATEWAY, LIMIT_TOKEN_USES));
+	DENIED(join(machine(2, 2, 2, GATEWAY)), "but not gateway");
+	REFUSED(join(gateway(2, 2, 0)), ERR_INVALID, "and a port");
+	REFUSED(join(gateway(2, 2, 65536)), ERR_INVALID, "and a port");
+	const struct join first = gateway(2, 2, 65535);
+	const struct join other = gateway(2, 3, 443);
+	const struct identity who = identity_of("gateway/s2");
+	ALLOWED(join(first));
+	ALLOWED(join(first));
+	REFUSED(join(other), ERR_CONFLICT, "`anantactl gateway remove s2`");
+	ck_assert_str_eq(url_of("s2"), "https://10.0.0.2:65535");
+	ck_assert(join_rules_is_member(&state.store, &first.machine, &who) &&
+	          !join_rules_is_member(&state.store, &other.machine, &who));
+	ALLOWED(put(OPERATOR, (struct change){ .key = object_key_of_name(OBJECT_GATEWAY, "s2"), .is_delete = true }));
+	ALLOWED(join(other));
+	ck_assert_str_eq(url_of("s2"), "https://10.0.0.3");
+	for (uint32_t i = 1; i < LIMIT_GATEWAYS; i++)
+		ALLOWED(join(gateway(10 + i, 4, i)));
+	REFUSED(join(gateway(5, 5, 443)), ERR_LIMIT, "gateways");
 }
 END_TEST
 
@@ -254,7 +297,8 @@ START_TEST(each_cut_and_each_typing_error_is_named)
 }
 END_TEST
 
-SUITE_MAIN("join_rules", managers_grow_to_three_unless_a_machine_insists, a_token_is_limited_to_its_roles_uses_and_time,
+SUITE_MAIN("join_rules", managers_grow_to_three_unless_a_machine_insists,
+           a_gateway_is_listed_at_its_address_and_nobody_takes_its_name, a_token_is_limited_to_its_roles_uses_and_time,
            a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,
            a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not,
            tokens_are_bounded_and_cleaned_away, uses_are_exact_in_every_order_of_joins_and_removals,

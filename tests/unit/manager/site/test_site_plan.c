@@ -94,6 +94,7 @@ static void take(const struct site_step *step)
 		facts.site.pending = 0;
 	if (kind == STEP_POOL)
 		(void)text_copy(facts.site.pool, sizeof facts.site.pool, request.pool);
+	facts.site.is_gateway_listed |= kind == STEP_LIST_GATEWAY;
 	facts.has_authority |= kind == STEP_AUTHORITY;
 	facts.has_issuer |= kind == STEP_ISSUER;
 	facts.has_rotation |= kind == STEP_ROTATION;
@@ -226,6 +227,45 @@ START_TEST(a_machine_that_is_unfit_gets_no_step)
 }
 END_TEST
 
+enum { GATEWAY = 1 << JOIN_GATEWAY };
+
+START_TEST(a_new_site_does_without_an_unfit_gateway_unless_it_is_asked_for)
+{
+	for (int is_installed = 0; is_installed < 2; is_installed++) {
+		const char *cause = is_installed ? "port 8443" : "is not installed";
+		begin(SITE_INIT);
+		facts.roles[JOIN_GATEWAY] =
+			(struct role_facts){ .is_installed = is_installed, .taken_port = is_installed ? 8443 : 0 };
+		request.gateway_port = 8443;
+		must_refuse(cause);
+		request.gateway_port = 0;
+		run(SITE_STEPS_MAX);
+		ck_assert(plan.site.roles == JOIN_USUAL_ROLES && plan.n_warnings == 1 &&
+		          strstr(plan.warnings[0], cause) != NULL);
+		request.roles = GATEWAY;
+		must_refuse(cause);
+		facts.roles[JOIN_GATEWAY] = (struct role_facts){ .is_installed = true };
+		request.gateway_port = 9443;
+		ck_assert_uint_eq(run(SITE_STEPS_MAX), 4);
+		ck_assert_ptr_nonnull(strstr(plan.steps[position(STEP_LIST_GATEWAY, 0) - 1].text, "https://192.0.2.11:9443"));
+	}
+	REFUSES((run(SITE_STEPS_MAX), request.gateway_port = 443), "was set up with port 8443");
+	REFUSES((request.roles = JOIN_USUAL_ROLES, request.gateway_port = 443), "only a gateway");
+}
+END_TEST
+
+START_TEST(only_an_operator_takes_a_gateway_off_the_list)
+{
+	begin_reset((struct cluster_facts){ true, true, 2, 2 });
+	must_plan();
+	ck_assert(position(STEP_STOP, GATEWAY) > 0 && position(STEP_LEAVE, GATEWAY) > 0 &&
+	          position(STEP_CLEAN_UP, GATEWAY) == 0);
+	facts.has_operator = false;
+	must_plan();
+	ck_assert(position(STEP_LEAVE, GATEWAY) == 0 && strstr(plan.warnings[0], "gateway remove one") != NULL);
+}
+END_TEST
+
 START_TEST(a_member_keeps_its_cluster_name_and_address)
 {
 	REFUSES((run(SITE_STEPS_MAX), request.name = "two"), "is already one");
@@ -256,7 +296,7 @@ static uint32_t count_changes(enum site_verb verb, unsigned roles, uint32_t kill
 START_TEST(wherever_a_run_is_killed_the_next_does_exactly_the_rest)
 {
 	for (unsigned roles = 1; roles <= JOIN_ALL_ROLES; roles++) {
-		for (uint32_t at = 1; at < SITE_STEPS_MAX; at++) {
+		for (uint32_t at = 1; (roles & JOIN_AS_TENANT) == 0 && at < SITE_STEPS_MAX; at++) {
 			ck_assert_uint_eq(count_changes(SITE_JOIN, roles, at), count_changes(SITE_JOIN, roles, 0));
 			ck_assert_uint_eq(count_changes(SITE_INIT, roles | 1, at), count_changes(SITE_INIT, roles | 1, 0));
 		}
@@ -327,6 +367,8 @@ SUITE_MAIN("site-plan", options_come_before_the_manager_the_pool_and_the_default
            without_a_default_route_only_a_single_interface_is_taken,
            a_temporary_address_is_never_chosen_and_a_leased_one_is_warned_of, the_host_name_is_made_valid,
            a_tenants_token_puts_the_tenant_before_the_name, a_machine_that_is_unfit_gets_no_step,
-           a_member_keeps_its_cluster_name_and_address, wherever_a_run_is_killed_the_next_does_exactly_the_rest,
+           a_new_site_does_without_an_unfit_gateway_unless_it_is_asked_for,
+           only_an_operator_takes_a_gateway_off_the_list, a_member_keeps_its_cluster_name_and_address,
+           wherever_a_run_is_killed_the_next_does_exactly_the_rest,
            a_role_is_added_alone_and_never_over_one_made_by_hand,
            reset_never_costs_the_majority_or_the_only_copy_of_the_data)

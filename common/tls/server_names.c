@@ -1,0 +1,85 @@
+#include "common/tls/server_names.h"
+
+#include <arpa/inet.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+
+#include "common/base/text.h"
+#include "common/model/ip_addr.h"
+
+#define DIGITS "0123456789"
+#define LABEL_CHARACTERS DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
+
+enum { LABEL_MAX = 63 };
+
+// A last label of digits marks a mistyped address.
+static bool is_dns_name(const char *name)
+{
+	for (const char *label = strncmp(name, "*.", 2) == 0 ? name + 2 : name;;) {
+		const size_t n = strspn(label, LABEL_CHARACTERS);
+		if (n == 0 || n > LABEL_MAX || label[0] == '-' || label[n - 1] == '-')
+			return false;
+		if (label[n] != '.')
+			return label[n] == '\0' && strspn(label, DIGITS) < n;
+		label += n + 1;
+	}
+}
+
+static int refuse_count(struct error *err)
+{
+	return error_set(err, ERR_LIMIT, "a certificate takes at most %d addresses and names", LIMIT_SERVER_NAMES);
+}
+
+int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], struct error *err)
+{
+	buf[0] = '\0';
+	for (uint32_t i = 0; i < LIMIT_SERVER_NAMES; i++) {
+		char name[SERVER_NAME_BYTES];
+		struct ip_addr addr;
+		const int n = (int)strcspn(names, ",");
+		const bool fits = text_format(name, sizeof name, "%.*s", n, names);
+		const bool is_address = fits && ip_addr_parse(name, &addr, NULL) == 0 && name[strspn(name, "0.:")] != '\0';
+		if (!is_address && !(fits && is_dns_name(name)))
+			return error_set(err, ERR_INVALID,
+			                 "must be a machine's addresses or DNS names, with commas and without ports, got \"%.70s\"",
+			                 name);
+		(void)text_format(buf + strlen(buf), SERVER_NAMES_SPELLED_BYTES - strlen(buf), ",%s:%s",
+		                  is_address ? "IP" : "DNS", is_address ? ip_addr_format(&addr, name) : name);
+		if (names[n] == '\0')
+			return 0;
+		names += n + 1;
+	}
+	return refuse_count(err);
+}
+
+static bool format_name(int type, const ASN1_STRING *value, char *buf)
+{
+	const char *bytes = (const char *)ASN1_STRING_get0_data(value);
+	const int n = ASN1_STRING_length(value);
+	if (type == GEN_IPADD)
+		return (n == 4 || n == 16) && inet_ntop(n == 4 ? AF_INET : AF_INET6, bytes, buf, SERVER_NAME_BYTES) != NULL;
+	return text_format(buf, SERVER_NAME_BYTES, "%.*s", n, bytes) && strlen(buf) == (size_t)n && is_dns_name(buf);
+}
+
+int server_names_read(const X509 *x509, char buf[SERVER_NAMES_BYTES], struct error *err)
+{
+	GENERAL_NAMES *all = X509_get_ext_d2i(x509, NID_subject_alt_name, NULL, NULL);
+	uint32_t n = 0;
+	int code = 0;
+	buf[0] = '\0';
+	for (int i = 0; code == 0 && i < sk_GENERAL_NAME_num(all); i++) {
+		char name[SERVER_NAME_BYTES];
+		int type;
+		const ASN1_STRING *value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(all, i), &type);
+		if (type != GEN_IPADD && type != GEN_DNS)
+			continue;
+		if (++n > LIMIT_SERVER_NAMES)
+			code = refuse_count(err);
+		else if (!format_name(type, value, name))
+			code = error_set(err, ERR_INVALID, "the certificate has a malformed address or DNS name");
+		else
+			(void)text_format(buf + strlen(buf), SERVER_NAMES_BYTES - strlen(buf), "%s%s", n > 1 ? "," : "", name);
+	}
+	GENERAL_NAMES_free(all);
+	return code;
+}
