@@ -1,0 +1,79 @@
+// Requests to the gateway. The types of paths, arguments and results come from its OpenAPI description.
+
+import { queryString } from "../base/route.js";
+
+/** @typedef {import("ananta-api").paths} Paths */
+/** @typedef {import("ananta-api").components["schemas"]} Shapes */
+/** @typedef {"get" | "put" | "post" | "delete"} Method */
+/**
+ * @template {keyof Paths} P
+ * @template {Method} [M="get"]
+ * @typedef {Paths[P][M] extends {responses: {200: {content: {"application/json": infer R}}}} ? R : never} Result
+ */
+/** @template T @typedef {[NonNullable<T>] extends [never] ? unknown : T} Given */
+/**
+ * @template {keyof Paths} P
+ * @template {Method} [M="get"]
+ * @typedef {Paths[P][M] extends {parameters: {path?: infer A, query?: infer B}} ? Given<A> & Given<B> : never} Arguments
+ */
+
+const READ_TIMEOUT_MS = 15000;
+const WRITE_TIMEOUT_MS = 60000;
+
+/** Emits "changed" after each write, and "unauthorized" when the session has ended. */
+export const gateway = new EventTarget();
+
+export class Problem extends Error {
+  /** @param {number} status 0 without an answer @param {string} detail @param {string} [field] */
+  constructor(status, detail, field) {
+    super(detail);
+    this.status = status;
+    this.field = field;
+    this.isTransient = [0, 408, 429].includes(status) || status >= 500;
+  }
+}
+
+/** Any other exception is a defect, and is thrown on. @param {unknown} error */
+export function asProblem(error) {
+  if (error instanceof Problem) return error;
+  throw error;
+}
+
+/** The URL is relative, so a proxy may serve the console under a prefix. @param {string} path @param {unknown} args */
+export function urlOf(path, args) {
+  const rest = { .../** @type {import("../base/route.js").Query} */ (args) };
+  const filled = path.replace(/\{(\w+)\}/g, (_, name) => {
+    const value = String(rest[name]);
+    delete rest[name];
+    return encodeURIComponent(value);
+  });
+  return `.${filled}${queryString(rest)}`;
+}
+
+/**
+ * @template {keyof Paths} P
+ * @template {Method} M
+ * @param {M} method
+ * @param {P} path
+ * @param {Arguments<P, M>} args
+ * @param {{body?: string, headers?: Record<string, string>}} options
+ * @returns {Promise<{data: Result<P, M>, etag: string}>}
+ */
+export async function request(method, path, args, { body, headers } = {}) {
+  const isChange = method !== "get" && !Object(args).dry_run && path !== "/v1/session";
+  const response = await fetch(urlOf(path, args), {
+    method,
+    body,
+    headers: { Accept: "application/json", ...(body && { "Content-Type": "application/json" }), ...headers },
+    signal: AbortSignal.timeout(method === "get" ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS),
+  }).catch(() => undefined);
+  const data = await response?.json().catch(() => undefined);
+  if (isChange) gateway.dispatchEvent(new Event("changed"));
+  if (!response || (response.ok && !data)) {
+    throw new Problem(0, `The gateway does not answer.${isChange ? " The change may or may not have been made." : ""}`);
+  }
+  if (response.status === 401 && !(method === "post" && path === "/v1/session")) gateway.dispatchEvent(new Event("unauthorized"));
+  if (!response.ok) throw new Problem(response.status, data?.detail ?? `The gateway answered with status ${response.status}.`, data?.field);
+  // A proxy that compresses the answer weakens its ETag, and If-Match needs the strong one.
+  return { data, etag: response.headers.get("ETag")?.replace(/^W\//, "") ?? "" };
+}

@@ -1,0 +1,13 @@
+// Who is signed in. The token is in a cookie that scripts cannot read. Rights only hide controls here: the managers enforce them.
+
+/** @type {{caller?: import("./api.js").Result<"/v1/session">}} */
+export const session = {};
+
+export const isOperator = () => session.caller?.role === "operator";
+
+export const seesNodes = () => isOperator() || session.caller?.role === "viewer";
+
+export const seesVips = () => session.caller?.role !== "placer";
+
+/** @param {"apply" | "delete" | "drain"} verb */
+export const may = (verb) => isOperator() || (session.caller?.role === "tenant" && session.caller.verbs.includes(verb));

@@ -1,0 +1,55 @@
+// Shows the sign-in page, or the view that the route names.
+
+import { drawAndFind, mount, redraw } from "./base/dom.js";
+import { route } from "./base/route.js";
+import { gateway } from "./data/api.js";
+import { closeStream } from "./data/events.js";
+import { Poll, refreshPolls, stopPolls } from "./data/poll.js";
+import { forgetBefore, KEPT_MS } from "./data/series.js";
+import { session } from "./data/session.js";
+import { frame } from "./shell/frame.js";
+import { openView } from "./shell/sections.js";
+import { enter, onSessionChange, sessionEnded, setCaller, signInPage } from "./shell/sign-in.js";
+import { closeDialog } from "./widgets/overlay.js";
+
+const SESSION_POLL_MS = 10_000;
+
+/** @type {{key: string, describe: () => import("./base/dom.js").Child} | undefined} */
+let view;
+
+function reopen() {
+  closeDialog();
+  stopPolls();
+  closeStream();
+  view = session.caller && { key: route().path.join("/"), describe: openView(route().path) };
+  // This poll notices a lost gateway or a revoked token in views that poll nothing else.
+  if (view) new Poll("/v1/session", () => ({}), { everyMs: SESSION_POLL_MS, onData: setCaller });
+  else document.title = "Sign in · Ananta";
+  redraw();
+}
+
+function onRoute() {
+  if (location.hash.startsWith("#code=")) {
+    enter();
+  } else if (view?.key === route().path.join("/")) {
+    refreshPolls();
+    redraw();
+  } else {
+    reopen();
+    drawAndFind("main")?.focus();
+    scrollTo(0, 0);
+  }
+}
+
+onSessionChange(() => {
+  forgetBefore(Infinity);
+  reopen();
+});
+gateway.addEventListener("unauthorized", sessionEnded);
+addEventListener("hashchange", onRoute);
+setInterval(() => {
+  forgetBefore(Date.now() - KEPT_MS);
+  if (!document.hidden) redraw();
+}, 1000);
+mount(/** @type {Element} */ (document.getElementById("app")), () => (view ? frame(view.key, view.describe()) : signInPage()));
+enter();

@@ -1,0 +1,26 @@
+// Links to objects. An object whose page the caller cannot open stays plain text.
+
+import { h } from "../base/dom.js";
+import { UNKNOWN, withPort } from "../base/format.js";
+import { href } from "../base/route.js";
+import { seesNodes, seesVips } from "../data/session.js";
+
+/** @param {string} kind @param {string} name */
+export function hrefOf(kind, name) {
+  if (kind === "dip" || kind === "vm") return href(["dips", name]);
+  if (kind === "vip" && seesVips()) return href(["vips", name]);
+  if ((kind === "tenant" || kind === "pool") && seesVips()) return href(["vips"], { [kind]: name });
+  if (kind === "host" && seesNodes()) return href(["hosts", name]);
+  if (kind === "mux" && seesNodes()) return href(["muxes", name]);
+  return undefined;
+}
+
+/** @param {string} kind @param {string | null | undefined} name */
+export function link(kind, name, text = name) {
+  const target = name && hrefOf(kind, name);
+  return target ? h("a", { href: target }, text) : h("span", {}, text || UNKNOWN);
+}
+
+/** @param {string} vip @param {{protocol: string, port: number}} [endpoint] */
+export const explainHref = (vip, endpoint) =>
+  href(["explain"], { destination: withPort(vip, endpoint?.port), protocol: Boolean(endpoint?.port) && endpoint?.protocol });

@@ -1,0 +1,85 @@
+// A DIP's page, and the list of a host's DIPs.
+
+import { h } from "../../base/dom.js";
+import { bitRate, count, counted, duration, label, packetRate, UNKNOWN } from "../../base/format.js";
+import { href, route } from "../../base/route.js";
+import { Poll } from "../../data/poll.js";
+import { may } from "../../data/session.js";
+import { card, empty, facts, heading, loaded, state } from "../../widgets/parts.js";
+import { PAGE_ROWS, pager, table } from "../../widgets/table.js";
+import { link } from "../links.js";
+import { dipDrainButton } from "./drains.js";
+
+/** @import {Shapes} from "../../data/api.js" */
+
+/** @param {{health: string | null, health_text: string}} dip @param {boolean} isDrained */
+export function dipHealth({ health, health_text: text }, isDrained) {
+  if (health && health !== "healthy") return [state("fail", label(health) + (isDrained ? ", drained" : "")), h("small", { title: text }, /: (.*)/.exec(text)?.[1])];
+  if (isDrained) return state("idle", "Drained");
+  return health ? state("ok", "Healthy") : h("span.muted", {}, "Not probed");
+}
+
+/** @param {Shapes["Address"]} address */
+const vipsOf = ({ dip, vips }) => (vips.length > 1 ? h("a", { href: href(["vips"], { dip }) }, counted(vips.length, "VIP")) : link("vip", vips[0]));
+
+/** @param {string} host */
+export function dipsOfHost(host) {
+  const page = new Poll("/v1/addresses", () => ({ host, limit: PAGE_ROWS, cursor: route().query.cursor }), { everyMs: 5000, keep: true });
+  return () => card("DIPs", null, loaded(page, ({ items, next }) => (!items.length && !next ? empty("vm", "No VM is attached") : [
+    table("DIPs", items, (row) => row.dip, [
+      ["DIP", (row) => link("dip", row.dip)],
+      ["VM", (row) => row.vm, "minor"],
+      ["State", (row) => label(row.state), "minor"],
+      ["Health", (row) => dipHealth(row, false)],
+      ["Serves", vipsOf, "minor"],
+      ["Connections", (row) => count(row.flows), "number minor"],
+    ]),
+    pager(counted(items.length, "DIP"), next),
+  ])));
+}
+
+/** @param {Shapes["AddressDetails"]} address */
+function vipCard({ vips, unhealthy, drains }) {
+  return card("VIPs", null, !vips.length ? empty("vip", "No VIP uses this DIP") : table("VIPs", vips, (vip) => vip, [
+    ["VIP", (vip) => link("vip", vip)],
+    ["Drained", (vip) => (drains.some((drain) => (drain.vip ?? vip) === vip) ? "Yes" : "No")],
+    ["Failing probes", (vip) => unhealthy.filter((failure) => failure.vip === vip).map(({ cause }) => cause).join("; ") || "None"],
+  ]));
+}
+
+/** @param {Shapes["AddressDetails"]} address */
+const refusals = ({ refused }) =>
+  refused && refused.length > 0 && card("Refused packets", null, table("Refused packets", refused, (row) => refused.indexOf(row), [
+    ["Direction", (row) => label(row.direction)],
+    ["Remote", (row) => row.remote],
+    ["Port", (row) => `${row.protocol} ${row.port ?? ""}`],
+    ["Reason", (row) => row.reason],
+    ["Last", (row) => `${duration(row.age_s * 1000)} ago`, "minor"],
+    ["Packets", (row) => count(row.packets), "number minor"],
+  ]));
+
+/** @param {Shapes["AddressDetails"]} address */
+const details = (address) =>
+  card("Details", null, facts([
+    ["State", label(address.state)],
+    ["Health", h("div.row", {}, dipHealth(address, false))],
+    ["Connections", count(address.flows)],
+    ["Tenant", link("tenant", address.tenant)],
+    ["Interface", address.interface],
+    ["MAC", address.mac],
+    ["Moving to", address.move?.to],
+    ["Security groups", address.groups.join(", ") || UNKNOWN],
+    ["Egress limit", [address.egress_pps && packetRate(address.egress_pps), address.egress_bps && bitRate(address.egress_bps)].filter(Boolean).join(", ")],
+  ]));
+
+/** @param {string} dip */
+export function dipView(dip) {
+  const address = new Poll("/v1/addresses/{dip}", () => ({ dip }));
+  return () => [
+    heading(`DIP ${dip}`, address.data && {
+      text: [h("span", {}, `${address.data.vm} on`), link("host", address.data.host)],
+      actions: may("drain") && dipDrainButton(dip, address.data.drains.length > 0),
+    }),
+    loaded(address, (data) => h("div.split", {}, h("div.stack", {}, vipCard(data), refusals(data)), h("div.stack", {}, details(data)))),
+  ];
+}

@@ -1,0 +1,61 @@
+// The buttons that drain and undrain. Each shows the result of a dry run before it acts.
+
+import { h } from "../../base/dom.js";
+import { count } from "../../base/format.js";
+import { request } from "../../data/api.js";
+import { confirmChange } from "../../widgets/overlay.js";
+import { notice, prose } from "../../widgets/parts.js";
+
+/** @typedef {import("../../data/api.js").Shapes["DrainPlan"] & {result: string, warnings?: string[], muxes_left?: string[]}} Outcome */
+
+const LOSSES_SHOWN = 5;
+
+/** @param {Outcome} outcome */
+const consequences = ({ warnings = [], without_capacity: losses = [], n_without_capacity: total = 0, muxes_left: left = [] }) => [
+  left.length > 0 && h("p", {}, `Still announcing: ${left.join(", ")}.`),
+  losses.length > 0 && notice("warn",
+    losses.slice(0, LOSSES_SHOWN).map(({ text }) => h("p", {}, text)),
+    total > LOSSES_SHOWN && `and ${count(total - LOSSES_SHOWN)} more`),
+  warnings.map((text) => notice("warn", prose(text))),
+];
+
+/**
+ * @param {string} name
+ * @param {boolean} isDrained
+ * @param {{Drain: string, Undrain: string}} effects
+ * @param {(method: "put" | "delete", dry_run: boolean) => Promise<{data: Outcome}>} send
+ */
+function drainButton(name, isDrained, effects, send) {
+  const [verb, method] = isDrained ? /** @type {const} */ (["Undrain", "delete"]) : /** @type {const} */ (["Drain", "put"]);
+  const onclick = () => confirmChange({
+    title: `${verb} ${name}?`,
+    verb,
+    preview: async () => [h("p", {}, effects[verb]), consequences((await send(method, true)).data)],
+    async apply() {
+      if ((await send(method, false)).data.result === "unchanged") return `Nothing has changed for ${name}.`;
+      return isDrained ? `${name} is back in service.` : `${name} is draining.`;
+    },
+  });
+  return h("button", { "aria-label": `${verb} ${name}`, onclick }, verb);
+}
+
+/** @param {{name: string, drained_since: string | null}} mux */
+export const muxDrainButton = ({ name, drained_since: since }) =>
+  drainButton(name, Boolean(since), {
+    Drain: "Its traffic moves to the other muxes, and then it withdraws its routes. Open connections continue.",
+    Undrain: "It announces its routes again, and takes its share of the traffic.",
+  }, (method, dry_run) => request(method, "/v1/muxes/{name}/drain", { name, dry_run }));
+
+/** @param {{name: string, drain: string | null}} host */
+export const hostDrainButton = ({ name, drain }) =>
+  drainButton(name, Boolean(drain), {
+    Drain: "Its VMs get no new connections. Open ones continue until they close, or their VIP's drain time ends.",
+    Undrain: "Its VMs get new connections again, except those that were drained separately.",
+  }, (method, dry_run) => request(method, "/v1/hosts/{name}/drain", { name, dry_run }));
+
+/** @param {string} dip @param {boolean} isDrained @param {string} [vip] */
+export const dipDrainButton = (dip, isDrained, vip) =>
+  drainButton(dip, isDrained, {
+    Drain: `It gets no new connections from ${vip ?? "any VIP"}. Open ones continue until they close, or the drain time ends.`,
+    Undrain: `It gets new connections from ${vip ?? "its VIPs"} again.`,
+  }, (method, dry_run) => request(method, "/v1/addresses/{dip}/drain", { dip, vip, dry_run }));

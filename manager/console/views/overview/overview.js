@@ -1,0 +1,112 @@
+// The page that stays open: whether all is well, what to look at first, and where the traffic goes.
+
+import { h } from "../../base/dom.js";
+import { bitRate, count, counted, label, packetRate } from "../../base/format.js";
+import { href, hrefWith, route } from "../../base/route.js";
+import { Poll } from "../../data/poll.js";
+import { latest, pointsOf, record, recordRates } from "../../data/series.js";
+import { may, seesVips } from "../../data/session.js";
+import { chart } from "../../widgets/chart.js";
+import { card, empty, feed, loaded, prose, state, tiles, verdict } from "../../widgets/parts.js";
+import { table } from "../../widgets/table.js";
+import { recentEvents } from "../events.js";
+import { link } from "../links.js";
+import { mapLegend, networkMap } from "./map.js";
+
+/** @typedef {import("../../data/api.js").Shapes["Overview"]} Overview */
+
+const FIRST_FINDINGS = 3;
+
+/** @param {Overview} overview @param {number} time */
+function sample({ map }, time) {
+  for (const { name, traffic } of map.muxes) {
+    if (traffic) recordRates(`map mux ${name}`, { time, sampledMs: traffic.at_ms }, { packets: traffic.packets_out, bits: traffic.bytes_out * 8 });
+  }
+  for (const { name, traffic } of map.hosts) {
+    if (traffic) recordRates(`map host ${name}`, { time, sampledMs: traffic.at_ms }, { packets: traffic.packets_in, bits: traffic.bytes_in * 8 });
+  }
+  // A tenant has counters only at the hosts. Rates are summed, not counters, because nodes come and go.
+  const kind = map.muxes.some((mux) => mux.traffic) ? "mux" : "host";
+  const nodes = (kind === "mux" ? map.muxes : map.hosts).filter((node) => node.traffic);
+  for (const unit of ["packets", "bits"]) {
+    const rates = nodes.flatMap(({ name }) => latest(`map ${kind} ${name} ${unit}`) ?? []);
+    if (rates.length) record(`map ${unit}`, time, rates.reduce((sum, rate) => sum + rate));
+  }
+}
+
+/** @param {Overview} overview */
+function headline({ findings, more_findings: more }) {
+  const n = findings.length + more;
+  return n ? `${more ? "At least " : ""}${counted(n, "problem needs", "problems need")} attention` : "All is well";
+}
+
+/** @param {Overview} overview */
+function summary(overview) {
+  const { findings } = overview;
+  if (!findings.length) return verdict(overview.verdict, headline(overview), "Nothing needs your attention.");
+  const showsAll = Boolean(route().query.findings);
+  return verdict(overview.verdict, headline(overview), findings.length > 1 && "The most serious comes first.",
+    feed(findings.slice(0, showsAll ? undefined : FIRST_FINDINGS).map((finding) => ({
+      key: `${finding.what} ${finding.object}`,
+      tone: finding.severity,
+      title: [h("strong", {}, label(finding.what)), link(finding.link?.kind ?? "", finding.link?.name, finding.object)],
+      text: [h("p", {}, prose(finding.text)), finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
+      time: finding.since,
+    }))),
+    findings.length > FIRST_FINDINGS && h("footer", {},
+      h("a", { href: hrefWith({ findings: !showsAll && "all" }) }, showsAll ? "Show fewer" : `Show ${findings.length - FIRST_FINDINGS} more`)));
+}
+
+/** @param {Record<string, number>} states */
+const byState = (states) => Object.entries(states).filter(([, n]) => n).map(([name, n]) => `${count(n)} ${name}`).join(", ");
+
+/** @param {Overview} overview */
+function counts({ vips, muxes, hosts, dips, managers }) {
+  const troubled = vips && byState({ down: vips.down, failing: vips.failing, away: vips.away, reduced: vips.reduced });
+  return tiles([
+    vips && ["VIPs", count(vips.configured), troubled
+      ? h("a", { href: href(["vips"], { show: "trouble" }) }, state(vips.down || vips.failing ? "fail" : "warn", troubled))
+      : byState({ healthy: vips.healthy })],
+    muxes && ["Muxes", count(muxes.known), byState(muxes.states)],
+    hosts && ["Hosts", count(hosts.known), byState(hosts.states)],
+    dips !== null && ["DIPs", count(dips), "attached"],
+    managers && ["Managers", `${managers.answering} of ${managers.members}`, managers.leader ? `manager ${managers.leader} leads` : state("fail", "no leader")],
+    ["Inbound traffic", bitRate(latest("map bits")), packetRate(latest("map packets"))],
+  ]);
+}
+
+/** @param {Overview} overview */
+function busiest({ busiest: rows, vips }) {
+  if (vips?.configured === 0) return empty("vip", "No VIPs yet", null, may("apply") && h("a.button.primary", { href: href(["new-vip"]) }, "Create a VIP"));
+  if (!rows.length) return empty("vip", "No traffic in the last second");
+  return table("Busiest VIPs", rows, (row) => row.vip, [
+    ["VIP", (row) => link("vip", row.vip, row.name ?? row.vip)],
+    ["Tenant", (row) => row.tenant, "minor"],
+    ["Packets", (row) => packetRate(row.pps), "number"],
+    ["Bandwidth", (row) => bitRate(row.bps), "number"],
+    ["Dropped", (row) => (row.dropped_pps ? state("warn", packetRate(row.dropped_pps)) : "0"), "number minor"],
+  ]);
+}
+
+export function overview() {
+  const poll = new Poll("/v1/overview", () => ({}), { onData: sample });
+  const events = seesVips() ? recentEvents(8) : () => null;
+  return () => [
+    h("h1.unseen", {}, "Overview"),
+    loaded(poll, (data) => [
+      summary(data),
+      counts(data),
+      h("div.split", {},
+        h("div.stack", {},
+          card("Network", mapLegend(), networkMap(data.map)),
+          h("div.card.charts", {},
+            chart("Inbound bandwidth", [{ name: "To all VIPs", points: pointsOf("map bits") }], bitRate),
+            chart("Inbound packets", [{ name: "To all VIPs", points: pointsOf("map packets") }], packetRate)),
+          seesVips() && card("Busiest VIPs", h("a", { href: href(["vips"]) }, "All VIPs"), busiest(data))),
+        h("div.stack", {},
+          events(),
+          data.notes.length > 0 && card("Notes", null,
+            feed(data.notes.map(({ what, text }, key) => ({ key, tone: "info", title: h("strong", {}, label(what)), text: prose(text) })))))),
+    ]),
+  ];
+}

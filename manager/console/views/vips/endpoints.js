@@ -1,0 +1,93 @@
+// A VIP's endpoints, and the DIPs of the chosen one.
+
+import { h } from "../../base/dom.js";
+import { bitRate, count, counted, percent, perSecond, withPort } from "../../base/format.js";
+import { hrefWith, route } from "../../base/route.js";
+import { latest, pointsOf } from "../../data/series.js";
+import { may } from "../../data/session.js";
+import { chart, LINES_MAX, meter } from "../../widgets/chart.js";
+import { card, empty, state } from "../../widgets/parts.js";
+import { table, textFilter } from "../../widgets/table.js";
+import { link } from "../links.js";
+import { dipHealth } from "../nodes/dips.js";
+import { dipDrainButton } from "../nodes/drains.js";
+
+/** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
+/** @typedef {Status["endpoints"][number]} Endpoint */
+
+/** The route's endpoint, or else one that is down. @param {Status} status */
+export const chosenEndpoint = ({ endpoints }) =>
+  endpoints.find(({ name }) => name === route().query.endpoint) ?? endpoints.find(({ verdict }) => verdict?.new_connections) ?? endpoints.at(0);
+
+/** @param {Endpoint} endpoint */
+const portsOf = ({ protocol, ports }) => (protocol === "any" ? "Other protocols" : `${protocol.toUpperCase()} ${ports}`);
+
+/** @param {Endpoint} endpoint */
+function endpointState({ verdict, n_dips: total }) {
+  if (!verdict) return null;
+  const tone = verdict.fit + verdict.drained < total ? "warn" : "ok";
+  return state(verdict.fit ? tone : "fail", `${count(verdict.fit)} of ${count(total)} serving`);
+}
+
+/**
+ * Charts the DIPs with the largest values. They stay in the table's order, so their colours rarely change.
+ * @param {string} title @param {string} key @param {Endpoint} endpoint @param {"share" | "failed"} series
+ */
+function dipChart(title, key, { dips }, series) {
+  const lines = dips.map(({ dip, vm }) => {
+    const points = pointsOf(`${key}/${dip} ${series}`);
+    return { name: vm ?? dip, points, sum: points.reduce((sum, { value }) => sum + value, 0) };
+  });
+  const largest = [...lines].sort((a, b) => b.sum - a.sum).slice(0, LINES_MAX);
+  return chart(title + (dips.length > LINES_MAX ? `, top ${LINES_MAX}` : ""), lines.filter((line) => largest.includes(line)),
+    series === "share" ? percent : perSecond, series === "share" ? 0.02 : 1);
+}
+
+/** @param {Status} status @param {Endpoint} endpoint */
+function dipTable({ vip, traffic }, endpoint) {
+  const open = new Map(traffic?.endpoints.find(({ name }) => name === endpoint.name)?.dips.map((counts) => [counts.dip, counts.open]));
+  /** @param {{dip: string}} row @param {string} series */
+  const now = ({ dip }, series) => (open.has(dip) ? latest(`${vip}/${endpoint.name}/${dip} ${series}`) : undefined);
+  return table(`DIPs of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
+    ["DIP", (row) => [link("dip", row.dip, withPort(row.dip, row.port)), h("small", {}, row.vm)]],
+    ["Host", (row) => link("host", row.host), "minor"],
+    ["Health", (row) => dipHealth(row, Boolean(row.drained_since))],
+    ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
+    ["Share", (row) => meter(now(row, "share")), "number minor"],
+    ["Open", (row) => count(open.get(row.dip)), "number minor"],
+    ["New", (row) => perSecond(now(row, "begun")), "number minor"],
+    ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
+    may("drain") && ["Action", (row) => dipDrainButton(row.dip, Boolean(row.drained_since), vip), "number"],
+  ]);
+}
+
+/** @param {Status} status @param {Endpoint} endpoint */
+function endpointCard(status, endpoint) {
+  const key = `${status.vip}/${endpoint.name}`;
+  const { dips, n_dips: total, probe } = endpoint;
+  return card(`Endpoint ${endpoint.name} · ${portsOf(endpoint)}`,
+    [h("small", {}, probe ? `Probe: ${probe.text}` : "No probe"), endpointState(endpoint),
+      (total > LINES_MAX || dips.length < total || route().query.q) && textFilter("q", "Filter DIPs")],
+    dips.length
+      ? [
+        h("div.charts", {}, dipChart("Share of traffic", key, endpoint, "share"), dipChart("Failed connections", key, endpoint, "failed")),
+        dipTable(status, endpoint),
+      ]
+      : empty("vm", total ? "No DIP to show" : "This endpoint has no DIPs"),
+    dips.length < total && h("footer.muted", {}, `Showing ${count(dips.length)} of ${counted(total, "DIP")}. Use the filter to find others.`));
+}
+
+/** @param {Status} status */
+export function endpoints(status) {
+  const chosen = chosenEndpoint(status);
+  return [
+    status.endpoints.length > 1 && card("Endpoints", null, h("div.short", {}, table("Endpoints", status.endpoints, (row) => row.name, [
+      ["Name", (row) => h("a", { href: hrefWith({ endpoint: row.name }), "aria-current": row === chosen && "true" }, row.name)],
+      ["Port", portsOf],
+      ["DIPs", endpointState],
+      ["New connections", (row) => perSecond(latest(`${status.vip}/${row.name} begun`)), "number minor"],
+      ["Bandwidth", (row) => bitRate(latest(`${status.vip}/${row.name} bits`)), "number minor"],
+    ]))),
+    chosen && endpointCard(status, chosen),
+  ];
+}

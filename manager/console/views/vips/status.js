@@ -1,0 +1,74 @@
+// A VIP's first tab: what is wrong, its traffic, and its endpoints.
+
+import { h } from "../../base/dom.js";
+import { bitRate, capital, count, counted, dateTime, perSecond, scaled, UNKNOWN } from "../../base/format.js";
+import { request } from "../../data/api.js";
+import { latest, pointsOf } from "../../data/series.js";
+import { isOperator } from "../../data/session.js";
+import { chart } from "../../widgets/chart.js";
+import { confirmChange } from "../../widgets/overlay.js";
+import { card, facts, loaded, notice, prose, state, tiles } from "../../widgets/parts.js";
+import { recentEvents } from "../events.js";
+import { link } from "../links.js";
+import { endpoints } from "./endpoints.js";
+
+/** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
+
+const NEW_CONNECTIONS = { "sent to all": "still go to all of them", "refused": "are refused", "as before": "go where they went before", "unanswered": "get no answer" };
+
+/** @param {string} vip */
+const confirmRestore = (vip) =>
+  confirmChange({
+    title: `Restore ${vip}?`,
+    verb: "Restore",
+    preview: () => request("post", "/v1/vips/{vip}/restore", { vip, dry_run: true }).then(() => "The muxes announce it again as usual."),
+    apply: () => request("post", "/v1/vips/{vip}/restore", { vip }).then(() => `Restored ${vip}.`),
+  });
+
+/** @param {Status} status */
+function notices({ vip, away, endpoints, traffic, advice, health }) {
+  const all = [
+    ...away.map(({ what, until, cause, only_at: mux }) => notice("warn", h("div.row", {},
+      h("strong", {}, `This VIP is ${what}${mux ? ` at ${mux}` : ""}${until ? ` until ${dateTime(until)}` : ""}.`), capital(cause),
+      isOperator() && h("button", { onclick: () => confirmRestore(vip) }, "Restore")))),
+    health?.withdrawn && notice("fail", "No mux announces this VIP while all its endpoints are down."),
+    ...endpoints.map(({ name, verdict }) => verdict?.new_connections &&
+      notice("fail", h("strong", {}, `Endpoint ${name} has no working DIP.`), ` New connections ${NEW_CONNECTIONS[verdict.new_connections]}.`)),
+    ...(traffic?.failing ?? []).map(({ text }) => notice("fail", h("strong", {}, "Clients are failing. "), prose(text))),
+    ...(traffic?.notes ?? []).map(({ text }) => notice("info", prose(text))),
+    traffic?.hosts_missing && notice("warn", `The figures lack ${counted(traffic.hosts_missing, "host")} that did not answer.`),
+    advice?.length && notice("info", advice.map((text) => h("p", {}, prose(capital(text))))),
+  ].filter(Boolean);
+  return all.length > 0 && h("div.stack", {}, all);
+}
+
+/** @param {number | null | undefined} us */
+const millis = (us) => (typeof us === "number" ? `${us < 1e6 ? scaled(us / 1000) : count(Math.round(us / 1000))} ms` : UNKNOWN);
+
+/** @param {Status} status */
+const figures = ({ vip, health, totals, traffic, segment }) =>
+  tiles([
+    health && ["DIPs serving", `${count(health.dips_fit)} of ${count(health.dips)}`],
+    ["Open connections", count(totals?.inbound.open), `${count(totals?.inbound.begun)} in total`],
+    ["Failed connections", perSecond(latest(`${vip} failed`)), `${count(totals?.failed)} in total`],
+    ["Median handshake", millis(totals?.inbound.handshake_p50_us), `p99 ${millis(totals?.inbound.handshake_p99_us)}`],
+    traffic && ["Dropped at muxes", count(traffic.muxes.over_limits + traffic.muxes.denied), "by limits and access lists"],
+    segment && ["Held by", segment.held_by.join(", ") || "no mux", "answers ARP or ND"],
+  ]);
+
+/** @param {Status} status */
+const charts = ({ vip }) =>
+  h("div.card.charts", {},
+    chart("Bandwidth", [{ name: "In", points: pointsOf(`${vip} in`) }, { name: "Out", points: pointsOf(`${vip} out`) }], bitRate),
+    chart("Connections", [{ name: "New", points: pointsOf(`${vip} begun`) }, { name: "Failed", points: pointsOf(`${vip} failed`), style: "fail" }], perSecond));
+
+/** @param {Status} status */
+const wholeVm = ({ vm }) =>
+  vm && card("VM with the whole address", vm.trouble ? state("fail", "Down") : state("ok", "Attached"),
+    facts([["DIP", link("dip", vm.dip)], ["VM", vm.name], ["Host", link("host", vm.host)], ["Problem", vm.trouble]]));
+
+/** @param {string} _vip @param {import("../../data/poll.js").Poll<"/v1/vips/{vip}/status">} status */
+export function statusTab(_vip, status) {
+  const events = recentEvents(5, () => (status.data ? { vip: status.data.vip } : null));
+  return () => loaded(status, (data) => [notices(data), data.endpoints.length > 0 && figures(data), charts(data), wholeVm(data), endpoints(data), events()]);
+}

@@ -1,0 +1,88 @@
+// A VIP's page: its heading, and one of its tabs.
+
+import { h } from "../../base/dom.js";
+import { href, route } from "../../base/route.js";
+import { request } from "../../data/api.js";
+import { Poll } from "../../data/poll.js";
+import { may } from "../../data/session.js";
+import { icon } from "../../widgets/icons.js";
+import { confirmChange } from "../../widgets/overlay.js";
+import { heading } from "../../widgets/parts.js";
+import { explainHref, link } from "../links.js";
+import { editor } from "./editor.js";
+import { chosenEndpoint } from "./endpoints.js";
+import { historyTab } from "./history.js";
+import { vipState } from "./list.js";
+import { planView } from "./plan.js";
+import { sampleVip } from "./samples.js";
+import { snatTab } from "./snat.js";
+import { statusTab } from "./status.js";
+
+/** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
+
+/** @type {[string, string]} */
+const PARENT = ["VIPs", href(["vips"])];
+const DIPS_LISTED = 200;
+const TABS = [
+  { path: "", title: "Status", open: statusTab },
+  { path: "snat", title: "SNAT", open: snatTab },
+  { path: "history", title: "History", open: historyTab },
+  { path: "document", title: "Configuration", open: editor },
+];
+
+/** @param {Status} status */
+function confirmDeletion({ vip, name, version }) {
+  /** @param {boolean} dry_run */
+  const send = (dry_run) => request("delete", "/v1/vips/{vip}", { vip, dry_run }, { headers: { "If-Match": `"${version}"` } });
+  confirmChange({
+    title: `Delete ${name ?? vip}?`,
+    verb: "Delete",
+    isDangerous: true,
+    preview: async () => [h("p", {}, `Clients can no longer reach ${vip}, and its open connections break.`), planView((await send(true)).data)],
+    async apply() {
+      await send(false);
+      location.hash = PARENT[1];
+      return `Deleted ${vip}.`;
+    },
+  });
+}
+
+/** @param {Status} status */
+const vipHeading = (status) =>
+  heading(status.name ?? status.vip, {
+    parent: PARENT,
+    badge: vipState(status),
+    text: [
+      status.name && h("span", {}, `${status.vip} ·`),
+      "Tenant", link("tenant", status.tenant),
+      status.pool && ["· Pool", link("pool", status.pool)],
+      status.owner && h("span", {}, `· Managed by ${status.owner}`),
+      Object.entries(status.labels).map((pair) => h("a.chip", { href: href(["vips"], { selector: pair.join("=") }) }, pair.join("="))),
+    ],
+    actions: [
+      h("a.button", { href: explainHref(status.vip, chosenEndpoint(status) ?? { protocol: "tcp", port: 80 }) }, icon("explain"), "Explain"),
+      may("delete") && h("button", { onclick: () => confirmDeletion(status) }, "Delete"),
+    ],
+  });
+
+/** @param {string} vip an address or a name */
+export function vipView(vip, path = "") {
+  const tab = TABS.find((other) => other.path === path) ?? TABS[0];
+  // All tabs sample the traffic, so the charts show what an edit has changed.
+  const status = new Poll("/v1/vips/{vip}/status", () => ({ vip, max_dips: DIPS_LISTED, q: route().query.q?.trim() }), { keep: true, onData: sampleVip });
+  const content = tab.open(vip, status);
+  return () => [
+    status.data ? vipHeading(status.data) : heading(vip, { parent: PARENT, text: status.problem ? "Its state is unknown." : "Loading…" }),
+    h("nav.tabs", { "aria-label": "VIP" }, TABS.map((other) =>
+      h("a", { href: href(["vips", vip, other.path].filter(Boolean)), "aria-current": other === tab && "page" }, other.title))),
+    content(),
+  ];
+}
+
+export function newVipView() {
+  const content = editor("");
+  return () => [
+    heading("New VIP", { parent: PARENT, text: "Set “vip” to an address, or remove that line to get one from the default pool." }),
+    content(),
+  ];
+}

@@ -1,0 +1,95 @@
+// Line charts over time. Positions are percentages, so a chart fits any width without measuring it.
+
+import { h, redraw } from "../base/dom.js";
+import { clock, percent } from "../base/format.js";
+import { GAP_MS, KEPT_MS, valueAt } from "../data/series.js";
+
+/** @import {Point} from "../data/series.js" */
+/** @typedef {{name: string, points: Point[], style?: string}} Line */
+/** @typedef {{x: (time: number) => number, y: (value: number) => number}} Scale */
+
+export const LINES_MAX = 6;
+const SPANS_MS = [30_000, 60_000, 120_000, 300_000, KEPT_MS];
+
+/** The time that the user points at. All charts show their values at it. @type {number | undefined} */
+let pointed;
+
+/** @param {number | undefined} time */
+function point(time) {
+  pointed = time;
+  redraw();
+}
+
+/** The next round number that has a round half. @param {number} value */
+function roundUp(value) {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return ([1, 2, 3, 4, 6, 8].find((step) => step * power >= value) ?? 10) * power;
+}
+
+/** Breaks the line where samples are missing. @param {Point[]} points @param {Scale} scale */
+function paths(points, { x, y }) {
+  /** @type {Point[][]} */
+  const runs = [];
+  points.forEach((sample, i) => {
+    if (i === 0 || sample.time - points[i - 1].time > GAP_MS) runs.push([]);
+    runs[runs.length - 1].push(sample);
+  });
+  return runs.map((run) => {
+    const d = `M${run.map(({ time, value }) => `${x(time).toFixed(2)} ${y(value).toFixed(2)}`).join("L")}h0`;
+    return [h("path.area", { d: `${d}V100H${x(run[0].time).toFixed(2)}z` }), h("path.line", { d })];
+  });
+}
+
+/** Lets the pointer and the arrow keys choose a sample. @param {number[]} times @param {Scale} scale @returns {import("../base/dom.js").Props} */
+function pointing(times, scale) {
+  return {
+    tabindex: 0,
+    onblur: () => point(undefined),
+    onpointerleave: () => point(undefined),
+    onpointermove: ({ currentTarget, clientX }) => {
+      const { left, width } = currentTarget.getBoundingClientRect();
+      const distances = times.map((time) => Math.abs(left + (scale.x(time) * width) / 100 - clientX));
+      point(times[distances.indexOf(Math.min(...distances))]);
+    },
+    onkeydown: ({ key }) => {
+      if (key === "ArrowLeft") point(times.filter((time) => time < (pointed ?? Infinity)).at(-1) ?? pointed);
+      if (key === "ArrowRight") point(times.find((time) => time > (pointed ?? Infinity)));
+    },
+  };
+}
+
+/** @param {string} title @param {Line[]} lines @param {(value: number | undefined) => string} format */
+export function chart(title, lines, format, lowestTop = 1) {
+  const samples = lines.flatMap((line) => line.points);
+  const times = [...new Set(samples.map(({ time }) => time))].sort((a, b) => a - b);
+  const end = times.at(-1) ?? Date.now();
+  const span = SPANS_MS.find((ms) => ms >= end - (times[0] ?? end)) ?? KEPT_MS;
+  const top = roundUp(Math.max(lowestTop, ...samples.map(({ value }) => value)));
+  /** @type {Scale} */
+  const scale = { x: (time) => 100 - ((end - time) / span) * 100, y: (value) => 100 - (value / top) * 100 };
+  const at = pointed && pointed >= end - span ? Math.min(pointed, end) : undefined;
+  const cursor = `${scale.x(at ?? end)}%`;
+  const shown = lines.map((line, i) => ({ ...line, style: line.style ?? `series${i}`, value: valueAt(line.points, at ?? Date.now()) }));
+
+  return h("figure.chart", { key: title },
+    h("figcaption.row", {}, h("strong", {}, title), h("small.push", {}, at && clock(at))),
+    h("svg.plot", { role: "img", "aria-label": `${title} over time. The arrow keys show earlier values.`, ...pointing(times, scale) },
+      [0, top / 2, top].map((value) => [
+        h("line.grid", { x2: "100%", y1: `${scale.y(value)}%`, y2: `${scale.y(value)}%` }),
+        h("text", { x: -8, y: `${scale.y(value)}%`, dy: "0.35em", "text-anchor": "end" }, value ? times.length > 0 && format(value) : "0"),
+      ]),
+      ["start", "middle", "end"].map((anchor, i) =>
+        h("text", { x: `${i * 50}%`, y: "100%", dy: "1.6em", "text-anchor": anchor }, clock(end - span + (i * span) / 2))),
+      !times.length && h("text", { x: "50%", y: "30%", "text-anchor": "middle" }, "Waiting for samples…"),
+      h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, shown.map((line) => h("g", { class: line.style }, paths(line.points, scale)))),
+      at && h("line.cursor", { x1: cursor, x2: cursor, y2: "100%" }),
+      shown.map(({ style, value }) => value !== undefined && h("circle", { class: style, cx: cursor, cy: `${scale.y(value)}%`, r: 3 }))),
+    h("ul.legend", {}, shown.map(({ name, style, value }) =>
+      h("li", { class: style }, h("svg", { "aria-hidden": "true" }, h("path.line", { d: "M1 3h16" })), name, h("strong", {}, format(value))))));
+}
+
+/** A share from 0 to 1, as a bar and a percentage. @param {number | undefined} share @param {import("./parts.js").Tone} tone */
+export const meter = (share, tone = "info") =>
+  h("span.meter", { class: tone },
+    h("svg", { "aria-hidden": "true" }, h("rect", { width: `${Math.min(1, share || 0) * 100}%`, height: "100%" })),
+    h("span", {}, percent(share)));

@@ -1,0 +1,64 @@
+// Tables, and the filters and pages of lists. Filters and the cursor live in the route.
+
+import { h } from "../base/dom.js";
+import { hrefWith, route, setQuery } from "../base/route.js";
+
+/** @import {Child} from "../base/dom.js" */
+/**
+ * The title, the cell, and its classes: "number" aligns it right, and "minor" hides it on narrow screens.
+ * @template T
+ * @typedef {[string, (row: T) => Child, string?]} Column
+ */
+
+export const PAGE_ROWS = 50;
+const TYPING_MS = 150;
+let typing = 0;
+
+/**
+ * @template T
+ * @param {string} name
+ * @param {T[]} rows
+ * @param {(row: T) => string | number} keyOf
+ * @param {(Column<T> | false)[]} offered
+ */
+export function table(name, rows, keyOf, offered) {
+  const columns = offered.filter((column) => column !== false);
+  return h("div.scroller", { tabindex: 0, role: "group", "aria-label": name },
+    h("table", {},
+      h("thead", {}, h("tr", {}, columns.map(([title, , style]) => h("th", { scope: "col", class: style }, title)))),
+      h("tbody", {}, rows.map((row) => h("tr", { key: keyOf(row) }, columns.map(([, cell, style]) => h("td", { class: style }, cell(row))))))));
+}
+
+/** @param {string} name of the route's parameter @param {string} title */
+export function textFilter(name, title) {
+  /** @param {{target: HTMLInputElement}} event */
+  function oninput({ target }) {
+    clearTimeout(typing);
+    typing = setTimeout(() => onchange({ target }), TYPING_MS);
+  }
+  /** @param {{target: HTMLInputElement}} event */
+  function onchange({ target }) {
+    if (target.isConnected && target.value !== (route().query[name] ?? "")) setQuery({ [name]: target.value, cursor: null });
+  }
+  return h("input", { type: "search", "aria-label": title, placeholder: title, spellcheck: "false", value: route().query[name] ?? "", oninput, onchange });
+}
+
+/** @param {string} name of the route's parameter @param {string} title @param {Record<string, string>} choices */
+export const choiceFilter = (name, title, choices) =>
+  h("select", { "aria-label": title, value: route().query[name] ?? "", onchange: ({ target }) => setQuery({ [name]: target.value, cursor: null }) },
+    Object.entries(choices).map(([value, text]) => h("option", { value }, text)));
+
+/** Cursors only lead forward, so this maps each page's link to the page that led to it. @type {Map<string, string>} */
+const previousPages = new Map();
+
+/** @param {string} summary @param {string | null} next */
+export function pager(summary, next) {
+  const { cursor } = route().query;
+  const [here, there] = [hrefWith({}), hrefWith({ cursor: next })];
+  const previous = previousPages.get(here);
+  return h("footer.row", {},
+    h("span.muted", { role: "status" }, summary, (cursor || next) && " on this page"),
+    h("span.push"),
+    cursor && h("a.button", { href: previous ?? hrefWith({ cursor: null }) }, previous ? "Previous" : "First page"),
+    next && h("a.button", { href: there, onclick: () => here === there || previousPages.set(there, here) }, "Next"));
+}

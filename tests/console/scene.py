@@ -1,0 +1,48 @@
+"""A small site with traffic, and the way to run a browser's script against it."""
+
+import json
+import os
+import pathlib
+import subprocess
+
+from api.case import caller_of
+from harness import TOOLS, dip, document, endpoint
+
+HERE = pathlib.Path(__file__).resolve().parent
+PROBE = {"type": "http", "interval_ms": 500, "up": 1, "down": 2, "timeout_ms": 500}
+
+
+def named(vip, name, tenant, *endpoints, **more):
+    return {**document(vip, *endpoints, tenant=tenant), "name": name, **more}
+
+
+def populate(lab):
+    """`checkout` is broken: its second version has a port on which nothing listens."""
+    def checkout(port):
+        return named("203.0.113.11", "checkout", "shop", {**endpoint(["vm1-1", "vm2-1"], dip_port=port), "probe": PROBE}, when_all_down="refuse")
+
+    for vip in (
+        named("203.0.113.10", "storefront", "shop", endpoint({"vm1-1": 3, "vm2-1": 2, "vm3-1": 1}), endpoint(["vm1-1"], port=8000, name="admin"),
+              labels={"env": "prod"}, snat={"dips": [dip("vm1-1"), dip("vm2-1")]}),
+        checkout(8080),
+        checkout(8081),
+        named("2001:db8:5::12", "wiki6", "docs", endpoint(["vm1-2"], family=6)),
+        named("203.0.113.12", "wiki", "docs", endpoint(["vm1-2", "vm2-2", "vm3-2"])),
+    ):
+        lab.apply(vip)
+    lab.wait_announced("203.0.113.12")
+
+
+def start_traffic(lab, rate):
+    targets = [f"203.0.113.{n}:80" for n in (10, 11, 12)]
+    lab.spawn("client1", "python3", f"{TOOLS}/visits.py", *targets, "--rate", rate, "--seconds", 600)
+
+
+def run_script(name, *arguments, lab=None):
+    """Raises an AssertionError with the script's output if it fails."""
+    facts = lab and {"name": lab.prefix, "url": lab.gateway_url, "link": lab.sign_in_link(), "secondLink": lab.sign_in_link(),
+                     "tokens": {role: caller_of(lab, role, "shop" if role == "tenant" else "").token for role in ("operator", "viewer", "tenant", "placer")}}
+    done = subprocess.run(["node", HERE / name, *arguments], env={**os.environ, "CONSOLE_LAB": json.dumps(facts)}, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600, check=False)
+    assert done.returncode == 0, done.stdout
+    return done.stdout

@@ -1,0 +1,65 @@
+// Every view and dialog of an operator, in an order that works: its name, its route, and the steps that complete it.
+
+import { button, dialog, edit, go, see } from "./browser.js";
+
+const offered = (page) => dialog(page).locator('[aria-disabled="false"]').waitFor();
+
+const VIEWS = [
+  ["overview", "", (page) => see(page, "Endpoint down")],
+  ["vips", "vips"],
+  ["vip", "vips/storefront"],
+  ["snat", "vips/storefront/snat?port=1024"],
+  ["vip-down", "vips/checkout"],
+  ["history", "vips/checkout/history"],
+  ["rollback", "vips/checkout/history", async (page) => {
+    await page.locator(".versions a").nth(1).click();
+    await button(page, "Roll back").click();
+    await offered(page);
+  }],
+  ["plan", "vips/checkout/document", async (page) => {
+    await edit(page, "8081", "8080");
+    await edit(page, "10.1.2.11", "10.1.3.11");
+    await button(page, "Show plan").click();
+    await button(page, "Apply").waitFor();
+  }],
+  ["new-vip", "new-vip", async (page) => {
+    await button(page, "Show plan").click();
+    await page.locator("#problem").waitFor();
+  }],
+  ["explain", "explain?destination=203.0.113.10:80"],
+  ["explain-down", "explain?destination=checkout"],
+  ["hosts", "hosts"],
+  ["host", "hosts/host1"],
+  ["drain", "hosts/host1", async (page) => {
+    await button(page, "Drain host1").click();
+    await offered(page);
+  }],
+  ["dip", "dips/10.1.1.11"],
+  ["muxes", "muxes"],
+  ["mux", "muxes/mux1"],
+  ["events", "events"],
+  ["missing", "vips/203.0.113.99"],
+  ["search", "explain", async (page) => {
+    await button(page, "Search").click();
+    await page.keyboard.type("ho");
+    await see(dialog(page), "host1");
+  }],
+  ["sign-in", "explain", async (page) => {
+    await button(page, "Sign out").click();
+    await see(page, "You have signed out.");
+  }],
+];
+
+export async function forEachView(page, look) {
+  for (const [index, [name, route, complete]] of VIEWS.entries()) {
+    await go(page, route);
+    await complete?.(page);
+    await look(name, index);
+    await page.keyboard.press("Escape");
+  }
+}
+
+export async function setScreen(page, width, colorScheme) {
+  await page.setViewportSize({ width, height: 800 });
+  await page.emulateMedia({ colorScheme });
+}
