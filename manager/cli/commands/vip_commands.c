@@ -251,7 +251,7 @@ const struct command vip_commands[] = {
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
 	{ "vip", "take", "VIP", 0, OPTION_IF_VERSION | OPTION_WAIT,
 	  "take a whole VIP from its VM, and delete it unless it has endpoints", "vip take 203.0.113.50", take_vip },
-	{ "vip", "list", NULL, 0, OPTION_TENANT | OPTION_DIP | OPTION_OWNER | OPTION_SELECTOR | OPTION_VERBOSE,
+	{ "vip", "list", NULL, 0, OPTION_OWNER | OPTION_SELECTOR | OPTION_VERBOSE,
 	  "list the VIPs. With -o json, --verbose marks those that have had no packet", "vip list", list_vips },
 	{ "vip", "show", "VIP", 0, OPTION_VERSION | OPTION_VERBOSE,
 	  "show a VIP and its traffic. With -o json, print a document for `vip apply`; --verbose adds the traffic",

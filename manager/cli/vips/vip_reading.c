@@ -60,13 +60,10 @@ enum status list_vips(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
 	struct config_scope scope;
-	struct ip_addr dip;
-	if (read_scope(cli, &scope) != STATUS_DONE ||
-	    (options_has(o, OPTION_DIP) && cli_parse_addr("--dip", options_get(o, OPTION_DIP), &dip) != STATUS_DONE))
+	if (read_scope(cli, &scope) != STATUS_DONE)
 		return STATUS_USAGE;
 	struct listing l = { .is_verbose = options_has(o, OPTION_VERBOSE) };
-	l.args = json_pack("{s:s*, s:s*, s:s*, s:o*, s:b, s:b}", "tenant", scope.tenant, "owner", scope.owner, "selector",
-	                   options_get(o, OPTION_SELECTOR), "dip", options_has(o, OPTION_DIP) ? json_from_addr(&dip) : NULL,
+	l.args = json_pack("{s:s*, s:s*, s:b, s:b}", "owner", scope.owner, "selector", options_get(o, OPTION_SELECTOR),
 	                   "brief", !o->is_json, "arrivals", !o->is_json || l.is_verbose);
 	if (!o->is_json)
 		return print_table(cli, &l);

@@ -1,0 +1,133 @@
+"""Reading VIPs, and pools, SNAT, tenants and search, as each role and against anantactl."""
+
+import json
+
+from api.case import ApiTest
+from harness import TOOLS, dip, document, endpoint, eventually
+
+BOUND_S = 60  # of the traffic, should the test hang
+
+
+class Vips(ApiTest):
+    def publish(self, *documents):
+        for one in documents:
+            self.addCleanup(self.lab.anantactl, "vip", "delete", one["vip"], check=False)
+        self.lab.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps(documents))
+
+    def listed(self, caller, **filters):
+        return {row["vip"]: row["state"] for row in caller.pages("/v1/vips", brief=True, limit=1, **filters)}
+
+    def found(self, caller, text):
+        return [row["path"] for row in caller.get("/v1/search", q=text)["items"]]
+
+    def test_each_role_finds_the_vips_that_it_may_see_with_their_health(self):
+        sound, refusing, down = self.vip, self.vip6, f"203.0.113.{next(self.last_byte)}"
+        self.publish({**document(sound, endpoint(["vm1-1", "vm2-1"])), "name": "prod/web", "labels": {"tier": "front"}},
+                     document(refusing, endpoint(["vm1-1"], dip_port=9, family=6)),
+                     {"vip": down, "tenant": "bank", "name": "prod/web", "vm": {"dip": dip("vm1-9")}})
+        self.addCleanup(self.lab.reap)
+        for vip in (sound, refusing):
+            self.lab.wait_announced(vip)
+        self.lab.spawn("client1", "python3", f"{TOOLS}/attempts.py", f"{refusing}:80", "--interval", 0.1, "--patience", 3, "--seconds", BOUND_S)
+        self.lab.http(sound, connections=4)
+        eventually(lambda: self.listed(self.viewer, trouble=True) == {refusing: "failing", down: "down"}, "both kinds of trouble are listed")
+
+        self.assertEqual(self.listed(self.tenant()), {sound: "healthy", refusing: "failing"})
+        self.assertEqual(self.listed(self.tenant("bank"), trouble=True), {down: "down"})
+        self.assertEqual(self.listed(self.viewer, trouble=True, selector="tier=front"), {})
+        self.assertEqual(self.listed(self.tenant(), tenant="bank"), {})
+        self.assertEqual(self.listed(self.placer), {})
+        self.assertEqual(self.operator.pages("/v1/vips", limit=2), self.lab.ask("vip", "list"))
+        self.assertEqual(self.listed(self.viewer, dip=dip("vm1-9")), {down: "down"})
+        for name, value in {"selector": "a=,=", "tenant": "", "dip": "x", "cursor": "x"}.items():
+            self.assertEqual(self.viewer.get("/v1/vips", expect=400, **{name: value})["field"], name)
+
+        shown = self.tenant().get("/v1/vips/prod%2Fweb")
+        self.assertEqual(shown.json, self.lab.ask("vip", "show", sound))
+        self.assertIn("2 VIPs are called", self.viewer.get("/v1/vips/prod%2Fweb", expect=409)["detail"])
+        self.assertEqual(self.viewer.get("/v1/vips/prod%2Fweb@bank/address").json, {"vip": down})
+        self.viewer.get("/v1/vips/1.2.3", expect=400)
+        for caller in (self.tenant(), self.placer):
+            for path in (down, f"{down}/status", f"{down}/snat", "prod%2Fweb@bank/address"):
+                caller.get(f"/v1/vips/{path}", expect=404)
+            self.assertEqual(self.found(caller, down) + self.found(caller, "bank") + self.found(caller, "mux1"), [])
+        self.assertEqual(self.found(self.tenant(), dip("vm2-1")), [f"/v1/addresses/{dip('vm2-1')}", f"/v1/vips/{sound}"])
+        self.assertEqual(self.found(self.viewer, f"[{refusing.upper()}]:80"), [f"/v1/vips/{refusing}"])
+        self.assertEqual(self.found(self.placer, "host1"), ["/v1/hosts/host1"])
+        self.viewer.get("/v1/search", q=" ", expect=400)
+
+        status = self.tenant().get(f"/v1/vips/{sound}/status", q="HOST2")
+        self.assertEqual((status["totals"]["inbound"]["begun"], status["traffic"]["endpoints"][0]["begun"]), (4, 4))
+        for part in (status, status["traffic"]):
+            self.assertEqual([row["dip"] for row in part["endpoints"][0]["dips"]], [dip("vm2-1")])
+        self.assertEqual(self.viewer.get(f"/v1/vips/{refusing}/status")["traffic"]["failing"][0]["what"], "clients-refused")
+        self.assertEqual(self.viewer.get(f"/v1/vips/{down}/status", document=True, traffic=False)["document"], self.lab.ask("vip", "show", down))
+        self.assertEqual([(row["tenant"], row["failed"] > 0) for row in self.viewer.pages("/v1/traffic/tenants", limit=1)], [("bank", False), ("test", True)])
+        self.tenant().get("/v1/traffic/tenants", tenant="bank", expect=404)
+
+        self.lab.anantactl("vip", "blackhole", sound)
+        self.assertEqual(self.viewer.get(f"/v1/vips/{sound}/status")["state"], "away")
+        self.assertNotIn("state", self.viewer.get(f"/v1/vips/{sound}/status", version=status["version"]).json)
+        changed = self.tenant().put(f"/v1/vips/{sound}", {**shown.json, "drain_s": 9}, if_match=shown.etag)
+        self.assertEqual(self.viewer.get(f"/v1/vips/{sound}").etag, changed.etag)
+        self.tenant().put(f"/v1/vips/{sound}", shown.json, if_match=shown.etag, expect=412)
+
+    def test_leases_are_listed_looked_up_and_revoked(self):
+        self.publish({"vip": self.vip, "tenant": "test", "snat": {"dips": [dip("vm1-1"), dip("vm2-1")], "prealloc_ports": 16}})
+        leases = self.tenant().pages("/v1/snat/leases", limit=3)
+        self.assertEqual((len(leases), leases), (4, self.lab.ask("snat", "list")))
+        self.assertEqual(self.tenant("bank").pages("/v1/snat/leases"), [])
+        self.placer.get("/v1/snat/leases", expect=403)
+        eventually(lambda: self.tenant().get(f"/v1/vips/{self.vip}/snat").json == self.lab.ask("snat", "show", self.vip), "both show the same use")
+        self.assertEqual(len(self.viewer.get(f"/v1/vips/{self.vip}/snat", max_dips=1)["dips"]), 1)
+        self.assertEqual(self.viewer.get(f"/v1/vips/{self.vip}/status")["snat"]["n_dips"], 2)
+
+        port = {"vip": self.vip, "port": leases[0]["last_port"]}
+        for wrong in ({}, {"vip": self.vip}, {**port, "dip": dip("vm1-1")}):
+            self.operator.delete("/v1/snat/leases", expect=400, **wrong)
+        self.operator.delete("/v1/snat/leases", dip="::", expect=404)
+        self.viewer.delete("/v1/snat/leases", expect=403, **port)
+        self.tenant("bank").delete("/v1/snat/leases", expect=404, **port)
+        for dry_run in (True, False):
+            self.assertEqual(self.operator.delete("/v1/snat/leases", dry_run=dry_run, **port)["leases"], leases[:1])
+        self.assertIsNotNone(self.tenant().get("/v1/snat/lookup", at=leases[0]["since"], **port)["leases"][0]["until"])
+        self.assertEqual(self.viewer.get("/v1/snat/lookup", **port).json, self.lab.ask("snat", "lookup", f"{self.vip}:{port['port']}"))
+        self.assertEqual(self.viewer.get("/v1/snat/lookup", at="soon", expect=400, **port)["field"], "at")
+
+    def test_only_operators_change_pools_and_quotas(self):
+        path, pool = "/v1/pools/reads", {"addresses": [self.vip], "tenants": ["test", "other"], "rest_s": 60}
+        self.addCleanup(self.operator.delete, path, expect=(200, 404))
+        self.operator.put(path, pool, dry_run=True)
+        self.operator.patch(path, pool, expect=404)
+        made = self.operator.put(path, pool, expect=201)
+        again = self.operator.put(path, self.viewer.get(path).json, if_match=made.etag)
+        self.assertEqual((again["result"], again.etag), ("unchanged", made.etag))
+        changed = self.operator.patch(path, {"rest_s": 3600}, if_match=made.etag)
+        self.operator.put(path, pool, if_match=made.etag, expect=412)
+        self.operator.delete(path, if_match=made.etag, expect=412)
+        for field, wrong in {"addresses[1]": {"addresses": [self.vip, "x"]}, "rest_s": {"rest_s": -1}, "pool": {"pool": "another"}}.items():
+            self.assertEqual(self.operator.patch(path, wrong, expect=400)["field"], field)
+        self.assertEqual(self.tenant().get(path)["tenants"], ["test"])
+        self.assertEqual(self.tenant("bank").pages("/v1/pools", q="reads"), [])
+
+        self.publish({**document(self.vip, endpoint(["vm1-1"])), "name": "web", "pool": "reads"})
+        self.assertEqual(self.listed(self.viewer, pool="reads"), {self.vip: "healthy"})
+        self.assertEqual(self.viewer.pages("/v1/pools"), self.lab.ask("pool", "list"))
+        self.assertEqual({**self.viewer.get(path).json, "holders": self.viewer.pages(f"{path}/holders")}, self.lab.ask("pool", "show", "reads"))
+        self.operator.delete(path, expect=409)
+
+        self.addCleanup(self.operator.patch, "/v1/tenants/test", {"max_vips": 0})
+        self.operator.patch("/v1/tenants/test", {"max_vips": 7, "max_groups": 3})
+        self.operator.patch("/v1/tenants/test", {"max_groups": None})
+        self.operator.patch("/v1/tenants/test", {"max_vips": 1}, dry_run=True)
+        for caller in (self.viewer, self.placer, self.tenant()):
+            caller.put(path, pool, expect=403)
+            caller.patch("/v1/tenants/test", {"max_vips": 8}, expect=403)
+        for row in (self.tenant().get("/v1/tenants/test"), self.viewer.pages("/v1/tenants", q="TEST")[0]):
+            self.assertEqual((row["vips"], row["max_vips"], row["max_groups"]), (1, 7, None))
+        self.tenant("bank").get("/v1/tenants/test", expect=404)
+
+        self.lab.anantactl("vip", "delete", self.vip)
+        self.assertEqual([row["name"] for row in self.tenant().pages(f"{path}/holders", state="resting")], ["web"])
+        self.assertEqual(self.tenant().get("/v1/vips/web/address")["vip"], self.vip)
+        self.operator.delete(path, if_match=changed.etag)
