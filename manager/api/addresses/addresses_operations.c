@@ -1,5 +1,159 @@
-#include "manager/api/base/operation.h"
+#include "manager/api/addresses/addresses.h"
 
-static const struct operation operations[] = { { 0 } };
+static const struct shape shapes[] = {
+	{ "AddressDrain", "{vip: address|null (Null: of all its VIPs), since: time|null}", "A drain of a DIP." },
+	{ "AddressFailure", "{vip: address, protocol: string, port: integer, since: time|null, cause: string}",
+	  "An endpoint whose probe fails at a DIP." },
+	{ "AddressMove",
+	  "{to: string|null (Where it is expected), from: string|null (Where it ran before), "
+	  "by: string|null (Where the network may still send its packets)}",
+	  "The other hosts that have a part in a DIP." },
+	{ "Address",
+	  "{dip: address, host: string, vm: string, interface: string, mac: string|null, via: address|null, "
+	  "state: string (attached, draining, pending, stopped, host-unreachable, or what is wrong with its port), "
+	  "flows: integer|null, vips: [address] (At most 100), more_vips?: boolean (There may be others), drains: "
+	  "[AddressDrain], "
+	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|null, health_text: string, "
+	  "unhealthy: [AddressFailure], host_gone: HostGone|null, route_gone?: HostGone, "
+	  "server?: boolean (It is the host's own address), dns?: [address], gateway?: string, move?: AddressMove, "
+	  "tenant: string|null, groups: [string] (Those that the caller may see)}",
+	  "The address of a VM: a DIP." },
+	{ "AddressRefusal",
+	  "{age_s: integer, direction: string, remote: address, protocol: string, port: integer|null, packets: integer, "
+	  "reason: string}",
+	  "Packets that a VM's walls have refused." },
+	{ "AddressDetails",
+	  "{...Address, egress_pps: integer|null (Its own limit, or else the cluster's), egress_bps: integer|null, "
+	  "refused: [AddressRefusal]|null (Null: the host does not answer)}",
+	  "A DIP with its limits and refused packets." },
+	{ "Attachment",
+	  "{host: string, vm: string, interface: string, mac: string|null, via: address|null, dns?: [address], "
+	  "gateway?: string}",
+	  "Where a VM runs." },
+	{ "AddressChange",
+	  "{dip: address, host?: string, "
+	  "...Change, ...Advice, "
+	  "vips?: [address] (Of a deletion: the VIPs that list the DIP)}",
+	  "The result of changing an address." },
+	{ "DrainLoss", "{vip: address, endpoint: string|null (Null: the whole VIP), text: string}",
+	  "Something that a drain would leave without capacity." },
+	{ "DrainPlan", "{without_capacity?: [DrainLoss] (The first 100), n_without_capacity?: integer}",
+	  "What the dry run of a drain adds." },
+	{ "DipDrainChange", "{dip: address, vip: address|null, ...Change, ...DrainPlan}",
+	  "The result of draining or undraining a DIP." },
+	{ "DrainEnd", "'empty'|'drain-time-passed'|null",
+	  "How a drain has ended. `empty`: no connection is left, and none can come. Null: it has not ended." },
+	{ "DipDrain",
+	  "{dip: address, vip: address|null, host: string|null, drained: boolean, since: time|null, "
+	  "until: time|null (The end of the drain time), left: integer|null (Connections of all its VIPs), "
+	  "other_vip: address|null (Another VIP that still sends it new connections), end: DrainEnd}",
+	  "The progress of a DIP's drain." },
+	{ "Move",
+	  "{dip: address, vm: string, host: string, state: 'prepared'|'switched'|'forwarded'|'settled', ...AddressMove}",
+	  "A live move. It is `switched` once the VM runs on the new host, and `forwarded` while its packets still pass an "
+	  "earlier one." },
+	{ "MoveDetails",
+	  "{...Move, ready: boolean (It is prepared, and the VM can migrate without losing connections), "
+	  "obstacle: string|null (Why a prepared move is not ready)}",
+	  "A live move with the verdict of its new host." },
+	{ "ColdMove", "{vm: string, from: string, host: string, dips: [address], ...Change}",
+	  "The result of moving a powered-off VM." },
+	{ 0 },
+};
 
-const struct api_area addresses_area = { .title = "Addresses", .operations = operations };
+#define ARG_DIP ARG("dip", ARG_ADDRESS, IN_PATH, "The VM's address.")
+#define ARG_OF_VIP ARG("vip", ARG_TEXT, IN_QUERY, "Only for this VIP: an address, a name or NAME@TENANT.")
+#define ARG_FILTER(name, text) ARG(name, ARG_TEXT, IN_QUERY, text, .most = NAME_BYTES - 1)
+#define ARGS_PLACE                                                                                            \
+	ARG("host", ARG_TEXT, IN_BODY, "The host on which the VM is to run.", .is_required = true),               \
+		ARG("interface", ARG_TEXT, IN_BODY,                                                                   \
+	        "The VM's interface there, or the absolute path of its vhost-user socket.", .is_required = true), \
+		ARG("vm", ARG_TEXT, IN_BODY, "The VM's name.", .is_required = true)
+#define ARGS_CARD                                                                           \
+	ARG("mac", ARG_TEXT, IN_BODY, "The VM's MAC address. Without it, the host learns it."), \
+		ARG("take_interface", ARG_FLAG, IN_BODY, "Stop other VMs that are still attached to this interface.")
+#define ARGS_POLICY                                                                                 \
+	ARG("tenant", ARG_TEXT, IN_BODY, "The DIP's tenant."),                                          \
+		ARG("groups", ARG_JSON, IN_BODY, "The names of its security groups.", .shape = "[string]"), \
+		ARG("egress_pps", ARG_NUMBER, IN_BODY, "The packets a second that it may send."),           \
+		ARG("egress_bps", ARG_NUMBER, IN_BODY, "The bits a second that it may send.")
+
+static const struct operation operations[] = {
+	{ "address.list", "GET", "/v1/addresses", "List the DIPs",
+	  "With filters, a page may be short or empty although `next` is set.",
+	  ARGUMENTS(ARG_FILTER("host", "Only DIPs on this host."),
+	            ARG_FILTER("vm", "Only the attached DIPs of VMs with this name."),
+	            ARG_FILTER("tenant", "Only this tenant's DIPs."),
+	            ARG_FILTER("prefix", "Only addresses whose text begins with this."),
+	            ARG_FILTER("q", "Only DIPs whose address or VM's name contains this, in any case."),
+	            ARG_FILTER("state", "Only DIPs in this state."),
+	            ARG("health", ARG_WORD, IN_QUERY, "Only DIPs with this health.",
+	                .shape = "'healthy'|'unhealthy'|'host-gone'|'port-closed'"),
+	            ARGS_PAGE),
+	  "Page<Address>", .is_shared = true, .run = addresses_list },
+	{ "address.show", "GET", "/v1/addresses/{dip}", "Show a DIP",
+	  "The ETag covers its attachment, move, tenant, groups and limits, not its status.", ARGUMENTS(ARG_DIP),
+	  "AddressDetails", .has_etag = true, .is_shared = true, .run = addresses_show },
+	{ "address.set", "PATCH", "/v1/addresses/{dip}", "Change a DIP's tenant, security groups or limits",
+	  "Omitted fields keep their values. An empty string, an empty list or 0 clears a field.",
+	  ARGUMENTS(ARG_DIP, ARGS_POLICY, ARGS_EDIT), "AddressChange", .run = addresses_set },
+	{ "address.delete", "DELETE", "/v1/addresses/{dip}", "Delete a VM's address with its tenant and groups",
+	  .arguments = ARGUMENTS(ARG_DIP,
+	                         ARG("host", ARG_TEXT, IN_QUERY,
+	                             "Delete it only if it is on this host. A DIP that moves only leaves this host."),
+	                         ARGS_EDIT),
+	  .result = "AddressChange", .run = addresses_delete },
+	{ "attachment.show", "GET", "/v1/addresses/{dip}/attachment", "Show where a VM runs",
+	  "A stopped VM has no attachment.", ARGUMENTS(ARG_DIP), "Attachment", .has_etag = true,
+	  .run = addresses_show_attachment },
+	{ "attachment.put", "PUT", "/v1/addresses/{dip}/attachment", "Attach a starting VM",
+	  "The first start creates the address. A stopped VM may start on any host. Omitted fields keep their values, and "
+	  "tenant, groups and limits take effect only if they differ from those of the previous start.",
+	  ARGUMENTS(ARG_DIP, ARGS_PLACE, ARGS_CARD,
+	            ARG("via", ARG_ADDRESS, IN_BODY, "An address of the other family to which its packets are tunnelled."),
+	            ARG("dns", ARG_JSON, IN_BODY, "Up to two DNS servers, for DHCP.", .shape = "[address]"),
+	            ARG("gateway", ARG_TEXT, IN_BODY, "The IPv4 gateway for DHCP, like 10.1.1.1/24."), ARGS_POLICY,
+	            ARG("replace", ARG_FLAG, IN_QUERY,
+	                "Clear omitted fields. Tenant, groups and limits are replaced together, if one of them is given."),
+	            ARGS_EDIT),
+	  "AddressChange", .may_create = true, .run = addresses_attach },
+	{ "attachment.delete", "DELETE", "/v1/addresses/{dip}/attachment", "Detach a stopped VM",
+	  "It keeps its address, tenant, groups and leases. After a live move, call this with the old host.",
+	  ARGUMENTS(ARG_DIP,
+	            ARG("host", ARG_TEXT, IN_QUERY, "The host on which the VM has ended. Required during a live move."),
+	            ARG("vm", ARG_TEXT, IN_QUERY, "Refuse unless the DIP belongs to this VM."), ARGS_EDIT),
+	  "AddressChange", .run = addresses_stop },
+	{ "address.drain", "PUT", "/v1/addresses/{dip}/drain", "Stop sending new connections to a DIP",
+	  .arguments = ARGUMENTS(ARG_DIP, ARG_OF_VIP, ARG_DRY_RUN, ARG_WAIT), .result = "DipDrainChange",
+	  .run = addresses_drain },
+	{ "address.progress", "GET", "/v1/addresses/{dip}/drain", "Show the progress of a DIP's drain",
+	  .arguments = ARGUMENTS(ARG_DIP, ARG_OF_VIP, ARG_SINCE_VERSION), .result = "DipDrain", .is_shared = true,
+	  .run = addresses_show_drain },
+	{ "address.undrain", "DELETE", "/v1/addresses/{dip}/drain", "Send new connections to a drained DIP again",
+	  "Without `vip`, all drains of the DIP end.", ARGUMENTS(ARG_DIP, ARG_OF_VIP, ARG_DRY_RUN, ARG_WAIT),
+	  "DipDrainChange", .run = addresses_undrain },
+	{ "move.list", "GET", "/v1/moves", "List the moves that have not settled",
+	  "With a filter, a page may be short or empty although `next` is set.",
+	  ARGUMENTS(
+		  ARG_FILTER("host", "Only moves in which this host has a part."),
+		  ARG("state", ARG_WORD, IN_QUERY, "Only moves in this state.", .shape = "'prepared'|'switched'|'forwarded'"),
+		  ARGS_PAGE),
+	  "Page<Move>", .is_shared = true, .run = addresses_list_moves },
+	{ "move.cold", "POST", "/v1/moves", "Move a powered-off VM",
+	  "All attached DIPs of its interface move at once, with their leases, groups and endpoints.",
+	  ARGUMENTS(ARGS_PLACE, ARG("dip", ARG_ADDRESS, IN_BODY, "One of its DIPs, if the name has several interfaces."),
+	            ARG_DRY_RUN, ARG_WAIT),
+	  "ColdMove", .run = addresses_move_cold },
+	{ "move.prepare", "PUT", "/v1/moves/{dip}", "Prepare a live move",
+	  "Prepare each DIP of the VM, and migrate it when all are `ready`. Its first frame on the new host switches them.",
+	  ARGUMENTS(ARG_DIP, ARGS_PLACE, ARGS_CARD, ARGS_EDIT), "AddressChange", .run = addresses_prepare_move },
+	{ "move.show", "GET", "/v1/moves/{dip}", "Show a live move", .arguments = ARGUMENTS(ARG_DIP, ARG_SINCE_VERSION),
+	  .result = "MoveDetails", .has_etag = true, .run = addresses_show_move },
+	{ "move.cancel", "DELETE", "/v1/moves/{dip}", "Cancel a live move", "A move that has switched cannot be cancelled.",
+	  ARGUMENTS(ARG_DIP, ARGS_EDIT), "AddressChange", .run = addresses_cancel_move },
+	{ 0 },
+};
+
+const struct api_area addresses_area = { "Addresses",
+	                                     "The addresses of VMs (DIPs), with their attachments, drains and moves.",
+	                                     operations, shapes };

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/io/manager_link.h"
+
 bool node_is_unreachable(const struct node_status *node)
 {
 	return strcmp(node->state, "unreachable") == 0 || strcmp(node->state, "down") == 0;
@@ -27,4 +29,19 @@ const struct dip_status *node_lookup_dip(const struct node_status *host, const s
 		if (ip_addr_equal(&host->dips[i].dip, dip))
 			return &host->dips[i];
 	return NULL;
+}
+
+json_t *node_make_sampled(const struct node_status *node)
+{
+	const uint64_t clock_us = node_sum_counter(node, LINK_CLOCK_COUNTER);
+	return clock_us != 0 ? json_integer((json_int_t)(clock_us / 1000)) : json_null();
+}
+
+const char *node_find_move_obstacle(const struct node_status *host, uint64_t version)
+{
+	if (host == NULL || node_is_unreachable(host))
+		return "the agent of the new host does not answer";
+	if (host->version < version)
+		return "the agent of the new host has not heard of the move";
+	return host->move_obstacle[0] != '\0' ? host->move_obstacle : NULL;
 }

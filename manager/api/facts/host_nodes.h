@@ -1,8 +1,13 @@
 // What the status of a mux or a host says.
 #pragma once
 
+#include <jansson.h>
+
 #include "common/model/objects/store.h"
 #include "common/wire/message.h"
+
+#define NODES_OWNERSHIP_IS_OPEN \
+	"prefixes and tenants of hosts have no effect until `anantactl settings set security.ownership=enforced`"
 
 bool node_is_unreachable(const struct node_status *node);
 
@@ -14,3 +19,9 @@ uint64_t node_sum_counter(const struct node_status *node, const char *name);
 
 // What a host says of a DIP. NULL: nothing, or the host is NULL.
 const struct dip_status *node_lookup_dip(const struct node_status *host, const struct ip_addr *dip);
+
+// The shape of "sampled_ms": the node's clock when it read its counters, or null.
+json_t *node_make_sampled(const struct node_status *node);
+
+// Why a VM cannot move to a host that was asked for its interface; NULL: it can. `version` is that of the preparation. `host` may be NULL.
+const char *node_find_move_obstacle(const struct node_status *host, uint64_t version);

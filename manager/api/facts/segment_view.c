@@ -3,7 +3,7 @@
 #include "manager/client/client.h"
 #include "manager/documents/json_values.h"
 
-enum { HOLDERS_SHOWN = 3, HELD_SHOWN = 16 };
+enum { HOLDERS_SHOWN = 3 };
 
 bool segment_view_applies(const struct node_list *muxes)
 {
@@ -36,20 +36,6 @@ const char *segment_view_format(const struct node_list *muxes, const struct ip_a
 	                  n > HOLDERS_SHOWN ? " and others" : "", n > 1 ? "" : "s", ip_addr_is_v4(vip) ? "ARP" : "ND",
 	                  ip_addr_format(vip, addr));
 	return buf;
-}
-
-void segment_view_print_mux(const struct node_status *mux)
-{
-	char addr[IP_ADDR_TEXT_BYTES];
-	const struct announce_status *a = &mux->announce;
-	if (a->segment_vips == 0)
-		return;
-	printf("segment  holds %u of %u VIP%s", a->held_vips, a->segment_vips, a->segment_vips == 1 ? "" : "s");
-	for (uint32_t i = 0; i < a->n_held && i < HELD_SHOWN; i++)
-		printf("%s %s", i == 0 ? ":" : ",", ip_addr_format(&a->held[i], addr));
-	puts(a->held_vips > HELD_SHOWN ? ", ..." : "");
-	for (uint32_t i = 0; i < a->n_unheard; i++)
-		printf("         exchanges no hellos with %s\n", ip_addr_format(&a->unheard[i], addr));
 }
 
 static json_t *make_addrs(const struct ip_addr *addrs, uint32_t n)

@@ -14,7 +14,6 @@ const char *segment_view_format(const struct node_list *muxes, const struct ip_a
                                 char *buf); // "mux1 answers ARP for 10.0.0.80"
 
 // For `mux show`. Both do nothing for a mux without segment VIPs.
-void segment_view_print_mux(const struct node_status *mux);
 void segment_view_put_mux(json_t *document, const struct node_status *mux);
 
 // Says why no mux announces a VIP, and what to do.

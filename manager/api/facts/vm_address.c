@@ -19,19 +19,6 @@ json_t *vm_address_make_status(const struct store *state, const struct vip_confi
 	                 "trouble", state->has_cluster ? vm_address_trouble(state, vip, buf) : NULL);
 }
 
-void outside_print(const struct host_census *census, const struct node_info *host)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	if (host->outside.n_ports == 0)
-		return;
-	fputs("outside  ", stdout);
-	for (int i = 0; i < 2; i++)
-		if (!ip_addr_is_unspecified(&host->outside.addrs[i]))
-			printf("%s, ", ip_addr_format(&host->outside.addrs[i], text));
-	printf("%u blocks of %u ports each; %u DIPs have one, %u none\n", outside_n_slots(&host->outside),
-	       host->outside.n_ports, census->n_with_block, census->n_without_block);
-}
-
 json_t *outside_make(const struct host_census *census, const struct node_info *host)
 {
 	if (host->outside.n_ports == 0)

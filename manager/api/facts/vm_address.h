@@ -14,8 +14,7 @@ const char *vm_address_trouble(const struct store *state, const struct vip_confi
 // For `vip show`.
 json_t *vm_address_make_status(const struct store *state, const struct vip_config *vip);
 
-// For `host show`; the first prints nothing, and the second is null, of a host without an outside address.
-void outside_print(const struct host_census *census, const struct node_info *host);
+// Null for a host without an outside address.
 json_t *outside_make(const struct host_census *census, const struct node_info *host);
 
 // Appends the blocks of outside addresses, as leases without a time. ERR_NO_MEMORY.

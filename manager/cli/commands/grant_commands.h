@@ -1,12 +1,9 @@
-// anantactl grant ..., tenant ..., host set and mux set: what certificates may do, and how much tenants may have.
+// anantactl grant ..., tenant ...: what certificates may do, and how much tenants may have.
 #pragma once
 
 #include "manager/cli/shell/command.h"
 
 #define HOST_GRANT_OPTIONS (OPTION_PREFIXES | OPTION_TENANTS | OPTION_MAX_DIPS)
-
-enum status set_host(struct cli *cli, const char *operand);
-enum status set_mux(struct cli *cli, const char *operand);
 
 // Replaces the list by that of --tenants. A text that is NULL leaves it.
 NODISCARD int read_tenant_list(const char *text, struct grant_tenant **list, uint32_t *n, struct error *err);

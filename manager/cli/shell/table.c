@@ -15,6 +15,7 @@
 struct table {
 	uint32_t n_columns;
 	bool is_number[COLUMNS_MAX];
+	bool is_optional[COLUMNS_MAX];
 	int widths[COLUMNS_MAX]; // of all rows that were ever added, as are the next two
 	bool has_value[COLUMNS_MAX];
 	bool has_rows;
@@ -44,6 +45,8 @@ struct table *table_create(const char *titles)
 	CHECK(t != NULL);
 	for (const char *at = titles; *at != '\0';) {
 		CHECK(t->n_columns < COLUMNS_MAX);
+		t->is_optional[t->n_columns] = *at == '?';
+		at += *at == '?';
 		t->is_number[t->n_columns] = *at == '<';
 		at += *at == '<';
 		size_t n = strcspn(at, " =");
@@ -92,13 +95,15 @@ void table_print(const struct table *t, FILE *out)
 	size_t total = 0;
 	uint32_t last = 0;
 	for (uint32_t c = 0; c < t->n_columns; c++) {
+		if (t->is_optional[c] && !t->has_value[c])
+			continue;
 		widths[c] = t->widths[c];
 		total += (size_t)widths[c] + (c > 0 ? 2 : 0);
 	}
 	for (uint32_t c = 0; c < t->n_columns; c++) {
 		if (total > terminal_width() && c > 0 && t->has_rows && !t->has_value[c])
 			widths[c] = 0;
-		else
+		else if (widths[c] != 0)
 			last = c;
 	}
 	for (uint32_t i = t->has_printed_titles ? t->n_columns : 0; i < t->n_cells; i++) {

@@ -9,7 +9,7 @@
 
 struct table;
 
-// Titles as "NAME ADDRESS STATE <PACKETS": a '<' in front makes a column of numbers.
+// Titles as "NAME ADDRESS STATE <PACKETS": a '<' in front makes a column of numbers, and a '?' before that one that is left out if it is empty.
 struct table *table_create(const char *titles);
 void table_destroy(struct table *t);
 

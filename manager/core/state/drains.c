@@ -60,7 +60,8 @@ static int check_vip_name(const struct cluster_state *s, const struct object_key
 	return 0;
 }
 
-bool drains_has_other(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
+// Does the endpoint have a DIP, other than this one, that gets new connections?
+static bool has_other(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
                       const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < e->n_dips; i++)
@@ -68,6 +69,12 @@ bool drains_has_other(const struct store *store, const struct ip_addr *vip, cons
 		    marks_dip_can_answer(store, &e->dips[i].dip) && !store_is_disowned(store, vip, &e->dips[i].dip))
 			return true;
 	return false;
+}
+
+bool drains_is_last(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
+                    const struct ip_addr *dip)
+{
+	return endpoint_lookup_dip(e, dip) != NULL && !has_other(store, vip, e, dip) && !store_is_disowned(store, vip, dip);
 }
 
 static int check_others_are_left(const struct cluster_state *s, const struct object_key *key, struct error *err)
@@ -78,8 +85,7 @@ static int check_others_are_left(const struct cluster_state *s, const struct obj
 	for (const struct vip_config *vip; (vip = next_vip(s, key, &k)) != NULL;)
 		for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 			const struct endpoint *e = &vip->endpoints[i];
-			if (endpoint_lookup_dip(e, &key->addr) == NULL || drains_has_other(&s->store, &vip->vip, e, &key->addr) ||
-			    store_is_disowned(&s->store, &vip->vip, &key->addr))
+			if (!drains_is_last(&s->store, &vip->vip, e, &key->addr))
 				continue;
 			if (s->hides_names && key->name[0] == '\0' && strcmp(vip->tenant, store_owner(&s->store, &key->addr)) != 0)
 				return error_set(

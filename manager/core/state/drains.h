@@ -9,9 +9,9 @@
 
 NODISCARD int drains_check_change(const struct cluster_state *s, const struct change *c, struct error *err);
 
-// Does the endpoint have a DIP, other than this one, that gets new connections?
-bool drains_has_other(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
-                      const struct ip_addr *dip);
+// Would a drain of the DIP leave the endpoint without one that gets new connections?
+bool drains_is_last(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
+                    const struct ip_addr *dip);
 
 // Is the DIP in an endpoint that a drain of this key is of?
 bool drains_has_endpoint(const struct cluster_state *s, const struct object_key *key);

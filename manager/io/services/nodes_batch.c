@@ -6,6 +6,7 @@
 #include "common/base/sorted.h"
 #include "common/io/manager_link.h"
 #include "common/io/status_report.h"
+#include "manager/core/query/query_filter.h"
 #include "manager/core/query/query_keys.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/refusals.h"
@@ -91,7 +92,11 @@ static const struct node_info *seek(const struct store *store, struct nodes_requ
 {
 	for (;; r->from = (struct node_name){ .role = r->from.role == ROLE_NONE ? ROLE_MUX : ROLE_AGENT }) {
 		const bool is_meant = r->from.role != ROLE_NONE && (r->role == ROLE_NONE || r->role == r->from.role);
+		if (strcmp(r->from.name, r->prefix) < 0)
+			memcpy(r->from.name, r->prefix, sizeof r->prefix);
 		const struct node_info *info = is_meant ? seek_in_role(store, r) : NULL;
+		if (info != NULL && strncmp(info->name, r->prefix, strlen(r->prefix)) != 0)
+			info = NULL;
 		if (info != NULL || r->from.role == ROLE_AGENT)
 			return info;
 	}
@@ -105,6 +110,37 @@ static bool is_seen(struct lister *l, enum node_role role, const char *name)
 		return true;
 	l->work += LOOK_WORK * addr_index_count(&l->sight->state->index.attached, addr_index_key_of_name(name));
 	return sight_has_dip_on(l->sight, name);
+}
+
+// ---- filters ----
+
+// Troubles count only for readers who see all of them.
+bool nodes_batch_has_state(const struct sight *sight, const struct nodes_request *request, enum node_role role,
+                           const char *name, const struct node_status *status)
+{
+	if (request->state[0] == '\0' || strcmp(request->state, status->state) == 0)
+		return true;
+	const struct store *store = &sight->state->store;
+	const struct node_info *host = role == ROLE_AGENT ? store_lookup_host(store, name) : NULL;
+	if (strcmp(request->state, "troubled") != 0)
+		return host != NULL && host->drain != HOST_IN_SERVICE &&
+		       strcmp(request->state, host_drain_name(host->drain)) == 0;
+	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, name);
+	return strcmp(status->state, "unreachable") == 0 || strcmp(status->state, "down") == 0 ||
+	       (host != NULL && store_lookup_mark(store, &gone) != NULL) ||
+	       (sight_is_whole(sight) && status->n_troubles > 0);
+}
+
+static bool may_pass(const struct lister *l, const struct nodes_request *request, const char *name)
+{
+	static const struct node_status absent = { .state = "unreachable" };
+	if (request->text[0] != '\0' && !query_text_is_in(request->text, name))
+		return false;
+	if (request->state[0] == '\0' || request->from.role == ROLE_MUX)
+		return true;
+	struct node *node = roster_lookup(l->server->roster, ROLE_AGENT, name);
+	const struct node_status *known = node != NULL ? host_reports_lookup(node) : &absent;
+	return known == NULL || nodes_batch_has_state(l->sight, request, ROLE_AGENT, name, known);
 }
 
 // ---- hosts that are well ----
@@ -226,11 +262,12 @@ int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight
 	};
 	const struct node_info *info;
 	*b = (struct nodes_batch){ 0 };
-	while ((info = seek(&sight->state->store, request)) != NULL && l.work < BATCH_WORK) {
+	while ((info = seek(&sight->state->store, request)) != NULL && l.work < BATCH_WORK &&
+	       (request->limit == 0 || b->n < request->limit)) {
 		memcpy(request->from.name, info->name, sizeof info->name);
 		query_keys_skip_name(request->from.name);
 		l.work += LOOK_WORK;
-		if (!is_seen(&l, request->from.role, info->name))
+		if (!may_pass(&l, request, info->name) || !is_seen(&l, request->from.role, info->name))
 			continue;
 		b->next = request->from;
 		if (add_node(&l, request->from.role, info) != 0)

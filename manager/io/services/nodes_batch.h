@@ -1,6 +1,9 @@
 // The next batch of the nodes that a request means and its reader may see, each with what the leader knows of it.
 //
 // A batch is bounded by the work that it makes for the leader: up to 100 hosts that are asked, or 4,000 that have reported.
+//
+// A request's `state` is a node's state, a host's drain, or "troubled": it does not answer, is gone, or reports a trouble. Hosts are
+// judged by their reports first, so that only those are asked that may pass.
 #pragma once
 
 #include "manager/core/distribution/sight.h"
@@ -21,6 +24,10 @@ NODISCARD int nodes_batch_prepare(const struct sight *sight, struct nodes_reques
 NODISCARD int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight *sight,
                                struct nodes_request *request);
 void nodes_batch_fini(struct nodes_batch *b);
+
+// Has a node the state that the request names? `status` is its report, its answer, or says that there is none.
+bool nodes_batch_has_state(const struct sight *sight, const struct nodes_request *request, enum node_role role,
+                           const char *name, const struct node_status *status);
 
 // Moves what a node has said into its item.
 void nodes_batch_take(struct node_status *item, const struct node *node, struct node_status *status);

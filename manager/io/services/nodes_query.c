@@ -98,11 +98,14 @@ static void filter(struct nodes_query *q)
 {
 	const struct sight sight = peer_sight(q->asker);
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < q->batch.n; i++)
-		if (reply_filters_status(&sight, &q->batch.items[i]))
-			memmove(&q->batch.items[n++], &q->batch.items[i], sizeof *q->batch.items);
+	for (uint32_t i = 0; i < q->batch.n; i++) {
+		struct node_status *item = &q->batch.items[i];
+		if (nodes_batch_has_state(&sight, &q->request, item->role, item->name, item) &&
+		    reply_filters_status(&sight, item))
+			memmove(&q->batch.items[n++], item, sizeof *item);
 		else
-			node_status_fini(&q->batch.items[i]);
+			node_status_fini(item);
+	}
 	q->batch.n = n;
 }
 

@@ -1,0 +1,13 @@
+// Queries about addresses, into call->state.
+#pragma once
+
+#include "manager/api/base/operation.h"
+
+// Replaces the state by the address in the argument "dip", attached or stopped. NULL: call->err says why there is none.
+const struct dip_info *address_fetch(struct api_call *call, const json_t *args, uint32_t with);
+
+// ERR_NOT_FOUND.
+int address_refuse_unknown(struct api_call *call, const struct ip_addr *dip);
+
+// Adds the VIPs that hold any of `holders.addrs`. Its limit counts for each QUERY_DIPS_MAX of them; *is_cut is set if it is reached.
+NODISCARD int address_fetch_holders(struct api_call *call, struct query holders, bool *is_cut);

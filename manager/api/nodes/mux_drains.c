@@ -1,0 +1,137 @@
+// Drains a mux: it asks routers to send its traffic elsewhere, serves on, and withdraws when no packet for a VIP comes any more.
+#include <string.h>
+
+#include "manager/api/addresses/drain_plan.h"
+#include "manager/api/facts/host_nodes.h"
+#include "manager/api/nodes/node_json.h"
+#include "manager/api/nodes/nodes.h"
+
+static int submit(struct api_call *call, const json_t *args, bool is_delete, json_t **ret_result)
+{
+	struct object_key key;
+	if (node_read_key(call, args, OBJECT_MUX, &key) != 0)
+		return call->err.code;
+	struct change change = { .key = object_key_of_name(OBJECT_MUX_DRAIN, key.name), .is_delete = is_delete };
+	struct submission s = { .changes = { 1, 1, &change } };
+	if (api_submit(call, args, &s) != 0)
+		return call->err.code;
+	*ret_result = node_make_change(&s, is_delete ? "undrained" : "draining", &key);
+	return 0;
+}
+
+// ---- the plan ----
+
+static bool stays(const struct api_call *call, const struct node_status *mux, const char *drained)
+{
+	return strcmp(mux->name, drained) != 0 && strcmp(mux->state, "announcing") == 0 &&
+	       node_lookup_mux_drain(&call->state, mux->name) == NULL;
+}
+
+static bool has_successor(const struct api_call *call, const char *drained, const struct ip_addr *vip,
+                          bool is_on_segment)
+{
+	for (uint32_t i = 0; i < call->nodes.n; i++)
+		if (stays(call, &call->nodes.items[i], drained) &&
+		    announce_is_possible(&call->nodes.items[i].announce, vip, is_on_segment))
+			return true;
+	return false;
+}
+
+static bool is_same_subnet(const struct optional_prefix *a, const struct optional_prefix *b)
+{
+	return a->is_set == b->is_set &&
+	       (!a->is_set || (a->prefix.bits == b->prefix.bits && ip_prefix_contains(&a->prefix, &b->prefix.addr)));
+}
+
+// Can `other` announce whatever `mux` can?
+static bool replaces(const struct announce_status *other, const struct announce_status *mux)
+{
+	if (other->routing == ROUTING_BGP && mux->segment_vips == 0)
+		return true;
+	return other->routing == mux->routing && is_same_subnet(&other->subnet, &mux->subnet) &&
+	       is_same_subnet(&other->subnet6, &mux->subnet6);
+}
+
+static int add_stranded_vips(struct api_call *call, const struct node_status *mux, json_t *result)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const int code = api_query_more(call, query_all(OBJECT_VIP, 0));
+	for (uint32_t i = 0; code == 0 && i < call->state.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&call->state, i);
+		const bool is_on_segment = store_is_on_segment(&call->state, vip);
+		if (!vip->vm.is_direct && announce_is_possible(&mux->announce, &vip->vip, is_on_segment) &&
+		    !has_successor(call, mux->name, &vip->vip, is_on_segment))
+			drain_plan_add(
+				result, &vip->vip, NULL,
+				json_sprintf("no other mux in service can announce VIP %s", ip_addr_format(&vip->vip, text)));
+	}
+	return code;
+}
+
+// The VIPs are fetched only if no single mux can take the place of this one.
+static int add_plan(struct api_call *call, const char *name, json_t *result)
+{
+	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF };
+	if (api_query(call, query_all(OBJECT_MUX, 0)) != 0 ||
+	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
+		return call->err.code;
+	const struct node_status *mux = node_list_lookup(&call->nodes, ROLE_MUX, name);
+	bool is_needed = mux != NULL && !node_is_unreachable(mux);
+	json_t *left = json_array();
+	for (uint32_t i = 0; i < call->nodes.n; i++) {
+		const struct node_status *other = &call->nodes.items[i];
+		if (!stays(call, other, name))
+			continue;
+		json_array_append_new(left, json_string(other->name));
+		is_needed = is_needed && !replaces(&other->announce, &mux->announce);
+	}
+	if (json_array_size(left) == 0)
+		json_object_set_new(result, "warnings", json_pack("[s]", "no other mux is announcing"));
+	json_object_set_new(result, "muxes_left", left);
+	drain_plan_begin(result);
+	return is_needed ? add_stranded_vips(call, mux, result) : 0;
+}
+
+// ---- the operations ----
+
+int nodes_drain_mux(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const int code = submit(call, args, false, ret_result);
+	return code == 0 && json_get_flag(args, "dry_run") ? add_plan(call, json_get_text(args, "name"), *ret_result)
+	                                                   : code;
+}
+
+int nodes_undrain_mux(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return submit(call, args, true, ret_result);
+}
+
+// What came from the network and was not the node's own.
+static json_t *make_vip_packets(const struct node_status *mux)
+{
+	const uint64_t all = node_sum_counter(mux, "rx_packets");
+	const uint64_t own = node_sum_counter(mux, "to_tap_packets") + node_sum_counter(mux, "segment_hellos_received");
+	return node_is_unreachable(mux) ? json_null() : json_integer(all > own ? (json_int_t)(all - own) : 0);
+}
+
+int nodes_show_mux_drain(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct object_key key;
+	struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_NONZERO, .vip_page = 1 };
+	if (node_fetch(call, args, OBJECT_MUX, &key) != 0)
+		return call->err.code;
+	memcpy(which.name, key.name, sizeof which.name);
+	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
+		return call->err.code;
+	if (call->nodes.n == 0 || store_lookup(&call->state, &key) == NULL)
+		return node_refuse_unknown(call, &key);
+	const struct node_status *mux = call->nodes.items;
+	const struct store_mark *drain = node_lookup_mux_drain(&call->state, key.name);
+	const bool has_ended =
+		drain != NULL && mux->version >= drain_version(call, args) && strcmp(mux->state, "drained") == 0;
+	*ret_result =
+		json_pack("{s:s, s:b, s:o, s:s, s:o, s:o, s:s?}", "mux", key.name, "drained", drain != NULL, "since",
+	              json_from_time(drain != NULL ? drain->info.since_ms : 0), "state", mux->state, "packets",
+	              make_vip_packets(mux), "sampled_ms", node_make_sampled(mux), "end", has_ended ? "drained" : NULL);
+	return 0;
+}

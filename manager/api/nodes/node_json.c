@@ -1,0 +1,145 @@
+#include "manager/api/nodes/node_json.h"
+
+#include <string.h>
+
+#include "manager/api/facts/host_nodes.h"
+#include "manager/api/facts/host_reach.h"
+#include "manager/api/facts/segment_view.h"
+#include "manager/api/facts/vm_address.h"
+
+const struct node_info *node_lookup_info(const struct store *state, const struct node_status *node)
+{
+	return node->role == ROLE_MUX ? store_lookup_mux(state, node->name) : store_lookup_host(state, node->name);
+}
+
+const struct store_mark *node_lookup_mux_drain(const struct store *state, const char *mux)
+{
+	struct object_key key = object_key_of_name(OBJECT_MUX_DRAIN, mux);
+	return store_lookup_mark(state, &key);
+}
+
+static json_t *make_sum(const struct node_status *node, const char *name)
+{
+	return node_is_unreachable(node) ? json_null() : json_integer((json_int_t)node_sum_counter(node, name));
+}
+
+static json_t *make_counters(const struct node_status *node, enum node_counters which)
+{
+	char text[COUNTER_TEXT_BYTES];
+	json_t *object = json_object();
+	for (uint32_t i = 0; i < node->n_counters; i++) {
+		const struct counter *c = &node->counters[i];
+		const char *label = counter_label_name(c);
+		if (which == NODE_COUNTERS_ALL || label == NULL || strcmp(label, "vip") != 0)
+			json_object_set_new(object, counter_format(c, text), json_integer((json_int_t)c->value));
+	}
+	return object;
+}
+
+static json_t *make_troubles(const struct node_status *node)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < node->n_troubles; i++) {
+		const struct trouble *t = &node->troubles[i];
+		json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:o}", "what", t->what, "object", t->object, "cause",
+		                                      t->cause, "since", json_from_time(t->since_ms)));
+	}
+	return list;
+}
+
+static json_t *make_paths(const struct node_status *mux)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < mux->n_paths; i++) {
+		const struct host_path *path = &mux->paths[i];
+		json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "host", path->host, "ipv4", path_state_name(path->ip4),
+		                                      "ipv6", path_state_name(path->ip6)));
+	}
+	return list;
+}
+
+static const char *name_bfd(enum bfd_state state)
+{
+	switch (state) {
+	case BFD_NONE: return "none";
+	case BFD_DOWN: return "down";
+	case BFD_UP: return "up";
+	}
+	return "";
+}
+
+static json_t *make_sessions(const struct node_status *mux)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < mux->n_sessions; i++) {
+		const struct bgp_session *s = &mux->sessions[i];
+		json_array_append_new(list,
+		                      json_pack("{s:o, s:s, s:b, s:o, s:s, s:s}", "router", json_from_addr(&s->router), "state",
+		                                s->state, "up", (int)s->is_up, "since", json_from_time(s->since_ms), "bfd",
+		                                name_bfd(s->bfd), "last_error", s->error));
+	}
+	return list;
+}
+
+static json_t *make_encap_sources_json(const struct node_info *mux)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	json_t *list = json_array();
+	for (uint32_t i = 0; mux != NULL && i < mux->n_encap_sources; i++)
+		json_array_append_new(list, json_string(ip_prefix_format(&mux->encap_sources[i], text)));
+	return list;
+}
+
+static void put_mux_facts(json_t *document, const struct store *state, const struct node_status *node)
+{
+	json_object_set_new(document, "encap_sources", make_encap_sources_json(node_lookup_info(state, node)));
+	const struct store_mark *drain = node_lookup_mux_drain(state, node->name);
+	json_object_set_new(document, "lag",
+	                    node_is_unreachable(node) ? json_null() : json_integer((json_int_t)node_find_lag(state, node)));
+	json_object_set_new(document, "drained_since", drain != NULL ? json_from_time(drain->info.since_ms) : json_null());
+	json_object_set_new(document, "hosts_not_reached", make_paths(node));
+	json_object_set_new(document, "bgp", make_sessions(node));
+	segment_view_put_mux(document, node);
+}
+
+static void put_host_facts(json_t *document, const struct store *state, const struct node_status *node)
+{
+	char reach[HOST_REACH_TEXT_BYTES];
+	json_object_set_new(document, "vms", json_integer(node->census.n_attached));
+	json_object_set_new(document, "flows", make_sum(node, "flows"));
+	host_reach_put(document, state, node);
+	json_object_set_new(document, "reach_text", json_string(host_reach_format(state, node, reach)));
+	const struct node_info *info = node_lookup_info(state, node);
+	if (info != NULL)
+		json_object_set_new(document, "outside", outside_make(&node->census, info));
+	json_object_update_new(document,
+	                       json_pack("{s:s?, s:o}", "drain", host_drain_name(node->census.drain), "drained_since",
+	                                 json_from_time(info != NULL ? info->drained_since_ms : 0)));
+}
+
+json_t *node_json_make(const struct store *state, const struct node_status *node, enum node_counters counters)
+{
+	const struct node_info *info = node_lookup_info(state, node);
+	json_t *document = json_pack("{s:s}", "name", node->name);
+	if (info != NULL) {
+		bool has_both = !ip_addr_is_unspecified(&info->addr6);
+		json_object_set_new(document, "address", json_from_addr(&info->addr));
+		json_object_set_new(document, "address6", has_both ? json_from_addr(&info->addr6) : json_null());
+		if (info->is_shared)
+			json_object_set_new(document, "shared", json_true());
+	}
+	json_object_set_new(document, "state", json_string(node->state));
+	json_object_set_new(document, "version", json_integer((json_int_t)node->version));
+	if (node->role == ROLE_MUX)
+		put_mux_facts(document, state, node);
+	else
+		put_host_facts(document, state, node);
+	json_object_set_new(document, "troubles", make_troubles(node));
+	json_object_set_new(document, "program_version", json_string(node->program_version));
+	json_object_set_new(document, "packets", make_sum(node, "rx_packets"));
+	json_object_set_new(document, "drops", make_sum(node, "drops"));
+	json_object_set_new(document, "sampled_ms", node_make_sampled(node));
+	if (counters != NODE_COUNTERS_NONE)
+		json_object_set_new(document, "counters", make_counters(node, counters));
+	return document;
+}

@@ -1,0 +1,73 @@
+#include "manager/cli/nodes/agent_socket.h"
+
+#include <string.h>
+
+#include "common/model/objects/plain_step.h"
+#include "manager/api/facts/host_nodes.h"
+
+// Agents of 0.1.0 and 0.2.0 would not read a start or stop. One that does not answer fails the command itself.
+static void fit_to_agent(const struct cli *cli, const char *socket, struct change *c)
+{
+	struct error err = { 0 };
+	struct message reply = { 0 };
+	if (c->is_delete || !move_is_start_or_stop(&c->dip.move) ||
+	    client_ask(NULL, socket, cli->options->timeout_ms, &(struct message){ .type = MESSAGE_STATUS_REQUEST }, &reply,
+	               &err) != 0)
+		return;
+	const char *version = reply.type == MESSAGE_STATUS_REPLY ? reply.status.program_version : "";
+	if (strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0)
+		change_make_plain(c);
+	message_fini(&reply);
+}
+
+static enum status check_options(const struct options *o, const char *socket)
+{
+	if (options_has(o, OPTION_WAIT) && !options_has(o, OPTION_INCOMING))
+		cli_complain("--wait: needs the managers, and cannot stand beside --agent-socket");
+	else if (socket[0] != '/')
+		cli_complain("--agent-socket: must be an absolute path, got \"%.80s\"", socket);
+	else
+		return STATUS_DONE;
+	return STATUS_USAGE;
+}
+
+enum status agent_socket_send(const struct cli *cli, const char *host, struct attachment *a, json_t **ret_result)
+{
+	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
+	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = { a->n, a->n, a->changes } };
+	struct change *c = &a->changes[0];
+	struct message reply = { 0 };
+	struct error err = { 0 };
+	if (check_options(cli->options, socket) != STATUS_DONE)
+		return STATUS_USAGE;
+	c->dip.move.may_defer = options_has(cli->options, OPTION_MAY_DEFER);
+	fit_to_agent(cli, socket, c);
+	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, &err) != 0) {
+		error_prefix(&err, "agent at %s: ", socket);
+		return cli_report(&err);
+	}
+	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
+	if (is_done)
+		*ret_result = json_pack("{s:o, s:s, s:I}", "dip", json_from_addr(&c->key.addr), "host",
+		                        host[0] != '\0' ? host : ".", "version", (json_int_t)reply.version);
+	else
+		cli_complain("agent at %s: gave an answer that cannot be used", socket);
+	message_fini(&reply);
+	return is_done ? STATUS_DONE : STATUS_UNREACHABLE;
+}
+
+int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_t version, struct error *err)
+{
+	struct message request = { .type = MESSAGE_STATUS_REQUEST };
+	struct message reply = { 0 };
+	(void)text_copy(request.interface, sizeof request.interface, interface);
+	int code = client_ask(NULL, options_get(cli->options, OPTION_AGENT_SOCKET), cli->options->timeout_ms, &request,
+	                      &reply, err);
+	if (code != 0)
+		return code;
+	const char *obstacle = node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL, version);
+	if (obstacle != NULL)
+		code = error_set(err, ERR_UNAVAILABLE, "%s", obstacle);
+	message_fini(&reply);
+	return code;
+}

@@ -1,0 +1,85 @@
+#include "manager/cli/views/dip_view.h"
+
+#include <string.h>
+
+#include "manager/documents/json_values.h"
+
+#define VIPS_TEXT_BYTES 96
+
+// Appends to a list that is cut with "..." where it would be long.
+static void append_text(char *buf, const char *text)
+{
+	size_t used = strlen(buf);
+	if (used + IP_ADDR_TEXT_BYTES + sizeof ",..." <= VIPS_TEXT_BYTES)
+		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, "%s%s", used == 0 ? "" : ",", text);
+	else if (strstr(buf, ",...") == NULL)
+		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, ",...");
+}
+
+static json_t *format_vips(const json_t *vips)
+{
+	char text[VIPS_TEXT_BYTES] = "";
+	for (size_t i = 0; i < json_array_size(vips); i++)
+		append_text(text, json_string_value(json_array_get(vips, i)));
+	return json_string(text);
+}
+
+// The VIPs that the DIP is drained of: "all", or their addresses.
+static json_t *format_drains(const json_t *drains)
+{
+	char text[VIPS_TEXT_BYTES] = "";
+	for (size_t i = 0; i < json_array_size(drains); i++) {
+		const char *vip = json_string_value(json_object_get(json_array_get(drains, i), "vip"));
+		if (vip == NULL)
+			return json_string("all");
+		append_text(text, vip);
+	}
+	return json_string(text);
+}
+
+// "host1", "host1 -> host2" while it is expected there, or "host2 (by host1)" while its packets may come that way.
+static json_t *format_host(const char *host, const json_t *move)
+{
+	if (json_given(move, "to") != NULL)
+		return json_sprintf("%s -> %s", host, json_get_text(move, "to"));
+	return json_given(move, "by") != NULL ? json_sprintf("%s (by %s)", host, json_get_text(move, "by"))
+	                                      : json_string(host);
+}
+
+struct table *dip_view_create_table(void)
+{
+	return table_create("DIP ?VIA HOST VM INTERFACE MAC STATE <FLOWS VIPS DRAINED HEALTH=health_text");
+}
+
+void dip_view_add_row(struct table *t, json_t *address)
+{
+	json_object_set_new(address, "vips", format_vips(json_object_get(address, "vips")));
+	json_object_set_new(address, "drained", format_drains(json_object_get(address, "drains")));
+	json_object_set_new(address, "host", format_host(json_get_text(address, "host"), json_object_get(address, "move")));
+	table_add_row(t, address);
+}
+
+static void print_line(const char *name, const json_t *value)
+{
+	printf("%-11s ", name);
+	for (size_t i = 0; i < json_array_size(value); i++)
+		printf("%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(value, i)));
+	if (json_is_integer(value))
+		printf("%lld\n", json_integer_value(value));
+	else
+		puts(json_is_string(value) ? json_string_value(value) : json_array_size(value) > 0 ? "" : "-");
+}
+
+void dip_view_print(json_t *details)
+{
+	json_t *refusals = json_object_get(details, "refused");
+	for (void *at = json_object_iter(details); at != NULL; at = json_object_iter_next(details, at))
+		if (strcmp(json_object_iter_key(at), "refused") != 0)
+			print_line(json_object_iter_key(at), json_object_iter_value(at));
+	if (json_array_size(refusals) > 0) {
+		puts("\nrefused last:");
+		table_print_rows("<AGE-S DIRECTION REMOTE PROTOCOL <PORT <PACKETS REASON", json_incref(refusals));
+	} else {
+		printf("%-11s %s\n", "refused", json_is_null(refusals) ? "not known: the host does not answer" : "nothing");
+	}
+}
