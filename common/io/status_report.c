@@ -71,13 +71,21 @@ static bool is_brief(const struct counter *c)
 	       strcmp(c->name, LINK_CLOCK_COUNTER) == 0 || strcmp(c->name, "overloaded") == 0;
 }
 
+// Only muxes have them in a brief status. A host would report each change.
+static bool is_mux_traffic(const struct counter *c)
+{
+	return strcmp(c->name, "rx_packets") == 0 || strcmp(c->name, "rx_bytes") == 0 ||
+	       strcmp(c->name, "forwarded_packets") == 0 || strcmp(c->name, "forwarded_bytes") == 0;
+}
+
 void node_status_trim(struct node_status *status, enum status_detail detail)
 {
 	uint32_t n = 0;
 	if (detail == DETAIL_FULL)
 		return;
 	for (uint32_t i = 0; i < status->n_counters; i++)
-		if ((detail == DETAIL_NONZERO && status->counters[i].value != 0) || is_brief(&status->counters[i]))
+		if ((detail == DETAIL_NONZERO && status->counters[i].value != 0) || is_brief(&status->counters[i]) ||
+		    (detail == DETAIL_BRIEF && status->role == ROLE_MUX && is_mux_traffic(&status->counters[i])))
 			memmove(&status->counters[n++], &status->counters[i], sizeof *status->counters);
 	status->n_counters = n;
 	if (detail == DETAIL_BRIEF)

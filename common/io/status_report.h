@@ -1,7 +1,7 @@
 // What a host tells the leader unasked, so that `anantactl status` need not ask it: its brief status, whenever that changes.
 //
 // A brief status has the state, the troubles, BGP sessions, paths and talkers, and of the counters only those of the certificate, the
-// clock and overload. Pure.
+// clock, overload, and a mux's total traffic. Pure.
 #pragma once
 
 #include "common/wire/message.h"

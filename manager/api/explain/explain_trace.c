@@ -29,12 +29,12 @@ static const char *choose_mux(const struct node_list *muxes)
 	return best;
 }
 
-static int ask_mux(struct cli *cli, struct explain_trace *t, const struct explain_query *query)
+static int ask_mux(struct client *c, struct explain_trace *t, const struct explain_query *query)
 {
 	struct explain_query q = *query;
 	q.role = ROLE_MUX;
 	(void)text_copy(q.name, sizeof q.name, t->mux);
-	t->has_mux = client_explain(cli->client, &q, &t->at_mux, &t->err) == 0;
+	t->has_mux = client_explain(c, &q, &t->at_mux, &t->err) == 0;
 	return t->err.code;
 }
 
@@ -48,58 +48,61 @@ static const struct dip_info *find_dip(const struct store *state, const struct i
 	return dip;
 }
 
-static int fetch(struct cli *cli, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
+static int fetch(struct client *c, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
 {
 	const struct object_key key = object_key_of_addr(kind, addr);
-	if (ip_addr_is_unspecified(addr) || store_lookup(&cli->state, &key) != NULL)
+	if (ip_addr_is_unspecified(addr) || store_lookup(t->state, &key) != NULL)
 		return 0;
-	return client_query_more(cli->client, query_addr(kind, QUERY_KEY, addr, 0), &cli->state, &t->err);
+	return client_query_more(c, query_addr(kind, QUERY_KEY, addr, 0), t->state, &t->err);
 }
 
-static int ask_host(struct cli *cli, struct explain_trace *t, const char *host, const struct explain_query *query)
+static int ask_host(struct client *c, struct explain_trace *t, const char *host, const struct explain_query *query)
 {
 	struct explain_hop *hop = &t->hops[t->n_hops];
 	struct explain_query q = *query;
 	q.role = ROLE_AGENT;
 	(void)text_copy(q.name, sizeof q.name, host);
-	if (client_explain(cli->client, &q, &hop->answer, &t->err) != 0)
+	if (client_explain(c, &q, &hop->answer, &t->err) != 0) {
+		(void)text_copy(t->silent_host, sizeof t->silent_host, host);
 		return t->err.code;
+	}
 	(void)text_copy(hop->host, sizeof hop->host, host);
 	t->n_hops++;
-	return fetch(cli, t, OBJECT_DIP, &hop->answer.dip);
+	return fetch(c, t, OBJECT_DIP, &hop->answer.dip);
 }
 
 // A packet in a tunnel: from a mux, or from an agent that knows who may have the connection.
-static void follow_tunnel(struct cli *cli, struct explain_trace *t)
+static void follow_tunnel(struct client *c, struct explain_trace *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	t->n_hops = 0;
 	uint32_t n_asked = 0;
 	for (const struct explain_answer *last = &t->at_mux;
 	     last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP; last = explain_trace_end(t)) {
-		if (fetch(cli, t, OBJECT_DIP, &last->to) != 0)
+		if (fetch(c, t, OBJECT_DIP, &last->to) != 0)
 			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
 		if (dip == NULL) {
+			t->is_unattached = true;
 			error_set(&t->err, ERR_NOT_FOUND, "%s is attached to no host: packets to it are lost",
 			          ip_addr_format(&last->to, text));
 			return;
 		}
 		const struct explain_query query = { .inner = last->outer };
 		t->n_hops -= t->n_hops == EXPLAIN_HOPS_MAX; // of a long search, the last place shows where it ends
-		if (ask_host(cli, t, dip->host, &query) != 0)
+		if (ask_host(c, t, dip->host, &query) != 0)
 			return;
 	}
 }
 
-static void run_inbound(struct cli *cli, struct explain_trace *t)
+static void run_inbound(struct client *c, struct explain_trace *t)
 {
-	if (ask_mux(cli, t, &t->query) == 0)
-		follow_tunnel(cli, t);
+	if (ask_mux(c, t, &t->query) == 0)
+		follow_tunnel(c, t);
 }
 
 // The answer of the other end, which comes to the VIP's port, or to the DIP itself.
-static void ask_about_answer(struct cli *cli, struct explain_trace *t)
+static void ask_about_answer(struct client *c, struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->hops[0].answer;
 	const struct explain_query answer = { .src = t->query.dst,
@@ -109,27 +112,27 @@ static void ask_about_answer(struct cli *cli, struct explain_trace *t)
 		                                  .protocol = t->query.protocol };
 	const struct vip_config *vip = store_lookup_vip(t->state, &a->vip);
 	if (a->verdict == EXPLAIN_SENT && vip != NULL && !vip->vm.is_direct)
-		(void)ask_mux(cli, t, &answer);
+		(void)ask_mux(c, t, &answer);
 }
 
-static void run_outbound(struct cli *cli, struct explain_trace *t)
+static void run_outbound(struct client *c, struct explain_trace *t)
 {
 	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
 	struct explain_query query = t->query;
 	query.is_from_vm = true;
 	t->n_hops = 0;
-	if (ask_host(cli, t, dip->host, &query) == 0 && fetch(cli, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
-		ask_about_answer(cli, t);
+	if (ask_host(c, t, dip->host, &query) == 0 && fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
+		ask_about_answer(c, t);
 }
 
-static void run(struct cli *cli, struct explain_trace *t, bool is_first)
+static void run(struct client *c, struct explain_trace *t, bool is_first)
 {
 	t->query.is_first = is_first;
 	t->err = (struct error){ 0 };
 	if (t->is_outbound)
-		run_outbound(cli, t);
+		run_outbound(c, t);
 	else
-		run_inbound(cli, t);
+		run_inbound(c, t);
 }
 
 static bool is_known(const struct explain_trace *t)
@@ -140,12 +143,27 @@ static bool is_known(const struct explain_trace *t)
 	return false;
 }
 
-void explain_trace_run(struct cli *cli, struct explain_trace *t)
+void explain_trace_run(struct client *c, struct explain_trace *t)
 {
 	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
 	(void)text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
 	if (may_be_known)
-		run(cli, t, false);
+		run(c, t, false);
 	if (!may_be_known || (t->err.code == 0 && !is_known(t)))
-		run(cli, t, t->query.protocol == IP_PROTO_TCP);
+		run(c, t, t->query.protocol == IP_PROTO_TCP);
+}
+
+// Limits that were removed since no longer count.
+struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t)
+{
+	if (t->vip == NULL)
+		return (struct arrivals_sum){ 0 };
+	struct arrivals_sum sum = vip_arrivals_sum(t->muxes, &t->vip->vip);
+	sum.is_limited &= t->vip->limits.burst_ms != 0;
+	return sum;
+}
+
+bool explain_trace_is_withdrawn(const struct explain_trace *t)
+{
+	return t->vip != NULL && vip_history_is_withdrawn(store_lookup_history(t->state, &t->vip->vip));
 }

@@ -7,7 +7,8 @@
 // would begin.
 #pragma once
 
-#include "manager/cli/shell/command.h"
+#include "manager/api/facts/vip_arrivals.h"
+#include "manager/client/client.h"
 
 #define EXPLAIN_HOPS_MAX 8 // more than packets of a chain ever take
 
@@ -20,7 +21,7 @@ struct explain_trace {
 	struct explain_query query; // of the packet
 	bool is_outbound; // a VM sends it
 	bool is_example; // its source port is one of many
-	const struct store *state;
+	struct store *state; // the trace adds the objects that it meets
 	const struct vip_config *vip; // of a packet from outside
 	const struct node_list *muxes;
 	bool has_mux; // it was asked
@@ -29,10 +30,16 @@ struct explain_trace {
 	uint32_t n_hops;
 	struct explain_hop hops[EXPLAIN_HOPS_MAX];
 	struct error err; // why the next one on the way did not say anything; code 0: all did
+	char silent_host[NAME_BYTES]; // that one, if it is a host
+	bool is_unattached; // there is no next one, because no host has the DIP
+	struct traffic_findings failing; // of the VIP, if the caller adds them; borrowed
 };
 
 // Fills all from `mux` on. The caller fills the rest, and gets the muxes from vip_arrivals_ask.
-void explain_trace_run(struct cli *cli, struct explain_trace *t);
+void explain_trace_run(struct client *c, struct explain_trace *t);
 
 // What became of the packet in the end; NULL: nobody was asked.
 const struct explain_answer *explain_trace_end(const struct explain_trace *t);
+
+struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t);
+bool explain_trace_is_withdrawn(const struct explain_trace *t);

@@ -127,11 +127,3 @@ json_t *unused_vips_make_advice(const struct unused_vips *u)
 		json_sprintf("muxes count from their start, and the last one started %u %s ago", u->counted_s / unit_s, unit),
 		json_sprintf("if clients have tried, %s; run `anantactl check VIP:PORT`", cause));
 }
-
-void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out)
-{
-	json_t *advice = unused_vips_make_advice(u);
-	for (size_t i = 0; i < json_array_size(advice); i++)
-		fprintf(out, "%*s%s\n", indent, "", json_string_value(json_array_get(advice, i)));
-	json_decref(advice);
-}

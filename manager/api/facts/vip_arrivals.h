@@ -44,6 +44,3 @@ void unused_vips_fini(struct unused_vips *u);
 
 // Two sentences: since when the muxes count, and what to do.
 json_t *unused_vips_make_advice(const struct unused_vips *u);
-
-// Two indented lines: since when the muxes count, and what to do.
-void unused_vips_print_advice(const struct unused_vips *u, int indent, FILE *out);

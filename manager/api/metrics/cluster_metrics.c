@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/model/schema.h"
 #include "manager/api/facts/vip_status.h"
@@ -62,7 +63,7 @@ static void add_manager(struct metrics *m, const struct replica_view *r)
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 	const struct subject s = { OF_MANAGER, r->info.id != 0 ? id : r->info.api };
 	add(m, METRIC_MANAGER_UP, s.name, r->has_answered);
-	if (!r->has_answered)
+	if (r->reply.id == 0)
 		return;
 	add(m, METRIC_MANAGER_LEADER, s.name, r->reply.is_leader);
 	add(m, METRIC_MANAGER_TERM, s.name, (double)r->reply.term);
@@ -155,19 +156,18 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 	}
 }
 
-// Fills cli->nodes. The first page of each host's rows comes with its counters, which spares a second round.
-static enum status ask_nodes(struct cli *cli, struct metrics *m)
+// Fills call->nodes. The first page of each host's rows comes with its counters, which spares a second round.
+static int ask_nodes(struct api_call *call, struct metrics *m)
 {
-	struct error err = { 0 };
-	struct traffic_metrics traffic = traffic_metrics_plan(m, &cli->state);
+	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
 	struct traffic_reader reader = { .ask = traffic.ask, .on_row = traffic_metrics_add_row, .user = &traffic };
-	node_list_fini(&cli->nodes);
-	if (traffic_fetch_findings(cli->client, NULL, &cli->failing, &err) != 0 ||
-	    client_list_nodes(cli->client, &(struct nodes_request){ .traffic = traffic.ask }, &cli->nodes, &err) != 0 ||
-	    traffic_fetch_rest(cli->client, &cli->nodes, &reader, &err) != 0)
-		return cli_report(&err);
-	traffic_metrics_finish(&traffic, &cli->failing);
-	return STATUS_DONE;
+	if (traffic_fetch_findings(call->client, NULL, &call->failing, &call->err) != 0 ||
+	    client_list_nodes(call->client, &(struct nodes_request){ .traffic = traffic.ask }, &call->nodes, &call->err) !=
+	        0 ||
+	    traffic_fetch_rest(call->client, &call->nodes, &reader, &call->err) != 0)
+		return call->err.code;
+	traffic_metrics_finish(&traffic, &call->failing);
+	return 0;
 }
 
 static void add_pool(struct metrics *m, const struct pool *pool)
@@ -185,34 +185,36 @@ static void add_pool(struct metrics *m, const struct pool *pool)
 }
 
 // What only a leader can say.
-static enum status add_cluster(struct cli *cli, struct metrics *m)
+static int add_cluster(struct api_call *call, struct metrics *m)
 {
 	const struct leases_request pools = { .port = 1 }; // nobody leases that port
-	const struct store *state = &cli->state;
-	const struct store *troubled;
-	const struct node_list *nodes = &cli->nodes;
-	struct leases_reply *leases;
-	enum status status = cli_query_both(cli, query_all(OBJECT_VIP, 0), query_all(OBJECT_GROUP, 0));
-	if (status == STATUS_DONE && state->schema >= SCHEMA_SITES)
-		status = cli_query_more(cli, query_all(OBJECT_POOL, 0));
-	if (status == STATUS_DONE && state->schema >= SCHEMA_CLUSTERS)
-		status = cli_query_more(cli, query_all(OBJECT_HOST_GONE, 0));
-	if (status == STATUS_DONE)
-		status = cli_get_troubled(cli, &troubled);
-	if (status == STATUS_DONE)
-		status = cli_get_leases(cli, &pools, &leases);
-	if (status == STATUS_DONE)
-		status = ask_nodes(cli, m);
-	if (status != STATUS_DONE)
-		return status;
+	const struct query unsound = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS };
+	const struct store *state = &call->state;
+	const struct node_list *nodes = &call->nodes;
+	int code = api_query(call, query_all(OBJECT_VIP, 0));
+	if (code == 0)
+		code = api_query_more(call, query_all(OBJECT_GROUP, 0));
+	if (code == 0 && state->schema >= SCHEMA_SITES)
+		code = api_query_more(call, query_all(OBJECT_POOL, 0));
+	if (code == 0 && state->schema >= SCHEMA_CLUSTERS)
+		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
+	const struct store *troubled = client_has_everything(call->client) ? state : &call->troubled;
+	if (code == 0 && troubled != state)
+		code = client_query(call->client, unsound, &call->troubled, &call->err);
+	if (code == 0)
+		code = client_get_leases(call->client, &pools, &call->leases, &call->err);
+	if (code == 0)
+		code = ask_nodes(call, m);
+	if (code != 0)
+		return code;
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		add_node(m, state, &nodes->items[i]);
-		node_status_fini(&cli->nodes.items[i]); // its counters take more memory than their text
+		node_status_fini(&call->nodes.items[i]); // its counters take more memory than their text
 	}
-	add_vips(m, state, troubled, leases);
+	add_vips(m, state, troubled, &call->leases);
 	for (uint32_t i = 0; i < state->pools.n; i++)
 		add_pool(m, store_at(&state->pools, i));
-	return STATUS_DONE;
+	return 0;
 }
 
 static void add_row_of_tenant(const struct traffic_row *row, const char *host, void *user)
@@ -223,43 +225,46 @@ static void add_row_of_tenant(const struct traffic_row *row, const char *host, v
 }
 
 // Only the traffic of its DIPs, which have the limit on pairs to themselves. It asks only their hosts.
-static enum status add_tenant(struct cli *cli, struct metrics *m, const char *tenant)
+static int add_tenant(struct api_call *call, struct metrics *m, const char *tenant)
 {
-	struct error err = { 0 };
-	const enum status status = cli_query(cli, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS));
-	if (status != STATUS_DONE)
-		return status;
-	struct traffic_metrics traffic = traffic_metrics_plan(m, &cli->state);
+	if (api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS)) != 0)
+		return call->err.code;
+	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
 	struct traffic_reader reader = {
 		.ask = traffic.ask, .wants_snat_refusals = true, .on_row = add_row_of_tenant, .user = &traffic
 	};
-	if (traffic_fetch_rows(cli->client, &cli->state, &reader, &err) != 0)
-		return cli_report(&err);
+	if (traffic_fetch_rows(call->client, &call->state, &reader, &call->err) != 0)
+		return call->err.code;
 	traffic_metrics_finish(&traffic, &(struct traffic_findings){ 0 });
-	return STATUS_DONE;
+	return 0;
 }
 
-static enum status add_all(struct cli *cli, struct metrics *m, bool *ret_has_no_leader)
+static int add_all(struct api_call *call, struct metrics *m, bool *ret_has_no_leader)
 {
-	static struct cluster_view view;
-	enum status status = cli_read_managers(cli);
-	if (status == STATUS_DONE)
-		status = cli_ask_managers(cli, &view);
-	if (status != STATUS_DONE)
-		return status;
-	for (uint32_t i = 0; i < view.n; i++)
-		add_manager(m, &view.items[i]);
-	*ret_has_no_leader = cluster_view_leader(&view) == NULL;
-	return *ret_has_no_leader ? STATUS_UNREACHABLE : add_cluster(cli, m);
+	struct cluster_view *view = memory_array(1, sizeof *view);
+	if (view == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	int code = cluster_view_ask(call->managers, false, view, &call->err);
+	for (uint32_t i = 0; code == 0 && i < view->n; i++)
+		add_manager(m, &view->items[i]);
+	*ret_has_no_leader = code == 0 && cluster_view_leader(view) == NULL;
+	memory_free(view);
+	if (code == 0)
+		code = *ret_has_no_leader ? error_set(&call->err, ERR_UNAVAILABLE, "the managers have no leader")
+		                          : add_cluster(call, m);
+	add(m, METRIC_CLUSTER_UP, NULL, code == 0);
+	return code;
 }
 
-enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader)
+int cluster_metrics_gather(struct api_call *call, const char *tenant, struct metrics *m, bool *ret_has_no_leader)
 {
 	*ret_has_no_leader = false;
-	const char *tenant = options_get(cli->options, OPTION_TENANT);
-	if (tenant != NULL) // without `ananta_up`, which would hide the absence of the cluster's exporter
-		return add_tenant(cli, m, tenant);
-	enum status status = add_all(cli, m, ret_has_no_leader);
-	add(m, METRIC_CLUSTER_UP, NULL, status == STATUS_DONE);
-	return status;
+	const int code = tenant != NULL ? add_tenant(call, m, tenant) : add_all(call, m, ret_has_no_leader);
+	api_call_clear(call);
+	return code;
+}
+
+void cluster_metrics_add_down(struct metrics *m)
+{
+	add(m, METRIC_CLUSTER_UP, NULL, 0);
 }

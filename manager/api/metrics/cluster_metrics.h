@@ -2,12 +2,15 @@
 //
 // Cost: docs/reference/performance.md. It asks the leader for the whole state, and every mux and host for its counters; a mux has those of 4,000
 // VIPs at most.
-// Threads: one at a time.
 #pragma once
 
 #include "manager/api/metrics/metrics.h"
-#include "manager/cli/shell/command.h"
+#include "manager/api/base/operation.h"
 
-// Adds all that there is. STATUS_DONE: that is everything, and `ananta_up` is 1. Else it is 0, and only the managers that answer have metrics. Why is said by
-// cli_complain, or by *ret_has_no_leader. STATUS_USAGE: the managers' addresses or the certificate are of no use.
-NODISCARD enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader);
+// Adds all that the caller may see, and clears the call. After a failure `ananta_up` is 0, and only the managers have metrics.
+// With a tenant it adds only the traffic of its DIPs, without `ananta_up`, which would hide the absence of the cluster's exporter.
+NODISCARD int cluster_metrics_gather(struct api_call *call, const char *tenant, struct metrics *m,
+                                     bool *ret_has_no_leader);
+
+// Only `ananta_up 0`, for a caller that cannot even ask.
+void cluster_metrics_add_down(struct metrics *m);

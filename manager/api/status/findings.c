@@ -125,6 +125,12 @@ const struct finding_kind *findings_lookup_kind(const char *what)
 	return unknown;
 }
 
+const char *finding_name_of(const struct finding *f, const char *kind)
+{
+	const size_t n = strlen(kind);
+	return strncmp(f->object, kind, n) == 0 && f->object[n] == ' ' ? f->object + n + 1 : NULL;
+}
+
 int findings_add(struct findings *f, const char *what, uint64_t since_ms, const char *object, const char *command,
                  const char *format, ...)
 {

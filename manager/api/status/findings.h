@@ -25,8 +25,9 @@ struct status_facts {
 	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct event_list *events; // fetched only while a mux is down; may be NULL
-	struct traffic_findings failing; // borrowed
+	struct traffic_findings failing; // borrowed. With a census, it and the state have only examples
 	const struct certificate *own; // of the person who asks; NULL: not looked at
+	bool is_partial; // a tenant or a placer sees only its part of the traffic, and no settings
 	uint64_t now_ms; // since 1970
 	struct moment managers_asked;
 	struct moment nodes_asked;
@@ -40,13 +41,6 @@ static inline struct query_totals status_facts_totals(const struct status_facts 
 	           : (struct query_totals){
 					 .is_known = true, .n_vips = s->vips.n, .n_attached = s->dips.n, .n_stopped = s->stopped.n
 				 };
-}
-
-// A tenant or a placer sees only its part of the traffic, and no settings.
-static inline bool status_facts_are_whole(const struct status_facts *facts)
-{
-	return facts->own == NULL ||
-	       (facts->own->identity.role != IDENTITY_TENANT && facts->own->identity.role != IDENTITY_PLACER);
 }
 
 enum severity {
@@ -88,6 +82,14 @@ struct finding {
 	char command[96]; // what tells more, without "anantactl"
 	uint64_t since_ms; // 0: not known
 };
+
+static inline const char *finding_severity_name(const struct finding *f)
+{
+	return f->kind->severity == SEVERITY_FAIL ? "fail" : "warn";
+}
+
+// The rest of its object: "mux1" for the kind "mux". NULL: it is about another kind.
+const char *finding_name_of(const struct finding *f, const char *kind);
 
 struct findings {
 	uint32_t n;

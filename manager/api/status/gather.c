@@ -2,90 +2,152 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/model/schema.h"
 #include "common/tls/credentials.h"
+#include "manager/api/facts/caller.h"
 #include "manager/client/traffic_fetch.h"
 
-// One that does not answer within so long is said to be unreachable, so that the others' words are not kept back for longer.
-#define MANAGER_ANSWER_MS 2000
+#define MANAGER_ANSWER_MS 2000 // a manager that takes longer counts as unreachable
 
-static enum status ask_managers(const struct cli *cli, struct cluster_view *view)
+// The managers hide their counters from tenants and placers. Every release has this one.
+static bool is_filtered(const struct cluster_reply *reply)
 {
-	struct options options = *cli->options;
-	struct cli hasty = *cli;
-	if (options.timeout_ms > MANAGER_ANSWER_MS)
-		options.timeout_ms = MANAGER_ANSWER_MS;
-	hasty.options = &options;
-	return cli_ask_managers(&hasty, view);
+	return cluster_reply_counter(reply, "lease_version", UINT64_MAX) == UINT64_MAX;
+}
+
+// A tenant's overview says nothing about followers, so the open connection spares it a TLS handshake with each manager.
+static bool ask_leader_alone(struct client *c, struct cluster_view *view)
+{
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	struct error err = { 0 };
+	struct message reply;
+	if (!client_is_idle(c) || client_request(c, &request, MESSAGE_CLUSTER_REPLY, &reply, &err) != 0)
+		return false;
+	view->n = 1;
+	view->items[0] = (struct replica_view){ .has_answered = true, .reply = reply.cluster };
+	message_fini(&reply);
+	return view->items[0].reply.is_leader && is_filtered(&view->items[0].reply);
+}
+
+static int ask_managers(struct api_call *call, enum gather_extent extent, struct cluster_view *view)
+{
+	struct client_config config = *call->managers;
+	if (extent == GATHER_WORST && ask_leader_alone(call->client, view))
+		return 0;
+	if (config.timeout_ms > MANAGER_ANSWER_MS)
+		config.timeout_ms = MANAGER_ANSWER_MS;
+	return cluster_view_ask(&config, false, view, &call->err);
 }
 
 // The exceptions and the totals. A reader who gets no totals counts what it sees.
-static int get_objects(struct cli *cli, struct status_facts *facts, struct error *err)
+static int get_all_vips(struct api_call *call, struct status_facts *facts)
 {
-	const struct query troubled = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS | WITH_POLICY };
-	const struct query others[] = { query_all(OBJECT_HOST_GONE, 0), query_all(OBJECT_MUX, 0),
-		                            query_all(OBJECT_VIP, WITH_DIPS), query_all(OBJECT_DIP, 0) };
-	int code = client_query(cli->client, troubled, &cli->state, err);
-	facts->totals = client_totals(cli->client);
-	for (int i = 0; code == 0 && i < (facts->totals.is_known ? 2 : 4); i++)
-		code = client_query_more(cli->client, others[i], &cli->state, err);
-	if (code == 0 && cli->state.schema >= SCHEMA_SITES)
-		code = client_query_more(cli->client, query_all(OBJECT_POOL, 0), &cli->state, err);
-	if (code == 0)
-		code = traffic_fetch_findings(cli->client, NULL, &cli->failing, err);
-	facts->failing = cli->failing;
+	int code =
+		api_query(call, (struct query){ .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS | WITH_POLICY });
+	facts->totals = client_totals(call->client);
+	if (code == 0 && !facts->totals.is_known)
+		code = api_query_more(call, query_all(OBJECT_VIP, WITH_DIPS));
+	if (code == 0 && !facts->totals.is_known)
+		code = api_query_more(call, query_all(OBJECT_DIP, 0));
+	return code != 0 ? code : traffic_fetch_findings(call->client, NULL, &call->failing, &call->err);
+}
+
+// A new leader needs several requests to grade all VIPs.
+static int ask_census(struct api_call *call, struct message *ret_reply)
+{
+	const struct message request = { .type = MESSAGE_FINDINGS_REQUEST, .findings_request.wants_census = true };
+	const uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + call->managers->timeout_ms;
+	do {
+		const int code = client_request(call->client, &request, MESSAGE_FINDINGS_REPLY, ret_reply, &call->err);
+		if (code != 0 || ret_reply->findings.census.is_known)
+			return code;
+		message_fini(ret_reply);
+	} while (clock_ms(CLOCK_MONOTONIC) < end_ms);
+	return error_set(&call->err, ERR_LIMIT, "the leader is still counting the VIPs; try again");
+}
+
+static int get_worst_vips(struct api_call *call, struct status_facts *facts)
+{
+	const struct cluster_reply *leader = cluster_view_best(facts->managers);
+	struct message reply;
+	if (ask_census(call, &reply) != 0)
+		return call->err.code;
+	const struct vip_census *census = &reply.findings.census;
+	const struct query worst = {
+		.kind = OBJECT_VIP, .by = QUERY_KEY, .with = WITH_DIPS, .n_addrs = census->n_worst, .addrs = census->worst
+	};
+	const int code = api_query(call, census->n_worst > 0 ? worst : query_all(OBJECT_CLUSTER, 0));
+	facts->totals = (struct query_totals){ .is_known = true, .n_vips = census->n_vips };
+	facts->totals.n_stopped = (uint32_t)cluster_reply_counter(leader, "dips_stopped", 0);
+	facts->totals.n_attached = (uint32_t)cluster_reply_counter(leader, "used_dips", 0) - facts->totals.n_stopped;
+	memory_free(reply.findings.census.worst);
+	call->failing = reply.findings; // the call frees the items
+	call->failing.census.worst = NULL;
+	call->failing.census.n_worst = 0;
 	return code;
 }
 
-// They tell how a mux has left, also after a change of leader.
-static const struct event_list *get_events(struct cli *cli)
+// The events tell how a mux has left, also after a change of leader.
+static void get_events(struct gathering *g, struct api_call *call)
 {
-	static struct event_list events;
-	struct event_list fresh;
 	struct error err = { 0 };
 	bool is_needed = false;
-	for (uint32_t i = 0; i < cli->nodes.n; i++)
-		is_needed |= strcmp(cli->nodes.items[i].state, "down") == 0;
-	if (!is_needed || client_get_events(cli->client, 0, &fresh, &err) != 0)
-		return NULL;
-	event_list_fini(&events);
-	events = fresh;
-	return &events;
+	for (uint32_t i = 0; !g->facts.is_partial && i < call->nodes.n; i++)
+		is_needed |= strcmp(call->nodes.items[i].state, "down") == 0;
+	if (is_needed && client_get_events(call->client, 0, &g->events, &err) == 0)
+		g->facts.events = &g->events;
 }
 
-enum status status_gather(struct cli *cli, struct status_facts *ret_facts)
+static int ask_leader(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
-	static struct cluster_view view;
-	struct error err = { 0 };
-	struct status_facts facts = { .managers = &view };
-	enum status status = cli_read_managers(cli);
-	facts.managers_asked.from_ms = clock_ms(CLOCK_REALTIME);
-	if (status == STATUS_DONE)
-		status = ask_managers(cli, &view);
-	facts.managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	if (status == STATUS_DONE)
-		status = cli_connect(cli);
-	if (status != STATUS_DONE)
-		return status;
-	store_fini(&cli->state);
-	node_list_fini(&cli->nodes);
-	bool is_whole = cluster_view_leader(&view) != NULL && get_objects(cli, &facts, &err) == 0;
-	facts.nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
-	is_whole = is_whole && client_list_nodes(cli->client, &(struct nodes_request){ .detail = DETAIL_BRIEF },
-	                                         &cli->nodes, &err) == 0;
-	facts.now_ms = facts.nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	facts.state = is_whole ? &cli->state : NULL;
-	facts.nodes = is_whole ? &cli->nodes : NULL;
-	facts.events = is_whole ? get_events(cli) : NULL;
-	facts.own = credentials_certificate(cli->credentials);
-	*ret_facts = facts;
-	return STATUS_DONE;
+	struct status_facts *facts = &g->facts;
+	struct nodes_request nodes = { .detail = DETAIL_BRIEF };
+	if (extent == GATHER_WORST) // muxes list their unused VIPs from this address on
+		memset(&nodes.arrivals_of, 0xff, sizeof nodes.arrivals_of);
+	int code = extent == GATHER_ALL ? get_all_vips(call, facts) : get_worst_vips(call, facts);
+	if (code == 0)
+		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
+	if (code == 0 && call->state.schema >= SCHEMA_SITES)
+		code = api_query_more(call, query_all(OBJECT_POOL, 0));
+	facts->nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
+	if (code == 0)
+		code = client_list_nodes(call->client, &nodes, &call->nodes, &call->err);
+	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	if (code != 0)
+		return code;
+	facts->state = &call->state;
+	facts->nodes = &call->nodes;
+	facts->failing = call->failing;
+	get_events(g, call);
+	return 0;
 }
 
-enum status status_of_findings(const struct status_facts *facts, const struct findings *findings)
+int gathering_init(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
-	if (facts->state == NULL)
-		return STATUS_UNREACHABLE;
-	return findings->n > 0 ? STATUS_WRONG : STATUS_DONE;
+	struct status_facts *facts = &g->facts;
+	*g = (struct gathering){ .managers = memory_array(1, sizeof *g->managers) };
+	if (g->managers == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	facts->managers = g->managers;
+	facts->own = caller_has_token(call) ? NULL : credentials_certificate(call->managers->credentials);
+	facts->managers_asked.from_ms = clock_ms(CLOCK_REALTIME);
+	if (ask_managers(call, extent, g->managers) != 0)
+		return call->err.code;
+	facts->managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	facts->is_partial = is_filtered(cluster_view_best(g->managers));
+	const int code = cluster_view_leader(g->managers) != NULL ? ask_leader(g, call, extent) : 0;
+	if (caller_is_refused(call, &call->err) || (code == ERR_DENIED && caller_has_token(call)))
+		return code;
+	call->err = (struct error){ 0 };
+	facts->now_ms = clock_ms(CLOCK_REALTIME);
+	return findings_make(facts, &g->findings) == 0 ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+}
+
+void gathering_fini(struct gathering *g)
+{
+	findings_fini(&g->findings);
+	event_list_fini(&g->events);
+	memory_free(g->managers);
 }

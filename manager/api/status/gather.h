@@ -1,12 +1,22 @@
-// Asks the managers what `status` and `doctor` judge.
+// Asks the managers for the facts of `status`, `doctor` and the overview, and judges them.
 #pragma once
 
+#include "manager/api/base/operation.h"
 #include "manager/api/status/findings.h"
-#include "manager/cli/shell/command.h"
 
-// The facts point into `cli` and static memory, and are good until the next call. Without a leader, or without its answer, only the managers'
-// own words are there. STATUS_USAGE and STATUS_UNREACHABLE have complained.
-NODISCARD enum status status_gather(struct cli *cli, struct status_facts *ret_facts);
+enum gather_extent {
+	GATHER_ALL, // every VIP that is not sound
+	GATHER_WORST, // a census, and its examples
+};
 
-// What the command exits with: STATUS_UNREACHABLE without a leader, STATUS_WRONG with findings.
-enum status status_of_findings(const struct status_facts *facts, const struct findings *findings);
+// The facts point into this struct and into the call.
+struct gathering {
+	struct status_facts facts;
+	struct findings findings;
+	struct cluster_view *managers;
+	struct event_list events;
+};
+
+// A leader that is missing or does not answer is a finding, not an error. Call gathering_fini after a failure, too.
+NODISCARD int gathering_init(struct gathering *g, struct api_call *call, enum gather_extent extent);
+void gathering_fini(struct gathering *g);

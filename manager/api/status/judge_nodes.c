@@ -343,5 +343,5 @@ int judge_nodes(const struct status_facts *facts, struct findings *f)
 	json_decref(affected);
 	for (size_t i = 0; code == 0 && i < sizeof faults / sizeof *faults; i++)
 		code = judge_paths(facts, faults[i], f);
-	return code != 0 || !status_facts_are_whole(facts) ? code : judge_ecmp(facts, f);
+	return code != 0 || facts->is_partial ? code : judge_ecmp(facts, f);
 }

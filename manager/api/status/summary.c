@@ -51,7 +51,8 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 		if (!r->has_answered)
 			continue;
 		(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
-		count(&s->versions, r->reply.program_version, 1);
+		if (r->reply.program_version[0] != '\0')
+			count(&s->versions, r->reply.program_version, 1);
 		look_at_certificate(s, cluster_reply_counter(&r->reply, LINK_CERTIFICATE_COUNTER, UINT64_MAX), "manager", id);
 	}
 }
@@ -106,6 +107,16 @@ static void summarise_failing(const struct store *state, const struct traffic_fi
 	}
 }
 
+static void take_census(const struct vip_census *c, struct status_summary *s)
+{
+	s->n_vips = c->n_vips;
+	s->n_vips_down = c->n_down;
+	s->n_vips_away = c->n_away;
+	s->n_vips_failing = c->n_failing;
+	s->n_vips_reduced = c->n_reduced;
+	s->n_vips_whole = c->n_vips - c->n_down - c->n_away - c->n_failing - c->n_reduced;
+}
+
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary)
 {
 	struct status_summary s = { .certificate_days = UINT64_MAX };
@@ -116,5 +127,7 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 		summarise_state(facts->state, status_facts_totals(facts), &s);
 		summarise_failing(facts->state, &facts->failing, &s);
 	}
+	if (facts->failing.census.is_known)
+		take_census(&facts->failing.census, &s);
 	*ret_summary = s;
 }

@@ -3,7 +3,8 @@
 #include <string.h>
 
 #include "common/packet/headers.h"
-#include "manager/cli/views/explain_view.h"
+#include "manager/api/explain/explain_steps.h"
+#include "manager/cli/shell/command.h"
 
 static const char *const stage_names[CHECK_STAGES + 1] = { "client", "router", "mux", "host", "vm", "back", NULL };
 static const char *const outcome_names[] = {

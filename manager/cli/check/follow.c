@@ -123,7 +123,7 @@ static void explain_all(struct cli *cli, struct check *c, const struct ip_addr *
 			                               .dst = c->vip,
 			                               .dst_port = c->port,
 			                               .protocol = c->protocol };
-		explain_trace_run(cli, t);
+		explain_trace_run(cli->client, t);
 		n_failures += t->err.code != 0;
 		if (t->n_hops > 0)
 			evidence_add_explanation(k, &t->at_mux, t->hops[t->n_hops - 1].host, explain_trace_end(t));

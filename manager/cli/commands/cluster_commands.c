@@ -7,7 +7,8 @@
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/views/cluster_notes.h"
+#include "manager/api/status/cluster_notes.h"
+#include "manager/cli/views/status_view.h"
 #include "manager/cli/commands/cluster_commands.h"
 
 static const char *role_of(const struct replica_view *r)
@@ -85,7 +86,9 @@ static void print_notes(const struct cluster_view *v)
 	if (cluster_reply_counter(best, "foreign_nodes", 0) != 0)
 		puts("\nsome nodes hold the state of another cluster, and may need a restore: see `anantactl status`");
 	print_passed_over(best);
-	cluster_notes_print(v, "\n", stdout);
+	json_t *notes = cluster_notes_make(v);
+	status_view_print_notes(notes, "\n", stdout);
+	json_decref(notes);
 }
 
 static json_t *make_replica_json(const struct replica_view *r)

@@ -23,21 +23,25 @@ static enum status finish(const struct cli *cli, struct report *report)
 
 static enum status examine_cluster(struct cli *cli)
 {
-	struct status_facts facts;
-	struct findings findings;
+	struct gathering g;
 	struct report report;
-	enum status status = status_gather(cli, &facts);
+	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
-	if (findings_make(&facts, &findings) != 0) {
-		cli_complain("out of memory");
-		return STATUS_UNREACHABLE;
+	const struct client_config managers = cli_managers(cli);
+	struct api_call call = { .client = cli->client, .managers = &managers };
+	if (gathering_init(&g, &call, GATHER_ALL) == 0) {
+		report_begin(&report);
+		cluster_checks_run(&g.facts, &g.findings, &report);
+		status = finish(cli, &report);
+		if (g.facts.state == NULL)
+			status = STATUS_UNREACHABLE;
+	} else {
+		status = cli_report(&call.err);
 	}
-	report_begin(&report);
-	cluster_checks_run(&facts, &findings, &report);
-	findings_fini(&findings);
-	status = finish(cli, &report);
-	return facts.state == NULL ? STATUS_UNREACHABLE : status;
+	gathering_fini(&g);
+	api_call_clear(&call);
+	return status;
 }
 
 // A machine may have several programs: all whose configuration is where packages put it, or the one that is named.

@@ -5,8 +5,7 @@
 #include <unistd.h>
 
 #include "common/io/clock.h"
-#include "manager/cli/shell/command.h"
-#include "manager/api/status/gather.h"
+#include "manager/cli/shell/call.h"
 #include "manager/cli/views/status_view.h"
 
 #define REFRESH_MS 2000
@@ -27,52 +26,48 @@ static void print_in_place(const char *text)
 	fputs("\033[J", stdout);
 }
 
-static void print_text(const struct status_facts *facts, const struct findings *findings, bool is_in_place)
+static void print_text(const json_t *result, bool is_in_place)
 {
 	char *text = NULL;
 	size_t n;
 	FILE *page = is_in_place ? open_memstream(&text, &n) : NULL;
-	status_view_print(facts, findings, status_view_has_colours(), page != NULL ? page : stdout);
+	status_view_print(result, status_view_has_colours(), page != NULL ? page : stdout);
 	if (page == NULL || fclose(page) != 0)
 		return;
 	print_in_place(text);
 	free(text); // the C library's
 }
 
-static void print_json(const struct status_facts *facts, const struct findings *findings, bool is_line)
+static void print_json(json_t *document, bool is_line)
 {
-	json_t *document = status_view_json(facts, findings);
 	if (!is_line) {
-		cli_print_json(document);
+		cli_print_json(json_incref(document));
 		return;
 	}
 	json_dumpf(document, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
 	putchar('\n');
-	json_decref(document);
 }
 
 static enum status show_once(struct cli *cli, bool is_watched, bool is_first)
 {
-	struct status_facts facts;
-	struct findings findings;
+	json_t *result;
 	const bool is_in_place = is_watched && isatty(STDOUT_FILENO);
-	enum status status = status_gather(cli, &facts);
+	enum status status = cli_call(cli, "status.show", json_object(), &result);
 	if (status != STATUS_DONE)
 		return status;
-	if (findings_make(&facts, &findings) != 0) {
-		cli_complain("out of memory");
-		return STATUS_UNREACHABLE;
-	}
 	if (is_in_place && is_first && !cli->options->is_json)
 		fputs("\033[2J", stdout);
 	if (!is_in_place && !is_first && !cli->options->is_json)
 		putchar('\n');
 	if (cli->options->is_json)
-		print_json(&facts, &findings, is_watched);
+		print_json(result, is_watched);
 	else
-		print_text(&facts, &findings, is_in_place);
-	status = status_of_findings(&facts, &findings);
-	findings_fini(&findings);
+		print_text(result, is_in_place);
+	if (json_is_null(json_object_get(result, "vips")))
+		status = STATUS_UNREACHABLE;
+	else if (!json_get_flag(result, "well"))
+		status = STATUS_WRONG;
+	json_decref(result);
 	return status;
 }
 

@@ -8,6 +8,23 @@
 #include "manager/api/metrics/cluster_metrics.h"
 #include "manager/cli/metrics/metrics_server.h"
 
+enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader)
+{
+	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	const enum status status = cli_connect(cli);
+	*ret_has_no_leader = false;
+	if (status != STATUS_DONE) {
+		if (tenant == NULL)
+			cluster_metrics_add_down(m);
+		return status;
+	}
+	const struct client_config managers = cli_managers(cli);
+	struct api_call call = { .client = cli->client, .managers = &managers };
+	if (cluster_metrics_gather(&call, tenant, m, ret_has_no_leader) == 0)
+		return STATUS_DONE;
+	return *ret_has_no_leader ? STATUS_UNREACHABLE : cli_report(&call.err);
+}
+
 // Whoever reads the file sees the old one or the new one, whole.
 static int write_file(struct metrics *m, const char *path, struct error *err)
 {

@@ -4,9 +4,13 @@
 // files have it then, so a renewed one is used.
 #pragma once
 
+#include "manager/api/metrics/metrics.h"
 #include "manager/cli/shell/command.h"
 
 enum { METRICS_PORT = 7410, METRICS_SHARED_MS = 5000 };
+
+// cluster_metrics_gather with the command's options. It complains about every failure but a missing leader.
+NODISCARD enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader);
 
 // "10.0.0.11", "10.0.0.11:9000", "2001:db8::1" or "[2001:db8::1]:9000". Ends only when it cannot begin, or by a signal.
 NODISCARD enum status metrics_server_run(struct cli *cli, const char *address);

@@ -1,10 +1,6 @@
-// A packet's way (explain_trace.h) for people and for programs.
+// Prints the result of explain.show.
 #pragma once
 
-#include "manager/api/explain/explain_trace.h"
+#include <jansson.h>
 
-void explain_view_print(const struct explain_trace *t);
-json_t *explain_view_json(const struct explain_trace *t);
-
-// The sentence of a drop reason, or its name if this program does not know it.
-const char *explain_reason_text(const char *name);
+void explain_view_print(const json_t *result);

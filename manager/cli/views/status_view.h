@@ -4,17 +4,16 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "manager/api/status/findings.h"
 #include "manager/cli/shell/command.h"
 
 // A line for each finding, but no more than so many of a kind: 20,000 VIPs may have the same fault.
 #define FINDINGS_SHOWN_PER_KIND 5
 
-void status_view_print(const struct status_facts *facts, const struct findings *findings, bool has_colours, FILE *out);
+// Prints the result of status.show.
+void status_view_print(const json_t *status, bool has_colours, FILE *out);
 
-// {"well":B, "findings":[{"severity":"fail"|"warn","what":..,"object":..,"text":..,"since":..,"command":..}], "managers":{..}, "muxes":{..},
-// "hosts":{..}, "vips":{..}, "certificates":{..}, "versions":{..}}; what only a leader knows is null without one.
-json_t *status_view_json(const struct status_facts *facts, const struct findings *findings);
+// Each note on a line of its own, after `before`.
+void status_view_print_notes(const json_t *notes, const char *before, FILE *out);
 
 // Are there colours on standard output: is it a terminal, and NO_COLOR (no-color.org) not set?
 bool status_view_has_colours(void);

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "manager/core/access/access_rules.h"
+#include "manager/core/index/owned_array.h"
 #include "manager/core/joining/dormant.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
@@ -32,6 +33,7 @@ void cluster_state_fini(struct cluster_state *s)
 	store_fini(&s->store);
 	state_index_fini(&s->index);
 	addr_index_fini(&s->doubted);
+	owned_array_fini(&s->graded);
 	endpoint_states_fini(&s->endpoint_states);
 	change_log_fini(&s->log);
 	audiences_fini(&s->audiences);

@@ -43,6 +43,7 @@ struct cluster_state {
 		store; // store.version counts the commands that changed something; store.schema is what managers may write
 	struct state_index index; // derived
 	struct addr_index doubted; // not replicated (vip_doubts.h)
+	struct paged_array graded; // likewise
 	struct endpoint_states endpoint_states; // derived
 	struct change_log log; // for muxes
 	struct audiences audiences; // for agents

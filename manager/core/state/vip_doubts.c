@@ -2,8 +2,11 @@
 
 #include <string.h>
 
+#include "manager/core/index/owned_array.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/generations.h"
+
+#define UNGRADED_KEY 1
 
 static bool has_own_dips(const struct store *store, const struct vip_config *vip)
 {
@@ -17,6 +20,13 @@ static bool has_own_dips(const struct store *store, const struct vip_config *vip
 	return are_own;
 }
 
+static bool is_vm_down(const struct store *store, const struct vip_config *vip)
+{
+	return vip_config_has_vm(vip) && (store_lookup_member(store, &vip->vip, &vip->vm.dip) == NULL ||
+	                                  store_lookup_gone_host(store, &vip->vm.dip) != NULL ||
+	                                  store_lookup_closed_port(store, &vip->vm.dip) != NULL);
+}
+
 bool vip_is_sound(const struct store *store, const struct vip_config *vip)
 {
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
@@ -24,19 +34,24 @@ bool vip_is_sound(const struct store *store, const struct vip_config *vip)
 		if (v.is_refusing || v.n_fit < v.n_dips)
 			return false;
 	}
-	if (vip_config_has_vm(vip) &&
-	    (store_lookup_member(store, &vip->vip, &vip->vm.dip) == NULL ||
-	     store_lookup_gone_host(store, &vip->vm.dip) != NULL || store_lookup_closed_port(store, &vip->vm.dip) != NULL))
-		return false;
-	return store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, &vip->vip) == NULL &&
+	return !is_vm_down(store, vip) && store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, &vip->vip) == NULL &&
 	       store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) == NULL && has_own_dips(store, vip);
+}
+
+static int compare_graded(const void *vip, const void *item)
+{
+	return ip_addr_compare(vip, &(*(const struct graded_vip *const *)item)->vip);
 }
 
 static int doubt_vip(struct cluster_state *s, const struct ip_addr *vip)
 {
-	if (store_lookup_vip(&s->store, vip) != NULL)
-		return addr_index_insert(&s->doubted, VIP_DOUBTS_KEY, vip);
+	if (store_lookup_vip(&s->store, vip) != NULL) {
+		const int code = addr_index_insert(&s->doubted, VIP_DOUBTS_KEY, vip);
+		return code != 0 ? code : addr_index_insert(&s->doubted, UNGRADED_KEY, vip);
+	}
 	addr_index_remove(&s->doubted, VIP_DOUBTS_KEY, vip);
+	addr_index_remove(&s->doubted, UNGRADED_KEY, vip);
+	(void)owned_array_remove(&s->graded, vip, compare_graded);
 	return 0;
 }
 
@@ -56,14 +71,16 @@ int vip_doubts_note(struct cluster_state *s, const struct object_key *key)
 	uint16_t port;
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_BINDING || object_is_vip_mark(key->kind))
 		return doubt_vip(s, &key->addr);
-	if (addr_index_pair(&s->doubted, s->store.vips.n - 1) != NULL) // all are in doubt
+	if (addr_index_pair(&s->doubted, 2 * s->store.vips.n - 1) != NULL) // all are in both sets
 		return 0;
 	if (key->kind == OBJECT_UNHEALTHY && endpoint_key_parse(key->name, &vip, &protocol, &port) == 0)
 		return doubt_vip(s, &vip);
 	if (key->kind == OBJECT_DIP || key->kind == OBJECT_DIP_POLICY || key->kind == OBJECT_DRAIN ||
 	    key->kind == OBJECT_UNHEALTHY)
 		return doubt_holders(s, &key->addr);
-	if (key->kind != OBJECT_HOST_GONE)
+	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, key->name);
+	const bool may_be_revoked = key->kind == OBJECT_HOST && store_lookup_mark(&s->store, &gone) != NULL;
+	if (key->kind != OBJECT_HOST_GONE && !may_be_revoked)
 		return 0;
 	int code = 0;
 	uint32_t i = 0;
@@ -79,4 +96,67 @@ bool vip_doubts_settle(struct cluster_state *s, const struct ip_addr *vip)
 	    s->store.schema >= SCHEMA_OWNERS) // the steps up to that schema change verdicts without changing an object
 		addr_index_remove(&s->doubted, VIP_DOUBTS_KEY, vip);
 	return is_sound;
+}
+
+// ---- grades ----
+
+static enum vip_grade grade_dips(const struct store *store, const struct vip_config *vip)
+{
+	enum vip_grade grade = GRADE_WHOLE;
+	if (is_vm_down(store, vip) || (vip->n_endpoints > 0 && generations_is_withdrawn(store, vip)))
+		return GRADE_DOWN;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint_verdict v = generations_verdict(store, vip, &vip->endpoints[i]);
+		if (v.is_refusing || v.state != ENDPOINT_SERVED)
+			return GRADE_DOWN;
+		if (v.n_fit + v.n_drained < v.n_dips)
+			grade = GRADE_REDUCED;
+	}
+	return grade;
+}
+
+// The marks of the managers have a name, and that of an operator has none.
+static void grade_marks(const struct store *store, enum object_kind kind, struct graded_vip *v)
+{
+	const struct paged_array *marks = store_objects(store, kind);
+	const struct object_key first = object_key_of_addr(kind, &v->vip);
+	for (uint32_t i = store_seek(marks, &first); i < marks->n; i++) {
+		const struct object_key *key = &store_mark_at(marks, i)->key;
+		if (!ip_addr_equal(&key->addr, &v->vip))
+			break;
+		v->is_faulty |= key->name[0] != '\0';
+		if (v->grade != GRADE_DOWN)
+			v->grade = GRADE_AWAY;
+	}
+}
+
+struct graded_vip vip_grade_of(const struct store *store, const struct vip_config *vip)
+{
+	const enum vip_grade grade = grade_dips(store, vip);
+	struct graded_vip v = { vip->vip, addr_index_key_of_name(vip->tenant), grade, grade != GRADE_WHOLE };
+	grade_marks(store, OBJECT_VIP_BLACKHOLE, &v);
+	grade_marks(store, OBJECT_VIP_DIVERT, &v);
+	return v;
+}
+
+const struct ip_addr *vip_doubts_next_ungraded(const struct cluster_state *s)
+{
+	return addr_index_at(&s->doubted, UNGRADED_KEY, 0);
+}
+
+int vip_doubts_grade(struct cluster_state *s, const struct vip_config *vip)
+{
+	const struct graded_vip v = vip_grade_of(&s->store, vip);
+	if (v.grade == GRADE_WHOLE)
+		(void)owned_array_remove(&s->graded, &v, compare_graded);
+	else if (owned_array_put(&s->graded, &v, sizeof v, compare_graded) != 0)
+		return ERR_NO_MEMORY;
+	addr_index_remove(&s->doubted, UNGRADED_KEY, &vip->vip);
+	return 0;
+}
+
+enum vip_grade vip_doubts_last_grade(const struct cluster_state *s, const struct ip_addr *vip)
+{
+	const struct graded_vip *v = paged_array_lookup(&s->graded, vip, compare_graded);
+	return v != NULL ? v->grade : GRADE_WHOLE;
 }

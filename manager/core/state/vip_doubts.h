@@ -6,7 +6,7 @@
 
 #include "manager/core/state/cluster_state.h"
 
-#define VIP_DOUBTS_KEY 0 // of the only set of cluster_state.doubted
+#define VIP_DOUBTS_KEY 0 // of their set in cluster_state.doubted, which also has the set of the ungraded VIPs
 
 // Each endpoint has DIPs, and all of them get new connections, as does its VM. It uses no DIP of another tenant, and is neither diverted
 // nor withdrawn.
@@ -17,3 +17,25 @@ NODISCARD int vip_doubts_note(struct cluster_state *s, const struct object_key *
 
 // Judges a VIP that exists. True: it is sound.
 bool vip_doubts_settle(struct cluster_state *s, const struct ip_addr *vip);
+
+// ---- grades, for manager/core/query/vip_census.h ----
+
+// The first one that fits. A drained DIP does not make a VIP reduced.
+enum vip_grade { GRADE_DOWN, GRADE_AWAY, GRADE_REDUCED, GRADE_WHOLE };
+
+struct graded_vip {
+	struct ip_addr vip;
+	uint64_t tenant_key; // addr_index_key_of_name
+	enum vip_grade grade;
+	bool is_faulty; // false: all that is wrong is that an operator has withdrawn or diverted it
+};
+
+struct graded_vip vip_grade_of(const struct store *store, const struct vip_config *vip);
+
+// A VIP that a change may have affected since it was graded. NULL: there is none.
+const struct ip_addr *vip_doubts_next_ungraded(const struct cluster_state *s);
+
+// Brings its entry in cluster_state.graded up to date. ERR_NO_MEMORY leaves it ungraded.
+NODISCARD int vip_doubts_grade(struct cluster_state *s, const struct vip_config *vip);
+
+enum vip_grade vip_doubts_last_grade(const struct cluster_state *s, const struct ip_addr *vip);

@@ -1,6 +1,7 @@
 #include "manager/io/services/traffic_service.h"
 
 #include "manager/core/health/traffic_judge.h"
+#include "manager/core/query/vip_census.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/node.h"
@@ -61,11 +62,14 @@ void traffic_service_answer(struct peer *p, struct message *request)
 {
 	const struct sight sight = peer_sight(p);
 	struct message reply = { .type = MESSAGE_FINDINGS_REPLY, .request_id = request->request_id };
-	if (traffic_judge_list(&p->server->traffic->judge, &sight, &request->findings_request, &reply.findings) != 0) {
+	const struct traffic_judge *judge = &p->server->traffic->judge;
+	const int code = request->findings_request.wants_census
+	                     ? vip_census_take(&p->server->machine.state, &sight, judge, &reply.findings)
+	                     : traffic_judge_list(judge, &sight, &request->findings_request, &reply.findings);
+	if (code == 0)
+		(void)server_send(p, &reply);
+	else
 		server_send_error(p, request->request_id, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
-		return;
-	}
-	(void)server_send(p, &reply);
 	message_fini(&reply);
 }
 

@@ -7,6 +7,8 @@
 #include "common/io/capture/packet_text.h"
 #include "manager/cli/check/check_view.h"
 #include "manager/cli/check/evidence.h"
+#include "manager/api/explain/explain_json.h"
+#include "manager/api/status/status_json.h"
 #include "manager/cli/views/status_view.h"
 #include "manager/cli/views/explain_view.h"
 #include "manager/api/facts/vip_arrivals.h"
@@ -216,7 +218,9 @@ static void print_status(const struct store *state, struct node_status muxes[2])
 		                                .state = state,
 		                                .nodes = &(struct node_list){ 2, muxes } };
 	FILE *out = fmemopen(page, sizeof page, "w");
-	status_view_print(&facts, &(struct findings){ 0 }, false, out);
+	json_t *result = status_json_make(&facts, &(struct findings){ 0 });
+	status_view_print(result, false, out);
+	json_decref(result);
 	fclose(out);
 }
 
@@ -255,7 +259,9 @@ static void print_trace(const struct explain_trace *t)
 {
 	FILE *before = stdout;
 	stdout = fmemopen(page, sizeof page, "w");
-	explain_view_print(t);
+	json_t *result = explain_json_make(t);
+	explain_view_print(result);
+	json_decref(result);
 	fclose(stdout);
 	stdout = before;
 }
@@ -281,7 +287,9 @@ START_TEST(explain_names_recent_drops_by_a_limit_and_says_once_that_a_vm_is_told
 	print_trace(&t);
 	ASSERT_HAS("policy    admitted");
 
-	t = (struct explain_trace){ .state = &state, .is_outbound = true, .query.src = addr_of(DIP), .n_hops = 1 };
+	t = (struct explain_trace){
+		.state = &state, .muxes = t.muxes, .is_outbound = true, .query.src = addr_of(DIP), .n_hops = 1
+	};
 	t.hops[0].answer = (struct explain_answer){ .verdict = EXPLAIN_ANSWERED, .reason = "snat_exhausted" };
 	print_trace(&t);
 	ASSERT_HAS("(drop_snat_exhausted)\n");

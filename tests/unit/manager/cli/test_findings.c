@@ -7,7 +7,7 @@
 #include "manager/cli/doctor/cluster_checks.h"
 #include "manager/api/status/findings.h"
 #include "manager/cli/views/status_view.h"
-#include "manager/api/status/summary.h"
+#include "manager/api/status/status_json.h"
 #include "tests/unit/manager/objects.h"
 
 static struct cluster_view managers;
@@ -425,7 +425,9 @@ static void print_page(const struct status_facts *facts)
 	struct findings f;
 	FILE *out = fmemopen(page, sizeof page, "w");
 	ck_assert_int_eq(findings_make(facts, &f), 0);
-	status_view_print(facts, &f, false, out);
+	json_t *result = status_json_make(facts, &f);
+	status_view_print(result, false, out);
+	json_decref(result);
 	fclose(out);
 	findings_fini(&f);
 }
@@ -521,7 +523,7 @@ START_TEST(json_has_the_same_keys_with_and_without_a_leader)
 			                                .state = has_leader != 0 ? &state : NULL,
 			                                .nodes = has_leader != 0 ? &nodes : NULL };
 		ck_assert_int_eq(findings_make(&facts, &f), 0);
-		json_t *document = status_view_json(&facts, &f);
+		json_t *document = status_json_make(&facts, &f);
 		static const char *const keys[] = { "well", "findings",          "managers", "muxes",        "hosts",
 			                                "vips", "first_certificate", "programs", "foreign_dips", "notes" };
 		ck_assert_uint_eq(json_object_size(document), sizeof keys / sizeof *keys);

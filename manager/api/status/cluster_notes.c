@@ -1,4 +1,4 @@
-#include "manager/cli/views/cluster_notes.h"
+#include "manager/api/status/cluster_notes.h"
 
 #include "common/model/schema.h"
 
@@ -43,12 +43,4 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			json_array_append_new(notes, json_pack("{s:s, s:s}", "what", walls[i].what, "text", walls[i].text));
 	return notes;
-}
-
-void cluster_notes_print(const struct cluster_view *v, const char *before, FILE *out)
-{
-	json_t *notes = cluster_notes_make(v);
-	for (size_t i = 0; i < json_array_size(notes); i++)
-		fprintf(out, "%s%s\n", before, json_string_value(json_object_get(json_array_get(notes, i), "text")));
-	json_decref(notes);
 }

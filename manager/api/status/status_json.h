@@ -1,0 +1,12 @@
+// The result of status.show, and the parts that the overview shares with it. Pure.
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/api/status/summary.h"
+
+json_t *status_json_make(const struct status_facts *facts, const struct findings *findings);
+json_t *status_json_finding(const struct finding *f);
+
+// Adds "managers", "muxes", "hosts" and "vips". The last three are null without a state.
+void status_json_put_counts(json_t *document, const struct status_summary *s, bool has_state);
