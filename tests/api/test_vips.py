@@ -1,6 +1,7 @@
 """Reading VIPs, and pools, SNAT, tenants and search, as each role and against anantactl."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 from api.case import ApiTest
 from harness import TOOLS, dip, document, endpoint, eventually
@@ -117,8 +118,13 @@ class Vips(ApiTest):
         self.operator.delete(path, expect=409)
 
         self.addCleanup(self.operator.patch, "/v1/tenants/test", {"max_vips": 0})
-        self.operator.patch("/v1/tenants/test", {"max_vips": 7, "max_groups": 3})
-        self.operator.patch("/v1/tenants/test", {"max_groups": None})
+        quotas = {"max_vips": 7, "max_groups": 3, "max_ports": 9, "max_mb": 5}
+        with ThreadPoolExecutor() as writers:
+            list(writers.map(lambda name: self.caller(self.operator.token).patch("/v1/tenants/test", {name: quotas[name]}), quotas))
+        read = self.viewer.get("/v1/tenants/test")
+        self.assertEqual({name: read[name] for name in quotas}, quotas)
+        self.operator.patch("/v1/tenants/test", {"max_groups": None, "max_ports": 0, "max_mb": None}, if_match=read.etag)
+        self.operator.patch("/v1/tenants/test", {"max_vips": 2}, if_match=read.etag, expect=412)
         self.operator.patch("/v1/tenants/test", {"max_vips": 1}, dry_run=True)
         for caller in (self.viewer, self.placer, self.tenant()):
             caller.put(path, pool, expect=403)

@@ -1,11 +1,11 @@
 #include "manager/api/pools/pools.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/schema.h"
+#include "manager/api/addresses/edit.h"
 #include "manager/api/base/page.h"
-#include "manager/api/plan/submit.h"
 #include "manager/audit/object_json.h"
 #include "manager/core/query/query_filter.h"
 
@@ -62,8 +62,7 @@ int pools_show(struct api_call *call, json_t *args, json_t **ret_result)
 	const struct pool *pool = get_pool(call, args, true);
 	if (pool == NULL)
 		return call->err.code;
-	call->has_etag = true;
-	call->etag = pool->revision;
+	edit_set_etag(call, object_key_of(OBJECT_POOL, pool));
 	*ret_result = make_pool(pool);
 	return 0;
 }
@@ -162,29 +161,12 @@ int pools_read_document(json_t *document, struct pool *pool, struct error *err)
 
 // ---- changes ----
 
-static int check_revision(struct api_call *call, const json_t *args, const struct pool *old)
-{
-	const uint64_t wanted = json_get_number(args, "if_version");
-	const char *name = json_get_text(args, "name");
-	if (json_given(args, "if_version") == NULL || wanted == (old != NULL ? old->revision : 0))
-		return 0;
-	call->is_outdated = true;
-	if (old == NULL)
-		return error_set(&call->err, ERR_CONFLICT, "pool: there is no pool \"%s\"", name);
-	return error_set(&call->err, ERR_CONFLICT, "pool: \"%s\" is at revision %" PRIu64 ", not %" PRIu64, name,
-	                 old->revision, wanted);
-}
-
 static int submit(struct api_call *call, const json_t *args, struct change *change, const char *what,
                   json_t **ret_result)
 {
 	struct submission s = { .changes = { 1, 1, change } };
-	if (api_submit(call, args, &s) != 0) {
-		// The wire has no code for a revision that has passed (pool_rules.c).
-		call->is_outdated =
-			json_given(args, "if_version") != NULL && strstr(call->err.text, " has just changed ") != NULL;
+	if (edit_submit(call, args, change->key, &s) != 0)
 		return call->err.code;
-	}
 	*ret_result = submission_result(&s, what, json_pack("{s:s}", "pool", change->key.name));
 	return 0;
 }
@@ -197,18 +179,23 @@ static bool is_same(const struct pool *old, const struct pool *pool)
 	return fields_equal(&pool_record, &plain, pool);
 }
 
-// The change is bound to the revision that it was made from, so that it never undoes another one. A repeated one succeeds.
-static int send_pool(struct api_call *call, const json_t *args, const struct pool *old, struct change *put,
+// A repeated change succeeds whatever "if_version" says. Before SCHEMA_CALLERS the revision stands in for the tag.
+static int send_pool(struct api_call *call, json_t *args, const struct pool *old, struct change *put,
                      json_t **ret_result)
 {
-	const bool is_unchanged = old != NULL && is_same(old, put->pool);
-	put->pool->revision = old != NULL ? old->revision + 1 : 1;
-	if ((!is_unchanged && check_revision(call, args, old) != 0) ||
-	    submit(call, args, put, old == NULL ? "created" : "changed", ret_result) != 0)
-		return call->err.code;
-	call->has_etag = !json_get_flag(args, "dry_run");
-	call->etag = put->pool->revision - is_unchanged;
-	call->is_created = old == NULL && call->has_etag;
+	json_t *terms = json_copy(args);
+	if (terms == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (old != NULL && is_same(old, put->pool))
+		json_object_del(terms, "if_version");
+	put->pool->revision = call->state.schema >= SCHEMA_CALLERS ? 0 : 1 + (old != NULL ? old->revision : 0);
+	const int code = submit(call, terms, put, old == NULL ? "created" : "changed", ret_result);
+	json_decref(terms);
+	if (code != 0 || json_get_flag(args, "dry_run"))
+		return code;
+	call->is_created = old == NULL;
+	if (store_apply(&call->state, put) == 0)
+		edit_set_etag(call, put->key);
 	return 0;
 }
 
@@ -230,21 +217,36 @@ static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, j
 	return code;
 }
 
-int pools_put(struct api_call *call, json_t *args, json_t **ret_result)
+static int try_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	return change_pool(call, args, false, ret_result);
 }
 
-int pools_set(struct api_call *call, json_t *args, json_t **ret_result)
+static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	return change_pool(call, args, true, ret_result);
 }
 
-int pools_delete(struct api_call *call, json_t *args, json_t **ret_result)
+static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct pool *old = get_pool(call, args, true);
-	if (old == NULL || check_revision(call, args, old) != 0)
+	if (old == NULL)
 		return call->err.code;
 	return submit(call, args, &(struct change){ .key = object_key_of_name(OBJECT_POOL, old->name), .is_delete = true },
 	              "deleted", ret_result);
+}
+
+int pools_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_put, ret_result);
+}
+
+int pools_set(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_set, ret_result);
+}
+
+int pools_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_delete, ret_result);
 }

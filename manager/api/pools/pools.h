@@ -1,4 +1,4 @@
-// Pools of addresses. A pool's ETag is its revision.
+// Pools of addresses. A pool's ETag is a hash of its document (object_tag.h).
 #pragma once
 
 #include "manager/api/base/operation.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/model/schema.h"
+#include "manager/api/addresses/edit.h"
 #include "manager/api/base/page.h"
-#include "manager/api/plan/submit.h"
 #include "manager/audit/object_json.h"
 #include "manager/core/query/query_filter.h"
 #include "manager/core/query/query_keys.h"
@@ -158,6 +158,7 @@ int tenants_show(struct api_call *call, json_t *args, json_t **ret_result)
 	(void)text_copy(l.which.from, NAME_BYTES, tenant);
 	if (get_quota(call, tenant) == 0 && add_rows(call, &l) == 0) {
 		*ret_result = json_incref(json_object_get(l.rows, tenant));
+		edit_set_etag(call, object_key_of_name(OBJECT_QUOTA, tenant));
 		if (*ret_result == NULL)
 			error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIP, group or quota", tenant);
 	}
@@ -175,7 +176,7 @@ static bool read_limit(const json_t *args, const char *what, uint32_t *limit)
 	return *limit != 0;
 }
 
-int tenants_set(struct api_call *call, json_t *args, json_t **ret_result)
+static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const char *tenant = json_get_text(args, "tenant");
 	if (get_quota(call, tenant) != 0)
@@ -192,8 +193,13 @@ int tenants_set(struct api_call *call, json_t *args, json_t **ret_result)
 		return error_set(&call->err, ERR_VERSION,
 		                 "max_mb: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
 	struct submission s = { .changes = { 1, 1, &change } };
-	if (api_submit(call, args, &s) != 0)
+	if (edit_submit(call, args, change.key, &s) != 0)
 		return call->err.code;
 	*ret_result = submission_result(&s, "set", json_pack("{s:s}", "tenant", tenant));
 	return 0;
+}
+
+int tenants_set(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_set, ret_result);
 }

@@ -72,6 +72,24 @@ static void add_policy(uint64_t *hash, const struct dip_policy *p)
 	add_number(hash, p->egress_bps);
 }
 
+static void add_pool(uint64_t *hash, const struct pool *pool)
+{
+	add_number(hash, pool->rest_s);
+	for (uint32_t i = 0; i < pool->n_ranges; i++) {
+		add_addrs(hash, &pool->ranges[i].first, 1);
+		add_addrs(hash, &pool->ranges[i].last, 1);
+	}
+	for (uint32_t i = 0; i < pool->n_tenants; i++)
+		add_text(hash, pool->tenants[i].name);
+}
+
+static void add_quota(uint64_t *hash, const struct quota *quota)
+{
+	add_number(hash, quota->max_mb);
+	for (int k = 0; k < QUOTA_KINDS; k++)
+		add_number(hash, quota->most[k]);
+}
+
 struct identity object_tag_identity(const struct object_key *node)
 {
 	struct identity who = { .role = node->kind == OBJECT_MUX ? IDENTITY_MUX : IDENTITY_AGENT };
@@ -84,6 +102,8 @@ static struct ip_addr id_of(const struct object_key *key)
 {
 	if (key->kind == OBJECT_DIP || key->kind == OBJECT_DIP_POLICY || key->kind == OBJECT_GRANT)
 		return key->addr;
+	if (key->kind == OBJECT_POOL || key->kind == OBJECT_QUOTA)
+		return vip_name_id(key->kind == OBJECT_POOL ? "pool" : "quota", key->name);
 	const struct identity who = object_tag_identity(key);
 	return key->kind == OBJECT_MUX || key->kind == OBJECT_HOST ? identity_id(&who) : (struct ip_addr){ 0 };
 }
@@ -100,6 +120,10 @@ struct vip_expect object_tag_of(const struct store *s, const struct object_key *
 		return (struct vip_expect){ id, 0 };
 	if (object != NULL && is_dip)
 		add_dip(&hash, object);
+	else if (object != NULL && key->kind == OBJECT_POOL)
+		add_pool(&hash, object);
+	else if (object != NULL && key->kind == OBJECT_QUOTA)
+		add_quota(&hash, object);
 	else if (object != NULL)
 		add_node(&hash, object);
 	if (companion != NULL && is_dip)
@@ -114,8 +138,7 @@ int object_tag_refuse(const struct object_key *key, struct error *err)
 	char text[IP_ADDR_TEXT_BYTES];
 	if (key->kind == OBJECT_DIP)
 		return error_set(err, ERR_CONFLICT, "DIP %s " OBJECT_TAG_CHANGED, ip_addr_format(&key->addr, text));
-	return error_set(err, ERR_CONFLICT, "%s %s " OBJECT_TAG_CHANGED, key->kind == OBJECT_MUX ? "mux" : "host",
-	                 key->name);
+	return error_set(err, ERR_CONFLICT, "%s %s " OBJECT_TAG_CHANGED, object_type_of(key->kind)->name, key->name);
 }
 
 static bool has_id(const struct object_key *key, const struct ip_addr *id)

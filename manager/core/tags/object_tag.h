@@ -1,4 +1,4 @@
-// Tags bind a change of a mux, a host or an address to what its author has read, since these objects have no versions.
+// Tags bind a change of a mux, a host, an address, a pool or a quota to what its author has read, since these objects have no versions.
 //
 // A tag is a hash of the object's fields. That of a host includes its grant, and that of an address its policy. It is 0 if there is
 // no such object, and below 2^53, so that JSON keeps it. A command carries one tag as its only struct vip_expect.
@@ -10,7 +10,7 @@
 
 #define OBJECT_TAG_CHANGED "has changed since it was read"
 
-// The key is of a mux, a host or a DIP.
+// The key is of a mux, a host, a DIP, a pool or a quota.
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key);
 
 // For a change that is about to take effect. `undo` has the command's earlier changes. ERR_CONFLICT, from SCHEMA_CALLERS on.

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/model/limits.h"
+#include "manager/api/addresses/edit.h"
 #include "manager/api/table/operations.h"
 #include "manager/documents/vip_json.h"
 #include "tests/support/cloud.h"
@@ -376,6 +377,25 @@ START_TEST(pages_of_tenants_merge_quotas_and_usage)
 }
 END_TEST
 
+START_TEST(the_managers_refuse_a_change_of_a_pool_or_quota_that_was_read_before_another)
+{
+	begin(1, false);
+	CHECK_RUN("ctl pool create a 203.0.113.1 && ctl tenant set a --max-vips 1", 0, "");
+	call = (struct api_call){ .client = cluster.client };
+	ck_assert(api_query(&call, query_all(OBJECT_POOL, 0)) == 0 &&
+	          api_query_more(&call, query_all(OBJECT_QUOTA, 0)) == 0);
+	CHECK_RUN("ctl pool delete a && ctl pool create a 203.0.113.2 && ctl tenant set a --max-groups 1", 0, "");
+	for (int i = 0; i < 2; i++) {
+		struct change delete = { .key = object_key_of_name(i == 0 ? OBJECT_POOL : OBJECT_QUOTA, "a"),
+			                     .is_delete = true };
+		ck_assert_int_eq(edit_submit(&call, NULL, delete.key, &(struct submission){ .changes = { 1, 1, &delete } }),
+		                 ERR_CONFLICT);
+	}
+	api_call_clear(&call);
+	end();
+}
+END_TEST
+
 START_TEST(a_search_puts_what_was_typed_first)
 {
 	static const char *const rows[][2] = {
@@ -408,4 +428,5 @@ END_TEST
 SUITE_MAIN("api-vips", pages_have_exactly_the_vips_that_pass_all_filters, a_page_fetches_no_more_in_a_large_cluster,
            the_largest_vip_takes_one_request_and_has_a_small_status, a_query_finds_each_holder_of_several_dips_once,
            a_page_ends_where_the_findings_that_it_has_read_end, pages_of_leases_and_blocks_make_up_the_whole_list,
-           pages_of_tenants_merge_quotas_and_usage, a_search_puts_what_was_typed_first)
+           pages_of_tenants_merge_quotas_and_usage, a_search_puts_what_was_typed_first,
+           the_managers_refuse_a_change_of_a_pool_or_quota_that_was_read_before_another)
