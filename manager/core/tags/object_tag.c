@@ -147,11 +147,16 @@ static bool has_id(const struct object_key *key, const struct ip_addr *id)
 	return !ip_addr_is_unspecified(&own) && ip_addr_equal(&own, id);
 }
 
+bool object_tag_covers(const struct command_terms *terms, const struct object_key *key)
+{
+	return terms->expects.n == 1 && has_id(key, &terms->expects.items[0].vip);
+}
+
 int object_tag_check(const struct store *s, const struct command_terms *terms, const struct change_list *undo,
                      const struct change *c, struct error *err)
 {
 	const struct vip_expect *expect = terms->expects.items;
-	if (s->schema < SCHEMA_CALLERS || terms->expects.n != 1 || !has_id(&c->key, &expect->vip))
+	if (s->schema < SCHEMA_CALLERS || !object_tag_covers(terms, &c->key))
 		return 0;
 	for (uint32_t i = undo->n; i-- > 0;)
 		if (has_id(&undo->items[i].key, &expect->vip)) // the command itself has changed the tag

@@ -13,6 +13,9 @@
 // The key is of a mux, a host, a DIP, a pool or a quota.
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key);
 
+// Are the terms the tag of this object, and so no version of a VIP or group?
+bool object_tag_covers(const struct command_terms *terms, const struct object_key *key);
+
 // For a change that is about to take effect. `undo` has the command's earlier changes. ERR_CONFLICT, from SCHEMA_CALLERS on.
 NODISCARD int object_tag_check(const struct store *s, const struct command_terms *terms, const struct change_list *undo,
                                const struct change *c, struct error *err);
