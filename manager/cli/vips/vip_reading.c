@@ -2,7 +2,6 @@
 
 #include "common/model/limits.h"
 #include "manager/cli/changes/change_report.h"
-#include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/vips/vip_view.h"
@@ -56,15 +55,27 @@ static enum status print_table(struct cli *cli, struct listing *l)
 	return status;
 }
 
+// A wrong option is reported even where no managers are given.
+static bool check_filters(const char *owner, const char *selector)
+{
+	struct error err = { 0 };
+	if (owner != NULL && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES))
+		cli_complain("--owner: " LABEL_WORD_RULE " (at most 63)");
+	else if (selector != NULL && selector_parse(selector, &(struct selector){ 0 }, &err) != 0)
+		cli_complain("--selector: %s", err.text);
+	else
+		return true;
+	return false;
+}
+
 enum status list_vips(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
-	struct config_scope scope;
-	if (read_scope(cli, &scope) != STATUS_DONE)
+	if (!check_filters(options_get(o, OPTION_OWNER), options_get(o, OPTION_SELECTOR)))
 		return STATUS_USAGE;
 	struct listing l = { .is_verbose = options_has(o, OPTION_VERBOSE) };
-	l.args = json_pack("{s:s*, s:s*, s:b, s:b}", "owner", scope.owner, "selector", options_get(o, OPTION_SELECTOR),
-	                   "brief", !o->is_json, "arrivals", !o->is_json || l.is_verbose);
+	l.args = json_pack("{s:s*, s:s*, s:b, s:b}", "owner", options_get(o, OPTION_OWNER), "selector",
+	                   options_get(o, OPTION_SELECTOR), "brief", !o->is_json, "arrivals", !o->is_json || l.is_verbose);
 	if (!o->is_json)
 		return print_table(cli, &l);
 	const enum status status = cli_walk(cli, "vip.list", l.args, print_document, &l);

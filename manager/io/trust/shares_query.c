@@ -11,7 +11,7 @@
 struct listing {
 	struct sight sight;
 	const struct shares_request *request;
-	uint64_t n_most; // the skipped rows, the page, and one that shows whether more follow
+	uint64_t n_most; // the skipped rows and the page; one further row shows that more follow
 	struct name_table rows; // struct tenant_share: the first ones by name
 	bool is_short; // of memory
 };
@@ -21,12 +21,12 @@ static struct tenant_share *row_of(struct listing *l, const char *tenant)
 {
 	const struct grant *grant = l->sight.role == IDENTITY_TENANT ? l->sight.grant : NULL;
 	if (tenant[0] == '\0' || strcmp(tenant, l->request->from) < 0 ||
-	    (l->rows.n == l->n_most && strcmp(tenant, l->rows.items[l->rows.n - 1]) > 0) ||
+	    (l->rows.n > l->n_most && strcmp(tenant, l->rows.items[l->rows.n - 1]) > 0) ||
 	    !query_text_is_in(l->request->text, tenant) || !(sight_is_whole(&l->sight) || grant_has_tenant(grant, tenant)))
 		return NULL;
 	struct tenant_share *row = name_table_insert(&l->rows, tenant, sizeof *row);
 	l->is_short |= row == NULL;
-	if (l->rows.n > l->n_most)
+	if (l->rows.n > l->n_most + 1)
 		name_table_remove(&l->rows, l->rows.items[l->rows.n - 1]);
 	return row;
 }
@@ -66,14 +66,14 @@ void shares_query_on_request(struct peer *p, struct message *request)
 {
 	const struct shares_request *r = &request->shares_request;
 	const uint32_t limit = r->limit != 0 && r->limit < SHARES_PER_REPLY ? r->limit : SHARES_PER_REPLY;
-	struct listing l = { .sight = peer_sight(p), .request = r, .n_most = (uint64_t)r->skip + limit + 1 };
+	struct listing l = { .sight = peer_sight(p), .request = r, .n_most = (uint64_t)r->skip + limit };
 	struct message m = { .type = MESSAGE_SHARES_REPLY, .request_id = request->request_id };
 	collect(p->server, &l);
 	m.shares.items = l.is_short ? NULL : memory_array(l.rows.n, sizeof *m.shares.items);
 	if (m.shares.items != NULL) {
 		for (uint32_t i = r->skip; i < l.rows.n && m.shares.n < limit; i++)
 			m.shares.items[m.shares.n++] = *(const struct tenant_share *)l.rows.items[i];
-		m.shares.more = l.rows.n == l.n_most;
+		m.shares.more = l.rows.n > l.n_most;
 		(void)server_send(p, &m);
 	} else {
 		server_send_error(p, m.request_id, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
