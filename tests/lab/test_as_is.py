@@ -64,7 +64,7 @@ class AsIs(unittest.TestCase):
         for vip, client in zip(self.vips, ("198.51.100.7", "2001:db8:c::7")):
             said = lab.anantactl("explain", client, f"{in_url(vip)}:80").stdout
             self.assertIn(f"gets it at {in_url(vip)}:80", said)
-            self.assertIn("answers leave the host", said)
+            self.assertIn("replies leave the host", said)
         loads = [test_survival.Load(lab, vip, 60, 10, *test_survival.Load.PATIENT, "--await-udp", port=80) for vip in self.vips]
         self.assertEqual([set(load.tcp) for load in loads], [set(BACKENDS)] * 2)
         self.change(lambda endpoint: endpoint["dips"].pop())

@@ -221,7 +221,7 @@ class Servers(unittest.TestCase):
         for client in (CLIENT[4], address("server1"), address("server2")):
             said = lab.anantactl("explain", f"{client}:40000", target).stdout
             self.assertIn("server1 itself gets it at 10.0.0.201:8080", said)
-            self.assertIn(f"answers leave the host as {target}", said)
+            self.assertIn(f"replies leave the host as {target}", said)
         self.assertIn("--> server1 --> 10.0.0.201:8080 --> back", lab.anantactl("check", target, node="server1").stdout)
         for verb in ("plan", "apply"):
             snat = {"vip": self.vips[4], "tenant": "default", "snat": {"dips": [address("server1")]}}

@@ -86,6 +86,15 @@ static void format_announcing(const struct node_list *muxes, char *buf, size_t s
 	*ret_n = n;
 }
 
+// A mux is in the state "announcing" also if it has no BGP. A packet that has arrived proves that there is a route after all.
+static bool may_have_route(const struct explain_trace *t)
+{
+	for (uint32_t i = 0; i < t->muxes->n; i++)
+		if (announce_is_possible(&t->muxes->items[i].announce, &t->vip->vip, false))
+			return true;
+	return explain_trace_arrivals(t).n_packets > 0;
+}
+
 static bool is_routed(const struct explain_trace *t, const struct store_mark *blackhole, uint32_t n_announcing)
 {
 	if (t->vip->vm.is_direct)
@@ -95,7 +104,7 @@ static bool is_routed(const struct explain_trace *t, const struct store_mark *bl
 	for (uint32_t i = 0; i < t->muxes->n; i++)
 		if (t->muxes->items[i].arrivals.is_held)
 			return true;
-	return !segment_view_applies(t->muxes) && n_announcing > 0;
+	return !segment_view_applies(t->muxes) && n_announcing > 0 && may_have_route(t);
 }
 
 static void say_route(json_t *steps, const struct explain_trace *t)
@@ -122,7 +131,9 @@ static void say_route(json_t *steps, const struct explain_trace *t)
 	else if (segment_view_applies(t->muxes))
 		say(steps, "route", "%s", segment_view_format(t->muxes, &t->vip->vip, muxes));
 	else if (n == 0)
-		say(steps, "route", "no mux announces %s: its packets do not come here", vip);
+		say(steps, "route", "no mux announces %s, so its packets do not reach the cluster", vip);
+	else if (!may_have_route(t))
+		say(steps, "route", "no mux announces %s: %s", vip, segment_view_explain(t->muxes, &t->vip->vip, false));
 	else if (n == 1)
 		say(steps, "route", "%s announces %s", muxes, vip);
 	else
@@ -152,17 +163,17 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 		    a->bucket, a->n_buckets, ip_addr_format(&a->owner, dip),
 		    a->had_others ? "; other DIPs owned it before" : "");
 	else if (a->has_endpoint)
-		say(steps, "endpoint", "%s has no DIP that could be asked", e != NULL ? e->name : "it");
+		say(steps, "endpoint", "%s has no DIP available", e != NULL ? e->name : "it");
 	if (e != NULL && a->n_buckets > 0)
 		say_endpoint(steps, t, e);
 	if (a->is_pinned)
 		say(steps, "pin", "the connection is pinned to %s, which had the bucket before", ip_addr_format(&a->dip, dip));
 	else if (a->passed_pin)
-		say(steps, "pin", "the connection was pinned to a DIP that cannot answer any more");
+		say(steps, "pin", "the connection was pinned to a DIP that can no longer answer");
 	if (a->is_whole)
 		say(steps, "whole", "%s has the whole address", ip_addr_format(&a->dip, dip));
 	if (a->is_leased && !ip_addr_is_unspecified(&a->dip))
-		say(steps, "lease", "%s has leased the port for its connections to the outside", ip_addr_format(&a->dip, dip));
+		say(steps, "lease", "%s has leased the port for its outbound connections", ip_addr_format(&a->dip, dip));
 }
 
 static void say_shares(json_t *steps, const struct explain_trace *t)
@@ -229,11 +240,11 @@ static void say_mux(json_t *steps, const struct explain_trace *t)
 static void say_flow(json_t *steps, const struct explain_answer *a)
 {
 	if (a->is_whole)
-		say(steps, "flow", "needs none: the VM has the whole address");
+		say(steps, "flow", "none is needed: the VM has the whole address");
 	else if (a->flow[0] != '\0')
-		say(steps, "flow", "%s, silent for %u s%s%s", a->flow, a->silent_s,
+		say(steps, "flow", "%s, idle for %u s%s%s", a->flow, a->silent_s,
 		    a->is_direct ? ", direct between the hosts (Fastpath)" : "",
-		    a->begins ? "; a new one would begin in its place" : "");
+		    a->begins ? "; a new flow would replace it" : "");
 	else if (a->begins)
 		say(steps, "flow", "would begin here");
 	else
@@ -289,10 +300,10 @@ static void say_vm(json_t *steps, const struct explain_trace *t, const struct ex
 		    port);
 	say_health(steps, t, &a->dip);
 	if (a->back == EXPLAIN_SENT || a->back == EXPLAIN_DELIVERED) {
-		say(steps, "back", "answers leave the host as %s, past the muxes",
+		say(steps, "back", "replies leave the host as %s and bypass the muxes",
 		    explain_place_format(&a->vip, a->vip_port, place));
 	} else {
-		say(steps, "back", "answers do not leave the host: %s (drop_%s)", explain_reason_text(a->back_reason),
+		say(steps, "back", "replies do not leave the host: %s (drop_%s)", explain_reason_text(a->back_reason),
 		    a->back_reason);
 		warn_of_last(steps);
 	}
@@ -306,7 +317,7 @@ static void say_owners(json_t *steps, const struct explain_answer *a)
 		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 1 ? ", " : "",
 		                  ip_addr_format(&a->dips[i].dip, dip));
 	if (text[0] != '\0')
-		say(steps, "owners", "of the bucket before, the latest first: %s", text);
+		say(steps, "owners", "earlier owners of the bucket, newest first: %s", text);
 }
 
 static void say_hop(json_t *steps, const struct explain_trace *t, const struct explain_hop *h)
@@ -317,7 +328,7 @@ static void say_hop(json_t *steps, const struct explain_trace *t, const struct e
 	say(steps, "host", "%s", h->host);
 	say_owners(steps, a);
 	if (a->verdict == EXPLAIN_SENT) {
-		say(steps, "flow", "is not known here; an earlier owner may have it: passed to %s", ip_addr_format(&a->to, to));
+		say(steps, "flow", "is not known here, so the packet goes to an earlier owner, %s", ip_addr_format(&a->to, to));
 		conclude(steps, "passed", "the agent does not know the connection, and forwards the packet to %s", to);
 		return;
 	}
@@ -418,7 +429,7 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 		    a->verdict == EXPLAIN_ANSWERED && !says_told(a->reason) ? "; the VM is told" : "");
 		conclude(steps, "dropped", "%s", explain_reason_text(a->reason));
 	} else if (a->verdict == EXPLAIN_HELD) {
-		say(steps, "held", "until the managers have leased a port to it");
+		say(steps, "held", "until the managers lease a SNAT port to the VM");
 		conclude(steps, "held", "the packet waits for a SNAT port");
 	} else if (is_translated(t, a)) {
 		say(steps, "source", "it leaves as %s", explain_place_format(&a->vip, a->vip_port, place));
@@ -448,7 +459,7 @@ static void say_onward(json_t *steps, const struct explain_trace *t, const struc
 		say(steps, "itself", "the VM serves %s, too: if it gets its own connection, it sees the VIP as the client",
 		    e->name);
 	if (!t->has_mux && t->err.code == 0)
-		say(steps, "back", "answers come to %s without a mux",
+		say(steps, "back", "replies reach %s without passing a mux",
 		    ip_addr_format(is_translated(t, a) ? &a->vip : &t->query.src, addr));
 }
 
@@ -459,9 +470,9 @@ static void say_reply(json_t *steps, const struct explain_trace *t)
 	begin_step(steps, "mux", t->mux);
 	json_object_set_new(last_of(steps), "reply", json_true());
 	if (a->verdict == EXPLAIN_SENT)
-		say(steps, "back", "every mux sends answers to %s", ip_addr_format(&a->dip, dip));
+		say(steps, "back", "every mux sends replies to %s", ip_addr_format(&a->dip, dip));
 	else
-		say(steps, "back", "answers are dropped by %s: %s (drop_%s)", t->mux, explain_reason_text(a->reason),
+		say(steps, "back", "replies are dropped by %s: %s (drop_%s)", t->mux, explain_reason_text(a->reason),
 		    a->reason);
 	conclude(steps, a->verdict == EXPLAIN_SENT ? "passed" : "dropped", "%s", last_text(steps));
 }

@@ -84,7 +84,7 @@ static void follow_tunnel(struct client *c, struct explain_trace *t)
 		const struct dip_info *dip = find_dip(t->state, &last->to);
 		if (dip == NULL) {
 			t->is_unattached = true;
-			error_set(&t->err, ERR_NOT_FOUND, "%s is attached to no host: packets to it are lost",
+			error_set(&t->err, ERR_NOT_FOUND, "%s is not attached to any host, so packets to it are lost",
 			          ip_addr_format(&last->to, text));
 			return;
 		}

@@ -14,7 +14,7 @@ static const struct {
 	  "any host can attach any DIP, and all hosts share their keys: give hosts their prefixes with `anantactl host "
 	  "set`, then run `anantactl settings set security.ownership=enforced`" },
 	{ "walls_dips_open", "walls-dips-open",
-	  "access lists do not hold for packets sent to a DIP directly: close this open wall with `anantactl settings set "
+	  "access lists do not apply to packets sent to a DIP directly: close this open wall with `anantactl settings set "
 	  "walls.dips=closed`" },
 };
 

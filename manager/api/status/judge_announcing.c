@@ -50,7 +50,7 @@ static int add_run(const struct node_list *nodes, const struct vip_run *run, str
 	(void)text_format(command, sizeof command, "vip show %s", addr);
 	if (!ip_addr_equal(&run->first, &run->last))
 		(void)text_format(others, sizeof others, " or the VIPs up to %s", ip_addr_format(&run->last, addr));
-	return findings_add(f, "vip-unannounced", 0, object, command, "nobody announces it%s: %s", others,
+	return findings_add(f, "vip-unannounced", 0, object, command, "no mux announces it%s: %s", others,
 	                    segment_view_explain(nodes, &run->first, run->is_on_segment));
 }
 

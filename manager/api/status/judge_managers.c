@@ -11,7 +11,7 @@ static int add_certificate(struct findings *f, uint64_t days_left, bool is_due, 
 	if (days_left == 0)
 		return findings_add(f, "certificate-expired", 0, object, command, "its certificate has expired");
 	if (is_due)
-		return findings_add(f, "certificate-ends", 0, object, command, "its certificate ends in %llu day%s",
+		return findings_add(f, "certificate-ends", 0, object, command, "its certificate expires in %llu day%s",
 		                    (unsigned long long)days_left, days_left == 1 ? "" : "s");
 	return 0;
 }
@@ -41,7 +41,7 @@ static int judge_manager(const struct replica_view *r, struct findings *f)
 		code = findings_add(f, "authority-ends", 0, object, "pki list", "one of its CAs expires in %llu day%s",
 		                    (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
 	if (code == 0 && cluster_reply_counter(&r->reply, "log_room_bytes", UINT64_MAX) < LOG_ROOM_LEAST_BYTES)
-		code = findings_add(f, "disk-full", 0, object, "cluster status", "the disk with its log is full");
+		code = findings_add(f, "disk-full", 0, object, "cluster status", "the disk that holds its log is full");
 	return code;
 }
 
@@ -54,14 +54,14 @@ static int judge_leader(const struct status_facts *facts, uint32_t n_answering, 
 		                                    "none can be reached: the state of muxes, hosts and VIPs is unknown"));
 	if (leader == NULL)
 		return findings_add(f, "no-leader", 0, "managers", "cluster status",
-		                    "they have no leader: nothing can be changed, and VMs get no further SNAT ports");
+		                    "there is no leader: nothing can be changed, and VMs get no new SNAT ports");
 	if (facts->state == NULL)
 		return findings_add(f, "no-answer", 0, "managers", "cluster status",
 		                    "the leader does not report the state of muxes, hosts and VIPs");
 	if (cluster_reply_counter(&leader->reply, "fail_static", 0) != 0)
 		return findings_add(
 			f, "fail-static", 0, "hosts", "host list",
-			"so many are disconnected that none is marked as gone, and their VMs still get new connections");
+			"so many hosts are disconnected that none is marked as gone, and their VMs still get new connections");
 	return 0;
 }
 

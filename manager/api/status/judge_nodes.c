@@ -25,7 +25,7 @@ static uint64_t counter_of(const struct node_status *node, const char *name, uin
 	return counter_value(node->counters, node->n_counters, name, otherwise);
 }
 
-static const char refused_repair[] = "it is running, but the managers refuse it: see the check `certificates`";
+static const char refused_repair[] = "it is running, but the managers refuse it: see the finding about its certificate";
 static const char busy_repair[] =
 	"it is connected, but slow or stuck: check its log, its load and its link to the managers";
 
@@ -83,14 +83,13 @@ static int judge_mux(const struct status_facts *facts, const struct node_status 
 		return judge_absent_mux(facts, mux, f);
 	if (strcmp(mux->state, "unreachable") == 0)
 		return findings_advise(
-			f, busy_repair,
-			findings_add(f, "mux-down", 0, w.object, w.command, "it is connected, and does not answer"));
+			f, busy_repair, findings_add(f, "mux-down", 0, w.object, w.command, "it is connected but does not answer"));
 	if (strcmp(mux->state, "fenced") == 0)
 		return findings_add(f, "mux-withdrawn", 0, w.object, w.command,
 		                    "it acknowledged changes too late, and announces no VIP until it has caught up");
 	if (strcmp(mux->state, "isolated") == 0)
 		return findings_add(f, "isolated", 0, w.object, w.command,
-		                    "no router has a BGP session with it: it gets no traffic");
+		                    "no router has a BGP session with it, so it gets no traffic");
 	if (strcmp(mux->state, "no-config") == 0 || strcmp(mux->state, "withdrawn") == 0)
 		return findings_add(f, "mux-withdrawn", 0, w.object, w.command, "it announces no VIP: %s", mux->state);
 	if (counter_of(mux, "overloaded", 0) != 0)
@@ -118,7 +117,7 @@ static int judge_muxes_together(const struct status_facts *facts, struct finding
 		n_muxes > 0 ? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
 					: NULL;
 	return findings_advise(
-		f, repair, findings_add(f, "no-mux", 0, "muxes", "mux list", "none of %u is known to announce VIPs", n_muxes));
+		f, repair, findings_add(f, "no-mux", 0, "muxes", "mux list", "no mux is announcing VIPs (%u known)", n_muxes));
 }
 
 // Do routers use all muxes? One that gets next to nothing while the others are busy has no route in them that counts.
@@ -152,7 +151,7 @@ static int judge_ecmp(const struct status_facts *facts, struct findings *f)
 			continue;
 		const struct node_words w = words_of(mux->role, mux->name);
 		code = findings_add(f, "mux-unused", 0, w.object, w.command,
-		                    "routers send it %llu packets a second, and %llu to a mux on average",
+		                    "routers send it %llu packets a second, while the average mux gets %llu",
 		                    (unsigned long long)sum_talkers(mux), (unsigned long long)(sum / n));
 	}
 	return code;
@@ -179,9 +178,9 @@ static int judge_path(const struct host_path *path, enum path_state state, const
 		                    mux);
 	if (state == PATH_HOST_ONLY)
 		return findings_add(f, "route-missing", 0, w.object, w.command,
-		                    "packets of mux %s arrive at the host's own address, and not at its DIPs", mux);
+		                    "packets from mux %s reach the host's own address but not its DIPs", mux);
 	return findings_add(f, "large-packets-lost", 0, w.object, w.command,
-	                    "from mux %s only small packets arrive, those of %s are lost", mux, format_size(path, size));
+	                    "only small packets arrive from mux %s; packets of %s are lost", mux, format_size(path, size));
 }
 
 static const struct store_mark *find_gone(const struct store *state, const char *host)
@@ -271,12 +270,11 @@ static struct diagnosis diagnose_host(const struct status_facts *facts, const st
 		return (struct diagnosis){ "", "it is revoked: issue a new certificate, and run `anantactl pki admit`" };
 	if (!node_is_unreachable(host) && (lacks_gateway(host, false) || lacks_gateway(host, true)))
 		return (struct diagnosis){ "its agent is connected, but no gateway answers it; ",
-			                       "the host is running: see the check `gateways`" };
+			                       "the host is running: see the finding about its gateway" };
 	if (!node_is_unreachable(host))
-		return (struct diagnosis){
-			"its agent is connected; ",
-			"the host is running: repair the network between it and the muxes; see the checks `paths` and `dip-routes`"
-		};
+		return (struct diagnosis){ "its agent is connected; ",
+			                       "the host is running: repair the network between it and the muxes; see the findings "
+			                       "about its paths and routes" };
 	if (host->version != 0) // the leader names the version of a connected node only
 		return (struct diagnosis){ "its agent is connected, but does not answer; ", busy_repair };
 	if (is_refused(host))

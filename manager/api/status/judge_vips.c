@@ -22,7 +22,7 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 		if (word == NULL || h.is_detached + (h.gone != NULL) + (h.closed != NULL) + (h.unhealthy != NULL) == 0)
 			continue;
 		if (n == 0 && h.gone != NULL)
-			repair = "the fault is with the DIP's host: see the check `hosts`";
+			repair = "the fault is with the DIP's host: see the finding about that host";
 		else if (n == 0 && h.closed != NULL)
 			repair = "start the VM, or attach it with the right interface";
 		else if (n == 0 && h.is_detached)
@@ -44,8 +44,9 @@ static const char *describe_new_connections(const struct endpoint_verdict *v)
 	if (v->is_refusing)
 		return "new connections are refused";
 	if (v->state == ENDPOINT_ALL_DOWN)
-		return "new connections are sent to all of them";
-	return v->state == ENDPOINT_ABSENT ? "nobody answers new connections" : "new connections go where they went before";
+		return "no DIP is healthy, so new connections go to all of them";
+	return v->state == ENDPOINT_ABSENT ? "nobody answers new connections"
+	                                   : "no DIP is available, so new connections go to the same DIPs as before";
 }
 
 static int judge_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
@@ -114,7 +115,7 @@ static int judge_marks(const struct paged_array *marks, const char *word, struct
 		ip_addr_format(&m->key.addr, addr);
 		(void)text_format(object, sizeof object, "vip %s", addr);
 		(void)text_format(command, sizeof command, "vip show %s", addr);
-		code = findings_add(f, "vip-away", m->info.since_ms, object, command, "the managers have it %s: %s", word,
+		code = findings_add(f, "vip-away", m->info.since_ms, object, command, "the managers have %s it: %s", word,
 		                    m->info.cause);
 	}
 	return code;

@@ -63,7 +63,7 @@ START_TEST(status_exits_with_5_when_something_is_wrong_and_with_3_without_manage
 	apply_shop();
 	CHECK_RUN(
 		"ctl status", 5,
-		"2 things are wrong\nFAIL  muxes: none of 0 is known to announce VIPs; see `anantactl mux list`\n",
+		"2 things are wrong\nFAIL  muxes: no mux is announcing VIPs (0 known); see `anantactl mux list`\n",
 		"FAIL  vip 203.0.113.10 tcp 80: nobody answers new connections: 10.1.1.11 detached; see `anantactl vip show "
 		"203.0.113.10`\n");
 	CHECK_RUN("ctl status -o json", 5, "\"well\": false", "\"what\": \"endpoint-down\"");

@@ -70,7 +70,7 @@ START_TEST(managers_are_judged_by_what_each_says)
 		{ 3, 3, 2, true, "" },
 		{ 3, 2, 2, true, "manager-down manager 3: does not answer at 10.0.0.13:7400: no answer in time" },
 		{ 3, 3, 0, false,
-		  "no-leader managers: they have no leader: nothing can be changed, and VMs get no further SNAT ports" },
+		  "no-leader managers: there is no leader: nothing can be changed, and VMs get no new SNAT ports" },
 		{ 3, 0, 0, false, "no-manager managers: none can be reached: the state of muxes, hosts and VIPs is unknown" },
 		{ 3, 3, 1, false, "no-answer managers: the leader does not report the state of muxes, hosts and VIPs" },
 	};
@@ -115,10 +115,10 @@ START_TEST(certificates_and_disks_are_found_by_the_managers_counters)
 		.managers = &managers, .state = &state, .nodes = &nodes, .own = &own, .now_ms = 99ull * 86400 * 1000
 	};
 	ck_assert_int_eq(findings_make(&facts, &f), 0);
-	ck_assert_str_eq(list(&f), "disk-full manager 2: the disk with its log is full\n"
+	ck_assert_str_eq(list(&f), "disk-full manager 2: the disk that holds its log is full\n"
 	                           "certificate-expired manager 1: its certificate has expired\n"
-	                           "certificate-ends manager 2: its certificate ends in 14 days\n"
-	                           "certificate-ends you: its certificate ends in 1 day");
+	                           "certificate-ends manager 2: its certificate expires in 14 days\n"
+	                           "certificate-ends you: its certificate expires in 1 day");
 	findings_fini(&f);
 	store_fini(&state);
 }
@@ -251,18 +251,18 @@ START_TEST(muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say)
 		const char *want;
 	} rows[] = {
 		{ lose_a_mux, "mux-down mux mux1: it is not connected to the managers" },
-		{ withdraw_both, "no-mux muxes: none of 2 is known to announce VIPs\n"
+		{ withdraw_both, "no-mux muxes: no mux is announcing VIPs (2 known)\n"
 		                 "mux-withdrawn mux mux1: it acknowledged changes too late, and announces no VIP until it has "
 		                 "caught up" },
-		{ isolate_a_mux, "isolated mux mux2: no router has a BGP session with it: it gets no traffic" },
+		{ isolate_a_mux, "isolated mux mux2: no router has a BGP session with it, so it gets no traffic" },
 		{ lose_an_agent, "host-away host host2: its agent does not answer the managers" },
 		{ break_paths,
-		  "route-missing host host1: packets of mux mux2 arrive at the host's own address, and not at its DIPs\n"
+		  "route-missing host host1: packets from mux mux2 reach the host's own address but not its DIPs\n"
 		  "path-broken host host1: no encapsulated packet arrives from mux mux2\n"
-		  "large-packets-lost host host2: from mux mux2 only small packets arrive, those of 1,520 bytes are lost" },
+		  "large-packets-lost host host2: only small packets arrive from mux mux2; packets of 1,520 bytes are lost" },
 		{ have_troubles, "no-gateway mux mux2: router 10.0.0.1: it answers no ARP request\n"
 		                 "of-a-newer-mux mux mux2: moon: it is full" },
-		{ use_one_mux, "mux-unused mux mux2: routers send it 20 packets a second, and 2510 to a mux on average" },
+		{ use_one_mux, "mux-unused mux mux2: routers send it 20 packets a second, while the average mux gets 2510" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		check_cluster("", rows[i].spoil, rows[i].want);
@@ -409,8 +409,8 @@ START_TEST(a_clock_is_wrong_when_no_delay_explains_it)
 		                                .managers_asked = { 5000, 5010 },
 		                                .nodes_asked = { 6000, 6500 } };
 	ck_assert_int_eq(findings_make(&facts, &f), 0);
-	ck_assert_str_eq(list(&f), "clock-differs host host1: its clock is 9.5 s ahead of that of the leader\n"
-	                           "clock-differs host host2: its clock is 3.0 s behind that of the leader");
+	ck_assert_str_eq(list(&f), "clock-differs host host1: its clock is 9.5 s ahead of the leader's\n"
+	                           "clock-differs host host2: its clock is 3.0 s behind the leader's");
 	findings_fini(&f);
 	store_fini(&state);
 }
