@@ -2,10 +2,27 @@
 
 #include <string.h>
 
+#include "common/base/sorted.h"
+
 void config_diff_fini(struct config_diff *d)
 {
 	change_list_fini(&d->changes);
 	*d = (struct config_diff){ 0 };
+}
+
+int config_scope_complete(struct config_scope *scope, const char *selector, struct error *err)
+{
+	if (scope->tenant != NULL && !text_is_name(scope->tenant))
+		return error_set(err, ERR_INVALID, "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+	if (scope->owner != NULL && (!label_is_word(scope->owner) || strlen(scope->owner) >= NAME_BYTES))
+		return error_set(err, ERR_INVALID, "owner: " LABEL_WORD_RULE " (at most 63)");
+	return selector != NULL && selector_parse(selector, &scope->selector, err) != 0 ? error_prefix(err, "selector: ")
+	                                                                                : 0;
+}
+
+static bool has(const struct addr_list *set, const struct ip_addr *addr)
+{
+	return sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != NULL;
 }
 
 static bool fits(const char *wanted, const char *value)
@@ -42,7 +59,7 @@ static int append_deletes(const struct store *state, const struct config_set *se
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		bool is_ours = config_scope_has(scope, vip) && (scope->owner != NULL || vip->owner[0] == '\0');
-		if (!is_ours || config_set_lookup(set, &vip->vip) != NULL)
+		if (!is_ours || has(&scope->deleted_vips, &vip->vip) || config_set_lookup(set, &vip->vip) != NULL)
 			continue;
 		struct change delete = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .is_delete = true };
 		code = change_list_append(changes, &delete);
@@ -74,7 +91,8 @@ static int append_groups(const struct store *state, const struct config_set *set
 	for (uint32_t i = 0; code == 0 && prunes && set->has_groups && i < state->groups.n; i++) {
 		const struct security_group *g = store_group(state, i);
 		struct change delete = { .key = object_key_of_addr(OBJECT_GROUP, &g->id), .is_delete = true };
-		if (is_in_scope(g, scope) && store_lookup_group(&set->groups, &g->id) == NULL)
+		if (is_in_scope(g, scope) && !has(&scope->deleted_groups, &g->id) &&
+		    store_lookup_group(&set->groups, &g->id) == NULL)
 			code = change_list_append(&d->changes, &delete);
 	}
 	for (uint32_t i = 0; code == 0 && i < set->groups.groups.n; i++) {
@@ -97,11 +115,46 @@ static int append_settings(const struct store *state, const struct config_set *s
 	return change_list_append(changes, &put);
 }
 
+static int check_named_deletes(const struct store *state, const struct config_set *set,
+                               const struct config_scope *scope, struct error *err)
+{
+	char text[GROUP_TEXT_BYTES];
+	for (uint32_t i = 0; i < scope->deleted_vips.n; i++) {
+		const struct ip_addr *addr = &scope->deleted_vips.items[i];
+		const struct vip_config *old = store_lookup_vip(state, addr);
+		if (config_set_lookup(set, addr) != NULL)
+			return error_set(err, ERR_INVALID, "delete.vips: %s also has a document", ip_addr_format(addr, text));
+		if (old != NULL && !config_scope_has(scope, old))
+			return error_set(err, ERR_INVALID, "delete.vips: %s does not match the tenant, owner or selector",
+			                 ip_addr_format(addr, text));
+	}
+	for (uint32_t i = 0; i < scope->deleted_groups.n; i++) {
+		const struct security_group *put = store_lookup_group(&set->groups, &scope->deleted_groups.items[i]);
+		const struct security_group *old = store_lookup_group(state, &scope->deleted_groups.items[i]);
+		if (put != NULL)
+			return error_set(err, ERR_INVALID, "delete.groups: %s also has a document",
+			                 security_group_format(put, text));
+		if (old != NULL && !is_in_scope(old, scope))
+			return error_set(err, ERR_INVALID, "delete.groups: %s does not match the tenant",
+			                 security_group_format(old, text));
+	}
+	return 0;
+}
+
+static int append_named_deletes(enum object_kind kind, const struct addr_list *ids, struct change_list *changes)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < ids->n; i++)
+		code = change_list_append(
+			changes, &(struct change){ .key = object_key_of_addr(kind, &ids->items[i]), .is_delete = true });
+	return code;
+}
+
 int config_diff_make(const struct store *state, const struct config_set *set, const struct config_scope *scope,
                      struct config_diff *ret_diff, struct error *err)
 {
 	struct config_diff d = { 0 };
-	int code = 0;
+	int code = check_named_deletes(state, set, scope, err);
 	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
 		code = check_scope(set, i, scope, err);
 	for (uint32_t i = 0; code == 0 && i < set->groups.groups.n; i++) {
@@ -112,13 +165,16 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	}
 	if (code != 0)
 		return code;
-	if (scope->prunes)
+	code = append_named_deletes(OBJECT_VIP, &scope->deleted_vips, &d.changes);
+	if (code == 0 && scope->prunes)
 		code = append_deletes(state, set, scope, &d.changes);
 	// Pools choose last, so that they take no address that a document names.
 	for (int unplaced = 0; unplaced < 2; unplaced++)
 		for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
 			if (vip_is_unplaced(set->vips[i].config) == unplaced)
 				code = append_put(state, set->vips[i].config, &d);
+	if (code == 0)
+		code = append_named_deletes(OBJECT_GROUP, &scope->deleted_groups, &d.changes);
 	if (code == 0)
 		code = append_groups(state, set, scope, &d);
 	if (code == 0)

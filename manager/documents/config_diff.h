@@ -1,6 +1,7 @@
 // What documents ask for that the cluster does not have yet.
 #pragma once
 
+#include "manager/core/state/addr_list.h"
 #include "manager/documents/config_files.h"
 
 struct config_scope {
@@ -9,6 +10,9 @@ struct config_scope {
 	// With either of these, no group is deleted.
 	const char *owner; // NULL: documents may have any, and only VIPs without one are deleted
 	struct selector selector;
+	// Sets of objects that are deleted by name:
+	struct addr_list deleted_vips;
+	struct addr_list deleted_groups;
 };
 
 struct config_diff {
@@ -16,10 +20,14 @@ struct config_diff {
 	uint32_t n_unchanged;
 };
 
+// Checks tenant and owner, and reads the selector, which may be NULL. ERR_INVALID begins with one of these three words.
+NODISCARD int config_scope_complete(struct config_scope *scope, const char *selector, struct error *err);
+
 // Is the VIP of the tenant, the owner and the selector, as far as they are given?
 bool config_scope_has(const struct config_scope *scope, const struct vip_config *vip);
 
-// Deletions come first, so that what they leave may be taken. ERR_INVALID: a document is outside the scope; ERR_NO_MEMORY.
+// Deletions come first, so that what they leave may be taken. ERR_INVALID: a document or a deletion is outside the
+// scope, or an object has both; ERR_NO_MEMORY.
 NODISCARD int config_diff_make(const struct store *state, const struct config_set *set,
                                const struct config_scope *scope, struct config_diff *ret_diff, struct error *err);
 void config_diff_fini(struct config_diff *d);

@@ -70,10 +70,14 @@ int config_fetch_documents(struct client *c, const struct config_set *set, const
 	f.code = client_query(c, query_all(OBJECT_CLUSTER, 0), state, err);
 	for (uint32_t i = 0; i < set->n_vips; i++)
 		add_key(&f, &set->vips[i].config->vip);
+	for (uint32_t i = 0; i < scope->deleted_vips.n; i++)
+		add_key(&f, &scope->deleted_vips.items[i]);
 	ask_documents(&f, OBJECT_VIP, scope);
 	for (uint32_t i = 0; i < set->groups.groups.n; i++)
 		add_key(&f, &store_group(&set->groups, i)->id);
-	if (set->has_groups)
+	for (uint32_t i = 0; i < scope->deleted_groups.n; i++)
+		add_key(&f, &scope->deleted_groups.items[i]);
+	if (set->has_groups || scope->deleted_groups.n > 0)
 		ask_documents(&f, OBJECT_GROUP, scope);
 	return f.code;
 }
@@ -132,6 +136,21 @@ int config_fetch_pools(struct client *c, const struct change_list *changes, stru
 	return f.code;
 }
 
+int config_fetch_members(struct client *c, const struct change_list *changes, struct store *state, struct error *err)
+{
+	struct fetch f = { .client = c, .state = state, .err = err };
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (changes->items[i].key.kind == OBJECT_GROUP &&
+		    store_lookup_group(state, &changes->items[i].key.addr) != NULL)
+			add_key(&f, &changes->items[i].key.addr);
+	if (f.keys.n > CONFIG_FETCH_CHANGES_MAX)
+		ask(&f, query_all(OBJECT_DIP, WITH_POLICY | WITH_GROUPS));
+	for (uint32_t i = 0; f.keys.n <= CONFIG_FETCH_CHANGES_MAX && i < f.keys.n; i++)
+		ask(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &f.keys.items[i], WITH_POLICY | WITH_GROUPS));
+	addr_list_fini(&f.keys);
+	return f.code;
+}
+
 static void ask_conflicts_of_vip(struct fetch *f, const struct vip_config *vip)
 {
 	if (store_lookup_vip(f->state, &vip->vip) == NULL) {
@@ -155,7 +174,7 @@ int config_fetch_conflicts(struct client *c, const struct change_list *changes, 
 			ask_conflicts_of_vip(&f, change->vip);
 		else if (change->key.kind == OBJECT_GROUP && store_lookup_group(state, &change->key.addr) != NULL)
 			ask(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &change->key.addr, WITH_POLICY | WITH_GROUPS));
-		else if (change->key.kind == OBJECT_GROUP)
+		else if (change->key.kind == OBJECT_GROUP && !change->is_delete)
 			ask(&f, query_name(OBJECT_GROUP, QUERY_TENANT, change->group->tenant, 0));
 	}
 	ask_keys(&f, OBJECT_VIP, 0); // DIPs that are VIPs

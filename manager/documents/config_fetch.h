@@ -27,3 +27,7 @@ bool config_fetch_needs_all(struct client *c, const struct change_list *changes,
 // Adds the pools, and the VIPs and rests that have the names or addresses of the changes.
 NODISCARD int config_fetch_pools(struct client *c, const struct change_list *changes, struct store *state,
                                  struct error *err);
+
+// Adds the members of changed groups. It replaces config_fetch_conflicts when the leader decides the dry run.
+NODISCARD int config_fetch_members(struct client *c, const struct change_list *changes, struct store *state,
+                                   struct error *err);

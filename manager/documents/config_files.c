@@ -79,7 +79,7 @@ static void add_warnings(struct config_set *set, const struct record *record, co
 	if (set->warnings == NULL)
 		set->warnings = json_array();
 	(void)text_format(where, sizeof where, "%.200s: %s", set->files[set->n_files - 1], path);
-	fields_json_warn(record, root, where, set->warnings);
+	fields_json_warn(record, root, set->is_of_request ? path : where, set->warnings);
 }
 
 static int check_room(struct intake *in, const struct census *census, struct error *err)
@@ -366,6 +366,31 @@ int config_set_parse(const char *text, size_t n, const char *name, struct config
 	else
 		config_set_fini(&set);
 	return code;
+}
+
+int config_set_read(json_t *body, struct config_set *set, struct error *err)
+{
+	char path[JSON_PATH_BYTES];
+	struct json_reader r;
+	json_reader_init(&r, body, "", err);
+	const json_t *vips = json_reader_array(&r, "vips", false);
+	const json_t *groups = json_reader_array(&r, "groups", false);
+	json_t *settings = json_reader_object(&r, "settings", false);
+	struct intake in = { .set = set, .groups_by_tenant = json_object() };
+	*set = (struct config_set){ .is_of_request = true, .has_groups = groups != NULL };
+	int code = err->code != 0 ? (int)err->code : begin_file(set, "", err);
+	if (code == 0 && settings != NULL)
+		code = add_settings(set, settings, "settings.", err);
+	for (size_t i = 0; code == 0 && i < json_array_size(groups); i++)
+		code = add_group(&in, json_array_get(groups, i), json_reader_path(&r, "groups", (int)i, path), err);
+	for (size_t i = 0; code == 0 && i < json_array_size(vips); i++) {
+		(void)text_format(path, sizeof path, "vips[%zu]", i);
+		code = begin_file(set, path, err);
+		if (code == 0)
+			code = add_vip(&in, json_array_get(vips, i), json_reader_path(&r, "vips", (int)i, path), err);
+	}
+	json_decref(in.groups_by_tenant);
+	return code != 0 ? code : config_set_sort(set, err);
 }
 
 // ---- reading files ----

@@ -37,6 +37,7 @@ struct config_set {
 	uint32_t files_capacity;
 	char **files; // their names, as sentences call them
 	json_t *ignored; // a list of the paths in directories that were not read, which need not be UTF-8; NULL: none
+	bool is_of_request; // config_set_read
 	bool is_incomplete; // a directory holds parts of two exports
 	json_t *warnings; // a list of sentences about values that may not mean what their author meant; NULL: none
 };
@@ -55,6 +56,10 @@ void config_files_check(const char *const *paths, uint32_t n_paths, struct confi
 // The same from a text, as of one file of this name.
 NODISCARD int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set,
                                struct error *err);
+
+// From the fields "vips", "groups" and "settings" of a request. Each VIP counts as a file called "vips[3]". The caller finishes the set
+// either way.
+NODISCARD int config_set_read(json_t *body, struct config_set *set, struct error *err);
 void config_set_fini(struct config_set *set);
 
 // Restores the order after addresses have changed. ERR_INVALID: two documents have one address or one name.

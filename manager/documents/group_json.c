@@ -89,3 +89,15 @@ json_t *group_json_plan(const struct store *before, const struct store *after, c
 	                 "action", action, "members", (int)n_members, "add", list_missing(now, old), "remove",
 	                 list_missing(old, now), "warnings", group_json_warnings(after, now));
 }
+
+int group_json_parse_name(const char *text, struct ip_addr *ret_id, struct error *err)
+{
+	char tenant[GROUP_TEXT_BYTES];
+	char *name = text_copy(tenant, sizeof tenant, text) ? strchr(tenant, '/') : NULL;
+	if (name != NULL)
+		*name++ = '\0';
+	if (name == NULL || !text_is_name(tenant) || !text_is_name(name))
+		return error_set(err, ERR_INVALID, "a group is named by its tenant and its own name, like shop/web");
+	*ret_id = security_group_id(tenant, name);
+	return 0;
+}

@@ -15,3 +15,6 @@ json_t *group_json_warnings(const struct store *state, const struct security_gro
 // { "group": "shop/db", "action": "create" | "change" | "delete", "members": N, "add": [ RULE, .. ], "remove": [ .. ], "warnings": [ .. ] }
 json_t *group_json_plan(const struct store *before, const struct store *after, const struct ip_addr *id,
                         uint32_t n_members);
+
+// TENANT/NAME. ERR_INVALID.
+NODISCARD int group_json_parse_name(const char *text, struct ip_addr *ret_id, struct error *err);

@@ -158,19 +158,15 @@ json_t *settings_edit_diff(const struct cluster_settings *from, const struct clu
 	return diff;
 }
 
-static void print_value(const json_t *value, const char *end)
+int settings_edit_merge(struct cluster_settings *s, json_t *patch, struct error *err)
 {
-	char *text = json_is_null(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-	printf("%s%s", json_is_string(value) ? json_string_value(value) : text != NULL ? text : "default", end);
-	free(text);
-}
-
-void settings_edit_print(const json_t *diff)
-{
-	for (size_t i = 0; i < json_array_size(diff); i++) {
-		const json_t *row = json_array_get(diff, i);
-		printf("  %s: ", json_string_value(json_object_get(row, "field")));
-		print_value(json_object_get(row, "from"), " -> ");
-		print_value(json_object_get(row, "to"), "\n");
+	struct cluster_settings given;
+	const int code = settings_json_read(patch, "", &given, err);
+	for (uint32_t i = 0; code == 0 && i < settings_record.n_fields; i++) {
+		const struct field *f = &settings_record.fields[i];
+		const json_t *group = f->name != NULL ? json_object_get(patch, f->group) : NULL;
+		if (json_is_null(group) || json_object_get(group, f->name) != NULL)
+			copy_field(f, &given, s);
 	}
+	return code;
 }

@@ -18,5 +18,5 @@ NODISCARD int settings_edit_apply(struct cluster_settings *s, const char *assign
 // [{"field": "walls.dips", "from": "closed", "to": null}, ..]; null is a value that documents omit.
 json_t *settings_edit_diff(const struct cluster_settings *from, const struct cluster_settings *to);
 
-// One line for each element of such a list.
-void settings_edit_print(const json_t *diff);
+// A JSON merge patch: omitted settings stay, and null restores the default of a setting or of a whole group. Errors as above.
+NODISCARD int settings_edit_merge(struct cluster_settings *s, json_t *patch, struct error *err);

@@ -1,6 +1,82 @@
-#include "manager/api/base/operation.h"
+#include "manager/api/changes/transactions.h"
+#include "manager/api/changes/vip_editing.h"
+#include "manager/api/changes/vip_history.h"
+#include "manager/api/changes/vip_marks.h"
+#include "manager/api/changes/vip_writes.h"
+#include "manager/api/facts/vip_find.h"
+#include "manager/api/plan/dry_run.h"
+#include "manager/api/plan/versions.h"
 
-static const struct operation operations[] = { { 0 } };
+#define ARG_DOCUMENT \
+	ARG("document", ARG_JSON, AS_BODY, "The VIP's document.", .is_required = true, .shape = "VipDocument")
+#define TAKE_OVER_TEXT "Allow another owner or name. It also lets an operator take a resting address of a pool."
+
+static const struct operation operations[] = {
+	{ "vip.create", "POST", "/v1/vips", "Create a VIP",
+	  "A document with `name` and without `vip` gets an address from a pool. If the VIP exists with another "
+	  "configuration, the answer is 409.",
+	  ARGUMENTS(ARG_DOCUMENT, ARG_DRY_RUN, ARG_WAIT), "VipChange", .may_create = true, .has_etag = true,
+	  .run = vip_writes_create },
+	{ "vip.put", "PUT", "/v1/vips/{vip}", "Create or replace a VIP",
+	  "The document may omit what the path says, but must not contradict it. A new name gets an address from a pool, "
+	  "and keeps it.",
+	  ARGUMENTS(ARG_VIP, ARG_DOCUMENT, ARG("take_over", ARG_FLAG, IN_QUERY, TAKE_OVER_TEXT), ARGS_CHANGE), "VipChange",
+	  .may_create = true, .has_etag = true, .run = vip_writes_put },
+	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", NULL, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
+	  .run = vip_writes_delete },
+	{ "vip.give", "PUT", "/v1/vips/{vip}/vm", "Assign a whole VIP to one VM",
+	  "A VIP that had no VM loses its endpoints and its SNAT. The path may name an IPv6 prefix.",
+	  ARGUMENTS(ARG_VIP, ARG("dip", ARG_ADDRESS, IN_BODY, "The VM's address.", .is_required = true),
+	            ARG("tenant", ARG_TEXT, IN_BODY, "The tenant, which a new VIP needs."),
+	            ARG("as_is", ARG_FLAG, IN_BODY, "The VM has the VIP on its interface, so nothing is translated."),
+	            ARG("direct", ARG_FLAG, IN_BODY, "The VM's host announces the VIP, and no mux does."), ARGS_CHANGE),
+	  "VipChange", .may_create = true, .has_etag = true, .run = vip_editing_give },
+	{ "vip.take", "DELETE", "/v1/vips/{vip}/vm", "Take a whole VIP from its VM",
+	  "This deletes the VIP unless it has endpoints.", ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange", .has_etag = true,
+	  .run = vip_editing_take },
+	{ "vip.policy", "PUT", "/v1/vips/{vip}/policy", "Set the response to a VIP that overloads muxes", NULL,
+	  ARGUMENTS(ARG_VIP,
+	            ARG("on_overload", ARG_WORD, IN_BODY, "The field `on_overload` of the VIP's document.",
+	                .is_required = true, .shape = "'police'|'divert'|'blackhole'"),
+	            ARGS_CHANGE),
+	  "VipChange", .has_etag = true, .run = vip_editing_set_policy },
+	{ "vip.blackhole", "POST", "/v1/vips/{vip}/blackhole", "Withdraw a VIP from all muxes", NULL,
+	  ARGUMENTS(ARG_VIP, ARG_DRY_RUN, ARG_WAIT), "VipChange", .run = vip_marks_blackhole },
+	{ "vip.divert", "POST", "/v1/vips/{vip}/divert", "Announce a VIP with the BGP community for scrubbing", NULL,
+	  ARGUMENTS(ARG_VIP, ARG_DRY_RUN, ARG_WAIT), "VipChange", .run = vip_marks_divert },
+	{ "vip.restore", "POST", "/v1/vips/{vip}/restore", "End a black hole or diversion", NULL,
+	  ARGUMENTS(ARG_VIP, ARG_DRY_RUN, ARG_WAIT), "VipChange", .run = vip_marks_restore },
+	{ "vip.versions", "GET", "/v1/vips/{vip}/versions", "List a VIP's versions, newest first", NULL,
+	  ARGUMENTS(ARG_VIP, ARGS_PAGE), "Page<Version>", .is_shared = true, .run = vip_history_list },
+	{ "vip.version", "GET", "/v1/vips/{vip}/versions/{version}", "Show a VIP as it was at a version", NULL,
+	  ARGUMENTS(ARG_VIP, ARG_VERSION), "VipDocument", .is_shared = true, .run = vip_history_show },
+	{ "vip.rollback", "POST", "/v1/vips/{vip}/rollback", "Restore an earlier version of a VIP",
+	  "This makes a new version. Name, pool and owner stay as they are.",
+	  ARGUMENTS(ARG_VIP, ARG_ROLLBACK_TO, ARGS_CHANGE), "VipChange", .has_etag = true, .run = vip_editing_roll_back },
+	{ "transaction.apply", "POST", "/v1/transactions", "Change VIPs, groups and settings at once",
+	  "All changes take effect, or none. The output of `anantactl export` is a valid body.",
+	  ARGUMENTS(ARG("vips", ARG_JSON, IN_BODY, "VIPs to create or replace.", .shape = "[VipDocument]"),
+	            ARG("groups", ARG_JSON, IN_BODY, "Security groups to create or replace.", .shape = "[GroupDocument]"),
+	            ARG("settings", ARG_JSON, IN_BODY, "Replaces all settings.", .shape = "SettingsDocument"),
+	            ARG("delete", ARG_JSON, IN_BODY, "Objects to delete, which must exist.",
+	                .shape = "{vips?: [string] (addresses or names), groups?: [string] (TENANT/NAME)}"),
+	            ARG("if_versions", ARG_JSON, IN_BODY,
+	                "The ETag that each of up to 4,096 objects must have, whether it changes or not. 0 means that it "
+	                "must not exist.",
+	                .shape = "{vips?: {*: integer}, groups?: {*: integer}, settings?: integer}"),
+	            ARG("prune", ARG_FLAG, IN_BODY,
+	                "Delete the VIPs that `vips` lacks, and the groups that `groups` lacks, if it is given."),
+	            ARG("tenant", ARG_TEXT, IN_BODY, "Confine the documents and the pruning to this tenant."),
+	            ARG("owner", ARG_TEXT, IN_BODY, "Confine them to this owner, which documents without one get."),
+	            ARG("selector", ARG_TEXT, IN_BODY, "Confine them to VIPs with these labels."),
+	            ARG("take_over", ARG_FLAG, IN_BODY, TAKE_OVER_TEXT),
+	            ARG("if_version", ARG_NUMBER, IN_IF_MATCH,
+	                "Make the changes only if no VIP, group or setting has changed after this version of the cluster.",
+	                .least = 1),
+	            ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
+	  "Transaction", .run = transactions_apply },
+	{ 0 },
+};
 
 static const struct shape shapes[] = {
 	{ "SchemaStep", "{from: integer, to: integer}",
@@ -19,7 +95,7 @@ static const struct shape shapes[] = {
 	  "The outcome of a VIP's change." },
 	{ "Transaction",
 	  "{...Change, created: [address|null] (null in a dry run that leaves the choice to a pool), changed: [address], "
-	  "deleted: [address], unchanged: integer, settings: boolean (they changed), "
+	  "deleted: [address], unchanged: integer, settings: boolean (they changed), settings_changes?: [FieldChange], "
 	  "names?: [{name: string, tenant: string, vip: address|null}], groups?: {*: 'created'|'changed'|'deleted'}, "
 	  "chosen?: [{file: string (the document), vip: address}] (from a tenant's grant), vip?: address, ...Advice, "
 	  "plan?: Plan (of a dry run)}",

@@ -198,3 +198,18 @@ void blocked_endpoints_add_of_set(struct client *c, const struct config_set *set
 			assume(&r, (struct change){ .key = changes->items[i].key, .is_delete = true });
 	finish(&r, document);
 }
+
+void blocked_endpoints_add_of_change(struct client *c, const struct change *change, json_t *document)
+{
+	struct review r = { .client = c };
+	struct change copy;
+	if (change->is_delete || change_is_unplaced(change) || change_copy(change, &copy) != 0)
+		return;
+	r.is_failed = !begin(&r);
+	add(&r, change->key.kind == OBJECT_VIP ? &r.vips : &r.groups, &change->key.addr);
+	assume(&r, copy);
+	fetch_dips_of_vips(&r);
+	fetch_members(&r);
+	fetch_vips_of_dips(&r);
+	finish(&r, document);
+}

@@ -8,9 +8,12 @@
 #include "manager/documents/config_files.h"
 #include "manager/client/client.h"
 
-// After a change of a VIP, a group or a DIP. Both functions end the client's last query.
+// After a change of a VIP, a group or a DIP. All functions end the client's last query.
 void blocked_endpoints_add(struct client *c, struct object_key changed, json_t *document);
 
 // As it would be with these documents, and with the deletions among these changes.
 void blocked_endpoints_add_of_set(struct client *c, const struct config_set *set, const struct change_list *changes,
                                   json_t *document);
+
+// As it would be after this change of a VIP or a group.
+void blocked_endpoints_add_of_change(struct client *c, const struct change *change, json_t *document);

@@ -8,18 +8,7 @@
 //                 count times the share of its buckets that it loses, an estimate. Null where an agent does not answer. All
 //                 of them go on, for drain_s at least (docs/internals/connection-survival.md), unless the endpoint goes
 //
-// A plan is a JSON document, which `-o json` prints, and from which the text is made:
-//   { "version": 12, "create": 0, "change": 1, "delete": 0, "unchanged": 2,
-//     "settings": [ FIELD, .. ] (only when they change), "settings_warnings": [ .., .. ] (likewise),
-//     "groups": [ as group_json.h has them, .. ] (likewise),
-//     "schema": { "from": N, "to": N } (only when the cluster is raised to another one with the changes),
-//     "vips": [ { "vip": .., "tenant": .., "action": "create" | "change" | "delete", "fields": [ FIELD, .. ],
-//                 "endpoints": [ { "name": .., "protocol": .., "port": N, "action": "add" | "change" | "remove" | "none", "fields": [ FIELD, .. ],
-//                                  "dips": [ { "dip": .., "action": "add" | "change" | "remove", "fields": [ FIELD, .. ] }, .. ],
-//                                  "buckets": N, "buckets_moved": N, "moved_percent": N.N,
-//                                  "connections": { "leaving": N, "moved": N } | null }, .. ],
-//                 "snat": { "add": [ DIP, .. ], "remove": [ DIP, .. ] }, "warnings": [ .., .. ] }, .. ] }
-//   FIELD: { "field": .., "from": .., "to": .. }, with null where there is nothing
+// A plan is a JSON document of the shape Plan (manager/api/changes/changes_operations.c).
 #pragma once
 
 #include <jansson.h>
@@ -50,5 +39,3 @@ void plan_print_lost(const struct lost_protections *lost); // as warnings, on st
 
 // Does the plan change anything?
 bool plan_has_change(const json_t *plan);
-
-void plan_print(const json_t *plan);

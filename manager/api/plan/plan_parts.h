@@ -1,4 +1,4 @@
-// What the files of a plan share. Included by manager/cli/documents/plan*.c only.
+// What the files of a plan share. Included by plan*.c only.
 #pragma once
 
 #include "manager/api/plan/plan.h"

@@ -99,6 +99,13 @@ int schema_step_find(const struct client_config *managers, const struct change_l
 	return code;
 }
 
+int schema_step_from(uint32_t present, const struct client_config *managers, const struct change_list *changes,
+                     struct schema_step *ret_step, struct error *err)
+{
+	*ret_step = (struct schema_step){ .from = present };
+	return present >= rules_schema_for(changes) ? 0 : schema_step_find(managers, changes, ret_step, err);
+}
+
 json_t *schema_step_make(const struct schema_step *step)
 {
 	return step->to != 0 ? json_pack("{s:i, s:i}", "from", (int)step->from, "to", (int)step->to) : NULL;

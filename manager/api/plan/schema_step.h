@@ -15,6 +15,10 @@ struct schema_step {
 NODISCARD int schema_step_find(const struct client_config *managers, const struct change_list *changes,
                                struct schema_step *ret_step, struct error *err);
 
+// The same, but it asks nobody if the schema `present` is enough.
+NODISCARD int schema_step_from(uint32_t present, const struct client_config *managers,
+                               const struct change_list *changes, struct schema_step *ret_step, struct error *err);
+
 // The step to the latest schema that all managers know, but no further than `most`.
 NODISCARD int schema_step_up_to(const struct client_config *managers, uint32_t most, struct schema_step *ret_step,
                                 struct error *err);

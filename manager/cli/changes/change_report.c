@@ -2,7 +2,9 @@
 
 #include <inttypes.h>
 
+#include "common/tls/credentials.h"
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/table.h"
 
 enum { WARNINGS_SHOWN = 20 };
 
@@ -85,4 +87,34 @@ enum status cli_change(struct cli *cli, const char *operation, json_t *args, con
 	if (status == STATUS_DONE)
 		status = cli_call(cli, operation, args, &result);
 	return status != STATUS_DONE ? status : change_report(cli, noun, result);
+}
+
+bool cli_only_previews(const struct cli *cli)
+{
+	const enum identity_role role = credentials_certificate(cli->credentials)->identity.role;
+	return role != IDENTITY_OPERATOR && role != IDENTITY_TENANT;
+}
+
+void change_report_refused_plan(struct error *err)
+{
+	if (err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE && err->code != ERR_NO_MEMORY)
+		error_prefix(err, "this would be refused: ");
+}
+
+static void print_versions(const json_t *versions)
+{
+	json_t *rows = json_deep_copy(versions);
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		json_t *v = json_array_get(rows, i);
+		json_object_set_new(v, "what",
+		                    json_string(json_get_flag(v, "deleted")   ? "deleted"
+		                                : json_get_flag(v, "present") ? "present"
+		                                                              : ""));
+	}
+	table_print_rows("<VERSION TIME AUTHOR WHAT", rows);
+}
+
+enum status cli_show_versions(struct cli *cli, const char *operation, json_t *args)
+{
+	return cli_show(cli, operation, args, print_versions);
 }

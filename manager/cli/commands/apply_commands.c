@@ -1,39 +1,13 @@
 // anantactl apply, anantactl export, anantactl vip plan: the configuration as documents.
 #include <string.h>
-#include <time.h>
 
-#include "common/base/memory.h"
+#include "manager/api/changes/apply.h"
+#include "manager/api/plan/plan.h"
+#include "manager/cli/changes/apply_print.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
-#include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/commands/version_commands.h"
-#include "manager/api/plan/blocked_endpoints.h"
-#include "manager/cli/commands/vip_choice.h"
-#include "manager/documents/config_fetch.h"
 #include "manager/documents/document.h"
 #include "manager/documents/document_dir.h"
-#include "manager/documents/named_vips.h"
-#include "manager/api/plan/plan.h"
-#include "manager/documents/settings_edit.h"
-#include "manager/api/plan/unannounced.h"
-#include "manager/cli/shell/ack_wait.h"
-#include "manager/client/transaction.h"
-
-#define ATTEMPTS_MAX 5 // when others change the configuration at the same time
-
-struct apply {
-	struct cli *cli;
-	struct config_set set;
-	struct config_scope scope;
-	struct vip_choice choice;
-	bool is_plan;
-	bool takes_over;
-	bool takes_groups_only;
-	uint64_t if_version; // 0: not given
-	struct store state; // as much as the documents concern
-	struct config_diff diff;
-	json_t *warnings; // about the changes
-	struct schema_step schema; // that the changes want
-};
 
 static enum status complain(const struct error *err)
 {
@@ -41,325 +15,17 @@ static enum status complain(const struct error *err)
 	return STATUS_USAGE;
 }
 
-// ---- plan ----
-
-static json_t *make_plan(struct apply *a, const struct store *after)
-{
-	struct node_list hosts = { 0 };
-	struct error err = { 0 };
-	bool has_hosts = client_get_hosts_of(a->cli->client, &a->state, &hosts, &err) == 0;
-	schema_ask_for_nodes(a->cli, &a->state);
-	json_t *plan = plan_make(&a->state, after, &a->diff.changes, a->diff.n_unchanged, has_hosts ? &hosts : NULL);
-	node_list_fini(&hosts);
-	unannounced_warn_in_plan(a->cli->client, &a->state, &a->diff.changes, plan);
-	return plan;
-}
-
-static enum status show_plan(struct apply *a, bool *ret_has_change)
-{
-	struct store after = { 0 };
-	struct error err = a->schema.refusal;
-	uint64_t now_ms = (uint64_t)time(NULL) * 1000;
-	if (a->schema.to != 0)
-		a->state.schema = a->schema.to;
-	const struct state_command command = { .time_ms = now_ms, .terms.takes_over = a->takes_over };
-	if (err.code != 0 || plan_apply_as(&a->state, &a->diff.changes, command, &after, &err) != 0 ||
-	    named_vips_check_room(&a->state, &a->diff.changes, now_ms, &err) != 0) {
-		store_fini(&after);
-		(void)error_prefix(&err, "this would be refused: ");
-		return cli_report(&err);
-	}
-	json_t *plan = make_plan(a, &after);
-	store_fini(&after);
-	if (plan == NULL) {
-		cli_complain("memory is short");
-		return STATUS_UNREACHABLE;
-	}
-	if (a->schema.to != 0)
-		json_object_set_new(plan, "schema",
-		                    json_pack("{s:i, s:i}", "from", (int)a->schema.from, "to", (int)a->schema.to));
-	*ret_has_change = plan_has_change(plan);
-	blocked_endpoints_add_of_set(a->cli->client, &a->set, &a->diff.changes, plan);
-	if (a->cli->options->is_json) {
-		cli_print_json(plan);
-	} else {
-		plan_print(plan);
-		json_decref(plan);
-	}
-	return STATUS_DONE;
-}
-
-// ---- apply ----
-
-static const char *kind_of(const struct apply *a, const struct change *c)
-{
-	if (c->is_delete)
-		return "deleted";
-	const bool is_new =
-		store_lookup_vip(&a->state, &c->key.addr) == NULL && store_lookup_group(&a->state, &c->key.addr) == NULL;
-	return is_new ? "created" : "changed";
-}
-
-static const char *name_group(const struct apply *a, const struct change *c, char buf[GROUP_TEXT_BYTES])
-{
-	return security_group_format(c->is_delete ? store_lookup_group(&a->state, &c->key.addr) : c->group, buf);
-}
-
-static void print_settings(const struct cluster_settings *from, const struct cluster_settings *to)
-{
-	json_t *diff = settings_edit_diff(from, to);
-	puts("settings changed");
-	settings_edit_print(diff);
-	json_decref(diff);
-}
-
-static void print_changes(const struct apply *a, uint64_t version)
-{
-	char text[GROUP_TEXT_BYTES];
-	for (uint32_t i = 0; i < a->diff.changes.n; i++) {
-		const struct change *c = &a->diff.changes.items[i];
-		if (c->key.kind == OBJECT_SETTINGS)
-			print_settings(&a->state.settings, &c->settings);
-		else if (c->key.kind == OBJECT_GROUP)
-			printf("group %s %s\n", name_group(a, c, text), kind_of(a, c));
-		else if (!c->is_delete && c->vip->name[0] != '\0')
-			printf("vip %s %s (%s)\n", ip_addr_format(&c->key.addr, text), kind_of(a, c), c->vip->name);
-		else
-			printf("vip %s %s\n", ip_addr_format(&c->key.addr, text), kind_of(a, c));
-	}
-	printf("%s: %u changed, %u unchanged (version %llu)\n", a->diff.changes.n > 0 ? "applied" : "unchanged",
-	       a->diff.changes.n, a->diff.n_unchanged, (unsigned long long)version);
-}
-
-static void add_names(const struct config_set *set, json_t *result)
-{
-	json_t *names = json_array();
-	for (uint32_t i = 0; i < set->n_vips; i++) {
-		const struct vip_config *vip = set->vips[i].config;
-		if (vip->name[0] != '\0')
-			json_array_append_new(names, json_pack("{s:s, s:s, s:o?}", "name", vip->name, "tenant", vip->tenant, "vip",
-			                                       vip_is_unplaced(vip) ? NULL : json_from_addr(&vip->vip)));
-	}
-	if (json_array_size(names) > 0)
-		json_object_set(result, "names", names);
-	json_decref(names);
-}
-
-static json_t *make_result(const struct apply *a, uint64_t version)
-{
-	json_t *document = json_pack("{s:s, s:I, s:[], s:[], s:[], s:i, s:b}", "result",
-	                             a->diff.changes.n > 0 ? "applied" : "unchanged", "version", (json_int_t)version,
-	                             "created", "changed", "deleted", "unchanged", (int)a->diff.n_unchanged, "settings", 0);
-	char name[GROUP_TEXT_BYTES];
-	add_names(&a->set, document);
-	if (a->set.has_groups)
-		json_object_set_new(document, "groups", json_object());
-	for (uint32_t i = 0; i < a->diff.changes.n; i++) {
-		const struct change *c = &a->diff.changes.items[i];
-		if (c->key.kind == OBJECT_SETTINGS)
-			json_object_set_new(document, "settings", json_true());
-		else if (c->key.kind == OBJECT_GROUP)
-			json_object_set_new(json_object_get(document, "groups"), name_group(a, c, name),
-			                    json_string(kind_of(a, c)));
-		else
-			json_array_append_new(json_object_get(document, kind_of(a, c)), json_from_addr(&c->key.addr));
-	}
-	return document;
-}
-
-enum status report_unknown_address(struct error *err)
-{
-	error_prefix(err, "the change is made, but its addresses could not be read back: ");
-	return cli_report(err);
-}
-
-static enum status report(struct apply *a, uint64_t version, const json_t *warnings)
-{
-	struct error err = { 0 };
-	if (named_vips_resolve(a->cli->client, &a->set, &a->diff.changes, &err) != 0)
-		return report_unknown_address(&err);
-	json_t *document = a->cli->options->is_json ? make_result(a, version) : NULL;
-	if (document == NULL) {
-		print_changes(a, version);
-		print_warnings(warnings);
-	} else {
-		json_object_set_new(document, "warnings", warnings != NULL ? json_deep_copy(warnings) : json_array());
-	}
-	blocked_endpoints_add_of_set(a->cli->client, &a->set, &a->diff.changes, document);
-	vip_choice_report(&a->set, document);
-	enum status status = ack_wait(a->cli, version, document);
-	if (document != NULL)
-		cli_print_json(document);
-	return status;
-}
-
-// A VIP or group is not deleted for lack of a document while a file that was not read may be that document.
-static int check_deletions(const struct apply *a, struct error *err)
-{
-	char text[GROUP_TEXT_BYTES];
-	const struct change *c = NULL;
-	for (uint32_t i = 0; c == NULL && i < a->diff.changes.n; i++)
-		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : NULL;
-	for (size_t i = 0; c != NULL && i < json_array_size(a->set.ignored); i++) {
-		const char *path = json_string_value(json_array_get(a->set.ignored, i));
-		const bool is_group = c->key.kind == OBJECT_GROUP;
-		if (document_dir_may_hold_document(path))
-			return error_set(
-				err, ERR_INVALID,
-				"--prune would delete %s %s, and %.200s may hold its document; rename or move that, or name "
-				"each document by -f",
-				is_group ? "group" : "vip", is_group ? name_group(a, c, text) : ip_addr_format(&c->key.addr, text),
-				path);
-	}
-	return 0;
-}
-
-static int fetch_documents(struct apply *a, struct error *err)
-{
-	const int code = named_vips_resolve(a->cli->client, &a->set, NULL, err);
-	return code != 0 ? code : config_fetch_documents(a->cli->client, &a->set, &a->scope, &a->state, err);
-}
-
-static int make_diff(struct apply *a, struct error *err)
-{
-	config_diff_fini(&a->diff);
-	return config_diff_make(&a->state, &a->set, &a->scope, &a->diff, err);
-}
-
-static int fetch_context(struct apply *a, struct error *err)
-{
-	struct client *client = a->cli->client;
-	if (a->is_plan && config_fetch_needs_all(client, &a->diff.changes, &a->state)) {
-		store_fini(&a->state);
-		return client_get_state(client, &a->state, err) != 0 ? (int)err->code : make_diff(a, err);
-	}
-	const int code = config_fetch_effects(client, &a->diff.changes, &a->state, err);
-	return code != 0 || !a->is_plan ? code : config_fetch_conflicts(client, &a->diff.changes, &a->state, err);
-}
-
-static enum status compare(struct apply *a)
-{
-	struct error err = { 0 };
-	int code = make_diff(a, &err);
-	if (code == 0)
-		code = fetch_context(a, &err);
-	if (code == 0)
-		code = config_fetch_pools(a->cli->client, &a->diff.changes, &a->state, &err);
-	if (code == 0)
-		code = check_deletions(a, &err);
-	if (code == 0 && a->set.has_settings)
-		code = unannounced_check_settings(a->cli->client, &a->state.settings, &a->set.settings, &err);
-	if (code != 0)
-		return code == ERR_INVALID ? complain(&err) : cli_report(&err);
-	return schema_step_for(a->cli, &a->diff.changes, &a->schema);
-}
-
-// What was compared with is what is changed, or nothing is.
-static int submit(struct apply *a, uint64_t *ret_version, struct error *err)
-{
-	bool is_unchanged;
-	uint64_t since = a->state.version;
-	if (a->if_version != 0 && a->if_version < since)
-		since = a->if_version;
-	struct command_terms terms = { .schema = a->schema.to, .since_version = since };
-	if (a->choice.expects.n > 0)
-		terms = (struct command_terms){ .schema = a->schema.to,
-			                            .since_version = a->if_version,
-			                            .expects = a->choice.expects };
-	terms.takes_over = a->takes_over;
-	return transaction_submit(a->cli->client, &a->diff.changes, &terms, ret_version, &is_unchanged, err);
-}
-
-// In a busy cluster somebody always changes a VIP meanwhile. All documents together, changed or not, are right at any version.
-static int submit_documents(struct apply *a, uint64_t *ret_version, struct error *err)
-{
-	struct store empty;
-	struct config_diff all = { 0 };
-	bool is_unchanged;
-	store_init(&empty);
-	int code = config_diff_make(&empty, &a->set, &a->scope, &all, err);
-	if (code == 0)
-		code = transaction_submit(a->cli->client, &all.changes,
-		                          &(struct command_terms){ .schema = a->schema.to, .takes_over = a->takes_over },
-		                          ret_version, &is_unchanged, err);
-	config_diff_fini(&all);
-	return code;
-}
-
-// Others may have changed something since the state was read: then all is compared again.
-static bool has_changed_meanwhile(struct apply *a)
-{
-	const uint64_t version = a->state.version;
-	struct error err = { 0 };
-	return a->if_version == 0 && fetch_documents(a, &err) == 0 && a->state.version != version;
-}
-
-static void find_warnings(void *user)
-{
-	struct apply *a = user;
-	json_decref(a->warnings);
-	a->warnings = plan_warnings(&a->state, &a->diff.changes, a->schema.to, (uint64_t)time(NULL) * 1000);
-}
-
-static enum status submit_all(struct apply *a)
-{
-	for (uint32_t attempt = 1;; attempt++) {
-		struct error err = { 0 };
-		uint64_t version = 0;
-		schema_ask_for_nodes(a->cli, &a->state);
-		client_work(a->cli->client, find_warnings, a);
-		const bool is_last_resort =
-			attempt == ATTEMPTS_MAX && a->choice.expects.n == 0 && !a->scope.prunes && !a->set.has_settings;
-		int code = (is_last_resort ? submit_documents : submit)(a, &version, &err);
-		if (code == 0) {
-			schema_step_report(&a->schema);
-			unannounced_warn(a->cli->client, &a->state, &a->diff.changes, a->warnings);
-			return report(a, version, a->warnings);
-		}
-		bool may_be_late = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
-		if (vip_choice_skip(&a->choice, &a->set, &err))
-			attempt--;
-		else if (attempt == ATTEMPTS_MAX || !may_be_late || !has_changed_meanwhile(a))
-			return cli_report(&err);
-		const enum status status = compare(a);
-		if (status != STATUS_DONE)
-			return status;
-	}
-}
-
 enum status read_scope(const struct cli *cli, struct config_scope *scope)
 {
 	const struct options *o = cli->options;
-	const char *owner = options_get(o, OPTION_OWNER);
 	struct error err = { 0 };
 	*scope = (struct config_scope){ .tenant = options_get(o, OPTION_TENANT),
 		                            .prunes = options_has(o, OPTION_PRUNE),
-		                            .owner = owner };
-	if (scope->tenant != NULL && !text_is_name(scope->tenant))
-		cli_complain("--tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
-	else if (owner != NULL && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES))
-		cli_complain("--owner: " LABEL_WORD_RULE " (at most 63)");
-	else if (options_has(o, OPTION_SELECTOR) &&
-	         selector_parse(options_get(o, OPTION_SELECTOR), &scope->selector, &err) != 0)
-		cli_complain("--selector: %s", err.text);
-	else
+		                            .owner = options_get(o, OPTION_OWNER) };
+	if (config_scope_complete(scope, options_get(o, OPTION_SELECTOR), &err) == 0)
 		return STATUS_DONE;
+	cli_complain("--%s", err.text);
 	return STATUS_USAGE;
-}
-
-static enum status read_terms(struct apply *a)
-{
-	const struct options *o = a->cli->options;
-	struct error err = { 0 };
-	if (read_scope(a->cli, &a->scope) != STATUS_DONE)
-		return STATUS_USAGE;
-	a->takes_over = options_has(o, OPTION_TAKE_OVER);
-	for (uint32_t i = 0; a->scope.owner != NULL && i < a->set.n_vips; i++)
-		if (a->set.vips[i].config->owner[0] == '\0')
-			(void)text_copy(a->set.vips[i].config->owner, NAME_BYTES, a->scope.owner);
-	if (options_has(o, OPTION_IF_VERSION) && options_get_u64(o, OPTION_IF_VERSION, &a->if_version, &err) != 0)
-		return complain(&err);
-	return STATUS_DONE;
 }
 
 static void warn_of_ignored(const char *path)
@@ -397,45 +63,70 @@ enum status read_documents(const struct cli *cli, struct config_set *ret_set)
 	return STATUS_USAGE;
 }
 
-static enum status begin(struct apply *a)
+static enum status report_plan(const struct cli *cli, json_t *result)
 {
+	json_t *plan = json_object_get(result, "plan");
+	const enum status status = plan_has_change(plan) ? STATUS_CHANGES : STATUS_DONE;
+	print_blocked_endpoints(plan);
+	if (cli->options->is_json)
+		cli_print_json(json_incref(plan));
+	else
+		plan_print(plan);
+	json_decref(result);
+	return status;
+}
+
+static void on_refused_plan(const struct change_list *changes, void *user, struct error *err)
+{
+	change_report_refused_plan(err);
+}
+
+// It skips the row of transaction.apply, because 50,000 documents as one JSON tree would take much more memory.
+static enum status run_request(struct cli *cli, struct apply_request *r)
+{
+	const struct client_config managers = cli_managers(cli);
+	struct api_call call = { .client = cli->client, .managers = &managers };
+	json_t *result = NULL;
+	r->takes_over = options_has(cli->options, OPTION_TAKE_OVER);
+	r->is_preview = r->is_dry_run && cli_only_previews(cli);
+	r->omits_names = r->is_dry_run || !cli->options->is_json;
+	r->on_refusal = r->is_dry_run ? on_refused_plan : NULL;
+	if (apply_run(&call, r, &result) != 0)
+		return cli_report_call(&call);
+	if (r->is_dry_run)
+		return report_plan(cli, result);
+	if (!cli->options->is_json)
+		apply_print(result, r->set);
+	json_object_del(result, "settings_changes");
+	return change_report_end(cli, result);
+}
+
+static enum status run_set(struct cli *cli, const struct config_set *taken, bool is_plan, bool takes_groups_only)
+{
+	struct config_set set = *taken;
+	struct apply_request r = { .set = &set, .is_dry_run = is_plan };
+	struct vip_expect expect;
 	struct error err = { 0 };
-	enum status status = read_terms(a);
-	if (status != STATUS_DONE)
-		return status;
-	if (a->takes_groups_only && (a->set.n_vips > 0 || a->set.has_settings)) {
-		cli_complain("the documents hold VIPs or settings; `anantactl apply` takes those together with groups");
-		return STATUS_USAGE;
+	enum status status = read_scope(cli, &r.scope);
+	if (status == STATUS_DONE && options_has(cli->options, OPTION_IF_VERSION) &&
+	    options_get_u64(cli->options, OPTION_IF_VERSION, &r.if_version, &err) != 0)
+		status = complain(&err);
+	if (set.n_vips == 1 &&
+	    strcmp(cli->options->operands[0], "vip") == 0) { // for `vip apply --dry-run` it is the version of one VIP
+		expect = (struct vip_expect){ set.vips[0].config->vip, r.if_version };
+		r.expects = (struct vip_expect_list){ options_has(cli->options, OPTION_IF_VERSION), 1, &expect };
+		r.if_version = 0;
 	}
-	status = cli_connect(a->cli);
+	if (status == STATUS_DONE && takes_groups_only && (set.n_vips > 0 || set.has_settings)) {
+		cli_complain("the documents hold VIPs or settings; `anantactl apply` takes those together with groups");
+		status = STATUS_USAGE;
+	}
 	if (status == STATUS_DONE)
-		status = vip_choice_begin(&a->choice, a->cli, &a->set);
-	if (status == STATUS_DONE && fetch_documents(a, &err) != 0)
-		status = cli_report(&err);
-	return status != STATUS_DONE ? status : compare(a);
-}
-
-static void end(struct apply *a)
-{
-	config_set_fini(&a->set);
-	vip_choice_fini(&a->choice);
-	store_fini(&a->state);
-	config_diff_fini(&a->diff);
-	json_decref(a->warnings);
-}
-
-static enum status run_set(struct cli *cli, const struct config_set *set, bool is_plan, bool takes_groups_only)
-{
-	struct apply a = { .cli = cli, .set = *set, .is_plan = is_plan, .takes_groups_only = takes_groups_only };
-	bool has_change = false;
-	store_init(&a.state);
-	enum status status = begin(&a);
-	if (status == STATUS_DONE && is_plan)
-		status = show_plan(&a, &has_change);
-	else if (status == STATUS_DONE)
-		status = submit_all(&a);
-	end(&a);
-	return status == STATUS_DONE && has_change ? STATUS_CHANGES : status;
+		status = cli_connect(cli);
+	if (status == STATUS_DONE)
+		status = run_request(cli, &r);
+	config_set_fini(&set);
+	return status;
 }
 
 enum status apply_set(struct cli *cli, const struct config_set *set)

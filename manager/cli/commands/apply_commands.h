@@ -11,7 +11,6 @@ enum status check_documents(struct cli *cli, const char *operand);
 
 NODISCARD enum status read_scope(const struct cli *cli,
                                  struct config_scope *scope); // --tenant, --owner, --selector and --prune
-enum status report_unknown_address(struct error *err); // the look-up after a command has failed
 
 // What -f names. On failure there is nothing to finish.
 NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);

@@ -1,117 +1,45 @@
 // anantactl vip ...
 #include <string.h>
-#include <time.h>
 
-#include "common/base/memory.h"
+#include "manager/api/changes/vip_editing.h"
+#include "manager/api/plan/body.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
-#include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/commands/version_commands.h"
-#include "manager/cli/commands/vip_away.h"
 #include "manager/cli/commands/vip_commands.h"
-#include "manager/documents/named_vips.h"
-#include "manager/api/plan/plan.h"
-#include "manager/api/plan/unannounced.h"
-#include "manager/documents/vip_json.h"
 #include "manager/cli/vips/vip_reading.h"
+#include "manager/documents/vip_json.h"
 
-// What `vip plan` would warn of. `is_made`: the managers have just created it. When only the state
-// cannot be read, the managers decide without it.
-static int find_warnings(struct cli *cli, struct vip_config vip, uint32_t schema, bool is_made, json_t **ret_warnings,
-                         struct error *err)
+// cli_try with --if-version.
+static enum status try_change(struct cli *cli, const char *operation, json_t *args, struct api_call *ret_call,
+                              json_t **ret_result)
 {
-	struct change put = { .key = object_key_of(OBJECT_VIP, &vip), .vip = &vip };
-	struct store state;
-	vip.pool[0] = '\0'; // the context has no pools
-	const int code = client_get_vip_context(cli->client, &vip, &state, err);
-	if (code != 0)
-		return code == ERR_UNAVAILABLE && !is_made ? code : 0;
-	schema_ask_for_nodes(cli, &state);
-	if (!is_made || store_apply(&state, &(struct change){ .key = put.key, .is_delete = true }) == 0)
-		*ret_warnings = plan_warnings(&state, &(struct change_list){ 1, 1, &put }, schema, (uint64_t)time(NULL) * 1000);
-	unannounced_warn(cli->client, &state, &(struct change_list){ 1, 1, &put }, *ret_warnings);
-	store_fini(&state);
-	return 0;
+	const enum status status = cli_put_number(cli, OPTION_IF_VERSION, "if_version", args);
+	return status != STATUS_DONE ? status : cli_try(cli, operation, args, ret_call, ret_result);
 }
 
-// Gives the key of a put the address that its name has, and finds its warnings. A new name has neither before the command.
-static int review(struct cli *cli, struct change *put, uint32_t schema, bool is_made, json_t **ret_warnings,
-                  struct error *err)
+enum status vip_submit(struct cli *cli, struct vip_config *vip, bool must_be_new, json_t **ret_result)
 {
-	struct vip_config placed = *put->vip;
-	const int code = named_vips_find(cli->client, put->vip, &placed.vip, err);
-	put->key.addr = placed.vip;
-	if (code == 0 && is_made && vip_is_unplaced(&placed))
-		return error_set(err, ERR_NOT_FOUND, "somebody has deleted \"%s\" again", placed.name);
-	if (code != 0 || vip_is_unplaced(&placed) || *ret_warnings != NULL)
-		return code;
-	return find_warnings(cli, placed, schema, is_made, ret_warnings, err);
-}
-
-static enum status send_vip(struct cli *cli, struct change *change, const struct command_terms *terms,
-                            struct submission *s, json_t **ret_warnings)
-{
-	const enum status status = cli_connect(cli);
-	if (status != STATUS_DONE)
+	char text[VIP_NAME_BYTES];
+	struct api_call call;
+	json_t *args =
+		json_pack("{s:s, s:o, s:b, s:o*}", "vip", vip_title(vip, text), "document", vip_json_make(vip), "take_over",
+	              (int)options_has(cli->options, OPTION_TAKE_OVER), "if_version", must_be_new ? json_integer(0) : NULL);
+	vip_config_destroy(vip);
+	const enum status status = try_change(cli, "vip.put", args, &call, ret_result);
+	if (status != STATUS_DONE || call.err.code == 0)
 		return status;
-	if ((!change->is_delete && review(cli, change, terms->schema, false, ret_warnings, &s->err) != 0) ||
-	    client_submit(cli->client, &(struct change_list){ 1, 1, change }, terms, &s->version, &s->is_unchanged,
-	                  &s->err) != 0)
-		return cli_report(&s->err);
-	if (change_is_unplaced(change) && review(cli, change, 0, true, ret_warnings, &s->err) != 0)
-		return report_unknown_address(&s->err);
-	return STATUS_DONE;
-}
-
-enum status vip_submit(struct cli *cli, struct change *change, const uint64_t *based_on,
-                       struct submitted_vip *ret_submitted)
-{
-	struct ip_addr vip = change->key.addr;
-	struct vip_expect expect = { .vip = vip };
-	struct command_terms terms = { .expects = { .capacity = 1, .items = &expect } };
-	struct submission s = { 0 };
-	bool is_given;
-	struct schema_step step = { 0 };
-	enum status status = read_if_version(cli, &expect.version, &is_given);
-	if (status == STATUS_DONE)
-		status = schema_step_for(cli, &(struct change_list){ .n = 1, .capacity = 1, .items = change }, &step);
-	if (status != STATUS_DONE) {
-		change_fini(change);
-		return status;
-	}
-	if (!is_given && based_on != NULL)
-		expect.version = *based_on;
-	terms.expects.n = is_given || based_on != NULL;
-	terms.schema = step.to;
-	json_t *warnings = NULL;
-	terms.takes_over = options_has(cli->options, OPTION_TAKE_OVER);
-	status = send_vip(cli, change, &terms, &s, &warnings);
-	vip = change->key.addr;
-	change_fini(change);
-	if (status != STATUS_DONE) {
-		json_decref(warnings);
-		return status;
-	}
-	schema_step_report(&step);
-	*ret_submitted = (struct submitted_vip){ vip, s.version, s.is_unchanged, warnings };
-	return STATUS_DONE;
-}
-
-static enum status submit_vip(struct cli *cli, struct change *change, const char *what, const uint64_t *based_on)
-{
-	struct submitted_vip s;
-	const enum status status = vip_submit(cli, change, based_on, &s);
-	if (status != STATUS_DONE)
-		return status;
-	return report_vip_with(cli, &s.vip, s.is_unchanged ? "unchanged" : what, s.version, s.warnings);
+	body_reword(&call.err, "with take_over", "with --take-over");
+	return cli_report_call(&call);
 }
 
 // It takes whatever `vip plan` does.
 static enum status apply_vip(struct cli *cli, const char *operand)
 {
 	struct config_set set;
+	json_t *result = NULL;
 	if (options_has(cli->options, OPTION_DRY_RUN))
 		return plan_vip(cli, operand);
-	const enum status status = read_documents(cli, &set);
+	enum status status = read_documents(cli, &set);
 	if (status != STATUS_DONE)
 		return status;
 	const bool is_one = set.n_vips == 1 && !set.vips[0].lacks_address && !set.has_groups && !set.has_settings;
@@ -123,120 +51,120 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 		cli_complain("vip apply: --if-version is the version of one VIP; `anantactl apply` takes that of the cluster");
 		return STATUS_USAGE;
 	}
-	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .vip = vip };
-	return submit_vip(cli, &put, "applied", NULL);
+	status = vip_submit(cli, vip, false, &result);
+	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
+}
+
+// The arguments that name the VIP. NULL: it has complained.
+static json_t *read_vip(const char *operand, bool may_be_prefix)
+{
+	struct ip_prefix prefix;
+	if (may_be_prefix && vip_editing_parse_prefix(operand, &prefix))
+		return json_pack("{s:s}", "vip", operand);
+	return cli_parse_addr("VIP", operand, &prefix.addr) == STATUS_DONE
+	           ? json_pack("{s:o}", "vip", json_from_addr(&prefix.addr))
+	           : NULL;
 }
 
 static enum status delete_vip(struct cli *cli, const char *operand)
 {
-	struct change delete = { .key.kind = OBJECT_VIP, .is_delete = true };
-	enum status status = cli_parse_addr("VIP", operand, &delete.key.addr);
-	return status != STATUS_DONE ? status : submit_vip(cli, &delete, "deleted", NULL);
-}
-
-static bool is_prefix(const char *text, struct ip_prefix *ret_prefix)
-{
-	return ip_prefix_parse(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) && ret_prefix->bits < 128;
-}
-
-// The VIP as it is, in ret_put, and the version that the change is bound to; .vip is NULL when there is none.
-static enum status get_to_change(struct cli *cli, const char *operand, struct change *ret_put, uint64_t *ret_version)
-{
-	struct ip_prefix prefix;
-	struct error err = { 0 };
-	struct vip_version_list list = { 0 };
-	*ret_put = (struct change){ .key.kind = OBJECT_VIP };
-	*ret_version = 0;
-	enum status status = STATUS_DONE;
-	if (is_prefix(operand, &prefix))
-		ret_put->key.addr = prefix.addr;
-	else
-		status = cli_parse_addr("VIP", operand, &ret_put->key.addr);
-	if (status == STATUS_DONE)
-		status = cli_connect(cli);
-	if (status != STATUS_DONE)
-		return status;
-	const int code = get_present_vip(cli, &ret_put->key.addr, &list, &err);
-	if (code != 0)
-		return code == ERR_NOT_FOUND ? STATUS_DONE : cli_report(&err);
-	*ret_version = list.items[0].version;
-	ret_put->vip = list.items[0].config;
-	list.items[0].config = NULL;
-	vip_version_list_fini(&list);
-	return STATUS_DONE;
-}
-
-// A VIP that has a VM already keeps all else. Another one loses its endpoints and its SNAT.
-static struct vip_config *make_given(const struct cli *cli, const struct vip_config *old, const char *vip,
-                                     const char *dip, struct error *err)
-{
-	struct ip_prefix prefix;
-	struct vip_config *config = NULL;
-	json_t *document = old != NULL ? vip_json_make(old) : json_object();
-	if (json_object_get(document, "vm") == NULL) {
-		json_object_del(document, "endpoints");
-		json_object_del(document, "snat");
-		json_object_del(document, "when_no_endpoint");
-		json_object_set_new(document, "vm", json_object());
-	}
-	json_t *vm = json_object_get(document, "vm");
-	if (is_prefix(vip, &prefix))
-		json_object_del(vm, "prefix_length");
-	json_object_set_new(document, "vip", json_string(vip));
-	json_object_set_new(vm, "dip", json_string(dip));
-	if (options_has(cli->options, OPTION_TENANT))
-		json_object_set_new(document, "tenant", json_string(options_get(cli->options, OPTION_TENANT)));
-	json_object_set_new(vm, "as_is", json_boolean(options_has(cli->options, OPTION_AS_IS)));
-	json_object_set_new(vm, "direct", json_boolean(options_has(cli->options, OPTION_DIRECT)));
-	const int code = vip_json_read(document, "", &config, err);
-	json_decref(document);
-	return code == 0 ? config : NULL;
+	json_t *args = read_vip(operand, false);
+	return args != NULL ? cli_change(cli, "vip.delete", args, "vip") : STATUS_USAGE;
 }
 
 static enum status give_vip(struct cli *cli, const char *operand)
 {
-	struct change put;
+	const struct options *o = cli->options;
 	struct ip_addr dip;
-	struct error err = { 0 };
-	uint64_t version;
-	enum status status = cli_parse_addr("DIP", cli->options->operands[3], &dip);
-	if (status == STATUS_DONE)
-		status = get_to_change(cli, operand, &put, &version);
+	struct api_call call;
+	json_t *result = NULL;
+	json_t *args = cli_parse_addr("DIP", o->operands[3], &dip) == STATUS_DONE ? read_vip(operand, true) : NULL;
+	if (args == NULL)
+		return STATUS_USAGE;
+	json_object_update_new(args,
+	                       json_pack("{s:o, s:o, s:b, s:b}", "dip", json_from_addr(&dip), "tenant",
+	                                 cli_word(options_get(o, OPTION_TENANT)), "as_is",
+	                                 (int)options_has(o, OPTION_AS_IS), "direct", (int)options_has(o, OPTION_DIRECT)));
+	const enum status status = try_change(cli, "vip.give", args, &call, &result);
 	if (status != STATUS_DONE)
 		return status;
-	if (put.vip == NULL && !options_has(cli->options, OPTION_TENANT)) {
-		cli_complain("vip give: %s is not configured yet; say whose it is with --tenant", operand);
-		return STATUS_USAGE;
-	}
-	struct vip_config *old = put.vip;
-	put.vip = make_given(cli, old, operand, cli->options->operands[3], &err);
-	vip_config_destroy(old);
-	if (put.vip != NULL)
-		return submit_vip(cli, &put, "given", &version);
-	cli_complain("%s", err.text);
-	return STATUS_USAGE;
+	if (strstr(call.err.text, "tenant: is missing") != NULL)
+		error_set(&call.err, ERR_INVALID, "vip give: %s is not configured yet; say whose it is with --tenant", operand);
+	return result != NULL ? change_report(cli, "vip", result) : cli_report_call(&call);
 }
 
-// A VIP without any use cannot be, so it is deleted then.
 static enum status take_vip(struct cli *cli, const char *operand)
 {
-	struct change put;
-	uint64_t version;
-	const enum status status = get_to_change(cli, operand, &put, &version);
+	struct api_call call;
+	json_t *result = NULL;
+	json_t *args = read_vip(operand, true);
+	const enum status status = args != NULL ? try_change(cli, "vip.take", args, &call, &result) : STATUS_USAGE;
 	if (status != STATUS_DONE)
 		return status;
-	if (put.vip == NULL || !vip_config_has_vm(put.vip)) {
-		cli_complain("vip take: %s is given to no VM", operand);
-		change_fini(&put);
-		return STATUS_REFUSED;
+	if (call.err.code == ERR_NOT_FOUND)
+		body_reword(&call.err, "vip: ", "vip take: ");
+	return result != NULL ? change_report(cli, "vip", result) : cli_report_call(&call);
+}
+
+static enum status show_vip_history(struct cli *cli, const char *operand)
+{
+	json_t *args = read_vip(operand, false);
+	return args != NULL ? cli_show_versions(cli, "vip.versions", args) : STATUS_USAGE;
+}
+
+static enum status roll_vip_back(struct cli *cli, const char *operand)
+{
+	json_t *args = read_vip(operand, false);
+	if (args == NULL || cli_put_number(cli, OPTION_TO, "to", args) != STATUS_DONE)
+		return STATUS_USAGE;
+	return cli_change(cli, "vip.rollback", args, "vip");
+}
+
+// Scripts expect `what` also when the VIP had the mark already.
+static enum status mark_vip(struct cli *cli, const char *operand, const char *operation, const char *what)
+{
+	json_t *result = NULL;
+	json_t *args = read_vip(operand, false);
+	const enum status status = args != NULL ? cli_call(cli, operation, args, &result) : STATUS_USAGE;
+	json_object_set_new(result, "result", json_string(what));
+	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
+}
+
+static enum status blackhole_vip(struct cli *cli, const char *operand)
+{
+	return mark_vip(cli, operand, "vip.blackhole", "withdrawn");
+}
+
+static enum status divert_vip(struct cli *cli, const char *operand)
+{
+	return mark_vip(cli, operand, "vip.divert", "diverted");
+}
+
+static enum status restore_vip(struct cli *cli, const char *operand)
+{
+	json_t *result = NULL;
+	json_t *args = read_vip(operand, false);
+	const enum status status = args != NULL ? cli_call(cli, "vip.restore", args, &result) : STATUS_USAGE;
+	if (status != STATUS_DONE)
+		return status;
+	if (strcmp(json_get_text(result, "result"), "unchanged") != 0)
+		return change_report(cli, "vip", result);
+	json_decref(result);
+	cli_complain("vip: it is neither diverted nor withdrawn");
+	return STATUS_REFUSED;
+}
+
+static enum status set_vip_policy(struct cli *cli, const char *operand)
+{
+	enum overload_policy policy;
+	const char *name = options_get(cli->options, OPTION_ON_OVERLOAD);
+	if (!overload_policy_parse(name, &policy)) {
+		cli_complain("--on-overload: must be police, divert or blackhole, got \"%.40s\"", name);
+		return STATUS_USAGE;
 	}
-	memory_free(put.vip->vm.access);
-	put.vip->vm = (struct vip_vm){ 0 };
-	if (put.vip->n_endpoints > 0)
-		return submit_vip(cli, &put, "taken", &version);
-	struct change delete = { .key = put.key, .is_delete = true };
-	change_fini(&put);
-	return submit_vip(cli, &delete, "deleted", &version);
+	json_t *args = read_vip(operand, false);
+	json_object_set_new(args, "on_overload", json_string(name));
+	return args != NULL ? cli_change(cli, "vip.policy", args, "vip") : STATUS_USAGE;
 }
 
 const struct command vip_commands[] = {

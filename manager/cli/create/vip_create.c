@@ -5,11 +5,10 @@
 #include "common/model/pools/pool.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/commands/apply_commands.h"
-#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/vip_commands.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
-#include "manager/api/plan/blocked_endpoints.h"
 #include "manager/documents/vip_json.h"
 
 #define TENANT_DEFAULT "default"
@@ -175,32 +174,31 @@ static int check_conflicts(const struct cli *cli, struct vip_config vip, struct 
 
 static enum status submit(struct cli *cli, const char *name, struct vip_config *vip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	struct submitted_vip s;
-	struct change put = { .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
+	json_t *made = NULL;
 	bool has_probe = false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		has_probe |= vip->endpoints[i].probe.type != PROBE_NONE;
 	const bool replaces = options_has(cli->options, OPTION_REPLACE) && find_namesake(&cli->state, vip) != NULL;
-	enum status status = vip_submit(cli, &put, replaces ? NULL : &(uint64_t){ 0 }, &s);
+	enum status status = vip_submit(cli, vip, !replaces, &made);
 	if (status != STATUS_DONE)
 		return status;
-	const char *result = s.is_unchanged ? "unchanged" : replaces ? "replaced" : "created";
-	json_t *document = NULL;
-	ip_addr_format(&s.vip, text);
-	if (cli->options->is_json) {
-		document = json_pack("{s:s, s:s, s:s, s:I, s:o}", "vip", text, "name", name, "result", result, "version",
-		                     (json_int_t)s.version, "warnings", s.warnings != NULL ? s.warnings : json_array());
-	} else {
-		printf("vip %s %s (version %llu)\n", text, result, (unsigned long long)s.version);
-		(void)fflush(stdout);
-		print_warnings(s.warnings);
-		json_decref(s.warnings);
-	}
-	blocked_endpoints_add(cli->client, object_key_of_addr(OBJECT_VIP, &s.vip), document);
-	status = served_wait(cli, &s.vip, s.version, has_probe && !s.is_unchanged, document);
-	if (document != NULL)
-		cli_print_json(document);
+	const bool is_unchanged = strcmp(json_get_text(made, "result"), "unchanged") == 0;
+	const char *what = is_unchanged ? "unchanged" : replaces ? "replaced" : "created";
+	const struct ip_addr addr = json_get_addr(made, "vip");
+	const uint64_t version = json_get_number(made, "version");
+	json_t *result =
+		json_pack("{s:n, s:s, s:s, s:n, s:[]}", "vip", "name", name, "result", what, "version", "warnings");
+	json_object_del(made, "result");
+	json_object_update_new(result, made);
+	if (!cli->options->is_json)
+		printf("vip %s %s (version %llu)\n", json_get_text(result, "vip"), what, (unsigned long long)version);
+	(void)fflush(stdout);
+	change_report_notes(cli, result);
+	status = served_wait(cli, &addr, version, has_probe && !is_unchanged, cli->options->is_json ? result : NULL);
+	if (cli->options->is_json)
+		cli_print_json(result);
+	else
+		json_decref(result);
 	return status;
 }
 

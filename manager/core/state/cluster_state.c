@@ -269,8 +269,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
 		if (p->touched.items[i].key.kind == OBJECT_VIP)
 			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
-	if (code == 0)
-		code = cluster_state_check_untouched(s, p->terms, &p->author, &p->touched, err);
+	if (code == 0 && p->touched.n > 0)
+		code = cluster_state_check_untouched(s, changes, p, err);
 	if (code == 0)
 		code = cluster_state_check_sizes(s, p, err);
 	if (code == 0)
@@ -433,6 +433,8 @@ int cluster_state_try(struct cluster_state *s, struct state_command *command, bo
 	int code = take_author(s, command->author, &p, err);
 	if (code == 0)
 		code = is_staged ? cluster_state_check_since(s, &command->terms, err) : decide(s, command, &p, err);
+	if (code == 0 && is_staged)
+		code = cluster_state_check_untouched(s, &command->changes, &p, err);
 	if (code == 0 && roll_back(s, &p.undo) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	s->store.schema = schema;

@@ -88,11 +88,6 @@ NODISCARD int cluster_state_apply(struct cluster_state *s, struct state_command 
 NODISCARD int cluster_state_try(struct cluster_state *s, struct state_command *command, bool *ret_is_changed,
                                 struct error *err);
 
-// ERR_CONFLICT: a command has changed something, and its terms expect another version of an object that it has not changed.
-NODISCARD int cluster_state_check_untouched(const struct cluster_state *s, const struct command_terms *terms,
-                                            const struct identity *author, const struct touched_list *touched,
-                                            struct error *err);
-
 // Everything that is replicated, in an order of its own that is the same on every replica. ERR_NO_MEMORY.
 NODISCARD int cluster_state_get_snapshot(const struct cluster_state *s, struct state_snapshot *ret_snapshot);
 

@@ -66,6 +66,10 @@ NODISCARD int cluster_state_check_terms(const struct cluster_state *s, const str
 NODISCARD int cluster_state_check_since(const struct cluster_state *s, const struct command_terms *terms,
                                         struct error *err);
 
+// ERR_CONFLICT: a command changes documents, and its terms expect another version of one that it has not changed.
+NODISCARD int cluster_state_check_untouched(const struct cluster_state *s, const struct change_list *changes,
+                                            const struct progress *p, struct error *err);
+
 // ERR_LIMIT: the changes so far have enlarged a tenant beyond its quota, or the cluster's documents beyond a limit. ERR_NO_MEMORY.
 NODISCARD int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err);
 

@@ -97,12 +97,25 @@ static int check_other(const struct cluster_state *s, const struct identity *aut
 	return check_expect(s, vip != NULL || ip_addr_is_usable(&e->vip) ? OBJECT_VIP : OBJECT_GROUP, is_hidden, e, err);
 }
 
-int cluster_state_check_untouched(const struct cluster_state *s, const struct command_terms *terms,
-                                  const struct identity *author, const struct touched_list *touched, struct error *err)
+// The terms of other objects are tags (manager/core/tags), not versions.
+static bool are_documents(const struct change_list *changes)
 {
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const enum object_kind kind = changes->items[i].key.kind;
+		if (kind != OBJECT_VIP && kind != OBJECT_GROUP && kind != OBJECT_SETTINGS)
+			return false;
+	}
+	return true;
+}
+
+int cluster_state_check_untouched(const struct cluster_state *s, const struct change_list *changes,
+                                  const struct progress *p, struct error *err)
+{
+	const struct command_terms *terms = p->terms;
+	const struct touched_list *touched = &p->touched;
 	struct addr_list changed = { 0 };
 	int code = 0;
-	if (s->store.schema < SCHEMA_CALLERS || touched->n == 0 || terms->expects.n == 0)
+	if (s->store.schema < SCHEMA_CALLERS || terms->expects.n == 0 || !are_documents(changes))
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
@@ -114,7 +127,7 @@ int cluster_state_check_untouched(const struct cluster_state *s, const struct co
 		struct vip_expect *e = &terms->expects.items[i];
 		if (!vip_is_unplaced(&(struct vip_config){ .vip = e->vip }) &&
 		    sorted_lookup(&e->vip, changed.items, changed.n, sizeof e->vip, ip_addr_compare_items) == NULL)
-			code = check_other(s, author, e, err);
+			code = check_other(s, &p->author, e, err);
 	}
 	addr_list_fini(&changed);
 	return code;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "manager/api/plan/plan.h"
+#include "manager/cli/changes/apply_print.h"
 
 static const char *text_of(const json_t *object, const char *field)
 {

@@ -1,12 +1,15 @@
-#include "manager/cli/commands/vip_choice.h"
+#include "manager/api/changes/vip_choice.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/base/unicode.h"
 #include "common/model/limits.h"
 #include "common/tls/credentials.h"
+#include "manager/client/access_client.h"
 #include "manager/core/index/object_index.h"
 
 #define PREFIX_ADDRESSES_MAX (2 * LIMIT_VIPS) // that are looked at; a VIP with a prefix may cover far more
@@ -79,34 +82,43 @@ static int compare_vips(const void *a, const void *b)
 	return ip_addr_compare(&((const struct config_vip *)a)->config->vip, &((const struct config_vip *)b)->config->vip);
 }
 
-enum status vip_choice_begin(struct vip_choice *c, struct cli *cli, struct config_set *set)
+static int find_caller(struct api_call *call, struct identity *ret_who)
 {
-	struct error err = { 0 };
+	struct access_reply reply;
+	*ret_who = credentials_certificate(call->managers->credentials)->identity;
+	if (ret_who->role != IDENTITY_GATEWAY)
+		return 0;
+	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
+		return call->err.code;
+	*ret_who = reply.tokens[0].who;
+	access_reply_fini(&reply);
+	return 0;
+}
+
+int vip_choice_begin(struct vip_choice *c, struct api_call *call, struct config_set *set, bool prunes)
+{
+	struct identity who;
 	uint32_t first = 0;
 	while (first < set->n_vips && !set->vips[first].lacks_address)
 		first++;
 	if (first == set->n_vips)
-		return STATUS_DONE;
-	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
-	if (who->role != IDENTITY_TENANT || options_has(cli->options, OPTION_PRUNE)) {
-		cli_complain("%s: vip: is missing; %s", set->files[set->vips[first].file],
-		             who->role != IDENTITY_TENANT ? "only a tenant's certificate has a grant to take an address from; "
-		                                            "give a \"name\" to get one from a pool"
-		                                          : "--prune needs it, or an edited document would lose its address");
-		return STATUS_USAGE;
-	}
-	const struct ip_addr id = identity_id(who);
-	const enum status status =
-		cli_query_both(cli, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), query_all(OBJECT_VIP, 0));
-	if (status != STATUS_DONE)
-		return status;
-	c->own = cli->state;
-	store_init(&cli->state);
-	c->grant = store_lookup_grant(&c->own, who);
-	if (place_all(c, set, &err) != 0)
-		return cli_report(&err);
+		return 0;
+	if (find_caller(call, &who) != 0)
+		return call->err.code;
+	if (who.role != IDENTITY_TENANT || prunes)
+		return api_refuse(call, "%s: vip: is missing; %s", set->files[set->vips[first].file],
+		                  who.role != IDENTITY_TENANT
+		                      ? "only a tenant's certificate has a grant to take an address from; "
+		                        "give a \"name\" to get one from a pool"
+		                      : "--prune needs it, or an edited document would lose its address");
+	const struct ip_addr id = identity_id(&who);
+	if (client_query(call->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &c->own, &call->err) != 0 ||
+	    client_query_more(call->client, query_all(OBJECT_VIP, 0), &c->own, &call->err) != 0)
+		return call->err.code;
+	c->grant = store_lookup_grant(&c->own, &who);
+	const int code = place_all(c, set, &call->err);
 	qsort(set->vips, set->n_vips, sizeof *set->vips, compare_vips);
-	return STATUS_DONE;
+	return code;
 }
 
 void vip_choice_fini(struct vip_choice *c)
@@ -151,19 +163,18 @@ bool vip_choice_skip(struct vip_choice *c, struct config_set *set, struct error 
 void vip_choice_report(const struct config_set *set, json_t *result)
 {
 	char text[IP_ADDR_TEXT_BYTES];
+	char shown[UNICODE_ESCAPED_BYTES(PATH_MAX)];
 	json_t *chosen = json_array();
 	for (uint32_t i = 0; i < set->n_vips; i++) {
 		if (!set->vips[i].lacks_address)
 			continue;
-		const char *file = cli_shown(set->files[set->vips[i].file]);
+		const char *file = unicode_escape(set->files[set->vips[i].file], shown, sizeof shown);
 		ip_addr_format(&set->vips[i].config->vip, text);
 		json_array_append_new(chosen, json_pack("{s:s, s:s}", "file", file, "vip", text));
-		if (result == NULL)
-			printf("%s has vip %s; add that to the document before you edit it, or you get a second VIP\n", file, text);
-		else if (set->n_vips == 1)
+		if (set->n_vips == 1)
 			json_object_set_new(result, "vip", json_string(text));
 	}
-	if (result != NULL && json_array_size(chosen) > 0)
+	if (json_array_size(chosen) > 0)
 		json_object_set(result, "chosen", chosen);
 	json_decref(chosen);
 }

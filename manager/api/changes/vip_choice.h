@@ -6,7 +6,7 @@
 #pragma once
 
 #include "manager/documents/config_files.h"
-#include "manager/cli/shell/command.h"
+#include "manager/api/base/operation.h"
 
 #define VIP_CHOICE_TRIES_MAX 1024 // refused addresses
 
@@ -18,12 +18,12 @@ struct vip_choice { // all 0 at first
 	struct vip_expect_list expects; // the new addresses, for the command's terms
 };
 
-// Replaces the stand-ins in the set. After cli_connect.
-NODISCARD enum status vip_choice_begin(struct vip_choice *c, struct cli *cli, struct config_set *set);
+// Replaces the stand-ins in the set.
+NODISCARD int vip_choice_begin(struct vip_choice *c, struct api_call *call, struct config_set *set, bool prunes);
 void vip_choice_fini(struct vip_choice *c);
 
 // True: *err refuses a new address, and its document has the next one now. If none is left, *err says so.
 bool vip_choice_skip(struct vip_choice *c, struct config_set *set, struct error *err);
 
-// Adds "chosen" to a JSON result, and "vip" if there is one document. Without a result it prints the addresses.
+// Adds "chosen" to a JSON result, and "vip" if there is one document.
 void vip_choice_report(const struct config_set *set, json_t *result);

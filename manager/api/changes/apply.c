@@ -1,0 +1,301 @@
+#include "manager/api/changes/apply.h"
+
+#include "common/base/memory.h"
+#include "common/model/schema.h"
+#include "manager/api/changes/vip_change.h"
+#include "manager/api/changes/vip_choice.h"
+#include "manager/api/plan/blocked_endpoints.h"
+#include "manager/api/plan/dry_run.h"
+#include "manager/api/plan/plan.h"
+#include "manager/api/plan/unannounced.h"
+#include "manager/client/transaction.h"
+#include "manager/documents/config_fetch.h"
+#include "manager/documents/document_dir.h"
+#include "manager/documents/named_vips.h"
+#include "manager/documents/settings_edit.h"
+
+#define ATTEMPTS_MAX 5 // when others change the configuration at the same time
+
+struct apply {
+	struct api_call *call; // its state has as much as the documents concern
+	const struct apply_request *request;
+	struct vip_choice choice;
+	struct config_diff diff;
+	struct submission submission; // it owns its terms
+	bool asks_leader; // false: a dry run that only this program decides
+	bool predicts; // a dry run whose changes the leader does not run
+	json_t *warnings;
+};
+
+// ---- the result ----
+
+static const char *kind_of(const struct apply *a, const struct change *c)
+{
+	if (c->is_delete)
+		return "deleted";
+	const bool is_new = store_lookup_vip(&a->call->state, &c->key.addr) == NULL &&
+	                    store_lookup_group(&a->call->state, &c->key.addr) == NULL;
+	return is_new ? "created" : "changed";
+}
+
+static const char *name_group(const struct apply *a, const struct change *c, char buf[GROUP_TEXT_BYTES])
+{
+	const struct security_group *g = c->is_delete ? store_lookup_group(&a->call->state, &c->key.addr) : c->group;
+	return g != NULL ? security_group_format(g, buf) : ip_addr_format(&c->key.addr, buf); // newer than the comparison
+}
+
+static void add_names(const struct config_set *set, json_t *result)
+{
+	json_t *names = json_array();
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		const struct vip_config *vip = set->vips[i].config;
+		if (vip->name[0] != '\0')
+			json_array_append_new(names, json_pack("{s:s, s:s, s:o?}", "name", vip->name, "tenant", vip->tenant, "vip",
+			                                       vip_is_unplaced(vip) ? NULL : json_from_addr(&vip->vip)));
+	}
+	if (json_array_size(names) > 0)
+		json_object_set(result, "names", names);
+	json_decref(names);
+}
+
+static void add_change(const struct apply *a, const struct change *c, json_t *result)
+{
+	char name[GROUP_TEXT_BYTES];
+	if (c->key.kind == OBJECT_SETTINGS) {
+		json_object_set_new(result, "settings", json_true());
+		json_object_set_new(result, "settings_changes", settings_edit_diff(&a->call->state.settings, &c->settings));
+	} else if (c->key.kind == OBJECT_GROUP) {
+		json_object_set_new(json_object_get(result, "groups"), name_group(a, c, name), json_string(kind_of(a, c)));
+	} else {
+		json_array_append_new(json_object_get(result, kind_of(a, c)), a->request->is_dry_run && change_is_unplaced(c)
+		                                                                  ? json_null()
+		                                                                  : json_from_addr(&c->key.addr));
+	}
+}
+
+// Takes the plan, which only a dry run has.
+static json_t *make_result(struct apply *a, json_t *plan)
+{
+	const struct apply_request *r = a->request;
+	a->submission.is_unchanged = a->diff.changes.n == 0;
+	json_t *result = submission_result(&a->submission, "applied", json_object());
+	json_object_update_new(result, json_pack("{s:[], s:[], s:[], s:i, s:b}", "created", "changed", "deleted",
+	                                         "unchanged", (int)a->diff.n_unchanged, "settings", 0));
+	if (!r->omits_names)
+		add_names(r->set, result);
+	if (r->set->has_groups || r->scope.deleted_groups.n > 0)
+		json_object_set_new(result, "groups", json_object());
+	for (uint32_t i = 0; i < a->diff.changes.n; i++)
+		add_change(a, &a->diff.changes.items[i], result);
+	if (plan == NULL)
+		json_object_set_new(result, "warnings", a->warnings != NULL ? json_incref(a->warnings) : json_array());
+	blocked_endpoints_add_of_set(a->call->client, r->set, &a->diff.changes, plan != NULL ? plan : result);
+	vip_choice_report(r->set, result);
+	json_object_set_new(result, "plan", plan);
+	return result;
+}
+
+// ---- comparing ----
+
+// A VIP or group is not deleted for lack of a document while a file that was not read may be that document.
+static int check_deletions(const struct apply *a, struct error *err)
+{
+	char text[GROUP_TEXT_BYTES];
+	const struct change *c = NULL;
+	for (uint32_t i = 0; c == NULL && i < a->diff.changes.n; i++)
+		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : NULL;
+	for (size_t i = 0; c != NULL && i < json_array_size(a->request->set->ignored); i++) {
+		const char *path = json_string_value(json_array_get(a->request->set->ignored, i));
+		const bool is_group = c->key.kind == OBJECT_GROUP;
+		if (document_dir_may_hold_document(path))
+			return error_set(
+				err, ERR_INVALID,
+				"--prune would delete %s %s, and %.200s may hold its document; rename or move that, or name "
+				"each document by -f",
+				is_group ? "group" : "vip", is_group ? name_group(a, c, text) : ip_addr_format(&c->key.addr, text),
+				path);
+	}
+	return 0;
+}
+
+static int fetch_documents(struct apply *a, struct error *err)
+{
+	const struct apply_request *r = a->request;
+	const int code = named_vips_resolve(a->call->client, r->set, NULL, err);
+	return code != 0 ? code : config_fetch_documents(a->call->client, r->set, &r->scope, &a->call->state, err);
+}
+
+static int make_diff(struct apply *a)
+{
+	config_diff_fini(&a->diff);
+	return config_diff_make(&a->call->state, a->request->set, &a->request->scope, &a->diff, &a->call->err);
+}
+
+static int fetch_everything(struct apply *a)
+{
+	struct api_call *call = a->call;
+	store_fini(&call->state);
+	if (client_get_state(call->client, &call->state, &call->err) != 0 ||
+	    (a->asks_leader && api_query_more(call, query_all(OBJECT_QUOTA, 0)) != 0))
+		return call->err.code;
+	return make_diff(a);
+}
+
+// The leader does not run a dry run in parts: it would stand still for longer than its followers wait for it.
+static int fetch_context(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	const struct change_list *changes = &a->diff.changes;
+	a->asks_leader = !r->is_dry_run || (!r->is_preview && call->state.schema >= SCHEMA_CALLERS);
+	a->predicts = r->is_dry_run && (!a->asks_leader || transaction_needs_parts(changes, &a->submission.terms));
+	if (a->predicts && (a->asks_leader || config_fetch_needs_all(call->client, changes, &call->state)))
+		return fetch_everything(a);
+	const int code = config_fetch_effects(call->client, changes, &call->state, &call->err);
+	if (code != 0 || !r->is_dry_run)
+		return code;
+	return (a->predicts ? config_fetch_conflicts : config_fetch_members)(call->client, changes, &call->state,
+	                                                                     &call->err);
+}
+
+static int compare(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const struct config_set *set = a->request->set;
+	int code = make_diff(a);
+	if (code == 0)
+		code = fetch_context(a);
+	if (code == 0)
+		code = config_fetch_pools(call->client, &a->diff.changes, &call->state, &call->err);
+	if (code == 0)
+		code = check_deletions(a, &call->err);
+	if (code == 0 && set->has_settings)
+		code = unannounced_check_settings(call->client, &call->state.settings, &set->settings, &call->err);
+	if (code != 0)
+		return code == ERR_INVALID ? api_bad_request(call) : code;
+	a->submission.changes = a->diff.changes;
+	a->submission.version = call->state.version;
+	return schema_step_from(a->asks_leader ? call->state.schema : 0, call->managers, &a->diff.changes,
+	                        &a->submission.schema, &call->err);
+}
+
+// ---- submitting ----
+
+// The change holds only for the state that was compared. Chosen addresses have their own terms, and a dry run can overwrite nothing.
+static int make_terms(struct apply *a)
+{
+	const struct apply_request *r = a->request;
+	struct command_terms *terms = &a->submission.terms;
+	const uint32_t n = r->expects.n + a->choice.expects.n;
+	const uint64_t compared = r->is_dry_run || a->choice.expects.n > 0 ? UINT64_MAX : a->call->state.version;
+	command_terms_fini(terms);
+	*terms = (struct command_terms){ .since_version =
+		                                 r->if_version != 0 && r->if_version < compared ? r->if_version : compared,
+		                             .expects = { n, n, memory_array(n, sizeof *terms->expects.items) },
+		                             .takes_over = r->takes_over,
+		                             .is_dry_run = r->is_dry_run };
+	if (terms->expects.items == NULL)
+		return error_set(&a->call->err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = 0; i < n; i++)
+		terms->expects.items[i] = i < r->expects.n ? r->expects.items[i] : a->choice.expects.items[i - r->expects.n];
+	return 0;
+}
+
+static int refuse(const struct apply *a, const struct change_list *changes)
+{
+	if (a->request->on_refusal != NULL)
+		a->request->on_refusal(changes, a->request->user, &a->call->err);
+	return a->call->err.code;
+}
+
+// In a busy cluster somebody always changes a VIP meanwhile. All documents together, changed or not, are right at any version.
+static int submit_documents(struct apply *a)
+{
+	struct store empty;
+	struct config_diff all = { 0 };
+	store_init(&empty);
+	int code = config_diff_make(&empty, a->request->set, &a->request->scope, &all, &a->call->err);
+	a->submission.changes = all.changes;
+	a->submission.terms.since_version = UINT64_MAX;
+	if (code == 0 && api_submit(a->call, NULL, &a->submission) != 0)
+		code = refuse(a, &all.changes);
+	a->submission.changes = a->diff.changes;
+	config_diff_fini(&all);
+	return code;
+}
+
+// Others may have changed something since the state was read: then all is compared again.
+static bool has_changed_meanwhile(struct apply *a)
+{
+	const uint64_t version = a->call->state.version;
+	struct error err = { 0 };
+	const bool may_be_late = a->call->err.code == ERR_CONFLICT || a->call->err.code == ERR_NOT_FOUND;
+	return may_be_late && a->request->if_version == 0 && fetch_documents(a, &err) == 0 &&
+	       a->call->state.version != version;
+}
+
+static void find_warnings(void *user)
+{
+	struct apply *a = user;
+	json_decref(a->warnings);
+	a->warnings = plan_warnings(&a->call->state, &a->diff.changes, a->submission.schema.to, dry_run_clock_ms());
+}
+
+static int submit(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	const bool has_last_resort =
+		!r->is_dry_run && a->choice.expects.n == 0 && !r->scope.prunes && !r->set->has_settings;
+	for (uint32_t attempt = 1;; attempt++) {
+		if (make_terms(a) != 0 || compare(a) != 0)
+			return call->err.code;
+		if (!r->is_dry_run) {
+			schema_step_ask_nodes(call->client, &call->state);
+			client_work(call->client, find_warnings, a);
+		}
+		if (attempt == ATTEMPTS_MAX && has_last_resort)
+			return submit_documents(a);
+		if (!a->asks_leader || api_submit(call, NULL, &a->submission) == 0)
+			return 0;
+		if (vip_choice_skip(&a->choice, r->set, &call->err))
+			attempt--;
+		else if (attempt == ATTEMPTS_MAX || !has_changed_meanwhile(a))
+			return refuse(a, &a->diff.changes);
+	}
+}
+
+static int run(struct apply *a, json_t **ret_result)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	json_t *plan = NULL;
+	if (vip_choice_begin(&a->choice, call, r->set, r->scope.prunes) != 0 || fetch_documents(a, &call->err) != 0 ||
+	    submit(a) != 0)
+		return call->err.code;
+	if (!r->is_dry_run) {
+		unannounced_warn(call->client, &call->state, &a->diff.changes, a->warnings);
+		if (named_vips_resolve(call->client, r->set, &a->diff.changes, &call->err) != 0)
+			return vip_change_fail_lookup(call);
+	} else if (dry_run_plan(call, &a->submission, a->diff.n_unchanged, !a->predicts, &plan) != 0) {
+		return refuse(a, &a->diff.changes);
+	}
+	*ret_result = make_result(a, plan);
+	return 0;
+}
+
+int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result)
+{
+	struct apply a = { .call = call, .request = request };
+	const struct config_set *set = request->set;
+	for (uint32_t i = 0; request->scope.owner != NULL && i < set->n_vips; i++)
+		if (set->vips[i].config->owner[0] == '\0')
+			(void)text_copy(set->vips[i].config->owner, NAME_BYTES, request->scope.owner);
+	const int code = run(&a, ret_result);
+	vip_choice_fini(&a.choice);
+	config_diff_fini(&a.diff);
+	command_terms_fini(&a.submission.terms);
+	json_decref(a.warnings);
+	api_call_clear(call);
+	return code;
+}

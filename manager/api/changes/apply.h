@@ -1,0 +1,23 @@
+// Makes the cluster match a set of documents, in one atomic change: compare, submit the differences, and compare again if somebody
+// else came first. The operation transaction.apply enters here with its body, and `anantactl apply` with its files.
+#pragma once
+
+#include "manager/api/base/operation.h"
+#include "manager/documents/config_diff.h"
+
+struct apply_request {
+	struct config_set *set; // its documents get their addresses
+	struct config_scope scope;
+	uint64_t if_version; // of the cluster; 0: any
+	struct vip_expect_list expects;
+	bool takes_over;
+	bool is_dry_run;
+	bool is_preview; // a dry run that the leader does not decide
+	bool omits_names;
+	// May reword a refusal of these changes.
+	void (*on_refusal)(const struct change_list *changes, void *user, struct error *err);
+	void *user;
+};
+
+// The result has the shape Transaction.
+NODISCARD int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result);

@@ -1,0 +1,224 @@
+#include "manager/api/changes/transactions.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "manager/api/changes/apply.h"
+#include "manager/api/facts/vip_find.h"
+#include "manager/api/plan/body.h"
+#include "manager/api/plan/submit.h"
+#include "manager/documents/group_json.h"
+
+struct transaction {
+	struct api_call *call;
+	json_t *args;
+	struct config_set set;
+	struct apply_request request;
+	struct addr_list deleted[2]; // VIPs and groups, in the order of the body
+};
+
+static const char *const list_names[] = { "vips", "groups" };
+
+// ---- the body ----
+
+// A failure begins with `path`.
+static int find_object(struct api_call *call, bool is_group, const char *text, const char *path, struct ip_addr *ret_id)
+{
+	const int code = is_group ? group_json_parse_name(text, ret_id, &call->err) : vip_find_addr(call, text, ret_id);
+	if (code != ERR_INVALID && code != ERR_NOT_FOUND && code != ERR_CONFLICT)
+		return code;
+	body_strip_path(&call->err, "vip: ");
+	return error_prefix(&call->err, "%s: ", path);
+}
+
+static void read_deleted(struct transaction *t, struct json_reader *r, bool is_group, struct addr_list *set)
+{
+	char path[JSON_PATH_BYTES];
+	struct ip_addr id;
+	const json_t *list = json_reader_array(r, list_names[is_group], false);
+	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
+		const char *text = json_reader_element(r, list_names[is_group], list, i);
+		(void)text_format(path, sizeof path, "delete.%s[%zu]", list_names[is_group], i);
+		if (text != NULL && find_object(t->call, is_group, text, path, &id) == 0 &&
+		    (addr_list_append(&t->deleted[is_group], &id) != 0 || addr_list_append(set, &id) != 0))
+			error_set(r->err, ERR_NO_MEMORY, "out of memory");
+	}
+	addr_list_make_set(set);
+}
+
+static int read_deletions(struct transaction *t)
+{
+	struct json_reader r;
+	if (json_given(t->args, "delete") == NULL)
+		return 0;
+	json_reader_init(&r, json_object_get(t->args, "delete"), "delete.", &t->call->err);
+	read_deleted(t, &r, false, &t->request.scope.deleted_vips);
+	read_deleted(t, &r, true, &t->request.scope.deleted_groups);
+	return json_reader_finish(&r);
+}
+
+static int read_expect(struct transaction *t, bool is_group, json_t *versions, const char *name)
+{
+	char path[JSON_PATH_BYTES];
+	struct api_call *call = t->call;
+	struct vip_expect e = { 0 };
+	struct json_reader r;
+	json_reader_init(&r, versions, is_group ? "if_versions.groups." : "if_versions.vips.", &call->err);
+	json_reader_u64(&r, name, 0, INT64_MAX, &e.version);
+	(void)text_format(path, sizeof path, "%s%s", r.path, name);
+	if (call->err.code == 0 && find_object(call, is_group, name, path, &e.vip) == 0)
+		t->request.expects.items[t->request.expects.n++] = e;
+	if (call->err.code == ERR_NOT_FOUND && e.version != 0) {
+		call->err.code = ERR_CONFLICT;
+		call->is_outdated = true;
+	} else if (call->err.code == ERR_NOT_FOUND) {
+		// No term can say that a name is free, so the transaction holds only for the configuration that lacked it.
+		if (t->request.if_version == 0 || t->request.if_version > call->state.version)
+			t->request.if_version = call->state.version;
+		call->err = (struct error){ 0 };
+	}
+	return call->err.code;
+}
+
+static int read_expects(struct transaction *t)
+{
+	struct vip_expect_list *expects = &t->request.expects;
+	struct vip_expect settings = { .vip = vip_version_settings_id };
+	struct json_reader r;
+	if (json_given(t->args, "if_versions") == NULL)
+		return 0;
+	json_reader_init(&r, json_object_get(t->args, "if_versions"), "if_versions.", &t->call->err);
+	json_t *const versions[] = { json_reader_object(&r, "vips", false), json_reader_object(&r, "groups", false) };
+	json_reader_u64_or(&r, "settings", 1, INT64_MAX, &settings.version);
+	const size_t n = json_object_size(versions[0]) + json_object_size(versions[1]) + (settings.version != 0);
+	if (json_reader_finish(&r) != 0)
+		return r.err->code;
+	if (n > TRANSACTION_VERSIONS_MAX)
+		return error_set(r.err, ERR_INVALID, "if_versions: must name at most %d objects, got %zu",
+		                 TRANSACTION_VERSIONS_MAX, n);
+	expects->items = memory_array(n, sizeof *expects->items);
+	if (expects->items == NULL)
+		return error_set(r.err, ERR_NO_MEMORY, "out of memory");
+	if (settings.version != 0)
+		expects->items[expects->n++] = settings;
+	for (int i = 0; i < 2; i++)
+		for (void *at = json_object_iter(versions[i]); at != NULL; at = json_object_iter_next(versions[i], at))
+			if (read_expect(t, i == 1, versions[i], json_object_iter_key(at)) != 0)
+				return r.err->code;
+	return 0;
+}
+
+static int read_body(struct transaction *t)
+{
+	struct error *err = &t->call->err;
+	struct config_scope *scope = &t->request.scope;
+	scope->tenant = json_string_value(json_object_get(t->args, "tenant"));
+	scope->owner = json_string_value(json_object_get(t->args, "owner"));
+	scope->prunes = json_get_flag(t->args, "prune");
+	if (scope->prunes && json_given(t->args, "vips") == NULL)
+		return error_set(err, ERR_INVALID,
+		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
+	if (config_scope_complete(scope, json_string_value(json_object_get(t->args, "selector")), err) != 0 ||
+	    config_set_read(t->args, &t->set, err) != 0 || read_deletions(t) != 0)
+		return err->code;
+	return read_expects(t);
+}
+
+// ---- refusals ----
+
+// The state machine says "change 3 of 5: ", which is removed. The leader's own checks name the VIP's address.
+static const struct change *find_refused(const struct change_list *changes, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	char words[IP_ADDR_TEXT_BYTES + 16];
+	for (uint32_t i = 0; i < changes->n; i++) {
+		(void)text_format(words, sizeof words, "change %u of %u: ", i + 1, changes->n);
+		if (strncmp(err->text, words, strlen(words)) == 0) {
+			body_strip_path(err, words);
+			return &changes->items[i];
+		}
+		(void)text_format(words, sizeof words, "vip: %s ", ip_addr_format(&changes->items[i].key.addr, text));
+		if (strncmp(err->text, words, strlen(words)) == 0)
+			return &changes->items[i];
+	}
+	return NULL;
+}
+
+static bool has_path(const struct error *err)
+{
+	return err->text[strspn(err->text, "abcdefghijklmnopqrstuvwxyz0123456789_.[]")] == ':';
+}
+
+static bool is_document_of(const json_t *document, const struct security_group *g)
+{
+	return strcmp(json_get_text(document, "tenant"), g->tenant) == 0 &&
+	       strcmp(json_get_text(document, "group"), g->name) == 0;
+}
+
+static void format_place(const struct transaction *t, const struct change *c, char buf[JSON_PATH_BYTES])
+{
+	const bool is_group = c->key.kind == OBJECT_GROUP;
+	const json_t *groups = json_object_get(t->args, "groups");
+	(void)text_copy(buf, JSON_PATH_BYTES, c->is_delete ? "prune" : "settings");
+	for (uint32_t i = 0; c->is_delete && i < t->deleted[is_group].n; i++)
+		if (ip_addr_equal(&t->deleted[is_group].items[i], &c->key.addr))
+			(void)text_format(buf, JSON_PATH_BYTES, "delete.%s[%u]", list_names[is_group], i);
+	for (size_t i = 0; !c->is_delete && is_group && i < json_array_size(groups); i++)
+		if (is_document_of(json_array_get(groups, i), c->group))
+			(void)text_format(buf, JSON_PATH_BYTES, "groups[%zu]", i);
+	for (uint32_t i = 0; !c->is_delete && c->key.kind == OBJECT_VIP && i < t->set.n_vips; i++)
+		if (vip_config_equal(t->set.vips[i].config, c->vip))
+			(void)text_copy(buf, JSON_PATH_BYTES, t->set.files[t->set.vips[i].file]);
+}
+
+static void locate(const struct change_list *changes, void *user, struct error *err)
+{
+	char place[JSON_PATH_BYTES];
+	const struct transaction *t = user;
+	const struct change *c = find_refused(changes, err);
+	if (submission_is_outdated(err)) {
+		t->call->is_outdated = t->request.if_version != 0 || t->request.expects.n > 0;
+		if (t->request.expects.n > 0 && strstr(err->text, "the configuration") == NULL)
+			error_prefix(err, "if_versions: ");
+		return;
+	}
+	if (c == NULL && changes->n == 1 && has_path(err) && err->code != ERR_VERSION)
+		c = changes->items;
+	if (c == NULL)
+		return;
+	format_place(t, c, place);
+	body_strip_path(err, "settings: ");
+	error_prefix(err, "%s%s", place, !c->is_delete && has_path(err) ? "." : ": ");
+}
+
+int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	static const char *const words[][2] = { { "--take-over", "take_over" },
+		                                    { "--selector", "the selector" },
+		                                    { "--prune", "prune" },
+		                                    { "]: vip: is missing", "].vip: is missing" } };
+	struct transaction t = { .call = call, .args = args };
+	t.request = (struct apply_request){ .set = &t.set,
+		                                .if_version = json_get_number(args, "if_version"),
+		                                .takes_over = json_get_flag(args, "take_over"),
+		                                .is_dry_run = json_get_flag(args, "dry_run") || json_get_flag(args, "preview"),
+		                                .is_preview = json_get_flag(args, "preview"),
+		                                .on_refusal = locate,
+		                                .user = &t };
+	int code = read_body(&t);
+	if (code == 0)
+		code = apply_run(call, &t.request, ret_result);
+	if (code == 0)
+		body_add_warnings(*ret_result, t.set.warnings);
+	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+		body_reword(&call->err, words[i][0], words[i][1]);
+	call->is_bad_request = false; // all faults are those of the body's content
+	config_set_fini(&t.set);
+	memory_free(t.request.expects.items);
+	addr_list_fini(&t.request.scope.deleted_vips);
+	addr_list_fini(&t.request.scope.deleted_groups);
+	addr_list_fini(&t.deleted[0]);
+	addr_list_fini(&t.deleted[1]);
+	return code;
+}

@@ -1,0 +1,8 @@
+// The operation transaction.apply: reads its body for apply.h, and gives refusals their paths in the body.
+#pragma once
+
+#include "manager/api/base/operation.h"
+
+#define TRANSACTION_VERSIONS_MAX 4096
+
+int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result);

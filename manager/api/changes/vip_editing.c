@@ -1,0 +1,140 @@
+// Each edit is predicted here, for its warnings and its plan, and is bound to the version that the prediction read. Before
+// SCHEMA_CALLERS a leader may not know edits, so it gets the predicted change.
+#include "manager/api/changes/vip_editing.h"
+
+#include "common/model/schema.h"
+#include "manager/api/changes/vip_change.h"
+#include "manager/api/facts/vip_find.h"
+#include "manager/api/plan/plan.h"
+#include "manager/api/plan/versions.h"
+#include "manager/core/edits/vip_edits.h"
+
+#define ATTEMPTS_MAX 50 // each failed attempt means that another change of the VIP has succeeded
+
+static int predict(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
+{
+	const struct vip_config *now = store_lookup_vip(&call->state, &edit->vip);
+	if (edit->kind != VIP_EDIT_ROLLBACK)
+		return vip_edits_resolve(edit, now, NULL, &c->change, &call->err);
+	struct vip_version then = { 0 };
+	struct lost_protections lost;
+	if (versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err) != 0)
+		return call->err.code;
+	protections_compare_vips(now, then.config, &lost);
+	c->warnings = plan_add_lost(json_array(), &lost);
+	const int code = vip_edits_resolve(edit, now, then.config, &c->change, &call->err);
+	vip_version_fini(&then);
+	return code;
+}
+
+static int send_edit(struct api_call *call, const struct vip_edit *edit, struct submission *s)
+{
+	const struct message m = { .type = MESSAGE_VIP_EDIT_REQUEST, .vip_edit = *edit };
+	struct message reply;
+	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	s->version = reply.version;
+	s->is_unchanged = reply.is_unchanged;
+	s->terms.is_dry_run = edit->is_dry_run;
+	return 0;
+}
+
+// The leader's reason goes before the predicted one: the caller may lack the right to ask at all.
+static int refuse(struct api_call *call, struct vip_edit edit)
+{
+	edit.is_dry_run = true;
+	if (call->state.schema >= SCHEMA_CALLERS && (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND))
+		(void)send_edit(call, &edit, &(struct submission){ 0 });
+	call->is_bad_request = edit.kind == VIP_EDIT_GIVE && call->err.code == ERR_INVALID;
+	return call->err.code;
+}
+
+static int attempt(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
+{
+	struct submission *s = &c->submission;
+	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, 0)) != 0 ||
+	    (!edit.has_expect &&
+	     versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0))
+		return call->err.code;
+	const bool knows_edits = call->state.schema >= SCHEMA_CALLERS;
+	c->has_expect = edit.has_expect = true;
+	c->expect.version = edit.expect;
+	if (predict(call, &edit, c) != 0)
+		return refuse(call, edit);
+	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE) && !c->change.is_delete &&
+	    vip_change_review(call, c) != 0)
+		return call->err.code;
+	s->changes = (struct change_list){ 1, 1, &c->change };
+	if (knows_edits || edit.is_dry_run)
+		return send_edit(call, &edit, s);
+	if (edit.kind == VIP_EDIT_ROLLBACK)
+		return client_roll_back(call->client, &edit.vip, edit.to_version, &edit.expect, &s->version, &s->is_unchanged,
+		                        &call->err);
+	return vip_change_submit(call, args, c);
+}
+
+bool vip_editing_parse_prefix(const char *text, struct ip_prefix *ret_prefix)
+{
+	return ip_prefix_parse(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) && ret_prefix->bits < 128;
+}
+
+static int read_target(struct api_call *call, const json_t *args, struct vip_edit *edit)
+{
+	struct ip_prefix prefix;
+	edit->is_dry_run = json_get_flag(args, "dry_run");
+	edit->has_expect = json_given(args, "if_version") != NULL;
+	edit->expect = json_get_number(args, "if_version");
+	if (!vip_editing_parse_prefix(json_get_text(args, "vip"), &prefix))
+		return vip_find_addr(call, json_get_text(args, "vip"), &edit->vip);
+	edit->vip = prefix.addr;
+	edit->prefix_bits = prefix.bits;
+	return 0;
+}
+
+static int run(struct api_call *call, const json_t *args, struct vip_edit edit, const char *what, json_t **ret_result)
+{
+	if (read_target(call, args, &edit) != 0)
+		return call->err.code;
+	for (uint32_t n = 1;; n++) {
+		struct vip_change c = { 0 };
+		call->err = (struct error){ 0 };
+		int code = attempt(call, args, edit, &c);
+		if (code == 0)
+			code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
+			                         ret_result);
+		vip_change_fini(&c);
+		call->is_outdated = edit.has_expect && submission_is_outdated(&call->err);
+		if (edit.has_expect || n == ATTEMPTS_MAX || !submission_is_outdated(&call->err))
+			return code;
+	}
+}
+
+int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_edit edit = { .kind = VIP_EDIT_GIVE,
+		                     .dip = json_get_addr(args, "dip"),
+		                     .as_is = json_get_flag(args, "as_is"),
+		                     .is_direct = json_get_flag(args, "direct") };
+	if (json_given(args, "tenant") != NULL &&
+	    (!text_copy(edit.tenant, sizeof edit.tenant, json_get_text(args, "tenant")) || !text_is_name(edit.tenant)))
+		return api_refuse(call, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+	return run(call, args, edit, "given", ret_result);
+}
+
+int vip_editing_take(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return run(call, args, (struct vip_edit){ .kind = VIP_EDIT_TAKE }, "taken", ret_result);
+}
+
+int vip_editing_set_policy(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	enum overload_policy policy = OVERLOAD_POLICE;
+	(void)overload_policy_parse(json_get_text(args, "on_overload"), &policy);
+	return run(call, args, (struct vip_edit){ .kind = VIP_EDIT_POLICY, .on_overload = policy }, "applied", ret_result);
+}
+
+int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct vip_edit edit = { .kind = VIP_EDIT_ROLLBACK, .to_version = json_get_number(args, "to") };
+	return run(call, args, edit, "rolled back", ret_result);
+}

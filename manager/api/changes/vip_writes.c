@@ -1,0 +1,148 @@
+#include "manager/api/changes/vip_writes.h"
+
+#include <string.h>
+
+#include "common/io/fields_json.h"
+#include "manager/api/changes/transactions.h"
+#include "manager/api/changes/vip_change.h"
+#include "manager/api/facts/vip_find.h"
+#include "manager/api/plan/body.h"
+#include "manager/api/plan/versions.h"
+#include "manager/documents/vip_json.h"
+
+static int read_document(struct api_call *call, json_t *document, struct vip_change *c)
+{
+	const int code = vip_json_read(document, "", &c->change.vip, &call->err);
+	if (code == 0)
+		c->change.key = object_key_of(OBJECT_VIP, c->change.vip);
+	return code;
+}
+
+static int put(struct api_call *call, json_t *args, struct vip_change *c, const char *what, json_t **ret_result)
+{
+	json_t *document = json_object_get(args, "document");
+	if (vip_change_review(call, c) != 0)
+		return call->err.code;
+	if (vip_change_submit(call, args, c) != 0)
+		return body_reword(&call->err, "--take-over", "take_over");
+	const int code = vip_change_finish(call, c, what, ret_result);
+	if (code == 0)
+		body_warn(&vip_record, document, *ret_result);
+	return code;
+}
+
+// ---- create ----
+
+// Only a transaction can try one address of a tenant's grant after the other.
+static int create_in_grant(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	static const char *const lists[] = { "created", "changed", "deleted", "unchanged", "settings", "chosen" };
+	const char *const path = "vips[0].";
+	json_t *all = json_pack("{s:[O], s:b}", "vips", json_object_get(args, "document"), "dry_run",
+	                        (int)json_get_flag(args, "dry_run"));
+	const int code = transactions_apply(call, all, ret_result);
+	json_decref(all);
+	if (code != 0)
+		return body_strip_path(&call->err, path);
+	json_t *result = *ret_result;
+	const struct ip_addr addr = json_get_addr(result, "vip");
+	const struct submission s = { .version = json_get_number(result, "version"),
+		                          .is_unchanged = json_get_number(result, "unchanged") > 0,
+		                          .terms.is_dry_run = json_get_flag(args, "dry_run") };
+	for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+		json_object_del(result, lists[i]);
+	submission_result(&s, "created", result);
+	versions_set_etag(call, &addr, &s);
+	call->is_created = !s.is_unchanged && !s.terms.is_dry_run;
+	return 0;
+}
+
+int vip_writes_create(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char text[VIP_NAME_BYTES];
+	struct vip_change c = { .has_expect = true };
+	json_t *document = json_object_get(args, "document");
+	if (vip_json_lacks_address(document))
+		return create_in_grant(call, args, ret_result);
+	if (read_document(call, document, &c) != 0)
+		return call->err.code;
+	const int code = put(call, args, &c, "created", ret_result);
+	if (submission_is_outdated(&call->err))
+		error_set(&call->err, ERR_CONFLICT, "%s: %s exists with another configuration",
+		          change_is_unplaced(&c.change) ? "name" : "vip", vip_title(c.change.vip, text));
+	vip_change_fini(&c);
+	return code;
+}
+
+// ---- put ----
+
+// A name that exists keeps its address and pool, unless the document says where it belongs.
+static int inherit_place(struct api_call *call, const char *name, json_t *document)
+{
+	const char *tenant = json_get_text(document, "tenant");
+	const struct ip_addr id = vip_name_id(tenant, name);
+	const struct vip_config *old = NULL;
+	struct vip_config *draft = NULL;
+	struct error err = { 0 };
+	uint32_t n = 0;
+	if (tenant[0] == '\0' || json_given(document, "vip") != NULL || json_given(document, "pool") != NULL)
+		return 0;
+	if (api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0)) != 0)
+		return call->err.code;
+	const bool has_family = vip_json_read(document, "", &draft, &err) == 0;
+	for (uint32_t i = 0; i < call->state.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&call->state, i);
+		if (strcmp(vip->name, name) == 0 && strcmp(vip->tenant, tenant) == 0 &&
+		    (!has_family || ip_addr_is_same_family(&vip->vip, &draft->vip)))
+			old = n++ == 0 ? vip : NULL;
+	}
+	vip_config_destroy(draft);
+	if (old != NULL)
+		json_object_update_new(document, json_pack("{s:o, s:s*}", "vip", json_from_addr(&old->vip), "pool",
+		                                           old->pool[0] != '\0' ? old->pool : NULL));
+	return 0;
+}
+
+static int read_at(struct api_call *call, const struct vip_reference *path, json_t *document, struct vip_change *c)
+{
+	char in_path[IP_ADDR_TEXT_BYTES];
+	char in_body[IP_ADDR_TEXT_BYTES];
+	if (path->name[0] != '\0') {
+		if (body_follow_path(document, "name", path->name, &call->err) != 0 ||
+		    body_follow_path(document, "tenant", path->tenant, &call->err) != 0 ||
+		    inherit_place(call, path->name, document) != 0)
+			return call->err.code;
+		return read_document(call, document, c);
+	}
+	if (json_given(document, "vip") == NULL)
+		json_object_set_new(document, "vip", json_from_addr(&path->addr));
+	const int code = read_document(call, document, c);
+	if (code != 0 || ip_addr_equal(&c->change.key.addr, &path->addr))
+		return code;
+	return error_set(&call->err, ERR_INVALID, "vip: is %s, but the path says %s",
+	                 ip_addr_format(&c->change.key.addr, in_body), ip_addr_format(&path->addr, in_path));
+}
+
+int vip_writes_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_reference path;
+	struct vip_change c = { 0 };
+	if (vip_reference_parse(json_get_text(args, "vip"), &path, &call->err) != 0)
+		return api_bad_request(call);
+	json_t *document = json_copy(json_object_get(args, "document"));
+	int code = read_at(call, &path, document, &c);
+	json_decref(document);
+	if (code == 0)
+		code = put(call, args, &c, "applied", ret_result);
+	vip_change_fini(&c);
+	return code;
+}
+
+int vip_writes_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_change c = { .change = { .key.kind = OBJECT_VIP, .is_delete = true } };
+	if (vip_find_addr(call, json_get_text(args, "vip"), &c.change.key.addr) != 0 ||
+	    vip_change_submit(call, args, &c) != 0)
+		return call->err.code;
+	return vip_change_finish(call, &c, "deleted", ret_result);
+}

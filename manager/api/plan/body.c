@@ -1,0 +1,50 @@
+#include "manager/api/plan/body.h"
+
+#include <string.h>
+
+#include "common/io/fields_json.h"
+#include "manager/documents/json_values.h"
+
+int body_follow_path(json_t *document, const char *field, const char *value, struct error *err)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	const json_t *given = json_given(document, field);
+	if (value[0] == '\0')
+		return 0;
+	if (given == NULL)
+		json_object_set_new(document, field, json_string(value));
+	else if (strcmp(json_get_text(document, field), value) != 0)
+		return error_set(err, ERR_INVALID, "%s: is %s, but the path says \"%s\"", field, json_describe(given, got),
+		                 value);
+	return 0;
+}
+
+void body_add_warnings(json_t *result, json_t *warnings)
+{
+	if (json_array_size(warnings) > 0 && json_array_extend(json_object_get(result, "warnings"), warnings) != 0)
+		json_object_set(result, "warnings", warnings);
+}
+
+void body_warn(const struct record *record, const json_t *document, json_t *result)
+{
+	json_t *warnings = json_array();
+	fields_json_warn(record, document, "", warnings);
+	body_add_warnings(result, warnings);
+	json_decref(warnings);
+}
+
+int body_strip_path(struct error *err, const char *path)
+{
+	const size_t n = strlen(path);
+	if (strncmp(err->text, path, n) == 0)
+		memmove(err->text, err->text + n, strlen(err->text + n) + 1);
+	return err->code;
+}
+
+int body_reword(struct error *err, const char *from, const char *to)
+{
+	const struct error old = *err;
+	const char *at = strstr(old.text, from);
+	return at == NULL ? old.code
+	                  : error_set(err, old.code, "%.*s%s%s", (int)(at - old.text), old.text, to, at + strlen(from));
+}
