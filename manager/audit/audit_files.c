@@ -8,9 +8,6 @@
 #include "common/base/siphash.h"
 #include "common/base/sorted.h"
 
-#define ENTRY_START ",\"entry\":"
-#define ITEM_START ",\"item\":"
-#define HEAD_BYTES 400 // of a line, up to the end of "item"
 #define AUDIT_SHARE_PREFIX "of-" // of subdirectories: others may be an operator's copies
 #define MAIN_FILES 16 // that fill the room of a kind
 #define SHARE_FILES 256
@@ -47,7 +44,7 @@ bool audit_files_has(const struct audit_files *f, const struct audit_share *shar
 static void open_share(struct audit_files *f, const char *name, struct audit_share *share)
 {
 	static const char *const names[AUDIT_SERIES] = { "record", "access" };
-	char head[HEAD_BYTES];
+	char head[AUDIT_HEAD_BYTES];
 	for (int kind = 0; kind < AUDIT_SERIES; kind++) {
 		struct audit_series *s = &share->series[kind];
 		(void)text_format(s->dir, sizeof s->dir, "%s%s%s", f->dir, share->id != 0 ? "/" AUDIT_SHARE_PREFIX : "", name);
@@ -56,11 +53,9 @@ static void open_share(struct audit_files *f, const char *name, struct audit_sha
 		s->max_age_s = f->max_age_s;
 		audit_series_open(s);
 	}
-	if (!audit_series_find_last(&share->series[AUDIT_RECORD], ENTRY_START, head, sizeof head))
+	if (!audit_series_find_last(&share->series[AUDIT_RECORD], AUDIT_ENTRY_START, head, sizeof head))
 		return;
-	const char *item = strstr(head, ITEM_START);
-	share->last.entry = strtoull(strstr(head, ENTRY_START) + strlen(ENTRY_START), NULL, 10);
-	share->last.item = item != NULL ? strtoull(item + strlen(ITEM_START), NULL, 10) : 0;
+	share->last = audit_place_of(head);
 	if (is_later(share->last, f->last))
 		f->last = share->last;
 }

@@ -6,13 +6,8 @@
 #pragma once
 
 #include "manager/audit/audit.h"
+#include "manager/audit/audit_key.h"
 #include "manager/audit/audit_series.h"
-
-// A line's place in the Raft log.
-struct audit_place {
-	uint64_t entry;
-	uint64_t item;
-};
 
 struct audit_share {
 	uint32_t

@@ -11,10 +11,10 @@
 
 #include "common/base/memory.h"
 #include "common/io/utc.h"
+#include "manager/audit/audit_key.h"
 
 #define DAY_S 86400u
 #define SCAN_BYTES (16u << 20) // that one page looks at, so that writing does not wait long
-#define TIME_START "{\"time\":\""
 #define WHO_START "\",\"who\":\""
 
 static const char *path_of(const struct audit_series *s, uint64_t number, char *buf)
@@ -170,8 +170,12 @@ static bool is_wanted(const struct reader *r, const char *line, size_t n)
 {
 	const size_t n_time = strlen(r->since);
 	const size_t n_who = strlen(r->page->who);
-	const size_t who_at = strlen(TIME_START) + n_time + strlen(WHO_START);
-	if (n <= who_at + n_who || strncmp(line + strlen(TIME_START), r->since, n_time) < 0)
+	const size_t who_at = strlen(AUDIT_TIME_START) + n_time + strlen(WHO_START);
+	if (n <= who_at + n_who || strncmp(line + strlen(AUDIT_TIME_START), r->since, n_time) < 0)
+		return false;
+	char key[AUDIT_KEY_BYTES];
+	const bool has_range = r->page->first[0] != '\0' || r->page->last[0] != '\0';
+	if (has_range && !audit_key_is_wanted(audit_key_of(line, key), r->page))
 		return false;
 	const char *who = line + who_at;
 	return n_who == 0 || (strncmp(who, r->page->who, n_who) == 0 && (who[n_who] == '"' || who[n_who] == '/'));

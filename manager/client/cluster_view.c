@@ -109,18 +109,15 @@ static void judge_members(struct cluster_view *v)
 }
 
 // A caller learns nothing, not even the addresses, unless a manager has accepted the token and the leader has not refused it.
-// A follower may not know a new token yet. It then counts as answering, with an empty reply.
-static int check_bearer(struct cluster_view *v, struct error *err)
+// A follower never refuses a token, because it may lag.
+static int check_bearer(const struct cluster_view *v, struct error *err)
 {
-	const struct cluster_reply *best = cluster_view_best(v);
-	for (struct replica_view *r = v->items; r < v->items + v->n; r++) {
-		if (r->err.code != ERR_UNAUTHENTICATED && r->err.code != ERR_LIMIT)
-			continue;
-		if (best->id == 0 || r->info.id == best->leader_id)
+	for (const struct replica_view *r = v->items; r < v->items + v->n; r++)
+		if (r->err.code == ERR_UNAUTHENTICATED || r->err.code == ERR_LIMIT)
 			return error_set(err, r->err.code, "%s", r->err.text);
-		r->has_answered = true;
-	}
-	return best->id != 0 ? 0 : error_set(err, ERR_UNAVAILABLE, "no manager answers that can verify the token");
+	return cluster_view_best(v)->id != 0
+	           ? 0
+	           : error_set(err, ERR_UNAVAILABLE, "no manager answers that can verify the token");
 }
 
 int cluster_view_ask(const struct client_config *config, bool wants_digest, struct cluster_view *v, struct error *err)

@@ -294,7 +294,7 @@ class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
             self.replace(name, self.today)
         eventually(lambda: self.lab.anantactl("vip", "apply", "-f", "-", stdin=by_client, check=False).returncode == 0, "all know affinity")
         self.replace("mux1", self.before)
-        eventually(lambda: any("knows schema 1; the cluster is at 10" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
+        eventually(lambda: any("knows schema 1; the cluster is at 11" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
                    "a mux that does not know affinity is refused")
 
 
@@ -346,7 +346,7 @@ class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
         self.assertEqual(self.run_a_domain(), [])
         self.upgrade(KINDS)
         self.assertEqual(self.run_a_domain(), [])
-        self.assertIn("at schema 10 now", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
+        self.assertIn("at schema 11 now", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
         self.assertEqual(self.run_a_domain(), ["stopped"])
         self.assertNotIn("guest", self.lab.exec("mgr1", f"{self.before}/anantactl", "dip", "list").stdout)
         self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")

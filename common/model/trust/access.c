@@ -26,7 +26,7 @@ static const struct field token_fields[] = {
 const struct record access_token_record = { "an access token", RECORD(token_fields) };
 
 static const struct field caller_fields[] = {
-	{ .type = FIELD_TEXT, AT(caller, token) },
+	{ .type = FIELD_TEXT, AT(caller, token), .is_required = true },
 	{ .type = FIELD_TEXT, AT(caller, name) },
 	{ .type = FIELD_TEXT, AT(caller, gateway) },
 	{ .type = FIELD_ADDR, AT(caller, client) },

@@ -58,6 +58,9 @@ static struct span secret_behind(const char *at)
 	if (begins_with(at, TOKEN_TEXT_PREFIX) &&
 	    strspn(at + strlen(TOKEN_TEXT_PREFIX), "0123456789abcdef-") > TOKEN_PIN_BYTES)
 		return (struct span){ at, at + strcspn(at, " \"'\\\n") };
+	if (begins_with(at, ACCESS_SECRET_PREFIX) &&
+	    strspn(at + strlen(ACCESS_SECRET_PREFIX), "0123456789abcdef") >= ACCESS_ID_BYTES)
+		return (struct span){ at, at + strcspn(at, " \"'\\\n") };
 	if (at[0] == '?' && isalnum((unsigned char)at[1]))
 		return (struct span){ at + 1, at + strcspn(at, " \"\\\n") };
 	if (begins_with(at, "near '") || begins_with(at, "got '")) {

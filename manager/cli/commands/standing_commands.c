@@ -58,8 +58,8 @@ static enum status revoke(struct cli *cli, const char *operand)
 			cli_query(cli, query_name(who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, QUERY_KEY, who->name, 0));
 	if (status != STATUS_DONE)
 		return status;
-	const bool knows_keys =
-		who->role != IDENTITY_VIEWER && who->role != IDENTITY_PLACER && who->role != IDENTITY_TENANT;
+	const bool knows_keys = who->role != IDENTITY_VIEWER && who->role != IDENTITY_PLACER &&
+	                        who->role != IDENTITY_TENANT && who->role != IDENTITY_GATEWAY;
 	return submit(cli, changes, knows_keys ? 2 : 1, operand, "revoked", warn_of_unknown_node(state, who));
 }
 

@@ -61,6 +61,22 @@ int adoption_complete(struct adoption *a, struct state_snapshot *rest)
 	return is_usable(a) && a->has_cluster ? cluster_state_restore_end(&a->state, rest) : 0;
 }
 
+// The machines of the new site may have the names of the old ones, and other addresses.
+static int keep_gateways(struct cluster_state *fresh, const struct store *old)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < old->gateways.n; i++) {
+		const struct object_key key = object_key_of(OBJECT_GATEWAY, store_at(&old->gateways, i));
+		struct change put;
+		if (store_get_change(old, &key, &put) != 0)
+			return ERR_NO_MEMORY;
+		if (fresh->store.gateways.n < LIMIT_GATEWAYS || store_lookup(&fresh->store, &key) != NULL)
+			code = cluster_state_replace(fresh, &put);
+		change_fini(&put);
+	}
+	return code;
+}
+
 // Gives the new state the managers of the old one, and versions above both.
 static int succeed(struct cluster_state *fresh, const struct cluster_state *old, uint64_t now_ms)
 {
@@ -71,6 +87,8 @@ static int succeed(struct cluster_state *fresh, const struct cluster_state *old,
 		if (cluster_state_replace(fresh, &put) != 0)
 			return ERR_NO_MEMORY;
 	}
+	if (keep_gateways(fresh, &old->store) != 0)
+		return ERR_NO_MEMORY;
 	if (fresh->last_manager < old->last_manager)
 		fresh->last_manager = old->last_manager;
 	fresh->store.version = later(fresh->store.version, old->store.version, elapsed_ms);

@@ -47,8 +47,9 @@ void refusals_on_identity(struct peer *p, const struct error *reason)
 	const char *peer = conn_peer(p->conn);
 	fence_if_revoked(p);
 	note(p->server, peer, "connection-refused", peer, reason->text);
-	if (audit_service_refusal(p->server, p->author, peer, "connection", reason))
-		log_warn("connection-refused", "peer=%s who=%s text=\"%s\"", peer, p->author, reason->text);
+	char who[IDENTITY_TEXT_BYTES];
+	if (audit_service_refusal(p->server, identity_format(&p->certificate.identity, who), peer, "connection", reason))
+		log_warn("connection-refused", "peer=%s who=%s text=\"%s\"", peer, who, reason->text);
 }
 
 void refusals_on_subscription(struct peer *p, const struct error *reason)

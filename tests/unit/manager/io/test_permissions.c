@@ -11,15 +11,15 @@
 
 struct row {
 	enum message_type type;
-	const char *allowed; // the first letters of roles: Manager, muX, Agent, Operator, Viewer, Placer, Tenant
+	const char *allowed; // the first letters of roles: Manager, muX, Agent, Operator, Viewer, Placer, Tenant, Gateway
 };
 
-static const char letters[] = " MXAOVPT";
+static const char letters[] = " MXAOVPTG";
 
 START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 {
 	static const struct row rows[] = {
-		{ MESSAGE_CLUSTER_REQUEST, "MXAOVPT" },
+		{ MESSAGE_CLUSTER_REQUEST, "MXAOVPTG" },
 		{ MESSAGE_ACK, "XA" },
 		{ MESSAGE_STATUS_REPLY, "XA" },
 		{ MESSAGE_STALE, "XA" },
@@ -45,7 +45,9 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_RENEW_REQUEST, "XA" },
 		{ MESSAGE_SIGHTINGS_REQUEST, "OV" },
 		{ MESSAGE_SHARES_REQUEST, "MOVPT" },
-		{ MESSAGE_JOIN_REQUEST, "T" },
+		{ MESSAGE_JOIN_REQUEST, "TG" },
+		{ MESSAGE_ACCESS_REQUEST, "OVPT" },
+		{ MESSAGE_VIP_EDIT_REQUEST, "OT" },
 		{ MESSAGE_FINDINGS_REQUEST, "MOVPT" },
 		{ MESSAGE_AUDIT_REQUEST, "OV" },
 	};

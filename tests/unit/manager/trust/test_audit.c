@@ -140,10 +140,10 @@ START_TEST(records_are_selected_by_time_and_by_identity_or_role)
 	begin();
 	start();
 	audit_add(audit, AUDIT_RECORD, &alice, "backup-read", "cluster", "");
-	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 10, "operator/alice2", "", NULL }, "refused",
-	          "\"", "\xff\n");
-	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 20, "tenant/shop", "", NULL }, "refused", "",
-	          "");
+	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 10, "operator/alice2", "", NULL, NULL },
+	          "refused", "\"", "\xff\n");
+	audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms + 20, "tenant/shop", "", NULL, NULL },
+	          "refused", "", "");
 	ck_assert_uint_eq(count(0, ""), 3);
 	ck_assert_uint_eq(count(0, "operator/alice"), 1);
 	ck_assert_uint_eq(count(0, "operator"), 2);
@@ -201,8 +201,8 @@ START_TEST(a_flood_of_refusals_stays_within_its_size_and_costs_no_change)
 	start();
 	add_command(5, "-mux a", "mux a 10.0.0.31");
 	for (int i = 0; i < 10000; i++)
-		audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms, "tenant/shop", "", NULL }, "refused", "",
-		          "no");
+		audit_add(audit, AUDIT_ACCESS, &(struct audit_author){ alice.time_ms, "tenant/shop", "", NULL, NULL },
+		          "refused", "", "no");
 	ck_assert_uint_eq(count(0, "operator"), 1);
 	ck_assert_uint_gt(count(0, "tenant"), 1500);
 	ck_assert_int_eq(shell("test $(cat audit/access-* | wc -c) -le 262144"), 0);

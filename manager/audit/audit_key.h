@@ -1,0 +1,28 @@
+// The order of the audit record. A key is a record's time, log entry and item, and sorts as text.
+//
+// All managers' copies of a change have the same key. The other records of a millisecond share one key, behind its changes.
+#pragma once
+
+#include "common/wire/message.h"
+
+#define AUDIT_TIME_START "{\"time\":\""
+#define AUDIT_ENTRY_START ",\"entry\":"
+#define AUDIT_HEAD_BYTES 400 // of a line, up to the end of "item"
+#define AUDIT_NO_ENTRY UINT64_MAX
+
+// A line's place in the Raft log.
+struct audit_place {
+	uint64_t entry;
+	uint64_t item;
+};
+
+// These two read only the head of the line, which may be damaged.
+struct audit_place audit_place_of(const char *line);
+const char *audit_key_of(const char *line, char buf[AUDIT_KEY_BYTES]); // returns buf
+
+// The highest key of this millisecond.
+void audit_key_at(uint64_t time_ms, char buf[AUDIT_KEY_BYTES]);
+
+bool audit_key_is_valid(const char *key);
+bool audit_key_is_of_change(const char *key);
+bool audit_key_is_wanted(const char *key, const struct audit_page *request);
