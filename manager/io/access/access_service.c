@@ -112,7 +112,7 @@ static void send_gateways(struct peer *p, uint64_t request_id)
 
 // ---- changes ----
 
-// NULL: it has shown a certificate. callers_confirm has just checked the expiry.
+// NULL: it has shown a certificate. The peer's guard has just checked the expiry.
 static const struct access_token *token_of(const struct peer *p)
 {
 	return access_lookup(store_of(p), p->caller.token, 0);

@@ -2,7 +2,6 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
-#include "manager/io/peers/callers.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/seekers.h"
 #include "manager/io/peers/shares.h"
@@ -69,7 +68,7 @@ void server_close_peer(struct peer *p, const struct error *why)
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct peer *p = user;
-	if (p != NULL && p->state != PEER_CLOSING && callers_admit(p, m))
+	if (p != NULL && p->state != PEER_CLOSING && p->guard->admit(p, m))
 		shares_on_message(p, m);
 }
 

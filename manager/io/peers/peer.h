@@ -17,6 +17,12 @@ enum peer_state { PEER_OPEN, PEER_SEEKING, PEER_REGISTERING, PEER_SUBSCRIBED, PE
 
 enum renewal_state { RENEWAL_NONE, RENEWAL_ASKED, RENEWAL_SIGNED };
 
+// Decides for whom a message speaks (manager/io/access/callers.h). False: it has been refused or redirected.
+struct peer_guard {
+	bool (*admit)(struct peer *p, const struct message *m); // as it arrives
+	bool (*confirm)(struct peer *p, const struct message *m); // after it may have waited
+};
+
 struct peer {
 	struct server *server;
 	struct conn *conn;
@@ -36,8 +42,9 @@ struct peer {
 	uint32_t n_commands;
 	uint32_t n_questions; // that wait
 	struct token_bucket reports; // that it may send unasked
-	struct identity who; // whose rights count: the certificate's identity, or that of a gateway's caller (callers.h)
+	struct identity who; // whose rights count: the certificate's identity, or that of a gateway's caller
 	struct caller caller;
+	const struct peer_guard *guard;
 	char author[AUTHOR_BYTES]; // `who` as text, for the versions of what it changes
 	struct certificate certificate; // that it has shown, or has got since
 	bool has_expired; // when it was shown: it is let in to be renewed only

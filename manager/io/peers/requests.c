@@ -2,7 +2,6 @@
 
 #include "common/io/log.h"
 #include "manager/io/peers/audit_service.h"
-#include "manager/io/peers/callers.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/permissions.h"
@@ -51,7 +50,7 @@ void server_take_message(struct peer *p, struct message *m)
 	const struct message_rules *rules = message_rules_of(m->type);
 	if (rules->is_report && !may_report(p))
 		return;
-	if (!callers_confirm(p, m))
+	if (!p->guard->confirm(p, m))
 		return;
 	const bool is_node = p->state == PEER_SUBSCRIBED;
 	const bool is_from_other = rules->from != ROLE_NONE && (!is_node || p->node->role != rules->from);

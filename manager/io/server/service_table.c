@@ -1,5 +1,6 @@
 // The services of a manager.
 #include "manager/io/access/access_service.h"
+#include "manager/io/access/callers.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/peers/agent_queue.h"
 #include "manager/io/peers/audit_service.h"
@@ -80,6 +81,7 @@ const struct service *const services[] = {
 	&renewal_service_hooks,
 	&join_service_hooks,
 	&access_service_hooks,
+	&callers_hooks,
 	&audit_service_hooks,
 	&sightings_hooks,
 	&shares_hooks,

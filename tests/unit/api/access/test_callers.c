@@ -314,8 +314,9 @@ START_TEST(a_gateway_has_256_connections_beside_those_of_operators)
 {
 	begin();
 	const uint32_t n_readers = m.server->n_readers;
-	for (int i = 1; i < 256; i++)
-		visit("gateway/gw1");
+	for (int i = 1; i < 255; i++) // without their handshakes
+		account_take(shares_lookup(m.server, "gateway/gw1"), SLOT_CONNECTION);
+	visit("gateway/gw1");
 	const struct visitor *last = visit("gateway/gw1");
 	RUN_UNTIL(&m.loop, last->conn == NULL);
 	ck_assert(last->code == ERR_LIMIT && last[-1].code == 0);

@@ -6,8 +6,4 @@
 
 #include "manager/io/service.h"
 
-// For each message as it arrives. False: it has been refused or redirected.
-bool callers_admit(struct peer *p, const struct message *m);
-
-// For a message that may have waited. False: its token has ended meanwhile, and it has been refused.
-bool callers_confirm(struct peer *p, const struct message *m);
+extern const struct service callers_hooks;

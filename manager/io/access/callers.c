@@ -1,4 +1,4 @@
-#include "manager/io/peers/callers.h"
+#include "manager/io/access/callers.h"
 
 #include <string.h>
 
@@ -51,7 +51,7 @@ static int switch_caller(struct peer *p, const struct access_token *t)
 	return shares_on_caller(p);
 }
 
-bool callers_admit(struct peer *p, const struct message *m)
+static bool admit(struct peer *p, const struct message *m)
 {
 	struct server *s = p->server;
 	struct error err = { 0 };
@@ -82,7 +82,7 @@ bool callers_admit(struct peer *p, const struct message *m)
 	return false;
 }
 
-bool callers_confirm(struct peer *p, const struct message *m)
+static bool confirm(struct peer *p, const struct message *m)
 {
 	if (p->caller.token[0] == '\0' || access_check_caller(&p->server->machine.state.store, &p->caller, &p->who,
 	                                                      server_state_ms(p->server), NULL) == 0)
@@ -90,3 +90,11 @@ bool callers_confirm(struct peer *p, const struct message *m)
 	refuse(p, m);
 	return false;
 }
+
+static void on_accept(struct peer *p)
+{
+	static const struct peer_guard guard = { admit, confirm };
+	p->guard = &guard;
+}
+
+const struct service callers_hooks = { .accept_peer = on_accept };
