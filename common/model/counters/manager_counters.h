@@ -129,6 +129,7 @@
 	X(failures_dropped, COUNTER, "Reported failures that were ignored, because the DIP is not on that host or in that endpoint.") \
 	X(requests_waiting, GAUGE, "Requests that wait because their client is at the limit of its share.") \
 	X(requests_delayed, COUNTER, "Requests that had to wait because their client was at the limit of its share.") \
+	X(dry_runs, COUNTER, "Commands that the leader ran against its state and took back.") \
 	X(commands_denied_early, COUNTER, "Commands denied before they took an entry of the Raft log.") \
 	X(unreadable_messages, COUNTER, "Messages refused because they could not be read.") \
 	X(unreadable_commands, COUNTER, "Commands refused because they could not have been read back from the Raft log.") \

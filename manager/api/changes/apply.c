@@ -216,7 +216,7 @@ static int submit_documents(struct apply *a)
 	store_init(&empty);
 	int code = config_diff_make(&empty, a->request->set, &a->request->scope, &all, &a->call->err);
 	a->submission.changes = all.changes;
-	a->submission.terms.since_version = UINT64_MAX;
+	a->submission.terms.since_version = all.changes.n > 0 ? 0 : UINT64_MAX; // an empty command needs a term
 	if (code == 0 && api_submit(a->call, NULL, &a->submission) != 0)
 		code = refuse(a, &all.changes);
 	a->submission.changes = a->diff.changes;

@@ -1,6 +1,5 @@
 #include "manager/api/changes/transactions.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -9,6 +8,8 @@
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/submit.h"
 #include "manager/documents/group_json.h"
+
+#define ATTEMPTS_MAX 8
 
 struct transaction {
 	struct api_call *call;
@@ -178,8 +179,9 @@ static void locate(const struct change_list *changes, void *user, struct error *
 	const struct transaction *t = user;
 	const struct change *c = find_refused(changes, err);
 	if (submission_is_outdated(err)) {
-		t->call->is_outdated = t->request.if_version != 0 || t->request.expects.n > 0;
-		if (t->request.expects.n > 0 && strstr(err->text, "the configuration") == NULL)
+		const bool is_of_object = t->request.expects.n > 0 && strstr(err->text, "the configuration") == NULL;
+		t->call->is_outdated = is_of_object || json_given(t->args, "if_version") != NULL;
+		if (is_of_object)
 			error_prefix(err, "if_versions: ");
 		return;
 	}
@@ -192,7 +194,7 @@ static void locate(const struct change_list *changes, void *user, struct error *
 	error_prefix(err, "%s%s", place, !c->is_delete && has_path(err) ? "." : ": ");
 }
 
-int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
+static int attempt(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	static const char *const words[][2] = { { "--take-over", "take_over" },
 		                                    { "--selector", "the selector" },
@@ -221,4 +223,16 @@ int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
 	addr_list_fini(&t.deleted[0]);
 	addr_list_fini(&t.deleted[1]);
 	return code;
+}
+
+// A name that must be free is looked up anew when somebody has changed anything meanwhile.
+int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const uint32_t n_attempts = json_given(args, "if_versions") != NULL ? ATTEMPTS_MAX : 1;
+	for (uint32_t n = 1;; n++) {
+		call->err = (struct error){ 0 };
+		const int code = attempt(call, args, ret_result);
+		if (n == n_attempts || call->is_outdated || !submission_is_outdated(&call->err))
+			return code;
+	}
 }

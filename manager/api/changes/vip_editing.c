@@ -9,8 +9,6 @@
 #include "manager/api/plan/versions.h"
 #include "manager/core/edits/vip_edits.h"
 
-#define ATTEMPTS_MAX 50 // each failed attempt means that another change of the VIP has succeeded
-
 static int predict(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
 {
 	const struct vip_config *now = store_lookup_vip(&call->state, &edit->vip);
@@ -49,7 +47,7 @@ static int refuse(struct api_call *call, struct vip_edit edit)
 	return call->err.code;
 }
 
-static int attempt(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
+static int submit(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
 	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, 0)) != 0 ||
@@ -95,18 +93,14 @@ static int run(struct api_call *call, const json_t *args, struct vip_edit edit, 
 {
 	if (read_target(call, args, &edit) != 0)
 		return call->err.code;
-	for (uint32_t n = 1;; n++) {
-		struct vip_change c = { 0 };
-		call->err = (struct error){ 0 };
-		int code = attempt(call, args, edit, &c);
-		if (code == 0)
-			code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
-			                         ret_result);
-		vip_change_fini(&c);
-		call->is_outdated = edit.has_expect && submission_is_outdated(&call->err);
-		if (edit.has_expect || n == ATTEMPTS_MAX || !submission_is_outdated(&call->err))
-			return code;
-	}
+	struct vip_change c = { 0 };
+	int code = submit(call, args, edit, &c);
+	if (code == 0)
+		code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
+		                         ret_result);
+	vip_change_fini(&c);
+	call->is_outdated = edit.has_expect && submission_is_outdated(&call->err);
+	return code;
 }
 
 int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)

@@ -35,7 +35,6 @@ json_t *plan_warnings(struct store *before, const struct change_list *changes, u
 
 // Puts the sentences before the other warnings of the list, and returns the list.
 json_t *plan_add_lost(json_t *warnings, const struct lost_protections *lost);
-void plan_print_lost(const struct lost_protections *lost); // as warnings, on stderr
 
 // Does the plan change anything?
 bool plan_has_change(const json_t *plan);

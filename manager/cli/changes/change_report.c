@@ -65,6 +65,14 @@ enum status change_report(struct cli *cli, const char *noun, json_t *result)
 	return change_report_end(cli, result);
 }
 
+enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
+                          json_t *warnings)
+{
+	return change_report(cli, noun,
+	                     json_pack("{s:s, s:s, s:I, s:o*}", noun, name, "result", what, "version", (json_int_t)version,
+	                               "warnings", warnings));
+}
+
 enum status cli_put_number(const struct cli *cli, option_set option, const char *name, json_t *args)
 {
 	struct error err = { 0 };

@@ -6,6 +6,10 @@
 // "group shop/db deleted (version 7)", where the result's field `noun` has the name; then change_report_end.
 enum status change_report(struct cli *cli, const char *noun, json_t *result);
 
+// The same for a command that has no operation. Takes the warnings, which may be NULL.
+enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
+                          json_t *warnings);
+
 // After the command's own text: change_report_notes, --wait, and the JSON. Frees the result.
 enum status change_report_end(struct cli *cli, json_t *result);
 

@@ -18,7 +18,7 @@
 #include "common/wire/changes.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/documents/config_diff.h"
-#include "manager/api/plan/plan.h"
+#include "manager/cli/changes/apply_print.h"
 #include "manager/client/transaction.h"
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/core/state/cluster_state_adopt.h"

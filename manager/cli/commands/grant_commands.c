@@ -9,7 +9,7 @@
 #include "manager/api/facts/host_nodes.h"
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/api/plan/plan.h"
 #include "manager/cli/vips/tenant_commands.h"
 #include "manager/cli/shell/table.h"

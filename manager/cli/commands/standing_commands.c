@@ -7,7 +7,7 @@
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/changes/change_report.h"
 
 #define PEM_MAX_BYTES (1u << 20)
 

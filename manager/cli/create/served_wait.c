@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/machine.h"
-#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/api/facts/dip_health.h"

@@ -10,7 +10,7 @@
 #include "common/tls/token_text.h"
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/cli/shell/table.h"
 #include "manager/core/joining/token_rules.h"
 

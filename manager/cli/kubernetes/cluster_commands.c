@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/io/utc.h"
-#include "manager/cli/commands/version_commands.h"
+#include "manager/cli/changes/change_report.h"
 #include "manager/cli/kubernetes/cluster.h"
 #include "manager/client/transaction.h"
 #include "manager/core/joining/tenant_rules.h"

@@ -330,6 +330,7 @@ static int run_dry(struct peer *p, uint64_t request_id, struct state_command com
 	memory_free(bytes);
 	if (code != 0)
 		return code;
+	p->server->shares->n_dry_runs++;
 	code = cluster_state_try(state, &copy, &is_changed, err);
 	CHECK(code != ERR_NO_MEMORY); // the state may differ from that of the other replicas now
 	state_command_fini(&copy);

@@ -444,6 +444,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 	snat_stats_put(counters, n, "requests_waiting", s->shares->n_waiting);
 	snat_stats_put(counters, n, "requests_delayed", s->shares->n_delayed);
 	snat_stats_put(counters, n, "commands_denied_early", s->shares->n_denied_early);
+	snat_stats_put(counters, n, "dry_runs", s->shares->n_dry_runs);
 }
 
 const struct service shares_hooks = {

@@ -40,6 +40,7 @@ struct shares {
 	uint32_t n_waiting; // requests
 	uint64_t n_delayed; // counters
 	uint64_t n_denied_early;
+	uint64_t n_dry_runs;
 	uint64_t n_throttled;
 };
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/io/json_reader.h"
 #include "manager/documents/config_diff.h"
 #include "manager/documents/settings_edit.h"
 #include "manager/documents/settings_json.h"
@@ -99,8 +100,31 @@ static void try_file(const char *text, size_t n)
 	free(printed);
 }
 
+// As the body of a transaction, and as a patch of the settings.
+static void try_body(const char *text, size_t n)
+{
+	const struct cluster_settings defaults = cluster_settings_default();
+	struct cluster_settings settings = defaults;
+	struct error err = { 0 };
+	struct config_set set;
+	json_t *body;
+	if (json_read_text(text, n, &body, &err) != 0)
+		return;
+	if (config_set_read(body, &set, &err) == 0)
+		CHECK(set.n_vips == json_array_size(json_object_get(body, "vips")));
+	else
+		CHECK(err.text[0] != '\0');
+	config_set_fini(&set);
+	if (settings_edit_merge(&settings, body, &err) == 0)
+		CHECK(cluster_settings_validate(&settings, &err) == 0);
+	else
+		CHECK(err.text[0] != '\0' && cluster_settings_equal(&settings, &defaults));
+	json_decref(body);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
+	try_body((const char *)data, n);
 	try_file((const char *)data, n);
 	try_assignment((const char *)data, n);
 	try_vip((const char *)data, n);
