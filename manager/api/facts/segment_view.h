@@ -13,7 +13,7 @@ json_t *segment_view_holders(const struct node_list *muxes); // their names
 const char *segment_view_format(const struct node_list *muxes, const struct ip_addr *vip,
                                 char *buf); // "mux1 answers ARP for 10.0.0.80"
 
-// For `mux show`. Both do nothing for a mux without segment VIPs.
+// It adds nothing for a mux without segment VIPs.
 void segment_view_put_mux(json_t *document, const struct node_status *mux);
 
 // Says why no mux announces a VIP, and what to do.
