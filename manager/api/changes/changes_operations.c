@@ -58,7 +58,7 @@ static const struct operation operations[] = {
 	  ARGUMENTS(ARG("vips", ARG_JSON, IN_BODY, "VIPs to create or replace.", .shape = "[VipDocument]"),
 	            ARG("groups", ARG_JSON, IN_BODY, "Security groups to create or replace.", .shape = "[GroupDocument]"),
 	            ARG("settings", ARG_JSON, IN_BODY, "Replaces all settings.", .shape = "SettingsDocument"),
-	            ARG("delete", ARG_JSON, IN_BODY, "Objects to delete, which must exist.",
+	            ARG("delete", ARG_JSON, IN_BODY, "Up to 4,096 VIPs and as many groups to delete. They must exist.",
 	                .shape = "{vips?: [string] (addresses or names), groups?: [string] (TENANT/NAME)}"),
 	            ARG("if_versions", ARG_JSON, IN_BODY,
 	                "The ETag that each of up to 4,096 objects must have, whether it changes or not. 0 means that it "

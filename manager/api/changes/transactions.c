@@ -38,6 +38,9 @@ static void read_deleted(struct transaction *t, struct json_reader *r, bool is_g
 	char path[JSON_PATH_BYTES];
 	struct ip_addr id;
 	const json_t *list = json_reader_array(r, list_names[is_group], false);
+	if (json_array_size(list) > TRANSACTION_DELETIONS_MAX)
+		json_reader_fail(r, list_names[is_group], "must have at most %d items; prune can delete more",
+		                 TRANSACTION_DELETIONS_MAX);
 	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
 		const char *text = json_reader_element(r, list_names[is_group], list, i);
 		(void)text_format(path, sizeof path, "delete.%s[%zu]", list_names[is_group], i);

@@ -89,9 +89,11 @@ static json_t *make_document(const struct store *state, const json_t *args)
 	return document;
 }
 
+// The certificates of tenants and placers get the defaults, as in 0.2.0. Their tokens are refused.
 int settings_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const int code = settings_fetch(call);
+	const bool has_token = call->managers->bearer.secret[0] != '\0';
+	const int code = has_token ? settings_fetch(call) : api_query(call, query_all(OBJECT_CLUSTER, 0));
 	if (code == 0)
 		*ret_result = make_document(&call->state, args);
 	return code;
