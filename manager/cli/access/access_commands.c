@@ -7,7 +7,6 @@
 #include "common/tls/token_text.h"
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/commands/version_commands.h"
 #include "manager/cli/shell/call.h"
 
 // An earlier manager would report the requests as unreadable.

@@ -128,8 +128,10 @@ static int draft_creation(struct peer *p, const struct access_request *r, struct
 	const struct access_wish wish = { hash,      r->step == ACCESS_SIGN_IN ? ACCESS_SESSION : (enum access_kind)r->kind,
 		                              r->name,   r->role,
 		                              r->tenant, r->ttl_s };
-	if (!access_is_secret(r->secret))
-		return error_set(err, ERR_INVALID, "the secret of the new token is malformed");
+	if (!access_is_secret(r->secret)) {
+		error_set(err, ERR_INVALID, "the secret of the new token is malformed");
+		return ERR_INVALID;
+	}
 	token_secret_hash(r->secret, hash);
 	return access_draft(store_of(p), &creator, &wish, server_state_ms(p->server), changes, err);
 }
@@ -137,8 +139,9 @@ static int draft_creation(struct peer *p, const struct access_request *r, struct
 static int draft_revocation(struct peer *p, const char *id, struct change_list *changes, struct error *err)
 {
 	struct change c = { .key = object_key_of_name(OBJECT_ACCESS, id), .is_delete = true };
-	if (access_rules_check_right(store_of(p), &p->who, &c, err) != 0)
-		return err->code;
+	const int code = access_rules_check_right(store_of(p), &p->who, &c, err);
+	if (code != 0)
+		return code;
 	return change_list_append(changes, &c) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
@@ -150,8 +153,7 @@ static int change_token(struct peer *p, uint64_t request_id, const struct access
 	if (code != 0) {
 		audit_service_peer_refusal(p, object_type_of(OBJECT_ACCESS)->name, err);
 	} else if (r->is_dry_run) {
-		const struct change *last = &changes->items[changes->n - 1];
-		send_token(p, request_id, last->is_delete ? NULL : last->access);
+		send_token(p, request_id, r->step == ACCESS_REVOKE ? NULL : changes->items[changes->n - 1].access);
 	} else {
 		share_charge(&p->account->tat, server_now(), p->who.role != IDENTITY_OPERATOR ? WRITE_COST_US : 0);
 		code = commands_propose(p, request_id, changes, &command.ops, &command.terms, commands_answer, err);

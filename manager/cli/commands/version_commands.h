@@ -1,3 +1,0 @@
-#pragma once
-
-#include "manager/cli/changes/change_report.h"
