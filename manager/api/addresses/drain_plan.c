@@ -28,7 +28,9 @@ static bool is_left_empty(const struct store *state, const struct ip_addr *vip, 
 		const struct dip_health h = dip_health_of_endpoint(state, vip, e, dip);
 		if (h.is_detached || store_lookup_drain(state, dip, vip) != NULL)
 			continue;
-		if (sorted_lookup(dip, dips->items, dips->n, sizeof *dip, ip_addr_compare_items) != NULL)
+		bool is_drained;
+		(void)sorted_find(dip, dips->items, dips->n, sizeof *dip, ip_addr_compare_items, &is_drained);
+		if (is_drained)
 			is_concerned = true;
 		else if (h.gone == NULL && h.closed == NULL && h.unhealthy == NULL)
 			return false;
