@@ -51,9 +51,12 @@ class Control:
             self.anantactl("host", "attach", f"host{vm.host_number}", "--name", vm.name, "--dip", dip,
                            *port, "--mac", vm.interface.mac)
 
+    def list_gateway(self, name: str, url: str) -> None:
+        self.anantactl("gateway", "set", name, "--url", url)
+
     def sign_in_link(self, url: str, *options: str) -> str:
         """A link that signs in to the console once. `options` are those of `anantactl console`."""
-        return next(word for word in self.anantactl("console", "--url", url, *options).split() if word.startswith(url))
+        return str(self.ask("console", "--url", url, *options)["link"])
 
     def bgp_states(self, node, socket):
         """{neighbour: state} of the BIRD of a node; "Established" is the one that one hopes for."""

@@ -410,6 +410,7 @@ class Lab:
             self._wait(deadline, "BGP sessions are established", lambda: self._without_bgp(self.control()))
             say("BGP established")
         if topo.sizes.gateway:
+            self._wait(deadline, "the gateway is listed", lambda: self.control().list_gateway("gateway1", self.gateway_url) or "")
             self._wait(deadline, "the gateway is ready", lambda: loopback.why_not_ready(self.settings["gateway_port"]))
             say(f"API and console at {self.gateway_url}")
         for node in topo.of_kind("guest"):

@@ -331,7 +331,7 @@ static void plan_gateway_exit(const struct site_facts *f, bool tells_cluster, st
 		add(p, STEP_STOP, GATEWAY, "stop and disable ananta-gateway.service");
 	if (tells_cluster && f->has_operator)
 		add(p, STEP_LEAVE, GATEWAY, "remove the gateway from the cluster");
-	else if (gateway->has_certificate && (tells_cluster || !f->cluster.has_leader))
+	else if (tells_cluster && gateway->has_certificate)
 		warn(p, "the cluster still lists this gateway; run `anantactl gateway remove %s` on a manager", f->site.name);
 }
 
@@ -352,7 +352,7 @@ static int plan_exit(const struct site_facts *f, struct site_plan *p, struct err
 	if (!c->has_leader && (f->site.stage != SITE_BEGUN || !f->site.is_founder))
 		warn(p,
 		     "the managers cannot be asked. If the cluster lives on, remove %s there with `anantactl mux remove`, "
-		     "`host remove` and `cluster remove`",
+		     "`host remove`, `gateway remove` and `cluster remove`",
 		     f->site.name);
 	plan_node_exits(f, lives_on, p);
 	if ((f->site.roles & GATEWAY) != 0)
