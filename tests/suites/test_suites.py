@@ -229,7 +229,8 @@ class KubernetesPrograms(unittest.TestCase):
 
 class Tiers(unittest.TestCase):
     def test_each_suite_runs_something_and_belongs_to_a_tier(self):
-        self.assertEqual(set(tiers.SUITES), {*tiers.COMMANDS, *tiers.LABS, *tiers.KUBERNETES, *tiers.UNITS, *tiers.FUZZERS, "sim", "everything"})
+        self.assertEqual(set(tiers.SUITES), {*tiers.COMMANDS, *tiers.LABS, *tiers.KUBERNETES, *tiers.GATEWAY_LABS, *tiers.UNITS, *tiers.FUZZERS,
+                                             "sim", "everything"})
 
     def test_tests_run_runs_each_class_of_program_in_the_release_build(self):
         self.assertEqual(sorted(label for suite in tiers.GROUPS["all"] for label in tiers.UNITS.get(suite, (None, []))[1]), sorted(unit.LANES))
