@@ -18,7 +18,7 @@ static struct vip_config place(const struct vip_change *c)
 
 static bool has_address(const struct vip_change *c)
 {
-	return !vip_is_unplaced(&(struct vip_config){ .vip = c->change.key.addr });
+	return !change_is_unplaced(&c->change) || !ip_addr_equal(&c->change.key.addr, &c->change.vip->vip);
 }
 
 static int fetch_context(struct api_call *call, const struct vip_change *c, struct error *err)

@@ -125,7 +125,9 @@ int cluster_state_check_untouched(const struct cluster_state *s, const struct ch
 	addr_list_make_set(&changed);
 	for (uint32_t i = 0; code == 0 && i < terms->expects.n; i++) {
 		struct vip_expect *e = &terms->expects.items[i];
-		if (!vip_is_unplaced(&(struct vip_config){ .vip = e->vip }) &&
+		// The term of an unplaced VIP was checked when the VIP got its address.
+		const bool is_unplaced = ip_addr_is_v4(&e->vip) ? ip_addr_to_v4(&e->vip) == 0 : ip_addr_is_unspecified(&e->vip);
+		if (!is_unplaced &&
 		    sorted_lookup(&e->vip, changed.items, changed.n, sizeof e->vip, ip_addr_compare_items) == NULL)
 			code = check_other(s, &p->author, e, err);
 	}

@@ -80,6 +80,16 @@ START_TEST(refusals_name_their_place_in_the_body)
 	cluster_begin(&cluster, 1);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		check_both(rows[i][0], json_of(rows[i][1]), rows[i][2]);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	CHECK_RUN("ctl pool create p 203.0.113.9", 0, "created");
+	check_both("vip.put", json_of("{'vip': 'a@shop', 'if_version': 0, 'document': {'pool': 'p', " SNAT "}}"),
+	           "applied");
+	CHECK_RUN("ctl vip history a -o json", 0, "version");
+	json_t *history = json_of(ctl_output);
+	json_t *args = json_of("{'vip': 'a@shop', 'document': {'pool': 'p', 'drain_s': 9, " SNAT "}}");
+	json_object_set(args, "if_version", json_object_get(json_array_get(history, 0), "version"));
+	check_both("vip.put", args, "applied");
+	json_decref(history);
 	cluster_end(&cluster);
 }
 END_TEST
