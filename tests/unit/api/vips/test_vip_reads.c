@@ -5,11 +5,13 @@
 
 #include "common/base/check.h"
 #include "common/model/limits.h"
+#include "common/tls/credentials.h"
 #include "manager/api/addresses/edit.h"
 #include "manager/api/table/operations.h"
 #include "manager/documents/vip_json.h"
 #include "tests/support/cloud.h"
 #include "tests/support/seed.h"
+#include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
@@ -311,12 +313,11 @@ START_TEST(a_page_ends_where_the_findings_that_it_has_read_end)
 		fail_at(&nodes[i], i);
 	}
 	RUN_UNTIL(&loop, counter("endpoints_failing") == (uint64_t)FAILING_HOSTS * FAILING_VIPS * FAILING_PORTS);
-	json_t *args = JSON("{s:b, s:b, s:i}", "trouble", true, "brief", true, "limit", 100);
+	json_t *args = JSON("{s:b, s:s, s:i}", "trouble", true, "q", "198.18.0.120", "limit", 100); // the last one
 	const json_t *page = run("vip.list", args);
-	ck_assert_uint_eq(json_array_size(json_object_get(page, "items")), QUERY_ADDRS_MAX / FAILING_PORTS);
+	ck_assert_uint_eq(json_array_size(json_object_get(page, "items")), 0);
 	json_object_set(args, "cursor", json_object_get(page, "next"));
-	ck_assert_uint_eq(json_array_size(items_of("vip.list", args)),
-	                  FAILING_HOSTS * FAILING_VIPS - QUERY_ADDRS_MAX / FAILING_PORTS);
+	ck_assert_uint_eq(json_array_size(items_of("vip.list", args)), 1);
 	mark("blackhole", cloud_vip(0, false));
 	mark("blackhole", cloud_vip(110, false));
 	ck_assert_uint_eq(json_array_size(walk("vip.list", JSON("{s:b, s:b}", "trouble", true, "brief", true), 6)),
@@ -425,8 +426,50 @@ START_TEST(a_search_puts_what_was_typed_first)
 }
 END_TEST
 
-SUITE_MAIN("api-vips", pages_have_exactly_the_vips_that_pass_all_filters, a_page_fetches_no_more_in_a_large_cluster,
-           the_largest_vip_takes_one_request_and_has_a_small_status, a_query_finds_each_holder_of_several_dips_once,
-           a_page_ends_where_the_findings_that_it_has_read_end, pages_of_leases_and_blocks_make_up_the_whole_list,
-           pages_of_tenants_merge_quotas_and_usage, a_search_puts_what_was_typed_first,
+START_TEST(a_tenant_finds_only_its_own)
+{
+	static const struct {
+		const char *name;
+		const char *args;
+		size_t n_items;
+	} rows[] = {
+		{ "vip.list", "{\"limit\": 100}", 5 },
+		{ "vip.list", "{\"limit\": 100, \"trouble\": true}", 1 },
+		{ "vip.list", "{\"limit\": 100, \"tenant\": \"tenant00000\"}", 0 },
+		{ "vip.list", "{\"limit\": 100, \"dip\": \"10.64.0.1\"}", 0 },
+		{ "snat.list", "{\"limit\": 1}", 1 },
+		{ "snat.list", "{\"vip\": \"198.18.0.1\"}", 0 },
+		{ "tenant.list", "{\"limit\": 100}", 1 },
+		{ "tenant.traffic", "{\"limit\": 100}", 1 },
+		{ "search", "{\"q\": \"0\", \"per_kind\": 100}", 5 + 10 + 1 + 1 }, // VIPs, DIPs, its group and itself
+		{ "search", "{\"q\": \"app-0\"}", 0 },
+		{ "search", "{\"q\": \"10.1.0.1\"}", 0 },
+	};
+	struct error err = { 0 };
+	begin(4, true);
+	mark_vips();
+	CHECK_RUN("ctl grant set tenant/tenant00001 --tenants tenant00001", 0, "");
+	const char *dir = json_string_value(keep(json_sprintf("%s/tenant", cluster.dir)));
+	struct client_config config = { .n_managers = 1,
+		                            .managers = { cluster.managers[0].api },
+		                            .timeout_ms = CLUSTER_WAIT_MS };
+	test_pki_write(dir, "tenant/tenant00001");
+	client_destroy(cluster.client);
+	ck_assert(credentials_load(dir, &config.credentials, &err) == 0 &&
+	          client_create(&config, &cluster.client, &err) == 0);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const size_t n = json_array_size(items_of(rows[i].name, keep(json_loads(rows[i].args, 0, NULL))));
+		ck_assert_msg(n == rows[i].n_items, "%s %s: %zu", rows[i].name, rows[i].args, n);
+	}
+	ck_assert_str_eq(json_get_text(run("vip.status", JSON("{s:s}", "vip", "app-8")), "state"), "away");
+	end();
+	credentials_unref(config.credentials);
+}
+END_TEST
+
+SUITE_MAIN("api-vips", a_tenant_finds_only_its_own, pages_have_exactly_the_vips_that_pass_all_filters,
+           a_page_fetches_no_more_in_a_large_cluster, the_largest_vip_takes_one_request_and_has_a_small_status,
+           a_query_finds_each_holder_of_several_dips_once, a_page_ends_where_the_findings_that_it_has_read_end,
+           pages_of_leases_and_blocks_make_up_the_whole_list, pages_of_tenants_merge_quotas_and_usage,
+           a_search_puts_what_was_typed_first,
            the_managers_refuse_a_change_of_a_pool_or_quota_that_was_read_before_another)
