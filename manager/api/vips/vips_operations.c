@@ -106,7 +106,7 @@ static const struct shape shapes[] = {
 	  "version: integer|null (the document's ETag), "
 	  "state?: VipState, health?: VipHealth, away: [VipAway], endpoints: [VipEndpoint], vm?: VipVm, snat?: {n_dips: "
 	  "integer, prealloc_ports: integer, dips: [VipMember]}, "
-	  "segment?: {held_by: [string], text: string}, traffic?: VipTraffic, totals?: {inbound: VipCounts, snat: "
+	  "segment?: {held_by: [string], text: string}, traffic?: VipTraffic, totals?: {inbound: VipInbound, snat: "
 	  "VipVolume, failed: integer}, "
 	  "sampled_ms?: integer (when the hosts were asked, since 1970), advice?: [string] (if no packet has come yet), "
 	  "document?: any (as `anantactl vip show` prints it)}",
@@ -141,12 +141,12 @@ static const struct shape shapes[] = {
 	{ "VipPackets", "{packets_in: integer, packets_out: integer, bytes_in: integer, bytes_out: integer}",
 	  "Counters of agents. They restart with the agent." },
 	{ "VipVolume", "{begun: integer, open: integer, ...VipPackets}", "Connections, packets and bytes." },
-	{ "VipCounts",
+	{ "VipInbound",
 	  "{...VipVolume, completed: integer, refused: integer, unanswered: integer, incomplete: integer, denied: integer, "
 	  "limited: integer, handshake_p50_us: integer|null, handshake_p99_us: integer|null}",
 	  "Inbound traffic, with the outcomes of its connections." },
-	{ "VipDipCounts", "{dip: address, ...VipCounts}", "The traffic of a DIP in an endpoint." },
-	{ "VipEndpointCounts", "{name: string, protocol: string, port: integer, ...VipCounts, dips: [VipDipCounts]}",
+	{ "VipDipCounts", "{dip: address, ...VipInbound}", "The traffic of a DIP in an endpoint." },
+	{ "VipEndpointCounts", "{name: string, protocol: string, port: integer, ...VipInbound, dips: [VipDipCounts]}",
 	  "The traffic of an endpoint." },
 	{ "VipFinding", "{what: string, object: string, text: string, since: time|null}", "Why clients fail." },
 	{ "VipTraffic",
