@@ -64,7 +64,7 @@ class Nodes(ApiTest):
         host = self.viewer.get(path)
         self.assertEqual((host["grant"], host["outside"]["ports_per_dip"]), ({"prefixes": ["10.9.0.0/24"], "tenants": [], "max_dips": 3}, 512))
         for field, value in (("addresses", []), ("addresses", "10.0.0.1"), ("outside", ["10.0.0.1", "10.0.0.2"]), ("prefixes[1]", ["10.9.0.0/24", "x"]),
-                             ("prefixes", ["10.9.0.0/24"] * 257), ("tenants[0]", [7]), ("tenants", ["a b"]), ("max_dips", -1)):
+                             ("prefixes", ["10.9.0.0/24"] * 257), ("tenants[0]", [7]), ("tenants", ["a b"]), ("max_dips", -1), ("outside_ports", 66048)):
             self.assertEqual(self.operator.patch(path, {field.partition("[")[0]: value}, expect=400)["field"], field)
         self.operator.patch(path, {}, expect=400)
 

@@ -33,10 +33,14 @@ static int read_outside(const json_t *args, struct outside *outside, struct erro
 	const json_t *list = json_given(args, "outside");
 	struct ip_addr addrs[2];
 	if (json_given(args, "outside_ports") != NULL) {
+		const uint64_t n_ports = json_get_number(args, "outside_ports");
+		if (n_ports < OUTSIDE_PORTS_MIN || n_ports > OUTSIDE_PORTS_MAX)
+			return error_set(err, ERR_INVALID, "outside_ports: must be a power of two from %u to %u", OUTSIDE_PORTS_MIN,
+			                 OUTSIDE_PORTS_MAX);
 		if (list == NULL && outside->n_ports == 0)
 			return error_set(err, ERR_INVALID,
 			                 "outside_ports: the host has no outside address; give one with `outside`");
-		outside->n_ports = (uint16_t)json_get_number(args, "outside_ports");
+		outside->n_ports = (uint16_t)n_ports;
 	}
 	if (list == NULL)
 		return 0;

@@ -103,8 +103,7 @@ static const struct operation operations[] = {
 	  ARGUMENTS(
 		  ARG_HOST, ARG_ADDRESSES(),
 		  ARG("outside", ARG_JSON, IN_BODY, "Its outside addresses, at most one of each family.", .shape = "[address]"),
-		  ARG("outside_ports", ARG_NUMBER, IN_BODY, "The ports of an outside address for each DIP: a power of two.",
-	          .least = OUTSIDE_PORTS_MIN, .most = OUTSIDE_PORTS_MAX),
+		  ARG("outside_ports", ARG_NUMBER, IN_BODY, "The ports of an outside address for each DIP: a power of two."),
 		  ARG("prefixes", ARG_JSON, IN_BODY, "The prefixes whose DIPs it may attach.", .shape = "[string]"),
 		  ARG("tenants", ARG_JSON, IN_BODY, "The tenants whose VMs it may attach.", .shape = "[string]"),
 		  ARG("max_dips", ARG_NUMBER, IN_BODY, "Its quota of DIPs. 0 removes the quota.", .most = UINT32_MAX),

@@ -74,10 +74,8 @@ static enum status put_numbers(const struct options *o, json_t *args)
 	const char *dips = options_get(o, OPTION_MAX_DIPS);
 	uint64_t n_ports = 0;
 	uint64_t n_dips = 0;
-	if (ports != NULL && !text_parse_u64(ports, OUTSIDE_PORTS_MIN, OUTSIDE_PORTS_MAX, &n_ports)) {
-		cli_complain("--outside-ports: must be a power of two from %u to %u", OUTSIDE_PORTS_MIN, OUTSIDE_PORTS_MAX);
-		return STATUS_USAGE;
-	}
+	if (ports != NULL && !text_parse_u64(ports, 0, UINT32_MAX, &n_ports))
+		n_ports = 0; // the operation refuses it, and names the range
 	if (dips != NULL && strcmp(dips, "none") != 0 && !text_parse_u64(dips, 1, UINT32_MAX, &n_dips)) {
 		cli_complain("--max-dips: must be a number from 1 on, or \"none\" for no limit; got \"%.40s\"", dips);
 		return STATUS_USAGE;
