@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "manager/api/table/operations.h"
 #include "manager/client/access_client.h"
 #include "manager/client/cluster_view.h"
 #include "tests/support/test_pki.h"
@@ -120,5 +121,50 @@ START_TEST(a_restore_revives_no_token_and_keeps_the_present_urls)
 }
 END_TEST
 
-SUITE_MAIN("cluster_access", a_token_works_at_every_manager_and_after_a_change_of_leaders,
-           the_commands_say_what_is_missing, a_restore_revives_no_token_and_keeps_the_present_urls)
+// Runs an operation as a gateway does, with the last token. Takes the arguments. The result lasts until the next call.
+static const json_t *run(const char *name, json_t *args, int wanted)
+{
+	static json_t *result;
+	struct api_call call = { .managers = &config };
+	json_decref(result);
+	ck_assert_int_eq(client_create(&config, &call.client, &err), 0);
+	ck_assert_msg(operation_run(operation_lookup(name), &call, args, &result) == wanted, "%s: %s", name, call.err.text);
+	client_destroy(call.client);
+	json_decref(args);
+	return result;
+}
+
+START_TEST(a_session_appears_in_the_pages_of_the_audit_record)
+{
+	static const char *const whats[] = { "access-deleted", "access-created", "refused" };
+	char code[ACCESS_SECRET_BYTES];
+	char cursor[ARG_TEXT_MAX] = "";
+	begin(3);
+	create("ctl access create ci");
+	const json_t *made = run("code.create", json_pack("{s:s, s:s}", "name", "bob", "role", "viewer"), 0);
+	ck_assert(text_copy(code, sizeof code, json_get_text(made, "code")));
+	made = run("session.create", json_pack("{s:s}", "code", code), 0);
+	ck_assert(text_copy(config.bearer.secret, sizeof code, json_get_text(made, "token")));
+	run("session.create", json_pack("{s:s}", "code", code), ERR_UNAUTHENTICATED);
+	ck_assert_str_eq(json_get_text(run("session.show", json_object(), 0), "who"), "viewer/bob");
+	run("access.create", json_pack("{s:s, s:s}", "name", "more", "role", "operator"), ERR_DENIED);
+	run("access.create", json_pack("{s:s, s:b}", "name", "more", "dry_run", true), 0);
+	for (size_t i = 0; i < sizeof whats / sizeof *whats; i++) {
+		const json_t *page =
+			run("audit.list", json_pack("{s:s, s:i, s:s}", "who", "viewer/bob", "limit", 1, "cursor", cursor), 0);
+		const json_t *record = json_array_get(json_object_get(page, "items"), 0);
+		ck_assert_str_eq(json_get_text(record, "what"), whats[i]);
+		ck_assert_str_eq(json_get_text(json_object_get(record, "caller"), "gateway"), "gw1");
+		ck_assert(text_copy(cursor, sizeof cursor, json_get_text(page, "next")));
+	}
+	ck_assert_str_eq(cursor, "");
+	CHECK_RUN("ctl audit", 0, "viewer/bob(bob:");
+	ck_assert(json_get_flag(run("session.end", json_object(), 0), "ended"));
+	run("audit.list", json_object(), ERR_UNAUTHENTICATED);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cluster_access", a_session_appears_in_the_pages_of_the_audit_record,
+           a_token_works_at_every_manager_and_after_a_change_of_leaders, the_commands_say_what_is_missing,
+           a_restore_revives_no_token_and_keeps_the_present_urls)
