@@ -7,14 +7,14 @@
 //   anything else           400
 //
 // One request a connection. Who has not sent it in time, or not taken the answer after 15 s, is closed. There are PAGE_VISITORS_MAX connections at most:
-// another one takes the place of the first that has not sent its request yet. So 300 KB and a few pages are held at most, whoever connects.
+// another one takes the place of the first that has not sent its request yet. So 1 MB and a few pages are held at most, whoever connects.
 // Threads: everything on that of the loop.
 #pragma once
 
 #include <stdbool.h>
 #include <uv.h>
 
-#include "common/model/ip_addr.h"
+#include "manager/http/listener.h"
 
 enum { PAGE_VISITORS_MAX = 32 };
 
@@ -26,8 +26,7 @@ struct page_check {
 };
 
 struct page_server_config {
-	struct ip_addr addr;
-	uint16_t port;
+	struct http_listen listen;
 	const char *path; // "/metrics"
 	const char *type; // its Content-Type
 	uint32_t shared_ms; // for so long the page is as good as new

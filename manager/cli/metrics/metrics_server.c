@@ -95,7 +95,7 @@ enum status metrics_server_run(struct cli *cli, const char *address)
 	mallopt(M_ARENA_MAX, 1); // one for each of libuv's threads would keep what a gathering took at most
 	mallopt(M_MMAP_THRESHOLD, 1 << 20);
 	s->work.data = s;
-	if (uv_loop_init(&s->loop) != 0 || parse_address(address, &config.addr, &config.port, &err) != 0 ||
+	if (uv_loop_init(&s->loop) != 0 || parse_address(address, &config.listen.addr, &config.listen.port, &err) != 0 ||
 	    page_server_create(&s->loop, &config, &s->page, &err) != 0) {
 		cli_complain("--listen: %s", err.code != 0 ? err.text : "out of memory");
 		return STATUS_USAGE;

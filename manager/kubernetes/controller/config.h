@@ -22,7 +22,7 @@ struct kube_config {
 	char class[KUBE_NAME_BYTES];
 	bool is_default_class;
 	bool is_rebuilt;
-	struct kube_listen listen;
+	struct http_listen listen;
 	struct kube_mapping_config mapping; // without cluster_uid
 };
 

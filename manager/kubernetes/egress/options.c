@@ -88,7 +88,7 @@ static int take(struct egress_options *o, int option, const char *value, struct 
 	case 'x': o->context = value; return 0;
 	case 'c': o->config.class = value; return 0;
 	case 'd': o->config.is_default_class = true; return 0;
-	case 'l': return kube_listen_parse(value, &o->listen, err);
+	case 'l': return http_listen_parse(value, &o->listen, err);
 	case 'u': o->cleans_up = true; return 0;
 	default: o->has_never |= option == 'N'; return add_prefixes(o, value, err);
 	}

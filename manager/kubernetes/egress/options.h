@@ -13,7 +13,7 @@ struct egress_options { // must not move: `config` points into it
 	bool has_never;
 	const char *kubeconfig;
 	const char *context;
-	struct kube_listen listen;
+	struct http_listen listen;
 	bool cleans_up;
 };
 

@@ -7,17 +7,6 @@
 
 #define READ_MS 5000
 
-int kube_listen_parse(const char *text, struct kube_listen *ret_listen, struct error *err)
-{
-	uint64_t port = 0;
-	struct kube_listen l = { .is_everywhere = text[0] == ':' && text_parse_u64(text + 1, 1, UINT16_MAX, &port) };
-	l.port = (uint16_t)port;
-	if (!l.is_everywhere && ip_endpoint_parse(text, &l.addr, &l.port, err) != 0)
-		return error_set(err, ERR_INVALID, "must be ADDRESS:PORT, or :PORT for all addresses, got \"%s\"", text);
-	*ret_listen = l;
-	return 0;
-}
-
 // ---- samples ----
 
 static void add_rows(struct metrics *page, const struct kube_sample *rows, size_t n, struct metric_label label)
@@ -99,11 +88,10 @@ static const char *find_unreadiness(void *user)
 	return m->find_unreadiness(m->user);
 }
 
-int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct kube_listen *listen, struct error *err)
+int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct http_listen *listen, struct error *err)
 {
 	static const struct page_check checks[] = { { "/healthz", find_illness }, { "/readyz", find_unreadiness } };
-	struct page_server_config config = { .addr = listen->addr,
-		                                 .port = listen->port,
+	struct page_server_config config = { .listen = *listen,
 		                                 .path = "/metrics",
 		                                 .type = METRICS_CONTENT_TYPE,
 		                                 .read_ms = READ_MS,
@@ -111,10 +99,7 @@ int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct kub
 		                                 .checks = checks,
 		                                 .n_checks = sizeof checks / sizeof *checks,
 		                                 .user = m };
-	if (config.port == 0 || page_server_create(loop, &config, &m->server, err) == 0)
-		return 0;
-	config.addr = ip_addr_from_v4(0); // for a kernel without IPv6
-	if (listen->is_everywhere && page_server_create(loop, &config, &m->server, err) == 0)
+	if (listen->port == 0 || page_server_create(loop, &config, &m->server, err) == 0)
 		return 0;
 	return error_prefix(err, "listen: ");
 }

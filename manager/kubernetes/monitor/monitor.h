@@ -4,18 +4,9 @@
 // Threads: the loop's.
 #pragma once
 
-#include "common/model/ip_addr.h"
 #include "manager/api/metrics/metrics.h"
+#include "manager/http/listener.h"
 #include "manager/kubernetes/api/mirror.h"
-
-struct kube_listen {
-	bool is_everywhere; // in both families
-	struct ip_addr addr;
-	uint16_t port; // 0: there is no server
-};
-
-// ADDRESS:PORT or :PORT. ERR_INVALID.
-NODISCARD int kube_listen_parse(const char *text, struct kube_listen *ret_listen, struct error *err);
 
 struct kube_monitor {
 	void (*add_samples)(struct metrics *page, void *user);
@@ -24,8 +15,8 @@ struct kube_monitor {
 	struct page_server *server;
 };
 
-// The monitor must stay in place until it stops. ERR_IO, ERR_NO_MEMORY.
-NODISCARD int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct kube_listen *listen,
+// The monitor must stay in place until it stops. With port 0 it serves nothing. ERR_IO, ERR_NO_MEMORY.
+NODISCARD int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct http_listen *listen,
                                  struct error *err);
 void kube_monitor_stop(struct kube_monitor *m); // also without a start
 

@@ -43,9 +43,9 @@ static void begin_with(uint32_t shared_ms, uint32_t read_ms)
 	};
 	config.checks = &check;
 	config.n_checks = 1;
-	find_free_ports(&config.port, 1);
-	ck_assert_int_eq(ip_addr_parse("127.0.0.1", &config.addr, &err), 0);
-	ck_assert_int_eq(uv_ip4_addr("127.0.0.1", config.port, &where), 0);
+	find_free_ports(&config.listen.port, 1);
+	ck_assert_int_eq(ip_addr_parse("127.0.0.1", &config.listen.addr, &err), 0);
+	ck_assert_int_eq(uv_ip4_addr("127.0.0.1", config.listen.port, &where), 0);
 	ck_assert_int_eq(uv_loop_init(&loop), 0);
 	ck_assert_msg(page_server_create(&loop, &config, &server, &err) == 0, "%s", err.text);
 }

@@ -1,0 +1,83 @@
+#include "manager/gateway/answer.h"
+
+#define POLICY_OF_DATA "default-src 'none'; frame-ancestors 'none'"
+#define POLICY_OF_CONSOLE                                                                                         \
+	POLICY_OF_DATA "; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " \
+				   "form-action 'none'; require-trusted-types-for 'script'"
+
+static void add_default(struct http_answer *a, const char *name, const char *value)
+{
+	for (uint32_t i = 0; i < a->n_fields; i++)
+		if (strcmp(a->fields[i].name, name) == 0)
+			return;
+	http_answer_add(a, name, value);
+}
+
+static struct http_answer begin(struct gateway *g, unsigned status, const char *type, const struct http_answer *extra)
+{
+	struct http_answer a = extra != NULL ? *extra : (struct http_answer){ 0 };
+	a.status = status;
+	g->counters.answers[status]++;
+	http_answer_add(&a, "Content-Type", type);
+	add_default(&a, "Cache-Control", "no-store");
+	add_default(&a, "Content-Security-Policy", POLICY_OF_DATA);
+	http_answer_add(&a, "X-Content-Type-Options", "nosniff");
+	http_answer_add(&a, "Cross-Origin-Resource-Policy", "same-origin");
+	if (status == 401)
+		add_default(&a, "WWW-Authenticate", "Bearer realm=\"ananta\", error=\"invalid_token\"");
+	if (status == 429 || status == 503)
+		add_default(&a, "Retry-After", "1");
+	return a;
+}
+
+void answer_send(struct gateway *g, struct http_request *r, const struct reply *reply, const struct http_answer *extra)
+{
+	struct http_answer a = begin(g, reply->status, reply->type, extra);
+	const bool is_gzipped = reply->gzipped != NULL && http_accepts(http_request_field(r, "Accept-Encoding"), "gzip");
+	a.body = is_gzipped ? reply->gzipped : reply->body;
+	http_answer_add(&a, "ETag", reply->etag);
+	http_answer_add(&a, "Content-Encoding", is_gzipped ? "gzip" : NULL);
+	http_answer_add(&a, "Vary", reply->gzipped != NULL ? "Accept-Encoding" : NULL);
+	http_respond(r, &a);
+}
+
+void answer_problem(struct gateway *g, struct http_request *r, const struct problem *p, const struct http_answer *extra)
+{
+	struct reply reply = reply_from_problem(p);
+	answer_send(g, r, &reply, extra);
+	reply_fini(&reply);
+}
+
+void answer_file(struct gateway *g, struct http_request *r, const struct reply *file)
+{
+	struct http_answer extra = { 0 };
+	struct reply reply = *file;
+	char tag[REPLY_ETAG_BYTES];
+	http_answer_add(&extra, "Cache-Control", "no-cache");
+	http_answer_add(&extra, "Content-Security-Policy", POLICY_OF_CONSOLE);
+	http_answer_add(&extra, "Cross-Origin-Opener-Policy", "same-origin");
+	http_answer_add(&extra, "Referrer-Policy", "same-origin");
+	if (span_copy(span_unquote(span_of(strchr(file->etag, '"'))), tag, sizeof tag) &&
+	    http_etag_matches(http_request_field(r, "If-None-Match"), tag, true))
+		reply.status = 304; // the library leaves the body out
+	answer_send(g, r, &reply, &extra);
+}
+
+void answer_exchange(struct exchange *x, const struct reply *reply, const struct http_answer *extra)
+{
+	exchange_hold_bytes(x, http_body_size(reply->body));
+	answer_send(x->gateway, x->request, reply, extra);
+}
+
+void answer_no_memory(struct exchange *x)
+{
+	answer_exchange(x, &(struct reply){ .status = 503 }, NULL);
+}
+
+void answer_begin_stream(struct exchange *x)
+{
+	// Without this field nginx would hold the events back.
+	const struct http_answer head =
+		begin(x->gateway, 200, "text/event-stream", ANSWER_FIELD("X-Accel-Buffering", "no"));
+	http_stream_begin(x->request, &head);
+}

@@ -1,0 +1,196 @@
+#include "manager/gateway/call.h"
+
+#include <inttypes.h>
+
+#include "common/base/memory.h"
+#include "manager/api/base/acks.h"
+#include "manager/api/table/operations.h"
+#include "manager/gateway/metrics_page.h"
+#include "manager/gateway/request/arguments.h"
+#include "manager/gateway/request/route.h"
+
+// Nodes usually acknowledge within the first look. A longer wait holds no worker.
+enum { FIRST_LOOK_MS = 50, LATER_LOOK_MS = 1 };
+
+// ---- on a worker's thread ----
+
+static bool fail(const struct api_call *api, struct problem *p)
+{
+	problem_from_call(p, api);
+	return false;
+}
+
+// An action such as /v1/vips/{vip}/rollback has the ETag of the object above it.
+static const struct operation *find_tagged(struct span *path)
+{
+	for (; path->n > 0; path->n = (size_t)((const char *)memrchr(path->at, '/', path->n) - path->at)) {
+		const struct operation *op = route_lookup(api_areas, "GET", *path);
+		if (op != NULL && op->has_etag)
+			return op;
+	}
+	return NULL;
+}
+
+static bool bind_to_current_etag(struct call *c, struct problem *p)
+{
+	struct api_call look = { .client = c->api.client, .managers = c->api.managers };
+	const struct operation *get = find_tagged(&c->path);
+	char tag[REPLY_ETAG_BYTES];
+	if (get == NULL)
+		return problem_set_field(p, 400, "If-Match", "must be a single ETag here");
+	json_t *args = json_object();
+	json_t *result = NULL;
+	const bool is_known =
+		arguments_read_path(get, c->path, args, p) &&
+		(operation_run(get, &look, args, &result) == 0 || look.err.code == ERR_NOT_FOUND || fail(&look, p));
+	json_decref(args);
+	json_decref(result);
+	if (!is_known)
+		return false;
+	(void)text_format(tag, sizeof tag, "%" PRIu64, look.etag);
+	if (look.err.code != 0 || !http_etag_matches(c->if_match, tag, false))
+		return problem_set_field(p, 412, "If-Match", "the object does not exist, or has another ETag");
+	return arguments_read_conditions(c->op, tag, NULL, c->args, &(bool){ false }, p);
+}
+
+// A look that fails leaves the result of the previous one.
+static bool look_at_acks(struct call *c, uint32_t look_ms)
+{
+	const int code = acks_wait(c->api.client, json_get_number(c->result, "version"), look_ms, c->result, &c->api.err);
+	const json_t *wait = json_object_get(c->result, "wait");
+	if (json_get_flag(wait, "done"))
+		c->wait_ms = 0;
+	return code == 0 || wait != NULL;
+}
+
+static bool operate(struct call *c, struct problem *p)
+{
+	if (!arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
+		return false;
+	http_body_clear(&c->body);
+	if (operation_check(c->op, c->args, &c->api.err) != 0) {
+		api_bad_request(&c->api);
+		return fail(&c->api, p);
+	}
+	if (c->if_match != NULL && !bind_to_current_etag(c, p))
+		return false;
+	const uint64_t wait_s = json_get_flag(c->args, "dry_run") ? 0 : json_get_number(c->args, "wait");
+	json_object_del(c->args, "wait");
+	if (operation_run(c->op, &c->api, c->args, &c->result) != 0)
+		return fail(&c->api, p);
+	c->wait_ms = wait_s * 1000;
+	return true;
+}
+
+static bool produce(struct call *c, struct problem *p)
+{
+	const bool is_first = c->result == NULL;
+	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : NULL, &c->peer, &c->api.err) != 0)
+		return fail(&c->api, p);
+	if (c->op == &metrics_page_row)
+		return metrics_page_make(&c->api, c->gauges, &c->reply) == 0 || fail(&c->api, p);
+	if (is_first && !operate(c, p))
+		return false;
+	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
+		return fail(&c->api, p);
+	c->reply.status = c->api.is_created ? 201 : 200;
+	if (c->wants_reply)
+		c->reply = reply_from_json(c->reply.status, c->result);
+	if (c->api.has_etag)
+		(void)text_format(c->reply.etag, sizeof c->reply.etag, "\"%" PRIu64 "\"", c->api.etag);
+	return true;
+}
+
+static void run(struct job *job, struct client *client)
+{
+	struct call *c = (struct call *)job;
+	const bool is_read = strcmp(c->op->method, "GET") == 0;
+	struct problem p;
+	c->api.client = client;
+	c->api.managers = client_config_of(client);
+	reply_fini(&c->reply);
+	if (!produce(c, &p))
+		c->reply = reply_from_problem(&p);
+	// The answer to a change may hold a secret, which compression could reveal. A strong ETag names one encoding.
+	if (c->wants_gzip && is_read && !c->api.has_etag)
+		reply_compress(&c->reply);
+	json_object_clear(c->args);
+	if (is_read && c->wants_reply) {
+		json_decref(c->result);
+		c->result = NULL;
+	}
+}
+
+// ---- on the loop's ----
+
+static void note_verdict(struct gateway *g, struct call *c)
+{
+	if (c->reply.status == 401) {
+		callers_count_failure(&g->callers, &c->peer, gateway_now_ms(g));
+		if (c->caller != NULL)
+			c->caller->is_refused = true;
+	} else if (c->op == g->session_show && c->result != NULL) {
+		struct known_caller *learnt = caller_ref(callers_learn(&g->callers, c->token, c->result, c->submitted_ms));
+		caller_unref(c->caller);
+		c->caller = learnt;
+	}
+}
+
+static void on_job_done(struct job *job, const struct error *err)
+{
+	struct call *c = (struct call *)job;
+	struct gateway *g = c->gateway;
+	struct problem p;
+	if (err == NULL) {
+		g->counters.operations++;
+		g->counters.operations_us += job->wall_us;
+	} else if (c->wait_ms == 0) {
+		problem_set(&p, 503, "%s", err->text);
+		c->reply = reply_from_problem(&p);
+	}
+	uv_update_time(g->tick.loop); // others compare the times of calls
+	note_verdict(g, c);
+	c->on_done(c);
+}
+
+struct call *call_create(const struct exchange *x, const struct operation *op, json_t *args,
+                         void (*on_done)(struct call *c), void *user)
+{
+	struct call *c = args != NULL ? memory_array(1, sizeof *c) : NULL;
+	if (c == NULL) {
+		json_decref(args);
+		return NULL;
+	}
+	c->job = (struct job){ .ticket.lane = &x->account->lane, .kind = op, .run = run, .on_done = on_job_done };
+	c->gateway = x->gateway;
+	c->caller = caller_ref(x->caller);
+	memcpy(c->token, x->token, sizeof c->token);
+	c->peer = x->request->peer;
+	c->op = op;
+	c->args = args;
+	c->on_done = on_done;
+	c->user = user;
+	c->submitted_ms = gateway_now_ms(x->gateway);
+	if (op == &metrics_page_row && x->caller != NULL && !x->caller->is_tenant)
+		c->gauges = metrics_page_read_gauges(x->gateway);
+	return c;
+}
+
+void call_submit(struct call *c)
+{
+	workers_submit(c->gateway->workers, &c->job);
+}
+
+void call_destroy(struct call *c)
+{
+	if (c == NULL)
+		return;
+	caller_unref(c->caller);
+	json_decref(c->args);
+	json_decref(c->result);
+	http_body_unref(c->body);
+	reply_fini(&c->reply);
+	memory_free(c->gauges);
+	explicit_bzero(c->token, sizeof c->token);
+	memory_free(c);
+}

@@ -1,0 +1,38 @@
+// One run of an operation on a worker, with a caller's token. The worker also parses the body and prints the answer, so that large ones
+// do not stall the loop.
+#pragma once
+
+#include "manager/gateway/context.h"
+
+struct call {
+	struct job job; // first
+	struct api_call api;
+	struct gateway *gateway; // not for the worker
+	struct known_caller *caller; // likewise. After session.show it is the caller of the token
+	char token[SENDER_TOKEN_BYTES];
+	struct ip_addr peer;
+	const struct operation *op;
+	json_t *args;
+	void (*on_done)(struct call *c); // it destroys the call, or submits it again
+	void *user;
+	uint64_t submitted_ms; // for the first time
+	// Optional:
+	struct http_body *body;
+	bool is_yaml;
+	const char *if_match; // borrowed, as is `path`. It is held against the ETag that GET gives there
+	struct span path;
+	bool wants_reply; // also after a success
+	bool wants_gzip;
+	struct gateway_gauges *gauges; // for /metrics
+	// Afterwards:
+	json_t *result; // NULL if the operation failed, and for a read that wants its reply
+	struct reply reply; // its status is always set
+	uint64_t
+		wait_ms; // the change is made, but not acknowledged yet, and the caller waits so long. Submitting again takes another look
+};
+
+// With the token and address of the exchange, which may end before the call does. Takes the arguments. NULL: memory is short.
+struct call *call_create(const struct exchange *x, const struct operation *op, json_t *args,
+                         void (*on_done)(struct call *c), void *user);
+void call_submit(struct call *c);
+void call_destroy(struct call *c); // NULL is fine

@@ -1,0 +1,76 @@
+// What the gateway remembers in order to share itself fairly. Nothing here grants a right: the managers verify the token of every request.
+//
+// A caller is a token that the managers have accepted, known by its keyed hash. The tokens of one identity share an account. All other
+// requests share the account of strangers, and their failures count against their address.
+// Full: the least recently used caller becomes a stranger again. Pure.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/base/siphash.h"
+#include "common/base/token_bucket.h"
+#include "common/model/ip_addr.h"
+#include "manager/gateway/work/scheduler.h"
+
+#define CALLERS_MAX 16384
+#define CALLERS_SOURCES 16384 // addresses with the same hash share their allowance
+#define CALLERS_FAILURE_BURST_S 5
+
+struct caller_key {
+	uint64_t words[2];
+};
+
+struct account {
+	struct caller_key key; // first
+	uint32_t n_callers;
+	uint32_t n_requests;
+	size_t n_bytes; // of bodies, and of answers that are not sent yet
+	struct lane lane;
+};
+
+struct known_caller {
+	struct caller_key key; // first
+	TAILQ_ENTRY(known_caller) link;
+	uint32_t n_refs; // it stays while it has any
+	struct account *account;
+	struct caller_key sight; // equal for callers who see the same
+	bool is_tenant;
+	bool is_refused; // the managers no longer accept the token
+	bool is_being_verified; // for its streams
+	uint64_t verified_ms; // the token was good at or after this time
+	uint64_t changed_ms; // its last change ended then
+	struct token_bucket rate;
+};
+
+struct callers {
+	uint8_t secrets[2][SIPHASH_KEY_BYTES]; // the owner fills them with random bytes
+	uint32_t requests_per_s;
+	uint32_t failures_per_s;
+	uint32_t n;
+	void *by_token;
+	void *accounts;
+	TAILQ_HEAD(, known_caller) by_use;
+	struct account strangers;
+	uint64_t forgiven_us[CALLERS_SOURCES]; // when an address has paid for all its failures
+};
+
+void callers_init(struct callers *all, uint32_t requests_per_s, uint32_t failures_per_s);
+void callers_fini(struct callers *all);
+
+struct known_caller *callers_lookup(struct callers *all, const char *token); // NULL: a stranger
+
+// Takes in a result of session.show that was requested at this time. NULL: memory is short.
+struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms);
+
+// Both accept NULL.
+struct known_caller *caller_ref(struct known_caller *c);
+void caller_unref(struct known_caller *c);
+
+// An IPv6 address counts with its /64.
+void callers_count_failure(struct callers *all, const struct ip_addr *from, uint64_t now_ms);
+uint32_t callers_penalty_s(const struct callers *all, const struct ip_addr *from, uint64_t now_ms); // 0: it may try now
+
+static inline bool caller_key_equal(struct caller_key a, struct caller_key b)
+{
+	return a.words[0] == b.words[0] && a.words[1] == b.words[1];
+}

@@ -1,0 +1,80 @@
+// What the parts of the gateway share. Threads: the loop's.
+#pragma once
+
+#include "manager/gateway/callers.h"
+#include "manager/gateway/config.h"
+#include "manager/gateway/files.h"
+#include "manager/gateway/request/sender.h"
+#include "manager/gateway/work/answer_cache.h"
+#include "manager/gateway/work/leader_watch.h"
+#include "manager/http/server.h"
+
+#define GATEWAY_STATUS_END 600
+
+struct gateway_counters {
+	uint64_t answers[GATEWAY_STATUS_END]; // by status
+	uint64_t operations;
+	uint64_t operations_us;
+	uint64_t shared_answers;
+	uint64_t shared_computations;
+	uint64_t event_polls;
+	uint64_t streams;
+};
+
+struct gateway {
+	const struct gateway_config *config;
+	uv_timer_t tick;
+	uint64_t n_ticks;
+	uint64_t stop_by_ms; // 0: it is not stopping
+	struct http_server *http;
+	struct http_tls *tls;
+	struct error tls_failure; // of the last reload
+	struct upkeep *upkeep;
+	struct workers_link link;
+	struct workers *workers;
+	struct leader_watch leader;
+	struct files files;
+	struct reply description; // OpenAPI
+	const struct operation *session_show;
+	struct callers callers;
+	struct answer_cache answers;
+	uint32_t n_exchanges;
+	size_t n_bytes; // of all accounts
+	LIST_HEAD(, exchange) pausing; // between two looks at the acknowledgements of their change
+	LIST_HEAD(, stream) streams;
+	LIST_HEAD(, event_poll) polls;
+	struct gateway_counters counters;
+};
+
+// A request for an operation, until its answer is sent.
+struct exchange {
+	struct gateway *gateway;
+	struct http_request *request;
+	const struct operation *op;
+	json_t *args;
+	char token[SENDER_TOKEN_BYTES];
+	struct known_caller *caller; // NULL: a stranger
+	struct account *account;
+	size_t n_bytes; // that it holds of the account
+	uint64_t max_age_ms; // 0: the answer must be fresh
+	bool is_stream;
+	bool is_yaml;
+	bool needs_etag;
+	struct http_body *body;
+	struct stream *stream;
+	struct call *paused;
+	uint64_t resume_ms;
+	LIST_ENTRY(exchange) link; // among the pausing ones, or among those that wait for a shared answer
+};
+
+static inline uint64_t gateway_now_ms(const struct gateway *g)
+{
+	return uv_now(g->tick.loop);
+}
+
+static inline void exchange_hold_bytes(struct exchange *x, size_t n)
+{
+	x->account->n_bytes += n - x->n_bytes;
+	x->gateway->n_bytes += n - x->n_bytes;
+	x->n_bytes = n;
+}

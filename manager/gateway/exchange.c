@@ -1,0 +1,300 @@
+#include "manager/gateway/exchange.h"
+
+#include <sys/param.h>
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "manager/api/table/operations.h"
+#include "manager/gateway/answer.h"
+#include "manager/gateway/call.h"
+#include "manager/gateway/request/arguments.h"
+#include "manager/gateway/request/route.h"
+#include "manager/gateway/shared.h"
+#include "manager/gateway/streams.h"
+
+enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600, SMALL_ACCOUNT_BYTES = 1 << 16 };
+
+static struct sender read_sender(const struct exchange *x)
+{
+	const struct http_request *r = x->request;
+	return (struct sender){ .url = x->gateway->config->url,
+		                    .has_tls = x->gateway->tls != NULL,
+		                    .is_read = http_request_is_read(r),
+		                    .authorization = http_request_field(r, "Authorization"),
+		                    .cookie = http_request_field(r, "Cookie"),
+		                    .host = http_request_field(r, "Host"),
+		                    .origin = http_request_field(r, "Origin"),
+		                    .fetch_site = http_request_field(r, "Sec-Fetch-Site") };
+}
+
+// ---- answering ----
+
+// A session's token goes into a cookie that scripts cannot read, and stays out of the body. NULL: the cookie does not change.
+static const char *make_cookie(const struct exchange *x, struct call *c, char buf[SENDER_COOKIE_BYTES])
+{
+	const struct sender sender = read_sender(x);
+	if (strcmp(x->op->name, "session.end") == 0)
+		return sender_format_cookie(&sender, "", 0, buf);
+	if (strcmp(x->op->name, "session.create") != 0)
+		return NULL;
+	(void)sender_format_cookie(&sender, json_get_text(c->result, "token"), json_get_number(c->result, "expires_in"),
+	                           buf);
+	json_object_del(c->result, "token");
+	const unsigned status = c->reply.status;
+	reply_fini(&c->reply);
+	c->reply = reply_from_json(status, c->result);
+	return buf;
+}
+
+static const char *locate(const struct exchange *x, const struct call *c, char *buf, size_t size)
+{
+	const bool is_known = strcmp(x->op->method, "POST") == 0 ? route_locate(api_areas, x->op, c->result, buf, size)
+	                                                         : span_copy(c->path, buf, size);
+	return is_known ? buf : NULL;
+}
+
+static void answer_change(struct exchange *x, struct call *c)
+{
+	struct http_answer extra = { 0 };
+	char cookie[SENDER_COOKIE_BYTES];
+	char location[ARG_TEXT_MAX];
+	char peer[IP_ADDR_TEXT_BYTES];
+	if (c->result != NULL && !json_get_flag(c->result, "dry_run")) {
+		http_answer_add(&extra, "Set-Cookie", make_cookie(x, c, cookie));
+		http_answer_add(&extra, "Location", c->reply.status == 201 ? locate(x, c, location, sizeof location) : NULL);
+	}
+	if (x->caller != NULL) {
+		x->caller->changed_ms = gateway_now_ms(x->gateway);
+		log_info("request", "operation=%s status=%u peer=%s ms=%u", x->op->name, c->reply.status,
+		         ip_addr_format(&c->peer, peer), (unsigned)(x->caller->changed_ms - c->submitted_ms));
+	}
+	answer_exchange(x, &c->reply, &extra);
+}
+
+static void on_run(struct call *c)
+{
+	struct exchange *x = c->user;
+	struct gateway *g = x->gateway;
+	const uint64_t waited_ms = gateway_now_ms(g) - c->submitted_ms;
+	if (waited_ms < c->wait_ms && g->stop_by_ms == 0) {
+		x->paused = c;
+		x->resume_ms = c->submitted_ms + MIN(waited_ms + MIN(waited_ms / 4, PAUSE_MAX_MS), c->wait_ms);
+		LIST_INSERT_HEAD(&g->pausing, x, link);
+		return;
+	}
+	if (http_request_is_read(x->request))
+		answer_exchange(x, &c->reply, NULL);
+	else
+		answer_change(x, c);
+	call_destroy(c);
+}
+
+void exchanges_on_tick(struct gateway *g)
+{
+	struct exchange *next;
+	for (struct exchange *x = LIST_FIRST(&g->pausing); x != NULL; x = next) {
+		next = LIST_NEXT(x, link);
+		if (gateway_now_ms(g) < x->resume_ms && g->stop_by_ms == 0)
+			continue;
+		LIST_REMOVE(x, link);
+		call_submit(x->paused);
+	}
+}
+
+static void run(struct exchange *x)
+{
+	struct call *c = call_create(x, x->op, x->args, on_run, x);
+	x->args = NULL;
+	if (c == NULL) {
+		answer_no_memory(x);
+		return;
+	}
+	c->body = x->body;
+	x->body = NULL;
+	c->is_yaml = x->is_yaml;
+	c->if_match = x->needs_etag ? http_request_field(x->request, "If-Match") : NULL;
+	c->path = http_target_path(x->request->target);
+	c->wants_reply = true;
+	c->wants_gzip = http_accepts(http_request_field(x->request, "Accept-Encoding"), "gzip");
+	call_submit(c);
+}
+
+// ---- limits ----
+
+static bool check_size(const struct exchange *x, uint64_t n_bytes, struct problem *p)
+{
+	const uint32_t most = x->op->needs_no_token ? EXCHANGE_SIGN_IN_BYTES : x->gateway->config->limits.body_bytes;
+	return n_bytes <= most || problem_set(p, 413, "the body is larger than %u bytes", most);
+}
+
+// When the gateway is full, callers who hold next to nothing still get through.
+static bool check_memory(const struct exchange *x, struct problem *p)
+{
+	const size_t most = x->gateway->n_bytes > EXCHANGE_TOTAL_BYTES ? SMALL_ACCOUNT_BYTES : EXCHANGE_ACCOUNT_BYTES;
+	return x->account->n_bytes <= most || problem_set(p, 429, "too many large requests or answers are under way");
+}
+
+static void move_to_account(struct exchange *x, struct known_caller *caller)
+{
+	if (x->account != NULL)
+		x->account->n_requests--;
+	x->caller = caller_ref(caller);
+	x->account = caller != NULL ? caller->account : &x->gateway->callers.strangers;
+	x->account->n_requests++;
+	x->request->is_trusted = caller != NULL;
+}
+
+static bool check_share(const struct exchange *x, struct problem *p)
+{
+	const struct gateway_limits *limits = &x->gateway->config->limits;
+	// Strangers that stall are displaced by new connections, so only those in the queue count.
+	const uint32_t n_open = x->caller != NULL ? x->account->n_requests : x->account->lane.n_waiting + 1;
+	if (n_open > limits->connections / 2)
+		return problem_set(p, 429, "a caller may have %u requests and streams open", limits->connections / 2);
+	if (x->caller != NULL && !token_bucket_take(&x->caller->rate, mono_from_us(gateway_now_ms(x->gateway) * 1000)))
+		return problem_set(p, 429, "a token may send %u requests a second", limits->requests_per_s);
+	return check_memory(x, p);
+}
+
+static bool refuse_guessing(const struct exchange *x)
+{
+	struct gateway *g = x->gateway;
+	const uint32_t penalty_s =
+		x->caller == NULL ? callers_penalty_s(&g->callers, &x->request->peer, gateway_now_ms(g)) : 0;
+	struct problem p;
+	char seconds[16];
+	if (penalty_s == 0)
+		return false;
+	(void)text_format(seconds, sizeof seconds, "%u", penalty_s);
+	problem_set(&p, 429, "too many bad tokens or codes have come from this address");
+	answer_problem(g, x->request, &p, ANSWER_FIELD("Retry-After", seconds));
+	return true;
+}
+
+// ---- receiving ----
+
+void exchange_on_body(struct http_request *r, const char *bytes, size_t n)
+{
+	struct exchange *x = r->user;
+	struct problem p;
+	exchange_hold_bytes(x, x->n_bytes + n);
+	if (!check_size(x, x->n_bytes, &p) || !(x->caller != NULL ? check_memory(x, &p) : check_share(x, &p)))
+		answer_problem(x->gateway, r, &p, NULL);
+	else if (n > 0 && !http_body_append(&x->body, bytes, n))
+		answer_no_memory(x);
+	else if (n == 0 && !refuse_guessing(x))
+		run(x);
+}
+
+static void proceed(struct exchange *x)
+{
+	if (x->is_stream)
+		streams_open(x);
+	else if (x->request->has_body)
+		http_read_body(x->request);
+	else if (x->max_age_ms != 0)
+		shared_serve(x, run);
+	else
+		run(x);
+}
+
+// Some reads, such as the status, work without a leader, because each manager can verify a token.
+static bool may_try_without_leader(const struct exchange *x)
+{
+	return x->op->is_shared && !x->is_stream && !x->request->has_body;
+}
+
+static void on_verified(struct call *c)
+{
+	struct exchange *x = c->user;
+	struct problem p;
+	const bool is_new = x->caller == NULL && c->caller != NULL;
+	if (is_new)
+		move_to_account(x, c->caller);
+	if (c->reply.status >= 500 && may_try_without_leader(x))
+		run(x);
+	else if (c->result == NULL)
+		answer_exchange(x, &c->reply, NULL);
+	else if (x->caller == NULL)
+		answer_no_memory(x);
+	else if (is_new && !check_share(x, &p))
+		answer_problem(x->gateway, x->request, &p, NULL);
+	else
+		proceed(x);
+	call_destroy(c);
+}
+
+static void verify(struct exchange *x)
+{
+	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, x);
+	if (c != NULL)
+		call_submit(c);
+	else
+		answer_no_memory(x);
+}
+
+static uint64_t read_max_age_ms(const struct http_request *r)
+{
+	const struct span directives = span_of(http_request_field(r, "Cache-Control"));
+	struct span value;
+	uint64_t seconds = STALE_MAX_S;
+	if (!http_find_pair(directives, ',', "max-stale", &value) || (value.n > 0 && !span_parse_number(value, &seconds)))
+		return 0;
+	return MIN(seconds, STALE_MAX_S) * 1000;
+}
+
+static bool read_head(struct exchange *x, struct problem *p)
+{
+	const struct http_request *r = x->request;
+	x->is_stream = x->op->is_stream && strcmp(r->method, "GET") == 0 &&
+	               http_accepts(http_request_field(r, "Accept"), "text/event-stream");
+	x->max_age_ms = x->op->is_shared ? read_max_age_ms(r) : 0;
+	x->args = json_object();
+	return check_size(x, r->declared_bytes, p) && arguments_read_path(x->op, http_target_path(r->target), x->args, p) &&
+	       arguments_read_query(x->op, http_target_query(r->target), x->args, p) &&
+	       arguments_read_conditions(x->op, http_request_field(r, "If-Match"), http_request_field(r, "If-None-Match"),
+	                                 x->args, &x->needs_etag, p) &&
+	       (!r->has_body || arguments_read_format(http_request_field(r, "Content-Type"),
+	                                              http_request_field(r, "Content-Encoding"), &x->is_yaml, p));
+}
+
+void exchange_begin(struct gateway *g, struct http_request *r, const struct operation *op)
+{
+	struct problem p;
+	struct exchange *x = memory_array(1, sizeof *x);
+	if (x == NULL) {
+		answer_send(g, r, &(struct reply){ .status = 503 }, NULL);
+		return;
+	}
+	*x = (struct exchange){ .gateway = g, .request = r, .op = op };
+	r->user = x;
+	g->n_exchanges++;
+	const struct sender sender = read_sender(x);
+	const bool may_ask =
+		op->needs_no_token ? sender_check_origin(&sender, &p) : sender_read_token(&sender, x->token, &p);
+	move_to_account(x, callers_lookup(&g->callers, x->token));
+	if (!may_ask || !check_share(x, &p) || !read_head(x, &p)) {
+		answer_problem(g, r, &p, p.status == 401 ? ANSWER_FIELD("WWW-Authenticate", "Bearer realm=\"ananta\"") : NULL);
+		return;
+	}
+	if (refuse_guessing(x))
+		return;
+	if (!op->needs_no_token && (x->caller == NULL || x->is_stream || x->max_age_ms != 0))
+		verify(x);
+	else
+		proceed(x);
+}
+
+void exchange_on_end(struct http_request *r)
+{
+	struct exchange *x = r->user;
+	streams_close(x);
+	exchange_hold_bytes(x, 0);
+	x->account->n_requests--;
+	x->gateway->n_exchanges--;
+	caller_unref(x->caller);
+	json_decref(x->args);
+	http_body_unref(x->body);
+	explicit_bzero(x->token, sizeof x->token);
+	memory_free(x);
+}

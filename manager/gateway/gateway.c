@@ -1,0 +1,230 @@
+#include "manager/gateway/gateway.h"
+
+#include <errno.h>
+#include <sys/random.h>
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "manager/api/table/openapi.h"
+#include "manager/api/table/operations.h"
+#include "manager/gateway/answer.h"
+#include "manager/gateway/exchange.h"
+#include "manager/gateway/metrics_page.h"
+#include "manager/gateway/request/route.h"
+#include "manager/gateway/streams.h"
+#include "manager/http/tls.h"
+
+enum { TICK_MS = 250, STOPPING_TICK_MS = 10, TICKS_A_RELOAD = 4, SEND_MS = 60000 };
+
+// Requests wait out an election. In a longer outage they fail quickly, which keeps workers free for those that need no leader.
+enum { OUTAGE_AFTER_MS = 5000, OUTAGE_TIMEOUT_MS = 1000 };
+
+// ---- requests ----
+
+static void answer_check(struct gateway *g, struct http_request *r, bool is_well)
+{
+	struct problem p;
+	problem_set(&p, 503, "the gateway reaches no leader; its log says why");
+	struct reply reply =
+		is_well ? reply_from_text("text/plain; charset=utf-8", strdup("ok\n"), 3) : reply_from_problem(&p);
+	answer_send(g, r, &reply, NULL);
+	reply_fini(&reply);
+}
+
+static void refuse_path(struct gateway *g, struct http_request *r, struct span path, const char *allow)
+{
+	struct problem p;
+	const int n_shown = path.n < 200 ? (int)path.n : 200;
+	if (allow[0] == '\0')
+		problem_set(&p, 404, "there is no %.*s; /v1/openapi.json lists the paths of the API", n_shown, path.at);
+	else
+		problem_set(&p, 405, "%.*s allows only %s", n_shown, path.at, allow);
+	answer_problem(g, r, &p, allow[0] != '\0' ? ANSWER_FIELD("Allow", allow) : NULL);
+}
+
+static void serve_page(struct gateway *g, struct http_request *r, struct span path)
+{
+	char allow[ROUTE_ALLOW_BYTES];
+	const struct reply *file = span_equals(path, "/v1/openapi.json") ? &g->description : files_lookup(&g->files, path);
+	const bool is_check = span_equals(path, "/healthz") || span_equals(path, "/readyz");
+	if (file == NULL && !is_check && !span_equals(path, metrics_page_row.path))
+		refuse_path(g, r, path, route_allow(api_areas, path, allow));
+	else if (!http_request_is_read(r))
+		refuse_path(g, r, path, "GET, HEAD");
+	else if (file != NULL)
+		answer_file(g, r, file);
+	else if (is_check)
+		answer_check(g, r, g->leader.has_leader || span_equals(path, "/healthz"));
+	else
+		exchange_begin(g, r, &metrics_page_row);
+}
+
+static void on_refusal(struct http_request *r, unsigned status, const char *why, void *user)
+{
+	struct problem p;
+	problem_set(&p, status, "%s", why);
+	answer_problem(user, r, &p, NULL);
+}
+
+static void on_request(struct http_request *r, void *user)
+{
+	struct gateway *g = user;
+	const struct span path = http_target_path(r->target);
+	const struct operation *op = route_lookup(api_areas, r->method, path);
+	if (g->stop_by_ms != 0)
+		on_refusal(r, 503, "the gateway is stopping", g);
+	else if (op != NULL)
+		exchange_begin(g, r, op);
+	else
+		serve_page(g, r, path);
+}
+
+// ---- upkeep ----
+
+static void reload_certificate(struct gateway *g)
+{
+	struct error err = { 0 };
+	bool is_new = false;
+	if (g->tls != NULL && http_tls_reload(g->tls, &is_new, &err) != 0 && strcmp(err.text, g->tls_failure.text) != 0)
+		log_warn("https-certificate-kept", "text=\"%s\"", err.text);
+	if (is_new)
+		log_info("https-certificate-loaded", "file=\"%s\"", g->config->certificate);
+	g->tls_failure = err;
+}
+
+static void on_link_changed(const struct upkeep_managers *managers, void *user)
+{
+	struct gateway *g = user;
+	struct error err = { 0 };
+	g->link.managers = *managers;
+	if (leader_watch_start(&g->leader, g->tick.loop, &g->link, &err) == 0)
+		workers_relink(g->workers, &g->link);
+	else
+		log_warn("link-kept", "text=\"%s\"", err.text);
+	reload_certificate(g);
+}
+
+static void adjust_timeout(struct gateway *g)
+{
+	const uint32_t usual_ms = g->config->limits.managers_ms;
+	const bool is_outage = !g->leader.has_leader && gateway_now_ms(g) - g->leader.seen_ms > OUTAGE_AFTER_MS;
+	const uint32_t timeout_ms = is_outage && usual_ms > OUTAGE_TIMEOUT_MS ? OUTAGE_TIMEOUT_MS : usual_ms;
+	if (timeout_ms == g->link.timeout_ms)
+		return;
+	g->link.timeout_ms = timeout_ms;
+	workers_relink(g->workers, &g->link);
+}
+
+// ---- starting and stopping ----
+
+static void on_closed(uv_handle_t *handle)
+{
+	memory_free(handle->data);
+}
+
+static void destroy(struct gateway *g)
+{
+	workers_destroy(g->workers); // first, because its jobs refer to the requests
+	http_server_destroy(g->http);
+	http_tls_destroy(g->tls);
+	if (g->upkeep != NULL)
+		upkeep_destroy(g->upkeep);
+	leader_watch_stop(&g->leader);
+	answer_cache_trim(&g->answers, UINT64_MAX);
+	callers_fini(&g->callers);
+	files_fini(&g->files);
+	reply_fini(&g->description);
+	uv_close((uv_handle_t *)&g->tick, on_closed);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+	struct gateway *g = timer->data;
+	const uint64_t now_ms = gateway_now_ms(g);
+	if (now_ms > g->config->limits.managers_ms)
+		workers_expire(g->workers, now_ms - g->config->limits.managers_ms);
+	exchanges_on_tick(g);
+	streams_on_tick(g);
+	if (g->stop_by_ms != 0) {
+		if (g->n_exchanges == 0 || now_ms >= g->stop_by_ms)
+			destroy(g);
+		return;
+	}
+	leader_watch_on_tick(&g->leader);
+	adjust_timeout(g);
+	answer_cache_trim(&g->answers, now_ms);
+	if (++g->n_ticks % TICKS_A_RELOAD == 0)
+		reload_certificate(g);
+}
+
+void gateway_stop(struct gateway *g)
+{
+	g->stop_by_ms = gateway_now_ms(g) + g->config->limits.managers_ms;
+	http_server_stop_listening(g->http);
+	uv_timer_start(&g->tick, on_tick, 0, STOPPING_TICK_MS);
+}
+
+static int load_pages(struct gateway *g, struct error *err)
+{
+	json_t *description;
+	if (openapi_make(&description, err) != 0)
+		return err->code;
+	g->description = reply_from_json(200, description);
+	json_decref(description);
+	files_prepare(&g->description);
+	files_init(&g->files, g->config->console);
+	if (files_lookup(&g->files, span_of("/")) == NULL)
+		log_warn("no-console", "text=\"%s/index.html cannot be read, so only the API is served\"", g->files.dir);
+	return 0;
+}
+
+static int start_http(struct gateway *g, struct error *err)
+{
+	const struct gateway_config *config = g->config;
+	if (!config->is_plain && http_tls_create(config->certificate, config->key, &g->tls, err) != 0)
+		return error_prefix(err, "certificate: ");
+	struct http_server_config http = { .tls = g->tls,
+		                               .n_connections_max = config->limits.connections,
+		                               .request_ms = config->limits.request_ms,
+		                               .send_ms = SEND_MS,
+		                               .handler = { on_request, exchange_on_body, on_refusal, exchange_on_end },
+		                               .user = g };
+	if (http_listen_inherit_or_open(&config->listen, &http.listener, err) != 0)
+		return error_prefix(err, "listen: ");
+	return http_server_create(g->tick.loop, &http, &g->http, err);
+}
+
+static int start(struct gateway *g, uv_loop_t *loop, struct error *err)
+{
+	const struct upkeep_config upkeep = {
+		.tls_dir = g->link.tls_dir, .managers = g->link.managers, .on_change = on_link_changed, .user = g
+	};
+	if (getentropy(g->callers.secrets, sizeof g->callers.secrets) != 0)
+		return error_set(err, ERR_IO, "the kernel gives no random bytes: %s", strerror(errno));
+	if (leader_watch_start(&g->leader, loop, &g->link, err) != 0 || load_pages(g, err) != 0 ||
+	    start_http(g, err) != 0 || workers_create(loop, g->config->n_workers, &g->link, &g->workers, err) != 0)
+		return err->code;
+	return upkeep_create(loop, &upkeep, &g->upkeep, err);
+}
+
+int gateway_create(uv_loop_t *loop, const struct gateway_config *config, struct gateway **ret_gateway,
+                   struct error *err)
+{
+	struct gateway *g = memory_array(1, sizeof *g);
+	if (g == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	g->config = config;
+	g->link = (struct workers_link){ config->tls_dir, config->managers, config->limits.managers_ms };
+	g->session_show = operation_lookup("session.show");
+	callers_init(&g->callers, config->limits.requests_per_s, config->limits.failures_per_s);
+	answer_cache_init(&g->answers);
+	uv_timer_init(loop, &g->tick);
+	g->tick.data = g;
+	uv_timer_start(&g->tick, on_tick, TICK_MS, TICK_MS);
+	const int code = start(g, loop, err);
+	if (code == 0)
+		*ret_gateway = g;
+	else
+		destroy(g);
+	return code;
+}

@@ -1,1 +1,0 @@
-ananta_fuzz_target(http-request SOURCES fuzz_http_request.c DEPENDS manager_cli)
