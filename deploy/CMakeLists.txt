@@ -74,11 +74,19 @@ install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_I
               endforeach()"
         COMPONENT anantactl)
 
+ananta_program_package(ananta-gateway ananta-gateway "HTTP API and web console of the Ananta load balancer")
+ananta_service(ananta-gateway gateway.json)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/manager/console DESTINATION share/ananta COMPONENT ananta-gateway PATTERN *.d.ts EXCLUDE)
+
 ananta_program_package(ananta-kubernetes ananta-kubernetes "Kubernetes controller of the Ananta load balancer, for Services of type LoadBalancer")
 ananta_service(ananta-kubernetes kubernetes.json)
 install(DIRECTORY kubernetes DESTINATION share/ananta COMPONENT ananta-kubernetes PATTERN uninstall EXCLUDE)
 install(PROGRAMS kubernetes/uninstall DESTINATION share/ananta/kubernetes COMPONENT ananta-kubernetes)
 
+configure_file(debian/libmicrohttpd.copyright.in libmicrohttpd.copyright @ONLY)
+foreach(package anantactl ananta-gateway ananta-kubernetes)
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libmicrohttpd.copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} COMPONENT ${package})
+endforeach()
 if(ANANTA_STATIC_RAFT)
   configure_file(debian/libraft.copyright.in libraft.copyright @ONLY)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libraft.copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/ananta-manager COMPONENT ananta-manager)
@@ -105,7 +113,9 @@ set(CPACK_DEBIAN_ANANTA-MUX_PACKAGE_RECOMMENDS "anantactl, bird2 | ananta") # a 
 set(CPACK_DEBIAN_ANANTA-AGENT_PACKAGE_RECOMMENDS anantactl)
 set(CPACK_DEBIAN_ANANTA-KUBERNETES_PACKAGE_DEPENDS "${setup_tools}")
 set(CPACK_DEBIAN_ANANTA-KUBERNETES_PACKAGE_RECOMMENDS "anantactl, nftables")
-set(programs ananta-agent ananta-manager ananta-mux anantactl)
+set(CPACK_DEBIAN_ANANTA-GATEWAY_PACKAGE_DEPENDS "${setup_tools}")
+set(CPACK_DEBIAN_ANANTA-GATEWAY_PACKAGE_RECOMMENDS anantactl)
+set(programs ananta-agent ananta-gateway ananta-manager ananta-mux anantactl)
 list(TRANSFORM programs APPEND " (>= ${PROJECT_VERSION})")
 list(JOIN programs ", " programs)
 set(CPACK_DEBIAN_ANANTA_PACKAGE_DEPENDS "${programs}, systemd")

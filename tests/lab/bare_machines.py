@@ -32,7 +32,7 @@ import tempfile
 from harness import PREFIX
 from machine import BUILD, ENVIRONMENT, System, package_of, run
 
-PACKAGES = ("ananta", "ananta-agent", "ananta-manager", "ananta-mux", "anantactl")
+PACKAGES = ("ananta", "ananta-agent", "ananta-gateway", "ananta-manager", "ananta-mux", "anantactl")
 ROOT = os.environ.get("ANANTA_ROOT")
 POOL, POOL6 = "192.0.2.240/28", "2001:db8::f0/124"
 MAX_SERVERS = 9

@@ -10,7 +10,7 @@ import unittest
 from harness import REPOSITORY
 
 BIN = os.environ["ANANTA_BIN"]
-SERVICES = {"ananta-manager": "manager", "ananta-mux": "mux", "ananta-agent": "agent"}
+SERVICES = {"ananta-manager": "manager", "ananta-mux": "mux", "ananta-agent": "agent", "ananta-gateway": "gateway"}
 
 
 def read(path):

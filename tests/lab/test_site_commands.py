@@ -3,6 +3,7 @@
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import unittest
 
@@ -96,6 +97,45 @@ class SiteCommands(unittest.TestCase):
         self.fails(server, ["reset", "--yes"], 1, "mux.json was not made by")
         self.assertEqual(files(server), sorted([*before, "/etc/ananta/mux.json"]))
 
+    def sign_in(self, manager, url):
+        """From another machine, which trusts only the site's authority."""
+        authority = f"{self.segment.directory}/ca.crt"
+        shutil.copy(manager.path("/etc/ananta/authority/ca.crt"), authority)
+        address, code = manager.ask("console")["link"].split("/#code=")
+        self.assertEqual(address, url)
+        curl = ("curl", "-sS", "--fail-with-body", "--cacert", authority, "-H", f"Origin: {url}")
+        self.assertIn("<title>", self.segment.client.run(*curl, url).stdout)
+        self.assertEqual(json.loads(self.segment.client.run(*curl, "--json", json.dumps({"code": code}), f"{url}/v1/session").stdout)["role"], "operator")
+
+    def test_init_starts_a_gateway_that_reads_no_key_but_its_own(self):
+        server = self.first
+        self.assertRegex(server.anantactl("init").stdout, r"(?s)are at https://192.0.2.11:8443\n.*anantactl console")
+        self.sign_in(server, "https://192.0.2.11:8443")
+        pid = server.systemctl("show", "--value", "--property=MainPID", "ananta-gateway").stdout.strip()
+        user = server.run("stat", "--format=%U", f"/proc/{pid}").stdout.strip()
+        keys = server.run("find", "/etc/ananta", "-name", "*.key").stdout.split()
+        self.assertEqual([key for key in keys if server.run("runuser", "-u", user, "--", "test", "-r", key, check=False).returncode == 0],
+                         ["/etc/ananta/gateway-tls/tls.key"])
+        server.systemctl("reload", "ananta-gateway")
+        self.assertEqual(server.journal("--identifier=ananta-gateway", "--priority=warning"), "")
+
+    def test_a_site_whose_port_is_taken_gets_its_gateway_later_or_on_another_machine(self):
+        first, second = self.first, self.segment.add_server()
+        before = files(second)
+        first.run("systemd-run", "--socket-property=ListenStream=8443", "--socket-property=DefaultDependencies=no", "true")
+        self.assertIn("another program uses port 8443", " ".join(first.ask("init")["warnings"]))
+        self.fails(first, ["init", "--roles", "gateway"], 1, "--port chooses another")
+
+        self.assertEqual(second.ask(*invitation(first, "--roles", "gateway"))["console"], "https://192.0.2.12:8443")
+        self.sign_in(first, "https://192.0.2.12:8443")
+        self.assertEqual(second.ask(*invitation(first, "--roles", "mux,gateway"))["roles"], ["mux", "gateway"])
+        self.assertIn("gateway remove server2", second.ask("reset", "--yes")["warnings"][0])
+        self.assertEqual(files(second), before)
+        first.anantactl("gateway", "remove", "server2")
+
+        first.anantactl("init", "--roles", "gateway", "--port", "443")
+        self.sign_in(first, "https://192.0.2.11")
+
     def test_the_usual_mistakes_with_a_vip_get_their_cause(self):
         server = self.first
         server.anantactl("init", "--pool", POOL)
@@ -122,6 +162,7 @@ class SiteCommands(unittest.TestCase):
         self.fails(first, ["reset"], 2, "--yes")
         self.interrupt(first, "reset", "--yes")
         self.assertEqual(members(second), (["server2"], ["server2"], 1))
+        self.assertEqual(second.ask("gateway", "list"), [])
         first.run("sh", "-c", "ls /var/backups/ananta-*/etc/ananta/authority/ca.key")
         self.interrupt(second, "reset", "--yes")
         self.assertEqual([(files(server), kernel_state(server.namespace)) for server in (first, second)], before)

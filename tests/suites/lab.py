@@ -21,7 +21,7 @@ from suites.schedule import ALONE, LAB, WIDTHS, Job
 LAB_TESTS = os.path.join(REPOSITORY, "tests", "lab")
 KUBERNETES_TESTS = os.path.join(REPOSITORY, "tests", "kubernetes")
 WORKER = os.path.join(REPOSITORY, "tests", "suites", "lab_worker.py")
-PROGRAMS = ["ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-kubernetes"]
+PROGRAMS = ["ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-gateway", "ananta-kubernetes"]
 BYTES_A_LAB = 16000  # of test files. A lab takes as long to make as some tests to run, and a long file takes long.
 
 
