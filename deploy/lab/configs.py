@@ -177,9 +177,9 @@ def shared(topo, node, role, tls, directory, timers):
     }, indent=2) + "\n"
 
 
-def gateway(topo: topology.Topology, tls: str, url: str, console: str) -> str:
+def gateway(topo: topology.Topology, tls: str, url: str) -> str:
     """It speaks plain HTTP: it listens only on loopback, and no browser knows the lab's authority."""
-    return json.dumps({"managers": topo.manager_endpoints, "tls": tls, "plain": True, "url": url, "console": console}, indent=2) + "\n"
+    return json.dumps({"managers": topo.manager_endpoints, "tls": tls, "plain": True, "url": url}, indent=2) + "\n"
 
 
 def nginx(node, directory, big_file, big_mib):

@@ -285,7 +285,7 @@ class Lab:
             "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate(own) else self.timers)},
             "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers)},
             "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers)},
-            "gateway": lambda: {"gateway.json": configs.gateway(own, tls, self.gateway_url, places.CONSOLE)},
+            "gateway": lambda: {"gateway.json": configs.gateway(own, tls, self.gateway_url)},
             "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
             "server": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib),

@@ -8,13 +8,11 @@ _TOP = os.path.dirname(os.path.dirname(HERE))
 if os.path.exists(f"{_TOP}/CMakePresets.json"):
     NAME = "lab"
     BINARIES = [f"{_TOP}/build/{preset}/bin" for preset in ("release", "debug")]
-    CONSOLE = f"{_TOP}/manager/console"
     GET_BINARIES = "build them (cmake --preset release && ninja -C build/release)"
     GET_GUEST_TOOLS = "run deploy/install-deps --guests"
 else:
     NAME = "ananta-lab"
     BINARIES = [f"{os.path.dirname(_TOP)}/bin"]
-    CONSOLE = f"{_TOP}/ananta/console"
     GET_BINARIES = "install their packages"
     GET_GUEST_TOOLS = "run apt install qemu-system-x86 busybox-static iperf3 socat"
 

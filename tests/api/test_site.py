@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import re
-import shlex
 import signal
 import socket
 import ssl
@@ -112,7 +111,8 @@ class Deployment(ApiTest):
         first, first_key = shown(), pathlib.Path(tls, "tls.key").read_bytes()
         token = lab.ask("access", "create", "reader", "--role", "viewer")["token"]
         lab.kill("gateway1")
-        expired = lab.exec("mgr1", *shlex.split(f"openssl x509 -in {tls}/tls.crt -CA {authority}/ca.crt -CAkey {authority}/ca.key -days 0")).stdout
+        expired = lab.exec("mgr1", "sh", "-c", f"openssl x509 -x509toreq -in {tls}/tls.crt -key {tls}/tls.key -copy_extensions copy | "
+                           f"openssl x509 -req -CA {authority}/ca.crt -CAkey {authority}/ca.key -copy_extensions copy -days 0").stdout
         pathlib.Path(tls, "tls.crt").write_text(expired, encoding="ascii")
         self.assertEqual(lab.ask("pki", "show", tls)[0]["state"], "expired")
         lab.configure("mgr1", "manager", issuer={"dir": lab.ask("pki", "delegate", "--authority", authority)["dir"]})

@@ -118,6 +118,18 @@ static void begin_round(uv_timer_t *timer)
 	conclude(u, &err);
 }
 
+// The configuration's managers may be gone, and the first callers should not wait for them.
+static void begin(uv_timer_t *timer)
+{
+	struct upkeep *u = timer->data;
+	struct upkeep_managers saved = { 0 };
+	for (; saved.n < u->list.n_configured && saved.n < REPLICAS_MAX; saved.n++)
+		memcpy(saved.items[saved.n], u->list.configured[saved.n], ENDPOINT_TEXT_BYTES);
+	if (saved.n > 0)
+		u->config.on_change(&saved, u->config.user);
+	begin_round(timer);
+}
+
 int upkeep_create(uv_loop_t *loop, const struct upkeep_config *config, struct upkeep **ret_upkeep, struct error *err)
 {
 	struct upkeep *u = memory_array(1, sizeof *u);
@@ -131,7 +143,7 @@ int upkeep_create(uv_loop_t *loop, const struct upkeep_config *config, struct up
 	manager_list_load(&u->list, config->tls_dir);
 	uv_timer_init(loop, &u->timer);
 	u->timer.data = u;
-	uv_timer_start(&u->timer, begin_round, 0, 0);
+	uv_timer_start(&u->timer, begin, 0, 0);
 	*ret_upkeep = u;
 	return 0;
 }

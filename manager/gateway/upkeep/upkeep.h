@@ -20,7 +20,8 @@ struct upkeep_managers {
 struct upkeep_config {
 	const char *tls_dir; // borrowed
 	struct upkeep_managers managers; // of the configuration
-	// The certificate's files or the managers have changed, so clients should be made anew. The leader's first answer calls it, too.
+	// The certificate's files or the managers have changed, so clients should be made anew.
+	// A saved list calls it, too, in the loop's first turn, and so does the leader's first answer.
 	void (*on_change)(const struct upkeep_managers *managers, void *user);
 	void *user;
 };

@@ -110,14 +110,14 @@ START_TEST(it_is_renewed_when_due_and_after_its_end_also_without_the_configured_
 	const uint64_t first_s = check_certificate();
 	run_for_changes(1);
 	ck_assert_uint_eq(check_certificate(), first_s);
-	run_for_changes(2);
+	run_for_changes(3); // the saved list, the first answer, and the renewal
 	ck_assert((uint64_t)time(NULL) < first_s && check_certificate() > first_s);
 	CHECK_RUN("ctl audit --who gateway/s9", 0, "certificate-issued");
 
 	cluster_kill(&cluster, 0, SIGKILL);
 	clock_sleep(22000);
 	ck_assert_uint_lt(check_certificate(), (uint64_t)time(NULL));
-	run_for_changes(1);
+	run_for_changes(2);
 	ck_assert_uint_gt(check_certificate(), (uint64_t)time(NULL));
 	ck_assert_int_eq(uv_loop_close(&loop), 0);
 	cluster_end(&cluster);
