@@ -57,6 +57,14 @@ test("resets, repeated samples, other sources and pauses make no spikes", () => 
   assert.deepEqual(pointsOf("mux n"), [3000, 5000, 7000].map((time) => ({ time, value: 100 })));
 });
 
+test("a rate holds while the gateway repeats an answer", () => {
+  for (let time = 30000; time <= 90000; time += 2000) {
+    const sampledMs = time - (time % 30000);
+    recordRates("host", { time, sampledMs }, { n: sampledMs });
+  }
+  assert.deepEqual(pointsOf("host n").map(({ value }) => value), Array(16).fill(1000));
+});
+
 test("a series is bounded", () => {
   for (let time = 0; time < 2 * KEPT_MS; time += 2000) record("flows", time, 1);
   assert.equal(pointsOf("flows").length, KEPT_MS / 2000);

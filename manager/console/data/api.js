@@ -57,7 +57,7 @@ export function urlOf(path, args) {
  * @param {P} path
  * @param {Arguments<P, M>} args
  * @param {{body?: string, headers?: Record<string, string>}} options
- * @returns {Promise<{data: Result<P, M>, etag: string}>}
+ * @returns {Promise<{data: Result<P, M>, etag: string, ageMs: number}>}
  */
 export async function request(method, path, args, { body, headers } = {}) {
   const isChange = method !== "get" && !Object(args).dry_run && path !== "/v1/session";
@@ -75,5 +75,5 @@ export async function request(method, path, args, { body, headers } = {}) {
   if (response.status === 401 && !(method === "post" && path === "/v1/session")) gateway.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw new Problem(response.status, data?.detail ?? `The gateway answered with status ${response.status}.`, data?.field);
   // A proxy that compresses the answer weakens its ETag, and If-Match needs the strong one.
-  return { data, etag: response.headers.get("ETag")?.replace(/^W\//, "") ?? "" };
+  return { data, etag: response.headers.get("ETag")?.replace(/^W\//, "") ?? "", ageMs: 1000 * Number(response.headers.get("Age")) };
 }

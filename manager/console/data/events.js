@@ -6,7 +6,7 @@ import { urlOf } from "./api.js";
 import { Poll } from "./poll.js";
 
 const RETRY_MS = 2000;
-const SILENCE_MS = 40_000;
+const SILENCE_MS = 15_000; // Three heartbeats.
 
 /** @type {EventSource | undefined} */
 let stream;

@@ -7,14 +7,16 @@ import { asProblem, gateway, request, urlOf } from "./api.js";
 
 const EVERY_MS = 2000;
 const LATE_MS = 5000;
-const SHARED_S = 2;
+// The gateway shares most answers for a second, and only costly ones for longer.
+const SHARED_S = 60;
+const FRESH_AFTER_CHANGE_MS = 5000;
 
-/** @type {Set<{refresh(force: boolean): void, isStale: boolean, answeredAt: number, problem?: Problem}>} */
+/** @type {Set<{refresh(force: boolean): void, isStale: boolean, answeredAt: number, ageMs: number, problem?: Problem}>} */
 const active = new Set();
 let changedAt = -Infinity;
 
 /** Consoles share answers, except after a change, which a shared answer might lack. @returns {Record<string, string>} */
-const sharing = () => (performance.now() - changedAt > 2000 * SHARED_S ? { "Cache-Control": `max-stale=${SHARED_S}` } : {});
+const sharing = () => (performance.now() - changedAt > FRESH_AFTER_CHANGE_MS ? { "Cache-Control": `max-stale=${SHARED_S}` } : {});
 
 /** @template {keyof Paths} P */
 export class Poll {
@@ -24,6 +26,7 @@ export class Poll {
   problem;
   etag = "";
   answeredAt = 0;
+  ageMs = 0;
   #url = "";
   #dataUrl = "";
   #timer = 0;
@@ -71,15 +74,16 @@ export class Poll {
     redraw();
   }
 
-  /** @param {Problem | {data: Result<P>, etag: string}} answer */
+  /** @param {Problem | {data: Result<P>, etag: string, ageMs: number}} answer */
   #take(answer) {
     if ("data" in answer) {
       this.data = answer.data;
       this.etag = answer.etag;
       this.#dataUrl = this.#url;
       this.problem = undefined;
-      this.answeredAt = Date.now();
-      this.options.onData?.(answer.data, this.answeredAt);
+      this.ageMs = answer.ageMs;
+      this.answeredAt = Date.now() - answer.ageMs;
+      this.options.onData?.(answer.data, Date.now());
     } else {
       this.problem = answer;
       if (!answer.isTransient || this.#dataUrl !== this.#url) this.data = undefined;
@@ -90,6 +94,9 @@ export class Poll {
 export const stopPolls = () => active.clear();
 
 export const refreshPolls = (force = false) => active.forEach((poll) => poll.refresh(force));
+
+/** The age of the oldest shared answer. */
+export const delayMs = () => Math.max(0, ...[...active].map((poll) => poll.ageMs));
 
 /** The first poll whose data cannot be renewed. */
 export const stalePoll = () => [...active].find((poll) => poll.isStale);

@@ -29,6 +29,12 @@ export function record(key, time, value) {
   series.set(key, [...pointsOf(key).filter((point) => point.time > time - KEPT_MS), { time, value }]);
 }
 
+/** The gateway repeats a costly answer, and its rate holds meanwhile. @param {string} key @param {number} since @param {number} time */
+function hold(key, since, time) {
+  const last = pointsOf(key).at(-1);
+  if (last?.time === since && time > since) record(key, time, last.value);
+}
+
 /**
  * Records each counter's rate as "KEY NAME". If a counter has fallen or the source has changed, the sample only sets a new baseline.
  * @param {string} key
@@ -38,9 +44,10 @@ export function record(key, time, value) {
  */
 export function recordRates(key, { time, sampledMs, source = "" }, counters) {
   const before = baselines.get(key);
-  if (!sampledMs || sampledMs === before?.sampledMs) return;
+  if (!sampledMs) return;
   baselines.set(key, { time, sampledMs, counters, source });
   if (!before || source !== before.source || sampledMs < before.sampledMs || time - before.time > GAP_MS) return;
+  if (sampledMs === before.sampledMs) return Object.keys(counters).forEach((name) => hold(`${key} ${name}`, before.time, time));
   const entries = Object.entries(counters);
   if (entries.some(([name, value]) => value < before.counters[name])) return;
   for (const [name, value] of entries) record(`${key} ${name}`, time, ((value - before.counters[name]) * 1000) / (sampledMs - before.sampledMs));

@@ -1,10 +1,10 @@
 // The bar above every view, with the warning about stale data.
 
 import { h, redraw } from "../base/dom.js";
-import { capital, clock } from "../base/format.js";
+import { capital, clock, duration } from "../base/format.js";
 import { route } from "../base/route.js";
 import { recall, remember } from "../base/storage.js";
-import { stalePoll } from "../data/poll.js";
+import { delayMs, stalePoll } from "../data/poll.js";
 import { session } from "../data/session.js";
 import { icon } from "../widgets/icons.js";
 import { overlays } from "../widgets/overlay.js";
@@ -12,6 +12,8 @@ import { notice, state } from "../widgets/parts.js";
 import { openSearch } from "./search.js";
 import { SECTIONS } from "./sections.js";
 import { brand, signOut } from "./sign-in.js";
+
+const LIVE_MS = 5000;
 
 const root = document.documentElement.dataset;
 const systemTheme = () => (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
@@ -27,6 +29,8 @@ function switchTheme() {
 
 /** @param {import("../widgets/icons.js").Icon} symbol @param {string} title @param {() => unknown} onclick */
 const iconButton = (symbol, title, onclick) => h("button.quiet", { title, "aria-label": title, onclick }, icon(symbol));
+
+const freshness = () => (delayMs() > LIVE_MS ? state("info", `${duration(delayMs())} old`) : state("ok", "Live"));
 
 const navigation = () =>
   h("nav", { "aria-label": "Sections" }, [...SECTIONS].map(([path, section]) => section.icon && section.isAllowed() &&
@@ -44,7 +48,7 @@ export function frame(key, content) {
         navigation(),
         h("button.find.push", { "aria-label": "Search", "aria-keyshortcuts": "/ Control+K", onclick: openSearch },
           icon("search"), h("span", {}, "Search"), h("kbd.push", {}, "/")),
-        stale ? state("warn", "Stale") : state("ok", "Live"),
+        stale ? state("warn", "Stale") : freshness(),
         caller && h("div.who", { title: caller.who }, h("span", {}, caller.tenant ?? caller.name), h("small", {}, capital(caller.role))),
         iconButton("theme", `Switch to the ${otherTheme()} theme`, switchTheme),
         iconButton("leave", "Sign out", signOut)),

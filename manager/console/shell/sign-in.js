@@ -24,7 +24,7 @@ export function onSessionChange(listener) {
   notify = listener;
 }
 
-/** @param {typeof session.caller} caller */
+/** @param {import("../data/api.js").Result<"/v1/session"> | undefined} caller */
 export function setCaller(caller) {
   const isOther = !caller || caller.id !== session.caller?.id;
   session.caller = caller;
