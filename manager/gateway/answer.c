@@ -65,6 +65,11 @@ void answer_file(struct gateway *g, struct http_request *r, const struct reply *
 
 void answer_exchange(struct exchange *x, const struct reply *reply, const struct http_answer *extra)
 {
+	struct problem p;
+	if (http_request_is_read(x->request) && !exchange_check_room(x, &p)) {
+		answer_problem(x->gateway, x->request, &p, NULL);
+		return;
+	}
 	exchange_hold_bytes(x, http_body_size(reply->body));
 	answer_send(x->gateway, x->request, reply, extra);
 }

@@ -11,7 +11,7 @@ void answer_problem(struct gateway *g, struct http_request *r, const struct prob
 // A browser may keep it, but has to ask whether it is current.
 void answer_file(struct gateway *g, struct http_request *r, const struct reply *file);
 
-// The reply counts against the caller's account until it is sent.
+// The reply counts against the caller's account until it is sent. If that is full, a read gets 429 instead.
 void answer_exchange(struct exchange *x, const struct reply *reply, const struct http_answer *extra);
 void answer_no_memory(struct exchange *x);
 

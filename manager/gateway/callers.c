@@ -98,6 +98,16 @@ static bool enrol(struct callers *all, struct known_caller *c, const char *who, 
 	return true;
 }
 
+// A grant can widen between the check of a token and its next use. So an identity that has one shares answers only with itself.
+static struct caller_key make_sight(const struct callers *all, const json_t *session)
+{
+	const char *role = json_get_text(session, "role");
+	const bool is_fixed = strcmp(role, "operator") == 0 || strcmp(role, "viewer") == 0;
+	const struct caller_key sight = make_key(all, json_get_text(session, "sight"));
+	const struct caller_key owner = make_key(all, is_fixed ? "" : json_get_text(session, "who"));
+	return (struct caller_key){ { sight.words[0], owner.words[1] } };
+}
+
 struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms)
 {
 	struct known_caller *c = find_or_insert(&all->by_token, make_key(all, token), sizeof *c);
@@ -105,11 +115,16 @@ struct known_caller *callers_learn(struct callers *all, const char *token, const
 		return NULL;
 	if (asked_ms < c->verified_ms) // a later answer has overtaken this one
 		return c;
-	c->sight = make_key(all, json_get_text(session, "sight"));
+	c->sight = make_sight(all, session);
 	c->is_tenant = strcmp(json_get_text(session, "role"), "tenant") == 0;
 	c->is_refused = false;
 	c->verified_ms = asked_ms;
 	return c;
+}
+
+bool account_has_room(const struct account *a, size_t n_total_bytes)
+{
+	return a->n_bytes <= (n_total_bytes > ACCOUNTS_TOTAL_BYTES ? ACCOUNT_SMALL_BYTES : ACCOUNT_BYTES);
 }
 
 struct known_caller *caller_ref(struct known_caller *c)

@@ -15,6 +15,9 @@
 #define CALLERS_MAX 16384
 #define CALLERS_SOURCES 16384 // addresses with the same hash share their allowance
 #define CALLERS_FAILURE_BURST_S 5
+#define ACCOUNT_BYTES (64u << 20)
+#define ACCOUNTS_TOTAL_BYTES (256u << 20)
+#define ACCOUNT_SMALL_BYTES (64u << 10) // an account may hold this much even when all together have passed their limit
 
 struct caller_key {
 	uint64_t words[2];
@@ -61,6 +64,8 @@ struct known_caller *callers_lookup(struct callers *all, const char *token); // 
 
 // Takes in a result of session.show that was requested at this time. NULL: memory is short.
 struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms);
+
+bool account_has_room(const struct account *a, size_t n_total_bytes);
 
 // Both accept NULL.
 struct known_caller *caller_ref(struct known_caller *c);

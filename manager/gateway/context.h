@@ -31,6 +31,7 @@ struct gateway {
 	struct error tls_failure; // of the last reload
 	struct upkeep *upkeep;
 	struct workers_link link;
+	bool is_watch_outdated; // the link has changed since `leader` began
 	struct workers *workers;
 	struct leader_watch leader;
 	struct files files;
@@ -70,6 +71,12 @@ struct exchange {
 static inline uint64_t gateway_now_ms(const struct gateway *g)
 {
 	return uv_now(g->tick.loop);
+}
+
+static inline bool exchange_check_room(const struct exchange *x, struct problem *p)
+{
+	return account_has_room(x->account, x->gateway->n_bytes) ||
+	       problem_set(p, 429, "too many large requests or answers are under way");
 }
 
 static inline void exchange_hold_bytes(struct exchange *x, size_t n)

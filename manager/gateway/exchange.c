@@ -12,7 +12,7 @@
 #include "manager/gateway/shared.h"
 #include "manager/gateway/streams.h"
 
-enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600, SMALL_ACCOUNT_BYTES = 1 << 16 };
+enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600 };
 
 static struct sender read_sender(const struct exchange *x)
 {
@@ -127,13 +127,6 @@ static bool check_size(const struct exchange *x, uint64_t n_bytes, struct proble
 	return n_bytes <= most || problem_set(p, 413, "the body is larger than %u bytes", most);
 }
 
-// When the gateway is full, callers who hold next to nothing still get through.
-static bool check_memory(const struct exchange *x, struct problem *p)
-{
-	const size_t most = x->gateway->n_bytes > EXCHANGE_TOTAL_BYTES ? SMALL_ACCOUNT_BYTES : EXCHANGE_ACCOUNT_BYTES;
-	return x->account->n_bytes <= most || problem_set(p, 429, "too many large requests or answers are under way");
-}
-
 static void move_to_account(struct exchange *x, struct known_caller *caller)
 {
 	if (x->account != NULL)
@@ -153,7 +146,7 @@ static bool check_share(const struct exchange *x, struct problem *p)
 		return problem_set(p, 429, "a caller may have %u requests and streams open", limits->connections / 2);
 	if (x->caller != NULL && !token_bucket_take(&x->caller->rate, mono_from_us(gateway_now_ms(x->gateway) * 1000)))
 		return problem_set(p, 429, "a token may send %u requests a second", limits->requests_per_s);
-	return check_memory(x, p);
+	return exchange_check_room(x, p);
 }
 
 static bool refuse_guessing(const struct exchange *x)
@@ -178,7 +171,7 @@ void exchange_on_body(struct http_request *r, const char *bytes, size_t n)
 	struct exchange *x = r->user;
 	struct problem p;
 	exchange_hold_bytes(x, x->n_bytes + n);
-	if (!check_size(x, x->n_bytes, &p) || !(x->caller != NULL ? check_memory(x, &p) : check_share(x, &p)))
+	if (!check_size(x, x->n_bytes, &p) || !(x->caller != NULL ? exchange_check_room(x, &p) : check_share(x, &p)))
 		answer_problem(x->gateway, r, &p, NULL);
 	else if (n > 0 && !http_body_append(&x->body, bytes, n))
 		answer_no_memory(x);

@@ -10,8 +10,6 @@
 #include "manager/gateway/context.h"
 
 #define EXCHANGE_SIGN_IN_BYTES 1024 // the largest body without a token
-#define EXCHANGE_ACCOUNT_BYTES (64u << 20)
-#define EXCHANGE_TOTAL_BYTES (256u << 20)
 
 void exchange_begin(struct gateway *g, struct http_request *r, const struct operation *op);
 void exchange_on_body(struct http_request *r, const char *bytes, size_t n);

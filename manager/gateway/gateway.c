@@ -95,13 +95,18 @@ static void reload_certificate(struct gateway *g)
 static void on_link_changed(const struct upkeep_managers *managers, void *user)
 {
 	struct gateway *g = user;
-	struct error err = { 0 };
 	g->link.managers = *managers;
-	if (leader_watch_start(&g->leader, g->tick.loop, &g->link, &err) == 0)
-		workers_relink(g->workers, &g->link);
-	else
-		log_warn("link-kept", "text=\"%s\"", err.text);
+	g->is_watch_outdated = true;
+	workers_relink(g->workers, &g->link);
 	reload_certificate(g);
+}
+
+// The watch connects anew only between two questions, because managers warn of a handshake that breaks off.
+static void watch_leader(struct gateway *g)
+{
+	if (g->is_watch_outdated && !g->leader.is_asking)
+		g->is_watch_outdated = leader_watch_start(&g->leader, g->tick.loop, &g->link, &(struct error){ 0 }) != 0;
+	leader_watch_on_tick(&g->leader);
 }
 
 static void adjust_timeout(struct gateway *g)
@@ -150,7 +155,7 @@ static void on_tick(uv_timer_t *timer)
 			destroy(g);
 		return;
 	}
-	leader_watch_on_tick(&g->leader);
+	watch_leader(g);
 	adjust_timeout(g);
 	answer_cache_trim(&g->answers, now_ms);
 	if (++g->n_ticks % TICKS_A_RELOAD == 0)

@@ -80,8 +80,7 @@ int metrics_page_make(struct api_call *call, const struct gateway_gauges *gauges
 	if (m == NULL)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	int code = cluster_metrics_gather(call, NULL, m, &has_no_leader);
-	// In an outage the page says `ananta_up 0`. Perhaps no manager has judged the token, so only a known caller gets it.
-	if (gauges != NULL && (code == ERR_UNAVAILABLE || code == ERR_TIMEOUT))
+	if (has_no_leader) // a manager has accepted the token, and the page says `ananta_up 0`
 		code = 0;
 	if (code == 0 && gauges != NULL)
 		add_own(m, gauges);

@@ -7,7 +7,7 @@
 #include "manager/http/connection.h"
 #include "manager/http/syntax.h"
 
-enum { STREAM_BLOCK_BYTES = 4096 };
+enum { STREAM_BLOCK_BYTES = 4096, PARAMETERS_MAX = 64 };
 
 const char *http_request_field(const struct http_request *r, const char *name)
 {
@@ -33,6 +33,15 @@ static void suspend(struct http_connection *c)
 
 // ---- receiving ----
 
+// Version 0.9.75 of the library stalls when a query's parameters exhaust its buffer.
+static bool is_too_long(const char *target)
+{
+	size_t n_parameters = 1;
+	for (const char *at = target; *at != '\0'; at++)
+		n_parameters += *at == '&';
+	return n_parameters > PARAMETERS_MAX || strlen(target) > HTTP_HEAD_MAX_BYTES / 2;
+}
+
 void *http_on_target(void *user, const char *target, struct MHD_Connection *library)
 {
 	struct http_connection *c = MHD_get_connection_info(library, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
@@ -42,6 +51,8 @@ void *http_on_target(void *user, const char *target, struct MHD_Connection *libr
 		http_connection_enter(c, HTTP_HEAD);
 	memory_free(c->request.target);
 	c->request.target = memory_copy(target, strlen(target) + 1);
+	if (c->stage == HTTP_HEAD && is_too_long(target))
+		http_connection_refuse(c, 414, "the request is too long");
 	return c;
 }
 

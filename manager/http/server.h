@@ -11,7 +11,7 @@
 #include "common/model/ip_addr.h"
 #include "manager/http/body.h"
 
-#define HTTP_HEAD_MAX_BYTES 16384
+#define HTTP_HEAD_MAX_BYTES 16384 // the target may take half of it
 #define HTTP_IDLE_MS 120000 // between two requests of a connection
 #define HTTP_FIELDS_MAX 16
 

@@ -25,6 +25,7 @@ static const struct problem_kind {
 	{ 409, ERR_VERSION, "version", "Upgrade needed" },
 	{ 412, ERR_OK, "outdated", "Precondition failed" },
 	{ 413, ERR_OK, "too-large", "Body too large" },
+	{ 414, ERR_OK, "target-too-long", "URL too long" },
 	{ 415, ERR_OK, "media-type", "Unsupported media type" },
 	{ 422, ERR_INVALID, "invalid", "Invalid change" },
 	{ 429, ERR_OK, "too-many-requests", "Too many requests" },

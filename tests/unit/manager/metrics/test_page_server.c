@@ -9,8 +9,8 @@
 
 #include "common/base/text.h"
 #include "common/io/clock.h"
-#include "manager/http/http_request.h"
 #include "manager/http/page_server.h"
+#include "manager/http/server.h"
 #include "tests/unit/manager/ports.h"
 
 #define GET "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -89,7 +89,7 @@ static void run_until_wanted(uint32_t n)
 		run_before(deadline_ms);
 }
 
-// What comes until the end of the connection.
+// What comes until the end of the connection, without the date.
 static const char *hear(int fd)
 {
 	uint64_t deadline_ms = clock_ms(CLOCK_MONOTONIC) + WAIT_MS;
@@ -103,6 +103,9 @@ static const char *hear(int fd)
 		n += more > 0 ? (size_t)more : 0;
 	}
 	got[n] = '\0';
+	char *date = strstr(got, "Date: ");
+	if (date != NULL)
+		memmove(date, strchr(date, '\n') + 1, strlen(strchr(date, '\n')));
 	close(fd);
 	return got;
 }
@@ -124,7 +127,7 @@ START_TEST(one_page_serves_all_who_ask_at_the_same_time_and_soon_after)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	publish("ananta_up 1\n");
 	const char *want =
-		"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 12\r\nConnection: close\r\n\r\nananta_up 1\n";
+		"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: 12\r\n\r\nananta_up 1\n";
 	ck_assert_str_eq(hear(first), want);
 	ck_assert_str_eq(hear(second), want);
 	ck_assert_str_eq(hear(say(GET)), want);
@@ -150,11 +153,12 @@ END_TEST
 
 START_TEST(every_refusal_says_why)
 {
-	static char long_one[HTTP_HEAD_MAX_BYTES + 1];
-	memset(long_one, 'x', sizeof long_one - 1); // a method that does not end
+	static char long_one[2 * HTTP_HEAD_MAX_BYTES];
+	(void)text_format(long_one, sizeof long_one, "GET /metrics HTTP/1.0\r\nLong: %0*d\r\n\r\n", HTTP_HEAD_MAX_BYTES, 0);
 	begin();
 	CHECK_ANSWER("GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 404 ", "there is only /metrics here");
-	CHECK_ANSWER("PUT /metrics HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 405 Method Not Allowed\r\nAllow: GET, HEAD\r\n",
+	CHECK_ANSWER("PUT /metrics HTTP/1.1\r\nHost: x\r\n\r\n",
+	             "HTTP/1.1 405 Method Not Allowed\r\nConnection: close\r\nAllow: GET, HEAD\r\n",
 	             "only GET and HEAD are allowed");
 	CHECK_ANSWER("\x16\x03\x01", "HTTP/1.1 400 ", "this is not an HTTP/1 request; TLS is not spoken here");
 	CHECK_ANSWER(long_one, "HTTP/1.1 431 ", "the request is too long");
@@ -170,7 +174,7 @@ START_TEST(a_head_is_the_answer_without_the_page)
 	run_until_wanted(1);
 	publish("ananta_up 1\n");
 	ck_assert_str_eq(hear(fd),
-	                 "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 12\r\nConnection: close\r\n\r\n");
+	                 "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: 12\r\n\r\n");
 	end();
 }
 END_TEST

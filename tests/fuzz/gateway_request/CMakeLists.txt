@@ -1,0 +1,1 @@
+ananta_fuzz_target(gateway-request SOURCES fuzz_gateway_request.c DEPENDS gateway_request)

@@ -1,0 +1,73 @@
+// Any request, from its target and header fields to its token and arguments. The input has a line for each part, and then the body.
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "manager/api/table/operations.h"
+#include "manager/gateway/request/arguments.h"
+#include "manager/gateway/request/route.h"
+#include "manager/gateway/request/sender.h"
+
+enum { METHOD, TARGET, IF_MATCH, IF_NONE_MATCH, TYPE, AUTHORIZATION, COOKIE, HOST, ORIGIN, SITE, PARTS };
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_problem(const struct problem *p)
+{
+	struct reply reply = reply_from_problem(p);
+	CHECK(reply.status / 100 == 4 && reply.body != NULL);
+	reply_fini(&reply);
+}
+
+static void read_sender(char *const *parts)
+{
+	const struct sender s = { "https://lb",  true,        false,         parts[AUTHORIZATION],
+		                      parts[COOKIE], parts[HOST], parts[ORIGIN], parts[SITE] };
+	char token[SENDER_TOKEN_BYTES];
+	struct problem p;
+	if (sender_read_token(&s, token, &p))
+		CHECK(token[0] != '\0' && (s.authorization != NULL || s.origin != NULL || s.fetch_site != NULL));
+	else
+		check_problem(&p);
+}
+
+static void read_arguments(char *const *parts, struct span rest)
+{
+	const struct span path = http_target_path(parts[TARGET]);
+	const struct operation *op = route_lookup(api_areas, parts[METHOD], path);
+	struct api_call call = { .is_bad_request = true };
+	struct http_body *body = NULL;
+	struct problem p = { 0 };
+	bool needs_etag;
+	bool is_yaml;
+	if (op == NULL)
+		return;
+	json_t *args = json_object();
+	CHECK(http_body_append(&body, rest.at, rest.n));
+	if (arguments_read_path(op, path, args, &p) &&
+	    arguments_read_query(op, http_target_query(parts[TARGET]), args, &p) &&
+	    arguments_read_conditions(op, parts[IF_MATCH], parts[IF_NONE_MATCH], args, &needs_etag, &p) &&
+	    arguments_read_format(parts[TYPE], NULL, &is_yaml, &p) && arguments_read_body(op, body, is_yaml, args, &p) &&
+	    operation_check(op, args, &call.err) != 0)
+		problem_from_call(&p, &call);
+	if (p.status != 0)
+		check_problem(&p);
+	http_body_unref(body);
+	json_decref(args);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct span rest = { size > 0 ? (const char *)data : "", size };
+	char *parts[PARTS];
+	for (int i = 0; i < PARTS; i++) {
+		const struct span line = span_cut(&rest, '\n');
+		parts[i] = line.n > 0 ? strndup(line.at, line.n) : NULL;
+	}
+	(void)http_accepts(parts[TYPE], "gzip");
+	CHECK(http_etag_matches(parts[IF_NONE_MATCH], "1", true) || !http_etag_matches(parts[IF_NONE_MATCH], "1", false));
+	read_sender(parts);
+	if (parts[METHOD] != NULL && parts[TARGET] != NULL)
+		read_arguments(parts, rest);
+	for (int i = 0; i < PARTS; i++)
+		memory_free(parts[i]);
+	return 0;
+}

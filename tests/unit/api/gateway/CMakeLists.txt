@@ -1,0 +1,3 @@
+# The rows of the real operations link the event loop.
+ananta_test(gateway-request VIRTUAL SOURCES test_request.c DEPENDS gateway_config gateway_request)
+ananta_test(gateway-sharing PURE SOURCES test_sharing.c DEPENDS gateway)

@@ -1,0 +1,152 @@
+// How the gateway shares its workers, its memory and its answers among callers.
+#include "tests/support/suite.h"
+
+#include "manager/gateway/callers.h"
+#include "manager/gateway/work/answer_cache.h"
+
+enum { WORKERS = 8, LANES = 4, JOBS = 48 };
+
+static struct lane lanes[LANES];
+static struct ticket tickets[JOBS];
+static enum { ABSENT, WAITING, RUNNING } states[JOBS];
+
+static uint32_t count_running(const struct lane *lane, bool only_slow)
+{
+	uint32_t n = 0;
+	for (int i = 0; i < JOBS; i++)
+		n += states[i] == RUNNING && (lane == NULL || tickets[i].lane == lane) && (!only_slow || tickets[i].is_slow);
+	return n;
+}
+
+static bool may_start(const struct ticket *t)
+{
+	return states[t - tickets] == WAITING && count_running(NULL, false) < WORKERS &&
+	       count_running(t->lane, false) < WORKERS / 2 &&
+	       (!t->is_slow || (count_running(NULL, true) < WORKERS / 2 && count_running(t->lane, true) < WORKERS / 4));
+}
+
+static void start_one(struct scheduler *s)
+{
+	const struct ticket *chosen = scheduler_start_next(s);
+	for (const struct ticket *t = tickets; t < tickets + JOBS; t++) {
+		if (!may_start(t))
+			continue;
+		ck_assert(chosen != NULL && count_running(chosen->lane, false) <= count_running(t->lane, false));
+		ck_assert(t->lane != chosen->lane || chosen->queued_ms <= t->queued_ms);
+	}
+	if (chosen != NULL) {
+		ck_assert(may_start(chosen));
+		states[chosen - tickets] = RUNNING;
+	}
+}
+
+START_TEST(the_least_served_lane_goes_first_and_none_passes_its_share)
+{
+	struct scheduler s;
+	unsigned seed = (unsigned)test_seed();
+	scheduler_init(&s, WORKERS);
+	for (uint64_t now = 100; now < 20000; now++) {
+		const int i = rand_r(&seed) % JOBS;
+		if (states[i] == ABSENT) {
+			tickets[i] = (struct ticket){ .lane = &lanes[rand_r(&seed) % (1 + now / 1000 % LANES)],
+				                          .is_slow = rand_r(&seed) % 2,
+				                          .queued_ms = now };
+			scheduler_add(&s, &tickets[i]);
+			states[i] = WAITING;
+		} else if (states[i] == RUNNING) {
+			scheduler_finish(&s, &tickets[i]);
+			states[i] = ABSENT;
+		}
+		for (const struct ticket *t; (t = scheduler_remove_older(&s, now - 100)) != NULL; states[t - tickets] = ABSENT)
+			ck_assert_uint_eq(t->queued_ms, now - 101);
+		start_one(&s);
+	}
+}
+END_TEST
+
+START_TEST(a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader)
+{
+	static const uint64_t rows[][4] = {
+		// processor time, allowed age, age (all in ms)
+		{ 1, 60000, 999, ANSWER_CURRENT },    { 1, 60000, 1000, ANSWER_USELESS },
+		{ 100, 60000, 3999, ANSWER_CURRENT }, { 100, 60000, 4000, ANSWER_AGING },
+		{ 100, 60000, 8000, ANSWER_USELESS }, { 100, 2000, 2000, ANSWER_USELESS },
+		{ 9000, 60000, 30000, ANSWER_AGING },
+	};
+	struct answer_cache cache;
+	answer_cache_init(&cache);
+	struct cached_answer *a = answer_cache_get(&cache, "a", 0);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		answer_cache_put(&cache, a, &(struct reply){ .status = 200 }, 0, rows[i][0] * 1000);
+		ck_assert_msg(answer_judge(a, rows[i][1], rows[i][2]) == rows[i][3], "row %zu", i);
+	}
+	answer_cache_put(&cache, a, &(struct reply){ .status = 404 }, 0, 0);
+	ck_assert_int_eq(answer_judge(a, 1000, 0), ANSWER_USELESS);
+	answer_cache_trim(&cache, UINT64_MAX);
+}
+END_TEST
+
+START_TEST(a_full_cache_keeps_what_is_in_use)
+{
+	struct answer_cache cache;
+	struct http_body body = { .n_refs = 1, .n = ANSWER_CACHE_BYTES / 4 };
+	answer_cache_init(&cache);
+	struct cached_answer *busy = answer_cache_get(&cache, "busy", 0);
+	busy->refresh = busy;
+	for (char key[] = "a"; key[0] <= 'z'; key[0]++) {
+		answer_cache_put(&cache, answer_cache_get(&cache, key, 0), &(struct reply){ .status = 200, .body = &body }, 0,
+		                 0);
+		answer_cache_trim(&cache, 0);
+		ck_assert_uint_le(cache.n_bytes, ANSWER_CACHE_BYTES);
+		ck_assert_uint_eq(answer_cache_get(&cache, "a", 0)->reply.status, 200);
+	}
+	ck_assert_ptr_eq(answer_cache_get(&cache, "busy", 0)->refresh, busy);
+	busy->refresh = NULL;
+	answer_cache_trim(&cache, UINT64_MAX);
+	ck_assert(cache.n_bytes == 0 && body.n_refs == 1);
+}
+END_TEST
+
+static struct callers all;
+
+START_TEST(tokens_of_one_identity_share_an_account_and_the_oldest_idle_one_is_forgotten)
+{
+	json_t *session = json_pack("{s:s}", "who", "tenant/shop");
+	char token[16];
+	callers_init(&all, 10, 10);
+	const struct known_caller *busy = caller_ref(callers_learn(&all, "busy", session, 0));
+	for (int i = 0; i < CALLERS_MAX; i++) {
+		(void)text_format(token, sizeof token, "%d", i);
+		ck_assert_ptr_eq(callers_learn(&all, token, session, 0)->account, busy->account);
+	}
+	ck_assert(callers_lookup(&all, "busy") == busy && callers_lookup(&all, "0") == NULL &&
+	          callers_lookup(&all, "1") != NULL);
+	json_object_set_new(session, "who", json_string("tenant/twin"));
+	const struct known_caller *twin = callers_learn(&all, "twin", session, 0);
+	ck_assert(twin->account != busy->account && !caller_key_equal(twin->sight, busy->sight));
+	ck_assert(account_has_room(&(struct account){ .n_bytes = ACCOUNT_BYTES }, ACCOUNTS_TOTAL_BYTES));
+	ck_assert(!account_has_room(&(struct account){ .n_bytes = ACCOUNT_BYTES + 1 }, 0));
+	ck_assert(!account_has_room(&(struct account){ .n_bytes = ACCOUNT_SMALL_BYTES + 1 }, ACCOUNTS_TOTAL_BYTES + 1));
+	callers_fini(&all);
+	json_decref(session);
+}
+END_TEST
+
+START_TEST(a_network_pays_for_all_its_failures)
+{
+	const struct ip_addr from = { { 0x20, 1 } };
+	callers_init(&all, 10, 10);
+	for (int i = 0; i < 100; i++) {
+		ck_assert_int_eq(callers_penalty_s(&all, &from, 0) > 0, i >= 50);
+		callers_count_failure(&all, &(struct ip_addr){ { 0x20, 1, [15] = (uint8_t)i } }, 0);
+	}
+	ck_assert_uint_eq(callers_penalty_s(&all, &(struct ip_addr){ { 0x20, 2 } }, 0), 0);
+	ck_assert_uint_eq(callers_penalty_s(&all, &from, 5000), 1);
+	ck_assert_uint_eq(callers_penalty_s(&all, &from, 5001), 0);
+}
+END_TEST
+
+SUITE_MAIN("sharing the gateway", the_least_served_lane_goes_first_and_none_passes_its_share,
+           a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader, a_full_cache_keeps_what_is_in_use,
+           tokens_of_one_identity_share_an_account_and_the_oldest_idle_one_is_forgotten,
+           a_network_pays_for_all_its_failures)
