@@ -63,7 +63,7 @@ static void add_manager(struct metrics *m, const struct replica_view *r)
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 	const struct subject s = { OF_MANAGER, r->info.id != 0 ? id : r->info.api };
 	add(m, METRIC_MANAGER_UP, s.name, r->has_answered);
-	if (r->reply.id == 0)
+	if (!r->has_answered)
 		return;
 	add(m, METRIC_MANAGER_LEADER, s.name, r->reply.is_leader);
 	add(m, METRIC_MANAGER_TERM, s.name, (double)r->reply.term);

@@ -38,7 +38,11 @@ static int ask_managers(struct api_call *call, enum gather_extent extent, struct
 		return 0;
 	if (config.timeout_ms > MANAGER_ANSWER_MS)
 		config.timeout_ms = MANAGER_ANSWER_MS;
-	return cluster_view_ask(&config, false, view, &call->err);
+	const int code = cluster_view_ask(&config, false, view, &call->err);
+	// Right after a sign-in, a follower may not know the token yet. It counts as answering, with an empty reply.
+	for (uint32_t i = 0; i < view->n; i++)
+		view->items[i].has_answered |= strstr(view->items[i].err.text, "cannot verify the token") != NULL;
+	return code;
 }
 
 // The exceptions and the totals. A reader who gets no totals counts what it sees.

@@ -64,7 +64,9 @@ static int judge_endpoint(const struct store *state, const struct vip_config *vi
 	(void)text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
 	(void)text_format(command, sizeof command, "vip show %s", addr);
 	if (e->n_dips == 0)
-		return findings_add(f, "endpoint-down", 0, object, command, "it has no DIPs: new connections are refused");
+		return findings_advise(
+			f, "add a DIP to the endpoint, or remove the endpoint",
+			findings_add(f, "endpoint-down", 0, object, command, "it has no DIPs: new connections are refused"));
 	const char *repair = describe_dips(state, vip, e, dips, sizeof dips);
 	if (is_down)
 		return findings_advise(

@@ -242,6 +242,20 @@ START_TEST(a_tenant_is_alarmed_only_when_no_mux_is_left)
 }
 END_TEST
 
+START_TEST(without_a_leader_the_overview_says_so_and_counts_nothing)
+{
+	static const struct cluster_view follower = { 1, { { .has_answered = true } } };
+	const struct status_facts facts = { .managers = &follower, .is_partial = true };
+	struct findings f;
+	ck_assert_int_eq(findings_make(&facts, &f), 0);
+	json_t *overview = overview_make(&facts, &f, &(struct node_list){ 0 });
+	ck_assert_str_eq(json_get_text(json_array_get(json_object_get(overview, "findings"), 0), "what"), "no-leader");
+	ck_assert(json_is_null(json_object_get(overview, "vips")));
+	json_decref(overview);
+	findings_fini(&f);
+}
+END_TEST
+
 // ---- events ----
 
 START_TEST(lost_events_are_counted_also_from_the_middle)
@@ -335,5 +349,6 @@ END_TEST
 SUITE_MAIN("api-status", after_any_changes_the_census_counts_what_status_finds,
            thousands_of_broken_vips_are_graded_once_and_hide_no_other_fault,
            the_overview_of_the_largest_cluster_is_small_and_counts_each_host_once,
-           a_tenant_is_alarmed_only_when_no_mux_is_left, lost_events_are_counted_also_from_the_middle,
-           a_vip_matches_only_as_a_whole_address, the_steps_mark_where_a_packet_ends)
+           a_tenant_is_alarmed_only_when_no_mux_is_left, without_a_leader_the_overview_says_so_and_counts_nothing,
+           lost_events_are_counted_also_from_the_middle, a_vip_matches_only_as_a_whole_address,
+           the_steps_mark_where_a_packet_ends)
