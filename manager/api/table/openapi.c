@@ -209,7 +209,8 @@ static void add_shapes(const struct writer *w, const struct shape *shapes, json_
 static json_t *make_frame(json_t *schemas)
 {
 	json_t *info = json_pack(
-		"{s:s, s:s, s:s}", "title", "Ananta", "version", ANANTA_VERSION, "description",
+		"{s:s, s:{s:s, s:s}, s:s, s:s}", "title", "Ananta", "license", "name", "Apache 2.0", "identifier", "Apache-2.0",
+		"version", ANANTA_VERSION, "description",
 		"The HTTP API of the Ananta load balancer and NAT. Later versions may add fields and values to answers.");
 	json_t *token = json_pack("{s:s, s:s, s:s}", "type", "http", "scheme", "bearer", "description",
 	                          "A token from `anantactl access create`.");

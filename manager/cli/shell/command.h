@@ -74,6 +74,7 @@ extern const struct command explain_commands[];
 extern const struct command connection_commands[];
 extern const struct command pki_commands[];
 extern const struct command token_commands[];
+extern const struct command access_commands[];
 extern const struct command kubernetes_commands[];
 extern const struct command kubernetes_node_commands[];
 extern const struct command capture_commands[];
