@@ -170,18 +170,6 @@ enum status cli_send_change(struct cli *cli, struct change *change, uint64_t *re
 	return status;
 }
 
-enum status cli_submit_change(struct cli *cli, struct change *change, const struct command_terms *terms,
-                              uint64_t *ret_version, bool *ret_is_unchanged)
-{
-	struct error err = { 0 };
-	struct change_list changes = { .n = 1, .capacity = 1, .items = change };
-	enum status status = cli_connect(cli);
-	if (status == STATUS_DONE && client_submit(cli->client, &changes, terms, ret_version, ret_is_unchanged, &err) != 0)
-		status = cli_report(&err);
-	change_fini(change);
-	return status;
-}
-
 enum status cli_get_state(struct cli *cli, const struct store **ret_state)
 {
 	struct error err = { 0 };
@@ -215,25 +203,6 @@ enum status cli_query_both(struct cli *cli, struct query first, struct query sec
 	return status != STATUS_DONE ? status : cli_query_more(cli, second);
 }
 
-enum status cli_get_troubled(struct cli *cli, const struct store **ret_troubled)
-{
-	struct error err = { 0 };
-	const struct query query = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS };
-	*ret_troubled = &cli->state;
-	if (client_has_everything(cli->client))
-		return STATUS_DONE;
-	*ret_troubled = &cli->troubled;
-	store_fini(&cli->troubled);
-	return client_query(cli->client, query, &cli->troubled, &err) == 0 ? STATUS_DONE : cli_report(&err);
-}
-
-enum status cli_get_hosts_of_dips(struct cli *cli)
-{
-	struct error err = { 0 };
-	node_list_fini(&cli->nodes);
-	return client_get_hosts_of(cli->client, &cli->state, &cli->nodes, &err) == 0 ? STATUS_DONE : cli_report(&err);
-}
-
 enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail)
 {
 	struct error err = { 0 };
@@ -246,35 +215,10 @@ enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_det
 	return status;
 }
 
-enum status cli_get_nodes(struct cli *cli, enum node_role role, const char *name, const struct node_list **ret_nodes)
-{
-	struct error err = { 0 };
-	enum status status = cli_connect(cli);
-	node_list_fini(&cli->nodes);
-	if (status == STATUS_DONE && client_get_nodes(cli->client, role, name, &cli->nodes, &err) != 0)
-		status = cli_report(&err);
-	*ret_nodes = &cli->nodes;
-	return status;
-}
-
-enum status cli_get_leases(struct cli *cli, const struct leases_request *which, struct leases_reply **ret_leases)
-{
-	struct error err = { 0 };
-	enum status status = cli_connect(cli);
-	client_leases_fini(&cli->leases);
-	if (status == STATUS_DONE && client_get_leases(cli->client, which, &cli->leases, &err) != 0)
-		status = cli_report(&err);
-	*ret_leases = &cli->leases;
-	return status;
-}
-
 void cli_fini(struct cli *cli)
 {
-	memory_free(cli->failing.items);
-	store_fini(&cli->troubled);
 	store_fini(&cli->state);
 	node_list_fini(&cli->nodes);
-	client_leases_fini(&cli->leases);
 	if (cli->client != NULL && cli->context.dir[0] != '\0')
 		context_refresh(&cli->context, cli->client);
 	client_destroy(cli->client);

@@ -30,10 +30,7 @@ struct cli {
 	struct context context; // if the managers came from one
 	// What the managers have answered:
 	struct store state;
-	struct store troubled;
 	struct node_list nodes;
-	struct leases_reply leases;
-	struct traffic_findings failing;
 };
 
 struct command {
@@ -113,29 +110,16 @@ const char *cli_credentials_dir(const struct cli *cli);
 // Sends a change to the leader. The change is finished.
 NODISCARD enum status cli_send_change(struct cli *cli, struct change *change, uint64_t *ret_version);
 
-// The same, bound to terms; *ret_is_unchanged: everything was so already.
-NODISCARD enum status cli_submit_change(struct cli *cli, struct change *change, const struct command_terms *terms,
-                                        uint64_t *ret_version, bool *ret_is_unchanged);
-
 // What is got stays until it is asked for again, or the command has ended.
 NODISCARD enum status cli_get_state(struct cli *cli, const struct store **ret_state);
-NODISCARD enum status cli_get_nodes(struct cli *cli, enum node_role role, const char *name,
-                                    const struct node_list **ret_nodes);
 
 // client_query and client_query_more, into cli->state; and one after the other.
 NODISCARD enum status cli_query(struct cli *cli, struct query query);
 NODISCARD enum status cli_query_more(struct cli *cli, struct query query);
 NODISCARD enum status cli_query_both(struct cli *cli, struct query first, struct query second);
 
-// After a command's other queries: a store that has at least the VIPs that are not sound, each with its DIPs.
-NODISCARD enum status cli_get_troubled(struct cli *cli, const struct store **ret_troubled);
-
-// Into cli->nodes: all nodes of a role (ROLE_NONE: of both); the hosts of the DIPs in cli->state.
+// Into cli->nodes: all nodes of a role (ROLE_NONE: of both).
 NODISCARD enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail);
-NODISCARD enum status cli_get_hosts_of_dips(struct cli *cli);
-
-NODISCARD enum status cli_get_leases(struct cli *cli, const struct leases_request *which,
-                                     struct leases_reply **ret_leases);
 
 // Frees all of it, also the client: it is as at the beginning.
 void cli_fini(struct cli *cli);
