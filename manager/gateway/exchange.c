@@ -219,6 +219,10 @@ static void on_verified(struct call *c)
 
 static void verify(struct exchange *x)
 {
+	if (leader_watch_is_leaderless(&x->gateway->leader) && may_try_without_leader(x)) {
+		run(x);
+		return;
+	}
 	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, x);
 	if (c != NULL)
 		call_submit(c);

@@ -158,6 +158,7 @@ static void on_tick(uv_timer_t *timer)
 	watch_leader(g);
 	adjust_timeout(g);
 	answer_cache_trim(&g->answers, now_ms);
+	answer_cache_weigh_demand(&g->answers, now_ms);
 	if (++g->n_ticks % TICKS_A_RELOAD == 0)
 		reload_certificate(g);
 }

@@ -4,8 +4,8 @@
 //                           ^          |
 //                          IDLE <-- SENDING or STREAMING
 //
-// The library gets a duplicate of each socket. With the original, the server looks at the first byte, notices when the reader of a quiet
-// stream leaves, and drains the socket after the library has closed it: a reset would destroy an early answer (RFC 9112, section 9.6).
+// The library gets a duplicate of each socket. With the original, the server looks at the first byte, notices when the peer
+// leaves, and drains the socket after the library has closed it: a reset would destroy an early answer (RFC 9112, section 9.6).
 #pragma once
 
 #include <microhttpd.h>
@@ -35,6 +35,7 @@ struct http_connection {
 	enum http_stage stage;
 	uint64_t deadline_ms; // 0: none
 	bool is_suspended;
+	bool has_peer_ended; // it sends nothing more
 	bool is_dropped; // it no longer counts
 	// Of the current request:
 	bool is_past_head; // the library has gone on to the body

@@ -68,9 +68,13 @@ static void on_leftovers(uv_poll_t *poll, int status, int events)
 		http_connection_drop(c);
 }
 
-static void on_reader_left(uv_poll_t *poll, int status, int events)
+// The library misses an end that comes together with data, or during a suspension. The peer may still want its answer.
+static void on_peer_ended(uv_poll_t *poll, int status, int events)
 {
-	http_connection_drop(poll->data);
+	struct http_connection *c = poll->data;
+	uv_poll_stop(poll);
+	c->has_peer_ended = true;
+	http_connection_enter(c, c->stage);
 }
 
 void http_connection_enter(struct http_connection *c, enum http_stage stage)
@@ -81,16 +85,13 @@ void http_connection_enter(struct http_connection *c, enum http_stage stage)
 		[HTTP_SENDING] = config->send_ms,   [HTTP_STREAMING] = config->send_ms, [HTTP_IDLE] = HTTP_IDLE_MS,
 		[HTTP_CLOSING] = LINGER_MS
 	};
-	if (stage == HTTP_STREAMING && c->stage != stage)
-		uv_poll_start(&c->poll, UV_DISCONNECT, on_reader_left);
-	else if (c->stage == HTTP_STREAMING && c->stage != stage)
-		uv_poll_stop(&c->poll);
+	const bool is_abandoned = c->has_peer_ended && stage != HTTP_SENDING;
 	if (stage == HTTP_CLOSING)
 		(void)shutdown(c->fd, SHUT_WR);
 	if (stage == HTTP_CLOSING && c->library == NULL)
 		uv_poll_start(&c->poll, UV_READABLE, on_leftovers);
 	c->stage = stage;
-	c->deadline_ms = stage == HTTP_DECIDING ? 0 : uv_now(c->poll.loop) + allowed_ms[stage];
+	c->deadline_ms = stage == HTTP_DECIDING ? 0 : uv_now(c->poll.loop) + (is_abandoned ? LINGER_MS : allowed_ms[stage]);
 }
 
 void http_connection_refuse(struct http_connection *c, unsigned status, const char *why)
@@ -131,7 +132,7 @@ static void on_library_notice(void *user, struct MHD_Connection *library, void *
 static void hand_over(struct http_connection *c)
 {
 	const struct sockaddr_in6 unused = { .sin6_family = AF_INET6 };
-	uv_poll_stop(&c->poll);
+	uv_poll_start(&c->poll, UV_DISCONNECT, on_peer_ended);
 	c->stage = HTTP_HEAD;
 	c->library_fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
 	if (c->library_fd >= 0 && MHD_add_connection(c->server->daemon, c->library_fd, (const struct sockaddr *)&unused,
@@ -222,7 +223,8 @@ static void on_sweep(uv_timer_t *timer)
 	struct http_connection *next;
 	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != NULL; c = next) {
 		next = TAILQ_NEXT(c, link);
-		if (c->deadline_ms == 0 || uv_now(timer->loop) < c->deadline_ms)
+		const bool is_late = c->deadline_ms != 0 && uv_now(timer->loop) >= c->deadline_ms;
+		if (!is_late && !(c->stage == HTTP_STREAMING && c->has_peer_ended))
 			continue;
 		if (c->library != NULL && (c->stage == HTTP_HEAD || c->stage == HTTP_BODY))
 			http_connection_refuse(c, 408, "the request did not arrive in time");

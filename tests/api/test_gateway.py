@@ -184,11 +184,11 @@ class Faults(GatewayTest):
     def test_changes_that_wait_for_a_mux_are_answered_at_a_stop(self):
         stream = self.enterContext(self.operator.stream("/v1/events"))
         bodies = [json.dumps(document(f"2001:db8:5::1:{i}", endpoint(["vm1-1"], family=6))) for i in range(40)]
-        self.lab.kill("mux1", "STOP")
+        self.lab.partition("mux1")
         waiting = [self.say(self.head("POST /v1/vips?wait=60", f"Content-Length: {len(body)}") + body) for body in bodies]
         eventually(lambda: len(self.operator.pages("/v1/vips")) == len(bodies), "all changes are made")
         self.lab.kill("gateway1", "TERM")
-        self.lab.kill("mux1", "CONT")
+        self.lab.heal("mux1")
         self.assertIn("event=stopped", self.lab.log("gateway1"))
         self.assertEqual(list(stream)[0].event, "heartbeat")
         for connection in waiting:

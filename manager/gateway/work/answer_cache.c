@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 
-enum { COST_FACTOR = 40 };
+enum { COST_FACTOR = 40, DEMAND_FACTOR = 100 };
 
 static int compare(const void *a, const void *b)
 {
@@ -19,7 +19,7 @@ static size_t size_of(const struct cached_answer *a)
 
 void answer_cache_init(struct answer_cache *c)
 {
-	*c = (struct answer_cache){ 0 };
+	*c = (struct answer_cache){ .least_current_ms = ANSWER_CURRENT_MIN_MS };
 	TAILQ_INIT(&c->by_use);
 }
 
@@ -59,7 +59,7 @@ void answer_cache_put(struct answer_cache *c, struct cached_answer *a, const str
 		a->reply = reply_share(reply);
 	c->n_bytes += size_of(a);
 	a->made_ms = made_ms;
-	a->current_ms = MAX(ANSWER_CURRENT_MIN_MS, MIN(COST_FACTOR * cpu_us / 1000, ANSWER_CURRENT_MAX_MS));
+	a->cpu_us = cpu_us;
 }
 
 void answer_cache_trim(struct answer_cache *c, uint64_t now_ms)
@@ -79,12 +79,23 @@ void answer_cache_trim(struct answer_cache *c, uint64_t now_ms)
 	}
 }
 
-enum answer_state answer_judge(const struct cached_answer *a, uint64_t max_age_ms, uint64_t now_ms)
+void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms)
+{
+	uint64_t total_us = 0;
+	const struct cached_answer *a = TAILQ_LAST(&c->by_use, cached_answers);
+	for (; a != NULL && now_ms - a->used_ms <= ANSWER_CROWDED_MS; a = TAILQ_PREV(a, cached_answers, link))
+		total_us += a->cpu_us;
+	c->least_current_ms = MAX(ANSWER_CURRENT_MIN_MS, MIN(DEMAND_FACTOR * total_us / 1000, ANSWER_CROWDED_MS));
+}
+
+enum answer_state answer_judge(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
+                               uint64_t now_ms)
 {
 	const uint64_t age_ms = now_ms - a->made_ms;
+	const uint64_t current_ms = MIN(COST_FACTOR * a->cpu_us / 1000, ANSWER_CURRENT_MAX_MS);
 	if (a->reply.status == 0 || age_ms >= max_age_ms)
 		return ANSWER_USELESS;
-	if (age_ms < a->current_ms)
+	if (age_ms < MAX(current_ms, c->least_current_ms))
 		return ANSWER_CURRENT;
-	return a->current_ms > ANSWER_CURRENT_MIN_MS && age_ms < 2 * a->current_ms ? ANSWER_AGING : ANSWER_USELESS;
+	return current_ms > ANSWER_CURRENT_MIN_MS && age_ms < 2 * current_ms ? ANSWER_AGING : ANSWER_USELESS;
 }

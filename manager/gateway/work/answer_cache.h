@@ -2,7 +2,7 @@
 //
 // An answer is current for a second, or for 40 times the processor time that it took, up to 30 s. The gateway's time stands in for the
 // leader's, as both follow the amount of data. A dear answer serves for as long again while the next one is made. No answer is older
-// than its reader allows.
+// than its reader allows. When many different answers are in demand, all are current for longer: for 100 times their total time, up to 5 s.
 // Full: the least recently used entries go. Pure.
 #pragma once
 
@@ -12,6 +12,7 @@
 
 #define ANSWER_CACHE_BYTES (64u << 20)
 #define ANSWER_CURRENT_MIN_MS 1000
+#define ANSWER_CROWDED_MS 5000
 #define ANSWER_CURRENT_MAX_MS 30000
 
 struct cached_answer {
@@ -19,15 +20,16 @@ struct cached_answer {
 	TAILQ_ENTRY(cached_answer) link;
 	struct reply reply; // its status is 0 while there is none
 	uint64_t made_ms; // when its computation began
-	uint64_t current_ms;
+	uint64_t cpu_us;
 	uint64_t used_ms;
 	void *refresh; // the user's. The entry stays while it is set
 };
 
 struct answer_cache {
 	void *tree;
-	TAILQ_HEAD(, cached_answer) by_use;
+	TAILQ_HEAD(cached_answers, cached_answer) by_use;
 	size_t n_bytes;
+	uint64_t least_current_ms;
 };
 
 enum answer_state { ANSWER_CURRENT, ANSWER_AGING, ANSWER_USELESS }; // one that is aging serves, but is to be refreshed
@@ -44,4 +46,7 @@ void answer_cache_put(struct answer_cache *c, struct cached_answer *a, const str
 // Removes what is beyond the bound or too old for any reader. UINT64_MAX empties the cache.
 void answer_cache_trim(struct answer_cache *c, uint64_t now_ms);
 
-enum answer_state answer_judge(const struct cached_answer *a, uint64_t max_age_ms, uint64_t now_ms);
+void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms); // a few times a second
+
+enum answer_state answer_judge(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
+                               uint64_t now_ms);

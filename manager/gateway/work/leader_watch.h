@@ -22,3 +22,9 @@ NODISCARD int leader_watch_start(struct leader_watch *w, uv_loop_t *loop, const 
                                  struct error *err);
 void leader_watch_on_tick(struct leader_watch *w);
 void leader_watch_stop(struct leader_watch *w);
+
+// Unlike !has_leader, this is false before the first answer.
+static inline bool leader_watch_is_leaderless(const struct leader_watch *w)
+{
+	return !w->has_leader && w->why.code != 0;
+}

@@ -78,10 +78,17 @@ START_TEST(a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader)
 	struct cached_answer *a = answer_cache_get(&cache, "a", 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		answer_cache_put(&cache, a, &(struct reply){ .status = 200 }, 0, rows[i][0] * 1000);
-		ck_assert_msg(answer_judge(a, rows[i][1], rows[i][2]) == rows[i][3], "row %zu", i);
+		ck_assert_msg(answer_judge(&cache, a, rows[i][1], rows[i][2]) == rows[i][3], "row %zu", i);
 	}
+	a = answer_cache_get(&cache, "cheap", 0);
+	answer_cache_put(&cache, a, &(struct reply){ .status = 200 }, 0, 1);
+	answer_cache_weigh_demand(&cache, 0);
+	ck_assert_int_eq(answer_judge(&cache, a, 60000, ANSWER_CROWDED_MS - 1), ANSWER_CURRENT);
+	ck_assert_int_eq(answer_judge(&cache, a, 60000, ANSWER_CROWDED_MS), ANSWER_USELESS);
+	answer_cache_weigh_demand(&cache, ANSWER_CROWDED_MS + 1);
+	ck_assert_uint_eq(cache.least_current_ms, ANSWER_CURRENT_MIN_MS);
 	answer_cache_put(&cache, a, &(struct reply){ .status = 404 }, 0, 0);
-	ck_assert_int_eq(answer_judge(a, 1000, 0), ANSWER_USELESS);
+	ck_assert_int_eq(answer_judge(&cache, a, 1000, 0), ANSWER_USELESS);
 	answer_cache_trim(&cache, UINT64_MAX);
 }
 END_TEST
