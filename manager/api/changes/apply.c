@@ -14,7 +14,7 @@
 #include "manager/documents/named_vips.h"
 #include "manager/documents/settings_edit.h"
 
-#define ATTEMPTS_MAX 5 // when others change the configuration at the same time
+#define APPLY_ATTEMPTS_MAX 5 // when others change the configuration at the same time
 
 struct apply {
 	struct api_call *call; // its state has as much as the documents concern
@@ -254,13 +254,13 @@ static int submit(struct apply *a)
 			schema_step_ask_nodes(call->client, &call->state);
 			client_work(call->client, find_warnings, a);
 		}
-		if (attempt == ATTEMPTS_MAX && has_last_resort)
+		if (attempt == APPLY_ATTEMPTS_MAX && has_last_resort)
 			return submit_documents(a);
 		if (!a->asks_leader || api_submit(call, NULL, &a->submission) == 0)
 			return 0;
 		if (vip_choice_skip(&a->choice, r->set, &call->err))
 			attempt--;
-		else if (attempt == ATTEMPTS_MAX || !has_changed_meanwhile(a))
+		else if (attempt == APPLY_ATTEMPTS_MAX || !has_changed_meanwhile(a))
 			return refuse(a, &a->diff.changes);
 	}
 }
