@@ -24,7 +24,7 @@ const CASES = {
     await see(page, "2 VIPs");
     assert.equal(await page.getByRole("searchbox").inputValue(), "203.0.113");
     assert.deepEqual(await sections(page), ["Overview", "VIPs", "Explain", "Events"]);
-    for (const route of ["", "vips", "events", "vips/storefront", "vips/storefront/snat?port=1024", "vips/storefront/history", "explain?destination=checkout"]) {
+    for (const route of ["", "vips", "events", "vips/storefront", "vips/storefront/snat?port=1024", "vips/checkout/history", "explain?destination=checkout"]) {
       await go(page, route);
       assert.doesNotMatch(await page.locator("main").innerText(), /wiki|203\.0\.113\.12/);
       assert.equal(await page.locator('a[href^="#/hosts"], a[href^="#/muxes"], [role="alert"] .empty').count(), 0);

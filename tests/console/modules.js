@@ -51,8 +51,8 @@ test("a path leads to its value, or to the parent of a missing field", () => {
   assert.equal(findField(text, "tenant"), undefined);
 });
 
-test("resets, repeated samples, other sources and pauses make no spikes", () => {
-  const samples = [[1000, 500], [3000, 700], [3000, 700], [4000, 5], [5000, 105], [6000, 9000, "b"], [7000, 9100, "b"], [7001 + GAP_MS, 1e6, "b"]];
+test("resets, close samples, other sources and pauses make no spikes", () => {
+  const samples = [[1000, 500], [3000, 700], [3010, 705], [4000, 5], [5000, 105], [6000, 9000, "b"], [7000, 9100, "b"], [7001 + GAP_MS, 1e6, "b"]];
   for (const [time, n, source] of samples) recordRates("mux", { time, sampledMs: time, source }, { n });
   assert.deepEqual(pointsOf("mux n"), [3000, 5000, 7000].map((time) => ({ time, value: 100 })));
 });

@@ -13,7 +13,7 @@ const samples = (page, n) => page.locator(".plot").first().evaluate(async (plot,
 const shoot = (page, name) => page.screenshot({ path: `${target}/${name}.png`, fullPage: true, caret: "initial" });
 
 async function forReadme(page) {
-  await page.setViewportSize({ width: 1280, height: 880 });
+  await page.setViewportSize({ width: 1280, height: 845 });
   await samples(page, 15);
   await page.screenshot({ path: target, caret: "initial" });
 }
@@ -21,6 +21,7 @@ async function forReadme(page) {
 async function everything(page) {
   await forEachView(page, async (name) => {
     if (SAMPLES[name]) await samples(page, SAMPLES[name]);
+    if (name === "vip") await page.locator(".plot").first().press("ArrowLeft");
     for (const [width, theme] of [...(SAMPLES[name] > 2 ? [[2560, "dark"]] : []), [360, "dark"], [1280, "light"]]) {
       await setScreen(page, width, theme);
       await shoot(page, `${name}-${width}`);

@@ -56,6 +56,9 @@ async function repairAgainstAnotherOperator(page) {
   await see(page, "2 of 2 serving");
   assert.equal(await storedPort(), 8080);
   await see(page.getByRole("figure", { name: "Share of traffic" }).locator(".legend"), /^[1-9]\d*%$/);
+  const chart = page.getByRole("figure", { name: "Bandwidth" });
+  await chart.getByRole("img").press("ArrowLeft");
+  await see(chart.locator("figcaption"), /\d\d:\d\d:\d\d/);
   await link(page.getByRole("main"), "Explain").click();
   await see(page.locator('[aria-current="step"]'), "Delivered here");
 }

@@ -26,7 +26,8 @@ const VIEWS = [
     await button(page, "Show plan").click();
     await page.locator("#problem").waitFor();
   }],
-  ["explain", "explain?destination=203.0.113.10:80"],
+  ["explain", "explain?destination=wiki6", (page) => see(page, "Delivered here")],
+  ["explain-outbound", "explain?source=10.1.1.11&destination=198.51.100.11:80"],
   ["explain-down", "explain?destination=checkout"],
   ["hosts", "hosts"],
   ["host", "hosts/host1"],

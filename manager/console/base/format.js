@@ -51,8 +51,15 @@ export const clock = (time) => CLOCK.format(new Date(time));
 /** @param {string | number} time */
 export const dateTime = (time) => DATE.format(new Date(time));
 
-/** @param {string} text */
-export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+/** Rewrites the UTC times in a sentence as local ones. @param {string} text */
+export const localTimes = (text) =>
+  text.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => {
+    if (Number.isNaN(Date.parse(time))) return time;
+    return new Date(time).toDateString() === new Date().toDateString() ? clock(time) : dateTime(time);
+  });
+
+/** Capitalizes the first word, unless it looks like a name or a field: "mux1", "port:". @param {string} text */
+export const capital = (text) => text.replace(/^[a-z](?=[a-z]*(,? |$))/, (letter) => letter.toUpperCase());
 
 /** Turns an identifier into a label: "dip-unhealthy" becomes "DIP unhealthy". @param {string} name */
 export const label = (name) =>

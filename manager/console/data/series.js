@@ -5,6 +5,8 @@
 export const KEPT_MS = 600_000;
 /** Samples that are further apart have no line between them. */
 export const GAP_MS = 10_000;
+/** Over a shorter time, as between two views, a few packets would look like a spike. */
+const INTERVAL_MIN_MS = 1000;
 
 /** @type {Map<string, Point[]>} */
 const series = new Map();
@@ -32,7 +34,7 @@ export function record(key, time, value) {
 /** The gateway repeats a costly answer, and its rate holds meanwhile. @param {string} key @param {number} since @param {number} time */
 function hold(key, since, time) {
   const last = pointsOf(key).at(-1);
-  if (last?.time === since && time > since) record(key, time, last.value);
+  if (last?.time === since) record(key, time, last.value);
 }
 
 /**
@@ -44,7 +46,7 @@ function hold(key, since, time) {
  */
 export function recordRates(key, { time, sampledMs, source = "" }, counters) {
   const before = baselines.get(key);
-  if (!sampledMs) return;
+  if (!sampledMs || (before && time - before.time < INTERVAL_MIN_MS)) return;
   baselines.set(key, { time, sampledMs, counters, source });
   if (!before || source !== before.source || sampledMs < before.sampledMs || time - before.time > GAP_MS) return;
   if (sampledMs === before.sampledMs) return Object.keys(counters).forEach((name) => hold(`${key} ${name}`, before.time, time));

@@ -30,7 +30,9 @@ async function find(q) {
     const target = hrefOf(item.kind, item.id);
     return target ? { ...item, symbol: ICONS[item.kind], target } : [];
   });
-  const matches = [...objects, ...pages(q)];
+  /** @param {Match & {exact?: boolean}} match */
+  const rank = ({ exact, title }) => (exact ? 2 : Number(title.toLowerCase().startsWith(q.toLowerCase())));
+  const matches = [...objects, ...pages(q)].sort((a, b) => rank(b) - rank(a));
   return { matches, summary: counted(matches.length, "match", "matches") + (answer.data.complete ? "" : ". Type more to find others") };
 }
 
@@ -86,8 +88,8 @@ class Search {
           h("small.push", {}, label(match.kind))))),
       h("div.row", {},
         h("small.minor", {}, h("kbd", {}, "↑↓"), " choose ", h("kbd", {}, "Enter"), " open"),
-        h("small", { role: "status" }, this.summary),
-        h("button.quiet.push", { onclick: closeDialog }, "Close")),
+        h("small.push", { role: "status" }, this.summary),
+        h("button.quiet", { onclick: closeDialog }, "Close")),
     ];
   }
 }

@@ -1,7 +1,7 @@
 // The page of all events, and the card of recent ones that other views show.
 
 import { h } from "../base/dom.js";
-import { counted, dateTime, label } from "../base/format.js";
+import { capital, counted, dateTime, label, localTimes } from "../base/format.js";
 import { href, hrefWith, route } from "../base/route.js";
 import { followEvents } from "../data/events.js";
 import { card, empty, feed, heading, loaded, state } from "../widgets/parts.js";
@@ -34,6 +34,9 @@ const toneOf = ({ what }) => TONES.find(([pattern]) => pattern.test(what))?.[1] 
 /** @param {ClusterEvent} event */
 const objectLink = ({ what, object }) => link(KINDS.find(([pattern]) => pattern.test(what))?.[1] ?? "", object.split(" ")[0], object);
 
+/** @param {ClusterEvent} event */
+const causeOf = ({ cause }) => localTimes(capital(cause));
+
 /** @param {number} tail @param {() => {vip?: string, object?: string} | null} filter */
 export function recentEvents(tail, filter = () => ({})) {
   const events = followEvents(tail, filter);
@@ -41,7 +44,7 @@ export function recentEvents(tail, filter = () => ({})) {
     card("Recent events", h("a", { href: href(["events"], { q: filter()?.vip ?? filter()?.object }) }, "All events"), loaded(events, ({ items }) => {
       if (!items.length) return empty("events", "No recent events");
       return feed([...items].reverse().map((event) =>
-        ({ key: event.seq, tone: toneOf(event), title: [h("strong", {}, label(event.what)), objectLink(event)], text: event.cause, time: event.time })));
+        ({ key: event.seq, tone: toneOf(event), title: [h("strong", {}, label(event.what)), objectLink(event)], text: causeOf(event), time: event.time })));
     }));
 }
 
@@ -60,7 +63,7 @@ function eventTable(events) {
       ["Time", ({ time }) => time && h("time.muted", { datetime: time }, dateTime(time))],
       ["Event", (event) => state(toneOf(event), label(event.what)), "unbroken"],
       ["Object", objectLink, "unbroken"],
-      ["Details", (event) => event.cause, "wide"],
+      ["Details", causeOf, "wide"],
     ]),
     pager(counted(rows.length, "event"), matching.at(PAGE_ROWS)?.seq.toString() ?? null),
   ];

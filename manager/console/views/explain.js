@@ -3,7 +3,7 @@
 import { h } from "../base/dom.js";
 import { capital, clock, label, withPort } from "../base/format.js";
 import { href, route } from "../base/route.js";
-import { Poll } from "../data/poll.js";
+import { Poll, refreshPolls } from "../data/poll.js";
 import { icon } from "../widgets/icons.js";
 import { card, empty, facts, field, heading, loaded, prose, state, submitted, verdict } from "../widgets/parts.js";
 import { hrefOf, link } from "./links.js";
@@ -26,7 +26,7 @@ const titleOf = (step) => label(step.place) + (step.reply ? " (reply)" : "");
 /** @param {Step} step @param {number} distance from the step at which the path ends */
 function stop(step, distance) {
   const tone = distance > 0 ? "idle" : toneOf(step);
-  const outcome = distance > 0 ? "Not reached" : label(step.outcome) + (distance === 0 && step.outcome !== "unknown" ? " here" : "");
+  const outcome = distance > 0 ? "Not reached" : label(step.outcome) + (distance === 0 && !["unknown", "passed"].includes(step.outcome) ? " here" : "");
   return h(distance < 0 ? "li.onward" : "li", { class: tone, "aria-current": distance === 0 && "step" },
     h("span.stop", {}, icon(step.place === "server" ? "host" : step.place)),
     h("div", {},
@@ -72,14 +72,18 @@ function result(trace, time) {
 }
 
 export function explainView() {
+  // The default client needs the family of a VIP that is given by its name.
+  const name = () => (route().query.source ? undefined : /^([^:]*[a-z][^:]*)(:\d+)?$/i.exec(route().query.destination ?? "")?.[1]);
+  const named = new Poll("/v1/vips/{vip}/address", () => (name() ? { vip: String(name()) } : null), { once: true });
   const trace = new Poll("/v1/explain", () => {
     const { source, destination, protocol } = route().query;
-    return destination ? { source: source || someClient(destination), destination, protocol } : null;
+    if (!destination || (name() && !named.data && !named.problem)) return null;
+    return { source: source || someClient(named.data?.vip ?? destination), destination, protocol };
   }, { once: true });
 
   const onsubmit = submitted((values) => {
     location.hash = href(["explain"], values);
-    trace.refresh(true);
+    refreshPolls(true);
   });
 
   return () => {
@@ -88,13 +92,14 @@ export function explainView() {
     return [
       heading("Explain", { text: "Ask a mux and the hosts what they would do with a packet. No packet is sent." }),
       h("form.card.padded.row.form", { onsubmit },
-        field("Source", h("input", { name: "source", value: source, placeholder: `A client or a DIP (default ${someClient(destination)})` })),
+        field("Source", h("input", { name: "source", value: source, placeholder: "A client or a DIP (optional)" })),
         field("Destination", h("input", { name: "destination", value: destination, required: true, placeholder: "address:port, or a VIP's name" })),
         field("Protocol", h("select", { name: "protocol", value: protocol }, choices.map(([value, text]) => h("option", { value }, text)))),
         h("button.primary", {}, "Explain")),
       destination
         ? loaded(trace, (data) => result(data, trace.answeredAt))
-        : h("div.card", {}, empty("explain", "Follow a packet", "Enter a VIP to see the path of a client's packet. For outbound traffic, make a DIP the source.")),
+        : h("div.card", {}, empty("explain", "Follow a packet",
+          "Enter a VIP to see the path of a client's packet. For outbound traffic, make a DIP the source.")),
     ];
   };
 }

@@ -81,7 +81,8 @@ export function chart(title, lines, format, lowestTop = 1) {
       ["start", "middle", "end"].map((anchor, i) =>
         h("text", { x: `${i * 50}%`, y: "100%", dy: "1.6em", "text-anchor": anchor }, clock(end - span + (i * span) / 2))),
       !times.length && h("text", { x: "50%", y: "30%", "text-anchor": "middle" }, "Waiting for samples…"),
-      h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, shown.map((line) => h("g", { class: line.style }, paths(line.points, scale)))),
+      h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", "aria-hidden": "true" },
+        shown.map((line) => h("g", { class: line.style }, paths(line.points, scale)))),
       at && h("line.cursor", { x1: cursor, x2: cursor, y2: "100%" }),
       shown.map(({ style, value }) => value !== undefined && h("circle", { class: style, cx: cursor, cy: `${scale.y(value)}%`, r: 3 }))),
     h("ul.legend", {}, shown.map(({ name, style, value }) =>

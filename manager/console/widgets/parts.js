@@ -1,7 +1,7 @@
 // The small parts that views are made of.
 
 import { h } from "../base/dom.js";
-import { capital, dateTime, duration } from "../base/format.js";
+import { capital, dateTime, duration, localTimes } from "../base/format.js";
 import { icon } from "./icons.js";
 
 /** @import {Child} from "../base/dom.js" */
@@ -16,7 +16,7 @@ export const state = (tone, text) => h("span.state", { class: tone }, icon(tone)
 export const notice = (tone, ...content) => h("div.notice", { class: tone, role: tone === "fail" && "alert" }, icon(tone), h("div", {}, content));
 
 /** @param {Problem | undefined} problem */
-export const problemNotice = (problem) => problem && notice("fail", problem.field ? problem.message : capital(problem.message));
+export const problemNotice = (problem) => problem && notice("fail", capital(problem.message));
 
 /** @param {string} title @param {Child} aside @param {Child[]} content */
 export const card = (title, aside, ...content) =>
@@ -53,7 +53,8 @@ export function loaded({ data, problem }, show) {
   if (data) return show(data);
   if (!problem) return loading();
   const title = problem.isTransient ? "No answer yet, still trying" : ({ 403: "Not allowed", 404: "Not found" }[problem.status] ?? "Invalid request");
-  return h("div", { role: "alert" }, empty(problem.status === 404 ? "search" : "warn", title, capital(problem.message)));
+  const text = problem.status === 404 ? problem.message.replace(/^\w+: /, "") : problem.message;
+  return h("div", { role: "alert" }, empty(problem.status === 404 ? "search" : "warn", title, capital(text)));
 }
 
 /** Large figures, each with a name and a remark. @param {Entry[]} entries */
@@ -80,7 +81,7 @@ export const submitted = (take) => (event) => {
 /** @param {{key: string | number, tone: Tone, title: Child, text?: Child, time?: string | null}[]} items */
 export const feed = (items) =>
   h("ul.feed", {}, items.map(({ key, tone, title, text, time }) =>
-    h("li", { key, class: tone }, icon(tone), h("div", {}, h("div.row", {}, title), h("div.muted", {}, text)), ago(time))));
+    h("li", { key, class: tone }, icon(tone), h("div", {}, h("div.row", {}, title, ago(time)), h("div.muted", {}, text)))));
 
 /** A sentence of the cluster, which puts commands into backticks. @param {string} text */
-export const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));
+export const prose = (text) => localTimes(text).split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));

@@ -1,7 +1,7 @@
 // Tables, and the filters and pages of lists. Filters and the cursor live in the route.
 
 import { h } from "../base/dom.js";
-import { hrefWith, route, setQuery } from "../base/route.js";
+import { href, hrefWith, route, setQuery } from "../base/route.js";
 
 /** @import {Child} from "../base/dom.js" */
 /**
@@ -31,6 +31,7 @@ export function table(name, rows, keyOf, offered) {
 
 /** @param {string} name of the route's parameter @param {string} title */
 export function textFilter(name, title) {
+  const view = href(route().path);
   /** @param {{target: HTMLInputElement}} event */
   function oninput({ target }) {
     clearTimeout(typing);
@@ -38,7 +39,8 @@ export function textFilter(name, title) {
   }
   /** @param {{target: HTMLInputElement}} event */
   function onchange({ target }) {
-    if (target.isConnected && target.value !== (route().query[name] ?? "")) setQuery({ [name]: target.value, cursor: null });
+    // A field also reports a change while the next view replaces it.
+    if (view === href(route().path) && target.value !== (route().query[name] ?? "")) setQuery({ [name]: target.value, cursor: null });
   }
   return h("input", { type: "search", "aria-label": title, placeholder: title, spellcheck: "false", value: route().query[name] ?? "", oninput, onchange });
 }

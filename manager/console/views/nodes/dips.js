@@ -14,7 +14,8 @@ import { dipDrainButton } from "./drains.js";
 
 /** @param {{health: string | null, health_text: string}} dip @param {boolean} isDrained */
 export function dipHealth({ health, health_text: text }, isDrained) {
-  if (health && health !== "healthy") return [state("fail", label(health) + (isDrained ? ", drained" : "")), h("small", { title: text }, /: (.*)/.exec(text)?.[1])];
+  const cause = /: (.*)/.exec(text)?.[1];
+  if (health && health !== "healthy") return [state("fail", label(health) + (isDrained ? ", drained" : "")), h("small", { title: text }, cause)];
   if (isDrained) return state("idle", "Drained");
   return health ? state("ok", "Healthy") : h("span.muted", {}, "Not probed");
 }
@@ -28,7 +29,7 @@ export function dipsOfHost(host) {
   return () => card("DIPs", null, loaded(page, ({ items, next }) => (!items.length && !next ? empty("vm", "No VM is attached") : [
     table("DIPs", items, (row) => row.dip, [
       ["DIP", (row) => link("dip", row.dip)],
-      ["VM", (row) => row.vm, "minor"],
+      ["VM", (row) => row.vm, "minor unbroken"],
       ["State", (row) => label(row.state), "minor"],
       ["Health", (row) => dipHealth(row, false)],
       ["Serves", vipsOf, "minor"],
@@ -39,8 +40,9 @@ export function dipsOfHost(host) {
 }
 
 /** @param {Shapes["AddressDetails"]} address */
-function vipCard({ vips, unhealthy, drains }) {
-  return card("VIPs", null, !vips.length ? empty("vip", "No VIP uses this DIP") : table("VIPs", vips, (vip) => vip, [
+function vipCard({ dip, vips, unhealthy, drains }) {
+  const all = vips.length > PAGE_ROWS && h("a", { href: href(["vips"], { dip }) }, `All ${count(vips.length)}`);
+  return card("VIPs", all, !vips.length ? empty("vip", "No VIP uses this DIP") : table("VIPs", vips.slice(0, PAGE_ROWS), (vip) => vip, [
     ["VIP", (vip) => link("vip", vip)],
     ["Drained", (vip) => (drains.some((drain) => (drain.vip ?? vip) === vip) ? "Yes" : "No")],
     ["Failing probes", (vip) => unhealthy.filter((failure) => failure.vip === vip).map(({ cause }) => cause).join("; ") || "None"],

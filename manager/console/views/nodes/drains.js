@@ -1,7 +1,7 @@
 // The buttons that drain and undrain. Each shows the result of a dry run before it acts.
 
 import { h } from "../../base/dom.js";
-import { count } from "../../base/format.js";
+import { capital, count } from "../../base/format.js";
 import { request } from "../../data/api.js";
 import { confirmChange } from "../../widgets/overlay.js";
 import { notice, prose } from "../../widgets/parts.js";
@@ -14,9 +14,9 @@ const LOSSES_SHOWN = 5;
 const consequences = ({ warnings = [], without_capacity: losses = [], n_without_capacity: total = 0, muxes_left: left = [] }) => [
   left.length > 0 && h("p", {}, `Still announcing: ${left.join(", ")}.`),
   losses.length > 0 && notice("warn",
-    losses.slice(0, LOSSES_SHOWN).map(({ text }) => h("p", {}, text)),
+    losses.slice(0, LOSSES_SHOWN).map(({ text }) => h("p", {}, capital(text))),
     total > LOSSES_SHOWN && `and ${count(total - LOSSES_SHOWN)} more`),
-  warnings.map((text) => notice("warn", prose(text))),
+  warnings.length > 0 && notice("warn", warnings.map((text) => h("p", {}, prose(capital(text))))),
 ];
 
 /**

@@ -1,5 +1,5 @@
 import { h } from "../../base/dom.js";
-import { capital, count, counted, dateTime, label, scaled, UNKNOWN } from "../../base/format.js";
+import { capital, count, counted, dateTime, label, localTimes, scaled, UNKNOWN } from "../../base/format.js";
 import { href } from "../../base/route.js";
 import { Poll } from "../../data/poll.js";
 import { pointsOf, record } from "../../data/series.js";
@@ -46,18 +46,28 @@ export function hostView(name) {
   const dips = dipsOfHost(name);
   const events = recentEvents(5, () => ({ object: name }));
   return () => [
-    heading(name, { parent: ["Hosts", href(["hosts"])], badge: host.data && nodeState(host.data), actions: host.data && isOperator() && hostDrainButton(host.data) }),
+    heading(name, {
+      parent: ["Hosts", href(["hosts"])],
+      badge: host.data && nodeState(host.data),
+      actions: host.data && isOperator() && hostDrainButton(host.data),
+    }),
     loaded(host, (data) => [
       data.gone && notice("fail", h("strong", {}, "Its VMs get no new connections. "), capital(data.gone.cause)),
       drain.data?.drained && progress(drain.data),
       troubles(data),
       h("div.split", { key: "body" },
         h("div.stack", {},
-          h("div.card.charts", {}, packetChart("host", name), chart("Flows", [{ name: "In its table", points: pointsOf(`host ${name} flows`) }], scaled, 2)),
+          h("div.card.charts", {},
+            packetChart("host", name),
+            chart("Flows", [{ name: "In its table", points: pointsOf(`host ${name} flows`) }], scaled, 2)),
           dips(),
           dropCard(data)),
         h("div.stack", {},
-          card("Details", null, facts([...nodeFacts(data), ["From muxes", capital(data.reach_text)], ["Outside", data.outside?.addresses.join(", ")]])),
+          card("Details", null, facts([
+            ...nodeFacts(data),
+            ["From muxes", localTimes(capital(data.reach_text))],
+            ["Outside", data.outside?.addresses.join(", ")],
+          ])),
           events())),
     ]),
   ];

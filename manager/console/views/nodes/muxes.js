@@ -69,13 +69,19 @@ export function muxView(name) {
   const mux = new Poll("/v1/muxes/{name}", () => ({ name }), { onData: sample });
   const events = recentEvents(5, () => ({ object: name }));
   return () => [
-    heading(name, { parent: ["Muxes", href(["muxes"])], badge: mux.data && nodeState(mux.data), actions: mux.data && isOperator() && muxDrainButton(mux.data) }),
+    heading(name, {
+      parent: ["Muxes", href(["muxes"])],
+      badge: mux.data && nodeState(mux.data),
+      actions: mux.data && isOperator() && muxDrainButton(mux.data),
+    }),
     loaded(mux, (data) => [
       data.drained_since && progress(data),
       troubles(data),
       h("div.split", { key: "body" },
         h("div.stack", {},
-          h("div.card.charts", {}, packetChart("mux", name), chart("Bandwidth", [{ name: "Forwarded", points: pointsOf(`mux ${name} forwarded bits`) }], bitRate)),
+          h("div.card.charts", {},
+            packetChart("mux", name),
+            chart("Bandwidth", [{ name: "Forwarded", points: pointsOf(`mux ${name} forwarded bits`) }], bitRate)),
           sessions(data),
           badPaths(data),
           dropCard(data)),

@@ -14,6 +14,7 @@ import { hrefOf } from "../links.js";
 /** @typedef {{name: string, state: string, health: Health, count?: number, rate?: number, target?: string}} Box */
 
 const BOXES_MAX = 8;
+const LINKS_UNCLUTTERED = 16;
 const WORST_FIRST = ["fail", "warn", "idle", "ok"];
 const PLURALS = { router: "routers", mux: "muxes", host: "hosts" };
 
@@ -45,6 +46,7 @@ function links(left, right, healthOf) {
   return h("div.links", {}, h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", "aria-hidden": "true" },
     left.map((from, i) => right.map((to, j) => {
       const health = healthOf(from, to);
+      if (health === "idle" && left.length * right.length > LINKS_UNCLUTTERED) return null;
       const [y1, y2] = [((i + 0.5) * 100) / left.length, ((j + 0.5) * 100) / right.length];
       const width = health === "ok" ? 1 + (1.75 * (to.rate ?? 0)) / busiest : 1.5;
       return health && h("path.link", { class: health, d: `M0 ${y1}C50 ${y1} 50 ${y2} 100 ${y2}`, "stroke-width": width.toFixed(1) });

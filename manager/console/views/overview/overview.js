@@ -1,11 +1,11 @@
 // The page that stays open: whether all is well, what to look at first, and where the traffic goes.
 
 import { h } from "../../base/dom.js";
-import { bitRate, count, counted, label, packetRate } from "../../base/format.js";
+import { bitRate, capital, count, counted, label, packetRate } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
 import { Poll } from "../../data/poll.js";
 import { latest, pointsOf, record, recordRates } from "../../data/series.js";
-import { may, seesVips } from "../../data/session.js";
+import { may, seesNodes, seesVips } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
 import { card, empty, feed, loaded, prose, state, tiles, verdict } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
@@ -49,8 +49,8 @@ function summary(overview) {
     feed(findings.slice(0, showsAll ? undefined : FIRST_FINDINGS).map((finding) => ({
       key: `${finding.what} ${finding.object}`,
       tone: finding.severity,
-      title: [h("strong", {}, label(finding.what)), link(finding.link?.kind ?? "", finding.link?.name, finding.object)],
-      text: [h("p", {}, prose(finding.text)), finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
+      title: [h("strong", {}, label(finding.what)), link(finding.link?.kind ?? "", finding.link?.name, finding.object.replace(/^(vip|host|mux) /, ""))],
+      text: [h("p", {}, prose(capital(finding.text))), seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
       time: finding.since,
     }))),
     findings.length > FIRST_FINDINGS && h("footer", {},
@@ -71,7 +71,7 @@ function counts({ vips, muxes, hosts, dips, managers }) {
     hosts && ["Hosts", count(hosts.known), byState(hosts.states)],
     dips !== null && ["DIPs", count(dips), "attached"],
     managers && ["Managers", `${managers.answering} of ${managers.members}`, managers.leader ? `manager ${managers.leader} leads` : state("fail", "no leader")],
-    ["Inbound traffic", bitRate(latest("map bits")), packetRate(latest("map packets"))],
+    muxes && ["Inbound traffic", bitRate(latest("map bits")), packetRate(latest("map packets"))],
   ]);
 }
 
@@ -96,12 +96,13 @@ export function overview() {
     loaded(poll, (data) => [
       summary(data),
       counts(data),
-      h("div.split", {},
+      // Without a leader, nothing is known about nodes and traffic.
+      data.muxes && h("div.split", {},
         h("div.stack", {},
           card("Network", mapLegend(), networkMap(data.map)),
           h("div.card.charts", {},
-            chart("Inbound bandwidth", [{ name: "To all VIPs", points: pointsOf("map bits") }], bitRate),
-            chart("Inbound packets", [{ name: "To all VIPs", points: pointsOf("map packets") }], packetRate)),
+            chart("Inbound bandwidth", [{ name: seesNodes() ? "With tunnel headers" : "To all VIPs", points: pointsOf("map bits") }], bitRate, 1000),
+            chart("Inbound packets", [{ name: "To all VIPs", points: pointsOf("map packets") }], packetRate, 10)),
           seesVips() && card("Busiest VIPs", h("a", { href: href(["vips"]) }, "All VIPs"), busiest(data))),
         h("div.stack", {},
           events(),

@@ -142,7 +142,9 @@ class Editor {
   planCard(draft) {
     const { current, planned } = this;
     if (current && current.etag !== draft.etag) return this.conflictCard(draft, current);
-    if (planned?.text !== draft.text) return card("Plan", null, empty("info", "No plan yet", "Edit the document, and review its plan. Nothing changes until you apply it."));
+    if (planned?.text !== draft.text) {
+      return card("Plan", null, empty("info", "No plan yet", "Edit the document, and review its plan. Nothing changes until you apply it."));
+    }
     return card("Plan", null,
       h("div.padded", { id: "plan", key: "plan", tabindex: -1 }, planView(planned.change)),
       planned.change.result !== "unchanged" &&

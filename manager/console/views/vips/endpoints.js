@@ -11,6 +11,7 @@ import { table, textFilter } from "../../widgets/table.js";
 import { link } from "../links.js";
 import { dipHealth } from "../nodes/dips.js";
 import { dipDrainButton } from "../nodes/drains.js";
+import { endpointCounts } from "./samples.js";
 
 /** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
 /** @typedef {Status["endpoints"][number]} Endpoint */
@@ -40,21 +41,22 @@ function dipChart(title, key, { dips }, series) {
   });
   const largest = [...lines].sort((a, b) => b.sum - a.sum).slice(0, LINES_MAX);
   return chart(title + (dips.length > LINES_MAX ? `, top ${LINES_MAX}` : ""), lines.filter((line) => largest.includes(line)),
-    series === "share" ? percent : perSecond, series === "share" ? 0.02 : 1);
+    series === "share" ? percent : perSecond, series === "share" ? 0.1 : 1);
 }
 
 /** @param {Status} status @param {Endpoint} endpoint */
-function dipTable({ vip, traffic }, endpoint) {
-  const open = new Map(traffic?.endpoints.find(({ name }) => name === endpoint.name)?.dips.map((counts) => [counts.dip, counts.open]));
+function dipTable(status, endpoint) {
+  const { vip } = status;
+  const counts = endpointCounts(status, endpoint.name);
   /** @param {{dip: string}} row @param {string} series */
-  const now = ({ dip }, series) => (open.has(dip) ? latest(`${vip}/${endpoint.name}/${dip} ${series}`) : undefined);
+  const now = ({ dip }, series) => (counts.of(dip) ? latest(`${vip}/${endpoint.name}/${dip} ${series}`) : undefined);
   return table(`DIPs of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
     ["DIP", (row) => [link("dip", row.dip, withPort(row.dip, row.port)), h("small", {}, row.vm)]],
     ["Host", (row) => link("host", row.host), "minor"],
     ["Health", (row) => dipHealth(row, Boolean(row.drained_since))],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
     ["Share", (row) => meter(now(row, "share")), "number minor"],
-    ["Open", (row) => count(open.get(row.dip)), "number minor"],
+    ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
     ["New", (row) => perSecond(now(row, "begun")), "number minor"],
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
     may("drain") && ["Action", (row) => dipDrainButton(row.dip, Boolean(row.drained_since), vip), "number"],

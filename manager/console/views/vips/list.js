@@ -28,7 +28,7 @@ function vipTable({ items, next }) {
       ["Name", (row) => row.name ?? UNKNOWN],
       ["State", vipState],
       ["Tenant", (row) => row.tenant, "minor"],
-      ["Ports", (row) => row.ports || UNKNOWN, "minor"],
+      ["Ports", (row) => row.ports.replaceAll(",", ", ") || UNKNOWN, "minor"],
       ["DIPs serving", ({ health }) => (health.dips ? `${count(health.dips_fit)} of ${count(health.dips)}` : UNKNOWN), "number minor"],
       ["SNAT DIPs", (row) => count(row.n_snat_dips || null), "number minor"],
     ]),

@@ -52,6 +52,6 @@ export function planView({ plan, schema, warnings = [], blocked_endpoints: block
   return h("div.plan.stack", {},
     rows.length > 0 && h("div", {}, h("h3", {}, "VIP"), list(rows)),
     vip.endpoints.filter((endpoint) => endpoint.action !== "none" || endpoint.buckets_moved).map(endpointPlan),
-    [...advice].map((text) => notice("warn", prose(text))),
+    [...advice].map((text) => notice("warn", prose(capital(text)))),
     schema && notice("warn", `This raises the cluster's schema from ${schema.from} to ${schema.to}, which excludes older programs.`));
 }

@@ -14,7 +14,12 @@ import { endpoints } from "./endpoints.js";
 
 /** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
 
-const NEW_CONNECTIONS = { "sent to all": "still go to all of them", "refused": "are refused", "as before": "go where they went before", "unanswered": "get no answer" };
+const NEW_CONNECTIONS = {
+  "sent to all": "still go to all of them",
+  "refused": "are refused at the muxes, so the figures below do not count them",
+  "as before": "go where they went before",
+  "unanswered": "get no answer",
+};
 
 /** @param {string} vip */
 const confirmRestore = (vip) =>
@@ -37,7 +42,7 @@ function notices({ vip, away, endpoints, traffic, advice, health }) {
     ...(traffic?.failing ?? []).map(({ text }) => notice("fail", h("strong", {}, "Clients are failing. "), prose(text))),
     ...(traffic?.notes ?? []).map(({ text }) => notice("info", prose(text))),
     traffic?.hosts_missing && notice("warn", `The figures lack ${counted(traffic.hosts_missing, "host")} that did not answer.`),
-    advice?.length && notice("info", advice.map((text) => h("p", {}, prose(capital(text))))),
+    advice?.length && notice("info", h("strong", {}, "No packet has arrived yet."), advice.map((text) => h("p", {}, prose(capital(text))))),
   ].filter(Boolean);
   return all.length > 0 && h("div.stack", {}, all);
 }
@@ -48,19 +53,20 @@ const millis = (us) => (typeof us === "number" ? `${us < 1e6 ? scaled(us / 1000)
 /** @param {Status} status */
 const figures = ({ vip, health, totals, traffic, segment }) =>
   tiles([
-    health && ["DIPs serving", `${count(health.dips_fit)} of ${count(health.dips)}`],
-    ["Open connections", count(totals?.inbound.open), `${count(totals?.inbound.begun)} in total`],
+    health && ["DIPs serving", `${count(health.dips_fit)} of ${count(health.dips)}`, "over all endpoints"],
+    ["Open connections", count(totals?.inbound.open), `${count(totals?.inbound.begun)} opened in total`],
     ["Failed connections", perSecond(latest(`${vip} failed`)), `${count(totals?.failed)} in total`],
-    ["Median handshake", millis(totals?.inbound.handshake_p50_us), `p99 ${millis(totals?.inbound.handshake_p99_us)}`],
+    ["Median handshake", millis(totals?.inbound.handshake_p50_us), `99th percentile: ${millis(totals?.inbound.handshake_p99_us)}`],
     traffic && ["Dropped at muxes", count(traffic.muxes.over_limits + traffic.muxes.denied), "by limits and access lists"],
     segment && ["Held by", segment.held_by.join(", ") || "no mux", "answers ARP or ND"],
   ]);
 
 /** @param {Status} status */
-const charts = ({ vip }) =>
+const charts = ({ vip, endpoints }) =>
   h("div.card.charts", {},
-    chart("Bandwidth", [{ name: "In", points: pointsOf(`${vip} in`) }, { name: "Out", points: pointsOf(`${vip} out`) }], bitRate),
-    chart("Connections", [{ name: "New", points: pointsOf(`${vip} begun`) }, { name: "Failed", points: pointsOf(`${vip} failed`), style: "fail" }], perSecond));
+    chart("Bandwidth", [{ name: "In", points: pointsOf(`${vip} in`) }, { name: "Out", points: pointsOf(`${vip} out`) }], bitRate, 1000),
+    endpoints.length > 0 && chart("Connections",
+      [{ name: "New", points: pointsOf(`${vip} begun`) }, { name: "Failed", points: pointsOf(`${vip} failed`), style: "fail" }], perSecond));
 
 /** @param {Status} status */
 const wholeVm = ({ vm }) =>

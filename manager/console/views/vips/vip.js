@@ -72,7 +72,7 @@ export function vipView(vip, path = "") {
   const status = new Poll("/v1/vips/{vip}/status", () => ({ vip, max_dips: DIPS_LISTED, q: route().query.q?.trim() }), { keep: true, onData: sampleVip });
   const content = tab.open(vip, status);
   return () => [
-    status.data ? vipHeading(status.data) : heading(vip, { parent: PARENT, text: status.problem ? "Its state is unknown." : "Loading…" }),
+    status.data ? vipHeading(status.data) : heading(vip, { parent: PARENT, text: !status.problem && "Loading…" }),
     h("nav.tabs", { "aria-label": "VIP" }, TABS.map((other) =>
       h("a", { href: href(["vips", vip, other.path].filter(Boolean)), "aria-current": other === tab && "page" }, other.title))),
     content(),
