@@ -21,7 +21,7 @@ struct review {
 
 static bool has(const struct addr_list *set, const struct ip_addr *addr)
 {
-	return sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != NULL;
+	return set->items != NULL && sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != NULL;
 }
 
 // ---- judging ----
