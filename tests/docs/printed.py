@@ -10,7 +10,7 @@ import re
 
 from names import PRODUCT
 
-ROLES = ("tenant", "viewer", "placer", "agent", "mux", "operator", "manager")
+ROLES = ("tenant", "viewer", "placer", "agent", "mux", "gateway", "operator", "manager")
 EXPRESSION = r'(?:"[^"]*"|[^,;"{}]+?)'
 
 
@@ -79,7 +79,12 @@ def drop_reasons(source):
         yield [f"`drop_{name}`", text]
 
 
-TABLES = {"request rates": request_rates, "concurrent requests": concurrent_requests, "drop reasons": drop_reasons}
+def gateway_counters(source):
+    for name, text in re.findall(r'{ "(ananta_gateway_\w+)", [^,]+, "([^"]*)" }', source.code):
+        yield [f"`{name}`", text]
+
+
+TABLES = {"request rates": request_rates, "concurrent requests": concurrent_requests, "drop reasons": drop_reasons, "gateway counters": gateway_counters}
 
 
 # The names that a template must mention: (folder of the source, pattern).
@@ -87,6 +92,9 @@ MENTIONS = {"kubernetes.md": [
     ("manager/kubernetes/core/objects/", r'= "ananta\.io/([\w-]+)"'),
     ("manager/kubernetes/", r'(?:(?:kube_problems_add|kube_draft_report|report_missing_family)\([^,]+,|#define \w*REASON_\w+)\s+"(\w+)"'),
     ("manager/kubernetes/controller/config.c", r'\b(?:json_reader|read)_\w+\(&?\w+, "(\w+)"'),
+], "gateway.md": [
+    ("manager/gateway/", r'"(ananta_gateway_\w+)"'),
+    ("manager/gateway/request/reply.c", r'{ \d+, ERR_\w+, "([\w-]+)"'),
 ]}
 
 

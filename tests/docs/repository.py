@@ -7,7 +7,7 @@ import subprocess
 
 PRINTED_BY_PROGRAMS = tuple(f"docs/reference/{name}.md" for name in ("vip-document", "metrics", "commands", "api"))  # unit tests compare these
 CONFIGURATION = "docs/reference/configuration.md"
-PRINTED = (*PRINTED_BY_PROGRAMS, CONFIGURATION, "docs/reference/limits.md", "docs/reference/drop-reasons.md", "docs/reference/kubernetes.md")
+PRINTED = (*PRINTED_BY_PROGRAMS, CONFIGURATION, *(f"docs/reference/{name}.md" for name in ("limits", "drop-reasons", "kubernetes", "gateway")))
 MOVED = "This page has moved"  # begins a page that only keeps a released path alive
 
 

@@ -8,7 +8,7 @@ from repository import CONFIGURATION, PRINTED, PRINTED_BY_PROGRAMS
 
 NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
 INSTALLED = ("docs/", "deploy/")  # the packages have no other folder that a page could link to
-CONFIGURATION_READERS = ("/io/config.c", "/io/node_config.c", "/bgp/bgp_config.c")
+CONFIGURATION_READERS = ("/io/config.c", "/io/node_config.c", "/bgp/bgp_config.c", "/gateway/config.c")
 COLUMNS = 160
 README_WORDS = 600
 GUIDE_WORDS = 3000  # of one page of start/ or guides/
