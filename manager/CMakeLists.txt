@@ -26,8 +26,8 @@ ananta_library(metrics_text SOURCES api/metrics/metrics.c DEPENDS io)
 add_subdirectory(http)
 folder_library(client DEPENDS io)
 folder_library(documents EXCEPT "yaml_source|yaml_tree" DEPENDS manager_client manager_core manager_yaml)
-folder_library(api EXCEPT metrics DEPENDS manager_audit manager_documents metrics_text packet tls manager_cli)
-folder_library(cli EXCEPT "anantactl|child|http_request|page_server" DEPENDS kube_secret manager_api manager_child manager_config metrics_page PkgConfig::ZLIB)
+folder_library(api EXCEPT metrics DEPENDS manager_audit manager_documents metrics_text packet tls)
+folder_library(cli EXCEPT "anantactl|child" DEPENDS kube_secret manager_api manager_child manager_config metrics_page PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)
 # One file, which runs on any machine, and starts in half of the time: scripts call it by the hundred.
