@@ -216,8 +216,25 @@ int host_view_list_missed(const struct host_view *v, uint64_t version, struct to
 	return l.code;
 }
 
+// A short cut for a host with many topics: the few entries after `version` all concern others. False: they may concern it.
+static bool has_surely_missed_nothing(const struct host_view *v, uint64_t version)
+{
+	enum { TOPICS_PER_ENTRY = 4 }; // so that a look in vain adds little to the pass over the topics
+	const struct topics *x = &v->state->audiences.topics;
+	for (uint32_t i = 0; v->host != NULL && i < v->host->follows.n / TOPICS_PER_ENTRY; i++) {
+		const struct topic_entry *e = topics_entry(x, x->last_seq - i);
+		if (e == NULL || e->version <= version)
+			return e != NULL;
+		if (e->topic == v->host || topic_is_for_all(e->topic) || topic_is_followed(e->topic, v->host))
+			return false;
+	}
+	return false;
+}
+
 uint64_t host_view_reach(const struct host_view *v, uint64_t version)
 {
+	if (has_surely_missed_nothing(v, version))
+		return v->state->store.version;
 	struct listing l = { .state = v->state, .version = version, .reach = v->state->store.version };
 	add_missed(&l, v);
 	return l.code == 0 ? l.reach : version;

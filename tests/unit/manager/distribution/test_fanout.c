@@ -129,6 +129,28 @@ START_TEST(an_agent_is_up_to_date_until_the_first_version_that_concerns_it)
 }
 END_TEST
 
+START_TEST(an_agent_with_many_topics_is_behind_only_after_a_change_that_concerns_it)
+{
+	cloud = cloud_default(2);
+	cloud.vms_per_host = 64;
+	cloud.vms_per_vip = cloud.vms_per_tenant = 1;
+	cloud_state_init(&state, &cloud);
+	for (int step = 0; step < 3; step++) {
+		(void)subscribe_all(0);
+		const uint64_t version = state.store.version;
+		if (step == 0)
+			put(cloud_put_vip(&cloud, 0, false, 2));
+		else if (step == 1)
+			vm_event(0, 0, CLOUD_ATTACH);
+		else
+			must_apply(&state, "host outlier 10.9.0.1");
+		ck_assert_uint_eq(distribution_version(&agents[0], &state), version);
+		ck_assert_uint_eq(distribution_version(&agents[1], &state), version + (step < 2));
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(beyond_the_ring_only_agents_that_missed_something_get_a_snapshot)
 {
 	begin(40, 4);
@@ -202,6 +224,7 @@ END_TEST
 SUITE_MAIN("fanout", a_tenant_comes_to_a_host_and_leaves_it_by_deltas_to_its_own_hosts,
            a_host_within_the_prefixes_is_news_only_to_agents_of_earlier_versions,
            an_agent_is_up_to_date_until_the_first_version_that_concerns_it,
+           an_agent_with_many_topics_is_behind_only_after_a_change_that_concerns_it,
            beyond_the_ring_only_agents_that_missed_something_get_a_snapshot,
            a_restarted_leader_sends_deltas_from_the_version_of_its_snapshot_on,
            an_agent_that_is_ahead_of_a_restored_backup_gets_a_snapshot,
