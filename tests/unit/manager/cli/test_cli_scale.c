@@ -300,9 +300,10 @@ END_TEST
 static void relay(struct conn *c, struct message *m, void *user)
 {
 	static struct client *client;
-	const struct client_config config = {
-		1, { cluster.managers[0].api }, cluster.operator_credentials, CLUSTER_WAIT_MS
-	};
+	const struct client_config config = { .n_managers = 1,
+		                                  .managers = { cluster.managers[0].api },
+		                                  .credentials = cluster.operator_credentials,
+		                                  .timeout_ms = CLUSTER_WAIT_MS };
 	struct message reply = { .type = MESSAGE_UPDATE, .schema = SCHEMA_KNOWN };
 	struct error err = { 0 };
 	struct store all;
