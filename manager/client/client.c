@@ -94,11 +94,6 @@ void client_keep_alive(struct client *c)
 	uv_run(&c->loop, UV_RUN_NOWAIT);
 }
 
-bool client_is_up(const struct client *c)
-{
-	return manager_link_is_up(c->link);
-}
-
 bool client_is_idle(const struct client *c)
 {
 	return c->is_done && c->err.code == 0 && c->capture == NULL && manager_link_is_up(c->link);

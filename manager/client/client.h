@@ -29,7 +29,6 @@ const struct client_config *client_config_of(const struct client *c);
 
 // Exchanges pings and reconnects, without waiting. An idle client needs it at least once a second.
 void client_keep_alive(struct client *c);
-bool client_is_up(const struct client *c); // connected to a manager
 
 // Is it connected to the leader, with its last request answered in full?
 bool client_is_idle(const struct client *c);

@@ -78,6 +78,8 @@ static bool operate(struct call *c, struct problem *p)
 	json_object_del(c->args, "wait");
 	if (operation_run(c->op, &c->api, c->args, &c->result) != 0)
 		return fail(&c->api, p);
+	if (c->must_create && strcmp(json_get_text(c->result, "result"), "unchanged") == 0)
+		return problem_set_field(p, 412, "If-None-Match", "the object exists already");
 	c->wait_ms = wait_s * 1000;
 	return true;
 }

@@ -21,6 +21,7 @@ struct call {
 	bool is_yaml;
 	const char *if_match; // borrowed, as is `path`. It is held against the ETag that GET gives there
 	struct span path;
+	bool must_create; // If-None-Match: *
 	bool wants_reply; // also after a success
 	bool wants_gzip;
 	struct gateway_gauges *gauges; // for /metrics

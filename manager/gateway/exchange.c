@@ -114,6 +114,7 @@ static void run(struct exchange *x)
 	c->is_yaml = x->is_yaml;
 	c->if_match = x->needs_etag ? http_request_field(x->request, "If-Match") : NULL;
 	c->path = http_target_path(x->request->target);
+	c->must_create = !http_request_is_read(x->request) && http_request_field(x->request, "If-None-Match") != NULL;
 	c->wants_reply = true;
 	c->wants_gzip = http_accepts(http_request_field(x->request, "Accept-Encoding"), "gzip");
 	call_submit(c);

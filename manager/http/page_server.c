@@ -29,7 +29,7 @@ static void send_body(struct http_request *r, unsigned status, const char *type,
 static void send_text(struct http_request *r, unsigned status, const char *text)
 {
 	struct http_body *body = NULL;
-	if (http_body_append(&body, text, strnlen(text, ERROR_TEXT_BYTES)))
+	if (http_body_append(&body, text, strlen(text)))
 		(void)http_body_append(&body, "\n", 1);
 	send_body(r, status, "text/plain; charset=utf-8", body);
 	http_body_unref(body);

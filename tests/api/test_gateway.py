@@ -66,7 +66,8 @@ class Http(GatewayTest):
         self.put(if_match="*", expect=412)
         made = self.operator.post("/v1/vips", document(self.vip, endpoint(["vm1-1"])), expect=201)
         self.assertEqual(made.headers["Location"], path)
-        self.put(81, headers={"If-None-Match": "*"}, expect=412)
+        for port in 80, 81:
+            self.put(port, headers={"If-None-Match": "*"}, expect=412)
         self.put(81, if_match='"1", "2"', expect=412)
         self.put(81, if_match=f'"1", {made.etag}')
         self.assertTrue(self.put(82, if_match="*", wait=60, headers={"Content-Type": "application/yaml"})["wait"]["done"])
