@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 
-enum { COST_FACTOR = 40, DEMAND_FACTOR = 100 };
+enum { COST_FACTOR = 40, DEMAND_FACTOR = 200 };
 
 static int compare(const void *a, const void *b)
 {

@@ -2,7 +2,7 @@
 //
 // An answer is current for a second, or for 40 times the processor time that it took, up to 30 s. The gateway's time stands in for the
 // leader's, as both follow the amount of data. A dear answer serves for as long again while the next one is made. No answer is older
-// than its reader allows. When many different answers are in demand, all are current for longer: for 100 times their total time, up to 5 s.
+// than its reader allows. When many different answers are in demand, all are current for longer: for 200 times their total time, up to 5 s.
 // Full: the least recently used entries go. Pure.
 #pragma once
 
