@@ -275,6 +275,9 @@ static void on_reply(struct manager_link *l, struct message *m)
 	if (!p->is_capture)
 		p->deadline_ms = uv_now(l->loop) + p->timeout_ms;
 	note_leader(l);
+	// The leader closes a connection after a message that it cannot read. The next command must not be lost with it.
+	if (m->type == MESSAGE_ERROR && m->error.code == ERR_MALFORMED && !l->config.subscribes && l->n_pending == 0)
+		conn_close(l->conn);
 	if (m->type == MESSAGE_ERROR)
 		p->on_reply(NULL, &m->error, p->user);
 	else

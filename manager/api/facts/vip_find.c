@@ -76,6 +76,8 @@ int vip_find_addr(struct api_call *call, const char *text, struct ip_addr *ret_a
 	struct vip_reference r = { 0 };
 	if (vip_reference_parse(text, &r, &call->err) != 0)
 		return api_bad_request(call);
+	if (r.name[0] == '\0' && ip_addr_is_unspecified(&r.addr)) // in a key it would mean no VIP, or all of them
+		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s is not configured", text);
 	const int code = r.name[0] != '\0' ? find_name(call, &r, 0) : 0;
 	if (code == 0)
 		*ret_addr = r.addr;
