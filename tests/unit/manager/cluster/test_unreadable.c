@@ -335,6 +335,20 @@ START_TEST(an_entry_that_nobody_can_read_is_passed_over_by_all_and_nothing_else_
 }
 END_TEST
 
-SUITE_MAIN("unreadable", an_update_that_a_mux_cannot_read_is_told_with_its_name,
+// The gateway uses one client for the requests of many callers.
+START_TEST(a_command_after_an_unreadable_request_is_not_lost_with_the_connection)
+{
+	struct error err = { 0 };
+	struct vip_version_list versions = { 0 };
+	begin();
+	const uint64_t before = cluster_must(&cluster, "mux mux1 10.0.0.31");
+	ck_assert_int_eq(client_get_versions(cluster.client, &(struct ip_addr){ 0 }, 0, &versions, &err), ERR_MALFORMED);
+	ck_assert_uint_gt(cluster_must(&cluster, "mux mux2 10.0.0.32"), before);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("unreadable", a_command_after_an_unreadable_request_is_not_lost_with_the_connection,
+           an_update_that_a_mux_cannot_read_is_told_with_its_name,
            a_message_that_could_not_be_stored_is_refused_and_all_managers_go_on,
            an_entry_that_nobody_can_read_is_passed_over_by_all_and_nothing_else_is_lost)
