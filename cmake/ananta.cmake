@@ -66,6 +66,8 @@ function(ananta_link_alone program)
   if(NOT ANANTA_SANITIZE)
     set_target_properties(${program} PROPERTIES ANANTA_ALONE TRUE) # hardening.cmake links it with -static-pie
     target_link_options(${program} PRIVATE -Wl,--gc-sections)
+    # Debian 13's mold reuses an existing file and leaves unused relocations unwritten. Their old bytes crash the program at its start.
+    add_custom_command(TARGET ${program} PRE_LINK COMMAND ${CMAKE_COMMAND} -E rm -f $<TARGET_FILE:${program}>)
   endif()
 endfunction()
 
