@@ -48,8 +48,12 @@ int vip_marks_restore(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	add_deletes(&call->state.diverted_vips, &found.config->vip, &deletes);
 	add_deletes(&call->state.blackholed_vips, &found.config->vip, &deletes);
-	if (deletes.n == 0) // the managers still check the caller's rights, and answer "unchanged"
-		items[deletes.n++] =
-			(struct change){ .key = object_key_of_addr(OBJECT_VIP_BLACKHOLE, &found.config->vip), .is_delete = true };
-	return submit(call, args, deletes, "restored", ret_result);
+	if (deletes.n > 0)
+		return submit(call, args, deletes, "restored", ret_result);
+	const struct submission nothing = { .terms.is_dry_run = json_get_flag(args, "dry_run"),
+		                                .version = call->state.version,
+		                                .is_unchanged = true };
+	*ret_result =
+		submission_result(&nothing, "restored", json_pack("{s:o}", "vip", json_from_addr(&found.config->vip)));
+	return 0;
 }
