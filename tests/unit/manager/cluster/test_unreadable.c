@@ -339,10 +339,16 @@ END_TEST
 START_TEST(a_command_after_an_unreadable_request_is_not_lost_with_the_connection)
 {
 	struct error err = { 0 };
-	struct vip_version_list versions = { 0 };
+	static struct ip_addr too_many[QUERY_ADDRS_MAX + 1];
+	const struct message request = { .type = MESSAGE_STATE_REQUEST,
+		                             .state_request.query = { .kind = OBJECT_VIP,
+		                                                      .by = QUERY_KEY,
+		                                                      .n_addrs = QUERY_ADDRS_MAX + 1,
+		                                                      .addrs = too_many } };
+	struct message reply;
 	begin();
 	const uint64_t before = cluster_must(&cluster, "mux mux1 10.0.0.31");
-	ck_assert_int_eq(client_get_versions(cluster.client, &(struct ip_addr){ 0 }, 0, &versions, &err), ERR_MALFORMED);
+	ck_assert_int_eq(client_request(cluster.client, &request, MESSAGE_UPDATE, &reply, &err), ERR_MALFORMED);
 	ck_assert_uint_gt(cluster_must(&cluster, "mux mux2 10.0.0.32"), before);
 	end();
 }
