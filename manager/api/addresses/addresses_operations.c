@@ -38,7 +38,7 @@ static const struct shape shapes[] = {
 	{ "DrainLoss", "{vip: address, endpoint: string|null (Null: the whole VIP), text: string}",
 	  "Something that a drain would leave without capacity." },
 	{ "DrainPlan", "{without_capacity?: [DrainLoss] (The first 100), n_without_capacity?: integer}",
-	  "What the dry run of a drain adds." },
+	  "The extra fields of a dry run of a drain." },
 	{ "DipDrainChange", "{dip: address, vip: address|null, ...Change, ...DrainPlan}",
 	  "The result of draining or undraining a DIP." },
 	{ "DrainEnd", "'empty'|'drain-time-passed'|null",

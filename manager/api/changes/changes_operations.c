@@ -110,12 +110,12 @@ static const struct shape shapes[] = {
 	  "dips: [{dip: address, action: 'add'|'change'|'remove', fields: [FieldChange]}], buckets: integer, "
 	  "buckets_moved: integer, moved_percent: number, "
 	  "connections: {leaving: integer (an upper bound), moved: integer (an estimate)}|null}",
-	  "What a change would do to an endpoint." },
+	  "The effect of a change on an endpoint." },
 	{ "VipPlan",
 	  "{vip: address|null, tenant: string, name?: string, pool?: string, action: 'create'|'change'|'delete', fields: "
 	  "[FieldChange], endpoints: [EndpointPlan], "
 	  "snat: {add: [address], remove: [address]}, warnings: [string]}",
-	  "What a change would do to a VIP." },
+	  "The effect of a change on a VIP." },
 	{ "GroupPlan",
 	  "{group: string, action: 'create'|'change'|'delete', members: integer, add: [string], remove: [string], "
 	  "warnings: [string]}",
@@ -124,7 +124,7 @@ static const struct shape shapes[] = {
 	  "{version: integer, create: integer, change: integer, delete: integer, unchanged: integer, vips: [VipPlan], "
 	  "groups?: [GroupPlan], settings?: [FieldChange], "
 	  "settings_warnings?: [string], schema?: SchemaStep, ...Advice}",
-	  "What a change would do." },
+	  "The effect of a change." },
 	{ 0 },
 };
 
