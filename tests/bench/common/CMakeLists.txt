@@ -1,1 +1,1 @@
-ananta_library(bench_common SOURCES machine.c samples.c DEPENDS base)
+ananta_library(bench_common SOURCES machine.c samples.c zipf.c DEPENDS base m)

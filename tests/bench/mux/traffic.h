@@ -5,7 +5,7 @@
 
 #include "tests/bench/mux/options.h"
 #include "tests/bench/mux/tables.h"
-#include "tests/bench/mux/zipf.h"
+#include "tests/bench/common/zipf.h"
 
 #define TRAFFIC_HEAD_BYTES 96 // of a frame, that are written; what follows nobody reads
 #define TRAFFIC_KINDS_MAX 12

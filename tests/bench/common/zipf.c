@@ -1,4 +1,4 @@
-#include "tests/bench/mux/zipf.h"
+#include "tests/bench/common/zipf.h"
 
 #include <math.h>
 
