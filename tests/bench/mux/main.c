@@ -15,6 +15,7 @@
 #include "common/dpdk/eal.h"
 #include "tests/bench/common/machine.h"
 #include "tests/bench/mux/report.h"
+#include "tests/bench/mux/site/verdicts.h"
 
 #define POOL_MB 64
 
@@ -28,18 +29,22 @@
 APART void bench_measured(struct bench_worker *w, const struct mux_tables *tables, struct burst_out *out);
 APART void bench_floor(struct bench_worker *w);
 
-// As mux/dpdk/loop.c does. Here all are let in: report_check sees to that. Not in the way of the paths without a gate.
-APART static void ask_gate(struct bench_worker *w, const struct mux_tables *tables)
+// As mux/dpdk/loop.c does. Not in the way of the paths without a gate.
+APART static uint32_t ask_gate(struct bench_worker *w, const struct mux_tables *tables)
 {
 	struct rte_mbuf *refused[BURST_MAX];
-	(void)burst_let_in(w->gate, &w->mux, tables, w->pipeline_mbufs, w->options->burst, w->pipeline_mbufs, refused);
+	return burst_let_in(w->gate, &w->mux, tables, w->pipeline_mbufs, w->options->burst, w->let_in, refused);
 }
 
 void bench_measured(struct bench_worker *w, const struct mux_tables *tables, struct burst_out *out)
 {
-	if (w->asks_gate)
-		ask_gate(w, tables);
-	burst_process(&w->mux, tables, w->pipeline_mbufs, (uint16_t)w->options->burst, out);
+	struct rte_mbuf **mbufs = w->pipeline_mbufs;
+	uint32_t n = w->options->burst;
+	if (w->asks_gate) {
+		n = ask_gate(w, tables);
+		mbufs = w->let_in;
+	}
+	burst_process(&w->mux, tables, mbufs, (uint16_t)n, out);
 }
 
 void bench_floor(struct bench_worker *w)
@@ -122,7 +127,7 @@ static void count_instructions(struct bench_worker *w)
 		bench_measured(w, w->tables->present, &out);
 	}
 	report_check(w, 1);
-	printf("%llu packets\n", (unsigned long long)w->mux.counters.rx_packets);
+	printf("%llu packets\n", (unsigned long long)w->options->n_bursts * w->options->burst);
 }
 
 // ---- the program ----
@@ -170,6 +175,10 @@ int main(int argc, char **argv)
 	bench_tables_init(&tables, &options);
 	for (uint32_t i = 0; i < options.n_workers; i++)
 		bench_worker_init(&workers[i], i, &options, &tables, pool);
+	for (uint32_t i = 0; options.path == PATH_SITE && i < options.n_workers; i++) {
+		site_pin_old_flows(&workers[i]);
+		site_check_verdicts(&workers[i], bench_measured);
+	}
 	if (options.counts_instructions) {
 		count_instructions(workers);
 		return 0;

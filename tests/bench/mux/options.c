@@ -10,6 +10,7 @@
 #include "common/model/limits.h"
 #include "common/model/vip_policy.h"
 #include "mux/core/path/pipeline.h"
+#include "tests/bench/mux/site/plan.h"
 #include "tests/bench/mux/tables.h"
 
 static const char *const path_names[] = {
@@ -25,6 +26,7 @@ static const char *const path_names[] = {
 	[PATH_GUARDED] = "guarded",
 	[PATH_OVERLOADED] = "overloaded",
 	[PATH_VM] = "vm",
+	[PATH_SITE] = "site",
 };
 
 const char *bench_path_name(enum bench_path path)
@@ -45,6 +47,8 @@ static const char help[] =
 	"                mixed: of all these, both families, small and large\n"
 	"                guarded: inbound through access lists       overloaded: inbound through fair shares\n"
 	"                vm: TCP to VIPs that each are one VM's as a whole\n"
+	"                site: 4,000 VIPs of 2 to 1,000 DIPs by Zipf's law, with both families, histories, pins, ranges,\n"
+	"                whole VIPs, SNAT, access lists, affinity and 16 sources. Only --flows, --vips and --zipf vary it\n"
 	"  --flows N     5-tuples that packets are drawn from; 1: an elephant   (1000000)\n"
 	"  --vips N      VIPs                                      (16)\n"
 	"  --endpoints N of all VIPs together                      (one for each VIP)\n"
@@ -118,6 +122,14 @@ static enum bench_path read_path(void)
 // What follows from the rest, and what does not go together.
 static void complete(struct bench_options *o, uint32_t outer)
 {
+	if (o->n_vips == 0)
+		o->n_vips = o->path == PATH_SITE ? SITE_VIPS : 16;
+	if (o->zipf < 0)
+		o->zipf = o->path == PATH_SITE ? 1 : 0;
+	if (o->path == PATH_SITE &&
+	    (o->n_endpoints > 0 || o->n_ranges > 0 || o->n_pins > 0 || o->is_by_client || o->is_ip6 || outer != 0))
+		fail("site chooses its own endpoints, pins and families");
+	o->spreads_sources |= o->path == PATH_SITE;
 	o->is_outer_ip6 = outer == 0 ? o->is_ip6 : outer == 6;
 	if (o->n_endpoints == 0)
 		o->n_endpoints = o->n_vips;
@@ -152,7 +164,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 	};
 	struct bench_options o = { .path = PATH_INBOUND,
 		                       .n_flows = 1000000,
-		                       .n_vips = 16,
+		                       .zipf = -1,
 		                       .n_dips = 100,
 		                       .n_ports = BENCH_LEASED_PORTS_MAX,
 		                       .changed_percent = 10,

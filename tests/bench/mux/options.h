@@ -18,7 +18,8 @@ enum bench_path {
 	PATH_MIXED,
 	PATH_GUARDED,
 	PATH_OVERLOADED,
-	PATH_VM
+	PATH_VM,
+	PATH_SITE
 };
 
 struct bench_options {

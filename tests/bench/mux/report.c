@@ -22,6 +22,7 @@ void report_check(const struct bench_worker *w, uint32_t n_paths)
 	case PATH_SNAT_REPLY: got = c->snat_packets * (n_paths + 1) > want ? c->forwarded_packets : 0; break;
 	case PATH_ICMP_ECHO: got = c->icmp_echo_replies; break;
 	case PATH_GARBAGE: got = c->drops[DROP_L4_LENGTH]; break;
+	case PATH_SITE: got = c->forwarded_packets + w->traffic.n_denied; break;
 	case PATH_MIXED: got = c->forwarded_packets + c->icmp_echo_replies + c->drops[DROP_L4_LENGTH]; break;
 	}
 	if (got == want && want > 0)
@@ -112,13 +113,27 @@ static void print_pins(const struct bench_worker *w)
 		200.0 * (double)c->pin_hits / (double)c->rx_packets);
 }
 
+static void print_site(const struct bench_worker *w)
+{
+	const struct mux_counters *c = &w->mux.counters;
+	const double percent = 100.0 / (double)c->rx_packets;
+	printf("path site: %u flows, %u VIPs, %u endpoints, bursts of %u (%u measured)\n", w->options->n_flows,
+	       w->options->n_vips, w->tables->present->n_endpoints, w->options->burst, w->options->n_bursts);
+	printf("packets: %.1f %% SNAT replies, %.1f %% in buckets with a history, %.1f %% pinned, %.1f %% denied\n",
+	       percent * (double)c->snat_packets, percent * (double)c->history_packets, percent * (double)c->pin_hits,
+	       percent * (double)c->drops[DROP_ACCESS_DENIED]);
+}
+
 static void print_text(const struct figures *f, const struct bench_worker *workers)
 {
 	const struct bench_options *o = f->options;
 	const struct machine *m = &f->machine;
-	printf("path %s, IPv%d over IPv%d: %u flows, %u VIPs, %u endpoints of %u DIPs, bursts of %u (%u measured)\n",
-	       bench_path_name(o->path), o->is_ip6 ? 6 : 4, o->is_outer_ip6 ? 6 : 4, o->n_flows, o->n_vips, o->n_endpoints,
-	       o->n_dips, o->burst, o->n_bursts);
+	if (o->path == PATH_SITE)
+		print_site(workers);
+	else
+		printf("path %s, IPv%d over IPv%d: %u flows, %u VIPs, %u endpoints of %u DIPs, bursts of %u (%u measured)\n",
+		       bench_path_name(o->path), o->is_ip6 ? 6 : 4, o->is_outer_ip6 ? 6 : 4, o->n_flows, o->n_vips,
+		       o->n_endpoints, o->n_dips, o->burst, o->n_bursts);
 	if (o->path == PATH_HISTORY)
 		print_pins(workers);
 	printf("%s, TSC %.3f GHz, core %.2f GHz, packet buffers in %s\n\n", m->cpu, m->tsc_ghz, m->core_ghz,

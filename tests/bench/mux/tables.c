@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "tests/bench/mux/site/plan.h"
 #include "tests/support/packet_builder.h"
 
 void bench_die(const char *what)
@@ -121,7 +122,8 @@ static struct vip_config *make_vip(uint32_t i, const struct bench_options *o, bo
 static void lease_ports(struct bench_tables *t, const struct bench_options *o, const struct vip_config *vip)
 {
 	struct lease_list leases = { 0 };
-	const uint32_t end = BENCH_FIRST_LEASED_PORT + o->n_ports / SNAT_UNIT_PORTS * SNAT_UNIT_PORTS;
+	const uint32_t n_ports = o->path == PATH_SITE ? vip->n_snat_dips * SITE_PORTS_PER_DIP : o->n_ports;
+	const uint32_t end = BENCH_FIRST_LEASED_PORT + n_ports / SNAT_UNIT_PORTS * SNAT_UNIT_PORTS;
 	for (uint32_t port = BENCH_FIRST_LEASED_PORT; vip->n_snat_dips > 0 && port < end; port += SNAT_UNIT_PORTS) {
 		struct lease lease = { .vip = vip->vip,
 			                   .dip = vip->snat_dips[port / SNAT_UNIT_PORTS % vip->n_snat_dips],
@@ -182,6 +184,18 @@ static void put_vips(struct store *store, const struct bench_options *o, bool is
 	}
 }
 
+static void put_site(struct store *store, const struct bench_options *o)
+{
+	for (uint32_t rank = 0; rank < o->n_vips; rank++) {
+		const struct site_vip v = site_vip_at(rank, o->n_vips);
+		struct vip_config *config = site_config_create(&v);
+		put(store, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v.addr), .vip = config });
+		if (v.n_new_dips > 0 || v.service == SITE_AFFINITY)
+			put(store, (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &v.addr),
+			                            .history = site_history_create(&v, config) });
+	}
+}
+
 static void put_histories(struct store *store, const struct bench_options *o)
 {
 	for (uint32_t i = 0; i < store->vips.n; i++) {
@@ -223,7 +237,9 @@ void bench_tables_init(struct bench_tables *t, const struct bench_options *o)
 	store_init(&store);
 	put(&store,
 	    (struct change){ .key = { .kind = OBJECT_CLUSTER }, .cluster = { .cluster_id = 1, .hash_seed = 0x5eed } });
-	if (!o->is_ip6 || o->path == PATH_MIXED)
+	if (o->path == PATH_SITE)
+		put_site(&store, o);
+	else if (!o->is_ip6 || o->path == PATH_MIXED)
 		put_vips(&store, o, false);
 	if (o->is_ip6 || o->path == PATH_MIXED)
 		put_vips(&store, o, true);

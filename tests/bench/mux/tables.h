@@ -7,6 +7,8 @@
 #include "tests/bench/mux/options.h"
 
 #define BENCH_OWN_ADDRESS "10.0.0.31"
+#define BENCH_SOURCES "10.0.4.0/28"
+#define BENCH_SOURCES6 "2001:db8:4::/124"
 #define BENCH_ENDPOINT_PORT 80
 #define BENCH_ENDPOINTS_PER_VIP 128 // twice as many where each is there for TCP and for UDP
 #define BENCH_FIRST_LEASED_PORT 1024

@@ -87,6 +87,21 @@ static void add_mixed(struct bench_traffic *t)
 	add_garbage(t, false, 1);
 }
 
+// The kinds of one family at the site, in the order of add_site.
+enum { KIND_ACK, KIND_FULL, KIND_SYN, KIND_SMALL_UDP, KIND_LARGE_UDP, KINDS_OF_FAMILY };
+
+static void add_site(struct bench_traffic *t)
+{
+	t->is_site = true;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		add_tcp(t, is_ip6, TCP_ACK, SMALL_TCP_BYTES, 0);
+		add_tcp(t, is_ip6, TCP_ACK, 1440, 0);
+		add_tcp(t, is_ip6, TCP_SYN, SMALL_TCP_BYTES, 0);
+		add_udp(t, is_ip6, SMALL_UDP_BYTES, 0);
+		add_udp(t, is_ip6, 1200, 0);
+	}
+}
+
 static void add_kinds(struct bench_traffic *t, enum bench_path path, bool is_ip6)
 {
 	const uint32_t n_tcp = is_ip6 ? 0 : SMALL_TCP_BYTES;
@@ -103,6 +118,7 @@ static void add_kinds(struct bench_traffic *t, enum bench_path path, bool is_ip6
 	case PATH_ICMP_ECHO: add_echo(t, is_ip6, TRAFFIC_CHANCES); break;
 	case PATH_GARBAGE: add_garbage(t, is_ip6, TRAFFIC_CHANCES); break;
 	case PATH_MIXED: add_mixed(t); break;
+	case PATH_SITE: add_site(t); break;
 	}
 }
 
@@ -159,13 +175,39 @@ static uint32_t draw_flow(struct bench_traffic *t)
 	return endpoint + o->n_endpoints * hash_reduce(draw(t), n_each == 0 ? 1 : n_each);
 }
 
+struct site_flow traffic_draw_site_flow(struct bench_traffic *t)
+{
+	return site_flow_at(&t->zipf, hash_reduce(draw(t), t->options->n_flows));
+}
+
 // ---- packets ----
 
-uint32_t traffic_write(struct bench_traffic *t, uint8_t *frame)
+static const struct traffic_kind *draw_site_packet(struct bench_traffic *t, struct traffic_flow *ret_flow)
+{
+	const struct site_flow f = traffic_draw_site_flow(t);
+	const struct traffic_kind *kinds = t->kinds + (ip_addr_is_v4(&f.client) ? 0 : KINDS_OF_FAMILY);
+	const uint64_t chance = hash_mix64(~t->random) % 16;
+	*ret_flow = (struct traffic_flow){ f.client, f.vip.addr, be16_from(f.client_port), be16_from(f.port) };
+	t->n_denied += f.is_denied;
+	if (f.protocol == IP_PROTO_UDP)
+		return &kinds[chance < 8 ? KIND_SMALL_UDP : KIND_LARGE_UDP];
+	if (chance == 0 && !f.is_old && !f.is_snat_reply)
+		return &kinds[KIND_SYN];
+	return &kinds[chance < 10 ? KIND_ACK : KIND_FULL];
+}
+
+static const struct traffic_kind *draw_packet(struct bench_traffic *t, struct traffic_flow *ret_flow)
 {
 	const uint64_t chance = t->n_kinds == 1 ? 0 : draw(t) % TRAFFIC_CHANCES;
 	const struct traffic_kind *k = &t->kinds[t->by_chance[chance]];
-	const struct traffic_flow flow = traffic_flow_at(t->options, k, draw_flow(t));
+	*ret_flow = traffic_flow_at(t->options, k, draw_flow(t));
+	return k;
+}
+
+uint32_t traffic_write(struct bench_traffic *t, uint8_t *frame)
+{
+	struct traffic_flow flow;
+	const struct traffic_kind *k = t->is_site ? draw_site_packet(t, &flow) : draw_packet(t, &flow);
 	memcpy(frame, k->head, TRAFFIC_HEAD_BYTES);
 	uint8_t *ports = frame + (k->is_ip6 ? ETH_BYTES + IP6_BYTES : ETH_BYTES + IP4_BYTES);
 	if (k->is_ip6) {

@@ -3,9 +3,10 @@
 // Flows are computed, not stored, so that no table of them competes with the mux for the cache.
 #pragma once
 
-#include "tests/bench/mux/options.h"
-#include "tests/bench/mux/tables.h"
 #include "tests/bench/common/zipf.h"
+#include "tests/bench/mux/options.h"
+#include "tests/bench/mux/site/plan.h"
+#include "tests/bench/mux/tables.h"
 
 #define TRAFFIC_HEAD_BYTES 96 // of a frame, that are written; what follows nobody reads
 #define TRAFFIC_KINDS_MAX 12
@@ -26,6 +27,8 @@ struct bench_traffic {
 	struct traffic_kind kinds[TRAFFIC_KINDS_MAX];
 	uint8_t by_chance[TRAFFIC_CHANCES]; // kinds, as often as each comes
 	struct zipf zipf;
+	bool is_site;
+	uint64_t n_denied; // packets of the site that an access list must deny
 };
 
 struct traffic_flow {
@@ -40,6 +43,9 @@ void traffic_init(struct bench_traffic *t, const struct bench_options *o, enum b
 
 // Writes the next packet's frame, its first TRAFFIC_HEAD_BYTES; returns its length.
 uint32_t traffic_write(struct bench_traffic *t, uint8_t *frame);
+
+// Draws the flow of the site's next packet, as traffic_write does.
+struct site_flow traffic_draw_site_flow(struct bench_traffic *t);
 
 // The i-th flow of this kind.
 struct traffic_flow traffic_flow_at(const struct bench_options *o, const struct traffic_kind *k, uint32_t i);

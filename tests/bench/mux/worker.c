@@ -87,17 +87,17 @@ void bench_worker_init(struct bench_worker *w, uint32_t i, const struct bench_op
 	memcpy(settings.address6, test_ip6(OWN_ADDRESS6), sizeof settings.address6);
 	mux_worker_init(&w->mux, &settings, bench_must(memory_aligned(64, sizeof *w->mux.vips)), mono_from_us(0));
 	struct ip_prefix sources[2];
-	if (ip_prefix_parse("10.0.4.0/28", &sources[0], NULL) != 0 ||
-	    ip_prefix_parse("2001:db8:4::/124", &sources[1], NULL) != 0)
+	if (ip_prefix_parse(BENCH_SOURCES, &sources[0], NULL) != 0 ||
+	    ip_prefix_parse(BENCH_SOURCES6, &sources[1], NULL) != 0)
 		bench_die("no prefixes");
 	encap_sources_init(&w->mux.settings.encap_sources, sources, 2, settings.address);
 	w->mux.spreads_sources = o->spreads_sources;
 	learn_gateways(&w->mux);
 	traffic_init(&w->traffic, o, o->path, 42 + i);
 	traffic_init(&w->beside, o, PATH_INBOUND, 1042 + i);
-	if (o->path == PATH_GUARDED || o->path == PATH_OVERLOADED)
+	if (o->path == PATH_GUARDED || o->path == PATH_OVERLOADED || o->path == PATH_SITE)
 		make_gate(w);
-	if (o->path == PATH_HISTORY)
+	if (o->path == PATH_HISTORY || o->path == PATH_SITE)
 		make_pins(w);
 	w->pipeline = samples_create(o->n_bursts);
 	w->inbound = samples_create(o->n_bursts);

@@ -12,13 +12,14 @@ struct bench_worker {
 	const struct bench_options *options;
 	const struct bench_tables *tables;
 	struct mux_worker mux;
-	struct gate *gate; // of PATH_GUARDED and PATH_OVERLOADED
+	struct gate *gate; // of PATH_GUARDED, PATH_OVERLOADED and PATH_SITE
 	bool asks_gate; // now
 	struct pins pins;
 	uint32_t n_evicted; // of those that were pinned
 	struct bench_traffic traffic;
 	struct bench_traffic beside; // inbound packets, measured in turns with those of the path
 	struct rte_mbuf *pipeline_mbufs[MUX_BURST_MAX];
+	struct rte_mbuf *let_in[MUX_BURST_MAX]; // those that passed the gate
 	struct rte_mbuf *floor_mbufs[MUX_BURST_MAX];
 	uint16_t data_off; // of a fresh buffer
 	struct samples pipeline; // cycles per packet, of bursts
