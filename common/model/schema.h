@@ -33,7 +33,8 @@
 #define SCHEMA_SITES 9 // tokens, pools, servers that are their own DIP, and VIPs on a segment
 #define SCHEMA_CLUSTERS 10 // tokens of tenants, and SNAT for DIPs that choose their VIP
 #define SCHEMA_CALLERS 11 // access tokens and gateways
+#define SCHEMA_EVENT_TEXTS 12 // plainer texts for the events of VIPs and endpoints, which are part of the state
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 11
+#define SCHEMA_KNOWN 12
 #endif

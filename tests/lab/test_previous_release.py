@@ -346,7 +346,7 @@ class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
         self.assertEqual(self.run_a_domain(), [])
         self.upgrade(KINDS)
         self.assertEqual(self.run_a_domain(), [])
-        self.assertIn("at schema 11 now", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
+        self.assertIn("at schema 12 now", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
         self.assertEqual(self.run_a_domain(), ["stopped"])
         self.assertNotIn("guest", self.lab.exec("mgr1", f"{self.before}/anantactl", "dip", "list").stdout)
         self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")

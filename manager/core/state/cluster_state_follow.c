@@ -164,21 +164,23 @@ static struct generations_before before_of(const struct cluster_state *s, const 
 
 // ---- states of endpoints ----
 
-// Events are replicated: before SCHEMA_ATTACHED their words are those of version 0.1.0.
+// Events are replicated: each schema keeps its own words.
 static int append_event(struct progress *p, const struct ip_addr *vip, const struct endpoint *e, const char *what,
                         const struct endpoint_verdict *v)
 {
 	char key[NAME_BYTES];
 	char absent[64] = "";
 	const char *then = "";
+	const bool is_plain = p->schema >= SCHEMA_EVENT_TEXTS;
 	if (v->state == ENDPOINT_STATIC && (!v->is_refusing || p->schema < SCHEMA_ATTACHED))
-		then = ": new connections go where they went";
+		then = is_plain ? ": new connections use the previous DIPs" : ": new connections go where they went";
 	else if (v->is_refusing)
 		then = ": new connections are refused";
 	else if (v->state == ENDPOINT_ABSENT)
-		then = ": nobody answers new connections";
+		then = is_plain ? ": new connections get no answer" : ": nobody answers new connections";
 	else if (v->state == ENDPOINT_ALL_DOWN)
-		then = ": new connections go to all whose host is there";
+		then = is_plain ? ": new connections use all DIPs on live hosts"
+		                : ": new connections go to all whose host is there";
 	if (v->n_detached + v->n_closed > 0)
 		(void)text_format(absent, sizeof absent, ", %u detached, %u with their port closed", v->n_detached,
 		                  v->n_closed);

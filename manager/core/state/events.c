@@ -87,25 +87,68 @@ static void vip_sizes(const struct vip_config *vip, char *buf, size_t size)
 		                  vip->n_snat_dips);
 }
 
-static void append_vip(const struct turn *t)
+// The texts before SCHEMA_EVENT_TEXTS.
+static void append_released_vip(const struct turn *t, const char *text, const struct vip_config *old,
+                                const struct vip_config *vip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	char old_sizes[EVENT_CAUSE_BYTES] = "";
 	char sizes[EVENT_CAUSE_BYTES] = "";
-	const struct vip_config *old = t->old->is_delete ? NULL : t->old->vip;
-	const struct vip_config *vip = store_lookup_vip(t->store, &t->old->key.addr);
-	ip_addr_format(&t->old->key.addr, text);
 	if (old != NULL)
 		vip_sizes(old, old_sizes, sizeof old_sizes);
 	if (vip != NULL)
 		vip_sizes(vip, sizes, sizeof sizes);
-	if (vip == NULL && old != NULL)
+	if (vip == NULL)
 		append(t, event_make("vip-deleted", text, "of tenant %s; it had %s", old->tenant, old_sizes));
-	else if (vip != NULL && old == NULL)
+	else if (old == NULL)
 		append(t, event_make("vip-applied", text, "new, of tenant %s: %s", vip->tenant, sizes));
-	else if (vip != NULL && !vip_config_equal(old, vip))
+	else
 		append(t, event_make("vip-applied", text, "%s; before: %s", sizes,
 		                     strcmp(sizes, old_sizes) == 0 ? "as many" : old_sizes));
+}
+
+static void list_count(char list[EVENT_CAUSE_BYTES], uint32_t n, const char *noun)
+{
+	const size_t used = strlen(list);
+	if (n > 0)
+		(void)text_format(list + used, EVENT_CAUSE_BYTES - used, "%s%u %s%s", used > 0 ? ", " : "", n, noun,
+		                  n > 1 ? "s" : "");
+}
+
+// "1 endpoint, 2 DIPs". The list is empty before, and stays so for NULL.
+static void list_parts(char list[EVENT_CAUSE_BYTES], const struct vip_config *vip)
+{
+	char dip[IP_ADDR_TEXT_BYTES];
+	if (vip == NULL)
+		return;
+	if (vip_config_has_vm(vip))
+		(void)text_format(list, EVENT_CAUSE_BYTES, "VM %s", ip_addr_format(&vip->vm.dip, dip));
+	list_count(list, vip->n_endpoints, "endpoint");
+	list_count(list, n_dips_of(vip), "DIP");
+	list_count(list, vip->n_snat_dips, "SNAT DIP");
+}
+
+static void append_vip(const struct turn *t)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	char had[EVENT_CAUSE_BYTES] = "";
+	char has[EVENT_CAUSE_BYTES] = "";
+	const struct vip_config *old = t->old->is_delete ? NULL : t->old->vip;
+	const struct vip_config *vip = store_lookup_vip(t->store, &t->old->key.addr);
+	if (old == vip || (old != NULL && vip != NULL && vip_config_equal(old, vip)))
+		return;
+	ip_addr_format(&t->old->key.addr, text);
+	list_parts(had, old);
+	list_parts(has, vip);
+	if (t->store->schema < SCHEMA_EVENT_TEXTS)
+		append_released_vip(t, text, old, vip);
+	else if (vip == NULL)
+		append(t, event_make("vip-deleted", text, "it belonged to tenant %s, and had %s", old->tenant, had));
+	else if (old == NULL)
+		append(t, event_make("vip-applied", text, "created for tenant %s with %s", vip->tenant, has));
+	else if (strcmp(had, has) == 0)
+		append(t, event_make("vip-applied", text, "changed, and still has %s", has));
+	else
+		append(t, event_make("vip-applied", text, "now has %s (it had %s)", has, had));
 }
 
 // "10.0.0.31", "10.0.0.31 and 2001:db8::31".

@@ -148,7 +148,7 @@ add_dependencies(test-manager-cli-pki anantactl)
 ananta_test(manager-upgrade VIRTUAL SOURCES cluster/test_upgrade.c DEPENDS test_cluster test_ctl test_newer)
 ananta_test(manager-unreadable VIRTUAL SOURCES cluster/test_unreadable.c DEPENDS test_cluster test_ctl manager_raft)
 # Managers of other versions, as far as upgrades are concerned: the next one knows a schema more, the first one no other than the first.
-foreach(manager "next;12" "first;1")
+foreach(manager "next;13" "first;1")
   list(GET manager 0 version)
   list(GET manager 1 schema)
   string(TOUPPER ${version} name)
