@@ -64,7 +64,7 @@ static int create_snat(struct program *p, struct error *err)
 	struct snat_limits limits = snat_limits_default(p->config.max_flows);
 	uint64_t seed;
 	if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
-		return error_set(err, ERR_IO, "the kernel gives no random numbers");
+		return error_set(err, ERR_IO, "cannot get random numbers from the kernel");
 	return snat_create(&limits, seed, clock_us(CLOCK_REALTIME), boot_time(), &p->snat, err);
 }
 
@@ -95,7 +95,7 @@ static int start(struct program *p, struct error *err)
 	struct flow_table flows;
 	p->handles = addr_handles_create();
 	if (p->handles == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the names of addresses");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the names of addresses");
 	int code = state_dir_open(&p->dir, p->config.state_dir, err);
 	if (code == 0)
 		state_dir_warn_of_disk(&p->dir);

@@ -43,7 +43,7 @@ struct program {
 static void on_overdue(uv_timer_t *timer)
 {
 	const struct program *p = timer->data;
-	log_warn("stopped-late", "text=\"the log was not closed in %d ms; what was acknowledged is in it\"", STOP_MS);
+	log_warn("stopped-late", "text=\"the log was not closed in %d ms; it contains all acknowledged entries\"", STOP_MS);
 	_exit(p->is_removed ? EXIT_NOT_A_MEMBER : EXIT_SUCCESS);
 }
 

@@ -72,7 +72,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
 	struct program *p = handle->data;
 	if (p->is_stopping) {
-		log_warn("stopping", "signal=%d text=\"at once: it was asked to twice\"", number);
+		log_warn("stopping", "signal=%d text=\"stopping immediately after a second signal\"", number);
 		control_withdraw(p->control);
 		leave(p);
 		return;
@@ -108,7 +108,7 @@ static void take_tunnels(struct program *p)
 {
 	struct error err;
 	if (p->ports.uplink_frames != NULL && node_ports_take_tunnels(&p->ports, p->netlink, &err) != 0)
-		log_info("uplink-cuts", "text=\"large frames of TCP leave in packets: %s\"", err.text);
+		log_info("uplink-cuts", "text=\"large TCP frames are segmented in software: %s\"", err.text);
 }
 
 static struct mux_settings settings_of(const struct program *p)

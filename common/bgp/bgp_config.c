@@ -35,7 +35,7 @@ static void read_peer(struct bgp_peer *p, struct json_reader *r)
 	json_reader_u64(r, "as", 1, UINT32_MAX, &as);
 	json_reader_string_or(r, "password", p->password, sizeof p->password);
 	if (json_reader_has(r, "password") && p->password[0] == '\0')
-		json_reader_fail(r, "password", "must not be empty: leave it out for none");
+		json_reader_fail(r, "password", "must not be empty; omit it instead");
 	if (json_is_null(json_object_get(r->object, "password"))) // as a failed lookup of a secret gives
 		json_reader_fail(r, "password", "is null; omit it for a session without a password");
 	json_reader_u64_or(r, "multihop", 1, 255, &multihop);
@@ -52,7 +52,7 @@ static void read_peers(struct bgp_config *c, struct json_reader *r)
 	if (array == NULL)
 		return;
 	if (n == 0 || n > BGP_PEERS_MAX) {
-		json_reader_fail(r, "peers", "must hold 1 to %d routers, got %zu", BGP_PEERS_MAX, n);
+		json_reader_fail(r, "peers", "must contain 1 to %d routers, got %zu", BGP_PEERS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -168,7 +168,7 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 		error_set(r->err, ERR_INVALID, "%s%s", r->path, err.text);
 	for (uint32_t i = 0; r->err->code == 0 && i < c->bgp.n_peers; i++)
 		if (node_config_address(node, !ip_addr_is_v4(&c->bgp.peers[i].address)) == NULL)
-			json_reader_fail(r, "peers", "\"%s\" is of a family of which this node has no address",
+			json_reader_fail(r, "peers", "\"%s\" is of an address family in which this node has no address",
 			                 c->bgp.peers[i].name);
 	if (r->err->code == 0 && node->n_links > 0)
 		put_peers_on_links(&c->bgp, node, r);
@@ -206,13 +206,13 @@ static void read_prefixes(struct route_prefixes *p, struct json_reader *r)
 	if (json_is_null(json_object_get(r->object, "prefixes")))
 		json_reader_fail(r, "prefixes", "is null; give a list, or omit it");
 	if (n > ROUTE_PREFIXES_MAX) {
-		json_reader_fail(r, "prefixes", "must hold at most %d prefixes, got %zu", ROUTE_PREFIXES_MAX, n);
+		json_reader_fail(r, "prefixes", "must contain at most %d prefixes, got %zu", ROUTE_PREFIXES_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
 		const char *text = json_string_value(json_array_get(array, i));
 		if (text == NULL || strchr(text, '/') == NULL)
-			json_reader_fail(r, "prefixes", "must hold prefixes as strings, like \"203.0.113.0/24\", got %s",
+			json_reader_fail(r, "prefixes", "must contain prefixes as strings, like \"203.0.113.0/24\", got %s",
 			                 json_describe(json_array_get(array, i), got));
 		else if (ip_prefix_parse(text, &p->items[i], &err) != 0)
 			json_reader_fail(r, "prefixes", "%s", err.text);
@@ -233,7 +233,7 @@ void routes_config_read(struct routes_config *c, const struct node_config *node,
 	json_reader_init(&routes, object, json_reader_path(r, "routes", -1, path), r->err);
 	json_reader_string(&routes, "interface", c->interface, sizeof c->interface);
 	if (c->interface[0] == '\0')
-		json_reader_fail(&routes, "interface", "must name the tun to make for VIP routes");
+		json_reader_fail(&routes, "interface", "must name the tun device to create for VIP routes");
 	node_config_check_made(node, &routes, "interface", c->interface);
 	json_reader_u64_or(&routes, "table", 1, UINT32_MAX, &table);
 	if (table >= 253 && table <= 255)
@@ -298,11 +298,11 @@ static int look_at_operator_file(const struct bgp_file_config *c, uint32_t table
 	if (bird_read_file(c->files.operator_file, &text, err) != 0)
 		return ERR_IO;
 	if (!bird_text_reads_table(text, table))
-		lack = "it does not read the kernel table of the VIP routes, unless a file that it includes does: nothing "
+		lack = "it does not read the kernel table of the VIP routes (included files were not checked), so nothing "
 			   "would be announced";
 	else if (!bird_text_has_bfd(text))
-		lack = "it has no BFD, unless in a file that it includes: routers would notice a dead machine by the hold time "
-			   "only";
+		lack = "it has no BFD (included files were not checked), so routers would notice a dead machine only after the "
+			   "hold time";
 	memory_free(text);
 	if (lack[0] != '\0')
 		log_warn("bgp-operator-file", "file=%s table=%u text=\"%s\"", c->files.operator_file, table, lack);
@@ -324,7 +324,7 @@ int bgp_config_verify(const struct bgp_file_config *c, const struct node_config 
 			code = bird_check_text(&c->files, text, err);
 	}
 	if (code == ERR_NOT_FOUND) {
-		log_warn("bird-not-installed", "text=\"%s; BIRD's own check was left out\"", err->text);
+		log_warn("bird-not-installed", "text=\"%s; BIRD's own check was skipped\"", err->text);
 		*err = (struct error){ 0 };
 		return 0;
 	}

@@ -194,7 +194,7 @@ int bird_check_text(const struct bird_files *f, const char *text, struct error *
 	if (fd < 0 || write_all(fd, text, strlen(text)) != 0) {
 		if (fd >= 0)
 			close(fd);
-		return error_set(err, ERR_IO, "no memory for BIRD to read");
+		return error_set(err, ERR_IO, "out of memory for BIRD's input");
 	}
 	int code = check(f, "/proc/self/fd/3", fd, err);
 	close(fd);

@@ -78,7 +78,7 @@ static void tell_session(struct session_watch *w, uint32_t i)
 		node_trouble_end(w->parts.troubles, "bfd-down", object);
 	else if (is_judged)
 		node_trouble_begin(w->parts.troubles, "bfd-down", object,
-		                   "no BFD packet comes from it: one that dies is noticed by the hold time only");
+		                   "no BFD packet comes from it, so a failure is noticed only after the hold time");
 }
 
 static void forget_session(struct session_watch *w, const struct bgp_session *s)

@@ -134,7 +134,7 @@ static bool make_room(struct conn_listener *l)
 	struct conn *first = conn_turns_first(l);
 	if (first == NULL)
 		return false;
-	conn_fail(first, ERR_LIMIT, "there are too many connections, and this one has not shown yet who it is");
+	conn_fail(first, ERR_LIMIT, "there are too many connections, and this one has not authenticated yet");
 	return true;
 }
 
@@ -317,7 +317,7 @@ int conn_listener_create(uv_loop_t *loop, const struct conn_listener_config *con
 	l->config.credentials = is_pipe ? NULL : credentials_ref(config->credentials);
 	if (config->n_threads > 0 && workers_create(loop, config->n_threads, &l->workers) != 0) {
 		release(l);
-		return error_set(err, ERR_NO_MEMORY, "there can be no threads for connections");
+		return error_set(err, ERR_NO_MEMORY, "cannot start the connection threads");
 	}
 	int code = listen_on(l, &where);
 	if (code != 0) {

@@ -36,8 +36,9 @@ static void read_name(struct json_reader *r, const struct field *f, char *to)
 	if (to[0] == '\0' && !f->is_required && !is_released && json_reader_has(r, f->name))
 		json_reader_fail(r, f->name, "is empty; give a value, or omit the field");
 	if (f->type == FIELD_NAME && json_reader_has(r, f->name) && !text_is_name(to))
-		json_reader_fail(r, f->name,
-		                 "must be 1 to 63 of A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%s\"", to);
+		json_reader_fail(
+			r, f->name,
+			"must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%s\"", to);
 }
 
 static void read_word(struct json_reader *r, const struct field *f, void *to)
@@ -167,7 +168,7 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 	if (list == NULL)
 		return;
 	if (n < f->least)
-		json_reader_fail(r, f->name, "must hold at least one %s, got an empty list", f->unit);
+		json_reader_fail(r, f->name, "must contain at least one %s, got an empty list", f->unit);
 	if (n == 0 && f->type == FIELD_ALLOW) // it would be stored as no list
 		json_reader_fail(r, f->name,
 		                 "is empty; omit it to admit all sources, or deny \"0.0.0.0/0\" (\"::/0\") to admit none");

@@ -19,7 +19,7 @@ const char *input_file_name(const char *path)
 
 static int too_large(size_t max_bytes, struct error *err)
 {
-	return error_set(err, ERR_LIMIT, "larger than %zu MiB, the limit of a file", max_bytes >> 20);
+	return error_set(err, ERR_LIMIT, "larger than %zu MiB, the limit for a file", max_bytes >> 20);
 }
 
 // *bytes is the caller's, also on failure.

@@ -194,16 +194,16 @@ static void fail_unreached(struct manager_link *l, struct pending *p)
 {
 	char text[ERROR_TEXT_BYTES];
 	if (l->trouble[0] != '\0')
-		(void)text_format(text, sizeof text, "no manager that leads can be reached (%s)", l->trouble);
+		(void)text_format(text, sizeof text, "no leader can be reached (%s)", l->trouble);
 	else
-		(void)text_format(text, sizeof text, "no manager that leads can be reached (%s: no answer)", l->target);
+		(void)text_format(text, sizeof text, "no leader can be reached (%s: no answer)", l->target);
 	fail_pending(p, ERR_UNAVAILABLE, text);
 }
 
 static void fail_expired(struct manager_link *l, struct pending *p)
 {
 	if (p->was_sent && p->is_command)
-		fail_pending(p, ERR_TIMEOUT, "no answer from the leader in time; the change may have been made or not");
+		fail_pending(p, ERR_TIMEOUT, "no answer from the leader in time; the change may or may not have been made");
 	else if (p->was_sent)
 		fail_pending(p, ERR_TIMEOUT, "no answer from the leader in time");
 	else if (l->state == LINK_OPEN)
@@ -238,7 +238,7 @@ static void fail_lost(struct pending *p, const struct error *reason)
 {
 	char text[ERROR_TEXT_BYTES];
 	(void)text_format(text, sizeof text, "the connection to the leader broke (%s); the %s", reason->text,
-	                  p->is_capture ? "capture has ended" : "change may have been made or not");
+	                  p->is_capture ? "capture has ended" : "change may or may not have been made");
 	fail_pending(p, ERR_TIMEOUT, text);
 }
 
@@ -682,8 +682,7 @@ static bool review_manager(struct manager_link *l)
 	if (standing != NULL && standing_covers(standing, c->from_s, c->fingerprint))
 		error_set(&err, ERR_DENIED, "the certificate of manager/%s is revoked", c->identity.name);
 	else if (!conn_is_trusted(l->conn))
-		error_set(&err, ERR_DENIED, "the authority of the certificate of manager/%s is no longer in ca.crt",
-		          c->identity.name);
+		error_set(&err, ERR_DENIED, "the CA of the certificate of manager/%s is no longer in ca.crt", c->identity.name);
 	else
 		return true;
 	say_refusal(l, "manager-refused", &err);

@@ -270,7 +270,7 @@ int netlink_set_all_multicast(struct netlink *nl, uint32_t link_index, struct er
 	int cause = transact(nl, nlh, NULL, NULL);
 	if (cause == 0)
 		kernel_claim_flag(link_index, IFF_ALLMULTI, true);
-	return cause == 0 ? 0 : fail(err, "having the interface receive all multicast", cause);
+	return cause == 0 ? 0 : fail(err, "enabling all multicast on the interface", cause);
 }
 
 int netlink_set_mtu(struct netlink *nl, uint32_t link_index, uint32_t mtu, struct error *err)
@@ -484,7 +484,7 @@ int netlink_drop_received(struct netlink *nl, uint32_t link_index, bool drops, s
 		kernel_claim_drop(link_index);
 	if (cause == 0 || (drops && cause == EEXIST))
 		return 0;
-	return fail(err, "having the kernel drop what the interface receives (sch_ingress, cls_bpf)", cause);
+	return fail(err, "adding the ingress drop filter (sch_ingress, cls_bpf)", cause);
 }
 
 int netlink_put_egress_program(struct netlink *nl, uint32_t link_index, int program_fd, struct error *err)
@@ -493,7 +493,7 @@ int netlink_put_egress_program(struct netlink *nl, uint32_t link_index, int prog
 	const int cause = change_filter(nl, link_index, &filter, program_fd >= 0);
 	if (cause == 0 || program_fd < 0)
 		kernel_claim_egress(link_index, program_fd);
-	return cause == 0 ? 0 : fail(err, "a program for what the interface sends (sch_ingress, cls_bpf)", cause);
+	return cause == 0 ? 0 : fail(err, "adding the egress filter (sch_ingress, cls_bpf)", cause);
 }
 
 int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32_t *ret_link_index, struct error *err)
@@ -509,7 +509,7 @@ int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32
 	if (ioctl(fd, TUNSETIFF, &request) != 0) {
 		int cause = errno;
 		close(fd);
-		return error_set(err, ERR_IO, "cannot make the tun device \"%s\": %s", name, strerror(cause));
+		return error_set(err, ERR_IO, "cannot create the tun device \"%s\": %s", name, strerror(cause));
 	}
 	int code = netlink_get_link(nl, name, &link, err);
 	if (code == 0)

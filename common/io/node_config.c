@@ -25,7 +25,7 @@ static bool read_prefix(struct json_reader *r, const char *field, const char *te
 	if (strchr(text, '/') == NULL)
 		json_reader_fail(r, field, "must be an address with its prefix length, like 10.0.0.31/24 or 2001:db8::31/64");
 	else if (problem != NULL)
-		json_reader_fail(r, field, "%s is not an address that a machine can have: %s", text, problem);
+		json_reader_fail(r, field, "%s is not a usable host address: %s", text, problem);
 	return r->err->code == 0;
 }
 
@@ -42,7 +42,7 @@ static void read_addresses(struct node_config *c, struct json_reader *r)
 	if (ip_addr_is_v4(&c->address6.addr))
 		json_reader_fail(r, "address6", "must be an IPv6 address, got %s", text);
 	else if (!ip_addr_is_v4(&c->address.addr))
-		json_reader_fail(r, "address6", "\"address\" is IPv6 already; give the IPv4 one there, or leave this out");
+		json_reader_fail(r, "address6", "\"address\" is already IPv6; put the IPv4 address there, or omit this field");
 }
 
 #define NO_INTERFACE_NAME "\"%s\" is not a valid interface name"
@@ -61,7 +61,7 @@ static void read_gateway(struct node_config *c, struct json_reader *r, const cha
 	struct ip_addr *gateway = &c->gateways[c->n_gateways];
 	struct error err = { 0 };
 	if (text == NULL) {
-		json_reader_fail(r, "gateways", "must hold addresses as strings");
+		json_reader_fail(r, "gateways", "must contain addresses as strings");
 	} else if (ip_addr_parse(text, gateway, &err) != 0) {
 		json_reader_fail(r, "gateways", "%s", err.text);
 	} else {
@@ -79,7 +79,7 @@ static void read_gateways(struct node_config *c, struct json_reader *r)
 		return;
 	size_t n = json_array_size(array);
 	if (n == 0 || n > NODE_GATEWAYS_MAX) {
-		json_reader_fail(r, "gateways", "must hold 1 to %d addresses, got %zu", NODE_GATEWAYS_MAX, n);
+		json_reader_fail(r, "gateways", "must contain 1 to %d addresses, got %zu", NODE_GATEWAYS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++)
@@ -131,7 +131,7 @@ static void read_link(struct node_link *link, struct json_reader *r)
 		}
 	}
 	if (!is_paired || single.n_gateways != n_addresses)
-		json_reader_fail(r, "gateways", "must hold one router in the subnet of each address of the link");
+		json_reader_fail(r, "gateways", "must contain one router in the subnet of each address of the link");
 }
 
 static const char *family_problem(const struct node_config *c, bool is_ip6)
@@ -154,7 +154,7 @@ static void read_links(struct node_config *c, struct json_reader *r)
 {
 	json_t *array = json_reader_array(r, "links", true);
 	if (json_array_size(array) != NODE_LINKS)
-		json_reader_fail(r, "links", "must hold two links; name a single one as \"interface\" or \"device\"");
+		json_reader_fail(r, "links", "must contain two links; name a single one as \"interface\" or \"device\"");
 	if (json_reader_has(r, "interface") || json_reader_has(r, "device"))
 		json_reader_fail(r, "links", "takes the place of \"interface\" and \"device\"");
 	for (; r->err->code == 0 && c->n_links < NODE_LINKS; c->n_links++) {
@@ -239,7 +239,7 @@ uint32_t node_config_read_managers(struct json_reader *r, char managers[NODE_MAN
 		return 0;
 	size_t n = json_array_size(array);
 	if (n == 0 || n > NODE_MANAGERS_MAX) {
-		json_reader_fail(r, "managers", "must hold 1 to %d of ADDRESS:PORT, got %zu", NODE_MANAGERS_MAX, n);
+		json_reader_fail(r, "managers", "must contain 1 to %d of ADDRESS:PORT, got %zu", NODE_MANAGERS_MAX, n);
 		return 0;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -250,7 +250,7 @@ uint32_t node_config_read_managers(struct json_reader *r, char managers[NODE_MAN
 		if (text == NULL)
 			return 0;
 		if (!text_copy(managers[i], sizeof managers[i], text))
-			json_reader_fail(r, "managers", "must hold ADDRESS:PORT, got \"%.60s...\"", text);
+			json_reader_fail(r, "managers", "must contain ADDRESS:PORT, got \"%.60s...\"", text);
 		else if (ip_endpoint_parse(text, &addr, &port, &err) != 0)
 			json_reader_fail(r, "managers", "%s", err.text);
 	}
@@ -272,7 +272,7 @@ static void read_eal(struct node_config *c, struct json_reader *r)
 		if (text == NULL)
 			return;
 		if (!text_copy(c->eal_args[i], sizeof c->eal_args[i], text))
-			json_reader_fail(r, "eal", "must hold strings of at most %zu characters, got %zu",
+			json_reader_fail(r, "eal", "must contain strings of at most %zu characters, got %zu",
 			                 sizeof c->eal_args[i] - 1, strlen(text));
 	}
 	c->n_eal_args = (uint32_t)n;
@@ -285,7 +285,7 @@ void node_config_check_made(const struct node_config *c, struct json_reader *r, 
 	if (!is_interface_name(name))
 		json_reader_fail(r, field, NO_INTERFACE_NAME, name);
 	else if (is_uplink || (name != c->tap && strcmp(name, c->tap) == 0))
-		json_reader_fail(r, field, "\"%s\" is the name of the %s; the program makes an interface of its own", name,
+		json_reader_fail(r, field, "\"%s\" is the name of the %s; the program creates its own interface", name,
 		                 is_uplink ? "uplink" : "tap");
 }
 
@@ -293,7 +293,7 @@ static void read_tap(struct node_config *c, struct json_reader *r)
 {
 	json_reader_string(r, "tap", c->tap, sizeof c->tap);
 	if (c->tap[0] == '\0')
-		json_reader_fail(r, "tap", "must name the interface to make for the node's own traffic");
+		json_reader_fail(r, "tap", "must name the interface to create for the node's own traffic");
 	node_config_check_made(c, r, "tap", c->tap);
 }
 
@@ -309,7 +309,7 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 	strcpy(c->uplink_driver, "af_xdp");
 	json_reader_string(r, "name", c->name, sizeof c->name);
 	if (!text_is_name(c->name))
-		json_reader_fail(r, "name", "must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		json_reader_fail(r, "name", "must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	read_addresses(c, r);
 	read_uplink(c, r);
 	if (!c->uplink_is_shared || json_reader_has(r, "tap"))

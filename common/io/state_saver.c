@@ -31,7 +31,7 @@ static int take_snapshot(struct state_saver *s, struct state_snapshot *ret_snaps
 {
 	memset(ret_snapshot, 0, sizeof *ret_snapshot);
 	if (s->config.take(ret_snapshot, s->config.user) != 0)
-		return error_set(&s->err, ERR_NO_MEMORY, "no memory to save the configuration");
+		return error_set(&s->err, ERR_NO_MEMORY, "not enough memory to save the configuration");
 	s->is_unsaved = false;
 	return 0;
 }
@@ -150,7 +150,7 @@ static void begin_save(struct state_saver *s)
 	s->work.data = s;
 	if (uv_queue_work(s->loop, &s->work, on_work, on_written) != 0) { // it never refuses
 		s->is_writing = false;
-		end_write(s, error_set(&s->err, ERR_NO_MEMORY, "no thread to save the configuration"));
+		end_write(s, error_set(&s->err, ERR_NO_MEMORY, "cannot start the thread that saves the configuration"));
 	}
 }
 

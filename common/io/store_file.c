@@ -44,7 +44,7 @@ static int replace_file(const struct state_dir *dir, const char *name, const str
 	(void)text_format(new_path, sizeof new_path, "%s.new", state_dir_path(dir, name, path));
 	int code = objects != NULL ? snapshot_encode_store(objects, all, &bytes, &n) : snapshot_encode(all, &bytes, &n);
 	if (code != 0)
-		return error_set(err, (enum error_code)code, "no memory to save the configuration");
+		return error_set(err, (enum error_code)code, "not enough memory to save the configuration");
 	code = snapshot_check(bytes, n, &schema, err);
 	if (code != 0)
 		error_prefix(err, "the configuration cannot be saved, since it could not be read back: ");
@@ -84,7 +84,7 @@ static int read_file(const char *path, uint8_t **ret_bytes, size_t *ret_n, struc
 	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > STORE_FILE_BYTES_MAX)
 		code = error_set(err, ERR_MALFORMED, "%s is not a saved configuration", path);
 	else if ((bytes = memory_array((size_t)st.st_size + 1, 1)) == NULL)
-		code = error_set(err, ERR_NO_MEMORY, "no memory to read %s", path);
+		code = error_set(err, ERR_NO_MEMORY, "not enough memory to read %s", path);
 	else if (read(fd, bytes, (size_t)st.st_size) != st.st_size)
 		code = error_set(err, ERR_IO, "cannot read %s", path);
 	close(fd);

@@ -281,7 +281,7 @@ static int check_field(const struct field *f, const void *object, struct error *
 	case FIELD_NAME:
 		if (text_is_name(at))
 			return 0;
-		return error_set(err, ERR_INVALID, "%s: must be 1 to 63 of A-Z a-z 0-9 . _ -", f->name);
+		return error_set(err, ERR_INVALID, "%s: must be 1 to 63 characters from A-Z a-z 0-9 . _ -", f->name);
 	case FIELD_BLOCK:
 		if (!fields_are_set(f->record, at) || fields_check(f->record, at, err) == 0)
 			return 0;

@@ -206,7 +206,7 @@ static const struct field endpoint_fields[] = {
 static int complete_endpoint(void *object, uint64_t given, struct error *err)
 {
 	if (field_was_given(&endpoint_record, given, "port") && field_was_given(&endpoint_record, given, "ports"))
-		return error_set(err, ERR_INVALID, "ports: cannot stand beside \"port\"");
+		return error_set(err, ERR_INVALID, "ports: cannot be combined with \"port\"");
 	return 0;
 }
 const struct record endpoint_record = { "an endpoint", RECORD(endpoint_fields), complete_endpoint };
@@ -317,7 +317,7 @@ static int complete_vip(void *object, uint64_t given, struct error *err)
 {
 	const struct vip_config *vip = object;
 	if (field_was_given(&vip_record, given, "limits") && !vip_limits_are_set(&vip->limits))
-		return error_set(err, ERR_INVALID, "limits: must hold a limit, such as pps");
+		return error_set(err, ERR_INVALID, "limits: must contain a limit, such as pps");
 	return 0;
 }
 const struct record vip_record = { "a VIP", RECORD(vip_fields), complete_vip };

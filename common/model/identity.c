@@ -34,7 +34,7 @@ int identity_parse(const char *text, struct identity *ret_identity, struct error
 			text);
 	uint64_t id;
 	if (!text_is_name(slash + 1) || !text_copy(identity.name, sizeof identity.name, slash + 1))
-		return error_set(err, ERR_INVALID, "\"%.80s\": a name is 1 to %d of A-Z a-z 0-9 . _ -", slash + 1,
+		return error_set(err, ERR_INVALID, "\"%.80s\": a name is 1 to %d characters from A-Z a-z 0-9 . _ -", slash + 1,
 		                 NAME_BYTES - 1);
 	if (identity.role == IDENTITY_MANAGER && !text_parse_u64(identity.name, 1, INT64_MAX, &id))
 		return error_set(err, ERR_INVALID,
@@ -81,5 +81,5 @@ int identity_check_id(const struct identity *identity, const struct ip_addr *id,
 	const struct ip_addr right = identity_id(identity);
 	if (identity_parse(identity_format(identity, text), &parsed, err) != 0)
 		return ERR_INVALID;
-	return ip_addr_equal(&right, id) ? 0 : error_set(err, ERR_INVALID, "id: is not that of %s", text);
+	return ip_addr_equal(&right, id) ? 0 : error_set(err, ERR_INVALID, "id: does not match %s", text);
 }

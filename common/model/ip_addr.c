@@ -29,7 +29,7 @@ const char *ip_addr_problem(const struct ip_addr *a)
 	if (ip_addr_is_link_local6(a))
 		return "it is link-local, which no router forwards";
 	if (load64(a->bytes) == 0 && load32(a->bytes + 8) == 0)
-		return "::/96 is used no more (RFC 4291)";
+		return "::/96 is deprecated (RFC 4291)";
 	return NULL;
 }
 
@@ -115,7 +115,7 @@ int ip_endpoint_parse(const char *text, struct ip_addr *ret_addr, uint16_t *ret_
 	const char *end = strrchr(text, ':');
 	const char *port_text = end != NULL ? end + 1 : NULL;
 	if (text[0] != '[' && strchr(text, ':') != end)
-		return error_set(err, ERR_INVALID, "\"%.60s\": an IPv6 address stands in brackets: [ADDRESS]:PORT", text);
+		return error_set(err, ERR_INVALID, "\"%.60s\": an IPv6 address needs brackets: [ADDRESS]:PORT", text);
 	if (text[0] == '[') {
 		start = text + 1;
 		end = strchr(text, ']');

@@ -25,7 +25,7 @@ static const char *find_cause(const char *text)
 	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)
 		return ": leave out the port";
 	if (strpbrk(text, " \t,;") != NULL)
-		return ": it holds a space or a separator";
+		return ": it contains a space or a separator";
 	if (text[strspn(text, "0123456789.-")] == '\0' && strchr(text, '-') != NULL)
 		return ": it is a range";
 	if (text[strspn(text, "0123456789.")] == '\0')

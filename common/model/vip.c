@@ -169,8 +169,7 @@ static int check_dip(const struct vip_config *vip, const struct ip_addr *dip, st
 	char text[IP_ADDR_TEXT_BYTES];
 	const char *problem = ip_addr_problem(dip);
 	if (problem != NULL)
-		return error_set(err, ERR_INVALID, "%s is not an address that a VM can have: %s", ip_addr_format(dip, text),
-		                 problem);
+		return error_set(err, ERR_INVALID, "%s is not a usable VM address: %s", ip_addr_format(dip, text), problem);
 	if (ip_addr_equal(dip, &vip->vip))
 		return error_set(err, ERR_INVALID, "%s is the VIP itself", ip_addr_format(dip, text));
 	if (!ip_addr_is_same_family(dip, &vip->vip))
@@ -296,9 +295,10 @@ static int validate_probe_names(const struct probe *p, struct error *err)
 		                 "\"grpcs\", got type \"%s\"",
 		                 probe_type_name(p->type));
 	if (p->name[0] != '\0' && !text_is_host_name(p->name))
-		return error_set(err, ERR_INVALID,
-		                 "probe.name: must be labels of 1 to 63 of A-Z a-z 0-9 _ -, with dots between them, got \"%s\"",
-		                 p->name);
+		return error_set(
+			err, ERR_INVALID,
+			"probe.name: must be labels of 1 to 63 characters from A-Z a-z 0-9 _ -, with dots between them, got \"%s\"",
+			p->name);
 	if (p->service[0] != '\0' && !is_grpc)
 		return error_set(err, ERR_INVALID,
 		                 "probe.service: belongs to probes of type \"grpc\" or \"grpcs\", got type \"%s\"",
@@ -388,7 +388,7 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		for (uint32_t j = i + 1; j < vip->n_endpoints; j++)
 			if (strcmp(vip->endpoints[i].name, vip->endpoints[j].name) == 0)
-				return error_set(err, ERR_INVALID, "endpoints[%u].name: \"%s\" is the name of endpoints[%u] too", j,
+				return error_set(err, ERR_INVALID, "endpoints[%u].name: \"%s\" is also the name of endpoints[%u]", j,
 				                 vip->endpoints[j].name, i);
 	if (vip->n_endpoints > 0)
 		qsort(vip->endpoints, vip->n_endpoints, sizeof *vip->endpoints, compare_endpoints);
@@ -419,7 +419,7 @@ static int validate_vm_prefix(const struct vip_config *vip, struct error *err)
 	if (ip_addr_is_v4(&vip->vip) || !vip->vm.as_is)
 		return error_set(err, ERR_INVALID, "vm.prefix_length: needs an IPv6 VIP and \"as_is\": true");
 	if (!ip_prefix_is_clean(&prefix))
-		return error_set(err, ERR_INVALID, "vip: %s has bits behind its length", ip_prefix_format(&prefix, text));
+		return error_set(err, ERR_INVALID, "vip: %s has bits beyond its length", ip_prefix_format(&prefix, text));
 	if (ip_prefix_contains(&prefix, &vip->vm.dip))
 		return error_set(err, ERR_INVALID, "vm.dip: must be outside of %s, got %s", ip_prefix_format(&prefix, text),
 		                 ip_addr_format(&vip->vm.dip, dip));
@@ -432,13 +432,14 @@ static int validate_vm(struct vip_config *vip, struct error *err)
 {
 	if (vip->n_snat_dips > 0)
 		return error_set(err, ERR_INVALID,
-		                 "vm: cannot stand beside \"snat\", since the VM has all ports that could be leased");
+		                 "vm: cannot be combined with \"snat\", since the VM has all ports that could be leased");
 	if (check_dip(vip, &vip->vm.dip, err) != 0)
 		return error_prefix(err, "vm.dip: ");
 	if (access_rules_validate(vip->vm.access, vip->vm.n_access, &vip->vip, err) != 0)
 		return error_prefix(err, "vm.");
 	if (vip->refuses_other_ports)
-		return error_set(err, ERR_INVALID, "when_no_endpoint: cannot stand beside \"vm\", which gets those packets");
+		return error_set(err, ERR_INVALID,
+		                 "when_no_endpoint: cannot be combined with \"vm\", which gets those packets");
 	if (vip->vm.is_direct && field_of_muxes(vip) != NULL)
 		return error_set(err, ERR_INVALID, "%s: needs a mux, and with vm.direct no mux sees the VIP's packets",
 		                 field_of_muxes(vip));
@@ -515,12 +516,12 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 		return code;
 	const char *problem = vip_is_unplaced(vip) ? NULL : ip_addr_problem(&vip->vip);
 	if (problem != NULL)
-		return error_set(err, ERR_INVALID, "vip: %s is not an address that a service can have: %s",
+		return error_set(err, ERR_INVALID, "vip: %s is not a usable service address: %s",
 		                 ip_addr_format(&vip->vip, text), problem);
 	const bool has_vm = fields_are_set(&vip_vm_record, &vip->vm);
 	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0 && !has_vm)
 		return error_set(err, ERR_INVALID,
-		                 "endpoints: must hold at least one endpoint, unless snat.dips does or there is a \"vm\"");
+		                 "endpoints: must contain at least one endpoint, unless snat.dips does or there is a \"vm\"");
 	if (vip->announce == ANNOUNCE_SEGMENT && (vip->vm.is_direct || vip->vm.prefix_bits != 0))
 		return error_set(err, ERR_INVALID, "announce: must be \"bgp\" for a VIP with %s",
 		                 vip->vm.is_direct ? "vm.direct" : "a whole prefix");

@@ -34,7 +34,7 @@ int access_rules_validate(struct access_rule *rules, uint32_t n, const struct ip
 			return error_set(err, ERR_INVALID, "%s: %s/%u: the prefix length must be 0 to %u", list,
 			                 ip_addr_format(&p->addr, text), p->bits, is_v4 ? 32u : 128u);
 		if (!ip_prefix_is_clean(p))
-			return error_set(err, ERR_INVALID, "%s: %s/%u has bits behind its length that are not 0", list,
+			return error_set(err, ERR_INVALID, "%s: %s/%u has bits beyond its length", list,
 			                 ip_addr_format(&p->addr, text), p->bits);
 	}
 	if (n > 0)

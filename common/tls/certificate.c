@@ -197,6 +197,6 @@ int certificate_check_file(const char *pem, size_t n, struct error *err)
 int certificate_parse(const char *pem, struct certificate *ret_certificate, struct error *err)
 {
 	if (!certificate_next(&pem, ret_certificate))
-		return error_set(err, ERR_INVALID, "holds no certificate in PEM (\"-----BEGIN CERTIFICATE-----\")");
+		return error_set(err, ERR_INVALID, "contains no PEM certificate (\"-----BEGIN CERTIFICATE-----\")");
 	return 0;
 }

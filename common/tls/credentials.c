@@ -88,7 +88,7 @@ static int add_authorities(SSL_CTX *context, const char *pem, struct error *err)
 	BIO_free(bio);
 	ERR_clear_error(); // the end of the text is one
 	return n > 0 ? 0
-	             : error_set(err, ERR_INVALID, "%s: holds no certificate in PEM",
+	             : error_set(err, ERR_INVALID, "%s: contains no PEM certificate",
 	                         credentials_file_names[CREDENTIALS_FILE_AUTHORITIES]);
 }
 
@@ -106,7 +106,7 @@ static int use_certificate(SSL_CTX *context, const char *pem, struct error *err)
 	BIO_free(bio);
 	ERR_clear_error();
 	return ok ? 0
-	          : error_set(err, ERR_INVALID, "%s: holds no certificate in PEM that can be used",
+	          : error_set(err, ERR_INVALID, "%s: contains no PEM certificate that can be used",
 	                      credentials_file_names[CREDENTIALS_FILE_CERTIFICATE]);
 }
 
@@ -122,7 +122,7 @@ static int use_key(SSL_CTX *context, const char *pem, struct error *err)
 	if (fits)
 		return 0;
 	return error_set(err, ERR_INVALID,
-	                 is_key ? "%s: is not the key of the certificate in tls.crt" : "%s: holds no private key in PEM",
+	                 is_key ? "%s: is not the key of the certificate in tls.crt" : "%s: contains no PEM private key",
 	                 credentials_file_names[CREDENTIALS_FILE_KEY]);
 }
 
@@ -258,7 +258,7 @@ int credentials_load(const char *dir, struct credentials **ret_credentials, stru
 int credentials_create_pinned(const char *pin, const char *dir, struct credentials **ret_credentials, struct error *err)
 {
 	if (!token_is_hex(pin, TOKEN_PIN_BYTES))
-		return error_set(err, ERR_INVALID, "the token pins no authority");
+		return error_set(err, ERR_INVALID, "the token pins no CA");
 	struct credentials *c = allocate(err);
 	if (c == NULL)
 		return ERR_NO_MEMORY;
@@ -310,7 +310,7 @@ static int check_identity(const char *dir, const struct identity *is, const stru
 	if (identity_equal(is, wanted))
 		return 0;
 	return error_set(err, ERR_INVALID, "%s/tls.crt is the certificate of %s, but this is %s/%s", dir,
-	                 is->role != IDENTITY_NONE ? identity_format(is, text) : "nobody of Ananta",
+	                 is->role != IDENTITY_NONE ? identity_format(is, text) : "an unknown identity",
 	                 identity_role_name(wanted->role), wanted->name);
 }
 

@@ -71,7 +71,7 @@ static void read_authorities(struct check *c)
 	} else {
 		X509_STORE_free(store);
 		if (bio != NULL)
-			add(c, false, "%s/ca.crt: holds no certificate in PEM", c->dir);
+			add(c, false, "%s/ca.crt: contains no PEM certificate", c->dir);
 	}
 	close_file(bio, text);
 }
@@ -87,7 +87,7 @@ static void read_certificate(struct check *c)
 		if (sk_X509_push(c->chain, x) == 0)
 			X509_free(x);
 	if (bio != NULL && c->certificate == NULL)
-		add(c, false, "%s/tls.crt: holds no certificate in PEM", c->dir);
+		add(c, false, "%s/tls.crt: contains no PEM certificate", c->dir);
 	close_file(bio, text);
 }
 
@@ -98,7 +98,7 @@ static void read_key(struct check *c)
 	if (bio != NULL)
 		c->key = PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL);
 	if (bio != NULL && c->key == NULL)
-		add(c, false, "%s/tls.key: holds no private key in PEM", c->dir);
+		add(c, false, "%s/tls.key: contains no PEM private key", c->dir);
 	close_file(bio, text);
 }
 
@@ -119,10 +119,10 @@ static void check_owner(struct check *c, const struct certificate *is)
 		return;
 	identity_format(c->owner, wanted);
 	if (is->identity.role == IDENTITY_NONE)
-		add(c, false, "%s/tls.crt: names nobody of Ananta; this is %s, whose certificate names ananta:%s", c->dir,
+		add(c, false, "%s/tls.crt: has no Ananta identity; this is %s, whose certificate names ananta:%s", c->dir,
 		    wanted, wanted);
 	else
-		add(c, false, "%s/tls.crt: is the certificate of %s, but the configuration is that of %s", c->dir,
+		add(c, false, "%s/tls.crt: is the certificate of %s, but the configuration is for %s", c->dir,
 		    certificate_format_owner(is, text), wanted);
 }
 
@@ -136,7 +136,7 @@ static void check_dates(struct check *c, const struct certificate *is, const cha
 		add(c, false, "%s/%s: %sis not valid before %s", c->dir, file, whose,
 		    certificate_format_time(is->from_s, time));
 	else if (c->now_s >= certificate_warn_s(is))
-		add(c, true, "%s/%s: %sends in %llu days, on %s; renew it", c->dir, file, whose,
+		add(c, true, "%s/%s: %sexpires in %llu days, on %s; renew it", c->dir, file, whose,
 		    (unsigned long long)certificate_days_left(is, c->now_s), certificate_format_time(is->until_s, time));
 }
 
@@ -169,7 +169,7 @@ static bool check_signature(struct check *c, const struct certificate *is, int p
 		add(c, false, "%s/tls.crt: may not be used by a %s (extended key usage)", c->dir,
 		    purpose == X509_PURPOSE_SSL_SERVER ? "server" : "client");
 	else if (!is_good)
-		add(c, false, "%s/tls.crt: is not signed by an authority of ca.crt, but by \"%s\": %s", c->dir,
+		add(c, false, "%s/tls.crt: is not signed by a CA in ca.crt, but by \"%s\": %s", c->dir,
 		    certificate_format_name(is->issuer, name), X509_verify_cert_error_string(reason));
 	X509_STORE_CTX_free(context);
 	ERR_clear_error();
@@ -197,7 +197,7 @@ void credentials_check(const char *dir, const struct identity *owner, uint64_t n
 	struct stat s;
 	ret_faults->n = 0;
 	if (stat(dir, &s) != 0 && errno == ENOENT) {
-		add(&c, true, "%s: is not there, so certificates were not checked; `anantactl pki issue` makes them", dir);
+		add(&c, true, "%s: does not exist, so certificates were not checked; `anantactl pki issue` makes them", dir);
 		return;
 	}
 	read_authorities(&c);

@@ -118,8 +118,7 @@ int pki_create_authority(const char *name, const struct pki_validity *validity, 
 	bool ok = x != NULL && add_extension(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:1") &&
 	          add_extension(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
 	          add_extension(x, x, NID_subject_key_identifier, "hash") && X509_sign(x, key, EVP_sha256()) > 0;
-	int code =
-		ok ? make_pair(write_certificate(x, ""), key, ret_authority, err) : fail("the authority cannot be made", err);
+	int code = ok ? make_pair(write_certificate(x, ""), key, ret_authority, err) : fail("cannot create the CA", err);
 	X509_free(x);
 	EVP_PKEY_free(key);
 	return code;
@@ -140,8 +139,7 @@ static int read_signer(const struct pki_pair *authority, struct signer *ret_sign
 	if (s.certificate == NULL || s.key == NULL || X509_check_private_key(s.certificate, s.key) != 1 ||
 	    X509_check_ca(s.certificate) != 1) {
 		ERR_clear_error();
-		return error_set(err, ERR_INVALID,
-		                 "the authority's certificate and key do not fit together, or are no authority's");
+		return error_set(err, ERR_INVALID, "the CA's certificate and key do not match, or do not belong to a CA");
 	}
 	return 0;
 }
@@ -186,10 +184,9 @@ static int sign_as(const struct signer *signer, const struct subject *s, char **
 	certificate_read(signer->certificate, &own);
 	held.until_s = own.until_s < held.until_s ? own.until_s : held.until_s;
 	if (s->identity == NULL && X509_get_pathlen(signer->certificate) == 0)
-		return error_set(
-			err, ERR_INVALID,
-			"this authority may sign no other authority; make a new one with `anantactl pki init`, and add "
-			"its ca.crt to the ca.crt of every machine");
+		return error_set(err, ERR_INVALID,
+		                 "this CA may not sign another CA; create a new one with `anantactl pki init`, and add its "
+		                 "ca.crt to the ca.crt of every machine");
 	X509 *x = s->key != NULL ? create_certificate(s->name, &held, s->key, signer->certificate) : NULL;
 	bool ok = x != NULL && add_purpose(x, signer->certificate, s->identity, spelled) &&
 	          add_extension(x, signer->certificate, NID_subject_key_identifier, "hash") &&
@@ -197,7 +194,7 @@ static int sign_as(const struct signer *signer, const struct subject *s, char **
 	          X509_sign(x, signer->key, EVP_sha256()) > 0;
 	*ret_text = ok ? write_certificate(x, s->chain) : NULL;
 	X509_free(x);
-	return *ret_text != NULL ? 0 : fail("the certificate cannot be made", err);
+	return *ret_text != NULL ? 0 : fail("cannot create the certificate", err);
 }
 
 static int sign(const struct pki_pair *authority, const struct subject *s, char **ret_text, struct error *err)
@@ -262,7 +259,7 @@ int pki_make_request(struct pki_pair *ret_request, struct error *err)
 	const bool ok = key != NULL && request != NULL && out != NULL && X509_REQ_set_pubkey(request, key) == 1 &&
 	                X509_REQ_sign(request, key, EVP_sha256()) > 0 && PEM_write_bio_X509_REQ(out, request) == 1;
 	char *text = take_text(out, ok);
-	const int code = ok ? make_pair(text, key, ret_request, err) : fail("the request cannot be made", err);
+	const int code = ok ? make_pair(text, key, ret_request, err) : fail("cannot create the request", err);
 	X509_REQ_free(request);
 	EVP_PKEY_free(key);
 	return code;

@@ -225,7 +225,7 @@ static void describe_refusal(const struct tls_session *s, long verdict, char *bu
 	}
 	switch (verdict) {
 	case X509_V_ERR_CERT_REJECTED:
-		(void)text_format(buf, size, "names no role of Ananta's, or another one than is expected here (%s)", owner);
+		(void)text_format(buf, size, "has no Ananta role, or not the expected one (%s)", owner);
 		return;
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
@@ -250,7 +250,7 @@ static void describe_alert(const struct tls_session *s, int alert, char *buf, si
 		return;
 	certificate_format_owner(&own, owner);
 	if (alert == SSL_AD_CERTIFICATE_EXPIRED)
-		(void)text_format(buf, size, "expired by the peer's clock, by this one valid until %s (%s)",
+		(void)text_format(buf, size, "expired by the peer's clock, but by the local clock valid until %s (%s)",
 		                  certificate_format_time(own.until_s, text), owner);
 	else if (alert == SSL_AD_UNKNOWN_CA)
 		(void)text_format(buf, size, "signed by a CA that is unknown there, \"%s\" (%s)",
@@ -290,7 +290,7 @@ static int explain(struct tls_session *s, int result, struct error *err)
 	int alert = ERR_GET_REASON(reason) - SSL_AD_REASON_OFFSET;
 	if (alert == SSL_AD_NO_APPLICATION_PROTOCOL || ERR_GET_REASON(reason) == SSL_R_NO_APPLICATION_PROTOCOL) {
 		ERR_clear_error();
-		return error_set(err, ERR_NOT_LEADER, "a leader is sought, and the manager does not lead");
+		return error_set(err, ERR_NOT_LEADER, "this manager is not the leader");
 	}
 	char why[ERROR_TEXT_BYTES / 2];
 	const char *text = ERR_reason_error_string(reason);
@@ -301,7 +301,7 @@ static int explain(struct tls_session *s, int result, struct error *err)
 		return refuse_unwelcome(err);
 	if (verdict == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN && credentials_are_pinned(s->credentials))
 		return error_set(err, ERR_DENIED,
-		                 "the token pins another authority, so it is for another site; its secret was not sent");
+		                 "the token pins another CA, so it is for another site; its secret was not sent");
 	if (alert >= 0 && is_about_certificate(alert) && SSL_get_certificate(s->ssl) != NULL) {
 		describe_alert(s, alert, why, sizeof why);
 		return error_set(err, ERR_DENIED, "the peer refuses the certificate of this side: %s", why);
@@ -311,7 +311,7 @@ static int explain(struct tls_session *s, int result, struct error *err)
 		return error_set(err, ERR_DENIED, "certificate refused: %s", why);
 	}
 	(void)text_format(why, sizeof why, "`openssl errstr %08lX` says why", reason); // algorithms_begin loads no texts
-	return error_set(err, ERR_MALFORMED, "the peer does not speak TLS 1.3 as it must: %s", text != NULL ? text : why);
+	return error_set(err, ERR_MALFORMED, "the peer does not speak TLS 1.3 correctly: %s", text != NULL ? text : why);
 }
 
 static bool wants_more(const struct tls_session *s, int result)

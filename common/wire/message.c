@@ -109,7 +109,7 @@ static int check_body(const struct message *m, struct error *err)
 	if (m->type == MESSAGE_SUBSCRIBE && m->subscribe.role == ROLE_NONE)
 		return error_set(err, ERR_MALFORMED, "a subscription without a role");
 	if ((m->type == MESSAGE_BACKUP_REPLY || m->type == MESSAGE_RESTORE_REQUEST) && m->state_part.id == 0)
-		return error_set(err, ERR_MALFORMED, "a part of no state");
+		return error_set(err, ERR_MALFORMED, "a part that belongs to no state");
 	for (uint32_t i = 0; m->type == MESSAGE_HEALTH && i < m->health.n; i++)
 		if (protocol_name(m->health.items[i].protocol) == NULL)
 			return error_set(err, ERR_MALFORMED, "a probe of protocol %u", m->health.items[i].protocol);

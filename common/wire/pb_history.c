@@ -205,7 +205,7 @@ static int read_member(struct reading *r, const Ananta__Generation *pb, uint32_t
 {
 	struct maglev_member *m = &g->members[i];
 	if (pb->dip[i] >= r->pb->n_addresses || pb->weight[i] == 0 || pb->weight[i] > LIMIT_WEIGHT)
-		return error_set(r->err, ERR_MALFORMED, "a generation with a DIP or weight that cannot be");
+		return error_set(r->err, ERR_MALFORMED, "a generation with an invalid DIP or weight");
 	m->weight = (uint16_t)pb->weight[i];
 	int code = pb_to_addr(&r->pb->addresses[pb->dip[i]], &m->dip, r->err);
 	if (code == 0 && i > 0 && ip_addr_compare(&g->members[i - 1].dip, &m->dip) >= 0)
@@ -244,7 +244,7 @@ static int read_starts(struct reading *r, const Ananta__EndpointHistory *pb, str
 	for (uint32_t i = 0; code == 0 && i < n; i++) {
 		struct dip_start *s = &e->starts[i];
 		if (pb->start_dip[i] >= r->pb->n_addresses || pb->start_step[i] == 0 || pb->start_step[i] > SLOW_START_STEPS)
-			return error_set(r->err, ERR_MALFORMED, "a slow start with a DIP or step that cannot be");
+			return error_set(r->err, ERR_MALFORMED, "a slow start with an invalid DIP or step");
 		s->since_ms = pb->start_ms[i];
 		s->step = (uint8_t)pb->start_step[i];
 		code = pb_to_addr(&r->pb->addresses[pb->start_dip[i]], &s->dip, r->err);
@@ -322,7 +322,7 @@ static int read_bits(struct reading *r, const ProtobufCBinaryData *bits, struct 
 		k++;
 	}
 	if (code == 0 && k != n)
-		code = error_set(r->err, ERR_MALFORMED, "more DIPs that are gone or silent than there are");
+		code = error_set(r->err, ERR_MALFORMED, "more gone or silent DIPs than DIPs");
 	*ret_n = k;
 	return code;
 }

@@ -105,8 +105,7 @@ static int pb_to_lease(const Ananta__Leases *pb, uint32_t i, struct lease *ret_l
 		.n_more = (uint16_t)n_more,
 	};
 	if ((pb->first_port[i] | pb->n_ports[i] | n_more) > UINT16_MAX || !lease_is_valid(&l))
-		return error_set(err, ERR_MALFORMED, "a lease of %u ports from %u, which cannot be", pb->n_ports[i],
-		                 pb->first_port[i]);
+		return error_set(err, ERR_MALFORMED, "an invalid lease of %u ports from %u", pb->n_ports[i], pb->first_port[i]);
 	int code = addr_at(pb, pb->vip[i], &l.vip, err);
 	if (code == 0)
 		code = addr_at(pb, pb->dip[i], &l.dip, err);

@@ -91,7 +91,7 @@ static int to_keys(const Ananta__ClusterKeys *pb, struct cluster_keys *keys, str
 	int code = pb_to_fields(&pb->base, &keys_record, keys, err);
 	bool has_keys = pb->signing != NULL || pb->other != NULL;
 	if (code == 0 && has_keys && (keys->signing.id == 0 || keys->other.id == 0))
-		code = error_set(err, ERR_MALFORMED, "a key of the cluster that cannot be");
+		code = error_set(err, ERR_MALFORMED, "an invalid cluster key");
 	return code;
 }
 
@@ -185,7 +185,7 @@ static int to_mark(const Ananta__Mark *pb, struct change *c, struct error *err)
 	int code = pb_to_fields(&pb->base, &record, c, err);
 	bool has_addr = c->key.kind == OBJECT_UNHEALTHY || c->key.kind == OBJECT_BINDING || object_is_vip_mark(c->key.kind);
 	if (code == 0 && has_addr == ip_addr_is_unspecified(&c->key.addr))
-		code = error_set(err, ERR_MALFORMED, "a mark with an address that it cannot have");
+		code = error_set(err, ERR_MALFORMED, "a mark with an invalid address");
 	return code;
 }
 

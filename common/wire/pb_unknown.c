@@ -32,7 +32,7 @@ struct found {
 
 static int refuse_number_0(struct error *err)
 {
-	return error_set(err, ERR_MALFORMED, "a field of the number 0, which there is not");
+	return error_set(err, ERR_MALFORMED, "a field with the invalid number 0");
 }
 
 struct collection {

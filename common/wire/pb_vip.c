@@ -20,7 +20,7 @@ static int sort_access(struct endpoint *e, struct error *err)
 {
 	if (e->n_access == 0 || access_rules_validate(e->access, e->n_access, &e->access[0].prefix.addr, err) == 0)
 		return 0;
-	return error_set(err, ERR_MALFORMED, "an access list that cannot be");
+	return error_set(err, ERR_MALFORMED, "an invalid access list");
 }
 
 // A VIP of the state was validated, but not what a mux or agent gets from a manager of another version.
@@ -30,7 +30,7 @@ static int fill_vip(const Ananta__VipConfig *pb, struct vip_config *vip, struct 
 	if (pb->refuses_when_down || pb->withdraws_when_down)
 		vip->when_all_down = pb->refuses_when_down ? ALL_DOWN_REFUSE : ALL_DOWN_WITHDRAW;
 	if (code == 0 && vip_limits_validate(&vip->limits, err) != 0)
-		code = error_set(err, ERR_MALFORMED, "limits that cannot be");
+		code = error_set(err, ERR_MALFORMED, "invalid limits");
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
 		code = sort_access(&vip->endpoints[i], err);
 	return code != 0 ? code : pb_keep_unknown(pb, vip, err);

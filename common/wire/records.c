@@ -469,7 +469,7 @@ RECORD_OF(counter, "a counter");
 ROWS(path_sum) = { { NUMBER(path_sum, n_reaching) },
 	               { NUMBER(path_sum, n_small_only) },
 	               { NUMBER(path_sum, n_failing) } };
-RECORD_OF(path_sum, "what muxes say of a host");
+RECORD_OF(path_sum, "the muxes' reports about a host");
 
 ROWS(trouble) = {
 	{ TEXT(trouble, what) },

@@ -118,7 +118,7 @@ static void note(struct attach_guard *g, const struct dip_info *dip, bool is_und
 	char text[IP_ADDR_TEXT_BYTES];
 	if (is_undone)
 		node_trouble_begin(g->troubles, UNDONE, dip->interface,
-		                   "no manager was heard for %d s after %s was attached to it: that is taken back",
+		                   "no manager answered for %d s after %s was attached to it, so the attachment is undone",
 		                   CUT_OFF_MS / 1000, ip_addr_format(&dip->dip, text));
 	else
 		node_trouble_end(g->troubles, UNDONE, dip->interface);

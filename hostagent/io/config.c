@@ -87,7 +87,7 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	c->node.routes_follow = c->proxy_arp || c->bgp.mode != BGP_UNMANAGED;
 	c->routes = (struct routes_config){ .interface = "ananta-routes", .table = 100 };
 	if (json_reader_has(r, "routes") && c->bgp.mode == BGP_UNMANAGED)
-		json_reader_fail(r, "routes", "has no use without \"bgp\"");
+		json_reader_fail(r, "routes", "has no effect without \"bgp\"");
 	else if (json_reader_has(r, "routes"))
 		routes_config_read(&c->routes, &c->node, r);
 }

@@ -314,7 +314,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	static const char *const problems[] = {
 		[DIP_NO_PORT_LEFT] = "the agent serves as many interfaces as max_vms allows",
 		[DIP_MAC_CONFLICT] = "another DIP of the interface has another MAC",
-		[DIP_BAD_INTERFACE] = "no interface can have that name",
+		[DIP_BAD_INTERFACE] = "invalid interface name",
 	};
 	uint8_t mac[6];
 	char text[MAC_TEXT_BYTES];
@@ -333,7 +333,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	case VM_PORT_UNUSED: return PORT_NO_INTERFACE;
 	}
 	switch (data_plane_judge_mac(c->dp, dip->port, mac)) {
-	case VM_MAC_SILENT: return "the VM answers nothing: its MAC is not known";
+	case VM_MAC_SILENT: return "the VM does not answer, so its MAC is unknown";
 	case VM_MAC_OTHER:
 		(void)text_format(buf, CAUSE_BYTES, "the VM has MAC %s: attach it with that one", mac_format(mac, text));
 		return buf;
@@ -914,7 +914,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 {
 	struct control *c = memory_array(1, sizeof *c);
 	if (c == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the agent's control");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the agent's control");
 	*c = (struct control){ .config = config, .dir = dir, .dp = dp, .shared = shared, .handles = handles, .loop = loop };
 	c->troubles.link = &c->link;
 	c->traffic.dp = dp;
@@ -943,7 +943,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, cons
 	if (link_watch_open(&c->links, loop, on_links, c, err) == 0)
 		c->n_open_handles++;
 	else
-		log_warn("links-not-watched", "text=\"%s; they are looked at every second\"", err->text);
+		log_warn("links-not-watched", "text=\"%s; they are checked every second\"", err->text);
 	int code = announcer_init(&c->announcer, loop, config, &c->troubles, err);
 	if (code == 0)
 		code = watch_kernel(c, err);

@@ -26,7 +26,7 @@ static uint8_t *reserve_block(struct flow_file *f, uint32_t capacity, struct err
 	f->map = mmap(NULL, f->map_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (f->map == MAP_FAILED) {
 		f->map = NULL;
-		error_set(err, ERR_NO_MEMORY, "no memory for %" PRIu32 " flows (%zu MB)", capacity, bytes >> 20);
+		error_set(err, ERR_NO_MEMORY, "out of memory for %" PRIu32 " flows (%zu MB)", capacity, bytes >> 20);
 		return NULL;
 	}
 	uintptr_t index = ((uintptr_t)f->map + persistent + HUGE_PAGE_BYTES - 1) & ~(uintptr_t)(HUGE_PAGE_BYTES - 1);
@@ -43,7 +43,7 @@ static int map_entries(uint8_t *block, int fd, uint32_t capacity, struct error *
 		return error_set(err, ERR_IO, "cannot map the flow table: %s", strerror(errno));
 	(void)madvise(block, bytes, MADV_HUGEPAGE);
 	if (pages_populate(block, flow_table_persistent_bytes_ip4(capacity)) != 0)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the flow table's file");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the flow table's file");
 	return 0;
 }
 
@@ -53,7 +53,7 @@ static int populate_addrs6(uint8_t *block, uint32_t capacity, struct error *err)
 	size_t from = flow_table_persistent_bytes_ip4(capacity);
 	if (pages_populate(block + from, flow_table_persistent_bytes(capacity) - from) == 0)
 		return 0;
-	return error_set(err, ERR_NO_MEMORY, "no memory for the addresses of IPv6 flows");
+	return error_set(err, ERR_NO_MEMORY, "out of memory for the addresses of IPv6 flows");
 }
 
 static bool has_addrs6(int fd, uint32_t capacity)
@@ -106,7 +106,7 @@ static int attach(uint8_t *block, int fd, size_t file_bytes, uint32_t capacity, 
 {
 	if (file_bytes == flow_table_persistent_bytes_ip4(capacity)) { // of a layout before IPv6
 		if (ftruncate(fd, (off_t)flow_table_persistent_bytes(capacity)) != 0)
-			return error_set(err, ERR_IO, "cannot make the flow table's file longer: %s", strerror(errno));
+			return error_set(err, ERR_IO, "cannot extend the flow table's file: %s", strerror(errno));
 	} else if (file_bytes != flow_table_persistent_bytes(capacity)) {
 		return error_set(err, ERR_MALFORMED, "it has %zu bytes, not %zu", file_bytes,
 		                 flow_table_persistent_bytes(capacity));

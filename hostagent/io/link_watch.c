@@ -38,7 +38,7 @@ int link_watch_open(struct link_watch *w, uv_loop_t *loop, void (*on_change)(voi
 		if (w->fd >= 0)
 			close(w->fd);
 		w->fd = -1;
-		return error_set(err, ERR_IO, "changes of interfaces are not told: %s", strerror(code));
+		return error_set(err, ERR_IO, "cannot watch interfaces for changes: %s", strerror(code));
 	}
 	w->poll.data = w;
 	uv_poll_start(&w->poll, UV_READABLE, on_poll);

@@ -301,7 +301,7 @@ int local_socket_create(uv_loop_t *loop, const struct local_socket_config *confi
 {
 	struct local_socket *s = memory_array(1, sizeof *s);
 	if (s == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the local socket");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the local socket");
 	s->loop = loop;
 	s->config = *config;
 	struct conn_listener_config listener = {

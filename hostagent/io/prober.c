@@ -264,7 +264,7 @@ int prober_create(const struct prober_config *config, struct prober **ret_prober
 	if (p == NULL || tls == NULL) {
 		probe_clients_destroy(tls);
 		memory_free(p);
-		return error_set(err, ERR_NO_MEMORY, "no memory for the prober");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the prober");
 	}
 	if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
 		seed = uv_hrtime();

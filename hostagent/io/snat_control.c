@@ -428,11 +428,10 @@ void snat_control_tick(struct snat_control *s, uint32_t gone_s, uint64_t now_ms)
 		return; // the next time
 	s->is_gone = true;
 	s->counters.snat_gone++;
-	log_warn(
-		"snat-leases-suspended",
-		"leases=%u gone_s=%u text=\"no leader was reached for so long that these ports may be somebody else's: no new "
-		"connection uses them until one is\"",
-		s->orders.n - n_before, gone_s);
+	log_warn("snat-leases-suspended",
+	         "leases=%u gone_s=%u text=\"the leases may have expired, so new connections do not use these ports until "
+	         "a leader answers\"",
+	         s->orders.n - n_before, gone_s);
 }
 
 // ---- Life ----

@@ -13,7 +13,7 @@ void config_diff_fini(struct config_diff *d)
 int config_scope_complete(struct config_scope *scope, const char *selector, struct error *err)
 {
 	if (scope->tenant != NULL && !text_is_name(scope->tenant))
-		return error_set(err, ERR_INVALID, "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "tenant: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (scope->owner != NULL && (!label_is_word(scope->owner) || strlen(scope->owner) >= NAME_BYTES))
 		return error_set(err, ERR_INVALID, "owner: " LABEL_WORD_RULE " (at most 63)");
 	return selector != NULL && selector_parse(selector, &scope->selector, err) != 0 ? error_prefix(err, "selector: ")
@@ -43,7 +43,7 @@ static int check_scope(const struct config_set *set, uint32_t i, const struct co
 	if (config_scope_has(scope, vip))
 		return 0;
 	if (!fits(scope->tenant, vip->tenant))
-		error_set(err, ERR_INVALID, "is of tenant \"%s\", not of \"%.63s\"", vip->tenant, scope->tenant);
+		error_set(err, ERR_INVALID, "belongs to tenant \"%s\", not to \"%.63s\"", vip->tenant, scope->tenant);
 	else if (!fits(scope->owner, vip->owner))
 		error_set(err, ERR_INVALID, "has the owner \"%s\", not \"%.63s\"", vip->owner, scope->owner);
 	else
@@ -160,8 +160,8 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	for (uint32_t i = 0; code == 0 && i < set->groups.groups.n; i++) {
 		const struct security_group *g = store_group(&set->groups, i);
 		if (!is_in_scope(g, scope))
-			code = error_set(err, ERR_INVALID, "group %s is of tenant \"%s\", not of \"%.63s\"", g->name, g->tenant,
-			                 scope->tenant);
+			code = error_set(err, ERR_INVALID, "group %s belongs to tenant \"%s\", not to \"%.63s\"", g->name,
+			                 g->tenant, scope->tenant);
 	}
 	if (code != 0)
 		return code;

@@ -118,8 +118,8 @@ static int check_other(const struct document_dir_entry *entry, const void *user,
 	if (!entry->is_read || json_object_get(e->names, entry->name) != NULL)
 		return 0;
 	return error_set(err, ERR_CONFLICT,
-	                 "%.200s: holds %.80s, which is not of this export, and `apply -f` would read it; remove it, or "
-	                 "choose another directory",
+	                 "%.200s: holds %.80s, which is not part of this export, and `apply -f` would read it; remove it, "
+	                 "or choose another directory",
 	                 e->dir, entry->name);
 }
 

@@ -43,7 +43,7 @@ static void check_distinct(struct json_reader *r, const struct manager_config *c
 		json_reader_fail(r, "raft", "is the same as \"api\"; each needs a port of its own");
 	for (uint32_t i = 0; i < c->n_replicas; i++) {
 		if (c->replicas[i].id == replica->id)
-			json_reader_fail(r, "id", "%llu is that of another replica too", (unsigned long long)replica->id);
+			json_reader_fail(r, "id", "%llu is already used by another replica", (unsigned long long)replica->id);
 		if (shares_address(&c->replicas[i], replica))
 			json_reader_fail(r, "api", "this replica shares an address with replica %llu",
 			                 (unsigned long long)c->replicas[i].id);
@@ -70,7 +70,7 @@ static void read_cluster(struct json_reader *r, struct manager_config *c)
 	json_t *list = json_reader_array(r, "cluster", true);
 	size_t n = json_array_size(list);
 	if (list != NULL && (n == 0 || n > REPLICAS_MAX)) {
-		json_reader_fail(r, "cluster", "must hold 1 to %d replicas (3 or 5 are usual), got %zu", REPLICAS_MAX, n);
+		json_reader_fail(r, "cluster", "must contain 1 to %d replicas (3 or 5 are usual), got %zu", REPLICAS_MAX, n);
 		return;
 	}
 	for (size_t i = 0; i < n && r->err->code == 0; i++)

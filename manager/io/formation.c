@@ -135,11 +135,10 @@ static void on_leader(struct formation *f, const struct cluster_reply *leader)
 			continue;
 		is_known = true;
 		if (leader->replicas[i].state != MEMBER_JOINS) {
-			error_set(
-				&f->err, ERR_CONFLICT,
-				"data_dir: is empty, but manager %llu is a member of cluster %016llx, and must not vote without what "
-				"it knew. `anantactl cluster remove %llu`, and give this one the number %llu",
-				id, (unsigned long long)leader->cluster_id, id, (unsigned long long)leader->last_manager + 1);
+			error_set(&f->err, ERR_CONFLICT,
+			          "data_dir: is empty, but manager %llu is a member of cluster %016llx, and must not vote without "
+			          "its log. Run `anantactl cluster remove %llu`, and give this one the number %llu",
+			          id, (unsigned long long)leader->cluster_id, id, (unsigned long long)leader->last_manager + 1);
 			refuse(f);
 			return;
 		}

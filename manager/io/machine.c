@@ -59,7 +59,7 @@ static int check_schema(const struct machine *m, uint32_t schema, struct error *
 	if (schema <= m->schema_known)
 		return 0;
 	return error_set(err, ERR_VERSION,
-	                 "the cluster has gone over to schema %u, and this program knows %u; install the version that the "
+	                 "the cluster has moved to schema %u, and this program knows %u; install the version that the "
 	                 "other managers have",
 	                 schema, m->schema_known);
 }
@@ -77,7 +77,7 @@ static int take_part(struct machine *m, const struct state_part *part, struct er
 		all->id = part->id;
 	}
 	if (part->id != all->id || part->part != all->part)
-		return error_set(err, ERR_CONFLICT, "part %u of the backup does not follow; restore it anew", part->part);
+		return error_set(err, ERR_CONFLICT, "part %u of the backup is out of sequence; repeat the restore", part->part);
 	if (all->n_bytes + part->n_bytes > max_bytes) {
 		forget_parts(m);
 		return error_set(err, ERR_LIMIT, "the backup is larger than %u MiB", max_bytes >> 20);
@@ -202,7 +202,7 @@ static int pass_over(struct machine *m, const struct replica_entry *entry, struc
 	struct cluster_event e = event_make(
 		MACHINE_PASSED_OVER, object, "nobody can read it; nothing of what it asked for was done (%zu bytes)", entry->n);
 	event_ring_append(&m->state.events, &e, m->state.snat.clock_ms);
-	return error_set(err, ERR_INVALID, "the command could not be read, and was passed over");
+	return error_set(err, ERR_INVALID, "the command could not be read, and was skipped");
 }
 
 // ---- what Raft calls ----
@@ -210,7 +210,7 @@ static int pass_over(struct machine *m, const struct replica_entry *entry, struc
 static int read_entry(const struct replica_entry *entry, struct state_command *ret_command, struct error *err)
 {
 	if (entry->bytes == NULL)
-		return error_set(err, ERR_MALFORMED, "an entry that is no command");
+		return error_set(err, ERR_MALFORMED, "an entry that is not a command");
 	return command_decode(entry->bytes, entry->n, ret_command, err);
 }
 
@@ -230,10 +230,9 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	if (code == ERR_MALFORMED && !entry->is_checked)
 		return pass_over(m, entry, err);
 	if (code == ERR_MALFORMED)
-		return error_prefix(err,
-		                    "the manager that led could read it, and version %s cannot; install the version that the "
-		                    "other managers have: ",
-		                    ANANTA_VERSION);
+		return error_prefix(
+			err, "its leader could read it, but version %s cannot; install the version that the other managers have: ",
+			ANANTA_VERSION);
 	if (code != 0)
 		return code;
 	code = check_schema(m, command.terms.schema, err);

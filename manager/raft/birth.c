@@ -46,7 +46,7 @@ static int begin_alone(struct replica *r, const struct replica_config *config, s
 {
 	struct raft_configuration members;
 	if (data_dir_is_empty(config->data_dir))
-		return error_set(err, ERR_CONFLICT, "data_dir: %s holds nothing to go on with", config->data_dir);
+		return error_set(err, ERR_CONFLICT, "data_dir: %s contains no state to continue from", config->data_dir);
 	int status = set_members(config, true, &members);
 	if (status == 0)
 		status = raft_recover(&r->raft, &members);

@@ -44,7 +44,7 @@ static int check_owner(int fd, const char *path, uint64_t replica_id, struct err
 	if (n > 0) {
 		text[strcspn(text, "\n")] = '\0';
 		if (text_parse_u64(text, 1, UINT64_MAX, &owner) && owner != replica_id)
-			return error_set(err, ERR_CONFLICT, "data_dir: is that of replica %llu, not of %llu; give each its own",
+			return error_set(err, ERR_CONFLICT, "data_dir: belongs to replica %llu, not to %llu; give each its own",
 			                 (unsigned long long)owner, (unsigned long long)replica_id);
 		return 0;
 	}
@@ -186,12 +186,11 @@ int data_dir_check_whole(const char *path, uint64_t replica_id, struct error *er
 	int code = dir == NULL ? error_set(err, ERR_IO, "data_dir: cannot read %s: %s", path, strerror(errno)) : 0;
 	for (const struct dirent *entry; code == 0 && (entry = readdir(dir)) != NULL;)
 		if (is_damaged(entry->d_name))
-			code = error_set(
-				err, ERR_CONFLICT,
-				"data_dir: the log is damaged (%s/%s), and manager %llu must not vote without what it knew. "
-				"`anantactl cluster remove %llu`, and add this machine with a new number and an empty data_dir; "
-				"if no other manager is left, start it once with --alone",
-				path, entry->d_name, id, id);
+			code = error_set(err, ERR_CONFLICT,
+			                 "data_dir: the log is damaged (%s/%s), and manager %llu must not vote without its log. "
+			                 "Run `anantactl cluster remove %llu`, and add this machine with a new number and an empty "
+			                 "data_dir; if no other manager is left, start it once with --alone",
+			                 path, entry->d_name, id, id);
 	if (dir != NULL)
 		closedir(dir);
 	return code;

@@ -148,7 +148,7 @@ static void leave_when_full(struct replica *r)
 		return;
 	r->fit_ms = now_ms;
 	if (membership_hand_over(&r->members, to, &err) == 0)
-		log_warn("disk-full", "replica=%llu text=\"replica %llu is to lead, which has room\"",
+		log_warn("disk-full", "replica=%llu text=\"handing leadership to replica %llu, which has disk space\"",
 		         (unsigned long long)r->id, (unsigned long long)to);
 }
 

@@ -51,7 +51,7 @@ static int append(struct raft_io *io, struct raft_io_append *request, const stru
 	struct replica *r = raft->data;
 	struct error err = { 0 };
 	if (entries == NULL) {
-		error_set(&err, ERR_IO, "%u entries are missing behind one that could not be written", n);
+		error_set(&err, ERR_IO, "%u entries are missing after one that could not be written", n);
 		replica_die(r, "the log cannot be written", &err);
 	}
 	for (unsigned i = 0; i < n; i++)

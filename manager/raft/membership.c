@@ -228,7 +228,7 @@ int membership_hand_over(struct membership *m, uint64_t to, struct error *err)
 	if (s == NULL && to == 0)
 		return error_set(err, ERR_CONFLICT, "there is no other manager that could lead");
 	if (s == NULL || s->role != RAFT_VOTER)
-		return error_set(err, ERR_NOT_FOUND, "manager %llu is none that could lead; see `anantactl cluster status`",
+		return error_set(err, ERR_NOT_FOUND, "manager %llu cannot lead; see `anantactl cluster status`",
 		                 (unsigned long long)to);
 	if (s->id == m->raft->id)
 		return error_set(err, ERR_CONFLICT, "manager %llu leads already", (unsigned long long)to);

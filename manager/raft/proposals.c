@@ -44,14 +44,14 @@ static void on_applied(struct raft_apply *request, int status, void *result)
 	struct proposal *p = request->data;
 	queue_remove(&p->replica->submitted, p);
 	if (status != 0)
-		error_set(&p->err, ERR_TIMEOUT, "leadership was lost meanwhile; the change may have been made or not");
+		error_set(&p->err, ERR_TIMEOUT, "leadership was lost meanwhile; the change may or may not have been made");
 	finish_proposal(p);
 }
 
 static void set_submit_error(struct replica *r, int status, struct error *err)
 {
 	if (status == RAFT_NOTLEADER)
-		error_set(err, ERR_NOT_LEADER, "this manager does not lead any more; nothing was changed");
+		error_set(err, ERR_NOT_LEADER, "this manager is no longer the leader; nothing was changed");
 	else if (status == RAFT_NOSPACE)
 		error_set(err, ERR_LIMIT, "the disks of most managers are full; nothing was changed");
 	else
@@ -95,11 +95,10 @@ static int check_proposal(const struct replica *r, size_t n, struct error *err)
 	if (!replica_leads(r))
 		return error_set(err, ERR_NOT_LEADER, "this manager does not lead");
 	if (n > REPLICA_COMMAND_MAX_BYTES)
-		return error_set(err, ERR_LIMIT, "a change of %zu bytes is more than the limit of %u; divide it", n,
+		return error_set(err, ERR_LIMIT, "a change of %zu bytes is more than the limit of %u; split it", n,
 		                 REPLICA_COMMAND_MAX_BYTES);
 	if (r->n_pending >= REPLICA_PENDING_MAX || r->n_pending_bytes + n > REPLICA_PENDING_MAX_BYTES)
-		return error_set(err, ERR_LIMIT, "%u changes wait to be made, which is the limit; try again later",
-		                 r->n_pending);
+		return error_set(err, ERR_LIMIT, "%u changes are waiting, which is the limit; try again later", r->n_pending);
 	return 0;
 }
 

@@ -141,8 +141,8 @@ static int check_own_address(const struct replica *r, struct error *err)
 	for (unsigned i = 0; i < members->n; i++)
 		if (members->servers[i].id == r->id && strcmp(members->servers[i].address, r->address) != 0)
 			return error_set(err, ERR_CONFLICT,
-			                 "cluster: the others know manager %llu at %s, not at %s; one that moves is removed, and "
-			                 "added with a new number",
+			                 "cluster: the others know manager %llu at %s, not at %s; to move it, remove it and add it "
+			                 "with a new number",
 			                 (unsigned long long)r->id, members->servers[i].address, r->address);
 	return 0;
 }

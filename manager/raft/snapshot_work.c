@@ -31,7 +31,7 @@ static int load(const struct replica_machine *m, struct snapshot_work *w)
 	const uint8_t *bytes;
 	size_t n;
 	if (!padded_decode(&w->received, &bytes, &n))
-		return error_set(&w->err, ERR_MALFORMED, "a snapshot that is none of ours");
+		return error_set(&w->err, ERR_MALFORMED, "a snapshot in an unknown format");
 	return m->load != NULL ? m->load(bytes, n, &w->err, m->user) : check(m, bytes, n, &w->err);
 }
 

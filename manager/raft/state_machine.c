@@ -113,7 +113,7 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 	const uint8_t *bytes;
 	size_t n;
 	if (!padded_decode(buf, &bytes, &n))
-		error_set(&err, ERR_MALFORMED, "a snapshot that is none of ours");
+		error_set(&err, ERR_MALFORMED, "a snapshot in an unknown format");
 	else
 		err.code = (enum error_code)r->machine.restore(bytes, n, &err, r->machine.user);
 	if (err.code != 0 && r->is_started)

@@ -182,7 +182,7 @@ static void answer(struct pump *p, uv_stream_t *stream, int status)
 
 static void refuse(struct pump *p, struct conn *c)
 {
-	log_warn("replica-refused", "peer=%s replica=%llu text=\"the certificate is that of %s/%s\"", conn_peer(c),
+	log_warn("replica-refused", "peer=%s replica=%llu text=\"the certificate is for %s/%s\"", conn_peer(c),
 	         (unsigned long long)p->id, identity_role_name(conn_certificate(c)->identity.role),
 	         conn_certificate(c)->identity.name);
 	conn_close(c);

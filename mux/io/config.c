@@ -18,14 +18,13 @@ static const char *problem_of_source(const struct node_config *c, const struct i
 	if (p->bits < width - 4 || p->bits >= width)
 		return "must have 2 to 16 addresses: /28 to /31 of IPv4, /124 to /127 of IPv6";
 	if (!ip_prefix_is_clean(p))
-		return "has bits behind its length";
+		return "has bits beyond its length";
 	if (ip_addr_problem(&p->addr) != NULL)
-		return "has no addresses that a machine can have";
+		return "has no usable host addresses";
 	if (own == NULL)
-		return "is of a family that the mux has no address of";
+		return "is of an address family in which the mux has no address";
 	return route_prefix_covers(own, &p->addr) || route_prefix_covers(p, &own->addr)
-	           ? "lies in the segment of the mux's own address; take addresses that nobody has, and route them to the "
-	             "mux"
+	           ? "lies in the segment of the mux's own address; choose unused addresses, and route them to the mux"
 	           : NULL;
 }
 
@@ -35,21 +34,21 @@ static void read_encap_sources(struct node_config *c, struct json_reader *r)
 	json_t *array = json_reader_array(r, "encap_sources", false);
 	const size_t n = json_array_size(array);
 	if (n > ENCAP_PREFIXES_MAX)
-		json_reader_fail(r, "encap_sources", "must hold at most one prefix of each address family");
+		json_reader_fail(r, "encap_sources", "must contain at most one prefix of each address family");
 	for (size_t i = 0; i < n && r->err->code == 0; i++) {
 		struct ip_prefix *p = &c->encap_sources[i];
 		char got[JSON_DESCRIPTION_BYTES];
 		const char *text = json_string_value(json_array_get(array, i));
 		const char *problem = NULL;
 		if (text == NULL || strchr(text, '/') == NULL)
-			json_reader_fail(r, "encap_sources", "must hold prefixes as strings, like \"10.0.4.0/28\", got %s",
+			json_reader_fail(r, "encap_sources", "must contain prefixes as strings, like \"10.0.4.0/28\", got %s",
 			                 json_describe(json_array_get(array, i), got));
 		else if (ip_prefix_parse(text, p, &err) != 0)
 			json_reader_fail(r, "encap_sources", "%s", err.text);
 		else if ((problem = problem_of_source(c, p)) != NULL)
 			json_reader_fail(r, "encap_sources", "%s %s", text, problem);
 		else if (i > 0 && ip_addr_is_same_family(&p->addr, &c->encap_sources[0].addr))
-			json_reader_fail(r, "encap_sources", "must hold at most one prefix of each address family");
+			json_reader_fail(r, "encap_sources", "must contain at most one prefix of each address family");
 		c->n_encap_sources = (uint32_t)i + 1;
 	}
 }

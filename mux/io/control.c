@@ -167,7 +167,7 @@ static void on_drain_step(uv_timer_t *timer)
 static void on_drain_deadline(uv_timer_t *timer)
 {
 	struct control *c = timer->data;
-	log_warn("drain-not-quiet", "text=\"packets still come: routers did not send all of them elsewhere\"");
+	log_warn("drain-not-quiet", "text=\"packets still arrive: routers did not send all of them elsewhere\"");
 	end_drain(c);
 }
 
@@ -223,7 +223,7 @@ static void on_alone(uv_timer_t *timer)
 		manager_link_hold(c->link);
 		updater_load(&c->updater, c->last_state);
 	} else {
-		log_info("last-state", "text=\"none is there: nothing is announced until a manager is reached\"");
+		log_info("last-state", "text=\"there is no saved state, so nothing is announced until a manager is reached\"");
 	}
 }
 

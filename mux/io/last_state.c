@@ -40,7 +40,7 @@ static int write_views(struct state_snapshot *snapshot, void *user, struct error
 {
 	const struct last_state *l = user;
 	const int code = snat_maps_view_get_leases(&l->leases, &snapshot->snat.held) != 0
-	                     ? error_set(err, ERR_NO_MEMORY, "no memory to save the configuration")
+	                     ? error_set(err, ERR_NO_MEMORY, "not enough memory to save the configuration")
 	                     : store_file_write_store(l->dir, &l->objects, snapshot, err);
 	lease_list_fini(&snapshot->snat.held);
 	return code;

@@ -57,10 +57,10 @@ static int map_page(struct watchdog_process *w, struct error *err)
 {
 	w->page_fd = memfd_create("watchdog", MFD_CLOEXEC);
 	if (w->page_fd < 0 || ftruncate(w->page_fd, sizeof *w->page) != 0)
-		return error_set(err, ERR_IO, "watchdog: no memory to share: %s", strerror(errno));
+		return error_set(err, ERR_IO, "watchdog: not enough memory to share: %s", strerror(errno));
 	void *page = mmap(NULL, sizeof *w->page, PROT_READ | PROT_WRITE, MAP_SHARED, w->page_fd, 0);
 	if (page == MAP_FAILED)
-		return error_set(err, ERR_IO, "watchdog: no memory to share: %s", strerror(errno));
+		return error_set(err, ERR_IO, "watchdog: not enough memory to share: %s", strerror(errno));
 	w->page = page;
 	if (pipe2(w->life_fds, O_CLOEXEC) != 0)
 		return error_set(err, ERR_IO, "watchdog: no pipe: %s", strerror(errno));
@@ -305,7 +305,7 @@ static void kill_mux(const struct watchdog_page *page, const struct watchdog *w,
 	const bool is_worker = verdict == WATCHDOG_WORKER_HANGS;
 	const uint64_t still_us = is_worker ? longest_still_us(page, w) : w->still_us[WATCHDOG_CONTROL];
 	log_error("watchdog-kills",
-	          "mux=%s pid=%d thread=%s still_ms=%llu limit_ms=%u text=\"it stands still: its routes go with it\"",
+	          "mux=%s pid=%d thread=%s still_ms=%llu limit_ms=%u text=\"the mux hangs, so its routes are withdrawn\"",
 	          page->name, page->pid, is_worker ? "worker" : "control", (unsigned long long)(still_us / 1000),
 	          page->limit_ms);
 	if (is_mux_there(page))
@@ -332,7 +332,7 @@ int watchdog_process_main(void)
 {
 	const struct watchdog_page *page = find_page();
 	if (page == NULL) {
-		fprintf(stderr, "ananta-mux: " WATCHDOG_ARGUMENT " is for the mux itself: it starts its watchdog so\n");
+		fprintf(stderr, "ananta-mux: " WATCHDOG_ARGUMENT " is internal: the mux uses it to start its watchdog\n");
 		return EXIT_FAILURE;
 	}
 	become_watchdog();

@@ -56,7 +56,7 @@ class Mistakes(ControllerTest):
     def test_a_leader_without_managers_says_so_once_and_yields_to_a_standby(self):
         lost = self.start_controller(managers=[NO_MANAGER, "127.0.0.1:7499"], lease=SHORT_LEASE)
         self.add_service("web")
-        self.wait_message("web", "no manager that leads can be reached")
+        self.wait_message("web", "no leader can be reached")
         lost.wait_until(lambda: metric(lost, "lease_acquired_total") > 1, "leads again, since it is alone")
         self.start_controller(lease=SHORT_LEASE)
         self.wait_ready("web")

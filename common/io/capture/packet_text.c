@@ -60,7 +60,7 @@ const char *capture_packet_format(const char *node, const struct capture_record 
 		break;
 	case CAPTURE_ANSWERED: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: answered%s", node, reason); break;
 	case CAPTURE_TO_NODE: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: passed to the node itself", node); break;
-	case CAPTURE_HELD: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: waits, and goes on later", node); break;
+	case CAPTURE_HELD: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: held, and forwarded later", node); break;
 	}
 	return buf;
 }

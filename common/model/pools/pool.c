@@ -110,7 +110,7 @@ int pool_validate(struct pool *pool, struct error *err)
 {
 	memset(pool->usage, 0, sizeof pool->usage);
 	if (!text_is_name(pool->name))
-		return error_set(err, ERR_INVALID, "name: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (pool->rest_s > LIMIT_POOL_REST_S)
 		return error_set(err, ERR_INVALID, "rest: must be at most %u s, got %u", LIMIT_POOL_REST_S, pool->rest_s);
 	return validate_ranges(pool, err) != 0 ? error_prefix(err, "addresses: ") : validate_tenants(pool, err);

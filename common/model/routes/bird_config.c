@@ -39,7 +39,7 @@ static int check_peer(const struct bgp_config *c, uint32_t i, struct error *err)
 {
 	const struct bgp_peer *p = &c->peers[i];
 	if (!is_symbol(p->name))
-		return error_set(err, ERR_INVALID, "peers[%u].name: must be letters, digits and _, the first a letter", i);
+		return error_set(err, ERR_INVALID, "peers[%u].name: must be letters, digits and _, and begin with a letter", i);
 	if (!ip_addr_is_usable(&p->address))
 		return error_set(err, ERR_INVALID, "peers[%u].address: must be the address of a router", i);
 	if (p->as == 0)
@@ -48,9 +48,9 @@ static int check_peer(const struct bgp_config *c, uint32_t i, struct error *err)
 		return error_set(err, ERR_INVALID, "peers[%u].password: must be ASCII without quotes and backslashes", i);
 	for (uint32_t k = 0; k < i; k++) {
 		if (strcmp(c->peers[k].name, p->name) == 0)
-			return error_set(err, ERR_INVALID, "peers[%u].name: \"%s\" is that of peers[%u] already", i, p->name, k);
+			return error_set(err, ERR_INVALID, "peers[%u].name: \"%s\" is already used by peers[%u]", i, p->name, k);
 		if (ip_addr_equal(&c->peers[k].address, &p->address))
-			return error_set(err, ERR_INVALID, "peers[%u].address: is that of peers[%u] already", i, k);
+			return error_set(err, ERR_INVALID, "peers[%u].address: is already used by peers[%u]", i, k);
 	}
 	return 0;
 }
@@ -62,10 +62,9 @@ int bgp_config_check(const struct bgp_config *c, struct error *err)
 	if (!ip_addr_is_v4(&c->router_id) || ip_addr_is_unspecified(&c->router_id) || ip_addr_to_v4(&c->router_id) == 0)
 		return error_set(err, ERR_INVALID, "router_id: must be four numbers like an IPv4 address, not all 0");
 	if (c->n_peers == 0 || c->n_peers > BGP_PEERS_MAX)
-		return error_set(err, ERR_INVALID, "peers: must hold 1 to %d routers", BGP_PEERS_MAX);
+		return error_set(err, ERR_INVALID, "peers: must contain 1 to %d routers", BGP_PEERS_MAX);
 	if (c->keepalive_s >= c->hold_s)
-		return error_set(err, ERR_INVALID, "keepalive_s: must be below hold_s (%u), a third of it as a rule",
-		                 c->hold_s);
+		return error_set(err, ERR_INVALID, "keepalive_s: must be below hold_s (%u), usually a third of it", c->hold_s);
 	for (uint32_t i = 0; i < c->n_peers; i++)
 		if (check_peer(c, i, err) != 0)
 			return ERR_INVALID;

@@ -114,7 +114,7 @@ const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t s
 	else if (strstr(s->error, "Bad peer AS") != NULL)
 		likely = "the two sides disagree on an AS number";
 	else if (is_opening)
-		likely = "the router does not go on: TTL security may be set on one side only";
+		likely = "the router stops during the handshake: TTL security may be set on one side only";
 	else if (s->bfd == BFD_UP && strstr(s->error, "refused") == NULL)
 		likely = "BFD reaches it, but it does not answer BGP: the passwords may differ";
 	else if (s->bfd == BFD_DOWN)
@@ -122,6 +122,7 @@ const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t s
 	(void)text_format(buf, size, "%s%s%s%s", s->error[0] != '\0' ? "BIRD's last error: " : "", s->error,
 	                  s->error[0] != '\0' && likely[0] != '\0' ? "; " : "", likely);
 	if (buf[0] == '\0')
-		(void)text_format(buf, size, "the router does not answer: is BGP there, with this mux's address and password?");
+		(void)text_format(buf, size,
+		                  "the router does not answer: does it run BGP with this mux's address and password?");
 	return buf;
 }

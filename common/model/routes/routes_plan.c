@@ -41,7 +41,7 @@ int route_prefixes_check(const struct route_prefixes *p, struct error *err)
 		if (a->bits == 0)
 			return error_set(err, ERR_INVALID, "%s/0 would announce everything", text);
 		if (has_bits_behind(a))
-			return error_set(err, ERR_INVALID, "%s/%u has bits behind its length", text, a->bits);
+			return error_set(err, ERR_INVALID, "%s/%u has bits beyond its length", text, a->bits);
 		for (uint32_t k = 0; k < i; k++) {
 			const struct ip_prefix *b = &p->items[k];
 			if (route_prefix_covers(a, &b->addr) || route_prefix_covers(b, &a->addr))

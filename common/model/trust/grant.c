@@ -46,7 +46,8 @@ static int validate_tenants(const struct grant *g, struct error *err)
 		return error_set(err, ERR_LIMIT, "tenants: at most %d, got %u", LIMIT_GRANT_TENANTS, g->n_tenants);
 	for (uint32_t i = 0; i < g->n_tenants; i++)
 		if (!text_is_name(g->tenants[i].name) && strcmp(g->tenants[i].name, GRANT_ALL_TENANTS) != 0)
-			return error_set(err, ERR_INVALID, "tenants: a name is 1 to 63 of A-Z a-z 0-9 . _ -, or * for all");
+			return error_set(err, ERR_INVALID,
+			                 "tenants: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -, or * for all");
 	return 0;
 }
 

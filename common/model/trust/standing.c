@@ -37,7 +37,7 @@ int standing_check(const struct standing *s, uint64_t from_s, const char *finger
 		                 "%s " STANDING_REMOVED_TEXT "; `anantactl pki admit %s` lets it in" DEFAULTS_HINT, who, who);
 	if (s->state == STANDING_REVOKED || standing_covers(s, from_s, fingerprint))
 		return error_set(err, ERR_DENIED,
-		                 "the certificate of %s is revoked; `anantactl pki admit %s -f FILE` lets a new one in", who,
+		                 "the certificate of %s is revoked; `anantactl pki admit %s -f FILE` admits a new one", who,
 		                 who);
 	return 0;
 }

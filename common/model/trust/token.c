@@ -109,7 +109,8 @@ int token_check_tenant(const char *tenant, struct error *err)
 {
 	if (text_is_name(tenant) && strlen(tenant) <= LIMIT_TOKEN_TENANT && strchr(tenant, '.') == NULL)
 		return 0;
-	return error_set(err, ERR_INVALID, "must be 1 to %d of A-Z a-z 0-9 _ -, and begin with a letter or digit",
+	return error_set(err, ERR_INVALID,
+	                 "must be 1 to %d characters from A-Z a-z 0-9 _ -, and begin with a letter or digit",
 	                 LIMIT_TOKEN_TENANT);
 }
 

@@ -19,7 +19,7 @@ const struct record dip_policy_record = { "a DIP's policy", RECORD(policy_fields
 int dip_policy_validate(struct dip_policy *p, struct error *err)
 {
 	if (p->tenant[0] != '\0' && !text_is_name(p->tenant))
-		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (p->tenant[0] == '\0' && p->n_groups > 0)
 		return error_set(err, ERR_INVALID, "tenant: is needed for a DIP with groups");
 	if (p->n_groups > 1)

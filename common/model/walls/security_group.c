@@ -52,10 +52,11 @@ struct ip_addr security_group_id(const char *tenant, const char *name)
 static int validate_rule(const struct group_rule *r, struct error *err)
 {
 	if (r->group[0] != '\0' && !text_is_name(r->group))
-		return error_set(err, ERR_INVALID,
-		                 "group: must be 1 to 63 of A-Z a-z 0-9 . _ -, the name of a group of the same tenant");
+		return error_set(
+			err, ERR_INVALID,
+			"group: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, the name of a group of the same tenant");
 	if (r->group[0] != '\0' && r->traffic.peers.is_set)
-		return error_set(err, ERR_INVALID, "group: cannot stand beside \"prefix\"; write two rules");
+		return error_set(err, ERR_INVALID, "group: cannot be combined with \"prefix\"; write two rules");
 	return traffic_validate(&r->traffic, err);
 }
 

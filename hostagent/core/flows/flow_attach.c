@@ -19,10 +19,10 @@ static int header_validate(const struct flow_table_header *h, uint32_t capacity,
 		return error_set(err, ERR_VERSION, "flow table entries of %" PRIu32 " bytes, this program has %zu",
 		                 h->entry_bytes, sizeof(struct flow_entry));
 	if (h->capacity != capacity)
-		return error_set(err, ERR_VERSION, "the flow table has room for %" PRIu32 " flows, wanted are %" PRIu32,
+		return error_set(err, ERR_VERSION, "the flow table has room for %" PRIu32 " flows, but needs %" PRIu32,
 		                 h->capacity, capacity);
 	if (h->owner != owner)
-		return error_set(err, ERR_VERSION, "the flow table is from before a reboot, or of another host");
+		return error_set(err, ERR_VERSION, "the flow table is from before a reboot, or from another host");
 	return 0;
 }
 
@@ -98,9 +98,9 @@ static int entries_index(struct flow_table *t, struct error *err)
 		if (e->state == FLOW_FREE)
 			continue;
 		if (flow_entry_is_ip6(e) && !entry_rename(t, e))
-			return error_set(err, ERR_NO_MEMORY, "no memory for the addresses of flow %" PRIu32, i);
+			return error_set(err, ERR_NO_MEMORY, "out of memory for the addresses of flow %" PRIu32, i);
 		if (has_key_already(t, e, FLOW_INBOUND) || has_key_already(t, e, FLOW_REPLY))
-			return error_set(err, ERR_MALFORMED, "flow %" PRIu32 " of the table is there twice", i);
+			return error_set(err, ERR_MALFORMED, "flow %" PRIu32 " of the table is a duplicate", i);
 		if (!flow_table_index_both(t, i, flow_entry_hash(t, e, FLOW_INBOUND), flow_entry_hash(t, e, FLOW_REPLY)))
 			return error_set(err, ERR_MALFORMED, "the flows of the table do not fit its index");
 		t->n_flows++;
@@ -134,7 +134,7 @@ int flow_table_attach(struct flow_table *t, void *block, size_t n_bytes, uint32_
 	CHECK(capacity >= FLOW_TABLE_CAPACITY_MIN && capacity <= FLOW_TABLE_CAPACITY_MAX);
 	struct flow_table_header *h = block;
 	if (n_bytes < flow_table_bytes(capacity))
-		return error_set(err, ERR_MALFORMED, "the flow table is cut short");
+		return error_set(err, ERR_MALFORMED, "the flow table is truncated");
 	int code = header_validate(h, capacity, owner, err);
 	if (code != 0)
 		return code;

@@ -77,7 +77,7 @@ int snat_create(const struct snat_limits *limits, uint64_t seed, uint64_t first_
 	size_t bytes = lay_out(&measure, limits, NULL);
 	struct snat *s = memory_aligned(64, bytes);
 	if (s == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for SNAT of %zu bytes", bytes);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for SNAT of %zu bytes", bytes);
 	lay_out(s, limits, (uint8_t *)s);
 	s->seed = seed;
 	s->next_seq = first_seq;

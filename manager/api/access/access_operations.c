@@ -15,7 +15,8 @@ static int read_name(struct api_call *call, const json_t *args, const char *fiel
 	const char *text = json_string_value(json_object_get(args, field));
 	if (text == NULL || (text_is_name(text) && text_copy(ret_name, NAME_BYTES, text)))
 		return 0;
-	return api_refuse(call, "%s: must be 1 to 63 of A-Z a-z 0-9 . _ -, and begin with a letter or digit", field);
+	return api_refuse(call, "%s: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, and begin with a letter or digit",
+	                  field);
 }
 
 static int read_holder(struct api_call *call, const json_t *args, struct access_request *r)

@@ -42,7 +42,7 @@ static int read_policy(const json_t *args, struct dip_policy *p, struct error *e
 		return error_set(err, ERR_INVALID, "groups: is needed, since the DIP's groups are those of tenant \"%s\"",
 		                 p->tenant);
 	if (tenant != NULL && !text_copy(p->tenant, sizeof p->tenant, tenant))
-		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (groups != NULL && (edit_check_words(args, "groups", err) != 0 || read_groups(groups, p, err) != 0))
 		return err->code;
 	const int code = dip_policy_validate(p, err);
@@ -77,9 +77,10 @@ int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES]
 		return edit_read_name(args, "interface", ret_interface, err);
 	if (text_is_path(path) && text_copy(ret_interface, NAME_BYTES, path))
 		return 0;
-	return error_set(err, ERR_INVALID,
-	                 "interface: \"%.80s\" is not a path of up to %d of A-Z a-z 0-9 . _ - /, without //, . and ..",
-	                 path, NAME_BYTES - 1);
+	return error_set(
+		err, ERR_INVALID,
+		"interface: \"%.80s\" is not a path of up to %d characters from A-Z a-z 0-9 . _ - /, without //, . and ..",
+		path, NAME_BYTES - 1);
 }
 
 // "ADDRESS/LENGTH".

@@ -44,7 +44,7 @@ int edit_read_name(const json_t *args, const char *field, char ret_name[NAME_BYT
 	const char *text = json_get_text(args, field);
 	if (text_is_name(text) && text_copy(ret_name, NAME_BYTES, text))
 		return 0;
-	return error_set(err, ERR_INVALID, "%s: \"%.80s\" is not 1 to %d of A-Z a-z 0-9 . _ -", field, text,
+	return error_set(err, ERR_INVALID, "%s: \"%.80s\" is not 1 to %d characters from A-Z a-z 0-9 . _ -", field, text,
 	                 NAME_BYTES - 1);
 }
 

@@ -111,7 +111,7 @@ static int read_pages(struct reading *r, const struct client_config *config, con
 		if (client_ask(config->credentials, api, config->timeout_ms, &request, &reply, &r->problem) != 0)
 			return 0;
 		if (reply.type != MESSAGE_AUDIT_REPLY)
-			error_set(&r->problem, ERR_MALFORMED, "gave an answer that cannot be used");
+			error_set(&r->problem, ERR_MALFORMED, "gave an invalid answer");
 		else if (reply.audit.lines != NULL)
 			code = take_lines(r, reply.audit.lines, err);
 		has_more = code == 0 && r->problem.code == 0 && reply.audit.more;

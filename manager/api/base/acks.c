@@ -21,8 +21,8 @@ int acks_wait(struct client *c, uint64_t version, uint32_t timeout_ms, json_t *r
 	struct wait_reply reply = { 0 };
 	if (client_wait(c, version, timeout_ms, &reply, err) != 0) {
 		err->code = ERR_TIMEOUT;
-		return error_prefix(
-			err, "the change is made (version %llu), but who has it is not known: ", (unsigned long long)version);
+		return error_prefix(err, "the change is committed (version %llu), but its acknowledgements are unknown: ",
+		                    (unsigned long long)version);
 	}
 	json_object_set_new(result, "wait", make_json(&reply));
 	return 0;

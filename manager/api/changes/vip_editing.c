@@ -112,7 +112,8 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 	if (json_given(args, "tenant") != NULL &&
 	    (!text_copy(edit.tenant, sizeof edit.tenant, json_get_text(args, "tenant")) || !text_is_name(edit.tenant)))
 		return api_refuse(
-			call, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%.63s\"",
+			call,
+			"tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%.63s\"",
 			json_get_text(args, "tenant"));
 	return run(call, args, edit, "given", ret_result);
 }

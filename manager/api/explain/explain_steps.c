@@ -125,7 +125,8 @@ static void say_route(json_t *steps, const struct explain_trace *t)
 	else if (blackhole != NULL)
 		say(steps, "route", "%s is black-holed: no mux announces it", vip);
 	else if (explain_trace_is_withdrawn(t))
-		say(steps, "route", "%s is withdrawn, since all its DIPs are down; muxes still forward what reaches them", vip);
+		say(steps, "route", "%s is withdrawn, since all its DIPs are down; muxes still forward packets that reach them",
+		    vip);
 	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != NULL)
 		say(steps, "route", "%s is diverted: routers send its packets to be scrubbed first", vip);
 	else if (segment_view_applies(t->muxes))

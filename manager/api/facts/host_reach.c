@@ -40,7 +40,7 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 	const struct path_sum *paths = &host->reach;
 	uint32_t n_muxes = paths->n_reaching + paths->n_failing;
 	char time[UTC_TEXT_BYTES];
-	char muxes[96] = "no mux has said whether it reaches it";
+	char muxes[96] = "no mux has reported on it";
 	char large[96] = "";
 	if (gone != NULL && gone->info.family != 0) {
 		(void)text_format(buf, HOST_REACH_TEXT_BYTES, "no mux reaches it over IPv%u since %s%s", gone->info.family,
@@ -55,8 +55,7 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 	if (n_muxes > 0)
 		(void)text_format(muxes, sizeof muxes, "%u of %u muxes reach it", paths->n_reaching, n_muxes);
 	if (paths->n_small_only > 0)
-		(void)text_format(large, sizeof large, "; from %u of them large packets are lost on the way",
-		                  paths->n_small_only);
+		(void)text_format(large, sizeof large, "; %u of them lose large packets on the way", paths->n_small_only);
 	(void)text_format(buf, HOST_REACH_TEXT_BYTES, "%s%s%s%s%s%s", gone != NULL ? "gone since " : "",
 	                  gone != NULL ? utc_format(gone->info.since_ms, time) : "", gone != NULL ? ": " : "", muxes, large,
 	                  gone != NULL && gone->info.silence >= HOST_DEAD ? "; its connections are given up" : "");

@@ -15,7 +15,8 @@ int vip_reference_parse(const char *text, struct vip_reference *ret_reference, s
 		if (typed_addr_parse(text, &r.addr, err) != 0)
 			return error_prefix(err, "vip: ");
 	} else if (text[n] == '@' && (!text_copy(r.tenant, sizeof r.tenant, text + n + 1) || !text_is_name(r.tenant))) {
-		return error_set(err, ERR_INVALID, "vip: the tenant in NAME@TENANT must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID,
+		                 "vip: the tenant in NAME@TENANT must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	}
 	*ret_reference = r;
 	return 0;

@@ -16,7 +16,7 @@ int groups_list_versions(struct api_call *call, json_t *args, json_t **ret_resul
 	if (code == 0)
 		code = client_get_versions(call->client, &path.id, 0, &list, &call->err);
 	if (code == ERR_NOT_FOUND)
-		error_set(&call->err, ERR_NOT_FOUND, "group: %s does not exist, and did not in the last days", path.text);
+		error_set(&call->err, ERR_NOT_FOUND, "group: %s does not exist, and has no recent history", path.text);
 	if (code == 0)
 		code = versions_page(call, args, versions_make(&list), ret_result);
 	vip_version_list_fini(&list);

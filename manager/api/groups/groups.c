@@ -20,7 +20,8 @@ int groups_read_path(struct api_call *call, const json_t *args, struct group_pat
 	(void)text_format(ret_path->text, sizeof ret_path->text, "%s/%s", tenant, name);
 	if (text_is_name(tenant) && text_is_name(name))
 		return 0;
-	return api_refuse(call, "%s: must be 1 to 63 of A-Z a-z 0-9 . _ -", text_is_name(tenant) ? "name" : "tenant");
+	return api_refuse(call, "%s: must be 1 to 63 characters from A-Z a-z 0-9 . _ -",
+	                  text_is_name(tenant) ? "name" : "tenant");
 }
 
 struct group_view {

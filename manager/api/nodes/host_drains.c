@@ -182,7 +182,7 @@ static int add_effects(struct api_call *call, const json_t *args, json_t *warnin
 	put_left(result, &call->state, host, warnings);
 	addr_list_fini(&dips);
 	return code != 0 && !is_dry_run
-	           ? error_prefix(&call->err, "host %s is drained, but what it still serves is not known: ", host)
+	           ? error_prefix(&call->err, "host %s is drained, but its remaining load is unknown: ", host)
 	           : code;
 }
 

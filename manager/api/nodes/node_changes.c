@@ -62,8 +62,8 @@ static int read_node(struct api_call *call, const json_t *args, const struct obj
 	*ret_change = (struct change){ .key = *key, .node = old != NULL ? *old : fresh };
 	memcpy(node->name, key->name, sizeof node->name);
 	if (old == NULL && json_given(args, "addresses") == NULL)
-		return error_set(&call->err, ERR_NOT_FOUND, "host: no host \"%s\" is known; its agent makes it known",
-		                 key->name);
+		return error_set(&call->err, ERR_NOT_FOUND,
+		                 "host: no host \"%s\" is known; a host appears when its agent connects", key->name);
 	if (read_addresses(args, node, &call->err) != 0 || read_outside(args, &node->outside, &call->err) != 0)
 		return api_bad_request(call);
 	return 0;

@@ -41,7 +41,7 @@ int node_read_key(struct api_call *call, const json_t *args, enum object_kind ki
 {
 	const char *name = json_get_text(args, "name");
 	*ret_key = object_key_of_name(kind, text_is_name(name) ? name : "");
-	return ret_key->name[0] != '\0' ? 0 : api_refuse(call, "name: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+	return ret_key->name[0] != '\0' ? 0 : api_refuse(call, "name: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 }
 
 int node_fetch(struct api_call *call, const json_t *args, enum object_kind kind, struct object_key *ret_key)
@@ -60,8 +60,8 @@ int node_fetch(struct api_call *call, const json_t *args, enum object_kind kind,
 int node_refuse_unknown(struct api_call *call, const struct object_key *key)
 {
 	const char *noun = node_noun(key->kind);
-	return error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known; `anantactl %s list` shows those that are",
-	                 noun, noun, key->name, noun);
+	return error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known; `anantactl %s list` lists them", noun, noun,
+	                 key->name, noun);
 }
 
 static void put_grant(json_t *result, const struct store *state, const struct object_key *key)

@@ -94,17 +94,18 @@ static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old,
 		bool was_there = old != NULL && endpoint_lookup_dip(old, &e->dips[i].dip) != NULL;
 		n_staying += was_there;
 		if (!was_there && store_lookup_dip(s->after, &e->dips[i].dip) == NULL)
-			warn(list, "endpoint %s: DIP %s is attached on no host: %s", e->name, ip_addr_format(&e->dips[i].dip, text),
+			warn(list, "endpoint %s: DIP %s is not attached to any host: %s", e->name,
+			     ip_addr_format(&e->dips[i].dip, text),
 			     s->after->schema >= SCHEMA_ATTACHED ? "it gets no new connections until it is"
-			                                         : "new connections that it gets go nowhere");
+			                                         : "its new connections will fail");
 	}
 	if (old != NULL && n_staying == 0)
 		warn(list, "endpoint %s: none of its DIPs stays", e->name);
 	struct endpoint_verdict v = generations_verdict(s->after, s->new, e);
 	if (v.state != ENDPOINT_SERVED)
 		warn(list,
-		     "endpoint %s: none of its %u DIPs is fit for new connections (%u unhealthy, %u on hosts that are gone, %u "
-		     "drained, %u detached, %u with their port closed)",
+		     "endpoint %s: none of its %u DIPs is eligible for new connections (%u unhealthy, %u on hosts that are "
+		     "gone, %u drained, %u detached, %u with their port closed)",
 		     e->name, v.n_dips, v.n_unhealthy, v.n_gone, v.n_drained, v.n_detached, v.n_closed);
 }
 
@@ -129,7 +130,7 @@ static void warn_of_endpoints(const struct plan_sides *s, json_t *list)
 		if (s->new == NULL || !vip_config_has_vm(s->new) || endpoint_lookup_dip(e, &s->new->vm.dip) == NULL)
 			warn(list, "endpoint %s: is removed with its last DIP: its connections break", e->name);
 		else
-			warn(list, "endpoint %s: goes; its connections to %s go on%s", e->name,
+			warn(list, "endpoint %s: is removed; its connections to %s continue%s", e->name,
 			     ip_addr_format(&s->new->vm.dip, text), e->n_dips > 1 ? ", and those to its other DIPs break" : "");
 	}
 	for (uint32_t i = 0; s->new != NULL &&i < s->new->n_endpoints; i++) {
@@ -138,7 +139,7 @@ static void warn_of_endpoints(const struct plan_sides *s, json_t *list)
 		const uint32_t n_starts = count_new_starts(s, e);
 		warn_of_dips(s, old, e, list);
 		if (old != NULL && endpoint_last_port(e) < endpoint_last_port(old))
-			warn(list, "endpoint %s: ports %u to %u leave it: connections to them break", e->name,
+			warn(list, "endpoint %s: ports %u to %u are removed, so connections to them break", e->name,
 			     endpoint_last_port(e) + 1u, old->last_port);
 		if (n_starts > 0)
 			warn(list,
@@ -206,12 +207,13 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 	const struct vip_vm *vm = s->new != NULL &&vip_config_has_vm(s->new) ? &s->new->vm : NULL;
 	const bool is_same_dip = old != NULL && vm != NULL && ip_addr_equal(&old->dip, &vm->dip);
 	if (vm != NULL && !is_same_dip && store_lookup_dip(s->after, &vm->dip) == NULL)
-		warn(list, "vm: DIP %s is attached on no host: packets go nowhere until it is", ip_addr_format(&vm->dip, text));
+		warn(list, "vm: DIP %s is not attached to any host: packets are dropped until it is",
+		     ip_addr_format(&vm->dip, text));
 	if (old == NULL)
 		return;
 	ip_addr_format(&old->dip, text);
 	if (is_same_dip && old->as_is != vm->as_is)
-		warn(list, "vm: %s sees another address as its own: its connections by the VIP break", text);
+		warn(list, "vm: %s sees another address as its own: its connections through the VIP break", text);
 	const bool stays = is_same_dip && old->as_is == vm->as_is;
 	bool has_exception = false;
 	for (uint32_t i = 0; s->new != NULL &&i < s->new->n_endpoints; i++) {
@@ -223,7 +225,7 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 		     stays ? "may break" : "go on");
 	}
 	if (!is_same_dip)
-		warn(list, "vm: %s loses the VIP: its %sconnections by it break", text, has_exception ? "other " : "");
+		warn(list, "vm: %s loses the VIP: its %sconnections through it break", text, has_exception ? "other " : "");
 }
 
 // The history before counts, too: the state at hand may lack removed DIPs, which then seem detached afterwards.

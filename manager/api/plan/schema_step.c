@@ -22,8 +22,7 @@ static const struct cluster_reply *find_oldest(const struct cluster_view *v, str
 	for (uint32_t i = 0; i < v->n; i++) {
 		const struct replica_view *r = &v->items[i];
 		if (!r->has_answered) {
-			error_set(err, ERR_TIMEOUT,
-			          "manager %llu (%s) does not answer; all must be there, with the new version: %s",
+			error_set(err, ERR_TIMEOUT, "manager %llu (%s) does not answer; all must be running the new version: %s",
 			          (unsigned long long)r->info.id, r->info.api, r->err.text);
 			return NULL;
 		}

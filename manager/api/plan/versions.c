@@ -55,7 +55,7 @@ int versions_get(struct client *c, const struct ip_addr *id, uint64_t version, s
 	struct vip_version_list list = { 0 };
 	int code = version != 0 ? client_get_versions(c, id, version, &list, err) : 0;
 	if (code == 0 && list.n == 0)
-		code = error_set(err, ERR_NOT_FOUND, "version: versions begin with 1");
+		code = error_set(err, ERR_NOT_FOUND, "version: versions start at 1");
 	else if (code == 0)
 		*ret_version = list.items[--list.n];
 	vip_version_list_fini(&list);

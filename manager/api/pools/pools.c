@@ -14,7 +14,7 @@ static const struct pool *get_pool(struct api_call *call, const json_t *args, bo
 {
 	const char *name = json_get_text(args, "name");
 	if (!text_is_name(name))
-		(void)api_refuse(call, "name: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		(void)api_refuse(call, "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (call->err.code != 0 || api_query(call, query_name(OBJECT_POOL, QUERY_KEY, name, 0)) != 0)
 		return NULL;
 	const struct pool *pool = store_lookup_pool(&call->state, name);

@@ -77,7 +77,7 @@ static int refuse_outside(struct api_call *call, const struct node_info *host)
 {
 	return error_set(&call->err, ERR_INVALID,
 	                 "snat: this is the outside address of %s, whose blocks are not leased; `anantactl snat list` "
-	                 "shows who has them now, and `anantactl events` when DIPs were attached",
+	                 "shows their current holders, and `anantactl events` when DIPs were attached",
 	                 host->name);
 }
 
@@ -227,7 +227,7 @@ int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 	if (call->leases.leases.n == 0 && has_dip)
 		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s holds no lease", json_get_text(args, "dip"));
 	if (call->leases.leases.n == 0)
-		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s is leased to nobody",
+		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s is not leased",
 		                 ip_endpoint_format(&f.which.vip, f.which.port, text));
 	struct snat_op op = { .kind = SNAT_REVOKE, .vip = f.which.vip, .first_port = f.which.port, .dip = f.which.dip };
 	struct submission s = { .ops = { .n = 1, .capacity = 1, .items = &op } };

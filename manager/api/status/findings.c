@@ -96,7 +96,7 @@ static const struct finding_kind findings_kinds[] = {
 	{ "manager-down", WARN, SUBJECT_MANAGERS,
 	  "start ananta-manager there, or replace it: docs/guides/cluster-members.md" },
 	{ "card-reset", WARN, SUBJECT_OTHERS,
-	  "if it lasts or recurs, see the kernel's log for the card's physical function" },
+	  "if it lasts or recurs, see the kernel's log for the NIC's physical function" },
 	{ "mtu-too-small", WARN, SUBJECT_PATHS,
 	  "raise the MTU of the link, or lower `mtu` in the node's configuration to it" },
 	{ "network-changed", WARN, SUBJECT_OTHERS,

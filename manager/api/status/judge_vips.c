@@ -45,7 +45,7 @@ static const char *describe_new_connections(const struct endpoint_verdict *v)
 		return "new connections are refused";
 	if (v->state == ENDPOINT_ALL_DOWN)
 		return "no DIP is healthy, so new connections go to all of them";
-	return v->state == ENDPOINT_ABSENT ? "nobody answers new connections"
+	return v->state == ENDPOINT_ABSENT ? "new connections get no answer"
 	                                   : "no DIP is available, so new connections go to the same DIPs as before";
 }
 

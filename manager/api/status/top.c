@@ -107,7 +107,7 @@ int top_show(struct api_call *call, json_t *args, json_t **ret_result)
 	const char *mux = json_get_text(args, "mux");
 	struct load_list sums;
 	if (mux[0] != '\0' && !text_is_name(mux))
-		return api_refuse(call, "mux: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+		return api_refuse(call, "mux: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	(void)text_copy(which.name, sizeof which.name, mux);
 	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
 		return call->err.code;

@@ -147,7 +147,7 @@ int tenants_list(struct api_call *call, json_t *args, json_t **ret_result)
 static int get_quota(struct api_call *call, const char *tenant)
 {
 	if (!text_is_name(tenant))
-		return api_refuse(call, "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+		return api_refuse(call, "tenant: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	return api_query(call, query_name(OBJECT_QUOTA, QUERY_KEY, tenant, 0));
 }
 
@@ -190,8 +190,9 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 		change.is_delete &= !read_limit(args, quota_kind_name(k), &change.quota.most[k]);
 	// Older managers would keep the field without enforcing it.
 	if (change.quota.max_mb != 0 && call->state.schema < SCHEMA_OWNERS)
-		return error_set(&call->err, ERR_VERSION,
-		                 "max_mb: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+		return error_set(
+			&call->err, ERR_VERSION,
+			"max_mb: all managers must support it; upgrade them, and then run `anantactl cluster finalize`");
 	struct submission s = { .changes = { 1, 1, &change } };
 	if (edit_submit(call, args, change.key, &s) != 0)
 		return call->err.code;

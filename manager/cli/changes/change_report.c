@@ -30,11 +30,10 @@ void print_blocked_endpoints(const json_t *result)
 void print_schema_raised(uint32_t schema)
 {
 	if (schema != 0)
-		fprintf(
-			stderr,
-			"the cluster is at schema %u now, as `anantactl cluster finalize` does it: it takes no programs of earlier "
-			"versions any more\n",
-			schema);
+		fprintf(stderr,
+		        "the cluster is now at schema %u, as after `anantactl cluster finalize`, and no longer accepts older "
+		        "programs\n",
+		        schema);
 }
 
 void change_report_notes(const struct cli *cli, json_t *result)

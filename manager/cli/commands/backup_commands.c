@@ -87,7 +87,8 @@ static bool find_snapshot(const char *path, const uint8_t *bytes, size_t n, cons
 	}
 	size_t n_head = (size_t)(end - bytes) + 1;
 	if (n - n_head != n_snapshot || hash_bytes(bytes + n_head, n_snapshot, 0) != hash) {
-		cli_complain("%s: is damaged: %zu bytes of %zu are there, or some are others", path, n - n_head, n_snapshot);
+		cli_complain("%s: is damaged: %zu bytes of %zu are present, or the checksum is wrong", path, n - n_head,
+		             n_snapshot);
 		return false;
 	}
 	*ret_snapshot = bytes + n_head;
@@ -242,7 +243,7 @@ enum status backup_write(struct cli *cli, const char *operand)
 	size_t n = 0;
 	const bool is_stdout = strcmp(operand, "-") == 0;
 	if (is_stdout && isatty(STDOUT_FILENO)) {
-		cli_complain("a backup is not for a terminal; name a FILE, or redirect standard output");
+		cli_complain("cannot write a backup to a terminal; name a FILE, or redirect standard output");
 		return STATUS_USAGE;
 	}
 	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));

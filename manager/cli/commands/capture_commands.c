@@ -328,7 +328,7 @@ static enum status run_capture(struct cli *cli, struct capture_view *v, const st
 	const struct client_capture capture = { .on_reply = on_reply, .on_tick = on_tick, .user = v };
 	struct error err = { 0 };
 	pcapng_begin(&v->writer, "anantactl " ANANTA_VERSION,
-	             "packets as muxes and hosts got them; comments say what became of them");
+	             "packets as muxes and hosts received them; each comment gives the verdict");
 	const int code = client_capture(cli->client, r, &capture, &err);
 	write_rest(v);
 	if (v->file != stdout && fclose(v->file) != 0 && v->err.code == 0)

@@ -74,10 +74,9 @@ static void print_passed_over(const struct cluster_reply *best)
 {
 	uint64_t n = cluster_reply_counter(best, "entries_passed_over", 0);
 	if (n > 0)
-		printf(
-			"\nentry %llu of the log could not be read, and was passed over (%llu in all): see `anantactl events`, and "
-			"repeat the change that was not made\n",
-			(unsigned long long)cluster_reply_counter(best, "entry_passed_over_last", 0), (unsigned long long)n);
+		printf("\nentry %llu of the log could not be read, and was skipped (%llu in all): see `anantactl events`, and "
+		       "repeat the change that was not made\n",
+		       (unsigned long long)cluster_reply_counter(best, "entry_passed_over_last", 0), (unsigned long long)n);
 }
 
 static void print_notes(const struct cluster_view *v)
@@ -246,7 +245,7 @@ static enum status reset_nodes(struct cli *cli, const char *operand)
 	}
 	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE && credentials_certificate(cli->credentials)->identity.role != IDENTITY_OPERATOR)
-		return cli_report(&(struct error){ .code = ERR_DENIED, .text = "cluster reset-nodes takes the role operator" });
+		return cli_report(&(struct error){ .code = ERR_DENIED, .text = "cluster reset-nodes needs the role operator" });
 	if (status == STATUS_DONE && !client_totals(cli->client).judges_traffic) { // of the same release
 		cli_complain("cluster reset-nodes: the leader is too old for it; nodes join it as soon as it has a VIP");
 		return STATUS_REFUSED;
@@ -277,8 +276,7 @@ static void print_keys(const struct cli *cli, const struct cluster_keys *keys)
 		printf("keys replaced: muxes and agents sign with key %u, and know key %u for later\n", keys->signing.id,
 		       keys->other.id);
 	else
-		printf("keys are being replaced, in %u steps that all muxes and agents take one after the other\n",
-		       keys->n_hasty);
+		printf("keys are being replaced, in %u steps on all muxes and agents\n", keys->n_hasty);
 }
 
 // Asks until all steps are made, or the time that --wait gives is over.

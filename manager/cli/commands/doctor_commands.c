@@ -70,7 +70,7 @@ static enum status examine_machine(struct cli *cli, const char *operand)
 	if (n_read > 0)
 		return finish(cli, &report);
 	report_end(&report);
-	cli_complain("doctor: no program of Ananta has a configuration in /etc/ananta; name its FILE");
+	cli_complain("doctor: no Ananta program has a configuration in /etc/ananta; name its FILE");
 	return STATUS_USAGE;
 }
 
@@ -80,13 +80,13 @@ static enum status examine(struct cli *cli, const char *operand)
 		return examine_machine(cli, operand);
 	if (operand == NULL)
 		return examine_cluster(cli);
-	cli_complain("doctor: FILE, a program's configuration, goes with --local");
+	cli_complain("doctor: FILE, a program's configuration, needs --local");
 	return STATUS_USAGE;
 }
 
 const struct command doctor_commands[] = {
 	{ "doctor", NULL, "[FILE]", 0, OPTION_LOCAL,
-	  "say what is wrong and how to repair it; with --local, of this machine, by its programs' configuration",
+	  "find faults and suggest repairs; with --local, check this machine and its programs' configuration",
 	  "doctor --local", examine },
 	{ "report", NULL, "[FILE]", 0, OPTION_FILE,
 	  "write a tar archive for a bug report, about the cluster and this machine, without keys or passwords",

@@ -13,7 +13,7 @@ static void print_lines(const struct cli *cli, const json_t *page)
 	const json_t *events = json_object_get(page, "items");
 	const bool is_tenant = credentials_certificate(cli->credentials)->identity.role == IDENTITY_TENANT;
 	if (json_get_number(page, "lost") > 0 && !is_tenant) // they may all be those of others
-		cli_complain("events: %llu of them were forgotten before they could be shown",
+		cli_complain("events: %llu of them were discarded before they could be shown",
 		             (unsigned long long)json_get_number(page, "lost"));
 	for (size_t i = 0; i < json_array_size(events); i++) {
 		const json_t *e = json_array_get(events, i);

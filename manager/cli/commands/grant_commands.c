@@ -106,7 +106,7 @@ static int read_limit(const struct options *o, option_set bit, uint32_t *limit, 
 	if (strcmp(options_get(o, bit), "none") == 0)
 		value = 0;
 	else if (!text_parse_u64(options_get(o, bit), 1, UINT32_MAX, &value))
-		return error_set(err, ERR_INVALID, "%.*s: must be a number from 1 on, or \"none\" for no limit; got \"%.40s\"",
+		return error_set(err, ERR_INVALID, "%.*s: must be a positive number, or \"none\" for no limit; got \"%.40s\"",
 		                 (int)strcspn(usage, " "), usage, options_get(o, bit));
 	*limit = (uint32_t)value;
 	return 0;

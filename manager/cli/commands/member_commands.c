@@ -97,11 +97,10 @@ enum status member_add(struct cli *cli, const char *operand)
 		return status;
 	if (wait_until(cli, votes, id, &leader))
 		return print_done(cli, id, "member", leader);
-	cli_complain(
-		"manager %" PRIu64
-		" is known, but is not up to date yet, and has no vote: does it run, with that number, these "
-		"addresses and an empty data_dir? It is taken in as soon as it does; `anantactl cluster status` shows it",
-		id);
+	cli_complain("manager %" PRIu64
+	             " is known, but is not up to date yet, and has no vote: does it run, with that number, these "
+	             "addresses and an empty data_dir? It joins as soon as it does; `anantactl cluster status` shows it",
+	             id);
 	return STATUS_UNREACHABLE;
 }
 
@@ -120,8 +119,7 @@ enum status member_remove(struct cli *cli, const char *operand)
 	if (wait_until(cli, is_out, id, &leader))
 		return print_done(cli, id, "removed", leader);
 	cli_complain("manager %" PRIu64
-	             " is to leave, but the others cannot do without it yet: most of them must answer. See `anantactl "
-	             "cluster status`",
+	             " cannot leave yet: a majority of the others must answer. See `anantactl cluster status`",
 	             id);
 	return STATUS_UNREACHABLE;
 }

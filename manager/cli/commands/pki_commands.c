@@ -73,7 +73,7 @@ static void say_made(const struct cli *cli, const char *what, const char *dir, u
 		cli_print_json(
 			json_pack("{s:s, s:s, s:o}", "made", what, "dir", cli_shown(dir), "until", json_from_time(until_s * 1000)));
 	else
-		printf("%s made in %s, good until %.10s\n", what, cli_shown(dir), utc_format(until_s * 1000, time));
+		printf("%s created in %s, valid until %.10s\n", what, cli_shown(dir), utc_format(until_s * 1000, time));
 }
 
 static int make_authority(const char *dir, const struct pki_validity *validity, struct error *err)
@@ -83,12 +83,12 @@ static int make_authority(const char *dir, const struct pki_validity *validity, 
 	char today[UTC_TEXT_BYTES];
 	struct pki_pair authority;
 	if (strcmp(dir, "-") == 0)
-		return error_set(err, ERR_INVALID, "DIR: an authority cannot go to standard output; name a directory");
+		return error_set(err, ERR_INVALID, "DIR: a CA cannot go to standard output; name a directory");
 	if (join(dir, "ca.key", path, err) != 0 || make_dir(dir, err) != 0)
 		return err->code;
 	if (access(path, F_OK) == 0)
 		return error_set(err, ERR_CONFLICT,
-		                 "%s: there is an authority already, whose certificates would be worth nothing", path);
+		                 "%s: a CA already exists, and replacing it would invalidate its certificates", path);
 	(void)text_format(name, sizeof name, "Ananta authority of %.10s", utc_format(now_s() * 1000, today));
 	int code = pki_create_authority(name, validity, &authority, err);
 	if (code != 0)
@@ -232,8 +232,7 @@ static void add_row(struct table *t, json_t *list, const char *file, const struc
 	char until[UTC_TEXT_BYTES];
 	uint64_t days = certificate_days_left(c, now_s());
 	if (!c->is_authority)
-		(void)(c->identity.role != IDENTITY_NONE ? identity_format(&c->identity, who)
-		                                         : strcpy(who, "nobody of Ananta"));
+		(void)(c->identity.role != IDENTITY_NONE ? identity_format(&c->identity, who) : strcpy(who, "no identity"));
 	table_add(t, file);
 	table_add(t, who);
 	table_add(t, certificate_state_name(c, now_s()));

@@ -132,7 +132,7 @@ static enum status plan(struct cli *cli, const char *operation, json_t *args)
 		status == STATUS_DONE ? credentials_certificate(cli->credentials)->identity.role : IDENTITY_NONE;
 	if (role == IDENTITY_TENANT || role == IDENTITY_PLACER) // older leaders would show them the defaults
 		status = cli_report(
-			&(struct error){ .code = ERR_DENIED, .text = "settings: --dry-run takes the role operator or viewer" });
+			&(struct error){ .code = ERR_DENIED, .text = "settings: --dry-run needs the role operator or viewer" });
 	if (status != STATUS_DONE) {
 		json_decref(args);
 		return status;

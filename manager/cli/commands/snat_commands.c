@@ -171,9 +171,9 @@ static void print_holders(const json_t *result)
 	if (json_array_size(leases) > 0)
 		table_print_rows("VIP PORTS DIP HOST SINCE UNTIL <EPOCH", json_incref(leases));
 	else
-		printf("nobody%s\n", is_before_log ? " that is known" : "");
+		printf("nobody%s\n", is_before_log ? " on record" : "");
 	if (is_before_log)
-		printf("the log reaches back to %s: what ended before is not known any more\n",
+		printf("the log reaches back to %s, so leases that ended earlier are missing\n",
 		       json_get_text(result, "log_since"));
 }
 
@@ -207,7 +207,7 @@ static void print_revoked(const json_t *result)
 static enum status revoke(struct cli *cli, const char *operand)
 {
 	if ((operand != NULL) == options_has(cli->options, OPTION_DIP)) {
-		cli_complain("snat revoke: either VIP:PORT or --dip ADDRESS says what to revoke");
+		cli_complain("snat revoke: needs either VIP:PORT or --dip ADDRESS");
 		return STATUS_USAGE;
 	}
 	json_t *args = json_object();

@@ -93,7 +93,7 @@ static enum status show_status(struct cli *cli, const char *operand)
 }
 
 const struct command status_commands[] = {
-	{ "status", NULL, NULL, 0, OPTION_WATCH,
-	  "say whether the cluster does its job, and what is wrong; exit code 5 when something is", "status", show_status },
+	{ "status", NULL, NULL, 0, OPTION_WATCH, "show the cluster's health and its faults; exit code 5 if there are any",
+	  "status", show_status },
 	{ 0 },
 };

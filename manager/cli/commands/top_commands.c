@@ -137,7 +137,7 @@ static enum status show_top(struct cli *cli, const char *operand)
 	const char *mux = operand != NULL ? operand : "";
 	const bool is_live = !options_has(cli->options, OPTION_ONCE) && (cli->options->is_json || isatty(STDOUT_FILENO));
 	if (mux[0] != '\0' && !text_is_name(mux)) {
-		cli_complain("top: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+		cli_complain("top: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
 	}
 	struct host_counts hosts = { .is_off = mux[0] != '\0' };

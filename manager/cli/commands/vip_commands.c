@@ -89,7 +89,7 @@ static enum status give_vip(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	if (strstr(call.err.text, "tenant: is missing") != NULL)
-		error_set(&call.err, ERR_INVALID, "vip give: %s is not configured yet; say whose it is with --tenant", operand);
+		error_set(&call.err, ERR_INVALID, "vip give: %s is not configured yet; name its tenant with --tenant", operand);
 	return result != NULL ? change_report(cli, "vip", result) : cli_report_call(&call);
 }
 

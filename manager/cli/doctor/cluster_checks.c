@@ -18,10 +18,10 @@ static const struct {
 	{ "gateways", SUBJECT_GATEWAYS, true, "they answer muxes and hosts" },
 	{ "bgp", SUBJECT_BGP, true, "no mux reports a BGP or BFD session that is down" },
 	{ "ecmp", SUBJECT_ECMP, true, "routers use all muxes, as far as there is traffic" },
-	{ "paths", SUBJECT_PATHS, true, "packets of full size pass from all muxes to all hosts" },
-	{ "dip-routes", SUBJECT_ROUTES, true, "routers lead the hosts' DIPs to their hosts" },
-	{ "addresses", SUBJECT_ADDRESSES, true, "nobody reports an address that two machines have" },
-	{ "vips", SUBJECT_VIPS, true, "all DIPs get new connections, but for drained ones" },
+	{ "paths", SUBJECT_PATHS, true, "full-size packets pass from all muxes to all hosts" },
+	{ "dip-routes", SUBJECT_ROUTES, true, "routers forward each DIP to its host" },
+	{ "addresses", SUBJECT_ADDRESSES, true, "no node reports a duplicate address" },
+	{ "vips", SUBJECT_VIPS, true, "all DIPs get new connections, except drained ones" },
 	{ "others", SUBJECT_OTHERS, true, "muxes and agents report no other trouble" },
 };
 
@@ -61,8 +61,7 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 			continue;
 		if (checks[i].needs_leader && facts->state == NULL)
 			report_add(r, checks[i].name, CHECK_WARN, NULL,
-			           "not known without a leader; `anantactl doctor --local` on the "
-			           "machine looks there");
+			           "unknown without a leader; run `anantactl doctor --local` on the machine");
 		else
 			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
 	}

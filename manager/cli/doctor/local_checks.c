@@ -119,10 +119,10 @@ static void check_link(struct machine *m, const char *name, const char *device, 
 	else if (read_link(name, "mtu", mtu)[0] == '\0')
 		report_add(r, "uplink", CHECK_FAIL, "correct `uplink` in the configuration", "there is no interface %s", name);
 	else if (read_link(name, "carrier", carrier)[0] != '1') // one that is set down has none, either
-		report_add(r, "uplink", CHECK_FAIL, "set the interface up, and look at its cable", "%s is down", name);
+		report_add(r, "uplink", CHECK_FAIL, "set the interface up, and check its cable", "%s is down", name);
 	else if (strtoul(mtu, NULL, 10) < m->node.mtu)
 		report_add(r, "uplink", CHECK_FAIL, "raise the MTU of the interface, or lower `mtu` in the configuration",
-		           "%s takes packets of %lu bytes, and `mtu` says %u", name, strtoul(mtu, NULL, 10), m->node.mtu);
+		           "%s has an MTU of %lu, but `mtu` is %u", name, strtoul(mtu, NULL, 10), m->node.mtu);
 	else
 		report_add(r, "uplink", CHECK_OK, NULL, "%s is up, with an MTU of %lu", name, strtoul(mtu, NULL, 10));
 }
@@ -144,13 +144,13 @@ static void check_program(struct machine *m, struct report *r)
 	m->is_running = read_link(name, "mtu", mtu)[0] != '\0';
 	m->is_cut_off |= !m->is_running;
 	if (m->is_running)
-		report_add(r, "program", CHECK_OK, NULL, "%s runs: its interface %s is there", program, name);
+		report_add(r, "program", CHECK_OK, NULL, "%s is running: its interface %s exists", program, name);
 	else if (read_link(m->node.tap, "mtu", mtu)[0] != '\0')
 		report_add(r, "program", CHECK_FAIL, "see its log, and check whether `routes` has changed since it started",
 		           "%s runs, but its interface %s is missing", program, name);
 	else
-		report_add(r, "program", CHECK_FAIL, "start it; its log says why it ended",
-		           "%s does not run: its interface %s is not there", program, name);
+		report_add(r, "program", CHECK_FAIL, "start it; its log says why it stopped",
+		           "%s is not running: its interface %s is missing", program, name);
 }
 
 // A number behind a word of a file of /proc or /sys; false: the word is not there.
@@ -177,8 +177,7 @@ static void check_hugepages(struct machine *m, struct report *r)
 	unsigned long long n = 0;
 	const bool has_card = strchr(m->node.uplink_device, ':') != NULL && strncmp(m->node.uplink_device, "net_", 4) != 0;
 	if (has_card && (!read_number("/proc/meminfo", "HugePages_Total:", &n) || n == 0)) {
-		report_add(r, "hugepages", CHECK_FAIL, "sysctl vm.nr_hugepages=1024",
-		           "the card needs them, and there are none");
+		report_add(r, "hugepages", CHECK_FAIL, "sysctl vm.nr_hugepages=1024", "the NIC needs them, and there are none");
 		return;
 	}
 	FILE *file = fopen(transparent, "re");
@@ -188,10 +187,10 @@ static void check_hugepages(struct machine *m, struct report *r)
 	}
 	if (file == NULL || strstr(line, "[never]") != NULL)
 		report_add(r, "hugepages", CHECK_WARN, "write `madvise` into /sys/kernel/mm/transparent_hugepage/enabled",
-		           "the kernel gives no transparent ones: large tables are read more slowly");
+		           "transparent hugepages are off, so lookups in large tables are slower");
 	else
 		report_add(r, "hugepages", CHECK_OK, NULL, "%s",
-		           has_card ? "the card has them" : "the kernel gives them when asked");
+		           has_card ? "the NIC has them" : "transparent hugepages are available");
 }
 
 // docs/guides/vms.md: no kernel before 6.2 can hand over frames of several datagrams.
@@ -204,7 +203,7 @@ static void check_offloads(struct machine *m, struct report *r)
 		return;
 	if (uname(&kernel) != 0 || sscanf(kernel.release, "%u.%u", &major, &minor) != 2 || major > 6 ||
 	    (major == 6 && minor >= 2))
-		report_add(r, "offloads", CHECK_OK, NULL, "VMs and containers may keep those of their interfaces");
+		report_add(r, "offloads", CHECK_OK, NULL, "VMs and containers can keep their offloads");
 	else
 		report_add(r, "offloads", CHECK_WARN,
 		           "in containers: ethtool -K eth0 tx-udp-segmentation off tx-sctp-segmentation off",
@@ -219,7 +218,7 @@ static void check_disk(struct machine *m, struct report *r)
 		if (errno == EACCES)
 			report_add(r, "disk", CHECK_FAIL, "run this command as root", "%s: permission denied", dir);
 		else
-			report_add(r, "disk", CHECK_FAIL, "start ananta-manager, which makes it, or correct `data_dir`",
+			report_add(r, "disk", CHECK_FAIL, "start ananta-manager, which creates it, or correct `data_dir`",
 			           "%s is not there", dir);
 		return;
 	}

@@ -49,7 +49,7 @@ void check_managers(struct machine *m, struct report *r)
 	uint32_t n_agreeing = 0; // clocks
 	struct moment asked = { .from_ms = clock_ms(CLOCK_REALTIME) };
 	if (m->credentials == NULL) {
-		report_add(r, "managers", CHECK_WARN, NULL, "they are not asked without a certificate");
+		report_add(r, "managers", CHECK_WARN, NULL, "cannot ask them without a certificate");
 		return;
 	}
 	if (client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs) != 0) {
@@ -111,7 +111,7 @@ void check_raft_ports(struct machine *m, struct report *r)
 				r, "raft-ports", CHECK_FAIL,
 				error == ECONNREFUSED
 					? "start ananta-manager there. If it answers above, check its `raft` address and the firewalls"
-					: "let this TCP port pass through firewalls; look at the route",
+					: "open this TCP port in the firewalls, and check the route",
 				"%s: %s", other->raft, strerror(error));
 	}
 }

@@ -78,7 +78,7 @@ static enum status show_metrics(struct cli *cli, const char *operand)
 	const char *address = options_get(cli->options, OPTION_LISTEN);
 	if (cli->options->is_json) {
 		cli_complain(
-			"metrics: are in the format of Prometheus; `anantactl cluster status`, `mux show` and the like have JSON");
+			"metrics: prints the Prometheus format only; for JSON, use `anantactl cluster status` or `mux show`");
 		return STATUS_USAGE;
 	}
 	if (address != NULL && operand != NULL) {

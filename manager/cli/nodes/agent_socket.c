@@ -23,7 +23,7 @@ static void fit_to_agent(const struct cli *cli, const char *socket, struct chang
 static enum status check_options(const struct options *o, const char *socket)
 {
 	if (options_has(o, OPTION_WAIT) && !options_has(o, OPTION_INCOMING))
-		cli_complain("--wait: needs the managers, and cannot stand beside --agent-socket");
+		cli_complain("--wait: needs the managers, and cannot be combined with --agent-socket");
 	else if (socket[0] != '/')
 		cli_complain("--agent-socket: must be an absolute path, got \"%.80s\"", socket);
 	else
@@ -51,7 +51,7 @@ enum status agent_socket_send(const struct cli *cli, const char *host, struct at
 		*ret_result = json_pack("{s:o, s:s, s:I}", "dip", json_from_addr(&c->key.addr), "host",
 		                        host[0] != '\0' ? host : ".", "version", (json_int_t)reply.version);
 	else
-		cli_complain("agent at %s: gave an answer that cannot be used", socket);
+		cli_complain("agent at %s: gave an invalid answer", socket);
 	message_fini(&reply);
 	return is_done ? STATUS_DONE : STATUS_UNREACHABLE;
 }

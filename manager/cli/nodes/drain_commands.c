@@ -76,15 +76,15 @@ static void take_sample(const struct cli *cli, const json_t *progress, struct mu
 
 static enum status report_mux_timeout(const struct cli *cli, const json_t *report, bool answers)
 {
-	char what[LINE_BYTES] = "it does not answer, so that nobody knows what still comes";
+	char what[LINE_BYTES] = "it does not answer, so its remaining traffic is unknown";
 	const char *name = json_get_text(report, "mux");
 	const char *state = json_get_text(report, "state");
 	if (json_given(report, "packets_per_s") != NULL)
-		(void)text_format(what, sizeof what, "%" PRIu64 " packets a second still come",
+		(void)text_format(what, sizeof what, "%" PRIu64 " packets a second still arrive",
 		                  json_get_number(report, "packets_per_s"));
 	else if (answers)
-		(void)text_copy(what, sizeof what, "what still comes is not known yet");
-	cli_complain("mux drain: %s is %s after %u s: %s; it goes on draining until `anantactl mux undrain %s`", name,
+		(void)text_copy(what, sizeof what, "its remaining traffic is not known yet");
+	cli_complain("mux drain: %s is %s after %u s: %s; it keeps draining until `anantactl mux undrain %s`", name,
 	             state[0] != '\0' ? state : "not known", cli->options->wait_ms / 1000, what, name);
 	return STATUS_UNREACHABLE;
 }
@@ -103,7 +103,7 @@ static enum status wait_for_mux(struct cli *cli, const char *name, json_t *repor
 			take_sample(cli, progress, &last, report);
 		json_decref(progress);
 		if (is_undrained) {
-			cli_complain("mux drain: %s is not drained any more", name);
+			cli_complain("mux drain: %s is no longer drained", name);
 			return STATUS_REFUSED;
 		}
 	} while (has_end(report, "timeout") && polling_pause(&polling));
@@ -171,7 +171,7 @@ static enum status wait_for_dip(struct cli *cli, const char *host, uint64_t bega
 		if (!has_end(drain, "timeout") || !polling_pause(&polling))
 			return STATUS_DONE;
 	}
-	cli_complain("%s drain: %s is not drained any more", host != NULL ? "host" : "dip", format_target(drain, text));
+	cli_complain("%s drain: %s is no longer drained", host != NULL ? "host" : "dip", format_target(drain, text));
 	return STATUS_REFUSED;
 }
 
@@ -184,7 +184,7 @@ static enum status check_can_wait(struct cli *cli, json_t *args)
 	if (status == STATUS_DONE && call.err.code != 0 && call.err.code != ERR_NOT_FOUND)
 		status = node_report(&call);
 	if (json_given(progress, "other_vip") != NULL) {
-		cli_complain("dip drain: --wait would wait for the connections of %s, too, which goes on giving %s new ones; "
+		cli_complain("dip drain: --wait would wait for the connections of %s, too, which keeps giving %s new ones; "
 		             "leave out --wait, or --vip",
 		             json_get_text(progress, "other_vip"), json_get_text(progress, "dip"));
 		status = STATUS_REFUSED;
@@ -313,7 +313,7 @@ static enum status wait_for_vms(struct cli *cli, const char *host, json_t *left)
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, VMS_PAUSE_MS, cli->options->wait_ms);
 	while (json_array_size(json_object_get(left, "vms")) > 0) {
 		if (!polling_pause(&polling)) {
-			cli_complain("host evacuate: the time is over, and %s still has VMs", host);
+			cli_complain("host evacuate: timed out, and %s still has VMs", host);
 			return STATUS_UNREACHABLE;
 		}
 		json_t *next = node_poll(cli, "host.progress", json_pack("{s:s}", "name", host));

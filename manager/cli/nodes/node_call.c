@@ -45,7 +45,7 @@ enum status node_check_name(const char *noun, const char *name)
 {
 	if (text_is_name(name))
 		return STATUS_DONE;
-	cli_complain("%s: a name is 1 to 63 of A-Z a-z 0-9 . _ -", noun);
+	cli_complain("%s: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -", noun);
 	return STATUS_USAGE;
 }
 

@@ -27,7 +27,7 @@ static enum status put_name(json_t *args, const char *name, const char *what, co
 {
 	if (text_is_name(text) && json_object_set_new(args, name, json_string(text)) == 0)
 		return STATUS_DONE;
-	cli_complain("%s: \"%.80s\" is not 1 to %d of A-Z a-z 0-9 . _ -", what, text, NAME_BYTES - 1);
+	cli_complain("%s: \"%.80s\" is not 1 to %d characters from A-Z a-z 0-9 . _ -", what, text, NAME_BYTES - 1);
 	return STATUS_USAGE;
 }
 
@@ -50,9 +50,9 @@ static enum status put_interface(const struct options *o, const char *command, j
 	if (text_is_path(path) && strlen(path) < NAME_BYTES &&
 	    json_object_set_new(args, "interface", json_string(path)) == 0)
 		return STATUS_DONE;
-	cli_complain(
-		"--vhost-user: \"%.80s\" is not an absolute path of up to %d of A-Z a-z 0-9 . _ - /, without //, . and ..",
-		path, NAME_BYTES - 1);
+	cli_complain("--vhost-user: \"%.80s\" is not an absolute path of up to %d characters from A-Z a-z 0-9 . _ - /, "
+	             "without //, . and ..",
+	             path, NAME_BYTES - 1);
 	return STATUS_USAGE;
 }
 

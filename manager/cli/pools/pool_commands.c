@@ -11,7 +11,7 @@ static bool check_name(const char *name)
 {
 	if (name != NULL && text_is_name(name))
 		return true;
-	cli_complain("pool: NAME comes first, and must be 1 to 63 of A-Z a-z 0-9 . _ -");
+	cli_complain("pool: NAME comes first, and must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	return false;
 }
 

@@ -33,7 +33,7 @@ void context_read_managers(struct json_reader *r, struct context *c)
 	const json_t *list = json_reader_array(r, "managers", true);
 	const size_t n = json_array_size(list);
 	if (n == 0 || n > REPLICAS_MAX)
-		json_reader_fail(r, "managers", "must hold 1 to %d addresses, got %zu", REPLICAS_MAX, n);
+		json_reader_fail(r, "managers", "must contain 1 to %d addresses, got %zu", REPLICAS_MAX, n);
 	for (size_t i = 0; i < n && r->err->code == 0; i++) {
 		const char *api = json_reader_element(r, "managers", list, i);
 		if (api != NULL && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != NULL && strchr(api, ',') == NULL)

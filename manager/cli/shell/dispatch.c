@@ -130,17 +130,17 @@ static enum status complain_unknown(const char *noun, const char *verb)
 	for (const struct command *const *group = dispatch_table; *group != NULL; group++) {
 		for (const struct command *c = *group; c->noun != NULL; c++) {
 			if (may_be_meant(c, noun, verb, is_noun_known)) {
-				cli_complain("there is no command \"%s\"; did you mean `anantactl %s`?", asked, command_name(c, name));
+				cli_complain("unknown command \"%s\"; did you mean `anantactl %s`?", asked, command_name(c, name));
 				return STATUS_USAGE;
 			}
 		}
 	}
 	if (is_noun_known && verb == NULL)
-		cli_complain("%s: what to do is missing; try `anantactl %s --help`", noun, noun);
+		cli_complain("%s: a subcommand is missing; try `anantactl %s --help`", noun, noun);
 	else if (is_noun_known)
-		cli_complain("there is no command \"%s\"; %s has: %s", asked, singular(noun), verbs);
+		cli_complain("unknown command \"%s\"; %s has: %s", asked, singular(noun), verbs);
 	else
-		cli_complain("there is no command \"%s\"; try `anantactl --help`", asked);
+		cli_complain("unknown command \"%s\"; try `anantactl --help`", asked);
 	return STATUS_USAGE;
 }
 
@@ -188,7 +188,7 @@ static enum status check_options(const struct command *c, const struct options *
 			return STATUS_USAGE;
 		}
 		if ((o->given & bit) != 0 && ((c->required | c->optional) & bit) == 0) {
-			cli_complain("%s: %s does not belong here", name, option_usage(bit));
+			cli_complain("%s: %s is not an option of this command", name, option_usage(bit));
 			return STATUS_USAGE;
 		}
 	}
@@ -257,7 +257,7 @@ enum status dispatch_run(const struct options *options)
 	if (options->wants_version && c != NULL && ((c->optional & OPTION_VERSION) != 0 || c->required == OPTION_TO)) {
 		cli_complain("%s", (c->optional & OPTION_VERSION) != 0
 		                       ? "--version: needs a value here"
-		                       : "--version does not belong here; --to N says the version");
+		                       : "--version is not an option of this command; use --to N");
 		return STATUS_USAGE;
 	}
 	if (options->wants_version)

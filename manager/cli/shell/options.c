@@ -180,7 +180,7 @@ static int find_long(struct options *o, const char *word, size_t n, struct error
 		like = begins || (like == NO_OPTION && text_is_like(typed + 2, name + 2)) ? i : like;
 	}
 	if (n_shortened == 1) {
-		(void)text_format(o->warning, sizeof o->warning, "%s is taken for %s; write it out", typed,
+		(void)text_format(o->warning, sizeof o->warning, "%s is read as %s; write it in full", typed,
 		                  option_name(usage_at(shortened), name));
 		return shortened;
 	}

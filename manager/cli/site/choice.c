@@ -7,7 +7,8 @@ static int choose_name(const char *given, const char *host_name, char *name, str
 	if (given != NULL)
 		return text_is_name(given) && text_copy(name, NAME_BYTES, given)
 		           ? 0
-		           : error_set(err, ERR_INVALID, "--name: must be 1 to 63 of A-Z a-z 0-9 . _ -, got \"%.70s\"", given);
+		           : error_set(err, ERR_INVALID,
+		                       "--name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, got \"%.70s\"", given);
 	size_t n = 0;
 	for (const char *c = host_name; *c != '\0' && n < NAME_BYTES - 1; c++) {
 		const bool is_alnum = isalnum((unsigned char)*c) != 0;

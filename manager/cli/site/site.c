@@ -132,7 +132,7 @@ int site_from_json(json_t *document, struct site *ret_site, struct error *err)
 	if (s.stage == SITE_ABSENT)
 		json_reader_fail(&r, "stage", "must be begun, member, leaving or left");
 	if (!text_is_name(s.name))
-		json_reader_fail(&r, "name", "must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		json_reader_fail(&r, "name", "must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	const int code = json_reader_finish(&r);
 	if (code == 0)
 		*ret_site = s;

@@ -104,12 +104,12 @@ static const struct {
 	{ "fastpath_offers", "offered" },
 	{ "fastpath_agreed", "began to go direct" },
 	{ "fastpath_fallbacks", "went back to the muxes" },
-	{ "fastpath_held", "packets that waited for theirs to go direct, once" },
+	{ "fastpath_held", "packets held while their flow went direct" },
 	{ "fastpath_limited", "not offered: too many at once" },
 	{ "drop_fastpath_malformed", "messages refused: malformed" },
 	{ "drop_fastpath_forged", "messages refused: wrong tag or key" },
 	{ "drop_fastpath_stale", "messages refused: late or repeated" },
-	{ "drop_fastpath_misdirected", "messages refused: of no flow here" },
+	{ "drop_fastpath_misdirected", "messages refused: unknown flow" },
 };
 #define N_TOTALS (sizeof totals / sizeof *totals)
 

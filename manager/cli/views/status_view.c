@@ -199,7 +199,7 @@ void status_view_print(const json_t *status, bool has_colours, FILE *out)
 		print_first("foreign dips", json_object_get(status, "foreign_dips"), print_foreign_dip, out);
 	}
 	if (json_is_object(certificate))
-		fprintf(out, "certificates  the first ends in %u day%s, that of %s\n", count_of(certificate, "days"),
+		fprintf(out, "certificates  the first expires in %u day%s, that of %s\n", count_of(certificate, "days"),
 		        count_of(certificate, "days") == 1 ? "" : "s", json_get_text(certificate, "of"));
 	if (json_object_size(json_object_get(status, "programs")) > 0)
 		print_tally("programs", json_object_get(status, "programs"), " of ", out);

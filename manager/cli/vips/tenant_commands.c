@@ -43,7 +43,7 @@ enum status tenant_quotas_set(struct cli *cli, const char *tenant)
 	if (!text_is_name(tenant) || !options_has(cli->options, QUOTA_OPTIONS)) {
 		cli_complain(text_is_name(tenant)
 		                 ? "tenant set: needs --max-vips, --max-endpoints, --max-ports, --max-groups or --max-mb"
-		                 : "tenant: a name is 1 to 63 of A-Z a-z 0-9 . _ -");
+		                 : "tenant: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
 	}
 	json_t *args = json_pack("{s:s}", "tenant", tenant);

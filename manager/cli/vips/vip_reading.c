@@ -98,7 +98,7 @@ static enum status get_status(struct cli *cli, const char *vip, json_t **ret_sta
 		return STATUS_USAGE;
 	if (options_has(o, OPTION_VERSION) && json_get_number(args, "version") == 0) {
 		json_decref(args);
-		cli_complain("--version: versions begin with 1");
+		cli_complain("--version: versions start at 1");
 		return STATUS_USAGE;
 	}
 	const enum status status = cli_try(cli, "vip.status", args, &call, ret_status);

@@ -132,8 +132,8 @@ static const char *describe_fate(const json_t *verdict)
 		return "refusing new connections";
 	if (is_word(verdict, "new_connections", "sent to all"))
 		return "sending to all";
-	return is_word(verdict, "new_connections", "unanswered") ? "nobody answers new connections"
-	                                                         : "sending to the same as before";
+	return is_word(verdict, "new_connections", "unanswered") ? "new connections get no answer"
+	                                                         : "sending to the same DIPs as before";
 }
 
 static void print_down(const json_t *endpoints, const json_t *health)

@@ -29,7 +29,7 @@ static int choose_identity(const struct identity *creator, const struct access_w
 	if (!has_tenant && t->who.role == IDENTITY_TENANT && is_operator)
 		return error_set(err, ERR_INVALID, "tenant: is required for the role tenant");
 	if (has_tenant && !text_is_name(wish->tenant))
-		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (has_tenant || is_operator)
 		(void)text_copy(t->who.name, sizeof t->who.name, has_tenant ? wish->tenant : t->name);
 	return 0;

@@ -4,7 +4,7 @@
 
 #include "common/model/schema.h"
 
-#define NAME_RULE "name: must be 1 to 63 of A-Z a-z 0-9 . _ -, and begin with a letter or digit"
+#define NAME_RULE "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, and begin with a letter or digit"
 
 static const struct access_token *lookup(const struct store *s, const char *id)
 {

@@ -320,7 +320,7 @@ static struct cluster_event make_broken_event(const struct mux_paths *report, co
 	format_end(report->mux, store != NULL ? store_lookup_mux(store, report->mux) : NULL, is_ip6, ends[0], sizeof *ends);
 	format_end(path->host, store != NULL ? store_lookup_host(store, path->host) : NULL, is_ip6, ends[1], sizeof *ends);
 	if (state == PATH_HOST_ONLY)
-		(void)text_format(what, sizeof what, "packets to its DIPs do not arrive, those to itself do");
+		(void)text_format(what, sizeof what, "packets reach the host itself, but not its DIPs");
 	else if (state == PATH_SMALL_ONLY && path->full_bytes >= 1000)
 		(void)text_format(what, sizeof what, "packets of %u,%03u bytes do not arrive, small ones do",
 		                  path->full_bytes / 1000, path->full_bytes % 1000);
@@ -634,7 +634,7 @@ static void defer_mark(struct host_watch *w, struct watched_host *h, struct mono
 static int begin_fail_static(struct host_watch *w, const struct cluster_settings *settings, struct event_list *events)
 {
 	struct cluster_event e = event_make(
-		"fail-static", "hosts", "%u of %u hosts are not connected, more than %u %%: no more of them are taken for gone",
+		"fail-static", "hosts", "%u of %u hosts are not connected, more than %u %%: no more of them are marked as gone",
 		host_watch_n_away(w), w->n - w->n_dormant, settings->fail_static_percent);
 	if (event_list_append(events, &e) != 0)
 		return ERR_NO_MEMORY;

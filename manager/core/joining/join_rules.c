@@ -94,7 +94,7 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 	char who[IDENTITY_TEXT_BYTES];
 	const char *name = j->machine.name;
 	if (!text_is_name(name))
-		return error_set(err, ERR_INVALID, "name: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	for (uint32_t i = 0; i < N_NAMED_ROLES; i++) {
 		const enum join_role role = named_roles[i];
 		const char *noun = object_type_of(kinds[role])->name;

@@ -43,12 +43,13 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 	if (!token_is_hex(t->id, sizeof t->id) || !token_is_hex(t->hash, sizeof t->hash))
 		return error_set(err, ERR_INVALID, "token: its ID and its hash must be hex digits");
 	if (t->tenant[0] != '\0' && s->schema < SCHEMA_CLUSTERS)
-		return error_set(err, ERR_VERSION,
-		                 "tenant: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+		return error_set(
+			err, ERR_VERSION,
+			"tenant: all managers must support it; upgrade them, and then run `anantactl cluster finalize`");
 	if (join_roles_have(t->roles, JOIN_GATEWAY) && s->schema < SCHEMA_CALLERS)
 		return error_set(
 			err, ERR_VERSION,
-			"roles: all managers must know gateways; upgrade them, and then run `anantactl cluster finalize`");
+			"roles: all managers must support gateways; upgrade them, and then run `anantactl cluster finalize`");
 	if (token_rules_check_roles(t, err) != 0)
 		return ERR_INVALID;
 	if (check_ownership(s, t, err) != 0)

@@ -303,7 +303,7 @@ static int tell(const struct overload_ladder *l, struct ladder_suspect *s, const
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	struct cluster_event e = event_make(
-		what, ip_addr_format(&t->vip, text), "%llu packets/s come to %u overloaded muxes, its share is %llu: %s",
+		what, ip_addr_format(&t->vip, text), "%llu packets/s arrive at %u overloaded muxes, its share is %llu: %s",
 		(unsigned long long)t->offered_pps, l->n_muxes, (unsigned long long)t->share_pps, why);
 	s->is_told = true;
 	return event_list_append(events, &e);
@@ -336,7 +336,7 @@ static int act(struct overload_ladder *l, const struct store *store, const struc
 		return tell(l, s, t, "vip-still-comes", "routers send it to muxes although it is diverted or withdrawn",
 		            events);
 	if (vip->on_overload == OVERLOAD_POLICE)
-		return tell(l, s, t, "vip-policed", "muxes drop what is above it", events);
+		return tell(l, s, t, "vip-policed", "muxes drop the excess", events);
 	if (mono_is_before(now->mono, l->next) && find_own_mark(store, &s->vip) == NULL)
 		return 0;
 	int code = append_mark(l, store, vip, t, only_mux, now->wall_ms, changes);

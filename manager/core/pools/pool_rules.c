@@ -48,7 +48,7 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 {
 	char text[ADDR_RANGE_TEXT_BYTES];
 	if (c->key.kind == OBJECT_REST)
-		return error_set(err, ERR_INVALID, "rest: is made by the managers themselves");
+		return error_set(err, ERR_INVALID, "rest: only the managers set it");
 	const struct pool *old = store_lookup_pool(store, c->key.name);
 	if (c->is_delete)
 		return old != NULL ? check_vips_stay(store, old, NULL, err) : refuse_unknown(c->key.name, err);

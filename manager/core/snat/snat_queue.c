@@ -290,10 +290,10 @@ static int check_room(const struct snat_queue *q, uint32_t vip, const struct ip_
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	if (vip != 0 && q->vips[vip].n_waiting >= SNAT_QUEUE_VIP_MAX)
-		return error_set(err, ERR_LIMIT, "%u requests for ports of %s wait, which is the limit; ask again later",
+		return error_set(err, ERR_LIMIT, "%u requests for ports of %s are waiting, which is the limit; ask again later",
 		                 SNAT_QUEUE_VIP_MAX, ip_addr_format(vip_addr, text));
 	if (q->n_waiting >= SNAT_QUEUE_MAX)
-		return error_set(err, ERR_LIMIT, "%u requests for ports wait, which is the limit; ask again later",
+		return error_set(err, ERR_LIMIT, "%u requests for ports are waiting, which is the limit; ask again later",
 		                 SNAT_QUEUE_MAX);
 	return 0;
 }

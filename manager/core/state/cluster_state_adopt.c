@@ -30,7 +30,7 @@ static bool is_usable(const struct adoption *a)
 static int check_object(struct change *c, struct error *err)
 {
 	if (c->is_delete)
-		return error_set(err, ERR_INVALID, "it holds an object that is none");
+		return error_set(err, ERR_INVALID, "it contains an invalid object");
 	if (c->key.kind == OBJECT_POOL)
 		return pool_validate(c->pool, err);
 	if (c->key.kind == OBJECT_VIP && vip_is_unplaced(c->vip))
@@ -128,7 +128,7 @@ int adoption_commit(struct adoption *a, struct cluster_state *s, uint64_t now_ms
 	if (code != 0)
 		return code;
 	if (!a->has_cluster)
-		return error_set(err, ERR_INVALID, "the backup is that of no cluster");
+		return error_set(err, ERR_INVALID, "the backup contains no cluster");
 	if (a->schema > s->store.schema)
 		return error_set(
 			err, ERR_CONFLICT,

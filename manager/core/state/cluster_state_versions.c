@@ -19,10 +19,11 @@ static int refuse_version(const struct cluster_state *s, const struct ip_addr *v
 	if (present == 0)
 		return error_set(err, ERR_CONFLICT, "vip: %s is not configured, and not at version %llu; its version is 0",
 		                 text, (unsigned long long)expected);
-	return error_set(
-		err, ERR_CONFLICT,
-		"vip: %s is at version %llu%s%s, not at %llu; look at `anantactl vip history %s`, and begin from there", text,
-		(unsigned long long)present, author[0] != '\0' ? " by " : "", author, (unsigned long long)expected, text);
+	return error_set(err, ERR_CONFLICT,
+	                 "vip: %s is at version %llu%s%s, not at %llu; see `anantactl vip history %s`, and redo your "
+	                 "change on the current version",
+	                 text, (unsigned long long)present, author[0] != '\0' ? " by " : "", author,
+	                 (unsigned long long)expected, text);
 }
 
 int cluster_state_check_since(const struct cluster_state *s, const struct command_terms *terms, struct error *err)
@@ -32,8 +33,7 @@ int cluster_state_check_since(const struct cluster_state *s, const struct comman
 		return 0;
 	return error_set(
 		err, ERR_CONFLICT,
-		"the configuration was changed at version %llu, after version %llu; look at what it is now, and begin "
-		"from there",
+		"the configuration was changed at version %llu, after version %llu; redo your change on the current version",
 		(unsigned long long)config_version, (unsigned long long)terms->since_version);
 }
 
@@ -87,7 +87,7 @@ static int check_other(const struct cluster_state *s, const struct identity *aut
 {
 	const bool is_confined = rights_is_confined(&s->store, author);
 	if (ip_addr_equal(&e->vip, &vip_version_settings_id))
-		return is_confined ? error_set(err, ERR_DENIED, "settings: reading them takes the role operator or viewer")
+		return is_confined ? error_set(err, ERR_DENIED, "settings: reading them needs the role operator or viewer")
 		                   : check_settings_since(s, &(struct vip_expect_list){ 1, 1, e }, err);
 	const struct vip_config *vip = store_lookup_vip(&s->store, &e->vip);
 	const struct security_group *group = store_lookup_group(&s->store, &e->vip);

@@ -54,7 +54,7 @@ static int check_vip_name(const struct cluster_state *s, const struct object_key
 	if (key->name[0] == '\0')
 		return 0;
 	if (ip_addr_parse(key->name, &vip, NULL) != 0 || strcmp(ip_addr_format(&vip, text), key->name) != 0)
-		return error_set(err, ERR_INVALID, "drain.vip: \"%s\" is not an address as it is usually written", key->name);
+		return error_set(err, ERR_INVALID, "drain.vip: \"%s\" is not an address in canonical form", key->name);
 	if (store_lookup_vip(&s->store, &vip) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "drain.vip: there is no VIP %s", key->name);
 	return 0;

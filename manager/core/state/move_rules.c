@@ -76,7 +76,7 @@ static int prepare(const struct cluster_state *s, const struct dip_info *asked, 
 	if (is_same(asked->host, dip->host))
 		return error_set(err, ERR_CONFLICT, "host: %s is on \"%s\" already", text, dip->host);
 	if (m->is_incoming && !is_expected)
-		return error_set(err, ERR_CONFLICT, "host: %s is expected on \"%s\"; detach it there to call that off", text,
+		return error_set(err, ERR_CONFLICT, "host: %s is expected on \"%s\"; detach it there to cancel the move", text,
 		                 m->other_host);
 	if (s->store.schema >= SCHEMA_OWNERS && store_host_is_revoked(&s->store, asked->host))
 		return error_set(err, ERR_CONFLICT, "host: the certificate of \"%s\" is revoked", asked->host);

@@ -127,7 +127,7 @@ static int check_cluster(const struct cluster_state *s, const struct change *c, 
 	const struct cluster_info *old = &s->store.cluster;
 	bool is_same = old->cluster_id == c->cluster.cluster_id && old->hash_seed == c->cluster.hash_seed;
 	if (s->store.has_cluster && !is_same)
-		return error_set(err, ERR_CONFLICT, "cluster: is put once and never changed");
+		return error_set(err, ERR_CONFLICT, "cluster: is set once and cannot change");
 	return 0;
 }
 
@@ -153,7 +153,7 @@ static int check_keys(const struct cluster_state *s, struct change *c, struct er
 		return error_set(err, ERR_INVALID, "keys: cannot be deleted");
 	if (c->keys.signing.id == 0) {
 		if (!s->store.has_keys)
-			return error_set(err, ERR_NOT_FOUND, "keys: the leader is about to make the first ones; try again");
+			return error_set(err, ERR_NOT_FOUND, "keys: the leader is about to create the first ones; try again");
 		c->keys = cluster_keys_hurry(old);
 		return 0;
 	}
@@ -214,8 +214,8 @@ static int check_ranges_stay(const struct vip_config *vip, const struct snat_poo
 	struct lease lease;
 	if (vip->snat.range_size != pool->range_size)
 		return error_set(err, ERR_CONFLICT,
-		                 "snat.range_size: %u ranges of %u ports are leased; put %s without \"snat\", or "
-		                 "delete it, first: that ends their leases",
+		                 "snat.range_size: %u ranges of %u ports are leased; first end their leases: apply %s without "
+		                 "\"snat\", or delete it",
 		                 pool->n_held, pool->range_size, ip_addr_format(&vip->vip, text));
 	for (uint32_t port = 0; port < vip->snat.first_port; port += pool->range_size)
 		if (snat_pool_lookup(pool, port, &lease))
@@ -260,7 +260,7 @@ static int check_has_dips(const struct cluster_state *s, const struct vip_config
 	for (uint32_t i = 0; s->store.schema < SCHEMA_ATTACHED && i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].n_dips == 0)
 			return error_set(err, ERR_INVALID,
-			                 "endpoints[%u].dips: must hold at least one DIP until all programs are upgraded, and "
+			                 "endpoints[%u].dips: must contain at least one DIP until all programs are upgraded, and "
 			                 "`anantactl cluster finalize` has run",
 			                 i);
 	return 0;
@@ -312,8 +312,8 @@ static int check_node_addr(const struct cluster_state *s, const struct change *c
 	char text[IP_ADDR_TEXT_BYTES];
 	const char *problem = ip_addr_problem(addr);
 	if (problem != NULL)
-		return error_set(err, ERR_INVALID, "%s: %s is not an address that a machine can have: %s", field,
-		                 ip_addr_format(addr, text), problem);
+		return error_set(err, ERR_INVALID, "%s: %s is not a usable host address: %s", field, ip_addr_format(addr, text),
+		                 problem);
 	int code = check_no_node_has(s, addr, c, field, err);
 	if (code == 0)
 		code = check_no_vip(s, addr, field, err);
@@ -346,7 +346,7 @@ static int check_outside(const struct cluster_state *s, struct change *c, struct
 		if (ip_addr_is_unspecified(addr))
 			continue;
 		if (ip_addr_equal(addr, &node->addr) || ip_addr_equal(addr, &node->addr6))
-			return error_set(err, ERR_INVALID, "outside: must be another address than the host's own");
+			return error_set(err, ERR_INVALID, "outside: must differ from the host's own address");
 		code = check_node_addr(s, c, addr, "outside", err);
 		if (code == 0)
 			code = check_no_holder(s, addr, "outside", err);
@@ -361,7 +361,7 @@ static int check_node_put(const struct cluster_state *s, struct change *c, const
 	bool is_new =
 		(is_mux ? store_lookup_mux(&s->store, c->node.name) : store_lookup_host(&s->store, c->node.name)) == NULL;
 	if (!text_is_name(c->node.name))
-		return error_set(err, ERR_INVALID, "%s.name: must be 1 to 63 of A-Z a-z 0-9 . _ -", what);
+		return error_set(err, ERR_INVALID, "%s.name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -", what);
 	int code = check_count(nodes->n, is_new, is_mux ? LIMIT_MUXES : LIMIT_HOSTS, is_mux ? "muxes" : "hosts", err);
 	if (code != 0)
 		return code;
@@ -410,7 +410,7 @@ static int check_interface_free(const struct cluster_state *s, const struct dip_
 		if (ip_addr_is_same_family(&other->dip, &dip->dip) && !is_same_vm)
 			return error_set(err, ERR_CONFLICT, "interface: \"%s\" of host \"%s\" has DIP %s already; %s",
 			                 dip->interface, dip->host, ip_addr_format(&other->dip, text),
-			                 s->store.schema >= SCHEMA_ADDRESSES ? "a further one must have the same VM's name"
+			                 s->store.schema >= SCHEMA_ADDRESSES ? "a further DIP must have the same VM name"
 			                                                     : "it takes one IPv4 and one IPv6");
 		if (dip_info_has_mac(other) && dip_info_has_mac(dip) && memcmp(other->mac, dip->mac, sizeof dip->mac) != 0)
 			return error_set(
@@ -427,20 +427,20 @@ static int check_port(const struct cluster_state *s, const struct dip_info *dip,
 	static const char until[] = "until all programs are upgraded, and `anantactl cluster finalize` has run";
 	const bool is_old = s->store.schema < SCHEMA_ATTACHED;
 	if (dip_info_is_vhost_user(dip) && is_old)
-		return error_set(err, ERR_INVALID, "interface: must be a kernel interface's, and no socket's path, %s", until);
+		return error_set(err, ERR_INVALID, "interface: must be a kernel interface, not a socket's path, %s", until);
 	if (dip_info_is_vhost_user(dip) && !text_is_path(dip->interface))
-		return error_set(
-			err, ERR_INVALID,
-			"interface: the path of a socket must be absolute, without //, . and .., of up to %d of A-Z a-z "
-			"0-9 . _ - /",
-			NAME_BYTES - 1);
+		return error_set(err, ERR_INVALID,
+		                 "interface: the path of a socket must be absolute, without //, . and .., of up to %d "
+		                 "characters from A-Z a-z 0-9 . _ - /",
+		                 NAME_BYTES - 1);
 	if (!dip_info_is_vhost_user(dip) &&
 	    (!text_is_name(dip->interface) || strlen(dip->interface) >= INTERFACE_NAME_BYTES))
-		return error_set(err, ERR_INVALID, "interface: must be 1 to %d of A-Z a-z 0-9 . _ -", INTERFACE_NAME_BYTES - 1);
+		return error_set(err, ERR_INVALID, "interface: must be 1 to %d characters from A-Z a-z 0-9 . _ -",
+		                 INTERFACE_NAME_BYTES - 1);
 	if (!dip_info_has_mac(dip) && is_old)
 		return error_set(err, ERR_INVALID, "mac: must be given %s", until);
 	if ((dip->mac[0] & 1) != 0)
-		return error_set(err, ERR_INVALID, "mac: must be the address of one machine, not a group's");
+		return error_set(err, ERR_INVALID, "mac: must be a unicast address");
 	return 0;
 }
 
@@ -467,10 +467,10 @@ static int check_dip_fields(const struct cluster_state *s, const struct dip_info
 	char text[IP_ADDR_TEXT_BYTES];
 	const char *problem = ip_addr_problem(&dip->dip);
 	if (problem != NULL)
-		return error_set(err, ERR_INVALID, "dip: %s is not an address that a VM can have: %s",
-		                 ip_addr_format(&dip->dip, text), problem);
+		return error_set(err, ERR_INVALID, "dip: %s is not a usable VM address: %s", ip_addr_format(&dip->dip, text),
+		                 problem);
 	if (!text_is_name(dip->vm))
-		return error_set(err, ERR_INVALID, "name: a VM's name must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "name: a VM's name must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	return check_dhcp(dip, err) != 0 ? ERR_INVALID : check_port(s, dip, err);
 }
 
@@ -526,7 +526,7 @@ static int check_host_is_known(const struct cluster_state *s, const char *host, 
 {
 	if (store_lookup_host(&s->store, host) != NULL)
 		return 0;
-	return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known; its agent makes it known", host);
+	return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known; a host appears when its agent connects", host);
 }
 
 int rules_check_place(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
@@ -590,8 +590,7 @@ static int check_manager_put(const struct cluster_state *s, const struct manager
 		return 0;
 	if (old != NULL)
 		return error_set(err, ERR_CONFLICT,
-		                 "manager: %llu is at %s; one that moves is removed, and added with a new number", id,
-		                 old->api);
+		                 "manager: %llu is at %s; to move it, remove it and add it with a new number", id, old->api);
 	if (m->id <= s->last_manager)
 		return error_set(err, ERR_CONFLICT, "manager: number %llu was used before; the next free one is %llu", id,
 		                 (unsigned long long)s->last_manager + 1);
@@ -599,7 +598,7 @@ static int check_manager_put(const struct cluster_state *s, const struct manager
 		const struct manager_info *other = store_manager(&s->store, i);
 		if (strcmp(other->api, m->api) == 0 || strcmp(other->raft, m->raft) == 0 || strcmp(other->api, m->raft) == 0 ||
 		    strcmp(other->raft, m->api) == 0)
-			return error_set(err, ERR_CONFLICT, "manager: an address of %llu is that of manager %llu", id,
+			return error_set(err, ERR_CONFLICT, "manager: an address of %llu is already used by manager %llu", id,
 			                 (unsigned long long)other->id);
 	}
 	return check_count(s->store.managers.n, true, LIMIT_MANAGERS, "managers", err);
@@ -643,9 +642,9 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_MANAGER: return check_manager(s, c, err);
 	case OBJECT_GROUP:
 	case OBJECT_DIP_POLICY: return group_rules_check(s, c, err);
-	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
-	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: is made by the managers themselves");
-	case OBJECT_JOIN: return error_set(err, ERR_INVALID, "join: is made by the managers themselves");
+	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: only the managers set it");
+	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: only the managers set it");
+	case OBJECT_JOIN: return error_set(err, ERR_INVALID, "join: only the managers set it");
 	case OBJECT_ACCESS:
 	case OBJECT_GATEWAY: return access_rules_check(&s->store, c, err);
 	case OBJECT_TOKEN: return token_rules_check(&s->store, c, now_ms, err);

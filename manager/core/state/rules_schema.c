@@ -16,7 +16,7 @@ int rules_check_protocols(const struct change *c, uint32_t schema, struct error 
 		return 0;
 	return error_set(
 		err, ERR_VERSION,
-		"protocol: all programs must know numbers; upgrade them, and then run `anantactl cluster finalize`");
+		"protocol: all programs must support numbers; upgrade them, and then run `anantactl cluster finalize`");
 }
 
 // A deletion, too: earlier managers could not read it.
@@ -88,12 +88,12 @@ int rules_check_probes(const struct change *c, uint32_t schema, struct error *er
 	if (schema < SCHEMA_SERVED && ejects_dips(c))
 		return error_set(
 			err, ERR_INVALID,
-			"eject_after: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+			"eject_after: all managers must support it; upgrade them, and then run `anantactl cluster finalize`");
 	if (schema >= SCHEMA_SERVERS || !names_http_site(c))
 		return 0;
 	return error_set(err, ERR_INVALID,
-	                 "probe.name: all managers must know it for type \"http\"; upgrade them, and then run `anantactl "
-	                 "cluster finalize`");
+	                 "probe.name: all managers must support it for type \"http\"; upgrade them, and then run "
+	                 "`anantactl cluster finalize`");
 }
 
 uint32_t rules_node_schema_for(const struct change_list *changes)
@@ -216,23 +216,23 @@ static int check_schema(uint32_t schema, const struct vip_config *vip, struct er
 	if (schema < SCHEMA_CLUSTERS && vip->snat.as_is)
 		return error_set(
 			err, ERR_VERSION,
-			"snat.as_is: all programs must know it; upgrade them, and then run `anantactl cluster finalize`");
+			"snat.as_is: all programs must support it; upgrade them, and then run `anantactl cluster finalize`");
 	if (schema < SCHEMA_SITES && vip_config_sites_field(vip) != NULL)
 		return error_set(
 			err, ERR_VERSION,
-			"%s: all programs must know this value; upgrade them, and then run `anantactl cluster finalize`",
+			"%s: all programs must support this value; upgrade them, and then run `anantactl cluster finalize`",
 			vip_config_sites_field(vip));
 	for (uint32_t i = 0; schema < SCHEMA_AFFINITY && i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].affinity != AFFINITY_NONE)
 			return error_set(err, ERR_VERSION,
-			                 "endpoint \"%s\": affinity: all programs must know it; upgrade them, and then run "
+			                 "endpoint \"%s\": affinity: all programs must support it; upgrade them, and then run "
 			                 "`anantactl cluster finalize`",
 			                 vip->endpoints[i].name);
 	for (uint32_t i = 0; schema < SCHEMA_SERVICES && i < vip->n_endpoints; i++)
 		if (endpoint_service_field(&vip->endpoints[i]) != NULL)
 			return error_set(err, ERR_VERSION,
-			                 "endpoint \"%s\": %s: all programs must know it; upgrade them, and then run "
-			                 "`anantactl cluster finalize`",
+			                 "endpoint \"%s\": %s: all programs must support it; upgrade them, and then run `anantactl "
+			                 "cluster finalize`",
 			                 vip->endpoints[i].name, endpoint_service_field(&vip->endpoints[i]));
 	return 0;
 }
@@ -245,17 +245,18 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 		const struct change *c = &changes->items[i];
 		enum object_kind kind = c->key.kind;
 		if (object_is_vip_mark(kind) && !c->is_delete && c->key.name[0] != '\0')
-			return error_set(err, ERR_INVALID, "vip: a mark named \"%s\" is the managers' own", c->key.name);
+			return error_set(err, ERR_INVALID, "vip: a mark named \"%s\" is reserved for the managers", c->key.name);
 		if (kind == OBJECT_VIP && !c->is_delete && check_schema(next, c->vip, err) != 0)
 			return err->code;
 		if (next < SCHEMA_ADDRESSES &&
 		    (sets_outside(c) || (kind == OBJECT_VIP && !c->is_delete && vip_config_has_vm(c->vip))))
-			return error_set(err, ERR_VERSION,
-			                 "%s: all programs must know it; upgrade them, and then run `anantactl cluster finalize`",
-			                 kind == OBJECT_VIP ? "vm" : "outside");
+			return error_set(
+				err, ERR_VERSION,
+				"%s: all programs must support it; upgrade them, and then run `anantactl cluster finalize`",
+				kind == OBJECT_VIP ? "vm" : "outside");
 		if (next < SCHEMA_OWNERS && needs_owners(c))
 			return error_set(err, ERR_VERSION,
-			                 "starts and stops: all managers must know them; upgrade them, and then run `anantactl "
+			                 "starts and stops: all managers must support them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
 		if (kind == OBJECT_ACCESS)
 			return error_set(err, ERR_INVALID, "access: the managers write tokens themselves; ask for one");
@@ -263,58 +264,55 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 			return error_set(err, ERR_VERSION, ACCESS_NEEDS_SCHEMA);
 		if (next < SCHEMA_CLUSTERS && needs_clusters(c))
 			return error_set(err, ERR_VERSION,
-			                 "tokens of tenants, and the verbs limits and renew: all managers must know them; upgrade "
-			                 "them, and then run `anantactl cluster finalize`");
+			                 "tokens of tenants, and the verbs limits and renew: all managers must support them; "
+			                 "upgrade them, and then run `anantactl cluster finalize`");
 		if (next < SCHEMA_SITES && object_is_of_tokens(kind))
 			return error_set(
 				err, ERR_VERSION,
-				"tokens: all managers must know them; upgrade them, and then run `anantactl cluster finalize`");
+				"tokens: all managers must support them; upgrade them, and then run `anantactl cluster finalize`");
 		if (next < SCHEMA_SITES && needs_pools(c))
 			return error_set(err, ERR_VERSION,
-			                 "pools, and names, owners and labels of VIPs: all managers must know them; upgrade them, "
-			                 "and then run `anantactl cluster finalize`");
+			                 "pools, and names, owners and labels of VIPs: all managers must support them; upgrade "
+			                 "them, and then run `anantactl cluster finalize`");
 		if (next < SCHEMA_SCALE && sets_host_prefixes(c))
 			return error_set(err, ERR_VERSION,
-			                 "hosts.prefixes: all managers must know them; upgrade them, and then run `anantactl "
+			                 "hosts.prefixes: all managers must support them; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
 		if (next < SCHEMA_SITES && uses_segment(c))
 			return error_set(err, ERR_VERSION,
-			                 "announce: all programs must know \"segment\"; upgrade them, and then run `anantactl "
+			                 "announce: all programs must support \"segment\"; upgrade them, and then run `anantactl "
 			                 "cluster finalize`");
 		if (next < SCHEMA_SERVERS && closes_link_local(c))
-			return error_set(
-				err, ERR_VERSION,
-				"walls.link_local: all programs must know it; upgrade them, and then run `anantactl cluster finalize`");
+			return error_set(err, ERR_VERSION,
+			                 "walls.link_local: all programs must support it; upgrade them, and then run `anantactl "
+			                 "cluster finalize`");
 		if (rules_check_probes(c, next, err) != 0)
 			return ERR_INVALID;
 		if (next < SCHEMA_MOVES && is_move(c))
 			return error_set(
 				err, ERR_VERSION,
-				"moves: all programs must know them; upgrade them, and then run `anantactl cluster finalize`");
+				"moves: all programs must support them; upgrade them, and then run `anantactl cluster finalize`");
 		const struct vip_config *marked = object_is_vip_mark(kind) ? store_lookup_vip(&s->store, &c->key.addr) : NULL;
 		if (marked != NULL && marked->vm.is_direct && !c->is_delete)
 			return error_set(err, ERR_INVALID,
-			                 "vip: its host announces it, and no mux; apply it without vm.direct first");
+			                 "vip: its host announces it instead of the muxes; apply it without vm.direct first");
 		if (needs_walls(c) && next < SCHEMA_WALLS)
-			return error_set(
-				err, ERR_VERSION,
-				"walls, tenants of DIPs and security groups: all programs must know them; upgrade them, and then run "
-				"`anantactl cluster finalize`");
+			return error_set(err, ERR_VERSION,
+			                 "walls, tenants of DIPs and security groups: all programs must support them; upgrade "
+			                 "them, and then run `anantactl cluster finalize`");
 		if (rules_check_protocols(c, next, err) != 0)
 			return ERR_VERSION;
 		if (needs_trust(c) && next < SCHEMA_TRUST)
-			return error_set(
-				err, ERR_VERSION,
-				"security settings, grants, quotas and revocations: all managers must know them; upgrade them, and "
-				"then run `anantactl cluster finalize`");
+			return error_set(err, ERR_VERSION,
+			                 "security settings, grants, quotas and revocations: all managers must support them; "
+			                 "upgrade them, and then run `anantactl cluster finalize`");
 		if (object_is_vip_mark(kind) && !c->is_delete && c->mark.mux[0] != '\0')
-			return error_set(err, ERR_INVALID, "vip: an operator's mark holds at all muxes");
+			return error_set(err, ERR_INVALID, "vip: an operator's mark applies to all muxes");
 		if (kind == OBJECT_KEYS && changes->items[i].keys.signing.id != 0)
-			return error_set(err, ERR_INVALID, "keys: are made by the managers themselves; ask for new ones");
+			return error_set(err, ERR_INVALID, "keys: only the managers create them; ask for new ones");
 		if (kind != OBJECT_UNHEALTHY && kind != OBJECT_HOST_GONE)
 			continue;
-		return error_set(err, ERR_INVALID,
-		                 "%s: is found out by the managers themselves; drain a DIP to take it out of use",
+		return error_set(err, ERR_INVALID, "%s: only the managers set it; drain a DIP to take it out of use",
 		                 kind == OBJECT_UNHEALTHY ? "unhealthy" : "host gone");
 	}
 	return 0;

@@ -32,11 +32,10 @@ static uint64_t weigh(const struct change_list *changes, uint32_t schema)
 
 static int refuse_unknown(const struct stage_ref *ref, struct error *err)
 {
-	return error_set(
-		err, ERR_NOT_FOUND,
-		"transaction %llx: part %u does not follow what is there; a transaction must be committed within %u "
-		"seconds, begin anew",
-		(unsigned long long)ref->id, ref->part, STAGED_MS / 1000);
+	return error_set(err, ERR_NOT_FOUND,
+	                 "transaction %llx: part %u is out of sequence; a transaction must be committed within %u seconds, "
+	                 "so start again",
+	                 (unsigned long long)ref->id, ref->part, STAGED_MS / 1000);
 }
 
 static int begin(struct staged_list *list, uint64_t id, uint64_t now_ms, struct error *err)
@@ -71,7 +70,7 @@ int staging_take(struct staged_list *list, const struct stage_ref *part, struct 
 	if (n_bytes > most) {
 		staged_list_remove(list, i);
 		return error_set(err, ERR_LIMIT,
-		                 "transactions that wait for their commit would take more than %u MiB; divide it", most >> 20);
+		                 "transactions that wait for their commit would take more than %u MiB; split it", most >> 20);
 	}
 	s->n_parts++;
 	return change_list_append_all(&s->changes, changes) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "memory is short");

@@ -30,7 +30,7 @@ bool rights_is_confined(const struct store *s, const struct identity *who)
 
 static int deny_kind(const struct author *a, const struct change *c, struct error *err)
 {
-	return error_set(err, ERR_DENIED, "%s may not change objects of the kind \"%s\"; that takes the role operator",
+	return error_set(err, ERR_DENIED, "%s may not change objects of the kind \"%s\"; that needs the role operator",
 	                 a->text, object_type_of(c->key.kind)->name);
 }
 

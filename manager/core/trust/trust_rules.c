@@ -69,7 +69,7 @@ static int check_standing(const struct store *s, struct change *c, uint64_t now_
 static int check_quota(const struct store *s, const struct change *c, struct error *err)
 {
 	if (!text_is_name(c->key.name))
-		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 of A-Z a-z 0-9 . _ -");
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	const bool is_new = !c->is_delete && store_lookup_quota(s, c->key.name) == NULL;
 	return check_room(&s->quotas, is_new, LIMIT_QUOTAS, "quotas", err);
 }

@@ -59,7 +59,7 @@ static bool admit(struct peer *p, const struct message *m)
 	if (p->certificate.identity.role != IDENTITY_GATEWAY) {
 		if (!has_bearer)
 			return true;
-		error_set(&err, ERR_DENIED, "%s may not pass on access tokens; that takes the role gateway", p->author);
+		error_set(&err, ERR_DENIED, "%s may not pass on access tokens; that needs the role gateway", p->author);
 		server_close_peer(p, &err);
 		return false;
 	}

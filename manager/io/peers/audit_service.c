@@ -189,8 +189,8 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 	for (const struct audit_reading *other = s->audit->readings; other != NULL; other = other->next)
 		n++;
 	if (n == READINGS_MAX)
-		return error_set(err, ERR_LIMIT, "%u readings of the audit record wait, which is the limit; try again later",
-		                 n);
+		return error_set(err, ERR_LIMIT,
+		                 "%u readings of the audit record are waiting, which is the limit; try again later", n);
 	if (request->since_ms > UINT32_MAX * 1000ull)
 		return error_set(err, ERR_INVALID, "the audit record has no such page");
 	struct audit_reading *r = memory_array(1, sizeof *r);

@@ -116,7 +116,8 @@ static int propose(struct peer *p, uint64_t request_id, struct state_command com
 {
 	if (p->n_commands >= SERVER_PEER_COMMANDS_MAX) {
 		p->server->refused.commands++;
-		return error_set(err, ERR_LIMIT, "%u commands of this connection wait, which is the limit; try again later",
+		return error_set(err, ERR_LIMIT,
+		                 "%u commands of this connection are waiting, which is the limit; try again later",
 		                 p->n_commands);
 	}
 	struct command *c = memory_array(1, sizeof *c);
@@ -190,9 +191,9 @@ static int check_change(const struct server *s, const struct change *c, struct e
 	bool is_node = c->key.kind == OBJECT_MUX || c->key.kind == OBJECT_HOST;
 	enum node_role role = c->key.kind == OBJECT_MUX ? ROLE_MUX : ROLE_AGENT;
 	if (c->key.kind == OBJECT_CLUSTER)
-		return error_set(err, ERR_INVALID, "cluster: is made by the managers themselves");
+		return error_set(err, ERR_INVALID, "cluster: only the managers set it");
 	if (c->key.kind == OBJECT_HISTORY)
-		return error_set(err, ERR_INVALID, "history: is made by the managers themselves");
+		return error_set(err, ERR_INVALID, "history: only the managers set it");
 	if (is_node && c->is_delete && roster_lookup(s->roster, role, c->key.name) != NULL)
 		return error_set(err, ERR_CONFLICT, "%s: \"%s\" is connected and would come back at once; stop it first",
 		                 role == ROLE_MUX ? "mux" : "host", c->key.name);
@@ -207,7 +208,7 @@ static int check_not_own_revocation(const struct peer *p, const struct change *c
 	if (c->key.kind != OBJECT_STANDING || c->is_delete || c->standing.state != STANDING_REVOKED ||
 	    !identity_equal(&c->standing.who, &p->who))
 		return 0;
-	return error_set(err, ERR_CONFLICT, "%s is who you are; revoke it with the certificate of another operator",
+	return error_set(err, ERR_CONFLICT, "%s is your own identity; revoke it with the certificate of another operator",
 	                 p->author);
 }
 
@@ -219,7 +220,8 @@ static int check_op(const struct server *s, const struct snat_op *op, struct err
 	struct lease held;
 	struct lease_list leases = { 0 };
 	if (op->kind != SNAT_REVOKE)
-		return error_set(err, ERR_INVALID, "snat: ports are asked for and returned by agents; a command can revoke");
+		return error_set(err, ERR_INVALID,
+		                 "snat: only agents request and return ports; a command can only revoke them");
 	if (!ip_addr_is_unspecified(&op->vip)) {
 		if (snat_state_lookup(snat, &op->vip, op->first_port, &held))
 			return 0;
@@ -243,7 +245,7 @@ static int check_command(const struct change_list *changes, const struct snat_op
 	    (is_part || (terms->stage.id == 0 && terms->since_version == 0)))
 		return error_set(err, ERR_INVALID, "the command holds no change");
 	if (is_part && ops->n > 0)
-		return error_set(err, ERR_INVALID, "snat: operations on leases belong to no transaction");
+		return error_set(err, ERR_INVALID, "snat: operations on leases cannot be part of a transaction");
 	return 0;
 }
 

@@ -100,8 +100,7 @@ static void on_result(const struct error *err, uint64_t version, void *user)
 static void say_dropped(struct server *s)
 {
 	struct event_service *events = s->events;
-	struct cluster_event e =
-		event_make("events-dropped", "cluster", "%u events were more than there was room for", events->n_unsaid);
+	struct cluster_event e = event_make("events-dropped", "cluster", "%u events did not fit", events->n_unsaid);
 	if (events->n_unsaid > 0 && event_list_append(&events->queue, &e) == 0)
 		events->n_unsaid = 0;
 }

@@ -109,7 +109,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 static void refuse_reader(struct conn *c)
 {
 	struct error err = { 0 };
-	error_set(&err, ERR_LIMIT, "%u connections of operators and viewers are there, which is the limit; try again later",
+	error_set(&err, ERR_LIMIT, "%u connections of operators and viewers are open, which is the limit; try again later",
 	          SERVER_READERS_MAX);
 	(void)conn_send_error(c, 0, &err);
 	conn_close(c);

@@ -15,7 +15,7 @@ static int refuse(const struct identity *who, bool has_token, unsigned allowed, 
 			(void)text_format(roles + used, sizeof roles - used, "%s%s", used > 0 ? ", " : "",
 			                  identity_role_name((enum identity_role)role));
 		}
-	return error_set(err, ERR_DENIED, "the %s of %s does not allow this; it takes the role %s",
+	return error_set(err, ERR_DENIED, "the %s of %s does not allow this; it needs the role %s",
 	                 has_token ? "token" : "certificate", identity_format(who, text),
 	                 roles[0] != '\0' ? roles : "of nobody");
 }
@@ -26,7 +26,7 @@ static int check_subscribe(const struct identity *who, const struct subscribe *s
 	char text[IDENTITY_TEXT_BYTES];
 	if (who->role == role && strcmp(who->name, s->node.name) == 0)
 		return 0;
-	return error_set(err, ERR_DENIED, "the certificate is that of %s, not of %s/%s", identity_format(who, text),
+	return error_set(err, ERR_DENIED, "the certificate is for %s, not for %s/%s", identity_format(who, text),
 	                 identity_role_name(role), s->node.name);
 }
 
@@ -71,11 +71,10 @@ static int check_client(const struct identity *who, const struct message *m, con
 	if (is_request && who->role == IDENTITY_TENANT && store_lookup_grant(store, who) == NULL)
 		return error_set(err, ERR_DENIED, "%s has no grant; an operator gives one with `anantactl grant set`", text);
 	if (m->type == MESSAGE_COMMAND_REQUEST && (m->ops.n > 0 || m->terms.schema != 0 || m->terms.stage.id != 0))
-		return error_set(
-			err, ERR_DENIED,
-			"%s may not revoke leases, raise the schema or send more than 1 MiB at a time; that takes the role "
-			"operator",
-			text);
+		return error_set(err, ERR_DENIED,
+		                 "%s may not revoke leases, raise the schema or send more than 1 MiB at a time; that needs the "
+		                 "role operator",
+		                 text);
 	return 0;
 }
 

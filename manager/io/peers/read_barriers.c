@@ -40,7 +40,7 @@ static void doubt(struct server *s, const char *why)
 bool read_barriers_are_sure(struct server *s)
 {
 	if (uv_now(s->loop) - s->read_barriers->last_turn_ms >= s->config.election_ms - 2 * s->config.heartbeat_ms)
-		doubt(s, "this program stood still");
+		doubt(s, "this program was stalled");
 	return s->read_barriers->doubt == 0;
 }
 

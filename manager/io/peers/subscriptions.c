@@ -152,7 +152,7 @@ static void replace_older(struct peer *p)
 	if (older == NULL)
 		return;
 	struct error err = { 0 };
-	error_set(&err, ERR_CONFLICT, "%s \"%s\" has subscribed anew from %s, which ends this subscription",
+	error_set(&err, ERR_CONFLICT, "%s \"%s\" has subscribed again from %s, which ends this subscription",
 	          role_name(p->subscribe.role), p->subscribe.node.name, conn_peer(p->conn));
 	log_warn("subscription-replaced", "role=%s name=%s old=%s new=%s", role_name(p->subscribe.role),
 	         p->subscribe.node.name, node_address(older), conn_peer(p->conn));
@@ -245,7 +245,7 @@ static void leave_out_unknown(struct peer *p)
 	    roster_schema(s->roster, SCHEMA_ATTACHED) == SCHEMA_ATTACHED)
 		return;
 	log_warn("encap-sources-left-out",
-	         "mux=%s text=\"nodes of an earlier version are connected; upgrade them, then start the mux anew\"",
+	         "mux=%s text=\"nodes of an earlier version are connected; upgrade them, then restart the mux\"",
 	         node->name);
 	node->n_encap_sources = 0;
 }
@@ -257,7 +257,7 @@ static int check_shared(const struct peer *p, struct error *err)
 		return 0;
 	return error_set(
 		err, ERR_VERSION,
-		"uplink.shared: all managers must know it; upgrade them, and then run `anantactl cluster finalize`");
+		"uplink.shared: all managers must support it; upgrade them, and then run `anantactl cluster finalize`");
 }
 
 void subscriptions_on_request(struct peer *p, const struct message *m)

@@ -46,7 +46,7 @@ static void propose(struct server *s, enum restore_step step)
 	command.restore.is_last = command.restore.is_last && step == RESTORE_FINAL;
 	if (!server_is_serving(s))
 		error_set(&err, ERR_UNAVAILABLE,
-		          "this manager no longer leads, and the backup was not restored; restore it anew");
+		          "this manager no longer leads, and the backup was not restored; repeat the restore");
 	if (err.code != 0 || server_propose(s, &command, on_part_taken, s, &err) != 0)
 		finish(s, &err, 0);
 }
@@ -71,7 +71,7 @@ void backup_service_take(struct peer *p, uint64_t request_id, const struct state
 	struct restoring *r = p->server->restoring;
 	struct error err = { 0 };
 	if (part->id == 0)
-		error_set(&err, ERR_INVALID, "a part of no backup");
+		error_set(&err, ERR_INVALID, "a part that belongs to no backup");
 	else if (r->step != RESTORE_IDLE)
 		error_set(&err, ERR_LIMIT, "another part of a backup is being taken; send the next one after its answer");
 	if (err.code != 0) {

@@ -185,7 +185,7 @@ static void on_timer(uv_timer_t *timer)
 		end_all(s);
 		for (uint32_t i = 0; i < c->n_sources; i++)
 			if (c->sources[i].node != NULL)
-				tell_ended(s, c->sources[i].node->name, "it did not say in time that it is done");
+				tell_ended(s, c->sources[i].node->name, "it did not finish in time");
 		finish(s);
 	} else if (c->allowance > 0 && conn_queued_bytes(c->asker->conn) < CAPTURE_UNREAD_MAX) {
 		let_go_on(s);
@@ -199,12 +199,12 @@ static int check(const struct server *s, const struct capture_request *r, struct
 	const struct capture_service *c = s->capture;
 	if (is_on(c))
 		return error_set(err, ERR_CONFLICT,
-		                 "%s captures packets now, and one capture is made at a time; try again later",
+		                 "%s is capturing packets, and only one capture runs at a time; try again later",
 		                 c->asker->author);
 	if (r->step != CAPTURE_BEGIN)
-		return error_set(err, ERR_INVALID, "a capture begins with what to look for");
+		return error_set(err, ERR_INVALID, "a capture must begin with its filter");
 	if (ip_addr_is_unspecified(&r->vip) && ip_addr_is_unspecified(&r->client) && ip_addr_is_unspecified(&r->dip))
-		return error_set(err, ERR_INVALID, "a capture is of a VIP, a client or a DIP");
+		return error_set(err, ERR_INVALID, "a capture needs a VIP, a client or a DIP");
 	if (r->duration_ms == 0 || r->duration_ms > CAPTURE_MS_MAX || r->n_packets == 0 ||
 	    r->n_packets > CAPTURE_PACKETS_MAX || r->snaplen == 0)
 		return error_set(err, ERR_INVALID, "a capture takes up to %d s and %d packets of each node",
@@ -219,7 +219,7 @@ static void begin_at(struct server *s, struct node *node, const struct capture_r
 	struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request = *request };
 	m.capture_request.id = c->id;
 	if (node->schema < SCHEMA_ATTACHED) {
-		tell_ended(s, node->name, "its program cannot capture: it is of version 0.1.0");
+		tell_ended(s, node->name, "its version, 0.1.0, cannot capture");
 		return;
 	}
 	if (node_send(node, &m) != 0)

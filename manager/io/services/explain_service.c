@@ -122,7 +122,7 @@ void explain_service_on_request(struct peer *p, uint64_t request_id, const struc
 	struct explain_question *q = NULL;
 	struct explain_query admitted = *query;
 	if (p->server->explains->n >= SERVER_QUERIES_MAX)
-		error_set(&err, ERR_LIMIT, "%u questions about packets wait, which is the limit; try again",
+		error_set(&err, ERR_LIMIT, "%u questions about packets are waiting, which is the limit; try again",
 		          p->server->explains->n);
 	else if (admit(p, &admitted, &err) == 0)
 		asked = find_node(p->server, query, &err);

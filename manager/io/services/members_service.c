@@ -271,11 +271,10 @@ int members_service_check(const struct manager_config *config, struct error *err
 {
 	if (!data_dir_has_note(config->data_dir, REMOVED_NOTE))
 		return 0;
-	return error_set(
-		err, ERR_CONFLICT,
-		"data_dir: manager %llu was removed from its cluster. To take this machine in again give it an empty "
-		"data_dir and a new number, and `anantactl cluster add` that",
-		(unsigned long long)config->id);
+	return error_set(err, ERR_CONFLICT,
+	                 "data_dir: manager %llu was removed from its cluster. To add this machine again, give it an empty "
+	                 "data_dir and a new number, and run `anantactl cluster add`",
+	                 (unsigned long long)config->id);
 }
 
 static void start(struct server *s)

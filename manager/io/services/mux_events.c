@@ -147,7 +147,7 @@ void mux_events_on_overload(struct node *node, const struct overload_report *r)
 		ip_addr_format(&r->talkers[0].vip, vip);
 	struct cluster_event e =
 		r->is_overloaded
-			? event_make("mux-overloaded", m->name, "%llu packets/s come, %llu can be served; top talker %s",
+			? event_make("mux-overloaded", m->name, "%llu packets/s arrive, %llu can be served; top talker %s",
 	                     (unsigned long long)r->offered_pps, (unsigned long long)r->capacity_pps, vip)
 			: event_make("mux-overload-over", m->name, "after %llu ms", (unsigned long long)r->lasted_ms);
 	event_service_add(node->server, &e);
@@ -167,7 +167,7 @@ static void run(struct server *s)
 	for (uint32_t i = 0; i < s->mux_events->n; i++) {
 		struct mux_events *m = &s->mux_events->items[i];
 		if (m->is_up && roster_lookup(s->roster, ROLE_MUX, m->name) == NULL)
-			tell_down(s, m, "did not come to the leader that was elected");
+			tell_down(s, m, "did not connect to the new leader");
 	}
 }
 

@@ -63,7 +63,7 @@ static void set_refusal(struct server *s, const struct snat_outcome *o, struct e
 		          dip_text, s->machine.state.snat.max_runs);
 	} else {
 		stats->refused_not_configured++;
-		error_set(err, ERR_NOT_FOUND, "%s is in no `snat` list; put it into that of a VIP", dip_text);
+		error_set(err, ERR_NOT_FOUND, "%s is in no `snat` list; add it to a VIP's list", dip_text);
 	}
 }
 

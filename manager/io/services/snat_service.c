@@ -72,7 +72,7 @@ static void on_request(struct node *node, const struct snat_op *op)
 		vip = store_lookup_vip(&state->store, &op->vip);
 	if (vip == NULL) {
 		s->snat->stats.refused_not_configured++;
-		error_set(&err, ERR_NOT_FOUND, "%s is in no `snat` list; put it into that of a VIP", text);
+		error_set(&err, ERR_NOT_FOUND, "%s is in no `snat` list; add it to a VIP's list", text);
 	} else if (snat_queue_push_request(s->snat->queue, op, &vip->vip, server_now(), &err) != 0) {
 		s->snat->stats.refused_queue_full++;
 	}

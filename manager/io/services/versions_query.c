@@ -61,7 +61,7 @@ static int list_versions(const struct sight *sight, const struct ip_addr *vip, s
 	struct vip_version unknown = { .vip = *vip, .version = VERSION_UNKNOWN };
 	int code = 0;
 	if ((t == NULL && store_lookup_vip(&state->store, vip) == NULL) || !sight_has_version(sight, vip, UINT64_MAX))
-		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured, and was not in the last days",
+		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured, and has no recent history",
 		                 ip_addr_format(vip, text));
 	if (t == NULL)
 		code = vip_version_list_append(list, &unknown);
@@ -94,7 +94,7 @@ static int list_settings(const struct sight *sight, struct vip_version_list *lis
 	const struct vip_trail *t = vip_versions_lookup(&sight->state->versions, &first.vip);
 	const uint32_t n = t != NULL ? t->n : 1;
 	if (!sight_is_whole(sight))
-		return error_set(err, ERR_DENIED, "settings: reading them takes the role operator or viewer");
+		return error_set(err, ERR_DENIED, "settings: reading them needs the role operator or viewer");
 	for (uint32_t i = 0; i < n; i++) {
 		struct vip_version v = t != NULL ? t->nodes[i]->v : first;
 		if (i + 1 == n)
@@ -133,8 +133,7 @@ static int check_dip(const struct cluster_state *state, const struct vip_config 
 		return 0;
 	return error_set(
 		err, ERR_CONFLICT,
-		"vip: DIP %s of version %llu is attached on no host any more; attach it first, or apply a document "
-		"without it",
+		"vip: DIP %s of version %llu is no longer attached; attach it first, or apply a document without it",
 		ip_addr_format(dip, text), (unsigned long long)version);
 }
 

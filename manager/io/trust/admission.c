@@ -35,7 +35,7 @@ static int check_open(const struct server *s, const struct conn *c, struct error
 	char who[IDENTITY_TEXT_BYTES];
 	if (conn_is_trusted(c))
 		return check_standing(s, conn_certificate(c), err);
-	return error_set(err, ERR_DENIED, "the authority of the certificate of %s is no longer in ca.crt",
+	return error_set(err, ERR_DENIED, "the CA of the certificate of %s is no longer in ca.crt",
 	                 identity_format(&conn_certificate(c)->identity, who));
 }
 

@@ -31,7 +31,7 @@ struct certificate_watch {
 void certificate_watch_tell(struct server *s, const char *whose, uint64_t days)
 {
 	struct cluster_event e =
-		event_make("certificate-ends", whose, "%llu days are left, as `anantactl pki show` says there; renew it",
+		event_make("certificate-ends", whose, "%llu days are left (see `anantactl pki show` on that machine); renew it",
 	               (unsigned long long)days);
 	event_service_add(s, &e);
 }

@@ -24,7 +24,7 @@ static bool read_text(struct json_reader *r, const char *field, char *buf, size_
 static void read_name(struct json_reader *r, const char *field, char *buf)
 {
 	if (read_text(r, field, buf, NAME_BYTES) && !text_is_name(buf))
-		json_reader_fail(r, field, "must be 1 to 63 of A-Z a-z 0-9 . _ -, got \"%s\"", buf);
+		json_reader_fail(r, field, "must be 1 to 63 characters from A-Z a-z 0-9 . _ -, got \"%s\"", buf);
 }
 
 // RFC 1123. These names become parts of URLs.

@@ -92,7 +92,7 @@ int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct err
 	if (read_value(dir, "pool", value, err) != 0)
 		return ERR_INVALID;
 	if (value[0] != '\0' && !text_is_name(value))
-		return error_set(err, ERR_INVALID, "%s/pool: must be 1 to 63 of A-Z a-z 0-9 . _ -", dir);
+		return error_set(err, ERR_INVALID, "%s/pool: must be 1 to 63 characters from A-Z a-z 0-9 . _ -", dir);
 	(void)text_copy(secret.pool, sizeof secret.pool, value);
 	*ret_secret = secret;
 	return 0;

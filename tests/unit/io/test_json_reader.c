@@ -31,7 +31,7 @@ START_TEST(a_file_is_read_only_up_to_its_limit)
 	struct error err = { 0 };
 	json_t *root;
 	ck_assert_int_eq(json_read_file("/dev/zero", 1 << 20, &root, &err), ERR_LIMIT);
-	ck_assert_str_eq(err.text, "/dev/zero: larger than 1 MiB, the limit of a file");
+	ck_assert_str_eq(err.text, "/dev/zero: larger than 1 MiB, the limit for a file");
 	ck_assert_int_eq(json_read_file("/nonexistent", 1, &root, &err), ERR_IO);
 }
 END_TEST
@@ -156,7 +156,7 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 		  "uplink.driver: must be" },
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"net_memif0\"},\"tap\":\"mux0\","
 		  "\"gateways\":[]}",
-		  "gateways: must hold 1 to" },
+		  "gateways: must contain 1 to" },
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"net_memif0\"},\"tap\":\"mux0\","
 		  "\"gateways\":[\"10.0.0.1\"],\"managers\":[\"10.0.0.11\"]}",
 		  "managers: \"10.0.0.11\" is not of the form" },

@@ -597,7 +597,7 @@ START_TEST(a_command_whose_connection_broke_is_not_sent_twice)
 		ck_assert_int_eq(manager_link_request(test_link, &m, 10000, note_outcome, &o), 0);
 		RUN_UNTIL(o.n_calls == 1);
 		ck_assert_int_eq(o.err.code, ERR_TIMEOUT);
-		ck_assert_ptr_nonnull(strstr(o.err.text, "may have been made or not"));
+		ck_assert_ptr_nonnull(strstr(o.err.text, "may or may not have been made"));
 		ck_assert_uint_eq(managers[0].n_messages, i + 1);
 	}
 	tear_down();

@@ -58,8 +58,8 @@ END_TEST
 START_TEST(links_that_cannot_work_are_refused_with_the_alternative)
 {
 	static const char *const rows[][3] = {
-		{ SECOND, "", "must hold two links" },
-		{ SECOND, SECOND SECOND, "must hold two links" },
+		{ SECOND, "", "must contain two links" },
+		{ SECOND, SECOND SECOND, "must contain two links" },
 		{ SECOND, ",7", "uplink.links[1]" },
 		{ "'links'", "'interface':'eth2','links'", "takes the place of" },
 		{ "'links'", "'device':'net_bonding0,mode=4','other'", "name a kernel bond" },

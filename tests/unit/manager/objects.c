@@ -430,7 +430,7 @@ static void parse_put(struct words *w, enum object_kind kind, struct change *c)
 	case OBJECT_STANDING:
 	case OBJECT_QUOTA:
 	case OBJECT_DIP_POLICY: CHECK(!"tests/support/wall_builder.h makes these"); break;
-	case OBJECT_HISTORY: CHECK(!"a history, which is the managers' own"); break;
+	case OBJECT_HISTORY: CHECK(!"a history, which is reserved for the managers"); break;
 	}
 }
 

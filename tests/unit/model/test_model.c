@@ -182,7 +182,7 @@ START_TEST(each_broken_rule_is_refused_with_the_field)
 		{ VIP_V6, "endpoints[0].dips[0].dip: 10.1.2.11: the DIPs of an IPv6 VIP are IPv6" },
 		{ TENANT_EMPTY, "tenant: " },
 		{ TENANT_BAD, "tenant: " },
-		{ NO_ENDPOINTS, "endpoints: must hold at least one" },
+		{ NO_ENDPOINTS, "endpoints: must contain at least one" },
 		{ NAME_EMPTY, "endpoints[0].name: " },
 		{ PROTOCOL_BAD, "endpoints[0].protocol: " },
 		{ PORT_ZERO, "endpoints[0].port: must be 1 to 65535, got 0" },

@@ -65,8 +65,7 @@ START_TEST(that_of_another_node_is_named)
 	begin();
 	test_pki_write(dir, "agent/host2");
 	check_as("agent/host1", (uint64_t)time(NULL));
-	assert_fault(0, false, "tls.crt",
-	             "is the certificate of agent/host2, but the configuration is that of agent/host1");
+	assert_fault(0, false, "tls.crt", "is the certificate of agent/host2, but the configuration is for agent/host1");
 	check_as("mux/host2", (uint64_t)time(NULL));
 	assert_fault(0, false, "tls.crt", "is that of mux/host2");
 	check_as("manager/2", (uint64_t)time(NULL)); // of a client only
@@ -114,15 +113,15 @@ START_TEST(every_file_that_is_wrong_is_named)
 	ck_assert_uint_eq(faults.n, 3);
 	assert_fault(0, false, "tls.key", "is not the key of the certificate in tls.crt");
 	assert_fault(1, false, "tls.crt", "is the certificate of mux/mux1");
-	assert_fault(2, false, "tls.crt", "is not signed by an authority of ca.crt, but by \"tests\"");
+	assert_fault(2, false, "tls.crt", "is not signed by a CA in ca.crt, but by \"tests\"");
 	write_text("ca.crt", "");
 	write_text("tls.key", "-----BEGIN PRIVATE KEY-----\n");
 	write_text("tls.crt", "nothing");
 	check_as("mux/mux1", now_s);
 	ck_assert_uint_eq(faults.n, 3);
-	assert_fault(0, false, "ca.crt", "holds no certificate");
-	assert_fault(1, false, "tls.crt", "holds no certificate");
-	assert_fault(2, false, "tls.key", "holds no private key");
+	assert_fault(0, false, "ca.crt", "contains no PEM certificate");
+	assert_fault(1, false, "tls.crt", "contains no PEM certificate");
+	assert_fault(2, false, "tls.key", "contains no PEM private key");
 	test_pki_remove(dir);
 	pki_pair_fini(&foreign);
 }
@@ -138,7 +137,7 @@ START_TEST(files_that_are_not_there_are_a_fault_and_a_missing_directory_is_a_war
 	check_as("mux/mux1", (uint64_t)time(NULL));
 	ck_assert_uint_eq(faults.n, 1);
 	ck_assert(faults.items[0].is_warning);
-	ck_assert_ptr_nonnull(strstr(faults.items[0].text, "is not there"));
+	ck_assert_ptr_nonnull(strstr(faults.items[0].text, "does not exist"));
 }
 END_TEST
 

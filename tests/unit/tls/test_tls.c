@@ -154,8 +154,8 @@ START_TEST(a_certificate_that_signs_itself_or_names_no_role_is_refused)
 	pem =
 		(struct credentials_pem){ test_authority()->certificate, test_authority()->certificate, test_authority()->key };
 	ck_assert_int_eq(credentials_create(&pem, &credentials, NULL), 0);
-	expect_refusal("names no role", credentials, test_credentials("manager/1"), "refuses the certificate of this side",
-	               "certificate refused");
+	expect_refusal("has no Ananta role", credentials, test_credentials("manager/1"),
+	               "refuses the certificate of this side", "certificate refused");
 }
 END_TEST
 
@@ -221,7 +221,7 @@ static struct credentials *signed_for(const char *names)
 START_TEST(of_what_the_authority_signs_one_role_of_ananta_counts)
 {
 	static const char refuses[] = "refuses the certificate of this side";
-	static const char no_role[] = "names no role of Ananta's";
+	static const char no_role[] = "has no Ananta role";
 	begin(signed_for(URI "operator/ann,DNS:ann.example.org"),
 	      signed_for(URI "manager/1")); // else they are as good as ours
 	talk(100000);

@@ -211,7 +211,7 @@ START_TEST(a_field_of_the_number_0_is_refused_with_a_sentence_in_every_object)
 		struct message m;
 		struct error err = { 0 };
 		ck_assert_int_eq(message_decode(request.data, request.n, &m, &err), ERR_MALFORMED);
-		ck_assert_ptr_nonnull(strstr(err.text, "a field of the number 0"));
+		ck_assert_ptr_nonnull(strstr(err.text, "a field with the invalid number 0"));
 		change_fini(&objects[i]);
 	}
 }

@@ -667,7 +667,7 @@ START_TEST(a_history_that_cannot_be_is_refused)
 		{ "a generation of 4097 DIPs", { 1, 1, 4097 }, 0 },
 		{ "a generation of 4096 DIPs", { 1, 9, 4096 }, 0 }, // the ninth
 		{ "a generation whose DIPs are not in order", { 1, 1, 2 }, 1 },
-		{ "a generation with a DIP or weight that cannot be", { 1, 1, 2 }, 2 },
+		{ "a generation with an invalid DIP or weight", { 1, 1, 2 }, 2 },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct vip_history *h = history_of(rows[i].shape[0], rows[i].shape[1], rows[i].shape[2], false);

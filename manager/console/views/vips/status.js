@@ -17,7 +17,7 @@ import { endpoints } from "./endpoints.js";
 const NEW_CONNECTIONS = {
   "sent to all": "still go to all of them",
   "refused": "are refused at the muxes, so the figures below do not count them",
-  "as before": "go where they went before",
+  "as before": "go to the same DIPs as before",
   "unanswered": "get no answer",
 };
 

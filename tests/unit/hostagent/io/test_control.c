@@ -920,7 +920,7 @@ START_TEST(why_nothing_reaches_a_vm_is_told_in_words)
 		{ VM_PORT_DOWN, "nobody listens", VM_MAC_FINE, "nobody listens" },
 		{ VM_PORT_REFUSED, "eth0 is the host's own uplink", VM_MAC_FINE, "eth0 is the host's own uplink" },
 		{ VM_PORT_OPEN, NULL, VM_MAC_OTHER, "the VM has MAC 02:00:00:00:00:42: attach it with that one" },
-		{ VM_PORT_OPEN, NULL, VM_MAC_SILENT, "the VM answers nothing: its MAC is not known" },
+		{ VM_PORT_OPEN, NULL, VM_MAC_SILENT, "the VM does not answer, so its MAC is unknown" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		set_up();

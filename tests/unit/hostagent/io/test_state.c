@@ -511,7 +511,7 @@ START_TEST(wrong_addresses_of_a_node_are_refused_by_field)
 		{ "\"address\": \"ff02::21/64\", \"gateways\": [\"fe80::1\"] }", "it is a multicast address" },
 		{ "\"address\": \"2001:db8::21/129\", \"gateways\": [\"fe80::1\"] }", "prefix length must be 0 to 128" },
 		{ "\"address\": \"2001:db8::21/64\", \"address6\": \"2001:db8::22/64\", \"gateways\": [\"fe80::1\"] }",
-		  "address6: \"address\" is IPv6 already" },
+		  "address6: \"address\" is already IPv6" },
 		{ "\"address\": \"10.0.0.21/24\", \"address6\": \"10.0.0.22/24\", \"gateways\": [\"10.0.0.1\"] }",
 		  "address6: must be an IPv6 address" },
 		{ "\"address\": \"10.0.0.21/24\", \"address6\": \"2001:db8::21\", \"gateways\": [\"10.0.0.1\"] }",

@@ -42,7 +42,7 @@ START_TEST(a_vip_is_applied_listed_shown_and_deleted)
 	CHECK_RUN("ctl vip show 203.0.113.10", 0, "tenant   shop\ndrain_s  3600\n",
 	          "web       tcp         80  10.1.1.11      8080       1  -     -   -        detached\n",
 	          "endpoint web: all down (0 of 1 unhealthy, 0 on hosts that are gone, 0 drained, 1 detached, 0 with their "
-	          "port closed): nobody answers new connections\n");
+	          "port closed): new connections get no answer\n");
 	CHECK_RUN("ctl vip show 203.0.113.10 -o json", 0, "\"detached\": [\n      {\n        \"dip\": \"10.1.1.11\"",
 	          "\"new_connections\": \"unanswered\"");
 	CHECK_RUN("ctl vip show 203.0.113.10 --version 2", 0, "10.1.1.11      8080       1  -     -   -        -\n");
@@ -64,7 +64,7 @@ START_TEST(status_exits_with_5_when_something_is_wrong_and_with_3_without_manage
 	CHECK_RUN(
 		"ctl status", 5,
 		"2 things are wrong\nFAIL  muxes: no mux is announcing VIPs (0 known); see `anantactl mux list`\n",
-		"FAIL  vip 203.0.113.10 tcp 80: nobody answers new connections: 10.1.1.11 detached; see `anantactl vip show "
+		"FAIL  vip 203.0.113.10 tcp 80: new connections get no answer: 10.1.1.11 detached; see `anantactl vip show "
 		"203.0.113.10`\n");
 	CHECK_RUN("ctl status -o json", 5, "\"well\": false", "\"what\": \"endpoint-down\"");
 	cluster_kill(&cluster, 0, SIGKILL);
@@ -82,7 +82,7 @@ START_TEST(doctor_examines_the_cluster_and_a_managers_machine)
 	          "settings set walls.link_local=closed");
 	apply_shop();
 	CHECK_RUN("ctl doctor", 5,
-	          "FAIL  vips           vip 203.0.113.10 tcp 80: nobody answers new connections: 10.1.1.11 "
+	          "FAIL  vips           vip 203.0.113.10 tcp 80: new connections get no answer: 10.1.1.11 "
 	          "detached. Repair: take the DIP out of the VIP, or add its server");
 	CHECK_RUN("ctl doctor -o json", 5, "\"check\": \"vips\",\n    \"result\": \"fail\"");
 	(void)text_format(line, sizeof line, "ANANTA_MANAGERS= ctl doctor --local %s", cluster.managers[0].config);
@@ -91,9 +91,9 @@ START_TEST(doctor_examines_the_cluster_and_a_managers_machine)
 	          "ok    disk           ");
 	cluster_kill(&cluster, 0, SIGKILL);
 	CHECK_RUN(line, 5, "FAIL  managers       127.0.0.1:", " does not answer: ");
-	CHECK_RUN("ctl doctor", 3, "FAIL  managers  ", "warn  paths          not known without a leader");
+	CHECK_RUN("ctl doctor", 3, "FAIL  managers  ", "warn  paths          unknown without a leader");
 	CHECK_RUN("ctl doctor --local /nowhere", 5, "FAIL  configuration  /nowhere: ");
-	CHECK_RUN("ctl doctor /nowhere", 2, "goes with --local");
+	CHECK_RUN("ctl doctor /nowhere", 2, "needs --local");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -189,7 +189,7 @@ START_TEST(vms_nodes_and_vips_are_of_both_families)
 	          "--via 10.7.1.11",
 	          0, "attached on host host1");
 	CHECK_RUN("ctl host attach host1 --name vm2 --dip 2001:db8:1::12 --interface if1 --mac 02:00:00:00:00:01", 1,
-	          "interface: \"if1\" of host \"host1\" has DIP 2001:db8:1::11 already; a further one must have the same "
+	          "interface: \"if1\" of host \"host1\" has DIP 2001:db8:1::11 already; a further DIP must have the same "
 	          "VM's name");
 	CHECK_RUN(
 		"ctl host attach host1 --name vm1 --dip 10.1.1.11 --interface if1 --mac 02:00:00:00:00:01 --via 10.7.1.11", 1,
@@ -238,11 +238,11 @@ START_TEST(the_status_of_the_cluster_needs_no_leader)
 	CHECK_RUN("ctl --managers 127.0.0.1:1,127.0.0.1:2,127.0.0.1:3,127.0.0.1:4,$ANANTA_MANAGERS metrics", 0,
 	          "\n# TYPE ananta_manager_up gauge\n", "\nananta_manager_up{manager=\"1\"} 1\n",
 	          "\nananta_manager_up{manager=\"127.0.0.1:4\"} 0\n");
-	CHECK_RUN("ctl metrics -o json", 2, "have JSON");
+	CHECK_RUN("ctl metrics -o json", 2, "for JSON");
 	CHECK_RUN("ctl cluster status -o json", 0, "\"role\": \"leader\"", "\"leader\": 1");
 	CHECK_RUN("ctl --managers 127.0.0.1:1 cluster status", 3, "no manager can be reached");
 	CHECK_RUN("ctl --managers 127.0.0.1:1 --timeout 1 vip list", 3,
-	          "no manager that leads can be reached (127.0.0.1:1: ", "; see `anantactl cluster status`");
+	          "no leader can be reached (127.0.0.1:1: ", "; see `anantactl cluster status`");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -254,16 +254,16 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		const char *sentence;
 	} rows[] = {
 		{ "ctl", "a command is missing" },
-		{ "ctl vipp list", "there is no command \"vipp list\"" },
-		{ "ctl vip", "vip: what to do is missing" },
-		{ "ctl vip lisst", "there is no command \"vip lisst\"; did you mean `anantactl vip list`?" },
+		{ "ctl vipp list", "unknown command \"vipp list\"" },
+		{ "ctl vip", "vip: a subcommand is missing" },
+		{ "ctl vip lisst", "unknown command \"vip lisst\"; did you mean `anantactl vip list`?" },
 		{ "ctl vip show", "vip show: VIP is missing" },
 		{ "ctl vip show 1.2.3.4 5", "\"5\" is one argument too many" },
 		{ "ctl vip list x", "\"x\" is one argument too many" },
 		{ "ctl vip show 1.2.3", "VIP: \"1.2.3\" is not an IP address" },
 		{ "ctl vip apply", "vip apply: -f FILE is missing" },
 		{ "ctl vip apply -f", "-f: needs a value" },
-		{ "ctl vip list --dip 1.2.3.4", "vip list: --dip ADDRESS does not belong here" },
+		{ "ctl vip list --dip 1.2.3.4", "vip list: --dip ADDRESS is not an option of this command" },
 		{ "ctl vip list --frob", "--frob: unknown option" },
 		{ "ctl vip list -x", "-x: unknown option" },
 		{ "ctl vip list -o xml", "-o: must be \"text\" or \"json\", got \"xml\"" },
@@ -271,7 +271,7 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		{ "ctl vip list --managers mgr1", "managers: \"mgr1\" is not of the form ADDRESS:PORT" },
 		{ "ctl vip list --managers ,", "managers: the list is empty" },
 		{ "ANANTA_MANAGERS= ctl vip list", "no managers are given" },
-		{ "ctl mux show 'a b'", "mux: a name is 1 to 63 of" },
+		{ "ctl mux show 'a b'", "mux: a name is 1 to 63 characters from" },
 		{ "ctl host attach h --name v --dip 10.1.1.1",
 		  "host attach: needs either --interface NAME or --vhost-user PATH" },
 		{ "ctl host attach h --name v --dip 10.1.1.1 --interface i --vhost-user /i", "host attach: needs either" },
@@ -290,17 +290,17 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		{ "ctl dip drain 10.1.1.1 --vip x", "--vip: \"x\" is not an IP address" },
 		{ "ctl dip drain 10.1.1.1 --wait=x", "--wait: must be 1 to 3600 seconds, got \"x\"" },
 		{ "ctl dip drain 10.1.1.1 --wait --timeout 3601", "--timeout: must be 1 to 3600 seconds, got \"3601\"" },
-		{ "ctl dip undrain 10.1.1.1 --wait", "dip undrain: --wait[=SECONDS] does not belong here" },
+		{ "ctl dip undrain 10.1.1.1 --wait", "dip undrain: --wait[=SECONDS] is not an option of this command" },
 		{ "ctl dip undrain x", "DIP: \"x\" is not an IP address" },
 		{ "ctl snat show", "snat show: VIP is missing" },
 		{ "ctl snat show 1.2.3", "VIP: \"1.2.3\" is not an IP address" },
 		{ "ctl snat list --vip x", "--vip: \"x\" is not an IP address" },
 		{ "ctl snat list --dip x", "--dip: \"x\" is not an IP address" },
-		{ "ctl snat list --at 5", "snat list: --at TIME does not belong here" },
+		{ "ctl snat list --at 5", "snat list: --at TIME is not an option of this command" },
 		{ "ctl snat whohad", "snat whohad: VIP:PORT is missing" },
 		{ "ctl snat whohad 203.0.113.10", "VIP:PORT: \"203.0.113.10\" is not of the form ADDRESS:PORT" },
-		{ "ctl snat whohad 2001:db8:f::10:2056", "an IPv6 address stands in brackets: [ADDRESS]:PORT" },
-		{ "ctl vip list --managers 2001:db8::11:7400", "an IPv6 address stands in brackets" },
+		{ "ctl snat whohad 2001:db8:f::10:2056", "an IPv6 address needs brackets: [ADDRESS]:PORT" },
+		{ "ctl vip list --managers 2001:db8::11:7400", "an IPv6 address needs brackets" },
 		{ "ctl snat whohad 203.0.113.10:0", "VIP:PORT: \"203.0.113.10:0\" is not of the form ADDRESS:PORT" },
 		{ "ctl snat whohad 203.0.113.10:2056 --at yesterday",
 		  "--at: \"yesterday\" is not a time in UTC like 2026-11-24T10:00:00Z, nor seconds since 1970" },
@@ -308,14 +308,14 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		  "--at: \"2026-02-30T10:00:00Z\" is not a time" },
 		{ "ctl snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00", "has no time zone" },
 		{ "ctl snat whohad 203.0.113.10:2056 --at 0", "--at: must be after the first second of 1970" },
-		{ "ctl snat revoke", "snat revoke: either VIP:PORT or --dip ADDRESS" },
-		{ "ctl snat revoke 203.0.113.10:2056 --dip 10.1.1.11", "snat revoke: either VIP:PORT or --dip ADDRESS" },
+		{ "ctl snat revoke", "snat revoke: needs either VIP:PORT or --dip ADDRESS" },
+		{ "ctl snat revoke 203.0.113.10:2056 --dip 10.1.1.11", "snat revoke: needs either VIP:PORT or --dip ADDRESS" },
 		{ "ctl snat revoke 203.0.113.10", "VIP:PORT: \"203.0.113.10\" is not of the form" },
 		{ "ctl snat revoke --dip x", "--dip: \"x\" is not an IP address" },
 		{ "ctl settings apply", "settings apply: -f FILE is missing" },
 		{ "echo '{\"snat\":{\"quarantine_s\":86401}}' | ctl settings apply -f -",
 		  "standard input: snat.quarantine_s: must be 0 to 86400, got 86401" },
-		{ "ctl help nothing", "there is no command \"nothing\"" },
+		{ "ctl help nothing", "unknown command \"nothing\"" },
 	};
 	setenv("ANANTA_MANAGERS", "127.0.0.1:1", 1);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -323,9 +323,9 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		ck_assert_msg(strchr(ctl_output, '\n') == ctl_output + strlen(ctl_output) - 1, "%s: %s", rows[i].command,
 		              ctl_output);
 	}
-	CHECK_RUN("ctl vip list --n a", 2, "--n is taken for --name", "--name VM does not belong");
-	CHECK_RUN("ctl vip list --w --wa", 2, "--wa is taken for --wait", "--wait[=SECONDS] does not belong");
-	CHECK_RUN("ctl vip list --p --pr", 2, "--pr is taken for --prune", "--prune does not belong");
+	CHECK_RUN("ctl vip list --n a", 2, "--n is read as --name", "--name VM does not belong");
+	CHECK_RUN("ctl vip list --w --wa", 2, "--wa is read as --wait", "--wait[=SECONDS] does not belong");
+	CHECK_RUN("ctl vip list --p --pr", 2, "--pr is read as --prune", "--prune does not belong");
 }
 END_TEST
 
@@ -378,7 +378,7 @@ START_TEST(leases_are_listed_looked_up_and_revoked)
 	CHECK_RUN("ctl snat list", 0, "203.0.113.10  65520-65527  10.1.1.11  host1  20", "203.0.113.10  65528-65535");
 	clock_sleep(1000); // for so long the DIP has the ports
 	CHECK_RUN("ctl snat revoke 203.0.113.10:65530", 0, "203.0.113.10:65528-65535 taken from 10.1.1.11\n");
-	CHECK_RUN("ctl snat revoke 203.0.113.10:65530", 1, "snat: 203.0.113.10:65530 is leased to nobody");
+	CHECK_RUN("ctl snat revoke 203.0.113.10:65530", 1, "snat: 203.0.113.10:65530 is not leased");
 	CHECK_RUN("ctl snat show 203.0.113.10", 0, "leased       8 (50 %)\nquarantined  8\nfree         0\n");
 	CHECK_RUN("ctl snat whohad 203.0.113.10:65530", 0, "203.0.113.10  65528-65535  10.1.1.11  host1  20");
 	CHECK_RUN("ctl snat whohad 203.0.113.10:65530 --at $(ctl snat whohad 203.0.113.10:65530 -o json | "

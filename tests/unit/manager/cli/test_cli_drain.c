@@ -307,7 +307,7 @@ START_TEST(waiting_ends_when_another_operator_undrains)
 {
 	undrained_at = 2;
 	BEGIN_LEFT(4);
-	CHECK_RUN("ctl dip drain 10.1.1.11 --wait", 1, "anantactl: dip drain: 10.1.1.11 is not drained any more\n");
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait", 1, "anantactl: dip drain: 10.1.1.11 is no longer drained\n");
 	played_end();
 }
 END_TEST

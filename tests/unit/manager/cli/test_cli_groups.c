@@ -49,7 +49,7 @@ START_TEST(an_export_has_the_groups_and_documents_without_any_prune_none)
 	CHECK_RUN("ctl export | ctl apply --prune -f -", 0, "0 changed, 2 unchanged");
 	CHECK_RUN(JSON("{`vips`:[]}") "ctl apply --prune -f -", 0, "0 changed");
 	CHECK_RUN(JSON("{`groups`:[]}") "ctl apply --prune --tenant other -f -", 0, "0 changed");
-	CHECK_RUN(GROUP("db", "") "ctl apply --tenant other -f -", 2, "is of tenant \"shop\"");
+	CHECK_RUN(GROUP("db", "") "ctl apply --tenant other -f -", 2, "belongs to tenant \"shop\"");
 	CHECK_RUN("d=$(mktemp -d) && ctl export $d && ctl export $d && rm $d/group-web@shop.json && ctl apply --prune -f "
 	          "$d && rm -r $d",
 	          0, "2 files written", "group shop/web deleted", "1 unchanged");

@@ -311,14 +311,14 @@ START_TEST(the_timeout_says_what_still_comes)
 {
 	SAY_STATES("draining");
 	CHECK_RUN("ctl mux drain mux1 --wait --timeout 1", 3, "anantactl: mux drain: mux1 is draining after 1 s: ",
-	          " packets a second still come; it goes on draining until `anantactl mux undrain mux1`\n");
+	          " packets a second still arrive; it keeps draining until `anantactl mux undrain mux1`\n");
 	CHECK_RUN("ctl mux drain mux1 --wait --timeout 1 -o json", 3,
 	          "\"end\": \"timeout\",\n  \"state\": \"draining\",\n");
 	played_end();
 	mux_states[0] = "down";
 	played_begin(on_message);
 	CHECK_RUN("ctl mux drain mux1 --wait --timeout 1", 3,
-	          "mux1 is down after 1 s: it does not answer, so that nobody knows what still comes; ");
+	          "mux1 is down after 1 s: it does not answer, so its remaining traffic is unknown; ");
 	played_end();
 }
 END_TEST
@@ -327,7 +327,7 @@ START_TEST(waiting_ends_when_another_operator_undrains)
 {
 	undrained_at = 2;
 	SAY_STATES("announcing", "draining", "announcing");
-	CHECK_RUN("ctl mux drain mux1 --wait", 1, "anantactl: mux drain: mux1 is not drained any more\n");
+	CHECK_RUN("ctl mux drain mux1 --wait", 1, "anantactl: mux drain: mux1 is no longer drained\n");
 	played_end();
 }
 END_TEST
@@ -366,7 +366,7 @@ START_TEST(events_are_shown_oldest_first)
 		"    \"object\": \"manager 2\",\n    \"cause\": \"term 7, version 1\"\n  },\n");
 	CHECK_RUN("ctl events foo", 2,
 	          "anantactl: events: \"foo\" is one argument too many; try `anantactl events --help`\n");
-	CHECK_RUN("ctl events --wait", 2, "anantactl: events: --wait[=SECONDS] does not belong here\n");
+	CHECK_RUN("ctl events --wait", 2, "anantactl: events: --wait[=SECONDS] is not an option of this command\n");
 	CHECK_RUN(
 		"ctl events --help", 0,
 		"usage: anantactl [options] events [--vip ADDRESS] [--follow] [--object TEXT] [--since TIME] [--tail N]\n");
@@ -422,7 +422,7 @@ START_TEST(following_in_json_is_one_object_a_line_and_says_what_it_missed)
 	          "{\"seq\":7,\"time\":\"2026-11-24T10:00:00.007Z\",\"what\":\"mux-down\",\"object\":\"mux1\",\"cause\":"
 	          "\"closed by "
 	          "the \\\"peer\\\"\"}\n",
-	          "{\"seq\":20,", "anantactl: events: 12 of them were forgotten before they could be shown\n");
+	          "{\"seq\":20,", "anantactl: events: 12 of them were discarded before they could be shown\n");
 	played_end();
 }
 END_TEST

@@ -143,7 +143,7 @@ START_TEST(files_that_cannot_be_documents_are_named_and_passed_over)
 	RUN("rm d/a.json; ctl apply -f d --prune", 2, "holds no file *.json", "ignored: d/README.md");
 	RUN("ctl export d && ctl apply -f d --prune", 0, "d/deploy.yml is ignored", "1 files written",
 	    "0 changed, 1 unchanged");
-	RUN("echo '" VIP("203.0.113.11") "' >d/b.yml; ctl export d", 2, "holds b.yml, which is not of this export");
+	RUN("echo '" VIP("203.0.113.11") "' >d/b.yml; ctl export d", 2, "holds b.yml, which is not part of this export");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -257,10 +257,10 @@ START_TEST(an_option_is_never_taken_for_another)
 {
 	begin();
 	RUN("ctl vip show 203.0.113.10 --version v14", 2, "must be a whole number");
-	RUN("ctl vip rollback 203.0.113.10 --to 3 --version v14", 2, "does not belong here");
+	RUN("ctl vip rollback 203.0.113.10 --to 3 --version v14", 2, "is not an option of this command");
 	RUN("ctl vip show 203.0.113.10 --version", 2, "needs a value");
 	RUN("ctl export --tenant --timeout 3", 2, "--tenant: needs a value");
-	RUN("echo '" SHOP "' | ctl apply -f - --dry", 4, "warning: --dry is taken for --dry-run");
+	RUN("echo '" SHOP "' | ctl apply -f - --dry", 4, "warning: --dry is read as --dry-run");
 	RUN("ctl events --sin 1h", 2, "did you mean --since?");
 	RUN("ctl status --wat", 2, "did you mean --watch?");
 	RUN("ctl apply -f - --prune=no", 2, "takes no value");

@@ -81,7 +81,7 @@ START_TEST(an_authority_issues_what_programs_can_load)
 	check_second_authority(path);
 
 	// What would do harm, or makes no sense, is refused.
-	CHECK_RUN(in_dir("ctl pki init ca"), 2, "there is an authority already");
+	CHECK_RUN(in_dir("ctl pki init ca"), 2, "a CA already exists");
 	CHECK_RUN(in_dir("ctl pki issue mux --authority ca"), 2, "must be ROLE/NAME");
 	CHECK_RUN(in_dir("ctl pki issue manager/first --authority ca"), 2, "a manager's name is its number");
 	CHECK_RUN(in_dir("ctl pki issue mux/m --authority nowhere"), 2, "nowhere/ca.crt: No such file");

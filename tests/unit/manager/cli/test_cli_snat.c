@@ -353,10 +353,9 @@ START_TEST(whohad_says_how_far_back_the_log_reaches)
 {
 	log_since_ms = T0 - 10 * MINUTE;
 	begin();
-	CHECK_RUN(
-		"ctl snat whohad 203.0.113.10:2064 --at 2026-11-24T09:00:00Z", 0,
-		"nobody that is known\nthe log reaches back to 2026-11-24T09:50:00.000Z: what ended before is not known any "
-		"more\n");
+	CHECK_RUN("ctl snat whohad 203.0.113.10:2064 --at 2026-11-24T09:00:00Z", 0,
+	          "nobody on record\nthe log reaches back to 2026-11-24T09:50:00.000Z, so leases that ended earlier are "
+	          "missing\n");
 	CHECK_RUN("ctl snat whohad 203.0.113.10:2064 --at 2026-11-24T09:00:00Z -o json", 0, "\"before_log\": true",
 	          "\"leases\": []", "\"log_since\": \"2026-11-24T09:50:00.000Z\"");
 	CHECK_RUN("ctl snat whohad 203.0.113.10:2064 --at 2026-11-24T09:50:00Z", 0, "nobody\n");
@@ -378,7 +377,7 @@ START_TEST(revoke_takes_a_lease_or_all_of_a_dip)
 	          "203.0.113.10:2056-2063 taken from 10.1.1.11\n203.0.113.10:2064-2071 taken from 10.1.1.11\n"
 	          "203.0.113.12:1024-1031 taken from 10.1.1.11\nConnections");
 	CHECK_RUN("ctl snat revoke --dip 10.1.1.11 -o json", 0, "\"version\": 4242");
-	CHECK_RUN("ctl snat revoke 203.0.113.10:80", 1, "anantactl: snat: 203.0.113.10:80 is leased to nobody\n");
+	CHECK_RUN("ctl snat revoke 203.0.113.10:80", 1, "anantactl: snat: 203.0.113.10:80 is not leased\n");
 	CHECK_RUN("ctl snat revoke --dip 10.1.1.13", 1, "anantactl: snat: 10.1.1.13 holds no lease\n");
 	end();
 }

@@ -60,7 +60,7 @@ START_TEST(a_rollback_to_dips_that_are_gone_is_refused_with_the_dip)
 	begin();
 	CHECK_RUN(SH "vip 10 1 2 | ctl vip apply -f -; vip 10 1 | ctl vip apply -f -", 0, "(version 5)");
 	CHECK_RUN("ctl host detach host1 --dip 10.1.1.2", 0, "(version 6)");
-	CHECK_RUN("ctl vip rollback 203.0.113.10 --to 4", 1, "DIP 10.1.1.2 of version 4 is attached on no host any more");
+	CHECK_RUN("ctl vip rollback 203.0.113.10 --to 4", 1, "DIP 10.1.1.2 of version 4 is no longer attached");
 	CHECK_RUN("ctl vip history 203.0.113.10 -o json | grep -c '\"version\"'", 0, "2\n");
 	cluster_end(&cluster);
 }
@@ -99,7 +99,7 @@ START_TEST(a_plan_says_what_would_change_and_changes_nothing)
 	          " % of its buckets move; connections are not known", "    + 10.1.1.2 port 80 weight 1\n",
 	          "warning: drain_s: ");
 	CHECK_RUN(SH "vip 10 7 | ctl vip apply --dry-run -f -", 4, "100.0 % of its buckets move",
-	          "warning: endpoint web: DIP 10.1.1.7 is attached on no host",
+	          "warning: endpoint web: DIP 10.1.1.7 is not attached to any host",
 	          "warning: endpoint web: none of its DIPs stays");
 	CHECK_RUN(SH "T=bank vip 10 1 | ctl vip plan -f -", 1,
 	          "this would be refused: tenant: 203.0.113.10 belongs to tenant");
@@ -119,13 +119,13 @@ START_TEST(what_a_plan_warns_of_apply_says_too)
 {
 	begin();
 	CHECK_RUN(SH "vip 10 7 | ctl vip apply -f - 2>&1 > /dev/null", 0,
-	          "warning: 203.0.113.10: endpoint web: DIP 10.1.1.7 is attached on no host",
-	          "warning: 203.0.113.10: endpoint web: none of its 1 DIPs is fit for new connections");
+	          "warning: 203.0.113.10: endpoint web: DIP 10.1.1.7 is not attached to any host",
+	          "warning: 203.0.113.10: endpoint web: none of its 1 DIPs is eligible for new connections");
 	CHECK_RUN(SH "vip 10 7 | ctl vip apply -o json -f -", 0, "\"result\": \"unchanged\"", "\"warnings\": []");
 	CHECK_RUN(SH "vip 10 8 | ctl vip apply -o json -f -", 0,
 	          "\"warnings\": [\n    \"203.0.113.10: endpoint web: ", "none of its DIPs stays");
 	CHECK_RUN(SH "vip 10 9 | ctl apply -f - 2>&1 > /dev/null", 0,
-	          "warning: 203.0.113.10: endpoint web: DIP 10.1.1.9 is attached on no host");
+	          "warning: 203.0.113.10: endpoint web: DIP 10.1.1.9 is not attached to any host");
 	CHECK_RUN(SH "vip 10 8 | ctl apply -o json -f -", 0, "\"warnings\": [\n    \"203.0.113.10: endpoint web: ");
 	cluster_end(&cluster);
 }
@@ -150,7 +150,7 @@ START_TEST(many_vips_are_applied_as_one_and_pruned_only_when_asked)
 	CHECK_RUN(SH "ctl apply -f v --prune --tenant shop", 0, "vip 203.0.113.11 deleted\n", "(version 7)");
 	CHECK_RUN("ctl vip list", 0, "203.0.113.10  shop", "203.0.113.20  bank");
 	CHECK_RUN(SH "ctl apply -f v --tenant bank", 2,
-	          "v/a.json: vip 203.0.113.10 is of tenant \"shop\", not of \"bank\"");
+	          "v/a.json: vip 203.0.113.10 belongs to tenant \"shop\", not to \"bank\"");
 	CHECK_RUN(SH "ctl apply -f v -f v/a.json", 2, "v/a.json: vip 203.0.113.10 is in v/a.json already");
 	CHECK_RUN(SH "ctl apply -f v -f b.json --prune", 0, "vip 203.0.113.20 deleted", "vip 203.0.113.11 created",
 	          "(version 8)");
@@ -175,7 +175,7 @@ START_TEST(what_is_exported_is_applied_to_the_same)
 	          "applied: 3 changed, 0 unchanged (version 9)");
 	CHECK_RUN(SH "ctl apply -f out --prune", 0, "unchanged");
 	CHECK_RUN(SH "ctl vip delete 203.0.113.10; ctl export out", 2,
-	          "out: holds vip-203.0.113.10.json, which is not of this export");
+	          "out: holds vip-203.0.113.10.json, which is not part of this export");
 	CHECK_RUN(SH "ctl settings show -o json > settings.json; ctl apply -f settings.json", 0, "unchanged");
 	cluster_end(&cluster);
 }

@@ -169,7 +169,7 @@ START_TEST(vips_are_judged_by_the_dips_that_they_have_left)
 		{ "-dip 10.1.1.11",
 		  "dips-down vip 203.0.113.10 tcp 80: 1 of 2 DIPs gets no new connections: 10.1.1.11 detached" },
 		{ "-dip 10.1.1.11 ; -dip 10.1.2.11",
-		  "endpoint-down vip 203.0.113.10 tcp 80: nobody answers new connections: 10.1.1.11 detached, and 1 more" },
+		  "endpoint-down vip 203.0.113.10 tcp 80: new connections get no answer: 10.1.1.11 detached, and 1 more" },
 		{ "unhealthy 10.1.1.11 203.0.113.10 tcp 80 cause=refused",
 		  "dips-down vip 203.0.113.10 tcp 80: 1 of 2 DIPs gets no new connections: 10.1.1.11 unhealthy since "
 		  "2023-11-14T22:13:20.000Z: refused" },
@@ -178,8 +178,8 @@ START_TEST(vips_are_judged_by_the_dips_that_they_have_left)
 		  "2023-11-14T22:13:20.000Z: missing" },
 		{ "gone host2 silence=1",
 		  "host-gone host host2: its VMs get no new connections: its agent is connected; gone since "
-		  "2023-11-14T22:13:20.000Z: no mux has said "
-		  "whether it reaches it\n"
+		  "2023-11-14T22:13:20.000Z: no mux has "
+		  "reported on it\n"
 		  "dips-down vip 203.0.113.10 tcp 80: 1 of 2 DIPs gets no new connections: 10.1.2.11 host gone since "
 		  "2023-11-14T22:13:20.000Z" },
 	};
@@ -504,7 +504,8 @@ START_TEST(the_screen_stays_short_with_20000_vips)
 	for (const char *at = page; (at = strchr(at, '\n')) != NULL; at++)
 		n_lines++;
 	ck_assert_uint_lt(n_lines, 20);
-	ck_assert_ptr_nonnull(strstr(page, "20000 things are wrong\nFAIL  vip 203.0.0.10 tcp 80: nobody answers"));
+	ck_assert_ptr_nonnull(
+		strstr(page, "20000 things are wrong\nFAIL  vip 203.0.0.10 tcp 80: new connections get no answer"));
 	ck_assert_ptr_nonnull(strstr(page, "      and 19995 more like this; `-o json` has all\n"));
 	ck_assert_ptr_nonnull(strstr(page, "vips          20000: 0 healthy, 0 with fewer DIPs, 20000 down\n"));
 	store_fini(&state);

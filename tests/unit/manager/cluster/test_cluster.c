@@ -57,7 +57,7 @@ START_TEST(a_refusal_comes_back_with_its_sentence)
 	ck_assert_int_eq(cluster_command(&cluster, "-vip 203.0.113.10", &version, &err), ERR_NOT_FOUND);
 	ck_assert_str_eq(err.text, "vip: 203.0.113.10 is not configured");
 	ck_assert_int_eq(cluster_command(&cluster, "cluster 5", &version, &err), ERR_INVALID);
-	ck_assert_ptr_nonnull(strstr(err.text, "is made by the managers themselves"));
+	ck_assert_ptr_nonnull(strstr(err.text, "only the managers set it"));
 	ck_assert_int_eq(cluster_command(&cluster, "", &version, &err), ERR_INVALID);
 	end();
 }
@@ -92,7 +92,7 @@ START_TEST(a_history_is_not_for_clients_to_change)
 	struct error err;
 	begin(1);
 	ck_assert_int_eq(cluster_command(&cluster, "-history 203.0.113.10", &version, &err), ERR_INVALID);
-	ck_assert_str_eq(err.text, "history: is made by the managers themselves");
+	ck_assert_str_eq(err.text, "history: only the managers set it");
 	struct store state = get_state();
 	store_fini(&state);
 	end();

@@ -165,8 +165,8 @@ START_TEST(one_capture_is_made_at_a_time_and_ends_with_who_asked)
 	start_command(&loop, &command,
 	              ANANTACTL " capture --vip " VIP " --seconds 60 $DIR/trace.pcapng & echo $! > $DIR/pid; wait");
 	RUN_UNTIL(&loop, nodes[0].tap != NULL && nodes[1].tap != NULL);
-	expect(&loop, "ctl capture --vip " VIP " $DIR/other", 1, "operator/test captures packets now");
-	expect(&loop, "ctl capture --vip " VIP " --seconds 300 --packets 1000000 $DIR/other", 1, "captures packets now");
+	expect(&loop, "ctl capture --vip " VIP " $DIR/other", 1, "operator/test is capturing packets");
+	expect(&loop, "ctl capture --vip " VIP " --seconds 300 --packets 1000000 $DIR/other", 1, "is capturing packets");
 	expect(&loop, "ctl capture --vip " VIP " --seconds 301 $DIR/other", 2, "1 to 300");
 	expect(&loop, "ctl capture --vip " VIP " --packets 1000001 $DIR/other", 2, "1 to 1000000");
 	expect(&loop, "ctl capture --port 80 $DIR/other", 2, "--vip, --client or --dip is missing");

@@ -556,7 +556,7 @@ START_TEST(an_overload_is_told_once_however_often_it_is_reported)
 	test_node_tell_overload(&mux, &report);
 	test_node_tell_overload(&mux, &(struct overload_report){ .lasted_ms = 1200 });
 	RUN_UNTIL(&loop, has_event("mux-overload-over", "mux1"));
-	check_event("mux-overloaded", "mux1", "5000 packets/s come, 1000 can be served; top talker 203.0.113.10");
+	check_event("mux-overloaded", "mux1", "5000 packets/s arrive, 1000 can be served; top talker 203.0.113.10");
 	check_event("mux-overload-over", "mux1", "after 1200 ms");
 	ck_assert_uint_eq(count_events("mux-overloaded"), 1);
 	end(2);
@@ -703,7 +703,7 @@ START_TEST(a_mux_that_did_not_come_to_the_new_leader_is_down)
 	cluster_must(&cluster, "mux mux2 10.0.0.32"); // known, and never there
 	cluster_kill(&cluster, leader, SIGKILL);
 	RUN_UNTIL(&loop, has_event("mux-down", "mux2"));
-	check_event("mux-down", "mux2", "did not come to the leader that was elected");
+	check_event("mux-down", "mux2", "did not connect to the new leader");
 	ck_assert_uint_eq(count_events("mux-down"), 1);
 	end(2);
 }

@@ -99,7 +99,7 @@ START_TEST(a_manager_that_lost_its_data_is_not_let_in_again_and_one_with_a_new_n
 	cluster_start(&cluster, lost);
 	int status = cluster_wait_exit(&cluster, lost);
 	ck_assert(WIFEXITED(status) && WEXITSTATUS(status) == 2);
-	ck_assert_ptr_nonnull(strstr(log_of(lost), "must not vote without what it knew"));
+	ck_assert_ptr_nonnull(strstr(log_of(lost), "must not vote without its log"));
 	ck_assert_ptr_nonnull(strstr(log_of(lost), "give this one the number 4"));
 	remove_one(lost);
 	uint32_t fresh = cluster_grow(&cluster);
@@ -195,7 +195,7 @@ START_TEST(what_cannot_be_done_to_members_is_refused_with_the_reason)
 	CHECK_RUN("ctl cluster add 1 --api 10.0.0.1:1 --raft 10.0.0.1:2", 1, "manager: 1 is at 127.0.0.1:");
 	CHECK_RUN("ctl cluster add 2 --api 10.0.0.1:1", 2, "--raft ADDRESS:PORT is missing");
 	CHECK_RUN("ctl cluster transfer", 1, "there is no other manager that could lead");
-	CHECK_RUN("ctl cluster transfer 5", 1, "manager 5 is none that could lead");
+	CHECK_RUN("ctl cluster transfer 5", 1, "manager 5 cannot lead");
 	CHECK_RUN("ctl --timeout 1 cluster add 2 --api 127.0.0.1:1 --raft 127.0.0.1:2", 3,
 	          "manager 2 is known, but is not up to date");
 	CHECK_RUN("ctl cluster status", 0, "joining", "unreachable");

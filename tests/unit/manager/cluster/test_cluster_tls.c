@@ -55,7 +55,7 @@ START_TEST(a_viewer_reads_and_is_told_what_a_change_takes)
 	ck_assert_int_eq(client_get_state(viewer, &state, &err), 0);
 	store_fini(&state);
 	ck_assert_int_eq(client_command(viewer, &changes, &version, &err), ERR_DENIED);
-	ck_assert_ptr_nonnull(strstr(err.text, "the certificate of viewer/bob does not allow this; it takes the role"));
+	ck_assert_ptr_nonnull(strstr(err.text, "the certificate of viewer/bob does not allow this; it needs the role"));
 	change_list_fini(&changes);
 	client_destroy(viewer);
 	end();

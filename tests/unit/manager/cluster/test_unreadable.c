@@ -125,7 +125,7 @@ START_TEST(a_message_that_could_not_be_stored_is_refused_and_all_managers_go_on)
 	for (uint32_t i = 0; i < N; i++) {
 		struct talk t = send_to(i, host, attach_with_field_0());
 		ck_assert_int_eq(t.answer.code, ERR_MALFORMED);
-		ck_assert_ptr_nonnull(strstr(t.answer.text, "a field of the number 0"));
+		ck_assert_ptr_nonnull(strstr(t.answer.text, "a field with the invalid number 0"));
 		ck_assert_uint_eq(t.answered_id, 7);
 	}
 	credentials_unref(host);
@@ -137,7 +137,7 @@ START_TEST(a_message_that_could_not_be_stored_is_refused_and_all_managers_go_on)
 	CHECK_RUN("ctl cluster status -o json", 0, "\"unreadable_messages\": 1",
 	          "refused_role"); // the last one has room too
 	CHECK_RUN("until ctl events | grep message-refused; do sleep 0.1; done", 0, "agent/host1",
-	          "a field of the number 0");
+	          "a field with the invalid number 0");
 	CHECK_RUN("ctl dip list", 0, "DIP");
 	ck_assert_ptr_null(strstr(ctl_output, "10.1.1.78"));
 	end();
@@ -320,7 +320,7 @@ START_TEST(an_entry_that_nobody_can_read_is_passed_over_by_all_and_nothing_else_
 	CHECK_RUN("ctl mux list", 0, "mux1", "mux3", "mux4");
 	ck_assert_ptr_null(strstr(ctl_output, "mux2"));
 	CHECK_RUN("ctl events", 0, "entry-passed-over", "nobody can read it");
-	CHECK_RUN("ctl cluster status", 0, "of the log could not be read, and was passed over (1 in all)");
+	CHECK_RUN("ctl cluster status", 0, "of the log could not be read, and was skipped (1 in all)");
 	CHECK_RUN("cat $DIR/log1 $DIR/log2 $DIR/log3 | grep -c event=entry-passed-over", 0, "3");
 	CHECK_RUN(
 		"until ctl cluster status --digest -o json | grep digest | sort | uniq -c | grep ' 3 '; do sleep 0.1; done", 0,

@@ -76,7 +76,7 @@ START_TEST(managers_go_to_the_next_version_and_back_one_by_one)
 	put(vip);
 	replace_all(ANANTA_MANAGER_NEXT, vip);
 	replace_all(ANANTA_MANAGER, vip);
-	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 11", "\"schema_known\": 11");
+	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 12", "\"schema_known\": 12");
 	vip_config_destroy(vip);
 	cluster_end(&cluster);
 }
@@ -86,7 +86,7 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 {
 	begin_with(NULL);
 	for (uint32_t i = 0; i < 3; i++) {
-		CHECK_RUN("ctl cluster finalize", 0, "at schema 11, as before"); // as long as one of them knows no other
+		CHECK_RUN("ctl cluster finalize", 0, "at schema 12, as before"); // as long as one of them knows no other
 		replace(i, ANANTA_MANAGER_NEXT);
 		cluster_wait_version(&cluster, i,
 		                     cluster_must(&cluster, i == 0   ? "mux mux1 10.0.0.31"
@@ -94,17 +94,17 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 		                                                     : "mux mux3 10.0.0.33"));
 	}
 	cluster_kill(&cluster, 0, SIGTERM);
-	CHECK_RUN("ctl cluster finalize", 3, "manager 1 (", "does not answer; all must be there");
+	CHECK_RUN("ctl cluster finalize", 3, "manager 1 (", "does not answer; all must be running");
 	cluster_start(&cluster, 0);
 	(void)cluster_leader(&cluster);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux4 10.0.0.34"));
 	CHECK_RUN("ctl status | grep ^note", 0, "the cluster is not finalized");
-	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 12 now");
-	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 12, as before");
+	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 13 now");
+	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 13, as before");
 	replace(0, ANANTA_MANAGER);
 	int status = cluster_wait_exit(&cluster, 0);
 	ck_assert(!WIFEXITED(status) || WEXITSTATUS(status) != 0);
-	CHECK_RUN("cat $DIR/log1", 0, "the cluster has gone over to schema 12, and this program knows 11");
+	CHECK_RUN("cat $DIR/log1", 0, "the cluster has moved to schema 13, and this program knows 12");
 	cluster.managers[0].program = ANANTA_MANAGER_NEXT;
 	cluster_start(&cluster, 0);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux5 10.0.0.35"));
@@ -117,8 +117,8 @@ START_TEST(a_new_cluster_begins_at_what_all_of_its_managers_know)
 	static const struct {
 		const char *last;
 		const char *want;
-	} rows[] = { { NULL, "\"schema\": 11," },
-		         { ANANTA_MANAGER_NEXT, "\"schema\": 11," },
+	} rows[] = { { NULL, "\"schema\": 12," },
+		         { ANANTA_MANAGER_NEXT, "\"schema\": 12," },
 		         { ANANTA_MANAGER_FIRST, "\"schema\": 1," } };
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_with(rows[i].last);
@@ -205,13 +205,13 @@ START_TEST(a_document_with_a_field_of_the_next_schema_takes_the_cluster_there)
 		CHECK_RUN("ctl cluster transfer 1", 0, "leads");
 	CHECK_RUN(BY_CLIENT "vip plan -f -", 1, "this would be refused: manager 3 runs version",
 	          "which knows schema 1, not 2; upgrade it first");
-	CHECK_RUN(BY_CLIENT "vip apply -f -", 1, "affinity: all programs must know it");
+	CHECK_RUN(BY_CLIENT "vip apply -f -", 1, "affinity: all programs must support it");
 	replace(2, NULL);
 	cluster_wait_version(&cluster, 2, cluster_must(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080"));
 	for (int i = 0; i < 2; i++) {
 		(void)text_format(command, sizeof command, REFUSED "%s -f -", forms[i]);
 		CHECK_RUN(command, 1, "203.0.113.11 is a VIP; choose another address");
-		ck_assert_ptr_null(strstr(ctl_output, "the cluster is at schema"));
+		ck_assert_ptr_null(strstr(ctl_output, "the cluster is now at schema"));
 	}
 	CHECK_RUN(BY_CLIENT "vip apply --dry-run -f -", 4, "203.0.113.10", "schema: 1 -> 2: ");
 	CHECK_RUN(BY_CLIENT "vip plan -o json -f -", 4, "\"from\": 1", "\"to\": 2");

@@ -300,8 +300,8 @@ START_TEST(a_connected_host_that_no_mux_reaches_is_marked_until_one_does)
 	STORY("one mux finds out first, and the other one is asked",
 	      { 10, "+h0 +h1 +h2 +h3 m1:h1=reached m2:h1=reached m1:h0=reached", "", 0 },
 	      { 1000, "m1:h1=silent", BROKEN_H1 ", ask h1", 0 },
-	      { 2000, "m2:h1=host-only",
-	        "paths-broken: from m2 to h1: packets to its DIPs do not arrive, those to itself do", 3000 },
+	      { 2000, "m2:h1=host-only", "paths-broken: from m2 to h1: packets reach the host itself, but not its DIPs",
+	        3000 },
 	      { 2999, "", "", 3000 }, { 3000, "", "h1 (connected) silent over IPv4", 4000 },
 	      { 3010, "=gone h1 silence=1 family=4", "", 4000 }, { 4000, "", "", 5000 });
 	STORY("it is dead after the same time as others", { 10999, "", "", 11999 },
@@ -351,7 +351,7 @@ START_TEST(managers_that_are_cut_off_take_nobody_for_dead)
 	      { 200, "+h2 +h3", "ask h0", 5000 }, { 5000, "", "ask h0", 10000 });
 	STORY("h0 is due to be dead, and too many are away", { 9000, "-h1 -h2", "", 10000 },
 	      { 10000, "",
-	        "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are taken for gone", 0 },
+	        "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are marked as gone", 0 },
 	      { 100000, "m2:h0=silent", "", 0 });
 	STORY("most are back",
 	      { 100001, "+h1 +h2", "h0 (100.0) dead, fail-static-over: 1 of 4 hosts are not connected, ask h0 h1 h2",
@@ -400,7 +400,7 @@ START_TEST(when_too_many_are_away_nobody_is_marked)
 	begin(4, "");
 	STORY("all come, three leave", { 10, "+h0 +h1 +h2 +h3", "", 0 }, { 1000, "-h0", "", 3000 },
 	      { 1500, "-h1", "", 3000 }, { 2000, "-h2", "", 3000 },
-	      { 3000, "", "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are taken for gone",
+	      { 3000, "", "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are marked as gone",
 	        0 },
 	      { 9000, "", "", 0 }, { 9500, "-h3", "", 0 }, { 9600, "+h3", "", 0 });
 	STORY("one comes back, the others are given time",
@@ -408,7 +408,7 @@ START_TEST(when_too_many_are_away_nobody_is_marked)
 	      { 12000, "", "h0 (11.0), h2 (10.0)", 13000 });
 	STORY("those that are marked count", { 12500, "=gone h0 ; gone h2", "", 13000 }, { 13000, "-h1", "", 15000 },
 	      { 15000, "",
-	        "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are taken for gone", 0 });
+	        "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are marked as gone", 0 });
 	STORY("the share is a setting",
 	      { 15100, "=settings 60 fail_static=75", "fail-static-over: 3 of 4 hosts are not connected", 17100 },
 	      { 17100, "", "h1 (4.1)", 18100 });
@@ -423,7 +423,7 @@ START_TEST(a_mark_waits_for_hosts_that_fall_silent_with_it)
 	      { 1700, "~h1", "", 0 }, { 2400, "~h2", "", 0 }, { 2500, "-h0", "", 3000 }, { 3000, "", "", 3050 },
 	      { 3049, "", "", 3050 }, { 3050, "", "", 3100 }, { 3200, "-h1", "", 3250 }, { 3250, "", "", 3300 },
 	      { 3900, "-h2",
-	        "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are taken for gone", 0 });
+	        "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are marked as gone", 0 });
 	STORY("one is back", { 4000, "+h2", "fail-static-over: 2 of 4 hosts are not connected", 6000 },
 	      { 6000, "", "h0 (5.0), h1 (4.3)", 7000 }, { 6100, "+h0 +h1", "", 0 });
 	STORY("those that were only late", { 10000, "~h0 ~h1 ~h2", "", 0 }, { 11500, "-h0", "", 12000 },
@@ -450,7 +450,7 @@ START_TEST(a_new_leader_that_few_agents_find_marks_nobody)
 {
 	begin(4, "");
 	STORY("begin", { 100, "+h0", "", 5000 },
-	      { 5000, "", "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are taken for gone",
+	      { 5000, "", "fail-static: 3 of 4 hosts are not connected, more than 50 %: no more of them are marked as gone",
 	        0 },
 	      { 6000, "+h1", "fail-static-over: 2 of 4 hosts are not connected", 8000 },
 	      { 8000, "", "h2 (8.0), h3 (8.0)", 9000 });

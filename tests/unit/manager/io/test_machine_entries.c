@@ -159,7 +159,7 @@ START_TEST(an_unreadable_snapshot_of_a_later_schema_says_that_the_program_is_too
 		ck_assert_int_eq(snapshot_encode(&state, &bytes, &n), 0);
 		ck_assert_int_eq(r.check_snapshot(bytes, n, &err, r.user), want);
 		ck_assert_int_eq(r.restore(bytes, n, &err, r.user), want);
-		ck_assert_ptr_nonnull(strstr(err.text, want == ERR_VERSION ? "gone over to schema" : "a probe that cannot be"));
+		ck_assert_ptr_nonnull(strstr(err.text, want == ERR_VERSION ? "moved to schema" : "a probe that cannot be"));
 		memory_free(bytes);
 	}
 	ck_assert_uint_eq(m.state.store.muxes.n, 1);

@@ -116,7 +116,7 @@ static const char *url_of(const char *name)
 START_TEST(a_gateway_is_listed_at_its_address_and_nobody_takes_its_name)
 {
 	begin(ALL, 9);
-	REFUSED(create(2, GATEWAY, 9), ERR_VERSION, "must know gateways");
+	REFUSED(create(2, GATEWAY, 9), ERR_VERSION, "must support gateways");
 	must_apply(&state, "schema 11");
 	REFUSED(create(2, AGENT | JOIN_AS_TENANT, 9), ERR_INVALID, "roles: ");
 	ALLOWED(create(2, GATEWAY, LIMIT_TOKEN_USES));
@@ -188,7 +188,7 @@ START_TEST(a_token_yields_nothing_that_another_machine_has)
 		REFUSED(join(machine(3, 1, 3, roles)), ERR_CONFLICT, "manager 1 is at");
 	}
 	REFUSED(join(machine(3, 80, 3, ALL)), ERR_CONFLICT, "is a VIP");
-	REFUSED(join_as(OPERATOR, machine(3, 3, 3, ALL)), ERR_INVALID, "by the managers themselves");
+	REFUSED(join_as(OPERATOR, machine(3, 3, 3, ALL)), ERR_INVALID, "only the managers set it");
 	DENIED(put_token("agent/s2", 2, (struct token){ .roles = ALL, .max_uses = 1, .ttl_s = 1 }), "role operator");
 	ck_assert(n_uses() == 1 && state.store.managers.n == 1 && state.store.joins.n == 1);
 }

@@ -153,12 +153,12 @@ START_TEST(one_vip_cannot_fill_the_queue_and_all_together_are_bounded)
 	for (uint32_t i = 0; i < SNAT_QUEUE_VIP_MAX; i++)
 		must_push(i, 1, 1, 0);
 	ck_assert_int_eq(push(SNAT_QUEUE_VIP_MAX, 1, 1, 0, &err), ERR_LIMIT);
-	ck_assert_str_eq(err.text, "4096 requests for ports of 203.0.0.1 wait, which is the limit; ask again later");
+	ck_assert_str_eq(err.text, "4096 requests for ports of 203.0.0.1 are waiting, which is the limit; ask again later");
 	must_push(0, 2, 1, 0); // takes the place of its own
 	for (uint32_t i = SNAT_QUEUE_VIP_MAX; i < SNAT_QUEUE_MAX; i++)
 		must_push(i, 1, i, 0);
 	ck_assert_int_eq(push(SNAT_QUEUE_MAX, 1, 2, 0, &err), ERR_LIMIT);
-	ck_assert_str_eq(err.text, "16384 requests for ports wait, which is the limit; ask again later");
+	ck_assert_str_eq(err.text, "16384 requests for ports are waiting, which is the limit; ask again later");
 	ck_assert_uint_eq(snat_queue_n_waiting(queue), SNAT_QUEUE_MAX);
 	snat_queue_clear(queue);
 	ck_assert_uint_eq(snat_queue_n_waiting(queue), 0);

@@ -41,15 +41,15 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 		int code;
 		const char *sentence;
 	} rows[] = {
-		{ "cluster 8", ERR_CONFLICT, "cluster: is put once" },
+		{ "cluster 8", ERR_CONFLICT, "cluster: is set once" },
 		{ "cluster 0", ERR_INVALID, "cluster.cluster_id" },
 		{ "-cluster", ERR_INVALID, "cluster: cannot be deleted" },
 
 		{ "vip 203.0.113.10 bank web tcp 80 10.1.1.11:80", ERR_CONFLICT,
 		  "belongs to tenant \"shop\", not to \"bank\"" },
 		{ "vip 203.0.113.11 shop web tcp 0 10.1.1.11:80", ERR_INVALID, "endpoints[0].port: must be 1 to 65535" },
-		{ "vip 203.0.113.11 shop web tcp 80", ERR_INVALID, "endpoints[0].dips: must hold at least one" },
-		{ "vip 203.0.113.11 shop", ERR_INVALID, "endpoints: must hold at least one" },
+		{ "vip 203.0.113.11 shop web tcp 80", ERR_INVALID, "endpoints[0].dips: must contain at least one" },
+		{ "vip 203.0.113.11 shop", ERR_INVALID, "endpoints: must contain at least one" },
 		{ "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80*0", ERR_INVALID, "weight" },
 		{ "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80 10.1.1.11:81", ERR_INVALID, "listed twice" },
 		{ "vip 203.0.113.11 shop web icmp 80 10.1.1.11:80", ERR_INVALID, "protocol" },
@@ -64,8 +64,7 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 		  "dips[0].dip: 10.1.1.12: the DIPs of an IPv6 VIP are IPv6 addresses too" },
 		{ "vip 203.0.113.11 shop snat 2001:db8:1::12", ERR_INVALID,
 		  "snat.dips[0]: 2001:db8:1::12: the DIPs of an IPv4 VIP are IPv4 addresses too" },
-		{ "vip fe80::1 shop web tcp 80 [2001:db8:1::12]:80", ERR_INVALID,
-		  "vip: fe80::1 is not an address that a service" },
+		{ "vip fe80::1 shop web tcp 80 [2001:db8:1::12]:80", ERR_INVALID, "vip: fe80::1 is not a usable service" },
 		{ "vip ff02::1 shop web tcp 80 [2001:db8:1::12]:80", ERR_INVALID, "it is a multicast address" },
 		{ "vip ::1 shop web tcp 80 [2001:db8:1::12]:80", ERR_INVALID, "it is the loopback address" },
 		{ "vip ::10.1.2.3 shop web tcp 80 [2001:db8:1::12]:80", ERR_INVALID, "::/96" },
@@ -80,8 +79,8 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 
 		{ "manager 3 10.0.0.13:7400 10.0.0.13:7401", ERR_CONFLICT, "number 3 was used before; the next free one is 6" },
 		{ "manager 5 10.0.0.15:7400 10.0.0.14:7401", ERR_CONFLICT, "manager: 5 is at 10.0.0.14:7400; one that moves" },
-		{ "manager 6 10.0.0.14:7400 10.0.0.16:7401", ERR_CONFLICT, "an address of 6 is that of manager 5" },
-		{ "manager 6 10.0.0.16:7400 10.0.0.14:7400", ERR_CONFLICT, "an address of 6 is that of manager 5" },
+		{ "manager 6 10.0.0.14:7400 10.0.0.16:7401", ERR_CONFLICT, "an address of 6 is already used by manager 5" },
+		{ "manager 6 10.0.0.16:7400 10.0.0.14:7400", ERR_CONFLICT, "an address of 6 is already used by manager 5" },
 		{ "manager 6 10.0.0.16:7400 10.0.0.16:7400", ERR_INVALID, "manager.raft: is the same" },
 		{ "manager 6 10.0.0.16:7400 [2001:db8::16]:7401", ERR_INVALID, "manager.raft: must be an IPv4" },
 		{ "manager 6 10.0.0.16 10.0.0.16:7401", ERR_INVALID, "manager.api: " },
@@ -100,8 +99,7 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 		  "mux.address6: 2001:db8::31 is the address of mux \"mux1\"" },
 		{ "mux mux2 10.0.0.32 10.0.0.33", ERR_INVALID, "mux.address6: 10.0.0.33 is no IPv6 address" },
 		{ "mux mux2 2001:db8::32 2001:db8::33", ERR_INVALID, "mux.address6: only a node whose address is IPv4" },
-		{ "mux mux2 10.0.0.32 fe80::32", ERR_INVALID,
-		  "mux.address6: fe80::32 is not an address that a machine can have" },
+		{ "mux mux2 10.0.0.32 fe80::32", ERR_INVALID, "mux.address6: fe80::32 is not a usable host address" },
 		{ "host host3 10.0.0.23 2001:db8:7::11", ERR_CONFLICT,
 		  "host.address6: 2001:db8:7::11 is the via of DIP 10.1.1.11" },
 		{ "mux mux2 fe80::32", ERR_INVALID, "mux.address: fe80::32" },
@@ -123,7 +121,7 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 		{ "dip 10.1.1.12 host1 vm2 a-far-too-long-name 02:00:00:00:00:02", ERR_INVALID, "interface: must be 1 to 15" },
 		{ "dip 10.1.1.12 host1 vm2 ../if 02:00:00:00:00:02", ERR_INVALID, "interface" },
 		{ "dip 10.1.1.12 host1 vm2 /run/vm2.sock 02:00:00:00:00:02", ERR_INVALID,
-		  "interface: must be a kernel interface's, and no socket's path, until all programs are upgraded" },
+		  "interface: must be a kernel interface, not a socket's path, until all programs are upgraded" },
 		{ "dip 10.1.1.12 host1 v@m if2 02:00:00:00:00:02", ERR_INVALID, "name: a VM's name" },
 		{ "dip 10.1.1.12 host1 vm2 if2 00:00:00:00:00:00", ERR_INVALID, "mac" },
 		{ "dip 10.1.1.12 host1 vm2 if2 01:00:5e:00:00:01", ERR_INVALID, "mac" },
@@ -180,7 +178,7 @@ START_TEST(a_vm_may_have_a_socket_and_no_known_mac_from_a_schema_on)
 		{ "dip 2001:db8:1::12 host1 vm2 /run/vm2.sock 02:00:00:00:00:02", 0, "" },
 		{ "dip 10.1.1.13 host1 vm3 /run/../vm3.sock 02:00:00:00:00:03", ERR_INVALID,
 		  "interface: the path of a socket" },
-		{ "dip 10.1.1.13 host1 vm3 /run/vm3.sock 01:00:00:00:00:03", ERR_INVALID, "mac: must be the address of one" },
+		{ "dip 10.1.1.13 host1 vm3 /run/vm3.sock 01:00:00:00:00:03", ERR_INVALID, "mac: must be a unicast address" },
 	};
 	begin();
 	must_apply(&state, "schema 3");
@@ -204,7 +202,7 @@ START_TEST(a_change_that_would_pull_a_leased_port_from_under_a_dip_is_refused)
 		{ "vip 203.0.113.20 shop snat size=2048 first=61440 10.1.1.11",
 		  "snat.range_size: must be 8 to 1024, got 2048" },
 		{ "vip 203.0.113.20 shop snat size=512 first=61440 prealloc=0 10.1.1.11",
-		  "snat.range_size: 4 ranges of 1024 ports are leased; put 203.0.113.20 without" },
+		  "snat.range_size: 4 ranges of 1024 ports are leased; first end their leases: apply 203.0.113.20 without" },
 		{ "vip 203.0.113.20 shop snat size=1024 first=62464 prealloc=0 10.1.1.11",
 		  "snat.first_port: 61440 is leased to 10.1.1.11 for SNAT; `anantactl snat revoke 203.0.113.20:61440`" },
 		{ "vip 203.0.113.20 shop web tcp 65000 10.1.1.11:80 , snat size=1024 first=61440 prealloc=0 10.1.1.11",

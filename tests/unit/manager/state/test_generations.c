@@ -188,7 +188,7 @@ START_TEST(affinity_makes_generations_when_the_cluster_has_gone_over_to_it)
 	struct error err = { 0 };
 	begin();
 	ck_assert_int_eq(ask_for(BY_CLIENT, &err), ERR_VERSION);
-	ck_assert_str_eq(err.text, "endpoint \"a\": affinity: all programs must know it; upgrade them, and then run "
+	ck_assert_str_eq(err.text, "endpoint \"a\": affinity: all programs must support it; upgrade them, and then run "
 	                           "`anantactl cluster finalize`");
 	ck_assert_int_eq(ask_for(BY_FLOW " ; -vip 203.0.113.10", &err), 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -272,7 +272,7 @@ START_TEST(drains_that_make_no_sense_are_refused)
 		  "drain: 10.1.1.11 is the last DIP of endpoint \"api\" of VIP 203.0.113.11 that gets new connections" },
 		{ "drain 10.1.1.11 203.0.113.10 ; drain 10.1.1.12", ERR_CONFLICT,
 		  "change 2 of 2: drain: 10.1.1.12 is the last DIP of endpoint \"web\"" },
-		{ "-history 203.0.113.10", ERR_INVALID, "history: is made by the managers themselves" },
+		{ "-history 203.0.113.10", ERR_INVALID, "history: only the managers set it" },
 	};
 	struct apply_result result;
 	struct error err;

@@ -96,7 +96,7 @@ START_TEST(operators_may_not_say_who_is_unhealthy_or_gone)
 	for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
 		struct change_list changes = changes_of(refused[i]);
 		ck_assert_int_eq(rules_check_operators(&state, &changes, 0, &err), ERR_INVALID);
-		ck_assert_ptr_nonnull(strstr(err.text, "by the managers themselves"));
+		ck_assert_ptr_nonnull(strstr(err.text, "only the managers set it"));
 		change_list_fini(&changes);
 	}
 	struct change_list allowed = changes_of("muxdrain mux1 ; -muxdrain mux1 ; drain 10.1.1.11 ; " PLAIN);
@@ -558,6 +558,28 @@ START_TEST(events_say_what_was_and_what_is)
 }
 END_TEST
 
+START_TEST(events_of_vips_count_their_parts_from_schema_12_on)
+{
+	static const char *const rows[][2] = {
+		{ "vip 203.0.113.11 shop dns udp 53 10.1.1.11:1", "created for tenant shop with 1 endpoint, 1 DIP" },
+		{ "vip 203.0.113.11 shop dns udp 53 10.1.1.11:2", "changed, and still has 1 endpoint, 1 DIP" },
+		{ "vip 203.0.113.11 shop dns udp 53 10.1.1.11:2 10.1.1.12:2",
+		  "now has 1 endpoint, 2 DIPs (it had 1 endpoint, 1 DIP)" },
+		{ "-vip 203.0.113.11", "it belonged to tenant shop, and had 1 endpoint, 2 DIPs" },
+	};
+	begin();
+	must_apply(&state, "schema 12");
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const uint64_t seq = state.events.last_seq;
+		must_apply(&state, rows[i][0]);
+		const struct cluster_event *e = event_ring_after(&state.events, seq);
+		ck_assert_ptr_nonnull(e);
+		ck_assert_str_eq(e->cause, rows[i][1]);
+	}
+	end();
+}
+END_TEST
+
 // Events are a part of the state, of which managers of version 0.1.0 know this setting as a field that they keep.
 START_TEST(settings_that_earlier_managers_do_not_know_are_named_from_a_schema_on)
 {
@@ -687,7 +709,7 @@ START_TEST(short_memory_is_reported_and_never_crashes)
 END_TEST
 
 SUITE_MAIN("marks", an_endpoint_without_dips_refuses_and_keeps_its_connections,
-           only_dips_that_can_answer_get_new_connections,
+           only_dips_that_can_answer_get_new_connections, events_of_vips_count_their_parts_from_schema_12_on,
            settings_that_earlier_managers_do_not_know_are_named_from_a_schema_on,
            the_port_of_a_vm_is_marked_from_a_schema_on_while_it_is_attached,
            marks_that_make_no_sense_are_refused_and_change_nothing,

@@ -53,12 +53,12 @@ START_TEST(a_part_that_comes_again_changes_nothing_and_one_out_of_order_is_refus
 	begin();
 	must_apply(&state, "part 77 0 ; " VIP1);
 	must_apply(&state, "part 77 0 ; " VIP2);
-	check_refused_at(TEST_TIME_MS, "part 77 2 ; " VIP2, ERR_NOT_FOUND, "does not follow");
-	check_refused_at(TEST_TIME_MS, "part 78 1 ; " VIP2, ERR_NOT_FOUND, "does not follow");
-	check_refused_at(TEST_TIME_MS, "commit 77 2 ; " VIP2, ERR_NOT_FOUND, "does not follow");
+	check_refused_at(TEST_TIME_MS, "part 77 2 ; " VIP2, ERR_NOT_FOUND, "is out of sequence");
+	check_refused_at(TEST_TIME_MS, "part 78 1 ; " VIP2, ERR_NOT_FOUND, "is out of sequence");
+	check_refused_at(TEST_TIME_MS, "commit 77 2 ; " VIP2, ERR_NOT_FOUND, "is out of sequence");
 	must_apply(&state, "commit 77 1");
 	ck_assert_uint_eq(state.store.vips.n, 1);
-	check_refused_at(TEST_TIME_MS, "commit 77 1", ERR_NOT_FOUND, "begin anew");
+	check_refused_at(TEST_TIME_MS, "commit 77 1", ERR_NOT_FOUND, "start again");
 	cluster_state_fini(&state);
 }
 END_TEST

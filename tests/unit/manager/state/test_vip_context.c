@@ -97,7 +97,7 @@ START_TEST(a_change_has_the_same_warnings_by_it_as_by_the_whole_state)
 			char *want = warnings_of(&s.store, text);
 			char *got = warnings_of(&context, text);
 			ck_assert_msg(strcmp(got, want) == 0, "%s\n%s\n%s", text, got, want);
-			n_unfit += strstr(got, "is fit for new connections") != NULL;
+			n_unfit += strstr(got, "is eligible for new connections") != NULL;
 			free(want);
 			free(got);
 			store_fini(&context);

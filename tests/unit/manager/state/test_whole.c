@@ -33,10 +33,10 @@ START_TEST(a_dip_has_one_translated_vip_and_any_number_as_they_are)
 	ALLOWED(give("203.0.113.51", DIP, (struct vip_vm){ .as_is = true }));
 	ALLOWED(give("203.0.113.52", DIP, (struct vip_vm){ .as_is = true }));
 	ALLOWED(say(OPERATOR, "dip 10.1.1.12 host1 vm1 if1 02:00:00:00:00:01"));
-	REFUSED(say(OPERATOR, "dip 10.1.1.13 host1 vm2 if1 02:00:00:00:00:01"), ERR_CONFLICT, "same VM's name");
+	REFUSED(say(OPERATOR, "dip 10.1.1.13 host1 vm2 if1 02:00:00:00:00:01"), ERR_CONFLICT, "same VM name");
 	REFUSED(give("203.0.113.53", "203.0.113.50", (struct vip_vm){ 0 }), ERR_CONFLICT, "is a VIP");
 	REFUSED(give_to(vip_of("203.0.113.54 shop snat 10.1.1.12"), "10.1.1.12", (struct vip_vm){ 0 }), ERR_INVALID,
-	        "beside \"snat\"");
+	        "combined with \"snat\"");
 	REFUSED(
 		give_to(vip_of("203.0.113.54 shop web tcp 80 10.1.1.12:80"), "10.1.1.12", (struct vip_vm){ .is_direct = true }),
 		ERR_INVALID, "needs a mux");
@@ -50,7 +50,7 @@ START_TEST(a_prefix_overlaps_with_nothing)
 	const struct vip_vm narrow = { .as_is = true, .prefix_bits = 64 };
 	set_up();
 	REFUSED(give("2001:db8:f:50::", DIP6, (struct vip_vm){ .prefix_bits = 64 }), ERR_INVALID, "as_is");
-	REFUSED(give("2001:db8:f:50::1", DIP6, narrow), ERR_INVALID, "bits behind");
+	REFUSED(give("2001:db8:f:50::1", DIP6, narrow), ERR_INVALID, "bits beyond");
 	ALLOWED(give("2001:db8:f:50::", DIP6, narrow));
 	REFUSED(give("2001:db8:f:50::7", DIP6, (struct vip_vm){ 0 }), ERR_CONFLICT, "in the prefix");
 	REFUSED(say(OPERATOR, "dip 2001:db8:f:50::7 host1 vm2 if2 02:00:00:00:00:02"), ERR_CONFLICT, "in the prefix");

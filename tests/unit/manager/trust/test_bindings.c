@@ -141,7 +141,7 @@ START_TEST(a_tenant_cannot_delete_a_vip_to_shed_its_mark)
 		DENIED(say(SHOP, "-vip " VIP), "only an operator may delete it");
 		ALLOWED(say(SHOP, WEB DIP ":81"));
 		mark.is_delete = true;
-		DENIED(put(SHOP, mark), "takes the role operator");
+		DENIED(put(SHOP, mark), "needs the role operator");
 		ALLOWED(put(OPERATOR, mark));
 		ALLOWED(say(SHOP, "-vip " VIP));
 		cluster_state_fini(&state);

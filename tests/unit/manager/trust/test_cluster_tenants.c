@@ -58,8 +58,8 @@ START_TEST(the_list_of_tenants_shows_their_shares_to_those_who_may_see_them)
 	CHECK_RUN("ctl tenant list | tr -s ' '", 0, "BYTES MAX-MB HISTORY-BYTES EVENTS REQUESTS DELAYED",
 	          " 5336 - 0 1 0 0\n", " 5336 5 1368 2 2 0\n");
 	CHECK_RUN("ctl cluster status -o json", 0, "requests_waiting", "requests_delayed", "commands_denied_early");
-	CHECK_RUN(AS("shop") "settings reset --dry-run", 1, "takes the role operator");
-	CHECK_RUN(AS("shop") "tenant set shop --max-mb 9", 1, "takes the role operator");
+	CHECK_RUN(AS("shop") "settings reset --dry-run", 1, "needs the role operator");
+	CHECK_RUN(AS("shop") "tenant set shop --max-mb 9", 1, "needs the role operator");
 	CHECK_RUN(AS("shop") "vip delete " VIP " && ctl audit --who tenant && ls $DIR/1/audit/of-tenant-shop", 0, "refused",
 	          "vip-deleted", "access-", "record-");
 	cluster_end(&cluster);

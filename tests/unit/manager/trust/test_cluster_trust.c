@@ -147,7 +147,7 @@ START_TEST(a_revocation_ends_connections_at_all_managers_within_a_second_and_rep
 	RUN_UNTIL(&loop, mux.store.keys.signing.id > before.other.id && mux.store.keys.other.id > before.other.id);
 	CHECK_RUN("ctl pki list", 0, "agent/host1", "revoked", "mux/mux1", "127.0.0.1", "operator/test", "manager/3",
 	          "authority/tests");
-	CHECK_RUN("ctl pki revoke operator/test", 1, "is who you are");
+	CHECK_RUN("ctl pki revoke operator/test", 1, "is your own identity");
 	credentials_unref(stolen);
 	test_node_end(&mux);
 	end();
@@ -407,7 +407,7 @@ START_TEST(a_tenants_certificate_works_on_its_own_and_hears_nothing_of_others)
 	          "attached on");
 	test_pki_write(path_of("host1"), "agent/host1");
 	CHECK_RUN(AS("host1") "host attach host1 --name vm3 --dip 10.1.1.13 --interface if3", 1, "is not in the prefixes");
-	CHECK_RUN(AS("nova") "vip delete 203.0.113.40", 1, "takes the role operator");
+	CHECK_RUN(AS("nova") "vip delete 203.0.113.40", 1, "needs the role operator");
 	CHECK_RUN(AS("nova") "events", 1, "does not allow this");
 	CHECK_RUN(AS("shop") "vip list", 1, "has no grant");
 	CHECK_RUN("ctl grant set tenant/shop --vip-prefixes 203.0.113.0/28 && ctl tenant set shop --max-vips 1", 0, "set");

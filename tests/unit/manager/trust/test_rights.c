@@ -60,8 +60,8 @@ START_TEST(a_host_speaks_for_its_own_vms_only)
 	DENIED(say(HOST1, "dip 10.1.1.12 host1 vm7 if7" MAC " via=2001:db8:f::66"), "via: 2001:db8:f::66 is not in");
 	DENIED(say(HOST1, "dip 10.1.1.12 host2 vm7 if7" MAC), "its own host only");
 	DENIED(say(HOST1, "-dip 10.1.2.11"), "its own host only");
-	DENIED(say(HOST1, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80"), "takes the role operator");
-	DENIED(put(HOST1, grant_of(HOST1, "*", "0.0.0.0/0", NULL, 0)), "takes the role operator");
+	DENIED(say(HOST1, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80"), "needs the role operator");
+	DENIED(put(HOST1, grant_of(HOST1, "*", "0.0.0.0/0", NULL, 0)), "needs the role operator");
 	DENIED(put(HOST1, test_put_policy("10.1.1.11", "bank", "db")), "\"bank\" is not granted");
 	DENIED(put(HOST1, test_put_policy("10.1.2.11", "shop", "")), "its own host only");
 	DENIED(say("agent/host2", "dip 10.1.2.12 host2 vm2 if2" MAC), "host set host2 --prefixes");
@@ -149,9 +149,9 @@ START_TEST(a_placer_attaches_and_does_nothing_else)
 	begin(true);
 	ALLOWED(say("placer/nova", "dip 10.1.2.50 host2 vm7 if7" MAC));
 	ALLOWED(put("placer/nova", test_put_policy("10.1.2.50", "bank", "db")));
-	DENIED(say("placer/nova", "-vip 203.0.113.40"), "takes the role operator");
-	DENIED(say("placer/nova", "drain 10.1.2.11"), "takes the role operator");
-	DENIED(say("placer/nova", "host host9 10.0.0.109"), "takes the role operator");
+	DENIED(say("placer/nova", "-vip 203.0.113.40"), "needs the role operator");
+	DENIED(say("placer/nova", "drain 10.1.2.11"), "needs the role operator");
+	DENIED(say("placer/nova", "host host9 10.0.0.109"), "needs the role operator");
 	ALLOWED(put(OPERATOR, grant_of("placer/nova", "shop", "10.1.0.0/16", NULL, 0)));
 	DENIED(say("placer/nova", "-dip 10.1.2.50"), "10.1.2.50 is not granted");
 	DENIED(say("placer/nova", "dip 10.2.0.1 host2 vm8 if8" MAC), "10.2.0.1 is not granted");
@@ -233,8 +233,8 @@ START_TEST(a_tenant_changes_its_own_only)
 	DENIED(say(SHOP, "drain 10.1.1.11 203.0.113.40"), "not granted");
 	DENIED(put(SHOP, test_put_group("bank", "db", "in any from anywhere")), "not granted");
 	DENIED(put(SHOP, test_put_policy("10.1.2.11", "shop", "web")), "not granted");
-	DENIED(say(SHOP, "settings 60"), "takes the role operator");
-	DENIED(put(SHOP, quota_of(QUOTA_VIPS, 1000)), "takes the role operator");
+	DENIED(say(SHOP, "settings 60"), "needs the role operator");
+	DENIED(put(SHOP, quota_of(QUOTA_VIPS, 1000)), "needs the role operator");
 
 	ALLOWED(put(OPERATOR, test_put_policy("10.1.1.11", "bank", ""))); // the attachment goes before the prefix
 	DENIED(say(SHOP, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:80"), "dips: 10.1.1.11 is not granted");

@@ -102,7 +102,7 @@ START_TEST(a_vm_keeps_its_address_whatever_other_vms_do)
 	ALLOWED(stop(HOST1, "clone"));
 	ALLOWED(stop(HOST2, "web"));
 	DENIED(put(HOST2, step_of(MOVE_STOP, DIP, "web", "host1", "")), "its own host only");
-	DENIED(put(SHOP, step_of(MOVE_STOP, DIP, "web", "host1", "")), "takes the role operator");
+	DENIED(put(SHOP, step_of(MOVE_STOP, DIP, "web", "host1", "")), "needs the role operator");
 	assert_place("host1 if1 ");
 	ALLOWED(say(OPERATOR, "dip " DIP " host1 renamed if1" MAC));
 	ALLOWED(stop(HOST1, "renamed"));

@@ -157,22 +157,24 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 		  "encap_sources: 10.0.4.0/27 must have 2 to 16 addresses: /28 to /31 of IPv4, /124 to /127 of IPv6" },
 		{ SOURCES("\"10.0.4.1/32\""),
 		  "encap_sources: 10.0.4.1/32 must have 2 to 16 addresses: /28 to /31 of IPv4, /124 to /127 of IPv6" },
-		{ SOURCES("\"10.0.4.1/28\""), "encap_sources: 10.0.4.1/28 has bits behind its length" },
-		{ SOURCES("\"224.0.4.0/28\""), "encap_sources: 224.0.4.0/28 has no addresses that a machine can have" },
+		{ SOURCES("\"10.0.4.1/28\""), "encap_sources: 10.0.4.1/28 has bits beyond its length" },
+		{ SOURCES("\"224.0.4.0/28\""), "encap_sources: 224.0.4.0/28 has no usable host addresses" },
 		{ SOURCES("\"2001:db8:4::/124\""),
-		  "encap_sources: 2001:db8:4::/124 is of a family that the mux has no address of" },
-		{ SOURCES("\"10.0.0.64/28\""), "encap_sources: 10.0.0.64/28 lies in the segment of the mux's own address; take "
-		                               "addresses that nobody has, and route them to the mux" },
+		  "encap_sources: 2001:db8:4::/124 is of an address family in which the mux has no address" },
+		{ SOURCES("\"10.0.0.64/28\""),
+		  "encap_sources: 10.0.0.64/28 lies in the segment of the mux's own address; choose "
+		  "unused addresses, and route them to the mux" },
 		{ SOURCES("\"10.0.4.0/28\", \"10.0.5.0/28\""),
-		  "encap_sources: must hold at most one prefix of each address family" },
+		  "encap_sources: must contain at most one prefix of each address family" },
 		{ SOURCES("\"10.0.4.0/28\", \"10.0.5.0/28\", \"10.0.6.0/28\""),
-		  "encap_sources: must hold at most one prefix of each address family" },
-		{ SOURCES("7"), "encap_sources: must hold prefixes as strings, like \"10.0.4.0/28\", got the number 7" },
+		  "encap_sources: must contain at most one prefix of each address family" },
+		{ SOURCES("7"), "encap_sources: must contain prefixes as strings, like \"10.0.4.0/28\", got the number 7" },
 		{ SOURCES("\"10.0.4/28\""), "encap_sources: \"10.0.4\" is not an IP address" },
 		{ "\"routes\": { \"interface\": \"vip0\", \"prefixes\": [\"203.0.113.1/24\"] }",
-		  "routes.prefixes: 203.0.113.1/24 has bits behind its length" },
+		  "routes.prefixes: 203.0.113.1/24 has bits beyond its length" },
 		{ "\"routes\": { \"interface\": \"vip0\", \"prefixes\": [\"203.0.113.1\"] }",
-		  "routes.prefixes: must hold prefixes as strings, like \"203.0.113.0/24\", got the string \"203.0.113.1\"" },
+		  "routes.prefixes: must contain prefixes as strings, like \"203.0.113.0/24\", got the string "
+		  "\"203.0.113.1\"" },
 		{ ROUTES ", \"bgp\": { \"router_id\": null, \"divert_community\": null, \"operator_file\": null, "
 		         "\"as\": 1, \"peers\": [" PEER "], \"zzz\": null }",
 		  "bgp.zzz: unknown field" },
@@ -183,10 +185,10 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 		  "routes.prefixes: is null; give a list, or omit it" },
 		{ ROUTES ", \"bgp\": { }", "bgp.as: is missing" },
 		{ ROUTES ", \"bgp\": { \"as\": 1 }", "bgp.peers: is missing" },
-		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [] }", "bgp.peers: must hold 1 to 16 routers, got 0" },
+		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [] }", "bgp.peers: must contain 1 to 16 routers, got 0" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [{ \"name\": \"r1\" }] }", "bgp.peers[0].address: is missing" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER ", " PEER "] }",
-		  "bgp.peers[1].name: \"r1\" is that of peers[0] already" },
+		  "bgp.peers[1].name: \"r1\" is already used by peers[0]" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"bfd\": { \"interval_ms\": 1 } }",
 		  "bgp.bfd.interval_ms: must be 10 to 60000, got 1" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"bfd\": 7 }",
@@ -196,7 +198,7 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"operator_file\": \"/bird.conf\" }", "bgp.as: unknown field" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [{ \"name\": \"r1\", \"address\": \"10.0.0.1\", \"as\": 1, "
 		         "\"password\": \"\" }] }",
-		  "bgp.peers[0].password: must not be empty: leave it out for none" },
+		  "bgp.peers[0].password: must not be empty; omit it instead" },
 	};
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		char text[1024];

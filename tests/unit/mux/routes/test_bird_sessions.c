@@ -101,11 +101,11 @@ START_TEST(what_is_likely_is_said_where_bird_says_little)
 		  "BIRD's last error: Socket: Connection refused" },
 		{ { .state = "Connect", .error = "Error: BFD session down", .bfd = BFD_DOWN },
 		  "BIRD's last error: Error: BFD session down; BFD does not reach it either" },
-		{ { .state = "OpenSent" }, "the router does not go on: TTL security may be set on one side only" },
+		{ { .state = "OpenSent" }, "the router stops during the handshake: TTL security may be set on one side only" },
 		{ { .state = "Idle", .error = "Received: Bad peer AS", .bfd = BFD_UP },
 		  "BIRD's last error: Received: Bad peer AS; the two sides disagree on an AS number" },
 		{ { .state = "Down" }, "BIRD has it disabled" },
-		{ { .state = "Connect" }, "the router does not answer: is BGP there, with this mux's address and password?" },
+		{ { .state = "Connect" }, "the router does not answer: does it run BGP with this mux's address and password?" },
 	};
 	char why[EVENT_CAUSE_BYTES];
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
