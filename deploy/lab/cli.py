@@ -44,29 +44,29 @@ def parser():
         if node:
             command.add_argument("node", metavar="NODE")
         if program:
-            command.add_argument("--program", metavar="NAME", help="another one than the node's main program (a mux also has 'bird')")
+            command.add_argument("--program", metavar="NAME", help="a program other than the node's main one (a mux also has 'bird')")
         return command
 
-    demo = add("demo", "make the lab 'demo' anew, publish a service in it, and break parts of it", lambda lab, args: story.run(lab, not args.down))
+    demo = add("demo", "recreate the lab 'demo', publish a service in it, and break parts of it", lambda lab, args: story.run(lab, not args.down))
     demo.add_argument("--down", action="store_true", help="remove the lab at the end")
 
-    up = add("up", "make a lab and wait until it works", cmd_up)
+    up = add("up", "create a lab and wait until it works", cmd_up)
     defaults = topology.Sizes()
     for name, of in (("managers", ""), ("muxes", ""), ("hosts", ""), ("vms", " per host"), ("clients", ""), ("routers", "")):
         value = getattr(defaults, name)
         up.add_argument(f"--{name}", type=int, default=value, metavar="N", help=f"number of {name}{of} (default {value})")
     up.add_argument("--clusters", type=int, default=1, metavar="N",
-                    help="number of independent clusters behind the same routers, each with so many managers, muxes and hosts (default 1)")
+                    help="number of independent clusters behind the same routers, each with its own managers, muxes and hosts (default 1)")
     up.add_argument("--servers", type=int, default=0, metavar="N", help="number of machines whose mux and agent share the uplink with nginx (default 0)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
-    up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="of the uplinks (default %(default)s)")
-    up.add_argument("--mtu", type=int, default=0, metavar="N", help="of all links, up to 9000 (default: 1600 in the fabric, 1500 for clients and VMs)")
+    up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="the driver of the uplinks (default %(default)s)")
+    up.add_argument("--mtu", type=int, default=0, metavar="N", help="the MTU of all links, up to 9000 (default: 1600 in the fabric, 1500 for clients and VMs)")
     up.add_argument("--bare", action="store_true", help="wires, BIRD and nginx only: no manager, mux or agent")
     up.add_argument("--no-gateway", dest="gateway", action="store_false", help="no HTTP API and no console")
     up.add_argument("--gateway-port", type=int, default=0, metavar="N",
-                    help=f"of the API and the console on {loopback.ADDRESS} (default: the first free one from {loopback.PORTS[0]})")
-    up.add_argument("--preload", metavar="FILE", default="", help="a library that managers are run with (LD_PRELOAD), to try faults")
+                    help=f"the port of the API and the console on {loopback.ADDRESS} (default: the first free one from {loopback.PORTS[0]})")
+    up.add_argument("--preload", metavar="FILE", default="", help="a library to preload into the managers (LD_PRELOAD), to inject faults")
     up.add_argument("--defaults", choices=("0.1.0", "0.2.0"), default="", help="begin with the defaults of that release (0.1.0: no walls)")
     up.add_argument("--timers", choices=timers.BY_NAME, default="production",
                     help="steady: no failure is noticed within 10 s, for a busy machine or a debugger (default production)")
@@ -75,7 +75,7 @@ def parser():
     up.add_argument("--timeout", type=float, default=60, metavar="SECONDS", help="give up after this time (default 60)")
     up.add_argument("-q", "--quiet", action="store_true", help="no progress")
 
-    add("down", "take a lab away, also what a crash left of one", cmd_down)
+    add("down", "remove a lab, or the remains of a crashed one", cmd_down)
     for name, text, function in (("status", "show nodes and their programs", cmd_status), ("list", "show the labs that exist", cmd_list)):
         add(name, text, function).add_argument("-o", dest="output", choices=("text", "json"), default="text")
     console = add("console", "print a link that signs in to the lab's web console once", cmd_console)
@@ -86,11 +86,11 @@ def parser():
     shell = add("shell", "an interactive shell inside a node (default mgr1), with anantactl at hand", cmd_shell)
     shell.add_argument("node", nargs="?", default="mgr1", metavar="NODE")
     logs = add("logs", "print the log of a node", cmd_logs, node=True, program=True)
-    logs.add_argument("-f", "--follow", action="store_true", help="go on as it grows")
+    logs.add_argument("-f", "--follow", action="store_true", help="keep printing new lines")
     kill = add("kill", "send a signal to the node's program", cmd_kill, node=True, program=True)
     kill.add_argument("signal", nargs="?", default="KILL", metavar="SIGNAL", help="name or number (default KILL)")
     start = add("start", "start the node's program again", cmd_start, node=True, program=True)
-    start.add_argument("--bin", metavar="DIR", help="take the node's programs from here, from now on: of another version, say")
+    start.add_argument("--bin", metavar="DIR", help="run the node's programs from DIR from now on, for example another version")
     add("partition", "cut a node off silently: links stay up, nothing gets through", cmd_partition, node=True)
     add("heal", "end a partition", cmd_heal, node=True)
     add("migrate", "move a VM to another host while it runs", cmd_migrate, node=True).add_argument("host", metavar="HOST")

@@ -10,9 +10,9 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: Nobody says how the Ananta cluster is
+          summary: The Ananta cluster reports no metrics
           description: >-
-            Prometheus has had no metrics for a minute. Look at the service that runs `anantactl metrics`, and ask the cluster itself:
+            Prometheus has had no metrics for a minute. Check the service that runs `anantactl metrics`, and ask the cluster itself:
             `anantactl status`.
 
       - alert: AnantaMetricsOld
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: The metrics of the Ananta cluster are old
           description: >-
-            The file for node_exporter is {{ $value | humanizeDuration }} old. Look at the timer that runs `anantactl metrics FILE`, and ask the
+            The file for node_exporter is {{ $value | humanizeDuration }} old. Check the timer that runs `anantactl metrics FILE`, and ask the
             cluster itself: `anantactl status`.
 
       - alert: AnantaNoLeader
@@ -31,7 +31,7 @@ groups:
         annotations:
           summary: The Ananta managers have no leader
           description: >-
-            Nothing can be changed, and VMs get no further ports for outbound connections. Muxes and hosts serve with what they have.
+            Nothing can be changed, and VMs get no further ports for outbound connections. Muxes and hosts keep their current configuration.
             `anantactl cluster status` says which managers answer.
 
       - alert: AnantaRestoreNeeded
@@ -51,7 +51,7 @@ groups:
         annotations:
           summary: VIP {{ $labels.vip }} has endpoints without a DIP
           description: >-
-            {{ $value }} endpoints of VIP {{ $labels.vip }} have no DIP that is fit for new connections.
+            {{ $value }} endpoints of VIP {{ $labels.vip }} have no DIP that is eligible for new connections.
             `anantactl vip show {{ $labels.vip }}` says why.
 
       - alert: AnantaClientsFailing
@@ -71,14 +71,14 @@ groups:
         annotations:
           summary: "{{ $value }} Ananta muxes announce VIPs"
           description: >-
-            With one mux none may fail any more; with none no VIP is reached. `anantactl status` says what is wrong with the others.
+            One mux has no redundancy, and without any the VIPs are unreachable. `anantactl status` says what is wrong with the others.
 
       - alert: AnantaFailStatic
         expr: max(ananta_manager_fail_static) == 1
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: So many hosts are away that Ananta takes none for gone
+          summary: Too many hosts are disconnected, so Ananta no longer marks them as gone
           description: >-
             The agents of most hosts are not connected to the managers. If the hosts are down, their DIPs still get new connections.
             `anantactl host list` says which; if they are up, look at the network between hosts and managers.
@@ -96,7 +96,7 @@ groups:
             {{ if $labels.manager }}manager {{ $labels.manager }}{{ else if $labels.mux }}mux {{ $labels.mux }}{{ else }}host {{ $labels.host }}{{ end }}
             expires within two days
           description: >-
-            After that the program cannot connect. Issue a new one with `anantactl pki issue`; it is taken over without a restart.
+            After that the program cannot connect. Issue a new one with `anantactl pki issue`; the program loads it without a restart.
 
   - name: ananta-ticket
     rules:
@@ -107,7 +107,7 @@ groups:
         annotations:
           summary: Ananta manager {{ $labels.manager }} does not answer
           description: >-
-            The others go on as long as most of them are there. `anantactl cluster status` shows all;
+            The cluster works while a majority of the managers is up. `anantactl cluster status` shows all;
             `anantactl events --object "manager {{ $labels.manager }}"` says since when.
 
       - alert: AnantaMuxDown
@@ -132,7 +132,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Ananta mux {{ $labels.mux }}: {{ $labels.trouble }}"
-          description: "`anantactl mux show {{ $labels.mux }}` has the facts, `anantactl doctor` the repair."
+          description: "`anantactl mux show {{ $labels.mux }}` has the details, and `anantactl doctor` suggests a repair."
 
       - alert: AnantaHostTrouble
         expr: max by (host, trouble) (ananta_host_trouble{trouble!="snat-exhausted"}) > 0
@@ -140,7 +140,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Host {{ $labels.host }}: {{ $labels.trouble }}"
-          description: "`anantactl host show {{ $labels.host }}` has the facts, `anantactl doctor` the repair."
+          description: "`anantactl host show {{ $labels.host }}` has the details, and `anantactl doctor` suggests a repair."
 
       - alert: AnantaHostsSilent
         expr: max(ananta_manager_hosts_silent) > 0
@@ -171,7 +171,7 @@ groups:
         for: 3m
         labels: { severity: ticket }
         annotations:
-          summary: Ananta mux {{ $labels.mux }} does not take over changes
+          summary: Ananta mux {{ $labels.mux }} does not apply changes
           description: "`anantactl mux show {{ $labels.mux }}` and `anantactl events --object {{ $labels.mux }}` say why."
 
       - alert: AnantaMuxOverloaded
@@ -181,16 +181,16 @@ groups:
         annotations:
           summary: Ananta mux {{ $labels.mux }} is overloaded
           description: >-
-            Packets of VIPs above their fair share are dropped. `anantactl top {{ $labels.mux }}` shows whose.
+            Packets of VIPs above their fair share are dropped. `anantactl top {{ $labels.mux }}` names those VIPs.
 
       - alert: AnantaMuxMissesFrames
         expr: max by (mux) (rate(ananta_mux_rx_missed_total[5m])) > 0
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: Ananta mux {{ $labels.mux }} is too slow for its card
+          summary: Ananta mux {{ $labels.mux }} is too slow for its NIC
           description: >-
-            It loses {{ $value | humanize }} frames a second. `anantactl mux show {{ $labels.mux }}` has the load of its workers; give it more of them.
+            It loses {{ $value | humanize }} frames a second. `anantactl mux show {{ $labels.mux }}` has the load of its workers; raise `workers`.
 
       - alert: AnantaSnatPortsRunOut
         expr: max by (vip) (ananta_vip_snat_leased_ports / (ananta_vip_snat_ports > 0)) > 0.8
@@ -198,14 +198,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the ports of VIP {{ $labels.vip }} are leased"
-          description: "`anantactl snat show {{ $labels.vip }}` says to whom. Add a VIP to the tenant's DIPs, or lower `max_ports_per_dip`."
+          description: "`anantactl snat show {{ $labels.vip }}` lists the holders. Add a VIP to the tenant's DIPs, or lower `max_ports_per_dip`."
 
       - alert: AnantaSnatExhausted
         expr: max by (host) (rate(ananta_host_drops_total{reason="snat_exhausted"}[5m]) or ananta_host_trouble{trouble="snat-exhausted"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: VMs on host {{ $labels.host }} cannot open connections for want of ports
-          description: "`anantactl snat show` says which DIPs have how many, and `anantactl explain DIP DESTINATION:PORT` what a new connection meets."
+          summary: VMs on host {{ $labels.host }} cannot open connections because SNAT ports have run out
+          description: "`anantactl snat show` lists each DIP's ports, and `anantactl explain DIP DESTINATION:PORT` traces a new connection."
 
       - alert: AnantaCongestionDrops
         expr: max by (host) (rate(ananta_host_drops_total{reason="encap_ecn"}[5m])) > 0
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: The flow table of host {{ $labels.host }} is {{ $value | humanizePercentage }} full
           description: >-
-            Idle connections will be forgotten early. `anantactl host show {{ $labels.host }}` has the counts; raise the agent's `max_flows`.
+            Idle connections will be evicted early. `anantactl host show {{ $labels.host }}` has the counts; raise the agent's `max_flows`.
 
       - alert: AnantaManagerDiskFull
         expr: min by (manager) (ananta_manager_log_room_bytes) < 2097152
@@ -232,7 +232,7 @@ groups:
         annotations:
           summary: The disk of Ananta manager {{ $labels.manager }} is full
           description: >-
-            When those of most managers are, nothing can be changed. Make room; nothing else is to be done. `anantactl cluster status` shows all.
+            Changes fail once most managers' disks are full. Free some space, and it recovers by itself. `anantactl cluster status` shows all.
 
       - alert: AnantaVipAway
         expr: max by (vip) (ananta_vip_away) > 0
@@ -248,7 +248,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The leader of the Ananta managers refuses work: {{ $labels.queue }}"
-          description: "`anantactl cluster status --verbose` has its queues and what comes into them."
+          description: "`anantactl cluster status --verbose` shows its queues."
 
       - alert: AnantaCertificateEnds
         expr: >-
