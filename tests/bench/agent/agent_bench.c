@@ -8,9 +8,12 @@
 #include <valgrind/callgrind.h>
 
 #include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/packet/ethernet.h"
 #include "tests/bench/agent/large.h"
 #include "tests/bench/agent/report.h"
-#include "tests/bench/agent/world.h"
+#include "tests/bench/agent/site.h"
+#include "tests/bench/agent/site_config.h"
 #include "tests/bench/common/machine.h"
 
 #define TEND_US 10000u // how often the data plane looks for flows that have expired (hostagent/dpdk/loop.c)
@@ -19,7 +22,7 @@
 #define SYN_OUT_LIFE_US 244000000u // the same of one that a VM began
 
 // The floor: what any program that forwards does.
-static uint32_t swap_macs(struct agent_packet *packets, uint32_t n, bool is_ip6)
+static HOT_PATH uint32_t swap_macs(struct agent_packet *packets, uint32_t n, bool is_ip6)
 {
 	uint32_t sum = 0;
 	for (uint32_t i = 0; i < n; i++) {
@@ -70,9 +73,33 @@ static enum bench_path ordinary_path(enum bench_path path)
 	return path == BENCH_DIRECT ? BENCH_BESIDE_DIRECT : BENCH_BESIDE_DIRECT_REPLY;
 }
 
+// The mean of a burst of each direction.
+static uint64_t measure_site(struct bench_world *w, uint32_t n, bool is_floor)
+{
+	struct agent_packet packets[AGENT_BURST];
+	uint64_t took = 0;
+	uint32_t sum = 0;
+	for (int is_outbound = 0; is_outbound <= 1; is_outbound++) {
+		site_fill(w->site, is_outbound, packets, n);
+		const uint64_t began = cycles_now();
+		if (is_floor)
+			for (uint32_t i = 0; i < n; i++)
+				sum += swap_macs(&packets[i], 1, frame_ether_type(packets[i].frame) == be16_from(ETHER_IP6));
+		else
+			bench_measured(w, is_outbound ? BENCH_REPLY : BENCH_INBOUND, packets, n);
+		took += cycles_now() - began;
+		if (!is_floor)
+			site_check(w->site, is_outbound, packets, n);
+	}
+	__asm__ volatile("" : : "r"(sum));
+	return took / 2;
+}
+
 static uint64_t measure_floor(struct bench_world *w, const struct bench_options *o)
 {
 	struct agent_packet packets[AGENT_BURST];
+	if (w->site != NULL)
+		return measure_site(w, o->burst, true);
 	bench_world_fill(w, floor_path(o->path), packets, o->burst);
 	uint64_t began = cycles_now();
 	uint32_t sum = swap_macs(packets, o->burst, o->is_ip6);
@@ -84,6 +111,8 @@ static uint64_t measure_floor(struct bench_world *w, const struct bench_options 
 static uint64_t measure_path(struct bench_world *w, const struct bench_options *o, enum bench_path path)
 {
 	struct agent_packet packets[AGENT_BURST];
+	if (w->site != NULL)
+		return measure_site(w, o->burst, false);
 	bench_world_fill(w, path, packets, o->burst);
 	uint64_t began = cycles_now();
 	bench_measured(w, path, packets, o->burst);
@@ -141,15 +170,13 @@ static void measure(struct bench_world *w, const struct bench_options *o, double
 
 static void count_instructions(struct bench_world *w, const struct bench_options *o)
 {
-	struct agent_packet packets[AGENT_BURST];
 	CALLGRIND_START_INSTRUMENTATION;
 	for (uint32_t round = 0; round < o->n_rounds; round++) {
-		bench_world_fill(w, o->path, packets, o->burst);
-		bench_measured(w, o->path, packets, o->burst);
+		(void)measure_path(w, o, o->path);
 		if (bench_makes_flows(o->path))
 			bench_world_retire(w, o->burst);
 	}
-	printf("%lu packets\n", (unsigned long)o->n_rounds * o->burst);
+	printf("%lu packets\n", (unsigned long)o->n_rounds * o->burst * (w->site != NULL ? 2 : 1));
 }
 
 // Of the flow table, with all that belongs to it.
@@ -157,7 +184,7 @@ static double bytes_per_flow(const struct bench_options *o)
 {
 	uint32_t n = o->n_flows;
 	size_t only_ip6 = flow_table_persistent_bytes(n) - flow_table_persistent_bytes_ip4(n);
-	return (double)(flow_table_bytes(n) - (o->is_ip6 ? 0 : only_ip6)) / n;
+	return (double)(flow_table_bytes(n) - (o->is_ip6 || o->path == BENCH_SITE ? 0 : only_ip6)) / n;
 }
 
 static void measure_and_report(struct bench_world *w, const struct bench_options *o)
@@ -183,13 +210,15 @@ int main(int argc, char **argv)
 {
 	static struct bench_world world;
 	struct bench_options o = bench_options_read(argc, argv);
-	bench_world_init(&world, &o);
+	bench_world_init(&world, &o, o.path == BENCH_SITE ? site_fill_store : NULL);
+	world.site = o.path == BENCH_SITE ? site_create(&world) : NULL;
 	if (o.counts_instructions)
 		count_instructions(&world, &o);
 	else if (o.frame_bytes > 0)
 		bench_large(&world, &o);
 	else
 		measure_and_report(&world, &o);
+	memory_free(world.site);
 	bench_world_fini(&world);
 	return EXIT_SUCCESS;
 }

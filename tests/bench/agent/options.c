@@ -7,7 +7,9 @@
 
 #include "common/base/text.h"
 #include "hostagent/core/path/agent.h"
+#include "tests/bench/agent/site_config.h"
 
+#define VMS_DEFAULT 16u
 #define ROUNDS_MAX 10000000u
 
 static const char *const path_names[BENCH_PATHS] = {
@@ -17,6 +19,7 @@ static const char *const path_names[BENCH_PATHS] = {
 	[BENCH_VM_REPLY] = "vm-reply",
 	[BENCH_NEW] = "new",
 	[BENCH_CHAIN] = "chain",
+	[BENCH_SITE] = "site",
 	[BENCH_SNAT] = "snat",
 	[BENCH_SNAT_REPLY] = "snat-reply",
 	[BENCH_SNAT_NEW] = "snat-new",
@@ -40,6 +43,7 @@ static void print_help(void)
 	       "in one run.\n\n"
 	       "  --path P        inbound, reply: of a known connection through a VIP; new: one begins; chain: one is sent "
 	       "on\n"
+	       "                  site: 4,224 VIPs on 64 VMs, with all features, both families and both directions\n"
 	       "                  vm, vm-reply: of VMs that have their whole VIP, and no flows\n"
 	       "                  snat, snat-reply, snat-new, snat-refused: connections of VMs\n"
 	       "                  direct, direct-reply: the same by Fastpath, beside those that are not    (inbound)\n"
@@ -90,6 +94,17 @@ static bool read_is_ip6(void)
 	exit(2);
 }
 
+static struct bench_options site_options(struct bench_options o)
+{
+	if (o.n_vms != VMS_DEFAULT || o.n_rules > 0 || o.is_plain || o.as_is || o.is_ip6 || o.has_expiry ||
+	    o.frame_bytes > 0) {
+		fputs("agent-bench: --path site has its own VMs, features and frames; only --flows changes its size\n", stderr);
+		exit(2);
+	}
+	o.n_vms = SITE_VMS;
+	return o;
+}
+
 struct bench_options bench_options_read(int argc, char **argv)
 {
 	static const struct option table[] = {
@@ -111,9 +126,12 @@ struct bench_options bench_options_read(int argc, char **argv)
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
-	struct bench_options o = {
-		.path = BENCH_INBOUND, .n_flows = 1u << 20, .n_vms = 16, .burst = AGENT_BURST, .n_rounds = 20000, .huge = true
-	};
+	struct bench_options o = { .path = BENCH_INBOUND,
+		                       .n_flows = 1u << 20,
+		                       .n_vms = VMS_DEFAULT,
+		                       .burst = AGENT_BURST,
+		                       .n_rounds = 20000,
+		                       .huge = true };
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;) {
 		switch (c) {
 		case 'p': o.path = read_path(); break;
@@ -135,6 +153,8 @@ struct bench_options bench_options_read(int argc, char **argv)
 		default: fputs("agent-bench: see --help\n", stderr); exit(2);
 		}
 	}
+	if (o.path == BENCH_SITE)
+		return site_options(o);
 	if (o.frame_bytes == 0 || (!bench_makes_flows(o.path) && o.path != BENCH_CHAIN && o.path != BENCH_SNAT_REFUSED))
 		return o;
 	fputs("agent-bench: --frame: only of flows that are known\n", stderr);

@@ -11,6 +11,7 @@ enum bench_path {
 	BENCH_VM_REPLY,
 	BENCH_NEW,
 	BENCH_CHAIN, // of a flow that is not known, whose bucket has an earlier owner elsewhere: it is sent on
+	BENCH_SITE, // all features at once, in both directions (site.h)
 	BENCH_SNAT, // an outbound packet of a flow that is there
 	BENCH_SNAT_REPLY, // its answer from outside
 	BENCH_SNAT_NEW, // a connection of a VM begins

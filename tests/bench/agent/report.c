@@ -40,8 +40,11 @@ static void print_row(const char *name, const struct samples *s)
 static void print_text(const struct bench_options *o, const struct bench_figures *f, const struct machine *m)
 {
 	double median = samples_quantile(&f->path, 0.5);
-	printf("path %s, IPv%d: %u flows, %u VMs, bursts of %u (%u measured)\n", bench_path_name(o->path),
-	       o->is_ip6 ? 6 : 4, o->n_flows, o->n_vms, o->burst, o->n_rounds);
+	printf("path %s, %s: %u flows, %u VMs, bursts of %u (%u measured)\n", bench_path_name(o->path),
+	       o->path == BENCH_SITE ? "both families"
+	       : o->is_ip6           ? "IPv6"
+	                             : "IPv4",
+	       o->n_flows, o->n_vms, o->burst, o->n_rounds);
 	printf("%s, TSC %.3f GHz, core %.2f GHz; %.1f bytes a flow\n\n", m->cpu, m->tsc_ghz, m->core_ghz,
 	       f->bytes_per_flow);
 	printf("cycles per packet        p10  median     p90     p99\n");

@@ -9,6 +9,7 @@
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/packet_builder.h"
+#include "tests/support/vip_builder.h"
 #include "tests/support/wall_builder.h"
 
 #define HUGE_PAGE_BYTES ((size_t)2 << 20)
@@ -33,7 +34,7 @@ static struct addr_ref handle_of(const struct bench_world *w, be32 addr)
 	return addr_handles_give(w->handles, a.bytes);
 }
 
-static uint64_t random_next(struct bench_world *w)
+uint64_t bench_random(struct bench_world *w)
 {
 	w->random ^= w->random >> 12;
 	w->random ^= w->random << 25;
@@ -53,7 +54,7 @@ static be32 vip_of(uint32_t vm)
 	return be32_from(0xcb007100u + vm);
 }
 
-static void put(struct store *s, struct change c)
+void bench_put(struct store *s, struct change c)
 {
 	CHECK(store_apply(s, &c) == 0);
 	change_fini(&c);
@@ -63,7 +64,19 @@ static void put_node(struct bench_world *w, enum object_kind kind, const char *n
 {
 	struct change c = { .key = object_key_of_name(kind, name), .node = { .addr = addr_of(w, addr) } };
 	CHECK(text_copy(c.node.name, sizeof c.node.name, name));
-	put(&w->store, c);
+	bench_put(&w->store, c);
+}
+
+void bench_add_snat(struct vip_config *v, struct ip_addr dip)
+{
+	v->n_snat_dips = 1;
+	v->snat_dips = memory_array(1, sizeof *v->snat_dips);
+	v->snat_dips[0] = dip;
+	v->snat = (struct snat_policy){ .range_size = 8,
+		                            .first_port = 1024,
+		                            .prealloc_ports = BENCH_SNAT_PORTS,
+		                            .max_ports_per_dip = BENCH_SNAT_PORTS,
+		                            .idle_s = 120 };
 }
 
 static void put_vm(struct bench_world *w, uint32_t vm)
@@ -74,30 +87,24 @@ static void put_vm(struct bench_world *w, uint32_t vm)
 	text_format(c.dip.interface, sizeof c.dip.interface, "vm%u", vm);
 	c.dip.mac[5] = (uint8_t)vm;
 	c.dip.mac[0] = 2;
-	put(s, c);
+	bench_put(s, c);
 
 	struct vip_config *v = memory_array(1, sizeof *v);
 	v->vip = addr_of(w, vip_of(vm));
 	if (w->is_whole) {
 		v->vm.dip = dip;
-		put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
+		bench_put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
 		return;
 	}
 	v->n_endpoints = 1;
 	v->endpoints = memory_array(1, sizeof *v->endpoints);
-	v->n_snat_dips = w->is_snat ? 1 : 0;
-	v->snat_dips = memory_array(1, sizeof *v->snat_dips);
-	v->snat_dips[0] = dip;
-	v->snat = (struct snat_policy){ .range_size = 8,
-		                            .first_port = 1024,
-		                            .prealloc_ports = BENCH_SNAT_PORTS,
-		                            .max_ports_per_dip = BENCH_SNAT_PORTS,
-		                            .idle_s = 120 };
+	if (w->is_snat)
+		bench_add_snat(v, dip);
 	v->endpoints[0] =
 		(struct endpoint){ .name = "web", .protocol = IP_PROTO_TCP, .port = 80, .as_is = w->as_is, .n_dips = 1 };
 	v->endpoints[0].dips = memory_array(1, sizeof *v->endpoints[0].dips);
 	v->endpoints[0].dips[0] = (struct endpoint_dip){ .dip = dip, .port = w->as_is ? 80 : 8080, .weight = 1 };
-	put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
+	bench_put(s, (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v });
 }
 
 static void fill_generation(const struct bench_world *w, struct generation *g, be32 dip)
@@ -118,7 +125,7 @@ static void put_history(struct bench_world *w, uint32_t vm)
 	h->endpoints[0].generations = memory_array(2, sizeof *h->endpoints[0].generations);
 	fill_generation(w, &h->endpoints[0].generations[0], be32_from(0x0a02000bu + vm));
 	fill_generation(w, &h->endpoints[0].generations[1], dip_of(vm));
-	put(&w->store, (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &h->vip), .history = h });
+	bench_put(&w->store, (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &h->vip), .history = h });
 }
 
 // All rules have other ports and prefixes around those of the traffic. The one that allows it comes last.
@@ -127,7 +134,7 @@ static void put_groups(struct bench_world *w)
 	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < 10; i++) {
 		(void)text_format(text, sizeof text, "%u", i);
-		put(&w->store, test_put_group("bench", text, ""));
+		bench_put(&w->store, test_put_group("bench", text, ""));
 	}
 	for (uint32_t i = 0; i < 2 * w->n_rules; i++) {
 		const bool is_in = i % 2 == 0;
@@ -141,25 +148,34 @@ static void put_groups(struct bench_world *w)
 	}
 	for (uint32_t vm = 0; vm < w->n_vms; vm++) {
 		const struct ip_addr dip = addr_of(w, dip_of(vm));
-		put(&w->store, test_put_policy(ip_addr_format(&dip, text), "bench", "0 1 2 3 4 5 6 7 8 9"));
+		bench_put(&w->store, test_put_policy(ip_addr_format(&dip, text), "bench", "0 1 2 3 4 5 6 7 8 9"));
 	}
 }
 
-static void make_config(struct bench_world *w)
+static void put_all(struct bench_world *w)
 {
-	store_init(&w->store);
-	w->handles = addr_handles_create();
-	CHECK(w->handles != NULL);
 	put_node(w, OBJECT_MUX, "mux1", mux_address);
 	put_node(w, OBJECT_HOST, "host1", test_ip4("10.0.0.21"));
 	for (uint32_t vm = 0; vm < w->n_vms; vm++)
 		put_vm(w, vm);
 	if (w->has_histories)
-		put(&w->store, (struct change){ .key.kind = OBJECT_CLUSTER, .cluster = { .cluster_id = 1, .hash_seed = 7 } });
+		bench_put(&w->store,
+		          (struct change){ .key.kind = OBJECT_CLUSTER, .cluster = { .cluster_id = 1, .hash_seed = 7 } });
 	for (uint32_t vm = 0; w->has_histories && vm < w->n_vms; vm++)
 		put_history(w, vm);
 	if (w->n_rules > 0)
 		put_groups(w);
+}
+
+static void make_config(struct bench_world *w, void (*fill_store)(struct store *s))
+{
+	store_init(&w->store);
+	w->handles = addr_handles_create();
+	CHECK(w->handles != NULL);
+	if (fill_store != NULL)
+		fill_store(&w->store);
+	else
+		put_all(w);
 	w->store.cluster.began_closed = true;
 	CHECK(agent_config_create(&w->store, "host1", (uint16_t)w->n_vms, w->handles, NULL, &w->config, NULL) == 0);
 }
@@ -294,7 +310,7 @@ static uint32_t write_answer(const struct bench_world *w, uint8_t *frame, const 
 // Any flow; of a burst that comes from a VM port one of that VM, as the data plane receives from one port after the other.
 static uint32_t draw_flow(struct bench_world *w, enum bench_path path, uint32_t vm)
 {
-	uint32_t number = (uint32_t)(random_next(w) >> 32) % w->n_flows;
+	uint32_t number = (uint32_t)(bench_random(w) >> 32) % w->n_flows;
 	uint32_t turn = number / w->n_vms;
 	if (w->has_direct)
 		turn = (turn & ~1u) | bench_is_direct(path);
@@ -304,7 +320,7 @@ static uint32_t draw_flow(struct bench_world *w, enum bench_path path, uint32_t 
 
 static uint32_t draw_vm(struct bench_world *w)
 {
-	return (uint32_t)(random_next(w) >> 32) % w->n_vms;
+	return (uint32_t)(bench_random(w) >> 32) % w->n_vms;
 }
 
 static void fill_snat(struct bench_world *w, enum bench_path path, struct agent_packet *packets, uint32_t n)
@@ -378,35 +394,39 @@ static void let_expire(struct bench_world *w)
 	}
 }
 
-// Every other flow of each VM goes direct, to hosts of 10.3.0.0/16.
-static void make_direct(struct bench_world *w)
+void bench_go_direct(struct bench_world *w, struct flow_entry *e, struct ip_addr way)
 {
 	struct agent *a = &w->agent;
+	struct fastpath_flow *d = fastpath_flow_of(a, e);
+	struct encap_template t;
+	*d = (struct fastpath_flow){ .state = FASTPATH_DIRECT, .config = (uint32_t)w->config->version, .most_bytes = 1480 };
+	d->way = ip_addr_is_v4(&way) ? addr_ref_of_ip4(ip_addr_to_v4(&way)) : flow_table_addr_hash(&a->flows, way.bytes);
+	encap_template_init(&t, a->settings.address, addr_ref_ip4(d->way));
+	d->sum = t.sum;
+	memcpy(a->fastpath->ways6[e - a->flows.entries], way.bytes, sizeof way.bytes);
+	d->vip = (uint16_t)fastpath_vip_place(a->fastpath, e->vip);
+	e->state |= FLOW_HAS_FASTPATH;
+	a->fastpath->n_direct++;
+	if (!flow_entry_is_ip6(e))
+		fastpath_pack(a, e); // as when packets came that way
+}
+
+static void start_fastpath(struct agent *a)
+{
 	a->fastpath = fastpath_create(a->flows.capacity, 7);
 	CHECK(a->fastpath != NULL);
 	agent_set_now(a, a->now);
+}
+
+// Every other flow of each VM goes direct, to hosts of 10.3.0.0/16.
+static void make_direct(struct bench_world *w)
+{
+	struct flow_table *t = &w->agent.flows;
+	start_fastpath(&w->agent);
 	w->has_direct = true;
-	for (uint32_t i = 0; i < a->flows.high_water; i++) {
-		if (i / w->n_vms % 2 == 0)
-			continue;
-		struct fastpath_flow *d = &a->fastpath->flows[i];
-		struct encap_template t;
-		struct ip_addr way = addr_of(w, be32_from(0x0a030000u + i % 65536));
-		*d = (struct fastpath_flow){ .state = FASTPATH_DIRECT,
-			                         .config = (uint32_t)w->config->version,
-			                         .most_bytes = 1480 };
-		d->way = w->is_ip6 ? flow_table_addr_hash(&a->flows, way.bytes) : addr_ref_of_ip4(ip_addr_to_v4(&way));
-		encap_template_init(&t, a->settings.address, addr_ref_ip4(d->way));
-		d->sum = t.sum;
-		memcpy(a->fastpath->ways6[i], way.bytes, sizeof way.bytes);
-		if (a->flows.entries[i].state == FLOW_FREE)
-			continue;
-		d->vip = (uint16_t)fastpath_vip_place(a->fastpath, a->flows.entries[i].vip);
-		a->flows.entries[i].state |= FLOW_HAS_FASTPATH;
-		a->fastpath->n_direct++;
-		if (!w->is_ip6)
-			fastpath_pack(a, &a->flows.entries[i]); // as when packets came that way
-	}
+	for (uint32_t i = 0; i < t->high_water; i++)
+		if (i / w->n_vms % 2 == 1 && t->entries[i].state != FLOW_FREE)
+			bench_go_direct(w, &t->entries[i], addr_of(w, be32_from(0x0a030000u + i % 65536)));
 }
 
 static void open_full_destinations(struct bench_world *w)
@@ -423,8 +443,6 @@ static void open_full_destinations(struct bench_world *w)
 static void open_snat_flows(struct bench_world *w)
 {
 	struct agent_packet packets[AGENT_BURST];
-	w->vip_ports = memory_array(w->n_flows, sizeof *w->vip_ports);
-	CHECK(w->vip_ports != NULL);
 	while (w->next_new < w->n_flows) {
 		uint32_t first = w->next_new;
 		uint32_t n = w->n_flows - first < AGENT_BURST ? w->n_flows - first : AGENT_BURST;
@@ -436,27 +454,34 @@ static void open_snat_flows(struct bench_world *w)
 	CHECK(w->agent.flows.n_flows == w->n_flows);
 }
 
-static void lease_ports(struct bench_world *w)
+void bench_lease_ports(struct bench_world *w, struct ip_addr vip, struct ip_addr dip)
 {
-	for (uint32_t vm = 0; vm < w->n_vms; vm++)
-		for (uint32_t port = 1024; port < 1024 + BENCH_SNAT_PORTS; port += 8) {
-			struct snat_order lease = { .kind = SNAT_ORDER_LEASE,
-				                        .vip = handle_of(w, vip_of(vm)),
-				                        .dip = handle_of(w, dip_of(vm)),
-				                        .first_port = (uint16_t)port,
-				                        .n_ports = 8,
-				                        .epoch = 1 };
-			agent_snat_order(&w->agent, &lease);
-		}
+	for (uint32_t port = 1024; port < 1024 + BENCH_SNAT_PORTS; port += 8) {
+		struct snat_order lease = { .kind = SNAT_ORDER_LEASE,
+			                        .vip = addr_handles_give(w->handles, vip.bytes),
+			                        .dip = addr_handles_give(w->handles, dip.bytes),
+			                        .first_port = (uint16_t)port,
+			                        .n_ports = 8,
+			                        .epoch = 1 };
+		agent_snat_order(&w->agent, &lease);
+	}
 }
 
-static void make_snat(struct bench_world *w, enum bench_path path)
+static void start_snat(struct bench_world *w)
 {
 	struct snat_limits limits = snat_limits_default(w->n_flows);
 	CHECK(snat_create(&limits, 7, 1, mono_from_us(1000), &w->agent.snat, NULL) == 0);
 	struct snat_order rebuild = { .kind = SNAT_ORDER_REBUILD };
 	agent_snat_order(&w->agent, &rebuild);
-	lease_ports(w);
+	w->vip_ports = memory_array(w->n_flows, sizeof *w->vip_ports);
+	CHECK(w->vip_ports != NULL);
+}
+
+static void make_snat(struct bench_world *w, enum bench_path path)
+{
+	start_snat(w);
+	for (uint32_t vm = 0; vm < w->n_vms; vm++)
+		bench_lease_ports(w, addr_of(w, vip_of(vm)), addr_of(w, dip_of(vm)));
 	open_snat_flows(w);
 	if (path == BENCH_SNAT_REFUSED)
 		open_full_destinations(w);
@@ -510,24 +535,24 @@ static uint8_t *make_block(struct bench_world *w, uint32_t capacity, bool huge)
 	return begin;
 }
 
-static void init_agent(struct bench_world *w)
+static void init_agent(struct bench_world *w, bool has_ip4, bool has_ip6)
 {
 	struct agent_settings settings = { .uplink_mac = TEST_MAC_B, .mss = 1440 };
-	struct ip_addr host = addr_of(w, test_ip4("10.0.0.21"));
-	struct ip_addr gateway = addr_of(w, test_ip4("10.0.0.1"));
+	const struct ip_addr host = test_addr("2001:db8::10.0.0.21");
+	const struct ip_addr gateways[] = { test_addr("10.0.0.1"), test_addr("2001:db8::10.0.0.1") };
 	struct arp_info arp = { .operation = ARP_REPLY, .sender_mac = TEST_MAC_A, .sender_ip = test_ip4("10.0.0.1") };
 	struct nd_info nd = {
 		.type = ICMP6_NEIGHBOR_ADVERTISEMENT, .has_mac = true, .is_solicited = true, .is_override = true
 	};
-	if (w->is_ip6)
+	if (has_ip6)
 		memcpy(settings.address6, host.bytes, sizeof host.bytes);
-	else
+	if (has_ip4)
 		settings.address = test_ip4("10.0.0.21");
-	agent_init(&w->agent, &settings, &gateway, 1);
+	agent_init(&w->agent, &settings, gateways + !has_ip4, has_ip4 + has_ip6);
 	w->agent.meters = meters_create(TRAFFIC_METERS_MAX, &w->agent.volumes);
 	CHECK(w->agent.meters != NULL);
 	nd.mac = TEST_MAC_A;
-	memcpy(nd.target, gateway.bytes, sizeof nd.target);
+	memcpy(nd.target, gateways[1].bytes, sizeof nd.target);
 	neighbor_table_on_arp(&w->agent.neighbors, &arp, mono_from_us(1000));
 	neighbor_table_on_nd(&w->agent.neighbors6, &nd, mono_from_us(1000));
 }
@@ -539,7 +564,7 @@ static uint32_t capacity_of(const struct bench_options *o)
 	return o->n_flows + n_more + 1024 + (bench_is_snat(o->path) ? o->n_vms * BENCH_SNAT_PORTS : 0);
 }
 
-void bench_world_init(struct bench_world *w, const struct bench_options *o)
+void bench_world_init(struct bench_world *w, const struct bench_options *o, void (*fill_store)(struct store *s))
 {
 	memset(w, 0, sizeof *w);
 	w->is_ip6 = o->is_ip6;
@@ -556,14 +581,19 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o)
 	w->frames = aligned_alloc(4096, BENCH_FRAMES * BENCH_FRAME_BYTES);
 	CHECK(w->frames != NULL);
 	memset(w->frames, 0, BENCH_FRAMES * BENCH_FRAME_BYTES);
-	make_config(w);
-	init_agent(w);
+	make_config(w, fill_store);
+	init_agent(w, !w->is_ip6, w->is_ip6 || fill_store != NULL);
 	w->agent.config = w->config;
 	for (uint32_t vm = 0; vm < o->n_vms; vm++)
 		w->agent.port_is_open[vm] = true;
 	uint32_t capacity = capacity_of(o);
 	flow_table_init(&w->agent.flows, make_block(w, capacity, o->huge), capacity, 7, 7, w->handles, mono_from_us(1000));
 	agent_set_now(&w->agent, mono_from_us(1000000000));
+	if (fill_store != NULL) {
+		start_snat(w);
+		start_fastpath(&w->agent);
+		return;
+	}
 	if (w->is_snat)
 		make_snat(w, o->path);
 	else if (!w->is_whole && !o->is_unserved)

@@ -34,12 +34,13 @@ struct bench_world {
 	bool is_ip6; // all of it, outer headers too
 	bool has_histories; // every VIP had another DIP before
 	bool has_direct; // every other flow goes by Fastpath
+	struct site *site; // of that profile; else NULL
 	be16 *vip_ports; // of the flows of SNAT, by number
 	uint8_t (*frames)[BENCH_FRAME_BYTES];
 };
 
-// Aborts when memory is short.
-void bench_world_init(struct bench_world *w, const struct bench_options *o);
+// Aborts when memory is short. With `fill_store`, the world gets that configuration, both families, SNAT and Fastpath, but no flows.
+void bench_world_init(struct bench_world *w, const struct bench_options *o, void (*fill_store)(struct store *s));
 void bench_world_fini(struct bench_world *w);
 
 // Fills packets[0..n) with frames of random flows (or of flows that do not exist) as they come in on that path.
@@ -47,3 +48,13 @@ void bench_world_fill(struct bench_world *w, enum bench_path path, struct agent_
 
 // After a burst of new flows: as many old flows go, so that their number stays.
 void bench_world_retire(struct bench_world *w, uint32_t n);
+
+// ---- Parts for a world with a configuration of its own ----
+
+uint64_t bench_random(struct bench_world *w);
+void bench_put(struct store *s, struct change c);
+void bench_add_snat(struct vip_config *v, struct ip_addr dip);
+void bench_lease_ports(struct bench_world *w, struct ip_addr vip, struct ip_addr dip);
+
+// Gives the flow the state that it has once both agents have agreed on Fastpath.
+void bench_go_direct(struct bench_world *w, struct flow_entry *e, struct ip_addr way);
