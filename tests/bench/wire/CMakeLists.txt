@@ -1,5 +1,5 @@
 if(NOT ANANTA_SANITIZE)
-  ananta_program(wire-bench SOURCES main.c memif_client.c waits.c wire.c world.c DEPENDS test_cluster test_support)
+  ananta_program(wire-bench SOURCES compare.c forwarder.c main.c memif_client.c waits.c wire.c world.c DEPENDS bench_common test_cluster test_support)
   target_compile_definitions(wire-bench PRIVATE ANANTA_MUX="$<TARGET_FILE:ananta-mux>")
   add_dependencies(wire-bench ananta-mux)
 endif()

@@ -6,14 +6,13 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "tests/bench/wire/wire.h"
-#include "tests/bench/wire/world.h"
-
-#define READY_S 20
+#include "tests/bench/wire/compare.h"
+#include "tests/bench/wire/forwarder.h"
 
 struct options {
 	struct world_options world;
-	uint32_t n_flows;
+	struct compare_options compare;
+	bool is_comparing;
 	uint32_t seconds; // of each run
 	uint32_t changes_per_s;
 	bool is_json;
@@ -24,17 +23,22 @@ static void print_help(void)
 	printf("usage: wire-bench [OPTIONS]\n\n"
 	       "The real ananta-mux between a generator and a sink, which are one thread and reach it by a memif port: how "
 	       "many packets\n"
-	       "of 64 bytes it forwards, and how long they take at 10, 50 and 90 %% of that. Needs root, two CPUs, and a "
+	       "of 64 bytes it forwards, and how long they take at 10, 50 and 90 %% of that. The last run floods it.\n"
+	       "Needs root, two CPUs, and a "
 	       "minute.\n\n"
 	       "  --vips N      VIPs of one endpoint each, a power of two up to 128  (16)\n"
 	       "  --dips N      DIPs of each endpoint, 1 to 1000                     (100)\n"
 	       "  --flows N     5-tuples, a power of two up to 2^24                  (1048576)\n"
 	       "  --workers N   of the mux, each with a queue, 1 to %d                (1)\n"
-	       "  --seconds S   of each of the seven runs, 1 to 60                   (2)\n"
+	       "  --seconds S   of each of the eight runs, 1 to 60                   (2)\n"
 	       "  --changes N   of the configuration, a second, in every other run   (20)\n"
 	       "  --pinned      the mux's worker on CPU 1, its control thread on CPU 0\n"
-	       "  --json        print JSON\n",
-	       MEMIF_QUEUES_MAX);
+	       "  --mux PATH    the mux's program                                    (that of this build)\n"
+	       "  --json        print JSON\n\n"
+	       "  --compare     measure only the full rate, in turns with dpdk-testpmd swapping MAC addresses\n"
+	       "  --before PATH compare another mux too, such as the last release's; up to %d\n"
+	       "  --rounds N    turns of %d ms for each program, 1 to 1000           (75)\n",
+	       MEMIF_QUEUES_MAX, COMPARE_MUXES_MAX - 1, COMPARE_TURN_MS);
 }
 
 static uint32_t read_number(const char *name, uint64_t min, uint64_t max)
@@ -57,6 +61,16 @@ static uint32_t read_power(const char *name, uint64_t max)
 	exit(2);
 }
 
+static void add_before(struct options *o)
+{
+	if (o->compare.n_muxes == COMPARE_MUXES_MAX) {
+		fprintf(stderr, "wire-bench: --before: at most %d programs\n", COMPARE_MUXES_MAX - 1);
+		exit(2);
+	}
+	o->compare.muxes[o->compare.n_muxes++] = optarg;
+	o->is_comparing = true;
+}
+
 static struct options read_options(int argc, char **argv)
 {
 	static const struct option table[] = {
@@ -64,38 +78,34 @@ static struct options read_options(int argc, char **argv)
 		{ "flows", required_argument, NULL, 'f' },   { "workers", required_argument, NULL, 'w' },
 		{ "seconds", required_argument, NULL, 's' }, { "changes", required_argument, NULL, 'c' },
 		{ "pinned", no_argument, NULL, 'p' },        { "json", no_argument, NULL, 'j' },
+		{ "mux", required_argument, NULL, 'm' },     { "compare", no_argument, NULL, 'C' },
+		{ "before", required_argument, NULL, 'b' },  { "rounds", required_argument, NULL, 'r' },
 		{ "help", no_argument, NULL, 'h' },          { 0 },
 	};
 	struct options o = {
-		.world = { .n_vips = 16, .n_dips = 100, .n_workers = 1 }, .n_flows = 1 << 20, .seconds = 2, .changes_per_s = 20
+		.world = { .n_vips = 16, .n_dips = 100, .n_flows = 1 << 20, .n_workers = 1 },
+		.compare = { .muxes = { ANANTA_MUX }, .n_muxes = 1, .n_rounds = 75 },
+		.seconds = 2,
+		.changes_per_s = 20,
 	};
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;)
 		switch (c) {
 		case 'v': o.world.n_vips = read_power("vips", 128); break;
 		case 'd': o.world.n_dips = read_number("dips", 1, 1000); break;
-		case 'f': o.n_flows = read_power("flows", 1 << 24); break;
+		case 'f': o.world.n_flows = read_power("flows", 1 << 24); break;
 		case 'w': o.world.n_workers = read_number("workers", 1, MEMIF_QUEUES_MAX); break;
 		case 's': o.seconds = read_number("seconds", 1, 60); break;
 		case 'c': o.changes_per_s = read_number("changes", 0, 1000); break;
 		case 'p': o.world.is_pinned = true; break;
+		case 'm': o.compare.muxes[0] = optarg; break;
+		case 'C': o.is_comparing = true; break;
+		case 'b': add_before(&o); break;
+		case 'r': o.compare.n_rounds = read_number("rounds", 1, 1000); break;
 		case 'j': o.is_json = true; break;
 		case 'h': print_help(); exit(0);
 		default: exit(2);
 		}
 	return o;
-}
-
-// Until the mux has its configuration and knows its gateway.
-static void wait_ready(struct wire *w)
-{
-	struct wire_figures f;
-	for (uint32_t i = 0; i < READY_S * 10; i++) {
-		wire_run(w, &(struct wire_load){ .pps = 1000, .ms = 100 }, &f);
-		if (f.n_forwarded >= 90)
-			return;
-	}
-	fprintf(stderr, "wire-bench: the mux forwards nothing after %d s\n", READY_S);
-	exit(1);
 }
 
 // ---- the report ----
@@ -131,12 +141,12 @@ static void print_head(const struct options *o, const struct wire *w)
 	const struct world_options *x = &o->world;
 	if (o->is_json)
 		printf("{ \"vips\": %u, \"dips\": %u, \"flows\": %u, \"workers\": %u, \"tsc_ghz\": %.3f, \"runs\": [\n",
-		       x->n_vips, x->n_dips, o->n_flows, x->n_workers, w->tsc_per_us / 1000);
+		       x->n_vips, x->n_dips, x->n_flows, x->n_workers, w->tsc_per_us / 1000);
 	else
 		printf("%u VIPs of %u DIPs, %u flows, %u worker%s, TSC %.3f GHz\n\n"
 		       "                          |------------ calm windows: Mpps and us ------------| |------ all ------|\n"
 		       "   load  changes     calm     Mpps  (all)       p50      p99    p99.9       max       p99  not back\n",
-		       x->n_vips, x->n_dips, o->n_flows, x->n_workers, x->n_workers == 1 ? "" : "s", w->tsc_per_us / 1000);
+		       x->n_vips, x->n_dips, x->n_flows, x->n_workers, x->n_workers == 1 ? "" : "s", w->tsc_per_us / 1000);
 }
 
 static void run(struct world *world, struct wire *w, const struct options *o)
@@ -145,7 +155,7 @@ static void run(struct world *world, struct wire *w, const struct options *o)
 	const uint32_t ms = o->seconds * 1000;
 	struct wire_figures most;
 	struct wire_figures f;
-	wire_run(w, &(struct wire_load){ .ms = ms }, &most);
+	wire_run(w, &(struct wire_load){ .ms = ms, .is_windowed = true }, &most);
 	report(o, 100, 0, &most, false);
 	const double most_pps = most.calm_pps > 0 ? most.calm_pps : most.pps;
 	for (uint32_t i = 0; i < 6; i++) {
@@ -153,27 +163,33 @@ static void run(struct world *world, struct wire *w, const struct options *o)
 		world_begin_changes(world, i % 2 == 0 ? 0 : o->changes_per_s);
 		wire_run(w, &(struct wire_load){ .pps = most_pps * loads[i / 2] / 100, .ms = ms }, &f);
 		world_end_changes(world);
-		report(o, loads[i / 2], world->n_changes - n_before, &f, i == 5);
+		report(o, loads[i / 2], world->n_changes - n_before, &f, false);
 	}
+	wire_run(w, &(struct wire_load){ .ms = ms }, &f);
+	report(o, (uint32_t)((double)f.n_sent / o->seconds / most_pps * 100), 0, &f, true);
+}
+
+static void measure_latencies(struct world *world, const struct options *o)
+{
+	struct forwarder mux;
+	forwarder_start_mux(&mux, world, "mux", o->compare.muxes[0]);
+	print_head(o, &mux.wire);
+	run(world, &mux.wire, o);
+	if (o->is_json)
+		printf("] }\n");
+	forwarder_stop(&mux);
 }
 
 int main(int argc, char **argv)
 {
 	static struct world world;
-	struct options o = read_options(argc, argv);
-	struct waits waits;
-	struct wire wire;
+	const struct options o = read_options(argc, argv);
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	world_begin(&world, &o.world);
-	waits_open(&waits, world.mux);
-	wire_init(&wire, &world.memif, &waits, o.world.n_vips, o.n_flows);
-	wait_ready(&wire);
-	print_head(&o, &wire);
-	run(&world, &wire, &o);
-	if (o.is_json)
-		printf("] }\n");
-	wire_fini(&wire);
-	waits_close(&waits);
+	if (o.is_comparing)
+		compare_run(&world, &o.compare, o.is_json);
+	else
+		measure_latencies(&world, &o);
 	world_end(&world);
 	return 0;
 }

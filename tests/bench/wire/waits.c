@@ -9,7 +9,7 @@
 
 #include "common/base/text.h"
 
-#define WORKER "rte-worker" // as DPDK 22.11 calls them
+#define WORKER "-worker" // DPDK 22.11 names them rte-worker-1, and 24.11 dpdk-worker1
 
 // The text of a file of /proc; "" when there is none.
 static void read_text(int fd, char *buf, size_t size)
@@ -27,7 +27,7 @@ static bool is_worker(const char *task)
 	read_text(fd, name, sizeof name);
 	if (fd >= 0)
 		close(fd);
-	return strncmp(name, WORKER, strlen(WORKER)) == 0;
+	return strstr(name, WORKER) != NULL;
 }
 
 static void add(struct waits *w, const char *task)

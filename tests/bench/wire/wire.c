@@ -9,7 +9,6 @@
 #include "common/base/memory.h"
 #include "common/base/simd.h"
 #include "common/packet/arp.h"
-#include "common/packet/encap.h"
 #include "tests/support/packet_builder.h"
 
 #define FRAME_BYTES 60 // with the FCS, which memif has not, 64
@@ -74,6 +73,7 @@ struct run {
 	double tsc_per_packet; // 0: no rate
 	uint64_t n_sent;
 	uint64_t n_received; // that were forwarded
+	uint64_t most_in_flight;
 	uint32_t until_sample;
 };
 
@@ -106,7 +106,7 @@ static void send(struct run *r, struct memif_queue *q, uint64_t now)
 	uint64_t n = due(r, now);
 	n = n < BURST ? n : BURST;
 	n = n < room ? n : room;
-	if (n == 0)
+	if (n == 0 || r->n_sent + n > r->n_received + r->most_in_flight)
 		return;
 	const uint16_t head = atomic_load_explicit(&q->out->head, memory_order_relaxed);
 	for (uint32_t i = 0; i < n; i++, r->n_paced++) {
@@ -139,7 +139,7 @@ static void answer_arp(struct memif_queue *q, const uint8_t *frame, uint32_t len
 
 static void sample(struct run *r, const uint8_t *frame, uint64_t now)
 {
-	const uint64_t stamp = load64(frame + ENCAP_BYTES + AT_STAMP);
+	const uint64_t stamp = load64(frame + r->w->added_bytes + AT_STAMP);
 	r->until_sample = WIRE_SAMPLE;
 	if (stamp < r->begun)
 		return; // of the run before
@@ -157,7 +157,7 @@ static void receive(struct run *r, struct memif_queue *q, uint64_t now)
 	for (; q->n_taken != end; q->n_taken++) {
 		struct memif_slot *slot = &q->in->slots[q->n_taken % MEMIF_SLOTS];
 		const uint8_t *frame = memif_in_frame(q, q->n_taken);
-		if (slot->length == FRAME_BYTES + ENCAP_BYTES) {
+		if (slot->length == FRAME_BYTES + r->w->added_bytes) {
 			r->n_received++;
 			if (--r->until_sample == 0)
 				sample(r, frame, now);
@@ -288,6 +288,10 @@ void wire_run(struct wire *w, const struct wire_load *load, struct wire_figures 
 	struct window *windows = memory_array(n, sizeof *windows);
 	struct run r = { .w = w, .begun = __builtin_ia32_rdtsc(), .until_sample = WIRE_SAMPLE };
 	CHECK(windows != NULL);
+	for (uint32_t k = 0; k < w->memif->n_queues; k++)
+		receive(&r, &w->memif->queues[k], r.begun); // the rest of the run before
+	r.n_received = 0;
+	r.most_in_flight = load->is_windowed ? WIRE_IN_FLIGHT * w->memif->n_queues : INT64_MAX;
 	w->all.n = 0;
 	r.tsc_per_packet = load->pps == 0 ? 0 : w->tsc_per_us * 1e6 / load->pps;
 	for (uint32_t i = 0; i < n; i++) {

@@ -19,6 +19,8 @@
 
 #define WIRE_WINDOW_US 2000
 #define WIRE_AWAY_US 100 // this thread: between two looks at the rings. A timer's interrupt takes some 15 us here
+// A mux whose receive batches stay full is flooded, and sheds packets to empty its ring. So a window just below a batch finds its lossless rate.
+#define WIRE_IN_FLIGHT 224
 #define WIRE_SAMPLE 32 // the latency of one in so many packets is kept
 #define WIRE_SAMPLES_MAX (1u << 21)
 
@@ -33,6 +35,7 @@ struct wire {
 	double tsc_per_us;
 	uint32_t n_vips; // a power of two
 	uint32_t n_flows; // likewise
+	uint32_t added_bytes; // the outer header of a forwarded frame; 0 unless set
 	uint64_t n_sent; // ever; the number of the next packet
 	struct wire_samples all;
 	struct wire_samples calm;
@@ -41,6 +44,7 @@ struct wire {
 struct wire_load {
 	double pps; // 0: as many as the mux takes
 	uint32_t ms;
+	bool is_windowed; // the generator keeps at most WIRE_IN_FLIGHT packets under way for each queue
 };
 
 struct wire_latencies {

@@ -1,20 +1,13 @@
 #include "tests/bench/wire/world.h"
 
-#include <fcntl.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "common/io/netlink.h"
-#include "tests/support/test_pki.h"
 
-#define MUX_WAIT_MS 20000
 #define VIP_TEXT_BYTES (64 + 24 * 1000)
 
 static void die(const char *what, const char *why)
@@ -52,64 +45,10 @@ static void configure_vip(struct world *w, uint32_t vip, uint32_t turn)
 	(void)cluster_must(&w->cluster, text);
 }
 
-// ---- the mux ----
-
-static void write_config(const struct world *w, const char *path)
-{
-	FILE *file = fopen(path, "we");
-	if (file == NULL)
-		die(path, "cannot be written");
-	fprintf(file,
-	        "{ \"name\": \"mux1\", \"address\": \"10.0.0.31/24\", \"tap\": \"mux0\", \"gateways\": [\"10.0.0.1\"],\n"
-	        "  \"uplink\": { \"device\": \"net_memif0,role=server,id=0,bsize=%u,rsize=%u,mac=02:00:00:00:00:02,"
-	        "socket-abstract=no,socket=%s\" },\n"
-	        "  \"managers\": [\"%s\"], \"tls\": \"%s/mux\", \"routes\": { \"interface\": \"vip0\" },\n"
-	        "  \"watchdog_ms\": 0, \"workers\": %u",
-	        MEMIF_FRAME_BYTES, MEMIF_SLOTS_LOG2, w->socket, w->cluster.managers[0].api, w->cluster.dir,
-	        w->options.n_workers);
-	if (w->options.is_pinned)
-		fprintf(file, ",\n  \"eal\": [\"--no-huge\", \"--no-shconf\", \"-m\", \"64\", \"--lcores\", \"0@0,1@1\"]");
-	fprintf(file, " }\n");
-	fclose(file);
-}
-
-static void start_mux(struct world *w)
-{
-	char config[128];
-	char log[128];
-	char tls[128];
-	(void)text_format(config, sizeof config, "%s/mux.json", w->cluster.dir);
-	(void)text_format(log, sizeof log, "%s/mux.log", w->cluster.dir);
-	(void)text_format(tls, sizeof tls, "%s/mux", w->cluster.dir);
-	(void)text_format(w->socket, sizeof w->socket, "%s/memif.sock", w->cluster.dir);
-	test_pki_write(tls, "mux/mux1");
-	write_config(w, config);
-	const pid_t parent = getpid();
-	w->mux = fork();
-	if (w->mux > 0)
-		return;
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (w->mux < 0 || getppid() != parent)
-		_exit(1);
-	const int fd = open(log, O_CREAT | O_APPEND | O_WRONLY, 0600);
-	dup2(fd, STDERR_FILENO);
-	setenv("RUNTIME_DIRECTORY", w->cluster.dir, 1);
-	execl(ANANTA_MUX, ANANTA_MUX, "--config", config, NULL);
-	_exit(127);
-}
-
-static void show_log(const struct world *w)
-{
-	char command[128];
-	(void)text_format(command, sizeof command, "tail -5 %s/mux.log >&2", w->cluster.dir);
-	(void)!system(command);
-}
-
 // ---- life ----
 
 void world_begin(struct world *w, const struct world_options *options)
 {
-	struct error err = { 0 };
 	memset(w, 0, sizeof *w);
 	w->options = *options;
 	enter_namespace();
@@ -117,18 +56,10 @@ void world_begin(struct world *w, const struct world_options *options)
 	(void)cluster_leader(&w->cluster);
 	for (uint32_t i = 0; i < options->n_vips; i++)
 		configure_vip(w, i, 0);
-	start_mux(w);
-	if (memif_client_connect(&w->memif, w->socket, options->n_workers, MUX_WAIT_MS, &err) != 0) {
-		show_log(w);
-		die("the mux", err.text);
-	}
 }
 
 void world_end(struct world *w)
 {
-	memif_client_close(&w->memif);
-	kill(w->mux, SIGKILL);
-	waitpid(w->mux, NULL, 0);
 	cluster_end(&w->cluster);
 }
 

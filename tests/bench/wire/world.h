@@ -1,17 +1,17 @@
-// What a mux needs to forward: a network namespace of this process's own, a manager on its loopback address with VIPs, and the mux itself as
-// a process, with a memif port as its uplink. Needs root; all of it ends with the process.
+// What a mux needs to forward: a network namespace of this process's own, and a manager on its loopback address with VIPs.
+// Needs root; all of it ends with the process.
 // What fails ends the program, with the reason.
 #pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "tests/bench/wire/memif_client.h"
 #include "tests/unit/manager/cluster.h"
 
 struct world_options {
 	uint32_t n_vips; // a power of two, up to 128
 	uint32_t n_dips; // of each
+	uint32_t n_flows; // a power of two
 	uint32_t n_workers;
 	bool is_pinned; // the mux's first worker has a CPU, and all else the other ones
 };
@@ -19,9 +19,7 @@ struct world_options {
 struct world {
 	struct world_options options;
 	struct cluster cluster;
-	char socket[128];
-	pid_t mux;
-	struct memif_client memif;
+	uint32_t n_muxes; // started so far
 	// Changes of the configuration, by a thread of their own:
 	pthread_t changer;
 	atomic_bool is_changing;
