@@ -16,6 +16,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/cut_off.c
   core/config/deferred.c
   core/config/owners.c
+  core/config/placement.c
   core/config/port_guard.c
   core/counters.c
   core/duplicates.c
@@ -46,6 +47,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/ingress/classify.c
   core/path/ingress/host.c
   core/path/ingress/source_route.c
+  core/path/ingress/steering.c
   core/path/ingress/uplink.c
   core/path/ingress/vm.c
   core/path/local/arp.c
@@ -108,10 +110,17 @@ ananta_pure_library(agent_core SOURCES
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c
   dpdk/data_plane.c
+  dpdk/data_plane_shards.c
+  dpdk/data_plane_start.c
   dpdk/explain.c
   dpdk/loop.c
+  dpdk/loop_held.c
+  dpdk/loop_run.c
   dpdk/loop_send.c
-  dpdk/port_worker.c
+  dpdk/loop_tend.c
+  dpdk/shards/exchange.c
+  dpdk/shards/host_state.c
+  dpdk/shards/inbox.c
   dpdk/snat_rings.c
   dpdk/vm_ports.c
   DEPENDS agent_core dpdk_io io)

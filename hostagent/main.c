@@ -74,16 +74,14 @@ static int start_data_plane(struct program *p, const struct flow_table *flows, s
 	struct data_plane_config config = {
 		.node = &c->node,
 		.max_vms = c->max_vms,
-		.n_workers = c->n_workers,
+		.n_workers = 1,
 		.mss = c->mss,
 		.max_dip_flows = c->max_dip_flows,
 		.max_dip_evictable = c->max_dip_evictable,
 		.proxy_arp = c->proxy_arp,
 		.probe_address = c->probe_address,
 		.probe_address6 = c->probe_address6,
-		.flows = *flows,
-		.is_restored = p->flows.is_restored,
-		.snat = p->snat,
+		.shards = { { .flows = *flows, .is_restored = p->flows.is_restored, .snat = p->snat } },
 	};
 	steered_restore_flows(p->shared, &c->node, flows);
 	card_choose_driver(&p->config.node, 1);

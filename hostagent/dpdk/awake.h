@@ -38,18 +38,3 @@ static inline void awake_clear(struct awake_ports *a)
 	a->n = 0;
 	memset(a->has, 0, sizeof a->has);
 }
-
-// At the end of a turn: sleeps up to most_us when there was nothing for a while, or looks for events when that is due. True: dpdk_poller_next gives the ports that
-// had one.
-static inline bool awake_wait(struct awake_ports *a, struct dpdk_poller *poller, struct dpdk_rcu *rcu,
-                              uint32_t idle_polls, struct mono_time now, uint32_t most_us)
-{
-	if (a->n == 0 && idle_polls >= poller->idle_polls)
-		dpdk_poller_wait(poller, rcu, 0, idle_polls, most_us);
-	else if (mono_elapsed_us(a->looked, now) >= AWAKE_EVENTS_US)
-		dpdk_poller_look(poller);
-	else
-		return false;
-	a->looked = now;
-	return true;
-}

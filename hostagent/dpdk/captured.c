@@ -60,6 +60,7 @@ static struct capture_outcome outcome_of(const struct agent_packet *p, const str
 		if (p->reason == DROP_OVER_DIP_PPS || p->reason == DROP_OVER_DIP_BPS)
 			put_frame(&o, p, m); // it is translated already, so a filter on its VIP finds it
 		break;
+	case AGENT_HAND_OVER:
 	case AGENT_TO_UPLINK:
 		o.verdict = p->reason != DROP_NONE ? CAPTURE_ANSWERED : CAPTURE_SENT;
 		put_frame(&o, p, m);
@@ -77,6 +78,13 @@ static struct capture_outcome outcome_of(const struct agent_packet *p, const str
 	return o;
 }
 
+// The shard that goes on with a packet notes it, and knows its fate. One from a VM to a VIP is noted by both, as on two hosts: it was translated.
+static bool is_noted_later(const struct agent_packet *p)
+{
+	return p->verdict == AGENT_HAND_OVER &&
+	       (p->in.origin != FROM_VM || handover_read(p->frame).origin == FROM_NEIGHBOR);
+}
+
 void captured_end(struct captured *c, const struct agent_packet *packets, const struct rte_mbuf *const *mbufs,
                   uint16_t n)
 {
@@ -89,7 +97,7 @@ void captured_end(struct captured *c, const struct agent_packet *packets, const 
 			return;
 		}
 		c->large[i] = packets[i].verdict == AGENT_CUT ? mbufs[i] : NULL;
-		if (c->large[i] == NULL)
+		if (c->large[i] == NULL && !is_noted_later(&packets[i]))
 			settle(c, i, &o);
 	}
 }

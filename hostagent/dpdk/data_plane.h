@@ -1,4 +1,4 @@
-// The agent's data plane as the control thread sees it: ports, one worker, and what they are to do.
+// The agent's data plane as the control thread sees it: ports, workers, and what they are to do.
 //
 //   data_plane_start --> worker runs --> set_config (again and again), tend_ports (every second) --> data_plane_stop
 //
@@ -17,7 +17,7 @@
 #include "common/io/node_config.h"
 #include "common/model/explain.h"
 #include "common/packet/capture/tap.h"
-#include "hostagent/core/config/config.h"
+#include "hostagent/core/config/placement.h"
 #include "hostagent/core/counters.h"
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/flow_table.h"
@@ -26,19 +26,24 @@
 
 struct data_plane;
 
+// It outlives the data plane.
+struct shard_memory {
+	struct flow_table flows; // made or attached
+	bool is_restored; // attached: its flows are counted as restored
+	struct snat *snat;
+};
+
 struct data_plane_config {
 	const struct node_config *node;
 	uint16_t max_vms;
-	uint32_t n_workers; // 1: the loop alone; more: and so many less one that serve VM ports
+	uint32_t n_workers; // each runs one shard
 	uint16_t mss;
 	uint32_t max_dip_flows; // of struct agent_settings, as the next one
 	uint32_t max_dip_evictable;
 	bool proxy_arp;
 	struct ip_addr probe_address; // put on the tap beside the node's own; unspecified: none
 	struct ip_addr probe_address6; // likewise of IPv6
-	struct flow_table flows; // made or attached; its memory outlives the data plane
-	bool is_restored; // attached: its flows are counted as restored
-	struct snat *snat; // likewise outlives the data plane
+	struct shard_memory shards[AGENT_WORKERS_MAX];
 };
 
 enum vm_port_state {

@@ -1,4 +1,4 @@
-// Asks the worker what it would do with a packet. Threads: the control thread.
+// Asks the workers what they would do with a packet. Threads: the control thread.
 #pragma once
 
 #include "common/model/explain.h"
@@ -7,5 +7,5 @@
 #define EXPLAIN_PATIENCE_US 500000
 
 // ERR_NO_MEMORY; ERR_TIMEOUT: the worker is not there.
-NODISCARD int loop_explain(struct loop *l, const struct explain_query *query, struct explain_answer *ret_answer,
-                           struct error *err);
+NODISCARD int loop_explain(struct loop *const *loops, const struct explain_query *query,
+                           struct explain_answer *ret_answer, struct error *err);

@@ -4,7 +4,7 @@
 // whose wait for ports is over, pins to the muxes, reports, and, some hundred times a second at most, next hops and what time brings. Packets are sent at the end of each burst, in order, one transmit call per
 // port; the uplink comes first, with the messages of Fastpath that the burst gave rise to. What a VM's port does not take is dropped and counted (drop_tx_full): a VM that does not read must not stop the others.
 // What the uplink does not take waits for its fair turn (core/walls/fair_queue.h), and what exceeds an egress limit for that limit (core/walls/shaper.h).
-// VM ports sleep when they have nothing (awake.h). Port workers may do their work (port_worker.h).
+// VM ports sleep when they have nothing (awake.h). With several workers each has a loop, and a turn also takes what the others have passed it (shards/exchange.h).
 // A frame that waits for ports stays in its buffer, in a queue of its DIP (core/snat/hold_queue.h); in one of the main pool where it fits, since VM ports
 // receive into few large ones.
 // Threads: loop_run on the worker; the rest before it starts, or atomically from the control thread.
@@ -20,6 +20,7 @@
 #include "hostagent/core/walls/fair_queue.h"
 #include "hostagent/dpdk/awake.h"
 #include "hostagent/dpdk/captured.h"
+#include "hostagent/dpdk/shards/shards.h"
 #include "hostagent/dpdk/snat_rings.h"
 #include "hostagent/dpdk/view.h"
 
@@ -48,12 +49,13 @@ struct loop {
 	atomic_bool has_ended; // the worker's last store: what it wrote before may be read and freed
 	_Atomic uint64_t n_flows; // gauge, some ms old
 	_Atomic uint32_t failed_gateways[2]; // by is_ip6, a bit each
-	_Atomic uint64_t n_unsent; // by port workers, as the control thread saw it last
 	struct dpdk_errands errands; // of the control thread
 	atomic_bool has_first_frame[AGENT_PORTS_MAX]; // of a port that stands by; the control thread takes it
 	_Atomic(struct capture_tap *) capture_tap; // NULL: no capture is on
 	struct dpdk_poller poller;
-	struct dpdk_rcu rcu;
+	struct dpdk_rcu *rcu; // of all workers
+	struct shards *shards; // NULL: this is the only one
+	bool lacks_queue; // of the uplink; else it has the one with its shard's number
 	uint16_t uplink;
 	struct frame_port *uplink_frames; // the uplink as a port that takes large frames; NULL: it is `uplink`, of DPDK
 	uint16_t tap;
@@ -69,7 +71,8 @@ struct loop {
 	struct mono_time tended;
 	struct vm_counters vms[AGENT_PORTS_MAX];
 	struct awake_ports awake;
-	uint64_t n_unsent_counted;
+	uint32_t unflushed; // a bit for each shard whose inbox has frames that it cannot see yet
+	uint64_t n_handed_over; // frames for other shards; any thread may read it
 	struct tx_buffer to_uplink;
 	uint16_t sender; // of what is in it: 1 + the VM's port, or 0 for the host and the agent
 	struct fair_queue backlog; // of the uplink
@@ -88,6 +91,16 @@ struct loop {
 	struct held_fragment fragments[AGENT_FRAGMENT_SLOTS]; // that wait for their datagram's first one
 };
 
+static inline bool loop_serves_host(const struct loop *l)
+{
+	return l->agent.shard.index == HOST_SHARD;
+}
+
+static inline struct inbox *loop_inbox(const struct loop *l)
+{
+	return l->shards->inboxes[l->agent.shard.index];
+}
+
 // The body of the worker lcore, for rte_eal_remote_launch; returns after loop_stop.
 int loop_run(void *arg);
 
@@ -100,8 +113,8 @@ void loop_stop(struct loop *l);
 // After it has ended: frees what still waits.
 void loop_free_held(struct loop *l);
 
-// Publishes a view and returns the one before it, when the worker no longer uses it.
-const struct view *loop_publish(struct loop *l, const struct view *view);
+// Gives all workers a view, and returns the one before it when none uses that any more.
+const struct view *loop_publish(struct loop *const *loops, uint32_t n, const struct view *view);
 
 // CLOCK_BOOTTIME: goes on over restarts of the process.
 struct mono_time loop_now(void);

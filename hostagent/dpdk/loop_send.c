@@ -39,7 +39,7 @@ static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_po
 static uint16_t offer_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
 {
 	if (l->uplink_frames == NULL) {
-		const uint16_t n_sent = port_io_send(l->uplink, 0, frames, n);
+		const uint16_t n_sent = port_io_send(l->uplink, l->agent.shard.index, frames, n);
 		counter_add(&l->agent.counters.tx_packets, n_sent);
 		return n_sent;
 	}
@@ -80,6 +80,8 @@ void loop_send_uplink(struct loop *l)
 {
 	struct tx_buffer *b = &l->to_uplink;
 	uint16_t n_sent = 0;
+	if (l->lacks_queue)
+		exchange_put_all(l, exchange_relay_of(l), PARCEL_TO_UPLINK, AGENT_NO_PORT, b);
 	if (b->n == 0)
 		return;
 	if (__builtin_expect(l->backlog.n_buffers == 0, 1) || !loop_send_backlog(l)) {
@@ -98,6 +100,8 @@ void loop_send_uplink(struct loop *l)
 static void send_tap(struct loop *l)
 {
 	struct tx_buffer *b = &l->to_tap;
+	if (!loop_serves_host(l))
+		exchange_put_all(l, HOST_SHARD, PARCEL_TO_TAP, AGENT_NO_PORT, b);
 	const uint16_t n_sent = b->n > 0 ? port_io_send(l->tap, 0, b->frames, b->n) : 0;
 	if (n_sent < b->n)
 		counter_add(&l->agent.counters.drops[DROP_TX_FULL],
@@ -109,6 +113,10 @@ static void send_vm(struct loop *l, uint16_t number)
 {
 	struct frame_port *port = l->view_now->port[number];
 	struct tx_buffer *b = &l->to_vm[number];
+	if (!agent_owns_port(&l->agent, number)) {
+		exchange_put_all(l, l->agent.config->shard_of_port[number], PARCEL_TO_VM, number, b);
+		return;
+	}
 	if (port->wants_large)
 		b->n = large_frames_merge(b->frames, b->n);
 	counter_add(&l->vms[number].tx_packets, send_frames(l, b, port));
@@ -118,8 +126,10 @@ static void send_messages(struct loop *l)
 {
 	uint8_t frame[AGENT_MESSAGE_BYTES];
 	uint32_t n;
-	while ((n = agent_next_message(&l->agent, frame)) > 0)
-		(void)!loop_write_uplink(l, frame, n); // without a buffer it is as good as lost on its way
+	uint32_t shard;
+	while ((n = agent_next_message(&l->agent, frame, &shard)) > 0) // without a buffer it is as good as lost on its way
+		(void)!(shard == NO_SHARD ? loop_write_uplink(l, frame, n)
+		                          : loop_write_shard(l, shard, PARCEL_HANDED_OVER, frame, n));
 }
 
 void loop_send_all(struct loop *l)
@@ -130,6 +140,8 @@ void loop_send_all(struct loop *l)
 	for (uint16_t i = 0; i < l->n_touched; i++)
 		send_vm(l, l->touched[i]);
 	l->n_touched = 0;
+	if (l->unflushed != 0)
+		exchange_flush(l);
 }
 
 // The packets that a large frame stands for, into the buffer of a port that takes no other.
@@ -152,7 +164,8 @@ void loop_put_uplink(struct loop *l, struct rte_mbuf *m)
 {
 	if (l->to_uplink.n == AGENT_BURST)
 		loop_send_uplink(l);
-	if (__builtin_expect(frame_is_large(m), 0) && (l->uplink_frames == NULL || large_frame_is_in_tunnel(m)))
+	if (__builtin_expect(frame_is_large(m), 0) && !l->lacks_queue &&
+	    (l->uplink_frames == NULL || large_frame_is_in_tunnel(m)))
 		put_packets(l, &l->to_uplink, loop_send_uplink, m); // the kernel cuts none with two headers
 	else
 		l->to_uplink.frames[l->to_uplink.n++] = m;
@@ -199,5 +212,13 @@ bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame, uint32_t
 	struct rte_mbuf *m = write_frame(l, frame, n);
 	if (m != NULL)
 		loop_put_vm(l, port, m);
+	return m != NULL;
+}
+
+bool loop_write_shard(struct loop *l, uint32_t shard, enum parcel_kind kind, const uint8_t *frame, uint32_t n)
+{
+	struct rte_mbuf *m = write_frame(l, frame, n);
+	if (m != NULL)
+		exchange_put(l, shard, kind, m);
 	return m != NULL;
 }

@@ -5,7 +5,7 @@
 // does the uplink, unless it is one that takes them (node_ports.h).
 #pragma once
 
-#include "hostagent/dpdk/loop.h"
+#include "hostagent/dpdk/shards/exchange.h"
 
 // The packets that frames stand for.
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n);
@@ -15,8 +15,10 @@ void loop_put_uplink(struct loop *l, struct rte_mbuf *m);
 void loop_put_tap(struct loop *l, struct rte_mbuf *m);
 void loop_put_vm(struct loop *l, uint16_t port, struct rte_mbuf *m);
 
-// A frame of n bytes that the core wrote, for the uplink or a VM. False: there is no buffer.
+// A frame of n bytes that the core wrote, for the uplink, another shard or a VM. False: there is no buffer.
 NODISCARD bool loop_write_uplink(struct loop *l, const uint8_t *frame, uint32_t n);
+NODISCARD bool loop_write_shard(struct loop *l, uint32_t shard, enum parcel_kind kind, const uint8_t *frame,
+                                uint32_t n);
 NODISCARD bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame, uint32_t n);
 
 void loop_send_uplink(struct loop *l);

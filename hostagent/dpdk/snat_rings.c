@@ -1,23 +1,32 @@
 #include "hostagent/dpdk/snat_rings.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <rte_errno.h>
 #include <rte_ring_elem.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "common/base/text.h"
+
 _Static_assert(sizeof(struct snat_order) % 4 == 0 && sizeof(struct snat_report) % 4 == 0, "elements of rte_ring");
 
-int snat_rings_init(struct snat_rings *r, struct error *err)
+// DPDK wants a unique name, and no two workers have the same descriptor.
+static struct rte_ring *create_ring(const char *what, int fd, unsigned item_bytes, unsigned n)
 {
-	unsigned flags = RING_F_SP_ENQ | RING_F_SC_DEQ;
-	r->report_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	char name[RTE_RING_NAMESIZE];
+	(void)text_format(name, sizeof name, "%s%d", what, fd);
+	return rte_ring_create_elem(name, item_bytes, n, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
+}
+
+int snat_rings_init(struct snat_rings *r, const struct snat_rings *first, struct error *err)
+{
+	r->report_fd = first != NULL ? fcntl(first->report_fd, F_DUPFD_CLOEXEC, 0) : eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (r->report_fd < 0)
 		return error_set(err, ERR_IO, "cannot make an eventfd: %s", strerror(errno));
-	r->orders = rte_ring_create_elem("snat_orders", sizeof(struct snat_order), SNAT_ORDERS_RING, SOCKET_ID_ANY, flags);
-	r->reports =
-		rte_ring_create_elem("snat_reports", sizeof(struct snat_report), SNAT_REPORTS_RING, SOCKET_ID_ANY, flags);
+	r->orders = create_ring("snat_orders", r->report_fd, sizeof(struct snat_order), SNAT_ORDERS_RING);
+	r->reports = create_ring("snat_reports", r->report_fd, sizeof(struct snat_report), SNAT_REPORTS_RING);
 	if (r->orders == NULL || r->reports == NULL)
 		return error_set(err, ERR_NO_MEMORY, "no memory for the rings of SNAT: %s", rte_strerror(rte_errno));
 	return 0;

@@ -21,7 +21,8 @@ struct snat_rings {
 };
 
 // After the EAL has started. ERR_NO_MEMORY, ERR_IO; *r may then be finished.
-NODISCARD int snat_rings_init(struct snat_rings *r, struct error *err);
+// With `first`, the reports signal the same eventfd as its reports do.
+NODISCARD int snat_rings_init(struct snat_rings *r, const struct snat_rings *first, struct error *err);
 void snat_rings_fini(struct snat_rings *r);
 
 // How many there was room for.

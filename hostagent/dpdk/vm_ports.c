@@ -15,14 +15,13 @@
 
 #define CLOSERS 64
 
-int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool, struct dpdk_poller *poller,
-                  struct dpdk_rcu *rcu, struct error *err)
+int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool, struct dpdk_rcu *rcu,
+                  struct error *err)
 {
-	*v = (struct vm_ports){ .n = n, .frame_pool = frame_pool, .poller = poller, .rcu = rcu, .events_fd = -1 };
+	*v = (struct vm_ports){ .n = n, .frame_pool = frame_pool, .rcu = rcu, .events_fd = -1 };
 	v->ports = memory_array(n, sizeof *v->ports);
-	v->buffers = packet_buffers_create(frame_pool);
 	v->events_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (v->ports == NULL || v->buffers == NULL || v->events_fd < 0) {
+	if (v->ports == NULL || v->events_fd < 0) {
 		vm_ports_fini(v);
 		return error_set(err, ERR_NO_MEMORY, "no memory for %u VM ports", n);
 	}
@@ -32,12 +31,20 @@ int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool
 	return code;
 }
 
+int vm_ports_add_shard(struct vm_ports *v, struct dpdk_poller *poller, struct error *err)
+{
+	v->buffers[v->n_shards] = packet_buffers_create(v->frame_pool);
+	if (v->buffers[v->n_shards] == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for the buffers of VM ports");
+	v->pollers[v->n_shards++] = poller;
+	return 0;
+}
+
 static void add_counters(struct frame_port_counters *sum, const struct frame_port_counters *c)
 {
 	sum->rx_refused += counter_read(&c->rx_refused);
 	sum->rx_missed += counter_read(&c->rx_missed);
 	sum->tx_refused += counter_read(&c->tx_refused);
-	sum->tx_unsent += counter_read(&c->tx_unsent);
 }
 
 struct frame_port_counters vm_ports_read_counters(const struct vm_ports *v)
@@ -103,7 +110,8 @@ void vm_ports_fini(struct vm_ports *v)
 	if (v->events_fd >= 0)
 		close(v->events_fd);
 	netlink_close(v->netlink);
-	packet_buffers_destroy(v->buffers);
+	for (uint32_t i = 0; i < v->n_shards; i++)
+		packet_buffers_destroy(v->buffers[i]);
 	memory_free(v->ports);
 	*v = (struct vm_ports){ .events_fd = -1 };
 }
@@ -174,6 +182,7 @@ void vm_ports_set_wanted(struct vm_ports *v, const struct agent_config *config)
 		if (p->interface[0] != '\0' && !is_socket(p) && !is_shared(v, p))
 			packet_port_give_back(v->netlink, p->interface);
 		memcpy(p->interface, config->ports[i].interface, INTERFACE_BYTES);
+		p->shard = config->shard_of_port[i];
 		p->state = p->interface[0] == '\0' ? VM_PORT_UNUSED : VM_PORT_MISSING;
 	}
 }
@@ -223,31 +232,25 @@ static int check_interface(struct vm_ports *v, struct vm_port *p, struct error *
 	return p->trouble == NULL ? 0 : error_set(err, ERR_INVALID, "%s", p->trouble);
 }
 
-// `worker`: that will serve it; NULL: the loop.
-static int open_device(struct vm_ports *v, struct port_worker *worker, struct vm_port *p, struct error *err)
+static int open_device(struct vm_ports *v, struct vm_port *p, struct error *err)
 {
-	const struct vhost_port_config config = { .path = p->interface,
-		                                      .pool = v->frame_pool,
-		                                      .rcu = worker != NULL ? port_worker_rcu(worker) : v->rcu,
-		                                      .events_fd = v->events_fd };
-	struct packet_buffers *buffers = worker != NULL ? port_worker_buffers(worker) : v->buffers;
+	const struct vhost_port_config config = {
+		.path = p->interface, .pool = v->frame_pool, .rcu = v->rcu, .events_fd = v->events_fd
+	};
 	return is_socket(p) ? vhost_port_open(&config, &p->port, err)
-	                    : packet_port_open(buffers, v->netlink, p->interface, &p->port, err);
+	                    : packet_port_open(v->buffers[p->shard], v->netlink, p->interface, &p->port, err);
 }
 
 static bool try_open(struct vm_ports *v, struct vm_port *p)
 {
 	struct error err = { 0 };
-	struct port_worker *worker = v->n_workers > 0 ? v->workers[(p - v->ports) % v->n_workers] : NULL;
 	if (check_interface(v, p, &err) != 0) {
 		set_state(p, VM_PORT_REFUSED, &err);
 		return false;
 	}
-	int code = open_device(v, worker, p, &err);
-	if (code == 0 && worker != NULL)
-		code = port_worker_serve(worker, &p->port, &err);
+	int code = open_device(v, p, &err);
 	if (code == 0)
-		code = dpdk_poller_add_number(v->poller, p->port->fd, (uint16_t)(p - v->ports), &err);
+		code = dpdk_poller_add_number(v->pollers[p->shard], p->port->fd, (uint16_t)(p - v->ports), &err);
 	if (code != 0) {
 		frame_port_close(p->port);
 		p->port = NULL;

@@ -19,7 +19,6 @@
 #include "common/io/netlink.h"
 #include "hostagent/core/config/port_guard.h"
 #include "hostagent/dpdk/data_plane.h"
-#include "hostagent/dpdk/port_worker.h"
 #include "hostagent/dpdk/view.h"
 
 #define VM_STARTING_MS 1000 // a port tries to connect at once, and again after a second
@@ -29,6 +28,7 @@ struct vm_port {
 	bool is_down; // open, and the VM does not listen: its interface has no carrier
 	bool is_starting; // as is_down, but it has been open for less than VM_STARTING_MS: a VM that runs may be found yet
 	bool is_closing; // open still, but in no view from now on
+	uint8_t shard;
 	char interface[INTERFACE_BYTES];
 	struct mono_time opened;
 	const char *trouble; // why it is not open, or nobody listens, in words; NULL: not known, or nothing
@@ -38,14 +38,13 @@ struct vm_port {
 
 struct vm_ports {
 	uint16_t n;
-	uint32_t n_workers; // that share the ports' work; 0: the loop does it
-	struct port_worker *workers[PORT_WORKERS_MAX]; // borrowed
+	uint32_t n_shards;
+	struct dpdk_poller *pollers[AGENT_WORKERS_MAX]; // borrowed
 	struct rte_mempool *frame_pool;
-	struct packet_buffers *buffers;
+	struct packet_buffers *buffers[AGENT_WORKERS_MAX];
 	struct dpdk_rcu *rcu;
 	struct host_interfaces host; // which no VM gets; borrowed
 	struct frame_port_counters closed; // what ports that are closed had counted
-	struct dpdk_poller *poller;
 	struct netlink *netlink;
 	struct vm_port *ports; // n
 	uint16_t cursor; // which to try next
@@ -53,8 +52,11 @@ struct vm_ports {
 };
 
 // ERR_NO_MEMORY, ERR_IO.
-NODISCARD int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool, struct dpdk_poller *poller,
-                            struct dpdk_rcu *rcu, struct error *err);
+NODISCARD int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool, struct dpdk_rcu *rcu,
+                            struct error *err);
+
+// The next shard, which its ports wake through `poller`. ERR_NO_MEMORY.
+NODISCARD int vm_ports_add_shard(struct vm_ports *v, struct dpdk_poller *poller, struct error *err);
 
 // Closes whatever is open: the worker has stopped.
 void vm_ports_fini(struct vm_ports *v);

@@ -208,7 +208,7 @@ static const char *next(void *world, struct test_frame *ret_out)
 	struct agent_world *w = world;
 	struct agent_packet p;
 	ret_out->offset = TEST_HEADROOM;
-	ret_out->len = agent_next_message(&w->f.agent, test_data(ret_out));
+	ret_out->len = agent_next_message(&w->f.agent, test_data(ret_out), NULL);
 	if (ret_out->len > 0)
 		return "uplink";
 	return fixture_next_fragment(&w->f, &p) ? outcome(&p, ret_out) : NULL;

@@ -157,8 +157,8 @@ void twins_pass_time(struct twins *t)
 	go_direct(&t->one.agent);
 	go_direct(&t->other.agent);
 	for (uint32_t n = 1; n > 0;) {
-		n = agent_next_message(&t->one.agent, message[0]);
-		ck_assert_uint_eq(n, agent_next_message(&t->other.agent, message[1]));
+		n = agent_next_message(&t->one.agent, message[0], NULL);
+		ck_assert_uint_eq(n, agent_next_message(&t->other.agent, message[1], NULL));
 		ck_assert_int_eq(memcmp(message[0], message[1], n), 0);
 	}
 }

@@ -249,7 +249,7 @@ void host_send_messages(struct sim *s, uint32_t host)
 	uint8_t frame[AGENT_MESSAGE_BYTES];
 	if (a->fastpath == NULL)
 		return;
-	for (uint32_t n; (n = agent_next_message(a, frame)) > 0;) {
+	for (uint32_t n; (n = agent_next_message(a, frame, NULL)) > 0;) {
 		struct sim_packet *p = packet_take(s);
 		p->is_message = true;
 		p->offset = PACKET_HEADROOM - 64; // a mux writes in front, and the longest fits behind

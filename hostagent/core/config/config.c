@@ -166,6 +166,7 @@ static void add_moves(struct config_build *b)
 		if (strcmp(info->move.other_host, b->host) != 0 || assign_port(c, &here, &port) != DIP_OK)
 			continue;
 		c->is_standby[port] = true;
+		c->moves[c->n_moves - 1].port = port;
 		c->ports[port].has_ip6 |= !ip_addr_is_v4(&info->dip);
 	}
 }

@@ -37,6 +37,7 @@
 
 #define AGENT_PORTS_MAX 1024
 #define AGENT_WORKERS_MAX 16
+#define AGENT_BLOCK_UNIT 8 // blocks of the outside address begin at multiples of this
 #define AGENT_NO_PORT UINT16_MAX
 #define KERNEL_INTERFACE_BYTES 16 // with its terminator
 #define INTERFACE_BYTES NAME_BYTES // the name of a kernel interface, or the path of a vhost-user socket
@@ -55,6 +56,7 @@ struct agent_dip {
 	enum dip_problem problem;
 	struct addr_ref ref; // these two only if it has a port
 	uint32_t next_of_port; // like agent_config.dips_of_port
+	uint16_t outside_port; // the first of its block of the outside address, used or not; 0: none
 };
 
 // A DIP whose move (common/model/objects/dip_move.h) this host has a part in.
@@ -69,6 +71,8 @@ struct agent_move {
 	bool has_forwarder; // another host may send its packets here
 	bool is_routed_elsewhere; // it is here, and its route may still lead to its first host
 	uint8_t wait; // enum move_wait
+	uint8_t shard; // placement.h
+	uint16_t port; // where its VM is or may come, or AGENT_NO_PORT
 };
 
 // What DHCP tells the VM of a DIP.
@@ -173,6 +177,7 @@ struct source_map { // by DIP and VIP
 struct agent_outside {
 	struct addr_ref addr; // 0: it has none
 	struct addr_ref any_dip; // of that family here; 0: there is none
+	uint16_t n_block_ports;
 };
 
 struct agent_prefix {
@@ -305,6 +310,9 @@ struct agent_config {
 	struct source_map as_is_sources;
 	struct own_dips own;
 	struct agent_prefixes hosts; // they stand for hosts that the store need not have
+	// agent_config_place fills these (placement.h). They are all 0 with one shard.
+	uint8_t shard_of_port[AGENT_PORTS_MAX];
+	uint8_t shard_of_block[2][(UINT16_MAX + 1) / AGENT_BLOCK_UNIT]; // by family, and port of the outside address
 };
 
 // Builds the snapshot for `host`. `names`: of the process, which the calling thread gives. `previous` (or NULL) is the one in use: its interfaces keep their slots.

@@ -35,6 +35,7 @@ void config_add_move(struct config_build *b, const struct dip_info *info)
 		.wait = info->move.wait,
 	};
 	m->is_routed_elsewhere = m->is_here && info->move.first_host[0] != '\0';
+	m->port = agent_config_lookup_dip(c, m->dip);
 	put_host(b, m, info->host);
 	config_map_insert(b, &c->move_ways, m->dip, (uint16_t)c->n_moves);
 	if (dip_info_has_via(info))

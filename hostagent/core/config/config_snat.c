@@ -62,7 +62,8 @@ static void add_outside(struct config_build *b, uint32_t first_vip)
 	const uint16_t n_ports = host->outside.n_ports;
 	const uint32_t idle_s = snat_policy_default().idle_s;
 	for (int i = 0; i < 2; i++)
-		c->outside[i] = (struct agent_outside){ .addr = config_handle(b, &host->outside.addrs[i]) };
+		c->outside[i] =
+			(struct agent_outside){ .addr = config_handle(b, &host->outside.addrs[i]), .n_block_ports = n_ports };
 	for (uint32_t i = 0; b->code == 0 && i < c->n_dips; i++) {
 		const struct dip_info *info = store_lookup_dip(b->store, &c->dips[i].dip);
 		const uint16_t port = outside_first_port(&host->outside, &info->dip, info->outside_slot);
@@ -70,6 +71,7 @@ static void add_outside(struct config_build *b, uint32_t first_vip)
 		struct agent_outside *outside = &c->outside[!ip_addr_is_v4(&info->dip)];
 		if (c->dips[i].port != AGENT_NO_PORT)
 			outside->any_dip = dip;
+		c->dips[i].outside_port = port;
 		if (port == 0 || agent_config_lookup_snat(c, dip) != NULL)
 			continue;
 		c->snat_vips[first_vip] = (struct agent_snat_vip){ .vip = outside->addr,

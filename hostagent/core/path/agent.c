@@ -8,6 +8,7 @@
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
+#include "hostagent/core/path/lookup/lookup.h"
 #include "hostagent/core/path/output/egress.h"
 #include "hostagent/core/path/scalar/pipeline.h"
 
@@ -180,12 +181,41 @@ void agent_from_host(struct agent *a, struct agent_packet *packets, uint32_t n)
 	}
 }
 
-uint32_t agent_next_message(struct agent *a, uint8_t *frame)
+struct handover agent_unpack_handover(const struct agent *a, uint8_t *frame)
+{
+	const struct handover h = handover_read(frame);
+	struct eth_header *eth = (struct eth_header *)frame;
+	eth->dst = a->settings.uplink_mac;
+	eth->src = (struct mac)AGENT_GATEWAY_MAC;
+	return h;
+}
+
+void agent_take_over(struct agent *a, struct agent_packet *packets, const struct handover *handovers, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++)
+		ingress_handed(a, &packets[i], &handovers[i]);
+	for (uint32_t i = 0; i < n; i++)
+		lookup_prefetch_flow(a, &packets[i].in);
+	for (uint32_t i = 0; i < n; i++) {
+		lookup_prefetch_target(a, &packets[i].in);
+		a->shard.n_hops = handovers[i].n_hops;
+		pipeline_run(a, &packets[i]);
+	}
+	a->shard.n_hops = 0;
+}
+
+uint32_t agent_next_message(struct agent *a, uint8_t *frame, uint32_t *ret_shard)
 {
 	struct agent_packet p;
 	struct decision d;
 	while (own_next_message(a, frame, &p, &d)) {
 		pipeline_send(a, &p, &d);
+		if (ret_shard != NULL)
+			*ret_shard = p.verdict == AGENT_HAND_OVER ? p.port : NO_SHARD;
+		if (p.verdict == AGENT_HAND_OVER) {
+			memmove(frame, p.frame, p.len);
+			return p.len;
+		}
 		if (p.verdict != AGENT_TO_UPLINK)
 			continue;
 		counter_add(&a->counters.fastpath_messages, 1);

@@ -48,9 +48,11 @@
 #include "hostagent/core/path/conntrack/datagrams.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
+#include "hostagent/core/path/ingress/steering.h"
 #include "hostagent/core/path/local/nd.h"
 #include "hostagent/core/path/local/own_frames.h"
 #include "hostagent/core/path/packet/frame.h"
+#include "hostagent/core/path/packet/handover.h"
 #include "hostagent/core/path/state/state.h"
 
 // gateways: of both families, at most NEIGHBOR_MAX of each. The flow table is initialised or attached by the caller, in agent->flows; agent->snat is
@@ -84,11 +86,23 @@ void agent_outbound_scalar(struct agent *a, struct agent_packet *packets, uint32
 // Frames from the tap: what the host's kernel sends. Those from the probe address go to a VM, the others as they are.
 void agent_from_host(struct agent *a, struct agent_packet *packets, uint32_t n);
 
+// ---- Several shards (docs/adr/023-shards.md) ----
+//
+// Each shard is an agent with the same configuration and the same open ports. It gets the frames of its own VMs, and those from the uplink that
+// steering_find_shard gives it. AGENT_TO_VM may name a port of another shard, and the edge then carries the finished frame there.
+
+// Takes the note out of a frame that another shard has handed over, and gives the frame MAC addresses again.
+struct handover agent_unpack_handover(const struct agent *a, uint8_t *frame);
+
+// Goes on with such frames. The verdicts are those of agent_inbound.
+void agent_take_over(struct agent *a, struct agent_packet *packets, const struct handover *handovers, uint32_t n);
+
 // ---- Fastpath (fastpath/fastpath.h) ----
 
 // Writes the next message that is to be sent on the uplink into frame (AGENT_MESSAGE_BYTES); returns its bytes, 0: there is none. After each
 // burst, until there is none, and sent before what the burst brought for VMs: a VM's answer must not overtake it.
-uint32_t agent_next_message(struct agent *a, uint8_t *frame);
+// If *ret_shard is not NO_SHARD, the frame is handed over to that shard instead. An only shard may pass NULL.
+uint32_t agent_next_message(struct agent *a, uint8_t *frame, uint32_t *ret_shard);
 
 // ---- Pins: at the end of each turn ----
 
@@ -105,7 +119,7 @@ uint32_t agent_pins_write(const struct agent *a, uint32_t i, uint8_t *frame);
 void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_us);
 
 // What the ends of connections are told that were silent for too long (idle_resets.h): writes the next frame (AGENT_FRAME_BYTES_MAX), whose
-// verdict, AGENT_TO_VM or AGENT_TO_UPLINK, port and length are in *ret_packet. False: there is none. As often as agent_expire_flows.
+// verdict, AGENT_TO_VM, AGENT_TO_UPLINK or AGENT_HAND_OVER, port and length are in *ret_packet. False: there is none. As often as agent_expire_flows.
 bool agent_next_idle_frame(struct agent *a, uint8_t *frame, struct agent_packet *ret_packet);
 
 // The verdict of a fragment that waits no more (agent_next_fragment). `p` is as agent_inbound or agent_outbound left it.

@@ -265,7 +265,7 @@ static inline void fuzz_tend(struct agent_fixture *f, uint64_t now_us, uint64_t 
 	struct snat_report report;
 	uint16_t slot;
 	uint8_t message[AGENT_MESSAGE_BYTES];
-	while (agent_next_message(&f->agent, message) > 0)
+	while (agent_next_message(&f->agent, message, NULL) > 0)
 		;
 	while (agent_snat_next_report(&f->agent, &report))
 		if (report.kind == SNAT_REPORT_WANTED)

@@ -221,7 +221,7 @@ static void carry_fastpath_messages(struct site *s)
 	uint8_t buffer[TEST_HEADROOM + TEST_FRAME_BYTES];
 	struct agent_packet p = { .frame = buffer + TEST_HEADROOM, .verdict = AGENT_TO_UPLINK };
 	for (int host = 0; host < N_HOSTS;) {
-		p.len = s->hosts[host].is_on ? agent_next_message(&s->hosts[host].dp.agent, p.frame) : 0;
+		p.len = s->hosts[host].is_on ? agent_next_message(&s->hosts[host].dp.agent, p.frame, NULL) : 0;
 		if (p.len > 0)
 			(void)carry(s, host, p);
 		host = p.len > 0 ? 0 : host + 1;

@@ -26,11 +26,10 @@ ananta_test(agent-snat-control VIRTUAL SOURCES io/test_snat_control.c fake_data_
 # With DPDK, in a network namespace of its own: the tests run in one process, in order (CK_NOFORK).
 ananta_test(agent-data-plane REAL SOURCES dpdk/test_data_plane.c ../dpdk/netns.c DEPENDS agent_dpdk agent_io test_support test_vips)
 ananta_test(agent-data-plane-workers REAL SOURCES dpdk/test_data_plane.c ../dpdk/netns.c DEPENDS agent_dpdk agent_io test_support test_vips)
-if(TARGET test-agent-data-plane-workers) # the same with port workers, one for each VM
+if(TARGET test-agent-data-plane-workers) # the same with a shard for each VM
   target_compile_definitions(test-agent-data-plane-workers PRIVATE N_WORKERS=3)
 endif()
 ananta_test(agent-many-ports TIMED SOURCES dpdk/test_many_ports.c ../dpdk/netns.c DEPENDS agent_dpdk agent_io test_support test_vips)
-ananta_test(agent-port-worker REAL SOURCES dpdk/test_port_worker.c ../dpdk/ring_port.c DEPENDS agent_fixture agent_dpdk rte_net_ring)
 ananta_test(agent-loop REAL SOURCES dpdk/test_loop.c ../dpdk/ring_port.c DEPENDS agent_fixture agent_dpdk rte_net_ring)
 ananta_test(agent-snat PURE SOURCES snat/test_snat.c DEPENDS agent_fixture)
 ananta_test(agent-snat-as-is PURE SOURCES snat/test_snat_as_is.c DEPENDS agent_fixture)

@@ -224,7 +224,7 @@ static void send_messages(struct two_hosts *w, uint32_t host)
 {
 	uint8_t frame[AGENT_MESSAGE_BYTES];
 	struct agent_packet p = { .frame = frame };
-	while ((p.len = agent_next_message(&w->hosts[host].agent, frame)) > 0)
+	while ((p.len = agent_next_message(&w->hosts[host].agent, frame, NULL)) > 0)
 		route(w, &p);
 }
 

@@ -24,7 +24,8 @@ COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const
 	refusal_log_note(&a->refusals[decision_vm_port(d, p)], &kind, p->n_packets, a->now);
 	const struct dip_wall *wall = walls_find_dip(a->config->walls, t->dip);
 	for (uint32_t i = 0; (reason == DROP_GROUP_IN || reason == DROP_GROUP_OUT) && i < wall->n_tallies; i++)
-		counter_add(is_in ? &wall->tallies[i]->refusals.n_in : &wall->tallies[i]->refusals.n_out, p->n_packets);
+		__atomic_fetch_add(is_in ? &wall->tallies[i]->refusals.n_in : &wall->tallies[i]->refusals.n_out, p->n_packets,
+		                   __ATOMIC_RELAXED); // all shards count here
 }
 
 APART static void commit_notes(struct agent *a, const struct packet *p, const struct decision *d)

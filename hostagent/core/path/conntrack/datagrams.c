@@ -105,7 +105,7 @@ void datagram_keep(const struct agent *a, const struct packet *p, struct decisio
 	datagram->is_kept = true;
 	if (is_later_pass || d->reason != DROP_NONE || d->action == ACTION_AS_IS)
 		return;
-	if (d->action == ACTION_TUNNEL) {
+	if (d->action == ACTION_TUNNEL || d->action == ACTION_HAND_OVER) {
 		*stored = (struct fragment_decision){ FRAGMENT_SENT_ON, d->next, d->mark };
 	} else if (p->origin != FROM_VM && d->flow != NULL && flow_entry_is_as_is(d->flow)) {
 		*stored = (struct fragment_decision){ .way = FRAGMENT_OF_AS_IS_FLOW, .addr = d->dip };

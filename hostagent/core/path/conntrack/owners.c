@@ -52,7 +52,7 @@ enum chain_way chain_way_back(const struct agent *a, const struct flow_tuple *tu
 	if (!chain_owners(a, tuple, &bucket))
 		return CHAIN_FROM_MUXES;
 	for (uint32_t i = 0; i < bucket.n; i++)
-		if (agent_config_lookup_dip(a->config, bucket.dips[i]) != AGENT_NO_PORT)
+		if (agent_owns_dip(a, bucket.dips[i]))
 			return i == 0 ? CHAIN_FROM_MUXES : CHAIN_BY_CHAIN;
 	return bucket.more != MORE_NONE && is_unlisted(a, tuple) ? CHAIN_BY_CHAIN : CHAIN_NOT_BACK;
 }

@@ -21,6 +21,10 @@
 
 struct agent_explainer {
 	struct snat_moment snat;
+	struct agent_packet io; // on its way between shards
+	bool is_noted; // the answer describes the packet's decision
+	bool is_whole_packet;
+	bool is_reply; // `io` is the VM's answer
 	uint8_t room[AGENT_HEADROOM + ETH_BYTES + EXPLAIN_PACKET_BYTES + 64];
 };
 
@@ -100,7 +104,8 @@ static uint8_t verdict_of(const struct agent_packet *p, char *ret_reason)
 	case AGENT_HOLD:
 	case AGENT_HOLD_STREAM:
 	case AGENT_HOLD_FRAGMENT: return EXPLAIN_HELD;
-	case AGENT_CUT: break;
+	case AGENT_CUT:
+	case AGENT_HAND_OVER: break;
 	case AGENT_DROP: return p->reason != DROP_NONE ? EXPLAIN_DROPPED : EXPLAIN_OWN;
 	}
 	return EXPLAIN_DROPPED;
@@ -208,7 +213,7 @@ static bool preview(struct agent_explainer *x, const struct agent *a, struct age
 	for (uint32_t n_passes = 1;; n_passes++) {
 		begins = begins || (decision_opens(d) && d->opening != OPENS_UNCOUNTED && d->opening != OPENS_OTHER_PORT);
 		output_preview(a, io, d);
-		if (d->action != ACTION_AGAIN || n_passes == PIPELINE_PASSES_MAX)
+		if (!output_goes_again(a, io, d) || n_passes == PIPELINE_PASSES_MAX)
 			return begins;
 		ingress_again(a, io, d);
 		decide(x, a, io, d);
@@ -218,11 +223,12 @@ static bool preview(struct agent_explainer *x, const struct agent *a, struct age
 // The VM's answer to a packet that `first` has delivered. It finds the table as commit would have left it: a flow that the packet has opened or
 // revived passes the walls.
 static void explain_reply(struct agent_explainer *x, const struct agent *a, struct agent_packet *io,
-                          const struct decision *first, struct explain_answer *r)
+                          const struct decision *first)
 {
 	const struct packet *p = &io->in;
 	struct flow_entry opened;
 	struct decision d;
+	x->is_reply = true;
 	sample_packet_turn(io->frame + ETH_BYTES);
 	enter(a, io, true);
 	decision_begin(&d, p);
@@ -244,7 +250,6 @@ static void explain_reply(struct agent_explainer *x, const struct agent *a, stru
 	if (d.flow_op == OP_OPEN_SNAT) // an answer takes no port
 		decide_drop(&d, DROP_SNAT_EXHAUSTED);
 	(void)preview(x, a, io, &d);
-	r->back = verdict_of(io, r->back_reason);
 }
 
 // The port of the VM that has this address; AGENT_NO_PORT: none here has.
@@ -268,33 +273,67 @@ static void note_verdict(const struct agent_packet *p, struct explain_answer *r)
 		note_sent(p, r);
 }
 
-void agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
-                   struct explain_answer *ret_answer)
+// Takes the packet that ingress has read as far as this shard can.
+static uint32_t follow(struct agent_explainer *x, const struct agent *a, const struct explain_query *query,
+                       struct explain_answer *r)
 {
-	memset(ret_answer, 0, sizeof *ret_answer);
+	struct agent_packet *io = &x->io;
+	struct decision d;
+	decide(x, a, io, &d);
+	if (!x->is_noted && d.action != ACTION_HAND_OVER) {
+		x->is_noted = true;
+		x->is_whole_packet = io->in.status == DROP_NONE;
+		if (x->is_whole_packet && io->in.kind <= PACKET_OTHER)
+			note_decision(a, &io->in, &d, r);
+	}
+	if (preview(x, a, io, &d) && !x->is_reply)
+		r->begins = true;
+	if (io->verdict != AGENT_HAND_OVER && !x->is_reply) {
+		note_verdict(io, r);
+		if (query->is_from_vm || !x->is_whole_packet || r->verdict != EXPLAIN_DELIVERED)
+			return NO_SHARD;
+		note_interface(a, io->port, r);
+		explain_reply(x, a, io, &d);
+	}
+	if (io->verdict == AGENT_HAND_OVER)
+		return io->port;
+	r->back = verdict_of(io, r->back_reason);
+	return NO_SHARD;
+}
+
+static uint32_t begin(struct agent_explainer *x, const struct agent *a, const struct explain_query *query,
+                      struct explain_answer *r)
+{
+	memset(r, 0, sizeof *r);
 	if (a->config == NULL) {
-		refuse(ret_answer, DROP_NO_CONFIG);
-		return;
+		refuse(r, DROP_NO_CONFIG);
+		return NO_SHARD;
 	}
 	const uint16_t vm_port = query->is_from_vm ? find_vm(a, &query->src) : AGENT_NO_PORT;
 	if (query->is_from_vm && (vm_port == AGENT_NO_PORT || !a->port_is_open[vm_port])) {
-		refuse(ret_answer, vm_port == AGENT_NO_PORT ? DROP_NOT_FOR_US : DROP_VM_NOT_READY);
-		return;
+		refuse(r, vm_port == AGENT_NO_PORT ? DROP_NOT_FOR_US : DROP_VM_NOT_READY);
+		return NO_SHARD;
 	}
-	struct agent_packet io = make_packet(x->room, query);
-	struct decision d;
-	io.port = vm_port;
-	enter(a, &io, query->is_from_vm);
-	decide(x, a, &io, &d);
-	const bool is_whole_packet = io.in.status == DROP_NONE;
-	if (is_whole_packet && io.in.kind <= PACKET_OTHER)
-		note_decision(a, &io.in, &d, ret_answer);
-	ret_answer->begins = preview(x, a, &io, &d);
-	note_verdict(&io, ret_answer);
-	if (query->is_from_vm) {
-		note_interface(a, vm_port, ret_answer);
-	} else if (is_whole_packet && ret_answer->verdict == EXPLAIN_DELIVERED) {
-		note_interface(a, io.port, ret_answer);
-		explain_reply(x, a, &io, &d, ret_answer);
-	}
+	x->is_noted = x->is_reply = false;
+	x->io = make_packet(x->room, query);
+	x->io.port = vm_port;
+	note_interface(a, vm_port, r);
+	enter(a, &x->io, query->is_from_vm);
+	const uint32_t shard =
+		query->is_from_vm ? a->config->shard_of_port[vm_port] : steering_find_shard(a, x->io.frame, x->io.len);
+	return shard == a->shard.index ? follow(x, a, query, r) : shard;
+}
+
+uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
+                       struct explain_answer *ret_answer)
+{
+	if (x->io.verdict != AGENT_HAND_OVER)
+		return begin(x, a, query, ret_answer);
+	const struct handover h = agent_unpack_handover(a, x->io.frame);
+	x->io.verdict = AGENT_DROP;
+	ingress_handed(a, &x->io, &h);
+	a->shard.n_hops = h.n_hops;
+	const uint32_t next = follow(x, a, query, ret_answer);
+	a->shard.n_hops = 0;
+	return next;
 }

@@ -17,5 +17,6 @@ void agent_explainer_destroy(struct agent_explainer *x); // NULL is fine
 
 // query->inner is a packet from a mux or another agent. With is_from_vm it is one of the VM of query->src, or, if there is none, the packet that the
 // query describes. *ret_answer is zeroed; the name of the interface is filled.
-void agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
-                   struct explain_answer *ret_answer);
+// Any shard can be asked. It returns NO_SHARD when the answer is complete, or the shard that must be called next with the same arguments.
+uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
+                       struct explain_answer *ret_answer);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "hostagent/core/path/packet/decision.h"
+#include "hostagent/core/path/packet/handover.h"
 
 void ingress_uplink(const struct agent *a, struct agent_packet *io);
 void ingress_vm(const struct agent *a, struct agent_packet *io);
@@ -11,3 +12,6 @@ void ingress_host(const struct agent *a, struct agent_packet *io);
 
 // The frame as output has left it, for the pass that ACTION_AGAIN asks for.
 void ingress_again(const struct agent *a, struct agent_packet *io, const struct decision *d);
+
+// The same for a frame from another shard, which has its MAC addresses again.
+void ingress_handed(const struct agent *a, struct agent_packet *io, const struct handover *h);

@@ -213,8 +213,24 @@ void ingress_uplink(const struct agent *a, struct agent_packet *io)
 
 // ---- Again ----
 
+static HOT_PATH void to_local_dip(const struct agent *a, struct agent_packet *io, struct addr_ref dip, bool is_ip6)
+{
+	struct packet *p = &io->in;
+	if (!classify_parse(p, io->len, ETH_BYTES, is_ip6))
+		return;
+	if (!is_for_dip(a, p, dip)) {
+		classify_invalid(p, DROP_NOT_FOR_US);
+	} else if (p->origin == FROM_MUX) {
+		to_vip(a, p);
+	} else {
+		if (p->ip.is_ip6)
+			parsed_handle_inbound(a, p->frame, &p->ip);
+		classify_packet(a, p);
+	}
+}
+
 // The packet's bytes may have been rewritten, and its size as a large frame stays.
-static void hand_over(const struct agent *a, struct agent_packet *io, enum packet_origin origin, struct addr_ref dip)
+static void enter_again(const struct agent *a, struct agent_packet *io, enum packet_origin origin, struct addr_ref dip)
 {
 	const struct packet before = io->in;
 	packet_reframe(io, io->frame + before.ip.l3_off, before.ip.l3_bytes);
@@ -224,17 +240,7 @@ static void hand_over(const struct agent *a, struct agent_packet *io, enum packe
 	p->segment_bytes = before.segment_bytes;
 	p->candidate = 0;
 	p->mark = be16_from(FASTPATH_MARK);
-	if (!classify_parse(p, io->len, ETH_BYTES, before.ip.is_ip6))
-		return;
-	if (!is_for_dip(a, p, dip)) {
-		classify_invalid(p, DROP_NOT_FOR_US);
-	} else if (origin == FROM_MUX) {
-		to_vip(a, p);
-	} else {
-		if (p->ip.is_ip6)
-			parsed_handle_inbound(a, p->frame, &p->ip);
-		classify_packet(a, p);
-	}
+	to_local_dip(a, io, dip, before.ip.is_ip6);
 }
 
 void ingress_again(const struct agent *a, struct agent_packet *io, const struct decision *d)
@@ -244,5 +250,27 @@ void ingress_again(const struct agent *a, struct agent_packet *io, const struct 
 	else if (d->again == FROM_VM)
 		ingress_vm(a, io);
 	else
-		hand_over(a, io, d->again, d->next);
+		enter_again(a, io, d->again, d->next);
+}
+
+// The sender may have had another configuration, in which the DIP was this shard's.
+void ingress_handed(const struct agent *a, struct agent_packet *io, const struct handover *h)
+{
+	struct packet *p = &io->in;
+	if (h->origin == FROM_NETWORK) {
+		ingress_uplink(a, io);
+	} else if (h->origin == FROM_HOST) {
+		ingress_host(a, io);
+	} else if (a->config == NULL || !agent_owns_dip(a, h->dip)) {
+		(void)classify_begin(io, h->origin);
+		classify_invalid(p, DROP_NOT_FOR_US);
+	} else if (h->origin == FROM_VM) {
+		io->port = agent_config_lookup_dip(a->config, h->dip);
+		((struct eth_header *)io->frame)->src = a->config->ports[io->port].mac;
+		ingress_vm(a, io);
+	} else if (classify_begin(io, h->origin)) {
+		p->mark = h->mark;
+		p->trailer_bytes = h->trailer_bytes;
+		to_local_dip(a, io, h->dip, frame_ether_type(io->frame) == be16_from(ETHER_IP6));
+	}
 }

@@ -10,6 +10,10 @@ static void to_vm(struct agent *a, const struct packet *p, struct decision *d)
 		decide_drop(d, DROP_PROBE_NOT_LOCAL);
 		return;
 	}
+	if (!agent_owns_port(a, port)) {
+		decide_hand_over(d, a->config->shard_of_port[port], FROM_HOST, d->dip, 0);
+		return;
+	}
 	if (p->ip.protocol == IP_PROTO_UDP)
 		probe_ports_await(&a->probe_ports, p->ip.is_ip6, be16_to(p->ip.src_port), port);
 	decide_to_vm(d, port, REWRITE_NONE, COUNT_NOTHING);

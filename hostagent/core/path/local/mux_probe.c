@@ -67,6 +67,10 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 		decide_drop(d, DROP_PATH_PROBE_FORGED);
 		return;
 	}
+	if (a->shard.index != HOST_SHARD) {
+		decide_hand_over(d, HOST_SHARD, FROM_NETWORK, p->dip, 0);
+		return;
+	}
 	if (!token_bucket_take(&a->mux_probe_limit, a->now)) {
 		decide_drop(d, DROP_PATH_PROBE_LIMITED);
 		return;
@@ -83,7 +87,7 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	probe.kind = PATH_ANSWER;
 	probe.sender = is_ip6 ? pin_addr_from_ip6(a->settings.address6) : pin_addr_from_ip4(a->settings.address);
 	probe.next = next_dip(a, is_ip6, is_full, named);
-	probe.load = (uint32_t)a->counters.inbound_packets;
+	probe.load = (uint32_t)(a->counters.inbound_packets + a->shard.others_inbound_packets);
 	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
 	path_probe_write(&probe, cluster_key_own_bytes(key), &mux, n_bytes,
 	                 io->frame + ETH_BYTES); // over the outer header: the probe is longer

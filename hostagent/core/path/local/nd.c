@@ -114,7 +114,7 @@ uint32_t agent_next_advertisement(struct agent *a, uint8_t *frame, uint16_t *ret
 		uint16_t port = a->advertise_cursor < a->config->n_ports ? a->advertise_cursor : 0;
 		a->advertise_cursor = (uint16_t)(port + 1);
 		if (!a->config->ports[port].has_ip6 || !a->port_is_open[port] || a->config->is_standby[port] ||
-		    mono_is_before(a->now, a->advertise_at[port]))
+		    !agent_owns_port(a, port) || mono_is_before(a->now, a->advertise_at[port]))
 			continue;
 		a->advertise_at[port] = mono_add_us(a->now, AGENT_ADVERTISE_US);
 		*ret_port = port;

@@ -9,13 +9,13 @@ static bool may_have_flow(const struct agent *a, const struct packet *p)
 	       (agent_config_has_service(a->config, p->dip) && !packet_is_to_cluster(a, p));
 }
 
-// A datagram that need not be translated or judged is not. One for a VM of this host is tracked once, for the walls of both.
+// A datagram that need not be translated or judged is not. One for a VM of this host is tracked once on each shard, for the walls of both.
 static bool is_tracked(const struct agent *a, const struct packet *p)
 {
 	if (p->origin == FROM_MUX)
 		return !whole_takes_any_fragment(a, p, whole_of_receiver(a, p));
 	if (p->origin != FROM_VM)
-		return p->origin == FROM_NETWORK && walls_are_concerned(a, p, p->port);
+		return (p->origin == FROM_NETWORK || a->shard.n_hops > 0) && walls_are_concerned(a, p, p->port);
 	const uint16_t to = agent_config_lookup_dip(a->config, p->peer);
 	return walls_are_concerned(a, p, p->port) || (to != AGENT_NO_PORT && a->config->has_walls[to]) ||
 	       (p->as_is == NULL && (packet_is_from_vip(p) || may_have_flow(a, p)));

@@ -32,11 +32,17 @@ void egress_note_senders(const struct agent *a, const struct agent_packet *packe
 	}
 }
 
+static bool leaves_vm(const struct agent_packet *p, uint16_t port)
+{
+	return p->verdict == AGENT_TO_UPLINK || (p->verdict == AGENT_TO_VM && p->port != port) ||
+	       (p->verdict == AGENT_HAND_OVER && p->reason == DROP_NONE);
+}
+
 void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders)
 {
 	for (uint32_t i = 0; i < n; i++) {
 		struct agent_packet *p = &packets[i];
-		if (p->verdict != AGENT_TO_UPLINK && (p->verdict != AGENT_TO_VM || p->port == senders[i].port))
+		if (!leaves_vm(p, senders[i].port))
 			continue;
 		const struct dip_wall *d = walls_find_dip(a->config->walls, senders[i].dip);
 		const uint32_t n_packets = p->segment_bytes != 0 ? p->in.n_packets : 1;

@@ -7,6 +7,7 @@
 #include "hostagent/core/path/output/rewrite.h"
 #include "hostagent/core/path/output/tunnel.h"
 #include "common/packet/ethernet.h"
+#include "hostagent/core/path/packet/handover.h"
 
 static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
 
@@ -54,7 +55,7 @@ COLD_PATH static void answer_for_vm(const struct agent *a, struct agent_packet *
 	eth_put(io->frame, &gateway_mac, &a->config->ports[d->port].mac, p->ip.is_ip6);
 	io->port = d->port;
 	d->notes |= NOTE_MTU_TOLD;
-	decide_again(d, FROM_VM, d->dip);
+	decide_again(d, FROM_VM, agent_owns_port(a, d->port) ? d->dip : p->peer);
 }
 
 static HOT_PATH void to_vm(const struct agent *a, struct agent_packet *io, struct decision *d)
@@ -125,6 +126,38 @@ static void to_edge(const struct agent *a, struct agent_packet *io, const struct
 		rewrite_wrap(a, io, p->dip);
 }
 
+// A packet from the network goes on with its outer header, unless it is one to the outside address that was held in one.
+APART static void to_shard(const struct agent *a, struct agent_packet *io, const struct decision *d)
+{
+	const struct packet *p = &io->in;
+	const struct handover h = { .dip = d->next,
+		                        .mark = be16_from(d->mark),
+		                        .trailer_bytes =
+		                            (uint16_t)(d->names.n == CHAIN_NO_NAMES ? 0 : d->names.n * sizeof *d->names.names),
+		                        .origin = d->again,
+		                        .n_hops = (uint8_t)(a->shard.n_hops + (a->shard.n_hops < UINT8_MAX)) };
+	if (d->again == FROM_MUX || d->again == FROM_NEIGHBOR || d->by == BY_OUTSIDE) {
+		packet_reframe(io, io->frame + p->ip.l3_off, p->ip.l3_bytes);
+		eth_put(io->frame, &gateway_mac, &gateway_mac, p->ip.is_ip6);
+	}
+	if (h.trailer_bytes != 0)
+		memcpy(io->frame + io->len, d->names.names, h.trailer_bytes);
+	memcpy(io->frame, &h, sizeof h);
+	io->len += h.trailer_bytes;
+	io->port = d->shard;
+	io->verdict = AGENT_HAND_OVER;
+}
+
+bool output_hand_over(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const uint32_t shard = agent_config_shard_of(a->config, d->next);
+	if (shard == a->shard.index)
+		return false;
+	decide_hand_over(d, shard, d->again, d->next, FASTPATH_MARK);
+	to_shard(a, io, d);
+	return true;
+}
+
 static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	const struct packet *p = &io->in;
@@ -143,6 +176,7 @@ static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io,
 	case ACTION_TO_UPLINK: to_uplink(a, io, d); break;
 	case ACTION_TUNNEL: to_tunnel(a, io, d); break;
 	case ACTION_AS_IS: to_edge(a, io, d); break;
+	case ACTION_HAND_OVER: to_shard(a, io, d); break;
 	case ACTION_AGAIN: break;
 	}
 	if (d->reason != DROP_NONE && io->reason == DROP_NONE) // that of the first pass stays

@@ -11,6 +11,7 @@ enum action {
 	ACTION_TO_UPLINK, // to a gateway
 	ACTION_TUNNEL, // to the DIP `next`, by `way`
 	ACTION_AGAIN, // through the stages once more, for the DIP `next`
+	ACTION_HAND_OVER, // the same on `shard`, with `mark` and `names`
 	ACTION_AS_IS, // to the edge with `verdict`: the frame is complete, or is to be held or cut
 };
 
@@ -22,6 +23,7 @@ enum resolver {
 	BY_PLAIN,
 	BY_FRAGMENT,
 	BY_MOVE,
+	BY_OUTSIDE,
 	BY_CHAIN,
 	BY_SELF_CALL,
 	BY_ENDPOINT,
@@ -150,6 +152,7 @@ struct decision {
 	uint8_t again; // enum packet_origin
 	uint8_t state; // enum flow_state, maybe with FLOW_IS_SNAT
 	uint8_t opening; // enum opening
+	uint8_t shard;
 	bool keeps_client; // the new flow's endpoint has affinity
 	uint32_t id;
 	struct addr_ref vip;
@@ -229,6 +232,17 @@ static inline void decide_again(struct decision *d, enum packet_origin origin, s
 	d->action = ACTION_AGAIN;
 	d->again = (uint8_t)origin;
 	d->next = dip;
+}
+
+static inline bool decide_hand_over(struct decision *d, uint32_t shard, enum packet_origin origin, struct addr_ref dip,
+                                    uint16_t mark)
+{
+	decide_again(d, origin, dip);
+	d->action = ACTION_HAND_OVER;
+	d->shard = (uint8_t)shard;
+	d->mark = mark;
+	d->names.n = CHAIN_NO_NAMES;
+	return true;
 }
 
 static inline void decide_tunnel(struct decision *d, struct addr_ref way, const uint8_t *way6, uint16_t mark)

@@ -107,7 +107,7 @@ struct chain_step affinity_walk(const struct agent *a, const struct packet *p, s
 		if (is_last && is_claimed)
 			step.to = claimant;
 		chain_asked_add(asked, has_client ? ~c.name : c.name);
-		if (agent_config_lookup_dip(a->config, step.to) == AGENT_NO_PORT)
+		if (!agent_owns_dip(a, step.to))
 			return step;
 		d->dip = step.to;
 		c.mark = step.mark;

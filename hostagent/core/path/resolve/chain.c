@@ -1,6 +1,7 @@
 #include "hostagent/core/path/resolve/chain.h"
 
 #include "common/packet/icmp.h"
+#include "common/packet/sctp.h"
 #include "hostagent/core/path/resolve/affinity.h"
 #include "hostagent/core/path/resolve/target.h"
 
@@ -33,7 +34,7 @@ static void read_names(const struct agent *a, const struct packet *p, struct cha
 	memcpy(ret_asked->names, p->frame + packet_end(p), n_bytes);
 }
 
-// Walks on among the DIPs of this host, at most CHAIN_HOPS_MAX times: each step counts in the mark.
+// Walks on among the DIPs of this shard, at most CHAIN_HOPS_MAX times: each step counts in the mark.
 static struct chain_step walk(const struct agent *a, const struct packet *p, struct decision *d,
                               const struct chain_flow *f, const struct endpoint_owners *owners,
                               struct chain_asked *asked)
@@ -49,7 +50,7 @@ static struct chain_step walk(const struct agent *a, const struct packet *p, str
 		struct chain_step step = chain_decide(&bucket, &c);
 		if (step.action == CHAIN_FORWARD)
 			chain_asked_add(asked, c.name);
-		if (step.action != CHAIN_FORWARD || agent_config_lookup_dip(a->config, step.to) == AGENT_NO_PORT)
+		if (step.action != CHAIN_FORWARD || !agent_owns_dip(a, step.to))
 			return step;
 		d->dip = step.to;
 		c.mark = step.mark;
@@ -75,7 +76,12 @@ static HOT_PATH void send_on(const struct agent *a, const struct packet *p, stru
 	const struct addr_ref way = agent_config_way_to(a->config, step->to);
 	const bool is_ip6 = addr_ref_is_ip6(way);
 	const uint32_t outer_bytes = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
-	if (!agent_has_family(a, is_ip6)) {
+	if (a->shard.n_others != 0 && agent_config_lookup_dip(a->config, step->to) != AGENT_NO_PORT &&
+	    !agent_owns_dip(a, step->to)) {
+		decide_hand_over(d, agent_config_shard_of(a->config, step->to), FROM_MUX, step->to, step->mark);
+		if (asked != NULL)
+			d->names = *asked;
+	} else if (!agent_has_family(a, is_ip6)) {
 		decide_drop(d, DROP_NO_NEXT_HOP);
 	} else if (a->settings.mtu != 0 && p->ip.l3_bytes + outer_bytes > a->settings.mtu) {
 		chain_refuse_too_big(p, d, a->settings.mtu - outer_bytes);
@@ -98,14 +104,37 @@ static HOT_PATH bool is_within_limit(const struct agent *a, struct decision *d, 
 	return token_shares_has(&a->chain_limit, d->share, a->now);
 }
 
+static bool to_next_shard(const struct agent *a, struct decision *d)
+{
+	d->by = BY_OUTSIDE;
+	d->notes &= ~(uint32_t)NOTE_OUTSIDE;
+	return decide_hand_over(d, (a->shard.index + 1u) % (a->shard.n_others + 1u), FROM_NETWORK, ADDR_REF_NONE, 0);
+}
+
+// The flows of a VM that has left have no block here, so the limit is lifted during moves.
+COLD_PATH bool chain_ask_shards(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	if (a->shard.n_hops >= a->shard.n_others || p->kind > PACKET_ERROR || p->ip.protocol == IP_PROTO_SCTP ||
+	    tcp_is_syn(p->ip.tcp_flags))
+		return false;
+	const uint32_t share = packet_has_ports(&p->ip) && !packet_is_piece(p) ? SHARE_CHAIN : SHARE_SEARCH;
+	return (a->shard.n_hops > 0 || moves_any(a) || is_within_limit(a, d, p->ip.dst, share)) && to_next_shard(a, d);
+}
+
 void chain_follow(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct chain_step step = { .action = CHAIN_FORWARD, .to = p->stored.addr, .mark = (uint16_t)p->stored.id };
 	d->hash = hash_mix64(step.to.value); // one gateway for all of them
-	if (is_within_limit(a, d, p->ip.dst, SHARE_CHAIN))
+	if (addr_ref_is_none(step.to) && a->shard.n_hops < a->shard.n_others)
+		to_next_shard(a, d);
+	else if (addr_ref_is_none(step.to))
+		decide_drop(d, DROP_CHAIN_LOOP);
+	else if (is_within_limit(a, d, p->ip.dst, SHARE_CHAIN))
 		send_on(a, p, d, &step, NULL);
 	else
 		decide_drop(d, DROP_CHAIN_LIMITED);
+	if (d->action == ACTION_HAND_OVER) // the last shard counts it
+		d->notes &= ~(uint32_t)NOTE_LATER_FRAGMENT;
 }
 
 // Beyond the limit a TCP packet is lost and comes again; a datagram does not, so its flow begins here.
@@ -148,7 +177,7 @@ static struct addr_ref next_candidate(const struct agent *a, const struct search
 	return next;
 }
 
-// Walks on from this candidate. Returns the next one on another host, or one of this host that keeps the client; none: all were asked.
+// Walks on from this candidate. Returns the next one elsewhere, or one of this shard that keeps the client; none: all were asked.
 static struct addr_ref search_here(const struct agent *a, const struct decision *d, struct search *s,
                                    struct addr_ref dip)
 {
@@ -160,7 +189,7 @@ static struct addr_ref search_here(const struct agent *a, const struct decision 
 			if (s->round != SEARCH_FLOW_THEN_CLIENT)
 				return dip;
 			s->round = SEARCH_CLIENT;
-		} else if (agent_config_lookup_dip(a->config, dip) == AGENT_NO_PORT) {
+		} else if (!agent_owns_dip(a, dip)) {
 			if (kind != CHAIN_SYN || owners_is_keeper(s->owners, dip))
 				return dip;
 		} else if (wants_client && affinity_keeps_client(a, d, s->flow, s->owners, dip, &dip_port)) {
@@ -173,7 +202,7 @@ static struct addr_ref search_here(const struct agent *a, const struct decision 
 
 static struct chain_step end_search(const struct agent *a, struct decision *d, const struct search *s, uint16_t mark)
 {
-	if (agent_config_lookup_dip(a->config, s->bucket.dips[0]) != AGENT_NO_PORT)
+	if (agent_owns_dip(a, s->bucket.dips[0]))
 		d->dip = s->bucket.dips[0];
 	const struct chain_packet c = { .kind = s->flow->kind,
 		                            .mark = mark,
@@ -204,7 +233,7 @@ COLD_PATH static bool take_search_step(const struct agent *a, const struct packe
 		                       .mark = chain_search_mark(&s.bucket, mark, s.round) };
 	if (addr_ref_is_none(next)) {
 		step = end_search(a, d, &s, step.mark);
-	} else if (agent_config_lookup_dip(a->config, next) != AGENT_NO_PORT) {
+	} else if (agent_owns_dip(a, next)) {
 		d->dip = next;
 		d->notes |= addr_ref_equal(next, s.bucket.dips[0]) ? 0 : NOTE_KEPT_WITH_CLIENT;
 		return true;

@@ -1,7 +1,7 @@
 // The chain as a resolver: chain/chain.h decides each step.
 //
-// DIPs of one host share one flow table, so what is not known to one of them is to none: a step to a DIP of this host is taken
-// without leaving it.
+// DIPs of one shard share one flow table, so what is not known to one of them is to none: a step to a DIP of this shard is taken
+// without leaving it. A DIP of another shard is asked like one of another host, but without a tunnel.
 #pragma once
 
 #include "hostagent/core/path/conntrack/owners.h"
@@ -17,6 +17,10 @@ bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct d
 
 // An ICMP error about a flow that is not known here. It always decides.
 bool chain_resolve_error(const struct agent *a, const struct packet *p, struct decision *d);
+
+// A packet to the outside address that has no flow here. Steering sees no port in ICMP and in fragments, so the shards are asked in turn.
+// False: it stays here.
+bool chain_ask_shards(const struct agent *a, const struct packet *p, struct decision *d);
 
 // A later fragment of a packet that was sent on: to the same owner, with the same mark.
 void chain_follow(const struct agent *a, const struct packet *p, struct decision *d);

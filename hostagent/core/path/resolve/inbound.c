@@ -218,7 +218,7 @@ void resolve_inbound(const struct agent *a, const struct packet *p, struct decis
 {
 	if (p->origin != FROM_MUX)
 		plain_deliver(a, p, d);
-	else if (p->is_to_outside && moves_resolve_outside(a, p, d))
+	else if (p->is_to_outside && ((d->flow == NULL && chain_ask_shards(a, p, d)) || moves_resolve_outside(a, p, d)))
 		return;
 	else if (p->kind == PACKET_FLOW)
 		to_vip(a, p, d);

@@ -57,6 +57,10 @@ void resolve_special(const struct agent *a, const struct packet *p, struct decis
 {
 	switch (p->kind) {
 	case PACKET_LATER_FRAGMENT:
+		if (p->origin == FROM_NEIGHBOR) {
+			plain_deliver(a, p, d);
+			break;
+		}
 		d->by = BY_FRAGMENT;
 		d->notes |= NOTE_LATER_FRAGMENT;
 		(p->origin == FROM_VM ? follow_outbound : follow_inbound)(a, p, d);

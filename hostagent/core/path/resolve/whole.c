@@ -47,6 +47,8 @@ bool whole_deliver(const struct agent *a, const struct packet *p, struct decisio
 	d->by = BY_WHOLE;
 	d->dip = w->dip;
 	d->vip = w->vip;
+	if (!agent_owns_port(a, w->port)) // the mux has not heard yet that the VIP has another VM
+		return decide_hand_over(d, a->config->shard_of_port[w->port], FROM_MUX, w->dip, be16_to(p->mark));
 	if (packet_is_from_martian(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
 	if (packet_is_from_prober(a, p)) // the VM's firewall lets that in

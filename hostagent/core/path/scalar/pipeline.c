@@ -33,7 +33,7 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 		if (datagram.entry != NULL && d.flow != NULL)
 			metering_on_first_fragment(a, d.flow);
 		output(a, io, &d);
-		if (d.action != ACTION_AGAIN)
+		if (!output_goes_again(a, io, &d))
 			break;
 		ingress_again(a, io, &d);
 		if (n_passes == PIPELINE_PASSES_MAX)
@@ -46,7 +46,7 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 void pipeline_send(struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	output(a, io, d);
-	if (d->action != ACTION_AGAIN)
+	if (!output_goes_again(a, io, d))
 		return;
 	ingress_again(a, io, d);
 	pipeline_run(a, io);

@@ -7,7 +7,7 @@
 #include "common/packet/neighbor.h"
 #include "hostagent/core/chain/pin_reports.h"
 #include "hostagent/core/chain/strays.h"
-#include "hostagent/core/config/config.h"
+#include "hostagent/core/config/placement.h"
 #include "hostagent/core/counters.h"
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/dip_flows.h"
@@ -47,6 +47,14 @@ struct agent_settings {
 	uint32_t max_dip_evictable; // and of them evictable ones (flow_state.h): beyond, its own oldest gives way
 	bool
 		proxy_arp; // answer ARP and ND on the uplink for local DIPs and vias (a shared segment without routes per host)
+};
+
+// The place of an agent among the shards of its host. All 0: it is the only one.
+struct agent_shard {
+	uint8_t index;
+	uint8_t n_others;
+	uint8_t n_hops; // how often the current packet was handed over
+	uint64_t others_inbound_packets; // for the load that muxes' probes are told; the edge updates it
 };
 
 struct agent {
@@ -90,7 +98,20 @@ struct agent {
 	struct shaper shaper;
 	struct meters *meters; // borrowed; NULL: traffic is not counted by endpoint
 	struct meter_volumes volumes;
+	struct agent_shard shard;
 };
+
+// Does this shard serve the VM port? There is a configuration, here and below.
+static inline bool agent_owns_port(const struct agent *a, uint16_t port)
+{
+	return a->config->shard_of_port[port] == a->shard.index;
+}
+
+static inline bool agent_owns_dip(const struct agent *a, struct addr_ref dip)
+{
+	const uint16_t port = agent_config_lookup_dip(a->config, dip);
+	return port != AGENT_NO_PORT && agent_owns_port(a, port);
+}
 
 // `const` does not reach through the agent's pointers, so the stages that only decide use these (packet/read_only.h).
 static inline const struct snat *agent_read_snat(const struct agent *a)

@@ -45,8 +45,8 @@ static struct node_config node = { .name = "host1",
 	                               .mtu = 1600 };
 static struct data_plane *dp;
 static struct store store;
-static struct snat *snat;
-static void *block;
+static struct snat *snats[N_WORKERS];
+static void *blocks[N_WORKERS];
 static int gateway_fd;
 static int vm_fds[2];
 
@@ -300,11 +300,13 @@ static void start(void)
 	node.address = (struct ip_prefix){ .addr = test_addr("10.0.0.101"), .bits = 24 };
 	node.gateways[0] = test_addr(GATEWAY6);
 	node.gateways[1] = test_addr("10.0.0.1");
-	block = flow_block_create(N_FLOWS);
 	struct mono_time now = mono_from_us(now_ms() * 1000);
-	flow_table_init(&config.flows, block, N_FLOWS, TEST_SEED, TEST_OWNER, test_handles(), now);
-	ck_assert_int_eq(snat_create(&limits, TEST_SEED, now.us, now, &snat, &err), 0);
-	config.snat = snat;
+	for (uint32_t i = 0; i < N_WORKERS; i++) {
+		blocks[i] = flow_block_create(N_FLOWS);
+		flow_table_init(&config.shards[i].flows, blocks[i], N_FLOWS, TEST_SEED, TEST_OWNER, test_handles(), now);
+		ck_assert_int_eq(snat_create(&limits, TEST_SEED, now.us, now, &snats[i], &err), 0);
+		config.shards[i].snat = snats[i];
+	}
 	ck_assert_msg(data_plane_start(&config, &dp, &err) == 0, "%s", err.text);
 	store_init(&store);
 	apply(test_put_node(OBJECT_HOST, "host1", "10.0.0.101"));
@@ -674,8 +676,10 @@ int main(void)
 	make_network();
 	int n_failed = run();
 	data_plane_stop(dp);
-	snat_destroy(snat);
+	for (uint32_t i = 0; i < N_WORKERS; i++) {
+		snat_destroy(snats[i]);
+		free(blocks[i]);
+	}
 	store_fini(&store);
-	free(block);
 	return n_failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

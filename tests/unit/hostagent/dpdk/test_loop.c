@@ -41,6 +41,7 @@ static uint16_t ports[2]; // uplink, tap
 static struct frame_port *vms[2];
 static struct agent_fixture f;
 static struct loop *l;
+static struct dpdk_rcu rcu;
 static struct view view;
 static struct mono_time now;
 
@@ -58,7 +59,7 @@ static void publish(void)
 		view.port[i] = vms[i];
 		view.mtu[i] = 1500;
 	}
-	(void)loop_publish(l, &view);
+	(void)loop_publish(&l, 1, &view);
 }
 
 // With what the fixture has been given.
@@ -76,8 +77,9 @@ static void start(void)
 	l->pool = pool;
 	l->tended = now;
 	ck_assert_int_eq(hold_queue_init(&l->held, snat_slots(f.agent.snat), N_HELD), 0);
-	ck_assert_msg(snat_rings_init(&l->rings, &err) == 0, "%s", err.text);
-	ck_assert_int_eq(dpdk_rcu_init(&l->rcu, 1), 0);
+	ck_assert_msg(snat_rings_init(&l->rings, NULL, &err) == 0, "%s", err.text);
+	ck_assert_int_eq(dpdk_rcu_init(&rcu, 1), 0);
+	l->rcu = &rcu;
 	publish();
 }
 
@@ -112,7 +114,7 @@ static void end(void)
 	loop_free_held(l);
 	hold_queue_fini(&l->held);
 	snat_rings_fini(&l->rings);
-	dpdk_rcu_fini(&l->rcu);
+	dpdk_rcu_fini(&rcu);
 	memory_free(l);
 	l = NULL;
 	fixture_fini(&f);
@@ -292,7 +294,7 @@ START_TEST(the_worker_does_not_touch_a_card_while_it_is_reset)
 {
 	begin();
 	start();
-	port_io_pause(l->uplink, &l->rcu);
+	port_io_pause(l->uplink, &rcu);
 	vm_floods(0, 1, 200);
 	client_sends(1, TCP_SYN);
 	pass(1);
@@ -323,9 +325,9 @@ START_TEST(a_view_is_published_with_a_grace_period)
 {
 	begin();
 	start();
-	const uint64_t before = l->rcu.qsbr->token;
-	ck_assert_ptr_eq(loop_publish(l, &view), &view);
-	ck_assert_uint_gt(l->rcu.qsbr->token, before);
+	const uint64_t before = rcu.qsbr->token;
+	ck_assert_ptr_eq(loop_publish(&l, 1, &view), &view);
+	ck_assert_uint_gt(rcu.qsbr->token, before);
 }
 END_TEST
 

@@ -70,9 +70,9 @@ static void start(void)
 	node.address = (struct ip_prefix){ .addr = test_addr("10.0.0.101"), .bits = 24 };
 	node.gateways[0] = test_addr("10.0.0.1");
 	block = flow_block_create(N_FLOWS);
-	flow_table_init(&config.flows, block, N_FLOWS, TEST_SEED, TEST_OWNER, test_handles(), now);
+	flow_table_init(&config.shards[0].flows, block, N_FLOWS, TEST_SEED, TEST_OWNER, test_handles(), now);
 	ck_assert_int_eq(snat_create(&limits, TEST_SEED, now.us, now, &snat, &err), 0);
-	config.snat = snat;
+	config.shards[0].snat = snat;
 	ck_assert_msg(data_plane_start(&config, &dp, &err) == 0, "%s", err.text);
 }
 

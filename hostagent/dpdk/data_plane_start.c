@@ -1,0 +1,324 @@
+// Starting and stopping the data plane.
+#include <inttypes.h>
+#include <rte_launch.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/log.h"
+#include "common/io/netlink.h"
+#include "common/sharing/shared_uplink.h"
+#include "hostagent/dpdk/data_plane_parts.h"
+#include "hostagent/dpdk/shards/exchange.h"
+
+#define HELD_PER_VM 256 // frames that may wait for ports, by the number of VMs; 2.4 KB each
+#define HELD_MIN (2 * SNAT_HOLD_PACKETS) // of which one DIP gets half
+#define HELD_MAX 4096
+// For what VMs send: 256 lie ready, a burst of large frames takes as many, and so does the uplink's backlog.
+#define FRAME_BUFFERS 1023u
+#define UPLINK_FRAME_BUFFERS 256u // more, that lie ready for an uplink by AF_PACKET
+#define FRAGMENT_DATAGRAMS 4096u // that come in fragments at a time, each way: 4.6 MB
+
+static uint32_t held_max(const struct data_plane_config *config)
+{
+	uint32_t n = config->max_vms * HELD_PER_VM / config->n_workers;
+	if (n < HELD_MIN)
+		return HELD_MIN;
+	return n < HELD_MAX ? n : HELD_MAX;
+}
+
+static struct agent_settings make_settings(const struct data_plane *dp, const struct data_plane_config *config)
+{
+	const struct ip_prefix *address = node_config_address(config->node, false);
+	const struct ip_prefix *address6 = node_config_address(config->node, true);
+	const struct ip_addr *probe = &config->probe_address;
+	struct agent_settings settings = {
+		.uplink_mac = dp->host.uplink.mac,
+		.address = address != NULL ? ip_addr_to_v4(&address->addr) : 0,
+		.mtu = dp->host.uplink.mtu,
+		.mss = config->mss,
+		.max_dip_flows = config->max_dip_flows,
+		.max_dip_evictable = config->max_dip_evictable,
+		.proxy_arp = config->proxy_arp,
+		.probe_address = ip_addr_is_unspecified(probe) ? 0 : ip_addr_to_v4(probe),
+	};
+	if (address6 != NULL)
+		memcpy(settings.address6, address6->addr.bytes, sizeof settings.address6);
+	memcpy(settings.probe_address6, config->probe_address6.bytes, sizeof settings.probe_address6);
+	return settings;
+}
+
+// The address that the kernel gives the tap by its MAC (RFC 4291 appendix A), with which a host that has no other of IPv6 asks for
+// gateways: its VMs' packets of IPv6 may well leave there.
+static void use_link_local(struct neighbor_table *neighbors6, const struct mac *mac)
+{
+	const uint8_t *m = mac->bytes;
+	const uint8_t addr[IP6_ADDR_BYTES] = { 0xfe,     0x80, 0,    0,    0,    0,    0,    0, //
+		                                   m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5] };
+	memcpy(neighbors6->my_ip6, addr, sizeof addr);
+}
+
+static int init_agent(struct data_plane *dp, const struct data_plane_config *config, uint32_t shard)
+{
+	const struct node_config *node = config->node;
+	struct agent_settings settings = make_settings(dp, config);
+	const struct shard_memory *memory = &config->shards[shard];
+	struct loop *l = dp->loops[shard];
+	agent_init(&l->agent, &settings, node->gateways, node->n_gateways);
+	l->agent.shard = (struct agent_shard){ .index = (uint8_t)shard, .n_others = (uint8_t)(dp->n_shards - 1) };
+	if (node->uplink_is_shared)
+		shared_uplink_route(&l->agent.neighbors, &l->agent.neighbors6);
+	if (node_config_address(node, true) == NULL)
+		use_link_local(&l->agent.neighbors6, &settings.uplink_mac);
+	l->agent.meters = meters_create(TRAFFIC_METERS_MAX, &l->agent.volumes);
+	if (l->agent.meters == NULL)
+		return ERR_NO_MEMORY;
+	agent_use_flows(&l->agent, &memory->flows);
+	dp->has_room6 &= !memory->flows.lacks_room6;
+	l->agent.snat = memory->snat;
+	l->agent.refusals = l->refusals;
+	l->agent.counters.flows_restored = memory->is_restored ? memory->flows.n_flows : 0;
+	l->tap = dp->host.tap.id;
+	l->pool = dp->eal.pool;
+	l->tended = loop_now();
+	atomic_init(&l->n_flows, memory->flows.n_flows);
+	return 0;
+}
+
+static int add_probe_address(struct netlink *nl, uint32_t link_index, const struct ip_addr *address, struct error *err)
+{
+	struct ip_prefix prefix = { .addr = *address, .bits = ip_addr_is_v4(address) ? 32 : 128 };
+	return ip_addr_is_unspecified(address) ? 0 : netlink_add_addr(nl, link_index, &prefix, err);
+}
+
+// Over IPv6 the kernel takes a DIP for a neighbour by this route, which is for packets from the probe address only; over IPv4
+// sockets say so themselves.
+static int add_probe_route(struct netlink *nl, uint32_t link_index, const struct ip_addr *address, struct error *err)
+{
+	struct netlink_route route = { .dst = { .addr = { { 0 } } },
+		                           .src = { .addr = *address, .bits = 128 },
+		                           .link_index = link_index,
+		                           .table = NETLINK_TABLE_MAIN,
+		                           .protocol = NETLINK_PROTOCOL_STATIC };
+	return netlink_add_route(nl, &route, err);
+}
+
+// A kernel without IPv6, or without routes by source, is no reason not to serve: only probes of DIPs of IPv6 are not made then.
+static void add_probe_address6(struct netlink *nl, uint32_t link_index, const struct ip_addr *address)
+{
+	struct error err = { 0 };
+	if (ip_addr_is_unspecified(address))
+		return;
+	int code = add_probe_address(nl, link_index, address, &err);
+	if (code == 0)
+		code = add_probe_route(nl, link_index, address, &err);
+	if (code != 0)
+		log_warn("probes-without-ipv6", "text=\"probe_address6: %s\"", err.text);
+}
+
+static int add_probe_addresses(const struct data_plane_config *config, struct error *err)
+{
+	struct netlink *nl;
+	struct netlink_link link;
+	int code = netlink_open(&nl, err);
+	if (code != 0)
+		return code;
+	code = netlink_get_link(nl, config->node->tap, &link, err);
+	if (code == 0)
+		code = add_probe_address(nl, link.index, &config->probe_address, err);
+	if (code == 0)
+		add_probe_address6(nl, link.index, &config->probe_address6);
+	netlink_close(nl);
+	return code == 0 ? 0 : error_prefix(err, "probe_address: ");
+}
+
+static int open_ports(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
+{
+	int code = node_ports_open(&dp->host, config->node, 1, &dp->eal, err);
+	if (code == 0)
+		code = add_probe_addresses(config, err);
+	if (code == 0)
+		code = vm_ports_init(&dp->vms, config->max_vms, dp->eal.frame_pool, &dp->rcu, err);
+	dp->vms.host = (struct host_interfaces){ .uplink = config->node->uplink_interface,
+		                                     .second_link = config->node->links[1].interface,
+		                                     .tap = config->node->tap };
+	return code;
+}
+
+static int connect_uplink(struct data_plane *dp, uint16_t shard, struct error *err)
+{
+	struct loop *l = dp->loops[shard];
+	l->lacks_queue = shard >= dp->host.uplink.n_queues;
+	if (l->lacks_queue)
+		return 0;
+	l->uplink = dp->host.uplink.id;
+	l->uplink_frames = dp->host.uplink_frames;
+	if (l->uplink_frames != NULL)
+		l->poller.idle_polls = POLLER_SOCKET_IDLE_POLLS;
+	const int code = dpdk_poller_add_queue(&l->poller, &dp->host.uplink, shard, err);
+	return code != 0 ? code : link_ports_watch(dp->host.links, &l->poller, shard, err);
+}
+
+static int connect_ports(struct data_plane *dp, uint16_t shard, struct error *err)
+{
+	struct loop *l = dp->loops[shard];
+	l->rcu = &dp->rcu;
+	l->vm_events_fd = dp->vms.events_fd;
+	int code = dpdk_poller_init(&l->poller, err);
+	if (code == 0)
+		code = connect_uplink(dp, shard, err);
+	if (code == 0 && shard == HOST_SHARD)
+		code = dpdk_poller_add_port(&l->poller, &dp->host.tap, err);
+	return code != 0 ? code : vm_ports_add_shard(&dp->vms, &l->poller, err);
+}
+
+static int create_tables(struct loop *l, uint32_t n_held, struct error *err)
+{
+	const struct flow_table *flows = &l->agent.flows;
+	const uint64_t seed = flows->seed + 2u * l->agent.shard.index;
+	l->agent.fragments = agent_fragments_create(FRAGMENT_DATAGRAMS, hash_mix64(seed));
+	if (l->agent.fragments == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for %u datagrams in fragments", FRAGMENT_DATAGRAMS);
+	l->agent.fastpath = fastpath_create(flows->capacity, hash_mix64(seed + 1));
+	if (l->agent.fastpath == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for Fastpath of %" PRIu32 " flows", flows->capacity);
+	l->agent.fastpath->stream.is_possible = true;
+	if (hold_queue_init(&l->held, snat_slots(l->agent.snat), n_held) != 0)
+		return error_set(err, ERR_NO_MEMORY, "no memory for %u held frames", n_held);
+	return 0;
+}
+
+static int join_shards(struct data_plane *dp, uint16_t shard, struct error *err)
+{
+	struct shards *s = &dp->shards;
+	s->n = dp->n_shards;
+	s->n_queues = dp->host.uplink.n_queues;
+	s->loops[shard] = dp->loops[shard];
+	s->inboxes[shard] = inbox_create(s->n);
+	if (s->inboxes[shard] == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for the queues between workers");
+	dp->loops[shard]->shards = s;
+	return 0;
+}
+
+static int create_loop(struct data_plane *dp, const struct data_plane_config *config, uint16_t shard, struct error *err)
+{
+	struct loop *l = dp->loops[shard] = memory_aligned(64, sizeof *l);
+	if (l == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for a worker");
+	l->poller.epoll_fd = l->poller.wake_fd = l->rings.report_fd = -1;
+	if (init_agent(dp, config, shard) != 0)
+		return error_set(err, ERR_NO_MEMORY, "no memory for the connection counters");
+	int code = create_tables(l, held_max(config), err);
+	if (code == 0)
+		code = snat_rings_init(&l->rings, shard > 0 ? &dp->loops[0]->rings : NULL, err);
+	if (code == 0 && dp->n_shards > 1)
+		code = join_shards(dp, shard, err);
+	return code != 0 ? code : connect_ports(dp, shard, err);
+}
+
+static void destroy_loop(struct loop *l)
+{
+	if (l == NULL)
+		return;
+	if (l->shards != NULL) {
+		exchange_discard(l);
+		memory_free(loop_inbox(l));
+	}
+	loop_free_held(l);
+	hold_queue_fini(&l->held);
+	snat_rings_fini(&l->rings);
+	agent_fragments_destroy(l->agent.fragments);
+	fastpath_destroy(l->agent.fastpath);
+	memory_free(l->agent.meters);
+	dpdk_poller_fini(&l->poller);
+	memory_free(l);
+}
+
+static int start_workers(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
+{
+	uint64_t n_flows = 0;
+	uint64_t capacity = 0;
+	if (dpdk_rcu_init(&dp->rcu, dp->n_shards) != 0)
+		return error_set(err, ERR_NO_MEMORY, "no memory for RCU");
+	data_plane_publish(dp);
+	for (uint32_t i = 0; i < dp->n_shards; i++) {
+		if (rte_eal_remote_launch(loop_run, dp->loops[i], dp->eal.workers[i]) != 0)
+			return error_set(err, ERR_IO, "worker %u does not start", i);
+		dp->n_running++;
+		n_flows += config->shards[i].flows.n_flows;
+		capacity += config->shards[i].flows.capacity;
+	}
+	log_info("data-plane-started",
+	         "uplink=%s tap=%s mtu=%u flows=%" PRIu64 " flow_capacity=%" PRIu64 " workers=%u queues=%u",
+	         dp->host.uplink.name, dp->host.tap.interface, dp->host.uplink.mtu, n_flows, capacity, dp->n_shards,
+	         dp->host.uplink.n_queues);
+	return 0;
+}
+
+// The pools are shared, and hold all that each shard can keep, so that none takes another's buffers.
+static int start_eal(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
+{
+	const bool may_use_sockets = config->node->uplink_is_auto || strcmp(config->node->uplink_driver, "af_packet") == 0;
+	const uint32_t n_in_inbox = config->n_workers > 1 ? INBOX_BUFFERS + (config->n_workers > 2 ? INBOX_RESERVE : 0) : 0;
+	const uint32_t n_held = held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FIRST_FRAMES_MAX +
+	                        FAIR_QUEUE_BUFFERS + SHAPER_PACKETS;
+	const struct dpdk_eal_config eal = {
+		.program = "ananta-agent",
+		.node = config->node,
+		.n_workers = config->n_workers,
+		.n_ports_max = 2, // the uplink and the tap
+		.n_vhost_ports = config->max_vms,
+		.n_buffers_held =
+			config->n_workers * n_held, // the tap's queue, which only one shard has, leaves room for the inboxes
+		.n_frame_buffers =
+			config->n_workers * (FRAME_BUFFERS + (may_use_sockets ? UPLINK_FRAME_BUFFERS : 0) + n_in_inbox),
+	};
+	return dpdk_eal_start(&eal, &dp->eal, err);
+}
+
+int data_plane_start(const struct data_plane_config *config, struct data_plane **ret_dp, struct error *err)
+{
+	struct data_plane *dp = memory_array(1, sizeof *dp);
+	if (dp == NULL)
+		return error_set(err, ERR_NO_MEMORY, "no memory for the data plane");
+	dp->vms.events_fd = -1;
+	dp->n_shards = config->n_workers;
+	dp->has_room6 = true;
+	int code = start_eal(dp, config, err);
+	if (code == 0)
+		code = open_ports(dp, config, err);
+	for (uint16_t i = 0; code == 0 && i < dp->n_shards; i++)
+		code = create_loop(dp, config, i, err);
+	if (code == 0)
+		code = start_workers(dp, config, err);
+	if (code != 0) {
+		data_plane_stop(dp);
+		return code;
+	}
+	*ret_dp = dp;
+	return 0;
+}
+
+void data_plane_stop(struct data_plane *dp)
+{
+	if (dp == NULL)
+		return;
+	for (uint32_t i = 0; i < dp->n_running; i++)
+		loop_stop(dp->loops[i]);
+	for (uint32_t i = 0; i < dp->n_running; i++) {
+		rte_eal_wait_lcore(dp->eal.workers[i]);
+		(void)atomic_load_explicit(&dp->loops[i]->has_ended, memory_order_acquire);
+		flow_table_leave(&dp->loops[i]->agent.flows);
+	}
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		destroy_loop(dp->loops[i]);
+	vm_ports_fini(&dp->vms);
+	node_ports_close(&dp->host);
+	free(dp->view);
+	dpdk_rcu_fini(&dp->rcu);
+	agent_config_destroy(dp->config);
+	if (dp->eal.pool != NULL)
+		dpdk_eal_stop(&dp->eal);
+	memory_free(dp);
+}

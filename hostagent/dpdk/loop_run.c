@@ -1,0 +1,69 @@
+// The thread of a worker: it makes turns, and sleeps when they are empty.
+#include "common/dpdk/eal.h"
+#include "common/io/clock.h"
+#include "hostagent/dpdk/loop.h"
+
+struct mono_time loop_now(void)
+{
+	return mono_from_us(clock_us(CLOCK_BOOTTIME));
+}
+
+static void sleep_for(struct loop *l, uint32_t idle_polls, uint32_t most_us)
+{
+	if (l->shards != NULL && !inbox_sleep(loop_inbox(l)))
+		return;
+	dpdk_poller_wait(&l->poller, l->rcu, l->agent.shard.index, idle_polls, most_us);
+	if (l->shards != NULL)
+		inbox_wake(loop_inbox(l));
+}
+
+// Waits for packets, when there have been none for a while; wakes the VM ports that have some.
+static void wait_or_look(struct loop *l, uint32_t idle_polls, struct mono_time now)
+{
+	uint16_t port;
+	const struct shaper *shaper = &l->agent.shaper;
+	const uint64_t due_us = shaper->n > 0 ? mono_elapsed_us(now, shaper->due) : AWAKE_IDLE_US;
+	if (l->awake.n == 0 && idle_polls >= l->poller.idle_polls)
+		sleep_for(l, idle_polls, due_us < AWAKE_IDLE_US ? (uint32_t)due_us : AWAKE_IDLE_US);
+	else if (mono_elapsed_us(l->awake.looked, now) >= AWAKE_EVENTS_US)
+		dpdk_poller_look(&l->poller);
+	else
+		return;
+	l->awake.looked = now;
+	while (dpdk_poller_next(&l->poller, &port))
+		if (l->agent.port_is_open[port] && agent_owns_port(&l->agent, port))
+			awake_add(&l->awake, port);
+}
+
+int loop_run(void *arg)
+{
+	struct loop *l = arg;
+	uint32_t idle_polls = 0;
+	if (loop_serves_host(l))
+		dpdk_take_tap_signals();
+	dpdk_rcu_online(l->rcu, l->agent.shard.index);
+	while (!atomic_load_explicit(&l->is_stopping, memory_order_relaxed)) {
+		const struct mono_time now = loop_now();
+		idle_polls = loop_turn(l, now) > 0 ? 0 : idle_polls + 1;
+		dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
+		wait_or_look(l, idle_polls, now);
+	}
+	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
+	atomic_store_explicit(&l->has_ended, true, memory_order_release);
+	return 0;
+}
+
+void loop_stop(struct loop *l)
+{
+	atomic_store_explicit(&l->is_stopping, true, memory_order_relaxed);
+	dpdk_poller_wake(&l->poller);
+}
+
+const struct view *loop_publish(struct loop *const *loops, uint32_t n, const struct view *view)
+{
+	const struct view *old = NULL;
+	for (uint32_t i = 0; i < n; i++)
+		old = atomic_exchange_explicit(&loops[i]->view, view, memory_order_acq_rel);
+	dpdk_rcu_synchronize(loops[0]->rcu);
+	return old;
+}

@@ -1,0 +1,60 @@
+// The frames that other shards have for one shard: a ring for each sender, with one writer and one reader.
+//
+// A sender's frames stay in order, and it never waits. It may add a frame while the whole inbox holds fewer than INBOX_BUFFERS, or while it uses
+// less than its part of INBOX_RESERVE. So one sender can use all the room, and a flood from it leaves the others theirs.
+// The reader may sleep once inbox_sleep allows it, and the next inbox_publish then says that it must be woken.
+// Memory: 16 KB for each sender.
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define INBOX_BUFFERS 1024u // a power of two
+#define INBOX_RESERVE 512u
+
+struct parcel {
+	void *frame;
+	uint16_t n_buffers; // at least 1
+	uint16_t kind; // the inbox reads none of these three
+	uint16_t port;
+	uint16_t sender;
+};
+
+struct inbox_ring {
+	_Alignas(64) uint32_t n_put;
+	_Atomic uint32_t buffers_put;
+	_Alignas(64) _Atomic uint32_t n_published;
+	_Alignas(64) uint32_t n_taken;
+	_Atomic uint32_t buffers_taken;
+	_Alignas(64) struct parcel parcels[INBOX_BUFFERS];
+};
+
+struct inbox {
+	uint32_t n_shards;
+	uint32_t reserve; // of each sender
+	atomic_bool is_asleep;
+	struct inbox_ring rings[]; // by shard; the reader's own stays empty
+};
+
+// For two shards or more. NULL: no memory. memory_free frees it.
+struct inbox *inbox_create(uint32_t n_shards);
+
+// ---- The shard `from` ----
+
+// False: there is no room.
+bool inbox_put(struct inbox *box, uint32_t from, struct parcel parcel);
+
+// Shows the reader what was put. True: it must be woken.
+bool inbox_publish(struct inbox *box, uint32_t from);
+
+// Has the sender used up its reserve?
+bool inbox_is_behind(const struct inbox *box, uint32_t from);
+
+// ---- The reader ----
+
+uint32_t inbox_take(struct inbox *box, uint32_t from, struct parcel *ret_parcels, uint32_t max);
+
+// False: there are frames, and the reader must stay awake.
+bool inbox_sleep(struct inbox *box);
+void inbox_wake(struct inbox *box);
