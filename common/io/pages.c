@@ -4,6 +4,10 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25 // Linux 6.1 has it, but glibc only from 2.37 on
+#endif
+
 static size_t round_up(size_t bytes)
 {
 	return (bytes + PAGES_HUGE_BYTES - 1) / PAGES_HUGE_BYTES * PAGES_HUGE_BYTES;
@@ -15,7 +19,7 @@ static void unmap(uint8_t *from, const uint8_t *to)
 		(void)munmap(from, (size_t)(to - from));
 }
 
-void *pages_create(size_t bytes)
+void *pages_reserve(size_t bytes)
 {
 	if (bytes > SIZE_MAX / 2)
 		return NULL;
@@ -28,13 +32,22 @@ void *pages_create(size_t bytes)
 	unmap(map, pages);
 	unmap(pages + n_bytes, map + n_mapped);
 	(void)madvise(pages, n_bytes, MADV_HUGEPAGE);
-	memset(pages, 0, n_bytes);
 	return pages;
+}
+
+void *pages_create(size_t bytes)
+{
+	void *pages = pages_reserve(bytes);
+	return pages == NULL ? NULL : memset(pages, 0, round_up(bytes));
 }
 
 int pages_populate(void *at, size_t bytes)
 {
-	return bytes == 0 || madvise(at, bytes, MADV_POPULATE_WRITE) == 0 ? 0 : ERR_NO_MEMORY;
+	if (bytes > 0 && madvise(at, bytes, MADV_POPULATE_WRITE) != 0)
+		return ERR_NO_MEMORY;
+	if (bytes >= PAGES_HUGE_BYTES)
+		(void)madvise(at, bytes, MADV_COLLAPSE); // unlike MADV_HUGEPAGE, it needs no mount option
+	return 0;
 }
 
 void pages_destroy(void *pages, size_t bytes)

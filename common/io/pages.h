@@ -12,8 +12,11 @@
 // Zeroed memory at a multiple of PAGES_HUGE_BYTES, and of that size; NULL when there is none.
 void *pages_create(size_t bytes);
 
+// The same, but its pages get their memory when they are touched.
+void *pages_reserve(size_t bytes);
+
 // Gives all pages of a mapping their memory now, whatever is in them; of a file on tmpfs that has holes, too. ERR_NO_MEMORY: there is not
-// enough, and who touches them might get a SIGBUS. (Linux 5.14)
+// enough, and who touches them might get a SIGBUS. A file on tmpfs gets hugepages if its mapping begins at a multiple of PAGES_HUGE_BYTES.
 NODISCARD int pages_populate(void *at, size_t bytes);
 
 // The same bytes; NULL is fine.

@@ -13,25 +13,16 @@
 #include "common/io/log.h"
 #include "common/io/pages.h"
 
-#define HUGE_PAGE_BYTES ((size_t)2 << 20)
-
 // ---- Memory ----
 
-// Reserves addresses for the whole block such that the index begins on a huge page, and gives the index its memory.
+// The block begins on a hugepage, so that the file can have them as well as the index.
 static uint8_t *reserve_block(struct flow_file *f, uint32_t capacity, struct error *err)
 {
-	size_t persistent = flow_table_persistent_bytes(capacity);
-	size_t bytes = flow_table_bytes(capacity);
-	f->map_bytes = bytes + HUGE_PAGE_BYTES;
-	f->map = mmap(NULL, f->map_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-	if (f->map == MAP_FAILED) {
-		f->map = NULL;
-		error_set(err, ERR_NO_MEMORY, "out of memory for %" PRIu32 " flows (%zu MB)", capacity, bytes >> 20);
-		return NULL;
-	}
-	uintptr_t index = ((uintptr_t)f->map + persistent + HUGE_PAGE_BYTES - 1) & ~(uintptr_t)(HUGE_PAGE_BYTES - 1);
-	(void)madvise((void *)index, bytes - persistent, MADV_HUGEPAGE); // without them it is slower, no more
-	return (uint8_t *)(index - persistent);
+	f->map_bytes = flow_table_bytes(capacity);
+	f->map = pages_reserve(f->map_bytes);
+	if (f->map == NULL)
+		error_set(err, ERR_NO_MEMORY, "out of memory for %" PRIu32 " flows (%zu MB)", capacity, f->map_bytes >> 20);
+	return f->map;
 }
 
 // Puts the file's pages in the place of the block's persistent part.
@@ -248,7 +239,6 @@ int flow_file_open(struct flow_file *f, const struct state_dir *dir, const char 
 
 void flow_file_close(struct flow_file *f)
 {
-	if (f->map != NULL)
-		(void)munmap(f->map, f->map_bytes);
+	pages_destroy(f->map, f->map_bytes);
 	f->map = NULL;
 }

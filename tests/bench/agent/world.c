@@ -3,16 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/io/pages.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
 #include "tests/support/wall_builder.h"
-
-#define HUGE_PAGE_BYTES ((size_t)2 << 20)
 
 static const be32 mux_address = 0x1f00000a; // 10.0.0.31
 
@@ -521,18 +521,20 @@ void bench_world_retire(struct bench_world *w, uint32_t n)
 
 // ---- The whole ----
 
+// As in hostagent/io/flow_file.c, the entries lie in a file on tmpfs.
 static uint8_t *make_block(struct bench_world *w, uint32_t capacity, bool huge)
 {
-	size_t persistent = flow_table_persistent_bytes(capacity);
-	w->block_bytes = flow_table_bytes(capacity) + HUGE_PAGE_BYTES;
-	w->block = mmap(NULL, w->block_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-	CHECK(w->block != MAP_FAILED);
-	uintptr_t index = ((uintptr_t)w->block + persistent + HUGE_PAGE_BYTES - 1) & ~(uintptr_t)(HUGE_PAGE_BYTES - 1);
-	uint8_t *begin = (uint8_t *)(index - persistent);
-	(void)madvise((void *)index, flow_table_bytes(capacity) - persistent, MADV_HUGEPAGE);
-	if (huge)
-		(void)madvise((void *)((uintptr_t)begin & ~(uintptr_t)4095), persistent, MADV_HUGEPAGE);
-	return begin;
+	const size_t persistent = flow_table_persistent_bytes(capacity);
+	const size_t used = agent_has_family(&w->agent, true) ? persistent : flow_table_persistent_bytes_ip4(capacity);
+	const int fd = memfd_create("flows", MFD_CLOEXEC);
+	w->block_bytes = flow_table_bytes(capacity);
+	w->block = pages_reserve(w->block_bytes);
+	CHECK(w->block != NULL && fd >= 0 && ftruncate(fd, (off_t)persistent) == 0);
+	CHECK(mmap(w->block, persistent, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, fd, 0) != MAP_FAILED);
+	close(fd);
+	(void)madvise(w->block, persistent, huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+	CHECK(pages_populate(w->block, used) == 0);
+	return w->block;
 }
 
 static void init_agent(struct bench_world *w, bool has_ip4, bool has_ip6)
@@ -612,7 +614,7 @@ void bench_world_fini(struct bench_world *w)
 	fastpath_destroy(w->agent.fastpath);
 	memory_free(w->agent.meters);
 	memory_free(w->vip_ports);
-	(void)munmap(w->block, w->block_bytes);
+	pages_destroy(w->block, w->block_bytes);
 	agent_config_destroy(w->config);
 	store_fini(&w->store);
 	addr_handles_destroy(w->handles);
