@@ -48,7 +48,6 @@ struct frame_port_counters {
 		rx_refused; // frames of the VM that no packet can be made of: offloads that nobody offered it, headers that are none
 	uint64_t rx_missed; // lost because nobody fetched them in time, or had buffers for them
 	uint64_t tx_refused; // frames that the device did not take for their own sake: longer than its MTU
-	uint64_t tx_unsent; // packets for which a device that another thread serves had no room
 };
 
 struct frame_port {
@@ -63,8 +62,17 @@ struct frame_port {
 		*trouble; // what is wrong with the device or its other end, in words for operators; NULL: nothing is known
 	bool wants_large; // the device takes large frames as they are: merging pays
 	bool takes_tunnels; // also those with an outer header
+	struct frame_port *next_queue; // of an uplink: the same device for the next worker, or NULL
 	struct frame_port_counters counters;
 };
+
+// NULL if `first` is, or has no such queue.
+static inline struct frame_port *frame_port_queue(struct frame_port *first, uint16_t queue)
+{
+	for (; first != NULL && queue > 0; queue--)
+		first = first->next_queue;
+	return first;
+}
 
 static inline uint16_t frame_port_receive(struct frame_port *p, struct rte_mbuf **frames, uint16_t n)
 {

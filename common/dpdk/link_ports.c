@@ -23,12 +23,15 @@ struct frame_queue {
 };
 
 struct link_worker {
-	_Alignas(64) uint32_t first_link; // alternates, so that a busy link does not starve the other
+	_Alignas(64) struct frame_port port; // both links, where they take large frames
+	struct frame_port *frames[PAIR_LINKS]; // its queue of each
+	struct link_ports *all;
+	uint16_t queue;
+	uint32_t first_link; // alternates, so that a busy link does not starve the other
 	struct token_bucket remote_limit;
 };
 
 struct link_ports {
-	struct frame_port port;
 	struct link_ports_config config;
 	uint64_t tsc_per_us;
 	struct rte_ring *to_first;
@@ -75,7 +78,7 @@ static void queue_clear(struct frame_queue *q)
 // Leaves in `q` what the link does not take.
 static void send_link(struct link_ports *p, uint32_t link, uint16_t queue, struct frame_queue *q)
 {
-	struct frame_port *port = p->config.frames[link];
+	struct frame_port *port = p->workers[queue].frames[link];
 	if (q->n > 0)
 		queue_skip(q, port != NULL ? frame_port_send(port, q->frames, q->n)
 		                           : port_io_send_one(p->config.ports[link]->id, queue, q->frames, q->n));
@@ -171,7 +174,7 @@ static void hand_over(struct link_ports *p, uint16_t queue, struct rte_mbuf *m, 
 
 static uint16_t receive_link(struct link_ports *p, uint32_t link, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
-	struct frame_port *port = p->config.frames[link];
+	struct frame_port *port = p->workers[queue].frames[link];
 	uint16_t n_kept = 0;
 	n = port != NULL ? frame_port_receive(port, frames, n)
 	                 : port_io_receive_one(p->config.ports[link]->id, queue, frames, n);
@@ -264,23 +267,24 @@ static void put_sum(uint64_t *sum, const uint64_t *a, const uint64_t *b)
 
 static uint16_t receive_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
-	struct link_ports *p = (struct link_ports *)port;
-	const struct frame_port_counters *a = &p->config.frames[0]->counters;
-	const struct frame_port_counters *b = &p->config.frames[1]->counters;
+	const struct link_worker *w = (struct link_worker *)port;
+	const struct frame_port_counters *a = &w->frames[0]->counters;
+	const struct frame_port_counters *b = &w->frames[1]->counters;
 	put_sum(&port->counters.rx_refused, &a->rx_refused, &b->rx_refused);
 	put_sum(&port->counters.tx_refused, &a->tx_refused, &b->tx_refused);
-	return link_ports_receive(p, 0, frames, n);
+	return link_ports_receive(w->all, w->queue, frames, n);
 }
 
 static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
-	return link_ports_send((struct link_ports *)port, 0, frames, n);
+	const struct link_worker *w = (struct link_worker *)port;
+	return link_ports_send(w->all, w->queue, frames, n);
 }
 
 static bool look(struct frame_port *port)
 {
-	struct frame_port *a = ((struct link_ports *)port)->config.frames[0];
-	struct frame_port *b = ((struct link_ports *)port)->config.frames[1];
+	struct frame_port *a = ((struct link_worker *)port)->frames[0];
+	struct frame_port *b = ((struct link_worker *)port)->frames[1];
 	const bool has_a = frame_port_look(a);
 	const bool has_b = frame_port_look(b);
 	put_sum(&port->counters.rx_missed, &a->counters.rx_missed, &b->counters.rx_missed);
@@ -290,14 +294,29 @@ static bool look(struct frame_port *port)
 
 struct frame_port *link_ports_frames(struct link_ports *p)
 {
-	return p->config.frames[0] != NULL ? &p->port : NULL;
+	return p->config.frames[0] != NULL ? &p->workers[0].port : NULL;
 }
 
 // ---- The control thread ----
 
-int link_ports_create(const struct link_ports_config *config, struct link_ports **ret_ports, struct error *err)
+static void init_worker(struct link_ports *p, uint16_t queue)
 {
 	static const struct frame_port_ops ops = { .receive = receive_frames, .send = send_frames, .look = look };
+	struct link_worker *w = &p->workers[queue];
+	w->all = p;
+	w->queue = queue;
+	token_bucket_init(&w->remote_limit, REMOTE_PER_S, BURST, read_clock(p));
+	for (uint32_t link = 0; link < PAIR_LINKS; link++)
+		w->frames[link] = frame_port_queue(p->config.frames[link], queue);
+	if (w->frames[0] == NULL)
+		return;
+	w->port = *w->frames[0];
+	w->port.ops = &ops;
+	w->port.next_queue = w->port.next_queue != NULL ? &w[1].port : NULL;
+}
+
+int link_ports_create(const struct link_ports_config *config, struct link_ports **ret_ports, struct error *err)
+{
 	struct link_ports *p = memory_aligned(64, sizeof *p);
 	if (p != NULL)
 		p->to_first = rte_ring_create("links", RING_FRAMES, SOCKET_ID_ANY, RING_F_SC_DEQ);
@@ -306,13 +325,10 @@ int link_ports_create(const struct link_ports_config *config, struct link_ports 
 		return error_set(err, ERR_NO_MEMORY, "no memory for two links");
 	}
 	p->config = *config;
-	if (config->frames[0] != NULL)
-		p->port = *config->frames[0];
-	p->port.ops = &ops;
 	p->tsc_per_us = rte_get_tsc_hz() / 1000000;
 	link_pair_init(&p->pair, config->links);
-	for (uint32_t i = 0; i < DPDK_WORKERS_MAX; i++)
-		token_bucket_init(&p->workers[i].remote_limit, REMOTE_PER_S, BURST, read_clock(p));
+	for (uint16_t i = 0; i < DPDK_WORKERS_MAX; i++)
+		init_worker(p, i);
 	*ret_ports = p;
 	return 0;
 }

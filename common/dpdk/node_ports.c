@@ -109,13 +109,39 @@ static struct link_place place_of_link(struct node_ports *p, uint32_t i)
 // What the rest of the program asks a port of DPDK for.
 static void describe_frames(struct dpdk_port *port, const struct frame_port *f, const struct dpdk_port_config *config)
 {
-	*port =
-		(struct dpdk_port){ .driver = config->driver, .id = UINT16_MAX, .n_queues = 1, .mac = f->mac, .pool = f->pool };
+	*port = (struct dpdk_port){ .driver = config->driver, .id = UINT16_MAX, .mac = f->mac, .pool = f->pool };
 	port->mtu = config->mtu != 0 ? (uint16_t)config->mtu : f->mtu < MTU_STANDARD_MAX ? f->mtu : MTU_STANDARD_MAX;
-	port->n_fds = 1;
-	port->fds[0] = f->fd;
+	for (const struct frame_port *queue = f; queue != NULL; queue = queue->next_queue)
+		port->fds[port->n_queues++] = queue->fd;
+	port->n_fds = port->n_queues;
 	(void)text_copy(port->name, sizeof port->name, config->interface);
 	(void)text_copy(port->interface, sizeof port->interface, config->interface);
+}
+
+static int create_buffers(struct node_ports *p, uint16_t n_queues, struct rte_mempool *pool, struct error *err)
+{
+	for (uint16_t i = 0; i < n_queues; i++) {
+		if (p->uplink_buffers[i] == NULL)
+			p->uplink_buffers[i] = packet_buffers_create(pool);
+		if (p->uplink_buffers[i] == NULL)
+			return error_set(err, ERR_NO_MEMORY, "no memory for a port");
+	}
+	return 0;
+}
+
+// Leaves what it has opened in *first, also on failure.
+static int open_sockets(struct node_ports *p, struct netlink *nl, const char *name, uint16_t n_queues,
+                        struct frame_port **first, struct error *err)
+{
+	struct frame_port **next = first;
+	for (uint16_t i = 0; i < n_queues; i++, next = &(*next)->next_queue) {
+		int code = packet_port_open(p->uplink_buffers[i], nl, name, next, err);
+		if (code == 0 && n_queues > 1)
+			code = packet_fanout_join((*next)->fd, (*first)->fd, err);
+		if (code != 0)
+			return code;
+	}
+	return 0;
 }
 
 static int open_frames(struct node_ports *p, struct link_place at, const struct dpdk_port_config *config,
@@ -123,19 +149,17 @@ static int open_frames(struct node_ports *p, struct link_place at, const struct 
 {
 	struct netlink *nl;
 	char name[32]; // with the VLAN (packet_vlan.h)
-	if (p->uplink_buffers == NULL)
-		p->uplink_buffers = packet_buffers_create(pool);
-	if (p->uplink_buffers == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for a port");
-	int code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
+	int code = create_buffers(p, config->n_queues, pool, err);
+	if (code == 0)
+		code = dpdk_port_raise_mtu(config->interface, config->mtu, err);
 	if (code == 0)
 		code = netlink_open(&nl, err);
 	if (code != 0)
 		return code;
 	(void)text_format(name, sizeof name, config->vlan != 0 ? "%s.%u" : "%s", config->interface, config->vlan);
-	code = packet_port_open(p->uplink_buffers, nl, name, at.frames, err);
+	code = open_sockets(p, nl, name, config->n_queues, at.frames, err);
 	netlink_close(nl);
-	if (code == 0)
+	if (*at.frames != NULL)
 		describe_frames(at.port, *at.frames, config);
 	return code;
 }
@@ -145,7 +169,10 @@ static void close_link(struct link_place at)
 	struct netlink *nl;
 	struct error err;
 	dpdk_port_close(at.port);
-	frame_port_close(*at.frames);
+	for (struct frame_port *queue = *at.frames, *next; queue != NULL; queue = next) {
+		next = queue->next_queue;
+		frame_port_close(queue);
+	}
 	if (*at.frames != NULL && netlink_open(&nl, &err) == 0) {
 		packet_port_give_back(nl, at.port->interface);
 		netlink_close(nl);
@@ -205,17 +232,23 @@ static int join_links(struct node_ports *p, const struct node_config *node, stru
 	return 0;
 }
 
-// Both need the same driver. If the second link falls back to another one, the first is opened again.
+static bool are_alike(const struct dpdk_port *a, const struct dpdk_port *b)
+{
+	return a->driver == b->driver && a->n_queues == b->n_queues;
+}
+
+// Both need the same driver and as many queues. If the second link falls back to another driver or has fewer, the first is opened again.
 static int open_links(struct node_ports *p, const struct node_config *node, struct dpdk_port_config *config,
                       const struct dpdk_eal *eal, struct error *err)
 {
 	int code = 0;
-	for (uint32_t n = 0; code == 0 && (n < NODE_LINKS || p->link_ports[0].driver != config->driver); n++) {
+	for (uint32_t n = 0; code == 0 && (n < NODE_LINKS || !are_alike(&p->link_ports[0], &p->link_ports[1])); n++) {
 		const uint32_t i = n % NODE_LINKS;
 		config->interface = node->links[i].interface;
 		config->device = node->links[i].device;
 		close_link(place_of_link(p, i));
 		code = open_link(p, place_of_link(p, i), config, eal, err);
+		config->n_queues = p->link_ports[i].n_queues;
 	}
 	return code != 0 ? code : join_links(p, node, err);
 }
@@ -272,17 +305,33 @@ void node_ports_close(struct node_ports *p)
 	link_ports_destroy(p->links);
 	for (uint32_t i = 0; i < NODE_LINKS; i++)
 		close_link(place_of_link(p, i));
-	packet_buffers_destroy(p->uplink_buffers);
+	for (uint32_t i = 0; i < DPDK_WORKERS_MAX; i++)
+		packet_buffers_destroy(p->uplink_buffers[i]);
 	*p = (struct node_ports){ .uplink_frames = NULL };
+}
+
+static int take_tunnels(struct frame_port *first, struct netlink *nl, struct error *err)
+{
+	int code = 0;
+	for (struct frame_port *queue = first; code == 0 && queue != NULL; queue = queue->next_queue)
+		code = packet_port_take_tunnels(queue, nl, err);
+	return code;
 }
 
 int node_ports_take_tunnels(struct node_ports *p, struct netlink *nl, struct error *err)
 {
 	int code = 0;
 	if (p->links == NULL)
-		return packet_port_take_tunnels(p->uplink_frames, nl, err);
+		return take_tunnels(p->uplink_frames, nl, err);
 	for (uint32_t i = 0; code == 0 && i < NODE_LINKS; i++)
-		code = packet_port_take_tunnels(p->link_frames[i], nl, err);
-	p->uplink_frames->takes_tunnels = code == 0;
+		code = take_tunnels(p->link_frames[i], nl, err);
+	for (struct frame_port *queue = p->uplink_frames; queue != NULL; queue = queue->next_queue)
+		queue->takes_tunnels = code == 0;
 	return code;
+}
+
+int node_ports_steer(struct node_ports *p, const struct fanout_routes *routes, struct error *err)
+{
+	const int code = packet_fanout_steer(p->uplink_frames->fd, routes, err);
+	return code != 0 || p->links == NULL ? code : packet_fanout_steer(p->link_frames[1]->fd, routes, err);
 }

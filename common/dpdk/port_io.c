@@ -84,13 +84,21 @@ static bool ask_card(uint16_t port, struct rte_eth_stats *ret_stats)
 	return code == 0;
 }
 
+static struct port_io_counters read_queues(struct frame_port *first)
+{
+	struct port_io_counters sum = { 0 };
+	for (struct frame_port *queue = first; queue != NULL; queue = queue->next_queue) {
+		(void)frame_port_look(queue);
+		sum.rx_missed += counter_read(&queue->counters.rx_missed);
+		sum.tx_refused += counter_read(&queue->counters.tx_refused);
+	}
+	return sum;
+}
+
 static struct port_io_counters read_one(uint16_t port, struct frame_port *frames)
 {
-	if (frames != NULL) {
-		(void)frame_port_look(frames);
-		return (struct port_io_counters){ .rx_missed = counter_read(&frames->counters.rx_missed),
-			                              .tx_refused = counter_read(&frames->counters.tx_refused) };
-	}
+	if (frames != NULL)
+		return read_queues(frames);
 	struct port_io *io = &port_ios[port];
 	struct rte_eth_stats stats;
 	if (!port_io_is_paused(port) && ask_card(port, &stats)) {

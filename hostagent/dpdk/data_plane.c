@@ -83,10 +83,52 @@ static void change_macs(struct data_plane *dp, const struct agent_config *before
 			vm_macs_change(&data_plane_loop_of(dp, i)->agent.vm_macs, i);
 }
 
+static void add_route(struct fanout_routes *routes, const struct agent_config *c, struct addr_ref to,
+                      struct addr_ref dip)
+{
+	struct ip_addr addr;
+	addr_handles_expand(c->handles, to, addr.bytes);
+	fanout_routes_add(routes, &addr, agent_config_shard_of(c, dip));
+}
+
+static void add_dip_routes(struct fanout_routes *routes, const struct agent_config *c, struct addr_ref dip)
+{
+	const struct addr_ref way = agent_config_way_to(c, dip);
+	add_route(routes, c, dip, dip);
+	if (!addr_ref_equal(way, dip))
+		add_route(routes, c, way, dip);
+}
+
+// Has the kernel give each shard the frames of its VMs. Workers pass on what it does not steer, so a failure costs only speed.
+static void steer_uplink(struct data_plane *dp, const struct agent_config *c)
+{
+	struct fanout_routes routes = { 0 };
+	struct error err = { 0 };
+	for (uint32_t i = 0; i < c->n_dips; i++)
+		if (c->dips[i].port != AGENT_NO_PORT)
+			add_dip_routes(&routes, c, c->dips[i].ref);
+	for (uint32_t i = 0; i < c->n_moves; i++)
+		if (!c->moves[i].is_here)
+			add_dip_routes(&routes, c, c->moves[i].dip);
+	for (uint32_t i = 0; c->wholes.n > 0 && i <= c->wholes.mask; i++) {
+		const struct agent_whole *w = &c->wholes.slots[i];
+		if (!addr_ref_is_none(w->key) && addr_ref_equal(w->key, w->vip) && w->is_direct)
+			add_route(&routes, c, w->vip, w->dip);
+	}
+	fanout_routes_sort(&routes);
+	if (memcmp(&routes, &dp->routes, sizeof routes) == 0)
+		return;
+	dp->routes = routes;
+	if (node_ports_steer(&dp->host, &routes, &err) != 0)
+		log_warn("uplink-not-steered", "text=\"%s\"", err.text);
+}
+
 struct agent_config *data_plane_set_config(struct data_plane *dp, struct agent_config *config)
 {
 	struct agent_config *old = dp->config;
 	make_room6(dp, config);
+	if (dp->host.uplink_frames != NULL && dp->host.uplink.n_queues > 1)
+		steer_uplink(dp, config);
 	agent_config_set_machine_mac(config, &dp->loops[HOST_SHARD]->agent.settings.uplink_mac);
 	if (vm_ports_mark_unwanted(&dp->vms, config))
 		close_marked(dp);
@@ -117,7 +159,9 @@ static void count_losses_of_uplink(struct data_plane *dp)
 	struct agent_counters *counters = &dp->loops[HOST_SHARD]->agent.counters;
 	struct frame_port *uplink = dp->host.uplink_frames;
 	const struct port_io_counters c = port_io_read_counters(dp->host.uplink.id, uplink);
-	const uint64_t rx_refused = uplink != NULL ? counter_read(&uplink->counters.rx_refused) : 0;
+	uint64_t rx_refused = 0;
+	for (const struct frame_port *queue = uplink; queue != NULL; queue = queue->next_queue)
+		rx_refused += counter_read(&queue->counters.rx_refused);
 	__atomic_store_n(&counters->rx_missed, c.rx_missed, __ATOMIC_RELAXED);
 	__atomic_store_n(&counters->uplink_refused, rx_refused + c.tx_refused, __ATOMIC_RELAXED);
 	__atomic_store_n(&counters->uplink_resets, c.resets, __ATOMIC_RELAXED);

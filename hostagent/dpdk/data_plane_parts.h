@@ -19,6 +19,7 @@ struct data_plane {
 	uint32_t n_running;
 	uint32_t n_shards;
 	struct loop *loops[AGENT_WORKERS_MAX];
+	struct fanout_routes routes; // that the kernel was given last
 	struct shards shards; // unused with one worker
 };
 

@@ -134,7 +134,7 @@ static int add_probe_addresses(const struct data_plane_config *config, struct er
 
 static int open_ports(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
 {
-	int code = node_ports_open(&dp->host, config->node, 1, &dp->eal, err);
+	int code = node_ports_open(&dp->host, config->node, (uint16_t)dp->n_shards, &dp->eal, err);
 	if (code == 0)
 		code = add_probe_addresses(config, err);
 	if (code == 0)
@@ -152,7 +152,7 @@ static int connect_uplink(struct data_plane *dp, uint16_t shard, struct error *e
 	if (l->lacks_queue)
 		return 0;
 	l->uplink = dp->host.uplink.id;
-	l->uplink_frames = dp->host.uplink_frames;
+	l->uplink_frames = frame_port_queue(dp->host.uplink_frames, shard);
 	if (l->uplink_frames != NULL)
 		l->poller.idle_polls = POLLER_SOCKET_IDLE_POLLS;
 	const int code = dpdk_poller_add_queue(&l->poller, &dp->host.uplink, shard, err);

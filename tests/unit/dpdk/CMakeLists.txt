@@ -9,5 +9,6 @@ ananta_test(dpdk-errand REAL SOURCES test_errand.c DEPENDS dpdk_io Threads::Thre
 ananta_test(netlink REAL SOURCES test_netlink.c netns.c DEPENDS io)
 ananta_test(large-frames REAL SOURCES test_large_frames.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(link-ports REAL SOURCES test_link_ports.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
+ananta_test(packet-fanout REAL SOURCES test_packet_fanout.c netns.c DEPENDS dpdk_io test_support test_vips)
 ananta_test(packet-port REAL SOURCES test_packet_port.c netns.c DEPENDS dpdk_io test_support)
 ananta_test(pool REAL SOURCES test_pool.c netns.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
