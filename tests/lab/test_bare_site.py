@@ -1,4 +1,4 @@
-"""A site from the packages alone, as the README makes it. The times that it prints are those of docs/reference/performance.md."""
+"""A site from the packages alone, as the README makes it. It prints how long each step takes."""
 
 import collections
 import contextlib

@@ -7,8 +7,8 @@ from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, LAB, Job, programs_of
 
-DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "mutate", "monitoring", "history", "pure", "virtual", "sim", "corpus",
-                 "bench", "growth", "openapi"]
+DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "report", "mutate", "monitoring", "history", "pure", "virtual",
+                 "sim", "corpus", "bench", "growth", "openapi"]
 STEADY = ["real", "released", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "everything", "asan", "fuzz", "lab-ci", "kubernetes", "console-lint", "console-lab"]
@@ -38,6 +38,7 @@ COMMANDS = {
     "house": ("tests/measure-house --check", CALCULATES, []),
     "docs": ("tests/docs/check", CALCULATES, []),
     "docs-rules": ("tests/docs/test_rules.py", CALCULATES, []),
+    "report": ("tests/bench/reporting/test_report.py", CALCULATES, []),
     "mutate": ("tests/mutate/run --check", CALCULATES, []),
     "monitoring": ("tests/monitoring/check", CALCULATES, []),
     "history": ("tests/chaos/test-history", CALCULATES, []),

@@ -1,6 +1,6 @@
 // What `cluster status`, `mux show`, `host show`, `snat show` and `vip show` know, as metrics.
 //
-// Cost: docs/reference/performance.md. It asks the leader for the whole state, and every mux and host for its counters; a mux has those of 4,000
+// Cost: docs/reference/resources.md. It asks the leader for the whole state, and every mux and host for its counters; a mux has those of 4,000
 // VIPs at most.
 #pragma once
 

@@ -1,0 +1,86 @@
+"""Prints a run's tables for the terminal and the manual. On a page, each replaces the table below its line `<!--report:NAME-->`."""
+
+import json
+import pathlib
+import re
+
+from .part import Table, number
+from .ports import ratio
+from .record import OURS, REPOSITORY, ReportError, Run
+from .runner import PARTS
+
+PAGES = (REPOSITORY / "docs/reference/performance.md", REPOSITORY / "README.md")
+# Rows of the page, and their names in tests/bench/instructions.json.
+INSTRUCTIONS = {
+    "mux: site": "mux site",
+    "to an endpoint": "mux inbound",
+    "with client affinity": "mux inbound, by client",
+    "to a port range": "mux inbound, 60,000 ports",
+    "with 16 outer sources": "mux inbound, 16 sources",
+    "after a change of DIPs": "mux inbound-history",
+    "through an access list": "mux guarded, 10,000 prefixes",
+    "to a whole VIP": "mux vm",
+    "SNAT reply": "mux snat-reply",
+    "agent: site": "agent site",
+    "known flow": "agent inbound",
+    "its reply": "agent reply",
+    "new flow": "agent new connection",
+    "known SNAT flow": "agent snat",
+    "new SNAT flow": "agent snat new connection",
+    "Fastpath": "agent direct",
+    "whole VIP": "agent vm",
+}
+
+
+def setup(run: Run) -> Table:
+    rounds = ", ".join(f"{name} {run.parts[name].rounds}" for name in PARTS if name in run.parts)
+    warning = [["**warning**", "other programs kept the machine busy, so these figures are unreliable"]] if run.was_busy else []
+    return [["run", run.date], ["machine", run.machine], ["software", run.software], ["rounds", rounds], *warning]
+
+
+def instructions() -> Table:
+    counts = json.loads((REPOSITORY / "tests/bench/instructions.json").read_bytes())
+    lines = [["packet", "instructions", "over IPv6", "with 10 groups of 1,000 rules"]]
+    for label, name in INSTRUCTIONS.items():
+        lines.append([label, *(f"{counts[key]:,.0f}" if key in counts else "" for key in (name, f"{name}, IPv6", f"{name}, groups"))])
+    return lines
+
+
+def headlines(run: Run) -> Table:
+    veths, memif = run.parts["veths"].figures["requests"], run.parts["memif"].figures["lossless"]
+    mux, agent = (number(run.parts[name].figures["site"][f"{OURS} Mpps"].median) for name in ("mux", "agent"))
+    return [["measured", "result"],
+            ["HTTP requests on 64 connections, over veth pairs",
+             f"{number(ratio(veths, OURS, 'nftables'))} times nftables' NAT, {number(ratio(veths, OURS, 'haproxy'))} times HAProxy"],
+            ["one mux core, 64-byte frames, lossless through a shared-memory port",
+             f"{number(memif[OURS].median)} Mpps, {number(ratio(memif, OURS, 'testpmd'))} times DPDK's testpmd"],
+            ["one core with a site's mix of features, without ports", f"mux {mux} Mpps, agent {agent} Mpps"]]
+
+
+def tables(run: Run) -> dict[str, Table]:
+    try:
+        return {"setup": setup(run), **{name: part.table(run.parts[name].figures, run.previous) for name, part in PARTS.items() if name in run.parts}}
+    except KeyError as error:
+        raise ReportError(f"the run has no figure for {error}") from None
+
+
+def as_text(table: Table) -> str:
+    lines = [[re.sub(r"[*`]", "", str(cell)) for cell in line] for line in table]
+    widths = [max(map(len, column)) for column in zip(*lines)]
+    return "".join("  ".join(cell.ljust(width) for cell, width in zip(line, widths)).rstrip() + "\n" for line in lines)
+
+
+def as_markdown(table: Table) -> str:
+    return "".join("|" + "".join(f" {cell} |" if cell else " |" for cell in line) + "\n" for line in (table[0], ["---"] * len(table[0]), *table[1:]))
+
+
+def filled(run: Run) -> dict[pathlib.Path, str]:
+    """The text of each page, with the tables of a complete run."""
+    texts = {path: path.read_text(encoding="utf-8") for path in PAGES}
+    for name, table in {**tables(run), "instructions": instructions(), "headlines": headlines(run)}.items():
+        mark = f"<!--report:{name}-->"
+        path = next((path for path, text in texts.items() if f"{mark}\n" in text), None)
+        if path is None:
+            raise ReportError(f"no page has the line {mark}")
+        texts[path] = re.sub(rf"{mark}\n(\|.*\n)*", lambda _: f"{mark}\n{as_markdown(table)}", texts[path])
+    return texts

@@ -1,0 +1,46 @@
+"""Measures the parts one after another. A failure costs only its own part."""
+
+import pathlib
+import time
+
+from . import cores, ports, sizing
+from .child import say
+from .part import Part, Programs
+from .record import ReportError, Result, Run
+
+PARTS = {part.name: part for part in (*ports.PARTS, *cores.PARTS, *sizing.PARTS)}
+
+
+def measure_part(part: Part, programs: Programs, rounds: int) -> Result:
+    began = time.monotonic()
+    try:
+        figures = part.measure(programs, rounds)
+        part.table(figures, "")  # finds missing figures
+    except (ValueError, LookupError, TypeError) as error:
+        raise ReportError(f"the benchmark's output is not as expected: {error!r}") from None
+    return Result(rounds, round(time.monotonic() - began), figures)
+
+
+def measure(run: Run, path: pathlib.Path, parts: list[Part], programs: Programs, rounds: int | None) -> None:
+    """Adds the results to the run, and saves it after each part."""
+    run.save(path)
+    for i, part in enumerate(parts, 1):
+        say(f"[{i}/{len(parts)}] {part.name}: {part.summary}")
+        try:
+            run.parts[part.name] = measure_part(part, programs, rounds or part.rounds)
+            run.failures.pop(part.name, None)
+            say(f"  done in {run.parts[part.name].seconds} s")
+        except (ReportError, OSError) as error:
+            run.failures[part.name] = str(error)
+            say(f"  failed: {str(error).splitlines()[0]}")
+        run.save(path)
+
+
+def missing_parts(run: Run) -> list[str]:
+    return [name for name in PARTS if name not in run.parts or name in run.failures]
+
+
+def check_same_setup(stored: Run, now: Run) -> None:
+    for key in ("machine", "programs", "previous"):
+        if getattr(stored, key) != getattr(now, key):
+            raise ReportError(f"cannot resume, because \"{key}\" has changed from \"{getattr(stored, key)}\" to \"{getattr(now, key)}\": start a new run")

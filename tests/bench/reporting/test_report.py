@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""The manual shows the stored run, and tests/bench/report keeps its results when something goes wrong."""
+
+import contextlib
+import dataclasses
+import io
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+from reporting import pages, ports, runner, sizing  # noqa: E402
+from reporting.child import output_of  # noqa: E402
+from reporting.part import Part, Programs, number, with_goal, with_spread  # noqa: E402
+from reporting.record import BEFORE, OURS, PUBLISHED, REPOSITORY, Figure, ReportError, Run  # noqa: E402
+
+
+def shell_part(name: str, script: str) -> Part:
+    return dataclasses.replace(runner.PARTS["config"], name=name, measure=lambda *_: {"row": {OURS: Figure.of([float(output_of("sh", "-c", script))])}})
+
+
+class Tables(unittest.TestCase):
+    def test_the_manual_shows_the_stored_run(self) -> None:
+        run = Run.load(PUBLISHED)
+        self.assertEqual(runner.missing_parts(run), [])
+        for path, text in pages.filled(run).items():
+            self.assertEqual(path.read_text(encoding="utf-8"), text, "run tests/bench/report --from --write")
+
+    def test_another_figure_changes_both_pages(self) -> None:
+        run = Run.load(PUBLISHED)
+        run.parts["memif"].figures["lossless"][OURS] = Figure.of([98765])
+        self.assertEqual([text.count("98,800") for text in pages.filled(run).values()], [1, 1])
+
+    def test_a_cell_has_three_digits_its_spread_and_a_missed_goal(self) -> None:
+        self.assertEqual([number(value) for value in (0.456, 9.996, 99.96, 12345)], ["0.46", "10.0", "100", "12,300"])
+        self.assertEqual(with_spread(Figure.of([13, 9, 10])), "10.0 ±20%")
+        self.assertEqual([with_goal(value, at_least=0.8) for value in (0.79, 0.8)], ["**0.79** (goal 0.8)", "**0.80**"])
+        self.assertEqual([with_goal(value, at_most=3) for value in (3, 3.01)], ["**3.00**", "**3.01** (goal 3)"])
+
+    def test_a_ratio_pairs_the_turns_of_a_round(self) -> None:
+        figures = ports.compare({OURS: [1, 4, 6], BEFORE: [1, 1, 1], "ovs": [2, 8, 3]})
+        self.assertEqual(ports.ratio(figures, OURS, "ovs"), 0.5)
+
+    def test_a_missing_measurement_is_a_failure(self) -> None:
+        self.assertRaisesRegex(ReportError, "no traffic got through ovs", ports.compare, {OURS: [1], BEFORE: [1], "ovs": [0]})
+        self.assertRaisesRegex(ReportError, "no figure", sizing.read_rows, "refused", sizing.SNAT)
+
+
+class Failures(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+        self.path = self.directory / "run.json"
+        self.empty = dataclasses.replace(Run.load(PUBLISHED), parts={})
+
+    def measure(self, run: Run, **scripts: str) -> Run:
+        runner.measure(run, self.path, [shell_part(*item) for item in scripts.items()], Programs(self.directory, self.directory), 1)
+        return Run.load(self.path)
+
+    def test_a_failure_costs_only_its_part_which_can_be_repeated(self) -> None:
+        run = self.measure(self.empty, first="echo 1", broken="echo no room >&2; exit 3", garbled="echo what", last="echo 2")
+        self.assertEqual(list(run.parts), ["first", "last"])
+        self.assertIn("exited with 3\n  no room", run.failures["broken"])
+        run = self.measure(run, broken="echo 3")
+        self.assertEqual((list(run.parts), list(run.failures)), (["first", "last", "broken"], ["garbled"]))
+
+    def test_an_interrupt_keeps_the_results_and_waits_for_the_clean_up(self) -> None:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        interrupt = f"kill -INT {os.getpid()}"
+        fill_pipe = "printf %2000000s >&2"  # returns once the report reads the progress
+        script = f"trap '{interrupt}; touch {self.directory}/clean; exit' TERM; {fill_pipe}; {interrupt}; while :; do :; done"
+        self.assertRaises(KeyboardInterrupt, self.measure, self.empty, first="echo 1", second=script, third="echo 3")
+        self.assertEqual(list(Run.load(self.path).parts), ["first"])
+        self.assertTrue((self.directory / "clean").exists())
+
+    def test_a_hanging_benchmark_is_ended(self) -> None:
+        self.assertRaisesRegex(ReportError, "did not finish", output_of, "sleep", "infinity", timeout_s=0)
+
+    def test_a_run_does_not_mix_machines_or_programs(self) -> None:
+        runner.check_same_setup(self.empty, dataclasses.replace(self.empty, date="later"))
+        for other in (dataclasses.replace(self.empty, machine="other"), dataclasses.replace(self.empty, programs="other")):
+            self.assertRaisesRegex(ReportError, "cannot resume", runner.check_same_setup, self.empty, other)
+
+    def test_a_damaged_file_is_refused(self) -> None:
+        whole = PUBLISHED.read_bytes()
+        for content in (b"", b"[]", b"{}", b"\xff", whole[:500], whole.replace(b'"median"', b'"mean"')):
+            self.path.write_bytes(content)
+            self.assertRaisesRegex(ReportError, "run.json is not a stored run", Run.load, self.path)
+
+    def test_an_incomplete_run_stays_out_of_the_manual(self) -> None:
+        self.empty.save(self.path)
+        done = subprocess.run([REPOSITORY / "tests/bench/report", "--from", self.path, "--write"], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("the manual is unchanged, because the run lacks veths", done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
