@@ -23,6 +23,7 @@ ananta_pure_library(packet SOURCES
   packet/sctp.c
   packet/offload/gso.c
   packet/offload/large_watch.c
+  packet/offload/moderation.c
   packet/segments.c
   packet/signed/fastpath.c
   packet/signed/path_probe.c

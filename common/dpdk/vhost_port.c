@@ -9,8 +9,8 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/stat.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "common/base/hash.h"
@@ -23,6 +23,7 @@
 #include "common/io/log.h"
 #include "common/model/objects/port_causes.h"
 #include "common/packet/offload/large_watch.h"
+#include "common/packet/offload/moderation.h"
 
 #define BURST 32
 #define NO_DEVICE (-1)
@@ -45,7 +46,7 @@ struct vhost_port {
 	struct dpdk_rcu *rcu;
 	int events_fd; // borrowed
 	struct vhost_port *next; // in `ports`
-	int bell_fd; // wakes the worker when there is something new to look at; never read, as the kicks, and cannot overflow
+	int bell_fd; // a timer that wakes the worker after a change or a pause; never read, as the kicks
 	atomic_bool is_closing;
 	bool is_registered; // librte_vhost knows the path
 	bool is_unanswered; // nobody listened at the last attempt
@@ -66,7 +67,9 @@ struct vhost_port {
 	// Of the worker:
 	struct large_watch large;
 	atomic_bool is_cutting; // as `large` says, for the control thread
-	bool is_asleep;
+	struct moderation moderation;
+	bool is_pausing; // until the bell rings
+	bool is_asleep; // until a kick
 	uint16_t n_idle; // times in a row that nothing was there
 	uint16_t first_pair; // to be asked first
 	uint16_t n_early;
@@ -99,6 +102,27 @@ static void ring(int fd)
 {
 	const uint64_t one = 1;
 	(void)!write(fd, &one, sizeof one);
+}
+
+// Replaces the time that was set before. A timer of 0 ns would never ring.
+static void ring_bell(const struct vhost_port *p, uint32_t after_us)
+{
+	(void)timerfd_settime(p->bell_fd, 0, &(struct itimerspec){ .it_value.tv_nsec = after_us * 1000L + 1 }, NULL);
+}
+
+static void moderate(struct vhost_port *p, enum moderation_way way, struct rte_mbuf *const *frames, uint16_t n)
+{
+	for (uint16_t i = 0; i < n; i++) {
+		const struct rte_mbuf *m = frames[i];
+		if (frame_is_large(m))
+			moderation_on_large(&p->moderation, way, m->pkt_len, clock_us(CLOCK_MONOTONIC));
+		else if (moderation_is_watching(&p->moderation))
+			moderation_on_ordinary(&p->moderation, way, rte_pktmbuf_mtod(m, uint8_t *), m->data_len);
+	}
+	if (p->is_pausing && !moderation_has_stream(&p->moderation)) { // the answer to a request must not wait
+		p->is_pausing = false;
+		ring_bell(p, 0);
+	}
 }
 
 // ---- What librte_vhost tells: of a new connection on the control thread, the rest on its own
@@ -186,7 +210,7 @@ static int on_ring(int vid, uint16_t i, int is_on)
 		if (is_on)
 			watch(p, vid, i / 2);
 	}
-	ring(p->bell_fd);
+	ring_bell(p, 0);
 	return 0;
 }
 
@@ -208,7 +232,7 @@ static int on_device(int vid)
 	atomic_store(&p->n_failed, 0);
 	atomic_store(&p->setup.refusal, NULL);
 	atomic_store(&p->vid, vid);
-	ring(p->bell_fd);
+	ring_bell(p, 0);
 	ring(p->events_fd);
 	return 0;
 }
@@ -273,6 +297,7 @@ static uint16_t accept_burst(struct vhost_port *p, struct rte_mbuf **frames, uin
 	}
 	for (uint16_t i = 0; p->large.has_sample && i < n_kept; i++)
 		large_watch_on_received(&p->large, rte_pktmbuf_mtod(frames[i], const uint8_t *), frames[i]->data_len);
+	moderate(p, MODERATION_FROM_VM, frames, n_kept);
 	return n_kept;
 }
 
@@ -313,7 +338,7 @@ static uint16_t vhost_receive(struct frame_port *port, struct rte_mbuf **frames,
 		return 0;
 	if (p->is_asleep)
 		order_kicks(p, vid, false);
-	p->is_asleep = false;
+	p->is_asleep = p->is_pausing = false;
 	n = dequeue(p, vid, frames, n);
 	p->n_idle = n > 0 ? 0 : p->n_idle + 1;
 	return n;
@@ -328,7 +353,13 @@ static bool vhost_sleep(struct frame_port *port)
 		return false;
 	if (vid == NO_DEVICE)
 		return true;
-	if (p->n_idle < IDLE_ASKS)
+	const uint32_t pause_us = moderation_take_pause(&p->moderation);
+	if (pause_us > 0) {
+		p->is_pausing = true;
+		ring_bell(p, pause_us);
+		return true;
+	}
+	if (p->n_idle < IDLE_ASKS && !moderation_has_stream(&p->moderation))
 		return false;
 	p->n_idle = 0;
 	order_kicks(p, vid, true);
@@ -495,6 +526,7 @@ static uint16_t vhost_send(struct frame_port *port, struct rte_mbuf **frames, ui
 	const int vid = atomic_load_explicit(&p->vid, memory_order_acquire);
 	struct run run;
 	uint16_t n_taken = 0;
+	moderate(p, MODERATION_TO_VM, frames, n);
 	while (vid != NO_DEVICE && n_taken < n) {
 		run_begin(&run, p, frames + n_taken, (uint16_t)(n - n_taken));
 		if (run.n == 0) {
@@ -668,7 +700,7 @@ static int make_descriptors(struct vhost_port *p, struct error *err)
 {
 	struct epoll_event event = { .events = EPOLLIN | EPOLLET };
 	p->base.fd = epoll_create1(EPOLL_CLOEXEC);
-	p->bell_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	p->bell_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
 	if (p->base.fd < 0 || p->bell_fd < 0 || epoll_ctl(p->base.fd, EPOLL_CTL_ADD, p->bell_fd, &event) != 0)
 		return error_set(err, ERR_IO, "the agent cannot watch the port: %s", strerror(errno));
 	return 0;

@@ -4,7 +4,7 @@
 //   QEMU listens on the socket (server=on) <--- connects when it is opened, and at a look while it has no connection
 //
 // The VM has all offloads of a card with default settings; a frame is up to 64 KB. All queue pairs that the guest switches on are served, and what
-// the VM gets is spread over them by flow.
+// the VM gets is spread over them by flow. During a bulk stream a timer replaces the guest's kicks (common/packet/offload/moderation.h).
 // has_carrier: the guest's driver runs. `trouble` says what is wrong before that.
 // Threads: those of frame_port.h. librte_vhost has one of its own, which hears that a device goes and waits for the worker by `rcu`.
 // Limits: those of vhost/ring_memory.h. No IOMMU, for which librte_vhost 22.11 would take over 100 KB more for each ring of every card.

@@ -22,6 +22,7 @@
 #include "common/dpdk/vhost_port.h"
 #include "common/io/clock.h"
 #include "common/packet/checksum.h"
+#include "common/packet/offload/moderation.h"
 #include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 
@@ -387,6 +388,34 @@ START_TEST(a_sleeping_port_has_an_event_for_each_first_frame)
 }
 END_TEST
 
+START_TEST(a_timer_wakes_the_port_during_a_stream_and_a_kick_after_it)
+{
+	struct epoll_event event = { .events = EPOLLIN | EPOLLET };
+	const int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	open_port();
+	ck_assert_int_eq(epoll_ctl(epoll_fd, EPOLL_CTL_ADD, port->fd, &event), 0);
+	struct guest g = guest_start(1, true);
+	for (uint32_t n_bytes = 0; n_bytes < MODERATION_LAP_BYTES; n_bytes += LARGE_PAYLOAD_BYTES) {
+		guest_send(&g, 0, make_large_of_guest());
+		rte_pktmbuf_free(receive_one());
+	}
+	while (has_event_within(epoll_fd, 0))
+		;
+	for (uint32_t i = 0; i < MODERATION_PAUSES; i++) {
+		ck_assert(fall_asleep());
+		ck_assert_msg(has_event_within(epoll_fd, HANG_MS), "pause %u does not end", i);
+	}
+	ck_assert(fall_asleep());
+	ck_assert(!has_event_within(epoll_fd, 20));
+	guest_send(&g, 0, make_large_of_guest());
+	ck_assert(has_event_within(epoll_fd, HANG_MS));
+	rte_pktmbuf_free(receive_one());
+	guest_stop(&g);
+	close_port();
+	close(epoll_fd);
+}
+END_TEST
+
 // ---- To the VM
 
 // Linux takes the field for the sum of the pseudo-header with the length, and a guest that forwards the frame makes checksums from it.
@@ -618,6 +647,7 @@ static Suite *make_suite(void)
 		a_large_frame_of_a_guest_comes_whole,
 		frames_of_all_queues_come,
 		a_sleeping_port_has_an_event_for_each_first_frame,
+		a_timer_wakes_the_port_during_a_stream_and_a_kick_after_it,
 		a_large_frame_comes_to_the_guest_whole,
 		a_guest_without_offloads_gets_the_packets_of_a_large_frame,
 		a_guest_that_acknowledges_no_large_frame_gets_packets,
