@@ -60,13 +60,17 @@ class Run:
     def load(cls, path: pathlib.Path) -> "Run":
         try:
             stored = json.loads(path.read_bytes())
-            return cls(**{**stored, "parts": {name: read_result(part) for name, part in stored["parts"].items()}})
+            stored["parts"] = {name: read_result(part) for name, part in stored["parts"].items()}
+            return cls(**stored)
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise ReportError(f"{path} is not a stored run: {f'it lacks {error}' if isinstance(error, KeyError) else error}") from None
 
 
 def read_figure(stored: dict) -> Figure:
-    return Figure(*(round(float(stored[key]), 3) for key in ("median", "least", "most")))
+    figure = Figure(*(float(stored[key]) for key in ("median", "least", "most")))
+    if not figure.least <= figure.median <= figure.most:
+        raise ValueError(f"the median {figure.median} is not between {figure.least} and {figure.most}")
+    return figure
 
 
 def read_result(stored: dict) -> Result:

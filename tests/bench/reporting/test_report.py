@@ -88,7 +88,7 @@ class Failures(unittest.TestCase):
 
     def test_a_damaged_file_is_refused(self) -> None:
         whole = PUBLISHED.read_bytes()
-        for content in (b"", b"[]", b"{}", b"\xff", whole[:500], whole.replace(b'"median"', b'"mean"')):
+        for content in (b"", b"[]", b"{}", b"\xff", whole[:500], whole.replace(b'"median"', b'"mean"'), whole.replace(b'"most": ', b'"most": -')):
             self.path.write_bytes(content)
             self.assertRaisesRegex(ReportError, "run.json is not a stored run", Run.load, self.path)
 
