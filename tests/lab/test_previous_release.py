@@ -264,7 +264,7 @@ class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
         self.assertIn("upgrade it first", apply(check=False).stderr)
         self.upgrade(KINDS[1:])
         self.assertEqual(who_answers(), set(VMS))
-        self.assertIn("the cluster is at schema 2 now", apply().stderr)
+        self.assertIn("the cluster is now at schema 2", apply().stderr)
         eventually(lambda: len(who_answers()) == 1, "all connections of the client go to one VM")
         self.close_infrastructure()
 

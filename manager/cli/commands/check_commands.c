@@ -81,7 +81,8 @@ enum status check_documents(struct cli *cli, const char *operand)
 		cli_print_json(json_pack("{s:b, s:i, s:i, s:i, s:O}", "right", is_right, "files", (int)set.n_files, "vips",
 		                         (int)set.n_vips, "groups", (int)n_groups, "faults", faults));
 	else if (is_right)
-		printf("no fault in %u files: %u VIPs, %u groups%s\n", set.n_files, set.n_vips, n_groups,
+		printf("no fault in %u file%s: %u VIP%s, %u group%s%s\n", set.n_files, set.n_files == 1 ? "" : "s", set.n_vips,
+		       set.n_vips == 1 ? "" : "s", n_groups, n_groups == 1 ? "" : "s",
 		       set.has_settings ? ", the settings" : "");
 	json_decref(faults);
 	config_set_fini(&set);

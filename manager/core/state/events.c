@@ -177,6 +177,9 @@ static void append_node(const struct turn *t, const struct node_info *node, cons
 		append(t, node->drain != HOST_IN_SERVICE
 		              ? event_make("host-drained", name, "an operator has %s it", host_drain_name(node->drain))
 		              : event_make("host-undrained", name, "an operator has put it back in service"));
+	else if (node != NULL && !node_info_equal(node, old) && t->store->schema >= SCHEMA_EVENT_TEXTS &&
+	         strcmp(format_addresses(node, now), format_addresses(old, before)) == 0)
+		append(t, event_make(joined, name, "its configuration has changed, and it keeps the address %s", now));
 	else if (node != NULL && !node_info_equal(node, old))
 		append(t, event_make(joined, name, "address %s, before %s", format_addresses(node, now),
 		                     format_addresses(old, before)));

@@ -67,7 +67,7 @@ START_TEST(that_of_another_node_is_named)
 	check_as("agent/host1", (uint64_t)time(NULL));
 	assert_fault(0, false, "tls.crt", "is the certificate of agent/host2, but the configuration is for agent/host1");
 	check_as("mux/host2", (uint64_t)time(NULL));
-	assert_fault(0, false, "tls.crt", "is that of mux/host2");
+	assert_fault(0, false, "tls.crt", "is for mux/host2");
 	check_as("manager/2", (uint64_t)time(NULL)); // of a client only
 	assert_fault(1, false, "tls.crt", "may not be used by a server");
 	test_pki_remove(dir);

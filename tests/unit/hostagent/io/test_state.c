@@ -507,7 +507,8 @@ START_TEST(wrong_addresses_of_a_node_are_refused_by_field)
 	static const char *const rows[][2] = {
 		{ "\"address\": \"2001:db8::21\", \"gateways\": [\"fe80::1\"] }",
 		  "address: must be an address with its prefix" },
-		{ "\"address\": \"fe80::21/64\", \"gateways\": [\"fe80::1\"] }", "address: fe80::21/64 is not an address" },
+		{ "\"address\": \"fe80::21/64\", \"gateways\": [\"fe80::1\"] }",
+		  "address: fe80::21/64 is not a usable host address" },
 		{ "\"address\": \"ff02::21/64\", \"gateways\": [\"fe80::1\"] }", "it is a multicast address" },
 		{ "\"address\": \"2001:db8::21/129\", \"gateways\": [\"fe80::1\"] }", "prefix length must be 0 to 128" },
 		{ "\"address\": \"2001:db8::21/64\", \"address6\": \"2001:db8::22/64\", \"gateways\": [\"fe80::1\"] }",

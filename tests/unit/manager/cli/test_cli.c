@@ -190,7 +190,7 @@ START_TEST(vms_nodes_and_vips_are_of_both_families)
 	          0, "attached on host host1");
 	CHECK_RUN("ctl host attach host1 --name vm2 --dip 2001:db8:1::12 --interface if1 --mac 02:00:00:00:00:01", 1,
 	          "interface: \"if1\" of host \"host1\" has DIP 2001:db8:1::11 already; a further DIP must have the same "
-	          "VM's name");
+	          "VM name");
 	CHECK_RUN(
 		"ctl host attach host1 --name vm1 --dip 10.1.1.11 --interface if1 --mac 02:00:00:00:00:01 --via 10.7.1.11", 1,
 		"via: 10.7.1.11 is of the same family as DIP 10.1.1.11");
@@ -323,9 +323,9 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		ck_assert_msg(strchr(ctl_output, '\n') == ctl_output + strlen(ctl_output) - 1, "%s: %s", rows[i].command,
 		              ctl_output);
 	}
-	CHECK_RUN("ctl vip list --n a", 2, "--n is read as --name", "--name VM does not belong");
-	CHECK_RUN("ctl vip list --w --wa", 2, "--wa is read as --wait", "--wait[=SECONDS] does not belong");
-	CHECK_RUN("ctl vip list --p --pr", 2, "--pr is read as --prune", "--prune does not belong");
+	CHECK_RUN("ctl vip list --n a", 2, "--n is read as --name", "--name VM is not an option");
+	CHECK_RUN("ctl vip list --w --wa", 2, "--wa is read as --wait", "--wait[=SECONDS] is not an option");
+	CHECK_RUN("ctl vip list --p --pr", 2, "--pr is read as --prune", "--prune is not an option");
 }
 END_TEST
 

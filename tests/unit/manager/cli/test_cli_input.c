@@ -138,7 +138,7 @@ START_TEST(files_that_cannot_be_documents_are_named_and_passed_over)
 	    "echo '- command: anantactl apply -f .' >d/roles/lb/main.yml; ln -s .. d/roles/lb/up; ctl apply -f d --prune",
 	    0, "d/README.md is ignored", "d/deploy.yml is ignored: it is not a document", "d/roles is ignored",
 	    "vip 203.0.113.11 deleted");
-	RUN("ctl vip check d", 0, "d/deploy.yml is ignored", "no fault in 1 files");
+	RUN("ctl vip check d", 0, "d/deploy.yml is ignored", "no fault in 1 file");
 	RUN("ctl apply -f d/deploy.yml", 2, "d/deploy.yml: ");
 	RUN("rm d/a.json; ctl apply -f d --prune", 2, "holds no file *.json", "ignored: d/README.md");
 	RUN("ctl export d && ctl apply -f d --prune", 0, "d/deploy.yml is ignored", "1 files written",
@@ -154,7 +154,7 @@ START_TEST(a_document_may_lie_beside_the_yaml_that_it_was_made_from)
 	RUN("mkdir d; echo '" SHOP
 	    "' | tee d/a.json >d/a.yaml; echo '{\"keys\": {\"rotate_s\": 600}}' | tee d/settings.json "
 	    ">d/settings.yml; ctl vip check d",
-	    0, "no fault in 4 files: 1 VIPs, 0 groups, the settings");
+	    0, "no fault in 4 files: 1 VIP, 0 groups, the settings");
 	RUN("sed -i s/600/700/ d/settings.yml; ctl vip check d", 2, "the settings are already defined in d/settings.json");
 	RUN("rm d/settings.*; sed -i s/shop/bank/ d/a.yaml; ctl vip check d", 2, "is in d/a.json already");
 	RUN("rm d/a.yaml; cp d/a.json d/b.yaml; ctl vip check d", 2, "is in d/a.json already");
@@ -230,7 +230,7 @@ START_TEST(check_names_the_faults_of_all_files_without_a_cluster)
 	RUN("ctl vip check d/a.json d/a.json", 2, "is in d/a.json already");
 	RUN("echo '" VIP("10.1.1.11/32") "' | sed 's/11\"]/12\"]/' | ctl vip check d/a.json -", 2, "10.1.1.11");
 	RUN("ctl vip check " EXAMPLES "/shop.yaml", 0, "1 VIPs");
-	RUN("ctl vip check d/a.json", 0, "no fault in 1 files: 1 VIPs, 0 groups");
+	RUN("ctl vip check d/a.json", 0, "no fault in 1 file: 1 VIP, 0 groups");
 	RUN("seq 50001 | awk '{ printf \"---\\nvip: 11.0.%d.%d\\ntenant: a\\nsnat: {dips: [10.1.1.1]}\\n\", $1 / 200, $1 % "
 	    "200 + 1 }' | ctl vip check -",
 	    2, "a cluster has at most 50000 VIPs");

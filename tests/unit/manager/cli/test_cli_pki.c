@@ -68,9 +68,9 @@ START_TEST(an_authority_issues_what_programs_can_load)
 	struct credentials *credentials;
 	struct error err = { 0 };
 	ck_assert_ptr_nonnull(mkdtemp(dir));
-	CHECK_RUN(in_dir("ctl pki init ca"), 0, "authority made in ca, good until 20");
+	CHECK_RUN(in_dir("ctl pki init ca"), 0, "authority created in ca, valid until 20");
 	CHECK_RUN(in_dir("ctl pki issue mux/mux1 --authority ca --days 3"), 0,
-	          "mux/mux1 made in ca/mux-mux1, good until 20");
+	          "mux/mux1 created in ca/mux-mux1, valid until 20");
 	ck_assert_uint_eq(mode_of("ca/ca.key"), 0600);
 	ck_assert_uint_eq(mode_of("ca/mux-mux1/tls.key"), 0600);
 	(void)text_format(path, sizeof path, "%s/ca/mux-mux1", dir);

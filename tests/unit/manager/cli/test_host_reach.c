@@ -21,7 +21,7 @@ START_TEST(a_host_is_said_to_be_reached_by_whoever_reaches_it)
 		{ "",
 		  { .n_reaching = 3, .n_small_only = 1 },
 		  "large-packets-lost",
-		  "3 of 3 muxes reach it; from 1 of them lose large packets on the way" },
+		  "3 of 3 muxes reach it; 1 of them lose large packets on the way" },
 		{ "", { .n_failing = 2 }, "unreached", "0 of 2 muxes reach it" },
 		{ "gone host1",
 		  { .n_reaching = 2 },

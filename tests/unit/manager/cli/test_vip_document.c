@@ -33,7 +33,7 @@ static void print_type(FILE *out, const struct field *f)
 		break;
 	case FIELD_FLAG:
 	case FIELD_NOT: fprintf(out, "boolean |"); break;
-	case FIELD_NAME: fprintf(out, "text | 1 to %d of A-Z a-z 0-9 . _ -", f->size - 1); break;
+	case FIELD_NAME: fprintf(out, "text | 1 to %d characters from A-Z a-z 0-9 . _ -", f->size - 1); break;
 	case FIELD_TEXT: fprintf(out, "text | 1 to %d characters", f->size - 1); break;
 	case FIELD_ADDR: fprintf(out, "address | IPv4 or IPv6"); break;
 	case FIELD_PREFIX: fprintf(out, "prefix | IPv4 or IPv6"); break;

@@ -81,7 +81,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		{ "{\"vip\":\"203.0.113.10\",\"tenant\":\"a b\",\"endpoints\":[" WEB "]}",
 		  "tenant: must be 1 to 63 characters from" },
 		{ "{\"vip\":\"127.0.0.1\",\"tenant\":\"shop\",\"endpoints\":[" WEB "]}",
-		  "vip: 127.0.0.1 is not an address that" },
+		  "vip: 127.0.0.1 is not a usable service address" },
 		{ "{\"vip\":\"2001:db8::1\",\"tenant\":\"shop\",\"endpoints\":[" WEB "]}",
 		  "endpoints[0].dips[0].dip: 10.1.1.11: the DIPs of an IPv6 VIP" },
 		{ "{\"vip\":\"10.1.1.11\",\"tenant\":\"shop\",\"endpoints\":[" WEB "]}",

@@ -172,7 +172,7 @@ START_TEST(an_event_says_why_a_node_is_refused)
 	                  certificate_format_day(past.until_s, day));
 	expect_refusal(test_credentials_of(test_authority(), "mux/mux1", &past), "connection-refused", cause);
 	expect_refusal(test_credentials("mux/mux2"), "subscription-refused",
-	               "the certificate is that of mux/mux2, not of mux/mux1");
+	               "the certificate is for mux/mux2, not for mux/mux1");
 }
 END_TEST
 

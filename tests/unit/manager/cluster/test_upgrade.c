@@ -216,7 +216,7 @@ START_TEST(a_document_with_a_field_of_the_next_schema_takes_the_cluster_there)
 	CHECK_RUN(BY_CLIENT "vip apply --dry-run -f -", 4, "203.0.113.10", "schema: 1 -> 2: ");
 	CHECK_RUN(BY_CLIENT "vip plan -o json -f -", 4, "\"from\": 1", "\"to\": 2");
 	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 1,");
-	CHECK_RUN(BY_CLIENT "vip apply -f -", 0, "the cluster is at schema 2 now", "203.0.113.10 applied");
+	CHECK_RUN(BY_CLIENT "vip apply -f -", 0, "the cluster is now at schema 2", "203.0.113.10 applied");
 	CHECK_RUN(BY_CLIENT "apply -f -", 0, "0 changed, 1 unchanged");
 	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 2,");
 	cluster_end(&cluster);

@@ -84,7 +84,7 @@ START_TEST(a_node_subscribes_as_itself_only)
 	ck_assert_int_eq(permissions_check(&alice, &m, &store, &err), ERR_DENIED);
 	m.subscribe.role = ROLE_AGENT;
 	ck_assert_int_eq(permissions_check(&mux1, &m, &store, &err), ERR_DENIED);
-	ck_assert_str_eq(err.text, "the certificate is that of mux/mux1, not of agent/mux1");
+	ck_assert_str_eq(err.text, "the certificate is for mux/mux1, not for agent/mux1");
 	strcpy(m.subscribe.node.name, "mux2");
 	m.subscribe.role = ROLE_MUX;
 	ck_assert_int_eq(permissions_check(&mux1, &m, &store, &err), ERR_DENIED);

@@ -241,7 +241,7 @@ START_TEST(a_data_dir_serves_one_replica_of_one_cluster)
 	config = config_of(1);
 	config.data_dir = members[0].dir;
 	ck_assert_int_eq(replica_create(&loop, &config, &other, &err), ERR_CONFLICT);
-	ck_assert_ptr_nonnull(strstr(err.text, "belongs to replica 1, not of 2"));
+	ck_assert_ptr_nonnull(strstr(err.text, "belongs to replica 1, not to 2"));
 	config = config_of(0);
 	config.members[0].address = "127.0.0.1:1";
 	ck_assert_int_eq(replica_create(&loop, &config, &other, &err), ERR_CONFLICT);

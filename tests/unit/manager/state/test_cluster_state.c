@@ -78,7 +78,7 @@ START_TEST(what_breaks_a_rule_is_refused_with_the_field_and_changes_nothing)
 		{ "-vip 203.0.113.99", ERR_NOT_FOUND, "vip: 203.0.113.99 is not configured" },
 
 		{ "manager 3 10.0.0.13:7400 10.0.0.13:7401", ERR_CONFLICT, "number 3 was used before; the next free one is 6" },
-		{ "manager 5 10.0.0.15:7400 10.0.0.14:7401", ERR_CONFLICT, "manager: 5 is at 10.0.0.14:7400; one that moves" },
+		{ "manager 5 10.0.0.15:7400 10.0.0.14:7401", ERR_CONFLICT, "manager: 5 is at 10.0.0.14:7400; to move it" },
 		{ "manager 6 10.0.0.14:7400 10.0.0.16:7401", ERR_CONFLICT, "an address of 6 is already used by manager 5" },
 		{ "manager 6 10.0.0.16:7400 10.0.0.14:7400", ERR_CONFLICT, "an address of 6 is already used by manager 5" },
 		{ "manager 6 10.0.0.16:7400 10.0.0.16:7400", ERR_INVALID, "manager.raft: is the same" },

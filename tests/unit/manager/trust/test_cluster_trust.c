@@ -261,7 +261,7 @@ static void restart_with_issuer(const char *fields)
 	(void)text_format(command, sizeof command,
 	                  "sed -i 's|^{|{ \"issuer\": {\"dir\": \"%s/authority/issuer\", %s},|' $DIR/m1.json", cluster.dir,
 	                  fields);
-	CHECK_RUN("ctl pki delegate --authority $DIR/authority", 0, "issuer made in");
+	CHECK_RUN("ctl pki delegate --authority $DIR/authority", 0, "issuer created in");
 	CHECK_RUN(command, 0, "");
 	cluster_kill(&cluster, 0, SIGKILL);
 	cluster_start(&cluster, 0);
@@ -335,7 +335,7 @@ START_TEST(a_certificate_of_a_wrong_issuer_replaces_none_that_works)
 	struct test_node host;
 	begin(1);
 	test_pki_write(path_of("host1"), "agent/host1");
-	CHECK_RUN("cp $DIR/host1/tls.crt $DIR/first.crt; rm $DIR/authority/*; ctl pki init $DIR/authority", 0, "made");
+	CHECK_RUN("cp $DIR/host1/tls.crt $DIR/first.crt; rm $DIR/authority/*; ctl pki init $DIR/authority", 0, "created");
 	restart_with_issuer("\"life_s\": 3600");
 	begin_node(&host, "host1", "10.0.0.101", "host1");
 	until_prints("ctl events --object agent/host1", "the new certificate is not valid by");
