@@ -18,6 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		struct agent_packet p = { .frame = frame,
 			                      .len = frames.segment_bytes != 0 ? len | AGENT_LARGE : len,
 			                      .segment_bytes = frames.segment_bytes };
+		CHECK(steering_find_shard(&f->agent, frame, len) == HOST_SHARD);
 		agent_inbound(&f->agent, &p, 1);
 		check_verdict(&f->agent, &p, frame, len);
 		check_chained(&f->agent, &p);

@@ -259,6 +259,7 @@ void ingress_handed(const struct agent *a, struct agent_packet *io, const struct
 	struct packet *p = &io->in;
 	if (h->origin == FROM_NETWORK) {
 		ingress_uplink(a, io);
+		p->notes = 0; // the first shard has counted it
 	} else if (h->origin == FROM_HOST) {
 		ingress_host(a, io);
 	} else if (a->config == NULL || !agent_owns_dip(a, h->dip)) {

@@ -107,7 +107,6 @@ static HOT_PATH bool is_within_limit(const struct agent *a, struct decision *d, 
 static bool to_next_shard(const struct agent *a, struct decision *d)
 {
 	d->by = BY_OUTSIDE;
-	d->notes &= ~(uint32_t)NOTE_OUTSIDE;
 	return decide_hand_over(d, (a->shard.index + 1u) % (a->shard.n_others + 1u), FROM_NETWORK, ADDR_REF_NONE, 0);
 }
 

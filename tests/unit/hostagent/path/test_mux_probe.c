@@ -84,6 +84,25 @@ static enum drop_reason give_to_mux(const struct agent_packet *p)
 	return (enum drop_reason)back.reason;
 }
 
+START_TEST(the_hosts_shard_answers_for_the_others_and_tells_their_load)
+{
+	struct path_note answer;
+	begin();
+	agent_config_place(f.config, NULL, 2);
+	struct test_frame frame = sent(&(struct path_note){ .addr = addr_of("10.1.1.12", false), .stamp_us = 1000 });
+	f.agent.shard = (struct agent_shard){ .index = 1, .n_others = 1 };
+	struct agent_packet p = fixture_inbound(&f, &frame);
+	ck_assert(p.verdict == AGENT_HAND_OVER && p.port == HOST_SHARD);
+	f.agent.shard = (struct agent_shard){ .n_others = 1, .others_inbound_packets = 77 };
+	const struct handover handover = agent_unpack_handover(&f.agent, p.frame);
+	agent_take_over(&f.agent, &p, &handover, 1);
+	ck_assert_int_eq(give_to_mux(&p), DROP_NONE);
+	ck_assert(path_notes_take(&answers, &answer));
+	ck_assert_uint_eq(answer.load, 77);
+	end();
+}
+END_TEST
+
 START_TEST(a_probe_comes_back_from_a_dip_and_from_the_host_itself)
 {
 	begin();
@@ -256,6 +275,7 @@ START_TEST(a_probe_of_full_size_fills_a_jumbo_frame)
 END_TEST
 
 SUITE_MAIN("mux_probe", a_probe_of_full_size_fills_a_jumbo_frame,
-           a_probe_comes_back_from_a_dip_and_from_the_host_itself, the_next_probe_goes_the_way_of_the_dips_packets,
+           a_probe_comes_back_from_a_dip_and_from_the_host_itself,
+           the_hosts_shard_answers_for_the_others_and_tells_their_load, the_next_probe_goes_the_way_of_the_dips_packets,
            only_signed_probes_of_muxes_are_answered, a_tenants_packet_with_these_ports_is_no_probe,
            a_mux_takes_signed_answers_of_hosts_only, a_mux_without_a_way_sends_no_probe)
