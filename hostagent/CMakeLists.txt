@@ -26,7 +26,8 @@ ananta_pure_library(agent_core SOURCES
   core/flows/flow_table.c
   core/maps/map.c
   core/path/agent.c
-  core/path/burst/burst.c
+  core/path/burst/known.c
+  core/path/burst/syn.c
   core/path/commit/commit.c
   core/path/commit/follow.c
   core/path/conntrack/datagrams.c

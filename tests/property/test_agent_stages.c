@@ -10,13 +10,14 @@
 #include "tests/support/suite.h"
 
 enum { WHOLE = 1, GROUPS = 2, HISTORY = 4, SMALL_MTU = 8, NO_SNAT = 16, AS_IS = 32, N_WORLDS = 64 };
-enum { N_BURSTS = 300, BURST = 6, N_KEPT = 16, UPLINK = 2 };
+enum { VIAS = 64, LISTS = 128, DIRECT = 256, PEERS = 512, N_EXTRAS = 16 }; // each world draws some of these
+enum { N_BURSTS = 180, BURST = 10, N_KEPT = 16, UPLINK = 2 };
 
 #define ANY_OF(t, list) (list)[twins_pick(t, sizeof(list) / sizeof *(list))]
 
 static const char *const dips[] = { "10.1.1.11", "10.1.1.12" };
-static const char *const vips[] = { "203.0.113.10", "203.0.113.10", "203.0.113.11",
-	                                "203.0.113.20", "203.0.113.50", "203.0.113.51" };
+static const char *const vips[] = { "203.0.113.10", "203.0.113.10", "203.0.113.11", "203.0.113.20",
+	                                "203.0.113.50", "203.0.113.51", "203.0.113.52" };
 static const char *const remotes[] = { "198.51.100.7", "198.51.100.7", "10.1.2.11",
 	                                   "10.1.1.11",    "10.1.1.12",    "10.0.0.31" };
 static const uint16_t ports[] = { 80, 53, 8080, 5353, 2048, 40000 };
@@ -30,6 +31,18 @@ static const char *of(bool is_ip6, const char *ip4)
 	return is_ip6 ? fixture_ip6(ip4) : ip4;
 }
 
+// A whole VIP of another host, which Fastpath reaches.
+static void add_peer(struct agent_fixture *f, bool is_ip6)
+{
+	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
+	struct vip_config *v = test_empty_vip(of(is_ip6, vips[6]));
+	c.settings.fastpath[c.settings.n_fastpath++] =
+		(struct ip_prefix){ test_addr(of(is_ip6, "203.0.113.0")), is_ip6 ? 112 : 24 };
+	v->vm.dip = test_addr(of(is_ip6, "10.1.2.11"));
+	fixture_change(f, c);
+	fixture_change(f, test_put_valid_vip(v));
+}
+
 static void add_features(struct agent_fixture *f, unsigned features, bool is_ip6)
 {
 	fixture_change(f, test_put_valid_vip(fixture_service(of(is_ip6, "203.0.113.11"), of(is_ip6, dips[0]))));
@@ -38,7 +51,15 @@ static void add_features(struct agent_fixture *f, unsigned features, bool is_ip6
 		                                                     of(is_ip6, dips[1]))));
 	for (int i = 0; (features & WHOLE) != 0 && i < 2; i++) {
 		struct vip_config *v = test_empty_vip(of(is_ip6, vips[4 + i]));
-		v->vm = (struct vip_vm){ .dip = test_addr(of(is_ip6, dips[i])), .as_is = i == 1 };
+		v->vm = (struct vip_vm){ .dip = test_addr(of(is_ip6, dips[i])),
+			                     .as_is = i == 1,
+			                     .is_direct = (features & DIRECT) != 0 };
+		if ((features & LISTS) != 0) {
+			struct endpoint lists = { 0 };
+			test_add_access(&lists, is_ip6 ? "2001:db8::10:1:2:11/128" : "10.1.2.11/32", false);
+			v->vm.access = lists.access;
+			v->vm.n_access = lists.n_access;
+		}
 		fixture_change(f, test_put_valid_vip(v));
 	}
 	for (int i = 0; (features & AS_IS) != 0 && i < 2; i++) {
@@ -48,6 +69,10 @@ static void add_features(struct agent_fixture *f, unsigned features, bool is_ip6
 		fixture_change(f, test_put_valid_vip(i == 0 ? fixture_snat_as_is(v) : v));
 		fixture_lease(f, of(is_ip6, vips[0]), of(is_ip6, dips[i]), i == 0 ? 2048 : 40000, 8, 50);
 	}
+	if ((features & LISTS) != 0)
+		fixture_add_access(f, of(is_ip6, vips[2]), 80, is_ip6 ? "2001:db8::10:1:0:0/96" : "10.1.0.0/16", false);
+	if ((features & PEERS) != 0)
+		add_peer(f, is_ip6);
 	for (int i = 0; (features & GROUPS) != 0 && i < 2; i++)
 		fixture_change(f, test_put_policy(of(is_ip6, dips[i]), "shop", "web"));
 }
@@ -57,8 +82,11 @@ static void set_up(struct agent_fixture *f, unsigned features)
 	static const char *const generations[] = { "10.1.2.11", "10.1.1.11 10.1.2.11", NULL };
 	static const uint16_t mtus[AGENT_PORTS_MAX] = { 1280, 1500 };
 	fixture_change(f, fixture_cluster());
-	if ((features & GROUPS) != 0) {
+	if ((features & VIAS) != 0)
+		fixture_add_vias(f);
+	if ((features & (GROUPS | LISTS)) != 0)
 		fixture_close_walls(f);
+	if ((features & GROUPS) != 0) {
 		fixture_change(
 			f, test_put_group("shop", "web",
 		                      "in tcp 2000-9000 from anywhere, in udp 5353 from anywhere, in icmp from group web, "
@@ -118,8 +146,10 @@ static struct test_frame new_frame(struct twins *t, uint16_t side)
 	struct test_frame f = packet_of(t, &tuple);
 	if (twins_pick(t, 12) == 0)
 		test_set_fragment(&f, twins_pick(t, 2) == 0 ? 0 : 200, true);
-	if (side != UPLINK || !is_to_vip)
+	if (side != UPLINK || !is_to_vip || twins_pick(t, 8) == 0)
 		return f;
+	if (t->one.config->local_vias.n > 0 && twins_pick(t, 2) == 0)
+		return fixture_encapsulate(of(!t->is_ip6, "10.0.0.31"), of(!t->is_ip6, "10.2.1.11"), &f);
 	return fixture_encapsulate(of(t->is_ip6, "10.0.0.31"), of(t->is_ip6, dips[twins_pick(t, 5) == 0]), &f);
 }
 
@@ -155,7 +185,8 @@ static bool explain(struct twins *t, struct test_frame *f, uint16_t side, struct
 	struct parsed ip;
 	if (q.inner.n_packet > EXPLAIN_PACKET_BYTES || test_parse(test_data(f), f->len, &ip) != DROP_NONE)
 		return false;
-	if (ip_protocol_is_tunnel(ip.protocol) && frame_parse(test_data(f), f->len, ip.l4_off, ip.is_ip6, &ip) != DROP_NONE)
+	if (ip_protocol_is_tunnel(ip.protocol) &&
+	    frame_parse(test_data(f), f->len, ip.l4_off, ip.protocol == IP_PROTO_IP6, &ip) != DROP_NONE)
 		return false;
 	memcpy(q.inner.packet, test_data(f) + ETH_BYTES, q.inner.n_packet);
 	agent_explain(explainer, &t->other.agent, &q, ret_answer);
@@ -227,8 +258,9 @@ START_TEST(burst_path_scalar_path_and_explain_agree_with_all_features_at_once)
 		const uint32_t n = (features & WHOLE) != 0 ? 1 : BURST;
 		memset(kept, 0, sizeof kept);
 		twins_begin(t, seed + features);
-		set_up(&t->one, features);
-		set_up(&t->other, features);
+		const unsigned extras = twins_pick(t, N_EXTRAS) * N_WORLDS;
+		set_up(&t->one, features | extras);
+		set_up(&t->other, features | extras);
 		for (uint32_t i = 0; i < N_BURSTS * BURST / n; i++) {
 			t->now_us += twins_pick(t, 20000 * n);
 			pass_time(&t->one.agent, t->now_us);
@@ -247,7 +279,7 @@ START_TEST(burst_path_scalar_path_and_explain_agree_with_all_features_at_once)
 	const uint64_t reached[] = { sums.local_packets, sums.outbound_plain_packets, sums.whole_inbound_packets,
 		                         sums.flows_tracked, sums.flows_to_self,          sums.flows_as_is,
 		                         sums.snat_flows,    sums.chain_forwarded,        sums.mtu_told,
-		                         sums.fragments };
+		                         sums.fragments,     sums.fastpath_packets };
 	for (size_t i = 0; i < sizeof reached / sizeof *reached; i++)
 		ck_assert_msg(reached[i] > 0, "feature %zu was never reached", i);
 }

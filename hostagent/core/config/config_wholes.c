@@ -127,7 +127,7 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 		return;
 	w.key = w.vip;
 	w.port = agent_config_lookup_dip(c, w.dip);
-	w.delta = checksum_delta(&w.vip, &w.dip, sizeof w.vip);
+	w.delta = checksum_delta(vip->vip.bytes, vip->vm.dip.bytes, sizeof vip->vip.bytes);
 	w.is_peer = vip_config_is_fastpath_vm(vip) && agent_config_has_fastpath(c, w.vip);
 	if (w.port == AGENT_NO_PORT && !w.is_peer)
 		return;

@@ -23,7 +23,7 @@ struct agent_whole {
 	struct addr_ref vip;
 	struct addr_ref dip;
 	uint16_t port; // AGENT_NO_PORT: the VM is on another host
-	uint16_t delta; // of IPv4: what a checksum changes by from the VIP to the DIP
+	uint16_t delta; // what a checksum changes by from the VIP to the DIP
 	bool as_is;
 	bool is_direct;
 	bool is_peer; // Fastpath may carry its packets

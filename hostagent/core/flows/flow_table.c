@@ -215,6 +215,18 @@ static bool bucket_put(struct flow_bucket *b, uint16_t signature, uint32_t ref)
 	return true;
 }
 
+static void note_departure(struct flow_bucket *home, uint16_t signature)
+{
+	home->n_elsewhere++;
+	home->elsewhere_bits |= flow_signature_bit(signature);
+}
+
+static void note_return(struct flow_bucket *home)
+{
+	if (--home->n_elsewhere == 0)
+		home->elsewhere_bits = 0;
+}
+
 // Makes room in a full bucket by moving one of its references to that one's other bucket.
 static bool bucket_make_room(struct flow_table *t, uint32_t bucket_idx)
 {
@@ -225,28 +237,32 @@ static bool bucket_make_room(struct flow_table *t, uint32_t bucket_idx)
 		if (other == b || !bucket_put(other, signature, b->refs[slot] ^ REF_ALTERNATIVE))
 			continue;
 		if (b->refs[slot] & REF_ALTERNATIVE)
-			other->n_elsewhere--; // it came home
+			note_return(other);
 		else
-			b->n_elsewhere++;
+			note_departure(b, signature);
 		b->signatures[slot] = 0;
 		return true;
 	}
 	return false;
 }
 
-static bool index_put(struct flow_table *t, uint64_t hash, uint32_t ref)
+APART static bool index_put_elsewhere(struct flow_table *t, uint64_t hash, uint32_t ref)
 {
 	uint16_t signature = flow_signature(hash);
 	struct flow_bucket *b = flow_table_bucket(t, hash);
-	if (bucket_put(b, signature, ref))
-		return true;
 	uint32_t bucket_idx = (uint32_t)(b - t->buckets);
 	struct flow_bucket *other = &t->buckets[flow_table_alternative(t, bucket_idx, signature)];
 	if (bucket_put(other, signature, ref | REF_ALTERNATIVE)) {
-		b->n_elsewhere++;
+		note_departure(b, signature);
 		return true;
 	}
 	return bucket_make_room(t, bucket_idx) && bucket_put(b, signature, ref);
+}
+
+static HOT_PATH bool index_put(struct flow_table *t, uint64_t hash, uint32_t ref)
+{
+	return __builtin_expect(bucket_put(flow_table_bucket(t, hash), flow_signature(hash), ref), 1) ||
+	       index_put_elsewhere(t, hash, ref);
 }
 
 static bool bucket_take(struct flow_bucket *b, uint16_t signature, uint32_t ref)
@@ -270,44 +286,46 @@ static void index_take(struct flow_table *t, uint64_t hash, uint32_t ref)
 	uint32_t alternative = flow_table_alternative(t, (uint32_t)(b - t->buckets), signature);
 	bool was_there = bucket_take(&t->buckets[alternative], signature, ref | REF_ALTERNATIVE);
 	CHECK(was_there);
-	b->n_elsewhere--;
+	note_return(b);
 }
 
-// The key does not lie in the entry as in a packet.
-static bool has_escaped_key(const struct flow_table *t, const struct flow_entry *e, const struct flow_key *k)
+uint32_t flow_table_candidate_elsewhere(const struct flow_table *t, uint64_t hash)
+{
+	const uint16_t signature = flow_signature(hash);
+	const struct flow_bucket *b = &t->buckets[flow_table_alternative(t, hash_reduce(hash, t->n_buckets), signature)];
+	const uint32_t match = flow_bucket_match(b, signature);
+	return match == 0 ? FLOW_NO_CANDIDATE : b->refs[flow_match_slot(match)] >> 2;
+}
+
+// The key of an escaped entry does not lie in it as in a packet.
+static bool has_key(const struct flow_table *t, const struct flow_entry *e, const struct flow_key *k)
 {
 	if (!flow_entry_is_escaped(e))
-		return false;
+		return flow_entry_has_key(t, e, k);
 	struct flow_key own = flow_entry_key(t, e, (enum flow_direction)k->direction);
 	return own.addrs == k->addrs && own.ports == k->ports && own.protocol == k->protocol &&
 	       (k->remote6 == NULL || ip6_addr_equal(own.remote6, k->remote6));
 }
 
-static struct flow_entry *find_escaped(const struct flow_table *t, const struct flow_bucket *b,
-                                       const struct flow_key *k, uint16_t signature)
+static struct flow_entry *bucket_find(const struct flow_table *t, const struct flow_bucket *b, const struct flow_key *k,
+                                      uint16_t signature)
 {
 	for (uint32_t match = flow_bucket_match(b, signature); match != 0; match = flow_match_next(match)) {
 		uint32_t ref = b->refs[flow_match_slot(match)];
-		if ((ref & 1) == k->direction && has_escaped_key(t, &t->entries[ref >> 2], k))
+		if ((ref & 1) == k->direction && has_key(t, &t->entries[ref >> 2], k))
 			return &t->entries[ref >> 2];
 	}
 	return NULL;
 }
 
-static struct flow_entry *lookup_escaped(const struct flow_table *t, const struct flow_key *k, uint64_t hash)
+struct flow_entry *flow_table_lookup(const struct flow_table *t, const struct flow_key *k, uint64_t hash)
 {
 	const struct flow_bucket *b = flow_table_bucket(t, hash);
 	uint16_t signature = flow_signature(hash);
-	struct flow_entry *e = find_escaped(t, b, k, signature);
-	if (e != NULL || b->n_elsewhere == 0)
+	struct flow_entry *e = bucket_find(t, b, k, signature);
+	if (e != NULL || (b->elsewhere_bits & flow_signature_bit(signature)) == 0)
 		return e;
-	return find_escaped(t, &t->buckets[flow_table_alternative(t, (uint32_t)(b - t->buckets), signature)], k, signature);
-}
-
-struct flow_entry *flow_table_lookup(const struct flow_table *t, const struct flow_key *k, uint64_t hash)
-{
-	struct flow_entry *e = flow_table_lookup_usual(t, k, hash);
-	return e == NULL && t->n_escaped != 0 ? lookup_escaped(t, k, hash) : e;
+	return bucket_find(t, &t->buckets[flow_table_alternative(t, (uint32_t)(b - t->buckets), signature)], k, signature);
 }
 
 static uint32_t ref_of(uint32_t entry_idx, enum flow_direction direction)
@@ -315,7 +333,8 @@ static uint32_t ref_of(uint32_t entry_idx, enum flow_direction direction)
 	return entry_idx << 2 | (uint32_t)direction;
 }
 
-static bool index_put_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash, uint64_t reply_hash)
+static HOT_PATH bool index_put_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash,
+                                    uint64_t reply_hash)
 {
 	if (!index_put(t, inbound_hash, ref_of(entry_idx, FLOW_INBOUND)))
 		return false;
@@ -344,8 +363,7 @@ struct flow_entry *flow_table_insert(struct flow_table *t, const struct flow_tup
 	                                tuple_hash(t, tuple, FLOW_REPLY));
 }
 
-__attribute__((noinline, cold)) static void put_addrs6(const struct flow_table *t, struct flow_entry *e,
-                                                       const uint8_t *remote)
+APART static void put_addrs6(const struct flow_table *t, struct flow_entry *e, const uint8_t *remote)
 {
 	struct flow_addrs *a = flow_table_addrs(t, e);
 	memcpy(a->dip, addr_handle_address(t->handles, e->dip), IP6_ADDR_BYTES);
@@ -376,8 +394,11 @@ struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct f
 		return NULL;
 	struct flow_entry *e = &t->entries[entry_idx];
 	t->free_head = e->next_free;
-	if (t->free_head != NO_ENTRY)
+	if (t->free_head != NO_ENTRY) {
 		cache_prefetch(&t->entries[t->free_head]);
+		cache_prefetch(&t->handshakes[t->free_head]);
+		cache_prefetch(&t->meters[t->free_head]);
+	}
 	e->dip = tuple->dip;
 	e->remote = tuple->remote;
 	e->vip = tuple->vip;
@@ -390,7 +411,7 @@ struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct f
 	if (__builtin_expect(tuple->remote6 != NULL, 0))
 		put_addrs6(t, e, tuple->remote6);
 	flow_entry_put_deltas(e, flow_entry_make_vip_deltas(t, e));
-	if (__builtin_expect(tuple->shown_port != 0 || tuple->as_is, 0))
+	if (__builtin_expect(tuple->shown_port + tuple->as_is != 0, 0)) // with ||, one load would span several fresh stores
 		put_escape(t, e, tuple);
 	if (entry_idx >= t->high_water)
 		t->high_water = entry_idx + 1;

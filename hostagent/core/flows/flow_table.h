@@ -43,6 +43,7 @@
 #include "common/base/error.h"
 #include "common/base/mono.h"
 #include "common/base/bytes.h"
+#include "common/base/compiler.h"
 #include "common/base/hash.h"
 #include "common/base/simd.h"
 #include "common/packet/addr_handles.h"
@@ -148,7 +149,8 @@ struct flow_key {
 
 struct flow_bucket {
 	uint16_t signatures[FLOW_BUCKET_SLOTS]; // 0: the slot is empty
-	uint32_t n_elsewhere; // references that belong here but live in their alternative
+	uint16_t n_elsewhere; // references that belong here but live in their alternative
+	uint16_t elsewhere_bits; // flow_signature_bit of each, and of earlier ones. It spares most new flows a cache miss
 	uint32_t refs[FLOW_BUCKET_SLOTS]; // entry << 2 | is_alternative << 1 | direction
 } __attribute__((aligned(64)));
 
@@ -397,6 +399,11 @@ static inline uint16_t flow_signature(uint64_t hash)
 	return signature == 0 ? 1 : signature;
 }
 
+static inline uint16_t flow_signature_bit(uint16_t signature)
+{
+	return (uint16_t)(1u << signature % 16);
+}
+
 static inline struct flow_bucket *flow_table_bucket(const struct flow_table *t, uint64_t hash)
 {
 	return &t->buckets[hash_reduce(hash, t->n_buckets)];
@@ -429,27 +436,39 @@ static inline uint32_t flow_match_next(uint32_t match)
 
 #define FLOW_NO_CANDIDATE UINT32_MAX
 
-// Stage 2: what will most likely be the entry is on its way. FLOW_NO_CANDIDATE: the flow is not in its primary bucket.
-static inline uint32_t flow_table_prefetch_entry(const struct flow_table *t, uint64_t hash)
+// The first entry with this signature in the alternative bucket.
+__attribute__((pure)) uint32_t flow_table_candidate_elsewhere(const struct flow_table *t, uint64_t hash);
+
+// The entry that most likely has the key. FLOW_NO_CANDIDATE: none has it.
+static HOT_PATH uint32_t flow_table_candidate(const struct flow_table *t, uint64_t hash)
 {
 	const struct flow_bucket *b = flow_table_bucket(t, hash);
-	uint32_t match = flow_bucket_match(b, flow_signature(hash));
-	if (match == 0)
-		return FLOW_NO_CANDIDATE;
-	uint32_t candidate = b->refs[flow_match_slot(match)] >> 2;
-	cache_prefetch(&t->meters[candidate]);
+	const uint32_t match = flow_bucket_match(b, flow_signature(hash));
+	if (__builtin_expect(match != 0, 1))
+		return b->refs[flow_match_slot(match)] >> 2;
+	return __builtin_expect((b->elsewhere_bits & flow_signature_bit(flow_signature(hash))) == 0, 1)
+	           ? FLOW_NO_CANDIDATE
+	           : flow_table_candidate_elsewhere(t, hash);
+}
+
+// Stage 2: prefetches the candidate, and returns it.
+static HOT_PATH uint32_t flow_table_prefetch_entry(const struct flow_table *t, uint64_t hash)
+{
+	const uint32_t candidate = flow_table_candidate(t, hash);
+	if (candidate == FLOW_NO_CANDIDATE)
+		return candidate;
 	cache_prefetch(&t->entries[candidate]);
+	cache_prefetch(&t->meters[candidate]);
 	return candidate;
 }
 
-// The same of IPv6: the addresses of the entry are on their way, too.
+// The same of IPv6: the remote lies in one more line. Packets take the other two addresses from their handles.
 static inline uint32_t flow_table_prefetch_entry6(const struct flow_table *t, uint64_t hash)
 {
 	uint32_t candidate = flow_table_prefetch_entry(t, hash);
 	if (candidate == FLOW_NO_CANDIDATE)
 		return candidate;
-	cache_prefetch(&t->addrs6[candidate]);
-	cache_prefetch((const uint8_t *)&t->addrs6[candidate + 1] - 1);
+	cache_prefetch(&t->addrs6[candidate].remote);
 	return candidate;
 }
 
@@ -467,18 +486,6 @@ static inline bool flow_entry_has_key(const struct flow_table *t, const struct f
 	       (k->remote6 == NULL || ip6_addr_equal(flow_table_addrs(t, e)->remote, k->remote6));
 }
 
-static inline struct flow_entry *flow_bucket_find(const struct flow_table *t, const struct flow_bucket *b,
-                                                  const struct flow_key *k, uint16_t signature)
-{
-	for (uint32_t match = flow_bucket_match(b, signature); match != 0; match = flow_match_next(match)) {
-		uint32_t ref = b->refs[flow_match_slot(match)];
-		struct flow_entry *e = &t->entries[ref >> 2];
-		if ((ref & 1) == k->direction && flow_entry_has_key(t, e, k))
-			return e;
-	}
-	return NULL;
-}
-
 // The other bucket of what is in this one; its own inverse.
 static inline uint32_t flow_table_alternative(const struct flow_table *t, uint32_t bucket_idx, uint16_t signature)
 {
@@ -488,31 +495,6 @@ static inline uint32_t flow_table_alternative(const struct flow_table *t, uint32
 
 // The flow, or NULL.
 struct flow_entry *flow_table_lookup(const struct flow_table *t, const struct flow_key *k, uint64_t hash);
-
-// The same without escaped flows, which are rare: the key stays in registers.
-static inline struct flow_entry *flow_table_lookup_usual(const struct flow_table *t, const struct flow_key *k,
-                                                         uint64_t hash)
-{
-	const struct flow_bucket *b = flow_table_bucket(t, hash);
-	uint16_t signature = flow_signature(hash);
-	struct flow_entry *e = flow_bucket_find(t, b, k, signature);
-	if (__builtin_expect(e != NULL || b->n_elsewhere == 0, 1))
-		return e;
-	uint32_t alternative = flow_table_alternative(t, (uint32_t)(b - t->buckets), signature);
-	return flow_bucket_find(t, &t->buckets[alternative], k, signature);
-}
-
-// Stage 3: the flow, or NULL, when stage 2 gave this candidate (which may have gone since); likewise without escaped ones.
-static inline struct flow_entry *flow_table_lookup_staged(const struct flow_table *t, const struct flow_key *k,
-                                                          uint64_t hash, uint32_t candidate)
-{
-	if (__builtin_expect(candidate != FLOW_NO_CANDIDATE, 1)) {
-		struct flow_entry *e = &t->entries[candidate];
-		if (__builtin_expect(flow_entry_has_key(t, e, k) && e->state != FLOW_FREE, 1))
-			return e;
-	}
-	return flow_table_lookup_usual(t, k, hash);
-}
 
 static inline enum flow_state flow_entry_state(const struct flow_entry *e)
 {
@@ -627,14 +609,6 @@ static inline bool flow_entry_has_fastpath(const struct flow_entry *e)
 static inline bool flow_entry_is_packed(const struct flow_entry *e)
 {
 	return (e->state & FLOW_IS_PACKED) != 0;
-}
-
-// As a packet of the burst path asks, for which a flow is as good as one without Fastpath when it is packed.
-static inline bool flow_entry_is_steady_or_packed(const struct flow_entry *e, enum flow_direction direction,
-                                                  uint8_t tcp_flags)
-{
-	bool is_plain_data = (tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST)) == 0;
-	return is_plain_data & (flow_entry_is_steady(e, direction, 0) | flow_entry_is_packed(e));
 }
 
 // A steady flow of IPv4 that has a state of Fastpath gets these for its check and its deltas; and has its own again.

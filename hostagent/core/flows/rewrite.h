@@ -191,11 +191,11 @@ static HOT_PATH void rewrite_inbound(uint8_t *frame, const struct parsed *p, con
 	rewrite_l4(frame + p->l4_off, e, d.l4, L4_DST_PORT, e->dip_port);
 }
 
-// The same over IPv6. `a`: the entry's addresses.
+// The same over IPv6.
 static HOT_PATH void rewrite_inbound6(uint8_t *frame, const struct parsed *p, const struct flow_entry *e,
-                                      const struct flow_addrs *a, struct flow_deltas d)
+                                      const uint8_t *dip, struct flow_deltas d)
 {
-	memcpy(((struct ip6_header *)(frame + p->l3_off))->dst, a->dip, IP6_ADDR_BYTES);
+	memcpy(((struct ip6_header *)(frame + p->l3_off))->dst, dip, IP6_ADDR_BYTES);
 	rewrite_l4(frame + p->l4_off, e, d.l4, L4_DST_PORT, e->dip_port);
 }
 
@@ -210,18 +210,18 @@ static HOT_PATH void rewrite_reply(uint8_t *frame, const struct parsed *p, const
 }
 
 static HOT_PATH void rewrite_reply6(uint8_t *frame, const struct parsed *p, const struct flow_entry *e,
-                                    const struct flow_addrs *a, struct flow_deltas d)
+                                    const uint8_t *vip, struct flow_deltas d)
 {
-	memcpy(((struct ip6_header *)(frame + p->l3_off))->src, a->vip, IP6_ADDR_BYTES);
+	memcpy(((struct ip6_header *)(frame + p->l3_off))->src, vip, IP6_ADDR_BYTES);
 	rewrite_l4(frame + p->l4_off, e, (uint16_t)~d.l4, L4_SRC_PORT, e->vip_port);
 }
 
-// The same of either family, with the entry's addresses where they are.
+// The same of either family.
 static HOT_PATH void rewrite_inbound_as(const struct flow_table *t, uint8_t *frame, const struct parsed *p,
                                         const struct flow_entry *e, struct flow_deltas d, bool is_ip6)
 {
 	if (is_ip6)
-		rewrite_inbound6(frame, p, e, flow_table_addrs(t, e), d);
+		rewrite_inbound6(frame, p, e, addr_handle_address(t->handles, e->dip), d);
 	else
 		rewrite_inbound(frame, p, e, d);
 }
@@ -230,7 +230,7 @@ static HOT_PATH void rewrite_reply_as(const struct flow_table *t, uint8_t *frame
                                       const struct flow_entry *e, struct flow_deltas d, bool is_ip6)
 {
 	if (is_ip6)
-		rewrite_reply6(frame, p, e, flow_table_addrs(t, e), d);
+		rewrite_reply6(frame, p, e, addr_handle_address(t->handles, e->vip), d);
 	else
 		rewrite_reply(frame, p, e, d);
 }

@@ -5,6 +5,8 @@
 #include "common/base/memory.h"
 
 #define SLOTS_MIN 4u
+// A smaller table is at most an eighth full, since each collision costs packets a mispredicted branch.
+#define SLOTS_SPARSE 4096u
 
 static char *slot_at(struct map m, uint32_t i)
 {
@@ -50,7 +52,7 @@ static int grow(struct map m)
 
 int map_insert(struct map m, const void *item)
 {
-	int code = 2 * (*m.n + 1) > *m.mask + 1 ? grow(m) : 0;
+	int code = (*m.mask + 1 < SLOTS_SPARSE ? 8 : 2) * (*m.n + 1) > *m.mask + 1 ? grow(m) : 0;
 	if (code != 0)
 		return code;
 	put(m, item);

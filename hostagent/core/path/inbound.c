@@ -1,8 +1,10 @@
-// A burst from the uplink, in three rounds: read each frame, prefetch its flow, and deliver it.
+// A burst from the uplink, in rounds (burst/rounds.h): read each frame, prefetch its flow, and deliver it.
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/burst/as_is.h"
-#include "hostagent/core/path/burst/direct6.h"
+#include "hostagent/core/path/burst/known.h"
 #include "hostagent/core/path/burst/plain.h"
+#include "hostagent/core/path/burst/rounds.h"
+#include "hostagent/core/path/burst/syn.h"
 #include "hostagent/core/path/burst/whole.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -18,188 +20,226 @@ static void enter_scalar(const struct agent *a, struct agent_packet *p)
 // From the burst path to the scalar one, as ingress would have read it.
 static HOT_PATH void leave_burst_path(const struct agent *a, struct agent_packet *p)
 {
-	const uint8_t *outer = p->frame + ETH_BYTES;
 	struct packet *in = packet_reset(p, FROM_MUX);
-	if (p->wait == WAIT_BURST) {
-		burst_parse(in, INBOUND_BURST_L3);
-		in->dip = addr_ref_of_ip4(load32(outer + 16));
-		in->mark = load16(outer + 4);
-	} else {
-		burst6_parse(in, INBOUND_BURST6_L3);
-		in->dip = agent_lookup_handle(a, outer + 24);
-		in->mark = load16(outer + 2);
-	}
-	p->wait = WAIT_SCALAR;
-	in->port = agent_config_lookup_dip(a->config, in->dip);
-	if (__builtin_expect(in->port == AGENT_NO_PORT, 0))
-		ingress_uplink(a, p);
+	if (p->wait == WAIT_BURST)
+		burst_parse(in, in->ip.l3_off);
 	else
-		classify_message(a, in);
+		burst6_parse(in, in->ip.l3_off);
+	p->wait = WAIT_SCALAR;
+	classify_message(a, in);
 }
 
 // ---- Round 2 ----
 
-APART static void prefetch_other(const struct agent *a, struct agent_packet *p)
+APART static void prefetch_tracked(const struct agent *a, const struct agent_packet *p)
 {
-	if (p->wait == WAIT_PLAIN6) {
-		p->in.candidate = flow_table_prefetch_entry6(&a->flows, p->in.hash);
-	} else if (p->wait == WAIT_SCALAR) {
-		lookup_prefetch_flow(a, &p->in);
-		lookup_prefetch_target(a, &p->in);
-	}
+	if (p->in.ip.is_ip6)
+		(void)flow_table_prefetch_entry6(&a->flows, whole_burst_tracked_hash(a, p, true));
+	else
+		(void)flow_table_prefetch_entry(&a->flows, whole_burst_tracked_hash(a, p, false));
 }
 
-static HOT_PATH void prefetch(const struct agent *a, struct agent_packet *p)
+// These packets of a group, a bit for each, have no flow or were read by ingress.
+APART static void prefetch_rest(const struct agent *a, struct agent_packet *first, uint32_t rest)
 {
-	if (__builtin_expect(p->wait == WAIT_BURST, 1)) {
+	const void *room[ROUNDS_GROUP];
+	struct round_lines lines = { .at = room };
+	for (; rest != 0; rest &= rest - 1) {
+		struct agent_packet *p = first + __builtin_ctz(rest);
+		if (p->wait == WAIT_SCALAR) {
+			lookup_prefetch_flow(a, &p->in);
+		} else {
+			leave_burst_path(a, p);
+			if (whole_any(a) && !tcp_is_syn(p->in.ip.tcp_flags) && a->config->has_walls[p->in.port])
+				prefetch_tracked(a, p);
+		}
+		if (lookup_find_target(a, &p->in))
+			round_lines_add_bucket(&lines, a, p->in.target.reply_hash);
+	}
+	(void)round_lines_prefetch(&lines);
+}
+
+// False: the packet is for prefetch_rest.
+static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
+{
+	if (__builtin_expect(p->wait == WAIT_BURST, 1) || p->wait == WAIT_PLAIN)
 		p->in.candidate = flow_table_prefetch_entry(&a->flows, p->in.hash);
-	} else if (p->wait == WAIT_BURST6) {
+	else if (p->wait == WAIT_BURST6 || p->wait == WAIT_PLAIN6)
 		p->in.candidate = flow_table_prefetch_entry6(&a->flows, p->in.hash);
-	} else {
-		if (p->wait == WAIT_PLAIN)
-			p->in.candidate = flow_table_prefetch_entry(&a->flows, p->in.hash);
-		else if (p->wait != WAIT_NOTHING)
-			prefetch_other(a, p);
-		return;
-	}
-	if (__builtin_expect(p->in.candidate != FLOW_NO_CANDIDATE, 1))
-		return;
-	leave_burst_path(a, p);
-	lookup_prefetch_target(a, &p->in);
+	else
+		return p->wait == WAIT_NOTHING;
+	return p->in.candidate != FLOW_NO_CANDIDATE || p->wait == WAIT_PLAIN || p->wait == WAIT_PLAIN6;
 }
 
-APART static void prefetch_all(const struct agent *a, struct agent_packet *packets, uint32_t n)
+APART static void prefetch_group(struct agent *a, void *state, struct agent_packet *first,
+                                 const struct agent_packet *end)
 {
-	for (uint32_t i = 0; i < n; i++)
-		prefetch(a, &packets[i]);
-	burst_prefetch_fastpath(a, packets, n);
+	uint32_t rest = 0;
+	for (struct agent_packet *p = first; p != end; p++)
+		if (__builtin_expect(!prefetch(a, p), 0))
+			rest |= 1u << (p - first);
+	if (rest != 0)
+		prefetch_rest(a, first, rest);
+}
+
+static inline void follow_group(struct agent *a, void *state, struct agent_packet *first,
+                                const struct agent_packet *end)
+{
+	if (burst_has_fastpath6(a))
+		for (struct agent_packet *p = first; p != end; p++)
+			burst_prefetch_fastpath(a, p);
 }
 
 // ---- Round 3 ----
 
-APART static bool deliver_as_is(struct agent *a, struct agent_packet *p)
+static HOT_PATH bool deliver_to_vip(struct agent *a, struct agent_packet *p)
 {
-	return p->wait == WAIT_BURST ? as_is_burst_deliver(a, p, false)
-	                             : p->wait == WAIT_BURST6 && as_is_burst_deliver(a, p, true);
+	if (syn_burst_may_take(&p->in))
+		return syn_burst_deliver(a, p);
+	return (p->in.candidate != FLOW_NO_CANDIDATE || whole_any(a)) && known_burst_may_take(&p->in) &&
+	       known_burst_deliver(a, p);
+}
+
+static HOT_PATH void deliver_parsed(struct agent *a, struct agent_packet *p)
+{
+	if (p->in.origin != FROM_MUX || !deliver_to_vip(a, p))
+		pipeline_run(a, p);
 }
 
 APART static void deliver_rest(struct agent *a, struct agent_packet *p)
 {
-	if (p->wait == WAIT_PLAIN6 ? plain_burst_deliver(a, p, true)
-	                           : p->wait == WAIT_BURST6 && direct_burst6_deliver(a, p))
-		return;
-	if (a->flows.n_as_is != 0 && deliver_as_is(a, p))
+	if (p->wait == WAIT_PLAIN6 && plain_burst_deliver(a, p, true))
 		return;
 	if (p->wait == WAIT_BURST || p->wait == WAIT_BURST6)
 		leave_burst_path(a, p);
 	else
 		enter_scalar(a, p);
-	pipeline_run(a, p);
+	deliver_parsed(a, p);
 }
 
-// Plain packets mostly follow each other. This and enter_plain take such a run, or else one other packet, and return the last one taken.
-APART static struct agent_packet *deliver_plain(struct agent *a, struct agent_packet *p, const struct agent_packet *end)
+static HOT_PATH void deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums)
 {
-	for (; plain_burst_deliver(a, p, false); p++)
-		if (p + 1 == end || p[1].wait != WAIT_PLAIN)
-			return p;
+	if (__builtin_expect(p->wait == WAIT_BURST, 1)) {
+		if (inbound_burst_deliver(a, p, sums) || as_is_burst_deliver(a, p, sums, false))
+			return;
+	} else if (p->wait == WAIT_BURST6) {
+		if (inbound_burst6_deliver(a, p, sums) || as_is_burst_deliver(a, p, sums, true))
+			return;
+	} else if (p->wait == WAIT_SCALAR) {
+		deliver_parsed(a, p);
+		return;
+	} else if (p->wait == WAIT_NOTHING || (p->wait == WAIT_PLAIN && plain_burst_deliver(a, p, false))) {
+		return;
+	}
 	deliver_rest(a, p);
-	return p;
 }
 
-static HOT_PATH void deliver_all(struct agent *a, struct agent_packet *packets, uint32_t n)
+APART static void deliver_group(struct agent *a, void *state, struct agent_packet *first,
+                                const struct agent_packet *end)
 {
 	struct burst_sums sums = { 0 };
-	for (struct agent_packet *p = packets, *end = packets + n; p != end; p++) {
-		if (__builtin_expect(p->wait == WAIT_BURST, 1) && inbound_burst_deliver(a, p, &sums))
-			continue;
-		if (p->wait == WAIT_BURST6 && inbound_burst6_deliver(a, p, &sums))
-			continue;
-		if (p->wait == WAIT_SCALAR)
-			pipeline_run(a, p);
-		else if (p->wait == WAIT_PLAIN)
-			p = deliver_plain(a, p, end);
-		else if (p->wait != WAIT_NOTHING)
-			deliver_rest(a, p);
-	}
+	for (struct agent_packet *p = first; p != end; p++)
+		deliver(a, p, &sums);
 	counter_add(&a->counters.inbound_packets, sums.packets);
 	counter_add(&a->counters.inbound_bytes, sums.bytes);
 }
 
 // ---- Round 1, and the burst ----
 
-static inline bool is_to_us(const struct agent *a, const struct agent_packet *p, uint16_t ether_type)
+// `wholes`: NULL if the host has no whole VIPs.
+FOR_EACH_FAMILY bool enter_tunnelled(struct agent *a, struct whole_burst *wholes, struct agent_packet *p,
+                                     bool is_outer6, bool is_ip6)
 {
-	return p->len - ETH_BYTES <= UINT16_MAX && frame_ether_type(p->frame) == be16_from(ether_type) &&
-	       mac_equal((const struct mac *)p->frame, &a->settings.uplink_mac);
-}
-
-APART static void enter_rest(struct agent *a, struct agent_packet *p)
-{
-	if (!is_to_us(a, p, ETHER_IP6) || !plain_burst_enter(a, p, burst6_beyond_max(a->least_vm_mtu), true))
-		enter_scalar(a, p);
-}
-
-APART static struct agent_packet *enter_plain(struct agent *a, struct agent_packet *first,
-                                              const struct agent_packet *end)
-{
-	const uint32_t beyond_max = burst_beyond_max(a->least_vm_mtu, BURST_PACKET_BYTES_MIN);
-	struct agent_packet *p = first;
-	while (p != end && is_to_us(a, p, ETHER_IP4) && plain_burst_enter(a, p, beyond_max, false))
-		p++;
-	if (p != first)
-		return p - 1;
-	enter_rest(a, p);
-	return p;
-}
-
-static HOT_PATH void take_burst_as(struct agent *a, struct agent_packet *packets, uint32_t n, bool has_wholes)
-{
-	const struct inbound_burst burst = inbound_burst_of(a);
-	struct whole_burst wholes = { 0 };
-	for (struct agent_packet *p = packets, *end = packets + n; p != end; p++) {
-		const uint32_t total = inbound_burst_read(a, &burst, p);
-		if (__builtin_expect(total != 0, 1)) {
-			if (!has_wholes || !whole_burst_deliver(a, &wholes, p, total))
-				burst_wait(a, p, p->frame + INBOUND_BURST_L3, FLOW_INBOUND);
-			continue;
-		}
-		if (is_to_us(a, p, ETHER_IP6) && inbound_burst6_enter(a, p, burst.beyond6_max))
-			continue;
-		p = enter_plain(a, p, end);
+	const uint8_t *ip = p->frame + ETH_BYTES + (is_outer6 ? ENCAP6_BYTES : ENCAP_BYTES);
+	if (!inbound_burst_read(a, p, is_outer6, is_ip6))
+		return false;
+	const struct addr_ref vip = is_ip6 ? agent_lookup_handle(a, ip + 24) : addr_ref_of_ip4(load32(ip + 16));
+	if (is_ip6) {
+		p->in.ip.src = flow_table_addr_hash(&a->flows, ip + 8);
+		p->in.ip.dst = vip;
 	}
-	if (has_wholes) {
-		counter_add(&a->counters.inbound_packets, wholes.n_packets);
-		counter_add(&a->counters.inbound_bytes, wholes.n_bytes);
-		counter_add(&a->counters.whole_inbound_packets, wholes.n_packets);
-		if (wholes.n_packets == n)
-			return;
+	const struct agent_whole *w = wholes != NULL ? whole_map_lookup(&a->config->wholes, vip) : NULL;
+	if (w != NULL) {
+		if (a->config->has_walls[p->in.port])
+			flow_table_prefetch(&a->flows, whole_burst_tracked_hash(a, p, is_ip6));
+		else if (!is_ip6 && whole_burst_deliver(a, wholes, p, w))
+			return true;
 	}
-	prefetch_all(a, packets, n);
-	deliver_all(a, packets, n);
+	is_ip6 ? burst6_wait(a, p, ip, FLOW_INBOUND) : burst_wait(a, p, ip, FLOW_INBOUND);
+	return true;
+}
+
+APART static bool enter_by_via(struct agent *a, struct whole_burst *wholes, struct agent_packet *p, bool is_outer6)
+{
+	return is_outer6 ? enter_tunnelled(a, wholes, p, true, false) : enter_tunnelled(a, wholes, p, false, true);
+}
+
+FOR_EACH_FAMILY bool enter_family(struct agent *a, struct whole_burst *wholes, struct agent_packet *p, bool is_ip6)
+{
+	const uint8_t protocol = p->frame[ETH_BYTES + (is_ip6 ? 6 : 9)];
+	if (is_ip6 && protocol == IP_PROTO_IP6)
+		return enter_tunnelled(a, wholes, p, true, true);
+	return protocol == (is_ip6 ? IP_PROTO_IPIP : IP_PROTO_IP6) ? enter_by_via(a, wholes, p, is_ip6)
+	                                                           : plain_burst_enter(a, p, is_ip6);
+}
+
+static HOT_PATH bool enter_other(struct agent *a, struct whole_burst *wholes, struct agent_packet *p)
+{
+	if (__builtin_expect(
+			p->len < ETH_BYTES + IP4_BYTES || !mac_equal((const struct mac *)p->frame, &a->settings.uplink_mac), 0))
+		return false;
+	if (frame_ether_type(p->frame) == be16_from(ETHER_IP4))
+		return enter_family(a, wholes, p, false);
+	return frame_ether_type(p->frame) == be16_from(ETHER_IP6) && enter_family(a, wholes, p, true);
+}
+
+static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, struct agent_packet *first,
+                                const struct agent_packet *end)
+{
+	const void *room[ROUNDS_GROUP];
+	struct round_lines lines = { .at = room };
+	const __m256i usual = inbound_burst_usual(a);
+	for (struct agent_packet *p = first; p != end; p++) {
+		if (!(__builtin_expect(inbound_burst_is_usual(p, usual), 1) ? enter_tunnelled(a, wholes, p, false, false)
+		                                                            : enter_other(a, wholes, p)))
+			enter_scalar(a, p);
+		if (p->wait != WAIT_NOTHING)
+			round_lines_add_bucket(&lines, a, p->in.hash);
+	}
+	return round_lines_prefetch(&lines);
+}
+
+APART static bool enter_group(struct agent *a, void *state, struct agent_packet *first, const struct agent_packet *end)
+{
+	return enter_each(a, NULL, first, end);
 }
 
 // A copy of its own, so that hosts without whole VIPs pay nothing for them.
-APART static void take_burst_with_wholes(struct agent *a, struct agent_packet *packets, uint32_t n)
+APART static bool enter_group_with_wholes(struct agent *a, void *state, struct agent_packet *first,
+                                          const struct agent_packet *end)
 {
-	take_burst_as(a, packets, n, true);
+	struct whole_burst wholes = { 0 };
+	const bool has_waiting = enter_each(a, &wholes, first, end);
+	counter_add(&a->counters.inbound_packets, wholes.n_packets);
+	counter_add(&a->counters.inbound_bytes, wholes.n_bytes);
+	counter_add(&a->counters.whole_inbound_packets, wholes.n_packets);
+	return has_waiting;
 }
 
 void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	if (a->config == NULL)
 		agent_inbound_scalar(a, packets, n);
-	else if (whole_any(a))
-		take_burst_with_wholes(a, packets, n);
 	else
-		take_burst_as(a, packets, n, false);
+		rounds_run(a, NULL, packets, n,
+		           (struct burst_rounds){ whole_any(a) ? enter_group_with_wholes : enter_group, prefetch_group,
+		                                  follow_group, deliver_group });
 }
 
 void agent_inbound_scalar(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
 		enter_scalar(a, &packets[i]);
-	prefetch_all(a, packets, n);
 	for (uint32_t i = 0; i < n; i++)
 		pipeline_run(a, &packets[i]);
 }

@@ -1,8 +1,10 @@
-// A burst from VMs, in three rounds: read each frame, prefetch its flow, and send it on its way.
+// A burst from VMs, in rounds (burst/rounds.h): read each frame, prefetch its flow, and send it on its way.
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/burst/as_is.h"
-#include "hostagent/core/path/burst/direct6.h"
+#include "hostagent/core/path/burst/known.h"
 #include "hostagent/core/path/burst/plain.h"
+#include "hostagent/core/path/burst/rounds.h"
+#include "hostagent/core/path/burst/syn.h"
 #include "hostagent/core/path/burst/whole.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -39,7 +41,7 @@ APART static void prefetch_leased(const struct agent *a, struct agent_packet *p)
 	p->in.candidate = as_is_burst_find_leased(a, p);
 }
 
-APART static void prefetch_as_is(const struct agent *a, struct agent_packet *p)
+static HOT_PATH void prefetch_as_is(const struct agent *a, struct agent_packet *p)
 {
 	p->in.candidate = p->in.ip.is_ip6 ? flow_table_prefetch_entry6(&a->flows, p->in.hash)
 	                                  : flow_table_prefetch_entry(&a->flows, p->in.hash);
@@ -47,21 +49,7 @@ APART static void prefetch_as_is(const struct agent *a, struct agent_packet *p)
 		prefetch_leased(a, p);
 }
 
-// These three say whether the packet will begin a connection.
-APART static bool prefetch_destination(const struct agent *a, struct agent_packet *p)
-{
-	if (p->wait == WAIT_SCALAR)
-		lookup_prefetch_flow(a, &p->in);
-	else
-		leave_burst_path(a, p, p->wait == WAIT_PLAIN6);
-	if (!lookup_expects_snat(a, &p->in))
-		return false;
-	const struct flow_tuple tuple = packet_tuple(&p->in, FLOW_REPLY);
-	snat_prefetch_destination(a->snat, &tuple);
-	return true;
-}
-
-// A packet without a flow may need none, unless it is a SYN.
+// A packet without a flow may need none, unless it is a SYN. These two say whether the packet is for prefetch_rest.
 FOR_EACH_FAMILY bool prefetch_flow(const struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	p->in.candidate =
@@ -70,8 +58,7 @@ FOR_EACH_FAMILY bool prefetch_flow(const struct agent *a, struct agent_packet *p
 		return false;
 	const uint8_t *ip = p->frame + ETH_BYTES;
 	p->wait = is_ip6 ? WAIT_PLAIN6 : WAIT_PLAIN;
-	return tcp_is_syn(is_ip6 ? burst_tcp_flags(ip + IP6_BYTES, ip[6]) : burst_tcp_flags(ip + IP4_BYTES, ip[9])) &&
-	       prefetch_destination(a, p);
+	return tcp_is_syn(is_ip6 ? burst_tcp_flags(ip + IP6_BYTES, ip[6]) : burst_tcp_flags(ip + IP4_BYTES, ip[9]));
 }
 
 static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
@@ -82,50 +69,85 @@ static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
 		return prefetch_flow(a, p, true);
 	if (p->wait == WAIT_AS_IS)
 		prefetch_as_is(a, p);
-	return p->wait == WAIT_SCALAR && prefetch_destination(a, p);
+	return p->wait == WAIT_SCALAR;
 }
 
-static HOT_PATH void prefetch_port(const struct agent *a, const struct agent_packet *p)
+// Of these packets of a group, a bit for each. Returns whether any will begin a connection.
+APART static bool prefetch_rest(const struct agent *a, struct agent_packet *first, uint32_t rest)
 {
-	if (p->wait != WAIT_SCALAR || !lookup_expects_snat(a, &p->in))
-		return;
-	const struct flow_tuple tuple = packet_tuple(&p->in, FLOW_REPLY);
-	snat_prefetch_port(a->snat, &a->flows, &tuple);
+	const void *room[ROUNDS_GROUP];
+	struct round_lines lines = { .at = room };
+	for (; rest != 0; rest &= rest - 1) {
+		struct agent_packet *p = first + __builtin_ctz(rest);
+		if (p->wait == WAIT_SCALAR)
+			lookup_prefetch_flow(a, &p->in);
+		else
+			leave_burst_path(a, p, p->wait == WAIT_PLAIN6);
+		if (lookup_expects_snat(a, &p->in))
+			lines.at[lines.n++] = snat_destination_line(a->snat, p->in.ip.src, p->in.ip.dst, p->in.ip.dst_port);
+	}
+	return round_lines_prefetch(&lines);
 }
 
-static HOT_PATH void prefetch_all(struct agent *a, struct agent_packet *packets, uint32_t n)
+APART static void prefetch_ports(const struct agent *a, const struct agent_packet *p, const struct agent_packet *end)
 {
-	uint32_t n_new = 0;
-	for (uint32_t i = 0; i < n; i++)
-		n_new += prefetch(a, &packets[i]);
-	for (uint32_t i = 0; n_new > 0 && i < n; i++)
-		prefetch_port(a, &packets[i]);
-	burst_prefetch_fastpath(a, packets, n);
+	const void *room[ROUNDS_GROUP];
+	struct round_lines lines = { .at = room };
+	for (; p != end; p++) {
+		if (p->wait != WAIT_SCALAR || !lookup_expects_snat(a, &p->in))
+			continue;
+		round_lines_add_bucket(&lines, a,
+		                       snat_guess_hash(a->snat, &a->flows, p->in.ip.src, p->in.ip.dst, p->in.ip.dst_port));
+	}
+	(void)round_lines_prefetch(&lines);
+}
+
+APART static void prefetch_group(struct agent *a, void *state, struct agent_packet *first,
+                                 const struct agent_packet *end)
+{
+	struct outbound_burst *burst = state;
+	uint32_t rest = 0;
+	for (struct agent_packet *p = first; p != end; p++)
+		if (prefetch(a, p))
+			rest |= 1u << (p - first);
+	if (rest != 0 && prefetch_rest(a, first, rest))
+		burst->has_new = true;
+}
+
+static inline void follow_group(struct agent *a, void *state, struct agent_packet *first,
+                                const struct agent_packet *end)
+{
+	const struct outbound_burst *burst = state;
+	if (burst_has_fastpath6(a))
+		for (struct agent_packet *p = first; p != end; p++)
+			burst_prefetch_fastpath(a, p);
+	if (burst->has_new)
+		prefetch_ports(a, first, end);
 }
 
 // ---- Round 3 ----
 
-// Plain packets mostly follow each other, so this takes such a run, or else one other packet. It returns the last one taken.
-APART static struct agent_packet *forward_rest4(struct agent *a, struct agent_packet *first,
-                                                const struct agent_packet *end)
+static HOT_PATH void forward_parsed(struct agent *a, struct agent_packet *p)
 {
-	struct agent_packet *p = first;
-	for (; plain_burst_send(a, p, false); p++)
-		if (p + 1 == end || (p[1].wait != WAIT_BURST && p[1].wait != WAIT_PLAIN))
-			return p;
-	if (p != first)
-		return p - 1;
+	const bool is_done =
+		syn_burst_may_take(&p->in) ? syn_burst_send(a, p) : known_burst_may_take(&p->in) && known_burst_send(a, p);
+	if (!is_done)
+		pipeline_run(a, p);
+}
+
+APART static void forward_rest4(struct agent *a, struct agent_packet *p)
+{
 	leave_burst_path(a, p, false);
-	pipeline_run(a, p);
-	return p;
+	forward_parsed(a, p);
 }
 
 APART static void forward_rest6(struct agent *a, struct agent_packet *p)
 {
-	if ((p->wait == WAIT_BURST6 && direct_burst6_send(a, p)) || plain_burst_send(a, p, true))
+	if ((p->wait == WAIT_PLAIN6 || !flow_entry_has_fastpath(&a->flows.entries[p->in.candidate])) &&
+	    plain_burst_send(a, p, true))
 		return;
 	leave_burst_path(a, p, true);
-	pipeline_run(a, p);
+	forward_parsed(a, p);
 }
 
 APART static void forward_as_is(struct agent *a, struct agent_packet *p)
@@ -133,27 +155,34 @@ APART static void forward_as_is(struct agent *a, struct agent_packet *p)
 	if (p->in.ip.is_ip6 ? as_is_burst_send(a, p, true) : as_is_burst_send(a, p, false))
 		return;
 	enter_scalar(a, p);
-	pipeline_run(a, p);
+	forward_parsed(a, p);
 }
 
-static HOT_PATH void forward_all(struct agent *a, const struct outbound_burst *burst, struct agent_packet *packets,
-                                 uint32_t n)
+static HOT_PATH void forward_one(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p,
+                                 struct burst_sums *sums)
+{
+	if (__builtin_expect(p->wait == WAIT_BURST, 1) && outbound_burst_forward(a, burst, p, sums))
+		return;
+	if (p->wait == WAIT_BURST6 && outbound_burst6_forward(a, p, sums))
+		return;
+	if (p->wait == WAIT_BURST || p->wait == WAIT_PLAIN) {
+		if (!plain_burst_send(a, p, false))
+			forward_rest4(a, p);
+	} else if (p->wait == WAIT_SCALAR) {
+		forward_parsed(a, p);
+	} else if (p->wait == WAIT_AS_IS) {
+		forward_as_is(a, p);
+	} else if (p->wait != WAIT_NOTHING) {
+		forward_rest6(a, p);
+	}
+}
+
+APART static void forward_group(struct agent *a, void *state, struct agent_packet *first,
+                                const struct agent_packet *end)
 {
 	struct burst_sums sums = { 0 };
-	for (struct agent_packet *p = packets, *end = packets + n; p != end; p++) {
-		if (__builtin_expect(p->wait == WAIT_BURST, 1) && outbound_burst_forward(a, burst, p, &sums))
-			continue;
-		if (p->wait == WAIT_BURST6 && outbound_burst6_forward(a, p, &sums))
-			continue;
-		if (p->wait == WAIT_BURST || p->wait == WAIT_PLAIN)
-			p = forward_rest4(a, p, end);
-		else if (p->wait == WAIT_SCALAR)
-			pipeline_run(a, p);
-		else if (p->wait == WAIT_AS_IS)
-			forward_as_is(a, p);
-		else if (p->wait != WAIT_NOTHING)
-			forward_rest6(a, p);
-	}
+	for (struct agent_packet *p = first; p != end; p++)
+		forward_one(a, state, p, &sums);
 	counter_add(&a->counters.outbound_packets, sums.packets);
 	counter_add(&a->counters.outbound_bytes, sums.bytes);
 	counter_add(&a->counters.fastpath_packets, sums.direct_packets);
@@ -175,51 +204,53 @@ APART static bool enter_as_is(struct agent *a, struct agent_packet *p)
 	                                 : is_of_vm(a, p, ETHER_IP6) && as_is_burst_enter(a, p, true);
 }
 
-static HOT_PATH void forward_burst_as(struct agent *a, struct agent_packet *packets, uint32_t n, bool has_wholes)
+static HOT_PATH bool enter_each(struct agent *a, struct outbound_burst *burst, struct agent_packet *first,
+                                const struct agent_packet *end, bool has_wholes)
 {
-	struct outbound_burst burst = outbound_burst_of(a);
 	struct whole_burst wholes = { 0 };
-	for (uint32_t i = 0; i < n; i++) {
-		struct agent_packet *p = &packets[i];
-		if (has_wholes && whole_burst_send(a, &burst, &wholes, p))
+	const void *room[ROUNDS_GROUP];
+	struct round_lines lines = { .at = room };
+	for (struct agent_packet *p = first; p != end; p++) {
+		if (has_wholes && whole_burst_send(a, burst, &wholes, p))
 			continue;
-		if (__builtin_expect(outbound_burst_enter(a, &burst, p), 1))
-			continue;
-		if (is_of_vm(a, p, ETHER_IP6) && outbound_burst6_enter(a, p, burst.beyond6_max))
-			continue;
-		if (a->flows.n_as_is == 0 || !enter_as_is(a, p))
+		if (__builtin_expect(!outbound_burst_enter(a, burst, p), 0) &&
+		    !(is_of_vm(a, p, ETHER_IP6) && outbound_burst6_enter(a, p, burst->beyond6_max)) &&
+		    (a->flows.n_as_is == 0 || !enter_as_is(a, p)))
 			enter_scalar(a, p);
+		round_lines_add_bucket(&lines, a, p->in.hash);
 	}
 	if (has_wholes) {
 		counter_add(&a->counters.outbound_packets, wholes.n_packets);
 		counter_add(&a->counters.outbound_bytes, wholes.n_bytes);
 		counter_add(&a->counters.whole_outbound_packets, wholes.n_packets);
-		if (wholes.n_packets == n)
-			return;
 	}
-	prefetch_all(a, packets, n);
-	forward_all(a, &burst, packets, n);
+	return round_lines_prefetch(&lines);
+}
+
+APART static bool enter_group(struct agent *a, void *state, struct agent_packet *first, const struct agent_packet *end)
+{
+	return enter_each(a, state, first, end, false);
 }
 
 // A copy of its own, so that hosts without whole VIPs pay nothing for them.
-APART static void forward_burst_with_wholes(struct agent *a, struct agent_packet *packets, uint32_t n)
+APART static bool enter_group_with_wholes(struct agent *a, void *state, struct agent_packet *first,
+                                          const struct agent_packet *end)
 {
-	forward_burst_as(a, packets, n, true);
+	return enter_each(a, state, first, end, true);
 }
 
 APART static void forward_burst(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
-	if (whole_any(a))
-		forward_burst_with_wholes(a, packets, n);
-	else
-		forward_burst_as(a, packets, n, false);
+	struct outbound_burst burst = outbound_burst_of(a);
+	rounds_run(a, &burst, packets, n,
+	           (struct burst_rounds){ whole_any(a) ? enter_group_with_wholes : enter_group, prefetch_group,
+	                                  follow_group, forward_group });
 }
 
 static void forward_each(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
 		enter_scalar(a, &packets[i]);
-	prefetch_all(a, packets, n);
 	for (uint32_t i = 0; i < n; i++)
 		pipeline_run(a, &packets[i]);
 }
@@ -237,7 +268,7 @@ void agent_outbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
 	if (a->config == NULL)
 		forward_each(a, packets, n);
-	else if (a->config->has_egress_limits)
+	else if (a->config->has_egress_limits && egress_is_limited(a, packets, n))
 		forward_limited(a, packets, n, forward_burst);
 	else
 		forward_burst(a, packets, n);

@@ -43,7 +43,7 @@ static struct walk walk_begin(const struct snat *s, const struct snat_dip *d, ui
 }
 
 // The next port as its place in the list; false when enough were tried. At least half of the numbers are places.
-static bool walk_next(struct walk *w, uint32_t *ret_place)
+static HOT_PATH bool walk_next(struct walk *w, uint32_t *ret_place)
 {
 	while (w->n_left > 0 && w->n_probes < SNAT_PROBES) {
 		w->n_left--;
@@ -74,16 +74,16 @@ APART static bool is_free_of_all_flows(const struct flow_table *flows, const str
 }
 
 // Makes the tuple one with that port, and says whether its inbound key is nobody's.
-static bool is_free_towards(const struct flow_table *flows, const struct snat_block *b, uint32_t offset,
-                            struct flow_tuple *tuple, struct snat_choice *choice)
+static HOT_PATH bool is_free_towards(const struct flow_table *flows, const struct snat_block *b, uint32_t offset,
+                                     struct flow_tuple *tuple, struct snat_choice *choice)
 {
 	tuple->vip = b->vip;
 	tuple->vip_port = be16_from((uint16_t)(b->first_port + offset));
-	struct flow_key key = flow_tuple_key(tuple, FLOW_INBOUND);
+	const struct flow_key key =
+		flow_key_make(tuple->remote, tuple->vip, tuple->remote_port, tuple->vip_port, tuple->protocol, FLOW_INBOUND);
 	choice->inbound_hash = flow_table_hash(flows, &key);
-	if (__builtin_expect(flows->n_as_is != 0, 0))
-		return is_free_of_all_flows(flows, tuple, choice->inbound_hash);
-	return flow_table_lookup_usual(flows, &key, choice->inbound_hash) == NULL;
+	return flow_table_candidate(flows, choice->inbound_hash) == FLOW_NO_CANDIDATE ||
+	       is_free_of_all_flows(flows, tuple, choice->inbound_hash);
 }
 
 // More ports are in use than half of the window: it doubles.
@@ -146,8 +146,8 @@ static enum search choose_tcp(struct snat *s, const struct flow_table *flows, co
 }
 
 // The DIP:port's own port, or one that is nobody's.
-static enum search choose_mapped(struct snat *s, const struct flow_table *flows, const struct agent_snat *policy,
-                                 struct flow_tuple *tuple, struct snat_choice *choice)
+APART static enum search choose_mapped(struct snat *s, const struct flow_table *flows, const struct agent_snat *policy,
+                                       struct flow_tuple *tuple, struct snat_choice *choice)
 {
 	struct snat_dip *d = &s->dips[choice->slot];
 	enum mapped_protocol protocol = mapped_protocol_of(tuple->protocol);
@@ -251,31 +251,33 @@ enum snat_outcome snat_choose(struct snat *s, const struct flow_table *flows, co
 	return hold_or_refuse(s, ret_choice, tuple, search, is_last);
 }
 
-void snat_prefetch_destination(const struct snat *s, const struct flow_tuple *tuple)
+const void *snat_destination_line(const struct snat *s, struct addr_ref dip, struct addr_ref remote, be16 remote_port)
 {
-	uint16_t slot = snat_dip_lookup(s, tuple->dip);
-	if (slot == SNAT_NO_SLOT || tuple->protocol != IP_PROTO_TCP)
-		return;
-	uint64_t hash = snat_destination_hash(s, slot, tuple->remote, tuple->remote_port);
-	cache_prefetch(&s->destinations[(uint32_t)hash & s->destination_mask]);
+	uint16_t slot = snat_dip_lookup(s, dip);
+	if (slot == SNAT_NO_SLOT)
+		return s;
+	uint64_t hash = snat_destination_hash(s, slot, remote, remote_port);
+	return &s->destinations[(uint32_t)hash & s->destination_mask];
 }
 
-void snat_prefetch_port(const struct snat *s, const struct flow_table *flows, const struct flow_tuple *tuple)
+uint64_t snat_guess_hash(const struct snat *s, const struct flow_table *flows, struct addr_ref dip,
+                         struct addr_ref remote, be16 remote_port)
 {
-	uint16_t slot = snat_dip_lookup(s, tuple->dip);
-	if (slot == SNAT_NO_SLOT || tuple->protocol != IP_PROTO_TCP || s->dips[slot].window == 0)
-		return;
+	uint16_t slot = snat_dip_lookup(s, dip);
+	if (slot == SNAT_NO_SLOT || s->dips[slot].window == 0)
+		return 0;
 	const struct snat_dip *d = &s->dips[slot];
-	const struct snat_destination *known = snat_destination_lookup(s, slot, tuple->remote, tuple->remote_port);
-	struct walk w = walk_begin(s, d, cursor_of(s, d, known, tuple));
+	const struct snat_destination *known = snat_destination_lookup(s, slot, remote, remote_port);
+	struct walk w =
+		walk_begin(s, d, cursor_of(s, d, known, &(struct flow_tuple){ .remote = remote, .remote_port = remote_port }));
 	uint32_t place;
 	if (!walk_next(&w, &place))
-		return;
+		return 0;
 	const struct snat_block *b = &s->blocks[snat_list_at(s, d, place / SNAT_UNIT_PORTS)];
 	struct flow_key key =
-		flow_key_make(tuple->remote, b->vip, tuple->remote_port,
-	                  be16_from((uint16_t)(b->first_port + place % SNAT_UNIT_PORTS)), tuple->protocol, FLOW_INBOUND);
-	flow_table_prefetch(flows, flow_table_hash(flows, &key));
+		flow_key_make(remote, b->vip, remote_port, be16_from((uint16_t)(b->first_port + place % SNAT_UNIT_PORTS)),
+	                  IP_PROTO_TCP, FLOW_INBOUND);
+	return flow_table_hash(flows, &key);
 }
 
 // ---- Questions ----

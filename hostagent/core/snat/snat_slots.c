@@ -7,7 +7,7 @@
 static uint16_t *head_of(const struct snat *s, struct addr_ref dip, struct addr_ref source)
 {
 	uint16_t *heads = addr_ref_is_none(source) ? s->dip_heads : s->source_heads;
-	return &heads[(uint32_t)(hash_mix64((uint64_t)source.value << 32 | dip.value) >> 20) & s->dip_mask];
+	return &heads[(addr_map_start(dip) ^ addr_map_start(source) >> 8) & s->dip_mask];
 }
 
 uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip)

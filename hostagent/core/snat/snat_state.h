@@ -231,10 +231,11 @@ void snat_settle(struct snat *s, const struct flow_table *flows);
 // Counts all flows anew; what cannot be counted loses FLOW_IS_SNAT.
 void snat_rebuild(struct snat *s, struct flow_table *flows);
 
-// What snat_choose will look at for a new TCP connection is on its way: the destination, and then, with it, the bucket of the
-// port that will most likely be chosen.
-void snat_prefetch_destination(const struct snat *s, const struct flow_tuple *tuple);
-void snat_prefetch_port(const struct snat *s, const struct flow_table *flows, const struct flow_tuple *tuple);
+// For prefetching. The first returns the line that snat_choose will read for a new TCP connection. The second reads it, and returns the
+// inbound hash of the port that will most likely be chosen, or 0.
+const void *snat_destination_line(const struct snat *s, struct addr_ref dip, struct addr_ref remote, be16 remote_port);
+uint64_t snat_guess_hash(const struct snat *s, const struct flow_table *flows, struct addr_ref dip,
+                         struct addr_ref remote, be16 remote_port);
 
 // Is it a port that this DIP has, or had, leased?
 bool snat_has_port(const struct snat *s, struct addr_ref vip, be16 vip_port, struct addr_ref dip);
@@ -299,12 +300,28 @@ static inline uint32_t snat_list_at(const struct snat *s, const struct snat_dip 
 	return s->pages[d->pages[position / LIST_PAGE_BLOCKS]][position % LIST_PAGE_BLOCKS];
 }
 
+static inline uint64_t snat_destination_hash(const struct snat *s, uint16_t slot, struct addr_ref remote,
+                                             be16 remote_port)
+{
+	uint64_t key = (uint64_t)remote.value << 32 | (uint32_t)slot << 16 | remote_port;
+	return flow_mix(key ^ s->seed, s->seed ^ 0xa0761d6478bd642fULL);
+}
+
 // NULL when there is none; snat_destination_add: NULL when the table is full. Both are valid until the next removal.
-struct snat_destination *snat_destination_lookup(const struct snat *s, uint16_t slot, struct addr_ref remote,
-                                                 be16 remote_port);
+static inline struct snat_destination *snat_destination_lookup(const struct snat *s, uint16_t slot,
+                                                               struct addr_ref remote, be16 remote_port)
+{
+	uint32_t i = (uint32_t)snat_destination_hash(s, slot, remote, remote_port) & s->destination_mask;
+	for (; s->destinations[i].n_used > 0; i = (i + 1) & s->destination_mask) {
+		struct snat_destination *d = &s->destinations[i];
+		if (addr_ref_equal(d->remote, remote) && d->remote_port == remote_port && d->slot == slot)
+			return d;
+	}
+	return NULL;
+}
+
 struct snat_destination *snat_destination_add(struct snat *s, uint16_t slot, struct addr_ref remote, be16 remote_port);
 void snat_destination_remove(struct snat *s, struct snat_destination *d);
-uint64_t snat_destination_hash(const struct snat *s, uint16_t slot, struct addr_ref remote, be16 remote_port);
 
 // The mapping of DIP:port on that block and offset, or, with block NO_BLOCK, one on which new flows may begin.
 struct snat_mapping *snat_mapping_lookup(const struct snat *s, uint16_t slot, be16 dip_port,

@@ -213,27 +213,9 @@ void snat_list_remove(struct snat *s, uint32_t block)
 
 // ---- Destinations: linear probing, and what follows a hole moves up ----
 
-uint64_t snat_destination_hash(const struct snat *s, uint16_t slot, struct addr_ref remote, be16 remote_port)
-{
-	uint64_t key = (uint64_t)remote.value << 32 | (uint32_t)slot << 16 | remote_port;
-	return flow_mix(key ^ s->seed, s->seed ^ 0xa0761d6478bd642fULL);
-}
-
 static uint32_t destination_start(const struct snat *s, const struct snat_destination *d)
 {
 	return (uint32_t)snat_destination_hash(s, d->slot, d->remote, d->remote_port) & s->destination_mask;
-}
-
-struct snat_destination *snat_destination_lookup(const struct snat *s, uint16_t slot, struct addr_ref remote,
-                                                 be16 remote_port)
-{
-	uint32_t i = (uint32_t)snat_destination_hash(s, slot, remote, remote_port) & s->destination_mask;
-	for (; s->destinations[i].n_used > 0; i = (i + 1) & s->destination_mask) {
-		struct snat_destination *d = &s->destinations[i];
-		if (addr_ref_equal(d->remote, remote) && d->remote_port == remote_port && d->slot == slot)
-			return d;
-	}
-	return NULL;
 }
 
 struct snat_destination *snat_destination_add(struct snat *s, uint16_t slot, struct addr_ref remote, be16 remote_port)

@@ -59,7 +59,7 @@ static void restart(struct meters *m, uint16_t number, const struct ground *grou
 	meter->evidence = (struct evidence){ 0 };
 	meter->handover = ground != NULL ? ground->handover : 0;
 	for (uint32_t direction = 0; direction < 2; direction++)
-		m->volumes->packets[direction][number] = m->volumes->bytes[direction][number] = 0;
+		m->volumes->of[number][direction].packets = m->volumes->of[number][direction].bytes = 0;
 }
 
 uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter_key key)
@@ -131,10 +131,10 @@ bool meters_read(const struct meters *m, uint16_t number, const struct agent_con
 	if (number > m->high_water || !read_key(&m->items[number], c, &ret_row->key))
 		return false;
 	ret_row->counts = m->items[number].counts;
-	ret_row->counts.packets_in = m->volumes->packets[FLOW_INBOUND][number];
-	ret_row->counts.packets_out = m->volumes->packets[FLOW_REPLY][number];
-	ret_row->counts.bytes_in = m->volumes->bytes[FLOW_INBOUND][number];
-	ret_row->counts.bytes_out = m->volumes->bytes[FLOW_REPLY][number];
+	ret_row->counts.packets_in = m->volumes->of[number][FLOW_INBOUND].packets;
+	ret_row->counts.packets_out = m->volumes->of[number][FLOW_REPLY].packets;
+	ret_row->counts.bytes_in = m->volumes->of[number][FLOW_INBOUND].bytes;
+	ret_row->counts.bytes_out = m->volumes->of[number][FLOW_REPLY].bytes;
 	return true;
 }
 

@@ -13,14 +13,15 @@
 #define METERS_FEW 32u
 #define METERS_CHAINS 8192u
 
-// By direction and meter. They lie apart from the meters, where the burst path reaches them without a pointer. The padding keeps a meter's
-// counters out of one cache set.
+// By meter and direction. They lie apart from the meters, where the burst path reaches them without a pointer.
 struct meter_volumes {
-	uint64_t packets[2][TRAFFIC_METERS_MAX + 1 + 8];
-	uint64_t bytes[2][TRAFFIC_METERS_MAX + 1 + 8];
-	// Whole VIPs have no flows, so each VM port keeps the VIP and DIP of its latest one, and their meter.
-	uint64_t whole_of_port[AGENT_PORTS_MAX];
-	uint64_t meter_of_port[AGENT_PORTS_MAX];
+	struct {
+		_Alignas(16) uint64_t packets;
+		uint64_t bytes;
+	} of[TRAFFIC_METERS_MAX + 1][2];
+	// Whole VIPs have no flows, so each VM port keeps the VIP and DIP of its latest one of each family, and their meter.
+	uint64_t whole_of_port[2 * AGENT_PORTS_MAX];
+	uint64_t meter_of_port[2 * AGENT_PORTS_MAX];
 };
 
 struct meter_key {
@@ -81,11 +82,18 @@ static inline uint32_t meters_chain_of(struct meter_key key)
 	return config_endpoint_start(key.vip, key.port, key.protocol, key.dip) % METERS_CHAINS;
 }
 
+// memcmp would load whole words of a key that was just stored in parts, and stall.
+static inline bool meter_key_equal(const struct meter_key *a, struct meter_key b)
+{
+	return addr_ref_equal(a->vip, b.vip) && addr_ref_equal(a->dip, b.dip) &&
+	       load32(&a->port) == (b.port | (uint32_t)b.protocol << 16 | (uint32_t)b.kind << 24);
+}
+
 // The meter of this key, which begins if there is none. METER_NONE: there is no room.
 static inline uint16_t meters_get(struct meters *m, const struct agent_config *c, struct meter_key key)
 {
 	for (uint16_t i = m->chains[meters_chain_of(key)]; i != METER_NONE; i = m->items[i].next)
-		if (memcmp(&m->items[i].key, &key, sizeof key) == 0)
+		if (meter_key_equal(&m->items[i].key, key))
 			return i;
 	return meters_add(m, c, key);
 }

@@ -33,6 +33,8 @@ struct site {
 	uint32_t first_of_vip[SITE_VIPS + 1];
 	uint32_t first_of_vm[SITE_VMS + 1];
 	uint32_t n_begun;
+	uint64_t n_scalar; // what the agent should have counted by now
+	uint64_t n_packets;
 	struct connection short_ones[N_SHORT];
 	struct connection lasting[AGENT_BURST];
 	struct connection *sent[AGENT_BURST];
@@ -201,12 +203,15 @@ void site_check(struct site *s, bool is_outbound, const struct agent_packet *pac
 	for (uint32_t i = 0; i < n; i++) {
 		struct connection *c = s->sent[i];
 		check_packet(c, is_outbound, &packets[i]);
+		s->n_scalar += c != &s->lasting[i] && (c->step > 0 || c->of.has_history || c->of.as_is);
 		if (++c->step < N_STEPS)
 			continue;
 		CHECK(flow_entry_state(flow_of(s, c)) == FLOW_CLOSED);
 		agent_flow_remove(a, flow_of(s, c));
 		begin_short(s, c);
 	}
+	s->n_packets += n;
+	CHECK(a->n_scalar <= s->n_scalar + 2 + s->n_packets / 10000); // a key may share its signature with another
 	agent_set_now(a, mono_from_us(a->now.us + 1)); // for the egress limits
 }
 
@@ -269,5 +274,6 @@ struct site *site_create(struct bench_world *w)
 		open_lasting(s, (uint32_t)(i * prime % w->n_flows));
 	for (uint32_t i = 0; i < N_SHORT; i++)
 		begin_short(s, &s->short_ones[i]);
+	s->n_scalar = w->agent.n_scalar;
 	return s;
 }

@@ -12,5 +12,6 @@ struct site *site_create(struct bench_world *w);
 // Fills a burst. If it goes through the agent, site_check must follow.
 void site_fill(struct site *s, bool is_outbound, struct agent_packet *packets, uint32_t n);
 
-// Aborts unless each packet has the right verdict, VM, addresses and ports. Then the short connections move on.
+// Aborts unless each packet has the right verdict, VM, addresses and ports, and lasting connections stay on the burst path.
+// Then the short connections move on.
 void site_check(struct site *s, bool is_outbound, const struct agent_packet *packets, uint32_t n);

@@ -9,6 +9,7 @@ ananta_test(agent-port-guard PURE SOURCES config/test_port_guard.c DEPENDS agent
 ananta_test(agent-duplicates PURE SOURCES path/test_duplicates.c DEPENDS agent_fixture)
 ananta_test(agent-cut-off PURE SOURCES config/test_cut_off.c DEPENDS agent_core test_vips)
 ananta_test(agent-deferred PURE SOURCES config/test_deferred.c DEPENDS agent_core test_vips)
+ananta_test(agent-burst-path PURE SOURCES path/test_burst_path.c DEPENDS agent_fixture)
 ananta_test(agent-inbound PURE SOURCES path/test_inbound.c DEPENDS agent_fixture)
 ananta_test(agent-outbound PURE SOURCES path/test_outbound.c DEPENDS agent_fixture)
 ananta_test(agent-truncation PURE SOURCES path/test_truncation.c DEPENDS agent_fixture)

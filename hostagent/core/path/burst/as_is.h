@@ -1,5 +1,5 @@
 // The burst path (burst.h) of steady as_is flows, of both families. It takes the packets that the usual one leaves, since their entries are
-// escaped (flows/flow_table.h), and rewrites only a port of SNAT. Flows with Fastpath take the scalar path. False: the packet leaves the path, as it came.
+// escaped (flows/flow_table.h), and rewrites only a port of SNAT. Flows with Fastpath are in known.h. False: the packet leaves the path, as it came.
 #pragma once
 
 #include "hostagent/core/path/burst/plain.h"
@@ -22,33 +22,17 @@ FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const
 	return flow_entry_is_steady(e, direction, burst_tcp_flags(l4, protocol)) ? e : NULL;
 }
 
-FOR_EACH_FAMILY uint32_t as_is_burst_bytes(const uint8_t *ip, bool is_ip6)
-{
-	return is_ip6 ? (uint32_t)be16_to(load16(ip + 4)) + IP6_BYTES : be16_to(load16(ip + 2));
-}
-
 // ---- From the uplink: stage 3 ----
 
-FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p, bool is_ip6)
+FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums, bool is_ip6)
 {
-	const uint8_t *outer = p->frame + ETH_BYTES;
-	uint8_t *ip = p->frame + ETH_BYTES + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
+	uint8_t *ip = p->frame + p->in.ip.l3_off;
 	struct flow_entry *e = as_is_burst_flow(a, p, ip, FLOW_INBOUND, is_ip6);
-	if (e == NULL || chain_is_detour(load16(outer + (is_ip6 ? 2 : 4))))
+	if (e == NULL || chain_is_detour(p->in.mark) || !addr_ref_equal(e->dip, p->in.dip))
 		return false;
-	const bool is_to_dip =
-		is_ip6 ? ip6_addr_equal(flow_table_addrs(&a->flows, e)->dip, outer + 24) : e->dip.value == load32(outer + 16);
-	const uint16_t port = agent_config_lookup_dip(a->config, e->dip);
-	if (!is_to_dip || port == AGENT_NO_PORT || !a->port_is_open[port])
-		return false;
-	const uint32_t total = as_is_burst_bytes(ip, is_ip6);
 	agent_flow_see(a, e);
 	rewrite_as_is(ip + (is_ip6 ? IP6_BYTES : IP4_BYTES), e, FLOW_INBOUND);
-	p->frame = ip - ETH_BYTES;
-	plain_burst_give(a, p, total, port, is_ip6);
-	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
-	counter_add(&a->counters.inbound_packets, 1);
-	counter_add(&a->counters.inbound_bytes, total);
+	inbound_burst_finish(a, p, ip, sums, is_ip6);
 	return true;
 }
 
@@ -85,8 +69,6 @@ static inline uint32_t as_is_burst_find_leased(const struct agent *a, const stru
 	const bool is_ip6 = p->in.ip.is_ip6;
 	const uint8_t *ip = p->frame + ETH_BYTES;
 	const uint8_t *l4 = ip + (is_ip6 ? IP6_BYTES : IP4_BYTES);
-	if (flow_table_bucket(&a->flows, p->in.hash)->n_elsewhere != 0) // an endpoint's flow may be there, and goes first
-		return FLOW_NO_CANDIDATE;
 	const struct addr_ref vip = is_ip6 ? p->in.ip.src : addr_ref_of_ip4(load32(ip + 12));
 	const struct flow_key key =
 		flow_key_make(flow_sender_tag(vip, agent_config_member_at(a->config, p->port, vip)),
@@ -107,7 +89,7 @@ FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, struct agent_packet *p, b
 		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->in.hash >> 32));
 	if (gateway == NULL || agent_config_lookup_dip(a->config, p->in.peer) != AGENT_NO_PORT)
 		return false;
-	const uint32_t total = as_is_burst_bytes(ip, is_ip6);
+	const uint32_t total = burst_total(ip, is_ip6);
 	agent_flow_see(a, e);
 	rewrite_as_is(p->frame + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES), e, FLOW_REPLY);
 	eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);

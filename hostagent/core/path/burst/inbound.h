@@ -5,54 +5,72 @@
 #include "hostagent/core/path/burst/burst.h"
 #include "hostagent/core/path/burst/ip6.h"
 
-enum { INBOUND_BURST_L3 = ETH_BYTES + ENCAP_BYTES }; // where the inner packet begins
-
-// What is constant for a burst.
-struct inbound_burst {
-	__m256i want; // what the first 32 bytes of a frame must be,
-	__m256i mask; // where these bits are set
-	uint32_t beyond_max; // by which a frame may be longer than the least one: every VM takes what is inside
-	uint32_t beyond6_max; // the same of IPv6
-	struct addr_ref host; // its IPv4 address, unless that is a DIP
-};
-
-static inline struct inbound_burst inbound_burst_of(const struct agent *a)
+// The first 32 bytes of a frame with IPv4 in IPv4, as far as they are known.
+static inline __m256i inbound_burst_usual(const struct agent *a)
 {
-	uint64_t type_and_version = (uint64_t)be16_from(ETHER_IP4) << 32 | 0x45ull << 48;
-	const struct addr_ref host = addr_ref_of_ip4(a->settings.address);
-	return (struct inbound_burst){
-		.want = _mm256_set_epi64x(0, (long long)IP_PROTO_IPIP << 56, (long long)type_and_version,
-		                          (long long)mac48(&a->settings.uplink_mac)),
-		// destination MAC; Ethernet type, version and header length; more fragments, offset and protocol
-		.mask = _mm256_set_epi64x(0, (long long)0xff00ff3f00000000ull, 0xffffffll << 32, (long long)MAC48),
-		.beyond_max = burst_beyond_max(a->least_vm_mtu, BURST_PACKET_BYTES_MIN),
-		.beyond6_max = burst6_beyond_max(a->least_vm_mtu),
-		.host = agent_config_is_machine(a->config, host) ? ADDR_REF_NONE : host,
-	};
+	const uint64_t type_and_version = (uint64_t)be16_from(ETHER_IP4) << 32 | 0x45ull << 48;
+	return _mm256_set_epi64x(0, (long long)IP_PROTO_IPIP << 56, (long long)type_and_version,
+	                         (long long)mac48(&a->settings.uplink_mac));
 }
 
-// Stage 1: the length of the packet inside. 0: the frame is not for the path. There is a configuration.
-static HOT_PATH uint32_t inbound_burst_read(const struct agent *a, const struct inbound_burst *r,
-                                            const struct agent_packet *p)
+static HOT_PATH bool inbound_burst_is_usual(const struct agent_packet *p, __m256i usual)
 {
-	const uint8_t *d = p->frame;
-	uint32_t beyond_min = p->len - (INBOUND_BURST_L3 + BURST_PACKET_BYTES_MIN);
-	if (__builtin_expect(beyond_min > r->beyond_max, 0)) // or too short
-		return 0;
-	__m256i is_other = _mm256_xor_si256(_mm256_loadu_si256((const __m256i *)(const void *)d), r->want);
-	if (__builtin_expect(!_mm256_testz_si256(is_other, r->mask), 0))
-		return 0;
-	if (__builtin_expect((load64(d + ETH_BYTES) & ecn_missing(load64(d + INBOUND_BURST_L3), IP4_ECN_BITS)) != 0, 0))
-		return 0;
-	uint32_t total = burst_packet_bytes(d + INBOUND_BURST_L3, beyond_min);
-	if (__builtin_expect(total == 0 || be16_to(load16(d + ETH_BYTES + 2)) != total + ENCAP_BYTES, 0))
-		return 0;
-	struct addr_ref dip = addr_ref_of_ip4(load32(d + ETH_BYTES + 16));
-	if (__builtin_expect(addr_ref_equal(dip, r->host) || addr_ref_is_ip6(dip), 0))
-		return 0;
-	if (__builtin_expect(!agent_config_is_encap_source(a->config, load32(d + ETH_BYTES + 12)), 0))
-		return 0;
-	return total;
+	// destination MAC; Ethernet type, version and header length; more fragments, offset and protocol
+	const __m256i mask = _mm256_set_epi64x(0, (long long)0xff00ff3f00000000ull, 0xffffffll << 32, 0xffffffffffffll);
+	return p->len - (ETH_BYTES + ENCAP_BYTES + BURST_PACKET_BYTES_MIN) <= BURST_BEYOND_MAX &&
+	       _mm256_testz_si256(_mm256_xor_si256(_mm256_loadu_si256((const __m256i *)(const void *)p->frame), usual),
+	                          mask);
+}
+
+// Is the outer header a plain one, from a source that may encapsulate, around a packet of `total` bytes?
+FOR_EACH_FAMILY bool inbound_burst_is_tunnel(const struct agent *a, const uint8_t *outer, uint32_t total,
+                                             bool is_outer6, bool is_ip6)
+{
+	if (is_outer6)
+		return outer[0] >> 4 == 6 && be16_to(load16(outer + 4)) == total &&
+		       agent_config_is_encap_source6(a->config, outer + 8, agent_lookup_handle(a, outer + 8));
+	const bool is_plain =
+		!is_ip6 || (load64(outer) & BURST_IP4_START_BITS) == 0x45; // else inbound_burst_is_usual has seen it
+	return is_plain && be16_to(load16(outer + 2)) == total + ENCAP_BYTES &&
+	       agent_config_is_encap_source(a->config, load32(outer + 12));
+}
+
+// Has the outer header ECN bits that the packet inside lacks?
+FOR_EACH_FAMILY bool inbound_burst_brings_ecn(const uint8_t *outer, const uint8_t *ip, bool is_outer6, bool is_ip6)
+{
+	return (outer[1] >> (is_outer6 ? 4 : 0) & ~(ip[1] >> (is_ip6 ? 4 : 0)) & ECN_MASK) != 0;
+}
+
+// Stage 1, of a frame to the uplink's MAC address whose type and protocol say these families. They differ where the DIP has a via. It leaves
+// in p->in where the packet is and whose, so the later stages need no outer header. False: the frame is not for the path.
+FOR_EACH_FAMILY bool inbound_burst_read(const struct agent *a, struct agent_packet *p, bool is_outer6, bool is_ip6)
+{
+	const uint32_t l3_off = ETH_BYTES + (is_outer6 ? ENCAP6_BYTES : ENCAP_BYTES);
+	const uint8_t *outer = p->frame + ETH_BYTES;
+	const uint8_t *ip = p->frame + l3_off;
+	const uint32_t beyond_min = p->len - l3_off - (is_ip6 ? BURST6_PACKET_BYTES_MIN : BURST_PACKET_BYTES_MIN);
+	if (__builtin_expect(beyond_min > BURST_BEYOND_MAX, 0)) // or too short
+		return false;
+	const uint32_t total = is_ip6 ? burst6_packet_bytes(ip, beyond_min) : burst_packet_bytes(ip, beyond_min);
+	if (__builtin_expect(total == 0 || inbound_burst_brings_ecn(outer, ip, is_outer6, is_ip6) ||
+	                         !inbound_burst_is_tunnel(a, outer, total, is_outer6, is_ip6),
+	                     0))
+		return false;
+	const struct addr_ref way = is_outer6 ? agent_lookup_handle(a, outer + 24) : addr_ref_of_ip4(load32(outer + 16));
+	const struct addr_ref dip = is_outer6 == is_ip6 ? way : agent_config_dip_of_via(a->config, way);
+	const struct addr_slot *slot = addr_map_lookup(&a->config->local_dips, dip);
+	if (__builtin_expect(
+			slot == NULL || (!is_outer6 && addr_ref_is_handle(way)) || !burst_port_takes(a, slot->value, total), 0))
+		return false;
+	if (__builtin_expect(
+			is_outer6 ? ip6_addr_equal(outer + 24, a->settings.address6) : way.value == a->settings.address, 0) &&
+	    slot->value != a->config->machine_port)
+		return false;
+	p->in.port = slot->value;
+	p->in.dip = dip;
+	p->in.ip.l3_off = (uint16_t)l3_off;
+	p->in.mark = load16(outer + (is_outer6 ? 2 : 4));
+	return true;
 }
 
 // A packet came direct. The entry is written to only when the VM waited for it.
@@ -65,44 +83,74 @@ static HOT_PATH void inbound_burst_hear(struct agent *a, struct flow_entry *e, u
 	counter_add(&vip->bytes, total);
 }
 
+FOR_EACH_FAMILY void inbound_burst_finish(struct agent *a, struct agent_packet *p, uint8_t *ip, struct burst_sums *sums,
+                                          bool is_ip6)
+{
+	const uint32_t total = burst_total(ip, is_ip6);
+	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
+	burst_give(a, p, ip, total, p->in.port, is_ip6);
+	sums->packets++;
+	sums->bytes += total;
+}
+
 // Stage 3. False: it leaves the path, as it came.
 static HOT_PATH bool inbound_burst_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums)
 {
-	uint8_t *d = p->frame;
-	uint8_t *ip = d + INBOUND_BURST_L3;
+	uint8_t *ip = p->frame + p->in.ip.l3_off;
 	struct flow_entry *e = &a->flows.entries[p->in.candidate];
-	if (__builtin_expect(burst_is_other_flow(ip, e, &e->remote, &e->remote_port), 0))
-		return false;
-	uint32_t total = be16_to(load16(ip + 2));
-	be16 mark = load16(d + ETH_BYTES + 4);
-	uint16_t port = agent_config_lookup_dip(a->config, e->dip);
-	bool is_usual = addr_ref_equal(e->dip, addr_ref_of_ip4(load32(d + ETH_BYTES + 16))) &&
-	                (mark & be16_from(CHAIN_MARKS_DETOUR)) == 0;
-	is_usual &= flow_entry_is_steady_or_packed(e, FLOW_INBOUND, burst_tcp_flags(ip + IP4_BYTES, ip[9]));
-	if (__builtin_expect(!is_usual || port == AGENT_NO_PORT || !a->port_is_open[port], 0))
+	if (__builtin_expect(burst_is_other_flow(ip, e, &e->remote, &e->remote_port) ||
+	                         !addr_ref_equal(e->dip, p->in.dip) || !burst_is_data(ip + IP4_BYTES, ip[9]),
+	                     0))
 		return false;
 	struct flow_deltas deltas;
-	if (!flow_entry_is_packed(e)) {
+	if (__builtin_expect(flow_entry_is_steady(e, FLOW_INBOUND, 0), 1)) {
+		if (__builtin_expect(chain_is_detour(p->in.mark), 0))
+			return false;
 		agent_flow_see(a, e);
 		deltas = flow_entry_deltas(e);
 	} else {
-		if (__builtin_expect(mark != be16_from(FASTPATH_MARK), 0))
+		if (__builtin_expect(!flow_entry_is_packed(e) || p->in.mark != be16_from(FASTPATH_MARK), 0))
 			return false;
-		inbound_burst_hear(a, e, total);
+		inbound_burst_hear(a, e, be16_to(load16(ip + 2)));
 		flow_entry_see(&a->flows, e);
 		deltas = flow_entry_make_deltas4(e);
 	}
-	metering_count_at(a, p->in.candidate, FLOW_INBOUND, total);
 	burst_rewrite_checksums(ip, deltas.ip, deltas.l4);
 	store32(ip + 16, addr_ref_ip4(e->dip));
 	store16(ip + 22, e->dip_port);
-	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	eth_put(ip - ETH_BYTES, &a->config->ports[port].mac, &gateway, false);
-	p->frame = ip - ETH_BYTES;
-	p->len = ETH_BYTES + total;
-	p->port = port;
-	p->verdict = AGENT_TO_VM;
-	sums->packets++;
-	sums->bytes += total;
+	inbound_burst_finish(a, p, ip, sums, false);
+	return true;
+}
+
+// Has the packet come direct, for a steady flow that expects that? IPv6 flows are never packed.
+APART static bool inbound_burst6_hear(struct agent *a, const struct agent_packet *p, const struct flow_entry *e,
+                                      uint32_t total)
+{
+	if (!flow_entry_has_fastpath(e) || !flow_state_is_steady(flow_entry_state(e), FLOW_INBOUND, 0) ||
+	    p->in.mark != be16_from(FASTPATH_MARK) || e->remote_port == FASTPATH_PORT ||
+	    fastpath_flow_of(a, e)->state != FASTPATH_DIRECT)
+		return false;
+	fastpath_hear(a, fastpath_flow_of(a, e), &(struct packet){ .n_packets = 1, .ip.l3_bytes = (uint16_t)total });
+	return true;
+}
+
+static HOT_PATH bool inbound_burst6_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums)
+{
+	uint8_t *ip = p->frame + p->in.ip.l3_off;
+	struct flow_entry *e = &a->flows.entries[p->in.candidate];
+	if (__builtin_expect(burst6_is_other_flow(p, ip, e, &e->remote, &e->remote_port) ||
+	                         !addr_ref_equal(e->dip, p->in.dip) ||
+	                         !ip6_addr_equal(a->flows.addrs6[p->in.candidate].remote, ip + 8),
+	                     0))
+		return false;
+	if (__builtin_expect(chain_is_detour(p->in.mark) || !burst_is_data(ip + IP6_BYTES, ip[6]), 0))
+		return false;
+	if (!flow_entry_is_steady(e, FLOW_INBOUND, 0) && !inbound_burst6_hear(a, p, e, burst_total(ip, true)))
+		return false;
+	agent_flow_see(a, e);
+	burst_rewrite_l4(ip + IP6_BYTES, ip[6], e->l4_delta);
+	memcpy(ip + 24, agent_addr6(a, e->dip), IP6_ADDR_BYTES);
+	store16(ip + IP6_BYTES + 2, e->dip_port);
+	inbound_burst_finish(a, p, ip, sums, true);
 	return true;
 }

@@ -16,6 +16,7 @@ struct outbound_burst {
 	uint32_t beyond_max; // by which a frame may be longer than the least one: the uplink takes it
 	uint32_t beyond6_max; // the same of IPv6
 	struct encap_template outer; // of those, to no host
+	bool has_new; // a packet will begin a connection
 	uint32_t n_gateways;
 	const struct mac *gateways[NEIGHBOR_MAX]; // those that answer
 };
@@ -106,12 +107,11 @@ static HOT_PATH bool outbound_burst_forward(struct agent *a, const struct outbou
 {
 	uint8_t *ip = p->frame + ETH_BYTES;
 	struct flow_entry *e = &a->flows.entries[p->in.candidate];
-	if (__builtin_expect(burst_is_other_flow(ip, e, &e->dip, &e->dip_port), 0))
+	if (addr_ref_equal(e->vip, e->dip) || __builtin_expect(burst_is_other_flow(ip, e, &e->dip, &e->dip_port), 0))
 		return false;
 	uint32_t total = be16_to(load16(ip + 2));
 	bool is_direct = flow_entry_is_packed(e);
-	bool is_usual = flow_entry_is_steady_or_packed(e, FLOW_REPLY, burst_tcp_flags(ip + IP4_BYTES, ip[9]));
-	if (__builtin_expect(!is_usual || addr_ref_equal(e->vip, e->dip) || r->n_gateways == 0, 0))
+	if (__builtin_expect(!burst_is_data(ip + IP4_BYTES, ip[9]) || r->n_gateways == 0, 0))
 		return false;
 	struct flow_deltas deltas;
 	if (is_direct) {
@@ -120,6 +120,8 @@ static HOT_PATH bool outbound_burst_forward(struct agent *a, const struct outbou
 		flow_entry_see(&a->flows, e);
 		deltas = flow_entry_make_deltas4(e);
 	} else {
+		if (__builtin_expect(!flow_entry_is_steady(e, FLOW_REPLY, 0), 0))
+			return false;
 		if (__builtin_expect(agent_config_lookup_dip(a->config, addr_ref_of_ip4(load32(ip + 16))) != AGENT_NO_PORT, 0))
 			return false; // to a VM of this host
 		agent_flow_see(a, e);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "hostagent/core/path/burst/inbound.h"
+#include "hostagent/core/path/burst/known.h"
 #include "hostagent/core/path/burst/outbound.h"
 
 FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enum packet_origin origin, bool is_ip6)
@@ -21,16 +22,6 @@ FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enu
 	return view;
 }
 
-FOR_EACH_FAMILY void plain_burst_give(const struct agent *a, struct agent_packet *p, uint32_t total, uint16_t port,
-                                      bool is_ip6)
-{
-	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	p->len = ETH_BYTES + total;
-	p->port = port;
-	p->verdict = AGENT_TO_VM;
-	eth_put(p->frame, &a->config->ports[port].mac, &gateway, is_ip6);
-}
-
 // The candidate, if it is the packet's flow, steady and not translated; else NULL.
 static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const struct packet *view,
                                                     uint32_t candidate, enum flow_direction direction)
@@ -44,6 +35,15 @@ static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const
 	               flow_entry_is_steady(e, direction, view->ip.tcp_flags)
 	           ? e
 	           : NULL;
+}
+
+// Access lists concern only some ports of a VM. The question is out of line, like the other rare ones.
+APART static bool plain_burst_is_tracked(const struct agent *a, const struct agent_packet *p, enum packet_origin origin,
+                                         bool is_ip6)
+{
+	const struct packet view = plain_burst_view(p, origin, is_ip6);
+	const struct flow_tuple tuple = packet_tuple(&view, packet_direction(&view));
+	return walls_want_flow(a, &tuple);
 }
 
 // ---- From the uplink ----
@@ -72,11 +72,11 @@ FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct 
 }
 
 // Stage 1, of a frame of this family to the uplink's MAC address. One that needs no flow is delivered at once. False: it is not for the path.
-FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, uint32_t beyond_max, bool is_ip6)
+FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + ETH_BYTES;
 	const uint32_t beyond_min = p->len - (ETH_BYTES + (is_ip6 ? BURST6_PACKET_BYTES_MIN : BURST_PACKET_BYTES_MIN));
-	if (beyond_min > beyond_max ||
+	if (beyond_min > BURST_BEYOND_MAX ||
 	    (is_ip6 ? burst6_packet_bytes(ip, beyond_min) : burst_packet_bytes(ip, beyond_min)) == 0)
 		return false;
 	if (is_ip6) {
@@ -85,8 +85,8 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 	}
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
 	const uint16_t port = agent_config_lookup_dip(a->config, view.ip.dst);
-	if (port == AGENT_NO_PORT || !a->port_is_open[port] || addr_ref_is_handle(view.ip.dst) != is_ip6 ||
-	    packet_is_to_host(a, &view) || packet_is_from_prober(a, &view))
+	if (port == AGENT_NO_PORT || !burst_port_takes(a, port, view.ip.l3_bytes) ||
+	    addr_ref_is_handle(view.ip.dst) != is_ip6 || packet_is_to_host(a, &view) || packet_is_from_prober(a, &view))
 		return false;
 	p->in.port = port;
 	if (plain_burst_needs_flow(a, p, port, is_ip6)) {
@@ -96,9 +96,16 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 	}
 	p->wait = WAIT_NOTHING;
 	p->reason = DROP_NONE;
-	plain_burst_give(a, p, plain_burst_view(p, FROM_NETWORK, is_ip6).ip.l3_bytes, p->in.port, is_ip6);
+	burst_give(a, p, p->frame + ETH_BYTES, plain_burst_view(p, FROM_NETWORK, is_ip6).ip.l3_bytes, p->in.port, is_ip6);
 	counter_add(&a->counters.inbound_plain_packets, 1);
 	return true;
+}
+
+// Does it pass without a flow after all? An earlier packet of the burst may have begun one.
+APART static bool plain_burst_is_untracked(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+{
+	return a->config->walls != NULL && flow_table_candidate(&a->flows, p->in.hash) == FLOW_NO_CANDIDATE &&
+	       !plain_burst_is_tracked(a, p, FROM_NETWORK, is_ip6) && !plain_burst_is_mistakable(a, p, is_ip6);
 }
 
 // Stage 3. False: it leaves the path, as it came.
@@ -107,10 +114,11 @@ FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
 	struct flow_entry *e =
 		p->in.candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, p->in.candidate, FLOW_INBOUND);
-	if (e == NULL)
+	if (__builtin_expect(e != NULL, 1))
+		flow_entry_see(&a->flows, e);
+	else if (!plain_burst_is_untracked(a, p, is_ip6))
 		return false;
-	flow_entry_see(&a->flows, e);
-	plain_burst_give(a, p, view.ip.l3_bytes, p->in.port, is_ip6);
+	burst_give(a, p, p->frame + ETH_BYTES, view.ip.l3_bytes, p->in.port, is_ip6);
 	counter_add(&a->counters.inbound_plain_packets, 1);
 	return true;
 }
@@ -123,9 +131,13 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 	const struct agent_config *c = a->config;
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
 	uint32_t n_services = 0;
-	if (view.ip.protocol == IP_PROTO_UDP && c->services.n > 0)
-		(void)agent_config_find_udp_services(c, view.ip.src, &n_services);
-	if (n_services > 0 || (a->has_self_calls && !packet_is_to_cluster(a, &view)))
+	const struct agent_service *services = view.ip.protocol == IP_PROTO_UDP && c->services.n > 0
+	                                           ? agent_config_find_udp_services(c, view.ip.src, &n_services)
+	                                           : NULL;
+	for (uint32_t i = 0; i < n_services; i++)
+		if (services[i].follows_answers || services[i].endpoint.dip_port == view.ip.src_port)
+			return true;
+	if (a->has_self_calls && !packet_is_to_cluster(a, &view))
 		return true;
 	return agent_config_is_served(c, view.ip.src, view.ip.src_port, view.ip.protocol) &&
 	       (c->n_moves > 0 || p->port == c->machine_port || !packet_is_to_cluster(a, &view));
@@ -134,7 +146,18 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
-	return packet_snat(a, &view) != NULL || whole_of_sender(a, &view) != NULL;
+	return (whole_map_lookup(&a->config->wholes, view.ip.src) != NULL ||
+	        agent_config_lookup_snat(a->config, view.ip.src) != NULL) &&
+	       !packet_is_to_inside(a, &view);
+}
+
+// A SYN takes the scalar path, which clamps its MSS.
+APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p, bool is_ip6)
+{
+	struct packet *in = packet_reset(p, FROM_VM);
+	is_ip6 ? burst6_parse(in, ETH_BYTES) : burst_parse(in, ETH_BYTES);
+	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, in->ip.src);
+	return w != NULL && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
 }
 
 // Has the packet no flow, not even of an earlier packet of the burst, and would no resolver give it one?
@@ -142,9 +165,8 @@ FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const stru
 {
 	const struct agent_config *c = a->config;
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
-	const struct flow_bucket *b = flow_table_bucket(&a->flows, p->in.hash);
-	if (flow_bucket_match(b, flow_signature(p->in.hash)) != 0 || b->n_elsewhere != 0 ||
-	    walls_are_concerned(a, &view, p->port))
+	if (flow_table_candidate(&a->flows, p->in.hash) != FLOW_NO_CANDIDATE ||
+	    (walls_are_concerned(a, &view, p->port) && plain_burst_is_tracked(a, p, FROM_VM, is_ip6)))
 		return false;
 	const bool is_simple = (view.ip.protocol == IP_PROTO_TCP || c->services.n == 0) && c->ranges.n == 0 &&
 	                       !a->has_self_calls &&
@@ -152,10 +174,10 @@ FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const stru
 	return __builtin_expect(is_simple, 1) || !plain_burst_may_be_adopted(a, p, is_ip6);
 }
 
-// Is it for a VM of this host that takes it without a question? One with walls has a steady flow of it.
+// Is it for a VM of this host that takes it without a question? One with walls has a steady flow of it, or needs none.
 FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet view, uint16_t port, bool is_ip6)
 {
-	if (!a->port_is_open[port] || view.ip.l3_bytes > a->least_vm_mtu || port == a->config->machine_port)
+	if (!burst_port_takes(a, port, view.ip.l3_bytes) || port == a->config->machine_port)
 		return false;
 	if (!a->config->has_walls[port])
 		return true;
@@ -163,7 +185,11 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet vi
 	view.ip.dst = view.peer;
 	const struct flow_key key = packet_key(view.frame, &view.ip, FLOW_INBOUND);
 	const uint32_t candidate = flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
-	struct flow_entry *e = candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
+	if (candidate == FLOW_NO_CANDIDATE) {
+		const struct flow_tuple tuple = packet_tuple(&view, FLOW_INBOUND);
+		return agent_owns_port(a, port) && !walls_want_flow(a, &tuple);
+	}
+	struct flow_entry *e = plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
 	if (e != NULL)
 		flow_entry_see(&a->flows, e);
 	return e != NULL;
@@ -185,11 +211,12 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 	if (port != AGENT_NO_PORT) {
 		if (!plain_burst_reaches(a, view, port, is_ip6))
 			return false;
-		plain_burst_give(a, p, view.ip.l3_bytes, port, is_ip6);
+		burst_give(a, p, p->frame + ETH_BYTES, view.ip.l3_bytes, port, is_ip6);
 		counter_add(&a->counters.local_packets, 1);
-	} else {
-		if ((a->config->n_snats > 0 || whole_any(a)) && plain_burst_is_translated(a, p, is_ip6))
+	} else if ((a->config->n_snats > 0 || whole_any(a)) && plain_burst_is_translated(a, p, is_ip6)) {
+		if (!plain_burst_send_whole(a, p, is_ip6))
 			return false;
+	} else {
 		const struct mac *gateway =
 			neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->in.hash >> 32));
 		if (gateway == NULL)

@@ -1,12 +1,13 @@
 // The usual packet of a whole VIP (resolve/whole.h), done in stage 1 with one lookup: TCP without SYN or UDP, over IPv4, of a VM without security
 // groups and without flows. As on the burst path (burst.h), nothing is written before that is sure, and the scalar stages are its twin.
+// known.h takes the other packets of whole VIPs.
 #pragma once
 
 #include "common/packet/dhcp/dhcp.h"
 #include "hostagent/core/path/burst/inbound.h"
 #include "hostagent/core/path/burst/outbound.h"
 
-// A burst is mostly of one VM, so what was found for the last packet is kept.
+// An outbound burst is mostly of one VM, so what was found for the last packet is kept.
 struct whole_burst {
 	uint64_t key; // what it was found by; 0: nothing yet
 	const struct agent_whole *whole; // NULL: such packets go the usual way
@@ -29,46 +30,38 @@ static HOT_PATH bool whole_burst_is_usual(const struct agent *a, const uint8_t *
 	       (walls == NULL || !walls_may_be_infrastructure(walls, remote, false));
 }
 
-// `key`: the VIP, and the outer destination.
-static inline const struct agent_whole *whole_burst_find_receiver(const struct agent *a, uint64_t key)
+// Of a frame that inbound_burst_read has taken, for a VM without walls. `w` stands under its destination. False: it is not of that kind.
+static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r, struct agent_packet *p,
+                                         const struct agent_whole *w)
 {
-	const struct addr_ref vip = { (uint32_t)key };
-	const struct agent_whole *w = addr_ref_is_ip6(vip) ? NULL : whole_map_lookup(&a->config->wholes, vip);
-	return whole_burst_is_simple(a, w) && addr_ref_equal(w->vip, vip) && w->dip.value == key >> 32 &&
-	               w->rules == NULL && a->port_is_open[w->port]
-	           ? w
-	           : NULL;
-}
-
-// Of a frame that inbound_burst_read has taken. False: it is not of that kind.
-static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r, struct agent_packet *p, uint32_t total)
-{
-	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	uint8_t *ip = p->frame + INBOUND_BURST_L3;
-	const uint64_t key = load32(ip + 16) | (uint64_t)load32(p->frame + ETH_BYTES + 16) << 32;
-	if (key != r->key) {
-		r->key = key;
-		r->whole = whole_burst_find_receiver(a, key);
-	}
-	const struct agent_whole *w = r->whole;
-	if (w == NULL || load16(ip + IP4_BYTES) == FASTPATH_PORT || !whole_burst_is_usual(a, ip, ip + 12))
+	uint8_t *ip = p->frame + p->in.ip.l3_off;
+	const uint32_t total = burst_total(ip, false);
+	if (w->vip.value != load32(ip + 16) || addr_ref_is_handle(w->vip) || !addr_ref_equal(w->dip, p->in.dip) ||
+	    w->rules != NULL || dip_flows_has_any(&a->dip_flows, w->dip))
 		return false;
-	const uint16_t port = w->port;
+	if (load16(ip + IP4_BYTES) == FASTPATH_PORT || !whole_burst_is_usual(a, ip, ip + 12))
+		return false;
 	if (!w->as_is) {
 		burst_rewrite_checksums(ip, w->delta, w->delta);
-		store32(ip + 16, (uint32_t)(key >> 32));
+		store32(ip + 16, addr_ref_ip4(w->dip));
 	}
-	eth_put(ip - ETH_BYTES, &a->config->ports[port].mac, &gateway, false);
-	p->frame = ip - ETH_BYTES;
-	p->len = ETH_BYTES + total;
-	p->port = port;
-	p->verdict = AGENT_TO_VM;
+	burst_give(a, p, ip, total, w->port, false);
 	p->reason = DROP_NONE;
 	p->wait = WAIT_NOTHING;
 	metering_count_whole(a, w, FLOW_INBOUND, total);
 	r->n_packets++;
 	r->n_bytes += total;
 	return true;
+}
+
+// The hash of the flow by which the walls track an inbound packet to a whole VIP.
+FOR_EACH_FAMILY uint64_t whole_burst_tracked_hash(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+{
+	const uint8_t *ip = p->frame + p->in.ip.l3_off;
+	const struct flow_key key = { (is_ip6 ? p->in.ip.src.value : load32(ip + 12)) | (uint64_t)p->in.dip.value << 32,
+		                          load32(ip + (is_ip6 ? IP6_BYTES : IP4_BYTES)), ip[is_ip6 ? 6 : 9], FLOW_INBOUND,
+		                          NULL };
+	return flow_table_hash(&a->flows, &key);
 }
 
 // `key`: the source, and the VM's port.
@@ -86,7 +79,7 @@ static HOT_PATH bool whole_burst_send(struct agent *a, const struct outbound_bur
 	const struct agent_config *c = a->config;
 	uint8_t *ip = p->frame + ETH_BYTES;
 	const uint32_t beyond_min = p->len - (ETH_BYTES + BURST_PACKET_BYTES_MIN);
-	if (beyond_min > burst->beyond_max || burst->n_gateways == 0)
+	if (beyond_min > burst->beyond_max || burst->n_gateways == 0 || frame_ether_type(p->frame) != be16_from(ETHER_IP4))
 		return false;
 	const uint64_t key = load32(ip + 12) | (uint64_t)p->port << 32;
 	if (key != r->key) {

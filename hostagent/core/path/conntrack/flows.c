@@ -35,10 +35,8 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e)
 static void prefetch_removal(const struct agent *a, const struct flow_entry *e)
 {
 	flow_table_prefetch_removal(&a->flows, e);
-	if (!flow_entry_is_snat(e) || a->snat == NULL)
-		return;
-	struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	snat_prefetch_destination(a->snat, &tuple);
+	if (flow_entry_is_snat(e) && a->snat != NULL && e->protocol == IP_PROTO_TCP)
+		cache_prefetch(snat_destination_line(a->snat, e->dip, e->remote, e->remote_port));
 }
 
 // Finds up to EXPIRED_TOGETHER of them; no entry comes twice, as the budget ends with the table.

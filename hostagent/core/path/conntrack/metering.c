@@ -126,8 +126,8 @@ uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct ad
 void metering_keep_whole(struct agent *a, const struct agent_whole *w)
 {
 	const uint16_t number = metering_meter_of_whole(a, w->vip, w->dip);
-	a->volumes.meter_of_port[w->port] = number;
-	a->volumes.whole_of_port[w->port] = number != METER_NONE ? load64(&w->vip) : 0;
+	a->volumes.meter_of_port[metering_place_of(w)] = number;
+	a->volumes.whole_of_port[metering_place_of(w)] = number != METER_NONE ? load64(&w->vip) : 0;
 }
 
 static uint16_t *datagram_meter(struct meters *m, struct addr_ref vip, struct addr_ref dip)

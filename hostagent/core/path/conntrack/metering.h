@@ -15,8 +15,8 @@
 static HOT_PATH void metering_count(struct agent *a, size_t meter, enum flow_direction direction, uint32_t n_packets,
                                     uint32_t n_bytes)
 {
-	a->volumes.packets[direction][meter] += n_packets;
-	a->volumes.bytes[direction][meter] += n_bytes;
+	a->volumes.of[meter][direction].packets += n_packets;
+	a->volumes.of[meter][direction].bytes += n_bytes;
 }
 
 // One packet of the flow in this place of the table.
@@ -35,13 +35,18 @@ __attribute__((cold)) void metering_keep_whole(struct agent *a, const struct age
 
 _Static_assert(offsetof(struct agent_whole, dip) == offsetof(struct agent_whole, vip) + 4, "both are one word");
 
+static inline size_t metering_place_of(const struct agent_whole *w)
+{
+	return 2 * (size_t)w->port + addr_ref_is_handle(w->dip);
+}
+
 // One packet of a whole VIP whose VM is here.
 static HOT_PATH void metering_count_whole(struct agent *a, const struct agent_whole *w, enum flow_direction direction,
                                           uint32_t n_bytes)
 {
-	if (__builtin_expect(a->volumes.whole_of_port[w->port] != load64(&w->vip), 0))
+	if (__builtin_expect(a->volumes.whole_of_port[metering_place_of(w)] != load64(&w->vip), 0))
 		metering_keep_whole(a, w);
-	metering_count(a, a->volumes.meter_of_port[w->port], direction, 1, n_bytes);
+	metering_count(a, a->volumes.meter_of_port[metering_place_of(w)], direction, 1, n_bytes);
 }
 
 // Later fragments have no ports. They count with the latest first fragment between their VIP and DIP.

@@ -65,20 +65,6 @@ static void read_plain(const struct packet *p, struct addr_ref dip, struct plain
 	x->tuple.vip = x->tuple.dip = dip;
 }
 
-static struct addr_ref peer_of(const struct agent *a, const struct flow_tuple *t)
-{
-	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
-}
-
-// Clients whom the lists of a whole VIP let in get no flow, as each packet to the VIP is judged. Those inside may use the DIP, and be refused later.
-static bool needs_flow(const struct agent *a, const struct flow_tuple *t)
-{
-	const struct agent_config *c = a->config;
-	if (walls_need_flow(c->walls, t))
-		return true;
-	return walls_find_dip(c->walls, t->dip)->has_vm_lists && agent_is_inside(a, peer_of(a, t), t->remote6);
-}
-
 // Was the packet inside a VM's error sent to the address that the error comes from?
 static bool quotes_sender(const struct packet *p)
 {
@@ -106,7 +92,7 @@ static bool is_error_of_flow(const struct agent *a, const struct packet *p, cons
 		                               .dip_port = error.src_port,
 		                               .protocol = error.protocol,
 		                               .remote6 = key.remote6 };
-	return x->direction == FLOW_INBOUND && !needs_flow(a, &quoted);
+	return x->direction == FLOW_INBOUND && !walls_want_flow(a, &quoted);
 }
 
 // The higher it is, the likelier the port is a client's. Linux connects from even ports of 32768 to 60999. Privileged clients, such as those of NFS,
@@ -156,7 +142,7 @@ static bool answers_denied_client(const struct agent *a, const struct plain *x)
 	const struct flow_tuple *t = &x->tuple;
 	return x->direction == FLOW_REPLY && t->protocol == IP_PROTO_UDP && t->remote_port != t->dip_port &&
 	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != NULL &&
-	       agent_config_is_of_cluster(a->config, peer_of(a, t), t->remote6) &&
+	       agent_config_is_of_cluster(a->config, agent_peer_of(a, t), t->remote6) &&
 	       walls_judge(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
 }
 
@@ -165,7 +151,7 @@ static enum drop_reason track(const struct agent *a, const struct plain *x, stru
 	const struct flow_entry *flow = decision_spares(d, flow_of_tuple(a, &x->tuple, x->direction));
 	if (flow != NULL && x->kind != PLAIN_OPENING)
 		return follow_flow(a, x, d, flow);
-	if (flow == NULL && !needs_flow(a, &x->tuple))
+	if (flow == NULL && !walls_want_flow(a, &x->tuple))
 		return DROP_NONE;
 	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
 	enum drop_reason reason = walls_judge(a->config, &x->tuple, x->direction);

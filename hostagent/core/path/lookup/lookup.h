@@ -27,14 +27,20 @@ static inline void lookup_prefetch_flow(const struct agent *a, struct packet *p)
 		                            : flow_table_prefetch_entry(&a->flows, p->hash);
 }
 
-// A new flow to a VIP must look up its reply key.
-static HOT_PATH void lookup_prefetch_target(const struct agent *a, struct packet *p)
+// Will a packet begin a flow to a VIP? Then it gets its target, whose reply key must be looked up.
+static HOT_PATH bool lookup_find_target(const struct agent *a, struct packet *p)
 {
 	if (p->candidate != FLOW_NO_CANDIDATE || p->kind != PACKET_FLOW || p->origin != FROM_MUX ||
 	    !tcp_is_syn(p->ip.tcp_flags))
-		return;
+		return false;
 	p->target = target_find(a, p, p->dip);
-	flow_table_prefetch(&a->flows, p->target.reply_hash);
+	return true;
+}
+
+static inline void lookup_prefetch_target(const struct agent *a, struct packet *p)
+{
+	if (lookup_find_target(a, p))
+		flow_table_prefetch(&a->flows, p->target.reply_hash);
 }
 
 // Will a VM's packet begin a connection, for which SNAT may choose a port?

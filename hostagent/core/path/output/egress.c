@@ -16,6 +16,25 @@ static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint3
 		sender->dip = dip;
 }
 
+static bool port_is_limited(const struct agent_config *c, uint16_t port)
+{
+	for (uint32_t family = 0; family < 2; family++)
+		for (uint32_t i = c->dips_of_port[port][family]; i != 0; i = c->dips[i - 1].next_of_port) {
+			const struct dip_wall *d = walls_find_dip(c->walls, c->dips[i - 1].ref);
+			if (d->packet_price != 0 || d->bits_price != 0)
+				return true;
+		}
+	return false;
+}
+
+bool egress_is_limited(const struct agent *a, const struct agent_packet *packets, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if ((i == 0 || packets[i].port != packets[i - 1].port) && port_is_limited(a->config, packets[i].port))
+			return true;
+	return false;
+}
+
 void egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
                          struct sender *ret_senders)
 {
@@ -27,7 +46,7 @@ void egress_note_senders(const struct agent *a, const struct agent_packet *packe
 			ret_senders[i].dip = agent_lookup_handle(a, ((const struct ip6_header *)(p->frame + ETH_BYTES))->src);
 		else if (len >= ETH_BYTES + IP4_BYTES)
 			ret_senders[i].dip = addr_ref_of_ip4(((const struct ip4_header *)(p->frame + ETH_BYTES))->src);
-		if (whole_any(a) || as_is_any(a))
+		if ((whole_any(a) || as_is_any(a)) && agent_config_lookup_dip(a->config, ret_senders[i].dip) != p->port)
 			note_sender_as_is(a, p->frame, len, &ret_senders[i]);
 	}
 }

@@ -13,3 +13,6 @@ struct sender {
 void egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
                          struct sender *ret_senders);
 void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders);
+
+// Does any of the packets come from a VM with a limit? The host has limits.
+bool egress_is_limited(const struct agent *a, const struct agent_packet *packets, uint32_t n);

@@ -11,23 +11,6 @@
 
 static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
 
-// What a handshake of a VM behind this port is clamped to: no more than its own interface takes, and the way carries on which what is
-// encapsulated comes to its DIP.
-static inline uint16_t agent_mss(const struct agent *a, uint16_t port, struct addr_ref dip)
-{
-	uint32_t headers = IP4_TCP_BYTES;
-	uint32_t mss = a->settings.mss; // of IPv4 in IPv4
-	if (__builtin_expect(addr_ref_is_ip6(dip) || a->config->vias.n > 0, 0)) {
-		uint32_t longer = IP6_BYTES - IP4_BYTES;
-		uint32_t more = addr_ref_is_ip6(agent_config_way_to(a->config, dip)) ? longer : 0;
-		headers = addr_ref_is_ip6(dip) ? IP6_TCP_BYTES : IP4_TCP_BYTES;
-		more += headers - IP4_TCP_BYTES;
-		mss = mss > more ? mss - more : 0;
-	}
-	uint16_t mtu = a->port_mtu[port];
-	return (uint16_t)(mtu > headers && mtu - headers < mss ? mtu - headers : mss);
-}
-
 // An answer that is lost keeps the reason of the packet that it answers.
 static void lose(struct agent_packet *io, struct decision *d, enum drop_reason reason)
 {
@@ -166,7 +149,7 @@ static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io,
 	else if (d->rewrite != REWRITE_NONE)
 		rewrite_packet(a, io, d);
 	if (d->traffic >= COUNT_INBOUND && (p->ip.tcp_flags & TCP_SYN) != 0 &&
-	    nat_clamp_mss(io->frame, &p->ip, agent_mss(a, decision_vm_port(d, p), d->dip)))
+	    nat_clamp_mss(io->frame, &p->ip, rewrite_mss(a, decision_vm_port(d, p), d->dip)))
 		d->notes |= NOTE_MSS_CLAMPED;
 	if ((d->notes & (NOTE_KEEPALIVE | NOTE_NEW_ID | NOTE_OFFER)) != 0)
 		rewrite_by_notes(a, io, d);

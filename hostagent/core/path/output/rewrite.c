@@ -31,7 +31,7 @@ static void translate(const struct agent *a, struct agent_packet *io, const stru
 {
 	struct flow_entry entry = rewrite_entry_of(t, FLOW_ESTABLISHED);
 	struct flow_addrs addrs;
-	const struct flow_table table = { .entries = &entry, .addrs6 = &addrs };
+	const struct flow_table table = { .entries = &entry, .handles = a->flows.handles, .addrs6 = &addrs };
 	addr_handles_expand(agent_handles(a), t->vip, addrs.vip);
 	addr_handles_expand(agent_handles(a), t->dip, addrs.dip);
 	flow_entry_set_deltas(&table, &entry);

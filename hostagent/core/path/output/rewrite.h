@@ -21,6 +21,23 @@ static HOT_PATH void rewrite_by_flow(const struct flow_table *t, struct agent_pa
 		rewrite_inbound_as(t, io->frame, ip, e, deltas, ip->is_ip6);
 }
 
+// What a handshake of a VM behind this port is clamped to: no more than its own interface takes, and the way carries on which what is
+// encapsulated comes to its DIP.
+static inline uint16_t rewrite_mss(const struct agent *a, uint16_t port, struct addr_ref dip)
+{
+	uint32_t headers = IP4_TCP_BYTES;
+	uint32_t mss = a->settings.mss; // of IPv4 in IPv4
+	if (__builtin_expect(addr_ref_is_ip6(dip) || a->config->vias.n > 0, 0)) {
+		uint32_t longer = IP6_BYTES - IP4_BYTES;
+		uint32_t more = addr_ref_is_ip6(agent_config_way_to(a->config, dip)) ? longer : 0;
+		headers = addr_ref_is_ip6(dip) ? IP6_TCP_BYTES : IP4_TCP_BYTES;
+		more += headers - IP4_TCP_BYTES;
+		mss = mss > more ? mss - more : 0;
+	}
+	uint16_t mtu = a->port_mtu[port];
+	return (uint16_t)(mtu > headers && mtu - headers < mss ? mtu - headers : mss);
+}
+
 // The entry that a flow would have, outside of any table and without its deltas.
 struct flow_entry rewrite_entry_of(const struct flow_tuple *t, uint8_t state);
 

@@ -215,6 +215,20 @@ static HOT_PATH bool walls_are_concerned(const struct agent *a, const struct pac
 	        walls_may_be_infrastructure(c->walls, p->origin == FROM_VM ? packet_dst(p) : packet_src(p), p->ip.is_ip6));
 }
 
+static inline struct addr_ref agent_peer_of(const struct agent *a, const struct flow_tuple *t)
+{
+	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
+}
+
+// Clients whom the lists of a whole VIP let in get no flow, as each packet to the VIP is judged. Those inside may use the DIP, and be refused later.
+static inline bool walls_want_flow(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct agent_config *c = a->config;
+	if (walls_need_flow(c->walls, t))
+		return true;
+	return walls_find_dip(c->walls, t->dip)->has_vm_lists && agent_is_inside(a, agent_peer_of(a, t), t->remote6);
+}
+
 // `first`: the direction of the connection's first packet.
 static inline enum drop_reason walls_judge(const struct agent_config *c, const struct flow_tuple *t,
                                            enum flow_direction first)

@@ -57,19 +57,27 @@ static inline uint64_t packet_hash(const struct agent *a, const struct packet *p
 	return flow_table_hash(&a->flows, &key);
 }
 
-// The packet's connection without translation.
-static HOT_PATH struct flow_tuple packet_tuple(const struct packet *p, enum flow_direction direction)
+// The packet's connection without translation. Assigning a whole tuple would copy it through the stack, and stall on the parts just stored there.
+static HOT_PATH void packet_put_tuple(const struct packet *p, enum flow_direction direction,
+                                      struct flow_tuple *ret_tuple)
 {
 	const struct parsed *ip = &p->ip;
 	const bool is_in = direction == FLOW_INBOUND;
-	return (struct flow_tuple){ .remote = is_in ? ip->src : ip->dst,
-		                        .vip = is_in ? ip->dst : ip->src,
-		                        .dip = is_in ? ip->dst : ip->src,
-		                        .remote_port = is_in ? ip->src_port : ip->dst_port,
-		                        .vip_port = is_in ? ip->dst_port : ip->src_port,
-		                        .dip_port = is_in ? ip->dst_port : ip->src_port,
-		                        .protocol = ip->protocol,
-		                        .remote6 = packet_remote6(p->frame, ip, direction) };
+	ret_tuple->remote = is_in ? ip->src : ip->dst;
+	ret_tuple->vip = ret_tuple->dip = is_in ? ip->dst : ip->src;
+	ret_tuple->remote_port = is_in ? ip->src_port : ip->dst_port;
+	ret_tuple->vip_port = ret_tuple->dip_port = is_in ? ip->dst_port : ip->src_port;
+	ret_tuple->protocol = ip->protocol;
+	ret_tuple->as_is = false;
+	ret_tuple->shown_port = 0;
+	ret_tuple->remote6 = packet_remote6(p->frame, ip, direction);
+}
+
+static HOT_PATH struct flow_tuple packet_tuple(const struct packet *p, enum flow_direction direction)
+{
+	struct flow_tuple t;
+	packet_put_tuple(p, direction, &t);
+	return t;
 }
 
 // The key with which a VM's replies find the flow of this inbound packet.
@@ -92,12 +100,18 @@ static inline const struct flow_entry *flow_of_tuple(const struct agent *a, cons
 	return flow_of_key(a, flow_tuple_key(t, direction));
 }
 
-// With the hash and the candidate that a burst has prefetched. The key stays in registers.
+// With the hash and the candidate that a burst has prefetched, which may be out of date.
 static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, struct flow_key key, uint64_t hash,
                                                       uint32_t candidate)
 {
-	const struct flow_entry *flow = flow_table_lookup_staged(&a->flows, &key, hash, candidate);
-	return __builtin_expect(flow == NULL && a->flows.n_escaped != 0, 0) ? flow_of_key(a, key) : flow;
+	candidate = candidate != FLOW_NO_CANDIDATE ? candidate : flow_table_candidate(&a->flows, hash);
+	if (candidate == FLOW_NO_CANDIDATE)
+		return NULL;
+	const struct flow_entry *e = &a->flows.entries[candidate];
+	if (__builtin_expect(flow_entry_has_key(&a->flows, e, &key) && e->state != FLOW_FREE, 1))
+		return e;
+	const struct flow_key copy = key; // `key` stays in registers
+	return flow_table_lookup(&a->flows, &copy, hash);
 }
 
 // Only the holder of a mutable agent may change a flow.

@@ -5,5 +5,5 @@
 #pragma GCC diagnostic error "-Wcast-qual"
 #pragma GCC poison agent_packet counter_add
 #pragma GCC poison snat fastpath fragments refusals tallies entries addrs6 buckets links handles meters handshakes
-#pragma GCC poison flow_table_lookup flow_table_lookup_usual flow_table_lookup_staged flow_table_addrs
+#pragma GCC poison flow_table_lookup flow_table_addrs
 #pragma GCC poison flow_table_config_version fastpath_flow_of client_flows_note

@@ -63,7 +63,7 @@ static bool is_new_connection(const struct packet *p, const struct flow_entry *f
 // plain one. The RST answers our mistake and must not reach the VM.
 COLD_PATH static bool withdraw_guess(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	d->tuple = packet_tuple(p, FLOW_INBOUND);
+	packet_put_tuple(p, FLOW_INBOUND, &d->tuple);
 	d->tuple.vip = d->tuple.dip = d->flow->dip;
 	d->tuple.vip_port = d->tuple.dip_port = d->flow->dip_port;
 	decide_stale(d, 0);
@@ -153,7 +153,7 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
 	if (__builtin_expect(d->tuple.as_is, 0))
 		return opening_plan(a, d, CLAIM_UNUSED, state, opening_of_state(state));
 	const struct flow_key reply = packet_reply_key(p, d->dip, target->dip_port);
-	if (has_copy || a->flows.n_escaped != 0 || flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
+	if (has_copy || flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
 		return opening_plan(a, d, CLAIM_SHOWN_PORT, state, opening_of_state(state));
 	d->hashes[FLOW_INBOUND] = p->hash;
 	d->hashes[FLOW_REPLY] = target->reply_hash;
@@ -174,7 +174,7 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 	if (has_bad_source(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
 	const uint16_t port = addr_ref_equal(d->dip, p->dip) ? p->port : agent_config_lookup_dip(a->config, d->dip);
-	d->tuple = packet_tuple(p, FLOW_INBOUND);
+	packet_put_tuple(p, FLOW_INBOUND, &d->tuple);
 	d->tuple.dip = d->dip;
 	d->tuple.dip_port = target->dip_port;
 	d->walls = a->config->has_walls[port] ? WALLS_IN : 0;

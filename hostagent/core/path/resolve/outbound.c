@@ -59,8 +59,7 @@ static const struct flow_entry *tagged_flow(const struct agent *a, struct flow_k
 	return flow_of_key(a, key);
 }
 
-// The as_is flow of SNAT that the packet belongs to, or that its error is about; or NULL.
-static const struct flow_entry *leased_flow(const struct agent *a, const struct packet *p)
+const struct flow_entry *resolve_leased_flow(const struct agent *a, const struct packet *p)
 {
 	const bool is_error = p->kind == PACKET_ERROR;
 	const struct flow_key key =
@@ -79,7 +78,7 @@ static const struct flow_entry *leased_flow(const struct agent *a, const struct 
 COLD_PATH static bool known_error(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0)
-		d->flow = leased_flow(a, p);
+		d->flow = resolve_leased_flow(a, p);
 	if (!is_own_flow(a, p, d->flow) || addr_ref_equal(d->flow->vip, d->flow->dip)) {
 		d->flow = NULL;
 		d->hash = packet_hash(a, p);
@@ -159,7 +158,7 @@ static HOT_PATH bool source_nat(const struct agent *a, const struct packet *p, s
 		return drop_keyless(p, d);
 	if (packet_is_to_martian(p))
 		return decide_drop(d, DROP_BAD_DESTINATION);
-	d->tuple = packet_tuple(p, FLOW_REPLY);
+	packet_put_tuple(p, FLOW_REPLY, &d->tuple);
 	if (!packet_has_ports(&p->ip) && !packet_is_icmp(&p->ip))
 		return lease_other(a, p, d);
 	return may_begin(p) ? lease_port(a, p, d) : refuse_unknown(a, p, d);
@@ -175,7 +174,7 @@ static bool source_nat_as_is(const struct agent *a, const struct packet *p, stru
 	d->policy = &source->share;
 	if (p->kind != PACKET_FLOW)
 		return drop_keyless(p, d);
-	d->tuple = packet_tuple(p, FLOW_REPLY);
+	packet_put_tuple(p, FLOW_REPLY, &d->tuple);
 	d->tuple.dip = d->dip = source->share.dip;
 	d->tuple.as_is = true;
 	if (!packet_has_ports(&p->ip) && !packet_is_icmp(&p->ip))
@@ -209,7 +208,7 @@ static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p
 APART static bool from_vip(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0 && p->kind <= PACKET_ERROR)
-		d->flow = leased_flow(a, p);
+		d->flow = resolve_leased_flow(a, p);
 	if (is_own_flow(a, p, d->flow) && flow_entry_is_as_is(d->flow)) {
 		d->dip = d->flow->dip;
 		if (p->kind == PACKET_FLOW ? known_flow(a, p, d) : known_error(a, p, d))

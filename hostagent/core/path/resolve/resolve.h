@@ -9,6 +9,9 @@
 void resolve_inbound(const struct agent *a, const struct packet *p, struct decision *d);
 void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d);
 
+// The as_is flow of SNAT that a VM's packet belongs to, or that its error is about; or NULL.
+const struct flow_entry *resolve_leased_flow(const struct agent *a, const struct packet *p);
+
 // The kinds from PACKET_LATER_FRAGMENT on, which need no flow.
 void resolve_special(const struct agent *a, const struct packet *p, struct decision *d);
 

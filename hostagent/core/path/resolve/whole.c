@@ -28,6 +28,11 @@ static bool is_let_in(const struct packet *p, const struct agent_whole *w)
 	return access_list_allows4(w->rules->access, addr_ref_ip4(is_error ? p->error.dst : p->ip.src));
 }
 
+bool whole_rules_pass(const struct packet *p, const struct agent_whole *w)
+{
+	return !is_for_endpoint(p, w) && is_let_in(p, w);
+}
+
 // A flow of the same client port to the same port of the VM, by way of an endpoint, would take the VM's answers. No other client port can
 // be shown without a flow.
 static void clear_way_back(const struct agent *a, const struct packet *p, struct decision *d)
@@ -63,9 +68,7 @@ bool whole_deliver(const struct agent *a, const struct packet *p, struct decisio
 
 // ---- Out ----
 
-// The VM of another whole VIP that the packet goes to without a mux; a VM's own VIP is always one. NULL: none. What does not fit the
-// tunnel, the mux cuts or answers; and it keeps fragments together.
-static const struct agent_whole *find_peer(const struct agent *a, const struct packet *p, const struct agent_whole *w)
+const struct agent_whole *whole_find_peer(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
 	const struct agent_whole *peer = whole_of_vip(a, packet_dst(p), p->ip.is_ip6);
 	if (peer == NULL || packet_is_piece(p))
@@ -81,7 +84,7 @@ static const struct agent_whole *find_peer(const struct agent *a, const struct p
 bool whole_send(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_whole *w)
 {
 	const enum rewrite rewrite = p->as_is != NULL ? REWRITE_NONE : REWRITE_ADDRESS;
-	const struct agent_whole *peer = find_peer(a, p, w);
+	const struct agent_whole *peer = whole_find_peer(a, p, w);
 	d->by = BY_WHOLE;
 	d->vip = w->vip;
 	if (peer == NULL)

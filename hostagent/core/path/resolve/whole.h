@@ -18,6 +18,13 @@ static inline bool whole_takes_any_fragment(const struct agent *a, const struct 
 
 bool whole_deliver(const struct agent *a, const struct packet *p, struct decision *d);
 
+// Is it for the VM and not for an endpoint, and does the access list let it in?
+bool whole_rules_pass(const struct packet *p, const struct agent_whole *w);
+
+// The VM of another whole VIP that the packet goes to without a mux; a VM's own VIP is always one. NULL: none. What does not fit the
+// tunnel, the mux cuts or answers; and it keeps fragments together.
+const struct agent_whole *whole_find_peer(const struct agent *a, const struct packet *p, const struct agent_whole *w);
+
 // A packet of a DIP that leaves with this VIP. It always decides.
 bool whole_send(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_whole *w);
 

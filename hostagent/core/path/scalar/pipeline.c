@@ -17,6 +17,7 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 	struct decision d;
 	datagram.entry = NULL;
 	io->reason = DROP_NONE;
+	a->n_scalar++;
 	for (uint32_t n_passes = 1;; n_passes++) {
 		decision_begin(&d, p);
 		const bool is_decided = local_is_concerned(p)

@@ -99,6 +99,7 @@ struct agent {
 	struct meters *meters; // borrowed; NULL: traffic is not counted by endpoint
 	struct meter_volumes volumes;
 	struct agent_shard shard;
+	uint64_t n_scalar; // frames that took the scalar path
 };
 
 // Does this shard serve the VM port? There is a configuration, here and below.

@@ -117,6 +117,8 @@ START_TEST(a_full_table_holds_its_whole_capacity_and_refuses_more)
 		ck_assert_ptr_nonnull(e);
 		ck_assert(tuple_is(e, &tuple));
 		ck_assert_ptr_eq(find_flow(&t, &tuple, FLOW_INBOUND), e);
+		const struct flow_key key = flow_tuple_key(&tuple, FLOW_INBOUND);
+		ck_assert_uint_ne(flow_table_candidate(&t, flow_table_hash(&t, &key)), FLOW_NO_CANDIDATE);
 	}
 	ck_assert_ptr_null(find_flow(&t, &one_more, FLOW_INBOUND));
 	for (uint32_t i = 0; i < capacity; i++) {

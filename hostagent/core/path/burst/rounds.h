@@ -1,0 +1,67 @@
+// The order in which a burst goes through its rounds, so that the CPU computes while lines arrive.
+//
+// A prefetch holds up the instructions behind it until its address is translated. Only prefetches that follow each other closely are translated
+// in parallel, and only some twenty lines can be under way. So a burst moves in groups, each round one group behind the one before it.
+#pragma once
+
+#include "hostagent/core/path/burst/burst.h"
+
+enum { ROUNDS_GROUP = 8 };
+
+// It takes the packets from `first` up to `end`. `burst` is the direction's own state.
+typedef void burst_round(struct agent *a, void *burst, struct agent_packet *first, const struct agent_packet *end);
+
+struct burst_rounds {
+	// Reads and hashes. False: all packets have their verdicts already.
+	bool (*enter)(struct agent *a, void *burst, struct agent_packet *first, const struct agent_packet *end);
+	burst_round *find; // reads the buckets, and prefetches the entries
+	burst_round *follow; // prefetches what depends on those lines
+	burst_round *finish; // rewrites, and gives the verdicts in order
+};
+
+// The lines that a group will read, collected so that they are prefetched together.
+struct round_lines {
+	size_t n;
+	const void **at; // room for ROUNDS_GROUP
+};
+
+static HOT_PATH void round_lines_add_bucket(struct round_lines *l, const struct agent *a, uint64_t hash)
+{
+	l->at[l->n++] = flow_table_bucket(&a->flows, hash);
+}
+
+// Returns whether there are any.
+static HOT_PATH bool round_lines_prefetch(const struct round_lines *l)
+{
+	if (l->n == ROUNDS_GROUP) // unrolled
+		for (size_t i = 0; i < ROUNDS_GROUP; i++)
+			cache_prefetch(l->at[i]);
+	else
+		for (size_t i = 0; i < l->n; i++)
+			cache_prefetch(l->at[i]);
+	return l->n > 0;
+}
+
+static HOT_PATH void rounds_run(struct agent *a, void *burst, struct agent_packet *packets, uint32_t n,
+                                struct burst_rounds r)
+{
+	struct agent_packet *const end = packets + n;
+	// The groups in the four rounds lie between these. `waiting` has a bit for each that has work left.
+	struct agent_packet *at[] = { packets, packets, packets, packets, packets };
+	for (uint32_t waiting = 0; at[0] != end || waiting != 0; waiting = waiting << 1 & 15) {
+		at[4] = at[3];
+		at[3] = at[2];
+		at[2] = at[1];
+		at[1] = at[0];
+		if (at[0] != end) {
+			at[0] = end - at[0] > ROUNDS_GROUP ? at[0] + ROUNDS_GROUP : end;
+			waiting |= r.enter(a, burst, at[1], at[0]);
+		}
+		if ((waiting & 2) != 0)
+			r.find(a, burst, at[2], at[1]);
+		if ((waiting & 4) != 0)
+			r.follow(a, burst, at[3], at[2]);
+		if ((waiting & 8) != 0)
+			r.finish(a, burst, at[4], at[3]);
+	}
+}
