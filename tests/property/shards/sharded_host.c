@@ -36,7 +36,7 @@ static bool cross_network(const struct sharded_host *h, struct test_frame *f)
 	if (dip == NULL)
 		return false;
 	if (dip[0] != '\0')
-		*f = fixture_encapsulate(h->mux, dip, f);
+		*f = fixture_encapsulate(strchr(dip, ':') != NULL ? fixture_ip6("10.0.0.31") : "10.0.0.31", dip, f);
 	memcpy(test_data(f), &TEST_MAC_B, MAC_BYTES);
 	return true;
 }

@@ -18,7 +18,6 @@ struct sharded_host {
 	struct agent_fixture shards[HOST_SHARDS_MAX]; // all with the same store
 	const char *(*route)(
 		const uint8_t *frame); // the DIP to which the mux sends it; "": the router does; NULL: it is not for this host
-	const char *mux;
 	uint64_t n_handed_over[FROM_HOST + 1]; // by origin
 	uint32_t n_out;
 	struct side_frame out[HOST_FRAMES_MAX]; // what has reached a VM, the tap or the outside

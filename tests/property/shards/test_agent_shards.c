@@ -16,6 +16,7 @@
 #define ANY_OF(list) (list)[pick(sizeof(list) / sizeof *(list))]
 
 enum { IP6 = 1, GROUPS = 2, FASTPATH = 4, AFFINITY = 8, SMALL_MTU = 16, N_WORLDS = 32 };
+enum { AS_IS = N_WORLDS, VIAS = 2 * N_WORLDS }; // by chance
 enum { N_FLOWS = 2048, N_TALKS = 12, N_STEPS = 300 };
 enum role { HAS_SNAT, HAS_BLOCK, HAS_WHOLE, HAS_DIRECT };
 
@@ -62,6 +63,13 @@ static const char *owner(unsigned generation)
 	return of(dips[(first_owner + generation) % N_VMS]);
 }
 
+// Of the other family.
+static const char *via_of(unsigned vm)
+{
+	static const char *const vias[N_VMS] = { "10.2.1.11", "10.2.1.12", "10.2.1.13", "10.2.1.14" };
+	return has(IP6) ? vias[vm % N_VMS] : fixture_ip6(vias[vm % N_VMS]);
+}
+
 // ---- The world ----
 
 static bool is_to(const uint8_t *frame, const char *ip4)
@@ -74,7 +82,7 @@ static bool is_to(const uint8_t *frame, const char *ip4)
 static const char *route(const uint8_t *frame)
 {
 	if (is_to(frame, SERVICE))
-		return owner(n_owners - 1);
+		return has(VIAS) ? via_of(first_owner + n_owners - 1) : owner(n_owners - 1);
 	if (is_to(frame, SNAT_VIP))
 		return dip_that(HAS_SNAT);
 	if (is_to(frame, WHOLE))
@@ -98,6 +106,10 @@ static void put_service(struct agent_fixture *f)
 		for (uint32_t i = 0; i < n_owners; i++)
 			h->endpoints[e].generations[i].is_by_client = true;
 	}
+	for (uint32_t e = 0; has(AS_IS) && e < 2; e++) {
+		vip->endpoints[e].as_is = true;
+		vip->endpoints[e].dips->port = vip->endpoints[e].port;
+	}
 	h->keepers = memory_resize(h->keepers, N_VMS, sizeof *h->keepers);
 	for (; has(AFFINITY) && h->n_keepers < N_VMS; h->n_keepers++)
 		h->keepers[h->n_keepers] = test_addr(of(dips[h->n_keepers]));
@@ -117,6 +129,8 @@ static void put_vms(struct agent_fixture *f)
 	for (uint16_t i = 0; i < N_VMS; i++) {
 		struct change dip = test_put_dip(of(dips[i]), "host1", interfaces[i]);
 		memcpy(dip.dip.mac, test_put_dip(dips[i], "host1", interfaces[i]).dip.mac, MAC_BYTES);
+		if (has(VIAS))
+			dip.dip.via = test_addr(via_of(i));
 		dip.dip.outside_slot = (uint16_t)(i + 1);
 		fixture_change(f, dip);
 		if (has(GROUPS) && i != 2)
@@ -368,7 +382,6 @@ static void run_world(void)
 	one.n_shards = 1;
 	many.n_shards = 2 + pick(HOST_SHARDS_MAX - 1);
 	one.route = many.route = route;
-	one.mux = many.mux = has(IP6) ? "2001:db8::10:0:0:31" : "10.0.0.31";
 	first_role = pick(N_VMS);
 	first_owner = pick(N_VMS);
 	n_talks = 0;
@@ -388,7 +401,8 @@ START_TEST(several_shards_do_what_one_does)
 	struct agent_counters of_one = { 0 };
 	struct agent_counters of_many = { 0 };
 	seed = test_seed();
-	for (features = 0; features < N_WORLDS; features++) {
+	for (unsigned world = 0; world < N_WORLDS; world++) {
+		features = world + pick(4) * N_WORLDS;
 		run_world();
 		add_counters(&of_one, &one);
 		add_counters(&of_many, &many);
