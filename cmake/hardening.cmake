@@ -14,7 +14,7 @@ endif()
 set(ANANTA_PACKET_LOOP
     "common/base/siphash\\.c"
     "common/packet/[^/]+"
-    "mux/core/(path|pins|overload)/[^/]+"
+    "mux/core/(path|path/burst|pins|overload)/[^/]+"
     "mux/core/tables/vias\\.c"
     "mux/dpdk/(loop|rx_batch)\\.c"
     "hostagent/core/config/(config_owners|config_snat|config_vips|owners)\\.c"

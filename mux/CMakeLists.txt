@@ -8,26 +8,33 @@ ananta_pure_library(mux_core SOURCES
   core/overload/overload.c
   core/overload/talkers.c
   core/path/answer.c
+  core/path/burst/admit.c
+  core/path/burst/burst_path.c
+  core/path/burst/classify.c
+  core/path/burst/lanes_avx2.c
+  core/path/burst/lanes_avx512.c
+  core/path/burst/lists.c
+  core/path/burst/resolve.c
+  core/path/burst/send.c
+  core/path/burst/vectors.c
   core/path/encap_sources.c
   core/path/encapsulate.c
   core/path/explain/mux_explain.c
   core/path/fragment_path.c
   core/path/gate.c
   core/path/limit_signs.c
-  core/path/history_burst.c
+  core/path/history_path.c
   core/path/host_probe.c
-  core/path/ip6_burst.c
   core/path/offer_relay.c
   core/path/oversized.c
   core/path/own_traffic.c
   core/path/pin_intake.c
   core/path/pipeline.c
-  core/path/plain_ip4.c
   core/path/refusal.c
   core/path/side_frames.c
-  core/path/snat_burst.c
+  core/path/snat_path.c
   core/path/vip_icmp.c
-  core/path/vm_burst.c
+  core/path/vm_path.c
   core/pins/pin_ring.c
   core/pins/pins.c
   core/routes/announcement.c
@@ -54,6 +61,10 @@ ananta_pure_library(mux_core SOURCES
   core/tables/vip_policies.c
   core/tables/vip_slots.c
   DEPENDS model packet)
+# Generic tuning clears the target of each tzcnt, which only CPUs before Skylake need. gcc's own vectors are slower than the scalars that they replace.
+set_property(SOURCE core/path/burst/classify.c core/path/burst/lists.c core/path/burst/resolve.c core/path/burst/send.c
+             APPEND PROPERTY COMPILE_OPTIONS -mtune=znver2 -fno-tree-vectorize)
+set_property(SOURCE core/path/burst/lanes_avx512.c APPEND PROPERTY COMPILE_OPTIONS -march=x86-64-v4 -mprefer-vector-width=256)
 
 ananta_library(mux_dpdk SOURCES
   dpdk/ask.c
@@ -64,6 +75,7 @@ ananta_library(mux_dpdk SOURCES
   dpdk/side_buffers.c
   dpdk/workers.c
   DEPENDS mux_core dpdk_io)
+ananta_library(mux_heap SOURCES io/heap.c DEPENDS base)
 ananta_library(mux_io SOURCES
   io/announce_report.c
   io/config.c
@@ -82,4 +94,4 @@ ananta_library(mux_io SOURCES
   io/watchdog_process.c
   DEPENDS mux_core mux_dpdk bgp sharing io)
 
-ananta_program(ananta-mux SOURCES main.c DEPENDS mux_io)
+ananta_program(ananta-mux SOURCES main.c DEPENDS mux_io mux_heap)

@@ -1,5 +1,4 @@
 // ananta-mux: reads its configuration, opens the uplink and the tap, starts the worker and its control.
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,8 +15,10 @@
 #include "common/io/program.h"
 #include "common/io/reload.h"
 #include "common/sharing/clean_up.h"
+#include "mux/core/path/burst/vectors.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/io/control.h"
+#include "mux/io/heap.h"
 #include "mux/io/watchdog_process.h"
 
 // From the withdrawal of the routes until the worker stops, so that packets that are on their way are still served.
@@ -111,6 +112,17 @@ static void take_tunnels(struct program *p)
 		log_info("uplink-cuts", "text=\"large TCP frames are segmented in software: %s\"", err.text);
 }
 
+static enum mux_vectors choose_vectors(enum mux_vectors wanted)
+{
+	const enum mux_vectors chosen = vectors_choose(wanted);
+	if (chosen == wanted)
+		log_info("vectors", "chosen=%s", vectors_name(chosen));
+	else
+		log_warn("vectors", "chosen=%s text=\"%s %s\"", vectors_name(chosen), vectors_name(wanted),
+		         vectors_can_run(wanted) ? "failed its self-test" : "is not available on this CPU");
+	return chosen;
+}
+
 static struct mux_settings settings_of(const struct program *p)
 {
 	const struct node_config *node = &p->config.node;
@@ -124,6 +136,7 @@ static struct mux_settings settings_of(const struct program *p)
 	if (address6 != NULL)
 		memcpy(settings.address6, address6->addr.bytes, sizeof settings.address6);
 	encap_sources_init(&settings.encap_sources, node->encap_sources, node->n_encap_sources, settings.address);
+	settings.vectors = choose_vectors(p->config.vectors);
 	return settings;
 }
 
@@ -214,6 +227,7 @@ static int start(struct program *p, struct error *err)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		code = start_workers(p, err);
+	heap_use_hugepages();
 	struct control_parts parts = {
 		.config = c, .handles = p->handles, .routes = &p->routes, .workers = &p->workers, .shared = p->shared
 	};
@@ -242,15 +256,6 @@ static void stop(struct program *p)
 	state_dir_close(&p->dir);
 }
 
-// Several threads take turns at the state. With a heap for each, one could not use what another has freed.
-static void configure_heap(void)
-{
-	(void)mallopt(M_ARENA_MAX, 1);
-	(void)mallopt(M_MXFAST, 0); // or one call pays for merging a million freed blocks
-	(void)mallopt(M_MMAP_THRESHOLD, 4 << 20); // large tables go back to the system
-	(void)mallopt(M_TRIM_THRESHOLD, 16 << 20);
-}
-
 static int reload_peers(json_t *running, json_t *fresh, void *user, struct error *err)
 {
 	struct program *p = user;
@@ -276,7 +281,7 @@ static int run(struct program *p, const char *path)
 	struct error err = { 0 };
 	reload_init(&p->reload, path);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
-	configure_heap();
+	heap_configure();
 	card_numa_place("", &p->config.node, p->config.n_workers);
 	uv_loop_init(&p->uv);
 	p->dir.lock_fd = -1;

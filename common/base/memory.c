@@ -1,11 +1,29 @@
 #include "common/base/memory.h"
 
+#include "common/base/memory_watch.h"
+
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-// The one static of pure code: a test's order to fail. Production never sets it.
+// A test's order to fail. Production never sets it.
 static _Thread_local uint64_t fail_after = UINT64_MAX;
+
+static memory_watcher *_Atomic watcher;
+
+void memory_watch(memory_watcher *w)
+{
+	watcher = w;
+}
+
+static void *report(void *block, size_t bytes)
+{
+	memory_watcher *const w = watcher;
+	if (w != NULL && block != NULL)
+		w(block, bytes);
+	return block;
+}
 
 static bool fails_now(void)
 {
@@ -18,7 +36,7 @@ void *memory_array(size_t n, size_t size)
 {
 	if (fails_now())
 		return NULL;
-	return calloc(n == 0 ? 1 : n, size);
+	return report(calloc(n == 0 ? 1 : n, size), n * size);
 }
 
 void *memory_aligned(size_t align, size_t bytes)
@@ -26,7 +44,7 @@ void *memory_aligned(size_t align, size_t bytes)
 	void *p;
 	if (fails_now() || posix_memalign(&p, align, bytes == 0 ? align : bytes) != 0)
 		return NULL;
-	memset(p, 0, bytes);
+	memset(report(p, bytes), 0, bytes);
 	return p;
 }
 

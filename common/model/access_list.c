@@ -116,14 +116,18 @@ static int fill_roots(struct access_list *l)
 	if (places == NULL)
 		return ERR_NO_MEMORY;
 	spread(l, &all, l->root_bits, places);
-	int code = 0;
+	uint32_t n_nodes = 0;
+	for (uint32_t i = 0; i < n; i++)
+		n_nodes += places[i].end != 0;
+	uint32_t next = take_nodes(l, n_nodes); // side by side, since most lookups end in them
+	int code = next == 0 ? ERR_NO_MEMORY : 0;
 	for (uint32_t i = 0; code == 0 && i < n; i++) {
 		l->roots[i] = places[i].allows;
 		if (places[i].end == 0)
 			continue;
 		struct part part = part_below(&all, l->root_bits, &places[i]);
-		l->roots[i] = take_nodes(l, 1);
-		code = l->roots[i] == 0 ? ERR_NO_MEMORY : fill_node(l, l->roots[i], &part);
+		l->roots[i] = next++;
+		code = fill_node(l, l->roots[i], &part);
 	}
 	memory_free(places);
 	return code;

@@ -35,12 +35,6 @@ static inline void encap_template_init(struct encap_template *t, be32 src, be32 
 	t->sum += (src & 0xffff) + (src >> 16) + (dst & 0xffff) + (dst >> 16);
 }
 
-// The template of the same source and another destination, from one whose destination is 0.
-static inline struct encap_template encap_template_to(const struct encap_template *from, be32 dst)
-{
-	return (struct encap_template){ .src = from->src, .dst = dst, .sum = checksum_join(from->sum, dst) };
-}
-
 // The first 32 bits of an IPv4 header in front of n_bytes (<= 65535 - 20): version, header length, DSCP and ECN, total length.
 static inline be32 ip4_begin(uint8_t tos, uint32_t n_bytes)
 {
@@ -57,12 +51,6 @@ static inline be32 ip6_begin(uint8_t tos, uint32_t flow_label)
 static inline be32 encap_begin_ip4(const uint8_t *inner, bool inner_is_ip6, uint32_t inner_bytes)
 {
 	return ip4_begin(inner_is_ip6 ? ip_tos(inner) : inner[1], inner_bytes);
-}
-
-// The same around an IPv4 packet without options: its own header begins so, but for 20 bytes.
-static inline be32 encap_begin_plain(const uint8_t *inner)
-{
-	return be32_from(be32_to(load32(inner)) + IP4_BYTES);
 }
 
 // ip6_begin of an outer header around this packet, with the mark in its flow label.
@@ -142,14 +130,6 @@ static inline void encap_write_ip6(uint8_t *outer, const uint8_t *src, const uin
 	store64(outer, words);
 	memcpy(outer + 8, src, 16);
 	memcpy(outer + 24, dst, 16);
-}
-
-// The first 64 bits of an outer IPv6 header around an IPv6 packet, from a mux: the packet's own ones have DSCP, ECN and, but for 40 bytes, the
-// length.
-static inline uint64_t encap_begin_plain6(const uint8_t *inner)
-{
-	const uint64_t copied = __builtin_bswap64(load64(inner)) & 0xfff00000ffff0000ull;
-	return __builtin_bswap64(copied + (IP6_BYTES << 16 | IP_PROTO_IP6 << 8 | ENCAP_TTL));
 }
 
 // Writes an Ethernet header of type IPv4 into the ETH_BYTES at `frame`.

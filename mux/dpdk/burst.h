@@ -3,11 +3,12 @@
 #pragma once
 
 #include <rte_mbuf.h>
+#include <rte_memcpy.h>
 
-#include "mux/core/path/gate.h"
-#include "mux/core/path/pipeline.h"
+#include "mux/core/path/burst/burst_path.h"
 
 #define BURST_MAX MUX_BURST_MAX
+#define BURST_VECTORS_MIN 4 // fewer frames are faster on the scalar path
 
 struct burst_out {
 	uint16_t n_uplink;
@@ -29,6 +30,7 @@ __attribute__((noinline, unused)) static void burst_hold(struct burst_out *out, 
 
 static inline void burst_read_frames(struct mux_frame *frames, struct rte_mbuf *const *mbufs, uint32_t n)
 {
+#pragma GCC unroll 4
 	for (uint32_t i = 0; i < n; i++) {
 		frames[i].data = rte_pktmbuf_mtod(mbufs[i], uint8_t *);
 		frames[i].len = mbufs[i]->data_len;
@@ -58,45 +60,60 @@ static inline uint32_t burst_let_in(struct gate *g, struct mux_worker *w, const 
 	return n_in;
 }
 
+static inline void burst_follow_frame(struct rte_mbuf *m, const struct mux_frame *f)
+{
+	const uint32_t len = f->len;
+	m->data_off = (uint16_t)(f->data - (uint8_t *)m->buf_addr);
+	m->data_len = (uint16_t)len;
+	m->pkt_len = len;
+}
+
 // Sorts n buffers by what became of their frames, which their data follows.
 static inline void burst_sort(const struct mux_frame *frames, struct rte_mbuf **mbufs, uint16_t n,
                               struct burst_out *out)
 {
-	struct rte_mbuf **uplink =
-		out->uplink; // in registers: a write to a buffer could change `out`, for all that compilers know
-	uint16_t n_tap = 0;
-	uint16_t n_drop = 0;
-	for (uint16_t i = 0; i < n; i++) {
-		struct rte_mbuf *m = mbufs[i];
-		if (__builtin_expect(frames[i].verdict == MUX_DROP, 0)) {
-			out->drop[n_drop++] = m;
-			continue;
-		}
-		m->data_off = (uint16_t)(frames[i].data - (uint8_t *)m->buf_addr);
-		const uint32_t len = frames[i].len;
-		m->data_len = (uint16_t)len;
-		m->pkt_len = len;
+	uint8_t other_verdicts = 0;
+#pragma GCC unroll 4
+	for (size_t i = 0; i < n; i++) {
+		burst_follow_frame(mbufs[i], &frames[i]);
+		other_verdicts |= frames[i].verdict ^ MUX_TO_UPLINK;
+	}
+	out->n_tap = out->n_drop = 0;
+	if (other_verdicts == 0) {
+		rte_memcpy(out->uplink, mbufs, n * sizeof(struct rte_mbuf *));
+		out->n_uplink = n;
+		return;
+	}
+	struct rte_mbuf **uplink = out->uplink;
+	for (size_t i = 0; i < n; i++) {
 		if (__builtin_expect(frames[i].verdict == MUX_TO_UPLINK, 1))
-			*uplink++ = m;
+			*uplink++ = mbufs[i];
 		else if (frames[i].verdict == MUX_TO_TAP)
-			out->tap[n_tap++] = m;
+			out->tap[out->n_tap++] = mbufs[i];
 		else if (frames[i].verdict == MUX_HELD)
-			burst_hold(out, m, frames[i].slot);
+			burst_hold(out, mbufs[i], frames[i].slot);
 		else
-			out->drop[n_drop++] = m;
+			out->drop[out->n_drop++] = mbufs[i];
 	}
 	out->n_uplink = (uint16_t)(uplink - out->uplink);
-	out->n_tap = n_tap;
-	out->n_drop = n_drop;
 }
 
-// Sorts n buffers (single-segment, up to BURST_MAX) by verdict; their data follows what the core made of the frames. The
-// caller sends, keeps or frees every one of them.
-static inline void burst_process(struct mux_worker *w, const struct mux_tables *tables, struct rte_mbuf **mbufs,
-                                 uint16_t n, struct burst_out *out)
+// Takes n buffers (single-segment, up to BURST_MAX) through the gate, unless `g` is NULL, and through the pipeline, and sorts them by verdict.
+// The caller sends, keeps or frees every one of them. Returns how many the gate refused.
+static inline uint32_t burst_process_gated(struct gate *g, struct mux_worker *w, const struct mux_tables *tables,
+                                           struct rte_mbuf **mbufs, uint16_t n, struct burst_out *out)
 {
 	struct mux_frame frames[BURST_MAX];
 	burst_read_frames(frames, mbufs, n);
-	mux_pipeline_burst(w, tables, frames, n);
+	const uint32_t n_refused = n < BURST_VECTORS_MIN ? burst_path_take_scalar(g, w, tables, frames, n)
+	                                                 : burst_path_take(g, w, tables, frames, n);
 	burst_sort(frames, mbufs, n, out);
+	return n_refused;
+}
+
+// The same for buffers that need no gate, or have passed it.
+static inline void burst_process(struct mux_worker *w, const struct mux_tables *tables, struct rte_mbuf **mbufs,
+                                 uint16_t n, struct burst_out *out)
+{
+	(void)burst_process_gated(NULL, w, tables, mbufs, n, out);
 }

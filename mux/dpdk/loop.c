@@ -226,15 +226,17 @@ static void send_side_frames(struct loop *l)
 		send_uplink(l, mbufs, side_buffers_take(&l->side, &l->worker, mbufs, LOOP_BURST));
 }
 
-// Up to RX_BATCH_MAX buffers through the pipeline, burst by burst.
-static void process(struct loop *l, const struct mux_tables *tables, struct rte_mbuf **mbufs, uint32_t n)
+// Up to RX_BATCH_MAX buffers through the pipeline, burst by burst. `gate` may be NULL. Returns how many it refused.
+static uint32_t process(struct loop *l, struct gate *gate, const struct mux_tables *tables, struct rte_mbuf **mbufs,
+                        uint32_t n)
 {
 	struct burst_out out;
+	uint32_t n_refused = 0;
 	for (uint32_t i = 0; i < n; i += LOOP_BURST) {
 		uint16_t n_burst = (uint16_t)(n - i < LOOP_BURST ? n - i : LOOP_BURST);
 		out.n_held = 0;
 		if (__builtin_expect(l->capture == NULL, 1))
-			burst_process(&l->worker, tables, mbufs + i, n_burst, &out);
+			n_refused += burst_process_gated(gate, &l->worker, tables, mbufs + i, n_burst, &out);
 		else
 			captured_process(l->capture, &l->worker, tables, mbufs + i, n_burst, &out);
 		rte_pktmbuf_free_bulk(out.drop, out.n_drop);
@@ -243,6 +245,7 @@ static void process(struct loop *l, const struct mux_tables *tables, struct rte_
 		side_buffers_hold(&l->side, &out);
 		send_side_frames(l);
 	}
+	return n_refused;
 }
 
 // Beyond max_pps: gone before anything was looked at.
@@ -263,8 +266,6 @@ static uint32_t let_in(struct loop *l, const struct mux_tables *tables, struct r
 {
 	struct rte_mbuf *refused[LOOP_BURST];
 	uint32_t n_in = 0;
-	if (tables == NULL || gate_is_open(l->gate, tables))
-		return n;
 	for (uint32_t i = 0; i < n; i += LOOP_BURST) {
 		const uint32_t n_burst = n - i < LOOP_BURST ? n - i : LOOP_BURST;
 		const uint32_t n_more =
@@ -275,6 +276,22 @@ static uint32_t let_in(struct loop *l, const struct mux_tables *tables, struct r
 		n_in += n_more;
 	}
 	return n_in;
+}
+
+// Takes packets for VIPs through the gate, max_pps and the pipeline. Returns how many reached the pipeline.
+// One pass parses each packet once. Under overload the gate goes first, so that the few packets that enter form full bursts.
+static uint32_t serve(struct loop *l, const struct mux_tables *tables, struct rte_mbuf **mbufs, uint32_t n)
+{
+	struct gate *gate = tables == NULL || gate_is_open(l->gate, tables) ? NULL : l->gate;
+	if (l->capture == NULL && l->budget.per_s == 0 && !gate_is_policing(l->gate))
+		return n - process(l, gate, tables, mbufs, n);
+	const uint32_t n_in = gate == NULL ? n : let_in(l, tables, mbufs, n);
+	const uint32_t n_passing = gate_is_policing(l->gate) ? n_in : packet_budget_take(&l->budget, n_in, l->worker.now);
+	(void)process(l, NULL, tables, mbufs, n_passing);
+	if (n_passing < n_in)
+		drop_over(l, mbufs + n_passing, n_in - n_passing);
+	l->gate->seen.n_over += n_in - n_passing;
+	return n_passing;
 }
 
 static void sample(struct loop *l, const struct rx_batch *g)
@@ -316,16 +333,10 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 	}
 	hand_over_others(l, &g);
 	hear_gateways(l, &g);
-	process(l, tables, g.own, g.n_own);
+	(void)process(l, NULL, tables, g.own, g.n_own);
 	sample(l, &g);
-	uint32_t n_in = let_in(l, tables, g.rest, g.n_rest);
-	uint32_t n_passing = gate_is_policing(l->gate) ? n_in : packet_budget_take(&l->budget, n_in, l->worker.now);
-	process(l, tables, g.rest, n_passing);
-	if (n_passing < n_in)
-		drop_over(l, g.rest + n_passing, n_in - n_passing);
 	seen->n_offered += g.n_rest;
-	seen->n_over += n_in - n_passing;
-	turn.n_served = n_passing;
+	turn.n_served = serve(l, tables, g.rest, g.n_rest);
 	overload_note_turn(&l->gate->overload, seen, turn);
 	return n;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/shared_names.h"
+#include "mux/core/path/burst/vectors.h"
 #include "mux/core/pins/pins.h"
 #include "mux/core/routes/watchdog.h"
 
@@ -62,6 +63,14 @@ static enum mux_oversized read_oversized(struct json_reader *r)
 	return strcmp(text, "drop") == 0 ? MUX_OVERSIZED_DROP : MUX_OVERSIZED_CUT;
 }
 
+static void read_vectors(struct json_reader *r, enum mux_vectors *ret_vectors)
+{
+	char text[16] = "auto";
+	json_reader_string_or(r, "vectors", text, sizeof text);
+	if (!vectors_parse(text, ret_vectors))
+		json_reader_fail(r, "vectors", "must be \"auto\", \"avx512\", \"avx2\" or \"off\"");
+}
+
 int mux_config_read(const char *path, struct mux_config *ret_config, struct error *err)
 {
 	json_t *root;
@@ -105,6 +114,7 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	ret_config->drain_on_stop_ms = (uint32_t)drain_on_stop_ms;
 	ret_config->max_pins = (uint32_t)max_pins;
 	ret_config->oversized = read_oversized(&r);
+	read_vectors(&r, &ret_config->vectors);
 	code = json_reader_finish(&r);
 	json_decref(root);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", path);

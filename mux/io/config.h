@@ -2,7 +2,7 @@
 //
 //   "routes": { "interface": "vip0", "table": 100, "prefixes": ["203.0.113.0/24"] }, "workers": 1, "drain_on_stop_ms": 5000,
 //   "max_pins": 262144, "state_dir": "/var/lib/ananta/mux", "watchdog_ms": 600, "max_pps": 0, "probe_hosts": true,
-//   "encap_sources": ["10.0.4.0/28"],
+//   "encap_sources": ["10.0.4.0/28"], "vectors": "auto", "avx512", "avx2" or "off",
 //   "oversized": "fragment" or "drop", "bgp": see common/bgp/bgp_config.h
 #pragma once
 
@@ -21,6 +21,7 @@ struct mux_config {
 	uint32_t drain_on_stop_ms; // how long a stop waits at most until no packet comes any more; 0: not at all
 	uint32_t max_pins; // that a worker remembers; 0: none
 	enum mux_oversized oversized;
+	enum mux_vectors vectors;
 	uint64_t max_pps; // for VIPs, of each worker; 0: no limit
 	uint32_t watchdog_ms; // without a turn, after which the mux is killed; 0: never
 	bool probes_hosts;

@@ -185,13 +185,6 @@ static void apply_drain_mark(struct control *c)
 
 // ---- applying ----
 
-// Of IPv4; 0: the node has none.
-static be32 own_addr(const struct control *c)
-{
-	const struct ip_prefix *address = node_config_address(&c->parts.config->node, false);
-	return address != NULL ? ip_addr_to_v4(&address->addr) : 0;
-}
-
 static int on_part(struct update *part, void *user)
 {
 	return updater_add_part(&((struct control *)user)->updater, part);
@@ -507,7 +500,6 @@ static int watch_kernel(struct control *c, struct error *err)
 static void take_updates(struct control *c)
 {
 	const struct updater_parts parts = { .workers = c->parts.workers,
-		                                 .own_addr = own_addr(c),
 		                                 .handles = c->parts.handles,
 		                                 .announcer = c->announcer,
 		                                 .on_slots = on_slots,

@@ -133,7 +133,6 @@ static struct tables_update tables_update_of(const struct updater *u)
 		                           .change = &u->staged.change,
 		                           .leases = &u->update.leases,
 		                           .replaces_leases = u->update.replaces_leases,
-		                           .own_addr = u->parts.own_addr,
 		                           .handles = u->parts.handles };
 }
 

@@ -20,7 +20,6 @@
 
 struct updater_parts { // borrowed
 	struct workers *workers;
-	be32 own_addr; // as struct mux_tables_sources has them
 	struct addr_handles *handles;
 	struct vip_announcer *announcer;
 	void (*on_slots)(void *user); // they were assigned; no worker counts for the new VIPs yet

@@ -66,9 +66,9 @@ static struct endpoint_table *make_table(const struct store *s, const struct vip
 	return t;
 }
 
-static const struct encap_template *owner_of(const struct endpoint_table *t, uint64_t i, uint64_t n)
+static struct addr_ref owner_of(const struct endpoint_table *t, uint64_t i, uint64_t n)
 {
-	return &t->templates->items[t->owners[i * t->n_buckets / n] & ~BUCKET_HAD_OTHERS];
+	return t->dips->items[bucket_read(bucket_at(t->owners, i * t->n_buckets / n, t->is_wide), t->is_wide) / 2];
 }
 
 static void check_moves(const struct endpoint_table *old, const struct endpoint_table *new, uint64_t n_buckets,
@@ -77,7 +77,7 @@ static void check_moves(const struct endpoint_table *old, const struct endpoint_
 	uint64_t n = old->n_buckets > new->n_buckets ? old->n_buckets : new->n_buckets;
 	uint64_t n_differ = 0;
 	for (uint64_t i = 0; i < n; i++)
-		n_differ += memcmp(owner_of(old, i, n), owner_of(new, i, n), sizeof(struct encap_template)) != 0;
+		n_differ += !addr_ref_equal(owner_of(old, i, n), owner_of(new, i, n));
 	ck_assert_msg(n_differ * n_buckets == n_moved * n, "%llu of %llu in the mux, %llu of %llu in the plan",
 	              (unsigned long long)n_differ, (unsigned long long)n, (unsigned long long)n_moved,
 	              (unsigned long long)n_buckets);

@@ -107,11 +107,9 @@ void mux_kill(struct sim *s, uint32_t mux)
 
 static void use_objects(struct sim_mux *m, const struct distribution_update *u, const struct tables_change *change)
 {
-	const struct tables_update update = { .store = &m->store,
-		                                  .change = change,
-		                                  .leases = &u->leases,
-		                                  .replaces_leases = u->replaces_leases,
-		                                  .own_addr = m->address };
+	const struct tables_update update = {
+		.store = &m->store, .change = change, .leases = &u->leases, .replaces_leases = u->replaces_leases
+	};
 	uint32_t n_ignored;
 	CHECK(tables_pair_prepare(&m->core->tables, &update, &n_ignored) == 0);
 	tables_pair_turn(&m->core->tables, &update);

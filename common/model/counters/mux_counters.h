@@ -11,6 +11,7 @@
 	X(tx_bytes, COUNTER, "Bytes of the frames sent to the uplink.") \
 	X(forwarded_packets, COUNTER, "Packets encapsulated to a DIP.") \
 	X(forwarded_bytes, COUNTER, "Bytes of the packets encapsulated to a DIP, with the outer header.") \
+	X(burst_packets, COUNTER, "Forwarded packets that took the vectorised path. Packets that arrive alone do not.") \
 	X(snat_packets, COUNTER, "Packets to a leased port, encapsulated to its DIP.") \
 	X(snat_bytes, COUNTER, "Bytes of the packets to leased ports, without the outer header.") \
 	X(whole_packets, COUNTER, "Packets encapsulated to a VM that has the whole VIP.") \

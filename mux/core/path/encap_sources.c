@@ -1,6 +1,5 @@
 #include "mux/core/path/encap_sources.h"
 
-#include "common/base/simd.h"
 #include "common/packet/icmp_error.h"
 #include "mux/core/path/verdict.h"
 
@@ -32,23 +31,18 @@ static inline bool has_ports(uint8_t protocol)
 	return protocol == IP_PROTO_TCP || protocol == IP_PROTO_UDP;
 }
 
-// The same of all packets of a connection. A CRC of the addresses, and ports where there are any, spreads them well enough.
 static inline uint32_t hash4(const uint8_t *inner)
 {
-	uint64_t hash = _mm_crc32_u64(0, load64(inner + 12));
+	const uint32_t hash = encap_sources_hash4(inner);
 	if (has_ports(inner[9]) && (load16(inner + 6) & be16_from(IP4_MORE_FRAGMENTS | IP4_OFFSET_MASK)) == 0)
-		hash = _mm_crc32_u64(hash, load32(inner + (inner[0] & 15) * 4));
-	return (uint32_t)hash;
+		return encap_sources_hash_ports(hash, load32(inner + (inner[0] & 15) * 4));
+	return hash;
 }
 
 static inline uint32_t hash6(const uint8_t *inner)
 {
-	uint64_t hash = 0;
-	for (uint32_t i = 8; i < IP6_BYTES; i += 8)
-		hash = _mm_crc32_u64(hash, load64(inner + i));
-	if (has_ports(inner[6]))
-		hash = _mm_crc32_u64(hash, load32(inner + IP6_BYTES));
-	return (uint32_t)hash;
+	const uint32_t hash = encap_sources_hash6(inner);
+	return has_ports(inner[6]) ? encap_sources_hash_ports(hash, load32(inner + IP6_BYTES)) : hash;
 }
 
 static inline void set_source4(const struct encap_sources *s, uint8_t *outer, uint32_t hash)
@@ -64,23 +58,21 @@ static inline void set_source6(const struct encap_sources *s, uint8_t *outer, ui
 	outer[23] |= (uint8_t)(hash & (s->n6 - 1));
 }
 
-void encap_sources_spread(const struct encap_sources *s, const struct mux_frame *frames, uint32_t n)
+void encap_sources_spread(const struct encap_sources *s, const struct mux_frame *f)
 {
-	for (const struct mux_frame *f = frames; f < frames + n; f++) {
-		uint8_t *outer = f->data + ETH_BYTES;
-		if (f->verdict != MUX_TO_UPLINK)
-			continue;
-		const bool is_ip6 = outer[0] >> 4 == 6;
-		const uint8_t protocol = outer[is_ip6 ? 6 : 9];
-		const uint8_t *inner = outer + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
-		if ((is_ip6 ? s->n6 : s->n4) == 0 || (protocol != IP_PROTO_IPIP && protocol != IP_PROTO_IP6))
-			continue;
-		const uint32_t hash = protocol == IP_PROTO_IPIP ? hash4(inner) : hash6(inner);
-		if (is_ip6)
-			set_source6(s, outer, hash);
-		else
-			set_source4(s, outer, hash);
-	}
+	uint8_t *outer = f->data + ETH_BYTES;
+	if (f->verdict != MUX_TO_UPLINK)
+		return;
+	const bool is_ip6 = outer[0] >> 4 == 6;
+	const uint8_t protocol = outer[is_ip6 ? 6 : 9];
+	const uint8_t *inner = outer + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
+	if ((is_ip6 ? s->n6 : s->n4) == 0 || (protocol != IP_PROTO_IPIP && protocol != IP_PROTO_IP6))
+		return;
+	const uint32_t hash = protocol == IP_PROTO_IPIP ? hash4(inner) : hash6(inner);
+	if (is_ip6)
+		set_source6(s, outer, hash);
+	else
+		set_source4(s, outer, hash);
 }
 
 static bool is_source(const struct encap_sources *s, const uint8_t *frame, const struct parsed *p)

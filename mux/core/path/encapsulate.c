@@ -3,17 +3,15 @@
 #include "mux/core/path/oversized.h"
 #include "mux/core/tables/family.h"
 
-// Where packets to the DIP of a template go: the DIP, or its via.
-static struct addr_ref way_of(const struct mux_worker *w, const struct encap_template *template)
+// Where packets to a DIP go: the DIP, or its via.
+static struct addr_ref way_of(const struct mux_worker *w, struct addr_ref dip)
 {
-	if (template->src != 0 || w->tables == NULL)
-		return dip_of_template(template);
-	return vias_way_to(&w->tables->vias, dip_of_template(template));
+	return w->tables == NULL ? dip : vias_way_to(&w->tables->vias, dip);
 }
 
-uint32_t encapsulate_overhead(const struct mux_worker *w, const struct encap_template *template)
+uint32_t encapsulate_overhead(const struct mux_worker *w, struct addr_ref dip)
 {
-	return addr_ref_is_handle(way_of(w, template)) ? ENCAP6_BYTES : ENCAP_BYTES;
+	return addr_ref_is_handle(way_of(w, dip)) ? ENCAP6_BYTES : ENCAP_BYTES;
 }
 
 // Makes room for Ethernet and outer header. False: there is no gateway of this family.
@@ -39,14 +37,13 @@ static bool begin(struct mux_worker *w, struct mux_frame *f, bool is_ip6, uint64
 	return true;
 }
 
-bool encapsulate(struct mux_worker *w, struct mux_frame *f, const struct encap_template *template, uint64_t hash,
-                 uint32_t inner_bytes)
+bool encapsulate(struct mux_worker *w, struct mux_frame *f, struct addr_ref dip, uint64_t hash, uint32_t inner_bytes)
 {
-	const struct addr_ref to = way_of(w, template);
+	const struct addr_ref to = way_of(w, dip);
 	const bool is_ip6 = addr_ref_is_handle(to);
 	const bool inner_is_ip6 = f->data[ETH_BYTES] >> 4 == 6;
 	if (inner_bytes + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES) > w->settings.mtu)
-		return oversized_take(w, f, template, hash, inner_bytes);
+		return oversized_take(w, f, dip, hash, inner_bytes);
 	if (!begin(w, f, is_ip6, hash, inner_bytes))
 		return false;
 	uint8_t *outer = f->data + ETH_BYTES;
@@ -55,9 +52,8 @@ bool encapsulate(struct mux_worker *w, struct mux_frame *f, const struct encap_t
 		                inner_is_ip6, encap_begin_ip6(outer + ENCAP6_BYTES, inner_is_ip6, 0));
 		return true;
 	}
-	struct encap_template plain = *template;
-	if (template->src == 0)
-		encap_template_init(&plain, w->settings.address, addr_ref_ip4(to));
+	struct encap_template plain;
+	encap_template_init(&plain, w->settings.address, addr_ref_ip4(to));
 	if (inner_is_ip6)
 		encap_write_ip4_around_ip6(outer, &plain, encap_begin_ip4(outer + ENCAP_BYTES, true, inner_bytes), 0);
 	else

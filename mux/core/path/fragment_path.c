@@ -3,11 +3,11 @@
 #include "common/packet/icmp.h"
 #include "mux/core/path/answer.h"
 #include "mux/core/path/encapsulate.h"
-#include "mux/core/path/history_burst.h"
+#include "mux/core/path/history_path.h"
 #include "mux/core/path/side_frames.h"
-#include "mux/core/path/snat_burst.h"
+#include "mux/core/path/snat_path.h"
 #include "mux/core/path/vip_icmp.h"
-#include "mux/core/path/vm_burst.h"
+#include "mux/core/path/vm_path.h"
 #include "mux/core/tables/family.h"
 
 // ---- a decision: DIP | slot of the VIP's counters << 32 | kind << 56 ----
@@ -60,13 +60,10 @@ static void count_way(struct mux_worker *w, const struct way *way, uint32_t inne
 
 static void send_to_dip(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, const struct way *way)
 {
-	static const struct vias no_vias;
 	static const struct flow_hash_key any_key;
 	struct parsed addrs = { .l3_off = p->l3_off, .src = p->src, .dst = p->dst, .is_ip6 = p->is_ip6 };
 	uint64_t hash = family_hash(f->data, &addrs, &any_key); // one gateway for all of the datagram
-	struct encap_template template =
-		encap_template_of(w->settings.address, w->tables != NULL ? &w->tables->vias : &no_vias, way->dip);
-	if (encapsulate(w, f, &template, hash, p->l3_bytes))
+	if (encapsulate(w, f, way->dip, hash, p->l3_bytes))
 		count_way(w, way, p->l3_bytes);
 }
 
@@ -102,8 +99,8 @@ static void choose_endpoint(struct mux_worker *w, const struct mux_tables *t, co
 {
 	uint64_t hash = family_hash(frame, p, &t->hash);
 	uint64_t of_bucket = vip_entry_is_by_client(e) ? family_client_hash(frame, p, &t->hash) : hash;
-	const struct encap_template *to = history_template_of(w, e, vip_entry_owner(e, of_bucket), hash);
-	*ret_way = (struct way){ dip_of_template(to), e->slot, WAY_ENDPOINT };
+	const struct addr_ref dip = history_dip_of(w, e, vip_entry_owner(e, of_bucket), hash);
+	*ret_way = (struct way){ dip, e->slot, WAY_ENDPOINT };
 }
 
 static enum drop_reason choose_by_protocol(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
@@ -172,7 +169,7 @@ static void take_first(struct mux_worker *w, const struct mux_tables *t, struct 
 	struct way way;
 	enum drop_reason reason = DROP_NONE;
 	fragment_read_ports(f->data, &p);
-	if (vip->rest == VIP_REST_TO_VM && !is_for_endpoint(t, f->data, &p))
+	if ((vip->traits & (VIP_HAS_VM | VIP_HAS_ONLY_VM)) == VIP_HAS_VM && !is_for_endpoint(t, f->data, &p))
 		way = (struct way){ vip->vm, vip->slot, WAY_VM };
 	else if (p.protocol == IP_PROTO_TCP || p.protocol == IP_PROTO_UDP)
 		reason = choose_by_ports(w, t, f->data, &p, vip, &way);
@@ -193,7 +190,7 @@ void fragment_path_take(struct mux_worker *w, const struct mux_tables *t, struct
 {
 	struct fragment fragment;
 	const struct vip_entry *vip = vip_lookup(t, p->dst, 0, 0);
-	if (vip != NULL && vip->rest == VIP_ALL_TO_VM && !family_source_is_martian(f->data, p)) {
+	if (vip != NULL && (vip->traits & VIP_HAS_ONLY_VM) != 0 && !family_source_is_martian(f->data, p)) {
 		vm_send(w, t, f, p, vip);
 		return;
 	}

@@ -2,8 +2,7 @@
 
 #include "common/packet/fragments.h"
 #include "common/packet/icmp_error.h"
-#include "mux/core/path/encapsulate.h"
-#include "mux/core/path/plain_ip4.h"
+#include "mux/core/path/verdict.h"
 #include "common/base/allowance.h"
 #include "mux/core/tables/family.h"
 
@@ -69,7 +68,7 @@ APART static const struct endpoint_policy *find_list_of_vm(const struct mux_tabl
 			p->is_ip6 ? parse_ip6(frame, len, p->l3_off, &again) : parse_ip4(frame, len, p->l3_off, &again);
 		return whole == DROP_NONE && icmp_kind_of(frame, p) == ICMP_KIND_ERROR ? NULL : list;
 	}
-	if (vip_lookup(t, p->dst, 0, 0)->rest == VIP_ALL_TO_VM || p->protocol == 0)
+	if ((vip_lookup(t, p->dst, 0, 0)->traits & VIP_HAS_ONLY_VM) != 0 || p->protocol == 0)
 		return list;
 	const bool lacks_ports = (p->protocol == IP_PROTO_TCP || p->protocol == IP_PROTO_UDP) && p->dst_port == 0;
 	return lacks_ports || vip_lookup(t, p->dst, p->dst_port, ip_protocol_of_endpoint(p->protocol)) != NULL ? NULL
@@ -83,7 +82,7 @@ static bool is_denied(const struct mux_tables *t, const uint8_t *frame, const st
 	const struct endpoint_policy *e = vip_policies_lookup(t->vip_policies, key);
 	const struct vip_entry *range = e == NULL && t->n_ranges > 0 ? vip_lookup_range(t, p->dst, key) : NULL;
 	if (range != NULL) // its list is under its first port
-		e = vip_policies_lookup(t->vip_policies, range->key & ~(VIP_KEY_REFUSES | VIP_KEY_BY_CLIENT));
+		e = vip_policies_lookup(t->vip_policies, range->key);
 	if (e == NULL && t->n_vms > 0)
 		e = find_list_of_vm(t, frame, p);
 	if (e == NULL)
@@ -116,8 +115,8 @@ APART static enum drop_reason ask_limits_of_syn(struct gate *g, struct mux_worke
 	return reason;
 }
 
-static inline enum drop_reason ask_limits(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                                          const uint8_t *frame, const struct parsed *p, uint32_t slot)
+enum drop_reason gate_ask_limits(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
+                                 const struct parsed *p, uint32_t slot)
 {
 	const struct policy_limits *l = &t->vip_policies->limits[t->vip_policies->vips[slot].limits_idx];
 	if ((p->tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_SYN)
@@ -129,7 +128,7 @@ static inline enum drop_reason ask_limits(struct gate *g, struct mux_worker *w, 
 }
 
 // The first packet of a window.
-static void enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint32_t weight)
+void gate_enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint32_t weight)
 {
 	m->window = g->window;
 	m->n = 0;
@@ -137,18 +136,6 @@ static void enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uin
 	const uint64_t pps = gate_share_pps(g, weight);
 	m->share_price = pps == 0 ? 0 : allowance_price(pps);
 	g->active[g->n_active++] = slot;
-}
-
-static inline enum drop_reason ask_share(struct gate *g, const struct vip_policies *vip_policies, uint32_t slot,
-                                         uint64_t now)
-{
-	struct vip_meter *m = &g->meters[slot];
-	if (__builtin_expect(m->window != g->window, 0))
-		enter_window(g, m, slot, slot < VIP_SLOTS_MAX ? vip_policies->vips[slot].weight : 1);
-	m->n++;
-	if (m->share_price != 0 && !allowance_take(&m->share_due, m->share_price, now, allowance_time(GATE_BURST_US)))
-		return DROP_OVER_FAIR_SHARE;
-	return DROP_NONE;
 }
 
 // ---- asking ----
@@ -159,7 +146,7 @@ static uint32_t slot_of(const struct mux_tables *t, struct addr_ref dst)
 	return vip != NULL ? vip->slot : VIP_SLOTS_MAX;
 }
 
-static enum drop_reason refuse(struct mux_worker *w, uint32_t slot, uint32_t len, enum drop_reason reason)
+enum drop_reason gate_refuse(struct mux_worker *w, uint32_t slot, uint32_t len, enum drop_reason reason)
 {
 	w->counters.rx_packets++;
 	w->counters.rx_bytes += len;
@@ -188,151 +175,18 @@ enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux
 	uint32_t slot = VIP_SLOTS_MAX;
 	if (is_packet && (is_overloaded || vip_policies->bins[vip_policies_bin(p.dst)])) {
 		if (vip_policies->n_endpoints > 0 && is_denied(t, frame, &p, &slot))
-			return refuse(w, slot, len, DROP_ACCESS_DENIED);
+			return gate_refuse(w, slot, len, DROP_ACCESS_DENIED);
 		if (slot == VIP_SLOTS_MAX && (is_overloaded || vip_policies->n_limited > 0))
 			slot = slot_of(t, p.dst);
 	}
 	if (slot < VIP_SLOTS_MAX && vip_policies->vips[slot].limits_idx != 0) {
-		const enum drop_reason reason = ask_limits(g, w, t, frame, &p, slot);
+		const enum drop_reason reason = gate_ask_limits(g, w, t, frame, &p, slot);
 		if (reason != DROP_NONE)
-			return refuse(w, slot, len, reason);
+			return gate_refuse(w, slot, len, reason);
 	}
-	if (is_overloaded && ask_share(g, vip_policies, slot, now) != DROP_NONE)
-		return refuse(w, slot, len, DROP_OVER_FAIR_SHARE);
+	if (is_overloaded && gate_ask_share(g, vip_policies, slot, now) != DROP_NONE)
+		return gate_refuse(w, slot, len, DROP_OVER_FAIR_SHARE);
 	return DROP_NONE;
-}
-
-// ---- a burst, while there is no overload ----
-
-// A packet to an endpoint with an access list.
-struct list_visit {
-	const struct endpoint_policy *endpoint;
-	const uint32_t *root; // of its list, for this source
-	uint64_t rest; // of the source, behind the root's bits
-	uint32_t at; // in the burst
-	uint32_t entry; // what the root says
-};
-
-// IPv4 without options, no fragment, with room for ports. Nothing more is known of it.
-static inline bool is_plain_ip4(const struct mux_frame *f)
-{
-	const uint64_t fragment_and_version = (uint64_t)be16_from(0x3fff) << 48 | 0xff;
-	return f->len >= ETH_BYTES + IP4_BYTES + 4 && frame_ether_type(f->data) == be16_from(ETHER_IP4) &&
-	       (load64(f->data + ETH_BYTES) & fragment_and_version) == 0x45;
-}
-
-static inline bool has_limits(const struct vip_policies *vip_policies, uint32_t slot)
-{
-	return vip_policies->n_limited > 0 && vip_policies->vips[slot].limits_idx != 0;
-}
-
-// Stage 1: which list is asked, if nothing else is; begin to load what it says of the source. What a list lets in enters, whatever it is:
-// so would it have by itself, and the pipeline looks at it. ret_is_in: nothing is asked.
-static inline bool begin_visit(struct list_visit *v, const struct vip_policies *vip_policies,
-                               const struct mux_tables *t, const struct mux_frame *f, bool *ret_is_in)
-{
-	const uint8_t *d = f->data;
-	*ret_is_in = false;
-	if (__builtin_expect(!is_plain_ip4(f), 0))
-		return false;
-	*ret_is_in = !vip_policies->bins[vip_policies_bin(addr_ref_of_ip4(load32(d + 30)))];
-	if (*ret_is_in)
-		return false;
-	const uint64_t protocol = d[23];
-	const struct endpoint_policy *e = vip_policies_lookup_many(vip_policies, vip_key_of_packet(d + 30, protocol));
-	if (__builtin_expect(e == NULL || has_limits(vip_policies, e->slot), 0)) {
-		*ret_is_in = e == NULL && (vip_policies->n_limited | t->n_ranges | t->n_vms) == 0 &&
-		             (protocol == IP_PROTO_TCP || protocol == IP_PROTO_UDP);
-		return false;
-	}
-	const uint64_t src = (uint64_t)be32_to(load32(d + 26)) << 32;
-	v->endpoint = e;
-	v->root = access_list_root(e->list, src);
-	__builtin_prefetch(v->root);
-	v->rest = src << e->list->root_bits;
-	return true;
-}
-
-// A packet that a list denies: is it one? Returns whether it may enter all the same, since the pipeline knows a better reason.
-APART static bool take_denied(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                              const struct plain_ip4_rule *rule, const struct mux_frame *f, uint32_t slot)
-{
-	struct plain_ip4 p;
-	if (!plain_ip4_parse(rule, f, &p))
-		return gate_ask(g, w, t, f->data, f->len) == DROP_NONE;
-	refuse(w, slot, f->len, DROP_ACCESS_DENIED);
-	return false;
-}
-
-static uint64_t ask_lists(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                          const struct mux_frame *frames, uint32_t n)
-{
-	struct list_visit visits[MUX_BURST_MAX];
-	struct list_visit *end = visits;
-	const struct vip_policies *vip_policies = t->vip_policies;
-	const struct plain_ip4_rule rule = plain_ip4_rule_of(w, t);
-	uint64_t refused = 0;
-	for (uint32_t i = 0; i < n; i++) {
-		bool is_in;
-		if (__builtin_expect(begin_visit(end, vip_policies, t, &frames[i], &is_in), 1))
-			end++->at = i;
-		else if (!is_in)
-			refused |= (uint64_t)(gate_ask(g, w, t, frames[i].data, frames[i].len) != DROP_NONE) << i;
-	}
-	for (struct list_visit *v = visits; v < end; v++) {
-		v->entry = *v->root;
-		access_list_prefetch(v->endpoint->list, v->entry);
-	}
-	for (const struct list_visit *v = visits; v < end; v++)
-		if (__builtin_expect(!access_list_descend(v->endpoint->list, v->entry, v->rest, 0), 0))
-			refused |= (uint64_t)!take_denied(g, w, t, &rule, &frames[v->at], v->endpoint->slot) << v->at;
-	return refused;
-}
-
-// ---- a burst under overload ----
-
-// Fair shares of VIPs that have no more to ask, in the same stages as the pipeline has; the rest one by one, in its place.
-static uint64_t ask_shares(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                           const struct mux_frame *frames, uint32_t n)
-{
-	uint64_t keys[MUX_BURST_MAX]; // 0: to be asked one by one
-	uint32_t slots[MUX_BURST_MAX];
-	const struct vip_policies *vip_policies = t->vip_policies;
-	const struct plain_ip4_rule rule = plain_ip4_rule_of(w, t);
-	const uint64_t now = allowance_time(w->now.us);
-	uint64_t refused = 0;
-	for (uint32_t i = 0; i < n; i++) {
-		struct plain_ip4 p;
-		keys[i] = 0;
-		if (__builtin_expect(!plain_ip4_parse(&rule, &frames[i], &p), 0))
-			continue;
-		const struct addr_ref dst = addr_ref_of_ip4(load32(p.data + 30));
-		if (vip_policies->bins[vip_policies_bin(dst)] || addr_ref_is_handle(dst))
-			continue;
-		keys[i] = vip_own_key_ip4(dst);
-		__builtin_prefetch(&t->lines[vip_line_at(keys[i], t->line_shift)]);
-	}
-	for (uint32_t i = 0; i < n; i++) {
-		const struct vip_entry *vip = keys[i] == 0 ? NULL : vip_lookup_key(t, keys[i]);
-		slots[i] = vip != NULL ? vip->slot : VIP_SLOTS_MAX;
-		__builtin_prefetch(&g->meters[slots[i]], 1);
-	}
-	for (uint32_t i = 0; i < n; i++) {
-		bool is_in = keys[i] == 0 ? gate_ask(g, w, t, frames[i].data, frames[i].len) == DROP_NONE
-		                          : ask_share(g, vip_policies, slots[i], now) == DROP_NONE;
-		if (!is_in && keys[i] != 0)
-			refuse(w, slots[i], frames[i].len, DROP_OVER_FAIR_SHARE);
-		refused |= (uint64_t)!is_in << i;
-	}
-	return refused;
-}
-
-uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                        const struct mux_frame *frames, uint32_t n)
-{
-	const uint64_t refused =
-		g->overload.state == OVERLOAD_NONE ? ask_lists(g, w, t, frames, n) : ask_shares(g, w, t, frames, n);
-	return ~refused & ~0ull >> (64 - n);
 }
 
 // ---- windows ----

@@ -13,6 +13,7 @@
 // Threads: a gate belongs to one worker, but for the dues of limits. The control thread reads single words.
 #pragma once
 
+#include "common/base/allowance.h"
 #include "mux/core/overload/fair_share.h"
 #include "mux/core/overload/overload.h"
 #include "mux/core/path/limit_signs.h"
@@ -66,10 +67,30 @@ static inline bool gate_is_open(const struct gate *g, const struct mux_tables *t
 enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                           uint32_t len);
 
-// Which of n frames may enter (1 to MUX_BURST_MAX): a bit for each. The same as gate_ask of one after the other, but in
-// stages where access lists or shares are all that is asked, so that what packets have to wait for comes for all together.
-uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                        const struct mux_frame *frames, uint32_t n);
+// ---- the steps of gate_ask, for the burst path ----
+
+// The VIP of this slot has limits.
+enum drop_reason gate_ask_limits(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
+                                 const struct parsed *p, uint32_t slot);
+
+void gate_enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint32_t weight);
+
+static inline enum drop_reason gate_ask_share(struct gate *g, const struct vip_policies *vip_policies, uint32_t slot,
+                                              uint64_t now)
+{
+	struct vip_meter *m = &g->meters[slot];
+	if (__builtin_expect(m->window != g->window, 0))
+		gate_enter_window(g, m, slot, slot < VIP_SLOTS_MAX ? vip_policies->vips[slot].weight : 1);
+	m->n++;
+	if (m->share_price != 0 && !allowance_take(&m->share_due, m->share_price, now, allowance_time(GATE_BURST_US)))
+		return DROP_OVER_FAIR_SHARE;
+	return DROP_NONE;
+}
+
+// Counts a refused frame, and returns `reason`.
+enum drop_reason gate_refuse(struct mux_worker *w, uint32_t slot, uint32_t len, enum drop_reason reason);
+
+// ---- windows ----
 
 static inline bool gate_is_window_over(const struct gate *g, struct mono_time now)
 {

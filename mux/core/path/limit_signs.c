@@ -21,7 +21,7 @@ static bool is_to_a_service(const struct limited_packet *l)
 {
 	const struct parsed *p = l->parsed;
 	return vip_lookup(l->tables, p->dst, p->dst_port, p->protocol) != NULL ||
-	       (p->protocol == IP_PROTO_TCP && vip_lookup(l->tables, p->dst, 0, 0)->rest >= VIP_REST_TO_VM);
+	       (p->protocol == IP_PROTO_TCP && (vip_lookup(l->tables, p->dst, 0, 0)->traits & VIP_HAS_VM) != 0);
 }
 
 // With the destination port, so that a scan of a range or a whole VIP is not one client.

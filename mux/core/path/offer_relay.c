@@ -1,7 +1,7 @@
 #include "mux/core/path/offer_relay.h"
 
 #include "common/packet/signed/fastpath.h"
-#include "mux/core/path/snat_burst.h"
+#include "mux/core/path/snat_path.h"
 #include "mux/core/tables/family.h"
 
 static struct pin_addr as_pin_addr(const struct ip_addr *addr)

@@ -15,11 +15,10 @@ static void answer_too_big(struct mux_worker *w, struct mux_frame *f, uint32_t m
 	answer_with_error(w, f, &p, &answer, DROP_TOO_BIG);
 }
 
-bool oversized_take(struct mux_worker *w, struct mux_frame *f, const struct encap_template *template, uint64_t hash,
-                    uint32_t inner_bytes)
+bool oversized_take(struct mux_worker *w, struct mux_frame *f, struct addr_ref dip, uint64_t hash, uint32_t inner_bytes)
 {
 	const struct ip4_header *ip = (const struct ip4_header *)(f->data + ETH_BYTES);
-	uint32_t most = w->settings.mtu - encapsulate_overhead(w, template);
+	uint32_t most = w->settings.mtu - encapsulate_overhead(w, dip);
 	struct ip4_cut cut = { .first_bytes = inner_bytes };
 	if (family_frame_is_ip6(f->data) || (ip->fragment & be16_from(IP4_DONT_FRAGMENT)) != 0) {
 		answer_too_big(w, f, most);
@@ -39,9 +38,9 @@ bool oversized_take(struct mux_worker *w, struct mux_frame *f, const struct enca
 			mux_drop(w, f, DROP_TOO_BIG);
 			return false;
 		}
-		if (cut.first_bytes <= most && !encapsulate(w, f, template, hash, cut.first_bytes))
+		if (cut.first_bytes <= most && !encapsulate(w, f, dip, hash, cut.first_bytes))
 			return false;
-		if (encapsulate(w, last, template, hash, cut.second_bytes))
+		if (encapsulate(w, last, dip, hash, cut.second_bytes))
 			side_frames_send_spare(w->side);
 	} while (cut.first_bytes > most);
 	w->counters.packets_cut++;

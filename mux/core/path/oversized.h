@@ -11,5 +11,5 @@
 #include "mux/core/path/verdict.h"
 
 // Of encapsulate(), whose arguments these are. True when it goes to the DIP, in several frames.
-bool oversized_take(struct mux_worker *w, struct mux_frame *f, const struct encap_template *template, uint64_t hash,
+bool oversized_take(struct mux_worker *w, struct mux_frame *f, struct addr_ref dip, uint64_t hash,
                     uint32_t inner_bytes);

@@ -1,12 +1,12 @@
-// The packet path of a mux, top to bottom (mux_pipeline_burst): parse, VIP lookup, bucket, DIP, IP-in-IP.
+// The packet path of a mux, top to bottom (mux_pipeline_one): parse, VIP lookup, bucket, DIP, IP-in-IP.
 //
 // A bucket that had other owners may hold flows that one of them still has: there a flow goes to the DIP that it is pinned to,
 // and to the present owner when it is not. Pins come from hosts, in datagrams to the mux's own address, and end here.
 // What comes for a port of a VIP that is no endpoint's goes to the DIP that has leased it: it replies to a connection which
 // that DIP began. ICMP echo replies go by their identifier, ICMP errors to where the packets of the connection inside go.
-// Pure: frames come in as bytes in memory, verdicts come out, the frames are rewritten in place. A burst goes through in
-// stages, so that the three cache misses of a packet overlap with those of the others. pipeline.c is the burst path, to endpoints;
-// beside it lie those of leased ports (snat_burst.h) and of histories (history_burst.h), ICMP (vip_icmp.h) and the node's own (own_traffic.h).
+// Pure: frames come in as bytes in memory, verdicts come out, the frames are rewritten in place. This is the scalar path, which handles
+// every frame; mux/core/path/burst does the same to common ones, faster. pipeline.c is the path to endpoints;
+// beside it lie those of leased ports (snat_path.h) and of histories (history_path.h), ICMP (vip_icmp.h) and the node's own (own_traffic.h).
 // Fragments, which have no ports but in the first one, go where that goes (fragment_path.h); what is too long for the way to its
 // DIP is answered or cut (oversized.h).
 // A frame has at least MUX_HEADROOM_BYTES of writable headroom in front of `data`.
@@ -89,6 +89,13 @@ struct encap_sources {
 	struct ip_addr ip6; // the first one: the others differ in the last bits
 };
 
+// The instructions of the burst path (mux/core/path/burst/vectors.h).
+enum mux_vectors {
+	MUX_VECTORS_AVX2,
+	MUX_VECTORS_AVX512,
+	MUX_VECTORS_OFF, // all frames take the scalar path
+};
+
 struct mux_settings {
 	struct mac mac; // of the uplink port; the tap has the same
 	be32 address; // the node's own; 0: it has none of IPv4
@@ -98,6 +105,7 @@ struct mux_settings {
 	uint32_t mtu; // bytes of an IP packet that fit into a frame of the uplink
 	enum mux_oversized oversized; // what becomes of packets without DF that do not fit with their outer header
 	struct encap_sources encap_sources;
+	enum mux_vectors vectors;
 };
 
 struct side_frames;
@@ -117,7 +125,6 @@ struct mux_worker {
 	uint64_t now_real_us; // likewise: for the stamps of pins
 	struct pins *pins; // the caller's; NULL: every flow goes to the present owner
 	struct pin_ring *pin_ring; // the caller's: for the other workers; NULL: there are none
-	bool history_is_mixed; // some packets of the burst before were in buckets that had other owners, and most were not
 	struct mux_counters counters;
 	struct vip_counters *vips; // the caller's memory
 	struct side_frames *side; // the caller's; NULL: fragments are dropped, and nothing is cut
@@ -133,8 +140,5 @@ struct mux_worker {
 void mux_worker_init(struct mux_worker *w, const struct mux_settings *settings, struct vip_counters *vips,
                      struct mono_time now);
 
-// n up to MUX_BURST_MAX. tables NULL: no configuration is held yet; own traffic passes, the rest is dropped.
-void mux_pipeline_burst(struct mux_worker *w, const struct mux_tables *tables, struct mux_frame *frames, uint32_t n);
-
-// The same for one frame, without stages: the path of what is not common, and what tests compare the burst with.
+// tables NULL: no configuration is held yet; own traffic passes, the rest is dropped.
 void mux_pipeline_one(struct mux_worker *w, const struct mux_tables *tables, struct mux_frame *frame);

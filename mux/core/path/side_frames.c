@@ -73,6 +73,6 @@ bool side_frames_next(struct mux_worker *w, struct side_frame *ret_frame)
 	if (!next_frame(w, ret_frame))
 		return false;
 	if (w->spreads_sources)
-		encap_sources_spread(&w->settings.encap_sources, &ret_frame->frame, 1);
+		encap_sources_spread(&w->settings.encap_sources, &ret_frame->frame);
 	return true;
 }

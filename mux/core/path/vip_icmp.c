@@ -2,8 +2,8 @@
 
 #include "common/packet/icmp_error.h"
 #include "mux/core/path/encapsulate.h"
-#include "mux/core/path/history_burst.h"
-#include "mux/core/path/snat_burst.h"
+#include "mux/core/path/history_path.h"
+#include "mux/core/path/snat_path.h"
 #include "mux/core/tables/family.h"
 
 void vip_icmp_take_echo_reply(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
@@ -62,7 +62,7 @@ struct addr_ref vip_icmp_dip_of_error(struct mux_worker *w, const struct mux_tab
 		inside.src_port = inside.dst_port = inside.protocol = 0;
 		of_bucket = hash_of_error(frame, &inside, &t->hash);
 	}
-	return dip_of_template(history_template_of(w, e, vip_entry_owner(e, of_bucket), hash));
+	return history_dip_of(w, e, vip_entry_owner(e, of_bucket), hash);
 }
 
 void vip_icmp_take_error(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p,
@@ -74,8 +74,7 @@ void vip_icmp_take_error(struct mux_worker *w, const struct mux_tables *t, struc
 		mux_drop(w, f, DROP_ICMP_UNKNOWN);
 		return;
 	}
-	struct encap_template template = mux_tables_template_to(t, dip);
-	if (!encapsulate(w, f, &template, hash, p->l3_bytes))
+	if (!encapsulate(w, f, dip, hash, p->l3_bytes))
 		return;
 	w->counters.icmp_errors_steered++;
 	w->vips->icmp_errors_steered[vip->slot]++;

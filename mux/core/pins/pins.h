@@ -6,7 +6,7 @@
 // A set is one cache line of 6 pins. When it is full one goes that was not used since the last ones came (second chance: a packet
 // writes its line only when it is the first of its flow since then, and lines that are only read are cheap to come by). Nothing else
 // expires: the pin of a flow that has ended is in nobody's way until its place is needed.
-// A pin holds its DIP's address, and where the endpoint's templates had it: who uses a pin checks that (vip_entry_lookup_dip).
+// A pin holds its DIP's address, and where the endpoint's list had it: who uses a pin checks that (vip_entry_lookup_dip).
 // Memory: 10.7 bytes a pin, all of them at start, from the caller; and 160 KB of stamps. Threads: one worker.
 #pragma once
 
@@ -26,7 +26,7 @@
 struct pin_set {
 	uint32_t tags[PIN_WAYS]; // the upper halves of hashes
 	struct addr_ref dips[PIN_WAYS]; // 0: free
-	uint16_t hints[PIN_WAYS]; // where the endpoint's templates had the DIP
+	uint16_t hints[PIN_WAYS]; // where the endpoint's list had the DIP
 	uint32_t used; // a bit for each way that was used since room was last made
 } __attribute__((aligned(64)));
 

@@ -9,8 +9,7 @@ void endpoint_table_unref(struct endpoint_table *e)
 {
 	if (e == NULL || --e->n_refs > 0)
 		return;
-	memory_free(e->templates);
-	memory_free(e->owners);
+	memory_free(e->dips);
 	memory_free(e);
 }
 
@@ -58,38 +57,59 @@ bool endpoint_table_is_same(const struct endpoint_table *e, const struct endpoin
 
 // ---- making ----
 
-static struct dip_templates *templates_create(uint32_t n)
+static int allocate(struct endpoint_table *e, uint32_t n_dips, uint32_t n_buckets)
 {
-	return memory_array(1, sizeof(struct dip_templates) + n * sizeof(struct encap_template));
+	const size_t dips_bytes = sizeof *e->dips + n_dips * sizeof *e->dips->items;
+	e->n_buckets = n_buckets;
+	e->is_wide = n_dips > NARROW_DIPS_MAX;
+	e->dips = memory_aligned(64, dips_bytes + ((size_t)n_buckets << e->is_wide) + 1);
+	if (e->dips == NULL)
+		return ERR_NO_MEMORY;
+	e->owners = (uint8_t *)e->dips + dips_bytes;
+	return 0;
 }
 
-static void add_template(struct endpoint_table *e, const struct endpoint_source *from, const struct ip_addr *dip)
+static void set_bucket(uint8_t *owners, bool is_wide, size_t bucket, uint32_t dip_idx, bool had_others)
+{
+	const uint32_t owner = dip_idx * 2 + (had_others ? BUCKET_HAD_OTHERS : 0);
+	if (is_wide)
+		store16(owners + bucket * 2, (uint16_t)owner);
+	else
+		owners[bucket] = (uint8_t)owner;
+}
+
+static void set_buckets(uint8_t *owners, bool is_wide, const uint16_t *dip_idxs, uint32_t n_buckets)
+{
+	for (uint32_t b = 0; b < n_buckets; b++)
+		set_bucket(owners, is_wide, b, dip_idxs[b], false);
+}
+
+static void add_dip(struct endpoint_table *e, const struct endpoint_source *from, const struct ip_addr *dip)
 {
 	struct addr_ref addr = family_give_handle(from->handles, dip);
-	struct encap_template template = encap_template_of(from->own_addr, from->vias, addr);
-	e->is_apart = e->is_apart || template.src == 0;
-	e->templates->items[e->templates->n++] = template;
+	// The table of an IPv6 endpoint is not renewed when a via comes or goes.
+	e->may_have_vias |= addr_ref_is_handle(addr) || !addr_ref_equal(vias_way_to(from->vias, addr), addr);
+	e->dips->items[e->dips->n++] = addr;
 }
 
 static int fill_from_config(struct endpoint_table *e, const struct endpoint_source *from)
 {
 	const struct endpoint *config = from->config;
-	if (config->n_dips == 0) {
-		e->templates = templates_create(0);
-		e->owners = memory_array(0, sizeof *e->owners);
-		return e->templates == NULL || e->owners == NULL ? ERR_NO_MEMORY : 0;
-	}
+	if (config->n_dips == 0)
+		return allocate(e, 0, 0);
+	const uint32_t n_buckets = maglev_table_size(config->n_dips);
 	struct maglev_member *members = memory_array(config->n_dips, sizeof *members);
-	e->n_buckets = maglev_table_size(config->n_dips);
-	e->templates = templates_create(config->n_dips);
-	e->owners = memory_array(e->n_buckets, sizeof *e->owners);
-	int code = members == NULL || e->templates == NULL || e->owners == NULL ? ERR_NO_MEMORY : 0;
+	uint16_t *dip_idxs = memory_array(n_buckets, sizeof *dip_idxs);
+	int code = members == NULL || dip_idxs == NULL ? ERR_NO_MEMORY : allocate(e, config->n_dips, n_buckets);
 	for (uint32_t i = 0; code == 0 && i < config->n_dips; i++) {
 		members[i] = (struct maglev_member){ .dip = config->dips[i].dip, .weight = config->dips[i].weight };
-		add_template(e, from, &config->dips[i].dip);
+		add_dip(e, from, &config->dips[i].dip);
 	}
 	if (code == 0)
-		code = maglev_build(members, config->n_dips, e->owners, e->n_buckets);
+		code = maglev_build(members, config->n_dips, dip_idxs, n_buckets);
+	if (code == 0)
+		set_buckets(e->owners, e->is_wide, dip_idxs, n_buckets);
+	memory_free(dip_idxs);
 	memory_free(members);
 	return code;
 }
@@ -99,7 +119,7 @@ static bool can_answer(const struct vip_history *h, const struct ip_addr *dip)
 	return !vip_history_is_gone(h, dip) && !vip_history_is_silent(h, dip);
 }
 
-// Templates for all that can answer, and where in them each DIP of the history is. One that cannot and yet is a present owner
+// Lists all that can answer, and where in that list each DIP of the history is. One that cannot and yet is a present owner
 // gets no new owner by that: packets go where the configuration says.
 static void choose_dips(struct endpoint_table *e, const struct endpoint_source *from, const struct owner_history *o,
                         uint16_t *index_of)
@@ -110,9 +130,9 @@ static void choose_dips(struct endpoint_table *e, const struct endpoint_source *
 		while (k < present->n_members && ip_addr_compare(&present->members[k].dip, &o->dips[i]) < 0)
 			k++;
 		bool is_present = k < present->n_members && ip_addr_equal(&present->members[k].dip, &o->dips[i]);
-		index_of[i] = (uint16_t)e->templates->n;
+		index_of[i] = (uint16_t)e->dips->n;
 		if (is_present || can_answer(from->vip_history, &o->dips[i]))
-			add_template(e, from, &o->dips[i]);
+			add_dip(e, from, &o->dips[i]);
 	}
 }
 
@@ -121,7 +141,7 @@ static void fill_owners(struct endpoint_table *e, const struct owner_history *o,
 	for (uint32_t b = 0; b < e->n_buckets; b++) {
 		bool had_others = o->owners[b][1] != OWNER_NONE || o->earlier != NULL;
 		had_others |= o->all_have_more;
-		e->owners[b] = (uint16_t)(index_of[o->owners[b][0]] | (had_others ? BUCKET_HAD_OTHERS : 0));
+		set_bucket(e->owners, e->is_wide, b, index_of[o->owners[b][0]], had_others);
 		e->n_flagged += had_others;
 	}
 }
@@ -134,13 +154,9 @@ static int fill_from_history(struct endpoint_table *e, const struct endpoint_sou
 	if (code != 0)
 		return code;
 	uint16_t *index_of = memory_array(o.n_dips, sizeof *index_of);
-	e->n_buckets = o.n_buckets;
-	e->templates = templates_create(o.n_dips);
-	e->owners = memory_array(e->n_buckets, sizeof *e->owners);
-	if (index_of == NULL || e->templates == NULL || e->owners == NULL) {
-		code = ERR_NO_MEMORY;
-	} else {
-		e->templates->is_by_client = o.is_by_client;
+	code = index_of == NULL ? ERR_NO_MEMORY : allocate(e, o.n_dips, o.n_buckets);
+	if (code == 0) {
+		e->is_by_client = o.is_by_client;
 		choose_dips(e, from, &o, index_of);
 		fill_owners(e, &o, index_of);
 	}

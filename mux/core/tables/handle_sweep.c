@@ -13,8 +13,8 @@ static void keep_of_vip(bool *is_kept, const struct mux_tables *t, const struct 
 	const struct vip_endpoints *endpoints = &t->endpoints[own->slot];
 	keep(is_kept, own->vm);
 	for (uint32_t i = 0; i < endpoints->n; i++)
-		for (uint32_t k = 0; k < endpoints->items[i]->templates->n; k++)
-			keep(is_kept, dip_of_template(&endpoints->items[i]->templates->items[k]));
+		for (uint32_t k = 0; k < endpoints->items[i]->dips->n; k++)
+			keep(is_kept, endpoints->items[i]->dips->items[k]);
 	for (uint32_t i = 0; own->snat != NULL && i < SNAT_PAGES; i++) {
 		const struct snat_page *page = atomic_load_explicit(&own->snat->pages[i], memory_order_relaxed);
 		for (size_t k = 0; k <= page->mask; k++)

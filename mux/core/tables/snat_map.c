@@ -262,7 +262,7 @@ static int get_leases_of(const struct snat_maps_view *view, const struct snat_ma
 {
 	for (uint32_t unit = 0, end; unit < SNAT_UNITS; unit = end) {
 		const uint16_t port = (uint16_t)(unit * SNAT_UNIT_PORTS);
-		const struct addr_ref dip = atomic_load_explicit(snat_map_at(m, port), memory_order_acquire);
+		const struct addr_ref dip = snat_map_lookup(m, port);
 		end = end_of_run(m, unit, dip);
 		if (addr_ref_is_none(dip))
 			continue;

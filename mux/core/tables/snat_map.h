@@ -47,19 +47,30 @@ struct snat_maps { // all 0: empty
 	struct snat_map *retired_maps;
 };
 
-// The entry of a port, for prefetching; see snat_map_lookup. It is valid until the worker's next quiescent state.
-static inline const _Atomic struct addr_ref *snat_map_at(const struct snat_map *m, uint16_t port)
+// The page of a port. It is valid until the worker's next quiescent state.
+static inline const struct snat_page *snat_map_page(const struct snat_map *m, uint16_t port)
 {
-	const size_t unit = (size_t)port / SNAT_UNIT_PORTS;
-	const struct snat_page *page = atomic_load_explicit(&m->pages[unit / SNAT_PAGE_UNITS], memory_order_acquire);
-	return page->dips + (unit & page->mask);
+	return atomic_load_explicit(&m->pages[port / SNAT_UNIT_PORTS / SNAT_PAGE_UNITS], memory_order_acquire);
+}
+
+// Does not wait for the mask, and so may fetch a line beyond a small page.
+static inline __attribute__((always_inline)) void snat_page_prefetch(const struct snat_page *page, uint16_t port)
+{
+	__builtin_prefetch(&page->mask);
+	__builtin_prefetch(
+		(const void *)((uintptr_t)page->dips + port / SNAT_UNIT_PORTS % SNAT_PAGE_UNITS * sizeof *page->dips));
+}
+
+static inline struct addr_ref snat_page_lookup(const struct snat_page *page, uint16_t port)
+{
+	return atomic_load_explicit(&page->dips[port / SNAT_UNIT_PORTS & page->mask], memory_order_acquire);
 }
 
 // The DIP that has the port, 0 when nobody has. What was changed before an update was acknowledged is seen by every packet
 // that came of it, since the acknowledgement goes out later than the store.
 static inline struct addr_ref snat_map_lookup(const struct snat_map *m, uint16_t port)
 {
-	return atomic_load_explicit(snat_map_at(m, port), memory_order_relaxed);
+	return snat_page_lookup(snat_map_page(m, port), port);
 }
 
 void snat_maps_fini(struct snat_maps *maps); // after all views have ended

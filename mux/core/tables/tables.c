@@ -64,8 +64,8 @@ static void count_endpoint(struct mux_tables *t, const struct endpoint_table *e,
 {
 	t->n_endpoints += (uint32_t)by;
 	t->n_with_history += e->n_flagged > 0 ? (uint32_t)by : 0;
+	t->n_buckets += (uint64_t)((int64_t)e->n_buckets * by);
 	t->n_flagged += (uint64_t)((int64_t)e->n_flagged * by);
-	t->n_apart += e->is_apart && ip_addr_is_v4(&e->vip) ? (uint32_t)by : 0;
 }
 
 static struct endpoint_table *add_endpoint(struct mux_tables *t, const struct mux_tables_sources *from,
@@ -73,9 +73,7 @@ static struct endpoint_table *add_endpoint(struct mux_tables *t, const struct mu
                                            struct vip_endpoints *before)
 {
 	const struct endpoint *config = &vip->endpoints[endpoints->n];
-	struct endpoint_source source = {
-		.vip = &vip->vip, .config = config, .own_addr = from->own_addr, .handles = from->handles, .vias = &t->vias
-	};
+	struct endpoint_source source = { .vip = &vip->vip, .config = config, .handles = from->handles, .vias = &t->vias };
 	source.vip_history = store_lookup_history(from->store, &vip->vip);
 	source.history = vip_history_lookup(source.vip_history, config->protocol, config->port);
 	struct endpoint_table *old = find_before(before, config);
@@ -94,26 +92,26 @@ static void count_port(struct mux_tables *t, be16 port, int by)
 	t->endpoint_ports[bin] = t->n_at_port[bin] > 0;
 }
 
-// Under which key it is found, by its templates, too.
-static uint64_t endpoint_key(const struct mux_tables_sources *from, const struct vip_entry *entry,
-                             const struct endpoint *config, const struct ip_addr *vip)
+static uint32_t policy_traits(const struct mux_tables *t, const struct vip_entry *entry)
 {
-	const struct endpoint_history *h =
-		vip_history_lookup(store_lookup_history(from->store, vip), config->protocol, config->port);
-	const uint64_t key = vip_key(family_give_handle(from->handles, vip), be16_from(config->port), config->protocol);
-	if (vip_entry_has_nobody(entry) || (h != NULL && h->is_refusing))
-		return vip_refusing_key(key);
-	return vip_entry_is_by_client(entry) ? vip_key_by_client(key) : key;
+	return (vip_policies_lookup(t->vip_policies, entry->key) != NULL ? ENTRY_HAS_LIST : 0u) |
+	       (t->vip_policies->vips[entry->slot].limits_idx != 0 ? ENTRY_HAS_LIMITS : 0u);
 }
 
-// An endpoint in the lines; `by`: 1 or -1. The port of one that refuses is on no list: its packets need not try the burst path.
-static void count_key(struct mux_tables *t, uint64_t key, int by)
+static uint32_t endpoint_traits(const struct store *store, const struct endpoint_table *e)
 {
-	if ((key & VIP_KEY_REFUSES) != 0)
-		t->n_refusing += (uint32_t)by;
-	else if ((uint8_t)(key >> 32) != IP_PROTO_ANY)
-		count_port(t, (be16)(key >> 48), by);
-	t->n_by_client += (key & VIP_KEY_BY_CLIENT) != 0 ? (uint32_t)by : 0;
+	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(store, &e->vip), e->protocol, e->port);
+	const bool refuses = e->n_buckets == 0 || (h != NULL && h->is_refusing);
+	return ENTRY_IS_ENDPOINT | (refuses ? ENTRY_REFUSES : 0u) | (e->is_wide ? ENDPOINT_IS_WIDE : 0u) |
+	       (e->is_by_client ? ENDPOINT_IS_BY_CLIENT : 0u) | (e->may_have_vias ? ENDPOINT_MAY_HAVE_VIAS : 0u);
+}
+
+// An endpoint in the lines; `by`: 1 or -1.
+static void count_entry(struct mux_tables *t, const struct vip_entry *e, int by)
+{
+	t->n_refusing += vip_entry_is_refusing(e) ? (uint32_t)by : 0;
+	if ((uint8_t)(e->key >> 32) != IP_PROTO_ANY)
+		count_port(t, (be16)(e->key >> 48), by);
 }
 
 static uint32_t count_ranges(const struct vip_config *vip)
@@ -124,21 +122,19 @@ static uint32_t count_ranges(const struct vip_config *vip)
 	return n;
 }
 
-static enum vip_rest rest_of(const struct vip_config *vip)
+static uint32_t own_traits(const struct vip_config *vip, const struct vip_entry *own)
 {
+	const uint32_t ranges = own->ranges != NULL ? VIP_HAS_RANGES : 0u;
 	if (vip_config_has_vm(vip))
-		return vip->n_endpoints == 0 ? VIP_ALL_TO_VM : VIP_REST_TO_VM;
-	return vip->refuses_other_ports ? VIP_REST_REFUSED : VIP_REST_DROPPED;
+		return ranges | VIP_HAS_VM | (vip->n_endpoints == 0 ? VIP_HAS_ONLY_VM : 0u);
+	return ranges | (own->snat != NULL ? VIP_HAS_SNAT : 0u) | (vip->refuses_other_ports ? ENTRY_REFUSES : 0u);
 }
 
 // Of a VIP's own entry; `by`: 1 or -1.
 static void count_vm(struct mux_tables *t, const struct vip_entry *own, int by)
 {
-	const uint32_t bin = vip_range_bin((struct addr_ref){ (uint32_t)own->key });
 	const uint32_t bits = own->prefix_bits;
-	t->n_vms += own->rest >= VIP_REST_TO_VM ? (uint32_t)by : 0;
-	if (own->rest == VIP_ALL_TO_VM)
-		t->n_all_to_vm[bin] = (uint16_t)(t->n_all_to_vm[bin] + by);
+	t->n_vms += (own->traits & VIP_HAS_VM) != 0 ? (uint32_t)by : 0;
 	if (bits == 0)
 		return;
 	t->n_of_length[bits] = (uint16_t)(t->n_of_length[bits] + by);
@@ -146,6 +142,7 @@ static void count_vm(struct mux_tables *t, const struct vip_entry *own, int by)
 	t->lengths |= (unsigned __int128)(t->n_of_length[bits] > 0) << bits;
 }
 
+// Its policies are in place already.
 static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, const struct vip_config *vip,
                    uint32_t slot)
 {
@@ -161,16 +158,16 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 	struct vip_range *range = n_ranges > 0 ? memory_array(n_ranges, sizeof *range) : NULL;
 	if (n_ranges > 0 && range == NULL)
 		return ERR_NO_MEMORY;
-	if (range != NULL)
-		t->n_with_ranges[vip_range_bin(addr)]++;
 	struct vip_entry entry = { .key = vip_own_key(addr),
 		                       .ranges = range,
 		                       .snat = snat_maps_lookup(from->snat, &vip->vip),
 		                       .vm = vm,
 		                       .slot = (uint16_t)slot,
-		                       .rest = (uint8_t)rest_of(vip),
 		                       .prefix_bits = vip->vm.prefix_bits & 127 };
+	entry.traits = (uint8_t)(own_traits(vip, &entry) | policy_traits(t, &entry));
 	count_vm(t, &entry, 1);
+	if (addr_ref_is_handle(addr))
+		t->shortcuts[vip_shortcut_at(vip->vip.bytes)] = (struct vip_shortcut){ vip->vip, addr };
 	vip_lines_insert(t, &entry);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *config = &vip->endpoints[i];
@@ -178,19 +175,19 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 		if (e == NULL)
 			return ERR_NO_MEMORY;
 		entry.owners = e->owners;
-		entry.templates = e->templates->items;
+		entry.dips = e->dips;
 		entry.n_buckets = e->n_buckets;
-		entry.key = endpoint_key(from, &entry, config, &vip->vip);
+		entry.key = vip_key(addr, be16_from(config->port), config->protocol);
+		entry.traits = (uint8_t)(endpoint_traits(from->store, e) | policy_traits(t, &entry));
 		if (range != NULL && config->last_port > config->port) {
-			*range++ =
-				(struct vip_range){ .first = vip_range_place(vip_key(addr, be16_from(config->port), config->protocol)),
-				                    .n_more = (uint16_t)(config->last_port - config->port),
-				                    .is_last = --n_ranges == 0,
-				                    .entry = entry };
+			*range++ = (struct vip_range){ .first = vip_range_place(entry.key),
+				                           .n_more = (uint16_t)(config->last_port - config->port),
+				                           .is_last = --n_ranges == 0,
+				                           .entry = entry };
 			t->n_ranges++;
 			continue;
 		}
-		count_key(t, entry.key, 1);
+		count_entry(t, &entry, 1);
 		vip_lines_insert(t, &entry);
 	}
 	return 0;
@@ -202,8 +199,8 @@ static void remove_endpoint(struct mux_tables *t, const struct endpoint_table *e
 	if (vip_lookup_range(t, handle, vip_key(handle, port, e->protocol)) != NULL) {
 		t->n_ranges--;
 	} else {
-		const uint64_t key = vip_lookup(t, handle, port, e->protocol)->key;
-		count_key(t, key, -1);
+		const uint64_t key = vip_key(handle, port, e->protocol);
+		count_entry(t, vip_lookup_key(t, key), -1);
 		vip_lines_remove(t, key);
 	}
 	count_endpoint(t, e, -1);
@@ -219,11 +216,12 @@ static void remove_vip(struct mux_tables *t, const struct ip_addr *vip)
 	struct vip_endpoints *endpoints = &t->endpoints[own->slot];
 	vip_policies_remove_vip(t->vip_policies, handle, own->slot, endpoints);
 	count_vm(t, own, -1);
+	struct vip_shortcut *shortcut = &t->shortcuts[vip_shortcut_at(vip->bytes)];
+	if (addr_ref_equal(shortcut->handle, handle)) // another address may get this handle
+		*shortcut = (struct vip_shortcut){ 0 };
 	for (uint32_t i = 0; i < endpoints->n; i++)
 		remove_endpoint(t, endpoints->items[i], handle);
 	vip_lines_remove(t, vip_own_key(handle));
-	if (ranges != NULL)
-		t->n_with_ranges[vip_range_bin(handle)]--;
 	memory_free(ranges);
 	free_endpoints(endpoints);
 }
@@ -257,11 +255,6 @@ static int fill_tables(struct mux_tables *t, const struct mux_tables_sources *fr
 	return code != 0 ? code : add_all_vips(t, from);
 }
 
-static void set_overhead(struct mux_tables *t)
-{
-	t->overhead_max = t->vias.n > 0 || t->n_apart > 0 ? ENCAP6_BYTES : ENCAP_BYTES;
-}
-
 int mux_tables_create(const struct mux_tables_sources *from, struct mux_tables **ret_tables)
 {
 	if (!from->store->has_cluster)
@@ -273,9 +266,7 @@ int mux_tables_create(const struct mux_tables_sources *from, struct mux_tables *
 	t->cluster_id = from->store->cluster.cluster_id;
 	t->keys = from->store->keys;
 	t->handles = from->handles;
-	encap_template_init(&t->to_dip, from->own_addr, 0);
 	int code = fill_tables(t, from);
-	set_overhead(t);
 	if (code != 0) {
 		mux_tables_destroy(t);
 		return code;
@@ -292,11 +283,11 @@ static int add_if_present(struct mux_tables *t, const struct mux_tables_sources 
 	if (vip == NULL)
 		return 0;
 	const uint32_t slot = vip_slots_lookup(from->slots, addr);
-	int code = add_vip(t, from, vip, slot);
-	if (code != 0)
-		return code;
-	return vip_policies_put_vip(t->vip_policies, from->store, vip, family_lookup(t->handles, addr), slot,
-	                            from->before->vip_policies);
+	const struct addr_ref handle = family_give_handle(from->handles, addr);
+	if (addr_ref_is_none(handle))
+		return ERR_NO_MEMORY;
+	const int code = vip_policies_put_vip(t->vip_policies, from->store, vip, handle, slot, from->before->vip_policies);
+	return code != 0 ? code : add_vip(t, from, vip, slot);
 }
 
 int mux_tables_update(struct mux_tables *t, const struct mux_tables_sources *from, const struct tables_change *change)
@@ -313,16 +304,13 @@ int mux_tables_update(struct mux_tables *t, const struct mux_tables_sources *fro
 		remove_vip(t, &change->vips[i]);
 	for (uint32_t i = 0; code == 0 && i < change->n_vips; i++)
 		code = add_if_present(t, from, &change->vips[i]);
-	set_overhead(t);
 	return code;
 }
 
 int mux_tables_renew_vip(struct mux_tables *t, const struct mux_tables_sources *from, const struct ip_addr *vip)
 {
 	remove_vip(t, vip);
-	const int code = add_if_present(t, from, vip);
-	set_overhead(t);
-	return code;
+	return add_if_present(t, from, vip);
 }
 
 void mux_tables_destroy(struct mux_tables *t)
@@ -365,29 +353,21 @@ struct addr_ref vip_find_prefix(const struct mux_tables *t, const uint8_t *addr)
 	return ADDR_REF_NONE;
 }
 
-const struct vip_entry *vip_lookup_seldom(const struct mux_tables *t, struct addr_ref vip, uint64_t key)
-{
-	const struct vip_entry *e = t->n_by_client > 0 ? vip_lookup_key(t, vip_key_by_client(key)) : NULL;
-	if (e == NULL && t->n_ranges > 0)
-		e = vip_lookup_range(t, vip, key);
-	return e == NULL && t->n_refusing > 0 ? vip_lookup_key(t, vip_refusing_key(key)) : e;
-}
-
 uint32_t vip_entry_lookup_dip(const struct vip_entry *e, struct addr_ref dip)
 {
-	const struct dip_templates *t = vip_entry_templates(e);
+	const struct endpoint_dips *t = e->dips;
 	uint32_t low = 0;
 	uint32_t high = t->n;
 	if (addr_ref_is_handle(dip)) {
-		while (low < high && !addr_ref_equal(dip_of_template(&t->items[low]), dip))
+		while (low < high && !addr_ref_equal(t->items[low], dip))
 			low++;
 		return low < high ? low : NOT_A_DIP;
 	}
 	while (low < high) {
 		uint32_t middle = low + (high - low) / 2;
-		if (addr_ref_equal(dip_of_template(&t->items[middle]), dip))
+		if (addr_ref_equal(t->items[middle], dip))
 			return middle;
-		if (be32_to(t->items[middle].dst) < be32_to(addr_ref_ip4(dip))) // the order of addresses
+		if (be32_to(addr_ref_ip4(t->items[middle])) < be32_to(addr_ref_ip4(dip))) // the order of addresses
 			low = middle + 1;
 		else
 			high = middle;

@@ -1,23 +1,19 @@
 // What a mux knows, as its workers use it: a snapshot, made beside the one in use and swapped by RCU.
 //
-//   (VIP, protocol, port) --hash--> line of 2 entries --> bucket of the Maglev table --> owner --> outer header template
+//   (VIP, protocol, port) --hash--> line of 2 entries --> bucket of the Maglev table --> owner --------> DIP
 //            |                                                     '- had other owners --> pins ----------^
 //            | no such endpoint
 //            '--> (VIP) --hash--> line of 2 entries --> SNAT map, by port --> DIP
 //                                               '--> the DIP of its VM
 //
-// A lookup touches three cache lines beside the packet: the entry's, the bucket's, the owner's template. An endpoint's
+// A lookup touches three cache lines beside the packet: the entry's, and then the bucket's and the DIPs' at once. An endpoint's
 // bucket table is made once for a set of (DIP, weight) and shared by all snapshots that have that set.
 // There are two snapshots (tables_pair.h): workers read one, and a change of some VIPs is made in the other, so that it costs what
 // these VIPs cost, however many others there are.
-// An endpoint that refuses (its history says so) has its entry under a key of its own, where the burst does not find it: its packets
-// are taken one by one, and all others are asked nothing.
-// One with client affinity has a key of its own, too, under which the burst looks for what is found under no other: it costs these packets a
-// second lookup, and others nothing.
+// An entry's traits name the features that its packets need, so that other packets pay nothing for them.
 // An endpoint with a range of ports is in no line: the VIP's own entry leads to it, so that it takes one lookup, however many ports it has.
 // A bucket that had other owners before the present one is flagged (mux/core/tables/endpoint_table.h): its packets ask for a pin first.
-// Memory: 256 to 512 bytes per endpoint and per VIP in both, 2 bytes per bucket (1,009 to 516,608 buckets, common/model/maglev.h), 12 bytes
-// per DIP, and 20 per DIP and generation. 20,000 endpoints of 10 DIPs: 68 MB; with 3 generations each: 79 MB.
+// Memory: 256 to 512 bytes per endpoint and per VIP in both, and the bucket tables (1,009 to 516,608 buckets, common/model/maglev.h).
 // Threads: built, changed and destroyed by one thread at a time, while no worker reads them; read by any worker between two quiescent
 // states.
 #pragma once
@@ -40,28 +36,38 @@
 #include "mux/core/tables/vip_slots.h"
 
 #define VIP_LINE_ENTRIES 2
+#define VIP_LINE_ADDR_FACTOR 0x9e3779b9u // the fractions of the golden ratio and of the root of 2
+#define VIP_LINE_PORT_FACTOR 0x6a09e667u
 #define ENDPOINT_PORT_BINS 8192
 #define NOT_A_DIP UINT32_MAX
-#define MANY_ENDPOINTS 5000 // from which on a burst loads outer header templates ahead
 
-// What becomes of a packet that is for no endpoint and no lease.
-enum vip_rest {
-	VIP_REST_DROPPED,
-	VIP_REST_REFUSED,
-	VIP_REST_TO_VM,
-	VIP_ALL_TO_VM, // and there are no endpoints: the address alone decides
+// The bits of an entry's traits. The lower four have one meaning for an endpoint, and another for the VIP itself.
+enum vip_trait {
+	ENDPOINT_IS_WIDE = 0x01, // these three as in struct endpoint_table
+	ENDPOINT_IS_BY_CLIENT = 0x02,
+	ENDPOINT_MAY_HAVE_VIAS = 0x04,
+
+	VIP_HAS_RANGES = 0x01,
+	VIP_HAS_SNAT = 0x02,
+	VIP_HAS_VM = 0x04,
+	VIP_HAS_ONLY_VM = 0x08, // it has no endpoints, so the address alone decides
+
+	ENTRY_REFUSES = 0x10, // an endpoint refuses connections; a VIP refuses packets for no endpoint and no lease
+	ENTRY_HAS_LIST = 0x20, // vip_policies has an access list under the entry's key
+	ENTRY_HAS_LIMITS = 0x40,
+	ENTRY_IS_ENDPOINT = 0x80,
 };
 
 struct vip_range;
 
 struct vip_entry {
-	uint64_t key; // vip_key(), vip_refusing_key(), vip_key_by_client() or vip_own_key(); 0: free
+	uint64_t key; // vip_key() or vip_own_key(); 0: free
 	union {
-		const uint16_t *owners; // of an endpoint: bucket -> index into templates, and the flag
+		const uint8_t *owners; // of an endpoint: its buckets
 		struct vip_range *ranges; // of the VIP itself: its endpoints with a range of ports; NULL when it has none
 	};
 	union {
-		const struct encap_template *templates; // of an endpoint: the items of its struct dip_templates
+		const struct endpoint_dips *dips; // of an endpoint
 		const struct snat_map *snat; // of the VIP itself; NULL when it has no SNAT DIPs
 	};
 	union {
@@ -69,8 +75,8 @@ struct vip_entry {
 		struct addr_ref vm; // of the VIP itself: the DIP that has the whole address; 0: none
 	};
 	uint16_t slot; // of the VIP's counters
-	uint8_t rest; // of the VIP itself: enum vip_rest
-	uint8_t prefix_bits; // likewise; 0: it is one address
+	uint8_t traits; // enum vip_trait
+	uint8_t prefix_bits; // of the VIP itself; 0: it is one address
 };
 
 struct vip_range {
@@ -92,11 +98,19 @@ struct vip_endpoints {
 	struct endpoint_table **items;
 };
 
+// The handle of an IPv6 VIP, found without a search among the far more numerous DIPs. A VIP that has lost its place to another one is still
+// in addr_handles.
+struct vip_shortcut {
+	struct ip_addr addr;
+	struct addr_ref handle;
+};
+
+#define VIP_SHORTCUT_BITS 13
+
 struct mux_tables {
 	struct flow_hash_key hash;
-	struct encap_template to_dip; // the outer header to a DIP that is not known yet: see encap_template_to
 	uint32_t line_mask;
-	uint32_t line_shift; // 64 less the bits of the mask
+	uint32_t line_shift; // 32 less the bits of the mask
 	struct vip_line *lines;
 	uint32_t n_entries; // in them
 	uint8_t endpoint_ports[ENDPOINT_PORT_BINS]; // whether any VIP has an endpoint on one of these ports
@@ -106,13 +120,10 @@ struct mux_tables {
 	struct vip_endpoints *endpoints; // by slot
 	uint32_t n_rebuilt; // bucket tables that had to be made: what the change cost
 	uint32_t n_with_history; // endpoints with flagged buckets
+	uint64_t n_buckets;
 	uint64_t n_flagged; // buckets
 	uint32_t n_refusing; // endpoints
-	uint32_t n_by_client; // endpoints that do not refuse
-	uint32_t n_ranges; // endpoints with a range of ports, which neither of the two before counts
-	uint32_t overhead_max; // bytes: what the largest outer header adds to an IPv4 packet
-	uint32_t
-		n_apart; // endpoints over IPv4 with DIPs that an outer header over IPv4 from the mux to the DIP is not the way to
+	uint32_t n_ranges; // endpoints with a range of ports, which n_refusing does not count
 	uint64_t cluster_id;
 	struct cluster_keys keys; // under which pins are signed
 	struct pin_senders *pin_senders;
@@ -120,17 +131,15 @@ struct mux_tables {
 	const struct addr_handles *handles; // NULL: IPv4 only
 	struct vias vias;
 	struct vip_policies *vip_policies; // what the gate asks
-	uint16_t n_with_ranges[UINT16_MAX + 1]; // VIPs, by vip_range_bin
 	uint32_t n_vms; // VIPs that have one
 	uint16_t n_of_length[128]; // VIPs that stand for a prefix
 	unsigned __int128 lengths; // a bit for each length that any has
-	uint16_t n_all_to_vm[UINT16_MAX + 1]; // VIPs with VIP_ALL_TO_VM, by vip_range_bin
+	struct vip_shortcut shortcuts[1u << VIP_SHORTCUT_BITS];
 };
 
 // What tables are made from.
 struct mux_tables_sources {
 	const struct store *store;
-	be32 own_addr; // the outer source over IPv4; 0: the mux has none
 	struct addr_handles *handles; // they outlive the tables; NULL: IPv4 only
 	const struct vip_slots *slots; // updated from this store
 	const struct snat_maps *snat; // made for this store; they outlive the tables
@@ -170,48 +179,23 @@ static inline uint64_t vip_key(struct addr_ref vip, be16 port, uint8_t protocol)
 	return vip.value | (uint64_t)protocol << 32 | (uint64_t)port << 48 | vip_key_family(vip);
 }
 
-// The same from a packet: `dst` points to its destination address, behind which the ports lie.
-static inline uint64_t vip_key_of_packet(const uint8_t *dst, uint64_t protocol)
-{
-	return (load64(dst) & 0xffff0000ffffffffull) | protocol << 32;
-}
-
 // Where a port counts in endpoint_ports: 13 of its bits, those that cost nothing to take.
 static inline uint32_t endpoint_port_bin(be16 port)
 {
 	return port & (ENDPOINT_PORT_BINS - 1);
 }
 
-// The key of the VIP itself: that of no packet, whatever its protocol and port.
-static inline uint64_t vip_own_key_ip4(struct addr_ref vip)
-{
-	return vip.value | 0x100ull << 32;
-}
+#define VIP_KEY_OWN (0x100ull << 32)
 
+// The key of the VIP itself: that of no packet, whatever its protocol and port.
 static inline uint64_t vip_own_key(struct addr_ref vip)
 {
-	return vip_own_key_ip4(vip) | vip_key_family(vip);
-}
-
-#define VIP_KEY_REFUSES (0x200ull << 32)
-
-// The key of an endpoint that refuses: that of no packet either.
-static inline uint64_t vip_refusing_key(uint64_t key)
-{
-	return key | VIP_KEY_REFUSES;
-}
-
-#define VIP_KEY_BY_CLIENT (0x800ull << 32)
-
-// The key of an endpoint with client affinity that does not refuse: likewise.
-static inline uint64_t vip_key_by_client(uint64_t key)
-{
-	return key | VIP_KEY_BY_CLIENT;
+	return vip.value | VIP_KEY_OWN | vip_key_family(vip);
 }
 
 static inline bool vip_entry_is_refusing(const struct vip_entry *e)
 {
-	return (e->key & VIP_KEY_REFUSES) != 0;
+	return (e->traits & ENTRY_REFUSES) != 0;
 }
 
 // Has the endpoint no DIP, and had none? It refuses, and has no owners.
@@ -220,11 +204,18 @@ static inline bool vip_entry_has_nobody(const struct vip_entry *e)
 	return e->n_buckets == 0;
 }
 
-// Multiplication spreads every bit of the key into the uppermost ones (Knuth 6.4). The keys are the operator's, so that
+// Fibonacci hashing (Knuth 6.4). In host order, consecutive addresses and ports spread evenly. The keys are the operator's, so that
 // nobody outside can make them collide.
 static inline uint64_t vip_line_at(uint64_t key, uint32_t line_shift)
 {
-	return key * 0x9e3779b97f4a7c15ULL >> line_shift;
+	const uint64_t swapped = __builtin_bswap64(key);
+	return ((uint32_t)(swapped >> 32) * VIP_LINE_ADDR_FACTOR + (uint32_t)swapped * VIP_LINE_PORT_FACTOR) >> line_shift;
+}
+
+static inline size_t vip_shortcut_at(const uint8_t *addr)
+{
+	const uint64_t sum = __builtin_bswap64(load64(addr)) * VIP_LINE_PORT_FACTOR + __builtin_bswap64(load64(addr + 8));
+	return sum * 0x9e3779b97f4a7c15ULL >> (64 - VIP_SHORTCUT_BITS);
 }
 
 // The entry of a key if it is in this line, as nearly all are; else NULL. Without a branch between the two entries, since
@@ -262,18 +253,6 @@ static inline const struct vip_entry *vip_range_match(const struct vip_range *r,
 	return &r->entry;
 }
 
-// The last two bytes of an IPv4 address.
-static inline uint32_t vip_range_bin(struct addr_ref vip)
-{
-	return vip.value >> 16;
-}
-
-// False is certain.
-static inline bool vip_may_have_ranges(const struct mux_tables *t, struct addr_ref vip)
-{
-	return t->n_with_ranges[vip_range_bin(vip)] != 0;
-}
-
 // The handle of the VIP whose prefix contains an IPv6 address; 0: there is none. Cost: two lookups for each length in use.
 struct addr_ref vip_find_prefix(const struct mux_tables *t, const uint8_t *addr);
 
@@ -290,9 +269,6 @@ static inline struct addr_ref vip_of_destination6(const struct mux_tables *t, st
 // The same as vip_range_match, by the VIP's address.
 const struct vip_entry *vip_lookup_range(const struct mux_tables *t, struct addr_ref vip, uint64_t key);
 
-// An endpoint that is not under its plain key: by client, a range, or one that refuses.
-const struct vip_entry *vip_lookup_seldom(const struct mux_tables *t, struct addr_ref vip, uint64_t key);
-
 // The entry of an endpoint, whether it refuses or not, or, with port and protocol 0, of the VIP itself; NULL when there is none.
 static inline const struct vip_entry *vip_lookup(const struct mux_tables *t, struct addr_ref vip, be16 port,
                                                  uint8_t protocol)
@@ -301,39 +277,37 @@ static inline const struct vip_entry *vip_lookup(const struct mux_tables *t, str
 		return vip_lookup_key(t, vip_own_key(vip));
 	const uint64_t key = vip_key(vip, port, protocol);
 	const struct vip_entry *e = vip_lookup_key(t, key);
-	return e != NULL ? e : vip_lookup_seldom(t, vip, key);
-}
-
-// The outer header to a DIP, as encap_template_of.
-static inline struct encap_template mux_tables_template_to(const struct mux_tables *t, struct addr_ref dip)
-{
-	if (__builtin_expect(addr_ref_is_handle(dip) || t->vias.n > 0 || t->to_dip.src == 0, 0))
-		return encap_template_of(t->to_dip.src, &t->vias, dip);
-	return encap_template_to(&t->to_dip, addr_ref_ip4(dip));
-}
-
-// All templates of an endpoint.
-static inline const struct dip_templates *vip_entry_templates(const struct vip_entry *e)
-{
-	return (const struct dip_templates *)((const char *)e->templates - offsetof(struct dip_templates, items));
+	return e != NULL || t->n_ranges == 0 ? e : vip_lookup_range(t, vip, key);
 }
 
 // Is the bucket of a flow that of its client? Of an endpoint, whether it refuses or not.
 static inline bool vip_entry_is_by_client(const struct vip_entry *e)
 {
-	return vip_entry_templates(e)->is_by_client;
+	return (e->traits & ENDPOINT_IS_BY_CLIENT) != 0;
 }
 
-// Where in the templates the owner of a bucket is, and the flag; not of one that has nobody. `hash`: of the flow, or of its client where that is how it is.
+// The owner of a bucket, with BUCKET_HAD_OTHERS.
+static inline uint32_t vip_entry_bucket(const struct vip_entry *e, uint32_t bucket)
+{
+	const bool is_wide = (e->traits & ENDPOINT_IS_WIDE) != 0;
+	return bucket_read(bucket_at(e->owners, bucket, is_wide), is_wide);
+}
+
+// The same by the hash of the flow, or of its client. The endpoint must have buckets.
 static inline uint32_t vip_entry_owner(const struct vip_entry *e, uint64_t hash)
 {
-	return e->owners[flow_bucket(hash, e->n_buckets)];
+	return vip_entry_bucket(e, flow_bucket(hash, e->n_buckets));
 }
 
-// Where they have a DIP that packets may be pinned to; NOT_A_DIP when they have not. Of IPv6 all are looked at: handles have no order.
+static inline struct addr_ref vip_entry_dip(const struct vip_entry *e, uint32_t owner)
+{
+	return e->dips->items[owner / 2];
+}
+
+// The index of a DIP that packets may be pinned to, or NOT_A_DIP. Of IPv6 all are looked at: handles have no order.
 uint32_t vip_entry_lookup_dip(const struct vip_entry *e, struct addr_ref dip);
 
 static inline bool vip_entry_has_dip_at(const struct vip_entry *e, struct addr_ref dip, uint32_t at)
 {
-	return at < vip_entry_templates(e)->n && addr_ref_equal(dip_of_template(&e->templates[at]), dip);
+	return at < e->dips->n && addr_ref_equal(e->dips->items[at], dip);
 }

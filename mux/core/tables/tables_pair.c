@@ -47,9 +47,9 @@ static int note_uses(struct tables_pair *p, const struct mux_tables *t, const st
 {
 	const struct vip_entry *own = ip_addr_is_v4(vip) ? mux_tables_lookup_vip(t, vip) : NULL;
 	for (uint32_t i = 0; own != NULL && i < t->endpoints[own->slot].n; i++) {
-		const struct dip_templates *templates = t->endpoints[own->slot].items[i]->templates;
-		for (uint32_t k = 0; k < templates->n; k++) {
-			const struct addr_ref dip = dip_of_template(&templates->items[k]);
+		const struct endpoint_dips *dips = t->endpoints[own->slot].items[i]->dips;
+		for (uint32_t k = 0; k < dips->n; k++) {
+			const struct addr_ref dip = dips->items[k];
 			if (!is_used)
 				dip_users_remove(&p->users, dip, own->slot);
 			else if (dip_users_insert(&p->users, dip, own->slot) != 0)
@@ -116,12 +116,9 @@ static int make_maps(struct tables_pair *p, const struct tables_update *u, uint3
 
 static int bring_up_spare(struct tables_pair *p, const struct tables_update *u)
 {
-	const struct mux_tables_sources from = { .store = u->store,
-		                                     .own_addr = u->own_addr,
-		                                     .handles = u->handles,
-		                                     .slots = &p->slots,
-		                                     .snat = &p->snat,
-		                                     .before = p->live };
+	const struct mux_tables_sources from = {
+		.store = u->store, .handles = u->handles, .slots = &p->slots, .snat = &p->snat, .before = p->live
+	};
 	if (is_all(p, u))
 		drop_spare(p);
 	int code = p->spare != NULL ? mux_tables_update(p->spare, &from, u->change) : mux_tables_create(&from, &p->spare);

@@ -28,7 +28,6 @@ struct tables_update {
 	const struct tables_change *change; // what it changed there
 	const struct lease_list *leases;
 	bool replaces_leases; // `leases` are all that there are
-	be32 own_addr; // as struct mux_tables_sources has them
 	struct addr_handles *handles;
 };
 

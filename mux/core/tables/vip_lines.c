@@ -29,7 +29,7 @@ int vip_lines_reserve(struct mux_tables *t, uint32_t n_entries)
 		return ERR_NO_MEMORY;
 	t->lines = lines;
 	t->line_mask = n_lines - 1;
-	t->line_shift = 64 - (uint32_t)__builtin_ctz(n_lines);
+	t->line_shift = 32 - (uint32_t)__builtin_ctz(n_lines);
 	t->n_entries = 0;
 	for (uint32_t i = 0; i < n_old * VIP_LINE_ENTRIES; i++) {
 		const struct vip_entry *e = &old[i / VIP_LINE_ENTRIES].entries[i % VIP_LINE_ENTRIES];

@@ -53,7 +53,6 @@ void mux_core_on_update(struct mux_core *m, struct update *u)
 		                                  .change = &change,
 		                                  .leases = &u->leases,
 		                                  .replaces_leases = u->replaces_leases,
-		                                  .own_addr = ip_addr_to_v4(&store_mux(&m->store, 0)->addr),
 		                                  .handles = m->handles };
 	CHECK(tables_pair_prepare(&m->tables, &update, &n_ignored) == 0 && n_ignored == 0);
 	tables_pair_turn(&m->tables, &update);

@@ -43,11 +43,8 @@ static const void *prepare(void *state, struct change_list *changes)
 	uint32_t n_ignored;
 	CHECK(tables_change_init(&b->change, store, changes, false) == 0);
 	CHECK(store_apply_update(store, changes, false, store->version + 1) == 0);
-	b->update = (struct tables_update){ .store = store,
-		                                .change = &b->change,
-		                                .leases = &no_leases,
-		                                .own_addr = b->f->worker.settings.address,
-		                                .handles = b->f->handles };
+	b->update =
+		(struct tables_update){ .store = store, .change = &b->change, .leases = &no_leases, .handles = b->f->handles };
 	CHECK(tables_pair_prepare(&b->f->pair, &b->update, &n_ignored) == 0);
 	return b->f->pair.spare;
 }

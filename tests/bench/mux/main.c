@@ -13,6 +13,7 @@
 
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
+#include "mux/io/heap.h"
 #include "tests/bench/common/machine.h"
 #include "tests/bench/mux/report.h"
 #include "tests/bench/mux/site/verdicts.h"
@@ -40,11 +41,13 @@ void bench_measured(struct bench_worker *w, const struct mux_tables *tables, str
 {
 	struct rte_mbuf **mbufs = w->pipeline_mbufs;
 	uint32_t n = w->options->burst;
-	if (w->asks_gate) {
+	struct gate *gate = w->asks_gate ? w->gate : NULL;
+	if (gate != NULL && gate_is_policing(gate)) {
+		gate = NULL;
 		n = ask_gate(w, tables);
 		mbufs = w->let_in;
 	}
-	burst_process(&w->mux, tables, mbufs, (uint16_t)n, out);
+	(void)burst_process_gated(gate, &w->mux, tables, mbufs, (uint16_t)n, out);
 }
 
 void bench_floor(struct bench_worker *w)
@@ -168,10 +171,12 @@ int main(int argc, char **argv)
 	const struct bench_options options = bench_options_read(argc, argv);
 	struct bench_tables tables;
 	struct bench_worker *workers = bench_must(memory_array(options.n_workers, sizeof *workers));
+	heap_configure();
 	const bool has_hugepages = start_eal(&options);
 	struct rte_mempool *pool = dpdk_pool_create(options.n_workers * 2 * MUX_BURST_MAX * 8 - 1);
 	if (pool == NULL)
 		bench_die("no packet buffers");
+	heap_use_hugepages(); // as ananta-mux does
 	bench_tables_init(&tables, &options);
 	for (uint32_t i = 0; i < options.n_workers; i++)
 		bench_worker_init(&workers[i], i, &options, &tables, pool);

@@ -66,6 +66,7 @@ static const char help[] =
 	"  --burst N     packets of a burst, 1 to 64               (32)\n"
 	"  --bursts N    measured bursts of each worker            (100000)\n"
 	"  --workers N   threads on CPUs of their own, each with its own everything but tables (1)\n"
+	"  --vectors V   auto, avx512, avx2 or off                 (auto; avx2 with --instructions)\n"
 	"  --json        print JSON\n"
 	"  --instructions   run without timing, for callgrind --instr-atstart=no --toggle-collect=bench_measured\n";
 
@@ -150,17 +151,29 @@ static void complete(struct bench_options *o, uint32_t outer)
 struct bench_options bench_options_read(int argc, char **argv)
 {
 	static const struct option table[] = {
-		{ "path", required_argument, NULL, 'p' },   { "flows", required_argument, NULL, 'f' },
-		{ "vips", required_argument, NULL, 'v' },   { "endpoints", required_argument, NULL, 'e' },
-		{ "dips", required_argument, NULL, 'd' },   { "zipf", required_argument, NULL, 'z' },
-		{ "ports", required_argument, NULL, 'l' },  { "changed", required_argument, NULL, 'c' },
-		{ "pins", required_argument, NULL, 'P' },   { "prefixes", required_argument, NULL, 'x' },
-		{ "ranges", required_argument, NULL, 'r' }, { "by-client", no_argument, NULL, 'a' }, // affinity
-		{ "sources", no_argument, NULL, 's' },      { "family", required_argument, NULL, '6' },
-		{ "outer", required_argument, NULL, 'o' },  { "burst", required_argument, NULL, 'b' },
-		{ "bursts", required_argument, NULL, 'n' }, { "workers", required_argument, NULL, 'w' },
-		{ "json", no_argument, NULL, 'j' },         { "instructions", no_argument, NULL, 'i' },
-		{ "help", no_argument, NULL, 'h' },         { 0 },
+		{ "path", required_argument, NULL, 'p' },
+		{ "flows", required_argument, NULL, 'f' },
+		{ "vips", required_argument, NULL, 'v' },
+		{ "endpoints", required_argument, NULL, 'e' },
+		{ "dips", required_argument, NULL, 'd' },
+		{ "zipf", required_argument, NULL, 'z' },
+		{ "ports", required_argument, NULL, 'l' },
+		{ "changed", required_argument, NULL, 'c' },
+		{ "pins", required_argument, NULL, 'P' },
+		{ "prefixes", required_argument, NULL, 'x' },
+		{ "ranges", required_argument, NULL, 'r' },
+		{ "by-client", no_argument, NULL, 'a' }, // affinity
+		{ "sources", no_argument, NULL, 's' },
+		{ "family", required_argument, NULL, '6' },
+		{ "outer", required_argument, NULL, 'o' },
+		{ "burst", required_argument, NULL, 'b' },
+		{ "bursts", required_argument, NULL, 'n' },
+		{ "workers", required_argument, NULL, 'w' },
+		{ "json", no_argument, NULL, 'j' },
+		{ "instructions", no_argument, NULL, 'i' },
+		{ "vectors", required_argument, NULL, 'V' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
 	};
 	struct bench_options o = { .path = PATH_INBOUND,
 		                       .n_flows = 1000000,
@@ -173,6 +186,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		                       .n_workers = 1,
 		                       .n_bursts = 100000 };
 	uint32_t outer = 0;
+	const char *vectors = NULL;
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;) {
 		switch (c) {
 		case 'p': o.path = read_path(); break;
@@ -193,6 +207,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'b': o.burst = read_number("burst", MUX_BURST_MAX); break;
 		case 'n': o.n_bursts = read_number("bursts", 1u << 24); break;
 		case 'w': o.n_workers = read_number("workers", BENCH_WORKERS_MAX); break;
+		case 'V': vectors = optarg; break;
 		case 'j': o.is_json = true; break;
 		case 'i': o.counts_instructions = true; break;
 		case 'h': fputs(help, stdout); exit(0);
@@ -201,6 +216,10 @@ struct bench_options bench_options_read(int argc, char **argv)
 	}
 	if (optind != argc)
 		fail("one word too many");
+	if (vectors == NULL) // counts must be the same on every machine
+		vectors = o.counts_instructions ? "avx2" : "auto";
+	if (!vectors_parse(vectors, &o.vectors) || !vectors_can_run(o.vectors))
+		fail("--vectors: must be auto, avx2, off, or avx512 on a CPU that has it");
 	complete(&o, outer);
 	return o;
 }

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "mux/core/path/burst/vectors.h"
+
 #define BENCH_RANGE_PORTS 60000u
 
 enum bench_path {
@@ -41,6 +43,7 @@ struct bench_options {
 	bool is_ip6; // VIPs, DIPs and packets
 	bool is_outer_ip6; // the way to the DIPs
 	uint32_t n_bursts; // measured, of the pipeline and of the floor each
+	enum mux_vectors vectors;
 	bool is_json;
 	bool counts_instructions; // run bench_measured only: for callgrind
 };

@@ -52,12 +52,9 @@ static void make_mux(struct addr_handles *handles)
 	};
 	const struct tables_change all = { .is_all = true };
 	const struct lease_list none = { 0 };
-	const struct tables_update update = { .store = &store,
-		                                  .change = &all,
-		                                  .leases = &none,
-		                                  .replaces_leases = true,
-		                                  .own_addr = settings.address,
-		                                  .handles = handles };
+	const struct tables_update update = {
+		.store = &store, .change = &all, .leases = &none, .replaces_leases = true, .handles = handles
+	};
 	uint32_t n_ignored;
 	memcpy(settings.address6, test_ip6("2001:db8::ffff"), sizeof settings.address6);
 	put((struct change){ .key = { .kind = OBJECT_CLUSTER }, .cluster = { .cluster_id = 1, .hash_seed = 42 } });

@@ -25,6 +25,9 @@ void report_check(const struct bench_worker *w, uint32_t n_paths)
 	case PATH_SITE: got = c->forwarded_packets + w->traffic.n_denied; break;
 	case PATH_MIXED: got = c->forwarded_packets + c->icmp_echo_replies + c->drops[DROP_L4_LENGTH]; break;
 	}
+	if (w->options->vectors != MUX_VECTORS_OFF && w->options->burst >= BURST_VECTORS_MIN &&
+	    c->burst_packets != c->forwarded_packets)
+		bench_die("forwarded packets have left the burst path");
 	if (got == want && want > 0)
 		return;
 	fprintf(stderr, "mux-bench: only %llu of %llu packets took the path\n", (unsigned long long)got,
@@ -92,6 +95,7 @@ static void print_json(const struct figures *f)
 	print_json_samples("floor_cycles_per_packet", &f->floor);
 	printf("  \"ratio_to_floor\": %.2f, \"mpps\": %.1f, \"hugepages\": %s,\n  ",
 	       median(&f->pipeline) / median(&f->floor), f->mpps, f->has_hugepages ? "true" : "false");
+	printf("\"vectors\": \"%s\", ", vectors_name(f->options->vectors));
 	machine_print_json(&f->machine);
 	printf(" }\n");
 }
@@ -136,8 +140,8 @@ static void print_text(const struct figures *f, const struct bench_worker *worke
 		       o->n_endpoints, o->n_dips, o->burst, o->n_bursts);
 	if (o->path == PATH_HISTORY)
 		print_pins(workers);
-	printf("%s, TSC %.3f GHz, core %.2f GHz, packet buffers in %s\n\n", m->cpu, m->tsc_ghz, m->core_ghz,
-	       f->has_hugepages ? "hugepages" : "4 KiB pages");
+	printf("%s, TSC %.3f GHz, core %.2f GHz, vectors %s, packet buffers in %s\n\n", m->cpu, m->tsc_ghz, m->core_ghz,
+	       vectors_name(o->vectors), f->has_hugepages ? "hugepages" : "4 KiB pages");
 	printf("cycles per packet        p10  median     p90     p99\n");
 	print_row("pipeline", &f->pipeline);
 	print_row("inbound", &f->inbound);

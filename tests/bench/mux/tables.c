@@ -221,9 +221,7 @@ static void put_vias(struct store *store, const struct bench_options *o)
 static struct mux_tables *make_tables(struct bench_tables *t, const struct store *store, const struct vip_slots *slots)
 {
 	struct mux_tables *tables;
-	struct mux_tables_sources from = {
-		.store = store, .own_addr = test_ip4(BENCH_OWN_ADDRESS), .handles = t->handles, .slots = slots, .snat = &t->snat
-	};
+	struct mux_tables_sources from = { .store = store, .handles = t->handles, .slots = slots, .snat = &t->snat };
 	if (mux_tables_create(&from, &tables) != 0)
 		bench_die("no tables");
 	return tables;

@@ -63,9 +63,9 @@ static void make_pins(struct bench_worker *w)
 		const struct addr_ref vip = addr_handles_give(w->tables->handles, f.dst.bytes);
 		const struct vip_entry *e = vip_lookup(t, vip, f.dst_port, IP_PROTO_TCP);
 		const uint64_t hash = hash_of(&f, &t->hash);
-		const uint32_t dip = i % vip_entry_templates(e)->n;
-		if ((e->owners[flow_bucket(hash, e->n_buckets)] & BUCKET_HAD_OTHERS) != 0)
-			w->n_evicted += pins_insert(&w->pins, hash, addr_ref_of_ip4(e->templates[dip].dst), (uint16_t)dip);
+		const uint32_t dip = i % e->dips->n;
+		if ((vip_entry_owner(e, hash) & BUCKET_HAD_OTHERS) != 0)
+			w->n_evicted += pins_insert(&w->pins, hash, e->dips->items[dip], (uint16_t)dip);
 	}
 }
 
@@ -76,7 +76,8 @@ void bench_worker_init(struct bench_worker *w, uint32_t i, const struct bench_op
 		                             .address = test_ip4(BENCH_OWN_ADDRESS),
 		                             .has_address6 = true,
 		                             .handles = t->handles,
-		                             .mtu = 1600 };
+		                             .mtu = 1600,
+		                             .vectors = o->vectors };
 	memset(w, 0, sizeof *w);
 	w->options = o;
 	w->tables = t;

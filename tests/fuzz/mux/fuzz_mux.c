@@ -226,6 +226,7 @@ static void run(struct fixture *staged_mux, struct fixture *scalar_mux, const ui
 	CHECK(staged_mux->pins.n_pins == scalar_mux->pins.n_pins);
 	if (staged_mux->pins.n_pins > 0)
 		REACHED("a pin");
+	staged_mux->worker.counters.burst_packets = scalar_mux->worker.counters.burst_packets; // only this one may differ
 	CHECK(memcmp(&staged_mux->worker.counters, &scalar_mux->worker.counters, sizeof(struct mux_counters)) == 0);
 }
 

@@ -77,7 +77,6 @@ static void update_mux(struct fixture *mux, struct distribution_update *u)
 		                                  .change = &change,
 		                                  .leases = &u->leases,
 		                                  .replaces_leases = u->replaces_leases,
-		                                  .own_addr = mux->worker.settings.address,
 		                                  .handles = mux->handles };
 	uint32_t n_ignored;
 	CHECK(tables_change_init(&change, &mux->store, &u->changes, u->from_version == 0) == 0);

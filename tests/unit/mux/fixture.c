@@ -64,11 +64,9 @@ void fixture_destroy(struct fixture *f)
 static void use_change(struct fixture *f, const struct tables_change *change)
 {
 	static const struct lease_list no_leases;
-	const struct tables_update update = { .store = &f->store,
-		                                  .change = change,
-		                                  .leases = &no_leases,
-		                                  .own_addr = f->worker.settings.address,
-		                                  .handles = f->handles };
+	const struct tables_update update = {
+		.store = &f->store, .change = change, .leases = &no_leases, .handles = f->handles
+	};
 	uint32_t n_ignored;
 	CHECK(tables_pair_prepare(&f->pair, &update, &n_ignored) == 0);
 	f->worker.tables = f->tables = f->pair.spare;
@@ -91,12 +89,9 @@ void fixture_change(struct fixture *f, struct change c)
 
 struct mux_tables_sources fixture_sources(const struct fixture *f)
 {
-	return (struct mux_tables_sources){ .store = &f->store,
-		                                .own_addr = f->worker.settings.address,
-		                                .handles = f->handles,
-		                                .slots = &f->pair.slots,
-		                                .snat = &f->pair.snat,
-		                                .before = f->tables };
+	return (struct mux_tables_sources){
+		.store = &f->store, .handles = f->handles, .slots = &f->pair.slots, .snat = &f->pair.snat, .before = f->tables
+	};
 }
 
 static void apply_lease(struct fixture *f, struct lease lease)

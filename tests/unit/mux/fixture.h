@@ -3,7 +3,7 @@
 
 #include "common/model/objects/store.h"
 #include "common/packet/signed/pin.h"
-#include "mux/core/path/pipeline.h"
+#include "mux/core/path/burst/burst_path.h"
 #include "mux/core/path/side_frames.h"
 #include "mux/core/tables/tables_pair.h"
 #include "tests/support/packet_builder.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "mux/core/path/burst/vectors.h"
 #include "tests/support/suite.h"
 #include "tests/unit/mux/fixture.h"
 
@@ -131,12 +132,22 @@ static void check_dips(struct fixture *f, bool is_by_client)
 	}
 }
 
+static void check_each_variant(struct fixture *f, bool is_by_client)
+{
+	for (enum mux_vectors v = 0; v <= MUX_VECTORS_OFF; v++) {
+		f->worker.settings.vectors = v;
+		f->worker.now = mono_add_us(f->worker.now, 60000000); // the same fragments come again
+		if (vectors_can_run(v))
+			check_dips(f, is_by_client);
+	}
+}
+
 START_TEST(packets_go_to_the_dip_that_all_versions_choose)
 {
 	struct fixture *f = fixture_create(MUX_ADDRESS);
 	put_vip(f, "203.0.113.10", false);
 	put_vip(f, "2001:db8::10", true);
-	check_dips(f, false);
+	check_each_variant(f, false);
 	fixture_destroy(f);
 }
 END_TEST
@@ -168,7 +179,7 @@ START_TEST(by_client_all_of_a_clients_packets_go_to_one_dip)
 	put_vip(f, "2001:db8::10", true);
 	put_history_by_client(f, "203.0.113.10");
 	put_history_by_client(f, "2001:db8::10");
-	check_dips(f, true);
+	check_each_variant(f, true);
 	fixture_destroy(f);
 }
 END_TEST

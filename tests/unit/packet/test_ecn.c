@@ -83,8 +83,6 @@ START_TEST(an_outer_header_begins_with_the_marks_of_the_packet_inside)
 			ck_assert_uint_eq(be32_to(encap_begin_ip6(ip, is_ip6, 0x810a)), 0x60000000u | tos << 20 | 0x810a);
 			ck_assert_uint_eq(be32_to(encap_begin_ip4(ip, is_ip6, 99)), 0x45000000u | tos << 16 | 119);
 		}
-		ck_assert_uint_eq(be32_to(encap_begin_plain(ip4)), 0x45000000u | tos << 16 | (f4.len - ETH_BYTES + IP4_BYTES));
-		ck_assert_uint_eq(encap_begin_plain(ip4), ip4_begin((uint8_t)tos, f4.len - ETH_BYTES));
 	}
 }
 END_TEST

@@ -6,7 +6,7 @@
 #include "common/base/text.h"
 #include "common/packet/sample_packet.h"
 #include "mux/core/path/encapsulate.h"
-#include "mux/core/path/snat_burst.h"
+#include "mux/core/path/snat_path.h"
 #include "mux/core/tables/family.h"
 
 static struct ip_addr addr_of(const struct addr_handles *handles, struct addr_ref ref)
@@ -106,7 +106,7 @@ static void note_bucket(const struct mux_tables *t, const struct mux_frame *f, c
 	a->bucket = flow_bucket(of_bucket, e->n_buckets);
 	a->n_buckets = e->n_buckets;
 	a->had_others = (owner & BUCKET_HAD_OTHERS) != 0;
-	a->owner = addr_of(t->handles, dip_of_template(&e->templates[owner & ~BUCKET_HAD_OTHERS]));
+	a->owner = addr_of(t->handles, vip_entry_dip(e, owner));
 }
 
 // For whom what is sent in a tunnel is. A DIP may have its packets sent to another address than its own.
@@ -221,12 +221,12 @@ void mux_explain_shares(const struct mux_tables *t, const struct explain_query *
 	const struct vip_entry *e = endpoint_of(t, &p);
 	if (e == NULL || vip_entry_has_nobody(e))
 		return;
-	const uint32_t n = vip_entry_templates(e)->n;
+	const uint32_t n = e->dips->n;
 	uint32_t *n_buckets = memory_array(n, sizeof *n_buckets);
 	for (uint32_t i = 0; n_buckets != NULL && i < e->n_buckets; i++)
-		n_buckets[e->owners[i] & ~BUCKET_HAD_OTHERS]++;
+		n_buckets[vip_entry_bucket(e, i) / 2]++;
 	for (uint32_t i = 0; n_buckets != NULL && i < n; i++) {
-		const struct explain_dip share = { addr_of(t->handles, dip_of_template(&e->templates[i])), n_buckets[i] };
+		const struct explain_dip share = { addr_of(t->handles, e->dips->items[i]), n_buckets[i] };
 		if (n_buckets[i] > 0)
 			insert_share(ret_answer, &share);
 	}

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mux/core/path/burst/vectors.h"
 #include "mux/io/config.h"
 
 #define NODE                                                                                                          \
@@ -212,6 +213,19 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 }
 END_TEST
 
-SUITE_MAIN("mux configuration", defaults_are_those_of_the_documentation, an_uplink_may_be_in_a_vlan,
-           what_is_too_long_is_cut_or_dropped, bgp_has_defaults_for_all_but_the_numbers_and_the_routers,
-           outer_sources_are_a_small_prefix_of_each_family, all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)
+START_TEST(vectors_are_the_best_of_the_cpu_unless_the_file_names_others)
+{
+	struct mux_config bad;
+	struct error err;
+	ck_assert_int_eq(right("{ " NODE " }").vectors, vectors_best());
+	ck_assert_int_eq(right("{ " NODE ", \"vectors\": \"off\" }").vectors, MUX_VECTORS_OFF);
+	ck_assert_int_eq(right("{ " NODE ", \"vectors\": \"avx512\" }").vectors, MUX_VECTORS_AVX512);
+	ck_assert_int_ne(read_text("{ " NODE ", \"vectors\": \"sse\" }", &bad, &err), 0);
+	ck_assert_ptr_nonnull(strstr(err.text, "vectors: must be \"auto\""));
+}
+END_TEST
+
+SUITE_MAIN("mux configuration", vectors_are_the_best_of_the_cpu_unless_the_file_names_others,
+           defaults_are_those_of_the_documentation, an_uplink_may_be_in_a_vlan, what_is_too_long_is_cut_or_dropped,
+           bgp_has_defaults_for_all_but_the_numbers_and_the_routers, outer_sources_are_a_small_prefix_of_each_family,
+           all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)

@@ -680,8 +680,8 @@ START_TEST(a_history_and_hosts_make_new_tables_and_status_says_how_much_there_is
 	add_change(&m, test_put_node(OBJECT_HOST, "host1", "10.0.1.1"));
 	send_update(&m);
 	const struct vip_entry *e = vip_lookup(fake.tables, test_ref4(VIP), be16_from(80), IP_PROTO_TCP);
-	ck_assert_uint_eq(e->templates[e->owners[0] & ~BUCKET_HAD_OTHERS].dst, test_ip4("10.1.1.11"));
-	ck_assert_uint_ne(e->owners[0] & BUCKET_HAD_OTHERS, 0);
+	ck_assert_uint_eq(addr_ref_ip4(vip_entry_dip(e, vip_entry_bucket(e, 0))), test_ip4("10.1.1.11"));
+	ck_assert_uint_ne(vip_entry_bucket(e, 0) & BUCKET_HAD_OTHERS, 0);
 	ck_assert_uint_ne(pin_senders_lookup(fake.tables->pin_senders, test_ref4("10.0.1.1")), PIN_SENDER_NONE);
 	const struct node_status *s = ask_status();
 	ck_assert_uint_eq(counter_of(s, "endpoints_with_history"), 1);

@@ -7,13 +7,14 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "mux/core/path/burst/vectors.h"
 #include "mux/core/path/encap_sources.h"
 #include "tests/unit/mux/fixture.h"
 #include "tests/unit/mux/random_frames.h"
 
 #define HOST "10.0.1.1"
 
-enum { N_BURSTS = 3000, N_PINS = 600, BURST_US = 20000 };
+enum { N_BURSTS = 3000, N_PINS = 600, BURST_US = 20000, MANY_ENDPOINTS = 5000 };
 
 // Other histories for a third of the VIPs: most bursts have packets with and without.
 static void change_histories(struct fixture *f, unsigned seed)
@@ -89,7 +90,7 @@ static struct pin random_pin(const struct fixture *f, unsigned *seed)
 		               .protocol = pick(seed, 2) == 0 ? IP_PROTO_TCP : IP_PROTO_UDP };
 	const struct vip_entry *e = vip_lookup(f->tables, addr_ref_of_ip4(vip), pin.vip_port, pin.protocol);
 	if (e != NULL && pick(seed, 10) > 0)
-		pin.dip = pin_addr_from_ip4(e->templates[pick(seed, vip_entry_templates(e)->n)].dst);
+		pin.dip = pin_addr_from_ip4(addr_ref_ip4(e->dips->items[pick(seed, e->dips->n)]));
 	return pin;
 }
 
@@ -144,9 +145,6 @@ static void compare_side_frames(struct fixture *staged, struct fixture *scalar, 
 	staged->worker.now = scalar->worker.now = mono_add_us(staged->worker.now, BURST_US);
 }
 
-// Bursts for which packets with and without a history were expected, and the others: their ways differ.
-static uint32_t n_mixed, n_alike;
-
 static void run_burst(struct fixture *staged, struct fixture *scalar, unsigned *seed, unsigned burst_seed)
 {
 	static struct test_frame originals[MUX_BURST_MAX], copies[MUX_BURST_MAX];
@@ -160,12 +158,12 @@ static void run_burst(struct fixture *staged, struct fixture *scalar, unsigned *
 		copies[i] = originals[i];
 		frames[i] = (struct mux_frame){ .data = test_data(&originals[i]), .len = originals[i].len };
 	}
-	n_mixed += staged->worker.history_is_mixed;
-	n_alike += !staged->worker.history_is_mixed;
 	staged->worker.settings.oversized = scalar->worker.settings.oversized =
 		pick(seed, 2) == 0 ? MUX_OVERSIZED_CUT : MUX_OVERSIZED_DROP;
 	staged->worker.spreads_sources = scalar->worker.spreads_sources = pick(seed, 2) == 0;
+	staged->worker.settings.vectors = pick(seed, 2) == 0 ? MUX_VECTORS_AVX2 : vectors_best();
 	mux_pipeline_burst(&staged->worker, staged->tables, frames, n);
+	scalar->worker.counters.burst_packets = staged->worker.counters.burst_packets; // only this one may differ
 	for (uint32_t i = 0; i < n; i++) {
 		struct mux_frame one = { .data = test_data(&copies[i]), .len = copies[i].len };
 		mux_pipeline_one(&scalar->worker, scalar->tables, &one);
@@ -223,8 +221,6 @@ START_TEST(a_burst_equals_its_frames_one_by_one)
 	ck_assert_uint_gt(c->refused_udp, 0);
 	ck_assert_uint_gt(c->drops[DROP_ENDPOINT_REFUSING], 0);
 	ck_assert_uint_gt(c->pins_taken, N_BURSTS / 3);
-	ck_assert_uint_gt(n_mixed, N_BURSTS / 30);
-	ck_assert_uint_gt(n_alike, N_BURSTS / 30);
 	ck_assert_msg(n_released > 40, "%u released", n_released);
 	ck_assert_uint_gt(n_over_ip6, N_BURSTS / 2);
 	ck_assert_uint_gt(n_across, N_BURSTS / 6);
@@ -268,7 +264,8 @@ static struct fixture *with_many_endpoints(void)
 		ck_assert_int_eq(vip_config_validate(vip, NULL), 0);
 		fixture_put_vip(f, vip);
 	}
-	ck_assert_uint_gt(f->tables->n_endpoints, MANY_ENDPOINTS);
+	ck_assert_uint_gt(f->tables->n_entries, BURST_CACHED_ENTRIES);
+	ck_assert_uint_gt(f->tables->n_buckets, BURST_CACHED_BUCKETS);
 	return f;
 }
 

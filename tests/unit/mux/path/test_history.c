@@ -93,7 +93,7 @@ static uint64_t hash_of_port(uint16_t src_port)
 
 static bool is_flagged(const struct vip_entry *e, uint16_t src_port)
 {
-	return (e->owners[flow_bucket(hash_of_port(src_port), e->n_buckets)] & BUCKET_HAD_OTHERS) != 0;
+	return (vip_entry_bucket(e, flow_bucket(hash_of_port(src_port), e->n_buckets)) & BUCKET_HAD_OTHERS) != 0;
 }
 
 static void check_against_owner_history(const struct fixture *f, const struct vip_history *h)
@@ -105,8 +105,8 @@ static void check_against_owner_history(const struct fixture *f, const struct vi
 	ck_assert_uint_eq(e->n_buckets, o.n_buckets);
 	for (uint32_t b = 0; b < o.n_buckets; b++) {
 		be32 want = ip_addr_to_v4(&o.dips[o.owners[b][0]]);
-		ck_assert_uint_eq(e->templates[e->owners[b] & ~BUCKET_HAD_OTHERS].dst, want);
-		ck_assert_int_eq((e->owners[b] & BUCKET_HAD_OTHERS) != 0, o.owners[b][1] != OWNER_NONE);
+		ck_assert_uint_eq(addr_ref_ip4(vip_entry_dip(e, vip_entry_bucket(e, b))), want);
+		ck_assert_int_eq((vip_entry_bucket(e, b) & BUCKET_HAD_OTHERS) != 0, o.owners[b][1] != OWNER_NONE);
 		n_flagged += o.owners[b][1] != OWNER_NONE;
 	}
 	ck_assert_uint_eq(f->tables->n_flagged, n_flagged);

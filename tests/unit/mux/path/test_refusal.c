@@ -214,7 +214,7 @@ END_TEST
 START_TEST(it_begins_and_ends_with_the_history)
 {
 	struct fixture *f = with_endpoint(IP_PROTO_TCP, "a b");
-	const uint16_t *owners = vip_lookup(f->tables, test_ref4(VIP), be16_from(80), IP_PROTO_TCP)->owners;
+	const uint8_t *owners = vip_lookup(f->tables, test_ref4(VIP), be16_from(80), IP_PROTO_TCP)->owners;
 	ck_assert_uint_eq(f->tables->n_refusing, 1);
 	set_refusing(f, "a b", IP_PROTO_TCP, false);
 	ck_assert_uint_eq(f->tables->n_refusing, 0);

@@ -27,14 +27,12 @@ static void check_entry(const struct vip_entry *e, const struct endpoint *config
 	ck_assert_uint_eq(e->n_buckets, maglev_table_size(config->n_dips));
 	uint32_t n_owned = 0;
 	for (uint32_t i = 0; i < e->n_buckets; i++) {
-		ck_assert_uint_lt(e->owners[i], config->n_dips);
-		n_owned += e->owners[i] == 0;
+		ck_assert_uint_lt(vip_entry_bucket(e, i) / 2, config->n_dips);
+		n_owned += vip_entry_bucket(e, i) == 0;
 	}
 	ck_assert_uint_gt(n_owned, 0);
-	for (uint32_t i = 0; i < config->n_dips; i++) {
-		ck_assert_uint_eq(e->templates[i].dst, ip_addr_to_v4(&config->dips[i].dip));
-		ck_assert_uint_eq(e->templates[i].src, test_ip4(MUX_ADDRESS));
-	}
+	for (uint32_t i = 0; i < config->n_dips; i++)
+		ck_assert_uint_eq(addr_ref_ip4(e->dips->items[i]), ip_addr_to_v4(&config->dips[i].dip));
 }
 
 static void check_all(const struct fixture *f)
@@ -101,7 +99,7 @@ START_TEST(only_what_changed_is_made_anew)
 		fixture_put_vip(f, test_vip(text, "shop", two));
 		ck_assert_uint_eq(f->tables->n_rebuilt, 1);
 	}
-	const uint16_t *shared = vip_lookup(f->tables, test_ref4("203.0.113.60"), be16_from(80), IP_PROTO_TCP)->owners;
+	const uint8_t *shared = vip_lookup(f->tables, test_ref4("203.0.113.60"), be16_from(80), IP_PROTO_TCP)->owners;
 	fixture_put_vip(f, test_vip("203.0.113.50", "shop", three));
 	ck_assert_uint_eq(f->tables->n_rebuilt, 1);
 	fixture_delete_vip(f, "203.0.113.1");
@@ -130,7 +128,7 @@ START_TEST(a_new_weight_makes_new_buckets_and_a_new_port_of_the_dip_does_not)
 	const struct vip_entry *e = vip_lookup(f->tables, test_ref4("203.0.113.10"), be16_from(80), IP_PROTO_TCP);
 	uint32_t n_first = 0;
 	for (uint32_t i = 0; i < e->n_buckets; i++)
-		n_first += e->owners[i] == 0;
+		n_first += vip_entry_bucket(e, i) == 0;
 	ck_assert_uint_gt(n_first, e->n_buckets * 74 / 100);
 	ck_assert_uint_lt(n_first, e->n_buckets * 76 / 100);
 	fixture_destroy(f);
@@ -151,7 +149,6 @@ START_TEST(the_same_set_gives_the_same_buckets_whatever_came_before)
 	const struct vip_entry *b = vip_lookup(detour->tables, test_ref4("203.0.113.10"), be16_from(80), IP_PROTO_TCP);
 	ck_assert_uint_eq(a->n_buckets, b->n_buckets);
 	ck_assert_mem_eq(a->owners, b->owners, a->n_buckets * sizeof *a->owners);
-	ck_assert_uint_ne(a->templates[0].src, b->templates[0].src);
 	fixture_destroy(straight);
 	fixture_destroy(detour);
 }

@@ -25,15 +25,15 @@ static void check_entry(const struct vip_entry *a, const struct vip_entry *b)
 {
 	ck_assert_ptr_nonnull(a);
 	ck_assert_ptr_nonnull(b);
-	ck_assert(a->key == b->key && a->slot == b->slot && a->n_buckets == b->n_buckets);
+	ck_assert(a->key == b->key && a->slot == b->slot && a->traits == b->traits && a->n_buckets == b->n_buckets);
 	if (b->owners == NULL) {
 		ck_assert_ptr_null(a->owners);
 		ck_assert_ptr_eq(a->snat, b->snat);
 		return;
 	}
-	const struct dip_templates *x = vip_entry_templates(a);
-	const struct dip_templates *y = vip_entry_templates(b);
-	ck_assert_mem_eq(a->owners, b->owners, a->n_buckets * sizeof *a->owners);
+	const struct endpoint_dips *x = a->dips;
+	const struct endpoint_dips *y = b->dips;
+	ck_assert_mem_eq(a->owners, b->owners, a->n_buckets << (a->traits & ENDPOINT_IS_WIDE));
 	ck_assert_uint_eq(x->n, y->n);
 	ck_assert_mem_eq(x->items, y->items, x->n * sizeof x->items[0]);
 }
@@ -112,7 +112,7 @@ static void check_equal(const struct mux_tables *a, const struct mux_tables *b)
 			check_endpoints(&a->endpoints[slot], &b->endpoints[slot]);
 	ck_assert_mem_eq(a->endpoint_ports, b->endpoint_ports, sizeof a->endpoint_ports);
 	ck_assert(a->n_with_history == b->n_with_history && a->n_flagged == b->n_flagged);
-	ck_assert(a->n_refusing == b->n_refusing && a->n_apart == b->n_apart && a->overhead_max == b->overhead_max);
+	ck_assert(a->n_refusing == b->n_refusing && a->n_buckets == b->n_buckets);
 	check_vip_policies(a->vip_policies, b->vip_policies);
 	check_senders(a->pin_senders, b->pin_senders);
 	check_speakers(&a->speakers, &b->speakers);
@@ -308,11 +308,9 @@ START_TEST(updates_of_vips_dips_vias_and_hosts_in_place_equal_what_is_made_from_
 	unsigned seed = test_seed();
 	struct fixture *f = fixture_create(MUX_ADDRESS);
 	struct tables_change change = { 0 };
-	const struct tables_update update = { .store = &f->store,
-		                                  .change = &change,
-		                                  .leases = &no_leases,
-		                                  .own_addr = f->worker.settings.address,
-		                                  .handles = f->handles };
+	const struct tables_update update = {
+		.store = &f->store, .change = &change, .leases = &no_leases, .handles = f->handles
+	};
 	fixture_rebuild(f);
 	for (int i = 0; i < N_STEPS / 2; i++) {
 		struct store before;
@@ -345,11 +343,9 @@ static int change_with_failure(struct fixture *f, struct change c, uint64_t n)
 	struct tables_change change;
 	uint32_t n_ignored;
 	const struct mux_tables *live = f->pair.live;
-	const struct tables_update update = { .store = &f->store,
-		                                  .change = &change,
-		                                  .leases = &no_leases,
-		                                  .own_addr = f->worker.settings.address,
-		                                  .handles = f->handles };
+	const struct tables_update update = {
+		.store = &f->store, .change = &change, .leases = &no_leases, .handles = f->handles
+	};
 	ck_assert_int_eq(tables_change_init(&change, &f->store, &(struct change_list){ .n = 1, .items = &c }, false), 0);
 	ck_assert_int_eq(store_apply(&f->store, &c), 0);
 	memory_fail_after(n);

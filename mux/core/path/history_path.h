@@ -7,21 +7,30 @@
 // The burst and one packet at a time do the same. Threads: the worker.
 #pragma once
 
-#include "mux/core/path/burst_packet.h"
+#include "mux/core/path/encapsulate.h"
 
-// ---- one packet ----
+enum pin_outcome { PIN_NONE, PIN_HIT, PIN_PASSED };
+
+// Looks for the DIP of a pin whose hint is wrong, and corrects the hint.
+enum pin_outcome history_repair_hint(const struct vip_entry *e, struct pin_set *s, uint32_t way);
+
+// Follows the pin that pin_set_lookup has found. Writes ret_dip only on PIN_HIT, and counts nothing.
+static inline enum pin_outcome history_follow_pin(const struct vip_entry *e, struct pin_set *s, uint32_t way,
+                                                  struct addr_ref *ret_dip)
+{
+	if (__builtin_expect(!vip_entry_has_dip_at(e, s->dips[way], s->hints[way]), 0)) {
+		const enum pin_outcome outcome = history_repair_hint(e, s, way);
+		if (outcome != PIN_HIT)
+			return outcome;
+	}
+	pin_set_touch(s, way);
+	*ret_dip = s->dips[way];
+	return PIN_HIT;
+}
 
 // To the owner of a flow's bucket (vip_entry_owner); where that had other owners, first of all to the DIP that the flow is pinned to.
-const struct encap_template *history_template_of(struct mux_worker *w, const struct vip_entry *e, uint32_t owner,
-                                                 uint64_t hash);
+struct addr_ref history_dip_of(struct mux_worker *w, const struct vip_entry *e, uint32_t owner, uint64_t hash);
 
 // Sends it there. False: see encapsulate.
 bool history_send(struct mux_worker *w, struct mux_frame *f, const struct vip_entry *e, uint32_t owner, uint64_t hash,
                   uint32_t inner_bytes);
-
-// ---- in a burst ----
-
-// The last stage of the burst path where endpoints have histories: sends all, those whose bucket had other owners last, when
-// their pins have come from memory.
-void history_burst_take(struct mux_worker *w, const struct gateways *g, struct burst_packet *burst_packets,
-                        const struct burst_packet *end);

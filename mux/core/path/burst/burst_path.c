@@ -1,0 +1,87 @@
+#include "mux/core/path/burst/burst_path.h"
+
+#include "mux/core/path/burst/stages.h"
+
+static uint32_t part_of(uint32_t n)
+{
+	return n < BURST_FRAMES ? n : BURST_FRAMES;
+}
+
+// Returns the frames that the gate refused.
+static uint32_t take_part(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                          uint32_t n)
+{
+	struct burst b;
+	uint32_t sent = 0;
+	b.lanes = lanes_of(w->settings.vectors);
+	burst_parse(&b, w, t, frames, n);
+	if (b.listed != 0) // while the lines are on their way
+		b.lanes->hash(&b, t->hash.seed);
+	burst_classify(&b, w, t);
+	burst_locate(&b, w, t);
+	burst_choose_sources(&b, w);
+	const uint32_t refused = g != NULL ? burst_admit(g, w, t, &b) : 0;
+	b.plain &= ~refused;
+	if (b.plain != 0) {
+		burst_resolve(&b, w, t);
+		sent = burst_send(&b, w);
+	}
+	BURST_EACH (i, b.all & ~sent) { // the gate and the scalar path count their own frames
+		b.rx_bytes -= frames[i].len;
+		if ((refused >> i & 1) == 0)
+			mux_pipeline_one(w, t, &frames[i]);
+	}
+	w->counters.rx_packets += burst_count(sent);
+	w->counters.rx_bytes += b.rx_bytes;
+	return refused;
+}
+
+uint32_t burst_path_take(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                         uint32_t n)
+{
+	if (t == NULL || w->settings.vectors == MUX_VECTORS_OFF)
+		return burst_path_take_scalar(g, w, t, frames, n);
+	uint32_t n_refused = 0;
+	w->tables = t;
+	for (uint32_t i = 0; i < n; i += BURST_FRAMES)
+		n_refused += burst_count(take_part(g, w, t, frames + i, part_of(n - i)));
+	return n_refused;
+}
+
+uint32_t burst_path_take_scalar(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                struct mux_frame *frames, uint32_t n)
+{
+	uint32_t n_refused = 0;
+	w->tables = t;
+	for (uint32_t i = 0; i < n; i++) {
+		struct mux_frame *f = &frames[i];
+		const enum drop_reason reason = g != NULL ? gate_ask(g, w, t, f->data, f->len) : DROP_NONE;
+		if (reason == DROP_NONE) {
+			mux_pipeline_one(w, t, f);
+			continue;
+		}
+		f->verdict = MUX_DROP;
+		f->reason = (uint8_t)reason;
+		n_refused++;
+	}
+	return n_refused;
+}
+
+uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                        uint32_t n)
+{
+	uint64_t may_enter = 0;
+	if (w->settings.vectors == MUX_VECTORS_OFF) {
+		for (uint32_t i = 0; i < n; i++)
+			may_enter |= (uint64_t)(gate_ask(g, w, t, frames[i].data, frames[i].len) == DROP_NONE) << i;
+		return may_enter;
+	}
+	for (uint32_t i = 0; i < n; i += BURST_FRAMES) {
+		struct burst b;
+		b.lanes = lanes_of(w->settings.vectors);
+		burst_parse(&b, w, t, frames + i, part_of(n - i));
+		burst_classify(&b, w, t);
+		may_enter |= (uint64_t)(b.all & ~burst_admit(g, w, t, &b)) << i;
+	}
+	return may_enter;
+}

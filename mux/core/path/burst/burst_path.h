@@ -1,0 +1,31 @@
+// The burst path: what gate_ask and mux_pipeline_one do to each frame, done for many frames in stages (stages.h).
+//
+//   parse, key, hash --> entry --> access list, limits, share --> bucket and pin | lease | VM --> via --> outer header
+//
+// It forwards plain TCP and UDP of both families, whatever features their VIPs have. All other frames then take the scalar path, in their order.
+// So do packets that find no DIP, exceed the MTU, or are for an endpoint that refuses. No frame changes its place in the array.
+// A gateway's MAC or a pin that arrives in a burst may count only from the next burst on.
+// All functions take up to MUX_BURST_MAX frames. Threads: the worker.
+#pragma once
+
+#include "mux/core/path/gate.h"
+#include "mux/core/path/pipeline.h"
+
+// Gives each frame its verdict, and returns how many the gate refused. `g` may be NULL, and must be if `t` is.
+uint32_t burst_path_take(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                         uint32_t n);
+
+// Its scalar twin.
+uint32_t burst_path_take_scalar(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                struct mux_frame *frames, uint32_t n);
+
+// The gate alone. Returns a bit for each frame that may enter.
+uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                        uint32_t n);
+
+// The pipeline alone.
+static inline void mux_pipeline_burst(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                                      uint32_t n)
+{
+	(void)burst_path_take(NULL, w, t, frames, n);
+}

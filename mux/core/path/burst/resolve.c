@@ -1,0 +1,134 @@
+// Each lookup has two steps. The first begins to load a cache line, and the second reads it after other work.
+#include "mux/core/path/burst/stages.h"
+#include "mux/core/path/history_path.h"
+
+static uint16_t port_of(const struct burst *b, size_t i)
+{
+	return (uint16_t)be32_to(b->ports[i]);
+}
+
+static uint64_t hash_of(const struct burst *b, size_t i)
+{
+	return (uint64_t)b->hashes_high[i] << 32 | b->hashes_low[i];
+}
+
+// Packets to leases and VMs need a hash only to choose among gateways.
+static void finish_hashes(struct burst *b, const struct mux_worker *w, const struct mux_tables *t)
+{
+	const bool has_choice = w->neighbors.n > 1 || w->neighbors6.n > 1;
+	const uint32_t for_bucket = b->to_buckets & burst_with_trait(b, ENDPOINT_IS_BY_CLIENT);
+	const uint32_t for_gateway = has_choice ? b->to_vms : 0;
+	if (!b->is_hashed && (b->to_buckets != 0 || has_choice))
+		b->lanes->hash(b, t->hash.seed);
+	if ((for_bucket | for_gateway) != 0)
+		b->lanes->hash_clients(b, t->hash.seed, for_bucket, for_gateway);
+}
+
+// ---- buckets ----
+
+static uint32_t bucket_of(const struct burst *b, size_t i)
+{
+	return flow_bucket((uint64_t)b->bucket_hashes[i] << 32, b->entries[i]->n_buckets);
+}
+
+// For narrow buckets without flags that are in the cache. In one loop, the dependent loads would fill the CPU's scheduler.
+static void read_cached_buckets(struct burst *b)
+{
+	const uint32_t set = b->to_buckets;
+	uint32_t owners[BURST_FRAMES];
+	BURST_DO(i, set, owners[i] = b->entries[i]->owners[bucket_of(b, i)]);
+	BURST_DO(i, set, b->ways[i] = vip_entry_dip(b->entries[i], owners[i]));
+}
+
+static void locate_buckets(struct burst *b)
+{
+	BURST_EACH (i, b->to_buckets) {
+		const struct vip_entry *e = b->entries[i];
+		b->places[i].bucket = bucket_at(e->owners, bucket_of(b, i), (e->traits & ENDPOINT_IS_WIDE) != 0);
+		__builtin_prefetch(b->places[i].bucket);
+		__builtin_prefetch(e->dips);
+	}
+	b->unread = b->to_buckets;
+}
+
+static void read_buckets(struct burst *b, struct vip_counters *vips)
+{
+	uint32_t flagged = 0;
+	BURST_EACH (i, b->unread & b->plain) {
+		const uint32_t owner = bucket_read(b->places[i].bucket, (b->traits[i] & ENDPOINT_IS_WIDE) != 0);
+		__builtin_prefetch(burst_traffic(b, i, vips), 1);
+		b->ways[i] = vip_entry_dip(b->entries[i], owner);
+		flagged |= (owner & BUCKET_HAD_OTHERS) << i;
+	}
+	b->flagged = flagged;
+}
+
+// ---- pins ----
+
+static void locate_pins(struct burst *b, const struct pins *pins)
+{
+	BURST_EACH (i, b->flagged) {
+		b->places[i].pins = pins_set_of(pins, b->hashes_low[i]);
+		__builtin_prefetch(b->places[i].pins);
+	}
+}
+
+APART static void read_pins(struct burst *b)
+{
+	uint32_t ways[BURST_FRAMES];
+	uint32_t found = 0;
+	BURST_EACH (i, b->flagged) {
+		ways[i] = pin_set_lookup(b->places[i].pins, hash_of(b, i));
+		found |= (uint32_t)(ways[i] != PIN_WAYS) << i;
+	}
+	b->pinned = found;
+	BURST_EACH (i, found) {
+		const enum pin_outcome outcome = history_follow_pin(b->entries[i], b->places[i].pins, ways[i], &b->ways[i]);
+		if (outcome != PIN_HIT)
+			b->pinned &= ~(1U << i);
+		if (outcome == PIN_PASSED)
+			b->passed |= 1U << i;
+	}
+}
+
+// ---- all of them ----
+
+void burst_locate(struct burst *b, const struct mux_worker *w, const struct mux_tables *t)
+{
+	const uint32_t to_endpoints = burst_with_trait(b, ENTRY_IS_ENDPOINT);
+	b->to_buckets = to_endpoints & ~burst_with_trait(b, ENTRY_REFUSES);
+	b->to_vms = burst_with_trait(b, VIP_HAS_VM) & ~to_endpoints;
+	b->to_lessees = burst_with_trait(b, VIP_HAS_SNAT) & ~to_endpoints;
+	b->unread = 0;
+	burst_clear(b->ways);
+	finish_hashes(b, w, t);
+	if (t->n_buckets <= BURST_CACHED_BUCKETS && t->n_flagged == 0 &&
+	    (b->to_buckets & burst_with_trait(b, ENDPOINT_IS_WIDE)) == 0)
+		read_cached_buckets(b);
+	else
+		locate_buckets(b);
+	BURST_EACH (i, b->to_lessees) {
+		b->places[i].leases = snat_map_page(b->entries[i]->snat, port_of(b, i));
+		snat_page_prefetch(b->places[i].leases, port_of(b, i));
+		b->counters[i] += offsetof(struct vip_counters, snat);
+	}
+	BURST_EACH (i, b->to_vms)
+		b->ways[i] = b->entries[i]->vm;
+}
+
+void burst_resolve(struct burst *b, const struct mux_worker *w, const struct mux_tables *t)
+{
+	b->pinned = b->passed = 0;
+	read_buckets(b, w->vips);
+	const bool asks_pins = b->flagged != 0 && w->pins != NULL;
+	if (asks_pins)
+		locate_pins(b, w->pins);
+	BURST_EACH (i, b->to_lessees)
+		b->ways[i] = snat_page_lookup(b->places[i].leases, port_of(b, i));
+	if (asks_pins)
+		read_pins(b);
+	if (t->vias.n == 0)
+		return;
+	BURST_EACH (i, (b->to_buckets & burst_with_trait(b, ENDPOINT_MAY_HAVE_VIAS)) | b->to_vms | b->to_lessees)
+		b->ways[i] = vias_find(&t->vias, b->ways[i]);
+}
