@@ -135,7 +135,7 @@ static int open_sockets(struct node_ports *p, struct netlink *nl, const char *na
 {
 	struct frame_port **next = first;
 	for (uint16_t i = 0; i < n_queues; i++, next = &(*next)->next_queue) {
-		int code = packet_port_open(p->uplink_buffers[i], nl, name, next, err);
+		int code = packet_port_open_uplink(p->uplink_buffers[i], nl, name, next, err);
 		if (code == 0 && n_queues > 1)
 			code = packet_fanout_join((*next)->fd, (*first)->fd, err);
 		if (code != 0)

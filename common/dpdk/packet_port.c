@@ -20,6 +20,7 @@
 #include "common/dpdk/packet_tunnel.h"
 #include "common/dpdk/packet_vlan.h"
 #include "common/dpdk/port.h"
+#include "common/dpdk/sockets/packet_ring.h"
 #include "common/model/objects/port_causes.h"
 #include "common/packet/offload/gso.h"
 #include "common/packet/vlan.h"
@@ -30,15 +31,16 @@ enum {
 	SENT_PARTS = 1024, // of all frames that are sent at once, which IOV_MAX also is
 	SOCKET_BYTES = 4 << 20, // that may wait in the kernel, each way: some 60 large frames
 	GSO_UDP_L4 = 5, // VIRTIO_NET_HDR_GSO_UDP_L4 of newer headers
+	HEADER_BYTES = sizeof(struct virtio_net_hdr),
 	TAG_BYTES = 4, // of 802.1Q
 };
 
+// The kernel's header goes into the first buffer's headroom: with a ninth part, the kernel would allocate memory for each message.
 struct received {
-	struct virtio_net_hdr header;
 	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct tpacket_auxdata))];
 	uint32_t n_missing; // of the buffers, from the first on
 	struct rte_mbuf *buffers[CHAIN];
-	struct iovec parts[1 + CHAIN];
+	struct iovec parts[CHAIN];
 };
 
 struct packet_buffers {
@@ -53,6 +55,9 @@ struct packet_buffers {
 struct packet_port {
 	struct frame_port port;
 	struct packet_buffers *buffers;
+	struct packet_ring ring;
+	uint64_t n_unqueued; // long frames that found a slot, but no room in the queue; the worker counts them
+	uint64_t n_dropped; // by the kernel; the control thread counts them
 	char interface[IFNAMSIZ];
 	int link_index;
 	uint16_t vlan; // of a trunk; 0: untagged
@@ -78,8 +83,7 @@ struct packet_buffers *packet_buffers_create(struct rte_mempool *pool)
 	for (uint32_t i = 0; i < BATCH; i++) {
 		struct received *r = &b->received[i];
 		r->n_missing = CHAIN;
-		r->parts[0] = (struct iovec){ .iov_base = &r->header, .iov_len = sizeof r->header };
-		b->in[i].msg_hdr = (struct msghdr){ .msg_iov = r->parts, .msg_iovlen = 1 + CHAIN, .msg_control = r->control };
+		b->in[i].msg_hdr = (struct msghdr){ .msg_iov = r->parts, .msg_iovlen = CHAIN, .msg_control = r->control };
 	}
 	return b;
 }
@@ -99,8 +103,9 @@ static bool refill(struct packet_buffers *b, struct received *r)
 		if (m == NULL)
 			return false;
 		r->buffers[--r->n_missing] = m;
-		r->parts[1 + r->n_missing] =
-			(struct iovec){ .iov_base = rte_pktmbuf_mtod(m, void *), .iov_len = FRAME_ORDINARY_BYTES };
+		const size_t n_before = r->n_missing == 0 ? HEADER_BYTES : 0;
+		r->parts[r->n_missing] = (struct iovec){ .iov_base = rte_pktmbuf_mtod(m, uint8_t *) - n_before,
+			                                     .iov_len = n_before + FRAME_ORDINARY_BYTES };
 	}
 	return true;
 }
@@ -142,15 +147,19 @@ static uint16_t type_of_tag(const struct tpacket_auxdata *aux)
 }
 
 // The kernel has taken the tag out of the frame, where it belongs unless it is that of the port's VLAN.
+static const struct tpacket_auxdata *tag_to_keep(const struct packet_port *p, const struct tpacket_auxdata *aux)
+{
+	if ((aux->tp_status & TP_STATUS_VLAN_VALID) == 0 || (p->vlan != 0 && type_of_tag(aux) == ETHER_VLAN))
+		return NULL;
+	return aux;
+}
+
 static const struct tpacket_auxdata *find_tag(const struct packet_port *p, const struct msghdr *h)
 {
 	const struct cmsghdr *c = CMSG_FIRSTHDR(h);
 	if (c == NULL || c->cmsg_level != SOL_PACKET || c->cmsg_type != PACKET_AUXDATA)
 		return NULL;
-	const struct tpacket_auxdata *aux = (const struct tpacket_auxdata *)CMSG_DATA(c);
-	if ((aux->tp_status & TP_STATUS_VLAN_VALID) == 0 || (p->vlan != 0 && type_of_tag(aux) == ETHER_VLAN))
-		return NULL;
-	return aux;
+	return tag_to_keep(p, (const struct tpacket_auxdata *)CMSG_DATA(c));
 }
 
 static void put_tag(struct rte_mbuf *m, const struct tpacket_auxdata *aux)
@@ -262,49 +271,108 @@ static uint16_t give_left(struct packet_port *p, struct rte_mbuf **frames, uint1
 	return n_given;
 }
 
-// The frame of a message, complete. NULL: it was refused.
-static struct rte_mbuf *take(struct packet_port *p, uint16_t i)
+// The frames of one receive call.
+struct taken {
+	struct rte_mbuf **frames;
+	uint16_t n;
+	bool has_cut;
+};
+
+// Takes or refuses a frame that has the kernel's header in front of it.
+static void take(struct packet_port *p, struct taken *t, struct rte_mbuf *m, const struct tpacket_auxdata *tag)
 {
-	struct received *r = &p->buffers->received[i];
-	const struct mmsghdr *message = &p->buffers->in[i];
-	if (message->msg_len > sizeof r->header + ETH_BYTES && (message->msg_hdr.msg_flags & MSG_TRUNC) == 0) {
-		struct rte_mbuf *m = take_chain(r, message->msg_len - (uint32_t)sizeof r->header);
-		if (complete(m, &r->header, find_tag(p, &message->msg_hdr)))
-			return m;
-		rte_pktmbuf_free(m);
+	struct virtio_net_hdr header;
+	memcpy(&header, rte_pktmbuf_mtod(m, uint8_t *) - HEADER_BYTES, HEADER_BYTES);
+	if (m->pkt_len > ETH_BYTES && complete(m, &header, tag)) {
+		t->has_cut |= is_to_cut(m);
+		t->frames[t->n++] = m;
+		return;
 	}
+	rte_pktmbuf_free(m);
 	counter_add(&p->port.counters.rx_refused, 1);
-	return NULL;
+}
+
+// Returns how many frames have left the socket's queue.
+static uint16_t read_queue(struct packet_port *p, struct taken *t, uint16_t n)
+{
+	struct packet_buffers *b = p->buffers;
+	const uint16_t n_ready = make_ready(b, n);
+	const int n_received = n_ready == 0 ? 0 : recvmmsg(p->port.fd, b->in, n_ready, MSG_DONTWAIT, NULL);
+	if (n_received < 0) {
+		const bool is_refused = errno == EINVAL; // the kernel cannot describe the frame's offloads
+		p->is_empty = errno == EAGAIN;
+		counter_add(&p->port.counters.rx_refused, is_refused);
+		return is_refused;
+	}
+	for (int i = 0; i < n_received; i++) {
+		const struct mmsghdr *message = &b->in[i];
+		if (message->msg_len > HEADER_BYTES && (message->msg_hdr.msg_flags & MSG_TRUNC) == 0)
+			take(p, t, take_chain(&b->received[i], message->msg_len - HEADER_BYTES), find_tag(p, &message->msg_hdr));
+		else
+			counter_add(&p->port.counters.rx_refused, 1);
+	}
+	return (uint16_t)n_received;
+}
+
+// False: no buffer is left, and the frame stays in its slot.
+static bool read_slot(struct packet_port *p, struct taken *t, const struct tpacket2_hdr *slot)
+{
+	if (slot->tp_snaplen < slot->tp_len) {
+		counter_add(&p->n_unqueued, 1);
+		return true;
+	}
+	struct rte_mbuf *m = rte_pktmbuf_alloc(p->port.pool);
+	if (m == NULL)
+		return false;
+	const struct tpacket_auxdata aux = { .tp_status = slot->tp_status,
+		                                 .tp_vlan_tci = slot->tp_vlan_tci,
+		                                 .tp_vlan_tpid = slot->tp_vlan_tpid };
+	m->pkt_len = m->data_len = (uint16_t)slot->tp_snaplen;
+	memcpy(rte_pktmbuf_mtod(m, uint8_t *) - HEADER_BYTES, (const uint8_t *)slot + slot->tp_mac - HEADER_BYTES,
+	       HEADER_BYTES + slot->tp_snaplen);
+	take(p, t, m, tag_to_keep(p, &aux));
+	return true;
+}
+
+// A link that was down leaves an error in the socket, which fails one call.
+static uint16_t read_long_frames(struct packet_port *p, struct taken *t, uint16_t n)
+{
+	const uint16_t n_read = read_queue(p, t, n);
+	return n_read > 0 ? n_read : read_queue(p, t, n);
+}
+
+static void read_ring(struct packet_port *p, struct taken *t, uint16_t n)
+{
+	for (uint32_t i = 0; t->n < n && i < PACKET_RING_SLOTS; i++) { // a flood of refused frames must not hold the worker
+		const struct tpacket2_hdr *slot = packet_ring_peek(&p->ring, 0);
+		p->is_empty = slot == NULL;
+		if (slot == NULL)
+			return;
+		const uint16_t n_queued = packet_ring_count_queued(&p->ring, (uint16_t)(n - t->n));
+		const uint16_t n_read = n_queued > 0 ? read_long_frames(p, t, n_queued) : read_slot(p, t, slot);
+		if (n_read == 0)
+			return;
+		packet_ring_release(&p->ring, n_read);
+	}
 }
 
 static uint16_t receive(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
 	struct packet_port *p = (struct packet_port *)port;
+	struct taken t = { .frames = frames };
 	if (__builtin_expect(p->n_left > 0, 0))
 		return give_left(p, frames, n);
 	p->is_empty = false;
-	const uint16_t n_ready = make_ready(p->buffers, n < BATCH ? n : BATCH);
-	const int n_received = n_ready == 0 ? 0 : recvmmsg(port->fd, p->buffers->in, n_ready, MSG_DONTWAIT, NULL);
-	if (n_received <= 0) {
-		p->is_empty = n_received < 0 && errno == EAGAIN;
-		if (n_received < 0 && errno == EINVAL) // the kernel has no words for its offloads
-			counter_add(&port->counters.rx_refused, 1);
-		return 0;
-	}
-	uint16_t n_taken = 0;
-	bool has_cut = false;
-	for (uint16_t i = 0; i < n_received; i++) {
-		struct rte_mbuf *m = take(p, i);
-		if (m == NULL)
-			continue;
-		has_cut |= is_to_cut(m);
-		frames[n_taken++] = m;
-	}
-	if (__builtin_expect(!has_cut, 1))
-		return n_taken;
-	memcpy(p->left, frames, n_taken * sizeof *frames);
+	if (p->ring.slots != NULL)
+		read_ring(p, &t, n < BATCH ? n : BATCH);
+	else
+		(void)read_queue(p, &t, n < BATCH ? n : BATCH);
+	if (__builtin_expect(!t.has_cut, 1))
+		return t.n;
+	p->is_empty = false;
+	memcpy(p->left, frames, t.n * sizeof *frames);
 	p->left_first = 0;
-	p->n_left = n_taken;
+	p->n_left = t.n;
 	return give_left(p, frames, n);
 }
 
@@ -416,13 +484,20 @@ static bool send_cut(struct packet_port *p, const struct rte_mbuf *m)
 	return cut.segments.n_left == 0;
 }
 
+// As in read_long_frames, the error may be an old one.
+static int send_laid(struct packet_port *p, uint16_t n)
+{
+	const int n_sent = sendmmsg(p->port.fd, p->buffers->out, n, MSG_DONTWAIT);
+	return n_sent < 0 && errno == ENETDOWN ? sendmmsg(p->port.fd, p->buffers->out, n, MSG_DONTWAIT) : n_sent;
+}
+
 static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
 	struct packet_port *p = (struct packet_port *)port;
 	uint16_t n_taken = 0;
 	while (n_taken < n) {
 		const uint16_t n_laid = lay_out(p, frames + n_taken, (uint16_t)(n - n_taken));
-		const int n_sent = n_laid == 0 ? 0 : sendmmsg(port->fd, p->buffers->out, n_laid, MSG_DONTWAIT);
+		const int n_sent = n_laid == 0 ? 0 : send_laid(p, n_laid);
 		if (n_sent > 0) {
 			n_taken = (uint16_t)(n_taken + n_sent);
 		} else if (n_laid == 0 || is_refusal(p, errno)) {
@@ -458,7 +533,8 @@ static bool look(struct frame_port *port)
 	struct tpacket_stats stats; // since they were read before
 	socklen_t n = sizeof stats;
 	if (getsockopt(port->fd, SOL_PACKET, PACKET_STATISTICS, &stats, &n) == 0)
-		counter_add(&port->counters.rx_missed, stats.tp_drops);
+		p->n_dropped += stats.tp_drops;
+	counter_add(&port->counters.rx_missed, p->n_dropped + counter_read(&p->n_unqueued) - port->counters.rx_missed);
 	if (!ask(p, SIOCGIFINDEX, &answer) || answer.ifr_ifindex != p->link_index)
 		return false;
 	if (ask(p, SIOCGIFFLAGS, &answer)) {
@@ -475,6 +551,7 @@ static void close_port(struct frame_port *port)
 {
 	struct packet_port *p = (struct packet_port *)port;
 	rte_pktmbuf_free_bulk(&p->left[p->left_first], p->n_left);
+	packet_ring_fini(&p->ring);
 	if (port->fd >= 0)
 		close(port->fd);
 	memory_free(p);
@@ -484,7 +561,8 @@ static const struct frame_port_ops packet_port_ops = {
 	.receive = receive, .send = send_frames, .sleep = may_sleep, .look = look, .close = close_port
 };
 
-static int open_socket(int link_index, uint16_t vlan)
+// `ring` may be NULL.
+static int open_socket(int link_index, uint16_t vlan, struct packet_ring *ring)
 {
 	const int one = 1;
 	const int bytes = SOCKET_BYTES;
@@ -503,6 +581,7 @@ static int open_socket(int link_index, uint16_t vlan)
 	if (setsockopt(fd, SOL_PACKET, PACKET_VNET_HDR, &one, sizeof one) == 0 &&
 	    setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &one, sizeof one) == 0 &&
 	    setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &one, sizeof one) == 0 &&
+	    (ring == NULL || packet_ring_init(ring, fd) == 0) &&
 	    (vlan == 0 || setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) == 0) &&
 	    (vlan == 0 || packet_vlan_select(fd, vlan) == 0) && bind(fd, (const struct sockaddr *)&addr, sizeof addr) == 0)
 		return fd;
@@ -524,8 +603,8 @@ static int prepare_link(struct netlink *nl, const char *interface, const struct 
 	return code == 0 ? 0 : error_prefix(err, "%s: ", interface);
 }
 
-int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *interface, struct frame_port **ret_port,
-                     struct error *err)
+static int open_port(struct packet_buffers *b, struct netlink *nl, const char *interface, bool has_ring,
+                     struct frame_port **ret_port, struct error *err)
 {
 	struct packet_vlan vlan;
 	int code = packet_vlan_find(nl, interface, &vlan, err);
@@ -539,7 +618,6 @@ int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *i
 	*p = (struct packet_port){
 		.port = { .ops = &packet_port_ops,
 		          .pool = b->pool,
-		          .fd = open_socket((int)vlan.link.index, vlan.id),
 		          .n_queues = 1,
 		          .mtu = mtu_of(vlan.link.mtu),
 		          .wants_large = true },
@@ -549,9 +627,10 @@ int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *i
 		.is_tap = vlan.link.is_tun,
 		.tag = { ETHER_VLAN >> 8, ETHER_VLAN & 0xff, (uint8_t)(vlan.id >> 8), (uint8_t)vlan.id },
 	};
+	p->port.fd = open_socket(p->link_index, vlan.id, has_ring ? &p->ring : NULL);
 	if (p->port.fd < 0) {
 		code = error_set(err, ERR_IO, "%s: no packet socket: %s", interface, strerror(errno));
-		memory_free(p);
+		close_port(&p->port);
 		return code;
 	}
 	memcpy(p->port.mac.bytes, vlan.link.mac, sizeof p->port.mac.bytes);
@@ -559,6 +638,18 @@ int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *i
 	(void)look(&p->port);
 	*ret_port = &p->port;
 	return 0;
+}
+
+int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *interface, struct frame_port **ret_port,
+                     struct error *err)
+{
+	return open_port(b, nl, interface, false, ret_port, err);
+}
+
+int packet_port_open_uplink(struct packet_buffers *b, struct netlink *nl, const char *interface,
+                            struct frame_port **ret_port, struct error *err)
+{
+	return open_port(b, nl, interface, true, ret_port, err);
 }
 
 int packet_port_take_tunnels(struct frame_port *port, struct netlink *nl, struct error *err)

@@ -29,6 +29,10 @@ void packet_buffers_destroy(struct packet_buffers *b); // after all ports; NULL 
 NODISCARD int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *interface,
                                struct frame_port **ret_port, struct error *err);
 
+// The same with a receive ring (sockets/packet_ring.h). There, frames that the kernel cannot describe count as rx_missed.
+NODISCARD int packet_port_open_uplink(struct packet_buffers *b, struct netlink *nl, const char *interface,
+                                      struct frame_port **ret_port, struct error *err);
+
 // From now on the port takes large frames with an outer header, too (packet_tunnel.h). On failure it is as it was.
 NODISCARD int packet_port_take_tunnels(struct frame_port *port, struct netlink *nl, struct error *err);
 

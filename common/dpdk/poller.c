@@ -2,19 +2,20 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
 #define ALL_QUEUES UINT32_MAX
+#define SLACK_NS 1000 // of timers: the kernel's 50 us would double a nap
 
 int dpdk_poller_init(struct dpdk_poller *p, struct error *err)
 {
-	atomic_init(&p->n_blind_ports, 0);
-	p->n_ready = 0;
-	p->idle_polls = POLLER_IDLE_POLLS;
+	*p = (struct dpdk_poller){ .n_ready = 0 };
 	p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	p->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	struct epoll_event event = { .events = EPOLLIN | EPOLLET };
@@ -92,6 +93,8 @@ void dpdk_poller_remove_port(struct dpdk_poller *p, const struct dpdk_port *port
 // How long a port may go unseen: longer the longer nothing came.
 static uint32_t blind_us(uint32_t idle_polls)
 {
+	if (idle_polls < POLLER_BLIND_IDLE_POLLS) // the port was added a moment ago
+		return 0;
 	uint32_t n_doublings = (idle_polls - POLLER_BLIND_IDLE_POLLS) / POLLER_BLIND_POLLS;
 	return n_doublings < POLLER_BLIND_DOUBLINGS ? POLLER_BLIND_US << n_doublings
 	                                            : POLLER_BLIND_US << POLLER_BLIND_DOUBLINGS;
@@ -120,17 +123,49 @@ void dpdk_poller_look(struct dpdk_poller *p)
 	take_events(p, &(struct timespec){ 0 });
 }
 
-void dpdk_poller_wait(struct dpdk_poller *p, struct dpdk_rcu *rcu, uint32_t worker, uint32_t idle_polls,
-                      uint32_t timeout_us)
+void dpdk_poller_adopt_thread(void)
 {
-	if (__builtin_expect(idle_polls < p->idle_polls, 1))
+	prctl(PR_SET_TIMERSLACK, SLACK_NS);
+}
+
+static bool has_blind_ports(const struct dpdk_poller *p)
+{
+	return atomic_load_explicit(&p->n_blind_ports, memory_order_relaxed) > 0;
+}
+
+// Under SCHED_BATCH, a thread that wakes preempts nobody. A policy that the operator has chosen stays.
+static void set_napping(struct dpdk_poller *p, bool is_napping)
+{
+	static const struct sched_param none;
+	if (p->is_napping == is_napping)
 		return;
+	p->is_napping = is_napping;
+	if (is_napping)
+		p->has_set_batch = sched_getscheduler(0) == SCHED_OTHER && sched_setscheduler(0, SCHED_BATCH, &none) == 0;
+	else if (p->has_set_batch && sched_getscheduler(0) == SCHED_BATCH)
+		(void)sched_setscheduler(0, SCHED_OTHER, &none);
+}
+
+enum idling_step dpdk_poller_linger(struct dpdk_poller *p)
+{
+	if (p->idle_polls == 0)
+		return IDLING_POLL;
+	if (has_blind_ports(p))
+		return p->idle_polls < POLLER_BLIND_IDLE_POLLS ? IDLING_POLL : IDLING_SLEEP;
+	const enum idling_step step = idling_take_step(&p->idling);
+	set_napping(p, step == IDLING_NAP);
+	if (step == IDLING_YIELD)
+		sched_yield();
+	else if (step == IDLING_NAP)
+		nanosleep(&(struct timespec){ .tv_nsec = IDLING_NAP_US * 1000L }, NULL);
+	return step;
+}
+
+void dpdk_poller_wait(struct dpdk_poller *p, struct dpdk_rcu *rcu, uint32_t worker, uint32_t timeout_us)
+{
 	uint32_t us = timeout_us;
-	if (atomic_load_explicit(&p->n_blind_ports, memory_order_relaxed) > 0) {
-		if (idle_polls < POLLER_BLIND_IDLE_POLLS)
-			return;
-		us = us < blind_us(idle_polls) ? us : blind_us(idle_polls);
-	}
+	if (has_blind_ports(p) && blind_us(p->idle_polls) < us)
+		us = blind_us(p->idle_polls);
 	struct timespec timeout = { .tv_sec = us / 1000000, .tv_nsec = (long)(us % 1000000) * 1000 };
 	if (rcu != NULL)
 		dpdk_rcu_offline(rcu, worker);

@@ -153,8 +153,6 @@ static int connect_uplink(struct data_plane *dp, uint16_t shard, struct error *e
 		return 0;
 	l->uplink = dp->host.uplink.id;
 	l->uplink_frames = frame_port_queue(dp->host.uplink_frames, shard);
-	if (l->uplink_frames != NULL)
-		l->poller.idle_polls = POLLER_SOCKET_IDLE_POLLS;
 	const int code = dpdk_poller_add_queue(&l->poller, &dp->host.uplink, shard, err);
 	return code != 0 ? code : link_ports_watch(dp->host.links, &l->poller, shard, err);
 }

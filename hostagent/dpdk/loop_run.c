@@ -8,24 +8,25 @@ struct mono_time loop_now(void)
 	return mono_from_us(clock_us(CLOCK_BOOTTIME));
 }
 
-static void sleep_for(struct loop *l, uint32_t idle_polls, uint32_t most_us)
+static void sleep_for(struct loop *l, uint32_t most_us)
 {
 	if (l->shards != NULL && !inbox_sleep(loop_inbox(l)))
 		return;
-	dpdk_poller_wait(&l->poller, l->rcu, l->agent.shard.index, idle_polls, most_us);
+	dpdk_poller_wait(&l->poller, l->rcu, l->agent.shard.index, most_us);
 	if (l->shards != NULL)
 		inbox_wake(loop_inbox(l));
 }
 
 // Waits for packets, when there have been none for a while; wakes the VM ports that have some.
-static void wait_or_look(struct loop *l, uint32_t idle_polls, struct mono_time now)
+static void wait_or_look(struct loop *l, struct mono_time now)
 {
 	uint16_t port;
 	const struct shaper *shaper = &l->agent.shaper;
 	const uint64_t due_us = shaper->n > 0 ? mono_elapsed_us(now, shaper->due) : AWAKE_IDLE_US;
-	if (l->awake.n == 0 && idle_polls >= l->poller.idle_polls)
-		sleep_for(l, idle_polls, due_us < AWAKE_IDLE_US ? (uint32_t)due_us : AWAKE_IDLE_US);
-	else if (mono_elapsed_us(l->awake.looked, now) >= AWAKE_EVENTS_US)
+	const enum idling_step step = l->awake.n == 0 ? dpdk_poller_linger(&l->poller) : IDLING_POLL;
+	if (step == IDLING_SLEEP)
+		sleep_for(l, due_us < AWAKE_IDLE_US ? (uint32_t)due_us : AWAKE_IDLE_US);
+	else if (step != IDLING_POLL || mono_elapsed_us(l->awake.looked, now) >= AWAKE_EVENTS_US)
 		dpdk_poller_look(&l->poller);
 	else
 		return;
@@ -38,15 +39,15 @@ static void wait_or_look(struct loop *l, uint32_t idle_polls, struct mono_time n
 int loop_run(void *arg)
 {
 	struct loop *l = arg;
-	uint32_t idle_polls = 0;
+	dpdk_poller_adopt_thread();
 	if (loop_serves_host(l))
 		dpdk_take_tap_signals();
 	dpdk_rcu_online(l->rcu, l->agent.shard.index);
 	while (!atomic_load_explicit(&l->is_stopping, memory_order_relaxed)) {
 		const struct mono_time now = loop_now();
-		idle_polls = loop_turn(l, now) > 0 ? 0 : idle_polls + 1;
+		dpdk_poller_on_turn(&l->poller, loop_turn(l, now), now);
 		dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
-		wait_or_look(l, idle_polls, now);
+		wait_or_look(l, now);
 	}
 	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
 	atomic_store_explicit(&l->has_ended, true, memory_order_release);

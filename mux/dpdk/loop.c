@@ -5,7 +5,6 @@
 #include <rte_mbuf.h>
 #include <rte_random.h>
 #include <rte_ring.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -20,7 +19,6 @@
 #include "mux/dpdk/workers.h"
 
 #define TEND_US 100000 // between looks at the next hops; also the longest sleep
-#define SLACK_NS 1000 // of a sleep: the kernel's 50 us are as long as the shortest one
 
 static struct mono_time loop_now(const struct loop *l)
 {
@@ -481,16 +479,17 @@ static int run(void *arg)
 {
 	struct loop *l = arg;
 	struct workers *all = l->all;
-	uint32_t idle_polls = 0;
-	prctl(PR_SET_TIMERSLACK, SLACK_NS);
+	dpdk_poller_adopt_thread();
 	if (l->idx == 0)
 		dpdk_take_tap_signals();
 	dpdk_rcu_online(&all->rcu, l->idx);
 	while (!atomic_load_explicit(&all->is_stopping, memory_order_relaxed)) {
-		idle_polls = loop_turn(l, loop_now(l)) > 0 ? 0 : idle_polls + 1;
+		const struct mono_time now = loop_now(l);
+		dpdk_poller_on_turn(&l->poller, loop_turn(l, now), now);
 		count_turn(l);
 		dpdk_rcu_quiescent(&all->rcu, l->idx);
-		dpdk_poller_wait(&l->poller, &all->rcu, l->idx, idle_polls, TEND_US);
+		if (dpdk_poller_linger(&l->poller) == IDLING_SLEEP)
+			dpdk_poller_wait(&l->poller, &all->rcu, l->idx, TEND_US);
 	}
 	dpdk_rcu_offline(&all->rcu, l->idx);
 	return 0;

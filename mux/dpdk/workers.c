@@ -45,8 +45,6 @@ static int make_worker(struct workers *w, uint32_t i, const struct workers_confi
 	int code = make_frame_uplink(l, config->uplink_frames, err);
 	if (code == 0)
 		code = loop_init(l, &config->loop, err);
-	if (config->uplink_frames != NULL)
-		l->poller.idle_polls = POLLER_SOCKET_IDLE_POLLS;
 	if (code == 0)
 		code = dpdk_poller_add_queue(&l->poller, config->uplink, (uint16_t)i, err);
 	if (code == 0 && i == 0)

@@ -6,6 +6,7 @@ ananta_test(uplink-watch REAL SOURCES test_uplink_watch.c netns.c DEPENDS dpdk_i
 ananta_test(vlan REAL SOURCES test_vlan.c netns.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(vhost-port REAL SOURCES test_vhost_port.c DEPENDS dpdk_io test_support)
 ananta_test(dpdk-errand REAL SOURCES test_errand.c DEPENDS dpdk_io Threads::Threads)
+ananta_test(idling PURE SOURCES test_idling.c DEPENDS dpdk_io test_support)
 ananta_test(netlink REAL SOURCES test_netlink.c netns.c DEPENDS io)
 ananta_test(large-frames REAL SOURCES test_large_frames.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(link-ports REAL SOURCES test_link_ports.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)

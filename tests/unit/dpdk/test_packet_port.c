@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -21,6 +22,7 @@
 #include "common/dpdk/eal.h"
 #include "common/dpdk/packet_port.h"
 #include "common/dpdk/packet_vlan.h"
+#include "common/dpdk/sockets/packet_ring.h"
 #include "common/packet/checksum.h"
 #include "common/packet/encap.h"
 #include "common/packet/vlan.h"
@@ -40,6 +42,15 @@ static struct node_config node = { .name = "test" };
 static struct dpdk_eal eal;
 static struct packet_buffers *buffers;
 static struct netlink *nl;
+static bool opens_uplinks;
+static uint32_t n_receive_calls;
+
+// Takes the place of libc's function, to count the port's calls.
+int recvmmsg(int fd, struct mmsghdr *messages, unsigned n, int flags, struct timespec *timeout)
+{
+	n_receive_calls++;
+	return (int)syscall(SYS_recvmmsg, fd, messages, n, flags, timeout);
+}
 
 static const struct test_tuple to_ip4 = { .src = "10.9.0.2", .dst = "10.9.0.1", .src_port = 1000, .dst_port = 80 };
 static const struct test_tuple to_ip6 = { .src = "fd00::2", .dst = "fd00::1", .src_port = 1000, .dst_port = 80 };
@@ -62,7 +73,9 @@ static struct frame_port *open_port(const char *interface)
 {
 	struct frame_port *port;
 	struct error err = { 0 };
-	ck_assert_msg(packet_port_open(buffers, nl, interface, &port, &err) == 0, "%s", err.text);
+	ck_assert_msg((opens_uplinks ? packet_port_open_uplink : packet_port_open)(buffers, nl, interface, &port, &err) ==
+	                  0,
+	              "%s", err.text);
 	return port;
 }
 
@@ -763,6 +776,143 @@ START_TEST(buffers_come_back)
 }
 END_TEST
 
+// ---- The ring of an uplink ----
+
+struct wire {
+	struct frame_port *port;
+	int card;
+};
+
+static struct wire open_wire(void)
+{
+	make_veth();
+	netns_run("ip link set pv0 mtu 9000; ip link set pv1 mtu 9000");
+	n_receive_calls = 0;
+	return (struct wire){ .port = open_port("pv0"), .card = open_card("pv1") };
+}
+
+static void close_wire(struct wire w)
+{
+	frame_port_close(w.port);
+	close(w.card);
+	netns_run("ip link del pv0");
+}
+
+static const struct card_frame *frame_of_length(uint32_t n_bytes)
+{
+	const struct test_frame headers = test_tcp(&to_ip4, TCP_ACK, "", 0);
+	struct card_frame *f = large(&headers, VIRTIO_NET_HDR_GSO_TCPV4, 1400, n_bytes - IP4_TCP);
+	if (n_bytes <= FRAME_ORDINARY_BYTES)
+		f->header = (struct virtio_net_hdr){ 0 };
+	return f;
+}
+
+static void expect_and_free(struct rte_mbuf *m, uint32_t n_bytes)
+{
+	static uint8_t copy[FRAME_LARGE_BYTES];
+	ck_assert(m->pkt_len == n_bytes &&
+	          memcmp(rte_pktmbuf_read(m, 0, n_bytes, copy), frame_of_length(n_bytes)->data, n_bytes) == 0);
+	rte_pktmbuf_free(m);
+}
+
+START_TEST(an_uplink_needs_a_system_call_only_for_each_run_of_long_frames)
+{
+	const uint32_t lengths[] = { 60, 1554, 64000, 9000, 30000, 61, 1614, 20000, 62 };
+	enum { N = sizeof lengths / sizeof *lengths };
+	struct rte_mbuf *frames[N];
+	const struct wire w = open_wire();
+	for (uint32_t i = 0; i < N; i++)
+		card_sends(w.card, frame_of_length(lengths[i]));
+	ck_assert_uint_eq(receive(w.port, frames, N), N);
+	for (uint32_t i = 0; i < N; i++)
+		expect_and_free(frames[i], lengths[i]);
+	ck_assert_uint_eq(frame_port_receive(w.port, frames, N), 0);
+	ck_assert(frame_port_sleep(w.port));
+	ck_assert_uint_eq(n_receive_calls, 2);
+	close_wire(w);
+}
+END_TEST
+
+START_TEST(frames_around_the_size_of_a_slot_arrive_whole)
+{
+	const struct wire w = open_wire();
+	for (uint32_t n = PACKET_RING_SLOT_BYTES - 128; n <= PACKET_RING_SLOT_BYTES; n++) {
+		card_sends(w.card, frame_of_length(n));
+		expect_and_free(receive_one(w.port), n);
+	}
+	close_wire(w);
+}
+END_TEST
+
+// Returns how many frames were missed.
+static uint32_t flood(struct wire w, uint32_t n, uint32_t n_bytes)
+{
+	const uint64_t n_missed_before = w.port->counters.rx_missed;
+	for (uint32_t i = 0; i < n; i++)
+		card_sends(w.card, frame_of_length(n_bytes));
+	for (struct rte_mbuf *m; frame_port_receive(w.port, &m, 1) == 1; n--)
+		expect_and_free(m, n_bytes);
+	ck_assert(frame_port_look(w.port));
+	ck_assert_uint_eq(w.port->counters.rx_missed - n_missed_before, n);
+	return n;
+}
+
+START_TEST(a_full_ring_or_queue_counts_its_losses_and_recovers)
+{
+	const struct wire w = open_wire();
+	ck_assert_uint_gt(flood(w, 200, 64000), 0);
+	ck_assert_uint_eq(flood(w, PACKET_RING_SLOTS + 3, 60), 3);
+	ck_assert_uint_eq(flood(w, 2, 50000), 0);
+	close_wire(w);
+}
+END_TEST
+
+START_TEST(a_link_that_was_down_delays_no_long_frame)
+{
+	struct rte_mbuf *m;
+	const struct wire w = open_wire();
+	card_sends(w.card, frame_of_length(64000));
+	netns_run("ip link set pv0 down; ip link set pv0 up");
+	ck_assert_uint_eq(frame_port_receive(w.port, &m, 1), 1);
+	expect_and_free(m, 64000);
+	close_wire(w);
+}
+END_TEST
+
+START_TEST(a_link_that_was_down_sends_at_once)
+{
+	const struct wire w = open_wire();
+	card_sends(w.card, frame_of_length(60));
+	netns_run("ip link set pv0 down; ip link set pv0 up");
+	netns_run("until grep -q up /sys/class/net/pv0/operstate; do sleep 0.005; done");
+	struct rte_mbuf *m = receive_one(w.port);
+	ck_assert_uint_eq(frame_port_send(w.port, &m, 1), 1);
+	close_wire(w);
+}
+END_TEST
+
+static void use_uplinks(void)
+{
+	opens_uplinks = true;
+}
+
+static TCase *uplink_tests(void)
+{
+	TCase *tc = tcase_create("uplink");
+	tcase_add_unchecked_fixture(tc, use_uplinks, NULL);
+	tcase_add_test(tc, partial_checksums_of_ordinary_frames_are_completed);
+	tcase_add_test(tc, packets_in_tunnels_that_the_kernel_merged_are_a_large_frame);
+	tcase_add_test(tc, large_frames_of_udp_are_cut);
+	tcase_add_test(tc, a_frame_with_a_tag_keeps_it);
+	tcase_add_test(tc, each_vlan_of_a_trunk_is_a_port_of_its_own);
+	tcase_add_test(tc, an_uplink_needs_a_system_call_only_for_each_run_of_long_frames);
+	tcase_add_test(tc, frames_around_the_size_of_a_slot_arrive_whole);
+	tcase_add_test(tc, a_full_ring_or_queue_counts_its_losses_and_recovers);
+	tcase_add_test(tc, a_link_that_was_down_delays_no_long_frame);
+	tcase_add_test(tc, a_link_that_was_down_sends_at_once);
+	return tc;
+}
+
 int main(void)
 {
 	if (!netns_enter())
@@ -798,6 +948,7 @@ int main(void)
 	tcase_add_test(tc, a_frame_that_is_longer_than_the_mtu_stops_no_other);
 	tcase_add_test(tc, buffers_come_back);
 	suite_add_tcase(suite, tc);
+	suite_add_tcase(suite, uplink_tests());
 	SRunner *runner = srunner_create(suite);
 	srunner_set_fork_status(runner, CK_NOFORK);
 	srunner_run_all(runner, CK_ENV);

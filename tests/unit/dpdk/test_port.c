@@ -18,14 +18,15 @@
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/poller.h"
 #include "common/dpdk/port.h"
+#include "common/io/clock.h"
 #include "tests/support/hang.h"
 #include "tests/unit/dpdk/netns.h"
 
 // An AF_XDP port that fails to start may keep its buffers.
 enum { N_PORTS_MAX = 8, FRAME_BYTES = 200 };
 
-// In 300 ms: a stray packet or two cost POLLER_IDLE_POLLS each; spinning would be tens of thousands.
-enum { IDLE_TURNS_MAX = 10 * POLLER_IDLE_POLLS };
+// In 300 ms: a stray packet or two cost some turns each; spinning would be tens of thousands.
+enum { IDLE_TURNS_MAX = 2000 };
 
 static struct node_config node = { .name = "test" };
 static struct dpdk_eal eal;
@@ -494,7 +495,6 @@ struct worker {
 static int worker_main(void *arg)
 {
 	struct worker *w = arg;
-	uint32_t idle_polls = 0;
 	dpdk_rcu_online(&w->rcu, 0);
 	while (!atomic_load(&w->stop)) {
 		struct rte_mbuf *packets[32];
@@ -505,9 +505,9 @@ static int worker_main(void *arg)
 		atomic_fetch_add(&w->n_turns, 1);
 		atomic_fetch_add(&w->n_received, n);
 		dpdk_rcu_quiescent(&w->rcu, 0);
-		idle_polls = n > 0 ? 0 : idle_polls + 1;
-		dpdk_poller_wait(&w->poller, &w->rcu, 0, idle_polls,
-		                 atomic_load(&w->needs_waking) ? 2 * HANG_MS * 1000 : 100000);
+		dpdk_poller_on_turn(&w->poller, n, mono_from_us(clock_us(CLOCK_MONOTONIC)));
+		if (dpdk_poller_linger(&w->poller) == IDLING_SLEEP)
+			dpdk_poller_wait(&w->poller, &w->rcu, 0, atomic_load(&w->needs_waking) ? 2 * HANG_MS * 1000 : 100000);
 	}
 	dpdk_rcu_offline(&w->rcu, 0);
 	return 0;

@@ -1,0 +1,49 @@
+// What a worker does after an empty turn, if its ports can wake it. Such a worker usually shares its core with the programs whose packets it carries.
+//
+//   traffic                           step    reason
+//   sparse                            sleep   polling would find nothing
+//   single frames in quick succession yield   waking an idle core costs more than forwarding a frame, and the receiver may need this core
+//   heavy: many frames in each turn   nap     senders need not wake the worker, and finish their batches before it runs
+//
+// A worker that yields or naps does not preempt other threads, so a thread that computes can keep it waiting for a time slice. The worker therefore
+// measures each such step. When late returns have used up their allowance, it sleeps instead, until they are a small share of the time again.
+// Pure. A zeroed struct is ready.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/mono.h"
+
+#define IDLING_YIELDS_US 150 // the worker yields for this long after a frame, if the last gap was shorter
+#define IDLING_YIELD_LATE_US 200
+#define IDLING_NAP_US 50
+#define IDLING_NAPS 16 // in a row, before the worker sleeps
+#define IDLING_NAP_LATE_US 2000
+#define IDLING_LAP_US 10000 // traffic is heavy after a lap with
+#define IDLING_HEAVY_TURNS 4 // this many turns
+#define IDLING_HEAVY_FRAMES 8 // of at least this many frames
+#define IDLING_LATE_SHARE 16 // late returns take at most one part in this many of the time,
+#define IDLING_ALLOWANCE_US 8000 // beyond this allowance
+
+enum idling_step { IDLING_POLL, IDLING_YIELD, IDLING_NAP, IDLING_SLEEP };
+
+struct idling {
+	enum idling_step step; // the last one
+	struct mono_time stepped;
+	bool is_in_gap;
+	bool was_gap_short;
+	struct mono_time gap_begun;
+	uint32_t n_naps; // in this gap
+	bool is_heavy;
+	uint32_t n_heavy_turns; // in this lap
+	struct mono_time lap_begun;
+	struct mono_time yields_repaid; // when the late returns so far will be within their share
+	struct mono_time naps_repaid;
+};
+
+// After each turn. `begun` is the time at its start.
+void idling_on_turn(struct idling *i, uint32_t n_frames, struct mono_time begun);
+
+// The step after that turn. A worker that polls anyway does not ask.
+enum idling_step idling_take_step(struct idling *i);
