@@ -2,6 +2,8 @@
 
 #include <rte_hash_crc.h>
 #include <rte_ip.h>
+#include <rte_net.h>
+#include <rte_sctp.h>
 
 #include "common/packet/checksum.h"
 #include "common/packet/segments.h"
@@ -57,4 +59,33 @@ uint32_t frame_count_segments(const struct rte_mbuf *m)
 	return segments_begin(&s, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len, m->pkt_len, m->tso_segsz)
 	           ? s.n_left
 	           : 1; // nobody sends it
+}
+
+// DPDK does not say where the checksum is, but it leaves only those incomplete that rte_net_get_ptype finds.
+static bool complete_checksum(struct rte_mbuf *m)
+{
+	struct rte_net_hdr_lens lens;
+	const uint32_t type = rte_net_get_ptype(m, &lens, RTE_PTYPE_L2_MASK | RTE_PTYPE_L3_MASK | RTE_PTYPE_L4_MASK);
+	const uint32_t start = (uint32_t)lens.l2_len + lens.l3_len;
+	switch (type & RTE_PTYPE_L4_MASK) {
+	case RTE_PTYPE_L4_TCP: return frame_complete_checksum(m, start, offsetof(struct tcp_header, checksum));
+	case RTE_PTYPE_L4_UDP: return frame_complete_checksum(m, start, offsetof(struct udp_header, checksum));
+	case RTE_PTYPE_L4_SCTP: return frame_complete_checksum(m, start, offsetof(struct rte_sctp_hdr, cksum));
+	default: return false;
+	}
+}
+
+bool frame_accept_from_virtio(struct rte_mbuf *m)
+{
+	const uint64_t flags = m->ol_flags;
+	m->ol_flags = flags & (RTE_MBUF_F_INDIRECT | RTE_MBUF_F_EXTERNAL);
+	if ((flags & RTE_MBUF_F_RX_LRO) != 0) {
+		struct parsed ip;
+		m->ol_flags |= RTE_MBUF_F_TX_TCP_SEG;
+		return frame_read_headers(m, &ip) == DROP_NONE && ip.protocol == IP_PROTO_TCP &&
+		       frame_may_have_segments(&ip, m->tso_segsz);
+	}
+	if (m->nb_segs > 1)
+		return false;
+	return (flags & RTE_MBUF_F_RX_L4_CKSUM_MASK) != RTE_MBUF_F_RX_L4_CKSUM_NONE || complete_checksum(m);
 }

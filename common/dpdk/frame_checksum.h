@@ -23,6 +23,9 @@ static inline bool frame_may_have_segments(const struct parsed *ip, uint32_t seg
 // field can only be SCTP's, CRC32c (RFC 9260 appendix A). The frame is linear. False: there is no such place in it.
 NODISCARD bool frame_complete_checksum(struct rte_mbuf *m, uint32_t start, uint32_t offset);
 
+// Turns a frame from librte_vhost or virtio's driver into what frame_port.h promises. False: no packet can be made of it.
+NODISCARD bool frame_accept_from_virtio(struct rte_mbuf *m);
+
 // Writes into a large frame's TCP checksum the sum of its pseudo header with the length, which Linux wants with a segment size (virtio 1.2,
 // section 5.1.6.2).
 void frame_write_pseudo_sum(struct rte_mbuf *m, const struct parsed *ip);

@@ -23,6 +23,7 @@
 
 #define FRAME_ORDINARY_BYTES 9216u // VMs with an MTU of 9000
 #define FRAME_LARGE_BYTES (65535u + ETH_BYTES)
+#define FRAME_IS_CHECKED RTE_MBUF_F_LAST_FREE // in ol_flags: the NIC has verified the TCP checksum
 
 struct frame_port;
 

@@ -14,7 +14,7 @@ static uint16_t join(uint16_t port, uint16_t queue, struct rte_mbuf **frames, ui
 	(void)user;
 	for (uint16_t i = 0; i < n; i++) {
 		struct rte_mbuf *m = frames[i];
-		if (rte_pktmbuf_linearize(m) == 0)
+		if ((m->ol_flags & RTE_MBUF_F_RX_LRO) != 0 || rte_pktmbuf_linearize(m) == 0)
 			continue;
 		rte_pktmbuf_free(m->next);
 		m->next = NULL;

@@ -141,6 +141,7 @@ uint16_t large_frames_merge(struct rte_mbuf **frames, uint16_t n)
 	for (uint16_t i = 0; i < n; i++) {
 		struct rte_mbuf *m = frames[i];
 		struct segment s = segment_read(rte_pktmbuf_mtod(m, uint8_t *), m->pkt_len);
+		s.is_checked = (m->ol_flags & FRAME_IS_CHECKED) != 0;
 		if (frame_is_large(m) && s.kind == SEGMENT_PLAIN)
 			s.kind = SEGMENT_ALONE;
 		if (s.kind == SEGMENT_UNREADABLE)

@@ -23,7 +23,6 @@
 enum {
 	XDP_DESCRIPTORS = 2048,
 	TAP_DESCRIPTORS = 128,
-	DEVICE_DESCRIPTORS = 1024,
 	ARGS_BYTES = 320,
 };
 
@@ -119,6 +118,10 @@ static int prepare_xdp(struct dpdk_port *port, const struct dpdk_port_config *co
 {
 	if (!ethtool_keep_tags(port->interface) && config->vlan != 0 && config->may_fall_back)
 		return error_set(err, ERR_IO, "%s hides the tags of VLANs", port->interface);
+	struct ethtool_facts facts;
+	ethtool_read(port->interface, &facts);
+	if (config->accepts_fewer_queues)
+		port->n_queues = (uint16_t)RTE_MIN((uint32_t)port->n_queues, facts.n_combined_max > 1 ? facts.n_queues : 1);
 	const int code = ethtool_reduce_queues(port->interface, port->n_queues, err);
 	if (code != 0 || link_mtu <= MTU_XDP_MAX)
 		return code;
@@ -230,16 +233,20 @@ static int probe(struct dpdk_port *port, const struct dpdk_port_config *config, 
 }
 
 // That there are as many queues as workers, and who spreads packets over them.
-static int check_queues(const struct dpdk_port *port, enum dpdk_driver driver, struct error *err)
+static int check_queues(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
 {
 	struct rte_eth_dev_info info;
 	if (port->n_queues == 1 || rte_eth_dev_info_get(port->id, &info) != 0)
 		return 0;
 	const uint16_t n = info.max_rx_queues < info.max_tx_queues ? info.max_rx_queues : info.max_tx_queues;
+	// The queues of memif's peer and of a bond's members are not known yet.
+	const bool is_known = strcmp(info.driver_name, "net_memif") != 0 && strcmp(info.driver_name, "net_bonding") != 0;
+	if (config->accepts_fewer_queues)
+		port->n_queues = is_known ? RTE_MIN(n, port->n_queues) : 1;
 	if (n < port->n_queues)
 		return error_set(err, ERR_INVALID, "port %s has %u queues, and %u workers need one each: set \"workers\" to %u",
 		                 port->name, n, port->n_queues, n);
-	if (driver == DPDK_DEVICE && info.flow_type_rss_offloads == 0)
+	if (config->driver == DPDK_DEVICE && port->n_queues > 1 && info.flow_type_rss_offloads == 0)
 		log_warn("port-no-rss",
 		         "port=%s queues=%u text=\"the port spreads nothing over its queues: whoever sends does, or one "
 		         "worker has it all\"",
@@ -255,7 +262,7 @@ static uint16_t descriptors(enum dpdk_driver driver)
 	case DPDK_AF_PACKET:
 	case DPDK_DEVICE: break;
 	}
-	return DEVICE_DESCRIPTORS;
+	return DPDK_DEVICE_DESCRIPTORS;
 }
 
 static uint32_t device_mtu_max(const struct rte_eth_dev_info *info)
@@ -281,6 +288,8 @@ static int configure(struct dpdk_port *port, const struct dpdk_port_config *conf
 	}
 	if (!config->sends_other_pools) // every buffer is of the one pool and of one reference
 		conf.txmode.offloads = info.tx_offload_capa & RTE_ETH_TX_OFFLOAD_MBUF_FAST_FREE;
+	conf.rxmode.offloads |= port_ios[port->id].offload.plan.rx;
+	conf.txmode.offloads |= port_ios[port->id].offload.plan.tx;
 	if (config->vlan != 0)
 		vlan_port_choose_offloads(&info, &conf);
 	if (port->n_queues > 1 && info.flow_type_rss_offloads != 0) {
@@ -332,6 +341,8 @@ static int start(struct dpdk_port *port, const struct dpdk_port_config *config, 
 	if (cause == 0 && config->vlan != 0 &&
 	    vlan_port_start(port->id, port->n_queues, config->vlan, &port->vlan, err) != 0)
 		return err->code;
+	if (cause == 0 && offload_start(&port_ios[port->id].offload, port->id, port->n_queues, err) != 0)
+		return err->code;
 	if (cause == 0) {
 		what = "start";
 		cause = rte_eth_dev_start(port->id);
@@ -353,6 +364,26 @@ static void remove_callbacks(struct dpdk_port *port)
 	vlan_port_stop(port->vlan);
 	port->vlan = NULL;
 	jumbo_remove(&port->jumbo, port->id);
+	offload_stop(&port_ios[port->id].offload, port->id);
+}
+
+// A NIC that refuses the offloads that it has advertised runs without them.
+static int start_with_offloads(struct dpdk_port *port, const struct dpdk_port_config *config, struct error *err)
+{
+	struct offload_plan *plan = &port_ios[port->id].offload.plan;
+	struct rte_eth_dev_info info;
+	struct error refusal = { 0 };
+	if (rte_eth_dev_info_get(port->id, &info) == 0)
+		*plan = offload_choose(&info, port->mtu);
+	if (start(port, config, &refusal) != 0) {
+		remove_callbacks(port);
+		*plan = (struct offload_plan){ .driver = NULL };
+		if (start(port, config, err) != 0)
+			return err->code;
+		log_warn("uplink-offloads-refused", "port=%s text=\"%s\"", port->name, refusal.text);
+	}
+	offload_log(plan, port->name);
+	return 0;
 }
 
 int dpdk_port_reset(struct dpdk_port *port, struct error *err)
@@ -396,9 +427,9 @@ static int open_device(struct dpdk_port *port, const struct dpdk_port_config *co
 	int code = probe(port, config, err);
 	if (code != 0)
 		return code;
-	code = check_queues(port, config->driver, err);
+	code = check_queues(port, config, err);
 	if (code == 0)
-		code = start(port, config, err);
+		code = config->wants_offloads ? start_with_offloads(port, config, err) : start(port, config, err);
 	if (code != 0) {
 		remove_device(port);
 		return config->driver == DPDK_AF_XDP

@@ -5,7 +5,7 @@
 // port silences the kernel on it (no ARP, no IPv6, strict rp_filter): the interface must be the program's own. Opening sets
 // the link up, and its MTU where `mtu` asks for more than it has; frames to all groups are received. AF_XDP lowers an MTU above
 // MTU_XDP_MAX until the port closes.
-// Workers receive and send by port_io.h. Offloads are off: checksums of what the
+// Workers receive and send by port_io.h. An interface has no offloads: checksums of what the
 // kernel's peer of a veth sends must be complete (`ethtool -K IF tx off` there).
 //
 // Removing a port under a running worker, in this order (control thread):
@@ -29,6 +29,7 @@
 #define DPDK_PORT_FDS_MAX 32
 #define DPDK_PORT_BPF_FDS_MAX 16
 #define DPDK_PORT_NAME_BYTES 64
+#define DPDK_DEVICE_DESCRIPTORS 1024 // of each receive and transmit queue
 
 enum dpdk_driver {
 	DPDK_AF_XDP, // interface
@@ -48,6 +49,8 @@ struct dpdk_port_config {
 	uint16_t vlan; // whose tags the port removes and writes (vlan_port.h); 0: it is untagged
 	struct rte_mempool *pool;
 	bool sends_other_pools; // buffers that are sent come from other pools, too
+	bool accepts_fewer_queues; // n_queues is an upper bound
+	bool wants_offloads; // of a device, which may then deliver large frames (offload.h)
 	bool may_fall_back; // the driver was chosen by "auto"
 };
 

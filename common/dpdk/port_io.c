@@ -32,6 +32,26 @@ void port_io_fini(uint16_t port)
 	*io = (struct port_io){ .senders = NULL };
 }
 
+bool port_io_prepare_large(uint16_t port, uint16_t queue, struct rte_mbuf *frame)
+{
+	if (port == PORT_IO_LINKS) {
+		port = link_ports_id(port_io_links, 0);
+		if (!offload_cuts_alike(&port_ios[port].offload.plan, &port_ios[link_ports_id(port_io_links, 1)].offload.plan))
+			return false;
+	}
+	return !port_io_is_paused(port) && offload_prepare(&port_ios[port].offload, port, queue, frame);
+}
+
+struct offload_counters port_io_read_offloads(uint16_t port)
+{
+	struct offload_counters sum = { 0 };
+	if (port != PORT_IO_LINKS)
+		offload_add_counters(&port_ios[port].offload, &sum);
+	for (uint32_t link = 0; port == PORT_IO_LINKS && link < PAIR_LINKS; link++)
+		offload_add_counters(&port_ios[link_ports_id(port_io_links, link)].offload, &sum);
+	return sum;
+}
+
 struct port_io_dropped port_io_give_up(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
 	struct port_io_dropped dropped = { 0 };

@@ -7,6 +7,7 @@
 #include <rte_ethdev.h>
 #include <stdatomic.h>
 
+#include "common/dpdk/offload.h"
 #include "common/dpdk/frame_port.h"
 #include "common/dpdk/link_ports.h"
 #include "common/dpdk/packet_sender.h"
@@ -29,6 +30,7 @@ struct port_io {
 	struct packet_sender *senders; // one for each queue; NULL: the driver sends
 	struct port_io_counters counters;
 	struct port_io_counters of_driver; // at the last reading
+	struct offload offload;
 };
 
 extern struct port_io port_ios[RTE_MAX_ETHPORTS];
@@ -67,6 +69,11 @@ static inline uint16_t port_io_send(uint16_t port, uint16_t queue, struct rte_mb
 	return __builtin_expect(port == PORT_IO_LINKS, 0) ? link_ports_send(port_io_links, queue, frames, n)
 	                                                  : port_io_send_one(port, queue, frames, n);
 }
+
+// Prepares a large frame for port_io_send. False: the NIC cannot cut it, so the caller must. Two links cut only if their NICs are alike.
+NODISCARD bool port_io_prepare_large(uint16_t port, uint16_t queue, struct rte_mbuf *frame);
+
+struct offload_counters port_io_read_offloads(uint16_t port);
 
 struct port_io_dropped {
 	uint16_t n;

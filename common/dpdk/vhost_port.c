@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <rte_net.h>
-#include <rte_sctp.h>
 #include <rte_vhost.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -254,41 +252,11 @@ static void on_device_end(int vid)
 
 // ---- From the VM
 
-// librte_vhost does not say where the checksum is, but only leaves those to us that it finds as well.
-static bool complete_checksum(struct rte_mbuf *m)
-{
-	struct rte_net_hdr_lens lens;
-	const uint32_t type = rte_net_get_ptype(m, &lens, RTE_PTYPE_L2_MASK | RTE_PTYPE_L3_MASK | RTE_PTYPE_L4_MASK);
-	const uint32_t start = (uint32_t)lens.l2_len + lens.l3_len;
-	switch (type & RTE_PTYPE_L4_MASK) {
-	case RTE_PTYPE_L4_TCP: return frame_complete_checksum(m, start, offsetof(struct tcp_header, checksum));
-	case RTE_PTYPE_L4_UDP: return frame_complete_checksum(m, start, offsetof(struct udp_header, checksum));
-	case RTE_PTYPE_L4_SCTP: return frame_complete_checksum(m, start, offsetof(struct rte_sctp_hdr, cksum));
-	default: return false;
-	}
-}
-
-// What librte_vhost says of a frame becomes what frame_port.h promises. False: no packet can be made of it.
-static bool accept_frame(struct rte_mbuf *m)
-{
-	const uint64_t flags = m->ol_flags;
-	m->ol_flags = flags & (RTE_MBUF_F_INDIRECT | RTE_MBUF_F_EXTERNAL);
-	if ((flags & RTE_MBUF_F_RX_LRO) != 0) {
-		struct parsed ip;
-		m->ol_flags |= RTE_MBUF_F_TX_TCP_SEG;
-		return frame_read_headers(m, &ip) == DROP_NONE && ip.protocol == IP_PROTO_TCP &&
-		       frame_may_have_segments(&ip, m->tso_segsz);
-	}
-	if (m->nb_segs > 1)
-		return false;
-	return (flags & RTE_MBUF_F_RX_L4_CKSUM_MASK) != RTE_MBUF_F_RX_L4_CKSUM_NONE || complete_checksum(m);
-}
-
 static uint16_t accept_burst(struct vhost_port *p, struct rte_mbuf **frames, uint16_t n)
 {
 	uint16_t n_kept = 0;
 	for (uint16_t i = 0; i < n; i++) {
-		if (accept_frame(frames[i])) {
+		if (frame_accept_from_virtio(frames[i])) {
 			frames[n_kept++] = frames[i];
 			continue;
 		}

@@ -65,6 +65,10 @@ static bool write_tag(struct rte_mbuf *m, const struct vlan_port *v)
 	if (frame == NULL)
 		return false;
 	vlan_insert_tag(frame, v->id);
+	if ((m->ol_flags & RTE_MBUF_F_TX_TUNNEL_MASK) != 0) // a NIC that cuts the frame finds the headers by these lengths
+		m->outer_l2_len = ETH_BYTES + VLAN_TAG_BYTES;
+	else if ((m->ol_flags & RTE_MBUF_F_TX_TCP_SEG) != 0)
+		m->l2_len = ETH_BYTES + VLAN_TAG_BYTES;
 	return true;
 }
 

@@ -226,6 +226,10 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	c->uplink_is_auto = is_auto && c->uplink_interface[0] != '\0';
 	if (!is_auto && strcmp(c->uplink_driver, "af_xdp") != 0 && strcmp(c->uplink_driver, "af_packet") != 0)
 		json_reader_fail(&uplink, "driver", "must be \"auto\", \"af_xdp\" or \"af_packet\"");
+	c->uplink_offloads = c->uplink_device[0] != '\0';
+	if (!c->uplink_offloads && json_reader_has(&uplink, "offloads"))
+		json_reader_fail(&uplink, "offloads", "applies only to a \"device\"; use ethtool -K for an interface");
+	json_reader_bool_or(&uplink, "offloads", &c->uplink_offloads);
 	json_reader_bool_or(&uplink, "shared", &c->uplink_is_shared);
 	if (c->uplink_is_shared)
 		check_shared(c, &uplink);

@@ -54,6 +54,7 @@ struct node_config {
 		*shared_port; // the veth that stands for a shared uplink, once shared_uplink_create has made it; else NULL
 	uint8_t shared_mac[6]; // of the machine's interface, likewise
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
+	bool uplink_offloads; // an agent's device may cut, check and merge (common/dpdk/offload.h)
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
 	uint32_t n_links; // 0, or NODE_LINKS: then the uplink above is the first link, and `gateways` has those of both
 	struct node_link links[NODE_LINKS];

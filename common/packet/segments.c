@@ -254,9 +254,12 @@ static bool has_right_checksums(const struct segment *s)
 	const uint32_t l4_bytes = s->headers_bytes - s->l4_off + s->payload_bytes;
 	const uint8_t *l4 = s->frame + s->l4_off;
 	const uint32_t n_addrs = s->is_ip6 ? 32 : 8;
+	if (!s->is_ip6 && checksum_compute(s->frame + ETH_BYTES, IP4_BYTES) != 0)
+		return false;
+	if (s->is_checked)
+		return true;
 	uint32_t sum = checksum_add(l4 - n_addrs, n_addrs + l4_bytes, be16_from((uint16_t)l4_bytes));
-	return checksum_fold(checksum_join(sum, be16_from(IP_PROTO_TCP))) == UINT16_MAX &&
-	       (s->is_ip6 || checksum_compute(s->frame + ETH_BYTES, IP4_BYTES) == 0);
+	return checksum_fold(checksum_join(sum, be16_from(IP_PROTO_TCP))) == UINT16_MAX;
 }
 
 // Is all the same in front of the ports that cutting leaves as it is?

@@ -84,6 +84,7 @@ struct segment {
 	uint8_t *frame;
 	enum segment_kind kind;
 	bool is_ip6;
+	bool is_checked; // the caller knows that the TCP checksum is right
 	uint8_t l4_off;
 	uint8_t headers_bytes;
 	uint16_t payload_bytes;

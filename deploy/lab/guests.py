@@ -161,8 +161,9 @@ class Guest:
                     if not received:
                         break
                     kept += received
-                    write(kept[:-3])
-                    kept = kept[-3:]
+                    n_output = max(len(kept) - 3, kept.rfind(b"\n") + 1)
+                    write(kept[:n_output])
+                    kept = kept[n_output:]
         except TimeoutError as error:
             raise subprocess.TimeoutExpired([self.name, command], timeout_s or 0) from error
         except OSError as error:

@@ -154,17 +154,22 @@ static void count_drops_of_ports(struct data_plane *dp)
 	__atomic_store_n(&drops[DROP_VM_MTU], c.tx_refused, __ATOMIC_RELAXED);
 }
 
-static void count_losses_of_uplink(struct data_plane *dp)
+static void count_uplink(struct data_plane *dp)
 {
 	struct agent_counters *counters = &dp->loops[HOST_SHARD]->agent.counters;
 	struct frame_port *uplink = dp->host.uplink_frames;
 	const struct port_io_counters c = port_io_read_counters(dp->host.uplink.id, uplink);
-	uint64_t rx_refused = 0;
+	const struct offload_counters nic =
+		uplink == NULL ? port_io_read_offloads(dp->host.uplink.id) : (struct offload_counters){ 0 };
+	uint64_t rx_refused = nic.refused;
 	for (const struct frame_port *queue = uplink; queue != NULL; queue = queue->next_queue)
 		rx_refused += counter_read(&queue->counters.rx_refused);
 	__atomic_store_n(&counters->rx_missed, c.rx_missed, __ATOMIC_RELAXED);
 	__atomic_store_n(&counters->uplink_refused, rx_refused + c.tx_refused, __ATOMIC_RELAXED);
 	__atomic_store_n(&counters->uplink_resets, c.resets, __ATOMIC_RELAXED);
+	__atomic_store_n(&counters->nic_cut_packets, nic.cut, __ATOMIC_RELAXED);
+	__atomic_store_n(&counters->nic_checked_packets, nic.checked, __ATOMIC_RELAXED);
+	__atomic_store_n(&counters->nic_merged_packets, nic.merged, __ATOMIC_RELAXED);
 }
 
 struct failover_watch_parts data_plane_uplink(struct data_plane *dp)
@@ -177,7 +182,7 @@ bool data_plane_tend_ports(struct data_plane *dp)
 	if (vm_ports_mark_vanished(&dp->vms))
 		close_marked(dp);
 	count_drops_of_ports(dp);
-	count_losses_of_uplink(dp);
+	count_uplink(dp);
 	if (!vm_ports_open_one(&dp->vms))
 		return false;
 	data_plane_publish(dp);

@@ -254,10 +254,17 @@ static int start_workers(struct data_plane *dp, const struct data_plane_config *
 	return 0;
 }
 
+// For each queue. Many drivers keep a sent buffer until they need its descriptor again.
+static uint32_t uplink_frame_buffers(const struct node_config *node)
+{
+	if (node->uplink_device[0] != '\0')
+		return DPDK_DEVICE_DESCRIPTORS * (node->n_links > 0 ? node->n_links : 1);
+	return node->uplink_is_auto || strcmp(node->uplink_driver, "af_packet") == 0 ? UPLINK_FRAME_BUFFERS : 0;
+}
+
 // The pools are shared, and hold all that each shard can keep, so that none takes another's buffers.
 static int start_eal(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
 {
-	const bool may_use_sockets = config->node->uplink_is_auto || strcmp(config->node->uplink_driver, "af_packet") == 0;
 	const uint32_t n_in_inbox = config->n_workers > 1 ? INBOX_BUFFERS + (config->n_workers > 2 ? INBOX_RESERVE : 0) : 0;
 	const uint32_t n_held = held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FIRST_FRAMES_MAX +
 	                        FAIR_QUEUE_BUFFERS + SHAPER_PACKETS;
@@ -269,8 +276,7 @@ static int start_eal(struct data_plane *dp, const struct data_plane_config *conf
 		.n_vhost_ports = config->max_vms,
 		.n_buffers_held =
 			config->n_workers * n_held, // the tap's queue, which only one shard has, leaves room for the inboxes
-		.n_frame_buffers =
-			config->n_workers * (FRAME_BUFFERS + (may_use_sockets ? UPLINK_FRAME_BUFFERS : 0) + n_in_inbox),
+		.n_frame_buffers = config->n_workers * (FRAME_BUFFERS + uplink_frame_buffers(config->node) + n_in_inbox),
 	};
 	return dpdk_eal_start(&eal, &dp->eal, err);
 }

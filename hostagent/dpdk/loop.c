@@ -209,7 +209,7 @@ static uint16_t turn_uplink(struct loop *l)
 	                                            : port_io_receive(l->uplink, l->agent.shard.index, mbufs, AGENT_BURST);
 	if (n == 0)
 		return 0;
-	counter_add(&l->agent.counters.rx_packets, l->uplink_frames != NULL ? loop_count_packets(mbufs, n) : n);
+	counter_add(&l->agent.counters.rx_packets, loop_count_packets(mbufs, n));
 	loop_submit(l, mbufs, l->shards != NULL ? exchange_steer(l, mbufs, n) : n, AGENT_NO_PORT);
 	loop_send_all(l);
 	loop_submit_fragments(l);

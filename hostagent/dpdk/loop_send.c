@@ -38,13 +38,9 @@ static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_po
 // Returns how many frames it took.
 static uint16_t offer_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
 {
-	if (l->uplink_frames == NULL) {
-		const uint16_t n_sent = port_io_send(l->uplink, l->agent.shard.index, frames, n);
-		counter_add(&l->agent.counters.tx_packets, n_sent);
-		return n_sent;
-	}
 	const uint32_t n_packets = loop_count_packets(frames, n);
-	const uint16_t n_sent = frame_port_send(l->uplink_frames, frames, n);
+	const uint16_t n_sent = l->uplink_frames != NULL ? frame_port_send(l->uplink_frames, frames, n)
+	                                                 : port_io_send(l->uplink, l->agent.shard.index, frames, n);
 	counter_add(&l->agent.counters.tx_packets, n_packets - loop_count_packets(frames + n_sent, (uint16_t)(n - n_sent)));
 	return n_sent;
 }
@@ -160,15 +156,23 @@ static void put_packets(struct loop *l, struct tx_buffer *b, void (*send)(struct
 	rte_pktmbuf_free(large);
 }
 
+static bool uplink_takes_whole(struct loop *l, struct rte_mbuf *large)
+{
+	if (l->uplink_frames == NULL)
+		return port_io_prepare_large(l->uplink, l->agent.shard.index, large);
+	return !large_frame_is_in_tunnel(large); // the kernel cuts none with two headers
+}
+
 void loop_put_uplink(struct loop *l, struct rte_mbuf *m)
 {
 	if (l->to_uplink.n == AGENT_BURST)
 		loop_send_uplink(l);
-	if (__builtin_expect(frame_is_large(m), 0) && !l->lacks_queue &&
-	    (l->uplink_frames == NULL || large_frame_is_in_tunnel(m)))
-		put_packets(l, &l->to_uplink, loop_send_uplink, m); // the kernel cuts none with two headers
-	else
+	if (__builtin_expect(frame_is_large(m), 0) && !l->lacks_queue && !uplink_takes_whole(l, m)) {
+		counter_add(&l->agent.counters.software_cut_packets, frame_packets(m));
+		put_packets(l, &l->to_uplink, loop_send_uplink, m);
+	} else {
 		l->to_uplink.frames[l->to_uplink.n++] = m;
+	}
 }
 
 void loop_put_tap(struct loop *l, struct rte_mbuf *m)

@@ -2,7 +2,7 @@
 // each port; the uplink comes first, with the messages of Fastpath that the burst gave rise to: a VM's answer must not overtake them.
 //
 // Large frames go to VMs whole, and packets of a connection are merged before, since what costs there is the frame. The tap gets them cut, and so
-// does the uplink, unless it is one that takes them (node_ports.h).
+// does the uplink, unless it is one that takes them (node_ports.h, offload.h).
 #pragma once
 
 #include "hostagent/dpdk/shards/exchange.h"

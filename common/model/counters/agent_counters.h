@@ -10,6 +10,10 @@
 	X(rx_missed, COUNTER, "Frames lost at the uplink because the agent did not read them in time.") \
 	X(uplink_resets, COUNTER, "Uplink resets that the NIC requested.") \
 	X(uplink_refused, COUNTER, "Frames that the kernel or NIC refused to send, or that arrived at the uplink with unsupported offloads.") \
+	X(nic_cut_packets, COUNTER, "Packets of large frames that the uplink's NIC was given to cut and checksum.") \
+	X(nic_checked_packets, COUNTER, "Received TCP packets whose checksum the uplink's NIC verified.") \
+	X(nic_merged_packets, COUNTER, "Received packets that the uplink's NIC merged into large frames.") \
+	X(software_cut_packets, COUNTER, "Packets that the agent cut out of large frames because the uplink could not.") \
 	X(inbound_packets, COUNTER, "Packets to VIPs, rewritten and delivered to a VM.") \
 	X(inbound_bytes, COUNTER, "Bytes of the packets to VIPs that were delivered to a VM, without the outer header.") \
 	X(outbound_packets, COUNTER, "Packets from VMs that were translated to a VIP, excluding Fastpath.") \

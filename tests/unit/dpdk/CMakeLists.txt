@@ -13,3 +13,4 @@ ananta_test(link-ports REAL SOURCES test_link_ports.c ring_port.c DEPENDS dpdk_i
 ananta_test(packet-fanout REAL SOURCES test_packet_fanout.c netns.c DEPENDS dpdk_io test_support test_vips)
 ananta_test(packet-port REAL SOURCES test_packet_port.c netns.c DEPENDS dpdk_io test_support)
 ananta_test(pool REAL SOURCES test_pool.c netns.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
+ananta_test(offload REAL SOURCES test_offload.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
