@@ -85,9 +85,7 @@ APART static void prefetch_group(struct agent *a, void *state, struct agent_pack
 static inline void follow_group(struct agent *a, void *state, struct agent_packet *first,
                                 const struct agent_packet *end)
 {
-	if (burst_has_fastpath6(a))
-		for (struct agent_packet *p = first; p != end; p++)
-			burst_prefetch_fastpath(a, p);
+	rounds_follow_flows(a, first, end, FLOW_INBOUND);
 }
 
 // ---- Round 3 ----

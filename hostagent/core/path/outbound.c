@@ -118,9 +118,7 @@ static inline void follow_group(struct agent *a, void *state, struct agent_packe
                                 const struct agent_packet *end)
 {
 	const struct outbound_burst *burst = state;
-	if (burst_has_fastpath6(a))
-		for (struct agent_packet *p = first; p != end; p++)
-			burst_prefetch_fastpath(a, p);
+	rounds_follow_flows(a, first, end, FLOW_REPLY);
 	if (burst->has_new)
 		prefetch_ports(a, first, end);
 }

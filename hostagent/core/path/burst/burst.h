@@ -167,18 +167,3 @@ struct burst_sums {
 	uint64_t direct_packets; // by Fastpath, of VMs
 	uint64_t direct_bytes;
 };
-
-// Between stage 2 and 3 the entry has arrived, and says whether Fastpath has more lines to read.
-static HOT_PATH void burst_prefetch_fastpath(const struct agent *a, const struct agent_packet *p)
-{
-	const uint32_t candidate = p->in.candidate;
-	if (p->wait != WAIT_BURST6 || !flow_entry_has_fastpath(&a->flows.entries[candidate]))
-		return;
-	cache_prefetch(&a->fastpath->flows[candidate]);
-	cache_prefetch(&a->fastpath->ways6[candidate]);
-}
-
-static inline bool burst_has_fastpath6(const struct agent *a)
-{
-	return a->fastpath != NULL && a->fastpath->n_direct > 0 && a->neighbors6.n > 0;
-}

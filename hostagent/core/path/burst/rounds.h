@@ -42,6 +42,22 @@ static HOT_PATH bool round_lines_prefetch(const struct round_lines *l)
 	return l->n > 0;
 }
 
+// Once an entry has arrived, it says whether Fastpath has more lines to read. Packed flows need none.
+static HOT_PATH void rounds_follow_flows(const struct agent *a, const struct agent_packet *first,
+                                         const struct agent_packet *end, enum flow_direction direction)
+{
+	if (a->fastpath == NULL || a->fastpath->n_direct == 0 || a->neighbors6.n == 0)
+		return;
+	for (const struct agent_packet *p = first; p != end; p++) {
+		if (p->wait != WAIT_BURST6 || !flow_entry_has_fastpath(&a->flows.entries[p->in.candidate]))
+			continue;
+		cache_prefetch(&a->fastpath->flows[p->in.candidate]);
+		cache_prefetch(&a->fastpath->flows[p->in.candidate].vip); // the array is not aligned to lines
+		if (direction == FLOW_REPLY)
+			cache_prefetch(&a->fastpath->ways6[p->in.candidate]);
+	}
+}
+
 static HOT_PATH void rounds_run(struct agent *a, void *burst, struct agent_packet *packets, uint32_t n,
                                 struct burst_rounds r)
 {
