@@ -87,6 +87,7 @@ ananta_pure_library(agent_core SOURCES
   core/services/client_flows.c
   core/services/ejections.c
   core/services/refusers.c
+  core/shards/flow_sort.c
   core/snat/hold_queue.c
   core/snat/lease_set.c
   core/snat/snat.c
@@ -135,6 +136,8 @@ ananta_library(agent_io SOURCES
   io/local_socket.c
   io/mac_learner.c
   io/move_control.c
+  io/shards/flow_files.c
+  io/shards/flow_transfer.c
   io/sharing/steered.c
   io/snat_control.c
   io/traffic_control.c

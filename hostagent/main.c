@@ -15,7 +15,7 @@
 #include "common/io/reload.h"
 #include "common/sharing/clean_up.h"
 #include "hostagent/io/control.h"
-#include "hostagent/io/flow_file.h"
+#include "hostagent/io/shards/flow_files.h"
 #include "hostagent/io/sharing/steered.h"
 
 struct program {
@@ -23,8 +23,8 @@ struct program {
 	struct state_dir dir;
 	struct shared_uplink *shared;
 	struct addr_handles *handles;
-	struct flow_file flows;
-	struct snat *snat;
+	struct flow_files flows;
+	struct snat *snats[AGENT_WORKERS_MAX];
 	struct data_plane *dp;
 	struct control *control;
 	struct failover_watch *failover_watch;
@@ -49,48 +49,50 @@ static struct mono_time boot_time(void)
 	return mono_from_us(clock_us(CLOCK_BOOTTIME));
 }
 
-static int open_flows(struct program *p, struct flow_table *ret_table, struct error *err)
+static int open_flows(struct program *p, struct error *err)
 {
 	const struct agent_file_config *c = &p->config;
-	int code = flow_file_open(&p->flows, &p->dir, c->node.name, c->max_flows, p->handles, boot_time(), ret_table, err);
-	if (code == 0 && p->flows.is_restored)
-		log_info("flows-restored", "flows=%u", ret_table->n_flows);
-	return code;
+	const struct flow_file_config config = {
+		.dir = &p->dir, .host = c->node.name, .capacity = c->max_flows, .handles = p->handles, .now = boot_time()
+	};
+	return flow_files_open(&p->flows, &config, c->n_workers, err);
 }
 
-// Requests are numbered from the wall clock's microseconds on, so that their numbers rise over restarts.
-static int create_snat(struct program *p, struct error *err)
+// Requests are numbered from the wall clock's microseconds on, so that their numbers rise over restarts. The numbers of two shards lie far
+// apart, so that the managers never take the request of a DIP that has changed its shard for a repetition.
+static int create_snat(struct program *p, uint32_t shard, struct error *err)
 {
+	const uint64_t first_seq = clock_us(CLOCK_REALTIME) + ((uint64_t)shard << 56);
 	struct snat_limits limits = snat_limits_default(p->config.max_flows);
 	uint64_t seed;
 	if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
 		return error_set(err, ERR_IO, "cannot get random numbers from the kernel");
-	return snat_create(&limits, seed, clock_us(CLOCK_REALTIME), boot_time(), &p->snat, err);
+	return snat_create(&limits, seed, first_seq, boot_time(), &p->snats[shard], err);
 }
 
-static int start_data_plane(struct program *p, const struct flow_table *flows, struct error *err)
+static int start_data_plane(struct program *p, struct error *err)
 {
 	const struct agent_file_config *c = &p->config;
 	struct data_plane_config config = {
 		.node = &c->node,
 		.max_vms = c->max_vms,
-		.n_workers = 1,
+		.n_workers = p->flows.tables.n_shards,
 		.mss = c->mss,
 		.max_dip_flows = c->max_dip_flows,
 		.max_dip_evictable = c->max_dip_evictable,
 		.proxy_arp = c->proxy_arp,
 		.probe_address = c->probe_address,
 		.probe_address6 = c->probe_address6,
-		.shards = { { .flows = *flows, .is_restored = p->flows.is_restored, .snat = p->snat } },
 	};
-	steered_restore_flows(p->shared, &c->node, flows);
+	for (uint32_t i = 0; i < config.n_workers; i++)
+		config.shards[i] = (struct shard_memory){ p->flows.tables.of[i], p->flows.files[i].is_restored, p->snats[i] };
+	steered_restore_flows(p->shared, &c->node, &config.shards[HOST_SHARD].flows);
 	card_choose_driver(&p->config.node, 1);
 	return data_plane_start(&config, &p->dp, err);
 }
 
 static int start(struct program *p, struct error *err)
 {
-	struct flow_table flows;
 	p->handles = addr_handles_create();
 	if (p->handles == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the names of addresses");
@@ -98,15 +100,15 @@ static int start(struct program *p, struct error *err)
 	if (code == 0)
 		state_dir_warn_of_disk(&p->dir);
 	if (code == 0)
-		code = open_flows(p, &flows, err);
-	if (code == 0)
-		code = create_snat(p, err);
+		code = open_flows(p, err);
+	for (uint32_t i = 0; code == 0 && i < p->flows.tables.n_shards; i++)
+		code = create_snat(p, i, err);
 	if (code == 0)
 		code = shared_uplink_create(&p->config.node, ROLE_AGENT, p->config.max_dip_flows, &p->shared, err);
 	if (code == 0)
-		code = start_data_plane(p, &flows, err);
+		code = start_data_plane(p, err);
 	if (code == 0)
-		code = control_create(&p->loop, &p->config, &p->dir, p->dp, p->shared, p->handles, &p->control, err);
+		code = control_create(&p->loop, &p->config, &p->flows, p->dp, p->shared, p->handles, &p->control, err);
 	if (code != 0)
 		return code;
 	struct failover_watch_parts uplink = data_plane_uplink(p->dp);
@@ -156,8 +158,9 @@ static int run(struct program *p, const char *path)
 	uv_run(&p->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&p->loop);
 	data_plane_stop(p->dp);
-	snat_destroy(p->snat);
-	flow_file_close(&p->flows);
+	for (uint32_t i = 0; i < AGENT_WORKERS_MAX; i++)
+		snat_destroy(p->snats[i]);
+	flow_files_close(&p->flows);
 	shared_uplink_destroy(p->shared);
 	addr_handles_destroy(p->handles);
 	state_dir_close(&p->dir);
@@ -185,7 +188,7 @@ int main(int argc, char **argv)
 	if (flags[CLEAN_UP].given != NULL)
 		return clean_up("ananta-agent", ROLE_AGENT, o.config);
 	if (flags[PROBE].given != NULL)
-		return card_probe(flags[PROBE].given, "ananta-agent", 1);
+		return card_probe(flags[PROBE].given, "ananta-agent", AGENT_WORKERS_MAX);
 	int code = agent_file_config_read(o.config, &p.config, &err);
 	if (code == 0 && o.checks_only && bgp_config_verify(&p.config.bgp, &p.config.node, &p.config.routes, &err) != 0)
 		code = error_prefix(&err, "%s: ", o.config);

@@ -139,7 +139,7 @@ def mux(topo, node, driver, tls, directory, timers):
     }, indent=2) + "\n"
 
 
-def agent(topo, node, driver, tls, directory, timers):
+def agent(topo, node, driver, tls, directory, timers, **more):
     return json.dumps({
         "name": node.name,
         "address": f"{node.address}/24",
@@ -158,13 +158,14 @@ def agent(topo, node, driver, tls, directory, timers):
         "mss": topo.sizes.mtu_of("vm") - 60,
         "proxy_arp": False,
         **({"bgp": bgp(topo, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
+        **more,
     }, indent=2) + "\n"
 
 
-def shared(topo, node, role, tls, directory, timers):
+def shared(topo, node, role, tls, directory, timers, **of_agent):
     """The file of a server's "mux" or "agent"."""
     own = {"mux": {"bgp": bgp(topo, topology.MUX_AS, directory, timers), **timers.mux},
-           "agent": {"local_socket": f"{directory}/agent.sock", "max_flows": 65536, "max_vms": 4}}
+           "agent": {"local_socket": f"{directory}/agent.sock", "max_flows": 65536, "max_vms": 4, **of_agent}}
     return json.dumps({
         "name": node.name,
         "address": f"{node.address}/24",

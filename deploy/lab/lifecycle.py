@@ -74,6 +74,15 @@ def all_prefixes():
     return sorted(traces)
 
 
+def agent_workers(host_number: int) -> dict[str, int]:
+    """The field of an agent's file that ANANTA_LAB_AGENT_WORKERS asks for: "3" for all hosts, or "3,1,2" for the hosts in turn."""
+    text = os.environ.get("ANANTA_LAB_AGENT_WORKERS", "")
+    counts = text.split(",") if text else []
+    if not all(count.isdecimal() for count in counts):
+        raise LabError(f"ANANTA_LAB_AGENT_WORKERS must be a number, or numbers with commas, not '{text}'")
+    return {"workers": int(counts[(host_number - 1) % len(counts)])} if counts else {}
+
+
 class Lab:
     """One lab by its prefix. `topo` is None while nothing is known of it beyond its name."""
 
@@ -281,15 +290,17 @@ class Lab:
         tls = self.certificate_directory(node.identity, node.cluster)
         own = self.topo.of_cluster(node.cluster)
         os.mkdir(directory)
+        workers = agent_workers(node.number)
         files = {
             "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate(own) else self.timers)},
             "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers)},
-            "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers)},
+            "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers, **workers)},
             "gateway": lambda: {"gateway.json": configs.gateway(own, tls, self.gateway_url)},
             "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
             "server": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib),
-                               **{f"{role}.json": configs.shared(own, node, role, self.certificate_directory(f"{role}/{node.name}"), directory, self.timers)
+                               **{f"{role}.json": configs.shared(own, node, role, self.certificate_directory(f"{role}/{node.name}"), directory, self.timers,
+                                                                 **workers)
                                   for role in ("mux", "agent")}},
         }.get(node.kind, dict)()
         for name, text in files.items():

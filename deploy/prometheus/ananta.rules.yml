@@ -217,7 +217,7 @@ groups:
             Their senders do not use ECN, which the switch cannot see. Let it drop such packets instead of marking them, or relieve it.
 
       - alert: AnantaFlowTableFull
-        expr: max by (host) (ananta_host_flows / (ananta_host_flow_capacity > 0)) > 0.9
+        expr: max by (host) (ananta_host_flows / (ananta_host_flow_capacity > 0) or ananta_host_worker_flows / ananta_host_worker_flow_capacity) > 0.9
         for: 1m
         labels: { severity: ticket }
         annotations:

@@ -62,6 +62,11 @@ NODISCARD int data_plane_start(const struct data_plane_config *config, struct da
 // Stops the worker, closes all ports. NULL is fine.
 void data_plane_stop(struct data_plane *dp);
 
+uint32_t data_plane_shards(const struct data_plane *dp);
+
+// Before the first configuration, the workers do not touch their flow tables. This gives each its table again, after the caller has changed it.
+void data_plane_use_flows(struct data_plane *dp, const struct flow_table *tables);
+
 // Takes `config`: ports of interfaces that left are closed, the worker goes over to it. New ones open by tend_ports. Returns the one
 // before, which is the caller's and no worker reads any more; NULL: there was none.
 NODISCARD struct agent_config *data_plane_set_config(struct data_plane *dp, struct agent_config *config);
@@ -102,7 +107,8 @@ uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicat
 // An eventfd that is readable when a VM came, went, or has shown its MAC.
 int data_plane_vm_events_fd(const struct data_plane *dp);
 
-// Counters with their names, as agent_counters_read, and for each VM port vm_<interface>_rx_packets, _tx_packets.
+// Counters with their names, as agent_counters_read, and for each VM port vm_<interface>_rx_packets, _tx_packets. They are sums over
+// the shards. With several, there are also those of each worker, and each port's worker.
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max);
 
 // How many load-balanced flows a local DIP has.
@@ -111,7 +117,7 @@ uint32_t data_plane_dip_flows(const struct data_plane *dp, struct addr_ref dip);
 // Do clients fail at any meter (core/traffic/meters.h)?
 bool data_plane_has_failures(const struct data_plane *dp);
 
-// Up to `max` VIPs to which packets came by Fastpath (fastpath.h); returns how many there are.
+// Up to `max` VIPs to which packets came by Fastpath (fastpath.h); returns how many it wrote.
 uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_vip *ret_vips, uint32_t max);
 
 // What would become of a packet here (core/path/explain/agent_explain.h). ERR_NO_MEMORY; ERR_TIMEOUT: the worker does not answer.
@@ -122,7 +128,7 @@ NODISCARD int data_plane_explain(struct data_plane *dp, const struct explain_que
 
 // Gives the worker orders, which it carries out in this order, before the packets that come then, and wakes it. Returns how many
 // there was room for; the others are to be given again in a moment. An order is carried out with the configuration that was
-// set before it, or a later one.
+// set before it, or a later one. A lease and a probe's result go to the DIP's shard, and all other orders to every shard.
 uint32_t data_plane_send_orders(struct data_plane *dp, const struct snat_order *orders, uint32_t n);
 
 // Is readable when the worker has reported something.
@@ -140,10 +146,10 @@ bool data_plane_read_snat(const struct data_plane *dp, uint16_t slot, struct sna
 
 struct agent;
 
-// The worker calls `work` between two turns, while this thread waits. False: it did not come to it.
-bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *arg), void *arg);
+// The shard's worker calls `work` between two turns, while this thread waits. False: it did not come to it.
+bool data_plane_run(struct data_plane *dp, uint32_t shard, void (*work)(struct agent *a, void *arg), void *arg);
 
-uint32_t data_plane_flow_capacity(const struct data_plane *dp);
+uint32_t data_plane_flow_capacity(const struct data_plane *dp); // of one shard
 
 // Has the VM sent a frame to this port, which stands by, since this was asked last? Then vm_events_fd was readable.
 bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port);
@@ -156,8 +162,8 @@ void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, 
 
 // ---- Captures ----
 
-// The worker notes packets in it; NULL: no longer. Returns when it does not use the one before.
-void data_plane_set_capture(struct data_plane *dp, struct capture_tap *tap);
+// Each worker notes packets in its own tap; NULL: no longer. Returns when they do not use the ones before.
+void data_plane_set_capture(struct data_plane *dp, struct capture_tap *const *taps);
 
 // The name of a port, by its number in the records of a capture: "uplink", "host", or the interface of a VM.
 const char *data_plane_port_name(const struct data_plane *dp, uint16_t port);

@@ -4,14 +4,24 @@
 #include "hostagent/dpdk/data_plane_parts.h"
 #include "hostagent/dpdk/explain.h"
 
+uint32_t data_plane_shards(const struct data_plane *dp)
+{
+	return dp->n_shards;
+}
+
 // ---- Counters ----
 
-static void append(struct counter *values, uint32_t max, uint32_t *n, enum agent_counter which, const char *interface,
-                   uint64_t value)
+struct counter_list {
+	struct counter *values;
+	uint32_t max;
+	uint32_t n;
+};
+
+static void append(struct counter_list *list, enum agent_counter which, const char *label, uint64_t value)
 {
-	if (*n < max)
-		values[*n] = counter_of_agent(which, interface, value);
-	++*n;
+	if (list->n < list->max)
+		list->values[list->n] = counter_of_agent(which, label, value);
+	list->n++;
 }
 
 // Of a long path the end, which says more; programs of 0.1.0 take no longer names of counters.
@@ -22,38 +32,96 @@ static const char *label_of(const char *interface)
 	return n > max ? interface + n - max : interface;
 }
 
+static uint32_t read_sums(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
+{
+	struct agent_counters sums = { 0 };
+	struct agent_gauges gauges = { 0 };
+	for (uint32_t i = 0; i < dp->n_shards; i++) {
+		const struct loop *l = dp->loops[i];
+#define X(name, type, help) sums.name += counter_read(&l->agent.counters.name);
+		AGENT_PATH_COUNTERS(X)
+#undef X
+		for (uint32_t reason = 0; reason < DROP_REASON_COUNT; reason++)
+			sums.drops[reason] += counter_read(&l->agent.counters.drops[reason]);
+		gauges.flows += atomic_load_explicit(&l->n_flows, memory_order_relaxed);
+		gauges.flow_capacity += l->agent.flows.capacity;
+		gauges.fastpath_flows += counter_read(&l->agent.fastpath->n_direct);
+	}
+	return agent_counters_read(&sums, &gauges, ret_values, max);
+}
+
+static void append_port(struct counter_list *list, const struct data_plane *dp, uint16_t port)
+{
+	const char *interface = label_of(dp->vms.ports[port].interface);
+	struct vm_counters sum = { 0 };
+	for (uint32_t i = 0; i < dp->n_shards; i++) {
+		sum.rx_packets += counter_read(&dp->loops[i]->vms[port].rx_packets);
+		sum.tx_packets += counter_read(&dp->loops[i]->vms[port].tx_packets);
+	}
+	append(list, AGENT_interface_rx_packets, interface, sum.rx_packets);
+	append(list, AGENT_interface_tx_packets, interface, sum.tx_packets);
+	if (dp->n_shards > 1)
+		append(list, AGENT_interface_on_worker, interface, dp->config->shard_of_port[port]);
+}
+
+static void append_worker(struct counter_list *list, const struct loop *l)
+{
+	char worker[4];
+	uint64_t n_of_vms = 0;
+	for (uint32_t i = 0; i < AGENT_PORTS_MAX; i++)
+		n_of_vms += counter_read(&l->vms[i].rx_packets) + counter_read(&l->vms[i].tx_packets);
+	(void)text_format(worker, sizeof worker, "%u", l->agent.shard.index);
+	append(list, AGENT_worker_rx_packets, worker, counter_read(&l->agent.counters.rx_packets));
+	append(list, AGENT_worker_vm_packets, worker, n_of_vms);
+	append(list, AGENT_worker_handed_over_packets, worker, counter_read(&l->n_handed_over));
+	append(list, AGENT_worker_flows, worker, atomic_load_explicit(&l->n_flows, memory_order_relaxed));
+	append(list, AGENT_worker_flow_capacity, worker, l->agent.flows.capacity);
+	append(list, AGENT_worker_busy_percent, worker, busy_time_percent(&l->busy));
+}
+
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
-	const struct loop *l = dp->loops[0];
-	struct agent_gauges gauges = {
-		.flows = atomic_load_explicit(&l->n_flows, memory_order_relaxed),
-		.flow_capacity = l->agent.flows.capacity,
-		.fastpath_flows = counter_read(&l->agent.fastpath->n_direct),
-	};
-	uint32_t n = agent_counters_read(&l->agent.counters, &gauges, ret_values, max);
-	for (uint16_t i = 0; i < dp->vms.n; i++) {
-		const char *interface = label_of(dp->vms.ports[i].interface);
-		if (interface[0] == '\0')
-			continue;
-		append(ret_values, max, &n, AGENT_interface_rx_packets, interface, counter_read(&l->vms[i].rx_packets));
-		append(ret_values, max, &n, AGENT_interface_tx_packets, interface, counter_read(&l->vms[i].tx_packets));
-	}
-	return n;
+	struct counter_list list = { ret_values, max, read_sums(dp, ret_values, max) };
+	for (uint32_t i = 0; dp->n_shards > 1 && i < dp->n_shards; i++)
+		append_worker(&list, dp->loops[i]);
+	for (uint16_t i = 0; i < dp->vms.n; i++)
+		if (dp->vms.ports[i].interface[0] != '\0')
+			append_port(&list, dp, i);
+	return list.n;
 }
 
 uint32_t data_plane_dip_flows(const struct data_plane *dp, struct addr_ref dip)
 {
-	return agent_dip_flows(&dp->loops[0]->agent, dip);
+	return agent_dip_flows(&dp->loops[agent_config_shard_of(dp->config, dip)]->agent, dip);
 }
 
 bool data_plane_has_failures(const struct data_plane *dp)
 {
-	return counter_read(&dp->loops[0]->agent.meters->n_failing) > 0;
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		if (counter_read(&dp->loops[i]->agent.meters->n_failing) > 0)
+			return true;
+	return false;
 }
 
 uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_vip *ret_vips, uint32_t max)
 {
-	return fastpath_read_vips(dp->loops[0]->agent.fastpath, ret_vips, max);
+	struct fastpath_vip vips[FASTPATH_VIPS];
+	uint32_t n = 0;
+	for (uint32_t shard = 0; shard < dp->n_shards; shard++) {
+		const uint32_t n_read = fastpath_read_vips(dp->loops[shard]->agent.fastpath, vips, FASTPATH_VIPS);
+		for (const struct fastpath_vip *v = vips; v < vips + n_read; v++) {
+			uint32_t at = 0;
+			while (at < n && !addr_ref_equal(ret_vips[at].vip, v->vip))
+				at++;
+			if (at < n) {
+				ret_vips[at].packets += v->packets;
+				ret_vips[at].bytes += v->bytes;
+			} else if (n < max) {
+				ret_vips[n++] = *v;
+			}
+		}
+	}
+	return n;
 }
 
 struct refusals_question {
@@ -71,19 +139,36 @@ static void read_refusals(void *user)
 
 uint32_t data_plane_read_refusals(struct data_plane *dp, uint16_t port, struct refusal ret_refusals[REFUSALS_KEPT])
 {
-	struct refusals_question q = { .loop = dp->loops[0], .port = port, .refusals = ret_refusals };
-	return dpdk_errands_run(&dp->loops[0]->errands, &dp->loops[0]->poller, EXPLAIN_PATIENCE_US, read_refusals, &q) ? q.n
-	                                                                                                               : 0;
+	struct loop *l = data_plane_loop_of(dp, port);
+	struct refusals_question q = { .loop = l, .port = port, .refusals = ret_refusals };
+	return dpdk_errands_run(&l->errands, &l->poller, EXPLAIN_PATIENCE_US, read_refusals, &q) ? q.n : 0;
 }
 
 // ---- SNAT ----
 
+// What ends something goes to every shard, since the DIP may have left the configuration.
+static bool is_for_shard(const struct data_plane *dp, const struct snat_order *order, uint32_t shard)
+{
+	return (order->kind != SNAT_ORDER_LEASE && order->kind != SNAT_ORDER_HEALTH) ||
+	       agent_config_shard_of(dp->config, order->dip) == shard;
+}
+
 uint32_t data_plane_send_orders(struct data_plane *dp, const struct snat_order *orders, uint32_t n)
 {
-	uint32_t n_taken = snat_rings_put_orders(&dp->loops[0]->rings, orders, n);
-	if (n_taken > 0)
-		dpdk_poller_wake(&dp->loops[0]->poller);
-	return n_taken;
+	for (uint32_t shard = 0; shard < dp->n_shards; shard++)
+		n = RTE_MIN(n, rte_ring_free_count(dp->loops[shard]->rings.orders));
+	for (uint32_t shard = 0; shard < dp->n_shards; shard++) {
+		uint32_t n_put = 0;
+		for (uint32_t first = 0, end = 0; first < n;
+		     first = ++end) { // in runs, so that a worker sees a grant as a whole
+			while (end < n && is_for_shard(dp, &orders[end], shard))
+				end++;
+			n_put += snat_rings_put_orders(&dp->loops[shard]->rings, orders + first, end - first);
+		}
+		if (n_put > 0)
+			dpdk_poller_wake(&dp->loops[shard]->poller);
+	}
+	return n;
 }
 
 int data_plane_report_fd(const struct data_plane *dp)
@@ -91,26 +176,36 @@ int data_plane_report_fd(const struct data_plane *dp)
 	return dp->loops[0]->rings.report_fd;
 }
 
+// The descriptor is cleared before the last look, so that a later report makes it readable again.
 bool data_plane_next_report(struct data_plane *dp, struct snat_report *ret_report)
 {
-	return snat_rings_next_report(&dp->loops[0]->rings, ret_report);
+	do {
+		for (uint32_t i = 0; i < dp->n_shards; i++)
+			if (snat_rings_next_report(&dp->loops[i]->rings, ret_report))
+				return true;
+	} while (snat_rings_take_signal(&dp->loops[0]->rings));
+	return false;
 }
 
 uint32_t data_plane_snat_slots(const struct data_plane *dp)
 {
-	return snat_slots(dp->loops[0]->agent.snat);
+	return dp->n_shards * snat_slots(dp->loops[0]->agent.snat);
 }
 
 bool data_plane_read_snat(const struct data_plane *dp, uint16_t slot, struct snat_dip_status *ret_status,
                           uint32_t *ret_n_held)
 {
-	if (!snat_read_dip(dp->loops[0]->agent.snat, slot, ret_status))
+	const uint32_t shard = slot % dp->n_shards;
+	const uint16_t own_slot = (uint16_t)(slot / dp->n_shards);
+	const struct loop *l = dp->loops[shard];
+	if (!snat_read_dip(l->agent.snat, own_slot, ret_status) ||
+	    agent_config_shard_of(dp->config, ret_status->dip) != shard)
 		return false;
-	*ret_n_held = hold_queue_count(&dp->loops[0]->held, slot);
+	*ret_n_held = hold_queue_count(&l->held, own_slot);
 	return true;
 }
 
-// ---- Moves ----
+// ---- Errands ----
 
 struct agent_errand {
 	struct agent *agent;
@@ -124,10 +219,26 @@ static void run_errand(void *user)
 	e->work(e->agent, e->arg);
 }
 
-bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *arg), void *arg)
+bool data_plane_run(struct data_plane *dp, uint32_t shard, void (*work)(struct agent *a, void *arg), void *arg)
 {
-	struct agent_errand e = { .agent = &dp->loops[0]->agent, .work = work, .arg = arg };
-	return dpdk_errands_run(&dp->loops[0]->errands, &dp->loops[0]->poller, EXPLAIN_PATIENCE_US, run_errand, &e);
+	struct loop *l = dp->loops[shard];
+	struct agent_errand e = { .agent = &l->agent, .work = work, .arg = arg };
+	return dpdk_errands_run(&l->errands, &l->poller, EXPLAIN_PATIENCE_US, run_errand, &e);
+}
+
+static void use_flows(struct agent *a, void *arg)
+{
+	agent_use_flows(a, arg);
+	__atomic_store_n(&a->counters.flows_restored, a->flows.n_flows, __ATOMIC_RELAXED);
+}
+
+void data_plane_use_flows(struct data_plane *dp, const struct flow_table *tables)
+{
+	for (uint32_t i = 0; i < dp->n_shards; i++) {
+		struct flow_table table = tables[i];
+		while (!data_plane_run(dp, i, use_flows, &table)) // the worker cannot go on with its old copy
+			continue;
+	}
 }
 
 uint32_t data_plane_flow_capacity(const struct data_plane *dp)
@@ -137,9 +248,10 @@ uint32_t data_plane_flow_capacity(const struct data_plane *dp)
 
 // ---- Captures ----
 
-void data_plane_set_capture(struct data_plane *dp, struct capture_tap *tap)
+void data_plane_set_capture(struct data_plane *dp, struct capture_tap *const *taps)
 {
-	atomic_store_explicit(&dp->loops[0]->capture_tap, tap, memory_order_release);
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		atomic_store_explicit(&dp->loops[i]->capture_tap, taps != NULL ? taps[i] : NULL, memory_order_release);
 	dpdk_rcu_synchronize(&dp->rcu);
 }
 

@@ -20,6 +20,7 @@
 #include "hostagent/core/walls/fair_queue.h"
 #include "hostagent/dpdk/awake.h"
 #include "hostagent/dpdk/captured.h"
+#include "hostagent/dpdk/shards/busy_time.h"
 #include "hostagent/dpdk/shards/shards.h"
 #include "hostagent/dpdk/snat_rings.h"
 #include "hostagent/dpdk/view.h"
@@ -73,6 +74,7 @@ struct loop {
 	struct awake_ports awake;
 	uint32_t unflushed; // a bit for each shard whose inbox has frames that it cannot see yet
 	uint64_t n_handed_over; // frames for other shards; any thread may read it
+	struct busy_time busy;
 	struct tx_buffer to_uplink;
 	uint16_t sender; // of what is in it: 1 + the VM's port, or 0 for the host and the agent
 	struct fair_queue backlog; // of the uplink

@@ -39,13 +39,16 @@ static void wait_or_look(struct loop *l, struct mono_time now)
 int loop_run(void *arg)
 {
 	struct loop *l = arg;
+	uint32_t n_frames = 0;
 	dpdk_poller_adopt_thread();
 	if (loop_serves_host(l))
 		dpdk_take_tap_signals();
 	dpdk_rcu_online(l->rcu, l->agent.shard.index);
 	while (!atomic_load_explicit(&l->is_stopping, memory_order_relaxed)) {
 		const struct mono_time now = loop_now();
-		dpdk_poller_on_turn(&l->poller, loop_turn(l, now), now);
+		busy_time_note(&l->busy, n_frames > 0, now);
+		n_frames = loop_turn(l, now);
+		dpdk_poller_on_turn(&l->poller, n_frames, now);
 		dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 		wait_or_look(l, now);
 	}

@@ -67,18 +67,13 @@ void snat_rings_wake(struct snat_rings *r)
 	(void)!write(r->report_fd, &one, sizeof one);
 }
 
-static bool take_report(struct snat_rings *r, struct snat_report *ret_report)
+bool snat_rings_next_report(struct snat_rings *r, struct snat_report *ret_report)
 {
 	return rte_ring_sc_dequeue_burst_elem(r->reports, ret_report, sizeof *ret_report, 1, NULL) == 1;
 }
 
-bool snat_rings_next_report(struct snat_rings *r, struct snat_report *ret_report)
+bool snat_rings_take_signal(struct snat_rings *r)
 {
 	uint64_t count;
-	if (take_report(r, ret_report))
-		return true;
-	// The descriptor is cleared before the last look, so that what is put after it makes it readable again.
-	if (read(r->report_fd, &count, sizeof count) != sizeof count)
-		return false;
-	return take_report(r, ret_report);
+	return read(r->report_fd, &count, sizeof count) == sizeof count;
 }

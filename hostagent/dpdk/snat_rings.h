@@ -34,3 +34,4 @@ void snat_rings_put_report(struct snat_rings *r, const struct snat_report *repor
 void snat_rings_wake(struct snat_rings *r); // the control thread, after reports were put
 
 bool snat_rings_next_report(struct snat_rings *r, struct snat_report *ret_report);
+bool snat_rings_take_signal(struct snat_rings *r); // clears report_fd, and says whether it was readable

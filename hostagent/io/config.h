@@ -6,7 +6,7 @@
 //   "bgp", and with it "routes", as of a mux (common/bgp/bgp_config.h)
 //
 // All but local_socket and state_dir have these defaults (one DIP's part of max_flows is a half, and a quarter of evictable ones); `mss` is at most what `mtu` leaves beside outer header, IP and TCP (60
-// bytes), and that by default. A VM whose interface takes less gets less. state_dir belongs on tmpfs.
+// bytes), and that by default. A VM whose interface takes less gets less. state_dir belongs on tmpfs. Each worker has max_flows.
 #pragma once
 
 #include "common/bgp/bgp_config.h"

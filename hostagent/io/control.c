@@ -22,6 +22,7 @@
 #include "hostagent/io/mac_learner.h"
 #include "hostagent/io/move_control.h"
 #include "hostagent/io/prober.h"
+#include "hostagent/io/shards/flow_transfer.h"
 #include "hostagent/io/sharing/steered.h"
 #include "hostagent/io/snat_control.h"
 #include "hostagent/io/traffic_control.h"
@@ -35,11 +36,12 @@
 #define SEEN_SAVE_MS_MIN 1000
 #define SEEN_SAVE_MS_MAX 600000
 #define FASTPATH_VIPS_SHOWN 256u // those beyond have no counters
-#define COUNTERS_MAX (256 + 2 * AGENT_PORTS_MAX)
+#define COUNTERS_MAX (256 + 8 * AGENT_WORKERS_MAX + 3 * AGENT_PORTS_MAX)
 
 struct control {
 	const struct agent_file_config *config;
 	const struct state_dir *dir;
+	struct flow_files *flows;
 	struct data_plane *dp;
 	struct shared_uplink *shared; // NULL: the uplink is the agent's own
 	struct addr_handles *handles;
@@ -94,6 +96,19 @@ static bool concerns_vms(const struct control *c, const struct config_change *ch
 	return agent_config_concerns_vms(data_plane_get_config(c->dp), &c->store, c->config->node.name, change);
 }
 
+// The first configuration places the VMs near their flows, and then brings the flows to their VMs.
+static void place_vms(struct control *c, struct agent_config *config)
+{
+	const struct agent_config *live = data_plane_get_config(c->dp);
+	if (live != NULL) {
+		agent_config_place(config, live, data_plane_shards(c->dp));
+		return;
+	}
+	flow_sort_place(&c->flows->tables, config);
+	if (flow_files_sort(c->flows, config))
+		data_plane_use_flows(c->dp, c->flows->tables.of);
+}
+
 // The worker goes over to the spare, and what it had becomes the next one.
 static int use_store(struct control *c, const struct config_change *change)
 {
@@ -110,6 +125,7 @@ static int use_store(struct control *c, const struct config_change *change)
 		log_error("config-not-built", "version=%llu text=\"%s\"", (unsigned long long)c->store.version, err.text);
 		return code;
 	}
+	place_vms(c, config);
 	walls_add_gateways(config->walls, c->config->node.gateways, c->config->node.n_gateways);
 	if (has_vms || probes_are_concerned(&c->store, c->config->node.name, change))
 		code = prober_configure(c->prober, &c->store);
@@ -124,6 +140,8 @@ static int use_store(struct control *c, const struct config_change *change)
 		return code;
 	}
 	struct agent_config *before = data_plane_set_config(c->dp, config);
+	if (before != NULL && has_vms)
+		flow_transfer_follow(c->dp, before, c->handles);
 	if (bring_up(c, before, change, config, &c->spare, &err) != 0)
 		log_warn("config-not-twice", "text=\"%s: the next change takes longer\"", err.text);
 	return 0;
@@ -514,6 +532,13 @@ static void note_certificate(struct control *c)
 		node_trouble_end(&c->troubles, "certificate-unusable", "certificate");
 }
 
+static void note_workers(struct control *c)
+{
+	if (c->flows->shortage.code != 0)
+		node_trouble_begin(&c->troubles, "workers-missing", "workers", "%u of %u workers run: %s",
+		                   data_plane_shards(c->dp), c->config->n_workers, c->flows->shortage.text);
+}
+
 static void on_tend(uv_timer_t *timer)
 {
 	struct control *c = timer->data;
@@ -540,6 +565,7 @@ static void on_tend(uv_timer_t *timer)
 	note_gateways(c, false);
 	note_gateways(c, true);
 	note_refused(c);
+	note_workers(c);
 	mac_learner_tend(&c->macs, &c->store);
 	announcer_tend(&c->announcer, c->dp);
 	link_watch_drain(&c->links); // opening a port changes its interface
@@ -809,7 +835,7 @@ static const struct manager_link_handler link_handler = { .on_update = on_update
 
 static void set_captures(struct capture_tap *const *taps, void *user)
 {
-	data_plane_set_capture(((struct control *)user)->dp, taps != NULL ? taps[0] : NULL);
+	data_plane_set_capture(((struct control *)user)->dp, taps);
 }
 
 static const char *name_port(uint16_t port, void *user)
@@ -820,7 +846,7 @@ static const char *name_port(uint16_t port, void *user)
 static int take_captures(struct control *c, struct error *err)
 {
 	const struct capture_node_parts parts = { .name = c->config->node.name,
-		                                      .n_workers = 1,
+		                                      .n_workers = data_plane_shards(c->dp),
 		                                      .set_taps = set_captures,
 		                                      .port_name = name_port,
 		                                      .tell = send_to_leader,
@@ -908,19 +934,25 @@ static int watch_kernel(struct control *c, struct error *err)
 	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
 }
 
-int control_create(uv_loop_t *loop, const struct agent_file_config *config, const struct state_dir *dir,
+int control_create(uv_loop_t *loop, const struct agent_file_config *config, struct flow_files *flows,
                    struct data_plane *dp, struct shared_uplink *shared, struct addr_handles *handles,
                    struct control **ret_control, struct error *err)
 {
 	struct control *c = memory_array(1, sizeof *c);
 	if (c == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the agent's control");
-	*c = (struct control){ .config = config, .dir = dir, .dp = dp, .shared = shared, .handles = handles, .loop = loop };
+	*c = (struct control){ .config = config,
+		                   .dir = flows->dir,
+		                   .flows = flows,
+		                   .dp = dp,
+		                   .shared = shared,
+		                   .handles = handles,
+		                   .loop = loop };
 	c->troubles.link = &c->link;
 	c->traffic.dp = dp;
 	store_init(&c->store);
 	c->runs = (struct vm_runs){
-		.loop = loop, .dir = dir, .store = &c->store, .troubles = &c->troubles, .on_store = on_deferred, .user = c
+		.loop = loop, .dir = c->dir, .store = &c->store, .troubles = &c->troubles, .on_store = on_deferred, .user = c
 	};
 	vm_runs_load(&c->runs);
 	snat_control_init(&c->snat,

@@ -17,14 +17,14 @@
 #include "common/model/objects/store.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"
-#include "common/io/state_dir.h"
+#include "hostagent/io/shards/flow_files.h"
 
 struct control;
 struct shared_uplink;
 
 // Loads the last configuration, begins to subscribe, listens on the local socket. Borrows all of its arguments; from now on its
-// thread gives the handles of addresses.
-NODISCARD int control_create(uv_loop_t *loop, const struct agent_file_config *config, const struct state_dir *dir,
+// thread gives the handles of addresses. It keeps its own files beside the flow files.
+NODISCARD int control_create(uv_loop_t *loop, const struct agent_file_config *config, struct flow_files *flows,
                              struct data_plane *dp, struct shared_uplink *shared, struct addr_handles *handles,
                              struct control **ret_control, struct error *err);
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/text.h"
 #include "common/io/log.h"
 #include "common/io/pages.h"
 
@@ -67,6 +68,16 @@ static uint64_t owner_of(const char *host)
 
 // ---- What is there ----
 
+static const char *path_of(const struct state_dir *dir, uint32_t shard, const char *suffix, char *buf)
+{
+	char name[32];
+	if (shard == 0)
+		(void)text_format(name, sizeof name, "flows%s", suffix);
+	else
+		(void)text_format(name, sizeof name, "flows.%u%s", shard, suffix);
+	return state_dir_path(dir, name, buf);
+}
+
 static int open_existing(const char *path, size_t *ret_bytes, struct error *err)
 {
 	struct stat st;
@@ -82,19 +93,22 @@ static int open_existing(const char *path, size_t *ret_bytes, struct error *err)
 	return fd;
 }
 
-static void set_aside(const struct state_dir *dir, const char *path, const struct error *why)
+static void set_aside(const struct flow_file_config *c, const char *path, const struct error *why)
 {
 	char aside[STATE_PATH_BYTES];
-	int code = rename(path, state_dir_path(dir, "flows.damaged", aside));
+	int code = rename(path, path_of(c->dir, c->shard, ".damaged", aside));
 	log_warn("flow-file-set-aside", "path=%s kept_as=%s text=\"%s\"", path, code == 0 ? aside : "nothing", why->text);
 	if (code != 0)
 		unlink(path);
 }
 
 // Attaches to the file as it is. 0: *ret_table is ready.
-static int attach(uint8_t *block, int fd, size_t file_bytes, uint32_t capacity, uint64_t owner,
-                  struct addr_handles *handles, struct mono_time now, struct flow_table *ret_table, struct error *err)
+static int attach(struct flow_file *f, const struct flow_file_config *c, int fd, size_t file_bytes, uint32_t capacity,
+                  struct flow_table *ret_table, struct error *err)
 {
+	uint8_t *block = reserve_block(f, capacity, err);
+	if (block == NULL)
+		return ERR_NO_MEMORY;
 	if (file_bytes == flow_table_persistent_bytes_ip4(capacity)) { // of a layout before IPv6
 		if (ftruncate(fd, (off_t)flow_table_persistent_bytes(capacity)) != 0)
 			return error_set(err, ERR_IO, "cannot extend the flow table's file: %s", strerror(errno));
@@ -104,10 +118,11 @@ static int attach(uint8_t *block, int fd, size_t file_bytes, uint32_t capacity, 
 	}
 	bool has_room6 = has_addrs6(fd, capacity);
 	int code = map_entries(block, fd, capacity, err);
-	if (code == 0 && has_room6)
-		code = populate_addrs6(block, capacity, err);
+	if (code == 0 && has_room6) // a process that found the directory full has left some of the pages
+		has_room6 = populate_addrs6(block, capacity, NULL) == 0;
 	if (code == 0)
-		code = flow_table_attach(ret_table, block, flow_table_bytes(capacity), capacity, owner, handles, now, err);
+		code = flow_table_attach(ret_table, block, flow_table_bytes(capacity), capacity, owner_of(c->host), c->handles,
+		                         c->now, err);
 	if (code == 0)
 		ret_table->lacks_room6 = !has_room6;
 	return code;
@@ -117,7 +132,6 @@ static int attach(uint8_t *block, int fd, size_t file_bytes, uint32_t capacity, 
 
 static int create_file(const char *path, uint32_t capacity, struct error *err)
 {
-	(void)unlink(path);
 	int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "cannot make %s: %s", path, strerror(errno));
@@ -127,21 +141,24 @@ static int create_file(const char *path, uint32_t capacity, struct error *err)
 	if (cause == 0)
 		return fd;
 	close(fd);
-	(void)unlink(path);
 	return error_set(err, ERR_IO, "no room for %s (%zu MB for max_flows %" PRIu32 "): %s", path,
 	                 flow_table_persistent_bytes_ip4(capacity) >> 20, capacity, strerror(cause));
 }
 
 // An empty table in a new file; the file gets its name when it is whole.
-static int make_table(const struct state_dir *dir, const char *path, uint8_t *block, uint32_t capacity, uint64_t owner,
-                      struct addr_handles *handles, struct mono_time now, const struct flow_table *carry_over,
+static int make_table(struct flow_file *f, const struct flow_file_config *c, const struct flow_table *carry_over,
                       struct flow_table *ret_table, struct error *err)
 {
+	char path[STATE_PATH_BYTES];
 	char new_path[STATE_PATH_BYTES];
+	const uint32_t capacity = c->capacity;
+	uint8_t *block = reserve_block(f, capacity, err);
+	if (block == NULL)
+		return ERR_NO_MEMORY;
 	uint64_t seed;
 	if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
 		return error_set(err, ERR_IO, "no random numbers: %s", strerror(errno));
-	int fd = create_file(state_dir_path(dir, "flows.new", new_path), capacity, err);
+	int fd = create_file(path_of(c->dir, c->shard, ".new", new_path), capacity, err);
 	if (fd < 0)
 		return fd;
 	bool has_room6 = carry_over != NULL && !carry_over->lacks_room6;
@@ -151,32 +168,15 @@ static int make_table(const struct state_dir *dir, const char *path, uint8_t *bl
 		code = populate_addrs6(block, capacity, err);
 	if (code != 0)
 		return code;
-	flow_table_init(ret_table, block, capacity, seed, owner, handles, now);
+	flow_table_init(ret_table, block, capacity, seed, owner_of(c->host), c->handles, c->now);
 	ret_table->lacks_room6 = !has_room6;
 	if (carry_over != NULL) {
 		uint32_t n_left = flow_table_copy(ret_table, carry_over);
 		log_info("flow-file-carried-over", "flows=%" PRIu32 " without_room=%" PRIu32, ret_table->n_flows, n_left);
 	}
-	if (rename(new_path, path) != 0)
+	if (rename(new_path, path_of(c->dir, c->shard, "", path)) != 0)
 		return error_set(err, ERR_IO, "cannot name %s: %s", path, strerror(errno));
 	return 0;
-}
-
-// max_flows was changed: the old table is attached once more, in memory of its own, and its flows move to the new one.
-static int carry_over(const struct state_dir *dir, const char *path, uint8_t *block, int fd, size_t file_bytes,
-                      uint32_t old_capacity, uint32_t capacity, uint64_t owner, struct addr_handles *handles,
-                      struct mono_time now, struct flow_table *ret_table, struct error *err)
-{
-	struct flow_file old = { 0 };
-	struct flow_table old_table;
-	uint8_t *old_block = reserve_block(&old, old_capacity, err);
-	if (old_block == NULL)
-		return ERR_NO_MEMORY;
-	int code = attach(old_block, fd, file_bytes, old_capacity, owner, handles, now, &old_table, err);
-	if (code == 0)
-		code = make_table(dir, path, block, capacity, owner, handles, now, &old_table, ret_table, err);
-	flow_file_close(&old);
-	return code;
 }
 
 static uint32_t capacity_in(int fd, size_t file_bytes, uint64_t owner)
@@ -192,49 +192,66 @@ static uint32_t capacity_in(int fd, size_t file_bytes, uint64_t owner)
 
 // ---- Opening ----
 
-static int use_existing(const struct state_dir *dir, const char *path, uint8_t *block, uint32_t capacity,
-                        uint64_t owner, struct addr_handles *handles, struct mono_time now,
+static void remove_unfinished(const struct flow_file_config *c)
+{
+	char path[STATE_PATH_BYTES];
+	(void)unlink(path_of(c->dir, c->shard, ".new", path));
+}
+
+static int use_existing(struct flow_file *f, const struct flow_file_config *c, const char *path,
                         struct flow_table *ret_table, struct error *err)
 {
 	size_t file_bytes = 0;
 	int fd = open_existing(path, &file_bytes, err);
 	if (fd < 0)
 		return fd;
-	uint32_t old_capacity = capacity_in(fd, file_bytes, owner);
-	int code =
-		old_capacity == 0 || old_capacity == capacity
-			? attach(block, fd, file_bytes, capacity, owner, handles, now, ret_table, err)
-			: carry_over(dir, path, block, fd, file_bytes, old_capacity, capacity, owner, handles, now, ret_table, err);
+	const uint32_t capacity = capacity_in(fd, file_bytes, owner_of(c->host));
+	const int code = attach(f, c, fd, file_bytes, capacity != 0 ? capacity : c->capacity, ret_table, err);
 	close(fd);
 	return code;
 }
 
-int flow_file_open(struct flow_file *f, const struct state_dir *dir, const char *host, uint32_t capacity,
-                   struct addr_handles *handles, struct mono_time now, struct flow_table *ret_table, struct error *err)
+int flow_file_open_left(struct flow_file *f, const struct flow_file_config *c, struct flow_table *ret_table,
+                        struct error *err)
 {
 	char path[STATE_PATH_BYTES];
-	uint64_t owner = owner_of(host);
-	memset(f, 0, sizeof *f);
-	uint8_t *block = reserve_block(f, capacity, err);
-	if (block == NULL)
-		return ERR_NO_MEMORY;
 	struct error why = { 0 };
-	int code =
-		use_existing(dir, state_dir_path(dir, "flows", path), block, capacity, owner, handles, now, ret_table, &why);
-	if (code == 0) {
-		f->is_restored = true;
+	*f = (struct flow_file){ 0 };
+	*ret_table = (struct flow_table){ 0 };
+	remove_unfinished(c);
+	const int code = use_existing(f, c, path_of(c->dir, c->shard, "", path), ret_table, &why);
+	f->is_restored = code == 0;
+	if (code == 0)
 		return 0;
-	}
-	if (code == ERR_MALFORMED || code == ERR_VERSION) {
-		set_aside(dir, path, &why);
-	} else if (code != ERR_NOT_FOUND) { // the file may be good: it is not ours to throw away
-		flow_file_close(f);
+	flow_file_close(f);
+	if (code == ERR_MALFORMED || code == ERR_VERSION)
+		set_aside(c, path, &why);
+	else if (code != ERR_NOT_FOUND) // the file may be good: it is not ours to throw away
 		return error_set(err, why.code, "%s", why.text);
-	}
-	code = make_table(dir, path, block, capacity, owner, handles, now, NULL, ret_table, err);
-	if (code != 0)
+	return 0;
+}
+
+int flow_file_open(struct flow_file *f, const struct flow_file_config *c, struct flow_table *ret_table,
+                   struct error *err)
+{
+	int code = flow_file_open_left(f, c, ret_table, err);
+	if (code != 0 || ret_table->capacity == c->capacity)
+		return code;
+	struct flow_file old = *f;
+	const struct flow_table old_table = *ret_table;
+	code = make_table(f, c, old.is_restored ? &old_table : NULL, ret_table, err);
+	flow_file_close(&old);
+	if (code != 0) {
 		flow_file_close(f);
+		remove_unfinished(c);
+	}
 	return code;
+}
+
+void flow_file_remove(const struct state_dir *dir, uint32_t shard)
+{
+	char path[STATE_PATH_BYTES];
+	(void)unlink(path_of(dir, shard, "", path));
 }
 
 void flow_file_close(struct flow_file *f)

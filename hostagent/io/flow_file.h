@@ -18,8 +18,22 @@ struct flow_file {
 	bool is_restored; // attached to what another process left
 };
 
-// Gives the table for `capacity` flows of this host. `names`: of the process, which the calling thread gives. ERR_IO, ERR_NO_MEMORY.
-NODISCARD int flow_file_open(struct flow_file *f, const struct state_dir *dir, const char *host, uint32_t capacity,
-                             struct addr_handles *handles, struct mono_time now, struct flow_table *ret_table,
+struct flow_file_config {
+	const struct state_dir *dir;
+	const char *host;
+	uint32_t shard; // the file of shard 0 is "flows", and the others are "flows.1" and so on
+	uint32_t capacity;
+	struct addr_handles *handles; // of the process; the calling thread gives them
+	struct mono_time now;
+};
+
+// Both fail with ERR_IO or ERR_NO_MEMORY.
+NODISCARD int flow_file_open(struct flow_file *f, const struct flow_file_config *c, struct flow_table *ret_table,
                              struct error *err);
+
+// Opens a file with the capacity that it has. If there is no usable one, `f` and the table are all 0.
+NODISCARD int flow_file_open_left(struct flow_file *f, const struct flow_file_config *c, struct flow_table *ret_table,
+                                  struct error *err);
+
+void flow_file_remove(const struct state_dir *dir, uint32_t shard);
 void flow_file_close(struct flow_file *f);

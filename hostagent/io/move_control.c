@@ -285,9 +285,11 @@ static void tend_listener(struct move_control *c)
 
 // ---- The worker, the store and the managers ----
 
-static bool run(moves_work_fn *work, void *arg, void *user)
+static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 {
-	return data_plane_run(((struct move_control *)user)->config.dp, work, arg);
+	struct data_plane *dp = ((struct move_control *)user)->config.dp;
+	const uint32_t shard = addr_ref_is_none(dip) ? HOST_SHARD : agent_config_shard_of(data_plane_get_config(dp), dip);
+	return data_plane_run(dp, shard, work, arg);
 }
 
 static bool place(const struct dip_info *dip, void *user)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/io/log.h"
+#include "hostagent/core/config/placement.h"
 
 // ---- Events ----
 
@@ -287,13 +288,42 @@ static void put_ask_again(struct snat_control *s)
 	s->has_refusals = false;
 }
 
+static bool changes_shard(struct addr_ref dip, const struct agent_config *before, const struct agent_config *next)
+{
+	return agent_config_shard_of(before, dip) != agent_config_shard_of(next, dip);
+}
+
+// The end of a lease goes to all shards, and a lease to the one that its DIP has by then. The oldest comes first, as it did before.
+static int move_leases(struct snat_control *s, const struct agent_config *before, const struct agent_config *next)
+{
+	struct lease_list held;
+	uint32_t n = 0;
+	for (uint32_t i = 0; s->leases.slots != NULL && i <= s->leases.mask; i++)
+		n += s->leases.slots[i].state == HELD_GIVEN && changes_shard(s->leases.slots[i].dip, before, next);
+	if (n == 0)
+		return 0;
+	if (snat_order_queue_reserve(&s->orders, 2 * n) != 0 || lease_set_get(&s->leases, &held) != 0)
+		return ERR_NO_MEMORY;
+	for (const struct lease *l = held.items; l < held.items + held.n; l++) {
+		const struct held_lease *h =
+			lease_set_lookup(&s->leases, addr_handles_give(s->config.handles, l->vip.bytes), l->first_port);
+		if (h->state != HELD_GIVEN || !changes_shard(h->dip, before, next))
+			continue;
+		snat_order_queue_put_lease(&s->orders, SNAT_ORDER_END, h);
+		snat_order_queue_put_lease(&s->orders, SNAT_ORDER_LEASE, h);
+	}
+	lease_list_fini(&held);
+	return 0;
+}
+
 int snat_control_on_vms(struct snat_control *s, const struct agent_config *before, const struct agent_config *next)
 {
 	struct snat_order order = { .kind = SNAT_ORDER_VM_GONE };
 	uint32_t cursor = 0;
 	if (before == NULL)
 		return 0;
-	if (snat_order_queue_reserve(&s->orders, before->n_dips + before->n_moves) != 0)
+	if (move_leases(s, before, next) != 0 ||
+	    snat_order_queue_reserve(&s->orders, before->n_dips + before->n_moves) != 0)
 		return ERR_NO_MEMORY;
 	while (!addr_ref_is_none(order.dip = agent_config_next_gone(before, next, &cursor)))
 		snat_order_queue_put(&s->orders, &order);
@@ -311,7 +341,7 @@ static void put_block(struct snat_control *s, enum snat_order_kind kind, const s
 		                              .n_ports = (uint16_t)snat->max_ports };
 	const struct agent_snat *same = other != NULL ? agent_config_lookup_snat(other, snat->dip) : NULL;
 	if (same == NULL || same->block_port != snat->block_port || same->max_ports != snat->max_ports ||
-	    !addr_ref_equal(other->snat_vips[same->first_vip].vip, order.vip))
+	    !addr_ref_equal(other->snat_vips[same->first_vip].vip, order.vip) || changes_shard(snat->dip, config, other))
 		snat_order_queue_put(&s->orders, &order);
 }
 

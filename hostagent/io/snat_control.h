@@ -84,8 +84,8 @@ NODISCARD int snat_control_load(struct snat_control *s, const struct snat_image 
 // What load takes, to be saved; for snat_image_fini. ERR_NO_MEMORY.
 NODISCARD int snat_control_get(const struct snat_control *s, struct snat_image *ret_image);
 
-// The worker goes over from one configuration (NULL: none) to the next: the flows of VMs that are gone with it end. To be called just before.
-// ERR_NO_MEMORY: nothing was changed.
+// The worker goes over from one configuration (NULL: none) to the next: the flows of VMs that are gone with it end, and leases follow their DIPs to
+// other shards. To be called just before. ERR_NO_MEMORY: nothing was changed.
 NODISCARD int snat_control_on_vms(struct snat_control *s, const struct agent_config *before,
                                   const struct agent_config *next);
 

@@ -19,6 +19,8 @@ struct reading {
 
 static bool read_one(const struct agent *a, uint16_t number, const struct reading *r)
 {
+	if (agent_config_shard_of(a->config, a->meters->items[number].key.dip) != a->shard.index)
+		return false; // the DIP has left it behind
 	if (r->wants_failures)
 		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
 	return meters_read(a->meters, number, a->config, &r->rows[r->n]);
@@ -35,14 +37,18 @@ static void read_some(struct agent *a, void *arg)
 
 static int read_all(struct data_plane *dp, struct reading *r)
 {
-	r->items = memory_array(TRAFFIC_METERS_MAX, r->wants_failures ? sizeof *r->failures : sizeof *r->rows);
+	const uint32_t n_shards = data_plane_shards(dp);
+	r->items =
+		memory_array((size_t)n_shards * TRAFFIC_METERS_MAX, r->wants_failures ? sizeof *r->failures : sizeof *r->rows);
 	if (r->items == NULL)
 		return ERR_NO_MEMORY;
-	while (data_plane_run(dp, read_some, r))
-		if (r->is_done)
-			return 0;
-	memory_free(r->items);
-	return ERR_TIMEOUT;
+	for (uint32_t shard = 0; shard < n_shards; shard++)
+		for (r->last = 0, r->is_done = false; !r->is_done;)
+			if (!data_plane_run(dp, shard, read_some, r)) {
+				memory_free(r->items);
+				return ERR_TIMEOUT;
+			}
+	return 0;
 }
 
 void traffic_control_fini(struct traffic_control *t)
@@ -59,7 +65,7 @@ void traffic_control_tend(struct traffic_control *t)
 		return;
 	memory_free(t->failures);
 	t->failures = r.failures;
-	t->n_failures = r.n;
+	t->n_failures = r.n < TRAFFIC_METERS_MAX ? r.n : TRAFFIC_METERS_MAX;
 }
 
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status)

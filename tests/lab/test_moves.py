@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import unittest
+import unittest.mock
 
 import domains
 from classes import long_tier, sharp
@@ -61,7 +62,8 @@ class MovesTest(unittest.TestCase):
 
 class Moves(MovesTest):
     def test_sessions_of_every_kind_outlive_migrations_to_and_fro(self):
-        self.up(hosts=3, muxes=2)
+        with unittest.mock.patch.dict(os.environ, ANANTA_LAB_AGENT_WORKERS="1,3,2"):
+            self.up(hosts=3, muxes=2)
         self.serve()
         self.lab.apply({"vip": CALLERS, "tenant": "test", "snat": {"dips": [dip("vm3-1")]}})
         self.lab.apply({"vip": WHOLE, "tenant": "test", "vm": {"dip": dip(VM), "as_is": True}})

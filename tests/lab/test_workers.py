@@ -22,17 +22,34 @@ class Workers(LabTest):
 
 
 class HostWorkers(LabTest):
-    """An agent with port workers."""
+    """An agent whose two VMs have a worker each."""
 
     def setUp(self):
         super().setUp()
-        self.lab.configure("host1", "agent", workers=3)
+        self.lab.configure("host1", "agent", workers=3, uplink={"interface": "eth0", "driver": "af_packet"})
+        eventually(self.lab.is_well, "the agent is back")
 
     def test_transfers_arrive_as_they_were_sent(self):
         self.apply(endpoint(["vm1-1"]))
         self.assertEqual(self.lab.checksum_of(self.lab.start_download(self.vip, "/big")), self.lab.big_checksum())
         near = self.lab.exec("vm1-2", "sh", "-c", f"curl -fsS http://{dip('vm1-1')}:8080/big | sha256sum").stdout.split()[0]
         self.assertEqual(near, self.lab.big_checksum())
+
+    def worker_of(self, interface: str) -> dict[str, int]:
+        return next(worker for worker in self.lab.ask("host", "show", "host1")["workers"] if worker["interfaces"] == [interface])
+
+    def test_a_flood_at_one_vm_does_not_reach_the_worker_of_another(self) -> None:
+        self.apply(endpoint(["vm1-1"], 81, protocol="udp", name="flooded"), endpoint(["vm1-2"]))
+        before = self.worker_of("vm2")
+        n_flows = self.worker_of("vm1")["flows"]
+        self.lab.spawn("client1", "python3", f"{TOOLS}/flood.py", "udp", f"{self.vip}:81", "--sources", f"{self.client}/32", "--rate", 30000, "--seconds", 60)
+        eventually(lambda: self.worker_of("vm1")["flows"] > n_flows + 10000, "a flood")
+        self.assert_answers(self.lab.http(self.vip, connections=20), ["vm1-2"], 20)
+        after = self.worker_of("vm2")
+        self.assertLessEqual(after["flows"] - before["flows"], 20)
+        self.assertLess(after["rx_packets"] - before["rx_packets"], 3000)
+        self.assertRegex(self.lab.anantactl("host", "show", "host1").stdout, rf"\n{after['worker']}( +\d+){{5}} +vm2\n")
+        self.assertIn(f'ananta_host_interface_on_worker{{host="host1",interface="vm2"}} {after["worker"]}', self.lab.anantactl("metrics").stdout)
 
     def test_a_vm_that_floods_does_not_hold_back_another(self):
         self.apply(endpoint(["vm1-2"]))

@@ -125,7 +125,7 @@ static void close_link(void *link, void *user)
 	pass(((struct mover *)user)->s, link, (struct note){ .what = CLOSE });
 }
 
-static bool run(moves_work_fn *work, void *arg, void *user)
+static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 {
 	const struct mover *v = user;
 	agent_set_now(host_agent(v->s, v->host), sim_now(v->s));

@@ -132,6 +132,13 @@
 	X(certificate_due, GAUGE, "1 when the program's certificate expires within two weeks, or within a third of its validity if that is shorter.") \
 	X(interface_rx_packets, COUNTER, "Frames received from the VM's interface.") \
 	X(interface_tx_packets, COUNTER, "Frames sent to the VM's interface.") \
+	X(interface_on_worker, GAUGE, "The worker that serves the VM's interface, if there are several.") \
+	X(worker_rx_packets, COUNTER, "Frames that the worker received from the uplink.") \
+	X(worker_vm_packets, COUNTER, "Frames from and to the worker's VMs.") \
+	X(worker_handed_over_packets, COUNTER, "Frames that the worker handed over to others.") \
+	X(worker_flows, GAUGE, "Flows in the worker's table.") \
+	X(worker_flow_capacity, GAUGE, "Capacity of the worker's table.") \
+	X(worker_busy_percent, GAUGE, "Share of the last second in which the worker had work.") \
 	X(direct_packets, COUNTER, "Packets to the VIP received directly from other hosts by Fastpath.") \
 	X(direct_bytes, COUNTER, "Bytes of the packets to the VIP received directly from other hosts by Fastpath.")
 

@@ -75,10 +75,17 @@ void agent_config_place(struct agent_config *c, const struct agent_config *previ
 {
 	if (n_shards <= 1)
 		return;
-	for (uint16_t i = 0; i < c->n_ports; i++)
-		c->shard_of_port[i] = is_used(c, i) && i != c->machine_port ? NO_SHARD : HOST_SHARD;
+	memset(c->shard_of_port, NO_SHARD, c->n_ports);
 	if (previous != NULL)
 		keep_shards(c, previous);
+	agent_config_place_rest(c, previous, n_shards);
+}
+
+void agent_config_place_rest(struct agent_config *c, const struct agent_config *previous, uint32_t n_shards)
+{
+	for (uint16_t i = 0; i < c->n_ports; i++)
+		if (!is_used(c, i) || i == c->machine_port)
+			c->shard_of_port[i] = HOST_SHARD;
 	spread_new_ports(c, n_shards);
 	for (struct agent_move *m = c->moves; m < c->moves + c->n_moves; m++)
 		m->shard =

@@ -205,6 +205,29 @@ uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owne
 	return is_possible && header_validate(&h, h.capacity, owner, NULL) == 0 ? h.capacity : 0;
 }
 
+struct flow_tuple flow_entry_tuple_for(const struct flow_table *t, const struct flow_table *from,
+                                       const struct flow_entry *e)
+{
+	struct flow_tuple tuple = flow_entry_tuple(from, e);
+	if (tuple.remote6 != NULL)
+		tuple.remote = flow_table_addr_hash(t, tuple.remote6);
+	return tuple;
+}
+
+// The copy gets its time last. Until then it is older than the original, which therefore wins if the process is killed (flow_sort.h).
+bool flow_table_insert_copy(struct flow_table *t, const struct flow_tuple *tuple, const struct flow_entry *e)
+{
+	const uint32_t now_s = t->now_s;
+	t->now_s = 0;
+	struct flow_entry *copy = flow_table_insert(t, tuple, e->state & ~(FLOW_HAS_FASTPATH | FLOW_IS_PACKED));
+	t->now_s = now_s;
+	if (copy == NULL)
+		return false;
+	flow_entry_note_isn(copy, e->vm_isn);
+	__atomic_store_n(&copy->seen_s, e->seen_s, __ATOMIC_RELEASE);
+	return true;
+}
+
 uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from)
 {
 	uint32_t n_left = 0;
@@ -213,16 +236,8 @@ uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from)
 		const struct flow_entry *e = &from->entries[i];
 		if (e->state == FLOW_FREE)
 			continue;
-		struct flow_tuple tuple = flow_entry_tuple(from, e);
-		if (tuple.remote6 != NULL)
-			tuple.remote = flow_table_addr_hash(t, tuple.remote6); // seeds differ
-		struct flow_entry *copy = flow_table_insert(t, &tuple, e->state & ~(FLOW_HAS_FASTPATH | FLOW_IS_PACKED));
-		if (copy == NULL) {
-			n_left++;
-			continue;
-		}
-		copy->seen_s = e->seen_s;
-		flow_entry_note_isn(copy, e->vm_isn);
+		const struct flow_tuple tuple = flow_entry_tuple_for(t, from, e);
+		n_left += !flow_table_insert_copy(t, &tuple, e);
 	}
 	return n_left;
 }

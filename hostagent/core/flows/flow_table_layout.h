@@ -1,4 +1,4 @@
-// How a flow table lies in its block, for flow_table.c and flow_attach.c; internal to the core.
+// How a flow table lies in its block, for the files that build or copy one; internal to the core.
 #pragma once
 
 #include "hostagent/core/flows/flow_table.h"
@@ -35,3 +35,10 @@ uint64_t flow_entry_hash(const struct flow_table *t, const struct flow_entry *e,
 
 // Puts both keys of an entry into the index. False: there is no room.
 bool flow_table_index_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash, uint64_t reply_hash);
+
+// The tuple that a flow of `from` has in `t`, which has another seed.
+struct flow_tuple flow_entry_tuple_for(const struct flow_table *t, const struct flow_table *from,
+                                       const struct flow_entry *e);
+
+// Inserts that tuple with the flow's state and time. False: there is no room.
+bool flow_table_insert_copy(struct flow_table *t, const struct flow_tuple *tuple, const struct flow_entry *e);

@@ -46,7 +46,7 @@ void snat_order_queue_fini(struct snat_order_queue *q)
 	*q = (struct snat_order_queue){ 0 };
 }
 
-static void put_order(struct snat_order_queue *q, enum snat_order_kind kind, const struct held_lease *h)
+void snat_order_queue_put_lease(struct snat_order_queue *q, enum snat_order_kind kind, const struct held_lease *h)
 {
 	struct snat_order order = { .kind = kind,
 		                        .vip = h->vip,
@@ -134,7 +134,7 @@ void lease_set_fini(struct lease_set *s)
 static void end_lease(struct lease_set *s, struct held_lease *h, struct snat_order_queue *orders)
 {
 	if (h->state != HELD_SUSPENDED) // the worker was told then
-		put_order(orders, SNAT_ORDER_END, h);
+		snat_order_queue_put_lease(orders, SNAT_ORDER_END, h);
 	remove_slot(s, h);
 }
 
@@ -181,7 +181,7 @@ static void hold_lease(struct lease_set *s, const struct lease *lease, struct sn
 	if (!is_new && h->state != HELD_SUSPENDED)
 		return;
 	set_state(s, h, HELD_GIVEN);
-	put_order(orders, SNAT_ORDER_LEASE, h);
+	snat_order_queue_put_lease(orders, SNAT_ORDER_LEASE, h);
 }
 
 static void apply_one(struct lease_set *s, const struct lease *lease, struct snat_order_queue *orders)
@@ -309,7 +309,7 @@ int lease_set_suspend(struct lease_set *s, struct snat_order_queue *orders)
 	for (uint32_t i = 0; s->slots != NULL && i <= s->mask; i++) {
 		if (s->slots[i].state != HELD_GIVEN)
 			continue;
-		put_order(orders, SNAT_ORDER_END, &s->slots[i]);
+		snat_order_queue_put_lease(orders, SNAT_ORDER_END, &s->slots[i]);
 		set_state(s, &s->slots[i], HELD_SUSPENDED);
 	}
 	return 0;

@@ -57,6 +57,8 @@ struct held_lease {
 	bool is_asked; // of one that is being returned: lease_set_next_unasked has given it
 };
 
+void snat_order_queue_put_lease(struct snat_order_queue *q, enum snat_order_kind kind, const struct held_lease *h);
+
 struct lease_set {
 	const char *host; // this one; borrowed
 	uint32_t n;

@@ -102,6 +102,28 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 	segment_view_put_mux(document, node);
 }
 
+// An agent reports these counters if it has several workers. Those of the workers come first, in order.
+static void put_workers(json_t *document, const struct node_status *host)
+{
+	static const char prefix[] = "worker_";
+	json_t *workers = json_array();
+	for (uint32_t i = 0; i < host->n_counters; i++) {
+		const struct counter *c = &host->counters[i];
+		const size_t n = json_array_size(workers);
+		if (strcmp(c->name, "worker_rx_packets") == 0)
+			json_array_append_new(workers, json_pack("{s:I, s:[]}", "worker", (json_int_t)n, "interfaces"));
+		if (strncmp(c->name, prefix, strlen(prefix)) == 0)
+			json_object_set_new(json_array_get(workers, json_array_size(workers) - 1), c->name + strlen(prefix),
+			                    json_integer((json_int_t)c->value));
+		if (strcmp(c->name, "interface_on_worker") == 0)
+			json_array_append_new(json_object_get(json_array_get(workers, c->value), "interfaces"),
+			                      json_string(c->label));
+	}
+	if (json_array_size(workers) > 0)
+		json_object_set(document, "workers", workers);
+	json_decref(workers);
+}
+
 static void put_host_facts(json_t *document, const struct store *state, const struct node_status *node)
 {
 	char reach[HOST_REACH_TEXT_BYTES];
@@ -139,6 +161,8 @@ json_t *node_json_make(const struct store *state, const struct node_status *node
 	json_object_set_new(document, "packets", make_sum(node, "rx_packets"));
 	json_object_set_new(document, "drops", make_sum(node, "drops"));
 	json_object_set_new(document, "sampled_ms", node_make_sampled(node));
+	if (counters != NODE_COUNTERS_NONE && node->role == ROLE_AGENT)
+		put_workers(document, node);
 	if (counters != NODE_COUNTERS_NONE)
 		json_object_set_new(document, "counters", make_counters(node, counters));
 	return document;

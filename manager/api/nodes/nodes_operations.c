@@ -27,10 +27,16 @@ static const struct shape shapes[] = {
 	  "The addresses that a host's VMs share for outbound connections." },
 	{ "HostGrant", "{prefixes: [string], tenants: [string], max_dips: integer|null}",
 	  "What a host may attach by itself." },
+	{ "HostWorker",
+	  "{worker: integer, interfaces: [string] (Of its VMs), busy_percent: integer (In the last second), "
+	  "flows: integer, flow_capacity: integer, rx_packets: integer (From the uplink), "
+	  "vm_packets: integer (From and to its VMs), handed_over_packets: integer}",
+	  "A thread of an agent, and its load." },
 	{ "Host",
 	  "{...Node, vms: integer, flows: integer|null, reach: string|null, reach_text: string, "
 	  "muxes: {reaching: integer, small_packets_only: integer, not_reaching: integer}, gone: HostGone|null, "
-	  "outside?: HostOutside|null, drain: 'drained'|'evacuated'|null, grant?: HostGrant (Not in lists)}",
+	  "outside?: HostOutside|null, drain: 'drained'|'evacuated'|null, grant?: HostGrant (Not in lists), "
+	  "workers?: [HostWorker] (With the counters, if it has several)}",
 	  "A host with its agent." },
 	{ "NodeChange", "{...Change, warnings?: [string]}", "The result of changing a mux or host." },
 	{ "MuxChange", "{mux: string, ...NodeChange}", "The result of changing a mux." },

@@ -139,7 +139,7 @@ static void print_counters(json_t *counters)
 		struct counter c = { 0 };
 		counter_parse(json_object_iter_key(at), &c);
 		const char *label = counter_label_name(&c);
-		if (label != NULL && strcmp(label, "worker") == 0)
+		if (label != NULL && (strcmp(label, "worker") == 0 || strcmp(c.name, "interface_on_worker") == 0))
 			continue;
 		table_add(t, json_object_iter_key(at));
 		table_add_u64(t, (uint64_t)json_integer_value(json_object_iter_value(at)));
@@ -173,7 +173,11 @@ void node_view_print(const json_t *node)
 	printf("program  %s\n\n", json_get_text(node, "program_version"));
 	print_section("TROUBLE=what SINCE ABOUT=object CAUSE", json_object_get(node, "troubles"));
 	print_section("BGP-ROUTER=router STATE SINCE BFD LAST-ERROR", json_object_get(node, "bgp"));
-	print_workers(json_object_get(node, "counters"));
+	if (is_mux(node))
+		print_workers(json_object_get(node, "counters"));
+	print_section("WORKER <BUSY%=busy_percent <FLOWS <UPLINK-RX=rx_packets <VM-PACKETS "
+	              "<HANDED-OVER=handed_over_packets INTERFACES",
+	              json_object_get(node, "workers"));
 	print_section("HOST-NOT-REACHED=host IPV4 IPV6", json_object_get(node, "hosts_not_reached"));
 	print_counters(json_object_get(node, "counters"));
 }

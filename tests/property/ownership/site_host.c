@@ -175,7 +175,7 @@ static void close_link(void *link, void *user)
 	post(own->host->site, (struct site_message){ .kind = SITE_CLOSE, .host = own->peer->host, .link = own->peer });
 }
 
-static bool run(moves_work_fn *work, void *arg, void *user)
+static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 {
 	work(&((struct site_host *)user)->dp.agent, arg);
 	return true;

@@ -137,7 +137,7 @@ uint32_t data_plane_snat_slots(const struct data_plane *dp)
 	return 2;
 }
 
-void data_plane_set_capture(struct data_plane *dp, struct capture_tap *tap)
+void data_plane_set_capture(struct data_plane *dp, struct capture_tap *const *taps)
 {
 }
 
@@ -208,9 +208,18 @@ const char *fake_data_plane_take_orders(struct data_plane *dp)
 	return text;
 }
 
-bool data_plane_run(struct data_plane *dp, void (*work)(struct agent *a, void *arg), void *arg)
+bool data_plane_run(struct data_plane *dp, uint32_t shard, void (*work)(struct agent *a, void *arg), void *arg)
 {
 	return false;
+}
+
+uint32_t data_plane_shards(const struct data_plane *dp)
+{
+	return 1;
+}
+
+void data_plane_use_flows(struct data_plane *dp, const struct flow_table *tables)
+{
 }
 
 bool data_plane_has_failures(const struct data_plane *dp)

@@ -295,7 +295,10 @@ START_TEST(a_flow_file_names_its_host_and_boot)
 	struct error err = { 0 };
 	ck_assert_ptr_nonnull(mkdtemp(directory));
 	ck_assert_msg(state_dir_open(&d, directory, &err) == 0, "%s", err.text);
-	ck_assert_msg(flow_file_open(&file, &d, "host1", CAPACITY, NULL, at_s(1000), &t, &err) == 0, "%s", err.text);
+	const struct flow_file_config config = {
+		.dir = &d, .host = "host1", .capacity = CAPACITY, .handles = NULL, .now = at_s(1000)
+	};
+	ck_assert_msg(flow_file_open(&file, &config, &t, &err) == 0, "%s", err.text);
 	FILE *flows = fopen(state_dir_path(&d, "flows", path), "re");
 	FILE *boot = fopen("/proc/sys/kernel/random/boot_id", "re");
 	ck_assert(flows != NULL && boot != NULL);

@@ -105,7 +105,17 @@ static void read_traffic(struct agent *a, void *arg)
 {
 	struct traffic_seen *t = arg;
 	t->n_forwarded = *moves_count(a, t->dip);
+}
+
+static void read_probes(struct agent *a, void *arg)
+{
+	struct traffic_seen *t = arg;
 	t->probes = probed_routes_take(&a->probed_routes, t->dip);
+}
+
+static bool see_traffic(const struct moves *m, struct traffic_seen *t)
+{
+	return m->io.run(t->dip, read_traffic, t, m->io.user) && m->io.run(ADDR_REF_NONE, read_probes, t, m->io.user);
 }
 
 static bool has_switched(uint64_t number)
@@ -291,7 +301,7 @@ enum pass { PASS_GOES_ON, PASS_COMPLETE, PASS_STUCK };
 static enum pass give_portion(struct moves *m, struct move *v)
 {
 	struct portion p = { .copy = &v->copy, .message = { .kind = MOVE_FLOWS, .dip = v->dip, .number = v->number } };
-	if (!m->io.run(read_portion, &p, m->io.user))
+	if (!m->io.run(v->ref, read_portion, &p, m->io.user))
 		return PASS_STUCK;
 	if (p.message.n_records > 0)
 		send_message(m, v->to, &p.message);
@@ -385,7 +395,7 @@ static bool take_flows(struct moves *m, struct move *v, struct move_message *mes
 	for (uint32_t i = 0; i < message->n_records; i++)
 		message->records[i].vip_ref = ref_of_vip(m, &message->records[i].vip);
 	while (!t.is_ready) // the worker turns to packets in between
-		if (!m->io.run(take_portion, &t, m->io.user))
+		if (!m->io.run(v->ref, take_portion, &t, m->io.user))
 			return false;
 	m->counters.move_flows_taken += message->n_records - t.n_left;
 	m->counters.move_flows_denied += t.n_denied;
@@ -434,7 +444,7 @@ static void fetch(struct moves *m, struct move *v, struct mono_time now)
 {
 	struct traffic_seen t = { .dip = v->ref };
 	if ((v->n_fetches > 0 && mono_is_before(now, v->fetch_at)) || obstacle_of(m, v) == MOVE_OBSTACLE_NONE ||
-	    !m->io.run(read_traffic, &t, m->io.user))
+	    !see_traffic(m, &t))
 		return;
 	v->has_tunnel |= v->n_fetches > 0 && t.n_forwarded != v->n_forwarded;
 	v->n_forwarded = t.n_forwarded;
@@ -534,7 +544,7 @@ static uint64_t tend_leases(struct moves *m, struct move *v, struct mono_time no
 		return REST_US;
 	if (mono_is_before(now, v->check_at))
 		return mono_elapsed_us(now, v->check_at);
-	(void)m->io.run(check_portion, &c, m->io.user); // else the portion is repeated
+	(void)m->io.run(v->ref, check_portion, &c, m->io.user); // else the portion is repeated
 	m->counters.move_flows_denied += c.check.n_ended;
 	v->n_checked = c.check.at;
 	v->has_unchecked = !c.is_complete;
@@ -608,7 +618,7 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 	struct traffic_seen t = { .dip = v->ref };
 	if (is_other ? info->move.is_incoming : stays)
 		return MOVE_NONE;
-	if (!stays && (!m->io.run(read_traffic, &t, m->io.user) || t.n_forwarded != v->n_forwarded)) {
+	if (!stays && (!see_traffic(m, &t) || t.n_forwarded != v->n_forwarded)) {
 		v->n_forwarded = t.n_forwarded;
 		v->quiet_since = now;
 	}
@@ -630,7 +640,7 @@ static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *
 {
 	struct traffic_seen t = { .dip = v->ref };
 	if (info->move.first_host[0] == '\0' || do_routes_follow(m, info->move.first_host) ||
-	    mono_elapsed_us(v->quiet_since, now) < MOVE_QUIET_US || !m->io.run(read_traffic, &t, m->io.user))
+	    mono_elapsed_us(v->quiet_since, now) < MOVE_QUIET_US || !see_traffic(m, &t))
 		return false;
 	const bool is_quiet = t.n_forwarded == v->n_forwarded && mono_is_before(v->since, v->quiet_since);
 	v->n_forwarded = t.n_forwarded;

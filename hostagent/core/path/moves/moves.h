@@ -40,7 +40,8 @@ struct moves_io {
 	void (*send)(void *link, const uint8_t *bytes, size_t n, void *user);
 	bool (*is_busy)(void *link, void *user); // much waits to be sent
 	void (*close)(void *link, void *user);
-	bool (*run)(moves_work_fn *work, void *arg, void *user); // by the worker, and waits for it. False: it was not done
+	// Waits until the worker of the DIP, or with ADDR_REF_NONE that of the host, has done it. False: it was not done.
+	bool (*run)(struct addr_ref dip, moves_work_fn *work, void *arg, void *user);
 	bool (*place)(const struct dip_info *dip,
 	              void *user); // into the store and the worker's configuration. False: no memory
 	void (*on_arrived)(const struct dip_info *dip, void *user);

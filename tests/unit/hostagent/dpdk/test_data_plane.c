@@ -11,6 +11,7 @@
 #include "common/base/memory.h"
 #include "common/packet/nd.h"
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/config/placement.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/probe_socket.h"
 #include "tests/support/hang.h"
@@ -161,6 +162,7 @@ static void use_config(void)
 	ck_assert_msg(agent_config_create(&store, "host1", 2, test_handles(), data_plane_get_config(dp), &config, &err) ==
 	                  0,
 	              "%s", err.text);
+	agent_config_place(config, data_plane_get_config(dp), N_WORKERS);
 	agent_config_destroy(data_plane_set_config(dp, config));
 }
 

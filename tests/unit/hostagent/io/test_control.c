@@ -48,6 +48,7 @@ struct world {
 };
 
 static struct world w;
+static struct flow_files no_flows = { .dir = &w.dir };
 
 static void on_watchdog(uv_timer_t *timer)
 {
@@ -278,8 +279,8 @@ static void start_manager(void)
 static void start_control(void)
 {
 	struct error err = { 0 };
-	ck_assert_msg(control_create(&w.loop, &w.config, &w.dir, &w.dp, NULL, test_handles(), &w.control, &err) == 0, "%s",
-	              err.text);
+	ck_assert_msg(control_create(&w.loop, &w.config, &no_flows, &w.dp, NULL, test_handles(), &w.control, &err) == 0,
+	              "%s", err.text);
 }
 
 static void tear_down(void)
@@ -407,7 +408,7 @@ START_TEST(without_work_it_does_not_start_with_the_certificate_of_another)
 	set_up();
 	struct error err = { 0 };
 	test_pki_write(w.config.node.tls_dir, "agent/host2");
-	ck_assert_int_eq(control_create(&w.loop, &w.config, &w.dir, &w.dp, NULL, test_handles(), &w.control, &err),
+	ck_assert_int_eq(control_create(&w.loop, &w.config, &no_flows, &w.dp, NULL, test_handles(), &w.control, &err),
 	                 ERR_INVALID);
 	ck_assert_ptr_nonnull(strstr(err.text, "is the certificate of agent/host2, but this is agent/host1"));
 	tear_down();

@@ -50,7 +50,10 @@ static void open_flows(struct flow_file *f, const struct state_dir *d, uint32_t 
                        struct flow_table *t)
 {
 	struct error err = { 0 };
-	ck_assert_msg(flow_file_open(f, d, host, capacity, NULL, at_s(1000), t, &err) == 0, "%s", err.text);
+	const struct flow_file_config config = {
+		.dir = d, .host = host, .capacity = capacity, .handles = NULL, .now = at_s(1000)
+	};
+	ck_assert_msg(flow_file_open(f, &config, t, &err) == 0, "%s", err.text);
 }
 
 static void add_flows(struct flow_table *t, uint32_t n)
@@ -101,7 +104,10 @@ static uint64_t allocated_bytes(const struct state_dir *d)
 static void open_with_names(struct flow_file *f, const struct state_dir *d, uint32_t capacity, struct flow_table *t)
 {
 	struct error err = { 0 };
-	ck_assert_msg(flow_file_open(f, d, "host1", capacity, test_handles(), at_s(1000), t, &err) == 0, "%s", err.text);
+	const struct flow_file_config config = {
+		.dir = d, .host = "host1", .capacity = capacity, .handles = test_handles(), .now = at_s(1000)
+	};
+	ck_assert_msg(flow_file_open(f, &config, t, &err) == 0, "%s", err.text);
 }
 
 START_TEST(addresses_of_ip6_take_no_memory_before_there_are_any)

@@ -73,7 +73,7 @@ static void close_link(void *link, void *user)
 	n_closed++;
 }
 
-static bool run(moves_work_fn *work, void *arg, void *user)
+static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 {
 	struct agent *a = &((struct side *)user)->f.agent;
 	const uint32_t n_before = a->flows.n_flows;

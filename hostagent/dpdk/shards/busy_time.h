@@ -1,0 +1,36 @@
+// The share of its time that a worker spends in turns that have work. Its CPU time does not tell that, since it also polls.
+// Threads: the worker notes its turns, and any thread reads.
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "common/base/mono.h"
+
+#define BUSY_PERIOD_US 1000000u
+
+struct busy_time {
+	struct mono_time period_began;
+	struct mono_time turn_began;
+	uint64_t busy_us;
+	_Atomic uint32_t percent; // of the last whole period
+};
+
+// A turn begins. `had_work`: the one before it.
+static inline void busy_time_note(struct busy_time *b, bool had_work, struct mono_time now)
+{
+	const uint64_t period_us = mono_elapsed_us(b->period_began, now);
+	if (had_work && b->turn_began.us != 0)
+		b->busy_us += mono_elapsed_us(b->turn_began, now);
+	b->turn_began = now;
+	if (period_us < BUSY_PERIOD_US)
+		return;
+	atomic_store_explicit(&b->percent, (uint32_t)(100 * b->busy_us / period_us), memory_order_relaxed);
+	b->period_began = now;
+	b->busy_us = 0;
+}
+
+static inline uint32_t busy_time_percent(const struct busy_time *b)
+{
+	return atomic_load_explicit(&b->percent, memory_order_relaxed);
+}
