@@ -6,6 +6,10 @@
 // So limits, MTUs, counters and captures are about packets, and only what a packet costs in the kernel is saved. What is joined gets the outer
 // header of its first packet. Joined is only where the port takes tunnels; the kernel cuts the frame again where a device or its way needs that.
 //
+// The pipeline reads a TCP packet's payload only if the packet is for the node itself or too long. Other packets after a frame's first are therefore
+// cut as stubs, with headers and a length but without the payload. A joined frame refers to the payload in the received one, and a stub that cannot
+// be joined is filled before it leaves.
+//
 // Frames wait for frame_uplink_flush: at the end of what a turn has received, and of what time brings.
 // Threads: the worker.
 #pragma once
@@ -18,6 +22,9 @@
 
 #define FRAME_UPLINK_BURST 32
 #define FRAME_UPLINK_ROOM 512 // packets that wait, before they leave anyway
+#define FRAME_UPLINK_KEPT 256 // large frames in one turn
+
+struct mux_settings;
 
 struct frame_uplink {
 	struct frame_port *port;
@@ -31,7 +38,9 @@ struct frame_uplink {
 	struct rte_mbuf *received[FRAME_UPLINK_BURST];
 	struct rte_mempool *cut_pool; // NULL: the first one is whole
 	struct large_cut cut;
-	uint32_t n_large; // so far: each has a number, and its packets know it
+	const struct mux_settings *stub_settings; // NULL: this turn has no stubs
+	uint16_t n_kept;
+	struct rte_mbuf *kept[FRAME_UPLINK_KEPT]; // cut in this turn: their packets refer to them
 	uint16_t n_waiting;
 	struct rte_mbuf *waiting[FRAME_UPLINK_ROOM];
 };
@@ -48,6 +57,9 @@ struct frame_uplink_sent {
 
 void frame_uplink_init(struct frame_uplink *u, struct frame_port *port, struct rte_mempool *pool);
 void frame_uplink_fini(struct frame_uplink *u); // frees what it has; the port is the caller's
+
+// Frees the last turn's large frames, whose packets must have been flushed. Pass NULL if this turn needs every payload, as a capture does.
+void frame_uplink_begin_turn(struct frame_uplink *u, const struct mux_settings *stub_settings);
 
 // Up to n ordinary frames; fewer: there are no more for now.
 uint16_t frame_uplink_receive(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n);

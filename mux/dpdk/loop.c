@@ -323,6 +323,8 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 {
 	struct rx_batch g;
 	struct overload_window *seen = &l->gate->seen;
+	if (l->source.frames != NULL)
+		frame_uplink_begin_turn(l->source.frames, l->capture == NULL ? &l->worker.settings : NULL);
 	uint32_t n = rx_batch_take(&g, &l->source, &l->worker.settings);
 	struct overload_turn turn = { .begun = l->worker.now, .is_idle = n == 0, .is_full = n >= RX_BATCH_MAX };
 	if (n == 0) {

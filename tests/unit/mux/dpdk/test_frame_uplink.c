@@ -3,6 +3,7 @@
 
 #include "common/dpdk/eal.h"
 #include "common/packet/encap.h"
+#include "mux/core/path/pipeline.h"
 #include "mux/dpdk/frame_uplink.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
@@ -106,6 +107,7 @@ static void give_large(bool is_ip6)
 	}
 	struct ip4_header *ip = (struct ip4_header *)l3;
 	ip->total_length = be16_from((uint16_t)l3_bytes);
+	ip->fragment = be16_from(IP4_DONT_FRAGMENT);
 	ip->checksum = 0;
 	ip->checksum = checksum_compute(ip, IP4_BYTES);
 }
@@ -297,11 +299,146 @@ START_TEST(bursts_are_full_as_long_as_the_port_has_frames)
 }
 END_TEST
 
+// ---- stubs ----
+
+static const struct mux_settings roomy = { .mtu = 1500 };
+
+static bool has_payload(const struct rte_mbuf *m, uint32_t idx)
+{
+	const uint32_t n = idx + 1 < N_PACKETS ? SEGMENT : PAYLOAD % SEGMENT;
+	const uint8_t *payload = rte_pktmbuf_mtod_offset(m, const uint8_t *, m->data_len - n);
+	for (uint32_t i = 0; i < n; i++)
+		if (payload[i] != payload_byte(idx * SEGMENT + i))
+			return false;
+	return true;
+}
+
+static void scribble(struct rte_mempool *p, void *user, void *buffer, unsigned idx)
+{
+	struct rte_mbuf *m = buffer;
+	memset(m->buf_addr, 0xee, m->buf_len);
+}
+
+// Returns how many packets of the given frame had their payload copied.
+static uint32_t cut_under(const struct mux_settings *settings, struct rte_mbuf **packets)
+{
+	uint32_t n_copied = 0;
+	rte_mempool_obj_iter(pool, scribble, NULL);
+	frame_uplink_begin_turn(u, settings);
+	ck_assert_uint_eq(receive_all(packets), N_PACKETS);
+	for (uint32_t i = 0; i < N_PACKETS; i++)
+		n_copied += has_payload(packets[i], i);
+	return n_copied;
+}
+
+START_TEST(stubs_leave_with_their_payload_wherever_a_frame_is_divided)
+{
+	struct rte_mbuf *packets[FRAMES_MAX];
+	for (uint32_t alone = 2; alone < N_PACKETS - 2; alone++) {
+		const bool is_ip6 = alone % 2 != 0;
+		const char *what = "";
+		give_large(is_ip6);
+		ck_assert_uint_eq(cut_under(&roomy, packets), 1);
+		for (uint32_t i = 0; i < N_PACKETS; i++)
+			encapsulate(packets[i], i == alone ? 8 : 9, 0);
+		(void)pass(packets, N_PACKETS);
+		ck_assert_uint_eq(n_sent, 3);
+		expect_whole(sent[0], is_ip6, 0, alone * SEGMENT);
+		expect_whole(sent[2], is_ip6, (alone + 1) * SEGMENT, PAYLOAD - (alone + 1) * SEGMENT);
+		ck_assert(has_payload(sent[1], alone));
+		const uint8_t *outer = rte_pktmbuf_mtod(sent[1], uint8_t *);
+		const uint32_t n_outer = is_ip6 ? IP6_BYTES : IP4_BYTES;
+		const uint8_t *inner = memcpy(rte_pktmbuf_mtod_offset(sent[1], uint8_t *, n_outer), outer, ETH_BYTES);
+		ck_assert_msg(test_checksums_ok(inner, sent[1]->pkt_len - n_outer, &what), "%s", what);
+		end();
+	}
+}
+END_TEST
+
+static void expect_copies(const struct mux_settings *settings, uint32_t n)
+{
+	struct rte_mbuf *packets[FRAMES_MAX];
+	ck_assert_uint_eq(cut_under(settings, packets), n);
+	rte_pktmbuf_free_bulk(packets, N_PACKETS);
+}
+
+START_TEST(packets_whose_payload_may_be_read_are_no_stubs)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const uint32_t mtu = SEGMENT + (is_ip6 ? IP6_TCP_BYTES + IP6_BYTES : IP4_TCP_BYTES + IP4_BYTES);
+		give_large(is_ip6);
+		expect_copies(&(struct mux_settings){ .mtu = mtu }, 1);
+		give_large(is_ip6);
+		expect_copies(&(struct mux_settings){ .mtu = mtu - 1 }, N_PACKETS);
+	}
+	give_large(false);
+	const be32 own = rte_pktmbuf_mtod_offset(to_receive[0], struct ip4_header *, ETH_BYTES)->dst;
+	expect_copies(&(struct mux_settings){ .mtu = 1500, .address = own }, N_PACKETS);
+	give_large(false);
+	rte_pktmbuf_mtod_offset(to_receive[0], struct ip4_header *, ETH_BYTES)->fragment = 0;
+	expect_copies(&roomy, N_PACKETS);
+	give_large(false);
+	port.takes_tunnels = false;
+	expect_copies(&roomy, N_PACKETS);
+}
+END_TEST
+
+START_TEST(a_stub_that_was_not_encapsulated_never_leaves)
+{
+	struct rte_mbuf *packets[FRAMES_MAX];
+	give_large(false);
+	(void)cut_under(&roomy, packets);
+	ck_assert_uint_eq(pass(packets, N_PACKETS).n_unsent, N_PACKETS - 1);
+	ck_assert_uint_eq(n_sent, 1);
+}
+END_TEST
+
+START_TEST(a_capture_may_begin_in_the_middle_of_a_frame)
+{
+	enum { N_BEFORE = 20 };
+	struct rte_mbuf *packets[FRAMES_MAX];
+	give_large(false);
+	frame_uplink_begin_turn(u, &roomy);
+	rte_pktmbuf_free_bulk(packets, frame_uplink_receive(u, packets, N_BEFORE));
+	frame_uplink_begin_turn(u, NULL);
+	const uint16_t n = receive_all(packets);
+	for (uint32_t i = 0; i < n; i++) {
+		ck_assert(has_payload(packets[i], N_BEFORE + i));
+		encapsulate(packets[i], 9, 0);
+	}
+	(void)pass(packets, n);
+	expect_whole(sent[0], false, N_BEFORE * SEGMENT, PAYLOAD - N_BEFORE * SEGMENT);
+}
+END_TEST
+
+START_TEST(a_large_frame_beyond_the_limit_waits_for_the_next_turn)
+{
+	const struct test_frame one = test_tcp(&to_ip4, TCP_ACK, NULL, SEGMENT);
+	struct rte_mbuf *packets[FRAMES_MAX];
+	for (uint32_t i = 0; i <= FRAME_UPLINK_KEPT; i++) {
+		give(&one);
+		to_receive[0]->tso_segsz = SEGMENT;
+		to_receive[0]->ol_flags |= RTE_MBUF_F_TX_TCP_SEG;
+		if (i == FRAME_UPLINK_KEPT) {
+			ck_assert_uint_eq(receive_all(packets), 0);
+			frame_uplink_begin_turn(u, NULL);
+		}
+		ck_assert_uint_eq(receive_all(packets), 1);
+		rte_pktmbuf_free(packets[0]);
+	}
+}
+END_TEST
+
 int main(void)
 {
 	const TTest *const tests[] = {
 		a_large_frame_is_packets_for_the_pipeline_and_one_frame_on_the_wire,
 		the_same_over_ip6,
+		stubs_leave_with_their_payload_wherever_a_frame_is_divided,
+		packets_whose_payload_may_be_read_are_no_stubs,
+		a_stub_that_was_not_encapsulated_never_leaves,
+		a_capture_may_begin_in_the_middle_of_a_frame,
+		a_large_frame_beyond_the_limit_waits_for_the_next_turn,
 		bursts_are_full_as_long_as_the_port_has_frames,
 		only_packets_that_follow_each_other_on_one_way_are_joined,
 		what_came_alone_or_was_rewritten_leaves_alone,
