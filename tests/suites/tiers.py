@@ -135,7 +135,7 @@ class Plan:
             return
         labs = LabSuite(self.report, programs_of(self.preset), self.keep)
         chosen = [(labs.choose(test_class, profile), profile) for test_class, profile in wanted]
-        if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults"]):
+        if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults", *(["card-bench"] if "machines" in self.suites else [])]):
             return
         self.add_gateway_labs(labs)
         self.add_kubernetes(labs)

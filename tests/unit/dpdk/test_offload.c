@@ -193,6 +193,21 @@ START_TEST(the_lengths_lead_to_the_headers_behind_a_vlan_tag)
 }
 END_TEST
 
+START_TEST(two_links_cut_only_if_both_nics_can)
+{
+	const struct dpdk_port first = { .id = port }, second = { .id = (uint16_t)(port + 1) };
+	struct rte_mbuf *m = large_of(tcp(&V4, 0), MSS, 1000);
+	ck_assert_int_eq(
+		link_ports_create(&(struct link_ports_config){ .ports = { &first, &second } }, &port_io_links, NULL), 0);
+	ck_assert(!port_io_prepare_large(PORT_IO_LINKS, 0, m));
+	port_ios[second.id].offload.plan = offload->plan;
+	ck_assert(port_io_prepare_large(PORT_IO_LINKS, 0, m));
+	ck_assert_uint_eq(port_io_read_offloads(PORT_IO_LINKS).cut, 4);
+	link_ports_destroy(port_io_links);
+	rte_pktmbuf_free(m);
+}
+END_TEST
+
 // The second segment has a wrong checksum, so only the NIC's word can merge it.
 static bool merges(uint64_t verdict, uint32_t type)
 {
@@ -235,6 +250,7 @@ int main(void)
 {
 	const TTest *const tests[] = {
 		only_safe_offloads_are_chosen,
+		two_links_cut_only_if_both_nics_can,
 		the_nic_gets_frames_up_to_its_limits,
 		no_packet_lies_in_more_buffers_than_the_nic_reads,
 		software_cuts_unusual_frames,

@@ -62,6 +62,21 @@ START_TEST(what_is_too_long_is_cut_or_dropped)
 }
 END_TEST
 
+#define WITH_UPLINK(fields)                                                                                  \
+	"{ \"name\": \"mux1\", \"address\": \"10.0.0.31/24\", \"tap\": \"mux0\", \"gateways\": [\"10.0.0.1\"], " \
+	"\"managers\": [\"10.0.0.11:7400\"], \"uplink\": { " fields " } }"
+
+START_TEST(only_a_device_has_offloads_to_turn_off)
+{
+	static struct mux_config c;
+	struct error err = { 0 };
+	ck_assert(right(WITH_UPLINK("\"device\": \"3b:00.0\"")).node.uplink_offloads);
+	ck_assert(!right(WITH_UPLINK("\"device\": \"3b:00.0\", \"offloads\": false")).node.uplink_offloads);
+	ck_assert_int_eq(read_text(WITH_UPLINK("\"interface\": \"eth0\", \"offloads\": false"), &c, &err), ERR_INVALID);
+	ck_assert_ptr_nonnull(strstr(err.text, "uplink.offloads: applies only"));
+}
+END_TEST
+
 START_TEST(an_uplink_may_be_in_a_vlan)
 {
 	static const struct {
@@ -226,6 +241,6 @@ START_TEST(vectors_are_the_best_of_the_cpu_unless_the_file_names_others)
 END_TEST
 
 SUITE_MAIN("mux configuration", vectors_are_the_best_of_the_cpu_unless_the_file_names_others,
-           defaults_are_those_of_the_documentation, an_uplink_may_be_in_a_vlan, what_is_too_long_is_cut_or_dropped,
-           bgp_has_defaults_for_all_but_the_numbers_and_the_routers, outer_sources_are_a_small_prefix_of_each_family,
-           all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)
+           defaults_are_those_of_the_documentation, an_uplink_may_be_in_a_vlan, only_a_device_has_offloads_to_turn_off,
+           what_is_too_long_is_cut_or_dropped, bgp_has_defaults_for_all_but_the_numbers_and_the_routers,
+           outer_sources_are_a_small_prefix_of_each_family, all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)
