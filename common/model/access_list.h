@@ -56,17 +56,10 @@ static inline bool access_list_descend(const struct access_list *l, uint32_t ent
 	return entry != 0;
 }
 
-// Where the way of an address begins, and what follows there, for those who look up many at a time.
+// Where the way of an address begins.
 static inline const uint32_t *access_list_root(const struct access_list *l, uint64_t high)
 {
 	return &l->roots[high >> (64 - l->root_bits)];
-}
-
-static inline void access_list_prefetch(const struct access_list *l, uint32_t entry)
-{
-	// As a number: of a verdict, and of a list without nodes, it is no address, which does no harm here.
-	const uintptr_t first = (uintptr_t)l->nodes - ACCESS_FIRST_NODE * sizeof *l->nodes;
-	__builtin_prefetch((const void *)(first + entry * sizeof *l->nodes));
 }
 
 static inline bool access_list_allows4(const struct access_list *l, be32 src)

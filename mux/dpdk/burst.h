@@ -3,7 +3,6 @@
 #pragma once
 
 #include <rte_mbuf.h>
-#include <rte_memcpy.h>
 
 #include "mux/core/path/burst/burst_path.h"
 
@@ -80,7 +79,7 @@ static inline void burst_sort(const struct mux_frame *frames, struct rte_mbuf **
 	}
 	out->n_tap = out->n_drop = 0;
 	if (other_verdicts == 0) {
-		rte_memcpy(out->uplink, mbufs, n * sizeof(struct rte_mbuf *));
+		memcpy(out->uplink, mbufs, n * sizeof(struct rte_mbuf *));
 		out->n_uplink = n;
 		return;
 	}

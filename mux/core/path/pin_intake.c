@@ -28,7 +28,7 @@ static uint64_t hash_of_bucket(const struct pin *pin, const struct flow_hash_key
 	return hash_of_pin(is_by_client ? &client : pin, key);
 }
 
-// A pin for an endpoint that the tables have, in a bucket that asks for pins, to a DIP that has a template.
+// A pin for an endpoint that the tables have, in a bucket that asks for pins, to a DIP that the endpoint lists.
 static void take_pin(struct mux_worker *w, const struct mux_tables *t, const struct pin *pin)
 {
 	uint8_t protocol = ip_protocol_of_endpoint(pin->protocol);

@@ -1,4 +1,4 @@
-// Which VIPs have a header template for an IPv4 DIP. Such a template depends on whether the DIP has a via (vias.h), so these VIPs are
+// Which VIPs have an endpoint with an IPv4 DIP. Its table records whether any DIP has a via (vias.h), so these VIPs are
 // looked at when it gains or loses one.
 //
 // Each DIP has a ring of slots (vip_slots.h), so every operation costs O(1), also for a DIP in thousands of VIPs.

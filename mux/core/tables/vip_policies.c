@@ -17,14 +17,9 @@ static struct access_list *share_or_create(const struct access_rule *rules, uint
 
 // ---- room ----
 
-static uint32_t place_of(const struct vip_policies *g, uint64_t key)
-{
-	return (uint32_t)(key * 0x9e3779b97f4a7c15ULL >> g->shift);
-}
-
 static void insert(struct vip_policies *g, const struct endpoint_policy *e)
 {
-	uint32_t i = place_of(g, e->key);
+	uint32_t i = vip_policies_place(g, e->key);
 	while (g->endpoints[i].key != 0)
 		i = (i + 1) & g->mask;
 	g->endpoints[i] = *e;
@@ -34,7 +29,7 @@ static int set_places(struct vip_policies *g, uint32_t n_places)
 {
 	struct endpoint_policy *old = g->endpoints;
 	const uint32_t n_old = old == NULL ? 0 : g->mask + 1;
-	struct endpoint_policy *places = memory_array(n_places + 1, sizeof *places);
+	struct endpoint_policy *places = memory_array(n_places, sizeof *places);
 	if (places == NULL)
 		return ERR_NO_MEMORY;
 	g->endpoints = places;
@@ -92,11 +87,10 @@ static uint32_t count_lists(const struct vip_config *vip)
 static int add_list(struct vip_policies *g, const struct access_rule *rules, uint32_t n, uint64_t key, uint32_t slot,
                     const struct vip_policies *before)
 {
-	struct endpoint_policy with_policy = { .key = key, .slot = slot };
-	with_policy.list = share_or_create(rules, n, key, before);
-	if (with_policy.list == NULL)
+	struct access_list *list = share_or_create(rules, n, key, before);
+	if (list == NULL)
 		return ERR_NO_MEMORY;
-	insert(g, &with_policy);
+	insert(g, &(struct endpoint_policy){ key, list, slot });
 	g->n_endpoints++;
 	return 0;
 }
@@ -147,7 +141,7 @@ static void remove_at(struct vip_policies *g, uint32_t hole)
 {
 	access_list_unref(g->endpoints[hole].list);
 	for (uint32_t i = (hole + 1) & g->mask; g->endpoints[i].key != 0; i = (i + 1) & g->mask) {
-		if (((i - place_of(g, g->endpoints[i].key)) & g->mask) < ((i - hole) & g->mask))
+		if (((i - vip_policies_place(g, g->endpoints[i].key)) & g->mask) < ((i - hole) & g->mask))
 			continue;
 		g->endpoints[hole] = g->endpoints[i];
 		hole = i;

@@ -1,6 +1,6 @@
 // What the gate knows of the VIPs: weights, limits and access lists, as a part of a snapshot of tables.
 //
-// A packet for a VIP that has neither limits nor lists is recognised by one byte (`bins`). Memory: 12 KB, 40 bytes a VIP, 48 for each
+// A packet for a VIP that has neither limits nor lists is recognised by one byte (`bins`). Memory: 12 KB, 40 bytes a VIP, 96 to 192 for each
 // endpoint with a list, and the lists, which snapshots share (access_list.h).
 // Threads: made by the control thread, read by workers; changed VIP by VIP while no worker reads them (tables_pair.h).
 #pragma once
@@ -36,7 +36,7 @@ struct vip_policies {
 	struct policy_limits *limits; // likewise, behind the first one, which stands for none
 	uint32_t mask;
 	uint32_t shift;
-	struct endpoint_policy *endpoints; // open addressing, at most a quarter full; and a free one at the end
+	struct endpoint_policy *endpoints; // open addressing, at most a quarter full
 	uint32_t n_slots; // that there is room for
 	uint16_t n_in_bin[1u << (32 - POLICY_BINS_SHIFT)]; // VIPs with a policy
 };
@@ -63,22 +63,20 @@ static inline uint32_t vip_policies_bin(struct addr_ref vip)
 	return vip.value * 0x9e3779b1u >> POLICY_BINS_SHIFT;
 }
 
+// Where the search for a key begins. The address is the lower half in host order, so that consecutive ones spread evenly.
+static inline uint32_t vip_policies_place(const struct vip_policies *g, uint64_t key)
+{
+	return (uint32_t)(__builtin_bswap64(key << 32 | key >> 32) * 0x9e3779b97f4a7c15ULL >> g->shift);
+}
+
 // By an endpoint's key; NULL: all sources are let in.
 static inline const struct endpoint_policy *vip_policies_lookup(const struct vip_policies *g, uint64_t key)
 {
-	for (uint64_t i = key * 0x9e3779b97f4a7c15ULL >> g->shift;; i++) {
+	for (uint64_t i = vip_policies_place(g, key);; i++) {
 		const struct endpoint_policy *e = &g->endpoints[i & g->mask];
 		if (e->key == key)
 			return e;
 		if (e->key == 0)
 			return NULL;
 	}
-}
-
-// The same for many packets: without a branch between the first two places, since which of them it is cannot be predicted.
-static inline const struct endpoint_policy *vip_policies_lookup_many(const struct vip_policies *g, uint64_t key)
-{
-	const struct endpoint_policy *e = &g->endpoints[key * 0x9e3779b97f4a7c15ULL >> g->shift];
-	e += e[1].key == key;
-	return __builtin_expect(e->key == key, 1) ? e : vip_policies_lookup(g, key);
 }

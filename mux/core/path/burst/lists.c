@@ -1,66 +1,75 @@
 // Walks the access lists of all frames in step, one node in each round. Cache misses overlap, and no branch depends on an address.
-#include "mux/core/path/burst/eight.h"
+#include "common/base/compiler.h"
 #include "mux/core/path/burst/stages.h"
 
-struct walks {
-	const struct access_node *nodes[BURST_FRAMES];
-	uint64_t high[BURST_FRAMES]; // the bits of the source that are still to come
-	uint64_t low[BURST_FRAMES];
-	_Alignas(32) uint32_t at[BURST_FRAMES]; // a verdict or a node, as in a list's roots
+struct walk {
+	const struct access_node *node;
+	const struct access_node *nodes; // of its list
+	uint64_t high; // the bits of the source from the node's on
+	uint64_t low;
 };
 
-static uint32_t at_or_above(const struct walks *x, uint32_t least)
+// Sets of frames.
+struct round {
+	uint32_t goes_on;
+	uint32_t allowed; // unless it goes on
+};
+
+// They stand in for a root that is a verdict already.
+static const struct access_node verdicts[ACCESS_FIRST_NODE] = { { .allows = 0 }, { .allows = UINT64_MAX } };
+
+static HOT_PATH void begin(struct walk *x, const struct access_list *l, uint64_t high, uint64_t low)
 {
-	uint32_t set = 0;
-	for (size_t i = 0; i < BURST_FRAMES; i += 8)
-		set |= eight_to_set((i32x8)(least - 1 - eight_load(&x->at[i]))) << i;
-	return set;
+	const uint32_t n_bits = l->root_bits;
+	const uint32_t root = *access_list_root(l, high);
+	const struct access_node *const nodes = l->nodes;
+	const struct access_node *const bases[] = { verdicts + ACCESS_FIRST_NODE, nodes };
+	x->node = bases[root >= ACCESS_FIRST_NODE] + ((ptrdiff_t)root - ACCESS_FIRST_NODE);
+	x->nodes = nodes;
+	x->high = high << n_bits | low >> (64 - n_bits);
+	x->low = low << n_bits;
+	__builtin_prefetch(x->node);
 }
 
-static HOT_PATH void begin(struct walks *x, const struct burst *b, const struct vip_policies *policies, size_t i,
-                           bool is_ip6)
+// These two are one turn of access_list_descend.
+static HOT_PATH void read_node(const struct walk *x, size_t i, struct round *r)
 {
-	const struct access_list *l = vip_policies_lookup_many(policies, b->entries[i]->key)->list;
-	const uint8_t *src6 = b->frames[i].data + ETH_BYTES + offsetof(struct ip6_header, src);
-	const uint64_t high = __builtin_bswap64(is_ip6 ? load64(src6) : b->addrs_high[i]);
-	const uint64_t low = is_ip6 ? __builtin_bswap64(load64(src6 + 8)) : 0;
-	x->nodes[i] = l->nodes;
-	x->high[i] = high << l->root_bits | low >> (64 - l->root_bits);
-	x->low[i] = low << l->root_bits;
-	x->at[i] = *access_list_root(l, high);
-	access_list_prefetch(l, x->at[i]);
+	const uint64_t place = x->high >> (64 - ACCESS_STRIDE);
+	r->goes_on |= (uint32_t)(x->node->has_node >> place & 1) << i;
+	r->allowed |= (uint32_t)(x->node->allows >> place & 1) << i;
 }
 
-// As one turn of access_list_descend. Returns all ones if there is a node below, else 0.
-static uint32_t step(struct walks *x, size_t i)
+static void descend(struct walk *x)
 {
-	const struct access_node *node = &x->nodes[i][x->at[i] - ACCESS_FIRST_NODE];
-	const uint64_t place = x->high[i] >> (64 - ACCESS_STRIDE);
-	const uint64_t up_to_place = node->has_node << (63 - place);
-	const uint32_t below = node->first_node + (uint32_t)__builtin_popcountll(up_to_place) - 1;
-	const uint32_t goes_on = (uint32_t)((int64_t)up_to_place >> 63);
-	x->at[i] = (below & goes_on) | ((uint32_t)(node->allows >> place & 1) & ~goes_on);
-	x->high[i] = x->high[i] << ACCESS_STRIDE | x->low[i] >> (64 - ACCESS_STRIDE);
-	x->low[i] <<= ACCESS_STRIDE;
-	return goes_on;
+	const uint64_t before = x->node->has_node & ((1ULL << (x->high >> (64 - ACCESS_STRIDE))) - 1);
+	x->node = &x->nodes[x->node->first_node + (uint32_t)__builtin_popcountll(before) - ACCESS_FIRST_NODE];
+	x->high = x->high << ACCESS_STRIDE | x->low >> (64 - ACCESS_STRIDE);
+	x->low <<= ACCESS_STRIDE;
 }
 
 uint32_t burst_ask_lists(const struct burst *b, const struct mux_tables *t)
 {
 	const uint32_t asked = burst_with_trait(b, ENTRY_HAS_LIST);
-	if (asked == 0)
-		return 0;
-	struct walks x;
-	burst_clear(x.at);
+	struct walk walks[BURST_FRAMES];
+	const struct access_list *lists[BURST_FRAMES];
+	struct round r = { 0 };
+	BURST_EACH (i, asked)
+		lists[i] = vip_policies_lookup(t->vip_policies, b->entries[i]->key)->list;
 	BURST_EACH (i, asked & ~b->ip6)
-		begin(&x, b, t->vip_policies, i, false);
-	BURST_EACH (i, asked & b->ip6)
-		begin(&x, b, t->vip_policies, i, true);
-	for (uint32_t walking = at_or_above(&x, ACCESS_FIRST_NODE); walking != 0;) {
-		uint32_t next = 0;
-		BURST_EACH (i, walking)
-			next |= step(&x, i) & 1U << i;
-		walking = next;
+		begin(&walks[i], lists[i], __builtin_bswap64(b->addrs_high[i]), 0);
+	BURST_EACH (i, asked & b->ip6) {
+		const uint8_t *src = b->frames[i].data + ETH_BYTES + offsetof(struct ip6_header, src);
+		begin(&walks[i], lists[i], __builtin_bswap64(load64(src)), __builtin_bswap64(load64(src + 8)));
 	}
-	return asked & ~at_or_above(&x, 1);
+	BURST_EACH (i, asked)
+		read_node(&walks[i], i, &r);
+	while (r.goes_on != 0) {
+		const uint32_t walking = r.goes_on;
+		r = (struct round){ .allowed = r.allowed & ~walking };
+		BURST_EACH (i, walking) {
+			descend(&walks[i]);
+			read_node(&walks[i], i, &r);
+		}
+	}
+	return asked & ~r.allowed;
 }

@@ -31,13 +31,10 @@ static uint32_t bucket_of(const struct burst *b, size_t i)
 	return flow_bucket((uint64_t)b->bucket_hashes[i] << 32, b->entries[i]->n_buckets);
 }
 
-// For narrow buckets without flags that are in the cache. In one loop, the dependent loads would fill the CPU's scheduler.
+// In one step, for narrow buckets without flags that are in the cache.
 static void read_cached_buckets(struct burst *b)
 {
-	const uint32_t set = b->to_buckets;
-	uint32_t owners[BURST_FRAMES];
-	BURST_DO(i, set, owners[i] = b->entries[i]->owners[bucket_of(b, i)]);
-	BURST_DO(i, set, b->ways[i] = vip_entry_dip(b->entries[i], owners[i]));
+	BURST_DO(i, b->to_buckets, b->ways[i] = vip_entry_dip(b->entries[i], b->entries[i]->owners[bucket_of(b, i)]));
 }
 
 static void locate_buckets(struct burst *b)
