@@ -132,12 +132,12 @@ ananta_library(agent_io SOURCES
   io/config.c
   io/control.c
   io/flow_file.c
+  io/flow_files.c
+  io/flow_transfer.c
   io/link_watch.c
   io/local_socket.c
   io/mac_learner.c
   io/move_control.c
-  io/shards/flow_files.c
-  io/shards/flow_transfer.c
   io/sharing/steered.c
   io/snat_control.c
   io/traffic_control.c

@@ -15,7 +15,7 @@
 #include "common/io/reload.h"
 #include "common/sharing/clean_up.h"
 #include "hostagent/io/control.h"
-#include "hostagent/io/shards/flow_files.h"
+#include "hostagent/io/flow_files.h"
 #include "hostagent/io/sharing/steered.h"
 
 struct program {

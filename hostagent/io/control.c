@@ -22,7 +22,7 @@
 #include "hostagent/io/mac_learner.h"
 #include "hostagent/io/move_control.h"
 #include "hostagent/io/prober.h"
-#include "hostagent/io/shards/flow_transfer.h"
+#include "hostagent/io/flow_transfer.h"
 #include "hostagent/io/sharing/steered.h"
 #include "hostagent/io/snat_control.h"
 #include "hostagent/io/traffic_control.h"

@@ -17,7 +17,7 @@
 #include "common/model/objects/store.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"
-#include "hostagent/io/shards/flow_files.h"
+#include "hostagent/io/flow_files.h"
 
 struct control;
 struct shared_uplink;

@@ -64,7 +64,8 @@ class Shards(MovesTest):
             self.lab.detach("vm1-2", address("vm1-2"))
         self.lab.exec("vm1-2", "ip", "link", "set", "eth0", "address", mac)
         self.lab.exec("vm1-2", "ip", "address", "add", f"{dip('vm1-1')}/32", "dev", "eth0")
-        self.lab.attach("vm1-2")
+        attach = ("host", "attach", "host1", "--name", "vm1-1", "--interface", "vm2", "--mac", mac, "--dip")
+        self.lab.anantactl(*attach, dip("vm1-2"))
         self.start("client1", "peer_server", PORT)
         script = (f"import socket, sys; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('{dip('vm1-1')}', int(sys.argv[1]))); s.settimeout(20); "
                   f"s.sendto(b'?', ('{CLIENT}', {PORT})); print(s.recv(99))")
@@ -74,7 +75,7 @@ class Shards(MovesTest):
 
         eventually(lambda: self.row(dip("vm1-2"))["state"] == self.row()["state"] == "attached", "both are attached")
         before = seen_as("vm1-1", range(5000, 5004))
-        self.lab.anantactl("host", "attach", "host1", "--name", "vm1-1", "--dip", dip("vm1-1"), "--interface", "vm2", "--mac", mac)
+        self.lab.anantactl(*attach, dip("vm1-1"))
         eventually(lambda: "all_flows=1" in self.lab.log("host1"), "the DIP changes its worker")
         after = seen_as("vm1-2", range(5000, 5006))
         self.assertEqual((after[:4], len(set(after))), (before, 6))

@@ -41,9 +41,9 @@ class HostWorkers(LabTest):
     def test_a_flood_at_one_vm_does_not_reach_the_worker_of_another(self) -> None:
         self.apply(endpoint(["vm1-1"], 81, protocol="udp", name="flooded"), endpoint(["vm1-2"]))
         before = self.worker_of("vm2")
-        n_flows = self.worker_of("vm1")["flows"]
+        n_packets = self.worker_of("vm1")["vm_packets"]
         self.lab.spawn("client1", "python3", f"{TOOLS}/flood.py", "udp", f"{self.vip}:81", "--sources", f"{self.client}/32", "--rate", 30000, "--seconds", 60)
-        eventually(lambda: self.worker_of("vm1")["flows"] > n_flows + 10000, "a flood")
+        eventually(lambda: self.worker_of("vm1")["vm_packets"] > n_packets + 10000, "a flood")
         self.assert_answers(self.lab.http(self.vip, connections=20), ["vm1-2"], 20)
         after = self.worker_of("vm2")
         self.assertLessEqual(after["flows"] - before["flows"], 20)

@@ -20,7 +20,7 @@ struct busy_time {
 static inline void busy_time_note(struct busy_time *b, bool had_work, struct mono_time now)
 {
 	const uint64_t period_us = mono_elapsed_us(b->period_began, now);
-	if (had_work && b->turn_began.us != 0)
+	if (had_work)
 		b->busy_us += mono_elapsed_us(b->turn_began, now);
 	b->turn_began = now;
 	if (period_us < BUSY_PERIOD_US)

@@ -8,6 +8,7 @@
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fake_data_plane.h"
+#include "tests/unit/hostagent/fixture.h"
 
 #define VIP "203.0.113.10"
 #define DIP "10.1.1.11"
@@ -139,6 +140,29 @@ START_TEST(leases_reach_the_worker_once_and_then_the_count_of_flows)
 	ck_assert_str_eq(take_orders(), "+1040/8@2");
 	ck_assert_uint_eq(w.snat.counters.snat_leases_granted, 3);
 	ck_assert_uint_eq(w.snat.counters.snat_leases_ended, 1);
+	tear_down();
+}
+END_TEST
+
+START_TEST(the_leases_in_use_follow_a_dip_to_another_shard)
+{
+	static struct agent_fixture before, next;
+	set_up();
+	fixture_init(&before, 16);
+	fixture_init(&next, 16);
+	connect_with(2, START_MS);
+	(void)update(false, 1040, 1, 2, false);
+	report(SNAT_REPORT_RETURNED, 1032, 1, 0);
+	reports_at(START_MS);
+	(void)take_orders();
+	next.config->shard_of_port[1] = 1;
+	ck_assert_int_eq(snat_control_on_vms(&w.snat, before.config, next.config), 0);
+	ck_assert_str_eq(take_orders(), "");
+	next.config->shard_of_port[0] = 1;
+	ck_assert_int_eq(snat_control_on_vms(&w.snat, before.config, next.config), 0);
+	ck_assert_str_eq(take_orders(), "-1024/8@1, +1024/8@1, -1040/8@2, +1040/8@2");
+	fixture_fini(&before);
+	fixture_fini(&next);
 	tear_down();
 }
 END_TEST
@@ -507,7 +531,8 @@ START_TEST(a_shortage_is_told_once_and_ends_after_the_last_refusal)
 }
 END_TEST
 
-SUITE_MAIN("agent snat control", a_digest_is_told_only_of_leases_that_the_worker_has_or_gets_back,
+SUITE_MAIN("agent snat control", the_leases_in_use_follow_a_dip_to_another_shard,
+           a_digest_is_told_only_of_leases_that_the_worker_has_or_gets_back,
            leases_reach_the_worker_once_and_then_the_count_of_flows, orders_that_have_no_room_wait_and_keep_their_order,
            what_is_reported_together_is_one_message, a_message_holds_a_bounded_number_of_operations,
            an_answer_follows_its_leases, after_a_refusal_the_worker_asks_again_when_a_vip_or_dip_changes,

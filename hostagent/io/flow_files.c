@@ -1,4 +1,4 @@
-#include "hostagent/io/shards/flow_files.h"
+#include "hostagent/io/flow_files.h"
 
 #include <inttypes.h>
 

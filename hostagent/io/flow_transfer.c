@@ -1,4 +1,4 @@
-#include "hostagent/io/shards/flow_transfer.h"
+#include "hostagent/io/flow_transfer.h"
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
