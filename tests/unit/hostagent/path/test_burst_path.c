@@ -179,4 +179,23 @@ START_TEST(open_connections_stay_on_the_burst_path_with_any_features)
 }
 END_TEST
 
-SUITE_MAIN("burst path", open_connections_stay_on_the_burst_path_with_any_features)
+START_TEST(the_groups_judge_each_first_packet)
+{
+	features = GROUPS;
+	for (int is_from_vm = 0; is_from_vm <= 1; is_from_vm++) {
+		kind = is_from_vm ? SNAT : ENDPOINT;
+		set_up();
+		fixture_change(&f, test_put_group("shop", "all", "in tcp 22 from anywhere, out tcp 22 to anywhere"));
+		begin_connections(is_from_vm ? REMOTE : VIP);
+		for (uint32_t i = 0; i < N; i++) {
+			struct agent_packet p = packet_of(i, is_from_vm, TCP_SYN);
+			(is_from_vm ? agent_outbound : agent_inbound)(&f.agent, &p, 1);
+			ck_assert_int_eq(p.reason, is_from_vm ? DROP_GROUP_OUT : DROP_GROUP_IN);
+		}
+		ck_assert_uint_eq(f.agent.flows.n_flows, 0);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+SUITE_MAIN("burst path", the_groups_judge_each_first_packet, open_connections_stay_on_the_burst_path_with_any_features)
