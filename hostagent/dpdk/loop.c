@@ -202,6 +202,15 @@ void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t p
 		loop_settle(l, &packets[i], mbufs[i], l->agent.now, port);
 }
 
+// Returns how many packets the frames stand for.
+static uint32_t note_received(struct loop *l, struct rte_mbuf *const *frames, uint16_t n)
+{
+	const uint32_t n_packets = loop_count_packets(frames, n);
+	if (n_packets > n)
+		idling_on_large_frame(&l->poller.idling);
+	return n_packets;
+}
+
 static uint16_t turn_uplink(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
@@ -209,7 +218,7 @@ static uint16_t turn_uplink(struct loop *l)
 	                                            : port_io_receive(l->uplink, l->agent.shard.index, mbufs, AGENT_BURST);
 	if (n == 0)
 		return 0;
-	counter_add(&l->agent.counters.rx_packets, loop_count_packets(mbufs, n));
+	counter_add(&l->agent.counters.rx_packets, note_received(l, mbufs, n));
 	loop_submit(l, mbufs, l->shards != NULL ? exchange_steer(l, mbufs, n) : n, AGENT_NO_PORT);
 	loop_send_all(l);
 	loop_submit_fragments(l);
@@ -232,7 +241,7 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 	uint16_t n = frame_port_receive(l->view_now->port[port], mbufs, AGENT_BURST);
 	if (n == 0)
 		return 0;
-	counter_add(&l->vms[port].rx_packets, loop_count_packets(mbufs, n));
+	counter_add(&l->vms[port].rx_packets, note_received(l, mbufs, n));
 	if (__builtin_expect(l->agent.config != NULL && l->agent.config->is_standby[port], 0)) {
 		loop_hold_first_frames(l, mbufs, n, port);
 		return n;

@@ -331,6 +331,8 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 		overload_note_turn(&l->gate->overload, seen, turn);
 		return 0;
 	}
+	if (l->source.frames != NULL && l->source.frames->n_kept > 0)
+		idling_on_large_frame(&l->poller.idling);
 	hand_over_others(l, &g);
 	hear_gateways(l, &g);
 	(void)process(l, NULL, tables, g.own, g.n_own);

@@ -37,10 +37,17 @@ struct idling {
 	uint32_t n_naps; // in this gap
 	bool is_heavy;
 	uint32_t n_heavy_turns; // in this lap
+	bool has_large_frames; // likewise
 	struct mono_time lap_begun;
 	struct mono_time yields_repaid; // when the late returns so far will be within their share
 	struct mono_time naps_repaid;
 };
+
+// Large frames are batches already, and naps would only slow their stream. A lap with one is not heavy.
+static inline void idling_on_large_frame(struct idling *i)
+{
+	i->has_large_frames = true;
+}
 
 // After each turn. `begun` is the time at its start.
 void idling_on_turn(struct idling *i, uint32_t n_frames, struct mono_time begun);

@@ -8,6 +8,7 @@ struct traffic {
 	uint32_t n_frames; // that arrive together
 	uint32_t gap_us; // from one arrival's turn to the next arrival
 	uint32_t wait_us; // for the core, after a yield or a nap
+	bool is_large;
 };
 
 struct steps {
@@ -29,6 +30,8 @@ static struct steps carry_for_a_second(struct worker *w, struct traffic t)
 {
 	struct steps steps = { { 0 } };
 	for (const uint64_t end_us = w->now_us + SECOND_US; w->now_us < end_us;) {
+		if (t.is_large)
+			idling_on_large_frame(&w->idling);
 		ck_assert_int_eq(turn(w, t.n_frames), IDLING_POLL);
 		for (const uint64_t next_us = w->now_us + t.gap_us; w->now_us < next_us;) {
 			const enum idling_step step = turn(w, 0);
@@ -54,6 +57,7 @@ static void expect_to_settle_on(struct worker *w, struct traffic t, enum idling_
 START_TEST(the_step_follows_the_traffic)
 {
 	struct worker w = { .now_us = 0 };
+	expect_to_settle_on(&w, (struct traffic){ .n_frames = 45, .gap_us = 100, .is_large = true }, IDLING_YIELD);
 	expect_to_settle_on(&w, heavy, IDLING_NAP);
 	expect_to_settle_on(&w, requests, IDLING_YIELD);
 	expect_to_settle_on(&w, (struct traffic){ .n_frames = 1, .gap_us = IDLING_YIELDS_US }, IDLING_SLEEP);

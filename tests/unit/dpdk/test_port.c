@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
+#include <sched.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -492,6 +493,28 @@ struct worker {
 	_Atomic uint64_t n_received;
 };
 
+static void expect_policies(int own, int while_napping)
+{
+	struct dpdk_poller p;
+	ck_assert_int_eq(sched_setscheduler(0, own, &(struct sched_param){ 0 }), 0);
+	ck_assert_int_eq(dpdk_poller_init(&p, NULL), 0);
+	for (uint32_t i = 0; i < IDLING_HEAVY_TURNS; i++)
+		dpdk_poller_on_turn(&p, IDLING_HEAVY_FRAMES, mono_from_us(0));
+	for (uint32_t i = 0; i <= IDLING_NAPS; i++) {
+		dpdk_poller_on_turn(&p, 0, mono_from_us(IDLING_LAP_US));
+		ck_assert_int_eq(dpdk_poller_linger(&p), i < IDLING_NAPS ? IDLING_NAP : IDLING_SLEEP);
+		ck_assert_int_eq(sched_getscheduler(0), i < IDLING_NAPS ? while_napping : own);
+	}
+	dpdk_poller_fini(&p);
+}
+
+START_TEST(a_worker_has_its_own_scheduling_policy_again_before_it_sleeps)
+{
+	expect_policies(SCHED_BATCH, SCHED_BATCH);
+	expect_policies(SCHED_OTHER, SCHED_BATCH);
+}
+END_TEST
+
 static int worker_main(void *arg)
 {
 	struct worker *w = arg;
@@ -689,6 +712,7 @@ static TCase *worker_case(void)
 	tcase_add_test(tc, an_idle_worker_sleeps_and_a_packet_wakes_it_af_packet);
 	tcase_add_test(tc, an_idle_worker_sleeps_with_a_tap);
 	tcase_add_test(tc, ports_are_removed_under_a_running_worker);
+	tcase_add_test(tc, a_worker_has_its_own_scheduling_policy_again_before_it_sleeps);
 	return tc;
 }
 
