@@ -42,7 +42,7 @@ def instructions() -> Table:
     counts = json.loads((REPOSITORY / "tests/bench/instructions.json").read_bytes())
     lines = [["packet", "instructions", "over IPv6", "with 10 groups of 1,000 rules"]]
     for label, name in INSTRUCTIONS.items():
-        lines.append([label, *(f"{counts[key]:,.0f}" if key in counts else "" for key in (name, f"{name}, IPv6", f"{name}, groups"))])
+        lines.append([label, f"{counts[name]:,.0f}", *(f"{counts[key]:,.0f}" if key in counts else "" for key in (f"{name}, IPv6", f"{name}, groups"))])
     return lines
 
 

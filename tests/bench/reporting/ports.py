@@ -91,7 +91,7 @@ def measure_memif(programs: Programs, rounds: int) -> Figures:
 
 
 PARTS = [
-    Part("veths", "TCP on veth pairs, beside nftables and HAProxy", measure_veths, functools.partial(table, ROWS["veths"]), rounds=7,
+    Part("veths", "TCP on veth pairs, beside nftables and HAProxy", measure_veths, functools.partial(table, ROWS["veths"]), rounds=5,
          targets=PROGRAMS, tools=(*LAB_TOOLS, "wrk", "haproxy"), needs_root=True),
     Part("vm", "emulated VMs, beside the kernel's bridge and OVS-DPDK", measure_vm, functools.partial(table, ROWS["vm"]), rounds=7,
          targets=PROGRAMS, tools=(*LAB_TOOLS, "qemu-system-x86_64", "/usr/lib/openvswitch-switch-dpdk/ovs-vswitchd-dpdk"), needs_root=True),

@@ -3,12 +3,12 @@
 import pathlib
 import time
 
-from . import cores, ports, sizing
+from . import cores, ports, shards, sizing
 from .child import say
 from .part import Part, Programs
 from .record import ReportError, Result, Run
 
-PARTS = {part.name: part for part in (*ports.PARTS, *cores.PARTS, *sizing.PARTS)}
+PARTS = {part.name: part for part in (*ports.PARTS, *cores.PARTS, shards.PART, *sizing.PARTS)}
 
 
 def measure_part(part: Part, programs: Programs, rounds: int) -> Result:
