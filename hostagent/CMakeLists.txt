@@ -114,14 +114,14 @@ ananta_library(agent_dpdk SOURCES
   dpdk/data_plane.c
   dpdk/data_plane_shards.c
   dpdk/data_plane_start.c
+  dpdk/exchange.c
   dpdk/explain.c
+  dpdk/host_state.c
   dpdk/loop.c
   dpdk/loop_held.c
   dpdk/loop_run.c
   dpdk/loop_send.c
   dpdk/loop_tend.c
-  dpdk/shards/exchange.c
-  dpdk/shards/host_state.c
   dpdk/shards/inbox.c
   dpdk/snat_rings.c
   dpdk/vm_ports.c

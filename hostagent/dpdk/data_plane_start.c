@@ -9,7 +9,7 @@
 #include "common/io/netlink.h"
 #include "common/sharing/shared_uplink.h"
 #include "hostagent/dpdk/data_plane_parts.h"
-#include "hostagent/dpdk/shards/exchange.h"
+#include "hostagent/dpdk/exchange.h"
 
 #define HELD_PER_VM 256 // frames that may wait for ports, by the number of VMs; 2.4 KB each
 #define HELD_MIN (2 * SNAT_HOLD_PACKETS) // of which one DIP gets half

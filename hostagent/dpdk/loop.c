@@ -10,8 +10,8 @@
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
-#include "hostagent/dpdk/shards/exchange.h"
-#include "hostagent/dpdk/shards/host_state.h"
+#include "hostagent/dpdk/exchange.h"
+#include "hostagent/dpdk/host_state.h"
 
 // ---- Bursts ----
 

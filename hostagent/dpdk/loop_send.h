@@ -5,7 +5,7 @@
 // does the uplink, unless it is one that takes them (node_ports.h, offload.h).
 #pragma once
 
-#include "hostagent/dpdk/shards/exchange.h"
+#include "hostagent/dpdk/exchange.h"
 
 // The packets that frames stand for.
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n);

@@ -4,8 +4,8 @@
 #include "common/io/clock.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
-#include "hostagent/dpdk/shards/exchange.h"
-#include "hostagent/dpdk/shards/host_state.h"
+#include "hostagent/dpdk/exchange.h"
+#include "hostagent/dpdk/host_state.h"
 
 #define TEND_US 10000 // next hops and flow expiry, while packets come
 #define MACS_US 1000000 // between questions for a VM's MAC

@@ -8,7 +8,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
-#include "hostagent/dpdk/shards/exchange.h"
+#include "hostagent/dpdk/exchange.h"
 #include "tests/bench/agent/world.h"
 #include "tests/bench/shards/ports.h"
 #include "tests/unit/dpdk/ring_port.h"

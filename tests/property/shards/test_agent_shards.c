@@ -126,7 +126,7 @@ static void put_vms(struct agent_fixture *f)
 		test_put_group(
 			"shop", "web",
 			"in tcp 80-9000 from anywhere, in udp 53-9000 from anywhere, in icmp from group web, out any to anywhere"));
-	for (uint16_t i = 0; i < N_VMS; i++) {
+	for (uint32_t i = 0; i < N_VMS; i++) {
 		struct change dip = test_put_dip(of(dips[i]), "host1", interfaces[i]);
 		memcpy(dip.dip.mac, test_put_dip(dips[i], "host1", interfaces[i]).dip.mac, MAC_BYTES);
 		if (has(VIAS))

@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/port_io.h"
-#include "hostagent/dpdk/shards/exchange.h"
+#include "hostagent/dpdk/exchange.h"
 #include "tests/support/suite.h"
 #include "tests/unit/dpdk/ring_port.h"
 #include "tests/unit/hostagent/fixture.h"

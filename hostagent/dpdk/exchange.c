@@ -1,4 +1,4 @@
-#include "hostagent/dpdk/shards/exchange.h"
+#include "hostagent/dpdk/exchange.h"
 
 #include "common/dpdk/frame_checksum.h"
 #include "common/packet/ethernet.h"

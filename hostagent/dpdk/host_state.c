@@ -1,4 +1,4 @@
-#include "hostagent/dpdk/shards/host_state.h"
+#include "hostagent/dpdk/host_state.h"
 
 static void publish_gateways(const struct neighbor_table *t, _Atomic uint64_t *macs)
 {
