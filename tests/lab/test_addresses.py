@@ -112,7 +112,7 @@ class Addresses(LabTest):
         download = self.lab.start_download(self.vip)
         eventually(lambda: any(row["flows"] for row in self.lab.ask("dip", "list") if row["dip"] == dip("vm1-1")), "it has begun")
         said = self.lab.anantactl("vip", "give", self.vip, dip("vm1-1"), "--wait")
-        self.assertIn(f"its connections to {dip('vm1-1')} go on", said.stderr + said.stdout)
+        self.assertIn(f"its connections to {dip('vm1-1')} continue", said.stderr + said.stdout)
         self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
         said = self.lab.anantactl("vip", "give", self.vip, dip("vm2-1"), "--wait")
         self.assertIn(f"{dip('vm1-1')} loses the VIP", said.stderr + said.stdout)
