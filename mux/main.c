@@ -227,7 +227,6 @@ static int start(struct program *p, struct error *err)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		code = start_workers(p, err);
-	heap_use_hugepages();
 	struct control_parts parts = {
 		.config = c, .handles = p->handles, .routes = &p->routes, .workers = &p->workers, .shared = p->shared
 	};
@@ -289,6 +288,7 @@ static int run(struct program *p, const char *path)
 	int code = start(p, &err);
 	int status = code == 0 ? EXIT_SUCCESS : program_fail("ananta-mux", code, &err);
 	if (code == 0) {
+		heap_use_hugepages(); // after the large arrays of which a small site uses little
 		program_watch_signals(&p->signals, &p->uv, on_signal, p);
 		uv_timer_init(&p->uv, &p->linger);
 		p->linger.data = p;

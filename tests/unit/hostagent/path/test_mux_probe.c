@@ -24,12 +24,9 @@ static void add_mux(void)
 	};
 	const struct tables_change all = { .is_all = true };
 	const struct lease_list no_leases = { 0 };
-	const struct tables_update update = { .store = &f.store,
-		                                  .change = &all,
-		                                  .leases = &no_leases,
-		                                  .replaces_leases = true,
-		                                  .own_addr = settings.address,
-		                                  .handles = f.handles };
+	const struct tables_update update = {
+		.store = &f.store, .change = &all, .leases = &no_leases, .replaces_leases = true, .handles = f.handles
+	};
 	uint32_t n_ignored;
 	memcpy(settings.address6, test_ip6(fixture_ip6(MUX)), sizeof settings.address6);
 	mux_worker_init(&mux, &settings, &vips, f.agent.now);
