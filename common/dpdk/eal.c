@@ -3,6 +3,7 @@
 #include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_lcore.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 #include <rte_mbuf_pool_ops.h>
 #include <sched.h>
@@ -27,6 +28,7 @@ enum {
 	POOL_CACHE = 256,
 	OVERHEAD_BYTES_PER_BUFFER = 304, // mbuf, mempool header and spreading, beside headroom and data
 	PINNED_RINGS_MB = 64, // VFIO pins the whole heap, and by default maps at most 65,535 pages
+	WORKER_MEMORY_MB = 1, // the rings of each further worker
 	OTHER_MEMORY_MB = 8, // rings, device structures, per-lcore caches
 };
 
@@ -68,7 +70,7 @@ static uint32_t memory_mb(const struct dpdk_eal_config *config, bool is_in_pages
 	const uint64_t buffer_bytes = is_in_pages ? (uint64_t)getpagesize() : pool_data_bytes(config) + more_bytes;
 	const uint64_t bytes =
 		pool_buffers(config) * buffer_bytes + config->n_frame_buffers * (FRAME_ORDINARY_BYTES + more_bytes);
-	return (uint32_t)(bytes >> 20) + OTHER_MEMORY_MB;
+	return (uint32_t)(bytes >> 20) + OTHER_MEMORY_MB + (config->n_workers - 1) * WORKER_MEMORY_MB;
 }
 
 // "(0-2)@(0,1,5)": all lcores on all CPUs that this process may use, the kernel schedules them. Pinning is for servers,
@@ -207,6 +209,34 @@ struct rte_mempool *dpdk_frame_pool_create(uint32_t n)
 	return create_pool("frames", n, FRAME_ORDINARY_BYTES, false);
 }
 
+// What pools should leave for ports, workers and the rings of VMs.
+static uint32_t spare_mb(const struct dpdk_eal_config *config)
+{
+	return OTHER_MEMORY_MB + config->n_workers * WORKER_MEMORY_MB +
+	       RTE_MIN(rings_mb(config), (uint32_t)PINNED_RINGS_MB);
+}
+
+static bool heap_has(uint32_t mb)
+{
+	void *block = rte_malloc(NULL, (size_t)mb << 20, 0);
+	const bool has = mb == 0 || block != NULL;
+	rte_free(block);
+	return has;
+}
+
+// False: they do not fit, or leave less than left_mb, and none was made.
+static bool create_pools(const struct dpdk_eal_config *config, bool is_in_pages, uint32_t left_mb, struct dpdk_eal *eal)
+{
+	eal->pool = create_pool("packets", pool_buffers(config), pool_data_bytes(config), is_in_pages);
+	eal->frame_pool = config->n_frame_buffers > 0 ? dpdk_frame_pool_create(config->n_frame_buffers) : NULL;
+	if (eal->pool != NULL && (config->n_frame_buffers == 0 || eal->frame_pool != NULL) && heap_has(left_mb))
+		return true;
+	rte_mempool_free(eal->frame_pool);
+	rte_mempool_free(eal->pool);
+	eal->pool = eal->frame_pool = NULL;
+	return false;
+}
+
 static bool has_zero_copy(const struct node_config *node)
 {
 	return node->uplink_interface[0] != '\0' && strcmp(node->uplink_driver, "af_xdp") == 0 &&
@@ -246,9 +276,14 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 		rte_eal_cleanup();
 		return code;
 	}
-	ret_eal->pool = create_pool("packets", pool_buffers(config), pool_data_bytes(config), is_in_pages);
-	ret_eal->frame_pool = config->n_frame_buffers > 0 ? dpdk_frame_pool_create(config->n_frame_buffers) : NULL;
-	if (ret_eal->pool == NULL || (config->n_frame_buffers > 0 && ret_eal->frame_pool == NULL)) {
+	ret_eal->wanted_mb = 0;
+	if (config->fallback != NULL && config->node->n_eal_args > 0) {
+		if (create_pools(config, is_in_pages, spare_mb(config), ret_eal))
+			return 0;
+		ret_eal->wanted_mb = memory_mb(config, is_in_pages) + spare_mb(config);
+		config = config->fallback;
+	}
+	if (!create_pools(config, is_in_pages, 0, ret_eal)) {
 		rte_eal_cleanup();
 		return error_set(err, ERR_NO_MEMORY, "no memory for %u packet buffers (%u MB are needed; see -m of \"eal\")",
 		                 pool_buffers(config) + config->n_frame_buffers, memory_mb(config, is_in_pages));

@@ -30,11 +30,14 @@ struct dpdk_eal_config {
 	uint32_t n_buffers_held; // that the program keeps for a while, beside those that are in ports and bursts
 	uint32_t n_frame_buffers; // of FRAME_ORDINARY_BYTES, for ports of VMs (frame_port.h); 0: none
 	uint32_t n_vhost_ports; // whose rings the default heap has room for; what they do not use is only address space
+	const struct dpdk_eal_config
+		*fallback; // sizes the pools if the memory of "eal" is too small for these; may be NULL
 };
 
 struct dpdk_eal {
 	struct rte_mempool *pool;
 	struct rte_mempool *frame_pool; // NULL: not asked for
+	uint32_t wanted_mb; // if the pools are the fallback's: the memory that the others need; else 0
 	uint32_t n_workers;
 	unsigned workers[DPDK_WORKERS_MAX]; // lcore ids, for rte_eal_remote_launch
 };

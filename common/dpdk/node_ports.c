@@ -266,7 +266,7 @@ static int open_uplink(struct node_ports *p, const struct node_config *node, uin
 		config.interface = node->shared_port;
 	config.sends_other_pools = eal->frame_pool != NULL;
 	config.accepts_fewer_queues = eal->frame_pool != NULL;
-	config.wants_offloads = eal->frame_pool != NULL && node->uplink_offloads;
+	config.wants_offloads = eal->frame_pool != NULL && eal->wanted_mb == 0 && node->uplink_offloads;
 	return node->n_links > 0 ? open_links(p, node, &config, eal, err)
 	                         : open_link(p, place_of_uplink(p), &config, eal, err);
 }

@@ -17,6 +17,7 @@
 // For what VMs send: 256 lie ready, a burst of large frames takes as many, and so does the uplink's backlog.
 #define FRAME_BUFFERS 1023u
 #define UPLINK_FRAME_BUFFERS 256u // more, that lie ready for an uplink by AF_PACKET
+#define LEAST_FRAME_BUFFERS 896u // of each further shard: ready, in a burst, and in its cache
 #define FRAGMENT_DATAGRAMS 4096u // that come in fragments at a time, each way: 4.6 MB
 
 static uint32_t held_max(const struct data_plane_config *config)
@@ -134,7 +135,8 @@ static int add_probe_addresses(const struct data_plane_config *config, struct er
 
 static int open_ports(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
 {
-	int code = node_ports_open(&dp->host, config->node, (uint16_t)dp->n_shards, &dp->eal, err);
+	int code =
+		node_ports_open(&dp->host, config->node, dp->eal.wanted_mb == 0 ? (uint16_t)dp->n_shards : 1, &dp->eal, err);
 	if (code == 0)
 		code = add_probe_addresses(config, err);
 	if (code == 0)
@@ -262,13 +264,23 @@ static uint32_t uplink_frame_buffers(const struct node_config *node)
 	return node->uplink_is_auto || strcmp(node->uplink_driver, "af_packet") == 0 ? UPLINK_FRAME_BUFFERS : 0;
 }
 
+// These fit wherever an agent of 0.2.0 ran with the same file: one queue, no offloads, and the held frames of one shard.
+static struct dpdk_eal_config shrink_pools(struct dpdk_eal_config eal)
+{
+	const uint32_t n_of_uplink = eal.node->uplink_device[0] != '\0' ? 0 : uplink_frame_buffers(eal.node);
+	eal.n_without_queues = eal.n_workers - 1;
+	eal.n_buffers_held /= eal.n_workers;
+	eal.n_frame_buffers = FRAME_BUFFERS + n_of_uplink + (eal.n_workers - 1) * LEAST_FRAME_BUFFERS;
+	return eal;
+}
+
 // The pools are shared, and hold all that each shard can keep, so that none takes another's buffers.
 static int start_eal(struct data_plane *dp, const struct data_plane_config *config, struct error *err)
 {
 	const uint32_t n_in_inbox = config->n_workers > 1 ? INBOX_BUFFERS + (config->n_workers > 2 ? INBOX_RESERVE : 0) : 0;
 	const uint32_t n_held = held_max(config) + AGENT_FRAGMENT_SLOTS + FASTPATH_HOLD_PACKETS + FIRST_FRAMES_MAX +
 	                        FAIR_QUEUE_BUFFERS + SHAPER_PACKETS;
-	const struct dpdk_eal_config eal = {
+	struct dpdk_eal_config eal = {
 		.program = "ananta-agent",
 		.node = config->node,
 		.n_workers = config->n_workers,
@@ -278,7 +290,15 @@ static int start_eal(struct data_plane *dp, const struct data_plane_config *conf
 			config->n_workers * n_held, // the tap's queue, which only one shard has, leaves room for the inboxes
 		.n_frame_buffers = config->n_workers * (FRAME_BUFFERS + uplink_frame_buffers(config->node) + n_in_inbox),
 	};
-	return dpdk_eal_start(&eal, &dp->eal, err);
+	const struct dpdk_eal_config least = shrink_pools(eal);
+	eal.fallback = least.n_frame_buffers < eal.n_frame_buffers ? &least : NULL;
+	const int code = dpdk_eal_start(&eal, &dp->eal, err);
+	if (code == 0 && dp->eal.wanted_mb != 0)
+		log_warn("packet-memory-short",
+		         "text=\"the uplink runs with one queue and without offloads, and workers compete for buffers: "
+		         "raise -m of eal, or the free hugepages, to %u MB\"",
+		         dp->eal.wanted_mb);
+	return code;
 }
 
 int data_plane_start(const struct data_plane_config *config, struct data_plane **ret_dp, struct error *err)

@@ -32,6 +32,10 @@ ananta_test(agent-data-plane-workers REAL SOURCES dpdk/test_data_plane.c ../dpdk
 if(TARGET test-agent-data-plane-workers) # the same with a shard for each VM
   target_compile_definitions(test-agent-data-plane-workers PRIVATE N_WORKERS=3)
 endif()
+ananta_test(agent-data-plane-short REAL SOURCES dpdk/test_data_plane.c ../dpdk/netns.c DEPENDS agent_dpdk agent_io test_support test_vips)
+if(TARGET test-agent-data-plane-short) # the same with the workers and the memory of a released configuration
+  target_compile_definitions(test-agent-data-plane-short PRIVATE N_WORKERS=2 EAL_MB="64")
+endif()
 ananta_test(agent-many-ports TIMED SOURCES dpdk/test_many_ports.c ../dpdk/netns.c DEPENDS agent_dpdk agent_io test_support test_vips)
 ananta_test(agent-loop REAL SOURCES dpdk/test_loop.c ../dpdk/ring_port.c DEPENDS agent_fixture agent_dpdk rte_net_ring)
 ananta_test(agent-exchange REAL SOURCES shards/test_exchange.c ../dpdk/ring_port.c DEPENDS agent_fixture agent_dpdk rte_net_ring)

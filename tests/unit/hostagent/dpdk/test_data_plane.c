@@ -675,6 +675,11 @@ int main(void)
 {
 	if (!netns_enter())
 		return SKIPPED_EXIT;
+#ifdef EAL_MB
+	const char *const args[] = { "--no-huge", "--no-shconf", "-m", EAL_MB };
+	for (; node.n_eal_args < sizeof args / sizeof *args; node.n_eal_args++)
+		(void)text_copy(node.eal_args[node.n_eal_args], sizeof *node.eal_args, args[node.n_eal_args]);
+#endif
 	make_network();
 	int n_failed = run();
 	data_plane_stop(dp);
