@@ -196,7 +196,8 @@ class Draining(SurvivalTest):
     def setUp(self):
         super().setUp()
         self.lab.kill("host1")
-        pathlib.Path(f"{self.lab.directory}/host1/state/flows").unlink()
+        for path in pathlib.Path(f"{self.lab.directory}/host1/state").glob("flows*"):
+            path.unlink()
         self.lab.start("host1")
         self.lab.repair()
 

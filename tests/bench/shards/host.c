@@ -36,7 +36,8 @@ static struct tape record(enum bench_path path, uint32_t vm_bits, uint32_t n)
 		for (const struct agent_packet *p = packets; p < packets + AGENT_BURST && t.n < n; p++) {
 			const struct ip4_header *ip = (const struct ip4_header *)(p->frame + ETH_BYTES);
 			const struct addr_ref dip = addr_ref_of_ip4(path == BENCH_REPLY ? ip->src : ip->dst);
-			if ((vm_bits >> agent_config_lookup_dip(worlds[0].config, dip) & 1) == 0)
+			const uint16_t vm = agent_config_lookup_dip(worlds[0].config, dip);
+			if (vm >= N_VMS || (vm_bits >> vm & 1) == 0)
 				continue;
 			CHECK(p->len <= sizeof t.frames->bytes);
 			memcpy(t.frames[t.n].bytes, p->frame, p->len);
@@ -124,7 +125,7 @@ bool host_start(uint32_t n_flows)
 		create_loop((uint8_t)shards.n, n_flows, tap);
 	record_all(n_flows);
 	view = (struct view){ .config = worlds[0].config, .n_open = N_VMS };
-	for (uint16_t vm = 0; vm < N_VMS; vm++) {
+	for (uint16_t vm = 0; vm < view.n_open; vm++) {
 		view.open[vm] = vm;
 		view.port[vm] = &vms[vm].port;
 		view.mtu[vm] = 1500;
