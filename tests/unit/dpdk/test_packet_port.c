@@ -46,10 +46,10 @@ static bool opens_uplinks;
 static uint32_t n_receive_calls;
 
 // Takes the place of libc's function, to count the port's calls.
-int recvmmsg(int fd, struct mmsghdr *messages, unsigned n, int flags, struct timespec *timeout)
+int recvmmsg(int fd, struct mmsghdr *messages, unsigned n, int flags, struct timespec *tmo)
 {
 	n_receive_calls++;
-	return (int)syscall(SYS_recvmmsg, fd, messages, n, flags, timeout);
+	return (int)syscall(SYS_recvmmsg, fd, messages, n, flags, tmo);
 }
 
 static const struct test_tuple to_ip4 = { .src = "10.9.0.2", .dst = "10.9.0.1", .src_port = 1000, .dst_port = 80 };
