@@ -33,11 +33,10 @@ static int reduce_queues(int fd, const char *interface, uint32_t n, struct error
 	c.rx_count = is_combined ? 0 : n;
 	int cause = ask(fd, interface, &c);
 	if (cause != 0)
-		return error_set(
-			err, ERR_CONFLICT,
-			"%s spreads packets over %u receive queues, and this program reads %u; the rest would pass it by. "
-			"`ethtool -L %s %s %u` was refused: %s",
-			interface, n_before, n, interface, is_combined ? "combined" : "rx", n, strerror(cause));
+		return error_set(err, ERR_CONFLICT,
+		                 "%s spreads packets over %u receive queues, and this program reads %u, so it would miss "
+		                 "packets. `ethtool -L %s %s %u` was refused: %s",
+		                 interface, n_before, n, interface, is_combined ? "combined" : "rx", n, strerror(cause));
 	log_info("port-queues", "interface=%s before=%u now=%u", interface, n_before, n);
 	return 0;
 }
@@ -97,7 +96,8 @@ void ethtool_stop_merging(const char *interface)
 		return;
 	int cause = ask(fd, interface, &gro);
 	if (cause != 0 && cause != EOPNOTSUPP)
-		log_warn("port-merges", "interface=%s text=\"the kernel goes on merging TCP segments, which are then cut: %s\"",
+		log_warn("port-merges",
+		         "interface=%s text=\"the kernel keeps merging TCP segments, so they must be segmented again: %s\"",
 		         interface, strerror(cause));
 	(void)turn_off(fd, interface, ETH_FLAG_LRO);
 	close(fd);
@@ -110,12 +110,10 @@ bool ethtool_keep_tags(const char *interface)
 		return true;
 	const bool keeps = turn_off(fd, interface, ETH_FLAG_RXVLAN);
 	if (!keeps)
-		log_warn(
-			"port-hides-vlans",
-			"interface=%s text=\"the card takes the tags of VLANs off, and does not let that be changed (ethtool -K %s "
-			"rxvlan off): frames of all VLANs are taken for untagged ones. Have the switch send none here, or use "
-			"the driver af_packet\"",
-			interface, interface);
+		log_warn("port-hides-vlans",
+		         "interface=%s text=\"the NIC always strips VLAN tags (ethtool -K %s rxvlan off failed), so frames of "
+		         "all VLANs look untagged. Remove the VLANs from this switch port, or use the driver af_packet\"",
+		         interface, interface);
 	close(fd);
 	return keeps;
 }

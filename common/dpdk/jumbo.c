@@ -30,7 +30,7 @@ int jumbo_join_received(struct jumbo_callbacks *c, uint16_t port, uint16_t n_que
 	for (uint16_t q = 0; q < n_queues; q++) {
 		c->rx[q] = rte_eth_add_rx_callback(port, q, join, NULL);
 		if (c->rx[q] == NULL)
-			return error_set(err, ERR_NO_MEMORY, "no memory for the jumbo frames of port %u", port);
+			return error_set(err, ERR_NO_MEMORY, "out of memory for the jumbo frames of port %u", port);
 	}
 	return 0;
 }
@@ -50,7 +50,7 @@ static uint16_t understate_length(uint16_t port, uint16_t queue, struct rte_mbuf
 int jumbo_widen_tap(struct jumbo_callbacks *c, uint16_t port, struct error *err)
 {
 	c->tx = rte_eth_add_tx_callback(port, 0, understate_length, NULL);
-	return c->tx != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "no memory for the jumbo frames of port %u", port);
+	return c->tx != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the jumbo frames of port %u", port);
 }
 
 // DPDK leaves the memory of a removed callback to the caller.

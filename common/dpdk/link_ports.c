@@ -322,7 +322,7 @@ int link_ports_create(const struct link_ports_config *config, struct link_ports 
 		p->to_first = rte_ring_create("links", RING_FRAMES, SOCKET_ID_ANY, RING_F_SC_DEQ);
 	if (p == NULL || p->to_first == NULL) {
 		memory_free(p);
-		return error_set(err, ERR_NO_MEMORY, "no memory for two links");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for two links");
 	}
 	p->config = *config;
 	p->tsc_per_us = rte_get_tsc_hz() / 1000000;

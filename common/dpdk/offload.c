@@ -112,7 +112,7 @@ int offload_start(struct offload *o, uint16_t port, uint16_t n_queues, struct er
 	for (uint16_t q = 0; q < n_queues && o->plan.rx != 0; q++) {
 		o->queues[q].callback = rte_eth_add_rx_callback(port, q, on_received, &o->queues[q].counters);
 		if (o->queues[q].callback == NULL)
-			return error_set(err, ERR_NO_MEMORY, "no memory for the offloads of port %u", port);
+			return error_set(err, ERR_NO_MEMORY, "out of memory for the offloads of port %u", port);
 	}
 	return 0;
 }

@@ -614,7 +614,7 @@ static int open_port(struct packet_buffers *b, struct netlink *nl, const char *i
 		return code;
 	struct packet_port *p = memory_array(1, sizeof *p);
 	if (p == NULL)
-		return error_set(err, ERR_NO_MEMORY, "%s: no memory for a port", interface);
+		return error_set(err, ERR_NO_MEMORY, "%s: out of memory for a port", interface);
 	*p = (struct packet_port){
 		.port = { .ops = &packet_port_ops,
 		          .pool = b->pool,

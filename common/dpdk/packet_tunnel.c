@@ -120,11 +120,11 @@ int packet_tunnel_add(struct netlink *nl, uint32_t link_index, int fd, struct er
 	const uint32_t mark = MARK;
 	const int program_fd = load_program();
 	if (program_fd < 0)
-		return error_set(err, ERR_IO, "the kernel does not take the program for tunnels: %s", strerror(errno));
+		return error_set(err, ERR_IO, "the kernel rejects the BPF program for tunnels: %s", strerror(errno));
 	int code = netlink_put_egress_program(nl, link_index, program_fd, err);
 	close(program_fd); // the filter has it
 	if (code == 0 && setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof mark) != 0) {
-		code = error_set(err, ERR_IO, "no mark for the socket: %s", strerror(errno));
+		code = error_set(err, ERR_IO, "cannot set the socket's mark: %s", strerror(errno));
 		packet_tunnel_remove(nl, link_index);
 	}
 	return code;

@@ -248,8 +248,8 @@ static int check_queues(struct dpdk_port *port, const struct dpdk_port_config *c
 		                 port->name, n, port->n_queues, n);
 	if (config->driver == DPDK_DEVICE && port->n_queues > 1 && info.flow_type_rss_offloads == 0)
 		log_warn("port-no-rss",
-		         "port=%s queues=%u text=\"the port spreads nothing over its queues: whoever sends does, or one "
-		         "worker has it all\"",
+		         "port=%s queues=%u text=\"the port has no RSS, so one worker gets all packets unless the sender "
+		         "spreads them\"",
 		         port->name, port->n_queues);
 	return 0;
 }
@@ -283,7 +283,7 @@ static int configure(struct dpdk_port *port, const struct dpdk_port_config *conf
 		if (config->mtu <= device_mtu_max(&info))
 			conf.rxmode.mtu = config->mtu;
 		else
-			log_warn("port-mtu", "port=%s mtu=%u text=\"the driver promises frames of %u bytes only\"", port->name,
+			log_warn("port-mtu", "port=%s mtu=%u text=\"the driver supports frames of only %u bytes\"", port->name,
 			         config->mtu, info.max_rx_pktlen);
 	}
 	if (!config->sends_other_pools) // every buffer is of the one pool and of one reference

@@ -14,7 +14,7 @@ int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err)
 		return 0;
 	io->senders = memory_array(port->n_queues, sizeof *io->senders);
 	if (io->senders == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for a port");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for a port");
 	for (; io->n_senders < port->n_queues; io->n_senders++) {
 		const int code = packet_sender_init(&io->senders[io->n_senders], port->interface, vlan, err);
 		if (code != 0)

@@ -56,7 +56,7 @@ static void on_reset_done(uv_work_t *work, int status)
 	} else if (w->troubles != NULL && !w->needs_reset) {
 		port_io_resume(port->id);
 		w->reset_done_ms = uv_now(w->timer.loop);
-		node_trouble_begin(w->troubles, CARD_RESET, port->name, "the card was reset, and serves again");
+		node_trouble_begin(w->troubles, CARD_RESET, port->name, "the NIC was reset, and serves again");
 	}
 	release(w);
 }
@@ -68,7 +68,7 @@ static void reset_if_due(struct uplink_watch *w)
 		return;
 	if (!port_io_is_paused(port->id)) {
 		port_io_pause(port->id, w->parts.rcu);
-		node_trouble_begin(w->troubles, CARD_RESET, port->name, "the card has asked for a reset");
+		node_trouble_begin(w->troubles, CARD_RESET, port->name, "the NIC has asked for a reset");
 	}
 	w->needs_reset = false;
 	w->is_resetting = true;

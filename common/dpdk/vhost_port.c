@@ -563,12 +563,12 @@ static const char *find_socket_trouble(const struct vhost_port *p)
 {
 	struct stat file;
 	if (stat(p->path, &file) != 0)
-		return errno == ENOENT ? PORT_NO_SOCKET : "the agent may not look at the socket";
+		return errno == ENOENT ? PORT_NO_SOCKET : "the agent may not access the socket";
 	if (!S_ISSOCK(file.st_mode))
 		return "that path is not a socket";
 	if (faccessat(AT_FDCWD, p->path, W_OK, AT_EACCESS) !=
 	    0) // access() ignores the capabilities of a user other than root
-		return "the agent has no right to write to the socket";
+		return "the agent has no permission to write to the socket";
 	return p->is_unanswered ? PORT_NO_LISTENER : NULL;
 }
 
@@ -589,8 +589,8 @@ static const char *find_trouble(struct vhost_port *p)
 	if (refusal != NULL)
 		return refusal;
 	if (atomic_load(&p->n_failed) >= FAILED_MIN)
-		return "QEMU hangs up before the card works: is the VM's memory shared (share=on), in up to 8 regions?";
-	return is_connected ? "the guest has not started its card, or the VM's memory is not shared" : PORT_NO_LISTENER;
+		return "QEMU hangs up before the NIC works: is the VM's memory shared (share=on), in up to 8 regions?";
+	return is_connected ? "the guest has not started its NIC, or the VM's memory is not shared" : PORT_NO_LISTENER;
 }
 
 static bool vhost_look(struct frame_port *port)
@@ -654,7 +654,7 @@ static int take_path(struct vhost_port *p, struct error *err)
 	if (find(p->path) != NULL) {
 		code = error_set(err, ERR_CONFLICT, "another port has the socket %s", p->path);
 	} else if (n_ports == VHOST_PORTS_MAX) {
-		code = error_set(err, ERR_LIMIT, "%d ports of vhost-user are open already", VHOST_PORTS_MAX);
+		code = error_set(err, ERR_LIMIT, "%d vhost-user ports are already open", VHOST_PORTS_MAX);
 	} else {
 		p->next = ports;
 		ports = p;
@@ -679,7 +679,7 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 	static const struct frame_port_ops ops = { vhost_receive, vhost_send, vhost_sleep, vhost_look, vhost_close };
 	struct vhost_port *p = memory_array(1, sizeof *p);
 	if (p == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for a port of vhost-user");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for a vhost-user port");
 	p->base = (struct frame_port){ .ops = &ops, .pool = config->pool, .fd = -1, .mtu = MTU_DEFAULT };
 	p->rcu = config->rcu;
 	p->events_fd = config->events_fd;
@@ -689,11 +689,11 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 	atomic_init(&p->mtu, MTU_DEFAULT);
 	for (uint16_t pair = 0; pair < VHOST_PAIRS_MAX; pair++)
 		p->kick_fds[pair] = -1;
-	int code =
-		config->path[0] == '/' && text_copy(p->path, sizeof p->path, config->path)
-			? 0
-			: error_set(err, ERR_INVALID, "a socket's path is absolute and has up to %d characters, not \"%.120s\"",
-	                    VHOST_PATH_BYTES - 1, config->path);
+	int code = config->path[0] == '/' && text_copy(p->path, sizeof p->path, config->path)
+	               ? 0
+	               : error_set(err, ERR_INVALID,
+	                           "a socket's path must be absolute and have at most %d characters, got \"%.120s\"",
+	                           VHOST_PATH_BYTES - 1, config->path);
 	if (code == 0)
 		code = make_descriptors(p, err);
 	if (code == 0)

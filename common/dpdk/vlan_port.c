@@ -94,7 +94,7 @@ int vlan_port_start(uint16_t port, uint16_t n_queues, uint16_t vlan, struct vlan
 	CHECK(n_queues <= QUEUES_MAX);
 	struct vlan_port *v = memory_array(1, sizeof *v);
 	if (v == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the VLAN of port %u", port);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the VLAN of port %u", port);
 	*v = (struct vlan_port){ .port = port, .n_queues = n_queues, .id = vlan };
 	for (uint16_t q = 0; q < n_queues; q++) {
 		v->rx[q] = rte_eth_add_rx_callback(port, q, on_received, v);
@@ -102,7 +102,7 @@ int vlan_port_start(uint16_t port, uint16_t n_queues, uint16_t vlan, struct vlan
 		if (v->rx[q] != NULL && v->tx[q] != NULL)
 			continue;
 		vlan_port_stop(v);
-		return error_set(err, ERR_NO_MEMORY, "no memory for the VLAN of port %u", port);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the VLAN of port %u", port);
 	}
 	*ret_vlan = v;
 	return 0;

@@ -28,7 +28,7 @@ int snat_rings_init(struct snat_rings *r, const struct snat_rings *first, struct
 	r->orders = create_ring("snat_orders", r->report_fd, sizeof(struct snat_order), SNAT_ORDERS_RING);
 	r->reports = create_ring("snat_reports", r->report_fd, sizeof(struct snat_report), SNAT_REPORTS_RING);
 	if (r->orders == NULL || r->reports == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the rings of SNAT: %s", rte_strerror(rte_errno));
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the rings of SNAT: %s", rte_strerror(rte_errno));
 	return 0;
 }
 

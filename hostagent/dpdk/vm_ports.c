@@ -23,7 +23,7 @@ int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool
 	v->events_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (v->ports == NULL || v->events_fd < 0) {
 		vm_ports_fini(v);
-		return error_set(err, ERR_NO_MEMORY, "no memory for %u VM ports", n);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for %u VM ports", n);
 	}
 	int code = netlink_open(&v->netlink, err);
 	if (code != 0)
@@ -35,7 +35,7 @@ int vm_ports_add_shard(struct vm_ports *v, struct dpdk_poller *poller, struct er
 {
 	v->buffers[v->n_shards] = packet_buffers_create(v->frame_pool);
 	if (v->buffers[v->n_shards] == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the buffers of VM ports");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the buffers of VM ports");
 	v->pollers[v->n_shards++] = poller;
 	return 0;
 }

@@ -16,7 +16,7 @@ static int make_ring(struct loop *l, struct error *err)
 		return 0;
 	snprintf(name, sizeof name, "handover-%u", l->idx);
 	l->source.handed = rte_ring_create(name, HANDOVER_MAX, SOCKET_ID_ANY, RING_F_SC_DEQ);
-	return l->source.handed != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "no memory for the worker's ring");
+	return l->source.handed != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the worker's ring");
 }
 
 static int make_frame_uplink(struct loop *l, struct frame_port *port, struct error *err)

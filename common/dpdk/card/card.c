@@ -36,8 +36,8 @@ static void check_addresses(struct card_report *r, const struct card_link *link,
 {
 	if (link->addresses[0] != '\0')
 		say(r, CARD_WARNING,
-		    "%s has addresses of this machine (%s). %s takes the interface for itself: the machine can no longer be "
-		    "reached by them while the program runs. Have another interface to log in by",
+		    "%s has addresses of this machine (%s). %s takes over the interface, so they are unreachable while the "
+		    "program runs. Log in through another interface",
 		    link->name, link->addresses, program->name);
 	if (link->master[0] != '\0')
 		say(r, CARD_MISSING, "%s belongs to %s, which would get no more packets from it: `ip link set %s nomaster`",
@@ -61,8 +61,7 @@ static void check_mtu(struct card_report *r, const struct card_link *link, const
 	if (mtu_max < program->mtu_min)
 		say(r, CARD_WARNING,
 		    "%s carries packets of %u bytes at most. Packets to VMs have one more header: below %u bytes, those of "
-		    "1500 "
-		    "bytes are cut in two or refused",
+		    "1500 bytes are fragmented or refused",
 		    link->name, mtu_max, program->mtu_min);
 }
 
@@ -118,14 +117,14 @@ static void check_driver(struct card_report *r, const struct card_facts *f, cons
 	say(r, CARD_FACT, "driven by %s: %s", strcmp(c.driver, "af_xdp") == 0 ? "AF_XDP" : "AF_PACKET", c.why);
 	if (strcmp(f->link.driver, VLAN_DRIVER) == 0)
 		say(r, CARD_FACT,
-		    "this is the kernel's interface for a VLAN. If nobody else needs the card, name the card's own and put "
-		    "\"vlan\" beside it: that is faster");
+		    "this is the kernel's interface for a VLAN. If nothing else uses the NIC, it is faster to name the NIC's "
+		    "own interface and set \"vlan\"");
 }
 
 static void say_queues(struct card_report *r, uint32_t n)
 {
 	if (n > 1)
-		say(r, CARD_FACT, "queues: one for each of \"workers\", up to %u", n);
+		say(r, CARD_FACT, "queues: one for each worker, up to %u", n);
 	else
 		say(r, CARD_FACT, "queues: 1, for one worker");
 }
@@ -150,8 +149,7 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 	const struct card_link *link = &f->link;
 	if (!link->exists) {
 		say(r, CARD_MISSING,
-		    "there is no interface %s. `ip link` lists them; a card that has none is named by its PCI address "
-		    "(`lspci`)",
+		    "there is no interface %s. `ip link` lists them; a NIC that has none is named by its PCI address (`lspci`)",
 		    link->name);
 		return;
 	}
@@ -177,8 +175,8 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 		    "several workers need complete checksums from the other end of a veth: `ethtool -K PEER tx off`");
 	if (f->pci.dpdk_driver[0] != '\0')
 		say(r, CARD_FACT,
-		    "DPDK has a driver of its own for this card (%s), which is many times faster: `%s --probe %s` says what it "
-		    "takes",
+		    "DPDK has its own driver for this NIC (%s), which is many times faster: `%s --probe %s` lists the "
+		    "requirements",
 		    f->pci.dpdk_driver, program->name, f->pci.address);
 }
 
@@ -198,19 +196,19 @@ static void check_iommu(struct card_report *r, const struct card_pci *pci, const
 	if (strcmp(pci->module, "vfio-pci") != 0 || (is_bound(pci) && strcmp(pci->kernel_driver, "vfio-pci") != 0))
 		return; // UIO does without
 	if (!pci->has_iommu && machine->allows_no_iommu)
-		say(r, CARD_WARNING, "without an IOMMU the card can write to all of the machine's memory");
+		say(r, CARD_WARNING, "without an IOMMU the NIC can write to all of the machine's memory");
 	else if (!pci->has_iommu)
 		say(r, CARD_MISSING,
 		    "no IOMMU: turn on VT-d or AMD-Vi in the firmware's setup, and on Intel boot with intel_iommu=on");
 	if (!pci->has_iommu && pci->takes_uio)
 		say(r, CARD_FACT,
-		    "a machine without an IOMMU, as most VMs are, can drive this card all the same: `driverctl set-override %s "
+		    "a machine without an IOMMU, like most VMs, can still drive this NIC: `driverctl set-override %s "
 		    "uio_pci_generic`",
 		    pci->address);
 	if (pci->neighbor[0] != '\0')
 		say(r, CARD_MISSING,
-		    "%s is in the same IOMMU group, and vfio gives away whole groups only: `driverctl set-override %s "
-		    "vfio-pci`, too",
+		    "%s is in the same IOMMU group, and vfio assigns only whole groups: `driverctl set-override %s vfio-pci`, "
+		    "too",
 		    pci->neighbor, pci->neighbor);
 }
 
@@ -219,14 +217,14 @@ static void check_binding(struct card_report *r, const struct card_facts *f)
 	const struct card_pci *pci = &f->pci;
 	if (pci->module[0] == '\0') {
 		if (pci->kernel_driver[0] == '\0')
-			say(r, CARD_MISSING, "the kernel's driver must have the card, too, and none has: `lspci -k -s %s` names it",
+			say(r, CARD_MISSING, "the NIC also needs its kernel driver, but none is bound: `lspci -k -s %s` names it",
 			    pci->address);
 		return;
 	}
 	if (!is_bound(pci) && !f->machine.has_module)
-		say(r, CARD_MISSING, "this kernel has no module %s, which hands cards to programs", pci->module);
+		say(r, CARD_MISSING, "this kernel has no module %s, which hands NICs to programs", pci->module);
 	else if (!is_bound(pci))
-		say(r, CARD_MISSING, "the card is with %s and must be with %s: `driverctl set-override %s %s`",
+		say(r, CARD_MISSING, "the NIC is bound to %s and must be bound to %s: `driverctl set-override %s %s`",
 		    pci->kernel_driver[0] != '\0' ? pci->kernel_driver : "no driver", pci->module, pci->address, pci->module);
 	check_iommu(r, pci, &f->machine);
 }
@@ -244,7 +242,7 @@ static void check_pci(struct card_report *r, const struct card_facts *f, const s
 	}
 	if (pci->dpdk_driver[0] == '\0') {
 		say(r, CARD_MISSING,
-		    "no driver of DPDK on this machine knows the card %s (%04x:%04x). Name its interface, which the kernel "
+		    "no DPDK driver on this machine supports the NIC %s (%04x:%04x). Name its interface, which the kernel "
 		    "drives: `%s --probe %s`",
 		    pci->address, pci->vendor, pci->device, program->name,
 		    pci->interface[0] != '\0' ? pci->interface : "INTERFACE");
@@ -257,7 +255,7 @@ static void check_pci(struct card_report *r, const struct card_facts *f, const s
 	if (f->link.n_combined_max > 1 || program->n_workers_max == 1)
 		say_queues(r, least(f->link.n_combined_max, program->n_workers_max));
 	else
-		say(r, CARD_FACT, "queues: one for each of \"workers\"; the driver says at the start how many it has");
+		say(r, CARD_FACT, "queues: one for each worker; the driver reports its maximum at the start");
 	if (f->link.exists) {
 		check_addresses(r, &f->link, program);
 		check_mtu(r, &f->link, program);

@@ -102,12 +102,12 @@ struct card_numa_plan card_numa_plan(const struct card_numa *card, const struct 
 	if (names_cpus) {
 		plan.threads_text = "as eal says";
 	} else if (is_elsewhere) {
-		plan.threads_text = "on other nodes: no CPU of the card's node is allowed";
+		plan.threads_text = "on other nodes: no CPU of the NIC's node is allowed";
 	} else if (n_cpus < start->n_threads && !CPU_EQUAL(&plan.cpus, &start->allowed)) {
-		plan.threads_text = "anywhere: the card's node has too few CPUs";
+		plan.threads_text = "anywhere: the NIC's node has too few CPUs";
 	} else {
 		plan.moves_threads = true;
-		plan.threads_text = "on the card's node";
+		plan.threads_text = "on the NIC's node";
 	}
 	if (node_config_has_eal_arg(start->node, "--socket-mem") || node_config_has_eal_arg(start->node, "--numa-mem")) {
 		plan.memory_text = "as eal says";
@@ -117,7 +117,7 @@ struct card_numa_plan card_numa_plan(const struct card_numa *card, const struct 
 		plan.memory_text = "with the threads";
 	} else {
 		plan.memory_node = card->node;
-		plan.memory_text = "on the card's node";
+		plan.memory_text = "on the NIC's node";
 	}
 	return plan;
 }

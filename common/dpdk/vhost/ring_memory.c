@@ -28,13 +28,13 @@ const char *ring_memory_resize(struct ring_memory *m, uint32_t ring_idx, uint32_
 	const uint64_t ring_bytes = RING_BYTES + (uint64_t)n_descs * DESC_BYTES;
 	if (ring_idx >= 2 * VHOST_PAIRS_MAX ||
 	    m->n_bytes - m->ring_bytes[ring_idx] + ring_bytes > RING_MEMORY_CARD_BYTES - DEVICE_BYTES)
-		return "the card is too large: the most is 128 queue pairs with rings of 1,024";
+		return "the NIC is too large: the maximum is 128 queue pairs with rings of 1,024";
 	const uint32_t n_bytes = m->n_bytes - m->ring_bytes[ring_idx] + (uint32_t)ring_bytes;
 	const uint32_t change = beyond_share(n_bytes) - beyond_share(m->n_bytes); // wraps when the ring shrinks
 	uint32_t used = atomic_load(m->reserve_used_bytes);
 	do {
 		if (used + change > RING_MEMORY_RESERVE_BYTES)
-			return "the host's memory for large cards is used up: give the VM fewer queues or smaller rings";
+			return "the host's memory for large NICs is used up: give the VM fewer queues or smaller rings";
 	} while (!atomic_compare_exchange_weak(m->reserve_used_bytes, &used, used + change));
 	m->n_bytes = n_bytes;
 	m->ring_bytes[ring_idx] = (uint32_t)ring_bytes;

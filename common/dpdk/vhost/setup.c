@@ -11,7 +11,7 @@
 
 #include "common/dpdk/vhost/packed_ring.h"
 
-#define NO_HEAP "DPDK has no memory for the card's rings: raise -m of \"eal\", or add hugepages"
+#define NO_HEAP "DPDK is out of memory for the NIC's rings: raise -m of \"eal\", or add hugepages"
 #define NO_FDS "the agent is out of file descriptors: raise LimitNOFILE"
 
 enum { SET_MEM_TABLE = 5, SET_VRING_NUM = 8, POSTCOPY_LISTEN = 29, POSTCOPY_END = 30 };

@@ -298,7 +298,7 @@ int agent_config_create(const struct store *store, const char *host, uint16_t ma
 	}
 	if (b.config == NULL || b.code != 0) {
 		agent_config_destroy(b.config);
-		return error_set(err, ERR_NO_MEMORY, "no memory for a configuration of %u VIPs", store->vips.n);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for a configuration of %u VIPs", store->vips.n);
 	}
 	*ret_config = b.config;
 	return 0;

@@ -114,7 +114,7 @@ START_TEST(an_interface_with_the_machines_addresses_is_warned_of)
 {
 	struct card_facts f = interface_facts();
 	strcpy(f.link.addresses, "10.0.0.5, 2001:db8::5");
-	assert_says(&f, &AGENT, CARD_WARNING, "(10.0.0.5, 2001:db8::5). ananta-agent takes the interface");
+	assert_says(&f, &AGENT, CARD_WARNING, "(10.0.0.5, 2001:db8::5). ananta-agent takes over the interface");
 	f = pci_facts();
 	f.link = interface_facts().link;
 	strcpy(f.link.addresses, "10.0.0.5");
@@ -233,7 +233,7 @@ START_TEST(what_a_card_lacks_is_named_with_its_remedy)
 	f = pci_facts();
 	strcpy(f.pci.kernel_driver, "igb");
 	assert_says(&f, &MUX, CARD_MISSING,
-	            "with igb and must be with vfio-pci: `driverctl set-override 0000:3b:00.0 vfio-pci`");
+	            "bound to igb and must be bound to vfio-pci: `driverctl set-override 0000:3b:00.0 vfio-pci`");
 	f = pci_facts();
 	strcpy(f.pci.kernel_driver, "");
 	f.machine.has_module = false;
@@ -274,7 +274,7 @@ START_TEST(a_card_that_is_shared_with_the_kernel_keeps_the_kernels_driver)
 	card_check(&f, &MUX, &r);
 	ck_assert_uint_eq(r.n_missing, 0);
 	strcpy(f.pci.kernel_driver, "");
-	assert_says(&f, &MUX, CARD_MISSING, "the kernel's driver must have the card, too");
+	assert_says(&f, &MUX, CARD_MISSING, "also needs its kernel driver");
 }
 END_TEST
 

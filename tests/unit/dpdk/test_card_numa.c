@@ -64,7 +64,7 @@ START_TEST(the_operators_choice_goes_first)
 	} cases[] = {
 		{ "no choice", "--in-memory", 0xff, false, 0xf0, 1 },
 		{ "some CPUs of each node", "", 0x3c, false, 0x30, 1 },
-		{ "too few of the card's", "", 0x1f, false, 0, 1 },
+		{ "too few of the NIC's", "", 0x1f, false, 0, 1 },
 		{ "CPUs of another node", "", 0x0f, false, 0, -1 },
 		{ "lcores", "--lcores=0@0,1@4", 0xff, false, 0, 1 },
 		{ "memory by eal", "--socket-mem=1024,0", 0xff, false, 0xf0, -1 },

@@ -212,7 +212,7 @@ START_TEST(a_reset_that_fails_is_reported_and_repeated)
 	pass_a_second();
 	while (port_io_is_paused(port.id))
 		run_once(begun_ms);
-	ck_assert_str_eq(troubles.list.items[0].cause, "the card was reset, and serves again");
+	ck_assert_str_eq(troubles.list.items[0].cause, "the NIC was reset, and serves again");
 	ask_for_reset(); // the watch ends during this one
 	uv_run(&loop, UV_RUN_NOWAIT);
 }

@@ -604,7 +604,7 @@ START_TEST(what_is_wrong_with_the_socket_is_said)
 	const int fd = bind_socket();
 	check_trouble("nobody listens");
 	ck_assert_int_eq(listen(fd, 1), 0);
-	check_trouble("has not started its card");
+	check_trouble("has not started its NIC");
 	ck_assert_int_eq(close(accept(fd, NULL, NULL)), 0);
 	int connection = -1;
 	for (uint64_t end = now_ms() + HANG_MS; now_ms() < end && (connection = accept(fd, NULL, NULL)) < 0; usleep(1000))

@@ -183,7 +183,7 @@ START_TEST(a_thousand_vms_get_a_port_although_large_cards_came_first)
 		vms[i] = vm_create();
 		ck_assert_int_eq(start(&vms[i], largest), i < N_LARGE);
 	}
-	check_trouble(&vms[N_LARGE], "memory for large cards is used up");
+	check_trouble(&vms[N_LARGE], "memory for large NICs is used up");
 	vm_destroy(&vms[N_LARGE]);
 	vm_destroy(&vms[0]);
 	vms[0] = vm_create();
@@ -200,7 +200,7 @@ START_TEST(a_thousand_vms_get_a_port_although_large_cards_came_first)
 	struct vm further = { 0 };
 	snprintf(further.addr.sun_path, sizeof further.addr.sun_path, "%s/further", dir);
 	ck_assert_int_eq(open_port(&further, &err), ERR_LIMIT);
-	ck_assert_str_eq(err.text, "1000 ports of vhost-user are open already");
+	ck_assert_str_eq(err.text, "1000 vhost-user ports are already open");
 	for (uint32_t i = 0; i < 1000; i++)
 		vm_destroy(&vms[i]);
 }
@@ -210,7 +210,7 @@ START_TEST(a_card_beyond_the_largest_is_told_so)
 {
 	struct vm vm = vm_create();
 	ck_assert(!start(&vm, (struct card){ .n_pairs = 8, .n_rx = 32768, .n_tx = 32768 }));
-	check_trouble(&vm, "the card is too large");
+	check_trouble(&vm, "the NIC is too large");
 	vm_destroy(&vm);
 }
 END_TEST
@@ -224,7 +224,7 @@ START_TEST(a_full_heap_is_named)
 		while (rte_malloc(NULL, n_bytes, 0) != NULL)
 			ck_assert_uint_lt(++n, 256);
 	ck_assert(!start(&vm, largest));
-	check_trouble(&vm, "DPDK has no memory");
+	check_trouble(&vm, "DPDK is out of memory");
 	vm_destroy(&vm);
 }
 END_TEST
