@@ -285,7 +285,8 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 	}
 	if (!create_pools(config, is_in_pages, 0, ret_eal)) {
 		rte_eal_cleanup();
-		return error_set(err, ERR_NO_MEMORY, "no memory for %u packet buffers (%u MB are needed; see -m of \"eal\")",
+		return error_set(err, ERR_NO_MEMORY,
+		                 "out of memory for %u packet buffers (%u MB are needed; see -m of \"eal\")",
 		                 pool_buffers(config) + config->n_frame_buffers, memory_mb(config, is_in_pages));
 	}
 	return 0;

@@ -124,7 +124,7 @@ static int create_buffers(struct node_ports *p, uint16_t n_queues, struct rte_me
 		if (p->uplink_buffers[i] == NULL)
 			p->uplink_buffers[i] = packet_buffers_create(pool);
 		if (p->uplink_buffers[i] == NULL)
-			return error_set(err, ERR_NO_MEMORY, "no memory for a port");
+			return error_set(err, ERR_NO_MEMORY, "out of memory for a port");
 	}
 	return 0;
 }

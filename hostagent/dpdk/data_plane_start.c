@@ -178,13 +178,13 @@ static int create_tables(struct loop *l, uint32_t n_held, struct error *err)
 	const uint64_t seed = flows->seed + 2u * l->agent.shard.index;
 	l->agent.fragments = agent_fragments_create(FRAGMENT_DATAGRAMS, hash_mix64(seed));
 	if (l->agent.fragments == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for %u datagrams in fragments", FRAGMENT_DATAGRAMS);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for %u datagrams in fragments", FRAGMENT_DATAGRAMS);
 	l->agent.fastpath = fastpath_create(flows->capacity, hash_mix64(seed + 1));
 	if (l->agent.fastpath == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for Fastpath of %" PRIu32 " flows", flows->capacity);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for Fastpath of %" PRIu32 " flows", flows->capacity);
 	l->agent.fastpath->stream.is_possible = true;
 	if (hold_queue_init(&l->held, snat_slots(l->agent.snat), n_held) != 0)
-		return error_set(err, ERR_NO_MEMORY, "no memory for %u held frames", n_held);
+		return error_set(err, ERR_NO_MEMORY, "out of memory for %u held frames", n_held);
 	return 0;
 }
 
@@ -196,7 +196,7 @@ static int join_shards(struct data_plane *dp, uint16_t shard, struct error *err)
 	s->loops[shard] = dp->loops[shard];
 	s->inboxes[shard] = inbox_create(s->n);
 	if (s->inboxes[shard] == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the queues between workers");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the queues between workers");
 	dp->loops[shard]->shards = s;
 	return 0;
 }
@@ -205,10 +205,10 @@ static int create_loop(struct data_plane *dp, const struct data_plane_config *co
 {
 	struct loop *l = dp->loops[shard] = memory_aligned(64, sizeof *l);
 	if (l == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for a worker");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for a worker");
 	l->poller.epoll_fd = l->poller.wake_fd = l->rings.report_fd = -1;
 	if (init_agent(dp, config, shard) != 0)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the connection counters");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the connection counters");
 	int code = create_tables(l, held_max(config), err);
 	if (code == 0)
 		code = snat_rings_init(&l->rings, shard > 0 ? &dp->loops[0]->rings : NULL, err);
@@ -240,7 +240,7 @@ static int start_workers(struct data_plane *dp, const struct data_plane_config *
 	uint64_t n_flows = 0;
 	uint64_t capacity = 0;
 	if (dpdk_rcu_init(&dp->rcu, dp->n_shards) != 0)
-		return error_set(err, ERR_NO_MEMORY, "no memory for RCU");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for RCU");
 	data_plane_publish(dp);
 	for (uint32_t i = 0; i < dp->n_shards; i++) {
 		if (rte_eal_remote_launch(loop_run, dp->loops[i], dp->eal.workers[i]) != 0)
@@ -305,7 +305,7 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 {
 	struct data_plane *dp = memory_array(1, sizeof *dp);
 	if (dp == NULL)
-		return error_set(err, ERR_NO_MEMORY, "no memory for the data plane");
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the data plane");
 	dp->vms.events_fd = -1;
 	dp->n_shards = config->n_workers;
 	dp->has_room6 = true;
