@@ -60,7 +60,7 @@ def parser():
     up.add_argument("--servers", type=int, default=0, metavar="N", help="number of machines whose mux and agent share the uplink with nginx (default 0)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
-    up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="the driver of the uplinks (default %(default)s)")
+    up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="the uplinks' driver (default %(default)s)")
     up.add_argument("--mtu", type=int, default=0, metavar="N", help="the MTU of all links, up to 9000 (default: 1600 in the fabric, 1500 for clients and VMs)")
     up.add_argument("--bare", action="store_true", help="wires, BIRD and nginx only: no manager, mux or agent")
     up.add_argument("--no-gateway", dest="gateway", action="store_false", help="no HTTP API and no console")

@@ -53,7 +53,7 @@ class DoctorTest(LabTest):
 class Advice(DoctorTest):
     def test_a_host_with_routes_is_no_mux_and_a_missing_address_is_named(self):
         text = self.local("host2", routes={"interface": "routes0"})
-        self.assertRegex(text, r"ananta-agent runs.*\nok    address.*\nok    gateways")
+        self.assertRegex(text, r"ananta-agent is running.*\nok    address.*\nok    gateways")
         self.assertNotRegex(text, "FAIL  (certificate|gateways)")
         text = self.local("host2", address="10.0.0.98/24", managers=["10.0.0.11:7499"])
         self.assertIn("host0 lacks the address 10.0.0.98", text)
@@ -165,7 +165,7 @@ class Report(DoctorTest):
         self.assertEqual(documents["machine/1-ananta-mux/configuration.json"]["bgp"]["peers"][0]["password"], "[redacted]")
         for name, words in (("cluster/configuration.json", self.vip), ("cluster/metrics.txt", "ananta_mux_"), ("cluster/hosts.txt", "host2"),
                             ("machine/routes.txt", self.vip), ("machine/1-ananta-mux/log.txt", "it is [redacted]"),
-                            ("machine/1-ananta-mux/bgp.txt", "Established"), ("machine/1-ananta-mux/doctor.txt", "ananta-mux runs")):
+                            ("machine/1-ananta-mux/bgp.txt", "Established"), ("machine/1-ananta-mux/doctor.txt", "ananta-mux is running")):
             self.assertIn(words, files[name])
 
     def test_a_report_without_managers_and_with_a_broken_file_says_what_is_missing(self):

@@ -116,7 +116,7 @@ class Ports(EndpointTest):
             self.assertEqual(answers, [f"{answers[0].split()[0]} {port}" for port in ports])
         self.assertIn("has the ports 20000-20999", self.lab.anantactl("explain", "198.51.100.7:40000", f"{self.vip}:20500").stdout)
         narrower = {**document(self.vip, control, with_ports(VMS, "20000-20099", affinity="client")), "snat": {"dips": [dip("vm1-2")]}}
-        self.assertIn("ports 20100 to 20999 leave it", self.lab.anantactl("vip", "plan", "-f", self.write("plan.json", narrower), check=False).stdout)
+        self.assertIn("ports 20100 to 20999 are removed", self.lab.anantactl("vip", "plan", "-f", self.write("plan.json", narrower), check=False).stdout)
 
     def test_clients_are_refused_at_once_where_nobody_serves(self):
         self.apply_vip(endpoint([]), when_no_endpoint="refuse")

@@ -24,7 +24,7 @@ class Installing(unittest.TestCase):
             file.write(text)
             file.flush()
             done = subprocess.run([f"{BIN}/{program}", "--config", file.name, "--check-config"], capture_output=True, text=True, check=False)
-        said = [line for line in done.stderr.splitlines() if not re.search("warning: /etc/ananta/(gateway-)?tls: is not there", line)]
+        said = [line for line in done.stderr.splitlines() if not re.search("warning: /etc/ananta/(gateway-)?tls: does not exist", line)]
         self.assertEqual((done.returncode, said), (0, []), text)
 
     def test_units_start_what_is_installed_with_the_examples_that_are(self):

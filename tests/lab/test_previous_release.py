@@ -130,11 +130,15 @@ class Upgrade:
     def nodes(self, kind=""):
         return [name for name in self.machine.topo.nodes if name.startswith(kind or KINDS)]
 
+    def has_session(self, mux):
+        return "Established" in self.lab.exec(mux, "birdc", "-r", "-s", f"{self.lab.directory}/{mux}/bird.ctl", "show", "protocols").stdout
+
     def can_do_without(self, node):
         """The others of its kind do the work of the node."""
         others = {other for other in self.nodes(node.rstrip("123")) if other != node}
         if node.startswith("mux"):
-            return others <= set(self.lab.routes(VIP))
+            # A route alone proves nothing: the router keeps that of a replaced mux until it notices that the old session is dead.
+            return all(self.has_session(other) for other in others) and others <= set(self.lab.routes(VIP))
         if node.startswith("host"):
             return others <= {row["name"] for row in self.lab.ask("host", "list") if row["state"] == "ready"}
         rows = self.lab.replicas()
@@ -294,7 +298,7 @@ class UpgradeFromTheFirstRelease(Upgrade, unittest.TestCase):
             self.replace(name, self.today)
         eventually(lambda: self.lab.anantactl("vip", "apply", "-f", "-", stdin=by_client, check=False).returncode == 0, "all know affinity")
         self.replace("mux1", self.before)
-        eventually(lambda: any("knows schema 1; the cluster is at 11" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
+        eventually(lambda: any("knows schema 1; the cluster is at 12" in line for manager in self.nodes("mgr") for line in self.lab.log_tail(manager, 50)),
                    "a mux that does not know affinity is refused")
 
 
