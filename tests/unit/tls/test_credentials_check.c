@@ -87,7 +87,7 @@ START_TEST(dates_are_compared_with_the_clock)
 	assert_fault(0, false, "tls.crt", "is not valid before ");
 	assert_fault(0, false, "tls.crt", text);
 	check_as("mux/mux1", validity.until_s - 60);
-	assert_fault(0, true, "tls.crt", "ends in 1 days, on ");
+	assert_fault(0, true, "tls.crt", "expires in 1 days, on ");
 	check_as("mux/mux1", validity.until_s);
 	certificate_format_time(validity.until_s, text);
 	assert_fault(0, false, "tls.crt", "expired on ");

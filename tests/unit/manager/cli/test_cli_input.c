@@ -229,7 +229,7 @@ START_TEST(check_names_the_faults_of_all_files_without_a_cluster)
 	RUN("ctl vip check d -o json", 2, "\"right\": false", "\"d/c.json: line");
 	RUN("ctl vip check d/a.json d/a.json", 2, "is in d/a.json already");
 	RUN("echo '" VIP("10.1.1.11/32") "' | sed 's/11\"]/12\"]/' | ctl vip check d/a.json -", 2, "10.1.1.11");
-	RUN("ctl vip check " EXAMPLES "/shop.yaml", 0, "1 VIPs");
+	RUN("ctl vip check " EXAMPLES "/shop.yaml", 0, "1 VIP,");
 	RUN("ctl vip check d/a.json", 0, "no fault in 1 file: 1 VIP, 0 groups");
 	RUN("seq 50001 | awk '{ printf \"---\\nvip: 11.0.%d.%d\\ntenant: a\\nsnat: {dips: [10.1.1.1]}\\n\", $1 / 200, $1 % "
 	    "200 + 1 }' | ctl vip check -",
