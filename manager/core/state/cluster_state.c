@@ -269,6 +269,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	for (uint32_t i = 0; code == 0 && i < p->touched.n; i++)
 		if (p->touched.items[i].key.kind == OBJECT_VIP)
 			code = address_rules_check_translated(s, &p->touched.items[i].key.addr, err);
+	if (code == 0)
+		code = move_rules_check_removed_hosts(s, &p->undo, err);
 	if (code == 0 && p->touched.n > 0)
 		code = cluster_state_check_untouched(s, changes, p, err);
 	if (code == 0)

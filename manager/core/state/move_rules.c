@@ -61,6 +61,23 @@ int move_rules_check_interface(const struct cluster_state *s, const struct dip_i
 	return 0;
 }
 
+int move_rules_check_removed_hosts(const struct cluster_state *s, const struct change_list *undo, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; i < undo->n; i++) {
+		const struct object_key *key = &undo->items[i].key;
+		if (key->kind != OBJECT_HOST || store_lookup_host(&s->store, key->name) != NULL)
+			continue;
+		uint32_t at = 0;
+		const struct dip_info *dip = cluster_state_next_attached(s, key->name, &at);
+		if (dip != NULL)
+			return error_set(err, ERR_CONFLICT,
+			                 "host: \"%s\" cannot be removed, because the same command moves DIP %s there", key->name,
+			                 ip_addr_format(&dip->dip, text));
+	}
+	return 0;
+}
+
 static int prepare(const struct cluster_state *s, const struct dip_info *asked, struct dip_info *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];

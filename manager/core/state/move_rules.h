@@ -22,6 +22,10 @@ bool move_rules_leave(const struct cluster_state *s, const char *host, struct di
 // The interface must not be one at which another DIP's VM is expected, or has just left.
 NODISCARD int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err);
 
+// After all changes of a command: no DIP may have switched to a host that an earlier change has removed. `undo` has the changed objects.
+NODISCARD int move_rules_check_removed_hosts(const struct cluster_state *s, const struct change_list *undo,
+                                             struct error *err);
+
 // Takes the host's name out of the DIP's move.
 void move_rules_forget_host(struct dip_move *move, const char *host);
 

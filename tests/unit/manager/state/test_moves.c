@@ -131,6 +131,24 @@ START_TEST(a_detach_calls_a_move_off_at_the_target_and_completes_it_at_the_sourc
 }
 END_TEST
 
+START_TEST(no_command_removes_a_host_and_moves_a_dip_there)
+{
+	set_up();
+	ALLOWED(step(OPERATOR, "host3", MOVE_PREPARE, 0));
+	struct change steps[] = { step_of("host3", MOVE_SWITCH, 0), step_of("host1", MOVE_LEAVE, 0) };
+	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+		struct change removal = { .key = object_key_of_name(OBJECT_HOST, "host3"), .is_delete = true };
+		struct state_command command = { 0 };
+		ck_assert_int_eq(change_list_append(&command.changes, &removal), 0);
+		ck_assert_int_eq(change_list_append(&command.changes, &steps[i]), 0);
+		REFUSED(apply(OPERATOR, &command), ERR_CONFLICT, "moves DIP " DIP " there");
+		ck_assert_str_eq(placement(), "host1 host3(next)? ");
+		ck_assert_ptr_nonnull(store_lookup_host(&state.store, "host3"));
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(no_host_takes_a_dip_that_is_not_meant_for_it)
 {
 	set_up();
@@ -361,7 +379,7 @@ SUITE_MAIN("manager moves", a_revoked_host_has_no_role_until_it_is_admitted_and_
            a_dip_moves_with_its_leases_and_its_health_and_a_late_detach_does_nothing,
            the_later_switch_wins_in_whatever_order_they_come,
            a_detach_calls_a_move_off_at_the_target_and_completes_it_at_the_source,
-           no_host_takes_a_dip_that_is_not_meant_for_it,
+           no_command_removes_a_host_and_moves_a_dip_there, no_host_takes_a_dip_that_is_not_meant_for_it,
            a_drained_host_drains_later_dips_and_leaves_drains_by_hand_alone,
            the_last_dip_of_an_endpoint_is_drained_once_another_has_left_its_drained_host,
            an_evacuation_ends_when_a_vm_serves_there_again,
