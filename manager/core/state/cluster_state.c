@@ -10,6 +10,7 @@
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/vip_doubts.h"
 #include "manager/core/tags/object_tag.h"
