@@ -78,7 +78,7 @@ static inline void burst_sort(const struct mux_frame *frames, struct rte_mbuf **
 		other_verdicts |= frames[i].verdict ^ MUX_TO_UPLINK;
 	}
 	out->n_tap = out->n_drop = 0;
-	if (other_verdicts == 0) {
+	if (other_verdicts == 0 && n > 0) {
 		memcpy(out->uplink, mbufs, n * sizeof(struct rte_mbuf *));
 		out->n_uplink = n;
 		return;
