@@ -183,8 +183,9 @@ FOR_EACH_FAMILY bool enter_family(struct agent *a, struct whole_burst *wholes, s
 
 static HOT_PATH bool enter_other(struct agent *a, struct whole_burst *wholes, struct agent_packet *p)
 {
-	if (__builtin_expect(
-			p->len < ETH_BYTES + IP4_BYTES || !mac_equal((const struct mac *)p->frame, &a->settings.uplink_mac), 0))
+	if (__builtin_expect(p->len < ETH_BYTES + IP4_BYTES || (p->len & AGENT_LARGE) != 0 ||
+	                         !mac_equal((const struct mac *)p->frame, &a->settings.uplink_mac),
+	                     0))
 		return false;
 	if (frame_ether_type(p->frame) == be16_from(ETHER_IP4))
 		return enter_family(a, wholes, p, false);

@@ -97,7 +97,7 @@ static void put_vip(struct fixture *f, enum feature feature, bool is_ip6)
 	if (feature == VM_LIST)
 		vip->vm.access = deny_one_client(is_ip6, &vip->vm.n_access);
 	if (feature == LEASES) {
-		vip->snat_dips = memory_copy(&dip, sizeof dip);
+		vip->snat_dips[0] = dip;
 		vip->n_snat_dips = 1;
 	}
 	for (uint32_t i = 0; feature == LIMITS && i < vip_limits_record.n_fields; i++)
