@@ -189,7 +189,7 @@ class Lab:
         """Where this machine reaches the API and the console."""
         self.require()
         if not self.topo.sizes.gateway:
-            raise LabError(f"the lab '{self.prefix}' has no gateway: it was made with --no-gateway or --bare, or its programs lack ananta-gateway")
+            raise LabError(f"the lab '{self.prefix}' has no gateway: it was made with --no-gateway, --bare or --defaults 0.1.0, or lacks the program")
         return f"http://{loopback.ADDRESS}:{self.settings['gateway_port']}"
 
     def sign_in_link(self, *options: str) -> str:
@@ -210,8 +210,8 @@ class Lab:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
         binaries = find_binaries() if sizes.muxes or sizes.servers or sizes.host_bgp or not options.bare else ""  # a mux prints its BIRD's configuration
-        if options.bare or not os.access(f"{binaries}/ananta-gateway", os.X_OK):  # releases up to 0.2.0 have none
-            sizes = dataclasses.replace(sizes, gateway=False)
+        if options.defaults == "0.1.0" or options.bare or not os.access(f"{binaries}/ananta-gateway", os.X_OK):  # releases up to 0.2.0 have none
+            sizes = dataclasses.replace(sizes, gateway=False)  # with the defaults of 0.1.0, a gateway would raise the schema
         if os.geteuid() != 0:
             raise LabError("network namespaces need root")
         if self.exists():
