@@ -7,6 +7,7 @@ from api.case import ApiTest
 from harness import TOOLS, dip, document, endpoint, eventually
 
 BOUND_S = 60  # of the traffic, should the test hang
+CONNECTIONS = 40  # so many that each of two DIPs gets some
 
 
 class Vips(ApiTest):
@@ -30,7 +31,7 @@ class Vips(ApiTest):
         for vip in (sound, refusing):
             self.lab.wait_announced(vip)
         self.lab.spawn("client1", "python3", f"{TOOLS}/attempts.py", f"{refusing}:80", "--interval", 0.1, "--patience", 3, "--seconds", BOUND_S)
-        self.lab.http(sound, connections=4)
+        self.assertEqual(set(self.lab.http(sound, CONNECTIONS)["answers"]), {"vm1-1", "vm2-1"})
         eventually(lambda: self.listed(self.viewer, trouble=True) == {refusing: "failing", down: "down"}, "both kinds of trouble are listed")
 
         self.assertEqual(self.listed(self.tenant()), {sound: "healthy", refusing: "failing"})
@@ -57,8 +58,9 @@ class Vips(ApiTest):
         self.assertEqual(self.found(self.placer, "host1"), ["/v1/hosts/host1"])
         self.viewer.get("/v1/search", q=" ", expect=400)
 
+        eventually(lambda: self.viewer.get(f"/v1/vips/{sound}/status")["totals"]["inbound"]["begun"] >= CONNECTIONS, "both hosts have reported")
         status = self.tenant().get(f"/v1/vips/{sound}/status", q="HOST2")
-        self.assertEqual((status["totals"]["inbound"]["begun"], status["traffic"]["endpoints"][0]["begun"]), (4, 4))
+        self.assertEqual((status["totals"]["inbound"]["begun"], status["traffic"]["endpoints"][0]["begun"]), (CONNECTIONS, CONNECTIONS))
         for part in (status, status["traffic"]):
             self.assertEqual([row["dip"] for row in part["endpoints"][0]["dips"]], [dip("vm2-1")])
         self.assertEqual(self.viewer.get(f"/v1/vips/{refusing}/status")["traffic"]["failing"][0]["what"], "clients-refused")
