@@ -77,20 +77,20 @@ struct agent {
 	struct idle_resets idle_resets;
 	struct unanswered unanswered;
 	struct ending_dips ending;
-	uint16_t advertise_cursor; // the VM port that is looked at next, for router advertisements
-	struct mono_time advertise_at[AGENT_PORTS_MAX]; // when its next one is due
 	struct token_bucket mux_probe_limit;
+	struct mono_time advertise_at[AGENT_PORTS_MAX]; // when the port's next router advertisement is due
+	uint16_t advertise_cursor; // the VM port that is looked at next
 	bool port_is_open[AGENT_PORTS_MAX];
 	bool port_was_open[AGENT_PORTS_MAX]; // since the process began, which opens one after the other
 	uint16_t port_mtu[AGENT_PORTS_MAX]; // of the VM's interface; 0: not known
 	uint16_t least_vm_mtu; // of those; UINT16_MAX: none is known
 	uint16_t uplink_mtu; // likewise
+	bool has_self_calls; // a VM has had a flow to itself (resolve/self_call.h)
 	struct token_bucket error_limit[AGENT_PORTS_MAX];
 	struct vm_macs vm_macs;
 	struct duplicates duplicates;
 	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
 	struct flow_review review;
-	bool has_self_calls; // a VM has had a flow to itself (resolve/self_call.h)
 	struct refusers refusers;
 	struct probe_ports probe_ports;
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moves_count
