@@ -43,20 +43,6 @@ void nat_rewrite_src(uint8_t *frame, const struct parsed *p, be32 new_src, be16 
 	store16(l4, new_port);
 }
 
-void nat_rewrite_fragment_dst(uint8_t *frame, const struct parsed *p, be32 new_dst)
-{
-	struct ip4_header *ip = (struct ip4_header *)(frame + p->l3_off);
-	ip->checksum = checksum_update32(ip->checksum, ip->dst, new_dst);
-	ip->dst = new_dst;
-}
-
-void nat_rewrite_fragment_src(uint8_t *frame, const struct parsed *p, be32 new_src)
-{
-	struct ip4_header *ip = (struct ip4_header *)(frame + p->l3_off);
-	ip->checksum = checksum_update32(ip->checksum, ip->src, new_src);
-	ip->src = new_src;
-}
-
 void ip4_put_id(struct ip4_header *ip, be16 id)
 {
 	ip->checksum = checksum_update16(ip->checksum, ip->id, id);

@@ -16,10 +16,6 @@ void nat_rewrite_dst(uint8_t *frame, const struct parsed *p, be32 new_dst, be16 
 // Replaces source address and port, likewise.
 void nat_rewrite_src(uint8_t *frame, const struct parsed *p, be32 new_src, be16 new_port);
 
-// The same for a fragment that is not the first: it has no ports, and what changes in the checksum is changed in the first one.
-void nat_rewrite_fragment_dst(uint8_t *frame, const struct parsed *p, be32 new_dst);
-void nat_rewrite_fragment_src(uint8_t *frame, const struct parsed *p, be32 new_src);
-
 // Replaces the Identification.
 void ip4_put_id(struct ip4_header *ip, be16 id);
 
