@@ -49,6 +49,7 @@ struct frame_port_counters {
 		rx_refused; // frames of the VM that no packet can be made of: offloads that nobody offered it, headers that are none
 	uint64_t rx_missed; // lost because nobody fetched them in time, or had buffers for them
 	uint64_t tx_refused; // frames that the device did not take for their own sake: longer than its MTU
+	uint64_t pauses; // sleeps that a timer ends (common/packet/offload/moderation.h)
 };
 
 struct frame_port {

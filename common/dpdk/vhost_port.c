@@ -324,6 +324,7 @@ static bool vhost_sleep(struct frame_port *port)
 	const uint32_t pause_us = moderation_take_pause(&p->moderation);
 	if (pause_us > 0) {
 		p->is_pausing = true;
+		counter_add(&port->counters.pauses, 1);
 		ring_bell(p, pause_us);
 		return true;
 	}

@@ -144,11 +144,13 @@ const struct agent_config *data_plane_get_config(const struct data_plane *dp)
 	return dp->config;
 }
 
-// What ports drop themselves; the worker does not count these.
-static void count_drops_of_ports(struct data_plane *dp)
+// The ports count these themselves, and the worker does not.
+static void count_vm_ports(struct data_plane *dp)
 {
 	const struct frame_port_counters c = vm_ports_read_counters(&dp->vms);
-	uint64_t *drops = dp->loops[HOST_SHARD]->agent.counters.drops;
+	struct agent_counters *counters = &dp->loops[HOST_SHARD]->agent.counters;
+	uint64_t *drops = counters->drops;
+	__atomic_store_n(&counters->vhost_pauses, c.pauses, __ATOMIC_RELAXED);
 	__atomic_store_n(&drops[DROP_VM_OFFLOAD], c.rx_refused, __ATOMIC_RELAXED);
 	__atomic_store_n(&drops[DROP_VM_MISSED], c.rx_missed, __ATOMIC_RELAXED);
 	__atomic_store_n(&drops[DROP_VM_MTU], c.tx_refused, __ATOMIC_RELAXED);
@@ -181,7 +183,7 @@ bool data_plane_tend_ports(struct data_plane *dp)
 {
 	if (vm_ports_mark_vanished(&dp->vms))
 		close_marked(dp);
-	count_drops_of_ports(dp);
+	count_vm_ports(dp);
 	count_uplink(dp);
 	if (!vm_ports_open_one(&dp->vms))
 		return false;

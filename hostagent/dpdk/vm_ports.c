@@ -45,6 +45,7 @@ static void add_counters(struct frame_port_counters *sum, const struct frame_por
 	sum->rx_refused += counter_read(&c->rx_refused);
 	sum->rx_missed += counter_read(&c->rx_missed);
 	sum->tx_refused += counter_read(&c->tx_refused);
+	sum->pauses += counter_read(&c->pauses);
 }
 
 struct frame_port_counters vm_ports_read_counters(const struct vm_ports *v)

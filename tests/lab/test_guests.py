@@ -12,6 +12,7 @@ VIP6 = "2001:db8:5::10"
 OWN_VIPS = {"vm1-1": "203.0.113.11", "vm1-2": "203.0.113.12"}  # the first VM has a tap, the second one a vhost-user card
 SINK_PORT = 9000
 IPERF_PORT = 5201
+STREAM_BYTES = 32 << 20  # eight times what starts kick moderation
 
 
 @in_ci
@@ -33,10 +34,10 @@ class Guests(unittest.TestCase):
             with self.subTest(name.removeprefix("check_").replace("_", " ")):
                 getattr(self, name)()
 
-    def upload(self, vm, address):
-        """A VM sends the large file; in large pieces, since system calls take long there."""
+    def upload(self, vm, address, file="/big"):
+        """A VM sends a large file; in large pieces, since system calls take long there."""
         to = f"TCP:{in_url(address)}:{SINK_PORT},retry=100,interval=0.1"
-        self.lab.exec(vm, "socat", "-u", "-b", 262144, "OPEN:/big", to, timeout_s=60)
+        self.lab.exec(vm, "socat", "-u", "-b", 262144, f"OPEN:{file}", to, timeout_s=60)
 
     def check_ping_between_two_of_a_host(self):
         for address in (dip("vm1-2"), dip6("vm1-2")):
@@ -68,6 +69,15 @@ class Guests(unittest.TestCase):
             sink = self.lab.spawn("client1", "sh", "-c", f"socat -u TCP-LISTEN:{SINK_PORT},reuseaddr STDOUT | sha256sum")
             self.upload(vm, CLIENT)
             self.assertEqual(self.lab.checksum_of(sink), self.checksum)
+
+    def check_a_bulk_stream_is_polled_by_a_timer(self):
+        def pauses():
+            return self.lab.counters("host", "host1").get("vhost_pauses", 0)
+        before = pauses()
+        sink = self.lab.spawn("client1", "sh", "-c", f"socat -u TCP-LISTEN:{SINK_PORT},reuseaddr STDOUT | wc -c")
+        self.upload("vm1-2", CLIENT, f"/dev/zero,readbytes={STREAM_BYTES}")
+        self.assertEqual(int(sink.communicate(timeout=120)[0]), STREAM_BYTES)
+        eventually(lambda: pauses() > before, "the port has paused")
 
     def check_datagrams_by_a_vip(self):
         self.lab.exec("vm1-1", "iperf3", "-s", "-D", "-1")

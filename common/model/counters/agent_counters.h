@@ -10,6 +10,7 @@
 	X(rx_missed, COUNTER, "Frames lost at the uplink because the agent did not read them in time.") \
 	X(uplink_resets, COUNTER, "Uplink resets that the NIC requested.") \
 	X(uplink_refused, COUNTER, "Frames that the kernel or NIC refused to send, or that arrived at the uplink with unsupported offloads.") \
+	X(vhost_pauses, COUNTER, "Times that a vhost-user port with a bulk stream waited for a timer instead of the guest's kick.") \
 	X(nic_cut_packets, COUNTER, "Packets of large frames that the uplink's NIC was given to cut and checksum.") \
 	X(nic_checked_packets, COUNTER, "Received TCP packets whose checksum the uplink's NIC verified.") \
 	X(nic_merged_packets, COUNTER, "Received packets that the uplink's NIC merged into large frames.") \

@@ -407,6 +407,7 @@ START_TEST(a_timer_wakes_the_port_during_a_stream_and_a_kick_after_it)
 	}
 	ck_assert(fall_asleep());
 	ck_assert(!has_event_within(epoll_fd, 20));
+	ck_assert_uint_eq(port->counters.pauses, MODERATION_PAUSES);
 	guest_send(&g, 0, make_large_of_guest());
 	ck_assert(has_event_within(epoll_fd, HANG_MS));
 	rte_pktmbuf_free(receive_one());
