@@ -130,14 +130,21 @@ class Upgrade:
     def nodes(self, kind=""):
         return [name for name in self.machine.topo.nodes if name.startswith(kind or KINDS)]
 
+    def ask_bird(self, node, *what):
+        return self.lab.exec(node, "birdc", "-r", "-s", f"{self.lab.directory}/{node}/bird.ctl", "show", *what).stdout
+
+    def is_bfd_up(self, node, peer):
+        rows = (line.split() for line in self.ask_bird(node, "bfd", "sessions").splitlines())
+        return any(row[:1] == [self.machine.node(peer).address] and row[2] == "Up" for row in rows)
+
     def has_session(self, mux):
-        return "Established" in self.lab.exec(mux, "birdc", "-r", "-s", f"{self.lab.directory}/{mux}/bird.ctl", "show", "protocols").stdout
+        """A mux restarts faster than a steady lab's BFD times out. One end may then keep a dead BFD session, whose timeout ends the new BGP session."""
+        return "Established" in self.ask_bird(mux, "protocols") and self.is_bfd_up("router1", mux) and self.is_bfd_up(mux, "router1")
 
     def can_do_without(self, node):
         """The others of its kind do the work of the node."""
         others = {other for other in self.nodes(node.rstrip("123")) if other != node}
         if node.startswith("mux"):
-            # A route alone proves nothing: the router keeps that of a replaced mux until it notices that the old session is dead.
             return all(self.has_session(other) for other in others) and others <= set(self.lab.routes(VIP))
         if node.startswith("host"):
             return others <= {row["name"] for row in self.lab.ask("host", "list") if row["state"] == "ready"}
