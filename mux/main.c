@@ -53,7 +53,7 @@ static void leave(struct program *p)
 	uv_close((uv_handle_t *)&p->linger, NULL);
 	failover_watch_destroy(p->failover_watch);
 	control_destroy(p->control);
-	watchdog_process_destroy(p->watchdog);
+	watchdog_process_stop(p->watchdog);
 }
 
 static void on_lingered(uv_timer_t *timer)
@@ -248,6 +248,7 @@ static void stop(struct program *p)
 	netlink_close(p->netlink);
 	workers_stop(&p->workers);
 	workers_fini(&p->workers);
+	watchdog_process_destroy(p->watchdog);
 	node_ports_close(&p->ports);
 	dpdk_eal_stop(&p->eal);
 	shared_uplink_destroy(p->shared);
@@ -296,7 +297,7 @@ static int run(struct program *p, const char *path)
 		log_info("started", "mux=%s version=%s", p->config.node.name, ANANTA_VERSION);
 		program_tell_ready();
 	} else {
-		watchdog_process_destroy(p->watchdog);
+		watchdog_process_stop(p->watchdog);
 	}
 	uv_run(&p->uv, UV_RUN_DEFAULT);
 	uv_loop_close(&p->uv);

@@ -38,11 +38,12 @@ struct watchdog_process {
 	bool has_process; // the handle is open
 	uv_timer_t turns;
 	uv_timer_t restart;
-	uint32_t n_open_handles;
 };
 
-static void unmap(struct watchdog_process *w)
+void watchdog_process_destroy(struct watchdog_process *w)
 {
+	if (w == NULL)
+		return;
 	if (w->page != NULL)
 		munmap(w->page, sizeof *w->page);
 	if (w->page_fd >= 0)
@@ -76,7 +77,7 @@ int watchdog_process_create(const char *name, const char *interface, uint32_t li
 	w->page_fd = w->life_fds[0] = w->life_fds[1] = -1;
 	int code = map_page(w, err);
 	if (code != 0) {
-		unmap(w);
+		watchdog_process_destroy(w);
 		return code;
 	}
 	memcpy(w->page->magic, page_magic, sizeof page_magic);
@@ -95,13 +96,6 @@ struct watchdog_page *watchdog_process_page(const struct watchdog_process *w)
 }
 
 // ---- in the mux ----
-
-static void on_closed(uv_handle_t *handle)
-{
-	struct watchdog_process *w = handle->data;
-	if (--w->n_open_handles == 0)
-		unmap(w);
-}
 
 static void on_turn(uv_timer_t *timer)
 {
@@ -125,7 +119,6 @@ static void on_process_closed(uv_handle_t *handle)
 {
 	struct watchdog_process *w = handle->data;
 	w->has_process = false;
-	on_closed(handle);
 }
 
 static void on_restart(uv_timer_t *timer);
@@ -156,7 +149,6 @@ static int spawn(struct watchdog_process *w)
 		                             .stdio_count = LIFE_FD + 1 };
 	w->process.data = w;
 	w->has_process = true;
-	w->n_open_handles++;
 	int code = uv_spawn(w->turns.loop, &w->process, &options);
 	if (code != 0)
 		uv_close((uv_handle_t *)&w->process, on_process_closed);
@@ -180,7 +172,6 @@ int watchdog_process_start(struct watchdog_process *w, uv_loop_t *loop, struct e
 	uv_timer_init(loop, &w->turns);
 	uv_timer_init(loop, &w->restart);
 	w->turns.data = w->restart.data = w;
-	w->n_open_handles = 2;
 	w->is_started = true;
 	long_work_observe(on_long_work, w->page);
 	uv_timer_start(&w->turns, on_turn, 0, WATCHDOG_LOOK_US / 1000);
@@ -188,20 +179,16 @@ int watchdog_process_start(struct watchdog_process *w, uv_loop_t *loop, struct e
 	return code == 0 ? 0 : error_set(err, ERR_IO, "watchdog: did not start: %s", uv_strerror(code));
 }
 
-void watchdog_process_destroy(struct watchdog_process *w)
+void watchdog_process_stop(struct watchdog_process *w)
 {
-	if (w == NULL)
+	if (w == NULL || !w->is_started)
 		return;
-	if (!w->is_started) {
-		unmap(w);
-		return;
-	}
 	w->is_ending = true;
 	long_work_observe(NULL, NULL);
 	if (w->has_process && !uv_is_closing((uv_handle_t *)&w->process))
 		uv_process_kill(&w->process, SIGKILL);
-	uv_close((uv_handle_t *)&w->turns, on_closed);
-	uv_close((uv_handle_t *)&w->restart, on_closed);
+	uv_close((uv_handle_t *)&w->turns, NULL);
+	uv_close((uv_handle_t *)&w->restart, NULL);
 }
 
 // ---- in the watchdog ----

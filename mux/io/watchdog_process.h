@@ -49,7 +49,10 @@ struct watchdog_page *watchdog_process_page(const struct watchdog_process *w);
 // Begins to watch, and to count the turns of the loop. Both threads must be running. ERR_IO.
 NODISCARD int watchdog_process_start(struct watchdog_process *w, uv_loop_t *loop, struct error *err);
 
-// Ends the watching; before either thread ends. The memory goes with the loop's handles. NULL is fine.
+// Ends the watching; before either thread ends. The page stays, since workers still write to it. NULL is fine.
+void watchdog_process_stop(struct watchdog_process *w);
+
+// After the loop and the workers have ended. NULL is fine.
 void watchdog_process_destroy(struct watchdog_process *w);
 
 // What `ananta-mux --watchdog` does; returns its exit status.

@@ -3,7 +3,7 @@
 import re
 
 from classes import elects, sharp
-from harness import LabTest, document, endpoint, eventually
+from harness import TOOLS, LabTest, document, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
 
@@ -50,6 +50,16 @@ class MuxFailures(LabTest):
         self.apply(endpoint(VMS))
         self.lab.kill("mux2", "TERM")
         self.lab.wait_announced(self.vip, ["mux1"])
+
+    def test_muxes_and_agents_stop_cleanly_while_packets_arrive(self):
+        self.apply(endpoint(VMS))
+        for node, target in (("mux1", "10.0.0.31"), ("host1", self.vip)):  # a stopping mux gets no more packets for the VIP
+            arrived = self.watch("fabric", f'oifname "{node}"', family="bridge", hook="forward")
+            flood = self.lab.spawn("client1", "python3", f"{TOOLS}/flood.py", "syn", f"{target}:80", "--rate", 10000, "--seconds", 60)
+            eventually(lambda arrived=arrived: arrived.packets() > 2000, f"the flood reaches {node}")
+            self.lab.kill(node, "TERM")
+            flood.terminate()
+            self.assertIn("event=stopped", self.lab.log(node).rpartition("event=stopping")[2])
 
     def test_a_mux_learns_what_was_changed_while_it_was_away(self):
         self.apply(endpoint(["vm1-1"]))

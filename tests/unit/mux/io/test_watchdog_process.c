@@ -41,7 +41,7 @@ struct played {
 
 static void end_of_life(struct played *p)
 {
-	watchdog_process_destroy(p->watchdog);
+	watchdog_process_stop(p->watchdog);
 	uv_close((uv_handle_t *)&p->worker, NULL);
 	uv_close((uv_handle_t *)&p->talk, NULL);
 }
@@ -142,6 +142,8 @@ static int play(const char *role)
 	uv_timer_start(&p.worker, on_worker, 0, 50);
 	uv_timer_start(&p.talk, on_talk, 0, 10);
 	uv_run(&p.loop, UV_RUN_DEFAULT);
+	watchdog_page_count(watchdog_process_page(p.watchdog), WATCHDOG_WORKER); // workers outlive the loop
+	watchdog_process_destroy(p.watchdog);
 	return uv_loop_close(&p.loop) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
