@@ -274,6 +274,7 @@ static void set_up_world(void)
 	w.workers.n = w.workers.vips.n = 1;
 	w.workers.loops[0] = &w.worker;
 	w.workers.vips.workers[0] = w.vips;
+	ck_assert_int_eq(dpdk_rcu_init(&w.workers.rcu, 1), 0);
 }
 
 static void set_up(void)
@@ -298,6 +299,7 @@ static void tear_down(void)
 	test_pki_remove(w.config.node.tls_dir);
 	message_fini(&w.status);
 	memory_free(w.vips);
+	dpdk_rcu_fini(&w.workers.rcu);
 }
 
 // What the first worker would see of the gateways, 10.0.0.1, 10.0.0.2 and fe80::1.
@@ -478,6 +480,23 @@ START_TEST(a_vip_that_only_changes_touches_no_route)
 	send_update(&m);
 	ck_assert_str_eq(fake.events, "publish, ack 11/5, ");
 	ck_assert_uint_eq(fake_lessee(test_ip4(OTHER_VIP), 1024), test_ip4("10.1.1.11"));
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_vip_that_moves_to_the_segment_loses_its_route)
+{
+	static const char *const dips[] = { "10.1.1.11", NULL };
+	set_up();
+	send_snapshot();
+	ck_assert_uint_eq(fake.n_vips, 2);
+	struct message m;
+	struct vip_config *vip = test_vip(OTHER_VIP, "shop", dips);
+	vip->announce = ANNOUNCE_SEGMENT;
+	begin_update(&m, 10, 11, 5);
+	add_change(&m, test_put_vip(vip));
+	send_update(&m);
+	ck_assert_uint_eq(fake.n_vips, 1);
 	tear_down();
 }
 END_TEST
@@ -1292,35 +1311,33 @@ START_TEST(of_a_dip_only_address_host_and_via_are_kept_and_saved)
 }
 END_TEST
 
-SUITE_MAIN("mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_not_mind_gateways_that_they_do_not_need,
-           nothing_is_announced_before_a_gateway_has_answered,
-           outer_sources_are_used_when_every_agent_knows_them_and_as_long,
-           a_mux_that_starts_without_managers_serves_as_it_did,
-           a_mux_that_starts_without_managers_finds_those_that_came_since_it_was_configured,
-           a_vip_that_is_attacked_is_diverted_or_blackholed_as_its_marks_say_and_no_other,
-           a_mux_that_was_fenced_stays_so_and_one_that_no_longer_is_does_not,
-           a_fence_of_before_is_none_where_a_leader_says_nothing_of_it, a_mux_that_was_drained_stays_so,
-           without_anything_saved_nothing_is_announced, what_is_damaged_is_not_used, changes_are_on_disk_soon,
-           the_leader_is_told_of_each_change_of_state_without_asking, a_new_leader_is_told_the_state,
-           a_drained_mux_asks_for_no_traffic_serves_on_and_withdraws_when_none_comes,
-           a_drain_that_is_called_off_announces_as_before, the_drain_of_another_mux_is_none_of_its_business,
-           a_mux_that_starts_drained_announces_nothing, a_stop_drains_first_and_says_once_when_it_is_quiet,
-           a_stop_waits_no_longer_than_it_was_told_to, a_stop_with_nothing_announced_waits_for_nothing,
-           a_stop_that_may_not_wait_withdraws_at_once,
-           a_history_and_hosts_make_new_tables_and_status_says_how_much_there_is,
-           leases_are_there_before_the_routes_and_both_before_the_acknowledgement,
-           the_leader_hears_of_an_overload_while_it_lasts_and_by_whom, leases_alone_change_the_maps_in_place,
-           leases_of_a_new_vip_come_with_it_and_others_keep_theirs, a_vip_that_only_changes_touches_no_route,
-           a_vip_without_snat_any_more_has_no_map_and_a_deleted_one_no_entry,
-           a_replacement_swaps_full_maps_with_the_tables, a_fenced_mux_withdraws_its_routes_and_goes_on_serving,
-           a_mux_that_is_fenced_before_its_first_update_announces_nothing,
-           without_a_leader_the_mux_goes_on_announcing_and_says_later_what_it_has,
-           a_fence_holds_through_the_loss_of_the_leader_until_another_lifts_it,
-           routes_that_failed_are_tried_again_as_fenced_as_they_are,
-           status_counts_snat_for_the_mux_and_for_vips_that_have_it, status_says_how_many_packets_were_dropped_and_why,
-           many_routes_are_written_in_slices_before_the_acknowledgement_and_a_new_one_alone,
-           routes_of_a_slice_that_failed_are_tried_again, a_snapshot_that_breaks_off_leaves_nothing_behind,
-           an_update_outlasts_its_connection, a_mux_that_ends_during_an_update_saves_it,
-           paths_are_reported_however_late_the_first_update_comes,
-           of_a_dip_only_address_host_and_via_are_kept_and_saved,
-           the_first_subscription_names_the_cluster_of_the_saved_state)
+SUITE_MAIN(
+	"mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_not_mind_gateways_that_they_do_not_need,
+	nothing_is_announced_before_a_gateway_has_answered, outer_sources_are_used_when_every_agent_knows_them_and_as_long,
+	a_mux_that_starts_without_managers_serves_as_it_did,
+	a_mux_that_starts_without_managers_finds_those_that_came_since_it_was_configured,
+	a_vip_that_is_attacked_is_diverted_or_blackholed_as_its_marks_say_and_no_other,
+	a_mux_that_was_fenced_stays_so_and_one_that_no_longer_is_does_not,
+	a_fence_of_before_is_none_where_a_leader_says_nothing_of_it, a_mux_that_was_drained_stays_so,
+	without_anything_saved_nothing_is_announced, what_is_damaged_is_not_used, changes_are_on_disk_soon,
+	the_leader_is_told_of_each_change_of_state_without_asking, a_new_leader_is_told_the_state,
+	a_drained_mux_asks_for_no_traffic_serves_on_and_withdraws_when_none_comes,
+	a_drain_that_is_called_off_announces_as_before, the_drain_of_another_mux_is_none_of_its_business,
+	a_mux_that_starts_drained_announces_nothing, a_stop_drains_first_and_says_once_when_it_is_quiet,
+	a_stop_waits_no_longer_than_it_was_told_to, a_stop_with_nothing_announced_waits_for_nothing,
+	a_stop_that_may_not_wait_withdraws_at_once, a_history_and_hosts_make_new_tables_and_status_says_how_much_there_is,
+	leases_are_there_before_the_routes_and_both_before_the_acknowledgement,
+	the_leader_hears_of_an_overload_while_it_lasts_and_by_whom, leases_alone_change_the_maps_in_place,
+	leases_of_a_new_vip_come_with_it_and_others_keep_theirs, a_vip_that_only_changes_touches_no_route,
+	a_vip_that_moves_to_the_segment_loses_its_route, a_vip_without_snat_any_more_has_no_map_and_a_deleted_one_no_entry,
+	a_replacement_swaps_full_maps_with_the_tables, a_fenced_mux_withdraws_its_routes_and_goes_on_serving,
+	a_mux_that_is_fenced_before_its_first_update_announces_nothing,
+	without_a_leader_the_mux_goes_on_announcing_and_says_later_what_it_has,
+	a_fence_holds_through_the_loss_of_the_leader_until_another_lifts_it,
+	routes_that_failed_are_tried_again_as_fenced_as_they_are, status_counts_snat_for_the_mux_and_for_vips_that_have_it,
+	status_says_how_many_packets_were_dropped_and_why,
+	many_routes_are_written_in_slices_before_the_acknowledgement_and_a_new_one_alone,
+	routes_of_a_slice_that_failed_are_tried_again, a_snapshot_that_breaks_off_leaves_nothing_behind,
+	an_update_outlasts_its_connection, a_mux_that_ends_during_an_update_saves_it,
+	paths_are_reported_however_late_the_first_update_comes, of_a_dip_only_address_host_and_via_are_kept_and_saved,
+	the_first_subscription_names_the_cluster_of_the_saved_state)
