@@ -206,6 +206,11 @@ void state_saver_on_change(struct state_saver *s)
 	save_soon(s);
 }
 
+bool state_saver_is_behind(const struct state_saver *s)
+{
+	return s->is_unsaved || s->is_writing;
+}
+
 uint64_t state_saver_taken_ms(const struct state_saver *s)
 {
 	return s->taken_ms;

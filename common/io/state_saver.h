@@ -38,6 +38,9 @@ void state_saver_on_change(struct state_saver *s);
 // While it is held, neither `take` nor `release` is called. It must not be held at state_saver_destroy.
 void state_saver_hold(struct state_saver *s, bool is_held);
 
+// Would a crash lose a change now?
+bool state_saver_is_behind(const struct state_saver *s);
+
 // By the loop's clock, when something was taken last; 0: never.
 uint64_t state_saver_taken_ms(const struct state_saver *s);
 

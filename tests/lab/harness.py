@@ -270,6 +270,10 @@ class Lab:
         """Counter values of a "mux" or "host"."""
         return self.ask(kind, "show", name)["counters"]
 
+    def wait_saved(self, host):
+        """For an agent that will be killed and must start without managers."""
+        eventually(lambda: self.counters("host", host)["state_unsaved"] == 0, f"{host} has saved what it serves")
+
     def attach(self, vm, host=None, check=True, address=None, via=None):
         """Attaches a VM by its IPv4 address, or by another one; the lab has done so for all of them, by both, when it came up."""
         h, n = vm.removeprefix("vm").split("-")

@@ -60,6 +60,7 @@ class CutOff(LabTest):
     def test_a_host_that_is_restarted_without_a_certificate_serves_its_vms(self):
         self.apply(endpoint(["vm3-1"]))
         self.assertEqual(self.lab.http(self.vip, 5)["errors"], [])
+        self.lab.wait_saved("host3")
         self.lab.configure("host3", "agent", tls="/nowhere")
         self.assertEqual(self.lab.http(self.vip, 5)["errors"], [])
         self.assertIn("/nowhere/ca.crt: No such file", "\n".join(self.lab.log_tail("host3", 100)))

@@ -327,6 +327,7 @@ class Managers(NoticingTest):
         self.apply(endpoint(VMS))
         for mux in self.lab.all_muxes():
             eventually(lambda mux=mux: self.has_saved(mux), f"{mux} has saved what it serves")
+        self.lab.wait_saved("host2")
         managers = [node for node in self.lab.status() if node.startswith("mgr")]
         for node in managers:
             self.lab.kill(node)

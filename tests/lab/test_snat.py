@@ -306,6 +306,7 @@ class Survival(SnatTest):
         self.wait_ready(VM)
         child = self.long(VM, 6)
         eventually(lambda: self.leased(VM) >= 160, "the preallocated ports")
+        self.lab.wait_saved("host1")
         managers = [node for node in self.lab.status() if node.startswith("mgr")]
         for node in managers:
             self.lab.kill(node)

@@ -109,8 +109,11 @@ START_TEST(a_write_that_fails_leaves_what_there_was)
 	char path[STATE_PATH_BYTES];
 	begin();
 	change(3);
-	while (state_saver_saved_version(saver) != 3)
+	while (state_saver_saved_version(saver) != 3) {
+		ck_assert(state_saver_is_behind(saver));
 		uv_run(&loop, UV_RUN_ONCE);
+	}
+	ck_assert(!state_saver_is_behind(saver));
 	ck_assert_int_eq(mkdir(state_dir_path(&dir, "config.new", path), 0700), 0); // in the way of the next one
 	change(4);
 	stop();
