@@ -289,6 +289,9 @@ class Lab:
 
     # --- looking
 
+    def birdc(self, node, *words, check=True):
+        return self.exec(node, "birdc", "-s", f"{self.directory}/{node}/bird.ctl", *words, check=check).stdout
+
     def routes(self, vip, router="router1"):
         """The muxes that a router sends a VIP's packets to."""
         words = self.exec(router, "ip", "-6" if ":" in vip else "-4", "route", "show", vip).stdout.split()

@@ -98,12 +98,9 @@ class NoticingTest(LabTest):
         return eventually(lambda: next((e for e in self.events() if e["seq"] > after_seq and e["what"] == what and e["object"] == object_text), None),
                           f"the event {what} {object_text}")
 
-    def birdc(self, *words):
-        return self.lab.exec("router1", "birdc", "-r", "-s", f"{self.lab.directory}/router1/bird.ctl", *words).stdout.splitlines()
-
     def bgp_states(self):
         """Of each BGP session of the router its state: "Established", "Connect", ..."""
-        return {words[0]: words[-1] for words in map(str.split, self.birdc("show", "protocols")) if words[1:2] == ["BGP"]}
+        return {words[0]: words[-1] for words in map(str.split, self.lab.birdc("router1", "show", "protocols").splitlines()) if words[1:2] == ["BGP"]}
 
     def bgp_changes(self):
         """What the router's BIRD said of each session that came or went, by BFD or otherwise."""

@@ -130,16 +130,13 @@ class Upgrade:
     def nodes(self, kind=""):
         return [name for name in self.machine.topo.nodes if name.startswith(kind or KINDS)]
 
-    def ask_bird(self, node, *what):
-        return self.lab.exec(node, "birdc", "-r", "-s", f"{self.lab.directory}/{node}/bird.ctl", "show", *what).stdout
-
     def is_bfd_up(self, node, peer):
-        rows = (line.split() for line in self.ask_bird(node, "bfd", "sessions").splitlines())
+        rows = (line.split() for line in self.lab.birdc(node, "show", "bfd", "sessions").splitlines())
         return any(row[:1] == [self.machine.node(peer).address] and row[2] == "Up" for row in rows)
 
     def has_session(self, mux):
         """A mux restarts faster than a steady lab's BFD times out. One end may then keep a dead BFD session, whose timeout ends the new BGP session."""
-        return "Established" in self.ask_bird(mux, "protocols") and self.is_bfd_up("router1", mux) and self.is_bfd_up(mux, "router1")
+        return "Established" in self.lab.birdc(mux, "show", "protocols") and self.is_bfd_up("router1", mux) and self.is_bfd_up(mux, "router1")
 
     def can_do_without(self, node):
         """The others of its kind do the work of the node."""

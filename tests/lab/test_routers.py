@@ -36,12 +36,9 @@ class Routers(unittest.TestCase):
             file.write(text.replace("...", topology.BGP_PASSWORD))
         return path
 
-    def birdc(self, node, *words, check=True):
-        return self.lab.exec(node, "birdc", "-s", f"{self.lab.directory}/{node}/bird.ctl", *words, check=check).stdout
-
     def end_bird(self, node):
-        self.birdc(node, "down")
-        eventually(lambda: not os.path.exists(f"{self.lab.directory}/{node}/bird.ctl") or "Unable" in self.birdc(node, "show", "status", check=False),
+        self.lab.birdc(node, "down")
+        eventually(lambda: not os.path.exists(f"{self.lab.directory}/{node}/bird.ctl") or "Unable" in self.lab.birdc(node, "show", "status", check=False),
                    f"BIRD on {node} has ended")
 
     def start_bird(self, node, text):
@@ -54,7 +51,7 @@ class Routers(unittest.TestCase):
         """The router has both muxes as next hops, each of them watched by BFD, clients get answers, and a mux that drains gets nothing more."""
         self.lab.wait_announced(self.vip)
         for mux in "mux1", "mux2":
-            eventually(lambda mux=mux: re.search(r"10\.0\.0\.1 .* Up ", self.birdc(mux, "show", "bfd", "sessions")), f"BFD between the router and {mux}")
+            eventually(lambda mux=mux: re.search(r"10\.0\.0\.1 .* Up ", self.lab.birdc(mux, "show", "bfd", "sessions")), f"BFD between the router and {mux}")
         outcome = self.lab.http(self.vip, connections=40)
         self.assertEqual((outcome["errors"], outcome["answers"]), ([], {"vm1-1": 40}))
         self.lab.anantactl("mux", "drain", "mux1")

@@ -84,7 +84,7 @@ class MuxTroublesTest(LabTest):
     def change_password(self, old, new):
         """Of mux1's BIRD alone."""
         self.lab.exec("mux1", "sed", "-i", f's/password "{old}"/password "{new}"/', f"{self.lab.directory}/mux1/bird.conf")
-        self.lab.exec("mux1", "birdc", "-s", f"{self.lab.directory}/mux1/bird.ctl", "configure")
+        self.lab.birdc("mux1", "configure")
 
     def test_a_mux_with_another_password_than_the_router_is_isolated(self):
         self.apply(endpoint(["vm1-1"]))
