@@ -43,6 +43,16 @@ void netns_run(const char *format, ...)
 	abort();
 }
 
+void netns_silence(void)
+{
+	netns_run("echo 1 > /proc/sys/net/ipv6/conf/default/disable_ipv6");
+}
+
+void netns_wait_carrier(const char *interface)
+{
+	netns_run("until ip link show %s | grep -q 'state UP'; do sleep 0.005; done", interface);
+}
+
 int netns_raw_socket(const char *interface)
 {
 	int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, htons(ETH_P_ALL));

@@ -12,5 +12,11 @@ bool netns_enter(void);
 // Runs a shell command; aborts the test program when it fails.
 void netns_run(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+// Turns IPv6 off on new interfaces. Otherwise the kernel sends solicitations and multicast reports there, at random times.
+void netns_silence(void);
+
+// Until the carrier has reached an interface's queueing discipline, the kernel drops what is sent there.
+void netns_wait_carrier(const char *interface);
+
 // A raw socket on an interface, non-blocking.
 int netns_raw_socket(const char *interface);

@@ -83,7 +83,8 @@ int main(void)
 		                           no_queue_reads_what_the_interface_sends };
 	if (!netns_enter())
 		return SKIPPED_EXIT;
-	netns_run("echo 1 > /proc/sys/net/ipv6/conf/default/disable_ipv6");
+	netns_silence();
 	netns_run("ip link add up0 type veth peer name peer0 && ip link set up0 up && ip link set peer0 up");
+	netns_wait_carrier("up0");
 	return suite_run("packet fanout", tests, sizeof tests / sizeof *tests);
 }

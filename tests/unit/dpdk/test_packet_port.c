@@ -82,7 +82,8 @@ static struct frame_port *open_port(const char *interface)
 static void make_veth(void)
 {
 	netns_run("ip link add pv0 type veth peer name pv1; ip link set pv1 up; ip link set pv0 up");
-	netns_run("until grep -q up /sys/class/net/pv0/operstate; do sleep 0.005; done");
+	netns_wait_carrier("pv0");
+	netns_wait_carrier("pv1");
 }
 
 // The VM's end.
@@ -884,7 +885,7 @@ START_TEST(a_link_that_was_down_sends_at_once)
 	const struct wire w = open_wire();
 	card_sends(w.card, frame_of_length(60));
 	netns_run("ip link set pv0 down; ip link set pv0 up");
-	netns_run("until grep -q up /sys/class/net/pv0/operstate; do sleep 0.005; done");
+	netns_wait_carrier("pv0");
 	struct rte_mbuf *m = receive_one(w.port);
 	ck_assert_uint_eq(frame_port_send(w.port, &m, 1), 1);
 	close_wire(w);
@@ -917,7 +918,7 @@ int main(void)
 {
 	if (!netns_enter())
 		return SKIPPED_EXIT;
-	netns_run("sysctl -qw net.ipv6.conf.default.disable_ipv6=1"); // the kernel at the VM's end would speak, too
+	netns_silence();
 	struct dpdk_eal_config config = {
 		.program = "test-packet-port", .node = &node, .n_workers = 1, .n_ports_max = 1, .n_frame_buffers = N_BUFFERS
 	};

@@ -71,6 +71,7 @@ START_TEST(af_xdp_takes_buffers_that_lie_in_one_page_each)
 	struct rte_mempool *pool = dpdk_pool_create_in_pages(N_BUFFERS);
 	const struct dpdk_port_config config = { .driver = DPDK_AF_XDP, .interface = "p0", .pool = pool };
 	ck_assert_msg(dpdk_port_open(&port, &config, &err) == 0, "%s", err.text);
+	netns_wait_carrier("p1");
 	const int fd = netns_raw_socket("p1");
 	receive(&port, fd);
 	close(fd);
@@ -86,6 +87,7 @@ int main(void)
 		                           af_xdp_takes_buffers_that_lie_in_one_page_each };
 	if (!netns_enter() || !ring_port_start_eal("test-pool", "0"))
 		return EXIT_FAILURE;
+	netns_silence();
 	xsk_silence_libraries();
 	return ring_port_run("pool", tests, sizeof tests / sizeof *tests, NULL);
 }

@@ -39,19 +39,13 @@ static uint64_t now_us(void)
 	return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
-// Until the peer's carrier has reached its queueing discipline, the kernel drops what is sent there.
-static void wait_carrier(void)
-{
-	netns_run("until grep -q up /sys/class/net/dv1/operstate; do sleep 0.005; done");
-}
-
 static void open_port(struct dpdk_port *port, enum dpdk_driver driver, const char *interface, uint32_t mtu)
 {
 	struct dpdk_port_config config = { .driver = driver, .interface = interface, .mtu = mtu, .pool = eal.pool };
 	struct error err = { 0 };
 	ck_assert_msg(dpdk_port_open(port, &config, &err) == 0, "%s", err.text);
 	if (driver != DPDK_TAP)
-		wait_carrier();
+		netns_wait_carrier("dv1");
 }
 
 static void fill_frame(uint8_t *frame, uint8_t mark)
@@ -384,7 +378,7 @@ START_TEST(auto_falls_back_to_af_packet_when_af_xdp_does_not_start)
 	chosen.uplink_is_auto = true;
 	ck_assert_msg(node_ports_open(&ports, &chosen, 1, &eal, &err) == 0, "%s", err.text);
 	ck_assert_int_eq(ports.uplink.driver, DPDK_AF_PACKET);
-	wait_carrier();
+	netns_wait_carrier("dv1");
 	const int fd = netns_raw_socket("dv1");
 	send_raw(fd, 10, 7);
 	ck_assert_uint_eq(receive(&ports.uplink, 10, 7), 10);
@@ -611,7 +605,7 @@ static void check_sleep(enum dpdk_driver driver)
 	netns_run("ip link set dv1 up; ip link set dv0 down");
 	ck_assert_msg(idle_turns(&w) < IDLE_TURNS_MAX, "an interface that is down makes the worker spin");
 	netns_run("ip link set dv0 up");
-	wait_carrier();
+	netns_wait_carrier("dv1");
 	(void)!send(fd, "", 0, 0); // reports that the interface was down
 	uint64_t before_down = atomic_load(&w.n_received);
 	send_raw(fd, 20, 5);

@@ -47,6 +47,14 @@ static void send_raw(int fd, int tag, uint8_t mark)
 	ck_assert_int_eq(send(fd, frame, n, 0), n);
 }
 
+// The bridge and the wires send frames of their own, and some of them end in a random byte.
+static bool has_mark(const uint8_t *frame, size_t n, uint8_t mark)
+{
+	uint8_t payload[PAYLOAD_BYTES];
+	memset(payload, mark, sizeof payload);
+	return n >= sizeof payload && memcmp(frame + n - sizeof payload, payload, sizeof payload) == 0;
+}
+
 // The Ethernet type with which the marked frame comes out of the port, and how many bytes it has.
 static uint16_t receive(const struct dpdk_port *port, uint8_t mark, uint16_t *ret_len)
 {
@@ -59,7 +67,7 @@ static uint16_t receive(const struct dpdk_port *port, uint8_t mark, uint16_t *re
 		}
 		const uint8_t *frame = rte_pktmbuf_mtod(m, uint8_t *);
 		const uint16_t type = be16_to(((const struct eth_header *)frame)->ether_type);
-		const bool is_it = frame[m->data_len - 1] == mark;
+		const bool is_it = has_mark(frame, m->data_len, mark);
 		*ret_len = m->data_len;
 		rte_pktmbuf_free(m);
 		if (is_it)
@@ -83,7 +91,7 @@ static int receive_raw_tag(int fd, uint8_t mark)
 			.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control
 		};
 		const ssize_t n = recvmsg(fd, &message, 0);
-		if (n != ETH_BYTES + PAYLOAD_BYTES || frame[n - 1] != mark)
+		if (n != ETH_BYTES + PAYLOAD_BYTES || !has_mark(frame, (size_t)n, mark))
 			continue;
 		const struct tpacket_auxdata *aux = (const struct tpacket_auxdata *)CMSG_DATA(CMSG_FIRSTHDR(&message));
 		return (aux->tp_status & TP_STATUS_VLAN_VALID) != 0 ? aux->tp_vlan_tci : NO_TAG;
@@ -105,8 +113,8 @@ static int open_port_on(const char *interface, struct dpdk_port *port, enum dpdk
 	if (strcmp(interface, "b0") != 0)
 		netns_run("ip link add link b0 name %s type vlan id 100", interface);
 	ck_assert_msg(dpdk_port_open(port, &config, &err) == 0, "%s", err.text);
-	netns_run("until bridge link show dev a1 | grep -q forwarding && bridge link show dev b1 | grep -q forwarding && "
-	          "grep -q up /sys/class/net/b1/operstate; do sleep 0.005; done");
+	netns_run("for w in a1 b1; do until bridge link show dev $w | grep -q forwarding; do sleep 0.005; done; done");
+	netns_wait_carrier("b1");
 	const int fd = netns_raw_socket("a0");
 	ck_assert_int_eq(setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &one, sizeof one), 0);
 	return fd;

@@ -170,7 +170,7 @@ int main(void)
 {
 	if (!netns_enter())
 		return SKIPPED_EXIT;
-	netns_run("sysctl -qw net.ipv6.conf.default.disable_ipv6=1"); // the kernels at the VMs' ends are silent
+	netns_silence();
 	Suite *suite = suite_create("many ports");
 	TCase *tc = tcase_create("many ports");
 	tcase_set_timeout(tc, 120);
