@@ -282,7 +282,6 @@ static uint16_t turn_tap(struct loop *l)
 static void take_view(struct loop *l, const struct view *view)
 {
 	l->generation = view->generation;
-	l->agent.config = view->config;
 	l->agent.shaper.has_queues = true;
 	l->agent.flows.lacks_room6 = !view->has_room6;
 	for (uint16_t i = 0; i < AGENT_PORTS_MAX; i++)
@@ -297,6 +296,14 @@ static void take_view(struct loop *l, const struct view *view)
 		if (agent_owns_port(&l->agent, view->open[i]))
 			awake_add(&l->awake, view->open[i]);
 	loop_free_orphans(l, false);
+}
+
+// The events may be older than the view.
+static void wake_ports(struct loop *l)
+{
+	for (uint16_t port; dpdk_poller_next(&l->poller, &port);)
+		if (l->agent.port_is_open[port] && agent_owns_port(&l->agent, port))
+			awake_add(&l->awake, port);
 }
 
 // Those that had something lately; a port that has nothing goes to sleep as soon as it can.
@@ -319,9 +326,11 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 {
 	const struct view *view = atomic_load_explicit(&l->view, memory_order_acquire);
 	l->view_now = view;
+	l->agent.config = view->config;
 	l->capture.tap = atomic_load_explicit(&l->capture_tap, memory_order_acquire);
 	if (view->generation != l->generation)
 		take_view(l, view);
+	wake_ports(l);
 	agent_set_now(&l->agent, now);
 	dpdk_errands_take(&l->errands);
 	uint32_t n = loop_take_orders(l);

@@ -17,10 +17,9 @@ static void sleep_for(struct loop *l, uint32_t most_us)
 		inbox_wake(loop_inbox(l));
 }
 
-// Waits for packets, when there have been none for a while; wakes the VM ports that have some.
+// Waits for packets, when there have been none for a while. The next turn wakes the VM ports that have some.
 static void wait_or_look(struct loop *l, struct mono_time now)
 {
-	uint16_t port;
 	const struct shaper *shaper = &l->agent.shaper;
 	const uint64_t due_us = shaper->n > 0 ? mono_elapsed_us(now, shaper->due) : AWAKE_IDLE_US;
 	const enum idling_step step = l->awake.n == 0 ? dpdk_poller_linger(&l->poller) : IDLING_POLL;
@@ -31,9 +30,14 @@ static void wait_or_look(struct loop *l, struct mono_time now)
 	else
 		return;
 	l->awake.looked = now;
-	while (dpdk_poller_next(&l->poller, &port))
-		if (l->agent.port_is_open[port] && agent_owns_port(&l->agent, port))
-			awake_add(&l->awake, port);
+}
+
+// The control thread may now free the view and its configuration. Without the pointers, a use between turns fails every time.
+static void release_view(struct loop *l)
+{
+	l->view_now = NULL;
+	l->agent.config = NULL;
+	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }
 
 int loop_run(void *arg)
@@ -49,7 +53,7 @@ int loop_run(void *arg)
 		busy_time_note(&l->busy, n_frames > 0, now);
 		n_frames = loop_turn(l, now);
 		dpdk_poller_on_turn(&l->poller, n_frames, now);
-		dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
+		release_view(l);
 		wait_or_look(l, now);
 	}
 	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
