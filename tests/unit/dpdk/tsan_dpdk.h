@@ -8,6 +8,7 @@
 #include <rte_ethdev.h>
 #include <rte_launch.h>
 #include <rte_lcore.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 #include <rte_ring.h>
 #include <sanitizer/tsan_interface.h>
@@ -73,6 +74,19 @@ static inline int tsan_dequeue(struct rte_ring *r, void **ret_mbuf)
 	return code;
 }
 
+// NOLINTBEGIN(readability-identifier-naming): the sanitizer's names
+void AnnotateIgnoreWritesBegin(const char *file, int line);
+void AnnotateIgnoreWritesEnd(const char *file, int line);
+// NOLINTEND(readability-identifier-naming)
+
+// DPDK's heap clears freed memory under a spinlock that the sanitizer does not see.
+static inline void tsan_heap_free(void *memory)
+{
+	AnnotateIgnoreWritesBegin(__FILE__, __LINE__);
+	rte_free(memory);
+	AnnotateIgnoreWritesEnd(__FILE__, __LINE__);
+}
+
 struct tsan_worker {
 	lcore_function_t *run;
 	void *argument;
@@ -108,5 +122,6 @@ static inline int tsan_wait_lcore(unsigned lcore)
 #define rte_pktmbuf_free_bulk tsan_free_bulk
 #define rte_ring_enqueue tsan_enqueue
 #define rte_ring_dequeue tsan_dequeue
+#define rte_free tsan_heap_free
 #define rte_eal_remote_launch tsan_remote_launch
 #define rte_eal_wait_lcore tsan_wait_lcore
