@@ -232,5 +232,26 @@ START_TEST(a_plan_says_that_a_prefix_is_allowed_in_place_of_denied)
 }
 END_TEST
 
+START_TEST(a_plan_shows_a_new_probe_and_leaks_nothing)
+{
+	struct cluster_state s;
+	struct store after;
+	ck_assert_int_eq(cluster_state_init(&s), 0);
+	attach_all(&s);
+	must_apply(&s, "vip 203.0.113.10 shop web tcp 80 10.1.1.1:80");
+	struct change_list changes = changes_of("vip 203.0.113.10 shop web tcp 80 probe=8080 10.1.1.1:80");
+	ck_assert_int_eq(plan_apply(&s.store, &changes, TEST_TIME_MS, &after, NULL), 0);
+	json_t *plan = plan_make(&s.store, &after, &changes, 0, NULL);
+	int port = 0;
+	ck_assert_int_eq(
+		json_unpack(plan, "{s[{s[{s[{sns{si}}]}]}]}", "vips", "endpoints", "fields", "from", "to", "port", &port), 0);
+	ck_assert_int_eq(port, 8080);
+	json_decref(plan);
+	change_list_fini(&changes);
+	store_fini(&after);
+	cluster_state_fini(&s);
+}
+END_TEST
+
 SUITE_MAIN("plan", the_share_of_buckets_that_a_plan_says_moves_is_what_the_tables_of_muxes_show,
-           a_plan_says_that_a_prefix_is_allowed_in_place_of_denied)
+           a_plan_says_that_a_prefix_is_allowed_in_place_of_denied, a_plan_shows_a_new_probe_and_leaks_nothing)

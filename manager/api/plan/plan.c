@@ -194,9 +194,11 @@ static json_t *make_dips(const struct endpoint *old, const struct endpoint *new)
 
 static json_t *make_probe(const struct endpoint *e)
 {
+	if (e->probe.type == PROBE_NONE)
+		return NULL;
 	json_t *probe = json_object();
 	fields_json_put(probe, &probe_record, &e->probe);
-	return e->probe.type != PROBE_NONE ? probe : NULL;
+	return probe;
 }
 
 // "3 allowed, 10 denied"; "all" of an endpoint without lists.
