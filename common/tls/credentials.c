@@ -169,21 +169,22 @@ static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_conte
 static int read_context(const char *dir, struct credentials_mark *marks, SSL_CTX **ret_context,
                         struct certificate *ret_certificate, struct error *err)
 {
-	char *texts[CREDENTIALS_FILES] = { NULL };
+	struct credentials_file files[CREDENTIALS_FILES];
 	int code = 0;
+	credentials_read_files(dir, files);
 	for (int i = 0; i < CREDENTIALS_FILES && code == 0; i++)
-		code = credentials_read_file(dir, i, &texts[i], &marks[i], err);
+		if (files[i].text != NULL)
+			marks[i] = files[i].mark;
+		else
+			code = error_set(err, files[i].error.code, "%s", files[i].error.text);
 	if (code == 0) {
-		struct credentials_pem pem = { texts[CREDENTIALS_FILE_AUTHORITIES], texts[CREDENTIALS_FILE_CERTIFICATE],
-			                           texts[CREDENTIALS_FILE_KEY] };
+		struct credentials_pem pem = { files[CREDENTIALS_FILE_AUTHORITIES].text,
+			                           files[CREDENTIALS_FILE_CERTIFICATE].text, files[CREDENTIALS_FILE_KEY].text };
 		code = create_context(&pem, ret_context, ret_certificate, err);
 		if (code != 0)
 			error_prefix(err, "%s/", dir);
 	}
-	if (texts[CREDENTIALS_FILE_KEY] != NULL)
-		OPENSSL_cleanse(texts[CREDENTIALS_FILE_KEY], strlen(texts[CREDENTIALS_FILE_KEY]));
-	for (int i = 0; i < CREDENTIALS_FILES; i++)
-		memory_free(texts[i]);
+	credentials_free_files(files);
 	return code;
 }
 

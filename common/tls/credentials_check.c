@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/base/memory.h"
 #include "common/tls/credentials_files.h"
 
 struct check {
@@ -16,6 +15,7 @@ struct check {
 	const struct identity *owner;
 	uint64_t now_s;
 	struct credentials_faults *faults;
+	struct credentials_file files[CREDENTIALS_FILES];
 	X509_STORE *authorities; // NULL: there are none that can be used; likewise the others
 	X509 *certificate;
 	STACK_OF(X509) * chain; // intermediate ones
@@ -38,31 +38,24 @@ static void add(struct check *c, bool is_warning, const char *format, ...)
 
 // ---- files ----
 
-static BIO *open_file(struct check *c, int file, char **ret_text)
+static BIO *open_file(struct check *c, int file)
 {
-	struct credentials_mark mark;
-	struct error err = { 0 };
-	*ret_text = NULL;
-	if (credentials_read_file(c->dir, file, ret_text, &mark, &err) == 0)
-		return BIO_new_mem_buf(*ret_text, -1);
-	add(c, false, "%s", err.text);
+	if (c->files[file].text != NULL)
+		return BIO_new_mem_buf(c->files[file].text, -1);
+	add(c, false, "%s", c->files[file].error.text);
 	return NULL;
 }
 
-static void close_file(BIO *bio, char *text)
+static void close_file(BIO *bio)
 {
 	BIO_free(bio);
-	if (text != NULL)
-		OPENSSL_cleanse(text, strlen(text));
-	memory_free(text);
 	ERR_clear_error();
 }
 
 static void read_authorities(struct check *c)
 {
-	char *text;
 	int n = 0;
-	BIO *bio = open_file(c, CREDENTIALS_FILE_AUTHORITIES, &text);
+	BIO *bio = open_file(c, CREDENTIALS_FILE_AUTHORITIES);
 	X509_STORE *store = X509_STORE_new();
 	for (X509 *x; bio != NULL && (x = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL; X509_free(x))
 		n += X509_STORE_add_cert(store, x);
@@ -73,13 +66,12 @@ static void read_authorities(struct check *c)
 		if (bio != NULL)
 			add(c, false, "%s/ca.crt: contains no PEM certificate", c->dir);
 	}
-	close_file(bio, text);
+	close_file(bio);
 }
 
 static void read_certificate(struct check *c)
 {
-	char *text;
-	BIO *bio = open_file(c, CREDENTIALS_FILE_CERTIFICATE, &text);
+	BIO *bio = open_file(c, CREDENTIALS_FILE_CERTIFICATE);
 	c->chain = sk_X509_new_null();
 	if (bio != NULL)
 		c->certificate = PEM_read_bio_X509(bio, NULL, NULL, NULL);
@@ -88,18 +80,17 @@ static void read_certificate(struct check *c)
 			X509_free(x);
 	if (bio != NULL && c->certificate == NULL)
 		add(c, false, "%s/tls.crt: contains no PEM certificate", c->dir);
-	close_file(bio, text);
+	close_file(bio);
 }
 
 static void read_key(struct check *c)
 {
-	char *text;
-	BIO *bio = open_file(c, CREDENTIALS_FILE_KEY, &text);
+	BIO *bio = open_file(c, CREDENTIALS_FILE_KEY);
 	if (bio != NULL)
 		c->key = PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL);
 	if (bio != NULL && c->key == NULL)
 		add(c, false, "%s/tls.key: contains no PEM private key", c->dir);
-	close_file(bio, text);
+	close_file(bio);
 }
 
 // ---- what they say ----
@@ -200,12 +191,14 @@ void credentials_check(const char *dir, const struct identity *owner, uint64_t n
 		add(&c, true, "%s: does not exist, so certificates were not checked; `anantactl pki issue` makes them", dir);
 		return;
 	}
+	credentials_read_files(dir, c.files);
 	read_authorities(&c);
 	read_certificate(&c);
 	struct error ignored;
 	if (credentials_find_ignored(dir, &ignored))
 		add(&c, true, "%s", ignored.text);
 	read_key(&c);
+	credentials_free_files(c.files);
 	check_key(&c);
 	if (c.certificate != NULL) {
 		struct certificate is;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 
 #define FILE_MAX_BYTES (256 * 1024)
 #define PATH_BYTES 1024
+#define READS_MAX 100 // of files whose key changes during each read
 #define NEXT_CERTIFICATE "tls.crt.next"
 #define NEXT_KEY "tls.key.next"
 
@@ -92,16 +94,58 @@ bool credentials_find_ignored(const char *dir, struct error *ret_warning)
 	return is_found;
 }
 
-int credentials_read_file(const char *dir, int file, char **ret_text, struct credentials_mark *ret_mark,
-                          struct error *err)
+static bool has_file(const char *dir, const char *name)
 {
+	char path[PATH_BYTES];
+	return name_file(dir, name, path, NULL) == 0 && faccessat(AT_FDCWD, path, F_OK, AT_EACCESS) == 0;
+}
+
+static void read_file(const char *dir, int file, struct credentials_file *files)
+{
+	struct credentials_file *f = &files[file];
 	struct error why = { 0 };
 	size_t n;
-	const int code = read_text(dir, credentials_file_names[file], ret_text, &n, ret_mark, &why);
-	if (code == 0)
-		return 0;
-	return error_set(err, (enum error_code)code, "%s%s", why.text,
-	                 code == ERR_IO ? "; `anantactl pki issue` makes certificates" : "");
+	*f = (struct credentials_file){ .text = NULL };
+	const int code = read_text(dir, credentials_file_names[file], &f->text, &n, &f->mark, &why);
+	if (code != 0)
+		error_set(&f->error, (enum error_code)code, "%s%s", why.text,
+		          code == ERR_IO ? "; `anantactl pki issue` makes certificates" : "");
+}
+
+// Between the two moves of credentials_replace_files, the certificate of tls.key is the next one. That is read first, since it becomes tls.crt.
+static void read_certificate(const char *dir, struct credentials_file *files)
+{
+	char *next = NULL;
+	const bool is_between = credentials_read_text(dir, NEXT_CERTIFICATE, &next, NULL) == 0 && !has_file(dir, NEXT_KEY);
+	read_file(dir, CREDENTIALS_FILE_CERTIFICATE, files);
+	if (is_between) {
+		memory_free(files[CREDENTIALS_FILE_CERTIFICATE].text);
+		files[CREDENTIALS_FILE_CERTIFICATE].text = next;
+	} else {
+		memory_free(next);
+	}
+}
+
+void credentials_read_files(const char *dir, struct credentials_file ret_files[CREDENTIALS_FILES])
+{
+	const struct credentials_file *key = &ret_files[CREDENTIALS_FILE_KEY];
+	for (int n = 1;; n++) {
+		read_file(dir, CREDENTIALS_FILE_KEY, ret_files);
+		read_certificate(dir, ret_files);
+		read_file(dir, CREDENTIALS_FILE_AUTHORITIES, ret_files);
+		if (key->text == NULL || n == READS_MAX || !credentials_file_has_changed(dir, CREDENTIALS_FILE_KEY, &key->mark))
+			return;
+		credentials_free_files(ret_files);
+	}
+}
+
+void credentials_free_files(struct credentials_file files[CREDENTIALS_FILES])
+{
+	for (int i = 0; i < CREDENTIALS_FILES; i++) {
+		if (files[i].text != NULL)
+			OPENSSL_cleanse(files[i].text, strlen(files[i].text));
+		memory_free(files[i].text);
+	}
 }
 
 bool credentials_file_has_changed(const char *dir, int file, const struct credentials_mark *mark)
@@ -159,9 +203,6 @@ int credentials_replace_files(const char *dir, const char *chain, const char *ke
 
 void credentials_finish_replacing(const char *dir)
 {
-	char key[PATH_BYTES];
-	char certificate[PATH_BYTES];
-	if (name_file(dir, NEXT_KEY, key, NULL) == 0 && name_file(dir, NEXT_CERTIFICATE, certificate, NULL) == 0 &&
-	    faccessat(AT_FDCWD, certificate, F_OK, AT_EACCESS) == 0 && faccessat(AT_FDCWD, key, F_OK, AT_EACCESS) != 0)
+	if (has_file(dir, NEXT_CERTIFICATE) && !has_file(dir, NEXT_KEY))
 		(void)move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], NULL);
 }

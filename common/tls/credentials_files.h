@@ -15,9 +15,16 @@ struct credentials_mark {
 	struct timespec changed;
 };
 
-// The whole file, ended by a 0; for memory_free. ERR_IO, ERR_INVALID, ERR_NO_MEMORY.
-NODISCARD int credentials_read_file(const char *dir, int file, char **ret_text, struct credentials_mark *ret_mark,
-                                    struct error *err);
+struct credentials_file {
+	char *text; // NULL: it cannot be read, and `error` says why
+	struct credentials_mark mark;
+	struct error error;
+};
+
+// The key and the certificate belong together, even if another process replaces them meanwhile or crashed while it did.
+// Takes no lock and writes nothing, so a reader cannot hold up a daemon.
+void credentials_read_files(const char *dir, struct credentials_file ret_files[CREDENTIALS_FILES]);
+void credentials_free_files(struct credentials_file files[CREDENTIALS_FILES]);
 
 // One that is not there has a mark that is all 0.
 bool credentials_file_has_changed(const char *dir, int file, const struct credentials_mark *mark);

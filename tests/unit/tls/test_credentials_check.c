@@ -141,6 +141,42 @@ START_TEST(files_that_are_not_there_are_a_fault_and_a_missing_directory_is_a_war
 }
 END_TEST
 
+static void move_in(const char *from_dir, const char *from, const char *to)
+{
+	char paths[2][128];
+	ck_assert(text_format(paths[0], sizeof paths[0], "%s/%s", from_dir, from));
+	ck_assert(text_format(paths[1], sizeof paths[1], "%s/%s", dir, to));
+	ck_assert_int_eq(rename(paths[0], paths[1]), 0);
+}
+
+static void assert_sound(void)
+{
+	check_as("mux/mux1", (uint64_t)time(NULL));
+	ck_assert_msg(faults.n == 0, "%s", faults.items[0].text);
+}
+
+START_TEST(the_key_fits_the_certificate_after_each_step_of_a_renewal)
+{
+	char next[] = "/tmp/test-credentials-next-XXXXXX";
+	ck_assert_ptr_nonnull(mkdtemp(next));
+	begin();
+	test_pki_write(dir, "mux/mux1");
+	test_pki_write(next, "mux/mux1");
+	move_in(next, "tls.key", "tls.key.next");
+	assert_sound();
+	move_in(next, "tls.crt", "tls.crt.next");
+	assert_sound();
+	move_in(dir, "tls.key.next", "tls.key");
+	assert_sound();
+	move_in(dir, "tls.crt.next", "tls.crt");
+	assert_sound();
+	move_in(next, "ca.crt", "ca.crt");
+	ck_assert_int_eq(rmdir(next), 0);
+	test_pki_remove(dir);
+}
+END_TEST
+
 SUITE_MAIN("credentials-check", a_certificate_that_fits_is_not_spoken_of, that_of_another_node_is_named,
            dates_are_compared_with_the_clock, every_file_that_is_wrong_is_named,
+           the_key_fits_the_certificate_after_each_step_of_a_renewal,
            files_that_are_not_there_are_a_fault_and_a_missing_directory_is_a_warning)
