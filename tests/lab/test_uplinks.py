@@ -34,14 +34,13 @@ class Uplinks(unittest.TestCase):
         self.addCleanup(lab.down)
         lab.apply(document(self.vip, endpoint(["vm1-1"]), endpoint(["vm1-1"], port=PORT, dip_port=PORT, name="iperf")))
         lab.wait_announced(self.vip)
-        before = lab.counters("host", "host1")  # a port may refuse a frame while the lab starts
         self.assertEqual(lab.checksum_of(lab.start_download(self.vip, "/big")), lab.big_checksum())
         self.assertGreater(self.run_iperf(lab)["sum_received"]["bytes"], BYTES_MIN)
         end = self.run_iperf(lab, "-R")
         self.assertGreater(end["sum_received"]["bytes"], BYTES_MIN)
         self.assertLess(end["sum_sent"]["retransmits"], RETRANSMITTED_MAX * end["sum_sent"]["bytes"] / 1400)
         counted = lab.counters("host", "host1")
-        lost = {name: counted[name] - before[name] for name in LOST}
+        lost = {name: counted[name] for name in LOST}
         self.assertEqual(set(lost.values()), {0}, lost)
 
     def test_vms_send_and_receive_by_af_xdp(self):

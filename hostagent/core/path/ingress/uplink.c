@@ -133,11 +133,22 @@ static void tunnel_to_host(const struct agent *a, struct agent_packet *io)
 		p->kind = parse_inner(p) && mux_probe_is_one(p) ? PACKET_MUX_PROBE : PACKET_HOST;
 }
 
+// The agent can verify no probe yet, and the host's kernel has no use for one.
+static void tunnel_without_config(struct packet *p)
+{
+	if (parse_inner(p) && mux_probe_is_one(p))
+		classify_invalid(p, DROP_NO_CONFIG);
+	else
+		p->kind = PACKET_HOST;
+}
+
 static void to_host(const struct agent *a, struct agent_packet *io)
 {
 	struct packet *p = &io->in;
-	if (p->status != DROP_NONE || !ip_protocol_is_tunnel(p->ip.protocol) || a->config == NULL)
+	if (p->status != DROP_NONE || !ip_protocol_is_tunnel(p->ip.protocol))
 		p->kind = is_nd(p) ? PACKET_ND : PACKET_HOST;
+	else if (a->config == NULL)
+		tunnel_without_config(p);
 	else if (!moves_any(a) || !has_moved_here(a, p))
 		tunnel_to_host(a, io);
 }

@@ -134,6 +134,22 @@ START_TEST(a_probe_comes_back_from_a_dip_and_from_the_host_itself)
 }
 END_TEST
 
+// A probe of full size is too long for the host's tap, and the kernel would answer a small one with an ICMP error.
+START_TEST(a_probe_does_not_reach_the_kernel_before_the_first_configuration)
+{
+	begin();
+	for (uint32_t i = 0; i < 4; i++) {
+		const struct path_note probe = { .addr = addr_of("10.0.0.21", (i & 1) != 0), .is_full = (i & 2) != 0 };
+		struct test_frame frame = sent(&probe);
+		f.agent.config = NULL;
+		const struct agent_packet p = fixture_inbound(&f, &frame);
+		ck_assert_int_eq(p.verdict, AGENT_DROP);
+		ck_assert_int_eq(p.reason, DROP_NO_CONFIG);
+	}
+	end();
+}
+END_TEST
+
 START_TEST(the_next_probe_goes_the_way_of_the_dips_packets)
 {
 	begin();
@@ -274,5 +290,6 @@ END_TEST
 SUITE_MAIN("mux_probe", a_probe_of_full_size_fills_a_jumbo_frame,
            a_probe_comes_back_from_a_dip_and_from_the_host_itself,
            the_hosts_shard_answers_for_the_others_and_tells_their_load, the_next_probe_goes_the_way_of_the_dips_packets,
-           only_signed_probes_of_muxes_are_answered, a_tenants_packet_with_these_ports_is_no_probe,
-           a_mux_takes_signed_answers_of_hosts_only, a_mux_without_a_way_sends_no_probe)
+           a_probe_does_not_reach_the_kernel_before_the_first_configuration, only_signed_probes_of_muxes_are_answered,
+           a_tenants_packet_with_these_ports_is_no_probe, a_mux_takes_signed_answers_of_hosts_only,
+           a_mux_without_a_way_sends_no_probe)
