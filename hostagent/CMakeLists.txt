@@ -134,6 +134,8 @@ ananta_library(agent_io SOURCES
   io/attach_guard.c
   io/config.c
   io/control.c
+  io/control_alarms.c
+  io/control_status.c
   io/flow_file.c
   io/flow_files.c
   io/flow_transfer.c

@@ -7,32 +7,14 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/capture/capture_node.h"
 #include "common/io/clock.h"
-#include "common/io/kernel_watch.h"
 #include "common/io/log.h"
-#include "common/io/membership_socket.h"
-#include "common/io/node_troubles.h"
 #include "common/io/long_work.h"
-#include "common/io/state_saver.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/counters/counter_info.h"
-#include "common/model/node_state.h"
 #include "common/model/released_texts.h"
-#include "hostagent/core/handle_sweeper.h"
-#include "hostagent/core/services/ejections.h"
-#include "hostagent/io/announcer.h"
-#include "hostagent/io/attach_guard.h"
-#include "hostagent/io/link_watch.h"
-#include "hostagent/io/local_socket.h"
-#include "hostagent/io/mac_learner.h"
-#include "hostagent/io/move_control.h"
-#include "hostagent/io/prober.h"
+#include "hostagent/io/control_parts.h"
 #include "hostagent/io/flow_transfer.h"
 #include "hostagent/io/sharing/steered.h"
-#include "hostagent/io/snat_control.h"
-#include "hostagent/io/traffic_control.h"
-#include "hostagent/io/walls_status.h"
 
 #define TEND_MS 1000 // between looks for VM interfaces that came or went
 #define LINKS_MS 10 // from a change of an interface to a look: changes come in groups
@@ -43,47 +25,6 @@
 #define SEEN_SAVES 16 // in snat_gone_s: how closely a restarted agent knows when there was a leader last
 #define SEEN_SAVE_MS_MIN 1000
 #define SEEN_SAVE_MS_MAX 600000
-#define FASTPATH_VIPS_SHOWN 256u // those beyond have no counters
-#define COUNTERS_MAX (256 + 8 * AGENT_WORKERS_MAX + 3 * AGENT_PORTS_MAX)
-
-struct control {
-	const struct agent_file_config *config;
-	const struct state_dir *dir;
-	struct flow_files *flows;
-	struct data_plane *dp;
-	struct shared_uplink *shared; // NULL: the uplink is the agent's own
-	struct addr_handles *handles;
-	struct handle_sweeper sweeper;
-	struct store store;
-	struct agent_config *spare; // as the worker's (config.h); NULL: the next change makes one
-	struct snat_control snat;
-	struct prober *prober;
-	struct ejections ejections;
-	struct traffic_control traffic;
-	struct state_saver *saver;
-	uint64_t n_returned; // leases that were given back when something was saved last
-	uv_loop_t *loop;
-	struct manager_link *link;
-	struct local_socket *socket;
-	struct capture_node *capture;
-	uv_timer_t tend;
-	bool tends_soon;
-	struct link_watch links;
-	uv_timer_t orders;
-	uv_poll_t reports;
-	uv_poll_t vm_events;
-	struct mac_learner macs;
-	struct attach_guard attachments;
-	struct vm_runs runs;
-	struct node_troubles troubles;
-	struct announcer announcer;
-	struct kernel_watch *kernel;
-	struct move_control *moves;
-	struct membership_socket *membership;
-	bool has_had_leader; // since this process started
-	bool is_locked_out; // since it last had one
-	uint32_t n_open_handles;
-};
 
 // ---- Configuration ----
 
@@ -329,112 +270,6 @@ static void on_notice(const struct message *m, void *user)
 	send_orders(c);
 }
 
-// ---- Interfaces of VMs ----
-
-static const char *dip_state(const struct control *c, const struct agent_dip *dip)
-{
-	if (dip->problem != DIP_OK)
-		return dip_problem_name(dip->problem);
-	switch (data_plane_port_state(c->dp, dip->port)) {
-	case VM_PORT_OPEN: return "attached";
-	case VM_PORT_STARTING:
-	case VM_PORT_DOWN: return "interface-down";
-	case VM_PORT_FAILED: return "port-failed";
-	case VM_PORT_REFUSED: return "interface-refused";
-	case VM_PORT_MISSING:
-	case VM_PORT_UNUSED: break;
-	}
-	return "missing-interface";
-}
-
-// What keeps packets from the VM, for people; buf has room for CAUSE_BYTES. NULL: nothing is known.
-static const char *find_trouble(const struct control *c, const struct agent_dip *dip, char *buf)
-{
-	static const char *const problems[] = {
-		[DIP_NO_PORT_LEFT] = "the agent serves as many interfaces as max_vms allows",
-		[DIP_MAC_CONFLICT] = "another DIP of the interface has another MAC",
-		[DIP_BAD_INTERFACE] = "invalid interface name",
-	};
-	uint8_t mac[6];
-	char text[MAC_TEXT_BYTES];
-	if (dip->problem != DIP_OK)
-		return problems[dip->problem];
-	const char *trouble = data_plane_port_trouble(c->dp, dip->port);
-	if (trouble != NULL)
-		return trouble;
-	switch (data_plane_port_state(c->dp, dip->port)) {
-	case VM_PORT_OPEN: break;
-	case VM_PORT_STARTING:
-	case VM_PORT_DOWN: return "interface down";
-	case VM_PORT_REFUSED: // that has a trouble
-	case VM_PORT_FAILED: return "port-failed";
-	case VM_PORT_MISSING:
-	case VM_PORT_UNUSED: return PORT_NO_INTERFACE;
-	}
-	switch (data_plane_judge_mac(c->dp, dip->port, mac)) {
-	case VM_MAC_SILENT: return "the VM does not answer, so its MAC is unknown";
-	case VM_MAC_OTHER:
-		(void)text_format(buf, CAUSE_BYTES, "the VM has MAC %s: attach it with that one", mac_format(mac, text));
-		return buf;
-	case VM_MAC_FINE:
-	case VM_MAC_SEEN: break;
-	}
-	return move_control_find_trouble(c->moves, &dip->dip, buf);
-}
-
-// What the prober is to know of the VM's port. A VM with another MAC gets nothing either.
-static enum prober_port look_at_port(const struct control *c, const struct agent_dip *dip, bool has_trouble)
-{
-	const enum vm_port_state state = dip->problem == DIP_OK ? data_plane_port_state(c->dp, dip->port) : VM_PORT_UNUSED;
-	if (state == VM_PORT_OPEN && !has_trouble)
-		return PROBER_PORT_OPEN;
-	return state == VM_PORT_OPEN || state == VM_PORT_DOWN ? PROBER_PORT_DOWN : PROBER_PORT_MISSING;
-}
-
-static bool is_starting(const struct control *c, const struct agent_dip *dip)
-{
-	return dip->problem == DIP_OK && data_plane_port_state(c->dp, dip->port) == VM_PORT_STARTING;
-}
-
-// Those that are not there are missing only when all that can be opened are open: after a start that takes a while.
-static void tell_prober(struct control *c, bool is_settled)
-{
-	const struct agent_config *config = data_plane_get_config(c->dp);
-	for (uint32_t i = 0; config != NULL && i < config->n_dips; i++) {
-		const struct agent_dip *dip = &config->dips[i];
-		char buf[CAUSE_BYTES];
-		const char *trouble = find_trouble(c, dip, buf);
-		enum prober_port port = look_at_port(c, dip, trouble != NULL);
-		if (!is_starting(c, dip) && (port != PROBER_PORT_MISSING || is_settled))
-			prober_set_port(c->prober, &dip->dip, port, trouble != NULL ? trouble : "");
-	}
-}
-
-static bool is_refused(const struct control *c, const char *interface)
-{
-	const struct agent_config *config = data_plane_get_config(c->dp);
-	for (uint16_t i = 0; config != NULL && i < config->n_ports; i++)
-		if (strcmp(config->ports[i].interface, interface) == 0)
-			return data_plane_port_state(c->dp, i) == VM_PORT_REFUSED;
-	return false;
-}
-
-// Attachments that came with the configuration, and cannot be refused but here.
-static void note_refused(struct control *c)
-{
-	const struct agent_config *config = data_plane_get_config(c->dp);
-	const struct troubles *list = &c->troubles.list;
-	for (uint32_t i = list->n; i > 0; i--) {
-		const struct trouble t = list->items[i - 1];
-		if (trouble_is(&t, TROUBLE_INTERFACE_REFUSED) && !is_refused(c, t.object))
-			node_trouble_end(&c->troubles, TROUBLE_INTERFACE_REFUSED, t.object);
-	}
-	for (uint16_t i = 0; config != NULL && i < config->n_ports; i++)
-		if (config->ports[i].interface[0] != '\0' && data_plane_port_state(c->dp, i) == VM_PORT_REFUSED)
-			node_trouble_begin(&c->troubles, TROUBLE_INTERFACE_REFUSED, config->ports[i].interface, "%s",
-			                   data_plane_port_trouble(c->dp, i));
-}
-
 // ---- What time and managers bring ----
 
 // The configuration first: the worker carries out orders with it.
@@ -493,61 +328,6 @@ static void tend_attachments(struct control *c)
 		use_own_changes(c);
 }
 
-static void note_gateways(struct control *c, bool is_ip6)
-{
-	const struct node_config *node = &c->config->node;
-	const struct ip_addr *gateways[NODE_GATEWAYS_MAX];
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < node->n_gateways; i++)
-		if (ip_addr_is_v4(&node->gateways[i]) != is_ip6)
-			gateways[n++] = &node->gateways[i];
-	const uint32_t failed = data_plane_failed_gateways(c->dp, is_ip6);
-	const char *effect =
-		failed == (1u << n) - 1 ? "no other does, so packets of DIPs cannot leave this host" : TROUBLE_OTHER_GATEWAYS;
-	for (uint32_t i = 0; i < n; i++)
-		node_trouble_set_gateway(&c->troubles, gateways[i], (failed >> i & 1) != 0, effect);
-}
-
-static const struct duplicate *find_duplicate(const struct control *c, const struct duplicate *list, uint32_t n,
-                                              const char *object)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	for (uint32_t i = 0; i < n; i++) {
-		const bool is_dip = agent_config_dip_is_local(&c->store, c->config->node.name, &list[i].addr);
-		const bool is_host = ip_addr_equal(&list[i].addr, &c->config->node.address.addr) ||
-		                     ip_addr_equal(&list[i].addr, &c->config->node.address6.addr);
-		if ((is_dip || is_host) && duplicate_is_certain(&list[i], is_dip) &&
-		    strcmp(ip_addr_format(&list[i].addr, text), object) == 0)
-			return &list[i];
-	}
-	return NULL;
-}
-
-static void note_duplicates(struct control *c)
-{
-	struct duplicate list[DUPLICATES_MAX];
-	char text[IP_ADDR_TEXT_BYTES];
-	char ours[MAC_TEXT_BYTES];
-	char other[MAC_TEXT_BYTES];
-	const uint32_t n = data_plane_read_duplicates(c->dp, list);
-	for (uint32_t i = c->troubles.list.n; i > 0; i--) {
-		const struct trouble t = c->troubles.list.items[i - 1];
-		if (trouble_is(&t, TROUBLE_DUPLICATE_ADDRESS) && find_duplicate(c, list, n, t.object) == NULL)
-			node_trouble_end(&c->troubles, TROUBLE_DUPLICATE_ADDRESS, t.object);
-	}
-	for (uint32_t i = 0; i < n; i++)
-		if (find_duplicate(c, list, n, ip_addr_format(&list[i].addr, text)) != NULL)
-			node_trouble_begin(&c->troubles, TROUBLE_DUPLICATE_ADDRESS, text, "%s has this address, and %s has it, too",
-			                   mac_format(list[i].ours.bytes, ours), mac_format(list[i].other.bytes, other));
-}
-
-static void note_workers(struct control *c)
-{
-	if (c->flows->shortage.code != 0)
-		node_trouble_begin(&c->troubles, TROUBLE_WORKERS_MISSING, "workers", "%u of %u workers run: %s",
-		                   data_plane_shards(c->dp), c->config->n_workers, c->flows->shortage.text);
-}
-
 // Without a spare the configuration may lag behind the store, and without a leader behind the restored flows.
 static void sweep_handles(struct control *c)
 {
@@ -595,13 +375,8 @@ static void on_tend(uv_timer_t *timer)
 	long_work_end();
 	if (is_more)
 		cut_off_on_port(&c->attachments.state, mono_from_us(uv_now(c->loop) * 1000));
-	tell_prober(c, !is_more);
-	node_trouble_check_certificate(&c->troubles);
-	note_duplicates(c);
-	note_gateways(c, false);
-	note_gateways(c, true);
-	note_refused(c);
-	note_workers(c);
+	control_update_prober(c, !is_more);
+	control_update_alarms(c);
 	sweep_handles(c);
 	mac_learner_tend(&c->macs, &c->store);
 	announcer_tend(&c->announcer, c->dp);
@@ -767,128 +542,7 @@ static int ask_muxes(struct control *c, struct error *err)
 	return 0;
 }
 
-// ---- Status ----
-
-static void fill_dips(const struct control *c, const struct agent_config *config, struct node_status *status)
-{
-	status->dips = memory_array(config->n_dips, sizeof *status->dips);
-	if (status->dips == NULL)
-		return;
-	for (uint32_t i = 0; i < config->n_dips; i++) {
-		struct dip_status *d = &status->dips[status->n_dips++];
-		d->dip = config->dips[i].dip;
-		d->flows = data_plane_dip_flows(c->dp, addr_handles_give(c->handles, d->dip.bytes)); // it has its handle
-		(void)text_copy(d->state, sizeof d->state, dip_state(c, &config->dips[i]));
-	}
-}
-
-static int compare_dips(const void *a, const void *b)
-{
-	return ip_addr_compare(&((const struct dip_status *)a)->dip, &((const struct dip_status *)b)->dip);
-}
-
-static void fill_dip_snat(struct dip_snat *d, const struct snat_dip_status *s, uint32_t n_held)
-{
-	*d = (struct dip_snat){
-		.leased_ports = s->leased_ports,
-		.used_ports = s->used_ports,
-		.flows = s->flows,
-		.held_packets = n_held,
-		.refused = s->refused,
-		.n_busiest = s->n_busiest < SNAT_BUSIEST ? s->n_busiest : SNAT_BUSIEST,
-	};
-	for (uint32_t i = 0; i < d->n_busiest; i++)
-		d->busiest[i] = (struct snat_destination){ .addr = s->busiest[i].remote,
-			                                       .port = be16_to(s->busiest[i].remote_port),
-			                                       .protocol = s->busiest[i].protocol,
-			                                       .n_ports = s->busiest[i].n_ports };
-}
-
-// After fill_dips: they are in the order of their addresses. A question about one VIP with snat.as_is gets the use of that VIP alone.
-static void fill_snat(const struct control *c, struct node_status *status)
-{
-	const struct traffic_ask *ask = status->traffic_ask;
-	const struct vip_config *vip = ask != NULL && ask->n_vips == 1 ? store_lookup_vip(&c->store, ask->vips) : NULL;
-	const struct addr_ref source =
-		vip != NULL && vip->snat.as_is ? addr_handles_give(c->handles, vip->vip.bytes) : ADDR_REF_NONE;
-	for (uint32_t slot = 0; slot < data_plane_snat_slots(c->dp); slot++) {
-		struct snat_dip_status s;
-		uint32_t n_held;
-		if (!data_plane_read_snat(c->dp, (uint16_t)slot, &s, &n_held) || !addr_ref_equal(s.source, source))
-			continue;
-		struct dip_status key = { 0 };
-		addr_handles_expand(c->handles, s.dip, key.dip.bytes);
-		struct dip_status *d = bsearch(&key, status->dips, status->n_dips, sizeof key, compare_dips);
-		if (d != NULL)
-			fill_dip_snat(&d->snat, &s, n_held);
-	}
-}
-
-// What came straight to each VIP of this host.
-static void fill_direct(const struct control *c, struct node_status *status)
-{
-	static struct fastpath_vip vips[FASTPATH_VIPS_SHOWN];
-	uint32_t n = data_plane_read_fastpath(c->dp, vips, FASTPATH_VIPS_SHOWN);
-	for (uint32_t i = 0; i < n && i < FASTPATH_VIPS_SHOWN; i++) {
-		char text[IP_ADDR_TEXT_BYTES];
-		struct ip_addr vip;
-		if (addr_ref_is_none(vips[i].vip)) // those that found no place of their own
-			continue;
-		addr_handles_expand(c->handles, vips[i].vip, vip.bytes);
-		ip_addr_format(&vip, text);
-		status->counters[status->n_counters++] = counter_of_agent(AGENT_direct_packets, text, vips[i].packets);
-		status->counters[status->n_counters++] = counter_of_agent(AGENT_direct_bytes, text, vips[i].bytes);
-	}
-}
-
-static void fill_counters(const struct control *c, struct node_status *status)
-{
-	const uint32_t max =
-		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 4 + 2 * FASTPATH_VIPS_SHOWN;
-	status->counters = memory_array(max, sizeof *status->counters);
-	if (status->counters == NULL)
-		return;
-	uint32_t n = data_plane_read_counters(c->dp, status->counters, COUNTERS_MAX);
-	if (n > COUNTERS_MAX)
-		n = COUNTERS_MAX;
-	snat_control_read_counters(&c->snat, status->counters + n);
-	n += SNAT_CONTROL_N_COUNTERS;
-	move_control_read_counters(c->moves, status->counters + n);
-	n += MOVE_N_COUNTERS;
-	prober_read_counters(c->prober, status->counters + n);
-	n += PROBER_N_COUNTERS;
-	status->counters[n++] = counter_of_agent(AGENT_changes_deferred, "", c->runs.deferred.n);
-	status->counters[n++] = counter_of_agent(AGENT_hosts_known, "", c->store.hosts.n);
-	status->counters[n++] = counter_of_agent(AGENT_state_unsaved, "", state_saver_is_behind(c->saver));
-	status->counters[n++] = counter_of_agent(AGENT_kernel_repairs, "", kernel_watch_repairs(c->kernel));
-	status->n_counters = n;
-	fill_direct(c, status);
-}
-
-static void on_status_request(struct node_status *status, void *user)
-{
-	const struct control *c = user;
-	const struct agent_config *config = data_plane_get_config(c->dp);
-	if (status->interface[0] != '\0' && data_plane_judge_interface(c->dp, status->interface, status->refusal) == NULL)
-		status->refusal[0] = '\0';
-	status->role = ROLE_AGENT;
-	status->version = c->store.version;
-	(void)text_copy(status->name, sizeof status->name, c->config->node.name);
-	(void)text_copy(status->program_version, sizeof status->program_version, ANANTA_VERSION);
-	(void)text_copy(status->state, sizeof status->state, node_state_name(config != NULL ? NODE_READY : NODE_NO_CONFIG));
-	if (config != NULL && status->detail != DETAIL_BRIEF) {
-		fill_dips(c, config, status);
-		fill_snat(c, status);
-		walls_status_fill(c->dp, config, status);
-	}
-	if (status->detail != DETAIL_BRIEF) {
-		fill_counters(c, status);
-		move_control_fill(c->moves, status);
-	}
-	traffic_control_fill(&c->traffic, status);
-	node_troubles_fill(&c->troubles, status);
-	announcer_fill(&c->announcer, status);
-}
+// ---- The link to the leader ----
 
 static void on_link_state(bool is_up, const struct error *err, void *user)
 {
@@ -927,7 +581,7 @@ static void on_subscribe(struct subscribe *subscribe, void *user)
 }
 
 static const struct manager_link_handler link_handler = { .on_update = on_update,
-	                                                      .on_status_request = on_status_request,
+	                                                      .on_status_request = control_fill_status,
 	                                                      .on_notice = on_notice,
 	                                                      .on_lockout = on_lockout,
 	                                                      .on_state = on_link_state,
@@ -966,7 +620,7 @@ static int start_socket(struct control *c, uv_loop_t *loop, struct error *err)
 		.host = c->config->node.name,
 		.store = &c->store,
 		.runs = &c->runs,
-		.on_status_request = on_status_request,
+		.on_status_request = control_fill_status,
 		.judge_interface = judge_interface,
 		.user = c,
 	};
