@@ -11,14 +11,26 @@ void config_diff_fini(struct config_diff *d)
 	*d = (struct config_diff){ 0 };
 }
 
+// "env!=$KEEP" with an unset variable matches nearly every VIP.
+static int check_pruning(const struct selector *s, struct error *err)
+{
+	for (const struct selector_term *t = s->terms; t < s->terms + s->n; t++)
+		if (t->is_negated && t->has_value && t->label.value[0] == '\0')
+			return error_set(err, ERR_INVALID,
+			                 "selector: \"%s!=\" has no value, so it would prune VIPs whatever this label says",
+			                 t->label.key);
+	return 0;
+}
+
 int config_scope_complete(struct config_scope *scope, const char *selector, struct error *err)
 {
 	if (scope->tenant != NULL && !text_is_name(scope->tenant))
 		return error_set(err, ERR_INVALID, "tenant: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	if (scope->owner != NULL && (!label_is_word(scope->owner) || strlen(scope->owner) >= NAME_BYTES))
 		return error_set(err, ERR_INVALID, "owner: " LABEL_WORD_RULE " (at most 63)");
-	return selector != NULL && selector_parse(selector, &scope->selector, err) != 0 ? error_prefix(err, "selector: ")
-	                                                                                : 0;
+	if (selector != NULL && selector_parse(selector, &scope->selector, err) != 0)
+		return error_prefix(err, "selector: ");
+	return scope->prunes ? check_pruning(&scope->selector, err) : 0;
 }
 
 static bool has(const struct addr_list *set, const struct ip_addr *addr)

@@ -154,23 +154,8 @@ static int take_items(struct parser *p, const char *text, int (*take)(struct par
 
 static int take_list(struct parser *p, option_set bit, int (*take)(struct parser *p, char *item))
 {
-	int code = 0;
-	if ((p->options->repeated & bit) != 0)
-		code = error_set(p->err, ERR_INVALID, "is given twice; write one list, with commas");
-	else if (options_has(p->options, bit))
-		code = take_items(p, options_get(p->options, bit), take);
-	return code != 0 ? name_option(p, bit) : 0;
-}
-
-// --port may be repeated, as Docker's --publish is.
-static int take_ports(struct parser *p)
-{
-	if (p->options->n_ports > PORT_OPTIONS_MAX)
-		return error_set(p->err, ERR_LIMIT, "is given more than %d times; write a list, with commas", PORT_OPTIONS_MAX);
-	for (uint32_t i = 0; i < p->options->n_ports; i++)
-		if (take_items(p, p->options->ports[i], take_endpoint) != 0)
-			return p->err->code;
-	return 0;
+	const char *text = options_get(p->options, bit);
+	return text != NULL && take_items(p, text, take) != 0 ? name_option(p, bit) : 0;
 }
 
 // TYPE[:PORT][/PATH], or "none". "http:/healthz" is accepted, too.
@@ -205,7 +190,7 @@ static int take_next_probe(struct parser *p, char *item)
 static int take_probes(struct parser *p, const char *text)
 {
 	const size_t n_endpoints = json_array_size(endpoints_of(p->line));
-	if ((p->options->repeated & OPTION_PROBE) != 0 && (p->has_target || p->options->n_ports > 1))
+	if ((p->options->repeated & OPTION_PROBE) != 0 && (p->has_target || (p->options->repeated & OPTION_PORT) != 0))
 		return error_set(p->err, ERR_INVALID,
 		                 "is given twice; write one list, such as --port 80:8080,443:8443 --probe http,tls");
 	if (p->has_target && n_endpoints > 1 && strchr(text, ',') != NULL) {
@@ -252,9 +237,8 @@ int vip_line_parse(struct vip_line *line, const char *name, const struct options
 			err, ERR_INVALID,
 			"NAME: " LABEL_WORD_RULE " with at least one letter, got \"%.60s\"; --address sets the address", name);
 	line->document = json_pack("{s:s, s:[], s:{}}", "name", name, "endpoints", "labels");
-	if (take_ports(&p) != 0)
-		return name_option(&p, OPTION_PORT);
-	if (take_list(&p, OPTION_TO, take_server) != 0 || take_list(&p, OPTION_LABELS, take_label) != 0)
+	if (take_list(&p, OPTION_PORT, take_endpoint) != 0 || take_list(&p, OPTION_TO, take_server) != 0 ||
+	    take_list(&p, OPTION_LABELS, take_label) != 0)
 		return err->code;
 	if (probe != NULL && take_probes(&p, probe) != 0)
 		return name_option(&p, OPTION_PROBE);

@@ -2,9 +2,11 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/base/text.h"
 #include "manager/api/table/openapi.h"
 #include "manager/cli/shell/help.h"
+#include "manager/cli/shell/option_values.h"
 #include "manager/cli/shell/terminal.h"
 #include "manager/cli/shell/vip_operands.h"
 
@@ -243,10 +245,16 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	struct options resolved = *o;
 	struct vip_operands room;
 	struct cli cli = { .options = &resolved, .only_reads = only_reads(c, o) };
-	status = vip_operands_resolve(c, n_words, &resolved, &room);
+	char *lists = NULL;
+	status = option_values_check_empty(c, n_words, o, cli.only_reads);
+	if (status == STATUS_DONE)
+		status = option_values_merge(c, &resolved, &lists);
+	if (status == STATUS_DONE)
+		status = vip_operands_resolve(c, n_words, &resolved, &room);
 	if (status == STATUS_DONE)
 		status = c->run(&cli, resolved.operands[n_words]);
 	cli_fini(&cli);
+	memory_free(lists);
 	return status;
 }
 

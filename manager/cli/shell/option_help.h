@@ -12,7 +12,7 @@ struct option_help {
 
 // Options whose value has another form in some commands.
 static const struct option_help option_usages[] = {
-	{ OPTION_POOL, "init", "--pool ADDRESSES" },
+	{ OPTION_POOL, "init", "--pool ADDRESSES,..." },
 	{ OPTION_NAME, "init", "--name NAME" },
 	{ OPTION_NAME, "join", "--name NAME" },
 	{ OPTION_ADDRESS, "explain", "--address VIP" },

@@ -6,7 +6,7 @@
 
 enum { DEFAULT_TIMEOUT_MS = 5000 };
 
-// In the order of their bits. Each says the name, and whether there is a value.
+// In the order of their bits. Each says the name, and whether there is a value. A comma marks a list.
 static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--name VM",
 	                                             "--dip ADDRESS",
@@ -75,9 +75,9 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--yes",
 	                                             "--rest DURATION",
 	                                             "--owner NAME",
-	                                             "--selector LABELS",
+	                                             "--selector LABEL,...",
 	                                             "--take-over",
-	                                             "--roles ROLES",
+	                                             "--roles ROLE,...",
 	                                             "--ttl DURATION",
 	                                             "--uses N",
 	                                             "--pool NAME",
@@ -220,13 +220,14 @@ static int give(struct options *o, option_set bit, const char *value, struct err
 		return error_set(err, ERR_INVALID, "-f: at most %d files and directories can be named", FILES_MAX);
 	if (bit == OPTION_FILE)
 		o->files[o->n_files++] = value;
-	if (bit == OPTION_PORT && o->n_ports++ < PORT_OPTIONS_MAX)
-		o->ports[o->n_ports - 1] = value;
 	return bit == OPTION_WAIT && value != NULL ? parse_timeout(o, "--wait", value, err) : 0;
 }
 
 static int take_value(struct options *o, int index, const char *value, struct error *err)
 {
+	if (o->n_occurrences == OPTION_VALUES_MAX)
+		return error_set(err, ERR_INVALID, "at most %d options can be given", OPTION_VALUES_MAX);
+	o->occurrences[o->n_occurrences++] = (struct option_value){ (uint32_t)index, value };
 	switch (index) {
 	case MANAGERS: o->managers = value; return 0;
 	case TLS: o->tls_dir = value; return 0;
@@ -250,7 +251,7 @@ static int take_version(struct options *o, struct line *l, const char *value, st
 	if (value == NULL && ((next[0] >= '0' && next[0] <= '9') || (o->n_operands > 0 && next[0] != '-')))
 		value = *l->next++;
 	o->wants_version = o->wants_version || value == NULL;
-	return value != NULL ? give(o, OPTION_VERSION, value, err) : 0;
+	return value != NULL ? take_value(o, (int)bit_index(OPTION_VERSION), value, err) : 0;
 }
 
 // `value`: what stands in the same word; NULL: nothing.

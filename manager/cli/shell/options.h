@@ -99,8 +99,14 @@ typedef unsigned __int128 option_set;
 #define OPTION_RESTORE OPTION_BIT(84)
 
 #define OPTION_BITS 85 // at most 127
-#define PORT_OPTIONS_MAX 64
+#define OPTION_VALUES_MAX 8192 // on one command line
 #define FILES_MAX 256 // that -f may name
+
+// One occurrence of an option that has a value.
+struct option_value {
+	uint32_t index; // of its bit, or OPTION_BITS plus its index in global_options
+	const char *text;
+};
 
 struct options {
 	const char *managers; // NULL: not given
@@ -112,11 +118,11 @@ struct options {
 	uint32_t wait_ms; // with --wait, what it or --timeout says; 0: as long as it takes
 	option_set given;
 	option_set repeated; // given more than once
-	const char *values[OPTION_BITS]; // of bit 1 << i; the last one that was given
+	const char *values[OPTION_BITS]; // of bit 1 << i: the last one given, until option_values_merge joins a list
 	uint32_t n_files;
 	const char *files[FILES_MAX]; // all that -f named
-	uint32_t n_ports; // may be more than are kept
-	const char *ports[PORT_OPTIONS_MAX]; // the values of --port
+	uint32_t n_occurrences;
+	struct option_value occurrences[OPTION_VALUES_MAX]; // in the order of the command line
 	int n_operands;
 	const char *operands[OPERANDS_MAX]; // the rest is NULL
 	char warning[ERROR_TEXT_BYTES]; // of a shortened option; "": none

@@ -128,10 +128,8 @@ START_TEST(dips_and_placers_lose_no_restriction_in_silence)
 	CHECK_RUN(GROUP("db", "") "ctl apply -f - && " ATTACH "10.1.1.11 --tenant shop --groups db", 0, "attached");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups ''", 0, opens);
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups db && " ATTACH "10.1.1.11 --tenant shop", 0, opens);
-	CHECK_RUN(
-		"ctl grant set placer/nova --prefixes 10.1.0.0/16 --tenants shop && ctl grant set placer/nova --tenants ''", 0,
-		"any tenant");
-	CHECK_RUN("ctl grant delete placer/nova", 0, "any address");
+	CHECK_RUN("ctl grant set placer/nova --prefixes 10.1.0.0/16 --tenants shop", 0, "set");
+	CHECK_RUN("ctl grant delete placer/nova", 0, "any address", "any tenant");
 	CHECK_RUN("ctl events", 0, opens, "any tenant", "any address");
 	cluster_end(&cluster);
 }

@@ -32,7 +32,6 @@ START_TEST(wrong_options_are_named)
 	PLAN("--port 90-80 --to vm1", 2, "must ascend");
 	PLAN("--port 80-90 --to vm1:80", 2, "omit :80");
 	PLAN("--port 80 --to vm1,", 2, "--to: an item of the list is empty");
-	PLAN("--port 80 --to vm1 --to vm2", 2, "--to: is given twice");
 	PLAN("--port 80 --to 2001:db8:1::11:80", 2, "[ADDRESS]:PORT");
 	PLAN("--port 80 --to 10.1.1.256", 2, "--to: ");
 	PLAN("--port 80 --to vm1 --probe ping", 2, "--probe: must be \"none\", \"tcp\"");
@@ -93,7 +92,7 @@ START_TEST(several_ports_are_mapped_and_each_has_its_probe)
 	PLAN("--port 80:8080 --to vm1 --as-is", 2, "must be 80 or left out");
 	PLAN("--port 80:8080,443:8443 --to vm1 --probe tcp,tcp,tcp", 2, "--probe: lists 3 probes for 2 ports");
 	PLAN("--port 80:8080 --probe http --port 443:8443 --probe tls --to vm1", 2, "--probe: is given twice");
-	PLAN("$(seq -f '--port %g' 65) --to vm1", 2, "--port: is given more than 64 times");
+	PLAN("$(seq -f '--port %g' 5000) --to vm1", 2, "--port: at most");
 	cluster_end(&cluster);
 }
 END_TEST

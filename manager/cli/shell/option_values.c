@@ -1,0 +1,162 @@
+#include "manager/cli/shell/option_values.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/base/text.h"
+#include "manager/cli/shell/help.h"
+
+#define DIP_POLICY (OPTION_TENANT | OPTION_GROUPS)
+#define SWEEPING_OPTIONS (OPTION_PRUNE | OPTION_TAKE_OVER | OPTION_YES)
+
+// In these commands an empty value means "none". A row applies if the command's name and first operand begin with it.
+// A placer's grant and the prefixes of `kubernetes add` have no row, since they allow everything when they are empty.
+static const struct {
+	const char *command;
+	option_set options;
+} clearing_options[] = {
+	{ "pool ", OPTION_TENANTS },
+	{ "host set", OPTION_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE },
+	{ "host attach", DIP_POLICY },
+	{ "vm start", DIP_POLICY },
+	{ "dip set", DIP_POLICY },
+	{ "grant set", OPTION_VIP_PREFIXES | OPTION_VERBS },
+	{ "grant set tenant/", OPTION_PREFIXES },
+	{ "grant set agent/", OPTION_PREFIXES | OPTION_TENANTS },
+};
+
+static const char *name_at(uint32_t index, char buf[OPTION_NAME_BYTES])
+{
+	if (index >= OPTION_BITS)
+		return option_name(global_options[index - OPTION_BITS].usage, buf);
+	return option_name(option_usage(OPTION_BIT(index)), buf);
+}
+
+// ---- empty values ----
+
+// "$A,$B" is as empty as "$A".
+static bool is_empty(const char *text)
+{
+	return text[strspn(text, ", \t\r\n")] == '\0';
+}
+
+static option_set find_clearing_options(const struct command *c, const char *operand)
+{
+	char name[COMMAND_NAME_BYTES];
+	char line[2 * COMMAND_NAME_BYTES];
+	option_set options = 0;
+	(void)text_format(line, sizeof line, "%s %s", command_name(c, name), operand != NULL ? operand : "");
+	for (size_t i = 0; i < sizeof clearing_options / sizeof *clearing_options; i++)
+		if (strncmp(line, clearing_options[i].command, strlen(clearing_options[i].command)) == 0)
+			options |= clearing_options[i].options;
+	return options;
+}
+
+static enum status refuse_empty(const struct command *c, uint32_t index)
+{
+	char command[COMMAND_NAME_BYTES];
+	char name[OPTION_NAME_BYTES];
+	const bool takes_none = index < OPTION_BITS && (OPTION_BIT(index) & (OPTION_PREFIXES | OPTION_TENANTS)) != 0;
+	cli_complain("%s: %s is empty, as when a variable is unset; give a value%s", command_name(c, command),
+	             name_at(index, name), takes_none ? ", or \"none\" to clear the list" : "");
+	return STATUS_USAGE;
+}
+
+// An empty --managers or --tls falls back to the default, which may be another cluster or a certificate with more rights.
+static enum status check_connection(const struct command *c, const struct options *o, uint32_t index)
+{
+	char name[OPTION_NAME_BYTES];
+	if (options_has(o, SWEEPING_OPTIONS))
+		return refuse_empty(c, index);
+	cli_complain("warning: %s is empty, so this machine's default is used", name_at(index, name));
+	return STATUS_DONE;
+}
+
+enum status option_values_check_empty(const struct command *c, int n_words, const struct options *o, bool only_reads)
+{
+	// The output of `export` goes to `apply --prune`, which would delete everything that is missing from it.
+	if (only_reads && strcmp(c->noun, "export") != 0)
+		return STATUS_DONE;
+	const option_set clearing = find_clearing_options(c, o->operands[n_words]);
+	enum status status = STATUS_DONE;
+	for (uint32_t i = 0; status == STATUS_DONE && i < o->n_occurrences; i++) {
+		const struct option_value *v = &o->occurrences[i];
+		if (!is_empty(v->text))
+			continue;
+		if (v->index >= OPTION_BITS)
+			status = check_connection(c, o, v->index);
+		else if ((clearing & OPTION_BIT(v->index)) == 0)
+			status = refuse_empty(c, v->index);
+	}
+	return status;
+}
+
+// ---- repeated options ----
+
+bool option_values_is_list(const struct command *c, option_set bit)
+{
+	return strchr(help_option_usage(c, bit), ',') != NULL;
+}
+
+static bool reads_all_files(const struct command *c)
+{
+	return strcmp(c->noun, "context") != 0 && strcmp(c->noun, "pki") != 0;
+}
+
+// Returns the byte behind the list's terminator.
+static char *join_list(const struct options *o, uint32_t index, char *list)
+{
+	char *end = list;
+	for (uint32_t i = 0; i < o->n_occurrences; i++) {
+		const struct option_value *v = &o->occurrences[i];
+		if (v->index != index || is_empty(v->text))
+			continue;
+		if (end > list)
+			*end++ = ',';
+		end = stpcpy(end, v->text);
+	}
+	return end + 1;
+}
+
+// The value may be a secret, so the warning does not quote it.
+static void warn_of_lost_values(const struct options *o, uint32_t index)
+{
+	char name[OPTION_NAME_BYTES];
+	const char *previous = NULL;
+	bool differs = false;
+	for (uint32_t i = 0; i < o->n_occurrences; i++) {
+		const struct option_value *v = &o->occurrences[i];
+		if (v->index != index)
+			continue;
+		differs = differs || (previous != NULL && strcmp(previous, v->text) != 0);
+		previous = v->text;
+	}
+	if (differs)
+		cli_complain("warning: %s is given more than once, and only the last value counts", name_at(index, name));
+}
+
+enum status option_values_merge(const struct command *c, struct options *o, char **ret_lists)
+{
+	size_t n_bytes = 1;
+	for (uint32_t i = 0; i < o->n_occurrences; i++)
+		n_bytes += strlen(o->occurrences[i].text) + 1;
+	char *next = memory_array(n_bytes, 1);
+	if (next == NULL)
+		return cli_report(&(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
+	*ret_lists = next;
+	for (uint32_t index = 0; index < OPTION_BITS; index++) {
+		const option_set bit = OPTION_BIT(index);
+		if ((o->repeated & bit) == 0 || (bit == OPTION_FILE && reads_all_files(c)))
+			continue;
+		if (option_values_is_list(c, bit)) {
+			o->values[index] = next;
+			next = join_list(o, index, next);
+		} else {
+			warn_of_lost_values(o, index);
+		}
+	}
+	// --managers does not add up: a second one overrides an alias, and the first may name another cluster.
+	for (uint32_t i = 0; global_options[i].usage != NULL; i++)
+		warn_of_lost_values(o, OPTION_BITS + i);
+	return STATUS_DONE;
+}
