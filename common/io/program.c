@@ -63,6 +63,14 @@ static void fill_table(struct option *table, const struct program_flag *flags, u
 	table[n_flags] = (struct option){ 0 };
 }
 
+const char *program_take_value(const char *name, const char *option, const char *earlier, const char *value)
+{
+	if (earlier != NULL && strcmp(earlier, value) != 0)
+		fprintf(stderr, "%s%s: warning: --%s is given more than once, and only the last value counts\n",
+		        log_priority(LOG_WARN), name, option);
+	return value;
+}
+
 bool program_parse_options(int argc, char **argv, const char *name, const char *about, struct program_flag *flags,
                            uint32_t n_flags, struct program_options *ret_options, int *ret_status)
 {
@@ -72,7 +80,7 @@ bool program_parse_options(int argc, char **argv, const char *name, const char *
 	fill_table(table, flags, n_flags);
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;) {
 		switch (c) {
-		case 'c': o.config = optarg; break;
+		case 'c': o.config = program_take_value(name, "config", o.config, optarg); break;
 		case 'k': o.checks_only = true; break;
 		case 'r': o.checks_only = o.reloads = true; break;
 		case 'v':
@@ -84,9 +92,11 @@ bool program_parse_options(int argc, char **argv, const char *name, const char *
 			*ret_status = EXIT_SUCCESS;
 			return false;
 		case '?': *ret_status = usage_error(name); return false;
-		default:
-			flags[c - FLAG_CODE].given = optarg != NULL ? optarg : "";
-			needs_config &= flags[c - FLAG_CODE].value == NULL && !flags[c - FLAG_CODE].needs_no_config;
+		default: {
+			struct program_flag *flag = &flags[c - FLAG_CODE];
+			flag->given = program_take_value(name, flag->name, flag->given, optarg != NULL ? optarg : "");
+			needs_config &= flag->value == NULL && !flag->needs_no_config;
+		}
 		}
 	}
 	if ((o.config != NULL || !needs_config) && optind == argc) {

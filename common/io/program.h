@@ -31,6 +31,9 @@ enum { PROGRAM_FLAGS_MAX = 4 };
 bool program_parse_options(int argc, char **argv, const char *name, const char *about, struct program_flag *flags,
                            uint32_t n_flags, struct program_options *ret_options, int *ret_status);
 
+// Returns the value of an option that takes one. If it replaces another value, a warning goes to stderr.
+const char *program_take_value(const char *name, const char *option, const char *earlier, const char *value);
+
 // For --check-config, once the configuration was read: says on stderr what is wrong with the certificate of `role`/`owner` in `tls_dir`, a sentence
 // each. Returns the exit status; what is only a warning makes none.
 int program_check_credentials(const char *name, const char *tls_dir, enum identity_role role, const char *owner);
