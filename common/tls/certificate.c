@@ -6,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/unicode.h"
+
 #define DAY_S (24 * 3600u)
 #define WARN_S (14 * DAY_S)
 #define AUTHORITY_WARN_S (90 * DAY_S) // every machine needs the next one
@@ -75,10 +77,18 @@ static uint64_t read_time(const ASN1_TIME *time)
 	return s < 0 ? 0 : (uint64_t)s;
 }
 
+// The name may be in any of ASN.1's encodings, such as BMPString. The result is UTF-8, with '?' for a zero.
 static void read_name(const X509_NAME *name, char *buf)
 {
-	buf[0] = '\0';
-	(void)X509_NAME_get_text_by_NID(name, NID_commonName, buf, CERTIFICATE_NAME_BYTES);
+	unsigned char *utf8 = NULL;
+	const X509_NAME_ENTRY *entry = X509_NAME_get_entry(name, X509_NAME_get_index_by_NID(name, NID_commonName, -1));
+	const int n = entry != NULL ? ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(entry)) : 0;
+	for (int i = 0; i < n; i++)
+		if (utf8[i] == '\0')
+			utf8[i] = '?';
+	(void)text_format(buf, CERTIFICATE_NAME_BYTES, "%.*s", n > 0 ? n : 0, n > 0 ? (const char *)utf8 : "");
+	unicode_repair(buf);
+	OPENSSL_free(utf8);
 }
 
 // More than one identity would make it a matter of luck which one counts: then it has none.

@@ -8,12 +8,12 @@
 
 #include "common/model/trust/standing.h"
 
-#define CERTIFICATE_NAME_BYTES 128
+#define CERTIFICATE_NAME_BYTES 257 // RFC 5280 allows 64 characters, and UTF-8 needs up to 4 bytes for each
 
 struct certificate {
 	struct identity identity; // IDENTITY_NONE of an authority, and of certificates that were not made for Ananta
 	bool is_authority;
-	char subject[CERTIFICATE_NAME_BYTES]; // its common name; cut when it is long
+	char subject[CERTIFICATE_NAME_BYTES]; // its common name in UTF-8; cut when it is long
 	char issuer[CERTIFICATE_NAME_BYTES]; // likewise
 	uint64_t from_s;
 	uint64_t until_s;

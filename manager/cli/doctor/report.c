@@ -1,8 +1,10 @@
 #include "manager/cli/doctor/report.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "common/base/text.h"
+#include "manager/cli/shell/call.h"
 #include "manager/cli/views/status_view.h"
 
 static const struct {
@@ -22,13 +24,14 @@ void report_begin(struct report *r)
 
 void report_add(struct report *r, const char *check, enum check_word word, const char *repair, const char *format, ...)
 {
-	char text[512];
+	char text[PATH_MAX];
 	va_list args;
 	va_start(args, format);
 	text_vformat(text, sizeof text, format, args);
 	va_end(args);
-	json_array_append_new(r->lines, json_pack("{s:s, s:s, s:s, s:s?}", "check", check, "result", words[word].word,
-	                                          "text", text, "repair", repair));
+	json_array_append_new(r->lines,
+	                      json_pack("{s:o, s:s, s:o, s:o}", "check", cli_word(check), "result", words[word].word,
+	                                "text", json_string(cli_shown(text)), "repair", cli_word(repair)));
 	r->n_bad += word != CHECK_OK;
 }
 

@@ -69,7 +69,7 @@ static json_t *begin_report(const struct site_plan *p)
 	json_t *changes = json_array();
 	for (uint32_t i = 0; i < p->n_steps; i++)
 		if (p->steps[i].kind != STEP_WAIT)
-			json_array_append_new(changes, json_string(p->steps[i].text));
+			json_array_append_new(changes, json_string(cli_shown(p->steps[i].text)));
 	json_object_update_new(report,
 	                       json_pack("{s:o, s:[], s:[], s:n}", "changes", changes, "warnings", "next", "backup"));
 	for (uint32_t i = 0; i < p->n_warnings; i++)

@@ -1,6 +1,7 @@
 // anantactl pki, which needs no manager.
 #include "tests/support/suite.h"
 
+#include <openssl/pem.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -92,4 +93,50 @@ START_TEST(an_authority_issues_what_programs_can_load)
 }
 END_TEST
 
-SUITE_MAIN("cli-pki", an_authority_issues_what_programs_can_load)
+// The signature no longer fits, which `pki show` does not check.
+static void rename_authority(int type, const char *bytes, int n)
+{
+	char path[128];
+	(void)text_format(path, sizeof path, "%s/ca/ca.crt", dir);
+	FILE *file = fopen(path, "re");
+	X509 *x509 = PEM_read_X509(file, NULL, NULL, NULL);
+	X509_NAME *name = X509_NAME_new();
+	ck_assert(X509_NAME_add_entry_by_NID(name, NID_commonName, type, (const unsigned char *)bytes, n, -1, 0) == 1);
+	ck_assert(X509_set_subject_name(x509, name) == 1 && X509_set_issuer_name(x509, name) == 1);
+	ck_assert(i2d_re_X509_tbs(x509, NULL) > 0);
+	file = freopen(path, "we", file);
+	ck_assert(PEM_write_X509(file, x509) == 1);
+	(void)fclose(file);
+	X509_NAME_free(name);
+	X509_free(x509);
+}
+
+START_TEST(json_lists_a_certificate_whatever_its_name_holds)
+{
+	char name[400 + 1] = "";
+	char want[sizeof name];
+	strcpy(dir, "/tmp/test-pki-XXXXXX");
+	ck_assert_ptr_nonnull(mkdtemp(dir));
+	CHECK_RUN(in_dir("ctl pki init ca"), 0, "created");
+	rename_authority(V_ASN1_T61STRING, "M\xfcller", 6);
+	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, "\"subject\": \"M\xc3\xbcller\"");
+	rename_authority(V_ASN1_BMPSTRING, "\0C\0A\x20\xac", 6);
+	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, "\"issuer\": \"CA\xe2\x82\xac\"");
+	rename_authority(V_ASN1_UTF8STRING, "a\0b\"\n", 5);
+	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, "\"subject\": \"a?b\\\"\\n\"");
+	for (size_t i = 0; i < 100; i++)
+		memcpy(name + 4 * i, "\xf0\x9f\x94\x92", 4);
+	(void)text_format(want, sizeof want, "\"%.256s\"", name);
+	rename_authority(V_ASN1_UTF8STRING, name, 256);
+	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, want);
+	memcpy(name + 3, "\xf0\x9f\x94\x92", 4); // what follows is cut inside a character
+	memmove(name + 7, name + 8, sizeof name - 8);
+	memcpy(name, "abc", 3);
+	rename_authority(V_ASN1_UTF8STRING, name, 399);
+	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, "\"subject\": \"abc");
+	CHECK_RUN(in_dir("rm -r ca"), 0, "");
+	rmdir(dir);
+}
+END_TEST
+
+SUITE_MAIN("cli-pki", an_authority_issues_what_programs_can_load, json_lists_a_certificate_whatever_its_name_holds)
