@@ -97,6 +97,8 @@ static int read_expects(struct transaction *t)
 	json_reader_init(&r, json_object_get(t->args, "if_versions"), "if_versions.", &t->call->err);
 	json_t *const versions[] = { json_reader_object(&r, "vips", false), json_reader_object(&r, "groups", false) };
 	json_reader_u64_or(&r, "settings", 1, INT64_MAX, &settings.version);
+	if (json_is_null(json_object_get(r.object, "settings")))
+		json_reader_fail(&r, "settings", "is null, which would accept any version; give the ETag, or leave it out");
 	const size_t n = json_object_size(versions[0]) + json_object_size(versions[1]) + (settings.version != 0);
 	if (json_reader_finish(&r) != 0)
 		return r.err->code;
@@ -115,6 +117,21 @@ static int read_expects(struct transaction *t)
 	return 0;
 }
 
+// A null elsewhere counts as an absent field. Here that would widen the deletion to all tenants, or to all labels.
+static int check_pruning(const json_t *args, struct error *err)
+{
+	static const char *const limits[] = { "tenant", "owner", "selector" };
+	if (json_given(args, "vips") == NULL)
+		return error_set(err, ERR_INVALID,
+		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
+	for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+		if (json_is_null(json_object_get(args, limits[i])))
+			return error_set(err, ERR_INVALID,
+			                 "%s: is null, so it would not confine prune; give a value, or leave the field out",
+			                 limits[i]);
+	return 0;
+}
+
 static int read_body(struct transaction *t)
 {
 	struct error *err = &t->call->err;
@@ -122,9 +139,8 @@ static int read_body(struct transaction *t)
 	scope->tenant = json_string_value(json_object_get(t->args, "tenant"));
 	scope->owner = json_string_value(json_object_get(t->args, "owner"));
 	scope->prunes = json_get_flag(t->args, "prune");
-	if (scope->prunes && json_given(t->args, "vips") == NULL)
-		return error_set(err, ERR_INVALID,
-		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
+	if (scope->prunes && check_pruning(t->args, err) != 0)
+		return err->code;
 	if (config_scope_complete(scope, json_string_value(json_object_get(t->args, "selector")), err) != 0 ||
 	    config_set_read(t->args, &t->set, err) != 0 || read_deletions(t) != 0)
 		return err->code;

@@ -45,11 +45,15 @@ static enum status list(struct cli *cli, const char *name, json_t *args, const c
 	return status;
 }
 
+static json_t *word_of(const struct options *o, option_set bit)
+{
+	return options_has(o, bit) ? cli_word(options_get(o, bit)) : NULL;
+}
+
 static json_t *make_args(const struct options *o, const char *name)
 {
-	return json_pack("{s:o, s:o, s:o, s:o*}", "name", cli_word(name), "role", cli_word(options_get(o, OPTION_ROLE)),
-	                 "tenant", cli_word(options_get(o, OPTION_TENANT)), "ttl",
-	                 options_has(o, OPTION_TTL) ? cli_word(options_get(o, OPTION_TTL)) : NULL);
+	return json_pack("{s:o, s:o*, s:o*, s:o*}", "name", cli_word(name), "role", word_of(o, OPTION_ROLE), "tenant",
+	                 word_of(o, OPTION_TENANT), "ttl", word_of(o, OPTION_TTL));
 }
 
 // Into CERTIFICATE_TIME_BYTES.

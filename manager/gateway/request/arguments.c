@@ -78,6 +78,13 @@ bool arguments_read_path(const struct operation *op, struct span path, json_t *a
 	return true;
 }
 
+// "take_over=" is what a script sends for an unset variable, unlike "take_over" alone. An empty flag counts as true
+// only where that changes nothing.
+static bool may_be_empty(const struct operation *op, const struct argument *a)
+{
+	return strcmp(op->method, "GET") == 0 || strcmp(a->name, "dry_run") == 0 || strcmp(a->name, "preview") == 0;
+}
+
 bool arguments_read_query(const struct operation *op, struct span query, json_t *args, struct problem *p)
 {
 	while (query.n > 0) {
@@ -85,11 +92,14 @@ bool arguments_read_query(const struct operation *op, struct span query, json_t 
 		struct span pair = span_cut(&query, '&');
 		if (pair.n == 0)
 			continue;
+		const bool has_equals = memchr(pair.at, '=', pair.n) != NULL;
 		if (!http_decode(span_cut(&pair, '='), true, name, sizeof name) || name[0] == '\0')
 			return problem_set(p, 400, "the name of a query parameter is malformed");
 		const struct argument *a = operation_argument(op, name);
 		if (a == NULL || a->place != IN_QUERY)
 			return refuse_name(op, name, IN_QUERY, p);
+		if (has_equals && pair.n == 0 && !may_be_empty(op, a))
+			return problem_set_field(p, 400, a->name, "is empty; give a value, or leave the parameter out");
 		if (!put_encoded(a, pair, args, p))
 			return false;
 	}
