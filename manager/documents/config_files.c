@@ -192,6 +192,7 @@ static int add_settings(struct config_set *set, json_t *root, const char *path, 
 		                       set->files[set->settings_file]);
 	set->has_settings = true;
 	set->settings = settings;
+	set->omitted_settings = settings_json_find_omissions(root);
 	set->settings_file = set->n_files - 1;
 	add_warnings(set, &settings_record, root, path);
 	return 0;
@@ -225,25 +226,6 @@ static int add_bundle(struct intake *in, json_t *root, const char *path, struct 
 	return code != 0 ? code : add_list(in, vips, path, "vips", err);
 }
 
-// Documents by themselves are known by their fields.
-static bool is_settings(json_t *root)
-{
-	const char *key;
-	json_t *value;
-	bool has_value = false; // nulls alone must not reset the settings
-	json_object_foreach(root, key, value)
-	{
-		uint32_t i = 0;
-		while (i < settings_record.n_fields &&
-		       (settings_record.fields[i].group == NULL || strcmp(settings_record.fields[i].group, key) != 0))
-			i++;
-		if (i == settings_record.n_fields)
-			return false;
-		has_value = has_value || !json_is_null(value);
-	}
-	return has_value && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
-}
-
 static bool is_bundle(const json_t *root)
 {
 	return json_object_get(root, "settings") != NULL || json_object_get(root, "vips") != NULL ||
@@ -271,6 +253,8 @@ static int add_part(const struct document_part *part, void *user, struct error *
 		const int code = fail_kind(path, json_describe(root, got), err);
 		return path[0] == '\0' ? error_prefix(err, "line 1, column 1: ") : code;
 	}
+	if (settings_json_is_document(root))
+		return add_settings(in->set, root, path, err);
 	if (is_bundle(root))
 		return add_bundle(in, root, path, err);
 	if (json_object_get(root, "tenant") != NULL || json_object_get(root, "endpoints") != NULL)
@@ -280,7 +264,7 @@ static int add_part(const struct document_part *part, void *user, struct error *
 		(void)text_format(got, sizeof got, "a Kubernetes %.60s (it has apiVersion and kind)", kind);
 		return fail_kind(path, got, err);
 	}
-	if (is_settings(root) || (path[0] == '\0' && strncmp(slash != NULL ? slash + 1 : name, "settings.", 9) == 0))
+	if (path[0] == '\0' && strncmp(slash != NULL ? slash + 1 : name, "settings.", 9) == 0)
 		return add_settings(in->set, root, path, err);
 	return add_bundle(in, root, path, err);
 }

@@ -15,6 +15,7 @@
 #include "common/model/objects/store.h"
 #include "common/model/settings.h"
 #include "common/model/vip.h"
+#include "manager/documents/settings_json.h"
 
 struct config_vip {
 	struct vip_config *config; // owned
@@ -32,6 +33,7 @@ struct config_set {
 	struct store groups; // holds nothing else
 	bool has_settings;
 	struct cluster_settings settings;
+	struct settings_omissions omitted_settings;
 	uint32_t settings_file; // index
 	uint32_t n_files;
 	uint32_t files_capacity;

@@ -1,5 +1,7 @@
 #include "manager/documents/named_vips.h"
 
+#include <string.h>
+
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/addr_list.h"
 
@@ -77,6 +79,13 @@ int named_vips_resolve(struct client *c, struct config_set *set, struct change_l
 	addr_list_fini(&ids);
 	names_fini(&names);
 	return code;
+}
+
+void named_vips_keep_pool(const struct store *state, struct vip_config *vip)
+{
+	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
+	if (old != NULL && vip->pool[0] == '\0' && vip_name_compare(old, vip) == 0)
+		memcpy(vip->pool, old->pool, sizeof vip->pool);
 }
 
 // The plan's copy of the state machine has put a name that returns where its rest is.

@@ -17,3 +17,6 @@ NODISCARD int named_vips_find(struct client *c, const struct vip_config *vip, st
 // After plan_apply, which sees only a part of the state. ERR_LIMIT: the usage of a pool has too few free addresses for the changes.
 NODISCARD int named_vips_check_room(const struct store *state, const struct change_list *changes, uint64_t now_ms,
                                     struct error *err);
+
+// A document that gives the name and address of an existing VIP, but no pool, gets that VIP's pool.
+void named_vips_keep_pool(const struct store *state, struct vip_config *vip);

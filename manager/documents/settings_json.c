@@ -32,38 +32,94 @@ int settings_json_parse(const char *text, size_t n, struct cluster_settings *ret
 	return code;
 }
 
+static bool is_group_name(const char *key)
+{
+	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++)
+		if (f->group != NULL && strcmp(f->group, key) == 0)
+			return true;
+	return false;
+}
+
+bool settings_json_is_document(json_t *root)
+{
+	const char *key;
+	json_t *value;
+	bool has_value = false; // neither nulls alone nor an empty "vips" may reset the settings
+	json_object_foreach(root, key, value)
+	{
+		const bool is_vips = strcmp(key, "vips") == 0;
+		if (!is_group_name(key) || (is_vips && json_is_array(value)))
+			return false;
+		has_value = has_value || (is_vips ? json_given(value, "announce") != NULL : !json_is_null(value));
+	}
+	return has_value && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
+}
+
+struct settings_omissions settings_json_find_omissions(const json_t *root)
+{
+	return (struct settings_omissions){ .announce = json_given(json_object_get(root, "vips"), "announce") == NULL,
+		                                .link_local =
+		                                    json_given(json_object_get(root, "walls"), "link_local") == NULL };
+}
+
+// settings_json_make leaves a default out, even if the original names it.
+static void copy_named(const json_t *original, const char *group, const char *name, json_t *document)
+{
+	json_t *value = json_given(json_object_get(original, group), name);
+	json_t *patch = value != NULL ? json_pack("{s:{s:O}}", group, name, value) : NULL;
+	json_object_update_recursive(document, patch);
+	json_decref(patch);
+}
+
+static bool holds_objects(json_t *root)
+{
+	const json_t *vips = json_object_get(root, "vips");
+	if (json_object_get(root, "vip") != NULL || json_object_get(root, "groups") != NULL)
+		return true;
+	return vips != NULL && !json_is_object(vips) && !settings_json_is_document(root);
+}
+
 struct reading {
-	struct cluster_settings *settings;
+	json_t *document;
 	json_t *warnings;
 };
 
 // `export` writes them under "settings".
 static int take_settings(json_t *root, void *user, struct error *err)
 {
-	const struct reading *r = user;
+	struct reading *r = user;
+	struct cluster_settings settings;
 	json_t *inner = json_object_get(root, "settings");
 	if (json_given(root, "vips") == NULL && json_given(root, "groups") == NULL && inner != NULL) {
 		json_object_del(root, "vips");
 		json_object_del(root, "groups");
 	}
-	if (json_object_get(root, "vips") != NULL || json_object_get(root, "vip") != NULL ||
-	    json_object_get(root, "groups") != NULL)
+	if (holds_objects(root))
 		return error_set(err, ERR_INVALID,
 		                 "holds VIPs or groups; `anantactl apply` takes those together with settings");
 	const bool is_wrapped = inner != NULL && json_object_size(root) == 1;
 	json_t *object = is_wrapped ? inner : root;
 	const char *path = is_wrapped ? "settings." : "";
-	const int code = settings_json_read(object, path, r->settings, err);
-	if (code == 0)
-		fields_json_warn(&settings_record, object, path, r->warnings);
-	return code;
+	const int code = settings_json_read(object, path, &settings, err);
+	if (code != 0)
+		return code;
+	fields_json_warn(&settings_record, object, path, r->warnings);
+	json_decref(r->document);
+	r->document = settings_json_make(&settings);
+	copy_named(object, "vips", "announce", r->document);
+	copy_named(object, "walls", "link_local", r->document);
+	return 0;
 }
 
-int settings_json_read_file(const char *path, json_t *warnings, struct cluster_settings *ret_settings,
-                            struct error *err)
+int settings_json_read_file(const char *path, json_t *warnings, json_t **ret_document, struct error *err)
 {
-	return document_read_file(path, LIMIT_CONFIG_FILE_BYTES, take_settings, &(struct reading){ ret_settings, warnings },
-	                          err);
+	struct reading r = { .warnings = warnings };
+	const int code = document_read_file(path, LIMIT_CONFIG_FILE_BYTES, take_settings, &r, err);
+	if (code == 0)
+		*ret_document = r.document;
+	else
+		json_decref(r.document);
+	return code;
 }
 
 json_t *settings_json_make(const struct cluster_settings *s)

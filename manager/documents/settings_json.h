@@ -18,10 +18,19 @@ NODISCARD int settings_json_parse(const char *text, size_t n, struct cluster_set
 NODISCARD int settings_json_read(json_t *root, const char *path, struct cluster_settings *ret_settings,
                                  struct error *err);
 
+// Is it a document of settings, as far as its keys show? Their group "vips" is an object, and a bundle's is a list.
+bool settings_json_is_document(json_t *root);
+
+// The settings that `init` chooses for a site, and that a document does not name.
+struct settings_omissions {
+	bool announce; // vips.announce
+	bool link_local; // walls.link_local
+};
+struct settings_omissions settings_json_find_omissions(const json_t *root);
+
 // From a file ("-": standard input) of at most LIMIT_CONFIG_FILE_BYTES; the sentence begins with its name. Appends to the list
-// `warnings` (fields_json_warn).
-NODISCARD int settings_json_read_file(const char *path, json_t *warnings, struct cluster_settings *ret_settings,
-                                      struct error *err);
+// `warnings` (fields_json_warn). The document has the file's settings and omissions, and is for json_decref.
+NODISCARD int settings_json_read_file(const char *path, json_t *warnings, json_t **ret_document, struct error *err);
 
 // The document, for json_decref; NULL when memory is short.
 json_t *settings_json_make(const struct cluster_settings *settings);

@@ -6,6 +6,7 @@
 #include "manager/api/addresses/addresses.h"
 #include "manager/api/addresses/attachment.h"
 #include "manager/api/plan/blocked_endpoints.h"
+#include "manager/api/plan/body.h"
 #include "manager/api/plan/plan.h"
 #include "manager/core/state/run_rules.h"
 
@@ -61,6 +62,35 @@ static void warn_of_lost(const struct store *state, struct attachment *a, json_t
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
 }
 
+// Those of an attachment's optional fields that are set. The value does not matter.
+static json_t *list_options(const struct dip_info *dip, const struct dip_policy *policy)
+{
+	json_t *set = json_object();
+	if (dip_info_has_via(dip))
+		json_object_set_new(set, "via", json_true());
+	if (!ip_addr_is_unspecified(&dip->dns[0]))
+		json_object_set_new(set, "dns", json_true());
+	if (!ip_addr_is_unspecified(&dip->gateway))
+		json_object_set_new(set, "gateway", json_true());
+	if (policy != NULL && policy->tenant[0] != '\0')
+		json_object_set_new(set, "tenant", json_true());
+	return set;
+}
+
+// Unlike a start, a plain attachment keeps none of these. The policy stays only if the request names no part of it.
+static void warn_of_omissions(const struct store *state, const struct attachment *a, const json_t *args, json_t *result)
+{
+	const struct dip_info *old = store_lookup_address(state, &a->changes[0].dip.dip);
+	if (old == NULL)
+		return;
+	json_t *before = list_options(old, a->n > 1 ? store_lookup_policy(state, &old->dip) : NULL);
+	json_t *warnings = json_array();
+	body_warn_of_omissions("the attachment", before, NULL, args, warnings);
+	body_add_warnings(result, warnings);
+	json_decref(warnings);
+	json_decref(before);
+}
+
 static int attach(struct api_call *call, const json_t *args, enum move_step step, json_t **ret_result)
 {
 	struct attachment a;
@@ -75,6 +105,8 @@ static int attach(struct api_call *call, const json_t *args, enum move_step step
 		call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == NULL;
 		*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);
 		warn_of_lost(&call->state, &a, *ret_result);
+		if (step == MOVE_NONE)
+			warn_of_omissions(&call->state, &a, args, *ret_result);
 	}
 	attachment_fini(&a);
 	return code;

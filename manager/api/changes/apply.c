@@ -128,8 +128,11 @@ static int fetch_documents(struct apply *a, struct error *err)
 
 static int make_diff(struct apply *a)
 {
+	const struct config_set *set = a->request->set;
+	for (uint32_t i = 0; !a->request->takes_over && i < set->n_vips; i++)
+		named_vips_keep_pool(&a->call->state, set->vips[i].config);
 	config_diff_fini(&a->diff);
-	return config_diff_make(&a->call->state, a->request->set, &a->request->scope, &a->diff, &a->call->err);
+	return config_diff_make(&a->call->state, set, &a->request->scope, &a->diff, &a->call->err);
 }
 
 static int fetch_everything(struct apply *a)
@@ -159,10 +162,20 @@ static int fetch_context(struct apply *a)
 	                                                                     &call->err);
 }
 
+// It asks the muxes, which ends the queries for the state. So it comes after them, and may have to compare again.
+static int complete_settings(struct apply *a)
+{
+	struct api_call *call = a->call;
+	struct config_set *set = a->request->set;
+	const bool was_on_segment = set->settings.announces_on_segment;
+	const int code = unannounced_complete_settings(call->client, &call->state.settings, set->omitted_settings,
+	                                               &set->settings, &call->err);
+	return code == 0 && set->settings.announces_on_segment != was_on_segment ? make_diff(a) : code;
+}
+
 static int compare(struct apply *a)
 {
 	struct api_call *call = a->call;
-	const struct config_set *set = a->request->set;
 	int code = make_diff(a);
 	if (code == 0)
 		code = fetch_context(a);
@@ -170,8 +183,8 @@ static int compare(struct apply *a)
 		code = config_fetch_pools(call->client, &a->diff.changes, &call->state, &call->err);
 	if (code == 0)
 		code = check_deletions(a, &call->err);
-	if (code == 0 && set->has_settings)
-		code = unannounced_check_settings(call->client, &call->state.settings, &set->settings, &call->err);
+	if (code == 0 && a->request->set->has_settings)
+		code = complete_settings(a);
 	if (code != 0)
 		return code == ERR_INVALID ? api_bad_request(call) : code;
 	a->submission.changes = a->diff.changes;

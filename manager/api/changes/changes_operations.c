@@ -19,7 +19,7 @@ static const struct operation operations[] = {
 	  .run = vip_writes_create },
 	{ "vip.put", "PUT", "/v1/vips/{vip}", "Create or replace a VIP",
 	  "The document may omit what the path says, but must not contradict it. A new name gets an address from a pool, "
-	  "and keeps it.",
+	  "and keeps it. Without `take_over`, a VIP stays in its pool even if the document omits that.",
 	  ARGUMENTS(ARG_VIP, ARG_DOCUMENT, ARG("take_over", ARG_FLAG, IN_QUERY, TAKE_OVER_TEXT), ARGS_CHANGE), "VipChange",
 	  .may_create = true, .has_etag = true, .run = vip_writes_put },
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", NULL, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",

@@ -32,6 +32,8 @@ static int fetch_context(struct api_call *call, const struct vip_change *c, stru
 static void find_warnings(struct api_call *call, struct vip_change *c)
 {
 	struct vip_config vip = place(c);
+	if (c->change.vip->pool[0] != '\0')
+		named_vips_keep_pool(&call->state, &vip);
 	const struct change_list put = { 1, 1, &(struct change){ .key = c->change.key, .vip = &vip } };
 	schema_step_ask_nodes(call->client, &call->state);
 	c->warnings = plan_warnings(&call->state, &put, c->submission.schema.to, dry_run_clock_ms());
@@ -52,6 +54,8 @@ int vip_change_review(struct api_call *call, struct vip_change *c)
 	if (schema_step_from(call->state.schema, call->managers, &(struct change_list){ 1, 1, &c->change },
 	                     &c->submission.schema, &call->err) != 0)
 		return call->err.code;
+	if (c->keeps_pool)
+		named_vips_keep_pool(&call->state, c->change.vip);
 	c->is_new = code == 0 && store_lookup_vip(&call->state, &c->change.key.addr) == NULL;
 	if (code == 0 && has_address(c))
 		find_warnings(call, c);

@@ -5,6 +5,7 @@
 
 struct vip_change {
 	struct change change; // owned. The key of an unplaced VIP follows its name
+	bool keeps_pool; // if its document names none
 	bool has_expect;
 	struct vip_expect expect;
 	struct submission submission;

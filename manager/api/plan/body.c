@@ -32,3 +32,20 @@ void body_warn(const struct record *record, const json_t *document, json_t *resu
 	body_add_warnings(result, warnings);
 	json_decref(warnings);
 }
+
+void body_warn_of_omissions(const char *subject, const json_t *before, const json_t *after, const json_t *request,
+                            json_t *warnings)
+{
+	char names[ERROR_TEXT_BYTES] = "";
+	const char *key;
+	json_t *value;
+	json_object_foreach((json_t *)before, key, value)
+	{
+		const size_t used = strlen(names);
+		if (json_given(request, key) == NULL && !json_equal(value, json_object_get(after, key)))
+			(void)text_format(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "", key);
+	}
+	if (names[0] != '\0')
+		json_array_append_new(warnings,
+		                      json_sprintf("%s is replaced as a whole, and loses its omitted %s", subject, names));
+}

@@ -214,6 +214,10 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 	ip_addr_format(&old->dip, text);
 	if (is_same_dip && old->as_is != vm->as_is)
 		warn(list, "vm: %s sees another address as its own: its connections through the VIP break", text);
+	else if (vm != NULL && old->as_is && !vm->as_is)
+		warn(list, "vm: as_is is no longer set, so packets are translated to the new DIP");
+	if (vm != NULL && old->is_direct && !vm->is_direct)
+		warn(list, "vm: direct is no longer set, so the muxes announce the VIP");
 	const bool stays = is_same_dip && old->as_is == vm->as_is;
 	bool has_exception = false;
 	for (uint32_t i = 0; s->new != NULL &&i < s->new->n_endpoints; i++) {
@@ -247,6 +251,8 @@ json_t *plan_make_warnings(const struct plan_sides *sides)
 	warn_of_history(sides, list);
 	warn_of_snat(sides, list);
 	warn_of_vm(sides, list);
+	if (sides->old != NULL && sides->new != NULL && sides->old->pool[0] != '\0' && sides->new->pool[0] == '\0')
+		warn(list, "pool: the VIP leaves pool \"%s\"", sides->old->pool);
 	if (sides->old != NULL && sides->new != NULL && sides->new->drain_s < sides->old->drain_s)
 		warn(list, "drain_s: connections of DIPs that were removed or drained are found for %u s only, not for %u s",
 		     sides->new->drain_s, sides->old->drain_s);

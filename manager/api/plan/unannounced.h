@@ -8,6 +8,7 @@
 #include <jansson.h>
 
 #include "manager/client/client.h"
+#include "manager/documents/settings_json.h"
 
 // Adds to the warnings of the plan's VIPs (plan.h).
 void unannounced_warn_in_plan(struct client *c, const struct store *before, const struct change_list *changes,
@@ -17,6 +18,8 @@ void unannounced_warn_in_plan(struct client *c, const struct store *before, cons
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes,
                       json_t *warnings);
 
-// For commands that replace all settings, where an omitted vips.announce means BGP. ERR_CONFLICT: the muxes have only the segment.
-NODISCARD int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
-                                         const struct cluster_settings *after, struct error *err);
+// For commands that replace all settings. A site whose muxes have no BGP stays on the segment: if *after omits
+// vips.announce, it gets the site's values of the omitted settings. ERR_CONFLICT: *after asks for BGP there.
+NODISCARD int unannounced_complete_settings(struct client *c, const struct cluster_settings *before,
+                                            struct settings_omissions omitted, struct cluster_settings *after,
+                                            struct error *err);

@@ -6,6 +6,7 @@
 #include "common/model/schema.h"
 #include "manager/api/plan/edit.h"
 #include "manager/api/base/page.h"
+#include "manager/api/plan/body.h"
 #include "manager/audit/object_json.h"
 #include "manager/core/query/query_filter.h"
 
@@ -199,6 +200,17 @@ static int send_pool(struct api_call *call, json_t *args, const struct pool *old
 	return 0;
 }
 
+static json_t *warn_of_omissions(const struct pool *old, const struct pool *pool, const json_t *document)
+{
+	json_t *before = object_json_of_pool(old);
+	json_t *after = object_json_of_pool(pool);
+	json_t *warnings = json_array();
+	body_warn_of_omissions("the pool", before, after, document, warnings);
+	json_decref(before);
+	json_decref(after);
+	return warnings;
+}
+
 static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, json_t **ret_result)
 {
 	const struct pool *old = get_pool(call, args, keeps_fields);
@@ -210,9 +222,14 @@ static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, j
 		                  .pool = fields_clone(&pool_record, keeps_fields ? old : &fresh, sizeof fresh) };
 	if (put.pool == NULL)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	const int code = pools_read_document(json_object_get(args, "document"), put.pool, &call->err) != 0
-	                     ? api_bad_request(call)
-	                     : send_pool(call, args, old, &put, ret_result);
+	json_t *document = json_object_get(args, "document");
+	int code = pools_read_document(document, put.pool, &call->err) != 0 ? api_bad_request(call) : 0;
+	json_t *warnings = code == 0 && old != NULL ? warn_of_omissions(old, put.pool, document) : NULL;
+	if (code == 0)
+		code = send_pool(call, args, old, &put, ret_result);
+	if (code == 0)
+		body_add_warnings(*ret_result, warnings);
+	json_decref(warnings);
 	change_fini(&put);
 	return code;
 }

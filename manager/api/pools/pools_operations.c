@@ -74,7 +74,7 @@ static const struct shape shapes[] = {
 	  "A pool's addresses of one family." },
 	{ "PoolHolder", "{address: address, tenant: string, name: string, state: 'used'|'resting', until: time|null}",
 	  "An address that is not free." },
-	{ "PoolChange", "{pool: string, ...Change}", "The outcome of a change to a pool." },
+	{ "PoolChange", "{pool: string, ...Change, warnings?: [string]}", "The outcome of a change to a pool." },
 	{ 0 },
 };
 

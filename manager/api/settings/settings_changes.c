@@ -15,6 +15,7 @@ struct request {
 	struct change change;
 	// Changes the present settings. Without it, `change` replaces them.
 	int (*edit)(struct api_call *call, json_t *args, struct cluster_settings *settings);
+	struct settings_omissions omitted; // by the document that replaces them
 	json_t *args;
 	struct vip_expect expect;
 	struct submission submission;
@@ -33,8 +34,8 @@ static int prepare(struct api_call *call, json_t *args, struct request *r)
 	if (r->edit != NULL)
 		r->change.settings = call->state.settings;
 	const int code = r->edit != NULL ? r->edit(call, args, &r->change.settings)
-	                                 : unannounced_check_settings(call->client, &call->state.settings,
-	                                                              &r->change.settings, &call->err);
+	                                 : unannounced_complete_settings(call->client, &call->state.settings, r->omitted,
+	                                                                 &r->change.settings, &call->err);
 	if (code != 0 || json_given(args, "if_version") == NULL || expected == call->etag || !differs(call, r))
 		return code;
 	return error_because(&call->err, REASON_PRECONDITION, "the settings are at version %llu, not at %llu",
@@ -118,6 +119,7 @@ int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
 	struct request r = { .what = "applied" };
 	json_t *document = json_copy(json_object_get(args, "document"));
 	json_object_del(document, "status");
+	r.omitted = settings_json_find_omissions(document);
 	if (settings_json_read(document, "", &r.change.settings, &call->err) == 0 &&
 	    change(call, args, &r, ret_result) == 0)
 		body_warn(&settings_record, document, *ret_result);

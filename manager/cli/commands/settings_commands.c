@@ -190,18 +190,17 @@ static enum status set_settings(struct cli *cli, const char *operand)
 
 static enum status apply_settings(struct cli *cli, const char *operand)
 {
-	struct cluster_settings settings;
+	json_t *document = NULL;
 	struct error err = { 0 };
 	if (cli->options->n_files > 1) {
 		cli_complain("settings apply: one -f only");
 		return STATUS_USAGE;
 	}
 	json_t *warnings = json_array();
-	const int code = settings_json_read_file(options_get(cli->options, OPTION_FILE), warnings, &settings, &err);
+	const int code = settings_json_read_file(options_get(cli->options, OPTION_FILE), warnings, &document, &err);
 	if (report_input(code, &err, warnings) != STATUS_DONE)
 		return STATUS_USAGE;
-	return change_settings(cli, "settings.put", json_pack("{s:o}", "document", settings_json_make(&settings)),
-	                       "applied");
+	return change_settings(cli, "settings.put", json_pack("{s:o}", "document", document), "applied");
 }
 
 static enum status reset_settings(struct cli *cli, const char *operand)

@@ -6,6 +6,7 @@
 #include "common/model/trust/token.h"
 #include "common/packet/headers.h"
 #include "common/tls/credentials.h"
+#include "manager/api/plan/body.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/create/served_wait.h"
@@ -190,6 +191,58 @@ static int check_conflicts(const struct cli *cli, struct vip_config vip, struct 
 	                 vip.name, ip_addr_format(&old->vip, text));
 }
 
+// Without --pool, a replaced VIP stays in its pool, whichever the default is.
+static void keep_pool(const struct cli *cli, json_t *document, struct vip_config *vip)
+{
+	const struct vip_config *old = find_namesake(&cli->state, vip);
+	if (old == NULL || old->pool[0] == '\0' || options_has(cli->options, OPTION_POOL))
+		return;
+	memcpy(vip->pool, old->pool, sizeof vip->pool);
+	json_object_set_new(document, "pool", json_string(old->pool));
+}
+
+// The endpoint's probe and as_is count as named only if an option has set them.
+static void warn_of_endpoint(const struct options *o, const json_t *before, const json_t *after, json_t *warnings)
+{
+	char subject[2 * NAME_BYTES];
+	json_t *named = json_pack("{s:b, s:b, s:o*, s:o*}", "name", true, "dips", true, "probe",
+	                          options_has(o, OPTION_PROBE) ? json_true() : NULL, "as_is",
+	                          options_has(o, OPTION_AS_IS) ? json_true() : NULL);
+	(void)text_format(subject, sizeof subject, "endpoint %s", json_get_text(before, "name"));
+	body_warn_of_omissions(subject, before, after, named, warnings);
+	json_decref(named);
+}
+
+static bool has_same_ports(const json_t *a, const json_t *b)
+{
+	return strcmp(json_get_text(a, "protocol"), json_get_text(b, "protocol")) == 0 &&
+	       json_get_number(a, "port") == json_get_number(b, "port") &&
+	       strcmp(json_get_text(a, "ports"), json_get_text(b, "ports")) == 0;
+}
+
+// A command line cannot say all that a document can, and one that only changes the backends easily omits a label.
+static void warn_of_omissions(const struct cli *cli, json_t *document, const struct vip_config *vip, json_t *warnings)
+{
+	const struct vip_config *old = find_namesake(&cli->state, vip);
+	if (old == NULL)
+		return;
+	json_t *before = vip_json_make(old);
+	json_t *after = vip_json_make(vip);
+	const json_t *old_endpoints = json_object_get(before, "endpoints");
+	const json_t *endpoints = json_object_get(after, "endpoints");
+	json_object_del(before, "vip");
+	if (!options_has(cli->options, OPTION_LABELS))
+		json_object_del(document, "labels");
+	body_warn_of_omissions("the VIP", before, after, document, warnings);
+	for (size_t i = 0; i < json_array_size(old_endpoints); i++)
+		for (size_t k = 0; k < json_array_size(endpoints); k++)
+			if (has_same_ports(json_array_get(old_endpoints, i), json_array_get(endpoints, k)))
+				warn_of_endpoint(cli->options, json_array_get(old_endpoints, i), json_array_get(endpoints, k),
+				                 warnings);
+	json_decref(before);
+	json_decref(after);
+}
+
 static bool lists_url(const struct vip_config *vip, const char *url)
 {
 	char text[JOIN_GATEWAY_TEXT_BYTES];
@@ -223,17 +276,18 @@ static json_t *warn_of_consoles(struct cli *cli, const struct vip_config *vip)
 	return warnings;
 }
 
-static enum status submit(struct cli *cli, const char *name, struct vip_config *vip)
+static enum status submit(struct cli *cli, const char *name, json_t *document, struct vip_config *vip)
 {
 	json_t *made = NULL;
 	bool has_probe = false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		has_probe |= vip->endpoints[i].probe.type != PROBE_NONE;
 	const bool replaces = options_has(cli->options, OPTION_REPLACE) && find_namesake(&cli->state, vip) != NULL;
-	json_t *consoles = warn_of_consoles(cli, vip);
+	json_t *advice = warn_of_consoles(cli, vip);
+	warn_of_omissions(cli, document, vip, advice);
 	enum status status = vip_submit(cli, vip, !replaces, &made);
 	if (status != STATUS_DONE) {
-		json_decref(consoles);
+		json_decref(advice);
 		return status;
 	}
 	const bool is_unchanged = strcmp(json_get_text(made, "result"), "unchanged") == 0;
@@ -244,8 +298,8 @@ static enum status submit(struct cli *cli, const char *name, struct vip_config *
 		json_pack("{s:n, s:s, s:s, s:n, s:[]}", "vip", "name", name, "result", what, "version", "warnings");
 	json_object_del(made, "result");
 	json_object_update_new(result, made);
-	json_array_extend(json_object_get(result, "warnings"), consoles);
-	json_decref(consoles);
+	json_array_extend(json_object_get(result, "warnings"), advice);
+	json_decref(advice);
 	if (!cli->options->is_json)
 		printf("vip %s %s (version %llu)\n", json_get_text(result, "vip"), what, (unsigned long long)version);
 	(void)fflush(stdout);
@@ -289,9 +343,10 @@ static enum status create(struct cli *cli, const char *name, struct vip_line *li
 			return complain(&err);
 	if (vip_json_read(line->document, "", &vip, &err) != 0)
 		return complain(&err);
+	keep_pool(cli, line->document, vip);
 	const int code = check_conflicts(cli, *vip, &err);
 	if (code == 0 && !options_has(cli->options, OPTION_DRY_RUN))
-		return submit(cli, name, vip);
+		return submit(cli, name, line->document, vip);
 	vip_config_destroy(vip);
 	return code == 0 ? plan(cli, line->document) : cli_report(&err);
 }
