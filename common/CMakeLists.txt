@@ -1,4 +1,5 @@
-ananta_pure_library(base SOURCES base/arena.c base/error.c base/memory.c base/paged_array.c base/siphash.c base/text.c base/unicode.c base/watchdog.c base/yield.c)
+ananta_pure_library(base SOURCES base/arena.c base/error.c base/list_reader.c base/memory.c base/paged_array.c base/quantity.c
+  base/siphash.c base/text.c base/unicode.c base/watchdog.c base/yield.c)
 ananta_pure_library(packet SOURCES
   packet/addr_handles.c
   packet/address_nat.c
@@ -72,6 +73,7 @@ ananta_pure_library(model SOURCES
   model/trust/standing.c
   model/trust/token.c
   model/typed_addr.c
+  model/typed_port.c
   model/vip.c
   model/vip_policy.c
   model/walls/dip_policy.c

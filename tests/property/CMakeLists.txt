@@ -1,4 +1,5 @@
 ananta_test(property-store PURE SOURCES test_store.c DEPENDS model)
+ananta_test(property-values PURE SOURCES test_values.c DEPENDS model)
 ananta_test(property-maglev PURE SOURCES test_maglev.c DEPENDS model)
 ananta_test(property-owner-history PURE SOURCES test_owner_history.c DEPENDS model)
 ananta_test(property-snat-leases PURE SOURCES test_snat_leases.c DEPENDS test_objects manager_core wire)

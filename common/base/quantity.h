@@ -1,0 +1,34 @@
+// Numbers as people and their tools write them: 80, 1e+09, 1h30m, 1.5G, 100Mi. Options, documents, configurations,
+// queries and annotations all use this parser. docs/reference/values.md lists the forms.
+//
+// The arithmetic is exact: a value that is not a whole number of its unit is refused, and never rounded.
+// Fuzz target: tests/fuzz/values.
+#pragma once
+
+#include "common/base/error.h"
+
+// The unit of the result, and of a number that is written without one.
+enum unit {
+	UNIT_PLAIN, // a port, an ID or a version, which takes no suffix
+	UNIT_COUNT,
+	UNIT_PER_SECOND,
+	UNIT_BITS_PER_SECOND,
+	UNIT_PERCENT,
+	UNIT_BYTES,
+	UNIT_MIB,
+	UNIT_MS,
+	UNIT_SECONDS,
+	UNIT_DAYS,
+	UNIT_TIMEOUT_MS, // the result is in milliseconds, but a bare number is in seconds
+};
+
+// A field or an option has its unit in its name: "drain_s", "--egress-bps", "max_mb".
+enum unit quantity_unit_of(const char *name);
+
+// ERR_INVALID, with a sentence that begins with "must be" and has the range and the cause.
+NODISCARD int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t most, uint64_t *ret_value,
+                             struct error *err);
+
+// "1h30m", "12k", "2Gi": quantity_parse reads it back. Returns buf.
+#define QUANTITY_TEXT_BYTES 48
+const char *quantity_format(uint64_t value, enum unit unit, char buf[QUANTITY_TEXT_BYTES]);

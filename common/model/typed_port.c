@@ -1,0 +1,153 @@
+#include "common/model/typed_port.h"
+
+#include "common/base/text.h"
+#include "common/model/traffic.h"
+#include "common/model/typed_addr.h"
+
+#define PORTS_TEXT_BYTES 64
+
+int typed_protocol_parse(const char *text, uint8_t *ret_protocol, struct error *err)
+{
+	static const struct field_word icmp6_words[] = { { "icmp6", 58 }, { "icmpv6", 58 }, { "ipv6-icmp", 58 }, { 0 } };
+	const struct field_word *word = field_word_parse(traffic_protocols, text);
+	if (word == NULL)
+		word = field_word_parse(icmp6_words, text);
+	uint64_t number = word != NULL ? word->value : 0;
+	if (number == TRAFFIC_ANY || (word == NULL && !text_parse_u64(text, 1, TRAFFIC_ANY - 1, &number)))
+		return error_set(err, ERR_INVALID, "must be tcp, udp, icmp, icmp6 or a number, got \"%.40s\"", text);
+	*ret_protocol = (uint8_t)number;
+	return 0;
+}
+
+int typed_port_parse(const char *text, uint16_t *ret_port, struct error *err)
+{
+	uint64_t port;
+	if (!text_parse_u64(text, 1, UINT16_MAX, &port))
+		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s\"", text);
+	*ret_port = (uint16_t)port;
+	return 0;
+}
+
+// Ends the text at the separator, and returns the rest. NULL: there is none.
+static char *cut_at(char *text, const char *separator)
+{
+	char *at = strstr(text, separator);
+	if (at == NULL)
+		return NULL;
+	*at = '\0';
+	return at + strlen(separator);
+}
+
+static int parse_transport(const char *text, uint8_t *ret_protocol, struct error *err)
+{
+	if (typed_protocol_parse(text, ret_protocol, NULL) != 0 ||
+	    (*ret_protocol != TRAFFIC_TCP && *ret_protocol != TRAFFIC_UDP))
+		return error_set(err, ERR_INVALID, "the protocol must be tcp or udp, got \"%.40s\"", text);
+	return 0;
+}
+
+int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct error *err)
+{
+	char first[PORTS_TEXT_BYTES];
+	struct typed_ports p = { 0 };
+	if (!text_copy(first, sizeof first, text))
+		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s...\"", text);
+	const char *protocol = cut_at(first, "/");
+	if (strchr(first, '.') != NULL && strchr(first, ':') != NULL)
+		return error_set(err, ERR_INVALID, "takes no address; write it like 443:8443, got \"%.60s\"", text);
+	const char *target = cut_at(first, strstr(first, "->") != NULL ? "->" : ":");
+	const char *last = cut_at(first, "-");
+	if (field_word_parse(traffic_protocols, first) != NULL || (protocol != NULL && strchr(protocol, ':') != NULL))
+		return error_set(err, ERR_INVALID, "the protocol comes last, as in 53:5353/udp");
+	if (typed_port_parse(first, &p.first, err) != 0 || (last != NULL && typed_port_parse(last, &p.last, err) != 0) ||
+	    (protocol != NULL && parse_transport(protocol, &p.protocol, err) != 0))
+		return ERR_INVALID;
+	if (last != NULL && p.last <= p.first)
+		return error_set(err, ERR_INVALID, "a range must ascend, got %u-%u", p.first, p.last);
+	if (target != NULL && last != NULL)
+		return error_set(err, ERR_INVALID,
+		                 "with a range, a server gets the port that the client asked for; omit :%.20s", target);
+	if (target != NULL && typed_port_parse(target, &p.target, err) != 0)
+		return ERR_INVALID;
+	*ret_ports = p;
+	return 0;
+}
+
+// Returns the text behind "SCHEME://", or all of it.
+static const char *take_scheme(const char *text, struct typed_host *h)
+{
+	const size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
+	if (n == 0 || n >= sizeof h->scheme || strncmp(text + n, "://", 3) != 0)
+		return text;
+	for (size_t i = 0; i < n; i++)
+		h->scheme[i] = (char)(text[i] | ('a' - 'A'));
+	if (strcmp(h->scheme, "tcp") == 0)
+		h->protocol = TRAFFIC_TCP;
+	if (strcmp(h->scheme, "udp") == 0)
+		h->protocol = TRAFFIC_UDP;
+	return text + n + 3;
+}
+
+// Splits h->name, which has HOST[:PORT[/PROTOCOL]].
+static int split_host(struct typed_host *h, struct error *err)
+{
+	char *name = h->name;
+	if (typed_addr_parse(name, &h->addr, NULL) == 0) {
+		h->has_addr = true;
+		return 0;
+	}
+	char *tail = name[0] == '[' ? strchr(name, ']') : name;
+	if (tail == NULL || strchr(tail, ':') != strrchr(tail, ':'))
+		return error_set(err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", name);
+	char *port = cut_at(tail, ":");
+	const char *protocol = port != NULL ? cut_at(port, "/") : NULL;
+	if ((port != NULL && typed_port_parse(port, &h->port, err) != 0) ||
+	    (protocol != NULL && parse_transport(protocol, &h->protocol, err) != 0))
+		return ERR_INVALID;
+	h->has_addr = name[0] == '[' || (strchr(name, '.') != NULL && name[strspn(name, "0123456789.")] == '\0');
+	if (name[0] == '[' && strchr(name, ':') == NULL && strcmp(tail, "]") == 0 && port != NULL) { // [10.0.0.1]:80
+		*tail = '\0';
+		name++;
+	}
+	return h->has_addr ? typed_addr_parse(name, &h->addr, err) : 0;
+}
+
+int typed_host_parse(const char *text, struct typed_host *ret_host, struct error *err)
+{
+	struct typed_host h = { 0 };
+	const char *host = take_scheme(text, &h);
+	const bool is_url = host != text;
+	h.path = host + strcspn(host, is_url ? "/?#" : "");
+	const size_t n = (size_t)(h.path - host);
+	if (n >= sizeof h.name)
+		return error_set(err, ERR_INVALID, "\"%.60s...\" is too long", text);
+	memcpy(h.name, host, n);
+	if (is_url && strchr(h.name, '@') != NULL) // the message must not repeat a password
+		return error_set(err, ERR_INVALID, "the URL must have no user name or password");
+	if (split_host(&h, err) != 0)
+		return ERR_INVALID;
+	if (h.has_addr)
+		h.name[0] = '\0';
+	*ret_host = h;
+	return 0;
+}
+
+int typed_endpoint_parse(const char *text, struct typed_host *ret_host, struct error *err)
+{
+	if (typed_host_parse(text, ret_host, err) != 0)
+		return ERR_INVALID;
+	if (ret_host->port != 0)
+		return 0;
+	if (text[0] != '[' && strchr(text, ':') != strrchr(text, ':'))
+		return error_set(err, ERR_INVALID, "\"%.60s\": an IPv6 address needs brackets: [ADDRESS]:PORT", text);
+	return error_set(err, ERR_INVALID, "\"%.60s\" is not of the form ADDRESS:PORT", text);
+}
+
+uint16_t typed_host_port(const struct typed_host *host)
+{
+	if (host->port == 0 && strcmp(host->scheme, "http") == 0)
+		return 80;
+	if (host->port == 0 && strcmp(host->scheme, "https") == 0)
+		return 443;
+	return host->port;
+}

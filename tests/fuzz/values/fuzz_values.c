@@ -1,0 +1,73 @@
+// Any text as a quantity of each unit, as a list, as ports and as a host.
+#include <stdlib.h>
+
+#include "common/base/check.h"
+#include "common/base/list_reader.h"
+#include "common/base/quantity.h"
+#include "common/model/typed_port.h"
+#include "tests/fuzz/reached.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_quantity(const char *text, enum unit unit)
+{
+	char printed[QUANTITY_TEXT_BYTES];
+	struct error err = { 0 };
+	uint64_t value;
+	uint64_t again;
+	if (quantity_parse(text, unit, 0, UINT64_MAX, &value, &err) != 0) {
+		CHECK(err.text[0] != '\0');
+		return;
+	}
+	REACHED("a quantity");
+	CHECK(quantity_parse(quantity_format(value, unit, printed), unit, value, value, &again, NULL) == 0);
+	CHECK(value == 0 || quantity_parse(text, unit, 0, value - 1, &again, NULL) == ERR_INVALID);
+}
+
+static void try_list(const char *text)
+{
+	struct list_reader l = { .rest = text };
+	while (list_next(&l)) {
+		REACHED("an item");
+		CHECK(l.item[0] != '\0' && strstr(text, l.item) != NULL && l.n_items <= strlen(text));
+	}
+	CHECK(l.n_items == list_count(text));
+	CHECK(l.n_items > 0 || (text[strspn(text, ", \t\r\n")] == '\0' && list_check_complete(text, NULL) != 0));
+}
+
+static void try_ports(const char *text)
+{
+	struct typed_ports p;
+	if (typed_ports_parse(text, &p, NULL) != 0)
+		return;
+	REACHED("ports");
+	CHECK(p.first != 0 && (p.last == 0 || (p.last > p.first && p.target == 0)));
+	CHECK(p.protocol == 0 || p.protocol == 6 || p.protocol == 17);
+}
+
+static void try_host(const char *text)
+{
+	char printed[IP_ENDPOINT_TEXT_BYTES];
+	struct typed_host host;
+	struct typed_host again;
+	if (typed_host_parse(text, &host, NULL) != 0)
+		return;
+	CHECK(host.path >= text && host.path <= text + strlen(text) && (host.path[0] == '\0' || host.scheme[0] != '\0'));
+	if (!host.has_addr || host.port == 0)
+		return;
+	REACHED("an address with a port");
+	CHECK(typed_host_parse(ip_endpoint_format(&host.addr, host.port, printed), &again, NULL) == 0);
+	CHECK(ip_addr_equal(&again.addr, &host.addr) && again.port == host.port);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	char *text = strndup((const char *)data, size);
+	for (enum unit unit = UNIT_PLAIN; unit <= UNIT_TIMEOUT_MS; unit++)
+		try_quantity(text, unit);
+	try_list(text);
+	try_ports(text);
+	try_host(text);
+	free(text);
+	return 0;
+}
