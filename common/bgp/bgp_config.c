@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/io/reload.h"
+#include "common/model/typed_addr.h"
 
 // ---- reading ----
 
@@ -22,7 +23,7 @@ static void read_address(struct json_reader *r, const char *field, struct ip_add
 	char text[IP_ADDR_TEXT_BYTES] = "";
 	struct error err = { 0 };
 	json_reader_string(r, field, text, sizeof text);
-	if (r->err->code == 0 && ip_addr_parse(text, ret_addr, &err) != 0)
+	if (r->err->code == 0 && typed_addr_parse(text, ret_addr, &err) != 0)
 		json_reader_fail(r, field, "%s", err.text);
 }
 
@@ -214,7 +215,7 @@ static void read_prefixes(struct route_prefixes *p, struct json_reader *r)
 		if (text == NULL || strchr(text, '/') == NULL)
 			json_reader_fail(r, "prefixes", "must contain prefixes as strings, like \"203.0.113.0/24\", got %s",
 			                 json_describe(json_array_get(array, i), got));
-		else if (ip_prefix_parse(text, &p->items[i], &err) != 0)
+		else if (typed_prefix_parse_any(text, &p->items[i], &err) != 0)
 			json_reader_fail(r, "prefixes", "%s", err.text);
 	}
 	p->n = (uint32_t)n;

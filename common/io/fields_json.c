@@ -3,8 +3,10 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 #include "common/model/vip.h"
 
 #define TYPED_BYTES 256 // what stands in the place of an address may be a name
@@ -112,8 +114,8 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 	char *end = strchr(text, '-');
 	if (end != NULL)
 		*end++ = '\0';
-	if (!text_parse_u64(text, f->least, f->most, &least) ||
-	    !text_parse_u64(end != NULL ? end : text, f->least, f->most, &most) || least > most)
+	if (quantity_parse(text, UNIT_PLAIN, f->least, f->most, &least, NULL) != 0 ||
+	    quantity_parse(end != NULL ? end : text, UNIT_PLAIN, least, f->most, &most, NULL) != 0)
 		json_reader_fail(r, f->name, "must be a %s, or a range of them like \"200-399\", from %u to %u, got \"%s\"",
 		                 f->unit != NULL ? f->unit : "status", (unsigned)f->least, (unsigned)f->most,
 		                 json_string_value(json_object_get(r->object, f->name)));
@@ -301,12 +303,11 @@ static void add_warning(json_t *warnings, const char *text)
 
 static bool has_ports(const json_t *protocol)
 {
-	const char *text = json_string_value(protocol);
-	const struct field_word *word = text != NULL ? field_word_parse(protocol_words, text) : NULL;
-	uint64_t n = word != NULL ? word->value : (uint64_t)json_number_value(protocol);
-	if (text != NULL && word == NULL && !text_parse_u64(text, 0, UINT8_MAX, &n))
-		return false;
-	return n == IPPROTO_TCP || n == IPPROTO_UDP;
+	uint8_t n = 0;
+	if (json_is_string(protocol))
+		return typed_protocol_parse(json_string_value(protocol), &n, NULL) == 0 &&
+		       (n == IPPROTO_TCP || n == IPPROTO_UDP);
+	return json_number_value(protocol) == IPPROTO_TCP || json_number_value(protocol) == IPPROTO_UDP;
 }
 
 // Terraform writes null for an unset attribute, but so does a template for a misspelt variable. NULL: the null admits nothing more.

@@ -7,11 +7,11 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/io/input_file.h"
 #include "common/io/json_text.h"
 
-#define DIGITS "0123456789"
 #define EXACT_MAX 9007199254740992.0 // 2^53: a double holds each whole number up to it
 
 int json_read_text(const char *text, size_t n, json_t **ret_root, struct error *err)
@@ -197,42 +197,45 @@ void json_reader_string_or(struct json_reader *r, const char *field, char *buf, 
 	read_string(r, field, false, buf, size);
 }
 
-// YAML's floats arrive as strings, because 1e5 and 1.0 are valid names too. "1.000" is not accepted: it may mean a thousand.
-static bool parse_float(const char *text, double *ret_value)
-{
-	char *end;
-	const size_t n_digits = strspn(text, DIGITS);
-	if (n_digits == 0 || text[strspn(text, DIGITS ".eE+-")] != '\0' ||
-	    (strpbrk(text, "eE") == NULL && strcmp(text + n_digits, ".0") != 0))
-		return false;
-	*ret_value = strtod(text, &end);
-	return *end == '\0';
-}
-
+// YAML's floats arrive as strings, because 1e5 and 1.0 are valid names too.
 static bool read_whole(const json_t *value, json_int_t *ret_n)
 {
-	double real = json_real_value(value);
+	const double real = json_real_value(value);
+	uint64_t n;
 	*ret_n = json_integer_value(value);
-	if (!json_is_real(value) && !(json_is_string(value) && parse_float(json_string_value(value), &real)))
+	if (json_is_string(value) && quantity_parse(json_string_value(value), UNIT_PLAIN, 0, INT64_MAX, &n, NULL) == 0) {
+		*ret_n = (json_int_t)n;
+		return true;
+	}
+	if (!json_is_real(value) || real < -EXACT_MAX || real > EXACT_MAX)
 		return json_is_integer(value);
-	if (real < -EXACT_MAX || real > EXACT_MAX)
-		return false;
 	*ret_n = (json_int_t)real;
 	return (double)*ret_n == real;
 }
 
 bool json_is_zero(const json_t *value)
 {
+	const char *text = json_string_value(value);
 	json_int_t n;
+	if (text != NULL && text[0] == '0' && strpbrk(text, "123456789") == NULL) // also "0s"
+		return true;
 	return read_whole(value, &n) && n == 0;
 }
 
-static const char *hint_at_number(const char *text)
+// Why this string is not taken as a number, though it may look like one. NULL: nothing speaks against it.
+static const char *check_number_text(const json_t *value, enum unit unit)
 {
+	const char *text = json_string_value(value);
 	uint64_t n;
-	if (text == NULL || !text_parse_u64(text, 0, INT64_MAX, &n))
+	if (text == NULL)
+		return NULL;
+	if (strlen(text) != json_string_length(value))
 		return "";
-	return text[0] == '0' && text[1] != '\0' ? "; remove the leading zero" : "; remove the quotes";
+	if (!text_parse_u64(text, 0, INT64_MAX, &n))
+		return NULL;
+	if (text[0] == '0' && text[1] != '\0') // octal in YAML 1.1
+		return "; remove the leading zero";
+	return unit == UNIT_PLAIN ? "; remove the quotes" : NULL;
 }
 
 static void read_u64(struct json_reader *r, const char *field, bool is_required, uint64_t min, uint64_t max,
@@ -241,19 +244,24 @@ static void read_u64(struct json_reader *r, const char *field, bool is_required,
 	json_t *value = take(r, field, is_required);
 	if (value == NULL)
 		return;
+	const enum unit unit = quantity_unit_of(field);
+	const char *hint = check_number_text(value, unit);
 	json_int_t n;
-	if (!read_whole(value, &n)) {
+	if (json_is_string(value) && hint == NULL && unit != UNIT_PLAIN) {
+		struct error why;
+		if (quantity_parse(json_string_value(value), unit, min, max, ret_value, &why) != 0)
+			json_reader_fail(r, field, "%s", why.text);
+	} else if (hint != NULL || !read_whole(value, &n)) {
 		char wanted[80];
 		(void)text_format(wanted, sizeof wanted, "a whole number from %llu to %llu", (unsigned long long)min,
 		                  (unsigned long long)max);
-		fail_type(r, field, wanted, value, hint_at_number(json_string_value(value)));
-		return;
-	}
-	if (n < 0 || (uint64_t)n < min || (uint64_t)n > max)
+		fail_type(r, field, wanted, value, hint != NULL ? hint : "");
+	} else if (n < 0 || (uint64_t)n < min || (uint64_t)n > max) {
 		json_reader_fail(r, field, "must be %llu to %llu, got %lld", (unsigned long long)min, (unsigned long long)max,
 		                 (long long)n);
-	else
+	} else {
 		*ret_value = (uint64_t)n;
+	}
 }
 
 void json_reader_u64(struct json_reader *r, const char *field, uint64_t min, uint64_t max, uint64_t *ret_value)

@@ -10,6 +10,7 @@
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/model/shared_names.h"
+#include "common/model/typed_addr.h"
 #include "common/packet/headers.h"
 #include "common/packet/mtu.h"
 #include "common/packet/vlan.h"
@@ -19,7 +20,7 @@ _Static_assert(NODE_GATEWAYS_MAX <= SUBSCRIBE_GATEWAYS_MAX, "a node tells the ma
 static bool read_prefix(struct json_reader *r, const char *field, const char *text, struct ip_prefix *ret_prefix)
 {
 	struct error err = { 0 };
-	if (ip_prefix_parse(text, ret_prefix, &err) != 0) {
+	if (typed_prefix_parse_any(text, ret_prefix, &err) != 0) {
 		json_reader_fail(r, field, "%s", err.text);
 		return false;
 	}
@@ -64,7 +65,7 @@ static void read_gateway(struct node_config *c, struct json_reader *r, const cha
 	struct error err = { 0 };
 	if (text == NULL) {
 		json_reader_fail(r, "gateways", "must contain addresses as strings");
-	} else if (ip_addr_parse(text, gateway, &err) != 0) {
+	} else if (typed_addr_parse(text, gateway, &err) != 0) {
 		json_reader_fail(r, "gateways", "%s", err.text);
 	} else {
 		const char *problem = ip_addr_problem(gateway);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 
 #define SECONDS_MAX 253402300799ull // 9999-12-31T23:59:59Z
@@ -121,25 +122,24 @@ int utc_parse(const char *text, uint64_t *ret_ms, struct error *err)
 	return 0;
 }
 
-bool utc_parse_seconds(const char *text, uint64_t max_s, uint64_t *ret_s)
+// "15m", "-2h" or "2 hours ago". A bare number is a point in time instead.
+static bool parse_age(const char *text, uint64_t *ret_ms)
 {
-	static const char units[] = "smhd";
-	static const uint64_t unit_s[] = { 1, 60, 3600, 86400, 1 }; // the last one is for no unit
-	char number[16];
-	const size_t n_digits = strspn(text, "0123456789");
-	const char *unit = strlen(text) <= n_digits + 1 ? strchr(units, text[n_digits]) : NULL;
-	if (unit == NULL || !text_format(number, sizeof number, "%.*s", (int)n_digits, text) ||
-	    !text_parse_u64(number, 0, max_s / unit_s[unit - units], ret_s))
+	char age[QUANTITY_TEXT_BYTES];
+	if (!text_copy(age, sizeof age, text + (text[0] == '-')))
 		return false;
-	*ret_s *= unit_s[unit - units];
-	return true;
+	const size_t n = strlen(age);
+	if (n > 4 && strcmp(age + n - 4, " ago") == 0)
+		age[n - 4] = '\0';
+	const bool is_bare = quantity_parse(age, UNIT_PLAIN, 0, UINT64_MAX, ret_ms, NULL) == 0;
+	return !is_bare && quantity_parse(age, UNIT_MS, 0, UINT64_MAX, ret_ms, NULL) == 0;
 }
 
 int utc_parse_past(const char *text, uint64_t now_ms, uint64_t *ret_ms, struct error *err)
 {
-	uint64_t ago_s;
-	if (strpbrk(text, "smhd") != NULL && utc_parse_seconds(text + (text[0] == '-'), UINT32_MAX * 86400ULL, &ago_s)) {
-		*ret_ms = ago_s * 1000 < now_ms ? now_ms - ago_s * 1000 : 0;
+	uint64_t age_ms;
+	if (parse_age(text, &age_ms)) {
+		*ret_ms = age_ms < now_ms ? now_ms - age_ms : 0;
 		return 0;
 	}
 	char understood[UTC_TEXT_BYTES];

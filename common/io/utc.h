@@ -19,6 +19,3 @@ NODISCARD int utc_parse(const char *text, uint64_t *ret_ms, struct error *err);
 // Likewise, or how long ago: "90s", "15m", "2h", "7d". A time may come from a clock that is ahead; one more than UTC_AHEAD_MAX_MS
 // after `now_ms` is refused.
 NODISCARD int utc_parse_past(const char *text, uint64_t now_ms, uint64_t *ret_ms, struct error *err);
-
-// "90" or "90s", "5m", "1h", "7d". False for other text, or for more than max_s.
-bool utc_parse_seconds(const char *text, uint64_t max_s, uint64_t *ret_s);

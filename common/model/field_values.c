@@ -38,7 +38,7 @@ const struct field_word *field_word_of(const struct field_word *words, uint64_t 
 
 const struct field_word *field_word_parse(const struct field_word *words, const char *text)
 {
-	while (words->text != NULL && strcmp(words->text, text) != 0)
+	while (words->text != NULL && strcasecmp(words->text, text) != 0)
 		words++;
 	return words->text != NULL ? words : NULL;
 }

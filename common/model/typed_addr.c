@@ -24,6 +24,8 @@ static const char *find_cause(const char *text)
 		return ": it is a URL";
 	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)
 		return ": leave out the port";
+	if (strchr(text, '%') != NULL)
+		return ": leave out the zone, from % on";
 	if (strpbrk(text, " \t,;") != NULL)
 		return ": it contains a space or a separator";
 	if (text[strspn(text, "0123456789.-")] == '\0' && strchr(text, '-') != NULL)

@@ -49,7 +49,8 @@ const char *protocol_name(uint8_t protocol)
 uint8_t protocol_parse(const char *name)
 {
 	const struct field_word *word = field_word_parse(protocol_words, name);
-	return word != NULL ? (uint8_t)word->value : 0;
+	// The keys of marks hold this name, and replicas of all versions must read them alike.
+	return word != NULL && strcmp(word->text, name) == 0 ? (uint8_t)word->value : 0;
 }
 
 const char *probe_type_name(enum probe_type type)

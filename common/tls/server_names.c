@@ -4,8 +4,10 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
+#include "common/model/typed_addr.h"
 
 #define DIGITS "0123456789"
 #define LABEL_CHARACTERS DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
@@ -33,23 +35,24 @@ static int refuse_count(struct error *err)
 int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], struct error *err)
 {
 	buf[0] = '\0';
-	for (uint32_t i = 0; i < LIMIT_SERVER_NAMES; i++) {
-		char name[SERVER_NAME_BYTES];
+	if (list_check_complete(names, err) != 0)
+		return ERR_INVALID;
+	for (struct list_reader l = { .rest = names }; list_next(&l);) {
 		struct ip_addr addr;
-		const int n = (int)strcspn(names, ",");
-		const bool fits = text_format(name, sizeof name, "%.*s", n, names);
-		const bool is_address = fits && ip_addr_parse(name, &addr, NULL) == 0 && name[strspn(name, "0.:")] != '\0';
-		if (!is_address && !(fits && is_dns_name(name)))
+		if (l.n_items > LIMIT_SERVER_NAMES)
+			return refuse_count(err);
+		const bool is_address = typed_addr_parse(l.item, &addr, NULL) == 0;
+		if (is_address)
+			ip_addr_format(&addr, l.item);
+		const bool is_any = l.item[strspn(l.item, "0.:")] == '\0';
+		if (is_any || strlen(l.item) >= SERVER_NAME_BYTES || (!is_address && !is_dns_name(l.item)))
 			return error_set(err, ERR_INVALID,
 			                 "must be a machine's addresses or DNS names, with commas and without ports, got \"%.70s\"",
-			                 name);
+			                 l.item);
 		(void)text_format(buf + strlen(buf), SERVER_NAMES_SPELLED_BYTES - strlen(buf), ",%s:%s",
-		                  is_address ? "IP" : "DNS", is_address ? ip_addr_format(&addr, name) : name);
-		if (names[n] == '\0')
-			return 0;
-		names += n + 1;
+		                  is_address ? "IP" : "DNS", l.item);
 	}
-	return refuse_count(err);
+	return 0;
 }
 
 static bool format_name(int type, const ASN1_STRING *value, char *buf)

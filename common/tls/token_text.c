@@ -6,8 +6,6 @@
 
 #include "common/tls/certificate.h"
 
-#define SPACE " \t\r\n"
-
 // Each part's terminator stands for the hyphen behind it.
 enum {
 	ID_AT = sizeof TOKEN_TEXT_PREFIX - 1,
@@ -52,14 +50,28 @@ static bool take_part(const char *text, char *part, size_t size)
 	return token_is_hex(part, size);
 }
 
-int token_text_parse(const char *text, struct token_text *ret_token, struct error *err)
+// Leaves out what terminals, mails and shells put into a long line. The checksum shows whether the rest is whole.
+// Returns the number of characters, which may be more than were copied.
+static size_t unwrap(const char *typed, char buf[TOKEN_TEXT_BYTES])
+{
+	size_t n = 0;
+	memset(buf, 0, TOKEN_TEXT_BYTES);
+	for (; *typed != '\0'; typed++) {
+		if (strchr(" \t\r\n\\\"'>", *typed) != NULL)
+			continue;
+		if (n < LENGTH)
+			buf[n] = *typed;
+		n++;
+	}
+	return n;
+}
+
+int token_text_parse(const char *typed, struct token_text *ret_token, struct error *err)
 {
 	struct token_text t = { 0 };
+	char text[TOKEN_TEXT_BYTES];
 	char again[TOKEN_TEXT_BYTES];
-	text += strspn(text, SPACE);
-	size_t n = strlen(text);
-	while (n > 0 && strchr(SPACE, text[n - 1]) != NULL)
-		n--;
+	const size_t n = unwrap(typed, text);
 	if (strncmp(text, TOKEN_TEXT_PREFIX, ID_AT) != 0)
 		return error_set(err, ERR_INVALID,
 		                 "the token is mistyped or cut: it must begin with " TOKEN_TEXT_PREFIX

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/watchdog_process.h"
+#include "common/model/typed_addr.h"
 #include "common/packet/encap.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/flows/flow_table.h"
@@ -30,7 +31,7 @@ static void read_probe_address(const struct node_config *node, struct json_reade
 	(void)text_copy(text, sizeof text, usual);
 	json_reader_string_or(r, field, text, sizeof text);
 	bool is_usable =
-		ip_addr_parse(text, ret_addr, NULL) == 0 && ip_addr_is_v4(ret_addr) != is_ip6 && ip_addr_is_usable(ret_addr);
+		typed_addr_parse(text, ret_addr, NULL) == 0 && ip_addr_is_v4(ret_addr) != is_ip6 && ip_addr_is_usable(ret_addr);
 	if (!is_usable)
 		json_reader_fail(r, field, "must be an %s address like \"%s\"", is_ip6 ? "IPv6" : "IPv4", usual);
 	else if (ip_addr_equal(ret_addr, &node->address.addr) || ip_addr_equal(ret_addr, &node->address6.addr))

@@ -4,9 +4,9 @@
 #include <nss.h>
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/text.h"
-
-#define WORD_BYTES 272 // the longest name of DNS, and a port
+#include "common/model/typed_port.h"
 
 static void add(struct manager_names *names, const struct ip_addr *addr, uint16_t port)
 {
@@ -39,46 +39,36 @@ static void look_up(struct manager_names *names, const char *name, uint16_t port
 	freeaddrinfo(found);
 }
 
-static int read_word(struct manager_names *names, char *word, struct error *err)
+static int read_word(struct manager_names *names, const char *word, struct error *err)
 {
-	struct ip_addr addr;
-	uint16_t port;
-	uint64_t number;
+	struct typed_host host;
 	if (strstr(word, "://") != NULL)
 		return error_set(err, ERR_INVALID, "\"%.60s\" is a URL; write ADDRESS:PORT or NAME:PORT", word);
 	if (strchr(word, ';') != NULL)
 		return error_set(err, ERR_INVALID, "are separated by commas, not by \";\"");
-	if (ip_endpoint_parse(word, &addr, &port, err) == 0) {
-		add(names, &addr, port);
-		return 0;
-	}
-	char *colon = strchr(word, ':');
-	if (colon == NULL || !text_parse_u64(colon + 1, 1, UINT16_MAX, &number))
+	if (typed_endpoint_parse(word, &host, err) != 0)
 		return ERR_INVALID;
-	*colon = '\0';
-	if (!text_is_host_name(word) || word[strspn(word, "0123456789.")] == '\0')
-		return ERR_INVALID;
-	*err = (struct error){ 0 };
-	look_up(names, word, (uint16_t)number);
+	const bool is_name = text_is_host_name(host.name) && host.name[strspn(host.name, "0123456789")] != '\0';
+	if (host.protocol != 0 || !(host.has_addr || is_name))
+		return error_set(err, ERR_INVALID, "\"%.60s\" is not of the form ADDRESS:PORT", word);
+	if (host.has_addr)
+		add(names, &host.addr, host.port);
+	else
+		look_up(names, host.name, host.port);
 	return 0;
 }
 
 int manager_names_read(const char *list, struct manager_names *ret_names, struct error *err)
 {
 	*ret_names = (struct manager_names){ 0 };
-	uint32_t n_words = 0;
-	for (const char *at = list + strspn(list, ", "); *at != '\0'; at += strspn(at, ", ")) {
-		char word[WORD_BYTES];
-		const size_t n = strcspn(at, ", ");
-		if (++n_words > REPLICAS_MAX)
+	struct list_reader l = { .rest = list };
+	while (list_next(&l)) {
+		if (l.n_items > REPLICAS_MAX)
 			return error_set(err, ERR_INVALID, "at most %d can be given", REPLICAS_MAX);
-		if (!text_format(word, sizeof word, "%.*s", (int)n, at))
-			return error_set(err, ERR_INVALID, "\"%.60s...\" is too long", word);
-		if (read_word(ret_names, word, err) != 0)
+		if (read_word(ret_names, l.item, err) != 0)
 			return ERR_INVALID;
-		at += n;
 	}
-	if (n_words == 0)
+	if (l.n_items == 0)
 		return error_set(err, ERR_INVALID, "the list is empty");
 	return ret_names->n > 0 ? 0 : error_set(err, ERR_UNAVAILABLE, "%s", ret_names->unknown.text);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/io/fields_json.h"
 #include "manager/documents/settings_json.h"
 
@@ -53,12 +54,13 @@ static json_t *parse_value(const struct field *f, const char *text)
 		return f->type != FIELD_ARRAY || json_is_array(value) ? value : json_pack("[o]", value);
 	if (f->type != FIELD_ARRAY)
 		return json_string(text);
+	if (list_is_none(text))
+		return json_array();
 	if (field_lists_objects(f) && text[0] != '\0')
 		return NULL;
-	static const char separators[] = "[], "; // a shell removes the quotes of a JSON list
 	json_t *list = json_array();
-	for (const char *at = text; *(at += strspn(at, separators)) != '\0'; at += strcspn(at, separators))
-		if (json_array_append_new(list, json_stringn(at, strcspn(at, separators))) != 0) {
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		if (json_array_append_new(list, json_string(l.item)) != 0) {
 			json_decref(list);
 			return NULL;
 		}

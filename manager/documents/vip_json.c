@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/io/fields_json.h"
 #include "common/model/pools/pool.h"
+#include "common/model/typed_addr.h"
 
 // { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a document to be released.
 static json_t *split_prefix(json_t *root)
@@ -14,7 +15,7 @@ static json_t *split_prefix(json_t *root)
 	struct ip_prefix prefix;
 	char addr[IP_ADDR_TEXT_BYTES];
 	if (text == NULL || !json_is_object(vm) || json_given(vm, "prefix_length") != NULL ||
-	    ip_prefix_parse(text, &prefix, NULL) != 0 || ip_addr_is_v4(&prefix.addr) || prefix.bits == 128)
+	    typed_prefix_parse_any(text, &prefix, NULL) != 0 || ip_addr_is_v4(&prefix.addr) || prefix.bits == 128)
 		return json_incref(root);
 	json_t *copy = json_deep_copy(root);
 	json_object_set_new(copy, "vip", json_string(ip_addr_format(&prefix.addr, addr)));

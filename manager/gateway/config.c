@@ -61,7 +61,7 @@ static void read_addresses(struct json_reader *r, struct gateway_config *c)
 	c->listen = (struct http_listen){ .is_everywhere = !c->is_plain, .port = GATEWAY_LISTEN_PORT };
 	if (c->is_plain)
 		c->listen.addr = ip_addr_from_v4(htonl(INADDR_LOOPBACK));
-	if (read_text(r, "listen", text, sizeof text) && http_listen_parse(text, &c->listen, &why) != 0)
+	if (read_text(r, "listen", text, sizeof text) && http_listen_parse(text, 0, &c->listen, &why) != 0)
 		json_reader_fail(r, "listen", "%s", why.text);
 	if (read_text(r, "url", c->url, sizeof c->url) && !is_url(c->url, "https://") &&
 	    !(c->is_plain && is_url(c->url, "http://")))

@@ -6,17 +6,20 @@
 #include <uv.h>
 
 #include "common/base/text.h"
+#include "common/model/typed_port.h"
 
 enum { FIRST_PASSED_FD = 3 };
 
-int http_listen_parse(const char *text, struct http_listen *ret_listen, struct error *err)
+int http_listen_parse(const char *text, uint16_t default_port, struct http_listen *ret_listen, struct error *err)
 {
-	uint64_t port = 0;
-	struct http_listen l = { .is_everywhere = text[0] == ':' && text_parse_u64(text + 1, 1, UINT16_MAX, &port) };
-	l.port = (uint16_t)port;
-	if (!l.is_everywhere && ip_endpoint_parse(text, &l.addr, &l.port, err) != 0)
+	struct typed_host host = { 0 };
+	const bool is_host = typed_host_parse(text, &host, NULL) == 0 && host.scheme[0] == '\0' && host.protocol == 0;
+	const bool is_everywhere =
+		!host.has_addr && host.port != 0 && (host.name[0] == '\0' || strcmp(host.name, "*") == 0);
+	const uint16_t port = host.port != 0 ? host.port : default_port;
+	if (!is_host || port == 0 || !(host.has_addr || is_everywhere))
 		return error_set(err, ERR_INVALID, "must be ADDRESS:PORT, or :PORT for all addresses, got \"%s\"", text);
-	*ret_listen = l;
+	*ret_listen = (struct http_listen){ is_everywhere, host.addr, port };
 	return 0;
 }
 

@@ -9,8 +9,9 @@ struct http_listen {
 	uint16_t port;
 };
 
-// ADDRESS:PORT or :PORT. ERR_INVALID.
-NODISCARD int http_listen_parse(const char *text, struct http_listen *ret_listen, struct error *err);
+// ADDRESS:PORT, :PORT or *:PORT. With a default port, also ADDRESS. ERR_INVALID.
+NODISCARD int http_listen_parse(const char *text, uint16_t default_port, struct http_listen *ret_listen,
+                                struct error *err);
 
 // ERR_IO names the address.
 NODISCARD int http_listen_open(const struct http_listen *at, int *ret_fd, struct error *err);

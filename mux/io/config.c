@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/shared_names.h"
+#include "common/model/typed_addr.h"
 #include "mux/core/path/burst/vectors.h"
 #include "mux/core/pins/pins.h"
 #include "common/io/watchdog_process.h"
@@ -45,7 +46,7 @@ static void read_encap_sources(struct node_config *c, struct json_reader *r)
 		if (text == NULL || strchr(text, '/') == NULL)
 			json_reader_fail(r, "encap_sources", "must contain prefixes as strings, like \"10.0.4.0/28\", got %s",
 			                 json_describe(json_array_get(array, i), got));
-		else if (ip_prefix_parse(text, p, &err) != 0)
+		else if (typed_prefix_parse_any(text, p, &err) != 0)
 			json_reader_fail(r, "encap_sources", "%s", err.text);
 		else if ((problem = problem_of_source(c, p)) != NULL)
 			json_reader_fail(r, "encap_sources", "%s %s", text, problem);

@@ -1,6 +1,7 @@
 #include "common/model/pools/addr_range.h"
 
 #include "common/base/text.h"
+#include "common/model/typed_addr.h"
 
 typedef unsigned __int128 addr_number;
 
@@ -72,7 +73,7 @@ static int parse_prefix(const char *text, struct addr_range *r, struct error *er
 {
 	char first[IP_ADDR_TEXT_BYTES];
 	struct ip_prefix prefix;
-	if (ip_prefix_parse(text, &prefix, err) != 0)
+	if (typed_prefix_parse_any(text, &prefix, err) != 0)
 		return ERR_INVALID;
 	*r = addr_range_of_prefix(&prefix);
 	if (!ip_addr_equal(&r->first, &prefix.addr))
@@ -92,7 +93,7 @@ static int parse_ends(const char *text, const char *dash, struct addr_range *r, 
 {
 	char first[ADDR_RANGE_TEXT_BYTES];
 	(void)text_format(first, sizeof first, "%.*s", (int)(dash - text), text);
-	if (ip_addr_parse(first, &r->first, NULL) == 0 && ip_addr_parse(dash + 1, &r->last, NULL) == 0)
+	if (typed_addr_parse(first, &r->first, NULL) == 0 && typed_addr_parse(dash + 1, &r->last, NULL) == 0)
 		return 0;
 	return error_set(err, ERR_INVALID, "\"%.100s\" is not a range; write both ends in full, like 192.0.2.10-192.0.2.19",
 	                 text);

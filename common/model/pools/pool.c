@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/hash.h"
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/model/field_rows.h"
@@ -52,22 +53,19 @@ static int refuse_range_count(struct error *err)
 
 int pool_parse_ranges(struct pool *pool, const char *text, struct error *err)
 {
-	char word[2 * ADDR_RANGE_TEXT_BYTES];
-	do {
-		text += strspn(text, " ");
-		const size_t n = strcspn(text, ",");
-		(void)text_format(word, sizeof word, "%.*s", (int)n, text);
+	if (list_check_complete(text, err) != 0)
+		return ERR_INVALID;
+	for (struct list_reader l = { .rest = text }; list_next(&l);) {
 		if (pool->n_ranges == LIMIT_POOL_RANGES)
 			return refuse_range_count(err);
 		struct addr_range *ranges = memory_resize(pool->ranges, pool->n_ranges + 1, sizeof *ranges);
 		if (ranges == NULL)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		pool->ranges = ranges;
-		if (addr_range_parse(word, &ranges[pool->n_ranges], err) != 0)
+		if (addr_range_parse(l.item, &ranges[pool->n_ranges], err) != 0)
 			return ERR_INVALID;
 		pool->n_ranges++;
-		text += n;
-	} while (*text++ == ',');
+	}
 	return 0;
 }
 

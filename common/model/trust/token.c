@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/siphash.h"
 #include "common/model/field_rows.h"
 
@@ -68,18 +69,17 @@ const char *join_role_name(enum join_role role)
 int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err)
 {
 	uint32_t roles = 0;
-	const char *word = text;
-	do {
-		const size_t n = strcspn(word, ",");
+	bool is_valid = list_check_complete(text, NULL) == 0;
+	for (struct list_reader l = { .rest = text }; is_valid && list_next(&l);) {
 		unsigned role = 0;
-		while (role < JOIN_ROLES && (strlen(join_role_name(role)) != n || memcmp(join_role_name(role), word, n) != 0))
+		while (role < JOIN_ROLES && strcasecmp(join_role_name(role), l.item) != 0)
 			role++;
-		if (!join_roles_have(JOIN_ALL_ROLES, role))
-			return error_set(err, ERR_INVALID,
-			                 "must be manager, mux, agent or gateway, or several with commas, got \"%.40s\"", text);
+		is_valid = join_roles_have(JOIN_ALL_ROLES, role);
 		roles |= 1u << role;
-		word += n;
-	} while (*word++ == ',');
+	}
+	if (!is_valid)
+		return error_set(err, ERR_INVALID,
+		                 "must be manager, mux, agent or gateway, or several with commas, got \"%.40s\"", text);
 	*ret_roles = roles;
 	return 0;
 }

@@ -1,6 +1,7 @@
 // Access tokens and sessions. The managers decide who may have which (manager/core/access).
 #include <string.h>
 
+#include "common/base/quantity.h"
 #include "common/io/clock.h"
 #include "common/io/utc.h"
 #include "common/tls/token_text.h"
@@ -72,22 +73,21 @@ static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
-static int read_ttl(struct api_call *call, const json_t *args, uint32_t *ret_s)
+static int read_ttl(struct api_call *call, json_t *args, uint32_t *ret_s)
 {
-	char got[JSON_DESCRIPTION_BYTES];
-	const json_t *ttl = json_object_get(args, "ttl");
-	uint64_t s = (uint64_t)json_integer_value(ttl);
-	if (ttl == NULL || json_is_null(ttl))
-		return 0;
-	if ((json_is_string(ttl) && !utc_parse_seconds(json_string_value(ttl), ACCESS_TTL_MAX_S, &s)) || s == 0 ||
-	    s > ACCESS_TTL_MAX_S)
-		return api_refuse(call, "ttl: must be like 90s, 15m, 1h or 7d, from 1s to %dd, got %s", LIMIT_ACCESS_DAYS,
-		                  json_describe(ttl, got));
-	*ret_s = (uint32_t)s;
-	return 0;
+	struct json_reader r;
+	uint64_t ttl_s = *ret_s;
+	const char *text = json_string_value(json_object_get(args, "ttl"));
+	json_reader_init(&r, args, "", &call->err);
+	if (text == NULL)
+		json_reader_u64_or(&r, "ttl", 1, ACCESS_TTL_MAX_S, &ttl_s);
+	else if (quantity_parse(text, UNIT_SECONDS, 1, ACCESS_TTL_MAX_S, &ttl_s, &call->err) != 0) // it may be "090"
+		error_prefix(&call->err, "ttl: ");
+	*ret_s = (uint32_t)ttl_s;
+	return call->err.code != 0 ? api_bad_request(call) : 0;
 }
 
-static int create(struct api_call *call, const json_t *args, enum access_kind kind, json_t **ret_result)
+static int create(struct api_call *call, json_t *args, enum access_kind kind, json_t **ret_result)
 {
 	struct access_request r = { .step = ACCESS_CREATE, .kind = kind, .is_dry_run = json_get_flag(args, "dry_run") };
 	struct access_reply reply;

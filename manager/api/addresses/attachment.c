@@ -88,14 +88,12 @@ int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES]
 // "ADDRESS/LENGTH".
 static int read_gateway(const char *given, struct dip_info *dip, struct error *err)
 {
-	char text[IP_PREFIX_TEXT_BYTES];
-	uint64_t bits;
-	char *length = text_copy(text, sizeof text, given) ? strchr(text, '/') : NULL;
-	if (length == NULL || !text_parse_u64(length + 1, 1, 32, &bits))
+	struct ip_prefix p;
+	if (strchr(given, '/') == NULL || typed_prefix_parse_any(given, &p, NULL) != 0 || p.bits < 1 || p.bits > 32)
 		return error_set(err, ERR_INVALID, "must be like 10.1.1.1/24, got \"%.80s\"", given);
-	*length = '\0';
-	dip->subnet_bits = (uint8_t)bits;
-	return typed_addr_parse(text, &dip->gateway, err);
+	dip->gateway = p.addr;
+	dip->subnet_bits = p.bits;
+	return 0;
 }
 
 static int read_port(const json_t *args, struct dip_info *dip, struct error *err)

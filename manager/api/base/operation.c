@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/model/typed_addr.h"
 #include "manager/api/base/acks.h"
 
 const struct argument *operation_argument(const struct operation *op, const char *name)
@@ -21,6 +22,13 @@ static bool is_word_of(const char *words, const char *text)
 	       strstr(words, quoted) != NULL;
 }
 
+// An operation gets each value in one spelling.
+static void replace_value(struct json_reader *r, const struct argument *a, json_t *value)
+{
+	if (json_object_set_new(r->object, a->name, value) != 0)
+		error_set(r->err, ERR_NO_MEMORY, "out of memory");
+}
+
 static void check_text(struct json_reader *r, const struct argument *a, const json_t *value)
 {
 	char got[JSON_DESCRIPTION_BYTES];
@@ -34,8 +42,10 @@ static void check_text(struct json_reader *r, const struct argument *a, const js
 		json_reader_fail(r, a->name, "must not contain a zero byte");
 	else if (strlen(text) > most)
 		json_reader_fail(r, a->name, "must have at most %zu bytes", most);
-	else if (a->type == ARG_ADDRESS && ip_addr_parse(text, &addr, &why) != 0)
+	else if (a->type == ARG_ADDRESS && typed_addr_parse(text, &addr, &why) != 0)
 		json_reader_fail(r, a->name, "%s", why.text);
+	else if (a->type == ARG_ADDRESS)
+		replace_value(r, a, json_from_addr(&addr));
 	else if (a->type == ARG_WORD && !is_word_of(a->shape, text))
 		json_reader_fail(r, a->name, "must be one of %s, got %s", a->shape, json_describe(value, got));
 }
@@ -47,8 +57,8 @@ static void check_value(struct json_reader *r, const struct argument *a)
 	bool flag = false;
 	if (a->type == ARG_NUMBER) {
 		json_reader_u64(r, a->name, a->least, a->most != 0 ? a->most : INT64_MAX, &number);
-		if (r->err->code == 0 && json_is_real(value)) // 80.0
-			json_object_set_new(r->object, a->name, json_integer((json_int_t)number));
+		if (r->err->code == 0 && !json_is_integer(value)) // 80.0, "1.5G"
+			replace_value(r, a, json_integer((json_int_t)number));
 	} else if (a->type == ARG_FLAG) {
 		json_reader_bool_or(r, a->name, &flag);
 	} else if (json_reader_value(r, a->name, true) != NULL && a->type != ARG_JSON) {

@@ -3,6 +3,7 @@
 #include "manager/api/changes/vip_editing.h"
 
 #include "common/model/schema.h"
+#include "common/model/typed_addr.h"
 #include "manager/api/changes/vip_change.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/plan/plan.h"
@@ -74,7 +75,8 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 
 bool vip_editing_parse_prefix(const char *text, struct ip_prefix *ret_prefix)
 {
-	return ip_prefix_parse(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) && ret_prefix->bits < 128;
+	return typed_prefix_parse_any(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) &&
+	       ret_prefix->bits < 128;
 }
 
 static int read_target(struct api_call *call, const json_t *args, struct vip_edit *edit)

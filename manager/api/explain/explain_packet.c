@@ -4,6 +4,7 @@
 
 #include "common/model/objects/machine.h"
 #include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 #include "common/packet/headers.h"
 #include "manager/api/facts/vip_find.h"
 
@@ -11,11 +12,12 @@
 
 int explain_place_parse(const char *text, struct ip_addr *ret_addr, uint16_t *ret_port, struct error *err)
 {
-	struct error why = { 0 };
-	*ret_port = 0;
-	if (typed_addr_parse(text, ret_addr, &why) == 0 || ip_endpoint_parse(text, ret_addr, ret_port, &why) == 0)
-		return 0;
-	return error_set(err, ERR_INVALID, "%s", why.text);
+	struct typed_host host;
+	if (typed_host_parse(text, &host, err) != 0)
+		return ERR_INVALID;
+	*ret_addr = host.addr;
+	*ret_port = typed_host_port(&host);
+	return host.has_addr ? 0 : typed_addr_parse(host.name, ret_addr, err);
 }
 
 const char *explain_place_format(const struct ip_addr *addr, uint16_t port, char buf[IP_ENDPOINT_TEXT_BYTES])
@@ -23,22 +25,23 @@ const char *explain_place_format(const struct ip_addr *addr, uint16_t port, char
 	return port != 0 ? ip_endpoint_format(addr, port, buf) : ip_addr_format(addr, buf);
 }
 
-// Also takes NAME[@TENANT][:PORT].
+// Also takes NAME[@TENANT][:PORT], and a protocol behind the port.
 static int read_destination(struct api_call *call, const char *text, struct explain_query *q)
 {
 	struct error why = { 0 };
 	struct vip_reference reference;
-	char name[ARG_TEXT_MAX + 1];
-	uint64_t port = 0;
+	struct typed_host host;
+	if (typed_host_parse(text, &host, &why) != 0)
+		return api_refuse(call, "destination: %s", why.text);
+	if (host.protocol != 0 && q->protocol != 0 && host.protocol != q->protocol)
+		return api_refuse(call, "protocol: contradicts the destination \"%.60s\"", text);
+	if (host.protocol != 0)
+		q->protocol = host.protocol;
 	if (explain_place_parse(text, &q->dst, &q->dst_port, &why) == 0)
 		return 0;
-	const size_t n = strcspn(text, ":");
-	(void)text_format(name, sizeof name, "%.*s", (int)n, text);
-	if (vip_reference_parse(name, &reference, &(struct error){ 0 }) != 0 ||
-	    (text[n] != '\0' && !text_parse_u64(text + n + 1, 1, UINT16_MAX, &port)))
+	if (vip_reference_parse(host.name, &reference, &(struct error){ 0 }) != 0)
 		return api_refuse(call, "destination: %s", why.text);
-	q->dst_port = (uint16_t)port;
-	const int code = vip_find_addr(call, name, &q->dst);
+	const int code = vip_find_addr(call, host.name, &q->dst);
 	if (code != 0 && strcmp(call->err.field, "vip") == 0)
 		error_rename_field(&call->err, "destination");
 	return code;
@@ -47,15 +50,7 @@ static int read_destination(struct api_call *call, const char *text, struct expl
 // Leaves 0 if none is given.
 static int read_protocol(struct api_call *call, const char *text, uint8_t *ret_protocol)
 {
-	uint64_t number = 0;
-	if (text == NULL)
-		return 0;
-	if (strcmp(text, "icmp") == 0)
-		number = IP_PROTO_ICMP;
-	else if (strcmp(text, "any") != 0 && (number = protocol_parse(text)) == 0)
-		(void)text_parse_u64(text, 1, 254, &number);
-	*ret_protocol = (uint8_t)number;
-	if (number != 0 && !ip_protocol_is_tunnel(*ret_protocol))
+	if (text == NULL || (typed_protocol_parse(text, ret_protocol, NULL) == 0 && !ip_protocol_is_tunnel(*ret_protocol)))
 		return 0;
 	return api_refuse(call, "protocol: must be tcp, udp, icmp or the number of another protocol, got \"%.20s\"", text);
 }

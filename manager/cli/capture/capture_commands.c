@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/io/new_file.h"
+#include "common/model/typed_port.h"
 #include "common/model/vip.h"
 #include "manager/cli/capture/packet_order.h"
 #include "manager/cli/capture/pcapng.h"
@@ -236,40 +237,40 @@ static enum status read_addr(struct cli *cli, option_set option, const char *nam
 	return text == NULL ? STATUS_DONE : cli_parse_addr(name, text, ret_addr);
 }
 
-static enum status read_number(struct cli *cli, option_set option, uint64_t least, uint64_t most, uint64_t *value)
+// The port may name the protocol, as in 53/udp.
+static int read_service(const struct options *o, struct capture_request *r, struct error *err)
 {
-	const char *text = options_get(cli->options, option);
-	if (text == NULL || text_parse_u64(text, least, most, value))
-		return STATUS_DONE;
-	cli_complain("capture: %s: must be %llu to %llu, got \"%.40s\"", option_usage(option), (unsigned long long)least,
-	             (unsigned long long)most, text);
-	return STATUS_USAGE;
+	struct typed_ports ports = { 0 };
+	if (options_has(o, OPTION_PORT) && typed_ports_parse(options_get(o, OPTION_PORT), &ports, err) != 0)
+		return error_prefix(err, "--port: ");
+	if (ports.last != 0 || ports.target != 0)
+		return error_set(err, ERR_INVALID, "--port: must be one port, like 80 or 53/udp");
+	r->port = ports.first;
+	r->protocol = ports.protocol;
+	if (options_has(o, OPTION_PROTOCOL) &&
+	    typed_protocol_parse(options_get(o, OPTION_PROTOCOL), &r->protocol, err) != 0)
+		return error_prefix(err, "--protocol: ");
+	if (ports.protocol != 0 && ports.protocol != r->protocol)
+		return error_set(err, ERR_INVALID, "--protocol: contradicts --port %s", options_get(o, OPTION_PORT));
+	return 0;
 }
 
-static enum status read_protocol(struct cli *cli, uint8_t *ret_protocol)
+static int read_limits(const struct options *o, struct capture_request *r, struct error *err)
 {
-	static const struct {
-		const char *name;
-		uint8_t number;
-	} names[] = { { "tcp", 6 }, { "udp", 17 }, { "icmp", 1 }, { "icmp6", 58 } };
-	const char *text = options_get(cli->options, OPTION_PROTOCOL);
-	uint64_t number = 0;
-	for (size_t i = 0; text != NULL && i < sizeof names / sizeof *names; i++)
-		if (strcmp(text, names[i].name) == 0)
-			number = names[i].number;
-	if (text != NULL && number == 0 && !text_parse_u64(text, 1, 254, &number)) {
-		cli_complain("capture: --protocol: must be tcp, udp, icmp, icmp6 or a number, got \"%.40s\"", text);
-		return STATUS_USAGE;
-	}
-	*ret_protocol = (uint8_t)number;
-	return STATUS_DONE;
+	uint64_t seconds = CAPTURE_MS / 1000;
+	uint64_t snaplen = CAPTURE_SNAPLEN;
+	if (options_get_number(o, OPTION_SECONDS, 1, CAPTURE_MS_MAX / 1000, &seconds, err) != 0 ||
+	    options_get_number(o, OPTION_PACKETS, 1, CAPTURE_PACKETS_MAX, &r->n_packets, err) != 0 ||
+	    options_get_number(o, OPTION_SNAPLEN, 14, UINT16_MAX, &snaplen, err) != 0)
+		return ERR_INVALID;
+	r->duration_ms = (uint32_t)seconds * 1000;
+	r->snaplen = (uint32_t)snaplen;
+	return 0;
 }
 
 static enum status read_request(struct cli *cli, struct capture_request *r)
 {
-	uint64_t port = 0;
-	uint64_t seconds = CAPTURE_MS / 1000;
-	uint64_t snaplen = CAPTURE_SNAPLEN;
+	struct error err = { 0 };
 	const char *node = options_get(cli->options, OPTION_NODE);
 	*r = (struct capture_request){ .step = CAPTURE_BEGIN, .n_packets = CAPTURE_PACKETS };
 	enum status status = read_addr(cli, OPTION_VIP, "--vip", &r->vip);
@@ -277,19 +278,11 @@ static enum status read_request(struct cli *cli, struct capture_request *r)
 		status = read_addr(cli, OPTION_CLIENT, "--client", &r->client);
 	if (status == STATUS_DONE)
 		status = read_addr(cli, OPTION_DIP, "--dip", &r->dip);
-	if (status == STATUS_DONE)
-		status = read_protocol(cli, &r->protocol);
-	if (status == STATUS_DONE)
-		status = read_number(cli, OPTION_PORT, 1, 65535, &port);
-	if (status == STATUS_DONE)
-		status = read_number(cli, OPTION_SECONDS, 1, CAPTURE_MS_MAX / 1000, &seconds);
-	if (status == STATUS_DONE)
-		status = read_number(cli, OPTION_PACKETS, 1, CAPTURE_PACKETS_MAX, &r->n_packets);
-	if (status == STATUS_DONE)
-		status = read_number(cli, OPTION_SNAPLEN, 14, 65535, &snaplen);
-	r->port = (uint16_t)port;
-	r->duration_ms = (uint32_t)seconds * 1000;
-	r->snaplen = (uint32_t)snaplen;
+	if (status == STATUS_DONE &&
+	    (read_service(cli->options, r, &err) != 0 || read_limits(cli->options, r, &err) != 0)) {
+		cli_complain("capture: %s", err.text);
+		return STATUS_USAGE;
+	}
 	if (status == STATUS_DONE && !options_has(cli->options, OPTION_VIP | OPTION_CLIENT | OPTION_DIP)) {
 		cli_complain("capture: --vip, --client or --dip is missing; try `anantactl capture --help`");
 		return STATUS_USAGE;

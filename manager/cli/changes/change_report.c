@@ -84,7 +84,7 @@ enum status cli_put_number(const struct cli *cli, option_set option, const char 
 	uint64_t number = 0;
 	if (!options_has(cli->options, option))
 		return STATUS_DONE;
-	if (options_get_u64(cli->options, option, &number, &err) != 0) {
+	if (options_get_number(cli->options, option, 0, UINT64_MAX - 1, &number, &err) != 0) {
 		json_decref(args);
 		cli_complain("%s", err.text);
 		return STATUS_USAGE;

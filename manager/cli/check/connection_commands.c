@@ -2,6 +2,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "common/model/typed_port.h"
 #include "common/packet/headers.h"
 #include "manager/cli/check/check_view.h"
 #include "manager/cli/check/follow.h"
@@ -11,43 +12,46 @@
 #define SECONDS 3
 #define SECONDS_MAX 60
 
-static enum status read_number(const struct cli *cli, option_set option, uint32_t most, uint32_t *value)
+static int read_target(const struct options *o, const char *operand, struct check *c, struct error *err)
 {
-	const char *text = options_get(cli->options, option);
-	uint64_t number = *value;
-	if (text != NULL && !text_parse_u64(text, 1, most, &number)) {
-		cli_complain("check: %s: must be 1 to %u, got \"%.40s\"", option_usage(option), most, text);
-		return STATUS_USAGE;
-	}
-	*value = (uint32_t)number;
-	return STATUS_DONE;
+	const char *protocol = options_get(o, OPTION_PROTOCOL);
+	struct typed_host host;
+	if (typed_host_parse(operand, &host, NULL) != 0 || typed_host_port(&host) == 0 || !ip_addr_is_usable(&host.addr))
+		return error_set(err, ERR_INVALID,
+		                 "needs a VIP and a port, like web:80, 203.0.113.10:80 or [2001:db8::10]:80, got \"%.60s\"",
+		                 operand);
+	c->vip = host.addr;
+	c->port = typed_host_port(&host);
+	c->protocol = host.protocol;
+	if (protocol != NULL && (typed_protocol_parse(protocol, &c->protocol, NULL) != 0 ||
+	                         (c->protocol != IP_PROTO_TCP && c->protocol != IP_PROTO_UDP)))
+		return error_set(err, ERR_INVALID, "--protocol: must be tcp or udp, got \"%.40s\"", protocol);
+	if (host.protocol != 0 && host.protocol != c->protocol)
+		return error_set(err, ERR_INVALID, "--protocol: contradicts \"%.60s\"", operand);
+	return 0;
 }
 
 // The protocol and the count stay 0 unless they are given.
 static enum status read_arguments(const struct cli *cli, const char *operand, struct check *c, struct ip_addr *client)
 {
-	const char *protocol = options_get(cli->options, OPTION_PROTOCOL);
 	const char *client_text = options_get(cli->options, OPTION_CLIENT);
-	uint32_t seconds = SECONDS;
-	if (ip_endpoint_parse(operand, &c->vip, &c->port, NULL) != 0 || c->port == 0 || !ip_addr_is_usable(&c->vip)) {
-		cli_complain("check: needs a VIP and a port, like web:80, 203.0.113.10:80 or [2001:db8::10]:80, got \"%.60s\"",
-		             operand);
+	struct error err = { 0 };
+	uint64_t count = c->n;
+	uint64_t seconds = SECONDS;
+	if (read_target(cli->options, operand, c, &err) != 0 ||
+	    options_get_number(cli->options, OPTION_COUNT, 1, CHECK_COUNT_MAX, &count, &err) != 0 ||
+	    options_get_number(cli->options, OPTION_SECONDS, 1, SECONDS_MAX, &seconds, &err) != 0) {
+		cli_complain("check: %s", err.text);
 		return STATUS_USAGE;
 	}
-	c->protocol = protocol != NULL ? protocol_parse(protocol) : 0;
-	if (protocol != NULL && c->protocol != IP_PROTO_TCP && c->protocol != IP_PROTO_UDP) {
-		cli_complain("check: --protocol: must be tcp or udp, got \"%.40s\"", protocol);
-		return STATUS_USAGE;
-	}
-	if (read_number(cli, OPTION_COUNT, CHECK_COUNT_MAX, &c->n) != STATUS_DONE ||
-	    read_number(cli, OPTION_SECONDS, SECONDS_MAX, &seconds) != STATUS_DONE ||
-	    (client_text != NULL && cli_parse_addr("--client", client_text, client) != STATUS_DONE))
+	if (client_text != NULL && cli_parse_addr("--client", client_text, client) != STATUS_DONE)
 		return STATUS_USAGE;
 	if (client_text != NULL && !ip_addr_is_same_family(client, &c->vip)) {
 		cli_complain("check: --client and the VIP are of different families");
 		return STATUS_USAGE;
 	}
-	c->timeout_ms = seconds * 1000;
+	c->n = (uint32_t)count;
+	c->timeout_ms = (uint32_t)seconds * 1000;
 	return STATUS_DONE;
 }
 

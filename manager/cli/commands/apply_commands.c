@@ -110,7 +110,7 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, bool
 	struct error err = { 0 };
 	enum status status = read_scope(cli, &r.scope);
 	if (status == STATUS_DONE && options_has(cli->options, OPTION_IF_VERSION) &&
-	    options_get_u64(cli->options, OPTION_IF_VERSION, &r.if_version, &err) != 0)
+	    options_get_number(cli->options, OPTION_IF_VERSION, 0, UINT64_MAX - 1, &r.if_version, &err) != 0)
 		status = complain(&err);
 	if (set.n_vips == 1 &&
 	    strcmp(cli->options->operands[0], "vip") == 0) { // for `vip apply --dry-run` it is the version of one VIP

@@ -53,7 +53,7 @@ static int read_span(const struct options *o, json_t *args, struct error *err)
 	char time[UTC_TEXT_BYTES];
 	uint64_t n_last = EVENTS_KEPT;
 	uint64_t since_ms;
-	if (options_has(o, OPTION_TAIL) && options_get_u64(o, OPTION_TAIL, &n_last, err) != 0)
+	if (options_get_number(o, OPTION_TAIL, 0, UINT64_MAX - 1, &n_last, err) != 0)
 		return ERR_INVALID;
 	if (n_last < EVENTS_KEPT)
 		json_object_set_new(args, "tail", json_integer((json_int_t)n_last));

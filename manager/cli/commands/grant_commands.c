@@ -1,11 +1,12 @@
-#include "common/model/typed_addr.h"
 #include "manager/cli/commands/grant_commands.h"
 
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/model/limits.h"
 #include "common/model/schema.h"
+#include "common/model/typed_addr.h"
 #include "manager/api/facts/host_nodes.h"
 #include "manager/audit/object_json.h"
 #include "manager/cli/commands/schema_raise.h"
@@ -39,76 +40,47 @@ static enum status submit(struct cli *cli, struct change *items, uint32_t n, con
 
 // ---- lists in options: "a,b"; "" is none ----
 
-// False: there is no further word.
-static bool next_word(const char **at, char *word, size_t size)
-{
-	*at += strspn(*at, ", ");
-	const size_t n = strcspn(*at, ", ");
-	(void)text_format(word, size, "%.*s", (int)n, *at);
-	*at += n;
-	return n > 0;
-}
-
 int read_prefix_list(const char *option, const char *text, struct ip_prefix **list, uint32_t *n, struct error *err)
 {
-	char word[2 * IP_PREFIX_TEXT_BYTES];
 	if (text == NULL)
 		return 0;
 	memory_free(*list);
 	*n = 0;
-	*list = memory_array(strlen(text), sizeof **list);
+	*list = memory_array(list_count(text), sizeof **list);
 	if (*list == NULL)
 		return error_set(err, ERR_NO_MEMORY, "%s: out of memory", option);
-	while (next_word(&text, word, sizeof word))
-		if (typed_prefix_parse(word, &(*list)[(*n)++], err) != 0)
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		if (typed_prefix_parse(l.item, &(*list)[(*n)++], err) != 0)
 			return error_prefix(err, "%s: ", option);
 	return 0;
 }
 
 int read_tenant_list(const char *text, struct grant_tenant **list, uint32_t *n, struct error *err)
 {
-	char word[2 * NAME_BYTES];
 	if (text == NULL)
 		return 0;
 	memory_free(*list);
 	*n = 0;
-	*list = memory_array(strlen(text), sizeof **list);
+	*list = memory_array(list_count(text), sizeof **list);
 	if (*list == NULL)
 		return error_set(err, ERR_NO_MEMORY, "tenants: out of memory");
-	while (next_word(&text, word, sizeof word))
-		if (!text_copy((*list)[(*n)++].name, NAME_BYTES, word))
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		if (!text_copy((*list)[(*n)++].name, NAME_BYTES, l.item))
 			return error_set(err, ERR_INVALID, "tenants: a name has at most %d characters", NAME_BYTES - 1);
 	return 0;
 }
 
 static int read_verbs(const char *text, struct grant *g, struct error *err)
 {
-	char word[NAME_BYTES];
 	char words[FIELD_WORDS_BYTES];
 	g->verbs = text != NULL ? 0 : g->verbs;
-	while (text != NULL && next_word(&text, word, sizeof word)) {
-		const struct field_word *verb = field_word_parse(grant_verbs, word);
+	for (struct list_reader l = { .rest = text }; text != NULL && list_next(&l);) {
+		const struct field_word *verb = field_word_parse(grant_verbs, l.item);
 		if (verb == NULL)
 			return error_set(err, ERR_INVALID, "verbs: must be %s, got \"%s\"", field_words_format(grant_verbs, words),
-			                 word);
+			                 l.item);
 		g->verbs |= (uint32_t)verb->value;
 	}
-	return 0;
-}
-
-// A limit that the option does not name stays.
-static int read_limit(const struct options *o, option_set bit, uint32_t *limit, struct error *err)
-{
-	uint64_t value;
-	const char *usage = option_usage(bit) + strlen("--");
-	if (!options_has(o, bit))
-		return 0;
-	if (strcmp(options_get(o, bit), "none") == 0)
-		value = 0;
-	else if (!text_parse_u64(options_get(o, bit), 1, UINT32_MAX, &value))
-		return error_set(err, ERR_INVALID, "%.*s: must be a positive number, or \"none\" for no limit; got \"%.40s\"",
-		                 (int)strcspn(usage, " "), usage, options_get(o, bit));
-	*limit = (uint32_t)value;
 	return 0;
 }
 
@@ -131,11 +103,12 @@ static enum status read_grant(struct cli *cli, const struct identity *who, struc
 	}
 	g->verbs = is_new_tenant ? GRANT_ALL_VERBS : g->verbs;
 	const char *tenants = is_new_tenant && !options_has(o, OPTION_TENANTS) ? who->name : options_get(o, OPTION_TENANTS);
+	if (options_get_limit(o, OPTION_MAX_DIPS, &g->max_dips, &err) != 0)
+		return complain("", &err);
 	if (read_prefix_list("prefixes", options_get(o, OPTION_PREFIXES), &g->dips, &g->n_dips, &err) != 0 ||
 	    read_prefix_list("vip-prefixes", options_get(o, OPTION_VIP_PREFIXES), &g->vips, &g->n_vips, &err) != 0 ||
 	    read_tenant_list(tenants, &g->tenants, &g->n_tenants, &err) != 0 ||
-	    read_verbs(options_get(o, OPTION_VERBS), g, &err) != 0 ||
-	    read_limit(o, OPTION_MAX_DIPS, &g->max_dips, &err) != 0 || grant_validate(g, &err) != 0)
+	    read_verbs(options_get(o, OPTION_VERBS), g, &err) != 0 || grant_validate(g, &err) != 0)
 		return complain(strcmp(err.field, "role") == 0 ? "" : "--", &err);
 	return STATUS_DONE;
 }

@@ -59,9 +59,8 @@ static void warn_of_ignored(const char *dir)
 
 static int read_validity(const struct cli *cli, uint64_t days, struct pki_validity *ret_validity, struct error *err)
 {
-	const char *text = options_get(cli->options, OPTION_DAYS);
-	if (text != NULL && !text_parse_u64(text, 1, DAYS_MAX, &days))
-		return error_set(err, ERR_INVALID, "--days: must be 1 to %d, got \"%.40s\"", DAYS_MAX, text);
+	if (options_get_number(cli->options, OPTION_DAYS, 1, DAYS_MAX, &days, err) != 0)
+		return ERR_INVALID;
 	*ret_validity = (struct pki_validity){ .from_s = now_s() - PKI_SKEW_S, .until_s = now_s() + days * DAY_S };
 	return 0;
 }

@@ -5,6 +5,8 @@
 #include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/io/utc.h"
+#include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/snat_show.h"
@@ -43,10 +45,12 @@ static bool put_option(const struct cli *cli, option_set option, const char *fla
 static bool put_vip_port(const char *text, json_t *args)
 {
 	struct error err = { 0 };
-	struct ip_addr vip;
-	uint16_t port;
-	if (ip_endpoint_parse(text, &vip, &port, &err) == 0)
-		return json_object_update_new(args, json_pack("{s:o, s:i}", "vip", json_from_addr(&vip), "port", port)) == 0;
+	struct typed_host host;
+	if (typed_endpoint_parse(text, &host, &err) == 0 &&
+	    (host.has_addr || typed_addr_parse(host.name, &host.addr, &err) == 0)) {
+		json_t *place = json_pack("{s:o, s:i}", "vip", json_from_addr(&host.addr), "port", host.port);
+		return json_object_update_new(args, place) == 0;
+	}
 	cli_complain("VIP:PORT: %s", err.text);
 	return false;
 }

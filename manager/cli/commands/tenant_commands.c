@@ -48,13 +48,12 @@ enum status tenant_quotas_set(struct cli *cli, const char *tenant)
 	}
 	json_t *args = json_pack("{s:s}", "tenant", tenant);
 	for (size_t i = 0; i < sizeof quotas / sizeof *quotas; i++) {
-		const char *text = options_get(cli->options, quotas[i].option);
-		uint64_t most = 0;
-		if (text == NULL)
+		struct error err = { 0 };
+		uint32_t most = 0;
+		if (!options_has(cli->options, quotas[i].option))
 			continue;
-		if (strcmp(text, "none") != 0 && !text_parse_u64(text, 1, UINT32_MAX, &most)) {
-			cli_complain("--max-%s: must be a number from 1 on, or \"none\" for no limit; got \"%.40s\"",
-			             quotas[i].argument + strlen("max_"), text);
+		if (options_get_limit(cli->options, quotas[i].option, &most, &err) != 0) {
+			cli_complain("%s", err.text);
 			json_decref(args);
 			return STATUS_USAGE;
 		}

@@ -2,15 +2,19 @@
 
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/model/fields.h"
+#include "common/model/traffic.h"
 #include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 
-#define ITEM_BYTES (LABEL_KEY_BYTES + LABEL_VALUE_BYTES)
 #define EJECT_AFTER 3
 
 struct parser {
 	struct vip_line *line;
 	const struct options *options;
+	bool has_tcp;
+	bool has_udp;
 	bool has_range;
 	bool has_target; // an item of --port names the servers' port
 	size_t n_probes; // of a list, so far
@@ -24,15 +28,6 @@ static char *cut_at(char *text, char separator)
 	if (at != NULL)
 		*at++ = '\0';
 	return at;
-}
-
-static int parse_port(const char *text, uint16_t *ret_port, struct error *err)
-{
-	uint64_t port;
-	if (!text_parse_u64(text, 1, UINT16_MAX, &port))
-		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s\"", text);
-	*ret_port = (uint16_t)port;
-	return 0;
 }
 
 static int set_text(json_t *object, const char *key, const char *text, struct error *err)
@@ -60,61 +55,67 @@ static void set_default_check(json_t *endpoint, bool as_is)
 static int take_endpoint(struct parser *p, char *item)
 {
 	char ports[ENDPOINT_PORTS_BYTES];
-	struct endpoint e = { 0 };
-	const char *protocol = cut_at(item, '/');
-	const char *target = cut_at(item, ':');
-	const char *last = cut_at(item, '-');
-	const bool is_tcp = protocol == NULL || strcmp(protocol, "tcp") == 0;
-	if (parse_port(item, &e.port, p->err) != 0 || (last != NULL && parse_port(last, &e.last_port, p->err) != 0))
+	struct typed_ports typed;
+	if (typed_ports_parse(item, &typed, p->err) != 0)
 		return ERR_INVALID;
-	if (!is_tcp && strchr(protocol, ':') != NULL)
-		return error_set(p->err, ERR_INVALID, "the protocol comes last, as in 53:5353/udp");
-	if (!is_tcp && strcmp(protocol, "udp") != 0)
-		return error_set(p->err, ERR_INVALID, "the protocol must be tcp or udp, got \"%.40s\"", protocol);
-	if (last != NULL && e.last_port <= e.port)
-		return error_set(p->err, ERR_INVALID, "a range must ascend, got %u-%u", e.port, e.last_port);
 	if (json_array_size(endpoints_of(p->line)) == LIMIT_ENDPOINTS_PER_VIP)
 		return error_set(p->err, ERR_LIMIT, "at most %d ports", LIMIT_ENDPOINTS_PER_VIP);
-	if (target != NULL && last != NULL)
-		return error_set(p->err, ERR_INVALID,
-		                 "with a range, a server gets the port that the client asked for; omit :%.20s", target);
-	if (target != NULL && parse_port(target, &p->line->targets[json_array_size(endpoints_of(p->line))], p->err) != 0)
-		return ERR_INVALID;
-	protocol = is_tcp ? "tcp" : "udp";
+	const struct endpoint e = { .port = typed.first, .last_port = typed.last };
+	const bool is_tcp = typed.protocol != TRAFFIC_UDP;
+	const bool is_range = typed.last != 0;
+	const char *protocol = is_tcp ? "tcp" : "udp";
+	p->line->targets[json_array_size(endpoints_of(p->line))] = typed.target;
 	endpoint_ports_format(&e, ports);
 	json_t *endpoint =
 		json_pack("{s:o, s:s, s:o, s:b}", "name", json_sprintf("%s-%s", protocol, ports), "protocol", protocol,
-	              last != NULL ? "ports" : "port", last != NULL ? json_string(ports) : json_integer(e.port), "as_is",
+	              is_range ? "ports" : "port", is_range ? json_string(ports) : json_integer(e.port), "as_is",
 	              options_has(p->options, OPTION_AS_IS));
-	if (is_tcp && last == NULL && !options_has(p->options, OPTION_PROBE))
+	if (is_tcp && !is_range && !options_has(p->options, OPTION_PROBE))
 		set_default_check(endpoint, options_has(p->options, OPTION_AS_IS));
 	json_array_append_new(endpoints_of(p->line), endpoint);
-	p->has_range |= last != NULL;
-	p->has_target |= target != NULL;
+	p->has_range |= is_range;
+	p->has_target |= typed.target != 0;
+	p->has_tcp |= is_tcp;
+	p->has_udp |= !is_tcp;
 	return 0;
 }
 
-// Without brackets, 2001:db8::1:80 could be an address with or without a port.
+// A URL may name a server, but must not ask for more than a connection to it.
+static int check_server_url(const struct parser *p, const struct typed_host *host, const char *item)
+{
+	if (host->path[0] != '\0' && strcmp(host->path, "/") != 0)
+		return error_set(p->err, ERR_INVALID,
+		                 "the URL \"%.60s\" has a path, but a VIP forwards whole connections; give a health check's "
+		                 "path to --probe",
+		                 item);
+	if (host->scheme[0] != '\0' && typed_host_port(host) == 0 && host->protocol == 0)
+		return error_set(p->err, ERR_INVALID, "the URL \"%.60s\" needs a port, like 10.1.1.11:8080", item);
+	if (host->protocol != 0 && !(host->protocol == TRAFFIC_UDP ? p->has_udp : p->has_tcp))
+		return error_set(p->err, ERR_INVALID,
+		                 "\"%.60s\" names a protocol that no --port has; write it like --port 53/udp", item);
+	return 0;
+}
+
 static int take_server(struct parser *p, char *item)
 {
+	struct typed_host host;
 	if (p->line->n_servers == LIMIT_DIPS_PER_ENDPOINT)
 		return error_set(p->err, ERR_LIMIT, "at most %d servers", LIMIT_DIPS_PER_ENDPOINT);
 	struct line_server *s = &p->line->servers[p->line->n_servers++];
-	char *tail = item[0] == '[' ? strchr(item, ']') : item;
-	if (tail == NULL || strchr(tail, ':') != strrchr(tail, ':'))
-		return error_set(p->err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", item);
-	const char *port = cut_at(tail, ':');
-	if (port != NULL && parse_port(port, &s->port, p->err) != 0)
+	if (typed_host_parse(item, &host, p->err) != 0 || check_server_url(p, &host, item) != 0)
 		return ERR_INVALID;
-	if (port != NULL && p->has_target)
-		return error_set(p->err, ERR_INVALID, "--port names the servers' ports already; omit :%u", s->port);
-	if (port != NULL && p->has_range)
+	// Without brackets, 2001:db8::1:80 could be an address with or without a port.
+	if (strchr(item, '[') == NULL && host.has_addr && host.port == 0 && strchr(item, ':') != strrchr(item, ':'))
+		return error_set(p->err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", item);
+	if (host.port != 0 && p->has_target)
+		return error_set(p->err, ERR_INVALID, "--port names the servers' ports already; omit :%u", host.port);
+	if (host.port != 0 && p->has_range)
 		return error_set(p->err, ERR_INVALID,
-		                 "with a range, a server gets the port that the client asked for; omit :%u", s->port);
-	if (item[0] == '[' || (strchr(item, '.') != NULL && item[strspn(item, "0123456789.")] == '\0'))
-		return typed_addr_parse(item, &s->addr, p->err);
-	if (!text_is_name(item) || !text_copy(s->name, sizeof s->name, item))
-		return error_set(p->err, ERR_INVALID, "\"%.70s\" is neither an address nor a name", item);
+		                 "with a range, a server gets the port that the client asked for; omit :%u", host.port);
+	s->addr = host.addr;
+	s->port = p->has_target || p->has_range ? 0 : typed_host_port(&host);
+	if (!host.has_addr && (!text_is_name(host.name) || !text_copy(s->name, sizeof s->name, host.name)))
+		return error_set(p->err, ERR_INVALID, "\"%.70s\" is neither an address nor a name", host.name);
 	return 0;
 }
 
@@ -137,19 +138,10 @@ static int name_option(struct parser *p, option_set bit)
 
 static int take_items(struct parser *p, const char *text, int (*take)(struct parser *p, char *item))
 {
-	char item[ITEM_BYTES];
-	for (;;) {
-		text += strspn(text, " ");
-		const size_t n = strcspn(text, ",");
-		if (n == 0 || n >= sizeof item)
-			return error_set(p->err, ERR_INVALID, "an item of the list is %s", n == 0 ? "empty" : "too long");
-		memcpy(item, text, n);
-		item[n] = '\0';
-		const int code = take(p, item);
-		if (code != 0 || text[n] == '\0')
-			return code;
-		text += n + 1;
-	}
+	int code = list_check_complete(text, p->err);
+	for (struct list_reader l = { .rest = text }; code == 0 && list_next(&l);)
+		code = take(p, l.item);
+	return code;
 }
 
 static int take_list(struct parser *p, option_set bit, int (*take)(struct parser *p, char *item))
@@ -158,24 +150,70 @@ static int take_list(struct parser *p, option_set bit, int (*take)(struct parser
 	return text != NULL && take_items(p, text, take) != 0 ? name_option(p, bit) : 0;
 }
 
-// TYPE[:PORT][/PATH], or "none". "http:/healthz" is accepted, too.
+// Does the host of a probe's URL stand for the server that is probed?
+static bool is_server_itself(const struct vip_line *line, const struct typed_host *host)
+{
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++)
+		if (host->has_addr ? ip_addr_equal(&s->addr, &host->addr) : strcmp(s->name, host->name) == 0)
+			return true;
+	if (host->has_addr)
+		return !ip_addr_is_usable(&host->addr); // 127.0.0.1, ::1 or 0.0.0.0
+	return host->name[0] == '\0' || strcasecmp(host->name, "localhost") == 0;
+}
+
+// A probe goes to each server. Another name in the URL becomes the name that the probe sends.
+static int read_probe_url(struct parser *p, const char *text, json_t *probe)
+{
+	char path[LIST_ITEM_BYTES];
+	struct typed_host host;
+	if (typed_host_parse(text, &host, p->err) != 0)
+		return ERR_INVALID;
+	const bool is_server = is_server_itself(p->line, &host);
+	if (!is_server && host.has_addr)
+		return error_set(p->err, ERR_INVALID,
+		                 "a probe goes to each server, not to the address in \"%.60s\"; write it like "
+		                 "http://localhost:8080/healthz",
+		                 text);
+	if (host.port != 0)
+		json_object_set_new(probe, "port", json_integer(host.port));
+	if (!is_server && set_text(probe, "name", host.name, p->err) != 0)
+		return ERR_INVALID;
+	const char *rest = host.path + (host.path[0] == '/');
+	(void)text_format(path, sizeof path, "/%.*s", (int)strcspn(rest, "#"), rest);
+	return path[1] != '\0' ? set_text(probe, "path", path, p->err) : 0;
+}
+
+// [:PORT][/PATH]. "http:/healthz" is accepted, too.
+static int read_probe_suffix(struct parser *p, const char *text, json_t *probe)
+{
+	char number[NAME_BYTES];
+	uint16_t port = 0;
+	text += text[0] == ':';
+	const char *path = text + strcspn(text, "/");
+	(void)text_format(number, sizeof number, "%.*s", (int)(path - text), text);
+	if (number[0] != '\0' && typed_port_parse(number, &port, p->err) != 0)
+		return ERR_INVALID;
+	if (port != 0)
+		json_object_set_new(probe, "port", json_integer(port));
+	return path[0] != '\0' ? set_text(probe, "path", path, p->err) : 0;
+}
+
+// TYPE[:PORT][/PATH], a URL, or "none".
 static int set_probe(struct parser *p, json_t *endpoint, const char *text)
 {
 	if (strcmp(text, "none") == 0)
 		return 0;
 	char type[32];
 	char words[FIELD_WORDS_BYTES];
-	uint16_t port = 0;
-	const char *path = text + strcspn(text, "/");
-	const bool fits = text_format(type, sizeof type, "%.*s", (int)(path - text), text);
-	const char *number = cut_at(type, ':');
-	if (!fits || field_word_parse(probe_type_words, type) == NULL)
+	const char *suffix = text + strcspn(text, ":/");
+	(void)text_format(type, sizeof type, "%.*s", (int)(suffix - text), text);
+	const struct field_word *word = field_word_parse(probe_type_words, type);
+	if (word == NULL)
 		return error_set(p->err, ERR_INVALID, "must be \"none\", %s, got \"%.40s\"",
 		                 field_words_format(probe_type_words, words), text);
-	if (number != NULL && number[0] != '\0' && parse_port(number, &port, p->err) != 0)
-		return ERR_INVALID;
-	json_t *probe = json_pack("{s:s, s:o*}", "type", type, "port", port != 0 ? json_integer(port) : NULL);
-	const int code = path[0] != '\0' ? set_text(probe, "path", path, p->err) : 0;
+	json_t *probe = json_pack("{s:s}", "type", word->text);
+	const int code =
+		strncmp(suffix, "://", 3) == 0 ? read_probe_url(p, text, probe) : read_probe_suffix(p, suffix, probe);
 	json_object_set_new(endpoint, "probe", probe);
 	return code;
 }
@@ -193,7 +231,7 @@ static int take_probes(struct parser *p, const char *text)
 	if ((p->options->repeated & OPTION_PROBE) != 0 && (p->has_target || (p->options->repeated & OPTION_PORT) != 0))
 		return error_set(p->err, ERR_INVALID,
 		                 "is given twice; write one list, such as --port 80:8080,443:8443 --probe http,tls");
-	if (p->has_target && n_endpoints > 1 && strchr(text, ',') != NULL) {
+	if (p->has_target && n_endpoints > 1 && list_count(text) > 1) {
 		const int code = take_items(p, text, take_next_probe);
 		if (code != 0 || p->n_probes == n_endpoints)
 			return code;

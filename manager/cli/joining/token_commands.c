@@ -35,15 +35,11 @@ static int read_roles(const struct options *o, struct token *t, struct error *er
 
 int token_read_limits(const struct options *o, struct token *t, struct error *err)
 {
-	const char *ttl = options_get(o, OPTION_TTL);
-	const char *uses = options_get(o, OPTION_USES);
 	uint64_t ttl_s = t->ttl_s;
 	uint64_t max_uses = t->max_uses;
-	if (ttl != NULL && (!utc_parse_seconds(ttl, TOKEN_TTL_MAX_S, &ttl_s) || ttl_s == 0))
-		return error_set(err, ERR_INVALID, "--ttl: must be like 90s, 15m, 1h or 7d, from 1s to %dd, got \"%.40s\"",
-		                 LIMIT_TOKEN_DAYS, ttl);
-	if (uses != NULL && !text_parse_u64(uses, 1, LIMIT_TOKEN_USES, &max_uses))
-		return error_set(err, ERR_INVALID, "--uses: must be 1 to %d, got \"%.40s\"", LIMIT_TOKEN_USES, uses);
+	if (options_get_number(o, OPTION_TTL, 1, TOKEN_TTL_MAX_S, &ttl_s, err) != 0 ||
+	    options_get_number(o, OPTION_USES, 1, LIMIT_TOKEN_USES, &max_uses, err) != 0)
+		return ERR_INVALID;
 	t->ttl_s = (uint32_t)ttl_s;
 	t->max_uses = (uint32_t)max_uses;
 	return 0;

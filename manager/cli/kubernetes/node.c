@@ -12,6 +12,7 @@
 #include "common/io/json_reader.h"
 #include "common/io/manager_list.h"
 #include "common/model/shared_names.h"
+#include "common/model/typed_addr.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/choice.h"
@@ -134,8 +135,8 @@ static int identify(const struct options *o, const char *cluster, struct site *s
 static bool has_address(const struct node *n, const char *field, const struct ip_addr *addr)
 {
 	struct ip_prefix old;
-	return ip_prefix_parse(config_text(n, field), &old, NULL) == 0 ? ip_addr_equal(&old.addr, addr)
-	                                                               : ip_addr_is_unspecified(addr);
+	return typed_prefix_parse_any(config_text(n, field), &old, NULL) == 0 ? ip_addr_equal(&old.addr, addr)
+	                                                                      : ip_addr_is_unspecified(addr);
 }
 
 static bool has_joined(const struct node *n, const struct join_machine *m)

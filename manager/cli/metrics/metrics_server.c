@@ -68,12 +68,6 @@ static void on_wanted(struct page_server *page, void *user)
 	(void)uv_queue_work(&s->loop, &s->work, gather, on_gathered); // fails only without a function
 }
 
-static int parse_address(const char *text, struct ip_addr *ret_addr, uint16_t *ret_port, struct error *err)
-{
-	*ret_port = METRICS_PORT;
-	return ip_addr_parse(text, ret_addr, NULL) == 0 ? 0 : ip_endpoint_parse(text, ret_addr, ret_port, err);
-}
-
 enum status metrics_server_run(struct cli *cli, const char *address)
 {
 	static struct metrics_server server;
@@ -95,7 +89,7 @@ enum status metrics_server_run(struct cli *cli, const char *address)
 	mallopt(M_ARENA_MAX, 1); // one for each of libuv's threads would keep what a gathering took at most
 	mallopt(M_MMAP_THRESHOLD, 1 << 20);
 	s->work.data = s;
-	if (uv_loop_init(&s->loop) != 0 || parse_address(address, &config.listen.addr, &config.listen.port, &err) != 0 ||
+	if (uv_loop_init(&s->loop) != 0 || http_listen_parse(address, METRICS_PORT, &config.listen, &err) != 0 ||
 	    page_server_create(&s->loop, &config, &s->page, &err) != 0) {
 		cli_complain("--listen: %s", err.code != 0 ? err.text : "out of memory");
 		return STATUS_USAGE;

@@ -31,21 +31,19 @@ static enum status check_options(const struct options *o, const char *socket)
 	return STATUS_USAGE;
 }
 
-enum status agent_socket_send(const struct cli *cli, const char *host, struct attachment *a, json_t **ret_result)
+enum status agent_socket_send(const struct cli *cli, const char *host, struct attachment *a, json_t **ret_result,
+                              struct error *err)
 {
 	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
 	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = { a->n, a->n, a->changes } };
 	struct change *c = &a->changes[0];
 	struct message reply = { 0 };
-	struct error err = { 0 };
 	if (check_options(cli->options, socket) != STATUS_DONE)
 		return STATUS_USAGE;
 	c->dip.move.may_defer = options_has(cli->options, OPTION_MAY_DEFER);
 	fit_to_agent(cli, socket, c);
-	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, &err) != 0) {
-		error_prefix(&err, "agent at %s: ", socket);
-		return cli_report(&err);
-	}
+	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
+		return STATUS_DONE;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
 	if (is_done)
 		*ret_result = json_pack("{s:o, s:s, s:I}", "dip", json_from_addr(&c->key.addr), "host",

@@ -2,18 +2,15 @@
 
 #include <string.h>
 
+#include "common/base/list_reader.h"
+
 void node_put_list(json_t *args, const char *name, const char *text)
 {
-	char word[2 * NAME_BYTES]; // what is cut here is too long for any list
 	if (text == NULL)
 		return;
 	json_t *list = json_array();
-	for (text += strspn(text, ", "); *text != '\0'; text += strspn(text, ", ")) {
-		const size_t n = strcspn(text, ", ");
-		(void)text_format(word, sizeof word, "%.*s", (int)n, text);
-		json_array_append_new(list, cli_word(word));
-		text += n;
-	}
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		json_array_append_new(list, cli_word(l.item));
 	json_object_set_new(args, name, list);
 }
 
@@ -69,10 +66,23 @@ enum status node_report(struct error *err)
 	return cli_report(err);
 }
 
+bool node_clear_groups(const struct cli *cli, json_t *args, const struct error *refusal)
+{
+	const bool is_unknown = refusal->code == ERR_NOT_FOUND && strncmp(refusal->field, "groups", strlen("groups")) == 0;
+	const bool lacks_tenant = refusal->code == ERR_INVALID && strcmp(refusal->field, "tenant") == 0;
+	if (!(is_unknown || lacks_tenant) || !list_is_none(options_get(cli->options, OPTION_GROUPS)) ||
+	    json_array_size(json_object_get(args, "groups")) == 0)
+		return false;
+	node_put_list(args, "groups", "");
+	return true;
+}
+
 enum status node_call(struct cli *cli, const char *operation, json_t *args, json_t **ret_result)
 {
 	struct api_call call;
-	const enum status status = cli_try(cli, operation, json_incref(args), &call, ret_result);
+	enum status status = cli_try(cli, operation, json_incref(args), &call, ret_result);
+	if (status == STATUS_DONE && node_clear_groups(cli, args, &call.err))
+		status = cli_try(cli, operation, json_incref(args), &call, ret_result);
 	return status != STATUS_DONE || call.err.code == 0 ? status : node_report(&call.err);
 }
 

@@ -11,6 +11,10 @@ NODISCARD enum status node_put_addr(json_t *args, const char *name, const char *
 
 NODISCARD enum status node_put_policy(const struct cli *cli, json_t *args);
 
+// Released versions read `--groups none` as a name, and such a group may be all that walls a VM in. So the word clears
+// the list only after it has been refused as a name. Returns true if the caller is to send the arguments again.
+bool node_clear_groups(const struct cli *cli, json_t *args, const struct error *refusal);
+
 // Complains about a name that no mux or host can have.
 NODISCARD enum status node_check_name(const char *noun, const char *name);
 

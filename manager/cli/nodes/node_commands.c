@@ -70,19 +70,18 @@ static enum status show_host(struct cli *cli, const char *name)
 
 static enum status put_numbers(const struct options *o, json_t *args)
 {
-	const char *ports = options_get(o, OPTION_OUTSIDE_PORTS);
-	const char *dips = options_get(o, OPTION_MAX_DIPS);
+	struct error err = { 0 };
 	uint64_t n_ports = 0;
-	uint64_t n_dips = 0;
-	if (ports != NULL && !text_parse_u64(ports, 0, UINT32_MAX, &n_ports))
+	uint32_t n_dips = 0;
+	if (options_get_number(o, OPTION_OUTSIDE_PORTS, 0, UINT32_MAX, &n_ports, NULL) != 0)
 		n_ports = 0; // the operation refuses it, and names the range
-	if (dips != NULL && strcmp(dips, "none") != 0 && !text_parse_u64(dips, 1, UINT32_MAX, &n_dips)) {
-		cli_complain("--max-dips: must be a number from 1 on, or \"none\" for no limit; got \"%.40s\"", dips);
+	if (options_get_limit(o, OPTION_MAX_DIPS, &n_dips, &err) != 0) {
+		cli_complain("%s", err.text);
 		return STATUS_USAGE;
 	}
-	if (ports != NULL)
+	if (options_has(o, OPTION_OUTSIDE_PORTS))
 		json_object_set_new(args, "outside_ports", json_integer((json_int_t)n_ports));
-	if (dips != NULL)
+	if (options_has(o, OPTION_MAX_DIPS))
 		json_object_set_new(args, "max_dips", json_integer((json_int_t)n_dips));
 	return STATUS_DONE;
 }
@@ -91,13 +90,12 @@ static enum status put_numbers(const struct options *o, json_t *args)
 static enum status change_node(struct cli *cli, const char *operation, const char *noun, const char *name)
 {
 	const struct options *o = cli->options;
-	const char *outside = options_get(o, OPTION_OUTSIDE);
 	json_t *result = NULL;
 	if (node_check_name(noun, name) != STATUS_DONE)
 		return STATUS_USAGE;
 	json_t *args = json_pack("{s:s}", "name", name);
 	node_put_list(args, "addresses", options_get(o, OPTION_ADDRESS));
-	node_put_list(args, "outside", outside != NULL && strcmp(outside, "none") == 0 ? "" : outside);
+	node_put_list(args, "outside", options_get(o, OPTION_OUTSIDE));
 	node_put_list(args, "prefixes", options_get(o, OPTION_PREFIXES));
 	node_put_list(args, "tenants", options_get(o, OPTION_TENANTS));
 	enum status status = put_numbers(o, args);

@@ -134,20 +134,34 @@ static enum status wait_until_ready(struct cli *cli, const json_t *args, uint64_
 	return STATUS_DONE;
 }
 
+static enum status report_agent_failure(const struct cli *cli, struct error *err)
+{
+	error_prefix(err, "agent at %s: ", options_get(cli->options, OPTION_AGENT_SOCKET));
+	return cli_report(err);
+}
+
 // The arguments are read here in any case, so that their faults are reported before those of the connection.
 static enum status send_step(struct cli *cli, enum move_step step, json_t *args, json_t **ret_result)
 {
-	struct api_call reading = { 0 };
-	struct attachment a;
-	enum status status;
-	if (attachment_read(args, step, &a, &reading.err) != 0 && api_bad_request(&reading) != 0)
-		status = node_report(&reading.err);
-	else if (options_has(cli->options, OPTION_AGENT_SOCKET))
-		status = agent_socket_send(cli, json_get_text(args, "host"), &a, ret_result);
-	else
-		status = node_call(cli, steps[step].operation, args, ret_result);
-	attachment_fini(&a);
-	return status;
+	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
+	struct api_call call;
+	enum status status = STATUS_DONE;
+	bool is_read;
+	do {
+		struct attachment a;
+		call = (struct api_call){ 0 };
+		is_read = attachment_read(args, step, &a, &call.err) == 0;
+		if (is_read && socket != NULL)
+			status = agent_socket_send(cli, json_get_text(args, "host"), &a, ret_result, &call.err);
+		attachment_fini(&a);
+	} while (node_clear_groups(cli, args, &call.err));
+	if (!is_read) {
+		api_bad_request(&call);
+		return node_report(&call.err);
+	}
+	if (socket == NULL)
+		return node_call(cli, steps[step].operation, args, ret_result);
+	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
 }
 
 static enum status take_step(struct cli *cli, enum move_step step, const char *host, const char *vm)
@@ -189,6 +203,7 @@ static enum status stop_vm(struct cli *cli, const char *vm)
 enum status detach_vm(struct cli *cli, const char *host)
 {
 	json_t *args = json_object();
+	struct error refusal = { 0 };
 	json_t *result = NULL;
 	enum status status = put_host(cli->options, host, args);
 	if (status == STATUS_DONE)
@@ -197,8 +212,11 @@ enum status detach_vm(struct cli *cli, const char *host)
 		1, { { .key = { .kind = OBJECT_DIP, .addr = json_get_addr(args, "dip") }, .is_delete = true } }
 	};
 	if (status == STATUS_DONE)
-		status = options_has(cli->options, OPTION_AGENT_SOCKET) ? agent_socket_send(cli, host, &delete, &result)
-		                                                        : node_call(cli, "address.delete", args, &result);
+		status = options_has(cli->options, OPTION_AGENT_SOCKET)
+		             ? agent_socket_send(cli, host, &delete, &result, &refusal)
+		             : node_call(cli, "address.delete", args, &result);
+	if (refusal.code != 0)
+		status = report_agent_failure(cli, &refusal);
 	json_decref(args);
 	if (status != STATUS_DONE)
 		return status;

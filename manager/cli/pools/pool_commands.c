@@ -1,7 +1,9 @@
 // anantactl pool ...
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/io/utc.h"
+#include "common/model/typed_addr.h"
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/shell/table.h"
 
@@ -19,14 +21,9 @@ static bool check_name(const char *name)
 
 static json_t *split_tenants(const char *text)
 {
-	char word[2 * NAME_BYTES];
 	json_t *list = json_array();
-	for (text += strspn(text, ", "); *text != '\0'; text += strspn(text, ", ")) {
-		const size_t n = strcspn(text, ", ");
-		(void)text_format(word, sizeof word, "%.*s", (int)n, text);
-		json_array_append_new(list, cli_word(word));
-		text += n;
-	}
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		json_array_append_new(list, cli_word(l.item));
 	return list;
 }
 
@@ -34,14 +31,14 @@ static json_t *split_tenants(const char *text)
 static json_t *make_document(const struct options *o, const char *name)
 {
 	struct ip_addr addr;
+	struct error err = { 0 };
 	uint64_t rest_s = 0;
-	if (ip_addr_parse(name, &addr, NULL) == 0) {
+	if (typed_addr_parse(name, &addr, NULL) == 0) {
 		cli_complain("pool: NAME comes first, got the address %s", name);
 		return NULL;
 	}
-	if (options_has(o, OPTION_REST) && !utc_parse_seconds(options_get(o, OPTION_REST), LIMIT_POOL_REST_S, &rest_s)) {
-		cli_complain("pool: --rest: must be like 0, 90s, 5m, 1h or 7d, and at most 30d, got \"%.40s\"",
-		             options_get(o, OPTION_REST));
+	if (options_get_number(o, OPTION_REST, 0, LIMIT_POOL_REST_S, &rest_s, &err) != 0) {
+		cli_complain("pool: %s", err.text);
 		return NULL;
 	}
 	json_t *addresses = o->n_operands > FIRST_ADDRESS_WORD ? json_array() : NULL;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/list_reader.h"
 #include "common/io/json_reader.h"
 #include "common/io/manager_list.h"
 
@@ -36,7 +37,7 @@ void context_read_managers(struct json_reader *r, struct context *c)
 		json_reader_fail(r, "managers", "must contain 1 to %d addresses, got %zu", REPLICAS_MAX, n);
 	for (size_t i = 0; i < n && r->err->code == 0; i++) {
 		const char *api = json_reader_element(r, "managers", list, i);
-		if (api != NULL && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != NULL && strchr(api, ',') == NULL)
+		if (api != NULL && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != NULL && list_count(api) == 1)
 			context_add_manager(c, api);
 		else
 			json_reader_fail(r, "managers", "each must be ADDRESS:PORT, of at most %d characters",
@@ -47,11 +48,8 @@ void context_read_managers(struct json_reader *r, struct context *c)
 json_t *context_managers_json(const struct context *c)
 {
 	json_t *list = json_array();
-	for (const char *at = c->managers; *at != '\0'; at += *at == ',') {
-		const size_t n = strcspn(at, ",");
-		json_array_append_new(list, json_stringn(at, n));
-		at += n;
-	}
+	for (struct list_reader l = { .rest = c->managers }; list_next(&l);)
+		json_array_append_new(list, json_string(l.item));
 	return list;
 }
 

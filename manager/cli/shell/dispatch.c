@@ -250,6 +250,8 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	if (status == STATUS_DONE)
 		status = option_values_merge(c, &resolved, &lists);
 	if (status == STATUS_DONE)
+		status = option_values_clear_lists(&cli, c, n_words, &resolved);
+	if (status == STATUS_DONE)
 		status = vip_operands_resolve(c, n_words, &resolved, &room);
 	if (status == STATUS_DONE)
 		status = c->run(&cli, resolved.operands[n_words]);

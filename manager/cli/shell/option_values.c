@@ -2,8 +2,10 @@
 
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "manager/cli/shell/call.h"
 #include "manager/cli/shell/help.h"
 
 #define DIP_POLICY (OPTION_TENANT | OPTION_GROUPS)
@@ -17,8 +19,8 @@ static const struct {
 } clearing_options[] = {
 	{ "pool ", OPTION_TENANTS },
 	{ "host set", OPTION_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE },
-	{ "host attach", DIP_POLICY },
-	{ "vm start", DIP_POLICY },
+	{ "host attach", DIP_POLICY | OPTION_DNS },
+	{ "vm start", DIP_POLICY | OPTION_DNS },
 	{ "dip set", DIP_POLICY },
 	{ "grant set", OPTION_VIP_PREFIXES | OPTION_VERBS },
 	{ "grant set tenant/", OPTION_PREFIXES },
@@ -37,7 +39,7 @@ static const char *name_at(uint32_t index, char buf[OPTION_NAME_BYTES])
 // "$A,$B" is as empty as "$A".
 static bool is_empty(const char *text)
 {
-	return text[strspn(text, ", \t\r\n")] == '\0';
+	return list_count(text) == 0;
 }
 
 static option_set find_clearing_options(const struct command *c, const char *operand)
@@ -56,9 +58,8 @@ static enum status refuse_empty(const struct command *c, uint32_t index)
 {
 	char command[COMMAND_NAME_BYTES];
 	char name[OPTION_NAME_BYTES];
-	const bool takes_none = index < OPTION_BITS && (OPTION_BIT(index) & (OPTION_PREFIXES | OPTION_TENANTS)) != 0;
-	cli_complain("%s: %s is empty, as when a variable is unset; give a value%s", command_name(c, command),
-	             name_at(index, name), takes_none ? ", or \"none\" to clear the list" : "");
+	cli_complain("%s: %s is empty, as when a variable is unset; give a value", command_name(c, command),
+	             name_at(index, name));
 	return STATUS_USAGE;
 }
 
@@ -87,6 +88,41 @@ enum status option_values_check_empty(const struct command *c, int n_words, cons
 			status = check_connection(c, o, v->index);
 		else if ((clearing & OPTION_BIT(v->index)) == 0)
 			status = refuse_empty(c, v->index);
+	}
+	return status;
+}
+
+// ---- "none" ----
+
+// Released versions read `--tenants none` as a name, and it stays one where that tenant exists.
+static enum status find_tenant_none(struct cli *cli, bool *ret_exists)
+{
+	struct api_call call;
+	json_t *tenant = NULL;
+	const enum status status = cli_try(cli, "tenant.show", json_pack("{s:s}", "tenant", "none"), &call, &tenant);
+	*ret_exists = tenant != NULL;
+	json_decref(tenant);
+	if (*ret_exists)
+		cli_complain("warning: --tenants: \"none\" is the name of a tenant here; --tenants \"\" clears the list");
+	if (status != STATUS_DONE || call.err.code == 0 || call.err.code == ERR_NOT_FOUND)
+		return status;
+	return cli_report(&call.err);
+}
+
+enum status option_values_clear_lists(struct cli *cli, const struct command *c, int n_words, struct options *o)
+{
+	const option_set clearing = find_clearing_options(c, o->operands[n_words]);
+	enum status status = STATUS_DONE;
+	for (uint32_t index = 0; status == STATUS_DONE && index < OPTION_BITS; index++) {
+		const option_set bit = OPTION_BIT(index);
+		if ((clearing & bit) == 0 || !option_values_is_list(c, bit) || !list_is_none(o->values[index]))
+			continue;
+		const bool may_be_name = text_is_name(o->values[index]);
+		bool is_name = may_be_name && bit == OPTION_GROUPS; // node_call finds out whether the group exists
+		if (may_be_name && bit == OPTION_TENANTS)
+			status = find_tenant_none(cli, &is_name);
+		if (!is_name)
+			o->values[index] = "";
 	}
 	return status;
 }

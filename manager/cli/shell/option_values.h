@@ -16,3 +16,7 @@ bool option_values_is_list(const struct command *c, option_set bit);
 // Joins the values of each repeated list with commas, and warns of other options that were given different values.
 // The options point into *ret_lists afterwards, which is for memory_free.
 NODISCARD enum status option_values_merge(const struct command *c, struct options *o, char **ret_lists);
+
+// Replaces "none" and "[]" by the empty list, in the options whose list may be cleared.
+NODISCARD enum status option_values_clear_lists(struct cli *cli, const struct command *c, int n_words,
+                                                struct options *o);

@@ -2,9 +2,10 @@
 
 #include <string.h>
 
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 
-enum { DEFAULT_TIMEOUT_MS = 5000 };
+enum { DEFAULT_TIMEOUT_MS = 5000, TIMEOUT_MAX_MS = 3600000 };
 
 // In the order of their bits. Each says the name, and whether there is a value. A comma marks a list.
 static const char *const usages[OPTION_BITS] = { "-f FILE",
@@ -109,12 +110,27 @@ const char *options_get(const struct options *o, option_set bit)
 	return o->values[bit_index(bit)];
 }
 
-int options_get_u64(const struct options *o, option_set bit, uint64_t *ret_value, struct error *err)
+int options_get_number(const struct options *o, option_set bit, uint64_t least, uint64_t most, uint64_t *value,
+                       struct error *err)
 {
-	if (text_parse_u64(options_get(o, bit), 0, UINT64_MAX - 1, ret_value))
-		return 0;
-	return error_set(err, ERR_INVALID, "%s: must be a whole number, got \"%.40s\"", option_usage(bit),
-	                 options_get(o, bit));
+	char name[OPTION_NAME_BYTES];
+	const char *text = options_get(o, bit);
+	option_name(option_usage(bit), name);
+	if (text != NULL && quantity_parse(text, quantity_unit_of(name), least, most, value, err) != 0)
+		return error_prefix(err, "%s: ", name);
+	return 0;
+}
+
+int options_get_limit(const struct options *o, option_set bit, uint32_t *limit, struct error *err)
+{
+	uint64_t value = *limit;
+	struct error why;
+	if (options_has(o, bit) && strcmp(options_get(o, bit), "none") == 0)
+		value = 0;
+	else if (options_get_number(o, bit, 1, UINT32_MAX, &value, &why) != 0)
+		return error_set(err, ERR_INVALID, "%s; \"none\" means no limit", why.text);
+	*limit = (uint32_t)value;
+	return 0;
 }
 
 // ---- names ----
@@ -196,10 +212,10 @@ static int find_long(struct options *o, const char *word, size_t n, struct error
 
 static int parse_timeout(struct options *o, const char *option, const char *value, struct error *err)
 {
-	uint64_t seconds;
-	if (!text_parse_u64(value, 1, 3600, &seconds))
-		return error_set(err, ERR_INVALID, "%s: must be 1 to 3600 seconds, got \"%.40s\"", option, value);
-	o->wait_ms = (uint32_t)seconds * 1000;
+	uint64_t ms;
+	if (quantity_parse(value, UNIT_TIMEOUT_MS, 1, TIMEOUT_MAX_MS, &ms, err) != 0)
+		return error_prefix(err, "%s: ", option);
+	o->wait_ms = (uint32_t)ms;
 	return 0;
 }
 

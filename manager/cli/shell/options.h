@@ -148,8 +148,13 @@ const char *option_usage(option_set bit);
 // The value of an option that was given, or NULL.
 const char *options_get(const struct options *o, option_set bit);
 
-// The number that an option was given. ERR_INVALID.
-NODISCARD int options_get_u64(const struct options *o, option_set bit, uint64_t *ret_value, struct error *err);
+// Reads a number, a duration or a size, in the unit that the option's name implies (common/base/quantity.h).
+// Without the option, *value stays. ERR_INVALID names the option.
+NODISCARD int options_get_number(const struct options *o, option_set bit, uint64_t least, uint64_t most,
+                                 uint64_t *value, struct error *err);
+
+// Likewise for a quota: from 1 on, or 0 for "none".
+NODISCARD int options_get_limit(const struct options *o, option_set bit, uint32_t *limit, struct error *err);
 
 static inline bool options_has(const struct options *o, option_set bit)
 {

@@ -3,13 +3,13 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/model/typed_port.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/cli/shell/call.h"
 
 struct lookup {
-	char text[VIP_NAME_BYTES + NAME_BYTES]; // without the port
+	struct typed_host host;
 	struct vip_reference vip;
-	uint64_t port; // 0: none
 	struct error miss; // no VIP has the name, or several do
 };
 
@@ -17,10 +17,8 @@ struct lookup {
 static bool parse(const char *text, struct lookup *l)
 {
 	struct error err = { 0 };
-	const size_t n = strcspn(text, ":");
-	return text_format(l->text, sizeof l->text, "%.*s", (int)n, text) &&
-	       vip_reference_parse(l->text, &l->vip, &err) == 0 && l->vip.name[0] != '\0' &&
-	       (text[n] == '\0' || text_parse_u64(text + n + 1, 1, UINT16_MAX, &l->port));
+	return typed_host_parse(text, &l->host, NULL) == 0 && !l->host.has_addr && l->host.scheme[0] == '\0' &&
+	       vip_reference_parse(l->host.name, &l->vip, &err) == 0 && l->vip.name[0] != '\0';
 }
 
 static enum status search(const struct options *o, struct lookup *l)
@@ -28,7 +26,7 @@ static enum status search(const struct options *o, struct lookup *l)
 	struct cli cli = { .options = o };
 	struct api_call call;
 	json_t *result;
-	enum status status = cli_try(&cli, "vip.address", json_pack("{s:s}", "vip", l->text), &call, &result);
+	enum status status = cli_try(&cli, "vip.address", json_pack("{s:s}", "vip", l->host.name), &call, &result);
 	if (call.err.code == ERR_NOT_FOUND || call.err.code == ERR_CONFLICT)
 		l->miss = call.err;
 	else if (call.err.code != 0)
@@ -37,7 +35,7 @@ static enum status search(const struct options *o, struct lookup *l)
 	json_decref(result);
 	// A command line that 0.2.0 could run keeps its exit code, and so does what may be a mistyped address.
 	const bool is_surely_name =
-		l->vip.tenant[0] != '\0' || (cli.context.dir[0] != '\0' && !isdigit((unsigned char)l->text[0]));
+		l->vip.tenant[0] != '\0' || (cli.context.dir[0] != '\0' && !isdigit((unsigned char)l->host.name[0]));
 	cli_fini(&cli);
 	return status == STATUS_DONE || is_surely_name ? status : STATUS_USAGE;
 }
@@ -61,7 +59,12 @@ static enum status resolve(const struct options *o, const char *what, const char
 		cli_complain("%s%s", l.miss.text, l.miss.code == ERR_NOT_FOUND ? "; see `anantactl vip list`" : "");
 		return STATUS_USAGE;
 	}
-	*text = l.port != 0 ? ip_endpoint_format(&l.vip.addr, (uint16_t)l.port, buf) : ip_addr_format(&l.vip.addr, buf);
+	char addr[IP_ADDR_TEXT_BYTES];
+	const char *service = *text + strlen(l.host.name); // ":53/udp"
+	const bool needs_brackets = service[0] != '\0' && !ip_addr_is_v4(&l.vip.addr);
+	(void)text_format(buf, VIP_NAME_BYTES, needs_brackets ? "[%s]%s" : "%s%s", ip_addr_format(&l.vip.addr, addr),
+	                  service);
+	*text = buf;
 	return STATUS_DONE;
 }
 

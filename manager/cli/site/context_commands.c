@@ -42,9 +42,8 @@ static int read_person(const struct options *o, const char *name, struct identit
                        struct error *err)
 {
 	char text[2 * IDENTITY_TEXT_BYTES];
-	if (options_has(o, OPTION_DAYS) && !text_parse_u64(options_get(o, OPTION_DAYS), 1, KEYS_LASTING_DAYS, days))
-		return error_set(err, ERR_INVALID, "--days: must be 1 to %d, got \"%.40s\"", KEYS_LASTING_DAYS,
-		                 options_get(o, OPTION_DAYS));
+	if (options_get_number(o, OPTION_DAYS, 1, KEYS_LASTING_DAYS, days, err) != 0)
+		return ERR_INVALID;
 	(void)text_format(text, sizeof text, "%s%s", strchr(name, '/') == NULL ? "operator/" : "", name);
 	if (identity_parse(text, ret_who, err) != 0)
 		return err->code;

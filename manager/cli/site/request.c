@@ -2,23 +2,26 @@
 
 #include <sys/stat.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/io/input_file.h"
 #include "common/model/fields.h"
+#include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 #include "manager/client/manager_names.h"
 
 enum { TOKEN_FILE_BYTES = 4096, ENROL_MS = 10000 };
 
 static int read_addresses(const char *list, struct site_request *r, struct error *err)
 {
-	char copy[4 * IP_PREFIX_TEXT_BYTES];
-	(void)text_format(copy, sizeof copy, "%s", list);
-	for (char *rest = copy, *word; (word = strsep(&rest, ",")) != NULL;) {
+	if (list_check_complete(list, err) != 0)
+		return ERR_INVALID;
+	for (struct list_reader l = { .rest = list }; list_next(&l);) {
 		struct ip_prefix p;
-		if (ip_prefix_parse(word, &p, err) != 0)
+		if (typed_prefix_parse_any(l.item, &p, err) != 0)
 			return err->code;
 		if (!ip_addr_is_usable(&p.addr))
-			return error_set(err, ERR_INVALID, "%s cannot be used: %s", word, ip_addr_problem(&p.addr));
+			return error_set(err, ERR_INVALID, "%s cannot be used: %s", l.item, ip_addr_problem(&p.addr));
 		struct ip_addr *slot = &r->addresses[!ip_addr_is_v4(&p.addr)];
 		if (!ip_addr_is_unspecified(slot))
 			return error_set(err, ERR_INVALID, "give at most one address of each family");
@@ -42,12 +45,12 @@ static int read_pool(struct site_request *r, struct error *err)
 
 static int read_port(const char *text, struct site_request *r, struct error *err)
 {
-	uint64_t port;
-	if (!text_parse_u64(text, 1, UINT16_MAX, &port))
-		return error_set(err, ERR_INVALID, "must be 1 to %d, got \"%.40s\"", UINT16_MAX, text);
+	uint16_t port;
+	if (typed_port_parse(text, &port, err) != 0)
+		return ERR_INVALID;
 	if (port >= SITE_API_PORT && port <= SITE_MOVES_PORT)
 		return error_set(err, ERR_INVALID, "Ananta's other programs use %d to %d", SITE_API_PORT, SITE_MOVES_PORT);
-	r->gateway_port = (uint16_t)port;
+	r->gateway_port = port;
 	return 0;
 }
 
@@ -111,10 +114,9 @@ int request_read_invitation(const struct options *o, const char *manager, struct
 	uint16_t port;
 	if (read_token(o, &i->token, err) != 0)
 		return err->code;
-	if (ip_addr_parse(manager, &addr, NULL) == 0)
+	if (typed_addr_parse(manager, &addr, NULL) == 0)
 		manager = ip_endpoint_format(&addr, SITE_API_PORT, with_port);
-	else if ((strchr(manager, ':') == NULL || manager[strlen(manager) - 1] == ']') &&
-	         text_format(with_port, sizeof with_port, "%s:%d", manager, SITE_API_PORT))
+	else if (strchr(manager, ':') == NULL && text_format(with_port, sizeof with_port, "%s:%d", manager, SITE_API_PORT))
 		manager = with_port;
 	if (manager_names_read(manager, &names, err) != 0)
 		return error_prefix(err, "MANAGER: ");

@@ -1,6 +1,7 @@
 #include "manager/cli/site/site.h"
 
 #include "common/io/json_reader.h"
+#include "common/model/typed_addr.h"
 
 #define ROLE(name, state_dir, identity)                                                                \
 	{                                                                                                  \
@@ -99,7 +100,8 @@ static void read_addresses(struct json_reader *r, struct site *s)
 		struct optional_prefix *a = &s->addresses[i];
 		json_reader_string_or(r, address_fields[i], text, sizeof text);
 		a->is_set = text[0] != '\0';
-		if (a->is_set && (ip_prefix_parse(text, &a->prefix, NULL) != 0 || ip_addr_is_v4(&a->prefix.addr) != (i == 0)))
+		if (a->is_set &&
+		    (typed_prefix_parse_any(text, &a->prefix, NULL) != 0 || ip_addr_is_v4(&a->prefix.addr) != (i == 0)))
 			json_reader_fail(r, address_fields[i], "must be an IPv%d address with a prefix length", i == 0 ? 4 : 6);
 	}
 	if (!s->addresses[0].is_set && !s->addresses[1].is_set)

@@ -81,7 +81,7 @@ static void read_listen(struct json_reader *r, struct kube_config *c)
 {
 	char text[IP_ENDPOINT_TEXT_BYTES] = "";
 	struct error err = { 0 };
-	if (read_text(r, "listen", text, sizeof text) && http_listen_parse(text, &c->listen, &err) != 0)
+	if (read_text(r, "listen", text, sizeof text) && http_listen_parse(text, 0, &c->listen, &err) != 0)
 		json_reader_fail(r, "listen", "%s", err.text);
 }
 

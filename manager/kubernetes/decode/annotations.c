@@ -1,10 +1,11 @@
 #include "manager/kubernetes/decode/annotations.h"
 
-#include <inttypes.h>
 #include <strings.h>
 
-#include "common/io/utc.h"
+#include "common/base/list_reader.h"
+#include "common/base/quantity.h"
 #include "common/model/limits.h"
+#include "common/model/typed_addr.h"
 #include "manager/kubernetes/decode/reader.h"
 
 #define OUR_DOMAIN "ananta.io"
@@ -16,7 +17,7 @@ static const struct form {
 	const char *words[WORDS_MAX]; // by value
 	uint64_t min;
 	uint64_t max;
-	bool is_duration;
+	enum unit unit;
 	const char *metallb; // its name there
 } forms[KUBE_OPTIONS] = {
 	[KUBE_OPTION_POOL] = { .expected = "the name of a pool", .metallb = "address-pool" },
@@ -26,51 +27,31 @@ static const struct form {
 	                        .metallb = "allow-shared-ip" },
 	[KUBE_OPTION_IP_MODE] = { .expected = "VIP or Proxy", .words = { "VIP", "Proxy" } },
 	[KUBE_OPTION_EGRESS] = { .expected = "true or false", .words = { "false", "true" } },
-	[KUBE_OPTION_MAX_PPS] = { .min = 1, .max = LIMIT_VIP_PPS },
-	[KUBE_OPTION_MAX_BPS] = { .min = LIMIT_VIP_BPS_MIN, .max = LIMIT_VIP_BPS },
-	[KUBE_OPTION_MAX_SYN] = { .min = 1, .max = LIMIT_VIP_PPS },
-	[KUBE_OPTION_SLOW_START] = { .min = 0, .max = 86400, .is_duration = true },
-	[KUBE_OPTION_DRAIN] = { .min = 1, .max = LIMIT_DRAIN_S, .is_duration = true },
-	[KUBE_OPTION_IDLE_TCP] = { .min = LIMIT_IDLE_MIN_S, .max = LIMIT_IDLE_S, .is_duration = true },
-	[KUBE_OPTION_IDLE_UDP] = { .min = LIMIT_IDLE_MIN_S, .max = LIMIT_IDLE_S, .is_duration = true },
+	[KUBE_OPTION_MAX_PPS] = { .min = 1, .max = LIMIT_VIP_PPS, .unit = UNIT_PER_SECOND },
+	[KUBE_OPTION_MAX_BPS] = { .min = LIMIT_VIP_BPS_MIN, .max = LIMIT_VIP_BPS, .unit = UNIT_BITS_PER_SECOND },
+	[KUBE_OPTION_MAX_SYN] = { .min = 1, .max = LIMIT_VIP_PPS, .unit = UNIT_PER_SECOND },
+	[KUBE_OPTION_SLOW_START] = { .min = 0, .max = 86400, .unit = UNIT_SECONDS },
+	[KUBE_OPTION_DRAIN] = { .min = 1, .max = LIMIT_DRAIN_S, .unit = UNIT_SECONDS },
+	[KUBE_OPTION_IDLE_TCP] = { .min = LIMIT_IDLE_MIN_S, .max = LIMIT_IDLE_S, .unit = UNIT_SECONDS },
+	[KUBE_OPTION_IDLE_UDP] = { .min = LIMIT_IDLE_MIN_S, .max = LIMIT_IDLE_S, .unit = UNIT_SECONDS },
 	[KUBE_OPTION_ANNOUNCE] = { .expected = "default, bgp or segment", .words = { "default", "bgp", "segment" } },
-	[KUBE_OPTION_MAX_NODES] = { .min = 1, .max = LIMIT_DIPS_PER_ENDPOINT },
+	[KUBE_OPTION_MAX_NODES] = { .min = 1, .max = LIMIT_DIPS_PER_ENDPOINT, .unit = UNIT_COUNT },
 };
 
-// A whole number with one of Kubernetes' decimal suffixes, or none.
-static bool parse_quantity(const char *text, uint64_t max, uint64_t *ret_value)
-{
-	static const char suffixes[] = "kMGT";
-	static const uint64_t factors[] = { 1000, 1000000, 1000000000, 1000000000000, 1 };
-	char digits[NAME_BYTES];
-	const size_t n = strspn(text, "0123456789");
-	const char *suffix = strlen(text) <= n + 1 ? strchr(suffixes, text[n]) : NULL;
-	if (suffix == NULL || !text_format(digits, sizeof digits, "%.*s", (int)n, text) ||
-	    !text_parse_u64(digits, 0, max / factors[suffix - suffixes], ret_value))
-		return false;
-	*ret_value *= factors[suffix - suffixes];
-	return true;
-}
-
-static bool parse_value(const struct form *form, const char *text, uint64_t *ret_value)
+static bool parse_word(const struct form *form, const char *text, uint64_t *ret_value)
 {
 	for (size_t i = 0; i < WORDS_MAX && form->words[i] != NULL; i++)
 		if (strcasecmp(text, form->words[i]) == 0) {
 			*ret_value = i;
 			return true;
 		}
-	uint64_t value;
-	if (form->max == 0 || !(form->is_duration ? utc_parse_seconds : parse_quantity)(text, form->max, &value) ||
-	    value < form->min)
-		return false;
-	*ret_value = value;
-	return true;
+	return false;
 }
 
 static bool request_address(struct kube_service *s, const char *text)
 {
 	struct ip_addr addr;
-	if (ip_addr_parse(text, &addr, NULL) != 0 || !ip_addr_is_usable(&addr) ||
+	if (typed_addr_parse(text, &addr, NULL) != 0 || !ip_addr_is_usable(&addr) ||
 	    !kube_service_has_family(s, kube_family_of(&addr)))
 		return false;
 	struct ip_addr *requested = &s->options.addresses[kube_family_of(&addr)];
@@ -79,30 +60,36 @@ static bool request_address(struct kube_service *s, const char *text)
 	return ip_addr_equal(requested, &addr);
 }
 
-static bool parse_option(struct kube_service *s, enum kube_option option, const char *text)
+static bool parse_choice(struct kube_service *s, enum kube_option option, const char *text)
 {
-	char item[NAME_BYTES];
 	struct kube_options *o = &s->options;
 	if (option == KUBE_OPTION_POOL)
 		return text_is_name(text) && text_copy(o->pool, sizeof o->pool, text);
 	if (option == KUBE_OPTION_SHARE)
 		return text_is_name(text) && text_copy(o->share, sizeof o->share, text);
 	if (option != KUBE_OPTION_ADDRESSES)
-		return parse_value(&forms[option], text, &o->values[option]);
-	while (kube_list_next(&text, item))
-		if (!request_address(s, item))
+		return parse_word(&forms[option], text, &o->values[option]);
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		if (!request_address(s, l.item))
 			return false;
 	return true;
 }
 
-static void report_value(enum kube_option option, const char *text, struct kube_problems *problems)
+static int parse_option(struct kube_service *s, enum kube_option option, const char *text, struct error *err)
 {
 	const struct form *form = &forms[option];
-	char range[KUBE_PROBLEM_BYTES];
-	(void)text_format(range, sizeof range, "%" PRIu64 " to %" PRIu64 "%s", form->min, form->max,
-	                  form->is_duration ? " seconds (like 90s, 5m, 2h or 1d)" : " (like 500, 20k, 3M or 1G)");
-	kube_problems_add(problems, "InvalidAnnotation", "%s must be %s, but is \"%.100s\"", kube_option_name(option),
-	                  form->expected != NULL ? form->expected : range, text);
+	if (form->expected == NULL)
+		return quantity_parse(text, form->unit, form->min, form->max, &s->options.values[option], err);
+	if (!parse_choice(s, option, text))
+		return error_set(err, ERR_INVALID, "must be %s, but is \"%.100s\"", form->expected, text);
+	return 0;
+}
+
+static const char *describe_effect(enum kube_option option)
+{
+	if (!kube_option_is_limit(option))
+		return "";
+	return ". A new Service waits for the correction, and a running one keeps its earlier limit, or stays without one";
 }
 
 static const char *short_name(enum kube_option option)
@@ -170,9 +157,11 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
 {
 	for (enum kube_option o = 0; o < KUBE_OPTIONS; o++) {
 		const char *text = json_string_value(json_object_get(annotations, kube_option_name(o)));
-		s->options.is_unclear[o] = text != NULL && !parse_option(s, o, text);
+		struct error err;
+		s->options.is_unclear[o] = text != NULL && parse_option(s, o, text, &err) != 0;
 		if (s->options.is_unclear[o])
-			report_value(o, text, problems);
+			kube_problems_add(problems, "InvalidAnnotation", "%s %s%s", kube_option_name(o), err.text,
+			                  describe_effect(o));
 	}
 	if (load_balancer_ip[0] != '\0' && !request_address(s, load_balancer_ip)) {
 		s->options.is_unclear[KUBE_OPTION_ADDRESSES] = true;

@@ -1,5 +1,7 @@
 #include "manager/kubernetes/decode/decode.h"
 
+#include "common/base/list_reader.h"
+#include "common/model/typed_addr.h"
 #include "manager/kubernetes/decode/reader.h"
 
 int kube_meta_decode(const json_t *object, struct kube_meta *ret_meta, struct error *err)
@@ -71,19 +73,18 @@ int kube_slice_decode(const json_t *object, struct kube_slice **ret_slice, struc
 static void add_address(struct kube_node *n, const char *text)
 {
 	struct ip_addr addr;
-	if (ip_addr_parse(text, &addr, NULL) == 0 && ip_addr_is_usable(&addr))
+	if (typed_addr_parse(text, &addr, NULL) == 0 && ip_addr_is_usable(&addr))
 		n->addresses[n->n_addresses++] = addr;
 }
 
 static void read_addresses(struct kube_reader *r, const char *annotation, const json_t *list, struct kube_node *n)
 {
 	static const char *const types[] = { "InternalIP", "ExternalIP" };
-	char item[NAME_BYTES];
-	n->addresses = kube_read_allocate(r, kube_list_count(annotation) + json_array_size(list), sizeof *n->addresses);
+	n->addresses = kube_read_allocate(r, list_count(annotation) + json_array_size(list), sizeof *n->addresses);
 	if (n->addresses == NULL)
 		return;
-	while (kube_list_next(&annotation, item))
-		add_address(n, item);
+	for (struct list_reader l = { .rest = annotation }; list_next(&l);)
+		add_address(n, l.item);
 	for (size_t t = 0; t < sizeof types / sizeof *types; t++)
 		for (size_t i = 0; i < json_array_size(list); i++)
 			if (kube_read_is(r, json_array_get(list, i), "type", types[t]))

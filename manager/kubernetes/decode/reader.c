@@ -1,9 +1,8 @@
 #include "manager/kubernetes/decode/reader.h"
 
 #include "common/base/memory.h"
+#include "common/model/typed_addr.h"
 #include "common/packet/headers.h"
-
-#define SPACES " \t\r\n"
 
 void kube_read_fail(struct kube_reader *r, const char *key)
 {
@@ -112,29 +111,9 @@ struct kube_port *kube_read_ports(struct kube_reader *r, const json_t *parent, u
 	return ports;
 }
 
-bool kube_list_next(const char **list, char item[NAME_BYTES])
-{
-	const char *first = *list + strspn(*list, "," SPACES);
-	size_t n = strcspn(first, ",");
-	*list = first + n;
-	while (n > 0 && strchr(SPACES, first[n - 1]) != NULL)
-		n--;
-	(void)text_format(item, NAME_BYTES, "%.*s", (int)n, first);
-	return n > 0;
-}
-
-size_t kube_list_count(const char *list)
-{
-	char item[NAME_BYTES];
-	size_t n = 0;
-	while (kube_list_next(&list, item))
-		n++;
-	return n;
-}
-
 bool kube_prefix_parse(const char *text, struct ip_prefix *ret_prefix)
 {
-	if (ip_prefix_parse(text, ret_prefix, NULL) != 0)
+	if (typed_prefix_parse_any(text, ret_prefix, NULL) != 0)
 		return false;
 	for (unsigned bit = ret_prefix->bits + (ip_addr_is_v4(&ret_prefix->addr) ? 96u : 0); bit < 128; bit++)
 		ret_prefix->addr.bytes[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);

@@ -32,9 +32,5 @@ void *kube_read_allocate(struct kube_reader *r, size_t n, size_t size);
 char *kube_read_copy(struct kube_reader *r, const char *text);
 struct kube_port *kube_read_ports(struct kube_reader *r, const json_t *parent, uint32_t *ret_n);
 
-// Takes the next item of a list with commas, without the spaces around it, and cut to size. Skips empty items. False at the end.
-bool kube_list_next(const char **list, char item[NAME_BYTES]);
-size_t kube_list_count(const char *list);
-
 // Clears the host bits, as Kubernetes does.
 bool kube_prefix_parse(const char *text, struct ip_prefix *ret_prefix);

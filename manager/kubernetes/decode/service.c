@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "common/base/list_reader.h"
 #include "common/io/utc.h"
 #include "manager/kubernetes/decode/annotations.h"
 #include "manager/kubernetes/decode/decode.h"
@@ -57,14 +58,13 @@ static void read_families(struct kube_reader *r, const json_t *spec, struct kube
 
 static void add_ranges(struct kube_service *s, const char *list, struct kube_problems *problems)
 {
-	char item[NAME_BYTES];
-	while (kube_list_next(&list, item)) {
-		if (kube_prefix_parse(item, &s->ranges[s->n_ranges]))
+	for (struct list_reader l = { .rest = list }; list_next(&l);) {
+		if (kube_prefix_parse(l.item, &s->ranges[s->n_ranges]))
 			s->n_ranges++;
 		else
 			kube_problems_add(problems, "InvalidSourceRange",
-			                  "the source range \"%s\" admits nobody, because it is not a prefix like 192.0.2.0/24",
-			                  item);
+			                  "the source range \"%.63s\" admits nobody, because it is not a prefix like 192.0.2.0/24",
+			                  l.item);
 	}
 }
 
@@ -78,9 +78,9 @@ static void read_ranges(struct kube_reader *r, const json_t *spec, const json_t 
 {
 	const json_t *list = kube_read(r, spec, "loadBalancerSourceRanges", JSON_ARRAY);
 	const char *annotation = json_array_size(list) == 0 ? kube_read_text(r, annotations, RANGES_ANNOTATION) : "";
-	size_t n = kube_list_count(annotation);
+	size_t n = list_count(annotation);
 	for (size_t i = 0; i < json_array_size(list); i++)
-		n += kube_list_count(kube_read_item(r, list, i));
+		n += list_count(kube_read_item(r, list, i));
 	s->is_restricted = n > 0 || json_array_size(list) > 0;
 	s->ranges = kube_read_allocate(r, n, sizeof *s->ranges);
 	if (s->ranges == NULL)

@@ -3,8 +3,10 @@
 #include <getopt.h>
 #include <stdlib.h>
 
+#include "common/base/list_reader.h"
 #include "common/io/program.h"
 #include "common/model/settings.h"
+#include "common/model/typed_addr.h"
 #include "manager/kubernetes/decode/reader.h"
 
 static const char help[] =
@@ -49,14 +51,13 @@ static int add_prefix(struct egress_options *o, const struct ip_prefix *prefix, 
 
 static int add_prefixes(struct egress_options *o, const char *list, struct error *err)
 {
-	char item[NAME_BYTES];
 	int code = 0;
-	while (code == 0 && kube_list_next(&list, item)) {
+	for (struct list_reader l = { .rest = list_is_none(list) ? "" : list }; code == 0 && list_next(&l);) {
 		struct ip_prefix prefix;
-		code = ip_prefix_parse(item, &prefix, err);
+		code = typed_prefix_parse_any(l.item, &prefix, err);
 		if (code == 0)
 			code = ip_prefix_is_clean(&prefix) ? add_prefix(o, &prefix, err)
-			                                   : error_set(err, ERR_INVALID, "%s has bits beyond its length", item);
+			                                   : error_set(err, ERR_INVALID, "%s has bits beyond its length", l.item);
 	}
 	return code;
 }
@@ -88,7 +89,7 @@ static int take(struct egress_options *o, int option, const char *value, struct 
 	case 'x': o->context = value; return 0;
 	case 'c': o->config.class = value; return 0;
 	case 'd': o->config.is_default_class = true; return 0;
-	case 'l': return http_listen_parse(value, &o->listen, err);
+	case 'l': return http_listen_parse(value, 0, &o->listen, err);
 	case 'u': o->cleans_up = true; return 0;
 	default: o->has_never |= option == 'N'; return add_prefixes(o, value, err);
 	}

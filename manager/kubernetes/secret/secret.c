@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/io/input_file.h"
 
@@ -23,15 +24,12 @@ void kube_managers_add(struct kube_managers *managers, const char *address)
 
 int kube_managers_parse(const char *text, struct kube_managers *managers, struct error *err)
 {
-	while (*(text += strspn(text, "," SPACES)) != '\0') {
-		char word[ENDPOINT_TEXT_BYTES];
+	for (struct list_reader l = { .rest = text }; list_next(&l);) {
 		struct ip_addr addr;
 		uint16_t port;
-		const size_t n = strcspn(text, "," SPACES);
-		if (!text_format(word, sizeof word, "%.*s", (int)n, text) || ip_endpoint_parse(word, &addr, &port, NULL) != 0)
+		if (strlen(l.item) >= ENDPOINT_TEXT_BYTES || ip_endpoint_parse(l.item, &addr, &port, NULL) != 0)
 			return error_set(err, ERR_INVALID, "each must be an IP address with a port, like 192.0.2.11:7400");
-		kube_managers_add(managers, word);
-		text += n;
+		kube_managers_add(managers, l.item);
 	}
 	return managers->n > 0 ? 0 : error_set(err, ERR_INVALID, "names no manager");
 }

@@ -17,7 +17,12 @@ static void try_text(const char *text)
 	uint32_t roles;
 	if (token_text_parse(text, &token, NULL) == 0) {
 		REACHED("a token");
-		CHECK(strstr(text, token_text_format(&token, again)) != NULL);
+		const char *rest = text; // has each character of the token, in order
+		for (const char *c = token_text_format(&token, again); *c != '\0'; c++) {
+			rest = strchr(rest, *c);
+			CHECK(rest != NULL);
+			rest++;
+		}
 	}
 	if (join_roles_parse(text, &roles, NULL) == 0) {
 		REACHED("roles");

@@ -1,8 +1,7 @@
-// Any text as the addresses of a pool, as a selector and as a duration.
+// Any text as the addresses of a pool and as a selector.
 #include <stdlib.h>
 
 #include "common/base/check.h"
-#include "common/io/utc.h"
 #include "common/model/pools/pool.h"
 #include "tests/fuzz/reached.h"
 
@@ -41,11 +40,9 @@ static void try_selector(const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	uint64_t seconds;
 	char *text = strndup((const char *)data, size);
 	try_ranges(text);
 	try_selector(text);
-	CHECK(!utc_parse_seconds(text, LIMIT_POOL_REST_S, &seconds) || seconds <= LIMIT_POOL_REST_S);
 	free(text);
 	return 0;
 }

@@ -42,7 +42,7 @@ START_TEST(what_is_neither_an_address_nor_a_name_is_refused)
 	static const char *const bad[] = { "",
 		                               "a,",
 		                               ",a",
-		                               "a b",
+		                               "a;b",
 		                               "a..b",
 		                               "-a",
 		                               "a-",

@@ -14,6 +14,11 @@ START_TEST(annotations_take_units_up_to_their_limits)
 		{ KUBE_OPTION_MAX_PPS, "5m", 0 },
 		{ KUBE_OPTION_MAX_PPS, "", 0 },
 		{ KUBE_OPTION_MAX_BPS, "10T", 10000000000000 },
+		{ KUBE_OPTION_MAX_BPS, "1e+09", 1000000000 },
+		{ KUBE_OPTION_MAX_BPS, "1.5G", 1500000000 },
+		{ KUBE_OPTION_MAX_BPS, "100Mi", 104857600 },
+		{ KUBE_OPTION_MAX_BPS, "100MB", 0 },
+		{ KUBE_OPTION_DRAIN, "1h30m0s", 5400 },
 		{ KUBE_OPTION_MAX_BPS, "12k", 12000 },
 		{ KUBE_OPTION_MAX_BPS, "11999", 0 },
 		{ KUBE_OPTION_MAX_BPS, "18446745T", 0 },
@@ -36,7 +41,8 @@ START_TEST(annotations_take_units_up_to_their_limits)
 		(void)text_format(annotation, sizeof annotation, "'%s':'%s'", kube_option_name(cases[i].option), cases[i].text);
 		scene_begin(1);
 		ck_assert_uint_eq(scene_service(0, annotation, "")->options.values[cases[i].option], cases[i].want);
-		ck_assert_msg(scene_map() != NULL, "%s", annotation);
+		const bool must_wait = cases[i].want == 0 && kube_option_is_limit(cases[i].option);
+		ck_assert_msg((scene_map() == NULL) == must_wait, "%s", annotation);
 		ck_assert_str_eq(scene_reasons(0), cases[i].want != 0 ? "" : "InvalidAnnotation");
 	}
 }
@@ -52,7 +58,7 @@ START_TEST(a_wrong_key_gets_advice)
 		{ "'ananta.io/colour':''", "has no effect" },
 		{ "'metallb.io/loadBalancerIPs':''", "set ananta.io/addresses instead" },
 		{ "'metallb.universe.tf/allow-shared-ip':''", "set ananta.io/share instead" },
-		{ "'ananta.io/drain':'\\u00e9\\n'", "but is \"???\"" },
+		{ "'ananta.io/drain':'\\u00e9\\n'", "got \"??\\x0a\"" },
 		{ "'metallb.io/address-pool':'a','ananta.io/pool':'a'", NULL },
 		{ "'metallb.io/ip-allocated-from-pool':'a','example.com/pool':'a','pool':'a'", NULL },
 	};

@@ -86,7 +86,7 @@ START_TEST(an_authority_issues_what_programs_can_load)
 	CHECK_RUN(in_dir("ctl pki issue mux --authority ca"), 2, "must be ROLE/NAME");
 	CHECK_RUN(in_dir("ctl pki issue manager/first --authority ca"), 2, "a manager's name is its number");
 	CHECK_RUN(in_dir("ctl pki issue mux/m --authority nowhere"), 2, "nowhere/ca.crt: No such file");
-	CHECK_RUN(in_dir("ctl pki issue mux/m --authority ca --days 0"), 2, "--days: must be 1 to 36500");
+	CHECK_RUN(in_dir("ctl pki issue mux/m --authority ca --days 0"), 2, "--days: must be 1d to 36500d");
 	CHECK_RUN(in_dir("ctl pki show nowhere"), 2, "nowhere/ca.crt: No such file");
 	CHECK_RUN(in_dir("rm -r ca b"), 0, "");
 	rmdir(dir);

@@ -76,7 +76,7 @@ START_TEST(what_is_not_at_the_expected_version_is_refused_with_the_present_one)
 	CHECK_RUN(SH "vip 10 1 2 | ctl vip apply -f - --if-version 4", 0, "unchanged (version 5)");
 	CHECK_RUN("ctl vip rollback 203.0.113.10 --to 4 --if-version 4", 1, "is at version 5 by operator/test, not at 4");
 	CHECK_RUN("ctl vip delete 203.0.113.10 --if-version 4", 1, "is at version 5 by operator/test, not at 4");
-	CHECK_RUN("ctl vip delete 203.0.113.10 --if-version x", 2, "--if-version N: must be a whole number");
+	CHECK_RUN("ctl vip delete 203.0.113.10 --if-version x", 2, "--if-version: must be a whole number");
 	CHECK_RUN(SH "vip 11 1 > a.json; ctl apply -f a.json --if-version 4", 1,
 	          "the configuration was changed at version 5, after version 4");
 	CHECK_RUN(SH "ctl apply -f a.json --if-version 5", 0, "vip 203.0.113.11 created", "(version 6)");

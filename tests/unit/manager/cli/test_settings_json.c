@@ -35,7 +35,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		       "\"15.0.0.0/8\",\"16.0.0.0/8\",\"17.0.0.0/8\"]"),
 		  "snat.never: at most 16 prefixes, got 17" },
 		{ SNAT("\"quarantine_s\":86401"), "snat.quarantine_s: must be 0 to 86400, got 86401" },
-		{ SNAT("\"quarantine_s\":\"60\""), "snat.quarantine_s: must be a whole number" },
+		{ SNAT("\"quarantine_s\":\"1m30\""), "snat.quarantine_s: must be 0 to 1d, got \"1m30\"" },
 		{ SNAT("\"quarantine_s\":-1"), "snat.quarantine_s: must be 0 to" },
 		{ SNAT("\"log_s\":99999999"), "snat.log_s: must be 0 to 31622400, got 99999999" },
 		{ SNAT("\"gone_s\":99999999"), "snat.gone_s: must be 0 to 31622400, got 99999999" },
@@ -49,7 +49,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		{ "{\"health\":{\"fail_static_percent\":101}}", "health.fail_static_percent: must be 1 to 100, got 101" },
 		{ "{\"mux\":[]}", "mux: must be an object" },
 		{ "{\"mux\":{\"withdraw_percent\":101}}", "mux.withdraw_percent: must be 0 to 100, got 101" },
-		{ "{\"mux\":{\"withdraw_percent\":\"50\"}}", "mux.withdraw_percent: must be a whole number" },
+		{ "{\"mux\":{\"withdraw_percent\":\"half\"}}", "mux.withdraw_percent: must be 0 to 100" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct cluster_settings s;

@@ -58,7 +58,7 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		{ "{" HEAD "}", "endpoints: must contain at least one endpoint, unless snat.dips does" },
 		{ "{" HEAD ",\"drain_s\":0,\"endpoints\":[" WEB "]}", "drain_s: must be 1 to 2592000, got 0" },
 		{ "{" HEAD ",\"drain_s\":2592001,\"endpoints\":[" WEB "]}", "drain_s: must be 1 to 2592000, got 2592001" },
-		{ "{" HEAD ",\"drain_s\":\"1h\",\"endpoints\":[" WEB "]}", "drain_s: must be a whole number" },
+		{ "{" HEAD ",\"drain_s\":\"1M\",\"endpoints\":[" WEB "]}", "drain_s: must be 1s to 30d, got \"1M\": months" },
 		{ "{" HEAD ",\"idle\":{\"tcp_s\":9},\"endpoints\":[" WEB "]}", "idle.tcp_s: must be 10 to 2592000, got 9" },
 		{ "{" HEAD ",\"idle\":{\"sctp_s\":60},\"endpoints\":[" WEB "]}", "idle.sctp_s: unknown field" },
 		{ "{" HEAD ",\"weight\":0,\"endpoints\":[" WEB "]}", "weight: must be 1 to 10000, got 0" },

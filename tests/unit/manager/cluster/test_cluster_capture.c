@@ -167,7 +167,9 @@ START_TEST(one_capture_is_made_at_a_time_and_ends_with_who_asked)
 	RUN_UNTIL(&loop, nodes[0].tap != NULL && nodes[1].tap != NULL);
 	expect(&loop, "ctl capture --vip " VIP " $DIR/other", 1, "operator/test is capturing packets");
 	expect(&loop, "ctl capture --vip " VIP " --seconds 300 --packets 1000000 $DIR/other", 1, "is capturing packets");
-	expect(&loop, "ctl capture --vip " VIP " --seconds 301 $DIR/other", 2, "1 to 300");
+	expect(&loop, "ctl capture --vip " VIP " --seconds 301 $DIR/other", 2, "1s to 5m");
+	expect(&loop, "ctl capture --vip " VIP " --port 53/UDP --seconds 1m --packets 1k $DIR/other", 1, "is capturing");
+	expect(&loop, "ctl capture --vip " VIP " --port 53/udp --protocol tcp $DIR/other", 2, "contradicts");
 	expect(&loop, "ctl capture --vip " VIP " --packets 1000001 $DIR/other", 2, "1 to 1000000");
 	expect(&loop, "ctl capture --port 80 $DIR/other", 2, "--vip, --client or --dip is missing");
 	expect(&loop, "ctl capture --vip " VIP " --protocol x $DIR/other", 2, "--protocol: must be tcp, udp");

@@ -287,7 +287,11 @@ START_TEST(each_cut_and_each_typing_error_is_named)
 	ALLOWED(token_text_parse(padded, &read, &err));
 	ck_assert_mem_eq(&read, &t, sizeof t);
 	for (size_t i = 0; i < TOKEN_TEXT_BYTES - 1; i++) {
+		char wrapped[2 * TOKEN_TEXT_BYTES];
 		token_text_format(&t, text);
+		(void)text_format(wrapped, sizeof wrapped, "\"%.*s\\\r\n> %s\"", (int)i, text, text + i);
+		ALLOWED(token_text_parse(wrapped, &read, &err));
+		ck_assert_mem_eq(&read, &t, sizeof t);
 		text[i] = text[i] == '0' ? '1' : '0';
 		REFUSED(token_text_parse(text, &read, &err), ERR_INVALID, "mistyped");
 		ck_assert_ptr_null(strstr(err.text, "fedcba"));

@@ -439,7 +439,7 @@ START_TEST(options_of_grants_are_refused_with_their_cause)
 	CHECK_RUN("ctl host set host1", 2, "needs --prefixes");
 	CHECK_RUN("ctl settings show", 0, "enforced (this cluster's default)", "keyed (this cluster's default)");
 	CHECK_RUN("ctl host set host1 --prefixes 10.1.1.7/24", 2, "--prefixes: 10.1.1.7/24 has bits beyond its length");
-	CHECK_RUN("ctl host set host1 --max-dips 0", 2, "--max-dips: must be a number from 1 on, or \"none\"");
+	CHECK_RUN("ctl host set host1 --max-dips 0", 2, "--max-dips: must be 1 to 4294967295, got \"0\"; \"none\"");
 	CHECK_RUN("ctl grant set operator/bob --tenants shop", 2, "grants are for agents, placers and tenants");
 	CHECK_RUN("ctl grant set tenant/shop --verbs write", 2, "--verbs: must be \"read\"");
 	CHECK_RUN("ctl audit --since 2999-01-01T00:00:00Z", 2, "is in the future");
