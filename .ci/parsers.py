@@ -1,0 +1,98 @@
+"""One parser for each kind of value: finds C code that reads numbers, addresses or lists by itself."""
+
+import re
+from collections.abc import Iterator
+
+from sentences import TOKEN, arguments
+
+LIBC, LIST, STRICT = "the C library's parsers", "commas", "the strict parsers"
+ADVICE = {
+    LIBC: "use quantity_parse, typed_addr_parse, typed_host_parse or list_next",
+    LIST: "use list_next (common/base/list_reader.h)",
+    STRICT: "they read only what Ananta wrote. For input, use options_get_number, quantity_parse or a typed_ parser",
+}
+# What people type arrives here. Elsewhere, the strict parsers read stored keys and messages.
+FRONT_ENDS = ("manager/cli/", "manager/api/", "manager/client/", "manager/config/", "manager/documents/", "manager/gateway/", "manager/http/",
+              "manager/kubernetes/", "common/bgp/", "common/io/fields_json.c", "common/io/json_reader.c", "common/io/node_config.c",
+              "hostagent/io/config", "mux/io/config")
+KERNEL = "the kernel's text"
+OURS = "text that Ananta wrote"
+PEER = "a manager's address, which is stored and compared as text"
+# For each rule, the files that may break it, and why.
+EXCEPTIONS: dict[str, dict[str, str]] = {
+    LIBC: {
+        "common/model/ip_addr.c": "the parser of addresses",
+        **dict.fromkeys(("common/dpdk/card/card_facts.c", "common/dpdk/card/card_numa.c", "common/dpdk/port_fds.c", "common/io/netlink_links.c",
+                         "common/io/watchdog_process.c", "common/sharing/inspect.c", "manager/cli/doctor/local_checks.c"), KERNEL),
+        **dict.fromkeys(("common/io/manager_list.c", "common/model/released_texts.c", "common/model/vip.c", "manager/audit/audit_key.c",
+                         "manager/audit/audit_series.c", "manager/cli/bundle/bundle.c", "manager/cli/commands/backup_commands.c",
+                         "manager/io/peers/unreadable.c"), OURS),
+        **dict.fromkeys(("common/bgp/bird.c", "manager/cli/site/facts.c", "manager/cli/site/services.c", "manager/kubernetes/egress/table.c"),
+                         "the output of BIRD, nft or systemctl"),
+        "common/dpdk/eal.c": "PCI addresses",
+        "manager/http/syntax.c": "percent-encoding",
+    },
+    LIST: {
+        "common/base/list_reader.c": "the parser of lists",
+        **dict.fromkeys(("common/base/quantity.c", "common/model/typed_addr.c"), "it refuses a comma"),
+        "common/dpdk/card/card_numa.c": KERNEL,
+        **dict.fromkeys(("common/dpdk/failover_watch.c", "common/dpdk/port.c", "common/io/node_config.c"), "DPDK's device arguments"),
+        **dict.fromkeys(("common/io/json_text.c", "manager/documents/yaml_source.c", "manager/gateway/request/arguments.c", "manager/http/syntax.c",
+                         "manager/kubernetes/core/watch/splitter.c"), "the syntax of JSON, YAML or HTTP"),
+        **dict.fromkeys(("manager/api/vips/vip_list.c", "manager/cli/bundle/secrets.c", "manager/cli/shell/option_values.c", "manager/cli/views/dip_view.c",
+                         "manager/core/health/refused_peers.c"), OURS),
+    },
+    STRICT: {
+        **dict.fromkeys(("manager/api/audit/audit_window.c", "manager/api/base/page.c", "manager/api/events/events_operations.c",
+                         "manager/api/plan/versions.c", "manager/api/snat/snat_leases.c"), "cursors"),
+        **dict.fromkeys(("common/io/node_config.c", "manager/api/status/judge_managers.c", "manager/cli/doctor/local_peers.c", "manager/cli/joining/enrol.c",
+                         "manager/cli/kubernetes/cluster_add.c", "manager/cli/shell/context.c", "manager/cli/site/request.c", "manager/config/config.c",
+                         "manager/kubernetes/identity/inquiry.c", "manager/kubernetes/secret/secret.c"), PEER),
+        **dict.fromkeys(("manager/cli/changes/apply_print.c", "manager/cli/check/evidence.c", "manager/cli/site/steps.c", "manager/cli/views/fastpath_show.c",
+                         "manager/documents/json_values.c"), OURS),
+        **dict.fromkeys(("manager/kubernetes/api/access.c", "manager/kubernetes/api/transfer.c", "manager/kubernetes/core/watch/follower.c",
+                         "manager/kubernetes/decode/decode.c", "manager/kubernetes/decode/service.c", "manager/kubernetes/egress/intake.c"),
+                         "what the API server or a kubeconfig says"),
+        **dict.fromkeys(("manager/cli/shell/terminal.c", "manager/cli/site/services.c", "manager/client/manager_names.c", "manager/http/listener.c",
+                         "manager/kubernetes/egress/table.c"), "the output of another program"),
+        **dict.fromkeys(("manager/gateway/request/sender.c", "manager/http/syntax.c"), "the syntax of HTTP"),
+        **dict.fromkeys(("common/io/json_reader.c", "manager/documents/yaml_tree.c", "manager/gateway/request/arguments.c"),
+                         "it recognises plain digits, and leaves the rest to quantity_parse"),
+        **dict.fromkeys(("common/bgp/bgp_config.c", "common/io/fields_json.c", "manager/cli/commands/member_commands.c"),
+                         "an identifier in plain digits: a community, a protocol or a manager"),
+        **dict.fromkeys(("manager/api/pools/pools.c", "manager/api/search/search.c"), "it asks whether a name or a search term is an address"),
+    },
+}
+LIBC_CALL = re.compile(r"\b(strto(?:u?ll?|[ui]max|l?d|f)|ato(?:i|ll?|f)|[sf]scanf|inet_(?:pton|aton|addr)|strtok(?:_r)?|strsep)\s*\(")
+STRICT_CALL = re.compile(r"\b(text_parse_u64|ip_(?:addr|prefix|endpoint)_parse)\s*\(")
+SEARCH_CALL = re.compile(r"\b(strc?spn|strr?chr|strchrnul|strpbrk|strstr|memchr|span_cut|cut_at)\s*\(")
+COMMA_COMPARISON = re.compile(r"[=!]= ','|case ','")
+
+
+def has_comma(code: str, given: str) -> bool:
+    """Is there a comma in a literal among these arguments, or in a constant that they name?"""
+    constants = [value for name, value in re.findall(r'(?:#define|const char) (\w+)(?:\[\] =)? ("[^"\n]*")', code) if re.search(rf"\b{name}\b", given)]
+    return any(token[0] in "\"'" and "," in token for token in [*TOKEN.findall(given), *constants])
+
+
+def findings(path: str, code: str) -> Iterator[tuple[str, int]]:
+    """The rule and the line number of each place where the file parses by itself."""
+    code = TOKEN.sub(lambda token: "" if token[0].startswith("//") else token[0], code)
+    found = [(LIBC, call) for call in LIBC_CALL.finditer(code)]
+    found += [(LIST, call) for call in SEARCH_CALL.finditer(code) if has_comma(code, arguments(code, call.end()))]
+    found += [(LIST, comparison) for comparison in COMMA_COMPARISON.finditer(code)]
+    found += [(STRICT, call) for call in STRICT_CALL.finditer(code) if path.startswith(FRONT_ENDS)]
+    for rule, match in found:
+        yield rule, code.count("\n", 0, match.start()) + 1
+
+
+def breaches(sources: dict[str, str]) -> Iterator[str]:
+    """`sources` has the text of each file."""
+    unused = {(rule, path) for rule, paths in EXCEPTIONS.items() for path in paths}
+    for path, code in sources.items():
+        for rule, number in findings(path, code):
+            unused.discard((rule, path))
+            if path not in EXCEPTIONS[rule]:
+                yield f"{path}:{number}: reads a value with {rule}; {ADVICE[rule]}"
+    for rule, path in sorted(unused):
+        yield f"{path}: does not use {rule}; remove it from the exceptions in .ci/parsers.py"
