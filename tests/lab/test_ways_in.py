@@ -1,0 +1,407 @@
+"""The commands of the pages that the three ways in list, taken from the pages and compared with the output that those show.
+
+Other tests run the tutorial, the Kubernetes guide, the routers' configurations, and the pages on relays, lost servers and the upgrade of servers.
+"""
+
+import codecs
+import json
+import pathlib
+import re
+import shlex
+import shutil
+import tempfile
+import unittest
+
+from bare_machines import PACKAGES, Segment
+from classes import long_tier
+from guide import Reader, blocks, commands_of, on_terminal, read
+from harness import REPOSITORY, Labs, dip, document, endpoint, eventually, lifecycle, namespaces
+from machine import BUILD, ENVIRONMENT, System, package_of
+from test_routed_links import Site as RoutedSite
+
+VIP = "203.0.113.10"
+
+
+def in_home(machine, script):
+    return on_terminal(machine.command("bash", "-ec", f"cd ~\n{script}"), ENVIRONMENT)
+
+
+def set_editor(machine, *edits):
+    """Makes the pages' `editor FILE` apply these commands of sed."""
+    machine.write("/usr/bin/editor.new", f'#!/bin/sh\nsed -i {shlex.quote(";".join(edits))} "$1"\n')
+    machine.run("sh", "-ec", "chmod +x /usr/bin/editor.new; mv /usr/bin/editor.new /usr/bin/editor")
+
+
+def copy_packages(machine, *names):
+    for name in names:
+        shutil.copy(package_of(BUILD, name), machine.path("/root"))
+
+
+class Coverage(unittest.TestCase):
+    def test_a_test_runs_each_page_with_commands_that_a_way_lists(self):
+        tests = "".join(file.read_text(encoding="utf-8") for file in pathlib.Path(REPOSITORY, "tests").glob("*/test_*.py"))
+        followed = set(re.findall(r'self\.page\("([\w-]+)"', tests)) | set(re.findall(r'"docs/guides/([\w-]+)\.md"', tests))
+        for way in ("few-servers", "kubernetes", "cloud"):
+            pages = read(f"docs/start/{way}.md").split("\n## The pages, in order\n")[1].split("\n## ")[0]
+            listed = {name for name in re.findall(r"\(\.\./guides/([\w-]+)\.md", pages) if any(commands_of(read(f"docs/guides/{name}.md")))}
+            self.assertTrue(listed, way)
+            self.assertEqual(listed - followed, set(), way)
+
+
+@long_tier
+class FewServers(unittest.TestCase):
+    def setUp(self):
+        self.segment = self.enterContext(Segment())
+        self.machines = {node.name: node for node in (self.segment.client, *(self.segment.add_server(installs=False) for _ in range(3)))}
+        self.first, self.second, self.third = self.segment.servers
+
+    def page(self, name):
+        return Reader(f"docs/guides/{name}.md", lambda machine, script: in_home(self.machines[machine], script), "server1")
+
+    def test_the_pages_lead_from_bare_machines_to_a_site_with_metrics_and_backups(self):
+        with self.page("installing") as installing:
+            self.install(installing)
+            for follow in (self.segment_vips, self.servers, self.monitoring, self.backups, self.hardening):
+                with self.subTest(follow.__name__):
+                    follow()
+            self.assertIn("kind: Secret", self.first.anantactl("kubernetes", "add", "prod").stdout, "the Kubernetes guide works with the pool of init")
+            installing.run("context import", replace={"ssh root@server1 ": ""})
+            self.assertIn("operator/alice", self.first.anantactl("context", "show").stdout)
+            installing.run("anantactl reset", "server3", replace={"reset": "reset --yes"})
+        self.assertEqual([row["name"] for row in self.first.ask("host", "list")], ["server1", "server2"])
+
+    def install(self, page):
+        install, *overview = page.take("apt install").script.splitlines()
+        for server in self.segment.servers:
+            copy_packages(server, *PACKAGES)
+            server.run("sh", "-ec", f"cd /root; {install}")
+        later = [command.script for command in page.commands] + ["anantactl join 192.0.2.11:7400 --token TOKEN"]
+        self.assertEqual([line for line in overview if line.partition("#")[0].strip() not in later], [], "the overview has the commands of the sections")
+        page.run("anantactl init", n_lines=-1)  # without a terminal as its input, it does not ask
+        join = re.search(r"anantactl join \S+ --token \S+", page.run("token create"))[0]
+        for server in (self.second, self.third):
+            server.run(*join.split())
+        page.run("vip create")
+        self.assertRegex(self.segment.remote.run("curl", "-fsS", "-m", "10", "http://192.0.2.240/").stdout, r"^server\d$")
+
+    def servers(self):
+        self.first.anantactl("vip", "delete", "web")
+        self.page("servers").finish()
+
+    def segment_vips(self):
+        self.first.anantactl("vip", "delete", "web")
+        self.segment.router.ip("address add 192.0.2.245/24 dev eth0")
+        with self.page("segment") as page:
+            page.run("vip create web")
+            holder = self.first.ask("vip", "show", "web")["status"]["held_by"][0]
+            page.run("ip neighbour", n_lines=0)
+            self.assertEqual(self.segment.holder_of("192.0.2.240").name, holder)
+            page.run("mux drain", replace={"server1": holder})
+            page.run("ip neighbour", n_lines=0)
+            self.assertNotEqual(self.segment.holder_of("192.0.2.240").name, holder)
+            page.run("mux undrain", replace={"server1": holder})
+
+    def monitoring(self):
+        """The rest of the page needs BGP and VMs."""
+        set_editor(self.first, r"s/10\.0\.0\./192.0.2./g")
+        page = self.page("monitoring")
+        page.take("anantactl metrics")
+        page.take("pki issue")  # ByHand runs it
+        page.run("curl", replace={"10.0.0.11": "192.0.2.11"})
+
+    def backups(self):
+        """The rest of the page is for managers that were installed by hand."""
+        page = self.page("cluster-members")
+        page.take("cluster status")
+        page.run("ananta-backup.timer")
+        self.assertEqual(self.first.systemctl("is-active", "ananta-backup.timer").stdout, "active\n")
+        self.assertRegex(self.first.run("find", "/var/backups", "-name", "*.ananta", "-size", "+1").stdout, r"^/var/backups/ananta-\w{3}\.ananta$")
+
+    def hardening(self):
+        set_editor(self.first, "s,/var/log/ananta/audit.jsonl,/srv/audit/record,")
+        self.page("hardening").finish()
+        eventually(lambda: self.first.anantactl("status", check=False).returncode == 0, "the site is whole again")
+
+
+@long_tier
+class ByHand(unittest.TestCase):
+    """Machines with the packages and a systemd, on the cables of a bare lab. The router's namespace also has the workstation."""
+
+    MANAGERS, MUXES, HOSTS = ("mgr1", "mgr2", "mgr3"), ("mux1", "mux2"), ("host1", "host2")
+
+    def setUp(self):
+        self.lab = Labs.make("h", managers=4, hosts=2, vms=1).up("--bare", "--driver", "auto")
+        self.addCleanup(self.lab.down)
+        for mux in self.MUXES:
+            self.lab.lab("kill", mux, "TERM", "--program", "bird")
+        self.machines = {node: self.boot(node) for node in (*self.MANAGERS, *self.MUXES, *self.HOSTS, "mgr4", "router1", "client1")}
+        self.workstation = self.machines["router1"]
+        self.exports = ""
+
+    def boot(self, node):
+        machine = System()
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="ananta-machine-"))
+        self.addCleanup(machine.halt)
+        machine.boot("--name", node, directory, f"{self.lab.prefix}-{node}")
+        return machine
+
+    def page(self, name, machine="router1"):
+        return Reader(f"docs/guides/{name}.md", lambda machine, script: in_home(self.machines[machine], self.exports + script), machine)
+
+    def test_the_pages_lead_from_packages_to_a_vip_with_bgp(self):
+        with self.page("installing-by-hand") as page:
+            page.take("deploy/package")
+            self.install_packages(page.take("apt install").script)
+            self.copy_certificates(page.take("scp").script)
+            for n, node in enumerate(self.MANAGERS, 1):
+                set_editor(self.machines[node], f'1s/"id": 1/"id": {n}/')
+            for n, (mux, host) in enumerate(zip(self.MUXES, self.HOSTS), 1):
+                set_editor(self.machines[mux], f"s/mux1/{mux}/", f"s/10.0.0.31/10.0.0.3{n}/", "s/change-me/ananta-lab/")
+                set_editor(self.machines[host], f"s/host1/{host}/", f"s/10.0.0.101/10.0.0.10{n}/")
+            page.run("manager.json", *self.MANAGERS)
+            page.run("mux.json", *self.MUXES)
+            page.run("bird.conf", *self.MUXES)
+            page.run("agent.json", *self.HOSTS)
+        self.exports = page.exports
+        for follow in (self.choose_a_driver, self.export_metrics, self.replace_and_restore_managers):
+            with self.subTest(follow.__name__):
+                follow()
+
+    def install_packages(self, script):
+        for nodes, package in (((*self.MANAGERS, "mgr4"), "ananta-manager"), (self.MUXES, "ananta-mux"), (self.HOSTS, "ananta-agent")):
+            for node in nodes:
+                copy_packages(self.machines[node], package, "anantactl")
+                self.machines[node].run("sh", "-ec", "cd /root; " + script.replace("ananta-manager", package))
+        copy_packages(self.workstation, "anantactl")
+        self.workstation.run("sh", "-ec", "dpkg --install /root/*.deb")
+
+    def copy_certificates(self, script):
+        """The machines have no SSH. Like scp, cp fails if the target's parent is missing."""
+        source, target = re.fullmatch(r"scp -r (\S+)/manager-1 root@mgr1:(\S+)\n", script).groups()
+        for node in (*self.MANAGERS, *self.MUXES, *self.HOSTS):
+            name = {"mgr": f"manager-{node[-1]}", "mux": f"mux-{node}", "host": f"agent-{node}"}[node[:-1]]
+            shutil.copytree(self.workstation.path(f"/root/{source}/{name}"), self.machines[node].path("/tmp/tls"))
+            self.machines[node].run("cp", "-r", "/tmp/tls", target)
+
+    def export_metrics(self):
+        """Cloud runs the rest of the page."""
+        page = self.page("monitoring")
+        page.take("anantactl metrics")
+        page.take("context create")  # FewServers runs it
+        page.run("pki issue")
+        shutil.copytree(self.workstation.path("/root/authority/viewer-prometheus"), self.machines["mgr1"].path("/etc/ananta/viewer"))
+        page.run("ananta-metrics.service", "mgr1")
+        page.run("curl")
+
+    def start_empty_manager(self, number, members):
+        machine = self.machines[f"mgr{number}"]
+        cluster = [{"id": n, "api": f"10.0.0.1{n}:7400", "raft": f"10.0.0.1{n}:7401"} for n in members]
+        machine.write("/etc/ananta/manager.json", json.dumps({"id": number, "data_dir": "/var/lib/ananta/manager", "cluster": cluster}))
+        machine.run("rm", "-rf", "/var/lib/ananta/manager")
+        machine.systemctl("start", "--no-block", "ananta-manager")
+
+    def replace_and_restore_managers(self):
+        members = (1, 2, 4)
+        self.machines["mgr3"].systemctl("stop", "ananta-manager")
+        with self.page("cluster-members") as page:
+            page.take("ananta-backup.timer")  # FewServers runs it
+            page.run_until("cluster add")
+            self.workstation.run("anantactl", "pki", "issue", "manager/4", "--authority", "/root/authority")
+            shutil.copytree(self.workstation.path("/root/authority/manager-4"), self.machines["mgr4"].path("/etc/ananta/tls"))
+            self.start_empty_manager(4, members)
+            page.run("cluster add")
+            self.exports = self.exports.replace("10.0.0.13", "10.0.0.14")
+            for number in members:
+                self.machines[f"mgr{number}"].systemctl("stop", "ananta-manager")
+            for number in members:
+                self.start_empty_manager(number, members)
+        self.assertIn(VIP, in_home(self.workstation, self.exports + "anantactl vip list")[1])
+
+    def choose_a_driver(self):
+        self.lab.exec("fabric", "ethtool", "-K", "mux1", "tx", "off")  # as the probe advises
+        set_editor(self.machines["mux1"], '1s/{/{ "workers": 2,/')
+        with self.page("nics") as page:
+            page.run("mux.json.new", "mux1")
+            page.take("hugepages")  # the lab has no NIC that DPDK can drive
+            page.run("editor", "mux1")
+            eventually(lambda: len(self.lab.routes(VIP)) == 2, "the mux is back")
+            self.lab.http(VIP, 200)
+
+
+class InLab(unittest.TestCase):
+    def start(self, lab):
+        self.lab = lab
+        self.addCleanup(self.lab.down)
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.home / "authority").symlink_to(f"{self.lab.directory}/authority")
+
+    def shell(self, machine, script):
+        lab = lifecycle.Lab(self.lab.prefix)
+        environment = {name: value for name, value in lab.environment().items() if not name.lower().endswith("_proxy")}
+        if machine.startswith("vm"):
+            environment["ANANTA_TLS"] = f"{self.home}/authority/tenant-shop"
+        return on_terminal(namespaces.inside(lab.node(machine).namespace, "bash", "-ec", f"cd {self.home}\n{script}"), environment)
+
+    def page(self, name):
+        return Reader(f"docs/guides/{name}.md", self.shell, "mgr1")
+
+
+@long_tier
+class Uplinks(InLab):
+    def test_a_lost_link_looks_as_the_page_shows(self):
+        self.start(Labs.make("c", managers=1, muxes=1, hosts=1, vms=1).up("--host-bgp", "--driver", "af_packet"))
+        site = RoutedSite(self.lab, {"driver": "auto"}, workers=1)
+        site.build()
+        with self.page("uplinks") as page:
+            page.run_until("status")
+            site.ip("fabric", "link set nmux1-1 down", "link set rmux1-1 down")
+
+
+@long_tier
+class Upgrading(InLab):
+    def test_a_cluster_that_is_not_finalized_warns_as_the_page_shows(self):
+        """A cluster with the defaults of 0.1.0 is like one that was upgraded. test_site_upgrade replaces the programs."""
+        self.start(Labs.make("c", muxes=1, hosts=1, vms=1).up("--defaults", "0.1.0"))
+        self.lab.apply(document(VIP, endpoint(["vm1-1"])))
+        with self.page("upgrading") as page:
+            page.take("anantactl upgrade")
+            page.take("cluster finalize")
+            page.run("vip create", n_lines=1)  # without a terminal as its input, it does not ask
+
+
+@long_tier
+class Cloud(InLab):
+    """The pages whose examples run in the tutorial's lab. Each test has a new lab, since the pages choose their own addresses."""
+
+    def setUp(self):
+        self.start(Labs.make("c").up("--driver", "auto"))
+
+    def publish(self, *vms, vip=VIP, **fields):
+        self.lab.apply({**document(vip, {**endpoint(vms), **fields}, tenant="shop")})
+        self.lab.wait_announced(vip)
+
+    def derive(self, source, target, *replacements):
+        """Writes a file that a page describes as a variant of another."""
+        text = (self.home / source).read_text(encoding="utf-8")
+        for old, new in replacements:
+            self.assertIn(old, text)
+            text = text.replace(old, new)
+        (self.home / target).parent.mkdir(exist_ok=True)
+        (self.home / target).write_text(text, encoding="utf-8")
+
+    def test_publishing(self):
+        with self.page("publishing") as page:
+            page.run_until("vip plan")
+            first = str(self.lab.ask("vip", "history", VIP)[0]["version"])
+            self.derive("shop.yaml", "shop.yaml", ("10.1.1.11", "10.1.3.11"))
+            page.run("vip plan", n_lines=1)
+            self.lab.anantactl("vip", "apply", "-f", self.home / "shop.yaml")
+            page.run("vip rollback", replace={"25": first})
+            page.run("--if-version", replace={"25": first})
+            page.run("editor", replace={"editor": "sed -i s/3600/7200/"})
+
+    def test_maintenance(self):
+        self.publish("vm1-1", "vm2-1")
+        with self.page("maintenance") as page:
+            page.run("dip drain 10.1.1.11", n_lines=2)  # there are no connections to wait for
+            page.run_until("dip drain 10.1.2.11")
+            self.lab.anantactl("dip", "drain", dip("vm1-1"))
+            page.run("dip drain 10.1.2.11")
+            self.lab.anantactl("dip", "undrain", dip("vm1-1"))
+            page.run("mux drain", n_lines=2)
+            page.run_until("mux remove")
+            self.lab.kill("mux2", "TERM")
+
+    def test_attaching_and_moving_vms(self):
+        self.publish("vm1-1", "vm2-1", probe={"type": "tcp"})
+        self.publish("vm2-2", vip="203.0.113.20")
+        self.lab.detach("vm2-2")
+        with self.page("moves") as page:
+            page.run_until("host detach")
+            self.lab.anantactl("host", "detach", "host3", "--dip", dip("vm1-2"))
+            self.lab.lab("migrate", "vm1-2", "host3")
+        with self.page("vms") as page:
+            page.run_until("--vhost-user")
+            self.lab.detach("vm2-1")
+            page.run_until("--dns")
+            self.lab.detach("vm1-1")
+
+    def test_snat_and_floating_ips(self):
+        self.publish("vm2-1")
+        with self.page("snat") as page:
+            page.run_until("snat show")
+            self.lab.http(VIP, 13, client="vm1-2")
+            port = re.search(r"203\.0\.113\.20:\d+", self.lab.exec("vm1-2", "curl", "-fsS", f"http://{VIP}/whoami").stdout)[0]
+            page.run_until("snat lookup")
+            page.run("snat lookup", replace={"203.0.113.20:45010": port, "2026-12-29T08:23:30Z": "$(date -u +%FT%T.%3NZ)"}, n_lines=2)
+        self.lab.anantactl("host", "set", "host3", "--outside", "none")
+        self.page("addresses").finish()
+
+    def test_walls_and_limits(self):
+        self.page("walls").finish()
+        with self.page("isolation") as page:
+            page.run("anantactl top", n_lines=1)
+
+    def test_pools_and_tenants(self):
+        with self.page("pools") as page:
+            page.run_until("vip apply")
+            self.derive("web.yaml", "blog.yaml", ("name: web", "name: blog"))
+            self.derive("web.yaml", "ci/api.yaml", ("name: web", "name: api"))
+        self.derive("web.yaml", "other.yaml", ("name: web", "name: www"), ("tenant: shop", "tenant: blog"))
+        self.derive("other.yaml", "blog.yaml", ("10.1.1.11", "10.1.3.11"))
+        self.derive("blog.yaml", "second.yaml", ("name: www", "name: second"))
+        self.page("tenants").finish()
+
+    def test_routers_and_monitoring(self):
+        self.publish("vm1-1", "vm2-1")
+        self.page("routers").finish()
+        page = self.page("monitoring")
+        page.run("anantactl metrics")
+        page.commands = [command for command in page.commands if command.script.startswith("anantactl")]  # FewServers sets up the exporter
+        self.publish("vm1-1", vip="203.0.113.30", dips=[{"dip": dip("vm1-1"), "port": 8080}, {"dip": dip("vm2-1"), "port": 81}])
+        self.lab.http("203.0.113.30", 60)
+        page.finish()
+
+    def test_certificates(self):
+        (self.home / "authority").unlink()
+        with self.page("security") as page:
+            page.run_until("pki delegate")
+            shutil.rmtree(self.home / "authority")  # the cluster trusts the lab's CA
+            (self.home / "authority").symlink_to(f"{self.lab.directory}/authority")
+            page.run_until("token create")
+            for manager in ("mgr1", "mgr2", "mgr3"):
+                self.lab.configure(manager, "manager", issuer={"dir": f"{self.lab.directory}/authority/issuer"})
+                eventually(self.lab.is_well, f"{manager} is back")
+            page.run_until("pki admit")
+            self.lab.anantactl("pki", "revoke", "agent/host1")
+
+    def test_troubleshooting(self):
+        self.publish("vm1-1", "vm2-1")
+        with self.page("troubleshooting") as page:
+            for vm in ("vm1-1", "vm2-1"):
+                self.lab.detach(vm)
+            page.run_until("check")
+            for vm in ("vm1-1", "vm2-1"):
+                self.lab.attach(vm)
+            self.publish("vm1-1", dips=[{"dip": dip("vm1-1"), "port": 8080}, {"dip": dip("vm2-1"), "port": 81}])
+            for manager in ("mgr1", "mgr2", "mgr3"):
+                self.lab.exec(manager, "ip", "route", "replace", "198.51.100.0/24", "via", "10.0.0.1")
+            page.run("check", "client1")
+
+    def test_clusters_inside_vms(self):
+        for vm, is_primary in (("vm2-2", True), ("vm3-2", False)):
+            (self.home / vm).mkdir()
+            (self.home / vm / ("primary" if is_primary else "replica")).touch()
+            self.lab.spawn(vm, "python3", "-m", "http.server", "--directory", self.home / vm, 8008)
+        for manager in ("mgr1", "mgr2", "mgr3"):
+            self.lab.exec(manager, "ip", "route", "add", "10.1.0.0/16", "via", "10.0.0.1")
+        self.page("tenant-clusters").finish()
+
+    def test_common_services(self):
+        for vm in ("vm1-1", "vm2-1"):
+            self.lab.spawn(vm, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--host-record=www.example.com,192.0.2.1")
+        with self.page("services") as page:
+            page.run("cp ", replace={"/usr/share/doc/anantactl": f"{REPOSITORY}/deploy"})
+            self.assertEqual((self.home / "dns.json").read_text(encoding="utf-8"), blocks(page.page, "Example: DNS", "json")[0])
+            example = json.loads(read("deploy/examples/services/radius.json"))["endpoints"][0]["probe"]["send"]
+            self.assertEqual(codecs.decode(json.loads(page.run("hmac")), "unicode_escape"), codecs.decode(example, "unicode_escape"))
