@@ -8,6 +8,7 @@ import tempfile
 import time
 
 from classes import long_tier
+from guide import commands_of, missing_lines, read
 from harness import REPOSITORY, eventually, lifecycle
 from kubernetes import traffic
 from kubernetes.case import WALLS, KubernetesTest
@@ -33,9 +34,8 @@ WEB = {"metadata": {"name": "web"}, "spec": {"replicas": 2, "selector": {"matchL
 
 
 def commands_of_guide(section):
-    """Returns a list of lines for each block."""
-    text = pathlib.Path(REPOSITORY, "docs/guides/kubernetes.md").read_text(encoding="utf-8").split(f"\n## {section}\n")[1].split("\n## ")[0]
-    return [block.replace(" prod ", f" {CLUSTER} ").splitlines() for block in re.findall(r"```sh\n(.*?)```", text, re.S)]
+    text = read("docs/guides/kubernetes.md").split(f"\n## {section}\n")[1].split("\n## ")[0]
+    return list(commands_of(re.sub(r"\bprod\b", CLUSTER, text)))
 
 
 def traces_on(kubelet):
@@ -90,23 +90,37 @@ class Kubelets(KubernetesTest):
         self.assertEqual(done.returncode, 0, f"{lines}: {done.stdout}")
         return done.stdout
 
+    def follow(self, *commands):
+        """Runs commands of the guide, which must print what it shows. The guide's Service is in the namespace "default"."""
+        for command in commands:
+            def is_as_shown(command=command):
+                output = self.shell(command.script)
+                self.assertEqual(missing_lines(command.shown.replace("/default/", f"/{self.namespace}/"), output), [], output)
+                return True
+
+            if command.only_reads:
+                eventually(is_as_shown, "the guide is right")
+            else:
+                is_as_shown()
+
     def hosts(self):
         return sorted(row["name"] for row in self.lab.ask("host", "list") if row["name"].startswith(CLUSTER))
 
     def install(self):
-        (_, on_each_node), in_the_cluster = commands_of_guide("Install")
+        _, on_each_node, *in_the_cluster = commands_of_guide("Install")
         for kubelet in self.kubelets:
             self.assertEqual(traces_on(kubelet), [])
-            kubelet.shell(f"cd {self.scratch}; {on_each_node}")
+            kubelet.shell(f"cd {self.scratch}; {on_each_node.script}")
         self.api.create("deployments", WEB)
-        self.shell(*in_the_cluster, "kubectl rollout status deployment/web")
+        self.follow(*in_the_cluster)
+        self.shell("kubectl rollout status deployment/web")
         self.assertEqual(self.hosts(), [f"{CLUSTER}.{name}" for name in PLUGINS])
         for kubelet in self.kubelets:
             self.assertEqual(run(kubelet.node.network, "sysctl", "-n", "net.ipv6.conf.ananta-agent.disable_ipv6").stdout, "1\n")
 
     def publish(self):
         """Returns the Service's address."""
-        self.shell(*commands_of_guide("The first Service")[0])
+        self.follow(*commands_of_guide("The first Service"))
         [address] = self.addresses("web")
         self.assertEqual({answer.client for answer in self.wait_answers(address, PLUGINS)}, {self.client})
         return address
@@ -114,7 +128,7 @@ class Kubelets(KubernetesTest):
     def connect_from_pods(self, address):
         """Returns a connection from each pod."""
         self.serve("client1")
-        self.shell(*commands_of_guide("Egress")[0])
+        self.follow(*commands_of_guide("Egress"))
         pods = {pod["spec"]["nodeName"]: pod["status"]["podIP"] for pod in self.api.list("pods")}
         networks = [kubelet.network_of_pod(pods[kubelet.node.name]) for kubelet in self.kubelets]
         eventually(lambda: all(traffic.ask(network, self.client, POD_PORT, timeout_s=1).client == address for network in networks), "pods leave from the VIP")
@@ -170,12 +184,17 @@ class Kubelets(KubernetesTest):
 
     def uninstall(self):
         self.assertNotIn([], [traces_on(kubelet) for kubelet in self.kubelets])
-        *in_the_cluster, in_ananta = commands_of_guide("Remove")[0]
+        *in_the_cluster, in_ananta = commands_of_guide("Remove")[0].script.splitlines()
         self.shell(*in_the_cluster)
         self.assertEqual(self.vips(), [])
         self.assertEqual([traces_on(kubelet) for kubelet in self.kubelets], [[], []])
         self.assertNotIn("ananta", self.shell("kubectl get namespaces,clusterroles,clusterrolebindings -o name"))
         self.shell("deploy/kubernetes/uninstall", in_ananta)  # a second run is harmless
+        self.assertEqual(self.hosts(), [])
+
+    def install_without_agents(self):
+        self.follow(*commands_of_guide("Nodes that are VMs"))
+        self.shell(f"kubectl -n {SYSTEM} rollout status daemonset,deployment")
         self.assertEqual(self.hosts(), [])
 
     @long_tier
@@ -196,3 +215,4 @@ class Kubelets(KubernetesTest):
         self.wait_answers(address, PLUGINS)
         self.assert_no_container_failed()
         self.uninstall()
+        self.install_without_agents()
