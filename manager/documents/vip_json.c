@@ -69,6 +69,10 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 {
 	struct json_reader r;
 	const bool is_unplaced = asks_pool(root);
+	if (!is_unplaced &&
+	    json_is_null(json_object_get(root, "vip"))) // as a template leaves it when its variable is unset
+		return error_set(err, ERR_INVALID, "%svip: is blank; give an address, or a \"name\" to get one from a pool",
+		                 path);
 	root = is_unplaced ? json_copy(root) : split_prefix(root);
 	if (is_unplaced)
 		json_object_set_new(root, "vip", json_string("::"));
@@ -99,8 +103,7 @@ int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, s
 
 bool vip_json_lacks_address(const json_t *root)
 {
-	const json_t *vip = json_object_get(root, "vip");
-	return (vip == NULL || json_is_null(vip)) && !asks_pool(root) && json_object_get(root, "tenant") != NULL &&
+	return json_object_get(root, "vip") == NULL && !asks_pool(root) && json_object_get(root, "tenant") != NULL &&
 	       !json_is_number(json_object_get(json_object_get(root, "vm"), "prefix_length"));
 }
 

@@ -104,8 +104,18 @@ enum status cli_change(struct cli *cli, const char *operation, json_t *args, con
 
 bool cli_only_previews(const struct cli *cli)
 {
-	const enum identity_role role = credentials_certificate(cli->credentials)->identity.role;
-	return role != IDENTITY_OPERATOR && role != IDENTITY_TENANT;
+	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
+	if (who->role != IDENTITY_TENANT)
+		return who->role != IDENTITY_OPERATOR;
+	const struct ip_addr id = identity_id(who);
+	struct store own;
+	struct error err = { 0 };
+	if (client_query(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &own, &err) != 0)
+		return false; // the plan's own query reports the cause
+	const struct grant *g = store_lookup_grant(&own, who);
+	const bool is_reader = g != NULL && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS)) == 0;
+	store_fini(&own);
+	return is_reader;
 }
 
 void change_report_refused_plan(struct error *err)

@@ -22,7 +22,7 @@ enum status cli_change(struct cli *cli, const char *operation, json_t *args, con
 // Sets the argument `name` to the option's number, if the option is given. It frees the arguments after a failure.
 NODISCARD enum status cli_put_number(const struct cli *cli, option_set option, const char *name, json_t *args);
 
-// After cli_connect. A role that may change no document still gets plans, which then ignore rights.
+// After cli_connect. A role or a tenant that may change no document still gets plans, which then ignore rights.
 bool cli_only_previews(const struct cli *cli);
 
 // Marks the failure of a dry run as a refusal, unless nobody has decided it.
