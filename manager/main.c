@@ -119,7 +119,7 @@ static void renew_certificate(const struct manager_config *config, struct creden
 static int start_server(struct program *p, const struct manager_config *config, bool is_alone, struct error *err)
 {
 	struct server_start start = {
-		.formation = { .birth = REPLICA_JOINS, .schema = formation_noted_schema(config) },
+		.formation = formation_noted(config),
 		.max_conns = raise_descriptor_limit(),
 		.is_alone = is_alone,
 		.on_removed = on_removed,

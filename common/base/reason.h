@@ -15,26 +15,28 @@ enum retry {
 };
 
 // X(name, word, code, HTTP status, exit code, retry). A reason whose code is ERR_OK goes with any code.
-#define REASONS(X)                                                                                        \
-	/* The arguments are wrong, whatever the cluster holds. */                                            \
-	X(BAD_REQUEST, "bad-request", ERR_OK, 400, 2, RETRY_NEVER)                                            \
-	/* An object, or the whole configuration, is no longer at the version to which a command is bound. */ \
-	X(OBJECT_CHANGED, "object-changed", ERR_CONFLICT, 409, 1, RETRY_AFRESH)                               \
-	X(CONFIG_CHANGED, "config-changed", ERR_CONFLICT, 409, 1, RETRY_AFRESH)                               \
-	/* The same, where the caller has named that version. */                                              \
-	X(PRECONDITION, "precondition", ERR_CONFLICT, 412, 1, RETRY_NEVER)                                    \
-	/* A queue is full, or the caller has used up its share. */                                           \
-	X(BUSY, "busy", ERR_LIMIT, 429, 1, RETRY_LATER)                                                       \
-	/* A machine wants to replace a host whose agent still answers. */                                    \
-	X(HOST_ALIVE, "host-alive", ERR_CONFLICT, 409, 1, RETRY_LATER)                                        \
-	/* The certificate is that of a node which was removed from the cluster. */                           \
-	X(NODE_REMOVED, "node-removed", ERR_DENIED, 403, 1, RETRY_NEVER)                                      \
-	/* The certificate is revoked, or a later one has taken its place. */                                 \
-	X(REVOKED, "revoked", ERR_DENIED, 403, 1, RETRY_NEVER)                                                \
-	/* A follower answers, but does not know the caller's token yet. */                                   \
-	X(TOKEN_UNVERIFIED, "token-unverified", ERR_UNAVAILABLE, 503, 3, RETRY_LATER)                         \
-	/* The kernel could not open a connection. */                                                         \
-	X(PORT_CLOSED, "port-closed", ERR_UNAVAILABLE, 503, 3, RETRY_LATER)                                   \
+#define REASONS(X)                                                                                              \
+	/* The arguments are wrong, whatever the cluster holds. */                                                  \
+	X(BAD_REQUEST, "bad-request", ERR_OK, 400, 2, RETRY_NEVER)                                                  \
+	/* An object, or the whole configuration, is no longer at the version to which a command is bound. */       \
+	X(OBJECT_CHANGED, "object-changed", ERR_CONFLICT, 409, 1, RETRY_AFRESH)                                     \
+	X(CONFIG_CHANGED, "config-changed", ERR_CONFLICT, 409, 1, RETRY_AFRESH)                                     \
+	/* The same, where the caller has named that version. */                                                    \
+	X(PRECONDITION, "precondition", ERR_CONFLICT, 412, 1, RETRY_NEVER)                                          \
+	/* A queue is full, or the caller has used up its share. */                                                 \
+	X(BUSY, "busy", ERR_LIMIT, 429, 1, RETRY_LATER)                                                             \
+	/* A machine wants to replace a host whose agent still answers. */                                          \
+	X(HOST_ALIVE, "host-alive", ERR_CONFLICT, 409, 1, RETRY_LATER)                                              \
+	/* The certificate is that of a node which was removed from the cluster. */                                 \
+	X(NODE_REMOVED, "node-removed", ERR_DENIED, 403, 1, RETRY_NEVER)                                            \
+	/* The certificate is revoked, or a later one has taken its place. */                                       \
+	X(REVOKED, "revoked", ERR_DENIED, 403, 1, RETRY_NEVER)                                                      \
+	/* A follower answers, but does not know the caller's token yet. */                                         \
+	X(TOKEN_UNVERIFIED, "token-unverified", ERR_UNAVAILABLE, 503, 3, RETRY_LATER)                               \
+	/* A manager is running, but refuses the client's connection, because a limit of connections is reached. */ \
+	X(CONNECTION_LIMIT, "connection-limit", ERR_UNAVAILABLE, 503, 3, RETRY_LATER)                               \
+	/* The kernel could not open a connection. */                                                               \
+	X(PORT_CLOSED, "port-closed", ERR_UNAVAILABLE, 503, 3, RETRY_LATER)                                         \
 	X(NO_ROUTE, "no-route", ERR_UNAVAILABLE, 503, 3, RETRY_LATER)
 
 enum reason {

@@ -11,6 +11,7 @@
 #include "common/io/program.h"
 #include "common/io/renewal.h"
 #include "common/io/status_report.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 #include "common/io/manager_list.h"
 
@@ -47,6 +48,9 @@ struct manager_link {
 	char redirect[ENDPOINT_TEXT_BYTES]; // where to next; "" for the next of the list
 	char target[ENDPOINT_TEXT_BYTES]; // of the present connection
 	char trouble[ERROR_TEXT_BYTES]; // why the last connection ended
+	char full[ENDPOINT_TEXT_BYTES]; // the manager that has no room for this client's connection; "": none
+	char limit[ERROR_TEXT_BYTES]; // what it has said
+	bool is_over_limit; // the present connection, for that reason
 	uint64_t heard_ms; // any manager or its machine, on connections before the present one
 	char silent[ENDPOINT_TEXT_BYTES]; // did not answer any more; passed over once
 	uint32_t n_redirects;
@@ -73,6 +77,8 @@ struct manager_link {
 	uint64_t next_id;
 	struct fencing_token fencing_token; // of subscribers: the newest from any leader
 	uint32_t schema; // of the state that updates are of
+	struct cluster_info cluster; // as the subscriber has it
+	uint8_t compatibility; // its setting, likewise
 	uint64_t told_term; // of it, with the present subscription; 0 once the leader has repeated it
 	uint64_t n_stale; // messages refused
 	bool was_asked_briefly; // on the present connection, so its leader keeps reports whatever the schema
@@ -112,6 +118,7 @@ static void note_leader(struct manager_link *l)
 	l->backoff_ms = BACKOFF_MIN_MS;
 	l->n_redirects = 0;
 	l->n_sought = 0;
+	l->full[0] = '\0';
 }
 
 static void drop_update(struct manager_link *l)
@@ -194,7 +201,9 @@ static void schedule_deadline(struct manager_link *l)
 static void fail_unreached(struct manager_link *l, struct pending *p)
 {
 	char text[ERROR_TEXT_BYTES];
-	if (l->trouble[0] != '\0')
+	if (l->full[0] != '\0')
+		(void)text_format(text, sizeof text, "manager %s refuses the connection: %s", l->full, l->limit);
+	else if (l->trouble[0] != '\0')
 		(void)text_format(text, sizeof text, "no leader can be reached (%s)", l->trouble);
 	else
 		(void)text_format(text, sizeof text, "no leader can be reached (%s: no answer)", l->target);
@@ -205,9 +214,9 @@ static void fail_expired(struct manager_link *l, struct pending *p)
 {
 	if (p->was_sent && p->is_command)
 		fail_pending(p, ERR_TIMEOUT, "no answer from the leader in time; the change may or may not have been made");
-	else if (p->was_sent)
+	else if (p->was_sent && l->full[0] == '\0')
 		fail_pending(p, ERR_TIMEOUT, "no answer from the leader in time");
-	else if (l->state == LINK_OPEN)
+	else if (l->state == LINK_OPEN && l->full[0] == '\0')
 		fail_pending(p, ERR_UNAVAILABLE, "the managers have no leader");
 	else
 		fail_unreached(l, p);
@@ -384,6 +393,7 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 	if (is_snapshot) {
 		manager_list_forget(&l->managers);
 		store_fini(&l->revoked);
+		l->compatibility = COMPATIBILITY_DEFAULT;
 	}
 	for (uint32_t i = 0; i < changes->n; i++) {
 		manager_list_on_change(&l->managers, &changes->items[i]);
@@ -391,9 +401,28 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 			note_standing(l, &changes->items[i]);
 	}
 	manager_list_save(&l->managers);
-	for (uint32_t i = 0; i < changes->n; i++)
-		if (changes->items[i].key.kind == OBJECT_CLUSTER && !changes->items[i].is_delete)
-			l->config.subscribe.cluster_id = changes->items[i].cluster.cluster_id;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_SETTINGS)
+			l->compatibility = c->is_delete ? COMPATIBILITY_DEFAULT : c->settings.compatibility;
+		if (c->key.kind == OBJECT_CLUSTER && !c->is_delete) {
+			l->cluster = c->cluster;
+			l->config.subscribe.cluster_id = c->cluster.cluster_id;
+		}
+	}
+}
+
+// Before SCHEMA_STAYS only the schema says whether a cluster behaves as 0.2.0 did. The subscriber gets that as a part
+// of the cluster's identity, and saves it with its state. False: its copy says otherwise, and only a snapshot helps.
+static bool imply_compatibility(const struct manager_link *l, struct update *part)
+{
+	const bool is_implied = compatibility_is_implied(l->schema);
+	if (l->schema >= SCHEMA_STAYS)
+		return true;
+	for (uint32_t i = 0; i < part->changes.n; i++)
+		if (part->changes.items[i].key.kind == OBJECT_CLUSTER)
+			part->changes.items[i].cluster.is_compatible = is_implied;
+	return update_is_snapshot(part) || l->cluster.cluster_id == 0 || l->cluster.is_compatible == is_implied;
 }
 
 static void end_update(struct manager_link *l, int code)
@@ -483,7 +512,8 @@ static int pass_part(struct manager_link *l, struct update *part)
 	const int code = l->config.handler.on_part(part, l->config.user);
 	for (uint32_t i = 0; i < part->changes.n; i++) {
 		struct change *c = &part->changes.items[i];
-		if (c->key.kind == OBJECT_CLUSTER || c->key.kind == OBJECT_MANAGER || c->key.kind == OBJECT_STANDING)
+		const enum object_kind kind = c->key.kind;
+		if (kind == OBJECT_CLUSTER || kind == OBJECT_SETTINGS || kind == OBJECT_MANAGER || kind == OBJECT_STANDING)
 			memmove(&part->changes.items[n++], c, sizeof *c);
 		else
 			change_fini(c);
@@ -505,7 +535,7 @@ static void on_update_part(struct manager_link *l, struct update *part)
 		conn_close(l->conn);
 		return;
 	}
-	int code = pass_part(l, part);
+	int code = imply_compatibility(l, part) ? pass_part(l, part) : ERR_VERSION;
 	if (!l->has_update) {
 		l->update = *part;
 		memset(&part->changes, 0, sizeof part->changes);
@@ -650,6 +680,16 @@ static void report_lockout(const struct manager_link *l, const struct message *r
 		l->config.handler.on_lockout(l->target, reason == REASON_NODE_REMOVED, version, l->config.user);
 }
 
+// A manager that is at a limit of connections says so before it reads anything, so commands can be sent again.
+static void note_full(struct manager_link *l, const struct error *refusal)
+{
+	memcpy(l->full, l->target, sizeof l->full);
+	memcpy(l->limit, refusal->text, sizeof l->limit);
+	l->is_over_limit = true;
+	for (struct pending *p = l->pending; p != NULL; p = p->next)
+		p->was_sent = false;
+}
+
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct manager_link *l = user;
@@ -683,6 +723,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	} else if (m->type == MESSAGE_ERROR) {
 		say_refusal(l, "manager-refuses", &m->error);
 		report_lockout(l, m);
+		if (error_reason(&m->error) == REASON_BUSY && !l->config.subscribes)
+			note_full(l, &m->error);
 		conn_close(c);
 	}
 }
@@ -718,6 +760,7 @@ static void subscribe(struct manager_link *l)
 {
 	l->is_subscribed = true;
 	l->told_term = l->fencing_token.term;
+	l->config.subscribe.is_compatible = compatibility_resolve(&l->cluster, l->compatibility);
 	if (l->config.handler.on_subscribe != NULL)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
 	(void)conn_send(l->conn, &(struct message){ .type = MESSAGE_SUBSCRIBE,
@@ -792,6 +835,9 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	l->state = LINK_WAITING;
 	drop_update(l);
 	(void)text_format(l->trouble, sizeof l->trouble, "%s: %s", l->target, reason->text);
+	if (!l->is_over_limit && strcmp(l->full, l->target) == 0)
+		l->full[0] = '\0';
+	l->is_over_limit = false;
 	requeue_pending(l, reason);
 	if (reason->code == ERR_TIMEOUT)
 		memcpy(l->silent, l->target, sizeof l->silent);
@@ -936,6 +982,8 @@ void manager_link_learn(struct manager_link *link, const struct store *store)
 		const struct standing *standing = store_at(&store->standings, i);
 		note_standing(link, &(struct change){ .key = object_key_of(OBJECT_STANDING, standing), .standing = *standing });
 	}
+	link->cluster = store->cluster;
+	link->compatibility = store->settings.compatibility;
 	link->config.subscribe.cluster_id = store->cluster.cluster_id;
 }
 

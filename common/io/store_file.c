@@ -124,12 +124,11 @@ bool store_file_exists(const struct state_dir *dir)
 	return file_is_accessible(state_dir_path(dir, "config", path), F_OK);
 }
 
-static int take_cluster_id(struct change *c, void *cluster_id)
+static int take_cluster(struct change *c, void *store)
 {
-	if (c->key.kind != OBJECT_CLUSTER || c->is_delete)
-		return 0;
-	*(uint64_t *)cluster_id = c->cluster.cluster_id;
-	return ERR_LIMIT; // stops the decoding; a store puts this object first
+	if (c->key.kind == OBJECT_CLUSTER || c->key.kind == OBJECT_SETTINGS)
+		return store_apply(store, c);
+	return ((struct store *)store)->has_cluster ? ERR_LIMIT : 0; // stops the decoding; a store puts these first
 }
 
 // Passes the objects to `take` until that fails.
@@ -145,11 +144,9 @@ static void scan_file(const struct state_dir *dir, snapshot_take_fn take, void *
 	memory_free(bytes);
 }
 
-uint64_t store_file_cluster_id(const struct state_dir *dir)
+void store_file_load_cluster(const struct state_dir *dir, struct store *store)
 {
-	uint64_t cluster_id = 0;
-	scan_file(dir, take_cluster_id, &cluster_id);
-	return cluster_id;
+	scan_file(dir, take_cluster, store);
 }
 
 static int take_mux(struct change *c, void *user)

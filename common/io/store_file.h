@@ -18,8 +18,8 @@ NODISCARD int store_file_write_store(const struct state_dir *dir, const struct s
 
 bool store_file_exists(const struct state_dir *dir);
 
-// Whose state the file holds, without decoding the rest. 0: there is no readable file.
-uint64_t store_file_cluster_id(const struct state_dir *dir);
+// Puts only the cluster and its settings into the empty store, without decoding the rest.
+void store_file_load_cluster(const struct state_dir *dir, struct store *store);
 
 // Puts only the cluster and its muxes into the empty store. What cannot be read is left out.
 void store_file_load_muxes(const struct state_dir *dir, struct store *store);

@@ -5,7 +5,7 @@
 #pragma once
 
 #define DEFAULTS_FIRST "0.1.0"
-#define DEFAULTS_CLOSED "0.2.0" // walls and ownership; these hold when the file names none
+#define DEFAULTS_SECOND "0.2.0" // the newest schema, walls and ownership as without the field, and compatibility.h
 
 // Ends a refusal of something that 0.1.0 allowed. It is short, since events keep 160 bytes of a refusal.
 #define DEFAULTS_HINT " (\"defaults\": \"" DEFAULTS_FIRST "\" allows it in a new cluster)"

@@ -346,6 +346,10 @@ static const struct field_word hashes6[] = {
 static const struct field_word ownerships[] = {
 	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
 };
+static const struct field_word compatibilities[] = { { "default", COMPATIBILITY_DEFAULT },
+	                                                 { "0.2.0", COMPATIBILITY_0_2_0 },
+	                                                 { "current", COMPATIBILITY_CURRENT },
+	                                                 { NULL, 0 } };
 static const struct field_word default_announce_words[] = { { "bgp", false }, { "segment", true }, { NULL, 0 } };
 static const char wall_default[] = "`default`: closed, but open in a cluster that began with 0.1.0";
 
@@ -428,6 +432,11 @@ static const struct field settings_fields[] = {
 	{ "announce", .type = FIELD_WORD, AT(cluster_settings, announces_on_segment), .words = default_announce_words,
 	  .group = "vips", .example = "\"segment\"", .since = "0.3.0", .feature = FEATURE_SEGMENT,
 	  .text = "how muxes announce the VIPs, new or existing, whose documents have no `announce`" },
+	{ "release", .type = FIELD_WORD, AS("compatibility", cluster_settings, compatibility), .words = compatibilities,
+	  .group = "compatibility", .example = "\"current\"", .since = "0.4.0", .feature = FEATURE_COMPATIBILITY,
+	  .otherwise = "`default`: current, but 0.2.0 after an upgrade from 0.2.0 or 0.1.0, and with `defaults`",
+	  .text = "`0.2.0`: [scripts written for that release](../guides/old-scripts.md) "
+	          "keep working" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

@@ -18,6 +18,8 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(COMPATIBILITY, SCHEMA_STAYS, 0, RAISES, "`compatibility.release`", \
+	  "compatibility.release: all managers must support it") \
 	X(SNAT_AS_IS, SCHEMA_CLUSTERS, SCHEMA_CLUSTERS, RAISES, "`snat.as_is`", \
 	  "snat.as_is: all programs must support it") \
 	X(ENDPOINT_AS_IS, SCHEMA_SITES, SCHEMA_SITES, RAISES, "`as_is` in an endpoint", \

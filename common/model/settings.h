@@ -19,6 +19,7 @@
 enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_closed says what holds
 enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
 enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
+enum compatibility_setting { COMPATIBILITY_DEFAULT, COMPATIBILITY_0_2_0, COMPATIBILITY_CURRENT }; // compatibility.h
 
 struct open_service {
 	struct traffic traffic;
@@ -55,6 +56,7 @@ struct cluster_settings {
 	bool announces_on_segment; // VIPs whose documents do not say how
 	uint8_t ownership; // enum ownership_setting
 	uint8_t ip6_hash; // enum hash6_setting
+	uint8_t compatibility; // enum compatibility_setting
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted
 	struct unknown_fields unknown;

@@ -223,6 +223,7 @@ struct subscribe {
 	char program_version[32];
 	uint32_t n_gateways;
 	struct gateway_info gateways[SUBSCRIBE_GATEWAYS_MAX]; // of its configuration
+	bool is_compatible; // the cluster of `cluster_id` behaves as 0.2.0 did (common/model/objects/compatibility.h)
 };
 
 struct update {

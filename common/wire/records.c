@@ -423,6 +423,7 @@ ROWS(subscribe) = {
 	{ TEXT(subscribe, program_version) },
 	{ NUMBER(subscribe, have_lease_version) },
 	{ NUMBER(subscribe, lease_digest) },
+	{ .type = FIELD_FLAG, AT(subscribe, is_compatible) },
 	{ LIST(FIELD_ARRAY, subscribe, gateways), .most = SUBSCRIBE_GATEWAYS_MAX, .record = &gateway_info_record },
 };
 RECORD_OF(subscribe, "a subscription");

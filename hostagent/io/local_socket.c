@@ -127,6 +127,7 @@ static bool is_attached_so(const struct dip_info *info, struct dip_info wanted)
 	wanted.outside_slot = info->outside_slot;
 	wanted.rank = info->rank;
 	wanted.declared = info->declared;
+	wanted.declared_options = info->declared_options;
 	wanted.move = info->move;
 	return dip_info_equal(info, &wanted);
 }

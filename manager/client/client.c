@@ -785,9 +785,12 @@ static void on_message(struct conn *conn, struct message *m, void *user)
 {
 	struct question *q = user;
 	const bool is_shut_out = m->type == MESSAGE_ERROR && m->error.code == ERR_DENIED;
-	if ((m->request_id != 1 && !is_shut_out) || q->is_answered)
+	const bool is_full = m->type == MESSAGE_ERROR && m->request_id == 0 && error_reason(&m->error) == REASON_BUSY;
+	if ((m->request_id != 1 && !is_shut_out && !is_full) || q->is_answered)
 		return;
-	if (m->type == MESSAGE_ERROR) {
+	if (is_full) {
+		error_because(&q->err, REASON_CONNECTION_LIMIT, "it refuses the connection: %s", m->error.text);
+	} else if (m->type == MESSAGE_ERROR) {
 		q->err = m->error;
 	} else if (m->type == MESSAGE_REDIRECT && q->request->bearer.secret[0] != '\0') {
 		error_because(&q->err, REASON_TOKEN_UNVERIFIED,

@@ -92,12 +92,13 @@ static void read_times(struct json_reader *r, struct manager_config *c)
 
 static void read_defaults(struct json_reader *r, struct manager_config *c)
 {
-	char release[32] = DEFAULTS_CLOSED;
+	char release[32] = "";
 	json_reader_string_or(r, "defaults", release, sizeof release);
 	c->has_first_defaults = strcmp(release, DEFAULTS_FIRST) == 0;
-	if (!c->has_first_defaults && strcmp(release, DEFAULTS_CLOSED) != 0)
+	c->has_second_defaults = strcmp(release, DEFAULTS_SECOND) == 0;
+	if (json_given(r->object, "defaults") != NULL && !c->has_first_defaults && !c->has_second_defaults)
 		json_reader_fail(r, "defaults", "must be \"%s\" or \"%s\", got \"%s\"; these releases changed the defaults",
-		                 DEFAULTS_FIRST, DEFAULTS_CLOSED, release);
+		                 DEFAULTS_FIRST, DEFAULTS_SECOND, release);
 }
 
 static uint32_t read_u32_or(struct json_reader *r, const char *field, uint32_t least, uint32_t most, uint64_t value)

@@ -13,7 +13,9 @@
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
 #define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
+#define COMPATIBLE_NOTE "begins-compatible" // likewise
 #define DEFAULTS_COUNTER "first_defaults" // in answers before there is a cluster; managers of 0.2.0 do not send it
+#define SECOND_DEFAULTS_COUNTER "second_defaults" // likewise, and nor do those of 0.3.0
 
 enum { ASK_MS = 50, SAY_WAITING_MS = 5000, ASKERS_MAX = 256, NOTED_SCHEMA_MAX = 64 };
 
@@ -21,6 +23,7 @@ struct other {
 	bool was_empty; // has been seen without data
 	bool is_ready; // to begin with us, or has begun
 	bool has_other_defaults; // than this one
+	bool lacks_second_defaults;
 	uint32_t schema; // that it knows
 };
 
@@ -51,9 +54,11 @@ static void answer(const struct formation *f, struct conn *c, uint64_t request_i
 	m.cluster.n_replicas = f->config->n_replicas;
 	memcpy(m.cluster.replicas, f->config->replicas, sizeof m.cluster.replicas);
 	(void)text_copy(m.cluster.program_version, sizeof m.cluster.program_version, ANANTA_VERSION);
-	m.cluster.n_counters = 2;
+	m.cluster.n_counters = 3;
 	m.cluster.counters[0] = (struct counter){ .name = SCHEMA_COUNTER, .value = f->config->schema_known };
 	m.cluster.counters[1] = (struct counter){ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults };
+	m.cluster.counters[2] =
+		(struct counter){ .name = SECOND_DEFAULTS_COUNTER, .value = f->config->has_second_defaults };
 	(void)conn_send(c, &m);
 }
 
@@ -105,19 +110,22 @@ static const struct conn_handler asker_handler = { .on_message = on_request, .on
 
 // ---- what others say ----
 
-static uint32_t wanted_schema(const struct manager_config *c)
+static struct formation_outcome wanted_outcome(const struct manager_config *c, enum replica_birth birth)
 {
-	return c->has_first_defaults ? SCHEMA_FIRST : c->schema_known;
+	const uint32_t schema = c->has_first_defaults ? SCHEMA_FIRST : c->schema_known;
+	return (struct formation_outcome){ .birth = birth, .schema = schema, .is_compatible = c->has_second_defaults };
 }
 
 static void settle(struct formation *f, enum replica_birth birth)
 {
 	f->is_settled = true;
-	f->outcome.birth = birth;
-	f->outcome.schema = wanted_schema(f->config);
-	for (uint32_t i = 0; i < f->config->n_replicas; i++)
+	f->outcome = wanted_outcome(f->config, birth);
+	for (uint32_t i = 0; i < f->config->n_replicas; i++) {
 		if (f->config->replicas[i].id != f->config->id && f->others[i].schema < f->outcome.schema)
 			f->outcome.schema = f->others[i].schema;
+		if (f->others[i].lacks_second_defaults)
+			f->outcome.is_compatible = false;
+	}
 }
 
 static void refuse(struct formation *f)
@@ -202,6 +210,8 @@ static void compare_defaults(const struct formation *f, const struct cluster_rep
 		         ": a cluster begins when all files agree\"",
 		         (unsigned long long)reply->id, (unsigned long long)(has_first ? reply->id : f->config->id));
 	o->has_other_defaults = differs;
+	if (reply->stage != STAGE_MEMBER)
+		o->lacks_second_defaults = counter_value(reply->counters, reply->n_counters, SECOND_DEFAULTS_COUNTER, 0) == 0;
 }
 
 static void on_reply(const struct cluster_reply *reply, void *user)
@@ -287,24 +297,26 @@ static int find_out(struct formation *f, uv_loop_t *loop, const bool *is_stoppin
 }
 
 // The log does not have the schema until the first leader writes it, and all founders may restart before that.
-static int note_schema(const struct manager_config *config, uint32_t schema, struct error *err)
+static int note_outcome(const struct manager_config *config, const struct formation_outcome *o, struct error *err)
 {
 	char name[NAME_BYTES];
-	int code = 0;
+	int code = (o->is_compatible ? data_dir_note : data_dir_forget)(config->data_dir, COMPATIBLE_NOTE, err);
 	for (uint32_t i = SCHEMA_FIRST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
 		(void)text_format(name, sizeof name, SCHEMA_NOTE, i);
-		code = (i == schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
+		code = (i == o->schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
 	}
 	return code;
 }
 
-uint32_t formation_noted_schema(const struct manager_config *config)
+struct formation_outcome formation_noted(const struct manager_config *config)
 {
 	char name[NAME_BYTES];
-	for (uint32_t i = SCHEMA_FIRST; i <= NOTED_SCHEMA_MAX; i++)
+	struct formation_outcome o = { .birth = REPLICA_JOINS };
+	o.is_compatible = data_dir_has_note(config->data_dir, COMPATIBLE_NOTE);
+	for (uint32_t i = SCHEMA_FIRST; o.schema == 0 && i <= NOTED_SCHEMA_MAX; i++)
 		if (text_format(name, sizeof name, SCHEMA_NOTE, i) && data_dir_has_note(config->data_dir, name))
-			return i < config->schema_known ? i : config->schema_known;
-	return 0;
+			o.schema = i < config->schema_known ? i : config->schema_known;
+	return o;
 }
 
 int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
@@ -312,14 +324,14 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
 {
 	bool was_ready = data_dir_has_note(config->data_dir, FORMATION_NOTE);
 	if (!was_ready && !data_dir_is_empty(config->data_dir)) {
-		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_JOINS, .schema = formation_noted_schema(config) };
+		*ret_outcome = formation_noted(config);
 		return 0;
 	}
 	if (was_ready && data_dir_clear(config->data_dir, err) != 0) // it ended while it made its log, before it had a say
 		return err->code;
 	if (config->n_replicas == 1) {
-		*ret_outcome = (struct formation_outcome){ .birth = REPLICA_FORMS, .schema = wanted_schema(config) };
-		const int code = note_schema(config, ret_outcome->schema, err);
+		*ret_outcome = wanted_outcome(config, REPLICA_FORMS);
+		const int code = note_outcome(config, ret_outcome, err);
 		return code != 0 ? code : data_dir_note(config->data_dir, FORMATION_NOTE, err);
 	}
 	struct formation *f = memory_array(1, sizeof *f);
@@ -330,7 +342,7 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
 	f->stage = was_ready ? STAGE_READY : STAGE_NEW;
 	int code = find_out(f, loop, is_stopping, err);
 	if (code == 0 && f->outcome.birth == REPLICA_FORMS)
-		code = note_schema(config, f->outcome.schema, err);
+		code = note_outcome(config, &f->outcome, err);
 	if (code == 0)
 		*ret_outcome = f->outcome;
 	memory_free(f);

@@ -8,6 +8,8 @@
 // A cluster so begins once all of its managers run, and not before; one that is down, with data, can never be passed over by others
 // that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h), or at the first one when all of
 // their files say "defaults": "0.1.0". While the files differ in that, no cluster begins: one file must not open the walls of all.
+// "defaults": "0.2.0" also takes effect only if all files have it. It once meant the same as no field, so such
+// files may differ.
 // Threads: the main one; runs the loop until it is settled, and answers on the api address meanwhile.
 #pragma once
 
@@ -19,14 +21,15 @@
 struct formation_outcome {
 	enum replica_birth birth;
 	uint32_t schema; // that the cluster begins at, if it has not begun yet
+	bool is_compatible; // likewise (common/model/objects/compatibility.h)
 };
 
 // ERR_CONFLICT: this manager may not begin, and what to do; ERR_UNAVAILABLE when *is_stopping has become true; ERR_IO, ERR_NO_MEMORY.
 NODISCARD int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
                                const bool *is_stopping, struct formation_outcome *ret_outcome, struct error *err);
 
-// The schema that this manager has settled on as a founder, before a restart; 0: none.
-uint32_t formation_noted_schema(const struct manager_config *config);
+// For a manager that has its log: what it has settled on as a founder, before a restart. The schema is 0 otherwise.
+struct formation_outcome formation_noted(const struct manager_config *config);
 
 // The replica has its log: what was noted for its beginning is taken away. Before the loop runs, and so before it has a say. ERR_IO.
 NODISCARD int formation_end(const struct manager_config *config, struct error *err);

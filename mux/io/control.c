@@ -316,9 +316,13 @@ static void on_alone(uv_timer_t *timer)
 // would replace it with their empty one.
 static void name_saved_cluster(struct control *c)
 {
+	struct store saved;
+	store_init(&saved);
 	long_work_begin();
-	manager_link_learn(c->link, &(struct store){ .cluster.cluster_id = store_file_cluster_id(c->parts.dir) });
+	store_file_load_cluster(c->parts.dir, &saved);
 	long_work_end();
+	manager_link_learn(c->link, &saved);
+	store_fini(&saved);
 }
 
 static void on_slots(void *user)

@@ -105,6 +105,7 @@
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
 	X(walls_dips_open, GAUGE, "1 while access lists do not apply to packets sent directly to a DIP.") \
+	X(compatibility, GAUGE, "1 while the cluster behaves as 0.2.0 did, for the sake of its scripts.") \
 	X(schema, GAUGE, "Schema of the state, which says what managers may write.") \
 	X(schema_known, GAUGE, "Newest schema that the manager knows.") \
 	X(schema_known_by_nodes, GAUGE, "Newest schema that all connected muxes and agents support.") \

@@ -43,6 +43,8 @@ struct dip_move {
 	uint8_t step; // enum move_step
 	bool takes_interface; // of MOVE_START: the interface is this VM's for certain, so other attachments there are stale
 	bool may_defer; // of MOVE_START at an agent's socket: the VM ran here before, and may start without a leader
+	bool clears_omitted; // of MOVE_START: options end that the last such start named, and this one omits
+	bool frees_address; // of MOVE_STOP: the VM is gone for good, so the leader proposes a deletion instead
 };
 
 static inline bool move_is_start_or_stop(const struct dip_move *m)

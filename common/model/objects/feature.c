@@ -42,6 +42,7 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 static bool settings_use(enum feature f, const struct cluster_settings *s)
 {
 	switch ((int)f) {
+	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_HOST_PREFIXES: return s->n_host_prefixes > 0;
 	case FEATURE_SEGMENT: return s->announces_on_segment;
 	case FEATURE_LINK_LOCAL: return s->link_local == WALL_CLOSED;

@@ -88,6 +88,8 @@ static const struct field move_fields[] = {
 	{ .type = FIELD_FLAG, AT(dip_move, may_defer) },
 	{ NUMBER(dip_move, other_slot), .most = OUTSIDE_SLOTS_MAX, .feature = FEATURE_IGNORABLE },
 	{ NUMBER(dip_move, first_slot), .most = OUTSIDE_SLOTS_MAX, .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(dip_move, clears_omitted), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(dip_move, frees_address), .feature = FEATURE_IGNORABLE },
 };
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
@@ -107,6 +109,7 @@ static const struct field dip_fields[] = {
 	{ .type = FIELD_FLAG, AT(dip_info, is_stopped) },
 	{ NUMBER(dip_info, rank) },
 	{ NUMBER(dip_info, declared) },
+	{ NUMBER(dip_info, declared_options), .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -155,10 +158,13 @@ static const struct field keys_fields[] = {
 };
 const struct record keys_record = { "keys", RECORD(keys_fields) };
 
-static const struct field cluster_fields[] = { { NUMBER(cluster_info, cluster_id) },
-	                                           { NUMBER(cluster_info, hash_seed) },
-	                                           { .type = FIELD_FLAG, AT(cluster_info, began_closed) },
-	                                           { .type = FIELD_FLAG, AT(cluster_info, began_owned) } };
+static const struct field cluster_fields[] = {
+	{ NUMBER(cluster_info, cluster_id) },
+	{ NUMBER(cluster_info, hash_seed) },
+	{ .type = FIELD_FLAG, AT(cluster_info, began_closed) },
+	{ .type = FIELD_FLAG, AT(cluster_info, began_owned) },
+	{ .type = FIELD_FLAG, AT(cluster_info, is_compatible), .feature = FEATURE_COMPATIBILITY }
+};
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 
 const char *host_drain_name(uint32_t drain)

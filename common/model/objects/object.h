@@ -62,6 +62,7 @@ struct cluster_info {
 	uint64_t hash_seed; // of flow_hash
 	bool began_closed; // what WALL_DEFAULT means here
 	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
+	bool is_compatible; // likewise for settings.compatibility (common/model/objects/compatibility.h)
 };
 
 // From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.
@@ -115,6 +116,7 @@ struct dip_info {
 	struct dip_move move; // likewise, but for its step
 	// The managers' own, from SCHEMA_OWNERS on:
 	bool is_stopped; // it has no attachment
+	uint8_t declared_options; // from SCHEMA_STAYS on: those that the last start with `clears_omitted` named, as bits
 	uint32_t rank; // DHCP gives a card its DIP of the lowest rank, which is the oldest
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
 	struct unknown_fields unknown;

@@ -1,6 +1,9 @@
 #include "manager/api/plan/schema_step.h"
 
+#include <string.h>
+
 #include "common/base/memory.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/objects/feature.h"
 #include "common/model/schema.h"
 #include "manager/client/cluster_view.h"
@@ -59,6 +62,13 @@ int schema_step_up_to(const struct client_config *managers, uint32_t most, struc
 	return code;
 }
 
+// A cluster that behaves as 0.2.0 did could not do so at the schemas of 0.3.0, so it skips them if its managers can.
+static uint32_t choose_schema(uint32_t from, uint32_t needed, uint32_t known)
+{
+	const bool skips = compatibility_is_implied(from) && !compatibility_is_implied(needed) && known >= SCHEMA_STAYS;
+	return skips && needed < SCHEMA_STAYS ? SCHEMA_STAYS : needed;
+}
+
 static int judge(const struct cluster_view *view, const struct change_list *changes, struct schema_step *step,
                  struct error *err)
 {
@@ -74,7 +84,7 @@ static int judge(const struct cluster_view *view, const struct change_list *chan
 		if (oldest == NULL)
 			return ERR_TIMEOUT;
 		if (schema_known(oldest) >= needed)
-			step->to = needed;
+			step->to = choose_schema(step->from, needed, schema_known(oldest));
 		else if (schema_known(leader) >= needed) // an older leader keeps the field, without effect
 			error_set(&step->refusal, ERR_VERSION,
 			          "manager %llu runs version %s, which knows schema %u, not %u; upgrade it first",
@@ -122,18 +132,34 @@ const char *schema_oldest_release(uint32_t schema)
 	return NULL;
 }
 
+// Writes "0.1.0, 0.2.0 and 0.3.0", and returns the last of them. NULL: the step leaves no release behind.
+static const char *list_lost_releases(const struct schema_step *step, char *buf, size_t size)
+{
+	const char *last = NULL;
+	size_t used = 0;
+	for (uint32_t schema = step->from; schema < step->to && schema <= SCHEMA_KNOWN; schema++) {
+		if (releases[schema] == NULL)
+			continue;
+		if (last != NULL)
+			(void)text_format(buf + used, size - used, "%s%s", used > 0 ? ", " : "", last);
+		used = strlen(buf);
+		last = releases[schema];
+	}
+	if (last != NULL)
+		(void)text_format(buf + used, size - used, "%s%s", used > 0 ? " and " : "", last);
+	return last;
+}
+
 json_t *schema_step_make(const struct schema_step *step)
 {
 	char text[ERROR_TEXT_BYTES];
-	const char *lost = NULL;
+	char all_lost[NAME_BYTES] = "";
 	if (step->to == 0)
 		return NULL;
-	for (uint32_t schema = step->from; schema < step->to && schema <= SCHEMA_KNOWN; schema++)
-		if (releases[schema] != NULL)
-			lost = releases[schema];
+	const char *lost = list_lost_releases(step, all_lost, sizeof all_lost);
 	(void)text_format(
 		text, sizeof text, "this raises the cluster's schema from %u to %u, which cannot be undone%s%s%s%s", step->from,
-		step->to, lost != NULL ? " and ends the rollback to " : "", lost != NULL ? lost : "",
+		step->to, lost != NULL ? " and ends the rollback to " : "", all_lost,
 		step->feature != NULL ? ". The new schema is needed for " : "", step->feature != NULL ? step->feature : "");
 	return json_pack("{s:i, s:i, s:s*, s:s}", "from", (int)step->from, "to", (int)step->to, "ends_rollback_to", lost,
 	                 "text", text);

@@ -47,6 +47,8 @@ const char *findings_manager_repair(const struct error *why)
 	if (why->code == ERR_TIMEOUT)
 		return "the manager is silent, and its port is not closed: check the firewalls on both machines and between "
 			   "them, and whether it hangs or has lost power";
+	if (error_reason(why) == REASON_CONNECTION_LIMIT)
+		return "the manager is running: end other connections to it, such as those of `anantactl events --follow`";
 	if (error_reason(why) == REASON_NO_ROUTE)
 		return "check the manager's address, the routes, gateways and firewalls on the way, and its machine's power";
 	if (error_reason(why) == REASON_PORT_CLOSED)

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/reason.h"
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/commands/schema_raise.h"
@@ -213,6 +214,12 @@ static enum status show_status(struct cli *cli, const char *operand)
 		print_details(&view, options_has(cli->options, OPTION_DIGEST));
 	if (cluster_view_leader(&view) != NULL)
 		return STATUS_DONE;
+	for (const struct replica_view *r = view.items; r < view.items + view.n; r++) {
+		if (r->has_answered || error_reason(&r->err) != REASON_CONNECTION_LIMIT)
+			continue;
+		cli_complain("manager %s: %s", r->info.api, r->err.text);
+		return STATUS_UNREACHABLE;
+	}
 	cli_complain(any_has_answered(&view) ? "the managers have no leader" : "no manager can be reached");
 	return STATUS_UNREACHABLE;
 }

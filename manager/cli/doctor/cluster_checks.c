@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/compatibility.h"
 #include "manager/cli/views/status_view.h"
 #include "manager/cli/shell/command.h"
 
@@ -55,6 +56,18 @@ static void advise_on_link_local(const struct cluster_settings *s, struct report
 	                 "settings set walls.link_local=closed`");
 }
 
+// No fault either, or the upgrade would make `doctor` fail in the very scripts that the setting is for.
+static void advise_on_compatibility(const struct store *state, struct report *r)
+{
+	if (!compatibility_is_on(state))
+		return;
+	report_add(r, "compatibility", CHECK_OK, NULL,
+	           "the cluster behaves as 0.2.0 did, for the sake of its scripts. With `anantactl settings set "
+	           "compatibility.release=current`, vm.allow and vm.deny would also guard the DIP, a stopped domain would "
+	           "keep its address, muxes and hosts would keep serving if the managers lost their data, and no tenant "
+	           "could displace others' events or audit lines, or use up the managers' connections or memory");
+}
+
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)
 {
 	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
@@ -68,6 +81,8 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 		else
 			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
 	}
-	if (facts->state != NULL)
-		advise_on_link_local(&facts->state->settings, r);
+	if (facts->state == NULL)
+		return;
+	advise_on_link_local(&facts->state->settings, r);
+	advise_on_compatibility(facts->state, r);
 }

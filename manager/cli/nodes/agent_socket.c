@@ -41,6 +41,8 @@ enum status agent_socket_send(const struct cli *cli, const char *host, struct at
 	if (check_options(cli->options, socket) != STATUS_DONE)
 		return STATUS_USAGE;
 	c->dip.move.may_defer = options_has(cli->options, OPTION_MAY_DEFER);
+	c->dip.move.clears_omitted = options_has(cli->options, OPTION_CLEAR_OMITTED);
+	c->dip.move.frees_address = options_has(cli->options, OPTION_FREE);
 	fit_to_agent(cli, socket, c);
 	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;

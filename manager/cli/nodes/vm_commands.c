@@ -187,16 +187,25 @@ enum status attach_vm(struct cli *cli, const char *host)
 	                 options_get(cli->options, OPTION_NAME));
 }
 
+static bool lacks_socket(const struct options *o, option_set option)
+{
+	if (!options_has(o, option) || options_has(o, OPTION_AGENT_SOCKET))
+		return false;
+	cli_complain("%s: needs --agent-socket", option_usage(option));
+	return true;
+}
+
 static enum status start_vm(struct cli *cli, const char *vm)
 {
-	if (!options_has(cli->options, OPTION_MAY_DEFER) || options_has(cli->options, OPTION_AGENT_SOCKET))
-		return take_step(cli, MOVE_START, cli->options->operands[3], vm);
-	cli_complain("--may-defer: needs --agent-socket");
-	return STATUS_USAGE;
+	if (lacks_socket(cli->options, OPTION_MAY_DEFER) || lacks_socket(cli->options, OPTION_CLEAR_OMITTED))
+		return STATUS_USAGE;
+	return take_step(cli, MOVE_START, cli->options->operands[3], vm);
 }
 
 static enum status stop_vm(struct cli *cli, const char *vm)
 {
+	if (lacks_socket(cli->options, OPTION_FREE))
+		return STATUS_USAGE;
 	return take_step(cli, MOVE_STOP, cli->options->operands[3], vm);
 }
 
@@ -246,10 +255,11 @@ static enum status move_vm(struct cli *cli, const char *vm)
 const struct command vm_commands[] = {
 	{ "vm", "start", "VM HOST", OPTION_DIP,
 	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
-	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_TAKE_INTERFACE | OPTION_MAY_DEFER | OPTION_WAIT,
+	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_TAKE_INTERFACE | OPTION_MAY_DEFER | OPTION_CLEAR_OMITTED |
+	      OPTION_WAIT,
 	  "attach a starting VM on any host. Omitted options keep their values",
 	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", start_vm },
-	{ "vm", "stop", "VM HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
+	{ "vm", "stop", "VM HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_FREE | OPTION_WAIT,
 	  "detach a stopped VM. It keeps its address, tenant, groups and leases", "vm stop vm1-1 host1 --dip 10.1.1.11",
 	  stop_vm },
 	{ "vm", "move", "VM HOST", 0, OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_DIP | OPTION_WAIT,

@@ -203,6 +203,9 @@ static const struct option_help option_helps[] = {
 	{ OPTION_TAKE_INTERFACE, "host", "with --incoming, mark other VMs at this interface as stopped" },
 	{ OPTION_TAKE_INTERFACE, "", "mark other VMs at this interface as stopped" },
 	{ OPTION_MAY_DEFER, "", "the VM ran on this host before, and may start without a leader" },
+	{ OPTION_CLEAR_OMITTED, "",
+	  "with --agent-socket: remove what the last start with this option named and this one omits, except the tenant" },
+	{ OPTION_FREE, "", "with --agent-socket: also free the address, if it still belongs to this VM on this host" },
 	{ OPTION_ALL, "", "include stopped VMs in JSON, too" },
 	{ 0 },
 };

@@ -92,7 +92,9 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--nodes machines|vms",
 	                                             "--role ROLE",
 	                                             "--url URL",
-	                                             "--restore FILE" };
+	                                             "--restore FILE",
+	                                             "--clear-omitted",
+	                                             "--free" };
 
 static unsigned bit_index(option_set bit)
 {

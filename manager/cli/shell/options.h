@@ -97,8 +97,10 @@ typedef unsigned __int128 option_set;
 #define OPTION_ROLE OPTION_BIT(82)
 #define OPTION_URL OPTION_BIT(83)
 #define OPTION_RESTORE OPTION_BIT(84)
+#define OPTION_CLEAR_OMITTED OPTION_BIT(85)
+#define OPTION_FREE OPTION_BIT(86)
 
-#define OPTION_BITS 85 // at most 127
+#define OPTION_BITS 87 // at most 127
 #define OPTION_VALUES_MAX 8192 // on one command line
 #define FILES_MAX 256 // that -f may name
 

@@ -256,10 +256,10 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 	return code;
 }
 
-static bool has_new_cluster(const struct change_list *undo)
+bool cluster_state_is_founding(const struct progress *p)
 {
-	for (uint32_t i = 0; i < undo->n; i++)
-		if (undo->items[i].key.kind == OBJECT_CLUSTER && undo->items[i].is_delete)
+	for (uint32_t i = 0; i < p->undo.n; i++)
+		if (p->undo.items[i].key.kind == OBJECT_CLUSTER && p->undo.items[i].is_delete)
 			return true;
 	return false;
 }
@@ -268,7 +268,7 @@ static int reconcile_leases(struct cluster_state *s, const struct progress *p)
 {
 	const struct touched_list *touched = &p->touched;
 	struct addr_list vips = { 0 };
-	int code = has_new_cluster(&p->undo) ? snat_state_reseed(&s->snat, &s->store) : 0;
+	int code = cluster_state_is_founding(p) ? snat_state_reseed(&s->snat, &s->store) : 0;
 	if (code == 0)
 		code = list_snat_vips(s, touched, &vips);
 	for (uint32_t i = 0; code == 0 && i < vips.n; i++)

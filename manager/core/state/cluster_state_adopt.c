@@ -2,6 +2,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/events.h"
 
 // More than happens between a backup and the end of a cluster: one for each millisecond, and some for clocks that differ.
 #define VERSIONS_SKIPPED (1u << 20)
@@ -142,7 +143,7 @@ int adoption_commit(struct adoption *a, struct cluster_state *s, uint64_t now_ms
 	struct cluster_event e =
 		event_make(EVENT_CLUSTER_RESTORED, "cluster", "from a backup of version %llu, with %u VIPs",
 	               (unsigned long long)old_version, s->store.vips.n);
-	event_ring_append(&s->events, &e, now_ms);
+	events_append_list(&s->events, &s->store, &(struct identity){ 0 }, &(struct event_list){ 1, 1, &e }, now_ms);
 	return 0;
 }
 

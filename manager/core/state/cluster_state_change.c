@@ -73,10 +73,31 @@ static int stop_stale(struct cluster_state *s, const struct dip_info *asked, str
 	return code;
 }
 
+static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
+
+// `policy` follows the start in its command. If there is none, the present policy changes here.
+static int clear_options(struct cluster_state *s, const struct ip_addr *dip, uint8_t options, struct change *policy,
+                         struct progress *p, struct error *err)
+{
+	const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
+	struct change present;
+	if (policy != NULL) {
+		run_rules_clear_policy(options, policy);
+		return 0;
+	}
+	if (store_get_change(&s->store, &key, &present) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	run_rules_clear_policy(options, &present);
+	const int code = take_other(s, &present, p, err);
+	change_fini(&present);
+	return code;
+}
+
 static int take_attachment(struct cluster_state *s, struct change *c, struct change *policy, struct progress *p,
                            struct error *err)
 {
 	const bool is_start = c->dip.move.step == MOVE_START;
+	const uint8_t omitted = is_start ? run_rules_note_options(&s->store, &c->dip, policy) : 0;
 	int code = cluster_state_check_rights(s, c, p, err);
 	if (code == 0 && is_start && run_rules_declare(&s->store, &c->dip, policy) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -84,7 +105,9 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 		code = stop_stale(s, &c->dip, p, err);
 	if (code == 0)
 		code = run_rules_resolve_put(s, &c->dip, err);
-	return code != 0 ? code : cluster_state_put(s, c, p, err);
+	if (code == 0)
+		code = cluster_state_put(s, c, p, err);
+	return code != 0 || omitted == 0 ? code : clear_options(s, &c->key.addr, omitted, policy, p, err);
 }
 
 static int check_new_machine(const struct cluster_state *s, const struct ip_addr *dip, const struct progress *p,

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/limits.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/objects/feature.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
@@ -463,10 +464,25 @@ static int follow_nodes(struct cluster_state *s, struct progress *p)
 	return code;
 }
 
+// A cluster that skips the schemas of 0.3.0 keeps behaving as before. The command that founds a cluster also skips
+// them, and says for itself what it wants.
+static int keep_compatibility(struct cluster_state *s, struct progress *p)
+{
+	if (!p->raises_schema || !compatibility_is_implied(p->old_schema) || p->schema < SCHEMA_STAYS)
+		return 0;
+	if (!s->store.has_cluster || cluster_state_is_founding(p))
+		return 0;
+	struct change put = { .key.kind = OBJECT_CLUSTER, .cluster = s->store.cluster };
+	put.cluster.is_compatible = true;
+	return cluster_state_touch(s, &put, p);
+}
+
 int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress *p)
 {
 	struct addr_list vips = { 0 };
-	int code = cluster_state_bind(s, p);
+	int code = keep_compatibility(s, p);
+	if (code == 0)
+		code = cluster_state_bind(s, p);
 	if (code == 0)
 		code = cluster_state_drop_marks(s, p);
 	if (code == 0)

@@ -34,6 +34,9 @@ NODISCARD int cluster_state_put(struct cluster_state *s, struct change *c, struc
 // cluster_state_replace, and its key is touched; what it owns is freed on failure. ERR_NO_MEMORY.
 NODISCARD int cluster_state_touch(struct cluster_state *s, struct change *c, struct progress *p);
 
+// Has the command given the cluster its identity?
+bool cluster_state_is_founding(const struct progress *p);
+
 // Marks that are of nothing any more vanish. ERR_NO_MEMORY.
 NODISCARD int cluster_state_drop_marks(struct cluster_state *s, struct progress *p);
 

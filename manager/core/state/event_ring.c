@@ -34,11 +34,11 @@ static const struct cluster_event *at(const struct event_ring *r, uint32_t i)
 }
 
 // Returns the item that is free. The event that goes is the oldest of its tenant, so the counts of the others stay right.
-static uint32_t make_room(struct event_ring *r, uint64_t time_ms)
+static uint32_t make_room(struct event_ring *r, uint64_t time_ms, bool has_shares)
 {
 	if (r->n < EVENTS_KEPT)
 		return r->n;
-	const bool is_protected = time_ms < at(r, 0)->time_ms + EVENTS_PROTECTED_MS;
+	const bool is_protected = has_shares && time_ms < at(r, 0)->time_ms + EVENTS_PROTECTED_MS;
 	uint32_t going = 0;
 	for (uint32_t i = 0, most = EVENTS_SHARE - 1; is_protected && i + most < r->n; i++) {
 		if (r->places[i].n_of_tenant > most) {
@@ -51,10 +51,10 @@ static uint32_t make_room(struct event_ring *r, uint64_t time_ms)
 	return item_idx;
 }
 
-void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms)
+static void append_event(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms, bool has_shares)
 {
 	const uint64_t tenant = e->tenant[0] != '\0' ? addr_index_key_of_name(e->tenant) : 0;
-	const uint32_t item_idx = make_room(r, time_ms);
+	const uint32_t item_idx = make_room(r, time_ms, has_shares);
 	struct cluster_event *item = &r->items[item_idx];
 	*item = *e;
 	item->seq = ++r->last_seq;
@@ -64,6 +64,16 @@ void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint
 	r->places[r->n++] = (struct event_place){ .tenant = tenant, .item_idx = item_idx };
 	for (uint32_t i = 0; tenant != 0 && i < r->n; i++)
 		r->places[i].n_of_tenant += r->places[i].tenant == tenant;
+}
+
+void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms)
+{
+	append_event(r, e, time_ms, true);
+}
+
+void event_ring_append_without_gap(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms)
+{
+	append_event(r, e, time_ms, false);
 }
 
 static uint32_t count_up_to(const struct event_ring *r, uint64_t seq)

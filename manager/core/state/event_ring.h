@@ -23,6 +23,9 @@ void event_ring_fini(struct event_ring *r);
 // Takes a copy, with the next seq and this time.
 void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms);
 
+// The same, but a full ring loses the oldest event of all.
+void event_ring_append_without_gap(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms);
+
 // The oldest event that is kept and later than this seq; NULL: there is none. All of them:
 //   for (e = event_ring_after(r, seq); e != NULL; e = event_ring_after(r, e->seq))
 // When it has another seq than the one asked for + 1, those between are forgotten. Valid until the next command.

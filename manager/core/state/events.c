@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/fields.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/core/state/protections.h"
@@ -58,7 +59,10 @@ static void append(const struct turn *t, struct cluster_event e)
 		tenant = owner.name;
 	if (t->store->schema >= SCHEMA_OWNERS)
 		(void)text_copy(e.tenant, sizeof e.tenant, tenant);
-	event_ring_append(t->ring, &e, t->now_ms);
+	if (compatibility_is_on(t->store))
+		event_ring_append_without_gap(t->ring, &e, t->now_ms);
+	else
+		event_ring_append(t->ring, &e, t->now_ms);
 }
 
 void events_append_list(struct event_ring *r, const struct store *store, const struct identity *author,

@@ -4,11 +4,23 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/model/fields.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/released_texts.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
 
 #define DECLARED_NOTHING 1
+
+// The bits of dip_info.declared_options, which is stored.
+enum {
+	DECLARED_GROUPS = 1,
+	DECLARED_PPS = 2,
+	DECLARED_BPS = 4,
+	DECLARED_VIA = 8,
+	DECLARED_DNS = 16,
+	DECLARED_GATEWAY = 32,
+};
 
 static bool is_same(const char *a, const char *b)
 {
@@ -69,11 +81,12 @@ static int check_holder(const struct store *store, const struct dip_info *old, c
 
 static void keep_options(const struct dip_info *old, struct dip_info *dip)
 {
-	if (!dip_info_has_via(dip))
+	const uint32_t cleared = old->declared_options & ~dip->declared_options;
+	if (!dip_info_has_via(dip) && (cleared & DECLARED_VIA) == 0)
 		dip->via = old->via;
-	if (ip_addr_is_unspecified(&dip->dns[0]))
+	if (ip_addr_is_unspecified(&dip->dns[0]) && (cleared & DECLARED_DNS) == 0)
 		memcpy(dip->dns, old->dns, sizeof dip->dns);
-	if (ip_addr_is_unspecified(&dip->gateway)) {
+	if (ip_addr_is_unspecified(&dip->gateway) && (cleared & DECLARED_GATEWAY) == 0) {
 		dip->gateway = old->gateway;
 		dip->subnet_bits = old->subnet_bits;
 	}
@@ -98,10 +111,12 @@ int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, s
 	const struct dip_info *old = store_lookup_address(&s->store, &dip->dip);
 	if (old != NULL && check_holder(&s->store, old, dip, err) != 0)
 		return ERR_CONFLICT;
-	if (dip->move.step != MOVE_START)
+	if (dip->move.step != MOVE_START) {
 		dip->declared = old != NULL ? old->declared : 0;
-	else if (old != NULL)
+		dip->declared_options = old != NULL ? old->declared_options : 0;
+	} else if (old != NULL) {
 		keep_options(old, dip);
+	}
 	dip->is_stopped = false;
 	dip->rank = old != NULL ? old->rank : next_rank(s, dip);
 	dip->move = old != NULL ? route_to(&s->store, old, dip->host) : (struct dip_move){ 0 };
@@ -143,6 +158,19 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 	return true;
 }
 
+// In a move, a stop only takes its host out of the move.
+bool run_rules_stop_frees(const struct store *store, const struct identity *author, const struct change *c)
+{
+	if (c->key.kind != OBJECT_DIP || c->is_delete || c->dip.move.step != MOVE_STOP)
+		return false;
+	const struct dip_info *old = store_lookup_address(store, &c->key.addr);
+	if (old == NULL || !is_same(old->vm, c->dip.vm) || !is_same(old->host, c->dip.host))
+		return false;
+	if (old->move.other_interface[0] != '\0')
+		return false;
+	return c->dip.move.frees_address || (author->role == IDENTITY_AGENT && compatibility_is_on(store));
+}
+
 // ---- the policy of a start ----
 
 static uint64_t hash_policy(const struct dip_policy *p)
@@ -180,4 +208,45 @@ int run_rules_declare(const struct store *store, struct dip_info *start, struct 
 	const struct object_key key = policy->key;
 	change_fini(policy);
 	return store_get_change(store, &key, policy);
+}
+
+static uint8_t list_options(const struct dip_info *start, const struct change *policy)
+{
+	uint8_t options = 0;
+	options |= dip_info_has_via(start) ? DECLARED_VIA : 0;
+	options |= !ip_addr_is_unspecified(&start->dns[0]) ? DECLARED_DNS : 0;
+	options |= !ip_addr_is_unspecified(&start->gateway) ? DECLARED_GATEWAY : 0;
+	if (policy == NULL || policy->is_delete)
+		return options;
+	options |= policy->policy->n_groups > 0 ? DECLARED_GROUPS : 0;
+	options |= policy->policy->egress_pps != 0 ? DECLARED_PPS : 0;
+	options |= policy->policy->egress_bps != 0 ? DECLARED_BPS : 0;
+	return options;
+}
+
+uint8_t run_rules_note_options(const struct store *store, struct dip_info *start, const struct change *policy)
+{
+	const struct dip_info *old = store_lookup_address(store, &start->dip);
+	const uint8_t before = old != NULL ? old->declared_options : 0;
+	const bool clears = start->move.clears_omitted && store->schema >= SCHEMA_STAYS;
+	start->declared_options = clears ? list_options(start, policy) : before;
+	return (uint8_t)(before & ~start->declared_options);
+}
+
+void run_rules_clear_policy(uint8_t options, struct change *policy)
+{
+	struct dip_policy *p = policy->policy;
+	if (policy->is_delete || options == 0)
+		return;
+	if ((options & DECLARED_GROUPS) != 0)
+		p->n_groups = 0;
+	if ((options & DECLARED_PPS) != 0)
+		p->egress_pps = 0;
+	if ((options & DECLARED_BPS) != 0)
+		p->egress_bps = 0;
+	if (!fields_equal(&dip_policy_record, p, &(struct dip_policy){ .dip = p->dip }))
+		return;
+	const struct object_key key = policy->key;
+	change_fini(policy);
+	*policy = (struct change){ .key = key, .is_delete = true };
 }

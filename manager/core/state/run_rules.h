@@ -16,9 +16,20 @@ NODISCARD int run_rules_resolve_put(const struct cluster_state *s, struct dip_in
 // Turns a STOP into what is to be stored. False: it changes nothing.
 bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip);
 
+// For the leader, before it proposes a change: is it a STOP that is to be a deletion instead? It is if the VM is gone
+// for good, or if an agent reports it in a cluster that behaves as 0.2.0 did.
+bool run_rules_stop_frees(const struct store *store, const struct identity *author, const struct change *c);
+
 // The STOP of a stale attachment that holds the interface of this START or PREPARE. False: there is none.
 bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop);
 
 // A VM's definition names the same policy at each start, and that must not undo what `dip set` has changed since. Notes in the START
 // what it declares, and turns `policy` (NULL: none) into what is to hold. ERR_NO_MEMORY.
 NODISCARD int run_rules_declare(const struct store *store, struct dip_info *start, struct change *policy);
+
+// Before run_rules_declare: notes in the START which options it names, if it has `clears_omitted`. Returns those that
+// the last such start named and this one omits, for run_rules_clear_policy. The tenant is never among them.
+uint8_t run_rules_note_options(const struct store *store, struct dip_info *start, const struct change *policy);
+
+// Removes these options from the change of a policy. It becomes a deletion if nothing is left.
+void run_rules_clear_policy(uint8_t options, struct change *policy);

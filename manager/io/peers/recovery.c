@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/core/health/foreign_nodes.h"
 #include "manager/io/snat_stats.h"
 
@@ -13,6 +14,7 @@ enum decision { DECISION_NONE, DECISION_RESTORE, DECISION_RESET };
 struct recovery {
 	struct foreign_nodes nodes;
 	uint32_t n_subscribed;
+	bool has_emptied_nodes; // they have joined without waiting, and the cluster has had no VIP since
 	uint64_t seen_seq; // events up to this one were searched for a decision
 	enum decision decision; // the latest
 	bool knows_former; // this process has seen the state before a restore
@@ -81,20 +83,23 @@ static bool is_returning(const struct server *s, const struct node_info *known)
 	       s->recovery->decision == DECISION_NONE;
 }
 
-int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err)
+int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema, struct error *err)
 {
 	const struct store *store = &s->machine.state.store;
 	const bool is_mux = sub->role == ROLE_MUX;
 	const char *name = sub->node.name;
 	const struct node_info *known = (is_mux ? store_lookup_mux : store_lookup_host)(store, name);
 	const struct foreign_attempt attempt = { name, is_mux, known != NULL };
+	const bool must_wait = schema >= SCHEMA_STAYS ? !sub->is_compatible : !compatibility_is_on(store);
 	if (!admits(s, sub->cluster_id) && is_returning(s, known))
 		note_former(s->recovery, sub->cluster_id);
-	if (!admits(s, sub->cluster_id) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
+	if (must_wait && !admits(s, sub->cluster_id) &&
+	    !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
 		return error_set(
 			err, ERR_CONFLICT,
 			"%s \"%s\" keeps the state of another cluster until `anantactl cluster restore` or `cluster reset-nodes`",
 			is_mux ? "mux" : "host", name);
+	s->recovery->has_emptied_nodes |= !must_wait && !admits(s, sub->cluster_id) && store->vips.n == 0;
 	foreign_nodes_remove(&s->recovery->nodes, is_mux, name);
 	return 0;
 }
@@ -112,7 +117,9 @@ int recovery_check_change(const struct server *s, const struct change *c, struct
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "foreign_nodes", admits_all(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
-	snat_stats_put(counters, n, "restore_needed", needs_restore(s));
+	// It keeps `cluster backup` from replacing a good backup with an empty one.
+	const bool is_emptied = s->recovery->has_emptied_nodes && s->machine.state.store.vips.n == 0 && !admits_all(s);
+	snat_stats_put(counters, n, "restore_needed", needs_restore(s) || is_emptied);
 }
 
 void recovery_set_subscribed(struct server *s, uint32_t n_nodes)
@@ -123,6 +130,8 @@ void recovery_set_subscribed(struct server *s, uint32_t n_nodes)
 static void on_tick(struct server *s)
 {
 	observe(s);
+	if (s->machine.state.store.vips.n > 0)
+		s->recovery->has_emptied_nodes = false;
 }
 
 static void on_second(struct server *s)

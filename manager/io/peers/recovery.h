@@ -4,12 +4,15 @@
 // A restore admits only the nodes of the clusters that it has replaced, so the wrong backup costs no node its state. A manager that has
 // started since does not know those clusters, and admits all nodes.
 // Managers whose data directories were put back need no decision: their own nodes return, with those that joined the same interim cluster.
+// A node does not wait if its former cluster behaved as 0.2.0 did. The managers have lost that fact with their data, so
+// the node says it. For a node that is too old to say so, the present cluster decides.
 #pragma once
 
 #include "manager/io/service.h"
 
-// ERR_CONFLICT: the node must keep the state that it holds.
-NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err);
+// `schema`: that the node knows. ERR_CONFLICT: the node must keep the state that it holds.
+NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema,
+                                          struct error *err);
 
 // ERR_CONFLICT: the change applies a VIP while a restore is needed.
 NODISCARD int recovery_check_change(const struct server *s, const struct change *c, struct error *err);

@@ -12,6 +12,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/core/state/precheck.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -100,17 +101,24 @@ static bool is_below(uint32_t n, uint32_t limit)
 	return limit == 0 || n < limit;
 }
 
+static bool has_own_slot(const struct account *a, enum share_slot slot)
+{
+	if (slot == SLOT_CONNECTION && identity_is_client(a->role) && compatibility_is_on(&a->server->machine.state.store))
+		return true;
+	return is_below(a->n_slots[slot], share_limits_of(a->role)->slots[slot]);
+}
+
 static bool has_slot(const struct account *a, enum share_slot slot)
 {
-	const struct share_limits *limits = share_limits_of(a->role);
-	return slot == SHARE_SLOTS || (is_below(a->n_slots[slot], limits->slots[slot]) &&
-	                               is_below(role_of(a)->n_slots[slot], limits->role_slots[slot]));
+	if (slot == SHARE_SLOTS)
+		return true;
+	return has_own_slot(a, slot) && is_below(role_of(a)->n_slots[slot], share_limits_of(a->role)->role_slots[slot]);
 }
 
 static int refuse_connection(const struct account *a, struct error *err)
 {
 	const uint32_t n = a->n_slots[SLOT_CONNECTION];
-	const bool is_own = n >= share_limits_of(a->role)->slots[SLOT_CONNECTION];
+	const bool is_own = !has_own_slot(a, SLOT_CONNECTION);
 	const char *owner = a->role == IDENTITY_TENANT ? "this tenant" : "this identity";
 	const char *all = a->role == IDENTITY_TENANT ? "tenants" : "gateways";
 	return error_because(err, REASON_BUSY, "%u connections of %s are open, which is the limit; try again later",

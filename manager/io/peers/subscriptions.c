@@ -294,7 +294,8 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 		server_close_peer(p, NULL);
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
-	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0 || check_shared(p, &err) != 0) {
+	} else if (recovery_check_subscription(p->server, &p->subscribe, p->schema, &err) != 0 ||
+	           check_shared(p, &err) != 0) {
 		refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/manager_link.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 #include "manager/core/distribution/sight.h"
 #include "manager/core/snat/snat_queue.h"
@@ -92,6 +93,7 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.infrastructure));
 	snat_stats_put(c->counters, &c->n_counters, "walls_dips_open",
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
+	snat_stats_put(c->counters, &c->n_counters, "compatibility", compatibility_is_on(&state->store));
 	put_refusals(s, c);
 	put_turns(s, c);
 	SERVICES_CALL(fill, s, c->counters, &c->n_counters);

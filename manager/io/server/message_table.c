@@ -1,4 +1,6 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
+#include "common/model/objects/plain_step.h"
+#include "manager/core/state/run_rules.h"
 #include "manager/io/access/access_service.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
@@ -52,6 +54,9 @@ static void on_status_reply(struct node *node, struct message *m)
 static void on_command_request(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
+	for (struct change *c = m->changes.items; c < m->changes.items + m->changes.n; c++)
+		if (run_rules_stop_frees(&p->server->machine.state.store, &p->who, c))
+			change_make_plain(c);
 	if (application_stamp_tokens(p, &m->changes, &err) != 0)
 		commands_refuse(p, m->request_id, &m->changes, &err);
 	else

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -43,11 +44,18 @@ static void log_applied(const struct change_list *changes, uint64_t version)
 // An operator who adds the field to a cluster that exists would otherwise wait in vain for its walls to open.
 static void warn_of_unused_defaults(struct server *s)
 {
-	if (!s->config.has_first_defaults || !s->machine.state.store.cluster.began_closed || s->has_warned_of_defaults)
+	const struct store *store = &s->machine.state.store;
+	const char *reason = NULL;
+	if (s->config.has_first_defaults && store->cluster.began_closed)
+		reason = "the field is for new clusters, and this one began closed; the settings walls.infrastructure, "
+				 "walls.dips and security.ownership open it";
+	else if (s->config.has_second_defaults && store->has_cluster && !compatibility_is_on(store))
+		reason = "the field is for new clusters, and must be in the files of all managers; the setting "
+				 "compatibility.release changes this cluster";
+	if (reason == NULL || s->has_warned_of_defaults)
 		return;
 	s->has_warned_of_defaults = true;
-	log_warn("defaults-ignored", "reason=\"the field is for new clusters, and this one began closed; the settings "
-	                             "walls.infrastructure, walls.dips and security.ownership open it\"");
+	log_warn("defaults-ignored", "reason=\"%s\"", reason);
 }
 
 static void on_applied(const struct change_list *changes, const struct apply_result *result, void *user)
@@ -95,14 +103,15 @@ static void on_cluster_made(const struct error *err, uint64_t version, void *use
 }
 
 // To a cluster that is new its identity and its keys; to one from before there were keys, these alone.
-static int append_identity(const struct store *store, uint32_t schema, struct change_list *changes)
+static int append_identity(const struct store *store, const struct formation_outcome *o, struct change_list *changes)
 {
 	struct change keys = { .key.kind = OBJECT_KEYS };
 	struct change cluster = { .key.kind = OBJECT_CLUSTER };
 	CHECK(uv_random(NULL, NULL, &cluster.cluster, sizeof cluster.cluster, 0, NULL) == 0);
 	cluster.cluster.cluster_id |= 1; // never 0
-	cluster.cluster.began_closed = schema >= SCHEMA_WALLS;
-	cluster.cluster.began_owned = schema >= SCHEMA_TRUST;
+	cluster.cluster.began_closed = o->schema >= SCHEMA_WALLS;
+	cluster.cluster.began_owned = o->schema >= SCHEMA_TRUST;
+	cluster.cluster.is_compatible = o->is_compatible && o->schema >= SCHEMA_STAYS;
 	keys.keys = keys_service_make(!store->has_cluster && cluster.cluster.began_owned);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
 	return code != 0 || store->has_cluster ? code : change_list_append(changes, &cluster);
@@ -113,7 +122,7 @@ static void make_cluster(struct server *s)
 {
 	struct state_command command = { 0 };
 	struct error err = { 0 };
-	int code = append_identity(&s->machine.state.store, s->start.formation.schema, &command.changes);
+	int code = append_identity(&s->machine.state.store, &s->start.formation, &command.changes);
 	if (code == 0)
 		code = members_service_begin(s, &command.changes);
 	if (!s->machine.state.store.has_cluster)

@@ -294,7 +294,7 @@ START_TEST(who_shows_no_certificate_is_refused)
 }
 END_TEST
 
-START_TEST(who_seeks_a_leader_is_turned_away_by_others_before_any_certificate)
+START_TEST(who_seeks_a_leader_is_over_limit_by_others_before_any_certificate)
 {
 	begin(test_credentials("operator/alice"), test_credentials("manager/1"));
 	tls_session_introduce(client.session, &(struct hello){ .seeks_leader = true });
@@ -447,7 +447,7 @@ SUITE_MAIN("tls", two_sides_know_each_other_and_what_is_said_arrives,
            a_certificate_that_signs_itself_or_names_no_role_is_refused,
            of_what_the_authority_signs_one_role_of_ananta_counts, who_shows_no_certificate_is_refused,
            certificates_are_issued_for_what_their_role_needs_and_end_with_their_authority,
-           who_seeks_a_leader_is_turned_away_by_others_before_any_certificate,
+           who_seeks_a_leader_is_over_limit_by_others_before_any_certificate,
            garbage_and_older_versions_are_no_tls_and_half_a_handshake_is_not_ready,
            identities_are_read_as_they_are_written, changed_files_are_read_again_and_bad_ones_change_nothing,
            who_expects_a_certificate_waits_until_it_is_right, one_is_warned_of_an_end_in_time)

@@ -22,6 +22,7 @@
 
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
+	[FEATURE_COMPATIBILITY] = "ctl settings set compatibility.release=0.2.0",
 	[FEATURE_SNAT_AS_IS] = VIP("snat: {as_is: true, dips: [10.1.1.11]}"),
 	[FEATURE_ENDPOINT_AS_IS] = ENDPOINT("port: 80, as_is: true, dips: [{dip: 10.1.1.11}]"),
 	[FEATURE_WITHDRAW] = VIP("when_all_down: withdraw, " WEB),
@@ -242,10 +243,11 @@ static void expect_raise(enum feature f, const struct promise *p)
 		EXPECT(schema_now() == p->schema - 1);
 		disconnect_mux();
 	}
+	const uint32_t to = p->schema == SCHEMA_OWNERS ? SCHEMA_STAYS : p->schema; // it skips the schemas of 0.3.0
 	EXPECT(use(f));
-	EXPECT(schema_now() == p->schema);
+	EXPECT(schema_now() == to);
 	(void)text_format(notice, sizeof notice, "warning: this raises the cluster's schema from %u to %u,", p->schema - 1,
-	                  p->schema);
+	                  to);
 	const char *said = strstr(ctl_output, notice);
 	EXPECT(said != NULL && strstr(said + 1, notice) == NULL);
 	disconnect_mux();

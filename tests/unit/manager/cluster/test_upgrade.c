@@ -176,6 +176,30 @@ START_TEST(a_cluster_begins_with_the_first_defaults_when_all_files_say_so)
 }
 END_TEST
 
+#define ADD_SECOND_DEFAULTS "sed -i 's/{ /{ \"defaults\": \"0.2.0\", /' "
+
+static void begin_anew(const char *preparation)
+{
+	stop_all();
+	CHECK_RUN("cd $DIR; rm -r 1 2 3", 0, "");
+	CHECK_RUN(preparation, 0, "");
+	start_all();
+	(void)cluster_leader(&cluster);
+	(void)cluster_must(&cluster, "mux mux1 10.0.0.31");
+}
+
+START_TEST(the_second_defaults_hold_when_all_files_say_so_and_files_that_differ_still_form_a_cluster)
+{
+	begin_with(NULL);
+	begin_anew("cd $DIR; " ADD_SECOND_DEFAULTS "m1.json m2.json");
+	wait_for_log("grep 'defaults-ignored.*compatibility.release' $DIR/log1");
+	CHECK_RUN("ctl cluster status -o json | grep '\"compatibility\": 1'", 1, "");
+	begin_anew(ADD_SECOND_DEFAULTS "$DIR/m3.json");
+	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 13,", "\"compatibility\": 1", "\"ownership_open\": 0");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(the_first_defaults_open_no_cluster_that_exists)
 {
 	begin_with(NULL);
@@ -252,6 +276,7 @@ END_TEST
 
 SUITE_MAIN("upgrade", a_full_history_is_reported_until_the_upgrade_is_final,
            a_cluster_begins_with_the_first_defaults_when_all_files_say_so,
+           the_second_defaults_hold_when_all_files_say_so_and_files_that_differ_still_form_a_cluster,
            the_first_defaults_open_no_cluster_that_exists, a_new_cluster_begins_at_what_all_of_its_managers_know,
            a_document_with_a_field_of_the_next_schema_takes_the_cluster_there,
            managers_go_to_the_next_version_and_back_one_by_one,

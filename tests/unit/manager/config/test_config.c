@@ -51,11 +51,11 @@ START_TEST(the_defaults_of_the_first_release_hold_only_where_they_are_named)
 	struct manager_config c;
 	struct error err;
 	ck_assert_msg(read_text("{" HEAD "," THREE "}", &c, &err) == 0, "%s", err.text);
-	ck_assert(!c.has_first_defaults);
+	ck_assert(!c.has_first_defaults && !c.has_second_defaults);
 	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.1.0\"}", &c, &err) == 0, "%s", err.text);
 	ck_assert(c.has_first_defaults);
 	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.2.0\"}", &c, &err) == 0, "%s", err.text);
-	ck_assert(!c.has_first_defaults);
+	ck_assert(!c.has_first_defaults && c.has_second_defaults);
 }
 END_TEST
 

@@ -196,6 +196,53 @@ START_TEST(the_policy_of_a_start_replaces_a_later_one_only_when_it_has_changed)
 }
 END_TEST
 
+// As libvirt's hook starts a domain. NULL: its metadata names no policy.
+static void restart_declaring(const char *agent, const char *groups, uint64_t egress_pps, const char *dns)
+{
+	struct state_command command = { 0 };
+	struct change c = step_of(MOVE_START, DIP, "web", strchr(agent, '/') + 1, "if1");
+	c.dip.move.clears_omitted = true;
+	c.dip.dns[0] = dns != NULL ? addr_of(dns) : c.dip.dns[0];
+	ALLOWED(put(OPERATOR, step_of(MOVE_STOP, DIP, "web", address()->host, "")));
+	ck_assert_int_eq(change_list_append(&command.changes, &c), 0);
+	if (groups != NULL) {
+		c = test_put_policy(DIP, "shop", groups);
+		c.policy->egress_pps = egress_pps;
+		ck_assert_int_eq(change_list_append(&command.changes, &c), 0);
+	}
+	ALLOWED(apply(agent, &command));
+	replace_by_snapshot(&state);
+}
+
+START_TEST(a_start_that_clears_omitted_options_removes_only_those_that_the_last_one_named)
+{
+	begin("schema 13");
+	restart_declaring(HOST1, NULL, 0, NULL);
+	ck_assert(is_in("web")); // an operator has set it
+	restart_declaring(HOST1, "web", 100, "10.0.0.53");
+	struct change tighter = test_put_policy(DIP, "shop", "web");
+	tighter.policy->egress_pps = 50;
+	tighter.policy->egress_bps = 9000000;
+	ALLOWED(put(OPERATOR, tighter));
+	ALLOWED(stop(HOST1, "web"));
+	ALLOWED(start(HOST1, "web", "if1"));
+	ck_assert(store_policy(&state.store, 0)->egress_pps == 50 && !ip_addr_is_unspecified(&address()->dns[0]));
+	restart_declaring(HOST2, "web", 0, NULL);
+	ck_assert(is_in("web") && store_policy(&state.store, 0)->egress_pps == 0);
+	ck_assert(ip_addr_is_unspecified(&address()->dns[0]));
+	restart_declaring(HOST1, NULL, 0, NULL);
+	const struct dip_policy *left = store_policy(&state.store, 0);
+	ck_assert(left->n_groups == 0 && left->egress_bps == 9000000 && strcmp(left->tenant, "shop") == 0);
+	cluster_state_fini(&state);
+
+	begin("schema 12"); // replicas of 0.3.0 ignore the request
+	restart_declaring(HOST1, "web", 0, NULL);
+	restart_declaring(HOST1, NULL, 0, NULL);
+	ck_assert(is_in("web") && address()->declared_options == 0);
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(a_later_address_ranks_behind_the_first_through_stops)
 {
 	begin("schema 5");
@@ -273,6 +320,7 @@ SUITE_MAIN("runs", a_stopped_vm_keeps_its_groups_and_leases_and_gets_no_connecti
            a_stale_attachment_yields_its_interface_and_keeps_its_address,
            a_stop_calls_off_completes_or_takes_back_a_move,
            the_policy_of_a_start_replaces_a_later_one_only_when_it_has_changed,
+           a_start_that_clears_omitted_options_removes_only_those_that_the_last_one_named,
            a_later_address_ranks_behind_the_first_through_stops,
            a_host_needs_prefix_tenant_and_via_to_take_a_vm_by_a_move_or_a_start,
            expected_and_stopped_vms_count_towards_a_hosts_quota,

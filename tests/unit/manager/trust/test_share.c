@@ -100,6 +100,17 @@ START_TEST(a_tenants_certificates_configure_up_to_the_default_size_and_operators
 }
 END_TEST
 
+START_TEST(a_cluster_that_comes_from_0_2_0_has_no_default_size)
+{
+	begin("schema 4");
+	ALLOWED(say(OPERATOR, "schema 13"));
+	const uint32_t n = fill(SHARE_DOCUMENTS_MB + 1);
+	ALLOWED(put(OPERATOR, max_mb(SHARE_DOCUMENTS_MB + 1)));
+	REFUSED(put(SHOP, vip_with("shop", 1, 80, n + 1)), ERR_LIMIT, "its quota is 33 MiB");
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(a_size_that_was_set_holds_for_operators_too_once_all_managers_know_it)
 {
 	begin("schema 4");
@@ -315,7 +326,7 @@ END_TEST
 SUITE_MAIN("share", every_part_of_a_document_counts_with_at_least_its_memory,
            a_tenants_certificates_configure_up_to_the_default_size_and_operators_beyond,
            a_size_that_was_set_holds_for_operators_too_once_all_managers_know_it,
-           a_tenant_that_fills_the_history_loses_its_own_versions,
+           a_cluster_that_comes_from_0_2_0_has_no_default_size, a_tenant_that_fills_the_history_loses_its_own_versions,
            a_tenant_displaces_no_more_events_than_its_share_however_it_causes_them,
            events_have_no_tenant_while_older_managers_may_run,
            a_replica_that_restarts_from_snapshots_drops_the_same_versions_and_events,
