@@ -3,12 +3,21 @@
 from harness import REPOSITORY
 
 
-def hook(lab, host, name, operation, xml, *settings):
+def command(lab, host, *settings):
     directory = f"{lab.directory}/{host}"
-    return lab.exec(host, "env", f"ANANTA_AGENT_SOCKET={directory}/agent.sock", f"ANANTA_LIBVIRT_DIR={directory}/libvirt", *settings,
-                    f"{REPOSITORY}/deploy/libvirt/hook", name, operation, "begin", "-", stdin=xml, check=False)
+    return ("env", f"ANANTA_AGENT_SOCKET={directory}/agent.sock", f"ANANTA_LIBVIRT_DIR={directory}/libvirt",
+            f"ANANTA_LIBVIRT_DEFINITIONS={directory}/definitions", *settings, f"{REPOSITORY}/deploy/libvirt/hook")
 
 
-def domain(address, mac, interface):
-    return f"""<domain><metadata><a:vm xmlns:a="urn:ananta:libvirt:1"><a:dip address="{address}"/></a:vm></metadata>
+def hook(lab, host, name, operation, xml, *settings):
+    return lab.exec(host, *command(lab, host, *settings), name, operation, "begin", "-", stdin=xml, check=False)
+
+
+def sweep(lab, host):
+    """As systemd does when a definition changes."""
+    lab.exec(host, *command(lab, host), "--sweep")
+
+
+def domain(address, mac, interface, attributes=""):
+    return f"""<domain><metadata><a:vm xmlns:a="urn:ananta:libvirt:1"><a:dip address="{address}" {attributes}/></a:vm></metadata>
 <devices><interface type="ethernet"><mac address="{mac}"/><target dev="{interface}"/></interface></devices></domain>"""

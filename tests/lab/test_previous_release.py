@@ -5,7 +5,6 @@ import os
 import pathlib
 import re
 import signal
-import subprocess
 import unittest
 import unittest.mock
 import urllib.error
@@ -15,6 +14,7 @@ import domains
 import harness
 from classes import in_ci
 from harness import REPOSITORY, TOOLS, Labs, dip, document, endpoint, eventually
+from scripts import build
 from test_survival import PORT, Load
 
 VIP, CLIENT = "203.0.113.10", "198.51.100.11"
@@ -36,13 +36,6 @@ h.ThreadingHTTPServer.request_queue_size = 1024  # all that waited for an agent 
 server = h.ThreadingHTTPServer(('', {PAGE_PORT}), Page)
 print('ready', flush=True); server.serve_forever()
 """
-
-
-def build(version):
-    """The directory with a release's programs."""
-    done = subprocess.run([f"{REPOSITORY}/tests/released/build", version], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    return done.stdout.strip()
 
 
 @in_ci
@@ -357,11 +350,13 @@ class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
         return states_after("release")
 
     def finish(self):
-        """No wall has opened. libvirt's hook works at each step, and keeps a stopped VM's address after the last."""
+        """No wall has opened. libvirt's hook works at each step, and keeps a stopped VM's address once an operator asks for that."""
         self.assertEqual(self.run_a_domain(), [])
         self.upgrade(KINDS)
         self.assertEqual(self.run_a_domain(), [])
         self.assertIn(f"at schema {SCHEMA} now", self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize").stdout)
+        self.assertEqual(self.run_a_domain(), [])
+        self.lab.exec("mgr1", f"{self.today}/anantactl", "settings", "set", "compatibility.release=current")
         self.assertEqual(self.run_a_domain(), ["stopped"])
         self.assertNotIn("guest", self.lab.exec("mgr1", f"{self.before}/anantactl", "dip", "list").stdout)
         self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")

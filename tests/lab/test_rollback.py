@@ -11,12 +11,13 @@ import unittest.mock
 
 import harness
 from classes import in_ci
-from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
+from harness import Labs, dip, document, endpoint, eventually
+from scripts import build
 
 VIP, OTHER_VIP = "203.0.113.10", "203.0.113.11"
 VM = "vm1-1"
 QUESTION = "Continue? [y/N] "
-NOTICE = "which cannot be undone and ends the rollback to 0.2.0"
+NOTICE = "which cannot be undone and ends the rollback to 0.2.0 and 0.3.0"
 NAMED = json.dumps({**document(OTHER_VIP, endpoint([VM])), "name": "web"})
 APPLY = f"echo {shlex.quote(NAMED)} | anantactl apply -f -"
 CREATE = f"anantactl vip create web --port 80 --to {dip(VM)}:8080 --address {OTHER_VIP} --tenant test"
@@ -38,7 +39,7 @@ class Rollback(unittest.TestCase):
 
     def setUp(self):
         self.today = os.path.realpath(os.environ["ANANTA_BIN"])
-        self.before = subprocess.run([f"{REPOSITORY}/tests/released/build", self.version], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        self.before = build(self.version)
         self.lab = Labs.make("r", muxes=1, hosts=1, vms=1)
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
             self.lab.up()
@@ -111,7 +112,7 @@ class Rollback(unittest.TestCase):
             self.assertEqual(code, 4, shown)
             self.assertIn(NOTICE, shown)
             step = json.loads(self.in_script(f"{line} -o json").stdout)["schema"]
-            self.assertEqual((step["from"], step["ends_rollback_to"]), (4, "0.2.0"))
+            self.assertEqual((step["from"], step["to"], step["ends_rollback_to"]), (4, 13, "0.3.0"))
 
     def test_a_rollback_works_after_declined_questions_and_ends_with_a_notice(self):
         self.replace_all(self.today)
@@ -123,9 +124,12 @@ class Rollback(unittest.TestCase):
         self.replace_all(self.before)
         self.replace_all(self.today)
 
+        # Today's anantactl would skip the schemas of 0.3.0 (test_scripts.py), and leave nothing more to raise.
+        self.lab.exec("mgr1", f"{build('0.3.0')}/anantactl", "vm", "start", "spare", "host1", "--dip", "10.1.1.50", "--interface", "vnet50")
+        self.assertEqual(self.lab.replicas()[0]["counters"]["schema"], 5)
         done = self.in_script("anantactl -o json settings set walls.link_local=closed")
         self.assertEqual((done.returncode, len(json.loads(done.stdout)["changes"])), (0, 1), done.stderr)
-        self.assertIn(NOTICE, done.stderr[:done.stderr.index("the cluster is now at schema 7")])
+        self.assertIn("from 5 to 7, which cannot be undone", done.stderr[:done.stderr.index("the cluster is now at schema 7")])
         self.assertEqual(self.rollback(), {"possible": True, "oldest_release": "0.3.0", "schema": 7})
 
         ejecting = json.dumps(document(VIP, {**endpoint([VM]), "eject_after": 5}))

@@ -1,19 +1,20 @@
-"""What operators' scripts did with a release, in a new cluster of today's programs. A step uses nothing that came after its release.
+"""What operators' scripts did with a release, with today's programs. A step uses nothing that came after its release.
 
-Each test is one script in a lab of its own. Its steps build on each other, so the first one that fails ends it.
+Each test is one script in a lab of its own. Its steps build on each other, so the first one that fails ends it. test_compatibility.py has
+the steps of 0.2.0 that need the setting `compatibility.release`.
 """
 
 import json
 import pathlib
 import subprocess
 import time
-import unittest
 
-from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
+from classes import in_ci
+from harness import REPOSITORY, dip, document, endpoint, eventually
+from scripts import GUARDED_VIP, VIP, Script
 
-VIP, GUARDED_VIP, OTHER_VIP = "203.0.113.10", "203.0.113.11", "203.0.113.12"
+OTHER_VIP = "203.0.113.12"
 ROUTER, HOST1 = "10.0.0.1", "10.0.0.101"
-CLIENTS = "198.51.100.0/24"
 SERVICE_PORT = 8053
 SERVICE = f"""
 import http.server as h, socketserver
@@ -24,66 +25,8 @@ HINT = '"defaults": "0.1.0"'
 RELEASE_0_2_0 = f"{REPOSITORY}/tests/released/0.2.0"
 
 
-class Script(unittest.TestCase):
-    def begin(self, *options, has_gateway=False):
-        self.lab = Labs.make("o", has_gateway=has_gateway, managers=1, muxes=2, hosts=2).up(*options)
-        self.addCleanup(self.lab.down)
-        self.files = pathlib.Path(self.lab.directory, "vips")
-        self.files.mkdir()
-
-    def write(self, name, content):
-        (self.files / name).write_text(content if isinstance(content, str) else json.dumps(content), encoding="utf-8")
-
-    def write_vips(self):
-        self.write("shop.json", {**document(VIP, endpoint(["vm1-1"]), tenant="shop"), "snat": {"dips": [dip("vm1-1")]}})
-        self.write("guarded.json", document(GUARDED_VIP, {**endpoint(["vm2-1"]), "allow": [CLIENTS]}, tenant="shop"))
-
-    def ctl(self, *arguments, code=0, **more):
-        """All that it prints. It must end with this code."""
-        done = self.lab.anantactl("--timeout", 30, *arguments, check=False, **more)
-        self.assertEqual(done.returncode, code, f"anantactl {' '.join(map(str, arguments))}: {done.stdout}{done.stderr}")
-        return done.stdout + done.stderr
-
-    def as_identity(self, identity):
-        """The option that makes anantactl show a certificate of this identity."""
-        authority = f"{self.lab.directory}/authority"
-        directory = pathlib.Path(authority, identity.replace("/", "-"))
-        if not directory.exists():
-            self.ctl("pki", "issue", identity, "--authority", authority)
-        return "--tls", directory
-
-    def by_socket(self):
-        return "--agent-socket", f"{self.lab.directory}/host1/agent.sock"
-
-    def attach_on_host(self, *way, code=0):
-        return self.ctl("host", "attach", "host1", "--name", "vm1-2", "--dip", dip("vm1-2"), "--interface", "vm2", "--mac", self.lab.mac("vm1-2"), *way,
-                        node="host1", code=code)
-
-    def get(self, node, address, port=80):
-        return self.lab.exec(node, "curl", "-sS", "--noproxy", "*", "--max-time", 60, f"http://{address}:{port}/").stdout
-
-    def vips(self):
-        return {row["vip"] for row in self.lab.ask("vip", "list")}
-
-    def remove_mux_and_install_it_anew(self):
-        self.lab.kill("mux2", "TERM")
-        eventually(lambda: self.lab.ask("mux", "show", "mux2")["state"] == "down", "mux2 is missed")
-        self.ctl("mux", "remove", "mux2")
-        self.lab.start("mux2")
-
-    def renumber_host(self):
-        self.lab.configure("host2", "agent", address="10.0.0.122/24")
-
-    def wait_for(self, noun, name, **fields):
-        eventually(lambda: fields.items() <= self.lab.ask(noun, "show", name).items(), f"{name} has {fields}")
-
-    def wait_for_refusal(self, *texts):
-        eventually(lambda: any(all(text in line for text in texts) for line in self.ctl("events").splitlines()), f"an event says {texts}")
-
-
-class ScriptOfTheFirstRelease(Script):
-    def test_a_script_written_for_0_1_0_works_with_the_defaults_of_that_release(self):
-        self.begin("--defaults", "0.1.0")
+class StepsOfTheFirstRelease(Script):
+    def run_script(self):
         self.hosts_attach_their_own_vms()
         self.apply_a_directory()
         self.reach_everything()
@@ -136,6 +79,25 @@ class ScriptOfTheFirstRelease(Script):
         self.assertEqual([row["dip"] for row in answer["leases"]], [dip("vm1-1")])
 
 
+class ScriptOfTheFirstRelease(StepsOfTheFirstRelease):
+    def test_a_script_written_for_0_1_0_works_with_the_defaults_of_that_release(self):
+        self.begin("--defaults", "0.1.0")
+        self.run_script()
+
+
+@in_ci
+class ScriptAfterAnUpgrade(StepsOfTheFirstRelease):
+    version = "0.1.0"
+
+    def test_a_script_written_for_0_1_0_works_in_a_cluster_that_was_upgraded_from_it(self):
+        self.begin(release=self.version)
+        self.upgrade()
+        self.run_script()
+        said = self.ctl("pool", "create", "public", "203.0.113.64/26")  # it would need only schema 9
+        self.assertIn("from 1 to 13, which cannot be undone and ends the rollback to 0.1.0, 0.2.0 and 0.3.0", said)
+        self.assertEqual(self.lab.replicas()[0]["counters"]["compatibility"], 1)
+
+
 class ScriptOfTheSecondRelease(Script):
     def test_a_script_written_for_0_2_0_works_and_finds_the_cluster_closed(self):
         self.begin()
@@ -166,13 +128,6 @@ class ScriptOfTheSecondRelease(Script):
         (self.files / "guarded.json").rename(self.files / "guarded.jsn")
         self.ctl("apply", "-f", self.files, "--prune", code=2)
         self.assertEqual(self.vips(), {VIP, GUARDED_VIP})
-
-    def assert_dropped(self, vm, address, port, host, counter):
-        before = self.lab.counters("host", host).get(counter, 0)
-        client = self.lab.spawn(vm, "curl", "--noproxy", "*", f"http://{address}:{port}/")
-        eventually(lambda: self.lab.counters("host", host)[counter] > before, f"{host} counts {counter}")
-        self.assertIsNone(client.poll(), "the connection is neither accepted nor refused")
-        self.lab.reap()
 
     def find_the_walls_closed(self):
         for address, port, host, counter, setting in ((ROUTER, SERVICE_PORT, "host1", "drop_infrastructure", "walls.infrastructure"),

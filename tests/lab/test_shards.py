@@ -10,7 +10,7 @@ from typing import Any
 from classes import lengthy, long_tier
 from harness import dip, dip6, document, endpoint, eventually
 from test_moves import CALLERS, CLIENT, CLIENT6, PORT, VIP, VIP6, MovesTest
-from test_previous_release import build
+from scripts import build
 
 VMS = ["vm1-1", "vm1-2", "vm1-3"]
 GROUP = {"group": "peers", "tenant": "test", "rules": [{"direction": "out"},

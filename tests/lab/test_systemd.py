@@ -14,7 +14,7 @@ from classes import long_tier
 from harness import REPOSITORY, Labs, LabTest, dip, document, endpoint, eventually
 from machine import BUILD, Machine, kernel_state
 from test_hardening import EXPOSURE_MAX
-from test_previous_release import build as build_release
+from scripts import build as build_release
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
 VIP = "203.0.113.10"
