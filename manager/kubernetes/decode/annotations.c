@@ -85,13 +85,6 @@ static int parse_option(struct kube_service *s, enum kube_option option, const c
 	return 0;
 }
 
-static const char *describe_effect(enum kube_option option)
-{
-	if (!kube_option_is_limit(option))
-		return "";
-	return ". A new Service waits for the correction, and a running one keeps its earlier limit, or stays without one";
-}
-
 static const char *short_name(enum kube_option option)
 {
 	return kube_option_name(option) + sizeof OUR_DOMAIN;
@@ -160,8 +153,7 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
 		struct error err;
 		s->options.is_unclear[o] = text != NULL && parse_option(s, o, text, &err) != 0;
 		if (s->options.is_unclear[o])
-			kube_problems_add(problems, "InvalidAnnotation", "%s %s%s", kube_option_name(o), err.text,
-			                  describe_effect(o));
+			kube_problems_add(problems, "InvalidAnnotation", "%s %s", kube_option_name(o), err.text);
 	}
 	if (load_balancer_ip[0] != '\0' && !request_address(s, load_balancer_ip)) {
 		s->options.is_unclear[KUBE_OPTION_ADDRESSES] = true;

@@ -113,28 +113,13 @@ static int compare_ages(const void *a, const void *b)
 	return x->created_ms < y->created_ms ? -1 : 1;
 }
 
-static bool has_unclear_limit(const struct kube_service *s)
-{
-	for (enum kube_option option = 0; option < KUBE_OPTIONS; option++)
-		if (kube_option_is_limit(option) && s->options.is_unclear[option])
-			return true;
-	return false;
-}
-
-// A mistake must not publish a new Service at an address that it did not mean, or without the limit that it asks for.
-static bool must_wait(const struct kube_draft *d, const struct kube_service *s)
-{
-	if (d->present == NULL)
-		return kube_address_is_unclear(s) || has_unclear_limit(s);
-	const bool joins_others = s->n_ingress == 0 && d->group->n_members > 1;
-	return joins_others && has_unclear_limit(s);
-}
-
 static int map_family(struct kube_draft *d, struct kube_mapped *out)
 {
+	// A mistake must not publish a new Service at an address that it did not mean.
 	for (uint32_t i = 0; i < d->group->n_members; i++) {
 		struct kube_member *m = &d->group->members[i];
-		if (kube_service_has_family(m->service, d->family) && !must_wait(d, m->service))
+		if (kube_service_has_family(m->service, d->family) &&
+		    (d->present != NULL || !kube_address_is_unclear(m->service)))
 			d->members[d->n_members++] = m;
 	}
 	if (d->n_members == 0)

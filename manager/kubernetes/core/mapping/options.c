@@ -70,6 +70,25 @@ static uint64_t agree_on_limit(const struct kube_draft *d, const struct vip_conf
 	return in_force;
 }
 
+// A Service whose annotation is unclear still gets its address, so its condition must say which limit it has instead.
+static uint64_t choose_limit(const struct kube_draft *d, const struct vip_config *now, enum kube_option option,
+                             uint64_t in_force)
+{
+	const uint64_t limit = agree_on_limit(d, now, option, in_force);
+	for (uint32_t i = 0; i < d->n_members; i++) {
+		struct kube_problems *problems = &d->members[i]->outcome.problems;
+		if (!d->members[i]->service->options.is_unclear[option])
+			continue;
+		if (limit == 0)
+			kube_problems_add(problems, "InvalidAnnotation", "the Service runs without a limit until %s is corrected",
+			                  kube_option_name(option));
+		else
+			kube_problems_add(problems, "InvalidAnnotation", "the limit stays at %" PRIu64 " until %s is corrected",
+			                  limit, kube_option_name(option));
+	}
+	return limit;
+}
+
 static int set_naming(const struct kube_group *g, struct vip_config *vip)
 {
 	(void)text_copy(vip->name, sizeof vip->name, g->name);
@@ -92,9 +111,9 @@ int kube_options_add(const struct kube_draft *d)
 	if (set_naming(d->group, vip) != 0)
 		return ERR_NO_MEMORY;
 	vip->when_all_down = ALL_DOWN_SEND;
-	vip->limits.pps = agree_on_limit(d, now, KUBE_OPTION_MAX_PPS, now->limits.pps);
-	vip->limits.bps = agree_on_limit(d, now, KUBE_OPTION_MAX_BPS, now->limits.bps);
-	vip->limits.syn_per_s = agree_on_limit(d, now, KUBE_OPTION_MAX_SYN, now->limits.syn_per_s);
+	vip->limits.pps = choose_limit(d, now, KUBE_OPTION_MAX_PPS, now->limits.pps);
+	vip->limits.bps = choose_limit(d, now, KUBE_OPTION_MAX_BPS, now->limits.bps);
+	vip->limits.syn_per_s = choose_limit(d, now, KUBE_OPTION_MAX_SYN, now->limits.syn_per_s);
 	vip->drain_s = (uint32_t)agree_on(d, KUBE_OPTION_DRAIN, now->drain_s, default_drain_s(d));
 	vip->idle_tcp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_TCP, now->idle_tcp_s, KUBE_IDLE_TCP_S);
 	vip->idle_udp_s = (uint32_t)agree_on(d, KUBE_OPTION_IDLE_UDP, now->idle_udp_s, 0);

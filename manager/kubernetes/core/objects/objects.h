@@ -71,11 +71,6 @@ struct kube_options {
 	bool is_unclear[KUBE_OPTIONS]; // the value is bad or the key misspelt, so the setting in force stays
 };
 
-static inline bool kube_option_is_limit(enum kube_option option)
-{
-	return option == KUBE_OPTION_MAX_PPS || option == KUBE_OPTION_MAX_BPS || option == KUBE_OPTION_MAX_SYN;
-}
-
 struct kube_ingress {
 	struct ip_addr addr; // all 0: the entry has no address
 	bool is_proxy;

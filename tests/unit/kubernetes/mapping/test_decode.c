@@ -41,9 +41,10 @@ START_TEST(annotations_take_units_up_to_their_limits)
 		(void)text_format(annotation, sizeof annotation, "'%s':'%s'", kube_option_name(cases[i].option), cases[i].text);
 		scene_begin(1);
 		ck_assert_uint_eq(scene_service(0, annotation, "")->options.values[cases[i].option], cases[i].want);
-		const bool must_wait = cases[i].want == 0 && kube_option_is_limit(cases[i].option);
-		ck_assert_msg((scene_map() == NULL) == must_wait, "%s", annotation);
-		ck_assert_str_eq(scene_reasons(0), cases[i].want != 0 ? "" : "InvalidAnnotation");
+		ck_assert_msg(scene_map() != NULL, "%s", annotation);
+		const struct kube_problems *p = &scene.outcomes[0].problems;
+		ck_assert_msg(cases[i].want != 0 ? p->n == 0 : p->n > 0 && strcmp(p->items[0].reason, "InvalidAnnotation") == 0,
+		              "%s", annotation);
 	}
 }
 END_TEST

@@ -174,18 +174,15 @@ START_TEST(proxy_mode_needs_node_ports)
 }
 END_TEST
 
-START_TEST(no_service_starts_without_the_limit_that_it_asks_for)
+START_TEST(a_service_says_which_limit_it_has_instead_of_an_unclear_one)
 {
+	const struct kube_problem *effect = &scene.outcomes[0].problems.items[1];
 	scene_begin(1);
-	ck_assert_ptr_null(map_service("'ananta.io/max-bps':'fast'", ""));
-	ck_assert_ptr_null(map_service("'ananta.io/max-bsp':'1G'", ""));
-	ck_assert(!scene.outcomes[0].has_family[KUBE_IPV4]);
-	ck_assert_ptr_nonnull(map_service("", ""));
-	ck_assert_ptr_nonnull(map_service("'ananta.io/max-bps':'fast'", "")); // a typo does not end a running Service
-	ck_assert_str_eq(scene_reasons(0), "InvalidAnnotation");
-	map_service("'ananta.io/share':'k'", "");
-	scene_service(1, "'ananta.io/share':'k','ananta.io/max-pps':'5m'", "'ports':[{'port':81}]");
-	ck_assert(scene_map()->n_endpoints == 1 && !scene.outcomes[1].has_family[KUBE_IPV4]);
+	ck_assert_uint_eq(map_service("'ananta.io/max-bps':'fast'", "")->limits.bps, 0);
+	ck_assert_str_eq(effect->text, "the Service runs without a limit until ananta.io/max-bps is corrected");
+	ck_assert_uint_eq(map_service("'ananta.io/max-bps':'1M'", "")->limits.bps, 1000000);
+	ck_assert_uint_eq(map_service("'ananta.io/max-bsp':'2M'", "")->limits.bps, 1000000);
+	ck_assert_str_eq(effect->text, "the limit stays at 1000000 until ananta.io/max-bps is corrected");
 }
 END_TEST
 
@@ -238,5 +235,5 @@ SUITE_MAIN("kubernetes-mapping", tcp_and_udp_share_a_port_and_sctp_is_refused,
            only_a_clear_request_places_or_moves_a_vip, dual_stack_takes_the_families_that_pool_and_nodes_have,
            source_ranges_fail_closed, ports_and_ranges_are_served_up_to_their_limits, a_typo_keeps_the_setting_in_force,
            an_operators_settings_stay, proxy_mode_needs_node_ports, the_older_service_wins_a_shared_address,
-           no_service_starts_without_the_limit_that_it_asks_for, the_fallback_only_follows_the_pods,
+           a_service_says_which_limit_it_has_instead_of_an_unclear_one, the_fallback_only_follows_the_pods,
            a_lack_of_memory_gives_no_partial_document)
