@@ -212,6 +212,8 @@ static uint64_t find_factor(const struct unit_row *u, const char *text, size_t n
 
 static const char *explain_suffix(const struct unit_row *u, const char *text, size_t n)
 {
+	if ((unsigned char)text[0] > '~')
+		return "it contains an invisible or non-ASCII character";
 	if (u->suffixes == times && has_word("M month months ", text, n))
 		return "months differ in length; write days like 30d, or minutes like 30m";
 	if (u->suffixes == multiples && text[0] == 'm')

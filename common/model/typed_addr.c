@@ -18,12 +18,14 @@ static const char *find_cause(const char *text)
 	struct ip_addr addr;
 	uint16_t port;
 	for (const char *at = text; *at != '\0'; at++)
-		if ((unsigned char)*at > '~')
+		if ((unsigned char)*at > '~' || (*at < ' ' && *at != '\t'))
 			return ": it contains an invisible or non-ASCII character";
 	if (strstr(text, "://") != NULL)
 		return ": it is a URL";
 	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)
 		return ": leave out the port";
+	if (strchr(text, '/') != NULL && strchr(strchr(text, '/'), '.') != NULL)
+		return ": write the prefix length instead of a netmask, like /24";
 	if (strchr(text, '%') != NULL)
 		return ": leave out the zone, from % on";
 	if (strpbrk(text, " \t,;") != NULL)
@@ -37,6 +39,11 @@ static const char *find_cause(const char *text)
 
 int typed_prefix_parse_any(const char *text, struct ip_prefix *ret_prefix, struct error *err)
 {
+	char line[IP_PREFIX_TEXT_BYTES + sizeof "[]"];
+	const size_t n = strcspn(text, "\r\n"); // the end of a line, as from a file of Windows or a block of YAML
+	if (text[n + strspn(text + n, "\r\n")] == '\0' && n < sizeof line &&
+	    text_format(line, sizeof line, "%.*s", (int)n, text))
+		text = line;
 	char bare[IP_PREFIX_TEXT_BYTES];
 	const char *end = text[0] == '[' ? strchr(text, ']') : NULL;
 	const bool has_brackets = end != NULL && (end[1] == '\0' || end[1] == '/') && strchr(text, ':') != NULL &&

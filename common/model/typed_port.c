@@ -1,5 +1,6 @@
 #include "common/model/typed_port.h"
 
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/model/traffic.h"
 #include "common/model/typed_addr.h"
@@ -22,7 +23,7 @@ int typed_protocol_parse(const char *text, uint8_t *ret_protocol, struct error *
 int typed_port_parse(const char *text, uint16_t *ret_port, struct error *err)
 {
 	uint64_t port;
-	if (!text_parse_u64(text, 1, UINT16_MAX, &port))
+	if (quantity_parse(text, UNIT_PLAIN, 1, UINT16_MAX, &port, NULL) != 0)
 		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s\"", text);
 	*ret_port = (uint16_t)port;
 	return 0;
@@ -48,11 +49,16 @@ static int parse_transport(const char *text, uint8_t *ret_protocol, struct error
 
 int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct error *err)
 {
-	char first[PORTS_TEXT_BYTES];
+	char copy[PORTS_TEXT_BYTES];
+	char *first = copy;
 	struct typed_ports p = { 0 };
-	if (!text_copy(first, sizeof first, text))
+	if (!text_copy(copy, sizeof copy, text))
 		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s...\"", text);
-	const char *protocol = cut_at(first, "/");
+	char *protocol = cut_at(first, "/");
+	if (protocol != NULL && field_word_parse(traffic_protocols, first) != NULL) { // udp/53, as firewalls write it
+		first = protocol;
+		protocol = copy;
+	}
 	if (strchr(first, '.') != NULL && strchr(first, ':') != NULL)
 		return error_set(err, ERR_INVALID, "takes no address; write it like 443:8443, got \"%.60s\"", text);
 	const char *target = cut_at(first, strstr(first, "->") != NULL ? "->" : ":");

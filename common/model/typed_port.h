@@ -18,7 +18,7 @@ struct typed_ports {
 	uint8_t protocol; // TCP or UDP
 };
 
-// PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL]. Docker's PORT->TARGET is read, too. ERR_INVALID.
+// PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL]. Also PORT->TARGET and PROTOCOL/PORT. ERR_INVALID.
 NODISCARD int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct error *err);
 
 // Parts that are not given are empty or 0.

@@ -15,11 +15,14 @@ const struct argument *operation_argument(const struct operation *op, const char
 	return NULL;
 }
 
-static bool is_word_of(const char *words, const char *text)
+// Returns the word as `words` spells it, up to its closing quote. NULL: it is none of them.
+static const char *find_word(const char *words, const char *text)
 {
 	char quoted[NAME_BYTES];
-	return strpbrk(text, "'|") == NULL && text_format(quoted, sizeof quoted, "'%s'", text) &&
-	       strstr(words, quoted) != NULL;
+	if (strpbrk(text, "'|") != NULL || !text_format(quoted, sizeof quoted, "'%s'", text))
+		return NULL;
+	const char *found = strcasestr(words, quoted);
+	return found != NULL ? found + 1 : NULL;
 }
 
 // An operation gets each value in one spelling.
@@ -46,8 +49,10 @@ static void check_text(struct json_reader *r, const struct argument *a, const js
 		json_reader_fail(r, a->name, "%s", why.text);
 	else if (a->type == ARG_ADDRESS)
 		replace_value(r, a, json_from_addr(&addr));
-	else if (a->type == ARG_WORD && !is_word_of(a->shape, text))
+	else if (a->type == ARG_WORD && find_word(a->shape, text) == NULL)
 		json_reader_fail(r, a->name, "must be one of %s, got %s", a->shape, json_describe(value, got));
+	else if (a->type == ARG_WORD)
+		replace_value(r, a, json_stringn(find_word(a->shape, text), strlen(text)));
 }
 
 static void check_value(struct json_reader *r, const struct argument *a)

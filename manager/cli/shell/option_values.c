@@ -94,19 +94,24 @@ enum status option_values_check_empty(const struct command *c, int n_words, cons
 
 // ---- "none" ----
 
-// Released versions read `--tenants none` as a name, and it stays one where that tenant exists.
-static enum status find_tenant_none(struct cli *cli, bool *ret_exists)
+// Released versions read `--tenants none` as a name. It stays one unless the managers say that no such tenant exists.
+static enum status find_tenant_none(struct cli *cli, bool *ret_may_exist)
 {
 	struct api_call call;
 	json_t *tenant = NULL;
 	const enum status status = cli_try(cli, "tenant.show", json_pack("{s:s}", "tenant", "none"), &call, &tenant);
-	*ret_exists = tenant != NULL;
 	json_decref(tenant);
-	if (*ret_exists)
-		cli_complain("warning: --tenants: \"none\" is the name of a tenant here; --tenants \"\" clears the list");
-	if (status != STATUS_DONE || call.err.code == 0 || call.err.code == ERR_NOT_FOUND)
-		return status;
-	return cli_report(&call.err);
+	*ret_may_exist = call.err.code != ERR_NOT_FOUND;
+	return status;
+}
+
+static void warn_of_none_as_name(const struct options *o, option_set bit, const char *advice)
+{
+	char name[OPTION_NAME_BYTES];
+	for (struct list_reader l = { .rest = options_get(o, bit) }; options_has(o, bit) && list_next(&l);)
+		if (strcmp(l.item, "none") == 0)
+			cli_complain("warning: %s: \"none\" is read as a name here%s", option_name(option_usage(bit), name),
+			             advice);
 }
 
 enum status option_values_clear_lists(struct cli *cli, const struct command *c, int n_words, struct options *o)
@@ -124,6 +129,10 @@ enum status option_values_clear_lists(struct cli *cli, const struct command *c, 
 		if (!is_name)
 			o->values[index] = "";
 	}
+	if (status == STATUS_DONE)
+		warn_of_none_as_name(o, OPTION_TENANTS, (clearing & OPTION_TENANTS) != 0 ? "; '[]' clears the list" : "");
+	if (status == STATUS_DONE && !list_is_none(options_get(o, OPTION_GROUPS)))
+		warn_of_none_as_name(o, OPTION_GROUPS, "; '[]' clears the list");
 	return status;
 }
 

@@ -83,6 +83,7 @@ START_TEST(an_unclear_quantity_is_refused_with_its_cause)
 		{ UNIT_PLAIN, "1e4294967297", "too large" },
 		{ UNIT_PLAIN, "1e-400", "precise" },
 		{ UNIT_COUNT, "1k500", "like 500, 20k" },
+		{ UNIT_COUNT, "1\xc2\xa0k", "non-ASCII" },
 		{ UNIT_COUNT, "1000m", "a thousandth" },
 		{ UNIT_COUNT, "0.1Ki", "precise" },
 		{ UNIT_PER_SECOND, "1kbps", "like 500, 20k" },
@@ -184,6 +185,9 @@ START_TEST(roles_and_pools_use_the_common_parsers)
 	                 0);
 	ck_assert_uint_eq(pool.n_ranges, 3);
 	ck_assert_uint_eq(addr_range_size(&pool.ranges[1]), 5);
+	struct error err;
+	ck_assert_int_eq(pool_parse_ranges(&pool, "192.0.2.0/255.255.255.0", &err), ERR_INVALID);
+	ck_assert_ptr_nonnull(strstr(err.text, "netmask"));
 	fields_release(&pool_record, &pool);
 }
 END_TEST
@@ -198,7 +202,9 @@ START_TEST(ports_are_read_as_kubectl_and_docker_print_them)
 		{ "5000-5999/udp", "5000 5999 0 17" },
 		{ "65536", "a port must be 1 to 65535" },
 		{ "https", "a port must be 1 to 65535" },
-		{ "udp/53", "the protocol comes last" },
+		{ "UDP/53:5353", "53 0 5353 17" },
+		{ "80\r\n", "80 0 0 0" },
+		{ "udp:53", "the protocol comes last" },
 		{ "53/udp:5353", "the protocol comes last" },
 		{ "53/SCTP", "must be tcp or udp" },
 		{ "9-8", "must ascend" },
@@ -232,6 +238,7 @@ START_TEST(a_host_may_have_a_port_a_protocol_or_a_url)
 		{ "10.1.1.256:80", "is not an IP address" },
 		{ "[fe80::1%eth0]:80", "the zone" },
 		{ "[2001:db8::1:80", "write IPv6 as" },
+		{ "10.1.1.11\r\n", "<10.1.1.11 0 0 >" },
 		{ "web:", "a port must be" },
 	};
 	for (size_t i = 0; i < N(rows); i++) {

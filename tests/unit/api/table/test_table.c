@@ -98,7 +98,7 @@ START_TEST(a_wrong_argument_is_refused_by_name)
 	static const char *const cases[][2] = {
 		{ "{'name':'abc','dip':'::1','protocol':'udp','limit':1000.0,'cursor':null}", NULL },
 		{ "{'name':'a','dip':'[::1]','limit':'1e+03'}", NULL },
-		{ "{'name':'a','limit':'1k'}", NULL },
+		{ "{'name':'a','limit':'1k','protocol':'UDP'}", NULL },
 		{ "{}", "name: " },
 		{ "{'name':'abcd'}", "name: must have at most 3 bytes" },
 		{ "{'name':'a\\u0000b'}", "name: must not contain" },
@@ -118,7 +118,7 @@ START_TEST(a_wrong_argument_is_refused_by_name)
 		ck_assert_msg(cases[i][1] == NULL ? code == 0 && json_get_number(args, "limit") == 1000
 		                                  : code == ERR_INVALID && strstr(err.text, cases[i][1]) == err.text,
 		              "%s: %s", cases[i][0], err.text);
-		ck_assert(code != 0 || json_get_text(args, "dip")[0] != '[');
+		ck_assert(code != 0 || (json_get_text(args, "dip")[0] != '[' && json_get_text(args, "protocol")[0] != 'U'));
 		json_decref(args);
 	}
 }

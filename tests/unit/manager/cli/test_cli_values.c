@@ -66,13 +66,14 @@ START_TEST(none_clears_a_list_unless_it_is_a_name)
 	begin();
 	CHECK_RUN("ctl pool set default --tenants '[\"a\", \"b\"]' && " POOL_TENANTS, 0, "[\"a\",\"b\"]");
 	CHECK_RUN("ctl pool set default --tenants none && " POOL_TENANTS, 0, "[]");
+	CHECK_RUN("ctl pool set default --tenants none,a && " POOL_TENANTS, 0, "\"none\"", "is read as a name");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups none", 0, "");
 	CHECK_RUN(APPLY_GROUP("web", "shop") " && ctl dip set 10.1.1.11 --tenant shop --groups web", 0, "");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups none && " DIP_GROUPS, 0, "[]");
 	CHECK_RUN(APPLY_GROUP("none", "shop") " && ctl dip set 10.1.1.11 --groups none && " DIP_GROUPS, 0, "[\"none\"]");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups '[]' && " DIP_GROUPS, 0, "[]");
 	CHECK_RUN(APPLY_GROUP("web", "none") " && ctl pool set default --tenants none && " POOL_TENANTS, 0, "[\"none\"]",
-	          "is the name of a tenant");
+	          "is read as a name");
 	cluster_end(&cluster);
 }
 END_TEST
