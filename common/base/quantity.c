@@ -17,8 +17,8 @@
 typedef unsigned __int128 wide;
 
 struct suffix {
-	const char *spellings; // with a space after each. The first is printed. NULL ends a table
-	uint64_t factor;
+	const char *spellings; // with a space after each. The first is printed
+	uint64_t factor; // 0 ends a table
 	bool is_printed;
 };
 
@@ -203,7 +203,7 @@ static uint64_t find_factor(const struct unit_row *u, const char *text, size_t n
 			continue;
 		if (n_suffix == 0)
 			return u->bare_factor;
-		for (const struct suffix *s = u->suffixes; s->spellings != NULL; s++)
+		for (const struct suffix *s = u->suffixes; s->factor != 0; s++)
 			if (has_word(s->spellings, text, n_suffix))
 				return s->factor;
 	}
@@ -281,7 +281,7 @@ const char *quantity_format(uint64_t value, enum unit unit, char buf[QUANTITY_TE
 	wide rest = (wide)value * u->result_factor;
 	size_t n = 0;
 	(void)text_format(buf, QUANTITY_TEXT_BYTES, "%" PRIu64, value);
-	for (const struct suffix *s = u->suffixes; s->spellings != NULL && unit != UNIT_COUNT; s++) {
+	for (const struct suffix *s = u->suffixes; s->factor != 0 && unit != UNIT_COUNT; s++) {
 		if (!s->is_printed || rest < s->factor || (u->suffixes != times && rest % s->factor != 0))
 			continue;
 		(void)text_format(buf + n, QUANTITY_TEXT_BYTES - n, "%" PRIu64 "%.*s", (uint64_t)(rest / s->factor),

@@ -90,7 +90,7 @@ static const struct option_help option_helps[] = {
 	  "only VIPs whose labels match all of KEY=VALUE, KEY!=VALUE, KEY and !KEY, with commas between them" },
 	{ OPTION_TAKE_OVER, "", "replace VIPs of another owner or name. An operator may also take a resting address" },
 	{ OPTION_TO, "vip create",
-	  "the backends: addresses (IPv6 in brackets), or their names. PORT defaults to TARGET, or else to the VIP's" },
+	  "the backends: addresses (IPv6 in brackets), names or URLs. PORT defaults to TARGET, or else to the VIP's" },
 	{ OPTION_PORT, "vip create",
 	  "the VIP's ports, such as 80, 53/udp or 5000-5999. 443:8443 maps port 443 to the servers' 8443. Each port "
 	  "becomes "
@@ -105,7 +105,8 @@ static const struct option_help option_helps[] = {
 	{ OPTION_REPLACE, "", "replace the whole configuration of a VIP that has this name. It keeps its address" },
 	{ OPTION_LABELS, "", "labels for --selector" },
 	{ OPTION_PROBE, "",
-	  "the health check, such as tcp, http/healthz, http:10256/healthz, dns or none. With PORT:TARGET, a list gives "
+	  "the health check, such as tcp, http/healthz, http:10256/healthz, a URL, dns or none. With PORT:TARGET, a list "
+	  "gives "
 	  "each port its own. A single TCP port gets tcp by "
 	  "default, or passive health with --as-is" },
 	{ OPTION_WHEN_ALL_DOWN, "", "send (the default), refuse or withdraw" },
@@ -168,7 +169,7 @@ static const struct option_help option_helps[] = {
 	{ OPTION_GROUPS, "dip", "the DIP's security groups, or \"\" for none" },
 	{ OPTION_GROUPS, "", "the DIP's security groups" },
 	{ OPTION_EGRESS_PPS, "", "packets a second that the DIP may send. 0: the cluster's limit" },
-	{ OPTION_EGRESS_BPS, "", "bits a second that the DIP may send. 0: the cluster's limit" },
+	{ OPTION_EGRESS_BPS, "", "bits a second that the DIP may send, like 1.5G. 0: the cluster's limit" },
 	{ OPTION_PREFIXES, "host",
 	  "the DIPs and via addresses that the host may attach itself. Without any, only operators and placers can" },
 	{ OPTION_PREFIXES, "",

@@ -154,8 +154,8 @@ const struct global_option global_options[] = {
 	{ "--tls DIR",
 	  "the directory of your certificate, key and CA (default: ANANTA_TLS, the context, /etc/ananta/tls)" },
 	{ "-o text|json", "the output format (default: text)" },
-	{ "--timeout SECONDS",
-	  "the time limit for finding the leader and getting an answer (default: 5). With --wait, it limits the wait" },
+	{ "--timeout SECONDS", "the time limit for finding the leader and getting an answer, like 30 or 2m (default: 5). "
+	                       "With --wait, it limits the wait" },
 	{ "--help", "print help for anantactl, a noun or a command" },
 	{ "--version", "print the version" },
 	{ 0 },
