@@ -12,6 +12,7 @@
 #include "common/io/socket_address.h"
 #include "common/io/log.h"
 
+#define HANDSHAKE_NICE 10 // handshakes can wait, and the loop cannot
 #define BACKLOG 4096 // all hosts come at a time when the leader has changed
 #define ACCEPTS_PER_TURN 128 // of the loop; some 10 us each
 #define PAUSE_MS 100 // when there is no memory or descriptor for another one
@@ -313,7 +314,7 @@ int conn_listener_create(uv_loop_t *loop, const struct conn_listener_config *con
 	l->is_pipe = is_pipe;
 	l->slot_ms = CONN_SLOT_MS;
 	l->config.credentials = is_pipe ? NULL : credentials_ref(config->credentials);
-	if (config->n_threads > 0 && workers_create(loop, config->n_threads, &l->workers) != 0) {
+	if (config->n_threads > 0 && workers_create(loop, config->n_threads, HANDSHAKE_NICE, &l->workers) != 0) {
 		release(l);
 		return error_set(err, ERR_NO_MEMORY, "cannot start the connection threads");
 	}

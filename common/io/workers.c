@@ -1,6 +1,7 @@
 #include "common/io/workers.h"
 
 #include <stdbool.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -8,7 +9,6 @@
 #include "common/base/memory.h"
 
 #define THREADS_MAX 4
-#define NICE 10
 
 struct work_queue {
 	struct work *first;
@@ -16,7 +16,9 @@ struct work_queue {
 };
 
 struct workers {
-	uv_async_t wake; // the loop: there is work done
+	int done_fd; // an eventfd: there is work done
+	uv_poll_t wake;
+	int nice;
 	uv_mutex_t lock; // of all that follows
 	uv_cond_t has_work;
 	struct work_queue waiting;
@@ -43,10 +45,12 @@ static struct work *pop(struct work_queue *q)
 	return work;
 }
 
+// The loop often takes the CPU from the thread that wakes it, and on a busy machine the thread then waits for long.
+// So the thread must not hold the lock at that moment, nor be in uv_async_send, for whose end the loop would spin.
 static void run_thread(void *user)
 {
 	struct workers *w = user;
-	(void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE);
+	(void)setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, (id_t)gettid()) + w->nice);
 	uv_mutex_lock(&w->lock);
 	while (!w->is_ending) {
 		struct work *work = pop(&w->waiting);
@@ -58,14 +62,17 @@ static void run_thread(void *user)
 		work->run(work);
 		uv_mutex_lock(&w->lock);
 		push(&w->done, work);
-		uv_async_send(&w->wake);
+		uv_mutex_unlock(&w->lock);
+		(void)eventfd_write(w->done_fd, 1);
+		uv_mutex_lock(&w->lock);
 	}
 	uv_mutex_unlock(&w->lock);
 }
 
-static void on_wake(uv_async_t *wake)
+static void on_wake(uv_poll_t *wake, int status, int events)
 {
 	struct workers *w = wake->data;
+	(void)eventfd_read(w->done_fd, &(eventfd_t){ 0 });
 	uv_mutex_lock(&w->lock);
 	struct work *done = w->done.first;
 	w->done.first = NULL;
@@ -81,13 +88,15 @@ void workers_submit(struct workers *w, struct work *work)
 {
 	uv_mutex_lock(&w->lock);
 	push(&w->waiting, work);
-	uv_cond_signal(&w->has_work);
 	uv_mutex_unlock(&w->lock);
+	uv_cond_signal(&w->has_work);
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-	memory_free(handle->data);
+	struct workers *w = handle->data;
+	close(w->done_fd);
+	memory_free(w);
 }
 
 void workers_destroy(struct workers *w)
@@ -105,15 +114,23 @@ void workers_destroy(struct workers *w)
 	uv_close((uv_handle_t *)&w->wake, on_closed);
 }
 
-int workers_create(uv_loop_t *loop, uint32_t n_threads, struct workers **ret_workers)
+int workers_create(uv_loop_t *loop, uint32_t n_threads, int nice, struct workers **ret_workers)
 {
 	struct workers *w = memory_array(1, sizeof *w);
 	CHECK(n_threads > 0 && n_threads <= THREADS_MAX);
 	if (w == NULL)
 		return ERR_NO_MEMORY;
+	w->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	if (w->done_fd < 0 || uv_poll_init(loop, &w->wake, w->done_fd) != 0) {
+		if (w->done_fd >= 0)
+			close(w->done_fd);
+		memory_free(w);
+		return ERR_NO_MEMORY;
+	}
 	w->wake.data = w;
+	w->nice = nice;
 	CHECK(uv_mutex_init(&w->lock) == 0 && uv_cond_init(&w->has_work) == 0);
-	CHECK(uv_async_init(loop, &w->wake, on_wake) == 0);
+	CHECK(uv_poll_start(&w->wake, UV_READABLE, on_wake) == 0);
 	while (w->n_threads < n_threads && uv_thread_create(&w->threads[w->n_threads], run_thread, w) == 0)
 		w->n_threads++;
 	if (w->n_threads == 0) {

@@ -1,5 +1,4 @@
-// Threads that compute for a loop, after everything else that the machine has to do (nice): what they do can wait, and whoever uses the loop
-// cannot. (libuv has threads of its own; Raft's disk needs those.)
+// Threads that compute for a loop. (libuv has threads of its own; Raft's disk needs those.)
 //
 // Threads: all functions on that of the loop.
 #pragma once
@@ -16,8 +15,9 @@ struct work {
 	void (*on_done)(struct work *w); // on the loop's; may free it
 };
 
-// ERR_NO_MEMORY, also when there can be no thread.
-NODISCARD int workers_create(uv_loop_t *loop, uint32_t n_threads, struct workers **ret_workers);
+// `nice` is added to that of the program, for work that can wait.
+// ERR_NO_MEMORY, also when there can be no thread or descriptor.
+NODISCARD int workers_create(uv_loop_t *loop, uint32_t n_threads, int nice, struct workers **ret_workers);
 
 // In the order in which they come. The work is borrowed until it is done.
 void workers_submit(struct workers *w, struct work *work);
