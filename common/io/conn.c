@@ -75,11 +75,23 @@ void conn_close(struct conn *c)
 // ---- liveness ----
 
 static void on_timer(uv_timer_t *timer);
+static int send_frame(struct conn *c, const uint8_t *bytes, size_t n);
+
+static uint64_t ping_time(const struct conn *c)
+{
+	return c->last_tx_ms + c->ping_ms + c->ping_pause_ms;
+}
+
+static uint64_t dead_time(const struct conn *c)
+{
+	const uint64_t usual = c->last_rx_ms + c->dead_ms;
+	return usual > c->excused_until_ms ? usual : c->excused_until_ms;
+}
 
 static uint64_t next_time(const struct conn *c)
 {
-	uint64_t ping_at = c->last_tx_ms + c->ping_ms;
-	uint64_t dead_at = c->last_rx_ms + c->dead_ms;
+	uint64_t ping_at = ping_time(c);
+	uint64_t dead_at = dead_time(c);
 	if (c->state != CONN_OPEN)
 		return c->deadline_ms;
 	return ping_at < dead_at || c->is_paused ? ping_at : dead_at;
@@ -94,20 +106,57 @@ void conn_schedule(struct conn *c)
 		uv_timer_start(&c->timer, on_timer, at > now ? at - now : 1, 0);
 }
 
+// A connection that is not being read would not see the message that ends a pause, so it announces none.
+static void send_ping(struct conn *c)
+{
+	struct message ping = { .type = MESSAGE_PING };
+	uint8_t *bytes;
+	size_t n;
+	if (c->handler->take_bookmark != NULL)
+		ping.state_version = c->handler->take_bookmark(c, c->user);
+	if (c->handler->ping_pause_ms != NULL && !c->is_paused)
+		ping.pause_ms = c->handler->ping_pause_ms(c, c->user);
+	if (message_encode(&ping, &bytes, &n) != 0)
+		return;
+	c->ping_pause_ms = ping.pause_ms;
+	(void)send_frame(c, bytes, n);
+	memory_free(bytes);
+}
+
+// Clients cannot announce a pause, since they would delay the detection of their own failure.
+void conn_on_ping(struct conn *c, const struct message *ping)
+{
+	const uint32_t pause_ms = ping->pause_ms < CONN_PING_PAUSE_MAX_MS ? ping->pause_ms : CONN_PING_PAUSE_MAX_MS;
+	const bool may_pause = c->listener == NULL;
+	if (may_pause)
+		c->excused_until_ms = pause_ms > 0 ? c->last_rx_ms + c->dead_ms + pause_ms : 0;
+	if (ping->state_version != 0 && c->handler->on_bookmark != NULL)
+		c->handler->on_bookmark(c, ping->state_version, c->user);
+}
+
+void conn_on_other_message(struct conn *c)
+{
+	const uint64_t latest_ms = uv_now(c->timer.loop) + c->dead_ms;
+	if (c->ping_pause_ms == 0 && c->excused_until_ms <= latest_ms)
+		return;
+	c->ping_pause_ms = 0;
+	if (c->excused_until_ms > latest_ms)
+		c->excused_until_ms = latest_ms;
+	conn_schedule(c);
+}
+
 // The verdict waits for one more turn of the loop: when this program did not run for a while, what the peer has said
 // meanwhile is read in it.
 static void check_peer(struct conn *c, uint64_t now)
 {
-	bool is_silent = now - c->last_rx_ms >= c->dead_ms && !conn_slices_is_deferred(c) && !c->is_paused;
+	bool is_silent = now >= dead_time(c) && !conn_slices_is_deferred(c) && !c->is_paused;
 	if (is_silent && c->is_suspect) {
 		conn_fail(c, ERR_TIMEOUT, PEER_SILENT);
 		return;
 	}
 	c->is_suspect = is_silent;
-	if (now - c->last_tx_ms >= c->ping_ms) {
-		const uint64_t bookmark = c->handler->take_bookmark != NULL ? c->handler->take_bookmark(c, c->user) : 0;
-		(void)conn_send(c, &(struct message){ .type = MESSAGE_PING, .state_version = bookmark });
-	}
+	if (now >= ping_time(c))
+		send_ping(c);
 	conn_schedule(c);
 }
 
@@ -238,7 +287,7 @@ static uint8_t *copy_frame(const uint8_t *bytes, size_t n, size_t *ret_n)
 	return frame;
 }
 
-int conn_send_bytes(struct conn *c, const uint8_t *bytes, size_t n)
+static int send_frame(struct conn *c, const uint8_t *bytes, size_t n)
 {
 	size_t n_frame = 0;
 	if (c->state != CONN_OPEN)
@@ -251,6 +300,14 @@ int conn_send_bytes(struct conn *c, const uint8_t *bytes, size_t n)
 	}
 	uint8_t *frame = c->tls != NULL ? encrypt_frame(c, bytes, n, &n_frame) : copy_frame(bytes, n, &n_frame);
 	return write_out(c, frame, n_frame);
+}
+
+int conn_send_bytes(struct conn *c, const uint8_t *bytes, size_t n)
+{
+	const int code = send_frame(c, bytes, n);
+	if (code == 0)
+		conn_on_other_message(c);
+	return code;
 }
 
 int conn_send(struct conn *c, const struct message *m)

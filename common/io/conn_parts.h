@@ -67,6 +67,8 @@ struct conn {
 	uint64_t deadline_ms; // of connecting, securing or draining
 	uint32_t ping_ms;
 	uint32_t dead_ms;
+	uint32_t ping_pause_ms; // that the last ping has announced; 0: the pause has ended
+	uint64_t excused_until_ms; // the peer has announced a pause, and may be silent until then
 	bool is_paused; // conn_pause
 	bool is_suspect; // silent for too long, unless what it said waits to be read
 	uint8_t *rx; // what was said, decrypted
@@ -127,6 +129,8 @@ struct conn *conn_create(uv_loop_t *loop, bool is_pipe, const struct conn_handle
 NODISCARD int conn_add_tls(struct conn *c, struct credentials *credentials, bool is_server); // ERR_NO_MEMORY
 void conn_fail(struct conn *c, enum error_code code, const char *text);
 void conn_schedule(struct conn *c); // its deadline has changed
+void conn_on_ping(struct conn *c, const struct message *ping);
+void conn_on_other_message(struct conn *c); // it was sent or received
 void conn_begin_securing(struct conn *c);
 void conn_open(struct conn *c);
 void conn_flush(struct conn *c); // sends what the TLS session has to say

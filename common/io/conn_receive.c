@@ -47,10 +47,13 @@ static void deliver(struct conn *c, const uint8_t *bytes, size_t n)
 		refuse(c, m.request_id, &err);
 		return;
 	}
-	if (m.type != MESSAGE_PING && c->handler->on_message != NULL)
-		c->handler->on_message(c, &m, c->user);
-	else if (m.type == MESSAGE_PING && m.state_version != 0 && c->handler->on_bookmark != NULL)
-		c->handler->on_bookmark(c, m.state_version, c->user);
+	if (m.type == MESSAGE_PING) {
+		conn_on_ping(c, &m);
+	} else {
+		conn_on_other_message(c);
+		if (c->handler->on_message != NULL)
+			c->handler->on_message(c, &m, c->user);
+	}
 	message_fini(&m);
 }
 

@@ -381,6 +381,7 @@ struct message {
 	struct bearer bearer; // from gateways
 	bool is_for_reading; // the request is no part of a change, so a tenant needs the verb "read"
 	union {
+		uint32_t pause_ms; // PING
 		struct error error;
 		char leader[ENDPOINT_TEXT_BYTES]; // REDIRECT: ADDRESS:PORT, "" when none is known
 		struct subscribe subscribe;

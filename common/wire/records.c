@@ -1116,6 +1116,9 @@ ROWS(audit_page) = {
 };
 RECORD_OF(audit_page, "a page of the audit record");
 
+ROWS(ping) = { { MESSAGE("pause_ms", pause_ms) } };
+RECORD_OF(ping, "a ping");
+
 static const struct record empty_record = { "nothing", NULL, 0, NULL };
 
 #define WHOLE(type, number, record)                                          \
@@ -1128,7 +1131,7 @@ static const struct record empty_record = { "nothing", NULL, 0, NULL };
 	}
 
 const struct message_body message_bodies[] = {
-	WHOLE(PING, PING, empty),
+	WHOLE(PING, PING, ping),
 	WHOLE(ERROR, ERROR, error),
 	WHOLE(REDIRECT, REDIRECT, redirect),
 	PART(SUBSCRIBE, SUBSCRIBE, subscribe, subscribe),

@@ -152,6 +152,12 @@ static uint64_t take_bookmark(struct conn *c, void *user)
 	return p != NULL && p->state == PEER_SUBSCRIBED ? agent_queue_take_bookmark(p->node) : 0;
 }
 
-const struct conn_handler peer_handler = { .take_bookmark = take_bookmark,
-	                                       .on_message = on_message,
-	                                       .on_close = on_close };
+static uint32_t ping_pause_ms(struct conn *c, void *user)
+{
+	const struct peer *p = user;
+	return p != NULL && p->state == PEER_SUBSCRIBED ? subscriptions_ping_pause_ms(p) : 0;
+}
+
+const struct conn_handler peer_handler = {
+	.take_bookmark = take_bookmark, .ping_pause_ms = ping_pause_ms, .on_message = on_message, .on_close = on_close
+};

@@ -21,6 +21,7 @@
 #include "manager/io/peers/roster.h"
 
 #define SUBSCRIBER_DEAD_MIN_MS 1000
+#define IDLE_PINGS_PER_S 4000 // of the leader, to all agents
 #define STREAMED_VERSIONS 256 // a mux that is further behind gets its delta as a stream
 #define CHANGES_PER_MS 5 // that a node takes in, however busy its machine is; it says nothing meanwhile
 
@@ -48,6 +49,17 @@ static void watch_peer(struct peer *p)
 	if (dead_ms < SUBSCRIBER_DEAD_MIN_MS)
 		dead_ms = SUBSCRIBER_DEAD_MIN_MS;
 	conn_set_liveness(p->conn, CONN_SUBSCRIBER_PING_MS, (p->has_acked ? dead_ms : CONN_DEAD_MS) + p->busy_ms);
+}
+
+// An agent's own pings show that its host lives, so they keep their pace. The leader's pings only tell an idle agent
+// when to look for another leader, and no new leader could accept more than IDLE_PINGS_PER_S agents a second.
+uint32_t subscriptions_ping_pause_ms(const struct peer *p)
+{
+	const uint32_t interval_ms = p->server->machine.state.store.hosts.n * 1000 / IDLE_PINGS_PER_S;
+	if (p->subscribe.role != ROLE_AGENT || p->schema < SCHEMA_STAYS || interval_ms <= CONN_SUBSCRIBER_PING_MS)
+		return 0;
+	const uint32_t pause_ms = interval_ms - CONN_SUBSCRIBER_PING_MS;
+	return pause_ms < CONN_PING_PAUSE_MAX_MS ? pause_ms : CONN_PING_PAUSE_MAX_MS;
 }
 
 // Muxes are told of every lease, agents of those that all muxes know.

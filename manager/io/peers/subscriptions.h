@@ -11,5 +11,6 @@ void subscriptions_pump_muxes(struct server *s);
 void subscriptions_send(struct peer *p); // what is due to it
 
 void subscriptions_allow_silence(struct peer *p, uint32_t n_changes); // while it takes in an update of so many
+uint32_t subscriptions_ping_pause_ms(const struct peer *p); // to announce with the next ping (conn.h)
 
 extern const struct service subscriptions_hooks;

@@ -492,9 +492,7 @@ void idle_run(const struct bench_options *options)
 	run_for(options->seconds * 1000ULL);
 	double passed = since_ms(begin_ns) / 1000;
 	double used = cpu_seconds(leader) - before;
-	printf(
-		"%u idle agents: the leader takes %.1f %% of a core, %.1f us a ping (each way %u a second); %u have lost it\n",
-		world.n, used / passed * 100, used / passed / (2.0 * world.n * 1000 / CONN_SUBSCRIBER_PING_MS) * 1e6,
-		world.n * 1000 / CONN_SUBSCRIBER_PING_MS, world.n - world.n_up);
+	printf("%u idle agents: the leader takes %.1f %% of a core; %u have lost it\n", world.n, used / passed * 100,
+	       world.n - world.n_up);
 	end();
 }

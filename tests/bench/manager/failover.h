@@ -8,5 +8,5 @@
 
 void failover_run(const struct bench_options *options);
 
-// manager-bench --idle: what agents that have nothing to say cost the leader. Each pings it, and it them, every CONN_SUBSCRIBER_PING_MS.
+// manager-bench --idle: what agents that have nothing to say cost the leader.
 void idle_run(const struct bench_options *options);

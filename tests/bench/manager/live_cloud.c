@@ -17,7 +17,7 @@ enum {
 	FILL_CHANGES = 200, // of one command
 	N_CHANGES = 200, // of each kind
 	N_RUNS = 9, // of each anantactl command
-	IDLE_MS = 3000,
+	IDLE_MS = 5000,
 	SETTLE_MS = 200, // for the updates of the last change
 	CHURN_MS = 25, // between commands: 20 starts and 20 stops a second
 	CHURN_STRIDE = 7919, // from one VM to the next: a prime, so that all get their turn
@@ -112,12 +112,14 @@ static void measure_idle(void)
 {
 	clock_sleep(IDLE_MS);
 	world.leader = cluster_leader(&world.cluster);
+	const uint32_t n_downs = world.agents->n_downs;
 	const double before = leader_ms();
 	const double began = now_ms();
 	clock_sleep(IDLE_MS);
 	world.idle_share = (leader_ms() - before) / (now_ms() - began);
 	printf("idle: the leader's main thread uses %.1f %% of a core, which the figures below leave out\n",
 	       world.idle_share * 100);
+	printf("  %u agents are connected; %u lost connections\n", world.agents->n_up, world.agents->n_downs - n_downs);
 }
 
 // ---- single changes ----

@@ -6,6 +6,8 @@
 
 #include "common/base/text.h"
 
+#define AGENTS_MAX 9980 // with the hosts that ask for ports, the cluster is then full
+
 static const char help[] =
 	"manager-bench: SNAT allocations of three real managers on the loopback address, with two muxes that acknowledge\n"
 	"and agents that return what they got.\n"
@@ -83,9 +85,9 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'c': o.is_configure = true; break;
 		case 't': o.is_storm = true; break;
 		case 'p': o.is_metrics = true; break;
-		case 'o': o.n_failover = number("failover", optarg, 10000); break;
+		case 'o': o.n_failover = number("failover", optarg, AGENTS_MAX); break;
 		case 'r': o.is_restart = true; break;
-		case 'i': o.n_idle = number("idle", optarg, 10000); break;
+		case 'i': o.n_idle = number("idle", optarg, AGENTS_MAX); break;
 		case 'C': o.n_cloud = number("cloud", optarg, 10000); break;
 		case 'L': o.n_live = number("live", optarg, 10000); break;
 		case '6': o.has_ip6 = true; break;

@@ -105,6 +105,7 @@ ananta_test(manager-permissions VIRTUAL SOURCES io/test_permissions.c DEPENDS te
 ananta_test(manager-read-barriers VIRTUAL SOURCES io/test_read_barriers.c DEPENDS test_inner_manager)
 ananta_test(manager-answers VIRTUAL SOURCES io/test_answers.c DEPENDS test_inner_manager)
 ananta_test(manager-agent-queue VIRTUAL SOURCES io/test_agent_queue.c DEPENDS test_inner_manager)
+ananta_test(manager-liveness VIRTUAL SOURCES io/test_liveness.c DEPENDS test_inner_manager)
 ananta_test(manager-rollback VIRTUAL SOURCES io/test_rollback.c DEPENDS test_inner_manager)
 ananta_test(manager-shares VIRTUAL SOURCES io/test_shares.c DEPENDS test_inner_manager)
 ananta_test(manager-streams VIRTUAL SOURCES io/test_streams.c DEPENDS test_inner_manager test_vips)
