@@ -14,8 +14,8 @@
 // conn_set_liveness says. Time in which this program did not run does not count as the peer's silence: what came meanwhile
 // is read first. What cannot be sent at once is queued up to CONN_QUEUE_BYTES; beyond that the peer is too slow and the connection closes. A frame
 // over MESSAGE_MAX_BYTES, or one that does not decode, closes it, with the reason; who sent the latter gets it as an ERROR.
-// The accepting side may announce a pause with a ping: its next ping comes so much later, and the peer waits so much longer. Any
-// other message in either direction ends the pause, so a peer that has sent something notices a silence as soon as ever.
+// The accepting side may announce a pause with a ping: its next ping comes so much later, and the peer waits so much
+// longer. Any other message in either direction ends the pause, so a peer that has sent something waits as usual.
 // Threads: everything on the thread of its uv loop. No callback is made from inside conn_connect or conn_send.
 #pragma once
 
@@ -54,7 +54,7 @@ struct conn_handler {
 	// A ping may carry a version, its bookmark: the sender is asked for one (0: none), and the receiver is told. May be NULL.
 	uint64_t (*take_bookmark)(struct conn *c, void *user);
 	void (*on_bookmark)(struct conn *c, uint64_t version, void *user);
-	// The pause to announce with a ping, up to CONN_PING_PAUSE_MAX_MS. It must be 0 for a peer before 0.4.0. May be NULL.
+	// The pause to announce with a ping, up to CONN_PING_PAUSE_MAX_MS. 0 for peers before 0.4.0. May be NULL.
 	uint32_t (*ping_pause_ms)(struct conn *c, void *user);
 };
 

@@ -301,7 +301,7 @@ int audit_create(uv_loop_t *loop, const struct audit_config *config, const char 
                  struct audit **ret_audit)
 {
 	struct audit *a = memory_array(1, sizeof *a);
-	// At a lower priority than the loop, the thread would fall behind on a busy machine, and records would fill the memory.
+	// At a lower priority, the thread would fall behind on a busy machine, and its queue would fill the memory.
 	if (a == NULL || workers_create(loop, 1, 0, &a->workers) != 0) {
 		memory_free(a);
 		return ERR_NO_MEMORY;

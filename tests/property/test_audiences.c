@@ -117,7 +117,7 @@ static bool wants_via(const struct agent *a, const struct dip_info *dip)
 		if ((vip_config_has_dip(&servers, &dip->dip) || has_held(&servers, &dip->dip)) && wants_vip(a, store_vip(s, i)))
 			return true;
 	}
-	return s->schema < SCHEMA_SCALE || !settings_cover_via(&s->settings, dip);
+	return !settings_cover_via(&s->settings, s->schema, dip);
 }
 
 static bool wants_address(const struct agent *a, const struct ip_addr *addr)
@@ -156,9 +156,9 @@ static bool wants(const struct agent *a, struct change *c)
 		return c->standing.who.role == IDENTITY_MANAGER;
 	if (kind != OBJECT_DIP)
 		return !object_is_mark(kind) && !object_is_of_trust(kind);
-	if (c->dip.is_stopped)
+	if (c->dip.is_stopped && leader->store.schema < SCHEMA_STAYS)
 		return false;
-	if (is_here(a, &c->key.addr) || (dip_info_has_via(&c->dip) && wants_via(a, &c->dip)))
+	if (is_here(a, &c->key.addr) || (!c->dip.is_stopped && dip_info_has_via(&c->dip) && wants_via(a, &c->dip)))
 		return true;
 	c->dip = (struct dip_info){ .dip = c->key.addr };
 	return wants_address(a, &c->key.addr);
@@ -199,6 +199,8 @@ static struct change any_settings(void)
 	struct cluster_settings *s = &c.settings;
 	if (pick(4) > 0)
 		s->host_prefixes[s->n_host_prefixes++] = (struct ip_prefix){ addr_of("10.0.0.0"), 24 };
+	if (pick(4) == 0)
+		s->host_prefixes[s->n_host_prefixes++] = (struct ip_prefix){ addr_of("10.128.0.0"), 26 };
 	if (pick(4) > 0)
 		s->no_snat[s->n_no_snat++] = (struct ip_prefix){ addr_of("fd00:2::"), 64 };
 	if (pick(4) > 0)
@@ -304,7 +306,7 @@ static struct change any_change(void)
 // Many are refused, some after their first change.
 static void apply_any_command(uint32_t schema)
 {
-	now_ms += pick(10000);
+	now_ms += pick(200) == 0 ? TOPICS_LOG_AGE_S * 1000ULL : pick(10000);
 	struct state_command commands[2] = { { .time_ms = now_ms, .terms.schema = schema } };
 	commands[1] = commands[0];
 	for (uint32_t n = pick(3) > 0 ? 1 : pick(4); n > 0; n--) {
@@ -355,6 +357,9 @@ static void advance(struct agent *a)
 	for (const struct topic *t; (t = fanout_next(&fanout, leader, mono_from_us(0))) != NULL;)
 		for (int i = 0; i < N_HOSTS; i++)
 			agents[i].is_woken |= is_named(t, &agents[i]);
+	// A real leader registers the host of each agent. Without one, expired entries count as missed.
+	a->is_woken |= store_lookup_host(&leader->store, a->host) == NULL &&
+	               a->d.sent_version < leader->audiences.topics.dropped_version;
 	if (!a->is_connected) {
 		distribution_init(&a->d, AUDIENCE_AGENT, a->host, a->store.cluster.cluster_id, a->store.version, 0, leader);
 		a->d.schema = a->schema;
@@ -376,6 +381,15 @@ static void advance(struct agent *a)
 	}
 }
 
+static uint32_t schema_at(uint32_t step)
+{
+	if (step < N_STEPS / 10)
+		return 0;
+	if (step < N_STEPS / 5)
+		return SCHEMA_OWNERS;
+	return step < N_STEPS / 2 ? SCHEMA_SCALE : SCHEMA_STAYS;
+}
+
 static void run_round(void)
 {
 	for (int i = 0; i < 2; i++) {
@@ -391,7 +405,7 @@ static void run_round(void)
 	for (uint32_t step = 0; step < N_STEPS; step++) {
 		struct cluster_state *follower = &replicas[leader == &replicas[0]];
 		struct agent *a = &PICK(agents);
-		apply_any_command(step < N_STEPS / 10 ? 0 : step < N_STEPS / 5 ? SCHEMA_OWNERS : SCHEMA_SCALE);
+		apply_any_command(schema_at(step));
 		if (pick(100) == 0)
 			replace_by_snapshot(follower);
 		if (pick(60) == 0)

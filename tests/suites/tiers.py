@@ -10,13 +10,13 @@ from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, FILLS, LAB, WAITS, Job, programs_of
 
 DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "report", "mutate", "monitoring", "history", "pure", "virtual",
-                 "sim", "corpus", "growth", "tenant-memory", "openapi"]
+                 "sim", "corpus", "growth", "growth-ip6", "tenant-memory", "openapi"]
 STEADY = ["real", "released", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "lab-lengthy", "lab-ci", "behaviour", "reasons", "kubernetes",
           "console-lint", "console-lab"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "asan-all", "tsan", "lint-all", "cards", "packages",
-        "distributions", "kubernetes-long", "pod-change", "tenant-cost", "api-long", "console-long", "behaviour-long"]
+        "distributions", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -62,8 +62,10 @@ COMMANDS = {
     "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
     "pod-change": ("tests/bench/check-pod-change", CALCULATES, ["test-kubernetes-sync-size"]),
     "growth": ("tests/bench/check-growth", CALCULATES, ["config-bench"]),
+    "growth-ip6": ("tests/bench/check-growth --ip6 --no-prefixes", CALCULATES, ["config-bench"]),
     "tenant-cost": ("tests/bench/check-tenant-cost", CALCULATES, ["tenant-bench"]),
     "tenant-memory": ("tests/bench/check-tenant-memory", CALCULATES, ["tenant-memory"]),
+    "manager-memory": ("tests/bench/check-manager-memory", CALCULATES, ["manager-memory"]),
     "openapi": ("tests/api/check-description", CALCULATES, ["anantactl"]),
     "console-lint": (".ci/check-console", CALCULATES, ["anantactl"]),
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/objects/object.h"
+#include "common/model/schema.h"
 
 static inline bool ip_prefixes_contain(const struct ip_prefix *list, uint32_t n, const struct ip_addr *addr)
 {
@@ -24,9 +25,15 @@ static inline bool settings_cover_host(const struct cluster_settings *s, const s
 	       (ip_addr_is_unspecified(&host->addr6) || settings_have_host_address(s, &host->addr6));
 }
 
-// Does `snat.never` hold the DIP and its via? Then only agents that encapsulate packets for the DIP need it.
-static inline bool settings_cover_via(const struct cluster_settings *s, const struct dip_info *dip)
+// Is the via needed only by agents that encapsulate packets for the DIP? Then `snat.never` must hold it. If that does
+// not hold the DIP too, hosts that translate get its bare address. An address within `hosts.prefixes` still goes to
+// all, since the prefixes vouch for each address that an agent does not know.
+static inline bool settings_cover_via(const struct cluster_settings *s, uint32_t schema, const struct dip_info *dip)
 {
-	return ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->dip) &&
-	       ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->via);
+	if (schema < SCHEMA_SCALE || !ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->via))
+		return false;
+	if (ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->dip))
+		return true;
+	return schema >= SCHEMA_STAYS && !settings_have_host_address(s, &dip->dip) &&
+	       !settings_have_host_address(s, &dip->via);
 }

@@ -14,6 +14,13 @@ static bool is_step(const struct change *c)
 	return c->key.kind == OBJECT_DIP && !c->is_delete && move_is_start_or_stop(&c->dip.move);
 }
 
+// A bare address does not say whose it is, nor whether its VM runs.
+static bool is_taken(const struct store *store, const struct ip_addr *addr)
+{
+	const struct dip_info *dip = store_lookup_address(store, addr);
+	return dip != NULL && dip->host[0] != '\0';
+}
+
 bool deferred_admits(const struct store *store, const struct change_list *command)
 {
 	if (command->n == 0 || !is_step(&command->items[0]) || deferred_entry(command, 0).n != command->n)
@@ -22,7 +29,7 @@ bool deferred_admits(const struct store *store, const struct change_list *comman
 	if (step->move.step == MOVE_STOP)
 		return true;
 	if (find_own(store, step) == NULL)
-		return step->move.may_defer && store_lookup_address(store, &step->dip) == NULL;
+		return step->move.may_defer && !is_taken(store, &step->dip);
 	const struct dip_policy *policy = store_lookup_policy(store, &step->dip);
 	return step->move.may_defer || command->n == 1 || command->items[1].is_delete ||
 	       (policy != NULL && fields_equal(&dip_policy_record, policy, command->items[1].policy));

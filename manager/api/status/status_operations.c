@@ -31,7 +31,8 @@ static const struct shape shapes[] = {
 	{ "Status",
 	  "{well: boolean, findings: [Finding] (the worst first), managers: ManagerCounts, muxes: MuxCounts|null, "
 	  "hosts: {...HostCounts, dips: integer, dips_stopped: integer, maintenance: {*: string}, "
-	  "needs_prefixes: boolean (the cluster is large and lacks the setting hosts.prefixes)}|null, "
+	  "needs_prefixes: boolean (the cluster is large and lacks the setting hosts.prefixes), "
+	  "needs_snat_never: boolean (many hosts are told of each new DIP, because snat.never lacks its network)}|null, "
 	  "vips: {...VipCounts, away_vips: [{vip: address, what: 'withdrawn'|'diverted'}], "
 	  "clients_denied: [{what: string, object: string, text: string, since: time|null}], without_packets: [address], "
 	  "more_without_packets: boolean (that list may be cut), advice: [string] (about that list)}|null, "

@@ -106,6 +106,10 @@ static void print_nodes(const json_t *muxes, const json_t *hosts, FILE *out)
 		fputs("              every agent is told of every host; avoid that with `anantactl settings set "
 		      "hosts.prefixes=PREFIX`\n",
 		      out);
+	if (json_get_flag(hosts, "needs_snat_never"))
+		fputs("              agents are told of every new DIP; name the DIPs' networks with `anantactl settings set "
+		      "snat.never+=PREFIX`\n",
+		      out);
 	print_maintenance(json_object_get(hosts, "maintenance"), out);
 	fprintf(out, "dips          %u attached", count_of(hosts, "dips"));
 	if (count_of(hosts, "dips_stopped") > 0)

@@ -319,7 +319,7 @@ bool host_view_needs_address(const struct host_view *v, const struct ip_addr *di
 	if (!topic_is_followed(audiences_addresses(&v->state->audiences, dip), v->host) ||
 	    ip_prefixes_contain(store->settings.no_snat, store->settings.n_no_snat, dip))
 		return false;
-	const struct dip_info *info = store_lookup_dip(store, dip);
+	const struct dip_info *info = audiences_lookup_address(store, dip);
 	const struct node_info *host = dip_info_is_machine(info) ? store_lookup_host(store, info->host) : NULL;
 	return info != NULL && !(node_info_only_claims(host, dip) && tenant_rules_hides_address(host, v->name));
 }

@@ -228,7 +228,7 @@ static struct uncovered index_via(struct cluster_state *s, struct ip_addr addr)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &addr);
 	const bool has_via = dip != NULL && dip_info_has_via(dip);
-	const bool is = has_via && (s->store.schema < SCHEMA_SCALE || !settings_cover_via(&s->store.settings, dip));
+	const bool is = has_via && !settings_cover_via(&s->store.settings, s->store.schema, dip);
 	(void)set_member(&s->audiences, SET_VIAS, &addr, has_via);
 	return (struct uncovered){ .was = set_member(&s->audiences, SET_UNCOVERED_VIAS, &addr, is), .is = is };
 }
@@ -250,22 +250,47 @@ static int compare_end(const void *key, const void *item)
 	return ip_addr_compare(dip, run->first) <= 0 || ip_prefix_contains(run->prefix, dip) ? 1 : -1;
 }
 
+static bool keeps_stopped_addresses(const struct store *store)
+{
+	return store->schema >= SCHEMA_STAYS;
+}
+
+const struct dip_info *audiences_lookup_address(const struct store *store, const struct ip_addr *addr)
+{
+	return keeps_stopped_addresses(store) ? store_lookup_address(store, addr) : store_lookup_dip(store, addr);
+}
+
 const struct dip_info *audiences_next_address(const struct store *store, const struct cluster_settings *settings,
                                               bool is_ip6, uint32_t *i)
 {
 	const struct ip_prefix families[2] = { { .addr = ip_addr_from_v4(0) }, { .bits = 0 } };
 	void *ignored;
-	while (*i < store->dips.n) {
-		const struct dip_info *dip = store_dip(store, (*i)++);
+	const uint32_t n = keeps_stopped_addresses(store) ? store_n_addresses(store) : store->dips.n;
+	while (*i < n) {
+		const struct dip_info *dip = store_address(store, (*i)++);
 		struct dip_run run = { &dip->dip, ip_addr_is_v4(&dip->dip) == is_ip6 ? &families[!is_ip6] : NULL };
 		for (uint32_t k = 0; run.prefix == NULL && k < settings->n_no_snat; k++)
 			if (ip_prefix_contains(&settings->no_snat[k], &dip->dip))
 				run.prefix = &settings->no_snat[k];
 		if (run.prefix == NULL)
 			return dip;
-		*i = paged_array_find(&store->dips, &run, compare_end, &ignored);
+		if (dip->is_stopped)
+			*i = store->dips.n + paged_array_find(&store->stopped, &run, compare_end, &ignored);
+		else
+			*i = paged_array_find(&store->dips, &run, compare_end, &ignored);
 	}
 	return NULL;
+}
+
+uint32_t audiences_count_address_followers(const struct cluster_state *s)
+{
+	uint32_t most = 0;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const struct dip_info *dip = audiences_next_address(&s->store, &s->store.settings, is_ip6, &(uint32_t){ 0 });
+		const uint32_t n = dip != NULL ? audiences_addresses(&s->audiences, &dip->dip)->followers.n : 0;
+		most = n > most ? n : most;
+	}
+	return most;
 }
 
 static bool are_same_prefixes(const struct ip_prefix *a, uint32_t n_a, const struct ip_prefix *b, uint32_t n_b)
@@ -297,7 +322,7 @@ static void follow_settings(struct cluster_state *s)
 		const struct uncovered u = index_host(s, store_host(&s->store, i)->name);
 		is_other |= u.was != u.is;
 	}
-	for (uint32_t i = are_dips_other ? addr_index_count(&a->sets, SET_VIAS) : 0; i > 0; i--) {
+	for (uint32_t i = are_dips_other || are_hosts_other ? addr_index_count(&a->sets, SET_VIAS) : 0; i > 0; i--) {
 		const struct uncovered u = index_via(s, *addr_index_at(&a->sets, SET_VIAS, i - 1));
 		is_other |= u.was != u.is;
 	}
@@ -362,8 +387,11 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	if (!a->is_open)
 		return 0;
 	note_topics(s, &c->key);
-	if (c->key.kind == OBJECT_DIP && !ip_prefixes_contain(a->settings.no_snat, a->settings.n_no_snat, addr) &&
-	    (store_lookup_dip(&s->store, addr) == NULL) != (c->is_delete || c->dip.is_stopped))
+	if (c->key.kind != OBJECT_DIP || ip_prefixes_contain(a->settings.no_snat, a->settings.n_no_snat, addr))
+		return a->topics.code;
+	const bool was_listed = audiences_lookup_address(&s->store, addr) != NULL;
+	const bool is_listed = !c->is_delete && (!c->dip.is_stopped || keeps_stopped_addresses(&s->store));
+	if (was_listed != is_listed)
 		add_note(a, audiences_addresses(a, addr)->id, c->key);
 	return a->topics.code;
 }

@@ -62,9 +62,16 @@ NODISCARD int audiences_note(struct cluster_state *s, const struct change *c);
 NODISCARD int audiences_commit(struct cluster_state *s, const struct touched_list *touched);
 void audiences_end(struct audiences *a);
 
-// The next attached DIP of the family outside snat.never, from *i on; NULL after the last. One search skips all DIPs of a prefix.
+// The DIP, if hosts that translate must know its address unless snat.never holds it. From SCHEMA_STAYS on that includes
+// those of stopped VMs, so that a start or stop is no news to these hosts.
+const struct dip_info *audiences_lookup_address(const struct store *store, const struct ip_addr *addr);
+
+// The next such DIP of the family outside snat.never, from *i on; NULL after the last. One search skips a whole prefix.
 const struct dip_info *audiences_next_address(const struct store *store, const struct cluster_settings *settings,
                                               bool is_ip6, uint32_t *i);
+
+// How many hosts get such DIPs, in the family with the most.
+uint32_t audiences_count_address_followers(const struct cluster_state *s);
 
 // Has the topic, which is a VIP's or NULL, this DIP among its vias?
 bool audiences_has_via(const struct topic *vip, const struct ip_addr *dip);

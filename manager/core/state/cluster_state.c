@@ -429,6 +429,7 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	audiences_begin(&s->audiences);
 	staging_expire(&s->staged, p.now_ms);
 	vip_versions_expire(&s->versions, p.now_ms);
+	topics_expire(&s->audiences.topics, p.now_ms);
 	int code = take_author(s, command->author, &p, err);
 	if (code == 0 && command->caller.token[0] != '\0')
 		code = access_check_caller(&s->store, &command->caller, &p.author, p.now_ms, err);

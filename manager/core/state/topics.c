@@ -7,6 +7,7 @@
 #include "common/base/sorted.h"
 
 #define MIN_BUCKETS 64
+#define MIN_ENTRIES 64
 
 // ---- topics ----
 
@@ -34,9 +35,18 @@ static struct topic **find_link(struct topic **buckets, uint32_t n_buckets, cons
 	return link;
 }
 
-static bool grow_buckets(struct topics *x)
+// The least power of two from `min` on that is above n.
+static uint32_t capacity_for(uint32_t n, uint32_t min)
 {
-	const uint32_t n_buckets = x->n_buckets == 0 ? MIN_BUCKETS : x->n_buckets * 2;
+	uint32_t capacity = min;
+	while (capacity <= n)
+		capacity *= 2;
+	return capacity;
+}
+
+static bool resize_buckets(struct topics *x)
+{
+	const uint32_t n_buckets = capacity_for(x->n, MIN_BUCKETS);
 	struct topic **buckets = memory_array(n_buckets, sizeof(struct topic *));
 	if (buckets == NULL)
 		return false;
@@ -61,7 +71,7 @@ struct topic *topics_ref(struct topics *x, struct topic_id id)
 {
 	struct topic *t = topics_lookup(x, id);
 	if (t == NULL) {
-		t = x->n < x->n_buckets || grow_buckets(x) ? memory_array(1, sizeof *t) : NULL;
+		t = x->n < x->n_buckets || resize_buckets(x) ? memory_array(1, sizeof *t) : NULL;
 		if (t == NULL) {
 			x->code = ERR_NO_MEMORY;
 			return NULL;
@@ -111,34 +121,70 @@ void topics_fini(struct topics *x)
 
 const struct topic_entry *topics_entry(const struct topics *x, uint64_t seq)
 {
-	const bool is_there = seq > 0 && seq <= x->last_seq && x->last_seq - seq < TOPICS_LOG_CAPACITY;
-	return is_there ? &x->entries[(seq - 1) % TOPICS_LOG_CAPACITY] : NULL;
+	const bool is_there = seq <= x->last_seq && x->last_seq - seq < x->n_entries;
+	return is_there ? &x->entries[seq % x->capacity] : NULL;
+}
+
+static uint64_t first_seq(const struct topics *x)
+{
+	return x->last_seq - x->n_entries + 1;
+}
+
+static bool resize_ring(struct topics *x)
+{
+	const uint32_t capacity = capacity_for(x->n_entries, MIN_ENTRIES);
+	struct topic_entry *entries = memory_resize(NULL, capacity, sizeof *entries);
+	if (entries == NULL)
+		return false;
+	for (uint64_t seq = first_seq(x); seq <= x->last_seq; seq++)
+		entries[seq % capacity] = *topics_entry(x, seq);
+	memory_free(x->entries);
+	x->entries = entries;
+	x->capacity = capacity;
+	return true;
+}
+
+static void drop_oldest(struct topics *x)
+{
+	const struct topic_entry *e = topics_entry(x, first_seq(x));
+	x->n_entries--;
+	x->dropped_version = e->version;
+	topics_unref(x, e->topic);
+	topics_unref(x, e->kind == ENTRY_LEFT ? e->left.topic : NULL);
+}
+
+void topics_expire(struct topics *x, uint64_t now_ms)
+{
+	x->now_s = (uint32_t)(now_ms / 1000);
+	while (x->n_entries > 0 && x->now_s - topics_entry(x, first_seq(x))->time_s >= TOPICS_LOG_AGE_S)
+		drop_oldest(x);
+	// Without memory for a smaller table, the larger one stays.
+	if (x->capacity > MIN_ENTRIES && x->n_entries < x->capacity / 4)
+		(void)resize_ring(x);
+	if (x->n_buckets > MIN_BUCKETS && x->n < x->n_buckets / 4)
+		(void)resize_buckets(x);
 }
 
 static void append(struct topics *x, struct topic_entry e)
 {
 	if (x->version == x->first_version)
 		return;
-	const uint32_t at = (uint32_t)(x->last_seq % TOPICS_LOG_CAPACITY);
-	struct topic_entry *entries = memory_grow(x->entries, at, &x->capacity, sizeof *entries);
-	if (entries == NULL) {
+	if (x->n_entries == x->capacity && x->capacity < TOPICS_LOG_CAPACITY && !resize_ring(x)) {
 		x->code = ERR_NO_MEMORY;
 		return;
 	}
-	x->entries = entries;
+	e.time_s = x->now_s;
 	e.version = x->version;
 	e.n_followers = e.topic->followers.n;
 	e.previous = e.topic->last;
-	e.topic->last = (struct entry_ref){ .version = x->version, .seq = ++x->last_seq };
 	e.topic->n_refs++;
 	if (e.kind == ENTRY_LEFT)
 		e.left.topic->n_refs++;
-	if (x->last_seq > TOPICS_LOG_CAPACITY) {
-		x->dropped_version = entries[at].version;
-		topics_unref(x, entries[at].topic);
-		topics_unref(x, entries[at].kind == ENTRY_LEFT ? entries[at].left.topic : NULL);
-	}
-	entries[at] = e;
+	if (x->n_entries == TOPICS_LOG_CAPACITY)
+		drop_oldest(x);
+	e.topic->last = (struct entry_ref){ .version = x->version, .seq = ++x->last_seq };
+	x->entries[x->last_seq % x->capacity] = e;
+	x->n_entries++;
 }
 
 void topics_append(struct topics *x, struct topic *t, enum entry_kind kind, const struct object_key *key)

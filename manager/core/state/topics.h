@@ -10,7 +10,8 @@
 #include "common/model/objects/object.h"
 #include "manager/core/state/addr_list.h"
 
-#define TOPICS_LOG_CAPACITY 32768
+#define TOPICS_LOG_CAPACITY 32768 // a power of two
+#define TOPICS_LOG_AGE_S 3600 // an agent that was away for longer, and has missed something, gets a snapshot
 
 enum topic_kind {
 	// Agents follow these three without an interest.
@@ -83,6 +84,7 @@ struct topic_entry {
 	struct topic *topic;
 	uint64_t version;
 	uint32_t n_followers; // of the topic, then
+	uint32_t time_s;
 	struct entry_ref previous; // of the same topic
 	enum entry_kind kind;
 	union {
@@ -103,6 +105,8 @@ struct topics {
 	uint32_t n_buckets; // a power of two, or 0
 	struct topic **buckets;
 	uint64_t last_seq;
+	uint32_t now_s; // that new entries get
+	uint32_t n_entries;
 	uint32_t capacity;
 	struct topic_entry *entries;
 };
@@ -120,6 +124,9 @@ void topics_unref(struct topics *x, struct topic *t);
 
 // `key`: of ENTRY_OBJECT, else NULL.
 void topics_append(struct topics *x, struct topic *t, enum entry_kind kind, const struct object_key *key);
+
+// Before each command: drops the entries that are too old, and with them the topics of objects that no longer exist.
+void topics_expire(struct topics *x, uint64_t now_ms);
 
 // NULL: the entry is not in the ring.
 const struct topic_entry *topics_entry(const struct topics *x, uint64_t seq);

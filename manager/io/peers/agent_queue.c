@@ -217,6 +217,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 	snat_stats_put(counters, n, "agent_updates", q->n_updates);
 	snat_stats_put(counters, n, "agent_snapshots", q->n_snapshots);
 	snat_stats_put(counters, n, "agent_bookmarks", q->n_bookmarks);
+	snat_stats_put(counters, n, "address_audience", audiences_count_address_followers(&s->machine.state));
 	snat_stats_put(counters, n, "agents_behind", q->n_behind);
 }
 

@@ -4,8 +4,7 @@
 // new addresses and names, and ends when all that the managers keep for a time has expired.
 //
 // Sweeps make the allocated bytes rise and fall. So the program prints their lowest and highest level in the second
-// half of the rounds, and fails if the lowest is over 5 % above that after the first round. The manager's ring of
-// recent changes (manager/core/state/topics.h) grows to a fixed size, so its level counts from when the ring is full.
+// half of the rounds, and fails if the lowest is over 5 % above that after the first round.
 #include <malloc.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -21,7 +20,6 @@ enum { CLOUD_HOSTS = 50, ROUNDS = 100, ROUND_SIZE = 600, GROWTH_PERCENT = 5, STE
 
 struct levels {
 	int64_t first;
-	int64_t base;
 	int64_t lowest;
 	int64_t highest;
 };
@@ -153,12 +151,12 @@ static void note_levels(struct levels *levels)
 static bool report(const struct levels *levels)
 {
 	bool is_ok = true;
-	printf("bytes     first round       base     lowest    highest\n");
+	printf("bytes     first round     lowest    highest\n");
 	for (int i = 0; i < N_PROGRAMS; i++) {
 		const struct levels *l = &levels[i];
-		const bool has_grown = 100 * l->lowest > (100 + GROWTH_PERCENT) * l->base;
-		printf("%-10s %10lld %10lld %10lld %10lld%s\n", names[i], (long long)l->first, (long long)l->base,
-		       (long long)l->lowest, (long long)l->highest, has_grown ? "  has grown" : "");
+		const bool has_grown = 100 * l->lowest > (100 + GROWTH_PERCENT) * l->first;
+		printf("%-10s %10lld %10lld %10lld%s\n", names[i], (long long)l->first, (long long)l->lowest,
+		       (long long)l->highest, has_grown ? "  has grown" : "");
 		is_ok = is_ok && !has_grown;
 	}
 	return is_ok;
@@ -178,12 +176,9 @@ int main(int argc, char **argv)
 	run_round(0);
 	struct levels levels[N_PROGRAMS];
 	for (int i = 0; i < N_PROGRAMS; i++)
-		levels[i] = (struct levels){ .first = n_bytes[i], .base = n_bytes[i], .lowest = INT64_MAX };
+		levels[i] = (struct levels){ .first = n_bytes[i], .lowest = INT64_MAX };
 	for (uint32_t round = 1; round < n_rounds; round++) {
-		const bool is_filling = state.audiences.topics.last_seq < TOPICS_LOG_CAPACITY;
 		run_round(round);
-		if (is_filling)
-			levels[LEADER].base = n_bytes[LEADER];
 		if (round >= n_rounds / 2)
 			note_levels(levels);
 	}

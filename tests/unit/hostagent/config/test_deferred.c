@@ -60,6 +60,9 @@ START_TEST(only_a_known_vm_starts_without_a_leader)
 	ck_assert(!deferred_admits(&store, &command));
 	c[0].dip.move.may_defer = true;
 	ck_assert(deferred_admits(&store, &command));
+	struct change bare = { .key = c[0].key, .dip.dip = c[0].dip.dip };
+	ck_assert_int_eq(store_apply(&store, &bare), 0);
+	ck_assert_msg(deferred_admits(&store, &command), "hosts that translate keep the address of a stopped VM");
 	c[0].dip.dip = store_dip(&store, 0)->dip;
 	ck_assert_msg(!deferred_admits(&store, &command), "the address is another VM's");
 	c[0] = step_of(MOVE_NONE, 1, 3);

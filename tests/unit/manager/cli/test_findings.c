@@ -503,6 +503,14 @@ START_TEST(a_large_cluster_without_prefixes_gets_a_hint_and_is_well)
 		print_page(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes });
 		ck_assert(strstr(page, "all is well") != NULL && (strstr(page, "hosts.prefixes") != NULL) == (row == 1));
 	}
+	struct cluster_reply *leader = &managers.items[1].reply;
+	leader->n_counters = 1;
+	for (uint64_t n_told = 199; n_told <= 200; n_told++) {
+		leader->counters[0] = (struct counter){ .name = "address_audience", .value = n_told };
+		print_page(&(struct status_facts){
+			.managers = &managers, .state = &state, .nodes = &(struct node_list){ .n = 200, .items = hosts } });
+		ck_assert(strstr(page, "all is well") != NULL && (strstr(page, "snat.never") != NULL) == (n_told == 200));
+	}
 	store_fini(&state);
 }
 END_TEST

@@ -168,6 +168,53 @@ START_TEST(beyond_the_ring_only_agents_that_missed_something_get_a_snapshot)
 }
 END_TEST
 
+START_TEST(an_hour_later_the_ring_is_empty_and_only_agents_that_missed_something_get_a_snapshot)
+{
+	begin(40, 4);
+	const uint64_t version = state.store.version;
+	const uint32_t n_topics = state.audiences.topics.n;
+	vm_event(0, 3, CLOUD_ATTACH);
+	put(cloud_put_group(99)); // no host follows this tenant
+	put((struct change){
+		.key = object_key_of_addr(OBJECT_GROUP, (struct ip_addr[]){ security_group_id("tenant00099", "servers") }),
+		.is_delete = true });
+	const uint64_t now_ms = state.audiences.topics.now_s * 1000ULL;
+	topics_expire(&state.audiences.topics, now_ms + (TOPICS_LOG_AGE_S - 1) * 1000ULL);
+	ck_assert_uint_eq(subscribe_all(version).n_snapshots, 0);
+	topics_expire(&state.audiences.topics, now_ms + TOPICS_LOG_AGE_S * 1000ULL);
+	ck_assert_uint_eq(state.audiences.topics.n_entries, 0);
+	ck_assert_uint_eq(state.audiences.topics.n, n_topics);
+	ck_assert_uint_eq(subscribe_all(version).n_snapshots, 5);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(an_ipv6_address_reaches_all_hosts_once_and_not_with_each_start)
+{
+	for (int has_vias = 0; has_vias < 2; has_vias++) {
+		cloud = cloud_default(40);
+		cloud.vms_per_host = 1;
+		cloud.vms_per_vip = cloud.vms_per_tenant = 4;
+		cloud.has_ip6 = true;
+		cloud.has_vias = has_vias;
+		cloud.has_prefixes = false;
+		cloud_state_init(&state, &cloud);
+		(void)subscribe_all(0);
+		ck_assert_uint_eq(audiences_count_address_followers(&state), 40);
+		const enum cloud_event events[] = { CLOUD_START, CLOUD_STOP, CLOUD_START, CLOUD_STOP, CLOUD_DETACH };
+		const uint32_t n_updates[] = { 40, 5, 5, 5, 40 };
+		for (size_t i = 0; i < sizeof events / sizeof *events; i++) {
+			vm_event(0, 3, events[i]);
+			ck_assert_uint_le(serve_all().n_updates, n_updates[i]);
+		}
+		cloud.has_prefixes = true;
+		put(cloud_put_settings(&cloud));
+		ck_assert_uint_eq(audiences_count_address_followers(&state), 0);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
 START_TEST(a_restarted_leader_sends_deltas_from_the_version_of_its_snapshot_on)
 {
 	begin(40, 4);
@@ -221,7 +268,9 @@ START_TEST(changes_of_a_wide_tenant_are_gathered_and_those_of_its_vip_are_not)
 }
 END_TEST
 
-SUITE_MAIN("fanout", a_tenant_comes_to_a_host_and_leaves_it_by_deltas_to_its_own_hosts,
+SUITE_MAIN("fanout", an_ipv6_address_reaches_all_hosts_once_and_not_with_each_start,
+           an_hour_later_the_ring_is_empty_and_only_agents_that_missed_something_get_a_snapshot,
+           a_tenant_comes_to_a_host_and_leaves_it_by_deltas_to_its_own_hosts,
            a_host_within_the_prefixes_is_news_only_to_agents_of_earlier_versions,
            an_agent_is_up_to_date_until_the_first_version_that_concerns_it,
            an_agent_with_many_topics_is_behind_only_after_a_change_that_concerns_it,

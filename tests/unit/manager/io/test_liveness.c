@@ -11,8 +11,8 @@
 #include "tests/unit/manager/inner_manager.h"
 
 #define GONE_MS 2000
-#define STEP_MS 10 // between two turns of the loops
-#define SLACK_MS (4 * STEP_MS) // for the turns that a message and its consequence take
+#define STEP_MS 10 // between two iterations of the loops
+#define SLACK_MS (4 * STEP_MS) // for the iterations that a message and its consequence take
 #define IDLE_MS 10000
 
 static const struct size {
