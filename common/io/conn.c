@@ -500,6 +500,11 @@ bool conn_is_trusted(const struct conn *c)
 	return c->tls == NULL || tls_session_is_trusted(c->tls);
 }
 
+enum issuer_status conn_issuer_status(const struct conn *c)
+{
+	return c->tls != NULL ? tls_session_issuer_status(c->tls) : ISSUER_ACCEPTED;
+}
+
 int conn_server_names(const struct conn *c, char *buf, struct error *err)
 {
 	buf[0] = '\0';

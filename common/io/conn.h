@@ -117,6 +117,7 @@ NODISCARD int conn_server_names(const struct conn *c, char *buf, struct error *e
 
 // Is the authority of that certificate still in ca.crt, as it was read last?
 bool conn_is_trusted(const struct conn *c);
+enum issuer_status conn_issuer_status(const struct conn *c); // as tls_session_issuer_status
 
 // Reads them again when their files have changed, and logs it; before each connection this is done by itself.
 void conn_refresh(struct credentials *credentials);

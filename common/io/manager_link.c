@@ -23,7 +23,7 @@
 #define URGENT_MS 10000
 #define REFUSAL_AGAIN_MS 60000 // the same refusal is logged again
 #define REQUESTS_MAX 1024
-#define REVIEW_MS 500 // of a subscriber's open connection
+#define REVIEW_MS 500 // of the open connection
 
 enum link_state { LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_WAITING };
 
@@ -739,6 +739,8 @@ static bool review_manager(struct manager_link *l)
 		error_set(&err, ERR_DENIED, "the certificate of manager/%s is revoked", c->identity.name);
 	else if (!conn_is_trusted(l->conn))
 		error_set(&err, ERR_DENIED, "the CA of the certificate of manager/%s is no longer in ca.crt", c->identity.name);
+	else if (conn_issuer_status(l->conn) == ISSUER_RETIRED)
+		error_set(&err, ERR_DENIED, "the issuer of the certificate of manager/%s is retired", c->identity.name);
 	else
 		return true;
 	say_refusal(l, "manager-refused", &err);
@@ -763,7 +765,9 @@ static void subscribe(struct manager_link *l)
 	l->config.subscribe.is_compatible = compatibility_resolve(&l->cluster, l->compatibility);
 	if (l->config.handler.on_subscribe != NULL)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
+	const struct issuer_list *issuers = credentials_issuers(l->config.credentials);
 	(void)conn_send(l->conn, &(struct message){ .type = MESSAGE_SUBSCRIBE,
+	                                            .issuer_generation = issuer_list_generation(issuers),
 	                                            .schema = SCHEMA_KNOWN,
 	                                            .fencing_token = l->fencing_token,
 	                                            .subscribe = l->config.subscribe });
@@ -941,8 +945,7 @@ int manager_link_create(uv_loop_t *loop, const struct manager_link_config *confi
 	l->retry.data = l->deadlines.data = l->review.data = l;
 	l->n_open_handles = 3;
 	store_init(&l->revoked);
-	if (config->subscribes)
-		uv_timer_start(&l->review, on_review, REVIEW_MS, REVIEW_MS);
+	uv_timer_start(&l->review, on_review, REVIEW_MS, REVIEW_MS);
 	try_next(l);
 	*ret_link = l;
 	return 0;

@@ -28,7 +28,8 @@ bool renewal_on_message(struct renewal *r, struct conn *c, struct credentials *c
 	}
 	if (r->request.key == NULL || m->pem == NULL)
 		return false;
-	const int code = credentials_install(credentials, m->pem, r->request.key, &err);
+	const struct credentials_pem pem = { m->authorities, m->pem, r->request.key };
+	const int code = credentials_install(credentials, &pem, &err);
 	renewal_fini(r);
 	if (code != 0) {
 		report_failure(c, &err);

@@ -12,11 +12,17 @@
 #include "common/tls/session_bio.h"
 #include "common/tls/token_text.h"
 
+// What is read from the files, beside OpenSSL's context.
+struct contents {
+	struct certificate certificate;
+	struct issuer_list issuers;
+};
+
 struct credentials {
 	uint32_t n_refs;
 	SSL_CTX *context;
 	BIO_METHOD *bio_method;
-	struct certificate certificate;
+	struct contents contents;
 	char dir[CREDENTIALS_DIR_BYTES]; // "": not from files
 	struct credentials_mark marks[CREDENTIALS_FILES];
 	struct identity expected; // whose they must be; without a role: anybody's
@@ -143,13 +149,15 @@ static SSL_CTX *create_empty_context(void)
 	return context;
 }
 
-static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_context, struct certificate *ret_certificate,
+static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_context, struct contents *ret_contents,
                           struct error *err)
 {
 	SSL_CTX *context = create_empty_context();
 	if (context == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = add_authorities(context, pem->authorities, err);
+	if (code == 0)
+		code = issuer_list_parse(pem->authorities, &ret_contents->issuers, err);
 	if (code == 0)
 		code = use_certificate(context, pem->certificate, err);
 	if (code == 0)
@@ -158,7 +166,7 @@ static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_conte
 		SSL_CTX_free(context);
 		return code;
 	}
-	certificate_read(SSL_CTX_get0_certificate(context), ret_certificate);
+	certificate_read(SSL_CTX_get0_certificate(context), &ret_contents->certificate);
 	*ret_context = context;
 	return 0;
 }
@@ -167,7 +175,7 @@ static int create_context(const struct credentials_pem *pem, SSL_CTX **ret_conte
 
 // Fills marks as far as the files could be read.
 static int read_context(const char *dir, struct credentials_mark *marks, SSL_CTX **ret_context,
-                        struct certificate *ret_certificate, struct error *err)
+                        struct contents *ret_contents, struct error *err)
 {
 	struct credentials_file files[CREDENTIALS_FILES];
 	int code = 0;
@@ -180,7 +188,7 @@ static int read_context(const char *dir, struct credentials_mark *marks, SSL_CTX
 	if (code == 0) {
 		struct credentials_pem pem = { files[CREDENTIALS_FILE_AUTHORITIES].text,
 			                           files[CREDENTIALS_FILE_CERTIFICATE].text, files[CREDENTIALS_FILE_KEY].text };
-		code = create_context(&pem, ret_context, ret_certificate, err);
+		code = create_context(&pem, ret_context, ret_contents, err);
 		if (code != 0)
 			error_prefix(err, "%s/", dir);
 	}
@@ -227,7 +235,7 @@ int credentials_create(const struct credentials_pem *pem, struct credentials **r
 	if (c == NULL)
 		return ERR_NO_MEMORY;
 	SSL_CTX *context = NULL;
-	int code = create_context(pem, &context, &c->certificate, err);
+	int code = create_context(pem, &context, &c->contents, err);
 	if (code != 0) {
 		credentials_unref(c);
 		return code;
@@ -246,7 +254,7 @@ int credentials_load(const char *dir, struct credentials **ret_credentials, stru
 		text_copy(c->dir, sizeof c->dir, dir) ? 0 : error_set(err, ERR_INVALID, "%.80s...: the path is too long", dir);
 	SSL_CTX *context = NULL;
 	if (code == 0)
-		code = read_context(dir, c->marks, &context, &c->certificate, err);
+		code = read_context(dir, c->marks, &context, &c->contents, err);
 	if (code != 0) {
 		credentials_unref(c);
 		return code;
@@ -264,7 +272,7 @@ int credentials_create_pinned(const char *pin, const char *dir, struct credentia
 	if (c == NULL)
 		return ERR_NO_MEMORY;
 	SSL_CTX *context = dir == NULL ? create_empty_context() : NULL;
-	const int code = dir != NULL ? read_context(dir, c->marks, &context, &c->certificate, err) : 0;
+	const int code = dir != NULL ? read_context(dir, c->marks, &context, &c->contents, err) : 0;
 	if (context == NULL) {
 		credentials_unref(c);
 		return code != 0 ? code : error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -328,18 +336,18 @@ static int read_again(struct credentials *c, struct error *err)
 		0
 	}; // of files that are not there: all 0, so that this is said once
 	SSL_CTX *context = NULL;
-	struct certificate certificate = { 0 };
-	int code = read_context(c->dir, marks, &context, &certificate, err);
+	struct contents contents = { 0 };
+	int code = read_context(c->dir, marks, &context, &contents, err);
 	memcpy(c->marks, marks, sizeof marks);
 	if (code == 0 && c->expected.role != IDENTITY_NONE)
-		code = check_identity(c->dir, &certificate.identity, &c->expected, err);
+		code = check_identity(c->dir, &contents.certificate.identity, &c->expected, err);
 	(void)text_copy(c->problem, sizeof c->problem, code != 0 ? err->text : "");
 	if (code != 0) {
 		SSL_CTX_free(context);
 		return code;
 	}
 	adopt(c, context);
-	c->certificate = certificate;
+	c->contents = contents;
 	return 0;
 }
 
@@ -355,7 +363,7 @@ int credentials_reload(struct credentials *c, bool *ret_is_new, struct error *er
 
 const struct certificate *credentials_certificate(const struct credentials *c)
 {
-	return &c->certificate;
+	return &c->contents.certificate;
 }
 
 int credentials_load_for(const char *dir, enum identity_role role, const char *name,
@@ -366,12 +374,14 @@ int credentials_load_for(const char *dir, enum identity_role role, const char *n
 	credentials_finish_replacing(dir);
 	int code = credentials_load(dir, &c, err);
 	if (code == 0)
-		code = check_identity(dir, &c->certificate.identity, &wanted, err);
-	if (code == 0)
-		*ret_credentials = c;
-	else if (c != NULL)
+		code = check_identity(dir, &c->contents.certificate.identity, &wanted, err);
+	if (code != 0) {
 		credentials_unref(c);
-	return code;
+		return code;
+	}
+	c->expected = wanted;
+	*ret_credentials = c;
+	return 0;
 }
 
 int credentials_expect(const char *dir, enum identity_role role, const char *name, struct credentials **ret_credentials,
@@ -424,16 +434,44 @@ bool credentials_trust(const struct credentials *c, const char *fingerprint)
 	return false;
 }
 
+const struct issuer_list *credentials_issuers(const struct credentials *c)
+{
+	return &c->contents.issuers;
+}
+
+static bool append_first_certificate(BIO *out, const char *pem)
+{
+	BIO *in = BIO_new_mem_buf(pem, -1);
+	X509 *x = in != NULL ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+	const bool is_written = x != NULL && PEM_write_bio_X509(out, x) == 1;
+	X509_free(x);
+	BIO_free(in);
+	return is_written;
+}
+
 int credentials_write_authorities(const struct credentials *c, char **ret_text, struct error *err)
+{
+	return credentials_format_authorities(c, &c->contents.issuers, NULL, "", ret_text, err);
+}
+
+int credentials_format_authorities(const struct credentials *c, const struct issuer_list *list, const char *only,
+                                   const char *more, char **ret_text, struct error *err)
 {
 	STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->context));
 	BIO *out = BIO_new(BIO_s_mem());
 	bool is_written = all != NULL && out != NULL;
-	for (int i = 0; is_written && i < sk_X509_num(all); i++)
-		is_written = PEM_write_bio_X509(out, sk_X509_value(all, i)) == 1;
-	*ret_text = is_written ? memory_array(BIO_ctrl_pending(out) + 1, 1) : NULL;
-	if (*ret_text != NULL)
-		(void)BIO_read(out, *ret_text, (int)BIO_ctrl_pending(out));
+	char *certificates = NULL;
+	for (int i = 0; is_written && i < sk_X509_num(all); i++) {
+		char fingerprint[FINGERPRINT_BYTES] = "";
+		certificate_fingerprint(sk_X509_value(all, i), fingerprint);
+		if (only == NULL || strcmp(only, fingerprint) == 0)
+			is_written = PEM_write_bio_X509(out, sk_X509_value(all, i)) == 1;
+	}
+	if (is_written && more[0] != '\0')
+		is_written = append_first_certificate(out, more);
+	if (is_written && BIO_write(out, "", 1) == 1)
+		(void)BIO_get_mem_data(out, &certificates);
+	*ret_text = certificates != NULL ? issuer_list_format(list, certificates) : NULL;
 	BIO_free(out);
 	sk_X509_pop_free(all, X509_free);
 	return *ret_text != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -467,10 +505,10 @@ void credentials_allow_grace(struct credentials *c, uint32_t grace_s)
 static int check_renewed(const struct credentials *c, const struct credentials_pem *pem, struct error *err)
 {
 	SSL_CTX *context = NULL;
-	struct certificate certificate = { 0 };
-	int code = create_context(pem, &context, &certificate, err);
+	struct contents contents = { 0 };
+	int code = create_context(pem, &context, &contents, err);
 	if (code == 0)
-		code = check_identity("the new", &certificate.identity, &c->certificate.identity, err);
+		code = check_identity("the new", &contents.certificate.identity, &c->contents.certificate.identity, err);
 	if (code == 0 && SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_UNTRUSTED) != 1)
 		code = error_set(
 			err, ERR_INVALID,
@@ -481,16 +519,31 @@ static int check_renewed(const struct credentials *c, const struct credentials_p
 	return code;
 }
 
-int credentials_install(struct credentials *c, const char *chain, const char *key, struct error *err)
+int credentials_install_authorities(struct credentials *c, const char *text, struct error *err)
 {
-	char *authorities = NULL;
-	int code = credentials_read_text(c->dir, credentials_file_names[CREDENTIALS_FILE_AUTHORITIES], &authorities, err);
-	if (code == 0)
-		code = check_renewed(c, &(struct credentials_pem){ authorities, chain, key }, err);
-	memory_free(authorities);
-	if (code == 0)
-		code = credentials_replace_files(c->dir, chain, key, err);
+	const char *name = credentials_file_names[CREDENTIALS_FILE_AUTHORITIES];
+	const int code = credentials_write_text(c->dir, name, text, false, err);
 	return code != 0 ? code : read_again(c, err);
+}
+
+// ca.crt comes last, so after a crash its old generation makes the renewal happen again.
+int credentials_install(struct credentials *c, const struct credentials_pem *pem, struct error *err)
+{
+	char *present = NULL;
+	struct issuer_list offered;
+	if (issuer_list_parse(pem->authorities, &offered, err) != 0)
+		return ERR_INVALID;
+	const bool is_newer = issuer_list_generation(&offered) > issuer_list_generation(&c->contents.issuers);
+	int code = credentials_read_text(c->dir, credentials_file_names[CREDENTIALS_FILE_AUTHORITIES], &present, err);
+	const struct credentials_pem next = { is_newer ? pem->authorities : present, pem->certificate, pem->key };
+	if (code == 0)
+		code = check_renewed(c, &next, err);
+	memory_free(present);
+	if (code == 0)
+		code = credentials_replace_files(c->dir, pem->certificate, pem->key, err);
+	if (code != 0)
+		return code;
+	return is_newer ? credentials_install_authorities(c, pem->authorities, err) : read_again(c, err);
 }
 
 SSL *credentials_new_ssl(const struct credentials *c)

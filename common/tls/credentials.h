@@ -7,6 +7,7 @@
 #pragma once
 
 #include "common/tls/certificate.h"
+#include "common/tls/issuer_list.h"
 
 #define CREDENTIALS_DIR "/etc/ananta/tls"
 #define CREDENTIALS_DIR_BYTES 512
@@ -61,8 +62,15 @@ bool credentials_take_warning(struct credentials *c, struct error *ret_warning);
 const struct certificate *credentials_authorities(const struct credentials *c, uint32_t *ret_n);
 bool credentials_trust(const struct credentials *c, const char *fingerprint); // is this one among them?
 
-// Those certificates in PEM, without whatever else the file holds; for memory_free. ERR_NO_MEMORY.
+const struct issuer_list *credentials_issuers(const struct credentials *c);
+
+// The list of issuers and those certificates, without whatever else the file holds; for memory_free. ERR_NO_MEMORY.
 NODISCARD int credentials_write_authorities(const struct credentials *c, char **ret_text, struct error *err);
+
+// The same with another list. Unless `only` is NULL, it keeps just the CA with that fingerprint. It appends the first
+// certificate of the text `more`, if that has one.
+NODISCARD int credentials_format_authorities(const struct credentials *c, const struct issuer_list *list,
+                                             const char *only, const char *more, char **ret_text, struct error *err);
 
 // Writes the fingerprint of the one that vouches for the own certificate, into FINGERPRINT_BYTES that are zeroed. False: none does.
 bool credentials_find_root(const struct credentials *c, char *buf);
@@ -75,7 +83,12 @@ uint32_t credentials_generation(const struct credentials *c);
 void credentials_allow_grace(struct credentials *c, uint32_t grace_s);
 
 // Replaces the certificate and the key, also in the files. ERR_INVALID: they are of somebody else, or of no authority of ca.crt; ERR_IO.
-NODISCARD int credentials_install(struct credentials *c, const char *chain, const char *key, struct error *err);
+// pem->authorities may be NULL. They replace ca.crt only if their list of issuers is newer, so the file of a cluster
+// that has never replaced its issuer stays the operator's.
+NODISCARD int credentials_install(struct credentials *c, const struct credentials_pem *pem, struct error *err);
+
+// Replaces ca.crt. ERR_IO, ERR_INVALID.
+NODISCARD int credentials_install_authorities(struct credentials *c, const char *text, struct error *err);
 
 // A file of such a directory: all of it, ended by a 0, for memory_free; and written whole or not at all. ERR_IO, ERR_INVALID.
 NODISCARD int credentials_read_text(const char *dir, const char *name, char **ret_text, struct error *err);

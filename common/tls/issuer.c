@@ -44,22 +44,28 @@ int issuer_sign_server(const struct issuer *issuer, const struct identity *who, 
 	return code;
 }
 
+int issuer_reissue(const struct issuer *issuer, struct credentials *own, const char *authorities, uint64_t now_s,
+                   struct error *err)
+{
+	struct pki_pair request = { 0 };
+	char *chain = NULL;
+	int code = pki_make_request(&request, err);
+	if (code == 0)
+		code = issuer_sign(issuer, &credentials_certificate(own)->identity, request.certificate, now_s, 0, &chain, err);
+	if (code == 0)
+		code = credentials_install(own, &(struct credentials_pem){ authorities, chain, request.key }, err);
+	memory_free(chain);
+	pki_pair_fini(&request);
+	return code;
+}
+
 int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s, bool *ret_is_renewed,
                      struct error *err)
 {
-	const struct certificate *c = credentials_certificate(own);
-	struct pki_pair request = { 0 };
-	char *chain = NULL;
 	*ret_is_renewed = false;
-	if (!issuer_finds_due(issuer, c, now_s))
+	if (!issuer_finds_due(issuer, credentials_certificate(own), now_s))
 		return 0;
-	int code = pki_make_request(&request, err);
-	if (code == 0)
-		code = issuer_sign(issuer, &c->identity, request.certificate, now_s, 0, &chain, err);
-	if (code == 0)
-		code = credentials_install(own, chain, request.key, err);
+	const int code = issuer_reissue(issuer, own, NULL, now_s, err);
 	*ret_is_renewed = code == 0;
-	memory_free(chain);
-	pki_pair_fini(&request);
 	return code;
 }

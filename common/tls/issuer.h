@@ -32,6 +32,10 @@ NODISCARD int issuer_sign_server(const struct issuer *issuer, const struct ident
                                  const char *request, uint64_t now_s, uint64_t not_before_s, char **ret_chain,
                                  struct error *err);
 
+// Gives the credentials a new key and certificate. `authorities` are as for credentials_install.
+NODISCARD int issuer_reissue(const struct issuer *issuer, struct credentials *own, const char *authorities,
+                             uint64_t now_s, struct error *err);
+
 // A manager has the issuer itself, and needs no leader. Does nothing unless the certificate is due.
 NODISCARD int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s,
                                bool *ret_is_renewed, struct error *err);

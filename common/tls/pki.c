@@ -267,6 +267,12 @@ int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct e
 	return code != 0 ? code : credentials_read_text(dir, "ca.key", &ret_authority->key, err);
 }
 
+int pki_write_authority(const char *dir, const struct pki_pair *authority, struct error *err)
+{
+	const int code = credentials_write_text(dir, "ca.key", authority->key, true, err);
+	return code != 0 ? code : credentials_write_text(dir, "ca.crt", authority->certificate, false, err);
+}
+
 // ---- requests ----
 
 int pki_make_request(struct pki_pair *ret_request, struct error *err)

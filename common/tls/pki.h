@@ -47,6 +47,7 @@ NODISCARD int pki_create_intermediate(const struct pki_pair *authority, const ch
 
 // ca.crt and ca.key of a directory. ERR_IO. The pair is for pki_pair_fini also on failure.
 NODISCARD int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err);
+NODISCARD int pki_write_authority(const char *dir, const struct pki_pair *authority, struct error *err);
 
 // A new key, and in the place of the certificate a request for one (PKCS #10).
 NODISCARD int pki_make_request(struct pki_pair *ret_request, struct error *err);

@@ -27,7 +27,7 @@ struct tls_session {
 	bool welcomes_newcomer;
 	enum identity_role server_role;
 	struct certificate peer;
-	char root[FINGERPRINT_BYTES]; // of the peer's chain
+	struct chain_summary chain; // the peer's
 };
 
 // ---- OpenSSL's side ----
@@ -321,6 +321,29 @@ static bool wants_more(const struct tls_session *s, int result)
 
 // ---- bytes ----
 
+static void summarize_chain(const STACK_OF(X509) * chain, struct chain_summary *ret_summary)
+{
+	const int n = sk_X509_num(chain);
+	struct certificate signer;
+	certificate_fingerprint(sk_X509_value(chain, n - 1), ret_summary->root);
+	if (n <= 2)
+		return;
+	certificate_read(sk_X509_value(chain, 1), &signer);
+	memcpy(ret_summary->signer.fingerprint, signer.fingerprint, sizeof signer.fingerprint);
+	ret_summary->signer.from_s = signer.from_s;
+	ret_summary->n_intermediates = (uint32_t)n - 2;
+}
+
+static int check_issuer(const struct tls_session *s, struct error *err)
+{
+	char owner[CERTIFICATE_OWNER_BYTES];
+	const bool is_manager = credentials_certificate(s->credentials)->identity.role == IDENTITY_MANAGER;
+	if ((is_manager && SSL_is_server(s->ssl)) || tls_session_issuer_status(s) != ISSUER_RETIRED)
+		return 0;
+	return error_set(err, ERR_DENIED, "certificate refused: signed by a retired issuer (%s)",
+	                 certificate_format_owner(&s->peer, owner));
+}
+
 int tls_session_receive(struct tls_session *s, const uint8_t *bytes, size_t n, struct error *err)
 {
 	s->in = bytes;
@@ -333,13 +356,13 @@ int tls_session_receive(struct tls_session *s, const uint8_t *bytes, size_t n, s
 		return wants_more(s, result) ? 0 : explain(s, result, err);
 	if (is_unwelcome(s))
 		return refuse_unwelcome(err);
-	s->is_ready = true;
-	if (SSL_get0_peer_certificate(s->ssl) == NULL)
-		return 0;
-	const STACK_OF(X509) *chain = SSL_get0_verified_chain(s->ssl);
-	certificate_fingerprint(sk_X509_value(chain, sk_X509_num(chain) - 1), s->root);
-	certificate_read(SSL_get0_peer_certificate(s->ssl), &s->peer);
-	return 0;
+	if (SSL_get0_peer_certificate(s->ssl) != NULL) {
+		summarize_chain(SSL_get0_verified_chain(s->ssl), &s->chain);
+		certificate_read(SSL_get0_peer_certificate(s->ssl), &s->peer);
+	}
+	const int code = check_issuer(s, err);
+	s->is_ready = code == 0;
+	return code;
 }
 
 bool tls_session_is_ready(const struct tls_session *s)
@@ -386,5 +409,10 @@ int tls_session_peer_names(const struct tls_session *s, char *buf, struct error 
 
 bool tls_session_is_trusted(const struct tls_session *s)
 {
-	return credentials_trust(s->credentials, s->root);
+	return credentials_trust(s->credentials, s->chain.root);
+}
+
+enum issuer_status tls_session_issuer_status(const struct tls_session *s)
+{
+	return issuer_list_evaluate(credentials_issuers(s->credentials), &s->chain);
 }

@@ -59,3 +59,7 @@ NODISCARD int tls_session_peer_names(const struct tls_session *s, char *buf, str
 
 // Is the authority that vouched for it still among those of the credentials?
 bool tls_session_is_trusted(const struct tls_session *s);
+
+// By the present list of the credentials. The handshake refuses a retired issuer, except where a manager is the
+// server: it must ask this itself, and can then say why it refuses.
+enum issuer_status tls_session_issuer_status(const struct tls_session *s);

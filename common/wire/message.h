@@ -23,6 +23,7 @@
 #include "common/model/fencing_token.h"
 #include "common/wire/access.h"
 #include "common/wire/capture.h"
+#include "common/wire/issuer_change.h"
 #include "common/wire/join.h"
 #include "common/model/traffic_finding.h"
 #include "common/model/trouble.h"
@@ -91,6 +92,8 @@ enum message_type {
 	MESSAGE_LEAVE_REQUEST, // a shared node drains or removes itself; answered by a COMMAND_REPLY
 	MESSAGE_ACCESS_REQUEST, // access.h
 	MESSAGE_ACCESS_REPLY,
+	MESSAGE_ISSUER_REQUEST, // issuer_change.h
+	MESSAGE_ISSUER_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -379,6 +382,7 @@ struct message {
 	uint32_t schema; // SUBSCRIBE: that the program knows; of a leader: that the state is at
 	struct fencing_token fencing_token; // from muxes and agents; a leader repeats the term (fencing_token.h)
 	struct bearer bearer; // from gateways
+	uint64_t issuer_generation; // SUBSCRIBE, JOIN_REQUEST: of the sender's list of issuers; 0: it knows no lists
 	bool is_for_reading; // the request is no part of a change, so a tenant needs the verb "read"
 	union {
 		uint32_t pause_ms; // PING
@@ -468,7 +472,11 @@ struct message {
 		struct explain_answer explained; // EXPLAIN_REPLY
 		struct capture_request capture_request;
 		struct capture_reply capture;
-		char *pem; // RENEW_REQUEST, RENEW_REPLY; NULL: none
+		struct {
+			char *pem; // RENEW_REQUEST, RENEW_REPLY; NULL: none
+			char *authorities; // with the leader's RENEW_REPLY
+		};
+		struct issuer_change issuer_change;
 		uint32_t skip; // SIGHTINGS_REQUEST
 		struct shares_request shares_request;
 		struct {

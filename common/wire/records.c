@@ -1019,8 +1019,17 @@ ROWS(capture_reply) = {
 };
 RECORD_OF(capture_reply, "a capture reply");
 
-ROWS(renewal) = { { OWN(lines, "pem", message, pem) } };
+ROWS(renewal) = { { OWN(lines, "pem", message, pem) }, { OWN(lines, "authorities", message, authorities) } };
 RECORD_OF(renewal, "a renewal");
+
+ROWS(issuer_change) = {
+	{ NUMBER(issuer_change, step), .most = ISSUER_FINISH, .is_closed = true },
+	{ OWN(lines, "authorities", issuer_change, authorities) },
+	{ OWN(lines, "certificate", issuer_change, certificate) },
+	{ OWN(lines, "key", issuer_change, key) },
+	{ .type = FIELD_FLAG, AT(issuer_change, replaces_ca) },
+};
+RECORD_OF(issuer_change, "a change of the issuer");
 
 ROWS(sighting) = {
 	{ .type = FIELD_NUMBER, AS("role", sighting, who.role), 0, IDENTITY_ROLES - 1, IDENTITY_NONE },
@@ -1031,6 +1040,7 @@ ROWS(sighting) = {
 	{ ADDR_OR_NONE(sighting, address) },
 	{ NUMBER(sighting, n_connections) },
 	{ NUMBER(sighting, seen_ms) },
+	{ NUMBER(sighting, issuer_generation) },
 };
 RECORD_OF(sighting, "a certificate in use");
 ROWS(sightings_request) = { { MESSAGE("skip", skip) } };
@@ -1188,5 +1198,7 @@ const struct message_body message_bodies[] = {
 	WHOLE(LEAVE_REQUEST, LEAVE_REQUEST, leave_request),
 	PART(ACCESS_REQUEST, ACCESS_REQUEST, access_request, access_request),
 	PART(ACCESS_REPLY, ACCESS_REPLY, access_reply, access_reply),
+	PART(ISSUER_REQUEST, ISSUER_REQUEST, issuer_change, issuer_change),
+	PART(ISSUER_REPLY, ISSUER_REPLY, issuer_change, issuer_change),
 	{ 0 },
 };

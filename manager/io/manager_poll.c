@@ -17,6 +17,7 @@ struct manager_poll {
 	struct credentials *credentials;
 	uv_timer_t timer;
 	manager_poll_fn on_reply;
+	void (*on_refusal)(const struct error *why, void *user); // may be NULL
 	void *user;
 	uint32_t n;
 	struct polled items[MANAGER_POLL_MAX];
@@ -42,8 +43,12 @@ static void on_open(struct conn *c, void *user)
 static void on_message(struct conn *c, struct message *reply, void *user)
 {
 	struct polled *m = user;
-	if (m != NULL && m->conn == c && reply->type == MESSAGE_CLUSTER_REPLY)
+	if (m == NULL || m->conn != c)
+		return;
+	if (reply->type == MESSAGE_CLUSTER_REPLY)
 		m->poll->on_reply(&reply->cluster, m->poll->user);
+	else if (reply->type == MESSAGE_ERROR && m->poll->on_refusal != NULL)
+		m->poll->on_refusal(&reply->error, m->poll->user);
 }
 
 static void on_close(struct conn *c, const struct error *reason, void *user)
@@ -93,6 +98,11 @@ int manager_poll_create(uv_loop_t *loop, struct credentials *credentials, uint32
 	uv_timer_start(&p->timer, on_timer, 0, each_ms);
 	*ret_poll = p;
 	return 0;
+}
+
+void manager_poll_watch_refusals(struct manager_poll *p, void (*on_refusal)(const struct error *why, void *user))
+{
+	p->on_refusal = on_refusal;
 }
 
 void manager_poll_add(struct manager_poll *p, const char *address)

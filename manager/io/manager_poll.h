@@ -18,6 +18,9 @@ typedef void (*manager_poll_fn)(const struct cluster_reply *reply, void *user);
 NODISCARD int manager_poll_create(uv_loop_t *loop, struct credentials *credentials, uint32_t each_ms,
                                   manager_poll_fn on_reply, void *user, struct manager_poll **ret_poll);
 
+// Also reports the errors with which managers refuse this one.
+void manager_poll_watch_refusals(struct manager_poll *p, void (*on_refusal)(const struct error *why, void *user));
+
 // One more to ask: ADDRESS:PORT. One that is asked already, or has no room, is left out.
 void manager_poll_add(struct manager_poll *p, const char *address);
 

@@ -163,6 +163,7 @@
 	  "it has not joined the multicast group of an IPv6 segment VIP, which a switch with MLD snooping requires") \
 	FINDING(MUX_UNUSED, "mux-unused", WARN, ECMP, \
 	  "make the routers spread traffic over all routes of a VIP (ECMP, BGP multipath)") \
+	FINDING(ISSUER_OUTGOING, "issuer-outgoing", WARN, CERTIFICATES, "run `anantactl pki rotate`") \
 	FINDING(CLOCK_DIFFERS, "clock-differs", WARN, CLOCKS, "run chrony or systemd-timesyncd on all machines") \
 	FINDING(CERTIFICATE_ENDS, "certificate-ends", WARN, CERTIFICATES, "issue a new one with `anantactl pki issue`")
 // clang-format on

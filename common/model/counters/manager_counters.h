@@ -87,7 +87,7 @@
 	X(streams_stalled, COUNTER, "Connections closed because they stopped reading the whole state for 60 s.") \
 	X(walls_infrastructure_open, GAUGE, "1 while VMs may begin connections to managers, muxes, hosts and gateways.") \
 	X(ownership_open, GAUGE, "1 while a host may attach any DIP, and all hosts share their keys.") \
-	X(refused_revoked, COUNTER, "Connections refused or closed because their certificate was revoked, or their node or CA was removed.") \
+	X(refused_revoked, COUNTER, "Connections refused or closed because their certificate was revoked, or their node, issuer or CA was removed.") \
 	X(refused_replicas, COUNTER, "Connections at the Raft port refused or closed because the peer is not a current manager.") \
 	X(authority_days, GAUGE, "Days until the first CA expires, including the issuer.") \
 	X(certificate_unusable, GAUGE, "1 while its new certificate files are unusable, and it keeps the old ones.") \
@@ -102,6 +102,8 @@
 	X(joins_dropped, COUNTER, "Connections for joining that were closed without an answer: too slow, too many, or with another request.") \
 	X(certificates_issued, COUNTER, "Certificates that this manager has signed with its issuer.") \
 	X(certificates_not_renewed, COUNTER, "Failed certificate renewals.") \
+	X(issuer_generation, GAUGE, "A number that rises with each change of the issuers that this manager accepts.") \
+	X(issuer_replacing, GAUGE, "1 while the issuer is being replaced, and the old one is still accepted.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \

@@ -14,4 +14,5 @@ struct sighting {
 	struct ip_addr address; // of its last connection; unspecified: it is one of the manager's own files
 	uint32_t n_connections; // that are open
 	uint64_t seen_ms; // when a connection began or ended last
+	uint64_t issuer_generation; // of its holder's list of issuers; 0: the managers cannot send it a list
 };

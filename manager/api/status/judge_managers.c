@@ -1,5 +1,6 @@
 #include "common/io/manager_link.h"
 #include "common/tls/certificate.h"
+#include "common/tls/issuer_list.h"
 #include "manager/api/status/judges.h"
 
 #define LOG_ROOM_LEAST_BYTES (2ull << 20) // docs/guides/cluster-members.md, when disks fill
@@ -48,6 +49,22 @@ static int report_absent_manager(const struct status_facts *facts, const struct 
 	return findings_advise(f, findings_manager_repair(&r->err), code);
 }
 
+static int evaluate_issuers(const struct cluster_view *view, const struct replica_view *r, const char *object,
+                            struct findings *f)
+{
+	const uint64_t generation = cluster_reply_counter(&r->reply, "issuer_generation", 0);
+	if (cluster_reply_counter(&r->reply, "issuer_replacing", 0) != 0)
+		return findings_add(f, FAULT_ISSUER_OUTGOING, 0, object, "pki issuers",
+		                    "the replacement of its issuer is unfinished, so it still accepts the old one");
+	for (const struct replica_view *other = view->items; r->is_member && other < view->items + view->n; other++)
+		if (other->has_answered && cluster_reply_counter(&other->reply, "issuer_generation", 0) > generation &&
+		    cluster_reply_counter(&other->reply, "issuer_generation", 0) != ISSUER_LIST_NO_GENERATION)
+			return findings_add(f, FAULT_ISSUER_OUTGOING, 0, object, "pki issuers",
+			                    "it accepts an issuer that manager %llu has replaced",
+			                    (unsigned long long)other->reply.id);
+	return 0;
+}
+
 static int judge_manager(const struct status_facts *facts, const struct replica_view *r, struct findings *f)
 {
 	char object[80];
@@ -61,6 +78,8 @@ static int judge_manager(const struct status_facts *facts, const struct replica_
 	if (code == 0 && cluster_reply_counter(&r->reply, "certificate_unusable", 0) != 0)
 		code = findings_add(f, FAULT_CERTIFICATE_UNUSABLE, 0, object, "cluster status",
 		                    "its new certificate files are unusable, so it keeps the old certificate");
+	if (code == 0)
+		code = evaluate_issuers(facts->managers, r, object, f);
 	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
 	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
 		code = findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs expires in %llu day%s",
@@ -73,8 +92,13 @@ static int judge_manager(const struct status_facts *facts, const struct replica_
 static int judge_leader(const struct status_facts *facts, uint32_t n_answering, struct findings *f)
 {
 	const struct replica_view *leader = cluster_view_leader(facts->managers);
+	const struct error *why = &facts->managers->items[0].err;
+	if (n_answering == 0 && why->code == ERR_DENIED)
+		return findings_advise(
+			f, findings_manager_repair(why),
+			findings_add(f, FAULT_NO_MANAGER, 0, "managers", "cluster status", "none can be reached: %s", why->text));
 	if (n_answering == 0)
-		return findings_advise(f, findings_manager_repair(&facts->managers->items[0].err),
+		return findings_advise(f, findings_manager_repair(why),
 		                       findings_add(f, FAULT_NO_MANAGER, 0, "managers", "cluster status",
 		                                    "none can be reached: the state of muxes, hosts and VIPs is unknown"));
 	if (leader == NULL)

@@ -92,9 +92,7 @@ static int make_authority(const char *dir, const struct pki_validity *validity, 
 	int code = pki_create_authority(name, validity, &authority, err);
 	if (code != 0)
 		return code;
-	code = credentials_write_text(dir, "ca.key", authority.key, true, err);
-	if (code == 0)
-		code = credentials_write_text(dir, "ca.crt", authority.certificate, false, err);
+	code = pki_write_authority(dir, &authority, err);
 	pki_pair_fini(&authority);
 	return code;
 }
@@ -123,9 +121,7 @@ static int write_issuer(const char *dir, const struct pki_pair *issuer, uint64_t
 	struct certificate certificate = { 0 };
 	int code = make_dir(dir, err);
 	if (code == 0)
-		code = credentials_write_text(dir, "ca.key", issuer->key, true, err);
-	if (code == 0)
-		code = credentials_write_text(dir, "ca.crt", issuer->certificate, false, err);
+		code = pki_write_authority(dir, issuer, err);
 	if (code == 0)
 		code = certificate_parse(issuer->certificate, &certificate, err);
 	*ret_until_s = certificate.until_s;

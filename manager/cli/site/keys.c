@@ -20,12 +20,6 @@ static const char *name_of_today(const char *what, char *buf)
 	return buf;
 }
 
-int keys_write_authority(const char *dir, const struct pki_pair *pair, struct error *err)
-{
-	const int code = credentials_write_text(dir, "ca.key", pair->key, true, err);
-	return code != 0 ? code : credentials_write_text(dir, "ca.crt", pair->certificate, false, err);
-}
-
 int keys_write(const char *dir, const struct credentials_pem *pem, struct error *err)
 {
 	int code = credentials_write_text(dir, "ca.crt", pem->authorities, false, err);
@@ -98,7 +92,7 @@ int keys_create_authority(const char *kept_dir, struct error *err)
 	if (code == 0 && kept_dir != NULL)
 		code = credentials_write_text(SITE_AUTHORITY_DIR, "ca.crt", authority.certificate, false, err);
 	else if (code == 0)
-		code = keys_write_authority(SITE_AUTHORITY_DIR, &authority, err);
+		code = pki_write_authority(SITE_AUTHORITY_DIR, &authority, err);
 	pki_pair_fini(&authority);
 	return code;
 }
@@ -113,7 +107,7 @@ int keys_create_issuer(const char *kept_dir, struct error *err)
 	if (code == 0)
 		code = create_issuer(&authority, &issuer, err);
 	if (code == 0)
-		code = keys_write_authority(SITE_ISSUER_DIR, &issuer, err);
+		code = pki_write_authority(SITE_ISSUER_DIR, &issuer, err);
 	pki_pair_fini(&issuer);
 	pki_pair_fini(&authority);
 	return code;

@@ -31,5 +31,4 @@ NODISCARD int keys_issue_into(const char *dir, const struct identity *who, const
                               struct error *err);
 
 NODISCARD int keys_write(const char *dir, const struct credentials_pem *pem, struct error *err);
-NODISCARD int keys_write_authority(const char *dir, const struct pki_pair *pair, struct error *err);
 bool keys_read_certificate(const char *dir, const char *name, struct certificate *ret_certificate);

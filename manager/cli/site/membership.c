@@ -118,8 +118,8 @@ int membership_preview(const struct site *s, const struct site_facts *f, const s
 static int write_manager(const struct join_reply *reply, struct error *err)
 {
 	const struct issuer issuer = { .life_s = reply->issuer_life_s, .grace_s = reply->issuer_grace_s };
-	if (keys_write_authority(SITE_ISSUER_DIR, &(struct pki_pair){ reply->issuer_certificate, reply->issuer_key },
-	                         err) != 0)
+	if (pki_write_authority(SITE_ISSUER_DIR, &(struct pki_pair){ reply->issuer_certificate, reply->issuer_key }, err) !=
+	    0)
 		return err->code;
 	return context_write_json(SITE_DIR, basename(site_roles[JOIN_MANAGER].config),
 	                          configs_manager(reply->manager_id, reply->managers, reply->n_managers, &issuer), err);

@@ -8,7 +8,8 @@
 #include "common/io/manager_list.h"
 #include "common/tls/pki.h"
 
-enum { SHORTEST_PAUSE_MS = 500, LONGEST_PAUSE_MS = 60000, ANSWER_MS = 20000, ROUNDS_IN_A_LIFE = 16 };
+// A replacement of the issuer waits for two rounds, so the longest pause is short.
+enum { SHORTEST_PAUSE_MS = 500, LONGEST_PAUSE_MS = 5000, ANSWER_MS = 20000, ROUNDS_IN_A_LIFE = 16 };
 
 // Each round has a link of its own, because the leader judges the certificate with which a connection began.
 struct upkeep {
@@ -69,9 +70,9 @@ static struct upkeep_managers save_managers(struct upkeep *u, const struct join_
 static void take_reply(struct upkeep *u, const struct join_reply *reply, struct error *err)
 {
 	char until[CERTIFICATE_TIME_BYTES];
-	const char *chain = reply->chains[JOIN_GATEWAY];
+	const struct credentials_pem pem = { reply->authorities, reply->chains[JOIN_GATEWAY], u->request.key };
 	const struct upkeep_managers managers = save_managers(u, reply);
-	if (chain != NULL && credentials_install(u->credentials, chain, u->request.key, err) == 0)
+	if (pem.certificate != NULL && credentials_install(u->credentials, &pem, err) == 0)
 		log_info("certificate-renewed", "until=\"%s\"",
 		         certificate_format_time(credentials_certificate(u->credentials)->until_s, until));
 	if (memcmp(&managers, &u->told, sizeof managers) == 0 &&
@@ -110,6 +111,7 @@ static void begin_round(uv_timer_t *timer)
 		                                        .credentials = u->credentials };
 	if (pki_make_request(&u->request, &err) == 0 && manager_link_create(timer->loop, &config, &u->link, &err) == 0) {
 		const struct message m = { .type = MESSAGE_JOIN_REQUEST,
+			                       .issuer_generation = issuer_list_generation(credentials_issuers(u->credentials)),
 			                       .join_request.requests[JOIN_GATEWAY] = u->request.certificate };
 		if (manager_link_request(u->link, &m, ANSWER_MS, on_reply, u) == 0)
 			return;

@@ -132,8 +132,10 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	(void)text_copy(a->from, sizeof a->from, conn_peer(c));
 	if (!server_is_serving(n->server))
 		err.code = ERR_NOT_LEADER;
-	if (err.code != 0 || application_prepare(n->server, a, conn_certificate(c), &err) != 0 ||
-	    a->request.join_request.is_preview || propose(n, &err) != 0)
+	static const struct certificate none;
+	const struct certificate *shown = conn_issuer_status(c) == ISSUER_ACCEPTED ? conn_certificate(c) : &none;
+	if (err.code != 0 || application_prepare(n->server, a, shown, &err) != 0 || a->request.join_request.is_preview ||
+	    propose(n, &err) != 0)
 		conclude(n, &err);
 }
 

@@ -4,6 +4,7 @@
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/renewal_service.h"
+#include "manager/io/trust/sightings.h"
 
 static int renew_tenant(struct peer *p, const char *request, char **ret_chain, struct error *err)
 {
@@ -13,9 +14,11 @@ static int renew_tenant(struct peer *p, const char *request, char **ret_chain, s
 	const uint64_t now_s = server_clock_ms() / 1000;
 	if (now_s >= p->certificate.until_s)
 		return error_set(err, ERR_DENIED, "the certificate of %s has expired", p->author);
-	if (request == NULL || !issuer_finds_tenant_due(&p->certificate, now_s))
+	const bool may_renew = g != NULL && (g->verbs & GRANT_RENEW) != 0;
+	const bool is_due = issuer_finds_tenant_due(&p->certificate, now_s) || (may_renew && renewal_service_is_behind(p));
+	if (request == NULL || !is_due)
 		return 0;
-	if (g == NULL || (g->verbs & GRANT_RENEW) == 0)
+	if (!may_renew)
 		return error_set(err, ERR_CONFLICT,
 		                 "the grant of %s lacks the verb \"renew\", so its certificate must be replaced by hand",
 		                 p->author);
@@ -37,6 +40,8 @@ void tenant_renewal_on_request(struct peer *p, struct message *m)
 {
 	struct message reply = { .type = MESSAGE_JOIN_REPLY, .request_id = m->request_id, .join_reply = { 0 } };
 	struct error err = { 0 };
+	renewal_service_note_generation(p, m->issuer_generation);
+	sightings_on_generation(p);
 	if (application_list_managers(&p->server->machine.state.store, &reply.join_reply, &err) != 0 ||
 	    credentials_write_authorities(p->server->credentials, &reply.join_reply.authorities, &err) != 0 ||
 	    renew(p, &m->join_request, &reply.join_reply, &err) != 0)

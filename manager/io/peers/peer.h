@@ -52,6 +52,8 @@ struct peer {
 	enum renewal_state renewal;
 	uint64_t renew_after_ms; // it is not asked again before
 	struct certificate renewed; // of RENEWAL_SIGNED
+	uint64_t renewed_generation; // likewise
+	uint64_t issuer_generation; // of its list of issuers; 0: it takes none
 	struct explain_trail trail; // of a tenant
 	bool has_acked; // an update
 	uint32_t busy_ms; // how much longer it may be silent, since it takes in an update

@@ -23,6 +23,7 @@
 struct renewal_service {
 	uint64_t own_after_ms; // its own certificate is not renewed before
 	uint64_t gateway_event_after_ms;
+	uint64_t generation; // of the list of issuers, at the last tick
 	uint64_t n_issued; // counters
 	uint64_t n_failed;
 };
@@ -77,6 +78,41 @@ static uint64_t first_good_s(const struct peer *p)
 	return standing != NULL ? standing->revoked_ms / 1000 + 1 : 0;
 }
 
+static uint64_t own_generation(const struct server *s)
+{
+	return issuer_list_generation(credentials_issuers(s->credentials));
+}
+
+// A new list alone does not replace a certificate of an outgoing issuer.
+void renewal_service_note_generation(struct peer *p, uint64_t generation)
+{
+	const bool is_outgoing = generation != 0 && conn_issuer_status(p->conn) == ISSUER_OUTGOING;
+	p->issuer_generation = is_outgoing ? ISSUER_LIST_NO_GENERATION : generation;
+}
+
+bool renewal_service_is_behind(const struct peer *p)
+{
+	const struct server *s = p->server;
+	return s->config.issuer.dir[0] != '\0' && p->issuer_generation != 0 && p->issuer_generation < own_generation(s);
+}
+
+static bool is_due(const struct peer *p, uint64_t now_s)
+{
+	if (!issuer_finds_due(&p->server->config.issuer, &p->certificate, now_s) && !renewal_service_is_behind(p))
+		return false;
+	return now_s >= first_good_s(p);
+}
+
+// A new list need not wait for the pause that follows a renewal.
+static void notice_new_list(struct server *s)
+{
+	if (s->renewal->generation == own_generation(s))
+		return;
+	s->renewal->generation = own_generation(s);
+	for (uint32_t i = 0; i < s->roster->n; i++)
+		s->roster->items[i]->peer->renew_after_ms = 0;
+}
+
 static void ask(struct peer *p)
 {
 	p->renewal = RENEWAL_ASKED;
@@ -89,10 +125,10 @@ static void tick(struct server *s)
 	const uint64_t now_ms = server_clock_ms();
 	uint32_t n_asked = 0;
 	renew_own(s);
+	notice_new_list(s);
 	for (uint32_t i = 0; s->config.issuer.dir[0] != '\0' && n_asked < ASKS_PER_TICK && i < s->roster->n; i++) {
 		struct peer *p = s->roster->items[i]->peer;
-		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms &&
-		    issuer_finds_due(&s->config.issuer, &p->certificate, now_ms / 1000) && now_ms / 1000 >= first_good_s(p)) {
+		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms && is_due(p, now_ms / 1000)) {
 			ask(p);
 			n_asked++;
 		}
@@ -132,24 +168,25 @@ void renewal_service_on_request(struct peer *p, const char *request)
 		return;
 	if (issuer_sign(&s->config.issuer, &p->certificate.identity, request != NULL ? request : "",
 	                server_clock_ms() / 1000, first_good_s(p), &m.pem, &err) != 0 ||
-	    certificate_parse(m.pem, &p->renewed, &err) != 0) {
+	    certificate_parse(m.pem, &p->renewed, &err) != 0 ||
+	    credentials_write_authorities(s->credentials, &m.authorities, &err) != 0) {
 		renewal_service_on_failure(p, err.text);
 	} else {
 		p->renewal = RENEWAL_SIGNED;
+		p->renewed_generation = own_generation(s);
 		renewal_service_note_issued(s, p->author, conn_peer(p->conn), &p->renewed);
 		(void)server_send(p, &m);
 	}
 	message_fini(&m);
 }
 
-// A failure is also the leader's event, but only once in a while: a gateway asks each minute.
+// A failure is also the leader's event, but only once in a while: a gateway asks every few seconds.
 int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret_chain, struct error *err)
 {
 	struct server *s = p->server;
 	const uint64_t now_s = server_clock_ms() / 1000;
 	char names[SERVER_NAMES_BYTES];
-	if (request == NULL || p->renewal == RENEWAL_SIGNED ||
-	    !issuer_finds_due(&s->config.issuer, &p->certificate, now_s) || now_s < first_good_s(p))
+	if (request == NULL || p->renewal == RENEWAL_SIGNED || !is_due(p, now_s))
 		return 0;
 	if (conn_server_names(p->conn, names, err) != 0 ||
 	    issuer_sign_server(&s->config.issuer, &p->certificate.identity, names, request, now_s, first_good_s(p),
@@ -170,6 +207,8 @@ void renewal_service_on_installed(struct peer *p)
 {
 	if (p->renewal == RENEWAL_SIGNED)
 		p->certificate = p->renewed;
+	if (p->renewal == RENEWAL_SIGNED && p->issuer_generation != 0)
+		p->issuer_generation = p->renewed_generation;
 	p->renewal = RENEWAL_NONE;
 }
 
@@ -177,6 +216,8 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "certificates_issued", s->renewal->n_issued);
 	snat_stats_put(counters, n, "certificates_not_renewed", s->renewal->n_failed);
+	snat_stats_put(counters, n, "issuer_generation", own_generation(s));
+	snat_stats_put(counters, n, "issuer_replacing", credentials_issuers(s->credentials)->is_replacing);
 }
 
 const struct service renewal_service_hooks = {

@@ -3,6 +3,10 @@
 
 #include "manager/io/service.h"
 
+// A peer whose list of issuers is behind the manager's is due for a renewal, which brings it that list.
+void renewal_service_note_generation(struct peer *p, uint64_t generation);
+bool renewal_service_is_behind(const struct peer *p);
+
 void renewal_service_on_expired(struct peer *p); // it subscribes
 void renewal_service_on_request(struct peer *p, const char *request);
 void renewal_service_on_installed(struct peer *p);

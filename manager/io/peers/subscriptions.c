@@ -297,6 +297,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	p->subscribe = m->subscribe;
 	p->fencing_token = m->fencing_token;
 	p->schema = m->schema;
+	renewal_service_note_generation(p, m->issuer_generation);
 	leave_out_unknown(p);
 	distrust_tenant(p);
 	if (p->subscribe.role == ROLE_AGENT)

@@ -32,6 +32,7 @@
 #include "manager/io/services/traffic_service.h"
 #include "manager/io/services/versions_query.h"
 #include "manager/io/services/wait_service.h"
+#include "manager/io/trust/issuer_service.h"
 #include "manager/io/trust/shares_query.h"
 #include "manager/io/trust/sightings.h"
 
@@ -255,6 +256,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                           .is_for_expired = true, .is_query = true, .take = tenant_renewal_on_request },
 		[MESSAGE_ACCESS_REQUEST] = { TO_CLIENTS & ~TO(IDENTITY_MANAGER), .needs_leader = true, .is_query = true,
 		                             .take = access_service_on_request },
+		[MESSAGE_ISSUER_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = issuer_service_on_request },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },
@@ -276,6 +278,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_FINDINGS_REPLY] = { TO_ALL },
 		[MESSAGE_AUDIT_REPLY] = { TO_ALL },
 		[MESSAGE_ACCESS_REPLY] = { TO_ALL },
+		[MESSAGE_ISSUER_REPLY] = { TO_ALL },
 	};
 	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;
 }

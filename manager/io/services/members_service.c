@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/reason.h"
 #include "common/io/log.h"
 #include "manager/io/manager_poll.h"
 #include "manager/io/peers/audit_service.h"
@@ -259,12 +260,21 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 	on_removed(s);
 }
 
+// Numbers are never used again, so any manager that knows of the removal may report it.
+static void on_refusal(const struct error *why, void *user)
+{
+	struct server *s = user;
+	if (error_reason(why) == REASON_NODE_REMOVED && !s->members->is_removed)
+		on_removed(s);
+}
+
 static void ask_others(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
 	if (manager_poll_create(s->loop, s->credentials, ASK_MS, on_reply, s, &s->members->poll) != 0)
 		return;
 	s->n_open++;
+	manager_poll_watch_refusals(s->members->poll, on_refusal);
 	for (uint32_t i = 0; i < store->managers.n; i++)
 		if (store_manager(store, i)->id != s->config.id)
 			manager_poll_add(s->members->poll, store_manager(store, i)->api);
@@ -293,6 +303,13 @@ static bool misses_member(const struct server *s)
 	return false;
 }
 
+// After a restart, a manager without a leader has applied nothing, and only its log names the members.
+static bool was_member(const struct server *s)
+{
+	struct replica_server servers[REPLICA_SERVERS_MAX];
+	return s->machine.state.store.has_cluster || replica_get_servers(s->replica, servers) > 1;
+}
+
 // A leader sends nothing to one that it has removed, which therefore does not learn it from its log.
 static void on_timer(uv_timer_t *timer)
 {
@@ -302,7 +319,7 @@ static void on_timer(uv_timer_t *timer)
 		s->start.on_removed(s->start.user);
 		return;
 	}
-	bool is_lonely = replica_leader_id(s->replica) == 0 && s->machine.state.store.has_cluster;
+	bool is_lonely = replica_leader_id(s->replica) == 0 && was_member(s);
 	struct mono_time now = server_now();
 	if (!is_lonely)
 		s->members->led_at = now;

@@ -35,11 +35,56 @@ static int check_standing(const struct server *s, const struct certificate *c, s
 	return code;
 }
 
+// The thief of an outgoing issuer can sign any identity, so it serves only those that the leader has yet to renew.
+static bool awaits_renewal(const struct store *store, const struct identity *who)
+{
+	const struct grant *g = store_lookup_grant(store, who);
+	const struct object_key gateway = object_key_of_name(OBJECT_GATEWAY, who->name);
+	switch ((int)who->role) {
+	case IDENTITY_MANAGER: return true;
+	case IDENTITY_MUX: return store_lookup_mux(store, who->name) != NULL;
+	case IDENTITY_AGENT: return store_lookup_host(store, who->name) != NULL;
+	case IDENTITY_GATEWAY: return store_lookup(store, &gateway) != NULL;
+	case IDENTITY_TENANT: return g != NULL && (g->verbs & GRANT_RENEW) != 0;
+	default: return false;
+	}
+}
+
+static int check_issuer(const struct server *s, const struct conn *c, struct error *err)
+{
+	char text[IDENTITY_TEXT_BYTES];
+	const struct identity *who = &conn_certificate(c)->identity;
+	const enum issuer_status status = conn_issuer_status(c);
+	if (status == ISSUER_ACCEPTED || (status == ISSUER_OUTGOING && awaits_renewal(&s->machine.state.store, who)))
+		return 0;
+	return error_set(err, ERR_DENIED, "the certificate of %s is signed by a retired issuer; %s",
+	                 identity_format(who, text),
+	                 identity_is_client(who->role) ? "`anantactl context create` makes a new one"
+	                                               : "reset the machine and join it again, or issue a new one");
+}
+
+static bool has_left(const struct server *s, const struct identity *who)
+{
+	uint64_t id;
+	return who->role == IDENTITY_MANAGER && text_parse_u64(who->name, 1, s->machine.state.last_manager, &id) &&
+	       store_lookup_manager(&s->machine.state.store, id) == NULL;
+}
+
+// A refused manager cannot ask whether it is still a member, so the reason says it.
+static int check_certificate(const struct server *s, const struct conn *c, struct error *err)
+{
+	if (check_standing(s, conn_certificate(c), err) == 0 && check_issuer(s, c, err) == 0)
+		return 0;
+	if (has_left(s, &conn_certificate(c)->identity))
+		err->reason = REASON_NODE_REMOVED;
+	return err->code;
+}
+
 static int check_open(const struct server *s, const struct conn *c, struct error *err)
 {
 	char who[IDENTITY_TEXT_BYTES];
 	if (conn_is_trusted(c))
-		return check_standing(s, conn_certificate(c), err);
+		return check_certificate(s, c, err);
 	return error_set(err, ERR_DENIED, "the CA of the certificate of %s is no longer in ca.crt",
 	                 identity_format(&conn_certificate(c)->identity, who));
 }
@@ -53,6 +98,26 @@ static int check_room_of_tenant(const struct server *s, const struct certificate
 	return error_because(err, REASON_BUSY,
 	                     "%u connections of this certificate are open, which is the limit; try again later",
 	                     TENANT_CONNS_MAX);
+}
+
+// A thief must not get a new certificate in another machine's name. Machines of `init` and `join` connect from their
+// own addresses, and a tenant's may be behind a NAT.
+static int check_source(const struct peer *p, struct error *err)
+{
+	const struct store *store = &p->server->machine.state.store;
+	const struct identity *who = &p->certificate.identity;
+	struct ip_addr from;
+	uint16_t port;
+	if (conn_issuer_status(p->conn) != ISSUER_OUTGOING || who->role == IDENTITY_TENANT || who->role == IDENTITY_MANAGER)
+		return 0;
+	const struct node_info *node = store_lookup_mux(store, who->name);
+	if (node == NULL && !tenant_rules_is_tenants_agent(store, who->name))
+		node = store_lookup_host(store, who->name);
+	if (node == NULL || !node->is_shared || ip_endpoint_parse(conn_peer(p->conn), &from, &port, NULL) != 0)
+		return 0;
+	if (ip_addr_equal(&from, &node->addr) || ip_addr_equal(&from, &node->addr6))
+		return 0;
+	return error_set(err, ERR_DENIED, "while its issuer is replaced, %s must connect from its own address", p->author);
 }
 
 static void refuse(struct peer *p, const struct error *err)
@@ -77,7 +142,7 @@ static void refuse(struct peer *p, const struct error *err)
 static void on_accept(struct peer *p)
 {
 	struct error err = { 0 };
-	if (check_standing(p->server, &p->certificate, &err) != 0 ||
+	if (check_certificate(p->server, p->conn, &err) != 0 || check_source(p, &err) != 0 ||
 	    check_room_of_tenant(p->server, &p->certificate, &err) != 0 || shares_on_accept(p, &err) != 0) {
 		refuse(p, &err);
 		return;

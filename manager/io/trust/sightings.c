@@ -79,12 +79,20 @@ void sightings_on_accept(struct peer *p)
 		return;
 	*r = (struct reader_sighting){ .sighting = sighting_of(c, conn_peer(p->conn)), .warned_ms = old.warned_ms };
 	r->sighting.n_connections = old.sighting.n_connections + 1;
+	r->sighting.issuer_generation = old.sighting.issuer_generation;
 	p->is_sighted = true;
 	const uint64_t now_ms = r->sighting.seen_ms;
 	if (now_ms / 1000 >= certificate_warn_s(c) && now_ms >= r->warned_ms + AGAIN_MS && server_is_serving(s)) {
 		r->warned_ms = now_ms;
 		certificate_watch_tell(s, p->author, certificate_days_left(c, now_ms / 1000));
 	}
+}
+
+void sightings_on_generation(const struct peer *p)
+{
+	struct reader_sighting *r = p->is_sighted ? find_reader(p->server->sightings, &p->certificate) : NULL;
+	if (r != NULL)
+		r->sighting.issuer_generation = p->issuer_generation;
 }
 
 static void release_peer(struct peer *p)
@@ -162,9 +170,13 @@ void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip)
 		return;
 	}
 	add_managers(s, &page);
-	for (const struct peer *other = s->peers; other != NULL; other = other->next)
-		if (is_node(&other->certificate.identity) && other->state != PEER_CLOSING)
-			add(&page, sighting_of(&other->certificate, conn_peer(other->conn)));
+	for (const struct peer *other = s->peers; other != NULL; other = other->next) {
+		if (!is_node(&other->certificate.identity) || other->state == PEER_CLOSING)
+			continue;
+		struct sighting node = sighting_of(&other->certificate, conn_peer(other->conn));
+		node.issuer_generation = other->issuer_generation;
+		add(&page, node);
+	}
 	for (uint32_t i = 0; i < s->sightings->n; i++)
 		add(&page, s->sightings->items[i].sighting);
 	(void)server_send(p, &m);

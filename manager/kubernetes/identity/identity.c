@@ -142,7 +142,9 @@ static void on_answer_for_files(const struct join_reply *reply, const struct err
 	struct kube_identity *id = user;
 	struct error err = reply == NULL ? *failure : (struct error){ 0 };
 	if (reply != NULL && reply->tenant_chain != NULL &&
-	    credentials_install(id->credentials, reply->tenant_chain, id->request.key, &err) == 0) {
+	    credentials_install(id->credentials,
+	                        &(struct credentials_pem){ reply->authorities, reply->tenant_chain, id->request.key },
+	                        &err) == 0) {
 		announce_files(id);
 		note_certificate(id);
 	}

@@ -21,9 +21,13 @@ static void note_failure(struct kube_inquiry *q, const struct error *why)
 static void on_open(struct conn *conn, void *user)
 {
 	const struct kube_inquiry *q = user;
-	if (q != NULL)
-		(void)conn_send(conn,
-		                &(struct message){ .type = MESSAGE_JOIN_REQUEST, .request_id = 1, .join_request = q->request });
+	if (q == NULL)
+		return;
+	const struct message m = { .type = MESSAGE_JOIN_REQUEST,
+		                       .request_id = 1,
+		                       .issuer_generation = issuer_list_generation(credentials_issuers(q->credentials)),
+		                       .join_request = q->request };
+	(void)conn_send(conn, &m);
 }
 
 static void on_message(struct conn *conn, struct message *m, void *user)

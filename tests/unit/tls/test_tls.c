@@ -386,7 +386,7 @@ START_TEST(changed_files_are_read_again_and_bad_ones_change_nothing)
 	test_pki_write(dir, "mux/mux1");
 	ck_assert_int_eq(credentials_load_for(dir, IDENTITY_MUX, "mux2", &credentials, &err), ERR_INVALID);
 	ck_assert_ptr_nonnull(strstr(err.text, "is the certificate of mux/mux1, but this is mux/mux2"));
-	ck_assert_msg(credentials_load_for(dir, IDENTITY_MUX, "mux1", &credentials, &err) == 0, "%s", err.text);
+	ck_assert_msg(credentials_load(dir, &credentials, &err) == 0, "%s", err.text);
 	ck_assert(credentials_reload(credentials, &is_new, &err) == 0 && !is_new);
 	test_pki_write(dir, "mux/mux2");
 	ck_assert(credentials_reload(credentials, &is_new, &err) == 0 && is_new);

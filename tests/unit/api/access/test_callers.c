@@ -158,7 +158,7 @@ START_TEST(a_gateway_has_only_the_rights_of_each_request)
 	ck_assert(ask(gateway, shop, QUERY(OBJECT_VIP)) == 0 && gateway->n_items == 1);
 	ck_assert(ask(gateway, shop, ACCESS(.step = ACCESS_LIST)) == 0 && gateway->n_items == 1);
 	ck_assert_int_eq(ask(gateway, draw(&ACCESS(0)), QUERY(OBJECT_VIP)), ERR_UNAUTHENTICATED);
-	for (enum message_type type = MESSAGE_PING; type <= MESSAGE_ACCESS_REPLY; type++) {
+	for (enum message_type type = MESSAGE_PING; type <= MESSAGE_ISSUER_REPLY; type++) {
 		const struct message_rules *rules = message_rules_of(type);
 		if ((rules->roles & TO(IDENTITY_GATEWAY)) != 0 && rules->take != NULL)
 			ck_assert(type <= MESSAGE_ERROR || type == MESSAGE_CLUSTER_REQUEST || type == MESSAGE_JOIN_REQUEST);

@@ -32,7 +32,7 @@ static void begin(void)
 	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
 	setenv("DIR", cluster.dir, 1);
 	ck_assert(text_format(dir, sizeof dir, "%s/gateway", cluster.dir) && mkdir(dir, 0700) == 0);
-	ALLOWED(keys_write_authority(cluster.dir, test_authority(), &err));
+	ALLOWED(pki_write_authority(cluster.dir, test_authority(), &err));
 	(void)cluster_leader(&cluster);
 	CHECK_RUN("ctl pki delegate --authority $DIR", 0, "");
 	CHECK_RUN("sed -i 's|^{|{ \"issuer\": {\"dir\": \"'$DIR'/issuer\", \"life_s\": 20},|' $DIR/m?.json", 0, "");

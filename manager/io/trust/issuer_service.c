@@ -1,0 +1,168 @@
+// The manager derives its list of issuers itself, and only ever moves it forward. So an operator needs the CA's key to
+// install an issuer, and cannot bring a retired one back.
+#include "manager/io/trust/issuer_service.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/tls/pki.h"
+#include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/commands.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/trust/admission.h"
+
+// Writes ca.crt with this list, the present CAs (or only the one with that fingerprint), and `more`.
+static int write_authorities(struct server *s, const struct issuer_list *list, const char *only, const char *more,
+                             struct error *err)
+{
+	char *text;
+	if (credentials_format_authorities(s->credentials, list, only, more, &text, err) != 0)
+		return err->code;
+	const int code = credentials_install_authorities(s->credentials, text, err);
+	memory_free(text);
+	return code;
+}
+
+// Its CA lets an operator assume any identity, as a copy of the issuer would.
+static int add_ca(struct server *s, const char *pem, struct error *err)
+{
+	struct certificate ca;
+	if (pem == NULL || certificate_parse(pem, &ca, NULL) != 0 || !ca.is_authority)
+		return error_set(err, ERR_INVALID, "the request has no certificate of a CA");
+	if (credentials_trust(s->credentials, ca.fingerprint))
+		return 0;
+	if (!s->config.shares_issuer)
+		return error_set(err, ERR_DENIED,
+		                 "it takes a new CA from an operator only with issuer.share; set that in its configuration, "
+		                 "or add the CA to its ca.crt by hand");
+	return write_authorities(s, credentials_issuers(s->credentials), NULL, pem, err);
+}
+
+// Lets the issuer sign a certificate, and writes the fingerprint of the CA by which that one is valid.
+static int find_ca_of(const struct server *s, const struct pki_pair *issuer, char *ret_ca, struct error *err)
+{
+	const uint64_t now_s = server_clock_ms() / 1000;
+	const struct pki_validity validity = { now_s - PKI_SKEW_S, now_s + PKI_SKEW_S };
+	const struct identity *who = &credentials_certificate(s->credentials)->identity;
+	struct pki_pair request = { 0 };
+	struct credentials *probe = NULL;
+	char *chain = NULL;
+	char *authorities = NULL;
+	int code = pki_make_request(&request, err);
+	if (code == 0)
+		code = pki_sign_request(issuer, who, request.certificate, &validity, &chain, err);
+	if (code == 0)
+		code = credentials_write_authorities(s->credentials, &authorities, err);
+	if (code == 0)
+		code = credentials_create(&(struct credentials_pem){ authorities, chain, request.key }, &probe, err);
+	if (code == 0 && !credentials_find_root(probe, ret_ca))
+		code = error_set(err, ERR_INVALID, "the new issuer is not valid by its ca.crt and its clock");
+	credentials_unref(probe);
+	memory_free(authorities);
+	memory_free(chain);
+	pki_pair_fini(&request);
+	return code;
+}
+
+// The issuer is written before ca.crt, because anantactl takes a newer ca.crt as the sign of a new issuer.
+static int begin_replacing(struct server *s, const struct issuer_change *c, struct error *err)
+{
+	const struct cluster_state *state = &s->machine.state;
+	const struct pki_pair issuer = { c->certificate, c->key };
+	struct issuer_list list = *credentials_issuers(s->credentials);
+	struct certificate next;
+	char ca[FINGERPRINT_BYTES] = "";
+	char own_ca[FINGERPRINT_BYTES] = "";
+	if (c->key == NULL || c->certificate == NULL || certificate_parse(c->certificate, &next, NULL) != 0)
+		return error_set(err, ERR_INVALID, "the request has no issuer");
+	if (find_ca_of(s, &issuer, ca, err) != 0)
+		return err->code;
+	if (c->replaces_ca && !credentials_find_root(s->credentials, own_ca))
+		return error_set(err, ERR_CONFLICT, "its certificate is not valid by its own ca.crt");
+	struct named_issuer named = { .from_s = next.from_s };
+	memcpy(named.fingerprint, next.fingerprint, sizeof named.fingerprint);
+	if (issuer_list_begin(&list, &named, own_ca, state->last_manager - state->store.managers.n, err) != 0)
+		return err->code;
+	if (strcmp(list.outgoing_ca, ca) == 0)
+		return error_set(err, ERR_CONFLICT, "the new issuer is signed by the CA that is being replaced");
+	if (pki_write_authority(s->config.issuer.dir, &issuer, err) != 0)
+		return err->code;
+	return write_authorities(s, &list, NULL, "", err);
+}
+
+// A second replacement may have begun since this one did.
+static int check_same_replacement(const struct server *s, const struct issuer_change *c, struct error *err)
+{
+	struct certificate meant;
+	if (c->certificate != NULL && certificate_parse(c->certificate, &meant, NULL) == 0 &&
+	    strcmp(meant.fingerprint, credentials_issuers(s->credentials)->current.fingerprint) == 0)
+		return 0;
+	return error_set(err, ERR_CONFLICT, "it has another issuer; is somebody else replacing it?");
+}
+
+static int finish_replacing(struct server *s, struct error *err)
+{
+	struct issuer_list list = *credentials_issuers(s->credentials);
+	char own_ca[FINGERPRINT_BYTES] = "";
+	const bool replaces_ca = list.outgoing_ca[0] != '\0';
+	if (!credentials_find_root(s->credentials, own_ca) || strcmp(own_ca, list.outgoing_ca) == 0)
+		return error_set(err, ERR_CONFLICT, "its own certificate is not renewed yet");
+	issuer_list_finish(&list);
+	return write_authorities(s, &list, replaces_ca ? own_ca : NULL, "", err);
+}
+
+static int run_step(struct peer *p, const struct issuer_change *c, struct error *err)
+{
+	struct server *s = p->server;
+	if (p->who.role != IDENTITY_OPERATOR)
+		return error_set(err, ERR_DENIED, "only an operator may replace the issuer");
+	if (s->config.issuer.dir[0] == '\0')
+		return error_set(err, ERR_CONFLICT, "it has no \"issuer\" in its configuration");
+	if (c->step == ISSUER_ADD_CA)
+		return add_ca(s, c->authorities, err);
+	if (c->step == ISSUER_BEGIN)
+		return begin_replacing(s, c, err);
+	if (check_same_replacement(s, c, err) != 0)
+		return err->code;
+	if (c->step == ISSUER_RENEW)
+		return issuer_reissue(&s->config.issuer, s->credentials, NULL, server_clock_ms() / 1000, err);
+	return finish_replacing(s, err);
+}
+
+static void audit_step(struct peer *p, uint32_t step)
+{
+	static const char *const words[] = { [ISSUER_ADD_CA] = "ca-added",
+		                                 [ISSUER_BEGIN] = "issuer-installed",
+		                                 [ISSUER_RENEW] = "certificate-issued",
+		                                 [ISSUER_FINISH] = "issuer-retired" };
+	char own[IDENTITY_TEXT_BYTES];
+	const struct credentials *credentials = p->server->credentials;
+	audit_service_note(p->server, AUDIT_RECORD, p->author, conn_peer(p->conn), words[step],
+	                   identity_format(&credentials_certificate(credentials)->identity, own),
+	                   credentials_issuers(credentials)->current.fingerprint);
+}
+
+void issuer_service_on_request(struct peer *p, struct message *m)
+{
+	struct server *s = p->server;
+	const struct issuer_change *c = &m->issuer_change;
+	struct message reply = { .type = MESSAGE_ISSUER_REPLY, .request_id = m->request_id, .issuer_change = { 0 } };
+	struct error err = { 0 };
+	conn_refresh(s->credentials);
+	const uint32_t n_loads = credentials_generation(s->credentials);
+	if (c->step != ISSUER_SHOW && run_step(p, c, &err) == 0 && credentials_generation(s->credentials) != n_loads)
+		audit_step(p, c->step);
+	if (c->key != NULL)
+		explicit_bzero(c->key, strlen(c->key));
+	if (err.code == 0 && s->config.issuer.dir[0] != '\0')
+		(void)!credentials_read_text(s->config.issuer.dir, "ca.crt", &reply.issuer_change.certificate, &err);
+	if (err.code == 0 && credentials_write_authorities(s->credentials, &reply.issuer_change.authorities, &err) == 0) {
+		(void)server_send(p, &reply);
+	} else {
+		audit_service_peer_refusal(p, "issuer", &err);
+		server_send_error(p, m->request_id, &err);
+	}
+	message_fini(&reply);
+	if (c->step != ISSUER_SHOW)
+		admission_review(s);
+}
