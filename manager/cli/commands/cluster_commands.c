@@ -215,7 +215,7 @@ static enum status show_status(struct cli *cli, const char *operand)
 	if (cluster_view_leader(&view) != NULL)
 		return STATUS_DONE;
 	for (const struct replica_view *r = view.items; r < view.items + view.n; r++) {
-		if (r->has_answered || error_reason(&r->err) != REASON_CONNECTION_LIMIT)
+		if (r->has_answered || (error_reason(&r->err) != REASON_CONNECTION_LIMIT && r->err.code != ERR_DENIED))
 			continue;
 		cli_complain("manager %s: %s", r->info.api, r->err.text);
 		return STATUS_UNREACHABLE;

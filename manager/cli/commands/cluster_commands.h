@@ -6,6 +6,7 @@
 // The commands that change who is a member.
 enum status member_add(struct cli *cli, const char *operand);
 enum status member_remove(struct cli *cli, const char *operand);
+enum status member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader); // the same, without output
 enum status member_transfer(struct cli *cli, const char *operand);
 
 // Those that move the whole state.

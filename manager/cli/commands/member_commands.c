@@ -104,24 +104,27 @@ enum status member_add(struct cli *cli, const char *operand)
 	return STATUS_UNREACHABLE;
 }
 
-enum status member_remove(struct cli *cli, const char *operand)
+enum status member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader)
 {
 	uint64_t version;
-	uint64_t leader;
-	uint64_t id = 0;
-	enum status status = parse_id(operand, &id);
-	if (status != STATUS_DONE)
-		return status;
 	struct change delete = { .key = object_key_of_manager(id), .is_delete = true };
-	status = cli_send_change(cli, &delete, &version);
-	if (status != STATUS_DONE)
+	const enum status status = cli_send_change(cli, &delete, &version);
+	if (status != STATUS_DONE || wait_until(cli, is_out, id, ret_leader))
 		return status;
-	if (wait_until(cli, is_out, id, &leader))
-		return print_done(cli, id, "removed", leader);
 	cli_complain("manager %" PRIu64
 	             " cannot leave yet: a majority of the others must answer. See `anantactl cluster status`",
 	             id);
 	return STATUS_UNREACHABLE;
+}
+
+enum status member_remove(struct cli *cli, const char *operand)
+{
+	uint64_t leader = 0;
+	uint64_t id = 0;
+	enum status status = parse_id(operand, &id);
+	if (status == STATUS_DONE)
+		status = member_take_out(cli, id, &leader);
+	return status == STATUS_DONE ? print_done(cli, id, "removed", leader) : status;
 }
 
 enum status member_transfer(struct cli *cli, const char *operand)

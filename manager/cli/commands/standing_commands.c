@@ -1,4 +1,6 @@
 // anantactl pki list, revoke, admit and forget: the certificates that the cluster sees, and whom it lets in.
+#include "manager/cli/commands/standing_commands.h"
+
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -149,7 +151,7 @@ static int compare_sightings(const void *a, const void *b)
 	return x->who.role != y->who.role ? (int)x->who.role - (int)y->who.role : strverscmp(x->who.name, y->who.name);
 }
 
-static int get_sightings(struct cli *cli, struct sighting **items, uint32_t *n, struct error *err)
+int certificates_fetch(struct cli *cli, struct sighting **items, uint32_t *n, struct error *err)
 {
 	struct message reply = { .sightings.more = true };
 	int code = 0;
@@ -178,7 +180,7 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 	uint32_t n = 0;
 	struct error err = { 0 };
 	enum status status = cli_query(cli, query_all(OBJECT_STANDING, 0));
-	if (status == STATUS_DONE && get_sightings(cli, &items, &n, &err) != 0)
+	if (status == STATUS_DONE && certificates_fetch(cli, &items, &n, &err) != 0)
 		status = cli_report(&err);
 	if (status == STATUS_DONE) {
 		json_t *rows = json_array();

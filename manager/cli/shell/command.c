@@ -14,6 +14,7 @@
 #include "common/model/typed_addr.h"
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials.h"
+#include "manager/cli/shell/root_certificate.h"
 #include "manager/cli/shell/table.h"
 
 const char *cli_shown(const char *text)
@@ -72,7 +73,10 @@ static enum status load_credentials(struct cli *cli)
 	struct error err = { 0 };
 	if (cli->credentials != NULL)
 		return STATUS_DONE;
-	algorithms_restrict();
+	if (!root_certificate_refresh(cli_credentials_dir(cli), &err) && !cli->makes_keys)
+		algorithms_restrict();
+	if (err.code != 0)
+		cli_complain("warning: %s", err.text);
 	if (credentials_load(cli_credentials_dir(cli), &cli->credentials, &err) == 0)
 		return STATUS_DONE;
 	cli_complain("%s", err.text);

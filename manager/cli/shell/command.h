@@ -32,6 +32,7 @@ struct cli {
 	struct store state;
 	struct node_list nodes;
 	bool only_reads; // the command neither makes nor plans a change
+	bool makes_keys; // so it needs all of OpenSSL
 	bool means_to_raise; // the command exists to raise the schema, so it warns but does not ask
 };
 
@@ -79,6 +80,7 @@ extern const struct command kubernetes_commands[];
 extern const struct command kubernetes_node_commands[];
 extern const struct command capture_commands[];
 extern const struct command standing_commands[];
+extern const struct command issuer_commands[];
 extern const struct command grant_commands[];
 extern const struct command audit_commands[];
 

@@ -94,7 +94,10 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--url URL",
 	                                             "--restore FILE",
 	                                             "--clear-omitted",
-	                                             "--free" };
+	                                             "--free",
+	                                             "--new-ca",
+	                                             "--keep-tokens",
+	                                             "--force" };
 
 static unsigned bit_index(option_set bit)
 {

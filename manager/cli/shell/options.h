@@ -99,8 +99,11 @@ typedef unsigned __int128 option_set;
 #define OPTION_RESTORE OPTION_BIT(84)
 #define OPTION_CLEAR_OMITTED OPTION_BIT(85)
 #define OPTION_FREE OPTION_BIT(86)
+#define OPTION_NEW_CA OPTION_BIT(87)
+#define OPTION_KEEP_TOKENS OPTION_BIT(88)
+#define OPTION_FORCE OPTION_BIT(89)
 
-#define OPTION_BITS 87 // at most 127
+#define OPTION_BITS 90 // at most 127
 #define OPTION_VALUES_MAX 8192 // on one command line
 #define FILES_MAX 256 // that -f may name
 

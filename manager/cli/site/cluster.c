@@ -1,5 +1,6 @@
 #include "manager/cli/site/cluster.h"
 
+#include "manager/cli/shell/root_certificate.h"
 #include "manager/cli/site/system.h"
 #include "manager/config/config.h"
 
@@ -15,6 +16,7 @@ static int prepare(const char *tls_dir, struct cli *cli, struct error *err)
 		return err->code;
 	for (; cli->n_managers < cli->names.n; cli->n_managers++)
 		cli->managers[cli->n_managers] = cli->names.items[cli->n_managers];
+	(void)root_certificate_refresh(tls_dir, &(struct error){ 0 }); // the managers then say why they refuse it
 	return credentials_load(tls_dir, &cli->credentials, err);
 }
 

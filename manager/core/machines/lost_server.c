@@ -80,6 +80,36 @@ bool lost_server_find(const struct store *s, const char *name_or_address, struct
 	return true;
 }
 
+bool lost_server_find_removed(const struct store *s, const char *name, struct lost_server *ret_server)
+{
+	struct identity identities[LOST_SERVER_IDENTITIES];
+	*ret_server = (struct lost_server){ 0 };
+	if (!text_is_name(name) || !text_copy(ret_server->name, sizeof ret_server->name, name))
+		return false;
+	const uint32_t n = lost_server_identities(ret_server, identities);
+	for (uint32_t i = 0; i < n; i++)
+		if (store_lookup_standing(s, &identities[i]) != NULL)
+			return true;
+	return false;
+}
+
+uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES])
+{
+	static const enum identity_role roles[] = { IDENTITY_MUX, IDENTITY_AGENT, IDENTITY_GATEWAY, IDENTITY_OPERATOR };
+	uint32_t n = 0;
+	memset(ret_identities, 0, LOST_SERVER_IDENTITIES * sizeof *ret_identities);
+	if (lost->manager_id != 0) {
+		ret_identities[n].role = IDENTITY_MANAGER;
+		(void)text_format(ret_identities[n++].name, NAME_BYTES, "%llu", (unsigned long long)lost->manager_id);
+	}
+	for (size_t i = 0; lost->name[0] != '\0' && i < sizeof roles / sizeof *roles; i++) {
+		const char *prefix = roles[i] == IDENTITY_OPERATOR ? "root." : "";
+		ret_identities[n].role = roles[i];
+		(void)text_format(ret_identities[n++].name, NAME_BYTES, "%s%s", prefix, lost->name);
+	}
+	return n;
+}
+
 // ---- changes ----
 
 static int append_deletion(struct object_key key, struct change_list *changes)

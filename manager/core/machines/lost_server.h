@@ -17,6 +17,13 @@ struct lost_server {
 // found as well, without any roles. Returns false if there is no such server.
 bool lost_server_find(const struct store *s, const char *name_or_address, struct lost_server *ret_server);
 
+// The same for a server that is removed already, and of which only revoked or removed identities remain.
+bool lost_server_find_removed(const struct store *s, const char *name, struct lost_server *ret_server);
+
+// All identities that `init` or `join` can give the server, whichever roles it has now. Returns their number.
+#define LOST_SERVER_IDENTITIES 5
+uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES]);
+
 // Appends the deletions of its manager, mux and host. ERR_NO_MEMORY.
 NODISCARD int lost_server_remove(const struct lost_server *lost, struct change_list *changes);
 

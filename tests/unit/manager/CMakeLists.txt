@@ -114,6 +114,7 @@ ananta_test(manager-crowd VIRTUAL SOURCES io/test_crowd.c DEPENDS test_inner_man
 # These run the real programs.
 ananta_test(manager-cluster-tls VIRTUAL SOURCES cluster/test_cluster_tls.c DEPENDS test_cluster)
 ananta_test(manager-cluster-trust VIRTUAL SOURCES trust/test_cluster_trust.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cluster-issuers VIRTUAL SOURCES trust/test_cluster_issuers.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-join-rules PURE SOURCES joining/test_join_rules.c DEPENDS test_objects test_vips tls wire)
 ananta_test(manager-cluster-join VIRTUAL SOURCES joining/test_cluster_join.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-tenants VIRTUAL SOURCES trust/test_cluster_tenants.c DEPENDS test_cluster test_ctl)

@@ -1,0 +1,7 @@
+// What other commands use of `anantactl pki list`.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+// The certificates that the leader has seen. *items and *n begin as 0, and *items is for memory_free also on failure.
+NODISCARD int certificates_fetch(struct cli *cli, struct sighting **items, uint32_t *n, struct error *err);

@@ -1,0 +1,56 @@
+#include "manager/cli/shell/root_certificate.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/tls/issuer.h"
+#include "manager/cli/shell/context.h"
+
+#define OPERATOR_DIR CONTEXT_MACHINE_DIR "/operator-tls"
+#define MANAGER_DIR CONTEXT_MACHINE_DIR "/manager-tls"
+
+// 0: the text is missing or damaged.
+static uint64_t generation_of(const char *authorities)
+{
+	struct issuer_list list;
+	if (authorities == NULL || issuer_list_parse(authorities, &list, NULL) != 0)
+		return 0;
+	return issuer_list_generation(&list);
+}
+
+// The lock keeps two commands from mixing their keys and certificates.
+static int reissue(const char *authorities, struct error *err)
+{
+	static const struct issuer issuer = { .dir = CONTEXT_MACHINE_DIR "/issuer", .life_s = 3650 * 86400u };
+	struct credentials *own = NULL;
+	const int lock = open(OPERATOR_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (lock >= 0)
+		(void)flock(lock, LOCK_EX);
+	int code = credentials_load(OPERATOR_DIR, &own, err);
+	if (code == 0 && issuer_list_generation(credentials_issuers(own)) < generation_of(authorities))
+		code = issuer_reissue(&issuer, own, authorities, (uint64_t)time(NULL), err);
+	credentials_unref(own);
+	if (lock >= 0)
+		close(lock);
+	return code;
+}
+
+bool root_certificate_refresh(const char *tls_dir, struct error *warning)
+{
+	struct error err = { 0 };
+	char *present = NULL;
+	char *managers = NULL;
+	const bool is_behind = strcmp(tls_dir, OPERATOR_DIR) == 0 &&
+	                       credentials_read_text(OPERATOR_DIR, "ca.crt", &present, &err) == 0 &&
+	                       credentials_read_text(MANAGER_DIR, "ca.crt", &managers, &err) == 0 &&
+	                       generation_of(present) < generation_of(managers);
+	if (is_behind && reissue(managers, warning) != 0)
+		error_prefix(warning, "root's certificate cannot be renewed with the new issuer: ");
+	memory_free(present);
+	memory_free(managers);
+	return is_behind;
+}

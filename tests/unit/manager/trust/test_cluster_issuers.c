@@ -1,0 +1,276 @@
+// Real managers and anantactl: the replacement of the issuer, and the expulsion of a machine.
+#include <signal.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_pki.h"
+#include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
+
+#define AS(who) "ANANTA_TLS=$DIR/" who " ctl "
+#define WITH_CA " --authority $DIR/authority --yes"
+
+// Signs an identity with the first issuer, into a directory that trusts the managers' present CAs.
+#define STOLEN(who, dir)                                                                \
+	"ctl pki issue " who " --authority $DIR/stolen && mv $DIR/stolen/" dir " $DIR/ && " \
+	"cat $DIR/stolen/ca.crt >> $DIR/" dir "/tls.crt && grep -v '^#' $DIR/tls1/ca.crt > $DIR/" dir "/ca.crt"
+
+static struct cluster cluster;
+static uv_loop_t loop;
+
+static const char *path_of(const char *name)
+{
+	static char path[128];
+	(void)text_format(path, sizeof path, "%s/%s", cluster.dir, name);
+	return path;
+}
+
+// Each manager gets a copy of one issuer, and $DIR/stolen is another copy.
+static void begin(uint32_t n, const char *shares)
+{
+	char list[CLUSTER_MAX * 32] = "";
+	char command[512];
+	uv_loop_init(&loop);
+	cluster_begin(&cluster, n);
+	setenv("DIR", cluster.dir, 1);
+	ck_assert_int_eq(mkdir(path_of("authority"), 0700), 0);
+	ck_assert_int_eq(pki_write_authority(path_of("authority"), test_authority(), NULL), 0);
+	CHECK_RUN("ctl pki delegate --authority $DIR/authority && cp -r $DIR/authority/issuer $DIR/stolen", 0, "");
+	(void)cluster_leader(&cluster);
+	for (uint32_t i = 0; i < n; i++) {
+		(void)text_format(list + strlen(list), sizeof list - strlen(list), "%s,", cluster.managers[i].api);
+		(void)text_format(command, sizeof command,
+		                  "cp -r $DIR/stolen $DIR/issuer%u && sed -i 's|^{|{ \"issuer\": {\"dir\": \"%s/issuer%u\", "
+		                  "\"life_s\": 3600, \"share\": %s},|' %s",
+		                  i + 1, cluster.dir, i + 1, shares, cluster.managers[i].config);
+		CHECK_RUN(command, 0, "");
+		cluster_kill(&cluster, i, SIGTERM);
+		cluster_start(&cluster, i);
+	}
+	setenv("ANANTA_MANAGERS", list, 1);
+	(void)cluster_leader(&cluster);
+}
+
+static void end(void)
+{
+	uv_run(&loop, UV_RUN_DEFAULT);
+	ck_assert_int_eq(uv_loop_close(&loop), 0);
+	cluster_end(&cluster);
+}
+
+static void begin_node(struct test_node *n, const char *identity, const char *addr)
+{
+	struct credentials *credentials;
+	const char *name = strchr(identity, '/') + 1;
+	test_pki_write(path_of(name), identity);
+	ck_assert_int_eq(credentials_load(path_of(name), &credentials, NULL), 0);
+	test_node_begin_with(n, &loop, &cluster, identity[0] == 'm' ? ROLE_MUX : ROLE_AGENT, name, addr, credentials);
+	credentials_unref(credentials);
+	RUN_UNTIL(&loop, n->n_ups > 0);
+}
+
+// Runs anantactl while the nodes go on. Its output is in ctl_output afterwards.
+static void run_beside_nodes(const char *words)
+{
+	char command[512];
+	(void)unlink(path_of("code"));
+	(void)text_format(command, sizeof command,
+	                  "(ctl %s; echo $? > $DIR/c; mv $DIR/c $DIR/code) > $DIR/out 2>&1 & :", words);
+	ck_assert_int_eq(ctl_run(command), 0);
+	while (access(path_of("code"), F_OK) != 0) {
+		clock_sleep(CLUSTER_POLL_MS);
+		uv_run(&loop, UV_RUN_NOWAIT);
+	}
+	CHECK_RUN("cat $DIR/out; exit $(cat $DIR/code)", 0, "");
+}
+
+static int send_step(uint32_t manager, struct credentials *credentials, struct issuer_change step)
+{
+	struct message reply;
+	struct error err = { 0 };
+	const struct message m = { .type = MESSAGE_ISSUER_REQUEST, .issuer_change = step };
+	const int code = client_ask(credentials, cluster.managers[manager].api, CLUSTER_WAIT_MS, &m, &reply, &err);
+	if (code == 0)
+		message_fini(&reply);
+	return code;
+}
+
+// The issuer begins after all that `pki delegate` has made so far.
+static struct pki_pair create_issuer(const struct pki_pair *authority)
+{
+	const uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
+	const struct pki_validity validity = { now_s - PKI_SKEW_S / 2, now_s + PKI_SKEW_S };
+	struct pki_pair issuer;
+	ck_assert_int_eq(pki_create_intermediate(authority, "next", &validity, &issuer, NULL), 0);
+	return issuer;
+}
+
+static int send_issuer(uint32_t manager, struct credentials *credentials, const struct pki_pair *issuer)
+{
+	return send_step(
+		manager, credentials,
+		(struct issuer_change){ .step = ISSUER_BEGIN, .certificate = issuer->certificate, .key = issuer->key });
+}
+
+START_TEST(an_expelled_manager_exits_and_its_issuer_signs_nothing_that_works)
+{
+	struct test_node mux;
+	begin(3, "true");
+	begin_node(&mux, "mux/mux1", "10.0.0.31");
+	CHECK_RUN(STOLEN("operator/other", "operator-other") " && " AS("operator-other") "token create", 0,
+	          "anantactl join");
+	CHECK_RUN(AS("operator-other") "access create kept --role operator", 0, "ananta_");
+	CHECK_RUN("ctl pki issuers | grep earlier", 0, "accepted");
+	cluster_kill(&cluster, 2, SIGTERM);
+	CHECK_RUN("ctl pki rotate" WITH_CA, 3, "manager 3 does not answer");
+	CHECK_RUN("ctl cluster remove 3 && ctl pki revoke manager/3", 0, "revoked");
+	CHECK_RUN("ctl host set host1 --address 10.0.0.101 && ctl host remove host1", 0, "");
+	run_beside_nodes("server expel host1 -o json" WITH_CA);
+	ck_assert_msg(strstr(ctl_output, "\"revoked_tokens\": 2") != NULL, "%s", ctl_output);
+	ck_assert_uint_eq(mux.store.keys.n_hasty, 0);
+	CHECK_RUN("grep -c '^# ananta-' $DIR/mux1/ca.crt; ctl pki issuers | grep -c 'earlier.*refused'", 0, "1\n2\n");
+	CHECK_RUN(AS("operator-other") "vip list", 1, "retired issuer");
+	CHECK_RUN(AS("operator-other") "status; :", 0, "retired issuer");
+	CHECK_RUN(STOLEN("mux/mux1", "mux-mux1") " && ! " AS("mux-mux1") "cluster status", 0, "retired issuer");
+	cluster_start(&cluster, 2);
+	ck_assert_int_eq(WEXITSTATUS(cluster_wait_exit(&cluster, 2)), 3);
+	test_node_end(&mux);
+	end();
+}
+END_TEST
+
+START_TEST(an_interrupted_replacement_is_reported_and_a_new_ca_finishes_it)
+{
+	struct test_node host;
+	begin(2, "true");
+	begin_node(&host, "agent/host1", "10.0.0.101");
+	struct pki_pair issuer = create_issuer(test_authority());
+	ck_assert_int_eq(send_issuer(0, cluster.operator_credentials, &issuer), 0);
+	CHECK_RUN("ctl doctor | grep certificates; :", 0, "manager 1: the replacement", "manager 2: it accepts an issuer");
+	CHECK_RUN(STOLEN("agent/host9",
+	                 "agent-host9") " && " AS("agent-host9") "--managers ${ANANTA_MANAGERS%%,*} cluster status; :",
+	          0, "retired issuer");
+	CHECK_RUN("ctl pki init $DIR/next && cp -r $ANANTA_TLS $DIR/before", 0, "");
+	CHECK_RUN("ctl pki rotate --authority $DIR/next --yes", 2, "--new-ca");
+	run_beside_nodes("pki rotate --new-ca --authority $DIR/next --yes");
+	CHECK_RUN("cmp $DIR/host1/ca.crt $DIR/next/ca.crt && ctl doctor | grep certificates", 0, "");
+	ck_assert_ptr_null(strstr(ctl_output, "issuer"));
+	CHECK_RUN("cp $DIR/next/ca.crt $DIR/before && " AS("before") "vip list", 1, "unknown");
+	pki_pair_fini(&issuer);
+	test_node_end(&host);
+	end();
+}
+END_TEST
+
+START_TEST(a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator)
+{
+	const uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
+	struct pki_pair foreign;
+	struct pki_pair first;
+	struct credentials *viewer = test_credentials("viewer/bob");
+	begin(1, "false");
+	struct credentials *operator= cluster.operator_credentials;
+	ck_assert_int_eq(
+		pki_create_authority("other", &(struct pki_validity){ now_s - 7200, now_s + 7200 }, &foreign, NULL), 0);
+	struct pki_pair issuers[2] = { create_issuer(&foreign), create_issuer(test_authority()) };
+	ck_assert_int_eq(
+		send_step(0, operator,(struct issuer_change){ .step = ISSUER_ADD_CA, .authorities = foreign.certificate }),
+		ERR_DENIED);
+	ck_assert_int_eq(send_step(0, operator,(struct issuer_change){ .step = ISSUER_BEGIN }), ERR_INVALID);
+	ck_assert_int_eq(send_step(0, operator,(struct issuer_change){ .step = ISSUER_FINISH }), ERR_CONFLICT);
+	ck_assert_int_eq(send_issuer(0, operator, & issuers[0]), ERR_INVALID);
+	ck_assert_int_eq(send_issuer(0, viewer, &issuers[1]), ERR_DENIED);
+	CHECK_RUN("cmp $DIR/issuer1/ca.key $DIR/stolen/ca.key", 0, "");
+	CHECK_RUN("ctl server expel 127.0.0.1" WITH_CA, 1, "only manager");
+	CHECK_RUN("ctl pki rotate --authority $DIR/authority < /dev/null", 2, "--yes");
+	CHECK_RUN("ctl pki rotate" WITH_CA, 0, "issuer replaced");
+	ck_assert_int_eq(pki_read_authority(path_of("stolen"), &first, NULL), 0);
+	ck_assert_int_eq(send_issuer(0, operator, & first), ERR_INVALID);
+	credentials_unref(viewer);
+	pki_pair_fini(&first);
+	pki_pair_fini(&foreign);
+	pki_pair_fini(&issuers[0]);
+	pki_pair_fini(&issuers[1]);
+	end();
+}
+END_TEST
+
+START_TEST(a_node_that_is_away_is_locked_out_only_on_demand)
+{
+	struct test_node mux;
+	begin(1, "true");
+	begin_node(&mux, "mux/mux1", "10.0.0.31");
+	test_node_end(&mux);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	CHECK_RUN("ctl pki rotate" WITH_CA, 1, "would be locked out: mux/mux1", "--force");
+	CHECK_RUN("cmp $DIR/issuer1/ca.key $DIR/stolen/ca.key && ctl token create", 0, "");
+	CHECK_RUN("ctl pki rotate --force --keep-tokens" WITH_CA " && ctl token list", 0, "\nlocked out: mux/mux1",
+	          "active");
+	end();
+}
+END_TEST
+
+// As a controller of Kubernetes asks. Returns whether it has got a certificate.
+static bool renew_tenant(struct credentials *own)
+{
+	struct pki_pair request;
+	struct message reply;
+	struct error err = { 0 };
+	ck_assert_int_eq(pki_make_request(&request, NULL), 0);
+	const struct message m = { .type = MESSAGE_JOIN_REQUEST,
+		                       .issuer_generation = issuer_list_generation(credentials_issuers(own)),
+		                       .join_request.tenant_request = request.certificate };
+	ck_assert_msg(client_ask(own, cluster.managers[0].api, CLUSTER_WAIT_MS, &m, &reply, &err) == 0, "%s", err.text);
+	const struct credentials_pem pem = { reply.join_reply.authorities, reply.join_reply.tenant_chain, request.key };
+	const bool is_renewed = pem.certificate != NULL;
+	ck_assert(!is_renewed || credentials_install(own, &pem, NULL) == 0);
+	message_fini(&reply);
+	pki_pair_fini(&request);
+	return is_renewed;
+}
+
+START_TEST(an_outgoing_issuer_serves_only_those_that_await_their_renewal)
+{
+	struct credentials *tenant;
+	begin(1, "true");
+	CHECK_RUN(STOLEN("operator/bob", "operator-bob"), 0, "");
+	CHECK_RUN("ctl grant set tenant/shop --tenants shop --verbs read,renew && " STOLEN("tenant/shop", "tenant-shop"), 0,
+	          "");
+	CHECK_RUN("ctl grant set tenant/blog --tenants blog && " STOLEN("tenant/blog", "tenant-blog"), 0, "");
+	struct change mux = { .key = object_key_of_name(OBJECT_MUX, "s1"), .node = { .name = "s1", .is_shared = true } };
+	uint64_t version;
+	ck_assert_int_eq(ip_addr_parse("10.0.0.31", &mux.node.addr, NULL), 0);
+	ck_assert_int_eq(
+		client_command(cluster.client, &(struct change_list){ 1, 1, &mux }, &version, &(struct error){ 0 }), 0);
+	CHECK_RUN(STOLEN("mux/s1", "mux-s1") " && " AS("mux-s1") "cluster status", 0, "leader");
+	ck_assert_int_eq(credentials_load(path_of("tenant-shop"), &tenant, NULL), 0);
+	ck_assert(!renew_tenant(tenant));
+	struct pki_pair issuer = create_issuer(test_authority());
+	ck_assert_int_eq(send_issuer(0, cluster.operator_credentials, &issuer), 0);
+	CHECK_RUN(AS("operator-bob") "vip list", 1, "retired issuer");
+	CHECK_RUN(AS("tenant-blog") "vip list", 1, "retired issuer");
+	CHECK_RUN(AS("mux-s1") "cluster status", 3, "must connect from its own address");
+	ck_assert(renew_tenant(tenant));
+	ck_assert(!renew_tenant(tenant));
+	for (uint32_t step = ISSUER_RENEW; step <= ISSUER_FINISH; step++) {
+		const struct issuer_change change = { .step = step, .certificate = issuer.certificate };
+		ck_assert_int_eq(send_step(0, cluster.operator_credentials, change), 0);
+	}
+	ck_assert(renew_tenant(tenant));
+	ck_assert(!credentials_issuers(tenant)->is_replacing);
+	credentials_unref(tenant);
+	pki_pair_fini(&issuer);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cluster issuers", an_expelled_manager_exits_and_its_issuer_signs_nothing_that_works,
+           an_interrupted_replacement_is_reported_and_a_new_ca_finishes_it,
+           a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator,
+           a_node_that_is_away_is_locked_out_only_on_demand,
+           an_outgoing_issuer_serves_only_those_that_await_their_renewal)
