@@ -9,13 +9,14 @@ from classes import long_tier
 from guide import blocks
 from harness import REPOSITORY
 from machine import BUILD, package_of
-from test_lost_servers import Site, follow, run_printed_join
+from test_lost_servers import follow, run_printed_join
+from test_stolen_keys import Expelling
 
 PAGE, HEADING = "docs/guides/upgrading.md", "Upgrade a site of servers"
 
 
 @long_tier
-class SiteUpgrade(Site):
+class SiteUpgrade(Expelling):
     @classmethod
     def setUpClass(cls):
         programs = subprocess.run([f"{REPOSITORY}/tests/released/build", "0.3.0"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
@@ -54,5 +55,6 @@ class SiteUpgrade(Site):
         follow(second, "One of two servers is lost")
         self.assert_console_works(second)
 
-    def test_three_servers_are_upgraded(self):
-        self.upgrade_site(3)
+    def test_three_servers_are_upgraded_and_can_then_expel_one(self):
+        first, second, third = self.upgrade_site(3)
+        self.expel(second, [first, third], lambda: first.anantactl("server", "expel", "server2", "--yes"))
