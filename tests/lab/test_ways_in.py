@@ -14,7 +14,7 @@ import unittest
 
 from bare_machines import PACKAGES, Segment
 from classes import long_tier
-from guide import Reader, blocks, commands_of, on_terminal, read
+from guide import Command, Reader, blocks, commands_of, on_terminal, read
 from harness import REPOSITORY, Labs, dip, document, endpoint, eventually, lifecycle, namespaces
 from machine import BUILD, ENVIRONMENT, System, package_of
 from test_routed_links import Site as RoutedSite
@@ -162,6 +162,7 @@ class ByHand(unittest.TestCase):
             page.run("mux.json", *self.MUXES)
             page.run("bird.conf", *self.MUXES)
             page.run("agent.json", *self.HOSTS)
+            eventually(lambda: in_home(self.workstation, page.exports + "anantactl host list")[1].count(" ready ") == 2, "the agents have connected")
         self.exports = page.exports
         for follow in (self.choose_a_driver, self.export_metrics, self.replace_and_restore_managers):
             with self.subTest(follow.__name__):
@@ -266,7 +267,10 @@ class Upgrading(InLab):
         with self.page("upgrading") as page:
             page.take("anantactl upgrade")
             page.take("cluster finalize")
-            page.run("vip create", n_lines=1)  # without a terminal as its input, it does not ask
+            # The page's reader declines the first change. This cluster could also go back to more releases than the page's.
+            for command, option, n_lines in ((page.take("vip create"), " --dry-run", 1), (page.take("cluster finalize"), "", 2)):
+                shown = "\n".join(command.shown.splitlines()[:n_lines]).replace("rollback to ", "rollback to ...")
+                page.execute(Command(command.script + option, shown=shown))
 
 
 @long_tier
@@ -311,6 +315,7 @@ class Cloud(InLab):
             page.run("mux drain", n_lines=2)
             page.run_until("mux remove")
             self.lab.kill("mux2", "TERM")
+            eventually(lambda: self.lab.ask("mux", "show", "mux2")["state"] == "down", "the managers have noticed")
 
     def test_attaching_and_moving_vms(self):
         self.publish("vm1-1", "vm2-1", probe={"type": "tcp"})
@@ -330,6 +335,7 @@ class Cloud(InLab):
         self.publish("vm2-1")
         with self.page("snat") as page:
             page.run_until("snat show")
+            self.lab.wait_announced("203.0.113.20")
             self.lab.http(VIP, 13, client="vm1-2")
             port = re.search(r"203\.0\.113\.20:\d+", self.lab.exec("vm1-2", "curl", "-fsS", f"http://{VIP}/whoami").stdout)[0]
             page.run_until("snat lookup")
