@@ -153,6 +153,7 @@ class EgressTest(KubernetesTest):
         most = ",".join(map(str, ipaddress.ip_network("198.18.0.0/24")))
         for n, (options, status, words) in enumerate((([], 2, "--node NAME is missing"), (["--node", "$(NAME)"], 2, "--node: must be"),
                                                       (["--exempt", "10.0.0.1/8"], 2, "bits beyond"), (["--node", "a"], 2, "name a kubeconfig"),
+                                                      (["--never", ""], 2, "--never is empty"), (["--node", "a", "--node", "b"], 2, "more than once"),
                                                       (["--clean-up", "--never", most], 0, "addresses=0"),
                                                       (["--never", most, "--exempt", "::/0"], 2, "at most 256"))):
             program = self.start_program(f"options{n}", "server1", "ananta-kubernetes", "egress", *options)

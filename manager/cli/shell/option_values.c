@@ -9,6 +9,8 @@
 #include "manager/cli/shell/help.h"
 
 #define DIP_POLICY (OPTION_TENANT | OPTION_GROUPS)
+#define CLEARABLE_LISTS \
+	(OPTION_GROUPS | OPTION_PREFIXES | OPTION_VIP_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE | OPTION_DNS)
 #define SWEEPING_OPTIONS (OPTION_PRUNE | OPTION_TAKE_OVER | OPTION_YES)
 
 // In these commands an empty value means "none". A row applies if the command's name and first operand begin with it.
@@ -105,18 +107,19 @@ static enum status find_tenant_none(struct cli *cli, bool *ret_may_exist)
 	return status;
 }
 
-static void warn_of_none_as_name(const struct options *o, option_set bit, const char *advice)
+static void warn_of_none_as_name(const struct options *o, option_set bit)
 {
 	char name[OPTION_NAME_BYTES];
 	for (struct list_reader l = { .rest = options_get(o, bit) }; options_has(o, bit) && list_next(&l);)
 		if (strcmp(l.item, "none") == 0)
-			cli_complain("warning: %s: \"none\" is read as a name here%s", option_name(option_usage(bit), name),
-			             advice);
+			cli_complain("warning: %s: \"none\" is read as a name here; '[]' clears the list",
+			             option_name(option_usage(bit), name));
 }
 
 enum status option_values_clear_lists(struct cli *cli, const struct command *c, int n_words, struct options *o)
 {
-	const option_set clearing = find_clearing_options(c, o->operands[n_words]);
+	// Where an empty list allows everything, only this word can ask for it.
+	const option_set clearing = find_clearing_options(c, o->operands[n_words]) | OPTION_PREFIXES | OPTION_TENANTS;
 	enum status status = STATUS_DONE;
 	for (uint32_t index = 0; status == STATUS_DONE && index < OPTION_BITS; index++) {
 		const option_set bit = OPTION_BIT(index);
@@ -130,9 +133,9 @@ enum status option_values_clear_lists(struct cli *cli, const struct command *c, 
 			o->values[index] = "";
 	}
 	if (status == STATUS_DONE)
-		warn_of_none_as_name(o, OPTION_TENANTS, (clearing & OPTION_TENANTS) != 0 ? "; '[]' clears the list" : "");
+		warn_of_none_as_name(o, OPTION_TENANTS);
 	if (status == STATUS_DONE && !list_is_none(options_get(o, OPTION_GROUPS)))
-		warn_of_none_as_name(o, OPTION_GROUPS, "; '[]' clears the list");
+		warn_of_none_as_name(o, OPTION_GROUPS);
 	return status;
 }
 
@@ -146,21 +149,6 @@ bool option_values_is_list(const struct command *c, option_set bit)
 static bool reads_all_files(const struct command *c)
 {
 	return strcmp(c->noun, "context") != 0 && strcmp(c->noun, "pki") != 0;
-}
-
-// Returns the byte behind the list's terminator.
-static char *join_list(const struct options *o, uint32_t index, char *list)
-{
-	char *end = list;
-	for (uint32_t i = 0; i < o->n_occurrences; i++) {
-		const struct option_value *v = &o->occurrences[i];
-		if (v->index != index || is_empty(v->text))
-			continue;
-		if (end > list)
-			*end++ = ',';
-		end = stpcpy(end, v->text);
-	}
-	return end + 1;
 }
 
 // The value may be a secret, so the warning does not quote it.
@@ -180,6 +168,30 @@ static void warn_of_lost_values(const struct options *o, uint32_t index)
 		cli_complain("warning: %s is given more than once, and only the last value counts", name_at(index, name));
 }
 
+// Returns the byte behind the list's terminator. "none" cannot be added to: it replaces the values before it, and a
+// later value replaces it.
+static char *join_list(const struct options *o, uint32_t index, char *list)
+{
+	const bool takes_none = (OPTION_BIT(index) & CLEARABLE_LISTS) != 0;
+	char *end = list;
+	bool has_none = false;
+	for (uint32_t i = 0; i < o->n_occurrences; i++) {
+		const struct option_value *v = &o->occurrences[i];
+		if (v->index != index || is_empty(v->text))
+			continue;
+		if (takes_none && (list_is_none(v->text) || list_is_none(list))) {
+			has_none = true;
+			end = list;
+		}
+		if (end > list)
+			*end++ = ',';
+		end = stpcpy(end, v->text);
+	}
+	if (has_none)
+		warn_of_lost_values(o, index);
+	return end + 1;
+}
+
 enum status option_values_merge(const struct command *c, struct options *o, char **ret_lists)
 {
 	size_t n_bytes = 1;
@@ -195,6 +207,7 @@ enum status option_values_merge(const struct command *c, struct options *o, char
 			continue;
 		if (option_values_is_list(c, bit)) {
 			o->values[index] = next;
+			*next = '\0';
 			next = join_list(o, index, next);
 		} else {
 			warn_of_lost_values(o, index);

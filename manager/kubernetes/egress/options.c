@@ -91,7 +91,14 @@ static int take(struct egress_options *o, int option, const char *value, struct 
 	case 'd': o->config.is_default_class = true; return 0;
 	case 'l': return http_listen_parse(value, 0, &o->listen, err);
 	case 'u': o->cleans_up = true; return 0;
-	default: o->has_never |= option == 'N'; return add_prefixes(o, value, err);
+	case 'N':
+		o->has_never = true;
+		if (list_count(value) == 0 && !list_is_none(value))
+			fputs(EGRESS_PROGRAM ": warning: --never is empty, so traffic to private addresses is translated too; "
+			                     "if that is intended, write none\n",
+			      stderr);
+		return add_prefixes(o, value, err);
+	default: return add_prefixes(o, value, err);
 	}
 }
 
@@ -108,6 +115,7 @@ static bool refuse(const char *problem, int *ret_status)
 bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *ret_status)
 {
 	struct error err;
+	const char *values[sizeof table / sizeof *table] = { 0 };
 	*o = (struct egress_options){ .config = { .class = KUBE_CLASS, .exempt = o->exempt } };
 	for (int option, row = 0; (option = getopt_long(argc, argv, "", table, &row)) != -1;) {
 		if (option == '?')
@@ -117,6 +125,8 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 			*ret_status = EXIT_SUCCESS;
 			return false;
 		}
+		if (optarg != NULL && option != 'N' && option != 'e') // the lists add up
+			values[row] = program_take_value(EGRESS_PROGRAM, table[row].name, values[row], optarg);
 		if (take(o, option, optarg, &err) != 0) {
 			(void)error_prefix(&err, "--%s: ", table[row].name);
 			return refuse(err.text, ret_status);

@@ -164,6 +164,7 @@ START_TEST(a_slip_does_not_widen_a_deletion)
 	RUN("ctl vip list --selector 'env!='", 0, "test", "prod");
 	RUN(PRUNE "--selector env=prod --selector team=a", 0, "203.0.113.65 deleted", "1 changed");
 	RUN("ctl vip list --managers 127.0.0.1:1 --managers $ANANTA_MANAGERS", 0, "--managers is given more than once");
+	RUN(ANANTA_MANAGER " --check-config --config other.json --config m1.json", 0, "--config is given more than once");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -175,6 +176,9 @@ START_TEST(an_empty_list_does_not_lift_a_restriction)
 	    "10.1.0.0/16", "10.2.0.0/16");
 	RUN("ctl grant set placer/nova --prefixes ''", 2, "--prefixes is empty");
 	RUN("ctl grant set placer/nova --tenants ''", 2, "--tenants is empty");
+	RUN("ctl grant set placer/nova --tenants none --tenants a && ! ctl grant list | grep none", 0, "more than once");
+	RUN("ctl grant set placer/nova --tenants b --tenants none", 0, "more than once", "any tenant");
+	RUN("ctl grant set placer/nova --prefixes none", 0, "any address");
 	RUN("ctl kubernetes add k8s --prefixes ''", 2, "--prefixes is empty");
 	RUN("ctl grant set tenant/shop --prefixes '' && ctl grant set agent/host1 --prefixes '' --tenants ''", 0, "set");
 	cluster_end(&cluster);
