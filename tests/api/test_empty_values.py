@@ -18,8 +18,8 @@ MAY_BE_NULL = {
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",
     "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb",  # a merge patch, in which null removes a quota
-    "access.create": "ttl role tenant",
-    "code.create": "name ttl role tenant",
+    "access.create": "ttl",
+    "code.create": "name ttl",
 }
 MAY_BE_EMPTY = {"address.set": "tenant", "attachment.put": "tenant"}  # it clears the field
 MAY_BE_EMPTY_IN_QUERY = ("dry_run", "preview")  # they change nothing

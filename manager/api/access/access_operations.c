@@ -87,11 +87,21 @@ static int read_ttl(struct api_call *call, json_t *args, uint32_t *ret_s)
 	return call->err.code != 0 ? api_bad_request(call) : 0;
 }
 
+// A token that names neither gets all rights of its creator, which a script with an unset variable does not intend.
+static int check_nulls(struct api_call *call, const json_t *args)
+{
+	const char *field = json_is_null(json_object_get(args, "role")) ? "role" : "tenant";
+	if (json_given(args, "role") != NULL || json_given(args, "tenant") != NULL || json_object_get(args, field) == NULL)
+		return 0;
+	return api_refuse(call, "%s: is null, so the token would get all your rights; give a value, or leave the field out",
+	                  field);
+}
+
 static int create(struct api_call *call, json_t *args, enum access_kind kind, json_t **ret_result)
 {
 	struct access_request r = { .step = ACCESS_CREATE, .kind = kind, .is_dry_run = json_get_flag(args, "dry_run") };
 	struct access_reply reply;
-	if (read_holder(call, args, &r) != 0 || read_ttl(call, args, &r.ttl_s) != 0 ||
+	if (check_nulls(call, args) != 0 || read_holder(call, args, &r) != 0 || read_ttl(call, args, &r.ttl_s) != 0 ||
 	    access_client_create(call->client, &r, &reply, &call->err) != 0)
 		return call->err.code;
 	*ret_result = object_json_of_access(reply.tokens);
