@@ -51,12 +51,12 @@ static bool take_part(const char *text, char *part, size_t size)
 }
 
 // Leaves out what terminals, mails and shells put into a long line. The checksum shows whether the rest is whole.
-// Returns the number of characters, which may be more than were copied.
-static size_t unwrap(const char *typed, char buf[TOKEN_TEXT_BYTES])
+// Returns the number of characters, up to n_max, which may be more than were copied.
+static size_t unwrap(const char *typed, size_t n_max, char buf[TOKEN_TEXT_BYTES])
 {
 	size_t n = 0;
 	memset(buf, 0, TOKEN_TEXT_BYTES);
-	for (; *typed != '\0'; typed++) {
+	for (; *typed != '\0' && n < n_max; typed++) {
 		if (strchr(" \t\r\n\\\"'>", *typed) != NULL)
 			continue;
 		if (n < LENGTH)
@@ -66,16 +66,11 @@ static size_t unwrap(const char *typed, char buf[TOKEN_TEXT_BYTES])
 	return n;
 }
 
-int token_text_parse(const char *typed, struct token_text *ret_token, struct error *err)
+// `text` begins with the prefix, and had n characters.
+static int parse_unwrapped(const char *text, size_t n, struct token_text *ret_token, struct error *err)
 {
 	struct token_text t = { 0 };
-	char text[TOKEN_TEXT_BYTES];
 	char again[TOKEN_TEXT_BYTES];
-	const size_t n = unwrap(typed, text);
-	if (strncmp(text, TOKEN_TEXT_PREFIX, ID_AT) != 0)
-		return error_set(err, ERR_INVALID,
-		                 "the token is mistyped or cut: it must begin with " TOKEN_TEXT_PREFIX
-		                 "; `anantactl token create` prints one");
 	if (n != LENGTH)
 		return error_set(err, ERR_INVALID, "the token is %s: it has %zu characters instead of %d; copy it again",
 		                 n < LENGTH ? "cut" : "too long", n, LENGTH);
@@ -85,6 +80,38 @@ int token_text_parse(const char *typed, struct token_text *ret_token, struct err
 		return error_set(err, ERR_INVALID, "the token is mistyped: its checksum does not match; copy it again");
 	*ret_token = t;
 	return 0;
+}
+
+// `token create` prints a whole command, or JSON that has the token twice. A name there may begin like a token, too.
+static int find_in_output(const char *output, struct token_text *ret_token, struct error *err)
+{
+	char text[TOKEN_TEXT_BYTES];
+	struct token_text found = { 0 };
+	struct token_text t = { 0 };
+	struct error failure = { 0 };
+	error_set(&failure, ERR_INVALID,
+	          "the token is mistyped or cut: it must begin with " TOKEN_TEXT_PREFIX
+	          "; `anantactl token create` prints one");
+	for (const char *at = output; (at = strstr(at, TOKEN_TEXT_PREFIX)) != NULL; at++) {
+		if (parse_unwrapped(text, unwrap(at, LENGTH, text), &t, &failure) != 0)
+			continue;
+		if (found.id[0] != '\0' && strcmp(found.id, t.id) != 0)
+			return error_set(err, ERR_INVALID, "there are several tokens, such as %s and %s; keep one", found.id, t.id);
+		found = t;
+	}
+	if (found.id[0] == '\0')
+		return error_copy(err, &failure);
+	*ret_token = found;
+	return 0;
+}
+
+int token_text_parse(const char *typed, struct token_text *ret_token, struct error *err)
+{
+	char text[TOKEN_TEXT_BYTES];
+	const size_t n = unwrap(typed, SIZE_MAX, text);
+	if (strncmp(text, TOKEN_TEXT_PREFIX, ID_AT) != 0)
+		return find_in_output(typed, ret_token, err);
+	return parse_unwrapped(text, n, ret_token, err);
 }
 
 bool token_pin_matches(const char *pin, const char *fingerprint)

@@ -21,7 +21,8 @@ NODISCARD int token_text_draw(struct token_text *ret_token, struct error *err);
 // Into TOKEN_TEXT_BYTES. Returns buf.
 const char *token_text_format(const struct token_text *t, char *buf);
 
-// Ignores white space and quotes anywhere. ERR_INVALID says whether it is cut or mistyped, and does not quote it.
+// Takes a token, or any output of `anantactl token create`, and ignores white space and quotes anywhere.
+// ERR_INVALID says whether it is cut or mistyped, and does not quote it.
 NODISCARD int token_text_parse(const char *typed, struct token_text *ret_token, struct error *err);
 
 // Is this the fingerprint of the authority that the pin names?

@@ -184,9 +184,12 @@ static enum status list_tokens(struct cli *cli, const char *operand)
 static enum status revoke_token(struct cli *cli, const char *operand)
 {
 	struct token token = { .is_revoked = true };
+	struct token_text text;
 	uint64_t version = 0;
 	bool is_unchanged = false;
-	if (strncmp(operand, TOKEN_TEXT_PREFIX, strlen(TOKEN_TEXT_PREFIX)) == 0)
+	if (token_text_parse(operand, &text, NULL) == 0)
+		memcpy(token.id, text.id, sizeof token.id);
+	else if (strncmp(operand, TOKEN_TEXT_PREFIX, strlen(TOKEN_TEXT_PREFIX)) == 0) // the start of a token is enough
 		(void)text_format(token.id, sizeof token.id, "%.*s", TOKEN_ID_BYTES - 1, operand + strlen(TOKEN_TEXT_PREFIX));
 	else
 		(void)text_copy(token.id, sizeof token.id, operand);

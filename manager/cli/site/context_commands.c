@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "common/io/json_reader.h"
+#include "manager/cli/shell/call.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/site.h"
@@ -21,6 +22,7 @@ static enum status show_context(struct cli *cli, const char *operand)
 	struct context c;
 	struct certificate certificate;
 	char buf[IDENTITY_TEXT_BYTES];
+	char file[sizeof c.dir + sizeof CONTEXT_FILE];
 	if (context_find(&c, &err) == 0 && c.dir[0] == '\0')
 		error_set(&err, ERR_NOT_FOUND, "there is no context; `anantactl init`, `join` and `context import` make one");
 	if (err.code != 0)
@@ -29,9 +31,10 @@ static enum status show_context(struct cli *cli, const char *operand)
 	const char *who = tls != NULL && keys_read_certificate(tls, "tls.crt", &certificate)
 	                      ? identity_format(&certificate.identity, buf)
 	                      : NULL;
+	(void)text_format(file, sizeof file, "%s/" CONTEXT_FILE, c.dir);
 	if (cli->options->is_json)
-		cli_print_json(json_pack("{s:s+, s:o, s:s?, s:s?}", "file", cli_shown(c.dir), "/" CONTEXT_FILE, "managers",
-		                         context_managers_json(&c), "tls", tls, "identity", who));
+		cli_print_json(json_pack("{s:o, s:o, s:o, s:s?}", "file", cli_word(file), "managers", context_managers_json(&c),
+		                         "tls", cli_word(tls), "identity", who));
 	else
 		printf("file      %s/" CONTEXT_FILE "\nmanagers  %s\ntls       %s\nidentity  %s\n", cli_shown(c.dir),
 		       c.managers, tls != NULL ? tls : "-", who != NULL ? who : "-");

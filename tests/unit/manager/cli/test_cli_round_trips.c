@@ -125,8 +125,12 @@ START_TEST(every_view_prints_valid_json_whatever_its_operand_holds)
 	check_json("pki init " ODD, false);
 	check_json("pki show " ODD, false);
 	check_json("vip check " ODD "/ca.crt", false);
-	RUN("cp m1.json " ODD "/m.json; ctl doctor --local " ODD "/m.json -o json | grep -c caf >odd; "
-	    "ctl doctor --local m1.json -o json | grep -c m1.json | cmp - odd && grep -vx 0 odd",
+	RUN("mkdir " ODD "/ananta && echo '{\"managers\": [\"127.0.0.1:1\"]}' >" ODD "/ananta/context.json && "
+	    "ln -s $ANANTA_TLS " ODD "/ananta/tls && XDG_CONFIG_HOME=$DIR/" ODD " ctl context show -o json",
+	    0, "\"file\": ");
+	RUN("ctl doctor --local m1.json -o json | grep -c m1.json >plain; cp m1.json " ODD
+	    "/m.json; ctl doctor --local " ODD "/m.json -o json | grep -c caf >odd; "
+	    "cmp plain odd && grep -vx 0 odd",
 	    0, "");
 	cluster_end(&cluster);
 }

@@ -277,6 +277,29 @@ START_TEST(uses_are_exact_in_every_order_of_joins_and_removals)
 }
 END_TEST
 
+START_TEST(a_token_is_found_in_the_output_of_token_create)
+{
+	const struct token_text t = { ID, "0123456789abcdef0123456789abcdef", "fedcba9876543210fedcba9876543210" };
+	struct token_text other = t;
+	struct token_text read;
+	char text[2][TOKEN_TEXT_BYTES];
+	char output[4 * TOKEN_TEXT_BYTES];
+	other.id[0] = other.id[0] == '0' ? '1' : '0';
+	token_text_format(&t, text[0]);
+	token_text_format(&other, text[1]);
+	(void)text_format(output, sizeof output, "Run this:\nanantactl join ananta1-a:7400 --token %.30s\n%s\n", text[0],
+	                  text[0] + 30);
+	ALLOWED(token_text_parse(output, &read, &err));
+	ck_assert_mem_eq(&read, &t, sizeof t);
+	(void)text_format(output, sizeof output, "{\"token\": \"%s\", \"command\": \"--token %s\"}", text[0], text[0]);
+	ALLOWED(token_text_parse(output, &read, &err));
+	(void)text_format(output, sizeof output, "--token %s\n--token %s\n", text[0], text[1]);
+	REFUSED(token_text_parse(output, &read, &err), ERR_INVALID, "several tokens");
+	(void)text_format(output, sizeof output, "--token %.80s\n", text[0]);
+	REFUSED(token_text_parse(output, &read, &err), ERR_INVALID, "is cut");
+}
+END_TEST
+
 START_TEST(each_cut_and_each_typing_error_is_named)
 {
 	const struct token_text t = { ID, "0123456789abcdef0123456789abcdef", "fedcba9876543210fedcba9876543210" };
@@ -306,4 +329,4 @@ SUITE_MAIN("join_rules", managers_grow_to_three_unless_a_machine_insists,
            a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,
            a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not,
            tokens_are_bounded_and_cleaned_away, uses_are_exact_in_every_order_of_joins_and_removals,
-           each_cut_and_each_typing_error_is_named)
+           a_token_is_found_in_the_output_of_token_create, each_cut_and_each_typing_error_is_named)
