@@ -81,11 +81,15 @@ int named_vips_resolve(struct client *c, struct config_set *set, struct change_l
 	return code;
 }
 
-void named_vips_keep_pool(const struct store *state, struct vip_config *vip)
+void named_vips_keep_pool(const struct store *state, struct vip_config *vip, json_t *warnings)
 {
 	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
-	if (old != NULL && vip->pool[0] == '\0' && vip_name_compare(old, vip) == 0)
-		memcpy(vip->pool, old->pool, sizeof vip->pool);
+	if (old == NULL || old->pool[0] == '\0' || vip->pool[0] != '\0' || vip_name_compare(old, vip) != 0)
+		return;
+	memcpy(vip->pool, old->pool, sizeof vip->pool);
+	json_array_append_new(warnings, json_sprintf("%s: pool: is omitted, but the VIP stays in pool \"%s\"; to take it "
+	                                             "out, use --take-over (take_over over HTTP)",
+	                                             vip->name, vip->pool));
 }
 
 // The plan's copy of the state machine has put a name that returns where its rest is.

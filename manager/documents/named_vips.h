@@ -19,4 +19,5 @@ NODISCARD int named_vips_check_room(const struct store *state, const struct chan
                                     struct error *err);
 
 // A document that gives the name and address of an existing VIP, but no pool, gets that VIP's pool.
-void named_vips_keep_pool(const struct store *state, struct vip_config *vip);
+// A sentence in `warnings`, which may be NULL, says so.
+void named_vips_keep_pool(const struct store *state, struct vip_config *vip, json_t *warnings);

@@ -5,6 +5,7 @@
 #include "manager/api/changes/vip_change.h"
 #include "manager/api/changes/vip_choice.h"
 #include "manager/api/plan/blocked_endpoints.h"
+#include "manager/api/plan/body.h"
 #include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
@@ -26,6 +27,7 @@ struct apply {
 	bool predicts; // a dry run whose changes the leader does not run
 	bool is_refused; // for good, by the leader: call->err says why
 	json_t *warnings;
+	json_t *pool_warnings; // they outlast an attempt, as the completed documents do
 };
 
 // ---- the result ----
@@ -90,6 +92,7 @@ static json_t *make_result(struct apply *a, json_t *plan)
 		add_change(a, &a->diff.changes.items[i], result);
 	if (plan == NULL)
 		json_object_set_new(result, "warnings", a->warnings != NULL ? json_incref(a->warnings) : json_array());
+	body_add_warnings(plan != NULL ? plan : result, a->pool_warnings);
 	blocked_endpoints_add_of_set(a->call->client, r->set, &a->diff.changes, plan != NULL ? plan : result);
 	vip_choice_report(r->set, result);
 	json_object_set_new(result, "plan", plan);
@@ -130,7 +133,7 @@ static int make_diff(struct apply *a)
 {
 	const struct config_set *set = a->request->set;
 	for (uint32_t i = 0; !a->request->takes_over && i < set->n_vips; i++)
-		named_vips_keep_pool(&a->call->state, set->vips[i].config);
+		named_vips_keep_pool(&a->call->state, set->vips[i].config, a->pool_warnings);
 	config_diff_fini(&a->diff);
 	return config_diff_make(&a->call->state, set, &a->request->scope, &a->diff, &a->call->err);
 }
@@ -306,7 +309,7 @@ static int run(struct apply *a, json_t **ret_result)
 
 int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result)
 {
-	struct apply a = { .call = call, .request = request };
+	struct apply a = { .call = call, .request = request, .pool_warnings = json_array() };
 	const struct config_set *set = request->set;
 	for (uint32_t i = 0; request->scope.owner != NULL && i < set->n_vips; i++)
 		if (set->vips[i].config->owner[0] == '\0')
@@ -316,6 +319,7 @@ int apply_run(struct api_call *call, const struct apply_request *request, json_t
 	config_diff_fini(&a.diff);
 	command_terms_fini(&a.submission.terms);
 	json_decref(a.warnings);
+	json_decref(a.pool_warnings);
 	api_call_clear(call);
 	return code;
 }

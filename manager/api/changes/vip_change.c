@@ -1,6 +1,7 @@
 #include "manager/api/changes/vip_change.h"
 
 #include "manager/api/plan/blocked_endpoints.h"
+#include "manager/api/plan/body.h"
 #include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
@@ -33,7 +34,7 @@ static void find_warnings(struct api_call *call, struct vip_change *c)
 {
 	struct vip_config vip = place(c);
 	if (c->change.vip->pool[0] != '\0')
-		named_vips_keep_pool(&call->state, &vip);
+		named_vips_keep_pool(&call->state, &vip, NULL);
 	const struct change_list put = { 1, 1, &(struct change){ .key = c->change.key, .vip = &vip } };
 	schema_step_ask_nodes(call->client, &call->state);
 	c->warnings = plan_warnings(&call->state, &put, c->submission.schema.to, dry_run_clock_ms());
@@ -54,8 +55,8 @@ int vip_change_review(struct api_call *call, struct vip_change *c)
 	if (schema_step_from(call->state.schema, call->managers, &(struct change_list){ 1, 1, &c->change },
 	                     &c->submission.schema, &call->err) != 0)
 		return call->err.code;
-	if (c->keeps_pool)
-		named_vips_keep_pool(&call->state, c->change.vip);
+	if (c->pool_warnings != NULL)
+		named_vips_keep_pool(&call->state, c->change.vip, c->pool_warnings);
 	c->is_new = code == 0 && store_lookup_vip(&call->state, &c->change.key.addr) == NULL;
 	if (code == 0 && has_address(c))
 		find_warnings(call, c);
@@ -102,6 +103,7 @@ int vip_change_finish(struct api_call *call, struct vip_change *c, const char *w
 		return vip_change_fail_lookup(call);
 	*ret_result = submission_result(s, what, json_pack("{s:o?}", "vip", has_address(c) ? json_from_addr(addr) : NULL));
 	json_object_set(*ret_result, "warnings", c->warnings);
+	body_add_warnings(*ret_result, c->pool_warnings);
 	if (!c->change.is_delete && has_address(c))
 		versions_set_etag(call, addr, s);
 	if (s->terms.is_dry_run)
@@ -116,4 +118,5 @@ void vip_change_fini(struct vip_change *c)
 {
 	change_fini(&c->change);
 	json_decref(c->warnings);
+	json_decref(c->pool_warnings);
 }

@@ -5,7 +5,7 @@
 
 struct vip_change {
 	struct change change; // owned. The key of an unplaced VIP follows its name
-	bool keeps_pool; // if its document names none
+	json_t *pool_warnings; // owned. If it is set, a document without a pool keeps the old one, and this list says so
 	bool has_expect;
 	struct vip_expect expect;
 	struct submission submission;

@@ -21,7 +21,7 @@ static int read_document(struct api_call *call, json_t *document, struct vip_cha
 static int put(struct api_call *call, json_t *args, struct vip_change *c, const char *what, json_t **ret_result)
 {
 	json_t *document = json_object_get(args, "document");
-	c->keeps_pool = !json_get_flag(args, "take_over");
+	c->pool_warnings = json_get_flag(args, "take_over") ? NULL : json_array();
 	if (vip_change_review(call, c) != 0 || vip_change_submit(call, args, c) != 0)
 		return call->err.code;
 	const int code = vip_change_finish(call, c, what, ret_result);

@@ -18,7 +18,8 @@ static int check_vips_stay(const struct store *store, const struct pool *old, co
 				break;
 			if (vip->pool[0] != '\0' && !pool_has_addr(next, &vip->vip))
 				return error_set(err, ERR_CONFLICT,
-				                 "pool: \"%s\" has given %s to VIP \"%s\" of tenant \"%s\"; delete that VIP first",
+				                 "pool: \"%s\" has given %s to VIP \"%s\" of tenant \"%s\"; delete that VIP first, or "
+				                 "apply it without \"pool\" and with --take-over",
 				                 old->name, ip_addr_format(&vip->vip, text), vip->name, vip->tenant);
 		}
 	}

@@ -125,7 +125,7 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 			*ret_status = EXIT_SUCCESS;
 			return false;
 		}
-		if (optarg != NULL && option != 'N' && option != 'e') // the lists add up
+		if (table[row].has_arg && option != 'N' && option != 'e') // the lists add up
 			values[row] = program_take_value(EGRESS_PROGRAM, table[row].name, values[row], optarg);
 		if (take(o, option, optarg, &err) != 0) {
 			(void)error_prefix(&err, "--%s: ", table[row].name);

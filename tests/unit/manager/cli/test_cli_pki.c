@@ -113,7 +113,7 @@ static void rename_authority(int type, const char *bytes, int n)
 
 START_TEST(json_lists_a_certificate_whatever_its_name_holds)
 {
-	char name[400 + 1] = "";
+	char name[3 + 400 + 1] = "abc";
 	char want[sizeof name];
 	strcpy(dir, "/tmp/test-pki-XXXXXX");
 	ck_assert_ptr_nonnull(mkdtemp(dir));
@@ -125,14 +125,11 @@ START_TEST(json_lists_a_certificate_whatever_its_name_holds)
 	rename_authority(V_ASN1_UTF8STRING, "a\0b\"\n", 5);
 	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, "\"subject\": \"a?b\\\"\\n\"");
 	for (size_t i = 0; i < 100; i++)
-		memcpy(name + 4 * i, "\xf0\x9f\x94\x92", 4);
-	(void)text_format(want, sizeof want, "\"%.256s\"", name);
-	rename_authority(V_ASN1_UTF8STRING, name, 256);
+		(void)text_copy(name + 3 + 4 * i, 5, "\xf0\x9f\x94\x92");
+	(void)text_format(want, sizeof want, "\"%.256s\"", name + 3);
+	rename_authority(V_ASN1_UTF8STRING, name + 3, 256);
 	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, want);
-	memcpy(name + 3, "\xf0\x9f\x94\x92", 4); // what follows is cut inside a character
-	memmove(name + 7, name + 8, sizeof name - 8);
-	memcpy(name, "abc", 3);
-	rename_authority(V_ASN1_UTF8STRING, name, 399);
+	rename_authority(V_ASN1_UTF8STRING, name, 403); // it is cut inside a character
 	CHECK_RUN(in_dir("ctl pki show ca -o json"), 0, "\"subject\": \"abc");
 	CHECK_RUN(in_dir("rm -r ca"), 0, "");
 	rmdir(dir);

@@ -67,8 +67,10 @@ START_TEST(a_vip_keeps_its_pool)
 	RUN(CREATE "--pool public", UNSERVED, "203.0.113.64 created");
 	RUN(CREATE "--port 81 --replace --address 203.0.113.64; ctl export", 0, "replaced", in_pool);
 	RUN(CREATE "--port 82 --replace; ctl export", 0, "203.0.113.64 replaced", in_pool);
-	RUN(WEB "ctl vip apply -f web.yaml && ctl export", 0, in_pool);
-	RUN("ctl vip plan -f web.yaml && ctl apply -f web.yaml && ctl export", 0, in_pool);
+	RUN(WEB "ctl vip apply -f web.yaml && ctl export", 0, "stays in pool", in_pool);
+	RUN("ctl vip plan -f web.yaml", 0, "stays in pool", "--take-over");
+	RUN("ctl apply -f web.yaml && ctl export", 0, "stays in pool", in_pool);
+	RUN("ctl pool delete public", 1, "--take-over");
 	RUN("ctl vip plan -f web.yaml --take-over", 4, "leaves pool \"public\"");
 	RUN("ctl apply -f web.yaml --take-over && ctl pool delete public", 0, "leaves pool \"public\"");
 	cluster_end(&cluster);
