@@ -30,9 +30,7 @@ void print_blocked_endpoints(const json_t *result)
 void print_schema_raised(uint32_t schema)
 {
 	if (schema != 0)
-		fprintf(stderr,
-		        "the cluster is now at schema %u, as after `anantactl cluster finalize`, and no longer accepts older "
-		        "programs\n",
+		fprintf(stderr, "the cluster is now at schema %u, and no longer accepts programs that do not know it\n",
 		        schema);
 }
 
