@@ -170,9 +170,11 @@ class SegmentFaultsTest(SegmentCase):
     def test_the_setting_moves_existing_vips(self):
         self.addCleanup(self.lab.apply_settings, vips={"announce": "segment"})
         for command in (("settings", "reset"), ("settings", "apply", "-f", "-"), ("apply", "-f", "-")):
-            done = self.lab.anantactl(*command, stdin='{"settings": {}}', check=False)
+            done = self.lab.anantactl(*command, stdin='{"vips": {"announce": "bgp"}}', check=False)
             self.assertIn("VIPs would stop answering", done.stderr)
             self.assertEqual(done.returncode, 1)
+        self.lab.apply_settings()
+        self.assertEqual(self.lab.ask("settings", "show")["vips"], {"announce": "segment"})
         self.lab.anantactl("settings", "set", "vips.announce=bgp", "--wait")
         self.assertEqual(self.held(), [])
         self.wait_finding("vip-unannounced", VIPS[0])
