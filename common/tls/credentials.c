@@ -464,7 +464,7 @@ int credentials_format_authorities(const struct credentials *c, const struct iss
 	for (int i = 0; is_written && i < sk_X509_num(all); i++) {
 		char fingerprint[FINGERPRINT_BYTES] = "";
 		certificate_fingerprint(sk_X509_value(all, i), fingerprint);
-		if (only == NULL || strcmp(only, fingerprint) == 0)
+		if (only == NULL || strstr(only, fingerprint) != NULL)
 			is_written = PEM_write_bio_X509(out, sk_X509_value(all, i)) == 1;
 	}
 	if (is_written && more[0] != '\0')

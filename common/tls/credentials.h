@@ -67,8 +67,8 @@ const struct issuer_list *credentials_issuers(const struct credentials *c);
 // The list of issuers and those certificates, without whatever else the file holds; for memory_free. ERR_NO_MEMORY.
 NODISCARD int credentials_write_authorities(const struct credentials *c, char **ret_text, struct error *err);
 
-// The same with another list. Unless `only` is NULL, it keeps just the CA with that fingerprint. It appends the first
-// certificate of the text `more`, if that has one.
+// The same with another list. Unless `only` is NULL, it keeps just the CAs whose fingerprints that text contains. It
+// appends the first certificate of the text `more`, if that has one.
 NODISCARD int credentials_format_authorities(const struct credentials *c, const struct issuer_list *list,
                                              const char *only, const char *more, char **ret_text, struct error *err);
 

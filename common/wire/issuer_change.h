@@ -16,7 +16,7 @@ enum issuer_step {
 // A reply has the manager's ca.crt, and the certificate of its issuer if it has one. All texts are PEM, or NULL.
 struct issuer_change {
 	uint32_t step; // enum issuer_step
-	char *authorities;
+	char *authorities; // with ISSUER_BEGIN and ISSUER_FINISH: the CAs that stay. The manager drops all others
 	char *certificate; // of the new issuer, from ISSUER_BEGIN on
 	char *key; // only with ISSUER_BEGIN
 	bool replaces_ca; // likewise

@@ -80,6 +80,10 @@ class Expelling(Site):
                 done = server.anantactl(*address, "--tls", keys, "vip", "list", check=False)
                 self.assertRegex(done.stderr, "certificate refused: signed by (a retired issuer|an unknown CA)", f"{keys} of {server.name}")
 
+    def serve_by(self, *servers):
+        targets = ",".join(f"{server.name}:8080" for server in servers)
+        servers[0].anantactl("vip", "create", "web0", "--replace", "--port", "80", "--to", targets)
+
     def expel(self, thief, survivors, expel):
         """Runs `expel` under traffic. Afterwards nothing of the thief works, and everything of the others does."""
         held = self.hold_connections()
@@ -88,8 +92,7 @@ class Expelling(Site):
         join, token = self.make_tokens(thief)
         done = expel()
         held.assert_whole("the server is expelled", but=thief.name)
-        targets = ",".join(f"{server.name}:8080" for server in survivors)
-        survivors[0].anantactl("vip", "create", "web0", "--replace", "--port", "80", "--to", targets)
+        self.serve_by(*survivors)
         for server in survivors:
             self.assertEqual(self.working_keys(thief, server), set())
             self.wait_until_well(server, len(survivors))
@@ -152,7 +155,14 @@ class StolenKeys(Expelling):
         self.wait_until_served_by(first, third)
         self.assertEqual(self.working_keys(second, first), set())
         self.assertIsNone(first.ask("server", "expel", "server4", "--yes")["issuer"])
+        self.serve_by(first, third)
         self.wait_until_well(third, 2)
+
+    def test_a_server_that_has_installed_a_ca_of_its_own_is_expelled_with_it(self):
+        first, second = self.make_site(2)
+        second.anantactl("pki", "rotate", "--new-ca", "--yes")
+        self.assertIn("--new-ca", first.anantactl("server", "expel", "server2", "--yes", check=False).stderr)
+        self.expel(second, [first], lambda: first.anantactl("server", "expel", "server2", "--new-ca", "--yes"))
 
     def test_a_new_issuer_ends_the_keys_of_a_replaced_server_also_after_a_restore(self):
         first, second = self.make_site(2)

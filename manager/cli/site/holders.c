@@ -9,6 +9,8 @@
 #include "manager/cli/shell/polling.h"
 #include "manager/client/access_client.h"
 
+enum { REPORT_MS = 6000 }; // a small site is done sooner
+
 static int compare_holders(const void *a, const void *b)
 {
 	const struct identity *x = &((const struct holder *)a)->who;
@@ -107,12 +109,13 @@ void holders_fini(struct holders *h)
 	*h = (struct holders){ 0 };
 }
 
-// A controller names its list only once a minute, so at first its connection must do.
+// A controller names its list only once a minute, so at first its connection must do. A list that is ahead of the
+// managers' has come from somebody else.
 static bool has_generation(const struct sighting *s, uint64_t generation)
 {
-	if (s->who.role == IDENTITY_TENANT && generation == ISSUER_LIST_NO_GENERATION)
-		return true;
-	return s->issuer_generation >= generation;
+	if (generation == ISSUER_LIST_NO_GENERATION)
+		return s->who.role == IDENTITY_TENANT || s->issuer_generation != 0;
+	return s->issuer_generation == generation;
 }
 
 static int mark_done(struct cli *cli, struct holders *h, uint64_t generation, struct error *err)
@@ -147,11 +150,16 @@ enum status holders_wait(struct cli *cli, struct holders *h, uint64_t generation
 	for (uint32_t i = 0; i < h->n; i++)
 		h->items[i].is_done = false;
 	uint32_t n_left = count_awaited(h);
+	uint64_t report_ms = clock_ms(CLOCK_MONOTONIC) + REPORT_MS;
 	do {
 		err = (struct error){ 0 };
 		if (mark_done(cli, h, generation, &err) == 0 && count_awaited(h) < n_left)
 			polling = polling_begin(100, 500, timeout_ms);
 		n_left = count_awaited(h);
+		if (n_left > 0 && clock_ms(CLOCK_MONOTONIC) >= report_ms) {
+			fprintf(stderr, "waiting for %u of %u programs\n", n_left, h->n);
+			report_ms = clock_ms(CLOCK_MONOTONIC) + REPORT_MS;
+		}
 	} while (n_left > 0 && err.code != ERR_DENIED && polling_pause(&polling));
 	for (uint32_t i = 0; i < h->n; i++)
 		h->items[i].is_unreachable |= !h->items[i].is_done;

@@ -136,9 +136,10 @@ static int choose_ca(const struct options *o, struct rotation *r, struct error *
 static bool needs_own_certificate(const struct cli *cli, const struct rotation *r)
 {
 	struct certificate ca;
-	if (r->replaces_ca || r->managers[0].list.outgoing_ca[0] != '\0')
+	char own_ca[FINGERPRINT_BYTES] = "";
+	if (r->ca.certificate == NULL || certificate_parse(r->ca.certificate, &ca, NULL) != 0)
 		return true;
-	return certificate_parse(r->ca.certificate, &ca, NULL) != 0 ||
+	return !credentials_find_root(cli->credentials, own_ca) || strcmp(own_ca, ca.fingerprint) != 0 ||
 	       strcmp(ca.subject, credentials_certificate(cli->credentials)->issuer) != 0;
 }
 
@@ -171,6 +172,27 @@ static void print_unreachable(const struct rotation *r, FILE *out, const char *b
 	json_decref(names);
 }
 
+static bool stays(const struct rotation *r, const struct certificate *ca)
+{
+	return r->ca.certificate != NULL && has_authority(r->ca.certificate, ca->fingerprint);
+}
+
+// Each CA is named at the first manager that has it.
+static void print_dropped_cas(const struct rotation *r)
+{
+	char name[CERTIFICATE_NAME_BYTES];
+	struct certificate ca;
+	for (const struct manager_issuers *m = r->managers; m < r->managers + r->n_managers; m++)
+		for (const char *rest = m->authorities; certificate_next(&rest, &ca);) {
+			const struct manager_issuers *first = r->managers;
+			while (!has_authority(first->authorities, ca.fingerprint))
+				first++;
+			if (first == m && !stays(r, &ca))
+				fprintf(stderr, "The CA \"%s\" (%.16s) is dropped, with all that it has signed.\n",
+				        certificate_format_name(ca.subject, name), ca.fingerprint);
+		}
+}
+
 enum status rotation_prepare(struct cli *cli, const char *except, struct rotation *r)
 {
 	struct error err = { 0 };
@@ -193,6 +215,7 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 		}
 	fprintf(stderr,
 	        "The issuer is replaced, and all machines get new certificates. Contexts of `context create` end.\n");
+	print_dropped_cas(r);
 	if (r->replaces_ca)
 		fprintf(stderr, "The CA is replaced too, so browsers must trust %s/ca.crt afterwards.\n", r->ca_dir);
 	if (!options_has(cli->options, OPTION_KEEP_TOKENS))
@@ -275,9 +298,9 @@ static int create_issuer(struct rotation *r, struct error *err)
 // The operator's own ca.crt follows the managers', if it can be written.
 static int run_step(struct cli *cli, struct rotation *r, enum issuer_step step, struct error *err)
 {
-	struct issuer_change change = { .step = step, .certificate = r->issuer.certificate };
-	if (step == ISSUER_ADD_CA)
-		change.authorities = r->ca.certificate;
+	struct issuer_change change = { .step = step,
+		                            .authorities = r->ca.certificate,
+		                            .certificate = r->issuer.certificate };
 	if (step == ISSUER_BEGIN) {
 		change.key = r->issuer.key;
 		change.replaces_ca = r->replaces_ca;
@@ -314,9 +337,10 @@ static enum status reconnect(struct cli *cli)
 	return cli_connect(cli);
 }
 
-static enum status wait_for_holders(struct cli *cli, struct rotation *r)
+static enum status wait_for_holders(struct cli *cli, struct rotation *r, const char *progress)
 {
 	uint32_t n_left = 0;
+	fprintf(stderr, "%s\n", progress);
 	enum status status = reconnect(cli);
 	if (status == STATUS_DONE)
 		status = holders_wait(cli, &r->holders, issuer_list_generation(&r->managers[0].list), RENEW_MS, &n_left);
@@ -374,11 +398,13 @@ enum status rotation_run(struct cli *cli, struct rotation *r)
 	if (status == STATUS_DONE)
 		status = revoke_tokens(cli, r);
 	if (status == STATUS_DONE)
-		status = wait_for_holders(cli, r);
+		status = wait_for_holders(cli, r, "The managers have the new issuer, and renew all certificates.");
 	if (status == STATUS_DONE)
 		status = finish_rotation(cli, r);
 	if (status == STATUS_DONE)
-		status = wait_for_holders(cli, r);
+		status = wait_for_holders(cli, r, "The managers refuse the old issuer, and pass that on to all machines.");
+	if (status == STATUS_DONE) // a CA that was dropped only now may have signed an operator
+		status = revoke_tokens(cli, r);
 	if (status != STATUS_DONE)
 		cli_complain("the replacement of the issuer is unfinished; run `anantactl pki rotate` to repeat it");
 	return status;
@@ -388,6 +414,7 @@ enum status rotation_replace_keys(struct cli *cli)
 {
 	struct polling polling = polling_begin(50, 250, RENEW_MS);
 	uint64_t version;
+	fprintf(stderr, "The managers replace the cluster's keys.\n");
 	enum status status = cli_send_change(cli, &(struct change){ .key.kind = OBJECT_KEYS }, &version);
 	while (status == STATUS_DONE) {
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));

@@ -11,7 +11,9 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/trust/admission.h"
 
-// Writes ca.crt with this list, the present CAs (or only the one with that fingerprint), and `more`.
+enum { KEPT_CAS_MAX = 16, KEPT_TEXT_BYTES = (KEPT_CAS_MAX + 1) * FINGERPRINT_BYTES + 1 };
+
+// Writes ca.crt with this list, the present CAs (or only those with the given fingerprints), and `more`.
 static int write_authorities(struct server *s, const struct issuer_list *list, const char *only, const char *more,
                              struct error *err)
 {
@@ -21,6 +23,20 @@ static int write_authorities(struct server *s, const struct issuer_list *list, c
 	const int code = credentials_install_authorities(s->credentials, text, err);
 	memory_free(text);
 	return code;
+}
+
+// The holder of the old issuer was an operator, and may have added a CA. So only the manager's own CA stays, and those
+// that the request names.
+static int keep_authorities(struct server *s, const struct issuer_list *list, const char *own_ca, const char *named,
+                            struct error *err)
+{
+	char kept[KEPT_TEXT_BYTES];
+	struct certificate ca;
+	(void)text_copy(kept, sizeof kept, own_ca);
+	while (named != NULL && certificate_next(&named, &ca))
+		if (!text_format(kept + strlen(kept), sizeof kept - strlen(kept), " %s", ca.fingerprint))
+			return error_set(err, ERR_LIMIT, "at most %d CAs can stay", KEPT_CAS_MAX);
+	return write_authorities(s, list, kept, "", err);
 }
 
 // Its CA lets an operator assume any identity, as a copy of the issuer would.
@@ -77,17 +93,21 @@ static int begin_replacing(struct server *s, const struct issuer_change *c, stru
 		return error_set(err, ERR_INVALID, "the request has no issuer");
 	if (find_ca_of(s, &issuer, ca, err) != 0)
 		return err->code;
-	if (c->replaces_ca && !credentials_find_root(s->credentials, own_ca))
+	if (!credentials_find_root(s->credentials, own_ca))
 		return error_set(err, ERR_CONFLICT, "its certificate is not valid by its own ca.crt");
 	struct named_issuer named = { .from_s = next.from_s };
 	memcpy(named.fingerprint, next.fingerprint, sizeof named.fingerprint);
-	if (issuer_list_begin(&list, &named, own_ca, state->last_manager - state->store.managers.n, err) != 0)
+	const bool was_replacing = list.is_replacing;
+	const uint64_t n_departed = state->last_manager - state->store.managers.n;
+	if (issuer_list_begin(&list, &named, c->replaces_ca ? own_ca : "", n_departed, err) != 0)
 		return err->code;
 	if (strcmp(list.outgoing_ca, ca) == 0)
 		return error_set(err, ERR_CONFLICT, "the new issuer is signed by the CA that is being replaced");
 	if (pki_write_authority(s->config.issuer.dir, &issuer, err) != 0)
 		return err->code;
-	return write_authorities(s, &list, NULL, "", err);
+	if (was_replacing) // nodes may have certificates of the CA of the interrupted replacement
+		return write_authorities(s, &list, NULL, "", err);
+	return keep_authorities(s, &list, own_ca, c->authorities, err);
 }
 
 // A second replacement may have begun since this one did.
@@ -100,15 +120,14 @@ static int check_same_replacement(const struct server *s, const struct issuer_ch
 	return error_set(err, ERR_CONFLICT, "it has another issuer; is somebody else replacing it?");
 }
 
-static int finish_replacing(struct server *s, struct error *err)
+static int finish_replacing(struct server *s, const struct issuer_change *c, struct error *err)
 {
 	struct issuer_list list = *credentials_issuers(s->credentials);
 	char own_ca[FINGERPRINT_BYTES] = "";
-	const bool replaces_ca = list.outgoing_ca[0] != '\0';
 	if (!credentials_find_root(s->credentials, own_ca) || strcmp(own_ca, list.outgoing_ca) == 0)
 		return error_set(err, ERR_CONFLICT, "its own certificate is not renewed yet");
 	issuer_list_finish(&list);
-	return write_authorities(s, &list, replaces_ca ? own_ca : NULL, "", err);
+	return keep_authorities(s, &list, own_ca, c->authorities, err);
 }
 
 static int run_step(struct peer *p, const struct issuer_change *c, struct error *err)
@@ -126,7 +145,7 @@ static int run_step(struct peer *p, const struct issuer_change *c, struct error 
 		return err->code;
 	if (c->step == ISSUER_RENEW)
 		return issuer_reissue(&s->config.issuer, s->credentials, NULL, server_clock_ms() / 1000, err);
-	return finish_replacing(s, err);
+	return finish_replacing(s, c, err);
 }
 
 static void audit_step(struct peer *p, uint32_t step)

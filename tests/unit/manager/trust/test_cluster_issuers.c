@@ -215,6 +215,76 @@ START_TEST(a_node_that_is_away_is_locked_out_only_on_demand)
 }
 END_TEST
 
+static void on_visit_open(struct conn *c, void *user)
+{
+	++*(int *)user;
+}
+
+static void on_visit_message(struct conn *c, struct message *m, void *user)
+{
+}
+
+static void on_visit_close(struct conn *c, const struct error *reason, void *user)
+{
+	*(int *)user = -1;
+}
+
+// *state becomes 1 when the connection is open, and -1 when it is closed.
+static void visit_raft_port(struct credentials *credentials, int *state)
+{
+	static const struct conn_handler handler = { .on_open = on_visit_open,
+		                                         .on_message = on_visit_message,
+		                                         .on_close = on_visit_close };
+	const struct conn_config config = {
+		.address = cluster.managers[0].raft, .credentials = credentials, .handler = &handler, .user = state
+	};
+	struct conn *conn;
+	*state = 0;
+	uv_update_time(&loop);
+	ck_assert_int_eq(conn_connect(&loop, &config, &conn, NULL), 0);
+	RUN_UNTIL(&loop, *state != 0);
+}
+
+static uint64_t count_refused_replicas(void)
+{
+	struct cluster_reply reply;
+	ck_assert(cluster_ask(&cluster, 0, &reply));
+	return counter_value(reply.counters, reply.n_counters, "refused_replicas", UINT64_MAX);
+}
+
+START_TEST(a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_somebody_has_added)
+{
+	struct pki_pair added;
+	struct credentials *stolen;
+	int state;
+	begin(2, "true");
+	CHECK_RUN("ctl pki init $DIR/added && ctl pki issue operator/eve --authority $DIR/added && "
+	          "mv $DIR/added/operator-eve $DIR && cp $DIR/authority/ca.crt $DIR/operator-eve && " STOLEN("manager/2",
+	                                                                                                     "manager-2"),
+	          0, "");
+	ck_assert_int_eq(pki_read_authority(path_of("added"), &added, NULL), 0);
+	const struct issuer_change addition = { .step = ISSUER_ADD_CA, .authorities = added.certificate };
+	for (uint32_t i = 0; i < 2; i++)
+		ck_assert_int_eq(send_step(i, cluster.operator_credentials, addition), 0);
+	CHECK_RUN(AS("operator-eve") "vip list", 0, "");
+	ck_assert_int_eq(credentials_load(path_of("manager-2"), &stolen, NULL), 0);
+	visit_raft_port(stolen, &state);
+	ck_assert_uint_eq(count_refused_replicas(), 0);
+	run_beside_nodes("pki rotate" WITH_CA);
+	ck_assert_msg(strstr(ctl_output, "is dropped") != NULL, "%s", ctl_output);
+	RUN_UNTIL(&loop, state == -1);
+	CHECK_RUN(AS("operator-eve") "vip list", 1, "unknown");
+	const uint64_t n_refused = count_refused_replicas();
+	visit_raft_port(stolen, &state);
+	RUN_UNTIL(&loop, state == -1);
+	ck_assert_uint_gt(count_refused_replicas(), n_refused);
+	CHECK_RUN("ctl audit | grep raft", 0, "manager/2", "retired issuer");
+	credentials_unref(stolen);
+	pki_pair_fini(&added);
+	end();
+}
+END_TEST
+
 // As a controller of Kubernetes asks. Returns whether it has got a certificate.
 static bool renew_tenant(struct credentials *own)
 {
@@ -269,7 +339,8 @@ START_TEST(an_outgoing_issuer_serves_only_those_that_await_their_renewal)
 }
 END_TEST
 
-SUITE_MAIN("cluster issuers", an_expelled_manager_exits_and_its_issuer_signs_nothing_that_works,
+SUITE_MAIN("cluster issuers", a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_somebody_has_added,
+           an_expelled_manager_exits_and_its_issuer_signs_nothing_that_works,
            an_interrupted_replacement_is_reported_and_a_new_ca_finishes_it,
            a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator,
            a_node_that_is_away_is_locked_out_only_on_demand,
