@@ -268,6 +268,8 @@ int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t mo
 	if (least > 0 || most < INT64_MAX)
 		(void)text_format(range, sizeof range, "%s to %s", quantity_format(least, unit, from),
 		                  quantity_format(most, unit, to));
+	if (cause == NULL && value > INT64_MAX)
+		cause = TOO_LARGE;
 	if (cause != NULL && cause[0] == '\0')
 		cause = u->advice;
 	if (cause == NULL)

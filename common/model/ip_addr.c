@@ -163,6 +163,8 @@ int ip_endpoint_parse(const char *text, struct ip_addr *ret_addr, uint16_t *ret_
 	const char *start = text;
 	const char *end = strrchr(text, ':');
 	const char *port_text = end != NULL ? end + 1 : NULL;
+	if (strstr(text, "://") != NULL)
+		return error_set(err, ERR_INVALID, "\"%.60s\" is a URL; write ADDRESS:PORT", text);
 	if (text[0] != '[' && strchr(text, ':') != end)
 		return error_set(err, ERR_INVALID, "\"%.60s\": an IPv6 address needs brackets: [ADDRESS]:PORT", text);
 	if (text[0] == '[') {

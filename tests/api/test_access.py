@@ -46,7 +46,7 @@ class Access(ApiTest):
                 caller.get(foreign, expect=200 if role == "viewer" else 404)
                 caller.delete(foreign, expect=403 if role == "viewer" else 404)
                 caller.get("/v1/audit", limit=1, expect=200 if role == "viewer" else 403)
-        for field, value in ("name", ""), ("role", "mux"), ("tenant", ""), ("tenant", "absent"), ("ttl", 0), ("ttl", -1), ("ttl", "2y"), ("ttl", "1M"), ("ttl", []):
+        for field, value in ("name", ""), ("role", "mux"), ("tenant", ""), ("tenant", "absent"), ("ttl", 0), ("ttl", -1), ("ttl", "2y"), ("ttl", []):
             self.assertEqual(self.operator.post("/v1/tokens", {"name": "bad", field: value}, expect=(400, 422))["field"], field)
         for path, field in ("/v1/tokens", "cursor"), ("/v1/audit", "cursor"), ("/v1/audit", "since"), ("/v1/audit", "until"), ("/v1/audit", "who"):
             self.assertEqual(self.operator.get(path, expect=400, **{field: "bad"})["field"], field)

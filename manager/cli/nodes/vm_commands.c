@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/polling.h"
@@ -68,9 +69,7 @@ static enum status put_options(const struct cli *cli, enum move_step step, json_
 			"--incoming: a VM keeps its tenant, groups, limits, via and DHCP options when it moves; leave them out");
 		return STATUS_USAGE;
 	}
-	node_put_list(args, "dns", options_get(o, OPTION_DNS));
-	if (options_has(o, OPTION_DNS) && json_array_size(json_object_get(args, "dns")) == 0)
-		return node_put_addr(args, "dns", "--dns", "");
+	node_put_list(args, "dns", list_is_none(options_get(o, OPTION_DNS)) ? "" : options_get(o, OPTION_DNS));
 	if (options_has(o, OPTION_GATEWAY))
 		json_object_set_new(args, "gateway", cli_word(options_get(o, OPTION_GATEWAY)));
 	if (options_has(o, OPTION_MAC))

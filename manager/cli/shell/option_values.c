@@ -21,8 +21,8 @@ static const struct {
 } clearing_options[] = {
 	{ "pool ", OPTION_TENANTS },
 	{ "host set", OPTION_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE },
-	{ "host attach", DIP_POLICY | OPTION_DNS },
-	{ "vm start", DIP_POLICY | OPTION_DNS },
+	{ "host attach", DIP_POLICY },
+	{ "vm start", DIP_POLICY },
 	{ "dip set", DIP_POLICY },
 	{ "grant set", OPTION_VIP_PREFIXES | OPTION_VERBS },
 	{ "grant set tenant/", OPTION_PREFIXES },

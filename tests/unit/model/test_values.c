@@ -78,7 +78,7 @@ START_TEST(an_unclear_quantity_is_refused_with_its_cause)
 		{ UNIT_PLAIN, "1.000", "thousands" },
 		{ UNIT_PLAIN, "1,5", "a point" },
 		{ UNIT_PLAIN, "-1", "negative" },
-		{ UNIT_PLAIN, "18446744073709551617", "must be 1 to 7200" },
+		{ UNIT_PLAIN, "18446744073709551617", "too large" },
 		{ UNIT_PLAIN, "340282366920938463463374607431768211457", "too many digits" },
 		{ UNIT_PLAIN, "1e4294967297", "too large" },
 		{ UNIT_PLAIN, "1e-400", "precise" },

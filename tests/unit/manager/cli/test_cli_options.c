@@ -110,12 +110,13 @@ END_TEST
 
 static void check_empty_value(struct row *r)
 {
-	static const char *const clearing[] = {
-		"pool create --tenants", "pool set --tenants",   "host set --prefixes",      "host set --tenants",
-		"host set --outside",    "host attach --tenant", "host attach --groups",     "vm start --tenant",
-		"vm start --groups",     "host attach --dns",    "vm start --dns",           "dip set --tenant",
-		"dip set --groups",      "grant set --verbs",    "grant set --vip-prefixes", NULL
-	};
+	static const char *const clearing[] = { "pool create --tenants",    "pool set --tenants",
+		                                    "host set --prefixes",      "host set --tenants",
+		                                    "host set --outside",       "host attach --tenant",
+		                                    "host attach --groups",     "vm start --tenant",
+		                                    "vm start --groups",        "dip set --tenant",
+		                                    "dip set --groups",         "grant set --verbs",
+		                                    "grant set --vip-prefixes", NULL };
 	char *const pairs[][2] = { { "", "1" }, { "1", "" }, { " ", "1" }, { ",", "," } };
 	const enum status want = is_one_of(r->title, clearing) ? STATUS_DONE : STATUS_USAGE;
 	for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {

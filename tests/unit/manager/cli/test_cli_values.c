@@ -56,6 +56,7 @@ START_TEST(servers_and_probes_may_be_urls)
 	CHECK_RUN(SHOW_PROBE, 0, "[\"tcp\",22,null,null]");
 	CHECK_RUN(CREATE "--port 80 --to vm1 --probe http://192.0.2.99/a", 2, "--probe: a probe goes to each server");
 	CHECK_RUN(CREATE "--port 80 --to http://vm1/app", 2, "--to: the URL", "has a path");
+	CHECK_RUN("ctl cluster add 2 --api https://10.0.0.12:7500 --raft 10.0.0.12:7501", 1, "is a URL");
 	CHECK_RUN(CREATE "--port 53 --to udp://vm1:53", 2, "--port 53/udp");
 	cluster_end(&cluster);
 }
@@ -67,6 +68,7 @@ START_TEST(none_clears_a_list_unless_it_is_a_name)
 	CHECK_RUN("ctl pool set default --tenants '[\"a\", \"b\"]' && " POOL_TENANTS, 0, "[\"a\",\"b\"]");
 	CHECK_RUN("ctl pool set default --tenants none && " POOL_TENANTS, 0, "[]");
 	CHECK_RUN("ctl pool set default --tenants none,a && " POOL_TENANTS, 0, "\"none\"", "is read as a name");
+	CHECK_RUN("ctl host attach host1 --name vm2 --dip 10.1.1.12 --interface if2 --groups none --dns none", 0, "");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups none", 0, "");
 	CHECK_RUN(APPLY_GROUP("web", "shop") " && ctl dip set 10.1.1.11 --tenant shop --groups web", 0, "");
 	CHECK_RUN("ctl dip set 10.1.1.11 --groups none && " DIP_GROUPS, 0, "[]");
