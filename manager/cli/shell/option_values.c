@@ -13,12 +13,15 @@
 	(OPTION_GROUPS | OPTION_PREFIXES | OPTION_VIP_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE | OPTION_DNS)
 #define SWEEPING_OPTIONS (OPTION_PRUNE | OPTION_TAKE_OVER | OPTION_YES)
 
-// In these commands an empty value means "none". A row applies if the command's name and first operand begin with it.
-// A placer's grant and the prefixes of `kubernetes add` have no row, since they allow everything when they are empty.
-static const struct {
-	const char *command;
+// A rule applies if the command's name and first operand begin with its words.
+struct rule {
+	const char *command; // NULL ends a list
 	option_set options;
-} clearing_options[] = {
+};
+
+// In these commands an empty value means "none".
+// A placer's grant and the prefixes of `kubernetes add` have no row, since they allow everything when they are empty.
+static const struct rule clearing_options[] = {
 	{ "pool ", OPTION_TENANTS },
 	{ "host set", OPTION_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE },
 	{ "host attach", DIP_POLICY },
@@ -27,6 +30,15 @@ static const struct {
 	{ "grant set", OPTION_VIP_PREFIXES | OPTION_VERBS },
 	{ "grant set tenant/", OPTION_PREFIXES },
 	{ "grant set agent/", OPTION_PREFIXES | OPTION_TENANTS },
+	{ 0 },
+};
+
+// These commands refuse an empty value themselves, with the exit code that they were released with.
+static const struct rule checked_options[] = {
+	{ "vip create", OPTION_POOL | OPTION_TENANT },
+	{ "kubernetes add", OPTION_POOL },
+	{ "cluster add", OPTION_API | OPTION_RAFT },
+	{ 0 },
 };
 
 static const char *name_at(uint32_t index, char buf[OPTION_NAME_BYTES])
@@ -44,15 +56,15 @@ static bool is_empty(const char *text)
 	return list_count(text) == 0;
 }
 
-static option_set find_clearing_options(const struct command *c, const char *operand)
+static option_set find_options(const struct rule *rules, const struct command *c, const char *operand)
 {
 	char name[COMMAND_NAME_BYTES];
 	char line[2 * COMMAND_NAME_BYTES];
 	option_set options = 0;
 	(void)text_format(line, sizeof line, "%s %s", command_name(c, name), operand != NULL ? operand : "");
-	for (size_t i = 0; i < sizeof clearing_options / sizeof *clearing_options; i++)
-		if (strncmp(line, clearing_options[i].command, strlen(clearing_options[i].command)) == 0)
-			options |= clearing_options[i].options;
+	for (const struct rule *r = rules; r->command != NULL; r++)
+		if (strncmp(line, r->command, strlen(r->command)) == 0)
+			options |= r->options;
 	return options;
 }
 
@@ -80,7 +92,8 @@ enum status option_values_check_empty(const struct command *c, int n_words, cons
 	// The output of `export` goes to `apply --prune`, which would delete everything that is missing from it.
 	if (only_reads && strcmp(c->noun, "export") != 0)
 		return STATUS_DONE;
-	const option_set clearing = find_clearing_options(c, o->operands[n_words]);
+	const char *operand = o->operands[n_words];
+	const option_set passed = find_options(clearing_options, c, operand) | find_options(checked_options, c, operand);
 	enum status status = STATUS_DONE;
 	for (uint32_t i = 0; status == STATUS_DONE && i < o->n_occurrences; i++) {
 		const struct option_value *v = &o->occurrences[i];
@@ -88,7 +101,7 @@ enum status option_values_check_empty(const struct command *c, int n_words, cons
 			continue;
 		if (v->index >= OPTION_BITS)
 			status = check_connection(c, o, v->index);
-		else if ((clearing & OPTION_BIT(v->index)) == 0)
+		else if ((passed & OPTION_BIT(v->index)) == 0)
 			status = refuse_empty(c, v->index);
 	}
 	return status;
@@ -119,7 +132,8 @@ static void warn_of_none_as_name(const struct options *o, option_set bit)
 enum status option_values_clear_lists(struct cli *cli, const struct command *c, int n_words, struct options *o)
 {
 	// Where an empty list allows everything, only this word can ask for it.
-	const option_set clearing = find_clearing_options(c, o->operands[n_words]) | OPTION_PREFIXES | OPTION_TENANTS;
+	const option_set clearing =
+		find_options(clearing_options, c, o->operands[n_words]) | OPTION_PREFIXES | OPTION_TENANTS;
 	enum status status = STATUS_DONE;
 	for (uint32_t index = 0; status == STATUS_DONE && index < OPTION_BITS; index++) {
 		const option_set bit = OPTION_BIT(index);

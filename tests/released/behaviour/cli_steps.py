@@ -76,7 +76,8 @@ class CliSteps:
 
     @staticmethod
     def document(command, bodies):
-        makers = {"vip": bodies.vip, "group": bodies.group, "settings": bodies.settings}
+        # `settings apply` of 0.3.0 takes the group "vips" for a list of VIPs, and its refusal would end the episode.
+        makers = {"vip": bodies.vip, "group": bodies.group, "settings": lambda: {name: group for name, group in bodies.settings().items() if name != "vips"}}
         noun = command.split()[0]
         if noun in makers:
             return bodies.as_text(makers[noun]())

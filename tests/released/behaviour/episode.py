@@ -107,6 +107,8 @@ class Episode:
         may_set = any(word in step.operation for word in ("settings", "transactions", "anantactl apply")) and not step.operation.startswith("GET")
         if may_set and self.look_up("/v1/settings").json.get("snat", {}).get("quarantine_s") != 86400:
             self.command(LONG_QUARANTINE)
+        if may_set and self.look_up("/v1/settings").json.get("vips"):  # 0.3.0 would drop it with the next document that omits it
+            self.command("settings set vips.announce=bgp")
         return outcome
 
     def look_up(self, target):

@@ -117,8 +117,11 @@ static void check_empty_value(struct row *r)
 		                                    "vm start --groups",        "dip set --tenant",
 		                                    "dip set --groups",         "grant set --verbs",
 		                                    "grant set --vip-prefixes", NULL };
+	static const char *const checked_later[] = { "vip create --pool", "vip create --tenant", "kubernetes add --pool",
+		                                         "cluster add --api", "cluster add --raft",  NULL };
 	char *const pairs[][2] = { { "", "1" }, { "1", "" }, { " ", "1" }, { ",", "," } };
-	const enum status want = is_one_of(r->title, clearing) ? STATUS_DONE : STATUS_USAGE;
+	const enum status want =
+		is_one_of(r->title, clearing) || is_one_of(r->title, checked_later) ? STATUS_DONE : STATUS_USAGE;
 	for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
 		char *room;
 		ck_assert_msg(give_twice(r, pairs[i][0], pairs[i][1], &room) == want, "%s: %s", r->title, said);
@@ -161,6 +164,11 @@ START_TEST(a_slip_does_not_widen_a_deletion)
 	RUN(PRUNE "--selector 'env!='", 2, "env!=");
 	RUN(PRUNE "--tls ''", 2, "--tls is empty");
 	RUN(PRUNE "--managers ''", 2, "--managers is empty");
+	RUN("ctl vip create web --port 80 --to vm1-1 --pool ''", 1, "no pool");
+	RUN("ctl vip create web --port 80 --to vm1-1 --tenant ''", 2, "tenant");
+	RUN("ctl kubernetes add k8s --pool ''", 1, "no pool");
+	RUN("ctl cluster add 2 --api '' --raft 127.0.0.1:1", 1, "manager.api");
+	RUN("ctl cluster add 2 --api 127.0.0.1:1 --raft ''", 1, "manager.raft");
 	RUN("ctl export --tenant ''", 2, "--tenant is empty");
 	RUN("ctl vip list --selector 'env!='", 0, "test", "prod");
 	RUN(PRUNE "--selector env=prod --selector team=a", 0, "203.0.113.65 deleted", "1 changed");
