@@ -69,8 +69,8 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 {
 	struct json_reader r;
 	const bool is_unplaced = asks_pool(root);
-	if (!is_unplaced &&
-	    json_is_null(json_object_get(root, "vip"))) // as a template leaves it when its variable is unset
+	// A template leaves it blank when its variable is unset.
+	if (!is_unplaced && json_is_null(json_object_get(root, "vip")))
 		return error_set(err, ERR_INVALID, "%svip: is blank; give an address, or a \"name\" to get one from a pool",
 		                 path);
 	root = is_unplaced ? json_copy(root) : split_prefix(root);

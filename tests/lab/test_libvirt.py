@@ -170,3 +170,15 @@ class Libvirt(unittest.TestCase):
         self.assertIsNone(listener.poll())
         self.virsh(first, "destroy", VM)
         self.assertEqual(self.hosts_of_dip(), [])
+
+    def test_the_address_of_an_undefined_domain_is_free_for_the_next_one(self):
+        self.up(managers=1, guests=1)
+        uri, domain = self.start_daemon("host1"), pathlib.Path(self.write_domain(more=""))
+        for command in (("define", domain), ("start", VM), ("destroy", VM)):
+            self.virsh(uri, *command)
+        domain.write_text(domain.read_text().replace(f"<name>{VM}<", "<name>successor<"))
+        self.assertIn("which is stopped", self.virsh(uri, "create", domain, check=False).stderr)
+        self.virsh(uri, "undefine", VM)
+        self.virsh(uri, "create", domain)
+        self.assertEqual(self.lab.ask("dip", "show", dip(VM))["vm"], "successor")
+        self.virsh(uri, "destroy", "successor")

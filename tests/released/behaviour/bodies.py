@@ -159,6 +159,8 @@ class Bodies:
         name = self.chance.choice([*place, "nonsense"])
         if name in place and self.values.happens(0.4):
             del place[name]
+        elif name == "vip":  # 0.3.0 took null for no field. A line in corrected.txt would excuse every new refusal
+            place[name] = self.chance.choice([value for value in BAD_VALUES if value is not None])
         else:
             place[name] = self.chance.choice(BAD_VALUES)
         return json.dumps(document)

@@ -82,6 +82,8 @@ class Comparison:
             yield f"{where}: was {short(was)}, is {short(now)}"
 
     def of_lists(self, was, now, path):
+        if path == "json.status.fields":  # of the settings, where a new one is no difference either
+            now = [item for item in now if item["field"] in {known["field"] for known in was}]
         if len(was) != len(now):
             yield f"{self.operation}: {path}: was {short(was)}, is {short(now)}"
             return
